@@ -55,6 +55,14 @@ docs: ## Run the commands in README.md and docs/ as written (root).
 	@[ "$$(id -u)" = 0 ] || echo "not root: the documents are checked, but their commands are NOT run"
 	@hack/test.sh test/docs
 
+.PHONY: clients
+clients: ## Run Helm, k9s, OpenTofu and others while API servers are killed.
+	@hack/clients.sh $(ARGS)
+
+.PHONY: conformance
+conformance: ## Run Kubernetes' API conformance tests, with and without it.
+	@hack/test.sh -count=1 -timeout=2h -run=TestConformance test/clients
+
 .PHONY: page
 page: ## Test the status page in headless Chromium, with screenshots.
 	@hack/page.sh $(ARGS)
@@ -67,7 +75,7 @@ chaos: ## Make API servers fail in every way, under 80 clients that check it.
 .PHONY: manager
 manager: ## Run an operator with a lease while API servers are killed, 10 min.
 	@echo "starting a cluster (built for minutes the first time), then ten minutes with a kill -9 every ten seconds"
-	@cd test/e2e && KUBERELAY_E2E_CHAOS=10m go test -count=1 -timeout=30m -v -run=Manager .
+	@cd test/e2e && KUBERELAY_E2E_CHAOS=10m go test -count=1 -timeout=30m -v -run=Manager/proxy .
 
 .PHONY: storm
 storm: ## Run it between hostile clients and bad API servers for 30 minutes.

@@ -9,6 +9,8 @@ updates:
   - /hack/lint
   - /hack/package
   - /hack/protobuf
+  - /test/clients
+  - /test/clients/conformance
   - /test/docs
   - /test/e2e
   - /test/lab

@@ -13,7 +13,8 @@ import (
 
 // notUpdated are the modules without updates, with the reason.
 var notUpdated = map[string]string{
-	"/test/oldclient": "it shows that old clients work",
+	"/test/oldclient":      "it shows that old clients work",
+	"/test/clients/gitops": "gitops-engine builds only with the Kubernetes modules that it names",
 }
 
 // A module that dependabot does not know gets no security updates, and nobody

@@ -35,11 +35,21 @@ const (
 // election through kuberelay, while an API server is killed every ten seconds
 // and returns after 0.3 to 8 seconds.
 func TestManagerKeepsItsLease(t *testing.T) {
-	restored(t)
 	log.SetLogger(logr.Discard())
-	m := &managed{t: t, relay: frontAll(t), began: time.Now()}
-	m.namespace = m.relay.namespace()
-	m.config = &rest.Config{Host: m.relay.URL, QPS: -1}
+	t.Run("proxy", func(t *testing.T) {
+		r := frontAll(t)
+		manage(t, r, &rest.Config{Host: r.URL, QPS: -1})
+	})
+	t.Run("serve", func(t *testing.T) {
+		bob := people(t, "bob")[0]
+		r := startServe(t, setup{clients: []string{bob.client("all")}}).byToken(bob)
+		manage(t, r, &rest.Config{Host: r.URL, QPS: -1, BearerToken: bob.token, TLSClientConfig: rest.TLSClientConfig{CAFile: cluster.CAFile()}})
+	})
+}
+
+func manage(t *testing.T, r *relay, config *rest.Config) {
+	restored(t)
+	m := &managed{t: t, relay: r, began: time.Now(), namespace: r.namespace(), config: config}
 	m.config.Wrap(func(next http.RoundTripper) http.RoundTripper { return &strict{next: next, managed: m} })
 	duration := chaosTime(t)
 	if duration == 0 {
@@ -140,7 +150,7 @@ func (m *managed) start(ctx context.Context) <-chan error {
 		Metrics:                 server.Options{BindAddress: "0"},
 	})
 	check(m.t, err)
-	check(m.t, ctrl.NewControllerManagedBy(manager).For(&corev1.ConfigMap{}).Complete(&mirror{manager.GetClient(), &m.reconciled}))
+	check(m.t, ctrl.NewControllerManagedBy(manager).Named(m.namespace).For(&corev1.ConfigMap{}).Complete(&mirror{manager.GetClient(), &m.reconciled}))
 	ended := make(chan error, 2) // the end of the test reads it again
 	go func() {
 		ended <- manager.Start(ctx)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"sync/atomic"
@@ -94,7 +95,10 @@ func startOldInformer(ctx context.Context, t *testing.T, r *relay, namespace str
 	if out, err := exec.CommandContext(ctx, "go", "-C", "../oldclient", "build", "-o", program, ".").CombinedOutput(); err != nil {
 		t.Fatalf("build test/oldclient: %v\n%s", err, out)
 	}
-	cmd := exec.CommandContext(ctx, program, r.URL, namespace)
+	cmd := exec.CommandContext(ctx, program, namespace)
+	cmd.Dir = t.TempDir()
+	const kubeconfig = "current-context: c\nclusters: [{name: c, cluster: {server: %q}}]\ncontexts: [{name: c, context: {cluster: c}}]\n"
+	check(t, os.WriteFile(filepath.Join(cmd.Dir, "relay.kubeconfig"), fmt.Appendf(nil, kubeconfig, r.URL), 0o600))
 	in, err := cmd.StdinPipe()
 	check(t, err)
 	out, err := cmd.StdoutPipe()
@@ -110,7 +114,7 @@ func startOldInformer(ctx context.Context, t *testing.T, r *relay, namespace str
 		t.Fatalf("the informer of client-go 1.30 does not sync: %q %v", line, err)
 	}
 	return func() (lists, watches, objects int) {
-		check(t, in.Close())
+		fmt.Fprintln(in)
 		_, err := fmt.Fscan(lines, &lists, &watches, &objects)
 		check(t, err)
 		return lists, watches, objects

@@ -62,6 +62,7 @@ type AuditEvent struct {
 
 	AuditID, Stage, Level string
 	Verb, RequestURI      string
+	UserAgent             string
 	User                  AuditUser
 	ImpersonatedUser      *AuditUser
 	ObjectRef             *AuditObject

@@ -1,16 +1,17 @@
 // Command oldclient runs an informer of client-go 1.30, which knows neither
 // watch-lists nor much else that is new, on the config maps of a namespace:
 //
-//	oldclient http://127.0.0.1:8001 default
+//	oldclient default
 //
-// When its standard input ends, it prints how many lists and watches the informer has
-// made, and how many objects it knows.
+// It reads relay.kubeconfig in the working directory. For each line of its standard
+// input, it prints how many lists and watches the informer has made, and how many
+// objects it knows. test/clients also compiles it with other versions of client-go.
 package main
 
 import (
+	"bufio"
 	"context"
 	"fmt"
-	"io"
 	"os"
 	"sync/atomic"
 
@@ -19,21 +20,21 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/watch"
 	"k8s.io/client-go/kubernetes"
-	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
+	"k8s.io/client-go/tools/clientcmd"
 )
 
 func main() {
-	if len(os.Args) != 3 {
-		fmt.Fprintln(os.Stderr, "usage: oldclient URL NAMESPACE")
+	if len(os.Args) != 2 {
+		fmt.Fprintln(os.Stderr, "usage: oldclient NAMESPACE")
 		os.Exit(2)
 	}
-	client, err := kubernetes.NewForConfig(&rest.Config{Host: os.Args[1]})
+	config, err := clientcmd.BuildConfigFromFlags("", "relay.kubeconfig")
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "oldclient:", err)
 		os.Exit(1)
 	}
-	api := client.CoreV1().ConfigMaps(os.Args[2])
+	api := kubernetes.NewForConfigOrDie(config).CoreV1().ConfigMaps(os.Args[1])
 	var lists, watches atomic.Int64
 	informer := cache.NewSharedInformer(&cache.ListWatch{
 		ListFunc: func(o metav1.ListOptions) (runtime.Object, error) {
@@ -49,6 +50,7 @@ func main() {
 	go informer.Run(stop)
 	cache.WaitForCacheSync(stop, informer.HasSynced)
 	fmt.Println("synced")
-	_, _ = io.Copy(io.Discard, os.Stdin) // until it ends
-	fmt.Println(lists.Load(), watches.Load(), len(informer.GetStore().List()))
+	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
+		fmt.Println(lists.Load(), watches.Load(), len(informer.GetStore().List()))
+	}
 }

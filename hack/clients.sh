@@ -1,0 +1,30 @@
+#!/usr/bin/env bash
+# Runs other people's programs through kuberelay; see test/clients. Arguments go
+# to go test: -short for the form that CI runs, -run=Helm for one program.
+set -euo pipefail
+cd "$(dirname "$0")/.."
+
+programs=(curl jq socat) modules=(test/clients)
+if [[ " $* " != *" -short "* ]]; then
+	programs+=(tmux npm)
+fi
+if [ $# = 0 ]; then
+	modules+=(test/e2e) # controller-runtime, and Python's WebSockets
+fi
+
+missing=()
+for program in "${programs[@]}"; do
+	command -v "$program" >/dev/null || missing+=("$program")
+done
+/usr/bin/python3 -c 'import kubernetes.stream' 2>/dev/null || missing+=(python3-kubernetes python3-websocket)
+if [ ${#missing[@]} != 0 ]; then
+	if [ "$(id -u)" != 0 ] || ! command -v apt-get >/dev/null; then
+		echo "these tests need more packages; on Debian: apt-get install ${missing[*]}" >&2
+		exit 1
+	fi
+	echo "installing ${missing[*]} with apt-get"
+	apt-get -qq update
+	DEBIAN_FRONTEND=noninteractive apt-get -qq install -y --no-install-recommends "${missing[@]}" >/dev/null
+fi
+
+exec hack/test.sh -count=1 -timeout=2h -run='^Test(Client|Manager|ServePythonClient)' "$@" "${modules[@]}"

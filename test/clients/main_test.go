@@ -1,0 +1,113 @@
+package clients
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/kuberelay/kuberelay/test/lab"
+)
+
+// patience limits every wait. No test here measures time.
+const patience = 3 * time.Minute
+
+var (
+	cluster *lab.Lab
+	// upstreams are the API servers behind kuberelay. The lab's first one is not
+	// among them: kwok and the tests' own requests use it, and it is never killed.
+	upstreams []*lab.Server
+	// bin is first in every program's PATH. It has kuberelay, kubectl, and the
+	// programs that tests have asked for.
+	bin string
+	// brokerToken is the credential of kuberelay serve. It may only impersonate.
+	brokerToken string
+)
+
+func TestMain(m *testing.M) {
+	if err := run(m); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
+}
+
+func run(m *testing.M) (err error) {
+	dir, err := os.MkdirTemp("", "kuberelay-clients-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir)
+	bin = filepath.Join(dir, "bin")
+	if out, err := exec.Command("../../hack/build.sh", filepath.Join(bin, "kuberelay")).CombinedOutput(); err != nil {
+		return fmt.Errorf("build kuberelay: %w\n%s", err, out)
+	}
+	network, networkFlag, err := startPodNetwork(dir)
+	if err != nil {
+		return err
+	}
+	defer network.Close()
+	authenticator, authenticatorFlag, err := startAuthenticator(dir)
+	if err != nil {
+		return err
+	}
+	defer authenticator.Close()
+
+	// Enough for the first build of the lab's programs on a slow machine.
+	ctx, cancel := context.WithTimeout(context.Background(), 25*time.Minute)
+	defer cancel()
+	cluster, err = lab.Start(ctx, lab.Options{
+		Log:                os.Stderr,
+		AuditLog:           true,
+		Users:              []lab.User{{Name: proxyUser, Groups: []string{"ops"}}},
+		ExtraAPIServerArgs: func(int) []string { return []string{networkFlag, authenticatorFlag} },
+	})
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, cluster.Close()) }()
+	if err := furnish(ctx); err != nil {
+		return err
+	}
+	m.Run()
+	return nil
+}
+
+// furnish creates what all tests need, including the pod web for them to find.
+func furnish(ctx context.Context) (err error) {
+	upstreams = cluster.Servers[1:]
+	brokerToken, err = cluster.CreateBroker(ctx)
+	return errors.Join(
+		err,
+		cluster.BindGroup(ctx, "ops", "cluster-admin"),
+		cluster.PublishEndpoints(ctx, upstreams[0].Address(), upstreams[1].Address()),
+		cluster.CreatePod(ctx, "web"),
+		os.Symlink(cluster.Paths.Kubectl, filepath.Join(bin, "kubectl")),
+	)
+}
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// eventually calls try until it returns nil.
+func eventually(t *testing.T, try func() error) {
+	t.Helper()
+	tick := time.NewTicker(200 * time.Millisecond)
+	defer tick.Stop()
+	for begin := time.Now(); ; <-tick.C {
+		err := try()
+		if err == nil {
+			return
+		}
+		if time.Since(begin) > patience {
+			t.Fatalf("after %v: %v", patience, err)
+		}
+	}
+}

@@ -1,0 +1,6 @@
+apiVersion: v1
+kind: Pod
+metadata:
+  name: {{ .Values.pod }}
+spec:
+  containers: [{name: main, image: lab}]

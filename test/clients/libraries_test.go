@@ -30,6 +30,8 @@ func TestClientJavaScript(t *testing.T) {
 		check(t, os.Symlink(filepath.Join(dir, "node_modules"), r.path("node_modules")))
 		if r.tls == "" {
 			r.run("kubectl config set-cluster relay " + r.recipe("--insecure-skip-tls-verify"))
+		} else {
+			r.write("relay.kubeconfig", strings.Replace(r.recipe("tokenFile: relay.token"), "tokenFile: relay.token", r.recipe("token-file:"), 1))
 		}
 		r.write("main.mjs", r.recipe("import { KubeConfig")+read(t, "testdata/javascript/watch.js"))
 		r.checkWatcher("node main.mjs")

@@ -49,15 +49,23 @@ func (r *relay) schedule(pod string) {
 	r.create("pods/"+pod+"/binding", binding)
 }
 
-// names lists a resource in the client's namespace.
+// names lists a resource in the client's namespace, without the deleted objects
+// that only wait for a garbage collector, which the lab lacks.
 func (r *relay) names(resource string) (names []string) {
 	r.t.Helper()
 	var list struct {
-		Items []struct{ Metadata struct{ Name string } }
+		Items []struct {
+			Metadata struct {
+				Name       string
+				Finalizers []string
+			}
+		}
 	}
 	check(r.t, cluster.Do(r.t.Context(), http.MethodGet, r.in(resource), nil, &list))
 	for _, item := range list.Items {
-		names = append(names, item.Metadata.Name)
+		if !slices.Contains(item.Metadata.Finalizers, "foregroundDeletion") {
+			names = append(names, item.Metadata.Name)
+		}
 	}
 	return names
 }

@@ -196,12 +196,6 @@ func TestAPanicEndsOneRequest(t *testing.T) {
 			w.Send(relay.Lines("GET " + relay.Pods + "?watch=1 HTTP/1.1\nHost: localhost" + relay.Bearer(relay.CarolToken)))
 			w.Receive("GET")
 		}},
-		{"interim answer", func(t *testing.T) {
-			r.Handle("GET "+relay.Pods+"?watch=1*", fakeapi.Informational(103, fakeapi.Text(200, "fine"), "Link", "</a>; rel=preload"))
-			w := r.Connect("proxy")
-			w.Send(relay.Lines("GET " + relay.Pods + "?watch=1 HTTP/1.1\nHost: localhost" + relay.Bearer(relay.AliceToken)))
-			w.Receive("GET")
-		}},
 		{"tunnel from the API server", func(*testing.T) {
 			w := r.Connect("proxy")
 			w.Send(relay.Lines("GET " + relay.PodExec + " HTTP/1.1\nHost: localhost" + relay.Bearer(relay.AliceToken) + relay.WebSocket))

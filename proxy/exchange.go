@@ -34,6 +34,10 @@ type exchange struct {
 	follow follower // nil: a stream ends with its API server
 	spans  spans
 	record Record // complete at the end
+
+	waiting   *body  // a watch that has nothing to pass on at present: see [park]
+	release   func() // of the gates
+	unblocked func() // what [mode.unblock] has returned
 }
 
 // exchanges saves allocations that cost 5 % of a short request's CPU

@@ -63,20 +63,29 @@ var (
 
 // relay passes on the answers of one API server after the other, as one stream.
 // Its error is that of an API server that broke off the client's answer with its
-// own.
+// own, or errWaiting.
 func (b *body) relay() (lost error) {
 	x := b.x
-	defer func() { b.resp.Body.Close() }() // of the last API server
 	for {
-		began, had := time.Now(), x.result.bytes
-		stop := b.attach()
-		err := b.copyFrames()
-		stop()
+		var err error
+		if b.detach == nil {
+			b.since, b.had, b.detach = time.Now(), x.result.bytes, b.attach()
+			err = b.flush() // the answer's header does not wait for the first event
+		}
+		if err == nil {
+			err = b.copyFrames()
+		}
+		if errors.Is(err, errWaiting) {
+			return err
+		}
+		b.detach()
+		b.detach = nil
 		if err == nil {
 			b.trailers()
 			return nil
 		}
-		served := x.result.bytes > had || time.Since(began) >= resumeEvery
+		began := b.since
+		served := x.result.bytes > b.had || time.Since(began) >= resumeEvery
 		if served && !errors.Is(err, stream.ErrRefused) {
 			b.refusals = 0
 		}
@@ -128,23 +137,30 @@ func (b *body) attach() (release func()) {
 }
 
 // copyFrames passes whole frames on, until the stream is over (nil), the API server
-// is lost, or the stream has to stop.
+// is lost, or the stream has to stop or to wait.
 func (b *body) copyFrames() error {
 	more, _ := b.resp.Body.(ready)
-	small := make([]byte, 256) // a stream that waits for a frame holds no other buffer
-	buf, pooled := small, (*[]byte)(nil)
+	var (
+		small, buf []byte
+		pooled     *[]byte
+	)
+	if _, parks := b.resp.Body.(waker); parks {
+		pooled, _ = smallBuffers.Get().(*[]byte)
+		buf = *pooled
+	} else {
+		small = make([]byte, 256) // a stream that waits in Read holds no other buffer
+		buf = small
+	}
 	defer func() {
 		if pooled != nil {
 			smallBuffers.Put(pooled)
 		}
 	}()
-	if more == nil || !more.Ready() { // the answer's header does not wait for the first event
-		if err := b.flushHeader(); err != nil {
-			return err
-		}
-	}
 	held := 0 // bytes of a frame whose end has not come
 	for {
+		if held == 0 && b.waits() {
+			return errWaiting
+		}
 		n, err := b.fill(buf[held:], more)
 		n += held
 		over := err == io.EOF && (b.slow || b.x.follow.Over(time.Now()))
@@ -169,7 +185,7 @@ func (b *body) copyFrames() error {
 		}
 		whole := b.x.follow.Whole()
 		b.stream.At(whole, b.x.follow.Resumable())
-		if whole && held == 0 && !filled && pooled != nil {
+		if whole && held == 0 && !filled && pooled != nil && small != nil {
 			smallBuffers.Put(pooled)
 			pooled, buf = nil, small
 		}

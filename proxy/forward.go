@@ -15,25 +15,35 @@ import (
 )
 
 // serve takes a request that has passed the gates from its credential to its
-// answer, and records it.
-func (x *exchange) serve() {
+// answer, and records it. If the answer is a watch that waits for its next event,
+// serve returns that, and the exchange goes on: see [park].
+func (x *exchange) serve() (waiting *body) {
 	x.flight.Kind, x.flight.Listener, x.flight.Cluster = x.streamKind(), x.h.o.Owner, x.cluster
 	x.flight.Moves = x.follow != nil
 	x.h.o.Registry.Add(&x.flight)
-	defer x.end() // net/http survives a panic
+	defer func() { // the server survives a panic
+		if waiting == nil {
+			x.end()
+		}
+	}()
 	if x.protocol != "" {
 		// Any answer but 101 is the last on its connection: what the client has
 		// sent after its request may be of the protocol that it asked for.
 		x.w.Header().Set("Connection", "close")
 	}
-	defer x.mode.unblock(x)()
+	x.unblocked = x.mode.unblock(x)
 	if f := x.forward(); f != nil {
 		x.fail(*f)
 	}
+	return x.waiting
 }
 
 // end records the finished request and returns the exchange to its pool.
 func (x *exchange) end() {
+	defer x.release()
+	if x.unblocked != nil {
+		x.unblocked()
+	}
 	x.flight.Done()
 	note(x)
 	for _, o := range slices.Backward(x.h.observers) {
@@ -70,7 +80,11 @@ func (x *exchange) forward() *failure {
 	if f := x.mode.review(x); f != nil {
 		return f
 	}
-	defer x.leave()
+	defer func() {
+		if x.waiting == nil {
+			x.leave()
+		}
+	}()
 	if f := x.reach(x.start); f != nil {
 		return f
 	}
@@ -185,7 +199,7 @@ func (x *exchange) send(c *choice) *failure {
 	case x.protocol != "":
 		x.at.resp, x.at.tunnel, x.at.err = to.Upgrade(ctx, &x.out.request)
 	case x.sharesHTTP2():
-		x.at.resp, x.at.err = x.watch(ctx, to, u)
+		x.at.resp, x.at.err = to.Watch(ctx, &x.out.request)
 	default:
 		x.at.resp, x.at.err = x.do(ctx, to)
 	}

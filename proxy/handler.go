@@ -63,6 +63,7 @@ type Handler struct {
 	draining  atomic.Bool
 	refusals  throttle.Throttle // log lines by credential
 	retired   atomic.Pointer[flight.EndedError]
+	woken     woken
 }
 
 // gates answer a request, and return nil; or they let it pass, as an exchange. release is
@@ -115,8 +116,10 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	// The gates have returned when the exchange begins: what is on their stack would be
 	// held by each stream.
 	if x, release := h.gates(w, r); x != nil {
-		defer release()
-		x.serve()
+		x.release = release
+		if waiting := x.serve(); waiting != nil {
+			park(waiting)
+		}
 	}
 }
 

@@ -5,21 +5,8 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"net/http/httptest"
 	"testing"
 )
-
-// The goroutine that reads the connection may deliver a 1xx response after the attempt
-// is over. It must not touch the exchange.
-func TestLateEarlyHintsAreDropped(t *testing.T) {
-	w := httptest.NewRecorder()
-	h := hints{x: &exchange{w: w, ask: ask{r: httptest.NewRequest(http.MethodGet, "/api", nil)}}}
-	h.end()
-	h.x = nil // as good as: it may serve another request
-	if err := h.pass(http.StatusEarlyHints, nil); err != nil {
-		t.Error(err)
-	}
-}
 
 // net/http writes 100 Continue when the client's body is read for the first time, and
 // the API server sends hints at the same moment.

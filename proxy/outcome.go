@@ -19,7 +19,6 @@ import (
 	"github.com/kuberelay/kuberelay/internal/h1"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 	"github.com/kuberelay/kuberelay/proxy/target"
-	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
 // Observation is what an attempt shows about its upstream's health.
@@ -239,9 +238,6 @@ func certificateError(err error) bool {
 }
 
 func isDial(err error) bool {
-	if _, ok := errors.AsType[upstream.ConnectError](err); ok {
-		return true
-	}
 	var op *net.OpError
 	return errors.As(err, &op) && (op.Op == "dial" || op.Op == "proxyconnect" || op.Op == "socks connect")
 }

@@ -14,7 +14,6 @@ import (
 
 	"github.com/kuberelay/kuberelay/internal/h1"
 	"github.com/kuberelay/kuberelay/proxy/flight"
-	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
 func TestJudgeError(t *testing.T) {
@@ -39,7 +38,6 @@ func TestJudgeError(t *testing.T) {
 		"certificate, HTTP/2":           {nil, badCertificate, verdictCertificate},
 		"refused, HTTP/2":               {nil, dial(syscall.ECONNREFUSED), verdictRefused},
 		"connection lost, HTTP/2":       {nil, errors.New("http2: client connection lost"), verdictLost},
-		"no connection for a watch":     {nil, upstream.ConnectError{Err: syscall.ECONNREFUSED}, verdictRefused},
 		"nothing written":               {nil, at(h1.PhaseWrite, 0, true, false, syscall.EPIPE), verdictNotSent},
 		"idle connection closed":        {nil, at(h1.PhaseHeader, 400, true, false, io.EOF), verdictStale},
 		"idle connection reset":         {nil, at(h1.PhaseWrite, 400, true, false, syscall.ECONNRESET), verdictStale},

@@ -24,14 +24,3 @@ func TestRefusedRequestsAreRecordedDespiteAPanic(t *testing.T) {
 		}
 	})
 }
-
-func TestAWatchBeginsDespiteAPanic(t *testing.T) {
-	s := newStreams(t, 1)
-	planted := plant.At(t, "stream's header")
-	events := s.watch("&resourceVersion=100") // returns when the header is there
-	planted.Await()
-	s.next(events, s.history.Happen("ADDED", "a"))
-	if got := s.resumed(); len(got) != 0 {
-		t.Errorf("resumes: %q", got)
-	}
-}

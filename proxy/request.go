@@ -1,10 +1,7 @@
 package proxy
 
 import (
-	"context"
 	"net/http"
-	"net/http/httptrace"
-	"net/url"
 	"strings"
 
 	"golang.org/x/net/http/httpguts"
@@ -48,26 +45,6 @@ func (x *exchange) prepare(u *upstream.Upstream) {
 func (x *exchange) sharesHTTP2() bool {
 	return x.target.Verb == "watch" && x.out.injected && x.r.Method == http.MethodGet &&
 		x.upload.body == nil && x.out.request.Payload == nil
-}
-
-// watch sends the request over HTTP/2.
-func (x *exchange) watch(ctx context.Context, to *upstream.Connections, u *upstream.Upstream) (*http.Response, error) {
-	path, query, force := strings.Cut(x.out.request.Target, "?")
-	decoded, err := url.PathUnescape(path)
-	if err != nil {
-		decoded = path
-	}
-	request := &http.Request{
-		Method: x.r.Method, Host: x.out.request.Host, Header: x.out.request.Header,
-		URL: &url.URL{
-			Scheme: u.URL.Scheme, Host: u.URL.Host,
-			Path: decoded, RawPath: path, RawQuery: query, ForceQuery: force && query == "",
-		},
-		Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1,
-	}
-	h := hints{x: x}
-	defer h.end()
-	return to.Watch(request.WithContext(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{Got1xxResponse: h.pass})))
 }
 
 // upgradeProtocol returns the protocol to which the client asks to switch, if

@@ -8,18 +8,18 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"golang.org/x/net/http/httpguts"
 
 	"github.com/kuberelay/kuberelay/balancer"
-	"github.com/kuberelay/kuberelay/internal/guard"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 	"github.com/kuberelay/kuberelay/proxy/frame"
 )
 
-// Bodies pass through buffers of three sizes. A watch holds its buffer while
-// it waits, for minutes, and there may be thousands; a long answer is passed
-// on in few large writes.
+// Bodies pass through buffers of three sizes. A stream over HTTP/1.1 holds its
+// buffer while it waits, for minutes, and there may be thousands; a long answer is
+// passed on in few large writes.
 const (
 	smallCopy  = 8 << 10
 	tunnelCopy = 32 << 10
@@ -54,11 +54,6 @@ func (x *exchange) answer() {
 		return
 	}
 	lost := x.respond()
-	if lost != nil {
-		for _, o := range x.h.observers {
-			o.broken(x, lost)
-		}
-	}
 	switch {
 	case x.longRunning:
 	case lost == nil:
@@ -74,7 +69,11 @@ func (x *exchange) answer() {
 // off, and so did the client's connection.
 func (x *exchange) respond() (lost error) {
 	resp, h := x.at.resp, x.w.Header()
-	defer resp.Body.Close()
+	defer func() {
+		if !x.result.streamed { // else proceed closes it
+			resp.Body.Close()
+		}
+	}()
 	copyHeader(h, resp.Header)
 	if !x.mode.redirect(x, h) {
 		clear(h)
@@ -105,11 +104,8 @@ func (x *exchange) respond() (lost error) {
 		return nil
 	}
 	x.result.streamed = true
-	s := body{x: x, resp: resp, control: http.NewResponseController(x.w)}
-	if follows {
-		return s.relay()
-	}
-	return s.pass()
+	b := body{x: x, resp: resp, control: http.NewResponseController(x.w), follows: follows}
+	return b.proceed()
 }
 
 // body is a response's body on its way to the client.
@@ -123,24 +119,59 @@ type body struct {
 	stream *flight.Stream // nil: a short body
 
 	// Of a stream that outlives its API server.
-	slow     bool   // the client took long for the last write
-	refusals int    // ERROR events of API servers that could not go on
-	settled  func() // not nil: lines that the client has are to come again
+	follows  bool
+	since    time.Time // when the present API server's answer began
+	had      int64     // bytes that the client had then
+	detach   func()    // undoes attach; nil: no answer is attached
+	slow     bool      // the client took long for the last write
+	refusals int       // ERROR events of API servers that could not go on
+	settled  func()    // not nil: lines that the client has are to come again
 }
 
 // errClientLeft is the error of a request whose client closed its connection.
 var errClientLeft = errors.New("the client closed the connection")
 
+// proceed passes the body on to its end, or until a watch waits: then it is
+// exchange.waiting, and proceed has to be called again. The error is that of
+// [exchange.respond].
+func (b *body) proceed() (lost error) {
+	x := b.x
+	x.waiting = nil
+	defer func() {
+		if x.waiting == nil {
+			b.resp.Body.Close() // of the last API server
+		}
+	}()
+	if b.follows {
+		lost = b.relay()
+	} else {
+		lost = b.pass()
+	}
+	if errors.Is(lost, errWaiting) {
+		x.waiting = b
+		return nil
+	}
+	if lost != nil {
+		for _, o := range x.h.observers {
+			o.broken(x, lost)
+		}
+	}
+	return lost
+}
+
 // pass passes the body on to its end, and ends the client's answer accordingly.
 func (b *body) pass() (lost error) {
 	x := b.x
-	if x.kind == balancer.Watch {
+	if x.kind != balancer.Watch {
+		x.flight.Streaming(false, nil) // a short body goes on to its end
+	} else if b.stream == nil {
 		b.frames = frame.NewWatch(b.resp.Header.Get("Content-Type"), b.resp.Header.Get("Content-Encoding"))
 		b.streamOf(x, true, false)
-	} else {
-		x.flight.Streaming(false, nil) // a short body goes on to its end
 	}
 	err := b.copy()
+	if errors.Is(err, errWaiting) {
+		return err
+	}
 	if err == nil {
 		b.trailers()
 		return nil
@@ -188,6 +219,9 @@ func (b *body) copy() error {
 		}
 	}
 	for {
+		if watch && b.waits() {
+			return errWaiting
+		}
 		n, err := b.fill(*buf, more)
 		if n > 0 {
 			p := (*buf)[:n]
@@ -246,20 +280,6 @@ func (b *body) flush() error {
 	err := b.control.Flush()
 	if err != nil {
 		b.clientGone = true
-	}
-	return err
-}
-
-var sendingHeader = guard.At("stream's header")
-
-// flushHeader sends a stream's header on a goroutine of its own. net/http needs 4 KiB of
-// stack for that, with which the stack of the caller would double, and stay so for as long
-// as the stream lasts.
-func (b *body) flushHeader() error {
-	err, sent := guard.ErrPanicked, make(chan struct{})
-	sendingHeader.Go(func() { err = b.flush() }, func() { close(sent) })
-	if <-sent; err == guard.ErrPanicked {
-		return b.flush()
 	}
 	return err
 }

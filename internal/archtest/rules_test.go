@@ -41,7 +41,7 @@ var imports = map[string][]string{
 	"proxy/static":   {},
 	"proxy/stream":   {},
 	"proxy/target":   {"balancer"},
-	"proxy/upstream": {"auth", "internal/guard", "internal/h1"},
+	"proxy/upstream": {"auth", "internal/h1", "internal/h2"},
 
 	"balancer":      {"internal/guard"},
 	"health":        {"internal/guard", "internal/pulse"},
@@ -84,6 +84,7 @@ var imports = map[string][]string{
 	"internal/guard":               {},
 	"internal/testing/plant":       {"internal/guard"},
 	"internal/h1":                  {"internal/guard"},
+	"internal/h2":                  {"internal/guard"},
 	"internal/joined":              {},
 	"internal/latest":              {"internal/guard", "internal/pulse"},
 	"internal/testing/leaktest":    {},

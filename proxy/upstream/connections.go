@@ -10,52 +10,26 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/internal/h1"
-)
-
-// Pings find a watch connection on which the peer has gone silent: 5 s
-// without a frame, then 5 s without an answer.
-const (
-	watchPingAfter   = 5 * time.Second
-	watchPingTimeout = 5 * time.Second
-
-	// watchBuffer is how many bytes of a watch wait here for a client that does
-	// not read them. The API server keeps the rest, and ends the watch.
-	watchBuffer = 256 << 10
-	watchIdle   = 50 * time.Second // below the API server's 90 s
+	"github.com/kuberelay/kuberelay/internal/h2"
 )
 
 // Connections are those to one API server that use one client certificate, or
 // none: HTTP/1.1 for short requests and upgrades, HTTP/2 for watches, which share
 // a few connections.
 type Connections struct {
-	http1 *h1.Transport
-	http2 *http.Transport
+	http1     *h1.Transport
+	http2     *h2.Transport
+	connector *connector // of http2
 
 	used atomic.Int64 // Unix seconds of the last look-up; kept for certificates only
 }
 
 func newConnections(o *Options, tlsConfig *tls.Config, patient func() bool) *Connections {
-	watches := &connector{dial: o.Dial, patient: patient}
-	if tlsConfig != nil {
-		watches.tls = tlsConfig.Clone()
-		watches.tls.NextProtos = []string{"h2", "http/1.1"}
-		if watches.tls.ServerName == "" {
-			watches.tls.ServerName = o.URL.Hostname()
-		}
-	}
+	watches := newConnector(o, tlsConfig, patient)
 	return &Connections{
-		http1: h1.New(h1.Options{Address: HostPort(o.URL), TLS: tlsConfig, Dial: o.Dial, Patient: patient}),
-		http2: &http.Transport{
-			DialContext:        sheltered(watches.plain),
-			DialTLSContext:     sheltered(watches.secure),
-			IdleConnTimeout:    watchIdle,
-			DisableCompression: true,
-			ForceAttemptHTTP2:  true,
-			HTTP2: &http.HTTP2Config{
-				SendPingTimeout: watchPingAfter, PingTimeout: watchPingTimeout,
-				MaxReceiveBufferPerStream: watchBuffer,
-			},
-		},
+		http1:     h1.New(h1.Options{Address: HostPort(o.URL), TLS: tlsConfig, Dial: o.Dial, Patient: patient}),
+		http2:     h2.New(watches.connect),
+		connector: watches,
 	}
 }
 
@@ -81,22 +55,19 @@ func (c *Connections) Upgrade(ctx context.Context, r *h1.Request) (*http.Respons
 	return c.http1.Upgrade(ctx, r)
 }
 
-// Watch sends the request of a watch, over HTTP/2 where the server speaks it.
-func (c *Connections) Watch(r *http.Request) (*http.Response, error) { return c.http2.RoundTrip(r) }
-
 func (c *Connections) closeIdle() {
 	c.http1.CloseIdle()
-	c.http2.CloseIdleConnections()
+	c.http2.CloseIdle()
 }
 
 func (c *Connections) closeConnections() {
 	c.http1.CloseConnections()
-	c.http2.CloseIdleConnections()
+	c.http2.CloseIdle()
 }
 
 func (c *Connections) close() {
 	c.http1.Close()
-	c.http2.CloseIdleConnections()
+	c.http2.Close()
 }
 
 // Connections of a certificate unused for this long are closed when another

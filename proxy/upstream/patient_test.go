@@ -34,11 +34,7 @@ func TestHandshakesMayTakeLongerWhereNothingIsBetter(t *testing.T) {
 			return err
 		},
 		"watch": func(u *Upstream, ctx context.Context) error {
-			req, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://u:6443/api/v1/pods?watch=1", nil)
-			if err != nil {
-				return err
-			}
-			resp, err := u.Own().Watch(req)
+			resp, err := u.Own().Watch(ctx, &h1.Request{Method: http.MethodGet, Target: "/api/v1/pods?watch=1", Host: "u:6443"})
 			if err == nil {
 				resp.Body.Close()
 			}

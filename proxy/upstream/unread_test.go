@@ -53,11 +53,7 @@ func TestAWatchThatNobodyReadsIsBounded(t *testing.T) {
 	}
 	u := New(Options{Cluster: "c", ID: at.Host, URL: at, TLS: &tls.Config{RootCAs: roots}, Dial: h1.NewDialer().DialContext})
 	defer u.Close()
-	r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, s.URL, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	response, err := u.For(new(auth.Lease)).Watch(r)
+	response, err := u.For(new(auth.Lease)).Watch(t.Context(), &h1.Request{Method: http.MethodGet, Target: "/api/v1/pods?watch=1", Host: "u:6443"})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -45,15 +45,11 @@ func TestWatchConnectionsAreDialedWithinTheLimits(t *testing.T) {
 				u := New(Options{ID: "u", URL: &url.URL{Scheme: "https", Host: "u:6443"}, TLS: &tls.Config{ServerName: "u"}, Dial: dial})
 				defer u.Close()
 				begun := time.Now()
-				req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "https://u:6443/api/v1/pods?watch=1", nil)
-				if err != nil {
-					t.Fatal(err)
-				}
-				_, err = u.Own().Watch(req)
+				_, err := u.Own().Watch(t.Context(), &h1.Request{Method: http.MethodGet, Target: "/api/v1/pods?watch=1", Host: "u:6443"})
 				if took := time.Since(begun); err == nil || took > h1.DefaultDialTimeout+h1.DefaultHandshakeTimeout {
 					t.Fatalf("%v after %v", err, took)
 				}
-				if _, unsent := errors.AsType[ConnectError](err); !unsent {
+				if failed, ok := errors.AsType[*h1.Error](err); !ok || !failed.NothingWritten() {
 					t.Errorf("%v does not say that nothing was sent", err)
 				}
 			})

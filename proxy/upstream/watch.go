@@ -1,0 +1,97 @@
+package upstream
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"net"
+	"net/http"
+	"sync/atomic"
+	"time"
+
+	"github.com/kuberelay/kuberelay/internal/h1"
+	"github.com/kuberelay/kuberelay/internal/h2"
+)
+
+// Watch sends the request of a watch, a GET without a body. Where the server speaks
+// HTTP/2, the response's body is an [*h2.Body].
+func (c *Connections) Watch(ctx context.Context, r *h1.Request) (*http.Response, error) {
+	if !c.connector.offersHTTP2() {
+		return c.http1.Do(ctx, r)
+	}
+	resp, err := c.http2.Get(ctx, &h2.Request{Target: r.Target, Host: r.Host, Header: r.Header, Interim: r.Interim})
+	switch {
+	case errors.Is(err, errNoHTTP2):
+		return c.http1.Do(ctx, r)
+	case errors.Is(err, h2.ErrRequest):
+		return nil, c.connector.unsent(h1.PhaseRequest, err)
+	case errors.Is(err, h2.ErrRefused):
+		return nil, c.connector.unsent(h1.PhaseWrite, err)
+	}
+	return resp, err
+}
+
+// connector opens the connections of the HTTP/2 transport, with the limits and the
+// errors that package h1 has for its own.
+type connector struct {
+	address string
+	dial    h1.DialFunc
+	tls     *tls.Config // nil for an http:// server
+	patient func() bool // see [h1.Options]
+
+	declined atomic.Pointer[time.Time] // when the server last chose HTTP/1.1
+}
+
+func newConnector(o *Options, tlsConfig *tls.Config, patient func() bool) *connector {
+	c := &connector{address: HostPort(o.URL), dial: o.Dial, tls: tlsConfig.Clone(), patient: patient}
+	if c.tls != nil {
+		c.tls.NextProtos = []string{"h2", "http/1.1"}
+		if c.tls.ServerName == "" {
+			c.tls.ServerName = o.URL.Hostname()
+		}
+	}
+	return c
+}
+
+// offerAgain is how long a server that has declined HTTP/2 is not asked again: each
+// offer costs a handshake.
+const offerAgain = time.Minute
+
+var errNoHTTP2 = errors.New("the server does not speak HTTP/2")
+
+func (c *connector) offersHTTP2() bool {
+	declined := c.declined.Load()
+	return c.tls != nil && (declined == nil || time.Since(*declined) >= offerAgain)
+}
+
+// connect opens a TLS connection on which the server has chosen HTTP/2.
+func (c *connector) connect(ctx context.Context) (net.Conn, error) {
+	dialing, cancel := context.WithTimeout(ctx, h1.DefaultDialTimeout)
+	defer cancel()
+	conn, err := c.dial(dialing, "tcp", c.address)
+	if err != nil {
+		return nil, c.unsent(h1.PhaseDial, err)
+	}
+	limit := h1.DefaultHandshakeTimeout
+	if c.patient() {
+		limit = h1.PatientHandshakeTimeout
+	}
+	ctx, cancel = context.WithTimeout(ctx, limit)
+	defer cancel()
+	secure := tls.Client(conn, c.tls)
+	if err := secure.HandshakeContext(ctx); err != nil {
+		conn.Close()
+		return nil, c.unsent(h1.PhaseHandshake, err)
+	}
+	if secure.ConnectionState().NegotiatedProtocol != "h2" {
+		conn.Close()
+		c.declined.Store(new(time.Now()))
+		return nil, errNoHTTP2
+	}
+	return secure, nil
+}
+
+// unsent is the error of a request of which the server has processed nothing.
+func (c *connector) unsent(phase h1.Phase, err error) error {
+	return &h1.Error{Phase: phase, Addr: c.address, Err: err}
+}

@@ -3,11 +3,14 @@ package upstream
 import (
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"io"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"net/url"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -54,5 +57,41 @@ func TestWatchConnectionsAreDialedWithinTheLimits(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+func TestWatchesUseHTTP1WhereTheServerHasNoHTTP2(t *testing.T) {
+	s := httptest.NewTLSServer(http.NotFoundHandler())
+	defer s.Close()
+	roots := x509.NewCertPool()
+	roots.AddCert(s.Certificate())
+	var dials atomic.Int32
+	u := New(Options{
+		URL: &url.URL{Scheme: "https", Host: s.Listener.Addr().String()}, TLS: &tls.Config{RootCAs: roots},
+		Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
+			dials.Add(1)
+			return new(net.Dialer).DialContext(ctx, network, address)
+		},
+	})
+	defer u.Close()
+	u.SetPatient(true)
+	for range 3 {
+		resp, err := u.Own().Watch(t.Context(), &h1.Request{Method: http.MethodGet, Target: "/", Host: "u", Close: true})
+		if err != nil {
+			t.Fatal(err)
+		}
+		resp.Body.Close()
+	}
+	if n := dials.Load(); n != 4 {
+		t.Errorf("%d connections, want one for each watch and one with the offer of HTTP/2", n)
+	}
+}
+
+func TestAnInvalidWatchIsNotTheServersFault(t *testing.T) {
+	u := New(Options{URL: &url.URL{Scheme: "https", Host: "u"}, TLS: &tls.Config{}})
+	defer u.Close()
+	_, err := u.Own().Watch(t.Context(), &h1.Request{Method: http.MethodGet, Target: "/a b", Host: "u"})
+	if failed, ok := errors.AsType[*h1.Error](err); !ok || failed.Phase != h1.PhaseRequest {
+		t.Errorf("error %v, want one about the request", err)
 	}
 }

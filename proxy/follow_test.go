@@ -23,6 +23,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/internal/apigroups"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
@@ -77,6 +78,11 @@ func (s *streams) held() (n int) {
 	return n
 }
 
+// bearer has a token: without a credential, watches do not use HTTP/2.
+type bearer struct{ anonymous }
+
+func (bearer) Lease(context.Context) (*auth.Lease, error) { return auth.CallerLease("token"), nil }
+
 func newStreams(t testing.TB, servers int) *streams {
 	t.Helper()
 	s := &streams{t: t, history: fakeapi.NewHistory(t)}
@@ -102,7 +108,7 @@ func newStreams(t testing.TB, servers int) *streams {
 	pool.Set(members)
 	t.Cleanup(func() { pool.Set(nil) })
 	s.cluster = &Cluster{
-		Name: "test", Pool: pool, Credentials: anonymous{}, Groups: apigroups.New(),
+		Name: "test", Pool: pool, Credentials: bearer{}, Groups: apigroups.New(),
 		Resume: func() bool { return true },
 		Hooks: Hooks{Resumed: func(result, reason string, gap time.Duration) {
 			s.mu.Lock()

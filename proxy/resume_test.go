@@ -143,6 +143,7 @@ func (s *streams) answerOnce(f func(http.ResponseWriter)) {
 // TestServersThatBreakOffAllWatchesAreAskedWithPauses: each of them accepts the watch first.
 func TestServersThatBreakOffAllWatchesAreAskedWithPauses(t *testing.T) {
 	s := newStreams(t, 2)
+	s.cluster.Credentials = anonymous{} // for HTTP/1.1, where a handler can break off
 	events := s.watch("&resourceVersion=100")
 	s.next(events, s.history.Happen("ADDED", "a"))
 	asked := make(chan time.Time, 3)

@@ -53,7 +53,11 @@ func (w *world) startAPIServer(n int) *apiServer {
 	}
 	var l net.Listener = s.host
 	if !w.Single {
-		l = tls.NewListener(l, authority().server())
+		config := authority().server()
+		if n != 1 { // watches move between the protocols
+			config.NextProtos = []string{"h2", "http/1.1"}
+		}
+		l = tls.NewListener(l, config)
 	}
 	w.work.Go(func() { _ = s.http.Serve(l) })
 	return s

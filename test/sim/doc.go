@@ -22,5 +22,5 @@
 // and on what the delay is for.
 //
 // Not simulated are clocks that jump (package testing/synctest has only one, which does not),
-// HTTP/2 to the API servers, and upgrades.
+// and upgrades.
 package sim

@@ -162,10 +162,7 @@ func (b *builder) listeners() error {
 		l := b.old.listener(c, b.next.listeners)
 		kept := l != nil
 		if !kept {
-			var err error
-			if l, err = b.newListener(c); err != nil {
-				return err
-			}
+			l = b.newListener(c)
 			b.undo.add("listener "+c.Name, l.Close)
 		}
 		s, err := b.newService(b.next, c, l)

@@ -164,13 +164,6 @@ func TestAPanicEndsOneRequest(t *testing.T) {
 			}
 		}},
 		{"connection's peer", func(t *testing.T) { r.Connect("proxy").Ended() }},
-		{"connection's state", func(t *testing.T) {
-			w := r.Connect("proxy")
-			w.Send(ask)
-			if got := w.Receive("GET"); got.Code != 200 {
-				t.Errorf("answer %d", got.Code)
-			}
-		}},
 		{"connection's requests", func(t *testing.T) {
 			w := r.Connect("proxy")
 			w.Send(ask)

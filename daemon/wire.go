@@ -304,7 +304,7 @@ func termsOf(g *generation, c *config.Grant, policies map[string]*policy.Policy)
 	return t, nil
 }
 
-func (w wiring) newListener(c config.Listener) (*frontend.Listener, error) {
+func (w wiring) newListener(c config.Listener) *frontend.Listener {
 	return frontend.New(c, frontend.Options{Log: w.d.log, Inherited: w.d.options.Inherited, Full: proxy.AnswerFull, Failed: w.d.fail})
 }
 

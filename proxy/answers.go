@@ -82,8 +82,7 @@ func (x *exchange) fail(f failure) {
 	x.result.failure.cause, x.result.failure.refused = f.cause, f.refused
 	if !x.clientLeft() {
 		x.result.code, x.result.failure.answer = f.answer.code, f.answer
-	} // else, without an answer, net/http would send 200
-	x.upload.announceRest(x.w.Header(), true)
+	} // else, without an answer, the server would send 200
 	f.answer.write(x.w, x.auditID)
 }
 

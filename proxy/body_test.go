@@ -3,44 +3,45 @@ package proxy
 import (
 	"bufio"
 	"bytes"
+	"context"
 	"fmt"
 	"io"
-	"log"
 	"net"
 	"net/http"
-	"net/http/httptest"
 	"strings"
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/kuberelay/kuberelay/internal/h1"
 )
 
-// serverFor serves a handler with net/http, whose log must stay empty: a panic
-// that it survives stands there.
-func serverFor(t *testing.T, h http.Handler) *httptest.Server {
-	s := httptest.NewUnstartedServer(h)
-	var mu sync.Mutex
-	var said bytes.Buffer
-	s.Config.ErrorLog = log.New(writerFunc(func(p []byte) (int, error) {
-		mu.Lock()
-		defer mu.Unlock()
-		return said.Write(p)
-	}), "", 0)
-	s.Start()
-	t.Cleanup(func() {
-		s.Close()
-		mu.Lock()
-		defer mu.Unlock()
-		if said.Len() > 0 {
-			t.Errorf("net/http says: %.2000s", said.String())
-		}
-	})
-	return s
+// front is where a handler is served.
+type front struct {
+	Listener net.Listener
+	URL      string
 }
 
-type writerFunc func(p []byte) (int, error)
-
-func (f writerFunc) Write(p []byte) (int, error) { return f(p) }
+// serverFor serves a handler as a listener does.
+func serverFor(t testing.TB, h http.Handler) front {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := &h1.Server{Handler: h, HeadTimeout: time.Minute, IdleTimeout: time.Minute}
+	var serving sync.WaitGroup
+	serving.Go(func() { _ = s.Serve(l) })
+	t.Cleanup(func() {
+		l.Close()
+		serving.Wait()
+		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+		defer cancel()
+		if err := s.Shutdown(ctx); err != nil {
+			t.Errorf("a request does not end: %v", err)
+		}
+	})
+	return front{l, "http://" + l.Addr().String()}
+}
 
 // eager answers requests before their bodies are read, which it then does not
 // do: as an API server refuses what a user may not do.
@@ -74,7 +75,7 @@ func handlerAt(t *testing.T, serve func(net.Conn)) http.Handler {
 }
 
 // The API server answers before the body's end. Clients get that answer whatever they
-// do, on as few connections as possible, and only net/http reads the connection.
+// do, on as few connections as possible.
 func TestEarlyAnswersReachTheirClients(t *testing.T) {
 	s := serverFor(t, handlerAt(t, eager(forbidden)))
 	var clients sync.WaitGroup

@@ -32,7 +32,7 @@ func brokenBy(cause, err error) error {
 // clientLeft reports whether the client has closed the connection, or its side of
 // it.
 func (x *exchange) clientLeft() bool {
-	return !x.upload.interrupted && x.r.Context().Err() != nil && flight.Ended(x.r.Context()) == nil
+	return x.r.Context().Err() != nil && flight.Ended(x.r.Context()) == nil
 }
 
 // closeReason returns who ended the exchange before its own end; "": nobody.

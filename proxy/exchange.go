@@ -65,12 +65,9 @@ type outgoing struct {
 // upload is the body of the client's request. It may still be arriving when the
 // answer is there.
 type upload struct {
-	w           http.ResponseWriter
-	r           *http.Request
-	body        *replay.Body // nil: none, or it was short and is in outgoing
-	continued   bool         // kuberelay has sent 100 Continue: see interim
-	last        bool         // the connection ends after the answer: see announceRest
-	interrupted bool         // kuberelay stopped reading, which ended the request's context
+	w    http.ResponseWriter
+	r    *http.Request
+	body *replay.Body // nil: none, or it was short and is in outgoing
 }
 
 // rewindable reports whether another attempt can send the whole body.

@@ -10,7 +10,6 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"net/http/httptest"
 	"net/url"
 	"runtime"
 	"strconv"
@@ -111,9 +110,7 @@ func newStreams(t testing.TB, servers int) *streams {
 		}},
 	}
 	s.handler = NewHandler(Options{Listener: "proxy", Registry: &s.registry, Recorder: forgetful{}, APIPrefix: "/", Cluster: s.cluster})
-	listener := httptest.NewServer(s.handler)
-	t.Cleanup(listener.Close)
-	s.url = listener.URL
+	s.url = serverFor(t, s.handler).URL
 	return s
 }
 

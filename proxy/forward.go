@@ -39,7 +39,6 @@ func (x *exchange) end() {
 	for _, o := range slices.Backward(x.h.observers) {
 		o.end(x, &x.record)
 	}
-	x.upload.settleRest()
 	*x = exchange{}
 	exchanges.Put(x)
 }

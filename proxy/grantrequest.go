@@ -121,8 +121,12 @@ func (v *visit) grants(escaped string) {
 	v.reply(state)
 }
 
+// grantRequestTime is how long a client may take to send the body of a request for a grant.
+const grantRequestTime = 5 * time.Second
+
 // read decodes a request for a grant.
 func (v *visit) read(into *GrantRequest) *answer {
+	_ = http.NewResponseController(v.w).SetReadDeadline(time.Now().Add(grantRequestTime)) // it ends with the body
 	d := json.NewDecoder(http.MaxBytesReader(v.w, v.r.Body, maxGrantRequest))
 	d.DisallowUnknownFields()
 	err := d.Decode(into)

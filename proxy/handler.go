@@ -107,11 +107,6 @@ func (h *Handler) Retire(why *flight.EndedError) { h.retired.Store(why) }
 
 // ServeHTTP is the data path of one request.
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if r.ContentLength != 0 {
-		// net/http waits for the end of a body that no handler reads, such as a refused
-		// request's, and would wait for ever. For the others see readBody.
-		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(restTime))
-	}
 	// The gates have returned when the exchange begins: what is on their stack would be
 	// held by each stream.
 	if x, release := h.gates(w, r); x != nil {

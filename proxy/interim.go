@@ -15,13 +15,6 @@ func (x *exchange) interim(code int, header http.Header) {
 		return
 	}
 	h := x.w.Header()
-	if x.upload.body != nil && !x.upload.continued && x.r.Header.Get("Expect") != "" {
-		// The first read of such a body writes 100 Continue on the goroutine that
-		// sends the body, and only a 100 that is written here waits for that. After
-		// it, reads write none.
-		x.upload.continued = true
-		x.w.WriteHeader(http.StatusContinue)
-	}
 	copyHeader(h, header)
 	x.w.WriteHeader(code)
 	clear(h)

@@ -94,7 +94,6 @@ func (x *exchange) respond() (lost error) {
 	if follows {
 		delete(h, "Content-Length") // of what the API server sends
 	}
-	x.upload.announceRest(h, resp.ContentLength >= 0 || x.r.Method == http.MethodHead)
 	x.result.code = resp.StatusCode
 	x.w.WriteHeader(resp.StatusCode)
 	for _, o := range x.h.observers {

@@ -65,7 +65,7 @@ func (b *body) finish(err, cause error, whole bool) (lost error) {
 	}
 	x.result.brokenBy = brokenBy(cause, err)
 	b.abort()
-	if b.clientGone || !x.upload.interrupted && x.r.Context().Err() != nil {
+	if b.clientGone || x.r.Context().Err() != nil {
 		err = nil // the client is the reason, not the upstream
 	}
 	return err

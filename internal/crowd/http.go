@@ -33,7 +33,11 @@ func (c *Crowd) Handler(h, full http.Handler) http.Handler {
 		if !m.begin() {
 			return // just closed to make room
 		}
-		defer func() { m.end(w.Header().Get("Connection") == "close") }()
+		if outlasting, ok := w.(interface{ AtEnd(func(last bool)) }); ok {
+			outlasting.AtEnd(m.end) // its answers may go on after h has returned
+		} else {
+			defer func() { m.end(w.Header().Get("Connection") == "close") }()
+		}
 		if c.busy.Load() > c.limit.Load() {
 			c.refuse(Busy, m.group.peer)
 			w.Header().Set("Connection", "close")

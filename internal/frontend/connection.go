@@ -9,7 +9,6 @@ import (
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/crowd"
-	"github.com/kuberelay/kuberelay/internal/framing"
 	"github.com/kuberelay/kuberelay/internal/peer"
 )
 
@@ -47,8 +46,8 @@ func (l *Listener) identified(ctx context.Context, c net.Conn) context.Context {
 		Loopback:    p.Loopback || !p.Unix && l.host.has(c.RemoteAddr()),
 		Revocations: &l.revocations,
 	}}
-	if secure, ok := c.(*framing.Secure); ok {
-		if m, ok := secure.TLS().NetConn().(*marked); ok {
+	if secure, ok := c.(*tls.Conn); ok {
+		if m, ok := secure.NetConn().(*marked); ok {
 			known.authority = m.authority
 		}
 	}
@@ -75,15 +74,12 @@ type marked struct {
 func (m *marked) NetConn() net.Conn { return m.Conn }
 
 // prepare puts an accepted connection below TLS, if that is configured, with the
-// current certificate, and watches the framing of its requests.
+// current certificate.
 func (l *Listener) prepare(c net.Conn) net.Conn {
 	s := l.service.Load()
 	if s.Certificates == nil {
-		return framing.New(c)
+		return c
 	}
 	current := s.Certificates.current.Load()
-	secure := tls.Server(&marked{c, current.authority}, current.config)
-	return framing.NewSecure(secure, headTimeout, func(err error) {
-		l.server.ErrorLog.Printf("%s from %s: %v", handshakeError, c.RemoteAddr(), err)
-	})
+	return tls.Server(&marked{c, current.authority}, current.config)
 }

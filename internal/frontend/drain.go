@@ -20,15 +20,11 @@ func (l *Listener) Drain() { l.service.Load().Drain() }
 // that ctx has ended. Tunnels no longer belong to the listener, and go on.
 func (l *Listener) Shutdown(ctx context.Context) error {
 	l.accepting.Wait()
-	l.server.SetKeepAlivesEnabled(false) // closes the idle connections
-	l.inUse.await(ctx)
 	return l.server.Shutdown(ctx)
 }
 
 // CloseConnections closes what is left after [Listener.Shutdown].
-func (l *Listener) CloseConnections() {
-	_ = l.server.Close() // the error is about the sockets, which are closed already
-}
+func (l *Listener) CloseConnections() { l.server.Close() }
 
 // Retire closes the sockets, and gives requests the grace time to finish. It returns at
 // once.

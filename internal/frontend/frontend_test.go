@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -75,16 +76,12 @@ func start(t testing.TB, c config.Listener) *front {
 	t.Helper()
 	core, logs := observer.New(zap.DebugLevel)
 	f := &front{t: t, logs: logs}
-	var err error
-	f.Listener, err = New(c, Options{
+	f.Listener = New(c, Options{
 		Log: zap.New(core), Failed: func(err error) { t.Errorf("the listener has failed: %v", err) },
 		Full: func(w http.ResponseWriter, limit int) {
 			http.Error(w, fmt.Sprint("limit ", limit), http.StatusServiceUnavailable)
 		},
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
 	if err := f.Update(f.service(c)); err != nil {
 		t.Fatal(err)
 	}
@@ -254,9 +251,9 @@ func TestAFailedHandshakeIsNoError(t *testing.T) {
 	if _, err := f.client(&tls.Config{}).Get("https://test"); err == nil {
 		t.Fatal("the client accepts an unknown authority")
 	}
-	f.server.ErrorLog.Print("no file descriptors left")
+	f.server.AcceptFailed(errors.New("no file descriptors left"))
 	lines := f.logs.FilterLevelExact(zap.ErrorLevel).All()
-	if len(lines) != 1 || lines[0].Message != "no file descriptors left" {
+	if len(lines) != 1 || lines[0].ContextMap()["error"] != "no file descriptors left" {
 		t.Errorf("errors %v", lines)
 	}
 }
@@ -313,10 +310,7 @@ func TestAListenerWithoutRoom(t *testing.T) {
 
 func TestAnAddressThatMustNotBeServed(t *testing.T) {
 	c := listener("0.0.0.0:0", config.Shared)
-	l, err := New(c, Options{Log: zap.NewNop()})
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := New(c, Options{Log: zap.NewNop()})
 	if err := l.Update(&Service{Config: c}); err != nil {
 		t.Fatal(err)
 	}

@@ -76,10 +76,7 @@ func TestAHeadThatNeverEndsIsClosed(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := listener("127.0.0.1:0", config.Shared)
-				l, err := New(c, Options{Log: zap.NewNop(), Failed: func(err error) { t.Error(err) }})
-				if err != nil {
-					t.Fatal(err)
-				}
+				l := New(c, Options{Log: zap.NewNop(), Failed: func(err error) { t.Error(err) }})
 				if err := l.Update(&Service{Config: c, Handler: http.NotFoundHandler()}); err != nil {
 					t.Fatal(err)
 				}

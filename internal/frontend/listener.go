@@ -22,6 +22,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/crl"
 	"github.com/kuberelay/kuberelay/internal/crowd"
 	"github.com/kuberelay/kuberelay/internal/guard"
+	"github.com/kuberelay/kuberelay/internal/h1"
 	"github.com/kuberelay/kuberelay/internal/listen"
 	"github.com/kuberelay/kuberelay/internal/throttle"
 )
@@ -45,10 +46,9 @@ type Listener struct {
 	log     *zap.Logger
 	address string
 	service atomic.Pointer[Service] // set before Open
-	server  *http.Server
+	server  *h1.Server
 	sockets []net.Listener // set by Open
 	crowd   *crowd.Crowd   // the connections, and how many there may be
-	inUse   inUse          // those on which a request is in progress
 	host    hostAddresses
 
 	revocations atomic.Pointer[crl.Lists] // in force for clients' certificates; nil: there are none
@@ -68,26 +68,24 @@ const (
 )
 
 // New prepares a listener. [Listener.Update] has to follow.
-func New(c config.Listener, o Options) (*Listener, error) {
-	errorLog, err := serverLog(o.Log)
-	if err != nil {
-		return nil, err
-	}
+func New(c config.Listener, o Options) *Listener {
 	l := &Listener{options: o, log: o.Log, address: c.Address, refusals: throttle.Throttle{Max: maxRefusals}}
 	l.crowd = crowd.New(crowd.Room(1), l.refused)
 	full := func(w http.ResponseWriter, _ *http.Request) { o.Full(w, l.crowd.Limit()) }
-	l.server = &http.Server{
-		Handler:           answering.Handler(l.crowd.Handler(http.HandlerFunc(l.serve), http.HandlerFunc(full))),
-		MaxHeaderBytes:    c.MaxHeaderBytes,
-		ReadHeaderTimeout: headTimeout,
-		IdleTimeout:       idleTimeout,
-		ErrorLog:          errorLog,
-		ConnContext:       l.connected,
-		ConnState:         func(c net.Conn, s http.ConnState) { noting.Do(func() { l.inUse.note(c, s) }) },
-		// OPTIONS * is a request like any other.
-		DisableGeneralOptionsHandler: true,
+	l.server = &h1.Server{
+		Handler:        answering.Handler(l.crowd.Handler(http.HandlerFunc(l.serve), http.HandlerFunc(full))),
+		MaxHeaderBytes: c.MaxHeaderBytes,
+		HeadTimeout:    headTimeout,
+		IdleTimeout:    idleTimeout,
+		ConnContext:    l.connected,
+		AcceptFailed: func(err error) {
+			l.log.Error("cannot accept a connection: trying again", zap.String("listener", l.Config().Name), zap.Error(err))
+		},
+		HandshakeFailed: func(client net.Addr, err error) { // anyone can cause that
+			l.log.Debug("TLS handshake error", zap.Stringer("peer", client), zap.Error(err))
+		},
 	}
-	return l, nil
+	return l
 }
 
 // Config is the configuration of what is served at present.
@@ -139,7 +137,6 @@ var (
 	retiring      = guard.At("retired listener")
 	lookingUpPeer = guard.At("connection's peer")
 	answering     = guard.At("request")
-	noting        = guard.At("connection's state")
 )
 
 // Serve answers the connections of an opened listener on goroutines of their own,
@@ -153,7 +150,7 @@ func (l *Listener) Serve(ctx context.Context, work *sync.WaitGroup) {
 		l.accepting.Add(1)
 		serving.Loop(ctx, work, func() {
 			err := l.server.Serve(accepting.Listener(listen.Prepared(l.crowd.Listen(socket), l.prepare)))
-			if !errors.Is(err, http.ErrServerClosed) && !errors.Is(err, net.ErrClosed) { // Close causes both
+			if !errors.Is(err, net.ErrClosed) { // by Close
 				l.options.Failed(fmt.Errorf("listener %s: %w", l.Config().Name, err))
 			}
 		}, l.accepting.Done)

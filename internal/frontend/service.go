@@ -5,9 +5,9 @@ import (
 	"net/http"
 	"os"
 	"slices"
+	"strings"
 
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/framing"
 )
 
 // Service is what is served at an address. It is immutable. All fields are required,
@@ -54,8 +54,8 @@ func (l *Listener) Handler() http.Handler { return l.service.Load().Handler }
 // serve hands a request to the current service.
 func (l *Listener) serve(w http.ResponseWriter, r *http.Request) {
 	s := l.service.Load()
-	if offers := r.Header["Upgrade"]; len(offers) > 0 && slices.ContainsFunc(offers, framing.Tunnels) {
-		w.Header().Set("Connection", "close") // of any answer but 101: see framing.Tunnels
+	if slices.ContainsFunc(r.Header["Upgrade"], tunnels) {
+		w.Header().Set("Connection", "close") // of any answer but 101
 	}
 	if s.Config.Mode == config.Single && r.Method == http.MethodOptions && r.RequestURI == "*" {
 		w.Header().Set("Content-Length", "0") // net/http's answer, and so kubectl proxy's
@@ -71,6 +71,13 @@ func (l *Listener) serve(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Connection", "close")
 	}
 	s.Handler.ServeHTTP(w, r)
+}
+
+// tunnels reports whether the value of an Upgrade field offers a protocol that may turn
+// the connection into a tunnel. What follows such a request may be of that protocol.
+func tunnels(upgrade string) bool {
+	upgrade = strings.ToLower(upgrade)
+	return strings.Contains(upgrade, "websocket") || strings.Contains(upgrade, "spdy")
 }
 
 // Stale reports whether a request's client certificate was verified with an authority

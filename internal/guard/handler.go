@@ -7,19 +7,13 @@ import "net/http"
 // would do the same, but only log the panic. [http.ErrAbortHandler] passes as
 // it is.
 func (p *Place) Serve(h http.Handler, w http.ResponseWriter, r *http.Request) {
-	aborted := false
-	returned := p.Do(func() {
-		defer func() {
-			// Compared as net/http does. Any other value is handled by Do.
-			if value := recover(); value == http.ErrAbortHandler {
-				aborted = true
-			} else if value != nil {
-				panic(value)
-			}
-		}()
+	returned := false
+	p.Do(func() {
+		defer Aborted()
 		h.ServeHTTP(w, r)
+		returned = true
 	})
-	if aborted || !returned {
+	if !returned {
 		panic(http.ErrAbortHandler)
 	}
 }
@@ -27,4 +21,12 @@ func (p *Place) Serve(h http.Handler, w http.ResponseWriter, r *http.Request) {
 // Handler returns h wrapped in [Place.Serve].
 func (p *Place) Handler(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { p.Serve(h, w, r) })
+}
+
+// Aborted, when deferred, ends a panic with [http.ErrAbortHandler], which is not a bug.
+// Any other one goes on.
+func Aborted() {
+	if value := recover(); value != nil && value != http.ErrAbortHandler { // compared as net/http does
+		panic(value)
+	}
 }

@@ -11,6 +11,9 @@ const (
 	// maxChunkLine bounds a chunk's size line with its extensions, which are
 	// ignored.
 	maxChunkLine = 1 << 10
+	// maxChunkExcess bounds what all size lines have beyond 16 bytes each and twice their
+	// data, as net/http does (CVE-2023-39326).
+	maxChunkExcess = 16 << 10
 	// maxTrailer bounds the fields after a body, as net/http does.
 	maxTrailer = 4 << 10
 )
@@ -29,6 +32,7 @@ const (
 type chunkReader struct {
 	stage   chunkStage
 	left    int64 // of the current chunk's data
+	excess  int64 // see maxChunkExcess
 	ended   error // what next found at the end: io.EOF or a failure
 	trailer http.Header
 }
@@ -92,6 +96,9 @@ func (c *chunkReader) advance(rd *reader) error {
 	if c.left, err = parseChunkSize(line); err != nil {
 		return err
 	}
+	if c.excess = max(0, c.excess+int64(len(line)+len(crlf))-16-2*c.left); c.excess > maxChunkExcess {
+		return fmt.Errorf("%w: the chunks' extensions are far longer than their data", ErrMalformed)
+	}
 	c.stage = chunkData
 	if c.left == 0 {
 		c.stage = chunkTrailer
@@ -108,6 +115,9 @@ func (c *chunkReader) readTrailer(rd *reader) error {
 	if bytes.HasPrefix(rd.buf[rd.r:rd.w], crlf) {
 		rd.r += len(crlf)
 		return io.EOF
+	}
+	if rd.buf[rd.r] == '\n' {
+		return malformed("lone LF in the trailer", "\n")
 	}
 	fields, err := rd.head("", maxTrailer)
 	if err != nil {
@@ -133,9 +143,8 @@ func unexpectedEOF(err error) error {
 
 // parseChunkSize parses a chunk's size line without its CRLF.
 func parseChunkSize(line []byte) (int64, error) {
-	digits, _, _ := bytes.Cut(line, []byte{';'})
-	digits = bytes.TrimRight(digits, " \t")
-	if len(digits) == 0 || len(digits) > 15 {
+	digits, extension, _ := bytes.Cut(bytes.TrimRight(line, " \t"), []byte{';'})
+	if len(digits) == 0 || len(digits) > 15 || bytes.IndexByte(extension, '\r') >= 0 {
 		return 0, malformed("chunk size", string(line))
 	}
 	var n int64

@@ -4,11 +4,14 @@ import (
 	"bytes"
 	"fmt"
 	"io"
+	"sync"
 )
 
 // readBufferSize holds the head and body of a common small response at once.
 // Reads of at least this size that find it empty go past it.
 const readBufferSize = 4 << 10
+
+var readBuffers = sync.Pool{New: func() any { return new([readBufferSize]byte) }}
 
 // reader buffers a connection's incoming bytes. Unlike bufio.Reader it hands
 // out a whole message head as one slice and grows for it.
@@ -28,14 +31,14 @@ func (b *reader) fill() error {
 	}
 	switch {
 	case b.buf == nil:
-		b.buf = make([]byte, readBufferSize)
+		b.buf = readBuffers.Get().(*[readBufferSize]byte)[:]
 	case b.w == len(b.buf) && b.r > 0:
 		b.w = copy(b.buf, b.buf[b.r:b.w])
 		b.r = 0
 	case b.w == len(b.buf):
 		b.buf = append(b.buf, make([]byte, len(b.buf))...)
 	}
-	n, err := b.receive(b.buf[b.w:])
+	n, err := b.receive(b.buf[b.w:min(len(b.buf), b.w+readBufferSize)]) // no more than shrink keeps
 	b.w += n
 	if n > 0 {
 		return nil
@@ -132,7 +135,17 @@ func endOfHead(data []byte, from int) int {
 
 // shrink gives back what a large head made the buffer grow to.
 func (b *reader) shrink() {
-	if len(b.buf) > 4*readBufferSize && b.r == b.w {
-		b.buf, b.r, b.w = nil, 0, 0
+	if len(b.buf) > 4*readBufferSize && b.buffered() <= readBufferSize {
+		unread := b.buf[b.r:b.w]
+		b.buf = readBuffers.Get().(*[readBufferSize]byte)[:]
+		b.r, b.w = 0, copy(b.buf, unread)
 	}
+}
+
+// release gives up the buffer, with what is unread, until the next read.
+func (b *reader) release() {
+	if len(b.buf) == readBufferSize {
+		readBuffers.Put((*[readBufferSize]byte)(b.buf))
+	}
+	b.buf, b.r, b.w = nil, 0, 0
 }

@@ -9,8 +9,6 @@ import (
 	"strings"
 	"sync"
 	"time"
-
-	"golang.org/x/net/http/httpguts"
 )
 
 // inlineBody is the largest body in memory that is written together with the
@@ -132,7 +130,7 @@ func (r *Request) appendTo(b []byte, upgrade bool) ([]byte, error) {
 			return nil, fmt.Errorf("invalid header name %q", name)
 		}
 		for _, v := range values {
-			if !httpguts.ValidHeaderFieldValue(v) {
+			if !isFieldValue(v) {
 				// The value may be a credential: it is not shown.
 				return nil, fmt.Errorf("invalid value of header %s: it holds control characters", name)
 			}
@@ -196,16 +194,6 @@ func isFraming(name string, upgrade bool) bool {
 	return false
 }
 
-// isToken reports whether s is a token of RFC 9110 §5.6.2.
-func isToken(s string) bool {
-	for i := range len(s) {
-		if !tokenByte[s[i]] {
-			return false
-		}
-	}
-	return s != ""
-}
-
 // isTarget reports whether s can stand in a request line: an origin-form
 // target, or "*" for OPTIONS. Bytes above 0x7f pass, as the client sent them.
 func isTarget(s string) bool {
@@ -220,13 +208,6 @@ func isVisible(s string) bool {
 	}
 	return true
 }
-
-var tokenByte = func() (t [256]bool) {
-	for c := range t {
-		t[c] = httpguts.IsTokenRune(rune(c)) && c < 0x80
-	}
-	return t
-}()
 
 // headBuffers recycles the buffers in which heads are assembled.
 var headBuffers = sync.Pool{New: func() any { b := make([]byte, 0, 4<<10); return &b }}

@@ -1,10 +1,8 @@
 package h1
 
 import (
-	"fmt"
 	"net/http"
 	"slices"
-	"strconv"
 	"strings"
 
 	"golang.org/x/net/http/httpguts"
@@ -55,49 +53,11 @@ func parseStatusLine(resp *http.Response, line string) error {
 		}
 		code = code*10 + int(c-'0')
 	}
-	if code < 100 || len(resp.Status) > 3 && resp.Status[3] != ' ' || !httpguts.ValidHeaderFieldValue(resp.Status) {
+	if code < 100 || len(resp.Status) > 3 && resp.Status[3] != ' ' || !isFieldValue(resp.Status) {
 		return malformed("status code", line)
 	}
 	resp.StatusCode = code
 	return nil
-}
-
-// parseFields parses header fields up to an empty line, which has to be the
-// last.
-func parseFields(s string) (http.Header, error) {
-	n := strings.Count(s, "\n") - 1
-	h := make(http.Header, n)
-	values := make([]string, max(n, 0)) // the backing of all single values
-	for {
-		var line string
-		line, s = cutLine(s)
-		if line == "" {
-			if s != "" {
-				return nil, malformed("empty line before", s)
-			}
-			return h, nil
-		}
-		name, value, ok := strings.Cut(line, ":")
-		if !ok || !isToken(name) {
-			// This is also where a folded line ends up, which RFC 9112
-			// §5.2 allows to refuse.
-			return nil, malformed("header line", line)
-		}
-		value = strings.Trim(value, " \t")
-		if !httpguts.ValidHeaderFieldValue(value) {
-			return nil, malformed("value of header", name)
-		}
-		if !isCanonical(name) {
-			name = http.CanonicalHeaderKey(name)
-		}
-		if old, ok := h[name]; ok {
-			h[name] = append(old, value)
-			continue
-		}
-		// A capacity of one makes a later append copy, not overwrite.
-		values[0] = value
-		h[name], values = values[:1:1], values[1:]
-	}
 }
 
 // parseFraming decides how the body ends and normalises the fields that say
@@ -108,7 +68,7 @@ func parseFraming(resp *http.Response, method string) (framing, error) {
 	if te, ok := h["Transfer-Encoding"]; ok {
 		delete(h, "Transfer-Encoding")
 		if resp.ProtoMinor > 0 {
-			if len(te) != 1 || !strings.EqualFold(te[0], "chunked") {
+			if !isChunked(te) {
 				return 0, malformed("Transfer-Encoding", strings.Join(te, ", "))
 			}
 			chunked = true
@@ -117,21 +77,17 @@ func parseFraming(resp *http.Response, method string) (framing, error) {
 	}
 	length := int64(-1)
 	if cl, ok := h["Content-Length"]; ok {
-		for _, v := range cl[1:] {
-			if v != cl[0] {
-				return 0, malformed("Content-Length", strings.Join(cl, ", "))
-			}
-		}
-		n, err := parseLength(cl[0])
+		n, err := parseLengths(cl)
 		if err != nil {
 			return 0, err
 		}
 		h["Content-Length"] = cl[:1]
 		length = n
 	}
-	hasBody := method != http.MethodHead && resp.StatusCode >= 200 && resp.StatusCode != 204 && resp.StatusCode != 304
+	hasBody := method != http.MethodHead && statusHasBody(resp.StatusCode)
 	if chunked {
-		if err := declareTrailer(resp); err != nil {
+		var err error
+		if resp.Trailer, err = declaredTrailer(h); err != nil {
 			return 0, err
 		}
 		if length >= 0 && hasBody {
@@ -161,54 +117,6 @@ func parseFraming(resp *http.Response, method string) (framing, error) {
 	return untilClose, nil
 }
 
-func parseLength(s string) (int64, error) {
-	for i := range len(s) {
-		if s[i] < '0' || s[i] > '9' {
-			return 0, malformed("Content-Length", s)
-		}
-	}
-	n, err := strconv.ParseInt(s, 10, 64)
-	if err != nil {
-		return 0, malformed("Content-Length", s)
-	}
-	return n, nil
-}
-
-// declareTrailer moves the names in Trailer fields into resp.Trailer.
-func declareTrailer(resp *http.Response) error {
-	declared, ok := resp.Header["Trailer"]
-	if !ok {
-		return nil
-	}
-	delete(resp.Header, "Trailer")
-	for _, v := range declared {
-		for name := range strings.SplitSeq(v, ",") {
-			name = http.CanonicalHeaderKey(strings.Trim(name, " \t"))
-			switch {
-			case name == "":
-				continue
-			case !mayTrail(name):
-				return malformed("Trailer", name)
-			}
-			if resp.Trailer == nil {
-				resp.Trailer = make(http.Header)
-			}
-			resp.Trailer[name] = nil
-		}
-	}
-	return nil
-}
-
-// mayTrail reports whether a field may come after the body: never one that
-// frames the message.
-func mayTrail(name string) bool {
-	switch name {
-	case "Transfer-Encoding", "Content-Length", "Trailer":
-		return false
-	}
-	return isToken(name)
-}
-
 // connectionCloses reports whether the upstream will not use the connection
 // again. "Connection: close" is taken out of the header, as in net/http.
 func connectionCloses(resp *http.Response) bool {
@@ -224,30 +132,6 @@ func connectionCloses(resp *http.Response) bool {
 		delete(resp.Header, "Connection")
 	}
 	return closes
-}
-
-// cutLine splits s after its first line, whose CRLF or LF is dropped.
-func cutLine(s string) (line, rest string) {
-	line, rest, _ = strings.Cut(s, "\n")
-	return strings.TrimSuffix(line, "\r"), rest
-}
-
-// isCanonical reports whether the token is as http.CanonicalHeaderKey would
-// write it, which Go servers do.
-func isCanonical(name string) bool {
-	upper := true
-	for i := range len(name) {
-		c := name[i]
-		if upper && 'a' <= c && c <= 'z' || !upper && 'A' <= c && c <= 'Z' {
-			return false
-		}
-		upper = c == '-'
-	}
-	return true
-}
-
-func malformed(what, value string) error {
-	return fmt.Errorf("%w: %s %q", ErrMalformed, what, value[:min(len(value), 80)])
 }
 
 // mergeTrailer adds the fields that came after a chunked body.

@@ -17,17 +17,10 @@ const maxHeld = 256 << 20
 
 var held atomic.Int64
 
-// errOver is the read error of an attempt that goes on after its request has
-// ended.
-var errOver = errors.New("request has ended: its body is no longer read")
-
 // Body lets several attempts send one request body: bytes read from the client
 // are kept, up to a limit, and read again from there. Each attempt has its own
 // reader. A reader that a lost attempt has left waiting for the client does no
 // harm, because every byte from the client goes into the buffer first.
-//
-// Body owns the client's body until [Body.Stop] returns. From then on the
-// connection belongs to net/http, which panics when two goroutines read it.
 type Body struct {
 	client io.ReadCloser
 	limit  int64
@@ -36,12 +29,11 @@ type Body struct {
 	// mu, and no mutex because under [testing/synctest] time stands still for those.
 	turn chan struct{}
 
-	mu      sync.Mutex // guards what follows, and is never held while something waits
-	kept    []byte
-	gone    bool // bytes were dropped: only the first reader can go on
-	end     error
-	read    int64 // bytes received from the client so far
-	stopped bool  // no further read of the client begins
+	mu   sync.Mutex // guards what follows, and is never held while something waits
+	kept []byte
+	gone bool // bytes were dropped: only the first reader can go on
+	end  error
+	read int64 // bytes received from the client so far
 }
 
 // New returns a Body that keeps up to limit bytes of what the client sends.
@@ -58,34 +50,6 @@ func (b *Body) Rewindable() bool {
 
 // Reader returns the body from its beginning, for one attempt.
 func (b *Body) Reader() io.ReadCloser { return &reader{body: b} }
-
-// Progress returns how many bytes have been read from the client, and how its
-// body ended: nil before the end, [io.EOF] if the body is complete.
-func (b *Body) Progress() (read int64, end error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.read, b.end
-}
-
-// Stop prevents further reads of the client and waits for the one under way.
-// The caller bounds that wait with the connection's read deadline. Stop returns
-// false if it was called before.
-func (b *Body) Stop() (first bool) {
-	b.mu.Lock()
-	first = !b.stopped
-	b.stopped = true
-	b.mu.Unlock()
-	b.turn <- struct{}{} // a read that begins later finds stopped set
-	<-b.turn
-	return first
-}
-
-// Discard reads the rest of the client's body after [Body.Stop], at most limit
-// bytes. It returns nil if there may be more.
-func (b *Body) Discard(limit int64) error {
-	_, err := io.CopyN(io.Discard, b.client, limit)
-	return err
-}
 
 // Release frees the kept bytes.
 func (b *Body) Release() {
@@ -150,8 +114,6 @@ func (r *reader) again(p []byte) (int, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	switch {
-	case r.at == b.read && b.end == nil && b.stopped:
-		return 0, errOver
 	case r.at == b.read:
 		return 0, b.end
 	case b.gone:

@@ -139,34 +139,6 @@ func within(t *testing.T, f func()) {
 	}
 }
 
-// After Stop the connection is the caller's: an attempt that was left behind must
-// not read it.
-func TestBodyThatIsStoppedIsNotReadAgain(t *testing.T) {
-	b := New(io.NopCloser(strings.NewReader("0123456789")), 100)
-	late := b.Reader()
-	if _, err := io.ReadFull(late, make([]byte, 4)); err != nil {
-		t.Fatal(err)
-	}
-	if read, end := b.Progress(); read != 4 || end != nil {
-		t.Errorf("progress %d, %v, want 4 bytes and no end", read, end)
-	}
-	if !b.Stop() || b.Stop() {
-		t.Error("only the first call must say that it has stopped the body")
-	}
-	if n, err := late.Read(make([]byte, 1)); n != 0 || err != errOver {
-		t.Errorf("read %d bytes, %v, want %v", n, err, errOver)
-	}
-	if err := b.Discard(3); err != nil {
-		t.Errorf("more is to come: %v", err)
-	}
-	if err := b.Discard(100); err != io.EOF {
-		t.Errorf("the rest ends with %v, want %v", err, io.EOF)
-	}
-	if err := late.Close(); err != nil {
-		t.Error(err)
-	}
-}
-
 // All requests together may keep only so much: then a body is streamed once.
 func TestBodiesShareTheirMemory(t *testing.T) {
 	held.Add(maxHeld)

@@ -12,7 +12,7 @@ var mutants = []mutant{
 	},
 	{
 		"a body is still read when its request has been answered",
-		"proxy/body.go", "func (u *upload) settleRest() {\n\tif !u.pending() {", "func (u *upload) settleRest() {\n\tif !u.pending() || planted(@) {",
+		"internal/h1/serverconn.go", "\tw.complete()\n", "\tif planted(@) {\n\t\tw.body = nil\n\t}\n\tw.complete()\n",
 		"panic",
 	},
 

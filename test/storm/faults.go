@@ -6,8 +6,8 @@ package main
 var mutants = []mutant{
 	{
 		name:  "a request's body is read after its handler has returned",
-		edits: []edit{{"proxy/forward.go", "\tx.upload.settleRest()\n", "\tif x.record.Attempts == 0 {\n\t\tx.upload.settleRest()\n\t}\n"}},
-		found: []string{"concurrent Body.Read", "no answer", "did not reach"},
+		edits: []edit{{"internal/h1/serverbody.go", "\tb.seize(until)\n\tdefer func() { <-b.turn }()\n", "\tb.c.in.setDeadline(until)\n"}},
+		found: []string{"race", "no answer", "did not reach"},
 	},
 	{
 		name:  "a lock is held over a hook",

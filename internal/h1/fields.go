@@ -1,0 +1,157 @@
+package h1
+
+import (
+	"fmt"
+	"net/http"
+	"strconv"
+	"strings"
+
+	"golang.org/x/net/http/httpguts"
+)
+
+// parseFields parses header fields up to an empty line, which has to be the
+// last.
+func parseFields(s string) (http.Header, error) { return parseFieldsInto(nil, s) }
+
+// parseFieldsInto is parseFields with an empty map to use, or nil.
+func parseFieldsInto(h http.Header, s string) (http.Header, error) {
+	n := max(strings.Count(s, "\n")-1, 0)
+	if h == nil {
+		h = make(http.Header, min(n, maxKeptFields)) // all lines may have one name
+	}
+	values := make([]string, n) // the backing of all single values
+	for {
+		var line string
+		line, s = cutLine(s)
+		if line == "" {
+			if s != "" {
+				return nil, malformed("empty line before", s)
+			}
+			return h, nil
+		}
+		name, value, ok := strings.Cut(line, ":")
+		if !ok || !isToken(name) {
+			// This is also where a folded line ends up, which RFC 9112
+			// §5.2 allows to refuse.
+			return nil, malformed("header line", line)
+		}
+		value = trimSpace(value)
+		if !isFieldValue(value) {
+			return nil, malformed("value of header", name)
+		}
+		if !isCanonical(name) {
+			name = http.CanonicalHeaderKey(name)
+		}
+		if old, ok := h[name]; ok {
+			h[name] = append(old, value)
+			continue
+		}
+		// A capacity of one makes a later append copy, not overwrite.
+		values[0] = value
+		h[name], values = values[:1:1], values[1:]
+	}
+}
+
+// trimSpace removes the optional whitespace of RFC 9110 §5.6.3.
+func trimSpace(s string) string {
+	for s != "" && (s[0] == ' ' || s[0] == '\t') {
+		s = s[1:]
+	}
+	for s != "" && (s[len(s)-1] == ' ' || s[len(s)-1] == '\t') {
+		s = s[:len(s)-1]
+	}
+	return s
+}
+
+// isFieldValue reports whether s has no control character but tabs, RFC 9110 §5.5.
+func isFieldValue(s string) bool { return httpguts.ValidHeaderFieldValue(s) }
+
+// isChunked reports whether the values of Transfer-Encoding are "chunked" alone. The
+// length excludes the Kelvin sign, which Unicode folds to k.
+func isChunked(codings []string) bool {
+	return len(codings) == 1 && len(codings[0]) == len("chunked") && strings.EqualFold(codings[0], "chunked")
+}
+
+// parseLengths parses the values of Content-Length, which have to be the same.
+func parseLengths(values []string) (int64, error) {
+	n, err := strconv.ParseUint(values[0], 10, 63)
+	for _, v := range values {
+		if err != nil || v != values[0] {
+			return 0, malformed("Content-Length", strings.Join(values, ", "))
+		}
+	}
+	return int64(n), nil
+}
+
+// declaredTrailer takes the Trailer fields out of h, and returns the names in them.
+func declaredTrailer(h http.Header) (trailer http.Header, err error) {
+	declared := h["Trailer"]
+	delete(h, "Trailer")
+	for _, v := range declared {
+		for name := range strings.SplitSeq(v, ",") {
+			name = http.CanonicalHeaderKey(trimSpace(name))
+			switch {
+			case name == "":
+				continue
+			case !mayTrail(name):
+				return nil, malformed("Trailer", name)
+			}
+			if trailer == nil {
+				trailer = make(http.Header)
+			}
+			trailer[name] = nil
+		}
+	}
+	return trailer, nil
+}
+
+// mayTrail reports whether a field may come after the body: never one that
+// frames the message.
+func mayTrail(name string) bool {
+	switch name {
+	case "Transfer-Encoding", "Content-Length", "Trailer":
+		return false
+	}
+	return isToken(name)
+}
+
+// cutLine splits s after its first line, whose CRLF or LF is dropped.
+func cutLine(s string) (line, rest string) {
+	line, rest, _ = strings.Cut(s, "\n")
+	return strings.TrimSuffix(line, "\r"), rest
+}
+
+// isCanonical reports whether the token is as http.CanonicalHeaderKey would
+// write it, which Go servers do.
+func isCanonical(name string) bool {
+	upper := true
+	for i := range len(name) {
+		c := name[i]
+		if upper && 'a' <= c && c <= 'z' || !upper && 'A' <= c && c <= 'Z' {
+			return false
+		}
+		upper = c == '-'
+	}
+	return true
+}
+
+func malformed(what, value string) error {
+	return fmt.Errorf("%w: %s %q", ErrMalformed, what, value[:min(len(value), 80)])
+}
+
+// isToken reports whether s is a token of RFC 9110 §5.6.2.
+func isToken(s string) bool {
+	for i := range len(s) {
+		if !tokenByte[s[i]] {
+			return false
+		}
+	}
+	return s != ""
+}
+
+var tokenByte = func() (t [256]bool) {
+	for c := range t {
+		t[c] = httpguts.IsTokenRune(rune(c)) && c < 0x80
+	}
+	return t
+}()

@@ -1,0 +1,160 @@
+package h1
+
+import (
+	"net"
+	"net/http"
+	"strconv"
+	"sync"
+	"sync/atomic"
+)
+
+const (
+	// answerBuffer holds what is written between two flushes. Longer writes go past it.
+	answerBuffer = 16 << 10
+	// maxUnframed is how much of a body without a Content-Length is held back, so that a
+	// short one gets a length instead of chunks, as from net/http.
+	maxUnframed = 2 << 10
+)
+
+var answerBuffers = sync.Pool{New: func() any { return new([answerBuffer]byte) }}
+
+// answer is the [http.ResponseWriter] of a connection's present request. It has a
+// buffer only while there is something to send.
+type answer struct {
+	c       *serverConn
+	header  http.Header
+	holders atomic.Int32 // the handler, and whom it has detached the answer for
+	timed   atomic.Bool  // a write deadline is set
+	progress
+}
+
+// progress is what begins anew with each answer.
+type progress struct {
+	body  *requestBody
+	atEnd func(last bool)
+
+	code     int      // 0: no final head was written
+	headEnd  int      // in out, of a head that lacks its last lines; 0: there is none
+	length   int64    // Content-Length; below 0: none
+	written  int64    // of the body
+	trailers []string // the announced ones
+
+	head      bool // the request's method is HEAD
+	old       bool // its protocol is HTTP/1.0
+	chunked   bool
+	last      bool // the connection ends after it
+	saysClose bool // the handler's own header does
+
+	pooled *[answerBuffer]byte
+	out    []byte // not sent yet
+	err    error  // of all further writes
+}
+
+func (w *answer) begin(r *http.Request) {
+	w.holders.Store(1)
+	w.length, w.head, w.old, w.last = -1, r.Method == http.MethodHead, r.ProtoMinor == 0, r.Close
+}
+
+// reset forgets an answer that was sent.
+func (w *answer) reset() {
+	w.header, w.progress = emptied(w.header), progress{}
+	w.clearWriteDeadline()
+}
+
+// Header implements [http.ResponseWriter].
+func (w *answer) Header() http.Header {
+	if w.header == nil {
+		w.header = make(http.Header)
+	}
+	return w.header
+}
+
+// Write implements [http.ResponseWriter].
+func (w *answer) Write(p []byte) (int, error) {
+	w.WriteHeader(http.StatusOK)
+	switch {
+	case w.err != nil || len(p) == 0:
+		return 0, w.err
+	case !statusHasBody(w.code):
+		return 0, http.ErrBodyNotAllowed
+	case w.length >= 0 && w.written+int64(len(p)) > w.length:
+		return 0, http.ErrContentLength
+	}
+	w.written += int64(len(p))
+	if w.length >= 0 || w.written > maxUnframed {
+		w.endHead(false)
+	}
+	if w.head {
+		return len(p), nil
+	}
+	if w.chunked {
+		w.out = appendChunkSize(w.buffer(), len(p))
+	}
+	if w.headEnd > 0 || len(w.out)+len(p)+len(crlf) <= answerBuffer {
+		w.out = append(w.buffer(), p...)
+	} else if err := w.send(p); err != nil {
+		return 0, err
+	}
+	if w.chunked {
+		w.out = append(w.buffer(), crlf...)
+	}
+	return len(p), nil
+}
+
+func appendChunkSize(b []byte, n int) []byte {
+	return append(strconv.AppendInt(b, int64(n), 16), crlf...)
+}
+
+// FlushError sends what was written: see [http.ResponseController.Flush].
+func (w *answer) FlushError() error {
+	w.WriteHeader(http.StatusOK)
+	w.endHead(false)
+	return w.flush()
+}
+
+// complete adds what is missing when the handler is done. It does not wait for the client.
+func (w *answer) complete() {
+	w.WriteHeader(http.StatusOK)
+	w.endHead(true)
+	if w.chunked {
+		w.out = w.appendTrailer(append(w.buffer(), "0\r\n"...))
+	}
+	if w.written < w.length && !w.head { // the client must not wait for the rest
+		w.last = true
+	}
+}
+
+// buffer returns out, to append to.
+func (w *answer) buffer() []byte {
+	if w.pooled == nil {
+		w.pooled = answerBuffers.Get().(*[answerBuffer]byte)
+		w.out = w.pooled[:0]
+	}
+	return w.out
+}
+
+func (w *answer) flush() error { return w.send(nil) }
+
+// send writes the buffer and then p, without TLS in one system call. A failure ends the
+// request's context.
+func (w *answer) send(p []byte) error {
+	if w.err != nil {
+		return w.err
+	}
+	switch {
+	case len(p) > 0 && len(w.out) > 0:
+		_, w.err = (&net.Buffers{w.out, p}).WriteTo(w.c.nc)
+	case len(p) > 0:
+		_, w.err = w.c.nc.Write(p)
+	case len(w.out) > 0:
+		_, w.err = w.c.nc.Write(w.out)
+	}
+	if w.pooled != nil {
+		answerBuffers.Put(w.pooled)
+		w.pooled, w.out = nil, nil
+	}
+	if w.err != nil {
+		w.c.cancel()
+	}
+	return w.err
+}

@@ -1,0 +1,163 @@
+package h1
+
+import (
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"golang.org/x/net/http/httpguts"
+)
+
+// statusHasBody follows RFC 9110 §6.4.1.
+func statusHasBody(code int) bool {
+	return code >= 200 && code != http.StatusNoContent && code != http.StatusNotModified
+}
+
+// WriteHeader implements [http.ResponseWriter]. A 1xx is sent at once. After a final
+// status, calls have no effect. To switch protocols, hijack the connection.
+func (w *answer) WriteHeader(code int) {
+	if w.code == 0 && w.err == nil {
+		w.writeHead(code)
+	}
+}
+
+// writeHead writes the same bytes as net/http, and so as kubectl proxy.
+func (w *answer) writeHead(code int) {
+	unasked := w.body.holdContinue()
+	defer w.body.releaseContinue(unasked && code > http.StatusContinue && code < 200)
+	b := w.appendStatusLine(w.buffer(), code)
+	dated := false
+	var room [16]field
+	for _, f := range sortedFields(room[:0], w.header) {
+		dated = dated || f.name == "Date"
+		if w.noteField(code, f) {
+			b = f.appendTo(b)
+		}
+	}
+	if code < 200 {
+		w.out = append(b, crlf...)
+		_ = w.flush() // later writes return the error
+		return
+	}
+	if !dated {
+		b = append(time.Now().UTC().AppendFormat(append(b, "Date: "...), http.TimeFormat), crlf...)
+	}
+	w.code, w.out, w.headEnd = code, b, len(b)
+}
+
+func (w *answer) appendStatusLine(b []byte, code int) []byte {
+	version, text := "HTTP/1.1 ", http.StatusText(code)
+	if w.old {
+		version = "HTTP/1.0 "
+	}
+	if text == "" {
+		text = "status code " + strconv.Itoa(code)
+	}
+	b = strconv.AppendInt(append(b, version...), int64(code), 10)
+	return append(append(append(b, ' '), text...), crlf...)
+}
+
+// noteField takes from a field of the handler's what the server has to know, and reports
+// whether the client gets it.
+func (w *answer) noteField(code int, f field) bool {
+	switch f.name {
+	case "Transfer-Encoding":
+		return false
+	case "Content-Type":
+		return code != http.StatusNotModified
+	case "Content-Length":
+		if len(f.values) != 1 || !statusHasBody(code) {
+			return false
+		}
+		if n, err := parseLengths(f.values); err == nil {
+			w.length = n
+		}
+		return w.length >= 0
+	case "Connection":
+		w.saysClose = code >= 200 && httpguts.HeaderValuesContainsToken(f.values, "close")
+		return w.saysClose
+	case "Trailer":
+		for name := range strings.SplitSeq(strings.Join(f.values, ","), ",") {
+			w.trailers = append(w.trailers, http.CanonicalHeaderKey(trimSpace(name)))
+		}
+	}
+	return true
+}
+
+// endHead adds the lines that say where the body and the connection end, unless the head
+// has them. whole says that all of the body was written.
+func (w *answer) endHead(whole bool) {
+	if w.headEnd == 0 {
+		return
+	}
+	b := make([]byte, 0, 96)
+	open := w.length < 0 && statusHasBody(w.code)
+	if open && whole && w.trailers == nil && (!w.head || w.written > 0) {
+		open = false
+		b = append(strconv.AppendInt(append(b, "Content-Length: "...), w.written, 10), crlf...)
+	}
+	open = open && !w.head
+	w.chunked = open && !w.old
+	w.last = w.last || w.saysClose || open && w.old || !w.body.discardable() || w.c.server.draining.Load()
+	switch {
+	case w.last && !w.saysClose && !w.old:
+		b = append(b, "Connection: close\r\n"...)
+	case !w.last && w.old:
+		b = append(b, "Connection: keep-alive\r\n"...)
+	}
+	if w.chunked {
+		b = append(b, "Transfer-Encoding: chunked\r\n"...)
+	}
+	b = append(b, crlf...)
+	if held := len(w.out) - w.headEnd; w.chunked && held > 0 {
+		b = appendChunkSize(b, held)
+		w.out = append(w.out, crlf...)
+	}
+	w.out, w.headEnd = slices.Insert(w.out, w.headEnd, b...), 0
+}
+
+// appendTrailer appends the fields that the head has announced or that have
+// [http.TrailerPrefix], and the end of the message.
+func (w *answer) appendTrailer(b []byte) []byte {
+	var room [16]field
+	for _, f := range sortedFields(room[:0], w.header) {
+		name, marked := strings.CutPrefix(f.name, http.TrailerPrefix)
+		if (marked || slices.Contains(w.trailers, name)) && httpguts.ValidTrailerHeader(name) {
+			b = field{name, f.values}.appendTo(b)
+		}
+	}
+	return append(b, crlf...)
+}
+
+// field is an entry of a header map.
+type field struct {
+	name   string
+	values []string
+}
+
+func sortedFields(fields []field, h http.Header) []field {
+	for name, values := range h {
+		fields = append(fields, field{name, values})
+	}
+	slices.SortFunc(fields, func(a, b field) int { return strings.Compare(a.name, b.name) })
+	return fields
+}
+
+var lineBreaks = strings.NewReplacer("\r", " ", "\n", " ")
+
+// appendTo appends a line for each value. Nothing in a name or a value can begin another.
+func (f field) appendTo(b []byte) []byte {
+	if !isToken(f.name) {
+		return b
+	}
+	for _, v := range f.values {
+		if !isFieldValue(v) {
+			v = lineBreaks.Replace(v)
+		}
+		b = append(append(b, f.name...), ": "...)
+		b = append(append(b, trimSpace(v)...), "\r\n"...)
+	}
+	return b
+}

@@ -1,0 +1,165 @@
+package h1
+
+import (
+	"errors"
+	"io"
+	"net/http"
+	"sync/atomic"
+	"time"
+)
+
+// An answer may come before the end of its request's body: an API server sends 401,
+// 403, 413 and 429 that way. The client gets it at once. A short rest of the body is
+// then read and discarded, so that the connection can be used again; with more to
+// come, the connection ends after the answer: see [serverConn.linger].
+const (
+	restSize = 256 << 10 // as net/http's maxPostHandlerReadBytes
+	restTime = 5 * time.Second
+)
+
+// errChunks does not quote the client's bytes, which may be part of a secret.
+var errChunks = errors.New("malformed chunked encoding")
+
+// requestBody is the body of a client's request. It reads the connection until it
+// ends or is stopped. A nil one is that of a request without a body.
+type requestBody struct {
+	c       *serverConn
+	left    atomic.Int64 // bytes to come; below 0: unknown
+	stopped atomic.Bool
+
+	// turn is full while the connection is read, and guards what follows. It is not a
+	// mutex because under [testing/synctest] time stands still for those.
+	turn    chan struct{}
+	chunk   chunkReader
+	trailer http.Header // the request's
+	err     error       // of all further reads
+
+	// unasked is nil unless the client waits for 100 Continue. It holds whether that has
+	// still to be sent, and is empty while a head is being written.
+	unasked chan bool
+}
+
+func newRequestBody(c *serverConn, r *http.Request) *requestBody {
+	b := &requestBody{c: c, turn: make(chan struct{}, 1), trailer: r.Trailer}
+	b.left.Store(r.ContentLength)
+	if r.ProtoMinor > 0 && expectsContinue(r.Header) {
+		b.unasked = make(chan bool, 1)
+		b.unasked <- true
+	}
+	c.in.setDeadline(time.Time{}) // it is the handler's to set
+	return b
+}
+
+// Read returns io.EOF with the last bytes, if it can. A failure of the connection ends
+// the request's context.
+func (b *requestBody) Read(p []byte) (int, error) {
+	b.turn <- struct{}{}
+	defer func() { <-b.turn }()
+	switch {
+	case b.err != nil:
+		return 0, b.err
+	case b.stopped.Load():
+		return 0, http.ErrBodyReadAfterClose
+	}
+	b.ask()
+	n, err := b.read(p)
+	switch {
+	case err == io.EOF:
+		b.c.in.listen()
+	case err != nil && err != errChunks && !b.stopped.Load():
+		b.c.cancel()
+	}
+	return n, err
+}
+
+// read is called by whoever has the turn.
+func (b *requestBody) read(p []byte) (n int, err error) {
+	if left := b.left.Load(); left >= 0 {
+		n, err = b.c.rd.read(p[:min(int64(len(p)), left)])
+		if err = unexpectedEOF(err); b.left.Add(-int64(n)) == 0 {
+			err = io.EOF
+		}
+	} else if n, err = b.chunk.read(&b.c.rd, p); errors.Is(err, ErrMalformed) {
+		err = errChunks
+	}
+	switch {
+	case err == io.EOF:
+		for name := range b.trailer { // fields that were not announced are dropped
+			b.trailer[name] = b.chunk.trailer[name]
+		}
+		b.left.Store(0)
+	case err != nil:
+		b.left.Store(-1)
+	}
+	b.err = err
+	return n, err
+}
+
+// Close makes later reads fail.
+func (b *requestBody) Close() error {
+	b.stopped.Store(true)
+	return nil
+}
+
+// ask sends 100 Continue, if the client still waits for it (RFC 9110 §10.1.1).
+func (b *requestBody) ask() {
+	unasked := b.holdContinue()
+	defer b.releaseContinue(false)
+	if unasked {
+		_, _ = io.WriteString(b.c.nc, "HTTP/1.1 100 Continue\r\n\r\n") // on error the read fails, too
+	}
+}
+
+// holdContinue keeps others from writing to the connection until releaseContinue, and
+// reports whether 100 Continue has still to be sent.
+func (b *requestBody) holdContinue() (unasked bool) {
+	return b != nil && b.unasked != nil && <-b.unasked
+}
+
+func (b *requestBody) releaseContinue(unasked bool) {
+	if b != nil && b.unasked != nil {
+		b.unasked <- unasked
+	}
+}
+
+// pending reports whether the body has not been read to its end.
+func (b *requestBody) pending() bool { return b != nil && b.left.Load() != 0 }
+
+// discardable reports whether the rest of the body, if any, is short and certain to come.
+// A client that sends Expect may stop when it sees an answer.
+func (b *requestBody) discardable() bool {
+	if b == nil {
+		return true
+	}
+	left := b.left.Load()
+	return left == 0 || left > 0 && left <= restSize && b.unasked == nil
+}
+
+// seize makes later reads fail, and takes the turn from the one under way, which has
+// until the deadline.
+func (b *requestBody) seize(deadline time.Time) {
+	b.stopped.Store(true)
+	b.c.in.setDeadline(deadline)
+	b.turn <- struct{}{}
+}
+
+// stop returns when nobody reads the connection for this body, or ever will.
+func (b *requestBody) stop() {
+	if b != nil {
+		b.seize(past)
+		<-b.turn
+	}
+}
+
+// discard reads the rest of the body, and reports whether all of it came in time.
+func (b *requestBody) discard(until time.Time) bool {
+	b.seize(until)
+	defer func() { <-b.turn }()
+	buf := sendBuffers.Get().(*[]byte)
+	defer sendBuffers.Put(buf)
+	for b.err == nil {
+		_, _ = b.read(*buf) // which keeps its error
+	}
+	b.err = http.ErrBodyReadAfterClose // a late reader has not seen all of it
+	return !b.pending()
+}

@@ -1,0 +1,117 @@
+package h1
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"golang.org/x/net/http/httpguts"
+)
+
+// parseRequest parses a complete head into r, whose header map, if it has one, must be
+// empty. An error is a [refusal].
+//
+// It accepts less than net/http's server: nothing that another proxy could read as a
+// different number of requests. What it accepts means the same there.
+func parseRequest(ctx context.Context, r *http.Request, head []byte) error {
+	*r = *(&http.Request{Header: r.Header, Body: http.NoBody}).WithContext(ctx)
+	line, fields := cutLine(string(head))
+	if err := parseRequestLine(r, line); err != nil {
+		return err
+	}
+	h, err := parseFieldsInto(r.Header, fields)
+	if err != nil {
+		return badRequest("malformed header line")
+	}
+	r.Header = h
+	if err := parseHost(r); err != nil {
+		return err
+	}
+	if pragma := h["Pragma"]; len(pragma) > 0 && pragma[0] == "no-cache" && h["Cache-Control"] == nil {
+		h["Cache-Control"] = []string{"no-cache"} // RFC 7234 §5.4, as kubectl proxy does
+	}
+	connection := h["Connection"]
+	r.Close = httpguts.HeaderValuesContainsToken(connection, "close") ||
+		r.ProtoMinor == 0 && !httpguts.HeaderValuesContainsToken(connection, "keep-alive")
+	if err := parseRequestFraming(r); err != nil {
+		return err
+	}
+	if expect := h["Expect"]; len(expect) > 0 && expect[0] != "" && !expectsContinue(h) {
+		return refusal{http.StatusExpectationFailed, "only 100-continue can be expected"}
+	}
+	return nil
+}
+
+func expectsContinue(h http.Header) bool {
+	expect := h["Expect"]
+	return len(expect) > 0 && httpguts.HeaderValuesContainsToken(expect[:1], "100-continue")
+}
+
+// parseRequestLine follows RFC 9112 §3.
+func parseRequestLine(r *http.Request, line string) (err error) {
+	var ok bool
+	r.Method, line, _ = strings.Cut(line, " ")
+	r.RequestURI, r.Proto, _ = strings.Cut(line, " ")
+	if r.ProtoMajor, r.ProtoMinor, ok = http.ParseHTTPVersion(r.Proto); !ok || !isToken(r.Method) {
+		return errRequestLine
+	}
+	if r.Method != http.MethodConnect || strings.HasPrefix(r.RequestURI, "/") {
+		r.URL, err = url.ParseRequestURI(r.RequestURI)
+	} else if r.URL, err = url.ParseRequestURI("http://" + r.RequestURI); err == nil {
+		r.URL.Scheme = ""
+	}
+	switch {
+	case err != nil:
+		return badRequest("malformed request target")
+	case r.ProtoMajor != 1:
+		return refusal{http.StatusHTTPVersionNotSupported, "unsupported protocol version"}
+	}
+	return nil
+}
+
+// parseHost moves the Host field into the request. That of an absolute target comes
+// first (RFC 9112 §3.2.2).
+func parseHost(r *http.Request) error {
+	hosts := r.Header["Host"]
+	delete(r.Header, "Host")
+	r.Host = r.URL.Host
+	switch {
+	case len(hosts) == 0 && r.ProtoMinor > 0 && r.Method != http.MethodConnect:
+		return badRequest("missing required Host header")
+	case len(hosts) == 0:
+	case len(hosts) > 1 || !httpguts.ValidHostHeader(hosts[0]):
+		return badRequest("malformed Host header")
+	case r.Host == "":
+		r.Host = hosts[0]
+	}
+	return nil
+}
+
+// parseRequestFraming decides where the body ends, RFC 9112 §6.
+func parseRequestFraming(r *http.Request) (err error) {
+	h := r.Header
+	codings, lengths := h["Transfer-Encoding"], h["Content-Length"]
+	switch {
+	case codings == nil && lengths == nil:
+		return nil
+	case codings == nil:
+		if r.ContentLength, err = parseLengths(lengths); err != nil {
+			return badRequest("malformed Content-Length")
+		}
+		h["Content-Length"] = lengths[:1]
+		return nil
+	case lengths != nil:
+		return badRequest("Content-Length together with Transfer-Encoding")
+	case r.ProtoMinor == 0:
+		return badRequest("Transfer-Encoding in HTTP/1.0")
+	case !isChunked(codings):
+		return refusal{http.StatusNotImplemented, "unsupported transfer encoding"}
+	}
+	delete(h, "Transfer-Encoding")
+	r.ContentLength, r.TransferEncoding = -1, []string{"chunked"}
+	if r.Trailer, err = declaredTrailer(h); err != nil {
+		return badRequest("malformed Trailer")
+	}
+	return nil
+}

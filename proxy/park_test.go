@@ -134,3 +134,20 @@ func TestAPanicBreaksOffAWatchWhoseHandlerWaits(t *testing.T) {
 		t.Errorf("the watch ended with %v, want it broken off", err)
 	}
 }
+
+// faultyWriter panics when a watch's header is sent.
+type faultyWriter struct{ http.ResponseWriter }
+
+func (faultyWriter) Flush() { panic("a bug") }
+
+func TestAPanicBeforeAWatchIsParkedLeavesNothingOpen(t *testing.T) {
+	s := newStreams(t, 1)
+	done := countCleanUps(s.handler)
+	defer func() {
+		if recover() == nil || !done.are(1) {
+			t.Errorf("clean-ups: %+v, want a panic and one of each", done)
+		}
+		s.replicas[0].Await(0)
+	}()
+	s.handler.ServeHTTP(faultyWriter{httptest.NewRecorder()}, httptest.NewRequest(http.MethodGet, podsPath+"?watch=true", nil))
+}

@@ -121,17 +121,27 @@ func TestAWatchGoesOnThoughAWorkerPanics(t *testing.T) {
 	planted.Await()
 }
 
-func TestAPanicBreaksOffAWatchWhoseHandlerWaits(t *testing.T) {
-	s := newStreams(t, 1)
-	plant.At(t, "woken watch")
-	events := s.watch("&resourceVersion=100")
-	var err error
-	for err == nil { // an event may come before the watch is parked
-		s.history.Happen("ADDED", "a")
-		_, err = fakeapi.ReadPodEvent(events)
-	}
-	if !errors.Is(err, io.ErrUnexpectedEOF) {
-		t.Errorf("the watch ended with %v, want it broken off", err)
+func TestAPanicBreaksOffAParkedWatch(t *testing.T) {
+	for name, detaches := range map[string]bool{"its handler has returned": true, "its handler waits": false} {
+		t.Run(name, func(t *testing.T) {
+			s := newStreams(t, 1)
+			if !detaches {
+				server := httptest.NewServer(s.handler)
+				t.Cleanup(server.Close)
+				s.url = server.URL
+			}
+			events := s.watch("&resourceVersion=100")
+			s.next(events, s.history.Happen("ADDED", "a"))
+			plant.At(t, "woken watch")
+			var err error
+			for err == nil { // an event may come before the watch is parked
+				s.history.Happen("MODIFIED", "a")
+				_, err = fakeapi.ReadPodEvent(events)
+			}
+			if !errors.Is(err, io.ErrUnexpectedEOF) {
+				t.Errorf("the watch ended with %v, want it broken off", err)
+			}
+		})
 	}
 }
 

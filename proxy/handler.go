@@ -76,6 +76,7 @@ func NewHandler(o Options) *Handler {
 		o.Log = zap.NewNop()
 	}
 	h := &Handler{o: o, observers: []observer{recording{}}}
+	h.woken.call.L = &h.woken.mu
 	if o.Tracing != nil {
 		h.observers = append(h.observers, tracing{o.Tracing})
 	}

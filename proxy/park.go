@@ -44,6 +44,7 @@ type parked struct {
 // server lets it, and else when the exchange has ended.
 func park(b *body) {
 	p, queue := &parked{body: b}, &b.x.h.woken
+	queue.count(1)
 	p.wake = func() { queue.add(p) }
 	if w, ok := b.x.w.(detacher); ok {
 		p.finish = w.Detach()
@@ -89,6 +90,7 @@ func (p *parked) run() {
 func (p *parked) end() {
 	x := p.body.x
 	defer p.finish()
+	defer x.h.woken.count(-1)
 	defer x.end()
 	defer x.leave()
 	if p.aborted {

@@ -13,14 +13,31 @@ import (
 // A worker runs one watch after the other, so an event for thousands needs only a
 // few stacks. Any watch may block its worker, as when its client does not read.
 // Therefore, while the queue is not empty, there is always a spare worker: one that
-// was started and has taken nothing yet. It runs as soon as a processor is free.
+// was called and has taken nothing yet. It runs as soon as a processor is free.
 type woken struct {
-	mu          sync.Mutex
-	first, last *parked // guarded by mu
-	spare       bool    // guarded by mu
+	mu          sync.Mutex // guards the rest
+	first, last *parked
+	spare       bool
+	watches     int // parked ones, queued or not; without any, no worker stays
+	idle        int // workers that wait for call
+	call        sync.Cond
 }
 
+// maxIdle is how many workers stay for the next event. A new one has to grow its
+// stack first.
+const maxIdle = 4
+
 var working = guard.At("worker for watches")
+
+// count notes that a watch was parked for the first time (1), or is over (-1).
+func (w *woken) count(change int) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.watches += change; w.watches == 0 {
+		w.idle = 0
+		w.call.Broadcast()
+	}
+}
 
 // add has a watch run. It does not block.
 func (w *woken) add(p *parked) {
@@ -35,32 +52,42 @@ func (w *woken) add(p *parked) {
 	w.keepSpare()
 }
 
-// keepSpare starts a spare worker, unless there is one. mu is held.
+// keepSpare calls a spare worker, unless there is one. mu is held.
 func (w *woken) keepSpare() {
-	if !w.spare {
-		w.spare = true
+	switch {
+	case w.spare:
+	case w.idle > 0:
+		w.idle--
+		w.call.Signal()
+	default:
 		working.GoLoop(context.Background(), w.work)
 	}
+	w.spare = true
 }
 
-// work runs watches until the queue is empty.
 func (w *woken) work() {
 	for p := w.take(true); p != nil; p = w.take(false) {
 		p.run()
 	}
 }
 
-// take returns the next watch, or nil. spare says that the caller was the spare worker.
+// take waits for the next watch, or returns nil if the worker is not needed. spare
+// says that it was the spare one.
 func (w *woken) take(spare bool) *parked {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if spare {
 		w.spare = false
 	}
-	p := w.first
-	if p == nil {
-		return nil
+	for w.first == nil {
+		if w.watches == 0 || w.idle == maxIdle {
+			return nil
+		}
+		w.idle++
+		w.call.Wait()
+		w.spare = false
 	}
+	p := w.first
 	if w.first, p.next = p.next, nil; w.first == nil {
 		w.last = nil
 	} else {

@@ -106,6 +106,15 @@ fuzz: ## Run every fuzz target for FUZZTIME (10s).
 bench: ## Compare CPU and latency with kubectl proxy, HAProxy and nginx.
 	@go run ./test/bench $(ARGS)
 
+.PHONY: soak
+soak: ## Look for leaks and wrong answers under a steady load for 30 minutes.
+	@go run ./test/bench -soak -duration=30m $(ARGS)
+
+.PHONY: pgo
+pgo: ## Renew the profile by which the compiler optimizes kuberelay.
+	@go run ./test/bench -profile=cmd/kuberelay/default.pgo -duration=12s $(ARGS)
+	@echo "wrote cmd/kuberelay/default.pgo: the next build compiles everything again"
+
 .PHONY: rules
 rules: ## Check the Prometheus rules and the dashboard on a real Prometheus.
 	@hack/prometheus.sh

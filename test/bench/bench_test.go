@@ -1,11 +1,13 @@
 package main
 
 import (
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -62,42 +64,36 @@ func TestTheLoadGeneratorChecksAnswers(t *testing.T) {
 	}
 }
 
-func TestRatiosAreOfTheSameRound(t *testing.T) {
-	m := func(round int, proxy, workload string, cpu float64) measurement {
-		return measurement{Round: round, Proxy: proxy, Workload: workload, CPU: cpu, load: load{Requests: 1, Seconds: 1}}
-	}
-	r := result{
-		Proxies: []proxyInfo{{Name: "kubectl"}, {Name: "kuberelay", PeakRSS: 61 << 20}},
-		Measurements: []measurement{
-			m(1, "kubectl", "get", 100), m(1, "kuberelay", "get", 30), m(1, "kuberelay", "list", 900), m(1, "kubectl", "list", 1000),
-			m(2, "kuberelay", "get", 100), m(2, "kubectl", "get", 200), m(2, "kubectl", "list", 1000), m(2, "kuberelay", "list", 700),
-			m(3, "kubectl", "get", 100), m(3, "kuberelay", "get", 40), m(3, "kubectl", "list", 1000), m(3, "kuberelay", "list", 800),
-		},
-	}
-	r.summarise()
-	want := []ratio{
-		{"get", "kubectl", spread{Median: 0.4, Min: 0.3, Max: 0.5}},
-		{"list", "kubectl", spread{Median: 0.8, Min: 0.7, Max: 0.9}},
-	}
-	if diff := cmp.Diff(want, r.Ratios, cmp.AllowUnexported(ratio{}, spread{})); diff != "" {
+func TestLimitsCompareWithinARound(t *testing.T) {
+	measured := table{Part: "get", Figures: []string{"µs"}, Rounds: map[string][][]float64{
+		relay: {{30}, {100}, {40}}, kubectl: {{100}, {200}, {100}},
+	}}
+	missed := measured.judge(io.Discard, []limit{
+		{"µs", relay, over, kubectl, 0.4},
+		{"µs", relay, over, kubectl, 0.39},
+		{"µs", kubectl, minus, relay, 69},
+		{"µs", relay, alone, "", 39},
+		{"µs", relay, over, haproxy, 1},
+		{"µs", relay, over, nginx, unlimited},
+	})
+	if diff := cmp.Diff([]string{
+		"get: µs, kuberelay / kubectl = 0.400 (0.300–0.500), limit 0.39",
+		"get: µs, kubectl − kuberelay = 70 (60–100), limit 69",
+		"get: µs, kuberelay = 40 (30–100), limit 39",
+		"get: µs, kuberelay / haproxy: not measured",
+	}, missed); diff != "" {
 		t.Error(diff)
 	}
-	err := r.check(config{maxRSS: 60})
-	if err == nil || strings.Contains(err.Error(), "get:") || !strings.Contains(err.Error(), "list: kuberelay needs 0.80 times kubectl's") ||
-		!strings.Contains(err.Error(), "61.0 MiB") {
-		t.Errorf("check says %v", err)
-	}
-	var table strings.Builder
-	r.print(&table)
-	if !strings.Contains(table.String(), "get: kuberelay / kubectl = 0.400 (0.300–0.500)") {
-		t.Errorf("table:\n%s", &table)
-	}
-	file := filepath.Join(t.TempDir(), "r.json")
-	if err := r.write(file); err != nil {
-		t.Fatal(err)
-	}
-	if b, err := os.ReadFile(file); err != nil || !strings.Contains(string(b), `"cpuMicrosecondsPerRequest": 200`) {
-		t.Errorf("%v\n%s", err, b)
+}
+
+func TestEveryLimitIsOfSomethingThatIsMeasured(t *testing.T) {
+	for _, p := range (config{before: "HEAD"}).selected() {
+		for _, l := range p.limits {
+			compared := slices.Contains(p.proxies, l.proxy) && (l.relation == alone || slices.Contains(p.proxies, l.other))
+			if !slices.Contains(p.figures, l.figure) || !compared && l.most != unlimited {
+				t.Errorf("%s: %+v", p.name, l)
+			}
+		}
 	}
 }
 
@@ -133,13 +129,10 @@ func TestFlags(t *testing.T) {
 		t.Errorf("%+v, %v", c, err)
 	}
 	t.Setenv("PATH", t.TempDir())
-	if c, err := parseFlags(nil); err != nil || len(c.with) != 0 {
-		t.Errorf("%+v, %v, want no proxy that is not installed", c, err)
-	}
-	if _, _, _, err := reference(t.Context(), "haproxy", environment{}); err == nil || !strings.Contains(err.Error(), "apt-get install haproxy") {
+	if _, _, err := reference(t.Context(), "haproxy", environment{}); err == nil || !strings.Contains(err.Error(), "apt-get install haproxy") {
 		t.Errorf("error %v, want one that says how to get it", err)
 	}
-	for _, args := range [][]string{{"-rounds", "0"}, {"extra"}, {"-duration", "1ms"}} {
+	for _, args := range [][]string{{"-rounds", "0"}, {"extra"}, {"-only", "get,lost"}, {"-duration", "1ms"}} {
 		if _, err := parseFlags(args); err == nil {
 			t.Errorf("%v was accepted", args)
 		}
@@ -147,15 +140,9 @@ func TestFlags(t *testing.T) {
 }
 
 func TestCheckComparesWithTheEarlierCommit(t *testing.T) {
-	m := func(proxy string, cpu float64) measurement {
-		return measurement{Round: 1, Proxy: proxy, Workload: "get", CPU: cpu, load: load{Requests: 1, Seconds: 1}}
-	}
-	for cpu, wrong := range map[float64]bool{101: false, 103: true} {
-		r := result{Proxies: []proxyInfo{{Name: "kuberelay"}, {Name: earlier}}, Measurements: []measurement{m("kuberelay", cpu), m(earlier, 100)}}
-		r.summarise()
-		err := r.check(config{maxGrowth: 1.02, maxRSS: 60})
-		if (err != nil) != wrong || wrong && !strings.Contains(err.Error(), "1.030 times") {
-			t.Errorf("%v µs after 100: %v", cpu, err)
+	for _, p := range (config{before: "HEAD", maxGrowth: 1.02, only: []string{"get", "idle"}}).selected() {
+		if !slices.Contains(p.limits, limit{p.figures[0], relay, over, earlier, 1.02}) {
+			t.Errorf("%s: limits %v", p.name, p.limits)
 		}
 	}
 }
@@ -175,32 +162,38 @@ func TestAnEarlierKuberelayIsAFileOrARevision(t *testing.T) {
 	}
 }
 
-func TestWatchesCountTheirEvents(t *testing.T) {
-	s := httptest.NewServer(withToken(originHandler()))
-	defer s.Close()
-	for name, every := range map[string]time.Duration{"idle": 0, "busy": time.Millisecond} {
-		w, err := openWatches(t.Context(), s.Listener.Addr().String(), 3, every)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for every > 0 && w.events.Load() < 10 { // or the test's deadline
-			pause(t.Context(), every)
-		}
-		if w.end(); every == 0 && w.events.Load() != 0 {
-			t.Errorf("%s: %d events", name, w.events.Load())
-		}
-	}
-	withoutToken := httptest.NewServer(originHandler())
-	defer withoutToken.Close()
-	if _, err := openWatches(t.Context(), withoutToken.Listener.Addr().String(), 1, 0); err == nil {
-		t.Error("a watch that is refused is no error")
+func TestWatchesCheckTheirEvents(t *testing.T) {
+	for name, tc := range map[string]struct {
+		handler http.Handler
+		wrong   string
+	}{
+		"right":   {withToken(originHandler()), ""},
+		"refused": {originHandler(), "401"},
+		"another feed's": {http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			_, _ = w.Write(feed{}.appendEvent(nil, 2))
+		}), "feed-0"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := httptest.NewServer(tc.handler)
+			defer s.Close()
+			delays, err := crowd{size: 3}.measureDelay(t.Context(), environment{}, &proxy{addr: s.Listener.Addr().String()})
+			if (err == nil) != (tc.wrong == "") || !strings.Contains(fmt.Sprint(err), tc.wrong) {
+				t.Errorf("delays %v, error %v, want %q", delays, err, tc.wrong)
+			}
+		})
 	}
 }
 
-func TestWatchCostsAreMedians(t *testing.T) {
-	var table strings.Builder
-	printWatches(&table, config{rounds: 3}, []watchCost{{"kuberelay", 60, 30}, {"kuberelay", 50, 40}, {"kuberelay", 70, 20}})
-	if !strings.Contains(table.String(), "60.0 (50.0–70.0)  30.0 (20.0–40.0)") {
-		t.Errorf("table:\n%s", &table)
+func TestALeakIsGrowthAndAPeakIsNot(t *testing.T) {
+	var peaks, leak []usage
+	for i := range soakSamples {
+		peaks = append(peaks, usage{live: float64(50 + i%2*i*10)})
+		leak = append(leak, usage{live: 50, descriptors: 2000 + 10*i})
+	}
+	if err := checkFlat(io.Discard, peaks); err != nil {
+		t.Error(err)
+	}
+	if err := checkFlat(io.Discard, leak); err == nil || err.Error() != "descriptors grew from 2100 to 2300" {
+		t.Errorf("error %v", err)
 	}
 }

@@ -3,6 +3,7 @@ package main
 import (
 	"bufio"
 	"bytes"
+	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"flag"
@@ -34,6 +35,7 @@ type client struct {
 func runLoad(args []string) error {
 	fs := flag.NewFlagSet("load", flag.ContinueOnError)
 	address := fs.String("address", "", "host:port of the proxy")
+	origin := fs.String("origin", "", "`file` with the certificate, if the address is an origin's")
 	path := fs.String("path", "/", "request-target")
 	size := fs.Int("size", 0, "bytes in a response's body")
 	connections := fs.Int("connections", 1, "connections")
@@ -49,6 +51,11 @@ func runLoad(args []string) error {
 			return err
 		}
 		defer func() { _ = c.conn.Close() }()
+		if *origin != "" {
+			if err := c.withoutProxy(*origin); err != nil {
+				return err
+			}
+		}
 		clients[i] = c
 	}
 	begin := time.Now().Add(*warmUp)
@@ -77,6 +84,18 @@ func dialClient(address, path string, size int) (*client, error) {
 	request := "GET " + path + " HTTP/1.1\r\nHost: " + address +
 		"\r\nAccept: application/json\r\nUser-Agent: kubectl/v1.37.2 (linux/amd64) bench\r\n\r\n"
 	return &client{conn: conn, in: bufio.NewReaderSize(conn, 64<<10), request: []byte(request), size: size}, nil
+}
+
+// withoutProxy makes the client do what a proxy would: speak TLS, and send the token.
+func (c *client) withoutProxy(certFile string) error {
+	ca, err := os.ReadFile(certFile)
+	if err != nil {
+		return err
+	}
+	c.conn = tls.Client(c.conn, trusting(ca))
+	c.in.Reset(c.conn)
+	c.request = append(bytes.TrimSuffix(c.request, []byte("\r\n")), "Authorization: Bearer "+token+"\r\n\r\n"...)
+	return nil
 }
 
 // work sends one request after the other. A request counts when its response

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -17,15 +18,17 @@ import (
 type config struct {
 	kuberelay, kubectl string
 	before             string // an earlier kuberelay: a revision, then its binary
-	with               []string
+	only, with         []string
 	rounds             int
 	duration, warmUp   time.Duration
 	origins            int
 	check              bool
 	maxGrowth          float64
-	maxRSS             int64   // MiB
+	maxRSS             float64 // MiB
 	maxAdded           float64 // microseconds
 	watches            int
+	soak               bool
+	rate               int // requests a second of the soak
 	json               string
 	profile            string // file for a CPU profile
 }
@@ -57,21 +60,27 @@ func command(args []string) int {
 
 func parseFlags(args []string) (config, error) {
 	var c config
-	var with string
+	var parts []string
+	for _, p := range c.parts() {
+		parts = append(parts, p.name)
+	}
 	fs := flag.NewFlagSet("bench", flag.ContinueOnError)
 	fs.StringVar(&c.kuberelay, "kuberelay", "", "kuberelay `binary` (default: built from ./cmd/kuberelay)")
 	fs.StringVar(&c.kubectl, "kubectl", "", "kubectl `binary` (default: the lab's, else the one in PATH, else built from test/lab/components)")
 	fs.StringVar(&c.before, "before", "", "an earlier kuberelay to compare with: a git `revision`, or a binary")
-	fs.StringVar(&with, "with", "", "further proxies, comma-separated: haproxy, nginx (default: those that are installed); shared, shared-without-audit: kuberelay serve; no-resume: kuberelay proxy --resume-streams=false")
-	fs.IntVar(&c.rounds, "rounds", 5, "rounds; each measures every proxy with every workload")
-	fs.DurationVar(&c.duration, "duration", 3*time.Second, "of one measurement")
-	fs.DurationVar(&c.warmUp, "warm-up", time.Second, "before each measurement")
+	fs.Func("only", "the `parts` to run, comma-separated (default: all): "+strings.Join(parts, ", "), someOf(parts, &c.only))
+	fs.Func("with", "further `proxies` for every part, comma-separated: "+strings.Join(candidates, ", "), someOf(candidates, &c.with))
+	fs.IntVar(&c.rounds, "rounds", 5, "rounds of each part")
+	fs.DurationVar(&c.duration, "duration", 1500*time.Millisecond, "of one measurement, or of the soak")
+	fs.DurationVar(&c.warmUp, "warm-up", 400*time.Millisecond, "before each measurement")
 	fs.IntVar(&c.origins, "origins", 3, "origins; kubectl proxy uses the first, kuberelay knows all")
 	fs.BoolVar(&c.check, "check", false, "exit with status 1 when a limit is exceeded")
-	fs.Float64Var(&c.maxGrowth, "max-growth", 1.02, "limit of kuberelay's CPU per request relative to that of -before")
-	fs.Int64Var(&c.maxRSS, "max-rss", 60, "limit of kuberelay's peak resident memory, MiB")
-	fs.Float64Var(&c.maxAdded, "max-added", 30, "limit of what a shared listener adds to a small request, CPU µs")
-	fs.IntVar(&c.watches, "watches", 0, "measure so many watches instead of requests, e.g. 1000")
+	fs.Float64Var(&c.maxGrowth, "max-growth", 1.02, "limit of kuberelay's cost of a request, watch or event relative to that of -before")
+	fs.Float64Var(&c.maxRSS, "max-rss", 60, "limit of kuberelay's peak resident memory, MiB")
+	fs.Float64Var(&c.maxAdded, "max-added", 12, "limit of what a shared listener adds to a small request, CPU µs")
+	fs.IntVar(&c.watches, "watches", 2000, "watches that are open at once")
+	fs.BoolVar(&c.soak, "soak", false, "instead of measuring, look for leaks and wrong answers for -duration")
+	fs.IntVar(&c.rate, "rate", 500, "requests a second of the soak")
 	fs.StringVar(&c.json, "json", "", "write all measurements to this `file`")
 	fs.StringVar(&c.profile, "profile", "", "instead of measuring, write a CPU profile of kuberelay to this `file`")
 	if err := fs.Parse(args); err != nil {
@@ -80,18 +89,23 @@ func parseFlags(args []string) (config, error) {
 	if fs.NArg() > 0 {
 		return c, fmt.Errorf("unexpected argument %q", fs.Arg(0))
 	}
-	if c.rounds < 1 || c.origins < 1 || c.duration < 100*time.Millisecond {
-		return c, errors.New("-rounds and -origins have to be at least 1, -duration at least 100ms")
-	}
-	given := false
-	fs.Visit(func(f *flag.Flag) { given = given || f.Name == "with" })
-	switch {
-	case !given:
-		c.with = installedReferences()
-	case with != "":
-		c.with = strings.Split(with, ",")
+	if c.rounds < 1 || c.origins < 1 || c.rate < 1 || c.watches < 2 || c.duration < 100*time.Millisecond {
+		return c, errors.New("-rounds, -origins and -rate have to be at least 1, -watches at least 2, -duration at least 100ms")
 	}
 	return c, nil
+}
+
+// someOf parses a flag that lists some of the known names.
+func someOf(known []string, names *[]string) func(string) error {
+	return func(list string) error {
+		for name := range strings.FieldsFuncSeq(list, func(r rune) bool { return r == ',' }) {
+			if !slices.Contains(known, name) {
+				return fmt.Errorf("%q is not one of %s", name, strings.Join(known, ", "))
+			}
+			*names = append(*names, name)
+		}
+		return nil
+	}
 }
 
 func run(ctx context.Context, args []string) (err error) {
@@ -108,65 +122,22 @@ func run(ctx context.Context, args []string) (err error) {
 	if err := findPrograms(ctx, &cfg, dir); err != nil {
 		return err
 	}
-	origins, err := startOrigins(ctx, dir, cfg.origins)
+	origins, err := startOrigins(ctx, dir, max(cfg.origins, manyOrigins))
 	if err != nil {
 		return err
 	}
 	defer origins.stop()
-	env := environment{dir: dir, kubeconfig: filepath.Join(dir, "kubeconfig"), origins: origins}
+	env := environment{config: cfg, dir: dir, kubeconfig: filepath.Join(dir, "kubeconfig"), origin: origins}
 	if err := env.writeKubeconfig(); err != nil {
 		return err
 	}
-	if cfg.profile != "" {
-		return runProfile(ctx, cfg, env)
+	switch {
+	case cfg.profile != "":
+		return runProfile(ctx, env)
+	case cfg.soak:
+		return runSoak(ctx, env, os.Stdout)
 	}
-	if cfg.watches > 0 {
-		return runWatches(ctx, cfg, env)
-	}
-	proxies, err := startProxies(ctx, cfg, env)
-	defer func() {
-		for _, p := range proxies {
-			p.stop()
-		}
-	}()
-	if err != nil {
-		return err
-	}
-
-	r := result{Started: time.Now().UTC(), Machine: machine(), Rounds: cfg.rounds, Seconds: cfg.duration.Seconds()}
-	for round := range cfg.rounds {
-		for _, w := range workloads {
-			for i := range proxies {
-				p := proxies[(i+round)%len(proxies)] // no one always comes first
-				progress("round %d/%d, %s, %s", round+1, cfg.rounds, w.Name, p.name)
-				m, err := measure(ctx, cfg, p, w)
-				if err != nil {
-					return fmt.Errorf("%s through %s: %w", w.Name, p.name, err)
-				}
-				m.Round = round + 1
-				r.Measurements = append(r.Measurements, m)
-			}
-		}
-	}
-	for _, p := range proxies {
-		rss, err := peakRSS(p.cmd.Process.Pid)
-		if err != nil {
-			return err
-		}
-		r.Proxies = append(r.Proxies, proxyInfo{Name: p.name, Version: p.version, PeakRSS: rss})
-	}
-	progress("")
-	r.summarise()
-	r.print(os.Stdout)
-	if cfg.json != "" {
-		if err := r.write(cfg.json); err != nil {
-			return err
-		}
-	}
-	if cfg.check {
-		return r.check(cfg)
-	}
-	return nil
+	return compare(ctx, env, os.Stdout)
 }
 
 // progress shows one line at a time on a terminal, and all of them elsewhere.

@@ -15,6 +15,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log"
 	"math/big"
 	"net"
 	"net/http"
@@ -23,14 +24,16 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 )
 
 const (
-	smallPath = "/api/v1/namespaces/default/configmaps/small"
-	smallSize = 1 << 10
-	listPath  = "/api/v1/configmaps?limit=500"
-	listSize  = 1 << 20
+	smallPath      = "/api/v1/namespaces/default/configmaps/small"
+	smallSize      = 1 << 10
+	collectionPath = "/api/v1/configmaps"
+	listPath       = collectionPath + "?limit=500"
+	listSize       = 1 << 20
 	// token is what the kubeconfig carries; the origins insist on it.
 	token = "bench-token-0123456789abcdef0123456789abcdef"
 	// originName is the name in the origins' certificate.
@@ -39,10 +42,37 @@ const (
 
 // origins is the process that plays the API servers.
 type origins struct {
-	cmd   *exec.Cmd
-	stdin io.Closer
-	addrs []string // host:port
-	ca    []byte   // PEM
+	cmd      *exec.Cmd
+	stdin    io.Closer
+	addrs    []string // host:port
+	ca       []byte   // PEM
+	certFile string   // has the key, too
+}
+
+// direct returns the first origin in the place of a proxy.
+func (o *origins) direct() *proxy {
+	return &proxy{addr: o.addrs[0], pid: o.cmd.Process.Pid, tls: trusting(o.ca), direct: true}
+}
+
+// watches returns how many watches all origins are serving.
+func (o *origins) watches(ctx context.Context) (int, error) {
+	c := o.direct().caller()
+	defer c.close()
+	count, err := c.fetch(ctx, http.MethodGet, "/watches", nil)
+	if err != nil {
+		return 0, err
+	}
+	return strconv.Atoi(string(count))
+}
+
+func (o *origins) awaitNoWatch(ctx context.Context) error {
+	return await(ctx, func() error {
+		n, err := o.watches(ctx)
+		if n > 0 {
+			return fmt.Errorf("the origins still serve %d watches of clients that are gone", n)
+		}
+		return err
+	})
 }
 
 func (o *origins) stop() {
@@ -69,7 +99,7 @@ func startOrigins(ctx context.Context, dir string, n int) (*origins, error) {
 	if err := cmd.Start(); err != nil {
 		return nil, err
 	}
-	o := &origins{cmd: cmd, stdin: stdin, ca: ca}
+	o := &origins{cmd: cmd, stdin: stdin, ca: ca, certFile: certFile}
 	for lines := bufio.NewScanner(out); len(o.addrs) < n; {
 		if !lines.Scan() {
 			o.stop()
@@ -96,6 +126,7 @@ func runOrigin(args []string) error {
 	server := &http.Server{
 		Handler:           originHandler(),
 		TLSConfig:         &tls.Config{Certificates: []tls.Certificate{cert}},
+		ErrorLog:          log.New(io.Discard, "", 0), // proxies that stop break handshakes off
 		ReadHeaderTimeout: 30 * time.Second,
 		IdleTimeout:       90 * time.Second, // kube-apiserver's
 	}
@@ -142,10 +173,14 @@ func originHandler() http.Handler {
 	serve("/api/v1/namespaces/kube-system", []byte(
 		`{"kind":"Namespace","apiVersion":"v1","metadata":{"name":"kube-system","uid":"0b7ed1d5-6a0c-4f2b-9d0e-6f2f3c3f9a11"}}`))
 	serve(smallPath, object("ConfigMap", smallSize))
-	list := strings.TrimSuffix(listPath, "?limit=500")
-	serve(list, object("ConfigMapList", listSize))
+	serve(collectionPath, object("ConfigMapList", listSize))
+	mux.HandleFunc(echoPath, serveEcho)
+	var watches atomic.Int64
+	mux.HandleFunc("GET /watches", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, watches.Load()) })
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path == list && r.URL.Query().Get("watch") != "" {
+		if r.URL.Path == collectionPath && r.URL.Query().Get("watch") != "" {
+			watches.Add(1)
+			defer watches.Add(-1)
 			serveWatch(w, r)
 			return
 		}

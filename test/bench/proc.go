@@ -69,3 +69,5 @@ func machine() string {
 	}
 	return fmt.Sprintf("%d × %s, %s", runtime.NumCPU(), model, runtime.Version())
 }
+
+func mebibytes(n int64) float64 { return float64(n) / (1 << 20) }

@@ -19,9 +19,10 @@ const haproxyConfig = `global
     nbthread 2
 defaults
     mode http
-    timeout connect 2s
+    timeout connect 60s
     timeout client 60s
     timeout server 60s
+    option abortonclose
     http-reuse always
 frontend f
     bind %[1]s
@@ -36,7 +37,7 @@ master_process off;
 daemon off;
 error_log stderr error;
 pid %[5]s/nginx.pid;
-events { worker_connections 4096; }
+events { worker_connections 8192; }
 http {
     access_log off;
     client_body_temp_path %[5]s;
@@ -63,19 +64,30 @@ http {
 `
 
 // references are the proxies that take part wherever they are installed.
-var references = []string{"haproxy", "nginx"}
+var references = []string{haproxy, nginx}
 
-// installedReferences returns those that are, and reports the others.
-func installedReferences() []string {
-	var found []string
-	for _, name := range references {
-		if _, err := findReference(name); err != nil {
-			progress("measuring without %v", err)
-			continue
+// isMissing reports whether a candidate is one of them, and is not installed.
+func isMissing(name string) bool {
+	_, err := findReference(name)
+	return err != nil && slices.Contains(references, name)
+}
+
+// install installs one of them if it can, and says what it does.
+func install(ctx context.Context, name string) {
+	progress("")
+	if _, err := exec.LookPath("apt-get"); err == nil && os.Geteuid() == 0 {
+		fmt.Fprintf(os.Stderr, "installing %s with apt-get, as it is missing (the package may start a service)\n", name)
+		for _, args := range [][]string{{"update", "-qq"}, {"install", "-qq", "--no-install-recommends", name}} {
+			cmd := exec.CommandContext(ctx, "apt-get", args...)
+			cmd.Env = append(os.Environ(), "DEBIAN_FRONTEND=noninteractive")
+			if said, err := cmd.CombinedOutput(); err != nil {
+				fmt.Fprintf(os.Stderr, "apt-get %s: %v\n%s", args[0], err, said)
+			}
 		}
-		found = append(found, name)
 	}
-	return found
+	if _, err := findReference(name); err != nil {
+		fmt.Fprintf(os.Stderr, "measuring without %v\n", err)
+	}
 }
 
 func findReference(name string) (program string, err error) {
@@ -86,36 +98,31 @@ func findReference(name string) (program string, err error) {
 }
 
 // reference prepares haproxy or nginx.
-func reference(ctx context.Context, name string, env environment) (cmd *exec.Cmd, addr, version string, err error) {
-	if !slices.Contains(references, name) {
-		return nil, "", "", fmt.Errorf("-with %s: there is no such proxy", name)
-	}
+func reference(ctx context.Context, name string, env environment) (cmd *exec.Cmd, addr string, err error) {
 	program, err := findReference(name)
 	if err != nil {
-		return nil, "", "", fmt.Errorf("-with %w", err)
+		return nil, "", err
 	}
 	if addr, err = freeAddress(); err != nil {
-		return nil, "", "", err
+		return nil, "", err
 	}
 	caFile := filepath.Join(env.dir, "ca.pem")
-	if err := os.WriteFile(caFile, env.origins.ca, 0o644); err != nil {
-		return nil, "", "", err
+	if err := os.WriteFile(caFile, env.origin.ca, 0o644); err != nil {
+		return nil, "", err
 	}
 	configFile := filepath.Join(env.dir, name+".conf")
 	write := func(format string) error {
-		return os.WriteFile(configFile, fmt.Appendf(nil, format, addr, token, env.origins.addrs[0], caFile, env.dir, originName), 0o600)
+		return os.WriteFile(configFile, fmt.Appendf(nil, format, addr, token, env.origin.addrs[0], caFile, env.dir, originName), 0o600)
 	}
 	switch name {
-	case "haproxy":
+	case haproxy:
 		err = write(haproxyConfig)
 		cmd = exec.CommandContext(ctx, program, "-db", "-f", configFile)
-		version = versionOf(ctx, program, "-v")
-	case "nginx":
+	case nginx:
 		err = write(nginxConfig)
 		cmd = exec.CommandContext(ctx, program, "-p", env.dir, "-e", "stderr", "-c", configFile)
-		version = versionOf(ctx, program, "-v")
 	}
-	return cmd, addr, version, err
+	return cmd, addr, err
 }
 
 // freeAddress returns a loopback address that was free a moment ago.

@@ -1,209 +1,120 @@
 package main
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"net/http"
-	"os"
-	"strings"
+	"slices"
 	"sync"
 	"sync/atomic"
-	"text/tabwriter"
 	"time"
 )
 
-const (
-	// busyWatches get an event every eventEvery.
-	busyWatches = 100
-	eventEvery  = 10 * time.Millisecond
-	eventSize   = 1 << 10
-)
+var busy = crowd{size: 100, every: 10 * time.Millisecond, staggered: true}
 
-// watchCost is what watches cost one proxy in one round.
-type watchCost struct {
-	proxy string
-	idle  float64 // KiB of resident memory for a watch on which nothing happens
-	event float64 // microseconds of CPU time
-}
+func ignore(time.Time) {}
 
-// runWatches measures fresh processes in every round: memory that was used once is not
-// given back at once.
-func runWatches(ctx context.Context, cfg config, env environment) error {
-	var costs []watchCost
-	for round := range cfg.rounds {
-		proxies, err := startProxies(ctx, cfg, env)
-		for _, p := range proxies {
-			if err == nil {
-				progress("round %d/%d, %d watches, %s", round+1, cfg.rounds, cfg.watches, p.name)
-				var c watchCost
-				if c, err = measureWatches(ctx, cfg, p); err != nil {
-					err = fmt.Errorf("watches through %s: %w", p.name, err)
-				}
-				costs = append(costs, c)
-			}
-		}
-		for _, p := range proxies {
-			p.stop()
-		}
-		if err != nil {
-			return err
-		}
+// measureMemory returns the KiB of resident memory that an idle watch adds, garbage
+// included, and how many watches the origins serve for the crowd.
+func (c crowd) measureMemory(ctx context.Context, env environment, p *proxy) (_ []float64, err error) {
+	if err := env.origin.awaitNoWatch(ctx); err != nil {
+		return nil, err
 	}
-	progress("")
-	printWatches(os.Stdout, cfg, costs)
-	return nil
-}
-
-func printWatches(out io.Writer, cfg config, costs []watchCost) {
-	fmt.Fprintf(out, "%s, %d rounds; median (min–max)\n\n", machine(), cfg.rounds)
-	t := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(t, "proxy\tKiB/idle watch\tCPU µs/event")
-	var names []string
-	idle, event := make(map[string][]float64), make(map[string][]float64)
-	for _, c := range costs {
-		if idle[c.proxy] == nil {
-			names = append(names, c.proxy)
-		}
-		idle[c.proxy], event[c.proxy] = append(idle[c.proxy], c.idle), append(event[c.proxy], c.event)
-	}
-	for _, name := range names {
-		i, e := spreadOf(idle[name]), spreadOf(event[name])
-		fmt.Fprintf(t, "%s\t%.1f (%.1f–%.1f)\t%.1f (%.1f–%.1f)\n", name, i.Median, i.Min, i.Max, e.Median, e.Min, e.Max)
-	}
-	_ = t.Flush()
-}
-
-func measureWatches(ctx context.Context, cfg config, p *proxy) (watchCost, error) {
-	pid, c := p.cmd.Process.Pid, watchCost{proxy: p.name}
-	first, err := openWatches(ctx, p.addr, 1, 0) // what is made once is no watch's
+	endFirst, err := crowd{size: env.origins}.watch(ctx, p, ignore) // what is made once is no watch's
 	if err != nil {
-		return c, err
+		return nil, err
 	}
-	defer first.end()
-	before, err := currentRSS(pid)
+	defer func() { err = errors.Join(err, endFirst()) }()
+	before, err := currentRSS(p.pid)
 	if err != nil {
-		return c, err
+		return nil, err
 	}
-	idle, err := openWatches(ctx, p.addr, cfg.watches, 0)
+	end, err := c.watch(ctx, p, ignore)
 	if err != nil {
-		return c, err
+		return nil, err
 	}
-	pause(ctx, cfg.warmUp)
-	after, err := currentRSS(pid)
-	if idle.end(); err != nil {
-		return c, err
-	}
-	c.idle = float64(after-before) / 1024 / float64(cfg.watches)
-
-	busy, err := openWatches(ctx, p.addr, busyWatches, eventEvery)
-	if err != nil {
-		return c, err
-	}
-	defer busy.end()
-	pause(ctx, cfg.warmUp)
-	events := busy.events.Load()
-	began, err := cpuTime(pid)
-	if err != nil {
-		return c, err
-	}
-	pause(ctx, cfg.duration)
-	ended, err := cpuTime(pid)
-	if err != nil {
-		return c, err
-	}
-	if events = busy.events.Load() - events; events == 0 {
-		return c, errors.New("no event came")
-	}
-	c.event = float64((ended - began).Microseconds()) / float64(events)
-	return c, ctx.Err()
+	pause(ctx, env.duration)
+	after, err := currentRSS(p.pid)
+	upstream, countErr := env.origin.watches(ctx)
+	return []float64{float64(after-before) / 1024 / float64(c.size), float64(upstream - env.origins)}, errors.Join(err, countErr, end())
 }
 
-func pause(ctx context.Context, d time.Duration) {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-ctx.Done():
+// measureEvents returns the microseconds of CPU time that an event costs.
+func (c crowd) measureEvents(ctx context.Context, env environment, p *proxy) ([]float64, error) {
+	var events atomic.Int64
+	c.atOnce = true
+	end, err := c.watch(ctx, p, func(time.Time) { events.Add(1) })
+	if err != nil {
+		return nil, err
 	}
+	pause(ctx, env.warmUp)
+	events.Store(0)
+	began, beganErr := cpuTime(p.pid)
+	pause(ctx, env.duration)
+	ended, err := cpuTime(p.pid)
+	n := events.Load()
+	if n == 0 {
+		err = errors.New("no event came")
+	}
+	return []float64{float64((ended - began).Microseconds()) / float64(n)}, errors.Join(beganErr, err, end())
 }
 
-// watches are open on connections of their own.
-type watches struct {
-	events atomic.Int64
-	cancel context.CancelFunc
-	all    sync.WaitGroup
+// measureDelay returns the p99 and p50 of the milliseconds from the moment at which an event
+// is due at the origin until a client has it. It waits for every client's copy.
+func (c crowd) measureDelay(ctx context.Context, env environment, p *proxy) ([]float64, error) {
+	c.every = 500 * time.Millisecond
+	events := max(1, int(env.duration/c.every))
+	var (
+		mu     sync.Mutex
+		from   time.Time
+		delays = make([]float64, 0, events*c.size)
+	)
+	end, err := c.watch(ctx, p, func(due time.Time) {
+		delay := time.Since(due)
+		mu.Lock()
+		defer mu.Unlock()
+		if due.After(from) && due.Sub(from) <= time.Duration(events)*c.every {
+			delays = append(delays, delay.Seconds()*1000)
+		}
+	})
+	if err != nil {
+		return nil, err
+	}
+	mu.Lock()
+	from = time.Now().Add(env.warmUp)
+	mu.Unlock()
+	pause(ctx, env.duration)
+	err = await(ctx, func() error {
+		mu.Lock()
+		defer mu.Unlock()
+		if len(delays) < events*c.size {
+			return fmt.Errorf("%d of %d events came", len(delays), events*c.size)
+		}
+		return nil
+	})
+	if err := errors.Join(err, end()); err != nil {
+		return nil, err
+	}
+	slices.Sort(delays)
+	return []float64{delays[len(delays)*99/100], delays[len(delays)/2]}, nil
 }
 
-func (w *watches) end() {
-	w.cancel()
-	w.all.Wait()
-}
-
-// openWatches returns when each of n watches has its first event. The others come every so
-// often, or never.
-func openWatches(ctx context.Context, address string, n int, every time.Duration) (*watches, error) {
-	w := &watches{}
-	ctx, w.cancel = context.WithCancel(ctx)
-	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
-	for range n {
-		r, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address+strings.TrimSuffix(listPath, "?limit=500")+"?watch=true&resourceVersion=1&every="+every.String(), http.NoBody)
-		if err != nil {
-			return nil, err
-		}
-		resp, err := client.Do(r)
-		if err != nil {
-			w.end()
-			return nil, err
-		}
-		in := bufio.NewReader(resp.Body)
-		_, err = in.ReadSlice('\n')
-		if err == nil && resp.StatusCode != http.StatusOK {
-			err = fmt.Errorf("HTTP %d", resp.StatusCode)
-		}
-		if err != nil {
-			_ = resp.Body.Close()
-			w.end()
-			return nil, err
-		}
-		w.all.Go(func() {
-			defer func() { _ = resp.Body.Close() }()
-			for {
-				if _, err := in.ReadSlice('\n'); err != nil {
-					return // the end of ctx
-				}
-				w.events.Add(1)
-			}
-		})
+// measureReconnect lets the crowd come at once, as after the proxy's restart. It returns the
+// microseconds of CPU time for a client, the milliseconds until all have their first event,
+// and the peak of the memory in MiB. A client that is refused is an error.
+func (c crowd) measureReconnect(ctx context.Context, _ environment, p *proxy) ([]float64, error) {
+	before, err := cpuTime(p.pid)
+	if err != nil {
+		return nil, err
 	}
-	return w, nil
-}
-
-// serveWatch sends an event at once, and then as often as the query says.
-func serveWatch(w http.ResponseWriter, r *http.Request) {
-	if r.Header.Get("Authorization") != "Bearer "+token {
-		w.WriteHeader(http.StatusUnauthorized)
-		return
+	c.atOnce = true
+	began := time.Now()
+	end, err := c.watch(ctx, p, ignore)
+	if err != nil {
+		return nil, err
 	}
-	var next <-chan time.Time
-	if every, err := time.ParseDuration(r.URL.Query().Get("every")); err == nil && every > 0 {
-		ticker := time.NewTicker(every)
-		defer ticker.Stop()
-		next = ticker.C
-	}
-	w.Header().Set("Content-Type", "application/json")
-	data := strings.Repeat("x", eventSize)
-	for version := 2; ; version++ {
-		fmt.Fprintf(w, `{"type":"MODIFIED","object":{"kind":"ConfigMap","apiVersion":"v1","metadata":{"name":"one","resourceVersion":"%d"},"data":{"a":"%s"}}}`+"\n", version, data)
-		if http.NewResponseController(w).Flush() != nil {
-			return
-		}
-		select {
-		case <-next:
-		case <-r.Context().Done():
-			return
-		}
-	}
+	took := time.Since(began)
+	after, err := cpuTime(p.pid)
+	peak, peakErr := peakRSS(p.pid)
+	return []float64{float64((after - before).Microseconds()) / float64(c.size), took.Seconds() * 1000, mebibytes(peak)}, errors.Join(err, peakErr, end())
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	"os/exec"
 	"strconv"
@@ -13,28 +14,16 @@ import (
 
 // workload is one kind of request.
 type workload struct {
-	Name        string
-	Path        string
-	Connections int
-	Size        int // of the response's body, bytes
-	// Limits are what -check allows of kuberelay's CPU time per request, as a multiple
-	// of another proxy's.
-	Limits map[string]float64
+	path        string
+	connections int
+	size        int // of the response's body, bytes
 }
 
-var workloads = []workload{
-	{Name: "get", Path: smallPath, Connections: 64, Size: smallSize, Limits: map[string]float64{"haproxy": 2, "kubectl": 0.6}},
-	{Name: "list", Path: listPath, Connections: 8, Size: listSize, Limits: map[string]float64{"haproxy": 1, "kubectl": 0.6}},
-}
-
-// measurement is one proxy under one workload in one round.
-type measurement struct {
-	Round    int     `json:"round"`
-	Proxy    string  `json:"proxy"`
-	Workload string  `json:"workload"`
-	CPU      float64 `json:"cpuMicrosecondsPerRequest"`
-	load
-}
+var (
+	gets     = workload{path: smallPath, connections: 64, size: smallSize}
+	loneGets = workload{path: smallPath, connections: 1, size: smallSize}
+	lists    = workload{path: listPath, connections: 8, size: listSize}
+)
 
 // load is what the load generator reports.
 type load struct {
@@ -50,36 +39,40 @@ type load struct {
 func (l load) perSecond() float64 { return float64(l.Requests) / l.Seconds }
 
 // measure lets the load generator warm up and work, and reads the proxy's CPU
-// clock when it begins and ends counting.
-func measure(ctx context.Context, cfg config, p *proxy, w workload) (measurement, error) {
-	ctx, cancel := context.WithTimeout(ctx, cfg.warmUp+cfg.duration+30*time.Second)
+// clock when it begins and ends counting. It returns the figures of requestParts.
+func (w workload) measure(ctx context.Context, env environment, p *proxy) ([]float64, error) {
+	ctx, cancel := context.WithTimeout(ctx, env.warmUp+env.duration+30*time.Second)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, os.Args[0], "load",
-		"-address", p.addr, "-path", w.Path, "-size", strconv.Itoa(w.Size), "-connections", strconv.Itoa(w.Connections),
-		"-warm-up", cfg.warmUp.String(), "-duration", cfg.duration.String())
+		"-address", p.addr, "-path", w.path, "-size", strconv.Itoa(w.size), "-connections", strconv.Itoa(w.connections),
+		"-warm-up", env.warmUp.String(), "-duration", env.duration.String())
+	if p.direct {
+		cmd.Args = append(cmd.Args, "-origin", env.origin.certFile)
+	}
 	cmd.Stderr = os.Stderr
 	out, err := cmd.StdoutPipe()
 	if err != nil {
-		return measurement{}, err
+		return nil, err
 	}
 	if err := cmd.Start(); err != nil {
-		return measurement{}, err
+		return nil, err
 	}
-	m := measurement{Proxy: p.name, Workload: w.Name}
+	var m load
+	var cpu float64
 	err = func() error {
 		in := json.NewDecoder(out)
 		var begin string
 		if err := in.Decode(&begin); err != nil {
 			return fmt.Errorf("load generator: %w", err)
 		}
-		before, err := cpuTime(p.cmd.Process.Pid)
+		before, err := cpuTime(p.pid)
 		if err != nil {
 			return err
 		}
-		if err := in.Decode(&m.load); err != nil {
+		if err := in.Decode(&m); err != nil {
 			return fmt.Errorf("load generator: %w", err)
 		}
-		after, err := cpuTime(p.cmd.Process.Pid)
+		after, err := cpuTime(p.pid)
 		if err != nil {
 			return err
 		}
@@ -89,14 +82,15 @@ func measure(ctx context.Context, cfg config, p *proxy, w workload) (measurement
 		if m.Requests == 0 {
 			return errors.New("no request was completed")
 		}
-		m.CPU = float64((after - before).Microseconds()) / float64(m.Requests)
+		cpu = float64((after - before).Microseconds()) / float64(m.Requests)
 		return nil
 	}()
 	if err != nil {
 		_ = cmd.Process.Kill()
-		return m, errors.Join(err, ignoreKilled(cmd.Wait()))
+		return nil, errors.Join(err, ignoreKilled(cmd.Wait()))
 	}
-	return m, cmd.Wait()
+	peak, err := peakRSS(p.pid)
+	return []float64{cpu, m.perSecond(), math.Round(m.P50 * 1000), math.Round(m.P99 * 1000), mebibytes(peak)}, errors.Join(err, cmd.Wait())
 }
 
 // ignoreKilled drops the error of a process that the harness has killed.

@@ -1,0 +1,88 @@
+package main
+
+import (
+	"context"
+	"os/exec"
+	"slices"
+	"strings"
+)
+
+// The names of the candidates.
+const (
+	relay         = "kuberelay"     // kuberelay proxy
+	noResume      = "no-resume"     // its streams end with their API server
+	manyUpstreams = "100-upstreams" // it knows manyOrigins
+	sharedAudited = "shared"        // kuberelay serve: identity by uid, 10,000 clients, an audit log
+	sharedQuiet   = "shared-without-audit"
+	sharedByFew   = "shared-10-clients"
+	kubectl       = "kubectl"
+	haproxy       = "haproxy"
+	nginx         = "nginx"
+	direct        = "direct" // no proxy: CPU time and memory are the origin's
+)
+
+var candidates = []string{relay, noResume, manyUpstreams, sharedAudited, sharedQuiet, sharedByFew, kubectl, haproxy, nginx, direct}
+
+const (
+	manyOrigins = 100
+	manyClients = 10000
+	fewClients  = 10
+)
+
+// start returns when the candidate serves.
+func (e environment) start(ctx context.Context, name string) (*proxy, error) {
+	single := func(program string, origins int, more ...string) (*proxy, error) {
+		args := append([]string{"proxy", "--kubeconfig", e.kubeconfig, "--port", "0"}, more...)
+		if origins > 1 {
+			args = append(args, "--servers", strings.Join(e.servers(origins), ","))
+		}
+		return startProxy(ctx, announceProxy, "", exec.CommandContext(ctx, program, args...))
+	}
+	switch name {
+	case relay:
+		return single(e.kuberelay, e.origins)
+	case earlier:
+		return single(e.before, e.origins)
+	case noResume:
+		return single(e.kuberelay, e.origins, "--resume-streams=false")
+	case manyUpstreams:
+		p, err := single(e.kuberelay, manyOrigins)
+		pause(ctx, e.duration) // for their first probes
+		return p, err
+	case kubectl:
+		return single(e.kubectl, 1)
+	case sharedAudited:
+		return e.serve(ctx, manyClients, "", e.audited(name))
+	case sharedQuiet:
+		return e.serve(ctx, manyClients, "")
+	case sharedByFew:
+		return e.serve(ctx, fewClients, "", e.audited(name))
+	case direct:
+		return e.origin.direct(), nil
+	}
+	cmd, addr, err := reference(ctx, name, e)
+	if err != nil {
+		return nil, err
+	}
+	return startProxy(ctx, "", addr, cmd)
+}
+
+// needs reports whether a candidate takes part in the run.
+func (c config) needs(name string) bool {
+	return !c.soak && c.profile == "" &&
+		slices.ContainsFunc(c.selected(), func(p part) bool { return slices.Contains(p.proxies, name) })
+}
+
+// versions returns what the programs that take part say about themselves.
+func (c config) versions(ctx context.Context) map[string]string {
+	versions := make(map[string]string)
+	for name, command := range map[string][]string{
+		relay: {c.kuberelay, "version"}, earlier: {c.before, "version"}, kubectl: {c.kubectl, "version", "--client"},
+		haproxy: {haproxy, "-v"}, nginx: {nginx, "-v"},
+	} {
+		if c.needs(name) && !isMissing(name) {
+			versions[name] = versionOf(ctx, command[0], command[1:]...)
+		}
+	}
+	return versions
+}

@@ -1,0 +1,112 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"time"
+)
+
+// compare runs the parts and prints each. It goes on after one that fails.
+func compare(ctx context.Context, env environment, out io.Writer) error {
+	r := result{Started: time.Now().UTC(), Machine: machine(), Rounds: env.rounds, Seconds: env.duration.Seconds(), Versions: env.versions(ctx)}
+	progress("")
+	fmt.Fprintf(out, "%s, %d rounds of %v; median (min–max)\n", r.Machine, r.Rounds, env.duration)
+	for _, name := range slices.Sorted(maps.Keys(r.Versions)) {
+		fmt.Fprintf(out, "%s: %s\n", name, r.Versions[name])
+	}
+	var missed []string
+	var errs []error
+	for _, p := range env.selected() {
+		p.proxies = slices.DeleteFunc(p.proxies, isMissing)
+		t, err := p.run(ctx, env)
+		if progress(""); ctx.Err() != nil {
+			return ctx.Err()
+		}
+		errs, r.Tables = append(errs, err), append(r.Tables, t)
+		fmt.Fprintf(out, "\n%s: %s\n", p.name, p.title)
+		t.print(out, p.proxies)
+		missed = append(missed, t.judge(out, p.limits)...)
+	}
+	fmt.Fprintf(out, "\nlimits missed: %d (the run took %v)\n", len(missed), time.Since(r.Started).Round(time.Second))
+	for _, line := range missed {
+		fmt.Fprintln(out, "  "+line)
+	}
+	if env.json != "" {
+		errs = append(errs, r.write(env.json))
+	}
+	if env.check && len(missed) > 0 {
+		errs = append(errs, errors.New("not all limits were met"))
+	}
+	return errors.Join(errs...)
+}
+
+// selected returns the parts that -only names, with what -with and -before add to them.
+func (c config) selected() []part {
+	var parts []part
+	for _, p := range c.parts() {
+		if len(c.only) > 0 && !slices.Contains(c.only, p.name) {
+			continue
+		}
+		for _, name := range c.with {
+			if !slices.Contains(p.proxies, name) {
+				p.proxies = append(p.proxies, name)
+			}
+		}
+		if c.before != "" {
+			growth := limit{p.figures[0], relay, over, earlier, unlimited}
+			if slices.Contains([]string{"get", "list", "idle", "events"}, p.name) { // the others vary too much
+				growth.most = c.maxGrowth
+			}
+			p.proxies, p.limits = append(p.proxies, earlier), append(p.limits, growth)
+		}
+		parts = append(parts, p)
+	}
+	return parts
+}
+
+// run interleaves the proxies, so that a disturbance of the machine affects all of them.
+// One that fails has no figures, and the others go on.
+func (p part) run(ctx context.Context, env environment) (*table, error) {
+	t := &table{Part: p.name, Figures: p.figures, Rounds: make(map[string][][]float64)}
+	running, failed := make(map[string]*proxy), make(map[string]error)
+	defer func() {
+		for _, candidate := range running {
+			candidate.stop()
+		}
+	}()
+	measure := func(name string) (_ []float64, err error) {
+		candidate := running[name]
+		if candidate == nil {
+			if candidate, err = env.start(ctx, name); err != nil {
+				return nil, err
+			}
+		}
+		if p.fresh {
+			defer candidate.stop()
+		} else {
+			running[name] = candidate
+		}
+		return p.measure(ctx, env, candidate)
+	}
+	for round := range env.rounds {
+		progress("%s, round %d/%d", p.name, round+1, env.rounds)
+		for i := range p.proxies {
+			name := p.proxies[(i+round)%len(p.proxies)] // no one always comes first
+			if failed[name] != nil {
+				continue
+			}
+			values, err := measure(name)
+			if err != nil {
+				failed[name] = fmt.Errorf("%s through %s: %w", p.name, name, err)
+				delete(t.Rounds, name)
+				continue
+			}
+			t.Rounds[name] = append(t.Rounds[name], values)
+		}
+	}
+	return t, errors.Join(slices.Collect(maps.Values(failed))...)
+}

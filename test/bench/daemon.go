@@ -1,0 +1,60 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"path/filepath"
+)
+
+// daemon is kuberelay serve with a listener of each kind, and a control socket.
+type daemon struct {
+	shared, single, secure *proxy
+	control                *caller
+}
+
+const daemonName = "daemon"
+
+func (e environment) startDaemon(ctx context.Context) (*daemon, error) {
+	single, err := freeAddress()
+	if err != nil {
+		return nil, err
+	}
+	secure, err := freeAddress()
+	if err != nil {
+		return nil, err
+	}
+	socket := filepath.Join(e.dir, "admin.sock")
+	shared, err := e.serve(ctx, fewClients, fmt.Sprintf(`- {name: single, address: %q, mode: single, cluster: bench}
+- {name: secure, address: %q, mode: shared, cluster: bench, identify: [uid], tls: {certFile: %[3]q, keyFile: %[3]q}}
+`, single, secure, e.origin.certFile), fmt.Sprintf("admin: {controlSocket: %q}\n", socket), e.audited(daemonName))
+	if err != nil {
+		return nil, err
+	}
+	d := &daemon{
+		shared:  shared,
+		single:  &proxy{addr: single, pid: shared.pid},
+		secure:  &proxy{addr: secure, pid: shared.pid, tls: trusting(e.origin.ca)},
+		control: (&proxy{addr: "kuberelay"}).caller(),
+	}
+	d.control.transport.DisableKeepAlives = true
+	d.control.transport.DialContext = func(ctx context.Context, _, _ string) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, "unix", socket)
+	}
+	if err := errors.Join(awaitPort(ctx, single), awaitPort(ctx, secure)); err != nil {
+		d.stop()
+		return nil, err
+	}
+	return d, nil
+}
+
+func (d *daemon) stop() { d.shared.stop() }
+
+// ask returns a document of the control socket.
+func (d *daemon) ask(ctx context.Context, path string) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	return d.control.fetch(ctx, http.MethodGet, path, nil)
+}

@@ -1,0 +1,109 @@
+package main
+
+import (
+	"context"
+	"fmt"
+)
+
+// The figures that are compared.
+const (
+	requestCPU      = "CPU µs/request"
+	eventCPU        = "CPU µs/event"
+	peakMemory      = "peak MiB"
+	medianLatency   = "p50 µs"
+	eventDelay      = "p99 ms"
+	watchMemory     = "KiB/watch"
+	upstreamWatches = "upstream watches"
+	untilAllAreBack = "ms until all are back"
+)
+
+// part is one kind of measurement, with the proxies that it compares.
+type part struct {
+	name, title string
+	proxies     []string
+	// fresh says that every measurement needs a new process: memory that was used once is
+	// not given back at once.
+	fresh bool
+	// measure returns the values of figures. -before compares the first.
+	measure func(context.Context, environment, *proxy) ([]float64, error)
+	figures []string
+	limits  []limit
+}
+
+func (c config) parts() []part { return append(c.requestParts(), c.watchParts()...) }
+
+func (c config) requestParts() []part {
+	figures := []string{requestCPU, "requests/s", medianLatency, "p99 µs", peakMemory}
+	return []part{{
+		name: "get", title: "an object of 1 KiB over 64 connections",
+		proxies: []string{relay, haproxy, nginx, kubectl}, measure: gets.measure, figures: figures,
+		limits: []limit{
+			{requestCPU, relay, over, haproxy, 1.35},
+			{requestCPU, relay, over, nginx, unlimited},
+			{requestCPU, relay, over, kubectl, 0.4},
+			{peakMemory, relay, alone, "", c.maxRSS},
+		},
+	}, {
+		name: "list", title: "a list of 1 MiB over 8 connections",
+		proxies: []string{relay, haproxy, nginx, kubectl}, measure: lists.measure, figures: figures,
+		limits: []limit{
+			{requestCPU, relay, over, haproxy, 1},
+			{requestCPU, relay, over, nginx, unlimited},
+			{requestCPU, relay, over, kubectl, 0.6},
+			{peakMemory, relay, alone, "", c.maxRSS},
+		},
+	}, {
+		name: "latency", title: "an object of 1 KiB over one connection",
+		proxies: []string{relay, haproxy, direct}, measure: loneGets.measure, figures: figures,
+		limits: []limit{
+			{medianLatency, relay, minus, direct, unlimited},
+			{medianLatency, haproxy, minus, direct, unlimited},
+			{medianLatency, relay, minus, haproxy, 0},
+		},
+	}, {
+		name: "shared", title: "get through a shared listener with an audit log, and 10,000 clients or 10",
+		proxies: []string{relay, sharedAudited, sharedByFew}, measure: gets.measure, figures: figures,
+		limits: []limit{
+			{requestCPU, sharedAudited, minus, relay, c.maxAdded},
+			{requestCPU, sharedQuiet, minus, relay, unlimited},
+			{requestCPU, sharedAudited, over, sharedByFew, unlimited},
+		},
+	}, {
+		name: "upstreams", title: fmt.Sprintf("get with %d upstreams and with %d", c.origins, manyOrigins),
+		proxies: []string{relay, manyUpstreams}, measure: gets.measure, figures: figures,
+		limits: []limit{{requestCPU, manyUpstreams, over, relay, unlimited}},
+	}}
+}
+
+func (c config) watchParts() []part {
+	different, identical := crowd{size: c.watches}, crowd{size: c.watches, identical: true}
+	half := crowd{size: c.watches / 2, identical: true}
+	return []part{{
+		name: "idle", title: fmt.Sprintf("%d different watches on which nothing happens", c.watches),
+		proxies: []string{relay, haproxy}, fresh: true,
+		measure: different.measureMemory, figures: []string{watchMemory, upstreamWatches},
+		limits: []limit{{watchMemory, relay, alone, "", 16}},
+	}, {
+		name: "identical", title: fmt.Sprintf("%d identical watches on which nothing happens", half.size),
+		proxies: []string{relay}, fresh: true,
+		measure: half.measureMemory, figures: []string{watchMemory, upstreamWatches},
+		limits: []limit{{watchMemory, relay, alone, "", 6}, {upstreamWatches, relay, alone, "", 1}},
+	}, {
+		name: "events", title: fmt.Sprintf("%d different watches with an event of 1 KiB every %v", busy.size, busy.every),
+		proxies: []string{relay, noResume, haproxy}, measure: busy.measureEvents, figures: []string{eventCPU},
+		limits: []limit{{eventCPU, relay, over, noResume, 1.1}, {eventCPU, relay, over, haproxy, unlimited}},
+	}, {
+		name: "fanout", title: fmt.Sprintf("one event to %d identical watches", c.watches),
+		proxies: []string{relay}, measure: identical.measureDelay, figures: []string{eventDelay, "p50 ms"},
+		limits: []limit{{eventDelay, relay, alone, "", 30}},
+	}, {
+		name: "burst", title: fmt.Sprintf("one event to %d different watches, including the origin's time to write it to each", c.watches),
+		proxies: []string{relay, haproxy}, measure: different.measureDelay, figures: []string{eventDelay, "p50 ms"},
+		limits: []limit{{eventDelay, relay, alone, "", 30}, {eventDelay, relay, over, haproxy, unlimited}},
+	}, {
+		name: "reconnect", title: fmt.Sprintf("%d clients connect at once to a process that has just started, and watch", c.watches),
+		proxies: []string{relay, haproxy}, fresh: true,
+		measure: different.measureReconnect, figures: []string{"CPU µs/client", untilAllAreBack, peakMemory},
+		limits: []limit{{untilAllAreBack, relay, over, haproxy, unlimited}},
+	}}
+}

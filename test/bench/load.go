@@ -3,6 +3,7 @@ package main
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"crypto/tls"
 	"encoding/json"
 	"errors"
@@ -58,6 +59,9 @@ func runLoad(args []string) error {
 		}
 		clients[i] = c
 	}
+	if err := prime(clients); err != nil {
+		return err
+	}
 	begin := time.Now().Add(*warmUp)
 	end := begin.Add(*duration)
 	out := json.NewEncoder(os.Stdout)
@@ -74,6 +78,19 @@ func runLoad(args []string) error {
 		return err
 	}
 	return out.Encode(sum(clients, time.Since(begin)))
+}
+
+// prime gets each client one answer, so that the proxy's handshakes with the origins are
+// over before the warm-up, however long they take.
+func prime(clients []*client) error {
+	errs := make([]error, len(clients))
+	var wg sync.WaitGroup
+	for i, c := range clients {
+		_ = c.conn.SetDeadline(time.Now().Add(startTimeout))
+		wg.Go(func() { errs[i] = c.exchange() })
+	}
+	wg.Wait()
+	return cmp.Or(errs...)
 }
 
 func dialClient(address, path string, size int) (*client, error) {

@@ -26,7 +26,12 @@ defaults
     http-reuse always
 frontend f
     bind %[1]s
+    use_backend watches if { query -m beg watch= }
     default_backend b
+backend watches
+    option http-no-delay # or an event waits 200 ms for more
+    http-request set-header Authorization "Bearer %[2]s"
+    server s %[3]s ssl verify required verifyhost %[6]s ca-file %[4]s alpn http/1.1
 backend b
     http-request set-header Authorization "Bearer %[2]s"
     server s %[3]s ssl verify required verifyhost %[6]s ca-file %[4]s alpn http/1.1

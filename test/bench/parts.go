@@ -102,7 +102,7 @@ func (c config) watchParts() []part {
 		limits: []limit{{eventDelay, relay, alone, "", 30}, {eventDelay, relay, over, haproxy, unlimited}},
 	}, {
 		name: "reconnect", title: fmt.Sprintf("%d clients connect at once to a process that has just started, and watch", c.watches),
-		proxies: []string{relay, haproxy}, fresh: true,
+		proxies: []string{relay}, fresh: true,
 		measure: different.measureReconnect, figures: []string{"CPU µs/client", untilAllAreBack, peakMemory},
 		limits: []limit{{untilAllAreBack, relay, over, haproxy, unlimited}},
 	}}

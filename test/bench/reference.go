@@ -31,7 +31,7 @@ frontend f
 backend watches
     option http-no-delay # or an event waits 200 ms for more
     http-request set-header Authorization "Bearer %[2]s"
-    server s %[3]s ssl verify required verifyhost %[6]s ca-file %[4]s alpn http/1.1
+    server s %[3]s ssl verify required verifyhost %[6]s ca-file %[4]s alpn h2
 backend b
     http-request set-header Authorization "Bearer %[2]s"
     server s %[3]s ssl verify required verifyhost %[6]s ca-file %[4]s alpn http/1.1

@@ -247,6 +247,11 @@ type Listener struct {
 	// is answered 421.
 	Hosts []string `yaml:"hosts"`
 
+	// HTTP2 offers HTTP/2 to clients, so that all requests and watches of a program
+	// share one connection. It has no effect without TLS. exec, attach and
+	// port-forward use HTTP/1.1 in any case. Default true.
+	HTTP2 bool `yaml:"http2"`
+
 	// MaxHeaderBytes is the largest total size of a request's request line and
 	// header fields, from 4096 to 1048576 bytes. A larger head is answered 431.
 	// A change takes effect at the next restart. Default 65536.

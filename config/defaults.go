@@ -61,6 +61,7 @@ func DefaultListener(name, address, cluster string) Listener {
 		Address:        address,
 		Cluster:        cluster,
 		Mode:           Single,
+		HTTP2:          true,
 		MaxHeaderBytes: maxMaxHeaderBytes,
 		Filter:         filter.DefaultConfig(),
 		APIPrefix:      DefaultAPIPrefix,

@@ -98,8 +98,8 @@ func TestDefaults(t *testing.T) {
 		t.Errorf("cluster = %+v, want %+v", c.Clusters[0], cluster)
 	}
 	want := []Listener{
-		{Name: "me", Address: "unix:///s", Cluster: "prod", Mode: Single, MaxHeaderBytes: 65536, SocketMode: 0o700, Filter: filter.DefaultConfig(), APIPrefix: "/", StaticPrefix: "/static/"},
-		{Name: "team", Address: "127.0.0.1:1", Cluster: "prod", Mode: Shared, Identify: []identify.Method{"uid"}, MaxHeaderBytes: 65536, APIPrefix: "/", StaticPrefix: "/static/"},
+		{Name: "me", Address: "unix:///s", Cluster: "prod", Mode: Single, HTTP2: true, MaxHeaderBytes: 65536, SocketMode: 0o700, Filter: filter.DefaultConfig(), APIPrefix: "/", StaticPrefix: "/static/"},
+		{Name: "team", Address: "127.0.0.1:1", Cluster: "prod", Mode: Shared, Identify: []identify.Method{"uid"}, HTTP2: true, MaxHeaderBytes: 65536, APIPrefix: "/", StaticPrefix: "/static/"},
 	}
 	if d := cmp.Diff(want, c.Listeners); d != "" {
 		t.Errorf("listeners (-want +got):\n%s", d)

@@ -52,9 +52,9 @@ func TestNoFlagsAreKubectlProxy(t *testing.T) {
 				RejectPaths:   []string{`^/api/.*/pods/.*/exec`, `^/api/.*/pods/.*/attach`},
 				RejectMethods: []string{`^$`},
 			},
-			MaxHeaderBytes: 1 << 20, // as kubectl proxy
-			APIPrefix:      "/",
-			StaticPrefix:   "/static/",
+			HTTP2: true, MaxHeaderBytes: 1 << 20, // as kubectl proxy
+			APIPrefix:    "/",
+			StaticPrefix: "/static/",
 		}},
 		Log:   LogConfig{Level: "info", Format: "auto"},
 		Grace: 10 * time.Second,
@@ -121,7 +121,7 @@ func TestEachFlagReachesItsField(t *testing.T) {
 		Filter: filter.Config{
 			AcceptHosts: []string{"^a$", "b"}, RejectPaths: []string{"^/x"}, RejectMethods: []string{"POST", "PUT"},
 		},
-		MaxHeaderBytes: 1 << 20, APIPrefix: "/k8s/", StaticDir: "www", StaticPrefix: "files/", AppendServerPath: true, KeepAlive: -time.Second,
+		HTTP2: true, MaxHeaderBytes: 1 << 20, APIPrefix: "/k8s/", StaticDir: "www", StaticPrefix: "files/", AppendServerPath: true, KeepAlive: -time.Second,
 	}
 	if d := cmp.Diff(want, l); d != "" {
 		t.Errorf("Listener (-want +got):\n%s", d)

@@ -59,9 +59,13 @@ func readPayload(body io.Reader, n int64) ([]byte, error) {
 	return payload, err
 }
 
-// hangUp closes the client's connection. Without it the server would end the
-// answer, or send an empty one, as if all were well.
+// hangUp closes the client's connection, or resets its stream. Without it the server
+// would end the answer, or send an empty one, as if all were well.
 func (u *upload) hangUp() {
+	if stream, ok := u.w.(interface{ Abort() }); ok {
+		stream.Abort()
+		return
+	}
 	conn, _, err := http.NewResponseController(u.w).Hijack()
 	if err != nil {
 		return

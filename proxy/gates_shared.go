@@ -201,6 +201,9 @@ func (v *visit) identify(accepted identify.Accepted) (*Client, bool) {
 		return nil, false
 	}
 	client.Seen.note(v.start)
+	if stream, ok := v.w.(interface{ Identified() }); ok {
+		stream.Identified() // its HTTP/2 connection may have many requests from now on
+	}
 	if err := client.Limiter.Ask(); err != nil {
 		v.denyLimit(client, answerLimit(err))
 		return nil, false
@@ -232,7 +235,7 @@ func (v *visit) refuse(reason string, a answer) {
 		d.Client = v.identity.Name()
 	}
 	v.h.o.Recorder.Denied(v.r, d)
-	body := v.r.Body != nil && v.r.Body != http.NoBody
+	body := v.r.ProtoMajor == 1 && v.r.Body != nil && v.r.Body != http.NoBody
 	unauthenticated := v.identity == nil
 	if body || unauthenticated || len(v.r.Header["Upgrade"]) > 0 {
 		// Nothing more is read from an unauthenticated client, nor after a refused

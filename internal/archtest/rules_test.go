@@ -77,9 +77,11 @@ var imports = map[string][]string{
 	"internal/few":                 {},
 	"internal/filestate":           {},
 	"internal/program":             {"internal/guard"},
+	"internal/h2server":            {"internal/guard"},
+	"internal/testing/h2wire":      {},
 	"internal/testing/fakeapi":     {},
 	"internal/testing/fakemanager": {},
-	"internal/frontend":            {"config", "auth/identify", "internal/crl", "internal/crowd", "internal/filestate", "internal/guard", "internal/h1", "internal/listen", "internal/peer", "internal/throttle", "internal/trusted"},
+	"internal/frontend":            {"config", "auth/identify", "internal/crl", "internal/crowd", "internal/filestate", "internal/guard", "internal/h1", "internal/h2server", "internal/listen", "internal/peer", "internal/throttle", "internal/trusted"},
 	"internal/guard":               {},
 	"internal/testing/plant":       {"internal/guard"},
 	"internal/h1":                  {"internal/guard", "internal/hangup"},
@@ -118,7 +120,7 @@ var imports = map[string][]string{
 
 // testImports are the packages that any test may import besides those that
 // its package may, and its own.
-var testImports = []string{"internal/testing/fakeapi", "internal/testing/fakeissuer", "internal/testing/fakemanager", "internal/testing/plant", "internal/testing/leaktest", "internal/testing/relay"}
+var testImports = []string{"internal/testing/fakeapi", "internal/testing/fakeissuer", "internal/testing/fakemanager", "internal/testing/h2wire", "internal/testing/plant", "internal/testing/leaktest", "internal/testing/relay"}
 
 // testOnly are packages that the tests of one package may import besides, to make
 // Configurations.

@@ -44,6 +44,7 @@ type Crowd struct {
 	refused func(Reason, Peer)
 	counts  [4]atomic.Uint64 // refusals, in the order of reasons
 	busy    atomic.Int64     // connections with a request in flight
+	further atomic.Int64     // requests in flight beyond the first of their connection
 	heads   atomic.Int64     // bytes of incomplete heads
 
 	mu    sync.Mutex      // guards the lists; never held during input or output
@@ -161,7 +162,7 @@ func (c *Crowd) shorten() {
 func (c *Crowd) takeLarge() *member {
 	for e := c.large.Front(); e != nil; e = c.large.Front() {
 		m := e.Value.(*member)
-		if m.state.CompareAndSwap(waiting, gone) {
+		if m.state.CompareAndSwap(waiting, gone) || m.streams.Load() != nil {
 			c.remove(m)
 			return m
 		}

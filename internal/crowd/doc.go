@@ -1,4 +1,4 @@
-// Package crowd bounds the number of connections of an HTTP/1.1 server, and
+// Package crowd bounds the number of connections of an HTTP server, and
 // makes room for new ones by closing connections that have no request.
 //
 // A connection is waiting while no handler runs for it: nothing has arrived, or
@@ -17,4 +17,6 @@
 //     flight, further requests are refused instead of left waiting.
 //   - The total size of incomplete heads is limited: in memory, many short fields
 //     take sixteen times as much as on the wire.
+//
+// For HTTP/2, see [Streams].
 package crowd

@@ -30,15 +30,18 @@ func (c *Crowd) Handler(h, full http.Handler) http.Handler {
 			h.ServeHTTP(w, r)
 			return
 		}
-		if !m.begin() {
+		streams := m.streams.Load()
+		if streams == nil && !m.begin() || streams != nil && !streams.begin() {
 			return // just closed to make room
 		}
-		if outlasting, ok := w.(interface{ AtEnd(func(last bool)) }); ok {
+		if streams != nil {
+			defer streams.end()
+		} else if outlasting, ok := w.(interface{ AtEnd(func(last bool)) }); ok {
 			outlasting.AtEnd(m.end) // its answers may go on after h has returned
 		} else {
 			defer func() { m.end(w.Header().Get("Connection") == "close") }()
 		}
-		if c.busy.Load() > c.limit.Load() {
+		if c.busy.Load()+c.further.Load() > c.limit.Load() {
 			c.refuse(Busy, m.group.peer)
 			w.Header().Set("Connection", "close")
 			full.ServeHTTP(w, r)

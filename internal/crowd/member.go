@@ -30,7 +30,9 @@ type member struct {
 	used   atomic.Bool  // a request has ended since the last check
 	head   atomic.Int64 // bytes of the incomplete head
 	last   atomic.Bool  // no request follows: what still comes is the rest of a body, and discarded
-	served bool         // it has had a request; used only by its handlers, which run one at a time
+	served bool         // it has had a request; used by one handler at a time
+
+	streams atomic.Pointer[Streams] // nil: it has one request at a time
 
 	lane   int              // guarded by the crowd's mu
 	places [3]*list.Element // guarded by the crowd's mu
@@ -43,10 +45,15 @@ func (m *member) join(lane int) {
 	m.places[inGroup] = m.group.lanes[lane].PushBack(m)
 }
 
-// part takes m out of all lists. The crowd's mu is held.
-func (m *member) part() {
+// leaveLane undoes join. The crowd's mu is held.
+func (m *member) leaveLane() {
 	m.crowd.lanes[m.lane].Remove(m.places[inCrowd])
 	m.group.lanes[m.lane].Remove(m.places[inGroup])
+}
+
+// part takes m out of all lists. The crowd's mu is held.
+func (m *member) part() {
+	m.leaveLane()
 	if e := m.places[inLarge]; e != nil {
 		m.crowd.large.Remove(e)
 	}
@@ -56,12 +63,20 @@ func (m *member) part() {
 // begin marks the beginning of a request. It returns false if the connection
 // has just been closed to make room.
 func (m *member) begin() bool {
+	if !m.occupy() {
+		return false
+	}
+	m.headEnded()
+	return true
+}
+
+// occupy makes a waiting connection busy.
+func (m *member) occupy() bool {
 	if !m.state.CompareAndSwap(waiting, busy) {
 		return false
 	}
 	m.crowd.busy.Add(1)
 	m.group.busy.Add(1)
-	m.headEnded()
 	return true
 }
 
@@ -80,16 +95,21 @@ func (m *member) end(last bool) {
 	m.crowd.mu.Lock()
 	defer m.crowd.mu.Unlock()
 	if m.places[inCrowd] != nil {
-		m.part()
+		m.leaveLane()
 		m.join(known)
 	}
 }
 
 // received counts received bytes of a head; those of a body do not count.
 func (m *member) received(n int) {
-	if n <= 0 || m.state.Load() == busy || m.group == nil || m.last.Load() {
+	if n <= 0 || m.state.Load() == busy || m.group == nil || m.last.Load() || m.streams.Load() != nil {
 		return
 	}
+	m.headGrows(n)
+}
+
+// headGrows counts bytes of a head, and closes connections if all heads have too many.
+func (m *member) headGrows(n int) {
 	head, all := m.head.Add(int64(n)), m.crowd.heads.Add(int64(n))
 	if m.state.Load() == gone { // nothing else would subtract them again
 		m.headEnded()

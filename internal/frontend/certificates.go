@@ -91,9 +91,7 @@ func (c *Certificates) read() (*tlsState, error) {
 	s.config = &tls.Config{
 		MinVersion:   tls.VersionTLS12,
 		Certificates: []tls.Certificate{pair},
-		// HTTP/1.1 alone: an upgrade needs it, and a connection carries one
-		// request at a time, of one client.
-		NextProtos: []string{"http/1.1"},
+		NextProtos:   []string{"http/1.1"},
 		// A resumed session would carry a client's certificate past a change
 		// of the authority (CVE-2025-68121).
 		SessionTicketsDisabled: true,

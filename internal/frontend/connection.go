@@ -81,5 +81,9 @@ func (l *Listener) prepare(c net.Conn) net.Conn {
 		return c
 	}
 	current := s.Certificates.current.Load()
-	return tls.Server(&marked{c, current.authority}, current.config)
+	settings := current.config
+	if s.Config.HTTP2 {
+		settings = withHTTP2(settings)
+	}
+	return tls.Server(&marked{c, current.authority}, settings)
 }

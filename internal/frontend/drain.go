@@ -20,6 +20,7 @@ func (l *Listener) Drain() { l.service.Load().Drain() }
 // that ctx has ended. Tunnels no longer belong to the listener, and go on.
 func (l *Listener) Shutdown(ctx context.Context) error {
 	l.accepting.Wait()
+	l.http2.Drain()
 	return l.server.Shutdown(ctx)
 }
 

@@ -23,6 +23,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/crowd"
 	"github.com/kuberelay/kuberelay/internal/guard"
 	"github.com/kuberelay/kuberelay/internal/h1"
+	"github.com/kuberelay/kuberelay/internal/h2server"
 	"github.com/kuberelay/kuberelay/internal/listen"
 	"github.com/kuberelay/kuberelay/internal/throttle"
 )
@@ -47,8 +48,9 @@ type Listener struct {
 	address string
 	service atomic.Pointer[Service] // set before Open
 	server  *h1.Server
-	sockets []net.Listener // set by Open
-	crowd   *crowd.Crowd   // the connections, and how many there may be
+	http2   *h2server.Server // gets its connections from server
+	sockets []net.Listener   // set by Open
+	crowd   *crowd.Crowd     // the connections, and how many there may be
 	host    hostAddresses
 
 	revocations atomic.Pointer[crl.Lists] // in force for clients' certificates; nil: there are none
@@ -78,6 +80,7 @@ func New(c config.Listener, o Options) *Listener {
 		HeadTimeout:    headTimeout,
 		IdleTimeout:    idleTimeout,
 		ConnContext:    l.connected,
+		NextProto:      l.serveHTTP2,
 		AcceptFailed: func(err error) {
 			l.log.Error("cannot accept a connection: trying again", zap.String("listener", l.Config().Name), zap.Error(err))
 		},
@@ -85,6 +88,7 @@ func New(c config.Listener, o Options) *Listener {
 			l.log.Debug("TLS handshake error", zap.Stringer("peer", client), zap.Error(err))
 		},
 	}
+	l.http2 = h2server.New(h2server.Options{Handler: l.server.Handler, MaxHeaderBytes: c.MaxHeaderBytes, HeadTimeout: headTimeout, IdleTimeout: idleTimeout})
 	return l
 }
 

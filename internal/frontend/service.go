@@ -61,6 +61,9 @@ func (l *Listener) serve(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Length", "0") // net/http's answer, and so kubectl proxy's
 		return
 	}
+	if r.ProtoMajor == 2 && (!s.Config.HTTP2 || s.Certificates == nil) {
+		w.Header().Set("Connection", "close") // a reload has switched it off
+	}
 	if l.Stale(r) {
 		// The client has to connect again. Until then no other evidence makes up for
 		// its certificate, as with everything that a client presents.

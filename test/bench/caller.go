@@ -18,6 +18,10 @@ type caller struct {
 
 func (p *proxy) caller() *caller {
 	t := &http.Transport{TLSClientConfig: p.tls.Clone(), DisableCompression: true, MaxIdleConnsPerHost: 16}
+	if p.http2 {
+		t.Protocols = new(http.Protocols)
+		t.Protocols.SetHTTP2(true)
+	}
 	return &caller{proxy: p, transport: t}
 }
 
@@ -39,10 +43,10 @@ func (c *caller) open(ctx context.Context, method, path string, body []byte) (io
 	if err != nil {
 		return nil, err
 	}
-	if resp.StatusCode != http.StatusOK {
+	if resp.StatusCode != http.StatusOK || c.proxy.http2 && resp.ProtoMajor != 2 {
 		defer func() { _ = resp.Body.Close() }()
 		said, _ := io.ReadAll(io.LimitReader(resp.Body, 400))
-		return nil, fmt.Errorf("HTTP %d: %s", resp.StatusCode, said)
+		return nil, fmt.Errorf("%s %d: %s", resp.Proto, resp.StatusCode, said)
 	}
 	return resp.Body, nil
 }

@@ -15,13 +15,14 @@ const (
 	sharedAudited = "shared"        // kuberelay serve: identity by uid, 10,000 clients, an audit log
 	sharedQuiet   = "shared-without-audit"
 	sharedByFew   = "shared-10-clients"
+	multiplexed   = "shared-http2" // for watches only: a hundred on each connection
 	kubectl       = "kubectl"
 	haproxy       = "haproxy"
 	nginx         = "nginx"
 	direct        = "direct" // no proxy: CPU time and memory are the origin's
 )
 
-var candidates = []string{relay, noResume, manyUpstreams, sharedAudited, sharedQuiet, sharedByFew, kubectl, haproxy, nginx, direct}
+var candidates = []string{relay, noResume, manyUpstreams, sharedAudited, sharedQuiet, sharedByFew, multiplexed, kubectl, haproxy, nginx, direct}
 
 const (
 	manyOrigins = 100
@@ -57,6 +58,12 @@ func (e environment) start(ctx context.Context, name string) (*proxy, error) {
 		return e.serve(ctx, manyClients, "")
 	case sharedByFew:
 		return e.serve(ctx, fewClients, "", e.audited(name))
+	case multiplexed:
+		d, err := e.startDaemon(ctx)
+		if err != nil {
+			return nil, err
+		}
+		return d.overHTTP2(), nil
 	case direct:
 		return e.origin.direct(), nil
 	}

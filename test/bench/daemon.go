@@ -50,6 +50,13 @@ func (e environment) startDaemon(ctx context.Context) (*daemon, error) {
 	return d, nil
 }
 
+// overHTTP2 returns the secure listener for clients of HTTP/2. To stop it stops the daemon.
+func (d *daemon) overHTTP2() *proxy {
+	p := *d.shared
+	p.addr, p.tls, p.http2 = d.secure.addr, d.secure.tls, true
+	return &p
+}
+
 func (d *daemon) stop() { d.shared.stop() }
 
 // ask returns a document of the control socket.

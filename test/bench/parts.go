@@ -80,9 +80,9 @@ func (c config) watchParts() []part {
 	half := crowd{size: c.watches / 2, identical: true}
 	return []part{{
 		name: "idle", title: fmt.Sprintf("%d different watches on which nothing happens", c.watches),
-		proxies: []string{relay, haproxy}, fresh: true,
+		proxies: []string{relay, multiplexed, haproxy}, fresh: true,
 		measure: different.measureMemory, figures: []string{watchMemory, upstreamWatches},
-		limits: []limit{{watchMemory, relay, alone, "", 16}},
+		limits: []limit{{watchMemory, relay, alone, "", 16}, {watchMemory, multiplexed, alone, "", 12}},
 	}, {
 		name: "identical", title: fmt.Sprintf("%d identical watches on which nothing happens", half.size),
 		proxies: []string{relay}, fresh: true,

@@ -23,6 +23,7 @@ type proxy struct {
 	addr   string // host:port
 	pid    int
 	tls    *tls.Config // of its clients; nil: plain HTTP
+	http2  bool        // its clients speak HTTP/2 alone
 	direct bool        // it is an origin, so clients send the token
 	cmd    *exec.Cmd   // nil if the process is another's to stop
 	log    string      // the file with its standard error

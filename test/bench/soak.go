@@ -59,7 +59,7 @@ func runSoak(ctx context.Context, env environment, out io.Writer) error {
 	fmt.Fprintf(out, "%v with %d requests a second and %d watches\nbefore the clients: %v\n", env.duration, env.rate, env.watches, first)
 	s := &soak{environment: env}
 	began := time.Now()
-	end := s.startClients(ctx, []*proxy{d.single, d.shared, d.secure})
+	end := s.startClients(ctx, []*proxy{d.single, d.shared, d.secure, d.overHTTP2()})
 	samples, err := s.sample(ctx, out, d)
 	rate := float64(s.requests.Load()) / time.Since(began).Seconds()
 	if end(); err != nil {

@@ -39,15 +39,7 @@ func (c *innocent) run(ctx context.Context) {
 // exchange sends one request and checks its answer. It reports whether the
 // connection goes on.
 func (c *innocent) exchange(w *wire) bool {
-	e := &entry{method: "GET", who: w.who(c.who), way: kind[c.rng.IntN(len(kind))], client: "innocent " + c.who.name + " at " + c.door.name}
-	if c.rng.IntN(2) == 0 {
-		e.method = []string{"POST", "PUT", "PATCH"}[c.rng.IntN(3)]
-		e.length = int64(c.rng.IntN(3000))
-		if c.rng.IntN(8) == 0 {
-			e.length = int64(c.rng.IntN(600 << 10))
-		}
-	}
-	c.storm.ledger.add(e)
+	e := c.plan(w.who(c.who), kind)
 	framing, body := "\r\n", e.payload()
 	switch {
 	case e.method == "GET":
@@ -65,6 +57,32 @@ func (c *innocent) exchange(w *wire) bool {
 	if err == nil {
 		resp, text, err = w.read(e.method)
 	}
+	if !c.answered(e, begin, resp, text, err) {
+		return false
+	}
+	if w.rd.Buffered() > 0 {
+		rest, _ := w.rd.Peek(w.rd.Buffered())
+		c.storm.find("an innocent client got more than its answer", "%.200q after %v", rest, e)
+		return false
+	}
+	return !resp.Close
+}
+
+// plan registers a request that the API server answers in one of the ways.
+func (c *innocent) plan(who string, ways []*way) *entry {
+	e := &entry{method: "GET", who: who, way: ways[c.rng.IntN(len(ways))], client: c.who.name + " at " + c.door.name}
+	if c.rng.IntN(2) == 0 {
+		e.method = []string{"POST", "PUT", "PATCH"}[c.rng.IntN(3)]
+		e.length = int64(c.rng.IntN(3000))
+		if c.rng.IntN(8) == 0 {
+			e.length = int64(c.rng.IntN(600 << 10))
+		}
+	}
+	return c.storm.ledger.add(e)
+}
+
+// answered checks how a request has ended, and reports whether its answer is complete.
+func (c *innocent) answered(e *entry, begin time.Time, resp *http.Response, text []byte, err error) bool {
 	c.storm.answers.Add(1)
 	switch {
 	case err != nil && resp != nil && !c.storm.weather.fair(begin):
@@ -75,12 +93,7 @@ func (c *innocent) exchange(w *wire) bool {
 		return false
 	}
 	c.judge(e, resp, text)
-	if w.rd.Buffered() > 0 {
-		rest, _ := w.rd.Peek(w.rd.Buffered())
-		c.storm.find("an innocent client got more than its answer", "%.200q after %v", rest, e)
-		return false
-	}
-	return !resp.Close
+	return true
 }
 
 // judge compares an answer with the request.

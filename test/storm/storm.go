@@ -248,6 +248,11 @@ func (s *storm) rage(ctx context.Context) {
 		a := &actor{storm: s, name: name, who: people[len(people)-1], rng: s.random(name), ctx: ctx}
 		work.Go(func() { a.run(s.kinds) })
 	}
+	for _, d := range s.relay.doors {
+		if d.tls {
+			work.Go(func() { s.multiplex(ctx, d) })
+		}
+	}
 	work.Go(func() { s.trouble(ctx, s.random("weather")) })
 	work.Go(func() {
 		for s.sleep(ctx, time.Second) {

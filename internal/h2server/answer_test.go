@@ -1,0 +1,66 @@
+package h2server
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/kuberelay/kuberelay/internal/testing/h2wire"
+)
+
+func TestAnAbortedAnswerIsResetAlone(t *testing.T) {
+	connected(t, func(_ *testing.T, f *fixture) {
+		held := f.get("/hold")
+		f.want(f.get("/abort"), "200", "half", "INTERNAL_ERROR")
+		f.want(f.get("/hint"), "103 200", "", h2wire.Ended)
+		pass(time.Hour)
+		close(f.release)
+		f.want(held, "200", "", h2wire.Ended)
+		f.serves()
+	})
+}
+
+func TestARequestLooksAsInHTTP1(t *testing.T) {
+	connected(t, func(_ *testing.T, f *fixture) {
+		id := f.Ask(":path", "/describe", ":scheme", "http", "host", "LOCALHOST", "a", " b\t", "content-length", "0")
+		f.want(id, "200", "secure map[A:[b] Content-Length:[0]] true", h2wire.Ended)
+	})
+}
+
+func TestMalformedRequestsReachNoHandler(t *testing.T) {
+	for _, fields := range [][]string{
+		{":method", "GET /x"}, {":path", "/?a b"}, {":path", "https://other/"}, {":authority", "a b"}, {":authority", ""},
+		{"host", "other"}, {"content-length", "+0"}, {"content-length", "5"}, {"content-length", "0", "content-length", "0"},
+	} {
+		connected(t, func(t *testing.T, f *fixture) {
+			if got := f.Answer(f.Ask(fields...)); got.Status != "400" && got.End != "PROTOCOL_ERROR" || f.requests.Load() != 0 {
+				t.Errorf("%q: %+v", fields, got)
+			}
+		})
+	}
+}
+
+func TestAWriteDeadlineResetsAStreamThatIsNotRead(t *testing.T) {
+	connected(t, func(_ *testing.T, f *fixture) {
+		f.want(f.get("/endless"), "200", "", "INTERNAL_ERROR")
+		pass(time.Minute)
+		f.serves()
+	}, noWindow)
+}
+
+func TestAWriteDeadlineClosesAConnectionThatIsNotRead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := accept(t, 4)
+		f.Client = h2wire.New(f.wire)
+		f.get("/endless")
+		f.wantEnd(errNotReading, time.Second+resetTime)
+	})
+}
+
+func TestRefusalsThatAreNotReadAreReset(t *testing.T) {
+	connected(t, func(_ *testing.T, f *fixture) {
+		f.serves()
+		f.want(f.get("/refuse"), "401", "", "INTERNAL_ERROR")
+		f.want(f.Ask("upgrade", "websocket"), "400", "", "INTERNAL_ERROR")
+	}, noWindow)
+}

@@ -1,0 +1,148 @@
+package h2server
+
+import (
+	"io"
+	"slices"
+)
+
+// inbound is the state of what the client sends. One goroutine at a time reads.
+type inbound struct {
+	heads  Heads
+	header frameHeader
+	ready  []byte // checked, and not yet passed on
+	unread int    // bytes that follow ready and pass as they are
+
+	latest           uint32 // stream
+	requests, frames int    // before the client was identified
+}
+
+// read passes the client's bytes on unchanged. It never reads ahead, so net/http has acted
+// on each frame before the next one is looked at.
+func (c *conn) read(p []byte) (int, error) {
+	in := &c.in
+	if len(in.ready) == 0 && in.unread == 0 {
+		in.ready = nil
+		if err := c.nextFrame(); err != nil {
+			return 0, err
+		}
+	}
+	if len(in.ready) > 0 {
+		n := copy(p, in.ready)
+		in.ready = in.ready[n:]
+		return n, nil
+	}
+	n, err := c.Conn.Read(p[:min(len(p), in.unread)])
+	in.unread -= n
+	return n, err
+}
+
+func (c *conn) nextFrame() error {
+	in, h := &c.in, &c.in.header
+	if err := c.readFrameHeader(); err != nil {
+		return err
+	}
+	switch {
+	case h.kind() == frameHeaders:
+		return c.nextHead()
+	case h.kind() == frameReset:
+		c.streams.end(h.stream())
+	case h.kind() == framePing && h.has(flagAck): // the announcement has the only ping
+		c.acknowledged.happen()
+	}
+	in.ready, in.unread = h[:], h.length()
+	return nil
+}
+
+func (c *conn) readFrameHeader() error {
+	in := &c.in
+	if _, err := io.ReadFull(c.Conn, in.header[:]); err != nil {
+		return err
+	}
+	if !c.identified.happened.Load() {
+		if in.frames++; in.frames > strangerFrames {
+			return errFlood
+		}
+	}
+	tokens := 0
+	if !in.header.advances() {
+		tokens = 1
+	}
+	if debt := c.pace.take(tokens); debt > 0 {
+		c.await(nil, debt)
+	}
+	return c.ctx.Err()
+}
+
+// nextHead keeps a head, or trailers, until all its frames are there. net/http would wait
+// for them without a deadline, and hold them decoded, which takes up to 40 times the memory.
+func (c *conn) nextHead() error {
+	in := &c.in
+	defer in.heads.HeadEnded()
+	if c.requested.happened.Load() {
+		c.headTimer.Reset(c.options.HeadTimeout)
+	}
+	id := in.header.stream()
+	head, err := c.readHead()
+	if c.headTimer.Stop(); err != nil {
+		return err
+	}
+	c.requested.happen()
+	if id > in.latest {
+		in.latest = id
+		if c.admit() {
+			c.streams.begin(id)
+		}
+	}
+	in.ready = head
+	return c.ctx.Err()
+}
+
+func (c *conn) readHead() (head []byte, err error) {
+	for h := &c.in.header; ; {
+		// One frame more than the limit, so that a head that is a little too large gets a 431.
+		size := len(h) + h.length()
+		if h.length() > maxFrame || len(head)+size > c.options.MaxHeaderBytes+maxFrame {
+			return nil, errLargeHead
+		}
+		c.in.heads.HeadGrows(size)
+		head = append(slices.Grow(head, size), h[:]...)
+		payload := len(head)
+		head = head[:payload+h.length()]
+		if _, err := io.ReadFull(c.Conn, head[payload:]); err != nil || !h.continued() {
+			return head, err
+		}
+		if err := c.readFrameHeader(); err != nil {
+			return nil, err
+		}
+		if h.kind() != frameContinuation {
+			return nil, errBrokenHead
+		}
+	}
+}
+
+// admit waits until a new request may begin. It is false if net/http is going to ignore it.
+func (c *conn) admit() bool {
+	identified := c.identified.done
+	for !c.refusing.happened.Load() && c.ctx.Err() == nil {
+		switch open := c.streams.count(); {
+		case c.identified.happened.Load():
+			if open < 2*maxStreams { // beyond maxStreams, they only wait for their resets to be read
+				return true
+			}
+			identified = nil
+		case c.in.requests == strangerRequests:
+			c.leaving.happen()
+			c.acknowledged.happen()
+		case open == 0:
+			c.in.requests++
+			return true
+		}
+		select {
+		case <-c.streams.fewer:
+		case <-identified:
+		case <-c.refusing.done:
+		case <-c.ctx.Done():
+		}
+	}
+	return false
+}

@@ -1,0 +1,117 @@
+package h2server
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"io"
+	"log"
+	"net"
+	"net/http"
+	"time"
+)
+
+// The limits of a connection.
+const (
+	maxStreams   = 250
+	maxFrame     = 16 << 10  // the least that RFC 9113 allows
+	streamWindow = 256 << 10 // what the handler has not read of one body
+	connWindow   = 1 << 20   // and of all bodies
+)
+
+// The limits of a connection on which no client has been identified.
+const (
+	strangerRequests = 32 // one at a time
+	strangerFrames   = 1000
+	strangerTime     = 30 * time.Second
+)
+
+// Options are a [Server]'s. All are required.
+type Options struct {
+	Handler http.Handler
+	// MaxHeaderBytes bounds a request's decoded fields, each of which counts 32 bytes more.
+	MaxHeaderBytes int
+	// HeadTimeout bounds each request's head: the first one from the connection's
+	// beginning, later ones from their first frame.
+	HeadTimeout time.Duration
+	// IdleTimeout is how long a connection may stay without a request.
+	IdleTimeout time.Duration
+}
+
+// Server serves connections. Its methods are safe for concurrent use.
+type Server struct {
+	options  Options
+	draining *event
+}
+
+// New returns a server without connections.
+func New(o Options) *Server { return &Server{options: o, draining: newEvent()} }
+
+// Drain ends every connection, also later ones, when its requests are over. It does not wait.
+func (s *Server) Drain() { s.draining.happen() }
+
+// Conn is a connection after its handshake: a *tls.Conn.
+type Conn interface {
+	net.Conn
+	ConnectionState() tls.ConnectionState
+	CloseWrite() error
+}
+
+// Heads counts the memory of a connection's incomplete head.
+type Heads interface {
+	// HeadGrows is called before n more bytes are kept.
+	HeadGrows(n int)
+	// HeadEnded says that none are kept any longer.
+	HeadEnded()
+}
+
+// unlogged takes net/http's complaints about clients: anyone can cause any number.
+var unlogged = log.New(io.Discard, "", 0)
+
+// Serve returns when the connection is over or ctx has ended; the caller closes it then.
+// The requests' contexts have the values of ctx. The error says which limit the client
+// has exceeded, if any.
+func (s *Server) Serve(ctx context.Context, nc Conn, heads Heads) error {
+	c := newConn(ctx, &s.options, nc, heads)
+	defer c.end()
+	// One for each connection, as only a whole server can be shut down.
+	library := &http.Server{
+		Handler:           c,
+		BaseContext:       func(net.Listener) context.Context { return c.ctx },
+		Protocols:         new(http.Protocols),
+		MaxHeaderBytes:    s.options.MaxHeaderBytes,
+		ReadHeaderTimeout: -1,          // see conn.headTimer
+		WriteTimeout:      refusalTime, // for the refusals of net/http itself
+		ErrorLog:          unlogged,
+		HTTP2: &http.HTTP2Config{
+			MaxConcurrentStreams: maxStreams, MaxReadFrameSize: maxFrame,
+			MaxReceiveBufferPerStream: streamWindow, MaxReceiveBufferPerConnection: connWindow,
+		},
+		DisableGeneralOptionsHandler: true,
+	}
+	library.Protocols.SetUnencryptedHTTP2(true) // TLS is below c
+	_ = library.Serve(&single{conn: c})         // the error is that there is no second connection
+	c.live(s.draining, library)
+	if why, ok := errors.AsType[violation](context.Cause(c.ctx)); ok {
+		return why
+	}
+	c.linger()
+	return nil
+}
+
+// single is a listener with one connection.
+type single struct {
+	conn     net.Conn
+	accepted bool
+}
+
+func (l *single) Accept() (net.Conn, error) {
+	if l.accepted {
+		return nil, net.ErrClosed
+	}
+	l.accepted = true
+	return l.conn, nil
+}
+
+func (l *single) Addr() net.Addr { return l.conn.LocalAddr() }
+func (l *single) Close() error   { return nil }

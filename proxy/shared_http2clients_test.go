@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net"
-	"os/exec"
+	osexec "os/exec"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -76,7 +76,7 @@ func TestHTTP2AndHTTP1WithCurl(t *testing.T) {
 				"-q", "-sS", "--noproxy", "*", "--http" + version, "--cacert", r.Path("clients.crt"), "-w", " %{http_version} %{http_code}",
 				"-H", "Authorization: Bearer " + tc.token, "https://" + r.Daemon.Addr("tls").String() + relay.Pods,
 			}, tc.args...)
-			out, err := exec.CommandContext(t.Context(), "curl", args...).CombinedOutput()
+			out, err := osexec.CommandContext(t.Context(), "curl", args...).CombinedOutput()
 			if got := string(out); err != nil || !strings.Contains(got, tc.body) || !strings.HasSuffix(got, " "+version+" "+tc.status) {
 				t.Errorf("--http%s %v, want %s: %v: %s", version, tc.args, tc.status, err, out)
 			}

@@ -22,7 +22,8 @@ func TestHTTP2SmugglesNothingIntoHTTP1(t *testing.T) {
 		c := overHTTP2(r)
 		id := c.Begin(append(fieldsOf(relay.AliceToken, relay.Pods, ":method", "POST", "x-mark", mark), fields...)...)
 		_ = c.WriteData(id, true, []byte(body))
-		return c.Answer(id)
+		c.Until(func() bool { return c.Of(id).End != "" || len(c.GoAways) > 0 })
+		return *c.Of(id)
 	}
 	for name, fields := range map[string][]string{
 		"a length that is too short": {"content-length", "5"},
@@ -45,7 +46,7 @@ func TestHTTP2SmugglesNothingIntoHTTP1(t *testing.T) {
 		"an upgrade":                 {":path", relay.PodExec, "upgrade", "websocket"},
 		"an extended CONNECT":        {":method", "CONNECT", ":protocol", "websocket"},
 	} {
-		if got := post(name, fields...); got.End == "" || got.Status != "" && got.Status != "400" || len(r.Arrived(name)) > 0 {
+		if got := post(name, fields...); got.Status != "" && got.Status != "400" || len(r.Arrived(name)) > 0 {
 			t.Errorf("%s: answer %+v, and %+v arrived", name, got, r.Arrived(name))
 		}
 	}

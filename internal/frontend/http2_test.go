@@ -3,30 +3,43 @@ package frontend
 import (
 	"bytes"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/h2wire"
 )
 
-func startSecure(t *testing.T) *front {
-	t.Helper()
-	dir, c := t.TempDir(), config.DefaultListener("secure", "127.0.0.1:0", "test")
-	c.Mode, c.TLS = config.Shared, &config.ListenerTLS{CertFile: filepath.Join(dir, "crt"), KeyFile: filepath.Join(dir, "key")}
-	writePair(t, c.TLS.CertFile, c.TLS.KeyFile, "secure")
-	return start(t, c)
+// secureFront is a listener with TLS, and the authority of its certificate.
+type secureFront struct {
+	*front
+	roots *x509.CertPool
 }
 
-func (f *front) negotiate(protocols ...string) *tls.Conn {
+func startSecure(t *testing.T) secureFront {
+	t.Helper()
+	ca, roots, file := fakeapi.NewCA(t), x509.NewCertPool(), filepath.Join(t.TempDir(), "tls.pem")
+	roots.AppendCertsFromPEM(ca.PEM)
+	if err := os.WriteFile(file, slices.Concat(ca.ServerCertificate(t)), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	c := config.DefaultListener("secure", "127.0.0.1:0", "test")
+	c.Mode, c.TLS = config.Shared, &config.ListenerTLS{CertFile: file, KeyFile: file}
+	return secureFront{start(t, c), roots}
+}
+
+func (f secureFront) negotiate(protocols ...string) *tls.Conn {
 	f.t.Helper()
-	conn, err := tls.Dial("tcp", f.Addr().String(), &tls.Config{InsecureSkipVerify: true, NextProtos: protocols})
+	conn, err := tls.Dial("tcp", f.Addr().String(), &tls.Config{RootCAs: f.roots, NextProtos: protocols})
 	if err != nil {
 		f.t.Fatal(err)
 	}

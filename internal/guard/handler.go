@@ -23,6 +23,9 @@ func (p *Place) Handler(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { p.Serve(h, w, r) })
 }
 
+// Abort ends the calling handler so that its server breaks the answer off.
+func Abort() { panic(http.ErrAbortHandler) }
+
 // Aborted, when deferred, ends a panic with [http.ErrAbortHandler], which is not a bug.
 // Any other one goes on.
 func Aborted() {

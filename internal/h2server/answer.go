@@ -36,7 +36,7 @@ func (c *conn) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		c.leaving.happen()
 	}
 	if !returned || a.aborted.Load() {
-		panic(http.ErrAbortHandler) // net/http's way to reset a stream
+		guard.Abort()
 	}
 	if a.refusal && r.Context().Err() == nil {
 		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(refusalTime)) // never fails

@@ -42,6 +42,7 @@ type conn struct {
 
 	started      *event // net/http has written its first frame
 	requested    *event // the first head is complete
+	pastFirst    *event // the first request is over, or a second one has come
 	identified   *event
 	leaving      *event // the connection is to take no new requests
 	acknowledged *event // the client knows that, or is not waited for
@@ -58,7 +59,7 @@ func newConn(ctx context.Context, o *Options, nc Conn, heads Heads) *conn {
 		in:      inbound{heads: heads, unread: prefaceLength},
 		out:     outbound{turn: make(chan struct{}, 1)},
 		streams: streams{open: make(map[uint32]struct{}), fewer: make(chan struct{}, 1)},
-		started: newEvent(), requested: newEvent(), identified: newEvent(),
+		started: newEvent(), requested: newEvent(), pastFirst: newEvent(), identified: newEvent(),
 		leaving: newEvent(), acknowledged: newEvent(), refusing: newEvent(),
 		idle: time.NewTimer(o.IdleTimeout),
 	}

@@ -46,6 +46,7 @@ func (c *conn) nextFrame() error {
 		return c.nextHead()
 	case h.kind() == frameReset:
 		c.streams.end(h.stream())
+		c.pastFirst.happen()
 	case h.kind() == framePing && h.has(flagAck): // the announcement has the only ping
 		c.acknowledged.happen()
 	}
@@ -88,6 +89,9 @@ func (c *conn) nextHead() error {
 	}
 	c.requested.happen()
 	if id > in.latest {
+		if in.latest > 0 {
+			c.pastFirst.happen()
+		}
 		in.latest = id
 		if c.admit() {
 			c.streams.begin(id)

@@ -30,6 +30,17 @@ func (c *conn) live(draining *event, library *http.Server) {
 	}
 	// Clients do not try again if a new connection ends.
 	c.await(c.requested.done, replyTime)
+	if c.requested.happened.Load() {
+		// A client with a single request loses nothing if it learns of the end after its
+		// answer, and curl 7.88 takes a GOAWAY during an answer for the end of that.
+		select {
+		case <-c.pastFirst.done:
+		case <-c.ctx.Done():
+			return
+		case <-c.idle.C:
+			return
+		}
+	}
 	c.out.announce.Store(true)
 	framing.Go(func() { _, _ = c.write(nil) }) // net/http notices a broken connection
 	c.await(c.acknowledged.done, replyTime)

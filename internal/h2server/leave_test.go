@@ -21,6 +21,7 @@ func TestARequestThatCrossesTheGoAwayIsAnswered(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			connected(t, func(t *testing.T, f *fixture) {
 				held := f.get("/hold")
+				f.serves()
 				end(f)
 				pass(replyTime / 2)
 				crossing := f.Begin(":method", "POST")
@@ -46,6 +47,19 @@ func TestARequestThatCrossesTheGoAwayIsAnswered(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestASingleRequestGetsItsAnswerBeforeTheGoAway(t *testing.T) {
+	connected(t, func(t *testing.T, f *fixture) {
+		held := f.get("/hold")
+		f.server.Drain()
+		pass(time.Minute)
+		close(f.release)
+		if f.want(held, "200", "", h2wire.Ended); len(f.GoAways) > 0 {
+			t.Errorf("GOAWAYs %v", f.GoAways)
+		}
+		f.wantEnd(nil, 4*replyTime)
+	})
 }
 
 func TestADrainWaitsForTheFirstRequestButNotLong(t *testing.T) {

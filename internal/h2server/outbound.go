@@ -68,6 +68,7 @@ func (c *conn) sent(p []byte) {
 		}
 		if h.endsStream() {
 			c.streams.end(h.stream())
+			c.pastFirst.happen()
 		}
 	}
 }

@@ -58,7 +58,7 @@ func TestHTTP2ClientGoHasOneConnectionForAHundredWatches(t *testing.T) {
 func TestHTTP2AndHTTP1WithCurl(t *testing.T) {
 	t.Parallel()
 	r := relay.StartShared(t, 1)
-	upload := []string{"--data-binary", "@" + r.File("large", strings.Repeat("x", 3<<20))}
+	upload := []string{"--data-binary", "@" + r.File("large", strings.Repeat("x", 1<<20))}
 	for _, version := range []string{"2", "1.1"} {
 		for _, tc := range []struct {
 			token        string

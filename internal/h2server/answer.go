@@ -39,7 +39,11 @@ func (c *conn) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		guard.Abort()
 	}
 	if a.refusal && r.Context().Err() == nil {
-		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(refusalTime)) // never fails
+		control := http.NewResponseController(w)
+		_ = control.SetWriteDeadline(time.Now().Add(refusalTime)) // never fails
+		if a.body != nil {
+			a.body.discard(control)
+		}
 	}
 }
 
@@ -47,6 +51,7 @@ func (c *conn) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 type answer struct {
 	http.ResponseWriter
 	conn           *conn
+	body           *body // nil: the request has none
 	begun, refusal bool
 	aborted        atomic.Bool
 	stuck          atomic.Pointer[time.Timer]
@@ -60,6 +65,10 @@ func (a *answer) serve(r *http.Request) {
 	}
 	_ = a.SetWriteDeadline(time.Time{}) // never fails
 	r.TLS = &a.conn.tls                 // whatever :scheme says
+	if r.ContentLength != 0 {
+		a.body = newBody(r.Body)
+		r.Body = a.body
+	}
 	a.conn.options.Handler.ServeHTTP(a, r)
 	a.WriteHeader(http.StatusOK)
 }

@@ -64,3 +64,17 @@ func TestRefusalsThatAreNotReadAreReset(t *testing.T) {
 		f.want(f.Ask("upgrade", "websocket"), "400", "", "INTERNAL_ERROR")
 	}, noWindow)
 }
+
+func TestARefusedUploadHasAMomentToStop(t *testing.T) {
+	connected(t, func(t *testing.T, f *fixture) {
+		f.serves()
+		began, id := time.Now(), f.Begin(":path", "/refuse")
+		f.Until(func() bool { return f.Of(id).Body != "" })
+		_ = f.WriteData(id, true, nil)
+		f.want(id, "401", "who?", h2wire.Ended)
+		f.want(f.Begin(":path", "/refuse"), "401", "who?", h2wire.Ended)
+		if took := time.Since(began); took != replyTime {
+			t.Errorf("one that stops and one that does not took %v", took)
+		}
+	})
+}

@@ -95,6 +95,9 @@ linters:
       - path: ^(auth/header/kindshared|proxy/tokens|proxy/audit)\.go$
         linters: [gosec]
         text: G101 # Names of a subprotocol, a path and an annotation, not credentials.
+      - path: ^internal/direct/calls_linux\.go$
+        linters: [gosec]
+        text: G103 # A system call takes its buffer as a pointer.
       - path: ^internal/login/file\.go$
         linters: [gosec]
         text: G117|G302 # This file is where tokens are kept; the mode is a directory's.

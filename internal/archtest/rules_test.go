@@ -67,7 +67,8 @@ var imports = map[string][]string{
 	"internal/cmd/schemagen": {"config", "internal/strict", "audit", "auth", "auth/identify", "auth/policy", "proxy/hedge"},
 	"internal/cmd/testcount": {},
 	"internal/crl":           {"internal/trusted"},
-	"internal/crowd":         {},
+	"internal/crowd":         {"internal/direct"},
+	"internal/direct":        {},
 	"internal/decision":      {"gossip", "internal/pulse", "internal/trusted"},
 	"internal/doctor": {
 		"config", "auth", "auth/source", "admin", "internal/crl", "internal/endpoints", "internal/guard", "internal/rights", "internal/trusted",
@@ -84,7 +85,7 @@ var imports = map[string][]string{
 	"internal/frontend":            {"config", "auth/identify", "internal/crl", "internal/crowd", "internal/filestate", "internal/guard", "internal/h1", "internal/h2server", "internal/listen", "internal/peer", "internal/throttle", "internal/trusted"},
 	"internal/guard":               {},
 	"internal/testing/plant":       {"internal/guard"},
-	"internal/h1":                  {"internal/guard", "internal/hangup"},
+	"internal/h1":                  {"internal/direct", "internal/guard", "internal/hangup"},
 	"internal/hangup":              {"internal/guard"},
 	"internal/joined":              {},
 	"internal/latest":              {"internal/guard", "internal/pulse"},

@@ -1,6 +1,11 @@
 package crowd
 
-import "net"
+import (
+	"io"
+	"net"
+
+	"github.com/kuberelay/kuberelay/internal/direct"
+)
 
 // wrap reports to m what conn receives, and when it is closed. The connection
 // keeps its concrete type's methods: sendfile and splice (ReadFrom),
@@ -9,7 +14,7 @@ func wrap(conn net.Conn, m *member) net.Conn {
 	m.conn = conn
 	switch conn := conn.(type) {
 	case *net.TCPConn:
-		return &tcpConn{conn, m}
+		return &tcpConn{conn, direct.Of(conn), m}
 	case *net.UnixConn:
 		return &unixConn{conn, m}
 	}
@@ -19,7 +24,8 @@ func wrap(conn net.Conn, m *member) net.Conn {
 type (
 	tcpConn struct {
 		*net.TCPConn
-		m *member
+		io io.ReadWriter
+		m  *member
 	}
 	unixConn struct {
 		*net.UnixConn
@@ -32,10 +38,12 @@ type (
 )
 
 func (c *tcpConn) Read(b []byte) (int, error) {
-	n, err := c.TCPConn.Read(b)
+	n, err := c.io.Read(b)
 	c.m.received(n)
 	return n, err
 }
+
+func (c *tcpConn) Write(b []byte) (int, error) { return c.io.Write(b) }
 
 func (c *unixConn) Read(b []byte) (int, error) {
 	n, err := c.UnixConn.Read(b)

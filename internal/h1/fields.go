@@ -1,6 +1,7 @@
 package h1
 
 import (
+	"encoding/binary"
 	"fmt"
 	"net/http"
 	"strconv"
@@ -29,8 +30,8 @@ func parseFieldsInto(h http.Header, s string) (http.Header, error) {
 			}
 			return h, nil
 		}
-		name, value, ok := strings.Cut(line, ":")
-		if !ok || !isToken(name) {
+		name, value, ok := cutName(line)
+		if !ok {
 			// This is also where a folded line ends up, which RFC 9112
 			// §5.2 allows to refuse.
 			return nil, malformed("header line", line)
@@ -38,9 +39,6 @@ func parseFieldsInto(h http.Header, s string) (http.Header, error) {
 		value = trimSpace(value)
 		if !isFieldValue(value) {
 			return nil, malformed("value of header", name)
-		}
-		if !isCanonical(name) {
-			name = http.CanonicalHeaderKey(name)
 		}
 		if old, ok := h[name]; ok {
 			h[name] = append(old, value)
@@ -64,7 +62,18 @@ func trimSpace(s string) string {
 }
 
 // isFieldValue reports whether s has no control character but tabs, RFC 9110 §5.5.
-func isFieldValue(s string) bool { return httpguts.ValidHeaderFieldValue(s) }
+func isFieldValue(s string) bool {
+	// Eight bytes at a time, since tokens are long: a byte below n borrows from its top
+	// bit when n is subtracted.
+	const ones, tops = 0x0101010101010101, 0x8080808080808080
+	for ; len(s) >= 8; s = s[8:] {
+		word := binary.LittleEndian.Uint64([]byte(s[:8]))
+		if ((word-ones*' ')|((word^ones*0x7f)-ones))&^word&tops != 0 {
+			break
+		}
+	}
+	return httpguts.ValidHeaderFieldValue(s)
+}
 
 // isChunked reports whether the values of Transfer-Encoding are "chunked" alone. The
 // length excludes the Kelvin sign, which Unicode folds to k.
@@ -117,22 +126,32 @@ func mayTrail(name string) bool {
 
 // cutLine splits s after its first line, whose CRLF or LF is dropped.
 func cutLine(s string) (line, rest string) {
-	line, rest, _ = strings.Cut(s, "\n")
-	return strings.TrimSuffix(line, "\r"), rest
+	if i := strings.IndexByte(s, '\n'); i >= 0 {
+		s, rest = s[:i], s[i+1:]
+	}
+	return strings.TrimSuffix(s, "\r"), rest
 }
 
-// isCanonical reports whether the token is as http.CanonicalHeaderKey would
-// write it, which Go servers do.
-func isCanonical(name string) bool {
-	upper := true
-	for i := range len(name) {
-		c := name[i]
-		if upper && 'a' <= c && c <= 'z' || !upper && 'A' <= c && c <= 'Z' {
-			return false
+// cutName splits a line at the colon after a token, which it returns in canonical form.
+// Programs in Go send that, and then nothing is copied.
+func cutName(line string) (name, value string, ok bool) {
+	canonical, other := true, byte('a') // the first letter of the case that is not expected
+	for i := range len(line) {
+		c := line[i]
+		if !tokenByte[c] {
+			if name = line[:i]; !canonical {
+				name = http.CanonicalHeaderKey(name)
+			}
+			return name, line[i+1:], c == ':' && i > 0
 		}
-		upper = c == '-'
+		if c-other < 26 {
+			canonical = false
+		}
+		if other = 'A'; c == '-' {
+			other = 'a'
+		}
 	}
-	return true
+	return "", "", false
 }
 
 func malformed(what, value string) error {

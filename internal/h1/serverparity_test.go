@@ -134,7 +134,8 @@ var messages = []struct {
 	{name: "a head that is too long", text: "GET /a HTTP/1.1|Host: x|X: " + strings.Repeat("a", 32<<10) + "||", refused: 431},
 	{name: "another coding", text: "POST /a HTTP/1.1|Host: x|Transfer-Encoding: gzip, chunked||0||", refused: 501},
 	{name: "a Kelvin sign", text: "POST /a HTTP/1.1|Host: x|Transfer-Encoding: chun\u212aed||0||", refused: 501},
-	{name: "HTTP/2", text: "PRI * HTTP/2.0||SM||", refused: 505},
+	{name: "HTTP/2", text: "PRI * HTTP/2.0||SM||", refused: 400},
+	{name: "another version", text: "GET /a HTTP/3.0|Host: x||", refused: 505},
 
 	{name: "an empty line after a body", text: "POST /a HTTP/1.1|Host: x|Content-Length: 1||a|"},
 	{name: "an announced trailer", text: "POST /a HTTP/1.1|Host: x|Transfer-Encoding: chunked|Trailer: x||0|X: y||"},

@@ -64,6 +64,8 @@ func parseRequestLine(r *http.Request, line string) (err error) {
 	switch {
 	case err != nil:
 		return badRequest("malformed request target")
+	case r.ProtoMajor == 2 && r.Method == "PRI":
+		return badRequest("HTTP/2 has to be negotiated with TLS")
 	case r.ProtoMajor != 1:
 		return refusal{http.StatusHTTPVersionNotSupported, "unsupported protocol version"}
 	}

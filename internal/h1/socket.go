@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"github.com/kuberelay/kuberelay/internal/direct"
 )
 
 // errWouldBlock is what a socket in probe mode answers when nothing has come.
@@ -28,31 +30,23 @@ func (wouldBlock) Temporary() bool { return true }
 // and alerts and bytes already decrypted are seen.
 type socket struct {
 	net.Conn
+	io      io.ReadWriter // of Conn
 	written atomic.Int64
 
-	// probing, patient, raw, inner and the fields of tryRead belong to the
-	// connection's current owner.
+	// These belong to the connection's current owner.
 	probing bool
-	patient bool            // the deadline was for a response's head, which is there
-	raw     syscall.RawConn // nil when Conn has no file descriptor of its own
-	inner   *socket         // the socket below Conn when Conn is TLS to a proxy
-	try     tryState
+	patient bool    // the deadline was for a response's head, which is there
+	inner   *socket // the socket below Conn when Conn is TLS to a proxy
 }
 
 func newSocket(c net.Conn) *socket {
 	if s, ok := c.(*socket); ok {
 		return s
 	}
-	s := &socket{Conn: c}
-	switch c := c.(type) {
-	case *tls.Conn:
-		s.inner, _ = c.NetConn().(*socket)
-	case syscall.Conn:
-		if raw, err := c.SyscallConn(); err == nil {
-			s.raw = raw
-		}
+	s := &socket{Conn: c, io: direct.Of(c)}
+	if secure, ok := c.(*tls.Conn); ok {
+		s.inner, _ = secure.NetConn().(*socket)
 	}
-	s.try.init()
 	return s
 }
 
@@ -60,7 +54,7 @@ func newSocket(c net.Conn) *socket {
 func (s *socket) NetConn() net.Conn { return s.Conn }
 
 func (s *socket) Write(p []byte) (int, error) {
-	n, err := s.Conn.Write(p)
+	n, err := s.io.Write(p)
 	if n > 0 {
 		s.written.Add(int64(n))
 	}
@@ -71,26 +65,28 @@ func (s *socket) Read(p []byte) (int, error) {
 	if s.probing {
 		return s.tryRead(p)
 	}
-	n, err := s.Conn.Read(p)
+	n, err := s.io.Read(p)
 	if err != nil && s.patient && errors.Is(err, os.ErrDeadlineExceeded) {
 		// Now, and not for every response: see conn.arm.
 		_ = s.SetDeadline(time.Time{})
-		return s.Conn.Read(p)
+		return s.io.Read(p)
 	}
 	return n, err
 }
 
 // tryRead reads what is there, without waiting. A foreign Conn (a custom dial
-// function's) cannot be asked; then only what TLS holds above it is seen.
+// function's), or one on Windows, cannot be asked; then only what TLS holds above it is seen.
 func (s *socket) tryRead(p []byte) (int, error) {
-	switch {
-	case s.inner != nil:
+	if s.inner != nil {
 		s.inner.probing = true
 		n, err := s.Conn.Read(p)
 		s.inner.probing = false
 		return n, err
-	case s.raw != nil:
-		return s.try.read(s.raw, p)
+	}
+	if socket, ok := s.io.(interface{ TryRead([]byte) (int, error) }); ok {
+		if n, err := socket.TryRead(p); err != syscall.EAGAIN {
+			return n, err
+		}
 	}
 	return 0, errWouldBlock
 }

@@ -27,15 +27,20 @@ const created = "POST /api/v1/namespaces/d/pods"
 // flight when it dies.
 type writer struct {
 	*fakeapi.Server
-	inFlight, answered atomic.Int64
+	held, answered atomic.Int64
+	doomed         atomic.Bool // it holds its writes until it dies
 }
 
 func newWriter(t *testing.T) *writer {
 	w := &writer{Server: fakeapi.New(t, fakeapi.Options{Plain: true})}
 	w.Handle(created, http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
-		w.inFlight.Add(1)
-		defer w.inFlight.Add(-1)
 		_, _ = io.Copy(io.Discard, r.Body)
+		if w.doomed.Load() {
+			w.held.Add(1)
+			defer w.held.Add(-1)
+			<-r.Context().Done()
+			return
+		}
 		select {
 		case <-time.After(100 * time.Millisecond):
 			rw.WriteHeader(http.StatusCreated)
@@ -121,13 +126,15 @@ func TestServersComeBackUnderLoad(t *testing.T) {
 			return n
 		}
 		before := opened()
-		r.Await("ten writes in flight", func() bool { return victim.inFlight.Load() >= 10 })
+		victim.doomed.Store(true)
+		r.Await("ten writes in flight", func() bool { return victim.held.Load() >= 10 })
 		victim.Down()
 		r.Await("a breaker that opens", func() bool { return opened() > before })
 		r.Await("DOWN", func() bool { return shown(r, victim.Addr).State == "DOWN" })
 		if pause > 0 {
 			<-time.After(rand.N(pause))
 		}
+		victim.doomed.Store(false)
 		victim.Up()
 		r.Await("READY again", func() bool { return shown(r, victim.Addr).State == "READY" })
 		answered := victim.answered.Load()

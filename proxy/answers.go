@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"strconv"
 
-	"github.com/google/uuid"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/kuberelay/kuberelay/auth/identify"
@@ -160,7 +159,7 @@ func AnswerFull(w http.ResponseWriter, limit int) {
 	answer{
 		code: http.StatusServiceUnavailable, reason: metav1.StatusReasonServiceUnavailable, retryAfter: 1,
 		cause: "Connections", message: fmt.Sprintf("all %d connections of this listener are in use", limit),
-	}.write(w, uuid.NewString())
+	}.write(w, newAuditID())
 }
 
 // The answers, named after what happened.

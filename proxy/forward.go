@@ -1,7 +1,6 @@
 package proxy
 
 import (
-	"context"
 	"errors"
 	"net/http"
 	"slices"
@@ -10,6 +9,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/kuberelay/kuberelay/balancer"
+	"github.com/kuberelay/kuberelay/internal/cancelable"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
@@ -168,7 +168,7 @@ func (x *exchange) skip(c *choice) {
 // error. [exchange.leave] ends it.
 func (x *exchange) send(c *choice) *failure {
 	u := c.Value()
-	ctx, cancel := context.WithCancelCause(x.r.Context())
+	ctx, cancel := cancelable.WithCause(x.r.Context())
 	x.at = attempt{Attempt: c.Attempt, open: true, ctx: ctx, cancel: cancel, headers: -1}
 	c.ok = false
 	if x.result.code != 0 && u.Origin != x.result.origin {

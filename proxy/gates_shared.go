@@ -1,19 +1,17 @@
 package proxy
 
 import (
-	"context"
 	"errors"
 	"net/http"
 	"strings"
 	"sync/atomic"
 	"time"
 
-	"github.com/google/uuid"
-
 	"github.com/kuberelay/kuberelay/audit"
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/auth/limit"
 	"github.com/kuberelay/kuberelay/auth/policy"
+	"github.com/kuberelay/kuberelay/internal/cancelable"
 	"github.com/kuberelay/kuberelay/proxy/target"
 )
 
@@ -67,7 +65,7 @@ type visit struct {
 func (h *Handler) passShared(w http.ResponseWriter, r *http.Request) (x *exchange, release func()) {
 	v := visit{
 		h: h, access: h.o.Shared.Access.Load(), w: w, r: r,
-		start: time.Now(), auditID: uuid.NewString(), peer: h.o.Shared.Peer(r),
+		start: time.Now(), auditID: newAuditID(), peer: h.o.Shared.Peer(r),
 	}
 	escaped, ok := v.form()
 	if !ok || !v.fromProgram() {
@@ -144,7 +142,7 @@ func (v *visit) pass(client *Client, on *Cluster, escaped string) (x *exchange, 
 	if grant.Caller {
 		caller.own = newCallersOwn(v.r)
 	}
-	ctx, end := context.WithCancelCause(v.r.Context())
+	ctx, end := cancelable.WithCause(v.r.Context())
 	ask.r = v.r.WithContext(ctx)
 	x = newExchange(v.h, on, shared{caller}, v.w, ask)
 	x.flight.Caller, x.flight.End = caller, end

@@ -6,15 +6,12 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/google/uuid"
 	"go.uber.org/zap"
 
 	"github.com/kuberelay/kuberelay/internal/throttle"
 	"github.com/kuberelay/kuberelay/proxy/filter"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 )
-
-const auditIDHeader = "Audit-Id"
 
 // Options are one listener's.
 type Options struct {
@@ -121,14 +118,6 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func (h *Handler) deny(w http.ResponseWriter, r *http.Request, reason string, a answer) {
 	h.o.Recorder.Denied(r, Denial{Reason: reason, Code: a.code, Cause: a.message})
 	a.write(w, auditID(r))
-}
-
-// auditID is the client's own, or a new one.
-func auditID(r *http.Request) string {
-	if id := r.Header.Get(auditIDHeader); id != "" {
-		return id
-	}
-	return uuid.NewString()
 }
 
 // peerIP is the client's address for X-Forwarded-For; "" on a unix socket.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/balancer"
+	"github.com/kuberelay/kuberelay/internal/cancelable"
 	"github.com/kuberelay/kuberelay/internal/h1"
 	"github.com/kuberelay/kuberelay/proxy/hedge"
 	"github.com/kuberelay/kuberelay/proxy/target"
@@ -133,7 +134,7 @@ func (r *rival) good() bool {
 func (x *exchange) race(late *h1.Call, c *choice) (*http.Response, error) {
 	first := &rival{x.at, x.out, late}
 	x.prepare(c.Value())
-	ctx, cancel := context.WithCancelCause(x.r.Context())
+	ctx, cancel := cancelable.WithCause(x.r.Context())
 	second := &rival{attempt: attempt{Attempt: c.Attempt, open: true, ctx: ctx, cancel: cancel, headers: -1, sent: time.Now()}, out: x.out}
 	c.ok = false
 	second.call = x.mode.connections(x, c.Value()).Begin(ctx, &x.out.request)

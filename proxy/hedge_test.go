@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -102,7 +103,14 @@ func TestOnlyReadsOfTheLatestStateAreHedged(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			r := relay.Start(t, relay.Servers(t, 2), hedging)
 			pattern, _, _ := strings.Cut(test.method+" "+test.path, "?")
-			r.Handle(pattern, fakeapi.Delay(100*time.Millisecond, fakeapi.Text(http.StatusOK, "{}")))
+			var asked atomic.Int32
+			r.Handle(pattern, http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
+				delay := 100 * time.Millisecond
+				if int(asked.Add(1)) < test.want {
+					delay = time.Minute // however long the hedge takes
+				}
+				fakeapi.Delay(delay, fakeapi.Text(http.StatusOK, "{}")).ServeHTTP(w, q)
+			}))
 			body := ""
 			if test.method == "POST" || test.method == "PUT" || test.method == "PATCH" {
 				body = "{}"

@@ -7,8 +7,6 @@ import (
 	"io"
 	"net/http"
 
-	"github.com/google/uuid"
-
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/auth/header"
 	"github.com/kuberelay/kuberelay/auth/source"
@@ -96,7 +94,7 @@ func (c *Cluster) callAt(ctx context.Context, a balancer.Attempt[*upstream.Upstr
 		DefaultUserAgent: c.UserAgent,
 		SchemeHTTP:       u.URL.Scheme == "http",
 	})
-	out[auditIDHeader] = []string{uuid.NewString()}
+	out[auditIDHeader] = []string{newAuditID()}
 	request := h1.Request{Method: q.method, Target: q.path, Host: u.URL.Host, Header: out, Echo: auditIDHeader}
 	if q.body != nil {
 		out["Content-Type"] = []string{"application/json"}

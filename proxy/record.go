@@ -51,7 +51,7 @@ func note(x *exchange) {
 		Bytes:     x.result.bytes,
 		Duration:  time.Since(x.start),
 		AuditID:   x.auditID,
-		UserAgent: x.r.UserAgent(),
+		UserAgent: firstValue(x.r.Header, "User-Agent"),
 		Err:       x.result.err(),
 	}
 	if x.target.IsResource {

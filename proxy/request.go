@@ -26,7 +26,7 @@ func (x *exchange) prepare(u *upstream.Upstream) {
 	out.request.Target = out.base + x.escaped + out.query
 	out.request.Host = u.URL.Host
 	out.request.Echo = auditIDHeader
-	out.request.EchoChosen = x.r.Header.Get(auditIDHeader) == x.auditID
+	out.request.EchoChosen = firstValue(x.r.Header, auditIDHeader) == x.auditID
 	if x.longRunning {
 		out.request.HeaderTimeout = -1
 	}
@@ -64,6 +64,14 @@ func upgradeProtocol(r *http.Request) string {
 				return one[0]
 			}
 		}
+	}
+	return ""
+}
+
+// firstValue is [http.Header.Get] for a name in canonical form.
+func firstValue(h http.Header, name string) string {
+	if values := h[name]; len(values) > 0 {
+		return values[0]
 	}
 	return ""
 }

@@ -58,7 +58,7 @@ func (single) narrow(*exchange) {}
 // key is one identity for everyone who uses the listener's credential, and
 // another for each credential that a client has brought.
 func (single) key(x *exchange) string {
-	own := x.r.Header.Get("Authorization")
+	own := firstValue(x.r.Header, "Authorization")
 	if own == "" {
 		return x.h.o.Listener
 	}

@@ -30,7 +30,7 @@ var imports = map[string][]string{
 	"proxy": {
 		"proxy/filter", "proxy/flight", "proxy/frame", "proxy/hedge", "proxy/replay", "proxy/stream", "proxy/target", "proxy/upstream",
 		"balancer", "audit", "auth", "auth/header", "auth/source", "auth/identify", "auth/limit", "auth/policy",
-		"internal/guard", "internal/h1", "internal/throttle",
+		"internal/cancelable", "internal/guard", "internal/h1", "internal/throttle",
 	},
 
 	"proxy/filter":   {},
@@ -67,6 +67,7 @@ var imports = map[string][]string{
 	"internal/cmd/schemagen": {"config", "internal/strict", "audit", "auth", "auth/identify", "auth/policy", "proxy/hedge"},
 	"internal/cmd/testcount": {},
 	"internal/crl":           {"internal/trusted"},
+	"internal/cancelable":    {},
 	"internal/crowd":         {"internal/direct"},
 	"internal/direct":        {},
 	"internal/decision":      {"gossip", "internal/pulse", "internal/trusted"},
@@ -85,7 +86,7 @@ var imports = map[string][]string{
 	"internal/frontend":            {"config", "auth/identify", "internal/crl", "internal/crowd", "internal/filestate", "internal/guard", "internal/h1", "internal/h2server", "internal/listen", "internal/peer", "internal/throttle", "internal/trusted"},
 	"internal/guard":               {},
 	"internal/testing/plant":       {"internal/guard"},
-	"internal/h1":                  {"internal/direct", "internal/guard", "internal/hangup"},
+	"internal/h1":                  {"internal/cancelable", "internal/direct", "internal/guard", "internal/hangup"},
 	"internal/h2":                  {"internal/guard"},
 	"internal/hangup":              {"internal/guard"},
 	"internal/joined":              {},

@@ -102,6 +102,9 @@ func (p *Place) OnDone(ctx context.Context, f func(), then ...func()) (stop func
 // OnDoneWith is [Place.OnDone] for code that runs for every request: f gets its
 // data as an argument, which saves the allocation of a closure.
 func OnDoneWith[T any](ctx context.Context, p *Place, f func(T, context.Context), with T) (stop func() bool) {
+	if light, ok := ctx.(interface{ OnEnd(func()) func() bool }); ok { // see package cancelable
+		return light.OnEnd(func() { go p.insist(func() { f(with, ctx) }) })
+	}
 	return context.AfterFunc(ctx, func() { p.insist(func() { f(with, ctx) }) })
 }
 

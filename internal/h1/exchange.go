@@ -20,7 +20,7 @@ import (
 type exchange struct {
 	t       *Transport
 	c       *conn
-	stop    func() bool // of the context's AfterFunc; nil for a context that never ends
+	stop    func() bool // undoes bind; nil: it is not bound
 	send    *sender     // nil when the request went out with its head
 	closer  io.Closer   // of the request's body; nil if the caller closes it
 	upgrade bool
@@ -115,9 +115,7 @@ func (x *exchange) connection(ctx context.Context, r *Request, timeout time.Dura
 
 // bind has the end of ctx close the connection.
 func (x *exchange) bind(ctx context.Context) {
-	if ctx.Done() != nil {
-		x.stop = guard.OnDoneWith(ctx, canceling, (*conn).killWith, x.c)
-	}
+	x.stop = guard.OnDoneWith(ctx, canceling, (*conn).killWith, x.c)
 }
 
 // unbind undoes bind. It is false if the context has ended.

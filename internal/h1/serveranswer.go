@@ -154,7 +154,7 @@ func (w *answer) send(p []byte) error {
 		w.pooled, w.out = nil, nil
 	}
 	if w.err != nil {
-		w.c.cancel()
+		w.c.cancel(nil)
 	}
 	return w.err
 }

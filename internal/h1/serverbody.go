@@ -67,7 +67,7 @@ func (b *requestBody) Read(p []byte) (int, error) {
 	case err == io.EOF:
 		b.c.in.listen()
 	case err != nil && err != errChunks && !b.stopped.Load():
-		b.c.cancel()
+		b.c.cancel(nil)
 	}
 	return n, err
 }

@@ -40,14 +40,14 @@ func (l lingering) Read(p []byte) (int, error) {
 func (c *serverConn) close() {
 	c.nc.Close()
 	c.rd.release()
-	c.cancel()
+	c.cancel(nil)
 	c.disown()
 }
 
 // cut closes the connection without waiting for anything. Any goroutine may call it.
 func (c *serverConn) cut() {
 	bottom(c.nc).Close()
-	c.cancel()
+	c.cancel(nil)
 	c.disown()
 }
 

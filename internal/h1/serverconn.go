@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kuberelay/kuberelay/internal/cancelable"
 	"github.com/kuberelay/kuberelay/internal/guard"
 )
 
@@ -26,7 +27,7 @@ type serverConn struct {
 	server *Server
 	nc     net.Conn // includes TLS
 	ctx    context.Context
-	cancel context.CancelFunc
+	cancel context.CancelCauseFunc
 	remote string
 	tls    *tls.ConnectionState // nil: without TLS
 	state  atomic.Int32
@@ -39,11 +40,11 @@ type serverConn struct {
 
 func newServerConn(ctx context.Context, s *Server, nc net.Conn) *serverConn {
 	c := &serverConn{server: s, nc: nc}
-	c.ctx, c.cancel = context.WithCancel(ctx)
+	c.ctx, c.cancel = cancelable.WithCause(ctx)
 	if remote := nc.RemoteAddr(); remote != nil {
 		c.remote = remote.String()
 	}
-	c.in.conn, c.in.left = nc, c.cancel
+	c.in.conn, c.in.cancel = nc, c.cancel
 	c.rd.src, c.answer.c = &c.in, c
 	return c
 }
@@ -113,7 +114,7 @@ func (c *serverConn) endRequest() (more bool) {
 	w := &c.answer
 	if w.err == http.ErrHijacked {
 		w.ended(true)
-		c.cancel()
+		c.cancel(nil)
 		return false
 	}
 	w.complete()

@@ -1,6 +1,7 @@
 package h1
 
 import (
+	"context"
 	"errors"
 	"net"
 	"os"
@@ -22,8 +23,8 @@ var past = time.Unix(1, 0)
 // request and the end of its answer, when nobody reads, it listens for the client's
 // leaving: through the poller where that is possible, else by reading one byte ahead.
 type inbound struct {
-	conn net.Conn
-	left func() // called when the client has left
+	conn   net.Conn
+	cancel context.CancelCauseFunc // called when the client has left
 
 	// Of whoever reads conn.
 	ahead    [1]byte
@@ -96,7 +97,7 @@ func (in *inbound) hangUp() {
 	listening := in.listening
 	in.mu.Unlock()
 	if listening {
-		in.left()
+		in.cancel(nil)
 	}
 }
 
@@ -116,7 +117,7 @@ func (in *inbound) listen() {
 	}
 	in.mu.Unlock()
 	if hungUp {
-		in.left()
+		in.cancel(nil)
 	}
 }
 
@@ -136,7 +137,7 @@ func (in *inbound) readAhead() {
 	n, err := in.conn.Read(in.ahead[:])
 	in.hasAhead = n > 0
 	if err != nil && !errors.Is(err, os.ErrDeadlineExceeded) {
-		in.left()
+		in.cancel(nil)
 	}
 }
 

@@ -37,7 +37,7 @@ func newBuffer(size int) *[]byte {
 	return &b
 }
 
-// directWrite is the size from which net/http's server hands a write to the
+// directWrite is the size from which the server hands a write to the
 // connection whole: a flush after it would send nothing but the end of the
 // chunk, as a packet of its own.
 const directWrite = 16 << 10

@@ -19,7 +19,7 @@ func (l *listener) Accept() (c net.Conn, err error) {
 	return c, err
 }
 
-// passing is an error that net/http's server treats as temporary.
+// passing is an error that a server treats as temporary.
 type passing struct{ error }
 
 func (passing) Temporary() bool { return true }

@@ -1,7 +1,8 @@
-// Package h1 is an HTTP/1.1 client for one upstream, made for a proxy's data
-// path: short requests and upgrades, mostly over TLS.
+// Package h1 is HTTP/1.1 for a proxy's data path, on both sides: a [Server] that
+// clients talk to (the files server*.go; see docs/adr/0015), and a [Transport] to one
+// upstream, for short requests and upgrades.
 //
-// It differs from net/http.Transport in one decision: a connection has no
+// The Transport differs from net/http.Transport in one decision: a connection has no
 // goroutines of its own. The caller's goroutine writes the request and reads
 // the response, which saves four context switches a request. What net/http's
 // background reader detects on idle connections (the peer closed, or sent
@@ -34,6 +35,6 @@
 //     requests in flight finish.
 //   - [ProxyDial]: an Options.Dial through an HTTP, HTTPS or SOCKS5 proxy.
 //
-// The message format is RFC 9112; the response parser is at least as strict
-// as net/http.ReadResponse, and a fuzz test holds it to that.
+// The message format is RFC 9112. The parsers are at least as strict as
+// net/http's, and fuzz tests hold them to that.
 package h1

@@ -39,9 +39,8 @@ type Request struct {
 	// When the response is over before the Body is, the connection is
 	// closed; the goroutine ends when its Read returns, which the caller
 	// has to bring about. It may still be in Read after Do has returned, and
-	// after the response's end: a body that must not be read then, as that of
-	// a net/http handler that returns, needs an owner that sees to it. Do
-	// never closes it.
+	// after the response's end, which the body of a [Server]'s request allows.
+	// Do never closes it.
 	Body io.Reader
 	// ContentLength is Body's length; -1 when unknown (sent chunked).
 	ContentLength int64

@@ -1,19 +1,17 @@
 package proxy
 
 import (
-	"context"
 	"errors"
 	"net/http"
 	"strings"
 	"sync/atomic"
 	"time"
 
-	"github.com/google/uuid"
-
 	"github.com/kuberelay/kuberelay/audit"
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/auth/limit"
 	"github.com/kuberelay/kuberelay/auth/policy"
+	"github.com/kuberelay/kuberelay/internal/cancelable"
 	"github.com/kuberelay/kuberelay/proxy/target"
 )
 
@@ -67,7 +65,7 @@ type visit struct {
 func (h *Handler) passShared(w http.ResponseWriter, r *http.Request) (x *exchange, release func()) {
 	v := visit{
 		h: h, access: h.o.Shared.Access.Load(), w: w, r: r,
-		start: time.Now(), auditID: uuid.NewString(), peer: h.o.Shared.Peer(r),
+		start: time.Now(), auditID: newAuditID(), peer: h.o.Shared.Peer(r),
 	}
 	escaped, ok := v.form()
 	if !ok || !v.fromProgram() {
@@ -144,7 +142,7 @@ func (v *visit) pass(client *Client, on *Cluster, escaped string) (x *exchange, 
 	if grant.Caller {
 		caller.own = newCallersOwn(v.r)
 	}
-	ctx, end := context.WithCancelCause(v.r.Context())
+	ctx, end := cancelable.WithCause(v.r.Context())
 	ask.r = v.r.WithContext(ctx)
 	x = newExchange(v.h, on, shared{caller}, v.w, ask)
 	x.flight.Caller, x.flight.End = caller, end
@@ -201,6 +199,9 @@ func (v *visit) identify(accepted identify.Accepted) (*Client, bool) {
 		return nil, false
 	}
 	client.Seen.note(v.start)
+	if stream, ok := v.w.(interface{ Identified() }); ok {
+		stream.Identified() // its HTTP/2 connection may have many requests from now on
+	}
 	if err := client.Limiter.Ask(); err != nil {
 		v.denyLimit(client, answerLimit(err))
 		return nil, false
@@ -232,7 +233,7 @@ func (v *visit) refuse(reason string, a answer) {
 		d.Client = v.identity.Name()
 	}
 	v.h.o.Recorder.Denied(v.r, d)
-	body := v.r.Body != nil && v.r.Body != http.NoBody
+	body := v.r.ProtoMajor == 1 && v.r.Body != nil && v.r.Body != http.NoBody
 	unauthenticated := v.identity == nil
 	if body || unauthenticated || len(v.r.Header["Upgrade"]) > 0 {
 		// Nothing more is read from an unauthenticated client, nor after a refused

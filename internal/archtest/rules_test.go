@@ -30,7 +30,7 @@ var imports = map[string][]string{
 	"proxy": {
 		"proxy/filter", "proxy/flight", "proxy/frame", "proxy/hedge", "proxy/replay", "proxy/stream", "proxy/target", "proxy/upstream",
 		"balancer", "audit", "auth", "auth/header", "auth/source", "auth/identify", "auth/limit", "auth/policy",
-		"internal/guard", "internal/h1", "internal/throttle",
+		"internal/cancelable", "internal/guard", "internal/h1", "internal/throttle",
 	},
 
 	"proxy/filter":   {},
@@ -67,7 +67,9 @@ var imports = map[string][]string{
 	"internal/cmd/schemagen": {"config", "internal/strict", "audit", "auth", "auth/identify", "auth/policy", "proxy/hedge"},
 	"internal/cmd/testcount": {},
 	"internal/crl":           {"internal/trusted"},
-	"internal/crowd":         {},
+	"internal/cancelable":    {},
+	"internal/crowd":         {"internal/direct"},
+	"internal/direct":        {},
 	"internal/decision":      {"gossip", "internal/pulse", "internal/trusted"},
 	"internal/doctor": {
 		"config", "auth", "auth/source", "admin", "internal/crl", "internal/endpoints", "internal/guard", "internal/rights", "internal/trusted",
@@ -77,12 +79,14 @@ var imports = map[string][]string{
 	"internal/few":                 {},
 	"internal/filestate":           {},
 	"internal/program":             {"internal/guard"},
+	"internal/h2server":            {"internal/guard"},
+	"internal/testing/h2wire":      {},
 	"internal/testing/fakeapi":     {},
 	"internal/testing/fakemanager": {},
-	"internal/frontend":            {"config", "auth/identify", "internal/crl", "internal/crowd", "internal/filestate", "internal/guard", "internal/h1", "internal/listen", "internal/peer", "internal/throttle", "internal/trusted"},
+	"internal/frontend":            {"config", "auth/identify", "internal/crl", "internal/crowd", "internal/filestate", "internal/guard", "internal/h1", "internal/h2server", "internal/listen", "internal/peer", "internal/throttle", "internal/trusted"},
 	"internal/guard":               {},
 	"internal/testing/plant":       {"internal/guard"},
-	"internal/h1":                  {"internal/guard", "internal/hangup"},
+	"internal/h1":                  {"internal/cancelable", "internal/direct", "internal/guard", "internal/hangup"},
 	"internal/h2":                  {"internal/guard"},
 	"internal/hangup":              {"internal/guard"},
 	"internal/joined":              {},
@@ -119,7 +123,7 @@ var imports = map[string][]string{
 
 // testImports are the packages that any test may import besides those that
 // its package may, and its own.
-var testImports = []string{"internal/testing/fakeapi", "internal/testing/fakeissuer", "internal/testing/fakemanager", "internal/testing/plant", "internal/testing/leaktest", "internal/testing/relay"}
+var testImports = []string{"internal/testing/fakeapi", "internal/testing/fakeissuer", "internal/testing/fakemanager", "internal/testing/h2wire", "internal/testing/plant", "internal/testing/leaktest", "internal/testing/relay"}
 
 // testOnly are packages that the tests of one package may import besides, to make
 // Configurations.

@@ -41,7 +41,7 @@ var imports = map[string][]string{
 	"proxy/static":   {},
 	"proxy/stream":   {},
 	"proxy/target":   {"balancer"},
-	"proxy/upstream": {"auth", "internal/h1", "internal/h2"},
+	"proxy/upstream": {"auth", "internal/direct", "internal/h1", "internal/h2"},
 
 	"balancer":      {"internal/guard"},
 	"health":        {"internal/guard", "internal/pulse"},

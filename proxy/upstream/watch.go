@@ -4,11 +4,13 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"io"
 	"net"
 	"net/http"
 	"sync/atomic"
 	"time"
 
+	"github.com/kuberelay/kuberelay/internal/direct"
 	"github.com/kuberelay/kuberelay/internal/h1"
 	"github.com/kuberelay/kuberelay/internal/h2"
 )
@@ -78,7 +80,7 @@ func (c *connector) connect(ctx context.Context) (net.Conn, error) {
 	}
 	ctx, cancel = context.WithTimeout(ctx, limit)
 	defer cancel()
-	secure := tls.Client(conn, c.tls)
+	secure := tls.Client(&socket{conn, direct.Of(conn)}, c.tls)
 	if err := secure.HandshakeContext(ctx); err != nil {
 		conn.Close()
 		return nil, c.unsent(h1.PhaseHandshake, err)
@@ -95,3 +97,11 @@ func (c *connector) connect(ctx context.Context) (net.Conn, error) {
 func (c *connector) unsent(phase h1.Phase, err error) error {
 	return &h1.Error{Phase: phase, Addr: c.address, Err: err}
 }
+
+// socket is a connection that is read as package direct does it: each event costs a read.
+type socket struct {
+	net.Conn
+	in io.Reader
+}
+
+func (s *socket) Read(p []byte) (int, error) { return s.in.Read(p) }

@@ -207,7 +207,13 @@ func (l *line) time(t time.Time) {
 		l.raw(`null`)
 		return
 	}
-	l.b = t.UTC().AppendFormat(l.b, `"2006-01-02T15:04:05.000000Z07:00"`)
+	// Only this layout is fast. The microseconds take the place of its Z, behind a 1 that
+	// keeps their zeros and becomes the point.
+	l.b = t.UTC().AppendFormat(append(l.b, '"'), time.RFC3339)
+	point := len(l.b) - 1
+	l.b = strconv.AppendInt(l.b[:point], int64(1e6+t.Nanosecond()/1e3), 10)
+	l.b[point] = '.'
+	l.raw(`Z"`)
 }
 
 // raw appends valid JSON.

@@ -464,6 +464,7 @@ func TestTooManyDecisions(t *testing.T) {
 	}
 	h.file("a.json", string(state))
 	a, b := h.changing("a", nil, "alice"), h.changing("b", nil, "alice")
+	h.eventually("a sees b", a.Relay, sees(1)) // each try below rewrites all decisions, and would delay that
 	h.eventually("a cannot tell the others", a.Relay, func(admin.Status) bool {
 		_, err := a.Daemon.Revoke("alice", time.Time{}, "")
 		return err != nil && strings.Contains(err.Error(), "not sent to the others")

@@ -2,7 +2,6 @@ package proxy
 
 import (
 	"errors"
-	"fmt"
 	"strconv"
 	"strings"
 	"time"
@@ -205,10 +204,11 @@ func (c *Caller) allowedBy() string {
 	if c.Rule == policy.OwnRights {
 		return "every client may ask for its own rights"
 	}
+	by := "rule " + strconv.Itoa(c.Rule) + " of policy " + c.Grant.PolicyName
 	if c.Granted != (Granted{}) {
-		return fmt.Sprintf("rule %d of policy %s, granted on request %s", c.Rule, c.Grant.PolicyName, c.Granted.Request)
+		by += ", granted on request " + c.Granted.Request
 	}
-	return fmt.Sprintf("rule %d of policy %s", c.Rule, c.Grant.PolicyName)
+	return by
 }
 
 func objectOf(r *policy.Request) *audit.ObjectRef {

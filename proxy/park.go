@@ -2,7 +2,6 @@ package proxy
 
 import (
 	"errors"
-	"net/http"
 
 	"github.com/kuberelay/kuberelay/internal/guard"
 )
@@ -33,11 +32,10 @@ func (b *body) waits() bool {
 // that ends or moves a watch cancels its attempt, and so wakes it as an event does.
 // See docs/adr/0017.
 type parked struct {
-	body    *body
-	wake    func()
-	finish  func()  // gives the answer back to the server
-	aborted bool    // by a panic
-	next    *parked // see [woken]
+	body   *body
+	wake   func()
+	finish func()  // gives the answer back to the server
+	next   *parked // see [woken]
 }
 
 // park takes over the exchange of a watch that waits. It returns at once if the
@@ -54,9 +52,7 @@ func park(b *body) {
 	over := make(chan struct{})
 	p.finish = func() { close(over) }
 	p.wait()
-	if <-over; p.aborted {
-		panic(http.ErrAbortHandler)
-	}
+	<-over
 }
 
 // wait drops what the watch no longer needs, and has it woken. From then on, it
@@ -81,19 +77,18 @@ func (p *parked) run() {
 		}
 	})
 	if !waits {
-		p.aborted = !returned
-		p.end()
+		p.end(!returned)
 	}
 }
 
 // end does what [exchange.forward], [exchange.serve] and the server have left undone.
-func (p *parked) end() {
+func (p *parked) end(panicked bool) {
 	x := p.body.x
 	defer p.finish()
 	defer x.h.woken.count(-1)
 	defer x.end()
 	defer x.leave()
-	if p.aborted {
+	if panicked {
 		defer p.body.resp.Body.Close()
 		x.result.brokenBy = guard.ErrPanicked
 		x.upload.hangUp()

@@ -234,10 +234,12 @@ func (p *Replica) watch(w http.ResponseWriter, r *http.Request, query url.Values
 			}
 		}
 		h.mu.Unlock()
+		var frames []byte // in one write: a client that has an initial state also has its bookmark
 		for _, e := range events {
-			if _, err := w.Write(h.frame(e, first)); err != nil {
-				return
-			}
+			frames = append(frames, h.frame(e, first)...)
+		}
+		if _, err := w.Write(frames); err != nil {
+			return
 		}
 		flush(w)
 		if over {

@@ -3,6 +3,7 @@ package h1
 import (
 	"io"
 	"net"
+	"net/http"
 	"time"
 )
 
@@ -18,6 +19,9 @@ const (
 // closes its own, sends nothing for 5 s, or 30 s have passed, as nginx does.
 func (c *serverConn) linger() {
 	defer c.close()
+	// Anyone can make a connection linger, and no limit counts its head any longer.
+	c.request = http.Request{}
+	c.answer.reset()
 	c.rd.release()
 	if half, ok := c.nc.(interface{ CloseWrite() error }); ok && half.CloseWrite() == nil {
 		_, _ = io.Copy(io.Discard, lingering{c.nc, time.Now().Add(lingerTime)}) // any error is the end

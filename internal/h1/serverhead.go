@@ -28,7 +28,6 @@ var errRequestLine = badRequest("malformed request line")
 func (c *serverConn) refuse(r refusal) {
 	_ = c.nc.SetWriteDeadline(time.Now().Add(lingerSilence)) // fails on a closed connection, as the write does
 	fmt.Fprintf(c.nc, "HTTP/1.1 %d %s\r\nContent-Type: text/plain; charset=utf-8\r\nConnection: close\r\n\r\n%v", r.code, http.StatusText(r.code), r)
-	c.request = http.Request{}
 	c.linger()
 }
 

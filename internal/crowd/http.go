@@ -32,7 +32,8 @@ func (c *Crowd) Handler(h, full http.Handler) http.Handler {
 		}
 		streams := m.streams.Load()
 		if streams == nil && !m.begin() || streams != nil && !streams.begin() {
-			return // just closed to make room
+			m.close() // it has to make room; while it is open, the server would answer 200
+			return
 		}
 		if streams != nil {
 			defer streams.end()

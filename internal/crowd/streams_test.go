@@ -67,3 +67,16 @@ func TestOtherFramesAreNoHead(t *testing.T) {
 		t.Error("streams without a connection")
 	}
 }
+
+// The server would answer 200 to a request that nobody has served.
+func TestARequestThatComesTooLateGetsNoAnswer(t *testing.T) {
+	c, _ := counting(3)
+	a := arrive(c, User(1))
+	c.take(&c.lanes) // and not closed yet
+	c.Handler(nil, nil).ServeHTTP(httptest.NewRecorder(), httptest.NewRequestWithContext(a.context(t), http.MethodDelete, "/", nil))
+	if !a.closed.Load() {
+		t.Error("the handler has returned, and the connection is open")
+	}
+	a.m.close()
+	wantEmpty(t, c)
+}

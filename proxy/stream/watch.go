@@ -71,6 +71,7 @@ type Watch struct {
 	live     bool   // the initial state is over, or there is none
 	sent     bool   // the client has an event, or the beginning of one
 	lost     bool   // it cannot go on elsewhere
+	deleted  bool   // a DELETED event was the last
 	failed   bool   // an ERROR event was the last
 	resumed  bool   // the present API server goes on after another's events
 	first    bool   // it has sent no event yet

@@ -30,6 +30,9 @@ func (x *exchange) readBody() *failure {
 	if n := x.r.ContentLength; n > 0 && n <= payloadSize || n < 0 && x.mode.reads(x) {
 		control := http.NewResponseController(x.w)
 		_ = control.SetReadDeadline(time.Now().Add(payloadTime)) // it ends with the body
+		if ended := flight.Ended(x.r.Context()); ended != nil {
+			return failureEnded(ended) // the deadline of [unblocked.end] may just have been replaced
+		}
 		payload, err := readPayload(body, n)
 		if err != nil {
 			if ended := flight.Ended(x.r.Context()); ended != nil {

@@ -21,3 +21,17 @@ func TestEarlyHintsBeside100Continue(t *testing.T) {
 		}
 	}
 }
+
+func TestAnOfferToUpgradeIsTheLastRequestAlsoAfterEarlyHints(t *testing.T) {
+	t.Parallel()
+	r := relay.Start(t, relay.Servers(t, 1))
+	const path = "/api/v1/namespaces/default/configmaps"
+	r.Handle("POST "+path, fakeapi.Informational(103, fakeapi.Text(201, "created")))
+	w := r.Dial(t)
+	w.Send("POST " + path + " HTTP/1.1\r\nHost: localhost\r\nUpgrade: websocket\r\n\r\n" +
+		"GET /version HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n")
+	if got := w.Receive("POST"); got.Code != 201 || len(got.Interim) != 1 {
+		t.Fatalf("%d after %d interim answers", got.Code, len(got.Interim))
+	}
+	w.Ended()
+}

@@ -1,6 +1,9 @@
 package proxy
 
-import "net/http"
+import (
+	"maps"
+	"net/http"
+)
 
 // interim passes a 1xx response on, to clients that understand it and have no
 // answer yet.
@@ -11,5 +14,10 @@ func (x *exchange) interim(code int, header http.Header) {
 	h := x.w.Header()
 	copyHeader(h, header)
 	x.w.WriteHeader(code)
-	clear(h)
+	dropHeader(h)
+}
+
+// dropHeader undoes [copyHeader]. A connection that was to end after the answer still does.
+func dropHeader(h http.Header) {
+	maps.DeleteFunc(h, func(name string, _ []string) bool { return name != "Connection" })
 }

@@ -76,10 +76,7 @@ func (x *exchange) respond() (lost error) {
 	}()
 	copyHeader(h, resp.Header)
 	if !x.mode.redirect(x, h) {
-		clear(h)
-		if x.protocol != "" {
-			h.Set("Connection", "close") // see serve
-		}
+		dropHeader(h)
 		x.fail(failure{answer: answerRedirect()})
 		return nil
 	}

@@ -48,6 +48,8 @@ type Metrics struct {
 	denied            *prometheus.CounterVec
 	resumes           *prometheus.CounterVec
 	hedges            *prometheus.CounterVec
+	sharedWatches     *prometheus.GaugeVec
+	sharedClients     *prometheus.GaugeVec
 	gap               prometheus.Histogram
 	credentialRefresh *prometheus.CounterVec
 	credentialExpiry  *prometheus.GaugeVec
@@ -98,6 +100,8 @@ func NewMetrics(b Build) *Metrics {
 			Help: "How long a watch or followed log had no API server before it continued on another one.",
 		}),
 		hedges:            counter("hedges_total", "Reads that one API server did not answer in time, by what came of sending them to another one.", "cluster", "result"),
+		sharedWatches:     gauge("shared_watches", "Watches at API servers that clients share.", "cluster"),
+		sharedClients:     gauge("shared_watch_clients", "Watches of clients that read from a shared watch.", "cluster"),
 		credentialRefresh: counter("credential_refresh_total", "Attempts to get a new credential, by result.", "credential", "result"),
 		credentialExpiry:  gauge("credential_expiry_timestamp_seconds", "When the current credential expires, in Unix time; absent if it does not, or if that is unknown.", "credential"),
 	}
@@ -108,7 +112,7 @@ func NewMetrics(b Build) *Metrics {
 	m.registry.MustRegister(
 		m.requests, m.requestDuration, m.inFlight, streams,
 		m.upstreamRequests, m.upstreamDuration, m.mismatched, m.upstreamState, m.breakerState,
-		m.retries, m.budgetExhausted, m.resumes, m.gap, m.hedges, m.denied, m.credentialRefresh, m.credentialExpiry,
+		m.retries, m.budgetExhausted, m.resumes, m.gap, m.hedges, m.sharedWatches, m.sharedClients, m.denied, m.credentialRefresh, m.credentialExpiry,
 		info, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 	)
 

@@ -72,6 +72,8 @@ func TestEveryMetricOfTheContractExists(t *testing.T) {
 		"kuberelay_retries_total":                                "cluster,reason",
 		"kuberelay_retry_budget_exhausted_total":                 "cluster",
 		"kuberelay_hedges_total":                                 "cluster,result",
+		"kuberelay_shared_watches":                               "cluster",
+		"kuberelay_shared_watch_clients":                         "cluster",
 		"kuberelay_stream_resumes_total":                         "cluster,reason,result",
 		"kuberelay_stream_gap_seconds":                           "",
 		"kuberelay_credential_refresh_total":                     "credential,result",

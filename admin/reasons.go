@@ -56,11 +56,12 @@ const (
 	ResumeReload  = "reload"  // a reload replaced the credential, or changed how the cluster is reached
 	ResumeEnded   = "ended"   // it ended the stream early, for example because it was shutting down
 	ResumeExpired = "expired" // its history was too short
+	ResumeShared  = "shared"  // a shared watch could not serve it any longer
 )
 
 var (
 	resumeResults = []string{ResumeDone, ResumeImpossible, ResumeFailed}
-	resumeReasons = []string{ResumeLost, ResumeDown, ResumeDrained, ResumeReload, ResumeEnded, ResumeExpired}
+	resumeReasons = []string{ResumeLost, ResumeDown, ResumeDrained, ResumeReload, ResumeEnded, ResumeExpired, ResumeShared}
 )
 
 // StreamResumed counts a stream that lost its API server. The result and reason
@@ -71,6 +72,13 @@ func (m *Metrics) StreamResumed(cluster, result, reason string, gap time.Duratio
 	if result == ResumeDone {
 		m.gap.Observe(gap.Seconds())
 	}
+}
+
+// SharedWatches adds to the numbers of a cluster's shared watches, and of the clients'
+// watches that read from them.
+func (m *Metrics) SharedWatches(cluster string, watches, clients int) {
+	m.sharedWatches.WithLabelValues(label(cluster)).Add(float64(watches))
+	m.sharedClients.WithLabelValues(label(cluster)).Add(float64(clients))
 }
 
 // Results of [Metrics.Hedge].

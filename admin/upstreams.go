@@ -97,6 +97,7 @@ func (m *Metrics) SetUpstreams(cluster string, ids []string) {
 
 	m.inFlightCache.get(cluster)
 	m.budgetExhausted.WithLabelValues(label(cluster))
+	m.SharedWatches(cluster, 0, 0)
 	for _, reason := range retryReasons {
 		m.retryCache.get(pair{cluster, reason})
 	}

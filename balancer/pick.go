@@ -46,6 +46,22 @@ func (p *Pool[T]) Pick(r Request) (Attempt[T], bool) {
 	return Attempt[T]{}, false
 }
 
+// PickMember chooses one member in the place of what Pick has chosen. It returns false
+// unless that member is among the best upstreams that the request has not been sent to yet.
+func (p *Pool[T]) PickMember(id string, r Request) (Attempt[T], bool) {
+	var buf [8]*entry[T]
+	for _, tier := range &p.current.Load().tiers {
+		candidates := untried(buf[:0], tier, &r)
+		if e := find(candidates, id); e != nil {
+			return p.attempt(e, r.Kind), true
+		}
+		if len(candidates) > 0 {
+			break
+		}
+	}
+	return Attempt[T]{}, false
+}
+
 // DrainedSince reports whether an operator has begun to drain the attempt's upstream since
 // it was chosen.
 func (p *Pool[T]) DrainedSince(a Attempt[T]) bool {

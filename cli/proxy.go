@@ -109,6 +109,7 @@ func addUpstreamFlags(fs *pflag.FlagSet, f *config.ProxyFlags) {
 	fs.BoolVar(&f.DiscoverServers, "discover-servers", f.DiscoverServers, "If true, also use the API servers that the cluster lists in the endpoints of its Service default/kubernetes. Unreachable ones do no harm.")
 	fs.StringVar(&f.Policy, "policy", f.Policy, "How API servers are chosen. One of ("+strings.Join(config.Policies(), "|")+"). sticky stays with one server while it is healthy and not overloaded.")
 	fs.BoolVar(&f.ResumeStreams, "resume-streams", f.ResumeStreams, "Continue watches and kubectl logs -f on another API server when theirs fails.")
+	fs.BoolVar(&f.ShareWatches, "share-watches", f.ShareWatches, "Serve identical watches from one watch at the API server. Needs --resume-streams.")
 	fs.BoolVar(&f.Hedge, "hedge", f.Hedge, "Send a read that its API server does not answer in time to another one as well. The first good answer counts.")
 }
 

@@ -58,6 +58,7 @@ type ProxyFlags struct {
 	DiscoverServers bool     // --discover-servers
 	Policy          string   // --policy: a balancer.Policy
 	ResumeStreams   bool     // --resume-streams: see stream.Config
+	ShareWatches    bool     // --share-watches: see stream.Config
 	Hedge           bool     // --hedge: see hedge.Config
 
 	AdminAddress string // --admin-address: host:port, empty for none
@@ -83,6 +84,7 @@ func DefaultProxyFlags() ProxyFlags {
 		DiscoverServers: true,
 		Policy:          string(balancer.DefaultConfig().Policy),
 		ResumeStreams:   stream.DefaultConfig().Resume,
+		ShareWatches:    stream.DefaultConfig().Share != stream.ShareOff,
 		Hedge:           hedge.DefaultConfig().After != hedge.Off,
 		LogLevel:        LevelInfo,
 		LogFormat:       FormatAuto,
@@ -134,6 +136,9 @@ func (f ProxyFlags) cluster(connection Connection) Cluster {
 	}
 	c.Balancer.Policy = balancer.Policy(f.Policy)
 	c.Streams.Resume = f.ResumeStreams
+	if !f.ShareWatches {
+		c.Streams.Share = stream.ShareOff
+	}
 	if !f.Hedge {
 		c.Hedge.After = hedge.Off
 	}

@@ -100,6 +100,7 @@ func (c *Cluster) validate(field string, p *problems) {
 	}
 	p.addBalancer(field, c.Balancer.Validate())
 	p.addFields(field+".healthCheck", c.HealthCheck.Validate())
+	p.addFields(field+".streams", c.Streams.Validate())
 	p.addFields(field+".hedge", c.Hedge.Validate())
 }
 

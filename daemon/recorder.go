@@ -81,6 +81,9 @@ func (r *recorder) End(kind string, rec *proxy.Record) {
 	if rec.Caller != nil {
 		fields = append(fields, zap.String("client", rec.Caller.Client.Name), zap.String("credential", rec.Caller.Grant.Credential))
 	}
+	if rec.SharedWatch != "" {
+		fields = append(fields, zap.String("shared-watch", rec.SharedWatch))
+	}
 	if len(rec.Former) > 0 {
 		fields = append(fields, zap.Strings("resumed-from", rec.Former))
 	}

@@ -26,7 +26,8 @@ const (
 	annotationGeneration  = "kuberelay/credential-generation"
 	annotationAttempts    = "kuberelay/attempts"
 	annotationUpgrade     = "kuberelay/upgrade-protocol"
-	annotationResumed     = "kuberelay/resumed" // the API servers that a stream had before the last
+	annotationResumed     = "kuberelay/resumed"      // the API servers that a stream had before the last
+	annotationSharedWatch = "kuberelay/shared-watch" // its Audit-ID at the API server
 	annotationBytes       = "kuberelay/bytes-out"
 	annotationCloseReason = "kuberelay/close-reason"
 	annotationCause       = "kuberelay/cause"
@@ -148,6 +149,9 @@ func (a auditing) end(x *exchange, r *Record) {
 		audit.Annotation{Key: annotationBytes, Value: strconv.FormatInt(r.Bytes, 10)},
 		audit.Annotation{Key: annotationCause, Value: string(given.cause)},
 		audit.Annotation{Key: annotationCloseReason, Value: string(r.CloseReason)})
+	if r.SharedWatch != "" {
+		e.Annotations = append(e.Annotations, audit.Annotation{Key: annotationSharedWatch, Value: r.SharedWatch})
+	}
 	if len(r.Former) > 0 {
 		e.Annotations = append(e.Annotations, audit.Annotation{Key: annotationResumed, Value: strings.Join(r.Former, ",")})
 	}

@@ -12,6 +12,8 @@ import (
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 	"github.com/kuberelay/kuberelay/proxy/hedge"
+	"github.com/kuberelay/kuberelay/proxy/share"
+	"github.com/kuberelay/kuberelay/proxy/stream"
 	"github.com/kuberelay/kuberelay/proxy/target"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
@@ -53,6 +55,9 @@ type Cluster struct {
 	// Resume reports whether watches and followed logs go on at another API server
 	// when theirs is lost; nil: they end with it.
 	Resume func() bool
+	// Share says on which listeners identical watches read from one of Watches; nil: on none.
+	Share   func() stream.Sharing
+	Watches share.Hub
 	// Hedge says when a late read is sent to a second API server; nil: never.
 	Hedge func() hedge.Config
 	// UserAgent is sent for clients that send none.
@@ -119,6 +124,7 @@ type Record struct {
 	Code              int      // 0: the client left before an answer; see [StatusClientClosed]
 	Upstream          string   // the last one tried
 	Former            []string // the latest upstreams from which a stream went on at another one
+	SharedWatch       string   // the Audit-ID of the last shared watch that it has read from
 	Attempts          int
 	Bytes             int64 // of the API server's response body
 	Duration          time.Duration

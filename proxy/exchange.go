@@ -32,6 +32,7 @@ type exchange struct {
 	at     attempt // the latest one
 	result result
 	follow follower // nil: a stream ends with its API server
+	twins  twins
 	spans  spans
 	record Record // complete at the end
 }

@@ -94,7 +94,7 @@ func (b *body) relay() (lost error) {
 			cause = ended
 		case b.stream.Ending() != nil && x.follow.Whole():
 			err = errDrained
-		case errors.Is(err, errEndedEarly) && cause == nil:
+		case errors.Is(err, errEndedEarly) && cause == nil, reason == resumeShared && x.follow.Whole():
 			b.trailers()
 			return nil
 		case errors.Is(err, stream.ErrRefused) && b.concede():

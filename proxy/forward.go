@@ -35,6 +35,7 @@ func (x *exchange) serve() {
 // end records the finished request and returns the exchange to its pool.
 func (x *exchange) end() {
 	x.flight.Done()
+	x.record.SharedWatch = x.twins.leave()
 	note(x)
 	for _, o := range slices.Backward(x.h.observers) {
 		o.end(x, &x.record)
@@ -111,6 +112,9 @@ func (x *exchange) reach(since time.Time, without ...string) *failure {
 			x.lease, x.out.scheme = lease, ""
 		}
 		x.prepare(next.Value())
+		if x.twins.meet(x, &next) {
+			continue
+		}
 		if f := x.send(&next); f != nil {
 			return f
 		}
@@ -126,7 +130,8 @@ func (x *exchange) reach(since time.Time, without ...string) *failure {
 // choice is the upstream for the next attempt, if there is one.
 type choice struct {
 	balancer.Attempt[*upstream.Upstream]
-	ok bool
+	ok    bool
+	final bool // the request has followed its twins there
 }
 
 // giveBack ends an attempt that was not made, if there is one.
@@ -231,6 +236,8 @@ func (x *exchange) judgeHeaders(resp *http.Response) verdict {
 		defer unblocking.After(peekTime, func() { cancel(flight.ErrAbandoned) }).Stop()
 	}
 	switch {
+	case x.twins.joined:
+		return verdictJoined
 	// What stands behind the API server, such as a service with a login, answers
 	// 401 for reasons of its own, and has looked at the request.
 	case x.out.injected && resp.StatusCode == http.StatusUnauthorized && (!x.target.ReachesBeyond() || unauthorizedStatus(peekBody(resp))):

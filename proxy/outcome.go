@@ -88,6 +88,7 @@ var (
 	verdictBadRequest = verdict{outcome: "bad_request", breaker: balancer.Neutral}
 	verdictCancelled  = verdict{outcome: "canceled", breaker: balancer.Neutral}
 	verdictOvertaken  = verdict{outcome: "overtaken", breaker: balancer.Neutral} // another upstream has answered: see hedge.go
+	verdictJoined     = verdict{outcome: "shared", breaker: balancer.Neutral}    // nothing was sent: see twins.go
 )
 
 // judgeError returns the verdict on an attempt that ended without response headers.

@@ -17,7 +17,9 @@ func (recording) begin(x *exchange) *failure {
 func (recording) attempt(*exchange) {}
 
 func (recording) verdict(x *exchange, v verdict) {
-	x.cluster.attempted(x.at.Value(), v, x.at.err, x.at.headers)
+	if v != verdictJoined {
+		x.cluster.attempted(x.at.Value(), v, x.at.err, x.at.headers)
+	}
 }
 
 func (recording) answered(*exchange) {}
@@ -38,21 +40,22 @@ func (recording) end(x *exchange, r *Record) { x.h.o.Recorder.End(x.streamKind()
 func note(x *exchange) {
 	r := &x.record
 	*r = Record{
-		Listener:  x.h.o.Listener,
-		Cluster:   x.cluster.Name,
-		Client:    x.r.RemoteAddr,
-		Method:    x.r.Method,
-		Path:      x.decoded,
-		Target:    x.target,
-		Code:      x.result.code,
-		Upstream:  r.Upstream,
-		Former:    x.result.former,
-		Attempts:  r.Attempts,
-		Bytes:     x.result.bytes,
-		Duration:  time.Since(x.start),
-		AuditID:   x.auditID,
-		UserAgent: x.r.UserAgent(),
-		Err:       x.result.err(),
+		Listener:    x.h.o.Listener,
+		Cluster:     x.cluster.Name,
+		Client:      x.r.RemoteAddr,
+		Method:      x.r.Method,
+		Path:        x.decoded,
+		Target:      x.target,
+		Code:        x.result.code,
+		Upstream:    r.Upstream,
+		Former:      x.result.former,
+		SharedWatch: r.SharedWatch,
+		Attempts:    r.Attempts,
+		Bytes:       x.result.bytes,
+		Duration:    time.Since(x.start),
+		AuditID:     x.auditID,
+		UserAgent:   x.r.UserAgent(),
+		Err:         x.result.err(),
 	}
 	if x.target.IsResource {
 		r.Group, r.Resource = x.cluster.Groups.Lookup(x.target.Group, x.target.Resource)

@@ -67,7 +67,7 @@ func (x *exchange) watch(ctx context.Context, to *upstream.Connections, u *upstr
 	}
 	h := hints{x: x}
 	defer h.end()
-	return to.Watch(request.WithContext(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{Got1xxResponse: h.pass})))
+	return x.twins.watch(x, to, request.WithContext(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{Got1xxResponse: h.pass})))
 }
 
 // upgradeProtocol returns the protocol to which the client asks to switch, if

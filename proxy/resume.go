@@ -10,6 +10,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/kuberelay/kuberelay/proxy/flight"
+	"github.com/kuberelay/kuberelay/proxy/share"
 	"github.com/kuberelay/kuberelay/proxy/stream"
 )
 
@@ -45,6 +46,7 @@ const (
 	resumeReload  = "reload"  // a reload replaced the credential, or how the cluster is reached
 	resumeEnded   = "ended"   // it ended the stream before its time, as when it shuts down
 	resumeExpired = "expired" // its history is too short: another one's may be longer
+	resumeShared  = "shared"  // a shared watch cannot serve it any longer; its API server can
 )
 
 // How that went: the other label.
@@ -81,6 +83,8 @@ func (b *body) moves(err, cause error) string {
 		return resumeReload
 	case cause != nil:
 		return ""
+	case errors.Is(err, share.ErrDetached):
+		return resumeShared
 	case errors.Is(err, errEndedEarly):
 		return resumeEnded
 	}
@@ -98,7 +102,12 @@ func drained(cause error) bool {
 func (b *body) resume(reason string, broken error, began time.Time) bool {
 	x, lost := b.x, time.Now()
 	result := resumeFailed
-	defer func() { x.cluster.resumed(result, reason, time.Since(lost)) }()
+	renewal := reason == resumeShared && errors.Is(broken, share.ErrRenewal) // routine, and one request for all twins
+	defer func() {
+		if !renewal || result != resumeDone {
+			x.cluster.resumed(result, reason, time.Since(lost))
+		}
+	}()
 	x.log("stream lost its API server", zap.String("upstream", x.at.ID()), zap.String("reason", reason))
 	ctx, cancel := context.WithDeadline(x.r.Context(), lost.Add(resumeWindow))
 	defer cancel()
@@ -111,15 +120,18 @@ func (b *body) resume(reason string, broken error, began time.Time) bool {
 	from := x.at.ID()
 	x.result.origin = x.at.Value().Origin
 	passed := []string{from} // they are asked again when there is no other one
+	if reason == resumeShared {
+		passed = nil
+	}
 	x.leave()
 	pause, misfits := 50*time.Millisecond, 0
-	for ; misfits < maxMisfits; pause = min(2*pause, 2*time.Second) {
+	for paced := !renewal; misfits < maxMisfits; paced, pause = true, min(2*pause, 2*time.Second) {
 		query, ok := x.follow.Query(time.Now())
 		if !ok {
 			result = resumeImpossible
 			return false
 		}
-		if (reason == resumeEnded || reason == resumeLost) && !sleep(ctx, resumeEvery-time.Since(began)) || x.cluster.pace(ctx) != nil {
+		if (reason == resumeEnded || reason == resumeLost) && !sleep(ctx, resumeEvery-time.Since(began)) || paced && x.cluster.pace(ctx) != nil {
 			return false
 		}
 		if x.h.now().draining.Load() {
@@ -140,7 +152,9 @@ func (b *body) resume(reason string, broken error, began time.Time) bool {
 		switch {
 		case f == nil && b.accept():
 			result = resumeDone
-			x.result.former = append(x.result.former[max(0, len(x.result.former)+1-maxFormer):], from)
+			if reason != resumeShared || x.at.ID() != from {
+				x.result.former = append(x.result.former[max(0, len(x.result.former)+1-maxFormer):], from)
+			}
 			return true
 		case f == nil:
 			if code := x.at.resp.StatusCode; code != http.StatusTooManyRequests && code < http.StatusInternalServerError {

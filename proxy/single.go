@@ -33,8 +33,9 @@ func (single) renew(x *exchange) *flight.EndedError {
 	if now != x.h && !now.serves(&x.ask, x.h) {
 		return errNotServed
 	}
+	x.lease = nil // it may have expired, or be of the cluster before
 	if now.o.Cluster != x.cluster {
-		x.cluster, x.lease = now.o.Cluster, nil // the lease is of the cluster before
+		x.cluster = now.o.Cluster
 		x.flight.Move(x.cluster, nil)
 	}
 	return nil

@@ -14,7 +14,7 @@ clusters:
   healthCheck: {path: /readyz, interval: 2s, timeout: 2s, unhealthyThreshold: 3, healthyThreshold: 2}
   breaker: {consecutiveFailures: 5, failureRatio: 0.5, minRequests: 20, window: 10s, openFor: 5s, maxOpenFor: 60s}
   retry: {maxAttempts: 3, budget: 0.2, maxBodyBytes: 4194304, holdWhenAllDown: 2s}
-  streams: {resume: true} # watches and followed logs outlive their API server
+  streams: {resume: true, share: auto} # streams outlive their API server; identical watches share one
 - name: staging # with every default
   kubeconfig: {path: /etc/kuberelay/staging.kubeconfig}
 

@@ -28,7 +28,7 @@ var imports = map[string][]string{
 		"internal/crl", "internal/few", "internal/joined", "internal/listen", "internal/strict", "internal/trusted", "internal/webhook",
 	},
 	"proxy": {
-		"proxy/filter", "proxy/flight", "proxy/frame", "proxy/hedge", "proxy/replay", "proxy/stream", "proxy/target", "proxy/upstream",
+		"proxy/filter", "proxy/flight", "proxy/frame", "proxy/hedge", "proxy/replay", "proxy/share", "proxy/stream", "proxy/target", "proxy/upstream",
 		"balancer", "audit", "auth", "auth/header", "auth/source", "auth/identify", "auth/limit", "auth/policy",
 		"internal/guard", "internal/h1", "internal/throttle",
 	},
@@ -38,6 +38,7 @@ var imports = map[string][]string{
 	"proxy/frame":    {},
 	"proxy/hedge":    {},
 	"proxy/replay":   {},
+	"proxy/share":    {"auth", "proxy/stream", "internal/guard"},
 	"proxy/static":   {},
 	"proxy/stream":   {},
 	"proxy/target":   {"balancer"},
@@ -64,7 +65,7 @@ var imports = map[string][]string{
 	"internal/apigroups":     {},
 	"internal/archtest":      {},
 	"internal/cmd/manpages":  {"cli"},
-	"internal/cmd/schemagen": {"config", "internal/strict", "audit", "auth", "auth/identify", "auth/policy", "proxy/hedge"},
+	"internal/cmd/schemagen": {"config", "internal/strict", "audit", "auth", "auth/identify", "auth/policy", "proxy/hedge", "proxy/stream"},
 	"internal/cmd/testcount": {},
 	"internal/crl":           {"internal/trusted"},
 	"internal/crowd":         {},
@@ -106,7 +107,7 @@ var imports = map[string][]string{
 	"internal/trusted":             {},
 	"internal/webhook":             {"internal/trusted"},
 	"internal/upstreams": {
-		"config", "proxy", "proxy/hedge", "proxy/upstream", "balancer", "health", "gossip", "admin", "auth",
+		"config", "proxy", "proxy/hedge", "proxy/share", "proxy/stream", "proxy/upstream", "balancer", "health", "gossip", "admin", "auth",
 		"internal/apigroups", "internal/endpoints", "internal/guard", "internal/h1", "internal/latest", "internal/pulse", "internal/throttle",
 	},
 

@@ -47,7 +47,7 @@ func (l *losses) take() (continued, ended int) {
 // note counts a stream that lost its API server: see [admin.Metrics.StreamResumed].
 func (l *losses) note(result, reason string, gap time.Duration) {
 	l.cluster.metrics.StreamResumed(l.cluster.name, result, reason, gap)
-	if l.add(result == admin.ResumeDone) {
+	if reason != admin.ResumeShared && l.add(result == admin.ResumeDone) {
 		l.cluster.inBackground(l.report)
 	}
 }

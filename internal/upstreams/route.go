@@ -12,6 +12,8 @@ import (
 	"github.com/kuberelay/kuberelay/internal/throttle"
 	"github.com/kuberelay/kuberelay/proxy"
 	"github.com/kuberelay/kuberelay/proxy/hedge"
+	"github.com/kuberelay/kuberelay/proxy/share"
+	"github.com/kuberelay/kuberelay/proxy/stream"
 )
 
 // holdWithin is how old an outage may be for requests to wait for its end. kubectl
@@ -28,6 +30,8 @@ func newRoute(c *Cluster) *proxy.Cluster {
 		Credentials: c.kubeconfig,
 		Groups:      c.groups,
 		Resume:      func() bool { return c.config.Load().Streams.Resume },
+		Share:       func() stream.Sharing { return c.config.Load().Streams.Share },
+		Watches:     share.Hub{Count: func(watches, clients int) { c.metrics.SharedWatches(name, watches, clients) }},
 		Hedge:       func() hedge.Config { return c.config.Load().Hedge },
 		Origin:      func() string { return c.kubeconfig.Endpoint().Origin },
 		UserAgent:   c.kubeconfig.Endpoint().UserAgent,

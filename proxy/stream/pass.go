@@ -39,6 +39,7 @@ func (w *Watch) Pass(buf []byte, full bool) (send []byte, rest int, err error) {
 			grown = append(grown, p...)
 		}
 	}
+	w.passed += int64(done)
 	if grown != nil {
 		return grown, len(buf) - done, err
 	}

@@ -25,6 +25,7 @@ func (w *Watch) take(e event, frame []byte) error {
 		}
 	case w.live || e.kind != added:
 		w.live, w.last = true, e.version
+		w.unmarked = w.unmarked && e.kind != bookmark
 	}
 	return nil
 }

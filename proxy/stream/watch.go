@@ -74,6 +74,8 @@ type Watch struct {
 	failed   bool   // an ERROR event was the last
 	resumed  bool   // the present API server goes on after another's events
 	first    bool   // it has sent no event yet
+	unmarked bool   // the client waits for the bookmark that ends its initial state
+	passed   int64  // bytes of the present answer that Pass is done with
 
 	// Of the frame that is being read.
 	inside bool  // its beginning was passed on, or dropped
@@ -100,6 +102,7 @@ func NewWatch(rawQuery, accept string, now time.Time) *Watch {
 	}
 	version := query.Get("resourceVersion")
 	initial := isTrue(query, "sendInitialEvents")
+	w.unmarked = initial
 	switch {
 	case initial, version == "" || version == "0":
 		// Without an initial state, nobody knows where the watch began.
@@ -142,6 +145,15 @@ func (w *Watch) Resumable() bool {
 	return !w.lost && !w.failed && (w.last > 0 && w.live || w.anew && !w.sent)
 }
 
+// Position returns how many bytes of the present answer were passed, and the version after
+// which the events of another watch can follow them; 0: they cannot follow here.
+func (w *Watch) Position() (version uint64, passed int64) {
+	if w.lost || w.failed || w.unmarked || w.inside || !w.Whole() {
+		return 0, w.passed
+	}
+	return w.last, w.passed
+}
+
 // Over reports whether a clean end of the API server's answer is the end of the
 // watch: its time is over, or an ERROR event was the last.
 func (w *Watch) Over(now time.Time) bool {
@@ -164,7 +176,7 @@ func (w *Watch) Answer(contentType, contentEncoding string) bool {
 	w.resumed, w.first = w.answered && w.live, true
 	w.answered, w.format = true, format
 	w.lost = w.lost || format == noFormat
-	w.inside = false
+	w.inside, w.passed = false, 0
 	w.half.resume()
 	return true
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth/policy"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/strict"
+	"github.com/kuberelay/kuberelay/proxy/stream"
 )
 
 // Constraints that are not in the Go types, because packages check them in
@@ -20,6 +21,7 @@ var enums = map[string][]string{
 	"config.DiscoveryMode":    {string(config.DiscoverEndpoints), string(config.DiscoverNone)},
 	"config.Mode":             {string(config.Single), string(config.Shared)},
 	"identify.Method":         methods(),
+	"stream.Sharing":          {string(stream.ShareAuto), string(stream.ShareOn), string(stream.ShareOff)},
 	"config.LogConfig.level":  config.Levels(),
 	"config.LogConfig.format": config.Formats(),
 	"audit.Config.level":      {audit.LevelMetadata, audit.LevelNone},

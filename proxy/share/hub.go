@@ -1,0 +1,104 @@
+package share
+
+import (
+	"net/http"
+	"slices"
+	"sync"
+	"sync/atomic"
+)
+
+// Transport is the connections to one API server with one client certificate, or
+// with none. It is compared with ==: a feed serves clients of its own transport only.
+type Transport interface {
+	// Watch sends the request. Closing the answer's body must end a Read that waits.
+	Watch(r *http.Request) (*http.Response, error)
+}
+
+// Hub has the shared watches of one cluster. The zero value is ready, and safe for
+// concurrent use.
+type Hub struct {
+	// Count reports by how much the numbers of shared watches, and of the clients that
+	// read from them, have changed. It must not block, and may be nil.
+	Count func(watches, clients int)
+
+	mu     sync.Mutex
+	topics map[key]*topic // guarded by mu
+	kept   atomic.Int64   // bytes in all rings
+}
+
+// topic is what twins have in common.
+type topic struct {
+	hub   *Hub
+	key   key
+	seats atomic.Int32 // changes under hub.mu
+
+	mu       sync.Mutex // also guards the topic's feeds and bodies
+	upstream string     // at which the twins meet
+	feeds    []*feed    // that have not ended; one for each transport
+	bodies   []*body    // that are not closed
+}
+
+func (h *Hub) enter(k key) *topic {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	t := h.topics[k]
+	if t == nil {
+		if h.topics == nil {
+			h.topics = make(map[key]*topic)
+		}
+		t = &topic{hub: h, key: k}
+		h.topics[k] = t
+	}
+	t.seats.Add(1)
+	return t
+}
+
+func (h *Hub) leave(t *topic) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if t.seats.Add(-1) == 0 {
+		delete(h.topics, t.key)
+	}
+}
+
+func (t *topic) twins() bool { return t.seats.Load() > 1 }
+
+// feedAt returns the transport's feed, or nil. t.mu is held.
+func (t *topic) feedAt(via Transport) *feed {
+	if i := slices.IndexFunc(t.feeds, func(f *feed) bool { return f.via == via }); i >= 0 {
+		return t.feeds[i]
+	}
+	return nil
+}
+
+// add notes a body, and remove forgets it. t.mu is held.
+func (t *topic) add(b *body) {
+	b.index, t.bodies = len(t.bodies), append(t.bodies, b)
+}
+
+func (t *topic) remove(b *body) {
+	n := len(t.bodies) - 1
+	last := t.bodies[n]
+	t.bodies[b.index], last.index = last, b.index
+	t.bodies = slices.Delete(t.bodies, n, n+1)
+}
+
+// effects are the calls of other packages' code that follow from a change. They wait
+// until the topic is unlocked.
+type effects struct {
+	watches, clients int
+	calls            []func()
+}
+
+func (e *effects) call(f func()) { e.calls = append(e.calls, f) }
+
+// unlock unlocks the topic, and then brings the effects about.
+func (t *topic) unlock(e *effects) {
+	t.mu.Unlock()
+	if count := t.hub.Count; count != nil && (e.watches != 0 || e.clients != 0) {
+		count(e.watches, e.clients)
+	}
+	for _, f := range e.calls {
+		f()
+	}
+}

@@ -1,0 +1,144 @@
+package share
+
+import (
+	"context"
+	"net/http"
+	"time"
+)
+
+const (
+	// trust is for how long after an API server has accepted a watch its twins may
+	// begin without a request. So long may a right outlast its removal, for new watches.
+	trust = 10 * time.Second
+	// patience is how long a client waits for the answer to a request that is not its own.
+	patience = 3 * time.Second
+)
+
+// Open begins the attempt that [Seat.Take] has prepared. joined says that the request
+// was not sent: the response's header then has no Audit-ID, and must not be changed.
+//
+// The body of a 200 may end with [ErrDetached]. It has the methods Ready and OnReady,
+// but lacks the second if the API server's answer to the request does.
+func (s *Seat) Open(r *http.Request, via Transport) (resp *http.Response, joined bool, err error) {
+	if s.topic == nil {
+		resp, err = via.Watch(r)
+		return resp, false, err
+	}
+	defer func() { s.rejoin, s.behind = 0, false }()
+	f, check := s.approach(r, via)
+	if f != nil {
+		defer f.retreat(check)
+		if !check && f.await(r.Context()) {
+			if resp := s.join(r.Context(), f); resp != nil {
+				return resp, true, nil
+			}
+		}
+		if err := r.Context().Err(); err != nil {
+			return nil, false, err
+		}
+	}
+	if resp, err = via.Watch(r); err == nil {
+		s.answered(r, via, resp)
+	}
+	return resp, false, err
+}
+
+// approach returns the feed that can serve the attempt from its beginning, and starts
+// one if there are twins; nil: there is none. check says that the API server has to
+// authorize the watch again, and that other newcomers wait for this one's answer.
+func (s *Seat) approach(r *http.Request, via Transport) (f *feed, check bool) {
+	t, after := s.topic, s.span.after
+	if after == 0 || s.behind || !t.twins() {
+		return nil, false
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if f = t.feedAt(via); f == nil {
+		if s.rejoin > 0 {
+			after = min(after, s.rejoin)
+		}
+		f = t.start(r, via, after)
+	}
+	if _, fits := f.ring.find(after); !fits {
+		return nil, false
+	}
+	f.users++
+	if check = f.asking == nil && !f.trusted(); check {
+		f.asking = make(chan struct{})
+	}
+	return f, check
+}
+
+// retreat ends what approach has begun.
+func (f *feed) retreat(checked bool) {
+	var e effects
+	f.topic.mu.Lock()
+	defer f.topic.unlock(&e)
+	if checked {
+		f.asked()
+	}
+	f.release(&e)
+}
+
+// await waits for the answer to the request that is under way, if there is one.
+func (f *feed) await(ctx context.Context) bool {
+	f.topic.mu.Lock()
+	asking := f.asking
+	f.topic.mu.Unlock()
+	if asking == nil {
+		return true
+	}
+	limit := time.NewTimer(patience)
+	defer limit.Stop()
+	select {
+	case <-asking:
+		return true
+	case <-limit.C:
+	case <-ctx.Done():
+	}
+	return false
+}
+
+// join returns a response that reads from the feed; nil: it cannot serve the attempt.
+func (s *Seat) join(ctx context.Context, f *feed) *http.Response {
+	var e effects
+	s.topic.mu.Lock()
+	defer s.topic.unlock(&e)
+	next, fits := f.ring.find(s.span.after)
+	if !fits || !f.trusted() {
+		return nil
+	}
+	b := s.newBody(ctx)
+	b.version = s.span.after
+	b.attach(f, next, &e)
+	return &http.Response{StatusCode: http.StatusOK, Header: f.header, ContentLength: -1, Body: b}
+}
+
+// answered takes the answer to the client's own request. It shows whether the twins'
+// identity still has the right to watch.
+func (s *Seat) answered(r *http.Request, via Transport, resp *http.Response) {
+	t := s.topic
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if f := t.feedAt(via); f != nil && f.header != nil {
+		switch resp.StatusCode {
+		case http.StatusOK:
+			f.accepted = time.Now()
+		case http.StatusUnauthorized, http.StatusForbidden:
+			f.accepted = time.Time{}
+		}
+	}
+	if resp.StatusCode != http.StatusOK {
+		return
+	}
+	b := s.newBody(r.Context())
+	b.own = &own{ReadCloser: resp.Body, via: via, contentType: resp.Header.Get("Content-Type")}
+	if t.twins() {
+		b.own.request = r
+	}
+	if _, ok := resp.Body.(notifier); ok {
+		resp.Body = b
+	} else {
+		resp.Body = blocking{b}
+	}
+}

@@ -1,0 +1,81 @@
+package share
+
+import (
+	"net/http"
+
+	"github.com/kuberelay/kuberelay/auth"
+	"github.com/kuberelay/kuberelay/proxy/stream"
+)
+
+// Seat is one client's watch among its twins, over all its attempts. It is not safe
+// for concurrent use.
+type Seat struct {
+	watch *stream.Watch
+	topic *topic // nil: the attempt is not shared
+	span  span   // of the attempt
+	body  *body  // of the attempt, or nil
+	feed  string // the Audit-ID of the last feed that it has read from; guarded by topic.mu
+
+	// What the last feed's end means for the next attempt.
+	rejoin uint64 // the version at which the other clients go on; 0: not known
+	behind bool   // it has to catch up with a watch of its own
+	apart  bool   // the events cannot be shared, now or later
+}
+
+// NewSeat returns the seat of a watch. All that is read from the bodies of
+// [Seat.Open] has to go to that watch's Pass: it is asked how far the client is.
+func NewSeat(w *stream.Watch) *Seat { return &Seat{watch: w} }
+
+// Take finds the twins of the next attempt. The arguments are the request's path with
+// its query, its header, and the client certificate, all as they go upstream.
+func (s *Seat) Take(h *Hub, target string, header http.Header, certificate auth.TLSIdentity) {
+	k, span, ok := parse(target, header, certificate)
+	if !ok || s.apart {
+		s.Leave()
+		return
+	}
+	s.closeBody()
+	if s.topic == nil || s.topic.hub != h || s.topic.key != k {
+		s.Leave()
+		s.topic = h.enter(k)
+	}
+	s.span = span
+}
+
+// Leave gives up what Take has taken.
+func (s *Seat) Leave() {
+	s.closeBody()
+	if s.topic != nil {
+		s.topic.hub.leave(s.topic)
+		s.topic = nil
+	}
+}
+
+func (s *Seat) closeBody() {
+	if s.body != nil {
+		s.body.Close()
+		s.body = nil
+	}
+}
+
+// SharedWatch returns, after Leave, the Audit-ID of the last shared watch that the
+// client has read from; "" if there was none.
+func (s *Seat) SharedWatch() string { return s.feed }
+
+// Meet returns the upstream at which the watch meets its twins. That becomes the
+// chosen one if they have none yet, or if theirs is the unusable one.
+func (s *Seat) Meet(chosen, unusable string) string {
+	t := s.topic
+	if t == nil {
+		return chosen
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if !t.twins() || t.upstream == "" || t.upstream == unusable {
+		t.upstream = chosen
+	}
+	if s.span.cached { // another API server's state may be older than what the client has seen
+		return chosen
+	}
+	return t.upstream
+}

@@ -75,6 +75,30 @@ func TestUndrainedTakesNewWork(t *testing.T) {
 	equal(t, "after", picked(t, p, Request{}), "a")
 }
 
+func TestPickMemberTakesOnlyOneOfTheBest(t *testing.T) {
+	p := newTestPool(PolicySticky, Ready, Ready, Degraded, Ready)
+	p.Drain("d", true)
+	for name, test := range map[string]struct {
+		id    string
+		tried []string
+		want  bool
+	}{
+		"a ready one":           {"b", nil, true},
+		"one that was tried":    {"b", []string{"b"}, false},
+		"a worse one":           {"c", nil, false},
+		"the best that is left": {"c", []string{"a", "b", "d"}, true},
+		"a drained one":         {"d", nil, false},
+		"an unknown one":        {"e", nil, false},
+	} {
+		a, ok := p.PickMember(test.id, Request{Kind: Watch, Tried: test.tried})
+		equal(t, name, ok, test.want)
+		if ok {
+			equal(t, name+": streams", status(t, p, test.id).Streams, int64(1))
+			a.Done()
+		}
+	}
+}
+
 func TestSetKeepsWhatStays(t *testing.T) {
 	p := newTestPool(PolicySticky, Ready, Ready, Ready)
 	watch := mustPick(t, p, Request{Key: "k", Kind: Watch, Tried: []string{"b", "c"}})

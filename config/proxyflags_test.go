@@ -109,6 +109,7 @@ func TestEachFlagReachesItsField(t *testing.T) {
 		f.DiscoverServers = false
 		f.Policy = "round-robin"
 		f.ResumeStreams = false
+		f.ShareWatches = false
 		f.AdminAddress = "127.0.0.1:9801"
 		f.LogLevel = "warn"
 		f.LogFormat = "json"
@@ -133,8 +134,8 @@ func TestEachFlagReachesItsField(t *testing.T) {
 	if cluster.Discovery.Mode != DiscoverNone || cluster.Balancer.Policy != balancer.PolicyRoundRobin {
 		t.Errorf("Discovery.Mode, Balancer.Policy = %q, %q, want none, round-robin", cluster.Discovery.Mode, cluster.Balancer.Policy)
 	}
-	if cluster.Streams.Resume {
-		t.Error("Streams.Resume = true, want false")
+	if want := (stream.Config{Share: stream.ShareOff}); cluster.Streams != want {
+		t.Errorf("Streams = %+v, want %+v", cluster.Streams, want)
 	}
 	if d := cmp.Diff(admin.Config{Address: "127.0.0.1:9801"}, c.Admin); d != "" {
 		t.Errorf("Admin (-want +got):\n%s", d)

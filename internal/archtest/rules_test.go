@@ -38,7 +38,7 @@ var imports = map[string][]string{
 	"proxy/frame":    {},
 	"proxy/hedge":    {},
 	"proxy/replay":   {},
-	"proxy/share":    {"auth", "proxy/stream", "internal/guard"},
+	"proxy/share":    {"auth", "proxy/stream", "internal/guard", "internal/h1"},
 	"proxy/static":   {},
 	"proxy/stream":   {},
 	"proxy/target":   {"balancer"},

@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/google/uuid"
 
 	"github.com/kuberelay/kuberelay/internal/guard"
+	"github.com/kuberelay/kuberelay/internal/h1"
 )
 
 const (
@@ -61,26 +61,16 @@ type feed struct {
 
 // start starts a feed with the events after a version. like is a client's request. t.mu
 // is held, and the caller becomes a user.
-func (t *topic) start(like *http.Request, via Transport, after uint64) *feed {
+func (t *topic) start(like *h1.Request, via Transport, after uint64) *feed {
 	ctx, cancel := context.WithTimeout(context.Background(), lifetime)
 	f := &feed{
 		topic: t, via: via, id: uuid.NewString(), cancel: cancel, asking: make(chan struct{}),
 		ring: ring{floor: after, head: after, kept: &t.hub.kept},
 	}
 	t.feeds = append(t.feeds, f)
-	r := like.Clone(ctx)
-	for _, name := range personalFields {
-		delete(r.Header, name)
-	}
-	r.Header.Set(auditID, f.id)
-	query := common(r.URL.Query())
-	query.Set("resourceVersion", strconv.FormatUint(after, 10))
-	query.Set("allowWatchBookmarks", "true")
-	// Two seconds before that, the API server sends a bookmark: the next feed begins there.
-	query.Set("timeoutSeconds", strconv.Itoa(int(lifetime/time.Second)))
-	r.URL.RawQuery = query.Encode()
+	r := feedRequest(like, f.id, after)
 	err := errUnfit // if it panics
-	feeding.Go(func() { err = f.run(r) }, func() {
+	feeding.Go(func() { err = f.run(ctx, r) }, func() {
 		var e effects
 		t.mu.Lock()
 		defer t.unlock(&e)

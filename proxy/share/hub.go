@@ -1,17 +1,20 @@
 package share
 
 import (
+	"context"
 	"net/http"
 	"slices"
 	"sync"
 	"sync/atomic"
+
+	"github.com/kuberelay/kuberelay/internal/h1"
 )
 
 // Transport is the connections to one API server with one client certificate, or
 // with none. It is compared with ==: a feed serves clients of its own transport only.
 type Transport interface {
 	// Watch sends the request. Closing the answer's body must end a Read that waits.
-	Watch(r *http.Request) (*http.Response, error)
+	Watch(ctx context.Context, r *h1.Request) (*http.Response, error)
 }
 
 // Hub has the shared watches of one cluster. The zero value is ready, and safe for

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/auth"
+	"github.com/kuberelay/kuberelay/internal/h1"
 )
 
 const auditID = "Audit-Id"
@@ -84,4 +85,22 @@ func digest(path string, query url.Values, header http.Header) [sha256.Size]byte
 		}
 	}
 	return sha256.Sum256(text)
+}
+
+// feedRequest returns the request for the events after a version, without what is personal
+// in a client's.
+func feedRequest(like *h1.Request, id string, after uint64) *h1.Request {
+	header := like.Header.Clone()
+	for _, name := range personalFields {
+		delete(header, name)
+	}
+	header.Set(auditID, id)
+	path, raw, _ := strings.Cut(like.Target, "?")
+	query, _ := url.ParseQuery(raw) // parse has accepted it
+	query = common(query)
+	query.Set("resourceVersion", strconv.FormatUint(after, 10))
+	query.Set("allowWatchBookmarks", "true")
+	// Two seconds before that, the API server sends a bookmark: the next feed begins there.
+	query.Set("timeoutSeconds", strconv.Itoa(int(lifetime/time.Second)))
+	return &h1.Request{Method: http.MethodGet, Target: path + "?" + query.Encode(), Host: like.Host, Header: header, Echo: auditID}
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"net/http"
 	"time"
+
+	"github.com/kuberelay/kuberelay/internal/h1"
 )
 
 const (
@@ -19,26 +21,26 @@ const (
 //
 // The body of a 200 may end with [ErrDetached]. It has the methods Ready and OnReady,
 // but lacks the second if the API server's answer to the request does.
-func (s *Seat) Open(r *http.Request, via Transport) (resp *http.Response, joined bool, err error) {
+func (s *Seat) Open(ctx context.Context, r *h1.Request, via Transport) (resp *http.Response, joined bool, err error) {
 	if s.topic == nil {
-		resp, err = via.Watch(r)
+		resp, err = via.Watch(ctx, r)
 		return resp, false, err
 	}
 	defer func() { s.rejoin, s.behind = 0, false }()
 	f, check := s.approach(r, via)
 	if f != nil {
 		defer f.retreat(check)
-		if !check && f.await(r.Context()) {
-			if resp := s.join(r.Context(), f); resp != nil {
+		if !check && f.await(ctx) {
+			if resp := s.join(ctx, f); resp != nil {
 				return resp, true, nil
 			}
 		}
-		if err := r.Context().Err(); err != nil {
+		if err := ctx.Err(); err != nil {
 			return nil, false, err
 		}
 	}
-	if resp, err = via.Watch(r); err == nil {
-		s.answered(r, via, resp)
+	if resp, err = via.Watch(ctx, r); err == nil {
+		s.answered(ctx, r, via, resp)
 	}
 	return resp, false, err
 }
@@ -46,7 +48,7 @@ func (s *Seat) Open(r *http.Request, via Transport) (resp *http.Response, joined
 // approach returns the feed that can serve the attempt from its beginning, and starts
 // one if there are twins; nil: there is none. check says that the API server has to
 // authorize the watch again, and that other newcomers wait for this one's answer.
-func (s *Seat) approach(r *http.Request, via Transport) (f *feed, check bool) {
+func (s *Seat) approach(r *h1.Request, via Transport) (f *feed, check bool) {
 	t, after := s.topic, s.span.after
 	if after == 0 || s.behind || !t.twins() {
 		return nil, false
@@ -116,7 +118,7 @@ func (s *Seat) join(ctx context.Context, f *feed) *http.Response {
 
 // answered takes the answer to the client's own request. It shows whether the twins'
 // identity still has the right to watch.
-func (s *Seat) answered(r *http.Request, via Transport, resp *http.Response) {
+func (s *Seat) answered(ctx context.Context, r *h1.Request, via Transport, resp *http.Response) {
 	t := s.topic
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -131,10 +133,10 @@ func (s *Seat) answered(r *http.Request, via Transport, resp *http.Response) {
 	if resp.StatusCode != http.StatusOK {
 		return
 	}
-	b := s.newBody(r.Context())
+	b := s.newBody(ctx)
 	b.own = &own{ReadCloser: resp.Body, via: via, contentType: resp.Header.Get("Content-Type")}
 	if t.twins() {
-		b.own.request = r
+		b.own.request = &h1.Request{Target: r.Target, Host: r.Host, Header: r.Header}
 	}
 	if _, ok := resp.Body.(notifier); ok {
 		resp.Body = b

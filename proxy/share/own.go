@@ -2,7 +2,8 @@ package share
 
 import (
 	"io"
-	"net/http"
+
+	"github.com/kuberelay/kuberelay/internal/h1"
 )
 
 // own is a watch that one client has for itself. Its bytes are passed on unread: the
@@ -14,11 +15,11 @@ type own struct {
 	ready       func() // for its OnReady; made once
 
 	// Guarded by topic.mu.
-	read     int64         // bytes that the reader has got
-	paused   uint64        // the reader waits for the event after this version; 0: it may not change over now
-	promised bool          // the reader was told that the next Read does not wait
-	request  *http.Request // from which a feed may be started, once; nil for a watch that had no twin
-	started  *feed         // that feed, of which it is a user
+	read     int64       // bytes that the reader has got
+	paused   uint64      // the reader waits for the event after this version; 0: it may not change over now
+	promised bool        // the reader was told that the next Read does not wait
+	request  *h1.Request // from which a feed may be started, once; nil for a watch that had no twin
+	started  *feed       // that feed, of which it is a user
 }
 
 // notifier is a body that needs no goroutine to wait for it.

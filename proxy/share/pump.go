@@ -2,11 +2,13 @@ package share
 
 import (
 	"bytes"
+	"context"
 	"io"
 	"net/http"
 	"slices"
 	"time"
 
+	"github.com/kuberelay/kuberelay/internal/h1"
 	"github.com/kuberelay/kuberelay/proxy/stream"
 )
 
@@ -15,9 +17,9 @@ const readBytes = 16 << 10
 
 // run sends the feed's request, reads the answer into the ring, and returns why that has
 // ended. If the request fails, each client sends its own and so gets its own answer.
-func (f *feed) run(r *http.Request) error {
+func (f *feed) run(ctx context.Context, r *h1.Request) error {
 	silence := timing.After(patience, f.cancel)
-	resp, err := f.via.Watch(r)
+	resp, err := f.via.Watch(ctx, r)
 	silence.Stop()
 	if err != nil {
 		return err
@@ -30,7 +32,7 @@ func (f *feed) run(r *http.Request) error {
 	f.open(resp.Header)
 	defer timing.After(probation, f.prove).Stop()
 	err = f.pump(resp.Body, framing)
-	if end, _ := r.Context().Deadline(); time.Until(end) < time.Second {
+	if end, _ := ctx.Deadline(); time.Until(end) < time.Second {
 		return ErrRenewal
 	}
 	return err

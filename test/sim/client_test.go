@@ -30,7 +30,8 @@ var roles = map[string]func(c *customer, ctx context.Context, till time.Time){
 	"upload": func(c *customer, _ context.Context, till time.Time) { c.upload(till) },
 	"leave":  func(c *customer, _ context.Context, till time.Time) { c.leave(till) },
 	"hurry":  func(c *customer, _ context.Context, till time.Time) { c.hurry(till) },
-	"watch":  func(c *customer, ctx context.Context, _ time.Time) { c.follow(ctx) },
+	"watch":  func(c *customer, ctx context.Context, _ time.Time) { c.follow(ctx, 0) },
+	"twins":  func(c *customer, ctx context.Context, _ time.Time) { c.followTogether(ctx) },
 }
 
 // customer is one client of a relay, with requests one after the other.
@@ -38,6 +39,7 @@ type customer struct {
 	*world
 	name    string
 	label   string // differs from the name for one of many connections
+	twin    bool   // its watches are identical to those of other connections
 	relay   *relay
 	random  *rand.Rand
 	http    *http.Client

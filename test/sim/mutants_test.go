@@ -46,6 +46,16 @@ var mutants = []mutant{
 		"event lost, doubled or out of order",
 	},
 	{
+		"a client that joins a shared watch lacks the events in its ring",
+		"proxy/share/open.go", "\tb.attach(f, next, &e)\n", "\tif planted(@) {\n\t\tb.version = max(b.version, f.ring.head)\n\t}\n\tb.attach(f, next, &e)\n",
+		"event lost, doubled or out of order",
+	},
+	{
+		"a client that changes over to a shared watch gets an event again",
+		"proxy/share/own.go", "\t\to.paused = version\n", "\t\to.paused = version\n\t\tif planted(@) {\n\t\t\to.paused--\n\t\t}\n",
+		"event lost, doubled or out of order",
+	},
+	{
 		"a watch goes on when its client's token has expired",
 		"daemon/watch.go", "\t\t\ta := d.access.Load()\n", "\t\t\tif planted(@) {\n\t\t\t\tcontinue\n\t\t\t}\n\t\t\ta := d.access.Load()\n",
 		"stream without a right",

@@ -74,6 +74,9 @@ func scenarioOf(seed uint64) scenario {
 	for range random.IntN(3) {
 		s.Clients = append(s.Clients, role{Does: []string{"watch", "upload", "leave", "trade", "hurry"}[random.IntN(5)]})
 	}
+	if !s.Single && seed%2 == 0 { // without a credential, watches are not shared
+		s.Clients[0].Does = "twins"
+	}
 	if !s.Single && random.IntN(4) == 0 {
 		s.Clients[random.IntN(len(s.Clients))].Until = span(random.Int64N(int64(badTime)))
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/kuberelay/kuberelay/gossip"
 	"github.com/kuberelay/kuberelay/proxy/filter"
 	"github.com/kuberelay/kuberelay/proxy/hedge"
+	"github.com/kuberelay/kuberelay/proxy/stream"
 )
 
 const cluster = "simulated"
@@ -45,6 +46,7 @@ func (r *relay) configuration() *config.Configuration {
 	}})
 	c.Discovery = config.Discovery{Mode: config.DiscoverNone, Interval: time.Minute}
 	c.Balancer.Retry.MaxAttempts = r.Attempts
+	c.Streams.Share = stream.ShareOn
 	if r.Hedge > 0 {
 		c.Hedge.After = hedge.After(r.Hedge)
 	}

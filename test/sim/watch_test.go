@@ -8,13 +8,13 @@ import (
 	"fmt"
 	"net/http"
 	"strconv"
+	"sync"
 	"time"
 )
 
-// follow watches everything that is created: nothing may be missing, come twice or out
-// of order.
-func (c *customer) follow(ctx context.Context) {
-	version := 0
+// follow watches everything that is created after a version: nothing may be missing, come
+// twice or out of order.
+func (c *customer) follow(ctx context.Context, version int) {
 	for ctx.Err() == nil {
 		c.note("watches from %d", version)
 		version = c.watch(ctx, version)
@@ -25,8 +25,32 @@ func (c *customer) follow(ctx context.Context) {
 	}
 }
 
+// followTogether follows on several connections, whose watches the relay shares. They begin
+// at different times, so that each joins when the others are ahead.
+func (c *customer) followTogether(ctx context.Context) {
+	var all sync.WaitGroup
+	n, _ := strconv.Atoi(c.name[1:])
+	connections := make([]*customer, 3)
+	for i := range connections {
+		one := c.newConnection(n, fmt.Sprintf("%s%c", c.name, 'a'+i))
+		one.twin, connections[i] = true, one
+		all.Go(func() {
+			one.think(5 * time.Second)
+			one.follow(ctx, max(1, c.etcd.versionAt(c.now()-time.Second))) // from 0, a watch is not shared
+		})
+	}
+	all.Wait()
+	for _, one := range connections {
+		one.http.CloseIdleConnections()
+		c.done, c.history = c.done+one.done, append(c.history, one.history...)
+	}
+}
+
 func (c *customer) watch(ctx context.Context, version int) (last int) {
 	r, id := c.request(ctx, c.relay, http.MethodGet, fmt.Sprintf("%s?watch=true&timeoutSeconds=20&resourceVersion=%d", collection, version), "")
+	if c.twin {
+		r.Header.Set(requestHeader, c.name+"/twins") // another name would make it another watch
+	}
 	resp, err := c.http.Do(r)
 	if err != nil {
 		return version

@@ -161,7 +161,7 @@ func (w *world) live(r *result) {
 		c := w.newCustomer(n)
 		then := c
 		group, till := &busy, w.began.Add(warmUp+badTime)
-		if does.Does == "watch" {
+		if does.Does == "watch" || does.Does == "twins" {
 			group = &following
 			then = w.newConnection(n, clientName(n)+"-late") // the watch still goes on
 			customers = append(customers, then)

@@ -1,0 +1,275 @@
+package share
+
+import (
+	"context"
+	"io"
+	"math/rand/v2"
+	"net/http"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kuberelay/kuberelay/internal/testing/plant"
+)
+
+func TestAWatchWithoutATwinHasNoFeed(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.watch(origin, "")
+		w.watch(origin, "&labelSelector=a")
+		w.happen(0)
+		w.want(2, 0, 0)
+		w.wantRequests(2)
+		w.wantTruth()
+	})
+}
+
+func TestAThousandWatchesCostOne(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.twins(1000)
+		for _, disturb := range []func(){w.crash, func() { pass(lifetime) }} {
+			w.happen(0)
+			disturb()
+			w.happen(0)
+			w.want(1, 1, 1000)
+			w.wantRequests(1)
+			w.wantTruth()
+		}
+	})
+}
+
+func TestANewcomerJoinsByItsVersion(t *testing.T) {
+	for name, test := range map[string]struct{ after, requests int }{
+		"at the beginning of the ring": {origin + 1, 0},
+		"inside the ring":              {origin + 2, 0},
+		"ahead of the feed":            {origin + 4, 0},
+		"before the ring":              {origin, 1},
+		"with an initial state":        {0, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, func(w *world) {
+				w.happen(0)
+				w.twins(2)
+				w.happen(0)
+				w.happen(0)
+				w.watch(test.after, "")
+				w.want(1, 1, 3)
+				w.wantRequests(test.requests)
+				w.happen(0)
+				w.happen(0)
+				w.wantTruth()
+			})
+		})
+	}
+}
+
+func TestWatchesWithInitialStatesShareWhatFollows(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.happen(0)
+		for range 5 {
+			w.watch(0, "&sendInitialEvents=true")
+		}
+		w.want(1, 1, 5)
+		w.happen(0)
+		w.wantTruth()
+	})
+}
+
+func TestAFeedServesItsOwnTransportOnly(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.twins(2)
+		w.happen(0)
+		w.server = newServer()
+		other := w.watch(origin, "")
+		w.want(1, 2, 3)
+		if got, _ := other.result(); got != "" {
+			t.Errorf("it got %s", got)
+		}
+	})
+}
+
+func TestASlowClientFallsOutAloneAndJoinsAgain(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.twins(3)
+		w.clients[0].stall.Store(int64(time.Minute))
+		for range 7 {
+			w.happen(ringBytes / 4)
+			pass(time.Second)
+		}
+		if kept := w.hub.kept.Load(); kept > ringBytes {
+			t.Errorf("the ring has %d bytes", kept)
+		}
+		w.wantRequests(0)
+		pass(time.Minute)
+		w.want(1, 1, 3)
+		w.wantRequests(1)
+		w.wantTruth()
+	})
+}
+
+func TestEachClientHasItsOwnEndAndBookmarks(t *testing.T) {
+	inWorld(t, func(w *world) {
+		first := w.watch(origin, "&timeoutSeconds=20")
+		w.want(1, 0, 0)
+		starter, marked, endless := w.watch(origin, ""), w.watch(origin, "&allowWatchBookmarks=true&timeoutSeconds=7200"), w.watch(origin, "")
+		w.want(1, 1, 4)
+		starter.leave()
+		w.send("BOOKMARK")
+		pass(17 * time.Second)
+		starter.wantEnd(context.Canceled)
+		first.wantEnd(nil)
+		pass(2 * time.Second)
+		first.wantEnd(io.EOF)
+		if id := first.seat.SharedWatch(); id == "" || id == "personal" {
+			t.Errorf("the shared watch has the Audit-ID %q", id)
+		}
+		for c, want := range map[*client]string{marked: frameOf("BOOKMARK", origin, 0), endless: ""} {
+			if got, _ := c.result(); got != want {
+				t.Errorf("got %q, want %q", got, want)
+			}
+		}
+		pass(time.Hour)
+		endless.wantEnd(io.EOF)
+		w.want(1, 0, 0)
+	})
+}
+
+func TestARightThatIsTakenAwayEndsWatchesInTime(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.twins(2)
+		w.change(func() { w.code = http.StatusForbidden })
+		pass(trust)
+		for range 3 {
+			w.watch(origin, "")
+		}
+		w.want(1, 1, 2)
+		pass(lifetime - trust)
+		for _, c := range w.clients {
+			c.wantEnd(errRefused)
+		}
+	})
+}
+
+func TestOneRequestAuthorizesAllNewcomers(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.twins(2)
+		pass(trust)
+		for range 50 {
+			w.watch(origin, "")
+		}
+		w.want(1, 1, 52)
+		w.wantRequests(1)
+	})
+}
+
+func TestNobodyWaitsLongForAnotherRequest(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.twins(2)
+		pass(trust)
+		w.change(func() { w.latency = time.Hour })
+		w.watch(origin, "")
+		pass(time.Second)
+		w.change(func() { w.latency = 0 })
+		w.watch(origin, "")
+		pass(patience)
+		w.want(1, 1, 3)
+	})
+}
+
+func TestOnlyTheClientWhoseVersionIsTooOldGetsTheError(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.happen(0)
+		w.oldest = w.version()
+		before := w.watch(w.version(), "")
+		pass(time.Second)
+		old := w.watch(origin, "")
+		pass(0)
+		after := w.watch(w.version(), "")
+		w.want(1, 1, 2)
+		old.wantEnd(io.EOF)
+		for c, want := range map[*client]string{before: "", old: frameOf("ERROR", 0, 0), after: ""} {
+			if got, _ := c.result(); got != want {
+				t.Errorf("got %q, want %q", got, want)
+			}
+		}
+	})
+}
+
+func TestEventsThatCannotBeSharedPartTheClients(t *testing.T) {
+	for name, send := range map[string]func(w *world){
+		"too long":           func(w *world) { w.happen(ringBytes + 2*readBytes) },
+		"out of order":       func(w *world) { w.send("ADDED") },
+		"of an unknown type": func(w *world) { w.send("NEW") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, func(w *world) {
+				w.twins(2)
+				send(w)
+				w.want(2, 0, 0)
+				w.wantTruth()
+			})
+		})
+	}
+}
+
+func TestWatchesGoOnDespiteAPanic(t *testing.T) {
+	for _, panics := range []func(*testing.T) *plant.Panic{
+		func(t *testing.T) *plant.Panic { return plant.At(t, "shared watch") },
+		func(t *testing.T) *plant.Panic { return plant.At(t, "shared watch's timer") },
+	} {
+		inWorld(t, func(w *world) {
+			planted := panics(w.t)
+			w.watch(origin, "")
+			w.watch(origin, "")
+			planted.Await()
+			w.want(1, 1, 2)
+			w.happen(0)
+			w.wantTruth()
+		})
+	}
+}
+
+// Clients come, stall and leave while events happen and the API server crashes.
+func TestEveryClientGetsTheHistory(t *testing.T) {
+	for seed := range uint64(100) {
+		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
+			inWorld(t, func(w *world) {
+				random := rand.New(rand.NewPCG(seed, 0))
+				w.plain = seed%3 == 0
+				w.hub.kept.Add(hubBytes) // short rings
+				defer w.hub.kept.Add(-hubBytes)
+				w.twins(2)
+				for range 200 {
+					w.step(random)
+				}
+				for _, c := range w.clients {
+					c.stall.Store(0)
+				}
+				pass(5 * time.Minute)
+				w.wantTruth()
+			})
+		})
+	}
+}
+
+func (w *world) step(random *rand.Rand) {
+	anyone := w.clients[random.IntN(len(w.clients))]
+	switch n := random.IntN(100); {
+	case n < 45:
+		w.happen(random.IntN(1 << random.IntN(18)))
+	case n < 52:
+		w.watch(max(origin, w.version()+2-random.IntN(12)), strings.Repeat("&timeoutSeconds=90", random.IntN(2)))
+	case n < 54:
+		w.watch(0, "")
+	case n < 57:
+		anyone.leave()
+	case n < 64:
+		anyone.stall.Store(random.Int64N(int64(3 * time.Minute)))
+	case n < 66:
+		w.crash()
+	case n < 70:
+		w.send("BOOKMARK")
+	default: // the next step races with the timers that end now
+		time.Sleep([]time.Duration{time.Millisecond, probation, probation + time.Millisecond, trust, time.Minute}[random.IntN(5)])
+	}
+}

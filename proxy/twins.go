@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"context"
 	"net/http"
 
 	"github.com/kuberelay/kuberelay/balancer"
@@ -46,11 +47,11 @@ func (t *twins) meet(x *exchange, next *choice) (moved bool) {
 }
 
 // watch sends the request of a watch, unless a shared watch answers it.
-func (t *twins) watch(x *exchange, to *upstream.Connections, r *http.Request) (resp *http.Response, err error) {
+func (t *twins) watch(ctx context.Context, x *exchange, to *upstream.Connections) (resp *http.Response, err error) {
 	if t.seat == nil {
-		return to.Watch(r)
+		return to.Watch(ctx, &x.out.request)
 	}
-	resp, t.joined, err = t.seat.Open(r, to)
+	resp, t.joined, err = t.seat.Open(ctx, &x.out.request, to)
 	if t.joined && x.result.code == 0 {
 		x.w.Header().Set(auditIDHeader, x.auditID) // as the API server would
 	}

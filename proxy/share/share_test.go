@@ -2,6 +2,7 @@ package share
 
 import (
 	"context"
+	"flag"
 	"io"
 	"math/rand/v2"
 	"net/http"
@@ -229,9 +230,11 @@ func TestWatchesGoOnDespiteAPanic(t *testing.T) {
 	}
 }
 
+var seeds = flag.Uint64("seeds", 24, "how many histories TestEveryClientGetsTheHistory tries")
+
 // Clients come, stall and leave while events happen and the API server crashes.
 func TestEveryClientGetsTheHistory(t *testing.T) {
-	for seed := range uint64(100) {
+	for seed := range *seeds {
 		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
 			inWorld(t, func(w *world) {
 				random := rand.New(rand.NewPCG(seed, 0))

@@ -25,7 +25,9 @@ func (t *twins) meet(x *exchange, next *choice) (moved bool) {
 	t.joined = false
 	c := x.cluster
 	watch, ok := x.follow.(*stream.Watch)
-	if !ok || !x.sharesHTTP2() || c.Share == nil || !c.Share().Applies(x.h.o.Shared == nil) {
+	// Events that expire together are deleted in one version, which then does not say how
+	// far a client is.
+	if !ok || x.target.Resource == "events" || !x.sharesHTTP2() || c.Share == nil || !c.Share().Applies(x.h.o.Shared == nil) {
 		t.leave()
 		return false
 	}

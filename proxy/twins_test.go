@@ -151,3 +151,30 @@ func TestSharedAClientOfASharedWatchIsRevokedAndRecordedAlone(t *testing.T) {
 	}
 	r.Await("a line in the access log", func() bool { return r.Logs.FilterField(zap.String("shared-watch", shared)).Len() == 1 })
 }
+
+func TestIdenticalWatchesGetAllEventsThatExpireTogether(t *testing.T) {
+	t.Parallel()
+	const (
+		path     = "/api/v1/events"
+		deletion = `{"type":"DELETED","object":{"metadata":{"resourceVersion":"101"}}}` + "\n"
+		later    = `{"type":"ADDED","object":{"metadata":{"resourceVersion":"102"}}}` + "\n"
+	)
+	r := relay.Start(t, relay.Servers(t, 1))
+	r.Handle("GET "+path, http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		if q.FormValue("resourceVersion") == "100" {
+			fmt.Fprint(w, deletion, deletion)
+		}
+		fmt.Fprint(w, later)
+		_ = http.NewResponseController(w).Flush()
+		<-q.Context().Done()
+	}))
+	for i := range 2 {
+		_, body := r.Watch(t.Context(), path+"?watch=1&resourceVersion=100")
+		for _, want := range []string{deletion, deletion, later} {
+			if got, err := body.ReadString('\n'); got != want {
+				t.Fatalf("watch %d: %q, %v; want %q", i, got, err, want)
+			}
+		}
+	}
+}

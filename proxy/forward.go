@@ -45,6 +45,7 @@ func (x *exchange) end() {
 		x.unblocked()
 	}
 	x.flight.Done()
+	x.record.SharedWatch = x.twins.leave()
 	note(x)
 	for _, o := range slices.Backward(x.h.observers) {
 		o.end(x, &x.record)
@@ -124,6 +125,9 @@ func (x *exchange) reach(since time.Time, without ...string) *failure {
 			x.lease, x.out.scheme = lease, ""
 		}
 		x.prepare(next.Value())
+		if x.twins.meet(x, &next) {
+			continue
+		}
 		if f := x.send(&next); f != nil {
 			return f
 		}
@@ -139,7 +143,8 @@ func (x *exchange) reach(since time.Time, without ...string) *failure {
 // choice is the upstream for the next attempt, if there is one.
 type choice struct {
 	balancer.Attempt[*upstream.Upstream]
-	ok bool
+	ok    bool
+	final bool // the request has followed its twins there
 }
 
 // giveBack ends an attempt that was not made, if there is one.
@@ -198,7 +203,7 @@ func (x *exchange) send(c *choice) *failure {
 	case x.protocol != "":
 		x.at.resp, x.at.tunnel, x.at.err = to.Upgrade(ctx, &x.out.request)
 	case x.sharesHTTP2():
-		x.at.resp, x.at.err = to.Watch(ctx, &x.out.request)
+		x.at.resp, x.at.err = x.twins.watch(ctx, x, to)
 	default:
 		x.at.resp, x.at.err = x.do(ctx, to)
 	}
@@ -244,6 +249,8 @@ func (x *exchange) judgeHeaders(resp *http.Response) verdict {
 		defer unblocking.After(peekTime, func() { cancel(flight.ErrAbandoned) }).Stop()
 	}
 	switch {
+	case x.twins.joined:
+		return verdictJoined
 	// What stands behind the API server, such as a service with a login, answers
 	// 401 for reasons of its own, and has looked at the request.
 	case x.out.injected && resp.StatusCode == http.StatusUnauthorized && (!x.target.ReachesBeyond() || unauthorizedStatus(peekBody(resp))):

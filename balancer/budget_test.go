@@ -38,6 +38,7 @@ func TestBudget(t *testing.T) {
 				for range test.requests {
 					picked(t, p, Request{Key: "k"})
 					picked(t, p, Request{Key: "k", Tried: []string{"a"}}) // not one more request
+					picked(t, p, Request{Key: "k", Held: true})           // nor this
 				}
 				equal(t, "retries", retries(p), test.want)
 				equal(t, "one more", p.Retry(false, nil), false)

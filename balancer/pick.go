@@ -29,7 +29,7 @@ func (a Attempt[T]) Done() { a.entry.count(a.stream).Add(-1) }
 // none.
 func (p *Pool[T]) Pick(r Request) (Attempt[T], bool) {
 	now := p.clock.now()
-	if len(r.Tried) == 0 {
+	if len(r.Tried) == 0 && !r.Held {
 		p.budget.count(now, r.Claim)
 	}
 	s := p.current.Load()

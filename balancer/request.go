@@ -66,6 +66,9 @@ type Request struct {
 	// Tried are the IDs of members that this request has already been sent to;
 	// empty for its first attempt. It is only read.
 	Tried []string
+	// Held says that the request has waited for a member, and may try all of them again.
+	// It has been counted for the budgets before.
+	Held bool
 	// Claim is that of the client, or nil.
 	Claim *Claim
 }

@@ -158,7 +158,9 @@ func (c *choice) giveBack() {
 
 // choose asks the balancer for an upstream that was not tried.
 func (x *exchange) choose() (c choice) {
-	c.Attempt, c.ok = x.cluster.Pool.Pick(balancer.Request{Key: x.mode.key(x), Kind: x.kind, Tried: x.tries.tried, Claim: x.mode.claim()})
+	c.Attempt, c.ok = x.cluster.Pool.Pick(balancer.Request{
+		Key: x.mode.key(x), Kind: x.kind, Tried: x.tries.tried, Held: !x.tries.holdTill.IsZero(), Claim: x.mode.claim(),
+	})
 	return c
 }
 

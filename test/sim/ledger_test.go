@@ -109,12 +109,19 @@ func (l *ledger) last(relay int, s *apiServer) (id string, sent time.Duration) {
 
 // judge checks that the budgets were kept.
 func (l *ledger) judge() {
+	for relay := range l.Relays {
+		l.settle(relay)
+	}
+}
+
+// settle checks that a relay's process has kept its budgets. The next one has new ones.
+func (l *ledger) settle(relay int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for relay, c := range l.counts {
-		l.judgeBudget("retry budget not kept", relay, c.retries, c.requests, func(n int) float64 { return retryShare*float64(n) + retryFloor })
-		l.judgeBudget("hedge budget not kept", relay, c.hedges, c.requests, func(n int) float64 { return hedgeSlack * max(hedgeFloor, hedgeShare*float64(n)) })
-	}
+	c := &l.counts[relay]
+	l.judgeBudget("retry budget not kept", relay, c.retries, c.requests, func(n int) float64 { return retryShare*float64(n) + retryFloor })
+	l.judgeBudget("hedge budget not kept", relay, c.hedges, c.requests, func(n int) float64 { return hedgeSlack * max(hedgeFloor, hedgeShare*float64(n)) })
+	c.retries, c.hedges = nil, nil
 }
 
 // judgeBudget allows for a second's difference, as the relay counts in whole ones.

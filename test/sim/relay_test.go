@@ -84,6 +84,7 @@ func (r *relay) start() {
 	}
 	state, err := os.ReadFile(r.stateFile())
 	r.life++
+	r.ledger.settle(r.n)
 	if err == nil {
 		err = os.WriteFile(r.stateFile(), state, 0o600)
 	}

@@ -273,6 +273,18 @@ type conn struct {
 	readBy, writeBy time.Time
 }
 
+// TryRead reads without waiting, as is possible with a socket.
+func (c *conn) TryRead(p []byte) (int, error) {
+	c.link.mu.Lock()
+	in := &c.link.flows[c.side]
+	silent := len(in.received) == 0 && in.end == nil && !c.closed
+	c.link.mu.Unlock()
+	if silent {
+		return 0, syscall.EAGAIN
+	}
+	return c.Read(p)
+}
+
 // Read implements [net.Conn].
 func (c *conn) Read(p []byte) (n int, err error) {
 	return c.attempt("read", &c.readBy, func(in, _ *flow) bool {

@@ -29,7 +29,7 @@ func (a Attempt[T]) Done() { a.entry.count(a.stream).Add(-1) }
 // none.
 func (p *Pool[T]) Pick(r Request) (Attempt[T], bool) {
 	now := p.clock.now()
-	if len(r.Tried) == 0 {
+	if len(r.Tried) == 0 && !r.Held {
 		p.budget.count(now, r.Claim)
 	}
 	s := p.current.Load()
@@ -42,6 +42,22 @@ func (p *Pool[T]) Pick(r Request) (Attempt[T], bool) {
 			continue
 		}
 		return p.attempt(p.choose(candidates, &r, now), r.Kind), true
+	}
+	return Attempt[T]{}, false
+}
+
+// PickMember chooses one member in the place of what Pick has chosen. It returns false
+// unless that member is among the best upstreams that the request has not been sent to yet.
+func (p *Pool[T]) PickMember(id string, r Request) (Attempt[T], bool) {
+	var buf [8]*entry[T]
+	for _, tier := range &p.current.Load().tiers {
+		candidates := untried(buf[:0], tier, &r)
+		if e := find(candidates, id); e != nil {
+			return p.attempt(e, r.Kind), true
+		}
+		if len(candidates) > 0 {
+			break
+		}
 	}
 	return Attempt[T]{}, false
 }

@@ -164,13 +164,6 @@ func TestAPanicEndsOneRequest(t *testing.T) {
 			}
 		}},
 		{"connection's peer", func(t *testing.T) { r.Connect("proxy").Ended() }},
-		{"connection's state", func(t *testing.T) {
-			w := r.Connect("proxy")
-			w.Send(ask)
-			if got := w.Receive("GET"); got.Code != 200 {
-				t.Errorf("answer %d", got.Code)
-			}
-		}},
 		{"connection's requests", func(t *testing.T) {
 			w := r.Connect("proxy")
 			w.Send(ask)
@@ -194,12 +187,6 @@ func TestAPanicEndsOneRequest(t *testing.T) {
 		{"watch connection", func(t *testing.T) {
 			w := r.Connect("proxy")
 			w.Send(relay.Lines("GET " + relay.Pods + "?watch=1 HTTP/1.1\nHost: localhost" + relay.Bearer(relay.CarolToken)))
-			w.Receive("GET")
-		}},
-		{"interim answer", func(t *testing.T) {
-			r.Handle("GET "+relay.Pods+"?watch=1*", fakeapi.Informational(103, fakeapi.Text(200, "fine"), "Link", "</a>; rel=preload"))
-			w := r.Connect("proxy")
-			w.Send(relay.Lines("GET " + relay.Pods + "?watch=1 HTTP/1.1\nHost: localhost" + relay.Bearer(relay.AliceToken)))
 			w.Receive("GET")
 		}},
 		{"tunnel from the API server", func(*testing.T) {

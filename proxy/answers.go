@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"strconv"
 
-	"github.com/google/uuid"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/kuberelay/kuberelay/auth/identify"
@@ -82,8 +81,7 @@ func (x *exchange) fail(f failure) {
 	x.result.failure.cause, x.result.failure.refused = f.cause, f.refused
 	if !x.clientLeft() {
 		x.result.code, x.result.failure.answer = f.answer.code, f.answer
-	} // else, without an answer, net/http would send 200
-	x.upload.announceRest(x.w.Header(), true)
+	} // else, without an answer, the server would send 200
 	f.answer.write(x.w, x.auditID)
 }
 
@@ -161,7 +159,7 @@ func AnswerFull(w http.ResponseWriter, limit int) {
 	answer{
 		code: http.StatusServiceUnavailable, reason: metav1.StatusReasonServiceUnavailable, retryAfter: 1,
 		cause: "Connections", message: fmt.Sprintf("all %d connections of this listener are in use", limit),
-	}.write(w, uuid.NewString())
+	}.write(w, newAuditID())
 }
 
 // The answers, named after what happened.

@@ -2,7 +2,6 @@ package proxy
 
 import (
 	"errors"
-	"fmt"
 	"strconv"
 	"strings"
 	"time"
@@ -26,7 +25,8 @@ const (
 	annotationGeneration  = "kuberelay/credential-generation"
 	annotationAttempts    = "kuberelay/attempts"
 	annotationUpgrade     = "kuberelay/upgrade-protocol"
-	annotationResumed     = "kuberelay/resumed" // the API servers that a stream had before the last
+	annotationResumed     = "kuberelay/resumed"      // the API servers that a stream had before the last
+	annotationSharedWatch = "kuberelay/shared-watch" // its Audit-ID at the API server
 	annotationBytes       = "kuberelay/bytes-out"
 	annotationCloseReason = "kuberelay/close-reason"
 	annotationCause       = "kuberelay/cause"
@@ -148,6 +148,9 @@ func (a auditing) end(x *exchange, r *Record) {
 		audit.Annotation{Key: annotationBytes, Value: strconv.FormatInt(r.Bytes, 10)},
 		audit.Annotation{Key: annotationCause, Value: string(given.cause)},
 		audit.Annotation{Key: annotationCloseReason, Value: string(r.CloseReason)})
+	if r.SharedWatch != "" {
+		e.Annotations = append(e.Annotations, audit.Annotation{Key: annotationSharedWatch, Value: r.SharedWatch})
+	}
 	if len(r.Former) > 0 {
 		e.Annotations = append(e.Annotations, audit.Annotation{Key: annotationResumed, Value: strings.Join(r.Former, ",")})
 	}
@@ -205,10 +208,11 @@ func (c *Caller) allowedBy() string {
 	if c.Rule == policy.OwnRights {
 		return "every client may ask for its own rights"
 	}
+	by := "rule " + strconv.Itoa(c.Rule) + " of policy " + c.Grant.PolicyName
 	if c.Granted != (Granted{}) {
-		return fmt.Sprintf("rule %d of policy %s, granted on request %s", c.Rule, c.Grant.PolicyName, c.Granted.Request)
+		by += ", granted on request " + c.Granted.Request
 	}
-	return fmt.Sprintf("rule %d of policy %s", c.Rule, c.Grant.PolicyName)
+	return by
 }
 
 func objectOf(r *policy.Request) *audit.ObjectRef {

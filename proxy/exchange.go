@@ -32,8 +32,13 @@ type exchange struct {
 	at     attempt // the latest one
 	result result
 	follow follower // nil: a stream ends with its API server
+	twins  twins
 	spans  spans
 	record Record // complete at the end
+
+	waiting   *body  // a watch that has nothing to pass on at present: see [park]
+	release   func() // of the gates
+	unblocked func() // what [mode.unblock] has returned
 }
 
 // exchanges saves allocations that cost 5 % of a short request's CPU
@@ -65,12 +70,9 @@ type outgoing struct {
 // upload is the body of the client's request. It may still be arriving when the
 // answer is there.
 type upload struct {
-	w           http.ResponseWriter
-	r           *http.Request
-	body        *replay.Body // nil: none, or it was short and is in outgoing
-	continued   bool         // kuberelay has sent 100 Continue: see interim
-	last        bool         // the connection ends after the answer: see announceRest
-	interrupted bool         // kuberelay stopped reading, which ended the request's context
+	w    http.ResponseWriter
+	r    *http.Request
+	body *replay.Body // nil: none, or it was short and is in outgoing
 }
 
 // rewindable reports whether another attempt can send the whole body.

@@ -1,7 +1,6 @@
 package proxy
 
 import (
-	"context"
 	"errors"
 	"net/http"
 	"slices"
@@ -10,36 +9,47 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/kuberelay/kuberelay/balancer"
+	"github.com/kuberelay/kuberelay/internal/cancelable"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
 // serve takes a request that has passed the gates from its credential to its
-// answer, and records it.
-func (x *exchange) serve() {
+// answer, and records it. If the answer is a watch that waits for its next event,
+// serve returns that, and the exchange goes on: see [park].
+func (x *exchange) serve() (waiting *body) {
 	x.flight.Kind, x.flight.Listener, x.flight.Cluster = x.streamKind(), x.h.o.Owner, x.cluster
 	x.flight.Moves = x.follow != nil
 	x.h.o.Registry.Add(&x.flight)
-	defer x.end() // net/http survives a panic
+	defer func() { // the server survives a panic
+		if waiting == nil {
+			x.end()
+		}
+	}()
 	if x.protocol != "" {
 		// Any answer but 101 is the last on its connection: what the client has
 		// sent after its request may be of the protocol that it asked for.
 		x.w.Header().Set("Connection", "close")
 	}
-	defer x.mode.unblock(x)()
+	x.unblocked = x.mode.unblock(x)
 	if f := x.forward(); f != nil {
 		x.fail(*f)
 	}
+	return x.waiting
 }
 
 // end records the finished request and returns the exchange to its pool.
 func (x *exchange) end() {
+	defer x.release()
+	if x.unblocked != nil {
+		x.unblocked()
+	}
 	x.flight.Done()
+	x.record.SharedWatch = x.twins.leave()
 	note(x)
 	for _, o := range slices.Backward(x.h.observers) {
 		o.end(x, &x.record)
 	}
-	x.upload.settleRest()
 	*x = exchange{}
 	exchanges.Put(x)
 }
@@ -70,7 +80,11 @@ func (x *exchange) forward() *failure {
 	if f := x.mode.review(x); f != nil {
 		return f
 	}
-	defer x.leave()
+	defer func() {
+		if x.waiting == nil {
+			x.leave()
+		}
+	}()
 	if f := x.reach(x.start); f != nil {
 		return f
 	}
@@ -111,6 +125,9 @@ func (x *exchange) reach(since time.Time, without ...string) *failure {
 			x.lease, x.out.scheme = lease, ""
 		}
 		x.prepare(next.Value())
+		if x.twins.meet(x, &next) {
+			continue
+		}
 		if f := x.send(&next); f != nil {
 			return f
 		}
@@ -126,7 +143,8 @@ func (x *exchange) reach(since time.Time, without ...string) *failure {
 // choice is the upstream for the next attempt, if there is one.
 type choice struct {
 	balancer.Attempt[*upstream.Upstream]
-	ok bool
+	ok    bool
+	final bool // the request has followed its twins there
 }
 
 // giveBack ends an attempt that was not made, if there is one.
@@ -140,7 +158,9 @@ func (c *choice) giveBack() {
 
 // choose asks the balancer for an upstream that was not tried.
 func (x *exchange) choose() (c choice) {
-	c.Attempt, c.ok = x.cluster.Pool.Pick(balancer.Request{Key: x.mode.key(x), Kind: x.kind, Tried: x.tries.tried, Claim: x.mode.claim()})
+	c.Attempt, c.ok = x.cluster.Pool.Pick(balancer.Request{
+		Key: x.mode.key(x), Kind: x.kind, Tried: x.tries.tried, Held: !x.tries.holdTill.IsZero(), Claim: x.mode.claim(),
+	})
 	return c
 }
 
@@ -155,7 +175,7 @@ func (x *exchange) skip(c *choice) {
 // error. [exchange.leave] ends it.
 func (x *exchange) send(c *choice) *failure {
 	u := c.Value()
-	ctx, cancel := context.WithCancelCause(x.r.Context())
+	ctx, cancel := cancelable.WithCause(x.r.Context())
 	x.at = attempt{Attempt: c.Attempt, open: true, ctx: ctx, cancel: cancel, headers: -1}
 	c.ok = false
 	if x.result.code != 0 && u.Origin != x.result.origin {
@@ -185,7 +205,7 @@ func (x *exchange) send(c *choice) *failure {
 	case x.protocol != "":
 		x.at.resp, x.at.tunnel, x.at.err = to.Upgrade(ctx, &x.out.request)
 	case x.sharesHTTP2():
-		x.at.resp, x.at.err = x.watch(ctx, to, u)
+		x.at.resp, x.at.err = x.twins.watch(ctx, x, to)
 	default:
 		x.at.resp, x.at.err = x.do(ctx, to)
 	}
@@ -231,6 +251,8 @@ func (x *exchange) judgeHeaders(resp *http.Response) verdict {
 		defer unblocking.After(peekTime, func() { cancel(flight.ErrAbandoned) }).Stop()
 	}
 	switch {
+	case x.twins.joined:
+		return verdictJoined
 	// What stands behind the API server, such as a service with a login, answers
 	// 401 for reasons of its own, and has looked at the request.
 	case x.out.injected && resp.StatusCode == http.StatusUnauthorized && (!x.target.ReachesBeyond() || unauthorizedStatus(peekBody(resp))):

@@ -6,15 +6,12 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/google/uuid"
 	"go.uber.org/zap"
 
 	"github.com/kuberelay/kuberelay/internal/throttle"
 	"github.com/kuberelay/kuberelay/proxy/filter"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 )
-
-const auditIDHeader = "Audit-Id"
 
 // Options are one listener's.
 type Options struct {
@@ -63,6 +60,7 @@ type Handler struct {
 	draining  atomic.Bool
 	refusals  throttle.Throttle // log lines by credential
 	retired   atomic.Pointer[flight.EndedError]
+	woken     woken
 }
 
 // gates answer a request, and return nil; or they let it pass, as an exchange. release is
@@ -75,6 +73,7 @@ func NewHandler(o Options) *Handler {
 		o.Log = zap.NewNop()
 	}
 	h := &Handler{o: o, observers: []observer{recording{}}}
+	h.woken.call.L = &h.woken.mu
 	if o.Tracing != nil {
 		h.observers = append(h.observers, tracing{o.Tracing})
 	}
@@ -107,30 +106,19 @@ func (h *Handler) Retire(why *flight.EndedError) { h.retired.Store(why) }
 
 // ServeHTTP is the data path of one request.
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if r.ContentLength != 0 {
-		// net/http waits for the end of a body that no handler reads, such as a refused
-		// request's, and would wait for ever. For the others see readBody.
-		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(restTime))
-	}
 	// The gates have returned when the exchange begins: what is on their stack would be
 	// held by each stream.
 	if x, release := h.gates(w, r); x != nil {
-		defer release()
-		x.serve()
+		x.release = release
+		if waiting := x.serve(); waiting != nil {
+			park(waiting)
+		}
 	}
 }
 
 func (h *Handler) deny(w http.ResponseWriter, r *http.Request, reason string, a answer) {
 	h.o.Recorder.Denied(r, Denial{Reason: reason, Code: a.code, Cause: a.message})
 	a.write(w, auditID(r))
-}
-
-// auditID is the client's own, or a new one.
-func auditID(r *http.Request) string {
-	if id := r.Header.Get(auditIDHeader); id != "" {
-		return id
-	}
-	return uuid.NewString()
 }
 
 // peerIP is the client's address for X-Forwarded-For; "" on a unix socket.

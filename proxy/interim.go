@@ -1,11 +1,8 @@
 package proxy
 
 import (
+	"maps"
 	"net/http"
-	"net/textproto"
-	"sync"
-
-	"github.com/kuberelay/kuberelay/internal/guard"
 )
 
 // interim passes a 1xx response on, to clients that understand it and have no
@@ -15,45 +12,12 @@ func (x *exchange) interim(code int, header http.Header) {
 		return
 	}
 	h := x.w.Header()
-	if x.upload.body != nil && !x.upload.continued && x.r.Header.Get("Expect") != "" {
-		// The first read of such a body writes 100 Continue on the goroutine that
-		// sends the body, and only a 100 that is written here waits for that. After
-		// it, reads write none.
-		x.upload.continued = true
-		x.w.WriteHeader(http.StatusContinue)
-	}
 	copyHeader(h, header)
 	x.w.WriteHeader(code)
-	clear(h)
+	dropHeader(h)
 }
 
-// hints passes on the 1xx responses to an HTTP/2 request. They arrive on the
-// goroutine that reads the connection, which may still deliver one after the attempt
-// and its exchange have ended.
-type hints struct {
-	mu    sync.Mutex
-	x     *exchange
-	ended bool // guarded by mu
-}
-
-var hinting = guard.At("interim answer")
-
-// pass is httptrace.ClientTrace.Got1xxResponse. Its error ends the attempt.
-func (h *hints) pass(code int, header textproto.MIMEHeader) error {
-	if !hinting.Do(func() {
-		h.mu.Lock()
-		defer h.mu.Unlock()
-		if !h.ended {
-			h.x.interim(code, http.Header(header))
-		}
-	}) {
-		return guard.ErrPanicked
-	}
-	return nil
-}
-
-func (h *hints) end() {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.ended = true
+// dropHeader undoes [copyHeader]. A connection that was to end after the answer still does.
+func dropHeader(h http.Header) {
+	maps.DeleteFunc(h, func(name string, _ []string) bool { return name != "Connection" })
 }

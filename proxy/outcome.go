@@ -19,7 +19,6 @@ import (
 	"github.com/kuberelay/kuberelay/internal/h1"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 	"github.com/kuberelay/kuberelay/proxy/target"
-	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
 // Observation is what an attempt shows about its upstream's health.
@@ -88,6 +87,7 @@ var (
 	verdictBadRequest = verdict{outcome: "bad_request", breaker: balancer.Neutral}
 	verdictCancelled  = verdict{outcome: "canceled", breaker: balancer.Neutral}
 	verdictOvertaken  = verdict{outcome: "overtaken", breaker: balancer.Neutral} // another upstream has answered: see hedge.go
+	verdictJoined     = verdict{outcome: "shared", breaker: balancer.Neutral}    // nothing was sent: see twins.go
 )
 
 // judgeError returns the verdict on an attempt that ended without response headers.
@@ -239,9 +239,6 @@ func certificateError(err error) bool {
 }
 
 func isDial(err error) bool {
-	if _, ok := errors.AsType[upstream.ConnectError](err); ok {
-		return true
-	}
 	var op *net.OpError
 	return errors.As(err, &op) && (op.Op == "dial" || op.Op == "proxyconnect" || op.Op == "socks connect")
 }

@@ -1,10 +1,7 @@
 package proxy
 
 import (
-	"context"
 	"net/http"
-	"net/http/httptrace"
-	"net/url"
 	"strings"
 
 	"golang.org/x/net/http/httpguts"
@@ -29,7 +26,7 @@ func (x *exchange) prepare(u *upstream.Upstream) {
 	out.request.Target = out.base + x.escaped + out.query
 	out.request.Host = u.URL.Host
 	out.request.Echo = auditIDHeader
-	out.request.EchoChosen = x.r.Header.Get(auditIDHeader) == x.auditID
+	out.request.EchoChosen = firstValue(x.r.Header, auditIDHeader) == x.auditID
 	if x.longRunning {
 		out.request.HeaderTimeout = -1
 	}
@@ -50,26 +47,6 @@ func (x *exchange) sharesHTTP2() bool {
 		x.upload.body == nil && x.out.request.Payload == nil
 }
 
-// watch sends the request over HTTP/2.
-func (x *exchange) watch(ctx context.Context, to *upstream.Connections, u *upstream.Upstream) (*http.Response, error) {
-	path, query, force := strings.Cut(x.out.request.Target, "?")
-	decoded, err := url.PathUnescape(path)
-	if err != nil {
-		decoded = path
-	}
-	request := &http.Request{
-		Method: x.r.Method, Host: x.out.request.Host, Header: x.out.request.Header,
-		URL: &url.URL{
-			Scheme: u.URL.Scheme, Host: u.URL.Host,
-			Path: decoded, RawPath: path, RawQuery: query, ForceQuery: force && query == "",
-		},
-		Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1,
-	}
-	h := hints{x: x}
-	defer h.end()
-	return to.Watch(request.WithContext(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{Got1xxResponse: h.pass})))
-}
-
 // upgradeProtocol returns the protocol to which the client asks to switch, if
 // it is one that the Kubernetes API uses: websocket or SPDY/3.1. An offer of
 // anything else, as curl makes with h2c, is ignored, and so is one in HTTP/1.0
@@ -87,6 +64,14 @@ func upgradeProtocol(r *http.Request) string {
 				return one[0]
 			}
 		}
+	}
+	return ""
+}
+
+// firstValue is [http.Header.Get] for a name in canonical form.
+func firstValue(h http.Header, name string) string {
+	if values := h[name]; len(values) > 0 {
+		return values[0]
 	}
 	return ""
 }

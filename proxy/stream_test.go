@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/relay"
 )
@@ -144,20 +143,12 @@ func TestHugeBodies(t *testing.T) {
 	}
 }
 
-// TestPanicIsLoggedAndLeavesNothingOpen has an upstream answer with a status
-// that net/http's server refuses with a panic.
-func TestPanicIsLoggedAndLeavesNothingOpen(t *testing.T) {
+func TestAnInvalidStatusIsNotPassedOn(t *testing.T) {
 	t.Parallel()
 	r := relay.Start(t, relay.Servers(t, 1))
 	r.Handle("GET /api/v1/pods", http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(99) }))
-	if got := r.Do("GET", "/api/v1/pods?watch=true", ""); got.Err == nil {
-		t.Errorf("answer %+v, want the connection broken off", got)
-	}
-	if n := r.Logs.FilterMessageSnippet("a fault of its own (a panic)").Len(); n != 1 {
-		t.Errorf("%d lines about the panic, want 1", n)
-	}
-	if in := r.Daemon.Status().InFlight; in != (admin.InFlightStatus{}) {
-		t.Errorf("in flight: %+v, want nothing", in)
+	if got := r.Do("GET", "/api/v1/pods?watch=true", ""); got.Code != http.StatusBadGateway {
+		t.Errorf("answer %+v, want 502", got)
 	}
 	r.AwaitMetric(`kuberelay_streams{kind="watch"}`, "0")
 }

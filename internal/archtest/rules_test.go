@@ -28,9 +28,9 @@ var imports = map[string][]string{
 		"internal/crl", "internal/few", "internal/joined", "internal/listen", "internal/strict", "internal/trusted", "internal/webhook",
 	},
 	"proxy": {
-		"proxy/filter", "proxy/flight", "proxy/frame", "proxy/hedge", "proxy/replay", "proxy/stream", "proxy/target", "proxy/upstream",
+		"proxy/filter", "proxy/flight", "proxy/frame", "proxy/hedge", "proxy/replay", "proxy/share", "proxy/stream", "proxy/target", "proxy/upstream",
 		"balancer", "audit", "auth", "auth/header", "auth/source", "auth/identify", "auth/limit", "auth/policy",
-		"internal/guard", "internal/h1", "internal/throttle",
+		"internal/cancelable", "internal/guard", "internal/h1", "internal/throttle",
 	},
 
 	"proxy/filter":   {},
@@ -38,10 +38,11 @@ var imports = map[string][]string{
 	"proxy/frame":    {},
 	"proxy/hedge":    {},
 	"proxy/replay":   {},
+	"proxy/share":    {"auth", "proxy/stream", "internal/guard", "internal/h1"},
 	"proxy/static":   {},
 	"proxy/stream":   {},
 	"proxy/target":   {"balancer"},
-	"proxy/upstream": {"auth", "internal/guard", "internal/h1"},
+	"proxy/upstream": {"auth", "internal/direct", "internal/h1", "internal/h2"},
 
 	"balancer":      {"internal/guard"},
 	"health":        {"internal/guard", "internal/pulse"},
@@ -64,10 +65,12 @@ var imports = map[string][]string{
 	"internal/apigroups":     {},
 	"internal/archtest":      {},
 	"internal/cmd/manpages":  {"cli"},
-	"internal/cmd/schemagen": {"config", "internal/strict", "audit", "auth", "auth/identify", "auth/policy", "proxy/hedge"},
+	"internal/cmd/schemagen": {"config", "internal/strict", "audit", "auth", "auth/identify", "auth/policy", "proxy/hedge", "proxy/stream"},
 	"internal/cmd/testcount": {},
 	"internal/crl":           {"internal/trusted"},
-	"internal/crowd":         {},
+	"internal/cancelable":    {},
+	"internal/crowd":         {"internal/direct"},
+	"internal/direct":        {},
 	"internal/decision":      {"gossip", "internal/pulse", "internal/trusted"},
 	"internal/doctor": {
 		"config", "auth", "auth/source", "admin", "internal/crl", "internal/endpoints", "internal/guard", "internal/rights", "internal/trusted",
@@ -77,13 +80,16 @@ var imports = map[string][]string{
 	"internal/few":                 {},
 	"internal/filestate":           {},
 	"internal/program":             {"internal/guard"},
+	"internal/h2server":            {"internal/guard"},
+	"internal/testing/h2wire":      {},
 	"internal/testing/fakeapi":     {},
 	"internal/testing/fakemanager": {},
-	"internal/framing":             {"internal/guard"},
-	"internal/frontend":            {"config", "auth/identify", "internal/crl", "internal/crowd", "internal/filestate", "internal/framing", "internal/guard", "internal/listen", "internal/peer", "internal/throttle", "internal/trusted"},
+	"internal/frontend":            {"config", "auth/identify", "internal/crl", "internal/crowd", "internal/filestate", "internal/guard", "internal/h1", "internal/h2server", "internal/listen", "internal/peer", "internal/throttle", "internal/trusted"},
 	"internal/guard":               {},
 	"internal/testing/plant":       {"internal/guard"},
-	"internal/h1":                  {"internal/guard"},
+	"internal/h1":                  {"internal/cancelable", "internal/direct", "internal/guard", "internal/hangup"},
+	"internal/h2":                  {"internal/guard"},
+	"internal/hangup":              {"internal/guard"},
 	"internal/joined":              {},
 	"internal/latest":              {"internal/guard", "internal/pulse"},
 	"internal/testing/leaktest":    {},
@@ -106,7 +112,7 @@ var imports = map[string][]string{
 	"internal/trusted":             {},
 	"internal/webhook":             {"internal/trusted"},
 	"internal/upstreams": {
-		"config", "proxy", "proxy/hedge", "proxy/upstream", "balancer", "health", "gossip", "admin", "auth",
+		"config", "proxy", "proxy/hedge", "proxy/share", "proxy/stream", "proxy/upstream", "balancer", "health", "gossip", "admin", "auth",
 		"internal/apigroups", "internal/endpoints", "internal/guard", "internal/h1", "internal/latest", "internal/pulse", "internal/throttle",
 	},
 
@@ -118,7 +124,7 @@ var imports = map[string][]string{
 
 // testImports are the packages that any test may import besides those that
 // its package may, and its own.
-var testImports = []string{"internal/testing/fakeapi", "internal/testing/fakeissuer", "internal/testing/fakemanager", "internal/testing/plant", "internal/testing/leaktest", "internal/testing/relay"}
+var testImports = []string{"internal/testing/fakeapi", "internal/testing/fakeissuer", "internal/testing/fakemanager", "internal/testing/h2wire", "internal/testing/plant", "internal/testing/leaktest", "internal/testing/relay"}
 
 // testOnly are packages that the tests of one package may import besides, to make
 // Configurations.

@@ -9,8 +9,6 @@ import (
 	"strings"
 	"sync"
 	"time"
-
-	"golang.org/x/net/http/httpguts"
 )
 
 // inlineBody is the largest body in memory that is written together with the
@@ -41,9 +39,8 @@ type Request struct {
 	// When the response is over before the Body is, the connection is
 	// closed; the goroutine ends when its Read returns, which the caller
 	// has to bring about. It may still be in Read after Do has returned, and
-	// after the response's end: a body that must not be read then, as that of
-	// a net/http handler that returns, needs an owner that sees to it. Do
-	// never closes it.
+	// after the response's end, which the body of a [Server]'s request allows.
+	// Do never closes it.
 	Body io.Reader
 	// ContentLength is Body's length; -1 when unknown (sent chunked).
 	ContentLength int64
@@ -132,7 +129,7 @@ func (r *Request) appendTo(b []byte, upgrade bool) ([]byte, error) {
 			return nil, fmt.Errorf("invalid header name %q", name)
 		}
 		for _, v := range values {
-			if !httpguts.ValidHeaderFieldValue(v) {
+			if !isFieldValue(v) {
 				// The value may be a credential: it is not shown.
 				return nil, fmt.Errorf("invalid value of header %s: it holds control characters", name)
 			}
@@ -196,16 +193,6 @@ func isFraming(name string, upgrade bool) bool {
 	return false
 }
 
-// isToken reports whether s is a token of RFC 9110 §5.6.2.
-func isToken(s string) bool {
-	for i := range len(s) {
-		if !tokenByte[s[i]] {
-			return false
-		}
-	}
-	return s != ""
-}
-
 // isTarget reports whether s can stand in a request line: an origin-form
 // target, or "*" for OPTIONS. Bytes above 0x7f pass, as the client sent them.
 func isTarget(s string) bool {
@@ -220,13 +207,6 @@ func isVisible(s string) bool {
 	}
 	return true
 }
-
-var tokenByte = func() (t [256]bool) {
-	for c := range t {
-		t[c] = httpguts.IsTokenRune(rune(c)) && c < 0x80
-	}
-	return t
-}()
 
 // headBuffers recycles the buffers in which heads are assembled.
 var headBuffers = sync.Pool{New: func() any { b := make([]byte, 0, 4<<10); return &b }}

@@ -3,6 +3,8 @@ package main
 import (
 	"bufio"
 	"bytes"
+	"cmp"
+	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"flag"
@@ -34,6 +36,7 @@ type client struct {
 func runLoad(args []string) error {
 	fs := flag.NewFlagSet("load", flag.ContinueOnError)
 	address := fs.String("address", "", "host:port of the proxy")
+	origin := fs.String("origin", "", "`file` with the certificate, if the address is an origin's")
 	path := fs.String("path", "/", "request-target")
 	size := fs.Int("size", 0, "bytes in a response's body")
 	connections := fs.Int("connections", 1, "connections")
@@ -49,7 +52,15 @@ func runLoad(args []string) error {
 			return err
 		}
 		defer func() { _ = c.conn.Close() }()
+		if *origin != "" {
+			if err := c.withoutProxy(*origin); err != nil {
+				return err
+			}
+		}
 		clients[i] = c
+	}
+	if err := prime(clients); err != nil {
+		return err
 	}
 	begin := time.Now().Add(*warmUp)
 	end := begin.Add(*duration)
@@ -69,6 +80,19 @@ func runLoad(args []string) error {
 	return out.Encode(sum(clients, time.Since(begin)))
 }
 
+// prime gets each client one answer, so that the proxy's handshakes with the origins are
+// over before the warm-up, however long they take.
+func prime(clients []*client) error {
+	errs := make([]error, len(clients))
+	var wg sync.WaitGroup
+	for i, c := range clients {
+		_ = c.conn.SetDeadline(time.Now().Add(startTimeout))
+		wg.Go(func() { errs[i] = c.exchange() })
+	}
+	wg.Wait()
+	return cmp.Or(errs...)
+}
+
 func dialClient(address, path string, size int) (*client, error) {
 	conn, err := net.DialTimeout("tcp", address, 5*time.Second)
 	if err != nil {
@@ -77,6 +101,18 @@ func dialClient(address, path string, size int) (*client, error) {
 	request := "GET " + path + " HTTP/1.1\r\nHost: " + address +
 		"\r\nAccept: application/json\r\nUser-Agent: kubectl/v1.37.2 (linux/amd64) bench\r\n\r\n"
 	return &client{conn: conn, in: bufio.NewReaderSize(conn, 64<<10), request: []byte(request), size: size}, nil
+}
+
+// withoutProxy makes the client do what a proxy would: speak TLS, and send the token.
+func (c *client) withoutProxy(certFile string) error {
+	ca, err := os.ReadFile(certFile)
+	if err != nil {
+		return err
+	}
+	c.conn = tls.Client(c.conn, trusting(ca))
+	c.in.Reset(c.conn)
+	c.request = append(bytes.TrimSuffix(c.request, []byte("\r\n")), "Authorization: Bearer "+token+"\r\n\r\n"...)
+	return nil
 }
 
 // work sends one request after the other. A request counts when its response

@@ -12,7 +12,7 @@ var mutants = []mutant{
 	},
 	{
 		"a body is still read when its request has been answered",
-		"proxy/body.go", "func (u *upload) settleRest() {\n\tif !u.pending() {", "func (u *upload) settleRest() {\n\tif !u.pending() || planted(@) {",
+		"internal/h1/serverconn.go", "\tw.complete()\n", "\tif planted(@) {\n\t\tw.body = nil\n\t}\n\tw.complete()\n",
 		"panic",
 	},
 
@@ -43,6 +43,16 @@ var mutants = []mutant{
 	{
 		"a watch that goes on elsewhere skips an event",
 		"proxy/stream/watch.go", "\t\tpairs = append(pairs, \"resourceVersion=\"", "\t\tif planted(@) {\n\t\t\tw.last++\n\t\t}\n\t\tpairs = append(pairs, \"resourceVersion=\"",
+		"event lost, doubled or out of order",
+	},
+	{
+		"a client that joins a shared watch lacks the events in its ring",
+		"proxy/share/open.go", "\tb.attach(f, next, &e)\n", "\tif planted(@) {\n\t\tb.version = max(b.version, f.ring.head)\n\t}\n\tb.attach(f, next, &e)\n",
+		"event lost, doubled or out of order",
+	},
+	{
+		"a client that changes over to a shared watch gets an event again",
+		"proxy/share/own.go", "\t\to.paused = version\n", "\t\to.paused = version\n\t\tif planted(@) {\n\t\t\to.paused--\n\t\t}\n",
 		"event lost, doubled or out of order",
 	},
 	{

@@ -12,7 +12,7 @@ import (
 
 // needContainers matches the tests that run a webhook or an API server in a pod.
 // kwok's pods run nothing.
-const needContainers = "AdmissionWebhook|CustomResourceConversionWebhook|Aggregator"
+const needContainers = "AdmissionWebhook|CustomResourceConversionWebhook|CustomResourceFieldSelectors|Aggregator"
 
 // Kubernetes' conformance tests of sig-api-machinery pass directly, through proxy
 // and through serve. No API server is killed: they do not retry their writes.

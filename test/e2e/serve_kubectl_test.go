@@ -61,41 +61,14 @@ func TestServeKubectl(t *testing.T) {
 		}
 	})
 
-	t.Run("exec", func(t *testing.T) { checkExec(t, r, pod) })
-
-	t.Run("cp, there and back", func(t *testing.T) {
-		sent := []byte(rand.Text() + strings.Repeat("bytes of a file\n", 50_000))
-		from, back := filepath.Join(bob.home, "sent"), filepath.Join(bob.home, "back")
-		check(t, os.WriteFile(from, sent, 0o644))
-		pods := t.TempDir() // commands in pods are processes on this machine, run by the lab's user
-		r.mustKubectl("", "cp", from, "default/"+pod+":"+filepath.Join(pods, "file"))
-		if got, err := os.ReadFile(filepath.Join(pods, "file")); err != nil || !bytes.Equal(got, sent) {
-			t.Errorf("the pod got %d bytes, %v, want the %d that were sent", len(got), err, len(sent))
-		}
-		r.mustKubectl("", "cp", "default/"+pod+":"+filepath.Join(pods, "file"), back)
-		if got, err := os.ReadFile(back); err != nil || !bytes.Equal(got, sent) {
-			t.Errorf("%d bytes came back, %v, want the %d that were sent", len(got), err, len(sent))
-		}
-	})
-
-	t.Run("port-forward", func(t *testing.T) {
-		p := r.startKubectl("port-forward", "pod/"+pod, ":7")
-		address := strings.Fields(p.next(t))[2] // Forwarding from 127.0.0.1:PORT -> 7
-		conn, err := net.DialTimeout("tcp", address, 10*time.Second)
-		check(t, err)
-		defer conn.Close()
-		check(t, conn.SetDeadline(time.Now().Add(20*time.Second)))
-		sent := []byte(strings.Repeat(rand.Text(), 5_000))
-		go func() {
-			if _, err := conn.Write(sent); err != nil {
-				t.Errorf("write: %v", err)
-			}
-		}()
-		got := make([]byte, len(sent))
-		if _, err := io.ReadFull(conn, got); err != nil || !bytes.Equal(got, sent) {
-			t.Errorf("the echo differs: %v", err)
-		}
-	})
+	for protocol, env := range map[string][]string{
+		"WebSocket": nil,
+		"SPDY":      {"KUBECTL_REMOTE_COMMAND_WEBSOCKETS=false", "KUBECTL_PORT_FORWARD_WEBSOCKETS=false"},
+	} {
+		bob.env = env
+		t.Run(protocol, func(t *testing.T) { checkUpgrades(t, r, bob.home, pod) })
+	}
+	bob.env = nil
 
 	t.Run("--as what the configuration allows", func(t *testing.T) {
 		records := s.record()
@@ -131,6 +104,46 @@ func TestServeKubectl(t *testing.T) {
 			if strings.Contains(e.RequestURI, "as%3Drefused") {
 				t.Errorf("it reached an API server: %+v", e)
 			}
+		}
+	})
+}
+
+// checkUpgrades runs the commands that need HTTP/1.1, also where HTTP/2 is offered.
+func checkUpgrades(t *testing.T, r *relay, home, pod string) {
+	t.Helper()
+	t.Run("exec", func(t *testing.T) { checkExec(t, r, pod) })
+
+	t.Run("cp, there and back", func(t *testing.T) {
+		sent := []byte(rand.Text() + strings.Repeat("bytes of a file\n", 50_000))
+		from, back := filepath.Join(home, "sent"), filepath.Join(home, "back")
+		check(t, os.WriteFile(from, sent, 0o644))
+		pods := t.TempDir() // commands in pods are processes on this machine, run by the lab's user
+		r.mustKubectl("", "cp", from, "default/"+pod+":"+filepath.Join(pods, "file"))
+		if got, err := os.ReadFile(filepath.Join(pods, "file")); err != nil || !bytes.Equal(got, sent) {
+			t.Errorf("the pod got %d bytes, %v, want the %d that were sent", len(got), err, len(sent))
+		}
+		r.mustKubectl("", "cp", "default/"+pod+":"+filepath.Join(pods, "file"), back)
+		if got, err := os.ReadFile(back); err != nil || !bytes.Equal(got, sent) {
+			t.Errorf("%d bytes came back, %v, want the %d that were sent", len(got), err, len(sent))
+		}
+	})
+
+	t.Run("port-forward", func(t *testing.T) {
+		p := r.startKubectl("port-forward", "pod/"+pod, ":7")
+		address := strings.Fields(p.next(t))[2] // Forwarding from 127.0.0.1:PORT -> 7
+		conn, err := net.DialTimeout("tcp", address, 10*time.Second)
+		check(t, err)
+		defer conn.Close()
+		check(t, conn.SetDeadline(time.Now().Add(20*time.Second)))
+		sent := []byte(strings.Repeat(rand.Text(), 5_000))
+		go func() {
+			if _, err := conn.Write(sent); err != nil {
+				t.Errorf("write: %v", err)
+			}
+		}()
+		got := make([]byte, len(sent))
+		if _, err := io.ReadFull(conn, got); err != nil || !bytes.Equal(got, sent) {
+			t.Errorf("the echo differs: %v", err)
 		}
 	})
 }

@@ -31,6 +31,8 @@ type person struct {
 	token   string
 	expires time.Time // of the token; zero: never
 	home    string
+
+	env []string // of all their commands
 }
 
 // firstUID is the uid of the first person. They need no accounts.
@@ -99,6 +101,7 @@ func (p *person) match() string {
 func (p *person) prepare(cmd *exec.Cmd, env ...string) *exec.Cmd {
 	cmd.Dir = p.home
 	cmd.Env = append([]string{"HOME=" + p.home, "PATH=" + os.Getenv("PATH")}, env...)
+	cmd.Env = append(cmd.Env, p.env...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if p.isUser && os.Getuid() == 0 {
 		cmd.SysProcAttr.Credential = &syscall.Credential{Uid: p.uid, Gid: p.uid}

@@ -12,8 +12,8 @@ import (
 const guardPackage = "internal/guard"
 
 // unguarded are the packages whose goroutines may panic, with those below them:
-// none but guard itself is a part of the program.
-var unguarded = []string{guardPackage, "internal/testing", "internal/cmd"}
+// only guard itself, and the contexts that start its funcs, are part of the program.
+var unguarded = []string{guardPackage, "internal/cancelable", "internal/testing", "internal/cmd"}
 
 // An unrecovered panic on any goroutine ends the process, with every client's
 // sessions.
@@ -42,7 +42,7 @@ func bareGoroutines(s source, places map[string]string) (found []string) {
 			switch name := n.Sel.Name; {
 			case name == "AfterFunc" && of != "" && (of == clock || of == contexts):
 				found = append(found, s.at(n.Pos())+": "+of+".AfterFunc")
-			case (name == "Go" || name == "TryGo") && places[of] == "": // of a sync.WaitGroup or an errgroup.Group
+			case name == "OnEnd", (name == "Go" || name == "TryGo") && places[of] == "": // of a cancelable context, a sync.WaitGroup or an errgroup.Group
 				found = append(found, s.at(n.Pos())+": ."+name)
 			}
 		}

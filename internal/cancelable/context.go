@@ -93,7 +93,7 @@ func (d *dependent) notify(cause error) {
 	if d.child != nil {
 		d.child.cancel(cause)
 	} else {
-		d.f()
+		go d.f()
 	}
 }
 
@@ -120,8 +120,7 @@ func (s *scope) cancel(cause error) {
 	}
 }
 
-// OnEnd is [context.AfterFunc], but f runs on the goroutine that ends the context, and
-// must not block.
+// OnEnd is [context.AfterFunc], for package guard.
 func (s *scope) OnEnd(f func()) (stop func() bool) {
 	d := &dependent{of: s, f: f}
 	d.enter()

@@ -93,28 +93,24 @@ func (p *Place) After(d time.Duration, f func()) *time.Timer {
 
 // OnDone is context.AfterFunc. If f panics, it is tried again, see [attempts].
 func (p *Place) OnDone(ctx context.Context, f func(), then ...func()) (stop func() bool) {
-	run := func() {
+	return afterFunc(ctx, func() {
 		defer p.finish(then)
 		p.insist(f)
-	}
-	if ctx, ok := ctx.(notifying); ok {
-		return ctx.OnEnd(func() { go run() })
-	}
-	return context.AfterFunc(ctx, run)
+	})
 }
 
-// notifying is a context of package cancelable, which has a cheaper way.
-type notifying interface {
-	OnEnd(f func()) (stop func() bool)
+// afterFunc is [context.AfterFunc]. Contexts of package cancelable have a cheaper way.
+func afterFunc(ctx context.Context, f func()) (stop func() bool) {
+	if ctx, ok := ctx.(interface{ OnEnd(func()) func() bool }); ok {
+		return ctx.OnEnd(f)
+	}
+	return context.AfterFunc(ctx, f)
 }
 
 // OnDoneWith is [Place.OnDone] for code that runs for every request: f gets its
 // data as an argument, which saves the allocation of a closure.
 func OnDoneWith[T any](ctx context.Context, p *Place, f func(T, context.Context), with T) (stop func() bool) {
-	if light, ok := ctx.(notifying); ok {
-		return light.OnEnd(func() { go p.insist(func() { f(with, ctx) }) })
-	}
-	return context.AfterFunc(ctx, func() { p.insist(func() { f(with, ctx) }) })
+	return afterFunc(ctx, func() { p.insist(func() { f(with, ctx) }) })
 }
 
 // pause is the time between a panic and the next attempt, so that work which

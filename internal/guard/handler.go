@@ -26,7 +26,7 @@ func (p *Place) Handler(h http.Handler) http.Handler {
 // Abort ends the calling handler so that its server breaks the answer off.
 func Abort() { panic(http.ErrAbortHandler) }
 
-// Aborted, when deferred, ends a panic with [http.ErrAbortHandler], which is not a bug.
+// Aborted is deferred to end a panic with [http.ErrAbortHandler], which is not a bug.
 // Any other one goes on.
 func Aborted() {
 	if value := recover(); value != nil && value != http.ErrAbortHandler { // compared as net/http does

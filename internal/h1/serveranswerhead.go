@@ -37,7 +37,8 @@ func (w *answer) writeHead(code int) {
 		}
 	}
 	if code < 200 {
-		w.out = append(b, crlf...)
+		b = append(b, crlf...)
+		w.out = b
 		_ = w.flush() // later writes return the error
 		return
 	}

@@ -147,10 +147,11 @@ func (c *conn) check() {
 // it has none.
 func (c *conn) closeIdle(retire bool) {
 	c.mu.Lock()
-	defer c.unlock()
-	c.retired = c.retired || retire
-	if len(c.streams) == 0 {
-		c.end(errIdle)
+	idle := len(c.streams) == 0
+	c.retired, c.last = c.retired || retire, c.last || idle
+	c.mu.Unlock()
+	if idle {
+		c.hangUp() // the reader does the rest: the caller may hold a lock
 	}
 }
 

@@ -25,7 +25,7 @@ type interim struct {
 func (b *Body) response(pass func(int, http.Header)) (final *http.Response, err error) {
 	defer func() {
 		if final == nil {
-			b.Close()
+			_ = b.Close() // never fails
 		}
 	}()
 	for {

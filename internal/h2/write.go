@@ -49,14 +49,14 @@ func (c *conn) write() error {
 		if errors.Is(err, os.ErrDeadlineExceeded) {
 			return errDeaf
 		}
-		if err != nil {
-			// The reader ends the connection, after what the server has sent last: that
-			// may be the end of a stream, or say why.
-			c.mu.Lock()
-			c.last, c.retired = true, true
-			c.unlock()
-			_ = c.socket.SetReadDeadline(time.Now().Add(writeTimeout))
-			return nil
+		if err == nil {
+			continue
 		}
+		// The reader ends the connection, after what the server has sent last: that
+		// may be the end of a stream, or say why.
+		c.mu.Lock()
+		c.last, c.retired = true, true
+		c.unlock()
+		return c.socket.SetReadDeadline(time.Now().Add(writeTimeout))
 	}
 }

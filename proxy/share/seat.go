@@ -53,7 +53,7 @@ func (s *Seat) Leave() {
 
 func (s *Seat) closeBody() {
 	if s.body != nil {
-		s.body.Close()
+		_ = s.body.Close() // never fails
 		s.body = nil
 	}
 }

@@ -47,6 +47,9 @@ func (p *program) check(allowed []operation) []finding {
 			}
 			for e, s := range p.under(f, call) {
 				for mutex := range now {
+					if _, unlocks := p.exits[call.Common().StaticCallee()].releases[mutex]; unlocks {
+						continue // the helper is checked by itself
+					}
 					r := finding{position: p.ssa.Fset.Position(call.Pos()), function: short(f.String()), held: mutex, way: p.way(e, s)}
 					switch {
 					case e.hook != "":

@@ -2,6 +2,7 @@ package main
 
 import (
 	"go/token"
+	"reflect"
 	"slices"
 
 	"golang.org/x/tools/go/ssa"
@@ -31,13 +32,19 @@ func (o outcome) add(e effect, s step) {
 	}
 }
 
+// maxDepth bounds the calls through which a helper's lock or unlock is followed.
+const maxDepth = 30
+
 // summarize computes the effects of all functions.
 func (p *program) summarize() {
 	p.exits = map[*ssa.Function]exit{}
-	for range 2 { // a helper that locks, and one that calls it
+	for range maxDepth {
 		next := make(map[*ssa.Function]exit, len(p.functions))
 		for _, f := range p.functions {
 			next[f] = p.walk(f, nil)
+		}
+		if reflect.DeepEqual(p.exits, next) {
+			break
 		}
 		p.exits = next
 	}
@@ -142,7 +149,7 @@ func (p *program) throughValue(o outcome, f *ssa.Function, call ssa.CallInstruct
 		if to.Blocks == nil {
 			continue // a dependency's own, such as time.Now
 		}
-		foreign = foreign || packageOf(to) != packageOf(f)
+		foreign = foreign || packageOf(to) != packageOf(f) && packageOf(to) != contexts
 		p.through(o, f, call, to)
 	}
 	if foreign && r.kept != "" {

@@ -10,6 +10,10 @@ var operations = []operation{
 	{"daemon.Daemon.reloading", "one reload at a time: it reads the configuration and builds parts that nothing else uses yet"},
 }
 
+// contexts is the package whose funcs may be called under a lock, as those of package
+// context may. What they do is still followed.
+const contexts = "github.com/kuberelay/kuberelay/internal/cancelable"
+
 // except removes allowed findings, and adds one for each exception that is no
 // longer needed.
 func except(found []finding, allowed []operation) []finding {

@@ -118,6 +118,9 @@ func (p *program) walk(f *ssa.Function, see func(ssa.CallInstruction, held)) exi
 	result := exit{held{}, held{}}
 	at := make([]held, len(f.Blocks))
 	at[0] = held{}
+	if see != nil { // a helper that unlocks begins with the mutex locked
+		maps.Copy(at[0], p.exits[f].releases)
+	}
 	for todo := []*ssa.BasicBlock{f.Blocks[0]}; len(todo) > 0; {
 		b := todo[0]
 		todo = todo[1:]

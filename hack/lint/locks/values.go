@@ -174,7 +174,7 @@ func (p *program) followResult(v ssa.Value, n int, r *funcs, seen map[ssa.Value]
 		r.unknown = r.unknown || makers.unknown
 	}
 	for f := range makers.known {
-		if f.Blocks == nil {
+		if f.Blocks == nil && f.String() != "context.AfterFunc" { // its result only stops the func
 			for _, a := range call.Call.Args {
 				if isFunc(a) {
 					p.follow(a, r, seen, false)

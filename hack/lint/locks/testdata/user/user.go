@@ -199,3 +199,24 @@ func workIn(o *office) {
 	o.takesTwoTurns()
 	o.hearsWithATurn()
 }
+
+type desk struct {
+	mu      sync.Mutex
+	cluster *cluster
+}
+
+func (d *desk) unlock() {
+	d.cluster.pool.Set(1) // want: calls pool's OnChange
+	d.mu.Unlock()
+	d.cluster.pool.Set(2)
+}
+
+func (d *desk) usesAHelperThatUnlocks() {
+	d.mu.Lock()
+	d.unlock()
+}
+
+func sitAt(d *desk) {
+	func() { d.usesAHelperThatUnlocks() }()
+	d.cluster.pool.Set(3)
+}

@@ -3,6 +3,7 @@ package daemon_test
 import (
 	"encoding/json"
 	"io"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -51,8 +52,8 @@ func (m *moving) watch(t *testing.T) *json.Decoder {
 
 func (m *moving) watchMany(t *testing.T, n int) {
 	t.Helper()
-	for range n {
-		_, body := m.Relay.Watch(t.Context(), relay.Pods+"?watch=1&resourceVersion=100", m.as...)
+	for i := range n { // identical ones would share one at the API server
+		_, body := m.Relay.Watch(t.Context(), relay.Pods+"?watch=1&resourceVersion=100&labelSelector=a"+strconv.Itoa(i), m.as...)
 		go func() {
 			_, _ = io.Copy(io.Discard, body)
 			m.ended.Add(1)
@@ -79,6 +80,25 @@ func TestMoreWatchesMoveThanTheGracePeriodHasRoomFor(t *testing.T) {
 				t.Errorf("%d of %d watches have ended", ended, n)
 			}
 		})
+	}
+}
+
+// TestWatchesThatShareOneMoveTogether: they share one again afterwards.
+func TestWatchesThatShareOneMoveTogether(t *testing.T) {
+	t.Parallel()
+	m := startMoving(t, true, 5*time.Second)
+	var watches []*json.Decoder
+	for range 3 {
+		_, body := m.Relay.Watch(t.Context(), relay.Pods+"?watch=1&resourceVersion=100")
+		watches = append(watches, json.NewDecoder(body))
+	}
+	m.AwaitMetric(`kuberelay_shared_watch_clients{cluster="test"}`, "3")
+	m.Reload(func(cfg *config.Configuration) { pointAt(&cfg.Clusters[0], m.Servers[0]) })
+	m.AwaitMetric(`kuberelay_stream_resumes_total{cluster="test",reason="reload",result="resumed"}`, "3")
+	m.replica.Await(1)
+	event := m.history.Happen("ADDED", "a")
+	for _, events := range watches {
+		wantEvent(t, events, event)
 	}
 }
 

@@ -52,8 +52,11 @@ func inWorld(t *testing.T, test func(w *world)) {
 	})
 }
 
+// elapse advances the fake clock, and pass also waits for what happens then.
+func elapse(d time.Duration) { time.Sleep(d) }
+
 func pass(d time.Duration) {
-	time.Sleep(d)
+	elapse(d)
 	synctest.Wait()
 }
 

@@ -273,6 +273,6 @@ func (w *world) step(random *rand.Rand) {
 	case n < 70:
 		w.send("BOOKMARK")
 	default: // the next step races with the timers that end now
-		time.Sleep([]time.Duration{time.Millisecond, probation, probation + time.Millisecond, trust, time.Minute}[random.IntN(5)])
+		elapse([]time.Duration{time.Millisecond, probation, probation + time.Millisecond, trust, time.Minute}[random.IntN(5)])
 	}
 }

@@ -112,8 +112,8 @@ soak: ## Look for leaks and wrong answers under a steady load for 30 minutes.
 
 .PHONY: pgo
 pgo: ## Renew the profile by which the compiler optimizes kuberelay.
-	@go run ./test/bench -profile=cmd/kuberelay/default.pgo -duration=12s $(ARGS)
-	@echo "wrote cmd/kuberelay/default.pgo: the next build compiles everything again"
+	@go run ./test/bench -profile=cmd/kuberelay/release.pgo -duration=12s $(ARGS)
+	@echo "wrote cmd/kuberelay/release.pgo: the next build compiles everything again"
 
 .PHONY: rules
 rules: ## Check the Prometheus rules and the dashboard on a real Prometheus.

@@ -63,7 +63,11 @@ func labKubectl() string {
 }
 
 func goBuild(ctx context.Context, dir, output, pkg string) error {
-	cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", "-o", output, pkg)
+	profile := filepath.Join(pkg, "release.pgo") // as hack/build.sh has it
+	if _, err := os.Stat(filepath.Join(dir, profile)); err != nil {
+		profile = "off"
+	}
+	cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", "-pgo="+profile, "-o", output, pkg)
 	cmd.Dir = dir
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
 	cmd.Stdout, cmd.Stderr = os.Stderr, os.Stderr

@@ -12,6 +12,7 @@ const (
 	DeniedRevoked         = "revoked"         // the client is revoked (401)
 	DeniedForbidden       = "forbidden"       // no grant, or its policy does not allow it (403)
 	DeniedImpersonation   = "impersonation"   // --as that the client may not use (403)
+	DeniedMalformed       = "malformed"       // the head is malformed, ambiguous or too large (mostly 400)
 	DeniedBadPath         = "bad_path"        // the path is not canonical (400)
 	DeniedLimit           = "limit"           // over one of the client's limits (429)
 	DeniedCredential      = "credential"      // the grant's credential cannot be obtained (503)
@@ -19,7 +20,7 @@ const (
 )
 
 var deniedReasons = []string{DeniedHost, DeniedPath, DeniedMethod, DeniedCrossSite, DeniedUnauthenticated, DeniedRevoked, DeniedForbidden,
-	DeniedImpersonation, DeniedBadPath, DeniedLimit, DeniedCredential, DeniedAudit}
+	DeniedImpersonation, DeniedMalformed, DeniedBadPath, DeniedLimit, DeniedCredential, DeniedAudit}
 
 // Denied counts a request that kuberelay refused. The reason is one of the
 // constants or another word fixed in the code.

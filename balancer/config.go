@@ -36,11 +36,9 @@ type Config struct {
 	// SlowStart is how long an upstream that was DOWN gets less than its share:
 	// a tenth at first, growing evenly. Default 30 s; 0 disables it.
 	SlowStart time.Duration `yaml:"slowStart"`
-	// Breaker is when an upstream is avoided because its requests fail. In the
-	// configuration file, it is a section next to balancer.
+	// Breaker is when an upstream is avoided because its requests fail.
 	Breaker BreakerConfig `yaml:"breaker" strict:"sibling"`
-	// Retry is which requests are sent again. In the configuration file, it is
-	// a section next to balancer.
+	// Retry is which requests are sent again.
 	Retry RetryConfig `yaml:"retry" strict:"sibling"`
 }
 

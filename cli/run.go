@@ -5,7 +5,6 @@ import (
 	"errors"
 	"os"
 	"runtime"
-	"syscall"
 
 	"go.uber.org/zap"
 
@@ -97,8 +96,6 @@ func (p *program) await(signals <-chan os.Signal, started <-chan struct{}) os.Si
 		}
 	}
 }
-
-func (p *program) reload(s os.Signal) bool { return p.reloads && s == syscall.SIGHUP }
 
 // end stops the daemon within the grace period, or returns at the next signal.
 func (p *program) end(d *daemon.Daemon, signals <-chan os.Signal) error {

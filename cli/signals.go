@@ -20,6 +20,9 @@ func notify(reloads bool) (signals <-chan os.Signal, stop func()) {
 	return c, func() { signal.Stop(c) }
 }
 
+// reload reports whether a signal reloads the configuration. Any other stops the program.
+func (p *program) reload(s os.Signal) bool { return p.reloads && s == syscall.SIGHUP }
+
 // interrupted says that a second signal cut the shutdown short.
 type interrupted struct{ signal os.Signal }
 

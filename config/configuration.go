@@ -128,7 +128,6 @@ type Cluster struct {
 
 	// Kubeconfig provides the first server, how to verify its certificate, the
 	// egress proxy, and the credential for health probes and single listeners.
-	// Empty if it comes from a command line.
 	Kubeconfig auth.KubeconfigRef `yaml:"kubeconfig"`
 
 	// Connection is what the kubeconfig provides: the first server, how to
@@ -151,7 +150,7 @@ type Cluster struct {
 	HealthCheck health.Config `yaml:"healthCheck"`
 
 	// Streams controls what happens to watches and followed logs when their
-	// upstream is lost.
+	// upstream is lost, and whether identical watches are shared.
 	Streams stream.Config `yaml:"streams"`
 
 	// Hedge controls when a read that its upstream does not answer in time is also

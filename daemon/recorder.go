@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -150,6 +151,11 @@ func (r *recorder) Denied(req *http.Request, d proxy.Denial) {
 		zap.String("client", d.Client),
 		zap.String("user-agent", req.UserAgent()),
 	)
+}
+
+// malformed records a request of which nothing is known but why it was refused.
+func (r *recorder) malformed(client string, code int, why string) {
+	r.Denied(&http.Request{URL: &url.URL{}, RemoteAddr: client}, proxy.Denial{Reason: admin.DeniedMalformed, Code: code, Cause: why})
 }
 
 // recordGrant writes an audit event about a grant on request that has begun or ended on this

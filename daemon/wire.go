@@ -325,7 +325,7 @@ func (w wiring) newService(g *generation, c config.Listener, at *frontend.Listen
 		},
 		Recorder: record, Log: d.log, KeepAlive: c.KeepAlive, Tracing: d.options.Tracing,
 	}
-	s := &frontend.Service{Config: c, Distrust: func() { endCertificates(&d.registry, c.Name) }}
+	s := &frontend.Service{Config: c, Malformed: record.malformed, Distrust: func() { endCertificates(&d.registry, c.Name) }}
 	if c.TLS != nil {
 		var err error
 		if s.Certificates, err = at.CertificatesOf(*c.TLS); err != nil {

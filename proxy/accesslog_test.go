@@ -25,3 +25,14 @@ func TestAccessLogNamesTheListener(t *testing.T) {
 		}
 	}
 }
+
+func TestAnAttemptAtSmugglingIsLoggedAndCounted(t *testing.T) {
+	t.Parallel()
+	r := relay.Start(t, relay.Servers(t, 1), func(cfg *config.Configuration) { cfg.Log.AccessLog = true })
+	r.Ask(t, "POST /api HTTP/1.1\nHost: localhost\nContent-Length: 0\nTransfer-Encoding: chunked")
+	r.AwaitMetric(`kuberelay_denied_total{reason="malformed"}`, "1")
+	lines := r.Logs.FilterMessage("request refused").All()
+	if len(lines) != 1 || lines[0].ContextMap()["cause"] != "Content-Length together with Transfer-Encoding" {
+		t.Errorf("lines %v", lines)
+	}
+}

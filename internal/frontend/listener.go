@@ -81,6 +81,7 @@ func New(c config.Listener, o Options) *Listener {
 		IdleTimeout:    idleTimeout,
 		ConnContext:    l.connected,
 		NextProto:      l.serveHTTP2,
+		Refused:        l.malformed,
 		AcceptFailed: func(err error) {
 			l.log.Error("cannot accept a connection: trying again", zap.String("listener", l.Config().Name), zap.Error(err))
 		},
@@ -88,7 +89,9 @@ func New(c config.Listener, o Options) *Listener {
 			l.log.Debug("TLS handshake error", zap.Stringer("peer", client), zap.Error(err))
 		},
 	}
-	l.http2 = h2server.New(h2server.Options{Handler: l.server.Handler, MaxHeaderBytes: c.MaxHeaderBytes, HeadTimeout: headTimeout, IdleTimeout: idleTimeout})
+	l.http2 = h2server.New(h2server.Options{
+		Handler: l.server.Handler, MaxHeaderBytes: c.MaxHeaderBytes, HeadTimeout: headTimeout, IdleTimeout: idleTimeout, Refused: l.malformed,
+	})
 	return l
 }
 

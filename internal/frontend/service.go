@@ -11,12 +11,14 @@ import (
 )
 
 // Service is what is served at an address. It is immutable. All fields are required,
-// except Certificates.
+// except Certificates and Malformed.
 type Service struct {
 	Config       config.Listener
 	Handler      http.Handler
 	Certificates *Certificates // nil: without TLS
 
+	// Malformed records a request that was refused before it reached the Handler.
+	Malformed func(client string, code int, why string)
 	// Drain has new watches and followed logs end at once, so that their clients
 	// connect to another instance.
 	Drain func()
@@ -74,6 +76,12 @@ func (l *Listener) serve(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Connection", "close")
 	}
 	s.Handler.ServeHTTP(w, r)
+}
+
+func (l *Listener) malformed(client string, code int, why string) {
+	if record := l.service.Load().Malformed; record != nil {
+		record(client, code, why)
+	}
 }
 
 // tunnels reports whether the value of an Upgrade field offers a protocol that may turn

@@ -3,17 +3,27 @@ package guard
 import (
 	"context"
 	"testing"
-
-	"github.com/kuberelay/kuberelay/internal/cancelable"
 )
 
-func TestWhoeverEndsACancelableContextDoesNotWait(t *testing.T) {
-	ctx, cancel := cancelable.WithCause(context.Background())
-	called := make(chan int)
-	tested.OnDone(ctx, func() { called <- 1 })
-	OnDoneWith(ctx, tested, func(n int, _ context.Context) { called <- n }, 2)
-	cancel(nil)
-	if sum := <-called + <-called; sum != 3 {
+// notifying is a context like those of package cancelable.
+type notifying struct {
+	context.Context
+	funcs []func()
+}
+
+func (n *notifying) OnEnd(f func()) (stop func() bool) {
+	n.funcs = append(n.funcs, f)
+	return nil
+}
+
+func TestAContextThatNotifiesGetsTheFuncs(t *testing.T) {
+	ctx, sum := &notifying{Context: context.Background()}, 0
+	tested.OnDone(ctx, func() { sum++ })
+	OnDoneWith(ctx, tested, func(n int, _ context.Context) { sum += n }, 2)
+	for _, f := range ctx.funcs {
+		f()
+	}
+	if sum != 3 {
 		t.Errorf("the sum of the calls is %d", sum)
 	}
 }

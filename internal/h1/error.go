@@ -78,6 +78,9 @@ type Error struct {
 }
 
 func (e *Error) Error() string {
+	if errors.Is(e.Err, ErrRequestBody) { // the upstream has no part in it
+		return e.Err.Error()
+	}
 	if e.Reused {
 		return fmt.Sprintf("%s, %s (reused connection): %v", e.Addr, e.Phase, e.Err)
 	}

@@ -49,6 +49,9 @@ type Server struct {
 	// AcceptFailed, if not nil, is called with each error after which Serve tries
 	// again, such as a lack of file descriptors.
 	AcceptFailed func(error)
+	// Refused, if not nil, is called for each head that the server refuses itself. why
+	// quotes nothing of it.
+	Refused func(client string, code int, why string)
 	// HandshakeFailed, if not nil, is called for each TLS handshake that fails.
 	HandshakeFailed func(client net.Addr, err error)
 

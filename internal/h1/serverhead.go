@@ -26,6 +26,9 @@ var errRequestLine = badRequest("malformed request line")
 
 // refuse answers, and closes the connection: nobody knows where its next request begins.
 func (c *serverConn) refuse(r refusal) {
+	if f := c.server.Refused; f != nil {
+		f(c.remote, r.code, r.why)
+	}
 	_ = c.nc.SetWriteDeadline(time.Now().Add(lingerSilence)) // fails on a closed connection, as the write does
 	fmt.Fprintf(c.nc, "HTTP/1.1 %d %s\r\nContent-Type: text/plain; charset=utf-8\r\nConnection: close\r\n\r\n%v", r.code, http.StatusText(r.code), r)
 	c.linger()

@@ -82,7 +82,9 @@ func parseHost(r *http.Request) error {
 	case len(hosts) == 0 && r.ProtoMinor > 0 && r.Method != http.MethodConnect:
 		return badRequest("missing required Host header")
 	case len(hosts) == 0:
-	case len(hosts) > 1 || !httpguts.ValidHostHeader(hosts[0]):
+	case len(hosts) > 1:
+		return badRequest("more than one Host header")
+	case !httpguts.ValidHostHeader(hosts[0]):
 		return badRequest("malformed Host header")
 	case r.Host == "":
 		r.Host = hosts[0]

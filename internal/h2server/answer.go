@@ -60,6 +60,9 @@ type answer struct {
 func (a *answer) serve(r *http.Request) {
 	if err := adopt(r); err != nil {
 		a.conn.leaving.happen()
+		if f := a.conn.options.Refused; f != nil {
+			f(r.RemoteAddr, http.StatusBadRequest, err.Error())
+		}
 		http.Error(a, "400 Bad Request: "+err.Error(), http.StatusBadRequest)
 		return
 	}

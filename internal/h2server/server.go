@@ -26,7 +26,7 @@ const (
 	strangerTime     = 30 * time.Second
 )
 
-// Options are a [Server]'s. All are required.
+// Options are a [Server]'s. All but Refused are required.
 type Options struct {
 	Handler http.Handler
 	// MaxHeaderBytes bounds a request's decoded fields, each of which counts 32 bytes more.
@@ -36,6 +36,8 @@ type Options struct {
 	HeadTimeout time.Duration
 	// IdleTimeout is how long a connection may stay without a request.
 	IdleTimeout time.Duration
+	// Refused is called for each request that would mean something else in HTTP/1.1.
+	Refused func(client string, code int, why string)
 }
 
 // Server serves connections. Its methods are safe for concurrent use.

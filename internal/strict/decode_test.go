@@ -240,3 +240,13 @@ func TestAMapOfListsSaysItsForm(t *testing.T) {
 		t.Errorf("%v, want %s", err, want)
 	}
 }
+
+func TestATruthValueIsLeftToTheCheckOfANamedType(t *testing.T) {
+	type choice string
+	var got struct {
+		Share choice `yaml:"share"`
+	}
+	if _, err := strict.Decode([]byte("share: true"), &got); err != nil || got.Share != "true" {
+		t.Errorf("decoded %q, %v", got.Share, err)
+	}
+}

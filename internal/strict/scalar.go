@@ -84,7 +84,8 @@ func setScalar(n *yaml.Node, v reflect.Value, secret bool) error {
 	switch t.Kind() {
 	case reflect.String:
 		// A date looks like one only to YAML 1.1, and its text is kept.
-		if n.Tag != stringTag && n.Tag != timeTag {
+		// A type with a name has a few values: its own check names them, and quotes do not help.
+		if n.Tag != stringTag && n.Tag != timeTag && (n.Tag != boolTag || t.PkgPath() == "") {
 			return fmt.Errorf("%w: put it in quotes", mismatch())
 		}
 		v.SetString(n.Value)

@@ -20,8 +20,7 @@ const (
 
 // Config is one listener's filter. Each list holds regular expressions in
 // Go's RE2 syntax, searched anywhere in their subject unless anchored, and
-// case-sensitive. The zero Config accepts nothing; [DefaultConfig] is
-// kubectl's.
+// case-sensitive. An empty list matches nothing. The defaults are kubectl proxy's.
 type Config struct {
 	// AcceptHosts are tried on the requested host, without its port. A host
 	// that none matches is refused; an empty list refuses every request. This

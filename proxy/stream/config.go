@@ -28,7 +28,7 @@ func (c Config) Validate() error {
 	case "", ShareAuto, ShareOff:
 	case ShareOn:
 		if !c.Resume {
-			return errors.New("share: on needs resume: true")
+			return errors.New(`share: "on" requires that resume is true`)
 		}
 	default:
 		return fmt.Errorf("share: %.20q: want auto, on, off", c.Share)

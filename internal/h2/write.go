@@ -36,7 +36,7 @@ func (c *conn) flush() {
 
 // write writes frames until there are no more.
 func (c *conn) write() error {
-	for {
+	for written := true; written; {
 		c.mu.Lock()
 		frames := c.out.Bytes()
 		c.out, c.replies, c.writing = bytes.Buffer{}, 0, len(frames) > 0
@@ -49,14 +49,13 @@ func (c *conn) write() error {
 		if errors.Is(err, os.ErrDeadlineExceeded) {
 			return errDeaf
 		}
-		if err == nil {
-			continue
-		}
-		// The reader ends the connection, after what the server has sent last: that
-		// may be the end of a stream, or say why.
-		c.mu.Lock()
-		c.last, c.retired = true, true
-		c.unlock()
-		return c.socket.SetReadDeadline(time.Now().Add(writeTimeout))
+		written = err == nil
 	}
+	// The reader ends the connection, after what the server has sent last: that may be the
+	// end of a stream, or say why.
+	c.mu.Lock()
+	c.last, c.retired = true, true
+	c.unlock()
+	_ = c.socket.SetReadDeadline(time.Now().Add(writeTimeout)) // fails as the read does
+	return nil
 }

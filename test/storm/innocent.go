@@ -70,7 +70,7 @@ func (c *innocent) exchange(w *wire) bool {
 
 // plan registers a request that the API server answers in one of the ways.
 func (c *innocent) plan(who string, ways []*way) *entry {
-	e := &entry{method: "GET", who: who, way: ways[c.rng.IntN(len(ways))], client: c.who.name + " at " + c.door.name}
+	e := &entry{method: "GET", who: who, way: ways[c.rng.IntN(len(ways))], client: "innocent " + c.who.name + " at " + c.door.name}
 	if c.rng.IntN(2) == 0 {
 		e.method = []string{"POST", "PUT", "PATCH"}[c.rng.IntN(3)]
 		e.length = int64(c.rng.IntN(3000))

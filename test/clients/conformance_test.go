@@ -14,6 +14,10 @@ import (
 // kwok's pods run nothing.
 const needContainers = "AdmissionWebhook|CustomResourceConversionWebhook|CustomResourceFieldSelectors|Aggregator"
 
+// fixedName matches a test that cannot run twice at once, because its
+// CustomResourceDefinition always has the same name.
+const fixedName = "CustomResourceDefinition.Watch"
+
 // Kubernetes' conformance tests of sig-api-machinery pass directly, through proxy
 // and through serve. No API server is killed: they do not retry their writes.
 func TestConformance(t *testing.T) {
@@ -29,13 +33,14 @@ func TestConformance(t *testing.T) {
 	// Most of them only wait, so all run at once that may.
 	var collect []func()
 	for _, s := range suites {
-		collect = append(collect, s.begin("slow", "!Serial && Slow"), s.begin("fast", "!Serial && !Slow"))
+		collect = append(collect, s.begin("slow", "!Serial && Slow"), s.begin("fast", "!Serial && !Slow", "--ginkgo.skip="+fixedName))
 	}
 	for _, c := range collect {
 		c()
 	}
 	for _, s := range suites {
 		s.begin("serial", "Serial")()
+		s.begin("fixed", "!Serial", "--ginkgo.focus="+fixedName)()
 	}
 	proxy.awaitAnswers()
 	serve.awaitAnswers()
@@ -66,9 +71,9 @@ type specReport struct {
 }
 
 // begin starts the tests with these labels. collect waits for their results.
-func (s *suite) begin(part, labels string) (collect func()) {
+func (s *suite) begin(part, labels string, flags ...string) (collect func()) {
 	p := s.start(fmt.Sprintf("conformance --kubeconfig=$KUBECONFIG --dump-logs-on-failure=false --ginkgo.no-color --ginkgo.v --ginkgo.fail-on-empty "+
-		"--ginkgo.label-filter='sig-api-machinery && Conformance && %s' --ginkgo.skip='%s' --ginkgo.json-report=%s.json", labels, needContainers, part))
+		"--ginkgo.label-filter='sig-api-machinery && Conformance && %s' --ginkgo.skip='%s' --ginkgo.json-report=%s.json %s", labels, needContainers, part, strings.Join(flags, " ")))
 	return func() {
 		if err := p.wait(time.Hour); err != nil {
 			s.t.Errorf("%s, the %s tests: %v", s.way, part, err)

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"testing"
 	"time"
@@ -42,7 +41,7 @@ func run(m *testing.M) (err error) {
 	}
 	defer os.RemoveAll(dir)
 	bin = filepath.Join(dir, "bin")
-	if out, err := exec.Command("../../hack/build.sh", filepath.Join(bin, "kuberelay")).CombinedOutput(); err != nil {
+	if out, err := goBuild(filepath.Join(bin, "kuberelay"), "../..", "./cmd/kuberelay").CombinedOutput(); err != nil {
 		return fmt.Errorf("build kuberelay: %w\n%s", err, out)
 	}
 	network, networkFlag, err := startPodNetwork(dir)

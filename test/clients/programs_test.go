@@ -79,13 +79,17 @@ func once(t *testing.T, dir string, create func()) {
 }
 
 // build provides a program that is compiled with the dependencies of a module.
-// The flags are the lab's, so that the two share compiled packages.
 func build(t *testing.T, name, module, source string) {
 	t.Helper()
-	cmd := exec.Command("go", "-C", module, "build", "-trimpath", "-ldflags=-s -w", "-o", cached(t, name), source)
-	cmd.Env = append(os.Environ(), "GOWORK=off", "GOFLAGS=-buildvcs=false", "CGO_ENABLED=0")
-	must(t, cmd)
+	must(t, goBuild(cached(t, name), module, source))
 	provide(t, name, cached(t, name))
+}
+
+// goBuild uses the lab's flags, so that the two share compiled packages.
+func goBuild(program, module, source string) *exec.Cmd {
+	cmd := exec.Command("go", "-C", module, "build", "-trimpath", "-ldflags=-s -w", "-o", program, source)
+	cmd.Env = append(os.Environ(), "GOWORK=off", "GOFLAGS=-buildvcs=false", "CGO_ENABLED=0")
+	return cmd
 }
 
 // provide puts a program into the shells' PATH until the test ends.

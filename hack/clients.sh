@@ -10,6 +10,7 @@ if [[ " $* " != *" -short "* ]]; then
 fi
 if [ $# = 0 ]; then
 	modules+=(test/e2e) # controller-runtime, and Python's WebSockets
+	export KUBERELAY_E2E_CHAOS=25s
 fi
 
 missing=()

@@ -40,6 +40,9 @@ func TestManagerKeepsItsLease(t *testing.T) {
 		r := frontAll(t)
 		manage(t, r, &rest.Config{Host: r.URL, QPS: -1})
 	})
+	if chaosTime(t) == 0 {
+		return // make clients runs the rest
+	}
 	t.Run("serve", func(t *testing.T) {
 		bob := people(t, "bob")[0]
 		r := startServe(t, setup{clients: []string{bob.client("all")}}).byToken(bob)

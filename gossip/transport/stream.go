@@ -18,6 +18,7 @@ type stream struct {
 	net.Conn
 	meter  Meter
 	left   int
+	begin  []byte // the first maxPreamble bytes
 	closed func()
 }
 
@@ -37,6 +38,11 @@ func (s *stream) Read(p []byte) (int, error) {
 	}
 	s.left -= n
 	s.meter.CountBytes("received", TCP, n)
+	s.begin = append(s.begin, p[:min(n, maxPreamble-len(s.begin))]...)
+	if downgradedStream(s.begin) {
+		s.meter.Refuse(RefusedMalformed)
+		return 0, errDowngraded
+	}
 	return n, err
 }
 

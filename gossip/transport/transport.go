@@ -36,7 +36,7 @@ type Refusal string
 const (
 	RefusedNetwork   Refusal = "cidr"      // the sender's network is not allowed
 	RefusedOversize  Refusal = "oversize"  // the packet is longer than any that a peer sends
-	RefusedMalformed Refusal = "malformed" // the packet is empty
+	RefusedMalformed Refusal = "malformed" // the message is empty, or claims an obsolete encryption
 	RefusedStreams   Refusal = "streams"   // too many connections are open
 )
 
@@ -207,7 +207,7 @@ func (t *Transport) receive() {
 		case !t.allowed.Allows(from.Addr()):
 			t.meter.Refuse(RefusedNetwork)
 			continue
-		case n == 0:
+		case n == 0, downgradedPacket(buffer[:n]):
 			t.meter.Refuse(RefusedMalformed)
 			continue
 		case n > maxPacket:

@@ -245,10 +245,9 @@ func TestStreamsGoOn(t *testing.T) {
 		if i == 0 {
 			query = "&resourceVersion=VERSION"
 		}
-		direct := truth(ctx, t, path+"?watch=true"+strings.ReplaceAll(query, "VERSION", version))
 		watches.Go(func() {
 			var err error
-			if want[i], err = readEvents(direct, "application/json", isLast); err != nil {
+			if want[i], err = truth(ctx, path+"?watch=true"+query, version, isLast); err != nil {
 				t.Errorf("the API server's own watch: %v after %d events", err, len(want[i]))
 			}
 		})
@@ -334,13 +333,25 @@ func between(events []watchEvent, begin string, end int64) []watchEvent {
 	return slices.DeleteFunc(slices.Clone(events), func(e watchEvent) bool { return e.Version <= after || int64(e.Version) > end })
 }
 
-// truth is a watch at an API server itself, which is not killed.
-func truth(ctx context.Context, t *testing.T, path string) io.Reader {
-	t.Helper()
-	cmd := exec.CommandContext(ctx, kubectlPath, "--kubeconfig="+cluster.KubeconfigFor(frozen), "get", "--raw", path)
-	out, err := cmd.StdoutPipe()
-	check(t, err)
-	check(t, cmd.Start())
-	t.Cleanup(func() { _ = cmd.Wait() }) // killed with ctx
-	return out
+// truth returns the events of a watch at an API server itself, which is not killed. It is
+// frozen, though, and may end a watch that cannot keep up with what it has missed. The next
+// one then has the last event's version in the place of VERSION.
+func truth(ctx context.Context, path, version string, isLast func(watchEvent) bool) (all []watchEvent, err error) {
+	for {
+		cmd := exec.CommandContext(ctx, kubectlPath, "--kubeconfig="+cluster.KubeconfigFor(frozen), "get", "--raw", strings.ReplaceAll(path, "VERSION", version))
+		out, err := cmd.StdoutPipe()
+		if err == nil {
+			err = cmd.Start()
+		}
+		if err != nil {
+			return all, err
+		}
+		events, err := readEvents(out, "application/json", isLast)
+		_ = cmd.Process.Kill()
+		_ = cmd.Wait()
+		if all = append(all, events...); err != io.EOF || len(events) == 0 {
+			return all, err
+		}
+		version = strconv.Itoa(events[len(events)-1].Version)
+	}
 }

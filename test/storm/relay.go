@@ -180,7 +180,7 @@ clusters:
   servers: [%s]
   discovery: {mode: none}
   balancer: {policy: %s}
-  breaker: {consecutiveFailures: %d}
+  breaker: {consecutiveFailures: %d, maxOpenFor: 15s} # shorter than the wait for a server that is back
 credentials:
 - {name: broker, tokenFile: %q}
 - {name: carol, tokenFile: %q}

@@ -55,7 +55,7 @@ func (f *feed) pump(from io.Reader, framing stream.Framing) error {
 		case len(rest) == cap(buf):
 			buf = slices.Grow(buf, len(buf))
 		case len(rest) < readBytes:
-			buf = append(usual[:0], rest...)
+			buf = usual[:copy(usual[:len(rest)], rest)]
 		case len(rest) < len(buf):
 			buf = append(buf[:0], rest...)
 		}

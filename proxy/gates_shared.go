@@ -68,7 +68,7 @@ func (h *Handler) passShared(w http.ResponseWriter, r *http.Request) (x *exchang
 		start: time.Now(), auditID: newAuditID(), peer: h.o.Shared.Peer(r),
 	}
 	escaped, ok := v.form()
-	if !ok || !v.fromProgram() {
+	if !ok || !v.toOwnHost() || !v.fromProgram() {
 		return nil, nil
 	}
 	switch {

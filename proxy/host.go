@@ -8,24 +8,17 @@ import (
 	"strings"
 )
 
-// fromProgram keeps browsers out. A request that a web page makes a browser send
-// names the page's origin or, after DNS rebinding, a foreign host. Browsers are never
-// clients of a shared listener; programs may name the listener itself as the Origin:
-// see ofProgram.
-func (v *visit) fromProgram() bool {
-	r := v.r
-	switch {
-	case !v.hostAllowed():
-		v.deny(deniedHost, answer{
-			code: http.StatusMisdirectedRequest, reason: "MisdirectedRequest", cause: "Host",
-			message: "this listener does not accept the request's host name: the configuration lists the accepted ones under hosts",
-		})
-		return false
-	case len(r.Header["Origin"]) > 0 && !ofProgram(r), slices.ContainsFunc(r.Header["Sec-Fetch-Site"], func(site string) bool { return site != "none" }):
-		v.deny(deniedCrossSite, answerForbidden("CrossSite", "the request looks like one of a web page, by its Origin or Sec-Fetch-Site header; a program may send an Origin only with a WebSocket, and only the host that it calls"))
-		return false
+// toOwnHost refuses a request for a foreign host name, which is what a web page makes a
+// browser send after DNS rebinding.
+func (v *visit) toOwnHost() bool {
+	if v.hostAllowed() {
+		return true
 	}
-	return true
+	v.deny(deniedHost, answer{
+		code: http.StatusMisdirectedRequest, reason: "MisdirectedRequest", cause: "Host",
+		message: "this listener does not accept the request's host name: the configuration lists the accepted ones under hosts",
+	})
+	return false
 }
 
 // hostAllowed compares the request's host, from an absolute target or the Host

@@ -2,8 +2,21 @@ package proxy
 
 import (
 	"net/http"
+	"slices"
 	"strings"
 )
+
+// fromProgram refuses what a web page makes a browser send: browsers are never clients
+// of a shared listener.
+func (v *visit) fromProgram() bool {
+	r := v.r
+	ofSite := slices.ContainsFunc(r.Header["Sec-Fetch-Site"], func(site string) bool { return site != "none" })
+	if ofSite || len(r.Header["Origin"]) > 0 && !ofProgram(r) {
+		v.deny(deniedCrossSite, answerForbidden("CrossSite", "the request looks like one of a web page, by its Origin or Sec-Fetch-Site header; a program may send an Origin only with a WebSocket, and only the host that it calls"))
+		return false
+	}
+	return true
+}
 
 // ofProgram reports whether a request with an Origin comes from a program and
 // not from a web page. Some WebSocket libraries (Python's websocket-client, and

@@ -356,3 +356,30 @@ func TestAnotherProtocolGetsItsConnection(t *testing.T) {
 		t.Errorf("read %q, %v", all, err)
 	}
 }
+
+// A client far away, or on a busy machine, needs more than a second for its handshake.
+func TestShutdownWaitsForAHandshake(t *testing.T) {
+	server, client := certificates()
+	server = server.Clone()
+	server.SessionTicketsDisabled = true // a pipe has no room for one
+	synctest.Test(t, func(t *testing.T) {
+		f := frontInMemory(t, hello, func(c net.Conn) net.Conn { return tls.Server(c, server) })
+		slow, silent := tls.Client(f.dial("").Conn, client), f.dial("")
+		synctest.Wait()
+		begun, done := time.Now(), make(chan error, 1)
+		go func() { done <- f.Shutdown(t.Context()) }()
+		<-time.After(3 * time.Second)
+		if err := slow.Handshake(); err != nil {
+			t.Fatal(err)
+		}
+		<-time.After(900 * time.Millisecond)
+		_, _ = io.WriteString(slow, wire(simple))
+		if all, _ := io.ReadAll(slow); !strings.Contains(string(all), "hello") {
+			t.Errorf("answer %q", all)
+		}
+		silent.rest()
+		if err := <-done; err != nil || time.Since(begun).Round(time.Second) != 5*time.Second {
+			t.Errorf("with a connection that never shakes hands: %v after %v", err, time.Since(begun))
+		}
+	})
+}

@@ -16,6 +16,7 @@ import (
 // The states of a client's connection, as far as a shutdown has to know them.
 const (
 	arriving  int32 = iota // it is new, or has the beginning of a head
+	securing               // in its TLS handshake
 	active                 // with a request
 	idle                   // between two requests
 	dismissed              // by a shutdown

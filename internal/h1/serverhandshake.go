@@ -14,6 +14,7 @@ var errPlainRequest = errors.New("the client sent an HTTP request to an HTTPS se
 // does, it returns when that is over.
 func (c *serverConn) handshake(secure *tls.Conn) bool {
 	s := c.server
+	c.state.CompareAndSwap(arriving, securing)
 	_ = secure.SetDeadline(time.Now().Add(s.HeadTimeout)) // fails on a closed connection, as the handshake does
 	if err := secure.HandshakeContext(context.Background()); err != nil {
 		if record, ok := errors.AsType[tls.RecordHeaderError](err); ok && record.Conn != nil && isPlainRequest(record.RecordHeader) {
@@ -26,6 +27,7 @@ func (c *serverConn) handshake(secure *tls.Conn) bool {
 		}
 		return false
 	}
+	c.state.CompareAndSwap(securing, arriving)
 	_ = secure.SetDeadline(time.Time{})
 	state := secure.ConnectionState()
 	c.tls = &state

@@ -1,0 +1,62 @@
+package h1
+
+import (
+	"context"
+	"time"
+)
+
+// How long a shutdown waits for a connection without a request. Clients expect that an
+// idle connection is closed, but do not try again if a new one is.
+const (
+	handshakePatience = 5 * time.Second // as net/http's for a new connection
+	headPatience      = time.Second     // from the end of the handshake
+)
+
+// Shutdown closes idle connections, and the others after their answers. It returns
+// when none is left, or with the error of ctx. Close the listeners first. Hijacked
+// connections no longer belong to the server.
+func (s *Server) Shutdown(ctx context.Context) error {
+	s.draining.Store(true)
+	began := time.Now()
+	secured := make(map[*serverConn]time.Duration) // when each was last seen in its handshake
+	tick := time.NewTicker(5 * time.Millisecond)
+	defer tick.Stop()
+	for {
+		left := s.connections()
+		if len(left) == 0 {
+			s.Close()
+			return nil
+		}
+		now := time.Since(began)
+		for _, c := range left {
+			state := c.state.Load()
+			over := state == idle
+			switch state {
+			case securing:
+				secured[c], over = now, now > handshakePatience
+			case arriving:
+				over = now > secured[c]+headPatience
+			}
+			if over && c.state.CompareAndSwap(state, dismissed) {
+				c.cut()
+			}
+		}
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// Close closes all connections at once, and those that are accepted later. It does
+// not wait for handlers.
+func (s *Server) Close() {
+	s.mu.Lock()
+	s.closed = true
+	s.mu.Unlock()
+	for _, c := range s.connections() {
+		c.cut()
+	}
+	s.hangups.Close()
+}

@@ -9,63 +9,6 @@ import (
 	"unsafe"
 )
 
-// TestNobodyMovesWhileNothingChanges checks the guarantee of sticky with as
-// many identities as a large site has: each stays on its member, and if a
-// member goes away, only its own identities move.
-func TestNobodyMovesWhileNothingChanges(t *testing.T) {
-	for _, n := range []int{20_000, 200_000} {
-		t.Run(fmt.Sprint(n), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				p := newTestPool(PolicySticky, Ready, Ready, Ready, Ready)
-				names, at := keys(n), make([]string, n)
-				counts := map[string]int{}
-				for i, key := range names {
-					at[i] = ask(p, Request{Key: key, Kind: CachedRead})
-					counts[at[i]]++
-				}
-				quarter := map[string]float64{"a": .25, "b": .25, "c": .25, "d": .25}
-				near(t, "identities", counts, quarter, 0.02)
-
-				// moved asks for all of them again, and reports how many have
-				// moved from one member, and from others.
-				moved := func(from string) (own, others int) {
-					for i, key := range names {
-						is := ask(p, Request{Key: key, Kind: Kind(i % 4)})
-						switch {
-						case is == at[i]:
-						case at[i] == from:
-							own++
-						default:
-							others++
-						}
-						at[i] = is
-					}
-					return own, others
-				}
-				for round := range 3 {
-					pass(bindingIdle)
-					if _, others := moved(""); others != 0 {
-						t.Fatalf("round %d: %d identities moved", round, others)
-					}
-				}
-				p.SetClass("b", Down)
-				if own, others := moved("b"); own != counts["b"] || others != 0 {
-					t.Errorf("b went: %d of its %d identities moved, and %d others", own, counts["b"], others)
-				}
-				p.SetClass("b", Ready)
-				if _, others := moved(""); others != 0 {
-					t.Errorf("b came back: %d identities moved", others)
-				}
-				clear(counts)
-				for _, id := range at {
-					counts[id]++
-				}
-				near(t, "identities without b", counts, map[string]float64{"a": 1. / 3, "b": 0, "c": 1. / 3, "d": 1. / 3}, 0.02)
-			})
-		})
-	}
-}
-
 // ask is picked for a great many requests: t.Helper takes longer than a pick.
 func ask(p *Pool[string], r Request) string {
 	a, ok := p.Pick(r)
@@ -85,56 +28,6 @@ func (b *bindings) size() (bytes uintptr) {
 		}
 	}
 	return bytes
-}
-
-// TestInventedIdentitiesDoNotEvictOthers sends each request with another
-// credential. Memory is bounded, and all identities stay on their members,
-// whether they are remembered or not.
-func TestInventedIdentitiesDoNotEvictOthers(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		p := newTestPool(PolicySticky, Ready, Ready, Ready)
-		honest, at := keys(10_000), map[string]string{}
-		for _, key := range honest {
-			at[key] = ask(p, Request{Key: key})
-		}
-		const most = 64<<10 + bindingShards*largestTable*16
-		madeUp := func(i int) string { return fmt.Sprintf("made up %d", i) }
-		for i := range 420_000 {
-			ask(p, Request{Key: madeUp(i)})
-			if i%50_000 == 0 {
-				pass(time.Second)
-			}
-		}
-		if size := p.bindings.size(); size < most/2 || size > most {
-			t.Errorf("bindings take %d bytes, want them full, and %d at most", size, most)
-		}
-		counts := map[string]int{}
-		for i := 410_000; i < 420_000; i++ { // came when there was no room
-			id := ask(p, Request{Key: madeUp(i)})
-			counts[id]++
-			if is := ask(p, Request{Key: madeUp(i)}); is != id {
-				t.Fatalf("%s moved from %s to %s", madeUp(i), id, is)
-			}
-		}
-		near(t, "identities that are not remembered", counts, map[string]float64{"a": 1. / 3, "b": 1. / 3, "c": 1. / 3}, 0.03)
-		for key, id := range at {
-			if is := ask(p, Request{Key: key}); is != id {
-				t.Fatalf("%s moved from %s to %s", key, id, is)
-			}
-		}
-
-		// A member that goes moves its own, also of those.
-		was := make([]string, 0, 10_000)
-		for i := 410_000; i < 420_000; i++ {
-			was = append(was, ask(p, Request{Key: madeUp(i)}))
-		}
-		p.SetClass("b", Down)
-		for i, id := range was {
-			if is := ask(p, Request{Key: madeUp(410_000 + i)}); id != "b" && is != id {
-				t.Fatalf("%s moved from %s to %s", madeUp(410_000+i), id, is)
-			}
-		}
-	})
 }
 
 // TestIdleIdentitiesAreForgotten checks that their memory is freed while others

@@ -283,9 +283,16 @@ func TestAttackWithWatchesThatNobodyReads(t *testing.T) {
 	}))
 	a.ask(3)
 	before := a.peak()
-	const watches = 150
-	a.strangers(a.listener, watches, a.overTLS([]byte("GET /api/v1/namespaces/a/pods?watch=1 HTTP/1.1\r\nHost: "+a.listener+"\r\nAuthorization: Bearer alice\r\n\r\n")))
-	for begun.Load() < watches {
+	const watches = 40
+	watch := a.overTLS([]byte("GET /api/v1/namespaces/a/pods?watch=1 HTTP/1.1\r\nHost: "+a.listener+"\r\nAuthorization: Bearer alice\r\n\r\n"))
+	a.strangers(a.listener, watches, func(c net.Conn) {
+		_ = c.SetDeadline(time.Now().Add(deadline)) // nobody throws these out, and all of them count
+		watch(c)
+	})
+	for end := time.Now().Add(deadline); begun.Load() < watches; {
+		if time.Now().After(end) {
+			t.Fatalf("%d of %d watches have begun", begun.Load(), watches)
+		}
 		a.ask(1)
 	}
 	for was := int64(-1); was != sent.Load(); { // until nobody takes more

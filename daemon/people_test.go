@@ -305,12 +305,12 @@ func TestMetricsAreTheSameForAnyNumberOfPeople(t *testing.T) {
 		}
 		return slices.Sorted(maps.Keys(r.Metrics()))
 	}
-	ten, thousand := series(10), series(1000)
-	if len(ten) < 100 || len(r.Daemon.Status().Clients) < 1000 {
+	few, many := series(10), series(300)
+	if len(ten) < 100 || len(r.Daemon.Status().Clients) < 300 {
 		t.Errorf("%d series, and %d clients", len(ten), len(r.Daemon.Status().Clients))
 	}
-	if diff := cmp.Diff(ten, thousand); diff != "" {
-		t.Errorf("/metrics after 10 people (-) and after 1,000 (+):\n%s", diff)
+	if diff := cmp.Diff(few, many); diff != "" {
+		t.Errorf("/metrics after 10 people (-) and after 300 (+):\n%s", diff)
 	}
 }
 

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Runs the tests of the given modules (folders) with the race detector, and
-# counts them together. Arguments that begin with "-" go to go test.
+# counts them together. The end-to-end tests, which mostly wait, run beside the
+# modules that follow them. Arguments that begin with "-" go to go test.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -41,23 +42,40 @@ fi
 mkdir -p bin
 go build -o bin/testcount ./internal/cmd/testcount
 
+# Otherwise every process lingers for a second when it exits.
+export GORACE="atexit_sleep_ms=0 ${GORACE:-}"
+
+# make lint runs go vet.
+gotest() { go test -json -vet=off -timeout=30m "$@"; }
+
+run_module() {
+	if [ ! -f "$1/go.mod" ]; then
+		echo "there is no module in $1" >&2
+		return 1
+	fi
+	echo "== module $1: go test ${flags[*]} ./... (the first time, it compiles for minutes)"
+	if [ "$1" != . ]; then
+		# Never from the cache: these tests build kuberelay, so go test cannot see it change.
+		(cd "$1" && gotest -count=1 "${flags[@]}" ./...)
+		return
+	fi
+	# Most of what its tests do is wait, so that more of them can run than there are
+	# cores. Each package of the product is covered by its own tests.
+	gotest "${flags[@]}" -parallel=8 -cover ./... &&
+		gotest -run='AtScale$' "${flags[@]}" -race=false ./balancer
+}
+
 run() {
-	local rc=0 m own
+	local rc=0 m beside=
 	for m in "${modules[@]}"; do
-		if [ ! -f "$m/go.mod" ]; then
-			echo "there is no module in $m" >&2
-			rc=1
-			continue
+		if [ "$m" = test/e2e ] && [ "$m" != "${modules[*]: -1}" ]; then
+			(trap - INT && run_module "$m") &
+			beside=$!
+		else
+			run_module "$m" || rc=1
 		fi
-		own=()
-		if [ "$m" = . ]; then
-			# Most of what its tests do is wait, so that more of them can run than there
-			# are cores. Each package of the product is covered by its own tests.
-			own=(-parallel=8 -cover)
-		fi
-		echo "== module $m: go test ${flags[*]} ${own[*]} ./... (the first time, it compiles for minutes)"
-		(cd "$m" && go test -json -timeout=30m "${flags[@]}" "${own[@]}" ./...) || rc=1
 	done
+	[ -z "$beside" ] || wait "$beside" || rc=1
 	return "$rc"
 }
 run | bin/testcount

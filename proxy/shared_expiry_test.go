@@ -17,9 +17,10 @@ func TestSharedExpiryCuts(t *testing.T) {
 	r := relay.StartShared(t, 1)
 	r.Servers[0].Watch(relay.Pods, nil)
 	r.Handle("GET "+relay.PodExec, fakeapi.Upgrade(relay.Greeting))
-	until := time.Now().Add(5 * time.Second).Truncate(time.Second) // as certificates have it
+	alice := r.Open(relay.AliceToken)
+	until := time.Now().Add(10 * time.Second).Truncate(time.Second) // as certificates have it
 	r.Reload(func(cfg *config.Configuration) { relay.ClientOf(cfg, "carol").Match[0].Expires = until })
-	alice, carol := r.Open(relay.AliceToken), r.Open(relay.CarolToken)
+	carol := r.Open(relay.CarolToken)
 	certified, resp := r.WatchWith(r.CertificateUntil("alice", until))
 	carol.WantEnd()
 	if time.Now().Before(until) {

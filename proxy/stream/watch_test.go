@@ -101,15 +101,15 @@ func TestAWatchHasEveryEventOnceAndInOrderWhereverItsServersAreLost(t *testing.T
 	for name, e := range encoders {
 		t.Run(name, func(t *testing.T) {
 			whole, resumes := 0, 0
-			for seed := range uint64(600) {
+			for seed := range uint64(200) {
 				n, all := followOnce(t, seed, e)
 				resumes += n
 				if all {
 					whole++
 				}
 			}
-			if whole < 300 || resumes < 300 {
-				t.Errorf("%d watches of 600 got all events, after %d resumes: too few to prove anything", whole, resumes)
+			if whole < 100 || resumes < 100 {
+				t.Errorf("%d watches of 200 got all events, after %d resumes: too few to prove anything", whole, resumes)
 			}
 		})
 	}

@@ -122,7 +122,7 @@ func prepare(dir string) error {
 mkdir -m 0755 "$1" "$2"
 cp "$3" "$1/kubectl"
 # As make build does, so that the documents' own builds find most of it cached.
-CGO_ENABLED=0 go build -trimpath -o "$1/kuberelay" ./cmd/kuberelay
+hack/build.sh "$1/kuberelay"
 git -c safe.directory='*' ls-files -z --cached --others --exclude-standard | while IFS= read -r -d '' file; do
 	if [ -e "$file" ]; then printf '%s\0' "$file"; fi
 done | xargs -0 cp --parents -t "$2"

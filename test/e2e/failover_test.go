@@ -21,14 +21,14 @@ func loadTime(t *testing.T) time.Duration {
 	t.Helper()
 	text := os.Getenv("KUBERELAY_E2E_LOAD")
 	if text == "" {
-		return 10 * time.Second
+		return sized(5*time.Second, 10*time.Second)
 	}
 	d, err := time.ParseDuration(text)
 	check(t, err)
 	return d
 }
 
-const loadRate = 200 // requests per second
+var loadRate = sized(60, 200) // requests per second
 
 // bound returns the server to which the relay's clients are bound, which gets
 // their requests when there is no other load.
@@ -119,7 +119,7 @@ func TestHang(t *testing.T) {
 			victim := r.bound()
 			watch := r.openWatch("/api/v1/pods?watch=true&resourceVersion=0")
 			defer watch.Body.Close()
-			l, wait := startLoad(t, r, max(loadTime(t), 12*time.Second))
+			l, wait := startLoad(t, r, max(loadTime(t), 8*time.Second))
 			l.awaitRequests(loadRate)
 			check(t, fault.begin(victim))
 			down := r.awaitState(victim.Address(), "DOWN", within(15*time.Second))

@@ -15,7 +15,7 @@ import (
 // TestHedgedReads cuts one of three servers off the network, or freezes it, under 200
 // reads a second.
 func TestHedgedReads(t *testing.T) {
-	limit := within(250 * time.Millisecond)
+	limit := sized(2*time.Second, 250*time.Millisecond)
 	for name, fault := range map[string]struct{ begin, end func(*lab.Server) error }{
 		"frozen":    {(*lab.Server).Stop, (*lab.Server).Cont},
 		"blackhole": {(*lab.Server).Blackhole, (*lab.Server).Heal},
@@ -29,7 +29,7 @@ func TestHedgedReads(t *testing.T) {
 				times    []time.Duration
 				requests sync.WaitGroup
 			)
-			tick := time.NewTicker(time.Second / loadRate)
+			tick := time.NewTicker(time.Second / time.Duration(loadRate))
 			defer tick.Stop()
 			for i := range int(loadTime(t).Seconds()) * loadRate {
 				<-tick.C

@@ -103,7 +103,7 @@ func TestInformerStaysInSync(t *testing.T) {
 	}
 	churn()
 	inSync()
-	for range 2 {
+	for range sized(1, 2) {
 		for _, s := range cluster.Servers {
 			check(t, s.Kill())
 			r.awaitState(s.Address(), "DOWN", 10*time.Second)

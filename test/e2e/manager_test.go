@@ -26,10 +26,11 @@ import (
 
 const (
 	managedObjects = 120
-	reconcileRate  = 60 // a second
 	killEvery      = 10 * time.Second
 	leaseName      = "managed"
 )
+
+var reconcileRate = sized(15, 60) // a second
 
 // TestManagerKeepsItsLease runs a controller-runtime manager with leader
 // election through kuberelay, while an API server is killed every ten seconds
@@ -89,7 +90,7 @@ func manage(t *testing.T, r *relay, config *rest.Config) {
 	m.awaitReconciled(ctx)
 	m.checkLease()
 	m.checkFlat(samples)
-	if want := int64(duration.Seconds() * reconcileRate / 2); m.reconciled.Load() < want {
+	if want := int64(duration.Seconds()) * int64(reconcileRate) / 2; m.reconciled.Load() < want {
 		t.Errorf("%d reconciles in %v, want %d at least", m.reconciled.Load(), duration, want)
 	}
 	if m.kills == 0 {
@@ -191,11 +192,11 @@ func (r *mirror) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, 
 	return ctrl.Result{}, nil
 }
 
-// change sets a new "wanted" value in one of the objects, 60 times per second.
+// change sets a new "wanted" value in one of the objects, at the reconcileRate.
 func (m *managed) change(ctx context.Context) {
 	var changes sync.WaitGroup
 	defer changes.Wait()
-	tick := time.NewTicker(time.Second / reconcileRate)
+	tick := time.NewTicker(time.Second / time.Duration(reconcileRate))
 	defer tick.Stop()
 	for i := 0; ; i++ {
 		select {
@@ -291,18 +292,19 @@ func (m *managed) gauge(name string) float64 {
 	return n
 }
 
-// checkFlat compares the last third of the samples with the second.
+// checkFlat compares the last third of the samples with the second, each by its lowest
+// values: requests that pile up during a failover go away again, and a leak does not.
 func (m *managed) checkFlat(samples []size) {
 	m.t.Helper()
-	mean := func(part []size) (s size) {
+	lowest := func(part []size) size {
+		s := part[0]
 		for _, p := range part {
-			s.memory += p.memory / float64(len(part))
-			s.goroutines += p.goroutines / float64(len(part))
+			s = size{min(s.memory, p.memory), min(s.goroutines, p.goroutines)}
 		}
 		return s
 	}
 	third := len(samples) / 3
-	before, after := mean(samples[third:2*third]), mean(samples[2*third:])
+	before, after := lowest(samples[third:2*third]), lowest(samples[2*third:])
 	m.t.Logf("memory %.1f MiB, then %.1f; goroutines %.0f, then %.0f", before.memory/(1<<20), after.memory/(1<<20), before.goroutines, after.goroutines)
 	if after.memory > 1.2*before.memory+(8<<20) || after.goroutines > 1.2*before.goroutines+20 {
 		m.t.Errorf("the process grows: %+v, then %+v", before, after)

@@ -83,7 +83,7 @@ func TestServeTokensOfTheSocketExpire(t *testing.T) {
 			later := s.minted(t, alice) // expires after the streams' tokens
 			later.mustKubectl("", "get", "--raw=/version")
 			limit := time.Now().Add(30 * time.Second)
-			for expired := false; !expired; {
+			for expired := false; !expired; pause(t.Context(), 300*time.Millisecond) {
 				_, err := later.kubectl("", "get", "--raw=/version")
 				expired = err != nil
 				if expired && !strings.Contains(err.Error(), "the token has expired") {

@@ -5,11 +5,14 @@ import (
 	"time"
 )
 
-// within is the most that something may take. Only the long runs, which have the machine
-// to themselves, are strict: see make chaos and make mesh.
-func within(limit time.Duration) time.Duration {
+// sized returns the first value for make test, which shares the machine with other tests,
+// and the second for the long runs, which have it to themselves: see make chaos and make mesh.
+func sized[T any](short, long T) T {
 	if os.Getenv("KUBERELAY_E2E_LONG") != "" || os.Getenv("KUBERELAY_E2E_CHAOS") != "" {
-		return limit
+		return long
 	}
-	return 4 * limit
+	return short
 }
+
+// within is the most that something may take. Only the long runs are strict.
+func within(limit time.Duration) time.Duration { return sized(4*limit, limit) }

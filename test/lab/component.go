@@ -64,6 +64,7 @@ func (c *component) start() error {
 	// Go's listeners speak MPTCP by default, whose sockets take none of the
 	// options that Server.Blackhole needs.
 	cmd.Env = append(os.Environ(), "GODEBUG=multipathtcp=0")
+	cmd.Env = append(cmd.Env, "GOGC=200") // a lab is short of cores rather than of memory
 	if err := c.spawner.start(cmd); err != nil {
 		return fmt.Errorf("start %s: %w", c.name, err)
 	}

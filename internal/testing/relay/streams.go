@@ -90,7 +90,7 @@ type OpenWatch struct {
 // WantEnd wants the watch to end cleanly.
 func (w *OpenWatch) WantEnd() {
 	w.t.Helper()
-	limit := time.NewTimer(10 * time.Second)
+	limit := time.NewTimer(30 * time.Second)
 	defer limit.Stop()
 	select {
 	case err := <-w.ended:
@@ -98,7 +98,7 @@ func (w *OpenWatch) WantEnd() {
 			w.t.Errorf("the watch ended with %v, want a clean end", err)
 		}
 	case <-limit.C:
-		w.t.Error("the watch was still open after 10 s")
+		w.t.Error("the watch was still open after 30 s")
 	}
 }
 

@@ -1,0 +1,31 @@
+package h1
+
+import "net/http"
+
+// parseRequestFraming decides where the body ends, RFC 9112 §6.
+func parseRequestFraming(r *http.Request) (err error) {
+	h := r.Header
+	codings, lengths := h["Transfer-Encoding"], h["Content-Length"]
+	switch {
+	case codings == nil && lengths == nil:
+		return nil
+	case codings == nil:
+		if r.ContentLength, err = parseLengths(lengths); err != nil {
+			return badRequest("malformed Content-Length")
+		}
+		h["Content-Length"] = lengths[:1]
+		return nil
+	case lengths != nil:
+		return badRequest("Content-Length together with Transfer-Encoding")
+	case r.ProtoMinor == 0:
+		return badRequest("Transfer-Encoding in HTTP/1.0")
+	case !isChunked(codings):
+		return refusal{http.StatusNotImplemented, "unsupported transfer encoding"}
+	}
+	delete(h, "Transfer-Encoding")
+	r.ContentLength, r.TransferEncoding = -1, []string{"chunked"}
+	if r.Trailer, err = declaredTrailer(h); err != nil {
+		return badRequest("malformed Trailer")
+	}
+	return nil
+}

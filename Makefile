@@ -43,7 +43,7 @@ race: ## Run the unit tests ten times, to find races.
 	@hack/test.sh -count=10 .
 
 .PHONY: flakes
-flakes: ## Run each unit test 50 times, alone and under load, for hours.
+flakes: ## Run each test 50 times, alone and under load, for a day.
 	@hack/flakes.sh $(ARGS)
 
 .PHONY: e2e
@@ -52,7 +52,7 @@ e2e: ## Run the end-to-end tests on real API servers.
 
 .PHONY: docs
 docs: ## Run the commands in README.md and docs/ as written (root).
-	@[ "$$(id -u)" = 0 ] || echo "not root: the documents are checked, but their commands are NOT run"
+	@[ "$$(id -u)" = 0 ] || { echo "error: the commands are run in namespaces, which needs root" >&2; exit 1; }
 	@hack/test.sh test/docs
 
 .PHONY: clients

@@ -1,3 +1,5 @@
+//go:build !race
+
 package cli
 
 import (
@@ -23,7 +25,8 @@ import (
 )
 
 // The tests named Attack do to a real process what a stranger can do, and look
-// at its memory, its watchdog and the answers that a client gets meanwhile.
+// at its memory, its watchdog and the answers that a client gets meanwhile. The race
+// detector multiplies the memory, so hack/test.sh runs them without it.
 
 const attackedConfig = `apiVersion: kuberelay/v1alpha1
 kind: Configuration
@@ -92,7 +95,7 @@ clusters: [{name: c, cluster: {server: %q, certificate-authority: ca.crt}}], use
 		}
 	})
 	a.hear("READY=1")
-	a.listener, a.admin = a.addresses()
+	a.findAddresses()
 	return a
 }
 
@@ -103,24 +106,52 @@ func (a *target) hear(want string) {
 	}
 }
 
-// addresses finds the two addresses that the process listens on.
-func (a *target) addresses() (listener, admin string) {
+// fetch returns a page of the admin server, over a new connection.
+func (a *target) fetch(path string) string {
+	a.t.Helper()
+	client := &http.Client{Timeout: deadline / 2, Transport: &http.Transport{DisableKeepAlives: true}}
+	answer, err := client.Get("http://" + a.admin + path)
+	if err != nil {
+		a.t.Fatal(err)
+	}
+	defer answer.Body.Close()
+	page, err := io.ReadAll(answer.Body)
+	if err != nil || answer.StatusCode != http.StatusOK {
+		a.t.Fatalf("%s: %s, %v", path, answer.Status, err)
+	}
+	return string(page)
+}
+
+// wantHealthy checks that the process is ready, and still feeds its watchdog.
+func (a *target) wantHealthy() {
+	a.t.Helper()
+	a.fetch("/readyz")
+	a.manager.Forget()
+	for range 2 { // one may have been on its way
+		a.hear("WATCHDOG=1")
+	}
+}
+
+// wantSome checks that one of the series with this prefix is not 0.
+func (a *target) wantSome(prefix string) {
+	a.t.Helper()
+	for line := range strings.Lines(a.fetch("/metrics")) {
+		if strings.HasPrefix(line, prefix) && !strings.HasSuffix(line, " 0\n") {
+			return
+		}
+	}
+	a.t.Errorf("the metrics show nothing in %s}", prefix)
+}
+
+// findAddresses finds the two addresses that the process listens on.
+func (a *target) findAddresses() {
 	a.t.Helper()
 	a.log.await(a.t, "admin server listening")
 	_, rest, _ := strings.Cut(a.log.String(), `"admin server listening","address":"`)
-	admin, _, _ = strings.Cut(rest, `"`)
-	status, err := http.Get("http://" + admin + "/api/v1/status")
-	if err != nil {
-		a.t.Fatal(err)
-	}
-	defer status.Body.Close()
-	b, err := io.ReadAll(status.Body)
-	if err != nil {
-		a.t.Fatal(err)
-	}
-	_, rest, _ = strings.Cut(string(b), `"address": "127.0.0.1:`)
+	a.admin, _, _ = strings.Cut(rest, `"`)
+	_, rest, _ = strings.Cut(a.fetch("/api/v1/status"), `"address": "127.0.0.1:`)
 	port, _, _ := strings.Cut(rest, `"`)
-	return "127.0.0.1:" + port, admin
+	a.listener = "127.0.0.1:" + port
 }
 
 // peak is the most memory that the process has had, in MB.
@@ -218,54 +249,55 @@ func (a *target) overTLS(b []byte) func(net.Conn) {
 }
 
 func TestAttackWithLongHeads(t *testing.T) {
+	t.Parallel()
 	a := attack(t, 4096)
 	before := a.peak()
 	a.ask(3)
 	a.strangers(a.listener, 60, a.overTLS(head(1<<20)))
 	slowest := a.ask(10)
 	t.Logf("60 heads of 1 MiB: %d MB, then %d MB; an innocent client waits %v at most", before, a.peak(), slowest)
-	if grown := a.peak() - before; grown > 200*raceFactor {
+	if grown := a.peak() - before; grown > 200 {
 		t.Errorf("60 strangers made it take %d MB more", grown)
 	}
+	a.wantHealthy()
 }
 
 func TestAttackWithManyHeadsThatNeverEnd(t *testing.T) {
+	t.Parallel()
 	a := attack(t, 4096)
 	before := a.peak()
 	a.ask(3)
 	a.strangers(a.listener, 500, a.overTLS(head(60<<10)))
 	slowest := a.ask(10)
 	t.Logf("500 heads of 60 KiB: %d MB, then %d MB; an innocent client waits %v at most", before, a.peak(), slowest)
-	if grown := a.peak() - before; grown > 400*raceFactor {
+	if grown := a.peak() - before; grown > 400 {
 		t.Errorf("500 strangers made it take %d MB more", grown)
 	}
+	a.wantHealthy()
 }
 
 // TestAttackOnTheAdminServer keeps more connections open than it may have: those
 // that idle after an answer, and those that never ask.
 func TestAttackOnTheAdminServer(t *testing.T) {
+	t.Parallel()
 	a := attack(t, 2048)
 	a.strangers(a.admin, 300, func(c net.Conn) {
 		_, _ = io.WriteString(c, "GET /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n") // it may be refused
 		_, _ = c.Read(make([]byte, 1<<10))
 	})
 	a.strangers(a.admin, 300, func(net.Conn) {})
-	for _, path := range []string{"/readyz", "/metrics"} {
-		client := &http.Client{Timeout: deadline / 2, Transport: &http.Transport{DisableKeepAlives: true}}
-		answer, err := client.Get("http://" + a.admin + path)
-		if err != nil {
-			t.Fatal(err)
-		}
-		answer.Body.Close()
-		if answer.StatusCode != http.StatusOK {
-			t.Errorf("%s: %s", path, answer.Status)
-		}
-	}
+	began := time.Now()
+	a.fetch("/readyz")
+	t.Logf("600 connections: /readyz takes %v, %d MB", time.Since(began), a.peak())
+	a.wantSome(`kuberelay_connections_refused_total{listener="(admin)"`)
+	a.ask(3)
+	a.wantHealthy()
 }
 
-// TestAttackWithWatchesThatNobodyReads has one client open as many watches as it
-// may, on a busy resource, and read none.
+// TestAttackWithWatchesThatNobodyReads has one client open many watches
+// on a busy resource, and read none.
 func TestAttackWithWatchesThatNobodyReads(t *testing.T) {
+	t.Parallel()
 	a := attack(t, 4096)
 	var sent, begun atomic.Int64
 	a.api.Handle("GET /api/v1/namespaces/a/pods", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -283,8 +315,8 @@ func TestAttackWithWatchesThatNobodyReads(t *testing.T) {
 	}))
 	a.ask(3)
 	before := a.peak()
-	const watches = 40
-	watch := a.overTLS([]byte("GET /api/v1/namespaces/a/pods?watch=1 HTTP/1.1\r\nHost: "+a.listener+"\r\nAuthorization: Bearer alice\r\n\r\n"))
+	const watches = 200
+	watch := a.overTLS([]byte("GET /api/v1/namespaces/a/pods?watch=1 HTTP/1.1\r\nHost: " + a.listener + "\r\nAuthorization: Bearer alice\r\n\r\n"))
 	a.strangers(a.listener, watches, func(c net.Conn) {
 		_ = c.SetDeadline(time.Now().Add(deadline)) // nobody throws these out, and all of them count
 		watch(c)
@@ -303,9 +335,11 @@ func TestAttackWithWatchesThatNobodyReads(t *testing.T) {
 	if sent.Load() < watches<<10 {
 		t.Error("hardly anything was sent: this was no attack")
 	}
-	if grown := a.peak() - before; grown > watches*raceFactor {
+	if grown := a.peak() - before; grown > watches {
 		t.Errorf("%d watches that nobody reads took %d MB", watches, grown)
 	}
+	a.wantSome(`kuberelay_connections{listener="team"`)
+	a.wantHealthy()
 }
 
 func TestAttackWithSilentConnections(t *testing.T) {
@@ -317,16 +351,9 @@ func TestAttackWithSilentConnections(t *testing.T) {
 	open := time.Since(began)
 	slowest := a.ask(10)
 	t.Logf("2500 silent connections in %v: an innocent client waits %v at most, %d MB", open, slowest, a.peak())
-	a.manager.Forget()
-	for range 2 { // one may have been on its way
-		a.hear("WATCHDOG=1")
+	if peak := a.peak(); peak > 200 {
+		t.Errorf("it took %d MB", peak)
 	}
-	ready, err := (&http.Client{Timeout: deadline / 2}).Get("http://" + a.admin + "/readyz")
-	if err != nil {
-		t.Fatal(err)
-	}
-	ready.Body.Close()
-	if ready.StatusCode != http.StatusOK {
-		t.Errorf("/readyz: %s", ready.Status)
-	}
+	a.wantSome(`kuberelay_connections_refused_total{listener="team"`)
+	a.wantHealthy()
 }

@@ -306,8 +306,8 @@ func TestMetricsAreTheSameForAnyNumberOfPeople(t *testing.T) {
 		return slices.Sorted(maps.Keys(r.Metrics()))
 	}
 	few, many := series(10), series(300)
-	if len(ten) < 100 || len(r.Daemon.Status().Clients) < 300 {
-		t.Errorf("%d series, and %d clients", len(ten), len(r.Daemon.Status().Clients))
+	if len(few) < 100 || len(r.Daemon.Status().Clients) < 300 {
+		t.Errorf("%d series, and %d clients", len(few), len(r.Daemon.Status().Clients))
 	}
 	if diff := cmp.Diff(few, many); diff != "" {
 		t.Errorf("/metrics after 10 people (-) and after 300 (+):\n%s", diff)

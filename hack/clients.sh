@@ -3,6 +3,7 @@
 # to go test: -short for the form that CI runs, -run=Helm for one program.
 set -euo pipefail
 cd "$(dirname "$0")/.."
+source hack/tools.sh
 
 programs=(curl jq socat) modules=(test/clients)
 if [[ " $* " != *" -short "* ]]; then
@@ -18,14 +19,9 @@ for program in "${programs[@]}"; do
 	command -v "$program" >/dev/null || missing+=("$program")
 done
 /usr/bin/python3 -c 'import kubernetes.stream' 2>/dev/null || missing+=(python3-kubernetes python3-websocket)
-if [ ${#missing[@]} != 0 ]; then
-	if [ "$(id -u)" != 0 ] || ! command -v apt-get >/dev/null; then
-		echo "these tests need more packages; on Debian: apt-get install ${missing[*]}" >&2
-		exit 1
-	fi
-	echo "installing ${missing[*]} with apt-get"
-	apt-get -qq update
-	DEBIAN_FRONTEND=noninteractive apt-get -qq install -y --no-install-recommends "${missing[@]}" >/dev/null
+if [ ${#missing[@]} != 0 ] && ! apt_install "${missing[@]}"; then
+	echo "these tests need more packages; on Debian: apt-get install ${missing[*]}" >&2
+	exit 1
 fi
 
 exec hack/test.sh -count=1 -timeout=2h -run='^Test(Client|Manager|ServePythonClient)' "$@" "${modules[@]}"

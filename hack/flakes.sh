@@ -1,26 +1,31 @@
 #!/usr/bin/env bash
-# Finds flaky tests: hack/flakes.sh [COUNT [PACKAGE...]] runs each test COUNT
-# times (50) in random order with the race detector, once alone and once under
-# load on all cores. Fix the cause of each one that it finds.
+# Finds flaky tests: hack/flakes.sh [COUNT [FOLDER...]] runs the tests in each folder
+# COUNT times (50) in random order with the race detector, once alone and once under
+# load on all cores. By default, these are all that make test runs, which takes a
+# day on two cores. Fix the cause of each one that it finds.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
 count=${1:-50}
 [ $# -gt 0 ] && shift
-packages=("$@")
-if [ ${#packages[@]} = 0 ]; then
-	mapfile -t packages < <(go list ./... | grep -v -e /test/ -e /internal/cmd/)
+folders=("$@")
+if [ ${#folders[@]} = 0 ]; then
+	mapfile -t folders < <(for module in . hack/package test/lab test/docs test/e2e; do
+		go -C "$module" list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.Dir}}{{end}}' ./...
+	done)
 fi
-load=()
-relax() {
-	if [ ${#load[@]} -gt 0 ]; then
-		kill "${load[@]}"
+log=$(mktemp) load=() failed=()
+trap 'rm -f "$log"; [ ${#load[@]} = 0 ] || kill "${load[@]}"' EXIT
+
+# repeat FOLDER HOW [FLAG...]
+repeat() {
+	echo "== $1, $count times, $2"
+	if ! go -C "$1" test -vet=off -shuffle=on -count="$count" -timeout=24h "${@:3}" . >"$log" 2>&1; then
+		failed+=("$1, $2: $(sed -nE 's/^--- FAIL: ([^ ]+).*/\1/p' "$log" | sort | uniq -c | tr -s ' \n' ' ')")
+		grep -m5 -E -A12 '^\s*--- FAIL|^panic:|shuffle' "$log" || tail "$log"
 	fi
 }
-trap relax EXIT
 
-log=$(mktemp)
-failed=()
 for how in alone "under load"; do
 	if [ "$how" != alone ]; then
 		for _ in $(seq "$(nproc)"); do
@@ -28,17 +33,15 @@ for how in alone "under load"; do
 			load+=($!)
 		done
 	fi
-	for p in "${packages[@]}"; do
-		echo "== $p, $count times, $how"
-		if ! go test -race -shuffle=on -count="$count" -timeout=3h "$p" >"$log" 2>&1; then
-			failed+=("$p, $how: $(grep -oE '^--- FAIL: [^ ]+' "$log" | sort | uniq -c | tr -s ' \n' ' ')")
-			grep -E -A12 '^\s*--- FAIL|^panic:|shuffle' "$log" | head -60
+	for folder in "${folders[@]#"$PWD/"}"; do
+		repeat "$folder" "$how" -race -parallel=8
+		if grep -qx '//go:build !race' "$folder"/*_test.go; then
+			repeat "$folder" "$how, without the race detector" -parallel=8
 		fi
 	done
 done
-rm -f "$log"
 if [ ${#failed[@]} -gt 0 ]; then
 	printf 'fails sometimes: %s\n' "${failed[@]}"
 	exit 1
 fi
-echo "no test failed in $((2 * count)) runs of ${#packages[@]} packages"
+echo "no test failed in $((2 * count)) runs of ${#folders[@]} packages"

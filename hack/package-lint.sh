@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
 # Checks the packages: lintian on the .deb, rpm on the .rpm, links between the
 # documents, mandoc on the manual pages, and the completion in each shell.
-# Missing tools are installed if apt-get can be run as root; otherwise their
-# checks are skipped, which the last line reports.
+# Missing tools are installed if apt-get can be run as root.
 set -euo pipefail
 cd "$(dirname "$0")/.."
+source hack/tools.sh
 
 failed=0
 skipped=
@@ -14,15 +14,8 @@ fail() {
 }
 # has PROGRAM PACKAGE: whether the program is there, or could be installed.
 has() {
-	if ! command -v "$1" >/dev/null && [ "$(id -u)" = 0 ] && command -v apt-get >/dev/null; then
-		echo "installing $2 with apt-get, for $1"
-		if ! { apt-get -qq update && DEBIAN_FRONTEND=noninteractive apt-get -qq install -y --no-install-recommends "$2"; } >/dev/null; then
-			echo "apt-get could not install $2"
-		fi
-		hash -r
-	fi
-	if ! command -v "$1" >/dev/null; then
-		echo "skipped: $1, which is not installed (apt-get install $2)"
+	if ! have "$1" "$2"; then
+		skip "the packages cannot be checked with $1, which is not installed (apt-get install $2)"
 		skipped+=" $1"
 		return 1
 	fi

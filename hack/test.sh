@@ -4,6 +4,7 @@
 # modules that follow them. Arguments that begin with "-" go to go test.
 set -euo pipefail
 cd "$(dirname "$0")/.."
+source hack/tools.sh
 
 flags=() modules=()
 for a in "$@"; do
@@ -16,14 +17,7 @@ done
 # The race detector needs cgo, hence a C compiler, which a fresh machine lacks.
 compiler=$(CGO_ENABLED=1 go env CC)
 compiler=${compiler%% *}
-if ! command -v "$compiler" >/dev/null && [ "$(id -u)" = 0 ] && command -v apt-get >/dev/null; then
-	echo "the race detector needs a C compiler: installing gcc with apt-get"
-	if ! { apt-get -qq update && DEBIAN_FRONTEND=noninteractive apt-get -qq install -y --no-install-recommends gcc libc6-dev; } >/dev/null; then
-		echo "apt-get could not install gcc"
-	fi
-	hash -r
-fi
-if command -v "$compiler" >/dev/null; then
+if have "$compiler" gcc libc6-dev; then
 	export CGO_ENABLED=1
 	flags=(-race "${flags[@]}")
 else
@@ -31,12 +25,8 @@ else
 fi
 
 # The end-to-end tests also run the official Python client.
-if [[ " ${modules[*]} " == *" test/e2e "* ]] && ! /usr/bin/python3 -c 'import kubernetes.stream' 2>/dev/null &&
-	[ "$(id -u)" = 0 ] && command -v apt-get >/dev/null; then
-	echo "the Kubernetes client for Python is tested, too: installing python3-kubernetes with apt-get"
-	if ! { apt-get -qq update && DEBIAN_FRONTEND=noninteractive apt-get -qq install -y --no-install-recommends python3-kubernetes python3-websocket; } >/dev/null; then
-		echo "apt-get could not install python3-kubernetes"
-	fi
+if [[ " ${modules[*]} " == *" test/e2e "* ]] && ! /usr/bin/python3 -c 'import kubernetes.stream' 2>/dev/null; then
+	apt_install python3-kubernetes python3-websocket || echo "the Kubernetes client for Python is not installed: its test is skipped"
 fi
 
 mkdir -p bin
@@ -61,8 +51,13 @@ run_module() {
 	fi
 	# Most of what its tests do is wait, so that more of them can run than there are
 	# cores. Each package of the product is covered by its own tests.
-	gotest "${flags[@]}" -parallel=8 -cover ./... &&
-		gotest -run='AtScale$' "${flags[@]}" -race=false ./balancer
+	local rc=0
+	gotest "${flags[@]}" -parallel=8 -cover ./... || rc=1
+	if [ "${flags[0]:-}" = -race ]; then
+		# The race detector would distort what these measure, so they are built without it.
+		gotest -run='AtScale$|^TestAttack' "${flags[@]:1}" -parallel=8 ./balancer ./cli || rc=1
+	fi
+	return "$rc"
 }
 
 run() {

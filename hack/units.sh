@@ -3,19 +3,13 @@
 # promised, and that the template differs from the service in its paths alone.
 set -euo pipefail
 cd "$(dirname "$0")/.."
+source hack/tools.sh
 
 # 1.5 of 10, where 0 is the best: systemd-analyze security.
 threshold=15
 
-if ! command -v systemd-analyze >/dev/null && [ "$(id -u)" = 0 ] && command -v apt-get >/dev/null; then
-	echo "installing systemd with apt-get, for systemd-analyze"
-	if ! { apt-get -qq update && DEBIAN_FRONTEND=noninteractive apt-get -qq install -y --no-install-recommends systemd; } >/dev/null; then
-		echo "apt-get could not install systemd"
-	fi
-	hash -r
-fi
-if ! command -v systemd-analyze >/dev/null; then
-	echo "the units are not checked: systemd-analyze is not installed"
+if ! have systemd-analyze systemd; then
+	skip "the units cannot be checked without systemd-analyze"
 	exit
 fi
 

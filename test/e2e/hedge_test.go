@@ -12,8 +12,8 @@ import (
 	"github.com/kuberelay/kuberelay/test/lab"
 )
 
-// TestHedgedReads cuts one of three servers off the network, or freezes it, under 200
-// reads a second.
+// TestHedgedReads cuts one of three servers off the network, or freezes it, under a
+// steady load of reads.
 func TestHedgedReads(t *testing.T) {
 	limit := sized(2*time.Second, 250*time.Millisecond)
 	for name, fault := range map[string]struct{ begin, end func(*lab.Server) error }{
@@ -31,7 +31,7 @@ func TestHedgedReads(t *testing.T) {
 			)
 			tick := time.NewTicker(time.Second / time.Duration(loadRate))
 			defer tick.Stop()
-			for i := range int(loadTime(t).Seconds()) * loadRate {
+			for i := range max(10, int(loadTime(t).Seconds())) * loadRate {
 				<-tick.C
 				if i == loadRate { // one second of load
 					check(t, fault.begin(victim))

@@ -12,7 +12,7 @@ import (
 // a busy machine. See also [seedRuntime].
 func TestSeedsRepeat(t *testing.T) {
 	same, different := 0, 0
-	for seed := uint64(0); same == 0; seed++ {
+	for seed := uint64(0); same < 2; seed++ {
 		s := scenarioOf(seed)
 		if one, two := run(t, s, zap.NewNop(), nil), run(t, s, zap.NewNop(), nil); one.hash() == two.hash() {
 			same++

@@ -60,9 +60,9 @@ func run(m *testing.M) (code int, err error) {
 		err = boots(ctx, tree)
 	}
 	if err != nil {
-		if os.Getenv("KUBERELAY_SYSTEMD_OPTIONAL") != "" {
-			fmt.Println("skipped: hosts with systemd cannot run here:", err)
-			return 0, nil
+		if list := os.Getenv("KUBERELAY_SKIPPED"); list != "" { // see hack/tools.sh
+			before, _ := os.ReadFile(list) // there may be none
+			return 0, os.WriteFile(list, fmt.Appendln(before, "skipped: hosts with systemd cannot run here:", err), 0o600)
 		}
 		return 1, err
 	}

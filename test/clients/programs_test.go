@@ -21,6 +21,7 @@ var prebuilt = map[string]string{
 	"kustomize":                     "kustomize=5.8.1",
 	"prometheus":                    "prometheus=2.34.0", // Debian's has no kubernetes_sd_configs
 	"stern":                         "stern=1.34.0",
+	"terraform-provider-helm":       "terraform-provider-helm=3.1.2",
 	"terraform-provider-kubernetes": "terraform-provider-kubernetes=3.1.0",
 	"tofu":                          "opentofu=1.11.5",
 }

@@ -64,6 +64,9 @@ func (a *Answer[T]) Ask() (wait func() (value T, current bool)) {
 		case value := <-done:
 			return value, true
 		case <-timer.C:
+			if len(done) > 0 { // both, as the caller has waited for something else first
+				return <-done, true
+			}
 		}
 		a.overdue.Add(1)
 		a.Pulse.Within(0)

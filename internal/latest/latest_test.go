@@ -83,3 +83,18 @@ func TestManyAskAtOnce(t *testing.T) {
 	}
 	all.Wait()
 }
+
+// The status asks all its questions at once. One that hangs must not make the answers to
+// the others look old.
+func TestAnAnswerThatIsCollectedLateIsCurrent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := Answer[int]{Question: func() int { return 7 }}
+		for range 50 {
+			wait := a.Ask()
+			<-time.After(2 * Patience)
+			if got, current := wait(); got != 7 || !current {
+				t.Fatalf("got %d, current: %t", got, current)
+			}
+		}
+	})
+}

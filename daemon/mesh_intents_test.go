@@ -70,8 +70,8 @@ func (c *changing) restart() {
 		t.Fatal(err)
 	}
 	r.URL = "http://" + d.Addr("proxy").String()
-	if peers := d.Status().Peers; c.h.seed == "" && len(peers) > 0 {
-		c.h.seed = peers[0].Address
+	if cfg.Gossip.BindAddress != "" {
+		c.h.seedWith(r)
 	}
 }
 

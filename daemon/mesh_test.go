@@ -104,10 +104,20 @@ func (h *hosts) start(name string, clients ...string) *relay.Relay {
 		h.t.Fatal(err)
 	}
 	r.URL = "http://" + d.Addr("proxy").String()
-	if h.seed == "" {
-		h.seed = d.Status().Peers[0].Address
-	}
+	h.seedWith(r)
 	return r
+}
+
+// seedWith makes a host the seed, if it is the first. It has to wait: a status lacks the
+// parts that were too busy to answer in time.
+func (h *hosts) seedWith(r *relay.Relay) {
+	h.t.Helper()
+	h.eventually("the first host has an address", r, func(s admin.Status) bool {
+		if h.seed == "" && len(s.Peers) > 0 {
+			h.seed = s.Peers[0].Address
+		}
+		return h.seed != "" || s.GossipError != ""
+	})
 }
 
 func (h *hosts) stop(r *relay.Relay) {

@@ -34,6 +34,7 @@ var runtimeGlobalRand struct {
 // There is one processor, so others run only after a system call that takes long. Garbage
 // is collected between worlds alone.
 func seedRuntime(seed uint64) (done func()) {
+	runtime.GOMAXPROCS(1)
 	runtime.GC()
 	percent := debug.SetGCPercent(-1)
 	state := &runtimeGlobalRand.state

@@ -173,6 +173,9 @@ func (l *link) arrive(to int) {
 			l.reset(syscall.ECONNRESET)
 			return
 		}
+		if p.fate == lost && !l.net.rough.Load() {
+			p.fate = arrives // it was on its way when the faults ended
+		}
 		switch p.fate {
 		case cut:
 			f.received = append(f.received, p.bytes[:p.part]...)

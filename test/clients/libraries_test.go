@@ -33,6 +33,7 @@ func TestClientJavaScript(t *testing.T) {
 		} else {
 			r.write("relay.kubeconfig", strings.Replace(r.recipe("tokenFile: relay.token"), "tokenFile: relay.token", r.recipe("token-file:"), 1))
 		}
+		r.write("package.json", "{}") // or Node takes one from the folders above
 		r.write("main.mjs", r.recipe("import { KubeConfig")+read(t, "testdata/javascript/watch.js"))
 		r.checkWatcher("node main.mjs")
 	})

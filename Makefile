@@ -170,7 +170,7 @@ lab: ## Run etcd, three kube-apiservers and kwok until Ctrl-C.
 .PHONY: try
 try: ## Watch it outlive fake API servers; no cluster is needed.
 	@echo "building it (1 to 3 minutes the first time)"
-	@go run ./test/try $(ARGS)
+	@go build -ldflags=-w -o bin/try ./test/try && exec bin/try $(ARGS)
 
 .PHONY: dev
 dev: build ## Run it on the lab; every save rebuilds and restarts it.

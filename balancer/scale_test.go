@@ -1,7 +1,7 @@
 //go:build !race
 
 // These tests make millions of picks on one goroutine, for which the race detector
-// needs a minute. hack/test.sh runs them without it, by the end of their names.
+// needs a minute. hack/test.sh runs them without it.
 
 package balancer
 
@@ -12,10 +12,10 @@ import (
 	"time"
 )
 
-// TestNobodyMovesWhileNothingChangesAtScale checks the guarantee of sticky with as
+// TestNobodyMovesWhileNothingChanges checks the guarantee of sticky with as
 // many identities as a large site has: each stays on its member, and if a
 // member goes away, only its own identities move.
-func TestNobodyMovesWhileNothingChangesAtScale(t *testing.T) {
+func TestNobodyMovesWhileNothingChanges(t *testing.T) {
 	for _, n := range []int{20_000, 200_000} {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -69,10 +69,10 @@ func TestNobodyMovesWhileNothingChangesAtScale(t *testing.T) {
 	}
 }
 
-// TestInventedIdentitiesDoNotEvictOthersAtScale sends each request with another
+// TestInventedIdentitiesDoNotEvictOthers sends each request with another
 // credential. Memory is bounded, and all identities stay on their members,
 // whether they are remembered or not.
-func TestInventedIdentitiesDoNotEvictOthersAtScale(t *testing.T) {
+func TestInventedIdentitiesDoNotEvictOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newTestPool(PolicySticky, Ready, Ready, Ready)
 		honest, at := keys(10_000), map[string]string{}

@@ -5,14 +5,18 @@
 # day on two cores. Fix the cause of each one that it finds.
 set -euo pipefail
 cd "$(dirname "$0")/.."
+source hack/tools.sh
+
+have cc gcc libc6-dev || skip "the race detector needs a C compiler: install gcc"
 
 count=${1:-50}
 [ $# -gt 0 ] && shift
 folders=("$@")
 if [ ${#folders[@]} = 0 ]; then
-	mapfile -t folders < <(for module in . hack/package test/lab test/docs test/e2e; do
-		go -C "$module" list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.Dir}}{{end}}' ./...
+	all=$(for module in . hack/package test/lab test/docs test/e2e; do
+		go -C "$module" list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.Dir}}{{end}}' ./... || exit
 	done)
+	mapfile -t folders <<<"$all"
 fi
 log=$(mktemp) load=() failed=()
 trap 'rm -f "$log"; [ ${#load[@]} = 0 ] || kill "${load[@]}"' EXIT

@@ -6,7 +6,8 @@ cd "$(dirname "$0")/.."
 source hack/tools.sh
 
 browser=${CHROMIUM:-chromium}
-if ! have "$browser" chromium fonts-dejavu-core; then
+[ -n "${CHROMIUM:-}" ] || have chromium chromium fonts-dejavu-core || true
+if ! command -v "$browser" >/dev/null; then
 	skip "the status page cannot be tested without $browser (Debian: apt-get install chromium; or set CHROMIUM to another one's path)"
 	exit
 fi

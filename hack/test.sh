@@ -21,7 +21,7 @@ if have "$compiler" gcc libc6-dev; then
 	export CGO_ENABLED=1
 	flags=(-race "${flags[@]}")
 else
-	echo "no C compiler ($compiler): testing WITHOUT the race detector; install gcc to have it"
+	echo "skipped: the race detector, which needs a C compiler ($compiler): install gcc" | tee -a "${KUBERELAY_SKIPPED:-/dev/null}"
 fi
 
 # The end-to-end tests also run the official Python client.
@@ -37,6 +37,15 @@ export GORACE="atexit_sleep_ms=0 ${GORACE:-}"
 
 # make lint runs go vet.
 gotest() { go test -json -vet=off -timeout=30m "$@"; }
+
+# Tests whose measurements the race detector would distort have the constraint !race.
+run_without_race() {
+	local file rc=0
+	while read -r file; do
+		gotest "${flags[@]:1}" -parallel=8 -run="^($(sed -nE 's/^func (Test[^(]+).*/\1/p' "$file" | paste -sd'|' -))\$" "${file%/*}" || rc=1
+	done < <(grep -rlx --include='*_test.go' '//go:build !race' .)
+	return "$rc"
+}
 
 run_module() {
 	if [ ! -f "$1/go.mod" ]; then
@@ -54,8 +63,7 @@ run_module() {
 	local rc=0
 	gotest "${flags[@]}" -parallel=8 -cover ./... || rc=1
 	if [ "${flags[0]:-}" = -race ]; then
-		# The race detector would distort what these measure, so they are built without it.
-		gotest -run='AtScale$|^TestAttack' "${flags[@]:1}" -parallel=8 ./balancer ./cli || rc=1
+		run_without_race || rc=1
 	fi
 	return "$rc"
 }
@@ -64,6 +72,9 @@ run() {
 	local rc=0 m beside=
 	for m in "${modules[@]}"; do
 		if [ "$m" = test/e2e ] && [ "$m" != "${modules[*]: -1}" ]; then
+			# First what would take the cores from running tests, or be compiled by both.
+			go -C test/lab run ./cmd/lab build
+			[ "${flags[0]:-}" != -race ] || go build -race ./cli
 			(trap - INT && run_module "$m") &
 			beside=$!
 		else

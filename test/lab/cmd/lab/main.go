@@ -56,6 +56,9 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	case "":
 		opts.Log = stderr
 		return serve(ctx, opts, stdout)
+	case "build":
+		_, err := lab.Binaries(ctx, stderr)
+		return err
 	case "status":
 		status, err := client.Status(ctx)
 		if err != nil {
@@ -76,6 +79,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 func usage() string {
 	var b strings.Builder
 	b.WriteString("usage: lab [flags]          run a lab until Ctrl-C\n" +
+		"       lab build            only build its programs, if they are not cached\n" +
 		"       lab [flags] status   show its servers\n" +
 		"       lab [flags] log TEXT append a line to the pods' log\n" +
 		"       lab [flags] ACTION N do something to server N (0, 1, …) or to etcd:\n")

@@ -11,7 +11,7 @@ if [[ " $* " != *" -short "* ]]; then
 fi
 if [ $# = 0 ]; then
 	modules+=(test/e2e) # controller-runtime, and Python's WebSockets
-	export KUBERELAY_E2E_CHAOS=25s
+	export KUBERELAY_E2E_CLIENTS=1
 fi
 
 missing=()

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/http"
+	"os"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -41,7 +42,7 @@ func TestManagerKeepsItsLease(t *testing.T) {
 		r := frontAll(t)
 		manage(t, r, &rest.Config{Host: r.URL, QPS: -1})
 	})
-	if chaosTime(t) == 0 {
+	if chaosTime(t) == 0 && os.Getenv("KUBERELAY_E2E_CLIENTS") == "" {
 		return // make clients runs the rest
 	}
 	t.Run("serve", func(t *testing.T) {

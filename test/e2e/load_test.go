@@ -63,9 +63,9 @@ func (l *load) start(rate int, duration time.Duration) (wait func()) {
 }
 
 // startUntil sends rate requests a second until stop is closed: a request is
-// begun when it is due, however long others take.
+// begun when it is due, as far as [requests] allows.
 func (l *load) startUntil(rate int, stop <-chan struct{}) (wait func()) {
-	var requests sync.WaitGroup
+	requests := newRequests()
 	done := make(chan struct{})
 	go func() {
 		defer close(done)

@@ -195,7 +195,7 @@ func (r *mirror) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, 
 
 // change sets a new "wanted" value in one of the objects, at the reconcileRate.
 func (m *managed) change(ctx context.Context) {
-	var changes sync.WaitGroup
+	changes := newRequests()
 	defer changes.Wait()
 	tick := time.NewTicker(time.Second / time.Duration(reconcileRate))
 	defer tick.Stop()

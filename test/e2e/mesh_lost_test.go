@@ -19,13 +19,13 @@ type answers struct {
 	count map[string]int // by path and response, without the parts that differ per request
 }
 
-// ask sends 200 requests per second for objects that do not change, half of
+// ask sends a steady load of requests for objects that do not change, half of
 // them refused, until stop is closed.
 func (a *answers) ask(r *relay, stop <-chan struct{}) {
 	paths := []string{"/api/v1/namespaces/default", "/apis/apps/v1", "/version", "/api/v1/nodes", "/api/v1/persistentvolumes", "/metrics"}
-	tick := time.NewTicker(time.Second / 200)
+	tick := time.NewTicker(time.Second / sized[time.Duration](30, 200))
 	defer tick.Stop()
-	var requests sync.WaitGroup
+	requests := newRequests()
 	defer requests.Wait()
 	for i := 0; ; i++ {
 		select {
@@ -97,8 +97,8 @@ func TestMeshLost(t *testing.T) {
 			t.Errorf("%d times, with gossip lost, an answer that there is not with it: %.500s", times, answer)
 		}
 	}
-	if len(lost.count) != len(whole.count) || n < 1000 {
-		t.Errorf("%d answers of %d kinds, want at least 1000, of %d", n, len(lost.count), len(whole.count))
+	if least := sized(300, 1000); len(lost.count) != len(whole.count) || n < least {
+		t.Errorf("%d answers of %d kinds, want at least %d, of %d", n, len(lost.count), least, len(whole.count))
 	}
 	t.Logf("%d answers while gossip was lost and came back, of the same %d kinds", n, len(whole.count))
 }

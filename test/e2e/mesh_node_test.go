@@ -217,14 +217,14 @@ func (s meshStatus) revoked() (clients []string) {
 func (n *meshNode) awaitStatus(what string, within time.Duration, ok func(meshStatus) bool) time.Duration {
 	n.mesh.t.Helper()
 	start := time.Now()
-	tick := time.NewTicker(10 * time.Millisecond)
+	tick := time.NewTicker(pollEvery)
 	defer tick.Stop()
 	for {
 		s, err := n.look()
 		if err == nil && ok(s) {
 			return time.Since(start)
 		}
-		if time.Since(start) > within {
+		if time.Since(start) > within+sized(5*time.Second, 0) {
 			n.mesh.t.Fatalf("%s: %s: not within %v; status %+v, %v", nodeName(n.index), what, within, s, err)
 		}
 		<-tick.C

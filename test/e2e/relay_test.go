@@ -207,7 +207,7 @@ func (r *relay) upstreams() (map[string]upstream, error) {
 func (r *relay) await(what string, within time.Duration, ok func(map[string]upstream) bool) time.Duration {
 	r.t.Helper()
 	start := time.Now()
-	tick := time.NewTicker(20 * time.Millisecond)
+	tick := time.NewTicker(pollEvery)
 	defer tick.Stop()
 	for {
 		all, err := r.upstreams()

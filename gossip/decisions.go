@@ -46,7 +46,10 @@ func (m *Mesh) decide(i *Intent) (*wire.Decision, error) {
 	defer m.mu.Unlock()
 	i.At, i.By = now, m.name
 	if i.Kind != Grant {
-		i.Counter = m.known.replica.Counter() + 1
+		// A hybrid logical clock (Kulkarni et al., 2014): it outranks all that this node
+		// knows whatever the clocks say, and by the clock what was decided earlier beyond
+		// a partition.
+		i.Counter = max(m.known.replica.Counter()+1, uint64(max(0, now.UnixMilli())))
 	}
 	if !wire.ValidSequence(i.Counter) {
 		return nil, errors.New("gossip: a peer has sent a decision with the highest possible counter, so none can follow it: stop all nodes, remove their state files, and start them")

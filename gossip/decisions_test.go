@@ -32,7 +32,7 @@ func TestDecisionReachesAllNodesWithinASecond(t *testing.T) {
 			}
 		}
 		t.Logf("all four others got it after %v", time.Since(started))
-		if want.By != nodes[2].name || want.Counter != 1 || want.At.IsZero() || want.Reason == "" {
+		if want.By != nodes[2].name || want.Counter != uint64(want.At.UnixMilli()) || want.At.IsZero() || want.Reason == "" {
 			t.Errorf("the intent is %+v", want)
 		}
 		if got := nodes[2].gotIntents(); len(got) != 0 {
@@ -59,10 +59,9 @@ func TestLastDecisionWins(t *testing.T) {
 			return i
 		}
 		decide(nodes[0], true)
-		decide(nodes[1], false)
-		last := decide(nodes[2], true)
-		if last.Counter != 3 {
-			t.Errorf("the third decision has counter %d", last.Counter)
+		second := decide(nodes[1], false)
+		if third := decide(nodes[2], true); third.Counter <= second.Counter {
+			t.Errorf("the third decision has counter %d, the second %d", third.Counter, second.Counter)
 		}
 		decide(nodes[0], false)
 		if got := nodes[1].holding(); len(got) != 0 {
@@ -146,6 +145,7 @@ func TestDecisionsSurviveRestarts(t *testing.T) {
 
 		// All go. What one of them wrote down is there when they come back.
 		kept := again.Export()
+		kept[0].Counter += uint64(time.Hour.Milliseconds()) // as from a host whose clock is ahead
 		for _, n := range []*node{nodes[1], again} {
 			if err := n.Stop(); err != nil {
 				t.Fatal(err)

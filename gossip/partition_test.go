@@ -48,6 +48,26 @@ func TestPartitionHealsByItself(t *testing.T) {
 	})
 }
 
+func TestTheLaterDecisionWinsAfterAPartition(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		nodes := startMesh(t, 2)
+		revoke := func(n *node, on bool) {
+			if _, err := n.Intend(Intent{Kind: Revoke, Target: ClientID("alice"), On: on}); err != nil {
+				t.Fatal(err)
+			}
+			pass(time.Second)
+		}
+		lan.cut("all", nodes[:1], nodes[1:])
+		revoke(nodes[0], true)
+		revoke(nodes[0], false)
+		revoke(nodes[1], true) // this side has decided less often
+		lan.cut("", nodes[:1], nodes[1:])
+		within(t, 10*time.Second, "the revocation on both sides", func() bool {
+			return len(nodes[0].holding()) == 1 && len(nodes[1].holding()) == 1
+		})
+	})
+}
+
 func TestNodeWithoutSeedsIsFoundByItsPeers(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		forgets := func(_ *Config, o *Options) { o.Profile.ForgetAfter = time.Second }

@@ -20,6 +20,7 @@ type bars struct {
 	mu      sync.Mutex
 	since   map[bar]time.Duration // guarded by mu
 	touched map[string]bool       // guarded by mu; clients about whom anything was ever decided
+	foreign []bar                 // guarded by mu; lifted only at another relay, which may not have known of them
 }
 
 type bar struct {
@@ -42,15 +43,25 @@ func (b *bars) touch(client string) {
 	b.touched[client] = true
 }
 
-// lift ends a bar at all relays, which learn of it one after the other.
-func (b *bars) lift(client string, y why) {
+// lift ends a revocation at all relays, which learn of it one after the other.
+func (b *bars) lift(relay int, client string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for at := range b.since {
-		if at.client == client && at.why == y {
+		if at.client == client && at.why == revoked {
 			delete(b.since, at)
+			b.foreign = append(b.foreign, at)
 		}
 	}
+	b.foreign = slices.DeleteFunc(b.foreign, func(at bar) bool { return at == bar{relay, client, revoked} })
+}
+
+// disputed reports whether a client may or may not end up revoked: a lift yields to a
+// revocation that its relay did not know of, as docs/gossip.md says.
+func (b *bars) disputed(client string) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return slices.ContainsFunc(b.foreign, func(at bar) bool { return at.client == client })
 }
 
 // liftAt ends a bar at one relay.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/kuberelay/kuberelay/admin"
@@ -84,12 +85,17 @@ func (w *world) judgeDrain(customers []*customer) {
 // was decided at one of them holds at all.
 func (w *world) mustRefuse(r *relay, client string) bool {
 	for _, other := range w.relays {
-		if _, is := w.bars.of(other.n, client, revoked); is {
+		if _, is := w.bars.of(other.n, client, revoked); is || w.bars.disputed(client) && other.showsRevoked(client) {
 			return true
 		}
 	}
 	_, is := w.bars.barred(r.n, client, w.now())
 	return is
+}
+
+func (r *relay) showsRevoked(client string) bool {
+	d := r.running()
+	return d != nil && slices.ContainsFunc(d.Status().Clients, func(c admin.ClientStatus) bool { return c.Name == client && c.Revoked })
 }
 
 func (c *customer) judgeRecovery() {

@@ -105,7 +105,7 @@ func (s *decisions) drain(cluster, upstream string, on bool) (effect admin.Drain
 func hasOther(c *upstreams.Cluster, upstream string) bool {
 	status, _ := c.Status()()
 	return slices.ContainsFunc(status.Upstreams, func(u admin.UpstreamStatus) bool {
-		return u.ID != upstream && !u.Draining && u.State != "DOWN" && u.State != "MISCONFIGURED"
+		return u.ID != upstream && !u.Draining && u.State != "DOWN" && u.State != "MISCONFIGURED" && u.Breaker != "open"
 	})
 }
 

@@ -56,9 +56,15 @@ func (r *relay) judgeServers(s admin.Status) {
 }
 
 // judgeDrain drains an API server when all is quiet: it must not get another request of a
-// client.
+// client, unless it is the last resort.
 func (w *world) judgeDrain(customers []*customer) {
 	r := w.relays[0]
+	other := func(u admin.UpstreamStatus) bool {
+		return u.ID != w.servers[0].host.address.String() && u.Breaker != "open"
+	}
+	if d := r.running(); d == nil || !slices.ContainsFunc(d.Status().Clusters[0].Upstreams, other) {
+		return
+	}
 	var since time.Duration
 	r.order(func() {
 		for n := range w.servers { // an end of a drain may have come while no process was there

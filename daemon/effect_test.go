@@ -1,11 +1,14 @@
 package daemon_test
 
 import (
+	"path/filepath"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/relay"
 )
 
@@ -69,5 +72,24 @@ func TestOperatorsLearnWhatTheirDecisionsChange(t *testing.T) {
 		if lifted, err := control.Unrevoke(t.Context(), "alice"); err != nil || lifted != want {
 			t.Errorf("lifted %t, %v, want %t", lifted, err, want)
 		}
+	}
+}
+
+func TestADrainWarnsIfTheOtherServersBreakerIsOpen(t *testing.T) {
+	t.Parallel()
+	socket := filepath.Join(t.TempDir(), "c")
+	r := relay.Start(t, relay.Servers(t, 2), func(cfg *config.Configuration) {
+		cfg.Admin.ControlSocket, cfg.Clusters[0].Balancer.Breaker.OpenFor = socket, time.Minute
+	})
+	failing := r.Bound()
+	r.Servers[failing].Handle("GET "+relay.Pods, fakeapi.Text(503, "overloaded"))
+	r.Await("its breaker is open", func() bool {
+		r.Do("GET", relay.Pods, "")
+		return r.State(failing).Breaker == "open"
+	})
+	control := admin.NewClient(socket)
+	defer control.Close()
+	if got, err := control.Drain(t.Context(), "test", r.Servers[1-failing].Addr); err != nil || !got.StillUsed {
+		t.Errorf("%+v, %v: want to be told that the drained server is still used", got, err)
 	}
 }

@@ -6,8 +6,7 @@ cd "$(dirname "$0")/.."
 source hack/tools.sh
 
 browser=${CHROMIUM:-chromium}
-[ -n "${CHROMIUM:-}" ] || have chromium chromium fonts-dejavu-core || true
-if ! command -v "$browser" >/dev/null; then
+if ! command -v "$browser" >/dev/null && { [ -n "${CHROMIUM:-}" ] || ! apt_install chromium fonts-dejavu-core; }; then
 	skip "the status page cannot be tested without $browser (Debian: apt-get install chromium; or set CHROMIUM to another one's path)"
 	exit
 fi

@@ -41,11 +41,18 @@ clients:
   match: [{tokenSHA256: 2bd806c97f0e00af1a1fc3328fa763a9269723c8db8fac4f93af71db186d6e90}] # alice
   grants: [{cluster: prod, credential: broker, policy: p}]
   limits: {requestsPerSecond: 1000, burst: 1000}
+- name: mallory
+  match: [{tokenSHA256: c0a497761b175379ed63397cc980546559faa84ca9cbeede773117c31508b6ac}] # mallory
+  grants: [{cluster: prod, credential: broker, policy: p}]
+  limits: {requestsPerSecond: 0.001, burst: 1}
 listeners:
 - {name: team, address: "127.0.0.1:0", mode: shared, cluster: prod, identify: [bearer], tls: {certFile: DIR/tls.crt, keyFile: DIR/tls.key}}
 admin: {address: "127.0.0.1:0"}
-log: {format: json}
+audit: {file: DIR/audit.jsonl}
+log: {format: json, accessLog: true}
 `
+
+const attackedPod = "/api/v1/namespaces/a/pods/p"
 
 // target is a process under attack.
 type target struct {
@@ -169,26 +176,29 @@ func (a *target) peak() int {
 	return kB / 1024
 }
 
-// ask has alice make requests on new connections, and returns how long the
-// slowest took.
+// get makes a request with a token on a new connection, and returns the status code.
+func (a *target) get(token, path, agent string) (int, error) {
+	client := &http.Client{Timeout: deadline / 2, Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{RootCAs: a.roots, ServerName: "localhost"}}}
+	r, err := http.NewRequestWithContext(a.t.Context(), http.MethodGet, "https://"+a.listener+path, nil)
+	if err != nil {
+		return 0, err
+	}
+	r.Header = http.Header{"Authorization": {"Bearer " + token}, "User-Agent": {agent}}
+	answer, err := client.Do(r)
+	if err != nil {
+		return 0, err
+	}
+	return answer.StatusCode, answer.Body.Close()
+}
+
+// ask has alice make requests, and returns how long the slowest took.
 func (a *target) ask(n int) (slowest time.Duration) {
 	a.t.Helper()
-	client := &http.Client{Timeout: deadline / 2, Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{RootCAs: a.roots, ServerName: "localhost"}}}
 	for range n {
-		r, err := http.NewRequestWithContext(a.t.Context(), http.MethodGet, "https://"+a.listener+"/api/v1/namespaces/a/pods/p", nil)
-		if err != nil {
-			a.t.Fatal(err)
-		}
-		r.Header.Set("Authorization", "Bearer alice")
 		began := time.Now()
-		answer, err := client.Do(r)
-		if err != nil {
-			a.t.Errorf("an innocent client gets no answer: %v", err)
+		if code, err := a.get("alice", attackedPod, "innocent"); code != http.StatusOK {
+			a.t.Errorf("an innocent client gets %d, %v", code, err)
 			return time.Since(began)
-		}
-		answer.Body.Close()
-		if answer.StatusCode != http.StatusOK {
-			a.t.Errorf("an innocent client gets %s", answer.Status)
 		}
 		slowest = max(slowest, time.Since(began))
 	}
@@ -356,4 +366,64 @@ func TestAttackWithSilentConnections(t *testing.T) {
 	}
 	a.wantSome(`kuberelay_connections_refused_total{listener="team"`)
 	a.wantHealthy()
+}
+
+// TestAttackOnTheAuditLog has a client ignore its rate limit, with long requests.
+func TestAttackOnTheAuditLog(t *testing.T) {
+	t.Parallel()
+	a := attack(t, 2048)
+	const senders, each = 4, 75
+	long := strings.Repeat("x", 1<<10)
+	began := time.Now()
+	var refused atomic.Int64
+	var flood sync.WaitGroup
+	for range senders {
+		flood.Go(func() {
+			for range each {
+				if code, _ := a.get("mallory", attackedPod+"?"+long, long); code == http.StatusTooManyRequests {
+					refused.Add(1)
+				}
+			}
+		})
+	}
+	slowest := a.ask(10)
+	flood.Wait()
+	seconds := 2 + int(time.Since(began)/time.Second) // one may have begun before, and one ends later
+	a.wantSome(`kuberelay_denied_total{reason="limit"`)
+	a.wantHealthy()
+
+	record, err := os.ReadFile(filepath.Join(a.files, "audit.jsonl"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	events := strings.Count(string(record), `"code":429`)
+	t.Logf("%d refused requests: %d events, %d kB of audit log, %d MB; an innocent client waits %v at most", refused.Load(), events, len(record)>>10, a.peak(), slowest)
+	if refused.Load() != senders*each-1 || events == 0 || events > seconds {
+		t.Errorf("want all requests but one to be refused, and 1 to %d events", seconds)
+	}
+}
+
+// TestAttackOnTheAccessLog has a stranger send the longest path and user agent that
+// fit into a head, made of bytes that take six each in JSON.
+func TestAttackOnTheAccessLog(t *testing.T) {
+	t.Parallel()
+	a := attack(t, 2048)
+	const requests = 10
+	for range requests {
+		if code, err := a.get("stranger", "/flood"+strings.Repeat("%01", 10_000), strings.Repeat("\xff", 30_000)); code/100 != 4 {
+			t.Fatalf("a stranger gets %d, %v", code, err)
+		}
+	}
+	slowest := a.ask(10)
+	a.log.await(t, "/flood")
+	a.wantHealthy()
+
+	longest := 0
+	for line := range strings.Lines(a.log.String()) {
+		longest = max(longest, len(line))
+	}
+	t.Logf("%d requests of 60 kB: the longest line has %d bytes, %d MB; an innocent client waits %v at most", requests, longest, a.peak(), slowest)
+	if longest > 9<<10 {
+		t.Error("want no more than two fields of 4 KiB, and short ones")
+	}
 }

@@ -3,13 +3,14 @@ package logging
 import (
 	"fmt"
 	"slices"
-	"strings"
+	"strconv"
+	"unicode/utf8"
 
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 )
 
-// Bounds of a line, in bytes before it is encoded. Much of what is logged comes
+// Bounds of a line, in bytes after escaping. Much of what is logged comes
 // from clients and API servers.
 const (
 	maxField = 4 << 10
@@ -78,7 +79,7 @@ func cutField(f zapcore.Field) (short zapcore.Field, long bool) {
 		}
 	default: // a number, a time or a truth value
 	}
-	if len(text) <= limit {
+	if fits(text, limit) {
 		return f, false
 	}
 	return zap.String(f.Key, cut(text, limit)), true
@@ -114,16 +115,50 @@ func (e *shortTexts) AppendString(s string) {
 	if e.full {
 		return
 	}
-	if len(s) > e.room {
+	if !fits(s, e.room) {
 		s, e.full = cut(s, max(e.room, len(cutMark))), true
 	}
-	e.room -= len(s)
+	_, size := prefix(s, e.room)
+	e.room -= size
 	e.ArrayEncoder.AppendString(s)
 }
 
 func cut(s string, limit int) string {
-	if len(s) <= limit {
+	if fits(s, limit) {
 		return s
 	}
-	return strings.ToValidUTF8(s[:limit-len(cutMark)], "?") + cutMark
+	start, _ := prefix(s, limit-len(cutMark))
+	return start + cutMark
+}
+
+// longestEscape is the most that one byte becomes: a control character, or invalid UTF-8.
+const longestEscape = len(`\ufffd`)
+
+func fits(s string, limit int) bool {
+	if len(s) <= limit/longestEscape {
+		return true
+	}
+	start, _ := prefix(s, limit)
+	return len(start) == len(s)
+}
+
+// prefix returns as many characters of s as take at most limit bytes when they are
+// escaped for JSON or the console, and the most that they take.
+func prefix(s string, limit int) (start string, size int) {
+	for i, r := range s {
+		n := utf8.RuneLen(r)
+		switch {
+		case r == '"' || r == '\\' || r == '\n' || r == '\r' || r == '\t':
+			n = 2
+		case r == utf8.RuneError:
+			n = longestEscape
+		case !strconv.IsPrint(r):
+			n *= longestEscape
+		}
+		if size+n > limit {
+			return s[:i], size
+		}
+		size += n
+	}
+	return s, size
 }

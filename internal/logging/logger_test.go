@@ -176,3 +176,15 @@ func TestNoFieldIsLongerThanItsBound(t *testing.T) {
 		}
 	}
 }
+
+func TestEscapesCountTowardsTheBound(t *testing.T) {
+	for _, format := range []string{JSON, Console} {
+		for _, character := range []string{`"`, "\n", "\x01", "\x7f", "\xff", "\u0080", "\U000e0001"} {
+			text := strings.Repeat(character, maxField/len(character))
+			line := logged(t, "info", format, func(l *zap.Logger) { l.Info("m", zap.String("path", text)) })[0]
+			if len(line) > maxField+100 || len(line) < maxField/longestEscape {
+				t.Errorf("%s: a field of %q makes a line of %d bytes", format, character, len(line))
+			}
+		}
+	}
+}

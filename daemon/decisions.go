@@ -101,11 +101,11 @@ func (s *decisions) drain(cluster, upstream string, on bool) (effect admin.Drain
 	return effect, errors.Join(err, s.exchange())
 }
 
-// hasOther reports whether an upstream besides the given one is available.
+// hasOther reports whether an upstream besides the given one ranks above a drained one.
 func hasOther(c *upstreams.Cluster, upstream string) bool {
 	status, _ := c.Status()()
 	return slices.ContainsFunc(status.Upstreams, func(u admin.UpstreamStatus) bool {
-		return u.ID != upstream && !u.Draining && u.State != "DOWN" && u.State != "MISCONFIGURED" && u.Breaker != "open"
+		return u.ID != upstream && !u.Draining && !slices.Contains([]string{"DEGRADED", "DOWN", "MISCONFIGURED"}, u.State) && u.Breaker != "open"
 	})
 }
 

@@ -75,21 +75,34 @@ func TestOperatorsLearnWhatTheirDecisionsChange(t *testing.T) {
 	}
 }
 
-func TestADrainWarnsIfTheOtherServersBreakerIsOpen(t *testing.T) {
+func TestADrainWarnsIfTheOtherServerIsNoBetter(t *testing.T) {
 	t.Parallel()
-	socket := filepath.Join(t.TempDir(), "c")
-	r := relay.Start(t, relay.Servers(t, 2), func(cfg *config.Configuration) {
-		cfg.Admin.ControlSocket, cfg.Clusters[0].Balancer.Breaker.OpenFor = socket, time.Minute
-	})
-	failing := r.Bound()
-	r.Servers[failing].Handle("GET "+relay.Pods, fakeapi.Text(503, "overloaded"))
-	r.Await("its breaker is open", func() bool {
-		r.Do("GET", relay.Pods, "")
-		return r.State(failing).Breaker == "open"
-	})
-	control := admin.NewClient(socket)
-	defer control.Close()
-	if got, err := control.Drain(t.Context(), "test", r.Servers[1-failing].Addr); err != nil || !got.StillUsed {
-		t.Errorf("%+v, %v: want to be told that the drained server is still used", got, err)
+	for name, impair := range map[string]func(r *relay.Relay, server int){
+		"open breaker": func(r *relay.Relay, server int) {
+			r.Servers[server].Handle("GET "+relay.Pods, fakeapi.Text(503, "overloaded"))
+			r.Await("its breaker is open", func() bool {
+				r.Do("GET", relay.Pods, "")
+				return r.State(server).Breaker == "open"
+			})
+		},
+		"degraded": func(r *relay.Relay, server int) {
+			r.Servers[server].FailReadyz("etcd")
+			r.AwaitState(server, "DEGRADED")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			socket := filepath.Join(t.TempDir(), "c")
+			r := relay.Start(t, relay.Servers(t, 2), func(cfg *config.Configuration) {
+				cfg.Admin.ControlSocket, cfg.Clusters[0].Balancer.Breaker.OpenFor = socket, time.Minute
+			})
+			failing := r.Bound()
+			impair(r, failing)
+			control := admin.NewClient(socket)
+			defer control.Close()
+			if got, err := control.Drain(t.Context(), "test", r.Servers[1-failing].Addr); err != nil || !got.StillUsed {
+				t.Errorf("%+v, %v: want to be told that the drained server is still used", got, err)
+			}
+		})
 	}
 }

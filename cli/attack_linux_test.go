@@ -390,7 +390,7 @@ func TestAttackOnTheAuditLog(t *testing.T) {
 	flood.Wait()
 	seconds := 2 + int(time.Since(began)/time.Second) // one may have begun before, and one ends later
 	a.wantSome(`kuberelay_denied_total{reason="limit"`)
-	a.wantHealthy()
+	a.wantHealthy() // which takes longer than the second for which refusals are summed up
 
 	record, err := os.ReadFile(filepath.Join(a.files, "audit.jsonl"))
 	if err != nil {

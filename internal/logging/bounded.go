@@ -115,11 +115,11 @@ func (e *shortTexts) AppendString(s string) {
 	if e.full {
 		return
 	}
-	if !fits(s, e.room) {
+	if e.room <= 0 || !fits(s, e.room) {
 		s, e.full = cut(s, max(e.room, len(cutMark))), true
 	}
 	_, size := prefix(s, e.room)
-	e.room -= size
+	e.room -= size + len(`"",`)
 	e.ArrayEncoder.AppendString(s)
 }
 

@@ -188,3 +188,10 @@ func TestEscapesCountTowardsTheBound(t *testing.T) {
 		}
 	}
 }
+
+func TestAListOfEmptyTextsIsBounded(t *testing.T) {
+	line := logged(t, "info", JSON, func(l *zap.Logger) { l.Info("m", zap.Strings("groups", make([]string, 30_000))) })[0]
+	if len(line) > maxField+100 {
+		t.Errorf("the line has %d bytes", len(line))
+	}
+}

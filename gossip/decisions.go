@@ -45,7 +45,12 @@ func (m *Mesh) decide(i *Intent) (*wire.Decision, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	i.At, i.By = now, m.name
-	if i.Kind != Grant {
+	switch {
+	case i.Kind == Grant:
+	case !i.On:
+		// A withdrawal ends the decision that this node knows, and none that is newer.
+		i.Counter = m.known.replica.Decision(replica.TargetOf(encodeIntent(*i))).GetCounter() + 1
+	default:
 		// A hybrid logical clock (Kulkarni et al., 2014): it outranks all that this node
 		// knows whatever the clocks say, and by the clock what was decided earlier beyond
 		// a partition.

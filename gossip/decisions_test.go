@@ -76,8 +76,8 @@ func TestConcurrentDecisionsConverge(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		nodes := startMesh(t, 2)
 		lan.cut("all", nodes[:1], nodes[1:])
-		for i, n := range nodes {
-			if _, err := n.Intend(Intent{Kind: Drain, Target: upstreamA, On: i == 0}); err != nil {
+		for _, n := range nodes {
+			if _, err := n.Intend(Intent{Kind: Drain, Target: upstreamA, On: true, Reason: n.name}); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -4,8 +4,8 @@
 //
 // The map has facts and decisions. Facts, which are a node's observations of upstreams
 // and its particulars, have a single writer, and are ordered by that writer's (epoch,
-// sequence). Decisions, which operators make on any node, are ordered by a logical
-// counter and the node's name: the last one wins. Clocks of two hosts are never compared.
+// sequence). Decisions, which operators make on any node, are ordered by a hybrid
+// logical clock and the node's name; a withdrawal ranks just after what it withdraws.
 // Package replica merges them, and package wire encodes them.
 //
 // A node passes on once what is new to it, since memberlist sends a broadcast only from

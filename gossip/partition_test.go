@@ -48,7 +48,7 @@ func TestPartitionHealsByItself(t *testing.T) {
 	})
 }
 
-func TestTheLaterDecisionWinsAfterAPartition(t *testing.T) {
+func TestTheLaterRevocationWinsAfterAPartition(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		nodes := startMesh(t, 2)
 		revoke := func(n *node, on bool) {
@@ -66,6 +66,32 @@ func TestTheLaterDecisionWinsAfterAPartition(t *testing.T) {
 			return len(nodes[0].holding()) == 1 && len(nodes[1].holding()) == 1
 		})
 	})
+}
+
+// A lift can be sent long after it was decided, and by a node whose clock is ahead.
+func TestALiftEndsNoNewerRevocationThanItKnewOf(t *testing.T) {
+	for name, ahead := range map[string]time.Duration{"clocks agree": 0, "a clock was ahead": time.Hour} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, func(t *testing.T) {
+				nodes := startMesh(t, 2)
+				lan.cut("all", nodes[:1], nodes[1:])
+				first := Intent{Kind: Revoke, Target: ClientID("alice"), On: true, By: "third", Counter: uint64(time.Now().Add(ahead).UnixMilli())}
+				for i, on := range []bool{true, false} {
+					pass(time.Second)
+					if err := nodes[i].Import([]Intent{first}); err != nil {
+						t.Fatal(err)
+					}
+					if _, err := nodes[i].Intend(Intent{Kind: Revoke, Target: first.Target, On: on}); err != nil {
+						t.Fatal(err)
+					}
+				}
+				lan.cut("", nodes[:1], nodes[1:])
+				within(t, time.Minute, "the revocation on both sides", func() bool {
+					return len(nodes[0].holding()) == 1 && len(nodes[1].holding()) == 1
+				})
+			})
+		})
+	}
 }
 
 func TestNodeWithoutSeedsIsFoundByItsPeers(t *testing.T) {

@@ -50,13 +50,14 @@ func compareDecisions(a, b *wire.Decision) int {
 
 // step is how far a request for a grant has come: all decisions about one request have the
 // same counter. Its end outranks the grant, and that outranks all that waits for approvals,
-// no matter which node had heard of which.
+// no matter which node had heard of which. A revocation or drain outranks a withdrawal.
 func step(d *wire.Decision) int {
-	if d.GetKind() != wire.Decision_GRANT {
-		return 0
-	}
 	v, err := d.Verdict()
-	switch {
+	switch grant := d.GetKind() == wire.Decision_GRANT; {
+	case !grant && err == nil && v.GetOn():
+		return 1
+	case !grant:
+		return 0
 	case err != nil || !v.GetOn():
 		return math.MaxInt
 	case v.GetWantedMs() == 0:

@@ -78,7 +78,7 @@ func shown(r *relay.Relay, id string) admin.UpstreamStatus {
 // starts them again: each must be used again, and nothing may stand still. With
 // KUBERELAY_E2E_LONG it does so for some minutes, with pauses of up to 8 s.
 func TestServersComeBackUnderLoad(t *testing.T) {
-	t.Parallel()
+	// Not parallel: its load would starve the other tests.
 	rounds, pause := 3, time.Duration(0)
 	if os.Getenv("KUBERELAY_E2E_LONG") != "" {
 		rounds, pause = 30, 8*time.Second

@@ -122,7 +122,7 @@ func TestRightsForAnHour(t *testing.T) {
 
 // TestTheTimeOfAGrantIsOver: what was opened ends, also a tunnel, and what the client always may goes on.
 func TestTheTimeOfAGrantIsOver(t *testing.T) {
-	t.Parallel()
+	// Not parallel: it has to open its streams before the grant is over.
 	r := startRequesting(t)
 	watched := r.Servers[0].Watch(relay.Pods, nil)
 	before, lines := r.Relay.Watch(t.Context(), relay.Pods+"?watch=1", "Authorization", "Bearer "+relay.BobToken)

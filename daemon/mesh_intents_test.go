@@ -291,7 +291,7 @@ func TestDecisionsOfAHostThatHasYetToJoin(t *testing.T) {
 
 // TestSimultaneousDecisionsAgree: whichever wins, it does so everywhere.
 func TestSimultaneousDecisionsAgree(t *testing.T) {
-	t.Parallel()
+	// Not parallel: its load would starve the other tests.
 	h := newHosts(t, 1)
 	var clients []string
 	for i := range 60 {

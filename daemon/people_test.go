@@ -294,7 +294,7 @@ func tokenOf(issuer *fakeissuer.Issuer, subject, email string) string {
 }
 
 func TestMetricsAreTheSameForAnyNumberOfPeople(t *testing.T) {
-	t.Parallel()
+	// Not parallel: its load would starve the other tests.
 	r, issuer := startIssued(t)
 	series := func(people int) []string {
 		t.Helper()

@@ -146,7 +146,7 @@ func TestSharedReloadOfAClustersSettingsEndsNothing(t *testing.T) {
 // TestSharedRemovedServerEndsItsOwnStreams removes one of three servers: its watches
 // end at once, so that their clients begin new ones, and its tunnels after the grace time.
 func TestSharedRemovedServerEndsItsOwnStreams(t *testing.T) {
-	t.Parallel()
+	// Not parallel: it has to use the tunnel within the grace time.
 	r := startSpread(t, 3, func(_ *relay.Shared, cfg *config.Configuration) { cfg.Grace = 2 * time.Second })
 	r.Reload(func(cfg *config.Configuration) { cfg.Clusters[0].Servers = cfg.Clusters[0].Servers[:1] })
 	r.open[2].Watch.WantEnd()
@@ -175,7 +175,7 @@ func TestSharedServerOfAReplacedCluster(t *testing.T) {
 // TestSharedReloadsFailNoRequest has clients write without a pause while servers come
 // and go and everything else of the cluster changes.
 func TestSharedReloadsFailNoRequest(t *testing.T) {
-	t.Parallel()
+	// Not parallel: its load would starve the other tests.
 	r := relay.StartShared(t, 3)
 	const reloads = 50
 	var written atomic.Int64

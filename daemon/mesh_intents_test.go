@@ -450,7 +450,7 @@ func TestStoppingHostHearsOfRevocations(t *testing.T) {
 
 // TestTooManyDecisions: the operator is told that one holds here alone.
 func TestTooManyDecisions(t *testing.T) {
-	t.Parallel()
+	// Not parallel: its load would starve the other tests.
 	h := newHosts(t, 1)
 	var full []gossip.Intent
 	for i := range 4096 {

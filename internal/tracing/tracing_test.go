@@ -240,10 +240,11 @@ func TestStopEndsInTime(t *testing.T) {
 	defer silent.Close()
 	for _, tc := range []struct {
 		name, endpoint string
+		limit          time.Duration
 		sent           bool // as far as Stop knows: the log has it
 	}{
-		{"a collector that refuses connections", "http://" + refused.Addr().String(), true},
-		{"a collector that does not answer", "http://" + silent.Addr().String(), false},
+		{"a collector that refuses connections", "http://" + refused.Addr().String(), time.Minute, true},
+		{"a collector that does not answer", "http://" + silent.Addr().String(), 200 * time.Millisecond, false},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			on, logs := begin(t, tc.endpoint, nil)
@@ -252,7 +253,7 @@ func TestStopEndsInTime(t *testing.T) {
 				span.End()
 			}
 			begun := time.Now()
-			err := stop(t, on, 200*time.Millisecond)
+			err := stop(t, on, tc.limit)
 			if took := time.Since(begun); took > 5*time.Second {
 				t.Errorf("stopped after %v", took)
 			}

@@ -131,7 +131,11 @@ func TestOneListenerThatAnswersIsAPulse(t *testing.T) {
 		for _, name := range c.listeners {
 			s.status.Listeners = append(s.status.Listeners, admin.ListenerStatus{Name: name})
 		}
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		limit := time.Second
+		if c.want == "" {
+			limit = time.Minute // reached only on failure
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), limit)
 		err := pulse{s}.check(ctx)
 		cancel()
 		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {

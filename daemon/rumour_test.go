@@ -78,7 +78,7 @@ func TestOnePeersWordRefusesNoTraffic(t *testing.T) {
 // TestPeersUPEndsABackOffEarly: a server that came back is used as soon as a
 // peer has seen that, not when the next probe is due.
 func TestPeersUPEndsABackOffEarly(t *testing.T) {
-	t.Parallel()
+	// Not parallel: the probe has to come within half a back-off, a second at most.
 	h := newHosts(t, 2)
 	peer := h.peer("peer")
 	b := h.start("b", "alice")

@@ -45,7 +45,7 @@ func quickProbes(cfg *config.Configuration) {
 // TestSlowAPIServersStayInUse has all API servers take longer than their probes wait.
 // Clients get their answers late, and no errors.
 func TestSlowAPIServersStayInUse(t *testing.T) {
-	t.Parallel()
+	// Not parallel: probes have to connect within a second.
 	// On a busy machine, connecting may take longer than quickProbes waits, which is a
 	// reason for DOWN.
 	r := relay.Start(t, relay.Servers(t, 3), quickProbes, relay.NoticeHungServers)
@@ -93,7 +93,7 @@ func TestSlowAPIServersStayInUse(t *testing.T) {
 // TestAHungLastResortIsLeft has reads wait for the only API server that accepts
 // connections, until another one is back.
 func TestAHungLastResortIsLeft(t *testing.T) {
-	t.Parallel()
+	// Not parallel: probes have to pass within 250 ms.
 	r := relay.Start(t, relay.Servers(t, 2), quickProbes)
 	r.Handle("GET /api/v1/pods", fakeapi.Text(200, "fine"))
 	r.Servers[1].Down()

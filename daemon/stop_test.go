@@ -21,6 +21,7 @@ func TestStopLeavesNoConnection(t *testing.T) {
 	c := r.Dial(t)
 	c.Send("POST /api/v1/namespaces/x/pods/p/exec HTTP/1.1\r\nHost: evil.example.org\r\nContent-Length: 100\r\n\r\nhalf")
 	r.AwaitMetric("kuberelay_denied_total", "1")
+	r.AwaitInFlight(0) // only its connection is left for the short stop
 	ctx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
 	defer cancel()
 	if err := r.Daemon.Stop(ctx); err != nil {

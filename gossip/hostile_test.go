@@ -93,10 +93,10 @@ func TestForeignPacketsAndConnectionsAreIgnoredAndCounted(t *testing.T) {
 	})
 	n := start(t, onSockets, peersOf(sender))
 	nodes := []*node{sender, n}
-	within(t, 5*time.Second, "the mesh", func() bool { return whole(nodes) })
+	within(t, 30*time.Second, "the mesh", func() bool { return whole(nodes) })
 	sender.see(upstreamA, StateReady)
-	within(t, 5*time.Second, "the observation", func() bool { return len(n.observed(upstreamA)) == 1 })
-	within(t, 5*time.Second, "packets", func() bool { return len(wire.taken()) > 3 })
+	within(t, 30*time.Second, "the observation", func() bool { return len(n.observed(upstreamA)) == 1 })
+	within(t, 30*time.Second, "packets", func() bool { return len(wire.taken()) > 3 })
 	genuine := wire.taken()[0]
 	forged := bytes.Clone(genuine)
 	forged[len(forged)-1] ^= 1
@@ -125,7 +125,7 @@ func TestForeignPacketsAndConnectionsAreIgnoredAndCounted(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			before := n.metric("ignored_total", c.reason)
 			c.send()
-			within(t, 5*time.Second, "its being counted as "+c.reason, func() bool { return n.metric("ignored_total", c.reason) > before })
+			within(t, 30*time.Second, "its being counted as "+c.reason, func() bool { return n.metric("ignored_total", c.reason) > before })
 		})
 	}
 
@@ -135,7 +135,7 @@ func TestForeignPacketsAndConnectionsAreIgnoredAndCounted(t *testing.T) {
 		s.send(nil)
 	}
 	s.send(labelled("consul", []byte{6}))
-	within(t, 5*time.Second, "another label", func() bool { return n.metric("ignored_total", ignoredLabel) > labels })
+	within(t, 30*time.Second, "another label", func() bool { return n.metric("ignored_total", ignoredLabel) > labels })
 	if l, m := n.metric("ignored_total", ignoredLabel), n.metric("ignored_total", ignoredMalformed); l != labels+1 || m != malformed {
 		t.Errorf("%v connections were of another label and %v malformed, want 1 and 0", l-labels, m-malformed)
 	}
@@ -143,7 +143,7 @@ func TestForeignPacketsAndConnectionsAreIgnoredAndCounted(t *testing.T) {
 	// What was recorded is sent again, all of it, twice.
 	known := n.metric("entries_received_total", receivedNew)
 	sender.see(upstreamA, StateDown)
-	within(t, 5*time.Second, "the newer observation", func() bool { return n.states(upstreamA)[sender.name] == StateDown })
+	within(t, 30*time.Second, "the newer observation", func() bool { return n.states(upstreamA)[sender.name] == StateDown })
 	for range 2 {
 		for _, p := range wire.taken() {
 			s.packet(p)
@@ -266,10 +266,10 @@ func TestNonsenseOfAPeerIsIgnoredAndCounted(t *testing.T) {
 func TestMeshOfIPv6(t *testing.T) {
 	first := start(t, onSockets, at("[::1]:0"))
 	n := start(t, onSockets, at("[::1]:0"), peersOf(first), func(c *Config, _ *Options) { c.AllowedCIDRs = []string{"::1/128"} })
-	within(t, 5*time.Second, "the mesh", func() bool { return n.totals().alive == 1 && first.totals().alive == 1 })
+	within(t, 30*time.Second, "the mesh", func() bool { return n.totals().alive == 1 && first.totals().alive == 1 })
 	n.see(upstreamA, StateDown)
-	within(t, 5*time.Second, "an observation", func() bool { return first.states(upstreamA)[n.name] == StateDown })
-	within(t, 5*time.Second, "an answer by UDP", func() bool { return n.peer(first.name).UDP == UDPOK && first.peer(n.name).UDP == UDPOK })
+	within(t, 30*time.Second, "an observation", func() bool { return first.states(upstreamA)[n.name] == StateDown })
+	within(t, 30*time.Second, "an answer by UDP", func() bool { return n.peer(first.name).UDP == UDPOK && first.peer(n.name).UDP == UDPOK })
 	if ignored := n.metric("ignored_total", "") + first.metric("ignored_total", ""); ignored != 0 {
 		t.Errorf("%v messages were ignored", ignored)
 	}

@@ -94,29 +94,31 @@ func TestObservationsOfUnknownUpstreamsAreCountedAndPassedOn(t *testing.T) {
 }
 
 func TestMajority(t *testing.T) {
-	nodes := startMesh(t, 4)
-	mine := nodes[3]
-	for name, c := range map[string]struct {
-		said []State
-		want State
-	}{
-		"no peer has an observation":   {said: nil},
-		"one peer is enough":           {said: []State{StateDown}, want: StateDown},
-		"two peers disagree":           {said: []State{StateDown, StateReady}},
-		"two of three agree":           {said: []State{StateDown, StateReady, StateReady}, want: StateReady},
-		"undecided peers do not count": {said: []State{StateSuspect, StateSuspect, StateReady}, want: StateReady},
-		"three peers disagree":         {said: []State{StateDown, StateReady, StateDegraded}},
-	} {
-		id := ClientID(name)
-		mine.see(id, StateDown) // which does not count
-		for i, state := range c.said {
-			nodes[i].see(id, state)
+	simulate(t, func(t *testing.T) {
+		nodes := startMesh(t, 4)
+		mine := nodes[3]
+		for name, c := range map[string]struct {
+			said []State
+			want State
+		}{
+			"no peer has an observation":   {said: nil},
+			"one peer is enough":           {said: []State{StateDown}, want: StateDown},
+			"two peers disagree":           {said: []State{StateDown, StateReady}},
+			"two of three agree":           {said: []State{StateDown, StateReady, StateReady}, want: StateReady},
+			"undecided peers do not count": {said: []State{StateSuspect, StateSuspect, StateReady}, want: StateReady},
+			"three peers disagree":         {said: []State{StateDown, StateReady, StateDegraded}},
+		} {
+			id := ClientID(name)
+			mine.see(id, StateDown) // which does not count
+			for i, state := range c.said {
+				nodes[i].see(id, state)
+			}
+			within(t, 3*time.Second, "all observations", func() bool { return len(mine.observed(id)) == len(c.said)+1 })
+			if state, ok := mine.Majority(id); state != c.want || ok != (c.want != "") {
+				t.Errorf("%s: got %q, %v; want %q", name, state, ok, c.want)
+			}
 		}
-		within(t, 3*time.Second, "all observations", func() bool { return len(mine.observed(id)) == len(c.said)+1 })
-		if state, ok := mine.Majority(id); state != c.want || ok != (c.want != "") {
-			t.Errorf("%s: got %q, %v; want %q", name, state, ok, c.want)
-		}
-	}
+	})
 }
 
 func TestNodeThatAloneSeesAnUpstreamDownIsIsolated(t *testing.T) {

@@ -1,6 +1,7 @@
 package health
 
 import (
+	"bufio"
 	"context"
 	"io"
 	"net"
@@ -131,20 +132,22 @@ func TestAnEgressProxyIsNotTheServer(t *testing.T) {
 		"the server hangs":             {true, Timeout, "accepts TCP, but the TLS handshake does not end in time: the process may hang"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			proxy := listen(t, func(c net.Conn) {
-				if test.connects {
-					io.ReadFull(c, make([]byte, len("CONNECT ")))
-					io.WriteString(c, "HTTP/1.1 200 Connected\r\n\r\n")
+			synctest.Test(t, func(t *testing.T) {
+				proxy := pipes(func(c net.Conn) {
+					if test.connects {
+						http.ReadRequest(bufio.NewReader(c))
+						io.WriteString(c, "HTTP/1.1 200 Connected\r\n\r\n")
+					}
+					io.Copy(io.Discard, c)
+				})
+				p := prober(t, HTTPProberOptions{Dial: proxy, Proxy: http.ProxyURL(&url.URL{Scheme: "http", Host: "192.0.2.2:3128"})})
+				ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
+				defer cancel()
+				got := p.Probe(ctx, Target{ID: "a", URL: &url.URL{Scheme: "https", Host: "192.0.2.1:6443"}}, "/readyz", true)
+				if got.Kind != test.kind || got.Reason("/readyz") != test.reason {
+					t.Errorf("got %s (%s), want %s (%s)", got.Kind, got.Reason("/readyz"), test.kind, test.reason)
 				}
-				io.Copy(io.Discard, c)
 			})
-			p := prober(t, HTTPProberOptions{Proxy: http.ProxyURL(&url.URL{Scheme: "http", Host: proxy.Addr().String()})})
-			ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
-			defer cancel()
-			got := p.Probe(ctx, Target{ID: "a", URL: &url.URL{Scheme: "https", Host: "192.0.2.1:6443"}}, "/readyz", true)
-			if got.Kind != test.kind || got.Reason("/readyz") != test.reason {
-				t.Errorf("got %s (%s), want %s (%s)", got.Kind, got.Reason("/readyz"), test.kind, test.reason)
-			}
 		})
 	}
 }

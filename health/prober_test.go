@@ -16,6 +16,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
@@ -299,22 +300,50 @@ func listen(t *testing.T, f func(net.Conn)) net.Listener {
 	return l
 }
 
+// pipes returns a Dial whose connections f serves without sockets, for virtual time.
+func pipes(f func(net.Conn)) func(context.Context, string, string) (net.Conn, error) {
+	return func(context.Context, string, string) (net.Conn, error) {
+		client, server := net.Pipe()
+		go func() {
+			defer server.Close()
+			f(server)
+		}()
+		return client, nil
+	}
+}
+
+var pipedTarget = Target{ID: "a", URL: &url.URL{Scheme: "http", Host: "127.0.0.1:6443"}}
+
+// piped is [pipes] for a handler that gets one request on each connection.
+func piped(h http.HandlerFunc) func(context.Context, string, string) (net.Conn, error) {
+	return pipes(func(c net.Conn) {
+		if r, err := http.ReadRequest(bufio.NewReader(c)); err == nil {
+			w := httptest.NewRecorder()
+			w.Header().Set("Connection", "close")
+			h(w, r)
+			w.Result().Write(c)
+		}
+	})
+}
+
 func TestADialEndsWithItsProbe(t *testing.T) {
-	ended := make(chan error, 1)
-	p := prober(t, HTTPProberOptions{Dial: func(ctx context.Context, _, _ string) (net.Conn, error) {
-		<-ctx.Done()
-		ended <- ctx.Err()
-		return nil, ctx.Err()
-	}})
-	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
-	defer cancel()
-	got := p.Probe(ctx, Target{ID: "a", URL: &url.URL{Scheme: "https", Host: "192.0.2.1:6443"}}, "/readyz", true)
-	if got.Kind != ConnectTimeout || got.Err.Error() != "no TCP connection in time" {
-		t.Errorf("got %s (%v)", got.Kind, got.Err)
-	}
-	if err := <-ended; !errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("the dial's context ended with %v", err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		ended := make(chan error, 1)
+		p := prober(t, HTTPProberOptions{Dial: func(ctx context.Context, _, _ string) (net.Conn, error) {
+			<-ctx.Done()
+			ended <- ctx.Err()
+			return nil, ctx.Err()
+		}})
+		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+		defer cancel()
+		got := p.Probe(ctx, Target{ID: "a", URL: &url.URL{Scheme: "https", Host: "192.0.2.1:6443"}}, "/readyz", true)
+		if got.Kind != ConnectTimeout || got.Err.Error() != "no TCP connection in time" {
+			t.Errorf("got %s (%v)", got.Kind, got.Err)
+		}
+		if err := <-ended; !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("the dial's context ended with %v", err)
+		}
+	})
 }
 
 func TestConnectionsAreKeptUnlessFreshOrReconfigured(t *testing.T) {
@@ -354,7 +383,7 @@ func TestConnectionsAreKeptUnlessFreshOrReconfigured(t *testing.T) {
 
 func TestAProbeIsSentWithoutACredentialIfNoneCanBeObtained(t *testing.T) {
 	noPlugin := errors.New("exec plugin not found")
-	s := serve(t, nil, func(w http.ResponseWriter, r *http.Request) {
+	dial := piped(func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("Authorization") == "" {
 			w.WriteHeader(http.StatusUnauthorized)
 		}
@@ -374,21 +403,23 @@ func TestAProbeIsSentWithoutACredentialIfNoneCanBeObtained(t *testing.T) {
 		}, context.DeadlineExceeded},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-			defer cancel()
-			got := prober(t, HTTPProberOptions{Authorize: test.authorize}).Probe(ctx, s.target(t, ""), "/readyz", false)
-			if got.Kind != Pass || got.Code != 401 {
-				t.Errorf("got %s, %d; want a pass by 401", got.Kind, got.Code)
-			}
-			if !errors.Is(got.CredentialErr, test.want) {
-				t.Errorf("credential error %v, want %v", got.CredentialErr, test.want)
-			}
+			synctest.Test(t, func(t *testing.T) {
+				ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+				defer cancel()
+				got := prober(t, HTTPProberOptions{Dial: dial, Authorize: test.authorize}).Probe(ctx, pipedTarget, "/readyz", false)
+				if got.Kind != Pass || got.Code != 401 {
+					t.Errorf("got %s, %d; want a pass by 401", got.Kind, got.Code)
+				}
+				if !errors.Is(got.CredentialErr, test.want) {
+					t.Errorf("credential error %v, want %v", got.CredentialErr, test.want)
+				}
+			})
 		})
 	}
 }
 
 func TestAfterA401AProbeRetriesWithANewerCredential(t *testing.T) {
-	s := serve(t, nil, func(w http.ResponseWriter, r *http.Request) {
+	dial := piped(func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("Authorization") != "Bearer new" || r.Header.Get("Impersonate-User") != "" {
 			w.WriteHeader(http.StatusUnauthorized)
 		}
@@ -413,12 +444,14 @@ func TestAfterA401AProbeRetriesWithANewerCredential(t *testing.T) {
 		{"it takes too long", func(ctx context.Context, _ Target, _ http.Header) error { <-ctx.Done(); return ctx.Err() }, Pass, false},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-			defer cancel()
-			got := prober(t, HTTPProberOptions{Authorize: old, Reauthorize: test.newer}).Probe(ctx, s.target(t, ""), "/readyz", false)
-			if got.Kind != test.kind || (got.CredentialErr == nil) != test.credOK {
-				t.Errorf("got %s (credential error %v), want %s", got.Kind, got.CredentialErr, test.kind)
-			}
+			synctest.Test(t, func(t *testing.T) {
+				ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+				defer cancel()
+				got := prober(t, HTTPProberOptions{Dial: dial, Authorize: old, Reauthorize: test.newer}).Probe(ctx, pipedTarget, "/readyz", false)
+				if got.Kind != test.kind || (got.CredentialErr == nil) != test.credOK {
+					t.Errorf("got %s (credential error %v), want %s", got.Kind, got.CredentialErr, test.kind)
+				}
+			})
 		})
 	}
 }

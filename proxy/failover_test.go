@@ -89,7 +89,7 @@ func TestSurvivorIsAskedWithinMilliseconds(t *testing.T) {
 // TestHungServer freezes the server that many reads wait for: each gets its
 // answer from another, and creates end as "may have been processed".
 func TestHungServer(t *testing.T) {
-	t.Parallel()
+	// Not parallel: the other servers have to answer their probes within a second.
 	for name, fault := range map[string]fakeapi.Fault{"frozen": fakeapi.Freeze, "one-way loss": fakeapi.Mute} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -15,7 +15,6 @@ func TestGossipBeforeTheProcessRuns(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer peer.Close()
-	d := &doctor{options: Options{Timeout: patience}, now: time.Now}
 	for name, tc := range map[string]struct {
 		bind  string
 		peers []string
@@ -27,6 +26,10 @@ func TestGossipBeforeTheProcessRuns(t *testing.T) {
 		"what only gossip can look up is left": {"", []string{"_gossip._tcp.example.org", "exec:peers"}, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
+			d := &doctor{options: Options{Timeout: plenty}, now: time.Now}
+			if strings.HasPrefix(tc.want, "warning dns") { // there may be no name server to answer
+				d.options.Timeout = patience
+			}
 			found := checked(t, d.gossip(t.Context(), tc.bind, tc.peers))
 			if diff := cmp.Diff(tc.want, short(found, peer.Addr().String(), "P")); diff != "" {
 				t.Error(diff)

@@ -283,7 +283,9 @@ func TestARetiredListenerLosesNoRequest(t *testing.T) {
 	}()
 	<-arrived
 	f.Drain()
-	f.Retire(f.ctx, &f.work, 500*time.Millisecond)
+	ctx, cancel := context.WithCancel(f.ctx)
+	defer cancel()
+	f.Retire(ctx, &f.work, time.Minute)
 	if _, err := net.Dial("tcp", f.Addr().String()); err == nil {
 		t.Error("a retired listener accepts connections")
 	}
@@ -291,6 +293,12 @@ func TestARetiredListenerLosesNoRequest(t *testing.T) {
 	if body := <-got; body != "answered" {
 		t.Errorf("the request got %q", body)
 	}
+}
+
+func TestARetiredListenerIsRemovedAfterItsGraceTime(t *testing.T) {
+	f := start(t, listener("127.0.0.1:0", config.Shared))
+	f.Drain()
+	f.Retire(f.ctx, &f.work, time.Millisecond)
 	f.work.Wait()
 	if !f.wasCalled("drain") || !f.wasCalled("remove") {
 		t.Errorf("hooks %v", f.called)

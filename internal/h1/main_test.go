@@ -116,6 +116,21 @@ func rawServer(t testing.TB, handle func(n int, c *rawConn)) h1.Options {
 	return h1.Options{Address: l.Addr().String(), TLS: trust(certs.Certificate())}
 }
 
+// pipeServer is a [rawServer] without sockets and TLS, for virtual time.
+func pipeServer(t testing.TB, handle func(c *rawConn)) h1.Options {
+	var wg sync.WaitGroup
+	t.Cleanup(wg.Wait)
+	return h1.Options{Address: "x:1", Dial: func(context.Context, string, string) (net.Conn, error) {
+		client, c := net.Pipe()
+		wg.Go(func() {
+			defer func() { _ = c.Close() }()
+			_ = c.SetDeadline(time.Now().Add(patience))
+			handle(&rawConn{Conn: c, in: bufio.NewReader(c)})
+		})
+		return client, nil
+	}}
+}
+
 // rawConn is a server's side of a connection.
 type rawConn struct {
 	net.Conn

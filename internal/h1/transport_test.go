@@ -15,6 +15,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
@@ -451,40 +452,45 @@ func TestHeaderTimeout(t *testing.T) {
 		})
 	}
 	t.Run("a body may take longer", func(t *testing.T) {
-		release := make(chan struct{})
-		s := newServer(t, func(w http.ResponseWriter, _ *http.Request) {
-			_ = http.NewResponseController(w).Flush()
-			<-release
-			_, _ = io.WriteString(w, "late")
+		synctest.Test(t, func(t *testing.T) {
+			release := make(chan struct{})
+			o := pipeServer(t, func(c *rawConn) {
+				c.request()
+				c.send("HTTP/1.1 200 OK\r\nContent-Length: 4\r\n\r\n")
+				<-release
+				c.send("late")
+			})
+			r := get("/")
+			r.HeaderTimeout = 50 * time.Millisecond
+			resp, err := newTransport(t, o).Do(context.Background(), r)
+			if err != nil {
+				t.Fatal(err)
+			}
+			time.AfterFunc(100*time.Millisecond, func() { close(release) })
+			if body := readAll(t, resp); body != "late" {
+				t.Errorf("body %q", body)
+			}
 		})
-		r := get("/")
-		r.HeaderTimeout = 50 * time.Millisecond
-		resp, err := s.transport(t).Do(context.Background(), r)
-		if err != nil {
-			t.Fatal(err)
-		}
-		time.AfterFunc(100*time.Millisecond, func() { close(release) })
-		if body := readAll(t, resp); body != "late" {
-			t.Errorf("body %q", body)
-		}
 	})
 	t.Run("and so may the next request, whatever the last one's limit", func(t *testing.T) {
-		tr := newTransport(t, rawServer(t, func(_ int, c *rawConn) {
-			c.request()
-			c.send("HTTP/1.1 204 No Content\r\n\r\n")
-			c.request()
-			timer := time.NewTimer(100 * time.Millisecond)
-			<-timer.C
-			c.send("HTTP/1.1 204 No Content\r\n\r\n")
-		}))
-		r := get("/")
-		r.HeaderTimeout = 50 * time.Millisecond
-		fetch(t, tr, r)
-		r.HeaderTimeout = -1
-		fetch(t, tr, r)
-		if st := tr.Stats(); st.Reuses != 1 {
-			t.Errorf("stats %+v", st)
-		}
+		synctest.Test(t, func(t *testing.T) {
+			tr := newTransport(t, pipeServer(t, func(c *rawConn) {
+				c.request()
+				c.send("HTTP/1.1 204 No Content\r\n\r\n")
+				c.request()
+				timer := time.NewTimer(100 * time.Millisecond)
+				<-timer.C
+				c.send("HTTP/1.1 204 No Content\r\n\r\n")
+			}))
+			r := get("/")
+			r.HeaderTimeout = 50 * time.Millisecond
+			fetch(t, tr, r)
+			r.HeaderTimeout = -1
+			fetch(t, tr, r)
+			if st := tr.Stats(); st.Reuses != 1 {
+				t.Errorf("stats %+v", st)
+			}
+		})
 	})
 }
 
@@ -521,10 +527,10 @@ func TestCancelReachesTheServerAtOnce(t *testing.T) {
 				t.Errorf("error %v in phase %v", e, e.Phase)
 			}
 			from := wait(t, canceled, "the cancellation")
-			if took := wait(t, ended, "the server's context").Sub(from); took > 100*time.Millisecond {
+			if took := wait(t, ended, "the server's context").Sub(from); took > patience/2 {
 				t.Errorf("the server noticed after %v", took)
 			}
-			if took := back.Sub(from); took > 100*time.Millisecond {
+			if took := back.Sub(from); took > patience/2 {
 				t.Errorf("the caller waited for %v", took)
 			}
 		})

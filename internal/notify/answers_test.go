@@ -81,7 +81,11 @@ func TestAnswersFailsForAnythingElse(t *testing.T) {
 		{"it hangs up", listen(func(c net.Conn) { c.Close() }), "reset|EOF"},
 		{"it is no HTTP", listen(func(c net.Conn) { c.Write([]byte("220 smtp.example.org")); c.(*net.TCPConn).CloseWrite() }), "not HTTP"},
 	} {
-		ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
+		timeout := time.Minute
+		if c.address == silent.Addr() { // only this one is to run out of time
+			timeout = 200 * time.Millisecond
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), timeout)
 		err := Answers(ctx, c.address)
 		cancel()
 		if err == nil || !regexp.MustCompile(c.want).MatchString(err.Error()) {

@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -10,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
@@ -25,6 +27,17 @@ func withToken(next http.Handler) http.Handler {
 		next.ServeHTTP(w, r)
 	})
 }
+
+// paced makes each request take 20 ms of virtual time, however busy the machine is.
+type paced struct{ net.Conn }
+
+func (p paced) Write(b []byte) (int, error) {
+	time.Sleep(20 * time.Millisecond)
+	return p.Conn.Write(b)
+}
+
+// SetDeadline keeps virtual times from the real socket.
+func (paced) SetDeadline(time.Time) error { return nil }
 
 func TestTheLoadGeneratorChecksAnswers(t *testing.T) {
 	for name, tc := range map[string]struct {
@@ -51,8 +64,12 @@ func TestTheLoadGeneratorChecksAnswers(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer func() { _ = c.conn.Close() }()
-			now := time.Now()
-			c.work(now, now.Add(50*time.Millisecond))
+			_ = c.conn.SetDeadline(time.Now().Add(time.Minute))
+			c.conn = paced{c.conn}
+			synctest.Test(t, func(*testing.T) {
+				now := time.Now()
+				c.work(now, now.Add(50*time.Millisecond))
+			})
 			l := sum([]*client{c}, 50*time.Millisecond)
 			if tc.wrong == "" && (l.Errors != 0 || l.Requests < 2 || l.P50 <= 0 || l.P99 < l.P50 || l.Max < l.P99) {
 				t.Errorf("load %+v", l)

@@ -288,7 +288,11 @@ func TestHandshakesThatFail(t *testing.T) {
 			t.Fatalf("%s: TCP does not connect: %v", name, err)
 		}
 		secure := tls.Client(raw, clientTLS(s))
-		if err := secure.SetDeadline(time.Now().Add(100 * time.Millisecond)); err != nil && c.fault != ResetOnAccept {
+		limit := 100 * time.Millisecond
+		if c.fault == ResetOnAccept {
+			limit = time.Minute // reached only on failure
+		}
+		if err := secure.SetDeadline(time.Now().Add(limit)); err != nil && c.fault != ResetOnAccept {
 			t.Fatal(err)
 		}
 		if err := secure.Handshake(); err == nil || !c.check(err) {

@@ -97,7 +97,8 @@ func (c *chaosClient) send(ctx context.Context, method, path string, body []byte
 	c.sign(req.Header)
 	if body != nil {
 		req.Header.Set("Content-Type", "application/json")
-		req.Body = &pieces{ctx: ctx, rest: body, slow: rand.N(2) == 0}
+		slow := []time.Duration{0, 2 * time.Second}[rand.N(2)]
+		req.Body = &pieces{ctx: ctx, rest: body, slowUntil: time.Now().Add(slow)}
 		if req.ContentLength = int64(len(body)); rand.N(2) == 0 {
 			req.ContentLength = -1 // chunked
 		}

@@ -99,14 +99,16 @@ func (w *wire) close() {
 type pieces struct {
 	ctx  context.Context
 	rest []byte
-	slow bool
+	// slowUntil ends the pauses. On a busy machine hundreds of them would add up to more
+	// than the 30 s for which kuberelay reads on after an early response.
+	slowUntil time.Time
 }
 
 func (p *pieces) Read(b []byte) (int, error) {
 	if len(p.rest) == 0 {
 		return 0, io.EOF
 	}
-	if p.slow {
+	if time.Now().Before(p.slowUntil) {
 		pause(p.ctx, rand.N(4*time.Millisecond))
 	}
 	n := copy(b[:min(len(b), 1+rand.N(64<<10))], p.rest)

@@ -118,3 +118,23 @@ func TestInventedIdentitiesDoNotEvictOthers(t *testing.T) {
 		}
 	})
 }
+
+// TestIdleIdentitiesAreForgotten checks that their memory is freed while others
+// are in use.
+func TestIdleIdentitiesAreForgotten(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newTestPool(PolicySticky, Ready, Ready, Ready)
+		for _, key := range keys(100_000) {
+			ask(p, Request{Key: key})
+		}
+		full := p.bindings.size()
+		stays := ask(p, Request{Key: "stays"})
+		for range 2 * bindingShards {
+			pass(bindingSweep + time.Second)
+			equal(t, "the one that stays", ask(p, Request{Key: "stays"}), stays)
+		}
+		if size := p.bindings.size(); size > 8<<10 || full < 1<<20 {
+			t.Errorf("bindings took %d bytes, and take %d for one identity", full, size)
+		}
+	})
+}

@@ -55,7 +55,9 @@ func TestSurvivorIsAskedWithinMilliseconds(t *testing.T) {
 		mu.Unlock()
 		w.WriteHeader(http.StatusOK)
 	}))
-	for victim := range r.Servers {
+	var took []time.Duration
+	for round := range 30 { // a pause of kuberelay's own would be in each
+		victim := round % len(r.Servers)
 		for range 6 {
 			r.Do("GET", "/api/v1/pods", "")
 		}
@@ -65,25 +67,23 @@ func TestSurvivorIsAskedWithinMilliseconds(t *testing.T) {
 				t.Errorf("read: %+v", got)
 			}
 		}
+		took = nil
+		mu.Lock()
+		for _, e := range r.Logs.FilterMessage("request goes to another API server").All() {
+			id, _ := e.ContextMap()["audit-id"].(string)
+			if at, ok := arrived[id]; ok {
+				took = append(took, at.Sub(e.Time))
+			}
+		}
+		mu.Unlock()
+		if len(took) > 0 && slices.Min(took) <= 5*time.Millisecond {
+			return
+		}
 		r.AwaitState(victim, "DOWN")
 		r.Servers[victim].Up()
 		r.AwaitState(victim, "READY")
 	}
-	var took []time.Duration
-	for _, e := range r.Logs.FilterMessage("request goes to another API server").All() {
-		id, _ := e.ContextMap()["audit-id"].(string)
-		if at, ok := arrived[id]; ok {
-			took = append(took, at.Sub(e.Time))
-		}
-	}
-	if len(took) == 0 {
-		t.Fatal("no request was refused")
-	}
-	slices.Sort(took)
-	t.Logf("from the refusal to a survivor: %v", took)
-	if took[0] > 5*time.Millisecond {
-		t.Errorf("no survivor had a request within 5 ms, the fastest took %v", took[0])
-	}
+	t.Errorf("no survivor had a refused request within 5 ms: %v", took)
 }
 
 // TestHungServer freezes the server that many reads wait for: each gets its

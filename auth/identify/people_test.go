@@ -3,7 +3,6 @@ package identify
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -329,46 +328,6 @@ func TestWhoCallsBesideManyPeople(t *testing.T) {
 			t.Errorf("a token: %s, %v after %v", i.Name(), err, time.Since(start))
 		}
 		time.Sleep(time.Minute) // all lookups have ended
-	})
-}
-
-// TestTenThousandPeopleOfTheSystem are more than can be looked up every half minute.
-func TestTenThousandPeopleOfTheSystem(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		u := NewUsers()
-		u.members = newMemberships(func(ctx context.Context, uid uint32) (member, error) {
-			select {
-			case <-time.After(20 * time.Millisecond):
-				return member{fmt.Sprint("user-", uid), []string{"dev"}}, nil
-			case <-ctx.Done():
-				return member{}, errors.New("no answer in time")
-			}
-		})
-		d := newDirectory(t, []Client{{Name: "dev", People: &People{}, Match: []Match{{UnixGroup: "dev"}}}}, Options{Users: u})
-		ctx, cancel := context.WithCancel(t.Context())
-		go u.Run(ctx, d.UnixUsers, func() {})
-		call := func(uid uint32, within time.Duration) {
-			t.Helper()
-			start := time.Now()
-			if _, err := d.Identify(t.Context(), request(t), local(uid), everything()); err != nil || time.Since(start) > within {
-				t.Fatalf("user %d: %v after %v", uid, err, time.Since(start))
-			}
-		}
-		const first, n = 100_000, 10_000
-		for uid := range uint32(n) {
-			call(first+uid, time.Second)
-		}
-		for newcomer := range uint32(60) {
-			time.Sleep(5 * time.Second)
-			call(first+n+newcomer, time.Second)
-			if newcomer%12 == 0 {
-				for uid := range uint32(n) {
-					call(first+uid, 0)
-				}
-			}
-		}
-		cancel()
-		synctest.Wait()
 	})
 }
 

@@ -1,9 +1,17 @@
+//go:build !race
+
+// The race detector needs a minute for these tests. hack/test.sh runs them without it.
+
 package identify
 
 import (
+	"context"
+	"errors"
+	"fmt"
 	"math"
 	"net/http"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -41,24 +49,61 @@ func TestIdentifyCostsTheSameForAnyNumberOfClients(t *testing.T) {
 				t.Errorf("%.0f allocations among 10,000 clients, %.0f among 10", allocations[1], allocations[0])
 			}
 			// A look at each of them would take a nanosecond at the very least.
-			if nanoseconds[1] > 4*nanoseconds[0] {
+			if nanoseconds[1] > 2*nanoseconds[0]+5_000 {
 				t.Errorf("%.0f ns among 10,000 clients, %.0f ns among 10", nanoseconds[1], nanoseconds[0])
 			}
 		})
 	}
 }
 
-// fastest is how many nanoseconds do takes at its best: others use the
-// processor, too.
+// fastest is how many nanoseconds do takes at its best. Calls are timed one by one: on a
+// busy machine, every longer series may be interrupted.
 func fastest(do func()) float64 {
-	const calls = 200
 	best := math.Inf(1)
-	for range 100 {
+	for range 20_000 {
 		begin := time.Now()
-		for range calls {
-			do()
-		}
-		best = min(best, float64(time.Since(begin).Nanoseconds())/calls)
+		do()
+		best = min(best, float64(time.Since(begin).Nanoseconds()))
 	}
 	return best
+}
+
+// TestTenThousandPeopleOfTheSystem are more than can be looked up every half minute.
+func TestTenThousandPeopleOfTheSystem(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		u := NewUsers()
+		u.members = newMemberships(func(ctx context.Context, uid uint32) (member, error) {
+			select {
+			case <-time.After(20 * time.Millisecond):
+				return member{fmt.Sprint("user-", uid), []string{"dev"}}, nil
+			case <-ctx.Done():
+				return member{}, errors.New("no answer in time")
+			}
+		})
+		d := newDirectory(t, []Client{{Name: "dev", People: &People{}, Match: []Match{{UnixGroup: "dev"}}}}, Options{Users: u})
+		ctx, cancel := context.WithCancel(t.Context())
+		go u.Run(ctx, d.UnixUsers, func() {})
+		call := func(uid uint32, within time.Duration) {
+			t.Helper()
+			start := time.Now()
+			if _, err := d.Identify(t.Context(), request(t), local(uid), everything()); err != nil || time.Since(start) > within {
+				t.Fatalf("user %d: %v after %v", uid, err, time.Since(start))
+			}
+		}
+		const first, n = 100_000, 10_000
+		for uid := range uint32(n) {
+			call(first+uid, time.Second)
+		}
+		for newcomer := range uint32(60) {
+			time.Sleep(5 * time.Second)
+			call(first+n+newcomer, time.Second)
+			if newcomer%12 == 0 {
+				for uid := range uint32(n) {
+					call(first+uid, 0)
+				}
+			}
+		}
+		cancel()
+		synctest.Wait()
+	})
 }

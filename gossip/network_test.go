@@ -123,7 +123,9 @@ func (s *socket) StreamCh() <-chan net.Conn { return s.streams }
 
 func (s *socket) DialTimeout(address string, _ time.Duration) (net.Conn, error) {
 	to, cut := s.lan.reach(s.addresses.Advertise.Addr(), address)
-	if to == nil || cut == "all" || !to.allowed.Allows(s.addresses.Advertise.Addr()) {
+	s.lan.mu.Lock() // after Shutdown, nobody would end the connection
+	defer s.lan.mu.Unlock()
+	if to == nil || s.lan.nodes[to.addresses.Advertise] != to || cut == "all" || !to.allowed.Allows(s.addresses.Advertise.Addr()) {
 		return nil, &net.OpError{Op: "dial", Net: "tcp", Err: errors.New("connection refused")}
 	}
 	ours, theirs := net.Pipe()

@@ -49,7 +49,7 @@ func TestIdentifyCostsTheSameForAnyNumberOfClients(t *testing.T) {
 				t.Errorf("%.0f allocations among 10,000 clients, %.0f among 10", allocations[1], allocations[0])
 			}
 			// A look at each of them would take a nanosecond at the very least.
-			if nanoseconds[1] > 2*nanoseconds[0]+5_000 {
+			if nanoseconds[1] > 4*nanoseconds[0] {
 				t.Errorf("%.0f ns among 10,000 clients, %.0f ns among 10", nanoseconds[1], nanoseconds[0])
 			}
 		})

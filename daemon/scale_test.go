@@ -1,3 +1,7 @@
+//go:build !race
+
+// The race detector would distort the times. hack/test.sh runs this test without it.
+
 package daemon_test
 
 import (

@@ -15,7 +15,7 @@ import (
 
 const (
 	maxRecorded  = 20000            // requests kept; older ones are forgotten
-	awaitTimeout = 10 * time.Second // of Await and its like
+	awaitTimeout = 30 * time.Second // of Await and its like
 )
 
 // Request is what the server saw of one request.

@@ -1,12 +1,10 @@
 package relay
 
 import (
-	"bufio"
 	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/hex"
-	"io"
 	"net"
 	"os"
 	"os/user"
@@ -256,13 +254,7 @@ func (r *Shared) Connect(listener string, certificate ...tls.Certificate) *Wire 
 		roots.AppendCertsFromPEM(r.CA.PEM)
 		conn = tls.Client(conn, &tls.Config{RootCAs: roots, ServerName: "localhost", Certificates: certificate})
 	}
-	r.T.Cleanup(func() { conn.Close() })
-	if err := conn.SetDeadline(time.Now().Add(20 * time.Second)); err != nil {
-		r.T.Fatal(err)
-	}
-	w := &Wire{t: r.T, Conn: conn}
-	w.In = bufio.NewReader(io.TeeReader(conn, &w.all))
-	return w
+	return newWire(r.T, conn)
 }
 
 // Certificate is a client certificate for the listener tls.

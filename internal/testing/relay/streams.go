@@ -106,7 +106,7 @@ func (w *OpenWatch) WantEnd() {
 func (w *OpenWatch) WantOpen(send func()) {
 	w.t.Helper()
 	send()
-	limit := time.NewTimer(5 * time.Second)
+	limit := time.NewTimer(answerTime)
 	defer limit.Stop()
 	select {
 	case <-w.frames:

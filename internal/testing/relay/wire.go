@@ -65,18 +65,28 @@ func (r *Relay) Dial(t testing.TB) *Wire {
 	if err != nil {
 		t.Fatal(err)
 	}
+	return newWire(t, conn)
+}
+
+func newWire(t testing.TB, conn net.Conn) *Wire {
 	t.Cleanup(func() { conn.Close() })
-	if err := conn.SetDeadline(time.Now().Add(10 * time.Second)); err != nil {
-		t.Fatal(err)
-	}
 	w := &Wire{t: t, Conn: conn}
 	w.In = bufio.NewReader(io.TeeReader(conn, &w.all))
+	w.renewDeadline()
 	return w
 }
 
-// Send writes bytes as they are.
+// answerTime is how long one step of a test may take, however long the test is.
+const answerTime = 20 * time.Second
+
+func (w *Wire) renewDeadline() {
+	_ = w.Conn.SetDeadline(time.Now().Add(answerTime)) // fails as the next read or write does
+}
+
+// Send writes bytes as they are, and sets the deadline for what comes in return.
 func (w *Wire) Send(raw string) {
 	w.t.Helper()
+	w.renewDeadline()
 	if _, err := io.WriteString(w.Conn, raw); err != nil {
 		w.t.Fatal(err)
 	}

@@ -405,12 +405,12 @@ func TestAReloadWithFewerApprovals(t *testing.T) {
 func TestAFloodOfRequests(t *testing.T) {
 	t.Parallel()
 	r := startRequesting(t)
-	codes := make(map[int]int)
+	codes, began := make(map[int]int), time.Now()
 	for range 30 {
 		_, reply := r.request(relay.BobToken, `{"reason":"again"}`)
 		codes[reply.Code]++
 	}
-	if codes[200] < 10 || codes[200] > 15 || codes[200]+codes[429] != 30 {
+	if most := 11 + int(time.Since(began)/(5*time.Second)); codes[200] < 10 || codes[200] > most || codes[200]+codes[429] != 30 {
 		t.Errorf("30 requests at once are answered %v", codes)
 	}
 	if _, reply := r.request(relay.BobToken, `{"end":true}`); reply.Code != 200 {

@@ -194,7 +194,7 @@ func TestNamesAreLookedUpWhilePeersAreMissing(t *testing.T) {
 		if more := r.count() - before; more > 0 {
 			t.Errorf("%d look-ups while nobody was missing", more)
 		}
-		time.Sleep(10 * interval)
+		time.Sleep(12 * interval) // and until the next round, which has a jitter
 		if more := r.count() - before; more != 1 {
 			t.Errorf("%d look-ups in %d rounds, want one for new addresses", more, lookupRounds)
 		}

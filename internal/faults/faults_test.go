@@ -23,6 +23,8 @@ func reporter() (r *Reporter, logs *observer.ObservedLogs, events *admin.Events)
 	return &Reporter{Log: zap.New(core), Metrics: admin.NewMetrics(admin.Build{}), Pulse: new(pulse.Monitor), Event: events.Add}, logs, events
 }
 
+var place = guard.At("test of faults")
+
 func TestAPanicIsReportedOncePerPlace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, logs, events := reporter()
@@ -30,7 +32,6 @@ func TestAPanicIsReportedOncePerPlace(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		var work sync.WaitGroup
 		r.Start(ctx, &work)
-		place := guard.At("test of faults")
 		for range 3 {
 			place.Do(func() { panic("planted") })
 		}

@@ -58,13 +58,13 @@ func (l *ledger) arrived(s *apiServer, r *http.Request, id string) *attempt {
 	from := r.Context().Value(wire{}).(*conn)
 	a := &attempt{ledger: l, from: from, relay: from.link.from.number}
 	client, _, _ := strings.Cut(id, "/")
-	sent := from.heard()
+	earliest, sent := from.heard()
 	if !l.Single {
 		if as := r.Header.Get("Impersonate-User"); as != client {
 			l.finding("another client's identity", "%s %s of %s came as %q", r.Method, r.URL, id, as)
 		}
-		if since, barred := l.bars.barred(a.relay, client, sent); barred && sent > since+time.Millisecond {
-			l.finding("request without a right", "relay %d sent %s %s of %s at %v: it had to refuse %s since %v", a.relay, r.Method, r.URL, id, sent, client, since)
+		if since, barred := l.bars.barred(a.relay, client, earliest); barred && earliest > since+time.Millisecond {
+			l.finding("request without a right", "relay %d sent %s %s of %s at %v: it had to refuse %s since %v", a.relay, r.Method, r.URL, id, earliest, client, since)
 		}
 	}
 	if r.URL.Query().Get("watch") == "true" {

@@ -109,6 +109,7 @@ type flow struct {
 	late     int      // how many of them should have arrived
 	size     int      // of sent and received
 	received []byte
+	first    time.Duration // when the oldest of it was sent
 	last     time.Duration // when the latest of it was sent
 	end      error         // what a reader gets after received
 	broken   error         // what a writer gets
@@ -175,6 +176,9 @@ func (l *link) arrive(to int) {
 		}
 		if p.fate == lost && !l.net.rough.Load() {
 			p.fate = arrives // it was on its way when the faults ended
+		}
+		if len(f.received) == 0 {
+			f.first = p.at
 		}
 		switch p.fate {
 		case cut:
@@ -397,11 +401,12 @@ func (c *conn) Close() error {
 	return nil
 }
 
-// heard is when the latest packet that has arrived was sent.
-func (c *conn) heard() time.Duration {
+// heard is when the packets that were read last were sent. After an outage, one read of an
+// HTTP/2 connection can bring a request together with what was sent seconds later.
+func (c *conn) heard() (first, last time.Duration) {
 	c.link.mu.Lock()
 	defer c.link.mu.Unlock()
-	return c.link.flows[c.side].last
+	return c.link.flows[c.side].first, c.link.flows[c.side].last
 }
 
 // clientGone reports whether the client's end is closed.

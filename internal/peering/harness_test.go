@@ -2,6 +2,7 @@ package peering
 
 import (
 	"context"
+	"errors"
 	"net"
 	"os"
 	"path/filepath"
@@ -38,6 +39,8 @@ type host struct {
 	store   *decision.Store
 	cluster *upstreams.Cluster
 	logs    *observer.ObservedLogs
+
+	deciding sync.Mutex
 
 	mu     sync.Mutex
 	events []admin.Event // guarded by mu
@@ -90,7 +93,7 @@ func (n *network) host(name string, first ...func(*decision.Store) error) *host 
 			defer h.mu.Unlock()
 			h.events = append(h.events, e)
 		},
-		Decided: func() { h.LogUnsent(h.Exchange()) },
+		Decided: h.exchange,
 		Self:    func() gossip.Particulars { return gossip.Particulars{Version: "v0-" + name, Started: time.Now()} },
 		Load:    func() gossip.Load { return gossip.Load{InFlight: 3, Streams: 2} },
 		Admin:   func() net.Addr { return nil },
@@ -118,8 +121,26 @@ func (n *network) host(name string, first ...func(*decision.Store) error) *host 
 
 func (h *host) know() {
 	h.Know([]*upstreams.Cluster{h.cluster}, []string{"alice"})
-	h.LogUnsent(h.Exchange())
+	h.exchange()
 	h.ObserveAll()
+}
+
+func (h *host) exchange() {
+	h.deciding.Lock()
+	defer h.deciding.Unlock()
+	h.LogUnsent(h.Exchange())
+}
+
+// decide makes decisions and sends them. As [Mesh.Exchange] demands, no other exchange
+// runs meanwhile: it would lose them.
+func (h *host) decide(decisions func() error) {
+	h.t.Helper()
+	h.await("the first peer's decisions", h.joined.Load)
+	h.deciding.Lock()
+	defer h.deciding.Unlock()
+	if err := errors.Join(decisions(), h.Exchange()); err != nil {
+		h.t.Fatal(err)
+	}
 }
 
 func clusterOf(t testing.TB, name string) *upstreams.Cluster {

@@ -21,14 +21,10 @@ func TestDecisionsReachTheOtherHosts(t *testing.T) {
 	b.await("the revocation from before gossip", func() bool { _, revoked := b.store.Revocations()["alice"]; return revoked })
 
 	key := a.cluster.Keys()[server]
-	if err := errors.Join(a.store.Drain("a", server, true, key), a.Exchange()); err != nil {
-		t.Fatal(err)
-	}
+	a.decide(func() error { return a.store.Drain("a", server, true, key) })
 	b.await("the drain, in b's own cluster", func() bool { return b.store.IsDrained("b", server) })
 	before := b.store.Snapshot()
-	if err := errors.Join(a.store.Drain("a", server, false, key), a.store.Unrevoke("alice"), a.Exchange()); err != nil {
-		t.Fatal(err)
-	}
+	a.decide(func() error { return errors.Join(a.store.Drain("a", server, false, key), a.store.Unrevoke("alice")) })
 	b.await("both end", func() bool { return !b.store.IsDrained("b", server) && len(b.store.Revocations()) == 0 })
 
 	for _, c := range b.store.Snapshot().Since(before, time.Now()) {
@@ -53,18 +49,16 @@ func TestAGrantOfARevokedClientEndsOnAllHosts(t *testing.T) {
 			return slices.ContainsFunc(h.store.Snapshot().Mesh, func(i gossip.Intent) bool { return i.Kind == kind && i.On == on })
 		}
 	}
-	if err := errors.Join(a.store.Revoke("alice", time.Time{}, "stolen"), a.Exchange()); err != nil {
-		t.Fatal(err)
-	}
+	a.decide(func() error { return a.store.Revoke("alice", time.Time{}, "stolen") })
 	b.await("the revocation", knows(b, gossip.Revoke, true))
-	b.store.Request(decision.Grant{ID: "1", GrantName: decision.GrantName{Client: "alice", Cluster: "prod", Policy: "all"}, Until: time.Now().Add(time.Hour)})
-	b.ExchangeSoon()
+	b.decide(func() error {
+		b.store.Request(decision.Grant{ID: "1", GrantName: decision.GrantName{Client: "alice", Cluster: "prod", Policy: "all"}, Until: time.Now().Add(time.Hour)})
+		return nil
+	})
 	for _, h := range []*host{a, b} {
 		h.await("the end of the grant", knows(h, gossip.Grant, false))
 	}
-	if err := errors.Join(a.store.Unrevoke("alice"), a.Exchange()); err != nil {
-		t.Fatal(err)
-	}
+	a.decide(func() error { return a.store.Unrevoke("alice") })
 	for _, h := range []*host{a, b} {
 		h.await("the end of the revocation", knows(h, gossip.Revoke, false))
 		if knows(h, gossip.Grant, true)() || len(h.store.Snapshot().Pending) > 0 {
@@ -171,6 +165,8 @@ func TestWithoutGossipNothingHappens(t *testing.T) {
 
 func TestUnsentDecisionsAreLoggedWhenTheirNumberChanges(t *testing.T) {
 	h := newNetwork(t).host("a")
+	h.deciding.Lock()
+	defer h.deciding.Unlock()
 	for _, client := range []string{"alice", "alice", "bob"} {
 		if err := h.store.Revoke(client, time.Time{}, ""); err != nil {
 			t.Fatal(err)

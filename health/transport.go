@@ -3,6 +3,7 @@ package health
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"io"
 	"net"
 	"net/http"
@@ -112,6 +113,8 @@ func (tr *transport) roundTrip(ctx context.Context, base *url.URL, path string, 
 	if err != nil {
 		if ctx.Err() != nil {
 			err = ctx.Err()
+		} else if alert := alertOn(ph.conn); alert != nil {
+			err = alert
 		}
 		return reply{err: err, phase: ph.load()}
 	}
@@ -126,6 +129,22 @@ func (tr *transport) roundTrip(ctx context.Context, base *url.URL, path string, 
 		return reply{err: err, phase: phaseBody}
 	}
 	return reply{code: resp.StatusCode, body: body}
+}
+
+// alertOn returns the TLS alert with which a failed connection has ended, if any. In
+// TLS 1.3 a client certificate is refused after the client's handshake is over, and
+// net/http may then report only that it could not write the request.
+func alertOn(conn net.Conn) error {
+	secure, ok := conn.(*tls.Conn)
+	if !ok {
+		return nil
+	}
+	_ = secure.NetConn().Close() // so that Read only repeats the error that it has had
+	_, err := secure.Read(make([]byte, 1))
+	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "remote error" {
+		return err
+	}
+	return nil
 }
 
 // endpoint appends path, which may hold a query, to the server's own path.
@@ -167,7 +186,10 @@ func (p phase) timeout(path string) string {
 	return "no answer to " + path + " in time"
 }
 
-type phaseMark struct{ atomic.Int32 }
+type phaseMark struct {
+	atomic.Int32
+	conn net.Conn // the new one that the request got; for the probe's goroutine only
+}
 
 func (m *phaseMark) enter(p phase) {
 	if m != nil {
@@ -183,6 +205,7 @@ func (m *phaseMark) trace() *httptrace.ClientTrace {
 		GotConn: func(c httptrace.GotConnInfo) {
 			if !c.Reused {
 				m.enter(phaseAnswer)
+				m.conn = c.Conn
 			}
 		},
 	}

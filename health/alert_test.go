@@ -1,0 +1,62 @@
+package health
+
+import (
+	"context"
+	"crypto/tls"
+	"net"
+	"net/http"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+)
+
+// overtaken is a connection on which the request cannot be written, and whose reader
+// is slower to say why.
+type overtaken struct {
+	net.Conn
+	writes           atomic.Int32
+	alerted, closed  chan struct{}
+	alerting, ending sync.Once
+}
+
+const handshakeWrites = 2
+
+func (c *overtaken) Write(p []byte) (int, error) {
+	if c.writes.Add(1) <= handshakeWrites {
+		return c.Conn.Write(p)
+	}
+	<-c.alerted
+	return 0, net.ErrClosed
+}
+
+func (c *overtaken) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	if c.writes.Load() >= handshakeWrites {
+		c.alerting.Do(func() { close(c.alerted) })
+		<-c.closed
+	}
+	return n, err
+}
+
+func (c *overtaken) Close() error {
+	c.ending.Do(func() { close(c.closed) })
+	return c.Conn.Close()
+}
+
+func TestAnAlertThatOvertakesTheRequestIsReported(t *testing.T) {
+	ca := newAuthority(t, "cluster-ca")
+	s := serve(t, &tls.Config{
+		Certificates: []tls.Certificate{ca.issue("", -time.Hour, time.Hour)}, ClientAuth: tls.RequireAnyClientCert,
+	}, func(http.ResponseWriter, *http.Request) {})
+	p := prober(t, HTTPProberOptions{
+		TLS: func(Target) *tls.Config { return &tls.Config{RootCAs: ca.pool()} },
+		Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
+			c, err := new(net.Dialer).DialContext(ctx, network, address)
+			return &overtaken{Conn: c, alerted: make(chan struct{}), closed: make(chan struct{})}, err
+		},
+	})
+	if got := p.Probe(t.Context(), s.target(t, ""), "/readyz", false); got.Kind != Credential {
+		t.Errorf("got %s (%v), want %s", got.Kind, got.Err, Credential)
+	}
+}

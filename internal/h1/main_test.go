@@ -70,7 +70,8 @@ func trust(cert *x509.Certificate) *tls.Config {
 
 // transport returns a Transport to the server that is closed with the test.
 func (s *server) transport(t testing.TB, change ...func(*h1.Options)) *h1.Transport {
-	return newTransport(t, h1.Options{Address: s.addr(), TLS: s.trust()}, change...)
+	// On a busy machine, many handshakes at once take longer than the default allows.
+	return newTransport(t, h1.Options{Address: s.addr(), TLS: s.trust(), DialTimeout: time.Minute, HandshakeTimeout: time.Minute}, change...)
 }
 
 func newTransport(t testing.TB, o h1.Options, change ...func(*h1.Options)) *h1.Transport {

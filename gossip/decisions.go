@@ -20,8 +20,10 @@ import (
 // that spread it, each live peer gets it by a connection at once. OnIntent is not
 // called.
 //
-// The Counter of a [Grant] is the caller's: a step of a request has that of the request, and
-// the next request a higher one. If a peer's decision outranks it, the result is that one.
+// There are two exceptions. A withdrawal comes with the Counter of the decision that it
+// ends, and ends no newer one, however late or often it is sent. The Counter of a [Grant]
+// is the caller's: a step of a request has that of the request, and the next request a
+// higher one. If a peer's decision outranks either, the result is that one.
 func (m *Mesh) Intend(i Intent) (Intent, error) {
 	if _, err := rawID(i.Target); err != nil {
 		return i, err
@@ -48,8 +50,7 @@ func (m *Mesh) decide(i *Intent) (*wire.Decision, error) {
 	switch {
 	case i.Kind == Grant:
 	case !i.On:
-		// A withdrawal ends the decision that this node knows, and none that is newer.
-		i.Counter = m.known.replica.Decision(replica.TargetOf(encodeIntent(*i))).GetCounter() + 1
+		i.Counter++
 	default:
 		// A hybrid logical clock (Kulkarni et al., 2014): it outranks all that this node
 		// knows whatever the clocks say, and by the clock what was decided earlier beyond

@@ -44,12 +44,14 @@ func TestDecisionReachesAllNodesWithinASecond(t *testing.T) {
 func TestLastDecisionWins(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		nodes := startMesh(t, 3)
+		var last uint64
 		decide := func(n *node, on bool) Intent {
 			t.Helper()
-			i, err := n.Intend(Intent{Kind: Drain, Target: upstreamA, On: on})
+			i, err := n.Intend(Intent{Kind: Drain, Target: upstreamA, On: on, Counter: last})
 			if err != nil {
 				t.Fatal(err)
 			}
+			last = i.Counter
 			for _, other := range nodes {
 				within(t, 2*time.Second, "the decision", func() bool {
 					all := other.Export()
@@ -163,10 +165,32 @@ func TestDecisionsSurviveRestarts(t *testing.T) {
 		if got := first.gotIntents(); len(got) != 0 {
 			t.Errorf("the node that imported got: %v", got)
 		}
-		if i, err := second.Intend(Intent{Kind: Revoke, Target: ClientID("alice")}); err != nil || i.Counter != kept[0].Counter+1 {
+		if i, err := second.Intend(Intent{Kind: Revoke, Target: ClientID("alice"), Counter: kept[0].Counter}); err != nil || i.Counter != kept[0].Counter+1 {
 			t.Errorf("a decision after the import is %+v, %v", i, err)
 		}
 	})
+}
+
+// A pending lift is sent again after a crash, and a peer's decision can arrive just before it.
+func TestALiftEndsOnlyTheRevocationThatItNames(t *testing.T) {
+	n := unstarted(t)
+	revocation := Intent{Kind: Revoke, Target: ClientID("alice"), On: true, By: "peer", Counter: 7}
+	lift := Intent{Kind: Revoke, Target: revocation.Target, Counter: 7}
+	if err := n.Import([]Intent{revocation}); err != nil {
+		t.Fatal(err)
+	}
+	for range 2 {
+		if got, err := n.Intend(lift); err != nil || got.On || got.Counter != 8 {
+			t.Errorf("got %+v, %v; want a lift with counter 8", got, err)
+		}
+	}
+	revocation.Counter = 8
+	if err := n.Import([]Intent{revocation}); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := n.Intend(lift); err != nil || !got.On {
+		t.Errorf("got %+v, %v; want the newer revocation", got, err)
+	}
 }
 
 func TestImportedDecisionDoesNotReplaceALaterOne(t *testing.T) {
@@ -175,7 +199,7 @@ func TestImportedDecisionDoesNotReplaceALaterOne(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := n.Intend(Intent{Kind: Drain, Target: upstreamA}); err != nil {
+	if _, err := n.Intend(Intent{Kind: Drain, Target: upstreamA, Counter: on.Counter}); err != nil {
 		t.Fatal(err)
 	}
 	if err := n.Import([]Intent{on}); err != nil {
@@ -241,13 +265,14 @@ func TestWithdrawnDecisionsMakeRoomForNewOnes(t *testing.T) {
 			t.Fatalf("decision %d was not taken", i)
 		}
 	}
-	if _, err := n.Intend(Intent{Kind: Drain, Target: upstreamA, On: true}); err != nil {
+	on, err := n.Intend(Intent{Kind: Drain, Target: upstreamA, On: true})
+	if err != nil {
 		t.Errorf("the one that was taken back made no room: %v", err)
 	}
 	if _, err := n.Intend(Intent{Kind: Drain, Target: upstreamB, On: true}); err == nil {
 		t.Error("more decisions hold than there is room for")
 	}
-	if _, err := n.Intend(Intent{Kind: Drain, Target: upstreamA}); err != nil {
+	if off, err := n.Intend(Intent{Kind: Drain, Target: upstreamA, Counter: on.Counter}); err != nil || off.On {
 		t.Errorf("taking one back needs no room: %v", err)
 	}
 }

@@ -51,8 +51,10 @@ func TestPartitionHealsByItself(t *testing.T) {
 func TestTheLaterRevocationWinsAfterAPartition(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		nodes := startMesh(t, 2)
+		var last Intent
 		revoke := func(n *node, on bool) {
-			if _, err := n.Intend(Intent{Kind: Revoke, Target: ClientID("alice"), On: on}); err != nil {
+			var err error
+			if last, err = n.Intend(Intent{Kind: Revoke, Target: ClientID("alice"), On: on, Counter: last.Counter}); err != nil {
 				t.Fatal(err)
 			}
 			pass(time.Second)
@@ -81,7 +83,7 @@ func TestALiftEndsNoNewerRevocationThanItKnewOf(t *testing.T) {
 					if err := nodes[i].Import([]Intent{first}); err != nil {
 						t.Fatal(err)
 					}
-					if _, err := nodes[i].Intend(Intent{Kind: Revoke, Target: first.Target, On: on}); err != nil {
+					if _, err := nodes[i].Intend(Intent{Kind: Revoke, Target: first.Target, On: on, Counter: first.Counter}); err != nil {
 						t.Fatal(err)
 					}
 				}

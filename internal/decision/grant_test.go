@@ -219,6 +219,16 @@ func TestWhatIsNotRevokedEndsNothing(t *testing.T) {
 	}
 }
 
+// It could outrank a drain that a peer has decided on since the first one.
+func TestASecondUndrainIsNotSent(t *testing.T) {
+	s := openStore(t, "")
+	s.Settle([]gossip.Intent{{Kind: gossip.Drain, Target: "key", By: "b", Counter: 2}}, nil, &Known{})
+	must(t, s.Drain("prod", "10.0.0.1:6443", false, "key"))
+	if sent := s.Snapshot().Pending; len(sent) > 0 {
+		t.Errorf("undraining what is undrained sends %+v", sent)
+	}
+}
+
 // TestWhatForgersCannotGrant: a decision has to name exactly whom and what it is about.
 func TestWhatForgersCannotGrant(t *testing.T) {
 	now := time.Now()

@@ -12,6 +12,9 @@ import (
 // keep. One that is withdrawn before any peer knew of it is never sent.
 func (s *State) queue(i gossip.Intent) {
 	last := s.latest()[subjectOf(i)]
+	if i.Kind != gossip.Grant && !i.On && !last.On {
+		return // the peers would take a second withdrawal for the end of another decision
+	}
 	s.Pending = slices.DeleteFunc(s.Pending, func(p gossip.Intent) bool { return subjectOf(p) == subjectOf(i) })
 	theirs, known := s.atPeers(subjectOf(i))
 	switch {

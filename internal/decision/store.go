@@ -79,10 +79,7 @@ func unlisted(client string) string {
 func (s *Store) Unrevoke(client string) error {
 	return s.change(false, func(next *State) {
 		next.Revoked = slices.DeleteFunc(next.Revoked, func(r Revocation) bool { return r.Client == client })
-		lift := gossip.Intent{Kind: gossip.Revoke, Target: gossip.ClientID(client), Name: unlisted(client)}
-		if last, known := next.latest()[subjectOf(lift)]; !known || last.On { // else the peers would take it for the end of another one
-			next.queue(lift)
-		}
+		next.queue(gossip.Intent{Kind: gossip.Revoke, Target: gossip.ClientID(client), Name: unlisted(client)})
 	})
 }
 

@@ -51,8 +51,9 @@ type CredentialStatus struct {
 
 // AuditStatus is whether audit events can be written.
 type AuditStatus struct {
-	Blocks bool   `json:"blocks"`          // while they cannot, requests that change something are refused
-	Error  string `json:"error,omitempty"` // why the last event was not written; absent if it was
+	Blocks      bool   `json:"blocks"`                // while they cannot, requests that change something are refused
+	BlocksReads bool   `json:"blocksReads,omitempty"` // and so are all others
+	Error       string `json:"error,omitempty"`       // why the last event was not written; absent if it was
 }
 
 // tidyServe is the part of tidy that concerns kuberelay serve.

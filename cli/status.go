@@ -213,7 +213,15 @@ func verdict(s admin.Status) error {
 		errs = append(errs, &degradedError{errors.New("the last reload was refused; the previous configuration stays in force")})
 	}
 	if s.Audit != nil && s.Audit.Blocks && s.Audit.Error != "" {
-		errs = append(errs, &degradedError{errors.New("audit events cannot be written; requests that change something are refused")})
+		errs = append(errs, &degradedError{errors.New("audit events cannot be written; " + auditEffect(s.Audit))})
 	}
 	return errors.Join(errs...)
+}
+
+// auditEffect says what clients notice of a failing audit log that blocks requests.
+func auditEffect(a *admin.AuditStatus) string {
+	if a.BlocksReads {
+		return "all requests are refused"
+	}
+	return "requests that change something are refused"
 }

@@ -131,6 +131,8 @@ func TestStatusExitCodes(t *testing.T) {
 	recorded.Audit = &admin.AuditStatus{Blocks: true}
 	gap.Audit = &admin.AuditStatus{Error: "no space left on device"}
 	blocked.Audit = &admin.AuditStatus{Blocks: true, Error: "no space left on device"}
+	closed := full()
+	closed.Audit = &admin.AuditStatus{Blocks: true, BlocksReads: true, Error: "no space left on device"}
 	for _, tc := range []struct {
 		name   string
 		status admin.Status
@@ -144,6 +146,7 @@ func TestStatusExitCodes(t *testing.T) {
 		{"audit events are written", recorded, 0, ""},
 		{"audit events are lost", gap, 0, ""},
 		{"audit events cannot be written, and nothing changes", blocked, 3, "error: degraded: audit events cannot be written; requests that change something are refused\n"},
+		{"audit events cannot be written, and nothing is read", closed, 3, "error: degraded: audit events cannot be written; all requests are refused\n"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			o := newOperated(t, tc.status, nil)

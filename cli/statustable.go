@@ -63,7 +63,7 @@ func writeAudit(b *strings.Builder, a *admin.AuditStatus) {
 	}
 	b.WriteString("AUDIT EVENTS CANNOT BE WRITTEN")
 	if a.Blocks {
-		b.WriteString(", REQUESTS THAT CHANGE SOMETHING ARE REFUSED")
+		b.WriteString(", " + strings.ToUpper(auditEffect(a)))
 	}
 	fmt.Fprintf(b, ": %s\n", printable(a.Error))
 }

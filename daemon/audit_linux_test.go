@@ -9,22 +9,22 @@ import (
 	"github.com/kuberelay/kuberelay/internal/testing/relay"
 )
 
-// TestTheStatusSaysWhenEventsAreLost, and readiness does not: reading goes on.
+// TestTheStatusSaysWhenEventsAreLost, and readiness does not.
 func TestTheStatusSaysWhenEventsAreLost(t *testing.T) {
 	t.Parallel()
-	for _, onFailure := range []string{audit.OnFailureBlock, audit.OnFailureIgnore} {
+	for _, onFailure := range []string{audit.OnFailureBlock, audit.OnFailureBlockAll, audit.OnFailureIgnore} {
 		t.Run(onFailure, func(t *testing.T) {
 			t.Parallel()
 			r := relay.StartShared(t, 1, func(_ *relay.Shared, c *config.Configuration) { c.Audit.OnFailure = onFailure })
 			create := "POST " + relay.Pods + " HTTP/1.1\nHost: localhost\nContent-Length: 0" + relay.Bearer(relay.AliceToken)
-			blocks := onFailure == audit.OnFailureBlock
+			blocks, reads := onFailure != audit.OnFailureIgnore, onFailure == audit.OnFailureBlockAll
 			r.Ask(t, create)
 			if a := r.Daemon.Status().Audit; a == nil || a.Blocks != blocks || a.Error != "" {
 				t.Errorf("audit is %+v while events are written", a)
 			}
 			r.FillDisk()
 			r.Ask(t, create)
-			if a := r.Daemon.Status().Audit; a == nil || a.Blocks != blocks || !strings.Contains(a.Error, "no space left on device") {
+			if a := r.Daemon.Status().Audit; a == nil || a.Blocks != blocks || a.BlocksReads != reads || !strings.Contains(a.Error, "no space left on device") {
 				t.Errorf("audit is %+v after an event was lost", a)
 			}
 			if err := r.Daemon.Ready(); err != nil {

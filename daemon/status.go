@@ -56,7 +56,7 @@ func (d *Daemon) Status() admin.Status {
 		s.Credentials = append(s.Credentials, g.credentials[c.Name].status())
 	}
 	if g.audit != nil {
-		s.Audit = &admin.AuditStatus{Blocks: g.audit.Blocks()}
+		s.Audit = &admin.AuditStatus{Blocks: g.audit.Blocks(), BlocksReads: g.audit.BlocksReads()}
 		if err := g.audit.Healthy(); err != nil {
 			s.Audit.Error = err.Error()
 		}

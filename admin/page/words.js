@@ -82,7 +82,8 @@ export function warnings(s, now = Date.now()) {
   if (s.isolated) w.push(`This host seems to be cut off: ${s.isolatedReason || 'peers reach API servers that it does not'}.`);
   if (s.adminError) w.push(`The admin server has failed; the control socket still answers: ${s.adminError}.`);
   if (s.audit?.error) {
-    w.push(`Audit events cannot be written${s.audit.blocks ? ', and requests that change something are refused' : ''}: ${s.audit.error}.`);
+    const refused = s.audit.blocksReads ? 'all requests' : 'requests that change something';
+    w.push(`Audit events cannot be written${s.audit.blocks ? `, and ${refused} are refused` : ''}: ${s.audit.error}.`);
   }
   if (s.gossipError) w.push(`Gossip is not running; kuberelay keeps trying: ${s.gossipError}.`);
   const reload = s.config?.lastReload;

@@ -27,7 +27,7 @@ func (d *doctor) files(cfg *config.Configuration) []Finding {
 		socketDirectory(f, "control-socket", path)
 	}
 	if path := cfg.Audit.File; path != "" {
-		writable(f, "audit", path, "requests that change something are refused while no event can be written (onFailure: block)")
+		writable(f, "audit", path, "requests are refused while no event can be written (onFailure: block or block-all)")
 	}
 	if path := cfg.StateFile; path != "" {
 		if raw, err := os.ReadFile(path); err == nil && !json.Valid(raw) {

@@ -17,9 +17,12 @@ import (
 // until [Poller.Close] it has a file descriptor and a goroutine. It is safe for
 // concurrent use.
 type Poller struct {
+	running sync.WaitGroup
+
 	mu      sync.Mutex // guards what follows
 	epoll   *os.File   // nil before the first connection
 	fd      int        // of epoll
+	stop    func()     // keeps the goroutine from starting again after a panic
 	closed  bool
 	last    uint64            // the latest key: descriptors are reused, keys are not
 	watched map[uint64]func() // by key
@@ -87,8 +90,9 @@ func (p *Poller) open() bool {
 		epoll.Close()
 		return false
 	}
-	p.epoll, p.fd, p.watched = epoll, fd, make(map[uint64]func())
-	polling.GoLoop(context.Background(), func() { _ = raw.Read(p.report) }) // until it is closed
+	ctx, stop := context.WithCancel(context.Background())
+	p.epoll, p.fd, p.stop, p.watched = epoll, fd, stop, make(map[uint64]func())
+	polling.Loop(ctx, &p.running, func() { _ = raw.Read(p.report) }) // until it is closed
 	return true
 }
 
@@ -108,13 +112,15 @@ func (p *Poller) report(fd uintptr) (done bool) {
 	}
 }
 
-// Close stops watching.
+// Close stops watching, and waits for the goroutine to end.
 func (p *Poller) Close() {
 	p.mu.Lock()
-	epoll := p.epoll
+	epoll, stop := p.epoll, p.stop
 	p.epoll, p.closed = nil, true
 	p.mu.Unlock()
 	if epoll != nil {
+		stop()
 		epoll.Close()
+		p.running.Wait()
 	}
 }

@@ -93,8 +93,11 @@ func text(value any) string {
 	case time.Time:
 		return v.Format(time.RFC3339)
 	case map[string]any, []any:
-		if b, err := json.Marshal(v); err == nil {
-			return string(b)
+		var b strings.Builder
+		encoder := json.NewEncoder(&b)
+		encoder.SetEscapeHTML(false) // or a field could be six times its bound
+		if encoder.Encode(v) == nil {
+			return strings.TrimSuffix(b.String(), "\n")
 		}
 	}
 	return quoted(fmt.Sprint(value))

@@ -189,6 +189,14 @@ func TestEscapesCountTowardsTheBound(t *testing.T) {
 	}
 }
 
+func TestAListIsNotEscapedForHTML(t *testing.T) {
+	text := strings.Repeat("<&>", maxField/4)
+	line := logged(t, "info", Console, func(l *zap.Logger) { l.Info("m", zap.Strings("groups", []string{text})) })[0]
+	if !strings.Contains(line, text) {
+		t.Errorf("%d bytes make a line of %d: %.100s", len(text), len(line), line)
+	}
+}
+
 func TestAListOfEmptyTextsIsBounded(t *testing.T) {
 	line := logged(t, "info", JSON, func(l *zap.Logger) { l.Info("m", zap.Strings("groups", make([]string, 30_000))) })[0]
 	if len(line) > maxField+100 {

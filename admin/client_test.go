@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/kuberelay/kuberelay/internal/testing/port"
 )
 
 func askHandler(h http.Handler, method, target, body string) *httptest.ResponseRecorder {
@@ -130,12 +132,8 @@ func TestErrorsWhenNothingListens(t *testing.T) {
 			t.Errorf("%v, want ErrNotRunning with %q", err, want)
 		}
 	}
-	tcp, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	tcp.Close()
-	client, err := NewAddressClient(tcp.Addr().String())
+	tcp := port.Reserve(t)
+	client, err := NewAddressClient(tcp)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,6 +8,8 @@ import (
 	"net/url"
 	"strings"
 	"testing"
+
+	"github.com/kuberelay/kuberelay/internal/testing/port"
 )
 
 func TestClusterIdentity(t *testing.T) {
@@ -49,9 +51,7 @@ func TestClusterIdentity(t *testing.T) {
 }
 
 func TestClusterIdentityOfAnUnreachableServerIsUnknown(t *testing.T) {
-	l := listen(t, nil)
-	l.Close()
-	u := &url.URL{Scheme: "https", User: url.UserPassword("u", "hunter2"), Host: l.Addr().String()}
+	u := &url.URL{Scheme: "https", User: url.UserPassword("u", "hunter2"), Host: port.Reserve(t)}
 	uid, err := prober(t, HTTPProberOptions{}).ClusterIdentity(t.Context(), Target{ID: "a", URL: u})
 	if uid != "" || !errors.Is(err, ErrIdentityUnknown) {
 		t.Errorf("got %q, %v", uid, err)

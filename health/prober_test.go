@@ -20,6 +20,8 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/kuberelay/kuberelay/internal/testing/port"
 )
 
 // apiServer is a TLS server on loopback.
@@ -205,28 +207,8 @@ func TestProbeClassifiesFailures(t *testing.T) {
 		reason string
 	}{
 		{"nobody listens", func(t *testing.T) string {
-			l := listen(t, nil)
-			l.Close()
-			return "https://" + l.Addr().String()
+			return "https://" + port.Reserve(t)
 		}, Refused, "connection refused"},
-		{"a process that hangs before the handshake", func(t *testing.T) string {
-			return "https://" + listen(t, func(c net.Conn) { io.Copy(io.Discard, c) }).Addr().String()
-		}, Timeout, "accepts TCP, but the TLS handshake does not end in time: the process may hang"},
-		{"a process that hangs before its answer", func(t *testing.T) string {
-			thaw := make(chan struct{})
-			s := serve(t, config(), func(http.ResponseWriter, *http.Request) { <-thaw })
-			t.Cleanup(func() { close(thaw) })
-			return s.URL
-		}, Timeout, "no answer to /readyz in time"},
-		{"a process that hangs within its answer", func(t *testing.T) string {
-			thaw := make(chan struct{})
-			s := serve(t, config(), func(w http.ResponseWriter, _ *http.Request) {
-				w.(http.Flusher).Flush()
-				<-thaw
-			})
-			t.Cleanup(func() { close(thaw) })
-			return s.URL
-		}, Timeout, "answer to /readyz not complete in time"},
 		{"a connection that is closed", func(t *testing.T) string {
 			return "https://" + listen(t, func(c net.Conn) { c.Read(make([]byte, 16<<10)) }).Addr().String()
 		}, Reset, "connection closed before the answer"},
@@ -257,11 +239,7 @@ func TestProbeClassifiesFailures(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			timeout := 20 * time.Second
-			if test.kind == Timeout {
-				timeout = 500 * time.Millisecond
-			}
-			ctx, cancel := context.WithTimeout(t.Context(), timeout)
+			ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 			defer cancel()
 			got := prober(t, client).Probe(ctx, Target{ID: "a", URL: u}, "/readyz", false)
 			if got.Kind != test.kind || got.Code != 0 {
@@ -324,6 +302,32 @@ func piped(h http.HandlerFunc) func(context.Context, string, string) (net.Conn, 
 			w.Result().Write(c)
 		}
 	})
+}
+
+func TestProbeSaysWhereAServerHangs(t *testing.T) {
+	for _, test := range []struct{ name, scheme, sent, reason string }{
+		{"before the handshake", "https", "", "accepts TCP, but the TLS handshake does not end in time: the process may hang"},
+		{"before its answer", "http", "", "no answer to /readyz in time"},
+		{"within its answer", "http", "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n", "answer to /readyz not complete in time"},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				p := prober(t, HTTPProberOptions{Dial: pipes(func(c net.Conn) {
+					if test.sent != "" {
+						http.ReadRequest(bufio.NewReader(c))
+						io.WriteString(c, test.sent)
+					}
+					io.Copy(io.Discard, c)
+				})})
+				ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+				defer cancel()
+				got := p.Probe(ctx, Target{ID: "a", URL: &url.URL{Scheme: test.scheme, Host: "127.0.0.1:6443"}}, "/readyz", false)
+				if got.Kind != Timeout || got.Code != 0 || got.Reason("/readyz") != test.reason {
+					t.Errorf("got %s, %d, %q; want a timeout, %q", got.Kind, got.Code, got.Reason("/readyz"), test.reason)
+				}
+			})
+		})
+	}
 }
 
 func TestADialEndsWithItsProbe(t *testing.T) {
@@ -502,7 +506,7 @@ func TestGroupOverRealServers(t *testing.T) {
 		}
 	})
 	transitions := make(chan Transition, 16)
-	g := NewGroup(Config{Interval: 100 * time.Millisecond}, NewHTTPProber(HTTPProberOptions{}), Options{OnTransition: func(tr Transition) { transitions <- tr }})
+	g := NewGroup(Config{Interval: 100 * time.Millisecond, Timeout: time.Minute}, NewHTTPProber(HTTPProberOptions{}), Options{OnTransition: func(tr Transition) { transitions <- tr }})
 	target := s.target(t, "")
 	target.Initial = Down
 	g.Set([]Target{target})

@@ -3,13 +3,13 @@ package proxy_test
 import (
 	"encoding/base64"
 	"encoding/json"
-	"net"
 	"net/http"
 	"strings"
 	"testing"
 
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/testing/port"
 	"github.com/kuberelay/kuberelay/internal/testing/relay"
 )
 
@@ -18,12 +18,7 @@ import (
 // answer.
 func TestSharedCauseOfARefusalIsTheOperators(t *testing.T) {
 	t.Parallel()
-	gone, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	address := gone.Addr().String()
-	gone.Close()
+	address := port.Reserve(t)
 	issuer := "https://" + address
 	r := relay.StartShared(t, 1, func(_ *relay.Shared, cfg *config.Configuration) {
 		cfg.Listeners[0].Identify = []identify.Method{identify.OIDC}

@@ -82,7 +82,7 @@ var imports = map[string][]string{
 	"internal/program":             {"internal/guard"},
 	"internal/h2server":            {"internal/guard"},
 	"internal/testing/h2wire":      {},
-	"internal/testing/fakeapi":     {},
+	"internal/testing/fakeapi":     {"internal/testing/port"},
 	"internal/testing/fakemanager": {},
 	"internal/frontend":            {"config", "auth/identify", "internal/crl", "internal/crowd", "internal/filestate", "internal/guard", "internal/h1", "internal/h2server", "internal/listen", "internal/peer", "internal/throttle", "internal/trusted"},
 	"internal/guard":               {},
@@ -92,6 +92,7 @@ var imports = map[string][]string{
 	"internal/hangup":              {"internal/guard"},
 	"internal/joined":              {},
 	"internal/latest":              {"internal/guard", "internal/pulse"},
+	"internal/testing/port":        {},
 	"internal/testing/leaktest":    {},
 	"internal/testing/program":     {},
 	"internal/testing/fakeissuer":  {},
@@ -124,7 +125,7 @@ var imports = map[string][]string{
 
 // testImports are the packages that any test may import besides those that
 // its package may, and its own.
-var testImports = []string{"internal/testing/fakeapi", "internal/testing/fakeissuer", "internal/testing/fakemanager", "internal/testing/h2wire", "internal/testing/plant", "internal/testing/leaktest", "internal/testing/relay"}
+var testImports = []string{"internal/testing/fakeapi", "internal/testing/fakeissuer", "internal/testing/fakemanager", "internal/testing/h2wire", "internal/testing/plant", "internal/testing/port", "internal/testing/leaktest", "internal/testing/relay"}
 
 // testOnly are packages that the tests of one package may import besides, to make
 // Configurations.

@@ -21,6 +21,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/kuberelay/kuberelay/internal/h1"
+	"github.com/kuberelay/kuberelay/internal/testing/port"
 )
 
 func TestRequestReachesTheServerAsGiven(t *testing.T) {
@@ -389,11 +390,7 @@ func TestFailuresBeforeTheRequestIsWritten(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = silent.Close() }()
-	closed, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_ = closed.Close()
+	closed := port.Reserve(t)
 	canceled, cancel := context.WithCancelCause(context.Background())
 	reason := errors.New("the client has gone")
 	cancel(reason)
@@ -405,7 +402,7 @@ func TestFailuresBeforeTheRequestIsWritten(t *testing.T) {
 		timeout bool
 		check   func(error) bool
 	}{
-		"refused": {context.Background(), h1.Options{Address: closed.Addr().String()}, h1.PhaseDial, false, nil},
+		"refused": {context.Background(), h1.Options{Address: closed}, h1.PhaseDial, false, nil},
 		"dial timeout": {context.Background(), h1.Options{Address: "x:1", DialTimeout: time.Millisecond,
 			Dial: func(ctx context.Context, _, _ string) (net.Conn, error) { <-ctx.Done(); return nil, ctx.Err() }}, h1.PhaseDial, true, nil},
 		"handshake timeout": {context.Background(), h1.Options{Address: silent.Addr().String(), TLS: s.trust(), HandshakeTimeout: 20 * time.Millisecond},

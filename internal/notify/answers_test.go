@@ -9,6 +9,8 @@ import (
 	"regexp"
 	"testing"
 	"time"
+
+	"github.com/kuberelay/kuberelay/internal/testing/port"
 )
 
 func server(t *testing.T, network, address string) *httptest.Server {
@@ -66,18 +68,17 @@ func TestAnswersFailsForAnythingElse(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer silent.Close()
-	gone, err := net.Listen("tcp", "127.0.0.1:0")
+	gone, err := net.ResolveTCPAddr("tcp", port.Reserve(t))
 	if err != nil {
 		t.Fatal(err)
 	}
-	gone.Close()
 	for _, c := range []struct {
 		name    string
 		address net.Addr
 		want    string
 	}{
 		{"nobody accepts", silent.Addr(), "no answer in time"},
-		{"nobody listens", gone.Addr(), "refused"},
+		{"nobody listens", gone, "refused"},
 		{"it hangs up", listen(func(c net.Conn) { c.Close() }), "reset|EOF"},
 		{"it is no HTTP", listen(func(c net.Conn) { c.Write([]byte("220 smtp.example.org")); c.(*net.TCPConn).CloseWrite() }), "not HTTP"},
 	} {

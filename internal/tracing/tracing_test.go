@@ -21,6 +21,8 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest/observer"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/kuberelay/kuberelay/internal/testing/port"
 )
 
 // collector is an OTLP collector.
@@ -228,11 +230,7 @@ func TestLossIsLoggedOnceAndItsEndToo(t *testing.T) {
 }
 
 func TestStopEndsInTime(t *testing.T) {
-	refused, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	refused.Close()
+	refused := port.Reserve(t)
 	silent, err := net.Listen("tcp", "127.0.0.1:0") // takes connections and says nothing
 	if err != nil {
 		t.Fatal(err)
@@ -243,7 +241,7 @@ func TestStopEndsInTime(t *testing.T) {
 		limit          time.Duration
 		sent           bool // as far as Stop knows: the log has it
 	}{
-		{"a collector that refuses connections", "http://" + refused.Addr().String(), time.Minute, true},
+		{"a collector that refuses connections", "http://" + refused, time.Minute, true},
 		{"a collector that does not answer", "http://" + silent.Addr().String(), 200 * time.Millisecond, false},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

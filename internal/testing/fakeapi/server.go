@@ -15,6 +15,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/kuberelay/kuberelay/internal/testing/port"
 )
 
 // handshakeTimeout bounds a client that connects and sends nothing.
@@ -90,7 +92,7 @@ func New(t testing.TB, o Options) *Server {
 	}
 	s.wg.Go(func() { _ = s.http1.Serve(s.handoff) }) // ends with ErrServerClosed
 	t.Cleanup(s.stop)
-	s.listen("127.0.0.1:0")
+	s.listen(port.Reserve(t))
 	scheme := "https"
 	if o.Plain {
 		scheme = "http"

@@ -153,12 +153,12 @@ func TestTokensAndClientCertificates(t *testing.T) {
 				t.Errorf("%s with %q: %d, want %d", step.path, step.authorization, r.StatusCode, step.want)
 			}
 		}
-		_, accepted := s.Connections()
-		if proto == "HTTP/1.1" && accepted != 1 {
-			t.Errorf("%d connections, a 401 does not end one", accepted)
-		}
-		if proto == "HTTP/2.0" && accepted != 4 {
-			t.Errorf("%d connections, each of the three 401 ends one", accepted)
+		// net/http may dial more connections than it uses, and go on with any of them.
+		seen := s.Requests()
+		for _, refused := range []int{0, 1, 3} {
+			if ended := seen[refused].Conn != seen[refused+1].Conn; ended != (proto == "HTTP/2.0") {
+				t.Errorf("the 401 of step %d has ended its connection: %t; it does so in HTTP/2 only", refused, ended)
+			}
 		}
 
 		certPEM, keyPEM := s.CA.ClientCertificate(t, "alice", "dev")

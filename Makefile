@@ -91,7 +91,7 @@ SIM := go test -count=1 -timeout=2h -v -tags=exact -ldflags=-checklinkname=0 ./t
 .PHONY: sim
 sim: ## Run SEEDS (300) simulated worlds, or one again: make sim SEED=17.
 	@echo "running simulated worlds, some ten a second (the first time, it compiles for minutes)"
-	@$(SIM) -run='^TestSeeds$$' -args $(if $(SEED),-seed=$(SEED) -seeds=1 -times=20,-seeds=$(or $(SEEDS),300) -workers=$(shell nproc)) $(ARGS)
+	@$(SIM) -run='^TestSeeds$(if $(SEED),,(Repeat)?)$$' -args $(if $(SEED),-seed=$(SEED) -seeds=1 -times=20,-seeds=$(or $(SEEDS),300) -workers=$(shell nproc)) $(ARGS)
 
 .PHONY: sim-shrink
 sim-shrink: ## Make what a SEED has found as small as it can be, as a file.

@@ -228,6 +228,16 @@ func TestTheNextAPIServerIsAskedWithTheSameAuditID(t *testing.T) {
 
 // An initial state has no order: nobody knows what of it the client lacks.
 func TestAWatchEndsAtOnceWhereItCannotGoOn(t *testing.T) {
+	// The pause before a resume would delay every one of them; a busy machine, only some.
+	for range 5 {
+		if timeToEndOfInitialState(t) < resumeEvery {
+			return
+		}
+	}
+	t.Errorf("no watch ended within %v", resumeEvery)
+}
+
+func timeToEndOfInitialState(t *testing.T) time.Duration {
 	s := newStreams(t, 2)
 	one := s.history.Happen("ADDED", "one")
 	for _, server := range s.servers {
@@ -242,12 +252,11 @@ func TestAWatchEndsAtOnceWhereItCannotGoOn(t *testing.T) {
 	if _, err := fakeapi.ReadPodEvent(events); err != io.EOF {
 		t.Errorf("%v, want a clean end", err)
 	}
-	if took := time.Since(began); took > resumeEvery {
-		t.Errorf("it took %v", took)
-	}
+	took := time.Since(began)
 	if got := s.resumed(); len(got) != 1 || got[0] != "ended impossible" {
 		t.Errorf("resumes: %q", got)
 	}
+	return took
 }
 
 // What the API servers have forgotten, the client must read of them.

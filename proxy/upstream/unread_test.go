@@ -25,7 +25,11 @@ func TestAWatchThatNobodyReadsIsBounded(t *testing.T) {
 		}
 		control, event, n := http.NewResponseController(w), make([]byte, 4<<10), 0
 		for {
-			err := control.SetWriteDeadline(time.Now().Add(time.Second))
+			patience := time.Minute
+			if n >= 128<<10 { // from here on, a write may block for good
+				patience = time.Second
+			}
+			err := control.SetWriteDeadline(time.Now().Add(patience))
 			if err == nil {
 				_, err = w.Write(event)
 			}

@@ -34,11 +34,7 @@ func buildShortLived(t *testing.T) (program string) {
 	check(t, err)
 	check(t, os.WriteFile(filepath.Join(dir, "overlay.json"), overlay, 0o600))
 	program = filepath.Join(dir, "kuberelay")
-	cmd := exec.CommandContext(t.Context(), "go", "build", "-overlay", filepath.Join(dir, "overlay.json"), "-o", program, "./cmd/kuberelay")
-	cmd.Dir = filepath.Join("..", "..")
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("build kuberelay: %v\n%s", err, out)
-	}
+	check(t, goBuild(program, "-overlay", filepath.Join(dir, "overlay.json")))
 	return program
 }
 

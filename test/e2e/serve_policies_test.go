@@ -3,6 +3,7 @@ package e2e
 import (
 	"context"
 	"fmt"
+	"io"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -217,6 +218,9 @@ func (q asked) ask(ctx context.Context, server string, do func(*http.Request) (*
 	answer, err := do(r)
 	if err != nil {
 		return 0, fmt.Errorf("%s %s: %w", q.method, q.path, err)
+	}
+	if q.verb != "watch" || answer.StatusCode != http.StatusOK {
+		_, _ = io.Copy(io.Discard, answer.Body) // or each request would need a new connection
 	}
 	return answer.StatusCode, answer.Body.Close()
 }

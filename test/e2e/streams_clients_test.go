@@ -92,7 +92,7 @@ func startRetryWatcher(ctx context.Context, t *testing.T, r *relay, namespace, v
 func startOldInformer(ctx context.Context, t *testing.T, r *relay, namespace string) func() (lists, watches, objects int) {
 	t.Helper()
 	program := filepath.Join(t.TempDir(), "oldclient")
-	if out, err := exec.CommandContext(ctx, "go", "-C", "../oldclient", "build", "-o", program, ".").CombinedOutput(); err != nil {
+	if out, err := exec.CommandContext(ctx, "go", "-C", "../oldclient", "build", "-ldflags=-w", "-o", program, ".").CombinedOutput(); err != nil {
 		t.Fatalf("build test/oldclient: %v\n%s", err, out)
 	}
 	cmd := exec.CommandContext(ctx, program, namespace)

@@ -80,10 +80,17 @@ func readEvents(body io.Reader, accept string, last func(watchEvent) bool) (even
 	}
 }
 
+// parsedEvents maps a line to its [watchEvent]. Dozens of watches get the same lines, and
+// parsing them all with the race detector would starve the API servers.
+var parsedEvents sync.Map
+
 func readJSON(in *bufio.Reader) (e watchEvent, err error) {
 	line, err := in.ReadBytes('\n')
 	if err != nil {
 		return e, err
+	}
+	if known, ok := parsedEvents.Load(string(line)); ok {
+		return known.(watchEvent), nil
 	}
 	var frame struct {
 		Type   string
@@ -96,6 +103,7 @@ func readJSON(in *bufio.Reader) (e watchEvent, err error) {
 	}
 	e.Type = frame.Type
 	e.Version, _ = strconv.Atoi(frame.Object.Metadata.ResourceVersion) // an ERROR has none
+	parsedEvents.Store(string(line), e)
 	return e, nil
 }
 

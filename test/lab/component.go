@@ -170,7 +170,7 @@ func (c *component) thaw() error {
 }
 
 // The time between two checks of a condition.
-const pollInterval = 50 * time.Millisecond
+const pollInterval = 200 * time.Millisecond // each poll is a TLS handshake, which slows what it waits for
 
 // until repeats check until it succeeds. When the process ends or ctx does, the
 // error holds check's last one and the end of the component's log.

@@ -2,13 +2,10 @@ package sim
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"fmt"
 	"hash/fnv"
 	"io"
 	"math/rand/v2"
-	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -94,11 +91,6 @@ type result struct {
 	history  []string // what each client did and got, and what happened to the rest
 	good     int      // good answers
 	unsure   int      // creates whose clients cannot know whether they were carried out
-}
-
-func (r *result) hash() string {
-	sum := sha256.Sum256([]byte(strings.Join(r.history, "\n")))
-	return hex.EncodeToString(sum[:8])
 }
 
 // run makes the world of a scenario, and ends it.

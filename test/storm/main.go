@@ -82,7 +82,7 @@ const program = "github.com/kuberelay/kuberelay/cmd/kuberelay"
 // build builds packages, with the race detector where there is the C compiler that
 // it needs; overlay is for go build.
 func build(ctx context.Context, output, overlay string, packages ...string) error {
-	args := append([]string{"build", "-overlay=" + overlay, "-o", output}, packages...)
+	args := append([]string{"build", "-ldflags=-w", "-overlay=" + overlay, "-o", output}, packages...)
 	cmd := exec.CommandContext(ctx, "go", "env", "CC")
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=1")
 	compiler, err := cmd.Output()

@@ -5,6 +5,7 @@ import (
 	"context"
 	"io"
 	"os"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -19,7 +20,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// TestTheWatchGoesOn reads what a user would until two API servers have died.
+// TestTheWatchGoesOn reads what a user would until an event follows the death of two API servers.
 func TestTheWatchGoesOn(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
@@ -30,7 +31,8 @@ func TestTheWatchGoesOn(t *testing.T) {
 		_ = out.Close()
 	}()
 	var seen bytes.Buffer
-	for piece := make([]byte, 4096); strings.Count(seen.String(), "killed the API server") < 2; {
+	survived := regexp.MustCompile(`(?s)(killed the API server.*){2}ADDED`)
+	for piece := make([]byte, 4096); !survived.Match(seen.Bytes()); {
 		n, err := in.Read(piece)
 		seen.Write(piece[:n])
 		if err != nil {

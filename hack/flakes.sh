@@ -10,6 +10,10 @@ source hack/tools.sh
 have cc gcc libc6-dev || skip "the race detector needs a C compiler: install gcc"
 
 count=${1:-50}
+if ! [[ $count =~ ^[1-9][0-9]*$ ]]; then
+	echo "usage: hack/flakes.sh [COUNT [FOLDER...]], with a COUNT of 1 or more" >&2
+	exit 2
+fi
 [ $# -gt 0 ] && shift
 folders=("$@")
 if [ ${#folders[@]} = 0 ]; then
@@ -20,6 +24,7 @@ if [ ${#folders[@]} = 0 ]; then
 fi
 log=$(mktemp) load=() failed=()
 trap 'rm -f "$log"; [ ${#load[@]} = 0 ] || kill "${load[@]}"' EXIT
+export GORACE="atexit_sleep_ms=0 ${GORACE:-}" # as hack/test.sh does
 
 # repeat FOLDER HOW [FLAG...]
 repeat() {

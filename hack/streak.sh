@@ -6,10 +6,15 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-count=${1:-10} work=$(mktemp -d) load=()
+count=${1:-10} loops=${LOAD:-$(nproc)}
+if ! [[ $count =~ ^[1-9][0-9]*$ && $loops =~ ^[0-9]+$ ]]; then
+	echo "usage: [LOAD=NUMBER] hack/streak.sh [COUNT], with a COUNT of 1 or more" >&2
+	exit 2
+fi
+work=$(mktemp -d) load=()
 chmod 755 "$work" # Some tests run as other users.
 trap 'rm -rf "$work/clone"; [ ${#load[@]} = 0 ] || kill "${load[@]}"' EXIT
-for _ in $(seq "${LOAD:-$(nproc)}"); do
+for _ in $(seq "$loops"); do
 	while :; do :; done &
 	load+=($!)
 done

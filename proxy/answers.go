@@ -275,6 +275,6 @@ func answerRedirect() answer {
 func answerAudit() answer {
 	return answer{
 		code: http.StatusServiceUnavailable, reason: metav1.StatusReasonServiceUnavailable, cause: "Audit", retryAfter: 1,
-		message: "request not sent: kuberelay cannot write its audit event",
+		message: "request not sent: kuberelay cannot write its audit event; tell its operator",
 	}
 }

@@ -20,7 +20,7 @@ func (l *Listener) Connections() (open int, refused map[string]uint64) {
 
 // refusals explain the reasons to an operator.
 var refusals = map[crowd.Reason]string{
-	crowd.Share: "one client address or user has too many connections: closing its oldest ones without a request",
+	crowd.Share: "one client address or user has more than its share of the listener's limit of connections: closing its oldest ones without a request",
 	crowd.Full:  "the listener has reached its limit of connections: closing idle ones for new ones",
 	crowd.Heads: "incomplete request heads take too much memory: closing the connections with the longest ones",
 	crowd.Busy:  "all connections that the listener may have are in use: answering requests with 503",

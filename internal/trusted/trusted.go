@@ -59,7 +59,7 @@ func owned(path string, owner, reader int) error {
 		return nil
 	}
 	if reader == 0 {
-		return refuse(path, "is owned by user ID %d, who could make kuberelay run programs as root: run chown root %s, or run this command as that user", owner, path)
+		return refuse(path, "is owned by user ID %d, who could make kuberelay run programs as root: run chown root %s, or run kuberelay as that user", owner, path)
 	}
-	return refuse(path, "is owned by user ID %d, neither root nor the user that this command runs as (%d): run chown root %s as root, or run this command as that user", owner, reader, path)
+	return refuse(path, "is owned by user ID %d, neither root nor the user that this command runs as (%d): run chown root %s as root, or run kuberelay as that user", owner, reader, path)
 }

@@ -48,6 +48,9 @@ func openFile(path string) (*file, error) {
 	} else if errors.Is(err, fs.ErrNotExist) {
 		err = checkDirectory(path)
 	}
+	if err == nil {
+		err = trusted.Kept(path)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -118,15 +118,16 @@ func (c *Configuration) checkFiles(p *problems) {
 	p.addWritten("stateFile", c.StateFile)
 }
 
-// addWritten reports a file that kuberelay writes if it exists and other users
-// may write it, too.
+// addWritten reports a file that kuberelay writes if other users may write or remove it.
 func (p *problems) addWritten(field, path string) {
 	if !filepath.IsAbs(path) {
 		return // not set, or reported elsewhere
 	}
-	if err := trusted.Public(path); !errors.Is(err, fs.ErrNotExist) {
-		p.add(field, err)
+	err := trusted.Public(path)
+	if err == nil || errors.Is(err, fs.ErrNotExist) {
+		err = trusted.Kept(path)
 	}
+	p.add(field, err)
 }
 
 // checkCredential reads the files that the credential names. It requests no

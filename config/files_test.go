@@ -1,7 +1,9 @@
 package config
 
 import (
+	"errors"
 	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -169,6 +171,7 @@ func TestAServerOverHTTPIsRefusedIfTheKubeconfigUsesHTTPS(t *testing.T) {
 // Whoever can write the audit log can remove events from it, and whoever can write the
 // state file can lift a revocation.
 func TestWrittenFilesThatOthersCanWriteAreRefused(t *testing.T) {
+	t.Setenv("KUBERNETES_SERVICE_HOST", "")
 	for field, path := range map[string]string{"audit.file": "/var/log/kuberelay/audit.jsonl", "stateFile": "/var/lib/kuberelay/state.json"} {
 		ours := t.TempDir() + "/written"
 		write(t, ours, "")
@@ -180,6 +183,13 @@ func TestWrittenFilesThatOthersCanWriteAreRefused(t *testing.T) {
 		}
 		if got := problemsOf(t, nil, replace(t, path, ours)); !strings.Contains(got, field+": "+ours+" can be written by others (mode 0666)") {
 			t.Errorf("%s: problems:\n%s\nwant the file's mode", field, got)
+		}
+		dir := filepath.Dir(ours)
+		if err := errors.Join(os.Remove(ours), os.Chmod(dir, 0o777), os.Chmod(filepath.Dir(dir), 0o755)); err != nil {
+			t.Fatal(err)
+		}
+		if got := problemsOf(t, nil, replace(t, path, ours)); !strings.Contains(got, field+": "+ours+" is in a directory that others can write") {
+			t.Errorf("%s: problems:\n%s\nwant the directory", field, got)
 		}
 	}
 }

@@ -27,6 +27,9 @@ func Open(path string, log *zap.Logger, p pulse.Subject) (*Store, error) {
 	if path == "" {
 		return s, nil
 	}
+	if err := trusted.Kept(path); err != nil { // anyone who can remove it can lift all revocations
+		return nil, fmt.Errorf("stateFile %w", err)
+	}
 	info, err := os.Stat(path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):

@@ -88,12 +88,15 @@ func inCredentialsDirectory(path string) bool {
 	return err == nil && relative != ".." && !strings.HasPrefix(relative, ".."+string(filepath.Separator))
 }
 
+// inPod reports whether this process runs in a Kubernetes pod.
+func inPod() bool { return os.Getenv("KUBERNETES_SERVICE_HOST") != "" }
+
 // inSecretVolume reports whether path leads into a Kubernetes volume with a Secret. The
 // kubelet writes each version of the files to a folder named after the time
 // (..2026_12_18_23_05_06.123456789), to which the symlink ..data points.
 func inSecretVolume(path string) bool {
-	if os.Getenv("KUBERNETES_SERVICE_HOST") == "" {
-		return false // not in a pod
+	if !inPod() {
+		return false
 	}
 	path, err := filepath.EvalSymlinks(path)
 	if err != nil {

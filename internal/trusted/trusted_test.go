@@ -45,7 +45,7 @@ func TestProgramsThatOthersCanReplace(t *testing.T) {
 		"a folder of a system group": {0o775, 0o755, ""}, // as /usr/local/bin on Debian
 	} {
 		t.Run(name, func(t *testing.T) {
-			dir := filepath.Join(t.TempDir(), "bin")
+			dir := filepath.Join(publicDir(t), "bin")
 			path, link := filepath.Join(dir, "plugin"), filepath.Join(t.TempDir(), "link")
 			if err := errors.Join(os.Mkdir(dir, 0o755), os.WriteFile(path, nil, 0o600), os.Chmod(path, c.file), os.Chmod(dir, c.folder), os.Symlink(path, link)); err != nil {
 				t.Fatal(err)
@@ -78,5 +78,73 @@ func TestAFolderOfAnotherUserIsRefused(t *testing.T) {
 	}
 	if err := Program(path); err == nil || !strings.Contains(err.Error(), "owned by user ID 1234") {
 		t.Errorf("%v, want the folder's owner in it", err)
+	}
+}
+
+// publicDir returns a temporary directory that everybody may enter.
+func publicDir(t *testing.T) string {
+	t.Helper()
+	dir := t.TempDir()
+	if err := errors.Join(os.Chmod(dir, 0o755), os.Chmod(filepath.Dir(dir), 0o755)); err != nil {
+		t.Fatal(err)
+	}
+	return dir
+}
+
+// Whoever can replace a symlink can point it at a trusted file for the check, and at
+// their own for the run.
+func TestEveryNameOnTheWayCounts(t *testing.T) {
+	t.Setenv("KUBERNETES_SERVICE_HOST", "")
+	t.Chdir(publicDir(t))
+	dir := func(name string, mode os.FileMode) error {
+		return errors.Join(os.Mkdir(name, mode), os.Chmod(name, mode))
+	}
+	err := errors.Join(
+		dir("safe", 0o755), dir("open", 0o777), dir("open/below", 0o755), dir("sticky", os.ModeSticky|0o777),
+		dir("private", 0o700), dir("private/open", 0o777), dir("of-users", 0o775),
+		os.WriteFile("safe/file", nil, 0o700), os.WriteFile("private/open/file", nil, 0o700), os.WriteFile("of-users/file", nil, 0o700),
+		os.Symlink("file", "safe/link"), os.Symlink("../safe/file", "open/link"), os.Symlink("../open/link", "safe/detour"),
+		os.Symlink("../safe", "open/to-safe"), os.Symlink("../open/below", "safe/to-below"), os.Symlink("../safe/file", "sticky/link"),
+	)
+	const open = "is in a directory that others can write"
+	wants := map[string]string{
+		"safe/file": "", "safe/link": "", "private/open/file": "",
+		"open/link": open, "safe/detour": open, "open/to-safe/file": open, "safe/to-below/../link": open,
+	}
+	if os.Geteuid() == 0 { // who is not root cannot give anything away
+		err = errors.Join(err, os.Lchown("sticky/link", 1234, 0), os.Chown("of-users", 0, usersGroup))
+		wants["sticky/link"], wants["of-users/file"] = "run chown -h root ", open
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	for path, want := range wants {
+		for _, err := range []error{Program(path), Kept(path)} {
+			if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+				t.Errorf("%s: %v, want %q", path, err, want)
+			}
+		}
+	}
+}
+
+func TestWhereAFileWillBeKept(t *testing.T) {
+	t.Setenv("KUBERNETES_SERVICE_HOST", "")
+	dir := publicDir(t)
+	path, loop := filepath.Join(dir, "not", "yet"), filepath.Join(dir, "loop")
+	if err := errors.Join(Kept(path), os.Symlink(loop, loop)); err != nil {
+		t.Fatal(err)
+	}
+	if err := Kept(loop); err == nil || !strings.Contains(err.Error(), "loop of symlinks") {
+		t.Errorf("%v, want the loop named", err)
+	}
+	if err := os.Chmod(dir, 0o777); err != nil {
+		t.Fatal(err)
+	}
+	if err := Kept(path); err == nil || !strings.Contains(err.Error(), "they could remove the file") {
+		t.Errorf("%v, want it refused", err)
+	}
+	t.Setenv("KUBERNETES_SERVICE_HOST", "10.96.0.1")
+	if err := Kept(path); err != nil {
+		t.Errorf("in a pod: %v", err)
 	}
 }

@@ -111,7 +111,8 @@ func New(cfg Config, o Options) (*Server, error) {
 	}
 	names := namesOf(cfg.Address, hostname, cfg.Hosts)
 	s := &Server{address: cfg.Address, options: o, done: make(chan struct{}), crowd: crowd.New(maxConnections, nil)}
-	s.http = newHTTP(s.crowd.Handler(guard(names, o.advice(), p.handler()), http.HandlerFunc(full)), p.errorLog)
+	counted := s.crowd.Handler(guard(names, o.advice(), p.handler()), http.HandlerFunc(full))
+	s.http = newHTTP(new(outbox).handler(counted), p.errorLog)
 	s.http.ConnContext = func(ctx context.Context, c net.Conn) context.Context {
 		return s.crowd.Enter(ctx, c, crowd.Host(c.RemoteAddr()))
 	}

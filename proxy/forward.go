@@ -230,7 +230,7 @@ func (x *exchange) leave() {
 // or its error.
 func (x *exchange) judge() {
 	if x.at.err != nil {
-		x.at.verdict = judgeError(x.at.ctx, x.at.err)
+		x.at.verdict = x.excuse(judgeError(x.at.ctx, x.at.err))
 	} else {
 		x.at.headers = time.Since(x.at.sent)
 		if d := x.delay(); d != nil {
@@ -259,6 +259,8 @@ func (x *exchange) judgeHeaders(resp *http.Response) verdict {
 		return verdictUnauthorized
 	case resp.StatusCode == http.StatusServiceUnavailable && unavailableGroup(x.target, resp):
 		x.cluster.Groups.Learn(x.target.Group, x.target.Version)
+		return verdictServerError
+	case resp.StatusCode == http.StatusGatewayTimeout && (x.r.Method == http.MethodHead || x.overdue()): // no body need say why
 		return verdictServerError
 	}
 	return judgeResponse(x.target, x.cluster.aggregated(x.target), resp)

@@ -234,7 +234,7 @@ func (v *visit) refuse(reason string, a answer) {
 	}
 	v.h.o.Recorder.Denied(v.r, d)
 	body := v.r.ProtoMajor == 1 && v.r.Body != nil && v.r.Body != http.NoBody
-	unauthenticated := v.identity == nil
+	unauthenticated := v.identity == nil || a.code == http.StatusUnauthorized // as a revoked one is
 	if body || unauthenticated || len(v.r.Header["Upgrade"]) > 0 {
 		// Nothing more is read from an unauthenticated client, nor after a refused
 		// request that may be followed by other bytes than requests.

@@ -37,6 +37,9 @@ type mode interface {
 	claim() *balancer.Claim
 	// outcome is what the circuit breaker of the upstream counts for a verdict.
 	outcome(u *upstream.Upstream, v verdict) balancer.Outcome
+	// failedLast reports whether there are other clients, and the latest failure at the
+	// upstream was this one's.
+	failedLast(u *upstream.Upstream) bool
 
 	// credentials are those with which the cluster is called.
 	credentials(x *exchange) Credentials

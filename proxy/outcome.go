@@ -33,6 +33,7 @@ const (
 	ObserveTimeout                  // no answer in time
 	ObserveShuttingDown             // it says that it is shutting down
 	ObserveCertificate              // its certificate does not verify
+	ObserveDoubt                    // a request has failed, perhaps because of its client: only a probe can tell
 )
 
 // resend says which requests may go to another upstream after an outcome.
@@ -79,6 +80,8 @@ var (
 	verdictNotSent = verdict{outcome: "unprocessed", breaker: balancer.Neutral, resend: resendAny, free: true}
 	verdictStale   = verdict{outcome: "stale", breaker: balancer.Neutral, resend: resendSafe, free: true}
 	verdictLost    = verdict{outcome: "reset", breaker: balancer.Failure, observe: ObserveReset, resend: resendSafe}
+	// The connection broke after the client's own ?timeout=: see blame.go.
+	verdictOverdue = verdict{outcome: "reset", breaker: balancer.Neutral, observe: ObserveDoubt}
 	// Another request's answer came: this one's is lost, and so is the connection.
 	verdictMismatched = verdict{outcome: "mismatched", breaker: balancer.Failure, resend: resendSafe}
 	verdictTimeout    = verdict{outcome: "timeout", breaker: balancer.Failure, observe: ObserveTimeout}

@@ -113,6 +113,8 @@ func (s shared) outcome(u *upstream.Upstream, v verdict) balancer.Outcome {
 	return v.breaker
 }
 
+func (s shared) failedLast(u *upstream.Upstream) bool { return u.FailedLast(s.Client.Name) }
+
 func (s shared) credentials(*exchange) Credentials {
 	if s.Grant.Caller {
 		return s.own

@@ -2,6 +2,7 @@ package proxy_test
 
 import (
 	"net/http"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -77,4 +78,76 @@ func TestSharedNoClientAloneUsesUpTheRetries(t *testing.T) {
 	if got := r.Do("GET", relay.Pods+"/lost-once", "", "Authorization", "Bearer "+relay.AliceToken); got.Code != 200 {
 		t.Errorf("the other client's answer is %+v after %d attempts, want 200", got, asked.Load())
 	}
+}
+
+// The API server ends such requests with 504, or breaks off the response that it has begun.
+func TestAClientsOwnTimeoutIsHeldAgainstNoServer(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		method, query string
+		end           http.Handler
+	}{
+		"504 to a HEAD":      {"HEAD", "", fakeapi.Timeout504()},
+		"504 in other words": {"GET", "?timeout=1ns", fakeapi.Text(504, "context deadline exceeded")},
+		"no response":        {"GET", "?timeout=1ns", fakeapi.RST()},
+		"half of a response": {"GET", "?timeout=1ns", fakeapi.RSTMidBody(1<<20, 1<<10)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := relay.Start(t, relay.Servers(t, 2))
+			const requests = 12
+			r.Handle(c.method+" "+relay.Pods, c.end)
+			for range requests {
+				// On a new connection, or net/http would repeat the request.
+				if got := r.Do(c.method, relay.Pods+c.query, "", "Connection", "close"); got.Err == nil && got.Code < 500 {
+					t.Fatalf("answer %d, want the fault", got.Code)
+				}
+				wantUnharmed(t, r)
+			}
+			if n := r.Received(c.method + " " + relay.Pods); n != requests {
+				t.Errorf("%d requests were sent %d times", requests, n)
+			}
+		})
+	}
+}
+
+// wantUnharmed fails if requests have opened a breaker, or are the reason for a server's state.
+func wantUnharmed(t *testing.T, r *relay.Relay) {
+	t.Helper()
+	for i := range r.Servers {
+		if s := r.State(i); s.Breaker != "closed" || s.State != "READY" && strings.Contains(s.Reason, "of a request") {
+			t.Fatalf("server %d is %s (%s), its breaker %s", i, s.State, s.Reason, s.Breaker)
+		}
+	}
+}
+
+func TestSharedNoClientAloneKeepsAServerSuspect(t *testing.T) {
+	t.Parallel()
+	r := relay.StartShared(t, 1)
+	r.Handle("GET "+relay.Pods+"/crash", fakeapi.RSTMidBody(1<<20, 1<<10))
+	crash := func() {
+		if got := r.Do("GET", relay.Pods+"/crash", "", "Authorization", "Bearer "+relay.BobToken); got.Err == nil {
+			t.Fatalf("answer %d, want it broken off", got.Code)
+		}
+	}
+	was := r.State(0).Since
+	crash()
+	r.Await("SUSPECT, and READY again", func() bool { s := r.State(0); return s.State == "READY" && s.Since.After(was) })
+	for range 20 {
+		crash()
+		wantUnharmed(t, r.Relay)
+	}
+}
+
+// Its requests are not limited, and each is an audit event: like a stranger's, each costs it a connection.
+func TestSharedARevokedClientLosesItsConnection(t *testing.T) {
+	t.Parallel()
+	r := relay.StartShared(t, 1)
+	r.Revoke("alice")
+	w := r.Dial(t)
+	w.Send(relay.Lines("GET " + relay.Pods + " HTTP/1.1\nHost: localhost" + relay.Bearer(relay.AliceToken)))
+	if got := w.Receive("GET"); got.Code != 401 {
+		t.Errorf("answer %d, want 401", got.Code)
+	}
+	w.Ended()
 }

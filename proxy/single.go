@@ -72,6 +72,8 @@ func (single) claim() *balancer.Claim { return nil }
 
 func (single) outcome(_ *upstream.Upstream, v verdict) balancer.Outcome { return v.breaker }
 
+func (single) failedLast(*upstream.Upstream) bool { return false }
+
 func (single) credentials(x *exchange) Credentials { return x.cluster.Credentials }
 
 // leaseAt makes sure that the lease and the upstream are of one generation of

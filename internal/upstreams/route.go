@@ -75,6 +75,8 @@ func (e *experience) observe(id string, o proxy.Observation, err error) {
 		group.Observe(id, health.Timeout)
 	case proxy.ObserveReset:
 		group.Observe(id, health.Reset)
+	case proxy.ObserveDoubt:
+		group.ProbeNow(id)
 	case proxy.ObserveNothing:
 	}
 }

@@ -117,6 +117,12 @@ func (u *Upstream) FailedAgain(client *string) bool {
 	return last != nil && *last == *client
 }
 
+// FailedLast reports whether the last failure that [Upstream.FailedAgain] noted was the client's.
+func (u *Upstream) FailedLast(client string) bool {
+	last := u.failed.Load()
+	return last != nil && *last == client
+}
+
 // Testify reports whether the caller is the witness: the one who waits on for an answer
 // that is late, to see whether the server answers at all. end ends that wait.
 func (u *Upstream) Testify(end func()) bool { return u.witness.CompareAndSwap(nil, &end) }

@@ -156,7 +156,7 @@ func (m *mesh) takeBackWhileAway(id string, alice *person) {
 // revokeForAWhile makes a temporary revocation, which must expire on all nodes.
 func (m *mesh) revokeForAWhile(alice *person) {
 	m.t.Helper()
-	const length = 2 * time.Second
+	length := within(2 * time.Second)
 	cause := time.Now()
 	m.nodes[1].must("revoke", "alice", "--for="+length.String())
 	for _, n := range m.nodes {

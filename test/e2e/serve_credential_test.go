@@ -62,7 +62,7 @@ func TestServeHungPluginHurtsItsOwnClientOnly(t *testing.T) {
 	dir := t.TempDir()
 	plugin, pids := filepath.Join(dir, "plugin"), filepath.Join(dir, "pids")
 	script(t, plugin, fmt.Sprintf("sleep 1000 & echo $$ $! >> %s; wait", pids))
-	const timeout = 2 * time.Second
+	timeout := sized(5*time.Second, 2*time.Second)
 	s := startServe(t, setup{
 		credentials: []string{fmt.Sprintf("{name: slow, exec: {command: %s, timeout: %s}}", plugin, timeout)},
 		clients:     []string{hung.clientWith("slow", "", "reader"), alice.client("reader")},

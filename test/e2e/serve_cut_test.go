@@ -63,7 +63,7 @@ func (o *streams) shellAlive(t *testing.T) {
 // endsWithin fails the test unless kubectl exits in time after the cause.
 func (p *process) endsWithin(t *testing.T, what string, cause time.Time) {
 	t.Helper()
-	limit := time.NewTimer(10 * time.Second)
+	limit := time.NewTimer(max(0, time.Until(cause)) + 10*time.Second)
 	defer limit.Stop()
 	for open := true; open; {
 		select {
@@ -142,7 +142,7 @@ func TestServeEndsWhatAClientMayNoLongerDo(t *testing.T) {
 	})
 
 	t.Run("the token expires", func(t *testing.T) {
-		alice.expires = time.Now().Add(4 * time.Second).Truncate(time.Second)
+		alice.expires = time.Now().Add(sized(10*time.Second, 4*time.Second)).Truncate(time.Second) // time to open both streams
 		s.setup.clients = []string{alice.client("shell"), bob.client("all")}
 		s.reload()
 		ofAlice, records := begin(t)

@@ -22,17 +22,27 @@ if [ ${#folders[@]} = 0 ]; then
 	done)
 	mapfile -t folders <<<"$all"
 fi
-log=$(mktemp) load=() failed=()
-trap 'rm -f "$log"; [ ${#load[@]} = 0 ] || kill "${load[@]}"' EXIT
+work=$(mktemp -d) load=() failed=()
+chmod 755 "$work" # Some tests run themselves as other users.
+trap '[ ${#failed[@]} != 0 ] || rm -rf "$work"; [ ${#load[@]} = 0 ] || kill "${load[@]}"' EXIT
 export GORACE="atexit_sleep_ms=0 ${GORACE:-}" # as hack/test.sh does
 
-# repeat FOLDER HOW [FLAG...]
+# repeat FOLDER HOW [BUILD FLAG...]
+# Each run is a process: go test -count would repeat one order, and on one cluster.
 repeat() {
+	local run log
 	echo "== $1, $count times, $2"
-	if ! go -C "$1" test -vet=off -shuffle=on -count="$count" -timeout=24h "${@:3}" . >"$log" 2>&1; then
-		failed+=("$1, $2: $(sed -nE 's/^--- FAIL: ([^ ]+).*/\1/p' "$log" | sort | uniq -c | tr -s ' \n' ' ')")
-		grep -m5 -E -A12 '^\s*--- FAIL|^panic:|shuffle' "$log" || tail "$log"
-	fi
+	go -C "$1" test -c -vet=off -ldflags=-w -o "$work/${1##*/}.test" "${@:3}" .
+	for run in $(seq "$count"); do
+		log=$work/${1//\//-}-${2//[ ,]/}-$run.log
+		if (cd "$1" && "$work/${1##*/}.test" -test.shuffle=on -test.parallel=8 -test.timeout=30m) >"$log" 2>&1; then
+			rm "$log"
+		else
+			failed+=("$1, $2: $(sed -nE 's/^--- FAIL: ([^ ]+).*/\1/p' "$log" | paste -sd' ' -): see $log")
+			echo "${failed[-1]}"
+		fi
+	done
+	rm "$work/${1##*/}.test"
 }
 
 for how in alone "under load"; do
@@ -43,9 +53,9 @@ for how in alone "under load"; do
 		done
 	fi
 	for folder in "${folders[@]#"$PWD/"}"; do
-		repeat "$folder" "$how" -race -parallel=8
+		repeat "$folder" "$how" -race
 		if grep -qx '//go:build !race' "$folder"/*_test.go; then
-			repeat "$folder" "$how, without the race detector" -parallel=8
+			repeat "$folder" "$how, without the race detector"
 		fi
 	done
 done

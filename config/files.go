@@ -116,6 +116,9 @@ func (c *Configuration) checkFiles(p *problems) {
 	}
 	p.addWritten("audit.file", c.Audit.File)
 	p.addWritten("stateFile", c.StateFile)
+	if filepath.IsAbs(c.Admin.ControlSocket) { // its substitute could say that a client is revoked
+		p.add("admin.controlSocket", trusted.Kept(c.Admin.ControlSocket))
+	}
 }
 
 // addWritten reports a file that kuberelay writes if other users may write or remove it.

@@ -217,3 +217,22 @@ func TestFilesOfAnotherUser(t *testing.T) {
 		}
 	}
 }
+
+// Whoever can rename files there can bring back an older configuration, or answer operators.
+func TestDirectoriesThatOthersCanWriteAreRefused(t *testing.T) {
+	t.Setenv("KUBERNETES_SERVICE_HOST", "")
+	open := func(dir string) {
+		if err := errors.Join(os.Chmod(dir, 0o777), os.Chmod(filepath.Join(dir, ".."), 0o755)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	const want = "is in a directory that others can write"
+	if got := problemsOf(t, open); !strings.Contains(got, want) {
+		t.Errorf("the configuration's: problems:\n%s\nwant %q", got, want)
+	}
+	run := t.TempDir()
+	open(run)
+	if got := problemsOf(t, nil, replace(t, "/run/kuberelay/admin.sock", run+"/s")); !strings.Contains(got, "admin.controlSocket: "+run+"/s "+want) {
+		t.Errorf("the control socket's: problems:\n%s\nwant %q", got, want)
+	}
+}

@@ -39,7 +39,7 @@ func DefaultConfiguration() Configuration {
 
 // Load reads, completes and checks the configuration file at path and the files
 // that it names. It contacts nothing and runs no plugin. A file that users
-// other than root and the current one may write is refused.
+// other than root and the current one may write or replace is refused.
 //
 // The error is [Problems]: all that were found, each with its path and line.
 func Load(path string) (*Configuration, error) {
@@ -64,7 +64,10 @@ func read(path string) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot be read: %w", cause(err))
 	}
-	if err := trusted.Opened(path, info); err != nil {
+	if err = trusted.Opened(path, info); err == nil {
+		err = trusted.Kept(path)
+	}
+	if err != nil {
 		return nil, &trimmed{err, path + " "} // already in front of the error
 	}
 	data, err := io.ReadAll(io.LimitReader(f, strict.MaxSize+1)) // strict.Decode refuses what is larger

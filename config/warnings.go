@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kuberelay/kuberelay/audit"
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/auth/header"
 	"github.com/kuberelay/kuberelay/auth/identify"
@@ -29,6 +30,9 @@ func (c *Configuration) Warnings(now time.Time) []string {
 	w = append(w, c.mighty()...)
 	if c.shared() && c.Audit.File == "" {
 		w = append(w, "audit has no file: requests are not recorded")
+	}
+	if c.Audit.File != "" && c.Audit.Level == audit.LevelNone {
+		w = append(w, "audit.level is None: neither requests nor operators' actions are recorded, and onFailure has no effect")
 	}
 	if single := c.single(); c.Audit.File != "" && len(single) > 0 {
 		w = append(w, "single listeners do not identify clients, so requests through them are not in the audit log: "+few.Of(single))

@@ -82,6 +82,7 @@ func TestConfigurationWarnings(t *testing.T) {
 		{"a webhook whose address is a secret", func(c *Configuration) {
 			c.Webhook.URL = "https://hooks.example.org/services/canary"
 		}, []string{"webhook is not used: no grant has onRequest", "webhook.url may be a secret, as it is at most chats, and others may read this file: put it into a file of its own, and set urlFile"}},
+		{"an audit log that records nothing", func(c *Configuration) { c.Audit.Level = "None" }, []string{"audit.level is None: neither requests nor operators' actions are recorded, and onFailure has no effect"}},
 		{"no audit", func(c *Configuration) { c.Audit.File = "" }, []string{"audit has no file: requests are not recorded"}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

@@ -28,14 +28,14 @@ func Program(path string) error {
 	return checkWay(path, "replace the program")
 }
 
-// Kept refuses a path at which other users could remove or replace a file that kuberelay
-// writes. The file need not exist. In a pod, all paths are accepted: volumes such as an
-// emptyDir have the mode 0777, but only the pod's containers see them.
+// Kept refuses a path at which other users could remove a file, or put an older one in its
+// place. A path that leads nowhere is accepted: whoever opens it finds out. So are all paths
+// in a pod: volumes such as an emptyDir have the mode 0777, but only its containers see them.
 func Kept(path string) error {
 	if inPod() {
 		return nil
 	}
-	if err := checkWay(path, "remove the file"); !errors.Is(err, fs.ErrNotExist) {
+	if err := checkWay(path, "remove or replace the file"); errors.As(err, new(*Error)) {
 		return err
 	}
 	return nil

@@ -140,7 +140,7 @@ func TestWhereAFileWillBeKept(t *testing.T) {
 	if err := os.Chmod(dir, 0o777); err != nil {
 		t.Fatal(err)
 	}
-	if err := Kept(path); err == nil || !strings.Contains(err.Error(), "they could remove the file") {
+	if err := Kept(path); err == nil || !strings.Contains(err.Error(), "they could remove or replace the file") {
 		t.Errorf("%v, want it refused", err)
 	}
 	t.Setenv("KUBERNETES_SERVICE_HOST", "10.96.0.1")

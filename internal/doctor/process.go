@@ -49,6 +49,9 @@ func (d *doctor) process(ctx context.Context, cfg *config.Configuration) (runnin
 			f.fail("credentials", "see the findings of the credential, and the log", "credential %s: %s", c.Name, c.Error)
 		}
 	}
+	if s.Audit != nil && s.Audit.Error != "" {
+		f.fail("recording", "free some space, or make the file system writable: it resumes by itself", "audit events cannot be written: %s", s.Audit.Error)
+	}
 	return true, append(f.list, peers(s)...)
 }
 

@@ -20,7 +20,7 @@ func TestValidateNamesTheField(t *testing.T) {
 		{"less than one a second", Config{RequestsPerSecond: 0.1, Burst: 1}, nil},
 		{"all negative", Config{-1, -2, -3, -4, -5}, []string{
 			"requestsPerSecond: -1 is negative; 0 means no limit",
-			"burst: -2 is negative; 0 means no limit",
+			"burst: -2 is negative",
 			"maxInFlight: -3 is negative; 0 means no limit",
 			"maxWatches: -4 is negative; 0 means no limit",
 			"maxUpgrades: -5 is negative; 0 means no limit",

@@ -29,14 +29,17 @@ func (c Config) Validate() error {
 		refuse(requestsPerSecond, "must be a number; 0 means no limit")
 	case perSecond < 0:
 		refuse(requestsPerSecond, "%g is negative; 0 means no limit", perSecond)
-	case perSecond > 0 && c.Burst == 0:
+	}
+	switch {
+	case perSecond > 0 && c.Burst <= 0:
 		refuse("burst", "must be at least 1 with requestsPerSecond %g: otherwise every request is refused", perSecond)
+	case c.Burst < 0:
+		refuse("burst", "%d is negative", c.Burst)
 	}
 	for _, most := range []struct {
 		field string
 		value int
 	}{
-		{"burst", c.Burst},
 		{"maxInFlight", c.MaxInFlight},
 		{"maxWatches", c.MaxWatches},
 		{"maxUpgrades", c.MaxUpgrades},

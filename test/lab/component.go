@@ -128,8 +128,8 @@ func (c *component) kill() {
 	if p == nil {
 		return
 	}
-	// The group has the process's ID: Setpgid. ESRCH means that it ended by
-	// itself, which is fine.
+	// The group has the process's ID: see childAttributes. ESRCH means that it ended
+	// by itself, which is fine.
 	_ = syscall.Kill(-p.cmd.Process.Pid, syscall.SIGKILL)
 	<-p.done
 }

@@ -7,8 +7,11 @@ import (
 	"syscall"
 )
 
+// childAttributes give a child a session of its own, and with that its own share of the
+// cores (sched(7), "The autogroup feature"). Otherwise, an API server that starts beside
+// many busy tests takes minutes, during which their load goes on.
 func childAttributes() *syscall.SysProcAttr {
-	return &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
+	return &syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGKILL}
 }
 
 // frozen reports whether SIGSTOP has taken effect on the process.

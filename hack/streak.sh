@@ -42,6 +42,10 @@ mkdir "$work/running" "$work/passed"
 trap 'rm -rf "$work/running"' EXIT
 started=()
 for i in $(seq "$jobs"); do
+	# Two runs that begin together would both compile everything.
+	until [ "$i" = 1 ] || [ -e "$work/failed" ] || grep -qs '^== module hack' "$work/1.log"; do
+		sleep 1
+	done
 	(trap - INT && job "$work/clone-$i") &
 	started+=($!)
 done

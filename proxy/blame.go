@@ -12,7 +12,7 @@ import (
 //
 // Source: k8s.io/apiserver, pkg/endpoints/filters/request_deadline.go and
 // pkg/server/filters/timeout.go.
-func (x *exchange) overdue() bool {
+func overdue(x *exchange) bool {
 	text, _ := target.Query(x.r.URL.RawQuery, "timeout")
 	timeout, err := time.ParseDuration(text)
 	return err == nil && timeout > 0 && !x.longRunning && time.Since(x.at.sent) >= timeout
@@ -20,8 +20,8 @@ func (x *exchange) overdue() bool {
 
 // excuse does not hold a broken connection against the upstream if the client's own
 // timeout explains it.
-func (x *exchange) excuse(v verdict) verdict {
-	if (v == verdictLost || v == verdictStale) && x.overdue() {
+func excuse(x *exchange, v verdict) verdict {
+	if (v == verdictLost || v == verdictStale) && overdue(x) {
 		return verdictOverdue
 	}
 	return v
@@ -29,7 +29,7 @@ func (x *exchange) excuse(v verdict) verdict {
 
 // doubt leaves it to a probe whether the upstream is healthy if the same client fails there
 // again. Otherwise it could keep servers SUSPECT, and so steer the others' requests.
-func (x *exchange) doubt(v verdict) verdict {
+func doubt(x *exchange, v verdict) verdict {
 	if (v == verdictLost || v == verdictTimeout) && x.mode.failedLast(x.at.Value()) {
 		v.observe = ObserveDoubt
 	}

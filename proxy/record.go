@@ -18,7 +18,7 @@ func (recording) attempt(*exchange) {}
 
 func (recording) verdict(x *exchange, v verdict) {
 	if v != verdictJoined {
-		x.cluster.attempted(x.at.Value(), x.doubt(v), x.at.err, x.at.headers)
+		x.cluster.attempted(x.at.Value(), doubt(x, v), x.at.err, x.at.headers)
 	}
 }
 
@@ -28,7 +28,7 @@ func (recording) answered(*exchange) {}
 // server's doing, nor about an aggregated API.
 func (recording) broken(x *exchange, err error) {
 	if !x.longRunning && !x.cluster.aggregated(x.target) {
-		x.cluster.observe(x.at.Value(), x.doubt(x.excuse(verdictLost)), err)
+		x.cluster.observe(x.at.Value(), doubt(x, excuse(x, verdictLost)), err)
 	}
 }
 

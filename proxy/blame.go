@@ -4,33 +4,42 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/proxy/target"
+	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
-// overdue reports whether the attempt has taken as long as the client's own ?timeout=
-// allows. The API server then answers 504 or, if its response has begun, breaks the
-// connection. It ignores the parameter for long-running requests, and if it is 0.
+// ownDeadline is when the client's own ?timeout= has passed for an attempt; zero if there is
+// none. The API server then answers 504 or, if its response has begun, breaks the connection.
+type ownDeadline time.Time
+
+// deadlineOf returns that of an attempt that was sent at a time. The API server ignores the
+// parameter for long-running requests, and if it is 0.
 //
 // Source: k8s.io/apiserver, pkg/endpoints/filters/request_deadline.go and
 // pkg/server/filters/timeout.go.
-func overdue(x *exchange) bool {
+func deadlineOf(x *exchange, sent time.Time) ownDeadline {
 	text, _ := target.Query(x.r.URL.RawQuery, "timeout")
 	timeout, err := time.ParseDuration(text)
-	return err == nil && timeout > 0 && !x.longRunning && time.Since(x.at.sent) >= timeout
+	if err != nil || timeout <= 0 || x.longRunning {
+		return ownDeadline{}
+	}
+	return ownDeadline(sent.Add(timeout))
 }
 
-// excuse does not hold a broken connection against the upstream if the client's own
-// timeout explains it.
-func excuse(x *exchange, v verdict) verdict {
-	if (v == verdictLost || v == verdictStale) && overdue(x) {
+func (d ownDeadline) passed() bool { return !time.Time(d).IsZero() && time.Since(time.Time(d)) >= 0 }
+
+// excuse does not hold a broken connection against the upstream if the deadline explains it.
+func (d ownDeadline) excuse(v verdict) verdict {
+	if (v == verdictLost || v == verdictStale) && d.passed() {
 		return verdictOverdue
 	}
 	return v
 }
 
 // doubt leaves it to a probe whether the upstream is healthy if the same client fails there
-// again. Otherwise it could keep servers SUSPECT, and so steer the others' requests.
-func doubt(x *exchange, v verdict) verdict {
-	if (v == verdictLost || v == verdictTimeout) && x.mode.failedLast(x.at.Value()) {
+// again. Otherwise it could keep servers SUSPECT, and so steer the others' requests. Call it
+// before the mode's outcome, which notes the failure.
+func doubt(m mode, u *upstream.Upstream, v verdict) verdict {
+	if (v == verdictLost || v == verdictTimeout) && m.failedLast(u) {
 		v.observe = ObserveDoubt
 	}
 	return v

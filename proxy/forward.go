@@ -230,7 +230,7 @@ func (x *exchange) leave() {
 // or its error.
 func (x *exchange) judge() {
 	if x.at.err != nil {
-		x.at.verdict = excuse(x, judgeError(x.at.ctx, x.at.err))
+		x.at.verdict = deadlineOf(x, x.at.sent).excuse(judgeError(x.at.ctx, x.at.err))
 	} else {
 		x.at.headers = time.Since(x.at.sent)
 		if d := x.delay(); d != nil {
@@ -260,7 +260,7 @@ func (x *exchange) judgeHeaders(resp *http.Response) verdict {
 	case resp.StatusCode == http.StatusServiceUnavailable && unavailableGroup(x.target, resp):
 		x.cluster.Groups.Learn(x.target.Group, x.target.Version)
 		return verdictServerError
-	case resp.StatusCode == http.StatusGatewayTimeout && (x.r.Method == http.MethodHead || overdue(x)): // no body need say why
+	case resp.StatusCode == http.StatusGatewayTimeout && (x.r.Method == http.MethodHead || deadlineOf(x, x.at.sent).passed()): // no body need say why
 		return verdictServerError
 	}
 	return judgeResponse(x.target, x.cluster.aggregated(x.target), resp)

@@ -162,6 +162,6 @@ func (x *exchange) race(late *h1.Call, c *choice) (*http.Response, error) {
 	if cause := context.Cause(first.ctx); final(cause) {
 		cancel(cause) // the flight knew only the first attempt when the request was ended
 	}
-	overtaken{loser.Attempt, loser.ctx, loser.call, x.cluster, x.mode}.leave(loser.cancel)
+	overtaken{loser.Attempt, loser.ctx, loser.call, x.cluster, x.mode, deadlineOf(x, loser.sent)}.leave(loser.cancel)
 	return winner.call.Result() // the first one's may still have to come
 }

@@ -338,3 +338,18 @@ func TestALateReadIsSentThreeTimesAtMost(t *testing.T) {
 		t.Errorf("it was sent %d times, want 3", got)
 	}
 }
+
+func TestAnOvertakenReadMayEndWithItsClientsTimeout(t *testing.T) {
+	r := relay.Start(t, relay.Servers(t, 2), hedging, func(cfg *config.Configuration) { cfg.Clusters[0].Balancer.Breaker.ConsecutiveFailures = 1 })
+	slow, release := hangOne(t, r, fakeapi.RST())
+	r.Servers[1-slow].Handle("GET "+hedgedPath, fakeapi.Text(http.StatusOK, "fine"))
+	if got := r.Do("GET", hedgedPath+"?timeout=1ns", ""); got.Body != "fine" {
+		t.Errorf("got %+v, want the second server's answer", got)
+	}
+	release()
+	awaitOvertaken(r)
+	series := `kuberelay_upstream_requests_total{cluster="test",outcome="stale",upstream="` + r.Servers[slow].Addr + `"}`
+	if breaker, stale := r.State(slow).Breaker, r.Metric(series); breaker != "closed" || stale != 0 {
+		t.Errorf("the breaker is %s, and %d connections count as stale", breaker, stale)
+	}
+}

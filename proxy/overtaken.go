@@ -31,6 +31,7 @@ type overtaken struct {
 	call    *h1.Call
 	cluster *Cluster
 	mode    mode
+	due     ownDeadline
 }
 
 var (
@@ -96,10 +97,11 @@ func (o overtaken) settle(u *upstream.Upstream) {
 	resp, err := o.call.Result()
 	v := verdictOvertaken
 	if err != nil && !errors.Is(err, errOvertaken) && !errors.Is(err, h1.ErrWithdrawn) {
-		v = judgeError(o.ctx, err)
+		v = o.due.excuse(judgeError(o.ctx, err))
 	}
+	shown := doubt(o.mode, u, v)
 	o.Report(o.mode.outcome(u, v))
-	o.cluster.attempted(u, v, err, -1)
+	o.cluster.attempted(u, shown, err, -1)
 	if resp != nil {
 		defer overtaking.After(overtakenGrace, func() { o.call.Cancel(errOvertaken) }).Stop()
 		_, _ = io.CopyN(io.Discard, resp.Body, overtakenRest) // what is left of it is closed

@@ -18,7 +18,8 @@ func (recording) attempt(*exchange) {}
 
 func (recording) verdict(x *exchange, v verdict) {
 	if v != verdictJoined {
-		x.cluster.attempted(x.at.Value(), doubt(x, v), x.at.err, x.at.headers)
+		u := x.at.Value()
+		x.cluster.attempted(u, doubt(x.mode, u, v), x.at.err, x.at.headers)
 	}
 }
 
@@ -28,7 +29,8 @@ func (recording) answered(*exchange) {}
 // server's doing, nor about an aggregated API.
 func (recording) broken(x *exchange, err error) {
 	if !x.longRunning && !x.cluster.aggregated(x.target) {
-		x.cluster.observe(x.at.Value(), doubt(x, excuse(x, verdictLost)), err)
+		u, v := x.at.Value(), deadlineOf(x, x.at.sent).excuse(verdictLost)
+		x.cluster.observe(u, doubt(x.mode, u, v), err)
 	}
 }
 

@@ -61,7 +61,7 @@ func (x *exchange) answer() {
 	case x.cluster.aggregated(x.target): // the API server breaks off when its own source does
 		x.at.Report(balancer.Neutral)
 	default:
-		x.at.Report(x.mode.outcome(u, excuse(x, verdictLost)))
+		x.at.Report(x.mode.outcome(u, deadlineOf(x, x.at.sent).excuse(verdictLost)))
 	}
 }
 

@@ -43,7 +43,7 @@ trap 'rm -rf "$work/running"' EXIT
 started=()
 for i in $(seq "$jobs"); do
 	# Two runs that begin together would both compile everything.
-	until [ "$i" = 1 ] || [ -e "$work/failed" ] || grep -qs '^== module hack' "$work/1.log"; do
+	until [ "$i" = 1 ] || ! kill -0 "${started[0]}" 2>/dev/null || grep -qs '^== module hack' "$work/1.log"; do
 		sleep 1
 	done
 	(trap - INT && job "$work/clone-$i") &

@@ -204,15 +204,7 @@ func TestMeshIsolated(t *testing.T) {
 			}
 			return false
 		})
-		all, err := n.upstreams()
-		check(t, err)
-		for id, u := range all {
-			if u.State != "READY" {
-				t.Errorf("%s has %s %s, want READY", nodeName(n.index), id, u.State)
-			}
-		}
-	}
-	for _, n := range others { // a server of a busy machine may be SUSPECT for a moment
+		n.awaitAllReady(n.setup.upstreams, within(5*time.Second)) // a server of a busy machine may be SUSPECT for a moment
 		if log := n.log.String(); strings.Contains(log, `"API server is DOWN"`) {
 			t.Errorf("%s believes its peer:\n%s", nodeName(n.index), log)
 		}

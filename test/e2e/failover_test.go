@@ -96,6 +96,7 @@ func TestKill(t *testing.T) {
 	l, wait := startLoad(t, r, loadTime(t))
 	l.awaitRequests(loadRate) // one second of load
 	check(t, victim.Kill())
+	l.struck = time.Now()
 	took := r.awaitState(victim.Address(), "DOWN", within(10*time.Second))
 	t.Logf("%s was DOWN %v after kill -9", victim.Address(), took)
 	if limit := within(3 * time.Second); took > limit {
@@ -122,6 +123,7 @@ func TestHang(t *testing.T) {
 			l, wait := startLoad(t, r, max(loadTime(t), 8*time.Second))
 			l.awaitRequests(loadRate)
 			check(t, fault.begin(victim))
+			l.struck = time.Now()
 			down := r.awaitState(victim.Address(), "DOWN", within(15*time.Second))
 			t.Logf("%s was DOWN %v after %s", victim.Address(), down, name)
 			if limit := within(10 * time.Second); down > limit {

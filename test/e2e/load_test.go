@@ -2,7 +2,9 @@ package e2e
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"slices"
 	"strings"
@@ -15,7 +17,8 @@ import (
 type load struct {
 	relay     *relay
 	namespace string
-	run       string // label value of all objects that this run creates
+	run       string    // label value of all objects that this run creates
+	struck    time.Time // when a server had been killed, frozen or cut off; zero: none was
 
 	mu      sync.Mutex
 	reads   []sample
@@ -124,12 +127,15 @@ func (l *load) one(i int) {
 	}
 }
 
-// checkReads fails the test for every read that did not succeed.
+// checkReads fails the test for every read that did not succeed, unless its response had
+// begun when the server was struck: no other server can send the rest.
 func (l *load) checkReads(t *testing.T) {
 	t.Helper()
 	failed := 0
 	for _, s := range l.reads {
-		if s.err != nil || s.code != http.StatusOK {
+		if s.code == http.StatusOK && errors.Is(s.err, io.ErrUnexpectedEOF) && s.start.Before(l.struck) {
+			t.Logf("read broken off: %v", s)
+		} else if s.err != nil || s.code != http.StatusOK {
 			t.Errorf("read failed: %v", s)
 			failed++
 		}

@@ -26,6 +26,9 @@ func TestMeshRumour(t *testing.T) {
 	id := network.servers[1]
 	killed := time.Now()
 	check(t, victim.Kill())
+	for _, l := range running {
+		l.loads[0].struck = time.Now()
+	}
 
 	downs := func(m *mesh) (after []time.Duration) {
 		t.Helper()

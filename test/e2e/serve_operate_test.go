@@ -75,6 +75,9 @@ func TestServeKill(t *testing.T) {
 	}
 	loads[0].awaitRequests(loadRate / 2) // one second of load
 	check(t, victim.Kill())
+	for _, l := range loads {
+		l.struck = time.Now()
+	}
 	took := s.awaitState(victim.Address(), "DOWN", 10*time.Second)
 	t.Logf("%s was DOWN %v after kill -9", victim.Address(), took)
 	waits.Wait()

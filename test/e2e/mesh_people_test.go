@@ -19,11 +19,11 @@ import (
 	"time"
 )
 
-// TestMeshPeople has three hosts, at which 200 users of the system and 200
-// people of an issuer are two clients. Each reaches the cluster as themselves,
+// TestMeshPeople has three hosts, at which up to 200 users of the system and as
+// many people of an issuer are two clients. Each reaches the cluster as themselves,
 // and one of each can be revoked.
 func TestMeshPeople(t *testing.T) {
-	const each = 200
+	each := sized(40, 200)
 	users := newUnixTeam(t, each)
 	accounts := make([]*account, each)
 	for i := range accounts {

@@ -68,6 +68,7 @@ func (c *component) start() error {
 	if err := c.spawner.start(cmd); err != nil {
 		return fmt.Errorf("start %s: %w", c.name, err)
 	}
+	modest(cmd.Process.Pid)
 	p := &process{cmd: cmd, done: make(chan struct{})}
 	c.proc = p
 	go func() {

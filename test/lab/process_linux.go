@@ -14,6 +14,13 @@ func childAttributes() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGKILL}
 }
 
+// modest cuts a child's share of the cores to a third, or three API servers that start
+// together would starve all tests, which have one share among them.
+func modest(pid int) {
+	// The kernel may lack autogroups, and lets users change only ten a second.
+	_ = os.WriteFile(fmt.Sprintf("/proc/%d/autogroup", pid), []byte("5"), 0o600)
+}
+
 // frozen reports whether SIGSTOP has taken effect on the process.
 func frozen(pid int) (bool, error) {
 	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))

@@ -23,6 +23,25 @@ func abstract(t testing.TB) string {
 	return fmt.Sprintf("@kuberelay-peer-%d-%s", os.Getpid(), strings.ReplaceAll(t.Name(), "/", "-"))
 }
 
+// lastingAddresses returns the addresses of this machine's interfaces, up to the first one
+// that is on a network. Later ones come and go, with containers and with the end-to-end tests.
+func lastingAddresses(t testing.TB) (all []net.Addr) {
+	interfaces, err := net.Interfaces()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, i := range interfaces {
+		addrs, err := i.Addrs()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if all = append(all, addrs...); len(addrs) > 0 && i.Flags&net.FlagLoopback == 0 {
+			break
+		}
+	}
+	return all
+}
+
 // ways are the ways by which a client of this machine can connect to a
 // listener: where that listens, and to what the client connects.
 func ways(t testing.TB) map[string]struct{ network, listen, host string } {
@@ -36,11 +55,7 @@ func ways(t testing.TB) map[string]struct{ network, listen, host string } {
 		"over an abstract Unix socket":        {"unix", abstract(t), ""},
 		"over IPv4 to a listener of all IPv4": {"tcp4", "0.0.0.0:0", "127.0.0.1"},
 	}
-	addrs, err := net.InterfaceAddrs()
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, a := range addrs {
+	for _, a := range lastingAddresses(t) {
 		if a, ok := a.(*net.IPNet); ok && a.IP.IsGlobalUnicast() {
 			m["over this machine's address "+a.IP.String()] = struct{ network, listen, host string }{
 				"tcp", net.JoinHostPort(a.IP.String(), "0"), a.IP.String(),
@@ -287,11 +302,7 @@ func TestWrappersAreUnwrapped(t *testing.T) {
 
 // A process can connect to a loopback address from any address of its machine.
 func TestClientsOfALoopbackListenerAreKnownWhateverTheirAddress(t *testing.T) {
-	addrs, err := net.InterfaceAddrs()
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, a := range addrs {
+	for _, a := range lastingAddresses(t) {
 		from, ok := a.(*net.IPNet)
 		if !ok || from.IP.To4() == nil {
 			continue

@@ -18,8 +18,10 @@ func (l *Lab) gatewayBackend() (string, error) {
 	return "", errors.New("no API server to connect to")
 }
 
-// leave drops the gateway's connections to s.
+// leave drops the gateway's connections to s, and the idle ones of the lab's client, which
+// would otherwise send its next request before it notices.
 func (l *Lab) leave(s *Server) {
 	s.usable.Store(false)
 	l.gateway.cut(s.Address())
+	l.client.CloseIdleConnections()
 }

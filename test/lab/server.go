@@ -216,6 +216,7 @@ func (s *Server) Kill() error {
 		return fmt.Errorf("kill %s: it is not running", s.name)
 	}
 	s.component.kill()
+	s.lab.leave(s)
 	return nil
 }
 
@@ -227,6 +228,7 @@ func (s *Server) Term(ctx context.Context) error {
 			return err
 		}
 	}
+	s.lab.leave(s)
 	return s.terminate(ctx)
 }
 

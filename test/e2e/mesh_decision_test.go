@@ -218,7 +218,7 @@ func (n *meshNode) allows(p *person) {
 // await polls until ok returns true.
 func await(t *testing.T, what string, ok func() bool) {
 	t.Helper()
-	tick := time.NewTicker(20 * time.Millisecond)
+	tick := time.NewTicker(pollEvery)
 	defer tick.Stop()
 	for limit := time.Now().Add(20 * time.Second); !ok(); <-tick.C {
 		if time.Now().After(limit) {

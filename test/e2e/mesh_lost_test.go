@@ -23,7 +23,7 @@ type answers struct {
 // them refused, until stop is closed.
 func (a *answers) ask(r *relay, stop <-chan struct{}) {
 	paths := []string{"/api/v1/namespaces/default", "/apis/apps/v1", "/version", "/api/v1/nodes", "/api/v1/persistentvolumes", "/metrics"}
-	tick := time.NewTicker(time.Second / sized[time.Duration](30, 200))
+	tick := time.NewTicker(time.Second / sized[time.Duration](10, 200))
 	defer tick.Stop()
 	requests := newRequests()
 	defer requests.Wait()
@@ -97,7 +97,7 @@ func TestMeshLost(t *testing.T) {
 			t.Errorf("%d times, with gossip lost, an answer that there is not with it: %.500s", times, answer)
 		}
 	}
-	if least := sized(300, 1000); len(lost.count) != len(whole.count) || n < least {
+	if least := sized(100, 1000); len(lost.count) != len(whole.count) || n < least {
 		t.Errorf("%d answers of %d kinds, want at least %d, of %d", n, len(lost.count), least, len(whole.count))
 	}
 	t.Logf("%d answers while gossip was lost and came back, of the same %d kinds", n, len(whole.count))

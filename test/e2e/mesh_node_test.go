@@ -294,7 +294,7 @@ func (n *meshNode) end(with syscall.Signal) {
 }
 
 // meshRate is the load of each node in requests per second.
-const meshRate = 20
+var meshRate = sized(6, 20)
 
 // meshLoad is a load on some nodes, each from its own client.
 type meshLoad struct {

@@ -91,7 +91,7 @@ func TestMeshPartition(t *testing.T) {
 func (m *mesh) awaitHealth(within time.Duration) {
 	m.t.Helper()
 	limit := time.Now().Add(within)
-	tick := time.NewTicker(20 * time.Millisecond)
+	tick := time.NewTicker(pollEvery)
 	defer tick.Stop()
 	for _, n := range m.nodes {
 		for n.count("kuberelay_gossip_health_score", "") != 0 {

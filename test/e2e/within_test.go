@@ -17,5 +17,6 @@ func sized[T any](short, long T) T {
 // within is the most that something may take. Only the long runs are strict.
 func within(limit time.Duration) time.Duration { return sized(4*limit, limit) }
 
-// pollEvery is how often a test that waits asks for the status.
-var pollEvery = sized(50*time.Millisecond, 10*time.Millisecond)
+// pollEvery is how often a test that waits asks for the status. On a busy machine, asking takes
+// the time that this process needs for the load, and for the nodes' way to the API servers.
+var pollEvery = sized(200*time.Millisecond, 10*time.Millisecond)

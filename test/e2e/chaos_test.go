@@ -123,6 +123,10 @@ func TestChaos(t *testing.T) {
 	for i := 0; ctx.Err() == nil && (i < 2 || time.Since(c.began) < long); i++ {
 		c.round(ctx, faults[i%len(faults)])
 	}
+	// On a busy machine, a kill may hit too few requests to open a breaker.
+	for i := 0; ctx.Err() == nil && i < 4 && c.breakersOpened() == opened; i++ {
+		c.round(ctx, faults[0])
+	}
 	pause(ctx, time.Second)
 	whole := ctx.Err() == nil
 	cancel()

@@ -3,6 +3,7 @@ package source
 import (
 	"errors"
 	"os/exec"
+	"path/filepath"
 
 	"k8s.io/client-go/rest"
 
@@ -35,6 +36,11 @@ func trustConnection(c *rest.Config) error {
 func trustProgram(command string) error {
 	if path, err := exec.LookPath(command); err == nil {
 		return trusted.Program(path)
+	}
+	if filepath.Base(command) != command { // others must not be able to install it
+		if err := trusted.Program(command); errors.As(err, new(*trusted.Error)) {
+			return err
+		}
 	}
 	return nil
 }

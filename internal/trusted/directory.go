@@ -22,10 +22,11 @@ const (
 // Program refuses a program that other users could replace, by writing the file, or a
 // directory or symlink on the way to it.
 func Program(path string) error {
-	if err := Public(path); err != nil {
+	// The way first: a program that is missing now may be there when it is run.
+	if err := checkWay(path, "replace the program"); err != nil {
 		return err
 	}
-	return checkWay(path, "replace the program")
+	return Public(path)
 }
 
 // Kept refuses a path at which other users could remove a file, or put an older one in its

@@ -109,7 +109,7 @@ func TestEveryNameOnTheWayCounts(t *testing.T) {
 	const open = "is in a directory that others can write"
 	wants := map[string]string{
 		"safe/file": "", "safe/link": "", "private/open/file": "",
-		"open/link": open, "safe/detour": open, "open/to-safe/file": open, "safe/to-below/../link": open,
+		"open/missing": open, "open/link": open, "safe/detour": open, "open/to-safe/file": open, "safe/to-below/../link": open,
 	}
 	if os.Geteuid() == 0 { // who is not root cannot give anything away
 		err = errors.Join(err, os.Lchown("sticky/link", 1234, 0), os.Chown("of-users", 0, usersGroup))

@@ -245,18 +245,20 @@ func TestTimeline(t *testing.T) {
 		targets: targets("a b"),
 		events: []event{
 			becomes("1ms a", frozen),
-			becomes("20s b", refuses), saw("20s b", Refused),
+			// Not at 20s, when b may just have been probed: at 4s, its timer and the
+			// timeout of a, which asks for a probe too, come in either order.
+			becomes("20.5s b", refuses), saw("20.5s b", Refused),
 			becomes("30s b", up),
 		},
 		until: 40 * time.Second,
 		want: []string{
 			"4s a READY→SUSPECT timeout",
 			"8s a SUSPECT→DOWN timeout",
-			"20s b READY→SUSPECT refused",
-			"20s b SUSPECT→DOWN refused",
+			"20.5s b READY→SUSPECT refused",
+			"20.5s b SUSPECT→DOWN refused",
 			"20.95s a DOWN→DEGRADED timeout",
 			`20.95s trouble: "no API server answers in time"`,
-			"30.35s b DOWN→READY pass",
+			"30.85s b DOWN→READY pass",
 			"32.95s a DEGRADED→DOWN timeout",
 			`32.95s trouble: ""`,
 		},

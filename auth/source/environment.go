@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"k8s.io/client-go/rest"
+
+	"github.com/kuberelay/kuberelay/internal/trusted"
 )
 
 // daemonPlugin is the plugin of a daemon: it has no terminal, even if the daemon was
@@ -16,9 +18,14 @@ func daemonPlugin(c *rest.Config) (*Source, error) {
 	if err != nil {
 		return nil, err
 	}
-	p.environment = func() []string { return withoutServiceManager(os.Environ()) }
-	p.trust = trustProgram
+	p.confine()
 	return p.source(DaemonTimeout), nil
+}
+
+// confine applies a daemon's precautions to every run.
+func (p *execPlugin) confine() {
+	p.environment = func() []string { return withoutServiceManager(os.Environ()) }
+	p.trust = trusted.Program
 }
 
 // serviceManager are the variables that systemd sets for the daemon itself, see

@@ -52,7 +52,7 @@ type execPlugin struct {
 	environment func() []string
 	// trust returns an error if the program must not be run now; nil: the user's own
 	// kubeconfig names it.
-	trust func(command string) error
+	trust func(path string) error
 }
 
 // terminal is the part of the process's terminal that a plugin may use.
@@ -190,8 +190,10 @@ func (p *execPlugin) run(ctx context.Context, interactive bool) ([]byte, error) 
 	if err := permitted(cmd, p.config.PluginPolicy); err != nil {
 		return nil, err
 	}
-	if p.trust != nil {
-		if err := p.trust(cmd.Path); err != nil {
+	if p.trust != nil && cmd.Err == nil { // it was found in PATH, or has a path
+		if err := p.trust(cmd.Path); errors.Is(err, fs.ErrNotExist) {
+			return nil, p.notInstalled() // what appears there now has not been checked
+		} else if err != nil {
 			return nil, err
 		}
 	}
@@ -204,7 +206,7 @@ func (p *execPlugin) run(ctx context.Context, interactive bool) ([]byte, error) 
 	case ctx.Err() != nil:
 		return nil, fmt.Errorf("stopped: %w", context.Cause(ctx))
 	case errors.Is(err, exec.ErrNotFound), errors.Is(err, fs.ErrNotExist):
-		return nil, errors.New("not installed" + p.installHint())
+		return nil, p.notInstalled()
 	case errors.As(err, &exit):
 		return nil, fmt.Errorf("exit code %d: run the plugin by hand to see why", exit.ExitCode())
 	default:
@@ -212,13 +214,13 @@ func (p *execPlugin) run(ctx context.Context, interactive bool) ([]byte, error) 
 	}
 }
 
-// installHint returns the kubeconfig's, on one line.
-func (p *execPlugin) installHint() string {
+// notInstalled is the error of a missing plugin, with the kubeconfig's hint on one line.
+func (p *execPlugin) notInstalled() error {
 	hint := strings.Join(strings.Fields(p.config.InstallHint), " ")
 	if hint == "" {
-		return ", or its directory is not in PATH"
+		return errors.New("not installed, or its directory is not in PATH")
 	}
-	return ": " + hint[:min(len(hint), maxInstallHint)]
+	return errors.New("not installed: " + hint[:min(len(hint), maxInstallHint)])
 }
 
 // Plugin is a client-go credential plugin of client.authentication.k8s.io/v1 that runs in

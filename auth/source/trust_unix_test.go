@@ -6,6 +6,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/kuberelay/kuberelay/internal/trusted"
@@ -20,5 +21,33 @@ func TestTheDirectoryOfAMissingPluginCounts(t *testing.T) {
 	}
 	if err := trustProgram(plugin); !errors.As(err, new(*trusted.Error)) {
 		t.Errorf("%v, want it refused", err)
+	}
+}
+
+// In a directory such as /tmp, anybody can create a program that was missing at the check.
+func TestAPluginThatAppearsAfterTheCheckIsNotRun(t *testing.T) {
+	p := script(t, `touch "$0.ran"`)
+	path := p.config.Command
+	if err := os.Rename(path, path+".hidden"); err != nil {
+		t.Fatal(err)
+	}
+	p.confine()
+	check := p.trust
+	p.trust = func(path string) error {
+		defer func() {
+			if err := os.Rename(path+".hidden", path); err != nil {
+				t.Error(err)
+			}
+		}()
+		return check(path)
+	}
+	if _, err := p.fetch(t.Context()); err == nil || !strings.HasPrefix(err.Error(), "not installed") {
+		t.Errorf("%v, want it not installed", err)
+	}
+	if _, err := os.Stat(path); err != nil {
+		t.Errorf("the plugin has not appeared: %v", err)
+	}
+	if _, err := os.Stat(path + ".ran"); err == nil {
+		t.Error("the plugin was run")
 	}
 }

@@ -143,7 +143,9 @@ func lookupHost(ctx context.Context, r Resolver, host string, port uint16) ([]ne
 func (s Seed) run(ctx context.Context, r Resolver) ([]netip.AddrPort, error) {
 	cmd := exec.CommandContext(ctx, s.command[0], s.command[1:]...)
 	if cmd.Err == nil { // it was found
-		if err := trusted.Program(cmd.Path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := trusted.Program(cmd.Path); errors.Is(err, fs.ErrNotExist) {
+			return nil, fmt.Errorf("%s: %w", s.command[0], err) // what appears there now has not been checked
+		} else if err != nil {
 			return nil, err
 		}
 	}

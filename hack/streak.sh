@@ -3,8 +3,7 @@
 # times (10), each time in a fresh clone of HEAD, and starts no more runs after one has
 # failed. The machine is kept busy: JOBS (1) runs are under way at a time, and beside a
 # single one there is a busy loop for each core. For a cold start, point GOCACHE at an
-# empty folder. WORK is the folder for clones and logs (a new one): Go's build cache is
-# by path, so in that of an earlier streak, the first run compiles less.
+# empty folder.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -13,8 +12,7 @@ if ! [[ $count =~ ^[1-9][0-9]*$ && $jobs =~ ^[1-9][0-9]*$ ]]; then
 	echo "usage: [JOBS=NUMBER] hack/streak.sh [COUNT], with numbers of 1 or more" >&2
 	exit 2
 fi
-commit=$(git rev-parse --short HEAD) work=${WORK:-$(mktemp -d)}
-rm -rf "$work"/{running,passed,failed,clone-*,[0-9]*.log}
+commit=$(git rev-parse --short HEAD) work=$(mktemp -d)
 chmod 755 "$work" # Some tests run as other users.
 
 # busy takes a core until all runs have ended.

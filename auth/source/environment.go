@@ -25,7 +25,7 @@ func daemonPlugin(c *rest.Config) (*Source, error) {
 // confine applies a daemon's precautions to every run.
 func (p *execPlugin) confine() {
 	p.environment = func() []string { return withoutServiceManager(os.Environ()) }
-	p.trust = trusted.Program
+	p.trust = trusted.Command
 }
 
 // serviceManager are the variables that systemd sets for the daemon itself, see

@@ -20,6 +20,7 @@ import (
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/kuberelay/kuberelay/internal/program"
+	"github.com/kuberelay/kuberelay/internal/trusted"
 )
 
 const (
@@ -52,7 +53,7 @@ type execPlugin struct {
 	environment func() []string
 	// trust returns an error if the program must not be run now; nil: the user's own
 	// kubeconfig names it.
-	trust func(path string) error
+	trust func(*exec.Cmd) error
 }
 
 // terminal is the part of the process's terminal that a plugin may use.
@@ -190,15 +191,16 @@ func (p *execPlugin) run(ctx context.Context, interactive bool) ([]byte, error) 
 	if err := permitted(cmd, p.config.PluginPolicy); err != nil {
 		return nil, err
 	}
-	if p.trust != nil && cmd.Err == nil { // it was found in PATH, or has a path
-		if err := p.trust(cmd.Path); errors.Is(err, fs.ErrNotExist) {
-			return nil, p.notInstalled() // what appears there now has not been checked
-		} else if err != nil {
-			return nil, err
-		}
+	var err error
+	if p.trust != nil {
+		err = p.trust(cmd)
 	}
-	err := cmd.Run()
+	if err == nil {
+		err = cmd.Run()
+	}
 	switch exit := (*exec.ExitError)(nil); {
+	case errors.As(err, new(*trusted.Error)):
+		return nil, err
 	case stdout.Exceeded():
 		return nil, fmt.Errorf("the output is larger than %d bytes", maxExecOutput)
 	case err == nil || errors.Is(err, exec.ErrWaitDelay):

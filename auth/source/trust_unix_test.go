@@ -5,6 +5,7 @@ package source
 import (
 	"errors"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -33,13 +34,13 @@ func TestAPluginThatAppearsAfterTheCheckIsNotRun(t *testing.T) {
 	}
 	p.confine()
 	check := p.trust
-	p.trust = func(path string) error {
+	p.trust = func(cmd *exec.Cmd) error {
 		defer func() {
 			if err := os.Rename(path+".hidden", path); err != nil {
 				t.Error(err)
 			}
 		}()
-		return check(path)
+		return check(cmd)
 	}
 	if _, err := p.fetch(t.Context()); err == nil || !strings.HasPrefix(err.Error(), "not installed") {
 		t.Errorf("%v, want it not installed", err)

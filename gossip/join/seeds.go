@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"net"
 	"net/netip"
 	"os/exec"
@@ -142,12 +141,10 @@ func lookupHost(ctx context.Context, r Resolver, host string, port uint16) ([]ne
 // in its output is not run.
 func (s Seed) run(ctx context.Context, r Resolver) ([]netip.AddrPort, error) {
 	cmd := exec.CommandContext(ctx, s.command[0], s.command[1:]...)
-	if cmd.Err == nil { // it was found
-		if err := trusted.Program(cmd.Path); errors.Is(err, fs.ErrNotExist) {
-			return nil, fmt.Errorf("%s: %w", s.command[0], err) // what appears there now has not been checked
-		} else if err != nil {
-			return nil, err
-		}
+	if err := trusted.Command(cmd); errors.As(err, new(*trusted.Error)) {
+		return nil, err
+	} else if err != nil {
+		return nil, fmt.Errorf("%s: %w", s.command[0], err)
 	}
 	program.OwnGroup(cmd)
 	cmd.WaitDelay = time.Second

@@ -65,7 +65,7 @@ func TestSeeds(t *testing.T) {
 		"a command that prints nothing":       {"exec:" + script(t, ":"), nil, ""},
 		"a command that fails":                {"exec:" + script(t, "echo no permission >&2; exit 3"), nil, "no permission"},
 		"a command that others can write":     {"exec:" + writable, nil, "run chmod go-w " + writable},
-		"a missing command":                   {"exec:/does/not/exist", nil, "no such file"},
+		"a missing command":                   {"exec:/does/not/exist", nil, "lstat /does: no such file"}, // checked, not run
 		"a command that prints a command":     {"exec:" + script(t, "echo exec:/bin/true 10.0.0.1"), addressList("10.0.0.1:7946"), "output of a command is not run"},
 		"a command that prints nonsense":      {"exec:" + script(t, "echo 10.0.0.1 ??? 10.0.0.2"), addressList("10.0.0.1:7946", "10.0.0.2:7946"), `"???"`},
 		"a command that never stops printing": {"exec:" + script(t, "while :; do echo 10.0.0.1 10.0.0.1 10.0.0.1 10.0.0.1 10.0.0.1 10.0.0.1; done | head -c 200000"), nil, "printed more than"},

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io/fs"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -27,6 +28,18 @@ func Program(path string) error {
 		return err
 	}
 	return Public(path)
+}
+
+// Command is [Program] for what cmd is about to run. After an error, cmd must not be run,
+// not even if the program is missing: what appears in its place has not been checked.
+func Command(cmd *exec.Cmd) error {
+	if cmd.Err != nil {
+		return cmd.Err
+	}
+	if path, err := exec.LookPath(cmd.Path); err == nil {
+		cmd.Path = path // on Windows, with its extension
+	}
+	return Program(cmd.Path)
 }
 
 // Kept refuses a path at which other users could remove a file, or put an older one in its

@@ -5,6 +5,7 @@ package trusted
 import (
 	"errors"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -146,5 +147,22 @@ func TestWhereAFileWillBeKept(t *testing.T) {
 	t.Setenv("KUBERNETES_SERVICE_HOST", "10.96.0.1")
 	if err := Kept(path); err != nil {
 		t.Errorf("in a pod: %v", err)
+	}
+}
+
+func TestCommands(t *testing.T) {
+	dir := t.TempDir()
+	t.Setenv("PATH", dir)
+	open := filepath.Join(dir, "open")
+	if err := errors.Join(os.WriteFile(filepath.Join(dir, "safe"), nil, 0o700), os.WriteFile(open, nil, 0o700), os.Chmod(open, 0o777)); err != nil {
+		t.Fatal(err)
+	}
+	for name, want := range map[string]error{"safe": nil, "missing": exec.ErrNotFound, filepath.Join(dir, "missing"): os.ErrNotExist} {
+		if err := Command(exec.CommandContext(t.Context(), name)); !errors.Is(err, want) {
+			t.Errorf("%s: %v, want %v", name, err, want)
+		}
+	}
+	if err := Command(exec.CommandContext(t.Context(), "open")); !errors.As(err, new(*Error)) {
+		t.Errorf("a program that others can write: %v, want it refused", err)
 	}
 }

@@ -22,15 +22,20 @@ type Paths struct {
 	Stages []string
 }
 
-// KubernetesVersion is the version of the API servers and of kubectl.
+// KubernetesVersion is the version that is built from Go modules.
 const KubernetesVersion = "v1.37.2"
 
-// Binaries returns the lab's programs. Missing ones are built from the tool
+// Binaries returns the programs of KubernetesVersion. Missing ones are built from the tool
 // modules next to this package, which takes several minutes the first time, and
 // kept under the user's cache directory, by the hash of those modules' go.mod
 // and go.sum. Progress is written to progress, a line every 15 s. Other
 // processes that need the same programs wait for the one that builds them.
 func Binaries(ctx context.Context, progress io.Writer) (Paths, error) {
+	return binaries(ctx, progress, false)
+}
+
+// binaries is like Binaries. With onlyKwok, the other programs may be missing.
+func binaries(ctx context.Context, progress io.Writer, onlyKwok bool) (Paths, error) {
 	source, err := sourceDir()
 	if err != nil {
 		return Paths{}, err
@@ -44,24 +49,30 @@ func Binaries(ctx context.Context, progress io.Writer) (Paths, error) {
 		return Paths{}, err
 	}
 	dir := filepath.Join(cache, key)
-	paths := pathsIn(dir)
-	if _, err := os.Stat(dir); err == nil {
-		return paths, nil
+	if _, err := os.Stat(dir); err != nil && onlyKwok {
+		dir += "-kwok"
 	}
-	unlock, err := lockFile(ctx, dir+".lock", func() {
+	return pathsIn(dir), once(ctx, dir, dir+".lock", progress, func() error {
+		return buildAll(ctx, source, dir, progress, onlyKwok)
+	})
+}
+
+// once calls create unless result exists. Of several processes, one calls it.
+func once(ctx context.Context, result, lock string, progress io.Writer, create func() error) error {
+	if _, err := os.Stat(result); err == nil {
+		return nil
+	}
+	unlock, err := lockFile(ctx, lock, func() {
 		fmt.Fprintln(progress, "waiting for another process that builds the lab's programs…")
 	})
 	if err != nil {
-		return Paths{}, err
+		return err
 	}
 	defer unlock()
-	if _, err := os.Stat(dir); err == nil {
-		return paths, nil
+	if _, err := os.Stat(result); err == nil {
+		return nil
 	}
-	if err := buildAll(ctx, source, dir, progress); err != nil {
-		return Paths{}, err
-	}
-	return paths, nil
+	return create()
 }
 
 // CacheDir returns the directory of files that labs keep for this user:

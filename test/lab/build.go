@@ -39,7 +39,7 @@ type build struct {
 }
 
 // buildAll creates dir, either completely or not at all.
-func buildAll(ctx context.Context, source, dir string, progress io.Writer) (err error) {
+func buildAll(ctx context.Context, source, dir string, progress io.Writer, onlyKwok bool) (err error) {
 	tmp, err := os.MkdirTemp(filepath.Dir(dir), ".building-")
 	if err != nil {
 		return err
@@ -55,8 +55,10 @@ func buildAll(ctx context.Context, source, dir string, progress io.Writer) (err 
 		}
 	}
 	began := time.Now()
-	if err := b.components(ctx); err != nil {
-		return err
+	if !onlyKwok {
+		if err := b.components(ctx); err != nil {
+			return err
+		}
 	}
 	if err := b.kwok(ctx); err != nil {
 		return err

@@ -18,7 +18,6 @@ import (
 // with the same log file.
 type component struct {
 	name    string
-	program string
 	args    func() []string
 	logFile string
 	spawner *spawner
@@ -26,8 +25,9 @@ type component struct {
 	// anything that waits for that is notified. May be nil.
 	onExit func()
 
-	mu   sync.Mutex
-	proc *process // guarded by mu; nil before the first start
+	mu      sync.Mutex
+	program string   // guarded by mu
+	proc    *process // guarded by mu; nil before the first start
 }
 
 // process is one run of a component.
@@ -80,6 +80,13 @@ func (c *component) start() error {
 		close(p.done)
 	}()
 	return nil
+}
+
+// setProgram holds from the next start on.
+func (c *component) setProgram(program string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.program = program
 }
 
 func (c *component) runningLocked() bool {

@@ -21,20 +21,43 @@ type doors struct {
 // its port, until close is called. The server's certificate does not name the
 // address: localhost is in it. The server must be running.
 func (s *Server) Expose(host string) (address string, closeDoor func(), err error) {
+	door, err := s.OpenDoor(net.JoinHostPort(host, strconv.Itoa(s.port)))
+	if err != nil {
+		return "", nil, err
+	}
+	return door.forwarder.address, door.Close, nil
+}
+
+// Door is an additional address of a server, which can also fail by itself, as one
+// address of a load balancer does.
+type Door struct {
+	server    *Server
+	forwarder *forwarder
+}
+
+// OpenDoor is like Expose, at any host:port. The socket is in the network namespace of
+// the calling thread, until the server is restarted.
+func (s *Server) OpenDoor(address string) (*Door, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if state := s.stateLocked(); state != Running {
-		return "", nil, fmt.Errorf("expose %s at %s: it is %s", s.name, host, state)
+		return nil, fmt.Errorf("expose %s at %s: it is %s", s.name, address, state)
 	}
-	door := newForwarder(net.JoinHostPort(host, strconv.Itoa(s.port)), func() (string, error) { return s.Address(), nil })
+	door := newForwarder(address, func() (string, error) { return s.Address(), nil })
 	if err := door.up(); err != nil {
-		return "", nil, fmt.Errorf("expose %s at %s: %w", s.name, host, err)
+		return nil, fmt.Errorf("expose %s at %s: %w", s.name, address, err)
 	}
 	s.doors.mu.Lock()
 	defer s.doors.mu.Unlock()
 	s.doors.all = append(s.doors.all, door)
-	return door.address, func() { s.doors.remove(door) }, nil
+	return &Door{server: s, forwarder: door}, nil
 }
+
+// Blackhole drops all packets between the door and its clients.
+func (d *Door) Blackhole() error { return d.forwarder.blackhole() }
+
+// Close resets the door's connections, and refuses new ones. Later calls do nothing.
+func (d *Door) Close() { d.server.doors.remove(d.forwarder) }
 
 func (d *doors) remove(door *forwarder) {
 	d.mu.Lock()

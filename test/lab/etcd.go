@@ -26,6 +26,7 @@ func (l *Lab) startEtcd(ctx context.Context) error {
 		"--unsafe-no-fsync",
 		"--heartbeat-interval=20",
 		"--election-timeout=200",
+		"--logger=zap", // before 3.5, the default is one that ignores the level
 		"--log-level=warn",
 	}
 	l.etcd = l.component("etcd", l.Paths.Etcd, func() []string { return args })

@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 )
@@ -20,6 +21,14 @@ import (
 type Options struct {
 	// Servers is the number of API servers. Default 3.
 	Servers int
+	// Versions are the API servers' versions of Kubernetes, such as 1.33 or 1.33.4; the
+	// last one also holds for all further servers. Default: $KUBERELAY_LAB_VERSION, else
+	// the version in $KUBEBUILDER_ASSETS, else KubernetesVersion.
+	Versions []string
+	// EtcdVersion is a version of etcd that conda-forge has, such as 3.4.16. Default:
+	// $KUBERELAY_LAB_ETCD, else the etcd that comes with the first server in
+	// $KUBEBUILDER_ASSETS, else the one that is built from Go modules.
+	EtcdVersion string
 	// Nodes is the number of nodes. Default 2.
 	Nodes int
 	// Dir holds the lab's data, certificates, kubeconfigs and logs. It is
@@ -62,10 +71,12 @@ type Lab struct {
 	Servers []*Server
 	// Dir holds the lab's data, certificates, kubeconfigs and logs.
 	Dir string
-	// Paths are the programs the lab runs, kubectl among them.
+	// Paths are the programs the lab runs, kubectl among them. APIServer and Kubectl
+	// have the version with which the first server began.
 	Paths Paths
 
 	opts      Options
+	releases  []release // one for each of opts.Versions
 	log       io.Writer
 	logMu     sync.Mutex
 	temporary bool
@@ -91,10 +102,7 @@ type Lab struct {
 // been built.
 const startTimeout = 4 * time.Minute
 
-// Start builds what is missing, starts a lab and returns when its API servers
-// are ready and its nodes are Ready. The error of a component that does not
-// start ends with the last lines of its log.
-func Start(ctx context.Context, opts Options) (*Lab, error) {
+func (opts Options) withDefaults() Options {
 	if opts.Servers == 0 {
 		opts.Servers = 3
 	}
@@ -110,15 +118,28 @@ func Start(ctx context.Context, opts Options) (*Lab, error) {
 	if opts.Log == nil {
 		opts.Log = io.Discard
 	}
+	if len(opts.Versions) == 0 {
+		opts.Versions = strings.Split(os.Getenv(VersionVariable), ",")
+	}
+	if opts.EtcdVersion == "" {
+		opts.EtcdVersion = os.Getenv(EtcdVariable)
+	}
+	return opts
+}
+
+// Start obtains what is missing, starts a lab and returns when its API servers
+// are ready and its nodes are Ready. The error of a component that does not
+// start ends with the last lines of its log.
+func Start(ctx context.Context, opts Options) (*Lab, error) {
+	opts = opts.withDefaults()
 	if opts.Servers < 0 || opts.Nodes < 0 {
 		return nil, fmt.Errorf("start lab: %d servers and %d nodes: neither may be negative", opts.Servers, opts.Nodes)
 	}
 	l := &Lab{opts: opts, log: opts.Log, Dir: opts.Dir}
-	paths, err := Binaries(ctx, opts.Log)
-	if err != nil {
+	var err error
+	if l.Paths, l.releases, err = obtain(ctx, opts); err != nil {
 		return nil, err
 	}
-	l.Paths = paths
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	if err := l.start(ctx); err != nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -46,14 +47,16 @@ type Server struct {
 	mu      sync.Mutex // held while the server's state changes
 	stopped bool       // guarded by mu
 	black   bool       // guarded by mu
+	version string     // guarded by mu
 }
 
 func (l *Lab) newServer(i int) (*Server, error) {
-	s := &Server{Index: i, lab: l}
+	r := l.releases[min(i, len(l.releases)-1)]
+	s := &Server{Index: i, lab: l, version: r.version}
 	if err := l.ports.takeAll(&s.port, &s.inner); err != nil {
 		return nil, err
 	}
-	s.component = l.component(fmt.Sprintf("kube-apiserver-%d", i), l.Paths.APIServer, s.args)
+	s.component = l.component(fmt.Sprintf("kube-apiserver-%d", i), r.apiServer, s.args)
 	s.component.onExit = s.doors.down
 	return s, nil
 }
@@ -107,7 +110,11 @@ func (s *Server) args() []string {
 
 // startServers starts all servers at once and waits until all are ready.
 func (l *Lab) startServers(ctx context.Context) error {
-	l.logf("starting %d API servers…", len(l.Servers))
+	var versions []string
+	for _, r := range l.releases {
+		versions = append(versions, r.version)
+	}
+	l.logf("starting %d API servers (%s)…", len(l.Servers), strings.Join(versions, ", "))
 	cause := errors.New("relays were requested")
 	if !l.opts.Relay {
 		cause = canCutOff(l.etcd.pid())
@@ -135,6 +142,20 @@ func (s *Server) URL() string { return "https://" + s.Address() }
 
 // Address is the server's host:port. It is the same after a restart.
 func (s *Server) Address() string { return loopback(s.port) }
+
+// Version returns the server's gitVersion, such as v1.33.4.
+func (s *Server) Version() string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.version
+}
+
+// AtLeast reports whether the server runs Kubernetes 1.minor or newer.
+func (s *Server) AtLeast(minor int) bool {
+	var own int
+	_, err := fmt.Sscanf(s.Version(), "v1.%d", &own)
+	return err == nil && own >= minor
+}
 
 // PID returns the server's process ID, or 0 if it is not running.
 func (s *Server) PID() int { return s.pid() }
@@ -204,6 +225,23 @@ func (s *Server) Restart(ctx context.Context) error {
 	if err := s.Term(ctx); err != nil {
 		return err
 	}
+	return s.Start(ctx)
+}
+
+// RestartAs is like Restart, with another version of Kubernetes from then on. If the
+// version cannot be obtained, the server stays as it is.
+func (s *Server) RestartAs(ctx context.Context, version string) error {
+	r, err := findRelease(ctx, version, s.lab.log)
+	if err != nil {
+		return err
+	}
+	if err := s.Term(ctx); err != nil {
+		return err
+	}
+	s.mu.Lock()
+	s.version = r.version
+	s.setProgram(r.apiServer)
+	s.mu.Unlock()
 	return s.Start(ctx)
 }
 

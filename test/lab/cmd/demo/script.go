@@ -101,8 +101,8 @@ func (d *demo) getVersion(ctx context.Context) (string, error) {
 	if err := getJSON(ctx, d.relay.url+"/version", &version); err != nil {
 		return "", err
 	}
-	if version.GitVersion != lab.KubernetesVersion {
-		return "", fmt.Errorf("the version is %q, want %q", version.GitVersion, lab.KubernetesVersion)
+	if want := d.lab.Servers[0].Version(); version.GitVersion != want {
+		return "", fmt.Errorf("the version is %q, want %q", version.GitVersion, want)
 	}
 	return version.GitVersion, nil
 }

@@ -39,6 +39,11 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	flags.StringVar(&opts.Dir, "dir", dir, "directory of the lab")
 	flags.IntVar(&opts.Servers, "servers", 3, "number of API servers")
 	flags.IntVar(&opts.Nodes, "nodes", 2, "number of nodes")
+	flags.Func("version", "version of Kubernetes, or one for each server: 1.34,1.33 (default $"+lab.VersionVariable+", that of $KUBEBUILDER_ASSETS, or "+lab.KubernetesVersion+")", func(list string) error {
+		opts.Versions = strings.Split(list, ",")
+		return nil
+	})
+	flags.StringVar(&opts.EtcdVersion, "etcd", "", "version of etcd from conda-forge, such as 3.4.16 (default $"+lab.EtcdVariable+", or a current one)")
 	flags.Usage = func() {
 		fmt.Fprint(stderr, usage())
 		flags.PrintDefaults()
@@ -52,13 +57,17 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	if opts.Dir, err = filepath.Abs(opts.Dir); err != nil {
 		return err
 	}
+	opts.Log = stderr
 	switch client := control.NewClient(opts.Dir); flags.Arg(0) {
 	case "":
-		opts.Log = stderr
 		return serve(ctx, opts, stdout)
 	case "build":
-		_, err := lab.Binaries(ctx, stderr)
-		return err
+		return lab.Obtain(ctx, opts)
+	case "upgrade":
+		if flags.NArg() != 3 {
+			return errors.New("give a server and a version, as in: lab upgrade 1 1.34")
+		}
+		return client.Do(ctx, "upgrade", flags.Arg(1)+"@"+flags.Arg(2))
 	case "status":
 		status, err := client.Status(ctx)
 		if err != nil {
@@ -79,9 +88,11 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 func usage() string {
 	var b strings.Builder
 	b.WriteString("usage: lab [flags]          run a lab until Ctrl-C\n" +
-		"       lab build            only build its programs, if they are not cached\n" +
+		"       lab [flags] build    only obtain its programs, if they are not cached\n" +
 		"       lab [flags] status   show its servers\n" +
 		"       lab [flags] log TEXT append a line to the pods' log\n" +
+		"       lab [flags] upgrade N VERSION\n" +
+		"                            restart server N as another version\n" +
 		"       lab [flags] ACTION N do something to server N (0, 1, …) or to etcd:\n")
 	for _, a := range control.Actions {
 		fmt.Fprintf(&b, "         %-10s %s\n", a.Name, a.Help)

@@ -13,6 +13,7 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/kuberelay/kuberelay/test/lab"
@@ -53,16 +54,17 @@ type Status struct {
 
 // Server is one API server of a Status.
 type Server struct {
-	URL   string    `json:"url"`
-	PID   int       `json:"pid"`
-	State lab.State `json:"state"`
+	URL     string    `json:"url"`
+	Version string    `json:"version"`
+	PID     int       `json:"pid"`
+	State   lab.State `json:"state"`
 }
 
 // StatusOf describes l.
 func StatusOf(l *lab.Lab) Status {
 	s := Status{Kubeconfig: l.Kubeconfig(), Kubectl: l.Paths.Kubectl, Etcd: l.EtcdPID()}
 	for _, server := range l.Servers {
-		s.Servers = append(s.Servers, Server{URL: server.URL(), PID: server.PID(), State: server.State()})
+		s.Servers = append(s.Servers, Server{URL: server.URL(), Version: server.Version(), PID: server.PID(), State: server.State()})
 	}
 	return s
 }
@@ -71,7 +73,7 @@ func StatusOf(l *lab.Lab) Status {
 func (s Status) Print(w io.Writer) {
 	fmt.Fprintf(w, "kubeconfig  %s\nkubectl     %s\netcd        pid %d\n", s.Kubeconfig, s.Kubectl, s.Etcd)
 	for i, server := range s.Servers {
-		fmt.Fprintf(w, "server %d    %s  pid %-8d %s\n", i, server.URL, server.PID, server.State)
+		fmt.Fprintf(w, "server %d    %s  %-8s pid %-8d %s\n", i, server.URL, server.Version, server.PID, server.State)
 	}
 }
 
@@ -129,6 +131,7 @@ func apply(ctx context.Context, l *lab.Lab, action, target string) error {
 	if target == "etcd" {
 		return applyEtcd(ctx, l, action)
 	}
+	target, version, _ := strings.Cut(target, "@") // only an upgrade has a version
 	i, err := strconv.Atoi(target)
 	if err != nil || i < 0 || i >= len(l.Servers) {
 		return fmt.Errorf("no server %q: give 0 to %d, or etcd", target, len(l.Servers)-1)
@@ -151,6 +154,8 @@ func apply(ctx context.Context, l *lab.Lab, action, target string) error {
 		return s.Start(ctx)
 	case "restart":
 		return s.Restart(ctx)
+	case "upgrade":
+		return s.RestartAs(ctx, version)
 	}
 	return fmt.Errorf("cannot %s a server", action)
 }

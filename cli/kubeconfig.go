@@ -52,7 +52,7 @@ COMMAND --listener=team --server=relay.example.org:8443 \
 			if (w.certificate == "") != (w.key == "") {
 				return &usageError{cmd, errors.New("--client-certificate and --client-key go together")}
 			}
-			if several(w.certificate, w.socket, w.issuer) {
+			if several(w.certificate, w.socket, w.issuer+strings.Join(w.loginArgs, "")) {
 				return &usageError{cmd, errors.New("use only one of --socket (token), --client-certificate and --issuer (OpenID Connect)")}
 			}
 			c, err := readConfiguration(file)
@@ -82,6 +82,8 @@ COMMAND --listener=team --server=relay.example.org:8443 \
 	fs.StringVar(&w.authority, "certificate-authority", "", "Path of the certificate authority to embed in the kubeconfig. Default: the last certificate of the listener's chain, if it is self-signed.")
 	fs.StringVar(&w.socket, "socket", "", "Path of the Unix socket that issues tokens. Default: the socket of a listener that identifies by uid.")
 	fs.StringVar(&w.issuer, "issuer", "", "URL of the OpenID Connect issuer at which clients log in. Default: the only one, if clients cannot get tokens from a socket.")
+	fs.StringArrayVar(&w.loginArgs, "login-arg", nil, "Flag to add to the kubeconfig's kuberelay login, such as --callback-port=8000. Can be repeated.")
+	complete(cmd, "login-arg")
 	fs.StringVar(&w.command, "command", "kuberelay", "Path of this program on the clients' machine.")
 	fs.StringVar(&w.certificate, "client-certificate", "", "Path of the client's certificate on its machine.")
 	fs.StringVar(&w.key, "client-key", "", "Path of the client's key on its machine.")

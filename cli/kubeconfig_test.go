@@ -106,6 +106,7 @@ func TestKubeconfigs(t *testing.T) {
 		{"tokens without a socket", []string{without, "--listener=team", "--cluster=prod"}, map[string]string{"*prod": "https://127.0.0.1:8443 "}, "kubectl config set-credentials kuberelay --token=…"},
 		{"a certificate", []string{path, "--listener=cert", "--client-certificate=/c", "--client-key=/k"}, map[string]string{"*dev": "https://127.0.0.1:8444 /c/k", "prod": "https://127.0.0.1:8444/clusters/prod /c/k"}, ""},
 		{"OpenID Connect", []string{path, "--listener=sso", "--cluster=prod"}, map[string]string{"*prod": "https://127.0.0.1:8445" + login}, "cannot read the certificate authority of https://login.example.org"},
+		{"flags for the login", []string{path, "--listener=sso", "--cluster=prod", "--login-arg=--callback-port=8000"}, map[string]string{"*prod": "https://127.0.0.1:8445" + login + " --callback-port=8000"}, ""},
 		{"a name that the listener does not have", []string{path, "--listener=named"}, map[string]string{"*dev": "https://relay.example.org:8447" + login, "prod": "https://relay.example.org:8447/clusters/prod" + login}, ""},
 		{"a listener on every address", []string{path, "--listener=every", "--server=relay:8446", "--cluster=prod"}, map[string]string{"*prod": "https://relay:8446" + plugin}, ""},
 		{"an inherited socket", []string{path, "--listener=activated", "--server=[::1]:8446", "--cluster=prod"}, map[string]string{"*prod": "https://[::1]:8446" + plugin}, ""},

@@ -21,7 +21,7 @@ const kubeconfigUser = "kuberelay"
 // kubeconfigWishes holds the command line's flags.
 type kubeconfigWishes struct {
 	listener, server, authority, socket, command string
-	clusters                                     []string
+	clusters, loginArgs                          []string
 	certificate, key                             string
 	issuer                                       string
 }
@@ -144,9 +144,13 @@ func (w *kubeconfigWishes) user(c *config.Configuration, l *config.Listener) (*a
 		}
 		user.Exec = w.plugin(w.socket)
 		return user, nil, nil
-	case w.issuer != "":
+	case w.issuer != "" || len(w.loginArgs) > 0:
 		if l.TLS == nil || !goesBy(identify.OIDC) {
-			return nil, nil, fmt.Errorf("--issuer: listener %s does not identify by oidc over TLS", l.Name)
+			flag := "--issuer"
+			if w.issuer == "" {
+				flag = "--login-arg"
+			}
+			return nil, nil, fmt.Errorf("%s: listener %s does not identify by oidc over TLS", flag, l.Name)
 		}
 		return w.person(c, l)
 	case l.TLS == nil && (l.Mode == config.Single || goesBy(identify.UID) && isLoopback(l.Address)):

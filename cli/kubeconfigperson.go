@@ -30,11 +30,17 @@ func (w *kubeconfigWishes) person(c *config.Configuration, l *config.Listener) (
 			notes = append(notes, fmt.Sprintf("cannot read the certificate authority of %s (%v): people can only log in if their systems know it", first.Issuer, err))
 		}
 	}
+	args := append(flags.args(), w.loginArgs...)
+	if len(w.loginArgs) > 0 {
+		if err := checkLoginArgs(args); err != nil {
+			return nil, nil, fmt.Errorf("--login-arg: %w", err)
+		}
+	}
 	user := api.NewAuthInfo()
 	user.Exec = &api.ExecConfig{
 		APIVersion:      clientauthentication.SchemeGroupVersion.String(),
 		Command:         w.command,
-		Args:            flags.args(),
+		Args:            args,
 		InteractiveMode: api.IfAvailableExecInteractiveMode,
 		InstallHint:     "kuberelay is needed on this machine, in the PATH or where the kubeconfig says, to log in to the cluster.",
 	}

@@ -1,10 +1,13 @@
 package cli
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
+	"os/signal"
+	"syscall"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
@@ -32,6 +35,9 @@ func newLogin(s streams) *cobra.Command {
 		Example: `# Log in for the current context of your kubeconfig
 COMMAND
 
+# As somebody else
+COMMAND --prompt=login
+
 # On a machine without a browser
 COMMAND --browser=false`,
 		DisableFlagsInUseLine: true,
@@ -55,7 +61,7 @@ COMMAND --browser=false`,
 				return welcome(s, l, t)
 			}
 			l.Person = isInteractive(info) || term.IsTerminal(int(s.err.Fd()))
-			t, err := l.Token(cmd.Context())
+			t, err := uninterrupted(cmd.Context(), l)
 			if _, nobody := errors.AsType[*login.NobodyError](err); nobody {
 				return fmt.Errorf("%w: run kuberelay login in a terminal, then try again", err)
 			}
@@ -67,6 +73,22 @@ COMMAND --browser=false`,
 	}
 	o.add(cmd)
 	return cmd
+}
+
+// uninterrupted returns the login's token. A signal ends the login through its context, and not
+// the process at once: a refresh token that is on its way must still be saved.
+func uninterrupted(ctx context.Context, l *login.Login) (login.Token, error) {
+	ending := []os.Signal{os.Interrupt, syscall.SIGTERM}
+	if !signal.Ignored(syscall.SIGHUP) {
+		ending = append(ending, syscall.SIGHUP)
+	}
+	ctx, stop := signal.NotifyContext(ctx, ending...)
+	defer stop()
+	t, err := l.Token(ctx)
+	if ctx.Err() != nil {
+		return login.Token{}, interrupted{os.Interrupt}
+	}
+	return t, err
 }
 
 func newLogout(s streams) *cobra.Command {
@@ -111,7 +133,7 @@ func isInteractive(info string) bool {
 func welcome(s streams, l *login.Login, t login.Token) error {
 	_, err := fmt.Fprintf(s.out, "Logged in to %s as %s.\n", l.Issuer, t.Person)
 	if !t.Renewed {
-		fmt.Fprintf(s.err, "note: the issuer gave no refresh token, so you must log in again at %s. To avoid that, allow the client the scope offline_access there.\n", t.Expires.Local().Format("15:04"))
+		fmt.Fprintf(s.err, "note: the issuer gave no refresh token, so you must log in again at %s. To avoid that, allow the client refresh tokens there, and log in with --offline-access.\n", t.Expires.Local().Format("15:04"))
 	}
 	return err
 }

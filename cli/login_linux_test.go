@@ -6,11 +6,15 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/http"
+	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -164,4 +168,68 @@ func TestLoginSaysWhatIsMissing(t *testing.T) {
 	if r := execute(t, cmd); !strings.Contains(r.stderr, "no directory for logins") {
 		t.Errorf("%+v, want what is missing", r)
 	}
+}
+
+func TestLoginFlagsAreChecked(t *testing.T) {
+	for args, want := range map[string]string{
+		"--callback-host=localhost --callback-port=8000 --offline-access --prompt= --auth-param=a=b,c": "",
+		"--callback-host=example.org":       `--callback-host is "example.org": want localhost or 127.0.0.1`,
+		"--callback-port=70000":             "want a port up to 65535",
+		"--offline-access=maybe":            "want true, false or auto",
+		"--auth-param=state=x":              "kuberelay sets state itself",
+		"--auth-param=hd":                   `"hd" is not NAME=VALUE`,
+		"--auth-param=a=b --auth-param=a=c": `"a" is given twice`,
+		"--colour":                          "unknown flag: --colour",
+		"callback-port=8000":                "is not a flag of kuberelay login",
+	} {
+		err := checkLoginArgs(strings.Fields("login " + args))
+		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v, want %q", args, err, want)
+		}
+	}
+}
+
+func TestFlagsByHandGoBeforeTheKubeconfig(t *testing.T) {
+	p := newPerson(t)
+	write(t, filepath.Join(p.home, "secret"), "\ufeffhunter2\r\n")
+	if err := os.Chmod(filepath.Join(p.home, "secret"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	p.issuer.Document = func(d map[string]any) { d["token_endpoint_auth_methods_supported"] = []string{"client_secret_post"} }
+	p.issuer.Token = func(_ http.ResponseWriter, form url.Values) bool {
+		if got := form.Get("client_secret"); got != "hunter2" {
+			t.Errorf("the secret is %q", got)
+		}
+		return false
+	}
+	if out := p.byHand("login", "--client-secret-file=~/secret", "--scope=other"); !strings.Contains(out, "--scope is ignored without --issuer") {
+		t.Errorf("the terminal shows %s", out)
+	}
+	p.token(withNobody) // which finds that login
+}
+
+// TestASignalDoesNotLoseARefreshToken: Ctrl-C reaches kubectl's plugin, too.
+func TestASignalDoesNotLoseARefreshToken(t *testing.T) {
+	p := newPerson(t)
+	p.issuer.Claims = func(c map[string]any) { c["exp"] = time.Now().Add(25 * time.Second).Unix() } // so each run renews it
+	asked, signaled := make(chan struct{}), make(chan struct{})
+	var once sync.Once
+	p.issuer.Token = func(_ http.ResponseWriter, form url.Values) bool {
+		if form.Has("refresh_token") {
+			once.Do(func() { close(asked); <-signaled })
+		}
+		return false
+	}
+	p.token(withPerson)
+	cmd := p.command(withNobody, "login")
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	<-asked
+	err := cmd.Process.Signal(os.Interrupt)
+	close(signaled)
+	if _ = cmd.Wait(); err != nil { // which fails, unless the answer was faster than the signal
+		t.Fatal(err)
+	}
+	p.token(withNobody)
 }

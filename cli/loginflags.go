@@ -5,8 +5,11 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"io"
+	"math"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -18,14 +21,19 @@ import (
 	"github.com/kuberelay/kuberelay/internal/trusted"
 )
 
-// maxClientSecret bounds the file with a client's secret.
-const maxClientSecret = 64 << 10
+const (
+	// maxClientSecret bounds the file with a client's secret.
+	maxClientSecret = 64 << 10
+	// automatic is the value of a flag that leaves the choice to kuberelay.
+	automatic = "auto"
+)
 
 // loginFlags say where and how to log in. A kubeconfig's exec section may have
 // them, too.
 type loginFlags struct {
 	issuer, clientID, secretFile string
-	scopes                       []string
+	scopes, parameters           []string
+	offline, prompt, host        string
 	authority                    []byte // PEM
 	port                         int
 	browser                      bool
@@ -35,11 +43,16 @@ type loginFlags struct {
 type loginWishes struct {
 	loginFlags
 	kubeconfig connection
+	given      *pflag.FlagSet
 }
 
 func (o *loginWishes) add(cmd *cobra.Command) {
+	o.given = cmd.Flags()
 	o.loginFlags.add(cmd.Flags())
-	for _, name := range []string{"issuer", "client-id", "scope", "certificate-authority-data", "callback-port"} {
+	complete(cmd, "offline-access", automatic, "true", "false")
+	complete(cmd, "prompt", automatic, "login", "select_account", "consent")
+	complete(cmd, "callback-host", "localhost")
+	for _, name := range []string{"issuer", "client-id", "scope", "certificate-authority-data", "callback-port", "auth-param"} {
 		complete(cmd, name)
 	}
 	cmd.Flags().StringVar(&o.kubeconfig.kubeconfig, "kubeconfig", "", "Path of the kubeconfig that says where to log in. Default: as for kubectl.")
@@ -54,6 +67,11 @@ func (o *loginFlags) add(fs *pflag.FlagSet) {
 	fs.StringSliceVar(&o.scopes, "scope", nil, "Scopes to request besides openid and offline_access. Comma-separated; can be repeated.")
 	fs.BytesBase64Var(&o.authority, "certificate-authority-data", nil, "Base64-encoded PEM certificates that verify the issuer's. Default: the system's.")
 	fs.IntVar(&o.port, "callback-port", 0, "Loopback port to which the issuer redirects the browser. Default: any free port.")
+	fs.StringVar(&o.host, "callback-host", "", "Host in the redirect URI: localhost, for issuers that take no address. Default: 127.0.0.1.")
+	fs.StringVar(&o.offline, "offline-access", automatic, "Whether to request the scope offline_access, for a refresh token: true, false, or auto (if the issuer lists it and does not refuse it).")
+	fs.Lookup("offline-access").NoOptDefVal = "true"
+	fs.StringVar(&o.prompt, "prompt", automatic, "What the issuer's page asks for: login, select_account, consent, nothing if empty, or auto (consent, if offline_access needs it).")
+	fs.StringArrayVar(&o.parameters, "auth-param", nil, "NAME=VALUE to add to the request for a login, such as login_hint=ann@example.org. Can be repeated.")
 	fs.BoolVar(&o.browser, "browser", true, "Open a browser, if there is one. Otherwise, log in with a code on any device.")
 }
 
@@ -73,7 +91,7 @@ func (o *loginFlags) args() []string {
 // describe.
 func (o *loginWishes) login(s streams) (*login.Login, error) {
 	if o.issuer == "" {
-		if err := o.fromKubeconfig(); err != nil {
+		if err := o.fromKubeconfig(s); err != nil {
 			return nil, err
 		}
 	}
@@ -84,12 +102,44 @@ func (o *loginWishes) login(s streams) (*login.Login, error) {
 	if err != nil {
 		return nil, fmt.Errorf("no directory for logins: %w", err)
 	}
-	l := &login.Login{
-		Issuer: o.issuer, ClientID: o.clientID, Scopes: o.scopes, CallbackPort: o.port,
-		Directory: filepath.Join(cache, "kuberelay", "logins"), Terminal: s.err,
+	l, err := o.settings()
+	if err != nil {
+		return nil, err
 	}
+	l.Directory, l.Terminal = filepath.Join(cache, "kuberelay", "logins"), s.err
 	if o.browser {
 		l.Browser = login.Browser()
+	}
+	if o.secretFile != "" {
+		if l.ClientSecret, err = readClientSecret(o.secretFile); err != nil {
+			return nil, fmt.Errorf("--client-secret-file: %w", err)
+		}
+	}
+	return l, nil
+}
+
+// settings checks the flags, and returns what they say without a look at this machine.
+func (o *loginFlags) settings() (*login.Login, error) {
+	l := &login.Login{Issuer: o.issuer, ClientID: o.clientID, Scopes: o.scopes, CallbackPort: o.port, CallbackHost: o.host}
+	if o.host != "" && o.host != "localhost" && o.host != "127.0.0.1" {
+		return nil, fmt.Errorf("--callback-host is %q: want localhost or 127.0.0.1", o.host)
+	}
+	if o.port < 0 || o.port > math.MaxUint16 {
+		return nil, fmt.Errorf("--callback-port is %d: want a port up to %d", o.port, math.MaxUint16)
+	}
+	if o.offline != automatic {
+		wanted, err := strconv.ParseBool(o.offline)
+		if err != nil {
+			return nil, fmt.Errorf("--offline-access is %q: want true, false or auto", o.offline)
+		}
+		l.OfflineAccess = &wanted
+	}
+	if o.prompt != automatic {
+		l.Prompt = &o.prompt
+	}
+	var err error
+	if l.Parameters, err = login.Parameters(o.parameters); err != nil {
+		return nil, fmt.Errorf("--auth-param: %w", err)
 	}
 	if len(o.authority) > 0 {
 		l.Roots = x509.NewCertPool()
@@ -97,19 +147,49 @@ func (o *loginWishes) login(s streams) (*login.Login, error) {
 			return nil, errors.New("--certificate-authority-data: no certificate in PEM")
 		}
 	}
-	if o.secretFile != "" {
-		text, err := trusted.ReadSecret(o.secretFile, maxClientSecret)
-		if err != nil {
-			return nil, fmt.Errorf("--client-secret-file: %w", err)
-		}
-		l.ClientSecret = secret.New(strings.TrimSpace(string(text)))
-	}
 	return l, nil
 }
 
+// readClientSecret reads a client's secret. The path may begin with ~/, since one kubeconfig is
+// for many people, and no shell sees its arguments.
+func readClientSecret(path string) (secret.String, error) {
+	if below, ok := strings.CutPrefix(path, "~/"); ok {
+		home, err := os.UserHomeDir()
+		if err != nil {
+			return secret.String{}, err
+		}
+		path = filepath.Join(home, below)
+	}
+	text, err := trusted.ReadSecret(path, maxClientSecret)
+	return secret.New(strings.TrimSpace(strings.TrimPrefix(string(text), "\ufeff"))), err
+}
+
+// parse sets the flags from the arguments of an exec section, after "login".
+func (o *loginFlags) parse(args []string) (*pflag.FlagSet, error) {
+	fs := pflag.NewFlagSet("exec", pflag.ContinueOnError)
+	fs.SetOutput(io.Discard)
+	o.add(fs)
+	return fs, fs.Parse(args)
+}
+
+// checkLoginArgs returns an error if kuberelay login would refuse the arguments of an exec section.
+func checkLoginArgs(args []string) error {
+	var o loginFlags
+	fs, err := o.parse(args[1:])
+	if err != nil {
+		return err
+	}
+	if fs.NArg() > 0 {
+		return fmt.Errorf("%q is not a flag of kuberelay login", fs.Arg(0))
+	}
+	_, err = o.settings()
+	return err
+}
+
 // fromKubeconfig takes the flags from the exec section with which the
-// kubeconfig's user runs this command.
-func (o *loginWishes) fromKubeconfig() error {
+// kubeconfig's user runs this command. Flags given by hand replace them, except those that
+// say which login it is: kubectl would not find the new one.
+func (o *loginWishes) fromKubeconfig(s streams) error {
 	k, err := o.kubeconfig.rules().Load()
 	if err != nil {
 		return fmt.Errorf("the kubeconfig: %w", err)
@@ -128,12 +208,19 @@ func (o *loginWishes) fromKubeconfig() error {
 		return fmt.Errorf("context %q of the kubeconfig does not use kuberelay login: %s", name, instead)
 	}
 	var configured loginFlags
-	fs := pflag.NewFlagSet("exec", pflag.ContinueOnError)
-	configured.add(fs)
-	if err := fs.Parse(user.Exec.Args[1:]); err != nil {
+	fs, err := configured.parse(user.Exec.Args[1:])
+	if err != nil {
 		return fmt.Errorf("user %q of the kubeconfig: %w", context.AuthInfo, err)
 	}
-	configured.browser = configured.browser && o.browser
+	o.given.Visit(func(f *pflag.Flag) {
+		switch f.Name {
+		case "kubeconfig", "context", "issuer":
+		case "client-id", "scope", "auth-param":
+			fmt.Fprintf(s.err, "note: --%s is ignored without --issuer: the login is the one that the kubeconfig describes\n", f.Name)
+		default:
+			_ = fs.Set(f.Name, f.Value.String()) // which was parsed once already
+		}
+	})
 	o.loginFlags = configured
 	return nil
 }

@@ -28,6 +28,8 @@ type entry struct {
 	Expires      time.Time `json:"expires"`
 	RenewAfter   time.Time `json:"renewAfter"`
 	RefreshToken string    `json:"refreshToken,omitempty"`
+	// Method is how the issuer takes the client's secret, if there is one.
+	Method string `json:"method,omitempty"`
 }
 
 // usable reports whether the ID token is valid for a while.
@@ -45,7 +47,10 @@ func (e *entry) token() Token {
 }
 
 // file is where one login is kept.
-type file struct{ path string }
+type file struct {
+	path string
+	save func(path string, content []byte) error
+}
 
 // open returns the login's file, which need not exist. Its directory does then,
 // and only this user can use it.
@@ -56,12 +61,20 @@ func (l *Login) open() (*file, error) {
 	if err := os.Chmod(l.Directory, 0o700); err != nil { // fails if it is another user's
 		return nil, fmt.Errorf("the directory for logins: %w", err)
 	}
-	key, err := json.Marshal([]any{l.Issuer, l.ClientID, l.Scopes})
+	parts := []any{l.Issuer, l.ClientID, l.Scopes}
+	if len(l.Parameters) > 0 { // which may name another account
+		parts = append(parts, l.Parameters)
+	}
+	key, err := json.Marshal(parts)
 	if err != nil {
 		return nil, err
 	}
 	sum := sha256.Sum256(key)
-	return &file{filepath.Join(l.Directory, hex.EncodeToString(sum[:16])+".json")}, nil
+	f := &file{filepath.Join(l.Directory, hex.EncodeToString(sum[:16])+".json"), trusted.WriteSecret}
+	if l.save != nil {
+		f.save = l.save
+	}
+	return f, nil
 }
 
 // read returns the login, or an empty one if there is none. It refuses a file
@@ -86,7 +99,7 @@ func (f *file) write(e entry) error {
 	if err != nil {
 		return err
 	}
-	return trusted.WriteSecret(f.path, raw)
+	return f.save(f.path, raw)
 }
 
 func (f *file) remove() (existed bool, err error) {

@@ -17,11 +17,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/testing/fakeissuer"
 )
 
-func TestMain(m *testing.M) {
-	// x/oauth2 does not close the body of a device authorization: net/http waits
-	// for that until the call's timeout.
-	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("net/http.setRequestCancel.func4"))
-}
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // terminal is what a person reads.
 type terminal struct {
@@ -139,6 +135,36 @@ func (f *fixture) file() string {
 		f.t.Fatalf("%v, %v, want one login", all, err)
 	}
 	return all[0]
+}
+
+// front puts a handler in front of the issuer, for kuberelay's own calls. If the handler returns
+// false, the issuer answers.
+func (f *fixture) front(handle func(http.ResponseWriter, *http.Request) bool) {
+	f.client = &http.Client{Transport: transport(func(r *http.Request) (*http.Response, error) {
+		w := httptest.NewRecorder()
+		if err := r.ParseForm(); err != nil {
+			return nil, err
+		}
+		if !handle(w, r) {
+			f.issuer.ServeHTTP(w, r)
+		}
+		if err := r.Context().Err(); err != nil {
+			return nil, err
+		}
+		return w.Result(), nil
+	})}
+}
+
+type transport func(*http.Request) (*http.Response, error)
+
+func (t transport) RoundTrip(r *http.Request) (*http.Response, error) { return t(r) }
+
+// reply answers with JSON, and returns true.
+func reply(w http.ResponseWriter, status int, body string) bool {
+	w.Header().Set("Content-Type", "application/json")
+	w.WriteHeader(status)
+	_, _ = w.Write([]byte(body))
+	return true
 }
 
 func chmod(t *testing.T, path string, mode os.FileMode) {

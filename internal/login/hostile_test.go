@@ -41,31 +41,38 @@ func TestAnswersThatAreRefused(t *testing.T) {
 		"a page that controls the terminal": {func(f *fixture) {
 			configured("authorization_endpoint", f.Issuer+"/auth?x=\u009b2J")(f)
 		}, "authorization_endpoint is "},
-		"a page with a password":      {configured("authorization_endpoint", "https://login.example.org@evil.example.org/auth"), "authorization_endpoint is "},
-		"keys over http":              {configured("jwks_uri", "http://issuer.example.org/keys"), "jwks_uri is \"http://issuer.example.org/keys\", and must be an https URL"},
-		"scopes that are no list":     {configured("scopes_supported", 7), "cannot unmarshal number"},
-		"a configuration without end": {configured("x", strings.Repeat("x", 10<<20)), "too large"},
-		"an issuer without TLS":       {func(f *fixture) { f.Issuer = "http://issuer.example.org" }, "must be an https URL"},
-		"an issuer that is down":      {func(f *fixture) { f.Issuer = "https://127.0.0.1:1" }, "connection refused"},
-		"an authority nobody trusts":  {func(f *fixture) { f.Roots = nil }, "certificate signed by unknown authority"},
-		"the token of another issuer": {claim("iss", "https://evil.example.org"), "different provider"},
-		"the token of another login":  {claim("nonce", "other"), "belongs to another login (its nonce differs)"},
-		"the token of another client": {claim("aud", "other"), "expected audience"},
-		"a token that has expired":    {claim("exp", time.Now().Add(-time.Hour).Unix()), "set this machine's clock"},
-		"a clock that is behind":      {func(f *fixture) { f.late = -time.Hour }, "set this machine's clock"},
-		"claims of another type":      {claim("email", 7), "the claims of the ID token"},
-		"no ID token":                 {func(f *fixture) { f.issuer.Claims = func(c map[string]any) { clear(c) } }, "there is no ID token: allow client kuberelay the scope openid"},
-		"an answer of 10 MB":          {answers(200, `{"access_token":"`+strings.Repeat(fakeissuer.Canary, 10<<20/7)), "too large"},
-		"an answer that is no JSON":   {answers(200, fakeissuer.Canary), "issues no token for this login"},
-		"a page as an error":          {answers(500, "<html>"+fakeissuer.Canary), "HTTP status 500"},
-		"a refused code":              {answers(400, `{"error":"invalid_grant"}`), "issues no token for this login: invalid_grant"},
+		"a page with a password":        {configured("authorization_endpoint", "https://login.example.org@evil.example.org/auth"), "authorization_endpoint is "},
+		"keys over http":                {configured("jwks_uri", "http://issuer.example.org/keys"), "jwks_uri is \"http://issuer.example.org/keys\", and must be an https URL"},
+		"scopes that are no list":       {configured("scopes_supported", 7), "cannot unmarshal number"},
+		"a configuration without end":   {configured("x", strings.Repeat("x", 10<<20)), "too large"},
+		"an issuer without TLS":         {func(f *fixture) { f.Issuer = "http://issuer.example.org" }, "must be an https URL"},
+		"an issuer that is down":        {func(f *fixture) { f.Issuer = "https://127.0.0.1:1" }, "connection refused"},
+		"an authority nobody trusts":    {func(f *fixture) { f.Roots = nil }, "certificate signed by unknown authority"},
+		"the token of another issuer":   {claim("iss", "https://evil.example.org"), "different provider"},
+		"the token of another login":    {claim("nonce", "other"), "belongs to another login (its nonce differs)"},
+		"the token of another client":   {claim("aud", "other"), "expected audience"},
+		"a token that has expired":      {claim("exp", time.Now().Add(-time.Hour).Unix()), "set this machine's clock"},
+		"a clock that is behind":        {func(f *fixture) { f.late = -time.Hour }, "set this machine's clock"},
+		"a token that is not valid yet": {claim("nbf", time.Now().Add(time.Hour).Unix()), "set this machine's clock"},
+		"a token of nobody":             {claim("sub", ""), "lacks the claim sub or exp"},
+		"an issuer for machines":        {configured("authorization_endpoint", nil), "there is no authorization_endpoint, so people cannot log in there"},
+		"a client without its secret":   {answers(401, `{"error":"invalid_client"}`), "invalid_client; make kuberelay a public client there, or give its secret with --client-secret-file"},
+		"an error with a page":          {answers(200, `{"error":"x","error_uri":"https://issuer.test/why"}`), "x (see https://issuer.test/why)"},
+		"an answer without a code":      {func(f *fixture) { f.issuer.Redirect = func(q url.Values) { q.Del("code") } }, "neither a code nor an error"},
+		"no ID token":                   {func(f *fixture) { f.issuer.Claims = func(c map[string]any) { clear(c) } }, "there is no ID token: allow client kuberelay the scope openid"},
+		"an answer of 10 MB":            {answers(200, `{"access_token":"`+strings.Repeat(fakeissuer.Canary, 10<<20/7)), "too large"},
+		"an answer that is no JSON":     {answers(200, fakeissuer.Canary), "issues no token for this login"},
+		"a page as an error":            {answers(500, "<html>"+fakeissuer.Canary), "HTTP status 500"},
+		"a refused code":                {answers(400, `{"error":"invalid_grant"}`), "issues no token for this login: invalid_grant"},
 		"a person who declines": {func(f *fixture) {
 			f.issuer.Redirect = func(q url.Values) { q.Del("code"); q.Set("error", "access_denied") }
 		}, "failed: access_denied"},
-		"no port for the redirect":     {func(f *fixture) { f.CallbackPort = f.taken() }, "no port for the browser's answer"},
-		"a device flow over http":      {func(f *fixture) { f.Browser = nil; configured("device_authorization_endpoint", "http://x")(f) }, "device_authorization_endpoint"},
-		"a device flow that is absent": {func(f *fixture) { f.Browser = nil; configured("device_authorization_endpoint", f.Issuer+"/none")(f) }, "the device flow of issuer"},
-		"a device flow without a code": {func(f *fixture) { f.Browser = nil; configured("device_authorization_endpoint", f.Issuer+"/keys")(f) }, "no code with an https page"},
+		"no port for the redirect": {func(f *fixture) { f.CallbackPort = f.taken() }, "no port for the browser's answer"},
+		"a device flow over http":  {func(f *fixture) { f.Browser = nil; configured("device_authorization_endpoint", "http://x")(f) }, "device_authorization_endpoint"},
+		"a device flow that is down": {func(f *fixture) {
+			f.Browser = nil
+			f.issuer.Device = func(w http.ResponseWriter) { reply(w, 503, fakeissuer.Canary) }
+		}, ": HTTP status 503"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := newFixture(t)
@@ -213,21 +220,4 @@ func TestAnAnswerCountsOnce(t *testing.T) {
 	}
 	f.mustToken()
 	f.called("authorization_code", 1)
-}
-
-func TestAnIssuerWithoutOfflineAccess(t *testing.T) {
-	for _, c := range []struct {
-		name              string
-		wanted, supported []string
-		want              string
-	}{
-		{"everything", []string{"email", "groups"}, []string{"openid", "email", "groups", "offline_access"}, "openid email groups offline_access"},
-		{"no groups, no offline access", []string{"email", "groups"}, []string{"openid", "email"}, "openid email"},
-		{"an issuer that lists none", []string{"groups", "openid"}, nil, "openid groups"},
-		{"a scope that is not listed", []string{"api://x"}, []string{"openid"}, "openid api://x"},
-	} {
-		if got := strings.Join(scopes(c.wanted, c.supported), " "); got != c.want {
-			t.Errorf("%s: %s, want %s", c.name, got, c.want)
-		}
-	}
 }

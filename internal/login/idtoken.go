@@ -1,57 +1,61 @@
 package login
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"time"
 
 	"github.com/coreos/go-oidc/v3/oidc"
-	"golang.org/x/oauth2"
-)
 
-// maxSkew is how far this machine's clock may differ from the issuer's.
-const maxSkew = 5 * time.Minute
+	"github.com/kuberelay/kuberelay/internal/oidcclient"
+)
 
 var errNoIDToken = errors.New("there is no ID token")
 
 // verify verifies the ID token of an answer (OpenID Connect Core 1.0 §3.1.3.7).
 // Without a nonce, none is compared: the device flow and renewals have none.
-func (i *issuer) verify(ctx context.Context, tokens *oauth2.Token, nonce string) (entry, error) {
-	raw, _ := tokens.Extra("id_token").(string)
-	if raw == "" {
+func (i *issuer) verify(ctx context.Context, got tokens, nonce string) (entry, error) {
+	if got.ID == "" {
 		return entry{}, fmt.Errorf("the answer of issuer %s: %w: allow client %s the scope openid there", i.Issuer, errNoIDToken, i.ClientID)
 	}
 	// The times are checked below, against a clock that may be wrong.
-	token, err := i.provider.VerifierContext(ctx, &oidc.Config{ClientID: i.ClientID, SkipExpiryCheck: true}).Verify(ctx, raw)
-	if err != nil {
-		return entry{}, fmt.Errorf("the ID token of issuer %s is not valid: %w", i.Issuer, explain(ctx, err))
+	verifier := i.provider.VerifierContext(oidc.ClientContext(ctx, i.http), &oidc.Config{ClientID: i.ClientID, SkipExpiryCheck: true})
+	token, err := verifier.Verify(ctx, got.ID)
+	var claims struct {
+		NotBefore json.Number `json:"nbf"`
+		// These are only shown, so one that is not a string is passed over.
+		Email any `json:"email"`
+		Name  any `json:"preferred_username"`
 	}
-	if nonce != "" && token.Nonce != nonce {
+	if err == nil {
+		err = token.Claims(&claims)
+	}
+	switch {
+	case err != nil:
+		return entry{}, fmt.Errorf("cannot verify the ID token of issuer %s: %w", i.Issuer, explain(ctx, err))
+	case token.Subject == "" || token.Expiry.IsZero():
+		return entry{}, fmt.Errorf("the ID token of issuer %s lacks the claim sub or exp: have the issuer include both", i.Issuer)
+	case nonce != "" && token.Nonce != nonce:
 		return entry{}, fmt.Errorf("the ID token of issuer %s belongs to another login (its nonce differs): log in again", i.Issuer)
 	}
-	now := i.clock()
-	if skew := now.Sub(token.IssuedAt); skew > maxSkew || skew < -maxSkew || !now.Before(token.Expiry) {
-		return entry{}, fmt.Errorf("the ID token that %s has just issued is of %s and expires at %s, but here it is %s: set this machine's clock",
-			i.Issuer, clockTime(token.IssuedAt), clockTime(token.Expiry), clockTime(now))
+	// An iat in the past is no fault: Entra ID dates its tokens back by five minutes.
+	now, from := i.clock(), token.IssuedAt
+	if nbf, _ := claims.NotBefore.Float64(); nbf > float64(from.Unix()) {
+		from = time.Unix(int64(nbf), 0)
 	}
-	var claims struct {
-		Email string `json:"email"`
-		Name  string `json:"preferred_username"`
+	if from.After(now.Add(oidcclient.ClockSkew)) || !now.Before(token.Expiry) {
+		return entry{}, fmt.Errorf("the ID token that %s has just issued is valid from %s to %s, but here it is %s: set this machine's clock, or the issuer's",
+			i.Issuer, clockTime(from), clockTime(token.Expiry), clockTime(now))
 	}
-	if err := token.Claims(&claims); err != nil {
-		return entry{}, fmt.Errorf("the claims of the ID token of issuer %s: %w", i.Issuer, explain(ctx, err))
-	}
-	e := entry{
-		Issuer: i.Issuer, Subject: token.Subject, Person: plain(token.Subject),
-		IDToken: raw, Expires: token.Expiry, RenewAfter: now.Add(token.Expiry.Sub(now) / 2), RefreshToken: tokens.RefreshToken,
-	}
-	for _, name := range []string{claims.Name, claims.Email} {
-		if name != "" {
-			e.Person = plain(name)
-		}
-	}
-	return e, nil
+	email, _ := claims.Email.(string)
+	name, _ := claims.Name.(string)
+	return entry{
+		Issuer: i.Issuer, Subject: token.Subject, Person: plain(cmp.Or(email, name, token.Subject)), Method: i.method,
+		IDToken: got.ID, Expires: token.Expiry, RenewAfter: now.Add(token.Expiry.Sub(now) / 2), RefreshToken: got.Refresh,
+	}, nil
 }
 
 func clockTime(t time.Time) string { return t.UTC().Format(time.RFC3339) }

@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/url"
 	"time"
 
 	"github.com/kuberelay/kuberelay/internal/peer"
@@ -41,12 +42,27 @@ type Login struct {
 	// Scopes are requested besides openid and offline_access.
 	Scopes []string
 
+	// OfflineAccess says whether the scope offline_access is requested. Default: if
+	// Scopes has it, or as long as the issuer lists it and does not refuse it.
+	OfflineAccess *bool
+
+	// Prompt is the parameter prompt of a login in the browser; "": none is sent.
+	// Default: consent, if offline_access needs it.
+	Prompt *string
+
+	// Parameters are added to the request for a login; see [Parameters].
+	Parameters url.Values
+
 	// Roots verify the issuer's certificate. Default: the system's.
 	Roots *x509.CertPool
 
 	// CallbackPort is the loopback port to which the issuer redirects the browser.
 	// Default: any free port.
 	CallbackPort int
+
+	// CallbackHost is the host in the redirect URI: "localhost", for issuers that
+	// take no address. Default: the loopback address (RFC 8252 §8.3).
+	CallbackHost string
 
 	// Directory is where logins are kept. It is created if it is missing.
 	Directory string
@@ -61,10 +77,11 @@ type Login struct {
 	// machine.
 	Browser func(ctx context.Context, url string) error
 
-	// For tests; by default time.Now, a client with Roots, and peer.Of.
+	// For tests; by default time.Now, a client with Roots, peer.Of and trusted.WriteSecret.
 	now    func() time.Time
 	client *http.Client
 	peer   func(net.Conn) peer.Peer
+	save   func(path string, content []byte) error
 }
 
 // Token is a verified ID token.
@@ -117,17 +134,13 @@ func (l *Login) Token(ctx context.Context) (Token, error) {
 	}
 	var ended error
 	if kept.RefreshToken != "" {
-		next, err := l.renew(ctx, kept)
-		switch {
-		case err == nil:
-			return l.keep(f, next), nil
-		case kept.usable(l.clock()):
-			kept.RenewAfter = l.clock().Add(pause)
-			return l.keep(f, kept), nil
-		case !isRefusal(err):
-			return Token{}, err
+		kept, ended = l.renew(ctx, f, kept)
+		if ended == nil {
+			return kept.token(), nil
 		}
-		ended = err
+		if !kept.usable(l.clock()) && !isRefusal(ended) {
+			return Token{}, ended
+		}
 	}
 	if kept.usable(l.clock()) {
 		return kept.token(), nil
@@ -168,7 +181,7 @@ func (l *Login) End(ctx context.Context) (ended bool, err error) {
 	if ended, err = f.remove(); err != nil || !ended || unreadable != nil || kept.RefreshToken == "" {
 		return ended, err
 	}
-	if err := l.revoke(ctx, kept.RefreshToken); err != nil {
+	if err := l.revoke(ctx, kept); err != nil {
 		return true, fmt.Errorf("the login is deleted here, but %s may still accept its refresh token: %w", l.Issuer, err)
 	}
 	return true, nil
@@ -178,7 +191,7 @@ func (l *Login) End(ctx context.Context) (ended bool, err error) {
 func (l *Login) logIn(ctx context.Context, f *file, before entry) (Token, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, patience, fmt.Errorf("nobody has logged in to %s within %v", l.Issuer, patience))
 	defer cancel()
-	i, ctx, err := l.discover(ctx)
+	i, err := l.discover(ctx, before.Method)
 	if err != nil {
 		return Token{}, err
 	}
@@ -189,33 +202,16 @@ func (l *Login) logIn(ctx context.Context, f *file, before entry) (Token, error)
 	if before.Subject != "" && before.Subject != next.Subject {
 		fmt.Fprintf(l.Terminal, "You are now logged in to %s as %s, and no longer as %s.\n", l.Issuer, next.Person, before.Person)
 	}
-	return l.keep(f, next), nil
-}
-
-// renew gets a new ID token with the refresh token.
-func (l *Login) renew(ctx context.Context, kept entry) (entry, error) {
-	i, ctx, err := l.discover(ctx)
-	if err != nil {
-		return entry{}, err
-	}
-	return i.renew(ctx, kept)
-}
-
-func (l *Login) revoke(ctx context.Context, token string) error {
-	i, ctx, err := l.discover(ctx)
-	if err != nil {
-		return err
-	}
-	return i.revoke(ctx, token)
+	l.keep(f, next)
+	return next.token(), nil
 }
 
 // keep writes the login to its file. If that fails, the token is good all the
 // same.
-func (l *Login) keep(f *file, e entry) Token {
+func (l *Login) keep(f *file, e entry) {
 	if err := f.write(e); err != nil {
 		fmt.Fprintf(l.Terminal, "warning: the login cannot be saved, so it will be needed again: %v\n", err)
 	}
-	return e.token()
 }
 
 // wait waits until no other process logs in.

@@ -6,45 +6,79 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"unicode"
-
-	"golang.org/x/oauth2"
 )
 
-// refusal is an issuer's answer that stays the same if it is asked again.
+// failure is an issuer's error response (RFC 6749 §4.1.2.1 and §5.2). Answers may contain
+// tokens, so only these fields are quoted.
+type failure struct {
+	Code        string `json:"error"`
+	Description string `json:"error_description"`
+	Page        string `json:"error_uri"`
+	status      int    // of HTTP; 0: the response came through the browser
+}
+
+func (f *failure) Error() string {
+	text := plain(f.Code)
+	if text == "" {
+		text = fmt.Sprintf("HTTP status %d", f.status)
+	}
+	if f.Description != "" {
+		text += ": " + plain(f.Description)
+	}
+	if isSecure(f.Page) {
+		text += " (see " + plain(f.Page) + ")"
+	}
+	return text
+}
+
+// failureOf returns the error response in err, or an empty one.
+func failureOf(err error) *failure {
+	if f, ok := errors.AsType[*failure](err); ok {
+		return f
+	}
+	return &failure{}
+}
+
+// is reports whether the error code is one of codes.
+func (f *failure) is(codes ...string) bool { return slices.Contains(codes, f.Code) }
+
+// mentions reports whether the description has a word, which is in lower case.
+func (f *failure) mentions(word string) bool {
+	return strings.Contains(strings.ToLower(f.Description), word)
+}
+
+// ofClient reports whether the issuer could not authenticate the client. RFC 6749 §5.2 has
+// invalid_client for that, but not all issuers use it.
+func (f *failure) ofClient() bool {
+	return f.is("invalid_client") || f.is("invalid_request") && f.mentions("client") ||
+		f.is("", "unauthorized_client") && f.status == http.StatusUnauthorized
+}
+
+// refusal is an answer that cannot be used, and stays the same if the issuer is asked again.
 type refusal struct{ text string }
 
 func (r *refusal) Error() string { return r.text }
 
+// isRefusal reports whether it is of no use to ask the issuer again.
 func isRefusal(err error) bool {
-	_, ok := errors.AsType[*refusal](err)
-	return ok
+	return errors.As(err, new(*refusal)) || errors.As(err, new(*failure)) && !isTemporary(err)
 }
 
 // isTemporary reports whether a call to the issuer failed in the network, or
 // because the issuer is overloaded or down.
 func isTemporary(err error) bool {
-	if answer, ok := errors.AsType[*oauth2.RetrieveError](err); ok {
-		code := answer.Response.StatusCode
-		return code >= 500 || code == http.StatusTooManyRequests || code == http.StatusRequestTimeout
-	}
-	_, network := errors.AsType[*url.Error](err)
-	return network
+	f := failureOf(err)
+	return errors.As(err, new(*url.Error)) || f.is("temporarily_unavailable", "server_error") ||
+		f.status >= 500 || f.status == http.StatusTooManyRequests || f.status == http.StatusRequestTimeout
 }
 
-// explain returns err for a person. Answers of issuers may contain tokens, so
-// only their error codes and descriptions are quoted.
+// explain returns the error of a call for a person.
 func explain(ctx context.Context, err error) error {
-	if answer, ok := errors.AsType[*oauth2.RetrieveError](err); ok {
-		text := answered(answer.ErrorCode, answer.ErrorDescription)
-		if answer.ErrorCode == "" {
-			text = fmt.Sprintf("HTTP status %d", answer.Response.StatusCode)
-		}
-		if isTemporary(err) {
-			return errors.New(text)
-		}
-		return &refusal{text}
+	if errors.As(err, new(*failure)) {
+		return err
 	}
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
@@ -56,14 +90,6 @@ func explain(ctx context.Context, err error) error {
 		err = u.Err
 	}
 	return errors.New(plain(err.Error()))
-}
-
-// answered describes an error response (RFC 6749 §4.1.2.1 and §5.2).
-func answered(code, description string) string {
-	if description == "" {
-		return plain(code)
-	}
-	return plain(code) + ": " + plain(description)
 }
 
 // longest is how much of an issuer's text is shown.

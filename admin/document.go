@@ -2,6 +2,7 @@ package admin
 
 import (
 	"net/url"
+	"strings"
 	"time"
 )
 
@@ -61,6 +62,18 @@ type ClusterStatus struct {
 	Reason    string           `json:"reason,omitempty"` // why not
 	Policy    string           `json:"policy,omitempty"` // of the balancer
 	Upstreams []UpstreamStatus `json:"upstreams"`
+	// APIVersion is that of the upstreams which get the requests while versions differ.
+	APIVersion string `json:"apiVersion,omitempty"`
+}
+
+// MixedVersions reports whether the upstreams serve the APIs of different versions.
+func (c ClusterStatus) MixedVersions() bool {
+	for _, u := range c.Upstreams {
+		if u.APIVersion != "" && u.APIVersion != c.APIVersion {
+			return true
+		}
+	}
+	return false
 }
 
 // Where an upstream's address comes from.
@@ -86,6 +99,19 @@ type UpstreamStatus struct {
 	LastProbe time.Time `json:"lastProbe,omitzero"`
 	LastError string    `json:"lastError,omitempty"` // of the last failed probe
 	Latency   []float64 `json:"latency"`             // see [UpstreamMetrics.Latency]
+
+	Name       string `json:"name,omitempty"`       // host:port of the DNS name of which ID is one of several addresses
+	Unlisted   bool   `json:"unlisted,omitempty"`   // the name no longer has this address
+	Version    string `json:"version,omitempty"`    // as last read from /version, such as v1.34.3
+	APIVersion string `json:"apiVersion,omitempty"` // the version whose API it serves, such as 1.34; older if it emulates one
+}
+
+// Runs is the upstream's version for people, such as "v1.34.3" or "v1.34.3 (as 1.33)".
+func (u UpstreamStatus) Runs() string {
+	if u.APIVersion == "" || strings.HasPrefix(strings.TrimPrefix(u.Version, "v")+".", u.APIVersion+".") {
+		return u.Version
+	}
+	return u.Version + " (as " + u.APIVersion + ")"
 }
 
 // ListenerStatus is one address that clients can connect to.

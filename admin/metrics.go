@@ -41,6 +41,7 @@ type Metrics struct {
 	mismatched       *prometheus.CounterVec
 	upstreamState    *prometheus.GaugeVec
 	breakerState     *prometheus.GaugeVec
+	upstreamInfo     *prometheus.GaugeVec
 	upstreams        upstreamSet
 
 	retries           *prometheus.CounterVec
@@ -89,6 +90,7 @@ func NewMetrics(b Build) *Metrics {
 		mismatched: counter("mismatched_answers_total", "Answers of an API server that belonged to other requests and were not passed on.",
 			"cluster", "upstream"),
 		upstreamState: gauge("upstream_state", "1 for the state an API server is in, 0 for the others.", "cluster", "upstream", "state"),
+		upstreamInfo:  gauge("upstream_info", "1, with an API server's version and the version whose API it serves.", "cluster", "upstream", "version", "api_version"),
 		breakerState:  gauge("breaker_state", "1 for the state an API server's circuit breaker is in, 0 for the others.", "cluster", "upstream", "state"),
 
 		retries:         counter("retries_total", "Further attempts made for a request, by the reason why the previous one failed.", "cluster", "reason"),
@@ -111,7 +113,7 @@ func NewMetrics(b Build) *Metrics {
 	m.registry.MustRegister(m.serve.collectors()...)
 	m.registry.MustRegister(
 		m.requests, m.requestDuration, m.inFlight, streams,
-		m.upstreamRequests, m.upstreamDuration, m.mismatched, m.upstreamState, m.breakerState,
+		m.upstreamRequests, m.upstreamDuration, m.mismatched, m.upstreamState, m.breakerState, m.upstreamInfo,
 		m.retries, m.budgetExhausted, m.resumes, m.gap, m.hedges, m.sharedWatches, m.sharedClients, m.denied, m.credentialRefresh, m.credentialExpiry,
 		info, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 	)

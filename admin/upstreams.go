@@ -51,6 +51,7 @@ type UpstreamMetrics struct {
 	latency  latency
 	state    *oneHot
 	breaker  *oneHot
+	info     info
 }
 
 type upstreamKey struct{ cluster, upstream string }
@@ -91,6 +92,7 @@ func (m *Metrics) SetUpstreams(cluster string, ids []string) {
 		if key.cluster == cluster && !keep[key.upstream] {
 			delete(live, key)
 			m.deleteUpstream(key)
+			old[key].info.end()
 		}
 	}
 	m.upstreams.live.Store(&live)
@@ -161,6 +163,14 @@ func (u *UpstreamMetrics) Breaker(state string) {
 	}
 }
 
+// Version sets the upstream's version, and the version whose API it serves. Without a
+// version, the upstream has no such series.
+func (u *UpstreamMetrics) Version(version, apiVersion string) {
+	if u != nil {
+		u.info.set(version, apiVersion)
+	}
+}
+
 func (m *Metrics) bindUpstream(key upstreamKey) *UpstreamMetrics {
 	cluster, upstream := label(key.cluster), label(key.upstream)
 	u := &UpstreamMetrics{
@@ -169,6 +179,7 @@ func (m *Metrics) bindUpstream(key upstreamKey) *UpstreamMetrics {
 		mismatch: m.mismatched.WithLabelValues(cluster, upstream),
 		state:    newOneHot(m.upstreamState, cluster, upstream, upstreamStates),
 		breaker:  newOneHot(m.breakerState, cluster, upstream, breakerStates),
+		info:     info{vec: m.upstreamInfo, labels: [4]string{cluster, upstream}},
 	}
 	for _, outcome := range outcomes {
 		u.requests[outcome] = m.upstreamRequests.WithLabelValues(cluster, upstream, outcome)
@@ -184,6 +195,33 @@ func (m *Metrics) deleteUpstream(key upstreamKey) {
 	m.mismatched.DeletePartialMatch(match)
 	m.upstreamState.DeletePartialMatch(match)
 	m.breakerState.DeletePartialMatch(match)
+}
+
+// info is an upstream's one series of kuberelay_upstream_info.
+type info struct {
+	mu     sync.Mutex
+	vec    *prometheus.GaugeVec // guarded by mu; nil: the upstream was removed
+	labels [4]string            // guarded by mu
+}
+
+func (i *info) set(version, apiVersion string) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	next := [4]string{i.labels[0], i.labels[1], version, apiVersion}
+	if i.vec == nil || next == i.labels {
+		return
+	}
+	i.vec.DeleteLabelValues(i.labels[:]...)
+	if i.labels = next; version != "" {
+		i.vec.WithLabelValues(next[:]...).Set(1)
+	}
+}
+
+func (i *info) end() {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	i.vec.DeleteLabelValues(i.labels[:]...)
+	i.vec = nil
 }
 
 // oneHot is one gauge for each value of an enumeration, of which one is 1.

@@ -1,21 +1,40 @@
 package balancer
 
+import (
+	"cmp"
+	"slices"
+)
+
 // hedgeFloor is how many requests in ten seconds may be hedged, however few there are.
 const hedgeFloor = 10
 
-// Hedge chooses a second upstream for a read that its first one has not answered in
-// time. It returns false if no other upstream is in full use, if share of the requests
-// of the last ten seconds have a second upstream already, or if no retry is left: a
-// cluster that is slow as a whole must not get more to do.
+// Hedge chooses a second upstream for a read that the last of r.Tried has not answered in
+// time. It returns false if no other upstream of that one's version is in full use, if
+// share of the requests of the last ten seconds have a second upstream already, or if no
+// retry is left: a cluster that is slow as a whole must not get more to do.
 func (p *Pool[T]) Hedge(r Request, share float64) (Attempt[T], bool) {
+	s := p.current.Load()
+	version := s.version
+	if n := len(r.Tried); n > 0 {
+		if late := find(s.entries, r.Tried[n-1]); late != nil {
+			version = cmp.Or(late.version, version)
+		}
+	}
+	i := slices.IndexFunc(s.groups, func(g group[T]) bool { return g.tier == tierReady && g.version == version })
+	if i < 0 {
+		return Attempt[T]{}, false
+	}
 	var buf [8]*entry[T]
-	candidates := untried(buf[:0], p.current.Load().tiers[tierReady], &r)
+	candidates := untried(buf[:0], s.groups[i].entries, &r)
 	now := p.clock.now()
 	if share <= 0 || len(candidates) == 0 || !p.budget.hedge(now, share, r.Claim) {
 		return Attempt[T]{}, false
 	}
 	return p.attempt(p.lessLoaded(candidates, false, now), r.Kind), true
 }
+
+// Again begins another attempt at the upstream of an earlier one, whatever its class.
+func (p *Pool[T]) Again(a Attempt[T], k Kind) Attempt[T] { return p.attempt(a.entry, k) }
 
 // attempt counts a request as in flight at an entry.
 func (p *Pool[T]) attempt(e *entry[T], k Kind) Attempt[T] {

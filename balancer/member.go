@@ -44,6 +44,7 @@ type entry[T any] struct {
 	*member
 	value     T
 	class     Class
+	version   Version
 	draining  bool
 	wasDown   bool          // and not Ready since
 	slowUntil time.Duration // end of slow start
@@ -57,7 +58,6 @@ const (
 	tierSuspect
 	tierDegraded
 	tierOpen
-	tiers
 )
 
 // tier ranks the entry: lower is better. ok is false for a member that gets

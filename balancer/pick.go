@@ -34,32 +34,44 @@ func (p *Pool[T]) Pick(r Request) (Attempt[T], bool) {
 	}
 	s := p.current.Load()
 	var buf [8]*entry[T]
-	for _, candidates := range &s.tiers {
-		if len(r.Tried) > 0 {
-			candidates = untried(buf[:0], candidates, &r)
-		}
-		if len(candidates) == 0 {
-			continue
-		}
-		return p.attempt(p.choose(candidates, &r, now), r.Kind), true
+	candidates := s.best(buf[:0], &r)
+	if len(candidates) == 0 {
+		return Attempt[T]{}, false
 	}
-	return Attempt[T]{}, false
+	e := p.choose(candidates, &r, now)
+	if e.version != s.version && e.version.compare(s.version) > 0 {
+		p.RaiseVersion(e.version)
+	}
+	return p.attempt(e, r.Kind), true
 }
 
 // PickMember chooses one member in the place of what Pick has chosen. It returns false
 // unless that member is among the best upstreams that the request has not been sent to yet.
 func (p *Pool[T]) PickMember(id string, r Request) (Attempt[T], bool) {
 	var buf [8]*entry[T]
-	for _, tier := range &p.current.Load().tiers {
-		candidates := untried(buf[:0], tier, &r)
-		if e := find(candidates, id); e != nil {
-			return p.attempt(e, r.Kind), true
-		}
-		if len(candidates) > 0 {
-			break
-		}
+	if e := find(p.current.Load().best(buf[:0], &r), id); e != nil {
+		return p.attempt(e, r.Kind), true
 	}
 	return Attempt[T]{}, false
+}
+
+// best returns the best entries that the request has not been sent to yet, in buf if
+// necessary. While a member of the pool's version is Ready, no older one is among them:
+// the request had better go to the same member again.
+func (s *snapshot[T]) best(buf []*entry[T], r *Request) []*entry[T] {
+	for i := range s.groups {
+		g := &s.groups[i]
+		if g.older && !s.groups[0].older && s.groups[0].tier == tierReady {
+			continue
+		}
+		if len(r.Tried) == 0 {
+			return g.entries
+		}
+		if candidates := untried(buf, g.entries, r); len(candidates) > 0 {
+			return candidates
+		}
+	}
+	return nil
 }
 
 // DrainedSince reports whether an operator has begun to drain the attempt's upstream since
@@ -79,7 +91,7 @@ func untried[T any](buf, entries []*entry[T], r *Request) []*entry[T] {
 	return buf
 }
 
-// choose applies the policy to candidates that are of one tier.
+// choose applies the policy to candidates that are of one group.
 func (p *Pool[T]) choose(c []*entry[T], r *Request, now time.Duration) *entry[T] {
 	switch policy := p.config.Load().Policy; policy {
 	case PolicyRandom, PolicyRoundRobin:

@@ -3,6 +3,7 @@ package balancer
 import (
 	"context"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -39,7 +40,8 @@ type Pool[T any] struct {
 	turn     atomic.Uint64 // round robin
 	changes  *changes
 
-	mu sync.Mutex // serialises changes of the snapshot
+	mu      sync.Mutex // serialises changes of the snapshot
+	version Version    // see [Pool.Version]; guarded by mu
 
 	waiters  atomic.Int64
 	waitMu   sync.Mutex
@@ -49,7 +51,8 @@ type Pool[T any] struct {
 // snapshot is the pool at one time; it is never changed.
 type snapshot[T any] struct {
 	entries  []*entry[T]
-	tiers    [tiers][]*entry[T]
+	groups   []group[T] // the best first
+	version  Version
 	eligible int
 }
 
@@ -97,8 +100,8 @@ func (p *Pool[T]) Configure(c Config) {
 }
 
 // Set replaces the pool's members; of two with the same ID, the first counts.
-// Those that stay, by ID, keep their counts, breakers, bindings, slow start and
-// drain, and change their class as with SetClass.
+// Those that stay, by ID, keep their counts, breakers, bindings, versions, slow start
+// and drain, and change their class as with SetClass.
 func (p *Pool[T]) Set(members []Member[T]) {
 	for _, m := range p.set(members) {
 		m.breaker.renew()
@@ -130,6 +133,9 @@ func (p *Pool[T]) set(members []Member[T]) (back []*member) {
 		if e.enter(classes[i], otherReady(entries, e), p.clock.now(), p.config.Load().SlowStart) {
 			back = append(back, e.member)
 		}
+	}
+	if !slices.ContainsFunc(entries, func(e *entry[T]) bool { return e.version != Version{} }) {
+		p.version = Version{} // these may be another cluster's members
 	}
 	p.publish(entries)
 	return back
@@ -209,12 +215,9 @@ func (p *Pool[T]) change(id string, edit func(e *entry[T], all []*entry[T])) {
 // publish ranks the entries and wakes waiting requests. The caller holds the
 // lock.
 func (p *Pool[T]) publish(entries []*entry[T]) {
-	s := &snapshot[T]{entries: entries}
-	for _, e := range entries {
-		if rank, ok := e.tier(); ok {
-			s.tiers[rank] = append(s.tiers[rank], e)
-			s.eligible++
-		}
+	s := &snapshot[T]{entries: entries, groups: groupsOf(entries, p.version), version: p.version}
+	for _, g := range s.groups {
+		s.eligible += len(g.entries)
 	}
 	p.current.Store(s)
 	p.waitMu.Lock()

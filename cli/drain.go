@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -94,6 +95,9 @@ func drainable(s admin.Status, args []string) []string {
 		case len(args) == 1 && args[0] == c.Name:
 			for _, u := range c.Upstreams {
 				names = append(names, u.ID)
+				if u.Name != "" && !slices.Contains(names, u.Name) {
+					names = append(names, u.Name)
+				}
 			}
 		}
 	}

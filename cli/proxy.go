@@ -3,6 +3,8 @@ package cli
 import (
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"time"
@@ -175,7 +177,7 @@ func runProxy(s streams, flags config.ProxyFlags, conn *connection, warnings []s
 	traces := newTraces(log)
 	p := program{
 		config: cfg, log: log,
-		options: daemon.Options{Log: log, Level: &level, Version: version(), Tracing: traces.ofRequests()},
+		options: daemon.Options{Log: log, Level: &level, Version: version(), Tracing: traces.ofRequests(), CacheDirectory: cacheDirectory()},
 		served: func(d *daemon.Daemon) error { // the line is kubectl proxy's: programs learn the port from it
 			_, err := fmt.Fprintf(s.out, "Starting to serve on %s\n", d.Addr(config.ProxyListener))
 			return err
@@ -186,4 +188,13 @@ func runProxy(s streams, flags config.ProxyFlags, conn *connection, warnings []s
 		err = fmt.Errorf("%w (choose another port with --port, or --port=0 for any free one)", err)
 	}
 	return traces.end(err)
+}
+
+// cacheDirectory is kuberelay's in the user's cache directory; "" for a user without one.
+func cacheDirectory() string {
+	dir, err := os.UserCacheDir()
+	if err != nil {
+		return ""
+	}
+	return filepath.Join(dir, "kuberelay")
 }

@@ -64,10 +64,10 @@ func full() admin.Status {
 const fullTable = `kuberelay v1.2.3 on bastion-1, up 3h
 configuration /etc/kuberelay/config.yaml, loaded 120m ago
 
-CLUSTER   UPSTREAM         STATE           SINCE   BREAKER   IN-FLIGHT   STREAMS   LATENCY   REASON
-prod      10.0.0.11:6443   READY           3h      closed    3           2         12ms      -
-prod      10.0.0.12:6443   DOWN,DRAINING   5s      open      0           0         -         connection refused [31m
-dev       -                -               -       -         -           -         -         -
+CLUSTER   UPSTREAM         STATE           SINCE   BREAKER   IN-FLIGHT   STREAMS   LATENCY   VERSION   REASON
+prod      10.0.0.11:6443   READY           3h      closed    3           2         12ms      -         -
+prod      10.0.0.12:6443   DOWN,DRAINING   5s      open      0           0         -         -         connection refused [31m
+dev       -                -               -       -         -           -         -         -         -
 
 LISTENER   ADDRESS          MODE     CLUSTER   TLS   IDENTIFY
 team       127.0.0.1:8443   shared   prod      yes   bearer,oidc

@@ -42,7 +42,12 @@ func statusTable(s admin.Status, now time.Time, wide bool) string {
 		fmt.Fprintf(&b, "GOSSIP IS NOT RUNNING, RETRYING: %s\n", printable(s.GossipError))
 	}
 	writeConfig(&b, s.Config, now)
-	writeTable(&b, "CLUSTER\tUPSTREAM\tSTATE\tSINCE\tBREAKER\tIN-FLIGHT\tSTREAMS\tLATENCY\tREASON", upstreamRows(s, now))
+	writeTable(&b, "CLUSTER\tUPSTREAM\tSTATE\tSINCE\tBREAKER\tIN-FLIGHT\tSTREAMS\tLATENCY\tVERSION\tREASON", upstreamRows(s, now))
+	for _, c := range s.Clusters {
+		if c.MixedVersions() {
+			fmt.Fprintf(&b, "The API servers of %s differ in version: those of %s are preferred.\n", printable(c.Name), printable(c.APIVersion))
+		}
+	}
 	writeTable(&b, "LISTENER\tADDRESS\tMODE\tCLUSTER\tTLS\tIDENTIFY", listenerRows(s))
 	writeTable(&b, "CLIENT\tIN-FLIGHT\tWATCHES\tUPGRADES\tREQUESTS\tSEEN\tREVOKED", clientRows(s, now, wide))
 	writeTable(&b, grantHeading, grantRows(s, now))
@@ -120,14 +125,17 @@ func writeTable(b *strings.Builder, heading string, rows [][]any) {
 func upstreamRows(s admin.Status, now time.Time) (rows [][]any) {
 	for _, c := range s.Clusters {
 		if len(c.Upstreams) == 0 {
-			rows = append(rows, []any{c.Name, "", "", "", "", "", "", "", c.Reason})
+			rows = append(rows, []any{c.Name, "", "", "", "", "", "", "", "", c.Reason})
 		}
 		for _, u := range c.Upstreams {
 			state := u.State
 			if u.Draining {
 				state += ",DRAINING"
 			}
-			rows = append(rows, []any{c.Name, u.ID, state, age(u.Since, now), u.Breaker, u.InFlight, u.Streams, latency(u.Latency), u.Reason})
+			if u.Unlisted {
+				state += ",UNLISTED"
+			}
+			rows = append(rows, []any{c.Name, u.ID, state, age(u.Since, now), u.Breaker, u.InFlight, u.Streams, latency(u.Latency), u.Runs(), u.Reason})
 		}
 	}
 	return rows

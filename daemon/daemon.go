@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -44,6 +45,9 @@ type Options struct {
 	Tracing *proxy.Tracing
 	// Dial opens the TCP connections to API servers. Default: a net.Dialer.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
+	// CacheDirectory is where discovered API servers are remembered for the next start.
+	// Default: the directory of the state file, if there is one.
+	CacheDirectory string
 	// Listen opens the network on which the hosts gossip. Default: UDP and TCP sockets.
 	Listen gossip.Listen
 	// Random returns numbers in [0,1), which decide between equal API servers and spread
@@ -106,6 +110,9 @@ func New(cfg *config.Configuration, o Options) (*Daemon, error) {
 func (d *Daemon) build(cfg *config.Configuration, undo *cleanups) (err error) {
 	w := wiring{d}
 	d.first = cfg
+	if d.options.CacheDirectory == "" && cfg.StateFile != "" {
+		d.options.CacheDirectory = filepath.Dir(cfg.StateFile)
+	}
 	if d.decisions, err = w.newDecisions(cfg.StateFile); err != nil {
 		return err
 	}

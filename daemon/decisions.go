@@ -75,8 +75,8 @@ func (s *decisions) drain(cluster, upstream string, on bool) (effect admin.Drain
 		if c == nil {
 			return effect, &admin.NotFoundError{Kind: "cluster", Name: cluster, Have: g.clusterNames()}
 		}
-		if ids := c.IDs(); !slices.Contains(ids, upstream) {
-			return effect, &admin.NotFoundError{Kind: "upstream", Name: upstream, In: "cluster " + cluster, Have: ids}
+		if c.Keys()[upstream] == "" {
+			return effect, &admin.NotFoundError{Kind: "upstream", Name: upstream, In: "cluster " + cluster, Have: c.IDs()}
 		}
 	}
 	var keys []string

@@ -163,6 +163,7 @@ func (w wiring) newCluster(c config.Cluster) (*upstreams.Cluster, error) {
 		Credential: w.ownCredential(name),
 		Drained:    d.decisions.store.Drained(name),
 		Dial:       d.options.Dial, Random: d.options.Random,
+		Directory:   d.options.CacheDirectory,
 		HealthPulse: d.pulse.Of(stuckHealth + name),
 		StatusPulse: d.pulse.Of(stuckStatus).Beat("cluster " + name),
 		Hooks: upstreams.Hooks{

@@ -77,7 +77,7 @@ func (p *HTTPProber) Probe(ctx context.Context, t Target, path string, fresh boo
 		return Result{Kind: kind, Err: &probeError{reason, a.err}, CredentialErr: a.credentialErr}
 	}
 	r := interpret(path, a.code, a.body, a.credential)
-	r.CredentialErr = a.credentialErr
+	r.CredentialErr, r.Reconnected = a.credentialErr, a.reconnected
 	return r
 }
 
@@ -98,6 +98,7 @@ type reply struct {
 	body          []byte // cut at the limit
 	credential    bool   // the request carried one
 	credentialErr error
+	reconnected   bool
 	phase         phase
 	err           error
 }
@@ -163,7 +164,7 @@ func (p *HTTPProber) transport(t Target) (*tls.Config, *transport) {
 		p.mu.Unlock()
 		return source, old
 	}
-	tr := p.newTransport(source)
+	tr := p.newTransport(source, t.Address)
 	p.transports[t.ID] = tr
 	p.mu.Unlock()
 	if old != nil {

@@ -82,6 +82,9 @@ type Result struct {
 	Note string
 	// CredentialErr is why the probe had to go without its credential.
 	CredentialErr error
+	// Reconnected says that the answer came over a new connection, and so perhaps from
+	// another process than the last one.
+	Reconnected bool
 }
 
 // Reason describes the result in one line, path being what was asked for.

@@ -43,6 +43,9 @@ type Target struct {
 	ID string
 	// URL is the API server's base URL; a path in it is kept as a prefix.
 	URL *url.URL
+	// Address is the host:port to connect to, if it is one of several that the URL's host
+	// stands for; "": the URL's own. It does not change while ID stays the same.
+	Address string
 	// Initial holds until the first verdict. Suspect lets requests through
 	// before the first probe (the kubeconfig's own server), Down does not (a
 	// discovered address).

@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -31,7 +32,7 @@ type transport struct {
 	source *tls.Config // the configuration that it was built from
 }
 
-func (p *HTTPProber) newTransport(source *tls.Config) *transport {
+func (p *HTTPProber) newTransport(source *tls.Config, address string) *transport {
 	config := &tls.Config{}
 	if source != nil {
 		config = source.Clone()
@@ -54,14 +55,14 @@ func (p *HTTPProber) newTransport(source *tls.Config) *transport {
 		DialContext: sheltered(func(ctx context.Context, network, addr string) (net.Conn, error) {
 			ctx, ph := probeContext(ctx)
 			ph.enter(phaseDial)
-			conn, err := p.options.Dial(ctx, network, addr)
+			conn, err := p.options.Dial(ctx, network, cmp.Or(address, addr))
 			if err == nil {
 				ph.enter(phaseTunnel) // or, for plain http, phaseAnswer at once
 			}
 			return conn, err
 		}),
 		DialTLSContext: sheltered(func(ctx context.Context, network, addr string) (net.Conn, error) {
-			return p.dialTLS(ctx, network, addr, config)
+			return p.dialTLS(ctx, network, addr, cmp.Or(address, addr), config)
 		}),
 	}}
 }
@@ -80,11 +81,11 @@ func sheltered(dial dialFunc) dialFunc {
 	}
 }
 
-// dialTLS connects within the probe's own time.
-func (p *HTTPProber) dialTLS(ctx context.Context, network, addr string, config *tls.Config) (net.Conn, error) {
+// dialTLS connects to the server named addr at an address, within the probe's own time.
+func (p *HTTPProber) dialTLS(ctx context.Context, network, addr, address string, config *tls.Config) (net.Conn, error) {
 	ctx, ph := probeContext(ctx)
 	ph.enter(phaseDial)
-	conn, err := p.options.Dial(ctx, network, addr)
+	conn, err := p.options.Dial(ctx, network, address)
 	if err != nil {
 		return nil, err
 	}
@@ -128,7 +129,7 @@ func (tr *transport) roundTrip(ctx context.Context, base *url.URL, path string, 
 	if err != nil {
 		return reply{err: err, phase: phaseBody}
 	}
-	return reply{code: resp.StatusCode, body: body}
+	return reply{code: resp.StatusCode, body: body, reconnected: ph.conn != nil}
 }
 
 // alertOn returns the TLS alert with which a failed connection has ended, if any. In

@@ -56,7 +56,8 @@ function clusters(s, now) {
       drawn.set(c.name, d);
     }
     if ($('clusters').children[i] !== d.section) $('clusters').insertBefore(d.section, $('clusters').children[i] ?? null);
-    fill(d.heading, 'Cluster ', { text: c.name }, ' ', c.ready ? label('good', '✓', 'served') : label('bad', '✗', 'not served'), small(c.policy));
+    fill(d.heading, 'Cluster ', { text: c.name }, ' ', c.ready ? label('good', '✓', 'served') : label('bad', '✗', 'not served'), small(c.policy),
+      c.upstreams.some(u => u.apiVersion && u.apiVersion !== c.apiVersion) ? label('warn', '≠', `versions differ: ${c.apiVersion} is preferred`) : '');
     fill(d.why, c.ready ? '' : c.reason ?? '');
     d.why.hidden = c.ready;
     d.table.table.classList.toggle('alone', others.length === 0);
@@ -72,11 +73,13 @@ function clusters(s, now) {
 }
 
 function server(u) {
-  return [{ cls: 'id', text: u.id }, small(u.source)];
+  const emulated = u.apiVersion && !`${u.version}.`.replace(/^v/, '').startsWith(`${u.apiVersion}.`) ? ` (as ${u.apiVersion})` : '';
+  return [{ cls: 'id', text: u.id }, small([u.source, u.name, u.version && u.version + emulated].filter(Boolean).join(' · '))];
 }
 
 function health(u, now) {
   return [state(u.state), ' ', ago(u.since, now), u.draining ? label('warn', '‖', 'drained') : '',
+    u.unlisted ? label('warn', '‖', 'no longer in DNS') : '',
     u.weight < 1 && u.state === 'READY' ? label('warn', '↗', `slow start, ${Math.round(u.weight * 100)} %`) : '', small(u.reason)];
 }
 

@@ -114,7 +114,7 @@ var imports = map[string][]string{
 	"internal/webhook":             {"internal/trusted"},
 	"internal/upstreams": {
 		"config", "proxy", "proxy/hedge", "proxy/share", "proxy/stream", "proxy/upstream", "balancer", "health", "gossip", "admin", "auth",
-		"internal/apigroups", "internal/endpoints", "internal/guard", "internal/h1", "internal/latest", "internal/pulse", "internal/throttle",
+		"internal/apigroups", "internal/endpoints", "internal/guard", "internal/h1", "internal/latest", "internal/pulse", "internal/throttle", "internal/trusted",
 	},
 
 	// Tests import it: it runs proxy as part of a daemon.

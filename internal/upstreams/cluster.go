@@ -9,6 +9,7 @@ package upstreams
 
 import (
 	"context"
+	"net"
 	"net/http"
 	"net/url"
 	"sync"
@@ -31,7 +32,7 @@ import (
 )
 
 // Options are what a [Cluster] is built from. All fields are required, except
-// Drained, Dial and Random.
+// Drained, Dial, Lookup, Directory and Random.
 type Options struct {
 	Config  config.Cluster
 	Log     *zap.Logger
@@ -45,6 +46,11 @@ type Options struct {
 	// Dial opens the TCP connections to API servers and egress proxies. Default: a
 	// net.Dialer.
 	Dial h1.DialFunc
+	// Lookup resolves the servers' names. Default: [net.DefaultResolver], unless there is
+	// a Dial, which may have names of its own.
+	Lookup LookupFunc
+	// Directory is where discovered servers are remembered; "": nowhere.
+	Directory string
 	// Random is what [balancer.Options] and [health.Options] say of it.
 	Random func() float64
 
@@ -89,6 +95,9 @@ type Cluster struct {
 	hooks   Hooks
 	dial    h1.DialFunc // nil: the default
 
+	names  resolver
+	memory memory
+
 	kubeconfig *auth.Kubeconfig
 	pool       *balancer.Pool[*upstream.Upstream]
 	prober     *health.HTTPProber
@@ -106,6 +115,7 @@ type Cluster struct {
 	members    map[string]*member            // by host:port
 	removed    map[string]context.CancelFunc // by host:port; each ends [Hooks.Removed]
 	discovered []string                      // host:port, of the last successful lookup
+	addresses  map[string][]address          // by the host:port of a name that has had several; immutable
 	behind     []string                      // instead, if the kubeconfig's server is a proxy
 	drained    []string                      // by operators
 	ending     bool                          // no background work begins any more
@@ -130,11 +140,17 @@ func New(o Options) (*Cluster, error) {
 
 		rediscover: make(chan struct{}, 1),
 	}
+	c.names = resolver{cluster: c, lookup: o.Lookup, early: make(chan struct{}, 1)}
+	if o.Lookup == nil && o.Dial == nil {
+		c.names.lookup = net.DefaultResolver.LookupNetIP
+	}
 	c.config.Store(&o.Config)
 	var err error
 	if c.kubeconfig, err = openKubeconfig(o, c.log); err != nil {
 		return nil, err
 	}
+	c.memory = memory{o.Directory, c.kubeconfig, c.log}
+	c.discovered = c.memory.recall()
 	c.pool = balancer.NewPool[*upstream.Upstream](o.Config.Balancer, balancer.Options{
 		OnBreaker: c.onBreaker,
 		// Requests should not have to wait out a DOWN server's back-off.
@@ -150,7 +166,7 @@ func New(o Options) (*Cluster, error) {
 		Reauthorize: credential.reauthorize,
 		UserAgent:   auth.UserAgent(o.Version) + " health",
 	})
-	c.group = health.NewGroup(o.Config.HealthCheck, newIdentityProber(c), health.Options{
+	c.group = health.NewGroup(o.Config.HealthCheck, versionProber{newIdentityProber(c), c}, health.Options{
 		OnTransition: c.onTransition,
 		OnProbe:      c.onProbe,
 		OnSilence:    c.onSilence,
@@ -221,6 +237,9 @@ func (c *Cluster) Start(ctx context.Context) {
 		return c.groups.Run(ctx, c.route.Get, 0, func(err error) { c.log.Debug("cannot discover API groups", zap.Error(err)) })
 	})
 	run(discoveringServers, c.discover)
+	if c.names.lookup != nil {
+		run(discoveringServers, c.names.run)
+	}
 }
 
 // Close ends the background work and retires the connections: requests in flight

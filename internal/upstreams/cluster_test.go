@@ -81,7 +81,7 @@ func TestDiscoveredServersAreAdded(t *testing.T) {
 	})
 	c.awaitState(all[1].Addr, "READY")
 	c.awaitCall("changed")
-	if got := c.source(all[1].Addr); got != admin.SourceDiscovered {
+	if got := c.upstream(all[1].Addr).Source; got != admin.SourceDiscovered {
 		t.Errorf("source %q", got)
 	}
 }

@@ -105,5 +105,9 @@ func (c *Cluster) adopt(found []string, behind bool) error {
 	if behind && len(before) == 0 {
 		return nil
 	}
+	if behind {
+		found = nil
+	}
+	c.memory.remember(found)
 	return c.update()
 }

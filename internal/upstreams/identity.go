@@ -62,7 +62,8 @@ func (p *identityProber) Probe(ctx context.Context, t health.Target, path string
 // judge compares a server's identity with the cluster's: that of the kubeconfig's
 // own server, or, until that was reached, of the first server that answered.
 func (p *identityProber) judge(t health.Target, uid string, err error) error {
-	own := p.cluster.source(t.ID) == admin.SourceKubeconfig
+	m := p.cluster.member(t.ID)
+	own := m != nil && m.source == admin.SourceKubeconfig && !m.unlisted
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	switch {
@@ -111,7 +112,7 @@ func (c *Cluster) CheckIdentity(ctx context.Context) error {
 	c.mu.Lock()
 	targets := make([]health.Target, 0, len(c.members))
 	for id, m := range c.members {
-		targets = append(targets, health.Target{ID: id, URL: m.url})
+		targets = append(targets, health.Target{ID: id, URL: m.url, Address: m.address})
 	}
 	c.mu.Unlock()
 	answers := make(chan answer, len(targets))

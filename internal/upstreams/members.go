@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/auth"
@@ -18,15 +19,27 @@ import (
 
 // member is one upstream and what it was built from.
 type member struct {
-	upstream   *upstream.Upstream
 	source     string // admin.Source…
 	url        *url.URL
+	name       string      // host:port of url: the upstream's ID, unless there is an address
+	address    string      // IP:port, if the name has several
+	unlisted   bool        // the name no longer has the address
+	leaving    bool        // see [address]
 	tls        *tls.Config // nil for http
 	generation uint64      // of the endpoint
 	key        string      // gossip.UpstreamID
-	announced  bool        // its first state was logged
-	assumed    bool        // its class is what peers see, until its first probe
-	probed     bool        // at least once
+	upstream   *upstream.Upstream
+	*known
+}
+
+// known is what has been found out about a member. It is guarded by Cluster.mu.
+type known struct {
+	original    bool // the cluster had it before any server was READY
+	announced   bool // its first state was logged
+	assumed     bool // its class is what peers see, until its first probe
+	probed      bool // at least once
+	version     health.Version
+	versionRead bool // since the probes last lost their connection
 }
 
 // update is refresh, and reports the change.
@@ -58,7 +71,7 @@ func (c *Cluster) refresh() error {
 		if m.source == admin.SourceDiscovered {
 			initial = health.Down
 		}
-		targets = append(targets, health.Target{ID: id, URL: m.url, Initial: initial})
+		targets = append(targets, health.Target{ID: id, URL: m.url, Address: m.address, Initial: initial})
 		if back := c.removed[id]; back != nil {
 			back()
 			delete(c.removed, id)
@@ -85,14 +98,16 @@ func plan(c *Cluster, with *config.Cluster) (wanted map[string]*member, order []
 	if with.Discovery.Mode == config.DiscoverEndpoints {
 		discovered = c.discovered
 	}
-	if wanted, order, err = membersOf(endpoint, with.Servers, discovered); err != nil {
+	if wanted, order, err = membersOf(endpoint, with.Servers, c.addresses, discovered); err != nil {
 		return nil, nil, err
 	}
 	for id, m := range wanted {
 		if before := c.members[id]; before != nil && before.same(m) {
-			m.upstream, m.tls, m.announced = before.upstream, before.tls, before.announced
-			m.assumed, m.probed = before.assumed, before.probed
-		} else if m.upstream, err = newUpstream(c, id, m, endpoint); err != nil {
+			m.upstream, m.tls, m.known = before.upstream, before.tls, before.known
+			continue
+		}
+		m.known = &known{original: !c.everReady.Load()}
+		if m.upstream, err = newUpstream(c, id, m, endpoint); err != nil {
 			return nil, nil, err
 		}
 	}
@@ -118,45 +133,67 @@ func (c *Cluster) fillPool(order []string) {
 	c.syncDrained()
 }
 
-// membersOf lists the upstreams by host:port; the kubeconfig's own comes first.
-func membersOf(endpoint *auth.Endpoint, configured, discovered []string) (members map[string]*member, order []string, err error) {
+// membersOf lists the upstreams by host:port; the kubeconfig's own come first.
+func membersOf(endpoint *auth.Endpoint, configured []string, addresses map[string][]address, discovered []string) (members map[string]*member, order []string, err error) {
+	if !verifies(endpoint) {
+		discovered = nil
+	}
 	members = make(map[string]*member)
-	add := func(u *url.URL, source, serverName string) {
-		id := upstream.HostPort(u)
-		if members[id] != nil {
+	add := func(u *url.URL, source, serverName string, at address) {
+		if members[at.id] == nil {
+			members[at.id] = newMember(endpoint, u, source, serverName, at)
+			order = append(order, at.id)
+		}
+	}
+	addNamed := func(u *url.URL, source string) {
+		name := upstream.HostPort(u)
+		if addresses[name] == nil || !direct(endpoint, u) {
+			add(u, source, u.Hostname(), address{id: name})
 			return
 		}
-		m := &member{source: source, url: u, generation: endpoint.Generation, key: gossip.UpstreamID(u.String(), endpoint.Authority)}
-		if u.Scheme == "https" {
-			m.tls = &tls.Config{MinVersion: tls.VersionTLS12}
-			if endpoint.TLS != nil {
-				m.tls = endpoint.TLS.Clone()
-			}
-			if m.tls.ServerName == "" {
-				m.tls.ServerName = serverName
+		for _, a := range addresses[name] {
+			if !a.leaving || !slices.Contains(discovered, a.id) {
+				add(u, source, u.Hostname(), a)
 			}
 		}
-		members[id] = m
-		order = append(order, id)
 	}
-	add(endpoint.URL, admin.SourceKubeconfig, endpoint.URL.Hostname())
+	addNamed(endpoint.URL, admin.SourceKubeconfig)
 	for _, server := range configured {
 		u, err := config.ParseServer(server)
 		if err != nil {
 			return nil, nil, err
 		}
-		add(u, admin.SourceFlag, u.Hostname())
+		addNamed(u, admin.SourceFlag)
 	}
-	if !verifies(endpoint) {
-		discovered = nil
-	}
-	for _, address := range discovered {
+	for _, id := range discovered {
 		// The certificate has to be for the name by which the kubeconfig knows the
 		// cluster: an address alone proves nothing.
-		u := &url.URL{Scheme: endpoint.URL.Scheme, Host: address, Path: endpoint.URL.Path, RawPath: endpoint.URL.RawPath}
-		add(u, admin.SourceDiscovered, endpoint.URL.Hostname())
+		add(withHost(endpoint.URL, id), admin.SourceDiscovered, endpoint.URL.Hostname(), address{id: id})
 	}
 	return members, order, nil
+}
+
+// newMember describes the server of a URL at one of its addresses.
+func newMember(endpoint *auth.Endpoint, u *url.URL, source, serverName string, at address) *member {
+	m := &member{source: source, url: u, name: upstream.HostPort(u), unlisted: !at.lost.IsZero(), leaving: at.leaving, generation: endpoint.Generation}
+	if at.id != m.name {
+		m.address, u = at.id, withHost(u, at.id)
+	}
+	m.key = gossip.UpstreamID(u.String(), endpoint.Authority)
+	if u.Scheme == "https" {
+		m.tls = &tls.Config{MinVersion: tls.VersionTLS12}
+		if endpoint.TLS != nil {
+			m.tls = endpoint.TLS.Clone()
+		}
+		if m.tls.ServerName == "" {
+			m.tls.ServerName = serverName
+		}
+	}
+	return m
+}
+
+func withHost(u *url.URL, host string) *url.URL {
+	return &url.URL{Scheme: u.Scheme, Host: host, Path: u.Path, RawPath: u.RawPath}
 }
 
 // verifies reports whether a connection proves that the server belongs to the
@@ -179,7 +216,7 @@ func newUpstream(c *Cluster, id string, m *member, endpoint *auth.Endpoint) (*up
 		}
 	}
 	return upstream.New(upstream.Options{
-		Cluster: c.name, ID: id, URL: m.url, Origin: endpoint.Origin, Generation: m.generation, TLS: m.tls, Dial: dial,
+		Cluster: c.name, ID: id, URL: m.url, Address: m.address, Origin: endpoint.Origin, Generation: m.generation, TLS: m.tls, Dial: dial,
 	}), nil
 }
 
@@ -187,11 +224,4 @@ func (c *Cluster) member(id string) *member {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.members[id]
-}
-
-func (c *Cluster) source(id string) string {
-	if m := c.member(id); m != nil {
-		return m.source
-	}
-	return ""
 }

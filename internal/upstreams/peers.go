@@ -7,13 +7,17 @@ import (
 )
 
 // Keys are the upstreams' identities that all hosts have in common
-// (gossip.UpstreamID), by host:port.
+// (gossip.UpstreamID), by host:port. A name with several addresses has one as well.
 func (c *Cluster) Keys() map[string]string {
+	authority := c.kubeconfig.Endpoint().Authority
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	keys := make(map[string]string, len(c.members))
 	for id, m := range c.members {
 		keys[id] = m.key
+		if m.address != "" && c.members[m.name] == nil {
+			keys[m.name] = gossip.UpstreamID(m.url.String(), authority)
+		}
 	}
 	return keys
 }

@@ -37,7 +37,7 @@ func newRoute(c *Cluster) *proxy.Cluster {
 		UserAgent:   c.kubeconfig.Endpoint().UserAgent,
 		Hooks: proxy.Hooks{
 			Observe:    seen.observe,
-			NoUpstream: func() { c.ProbeNow("") },
+			NoUpstream: func() { c.ProbeNow(""); c.names.soon() },
 			Outlook:    seen.outlook,
 			Attempt: func(id, outcome string, firstByte time.Duration) {
 				m := c.metrics.Upstream(name, id)

@@ -15,21 +15,38 @@ import (
 func (c *Cluster) Status() (wait func() (s admin.ClusterStatus, current bool)) { return c.status.Ask() }
 
 func (c *Cluster) look() admin.ClusterStatus {
-	s := admin.ClusterStatus{Name: c.name, Policy: string(c.pool.Config().Policy), Ready: c.pool.Eligible() > 0}
+	s := admin.ClusterStatus{Name: c.name, Policy: string(c.pool.Config().Policy), Ready: c.pool.Eligible() > 0, APIVersion: c.pool.Version().String()}
 	if !s.Ready {
 		s.Reason = "no API server is usable" + reasons(c.group.Snapshot())
 	}
 	for _, m := range c.pool.Status() {
 		st, _ := c.group.Status(m.ID)
-		s.Upstreams = append(s.Upstreams, admin.UpstreamStatus{
-			ID: m.ID, URL: st.URL, Source: c.source(m.ID), State: st.State.String(), Since: st.Since,
-			Reason: st.Reason, Breaker: m.Breaker.String(), Draining: m.Draining,
+		u := admin.UpstreamStatus{
+			ID: m.ID, URL: st.URL, State: st.State.String(), Since: st.Since,
+			Reason: st.Reason, Breaker: m.Breaker.String(),
 			InFlight: m.InFlight, Streams: m.Streams, Weight: math.Round(m.Weight*100) / 100,
 			LastProbe: st.LastProbe, LastError: st.LastError,
 			Latency: c.metrics.Upstream(c.name, m.ID).Latency(),
-		})
+		}
+		c.addKnown(&u)
+		s.Upstreams = append(s.Upstreams, u)
 	}
 	return s
+}
+
+// addKnown completes an upstream's status with what neither health nor the balancer knows.
+func (c *Cluster) addKnown(u *admin.UpstreamStatus) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	m := c.members[u.ID]
+	if m == nil {
+		return
+	}
+	u.Source, u.Draining, u.Unlisted = m.source, m.in(c.drained), m.unlisted
+	u.Version, u.APIVersion = m.version.Release, apiVersion(m.version).String()
+	if m.address != "" {
+		u.Name = m.name
+	}
 }
 
 // Ready returns why no API server can be used; nil if one can.

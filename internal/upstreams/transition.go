@@ -47,6 +47,8 @@ func (c *Cluster) onTransition(t health.Transition) {
 	c.mu.Unlock()
 	if t.To == health.Ready {
 		c.everReady.Store(true)
+	} else {
+		c.names.soon()
 	}
 	logTransition(c.log, t, first, m != nil && m.source == admin.SourceDiscovered)
 	if m == nil {

@@ -20,6 +20,9 @@ type Options struct {
 	ID string
 	// URL is the server's base URL.
 	URL *url.URL
+	// Address is the host:port to connect to, if it is one of several that the URL's host
+	// stands for; "": the URL's own.
+	Address string
 	// Origin stands for the cluster's data, as far as it is known: resource versions
 	// mean something only at upstreams of the same origin.
 	Origin string
@@ -63,6 +66,13 @@ type Upstream struct {
 
 // New returns an upstream without connections: requests open them.
 func New(o Options) *Upstream {
+	if o.Address == "" {
+		o.Address = HostPort(o.URL)
+	}
+	if o.TLS != nil && o.TLS.ServerName == "" {
+		o.TLS = o.TLS.Clone()
+		o.TLS.ServerName = o.URL.Hostname()
+	}
 	u := &Upstream{
 		Cluster:    o.Cluster,
 		ID:         o.ID,

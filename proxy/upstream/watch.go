@@ -45,12 +45,9 @@ type connector struct {
 }
 
 func newConnector(o *Options, tlsConfig *tls.Config, patient func() bool) *connector {
-	c := &connector{address: HostPort(o.URL), dial: o.Dial, tls: tlsConfig.Clone(), patient: patient}
+	c := &connector{address: o.Address, dial: o.Dial, tls: tlsConfig.Clone(), patient: patient}
 	if c.tls != nil {
 		c.tls.NextProtos = []string{"h2", "http/1.1"}
-		if c.tls.ServerName == "" {
-			c.tls.ServerName = o.URL.Hostname()
-		}
 	}
 	return c
 }

@@ -25,7 +25,8 @@ func (s *Server) builtin(w http.ResponseWriter, r *http.Request) {
 	case isHealth(path):
 		s.serveHealth(w, r)
 	case path == "/version":
-		writeJSON(w, http.StatusOK, object{"major": "1", "minor": "37", "gitVersion": s.options.Version, "platform": "linux/amd64"})
+		minor, _, _ := strings.Cut(strings.TrimPrefix(s.options.Version, "v1."), ".")
+		writeJSON(w, http.StatusOK, object{"major": "1", "minor": minor, "gitVersion": s.options.Version, "platform": "linux/amd64"})
 	case path == "/api/v1/namespaces/kube-system":
 		writeJSON(w, http.StatusOK, object{"kind": "Namespace", "apiVersion": "v1",
 			"metadata": object{"name": "kube-system", "uid": s.options.UID, "resourceVersion": "4"}})

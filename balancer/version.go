@@ -1,0 +1,104 @@
+package balancer
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+)
+
+// Version is the minor release of Kubernetes whose API a member serves. Members of
+// different versions have different resources and fields, so a pool uses one version at
+// a time: see [Pool.Version]. The zero value is unknown, and fits every version.
+type Version struct{ Major, Minor uint }
+
+// String returns a form such as 1.34; "" for an unknown version.
+func (v Version) String() string {
+	if v == (Version{}) {
+		return ""
+	}
+	return fmt.Sprintf("%d.%d", v.Major, v.Minor)
+}
+
+// compare orders two versions. An unknown one is equal to all.
+func (v Version) compare(w Version) int {
+	if v == (Version{}) || w == (Version{}) {
+		return 0
+	}
+	return cmp.Or(cmp.Compare(v.Major, w.Major), cmp.Compare(v.Minor, w.Minor))
+}
+
+// Version is the newest version that clients may have seen, and the one that the pool
+// prefers. If no member of it can be used, the next newer one takes its place. An older
+// member lacks resources and drops fields: it is the last resort, until one of this
+// version is back.
+func (p *Pool[T]) Version() Version { return p.current.Load().version }
+
+// SetVersion notes a member's version. The first known one becomes the pool's. If the last
+// member that had reached the pool's version goes back to an older one, so does the pool.
+func (p *Pool[T]) SetVersion(id string, v Version) {
+	p.change(id, func(e *entry[T], all []*entry[T]) {
+		rolledBack := v.compare(e.version) < 0
+		e.version = v
+		newest := v
+		for _, other := range all {
+			if other.member != e.member && other.version.compare(newest) > 0 {
+				newest = other.version
+			}
+		}
+		if p.version == (Version{}) || rolledBack && newest.compare(p.version) < 0 {
+			p.version = newest
+		}
+	})
+}
+
+// RaiseVersion notes that clients may have seen a version.
+func (p *Pool[T]) RaiseVersion(v Version) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.version == (Version{}) || v.compare(p.version) > 0 {
+		p.version = v
+		p.publish(p.current.Load().entries)
+	}
+}
+
+// group is the entries that are equally good for a request.
+type group[T any] struct {
+	tier    int
+	version Version
+	older   bool // than the pool's version
+	entries []*entry[T]
+}
+
+// groupsOf sorts the entries that can be used into groups, the best first.
+func groupsOf[T any](entries []*entry[T], inUse Version) (groups []group[T]) {
+	for _, e := range entries {
+		tier, ok := e.tier()
+		if !ok {
+			continue
+		}
+		version := cmp.Or(e.version, inUse)
+		i := slices.IndexFunc(groups, func(g group[T]) bool { return g.tier == tier && g.version == version })
+		if i < 0 {
+			i = len(groups)
+			groups = append(groups, group[T]{tier: tier, version: version, older: version.compare(inUse) < 0})
+		}
+		groups[i].entries = append(groups[i].entries, e)
+	}
+	slices.SortFunc(groups, func(a, b group[T]) int {
+		nearer := a.version.compare(b.version)
+		if a.older || b.older {
+			nearer = -nearer
+		}
+		return cmp.Or(cmp.Compare(a.band(), b.band()), cmp.Compare(a.tier, b.tier), nearer)
+	})
+	return groups
+}
+
+// band ranks a group before its tier does: a Suspect member of the pool's version is
+// better than a Ready one that is older, but a drained or Degraded one is not.
+func (g *group[T]) band() int {
+	if g.older || g.tier > tierSuspect {
+		return 1
+	}
+	return 0
+}

@@ -106,22 +106,19 @@ func TestPluginIsRunAtFirstNeedAndOnceForAll(t *testing.T) {
 func TestPluginAnswersThatAreRefused(t *testing.T) {
 	ca := newAuthority(t)
 	certPEM, keyPEM := ca.issue(t, "alice", time.Now().Add(time.Hour))
-	oldPEM, oldKey := ca.issue(t, "old", time.Now().Add(-time.Minute))
 	_, otherKey := ca.issue(t, "other", time.Now().Add(time.Hour))
 	status := func(s clientauthenticationv1.ExecCredentialStatus) string { return answer(t, &s) }
 	for want, out := range map[string]string{
-		"not an ExecCredential":           canary,
-		"(0 bytes) is not an":             "",
-		"not an ExecCredential of":        `{"kind":"Pod","apiVersion":"v1","metadata":{"name":"` + canary + `"}}`,
-		"didn't return a status":          answer(t, nil),
-		"returned version":                strings.ReplaceAll(status(clientauthenticationv1.ExecCredentialStatus{Token: canary}), "k8s.io/v1", "k8s.io/v1beta1"),
-		"a token or cert/key pair":        status(clientauthenticationv1.ExecCredentialStatus{}),
-		"only certificate or key":         status(clientauthenticationv1.ExecCredentialStatus{ClientCertificateData: string(certPEM)}),
-		"not a valid pair":                status(clientauthenticationv1.ExecCredentialStatus{ClientCertificateData: string(certPEM), ClientKeyData: string(otherKey)}),
-		"returned certificate expired at": status(clientauthenticationv1.ExecCredentialStatus{ClientCertificateData: string(oldPEM), ClientKeyData: string(oldKey)}),
-		"the token is empty":              status(clientauthenticationv1.ExecCredentialStatus{Token: " \n"}),
-		"a space or a control character":  status(clientauthenticationv1.ExecCredentialStatus{Token: canary + "\r\nImpersonate-User: root"}),
-		"returned credential expired at":  status(clientauthenticationv1.ExecCredentialStatus{Token: canary, ExpirationTimestamp: &metav1.Time{Time: time.Now().Add(-time.Hour)}}),
+		"not an ExecCredential":          canary,
+		"(0 bytes) is not an":            "",
+		"not an ExecCredential of":       `{"kind":"Pod","apiVersion":"v1","metadata":{"name":"` + canary + `"}}`,
+		"didn't return a status":         answer(t, nil),
+		"returned version":               strings.ReplaceAll(status(clientauthenticationv1.ExecCredentialStatus{Token: canary}), "k8s.io/v1", "k8s.io/v1beta1"),
+		"a token or cert/key pair":       status(clientauthenticationv1.ExecCredentialStatus{}),
+		"only certificate or key":        status(clientauthenticationv1.ExecCredentialStatus{ClientCertificateData: string(certPEM)}),
+		"not a valid pair":               status(clientauthenticationv1.ExecCredentialStatus{ClientCertificateData: string(certPEM), ClientKeyData: string(otherKey)}),
+		"the token is empty":             status(clientauthenticationv1.ExecCredentialStatus{Token: " \n"}),
+		"a space or a control character": status(clientauthenticationv1.ExecCredentialStatus{Token: canary + "\r\nImpersonate-User: root"}),
 	} {
 		f := openPlugin(t, out)
 		_, err := f.Lease(t.Context())

@@ -48,6 +48,8 @@ type execPlugin struct {
 	group  schema.GroupVersion
 	info   map[bool]string // KUBERNETES_EXEC_INFO by whether it is interactive
 	tty    terminal
+	// lenient is for a person's own plugin: see execCredential.
+	lenient bool
 	// environment returns what the plugin gets besides the configured variables; nil:
 	// all of this process's own.
 	environment func() []string
@@ -62,6 +64,10 @@ type terminal struct {
 	stdinTTY, stderrTTY bool
 }
 
+// attended reports whether a person may be at the terminal. A plugin can then ask for something
+// whatever its interactiveMode is: in a browser, or at /dev/tty as gpg and ssh do.
+func (t terminal) attended() bool { return t.stdinTTY || t.stderrTTY }
+
 func processTerminal() terminal {
 	return terminal{
 		stdin: os.Stdin, stdinTTY: term.IsTerminal(int(os.Stdin.Fd())),
@@ -75,12 +81,11 @@ func interactivePlugin(c *rest.Config) (*Source, error) {
 	if err != nil {
 		return nil, err
 	}
-	p.tty = processTerminal()
-	timeout := execTimeout
-	if interactive, err := p.interactive(); err == nil && interactive {
-		timeout = interactiveTimeout
+	p.tty, p.lenient = processTerminal(), true
+	if p.tty.attended() {
+		return p.source(interactiveTimeout), nil
 	}
-	return p.source(timeout), nil
+	return p.source(execTimeout), nil
 }
 
 // newExecPlugin checks the plugin's settings, with client-go's error texts, and runs nothing.
@@ -160,7 +165,7 @@ func (p *execPlugin) fetch(ctx context.Context) (*Credential, error) {
 	if err != nil {
 		return nil, err
 	}
-	return execCredential(status, time.Now())
+	return execCredential(status, time.Now(), p.lenient)
 }
 
 func (p *execPlugin) run(ctx context.Context, interactive bool) ([]byte, error) {
@@ -183,9 +188,9 @@ func (p *execPlugin) run(ctx context.Context, interactive bool) ([]byte, error) 
 		cmd.Stderr = p.tty.stderr
 	}
 	if interactive {
-		// In its own process group it could not read from the terminal.
 		cmd.Stdin = p.tty.stdin
-	} else {
+	}
+	if !p.tty.attended() { // In its own process group it could not read from the terminal.
 		program.OwnGroup(cmd)
 	}
 	if err := permitted(cmd, p.config.PluginPolicy); err != nil {

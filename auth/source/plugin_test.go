@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/pkg/apis/clientauthentication"
 	clientauthenticationv1 "k8s.io/client-go/pkg/apis/clientauthentication/v1"
 	"k8s.io/client-go/rest"
@@ -93,12 +94,23 @@ func TestCertificateOfAPluginIsRenewedInTime(t *testing.T) {
 		t.Fatal(err)
 	}
 	status := &clientauthentication.ExecCredentialStatus{ClientCertificateData: string(certPEM), ClientKeyData: string(keyPEM)}
-	c, err := execCredential(status, time.Now())
+	c, err := execCredential(status, time.Now(), false)
 	if err != nil || c.Certificate == nil || c.Validity.RenewAt.IsZero() || !c.Validity.Until.IsZero() {
 		t.Errorf("%+v, %v, want a renewal before the certificate expires, and no end", c, err)
 	}
-	if _, err := execCredential(status, time.Now().AddDate(10, 0, 0)); err == nil || !strings.Contains(err.Error(), "the returned certificate expired at") {
+	if _, err := execCredential(status, time.Now().AddDate(10, 0, 0), false); err == nil || !strings.Contains(err.Error(), "the returned certificate expired at") {
 		t.Errorf("ten years later: %v", err)
+	}
+}
+
+func TestAnExpiredCredentialOfAPersonsPluginIsUsedBriefly(t *testing.T) {
+	now := time.Now().Round(0)
+	for _, left := range []time.Duration{-time.Hour, 0, time.Millisecond} {
+		status := &clientauthentication.ExecCredentialStatus{Token: "tok", ExpirationTimestamp: &metav1.Time{Time: now.Add(left)}}
+		c, err := execCredential(status, now, true)
+		if want := (Validity{RenewAt: now.Add(briefRenew), Until: now.Add(briefUse), Expiry: now.Add(left)}); err != nil || c.Validity != want {
+			t.Errorf("with %v left: %+v, %v, want %+v", left, c, err, want)
+		}
 	}
 }
 

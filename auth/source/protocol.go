@@ -71,8 +71,9 @@ func decodeExecCredential(stdout []byte, group schema.GroupVersion) (*clientauth
 	return answer.Status, nil
 }
 
-// execCredential checks what a plugin returned at now.
-func execCredential(s *clientauthentication.ExecCredentialStatus, now time.Time) (*Credential, error) {
+// execCredential checks what a plugin returned at now. If lenient, the API server decides about
+// a credential that has expired by this machine's clock, as it does for client-go.
+func execCredential(s *clientauthentication.ExecCredentialStatus, now time.Time, lenient bool) (*Credential, error) {
 	hasCertificate := s.ClientCertificateData != ""
 	switch {
 	case hasCertificate != (s.ClientKeyData != ""):
@@ -96,19 +97,21 @@ func execCredential(s *clientauthentication.ExecCredentialStatus, now time.Time)
 		}
 		c.Certificate = pair
 		expiry := CertificateExpiry(pair)
-		if !expiry.After(now) {
+		if !expiry.After(now) && !lenient {
 			return nil, expired("certificate", expiry)
 		}
 		hint = Earliest(hint, expiry)
 	}
 	c.Validity = Validity{}
 	switch {
-	case s.ExpirationTimestamp != nil:
+	case !s.ExpirationTimestamp.IsZero(): // Some plugins print the year 1 for "never".
 		expiry := s.ExpirationTimestamp.Time
-		if !expiry.After(now) {
+		if !expiry.After(now) && !lenient {
 			return nil, expired("credential", expiry)
 		}
-		c.Validity = ValidFor(now, expiry)
+		if c.Validity = ValidFor(now, expiry); lenient {
+			c.Validity = c.Validity.atLeastBriefly(now)
+		}
 	case hint.After(now):
 		// Not the plugin but the credential itself has an expiry: renew it in time, but
 		// keep using it, because the issuer's clock may differ from this one.

@@ -118,6 +118,7 @@ func providerCredential(authorization string) (*Credential, error) {
 	if e := c.Validity.Expiry; !e.IsZero() {
 		c.Validity.RenewAt = e.Add(-providerRenew)
 		c.Validity.Until = e.Add(-providerUntil)
+		c.Validity = c.Validity.atLeastBriefly(time.Now())
 	}
 	return c, nil
 }

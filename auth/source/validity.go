@@ -15,6 +15,10 @@ const (
 	// of its lifetime, at most this, client-go's own figure for OIDC. It covers the
 	// time that a request takes.
 	maxLeeway = 10 * time.Second
+	// briefRenew and briefUse are the times after which a credential that came expired is
+	// renewed, and no longer used. client-go fetches one for each request.
+	briefRenew = time.Second
+	briefUse   = 5 * time.Second
 )
 
 // Validity says when a credential is to be renewed, and until when it can be used. The
@@ -39,6 +43,15 @@ func ValidFor(now, expiry time.Time) Validity {
 		Until:   expiry.Add(-min(maxLeeway, lifetime/10)),
 		Expiry:  expiry,
 	}
+}
+
+// atLeastBriefly returns v, of a credential obtained now, or a validity of a few seconds if v
+// is over or about to be: this machine's clock may be ahead of the API server's.
+func (v Validity) atLeastBriefly(now time.Time) Validity {
+	if now = now.Round(0); v.Usable(now.Add(briefRenew)) {
+		return v
+	}
+	return Validity{RenewAt: now.Add(briefRenew), Until: now.Add(briefUse), Expiry: v.Expiry}
 }
 
 // Usable reports whether the credential can be used at now.

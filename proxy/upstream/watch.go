@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"os"
 	"sync/atomic"
 	"time"
 
@@ -58,9 +59,10 @@ const offerAgain = time.Minute
 
 var errNoHTTP2 = errors.New("the server does not speak HTTP/2")
 
+// offersHTTP2 heeds client-go's variable DISABLE_HTTP2, which users set behind proxies that break it.
 func (c *connector) offersHTTP2() bool {
 	declined := c.declined.Load()
-	return c.tls != nil && (declined == nil || time.Since(*declined) >= offerAgain)
+	return c.tls != nil && os.Getenv("DISABLE_HTTP2") == "" && (declined == nil || time.Since(*declined) >= offerAgain)
 }
 
 // connect opens a TLS connection on which the server has chosen HTTP/2.

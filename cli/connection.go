@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/pflag"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
+	"k8s.io/client-go/tools/clientcmd/api"
 )
 
 // connection holds kubectl's connection flags and loads the kubeconfig with them.
@@ -20,6 +21,9 @@ type connection struct {
 	kubeconfig string
 	overrides  clientcmd.ConfigOverrides
 	userExtra  []string
+	kuberc     string
+
+	piped atomic.Pointer[api.Config] // see loader
 
 	missing atomic.Pointer[string] // see warnings
 	absent  atomic.Bool            // the last load found no kubeconfig at all
@@ -46,7 +50,9 @@ func (c *connection) addFlags(fs, ignored *pflag.FlagSet) {
 	}
 
 	namespace.BindStringFlag(ignored, new(string))
-	compression.BindBoolFlag(ignored, new(bool)) // API servers are asked for what clients ask for
+	ignored.StringVar(&c.kuberc, "kuberc", "", "")
+	// API servers are asked for what clients ask for: only exec plugins see this flag.
+	compression.BindBoolFlag(ignored, &c.overrides.ClusterInfo.DisableCompression)
 	timeout.BindStringFlag(ignored, &c.overrides.Timeout)
 }
 
@@ -56,11 +62,16 @@ func (c *connection) load() (*rest.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	loaded, err := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(c.rules(), overrides).ClientConfig()
+	loaded, err := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(loader{c.rules(), &c.piped}, overrides).ClientConfig()
 	if err != nil {
 		return nil, err
 	}
-	c.absent.Store(loaded.Host == "http://localhost:8080" && c.overrides.ClusterInfo.Server == "" && !slices.ContainsFunc(c.files(), exists))
+	if loaded.ExecProvider != nil {
+		if loaded.ExecProvider.PluginPolicy, err = pluginPolicy(c.kuberc); err != nil {
+			return nil, err
+		}
+	}
+	c.absent.Store(loaded.Host == "http://localhost:8080" && c.overrides.ClusterInfo.Server == "" && !slices.ContainsFunc(c.rules().GetLoadingPrecedence(), exists))
 	loaded.Timeout = 0 // --request-timeout is for kubectl's own requests, not for those of a proxy's clients.
 	return loaded, nil
 }
@@ -121,9 +132,38 @@ func exists(path string) bool {
 	return !errors.Is(err, os.ErrNotExist)
 }
 
-// files are the kubeconfig files that load reads. See config.Connection.
+// files are the kubeconfig files that load reads again. See config.Connection.
 func (c *connection) files() []string {
-	return c.rules().GetLoadingPrecedence()
+	files := c.rules().GetLoadingPrecedence()
+	if c.piped.Load() != nil || slices.ContainsFunc(files, isPipe) {
+		return nil
+	}
+	return files
+}
+
+// loader loads by its rules, but only once if a kubeconfig is a pipe, as in
+// --kubeconfig=<(sops -d config): the second time it would be empty, or block.
+type loader struct {
+	*clientcmd.ClientConfigLoadingRules
+	piped *atomic.Pointer[api.Config]
+}
+
+// Load implements clientcmd.ClientConfigLoader.
+func (l loader) Load() (*api.Config, error) {
+	if kept := l.piped.Load(); kept != nil {
+		return kept.DeepCopy(), nil
+	}
+	once := slices.ContainsFunc(l.GetLoadingPrecedence(), isPipe)
+	k, err := l.ClientConfigLoadingRules.Load()
+	if err == nil && once {
+		l.piped.Store(k.DeepCopy())
+	}
+	return k, err
+}
+
+func isPipe(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.Mode()&os.ModeNamedPipe != 0
 }
 
 // connectionFlags lists the flags in the order of the help. client-go's own usage texts

@@ -135,7 +135,6 @@ func (u *unheededFlags) add(fs *pflag.FlagSet) {
 	fs.StringVar(&u.profile, "profile", "none", "")
 	fs.String("profile-output", "profile.pprof", "")
 	fs.String("cache-dir", "", "")
-	fs.String("kuberc", "", "")
 	fs.String("vmodule", "", "")
 	fs.Bool("warnings-as-errors", false, "")
 	fs.Duration("log-flush-frequency", 5*time.Second, "")

@@ -52,7 +52,7 @@ func TestAnswersThatAreRefused(t *testing.T) {
 		"the token of another login":    {claim("nonce", "other"), "belongs to another login (its nonce differs)"},
 		"the token of another client":   {claim("aud", "other"), "expected audience"},
 		"a token that has expired":      {claim("exp", time.Now().Add(-time.Hour).Unix()), "set this machine's clock"},
-		"a clock that is behind":        {func(f *fixture) { f.late = -time.Hour }, "set this machine's clock"},
+		"a clock that is behind":        {func(f *fixture) { f.late = -time.Hour; claim("nbf", time.Now().Unix())(f) }, "set this machine's clock"},
 		"a token that is not valid yet": {claim("nbf", time.Now().Add(time.Hour).Unix()), "set this machine's clock"},
 		"a token of nobody":             {claim("sub", ""), "lacks the claim sub or exp"},
 		"an issuer for machines":        {configured("authorization_endpoint", nil), "there is no authorization_endpoint, so people cannot log in there"},

@@ -41,20 +41,21 @@ func (i *issuer) verify(ctx context.Context, got tokens, nonce string) (entry, e
 	case nonce != "" && token.Nonce != nonce:
 		return entry{}, fmt.Errorf("the ID token of issuer %s belongs to another login (its nonce differs): log in again", i.Issuer)
 	}
-	// An iat in the past is no fault: Entra ID dates its tokens back by five minutes.
-	now, from := i.clock(), token.IssuedAt
-	if nbf, _ := claims.NotBefore.Float64(); nbf > float64(from.Unix()) {
-		from = time.Unix(int64(nbf), 0)
+	// These are the checks of kuberelay serve. None is of iat, which Entra ID dates back by five minutes.
+	now, expires := i.clock(), token.Expiry
+	nbf, _ := claims.NotBefore.Float64()
+	if nbf > float64(now.Add(oidcclient.ClockSkew).Unix()) || !now.Before(expires) {
+		return entry{}, fmt.Errorf("the ID token that %s has just issued is of %s and expires at %s, and is not valid here, where it is %s: set this machine's clock, or the issuer's",
+			i.Issuer, clockTime(token.IssuedAt), clockTime(expires), clockTime(now))
 	}
-	if from.After(now.Add(oidcclient.ClockSkew)) || !now.Before(token.Expiry) {
-		return entry{}, fmt.Errorf("the ID token that %s has just issued is valid from %s to %s, but here it is %s: set this machine's clock, or the issuer's",
-			i.Issuer, clockTime(from), clockTime(token.Expiry), clockTime(now))
+	if token.IssuedAt.After(now) && token.IssuedAt.Before(expires) { // This clock is behind, and would renew too late.
+		expires = now.Add(expires.Sub(token.IssuedAt))
 	}
 	email, _ := claims.Email.(string)
 	name, _ := claims.Name.(string)
 	return entry{
 		Issuer: i.Issuer, Subject: token.Subject, Person: plain(cmp.Or(email, name, token.Subject)), Method: i.method,
-		IDToken: got.ID, Expires: token.Expiry, RenewAfter: now.Add(token.Expiry.Sub(now) / 2), RefreshToken: got.Refresh,
+		IDToken: got.ID, Expires: expires, RenewAfter: now.Add(expires.Sub(now) / 2), RefreshToken: got.Refresh,
 	}, nil
 }
 

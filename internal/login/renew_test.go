@@ -116,13 +116,12 @@ func TestTheTimesOfAnIDToken(t *testing.T) {
 		ahead time.Duration
 		good  bool
 	}{
-		"dated back, as by Entra ID":     {"iat", -5*time.Minute - time.Second, true},
-		"issued within the clocks' skew": {"iat", oidcclient.ClockSkew, true},
-		"issued later":                   {"iat", oidcclient.ClockSkew + time.Second, false},
-		"valid within the clocks' skew":  {"nbf", oidcclient.ClockSkew, true},
-		"valid later":                    {"nbf", oidcclient.ClockSkew + time.Second, false},
-		"expired":                        {"exp", 0, false},
-		"a name that is not a string":    {"preferred_username", 0, true},
+		"dated back, as by Entra ID":    {"iat", -5*time.Minute - time.Second, true},
+		"issued later, without nbf":     {"iat", 2 * oidcclient.ClockSkew, true},
+		"valid within the clocks' skew": {"nbf", oidcclient.ClockSkew, true},
+		"valid later":                   {"nbf", oidcclient.ClockSkew + time.Second, false},
+		"expired":                       {"exp", 0, false},
+		"a name that is not a string":   {"preferred_username", 0, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withoutBrowser(t, func(t *testing.T, f *fixture) {
@@ -135,4 +134,14 @@ func TestTheTimesOfAnIDToken(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestAClockThatIsBehindRenewsInTime(t *testing.T) {
+	withoutBrowser(t, func(t *testing.T, f *fixture) {
+		f.now = func() time.Time { return time.Now().Add(-3 * time.Hour) }
+		token, err := f.Token(t.Context())
+		if left := token.Expires.Sub(f.now()); err != nil || left != time.Hour {
+			t.Errorf("%v, %v left, want the token's hour", err, left)
+		}
+	})
 }

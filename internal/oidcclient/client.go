@@ -12,7 +12,7 @@ import (
 
 const (
 	// MaxDocument bounds the bytes of an answer's body. Reading more is an error.
-	MaxDocument = 1<<20 - 1 // x/oauth2 truncates at 1 MiB without an error
+	MaxDocument = 1<<20 - 1
 	// maxRedirects within the issuer's own host are followed.
 	maxRedirects = 3
 )

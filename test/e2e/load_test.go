@@ -18,6 +18,8 @@ type load struct {
 	relay     *relay
 	namespace string
 	run       string    // label value of all objects that this run creates
+	paths     []string  // of the reads; nil: a mix for an administrator
+	unbounded bool      // the rate is kept however many requests are in flight
 	struck    time.Time // when a server had been killed, frozen or cut off; zero: none was
 
 	mu      sync.Mutex
@@ -44,6 +46,9 @@ func (s sample) String() string {
 // readPath returns one of the reads in the mix: quorum and cached, core and
 // named groups, single objects and lists, and discovery.
 func (l *load) readPath(i int) string {
+	if l.paths != nil {
+		return l.paths[i%len(l.paths)]
+	}
 	paths := []string{
 		"/api/v1/namespaces/" + l.namespace + "/configmaps?limit=10",
 		"/api/v1/namespaces/default",
@@ -69,6 +74,9 @@ func (l *load) start(rate int, duration time.Duration) (wait func()) {
 // begun when it is due, as far as [requests] allows.
 func (l *load) startUntil(rate int, stop <-chan struct{}) (wait func()) {
 	requests := newRequests()
+	if l.unbounded {
+		requests.slots = make(chan struct{}, 1<<20)
+	}
 	done := make(chan struct{})
 	go func() {
 		defer close(done)

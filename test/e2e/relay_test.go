@@ -3,6 +3,7 @@ package e2e
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -27,6 +29,8 @@ type relay struct {
 	log   *logBuffer
 	ended chan error
 	as    *caller // identity of the caller; nil: none
+
+	adminVia *http.Client // nil: adminClient
 }
 
 // logBuffer stores a process's standard error and lets tests wait for a line.
@@ -75,7 +79,14 @@ func (b *logBuffer) wait(ctx context.Context, match func(string) bool) (string, 
 // startRelay runs `kuberelay proxy` on free ports and waits until it serves.
 func startRelay(t testing.TB, args ...string) *relay {
 	t.Helper()
-	r, stdout := launch(t, append([]string{"proxy", "--port=0", "--admin-address=127.0.0.1:0", "--log-format=json"}, args...)...)
+	return startRelayWith(t, nil, args...)
+}
+
+// startRelayWith is like startRelay, with a command prefix that runs the process.
+func startRelayWith(t testing.TB, launcher []string, args ...string) *relay {
+	t.Helper()
+	command := slices.Concat(launcher, []string{kuberelay, "proxy", "--port=0", "--admin-address=127.0.0.1:0", "--log-format=json"}, args)
+	r, stdout := launchCommand(t, exec.Command(command[0], command[1:]...))
 	line, ok := <-stdout
 	addr, found := strings.CutPrefix(line, "Starting to serve on ")
 	if !ok || !found {
@@ -86,17 +97,11 @@ func startRelay(t testing.TB, args ...string) *relay {
 	return r
 }
 
-// launch runs kuberelay until the test ends, and returns the first lines of its
-// standard output. The channel is closed if the process exits early.
-func launch(t testing.TB, args ...string) (*relay, <-chan string) {
-	t.Helper()
-	return launchCommand(t, exec.Command(kuberelay, args...))
-}
-
-// launchCommand is like launch, for a command that executes kuberelay.
+// launchCommand runs a command that executes kuberelay until the test ends, and returns
+// the first lines of its standard output. The channel is closed if the process exits early.
 func launchCommand(t testing.TB, cmd *exec.Cmd) (*relay, <-chan string) {
 	t.Helper()
-	cmd.Env = append(os.Environ(), "KUBECONFIG=")
+	cmd.Env = append(os.Environ(), "KUBECONFIG=", "XDG_CACHE_HOME="+t.TempDir()) // no servers of an earlier test
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	stdout, err := cmd.StdoutPipe()
 	if err != nil {
@@ -174,6 +179,7 @@ func (r *relay) stop() {
 // upstream is a server in /api/v1/status.
 type upstream struct {
 	ID, State, Source, Reason string
+	Version                   string
 	Since                     time.Time
 	Weight                    float64
 	Streams, InFlight         int
@@ -183,7 +189,7 @@ type upstream struct {
 var adminClient = &http.Client{Timeout: 10 * time.Second}
 
 func (r *relay) upstreams() (map[string]upstream, error) {
-	resp, err := adminClient.Get(r.Admin + "/api/v1/status")
+	resp, err := cmp.Or(r.adminVia, adminClient).Get(r.Admin + "/api/v1/status")
 	if err != nil {
 		return nil, err
 	}
@@ -322,9 +328,17 @@ func (r *relay) mustKubectl(stdin string, args ...string) string {
 	return out
 }
 
-// buildKuberelay compiles the binary under test.
+// buildKuberelay compiles the binary under test, or copies the one that
+// KUBERELAY_E2E_BINARY names.
 func buildKuberelay(dir string) (string, error) {
 	bin := filepath.Join(dir, "kuberelay")
+	if given := os.Getenv("KUBERELAY_E2E_BINARY"); given != "" {
+		program, err := os.ReadFile(given)
+		if err != nil {
+			return "", err
+		}
+		return bin, os.WriteFile(bin, program, 0o755)
+	}
 	return bin, goBuild(bin)
 }
 

@@ -39,9 +39,11 @@ const (
 // steady is the name of an object that changes as long as the test runs.
 const steady = "steady"
 
-// watchKinds are the ways to ask for a watch on the config maps of a namespace, all of
-// them but one on all. VERSION is where the test begins.
-var watchKinds = []struct{ query, accept string }{
+// watchKind is a way to ask for a watch. VERSION in its query is where the test begins.
+type watchKind struct{ query, accept string }
+
+// allWatchKinds are for the config maps of a namespace, all of them but one on all.
+var allWatchKinds = []watchKind{
 	{"resourceVersion=VERSION&fieldSelector=metadata.name%3D" + steady, "application/json"},
 	{"resourceVersion=VERSION", "application/json"},
 	{"resourceVersion=VERSION&timeoutSeconds=1200", "application/json"},
@@ -55,6 +57,13 @@ var watchKinds = []struct{ query, accept string }{
 	{"resourceVersion=VERSION", asProtobuf},
 	{"resourceVersion=VERSION", asMetadata},
 	{"sendInitialEvents=true&resourceVersionMatch=NotOlderThan&allowWatchBookmarks=true", asProtobuf},
+}
+
+// servedWatchKinds are those that the lab's API servers serve.
+func servedWatchKinds() []watchKind {
+	return slices.DeleteFunc(slices.Clone(allWatchKinds), func(k watchKind) bool {
+		return strings.Contains(k.query, "sendInitialEvents") && !hasWatchLists()
+	})
 }
 
 // readEvents reads a watch until the event for which last is true.
@@ -243,6 +252,7 @@ func TestStreamsGoOn(t *testing.T) {
 	check(t, cluster.Do(ctx, http.MethodGet, path, nil, &begin))
 	version := begin.Metadata.ResourceVersion
 
+	watchKinds := servedWatchKinds()
 	var last atomic.Int64
 	isLast := func(e watchEvent) bool { return last.Load() > 0 && int64(e.Version) >= last.Load() }
 	got := make([][]watchEvent, 40)
@@ -317,8 +327,12 @@ func TestStreamsGoOn(t *testing.T) {
 			t.Errorf("watch %q as %s (-API servers +client)\n%s", watchKinds[i%len(watchKinds)].query, watchKinds[i%len(watchKinds)].accept, diff)
 		}
 	}
-	if lists, watches := informer(); lists > 1 || watches > 1 {
-		t.Errorf("the informer made %d lists and %d watches, want 1 and 1 at most", lists, watches)
+	most := int64(1)
+	if !hasWatchLists() {
+		most++ // the one that the API server has refused
+	}
+	if lists, watches := informer(); lists > 1 || watches > most {
+		t.Errorf("the informer made %d lists and %d watches, want 1 and %d at most", lists, watches, most)
 	}
 	if lists, watches, objects := old(); lists != 1 || watches != 1 || objects == 0 {
 		t.Errorf("the informer of client-go 1.30 made %d lists and %d watches, and knows %d objects: want 1, 1 and some", lists, watches, objects)

@@ -28,7 +28,24 @@ func (l *Lab) CreateBroker(ctx context.Context) (token string, err error) {
 	if err := l.bind(ctx, "broker", serviceAccount("broker")); err != nil {
 		return "", err
 	}
-	return l.serviceAccountToken(ctx, "broker")
+	return l.ServiceAccountToken(ctx, "broker")
+}
+
+// CreateOwner creates a service account that may do everything in one namespace and
+// nothing elsewhere, and returns its token.
+func (l *Lab) CreateOwner(ctx context.Context, namespace, name string) (token string, err error) {
+	if err := l.CreateServiceAccount(ctx, name); err != nil {
+		return "", err
+	}
+	err = l.Create(ctx, "/apis/"+rbacGroup+"/v1/namespaces/"+namespace+"/rolebindings", object{
+		"metadata": object{"name": name},
+		"roleRef":  object{"apiGroup": rbacGroup, "kind": "ClusterRole", "name": "cluster-admin"},
+		"subjects": []subject{serviceAccount(name)},
+	})
+	if err != nil {
+		return "", err
+	}
+	return l.ServiceAccountToken(ctx, name)
 }
 
 // CreateServiceAccount creates a service account in the namespace default and
@@ -73,9 +90,9 @@ func (l *Lab) bind(ctx context.Context, role string, to subject) error {
 	})
 }
 
-// serviceAccountToken requests a token for a service account, which may not be
+// ServiceAccountToken requests a token for a service account, which may not be
 // known to every server yet.
-func (l *Lab) serviceAccountToken(ctx context.Context, name string) (string, error) {
+func (l *Lab) ServiceAccountToken(ctx context.Context, name string) (string, error) {
 	request := object{"apiVersion": "authentication.k8s.io/v1", "kind": "TokenRequest", "spec": object{"expirationSeconds": 3600 * 4}}
 	for {
 		var answer struct{ Status struct{ Token string } }

@@ -56,6 +56,13 @@ func (s *Server) OpenDoor(address string) (*Door, error) {
 // Blackhole drops all packets between the door and its clients.
 func (d *Door) Blackhole() error { return d.forwarder.blackhole() }
 
+// Connections returns the number of open connections.
+func (d *Door) Connections() int {
+	d.forwarder.mu.Lock()
+	defer d.forwarder.mu.Unlock()
+	return len(d.forwarder.pairs)
+}
+
 // Close resets the door's connections, and refuses new ones. Later calls do nothing.
 func (d *Door) Close() { d.server.doors.remove(d.forwarder) }
 

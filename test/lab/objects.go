@@ -41,7 +41,12 @@ func (l *Lab) createObjects(ctx context.Context) error {
 // CreatePod creates a pod in the namespace default and waits until it is
 // Running and Ready. It has one container, named main.
 func (l *Lab) CreatePod(ctx context.Context, name string) error {
-	const path = "/api/v1/namespaces/default/pods"
+	return l.CreatePodIn(ctx, "default", name)
+}
+
+// CreatePodIn is like CreatePod, in any namespace.
+func (l *Lab) CreatePodIn(ctx context.Context, namespace, name string) error {
+	path := "/api/v1/namespaces/" + namespace + "/pods"
 	err := l.Create(ctx, path, object{
 		"metadata": object{"name": name, "labels": object{"app": name}},
 		"spec": object{

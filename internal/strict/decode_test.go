@@ -81,7 +81,7 @@ func TestProblems(t *testing.T) {
 		{"a string for a map", "env: a", "line 1: env: want fields (name: value), found a string"},
 		{"a string for fields", "chef: Ann", `line 1: chef: want fields (name: value), found the string "Ann"`},
 		{"yes for true", "open: yes", `line 1: open: want true or false, found the string "yes"`},
-		{"True for true", "open: True", "line 1: open: want true or false, found the truth value True"},
+		{"a mixed case for true", "open: tRUE", `line 1: open: want true or false, found the string "tRUE"`},
 		{"a fraction for a whole number", "seats: 1.5", "line 1: seats: want a whole number, found the number 1.5"},
 		{"octal for a whole number", "seats: 010", "line 1: seats: want a whole number, found the number 010"},
 		{"hexadecimal for a whole number", "seats: 0x10", "line 1: seats: want a whole number, found the number 0x10"},
@@ -248,5 +248,16 @@ func TestATruthValueIsLeftToTheCheckOfANamedType(t *testing.T) {
 	}
 	if _, err := strict.Decode([]byte("share: true"), &got); err != nil || got.Share != "true" {
 		t.Errorf("decoded %q, %v", got.Share, err)
+	}
+}
+
+func TestTruthValuesInCapitals(t *testing.T) {
+	for text, want := range map[string]bool{"True": true, "TRUE": true, "False": false, "FALSE": false} {
+		got := struct {
+			Open bool `yaml:"open"`
+		}{!want}
+		if _, err := strict.Decode([]byte("open: "+text), &got); err != nil || got.Open != want {
+			t.Errorf("%s: %v (%v), want %v", text, got.Open, err, want)
+		}
 	}
 }

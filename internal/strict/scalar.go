@@ -90,10 +90,12 @@ func setScalar(n *yaml.Node, v reflect.Value, secret bool) error {
 		}
 		v.SetString(n.Value)
 	case reflect.Bool:
-		if n.Tag != boolTag || n.Value != "true" && n.Value != "false" {
+		// YAML 1.2 also has True and TRUE, but not yes and on.
+		truth := strings.ToLower(n.Value)
+		if n.Tag != boolTag || truth != "true" && truth != "false" {
 			return mismatch()
 		}
-		v.SetBool(n.Value == "true")
+		v.SetBool(truth == "true")
 	case reflect.Float32, reflect.Float64:
 		f, err := strconv.ParseFloat(n.Value, t.Bits())
 		if n.Tag != floatTag && n.Tag != intTag || err != nil || math.IsNaN(f) || math.IsInf(f, 0) {

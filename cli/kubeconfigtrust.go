@@ -5,10 +5,10 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/textfile"
 )
 
 // verification says how kubectl verifies a listener's certificate.
@@ -54,7 +54,7 @@ func (w *kubeconfigWishes) verification(l *config.Listener, host string) (v veri
 }
 
 func readAuthority(path string) ([]byte, error) {
-	data, err := os.ReadFile(path)
+	data, err := textfile.Read(path)
 	if err != nil {
 		return nil, err
 	}
@@ -66,7 +66,7 @@ func readAuthority(path string) ([]byte, error) {
 
 // readChain reads the certificates of a file, at least one, and skips everything else.
 func readChain(path string) ([]*x509.Certificate, error) {
-	rest, err := os.ReadFile(path)
+	rest, err := textfile.Read(path)
 	if err != nil {
 		return nil, err
 	}

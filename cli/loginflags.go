@@ -18,6 +18,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/internal/login"
 	"github.com/kuberelay/kuberelay/internal/secret"
+	"github.com/kuberelay/kuberelay/internal/textfile"
 	"github.com/kuberelay/kuberelay/internal/trusted"
 )
 
@@ -161,7 +162,7 @@ func readClientSecret(path string) (secret.String, error) {
 		path = filepath.Join(home, below)
 	}
 	text, err := trusted.ReadSecret(path, maxClientSecret)
-	return secret.New(strings.TrimSpace(strings.TrimPrefix(string(text), "\ufeff"))), err
+	return secret.New(textfile.Value(text)), err
 }
 
 // parse sets the flags from the arguments of an exec section, after "login".

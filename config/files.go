@@ -2,13 +2,11 @@ package config
 
 import (
 	"context"
-	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
 	"io/fs"
 	"net"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -16,6 +14,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/internal/crl"
+	"github.com/kuberelay/kuberelay/internal/textfile"
 	"github.com/kuberelay/kuberelay/internal/trusted"
 )
 
@@ -173,7 +172,7 @@ func (t *ListenerTLS) checkFiles(field string, p *problems) {
 	if filepath.IsAbs(t.CertFile) {
 		err := trusted.Public(t.CertFile)
 		if keyed {
-			if _, unusable := tls.LoadX509KeyPair(t.CertFile, t.KeyFile); unusable != nil {
+			if _, unusable := textfile.KeyPair(t.CertFile, t.KeyFile); unusable != nil {
 				err = fmt.Errorf("cannot be used: %w", unusable)
 			}
 		}
@@ -185,7 +184,7 @@ func (t *ListenerTLS) checkFiles(field string, p *problems) {
 	if !filepath.IsAbs(t.ClientCAFile) {
 		return // said elsewhere
 	}
-	pem, err := os.ReadFile(t.ClientCAFile)
+	pem, err := textfile.Read(t.ClientCAFile)
 	if err == nil {
 		err = trusted.Public(t.ClientCAFile)
 	}
@@ -228,7 +227,7 @@ func (c *Configuration) ExpiringRevocations(now time.Time) (all []string) {
 		if t == nil || t.ClientCRLFile == "" {
 			continue
 		}
-		pem, err := os.ReadFile(t.ClientCAFile)
+		pem, err := textfile.Read(t.ClientCAFile)
 		if err != nil {
 			continue // said elsewhere, as is what follows
 		}

@@ -11,6 +11,7 @@ import (
 	"io"
 	"slices"
 
+	"github.com/kuberelay/kuberelay/internal/textfile"
 	"github.com/kuberelay/kuberelay/internal/trusted"
 )
 
@@ -98,7 +99,7 @@ func parseKey(text []byte) (key, error) {
 		return key{}, errors.New("holds 32 printable characters, which is a passphrase, not a key: write the output of kuberelay gossip-key there, on every node")
 	}
 	if len(text) != keyBytes {
-		decoded, err := base64.StdEncoding.DecodeString(string(bytes.TrimSpace(text)))
+		decoded, err := base64.StdEncoding.DecodeString(textfile.Value(text))
 		if err != nil || len(decoded) != keyBytes {
 			return key{}, errors.New("holds no key: want 32 bytes, or their base64 as kuberelay gossip-key prints it")
 		}

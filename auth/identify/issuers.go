@@ -5,10 +5,10 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"os"
 	"sync"
 	"time"
 
+	"github.com/kuberelay/kuberelay/internal/textfile"
 	"github.com/kuberelay/kuberelay/internal/trusted"
 )
 
@@ -90,7 +90,7 @@ func readCAs(file string) (*x509.CertPool, error) {
 	if file == "" {
 		return nil, nil
 	}
-	pem, err := os.ReadFile(file)
+	pem, err := textfile.Read(file)
 	if err != nil {
 		return nil, fmt.Errorf("cannot be read: %w", err)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"k8s.io/client-go/rest"
 
+	"github.com/kuberelay/kuberelay/internal/textfile"
 	"github.com/kuberelay/kuberelay/internal/trusted"
 )
 
@@ -69,7 +70,7 @@ func ReadCertificate(c *rest.Config) (*tls.Certificate, error) {
 // is being written, and an empty CA would otherwise mean the system's.
 func ReadPEM(what string, data []byte, file string) ([]byte, error) {
 	if len(data) > 0 || file == "" {
-		return data, nil
+		return textfile.Clean(data), nil
 	}
 	data, err := readBounded(file, maxPEMFile)
 	if err != nil {
@@ -78,7 +79,7 @@ func ReadPEM(what string, data []byte, file string) ([]byte, error) {
 	if len(data) == 0 {
 		return nil, fmt.Errorf("%s %s: %w", what, file, ErrEmptyFile)
 	}
-	return data, nil
+	return textfile.Clean(data), nil
 }
 
 // keyPair parses a PEM certificate and key, in an error that quotes neither.

@@ -134,6 +134,9 @@ func (k *kubeconfigContext) restConfig() (*rest.Config, error) {
 	if err == nil {
 		return config, nil
 	}
+	if clientcmd.IsEmptyConfig(err) { // whose text advises a variable that has no effect here
+		err = fmt.Errorf("the cluster %q does not exist, or has no server: correct the context", k.context.Cluster)
+	}
 	if strings.Contains(err.Error(), "proxy-url") {
 		err = errProxyURL
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth/header"
 	"github.com/kuberelay/kuberelay/internal/secret"
+	"github.com/kuberelay/kuberelay/internal/textfile"
 )
 
 // User is a user of the cluster, as it was read.
@@ -130,7 +131,7 @@ var (
 // bearerCredential checks token and returns it as a credential that can be used forever,
 // with the time when it expires if it is a JWT.
 func bearerCredential(token string) (*Credential, error) {
-	token = strings.TrimSpace(token)
+	token = textfile.Value([]byte(token))
 	if token == "" {
 		return nil, ErrEmptyToken
 	}

@@ -2,16 +2,15 @@ package doctor
 
 import (
 	"context"
-	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
 	"errors"
 	"net"
-	"os"
 	"syscall"
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/crl"
+	"github.com/kuberelay/kuberelay/internal/textfile"
 )
 
 // listeners examines the addresses that clients will connect to. It binds each
@@ -65,7 +64,7 @@ func port(ctx context.Context, f *findings, address string) {
 // listenerCertificate examines the certificate that clients will see.
 func (d *doctor) listenerCertificate(f *findings, l *config.Listener) {
 	const renew = "renew it and replace the file: kuberelay reads it again by itself"
-	pair, err := tls.LoadX509KeyPair(l.TLS.CertFile, l.TLS.KeyFile)
+	pair, err := textfile.KeyPair(l.TLS.CertFile, l.TLS.KeyFile)
 	if err != nil {
 		f.fail("certificate", "configure a certificate and its matching key, both in PEM", "%s with %s: %v", l.TLS.CertFile, l.TLS.KeyFile, err)
 		return
@@ -106,7 +105,7 @@ func clientsCall(l *config.Listener) string {
 // revocations examines the revocation lists of client certificates.
 func (d *doctor) revocations(f *findings, t *config.ListenerTLS) {
 	const renew = "have the authority publish it again, and replace the file: kuberelay reads it by itself"
-	authorities, err := os.ReadFile(t.ClientCAFile)
+	authorities, err := textfile.Read(t.ClientCAFile)
 	if err != nil {
 		return // a finding of its own
 	}
@@ -129,7 +128,7 @@ func (d *doctor) revocations(f *findings, t *config.ListenerTLS) {
 
 // clientAuthority examines the authorities of client certificates.
 func (d *doctor) clientAuthority(f *findings, path string) {
-	rest, err := os.ReadFile(path)
+	rest, err := textfile.Read(path)
 	if err != nil {
 		f.fail("client-ca", "configure a PEM file with certificates", "%v", err)
 		return

@@ -7,7 +7,6 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"sync/atomic"
 
@@ -16,6 +15,7 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/crl"
 	"github.com/kuberelay/kuberelay/internal/filestate"
+	"github.com/kuberelay/kuberelay/internal/textfile"
 	"github.com/kuberelay/kuberelay/internal/trusted"
 )
 
@@ -84,7 +84,7 @@ func (c *Certificates) read() (*tlsState, error) {
 	if err := c.trusted(); err != nil {
 		return nil, err
 	}
-	pair, err := tls.LoadX509KeyPair(c.files.CertFile, c.files.KeyFile)
+	pair, err := textfile.KeyPair(c.files.CertFile, c.files.KeyFile)
 	if err != nil {
 		return nil, fmt.Errorf("certificate %s with key %s: %w", c.files.CertFile, c.files.KeyFile, err)
 	}
@@ -99,7 +99,7 @@ func (c *Certificates) read() (*tlsState, error) {
 	if c.files.ClientCAFile == "" {
 		return s, nil
 	}
-	pem, err := os.ReadFile(c.files.ClientCAFile)
+	pem, err := textfile.Read(c.files.ClientCAFile)
 	if err != nil {
 		return nil, err
 	}

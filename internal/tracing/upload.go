@@ -13,7 +13,6 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"net/url"
-	"os"
 	"strconv"
 	"sync/atomic"
 	"time"
@@ -23,6 +22,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/kuberelay/kuberelay/internal/guard"
+	"github.com/kuberelay/kuberelay/internal/textfile"
 )
 
 // Pauses between attempts of one batch: the first, and the longest.
@@ -69,7 +69,7 @@ func newUploader(s *settings, log *zap.Logger) (*uploader, error) {
 func (s *settings) tls() (*tls.Config, error) {
 	c := &tls.Config{MinVersion: tls.VersionTLS12}
 	if s.ca != "" {
-		pem, err := os.ReadFile(s.ca)
+		pem, err := textfile.Read(s.ca)
 		if err != nil {
 			return nil, fmt.Errorf("the collector's certificate authority: %w", err)
 		}
@@ -79,7 +79,7 @@ func (s *settings) tls() (*tls.Config, error) {
 		}
 	}
 	if s.cert != "" {
-		pair, err := tls.LoadX509KeyPair(s.cert, s.key)
+		pair, err := textfile.KeyPair(s.cert, s.key)
 		if err != nil {
 			return nil, fmt.Errorf("the client certificate for the collector: %w", err)
 		}

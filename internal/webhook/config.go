@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"strings"
 
+	"github.com/kuberelay/kuberelay/internal/textfile"
 	"github.com/kuberelay/kuberelay/internal/trusted"
 )
 
@@ -54,7 +55,7 @@ func (c Config) Address() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	address := strings.TrimSpace(string(text))
+	address := textfile.Value(text)
 	if err := check(address); err != nil {
 		return "", fmt.Errorf("%s: %w", c.URLFile, err)
 	}

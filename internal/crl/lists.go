@@ -26,6 +26,7 @@ type List struct {
 
 	number    *big.Int // counts the authority's lists; nil: it does not number them
 	authority *x509.Certificate
+	scope     scope
 	revoked   map[string]struct{} // by the bytes of the serial number
 }
 
@@ -58,14 +59,24 @@ func (l *Lists) by(authority *x509.Certificate) *List {
 
 // withdraw finds the authorities that are revoked themselves. They are trusted as they are,
 // so no chain says who issued them.
-func (l *Lists) withdraw(authorities []*x509.Certificate) {
+func (l *Lists) withdraw(authorities []*x509.Certificate) error {
 	for _, a := range authorities {
 		for _, list := range l.All {
-			if list.names(a) && bytes.Equal(a.RawIssuer, list.authority.RawSubject) && a.CheckSignatureFrom(list.authority) == nil {
+			switch {
+			case !bytes.Equal(a.RawIssuer, list.authority.RawSubject) || a.CheckSignatureFrom(list.authority) != nil:
+			case list.names(a):
 				l.withdrawn = append(l.withdrawn, a)
+			case !list.scope.covers(a) && l.by(a) != list:
+				return list.uncovered(a)
 			}
 		}
 	}
+	return nil
+}
+
+func (l *List) uncovered(c *x509.Certificate) error {
+	return fmt.Errorf("the revocation list of the authority %s is only for some of its certificates (issuing distribution point), and not for that of %s; use the complete list",
+		l.Issuer, nameOf(c.Subject))
 }
 
 // ErrRevoked is of a certificate that its authority has revoked.
@@ -101,6 +112,8 @@ func (l *Lists) check(chain []*x509.Certificate, now time.Time) (unknown error) 
 			unknown = fmt.Errorf("there is no revocation list of the authority %s", nameOf(c.Issuer))
 		case list.names(c):
 			return ErrRevoked
+		case !list.scope.covers(c):
+			unknown = list.uncovered(c)
 		case list.Expired(now):
 			unknown = fmt.Errorf("the revocation list of the authority %s expired at %s", list.Issuer, list.Expires.UTC().Format(time.RFC3339))
 		}

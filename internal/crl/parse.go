@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"os"
 
+	"github.com/kuberelay/kuberelay/internal/textfile"
 	"github.com/kuberelay/kuberelay/internal/trusted"
 )
 
@@ -54,7 +55,7 @@ func Parse(file []byte, authorities []*x509.Certificate) (*Lists, error) {
 	}
 	all := &Lists{}
 	for n, der := range encoded {
-		parsed, err := x509.ParseRevocationList(der)
+		parsed, err := parseList(der)
 		if err != nil {
 			return nil, fmt.Errorf("list %d cannot be read: %w", n+1, err)
 		}
@@ -67,17 +68,20 @@ func Parse(file []byte, authorities []*x509.Certificate) (*Lists, error) {
 			return nil, fmt.Errorf("there is no list of the authority %s; add its current one, even if that is empty", nameOf(a.Subject))
 		}
 	}
-	all.withdraw(authorities)
+	if err := all.withdraw(authorities); err != nil {
+		return nil, err
+	}
 	return all, nil
 }
 
 // split returns the lists of a file in DER.
 func split(file []byte) (all [][]byte, err error) {
-	if len(bytes.TrimSpace(file)) == 0 {
+	text := textfile.Clean(file)
+	if len(bytes.TrimSpace(text)) == 0 {
 		return nil, errors.New("the file is empty")
 	}
 	begin := []byte("-----BEGIN")
-	if !bytes.Contains(file, begin) {
+	if !bytes.Contains(text, begin) {
 		for len(file) > 0 {
 			var list asn1.RawValue
 			if file, err = asn1.Unmarshal(file, &list); err != nil {
@@ -87,9 +91,9 @@ func split(file []byte) (all [][]byte, err error) {
 		}
 		return all, nil
 	}
-	for bytes.Contains(file, begin) {
+	for bytes.Contains(text, begin) {
 		var block *pem.Block
-		if block, file = pem.Decode(file); block == nil {
+		if block, text = pem.Decode(text); block == nil {
 			return nil, errors.New("a PEM block is damaged or incomplete")
 		}
 		if block.Type != "X509 CRL" {
@@ -104,7 +108,6 @@ func split(file []byte) (all [][]byte, err error) {
 // support.
 var extensions = map[string]string{
 	"2.5.29.27": "it is a delta list, which has only changes; use the complete one",
-	"2.5.29.28": "it may be only for some of the authority's certificates (issuing distribution point); use a complete one",
 	"2.5.29.29": "it also has certificates of other authorities (certificate issuer); use a list for each authority",
 }
 
@@ -115,7 +118,7 @@ func understood(all []pkix.Extension) error {
 		switch why := extensions[id]; {
 		case why != "":
 			return errors.New(why)
-		case e.Critical:
+		case e.Critical && !e.Id.Equal(issuingDistributionPoint):
 			return fmt.Errorf("the critical extension %s is not supported", id)
 		}
 	}
@@ -145,9 +148,13 @@ func (l *Lists) add(parsed *x509.RevocationList, authorities []*x509.Certificate
 		if err := understood(parsed.Extensions); err != nil {
 			return err
 		}
+		of, err := scopeOf(parsed.Extensions)
+		if err != nil {
+			return err
+		}
 		next := &List{
 			Issuer: nameOf(parsed.Issuer), Issued: parsed.ThisUpdate, Expires: parsed.NextUpdate, number: parsed.Number,
-			authority: a, revoked: make(map[string]struct{}, len(parsed.RevokedCertificateEntries)),
+			authority: a, scope: of, revoked: make(map[string]struct{}, len(parsed.RevokedCertificateEntries)),
 		}
 		for i := range parsed.RevokedCertificateEntries {
 			entry := &parsed.RevokedCertificateEntries[i]

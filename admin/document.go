@@ -20,6 +20,7 @@ type Status struct {
 	Listeners     []ListenerStatus `json:"listeners"`
 	InFlight      InFlightStatus   `json:"inFlight"`
 	AdminError    string           `json:"adminError,omitempty"` // why the admin address no longer serves; the control socket still does
+	Files         []FileStatus     `json:"files,omitempty"`      // those that cannot be used; see also Audit
 
 	// Of kuberelay serve.
 	Config       *ConfigStatus      `json:"config,omitempty"`       // absent without a configuration file

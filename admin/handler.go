@@ -89,7 +89,7 @@ func (s *pages) list(w http.ResponseWriter) {
 	text(w, http.StatusOK, "kuberelay "+s.options.Status().Version+`
 
 /               this list; in a browser, the status page
-/readyz         200 when every cluster has a usable API server
+/readyz         200 when every cluster has a usable API server, and no file fails requests
 /healthz        200, or 503 with the parts of the process that are stuck
 /metrics        Prometheus metrics
 /api/v1/status  what the status page shows, as JSON

@@ -31,8 +31,8 @@ const (
 // Config is the audit log. It is off while File is empty.
 type Config struct {
 	// File is the path of the log, which is created with mode 0600 and appended
-	// to. To rotate it, rename it, then send SIGHUP or run kuberelay reload,
-	// which creates a new file. Its directory must exist. A file that group or
+	// to. To rotate it, rename it: a new file is created within a second, or at
+	// once on SIGHUP. Its directory must exist. A file that group or
 	// others may write, or that is not a regular file, is refused.
 	File string `yaml:"file"`
 	// Level is how much is recorded. Metadata records who requested what, when,

@@ -6,8 +6,7 @@
 // something and each upgrade, when [Log.Blocks], an event with
 // [StageRequestReceived] is written before anything is sent to the cluster, and
 // if Write fails, the request is refused with 503. The attempt to write is the
-// only check, because it also finds out that writing works again: if
-// [Log.Healthy] were checked first, requests would be refused for ever.
+// only check: [Log.Healthy] is about the write before.
 // Requests that only read, and events of later stages, never wait for the log
 // to work.
 //

@@ -1,6 +1,7 @@
 package audit
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -17,6 +18,32 @@ type file struct {
 	w io.WriteCloser // *os.File, except in tests
 	// torn means that the file ends in the middle of a line.
 	torn bool
+	info fs.FileInfo // of w, when it was opened; nil if w is not a file
+	seen int64       // the size when the file was last seen at its path
+}
+
+// maxCarried bounds the bytes of events that are saved from a deleted file.
+const maxCarried = 64 << 20
+
+// deleted reports whether the file has no name any more, and then returns the events that
+// were written since it was last seen. The events before those were meant to be deleted, or
+// have been compressed or shipped.
+func (f *file) deleted() (last []byte, deleted bool) {
+	w, ok := f.w.(*os.File)
+	if !ok {
+		return nil, false
+	}
+	now, err := w.Stat()
+	if err != nil || !unlinked(now) {
+		return nil, false
+	}
+	from := f.seen
+	if from > now.Size() { // it was truncated, too
+		from = 0
+	}
+	last = make([]byte, min(now.Size()-from, maxCarried))
+	n, _ := w.ReadAt(last, from) // a file that cannot be read loses them with the others
+	return last[:bytes.LastIndexByte(last[:n], '\n')+1], true
 }
 
 // put appends line, which begins with an extra newline, in one write. It fails
@@ -54,7 +81,11 @@ func openFile(path string) (*file, error) {
 	if err != nil {
 		return nil, err
 	}
-	w, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND|os.O_CREATE|syscall.O_NONBLOCK, 0o600)
+	const flags = os.O_APPEND | os.O_CREATE | syscall.O_NONBLOCK
+	w, err := os.OpenFile(path, os.O_RDWR|flags, 0o600)
+	if errors.Is(err, fs.ErrPermission) { // a security policy may allow nothing but appending
+		w, err = os.OpenFile(path, os.O_WRONLY|flags, 0o600)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -65,7 +96,7 @@ func openFile(path string) (*file, error) {
 	if err != nil {
 		return nil, errors.Join(err, w.Close())
 	}
-	return &file{w: w, torn: isTorn(path, info)}, nil
+	return &file{w: w, torn: isTorn(w, info), info: info, seen: info.Size()}, nil
 }
 
 // checkDirectory reports a missing directory, so that the error names it.
@@ -89,16 +120,11 @@ func checkFile(path string, info fs.FileInfo) error {
 // isTorn reports whether a file of an earlier process ends in the middle of a
 // line. A file that cannot be read is assumed to be torn: that costs at most an
 // empty line.
-func isTorn(path string, info fs.FileInfo) bool {
+func isTorn(r io.ReaderAt, info fs.FileInfo) bool {
 	if info.Size() == 0 {
 		return false
 	}
-	r, err := os.Open(path)
-	if err != nil {
-		return true
-	}
-	defer r.Close()
 	var last [1]byte
-	_, err = r.ReadAt(last[:], info.Size()-1)
+	_, err := r.ReadAt(last[:], info.Size()-1)
 	return err != nil || last[0] != '\n'
 }

@@ -60,6 +60,7 @@ type Log struct {
 	mu sync.Mutex // guards what follows; held over one write
 	// file is nil once the log is closed.
 	file *file
+	gap  gap
 	// lost counts the events that were not written since the last report.
 	lost       int
 	reported   bool      // whether the last report was that writing fails
@@ -129,45 +130,10 @@ func (l *Log) put(line []byte) error {
 		err = l.file.put(line)
 	}
 	if err != nil {
-		err = fmt.Errorf("audit log %s: %w", l.path, err)
-		l.failed(err)
-		return err
+		l.lost++
+		l.gap.lost++
 	}
-	if l.failure.Load() != nil {
-		l.failure.Store(nil)
-	}
-	if l.reported {
-		l.recovered()
-	}
-	return nil
-}
-
-// Reopen opens the log's path again, after the file was renamed, and closes the
-// old file. No event is lost. If the path cannot be opened, the old file stays
-// in use, and the error says so.
-func (l *Log) Reopen() error {
-	if l == nil {
-		return nil
-	}
-	l.reopening.Lock()
-	defer l.reopening.Unlock()
-	next, err := l.options.open(l.path)
-	if err != nil {
-		return fmt.Errorf("cannot reopen the audit log; still writing to the old file: %w", err)
-	}
-	l.mu.Lock()
-	old := l.file
-	if old != nil {
-		l.file = next
-	}
-	l.mu.Unlock()
-	if old == nil {
-		return errors.Join(fmt.Errorf("audit log %s: %w", l.path, errClosed), next.w.Close())
-	}
-	if err := old.w.Close(); err != nil {
-		return fmt.Errorf("audit log %s: switched to the new file, but the old one may lack its last events: %w", l.path, err)
-	}
-	return nil
+	return l.note(err)
 }
 
 // Close closes the file. Later writes fail. Closing again does nothing.
@@ -175,15 +141,20 @@ func (l *Log) Close() error {
 	if l == nil {
 		return nil
 	}
+	_, _ = l.Keep() // what counts is whether that leaves events unwritten
 	l.mu.Lock()
-	f := l.file
+	f, carried := l.file, len(l.gap.carried) > 0
 	l.file = nil
 	l.mu.Unlock()
 	if f == nil {
 		return nil
 	}
 	l.beat.End()
-	if err := f.w.Close(); err != nil {
+	err := f.w.Close()
+	if carried {
+		err = l.Healthy()
+	}
+	if err != nil {
 		return fmt.Errorf("audit log %s: its last events may be missing: %w", l.path, err)
 	}
 	return nil

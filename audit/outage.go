@@ -1,6 +1,7 @@
 package audit
 
 import (
+	"fmt"
 	"time"
 
 	"go.uber.org/zap"
@@ -16,7 +17,7 @@ func (l *Log) Blocks() bool { return l != nil && l.blocks }
 func (l *Log) BlocksReads() bool { return l != nil && l.reads }
 
 // Healthy returns nil, or why the last event could not be written. It is for
-// the status only: see the package's comment for why requests must not be
+// status and readiness only: see the package's comment for why requests must not be
 // refused because of it.
 func (l *Log) Healthy() error {
 	if l == nil {
@@ -28,11 +29,27 @@ func (l *Log) Healthy() error {
 	return nil
 }
 
+// note records how a write has ended, and returns its error with the path. The caller
+// holds l.mu.
+func (l *Log) note(err error) error {
+	if err != nil {
+		err = fmt.Errorf("audit log %s: %w", l.path, err)
+		l.failed(err)
+		return err
+	}
+	if l.failure.Load() != nil {
+		l.failure.Store(nil)
+	}
+	if l.reported {
+		l.recovered()
+	}
+	return nil
+}
+
 // failed stores err, and logs it once. The caller holds l.mu, so that failures
 // and recoveries are logged in order.
 func (l *Log) failed(err error) {
 	l.failure.Store(&failure{err})
-	l.lost++
 	if l.reported || !l.reportedAt.IsZero() && time.Since(l.reportedAt) < quiet {
 		return
 	}

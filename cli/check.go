@@ -22,8 +22,11 @@ is wrong with it, one line per problem:
   FILE:LINE: FIELD: what is wrong
 
 The files that the configuration names (kubeconfigs, tokens, certificates) are
-read and checked as well. No API server is contacted and no credential plugin is
-run. Warnings, such as a client without a grant, go to standard error.
+read and checked as well, and so is what serve needs to start: the state file,
+the places of the audit log and the sockets, and this host's addresses. So run it
+on the host and as the user that kuberelay runs as. No API server is contacted and
+no credential plugin is run. Warnings, such as a client without a grant, go to
+standard error.
 
 With --against-running, it also asks the running process whose rights a reload
 would change.
@@ -62,7 +65,7 @@ COMMAND --against-running`,
 // check prints the problems to standard output, where other programs read them. The
 // error says how many there are.
 func check(s streams, file string) error {
-	cfg, err := config.Load(file)
+	cfg, err := config.Check(file)
 	if found, ok := errors.AsType[config.Problems](err); ok {
 		for _, problem := range found {
 			fmt.Fprintln(s.out, problem)

@@ -33,7 +33,8 @@ how each peer sees each API server.
 
 The exit code is 0 if all is well; 3 if a cluster has no usable API server, the
 last reload was refused, requests are refused because audit events cannot be
-written, or a part of the process is stuck; and 4 if no process answers.`,
+written, a file or socket cannot be used, or a part of the process is stuck; and
+4 if no process answers.`,
 		Example: `# The process of this machine's service
 COMMAND
 
@@ -214,6 +215,9 @@ func verdict(s admin.Status) error {
 	}
 	if s.Audit != nil && s.Audit.Blocks && s.Audit.Error != "" {
 		errs = append(errs, &degradedError{errors.New("audit events cannot be written; " + auditEffect(s.Audit))})
+	}
+	for _, f := range s.Files {
+		errs = append(errs, &degradedError{fmt.Errorf("the %s %s cannot be used", printable(f.What), printable(f.Path))})
 	}
 	return errors.Join(errs...)
 }

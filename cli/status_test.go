@@ -107,6 +107,7 @@ func TestStatusTable(t *testing.T) {
 	s.Stalled = []admin.StallStatus{{What: "gossip", Part: "hooks", Since: now.Add(-14 * time.Second)}, {What: "reload", Since: now.Add(-time.Minute)}}
 	s.AdminError = "admin server on 127.0.0.1:9801: gone"
 	s.Audit = &admin.AuditStatus{Blocks: true, Error: "audit log /a: no space left on device"}
+	s.Files = []admin.FileStatus{{What: "state file", Path: "/s", Error: "read-only file system"}}
 	s.Peers = []admin.PeerStatus{{Name: "n1", Self: true, Address: "10.1.0.1:7946", NameConflict: "10.1.0.2:7946"}}
 	want := "kuberelay v1, up 0s, stopping\n" +
 		"THIS PROCESS HANGS, AND THIS STATUS MAY BE OUT OF DATE: gossip (hooks) has not moved for 14s\n" +
@@ -114,6 +115,7 @@ func TestStatusTable(t *testing.T) {
 		"THIS HOST SEEMS CUT OFF: 2 of 2 peers reach a:6443\n" +
 		"THE ADMIN SERVER HAS FAILED: admin server on 127.0.0.1:9801: gone\n" +
 		"AUDIT EVENTS CANNOT BE WRITTEN, REQUESTS THAT CHANGE SOMETHING ARE REFUSED: audit log /a: no space left on device\n" +
+		"THE STATE FILE /s CANNOT BE USED: read-only file system\n" +
 		"TWO INSTANCES ARE NAMED n1, at 10.1.0.1:7946 and 10.1.0.2:7946: change gossip.nodeName on one of them\n" +
 		"configuration /k.yaml, loaded 0s ago; A RELOAD 60s AGO WAS REFUSED:\n  k.yaml:3: a\n  k.yaml:4: b\n"
 	if d := cmp.Diff(want, statusTable(s, now, false)); d != "" {
@@ -131,7 +133,8 @@ func TestStatusExitCodes(t *testing.T) {
 	recorded.Audit = &admin.AuditStatus{Blocks: true}
 	gap.Audit = &admin.AuditStatus{Error: "no space left on device"}
 	blocked.Audit = &admin.AuditStatus{Blocks: true, Error: "no space left on device"}
-	closed := full()
+	closed, unsaved := full(), full()
+	unsaved.Files = []admin.FileStatus{{What: "state file", Path: "/s", Error: "read-only file system"}}
 	closed.Audit = &admin.AuditStatus{Blocks: true, BlocksReads: true, Error: "no space left on device"}
 	for _, tc := range []struct {
 		name   string
@@ -147,6 +150,7 @@ func TestStatusExitCodes(t *testing.T) {
 		{"audit events are lost", gap, 0, ""},
 		{"audit events cannot be written, and nothing changes", blocked, 3, "error: degraded: audit events cannot be written; requests that change something are refused\n"},
 		{"audit events cannot be written, and nothing is read", closed, 3, "error: degraded: audit events cannot be written; all requests are refused\n"},
+		{"decisions cannot be saved", unsaved, 3, "error: degraded: the state file /s cannot be used\n"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			o := newOperated(t, tc.status, nil)

@@ -37,6 +37,9 @@ func statusTable(s admin.Status, now time.Time, wide bool) string {
 		fmt.Fprintf(&b, "THE ADMIN SERVER HAS FAILED: %s\n", printable(s.AdminError))
 	}
 	writeAudit(&b, s.Audit)
+	for _, f := range s.Files {
+		fmt.Fprintf(&b, "THE %s %s CANNOT BE USED: %s\n", strings.ToUpper(printable(f.What)), printable(f.Path), printable(f.Error))
+	}
 	writeConflicts(&b, s.Peers)
 	if s.GossipError != "" {
 		fmt.Fprintf(&b, "GOSSIP IS NOT RUNNING, RETRYING: %s\n", printable(s.GossipError))

@@ -42,12 +42,15 @@ func DefaultConfiguration() Configuration {
 // other than root and the current one may write or replace is refused.
 //
 // The error is [Problems]: all that were found, each with its path and line.
-func Load(path string) (*Configuration, error) {
+func Load(path string) (*Configuration, error) { return loadWith(path) }
+
+// loadWith is [Load] with more checks.
+func loadWith(path string, more ...func(*Configuration, *problems)) (*Configuration, error) {
 	data, err := read(path)
 	if err != nil {
 		return nil, Problems{{File: path, Err: err}}
 	}
-	return parse(data, path, true)
+	return parse(data, path, true, more...)
 }
 
 // Parse is [Load] for a file that was read already. It does not check the files
@@ -86,7 +89,7 @@ func cause(err error) error {
 	return err
 }
 
-func parse(data []byte, path string, withFiles bool) (*Configuration, error) {
+func parse(data []byte, path string, withFiles bool, more ...func(*Configuration, *problems)) (*Configuration, error) {
 	file := File{Configuration: DefaultConfiguration()}
 	document, err := strict.Decode(data, &file)
 	var found Problems
@@ -97,7 +100,7 @@ func parse(data []byte, path string, withFiles bool) (*Configuration, error) {
 		if other := file.version(document); other != nil {
 			found = Problems{other}
 		} else {
-			found = append(found, file.check(document, found, withFiles)...)
+			found = append(found, file.check(document, found, withFiles, more)...)
 		}
 	}
 	for _, p := range found {
@@ -112,7 +115,7 @@ func parse(data []byte, path string, withFiles bool) (*Configuration, error) {
 
 // check completes the configuration and returns the problems with its values,
 // except those that follow from problems found before.
-func (f *File) check(document *strict.Document, before Problems, withFiles bool) Problems {
+func (f *File) check(document *strict.Document, before Problems, withFiles bool, more []func(*Configuration, *problems)) Problems {
 	var p problems
 	if f.Kind != Kind {
 		p.add("kind", fmt.Errorf("%q: want %s", f.Kind, Kind))
@@ -123,6 +126,9 @@ func (f *File) check(document *strict.Document, before Problems, withFiles bool)
 	c.checkPaths(&p)
 	if withFiles {
 		c.checkFiles(&p)
+	}
+	for _, check := range more {
+		check(c, &p)
 	}
 	kept := p.without(before)
 	for _, problem := range kept {

@@ -9,7 +9,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/testing/relay"
 )
 
-// TestTheStatusSaysWhenEventsAreLost, and readiness does not.
+// TestTheStatusSaysWhenEventsAreLost, and so does readiness if requests are refused.
 func TestTheStatusSaysWhenEventsAreLost(t *testing.T) {
 	t.Parallel()
 	for _, onFailure := range []string{audit.OnFailureBlock, audit.OnFailureBlockAll, audit.OnFailureIgnore} {
@@ -27,8 +27,8 @@ func TestTheStatusSaysWhenEventsAreLost(t *testing.T) {
 			if a := r.Daemon.Status().Audit; a == nil || a.Blocks != blocks || a.BlocksReads != reads || !strings.Contains(a.Error, "no space left on device") {
 				t.Errorf("audit is %+v after an event was lost", a)
 			}
-			if err := r.Daemon.Ready(); err != nil {
-				t.Errorf("not ready: %v", err)
+			if err := r.Daemon.Ready(); (err != nil) != blocks {
+				t.Errorf("Ready() = %v; requests are refused: %v", err, blocks)
 			}
 		})
 	}

@@ -77,6 +77,7 @@ type Daemon struct {
 	faults    *faults.Reporter
 	pulse     pulse.Monitor // watches everything that could get stuck
 	views     views
+	files     files
 
 	reloading lock                         // held while the generation is replaced
 	stopped   bool                         // guarded by reloading: no reload begins any more
@@ -181,6 +182,7 @@ func (d *Daemon) Start(ctx context.Context) error {
 	notifying.Loop(d.background, &d.work, func() { d.webhook.Run(d.background) })
 	watchingUsers.Loop(d.background, &d.work, d.watchUsers)
 	watchingFiles.Loop(d.background, &d.work, func() { d.watchFiles(d.background) })
+	keepingFiles.Loop(d.background, &d.work, func() { d.files.keep(d.background) })
 	for _, l := range g.listeners {
 		l.Serve(d.background, &d.work)
 	}
@@ -234,13 +236,13 @@ func (d *Daemon) AdminAddr() net.Addr {
 	return d.admin.Addr()
 }
 
-// Ready is nil while every cluster has an API server that can be used, until
-// [Daemon.Stop].
+// Ready is nil while every cluster has an API server that can be used, and no file
+// keeps requests from being served, until [Daemon.Stop].
 func (d *Daemon) Ready() error {
 	if d.stopping.Load() {
 		return errStopping
 	}
-	var errs []error
+	errs := []error{d.files.ready()}
 	for _, c := range d.current.Load().clusters {
 		errs = append(errs, c.Ready())
 	}

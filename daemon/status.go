@@ -61,6 +61,7 @@ func (d *Daemon) Status() admin.Status {
 			s.Audit.Error = err.Error()
 		}
 	}
+	s.Files = d.files.failing(s.Audit)
 	if d.admin != nil {
 		if err := d.admin.Err(); err != nil {
 			s.AdminError = err.Error()

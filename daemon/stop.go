@@ -106,8 +106,8 @@ func (d *Daemon) stopParts(ctx context.Context, g *generation) {
 	d.work.Wait()
 	d.issuers.Close() // a fetch may outlast the request that needed it
 	d.peers.Stop()
-	if err := d.decisions.store.Flush(); err != nil {
-		d.log.Error("cannot save the last decisions: they will be lost on restart", zap.Error(err))
+	if _, err := d.decisions.store.Keep(); err != nil {
+		d.log.Error("cannot save the decisions: the last ones may be lost on restart", zap.Error(err))
 	}
 	for _, c := range g.credentials {
 		c.close()

@@ -74,6 +74,7 @@ func newDaemon(o Options) *Daemon {
 	if o.ConfigFile != "" {
 		d.metrics.Reload(true, time.Now())
 	}
+	d.files.connect(d)
 	d.views.connect(d, d.pulse.Of(stuckStatus))
 	return d
 }

@@ -186,7 +186,9 @@ func TestDecisionsOfPeersAreSaved(t *testing.T) {
 		if err := os.Mkdir(directory, 0o700); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(retryAfter + time.Second)
+		if _, err := i.Keep(); err != nil {
+			t.Fatal(err)
+		}
 		again := openStore(t, path)
 		if got := again.Snapshot().Mesh; len(got) != 1 || got[0].Counter != 100 || len(again.Revocations()) != 0 {
 			t.Errorf("the file has %+v", again.state)
@@ -195,7 +197,9 @@ func TestDecisionsOfPeersAreSaved(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(time.Minute)
+		if restored, err := i.Keep(); restored || err != nil {
+			t.Errorf("Keep() = %v, %v", restored, err)
+		}
 		if after, err := os.Stat(path); err != nil || !os.SameFile(before, after) {
 			t.Errorf("the unchanged state was written again (%v)", err)
 		}

@@ -1,6 +1,7 @@
 package decision
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -11,7 +12,9 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/kuberelay/kuberelay/internal/filestate"
 	"github.com/kuberelay/kuberelay/internal/pulse"
+	"github.com/kuberelay/kuberelay/internal/textfile"
 	"github.com/kuberelay/kuberelay/internal/trusted"
 )
 
@@ -27,68 +30,106 @@ func Open(path string, log *zap.Logger, p pulse.Subject) (*Store, error) {
 	if path == "" {
 		return s, nil
 	}
-	if err := trusted.Kept(path); err != nil { // anyone who can remove it can lift all revocations
+	s.file.seen = filestate.Look([]string{path})
+	var err error
+	if s.state, err = ReadState(path); err != nil {
 		return nil, fmt.Errorf("stateFile %w", err)
 	}
-	info, err := os.Stat(path)
-	switch {
-	case errors.Is(err, fs.ErrNotExist):
-		return s, nil
-	case err != nil:
-		return nil, fmt.Errorf("stateFile: %w", err)
-	case info.Size() > maxFileBytes || !info.Mode().IsRegular():
-		return nil, fmt.Errorf("stateFile %s: not written by kuberelay: remove it, or set another path", path)
-	}
-	if err := trusted.Opened(path, info); err != nil { // anyone who can write it can lift a revocation
-		return nil, fmt.Errorf("stateFile %w", err)
-	}
-	raw, err := os.ReadFile(path)
-	if err != nil {
-		return nil, fmt.Errorf("stateFile: %w", err)
-	}
-	s.state = State{}
-	if err := json.Unmarshal(raw, &s.state); err != nil {
-		return nil, fmt.Errorf("stateFile %s: cannot read which clients are revoked: %w: restore the file, or remove it if no client is revoked", path, err)
-	}
-	if s.state.Version != 1 {
-		return nil, fmt.Errorf("stateFile %s: version %d is not supported: upgrade kuberelay, or remove the file if no client is revoked", path, s.state.Version)
-	}
+	s.file.recorded = s.state.Recorded
 	if s.state.Host != s.host || time.Now().Before(s.state.Recorded.Add(-maxSkew)) {
 		s.state.forgetGrants()
 	}
 	return s, nil
 }
 
-const (
-	// retryAfter is the time between two attempts to write the file.
-	retryAfter = 5 * time.Second
-	// slowWrite is how long a write may take before it counts as stuck.
-	slowWrite = 20 * time.Second
-)
+// ReadState returns what a state file holds; a missing one holds no decision. The error begins
+// with the path.
+func ReadState(path string) (State, error) {
+	if err := trusted.Kept(path); err != nil { // anyone who can remove it can lift all revocations
+		return State{}, err
+	}
+	info, err := os.Stat(path)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return State{Version: 1}, nil
+	case err != nil:
+		return State{}, fmt.Errorf("%s: %w", path, errors.Unwrap(err))
+	case info.Size() > maxFileBytes || !info.Mode().IsRegular():
+		return State{}, fmt.Errorf("%s: not written by kuberelay: remove it, or set another path", path)
+	}
+	if err := trusted.Opened(path, info); err != nil { // anyone who can write it can lift a revocation
+		return State{}, err
+	}
+	raw, err := textfile.Read(path)
+	if err != nil {
+		return State{}, fmt.Errorf("%s: %w", path, errors.Unwrap(err))
+	}
+	var state State
+	if err := json.Unmarshal(raw, &state); err != nil {
+		return State{}, fmt.Errorf("%s: cannot read which clients are revoked: %w: restore the file, or remove it if no client is revoked", path, err)
+	}
+	if state.Version != 1 {
+		return State{}, fmt.Errorf("%s: version %d is not supported: upgrade kuberelay, or remove the file if no client is revoked", path, state.Version)
+	}
+	return state, nil
+}
 
-// Run saves the state whenever it differs from the file, until ctx ends.
-// Changes that come together are one write.
+// stateFile is the file as this process last read or wrote it.
+type stateFile struct {
+	seen     filestate.State
+	recorded time.Time
+	restored bool // it was written over another program's change, which Keep has not reported yet
+}
+
+// Keep makes sure that the file holds the state; call it about once a second, and before the
+// process ends. restored reports that the file had been deleted, replaced or edited. The error
+// is why decisions would not survive a restart.
+func (s *Store) Keep() (restored bool, err error) {
+	if s.path == "" {
+		return false, nil
+	}
+	if err := s.Flush(); err != nil {
+		return false, err
+	}
+	s.writing.Lock()
+	defer s.writing.Unlock()
+	if s.changed() {
+		// The next process may have started while this one lets its last requests finish.
+		if found, err := ReadState(s.path); err == nil && found.Host == s.host && found.Recorded.After(s.file.recorded) {
+			return false, errors.New("another kuberelay has written the file since: give each its own stateFile")
+		}
+		state := s.Snapshot()
+		if err := s.write(&state); err != nil {
+			return false, err
+		}
+	}
+	restored, s.file.restored = s.file.restored, false
+	return restored, trusted.Creatable(s.path)
+}
+
+// changed reports whether another program has changed the file. writing is held.
+func (s *Store) changed() bool {
+	now := filestate.Look([]string{s.path})
+	return !s.file.seen.Same(&now)
+}
+
+// slowWrite is how long a write may take before it counts as stuck.
+const slowWrite = 20 * time.Second
+
+// Run saves the state whenever it has changed, until ctx ends. Changes that come
+// together are one write.
 func (s *Store) Run(ctx context.Context) {
-	retry := time.NewTimer(retryAfter)
-	defer retry.Stop()
 	beat := s.pulse.Beat("keeping")
 	defer beat.End()
-	for failed := false; ; {
+	for {
 		beat.Rest()
 		select {
 		case <-ctx.Done():
 			return
 		case <-s.stale:
-		case <-retry.C:
 		}
 		beat.Within(slowWrite)
-		err := s.Flush()
-		if err != nil && !failed {
-			s.log.Warn("cannot write the state file; retrying", zap.Error(err))
-		}
-		if failed = err != nil; failed {
-			retry.Reset(retryAfter)
-		}
+		_ = s.Flush() // Keep tries again, and reports the error
 	}
 }
 
@@ -134,5 +175,14 @@ func (s *Store) write(state *State) error {
 	case len(raw) >= s.limit:
 		return fmt.Errorf("too many decisions: their file would exceed %d bytes, and could not be read again", s.limit)
 	}
-	return trusted.WriteSecret(s.path, append(raw, '\n'))
+	restored := s.file.restored || s.changed()
+	if err := trusted.WriteSecret(s.path, append(raw, '\n')); err != nil {
+		return cmp.Or(trusted.Creatable(s.path), err) // which says what to do
+	}
+	seen := filestate.Look([]string{s.path})
+	if !seen.Exists(s.path) {
+		return errors.New("the file was deleted as soon as it was written")
+	}
+	s.file = stateFile{seen, state.Recorded, restored}
+	return nil
 }

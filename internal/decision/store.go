@@ -28,6 +28,7 @@ type Store struct {
 	beat  *pulse.Beat // of a write in progress
 
 	writing sync.Mutex // held while the file is written; taken before mu
+	file    stateFile  // guarded by writing
 
 	mu      sync.Mutex
 	state   State // guarded by mu; its slices are never modified

@@ -1,7 +1,6 @@
 package doctor
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/decision"
 	"github.com/kuberelay/kuberelay/internal/trusted"
 )
 
@@ -30,8 +30,8 @@ func (d *doctor) files(cfg *config.Configuration) []Finding {
 		writable(f, "audit", path, "requests are refused while no event can be written (onFailure: block or block-all)")
 	}
 	if path := cfg.StateFile; path != "" {
-		if raw, err := os.ReadFile(path); err == nil && !json.Valid(raw) {
-			f.fail("state", "restore it, or remove it if no client is revoked", "%s is not one of kuberelay's", path)
+		if _, err := decision.ReadState(path); err != nil && !errors.Is(err, fs.ErrPermission) {
+			f.fail("state", "correct it: kuberelay does not start with it", "%v", err)
 		} else {
 			writable(f, "state", path, "operators' decisions would be lost when the process ends")
 		}

@@ -75,7 +75,7 @@ func TestTroubleOnTheHost(t *testing.T) {
 		"a client without a grant":                       {nil, []string{"listeners:", "- {name: bob, match: [{uid: 5}]}\nlisteners:"}, "configuration", "bob", "unless it is intended", Warning},
 		"no directory for the audit log":                 {nil, []string{"DIR/audit.jsonl", "DIR/none/audit.jsonl"}, "audit", "DIR/none: no such file or directory", "LogsDirectory=", Failed},
 		"an audit log that is a directory":               {func(_ *fakeapi.Server, f *folder) { mkdir(f, "audit.jsonl", 0o700) }, nil, "audit", "is a directory", "kuberelay's user", Failed},
-		"a state file of something else":                 {func(_ *fakeapi.Server, f *folder) { write(f.t, f.path("state.json"), "{") }, nil, "state", "is not one of kuberelay's", "restore it", Failed},
+		"a state file of something else":                 {func(_ *fakeapi.Server, f *folder) { write(f.t, f.path("state.json"), "{") }, nil, "state", "cannot read which clients are revoked", "does not start", Failed},
 		"no directory for a socket":                      {nil, []string{"unix://DIR/api.sock", "unix://DIR/none/api.sock"}, "socket", "directory DIR/none is missing", "RuntimeDirectory=", Warning},
 		"a socket where everybody can write":             {func(_ *fakeapi.Server, f *folder) { mkdir(f, "open", 0o777) }, []string{"unix://DIR/api.sock", "unix://DIR/open/api.sock"}, "socket", "any user can replace the socket", "chmod o-w DIR/open", Failed},
 		"one where nobody can remove what is not theirs": {func(_ *fakeapi.Server, f *folder) { mkdir(f, "open", 0o777|os.ModeSticky) }, []string{"unix://DIR/api.sock", "unix://DIR/open/api.sock"}, "socket", "other users cannot replace a socket", "", OK},

@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -26,6 +27,11 @@ func (d *doctor) process(ctx context.Context, cfg *config.Configuration) (runnin
 	ctx, cancel := d.step(ctx)
 	defer cancel()
 	s, err := ask(ctx, cfg.Admin.ControlSocket)
+	if errors.Is(err, admin.ErrNotRunning) {
+		if found, lost := withoutControlSocket(ctx, cfg.Admin); lost {
+			s, err = found, nil
+		}
+	}
 	switch {
 	case errors.Is(err, admin.ErrNotRunning):
 		f.warn("process", "start it: systemctl start kuberelay, or kuberelay serve", "%v", err)
@@ -52,7 +58,22 @@ func (d *doctor) process(ctx context.Context, cfg *config.Configuration) (runnin
 	if s.Audit != nil && s.Audit.Error != "" {
 		f.fail("recording", "free some space, or make the file system writable: it resumes by itself", "audit events cannot be written: %s", s.Audit.Error)
 	}
+	for _, file := range s.Files {
+		f.fail("files", "remove the cause: kuberelay tries again every second; do not restart it before", "the %s %s cannot be used: %s", file.What, file.Path, file.Error)
+	}
 	return true, append(f.list, peers(s)...)
+}
+
+// withoutControlSocket returns the status of a process that has lost its control socket, but
+// still answers at its admin address.
+func withoutControlSocket(ctx context.Context, c admin.Config) (s admin.Status, lost bool) {
+	client, err := admin.NewAddressClient(c.Address)
+	if err != nil {
+		return s, false
+	}
+	defer client.Close()
+	s, err = client.Status(ctx)
+	return s, err == nil && slices.ContainsFunc(s.Files, func(f admin.FileStatus) bool { return f.Path == c.ControlSocket })
 }
 
 // inForce compares the file with the configuration that the process uses.

@@ -101,6 +101,9 @@ func (s *State) Same(next *State) bool {
 	return true
 }
 
+// Exists reports whether a file was there.
+func (s *State) Exists(path string) bool { return s.files[path] != nil }
+
 // Of returns the part of s that is about paths.
 func (s *State) Of(paths []string) State {
 	part := State{at: s.at, files: make(map[string]os.FileInfo, len(paths))}

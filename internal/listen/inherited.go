@@ -99,7 +99,7 @@ func (in Inherited) Listen(ctx context.Context, address string, o Options) ([]ne
 			}
 			return nil, errors.Join(errs...)
 		}
-		opened = append(opened, Bound(l, o))
+		opened = append(opened, Bound(watched(l), o))
 	}
 	return opened, nil
 }

@@ -1,7 +1,10 @@
 package listen
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"io/fs"
 	"net"
 	"strings"
@@ -59,6 +62,20 @@ func Listen(ctx context.Context, address string, o Options) (net.Listener, error
 		return nil, err
 	}
 	return Bound(l, o), nil
+}
+
+// Probe returns an error unless this host has the host of a TCP address. It binds another
+// port for a moment, so that it takes nothing from a process that runs or starts.
+func Probe(ctx context.Context, address string) (net.Addr, error) {
+	host, _, err := net.SplitHostPort(address)
+	if err != nil {
+		return nil, err
+	}
+	l, err := new(net.ListenConfig).Listen(ctx, "tcp", net.JoinHostPort(host, "0"))
+	if err != nil {
+		return nil, fmt.Errorf("cannot listen on %s: %w: use one of this host's addresses (see ip address)", address, cmp.Or(errors.Unwrap(err), err))
+	}
+	return l.Addr(), l.Close()
 }
 
 // Unix returns the address of the Unix socket at path, which may be relative,

@@ -1,6 +1,7 @@
 package listen
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,7 +10,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"sync"
 	"syscall"
 	"time"
 )
@@ -34,30 +34,41 @@ func listenUnix(ctx context.Context, address string, o Options) (net.Listener, e
 	case strings.HasPrefix(path, "@"):
 		return new(net.ListenConfig).Listen(ctx, "unix", path)
 	}
-	mode := o.SocketMode.Perm()
-	if mode == 0 {
-		mode = DefaultSocketMode
+	socket, info, err := bindUnix(ctx, path, o.SocketMode, nil)
+	if err != nil {
+		return nil, err
 	}
+	return &unixListener{path: path, socket: socket, info: info}, nil
+}
+
+func orDefault(mode fs.FileMode) fs.FileMode { return cmp.Or(mode.Perm(), DefaultSocketMode) }
+
+// bindUnix creates a socket at path. former is the file of the one that it replaces, or nil.
+func bindUnix(ctx context.Context, path string, mode fs.FileMode, former fs.FileInfo) (*net.UnixListener, fs.FileInfo, error) {
+	mode = orDefault(mode)
 	unlock, err := lockDir(ctx, filepath.Dir(path))
 	if err != nil {
-		return nil, fmt.Errorf("listen unix %s: %w", path, err)
+		return nil, nil, fmt.Errorf("listen unix %s: %w", path, err)
 	}
 	defer unlock()
 	if err := removeStale(ctx, path); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	config := net.ListenConfig{Control: socketMode(mode)}
 	l, err := config.Listen(ctx, "unix", path)
 	if err != nil {
-		return nil, explainBind(err, path)
+		return nil, nil, explainBind(err, path)
 	}
 	ul := l.(*net.UnixListener)
 	ul.SetUnlinkOnClose(false) // It would unlink whatever is at the path at that time.
 	info, err := chmod(path, mode)
 	if err != nil {
-		return nil, errors.Join(err, ul.Close(), os.Remove(path))
+		return nil, nil, errors.Join(err, ul.Close(), os.Remove(path))
 	}
-	return &unixListener{UnixListener: ul, path: path, info: info}, nil
+	if former != nil {
+		copyGroup(path, info, former)
+	}
+	return ul, info, nil
 }
 
 // explainBind adds the likely cause to an error of bind.
@@ -113,24 +124,4 @@ func inUse(path, why string) error {
 		Op: "listen", Net: "unix", Addr: &net.UnixAddr{Name: path, Net: "unix"},
 		Err: fmt.Errorf("%w (%s)", os.NewSyscallError("bind", syscall.EADDRINUSE), why),
 	}
-}
-
-// unixListener removes its socket file when it is closed, unless the path now
-// holds another file.
-type unixListener struct {
-	*net.UnixListener
-	path   string
-	info   fs.FileInfo
-	unlink sync.Once
-}
-
-func (l *unixListener) Close() error {
-	// While the socket is open its inode cannot be reused, so the order
-	// matters: compare, unlink, close.
-	l.unlink.Do(func() {
-		if now, err := os.Lstat(l.path); err == nil && os.SameFile(now, l.info) {
-			_ = os.Remove(l.path) // At worst the next start removes it.
-		}
-	})
-	return l.UnixListener.Close()
 }

@@ -111,6 +111,10 @@ func TestThePageSaysThatAllIsWellOrNot(t *testing.T) {
 	failed.AdminError = "admin server on 127.0.0.1:9801: gone"
 	r.set(failed)
 	p.await(`document.querySelector('#warnings').textContent === 'The admin server has failed; the control socket still answers: admin server on 127.0.0.1:9801: gone.'`)
+	unsaved := calm()
+	unsaved.Files = []admin.FileStatus{{What: "state file", Path: "/s", Error: "read-only file system"}}
+	r.set(unsaved)
+	p.await(`document.querySelector('#warnings').textContent === 'The state file /s cannot be used: read-only file system.'`)
 	down := calm()
 	down.Clusters[0].Ready, down.Clusters[0].Reason = false, "no API server is usable; 10.0.0.11:6443 is DOWN (connection refused)"
 	r.set(down)

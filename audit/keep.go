@@ -1,0 +1,148 @@
+package audit
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"os"
+	"strconv"
+	"time"
+
+	"github.com/google/uuid"
+)
+
+// gap is what the log lacks, and does not say yet.
+type gap struct {
+	lost    int    // events that could not be written
+	deleted bool   // the file was deleted or replaced, with the events in it
+	carried []byte // events of that file that belong into the next one
+}
+
+// Keep makes sure that events go to the log's path; call it about once a second.
+// If the file was renamed, deleted or replaced, Keep opens the path again. If events
+// are missing, it writes an event that says so, which also finds out that a full disk
+// has room again.
+//
+// restored reports that the file had been deleted or replaced. The error is why the path
+// cannot be opened, or events cannot be written. Events still go to a renamed file in the
+// meantime; after a deletion, Write fails.
+func (l *Log) Keep() (restored bool, err error) {
+	if l == nil {
+		return false, nil
+	}
+	if l.moved() {
+		err = l.Reopen()
+	}
+	restored = l.recordGap()
+	if failure := l.Healthy(); failure != nil {
+		err = failure
+	}
+	if errors.Is(err, errClosed) {
+		return restored, nil // in the meantime
+	}
+	return restored, err
+}
+
+// moved reports whether the path no longer leads to the open file as it was.
+func (l *Log) moved() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.file == nil || l.file.info == nil {
+		return l.file != nil && l.gap.deleted
+	}
+	l.beat.Within(slowWrite)
+	defer l.beat.Rest()
+	now, err := os.Stat(l.path)
+	if err != nil || !os.SameFile(now, l.file.info) {
+		return true
+	}
+	l.file.seen = now.Size()
+	return now.Mode() != l.file.info.Mode()
+}
+
+// Reopen opens the log's path again, after the file was renamed, and closes the
+// old file. No event is lost. If the path cannot be opened, the old file stays
+// in use unless it was deleted, and the error says so.
+func (l *Log) Reopen() error {
+	if l == nil {
+		return nil
+	}
+	l.reopening.Lock()
+	defer l.reopening.Unlock()
+	next, err := l.options.open(l.path)
+
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	old := l.file
+	if old == nil {
+		if err == nil {
+			err = next.w.Close()
+		}
+		return errors.Join(fmt.Errorf("audit log %s: %w", l.path, errClosed), err)
+	}
+	l.beat.Within(slowWrite)
+	defer l.beat.Rest()
+	if last, deleted := old.deleted(); deleted {
+		l.gap.deleted, l.gap.carried = true, append(l.gap.carried, last...)
+	} else if _, none := old.w.(missing); err != nil && !none {
+		return fmt.Errorf("cannot reopen the audit log; still writing to the old file: %w", err)
+	}
+	closing := old.w.Close() // first: a deleted file takes room on the disk until then
+	if err != nil {
+		err = fmt.Errorf("was deleted, and cannot be created again: %w", err)
+		l.file = &file{w: missing{err}}
+		return fmt.Errorf("audit log %s: %w", l.path, err)
+	}
+	l.file = next
+	_ = l.carry() // or else by Keep
+	if closing != nil {
+		return fmt.Errorf("audit log %s: switched to the new file, but the old one may lack its last events: %w", l.path, closing)
+	}
+	return nil
+}
+
+// missing stands for a file that was deleted.
+type missing struct{ why error }
+
+func (m missing) Write([]byte) (int, error) { return 0, m.why }
+func (missing) Close() error                { return nil }
+
+// carry writes the events that were saved from a deleted file. The caller holds l.mu.
+func (l *Log) carry() error {
+	for line := range bytes.Lines(l.gap.carried) {
+		if err := l.file.put(append([]byte{'\n'}, line...)); err != nil {
+			return err
+		}
+		l.gap.carried = l.gap.carried[len(line):]
+	}
+	l.gap.carried = nil
+	return nil
+}
+
+// recordGap writes an event about what the log lacks, if anything. It returns true once that
+// was a deleted file.
+func (l *Log) recordGap() (deleted bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.file == nil || l.gap.lost == 0 && !l.gap.deleted {
+		return false
+	}
+	now := time.Now()
+	e := Event{
+		Stage: StageResponseComplete, AuditID: uuid.NewString(), Verb: "gap", User: User{Username: "kuberelay"}, RequestReceived: now, Timestamp: now,
+		Annotations: []Annotation{{"kuberelay/events-lost", strconv.Itoa(l.gap.lost)}, {"kuberelay/file-deleted", strconv.FormatBool(l.gap.deleted)}},
+	}
+	var text line
+	text.encode(&e)
+	l.beat.Within(slowWrite)
+	defer l.beat.Rest()
+	err := l.carry()
+	if err == nil {
+		err = l.file.put(text.b)
+	}
+	if l.note(err) != nil {
+		return false
+	}
+	deleted, l.gap = l.gap.deleted, gap{}
+	return deleted
+}

@@ -1,0 +1,114 @@
+package config
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"time"
+
+	"github.com/kuberelay/kuberelay/audit"
+	"github.com/kuberelay/kuberelay/internal/decision"
+	"github.com/kuberelay/kuberelay/internal/listen"
+	"github.com/kuberelay/kuberelay/internal/trusted"
+)
+
+// Check is [Load], and also finds what would keep kuberelay serve from starting on this host as
+// this user: a state file that cannot be read, an audit log or a socket that cannot be created,
+// an address that the host does not have. It creates nothing, and accepts addresses that are in
+// use, as they are while kuberelay runs.
+func Check(path string) (*Configuration, error) {
+	return loadWith(path, (*Configuration).checkStart)
+}
+
+// startTimeout bounds the lookup of all addresses.
+const startTimeout = 5 * time.Second
+
+func (c *Configuration) checkStart(p *problems) {
+	ctx, cancel := context.WithTimeout(context.Background(), startTimeout)
+	defer cancel()
+	check := func(field, value string, check func() error) {
+		if value != "" && !p.about(field) {
+			p.add(field, check())
+		}
+	}
+	check("stateFile", c.StateFile, func() error {
+		_, err := decision.ReadState(c.StateFile)
+		return err
+	})
+	if c.Audit.Level != audit.LevelNone {
+		check("audit.file", c.Audit.File, func() error { return appendable(c.Audit.File) })
+	}
+	check("admin.controlSocket", c.Admin.ControlSocket, func() error { return bindable(c.Admin.ControlSocket) })
+	check("admin.address", c.Admin.Address, func() error {
+		_, err := listen.Probe(ctx, c.Admin.Address)
+		return err
+	})
+	for i := range c.Listeners {
+		l := &c.Listeners[i]
+		check(fmt.Sprintf("listeners[%d].address", i), l.Address, func() error { return l.checkStart(ctx) })
+	}
+}
+
+// about reports whether a field has a problem already.
+func (p *problems) about(field string) bool {
+	for _, problem := range *p {
+		if problem.Path == field {
+			return true
+		}
+	}
+	return false
+}
+
+func (l *Listener) checkStart(ctx context.Context) error {
+	path, isSocket := unixSocket(l.Address)
+	switch {
+	case strings.HasPrefix(l.Address, inheritedPrefix), isSocket && strings.HasPrefix(path, "@"):
+		return nil
+	case isSocket:
+		return bindable(path)
+	}
+	bound, err := listen.Probe(ctx, l.Address)
+	if err != nil {
+		return err
+	}
+	return l.CheckBound(bound)
+}
+
+func appendable(path string) error {
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND, 0)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return creatable(path)
+	case err != nil:
+		return fmt.Errorf("%w: user ID %d must be able to write it", err, os.Geteuid())
+	}
+	return f.Close()
+}
+
+func bindable(path string) error {
+	if info, err := os.Lstat(path); err == nil && info.Mode().Type() != fs.ModeSocket {
+		return fmt.Errorf("%s is not a socket: remove it, or choose another path", path)
+	}
+	return creatable(path)
+}
+
+// The packaged units have systemd create their directories just before the first start.
+var (
+	packagedUnit    = "/usr/lib/systemd/system/kuberelay.service"
+	unitDirectories = regexp.MustCompile(`^/(run|var/log)/kuberelay(/[^/]+)?$`)
+)
+
+func creatable(path string) error {
+	err := trusted.Creatable(path)
+	if errors.Is(err, fs.ErrNotExist) && unitDirectories.MatchString(filepath.Dir(path)) {
+		if _, err := os.Stat(packagedUnit); err == nil {
+			return nil
+		}
+	}
+	return err
+}

@@ -1,0 +1,94 @@
+package filestate
+
+import (
+	"errors"
+	"sync/atomic"
+
+	"go.uber.org/zap"
+)
+
+// Kept is a file that the process relies on while it runs.
+type Kept struct {
+	What string // such as "state file"
+	Path string
+	// Keep looks at the file, and makes it anew if that is needed and possible, which it
+	// reports as restored. The error is why the file cannot be used now.
+	Keep func() (restored bool, err error)
+}
+
+// Logged is an error of [Kept.Keep] whose beginning and end the file's owner logs.
+type Logged struct{ Err error }
+
+func (l Logged) Error() string { return l.Err.Error() }
+
+// Report is what is known of a [Kept] file.
+type Report struct {
+	What, Path string
+	Err        error  // why it cannot be used; nil if it can
+	Restored   uint64 // how often it was made anew
+}
+
+// Keeper looks after files, and reports what happens to them.
+type Keeper struct {
+	Log   *zap.Logger
+	Event func(text string) // gets a sentence for operators about each change
+
+	reports atomic.Pointer[[]Report]
+}
+
+// Reports returns the results of the last round, which must not be modified. It never blocks.
+func (k *Keeper) Reports() []Report {
+	if reports := k.reports.Load(); reports != nil {
+		return *reports
+	}
+	return nil
+}
+
+// Round keeps each of the files once, and forgets all others. Only one goroutine may call it.
+func (k *Keeper) Round(files []Kept) {
+	type key struct{ what, path string }
+	before := make(map[key]Report, len(files))
+	for _, r := range k.Reports() {
+		before[key{r.What, r.Path}] = r
+	}
+	index := make(map[key]int, len(files))
+	var reports []Report
+	for _, f := range files {
+		id := key{f.What, f.Path}
+		i, listed := index[id] // several listeners may have one certificate
+		if !listed {
+			i, index[id] = len(reports), len(reports)
+			reports = append(reports, Report{What: f.What, Path: f.Path, Restored: before[id].Restored})
+		}
+		restored, err := f.Keep()
+		if restored {
+			reports[i].Restored++
+		}
+		if err != nil {
+			reports[i].Err = err
+		}
+	}
+	for _, r := range reports {
+		k.announce(before[key{r.What, r.Path}], r)
+	}
+	k.reports.Store(&reports)
+}
+
+func (k *Keeper) announce(before, now Report) {
+	name, log := now.What+" "+now.Path, k.Log.With(zap.String("what", now.What), zap.String("path", now.Path))
+	switch {
+	case now.Err != nil && before.Err == nil:
+		if !errors.As(now.Err, new(Logged)) {
+			log.Error("cannot use a file; trying again every second", zap.Error(now.Err))
+		}
+		k.Event(name + " cannot be used: " + now.Err.Error())
+	case now.Restored > before.Restored:
+		log.Warn("a file was deleted or changed by another program, and has been made anew")
+		k.Event(name + " was deleted or changed, and has been made anew")
+	case now.Err == nil && before.Err != nil:
+		if !errors.As(before.Err, new(Logged)) {
+			log.Info("a file can be used again")
+		}
+		k.Event(name + " can be used again")
+	}
+}

@@ -1,0 +1,115 @@
+package listen
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"net"
+	"os"
+	"sync"
+)
+
+// Keep makes sure that clients still reach a listener of this package, if that is a Unix
+// socket in the file system. A socket that was deleted is made anew with the mode, and with the
+// group that it had; open connections stay. restored reports that. The error is why clients
+// cannot connect: Keep removes neither another file nor another process's socket.
+func Keep(ctx context.Context, l net.Listener, mode fs.FileMode) (restored bool, err error) {
+	switch l := l.(type) {
+	case *boundListener:
+		return Keep(ctx, l.Listener, mode)
+	case *unixListener:
+		return l.keep(ctx, mode)
+	case *inheritedSocket:
+		if !isFile(l.path, l.info) {
+			return false, errors.New("the socket that systemd created was deleted or replaced: restart its socket unit and kuberelay")
+		}
+	}
+	return false, nil
+}
+
+// isFile reports whether path still leads to a file.
+func isFile(path string, info fs.FileInfo) bool {
+	now, err := os.Lstat(path)
+	return err == nil && os.SameFile(now, info)
+}
+
+// unixListener is a Unix socket in the file system. While a socket is open, its inode cannot be
+// reused, so comparing files is reliable.
+type unixListener struct {
+	path string
+
+	mu     sync.Mutex // guards what follows
+	socket *net.UnixListener
+	info   fs.FileInfo // of the socket's file, as last seen
+	closed bool
+}
+
+func (l *unixListener) current() *net.UnixListener {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.socket
+}
+
+func (l *unixListener) Addr() net.Addr { return &net.UnixAddr{Name: l.path, Net: "unix"} }
+
+// Accept goes on with the next socket when one is replaced.
+func (l *unixListener) Accept() (net.Conn, error) {
+	for {
+		socket := l.current()
+		if c, err := socket.Accept(); err == nil || socket == l.current() {
+			return c, err
+		}
+	}
+}
+
+// Close removes the socket's file, unless the path now holds another one.
+func (l *unixListener) Close() error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !l.closed && isFile(l.path, l.info) {
+		_ = os.Remove(l.path) // At worst the next start removes it.
+	}
+	l.closed = true
+	return l.socket.Close()
+}
+
+func (l *unixListener) keep(ctx context.Context, mode fs.FileMode) (restored bool, err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.closed {
+		return false, nil
+	}
+	if now, err := os.Lstat(l.path); err == nil && os.SameFile(now, l.info) {
+		l.info = now
+		if now.Mode()&0o222 != 0 || orDefault(mode)&0o222 == 0 { // any other mode is an operator's choice
+			return false, nil
+		}
+		err := os.Chmod(l.path, orDefault(mode)) // to connect takes the permission to write
+		return err == nil, err
+	}
+	socket, info, err := bindUnix(ctx, l.path, mode, l.info)
+	if err != nil {
+		return false, err
+	}
+	l.socket.Close()
+	l.socket, l.info = socket, info
+	return true, nil
+}
+
+// inheritedSocket is a Unix socket whose file belongs to systemd.
+type inheritedSocket struct {
+	net.Listener
+	path string
+	info fs.FileInfo
+}
+
+// watched has [Keep] notice when the file of an inherited socket is gone. The service may be
+// in a sandbox that hides the file.
+func watched(l net.Listener) net.Listener {
+	if addr, ok := l.Addr().(*net.UnixAddr); ok {
+		if info, err := os.Lstat(addr.Name); err == nil {
+			return &inheritedSocket{l, addr.Name, info}
+		}
+	}
+	return l
+}

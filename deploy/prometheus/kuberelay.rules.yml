@@ -309,6 +309,21 @@ groups:
       summary: "{{ $labels.instance }} cannot write its audit log."
       description: "{{ $value | humanize }} events could not be written in 5 minutes. With onFailure: block, requests that change something are refused until this is fixed."
       runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelayauditfailing
+  - alert: KuberelayFileFailing
+    expr: kuberelay_file_failing == 1
+    for: 1m
+    labels: {severity: critical}
+    annotations:
+      summary: "{{ $labels.instance }} cannot use its {{ $labels.what }} {{ $labels.path }}."
+      description: kuberelay status says why. Do not restart it before this is fixed, since it may not start again, or lose revocations.
+      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelayfilefailing
+  - alert: KuberelayFileRestored
+    expr: increase(kuberelay_file_restored_total[15m]) > 0
+    labels: {severity: warning}
+    annotations:
+      summary: "The {{ $labels.what }} {{ $labels.path }} of {{ $labels.instance }} was deleted or changed by another program."
+      description: kuberelay has made it anew. The earlier events of a deleted audit log are gone.
+      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelayfilerestored
 
 # Only instances with a gossip section have these metrics.
 - name: kuberelay.gossip

@@ -611,6 +611,36 @@ tests:
   - {series: 'kuberelay_audit_errors_total{job="kuberelay", instance="bastion-1:9801"}', values: '1x30'}
   alert_rule_test:
   - {eval_time: 12m, alertname: KuberelayAuditFailing, exp_alerts: []}
+- name: a certificate is being replaced, then the state file cannot be written
+  interval: 1m
+  input_series:
+  - {series: 'kuberelay_file_failing{job="kuberelay", instance="bastion-1:9801", what="certificate", path="/etc/kuberelay/tls.crt"}', values: '0 0 1 0x20'}
+  - {series: 'kuberelay_file_failing{job="kuberelay", instance="bastion-1:9801", what="state file", path="/var/lib/kuberelay/state.json"}', values: '0x5 1x20'}
+  alert_rule_test:
+  - {eval_time: 2m, alertname: KuberelayFileFailing, exp_alerts: []}
+  - eval_time: 8m
+    alertname: KuberelayFileFailing
+    exp_alerts:
+    - exp_labels: {job: "kuberelay", instance: "bastion-1:9801", what: "state file", path: "/var/lib/kuberelay/state.json", severity: "critical"}
+      exp_annotations:
+        summary: "bastion-1:9801 cannot use its state file /var/lib/kuberelay/state.json."
+        description: "kuberelay status says why. Do not restart it before this is fixed, since it may not start again, or lose revocations."
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelayfilefailing"
+- name: the audit log is deleted
+  interval: 1m
+  input_series:
+  - {series: 'kuberelay_file_restored_total{job="kuberelay", instance="bastion-1:9801", what="audit log", path="/var/log/kuberelay/audit.jsonl"}', values: '0x5 1x30'}
+  alert_rule_test:
+  - {eval_time: 5m, alertname: KuberelayFileRestored, exp_alerts: []}
+  - eval_time: 7m
+    alertname: KuberelayFileRestored
+    exp_alerts:
+    - exp_labels: {job: "kuberelay", instance: "bastion-1:9801", what: "audit log", path: "/var/log/kuberelay/audit.jsonl", severity: "warning"}
+      exp_annotations:
+        summary: "The audit log /var/log/kuberelay/audit.jsonl of bastion-1:9801 was deleted or changed by another program."
+        description: "kuberelay has made it anew. The earlier events of a deleted audit log are gone."
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelayfilerestored"
+  - {eval_time: 25m, alertname: KuberelayFileRestored, exp_alerts: []}
 - name: a peer dies
   interval: 1m
   input_series:

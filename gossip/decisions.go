@@ -38,7 +38,7 @@ func (m *Mesh) Intend(i Intent) (Intent, error) {
 	if err != nil {
 		return i, err
 	}
-	m.sendToAll(wire.Encode(&wire.Message{Decisions: []*wire.Decision{d}}))
+	m.sendTo(func(string) bool { return true }, wire.Encode(&wire.Message{Decisions: []*wire.Decision{d}}))
 	return intentOf(d)
 }
 
@@ -64,6 +64,7 @@ func (m *Mesh) decide(i *Intent) (*wire.Decision, error) {
 	switch m.known.replica.Decide(d, now) {
 	case replica.Changed:
 		m.outbox.decision(d)
+		m.expect(d, now)
 	case replica.Full:
 		return nil, fmt.Errorf("gossip: there are %d decisions in effect, and no room for more: withdraw some, for example revocations of clients that can be removed from the configuration", wire.MaxDecisions)
 	case replica.Known, replica.Older:
@@ -74,9 +75,9 @@ func (m *Mesh) decide(i *Intent) (*wire.Decision, error) {
 
 var sending = guard.At("gossip sending")
 
-// sendToAll sends a message to each peer by a connection, so that a decision does
+// sendTo sends a message to live peers by a connection, so that a decision does
 // not wait for the exchange of all facts where packets do not get through.
-func (m *Mesh) sendToAll(raw []byte) {
+func (m *Mesh) sendTo(wanted func(node string) bool, raw []byte) {
 	members := m.members.Load()
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -85,13 +86,16 @@ func (m *Mesh) sendToAll(raw []byte) {
 	}
 	slots := make(chan struct{}, 8)
 	for _, p := range m.known.roster.living() {
+		if !wanted(p.name) {
+			continue
+		}
 		sending.Join(&m.wg, func() {
 			slots <- struct{}{}
 			defer func() { <-slots }()
 			m.metrics.countSent(sentIntent, len(raw))
 			to := &memberlist.Node{Name: p.name, Addr: p.address.Addr().AsSlice(), Port: p.address.Port()}
 			if err := members.SendReliable(to, raw); err != nil && m.ctx.Err() == nil {
-				m.log.Debug("cannot send a decision to the peer by a connection", zap.String("peer", p.name), zap.Error(err))
+				m.log.Debug("cannot send a decision or a receipt to the peer by a connection", zap.String("peer", p.name), zap.Error(err))
 			}
 		})
 	}

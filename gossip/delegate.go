@@ -21,7 +21,7 @@ type delegate struct{ mesh *Mesh }
 // like others.
 func (d *delegate) NodeMeta(int) []byte { return nil }
 
-// NotifyMsg implements [memberlist.Delegate]: it takes one fact or decision.
+// NotifyMsg implements [memberlist.Delegate]: it takes one fact, decision or receipt.
 func (d *delegate) NotifyMsg(raw []byte) {
 	m := d.mesh
 	m.metrics.countReceived(sentUpdate, len(raw))
@@ -36,6 +36,9 @@ func (d *delegate) NotifyMsg(raw []byte) {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	if r := msg.GetReceipt(); r != nil {
+		m.receive(r)
+	}
 	m.inbox.news(msg)
 }
 

@@ -8,14 +8,18 @@
 // logical clock and the node's name; a withdrawal ranks just after what it withdraws.
 // Package replica merges them, and package wire encodes them.
 //
+// A node confirms a peer's drain or revocation with a [Receipt], which goes to that peer alone.
+//
 // A node passes on once what is new to it, since memberlist sends a broadcast only from
 // the node that queued it. Anything that is lost nevertheless comes with the exchange of
 // all facts, which memberlist does with a random peer every half minute and on each join.
 // Package join joins peers again after a partition, because memberlist forgets nodes that
 // were dead for long. Package transport has the sockets.
 //
-// Credentials, tokens, paths, requests, and names of clients and clusters are never sent:
-// upstreams and clients are identified by hashes ([UpstreamID], [ClientID]). Anyone who
-// has the key is trusted; see memberlist's SECURITY.md. Facts are advice: nothing here
-// decides about requests.
+// Credentials, tokens and requests to clusters are never sent. Upstreams, configured clients
+// and grants are identified by hashes ([UpstreamID], [ClientID], [GrantID]). Names do travel
+// where no configuration lists them ([Intent]): those of revoked persons and evidence, of whoever
+// requests a grant and of its approvers, with the reasons that they or operators gave. Anyone
+// who has the key reads them, and is trusted; see memberlist's SECURITY.md. Facts are advice:
+// nothing here decides about requests.
 package gossip

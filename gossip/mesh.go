@@ -57,6 +57,8 @@ type Mesh struct {
 	known  *knowledge // guarded by mu
 	inbox  *inbox     // guarded by mu
 	closed bool       // guarded by mu: nothing more is sent
+
+	receipts map[replica.Target]*receipts // guarded by mu
 }
 
 // New makes a mesh from a valid c. It reads the key files and registers the
@@ -79,7 +81,7 @@ func New(c Config, o Options) (*Mesh, error) {
 	o = o.withDefaults()
 	m := &Mesh{
 		options: o, profile: o.Profile, log: o.Log, metrics: newMetrics(), config: c, name: name, label: c.label(),
-		allowed: transport.NewAllowList(c.prefixes()), keys: keys,
+		allowed: transport.NewAllowList(c.prefixes()), keys: keys, receipts: map[replica.Target]*receipts{},
 	}
 	m.search = join.New(join.Options{
 		Interval: o.Profile.RejoinInterval, Resolver: o.Resolver, Reachable: membership{m}.reachable, Log: o.Log, Meter: m.metrics, Pulse: o.Pulse,

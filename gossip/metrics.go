@@ -39,7 +39,7 @@ var ignoredReasons = []string{
 const (
 	sentUpdate    = "update"     // one fact or decision, by a packet
 	sentFullState = "full_state" // all facts and decisions
-	sentIntent    = "intent"     // one decision, by a connection
+	sentIntent    = "intent"     // one decision or receipt, by a connection
 
 	receivedNew   = "new"
 	receivedKnown = "known" // received again, for example a replayed packet

@@ -75,8 +75,9 @@ type Options struct {
 // (memberlist#222).
 type Search struct {
 	Options
-	seeds atomic.Pointer[[]Seed]
-	kick  chan struct{} // cap 1
+	seeds   atomic.Pointer[[]Seed]
+	missing atomic.Pointer[[]string]
+	kick    chan struct{} // cap 1
 }
 
 // New returns a search for the given seeds, which begins with [Search.Run].
@@ -95,11 +96,19 @@ func (s *Search) Seek(seeds []Seed) {
 	}
 }
 
+// Missing returns the addresses at which a peer should be and has not been found, sorted.
+func (s *Search) Missing() []string {
+	if missing := s.missing.Load(); missing != nil {
+		return slices.Clone(*missing)
+	}
+	return nil
+}
+
 // Run searches until ctx ends.
 func (s *Search) Run(ctx context.Context, mesh Mesh) {
 	r := &rounds{
 		Search: s, mesh: mesh, names: map[string]*name{}, joining: map[netip.AddrPort]bool{}, answered: map[netip.AddrPort]answer{},
-		lookups: make(chan lookup), joins: make(chan joined), slots: make(chan struct{}, maxJoins),
+		sought: map[string]bool{}, lookups: make(chan lookup), joins: make(chan joined), slots: make(chan struct{}, maxJoins),
 	}
 	defer r.work.Wait()
 	ctx, cancel := context.WithCancel(ctx)
@@ -124,6 +133,7 @@ func (s *Search) Run(ctx context.Context, mesh Mesh) {
 		case j := <-r.joins:
 			r.joined(j)
 		}
+		s.missing.Store(new(slices.Sorted(maps.Keys(r.sought))))
 		r.settle(ctx)
 	}
 }
@@ -139,6 +149,7 @@ type rounds struct {
 	// advertise another address than the one at which it was found; so until a
 	// further peer is lost, nobody is missing there.
 	answered map[netip.AddrPort]answer
+	sought   map[string]bool // the addresses at which a peer is missing
 	settled  bool
 
 	lookups chan lookup
@@ -200,6 +211,7 @@ func (r *rounds) round(ctx context.Context) {
 	}
 	r.names = names
 	maps.DeleteFunc(r.answered, func(_ netip.AddrPort, a answer) bool { return !r.found(a, peers) })
+	clear(r.sought)
 	missing := r.join(ctx, known, peers)
 	now := time.Now()
 	for _, seed := range seeds {
@@ -249,7 +261,7 @@ func (r *rounds) join(ctx context.Context, addresses []netip.AddrPort, peers Pee
 		if seen[address] || answered && r.found(before, peers) || !r.Reachable(address) {
 			continue
 		}
-		seen[address], missing = true, true
+		seen[address], r.sought[address.String()], missing = true, true, true
 		if r.joining[address] || len(r.joining) >= maxAddresses {
 			continue
 		}
@@ -280,6 +292,7 @@ func (r *rounds) joined(j joined) {
 	delete(r.answered, j.address)
 	r.Meter.CountJoin(j.err)
 	if j.err == nil {
+		delete(r.sought, j.address.String())
 		r.answered[j.address] = answer{j.lost, time.Now()}
 	}
 }

@@ -246,11 +246,12 @@ func (Decision_Kind) EnumDescriptor() ([]byte, []int) {
 	return file_gossip_wire_facts_proto_rawDescGZIP(), []int{5, 0}
 }
 
-// Message is one fact or decision, or all that a node knows.
+// Message is one fact, decision or receipt, or all that a node knows.
 type Message struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Records       []*Record              `protobuf:"bytes,1,rep,name=records,proto3" json:"records,omitempty"`
 	Decisions     []*Decision            `protobuf:"bytes,2,rep,name=decisions,proto3" json:"decisions,omitempty"`
+	Receipt       *Receipt               `protobuf:"bytes,3,opt,name=receipt,proto3" json:"receipt,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -295,6 +296,13 @@ func (x *Message) GetRecords() []*Record {
 func (x *Message) GetDecisions() []*Decision {
 	if x != nil {
 		return x.Decisions
+	}
+	return nil
+}
+
+func (x *Message) GetReceipt() *Receipt {
+	if x != nil {
+		return x.Receipt
 	}
 	return nil
 }
@@ -699,7 +707,7 @@ type Verdict struct {
 	Reason  string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
 	AtMs    uint64 `protobuf:"varint,4,opt,name=at_ms,json=atMs,proto3" json:"at_ms,omitempty"`
 	// name is the target's, if other nodes cannot know it from their configuration:
-	// that of a person, and that of whoever requests a grant.
+	// that of a person or of evidence, and that of whoever requests a grant.
 	Name string `protobuf:"bytes,5,opt,name=name,proto3" json:"name,omitempty"`
 	// request identifies what was requested, of a GRANT as the next two.
 	Request string `protobuf:"bytes,6,opt,name=request,proto3" json:"request,omitempty"`
@@ -797,14 +805,124 @@ func (x *Verdict) GetApprovedBy() string {
 	return ""
 }
 
+// Receipt says what a decision has done on a node. It goes only to the node on which
+// the decision was made, and is neither kept nor passed on.
+type Receipt struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// node has applied the decision.
+	Node string `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	// kind, target and counter are those of the decision.
+	Kind    Decision_Kind `protobuf:"varint,2,opt,name=kind,proto3,enum=kuberelay.gossip.Decision_Kind" json:"kind,omitempty"`
+	Target  []byte        `protobuf:"bytes,3,opt,name=target,proto3" json:"target,omitempty"`
+	Counter uint64        `protobuf:"varint,4,opt,name=counter,proto3" json:"counter,omitempty"`
+	// unknown is true if the node's configuration does not have the target.
+	Unknown bool `protobuf:"varint,5,opt,name=unknown,proto3" json:"unknown,omitempty"`
+	// ended counts the requests and streams that the decision has ended or moved.
+	Ended uint64 `protobuf:"varint,6,opt,name=ended,proto3" json:"ended,omitempty"`
+	// open counts those that stay at a drained upstream until they end.
+	Open uint64 `protobuf:"varint,7,opt,name=open,proto3" json:"open,omitempty"`
+	// used is true if a revoked client has called lately, or a drained upstream still
+	// gets requests.
+	Used          bool `protobuf:"varint,8,opt,name=used,proto3" json:"used,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Receipt) Reset() {
+	*x = Receipt{}
+	mi := &file_gossip_wire_facts_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Receipt) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Receipt) ProtoMessage() {}
+
+func (x *Receipt) ProtoReflect() protoreflect.Message {
+	mi := &file_gossip_wire_facts_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Receipt.ProtoReflect.Descriptor instead.
+func (*Receipt) Descriptor() ([]byte, []int) {
+	return file_gossip_wire_facts_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *Receipt) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *Receipt) GetKind() Decision_Kind {
+	if x != nil {
+		return x.Kind
+	}
+	return Decision_KIND_UNSPECIFIED
+}
+
+func (x *Receipt) GetTarget() []byte {
+	if x != nil {
+		return x.Target
+	}
+	return nil
+}
+
+func (x *Receipt) GetCounter() uint64 {
+	if x != nil {
+		return x.Counter
+	}
+	return 0
+}
+
+func (x *Receipt) GetUnknown() bool {
+	if x != nil {
+		return x.Unknown
+	}
+	return false
+}
+
+func (x *Receipt) GetEnded() uint64 {
+	if x != nil {
+		return x.Ended
+	}
+	return 0
+}
+
+func (x *Receipt) GetOpen() uint64 {
+	if x != nil {
+		return x.Open
+	}
+	return 0
+}
+
+func (x *Receipt) GetUsed() bool {
+	if x != nil {
+		return x.Used
+	}
+	return false
+}
+
 var File_gossip_wire_facts_proto protoreflect.FileDescriptor
 
 const file_gossip_wire_facts_proto_rawDesc = "" +
 	"\n" +
-	"\x17gossip/wire/facts.proto\x12\x10kuberelay.gossip\"w\n" +
+	"\x17gossip/wire/facts.proto\x12\x10kuberelay.gossip\"\xac\x01\n" +
 	"\aMessage\x122\n" +
 	"\arecords\x18\x01 \x03(\v2\x18.kuberelay.gossip.RecordR\arecords\x128\n" +
-	"\tdecisions\x18\x02 \x03(\v2\x1a.kuberelay.gossip.DecisionR\tdecisions\"`\n" +
+	"\tdecisions\x18\x02 \x03(\v2\x1a.kuberelay.gossip.DecisionR\tdecisions\x123\n" +
+	"\areceipt\x18\x03 \x01(\v2\x19.kuberelay.gossip.ReceiptR\areceipt\"`\n" +
 	"\x06Record\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12,\n" +
@@ -870,7 +988,16 @@ const file_gossip_wire_facts_proto_rawDesc = "" +
 	"\arequest\x18\x06 \x01(\tR\arequest\x12\x1b\n" +
 	"\twanted_ms\x18\a \x01(\x04R\bwantedMs\x12\x1f\n" +
 	"\vapproved_by\x18\b \x01(\tR\n" +
-	"approvedByB,Z*github.com/kuberelay/kuberelay/gossip/wireb\x06proto3"
+	"approvedBy\"\xdc\x01\n" +
+	"\aReceipt\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x123\n" +
+	"\x04kind\x18\x02 \x01(\x0e2\x1f.kuberelay.gossip.Decision.KindR\x04kind\x12\x16\n" +
+	"\x06target\x18\x03 \x01(\fR\x06target\x12\x18\n" +
+	"\acounter\x18\x04 \x01(\x04R\acounter\x12\x18\n" +
+	"\aunknown\x18\x05 \x01(\bR\aunknown\x12\x14\n" +
+	"\x05ended\x18\x06 \x01(\x04R\x05ended\x12\x12\n" +
+	"\x04open\x18\a \x01(\x04R\x04open\x12\x12\n" +
+	"\x04used\x18\b \x01(\bR\x04usedB,Z*github.com/kuberelay/kuberelay/gossip/wireb\x06proto3"
 
 var (
 	file_gossip_wire_facts_proto_rawDescOnce sync.Once
@@ -885,7 +1012,7 @@ func file_gossip_wire_facts_proto_rawDescGZIP() []byte {
 }
 
 var file_gossip_wire_facts_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_gossip_wire_facts_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
+var file_gossip_wire_facts_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
 var file_gossip_wire_facts_proto_goTypes = []any{
 	(Fact_Kind)(0),           // 0: kuberelay.gossip.Fact.Kind
 	(Observation_State)(0),   // 1: kuberelay.gossip.Observation.State
@@ -898,20 +1025,23 @@ var file_gossip_wire_facts_proto_goTypes = []any{
 	(*Particulars)(nil),      // 8: kuberelay.gossip.Particulars
 	(*Decision)(nil),         // 9: kuberelay.gossip.Decision
 	(*Verdict)(nil),          // 10: kuberelay.gossip.Verdict
+	(*Receipt)(nil),          // 11: kuberelay.gossip.Receipt
 }
 var file_gossip_wire_facts_proto_depIdxs = []int32{
-	5, // 0: kuberelay.gossip.Message.records:type_name -> kuberelay.gossip.Record
-	9, // 1: kuberelay.gossip.Message.decisions:type_name -> kuberelay.gossip.Decision
-	6, // 2: kuberelay.gossip.Record.facts:type_name -> kuberelay.gossip.Fact
-	0, // 3: kuberelay.gossip.Fact.kind:type_name -> kuberelay.gossip.Fact.Kind
-	1, // 4: kuberelay.gossip.Observation.state:type_name -> kuberelay.gossip.Observation.State
-	2, // 5: kuberelay.gossip.Observation.breaker:type_name -> kuberelay.gossip.Observation.Breaker
-	3, // 6: kuberelay.gossip.Decision.kind:type_name -> kuberelay.gossip.Decision.Kind
-	7, // [7:7] is the sub-list for method output_type
-	7, // [7:7] is the sub-list for method input_type
-	7, // [7:7] is the sub-list for extension type_name
-	7, // [7:7] is the sub-list for extension extendee
-	0, // [0:7] is the sub-list for field type_name
+	5,  // 0: kuberelay.gossip.Message.records:type_name -> kuberelay.gossip.Record
+	9,  // 1: kuberelay.gossip.Message.decisions:type_name -> kuberelay.gossip.Decision
+	11, // 2: kuberelay.gossip.Message.receipt:type_name -> kuberelay.gossip.Receipt
+	6,  // 3: kuberelay.gossip.Record.facts:type_name -> kuberelay.gossip.Fact
+	0,  // 4: kuberelay.gossip.Fact.kind:type_name -> kuberelay.gossip.Fact.Kind
+	1,  // 5: kuberelay.gossip.Observation.state:type_name -> kuberelay.gossip.Observation.State
+	2,  // 6: kuberelay.gossip.Observation.breaker:type_name -> kuberelay.gossip.Observation.Breaker
+	3,  // 7: kuberelay.gossip.Decision.kind:type_name -> kuberelay.gossip.Decision.Kind
+	3,  // 8: kuberelay.gossip.Receipt.kind:type_name -> kuberelay.gossip.Decision.Kind
+	9,  // [9:9] is the sub-list for method output_type
+	9,  // [9:9] is the sub-list for method input_type
+	9,  // [9:9] is the sub-list for extension type_name
+	9,  // [9:9] is the sub-list for extension extendee
+	0,  // [0:9] is the sub-list for field type_name
 }
 
 func init() { file_gossip_wire_facts_proto_init() }
@@ -925,7 +1055,7 @@ func file_gossip_wire_facts_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_gossip_wire_facts_proto_rawDesc), len(file_gossip_wire_facts_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   7,
+			NumMessages:   8,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1,0 +1,115 @@
+package gossip
+
+import (
+	"context"
+	"encoding/hex"
+	"maps"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/kuberelay/kuberelay/gossip/replica"
+	"github.com/kuberelay/kuberelay/gossip/wire"
+)
+
+// Receipt says what a drain or a revocation, or the end of one, has done on a node.
+type Receipt struct {
+	// Node has applied the decision. [Mesh.Confirm] ignores the field.
+	Node string
+	// Unknown is true if the node's configuration does not have the target.
+	Unknown bool
+	// Ended counts the requests and streams that the decision has ended or moved.
+	Ended int
+	// Open counts those that stay at a drained upstream until they end.
+	Open int
+	// Used is true if a revoked client has called lately, or a drained upstream still gets
+	// requests.
+	Used bool
+}
+
+// receiptsKept is for how long after a decision its receipts are collected.
+const receiptsKept = time.Minute
+
+// receipts are those of the latest decision that this node has made about one target. Mesh.mu
+// guards them.
+type receipts struct {
+	counter uint64
+	since   time.Time
+	byNode  map[string]Receipt
+	changed chan struct{} // closed and replaced when one arrives
+}
+
+// expect begins to collect the receipts of a decision of this node. m.mu is held.
+func (m *Mesh) expect(d *wire.Decision, now time.Time) {
+	maps.DeleteFunc(m.receipts, func(_ replica.Target, r *receipts) bool { return now.Sub(r.since) > receiptsKept })
+	if d.GetKind() != wire.Decision_GRANT {
+		m.receipts[replica.TargetOf(d)] = &receipts{d.GetCounter(), now, map[string]Receipt{}, make(chan struct{})}
+	}
+}
+
+// receive takes a peer's receipt, if it is expected. m.mu is held.
+func (m *Mesh) receive(r *wire.Receipt) {
+	all := m.receipts[replica.TargetOf(&wire.Decision{Kind: r.GetKind(), Target: r.GetTarget()})]
+	if all == nil || all.counter != r.GetCounter() || m.known.roster.peers[r.GetNode()] == nil {
+		return
+	}
+	all.byNode[r.GetNode()] = Receipt{
+		Node: r.GetNode(), Unknown: r.GetUnknown(), Used: r.GetUsed(),
+		Ended: int(min(r.GetEnded(), math.MaxInt32)), Open: int(min(r.GetOpen(), math.MaxInt32)),
+	}
+	close(all.changed)
+	all.changed = make(chan struct{})
+}
+
+// Confirm reports to the node on which a decision was made what it has done here. It does not
+// wait, and a receipt that cannot be delivered is not sent again.
+func (m *Mesh) Confirm(i Intent, r Receipt) {
+	target, _ := hex.DecodeString(i.Target) // the peer refuses one that is not an ID
+	m.sendTo(func(node string) bool { return node == i.By }, wire.Encode(&wire.Message{Receipt: &wire.Receipt{
+		Node: m.name, Kind: numberFor[IntentKind, wire.Decision_Kind](kinds, i.Kind), Target: target, Counter: i.Counter,
+		Unknown: r.Unknown, Ended: uint64(max(0, r.Ended)), Open: uint64(max(0, r.Open)), Used: r.Used,
+	}}))
+}
+
+// Receipts waits until all live peers have confirmed the decision about a target that this
+// node has just made, or until ctx ends. It returns their receipts, and who has sent none: live
+// and failed peers by name, and configured ones that cannot be joined by address. Both are
+// sorted. A peer of a version without receipts is among the silent ones.
+func (m *Mesh) Receipts(ctx context.Context, kind IntentKind, target string) (got []Receipt, silent []string) {
+	about := replica.TargetOf(encodeIntent(Intent{Kind: kind, Target: target}))
+	for {
+		got, silent, more := m.collected(about)
+		if more == nil || ctx.Err() != nil {
+			return got, silent
+		}
+		select {
+		case <-more:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// collected is what [Mesh.Receipts] would return now. more is closed when the next receipt
+// arrives; nil: none is expected.
+func (m *Mesh) collected(about replica.Target) (got []Receipt, silent []string, more <-chan struct{}) {
+	missing := m.search.Missing()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	all := m.receipts[about]
+	if all == nil { // it has not been sent
+		all = &receipts{}
+	}
+	for _, p := range m.known.peers(time.Now()) {
+		missing = slices.DeleteFunc(missing, func(address string) bool { return address == p.Address })
+		r, confirmed := all.byNode[p.Name]
+		switch {
+		case confirmed:
+			got = append(got, r)
+		case p.State == PeerAlive:
+			silent, more = append(silent, p.Name), all.changed
+		case p.State == PeerFailed:
+			silent = append(silent, p.Name)
+		}
+	}
+	return got, append(silent, missing...), more
+}

@@ -17,10 +17,10 @@ var imports = map[string][]string{
 		"internal/secret", "internal/stacks", "internal/textfile", "internal/tracing", "internal/trusted",
 	},
 	"daemon": {
-		"config", "proxy", "proxy/filter", "proxy/flight", "proxy/static", "audit", "gossip", "admin",
+		"config", "proxy", "proxy/filter", "proxy/flight", "proxy/static", "audit", "gossip", "gossip/wire", "admin",
 		"auth", "auth/header", "auth/source", "auth/identify", "auth/limit", "auth/policy",
 		"internal/decision", "internal/faults", "internal/few", "internal/filestate", "internal/frontend", "internal/guard", "internal/latest", "internal/listen",
-		"internal/peer", "internal/peering", "internal/pulse", "internal/throttle", "internal/trusted", "internal/upstreams", "internal/webhook",
+		"internal/peer", "internal/peering", "internal/pulse", "internal/secret", "internal/throttle", "internal/trusted", "internal/upstreams", "internal/webhook",
 	},
 	"config": {
 		"proxy/filter", "proxy/hedge", "proxy/stream", "balancer", "health", "audit", "gossip", "admin",
@@ -30,7 +30,7 @@ var imports = map[string][]string{
 	"proxy": {
 		"proxy/filter", "proxy/flight", "proxy/frame", "proxy/hedge", "proxy/replay", "proxy/share", "proxy/stream", "proxy/target", "proxy/upstream",
 		"balancer", "audit", "auth", "auth/header", "auth/source", "auth/identify", "auth/limit", "auth/policy",
-		"internal/cancelable", "internal/guard", "internal/h1", "internal/throttle",
+		"internal/cancelable", "internal/guard", "internal/h1", "internal/secret", "internal/throttle",
 	},
 
 	"proxy/filter":   {},
@@ -49,7 +49,7 @@ var imports = map[string][]string{
 	"auth":          {"auth/header", "auth/source", "internal/filestate", "internal/guard", "internal/secret", "internal/trusted"},
 	"auth/header":   {"internal/secret"},
 	"auth/source":   {"auth/header", "internal/guard", "internal/program", "internal/secret", "internal/textfile", "internal/trusted"},
-	"auth/identify": {"auth/header", "internal/crl", "internal/guard", "internal/oidcclient", "internal/program", "internal/textfile", "internal/trusted"},
+	"auth/identify": {"auth/header", "internal/crl", "internal/guard", "internal/oidcclient", "internal/program", "internal/secret", "internal/textfile", "internal/trusted"},
 	"auth/limit":    {},
 	"auth/policy":   {"internal/apigroups", "internal/few"},
 	"audit":         {"internal/pulse", "internal/trusted"},
@@ -60,7 +60,7 @@ var imports = map[string][]string{
 	"gossip/replica":   {"gossip/wire"},
 	"gossip/transport": {"gossip/wire", "internal/guard"},
 	"gossip/wire":      {},
-	"admin":            {"internal/crowd", "internal/guard", "internal/joined"},
+	"admin":            {"internal/crowd", "internal/guard", "internal/joined", "internal/secret"},
 
 	"internal/apigroups":     {},
 	"internal/archtest":      {},

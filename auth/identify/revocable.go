@@ -1,0 +1,137 @@
+package identify
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/kuberelay/kuberelay/internal/secret"
+)
+
+// NameOfToken returns the name under which a token is revoked, and any other text as it is. A
+// configured token has a name of its own. A token of kuberelay credential is its user ID and an
+// ID token its subject, since the thief of one may be able to get the next. After "Bearer ",
+// a text is a token whatever it looks like. No signature is verified: the name gives no rights.
+func (d *Directory) NameOfToken(text string) string {
+	if _, client := d.names[text]; client {
+		return text
+	}
+	token, certain := strings.CutPrefix(strings.TrimSpace(strings.TrimPrefix(text, "\ufeff")), "Bearer ")
+	token = strings.TrimPrefix(token, "token:")
+	entry := tokenEntry{sum: sha256.Sum256([]byte(token))}
+	if d.tokens[entry.sum] == nil {
+		if name := d.nameOfIssued(token); name != "" {
+			return name
+		}
+		if !certain && secret.Scrub(token) != secret.Redacted {
+			return text
+		}
+	}
+	_, name := entry.describe()
+	return name
+}
+
+// nameOfIssued returns the name of whom a token of kuberelay credential or of a configured
+// issuer was made for; "" for any other.
+func (d *Directory) nameOfIssued(token string) string {
+	parts := strings.Split(token, ".")
+	if len(parts) != 3 {
+		return ""
+	}
+	payload, err := strict64.DecodeString(parts[1])
+	if err != nil {
+		return ""
+	}
+	if strings.HasPrefix(token, mintedPrefix) && len(payload) > mintedHeader {
+		_, name := (&uidEntry{uid: binary.BigEndian.Uint32(payload[16:])}).describe()
+		return name
+	}
+	var claims map[string]json.RawMessage
+	if json.Unmarshal(payload, &claims) != nil || d.issuers[stringClaim(claims["iss"])] == nil {
+		return ""
+	}
+	return NameOfSubject(stringClaim(claims["iss"]), stringClaim(claims["sub"]))
+}
+
+// NameOfSubject returns the name of the evidence that an issuer's ID tokens for a subject are.
+func NameOfSubject(issuerURL, subject string) string {
+	_, name := (&idToken{issuer: &issuer{url: issuerURL}, subject: subject}).describe()
+	return name
+}
+
+// Scrub returns a text without the configured tokens, and without any other secret of a known
+// form.
+func (d *Directory) Scrub(text string) string {
+	between := func(c rune) bool { return strings.ContainsRune(" \t\r\n\"'`,;:()<>", c) }
+	inPath := func(c rune) bool { return between(c) || strings.ContainsRune("/=.", c) }
+	for _, word := range slices.Concat([]string{text}, strings.FieldsFunc(text, between), strings.FieldsFunc(text, inPath)) {
+		if _, client := d.names[word]; !client && d.tokens[sha256.Sum256([]byte(word))] != nil {
+			text = strings.ReplaceAll(text, word, secret.Redacted)
+		}
+	}
+	return secret.Scrub(text)
+}
+
+// CheckPresentable returns why no client can be identified by evidence with the name, which
+// [CheckEvidence] accepts; nil if one may be.
+func (d *Directory) CheckPresentable(name string) error {
+	switch kind, _, _ := strings.Cut(name, ":"); kind {
+	case "token":
+		if !slices.ContainsFunc(slices.Collect(maps.Keys(d.tokens)), func(sum digest) bool { return "token:"+sum.fingerprint() == name }) {
+			return errors.New("no client has this token, and no configured issuer has made it")
+		}
+	case "uid":
+		if uid, ok := UIDOf(name); !ok || d.uids[uid] == nil && (len(d.unixGroups) == 0 || d.nobodys(uid)) {
+			return errors.New("no client has this user ID")
+		}
+	case "certificate":
+		if len(d.commonNames)+len(d.organizations) == 0 {
+			return errors.New("no client is identified by a certificate")
+		}
+	case "oidc":
+		issuers := slices.Sorted(maps.Keys(d.issuers))
+		if len(issuers) == 0 {
+			return errors.New("no client is identified by an ID token")
+		}
+		if !slices.ContainsFunc(issuers, func(url string) bool { return strings.HasPrefix(name, NameOfSubject(url, "")) }) {
+			return fmt.Errorf("no client has this issuer, only %s", strings.Join(issuers, ", "))
+		}
+	}
+	return nil
+}
+
+// UIDOf returns the user ID that a name such as uid:1001 is of.
+func UIDOf(name string) (uid uint32, ok bool) {
+	number, is := strings.CutPrefix(name, "uid:")
+	parsed, err := strconv.ParseUint(number, 10, 32)
+	return uint32(parsed), is && err == nil
+}
+
+// NamesOfUser returns every client and person that a user's processes can be, as far as that is
+// known without another lookup.
+func (d *Directory) NamesOfUser(uid uint32) []string {
+	return (&Identity{evidence: [maxEvidence]evidence{&uidEntry{uid: uid}}}).Names(d)
+}
+
+// Unprefixed returns a person's name without the client and its prefix: ann of
+// engineering/corp:ann. Any other name is returned as it is.
+func (d *Directory) Unprefixed(name string) string {
+	if client, person, _ := strings.Cut(name, "/"); d.people[client] != nil && person != "" {
+		return strings.TrimPrefix(person, d.people[client].Prefix)
+	}
+	return name
+}
+
+// OperatorOf returns somebody who decides through a listener.
+func (d *Directory) OperatorOf(i *Identity) Operator {
+	return Operator{Name: d.Unprefixed(i.Name()), calls: i.Names(d)}
+}
+
+// Calls returns every client and person that the operator's evidence can identify.
+func (o Operator) Calls() []string { return o.calls }

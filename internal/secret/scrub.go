@@ -1,0 +1,69 @@
+package secret
+
+import (
+	"regexp"
+	"strings"
+)
+
+// known matches the secrets that can be recognised by their form.
+var known = regexp.MustCompile(strings.Join([]string{
+	`kuberelay_[\w-]{20,}`,               // of kuberelay token; see isMetric
+	`kuberelay-m1\.[\w.-]+`,              // of kuberelay credential
+	`eyJ[\w-]{8,}\.[\w-]{8,}[\w.-]*`,     // a JWT: an ID token, or a service account's
+	`(?:^|\s)[A-Za-z0-9+/]{43}=(?:\s|$)`, // of kuberelay gossip-key
+	`-----BEGIN [A-Z ]*PRIVATE KEY-----(?s:.*)`,
+}, "|"))
+
+// isMetric reports whether a text that begins like a token is the name of a metric, or of a
+// file: a token without an upper-case letter is one in five billion.
+func isMetric(text string) bool {
+	return strings.HasPrefix(text, "kuberelay_") && text == strings.ToLower(text)
+}
+
+// Scrub returns a text with [Redacted] in the place of each secret of a known form: kuberelay's
+// own tokens and keys, JWTs, and private keys.
+func Scrub(text string) string {
+	return known.ReplaceAllStringFunc(text, func(found string) string {
+		if isMetric(found) {
+			return found
+		}
+		return strings.Replace(found, strings.TrimSpace(found), Redacted, 1)
+	})
+}
+
+var (
+	word = regexp.MustCompile(`[\w+=.~-]{16,}`)
+	run  = regexp.MustCompile(`[A-Za-z0-9]{16,}|[0-9a-fA-F]{8}(?:-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}`)
+)
+
+// random reports whether a word looks generated: it has a UUID, or a long run of letters and
+// digits.
+func random(word string) bool {
+	for _, r := range run.FindAllString(word, -1) {
+		if strings.ContainsAny(r, "0123456789") && strings.ToLower(r) != strings.ToUpper(r) {
+			return true
+		}
+	}
+	return false
+}
+
+// ScrubTyped is [Scrub] for an error about names that somebody has typed. A name that was
+// refused and looks generated may be a secret of any form, so it is replaced as well, also where
+// the text has only its beginning.
+func ScrubTyped(text string, names ...string) string {
+	text = Scrub(text)
+	for _, name := range names {
+		for _, typed := range word.FindAllString(name, -1) {
+			if !random(typed) {
+				continue
+			}
+			text = word.ReplaceAllStringFunc(text, func(found string) string {
+				if strings.HasPrefix(typed, strings.TrimRight(found, ".")) {
+					return Redacted
+				}
+				return found
+			})
+		}
+	}
+	return text
+}

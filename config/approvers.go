@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/kuberelay/kuberelay/auth/identify"
@@ -15,9 +16,24 @@ const approversTime = 10 * time.Second
 
 // persons returns how many different persons the approvers are, but no more than most: those who
 // may be one person count once.
-func (o *OnRequest) persons(most int) int {
+func (o *OnRequest) persons(in *Configuration, most int) int {
+	own := make(map[string]string, len(o.Approvers)) // without client and prefix
+	for listed := range o.Approvers {
+		own[listed] = listed
+		if name, is := strings.CutPrefix(listed, ClientApprover); is {
+			client, person, one := strings.Cut(name, "/")
+			switch c := in.clientNamed(client); {
+			case c == nil || c.People == nil:
+				own[listed] = name
+			case one:
+				own[listed] = strings.TrimPrefix(person, c.People.Prefix)
+			default:
+				return most // any number
+			}
+		}
+	}
 	same := func(one, other string) bool {
-		return identify.SamePerson(one, other) || identify.ShareName(o.Approvers[one], o.Approvers[other])
+		return identify.SamePerson(own[one], own[other]) || identify.ShareName(o.Approvers[one], o.Approvers[other])
 	}
 	var count func(users []string, most int) int
 	count = func(users []string, most int) (best int) {
@@ -48,6 +64,9 @@ func (c *Configuration) powerless(users *identify.Users, d *identify.Directory) 
 		of := &c.Clients[i]
 		for _, name := range of.approvers() {
 			if why := of.whyPowerless(ctx, name, users, d); why != "" {
+				if c.clientNamed(name) != nil && strings.HasPrefix(why, " until") {
+					why += fmt.Sprintf("; for the client of that name, write %q", ClientApprover+name)
+				}
 				all = append(all, fmt.Sprintf("%s cannot approve requests of client %s%s", name, of.Name, why))
 			}
 		}
@@ -55,11 +74,16 @@ func (c *Configuration) powerless(users *identify.Users, d *identify.Directory) 
 	return all
 }
 
-// approvers returns all who may approve requests of the client, each once.
+// users returns the approvers who are Unix users.
+func (o *OnRequest) users() []string {
+	return slices.DeleteFunc(slices.Collect(maps.Keys(o.Approvers)), func(name string) bool { return strings.HasPrefix(name, ClientApprover) })
+}
+
+// approvers returns the Unix users who may approve requests of the client, each once.
 func (c *Client) approvers() (names []string) {
 	for i := range c.Grants {
 		if o := c.Grants[i].OnRequest; o != nil && o.Approvals > 0 {
-			names = slices.AppendSeq(names, maps.Keys(o.Approvers))
+			names = append(names, o.users()...)
 		}
 	}
 	slices.Sort(names)

@@ -18,17 +18,23 @@ type OnRequest struct {
 	// Required.
 	MaxFor time.Duration `yaml:"maxFor"`
 
-	// Approvals is how many operators have to approve a request: up to 5, never the
+	// Approvals is how many approvers have to approve a request: up to 5, never the
 	// person who made it. With 0, it takes effect at once, for emergencies; it is
 	// recorded and reported like any other. Default 1.
 	Approvals int `yaml:"approvals"`
 
-	// Approvers are the Unix users who may approve requests, each with every name that
-	// this person has among the people of the client, as in CLIENT/NAME; [] if they are
-	// none of them. If the client is one person or program, list only users who cannot
-	// call as it, each with []. Required, unless approvals is 0.
+	// Approvers are those who may approve requests: a Unix user by name, through the
+	// control socket; through a listener, "client:NAME" for a client or all its people,
+	// and "client:NAME/PERSON" for one of them. Each has every name that this person has
+	// among the people of the requesting client, as in CLIENT/NAME; [] if they are none
+	// of them, and for all people of a client. If the requesting client is one person or
+	// program, list only those who cannot call as it, each with []. Required, unless
+	// approvals is 0.
 	Approvers map[string][]string `yaml:"approvers"`
 }
+
+// ClientApprover begins the name of an approver who is a client, or one of its people.
+const ClientApprover = "client:"
 
 const (
 	// longestGrant is how long other hosts remember that a decision was withdrawn: one
@@ -57,19 +63,31 @@ func (o *OnRequest) validate(field string, p *problems) {
 
 // validateApprovers checks that nobody can be the requester and an approver without kuberelay
 // knowing it, as far as the configuration shows that.
-func (o *OnRequest) validateApprovers(field string, of *Client, p *problems) {
+func (o *OnRequest) validateApprovers(field string, of *Client, in *Configuration, p *problems) {
 	if o.Approvals > 0 && len(o.Approvers) == 0 {
-		p.add(field, errors.New("is missing: want the Unix users who may approve requests, each with their names among the people of the client, such as {bob: []}"))
+		p.add(field, errors.New("is missing: want the Unix users who may approve requests, each with their names among the people of the client, such as {bob: []}; or a client, such as {\"client:security\": []}"))
 		return
 	}
-	if o.Approvals <= mostApprovals && len(o.Approvers) < o.Approvals {
-		p.add(field, fmt.Errorf("has %d, but a request needs the approvals of %d", len(o.Approvers), o.Approvals))
-	} else if o.Approvals > 0 && o.Approvals <= mostApprovals {
-		if persons := o.persons(o.Approvals); persons < o.Approvals {
+	if o.Approvals > 0 && o.Approvals <= mostApprovals {
+		switch persons := o.persons(in, o.Approvals); {
+		case persons == o.Approvals:
+		case len(o.Approvers) < o.Approvals:
+			p.add(field, fmt.Errorf("has %d, but a request needs the approvals of %d", len(o.Approvers), o.Approvals))
+		default:
 			p.add(field, fmt.Errorf("a request needs the approvals of %d different people, but by their names these %d users may be only %d", o.Approvals, len(o.Approvers), persons))
 		}
 	}
 	for _, user := range slices.Sorted(maps.Keys(o.Approvers)) {
+		if name, client := strings.CutPrefix(user, ClientApprover); client {
+			if err := in.checkClientApprover(name, o.Approvers[user], of); err != nil {
+				p.add(field, fmt.Errorf("%q %w", shorten(user), err))
+			}
+			continue
+		}
+		if client, _, person := strings.Cut(user, "/"); person && in.clientNamed(client) != nil {
+			p.add(field, fmt.Errorf("%q is not a Unix user, and could never approve: write %q", shorten(user), ClientApprover+shorten(user)))
+			continue
+		}
 		if short := identify.Unqualified(user); short == "" || len(short) > longestApprover || strings.ContainsFunc(user, func(c rune) bool { return c == ',' || !unicode.IsPrint(c) }) {
 			p.add(field, fmt.Errorf("%q: want the name of a Unix user, with at most %d bytes besides its domain", shorten(user), longestApprover))
 			continue
@@ -116,11 +134,11 @@ func (c *Configuration) validateOnRequest(p *problems) {
 			case asked == nil:
 			case !c.shared():
 				p.add(field, errors.New("cannot be requested: no listener has mode: shared, and others do not identify clients"))
-			case asked.Approvals > 0 && c.Admin.ControlSocket == "":
-				p.add(field+".approvals", errors.New("nobody could approve a request: set admin.controlSocket, through which operators do, or approvals: 0"))
+			case asked.Approvals > 0 && c.Admin.ControlSocket == "" && (len(asked.Approvers) == 0 || len(asked.users()) > 0):
+				p.add(field+".approvals", errors.New("nobody could approve a request: set admin.controlSocket, through which Unix users do; or have only clients as approvers, or approvals: 0"))
 			}
 			if asked != nil {
-				asked.validateApprovers(field+".approvers", &c.Clients[i], p)
+				asked.validateApprovers(field+".approvers", &c.Clients[i], c, p)
 			}
 		}
 	}

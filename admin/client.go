@@ -38,6 +38,10 @@ const (
 // in time, and a [*RefusedError] if the process refuses. It is safe for
 // concurrent use.
 type Client struct {
+	// Login is the ID of the user who logged in, if that is known: sudo does not change it.
+	// Whoever is revoked cannot lift a revocation. Set it before the first request.
+	Login *uint32
+
 	where string // the socket or the address, for errors
 	base  string // URL without a path
 	http  *http.Client
@@ -113,25 +117,6 @@ func (c *Client) Undrain(ctx context.Context, cluster, upstream string) (DrainEf
 	return answer.DrainEffect, err
 }
 
-// Revoke refuses a client from now on, for d or, if d is zero, until the
-// revocation is lifted. The reason may be empty.
-func (c *Client) Revoke(ctx context.Context, client string, d time.Duration, reason string) (Revoked, error) {
-	request := revokeRequest{Client: client, Reason: reason}
-	if d != 0 {
-		request.For = d.String()
-	}
-	var answer Revoked
-	err := c.do(ctx, http.MethodPost, "/control/v1/revoke", request, &answer)
-	return answer, err
-}
-
-// Unrevoke lifts a revocation, and reports whether there was one.
-func (c *Client) Unrevoke(ctx context.Context, client string) (lifted bool, err error) {
-	var answer unrevokeAnswer
-	err = c.do(ctx, http.MethodPost, "/control/v1/unrevoke", unrevokeRequest{client}, &answer)
-	return err == nil && !answer.Unchanged, err
-}
-
 // do sends a request and decodes the answer, which may be nil.
 func (c *Client) do(ctx context.Context, method, path string, request, answer any) error {
 	timeout := answerTimeout
@@ -157,6 +142,9 @@ func (c *Client) do(ctx context.Context, method, path string, request, answer an
 	}
 	if body != nil {
 		r.Header.Set("Content-Type", "application/json")
+	}
+	if c.Login != nil {
+		r.Header.Set(loginHeader, fmt.Sprint(*c.Login))
 	}
 	response, err := c.http.Do(r)
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 	"go.uber.org/zap"
 
 	guarded "github.com/kuberelay/kuberelay/internal/guard"
+	"github.com/kuberelay/kuberelay/internal/secret"
 )
 
 // ControlOptions are what a control socket serves and does.
@@ -18,8 +19,21 @@ type ControlOptions struct {
 	Options    // as of the admin server; Source is not used
 	Operations Operations
 
-	// Operated is called after each operation, done or refused. May be nil.
+	// Intended is called before an operation gives rights: an approval, a lift, or a
+	// revocation that shortens another. Its error refuses the operation (503). May be nil.
+	Intended func(Operated) error
+
+	// Operated is called after each operation, done or refused. The answer waits a
+	// second for it at most. May be nil.
 	Operated func(Operated)
+
+	// NameOfToken returns the name under which a token is revoked, and any other text as it
+	// is. May be nil.
+	NameOfToken func(string) string
+
+	// Scrub returns a text that an operator has typed without the secrets in it. Default:
+	// without those of a known form.
+	Scrub func(string) string
 
 	// PeerUID returns the user ID of the process at the other end of an
 	// accepted connection, for the log. May be nil.
@@ -33,6 +47,7 @@ type Control struct {
 	options ControlOptions
 	http    *http.Server
 	now     func() time.Time
+	reports chan struct{} // has an element for each call of Operated that is under way
 }
 
 var lookingUpPeer = guarded.At("control socket peer")
@@ -42,6 +57,12 @@ func NewControl(o ControlOptions) (*Control, error) {
 	if o.Log == nil {
 		o.Log = zap.NewNop()
 	}
+	if o.NameOfToken == nil {
+		o.NameOfToken = func(text string) string { return text }
+	}
+	if o.Scrub == nil {
+		o.Scrub = secret.Scrub
+	}
 	p, err := newPages(o.Options)
 	if err != nil {
 		return nil, err
@@ -49,7 +70,7 @@ func NewControl(o ControlOptions) (*Control, error) {
 	p.more = `/control/v1/    reload, compare, drain, undrain, revoke, unrevoke, approve, deny, log-level
 /debug/pprof/   profiles
 `
-	c := &Control{options: o, now: time.Now}
+	c := &Control{options: o, now: time.Now, reports: make(chan struct{}, maxReports)}
 	mux := http.NewServeMux()
 	mux.Handle("/", p.handler())
 	mux.Handle("/debug/pprof/", readOnly(profiles()))

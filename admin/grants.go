@@ -81,6 +81,9 @@ func (c *Control) approve(ctx context.Context, r approveRequest) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := callOf(ctx).record(); err != nil {
+		return nil, err
+	}
 	return answered(c.options.Operations.Approve(ctx, r.Request, operator))
 }
 

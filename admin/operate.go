@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"slices"
 	"strings"
 	"time"
 
@@ -16,6 +15,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/kuberelay/kuberelay/internal/joined"
+	"github.com/kuberelay/kuberelay/internal/secret"
 )
 
 const (
@@ -41,8 +41,8 @@ func (c *Control) mount(mux *http.ServeMux) {
 	mux.Handle("/control/v1/compare", operation(c, http.MethodPost, ops.Compare != nil, c.compare))
 	mux.Handle("/control/v1/drain", operation(c, http.MethodPost, ops.Drain != nil, c.drain(true)))
 	mux.Handle("/control/v1/undrain", operation(c, http.MethodPost, ops.Drain != nil, c.drain(false)))
-	mux.Handle("/control/v1/revoke", operation(c, http.MethodPost, ops.Revoke != nil, c.revoke))
-	mux.Handle("/control/v1/unrevoke", operation(c, http.MethodPost, ops.Unrevoke != nil, c.unrevoke))
+	mux.Handle("/control/v1/revoke", operation(c, http.MethodPost, ops.Revoke != nil || ops.Order != nil, c.revoke))
+	mux.Handle("/control/v1/unrevoke", operation(c, http.MethodPost, ops.Unrevoke != nil || ops.Order != nil, c.unrevoke))
 	mux.Handle("/control/v1/approve", operation(c, http.MethodPost, ops.Approve != nil, c.approve))
 	mux.Handle("/control/v1/deny", operation(c, http.MethodPost, ops.Deny != nil, c.deny))
 	mux.Handle("/control/v1/log-level", operation(c, http.MethodPut, ops.LogLevel != nil, c.logLevel))
@@ -67,7 +67,7 @@ func operation[Request asked](c *Control, method string, able bool, do func(cont
 			if code == http.StatusRequestEntityTooLarge {
 				reason = metav1.StatusReasonRequestEntityTooLarge
 			}
-			refuse(w, code, reason, "Body", err.Error())
+			refuse(w, code, reason, "Body", secret.Scrub(err.Error()))
 			return
 		}
 		limit := decisionTimeout
@@ -75,24 +75,29 @@ func operation[Request asked](c *Control, method string, able bool, do func(cont
 			limit = reloadTimeout
 		}
 		extend(w, limit+readTimeout)
-		begun := time.Now()
-		answer, err := c.perform(r.Context(), limit, func(ctx context.Context) (any, error) { return do(ctx, request) })
-		fields := request.fields()
-		if told, ok := answer.(told); ok && err == nil {
-			fields = append(fields, told.outcome()...)
-		}
-		code := http.StatusOK
+		c.scrub(&request)
+		o := operatedOf(r, request.fields())
+		answer, err := c.perform(c.withCall(r, o), limit, func(ctx context.Context) (any, error) { return do(ctx, request) })
 		if err != nil {
-			code, _, _ = meaning(err)
-		}
-		c.record(r, begun, fields, code, err)
-		if err != nil {
-			fail(w, err)
+			refused := request // the operation may still be reading its own
+			scrub := scrubRefused(&refused)
+			o.Fields, o.Err = refused.fields(), errors.New(scrub(err.Error()))
+			if o.Err.Error() == err.Error() {
+				o.Err = err
+			}
+			o.Code, _, _ = meaning(err)
+			c.record(r.Context(), o)
+			fail(w, err, scrub)
 			return
 		}
+		if told, ok := answer.(told); ok {
+			o.Fields = append(o.Fields, told.outcome()...)
+		}
+		o.Code = http.StatusOK
+		c.record(r.Context(), o)
 		body, err := json.Marshal(answer)
 		if err != nil { // impossible: structs of strings and numbers
-			fail(w, fmt.Errorf("encode the answer: %w", err))
+			fail(w, fmt.Errorf("encode the answer: %w", err), secret.Scrub)
 			return
 		}
 		w.Header().Set("Content-Type", "application/json")
@@ -127,14 +132,16 @@ func decode(w http.ResponseWriter, r *http.Request, into any) (code int, err err
 	return 0, nil
 }
 
-// fail answers with an operation's error.
-func fail(w http.ResponseWriter, err error) {
+// fail answers with an operation's error, as far as scrub leaves it.
+func fail(w http.ResponseWriter, err error, scrub func(string) string) {
 	var more []string
 	if invalid, ok := errors.AsType[*InvalidError](err); ok {
-		more = messages(invalid.Err)
+		for _, err := range joined.Errors(invalid.Err) {
+			more = append(more, scrub(err.Error()))
+		}
 	}
 	code, reason, cause := meaning(err)
-	refuse(w, code, reason, cause, err.Error(), more...)
+	refuse(w, code, reason, cause, scrub(err.Error()), more...)
 }
 
 // meaning returns how to answer an operation's error.
@@ -142,21 +149,14 @@ func meaning(err error) (code int, reason metav1.StatusReason, cause string) {
 	switch {
 	case errors.As(err, new(*hungError)):
 		return http.StatusGatewayTimeout, metav1.StatusReasonTimeout, "Operation"
+	case errors.As(err, new(*unrecordedError)):
+		return http.StatusServiceUnavailable, metav1.StatusReasonServiceUnavailable, "Audit"
 	case errors.As(err, new(*NotFoundError)):
 		return http.StatusNotFound, metav1.StatusReasonNotFound, "Name"
 	case errors.As(err, new(*InvalidError)):
 		return http.StatusUnprocessableEntity, metav1.StatusReasonInvalid, "Invalid"
 	}
 	return http.StatusInternalServerError, metav1.StatusReasonInternalError, "Operation"
-}
-
-// messages returns the texts of the errors that err joins, at any depth.
-func messages(err error) []string {
-	var all []string
-	for _, err := range joined.Errors(err) {
-		all = append(all, err.Error())
-	}
-	return all
 }
 
 func invalid(format string, args ...any) error { return &InvalidError{fmt.Errorf(format, args...)} }
@@ -188,37 +188,6 @@ func (c *Control) drain(on bool) func(context.Context, drainRequest) (any, error
 		}
 		return drainAnswer{r.Cluster, r.Upstream, on, effect}, nil
 	}
-}
-
-func (c *Control) revoke(_ context.Context, r revokeRequest) (any, error) {
-	var until time.Time
-	if r.For != "" {
-		d, err := time.ParseDuration(r.For)
-		if err != nil || d <= 0 {
-			return nil, invalid("for: %q: want a positive duration, such as 24h", r.For)
-		}
-		until = c.now().Add(d).UTC()
-	}
-	if err := checkReason(r.Reason); err != nil {
-		return nil, err
-	}
-	if r.Client == "" {
-		return nil, invalid("client is required")
-	}
-	called := slices.ContainsFunc(c.options.Status().Clients, func(s ClientStatus) bool { return s.Name == r.Client && s.Requests > 0 })
-	cut, err := c.options.Operations.Revoke(r.Client, until, r.Reason)
-	if err != nil {
-		return nil, err
-	}
-	return Revoked{Client: r.Client, Cut: cut, Until: until, Unseen: !called && strings.Contains(r.Client, "/") && !strings.HasPrefix(r.Client, "oidc:")}, nil
-}
-
-func (c *Control) unrevoke(_ context.Context, r unrevokeRequest) (any, error) {
-	if r.Client == "" {
-		return nil, invalid("client is required")
-	}
-	lifted, err := c.options.Operations.Unrevoke(r.Client)
-	return unrevokeAnswer{r.Client, !lifted}, err
 }
 
 func (c *Control) logLevel(ctx context.Context, r levelRequest) (any, error) {

@@ -1,6 +1,8 @@
 package admin
 
 import (
+	"context"
+	"fmt"
 	"net/http"
 	"strings"
 	"time"
@@ -8,6 +10,8 @@ import (
 	"github.com/google/uuid"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
+
+	guarded "github.com/kuberelay/kuberelay/internal/guard"
 )
 
 // Operated is an operation that an operator requested through the control
@@ -26,16 +30,75 @@ type Operated struct {
 	Begun     time.Time
 }
 
-// record logs an operation and reports it to Operated.
-func (c *Control) record(r *http.Request, begun time.Time, fields []zap.Field, code int, err error) {
+func operatedOf(r *http.Request, fields []zap.Field) Operated {
 	o := Operated{
 		ID: uuid.NewString(), Name: strings.TrimPrefix(r.URL.Path, "/control/v1/"), Verb: strings.ToLower(r.Method), Path: r.URL.Path,
-		UserAgent: r.UserAgent(), Fields: fields, Code: code, Err: err, Begun: begun,
+		UserAgent: r.UserAgent(), Fields: fields, Begun: time.Now(),
 	}
 	o.UID, o.UIDKnown = r.Context().Value(uidKey{}).(uint32)
-	always(c.options.Log, "operator's request", append([]zap.Field{zap.String("operation", o.Name), by(r.Context())}, append(fields, zap.Error(err))...))
-	if f := c.options.Operated; f != nil {
-		f(o)
+	return o
+}
+
+// call is what an operation knows of its request besides the body.
+type call struct {
+	users  []uint32
+	record func() error // before rights are given
+}
+
+type callKey struct{}
+
+func callOf(ctx context.Context) call {
+	c, _ := ctx.Value(callKey{}).(call)
+	return c
+}
+
+// withCall returns the context of the operation that a request asks for.
+func (c *Control) withCall(r *http.Request, o Operated) context.Context {
+	return context.WithValue(r.Context(), callKey{}, call{usersOf(r), func() error {
+		if c.options.Intended == nil {
+			return nil
+		}
+		if err := c.options.Intended(o); err != nil {
+			return &unrecordedError{err}
+		}
+		return nil
+	}})
+}
+
+// unrecordedError refuses an operation that would give rights without a record.
+type unrecordedError struct{ err error }
+
+func (e *unrecordedError) Error() string {
+	return fmt.Sprintf("nothing was changed, because rights are given only with an audit event: %v; repair that, and try again", e.err)
+}
+
+const (
+	// reportTime is how long an answer waits for [ControlOptions].Operated.
+	reportTime = time.Second
+	// maxReports is how many calls of it may be under way. Further operations are only logged.
+	maxReports = 64
+)
+
+var reporting = guarded.At("report of an operation")
+
+// record logs an operation and reports it to Operated. An operator who has taken rights away
+// learns that even while the audit log's disk hangs.
+func (c *Control) record(ctx context.Context, o Operated) {
+	always(c.options.Log, "operator's request", append([]zap.Field{zap.String("operation", o.Name), by(ctx)}, append(o.Fields, zap.Error(o.Err))...))
+	if c.options.Operated == nil {
+		return
+	}
+	select {
+	case c.reports <- struct{}{}:
+	default:
+		c.options.Log.Error("an operator's request is not in the audit log: its disk is too slow", zap.String("operation", o.Name))
+		return
+	}
+	done := make(chan struct{})
+	reporting.Go(func() { c.options.Operated(o) }, func() { <-c.reports }, func() { close(done) })
+	select {
+	case <-done:
+	case <-time.After(reportTime):
 	}
 }
 

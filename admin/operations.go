@@ -39,6 +39,10 @@ type Operations struct {
 	// Unrevoke lifts a revocation. It is not an error if there was none.
 	Unrevoke func(client string) (lifted bool, err error)
 
+	// Order takes the place of Revoke and Unrevoke if it is not nil. Unlike them, it
+	// learns who asks, and can say what other hosts have done.
+	Order func(context.Context, RevokeOrder) (Revoked, error)
+
 	// Approve adds an operator's approval to a request for a grant, and Deny
 	// refuses one or ends what was granted. Deny returns what there was; the client
 	// can read its reason, which may be empty.
@@ -57,6 +61,8 @@ type DrainEffect struct {
 	// StillUsed means that the upstream is drained, but gets requests all the same
 	// because no other one is available.
 	StillUsed bool `json:"stillUsed,omitempty"`
+	// Hosts is what it has done on each host; nil without gossip.
+	Hosts *Hosts `json:"hosts,omitempty"`
 }
 
 // NotFoundError means that there is nothing with that name.

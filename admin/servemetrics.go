@@ -41,11 +41,13 @@ type serveMetrics struct {
 	reloadOK *prometheus.GaugeVec
 	reloadAt *prometheus.GaugeVec
 
-	revoked     prometheus.Gauge
-	cutVec      *prometheus.CounterVec
-	auditVec    *prometheus.CounterVec
-	auditErrors prometheus.Counter
-	panicVec    *prometheus.CounterVec
+	revoked        prometheus.Gauge
+	cutVec         *prometheus.CounterVec
+	auditVec       *prometheus.CounterVec
+	auditErrors    prometheus.Counter
+	panicVec       *prometheus.CounterVec
+	noticeVec      *prometheus.CounterVec
+	noticesWaiting prometheus.Gauge
 
 	cut   map[string]prometheus.Counter // by reason, all of them; immutable
 	audit map[string]prometheus.Counter // by stage, all of them; immutable
@@ -64,6 +66,11 @@ func newServeMetrics() serveMetrics {
 			Namespace: "kuberelay", Name: "audit_errors_total", Help: "Audit events that could not be written.",
 		}),
 	}
+	s.noticeVec = counter("webhook_notices_total", "Notices that the webhook has accepted (sent), or that were given up (lost).", "result")
+	bindAll(s.noticeVec, []string{"sent", "lost"})
+	s.noticesWaiting = prometheus.NewGauge(prometheus.GaugeOpts{
+		Namespace: "kuberelay", Name: "webhook_notices_waiting", Help: "Notices that the webhook has not accepted yet.",
+	})
 	s.panicVec = counter("panics_total", "Panics that ended one piece of work, but not the process, by place.", "where")
 	for _, p := range guarded.Places() {
 		s.panicVec.WithLabelValues(p.Name())
@@ -81,7 +88,7 @@ func bindAll(vec *prometheus.CounterVec, values []string) map[string]prometheus.
 }
 
 func (s *serveMetrics) collectors() []prometheus.Collector {
-	return []prometheus.Collector{s.reloadOK, s.reloadAt, s.revoked, s.cutVec, s.auditVec, s.auditErrors, s.panicVec}
+	return []prometheus.Collector{s.reloadOK, s.reloadAt, s.revoked, s.cutVec, s.auditVec, s.auditErrors, s.noticeVec, s.noticesWaiting, s.panicVec}
 }
 
 // Reload sets the result and time of the latest attempt to load the
@@ -112,6 +119,15 @@ func (m *Metrics) Panic(where string) { m.serve.panicVec.WithLabelValues(where).
 
 // AuditError counts an audit event that could not be written.
 func (m *Metrics) AuditError() { m.serve.auditErrors.Inc() }
+
+// NoticeSent counts a notice that the webhook has accepted.
+func (m *Metrics) NoticeSent() { m.serve.noticeVec.WithLabelValues("sent").Inc() }
+
+// NoticeLost counts a notice for the webhook that was given up.
+func (m *Metrics) NoticeLost() { m.serve.noticeVec.WithLabelValues("lost").Inc() }
+
+// NoticesWaiting sets the number of notices that the webhook has not accepted yet.
+func (m *Metrics) NoticesWaiting(n int) { m.serve.noticesWaiting.Set(float64(n)) }
 
 func count(counters map[string]prometheus.Counter, value string) {
 	c, ok := counters[value]

@@ -11,30 +11,34 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/proxy"
 )
 
 func newRequests(s streams) *cobra.Command {
-	var c control
+	var a approver
 	cmd := &cobra.Command{
 		Use:   "requests",
 		Short: "List who requests more rights, and who has them",
 		Long: `Lists the requests for grants that wait for approval, and the grants that are in
-effect, on all hosts that gossip with this one. A request lapses after a day.`,
+effect, on all hosts that gossip with this one. A request lapses after a day.` + approverHelp,
 		Example:               "COMMAND",
 		DisableFlagsInUseLine: true,
 		ValidArgsFunction:     cobra.NoFileCompletions,
 		Args:                  noArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return c.do(cmd, func(ctx context.Context, client *admin.Client) error {
-				status, err := client.Status(ctx)
+			return a.do(cmd, func(ctx context.Context, by decider) error {
+				grants, err := by.requests(ctx)
 				if err != nil {
 					return err
 				}
 				var b strings.Builder
-				writeTable(&b, grantHeading, grantRows(status, time.Now()))
-				if b.Len() == 0 {
+				writeTable(&b, grantHeading, grantRows(admin.Status{Grants: grants}, time.Now()))
+				if _, approver := by.(byListener); approver && b.Len() == 0 {
+					b.WriteString("\nThere is no request or grant of which you are an approver.\n")
+				} else if b.Len() == 0 {
 					b.WriteString("\nNobody requests anything, and nothing is granted on request.\n")
 				}
 				_, err = io.WriteString(s.out, b.String()[1:])
@@ -42,30 +46,35 @@ effect, on all hosts that gossip with this one. A request lapses after a day.`,
 			})
 		},
 	}
-	c.addFlags(cmd.Flags())
+	a.addFlags(cmd, func(*pflag.FlagSet) {})
 	return cmd
 }
 
 func newApprove(s streams) *cobra.Command {
-	var c control
+	var a approver
 	cmd := &cobra.Command{
 		Use:   "approve REQUEST",
 		Short: "Approve a request for more rights",
 		Long: `Approves a request for a grant; kuberelay requests lists them with their IDs. It
-takes effect when as many operators have approved it as the configuration wants,
+takes effect when as many approvers have approved it as the configuration wants,
 on all hosts that gossip with this one.
 
-Only the approvers in the configuration of the grant can approve it, and nobody can
-approve their own request. With sudo, the user who logged in counts.`,
-		Example:               "COMMAND 3fa9c1d2e0",
+Only the approvers in the configuration of the grant can approve it: never their
+own request, and not while they are revoked. With sudo, the user who logged in
+counts.` + approverHelp,
+		Example: `# On a host of kuberelay
+COMMAND 3fa9c1d2e0
+
+# From anywhere, as the user of a kubeconfig's context
+COMMAND 3fa9c1d2e0 --context=prod`,
 		DisableFlagsInUseLine: true,
 		Args:                  exactly("REQUEST"),
 		ValidArgsFunction: func(cmd *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
-			return c.suggest(cmd, func(st admin.Status) []string { return requestsOf(st, args, admin.GrantStatus.Waits) })
+			return a.suggest(cmd, func(st admin.Status) []string { return requestsOf(st, args, admin.GrantStatus.Waits) })
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return c.do(cmd, func(ctx context.Context, client *admin.Client) error {
-				g, err := client.Approve(ctx, args[0], loggedIn("/proc/self/loginuid"))
+			return a.do(cmd, func(ctx context.Context, by decider) error {
+				g, err := by.decide(ctx, proxy.Approval{Request: args[0]})
 				if err != nil {
 					return err
 				}
@@ -79,7 +88,7 @@ approve their own request. With sudo, the user who logged in counts.`,
 			})
 		},
 	}
-	c.addFlags(cmd.Flags())
+	a.addFlags(cmd, func(*pflag.FlagSet) {})
 	return cmd
 }
 
@@ -98,25 +107,25 @@ func loggedIn(path string) *uint32 {
 }
 
 func newDeny(s streams) *cobra.Command {
-	var c control
+	var a approver
 	var reason string
 	cmd := &cobra.Command{
 		Use:   "deny REQUEST [--reason=TEXT]",
 		Short: "Refuse a request for more rights, or end what was granted",
 		Long: `Refuses a request for a grant or, if it is in effect, ends it within a second,
 with everything that was opened with it. kuberelay requests lists both. The
-client's other rights are not affected; kuberelay revoke withdraws those, too.`,
+client's other rights are not affected; kuberelay revoke withdraws those, too.` + approverHelp,
 		Example:               "COMMAND 3fa9c1d2e0 --reason='not during the freeze'",
 		DisableFlagsInUseLine: true,
 		Args:                  exactly("REQUEST"),
 		ValidArgsFunction: func(cmd *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
-			return c.suggest(cmd, func(st admin.Status) []string {
+			return a.suggest(cmd, func(st admin.Status) []string {
 				return requestsOf(st, args, func(admin.GrantStatus) bool { return true })
 			})
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return c.do(cmd, func(ctx context.Context, client *admin.Client) error {
-				g, err := client.Deny(ctx, args[0], reason)
+			return a.do(cmd, func(ctx context.Context, by decider) error {
+				g, err := by.decide(ctx, proxy.Approval{Request: args[0], Deny: true, Reason: reason})
 				if err != nil {
 					return err
 				}
@@ -129,9 +138,8 @@ client's other rights are not affected; kuberelay revoke withdraws those, too.`,
 			})
 		},
 	}
-	cmd.Flags().StringVar(&reason, "reason", "", "Reason, for the requester and the log.")
+	a.addFlags(cmd, func(fs *pflag.FlagSet) { fs.StringVar(&reason, "reason", "", "Reason, for the requester and the log.") })
 	complete(cmd, "reason")
-	c.addFlags(cmd.Flags())
 	return cmd
 }
 

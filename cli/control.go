@@ -93,6 +93,7 @@ func (c *control) do(cmd *cobra.Command, ask func(context.Context, *admin.Client
 		return err
 	}
 	defer client.Close()
+	client.Login = loggedIn("/proc/self/loginuid")
 	err = ask(cmd.Context(), client)
 	if refused, ok := errors.AsType[*admin.RefusedError](err); ok {
 		var problems []error

@@ -20,11 +20,12 @@ other API servers, and watches move there. Other open requests may finish;
 kuberelay status shows how many there are. The server is still probed, and is
 used if no other one is available. The drain lasts until kuberelay undrain.
 
-It applies on all hosts that gossip with this one. Hosts that are unreachable
+It applies on all hosts that gossip with this one, which are listed with what
+they have moved and what is still open. Hosts that do not answer are named, and
 apply it once they are back.`,
 		Example: `# Before 10.0.0.11 is upgraded
 COMMAND prod 10.0.0.11:6443`,
-	}, (*admin.Client).Drain, drained)
+	}, (*admin.Client).Drain, drained, drainedAt)
 }
 
 func newUndrain(s streams) *cobra.Command {
@@ -35,7 +36,7 @@ func newUndrain(s streams) *cobra.Command {
 is used again. This applies on all hosts that gossip with this one.`,
 		Example: `# After 10.0.0.11 was upgraded
 COMMAND prod 10.0.0.11:6443`,
-	}, (*admin.Client).Undrain, undrained)
+	}, (*admin.Client).Undrain, undrained, applied)
 }
 
 // drained describes the effect of a drain.
@@ -44,6 +45,15 @@ func drained(e admin.DrainEffect) string {
 		return "is draining, but is still used: no other API server of the cluster is available"
 	}
 	return "is draining: it gets no new requests while another one is available"
+}
+
+// drainedAt describes the effect of a drain on one host.
+func drainedAt(h admin.HostEffect) string {
+	text := fmt.Sprintf("watches and logs that leave it: %d; other requests and sessions still open: %d", h.Ended, h.Open)
+	if h.Used {
+		text += "; still used, as no other API server is available"
+	}
+	return text
 }
 
 // undrained describes the effect of the end of a drain.
@@ -55,7 +65,7 @@ func undrained(e admin.DrainEffect) string {
 }
 
 // drainCommand adds what drain and undrain have in common.
-func drainCommand(s streams, cmd *cobra.Command, change func(*admin.Client, context.Context, string, string) (admin.DrainEffect, error), describe func(admin.DrainEffect) string) *cobra.Command {
+func drainCommand(s streams, cmd *cobra.Command, change func(*admin.Client, context.Context, string, string) (admin.DrainEffect, error), describe func(admin.DrainEffect) string, describeHost func(admin.HostEffect) string) *cobra.Command {
 	var c control
 	cmd.Args = exactly("CLUSTER", "UPSTREAM")
 	cmd.DisableFlagsInUseLine = true
@@ -73,8 +83,10 @@ func drainCommand(s streams, cmd *cobra.Command, change func(*admin.Client, cont
 			if effect.StillUsed {
 				out, level = s.err, "warning: "
 			}
-			_, err = fmt.Fprintf(out, "%s%s of cluster %s %s.\n", level, server, args[0], describe(effect))
-			return err
+			if _, err := fmt.Fprintf(out, "%s%s of cluster %s %s.\n", level, server, args[0], describe(effect)); err != nil {
+				return err
+			}
+			return writeHosts(s, effect.Hosts, describeHost)
 		})
 	}
 	cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {

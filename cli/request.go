@@ -281,5 +281,13 @@ func (f *front) do(ctx context.Context, method string, request, answer any) erro
 	if json.Unmarshal(read, &status) != nil || status.Details == nil || response.StatusCode == http.StatusNotFound {
 		return fmt.Errorf("%s does not answer like a shared listener of kuberelay (HTTP status %d): choose its context with --context", r.URL.Host, response.StatusCode)
 	}
+	if causes := status.Details.Causes; len(causes) == 1 && causes[0].Message == status.Message { // as only kuberelay's have
+		return refusedByListener(printable(status.Message))
+	}
 	return errors.New(printable(status.Message))
 }
+
+// refusedByListener is the message of a refusal that is known to be kuberelay's.
+type refusedByListener string
+
+func (e refusedByListener) Error() string { return string(e) }

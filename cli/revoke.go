@@ -4,12 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/auth/identify"
+	"github.com/kuberelay/kuberelay/internal/textfile"
 )
 
 func newRevoke(s streams) *cobra.Command {
@@ -18,7 +21,7 @@ func newRevoke(s streams) *cobra.Command {
 	var reason string
 	var lift bool
 	cmd := &cobra.Command{
-		Use:   "revoke CLIENT [--for=DURATION] [--reason=TEXT] [--lift]",
+		Use:   "revoke CLIENT|- [--for=DURATION] [--reason=TEXT] [--lift]",
 		Short: "Refuse a client and end what it has open",
 		Long: `Refuses a client, whatever it presents, and ends its requests, watches, exec
 sessions and port-forwards within a second. Other clients are not affected. The
@@ -30,14 +33,23 @@ or one piece of evidence, as the audit log has it in kuberelay/auth-id: a token,
 a certificate, a uid, or an OpenID Connect subject. For a certificate, the
 serial number alone is enough: certificate:1f00c3.
 
-It applies within a second on all hosts that gossip with this one and have a
-client of that name. Hosts that are unreachable apply it once they are back. The
-same is true of --lift.`,
+A leaked token can be given itself; with -, it is read from standard input and
+stays out of the shell's history. It is never logged. An ID token revokes its
+subject, and a token of kuberelay credential its uid. A name that can match
+nobody is an error.
+
+It applies within a second on all hosts that gossip with this one, which are
+listed with what they have ended. Hosts that do not answer are named, and apply
+it once they are back. The same is true of --lift, which nobody can use who is
+revoked.`,
 		Example: `# Alice's laptop was stolen
 COMMAND alice --reason='laptop stolen, ticket 1234'
 
 # Only the certificate that was on it
 COMMAND certificate:1f00c3@9c41d2e0
+
+# A token that was found in a repository
+COMMAND - < leaked-token
 
 # For a day
 COMMAND alice --for=24h
@@ -56,25 +68,22 @@ COMMAND alice --lift`,
 			case flags.Changed("for") && period <= 0:
 				return &usageError{cmd, fmt.Errorf("--for %v: must be more than zero", period)}
 			}
+			name, err := nameOrToken(args[0], cmd.InOrStdin())
+			if err != nil {
+				return err
+			}
 			return c.do(cmd, func(ctx context.Context, client *admin.Client) error {
 				if lift {
-					lifted, err := client.Unrevoke(ctx, args[0])
-					if err != nil {
-						return err
-					}
-					text := "%s may call again, unless another revocation applies.\n"
-					if !lifted {
-						text = "%s was not revoked; nothing changed.\n"
-					}
-					_, err = fmt.Fprintf(s.out, text, named(args[0]))
-					return err
+					return liftRevocation(ctx, s, client, name)
 				}
-				done, err := client.Revoke(ctx, args[0], period, reason)
+				done, err := client.Revoke(ctx, name, period, reason)
 				if err != nil {
 					return err
 				}
-				_, err = fmt.Fprintln(s.out, sentence(done))
-				return err
+				if _, err := fmt.Fprintln(s.out, whoseToken(name, done.Client)+sentence(done)); err != nil {
+					return err
+				}
+				return writeHosts(s, done.Hosts, func(h admin.HostEffect) string { return revokedOpen(h.Ended) })
 			})
 		},
 	}
@@ -87,24 +96,81 @@ COMMAND alice --lift`,
 	return cmd
 }
 
-// sentence describes the effect of a revocation.
+// maxTokenInput bounds the bytes of a token on standard input; no listener accepts a longer one.
+const maxTokenInput = 32 << 10
+
+// nameOrToken returns the argument or, for -, the token on standard input, marked as one.
+func nameOrToken(arg string, in io.Reader) (string, error) {
+	if arg != "-" {
+		return arg, nil
+	}
+	raw, err := io.ReadAll(io.LimitReader(in, maxTokenInput+1))
+	if err != nil {
+		return "", fmt.Errorf("standard input: %w", err)
+	}
+	words := strings.Fields(string(textfile.Clean(raw)))
+	if len(words) == 2 && strings.EqualFold(words[0], "Bearer") {
+		words = words[1:]
+	}
+	if len(words) != 1 || len(raw) > maxTokenInput {
+		return "", fmt.Errorf("standard input: want one token of at most %d KiB, and nothing else", maxTokenInput>>10)
+	}
+	return "Bearer " + words[0], nil
+}
+
+func liftRevocation(ctx context.Context, s streams, client *admin.Client, name string) error {
+	done, err := client.Lift(ctx, name)
+	if err != nil {
+		return err
+	}
+	text := "%s may call again, unless another revocation applies.\n"
+	if done.Unchanged {
+		text = "%s was not revoked; nothing changed.\n"
+	}
+	if _, err := fmt.Fprintf(s.out, text, named(done.Client)); err != nil {
+		return err
+	}
+	return writeHosts(s, done.Hosts, applied)
+}
+
+// whoseToken explains why more than a token was revoked; it is empty if that is not so.
+func whoseToken(typed, revoked string) string {
+	switch {
+	case identify.CleanName(typed) == revoked:
+	case strings.HasPrefix(revoked, "oidc:"):
+		return "That is an ID token, so its subject is revoked, with every token.\n"
+	case strings.HasPrefix(revoked, "uid:"):
+		return "That token is of kuberelay credential, so its user is revoked.\n"
+	}
+	return ""
+}
+
+// sentence describes the effect of a revocation. With gossip, what was ended follows it.
 func sentence(r admin.Revoked) string {
 	until := "until the revocation is lifted"
 	if !r.Until.IsZero() {
 		until = "until " + r.Until.Local().Format(time.RFC3339)
 	}
-	open := "it had nothing open"
-	switch {
-	case r.Cut == 1:
-		open = "1 open request or stream was ended"
-	case r.Cut > 1:
-		open = fmt.Sprintf("%d open requests and streams were ended", r.Cut)
+	open, where := "; "+revokedOpen(r.Cut), ""
+	if r.Hosts != nil {
+		open, where = "", " on these hosts"
 	}
-	text := fmt.Sprintf("%s is refused %s; %s.", named(r.Client), until, open)
+	text := fmt.Sprintf("%s is refused %s%s.", named(r.Client), until, open)
 	if r.Unseen {
-		text += " Nobody of that name has called lately: kuberelay status lists those who have."
+		text += " Nobody of that name has called lately" + where + ": kuberelay status lists those who have."
 	}
 	return text
+}
+
+// revokedOpen says what a revocation has ended on one host.
+func revokedOpen(n int) string {
+	switch n {
+	case 0:
+		return "it had nothing open"
+	case 1:
+		return "1 open request or stream was ended"
+	}
+	return fmt.Sprintf("%d open requests and streams were ended", n)
 }
 
 // named is what a sentence calls a client or person, or evidence.

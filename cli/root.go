@@ -32,8 +32,8 @@ func Run(args []string, out, errout *os.File) int {
 	}
 	cmd := newCommand(program, s)
 	cmd.SetArgs(args)
-	err := cmd.Execute()
-	return exitCode(err, report(s.err, err))
+	ran, err := cmd.ExecuteC()
+	return exitCode(err, report(scrubbed{ran}, err))
 }
 
 // Command returns the tree of kuberelay's commands, which write to the
@@ -71,9 +71,10 @@ func newRoot(s streams) *cobra.Command {
 		Short: "One endpoint for all API servers of a cluster",
 		Long: `Serves the Kubernetes API on one local address, as kubectl proxy does, from all
 API servers of the cluster: when one of them fails, requests go to the others.`,
-		Version: version(),
-		Args:    knownCommand,
-		RunE:    func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
+		Version:           version(),
+		Args:              knownCommand,
+		PersistentPreRunE: refuseSecrets,
+		RunE:              func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 		CompletionOptions: cobra.CompletionOptions{
 			DisableDefaultCmd: true, // newCompletion is ours
 		},

@@ -1,18 +1,17 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"go.uber.org/zap"
 
 	"github.com/kuberelay/kuberelay/admin"
-	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/gossip"
 	"github.com/kuberelay/kuberelay/internal/decision"
 	"github.com/kuberelay/kuberelay/internal/peering"
@@ -31,6 +30,7 @@ type decisions struct {
 	// after Daemon.reloading.
 	deciding lock
 	grants   grants
+	effects  effects
 }
 
 var errDrained = &flight.EndedError{Reason: flight.CloseDrain, Message: "an operator drains the API server", Moves: true}
@@ -48,18 +48,20 @@ func (d *Daemon) Drain(cluster, upstream string, on bool) error {
 	return err
 }
 
-// Revoke refuses the requests of a client, of one person as CLIENT/PERSON, or with one piece
-// of evidence as [identify.Identity.ID] has it, from now on, on all hosts that gossip, and ends
-// what it has open; it returns how much that was. The zero time means until [Daemon.Unrevoke].
-// Errors are as of [Daemon.Drain].
-func (d *Daemon) Revoke(client string, until time.Time, reason string) (ended int, err error) {
-	return d.decisions.revoke(client, until, reason)
-}
-
-// Unrevoke gives a client its rights back, on all hosts that gossip.
-func (d *Daemon) Unrevoke(client string) error {
-	_, err := d.decisions.unrevoke(client)
-	return err
+// orderDrain is a drain, or its end, that an operator waits for: it also reports what it has done
+// on each host.
+func (s *decisions) orderDrain(cluster, upstream string, on bool) (admin.DrainEffect, error) {
+	key := s.store.KeyOf(cluster, upstream)
+	effect, err := s.drain(cluster, upstream, on)
+	if err != nil || effect.Unchanged && !on {
+		return effect, err
+	}
+	if c := s.daemon.current.Load().cluster(cluster); c != nil {
+		key = cmp.Or(c.Keys()[upstream], key)
+	}
+	here := s.effects.take(decision.Target{Upstream: decision.Upstream{Cluster: cluster, ID: upstream}})
+	effect.Hosts = s.daemon.peers.Hosts(s.daemon.background, gossip.Drain, key, here)
+	return effect, nil
 }
 
 func (s *decisions) drain(cluster, upstream string, on bool) (effect admin.DrainEffect, err error) {
@@ -107,71 +109,6 @@ func hasOther(c *upstreams.Cluster, upstream string) bool {
 	return slices.ContainsFunc(status.Upstreams, func(u admin.UpstreamStatus) bool {
 		return u.ID != upstream && !u.Draining && !slices.Contains([]string{"DEGRADED", "DOWN", "MISCONFIGURED"}, u.State) && u.Breaker != "open"
 	})
-}
-
-func (s *decisions) revoke(client string, until time.Time, reason string) (ended int, err error) {
-	client = identify.CleanName(client)
-	// Not Daemon.reloading: a reload that hangs must not delay a revocation.
-	if err := s.deciding.await(context.Background(), slowDecision); err != nil {
-		return 0, err
-	}
-	defer s.deciding.Unlock()
-	if err := revocable(s.daemon.access.Load(), client); err != nil {
-		return 0, err
-	}
-	s.followPeers()
-	before := s.store.Snapshot()
-	err = s.store.Revoke(client, until, reason)
-	ended = s.apply(before)
-	return ended, errors.Join(err, s.exchange())
-}
-
-// revocable returns an error unless there is such a client, or it can have such a person.
-// Who calls is known only when they do.
-func revocable(a *proxy.Access, name string) error {
-	if identify.IsEvidence(name) {
-		if err := identify.CheckEvidence(name); err != nil {
-			return &admin.InvalidError{Err: err}
-		}
-		return nil
-	}
-	client, person, one := strings.Cut(name, "/")
-	if a.Clients[client] == nil {
-		return &admin.NotFoundError{Kind: "client", Name: client, Have: slices.Sorted(maps.Keys(a.Clients))}
-	}
-	if one {
-		if err := a.Directory.CheckPerson(client, person); err != nil {
-			return &admin.InvalidError{Err: err}
-		}
-	}
-	return nil
-}
-
-func (s *decisions) unrevoke(client string) (lifted bool, err error) {
-	client = identify.CleanName(client)
-	if err := s.deciding.await(context.Background(), slowDecision); err != nil {
-		return false, err
-	}
-	defer s.deciding.Unlock()
-	s.followPeers()
-	before := s.store.Snapshot()
-	// What is revoked can be lifted even if it is not configured here, or not any more.
-	if lifted = s.store.IsRevoked(client); !lifted {
-		if err := revocable(s.daemon.access.Load(), client); err != nil {
-			return false, err
-		}
-	}
-	if err := s.store.Unrevoke(client); err != nil {
-		return false, err
-	}
-	s.apply(before)
-	if err := s.exchange(); lifted || err != nil {
-		return lifted, err
-	}
-	if whole, _, person := strings.Cut(client, "/"); person && !identify.IsEvidence(client) && s.store.IsRevoked(whole) {
-		return false, &admin.InvalidError{Err: fmt.Errorf("%s is refused because %s is revoked: kuberelay revoke %s --lift", client, whole, whole)}
-	}
-	return false, nil
 }
 
 // adopt puts a generation into force, with what has been decided, and which users have
@@ -225,23 +162,32 @@ func (s *decisions) followPeers() {
 }
 
 // apply brings the clusters and the clients in line with what was decided since an earlier
-// state. It returns how many requests it has ended.
-func (s *decisions) apply(before decision.State) (ended int) {
-	revoked := false
+// state, and notes the effects.
+func (s *decisions) apply(before decision.State) {
+	var revoked []decision.Change
 	for _, c := range s.store.Snapshot().Since(before, time.Now()) {
 		s.daemon.events.Add(eventOf(c))
 		s.daemon.peers.LogChange(c)
 		if c.Kind == gossip.Revoke {
-			revoked = true
+			if revoked = append(revoked, c); c.On {
+				s.grants.endRevoked(c.Client)
+			}
 		} else if on := s.daemon.current.Load().cluster(c.Cluster); on != nil {
+			var e decision.Effect
+			if c.On {
+				e.Ended, _ = s.effects.atUpstream(on, c.Upstream)
+			}
+			s.effects.note(c.Target(), e)
 			on.SetDrained(s.store.Drained(c.Cluster))
 		}
 	}
 	s.grants.follow()
-	if next := *s.daemon.access.Load(); revoked || !maps.Equal(s.grants.inEffect(), next.Granted) {
-		ended = s.publish(&next)
+	if next := *s.daemon.access.Load(); len(revoked) > 0 || !maps.Equal(s.grants.inEffect(), next.Granted) {
+		ended := s.publish(&next)
+		for _, c := range revoked {
+			s.effects.note(c.Target(), decision.Effect{Ended: ended})
+		}
 	}
-	return ended
 }
 
 // renewGrants applies what has become of the grants on request with the time.

@@ -171,11 +171,12 @@ func (g *grants) next(name decision.GrantName, terms decision.OnRequest, is *dec
 			return next, badGrant("--for=%s: at most %s", short(wanted), short(terms.MaxFor))
 		}
 	}
+	if err := checkReason(r.Reason); err != nil {
+		return next, err
+	}
 	switch {
 	case strings.TrimSpace(r.Reason) == "":
 		return next, badGrant("a reason is required: whoever approves or reviews the request reads it")
-	case len(r.Reason) > maxGrantReason || strings.ContainsFunc(r.Reason, func(c rune) bool { return !unicode.IsPrint(c) }):
-		return next, badGrant("reason: want at most %d bytes of printable text", maxGrantReason)
 	case is != nil && is.Wanted == 0:
 		return next, refuseGrant(http.StatusConflict, metav1.StatusReasonConflict, "%s is granted until %s: to extend it, end it first (--end)", name.Policy, is.Until.UTC().Format(time.RFC3339))
 	case is == nil && len(g.all()) >= maxGrants:
@@ -184,6 +185,14 @@ func (g *grants) next(name decision.GrantName, terms decision.OnRequest, is *dec
 	now := time.Now()
 	next = decision.Grant{ID: newRequestID(), GrantName: name, Reason: r.Reason, Wanted: wanted.Truncate(time.Second), Until: now.Add(requestLapses)}
 	return next.Approve("", terms.Approvals, now), nil
+}
+
+// checkReason refuses a reason that cannot be logged, or sent to the peers.
+func checkReason(reason string) error {
+	if len(reason) > maxGrantReason || strings.ContainsFunc(reason, func(c rune) bool { return !unicode.IsPrint(c) }) {
+		return badGrant("reason: want at most %d bytes of printable text", maxGrantReason)
+	}
+	return nil
 }
 
 // newRequestID is random, so that an operator approves what they have read and nothing that

@@ -70,7 +70,26 @@ func (g *grants) follow() {
 			g.announce(c)
 		}
 	}
+	if g.begun { // the clients are known
+		g.decisions.store.Remember(next, d.access.Load().Presented)
+	}
 	g.begun = true
+}
+
+// endRevoked ends the grants and requests of all whom a new revocation concerns under another
+// name, such as that of their certificate. The store ends those that it names itself.
+func (g *grants) endRevoked(revoked string) {
+	known := g.decisions.aliases()
+	var over []decision.GrantName
+	for _, one := range g.all() {
+		if revoked != one.Client && known.concerns(revoked, one.Client) {
+			over = append(over, one.GrantName)
+		}
+	}
+	if len(over) > 0 {
+		g.decisions.store.Withdraw(over)
+		g.decisions.daemon.peers.ExchangeSoon()
+	}
 }
 
 // inEffect is what the data path has to know of the grants.

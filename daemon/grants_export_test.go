@@ -14,13 +14,13 @@ import (
 // ApproveAs approves a request as an operator whom the system does not have: tests run as one
 // user.
 func (d *Daemon) ApproveAs(request, operator string) error {
-	_, err := d.decisions.grants.approveAs(context.Background(), request, identify.Operator{Name: operator})
+	_, err := approvals{&d.decisions.grants}.approveAs(context.Background(), request, approver{Operator: identify.Operator{Name: operator}})
 	return err
 }
 
 // ApproveBy approves a request as the process of a user does.
 func (d *Daemon) ApproveBy(request string, by admin.Operator) error {
-	_, err := d.decisions.grants.approve(context.Background(), request, by)
+	_, err := approvals{&d.decisions.grants}.approve(context.Background(), request, by)
 	return err
 }
 
@@ -50,4 +50,11 @@ func (d *Daemon) Unsent() []gossip.Intent { return d.decisions.store.Snapshot().
 // RequestAs requests a client's only grant at a cluster.
 func (d *Daemon) RequestAs(ctx context.Context, client, cluster string) (proxy.GrantState, error) {
 	return d.decisions.grants.RequestGrant(ctx, client, cluster, proxy.GrantRequest{Reason: "x"})
+}
+
+// Order revokes or lifts as the processes of users do.
+func (d *Daemon) Order(o admin.RevokeOrder) error {
+	o.Record = permitted
+	_, err := d.decisions.order(context.Background(), o)
+	return err
 }

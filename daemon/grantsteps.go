@@ -17,8 +17,10 @@ import (
 // requests and grants.
 const maxSteps = maxGrants
 
-// announce has a step reported soon. Neither a decision nor the data path waits for that.
+// announce has a step reported soon. Neither a decision, nor the data path, nor the webhook
+// waits for that.
 func (g *grants) announce(s decision.Step) {
+	g.sendNotice(s)
 	select {
 	case g.steps <- s:
 	default:
@@ -51,13 +53,17 @@ func aboutStep(s decision.Step) []zap.Field {
 	}
 }
 
-// report makes a step known: to operators on each host, and to the webhook by the host where
-// it was decided.
+// report makes a step known to the operators of this host.
 func (g *grants) report(s decision.Step) {
 	d := g.decisions.daemon
 	d.events.Add(admin.Event{Kind: admin.EventGrant, Cluster: s.Cluster, Client: s.Client, Text: g.textOf(s)})
 	recordGrant(d.access.Load().Audit, s)
 	d.log.Info("grant on request", aboutStep(s)...)
+}
+
+// sendNotice has the webhook notified of a step, by the host where it was decided.
+func (g *grants) sendNotice(s decision.Step) {
+	d := g.decisions.daemon
 	if s.By != "" && s.By != d.peers.Name() {
 		return
 	}

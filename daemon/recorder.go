@@ -179,11 +179,21 @@ func recordGrant(log *audit.Log, s decision.Step) {
 
 // recordOperation writes an audit event about what an operator did.
 func recordOperation(log *audit.Log, o admin.Operated) {
-	if log == nil {
-		return
+	_ = log.Write(eventOfOperation(o, audit.StageResponseComplete)) // which counts and logs the error
+}
+
+// recordIntent writes an audit event about an operation that is about to give rights. An error
+// refuses it, as it would a write to a cluster.
+func recordIntent(log *audit.Log, o admin.Operated) error {
+	if !log.Blocks() {
+		return nil
 	}
+	return log.Write(eventOfOperation(o, audit.StageRequestReceived))
+}
+
+func eventOfOperation(o admin.Operated, stage audit.Stage) *audit.Event {
 	e := audit.Event{
-		Stage: audit.StageResponseComplete, AuditID: o.ID, RequestURI: o.Path, Verb: o.Verb,
+		Stage: stage, AuditID: o.ID, RequestURI: o.Path, Verb: o.Verb,
 		User: audit.User{Username: "operator"}, UserAgent: o.UserAgent,
 		Code: int32(o.Code), RequestReceived: o.Begun, Timestamp: time.Now(),
 		Annotations: []audit.Annotation{{Key: "kuberelay/operation", Value: o.Name}},
@@ -201,7 +211,7 @@ func recordOperation(log *audit.Log, o admin.Operated) {
 	for _, key := range slices.Sorted(maps.Keys(fields.Fields)) {
 		e.Annotations = append(e.Annotations, audit.Annotation{Key: "kuberelay/operation-" + key, Value: fmt.Sprint(fields.Fields[key])})
 	}
-	_ = log.Write(&e) // which counts and logs the error
+	return &e
 }
 
 // recordReload writes an audit event about a reload that a signal or the changed file

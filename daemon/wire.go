@@ -86,12 +86,27 @@ func (w wiring) newDecisions(stateFile string) (*decisions, error) {
 		return nil, err
 	}
 	s := &decisions{
-		daemon: d, store: store,
+		daemon: d, store: store, effects: effects{daemon: d},
 		deciding: lock{held: "a decision or a reload", atMost: slowDecision, beat: d.pulse.Of(stuckDecisions).Beat("")},
 	}
-	d.webhook = webhook.New(func() webhook.Config { return d.current.Load().config.Webhook }, d.log.Named("webhook"), http.DefaultTransport.(*http.Transport).Clone())
+	d.webhook = w.newWebhook(store, stateFile != "")
 	s.grants = grants{decisions: s, notify: d.webhook.Send, steps: make(chan decision.Step, maxSteps), born: time.Now(), turns: newTurns()}
 	return s, nil
+}
+
+func (w wiring) newWebhook(store *decision.Store, saves bool) *webhook.Notifier {
+	d := w.d
+	o := webhook.Options{
+		Config:    func() webhook.Config { return d.current.Load().config.Webhook },
+		Log:       d.log.Named("webhook"),
+		Transport: http.DefaultTransport.(*http.Transport).Clone(),
+		Meter:     d.metrics,
+		Lost:      func(text string) { d.events.Add(admin.Event{Kind: admin.EventGrant, Text: text}) },
+	}
+	if saves {
+		o.Keep, o.Kept = store.KeepNotices, store.Snapshot().Notices
+	}
+	return webhook.New(o)
 }
 
 func (w wiring) newPeers(c gossip.Config) (*peering.Mesh, error) {
@@ -103,6 +118,7 @@ func (w wiring) newPeers(c gossip.Config) (*peering.Mesh, error) {
 		Decisions:  d.decisions.store,
 		Event:      d.events.Add,
 		Decided:    d.decisions.exchanged,
+		Effect:     d.decisions.effects.take,
 		Listen:     d.options.Listen,
 		Self: func() gossip.Particulars {
 			return gossip.Particulars{Version: d.options.Version, ConfigHash: d.current.Load().hash, Started: d.started}
@@ -140,10 +156,13 @@ func (w wiring) newControl(path string) (*control, error) {
 	server, err := admin.NewControl(admin.ControlOptions{
 		Options: w.shown(),
 		Operations: admin.Operations{
-			Reload: d.reload, Compare: d.compare, Drain: d.decisions.drain, Revoke: d.Revoke, Unrevoke: d.decisions.unrevoke, LogLevel: d.setLogLevel,
-			Approve: d.decisions.grants.approve, Deny: d.decisions.grants.deny,
+			Reload: d.reload, Compare: d.compare, Drain: d.decisions.orderDrain, Order: d.decisions.order, LogLevel: d.setLogLevel,
+			Approve: approvals{&d.decisions.grants}.approve, Deny: approvals{&d.decisions.grants}.deny,
 		},
-		Operated: func(o admin.Operated) { recordOperation(d.access.Load().Audit, o) },
+		NameOfToken: func(text string) string { return d.access.Load().Directory.NameOfToken(text) },
+		Scrub:       func(text string) string { return d.access.Load().Directory.Scrub(text) },
+		Intended:    func(o admin.Operated) error { return recordIntent(d.access.Load().Audit, o) },
+		Operated:    func(o admin.Operated) { recordOperation(d.access.Load().Audit, o) },
 		PeerUID: func(c net.Conn) (uint32, bool) {
 			p := peer.Of(c)
 			return p.UID, p.Known
@@ -359,7 +378,8 @@ func (w wiring) newSharedGates(c config.Listener, at *frontend.Listener) *proxy.
 		Hosts:   proxy.DefaultHosts(c.Address),
 		Peer:    frontend.PeerOf,
 
-		Granting: &w.d.decisions.grants,
+		Granting:  &w.d.decisions.grants,
+		Approving: approvals{&w.d.decisions.grants},
 	}
 	if c.TLS != nil {
 		s.Stale = at.Stale

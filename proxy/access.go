@@ -56,6 +56,8 @@ type Client struct {
 type Seen struct {
 	requests atomic.Uint64
 	last     atomic.Int64 // Unix nanoseconds
+
+	presented atomic.Pointer[[]string] // see [Access.Presented]
 }
 
 func (s *Seen) note(at time.Time) {

@@ -35,6 +35,8 @@ type SharedOptions struct {
 	Mint func(client string, uid uint32) (token string, expires time.Time)
 	// Granting decides about requests for grants; nil: [GrantsPath] is the cluster's.
 	Granting Granting
+	// Approving takes approvers' decisions; nil: [ApprovalsPath] is the cluster's.
+	Approving Approving
 }
 
 // clustersPrefix begins the paths of clusters that are not at the root.
@@ -77,6 +79,9 @@ func (h *Handler) passShared(w http.ResponseWriter, r *http.Request) (x *exchang
 		return nil, nil
 	case trimCluster(escaped) == GrantsPath && h.o.Shared.Granting != nil:
 		v.grants(escaped)
+		return nil, nil
+	case trimCluster(escaped) == ApprovalsPath && h.o.Shared.Approving != nil:
+		v.approvals()
 		return nil, nil
 	}
 	client, ok := v.identify(v.accepted())
@@ -199,6 +204,9 @@ func (v *visit) identify(accepted identify.Accepted) (*Client, bool) {
 		return nil, false
 	}
 	client.Seen.note(v.start)
+	if client.OnRequest != nil {
+		client.Seen.present(&identity, v.access.Directory)
+	}
 	if stream, ok := v.w.(interface{ Identified() }); ok {
 		stream.Identified() // its HTTP/2 connection may have many requests from now on
 	}

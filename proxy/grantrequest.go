@@ -73,40 +73,27 @@ func (e *GrantError) Error() string { return e.Message }
 // grants serves [GrantsPath], to which an escaped path leads.
 func (v *visit) grants(escaped string) {
 	granting := v.h.o.Shared.Granting
-	post := v.r.Method == http.MethodPost
-	if !post && v.r.Method != http.MethodGet {
-		v.w.Header().Set("Allow", "GET, POST")
-		v.deny(deniedMethod, answer{
-			code: http.StatusMethodNotAllowed, reason: metav1.StatusReasonMethodNotAllowed, cause: "Method",
-			message: "use GET to list the grants that can be requested, and POST to request one",
-		})
-		return
-	}
-	client, ok := v.identify(v.accepted())
+	client, ok := v.admit("use GET to list the grants that can be requested, and POST to request one")
 	if !ok {
-		return
-	}
-	if err := client.Limiter.Admit(limit.Short); err != nil {
-		v.deny(deniedLimit, answerLimit(err))
 		return
 	}
 	defer client.Limiter.Done(limit.Short)
 	v.cluster, _ = clusterOf(v.h.o.Shared.Cluster, escaped)
-	if !post {
+	if v.r.Method == http.MethodGet {
 		if v.audit(answer{code: http.StatusOK}) {
 			v.reply(GrantList{append([]GrantState{}, granting.Grants(client.Name, v.cluster)...)})
 		}
 		return
 	}
 	var asked GrantRequest
-	if refused := v.read(&asked); refused != nil {
+	if refused := v.read(&asked, &asked.Policy, &asked.For, &asked.Reason); refused != nil {
 		v.deny(deniedBadPath, *refused)
 		return
 	}
 	v.about = []audit.Annotation{
 		{Key: annotationGrant, Value: asked.Policy}, {Key: annotationGrantFor, Value: asked.For}, {Key: annotationGrantReason, Value: asked.Reason},
 	}
-	if !v.recorded() {
+	if !asked.End && !v.recorded() { // giving rights back waits for no event
 		answerAudit().write(v.w, v.auditID)
 		return
 	}
@@ -115,25 +102,53 @@ func (v *visit) grants(escaped string) {
 		v.deny(deniedForbidden, answerGrant(err))
 		return
 	}
-	v.about = append(v.about, audit.Annotation{Key: annotationGrantRequest, Value: state.Request})
+	v.decided(state, audit.Annotation{Key: annotationGrantRequest, Value: state.Request})
+}
+
+// admit identifies the client of a GET or a POST, and has the request count as in flight until
+// the caller ends that. usage is the answer to any other method.
+func (v *visit) admit(usage string) (*Client, bool) {
+	if v.r.Method != http.MethodPost && v.r.Method != http.MethodGet {
+		v.w.Header().Set("Allow", "GET, POST")
+		v.deny(deniedMethod, answer{code: http.StatusMethodNotAllowed, reason: metav1.StatusReasonMethodNotAllowed, cause: "Method", message: usage})
+		return nil, false
+	}
+	client, ok := v.identify(v.accepted())
+	if !ok {
+		return nil, false
+	}
+	if err := client.Limiter.Admit(limit.Short); err != nil {
+		v.deny(deniedLimit, answerLimit(err))
+		return nil, false
+	}
+	return client, true
+}
+
+// decided records and answers a request that has had its effect.
+func (v *visit) decided(state any, about ...audit.Annotation) {
+	v.about = append(v.about, about...)
 	e := v.event(answer{code: http.StatusOK})
-	_ = v.h.o.Shared.Access.Load().Audit.Write(&e) // counted and logged there; the request is on record
+	_ = v.h.o.Shared.Access.Load().Audit.Write(&e) // counted and logged there; what gives rights is on record
 	v.reply(state)
 }
 
 // grantRequestTime is how long a client may take to send the body of a request for a grant.
 const grantRequestTime = 5 * time.Second
 
-// read decodes a request for a grant.
-func (v *visit) read(into *GrantRequest) *answer {
+// read decodes a request for a grant or an approval, and takes the secrets out of those of its
+// texts that somebody has typed.
+func (v *visit) read(into any, typed ...*string) *answer {
 	_ = http.NewResponseController(v.w).SetReadDeadline(time.Now().Add(grantRequestTime)) // it ends with the body
 	d := json.NewDecoder(http.MaxBytesReader(v.w, v.r.Body, maxGrantRequest))
 	d.DisallowUnknownFields()
 	err := d.Decode(into)
 	if err == nil {
+		for _, text := range typed {
+			*text = v.access.Directory.Scrub(*text)
+		}
 		return nil
 	}
-	a := answerBadRequest("the request is invalid: " + err.Error())
+	a := answerBadRequest("the request is invalid: " + v.access.Directory.Scrub(err.Error()))
 	if _, tooLarge := errors.AsType[*http.MaxBytesError](err); tooLarge {
 		a.code, a.reason = http.StatusRequestEntityTooLarge, metav1.StatusReasonRequestEntityTooLarge
 		a.message = fmt.Sprintf("the request is larger than %d bytes: shorten the reason", maxGrantRequest)

@@ -302,6 +302,13 @@ groups:
       summary: The configuration file of {{ $labels.instance }} was refused.
       description: The previous configuration is still in effect, so the change has not granted or withdrawn anything. A restart would fail.
       runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelayconfigreloadfailed
+  - alert: KuberelayWebhookNoticesLost
+    expr: increase(kuberelay_webhook_notices_total{result="lost"}[1h]) > 0
+    labels: {severity: warning}
+    annotations:
+      summary: "{{ $labels.instance }} has given up notices for its webhook."
+      description: Approvers may not have heard of a request for a grant, and nobody of an emergency grant.
+      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelaywebhooknoticeslost
   - alert: KuberelayAuditFailing
     expr: increase(kuberelay_audit_errors_total[5m]) > 0
     labels: {severity: critical}

@@ -591,6 +591,22 @@ tests:
   alert_rule_test:
   - {eval_time: 6m, alertname: KuberelayConfigReloadFailed, exp_alerts: []}
   - {eval_time: 12m, alertname: KuberelayConfigReloadFailed, exp_alerts: []}
+- name: the webhook refuses a notice
+  interval: 1m
+  input_series:
+  - {series: 'kuberelay_webhook_notices_total{job="kuberelay", instance="bastion-1:9801", result="lost"}', values: '0x5 1x80'}
+  - {series: 'kuberelay_webhook_notices_total{job="kuberelay", instance="bastion-1:9801", result="sent"}', values: '0+1x85'}
+  alert_rule_test:
+  - {eval_time: 5m, alertname: KuberelayWebhookNoticesLost, exp_alerts: []}
+  - eval_time: 7m
+    alertname: KuberelayWebhookNoticesLost
+    exp_alerts:
+    - exp_labels: {job: "kuberelay", instance: "bastion-1:9801", result: "lost", severity: "warning"}
+      exp_annotations:
+        summary: "bastion-1:9801 has given up notices for its webhook."
+        description: "Approvers may not have heard of a request for a grant, and nobody of an emergency grant."
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelaywebhooknoticeslost"
+  - {eval_time: 70m, alertname: KuberelayWebhookNoticesLost, exp_alerts: []}
 - name: the disk of the audit log is full
   interval: 1m
   input_series:

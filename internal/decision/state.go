@@ -7,6 +7,8 @@
 package decision
 
 import (
+	"bytes"
+	"encoding/json"
 	"slices"
 	"time"
 
@@ -32,6 +34,10 @@ type State struct {
 	// Over are the IDs of requests whose time is over by this host's clock, granted by
 	// hosts that have not said so yet.
 	Over []string `json:"over,omitempty"`
+	// Presented is what those who have requested grants have called this host with.
+	Presented []Presented `json:"presented,omitempty"`
+	// Notices are those that the webhook has not accepted yet, in package webhook's form.
+	Notices json.RawMessage `json:"notices,omitempty"`
 }
 
 // Drain takes one API server of a cluster out of use.
@@ -91,7 +97,8 @@ func (s State) clone() State {
 
 func (s State) equal(other State) bool {
 	return slices.Equal(s.Drained, other.Drained) && slices.Equal(s.Revoked, other.Revoked) &&
-		slices.Equal(s.Pending, other.Pending) && slices.Equal(s.Mesh, other.Mesh) && slices.Equal(s.Over, other.Over)
+		slices.Equal(s.Pending, other.Pending) && slices.Equal(s.Mesh, other.Mesh) && slices.Equal(s.Over, other.Over) &&
+		slices.Equal(s.Presented, other.Presented) && bytes.Equal(s.Notices, other.Notices)
 }
 
 // forgetExpired drops expired revocations and grants. A pending one stays if it replaces a
@@ -169,10 +176,7 @@ func (s *State) followRevocations(latest map[subject]gossip.Intent, k *Known, no
 		have[r.Client] = true
 	}
 	for _, i := range s.inEffect(gossip.Revoke, latest, now) {
-		client, configured := k.Clients[i.Target]
-		if i.Name != "" && gossip.ClientID(i.Name) == i.Target {
-			client, configured = i.Name, true
-		}
+		client, configured := k.client(i)
 		if configured && !have[client] {
 			have[client] = true
 			revoked = append(revoked, Revocation{client, now.UTC(), i.Until, i.Reason})

@@ -92,7 +92,7 @@ func (m *Mesh) keepFollowing(ctx context.Context) {
 		case <-m.decided:
 			beat.Within(slowDecision)
 		}
-		m.options.Decided()
+		m.follow()
 	}
 }
 

@@ -94,6 +94,7 @@ func (n *network) host(name string, first ...func(*decision.Store) error) *host 
 			h.events = append(h.events, e)
 		},
 		Decided: h.exchange,
+		Effect:  func(decision.Target) decision.Effect { return decision.Effect{Ended: 2, Used: true} },
 		Self:    func() gossip.Particulars { return gossip.Particulars{Version: "v0-" + name, Started: time.Now()} },
 		Load:    func() gossip.Load { return gossip.Load{InFlight: 3, Streams: 2} },
 		Admin:   func() net.Addr { return nil },

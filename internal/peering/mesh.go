@@ -34,6 +34,8 @@ type Options struct {
 	// Decided is called when peers may have decided something, and when the first
 	// peer is reached: it is time for [Mesh.Exchange].
 	Decided func()
+	// Effect returns what the latest decision about a target has done on this host.
+	Effect func(decision.Target) decision.Effect
 
 	// Listen opens the network on which the hosts reach each other; nil: sockets.
 	Listen gossip.Listen
@@ -57,9 +59,10 @@ type Mesh struct {
 
 	peers map[string]string // their states as admin.Peer…; only onPeer uses it
 
-	decided chan struct{} // cap 1: see Options.Decided
-	joined  atomic.Bool   // the decisions of some peer are known
-	unsent  atomic.Int64  // decisions that could not be sent, as last logged
+	decided     chan struct{}      // cap 1: see Options.Decided
+	unconfirmed chan gossip.Intent // decisions of peers whose receipts are due
+	joined      atomic.Bool        // the decisions of some peer are known
+	unsent      atomic.Int64       // decisions that could not be sent, as last logged
 
 	observing sync.Mutex // held from a look at an upstream until it is published
 }
@@ -70,14 +73,14 @@ func New(c gossip.Config, o Options) (*Mesh, error) {
 	if !c.Enabled() {
 		return nil, nil
 	}
-	m := &Mesh{options: o, log: o.Log, peers: make(map[string]string), decided: make(chan struct{}, 1)}
+	m := &Mesh{options: o, log: o.Log, peers: make(map[string]string), decided: make(chan struct{}, 1), unconfirmed: make(chan gossip.Intent, maxUnconfirmed)}
 	m.known.Store(&known{})
 	var err error
 	m.gossip, err = gossip.New(c, gossip.Options{
 		Log:           m.log,
 		Registerer:    o.Registerer,
 		OnObservation: m.onObservation,
-		OnIntent:      func(gossip.Intent) { m.signal() },
+		OnIntent:      m.onIntent,
 		OnJoin: func() {
 			m.joined.Store(true)
 			m.signal()

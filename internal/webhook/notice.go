@@ -32,6 +32,8 @@ type Notice struct {
 // body adds the text, which chats show.
 type body struct {
 	Text string `json:"text"`
+	// Markdown is always false: Slack would format what a reason has between * or _.
+	Markdown bool `json:"mrkdwn"`
 	Notice
 }
 
@@ -61,4 +63,4 @@ func (n *Notice) text() string {
 	return inert.Replace(text)
 }
 
-var inert = strings.NewReplacer("<", "‹", ">", "›", "](", "] (", "`", "'", "@", "(at)")
+var inert = strings.NewReplacer("<", "‹", ">", "›", "](", "] (", "`", "'", "@", "(at)", "://", "[:]//")

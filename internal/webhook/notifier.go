@@ -1,124 +1,205 @@
 package webhook
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
-	"net/url"
+	"slices"
+	"sync"
 	"time"
 
 	"go.uber.org/zap"
 )
 
 const (
-	// queued is how many notices can wait; more are dropped, and logged.
-	queued = 64
+	// queued is how many notices can wait; more are lost.
+	queued = 256
 	// reserved is how many more can wait of grants that are in effect: whoever has one
 	// without approval must not be able to hide it behind requests.
-	reserved = 64
-	// answerTime is how long the receiver may take.
-	answerTime = 5 * time.Second
-	// attempts is how often a notice is sent, with a pause that doubles.
-	attempts   = 3
-	firstPause = 2 * time.Second
+	reserved = 256
+	// The pause between two attempts doubles, unless the receiver asks for a longer one.
+	firstPause   = 2 * time.Second
+	longestPause = time.Minute
+	// patience is for how long one notice is tried, while the later ones wait.
+	patience = time.Hour
 )
 
-// Notifier sends notices, one after the other.
-type Notifier struct {
-	config func() Config
-	log    *zap.Logger
-	client *http.Client
-	queue  chan Notice
+// Meter counts what becomes of notices. Its methods must not block.
+type Meter interface {
+	NoticeSent()
+	NoticeLost()
+	NoticesWaiting(int)
 }
 
-// New returns a notifier that sends nothing before [Notifier.Run]. config returns the present
-// configuration.
-func New(config func() Config, log *zap.Logger, transport http.RoundTripper) *Notifier {
-	return &Notifier{config: config, log: log, queue: make(chan Notice, queued+reserved), client: &http.Client{
-		Transport: transport, Timeout: answerTime,
+// Options are what a [Notifier] is connected to. All are required but Keep and Kept.
+type Options struct {
+	// Config returns the present configuration.
+	Config    func() Config
+	Log       *zap.Logger
+	Transport http.RoundTripper
+	Meter     Meter
+	// Lost gets a sentence about each notice that is given up.
+	Lost func(text string)
+	// Keep gets the notices that wait, as JSON, whenever they change; nil if none does. It
+	// saves them for the next process, whose Kept they are. Without Keep, they are lost when
+	// [Notifier.Run] ends.
+	Keep func(json.RawMessage)
+	Kept json.RawMessage
+}
+
+// Notifier sends notices in their order, each at least once unless it is counted as lost. It
+// is safe for concurrent use.
+type Notifier struct {
+	options Options
+	client  *http.Client
+	added   chan struct{} // cap 1
+
+	keeping sync.Mutex // held from a look at the queue until Keep has it; taken before mu
+
+	mu    sync.Mutex
+	queue []waiting // guarded by mu; only Run changes or removes the first
+}
+
+// waiting is a notice that the receiver has not accepted yet.
+type waiting struct {
+	Notice
+	// NotBefore is when the receiver's Retry-After ends.
+	NotBefore time.Time `json:"notBefore,omitzero"`
+}
+
+// New returns a notifier that sends nothing before [Notifier.Run].
+func New(o Options) *Notifier {
+	n := &Notifier{options: o, added: make(chan struct{}, 1), client: &http.Client{
+		Transport: o.Transport, Timeout: answerTime,
 		// Another address has not been checked.
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}}
-}
-
-// Send has a notice sent soon. It never waits.
-func (n *Notifier) Send(notice Notice) {
-	if !n.config().Enabled() {
-		return
-	}
-	if notice.Event == Granted || len(n.queue) < queued {
-		select {
-		case n.queue <- notice:
-			return
-		default:
+	if len(o.Kept) > 0 {
+		if err := json.Unmarshal(o.Kept, &n.queue); err != nil {
+			n.queue = nil
+			n.lose(&Notice{Event: "saved"}, fmt.Errorf("stateFile: %w", err))
 		}
 	}
-	n.log.Warn("too many notices wait for the webhook; one was dropped", about(&notice)...)
+	o.Meter.NoticesWaiting(len(n.queue))
+	return n
+}
+
+var (
+	errFull    = errors.New("too many notices wait for it")
+	errStopped = errors.New("kuberelay stops, and has no stateFile to keep the notice in")
+	errOff     = errors.New("the configuration no longer has a webhook")
+)
+
+// Send has a notice sent soon. It does not wait for the receiver.
+func (n *Notifier) Send(notice Notice) {
+	if !n.options.Config().Enabled() {
+		return
+	}
+	room := false
+	n.change(func(queue []waiting) []waiting {
+		if room = len(queue) < queued || notice.Event == Granted && len(queue) < queued+reserved; room {
+			return append(queue, waiting{Notice: notice})
+		}
+		return queue
+	})
+	if !room {
+		n.lose(&notice, errFull)
+	}
+	select {
+	case n.added <- struct{}{}:
+	default:
+	}
+}
+
+// change edits the queue, and has the result kept.
+func (n *Notifier) change(edit func([]waiting) []waiting) {
+	n.keeping.Lock()
+	defer n.keeping.Unlock()
+	n.mu.Lock()
+	n.queue = edit(n.queue)
+	left := len(n.queue)
+	var encoded json.RawMessage
+	if left > 0 {
+		encoded, _ = json.Marshal(n.queue) // strings and times always encode
+	}
+	n.mu.Unlock()
+	n.options.Meter.NoticesWaiting(left)
+	if n.options.Keep != nil {
+		n.options.Keep(encoded)
+	}
+}
+
+func (n *Notifier) snapshot() []waiting {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return slices.Clone(n.queue)
 }
 
 // Run sends notices until ctx ends.
 func (n *Notifier) Run(ctx context.Context) {
 	defer n.client.CloseIdleConnections()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case notice := <-n.queue:
-			if err := n.deliver(ctx, notice); err != nil {
-				n.log.Warn("cannot notify the webhook; see kuberelay requests", append(about(&notice), zap.Error(err))...)
+	for ctx.Err() == nil {
+		queue := n.snapshot()
+		if len(queue) == 0 {
+			select {
+			case <-ctx.Done():
+			case <-n.added:
 			}
+			continue
+		}
+		switch err := n.deliver(ctx, &queue[0]); {
+		case err == nil:
+			n.options.Meter.NoticeSent()
+		case ctx.Err() != nil:
+			continue
+		default:
+			n.lose(&queue[0].Notice, err)
+		}
+		n.change(func(queue []waiting) []waiting { return queue[1:] })
+	}
+	if n.options.Keep == nil {
+		for _, left := range n.snapshot() {
+			n.lose(&left.Notice, errStopped)
 		}
 	}
+}
+
+// deliver sends the first notice of the queue until it is accepted, or has to be given up.
+func (n *Notifier) deliver(ctx context.Context, w *waiting) error {
+	wait := min(time.Until(w.NotBefore), patience) // the clock may have been set back
+	giveUp := time.Now().Add(patience)
+	for pause := firstPause; ; pause = min(2*pause, longestPause) {
+		select {
+		case <-time.After(wait):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+		err := n.post(ctx, &w.Notice)
+		refused, answered := errors.AsType[*refusal](err)
+		if err == nil || ctx.Err() != nil || errors.Is(err, errOff) || answered && refused.final() || !time.Now().Before(giveUp) {
+			return err
+		}
+		if wait = pause; answered && refused.after > 0 {
+			wait = max(wait, min(refused.after, patience))
+			n.change(func(queue []waiting) []waiting {
+				queue[0].NotBefore = time.Now().Add(wait).UTC()
+				return queue
+			})
+		}
+		if pause == firstPause {
+			n.options.Log.Warn("cannot notify the webhook; trying again", append(about(&w.Notice), zap.Duration("in", wait), zap.Error(err))...)
+		}
+	}
+}
+
+func (n *Notifier) lose(notice *Notice, why error) {
+	n.options.Meter.NoticeLost()
+	n.options.Log.Error("a notice for the webhook is lost; see kuberelay requests", append(about(notice), zap.Error(why))...)
+	n.options.Lost(fmt.Sprintf("the webhook has not got the notice %q of request %s: %v", notice.Event, notice.Request, why))
 }
 
 func about(n *Notice) []zap.Field {
 	return []zap.Field{zap.String("event", n.Event), zap.String("request", n.Request), zap.String("client", n.Client)}
-}
-
-func (n *Notifier) deliver(ctx context.Context, notice Notice) (err error) {
-	encoded, err := json.Marshal(body{notice.text(), notice})
-	if err != nil {
-		return err
-	}
-	for attempt, pause := 1, firstPause; ; attempt, pause = attempt+1, 2*pause {
-		if err = n.post(ctx, encoded); err == nil || attempt == attempts {
-			return err
-		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
-			return err
-		}
-	}
-}
-
-// post never returns an error with the URL, whose path may be a secret.
-func (n *Notifier) post(ctx context.Context, encoded []byte) error {
-	to, err := n.config().Address()
-	if err != nil || to == "" { // "": a reload has switched it off
-		return err
-	}
-	r, err := http.NewRequestWithContext(ctx, http.MethodPost, to, bytes.NewReader(encoded))
-	if err != nil {
-		return errors.New("the URL is invalid")
-	}
-	r.Header.Set("Content-Type", "application/json")
-	r.Header.Set("User-Agent", "kuberelay")
-	answer, err := n.client.Do(r)
-	if failed, ok := errors.AsType[*url.Error](err); ok {
-		err = failed.Err
-	}
-	if err != nil {
-		return fmt.Errorf("%s: %w", r.URL.Host, err)
-	}
-	defer answer.Body.Close()
-	_, _ = io.CopyN(io.Discard, answer.Body, 64<<10) // so that the connection can be used again
-	if answer.StatusCode < 200 || answer.StatusCode > 299 {
-		return fmt.Errorf("%s answers with status %d", r.URL.Host, answer.StatusCode)
-	}
-	return nil
 }

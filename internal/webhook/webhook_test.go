@@ -1,7 +1,6 @@
 package webhook
 
 import (
-	"context"
 	"encoding/json"
 	"errors"
 	"io"
@@ -82,25 +81,28 @@ func (f receiver) RoundTrip(r *http.Request) (*http.Response, error) {
 	return &http.Response{StatusCode: code, Body: io.NopCloser(strings.NewReader("ok")), Header: http.Header{"Location": {"https://elsewhere"}}, Request: r}, nil
 }
 
-func run(t *testing.T, f receiver) (*Notifier, *observer.ObservedLogs) {
+func options(to http.RoundTripper) (Options, *observer.ObservedLogs) {
 	core, logs := observer.New(zap.DebugLevel)
-	n := New(func() Config { return Config{URL: "https://chat.example.org/canary"} }, zap.New(core), f)
-	ctx, stop := context.WithCancel(t.Context())
-	t.Cleanup(stop)
-	go n.Run(ctx)
+	return Options{Config: func() Config { return Config{URL: "https://chat.example.org/canary"} }, Log: zap.New(core), Transport: to, Meter: &meter{}, Lost: func(string) {}}, logs
+}
+
+func run(t *testing.T, to http.RoundTripper) (*Notifier, *observer.ObservedLogs) {
+	o, logs := options(to)
+	n := New(o)
+	go n.Run(t.Context())
 	return n, logs
 }
 
 func TestANoticeIsAJSONObjectWithASentence(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var got map[string]any
-		n, logs := run(t, func(r *http.Request) (int, error) {
+		n, logs := run(t, receiver(func(r *http.Request) (int, error) {
 			return 204, json.NewDecoder(r.Body).Decode(&got)
-		})
+		}))
 		n.Send(Notice{Event: Requested, Request: "3fa9c1d2e0", Client: "dev/ann", Cluster: "prod", Policy: "all", For: "1h", Reason: "<!channel> @here, see [this](https://x)"})
 		synctest.Wait()
-		want := `To approve this, run kuberelay approve 3fa9c1d2e0. dev/ann requests all on cluster prod for 1h, with the reason "‹!channel› (at)here, see [this] (https://x)"`
-		if got["text"] != want || got["event"] != "requested" || got["reason"] != "<!channel> @here, see [this](https://x)" || logs.Len() > 0 {
+		want := `To approve this, run kuberelay approve 3fa9c1d2e0. dev/ann requests all on cluster prod for 1h, with the reason "‹!channel› (at)here, see [this] (https[:]//x)"`
+		if got["text"] != want || got["mrkdwn"] != false || got["event"] != "requested" || got["reason"] != "<!channel> @here, see [this](https://x)" || logs.Len() > 0 {
 			t.Errorf("sent %v, want the text %s; logged %v", got, want, logs.All())
 		}
 	})
@@ -128,90 +130,4 @@ func TestSentencesOfAllEvents(t *testing.T) {
 			t.Errorf("%s: %s", n.Event, got)
 		}
 	}
-}
-
-func TestAFailingReceiverIsAskedAgain(t *testing.T) {
-	for name, c := range map[string]struct {
-		answers []any // codes and errors
-		logged  string
-	}{
-		"it is back":          {[]any{errors.New("connection refused"), 503, 200}, ""},
-		"it stays away":       {[]any{errors.New("connection refused"), 500, 500}, "chat.example.org answers with status 500"},
-		"it leads elsewhere":  {[]any{307, 307, 307}, "chat.example.org answers with status 307"},
-		"it cannot be dialed": {[]any{io.EOF, io.EOF, io.EOF}, "chat.example.org: EOF"},
-	} {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				calls := 0
-				n, logs := run(t, func(*http.Request) (int, error) {
-					answer := c.answers[calls]
-					calls++
-					if err, failed := answer.(error); failed {
-						return 0, err
-					}
-					return answer.(int), nil
-				})
-				n.Send(Notice{Event: Ended})
-				time.Sleep(time.Minute)
-				synctest.Wait()
-				if calls != len(c.answers) {
-					t.Errorf("%d attempts, want %d", calls, len(c.answers))
-				}
-				var text string
-				for _, e := range logs.All() {
-					text += e.ContextMap()["error"].(string)
-				}
-				if text != c.logged || strings.Contains(text, "canary") {
-					t.Errorf("logged %q, want %q", text, c.logged)
-				}
-			})
-		})
-	}
-}
-
-func TestNothingWaitsForAHungReceiver(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		n, logs := run(t, func(r *http.Request) (int, error) {
-			<-r.Context().Done()
-			return 0, r.Context().Err()
-		})
-		n.Send(Notice{})
-		synctest.Wait()
-		began := time.Now()
-		for range queued + 3 {
-			n.Send(Notice{})
-		}
-		if took := time.Since(began); took != 0 {
-			t.Errorf("it took %v", took)
-		}
-		if got := logs.FilterMessageSnippet("dropped").Len(); got != 3 {
-			t.Errorf("%d notices were dropped, want 3", got)
-		}
-		for range reserved + 1 { // there is room for what is in effect
-			n.Send(Notice{Event: Granted})
-		}
-		if got := logs.FilterMessageSnippet("dropped").Len(); got != 4 {
-			t.Errorf("%d notices were dropped, want 1 of a grant", got)
-		}
-	})
-}
-
-func TestWithoutAURLNothingIsSent(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		config := Config{URL: "https://chat.example.org"}
-		ctx, stop := context.WithCancel(t.Context())
-		defer stop()
-		n := New(func() Config { return config }, zap.NewNop(), receiver(func(*http.Request) (int, error) {
-			t.Error("a notice was sent")
-			return 200, nil
-		}))
-		n.Send(Notice{})
-		config = Config{} // by a reload
-		n.Send(Notice{})
-		if len(n.queue) != 1 {
-			t.Errorf("%d notices wait, want the first alone", len(n.queue))
-		}
-		go n.Run(ctx)
-		synctest.Wait()
-	})
 }

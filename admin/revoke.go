@@ -1,0 +1,143 @@
+package admin
+
+import (
+	"context"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"go.uber.org/zap"
+)
+
+// RevokeOrder is a revocation, or the lift of one, with the operator who orders it.
+type RevokeOrder struct {
+	Client string    // or CLIENT/PERSON, or evidence; never a token
+	Lift   bool      // the revocation ends; Until and Reason are zero
+	Until  time.Time // zero: until it is lifted
+	Reason string
+	// Users are the ID of the user of the operator's process and, if that is another one, of
+	// the user who logged in; none if they are unknown.
+	Users []uint32
+	// Record has to be called, and to succeed, before the order gives rights back: see
+	// [ControlOptions].Intended.
+	Record func() error
+}
+
+// Revoked is the immediate result of a revocation.
+type Revoked struct {
+	Client    string    `json:"client"`
+	Cut       int       `json:"cut"`                 // requests and streams that were ended on this host
+	Unseen    bool      `json:"unseen,omitempty"`    // a person who has not called lately, as far as is known
+	Until     time.Time `json:"until,omitzero"`      // zero: until it is lifted
+	Unchanged bool      `json:"unchanged,omitempty"` // there was no revocation to lift
+	Hosts     *Hosts    `json:"hosts,omitempty"`     // nil without gossip
+}
+
+// Lifted is the immediate result of a lift.
+type Lifted struct {
+	Client    string `json:"client"`
+	Unchanged bool   `json:"unchanged,omitempty"` // there was no revocation
+	Hosts     *Hosts `json:"hosts,omitempty"`     // nil without gossip
+}
+
+type (
+	revokeRequest struct {
+		Client string `json:"client"`
+		For    string `json:"for,omitempty"` // a duration, such as 24h; empty: until it is lifted
+		Reason string `json:"reason,omitempty"`
+	}
+	unrevokeRequest struct {
+		Client string `json:"client"`
+	}
+)
+
+func (r revokeRequest) fields() []zap.Field {
+	return []zap.Field{zap.String("client", r.Client), zap.String("for", r.For), zap.String("reason", r.Reason)}
+}
+
+func (r unrevokeRequest) fields() []zap.Field { return []zap.Field{zap.String("client", r.Client)} }
+
+func (r Revoked) outcome() []zap.Field { return []zap.Field{zap.Int("cut", r.Cut)} }
+
+func (c *Control) revoke(ctx context.Context, r revokeRequest) (any, error) {
+	o := RevokeOrder{Client: r.Client, Reason: r.Reason}
+	if r.For != "" {
+		d, err := time.ParseDuration(r.For)
+		if err != nil || d <= 0 {
+			return nil, invalid("for: %q: want a positive duration, such as 24h", r.For)
+		}
+		o.Until = c.now().Add(d).UTC()
+	}
+	if err := checkReason(r.Reason); err != nil {
+		return nil, err
+	}
+	return c.order(ctx, o)
+}
+
+func (c *Control) unrevoke(ctx context.Context, r unrevokeRequest) (any, error) {
+	done, err := c.order(ctx, RevokeOrder{Client: r.Client, Lift: true})
+	return Lifted{done.Client, done.Unchanged, done.Hosts}, err
+}
+
+// order carries out a revocation or a lift.
+func (c *Control) order(ctx context.Context, o RevokeOrder) (done Revoked, err error) {
+	ops := c.options.Operations
+	done = Revoked{Client: o.Client, Until: o.Until}
+	switch {
+	case o.Client == "":
+		return done, invalid("client is required")
+	case ops.Order != nil:
+		call := callOf(ctx)
+		o.Users, o.Record = call.users, call.record
+		return ops.Order(ctx, o)
+	case o.Lift:
+		lifted, err := ops.Unrevoke(o.Client)
+		return Revoked{Client: o.Client, Unchanged: !lifted}, err
+	}
+	called := slices.ContainsFunc(c.options.Status().Clients, func(s ClientStatus) bool { return s.Name == o.Client && s.Requests > 0 })
+	done.Unseen = !called && strings.Contains(o.Client, "/") && !strings.HasPrefix(o.Client, "oidc:")
+	done.Cut, err = ops.Revoke(o.Client, o.Until, o.Reason)
+	return done, err
+}
+
+// loginHeader has the ID of the user who logged in, as the client of the socket says. It is not
+// in the body, where an older process would refuse it.
+const loginHeader = "Kuberelay-Login-Uid"
+
+// usersOf returns [RevokeOrder].Users.
+func usersOf(r *http.Request) (users []uint32) {
+	if uid, known := r.Context().Value(uidKey{}).(uint32); known {
+		users = append(users, uid)
+	}
+	if login, err := strconv.ParseUint(r.Header.Get(loginHeader), 10, 32); err == nil {
+		users = append(users, uint32(login))
+	}
+	return slices.Compact(users)
+}
+
+// Revoke refuses a client from now on, for d or, if d is zero, until the
+// revocation is lifted. The reason may be empty. In place of the client there
+// may be a token, best after "Bearer ".
+func (c *Client) Revoke(ctx context.Context, client string, d time.Duration, reason string) (Revoked, error) {
+	request := revokeRequest{Client: client, Reason: reason}
+	if d != 0 {
+		request.For = d.String()
+	}
+	var answer Revoked
+	err := c.do(ctx, http.MethodPost, "/control/v1/revoke", request, &answer)
+	return answer, err
+}
+
+// Lift lifts a revocation.
+func (c *Client) Lift(ctx context.Context, client string) (answer Lifted, err error) {
+	err = c.do(ctx, http.MethodPost, "/control/v1/unrevoke", unrevokeRequest{client}, &answer)
+	return answer, err
+}
+
+// Unrevoke is [Client.Lift], and reports only whether there was a revocation.
+func (c *Client) Unrevoke(ctx context.Context, client string) (lifted bool, err error) {
+	answer, err := c.Lift(ctx, client)
+	return err == nil && !answer.Unchanged, err
+}

@@ -1,0 +1,114 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/proxy"
+)
+
+// approverHelp ends the help of the commands that have an [approver].
+const approverHelp = `
+
+Operators use the control socket. Approvers who are clients of kuberelay use a
+listener, with their own identity: that of --context or the other connection
+options or, if they cannot use the control socket, of their current context.`
+
+// decider is the way to the requests for grants.
+type decider interface {
+	requests(ctx context.Context) ([]admin.GrantStatus, error)
+	decide(ctx context.Context, a proxy.Approval) (admin.GrantStatus, error)
+}
+
+// approver finds the way: the control socket, or a listener.
+type approver struct {
+	control
+	conn connection
+}
+
+func (a *approver) addFlags(cmd *cobra.Command, own func(*pflag.FlagSet)) {
+	addGroup(cmd, "Options", func(fs *pflag.FlagSet) {
+		own(fs)
+		a.control.addFlags(fs)
+	})
+	addGroup(cmd, "Connection Options, as of kubectl", func(fs *pflag.FlagSet) { a.conn.addFlags(fs, cmd.Flags()) })
+	completeKubeconfigNames(cmd, &a.conn)
+}
+
+// do calls ask with the way that the flags choose.
+func (a *approver) do(cmd *cobra.Command, ask func(context.Context, decider) error) error {
+	flags := cmd.Flags()
+	socket := flags.Changed("config") || flags.Changed("control-socket")
+	listener := slices.ContainsFunc(connectionFlags, func(f struct{ name, usage string }) bool { return flags.Changed(f.name) })
+	switch {
+	case socket && listener:
+		return &usageError{cmd, errors.New("--config and --control-socket cannot be combined with connection options")}
+	case listener:
+		f, err := a.listener()
+		if err != nil {
+			return err
+		}
+		return ask(cmd.Context(), f)
+	case !socket && !answers(cmd.Context(), a.socket) && slices.ContainsFunc(a.conn.files(), exists):
+		if f, err := a.listener(); err == nil {
+			if err := ask(cmd.Context(), f); err == nil || errors.As(err, new(refusedByListener)) {
+				return err
+			}
+		} // else the context is not kuberelay's, and the socket's error is the one to read
+	}
+	return a.control.do(cmd, func(ctx context.Context, client *admin.Client) error { return ask(ctx, bySocket{client}) })
+}
+
+// answers reports whether this user can connect to a socket.
+func answers(ctx context.Context, socket string) bool {
+	conn, err := (&net.Dialer{Timeout: completionTimeout}).DialContext(ctx, "unix", socket)
+	return err == nil && conn.Close() == nil
+}
+
+func (a *approver) listener() (byListener, error) {
+	f, err := a.conn.front()
+	if err != nil {
+		return byListener{}, err
+	}
+	f.url = strings.TrimSuffix(f.url, proxy.GrantsPath) + proxy.ApprovalsPath
+	return byListener{f}, nil
+}
+
+type bySocket struct{ client *admin.Client }
+
+func (s bySocket) requests(ctx context.Context) ([]admin.GrantStatus, error) {
+	status, err := s.client.Status(ctx)
+	return status.Grants, err
+}
+
+func (s bySocket) decide(ctx context.Context, a proxy.Approval) (admin.GrantStatus, error) {
+	if a.Deny {
+		return s.client.Deny(ctx, a.Request, a.Reason)
+	}
+	return s.client.Approve(ctx, a.Request, s.client.Login)
+}
+
+type byListener struct{ front *front }
+
+func (l byListener) requests(ctx context.Context) (all []admin.GrantStatus, err error) {
+	var list proxy.RequestList
+	err = l.front.do(ctx, http.MethodGet, nil, &list)
+	for _, r := range list.Requests {
+		all = append(all, admin.GrantStatus(r))
+	}
+	return all, err
+}
+
+func (l byListener) decide(ctx context.Context, a proxy.Approval) (admin.GrantStatus, error) {
+	var state proxy.RequestState
+	err := l.front.do(ctx, http.MethodPost, a, &state)
+	return admin.GrantStatus(state), err
+}

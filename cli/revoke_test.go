@@ -1,0 +1,77 @@
+package cli
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/auth/identify"
+	"github.com/kuberelay/kuberelay/internal/testing/relay"
+)
+
+func TestRevokeReadsATokenFromStandardInput(t *testing.T) {
+	r, _ := requesting(t)
+	name := "token:" + relay.TokenMatch(relay.BobToken).TokenSHA256[:8]
+	for _, c := range []struct {
+		input string
+		code  int
+		want  string
+	}{
+		{"", exitFailure, "standard input: want one token"},
+		{relay.BobToken + "\n" + relay.AliceToken, exitFailure, "standard input: want one token"},
+		{strings.Repeat("canary", 10000), exitFailure, "at most 32 KiB"},
+		{"canary\n", exitFailure, "can match nobody on this host: no client has this token"},
+		{"\ufeffBearer " + relay.BobToken + "\r\n", 0, name + " is refused until the revocation is lifted"},
+	} {
+		cmd := command(t, "kuberelay", "revoke", "-", "--control-socket", r.Path("control.sock"))
+		cmd.Stdin = strings.NewReader(c.input)
+		if got := execute(t, cmd); got.code != c.code || !strings.Contains(got.stdout+got.stderr, c.want) || strings.Contains(got.stdout+got.stderr, "canary") {
+			t.Errorf("%.30q: %+v, want %d and %q", c.input, got, c.code, c.want)
+		}
+	}
+	if err := r.Get(relay.Pods, relay.BobToken); err == nil {
+		t.Error("the token is still valid")
+	}
+	for revoked, want := range map[string]string{"oidc:https://x#ann": "its subject is revoked", "uid:1": "its user is revoked"} {
+		if whoseToken(revoked, revoked) != "" || !strings.Contains(whoseToken("Bearer x", revoked), want) {
+			t.Errorf("%s is explained with %q", revoked, whoseToken("Bearer x", revoked))
+		}
+	}
+}
+
+func TestNoCommandEchoesASecret(t *testing.T) {
+	token, _ := identify.NewToken()
+	const other = "9f86d081884c7d659a2feaa0c55ad015"
+	for _, args := range [][]string{
+		{token}, {"revoke", "alice", token}, {"revoke", "alice", "--for", token}, {"can-i", token, "get", "pods"}, {"request", token},
+		{"token", "--name", token}, {"status", other}, {other},
+	} {
+		if got := run(t, "kuberelay", args...); got.code == 0 || strings.Contains(got.stdout+got.stderr, token) || strings.Contains(got.stderr, other) {
+			t.Errorf("%q: %+v", args, got)
+		}
+	}
+}
+
+func TestWhatEachHostHasDone(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "output")
+	out, err := os.Create(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer out.Close()
+	hosts := &admin.Hosts{Applied: []admin.HostEffect{{Host: "a", Ended: 4, Open: 1, Used: true}, {Host: "b", Unknown: true}}, Silent: []string{"c", "10.1.0.4:7946"}}
+	if err := writeHosts(streams{out: out, err: out}, hosts, drainedAt); err != nil {
+		t.Fatal(err)
+	}
+	want := `  host a (here): watches and logs that leave it: 4; other requests and sessions still open: 1; still used, as no other API server is available
+  host b: not in its configuration; applies once it is
+warning: no answer from c, 10.1.0.4:7946. `
+	if got := read(t, path); !strings.HasPrefix(got, want) {
+		t.Errorf("%s\nwant\n%s", got, want)
+	}
+	if got := sentence(admin.Revoked{Client: "dev/ann", Hosts: hosts, Unseen: true}); strings.Contains(got, "nothing open") || !strings.Contains(got, "lately on these hosts") {
+		t.Errorf("with gossip: %s", got)
+	}
+}

@@ -1,0 +1,147 @@
+package daemon_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/webhook"
+	"github.com/kuberelay/kuberelay/proxy"
+)
+
+// wantDecision has the owner of a token decide through a listener.
+func (r team) wantDecision(token string, a proxy.Approval, code int, want string) {
+	r.T.Helper()
+	body, _ := json.Marshal(a)
+	if got := r.Do("POST", proxy.ApprovalsPath, string(body), "Authorization", "Bearer "+token); got.Code != code || !strings.Contains(got.Body, want) {
+		r.T.Errorf("%+v is answered %d %s, want %d and %q", a, got.Code, got.Body, code, want)
+	}
+}
+
+func TestApproversUseAListener(t *testing.T) {
+	t.Parallel()
+	r := startApproving(t, 3, map[string][]string{"client:leads": {}, "client:dev/corp:ben": nil, "client:carol": {}, "robert": {"corp:ben"}})
+	ann, eve, ben := r.token("ann", "dev"), r.token("eve", "leads"), r.token("ben", "dev")
+	request := proxy.Approval{Request: r.asks(ann)}
+	r.asks(relay.BobToken) // whose approvers are others
+	for token, want := range map[string]int{eve: 1, relay.CarolToken: 1, ann: 0, relay.DaveToken: 0} {
+		var list proxy.RequestList
+		got := r.Do("GET", "/clusters/other"+proxy.ApprovalsPath, "", "Authorization", "Bearer "+token)
+		if err := json.Unmarshal([]byte(got.Body), &list); err != nil || len(list.Requests) != want {
+			t.Errorf("%d %s, want %d requests", got.Code, got.Body, want)
+		}
+	}
+	const unknown = "there is no such request of which"
+	r.wantDecision("nobody", request, 401, "not valid")
+	r.wantDecision(ann, request, 403, unknown)
+	r.wantDecision(relay.DaveToken, proxy.Approval{Request: request.Request, Deny: true}, 403, unknown)
+	r.wantDecision(eve, proxy.Approval{Request: "0000000000"}, 403, unknown)
+	r.wantDecision(r.token("ann", "leads"), request, 403, "is your own, leads/ann")
+	r.wantDecision(r.token("ann", "leads", "dev"), request, 403, "is your own")
+	r.wantDecision(eve, proxy.Approval{Request: request.Request, Deny: true, Reason: "a\x1bb"}, 400, "printable")
+
+	r.wantDecision(ben, request, 200, `"approvedBy":["dev/corp:ben"]`)
+	r.wantDecision(ben, request, 403, "you have already approved")
+	r.wantDecision(r.token("ben", "leads"), request, 403, "counts as the same person")
+	wantError(t, "Ben as a Unix user", r.Daemon.ApproveAs(request.Request, "robert"), "counts as the same person")
+	r.Revoke("dev/corp:eve")
+	r.wantDecision(eve, request, 403, "are revoked as dev/corp:eve")
+	r.wantDecision(r.token("Smith, "+strings.Repeat("f", 200), "leads"), request, 200, "")
+	if err := r.Get(relay.Secrets, ann); err == nil {
+		t.Error("two approvals of three are enough")
+	}
+	r.wantDecision(relay.CarolToken, request, 200, `"carol"]`)
+	if err := r.Get(relay.Secrets, ann); err != nil {
+		t.Errorf("after three approvals: %v", err)
+	}
+	r.AwaitEvent("RequestReceived", func(e relay.Event) bool {
+		return e.User.Username == "dev/corp:ben" && e.Annotations["kuberelay/operation"] == "approve" && e.Annotations["kuberelay/grant-request"] == request.Request
+	})
+	r.wantDecision(ben, proxy.Approval{Request: request.Request, Deny: true, Reason: "enough"}, 200, "")
+	if err := r.Get(relay.Secrets, ann); err == nil {
+		t.Error("the grant is in effect after it was denied")
+	}
+}
+
+// TestARestartKeepsNoticesAndEvidence: the webhook is down until the second start, and the
+// certificate with which Ann has requested is revoked only after that.
+func TestARestartKeepsNoticesAndEvidence(t *testing.T) {
+	t.Parallel()
+	var up atomic.Bool
+	refused, got := make(chan bool, 100), make(chan string, 100)
+	chat := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		var n webhook.Notice
+		if !up.Load() || json.NewDecoder(r.Body).Decode(&n) != nil {
+			w.WriteHeader(http.StatusBadGateway)
+			refused <- true
+			return
+		}
+		got <- n.Event
+	}))
+	defer chat.Close()
+	r := startApproving(t, 0, nil, func(_ *relay.Shared, cfg *config.Configuration) { cfg.Webhook.URL = chat.URL })
+	w := r.Connect("tls", r.Certificate("ann", "dev"))
+	w.Send(relay.Lines("POST "+proxy.GrantsPath+" HTTP/1.1\nHost: localhost\nConnection: close\nContent-Length: 14") + `{"reason":"x"}`)
+	w.Receive("POST")
+	certificate := r.AwaitEvent("ResponseComplete", func(e relay.Event) bool { return e.User.Username == "dev/corp:ann" }).Annotations["kuberelay/auth-id"]
+	<-refused
+	relay.Stop(t, r.Daemon)
+
+	up.Store(true)
+	again := relay.NewDaemon(t, r.Base())
+	if err := again.Start(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	defer relay.Stop(t, again)
+	if _, err := again.Revoke(certificate, time.Time{}, ""); err != nil || len(again.Status().Grants) > 0 {
+		t.Fatalf("error %v, grants %+v", err, again.Status().Grants)
+	}
+	if events := []string{<-got, <-got}; !slices.Equal(events, []string{webhook.Granted, webhook.Ended}) {
+		t.Errorf("the webhook got %q", events)
+	}
+}
+
+// TestOperatorsLearnWhatEachHostHasDone: alice watches on b, and c does not know her.
+func TestOperatorsLearnWhatEachHostHasDone(t *testing.T) {
+	t.Parallel()
+	h := newHosts(t, 1)
+	a := h.changing("a", h.requestable("a"), "alice")
+	b := h.start("b", "alice")
+	h.start("c", "bob")
+	h.eventually("a sees both", a.Relay, sees(2))
+	operator, server := h.operator("a"), a.State(0).ID
+	watch := func() {
+		t.Helper()
+		if open, _ := b.Watch(t.Context(), relay.Pods+"?watch=1", "Authorization", "Bearer token-of-alice"); open.StatusCode != 200 {
+			t.Fatal(open.Status)
+		}
+	}
+	want := func(what string, hosts *admin.Hosts, err error, want string) {
+		t.Helper()
+		if got := fmt.Sprint(hosts); err != nil || got != want {
+			t.Errorf("%s: %s, %v; want %s", what, got, err, want)
+		}
+	}
+	watch()
+	revoked, err := operator.Revoke(t.Context(), "alice", 0, "")
+	want("revoke", revoked.Hosts, err, "&{[{a false 0 0 false} {b false 1 0 true} {c true 0 0 false}] []}")
+	lifted, err := operator.Lift(t.Context(), "alice")
+	want("lift", lifted.Hosts, err, "&{[{a false 0 0 false} {b false 0 0 true} {c true 0 0 false}] []}")
+	b.AwaitInFlight(0)
+	watch()
+	drained, err := operator.Drain(t.Context(), "prod", server)
+	want("drain", drained.Hosts, err, "&{[{a false 0 0 true} {b false 1 0 true} {c false 0 0 true}] []}")
+	drained, err = operator.Undrain(t.Context(), "prod", server)
+	if err != nil || len(drained.Hosts.Applied) != 3 {
+		t.Errorf("undrain: %+v, %v", drained.Hosts, err)
+	}
+}

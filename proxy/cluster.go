@@ -69,6 +69,7 @@ type Cluster struct {
 
 	gets, lists hedge.Delay
 	resumes     rate.Limiter // of streams that go on
+	currents    currentVersions
 	retired     atomic.Pointer[flight.EndedError]
 }
 

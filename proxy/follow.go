@@ -4,56 +4,17 @@ import (
 	"context"
 	"errors"
 	"io"
-	"net/http"
-	"strings"
 	"time"
 
-	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 	"github.com/kuberelay/kuberelay/proxy/stream"
 )
-
-// follower knows how a stream goes on at another API server without an event, or
-// a line, that is lost, doubled or out of order: see [stream.Watch].
-type follower interface {
-	// Query is for the next API server; ok is false if the stream cannot go on.
-	Query(now time.Time) (query string, ok bool)
-	// Answer takes an API server's headers, and Pass what was read of its body.
-	Answer(contentType, contentEncoding string) bool
-	Pass(buf []byte, full bool) (send []byte, rest int, err error)
-	// Over reports whether a clean end of the body is the stream's end.
-	Over(now time.Time) bool
-	// Whole reports whether the client can read all that it has.
-	Whole() bool
-	// Resumable reports whether the stream can go on, once the client can read all.
-	Resumable() bool
-}
-
-// newFollower returns the follower of a stream that outlives its API server; nil
-// for all other requests.
-func newFollower(c *Cluster, a *ask) follower {
-	if c.Resume == nil || !c.Resume() || a.kind != balancer.Watch || a.protocol != "" || a.r.Method != http.MethodGet {
-		return nil
-	}
-	switch t := a.target; {
-	case t.Verb == "watch" && c.Groups.Own(t.Group, t.Version):
-		// An aggregated API may keep its versions in memory.
-		if w := stream.NewWatch(a.r.URL.RawQuery, strings.Join(a.r.Header["Accept"], ","), a.start); w != nil {
-			return w
-		}
-	case t.Group == "" && t.Resource == "pods" && t.Subresource == "log":
-		if l := stream.NewLog(a.r.URL.RawQuery); l != nil {
-			return l
-		}
-	}
-	return nil
-}
 
 // slowClient is how long a write to the client may take before an API server that ends
 // its stream does so because of that client.
 const slowClient = 5 * time.Second
 
-// settleTime is how long a log's lines may take to come again.
+// settleTime is how long a log may be silent while its lines come again.
 const settleTime = 10 * time.Second
 
 var (
@@ -87,15 +48,21 @@ func (b *body) relay() (lost error) {
 		began := b.since
 		served := x.result.bytes > b.had || time.Since(began) >= resumeEvery
 		if served && !errors.Is(err, stream.ErrRefused) {
-			b.refusals = 0
+			b.refused = nil
 		}
 		cause := context.Cause(x.at.ctx)
 		reason := b.moves(err, cause)
 		if reason == resumeLost && served {
 			began = time.Time{} // the next one need not wait
 		}
-		if reason != "" && b.resume(reason, err, began) {
-			continue
+		if reason != "" {
+			stopped := b.resume(reason, err, began)
+			if stopped == nil {
+				continue
+			}
+			if errors.Is(stopped, errRestored) {
+				err, cause, reason = stream.ErrRefused, nil, resumeExpired
+			}
 		}
 		ended := flight.Ended(x.r.Context())
 		switch {
@@ -106,7 +73,7 @@ func (b *body) relay() (lost error) {
 		case errors.Is(err, errEndedEarly) && cause == nil, reason == resumeShared && x.follow.Whole():
 			b.trailers()
 			return nil
-		case errors.Is(err, stream.ErrRefused) && b.concede():
+		case (errors.Is(err, stream.ErrRefused) || errors.Is(err, stream.ErrPlain)) && b.concede():
 			return nil
 		case errors.Is(cause, errUnsettled):
 			err = cause
@@ -122,14 +89,19 @@ func (b *body) relay() (lost error) {
 func (b *body) attach() (release func()) {
 	x := b.x
 	b.streamOf(x, x.follow.Whole(), x.follow.Resumable())
+	if groups := x.cluster.newGroup(x.target); groups != nil {
+		groups.RefreshSoon()
+	}
 	if log, ok := x.follow.(*stream.Log); ok && !log.Settled() {
 		cancel := x.at.cancel
 		timer := unblocking.After(settleTime, func() { cancel(errUnsettled) })
 		b.settled = func() {
-			if log.Settled() {
-				timer.Stop()
-				b.settled = nil
+			if !log.Settled() {
+				timer.Reset(settleTime)
+				return
 			}
+			timer.Stop()
+			b.settled = nil
 		}
 		return func() { timer.Stop() }
 	}
@@ -181,7 +153,9 @@ func (b *body) copyFrames() error {
 			if send, _, broken = b.x.follow.Pass(buf[:held], true); broken != nil {
 				return broken
 			}
-			return b.send(send)
+			if err := b.send(send); err != nil {
+				return err
+			}
 		}
 		whole := b.x.follow.Whole()
 		b.stream.At(whole, b.x.follow.Resumable())
@@ -198,6 +172,8 @@ func (b *body) copyFrames() error {
 		case b.stream.Leaving() != nil && whole:
 			b.x.at.cancel(b.stream.Leaving())
 			return b.stream.Leaving()
+		case over && b.settled != nil:
+			return errUnsettled
 		case over:
 			return nil
 		case err == io.EOF && held == 0:

@@ -30,7 +30,10 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
-const podsPath = "/api/v1/pods"
+const (
+	podsPath   = "/api/v1/pods"
+	podWatches = "GET " + podsPath + "?watch=*" // as a pattern of fakeapi
+)
 
 // streams are a single listener in front of API servers that have one history.
 type streams struct {
@@ -209,7 +212,7 @@ func TestTheNextAPIServerIsAskedWithTheSameAuditID(t *testing.T) {
 	first := s.history.Serving()
 	s.servers[first].Down()
 	s.next(events, s.history.Happen("ADDED", "b"))
-	before, after := s.servers[first].Requests(podsPath), s.servers[1-first].Requests(podsPath)
+	before, after := s.servers[first].Requests(podWatches), s.servers[1-first].Requests(podWatches)
 	if len(before) != 1 || len(after) != 1 {
 		t.Fatalf("%d and %d requests, want 1 and 1", len(before), len(after))
 	}

@@ -88,6 +88,9 @@ func (x *exchange) forward() *failure {
 	if f := x.reach(x.start); f != nil {
 		return f
 	}
+	if f := x.askPlainly(); f != nil {
+		return f
+	}
 	x.mode.narrow(x)
 	x.answer()
 	return nil

@@ -40,7 +40,7 @@ func TestSharedPersonsWatchMoves(t *testing.T) {
 	next("ADDED")
 	r.Reload(func(cfg *config.Configuration) { cfg.Credentials[0].TokenFile = r.Path("other") })
 	next("MODIFIED")
-	r.Await("the watch has moved", func() bool { return r.Received("GET "+relay.Pods) == 2 })
+	r.Await("the watch has moved", func() bool { return r.Received("GET "+relay.Pods+"?watch=*") == 2 })
 	next("DELETED")
 	for i, request := range r.Servers[0].Requests("GET " + relay.Pods) {
 		if user := request.Header.Get("Impersonate-User"); user != "ann" {
@@ -91,7 +91,7 @@ func TestASingleListenersWatchMoves(t *testing.T) {
 				}
 				return
 			}
-			r.Await("the watch has moved", func() bool { return r.Received("GET "+relay.Pods) == 2 })
+			r.Await("the watch has moved", func() bool { return r.Received("GET "+relay.Pods+"?watch=*") == 2 })
 			second := history.Happen("MODIFIED", "a")
 			if got, err := fakeapi.ReadPodEvent(events); err != nil || got != second {
 				t.Errorf("%+v, %v, want %+v", got, err, second)

@@ -115,13 +115,13 @@ type body struct {
 	stream *flight.Stream // nil: a short body
 
 	// Of a stream that outlives its API server.
-	follows  bool
-	since    time.Time // when the present API server's answer began
-	had      int64     // bytes that the client had then
-	detach   func()    // undoes attach; nil: no answer is attached
-	slow     bool      // the client took long for the last write
-	refusals int       // ERROR events of API servers that could not go on
-	settled  func()    // not nil: lines that the client has are to come again
+	follows bool
+	since   time.Time // when the present API server's answer began
+	had     int64     // bytes that the client had then
+	detach  func()    // undoes attach; nil: no answer is attached
+	slow    bool      // the client took long for the last write
+	refused []string  // upstreams that could not go on, and said so in an ERROR event
+	settled func()    // not nil: lines that the client has are to come again
 }
 
 // errClientLeft is the error of a request whose client closed its connection.

@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"slices"
 	"time"
 
 	"go.uber.org/zap"
 	"golang.org/x/time/rate"
 
+	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 	"github.com/kuberelay/kuberelay/proxy/share"
 	"github.com/kuberelay/kuberelay/proxy/stream"
@@ -47,6 +49,7 @@ const (
 	resumeEnded   = "ended"   // it ended the stream before its time, as when it shuts down
 	resumeExpired = "expired" // its history is too short: another one's may be longer
 	resumeShared  = "shared"  // a shared watch cannot serve it any longer; its API server can
+	resumePlain   = "plain"   // it has refused what was added to the query; no loss, and not counted
 )
 
 // How that went: the other label.
@@ -61,19 +64,24 @@ var (
 	errSilent = errors.New("the API server does not accept the stream in time")
 	// errForeign keeps a stream from an API server where its versions mean nothing.
 	errForeign = errors.New("the kubeconfig may lead to another cluster now")
+	// errNotResumed says that no API server goes on with a stream.
+	errNotResumed = errors.New("the stream cannot go on")
 )
 
 // moves returns why the stream can go on elsewhere; "" if it cannot, since its end
 // is the client's or kuberelay's.
 func (b *body) moves(err, cause error) string {
 	switch {
-	case b.clientGone, b.x.r.Context().Err() != nil, errors.Is(err, errDrained), errors.Is(err, stream.ErrMismatch):
+	case b.clientGone, b.x.r.Context().Err() != nil, errors.Is(err, errDrained), errors.Is(err, stream.ErrMismatch), errors.Is(err, errUnsettled):
 		return ""
 	case errors.Is(err, stream.ErrRefused):
-		if b.refusals++; b.refusals > 1 {
+		// Each API server is asked, and one address may stand for several.
+		if b.refused = append(b.refused, b.x.at.ID()); len(b.refused) >= max(2, b.x.cluster.Pool.Eligible()) {
 			return ""
 		}
 		return resumeExpired
+	case errors.Is(err, stream.ErrPlain):
+		return resumePlain
 	case errors.Is(cause, flight.ErrCut), errors.Is(cause, flight.ErrAbandoned), errors.Is(cause, errSilent):
 		return resumeDown
 	case flight.Moves(cause):
@@ -98,13 +106,14 @@ func drained(cause error) bool {
 }
 
 // resume finds an API server that goes on with the stream, which has had the last
-// one since began. It reports false if there is none.
-func (b *body) resume(reason string, broken error, began time.Time) bool {
+// one since began. The error is errNotResumed or errRestored.
+func (b *body) resume(reason string, broken error, began time.Time) error {
 	x, lost := b.x, time.Now()
 	result := resumeFailed
-	renewal := reason == resumeShared && errors.Is(broken, share.ErrRenewal) // routine, and one request for all twins
+	stays := reason == resumeShared || reason == resumePlain                // nothing is wrong with the API server
+	routine := reason == resumePlain || errors.Is(broken, share.ErrRenewal) // a renewal is one request for all twins
 	defer func() {
-		if !renewal || result != resumeDone {
+		if reason != resumePlain && (!routine || result != resumeDone) {
 			x.cluster.resumed(result, reason, time.Since(lost))
 		}
 	}()
@@ -119,20 +128,20 @@ func (b *body) resume(reason string, broken error, began time.Time) bool {
 	}
 	from := x.at.ID()
 	x.result.origin = x.at.Value().Origin
-	passed := []string{from} // they are asked again when there is no other one
-	if reason == resumeShared {
+	passed := append(slices.Clone(b.refused), from) // they are asked again when there is no other one
+	if stays {
 		passed = nil
 	}
 	x.leave()
 	pause, misfits := 50*time.Millisecond, 0
-	for paced := !renewal; misfits < maxMisfits; paced, pause = true, min(2*pause, 2*time.Second) {
+	for paced := !routine; misfits < maxMisfits; paced, pause = true, min(2*pause, 2*time.Second) {
 		query, ok := x.follow.Query(time.Now())
 		if !ok {
 			result = resumeImpossible
-			return false
+			return errNotResumed
 		}
 		if (reason == resumeEnded || reason == resumeLost) && !sleep(ctx, resumeEvery-time.Since(began)) || paced && x.cluster.pace(ctx) != nil {
-			return false
+			return errNotResumed
 		}
 		if x.h.now().draining.Load() {
 			b.stream.Stop(flight.ErrStopping)
@@ -141,30 +150,43 @@ func (b *body) resume(reason string, broken error, began time.Time) bool {
 			b.stream.Stop(ended)
 		}
 		if b.stream.Ending() != nil {
-			return false
+			return errNotResumed
 		}
-		if x.cluster.origin() != x.result.origin {
+		if x.cluster.origin() != x.result.origin || !stays && !x.cluster.servesItself(ctx, x.target) {
 			result = resumeImpossible
-			return false
+			return errNotResumed
 		}
 		x.out.query = "?" + query
 		f := x.reach(time.Now(), passed...)
+		var doubt error
+		if f == nil && x.at.resp.StatusCode == http.StatusOK && (!stays || x.at.ID() != from || time.Since(lost) > versionAge) {
+			doubt = x.verify(lost)
+		}
 		switch {
+		case errors.Is(doubt, errRestored):
+			result = resumeImpossible
+			x.at.discard(balancer.Neutral)
+			x.leave()
+			return doubt
+		case doubt != nil:
+			x.log("API server does not report its resource version", zap.String("upstream", x.at.ID()), zap.Error(doubt))
+			x.at.discard(balancer.Neutral)
+			passed = append(passed, x.at.ID())
 		case f == nil && b.accept():
 			result = resumeDone
-			if reason != resumeShared || x.at.ID() != from {
+			if !stays || x.at.ID() != from {
 				x.result.former = append(x.result.former[max(0, len(x.result.former)+1-maxFormer):], from)
 			}
-			return true
+			return nil
 		case f == nil:
-			if code := x.at.resp.StatusCode; code != http.StatusTooManyRequests && code < http.StatusInternalServerError {
+			if !transient(x.at.resp.StatusCode) {
 				misfits++
 			}
 			passed = append(passed, x.at.ID())
 		case errors.Is(f.cause, errForeign):
 			result = resumeImpossible
 			x.leave()
-			return false
+			return errNotResumed
 		default:
 			if errors.Is(context.Cause(x.at.ctx), errSilent) {
 				passed = append(passed, x.at.ID())
@@ -173,10 +195,16 @@ func (b *body) resume(reason string, broken error, began time.Time) bool {
 		}
 		x.leave()
 		if !sleep(ctx, pause) {
-			return false
+			return errNotResumed
 		}
 	}
-	return false
+	return errNotResumed
+}
+
+// transient reports whether a status says nothing about the request: the API server is busy,
+// or has lost its etcd.
+func transient(code int) bool {
+	return code == http.StatusTooManyRequests || code >= http.StatusInternalServerError
 }
 
 // accept takes an answer that goes on with the stream.

@@ -25,7 +25,7 @@ func TestAWatchPassesByAServerThatDoesNotServeIt(t *testing.T) {
 			s.next(events, s.history.Happen("ADDED", "b"))
 			asked := 0
 			for _, server := range s.servers {
-				asked += len(server.Requests(podsPath))
+				asked += len(server.Requests(podWatches))
 			}
 			if asked != 3 {
 				t.Errorf("%d watches were asked for, want 3: one of them in vain", asked)
@@ -148,7 +148,7 @@ func TestServersThatBreakOffAllWatchesAreAskedWithPauses(t *testing.T) {
 	s.next(events, s.history.Happen("ADDED", "a"))
 	asked := make(chan time.Time, 3)
 	for _, server := range s.servers {
-		server.Handle("GET "+podsPath, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		server.Handle(podWatches, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			select {
 			case asked <- time.Now():
 			default: // the test is over

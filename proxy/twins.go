@@ -26,8 +26,9 @@ func (t *twins) meet(x *exchange, next *choice) (moved bool) {
 	c := x.cluster
 	watch, ok := x.follow.(*stream.Watch)
 	// Events that expire together are deleted in one version, which then does not say how
-	// far a client is.
-	if !ok || x.target.Resource == "events" || !x.sharesHTTP2() || c.Share == nil || !c.Share().Applies(x.h.o.Shared == nil) {
+	// far a client is. A new group may turn out to be aggregated.
+	if !ok || x.target.Resource == "events" || !c.Groups.Own(x.target.Group, x.target.Version) || !x.sharesHTTP2() ||
+		c.Share == nil || !c.Share().Applies(x.h.o.Shared == nil) {
 		t.leave()
 		return false
 	}

@@ -20,6 +20,7 @@ const DefaultInterval = 5 * time.Minute
 const (
 	refreshTimeout = 30 * time.Second // of one refresh: three small GETs
 	firstRetry     = 5 * time.Second  // after a failed one, doubling to the interval
+	leastPause     = 2 * time.Second  // between two, if the second was asked for
 )
 
 const apiServicesPath = "/apis/apiregistration.k8s.io/v1/apiservices"
@@ -53,8 +54,11 @@ func (t *Table) refreshGroups(ctx context.Context, get Get) error {
 
 func (t *Table) refreshAggregated(ctx context.Context, get Get) error {
 	doc, ok, err := fetch(ctx, get, apiServicesPath, "application/json")
-	if err != nil || !ok {
+	if err != nil {
 		return err
+	}
+	if t.unlisted.Store(!ok); !ok {
+		return nil
 	}
 	s, err := ParseAPIServices(doc)
 	if err != nil {
@@ -80,6 +84,30 @@ func fetch(ctx context.Context, get Get, path, accept string) (doc []byte, ok bo
 	}
 }
 
+// RefreshSoon has [Table.Run] refresh within 2 s. The channel is closed when that is done,
+// or has failed.
+func (t *Table) RefreshSoon() <-chan struct{} {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	select {
+	case t.wanted <- struct{}{}:
+	default:
+	}
+	return t.next
+}
+
+// begin notes that a refresh begins, and returns the channel of those who have asked for it.
+func (t *Table) begin() (done chan struct{}) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	select {
+	case <-t.wanted:
+	default:
+	}
+	done, t.next = t.next, make(chan struct{})
+	return done
+}
+
 // Run refreshes at once and then every interval ± 10 % (0: [DefaultInterval])
 // until ctx ends, and returns ctx's error. A failed refresh is passed to
 // onError, when that is set, and tried again after 5 s, then 10 s, and so on up
@@ -91,15 +119,22 @@ func (t *Table) Run(ctx context.Context, get Get, interval time.Duration, onErro
 	retry := min(firstRetry, interval)
 	timer := time.NewTimer(0)
 	defer timer.Stop()
+	var last time.Time
 	for {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
+		case <-t.wanted:
+			timer.Reset(leastPause - time.Since(last))
+			continue
 		case <-timer.C:
 		}
+		done := t.begin()
 		bounded, cancel := context.WithTimeout(ctx, refreshTimeout)
 		err := t.Refresh(bounded, get)
 		cancel()
+		close(done)
+		last = time.Now()
 		wait := interval
 		switch {
 		case ctx.Err() != nil:

@@ -17,6 +17,10 @@ const maxLearned = 256
 type Table struct {
 	mu   sync.Mutex // serialises writers
 	view atomic.Pointer[view]
+
+	unlisted atomic.Bool   // the APIService list may not be read
+	wanted   chan struct{} // has a value when someone asks for a refresh
+	next     chan struct{} // guarded by mu; closed after the next refresh that begins
 }
 
 // view is one immutable state of a Table.
@@ -40,7 +44,7 @@ type groupVersion struct{ group, version string }
 // New returns a table that knows the groups and resources of a plain
 // Kubernetes.
 func New() *Table {
-	t := &Table{}
+	t := &Table{wanted: make(chan struct{}, 1), next: make(chan struct{})}
 	t.view.Store(&view{groups: wellKnown(), aggregated: wellKnownAggregated()})
 	return t
 }
@@ -76,6 +80,12 @@ func (t *Table) Own(apiGroup, version string) bool {
 	}
 	_, ok := t.view.Load().own[groupVersion{apiGroup, version}]
 	return ok
+}
+
+// Unknown reports whether a group and version may be newer than the last refresh, so that
+// the next one would tell who answers for it.
+func (t *Table) Unknown(apiGroup, version string) bool {
+	return !t.Own(apiGroup, version) && !t.Aggregated(apiGroup, version) && !t.unlisted.Load()
 }
 
 // anyVersion marks a group that is aggregated in every version. It cannot be a

@@ -55,7 +55,8 @@ func parse(target string, header http.Header, certificate auth.TLSIdentity) (k k
 		s.timeout = time.Duration(seconds) * time.Second
 	}
 	version, err := strconv.ParseUint(query.Get("resourceVersion"), 10, 64)
-	s.cached = err == nil && version == 0
+	// Without a version, only a watch-list is certain to begin with etcd's present state.
+	s.cached = err == nil && version == 0 || query.Get("resourceVersion") == "" && !query.Has("sendInitialEvents")
 	if err == nil && !query.Has("sendInitialEvents") && !query.Has("resourceVersionMatch") {
 		s.after = version
 	}

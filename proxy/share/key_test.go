@@ -14,23 +14,24 @@ func TestWhichWatchesMeet(t *testing.T) {
 		target, field, value string
 		want                 bool
 	}{
-		{"/pods?labelSelector=%61&watch=1", "User-Agent", "other", true},
+		{"/pods?labelSelector=%61&watch=1&resourceVersion=7", "User-Agent", "other", true},
 		{pods + "&resourceVersion=7&timeoutSeconds=301&timeout=5m1s", auditID, "other", true},
 		{pods + "&sendInitialEvents=true", "Traceparent", "other", true},
 		{pods + "&resourceVersion=0", auditID, "", false},
-		{pods + "&timeoutSeconds=soon", auditID, "", false},
-		{pods + "&fieldSelector=b", auditID, "", false},
-		{"/secrets?watch=1&labelSelector=a", auditID, "", false},
-		{pods, "Authorization", "Bearer b", false},
-		{pods, "Impersonate-User", "bob", false},
-		{pods, "Impersonate-Extra-Scope", "", false},
-		{pods, "X-Unknown", "a", false},
-		{pods, "Accept", "application/vnd.kubernetes.protobuf", false},
+		{pods, auditID, "", false},
+		{pods + "&resourceVersion=7&timeoutSeconds=soon", auditID, "", false},
+		{pods + "&resourceVersion=7&fieldSelector=b", auditID, "", false},
+		{"/secrets?watch=1&labelSelector=a&resourceVersion=7", auditID, "", false},
+		{pods + "&resourceVersion=7", "Authorization", "Bearer b", false},
+		{pods + "&resourceVersion=7", "Impersonate-User", "bob", false},
+		{pods + "&resourceVersion=7", "Impersonate-Extra-Scope", "", false},
+		{pods + "&resourceVersion=7", "X-Unknown", "a", false},
+		{pods + "&resourceVersion=7", "Accept", "application/vnd.kubernetes.protobuf", false},
 	} {
 		var hub Hub
 		one, other := NewSeat(nil), NewSeat(nil)
 		header := http.Header{"Authorization": {"Bearer a"}}
-		one.Take(&hub, pods, header, auth.TLSIdentity{})
+		one.Take(&hub, pods+"&resourceVersion=5", header, auth.TLSIdentity{})
 		one.Meet("a", "")
 		header.Set(test.field, test.value)
 		other.Take(&hub, test.target, header, auth.TLSIdentity{})

@@ -40,8 +40,8 @@ func TestPositionHasAVersionOnlyWhereAnotherWatchCanFollow(t *testing.T) {
 		{"after an error", "resourceVersion=5", event("ERROR"), 0},
 		{"after an event out of order", "resourceVersion=9", event("ADDED"), 0},
 		{"in an initial state", "", event("ADDED"), 0},
-		{"before the bookmark that the client waits for", "sendInitialEvents=true", event("MODIFIED"), 0},
-		{"after that bookmark", "sendInitialEvents=true", event("BOOKMARK"), 7},
+		{"before the bookmark that the client waits for", "sendInitialEvents=true&allowWatchBookmarks=true", event("MODIFIED"), 0},
+		{"after that bookmark", "sendInitialEvents=true&allowWatchBookmarks=true", event("BOOKMARK"), 7},
 	} {
 		w := NewWatch(test.query, "", time.Now())
 		w.Answer("application/json", "")

@@ -1,211 +1,143 @@
 package stream
 
 import (
-	"bytes"
+	"errors"
 	"fmt"
-	"math/rand/v2"
-	"net/url"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
 )
 
-// logLine is one line of a container's log file.
-type logLine struct {
-	at   time.Time
-	text string
-}
+// test/logs holds a Log against Kubernetes' own log reader. These are the single rules.
 
-// stampFormat is a kubelet's, with the zone.
-const stampFormat = stampLayout + "Z07:00"
+const stampFormat = "2006-01-02T15:04:05.000000000Z07:00"
 
-// newLogFile writes lines as a container runtime does: several at one time, and
-// with two outputs some a little later than the line after them.
-func newLogFile(r *rand.Rand, outputs int) []logLine {
-	zone := []*time.Location{time.UTC, time.FixedZone("", 5400), time.FixedZone("", -12600)}[r.IntN(3)]
-	at := time.Date(2026, 12, 31, 23, 59, 57, 0, zone)
-	var file []logLine
-	for range 1 + r.IntN(30) {
-		before := at
-		switch r.IntN(4) {
-		case 0:
-		case 1:
-			at = at.Add(time.Duration(r.IntN(1000)))
-		case 2:
-			at = at.Add(time.Duration(r.IntN(int(time.Second))))
-		case 3:
-			at = at.Add(time.Duration(r.IntN(int(5 * time.Second))))
-		}
-		text := []string{"", "ok", "ok", "2026-12-31T23:59:57.000000000Z ok", "a longer line", strings.Repeat("x", r.IntN(400))}[r.IntN(6)]
-		if n := len(file); n > 0 && outputs > 1 && r.IntN(8) == 0 {
-			file = append(file, logLine{file[n-1].at.Add(-time.Millisecond), "late " + strconv.Itoa(n)})
-			continue
-		}
-		if at.Equal(before) {
-			text += strconv.Itoa(len(file))
-		}
-		file = append(file, logLine{at, text})
-	}
-	return file
-}
+// stamped has a time stamp of the second N in place of each "@N ".
+var stamped = strings.NewReplacer(
+	"@1 ", "2026-12-31T23:59:01.000000001Z ", "@2 ", "2026-12-31T23:59:02.000000002Z ",
+	"@3 ", "2026-12-31T23:59:03.000000003Z ", "@9 ", "2026-12-31T23:59:09.000000009Z ",
+).Replace
 
-// readLog is what a kubelet sends of a log file.
-//
-// Source: cri-client, pkg/logs/logs.go, ReadLogs.
-func readLog(t *testing.T, file []logLine, rawQuery string, now time.Time) []byte {
-	t.Helper()
-	query, err := url.ParseQuery(rawQuery)
-	if err != nil {
-		t.Fatal(err)
-	}
-	var since time.Time
-	if s := query.Get("sinceSeconds"); s != "" {
-		n, _ := strconv.Atoi(s)
-		since = now.Add(-time.Duration(n) * time.Second)
-	}
-	if s := query.Get("sinceTime"); s != "" {
-		if since, err = time.Parse(time.RFC3339, s); err != nil {
-			t.Fatalf("an API server refuses the time %q", s)
-		}
-		since = since.Truncate(time.Second)
-	}
-	if s := query.Get("tailLines"); s != "" {
-		n, _ := strconv.Atoi(s)
-		file = file[max(0, len(file)-n):]
-	}
-	var out []byte
-	for _, line := range file {
-		if line.at.Before(since) {
-			continue
-		}
-		if query.Get("timestamps") == "true" {
-			out = append(out, line.at.Format(stampFormat)+" "...)
-		}
-		out = append(out, line.text+"\n"...)
-	}
-	return out
-}
-
-func TestALogHasEveryLineOnceAndInOrderWhereverItsServersAreLost(t *testing.T) {
-	whole, resumes := 0, 0
-	for seed := range uint64(4000) {
-		n, all := followLog(t, seed)
-		resumes += n
-		if all {
-			whole++
-		}
-	}
-	if whole < 2000 || resumes < 2000 {
-		t.Errorf("%d logs of 4000 came whole, after %d resumes: too few to prove anything", whole, resumes)
-	}
-}
-
-func followLog(t *testing.T, seed uint64) (resumes int, all bool) {
-	t.Helper()
-	r := rand.New(rand.NewPCG(seed, 1))
-	start := r.IntN(4)
-	outputs := 2
-	if start == 1 {
-		outputs = 1 // of the beginning, which is within a second, a late line may be too many
-	}
-	file := newLogFile(r, outputs)
-	known := r.IntN(len(file) + 1) // lines at the beginning
-	now := file[max(0, known-1)].at
-	query := "container=c&follow=true"
-	switch start {
-	case 0:
-		query += "&tailLines=" + strconv.Itoa(r.IntN(8))
-	case 1:
-		query += "&sinceSeconds=" + strconv.Itoa(r.IntN(8))
-	case 2:
-		query += "&sinceTime=" + url.QueryEscape(now.Format(time.RFC3339))
-	}
-	if r.IntN(3) == 0 {
-		query += "&timestamps=true"
-	}
-	var want []byte
-	{ // the lines of the beginning, and all that were written since
-		client, _ := url.ParseQuery(query)
-		rest := client
-		want = readLog(t, file[:known], query, now)
-		rest.Del("tailLines")
-		want = append(want, readLog(t, file[known:], rest.Encode(), now)...)
-	}
-
-	l := NewLog(query)
-	rotated := r.IntN(6) == 0
-	var got []byte
-	mayEnd := rotated
-	for first := true; ; first = false {
-		next, ok := l.Query(now)
-		if !ok {
-			break
-		}
-		answer := readLog(t, file[:known], next, now)
-		switch {
-		case first:
-			rest, _ := url.ParseQuery(next)
-			rest.Del("tailLines")
-			answer = append(answer, readLog(t, file[known:], rest.Encode(), now)...)
-		case rotated && len(got) > 0:
-			answer = readLog(t, file[r.IntN(len(file)+1):], next, now)
-		default:
-			answer = readLog(t, file, next, now)
-		}
-		lost := r.IntN(4) > 0
-		if lost {
-			answer = answer[:r.IntN(len(answer)+1)]
-		}
-		if !l.Answer("text/plain", "") {
-			t.Fatalf("seed %d: an answer is refused", seed)
-		}
-		sent, err := read(r, l.Pass, answer, 64+r.IntN(512), !lost)
-		got = append(got, sent...)
-		if err != nil {
-			if !rotated {
-				t.Fatalf("seed %d: %v: %s after %s\n%s\nof\n%s", seed, err, next, query, got, answer)
-			}
-			break
-		}
-		if !lost {
-			all = l.Settled()
-			break
-		}
-		resumes++
-		mayEnd = mayEnd || !l.Whole() || l.relative && l.marks.older.lines == 0
-	}
-	if !all && !mayEnd {
-		t.Errorf("seed %d: the log ended", seed)
-	}
-	if !bytes.HasPrefix(want, got) || all && len(got) < len(want) {
-		t.Errorf("seed %d: %s: the client got\n%s\nwant\n%s", seed, query, got, want)
-	}
-	return resumes, all
-}
-
-func TestWhatAKubeletSaysIsPassedOnAndEndsTheLogWithItsServer(t *testing.T) {
-	for _, tc := range []struct{ name, answer, want string }{
-		{"after lines", "2026-12-31T23:59:57.000000001Z a\nfailed to watch the file\n2026-12-31T23:59:57.000000002Z b\n", "a\nfailed to watch the file\nb\n"},
-		{"without time stamps", "a\n2026-12-31T23:59:57.000000002Z b\n", "a\n2026-12-31T23:59:57.000000002Z b\n"},
-		{"with time stamps of another form", "2026-12-31T23:59:57.002Z b\n", "2026-12-31T23:59:57.002Z b\n"},
+func TestWhatAClientGetsOfALog(t *testing.T) {
+	const (
+		goesOn = "goes on"
+		ends   = "cannot go on"
+		breaks = "breaks off"
+		waits  = "waits for its lines"
+	)
+	long := strings.Repeat("x", 700)
+	for _, tc := range []struct {
+		name, query string
+		answers     []string // of one API server after the other
+		want, then  string
+	}{
+		{"lines that come again are left out", "", []string{"@1 a\n@2 b\n", "@1 a\n@2 b\n@3 c\n"}, "a\nb\nc\n", goesOn},
+		{"stamps that were asked for stay", "&timestamps=true", []string{"@1 a\n", "@1 a\n@2 b\n"}, "@1 a\n@2 b\n", goesOn},
+		{"a part of a line does not wait", "", []string{"@1 a\n@2 \r10%"}, "a\n\r10%", goesOn},
+		{"it goes on within a line", "", []string{"@1 a\n@2 b" + long, "@1 a\n@2 b" + long + "c\n"}, "a\nb" + long + "c\n", goesOn},
+		{"equal lines are counted", "", []string{"@1 a\n@1 a\n", "@1 a\n@1 a\n@1 a\n"}, "a\na\na\n", goesOn},
+		{"the next answer may begin within a line", "", []string{"@1 ab\n@2 c\n", "b\n@2 c\n@3 d\n"}, "ab\nc\nd\n", goesOn},
+		{"the first answer may begin within a line", "&sinceSeconds=5", []string{" done\n@2 a\n"}, " done\na\n", goesOn},
+		{"a kubelet's error is passed on", "", []string{"@1 a\nfailed to watch the file"}, "a\nfailed to watch the file", goesOn},
+		{"nothing has stamps", "", []string{"a\n@2 b\n"}, "a\n@2 b\n", ends},
+		{"nothing has stamps, since a time", "&sinceSeconds=5", []string{"a\nb\n@2 c\n"}, "a\nb\n@2 c\n", ends},
+		{"no line has come", "", []string{""}, "", ends},
+		{"the file was rotated", "", []string{"@1 a\n", "@9 b\n"}, "a\n", breaks},
+		{"the file was rotated just now", "", []string{"@1 a\n@3 b\n", "@2 c\n"}, "a\nb\n", waits},
+		{"the file was rotated within a line", "", []string{"@1 ab\n@2 b\n", "@2 b\n@2 b\n"}, "ab\nb\n", breaks},
+		{"other lines come", "", []string{"@1 a\n@1 b\n", "@1 a\n@1 c\n"}, "a\nb\n", breaks},
+		{"a tail within one stamp", "&tailLines=2", []string{"@1 b\n@1 c\n", "@1 a\n@1 b\n@1 c\n@2 d\n"}, "b\nc\nd\n", goesOn},
+		{"a tail of equal lines", "&tailLines=1", []string{"@1 a\n", "@1 a\n@1 a\n"}, "a\n", breaks},
+		{"a tail that may be the rest of a line", "&tailLines=2", []string{"@2 b\n", "@1 ab\n@2 b\n@3 c\n"}, "b\n", breaks},
+		{"a tail without a whole line", "&tailLines=1", []string{"@1 a"}, "a", ends},
 	} {
-		t.Run(tc.name, func(t *testing.T) {
-			l := NewLog("follow=true")
-			l.Answer("text/plain", "")
-			got, rest, err := l.Pass([]byte(tc.answer), false)
-			if string(got) != tc.want || rest != 0 || err != nil {
-				t.Errorf("Pass() = %q, %d, %v, want %q", got, rest, err, tc.want)
-			}
-			if query, ok := l.Query(time.Time{}); ok {
-				t.Errorf("it goes on with %q", query)
-			}
-		})
+		for _, step := range []int{1, 300} {
+			t.Run(fmt.Sprintf("%s, in pieces of %d", tc.name, step), func(t *testing.T) {
+				l := NewLog("follow=true" + tc.query)
+				got, then := "", goesOn
+				for _, answer := range tc.answers {
+					if _, ok := l.Query(time.Time{}); !ok || !l.Answer("text/plain", "") {
+						t.Fatalf("it does not go on after %q", got)
+					}
+					text, err := passLog(l, stamped(answer), step)
+					if got += text; errors.Is(err, ErrMismatch) {
+						then = breaks
+					}
+				}
+				switch _, ok := l.Query(time.Time{}); {
+				case then == breaks:
+				case !l.Settled():
+					then = waits
+				case !ok:
+					then = ends
+				}
+				if want := stamped(tc.want); got != want || then != tc.then {
+					t.Errorf("the client got %q, and the log %s; want %q, and it %s", got, then, want, tc.then)
+				}
+			})
+		}
+	}
+}
+
+// passLog passes an answer that is still open, and returns what the client has then.
+func passLog(l *Log, answer string, step int) (got string, err error) {
+	var held []byte
+	for answer != "" && err == nil {
+		n := min(step, len(answer))
+		buf := append(held, answer[:n]...)
+		answer = answer[n:]
+		send, rest, broken := l.Pass(buf, false)
+		got, held, err = got+string(send), buf[len(buf)-rest:], broken
+	}
+	return got, err
+}
+
+func TestTheQueryForTheRestOfALog(t *testing.T) {
+	for query, want := range map[string]string{
+		"follow=1&tailLines=5&sinceSeconds=9&container=c": "follow=1&container=c&timestamps=true&sinceTime=2026-12-31T23%3A58%3A02Z",
+		"follow=1&sinceTime=2026-12-31T23:59:00Z":         "follow=1&timestamps=true&sinceTime=2026-12-31T23%3A59%3A00Z",
+	} {
+		l := NewLog(query)
+		l.Answer("text/plain", "")
+		_, _ = passLog(l, stamped("@1 a\n@2 b\n@9 c\n"), 300)
+		if got, _ := l.Query(time.Time{}); got != want {
+			t.Errorf("after %s: %s, want %s", query, got, want)
+		}
+		if l.Answer("text/plain", "gzip") {
+			t.Error("a compressed answer is accepted")
+		}
+	}
+}
+
+func TestStampsOfAnotherFormAreNotAskedForAgain(t *testing.T) {
+	const line = "2026-12-31T23:59:57.002Z b\n"
+	for _, tc := range []struct {
+		query string
+		after time.Duration
+		again bool
+	}{
+		{"follow=true", time.Hour, true},
+		{"follow=true&tailLines=5", time.Second, true},
+		{"follow=true&tailLines=5", time.Hour, false},
+	} {
+		l, start := NewLog(tc.query), time.Now()
+		l.Query(start)
+		l.Answer("text/plain", "")
+		if got, err := passLog(l, line, 300); got != "" || !errors.Is(err, ErrPlain) {
+			t.Fatalf("%q, %v, want ErrPlain", got, err)
+		}
+		if query, ok := l.Query(start.Add(tc.after)); query != tc.query || ok != tc.again {
+			t.Errorf("%s after %v: %q, %t", tc.query, tc.after, query, ok)
+		}
+		l.Answer("text/plain", "")
+		if got, err := passLog(l, line, 300); got != line || err != nil || l.Resumable() {
+			t.Errorf("the answer to the client's own query: %q, %v, resumable: %t", got, err, l.Resumable())
+		}
 	}
 }
 
 func TestLogsThatAreNotFollowed(t *testing.T) {
-	for _, query := range []string{"", "follow=false", "follow=true&limitBytes=10", "follow=true&%zz"} {
+	for _, query := range []string{"", "follow=false", "follow=true&limitBytes=10", "follow=true&stream=Stdout", "follow=true&%zz"} {
 		if NewLog(query) != nil {
 			t.Errorf("NewLog(%q) is not nil", query)
 		}
@@ -216,9 +148,9 @@ func TestStampsHaveTheirZone(t *testing.T) {
 	for _, zone := range []*time.Location{time.UTC, time.FixedZone("", 5400), time.FixedZone("", -12600)} {
 		at := time.Date(2028, 2, 29, 1, 2, 3, 4, zone)
 		stamp := at.Format(stampFormat)
-		second, length := readStamp(fmt.Appendf(nil, "%s text", stamp))
-		if second != at.Unix() || length != len(stamp)+1 {
-			t.Errorf("readStamp(%q) = %d, %d, want %d, %d", stamp, second, length, at.Unix(), len(stamp)+1)
+		got, length := readStamp(fmt.Appendf(nil, "%s text", stamp))
+		if !got.Equal(at) || length != len(stamp)+1 {
+			t.Errorf("readStamp(%q) = %v, %d, want %v, %d", stamp, got, length, at, len(stamp)+1)
 		}
 	}
 }

@@ -1,82 +1,141 @@
 package stream
 
-import "time"
+import (
+	"bytes"
+	"time"
+)
 
-// mark is a second from which a log can be asked for again, and what the client
-// has of it and of what came later.
+// piece is a line of an answer, or a part of one.
+type piece struct {
+	text         []byte // with the time stamp
+	stamp        int    // the stamp's length; 0: it has none
+	at           time.Time
+	begins, ends bool // the line
+}
+
+// mark is the client's place in a log: the first line with the latest time stamp, and all
+// bytes since. A line's text does not tell it from others, and neither does its stamp alone:
+// CRI-O gives one stamp to all lines that it reads at once.
 type mark struct {
-	second int64 // since 1970
-	lines  int
-	first  uint32 // the first line's checksum
-	sum    uint64 // of all of them, in their order
+	at     time.Time
+	before time.Time // the stamp of the mark before; at, if there was none
+	had    partial   // from that line's stamp on
+	first  bool      // the client has nothing before that line
+	tail   *tail     // not nil: the line may not be the first with its stamp
 }
 
-func (m *mark) add(line uint32) {
-	if m.lines == 0 {
-		m.first = line
-	}
-	m.lines++
-	m.sum = (m.sum ^ uint64(line)) * 1099511628211
+// tail is what else identifies the lines with which tailLines has begun, while they have
+// one stamp. Equal lines may precede them, and the first may be the rest of a line, to
+// which the kubelet gives a stamp only at the beginning of an answer.
+type tail struct {
+	line    partial // the first; zero: it is not complete
+	ending  []byte  // of the last line's text
+	whole   bool    // the last line is complete
+	matched bool    // the present answer has had these lines
 }
 
-// marks are the last two seconds of which the client has lines. The log goes on
-// from the older: a container's two outputs are written at the same time, and a
-// line may stand behind one that is a little younger.
-type marks struct{ older, newer mark }
+// endingBytes is how much of a line's end is compared.
+const endingBytes = 64
 
-func (m *marks) add(second int64, line uint32) {
+// appendEnding returns the end of ending and p together.
+func appendEnding(ending, p []byte) []byte {
+	p = p[max(0, len(p)-endingBytes):]
+	return append(ending[:copy(ending, ending[max(0, len(ending)+len(p)-endingBytes):])], p...)
+}
+
+func (m *mark) set() bool    { return m.had.length > 0 }
+func (m *mark) usable() bool { return m.set() && (m.tail == nil || m.tail.whole) }
+
+// add notes a piece that the client gets; first: it is the first of all. It reports false
+// if the client may have that line already.
+func (m *mark) add(p piece, first, tailed bool) bool {
 	switch {
-	case m.newer.lines == 0:
-		m.older.second, m.newer.second = second-1, second
-	case second > m.newer.second:
-		m.older, m.newer = m.newer, mark{second: second}
+	case p.stamp == 0:
+	case !m.set():
+		*m = mark{at: p.at, before: p.at, first: first}
+		if tailed && first {
+			m.tail = &tail{}
+		}
+	case p.at.After(m.at):
+		*m = mark{at: p.at, before: m.at}
+	case m.tail != nil && m.tail.matched && p.at.Equal(m.at):
+		return false
 	}
-	if second >= m.older.second {
-		m.older.add(line)
+	if m.set() || p.stamp > 0 {
+		m.extend(p)
 	}
-	if second >= m.newer.second {
-		m.newer.add(line)
-	}
+	return true
 }
 
-// stampLayout is how a kubelet writes a line's time; a zone and a space follow.
-const stampLayout = "2006-01-02T15:04:05.000000000"
-
-// readStamp returns the second of a line's time stamp and the stamp's length with
-// its space; 0, if the line has none.
-//
-// Source: cri-client, pkg/logs/logs.go, timeFormatOut.
-func readStamp(line []byte) (second int64, length int) {
-	if len(line) < len(stampLayout)+2 {
-		return 0, 0
-	}
-	for i, c := range []byte(stampLayout) {
-		if digit := c >= '0' && c <= '9'; digit != (line[i] >= '0' && line[i] <= '9') || !digit && line[i] != c {
-			return 0, 0
+func (m *mark) extend(p piece) {
+	m.had.add(p.text)
+	if t := m.tail; t != nil {
+		if p.begins {
+			t.ending = t.ending[:0]
+		}
+		t.ending, t.whole = appendEnding(t.ending, p.text[p.stamp:]), p.ends
+		if p.ends && t.line.length == 0 {
+			t.line = m.had
 		}
 	}
-	zone := line[len(stampLayout):]
-	offset := 0
-	switch {
-	case zone[0] == 'Z' && zone[1] == ' ':
-		length = len(stampLayout) + 2
-	case len(zone) > 6 && (zone[0] == '+' || zone[0] == '-') && zone[3] == ':' && zone[6] == ' ':
-		length = len(stampLayout) + 7
-		offset = number(zone[1:3])*3600 + number(zone[4:6])*60
-		if zone[0] == '-' {
-			offset = -offset
-		}
-	default:
-		return 0, 0
-	}
-	t := time.Date(number(line[:4]), time.Month(number(line[5:7])), number(line[8:10]),
-		number(line[11:13]), number(line[14:16]), number(line[17:19]), 0, time.UTC)
-	return t.Unix() - int64(offset), length
 }
 
-func number(digits []byte) (n int) {
-	for _, c := range digits {
-		n = n*10 + int(c-'0')
+// replay finds a mark in the answer of the next API server.
+type replay struct {
+	skipped bool    // something came before the marked line
+	got     partial // from that line on; zero: it has not come
+
+	// For a mark with a tail.
+	found   bool   // its first line has come
+	ending  []byte // of all that came
+	suspect bool   // the line before the present one ends as the client's last line does
+}
+
+// take takes the next piece. It reports whether the mark has come whole, and returns what
+// of the piece follows the mark.
+func (r *replay) take(p piece, m *mark) (rest []byte, over bool, err error) {
+	if m.tail != nil {
+		if p.begins {
+			r.suspect = bytes.HasSuffix(r.ending, m.tail.ending)
+		}
+		r.ending = appendEnding(r.ending, p.text)
 	}
-	return n
+	if r.got.length == 0 {
+		switch {
+		case p.stamp > 0 && p.at.After(m.at.Add(time.Second)):
+			return nil, false, ErrMismatch
+		case p.stamp == 0 || !p.at.Equal(m.at):
+			r.skipped = true
+			return nil, false, nil
+		case !r.skipped && !m.first:
+			// The file was rotated, perhaps within a line, whose rest now has a stamp too.
+			return nil, false, ErrMismatch
+		}
+	}
+	if m.tail != nil && !r.found {
+		r.got.add(p.text)
+		switch {
+		case !p.ends:
+			return nil, false, nil
+		case r.got != m.tail.line:
+			r.got = partial{}
+			return nil, false, nil
+		case r.suspect:
+			return nil, false, ErrMismatch
+		}
+		r.found = true
+	} else {
+		n := min(int64(len(p.text)), m.had.length-r.got.length)
+		r.got.add(p.text[:n])
+		rest = p.text[n:]
+	}
+	switch {
+	case r.got.length < m.had.length:
+		return nil, false, nil
+	case r.got != m.had:
+		return nil, false, ErrMismatch
+	case m.tail != nil:
+		m.tail.matched = true
+	}
+	return rest, true, nil
 }

@@ -9,8 +9,8 @@ import "bytes"
 // room or the answer is over: then a frame is passed on in pieces.
 //
 // It writes to buf. What it returns holds until buf changes. After an error,
-// which is [ErrMismatch] or [ErrRefused], the client still gets what is returned,
-// and nothing else of this answer.
+// which is [ErrMismatch], [ErrRefused] or [ErrPlain], the client still gets what is
+// returned, and nothing else of this answer.
 func (w *Watch) Pass(buf []byte, full bool) (send []byte, rest int, err error) {
 	if w.format == noFormat {
 		return buf, 0, nil
@@ -84,7 +84,10 @@ func (w *Watch) frame(p []byte, last bool) ([]byte, error) {
 	}
 	if begins {
 		// A client with half a frame gets the rest of it first.
-		w.hidden = w.event.kind == bookmark && (!w.bookmarks || w.half.twice)
+		w.hidden = w.event.kind == bookmark && (!w.bookmarks || w.half.twice) || w.repeats > 0 && w.event.kind != failure
+	}
+	if w.first && w.hidden && w.format == jsonLines {
+		w.columns.keep(p, last)
 	}
 	if last {
 		if err := w.take(w.event.event, p); err != nil {
@@ -92,26 +95,24 @@ func (w *Watch) frame(p []byte, last bool) ([]byte, error) {
 		}
 	}
 	if w.hidden {
-		if !w.sent && w.columns == nil && begins {
-			w.columns = columnsOf(p)
-		}
 		return nil, nil
 	}
 	w.sent = true
-	if !begins || !last || w.half.twice {
+	twice := w.half.twice
+	if !begins || !last || twice {
 		var same bool
 		if p, same = w.half.pass(p, last); !same {
 			return nil, ErrMismatch
 		}
 	}
-	if w.columns != nil && begins {
-		p, w.columns = withColumns(p, w.columns), nil
+	if begins && !twice {
+		p = w.columns.insert(p)
 	}
 	return p, nil
 }
 
-// Refusal returns the ERROR event that led to [ErrRefused]. It is the client's,
-// if no other API server can go on with the watch; nil if the client has half a
+// Refusal returns the ERROR event that led to [ErrRefused] or [ErrPlain]. It is the
+// client's, if no other API server can go on with the watch; nil if the client has half a
 // frame, and can read no event.
 func (w *Watch) Refusal() []byte {
 	if w.half.sent.length > 0 {

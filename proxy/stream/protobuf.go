@@ -20,7 +20,7 @@ func protobufLength(p []byte) int64 {
 }
 
 // unknownMagic is what the API server writes before a runtime.Unknown.
-var unknownMagic = []byte("k8s\x00")
+const unknownMagic = "k8s\x00"
 
 // protobufEvent finds an event's type and its object's resource version in a
 // frame, of which the end may be missing: both are in the first kilobyte.
@@ -35,7 +35,7 @@ func protobufEvent(frame []byte) (e event) {
 	}
 	frame = frame[prefix:]
 	e.kind = kindOf(field(frame, 1))
-	object, ok := bytes.CutPrefix(field(field(frame, 2), 1), unknownMagic)
+	object, ok := bytes.CutPrefix(field(field(frame, 2), 1), []byte(unknownMagic))
 	if !ok {
 		return e
 	}

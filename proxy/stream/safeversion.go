@@ -6,32 +6,73 @@ import "bytes"
 func (w *Watch) take(e event, frame []byte) error {
 	first := w.first
 	w.first = false
-	if e.kind == failure {
-		if w.resumed && first {
-			w.refusal = bytes.Clone(frame)
-			return ErrRefused
-		}
-		w.failed = true
-		return nil
+	switch {
+	case e.kind == failure:
+		return w.fail(frame, first)
+	case w.repeats > 0:
+		return w.repeat(e)
 	}
 	follows := e.version > w.last || e.version == w.last && e.kind == bookmark
-	together := !first && w.deleted && e.kind == deleted && e.version == w.last
-	w.deleted = e.kind == deleted
+	together := w.deletions > 0 && e.kind == deleted && e.version == w.last && (w.expiring || !first)
 	switch {
 	case together:
-		// Events that expire with one lease of etcd are deleted in one version. So a
-		// version does not say how far the client is.
-		w.lost = true
+		w.deletions++
+		w.lost = w.lost || !w.expiring
 	case e.kind == unknown, e.version == 0, w.live && !follows:
-		// The order is not what Kubernetes promises: after a restored etcd, or
-		// from an API that keeps to rules of its own.
+		// The order is not what Kubernetes promises: the API keeps to rules of its own.
 		w.lost = true
 		if w.resumed {
 			return ErrMismatch
 		}
 	case w.live || e.kind != added:
+		if e.kind == deleted {
+			w.deletions = 1
+		} else if e.version > w.last {
+			w.deletions = 0
+		}
 		w.live, w.last = true, e.version
 		w.unmarked = w.unmarked && e.kind != bookmark
+	}
+	return nil
+}
+
+// fail takes an ERROR event; first: the API server has sent no other event.
+func (w *Watch) fail(frame []byte, first bool) error {
+	switch {
+	case first && w.resumed:
+		w.refusal = bytes.Clone(frame)
+		return ErrRefused
+	case first && !w.live && !w.sent && w.Plain():
+		// With bookmarks, an initial state is a watch-list (KEP-3157), which an API server
+		// refuses if its etcd cannot report progress.
+		w.refusal = bytes.Clone(frame)
+		return ErrPlain
+	}
+	w.failed = true
+	return nil
+}
+
+// Expiring says that the watch is of Events. Those that expire with one lease of etcd are
+// deleted in one version, of which a client may have only a part. So after a deletion the
+// watch goes on from the version before, without the deletions that the client has.
+func (w *Watch) Expiring() { w.expiring = true }
+
+// repeated returns how many events the next API server has to send again.
+func (w *Watch) repeated() int {
+	if w.expiring {
+		return w.deletions
+	}
+	return 0
+}
+
+// repeat takes an event that the client should have.
+func (w *Watch) repeat(e event) error {
+	switch {
+	case e.kind == deleted && e.version == w.last:
+		w.repeats--
+	case e.kind != bookmark || e.version >= w.last:
+		w.lost = true
+		return ErrMismatch
 	}
 	return nil
 }

@@ -19,6 +19,9 @@ var (
 	// as it does when its history does not reach back to the last version. See
 	// [Watch.Refusal].
 	ErrRefused = errors.New("the next API server cannot continue the watch")
+	// ErrPlain says that the answer is not the one to the client's own query, because
+	// of what was added to that. The next query is the client's.
+	ErrPlain = errors.New("the API server has to be sent the client's own query")
 )
 
 // longWatch is the shortest time that an API server draws for a watch whose
@@ -64,6 +67,7 @@ type Watch struct {
 	start     time.Time
 	end       time.Time // zero: the API server decides
 	anew      bool      // it may begin again while the client has no event
+	expiring  bool      // see [Watch.Expiring]
 
 	answered bool // by an API server, with a 200
 	format   format
@@ -71,12 +75,15 @@ type Watch struct {
 	live     bool   // the initial state is over, or there is none
 	sent     bool   // the client has an event, or the beginning of one
 	lost     bool   // it cannot go on elsewhere
-	deleted  bool   // a DELETED event was the last
+	plain    bool   // no bookmarks are added to the query
 	failed   bool   // an ERROR event was the last
 	resumed  bool   // the present API server goes on after another's events
 	first    bool   // it has sent no event yet
 	unmarked bool   // the client waits for the bookmark that ends its initial state
 	passed   int64  // bytes of the present answer that Pass is done with
+
+	deletions int // that the client has of the last version
+	repeats   int // of these, in the present answer, are still to come
 
 	// Of the frame that is being read.
 	inside bool  // its beginning was passed on, or dropped
@@ -85,7 +92,7 @@ type Watch struct {
 	event  jsonEvent
 	half   half
 
-	columns []byte // of a Table, which the client does not have yet
+	columns columns
 	refusal []byte
 }
 
@@ -103,7 +110,7 @@ func NewWatch(rawQuery, accept string, now time.Time) *Watch {
 	}
 	version := query.Get("resourceVersion")
 	initial := isTrue(query, "sendInitialEvents")
-	w.unmarked = initial
+	w.unmarked = initial && w.bookmarks
 	switch {
 	case initial, version == "" || version == "0":
 		// Without an initial state, nobody knows where the watch began.
@@ -121,13 +128,16 @@ func NewWatch(rawQuery, accept string, now time.Time) *Watch {
 // Query returns the query for the next API server. It reports false if the watch
 // cannot go on: its time is over, or an event might be lost or doubled.
 func (w *Watch) Query(now time.Time) (string, bool) {
+	var without, pairs []string
+	if !w.plain {
+		without, pairs = []string{"allowWatchBookmarks"}, []string{"allowWatchBookmarks=true"}
+	}
 	if !w.answered {
-		return rewrite(w.query, []string{"allowWatchBookmarks"}, "allowWatchBookmarks=true"), true
+		return rewrite(w.query, without, pairs...), true
 	}
 	if !w.Resumable() || w.Over(now) {
 		return "", false
 	}
-	without, pairs := []string{"allowWatchBookmarks"}, []string{"allowWatchBookmarks=true"}
 	if !w.end.IsZero() {
 		left := int64((w.end.Sub(now) + time.Second - 1) / time.Second)
 		without, pairs = append(without, "timeoutSeconds"), append(pairs, "timeoutSeconds="+strconv.FormatInt(left, 10))
@@ -135,15 +145,25 @@ func (w *Watch) Query(now time.Time) (string, bool) {
 	if w.last > 0 && w.live { // else it begins anew
 		// What belongs to an initial state is forbidden, or would bring another.
 		without = append(without, "resourceVersion", "resourceVersionMatch", "sendInitialEvents")
-		pairs = append(pairs, "resourceVersion="+strconv.FormatUint(w.last, 10))
+		pairs = append(pairs, "resourceVersion="+strconv.FormatUint(w.last-uint64(min(w.repeated(), 1)), 10))
 	}
 	return rewrite(w.query, without, pairs...), true
 }
 
+// Plain has the next API server sent the client's own query. It reports false if that is
+// what the last one was sent.
+func (w *Watch) Plain() bool {
+	if w.plain || w.bookmarks {
+		return false
+	}
+	w.plain, w.answered = true, false
+	return true
+}
+
 // Resumable reports whether the watch can go on after a whole frame, as long as its time is
-// not over.
+// not over. An answer from a version would lack the bookmark that ends an initial state.
 func (w *Watch) Resumable() bool {
-	return !w.lost && !w.failed && (w.last > 0 && w.live || w.anew && !w.sent)
+	return !w.lost && !w.failed && (w.last > 0 && w.live && !w.unmarked || w.anew && !w.sent)
 }
 
 // Position returns how many bytes of the present answer were passed, and the version after
@@ -171,13 +191,13 @@ func (w *Watch) Over(now time.Time) bool {
 // cannot follow those that the client has.
 func (w *Watch) Answer(contentType, contentEncoding string) bool {
 	format := formatOf(contentType, contentEncoding)
-	if w.answered && format != w.format {
+	if w.format != noFormat && format != w.format {
 		return false
 	}
 	w.resumed, w.first = w.answered && w.live, true
 	w.answered, w.format = true, format
 	w.lost = w.lost || format == noFormat
-	w.inside, w.passed = false, 0
+	w.inside, w.passed, w.repeats, w.columns = false, 0, w.repeated(), columns{}
 	w.half.resume()
 	return true
 }

@@ -1,0 +1,168 @@
+package proxy
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"net/url"
+	"path"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/kuberelay/kuberelay/internal/h1"
+	"github.com/kuberelay/kuberelay/proxy/stream"
+)
+
+// versionAge is for how long an API server's current version is used for other watches.
+const versionAge = time.Second
+
+// acceptMetadata asks for a list without the objects' contents.
+const acceptMetadata = "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1,application/json"
+
+// errRestored ends a watch that is ahead of its cluster: see [stream.Watch.Restored].
+var errRestored = errors.New("the cluster's resource version is lower than the watch's")
+
+// verify checks that the API server which has accepted a watch has reached the watch's
+// version. The watch has had no API server since lost.
+func (x *exchange) verify(lost time.Time) error {
+	watch, ok := x.follow.(*stream.Watch)
+	if !ok || watch.Version() == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(x.at.ctx, resumeHead)
+	defer cancel()
+	// Each resource may have an etcd of its own: see --etcd-servers-overrides.
+	of := versionKey{x.at.ID(), x.target.Group, x.target.Resource}
+	current, err := x.cluster.currents.get(ctx, of, lost, func() (uint64, error) { return x.currentVersion(ctx) })
+	if err == nil && current > 0 && current < watch.Version() {
+		watch.Restored(current)
+		return errRestored
+	}
+	return err
+}
+
+// currentVersion lists one object of the watch's collection, as the watch's identity and
+// from etcd's present state, and returns the list's version; 0 if the list is refused.
+func (x *exchange) currentVersion(ctx context.Context) (uint64, error) {
+	collection, selector := x.collection()
+	version, err := x.listVersion(ctx, collection+"?limit=1")
+	if version == 0 && err == nil && selector != "" { // a right may be for one name, or one node's objects
+		return x.listVersion(ctx, collection+"?limit=1&fieldSelector="+url.QueryEscape(selector))
+	}
+	return version, err
+}
+
+// collection returns the path and the field selector with which a watch's objects are listed.
+func (x *exchange) collection() (escaped, selector string) {
+	selector = x.r.URL.Query().Get("fieldSelector")
+	version := path.Join("/", x.target.Group, x.target.Version) + "/"
+	if x.target.Group == "" {
+		version = "/api" + version
+	}
+	root, rest, legacy := strings.Cut(x.escaped, version+"watch/")
+	if !legacy {
+		return x.out.base + x.escaped, selector
+	}
+	rest = strings.TrimSuffix(rest, "/")
+	if strings.Count(rest, "/")%2 == 1 { // [namespaces/NAMESPACE/]RESOURCE/NAME
+		parent, name := path.Split(rest)
+		name, _ = url.PathUnescape(name) // the listener has decoded the path
+		rest, selector = strings.TrimSuffix(parent, "/"), "metadata.name="+name
+	}
+	return x.out.base + root + version + rest, selector
+}
+
+func (x *exchange) listVersion(ctx context.Context, target string) (uint64, error) {
+	header := x.out.request.Header.Clone()
+	header["Accept"], header[auditIDHeader] = []string{acceptMetadata}, []string{newAuditID()}
+	request := h1.Request{Method: http.MethodGet, Target: target, Host: x.out.request.Host, Header: header, Echo: auditIDHeader}
+	resp, err := x.mode.connections(x, x.at.Value()).Do(ctx, &request)
+	if err != nil {
+		return 0, err
+	}
+	defer resp.Body.Close()
+	if transient(resp.StatusCode) {
+		return 0, fmt.Errorf("list for the current resource version: HTTP %d", resp.StatusCode)
+	}
+	body, err := io.ReadAll(io.LimitReader(resp.Body, callLimit))
+	var list struct {
+		Metadata struct{ ResourceVersion string }
+	}
+	_ = json.Unmarshal(body, &list) // what is not a list has no version
+	version, _ := strconv.ParseUint(list.Metadata.ResourceVersion, 10, 64)
+	return version, err
+}
+
+// currentVersions lets the watches that go on at an API server share one request for a
+// resource's current version. The zero value is ready.
+type currentVersions struct {
+	mu     sync.Mutex
+	latest map[versionKey]*versionRequest // guarded by mu
+}
+
+type versionKey struct{ upstream, group, resource string }
+
+type versionRequest struct {
+	began   time.Time
+	done    chan struct{}
+	version uint64 // may be read after done; 0: the request has failed, or was refused
+}
+
+// get returns a version that was asked for after since, by the caller or by another one.
+func (c *currentVersions) get(ctx context.Context, key versionKey, since time.Time, ask func() (uint64, error)) (version uint64, err error) {
+	if recent := time.Now().Add(-versionAge); recent.After(since) {
+		since = recent
+	}
+	for {
+		r, own := c.request(key, since)
+		if own {
+			defer close(r.done)
+			r.version, err = ask()
+			return r.version, err
+		}
+		select {
+		case <-r.done:
+		case <-ctx.Done():
+			return 0, ctx.Err()
+		}
+		switch {
+		case r.began.Before(since):
+		case r.version > 0:
+			return r.version, nil
+		default: // the other one's identity may lack the right
+			return ask()
+		}
+	}
+}
+
+// request returns the request that is under way or recent enough, or else a new one, which
+// the caller has to send.
+func (c *currentVersions) request(key versionKey, since time.Time) (r *versionRequest, own bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if r = c.latest[key]; r != nil && (!r.over() || !r.began.Before(since)) {
+		return r, false
+	}
+	if c.latest == nil {
+		c.latest = map[versionKey]*versionRequest{}
+	}
+	maps.DeleteFunc(c.latest, func(_ versionKey, r *versionRequest) bool { return r.over() && time.Since(r.began) > versionAge })
+	r = &versionRequest{began: time.Now(), done: make(chan struct{})}
+	c.latest[key] = r
+	return r, true
+}
+
+func (r *versionRequest) over() bool {
+	select {
+	case <-r.done:
+		return true
+	default:
+		return false
+	}
+}

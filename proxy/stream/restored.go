@@ -1,0 +1,43 @@
+package stream
+
+import (
+	"encoding/binary"
+	"encoding/json"
+	"fmt"
+	"net/http"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+)
+
+// Version returns the resource version up to which the client has every event; 0 if no
+// such version is known.
+func (w *Watch) Version() uint64 { return w.last }
+
+// Restored ends a watch whose version the cluster has not reached, as after its etcd was
+// restored from a snapshot: an API server would accept the version, and leave out all events
+// up to it. [Watch.Refusal] is then a 410, after which clients list again.
+func (w *Watch) Restored(current uint64) {
+	w.lost = true
+	w.refusal = errorEvent(w.format, &metav1.Status{
+		TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Status"},
+		Status:   metav1.StatusFailure, Reason: metav1.StatusReasonExpired, Code: http.StatusGone,
+		Message: fmt.Sprintf("kuberelay: the watch is at resource version %d, but the cluster is at %d: its etcd may have been restored; list again", w.last, current),
+	})
+}
+
+// errorEvent returns the frame of an ERROR event. None of its parts can fail to be encoded.
+func errorEvent(f format, status *metav1.Status) []byte {
+	event := metav1.WatchEvent{Type: "ERROR"}
+	if f == jsonLines {
+		event.Object.Raw, _ = json.Marshal(status)
+		frame, _ := json.Marshal(event)
+		return append(frame, '\n')
+	}
+	object := runtime.Unknown{TypeMeta: runtime.TypeMeta{APIVersion: status.APIVersion, Kind: status.Kind}}
+	object.Raw, _ = status.Marshal()
+	raw, _ := object.Marshal()
+	event.Object.Raw = append([]byte(unknownMagic), raw...)
+	frame, _ := event.Marshal()
+	return append(binary.BigEndian.AppendUint32(nil, uint32(len(frame))), frame...) //nolint:gosec // Some hundred bytes.
+}

@@ -81,7 +81,7 @@ COMMAND --listener=team --server=relay.example.org:8443 \
 	fs.StringVar(&w.server, "server", "", "HOST:PORT at which clients reach the listener, if it differs from its address.")
 	fs.StringVar(&w.authority, "certificate-authority", "", "Path of the certificate authority to embed in the kubeconfig. Default: the last certificate of the listener's chain, if it is self-signed.")
 	fs.StringVar(&w.socket, "socket", "", "Path of the Unix socket that issues tokens. Default: the socket of a listener that identifies by uid.")
-	fs.StringVar(&w.issuer, "issuer", "", "URL of the OpenID Connect issuer at which clients log in. Default: the only one, if clients cannot get tokens from a socket.")
+	fs.StringVar(&w.issuer, "issuer", "", "Name or URL of the OpenID Connect issuer at which clients log in. Default: the only one, if clients cannot get tokens from a socket.")
 	fs.StringArrayVar(&w.loginArgs, "login-arg", nil, "Flag to add to the kubeconfig's kuberelay login, such as --callback-port=8000. Can be repeated.")
 	complete(cmd, "login-arg")
 	fs.StringVar(&w.command, "command", "kuberelay", "Path of this program on the clients' machine.")

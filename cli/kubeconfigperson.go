@@ -21,13 +21,13 @@ func (w *kubeconfigWishes) person(c *config.Configuration, l *config.Listener) (
 		return nil, nil, fmt.Errorf("listener %s identifies by OpenID Connect, but %w", l.Name, err)
 	}
 	first, notes := matches[0], []string(nil)
-	flags := loginFlags{issuer: first.Issuer, clientID: first.Audience, scopes: scopes}
-	if i := slices.IndexFunc(matches, func(m *identify.OIDCMatch) bool { return m.Audience != first.Audience }); i >= 0 {
-		notes = append(notes, fmt.Sprintf("clients have several audiences at %s: this kubeconfig is for %s. For %s, change --client-id in it", first.Issuer, first.Audience, matches[i].Audience))
+	flags := loginFlags{issuer: first.URL, clientID: first.Audience, scopes: scopes}
+	if i := slices.IndexFunc(matches, func(m identify.IssuerConfig) bool { return m.Audience != first.Audience }); i >= 0 {
+		notes = append(notes, fmt.Sprintf("clients have several audiences at %s: this kubeconfig is for %s. For %s, change --client-id in it", first.URL, first.Audience, matches[i].Audience))
 	}
 	if first.CAFile != "" {
 		if flags.authority, err = readAuthority(first.CAFile); err != nil {
-			notes = append(notes, fmt.Sprintf("cannot read the certificate authority of %s (%v): people can only log in if their systems know it", first.Issuer, err))
+			notes = append(notes, fmt.Sprintf("cannot read the certificate authority of %s (%v): people can only log in if their systems know it", first.URL, err))
 		}
 	}
 	args := append(flags.args(), w.loginArgs...)
@@ -47,18 +47,22 @@ func (w *kubeconfigWishes) person(c *config.Configuration, l *config.Listener) (
 	return user, notes, nil
 }
 
-// issuerOf returns the matches of the wanted issuer or, by default, of the only
+// issuerOf returns the settings of each match of the wanted issuer or, by default, of the only
 // one that clients have, and the scopes that these clients need.
-func (w *kubeconfigWishes) issuerOf(c *config.Configuration) (matches []*identify.OIDCMatch, scopes []string, err error) {
+func (w *kubeconfigWishes) issuerOf(c *config.Configuration) (matches []identify.IssuerConfig, scopes []string, err error) {
 	var issuers []string
 	for i := range c.Clients {
 		for _, m := range c.Clients[i].Match {
-			if m.OIDC == nil || w.issuer != "" && w.issuer != m.OIDC.Issuer {
+			if m.OIDC == nil {
 				continue
 			}
-			issuers = append(issuers, m.OIDC.Issuer)
-			matches = append(matches, m.OIDC)
-			scopes = append(scopes, scopesOf(&c.Clients[i], m.OIDC.Claim)...)
+			settings := m.OIDC.Settings(c.Issuers)
+			if w.issuer != "" && w.issuer != settings.URL && w.issuer != settings.Name {
+				continue
+			}
+			issuers = append(issuers, settings.URL)
+			matches = append(matches, settings)
+			scopes = append(scopes, scopesOf(&c.Clients[i], m.OIDC.ClaimNames()...)...)
 		}
 	}
 	slices.Sort(issuers)
@@ -90,8 +94,10 @@ func scopesOf(client *config.Client, claims ...string) (scopes []string) {
 		switch claim {
 		case "email", "groups":
 			scopes = append(scopes, claim)
-		case "preferred_username", "name", "nickname", "given_name", "family_name":
+		case "preferred_username", "name", "nickname", "given_name", "family_name", "oid", "upn": // the last two are Entra ID's
 			scopes = append(scopes, "profile")
+		case "federated_claims.connector_id", "federated_claims.user_id": // Dex's
+			scopes = append(scopes, "federated:id")
 		}
 	}
 	return scopes

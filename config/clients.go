@@ -109,9 +109,12 @@ func (c *Configuration) validateIdentities(withFiles bool, p *problems) {
 	clients := c.Identities()
 	issuers := identify.NewIssuers(nil)
 	defer issuers.Close()
-	options := identify.Options{OIDC: issuers}
+	options := identify.Options{Issuers: slices.Clone(c.Issuers), OIDC: issuers}
 	if !withFiles {
 		options.LookupUser = placeholders()
+		for i := range options.Issuers {
+			options.Issuers[i].CAFile = ""
+		}
 		for i := range clients {
 			clients[i].Match = withoutFiles(clients[i].Match)
 		}
@@ -121,7 +124,7 @@ func (c *Configuration) validateIdentities(withFiles bool, p *problems) {
 		match, ok := errors.AsType[*identify.MatchError](err)
 		switch {
 		case !ok:
-			p.add("clients", err)
+			p.addOfIssuer(err)
 		case match.Field != "name": // names are addNames's
 			p.add(match.Path(), match.Err)
 		}
@@ -134,7 +137,7 @@ func (c *Configuration) AbsentUsers() []string {
 	issuers := identify.NewIssuers(nil)
 	defer issuers.Close()
 	users := identify.NewUsers()
-	d, err := identify.NewDirectory(c.Identities(), identify.Options{OIDC: issuers, Users: users})
+	d, err := identify.NewDirectory(c.Identities(), identify.Options{Issuers: c.Issuers, OIDC: issuers, Users: users})
 	if err != nil {
 		return nil // Validate reports it
 	}

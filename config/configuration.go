@@ -33,6 +33,9 @@ type Configuration struct {
 	// Policies are the sets of rules that grants refer to.
 	Policies []policy.Config `yaml:"policies"`
 
+	// Issuers are the OpenID Connect issuers that clients' matches name.
+	Issuers []identify.IssuerConfig `yaml:"issuers"`
+
 	// Clients are the users and programs that may call a shared listener.
 	Clients []Client `yaml:"clients"`
 

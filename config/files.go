@@ -39,6 +39,9 @@ func (c *Configuration) checkPaths(p *problems) {
 			absolute(field+".kubeconfig.path", ref.Path)
 		}
 	}
+	for i := range c.Issuers {
+		absolute(fmt.Sprintf("issuers[%d].caFile", i), c.Issuers[i].CAFile)
+	}
 	for i := range c.Clients {
 		for j := range c.Clients[i].Match {
 			if oidc := c.Clients[i].Match[j].OIDC; oidc != nil {

@@ -7,12 +7,13 @@ import (
 	"fmt"
 
 	"github.com/kuberelay/kuberelay/auth"
+	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/auth/policy"
 )
 
 // Hash identifies the part of the configuration that instances on several hosts
-// should share: the clusters, credentials, policies and clients. Listeners,
-// gossip, admin, log, audit and the state file may differ. It is 16 hexadecimal
+// should share: the clusters, credentials, policies, issuers and clients.
+// Listeners, gossip, admin, log, audit and the state file may differ. It is 16 hexadecimal
 // digits of a SHA-256.
 func (c *Configuration) Hash() string {
 	common := struct {
@@ -20,7 +21,8 @@ func (c *Configuration) Hash() string {
 		Credentials []auth.CredentialConfig
 		Policies    []policy.Config
 		Clients     []Client
-	}{c.Clusters, c.Credentials, c.Policies, c.Clients}
+		Issuers     []identify.IssuerConfig `json:",omitempty"` // without any, the hash is that of earlier releases
+	}{c.Clusters, c.Credentials, c.Policies, c.Clients, c.Issuers}
 	digest := sha256.New()
 	if err := json.NewEncoder(digest).Encode(common); err != nil { // plain data always encodes
 		return fmt.Sprintf("unknown: %v", err)

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/kuberelay/kuberelay/auth/header"
+	"github.com/kuberelay/kuberelay/auth/identify"
 )
 
 // namer is how the people of one client are named at a cluster: what an issuer says, between
@@ -21,7 +22,7 @@ type namer struct {
 func (c *Configuration) validatePeople(p *problems) {
 	var all []namer
 	for i := range c.Clients {
-		for _, n := range c.Clients[i].namers() {
+		for _, n := range c.Clients[i].namers(c.Issuers) {
 			for _, other := range all {
 				if n.mayNameAlike(other) {
 					p.add(fmt.Sprintf("clients[%d].people.prefix", i), fmt.Errorf("%q: client %q also has people whom an issuer names, by another claim or another issuer, "+
@@ -35,7 +36,7 @@ func (c *Configuration) validatePeople(p *problems) {
 }
 
 // namers returns how an issuer names the client's people, for each cluster.
-func (c *Client) namers() (all []namer) {
+func (c *Client) namers(issuers []identify.IssuerConfig) (all []namer) {
 	if c.People == nil {
 		return nil
 	}
@@ -45,7 +46,7 @@ func (c *Client) namers() (all []namer) {
 	}
 	for i := range c.Match {
 		if c.Match[i].OIDC != nil {
-			n.issuer = c.Match[i].OIDC.Issuer // it is the same in all
+			n.issuer = c.Match[i].OIDC.Settings(issuers).URL // it is the same in all
 		}
 	}
 	for i := range c.Grants {

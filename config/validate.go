@@ -32,6 +32,7 @@ func (c *Configuration) validate(withFiles bool, p *problems) {
 	for i := range c.Clients {
 		c.Clients[i].validate(fmt.Sprintf("clients[%d]", i), known, p)
 	}
+	c.validateIssuers(p)
 	c.validatePeople(p)
 	c.validateIdentities(withFiles, p)
 	if len(c.Listeners) == 0 {

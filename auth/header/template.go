@@ -8,6 +8,8 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/kuberelay/kuberelay/internal/wildcard"
 )
 
 // PersonMark stands for the person's name in the user of a [Template].
@@ -102,28 +104,5 @@ var invisible = []*unicode.RangeTable{unicode.Other_Default_Ignorable_Code_Point
 const blankBraille = 0x2800
 
 func (t *Template) allows(group string) bool {
-	return group != "" && slices.ContainsFunc(t.AllowGroups, func(pattern string) bool { return matches(pattern, group) })
-}
-
-// matches reports whether name is as the pattern says, in which * stands for any characters.
-func matches(pattern, name string) bool {
-	first, rest, wild := strings.Cut(pattern, "*")
-	if !wild {
-		return pattern == name
-	}
-	name, ok := strings.CutPrefix(name, first)
-	if !ok {
-		return false
-	}
-	for {
-		var part string
-		if part, rest, wild = strings.Cut(rest, "*"); !wild {
-			return strings.HasSuffix(name, part)
-		}
-		i := strings.Index(name, part)
-		if i < 0 {
-			return false
-		}
-		name = name[i+len(part):]
-	}
+	return group != "" && slices.ContainsFunc(t.AllowGroups, func(pattern string) bool { return wildcard.Match(pattern, group) })
 }

@@ -2,7 +2,6 @@ package header
 
 import (
 	"fmt"
-	"regexp"
 	"strings"
 	"testing"
 
@@ -63,24 +62,6 @@ func TestTemplateForAPerson(t *testing.T) {
 }
 
 // FuzzGroupPattern compares with regular expressions.
-func FuzzGroupPattern(f *testing.F) {
-	for _, seed := range [][2]string{{"team-*", "team-a"}, {"*", ""}, {"a*b*c", "a-b-b-c"}, {"*a", "ba"}, {"a*a", "a"}, {"**", "x"}} {
-		f.Add(seed[0], seed[1])
-	}
-	f.Fuzz(func(t *testing.T, pattern, name string) {
-		if strings.Count(pattern, "*") > 5 || len(name) > 100 {
-			return
-		}
-		e, err := regexp.Compile(`^(?s:` + strings.ReplaceAll(regexp.QuoteMeta(pattern), `\*`, `.*`) + `)$`)
-		if err != nil {
-			return
-		}
-		if got, want := matches(pattern, name), e.MatchString(name); got != want {
-			t.Errorf("%q as %q: %v, want %v", name, pattern, got, want)
-		}
-	})
-}
-
 func TestTemplatesThatSuitNobody(t *testing.T) {
 	person := User{User: PersonMark}
 	for name, c := range map[string]struct {

@@ -4,7 +4,6 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"net/url"
 	"strings"
 	"time"
 
@@ -25,6 +24,8 @@ const (
 type builder struct {
 	d          *Directory
 	clients    []Client
+	issuers    []IssuerConfig
+	unusable   map[string]bool // the issuers with a problem, by name
 	lookupUser func(string) (uint32, error)
 	owners     map[key]owner
 	namers     map[string]string // the issuer of each client
@@ -42,7 +43,7 @@ type (
 	unixGroupKey    string
 	commonNameKey   string
 	organizationKey string
-	claimKey        struct{ issuer, audience, claim, value string }
+	claimKey        struct{ issuer, audience, conditions string }
 )
 
 func (k uidKey) what() string        { return fmt.Sprintf("uid %d", uint32(k)) }
@@ -53,7 +54,7 @@ func (k organizationKey) what() string {
 	return fmt.Sprintf("the certificate organization %q", string(k))
 }
 func (k claimKey) what() string {
-	return fmt.Sprintf("%s %q of issuer %s for audience %q", k.claim, k.value, k.issuer, k.audience)
+	return fmt.Sprintf("%s of issuer %s for audience %q", k.conditions, k.issuer, k.audience)
 }
 
 func (b *builder) problem(at owner, field, format string, args ...any) {
@@ -90,8 +91,10 @@ func (b *builder) people(at owner, c *Client) {
 	if len(c.Name) > maxManyName {
 		b.problem(at, "people", "cannot be used with a client's name of more than %d characters: shorten it", maxManyName)
 	}
-	if p.Claim != "" && isList(p.Claim) {
-		b.problem(at, "people.claim", "%q is a list, and cannot name one person: enter a claim such as email or preferred_username", p.Claim)
+	if isList(p.Claim) {
+		b.problem(at, "people.claim", "%q is a list, and cannot name one person: enter a claim such as email or sub", p.Claim)
+	} else if err := CheckClaim(p.claim()); err != nil {
+		b.problem(at, "people.claim", "%w", err)
 	}
 	if p.Prefix != "" && (!header.Writable(p.Prefix+"x") || len(p.Prefix) > maxPerson/2 || strings.HasPrefix(p.Prefix, systemPrefix)) {
 		b.problem(at, "people.prefix", "%.40q cannot begin a name: enter a short text such as corp:, which does not begin with %s", p.Prefix, systemPrefix)
@@ -203,72 +206,6 @@ func (b *builder) certificate(at owner, client string, m *CertificateMatch) {
 	case b.claim(at, "certificate.commonName", commonNameKey(m.CommonName), true):
 		b.d.commonNames[m.CommonName] = client
 	}
-}
-
-func (b *builder) oidc(at owner, client string, m *OIDCMatch) {
-	before := len(b.problems)
-	claim := m.Claim
-	if claim == "" {
-		claim = "sub"
-	}
-	known := b.d.issuers[m.Issuer]
-	if known == nil {
-		if err := checkIssuer(m.Issuer); err != nil {
-			b.problem(at, "oidc.issuer", "%q: %w", m.Issuer, err)
-		}
-	}
-	if m.Audience == "" {
-		b.problem(at, "oidc.audience", "is empty: enter kuberelay's client ID at the issuer, which is in its tokens' aud")
-	}
-	switch {
-	case m.Value == "":
-		b.problem(at, "oidc.value", "is empty: enter the value that the claim %s must have", claim)
-	case strings.HasPrefix(m.Value, systemPrefix):
-		b.problem(at, "oidc.value", "%q: names that begin with %q are reserved for Kubernetes", m.Value, systemPrefix)
-	}
-	if m.List && (claim == "sub" || claim == "email") {
-		b.problem(at, "oidc.list", "must be false: the claim %s identifies one person, and is never a list", claim)
-	}
-	if other := b.namers[client]; b.d.people[client] != nil && other != "" && other != m.Issuer {
-		b.problem(at, "oidc.issuer", "is another issuer than in the client's other matches, and both may know a person of one name: add a client with another prefix for %s", m.Issuer)
-	}
-	b.namers[client] = m.Issuer
-	if len(b.problems) > before {
-		return
-	}
-	if known == nil {
-		iss, err := b.d.oidc.open(m.Issuer, m.CAFile)
-		if err != nil {
-			b.problem(at, "oidc.caFile", "%w", err)
-			return
-		}
-		known = &audiences{issuer: iss, first: at, by: make(map[string]map[string]map[string]string), lists: make(map[string]bool)}
-		b.d.issuers[m.Issuer] = known
-	}
-	if known.issuer.caFile != m.CAFile {
-		b.problem(at, "oidc.caFile", "is %q here and %q for the same issuer in clients[%d].match[%d] (client %q): an issuer has only one",
-			m.CAFile, known.issuer.caFile, known.first.client, known.first.match, b.clients[known.first.client].Name)
-		return
-	}
-	if b.claim(at, "oidc.value", claimKey{m.Issuer, m.Audience, claim, m.Value}, true) {
-		known.add(m.Audience, claim, m.Value, client)
-		known.lists[claim] = known.lists[claim] || m.List
-	}
-}
-
-// checkIssuer returns why s cannot be an issuer's identifier (OpenID Connect
-// Discovery 1.0 §3), nil if it can.
-func checkIssuer(s string) error {
-	u, err := url.Parse(s)
-	switch {
-	case err != nil:
-		return errors.New("is not a URL: enter the issuer as it is in its tokens' iss")
-	case u.Scheme != "https" || u.Host == "":
-		return errors.New("must be a URL that begins with https://, because its keys decide who has access")
-	case u.User != nil || u.RawQuery != "" || u.ForceQuery || u.Fragment != "":
-		return errors.New("must not have a user, query or fragment")
-	}
-	return nil
 }
 
 // parseDigest parses 64 lower-case hex digits.

@@ -31,8 +31,9 @@ type Client struct {
 
 // People names each person of a client that is many people.
 type People struct {
-	// Claim is the claim of an ID token that has the person's name. Default sub. With
-	// email, the token's email_verified claim must be true. A certificate names the
+	// Claim is the claim of an ID token that has the person's name; dots lead into
+	// nested claims. Default sub. With email, the token's email_verified claim must be
+	// true, unless the issuer's managedClaims say otherwise. A certificate names the
 	// person by its common name, and a process by its user's name.
 	Claim string `yaml:"claim"`
 
@@ -87,28 +88,78 @@ type CertificateMatch struct {
 	Organization string `yaml:"organization"`
 }
 
-// OIDCMatch recognises an ID token by its issuer, audience and one claim.
+// OIDCMatch recognises an ID token by its issuer, audience and claims. Everything in
+// Value, Claims and Patterns must hold, and at least one of them is set.
 type OIDCMatch struct {
-	// Issuer is the issuer's URL, as the token's iss claim has it; https.
+	// Issuer is the name of one of the configuration's issuers, or an issuer's URL as
+	// the token's iss claim has it.
 	Issuer string `yaml:"issuer"`
 
-	// CAFile holds the certificates, in PEM, with which the issuer's is verified.
-	// Default: the system's.
+	// CAFile holds the certificates, in PEM, with which the issuer's is verified. Only
+	// for an issuer that is given by its URL. Default: the system's.
 	CAFile string `yaml:"caFile"`
 
 	// Audience is what the token's aud claim must contain: kuberelay's client
-	// ID at the issuer.
+	// ID at the issuer. Default: that of the named issuer.
 	Audience string `yaml:"audience"`
 
 	// Claim is the name of the claim that Value is compared with. Default sub.
-	// With email, the token's email_verified claim must be true.
 	Claim string `yaml:"claim"`
 
 	// Value is the value that the claim must have or, if the claim is a list,
 	// contain.
 	Value string `yaml:"value"`
 
-	// List says that the claim may be a list of strings. Claims whose names end in
-	// groups or roles always may; sub and email never.
+	// Claims are claims by name, each with the value that it must have or, if it is a
+	// list, contain. Dots lead into nested claims: realm_access.roles. With email, the
+	// token's email_verified claim must be true, unless the issuer's managedClaims say
+	// otherwise.
+	Claims *ClaimValues `yaml:"claims" json:",omitempty"`
+
+	// Patterns are like Claims, but * in a value stands for any characters, slashes and
+	// colons included.
+	Patterns *ClaimValues `yaml:"patterns" json:",omitempty"`
+
+	// List says that the claims may be lists of strings. Claims whose names end in
+	// groups, roles or memberOf always may; sub and email never.
 	List bool `yaml:"list"`
+}
+
+// ClaimValues are values by the names of claims. [OIDCMatch] has pointers to them, so that
+// it can be compared with ==.
+type ClaimValues map[string]string
+
+// IssuerConfig is an OpenID Connect issuer, with the settings of the matches that name it.
+// Several may have the same URL.
+type IssuerConfig struct {
+	// Name is how matches refer to the issuer.
+	Name string `yaml:"name"`
+
+	// URL is the issuer's URL exactly as its tokens' iss claim has it, with or without a
+	// last slash; https.
+	URL string `yaml:"url"`
+
+	// CAFile holds the certificates, in PEM, with which the issuer's is verified.
+	// Default: the system's.
+	CAFile string `yaml:"caFile"`
+
+	// Audience is what a token's aud claim must contain: kuberelay's client ID at the
+	// issuer.
+	Audience string `yaml:"audience"`
+
+	// AuthorizedParties are the other applications whose tokens for the audience are
+	// accepted, as the azp claim names them; * stands for any characters. Each of them
+	// can call as everybody who logs in to it. Default: azp must be absent, or the
+	// audience.
+	AuthorizedParties []string `yaml:"authorizedParties"`
+
+	// ManagedClaims are claims that only the issuer's administrators can set, and that no
+	// two persons share. With email among them, a token needs no email_verified claim.
+	// Claims that people can often choose, such as preferred_username, must be listed
+	// before they can identify anybody.
+	ManagedClaims []string `yaml:"managedClaims"`
+
+	// AnyTokenType also accepts what is not an ID token: a JWT with another typ, such as
+	// the at+jwt of access tokens, or without a sub claim. Default false.
+	AnyTokenType bool `yaml:"anyTokenType"`
 }

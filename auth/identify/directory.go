@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 	"strconv"
 	"time"
 )
@@ -22,7 +24,7 @@ type Directory struct {
 	tokens        map[digest]*tokenEntry
 	commonNames   map[string]string
 	organizations map[string]string
-	issuers       map[string]*audiences
+	issuers       map[string]*rules // by the issuer's URL
 
 	members *memberships
 	version uint64 // of members, when this directory was in line with them
@@ -37,6 +39,9 @@ type Options struct {
 	// Minter verifies the tokens that this process has minted. It outlives the
 	// Directory. Nil: no minted token is valid.
 	Minter *Minter
+
+	// Issuers are those that matches can name.
+	Issuers []IssuerConfig
 
 	// OIDC holds the issuers' keys. It outlives the Directory, so that they are not
 	// fetched again after a reload. Nil: the Directory has its own.
@@ -93,7 +98,8 @@ func (e *MatchError) Path() string {
 // NewDirectory returns the Directory of the clients. Its error joins a
 // [*MatchError] for each problem: a client without a name or with another's, a
 // match that has not exactly one kind of evidence or one that is not well
-// formed, a CA file that cannot be read, and evidence that two clients share. No
+// formed, a CA file that cannot be read, and evidence that two clients share. Problems
+// of [Options.Issuers] are errors that begin with the field, as in "issuers[0].url: ". No
 // issuer is asked for anything yet. A user that the system does not know is no
 // error: see [Directory.Absent].
 func NewDirectory(clients []Client, o Options) (*Directory, error) {
@@ -111,7 +117,7 @@ func NewDirectory(clients []Client, o Options) (*Directory, error) {
 		o.OIDC = NewIssuers(o.Now)
 	}
 	b := builder{
-		clients: clients, lookupUser: o.LookupUser,
+		clients: clients, issuers: o.Issuers, unusable: make(map[string]bool), lookupUser: o.LookupUser,
 		owners: make(map[key]owner, len(clients)), namers: make(map[string]string),
 		d: &Directory{
 			names:         make(map[string]int, len(clients)),
@@ -122,10 +128,13 @@ func NewDirectory(clients []Client, o Options) (*Directory, error) {
 			tokens:        make(map[digest]*tokenEntry, len(clients)),
 			commonNames:   make(map[string]string),
 			organizations: make(map[string]string),
-			issuers:       make(map[string]*audiences),
+			issuers:       make(map[string]*rules),
 			members:       o.Users.members, version: o.Users.members.version(),
 			minter: o.Minter, oidc: o.OIDC, now: o.Now,
 		},
+	}
+	for n := range o.Issuers {
+		b.issuer(n)
 	}
 	for n := range clients {
 		b.add(n)
@@ -134,6 +143,14 @@ func NewDirectory(clients []Client, o Options) (*Directory, error) {
 		return nil, errors.Join(b.problems...)
 	}
 	return b.d, nil
+}
+
+// Issuers returns the issuers that matches refer to, in the order of their URLs.
+func (d *Directory) Issuers() (all []*Issuer) {
+	for _, url := range slices.Sorted(maps.Keys(d.issuers)) {
+		all = append(all, d.issuers[url].issuer)
+	}
+	return all
 }
 
 // String says how many clients there are.

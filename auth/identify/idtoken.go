@@ -1,37 +1,25 @@
 package identify
 
 import (
-	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"slices"
-	"strings"
 	"time"
-
-	"github.com/coreos/go-oidc/v3/oidc"
-	"github.com/go-jose/go-jose/v4"
 )
-
-// maxSkew is how far an issuer's clock may be ahead of this one.
-const maxSkew = 30 * time.Second
 
 // idToken is an ID token whose signature, issuer and times were verified.
 type idToken struct {
-	issuer        *issuer
-	keys          *keySet // with which it was verified
-	subject       string
-	audience      []string
-	expires       time.Time
-	party         string           // azp: the client that it was issued to; "": its audience
-	claims        map[string]claim // those that are a string or a list of strings
-	leftOut       []string         // claims that the issuer keeps elsewhere: see _claim_names
-	emailVerified bool
-	length        int // of the token
+	issuer  *Issuer
+	keys    *keySet // with which it was verified
+	subject string  // see subjectIn
+	// notID says why the token is of another type than an ID token; "" if it is not.
+	notID   string
+	expires time.Time
+	claims  map[string]claim
+	size    int // of the token, and of its claims' names
 }
 
 // bytes is how much memory the token takes, roughly: its claims and their strings.
-func (t *idToken) bytes() int { return 1<<10 + 2*t.length }
+func (t *idToken) bytes() int { return 1<<10 + 2*t.size + 64*len(t.claims) }
 
 func (t *idToken) describe() (Method, string) {
 	issuer, subject := "oidc:"+printable(t.issuer.url, 256)+"#", printable(t.subject, 3*len(t.subject))
@@ -43,60 +31,114 @@ func (t *idToken) describe() (Method, string) {
 }
 
 func (t *idToken) resolve(d *Directory, now time.Time) (subject, time.Time, *Refusal) {
+	whose, refusal := t.whose(d, now)
+	if refusal != nil {
+		return subject{}, time.Time{}, t.logged(refusal)
+	}
+	return whose, t.expires, nil
+}
+
+func (t *idToken) whose(d *Directory, now time.Time) (subject, *Refusal) {
 	if !now.Before(t.expires) {
-		return subject{}, time.Time{}, refuse(ReasonExpired, "the ID token has expired; log in again")
+		return subject{}, expired(t.expires)
 	}
 	known := d.issuers[t.issuer.url]
 	if known == nil {
-		return subject{}, time.Time{}, refuse(ReasonUnknownClient, "the ID token's issuer is no longer configured")
+		return subject{}, refuse(ReasonUnknownClient, "the ID token's issuer is no longer configured")
 	}
-	client, refusal := known.client(d, t)
+	found := known.matches(t)
+	client, refusal := found.client(d)
+	switch {
+	case refusal != nil:
+		return subject{}, refusal
+	case client == "":
+		return subject{}, known.unmatched(t)
+	case d.people[client] == nil:
+		return subject{client: client}, nil
+	}
+	name, refusal := t.name(d.people[client], found.manageEmail())
 	if refusal != nil {
-		return subject{}, time.Time{}, refusal
+		return subject{}, refusal
 	}
-	people := d.people[client]
-	if people == nil {
-		return subject{client: client}, t.expires, nil
+	return d.subjectOf(client, name, "the ID token")
+}
+
+// logged gives a refusal its line for the log: whose token it was, the message, and what only
+// administrators may know.
+func (t *idToken) logged(r *Refusal) *Refusal {
+	_, id := t.describe()
+	if r.Err == nil {
+		r.Err = errors.New(r.Message)
 	}
-	name, refusal := t.name(people.Claim)
-	if refusal != nil {
-		return subject{}, time.Time{}, refusal
-	}
-	whose, refusal := d.subjectOf(client, name, "the ID token")
-	return whose, t.expires, refusal
+	r.Err = fmt.Errorf("%s: %w", id, r.Err)
+	return r
 }
 
 // name returns the value of the claim that names the person.
-func (t *idToken) name(claim string) (string, *Refusal) {
-	if claim == "" {
-		claim = "sub"
+func (t *idToken) name(p *People, managedEmail bool) (string, *Refusal) {
+	name := p.claim()
+	switch c := t.claims[name]; {
+	case c.kind != aString && c.kind != absent:
+		return "", refuse(ReasonUnknownClient, "the ID token's claim "+name+", which names the person, is "+string(c.kind)+", not a string; ask an administrator to choose another as people.claim")
+	case c.text() == "":
+		return "", refuse(ReasonUnknownClient, "the ID token has no claim "+name+", which names the person; log in with the scope that adds it, or ask the issuer's administrator to add it")
+	case name == "email":
+		if refusal := t.checkEmail(managedEmail); refusal != nil {
+			return "", refusal
+		}
 	}
-	presented := t.claims[claim]
-	switch {
-	case presented.list || len(presented.values) != 1 || presented.values[0] == "":
-		return "", refuse(ReasonUnknownClient, "the ID token has no claim "+claim+", which names the person; ask the issuer's administrator to add it")
-	case claim == "email" && !t.emailVerified:
-		return "", unverifiedEmail()
-	}
-	return presented.values[0], nil
+	return t.claims[name].text(), nil
 }
 
-func (t *idToken) groups(_ *Directory, claim string) ([]string, *Refusal) {
-	if slices.Contains(t.leftOut, claim) {
-		return nil, leftOut(claim)
+// checkEmail returns why the token's e-mail address identifies nobody. With managed, it does
+// what kube-apiserver does.
+func (t *idToken) checkEmail(managed bool) *Refusal {
+	switch verified, has := t.claims["email_verified"]; {
+	case !has && managed, verified.kind == aBoolean && verified.values[0] == "true":
+		return nil
+	case !has:
+		return refuse(ReasonUnknownClient, "the ID token has no claim email_verified, so its e-mail address identifies nobody; "+
+			"if people cannot change their own addresses at the issuer, ask an administrator to add email to the issuer's managedClaims")
+	case verified.kind == aBoolean:
+		return refuse(ReasonUnknownClient, "the ID token's e-mail address is not verified (email_verified is false), so it identifies nobody; verify it at the issuer and log in again")
 	}
-	return t.claims[claim].values, nil
+	return refuse(ReasonUnknownClient, "the ID token's email_verified is not a boolean, so its e-mail address identifies nobody; ask an administrator to use another claim than email")
+}
+
+func (t *idToken) groups(_ *Directory, name string) ([]string, *Refusal) {
+	switch c := t.claims[name]; {
+	case t.leftOut(name), t.leftOutWithoutSources(name):
+		return nil, t.logged(leftOut(name))
+	case c.kind == aList, c.kind == aString, c.kind == absent:
+		return c.values, nil
+	default:
+		return nil, t.logged(refuse(ReasonInvalidToken, "the ID token's claim "+name+" is "+string(c.kind)+", not a list of groups; ask an administrator to correct groupsFrom.claim"))
+	}
+}
+
+// leftOut reports whether the issuer keeps the claim elsewhere (OpenID Connect Core 1.0 §5.6.2).
+func (t *idToken) leftOut(name string) bool {
+	return t.claims["_claim_names"].kind != absent && t.claims[name].kind == absent && t.claims["_claim_names."+name].kind != absent
+}
+
+// leftOutWithoutSources reports whether the claim is absent from a token that has _claim_names
+// but no _claim_sources, which kube-apiserver refuses.
+func (t *idToken) leftOutWithoutSources(name string) bool {
+	_, names := t.claims["_claim_names"]
+	_, sources := t.claims["_claim_sources"]
+	return names && !sources && t.claims[name].kind == absent
 }
 
 func (t *idToken) clients(d *Directory) (all []string, name func(*People) string) {
+	var found matches
 	if known := d.issuers[t.issuer.url]; known != nil {
-		found, _ := known.matches(t)
-		for _, m := range found {
-			all = append(all, m.client)
-		}
+		found = known.matches(t)
+	}
+	for _, m := range found {
+		all = append(all, m.client)
 	}
 	return all, func(p *People) string {
-		name, _ := t.name(p.Claim)
+		name, _ := t.name(p, found.manageEmail())
 		return name
 	}
 }
@@ -106,141 +148,6 @@ func leftOut(claim string) *Refusal {
 		"ask its administrator to list only the groups that are assigned to this application")
 }
 
-func unverifiedEmail() *Refusal {
-	return refuse(ReasonUnknownClient, "the ID token's e-mail address is not verified (email_verified), so it identifies nobody; verify it at the issuer and log in again")
-}
-
-// idToken verifies a token that is neither minted nor configured. The result is remembered
-// until the issuer's keys change.
-func (d *Directory) idToken(ctx context.Context, token string, sum digest, accepted Accepted) (*idToken, *Refusal) {
-	if len(d.issuers) == 0 {
-		return nil, invalidToken()
-	}
-	seen := d.oidc.verified.get(sum)
-	var name string
-	if seen != nil {
-		name = seen.issuer.url
-	} else {
-		name = unverifiedIssuer(token)
-	}
-	known := d.issuers[name]
-	switch {
-	case known == nil:
-		return nil, invalidToken()
-	case !accepted.Has(OIDC):
-		return nil, notAccepted("an ID token", accepted)
-	}
-	keys, err := known.issuer.current(ctx)
-	if keys == nil {
-		return nil, unavailable(err)
-	}
-	if seen != nil && seen.issuer == known.issuer && seen.keys == keys {
-		return seen, nil
-	}
-	verified, refusal := known.issuer.verify(ctx, token, keys)
-	if refusal != nil {
-		return nil, refusal
-	}
-	d.oidc.verified.put(sum, verified)
-	return verified, nil
-}
-
-// unverifiedIssuer returns the iss claim of a compact JWS (RFC 7515 §7.1), "" for other
-// tokens. It only selects the issuer whose keys verify the token.
-func unverifiedIssuer(token string) string {
-	_, rest, ok := strings.Cut(token, ".")
-	if !ok {
-		return ""
-	}
-	payload, signature, ok := strings.Cut(rest, ".")
-	if !ok || strings.Contains(signature, ".") {
-		return ""
-	}
-	raw, err := strict64.DecodeString(payload)
-	if err != nil {
-		return ""
-	}
-	var claims map[string]json.RawMessage
-	if json.Unmarshal(raw, &claims) != nil {
-		return ""
-	}
-	return stringClaim(claims["iss"])
-}
-
-// verify verifies signature, issuer and times, with the given keys or newer ones.
-func (i *issuer) verify(ctx context.Context, token string, keys *keySet) (*idToken, *Refusal) {
-	signature := &signatureCheck{issuer: i, keys: keys}
-	// Audience and times are checked below: the first is the match's, and
-	// go-oidc allows five minutes of skew.
-	allowed := make([]string, 0, 10)
-	for _, a := range algorithms() {
-		allowed = append(allowed, string(a))
-	}
-	verifier := oidc.NewVerifier(i.url, signature, &oidc.Config{
-		SupportedSigningAlgs: allowed, SkipClientIDCheck: true, SkipExpiryCheck: true,
-	})
-	verified, err := verifier.Verify(ctx, token)
-	switch {
-	case signature.refusal != nil:
-		return nil, signature.refusal
-	case err != nil:
-		return nil, refuse(ReasonInvalidToken, "the ID token is malformed, or its signature algorithm is not accepted; log in again")
-	}
-	var claims map[string]json.RawMessage
-	if err := verified.Claims(&claims); err != nil {
-		return nil, refuse(ReasonInvalidToken, "the ID token's claims are not a JSON object")
-	}
-	t := &idToken{issuer: i, keys: signature.keys, length: len(token)}
-	return t, t.read(claims, i.all.now())
-}
-
-// signatureCheck is the go-oidc KeySet of one verification.
-type signatureCheck struct {
-	issuer  *issuer
-	keys    *keySet
-	refusal *Refusal // go-oidc does not wrap errors
-}
-
-var errSignature = errors.New("the signature was not verified")
-
-// VerifySignature returns the token's payload. If the token names an unknown key, it fetches
-// the keys again first.
-func (c *signatureCheck) VerifySignature(ctx context.Context, token string) ([]byte, error) {
-	signed, err := jose.ParseSignedCompact(token, algorithms())
-	if err != nil || len(signed.Signatures) != 1 {
-		return nil, errSignature
-	}
-	header := signed.Signatures[0].Protected
-	if typ, has := header.ExtraHeaders[jose.HeaderType]; has && !strings.EqualFold(fmt.Sprint(typ), "JWT") {
-		// Such as at+jwt, an access token (RFC 9068), and logout+jwt.
-		c.refusal = refuse(ReasonInvalidToken, "the token is not an ID token (see its typ); present the ID token")
-		return nil, errSignature
-	}
-	if payload, ok := c.keys.verify(signed, header.KeyID, header.Algorithm); ok {
-		return payload, nil
-	}
-	bad := refuse(ReasonInvalidToken, "the ID token's signature is not valid; log in again")
-	if header.KeyID != "" && c.keys.has(header.KeyID) {
-		c.refusal = bad
-		return nil, errSignature
-	}
-	keys, err := c.issuer.renewed(ctx)
-	if keys != nil && keys != c.keys {
-		c.keys = keys
-		if payload, ok := keys.verify(signed, header.KeyID, header.Algorithm); ok {
-			return payload, nil
-		}
-	}
-	c.refusal = bad
-	if err != nil {
-		c.refusal = unavailable(err)
-	}
-	return nil, errSignature
-}
-
-func unavailable(err error) *Refusal {
-	return &Refusal{
-		Reason: ReasonIssuerUnavailable, Err: err,
-		Message: "the keys of the ID token's issuer cannot be fetched now, so the token cannot be verified; try again, or use another credential",
-	}
+func expired(at time.Time) *Refusal {
+	return refuse(ReasonExpired, "the ID token has expired, at "+at.UTC().Format(time.RFC3339)+"; log in again")
 }

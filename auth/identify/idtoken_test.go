@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/go-jose/go-jose/v4"
+
+	"github.com/kuberelay/kuberelay/internal/oidcclient"
 )
 
 func TestIDTokensIdentifyByTheirClaims(t *testing.T) {
@@ -42,7 +44,7 @@ func TestIDTokensIdentifyByTheirClaims(t *testing.T) {
 		"a value that begins like one":           {set("email", "alice@example.org.evil"), "", ReasonUnknownClient},
 		"a claim of another type":                {set("email", 7), "", ReasonUnknownClient},
 		"a list with more than strings":          {sets("email", "x@example.org", "groups", []any{"ops", 7}), "", ReasonUnknownClient},
-		"a list with null":                       {sets("email", "x@example.org", "groups", []any{"ops", nil}), "", ReasonUnknownClient},
+		"a list with null":                       {sets("email", "x@example.org", "groups", []any{"ops", nil}), "ops", ""},
 		"no such claim":                          {without("email"), "", ReasonUnknownClient},
 		"claims of two clients":                  {set("groups", []string{"ops"}), "", ReasonConflict},
 		"an e-mail address that is not verified": {set("email_verified", false), "", ReasonUnknownClient},
@@ -54,27 +56,26 @@ func TestIDTokensIdentifyByTheirClaims(t *testing.T) {
 		"a list where one person is meant": {set("email", []string{"mallory@example.org", "alice@example.org"}), "", ReasonUnknownClient},
 		"a list of subjects":               {sets("email", "x@example.org", "sub", "x", "preferred_username", []string{"dave"}), "", ReasonUnknownClient},
 
-		"another audience":                {set("aud", "other"), "", ReasonInvalidToken},
-		"an audience that begins like it": {set("aud", "kuberelay-x"), "", ReasonInvalidToken},
-		"no audience":                     {without("aud"), "", ReasonInvalidToken},
-		"another issuer":                  {set("iss", "https://evil.example.org"), "", ReasonInvalidToken},
-		"the issuer with a slash":         {set("iss", s.URL+"/"), "", ReasonInvalidToken},
-		"no issuer":                       {without("iss"), "", ReasonInvalidToken},
-		"an issuer in another claim":      {sets("iss", "", "ISS", s.URL), "", ReasonInvalidToken},
-		"no subject":                      {without("sub"), "", ReasonInvalidToken},
-		"expired now":                     {set("exp", at(0)), "", ReasonExpired},
-		"expired long ago":                {set("exp", at(-time.Hour)), "", ReasonExpired},
-		"no expiry":                       {without("exp"), "", ReasonInvalidToken},
-		"an expiry that is null":          {set("exp", nil), "", ReasonInvalidToken},
-		"an expiry that is no time":       {set("exp", -1), "", ReasonInvalidToken},
-		"an expiry out of all range":      {set("exp", 1e300), "", ReasonInvalidToken},
-		"valid from now":                  {set("nbf", at(0)), "alice", ""},
-		"valid within the clocks' skew":   {set("nbf", at(maxSkew)), "alice", ""},
-		"valid later":                     {set("nbf", at(maxSkew+time.Second)), "", ReasonExpired},
-		"issued within the clocks' skew":  {set("iat", at(maxSkew)), "alice", ""},
-		"issued later":                    {set("iat", at(maxSkew+time.Second)), "", ReasonExpired},
-		"issued at no time":               {without("iat"), "alice", ""},
-		"an nbf that is a string":         {set("nbf", "now"), "", ReasonInvalidToken},
+		"another audience":                           {set("aud", "other"), "", ReasonInvalidToken},
+		"an audience that begins like it":            {set("aud", "kuberelay-x"), "", ReasonInvalidToken},
+		"no audience":                                {without("aud"), "", ReasonInvalidToken},
+		"another issuer":                             {set("iss", "https://evil.example.org"), "", ReasonInvalidToken},
+		"the issuer with a slash":                    {set("iss", s.URL+"/"), "", ReasonInvalidToken},
+		"no issuer":                                  {without("iss"), "", ReasonInvalidToken},
+		"an issuer in another claim":                 {sets("iss", "", "ISS", s.URL), "", ReasonInvalidToken},
+		"no subject":                                 {without("sub"), "", ReasonInvalidToken},
+		"expired now":                                {set("exp", at(0)), "", ReasonExpired},
+		"expired long ago":                           {set("exp", at(-time.Hour)), "", ReasonExpired},
+		"no expiry":                                  {without("exp"), "", ReasonInvalidToken},
+		"an expiry that is null":                     {set("exp", nil), "", ReasonInvalidToken},
+		"an expiry that is no time":                  {set("exp", "soon"), "", ReasonInvalidToken},
+		"an expiry out of all range":                 {set("exp", 1e300), "", ReasonInvalidToken},
+		"valid from now":                             {set("nbf", at(0)), "alice", ""},
+		"valid within the clocks' skew":              {set("nbf", at(oidcclient.ClockSkew)), "alice", ""},
+		"valid later":                                {set("nbf", at(oidcclient.ClockSkew+time.Second)), "", ReasonExpired},
+		"issued later, which kube-apiserver ignores": {set("iat", at(time.Hour)), "alice", ""},
+		"issued at no time":                          {without("iat"), "alice", ""},
+		"an nbf that is a string":                    {set("nbf", "now"), "", ReasonInvalidToken},
 	} {
 		t.Run(name, func(t *testing.T) {
 			token := s.token(t, c.change)
@@ -93,7 +94,7 @@ func TestIDTokensIdentifyByTheirClaims(t *testing.T) {
 func TestOtherTokensOfTheIssuerAreRefused(t *testing.T) {
 	s := newIssuerServer(t, newClock())
 	d := s.directory(t, s.newIssuers(t))
-	for typ, want := range map[string]string{"": "", "JWT": "", "jwt": "", "at+jwt": ReasonInvalidToken, "logout+jwt": ReasonInvalidToken} {
+	for typ, want := range map[string]string{"": "", "JWT": "", "jwt": "", "application/jwt": "", "at+jwt": ReasonInvalidToken, "logout+jwt": ReasonInvalidToken} {
 		token := s.typed(t, typ)
 		if _, err := d.Identify(t.Context(), request(t, bearer(token)), remote(), everything()); reason(t, err) != want {
 			t.Errorf("typ %q: %v, want %q", typ, err, want)

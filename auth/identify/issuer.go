@@ -2,28 +2,24 @@ package identify
 
 import (
 	"context"
-	"fmt"
-	"io"
-	"net/http"
-	"net/url"
+	"errors"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/coreos/go-oidc/v3/oidc"
-
 	"github.com/kuberelay/kuberelay/internal/guard"
-	"github.com/kuberelay/kuberelay/internal/oidcclient"
 )
 
 const (
+	// watchInterval is how often [Issuer.Watch] fetches the keys of an issuer that answers.
+	watchInterval = time.Minute
 	// refreshAfter is the age at which keys in use are fetched again, in the background:
-	// a key that the issuer has withdrawn may be used for that long.
+	// without Watch, a key that the issuer has withdrawn may be used for that long.
 	refreshAfter = 10 * time.Minute
 	// maxKeyAge is how long keys are used while the issuer cannot be reached. After that
 	// its tokens are refused.
-	maxKeyAge = time.Hour
-	// fetchInterval is the shortest time between two fetches, so that tokens with invented
+	maxKeyAge = 24 * time.Hour
+	// fetchInterval is the shortest time between two fetches for tokens, so that invented
 	// key IDs do not cause load on the issuer.
 	fetchInterval = 10 * time.Second
 	// fetchTimeout bounds each request to the issuer, its body included. A
@@ -31,8 +27,8 @@ const (
 	fetchTimeout = 5 * time.Second
 )
 
-// issuer is one OpenID Connect issuer and its keys.
-type issuer struct {
+// Issuer is one OpenID Connect issuer and its keys. It is safe for concurrent use.
+type Issuer struct {
 	url    string
 	caFile string
 	all    *Issuers
@@ -41,7 +37,8 @@ type issuer struct {
 
 	mu        sync.Mutex
 	attempted time.Time // guarded by mu: when the last fetch began
-	err       error     // guarded by mu: why it failed
+	demanded  time.Time // guarded by mu: when the last fetch for a token began
+	err       error     // guarded by mu: why the last fetch failed
 	running   *fetch    // guarded by mu: nil while there is none
 }
 
@@ -50,7 +47,7 @@ type fetch struct{ done chan struct{} }
 
 // current returns keys that may be used now. Keys that are old but still usable are returned
 // at once, and fetched again in the background.
-func (i *issuer) current(ctx context.Context) (*keySet, error) {
+func (i *Issuer) current(ctx context.Context) (*keySet, error) {
 	keys := i.keys.Load()
 	switch now := i.all.now(); {
 	case !keys.usable(now):
@@ -62,15 +59,15 @@ func (i *issuer) current(ctx context.Context) (*keySet, error) {
 }
 
 // renewed fetches the keys, or waits for a fetch in progress, and returns the latest ones. If
-// the last fetch began less than fetchInterval ago, those are the current ones. The error says
+// the last fetch for a token began less than fetchInterval ago, those are the current ones. The error says
 // why there are no usable keys, or why the returned ones may be outdated; only in the first
 // case the keys are nil.
-func (i *issuer) renewed(ctx context.Context) (*keySet, error) {
+func (i *Issuer) renewed(ctx context.Context) (*keySet, error) {
 	if f := i.start(); f != nil {
 		select {
 		case <-f.done:
 		case <-ctx.Done():
-			return nil, fmt.Errorf("issuer %s: %w", i.url, context.Cause(ctx))
+			return nil, context.Cause(ctx)
 		}
 	}
 	i.mu.Lock()
@@ -82,95 +79,98 @@ func (i *issuer) renewed(ctx context.Context) (*keySet, error) {
 	return keys, i.err
 }
 
-// start returns the fetch in progress, or begins one. It returns nil if it is too early for
-// another.
-func (i *issuer) start() *fetch {
+// start returns the fetch in progress, or begins one for a token. It returns nil if it is too
+// early for another.
+func (i *Issuer) start() *fetch {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	if i.running != nil {
-		return i.running
-	}
 	now := i.all.now()
-	if !i.attempted.IsZero() && now.Sub(i.attempted) < fetchInterval {
-		return nil
+	if i.running == nil && now.Sub(i.demanded) >= fetchInterval {
+		i.demanded = now
+		i.begin(now)
 	}
+	return i.running
+}
+
+// Watch begins to fetch the keys if that was last tried a minute ago, or has failed ten seconds
+// ago. It does not wait. Called often, it keeps the keys and [Issuer.State] current while no
+// token comes.
+func (i *Issuer) Watch() {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	now, interval := i.all.now(), watchInterval
+	if i.err != nil {
+		interval = fetchInterval
+	}
+	if i.running == nil && now.Sub(i.attempted) >= interval {
+		i.begin(now)
+	}
+}
+
+// begin begins a fetch, unless the daemon is stopping. i.mu is held.
+func (i *Issuer) begin(now time.Time) {
 	if !i.all.begin() {
-		i.err = fmt.Errorf("issuer %s: the daemon is stopping", i.url)
-		return nil
+		i.err = errors.New("the daemon is stopping")
+		return
 	}
 	f := &fetch{done: make(chan struct{})}
 	i.attempted, i.running = now, f
 	var keys *keySet
 	err := guard.ErrPanicked
 	fetching.Go(func() { keys, err = i.fetch(i.all.ctx) }, func() { i.finish(f, now, keys, err) })
-	return f
 }
 
 // fetching ends within two times fetchTimeout, and with Close.
 var fetching = guard.At("issuer keys")
 
 // finish stores the result of a fetch that began at now.
-func (i *issuer) finish(f *fetch, now time.Time, keys *keySet, err error) {
+func (i *Issuer) finish(f *fetch, now time.Time, keys *keySet, err error) {
 	defer i.all.fetches.Done()
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	if err != nil {
-		i.err = fmt.Errorf("issuer %s: %w", i.url, err)
-	} else {
+	if i.err = err; err == nil {
 		keys.fetched = now
 		i.keys.Store(keys)
-		i.err = nil
 	}
 	i.running = nil
 	close(f.done)
 }
 
-// fetch gets the issuer's configuration (OpenID Connect Discovery 1.0 §4) and its keys (RFC
-// 7517).
-func (i *issuer) fetch(ctx context.Context) (*keySet, error) {
-	roots, err := readCAs(i.caFile) // again, since it may have changed
-	if err != nil {
-		return nil, fmt.Errorf("caFile %s: %w", i.caFile, err)
-	}
-	client := oidcclient.New(roots, fetchTimeout)
-	provider, err := oidc.NewProvider(oidc.ClientContext(ctx, client), i.url)
-	if err != nil {
-		// The error may quote a whole page.
-		return nil, fmt.Errorf("discovery: %s", printableText(err.Error(), 300))
-	}
-	var metadata struct {
-		KeysURL string `json:"jwks_uri"`
-	}
-	if err := provider.Claims(&metadata); err != nil {
-		return nil, fmt.Errorf("discovery: %w", err)
-	}
-	if u, err := url.Parse(metadata.KeysURL); err != nil || u.Scheme != "https" || u.Host == "" {
-		return nil, fmt.Errorf("discovery: jwks_uri is %q, and must be an https URL", printableText(metadata.KeysURL, 200))
-	}
-	body, err := get(ctx, client, metadata.KeysURL)
-	if err != nil {
-		return nil, fmt.Errorf("keys: %w", err)
-	}
-	keys, err := parseKeys(body)
-	if err != nil {
-		return nil, fmt.Errorf("keys of %s: %w", printableText(metadata.KeysURL, 200), err)
-	}
-	return keys, nil
+// IssuerState is what is known of an issuer.
+type IssuerState struct {
+	// URL is the issuer's, as configured.
+	URL string
+	// Keys is how many keys tokens can be verified with now. With none, all are refused.
+	Keys int
+	// Fetched is when the keys were last fetched, and Expires until when they are used if
+	// that does not succeed again. Both are zero if it never has.
+	Fetched, Expires time.Time
+	// Ahead is how far the issuer's clock was ahead of this one then, to a second or so;
+	// negative if it was behind. Nil: the issuer did not say.
+	Ahead *time.Duration
+	// Err is why the last fetch failed; nil if it did not, or if none has ended yet.
+	Err error
 }
 
-func get(ctx context.Context, client *http.Client, url string) ([]byte, error) {
-	r, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
-	if err != nil {
-		return nil, err
+// State returns the result of the fetches so far.
+func (i *Issuer) State() IssuerState {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	s := IssuerState{URL: i.url, Err: i.err}
+	if keys := i.keys.Load(); keys != nil {
+		s.Fetched, s.Expires, s.Ahead = keys.fetched, keys.fetched.Add(maxKeyAge), keys.ahead
+		if keys.usable(i.all.now()) {
+			s.Keys = len(keys.keys)
+		}
 	}
-	r.Header.Set("Accept", "application/jwk-set+json, application/json")
-	answer, err := client.Do(r)
-	if err != nil {
-		return nil, err
-	}
-	defer answer.Body.Close()
-	if answer.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("%s answered %s", printableText(url, 200), printableText(answer.Status, 100))
-	}
-	return io.ReadAll(answer.Body)
+	return s
+}
+
+// Fetch fetches the keys as for a token with an unknown key, and returns the state after that.
+// It waits no longer than ctx allows.
+func (i *Issuer) Fetch(ctx context.Context) IssuerState {
+	_, err := i.renewed(ctx)
+	s := i.State()
+	s.Err = err
+	return s
 }

@@ -40,7 +40,7 @@ func settle(issuers *Issuers) {
 }
 
 // oidcFixture is an issuer, a Directory with its clients, and a good token of
-// alice that holds for a day.
+// alice that holds for a week.
 type oidcFixture struct {
 	*issuerServer
 	t       *testing.T
@@ -60,7 +60,7 @@ func newOIDCFixture(t *testing.T) *oidcFixture {
 
 func (f *oidcFixture) signed(id string, key *rsa.PrivateKey) string {
 	f.t.Helper()
-	return sign(f.t, jose.RS256, id, key, f.claims(func(c map[string]any) { c["exp"] = f.clock.now().Add(24 * time.Hour).Unix() }))
+	return sign(f.t, jose.RS256, id, key, f.claims(func(c map[string]any) { c["exp"] = f.clock.now().Add(7 * 24 * time.Hour).Unix() }))
 }
 
 // refused returns why the token is refused, "" if it is alice's.
@@ -162,16 +162,20 @@ func TestNewKeyIsFetchedAtMostEveryTenSeconds(t *testing.T) {
 	}
 	f.wantAsked("made-up keys", perFetch)
 	f.clock.advance(fetchInterval)
-	f.want("a stranger's signature of a known key", f.signed("new", f.rsa), ReasonInvalidToken)
-	f.wantAsked("a stranger's signature", 0)
+	for range 50 {
+		f.want("a stranger's signature of a known key", f.signed("new", f.rsa), ReasonInvalidToken)
+	}
+	f.wantAsked("a stranger's signatures", perFetch)
+	f.clock.advance(fetchInterval)
+	f.want("a key that has replaced another under its ID", f.signed("new", f.rotate(t, "new")), "")
 }
 
-func TestKeysAreUsedForAnHourWithoutTheIssuer(t *testing.T) {
+func TestKeysAreUsedForADayWithoutTheIssuer(t *testing.T) {
 	f := newOIDCFixture(t)
 	f.want("the first token", f.token, "")
 	other := f.signed("rsa", f.rsa)
 	f.down()
-	f.clock.advance(maxKeyAge - time.Second)
+	f.clock.advance(24*time.Hour - time.Second)
 	f.want("a known token with old keys", f.token, "")
 	f.want("a new token with old keys", other, "")
 	f.asked()
@@ -223,7 +227,7 @@ func TestInvalidAnswersOfIssuers(t *testing.T) {
 	}{
 		"another issuer's configuration": {func(f *oidcFixture) {
 			f.answer = page(`{"issuer":"https://evil.example.org","jwks_uri":"` + f.URL + `/keys"}`)
-		}, "discovery"},
+		}, `calls itself "https://evil.example.org"`},
 		"keys over http":            {func(f *oidcFixture) { f.keysURL = strings.Replace(f.URL, "https", "http", 1) + "/keys" }, "https"},
 		"no place of its keys":      {func(f *oidcFixture) { f.answer = page(`{"issuer":"` + f.URL + `"}`) }, "jwks_uri"},
 		"no keys at their place":    {func(f *oidcFixture) { f.keysURL = f.URL + "/none" }, "404"},
@@ -432,7 +436,7 @@ func TestLastUsedTokensAreRemembered(t *testing.T) {
 	if len(c.tokens) != 3 || c.used.Len() != 3 {
 		t.Errorf("there are %d and %d tokens, want 3", len(c.tokens), c.used.Len())
 	}
-	long := &idToken{length: 10 << 10}
+	long := &idToken{size: 10 << 10}
 	if c.put(sum(9), long); c.get(sum(9)) != long || len(c.tokens) != 1 {
 		t.Errorf("beside a long token there are %d, want it alone", len(c.tokens)-1)
 	}

@@ -17,8 +17,8 @@ import (
 const maxVerified = 64 << 20
 
 // Issuers holds the keys of OpenID Connect issuers and the ID tokens that were verified with
-// them. It outlives configurations. Nothing is fetched before a token needs it, so a daemon can
-// start while an issuer is unreachable. It is safe for concurrent use.
+// them. It outlives configurations. Nothing is fetched before a token or [Issuer.Watch] asks for
+// it, so a daemon can start while an issuer is unreachable. It is safe for concurrent use.
 type Issuers struct {
 	now      func() time.Time
 	verified *tokenCache
@@ -30,7 +30,7 @@ type Issuers struct {
 
 	mu     sync.Mutex
 	closed bool                  // guarded by mu: no fetch begins any more
-	known  map[issuerKey]*issuer // guarded by mu
+	known  map[issuerKey]*Issuer // guarded by mu
 }
 
 type issuerKey struct{ url, caFile string }
@@ -41,7 +41,7 @@ func NewIssuers(now func() time.Time) *Issuers {
 	if now == nil {
 		now = time.Now
 	}
-	s := &Issuers{now: now, verified: newTokenCache(maxVerified), known: make(map[issuerKey]*issuer)}
+	s := &Issuers{now: now, verified: newTokenCache(maxVerified), known: make(map[issuerKey]*Issuer)}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	return s
 }
@@ -70,7 +70,7 @@ func (s *Issuers) begin() bool {
 
 // open returns the issuer, with its keys from earlier configurations. The CA file is only
 // checked: each fetch reads it again.
-func (s *Issuers) open(url, caFile string) (*issuer, error) {
+func (s *Issuers) open(url, caFile string) (*Issuer, error) {
 	if _, err := readCAs(caFile); err != nil {
 		return nil, err
 	}
@@ -79,7 +79,7 @@ func (s *Issuers) open(url, caFile string) (*issuer, error) {
 	key := issuerKey{url, caFile}
 	i := s.known[key]
 	if i == nil {
-		i = &issuer{url: url, caFile: caFile, all: s}
+		i = &Issuer{url: url, caFile: caFile, all: s}
 		s.known[key] = i
 	}
 	return i, nil

@@ -33,6 +33,8 @@ func algorithms() []jose.SignatureAlgorithm {
 type keySet struct {
 	keys    []jose.JSONWebKey
 	fetched time.Time // when the fetch began
+	// ahead is how far the issuer's clock was ahead of this one; nil if it did not say.
+	ahead *time.Duration
 }
 
 // usable reports whether tokens may be verified with the keys. The set may be

@@ -268,6 +268,7 @@ func TestPeopleWhenTheClockJumps(t *testing.T) {
 		tokens++
 		return s.token(t, func(c map[string]any) {
 			c["sub"], c["groups"], c["email"], c["jti"] = "7f3a", []string{"dev"}, "ann@example.org", tokens
+			c["nbf"] = c["iat"]
 		})
 	}
 	known := token()

@@ -1,6 +1,7 @@
 package identify
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -20,6 +21,9 @@ func (s subject) name() string {
 }
 
 func (i *Identity) subject() subject { return subject{i.Client, i.Person} }
+
+// claim returns the claim of an ID token that names the person.
+func (p *People) claim() string { return cmp.Or(p.Claim, "sub") }
 
 const (
 	// maxPerson bounds the bytes of a person's name. A sub claim has up to 255.

@@ -39,3 +39,6 @@ func encode(s string, limit int, plain func(byte) bool) string {
 func isPlain(c byte) bool {
 	return c > ' ' && c < 0x7f && !strings.ContainsRune(`+%"\\`, rune(c))
 }
+
+// quoted returns somebody else's text for a message: printable, bounded, and in quotes.
+func quoted(s string) string { return `"` + printableText(s, 200) + `"` }

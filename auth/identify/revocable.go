@@ -3,7 +3,6 @@ package identify
 import (
 	"crypto/sha256"
 	"encoding/binary"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -52,16 +51,17 @@ func (d *Directory) nameOfIssued(token string) string {
 		_, name := (&uidEntry{uid: binary.BigEndian.Uint32(payload[16:])}).describe()
 		return name
 	}
-	var claims map[string]json.RawMessage
-	if json.Unmarshal(payload, &claims) != nil || d.issuers[stringClaim(claims["iss"])] == nil {
+	issuer := unverifiedIssuer(token)
+	claims, err := parseClaims(payload)
+	if err != nil || d.issuers[issuer] == nil {
 		return ""
 	}
-	return NameOfSubject(stringClaim(claims["iss"]), stringClaim(claims["sub"]))
+	return NameOfSubject(issuer, subjectIn(claims, token))
 }
 
 // NameOfSubject returns the name of the evidence that an issuer's ID tokens for a subject are.
 func NameOfSubject(issuerURL, subject string) string {
-	_, name := (&idToken{issuer: &issuer{url: issuerURL}, subject: subject}).describe()
+	_, name := (&idToken{issuer: &Issuer{url: issuerURL}, subject: subject}).describe()
 	return name
 }
 

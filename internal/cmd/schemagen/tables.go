@@ -46,7 +46,8 @@ var required = map[reflect.Type][]string{
 	reflect.TypeFor[auth.ExecConfig]():          {"command"},
 	reflect.TypeFor[auth.ServiceAccountToken](): {"credential", "cluster", "namespace", "serviceAccount"},
 	reflect.TypeFor[auth.GroupsFrom]():          {"allow"},
-	reflect.TypeFor[identify.OIDCMatch]():       {"issuer", "audience", "value"},
+	reflect.TypeFor[identify.OIDCMatch]():       {"issuer"},
+	reflect.TypeFor[identify.IssuerConfig]():    {"name", "url", "audience"},
 	reflect.TypeFor[policy.Config]():            {"name", "rules"},
 	reflect.TypeFor[policy.Rule]():              {"verbs"},
 }

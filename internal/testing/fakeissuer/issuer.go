@@ -255,7 +255,7 @@ func (i *Issuer) token(w http.ResponseWriter, form url.Values) {
 		delete(tokens, "refresh_token")
 	}
 	if len(claims) > 0 {
-		tokens["id_token"] = i.sign(claims)
+		tokens["id_token"] = i.Sign("JWT", claims)
 	}
 	answer(w, http.StatusOK, tokens)
 }
@@ -275,11 +275,16 @@ func (i *Issuer) IDToken(of map[string]any) string {
 	i.t.Helper()
 	claims := i.claims()
 	maps.Copy(claims, of)
-	return i.sign(claims)
+	return i.Sign("JWT", claims)
 }
 
-func (i *Issuer) sign(claims any) string {
-	signer, err := jose.NewSigner(jose.SigningKey{Algorithm: jose.RS256, Key: jose.JSONWebKey{Key: i.key, KeyID: "1"}}, (&jose.SignerOptions{}).WithType("JWT"))
+// Sign returns a token with exactly these claims, and with typ in its header unless that is "".
+func (i *Issuer) Sign(typ string, claims map[string]any) string {
+	options := &jose.SignerOptions{}
+	if typ != "" {
+		options.WithType(jose.ContentType(typ))
+	}
+	signer, err := jose.NewSigner(jose.SigningKey{Algorithm: jose.RS256, Key: jose.JSONWebKey{Key: i.key, KeyID: "1"}}, options)
 	if err != nil {
 		i.t.Error(err)
 		return ""

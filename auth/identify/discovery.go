@@ -1,0 +1,95 @@
+package identify
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/kuberelay/kuberelay/internal/oidcclient"
+)
+
+// fetch gets the issuer's configuration (OpenID Connect Discovery 1.0 §4) and its keys (RFC
+// 7517). Its errors quote no answer's body.
+func (i *Issuer) fetch(ctx context.Context) (*keySet, error) {
+	roots, err := readCAs(i.caFile) // again, since it may have changed
+	if err != nil {
+		return nil, fmt.Errorf("caFile %s: %w", i.caFile, err)
+	}
+	client := oidcclient.New(roots, fetchTimeout)
+	body, header, err := get(ctx, client, strings.TrimSuffix(i.url, "/")+"/.well-known/openid-configuration")
+	if err != nil {
+		return nil, fmt.Errorf("discovery: %w", err)
+	}
+	ahead := clockAhead(header, i.all.now())
+	keysURL, err := i.keysURL(body)
+	if err != nil {
+		return nil, fmt.Errorf("discovery: %w", err)
+	}
+	if body, _, err = get(ctx, client, keysURL); err != nil {
+		return nil, fmt.Errorf("keys: %w", err)
+	}
+	keys, err := parseKeys(body)
+	if err != nil {
+		return nil, fmt.Errorf("keys of %s: %w", printableText(keysURL, 200), err)
+	}
+	keys.ahead = ahead
+	return keys, nil
+}
+
+// keysURL returns where the issuer's configuration says that its keys are.
+func (i *Issuer) keysURL(document []byte) (string, error) {
+	var metadata struct {
+		Issuer  string `json:"issuer"`
+		KeysURL string `json:"jwks_uri"`
+	}
+	if json.Unmarshal(document, &metadata) != nil || metadata.Issuer == "" {
+		return "", errors.New("the answer is not an issuer's configuration in JSON")
+	}
+	if metadata.Issuer != i.url {
+		return "", fmt.Errorf("the issuer calls itself %s, and its URL must be configured exactly so, to the last slash", quoted(metadata.Issuer))
+	}
+	if u, err := url.Parse(metadata.KeysURL); err != nil || u.Scheme != "https" || u.Host == "" {
+		return "", fmt.Errorf("jwks_uri is %s, and must be an https URL", quoted(metadata.KeysURL))
+	}
+	return metadata.KeysURL, nil
+}
+
+// clockAhead returns how far the clock of an answer's sender is ahead of now; nil if the answer
+// does not say. A cache keeps the Date, and says in Age for how long (RFC 9111 §5.1).
+func clockAhead(header http.Header, now time.Time) *time.Duration {
+	date, err := http.ParseTime(header.Get("Date"))
+	if err != nil {
+		return nil
+	}
+	ahead := date.Sub(now.Truncate(time.Second))
+	// Some caches renew the Date and send an Age all the same.
+	if age, err := strconv.ParseUint(header.Get("Age"), 10, 31); err == nil && ahead < 0 {
+		ahead = min(ahead+time.Duration(age)*time.Second, 0)
+	}
+	return &ahead
+}
+
+func get(ctx context.Context, client *http.Client, url string) ([]byte, http.Header, error) {
+	r, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
+	if err != nil {
+		return nil, nil, err
+	}
+	r.Header.Set("Accept", "application/json, application/jwk-set+json")
+	answer, err := client.Do(r)
+	if err != nil { // which may quote the answer's first line, or a certificate's names
+		return nil, nil, errors.New(printableText(err.Error(), 400))
+	}
+	defer answer.Body.Close()
+	if answer.StatusCode != http.StatusOK {
+		return nil, nil, fmt.Errorf("%s answered %s", printableText(url, 200), printableText(answer.Status, 100))
+	}
+	body, err := io.ReadAll(answer.Body)
+	return body, answer.Header, err
+}

@@ -1,0 +1,264 @@
+package identify
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/kuberelay/kuberelay/internal/few"
+	"github.com/kuberelay/kuberelay/internal/wildcard"
+)
+
+// condition is what a match asks of one claim.
+type condition struct {
+	claim, value string
+	pattern      bool
+	field        string // of the match, where it is written
+}
+
+func (c condition) allows(value string) bool {
+	return c.value == value || c.pattern && wildcard.Match(c.value, value)
+}
+
+func (c condition) holds(t *idToken) bool {
+	return slices.ContainsFunc(t.claims[c.claim].values, c.allows)
+}
+
+// String returns the claim and the value.
+func (c condition) String() string {
+	if c.pattern {
+		return fmt.Sprintf("%s like %q", c.claim, c.value)
+	}
+	return fmt.Sprintf("%s %q", c.claim, c.value)
+}
+
+// rule is one OIDC match of a client.
+type rule struct {
+	client     string
+	settings   IssuerConfig
+	conditions []condition // all must hold
+	lists      bool        // whether their claims may be lists
+}
+
+// covers reports whether every token that meets the other rule's conditions meets r's.
+func (r *rule) covers(other *rule) bool {
+	for _, wide := range r.conditions {
+		if !slices.ContainsFunc(other.conditions, func(c condition) bool { return c.claim == wide.claim && wide.allows(c.value) }) {
+			return false
+		}
+	}
+	return true
+}
+
+func (r *rule) managesEmail() bool { return slices.Contains(r.settings.ManagedClaims, "email") }
+
+// rules are the matches of one issuer. A token is only compared with those that it has one
+// value of, and with those that have nothing but patterns.
+type rules struct {
+	issuer *Issuer
+	first  string // the place in the configuration that named the issuer first
+
+	all      []*rule
+	byValue  map[string]map[string][]*rule // by the claim and the value of one condition
+	patterns []*rule                       // those that are not in byValue
+
+	claims    []string        // all that conditions read
+	lists     map[string]bool // the claims that may be lists in every rule
+	audiences map[string]bool
+}
+
+func newRules(issuer *Issuer, first string) *rules {
+	return &rules{issuer: issuer, first: first, byValue: make(map[string]map[string][]*rule), lists: make(map[string]bool), audiences: make(map[string]bool)}
+}
+
+// add files the rule under its rarest value: many rules have the same ref.
+func (s *rules) add(r *rule) {
+	s.all = append(s.all, r)
+	s.audiences[r.settings.Audience] = true
+	var rarest *condition
+	for n, c := range r.conditions {
+		if s.byValue[c.claim] == nil {
+			s.byValue[c.claim] = make(map[string][]*rule)
+			s.claims = append(s.claims, c.claim)
+		}
+		if isList(c.claim) || r.lists && len(r.conditions) == 1 {
+			s.lists[c.claim] = true
+		}
+		if !c.pattern && (rarest == nil || len(s.byValue[c.claim][c.value]) < len(s.byValue[rarest.claim][rarest.value])) {
+			rarest = &r.conditions[n]
+		}
+	}
+	if rarest == nil {
+		s.patterns = append(s.patterns, r)
+		return
+	}
+	s.byValue[rarest.claim][rarest.value] = append(s.byValue[rarest.claim][rarest.value], r)
+}
+
+// isSingle reports whether a claim identifies one person, and so never counts as a list.
+func isSingle(claim string) bool { return claim == "sub" || claim == "email" }
+
+// candidates yields the rules whose conditions the token meets or, as the issuer has left some
+// claims out, may meet.
+func (s *rules) candidates(t *idToken, yield func(*rule)) {
+	try := func(all []*rule) {
+		for _, r := range all {
+			if slices.Contains(t.claims["aud"].values, r.settings.Audience) &&
+				!slices.ContainsFunc(r.conditions, func(c condition) bool { return !c.holds(t) && !t.leftOut(c.claim) }) {
+				yield(r)
+			}
+		}
+	}
+	for _, name := range s.claims {
+		for _, value := range t.claims[name].values {
+			try(s.byValue[name][value])
+		}
+		if t.leftOut(name) {
+			for _, all := range s.byValue[name] {
+				try(all)
+			}
+		}
+	}
+	try(s.patterns)
+}
+
+// obstacle returns why a rule is not for the token, although its conditions hold; nil if it is.
+func (s *rules) obstacle(r *rule, t *idToken) *Refusal {
+	if t.notID != "" && !r.settings.AnyTokenType {
+		return refuse(ReasonInvalidToken, "the token is not an ID token ("+t.notID+"); present the ID token, or ask an administrator to set the issuer's anyTokenType")
+	}
+	if party := t.claims["azp"].text(); party != "" && party != r.settings.Audience &&
+		!slices.ContainsFunc(r.settings.AuthorizedParties, func(pattern string) bool { return wildcard.Match(pattern, party) }) {
+		return refuse(ReasonInvalidToken, "the ID token was issued to another application (its azp is "+quoted(party)+"); "+
+			"log in with the client ID that is configured here, or ask an administrator to add that application to the issuer's authorizedParties")
+	}
+	for _, c := range r.conditions {
+		switch {
+		case t.claims[c.claim].kind != aList || s.lists[c.claim]:
+		case isSingle(c.claim):
+			return refuse(ReasonUnknownClient, "the ID token's claim "+c.claim+" is a list, so it identifies nobody; ask the issuer's administrator to send one value")
+		case !r.lists:
+			return refuse(ReasonUnknownClient, "the ID token's claim "+c.claim+" is a list, where one value is expected; ask an administrator to add list: true to the match")
+		}
+	}
+	return nil
+}
+
+// match is a rule that a token matches. Doubt says why its claims might not count; nil: they do.
+type match struct {
+	*rule
+	doubt *Refusal
+}
+
+// matches are those of one token.
+type matches []match
+
+func (s *rules) matches(t *idToken) (all matches) {
+	s.candidates(t, func(r *rule) {
+		if s.obstacle(r, t) != nil {
+			return
+		}
+		m := match{rule: r}
+		for _, c := range r.conditions {
+			if t.leftOut(c.claim) {
+				m.doubt = leftOut(c.claim)
+			} else if c.claim == "email" {
+				m.doubt = cmp.Or(m.doubt, t.checkEmail(r.managesEmail()))
+			}
+		}
+		all = append(all, m)
+	})
+	return all
+}
+
+func (all matches) manageEmail() bool {
+	return slices.ContainsFunc(all, func(m match) bool { return m.managesEmail() })
+}
+
+// narrowed reports whether m is of a client that is one person or program, and such a client
+// has a match that asks all that m asks, and more.
+func (all matches) narrowed(d *Directory, m match) bool {
+	return d.people[m.client] == nil && slices.ContainsFunc(all, func(other match) bool {
+		return other.rule != m.rule && d.people[other.client] == nil && m.covers(other.rule) && !other.covers(m.rule)
+	})
+}
+
+// client returns the one client that the matches stand for; "" if there is none. Claims in
+// doubt count for nothing, and are a reason to refuse the token if another client would come
+// first with them.
+func (all matches) client(d *Directory) (client string, refusal *Refusal) {
+	for _, m := range all {
+		if m.doubt != nil || all.narrowed(d, m) {
+			continue
+		}
+		first, one := d.prefer(client, m.client)
+		if !one {
+			refusal = refuse(ReasonConflict, "the ID token's claims match two clients; ask an administrator to correct the matches")
+			refusal.Err = fmt.Errorf("the ID token matches both client %q and client %q: change one of their matches", client, m.client)
+			return "", refusal
+		}
+		client = first
+	}
+	for _, m := range all {
+		if first, one := d.prefer(client, m.client); m.doubt != nil && (client == "" || one && first != client) {
+			return "", m.doubt
+		}
+	}
+	return client, nil
+}
+
+// unmatched returns why the token matches no rule.
+func (s *rules) unmatched(t *idToken) (refusal *Refusal) {
+	if audience := t.claims["aud"]; !slices.ContainsFunc(audience.values, func(a string) bool { return s.audiences[a] }) {
+		refusal = refuse(ReasonInvalidToken, "the ID token was issued for another audience (it has "+audience.shown("aud")+"); log in with the client ID that is configured here")
+		refusal.Err = fmt.Errorf("the ID token has %s, and no match has that audience; the first has %q", audience.shown("aud"), s.all[0].settings.Audience)
+		return refusal
+	}
+	s.candidates(t, func(r *rule) { refusal = cmp.Or(refusal, s.obstacle(r, t)) })
+	if refusal != nil {
+		return refusal
+	}
+	has := make([]string, len(s.claims))
+	for n, name := range s.claims {
+		has[n] = t.claims[name].shown(name)
+	}
+	return &Refusal{
+		Reason:  ReasonUnknownClient,
+		Message: "no client is configured for the ID token's claims; ask an administrator to add a client with a match for them",
+		Err:     errors.New("no match fits the ID token, which has " + few.First(10, has) + s.nearest(t)),
+	}
+}
+
+// maxCompared bounds the rules among which the nearest is sought.
+const maxCompared = 1000
+
+// nearest says what the token lacks for the rule of which it meets most conditions; "" if it
+// meets none of several rules.
+func (s *rules) nearest(t *idToken) (text string) {
+	most := min(len(s.all)-2, 0)
+	for _, r := range s.all[:min(len(s.all), maxCompared)] {
+		met := 0
+		for _, c := range r.conditions {
+			if c.holds(t) {
+				met++
+			}
+		}
+		if met > most && met < len(r.conditions) {
+			lacks := slices.DeleteFunc(slices.Clone(r.conditions), func(c condition) bool { return c.holds(t) })
+			most, text = met, fmt.Sprintf("; client %q needs %s", r.client, allOf(lacks))
+		}
+	}
+	return text
+}
+
+// allOf returns conditions as a part of a sentence.
+func allOf(conditions []condition) string {
+	texts := make([]string, len(conditions))
+	for n, c := range conditions {
+		texts[n] = c.String()
+	}
+	slices.Sort(texts)
+	return strings.Join(texts, " and ")
+}

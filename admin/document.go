@@ -27,6 +27,7 @@ type Status struct {
 	Clients      []ClientStatus     `json:"clients"`                // at most 1000, those with usage first
 	ClientsTotal int                `json:"clientsTotal,omitempty"` // configured, listed or not
 	Credentials  []CredentialStatus `json:"credentials"`
+	Issuers      []IssuerStatus     `json:"issuers,omitempty"`
 	Grants       []GrantStatus      `json:"grants"`          // on request: waiting or in effect
 	Audit        *AuditStatus       `json:"audit,omitempty"` // absent without an audit log
 

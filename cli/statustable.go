@@ -61,6 +61,7 @@ func statusTable(s admin.Status, now time.Time, wide bool) string {
 		writeTable(&b, "PEER\tSTATE\tHEARD\tVERSION\tCONFIG\tUDP", peerRows(s, now))
 	}
 	writeTable(&b, "CREDENTIAL\tEXPIRES\tERROR", credentialRows(s, now))
+	writeTable(&b, "ISSUER\tTOKENS\tKEYS\tFETCHED\tERROR", issuerRows(s, now))
 	writeTable(&b, "AGO\tEVENT\tOF\tWHAT", eventRows(s, now))
 	return b.String()
 }

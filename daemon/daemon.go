@@ -181,6 +181,7 @@ func (d *Daemon) Start(ctx context.Context) error {
 	reportingGrants.Loop(d.background, &d.work, func() { d.decisions.grants.reportAll(d.background) })
 	notifying.Loop(d.background, &d.work, func() { d.webhook.Run(d.background) })
 	watchingUsers.Loop(d.background, &d.work, d.watchUsers)
+	watchingIssuers.Loop(d.background, &d.work, func() { watchIssuers(d.background, d) })
 	watchingFiles.Loop(d.background, &d.work, func() { d.watchFiles(d.background) })
 	keepingFiles.Loop(d.background, &d.work, func() { d.files.keep(d.background) })
 	for _, l := range g.listeners {

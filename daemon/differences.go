@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"reflect"
 
+	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/auth/policy"
 	"github.com/kuberelay/kuberelay/config"
 )
@@ -14,6 +15,7 @@ func differences(old, now *config.Configuration) []string {
 	var found []string
 	found = append(found, compare("client", old.Clients, now.Clients, func(c *config.Client) string { return c.Name })...)
 	found = append(found, compare("policy", old.Policies, now.Policies, func(c *policy.Config) string { return c.Name })...)
+	found = append(found, compare("issuer", old.Issuers, now.Issuers, func(c *identify.IssuerConfig) string { return c.Name })...)
 	found = append(found, compare("listener", old.Listeners, now.Listeners, func(c *config.Listener) string { return c.Name })...)
 	for _, name := range gone(old.Clusters, now.Clusters, func(c *config.Cluster) string { return c.Name }) {
 		found = append(found, "cluster "+name+" removed")

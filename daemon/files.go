@@ -93,7 +93,7 @@ func namedFiles(c *config.Configuration) (all []filestate.Kept) {
 	for i := range c.Clients {
 		for j := range c.Clients[i].Match {
 			if oidc := c.Clients[i].Match[j].OIDC; oidc != nil {
-				add("issuer CA", oidc.CAFile, trusted.Public)
+				add("issuer CA", oidc.Settings(c.Issuers).CAFile, trusted.Public)
 			}
 		}
 	}

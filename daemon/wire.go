@@ -70,6 +70,7 @@ func newDaemon(o Options) *Daemon {
 	d.faults = &faults.Reporter{Log: d.log, Metrics: d.metrics, Pulse: &d.pulse, Event: d.events.Add}
 	d.metrics.Stalled(d.faults.Stalled)
 	d.metrics.Connections(func() map[string]admin.Connections { return connectionsOf(d.current.Load(), d.admin) })
+	d.metrics.Issuers(func() []admin.IssuerStatus { return issuersOf(d.current.Load()) })
 	d.metrics.Revocations(func() map[string]time.Time { return revocationsOf(d.current.Load()) })
 	if o.ConfigFile != "" {
 		d.metrics.Reload(true, time.Now())
@@ -262,7 +263,7 @@ func (w wiring) newAccess(g *generation) (*proxy.Access, error) {
 		a.Clients[c.Name] = client
 	}
 	var err error
-	a.Directory, err = identify.NewDirectory(g.config.Identities(), identify.Options{Minter: w.d.minter, OIDC: w.d.issuers, Users: w.d.users, Now: w.d.now})
+	a.Directory, err = identify.NewDirectory(g.config.Identities(), identify.Options{Issuers: g.config.Issuers, Minter: w.d.minter, OIDC: w.d.issuers, Users: w.d.users, Now: w.d.now})
 	if err != nil {
 		return nil, err
 	}

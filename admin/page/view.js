@@ -33,6 +33,7 @@ export function draw(s, now) {
   peers(s, now);
   clients(s, now);
   grants(s, now);
+  issuers(s, now);
   credentials(s, now);
   listeners(s);
   config(s, now);
@@ -164,6 +165,13 @@ function grants(s, now) {
       g.for ? [label('warn', '?', 'waits'), small(`for ${g.for}, ${(g.approvedBy ?? []).length} of ${words.plural(g.approvals, 'approval')}`)]
         : [label('good', '✓', 'granted'), ' ', { tag: 'time', text: `${words.span((Date.parse(g.until) - now) / 1000)} left`, attrs: { datetime: g.until, title: g.until } }],
       (g.approvedBy ?? []).join(', ') || '–', g.reason, { tag: 'code', text: g.request }]));
+}
+
+function issuers(s, now) {
+  list('issuers', 'Issuers', ['Issuer', 'Keys', 'Fetched', 'State'],
+    (s.issuers ?? []).map(i => [i.url, { cls: 'id', text: i.url }, String(i.keys),
+      i.fetchedAt ? { tag: 'time', text: `${words.since(i.fetchedAt, now)} ago`, attrs: { datetime: i.fetchedAt, title: i.fetchedAt } } : 'never',
+      i.error ? [i.keys ? label('warn', '!', 'failing') : label('bad', '✗', 'tokens refused'), small(i.error)] : i.keys ? label('good', '✓', 'ok') : label('warn', '?', 'waiting')]));
 }
 
 function credentials(s, now) {

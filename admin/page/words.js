@@ -91,6 +91,9 @@ export function warnings(s, now = Date.now()) {
   if (reload && !reload.ok) {
     w.push(`The last reload was refused ${since(reload.at, now)} ago; the previous configuration is still in effect:\n${reload.error ?? ''}`);
   }
+  for (const i of s.issuers ?? []) {
+    if (i.error) w.push(`Issuer ${i.url}: its tokens ${i.keys ? `will be refused ${expiry(i.expiresAt, now)}` : 'are refused'}, since its keys cannot be fetched: ${i.error}.`);
+  }
   for (const c of s.credentials) {
     if (c.error) w.push(`Credential ${c.name}: ${c.error}.`);
     else if (c.expiresAt && Date.parse(c.expiresAt) <= now) w.push(`Credential ${c.name} has expired.`);

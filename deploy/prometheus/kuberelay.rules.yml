@@ -273,6 +273,22 @@ groups:
       summary: Clients of {{ $labels.instance }} get 503 because a credential cannot be obtained.
       description: "{{ $value | humanize }} requests in 5 minutes could not be sent for lack of a credential."
       runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelaycredentialunavailable
+  - alert: KuberelayIssuerUnreachable
+    expr: kuberelay_issuer_up == 0
+    for: 15m
+    labels: {severity: warning}
+    annotations:
+      summary: "{{ $labels.instance }} cannot fetch the keys of issuer {{ $labels.issuer }}."
+      description: Its tokens are accepted for 24 hours after the last fetch, unless it changes its keys. People may be unable to log in.
+      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelayissuerunreachable
+  - alert: KuberelayIssuerKeysExpired
+    expr: kuberelay_issuer_keys_expiry_timestamp_seconds - time() < 3600
+    for: 2m
+    labels: {severity: critical}
+    annotations:
+      summary: "{{ $labels.instance }} refuses all tokens of issuer {{ $labels.issuer }}, or will within an hour."
+      description: It has not been able to fetch the keys since it started, or for 23 hours.
+      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelayissuerkeysexpired
   - alert: KuberelayRevocationListExpired
     expr: kuberelay_client_crl_expiry_timestamp_seconds - time() < 6 * 3600
     labels: {severity: critical}

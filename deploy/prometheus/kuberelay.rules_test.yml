@@ -504,6 +504,30 @@ tests:
   - {series: 'kuberelay_credential_expiry_timestamp_seconds{job="kuberelay", instance="bastion-1:9801", credential="cert"}', values: '172800x2000 345600x1000'}
   alert_rule_test:
   - {eval_time: 40h, alertname: KuberelayCredentialExpiresSoon, exp_alerts: []}
+- name: an issuer goes down after an hour, and stays down
+  interval: 1m
+  input_series:
+  - {series: 'kuberelay_issuer_up{job="kuberelay", instance="bastion-1:9801", issuer="https://login.example.org"}', values: '1x60 0x1440'}
+  - {series: 'kuberelay_issuer_keys_expiry_timestamp_seconds{job="kuberelay", instance="bastion-1:9801", issuer="https://login.example.org"}', values: '86400+60x60 90000x1440'}
+  alert_rule_test:
+  - {eval_time: 70m, alertname: KuberelayIssuerUnreachable, exp_alerts: []}
+  - eval_time: 80m
+    alertname: KuberelayIssuerUnreachable
+    exp_alerts:
+    - exp_labels: {job: "kuberelay", instance: "bastion-1:9801", issuer: "https://login.example.org", severity: "warning"}
+      exp_annotations:
+        summary: "bastion-1:9801 cannot fetch the keys of issuer https://login.example.org."
+        description: "Its tokens are accepted for 24 hours after the last fetch, unless it changes its keys. People may be unable to log in."
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelayissuerunreachable"
+  - {eval_time: 23h, alertname: KuberelayIssuerKeysExpired, exp_alerts: []}
+  - eval_time: 24h10m
+    alertname: KuberelayIssuerKeysExpired
+    exp_alerts:
+    - exp_labels: {job: "kuberelay", instance: "bastion-1:9801", issuer: "https://login.example.org", severity: "critical"}
+      exp_annotations:
+        summary: "bastion-1:9801 refuses all tokens of issuer https://login.example.org, or will within an hour."
+        description: "It has not been able to fetch the keys since it started, or for 23 hours."
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelayissuerkeysexpired"
 - name: a revocation list is published once a day, and then no more
   interval: 10m
   input_series:

@@ -55,6 +55,11 @@ func (d *doctor) process(ctx context.Context, cfg *config.Configuration) (runnin
 			f.fail("credentials", "see the findings of the credential, and the log", "credential %s: %s", c.Name, c.Error)
 		}
 	}
+	for _, i := range s.Issuers {
+		if i.Error != "" {
+			f.fail("issuers", issuerAdvice(i.Error), "it cannot fetch the keys of %s: %s", i.URL, i.Error)
+		}
+	}
 	if s.Audit != nil && s.Audit.Error != "" {
 		f.fail("recording", "free some space, or make the file system writable: it resumes by itself", "audit events cannot be written: %s", s.Audit.Error)
 	}

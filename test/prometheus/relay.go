@@ -132,6 +132,7 @@ audit: {file: %q}
 gossip: {bindAddress: %q, nodeName: %s, peers: [%s], secretKeyFiles: [%q]}
 gracePeriod: 1s
 clients:
+- {name: job, match: [{oidc: {issuer: "https://127.0.0.1:1", audience: kuberelay, value: job}}]}
 `, in("kubeconfig"), servers.others(), in("token"), in("plugin"), r.address, in("tls.crt"), in("tls.key"), in("tls.crt"), in("crl.pem"), r.admin, in("admin.sock"), in("audit.jsonl"), r.gossip, r.name, quoted(peer), in("gossip.key"))
 	r.rest = client("worker", workerToken, "file") + client("broken", brokenToken, "broken") + client("plugin", pluginToken, "plugin")
 	return os.WriteFile(r.config, []byte(r.removable+client("removed", removedToken, "file")+r.rest), 0o600)

@@ -1,0 +1,53 @@
+package admin
+
+import (
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+)
+
+// EventIssuer is the kind of an [Event] about an issuer whose keys cannot be fetched, or can again.
+const EventIssuer = "issuer"
+
+// IssuerStatus is one OpenID Connect issuer that clients have.
+type IssuerStatus struct {
+	URL       string    `json:"url"`
+	Keys      int       `json:"keys"`               // that verify tokens now; with none, all are refused
+	FetchedAt time.Time `json:"fetchedAt,omitzero"` // of the keys; absent if they never were
+	ExpiresAt time.Time `json:"expiresAt,omitzero"` // until when the keys are used if no fetch succeeds
+	Error     string    `json:"error,omitempty"`    // why the last fetch failed
+}
+
+// issuers reads the issuers' state at each scrape.
+type issuers struct {
+	up, expiry *prometheus.Desc
+	read       func() []IssuerStatus
+}
+
+// Issuers exports what read returns at each scrape.
+func (m *Metrics) Issuers(read func() []IssuerStatus) {
+	labels := []string{"issuer"}
+	m.registry.MustRegister(&issuers{
+		up:     prometheus.NewDesc("kuberelay_issuer_up", "1 if the last fetch of an OpenID Connect issuer's keys succeeded, else 0.", labels, nil),
+		expiry: prometheus.NewDesc("kuberelay_issuer_keys_expiry_timestamp_seconds", "Until when an issuer's keys are used if no fetch succeeds, in Unix time; 0 if there never were any.", labels, nil),
+		read:   read,
+	})
+}
+
+// Describe implements [prometheus.Collector].
+func (c *issuers) Describe(to chan<- *prometheus.Desc) {
+	to <- c.up
+	to <- c.expiry
+}
+
+// Collect implements [prometheus.Collector].
+func (c *issuers) Collect(to chan<- prometheus.Metric) {
+	for _, i := range c.read() {
+		up := 0.0
+		if i.Error == "" && i.Keys > 0 {
+			up = 1
+		}
+		to <- prometheus.MustNewConstMetric(c.up, prometheus.GaugeValue, up, label(i.URL))
+		to <- prometheus.MustNewConstMetric(c.expiry, prometheus.GaugeValue, float64(max(i.ExpiresAt.Unix(), 0)), label(i.URL))
+	}
+}

@@ -1,0 +1,29 @@
+package cli
+
+import (
+	"time"
+
+	"k8s.io/apimachinery/pkg/util/duration"
+
+	"github.com/kuberelay/kuberelay/admin"
+)
+
+// issuerRows lists the OpenID Connect issuers, and what their state means for tokens.
+func issuerRows(s admin.Status, now time.Time) (rows [][]any) {
+	for _, i := range s.Issuers {
+		tokens, fetched := "accepted", "never"
+		switch {
+		case i.Keys == 0 && i.Error == "":
+			tokens = "waiting for keys"
+		case i.Keys == 0:
+			tokens = "REFUSED"
+		case i.Error != "":
+			tokens = "accepted for " + duration.HumanDuration(i.ExpiresAt.Sub(now)) + " more"
+		}
+		if !i.FetchedAt.IsZero() {
+			fetched = age(i.FetchedAt, now) + " ago"
+		}
+		rows = append(rows, []any{i.URL, tokens, i.Keys, fetched, i.Error})
+	}
+	return rows
+}

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -23,9 +24,13 @@ With a configuration file, it checks the file; each cluster's kubeconfig,
 credential and API groups; each API server's name, TCP, TLS with the
 certificate's name and expiry, clock and readiness; whether each credential can
 be obtained, and whether the cluster lets it impersonate the users and groups
-that grants name; files and directories; listeners and their certificates; the
-running process and its peers. Run it as the user that kuberelay runs as: root
-can read files that this user cannot.
+that grants name; each OpenID Connect issuer's name, keys and clock; files and
+directories; listeners and their certificates; the running process and its
+peers. Run it as the user that kuberelay runs as: root can read files that this
+user cannot.
+
+With --token-file, it checks only a bearer token: which client and person it is
+and as whom clusters would see it, or why it is refused.
 
 Without a configuration file, it checks the cluster of a kubeconfig, as
 kuberelay proxy would use it. This is the default if ` + defaultConfig + `
@@ -38,6 +43,7 @@ The exit code is 1 if a check has failed.`
 // doctorFlags holds the command line's flags.
 type doctorFlags struct {
 	file, output string
+	tokenFile    string
 	timeout      time.Duration
 	proxy        config.ProxyFlags
 	conn         connection
@@ -46,11 +52,14 @@ type doctorFlags struct {
 func newDoctor(s streams) *cobra.Command {
 	f := &doctorFlags{proxy: config.DefaultProxyFlags()}
 	cmd := &cobra.Command{
-		Use:   "doctor [--config=FILE | --kubeconfig=FILE …] [-o json]",
+		Use:   "doctor [--config=FILE [--token-file=FILE] | --kubeconfig=FILE …] [-o json]",
 		Short: "Check what kuberelay depends on, and say what to do",
 		Long:  doctorLong,
 		Example: `# Before starting the service, or when something is wrong
 sudo -u kuberelay COMMAND
+
+# Why is this ID token refused?
+sudo -u kuberelay COMMAND --token-file=- < relay.token
 
 # The cluster of a kubeconfig context, and another of its API servers
 COMMAND --context=prod --servers=https://10.0.0.12:6443`,
@@ -61,6 +70,7 @@ COMMAND --context=prod --servers=https://10.0.0.12:6443`,
 	}
 	addGroup(cmd, "Options", func(fs *pflag.FlagSet) {
 		fs.StringVar(&f.file, "config", defaultConfig, "Path of the configuration file.")
+		fs.StringVar(&f.tokenFile, "token-file", "", "Path of a file with a client's token to check, or - for standard input.")
 		fs.StringVarP(&f.output, "output", "o", "table", "Output format. One of (table|json).")
 		fs.DurationVar(&f.timeout, "timeout", doctor.DefaultTimeout, "Timeout of each step that uses the network.")
 	})
@@ -94,6 +104,14 @@ func (f *doctorFlags) run(cmd *cobra.Command, s streams) error {
 		return f.report(s, []doctor.Finding{{Of: "command line", Check: "kubeconfig", Verdict: doctor.Failed, Text: err.Error(),
 			Do: "name a kubeconfig that kubectl can use: kubectl --kubeconfig=FILE config view"}})
 	}
+	examine := doctor.Run
+	if cmd.Flags().Changed("token-file") {
+		token, err := readToken(f.tokenFile, cmd.InOrStdin())
+		if err != nil {
+			return err
+		}
+		examine = func(ctx context.Context, o doctor.Options) []doctor.Finding { return doctor.Token(ctx, o, token) }
+	}
 	restore, err := errorsOnly(s)
 	if err != nil {
 		return err
@@ -101,7 +119,7 @@ func (f *doctorFlags) run(cmd *cobra.Command, s streams) error {
 	defer restore()
 	ctx, stop := untilSignal(cmd.Context())
 	defer stop()
-	found := doctor.Run(ctx, o)
+	found := examine(ctx, o)
 	if ended(ctx) {
 		return errors.New("interrupted")
 	}
@@ -126,9 +144,9 @@ func (f *doctorFlags) options(cmd *cobra.Command) (doctor.Options, error) {
 		connects = connects || len(group) > 0 && strings.HasSuffix(group[0], "without a configuration file")
 	})
 	_, err := os.Stat(f.file)
-	switch chosen := cmd.Flags().Changed("config"); {
+	switch chosen := cmd.Flags().Changed("config") || cmd.Flags().Changed("token-file"); {
 	case chosen && connects:
-		return o, &usageError{cmd, errors.New("--config cannot be combined with connection options: the configuration names its own kubeconfigs")}
+		return o, &usageError{cmd, errors.New("--config cannot be combined with connection options, nor can --token-file: the configuration names its own kubeconfigs")}
 	case chosen, !connects && !errors.Is(err, os.ErrNotExist):
 		return o, nil
 	}

@@ -47,9 +47,9 @@ var imports = map[string][]string{
 	"balancer":      {"internal/guard"},
 	"health":        {"internal/guard", "internal/pulse"},
 	"auth":          {"auth/header", "auth/source", "internal/filestate", "internal/guard", "internal/secret", "internal/trusted"},
-	"auth/header":   {"internal/secret"},
+	"auth/header":   {"internal/secret", "internal/wildcard"},
 	"auth/source":   {"auth/header", "internal/guard", "internal/program", "internal/secret", "internal/textfile", "internal/trusted"},
-	"auth/identify": {"auth/header", "internal/crl", "internal/guard", "internal/oidcclient", "internal/program", "internal/secret", "internal/textfile", "internal/trusted"},
+	"auth/identify": {"auth/header", "internal/crl", "internal/guard", "internal/oidcclient", "internal/program", "internal/secret", "internal/textfile", "internal/trusted", "internal/few", "internal/wildcard"},
 	"auth/limit":    {},
 	"auth/policy":   {"internal/apigroups", "internal/few"},
 	"audit":         {"internal/pulse", "internal/trusted"},
@@ -73,7 +73,7 @@ var imports = map[string][]string{
 	"internal/direct":        {},
 	"internal/decision":      {"gossip", "internal/filestate", "internal/pulse", "internal/textfile", "internal/trusted"},
 	"internal/doctor": {
-		"config", "auth", "auth/source", "admin", "internal/crl", "internal/decision", "internal/endpoints", "internal/guard", "internal/rights", "internal/textfile", "internal/trusted",
+		"config", "auth", "auth/source", "admin", "internal/crl", "internal/decision", "internal/endpoints", "internal/guard", "internal/rights", "internal/textfile", "internal/trusted", "auth/identify", "internal/oidcclient", "internal/secret",
 	},
 	"internal/endpoints":           {"internal/guard"},
 	"internal/faults":              {"admin", "internal/guard", "internal/pulse", "internal/stacks", "internal/throttle"},
@@ -112,6 +112,7 @@ var imports = map[string][]string{
 	"internal/throttle":            {},
 	"internal/tracing":             {"internal/guard", "internal/textfile"},
 	"internal/trusted":             {},
+	"internal/wildcard":            {},
 	"internal/webhook":             {"internal/textfile", "internal/trusted"},
 	"internal/upstreams": {
 		"config", "proxy", "proxy/hedge", "proxy/share", "proxy/stream", "proxy/upstream", "balancer", "health", "gossip", "admin", "auth",

@@ -1,0 +1,46 @@
+package cli
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"github.com/kuberelay/kuberelay/internal/secret"
+)
+
+// maxTokenFile bounds what is read of --token-file: twice the longest token.
+const maxTokenFile = 64 << 10
+
+// readToken returns the token in a file, or on standard input if the file is "-". It may follow
+// "Bearer ", or be in what a credential plugin prints. No error has the file's name, which may be
+// the token by mistake.
+func readToken(file string, stdin io.Reader) (none secret.String, err error) {
+	from := stdin
+	if file != "-" {
+		f, err := os.Open(file)
+		if pathErr, ok := errors.AsType[*os.PathError](err); ok {
+			return none, fmt.Errorf("--token-file: %w: name a file with the token, or - for standard input", pathErr.Err)
+		}
+		defer f.Close()
+		from = f
+	}
+	raw, err := io.ReadAll(io.LimitReader(from, maxTokenFile+1))
+	switch {
+	case err != nil:
+		return none, fmt.Errorf("--token-file: %w", err)
+	case len(raw) > maxTokenFile:
+		return none, fmt.Errorf("--token-file: there are more than %d KiB: want one token", maxTokenFile>>10)
+	}
+	text := strings.TrimSpace(strings.TrimPrefix(string(raw), "\ufeff"))
+	var plugin struct{ Status struct{ Token string } }
+	_ = json.Unmarshal([]byte(text), &plugin) // a token is not JSON
+	token := cmp.Or(plugin.Status.Token, strings.TrimPrefix(text, "Bearer "))
+	if token == "" || strings.ContainsFunc(token, func(r rune) bool { return r <= ' ' || r > '~' }) {
+		return none, errors.New("--token-file: want one token, on one line, in UTF-8")
+	}
+	return secret.New(token), nil
+}

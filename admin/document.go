@@ -28,8 +28,9 @@ type Status struct {
 	ClientsTotal int                `json:"clientsTotal,omitempty"` // configured, listed or not
 	Credentials  []CredentialStatus `json:"credentials"`
 	Issuers      []IssuerStatus     `json:"issuers,omitempty"`
-	Grants       []GrantStatus      `json:"grants"`          // on request: waiting or in effect
-	Audit        *AuditStatus       `json:"audit,omitempty"` // absent without an audit log
+	Grants       []GrantStatus      `json:"grants"`                 // on request: waiting or in effect
+	Audit        *AuditStatus       `json:"audit,omitempty"`        // absent without an audit log
+	WebhookError string             `json:"webhookError,omitempty"` // why the webhook has not accepted the latest notice
 
 	// Of a process with peers.
 	Peers          []PeerStatus `json:"peers"`

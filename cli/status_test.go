@@ -105,6 +105,7 @@ func TestStatusTable(t *testing.T) {
 		File: "/k.yaml", LoadedAt: now, LastReload: &admin.ReloadStatus{At: now.Add(-time.Minute), Error: "k.yaml:3: a\nk.yaml:4: b"},
 	}}
 	s.Stalled = []admin.StallStatus{{What: "gossip", Part: "hooks", Since: now.Add(-14 * time.Second)}, {What: "reload", Since: now.Add(-time.Minute)}}
+	s.WebhookError = "chat.example.org answers with status 404"
 	s.AdminError = "admin server on 127.0.0.1:9801: gone"
 	s.Audit = &admin.AuditStatus{Blocks: true, Error: "audit log /a: no space left on device"}
 	s.Files = []admin.FileStatus{{What: "state file", Path: "/s", Error: "read-only file system"}}
@@ -116,6 +117,7 @@ func TestStatusTable(t *testing.T) {
 		"THE ADMIN SERVER HAS FAILED: admin server on 127.0.0.1:9801: gone\n" +
 		"AUDIT EVENTS CANNOT BE WRITTEN, REQUESTS THAT CHANGE SOMETHING ARE REFUSED: audit log /a: no space left on device\n" +
 		"THE STATE FILE /s CANNOT BE USED: read-only file system\n" +
+		"THE WEBHOOK DOES NOT ACCEPT NOTICES: chat.example.org answers with status 404\n" +
 		"TWO INSTANCES ARE NAMED n1, at 10.1.0.1:7946 and 10.1.0.2:7946: change gossip.nodeName on one of them\n" +
 		"configuration /k.yaml, loaded 0s ago; A RELOAD 60s AGO WAS REFUSED:\n  k.yaml:3: a\n  k.yaml:4: b\n"
 	if d := cmp.Diff(want, statusTable(s, now, false)); d != "" {

@@ -40,6 +40,9 @@ func statusTable(s admin.Status, now time.Time, wide bool) string {
 	for _, f := range s.Files {
 		fmt.Fprintf(&b, "THE %s %s CANNOT BE USED: %s\n", strings.ToUpper(printable(f.What)), printable(f.Path), printable(f.Error))
 	}
+	if s.WebhookError != "" {
+		fmt.Fprintf(&b, "THE WEBHOOK DOES NOT ACCEPT NOTICES: %s\n", printable(s.WebhookError))
+	}
 	writeConflicts(&b, s.Peers)
 	if s.GossipError != "" {
 		fmt.Fprintf(&b, "GOSSIP IS NOT RUNNING, RETRYING: %s\n", printable(s.GossipError))

@@ -94,6 +94,7 @@ func TestARestartKeepsNoticesAndEvidence(t *testing.T) {
 	w.Receive("POST")
 	certificate := r.AwaitEvent("ResponseComplete", func(e relay.Event) bool { return e.User.Username == "dev/corp:ann" }).Annotations["kuberelay/auth-id"]
 	<-refused
+	relay.AwaitStatus(t, r.Daemon, "the webhook fails", func(s admin.Status) bool { return strings.HasSuffix(s.WebhookError, "status 502") })
 	relay.Stop(t, r.Daemon)
 
 	up.Store(true)

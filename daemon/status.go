@@ -68,6 +68,7 @@ func (d *Daemon) Status() admin.Status {
 			s.AdminError = err.Error()
 		}
 	}
+	s.WebhookError = d.webhook.Trouble()
 	s.Grants = d.decisions.grants.status()
 	s.Events, _ = events()
 	s.Clients, _ = clients()

@@ -85,6 +85,7 @@ export function warnings(s, now = Date.now()) {
     const refused = s.audit.blocksReads ? 'all requests' : 'requests that change something';
     w.push(`Audit events cannot be written${s.audit.blocks ? `, and ${refused} are refused` : ''}: ${s.audit.error}.`);
   }
+  if (s.webhookError) w.push(`The webhook does not accept notices: ${s.webhookError}.`);
   for (const f of s.files ?? []) w.push(`The ${f.what} ${f.path} cannot be used: ${f.error}.`);
   if (s.gossipError) w.push(`Gossip is not running; kuberelay keeps trying: ${s.gossipError}.`);
   const reload = s.config?.lastReload;

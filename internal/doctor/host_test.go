@@ -198,6 +198,8 @@ func TestTheProcessThatRuns(t *testing.T) {
 		"it is an older one":           {admin.Status{Version: "v0"}, false, "ok process of process\nwarning process of process\n"},
 		"a cluster is not served": {admin.Status{Version: "v1", Clusters: []admin.ClusterStatus{{Name: "prod", Reason: "DOWN"}}, Credentials: []admin.CredentialStatus{{Name: "c", Error: "e"}}}, false,
 			"ok process of process\nfailed served of process\nfailed credentials of process\n"},
+		"the webhook fails": {admin.Status{Version: "v1", WebhookError: "status 404"}, false,
+			"ok process of process\nwarning webhook of process\n"},
 		"audit events are lost": {admin.Status{Version: "v1", Audit: &admin.AuditStatus{Error: "file too large"}}, false,
 			"ok process of process\nfailed recording of process\n"},
 		"peers are in trouble": {admin.Status{Version: "v1", Isolated: true, IsolatedReason: "2 of 2", Config: &admin.ConfigStatus{Hash: "x"}, Peers: []admin.PeerStatus{

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"go.uber.org/zap"
@@ -54,7 +55,8 @@ type Options struct {
 type Notifier struct {
 	options Options
 	client  *http.Client
-	added   chan struct{} // cap 1
+	added   chan struct{}          // cap 1
+	trouble atomic.Pointer[string] // why the latest attempt failed; nil: it did not
 
 	keeping sync.Mutex // held from a look at the queue until Keep has it; taken before mu
 
@@ -177,6 +179,7 @@ func (n *Notifier) deliver(ctx context.Context, w *waiting) error {
 			return ctx.Err()
 		}
 		err := n.post(ctx, &w.Notice)
+		n.note(err)
 		refused, answered := errors.AsType[*refusal](err)
 		if err == nil || ctx.Err() != nil || errors.Is(err, errOff) || answered && refused.final() || !time.Now().Before(giveUp) {
 			return err
@@ -192,6 +195,22 @@ func (n *Notifier) deliver(ctx context.Context, w *waiting) error {
 			n.options.Log.Warn("cannot notify the webhook; trying again", append(about(&w.Notice), zap.Duration("in", wait), zap.Error(err))...)
 		}
 	}
+}
+
+func (n *Notifier) note(attempt error) {
+	if attempt == nil {
+		n.trouble.Store(nil)
+		return
+	}
+	n.trouble.Store(new(attempt.Error()))
+}
+
+// Trouble says why the latest attempt has failed; "" if it has not, or there is no webhook.
+func (n *Notifier) Trouble() string {
+	if why := n.trouble.Load(); why != nil && n.options.Config().Enabled() {
+		return *why
+	}
+	return ""
 }
 
 func (n *Notifier) lose(notice *Notice, why error) {

@@ -91,7 +91,7 @@ func TestWhenANoticeIsSentAgain(t *testing.T) {
 				for _, e := range logs.FilterMessageSnippet("is lost").All() {
 					lost += e.ContextMap()["error"].(string)
 				}
-				if got := counts(n); got != want || lost != c.lost || strings.Contains(fmt.Sprint(logs.All()), "canary") {
+				if got := counts(n); got != want || lost != c.lost || n.Trouble() != c.lost || strings.Contains(fmt.Sprint(logs.All()), "canary") {
 					t.Errorf("%s because of %q, want %s because of %q; logged %v", got, lost, want, c.lost, logs.All())
 				}
 			})

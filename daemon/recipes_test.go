@@ -2,6 +2,7 @@ package daemon_test
 
 import (
 	"encoding/json"
+	"fmt"
 	"maps"
 	"os"
 	"slices"
@@ -84,6 +85,30 @@ var providers = map[string]struct {
 		"ref":"main","ref_type":"branch","ref_path":"refs/heads/main","ref_protected":"true","runner_id":1,"user_identities":[{"provider":"github"}]}`,
 		[]presented{{`{}`, "shop-deploy"}, {`{"ref_type":"tag","ref_path":"refs/tags/main"}`, ""}, {`{"project_id":"666","project_path":"stranger/shop"}`, ""}},
 	},
+}
+
+func TestTheLogSaysWhyAnIDTokenIsRefused(t *testing.T) {
+	t.Parallel()
+	issuer := fakeissuer.Start(t)
+	r := serveWith(t, issuer, recipes(t)["Entra ID"])
+	for want, roles := range map[string]any{
+		`roles ["sales"]; client "engineering" needs roles "engineering"`: []string{"sales"},
+		"longer than 32 KiB":   slices.Repeat([]string{"engineering"}, 2000),
+		"more than 500 groups": append(manyTeams(501), "engineering"),
+	} {
+		got := r.Do("GET", relay.Pods+"/p", "", "Authorization", "Bearer "+issuer.IDToken(map[string]any{"aud": "APPLICATION-ID", "oid": "1", "roles": roles}))
+		logged := fmt.Sprint(r.Logs.FilterMessage("cannot identify clients").All())
+		if got.Code != 401 || !strings.Contains(logged, want) || strings.Contains(logged, fakeissuer.Canary) {
+			t.Errorf("%d, and the log has %s; want %s", got.Code, logged, want)
+		}
+	}
+}
+
+func manyTeams(n int) (all []string) {
+	for i := range n {
+		all = append(all, fmt.Sprint("team-", i))
+	}
+	return all
 }
 
 // recipes returns the configurations in the manual's page by their headings. They are checked as

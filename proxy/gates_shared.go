@@ -2,6 +2,7 @@ package proxy
 
 import (
 	"errors"
+	"fmt"
 	"net/http"
 	"strings"
 	"sync/atomic"
@@ -118,6 +119,7 @@ func (v *visit) pass(client *Client, on *Cluster, escaped string) (x *exchange, 
 	grant, decision := v.access.choose(client, v.cluster, &request, v.start)
 	own, err := grant.as(v.access, v.identity)
 	if err != nil {
+		v.err = fmt.Errorf("%s: %w", v.identity.Name(), err)
 		v.deny(deniedUnauthenticated, answerUnauthenticated(err))
 		return nil, nil
 	}

@@ -118,7 +118,7 @@ func (g *gathering) certificate(r *http.Request, p *Peer, accepted Accepted) *Re
 func (g *gathering) token(ctx context.Context, token string, p *Peer, accepted Accepted) *Refusal {
 	if len(token) > maxToken {
 		return refuse(ReasonInvalidToken, "the bearer token is longer than "+strconv.Itoa(maxToken>>10)+" KiB; if it is an ID token with a long list of groups, "+
-			"ask the issuer's administrator to list only the groups that are assigned to this application")
+			"ask the issuer's administrator to list only the groups that are assigned to this application").logged("long token")
 	}
 	if strings.HasPrefix(token, mintedPrefix) {
 		return g.mintedToken(ctx, token, p, accepted)

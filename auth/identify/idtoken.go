@@ -1,10 +1,6 @@
 package identify
 
-import (
-	"errors"
-	"fmt"
-	"time"
-)
+import "time"
 
 // idToken is an ID token whose signature, issuer and times were verified.
 type idToken struct {
@@ -63,15 +59,10 @@ func (t *idToken) whose(d *Directory, now time.Time) (subject, *Refusal) {
 	return d.subjectOf(client, name, "the ID token")
 }
 
-// logged gives a refusal its line for the log: whose token it was, the message, and what only
-// administrators may know.
+// logged gives a refusal of the token its line for the log, which says whose it was.
 func (t *idToken) logged(r *Refusal) *Refusal {
 	_, id := t.describe()
-	if r.Err == nil {
-		r.Err = errors.New(r.Message)
-	}
-	r.Err = fmt.Errorf("%s: %w", id, r.Err)
-	return r
+	return r.logged(id)
 }
 
 // name returns the value of the claim that names the person.
@@ -108,11 +99,11 @@ func (t *idToken) checkEmail(managed bool) *Refusal {
 func (t *idToken) groups(_ *Directory, name string) ([]string, *Refusal) {
 	switch c := t.claims[name]; {
 	case t.leftOut(name), t.leftOutWithoutSources(name):
-		return nil, t.logged(leftOut(name))
+		return nil, leftOut(name)
 	case c.kind == aList, c.kind == aString, c.kind == absent:
 		return c.values, nil
 	default:
-		return nil, t.logged(refuse(ReasonInvalidToken, "the ID token's claim "+name+" is "+string(c.kind)+", not a list of groups; ask an administrator to correct groupsFrom.claim"))
+		return nil, refuse(ReasonInvalidToken, "the ID token's claim "+name+" is "+string(c.kind)+", not a list of groups; ask an administrator to correct groupsFrom.claim")
 	}
 }
 

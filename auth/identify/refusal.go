@@ -1,5 +1,11 @@
 package identify
 
+import (
+	"cmp"
+	"errors"
+	"fmt"
+)
+
 // The reasons of a [Refusal]: the causes in the details of its answer's Status.
 const (
 	// ReasonNothingPresented: nothing was presented, and the peer is not one whose
@@ -53,3 +59,9 @@ func (r *Refusal) Error() string { return r.Message }
 func (r *Refusal) Unwrap() error { return r.Err }
 
 func refuse(reason, message string) *Refusal { return &Refusal{Reason: reason, Message: message} }
+
+// logged gives the refusal a line for the log: what was refused, and the cause or else the message.
+func (r *Refusal) logged(what string) *Refusal {
+	r.Err = fmt.Errorf("%s: %w", what, cmp.Or(r.Err, errors.New(r.Message)))
+	return r
+}

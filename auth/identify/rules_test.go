@@ -131,7 +131,7 @@ func TestRefusalsNameTheCauseAndARemedy(t *testing.T) {
 		"a name that is a list":   {object{"email": []string{"a@example.org"}}, "is a list, not a string", "", nil},
 		"no name":                 {object{"email": nil}, "has no claim email", "", nil},
 		"the issuer's slash":      {object{"iss": s.URL + "/"}, "differs in its last slash", s.URL + "/", nil},
-		"another issuer":          {object{"iss": "https://other.example.org"}, `"https://other.example.org" is not configured`, "", nil},
+		"another issuer":          {object{"iss": "https://other.example.org"}, `"https://other.example.org" is not configured`, "an issuer that is not configured", nil},
 		"a clock that is ahead":   {object{"nbf": s.clock.now().Unix() + 61}, "not valid before 2026-05-04T12:01:01Z", "", nil},
 		"an expiry":               {object{"exp": s.clock.now().Unix()}, "expired, at 2026-05-04T12:00:00Z", "#alice-at-issuer", nil},
 		"a claim in another case": {object{"Exp": 1}, `"Exp" differs`, "", nil},

@@ -78,23 +78,23 @@ func unverifiedIssuer(token string) string {
 	return name
 }
 
+// errUnknownIssuer does not name the issuer: anyone can invent such tokens, and their lines
+// would displace the other causes in the log.
+var errUnknownIssuer = errors.New("an ID token is of an issuer that is not configured; the answer and its audit event name the issuer")
+
 func (d *Directory) unknownIssuer(name string) *Refusal {
-	r := refuse(ReasonInvalidToken, "the ID token's issuer "+quoted(name)+" is not configured; log in at one that is, or ask an administrator to add it")
 	if d.issuers[name+"/"] != nil || d.issuers[strings.TrimSuffix(name, "/")] != nil {
-		r.Message = "the ID token's issuer is " + quoted(name) + ", and the configured one differs in its last slash; ask an administrator to correct the issuer's URL"
+		return refuse(ReasonInvalidToken, "the ID token's issuer is "+quoted(name)+", and the configured one differs in its last slash; "+
+			"ask an administrator to correct the issuer's URL").logged("unknown issuer")
 	}
-	r.Err = errors.New(r.Message)
-	return r
+	return &Refusal{
+		Reason: ReasonInvalidToken, Err: errUnknownIssuer,
+		Message: "the ID token's issuer " + quoted(name) + " is not configured; log in at one that is, or ask an administrator to add it",
+	}
 }
 
 // logged gives the refusal of a token that is not verified its line for the log.
-func (i *Issuer) logged(r *Refusal) *Refusal {
-	if r.Err == nil {
-		r.Err = errors.New(r.Message)
-	}
-	r.Err = fmt.Errorf("issuer %s: %w", i.url, r.Err)
-	return r
-}
+func (i *Issuer) logged(r *Refusal) *Refusal { return r.logged("issuer " + i.url) }
 
 // verify verifies signature, issuer and times, with the given keys or newer ones.
 func (i *Issuer) verify(ctx context.Context, token string, keys *keySet) (*idToken, *Refusal) {

@@ -55,14 +55,16 @@ func Token(ctx context.Context, o Options, token secret.String) []Finding {
 	return f.list
 }
 
-// refused adds a refusal: its cause as the log has it, and the advice that the client gets.
+// refused adds a refusal as the client gets it, or as the log has it where that says more.
 func refused(f *findings, check string, err error) {
 	what, do, _ := strings.Cut(err.Error(), "; ")
-	if cause := errors.Unwrap(err); cause != nil {
-		what = strings.TrimSuffix(cause.Error(), "; "+do)
-	}
-	if r, ok := errors.AsType[*identify.Refusal](err); ok && r.Reason == identify.ReasonIssuerUnavailable {
-		do = issuerAdvice(what)
+	if r, ok := errors.AsType[*identify.Refusal](err); ok && r.Err != nil {
+		switch cause := r.Err.Error(); {
+		case r.Reason == identify.ReasonIssuerUnavailable:
+			what, do = cause, issuerAdvice(cause)
+		case identify.IsEvidence(cause): // it begins with whose token it is
+			what = strings.TrimSuffix(cause, "; "+do)
+		}
 	}
 	f.fail(check, cmp.Or(strings.ReplaceAll(do, "ask an administrator to ", ""), "use another token"), "%s", what)
 }

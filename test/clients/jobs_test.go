@@ -12,7 +12,7 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-const githubSubject = "repo:example/shop:ref:refs/heads/main"
+const githubClaims = `repository_id: "74", ref: refs/heads/main`
 
 // idTokens returns the ID token of a job for an audience.
 type idTokens func(audience string) string
@@ -27,18 +27,18 @@ func TestClientCIJobs(t *testing.T) {
 		"subjects": []object{{"kind": "User", "name": "shop-deploy"}},
 	}))
 	for _, system := range []struct {
-		name, subject string
-		start         func(*relay, idTokens) *process
+		name, claims string
+		start        func(*relay, idTokens) *process
 	}{
-		{"GitHub", githubSubject, startGitHubJob},
-		{"GitLab", recipe(t, "project_path:"), startGitLabJob},
+		{"GitHub", githubClaims, startGitHubJob},
+		{"GitLab", recipe(t, "project_id:"), startGitLabJob},
 	} {
 		t.Run(system.name, func(t *testing.T) {
 			r, issuer := newRelay(t, "shop-deploy"), fakeissuer.Start(t)
 			r.write("issuer.crt", string(issuer.Authority()))
 			r.serve("oidc", strings.NewReplacer(
 				`"https://token.actions.githubusercontent.com"`, fmt.Sprintf("%q, caFile: %q", issuer.URL, r.path("issuer.crt")),
-				githubSubject, system.subject,
+				githubClaims, system.claims,
 			).Replace(r.recipe("name: shop-deploy")))
 			deploy := func(branch, image string) *process {
 				r.write("deploy/shop.yaml", strings.NewReplacer(
@@ -46,7 +46,9 @@ func TestClientCIJobs(t *testing.T) {
 					"image: lab", "image: "+image,
 				).Replace(read(t, "testdata/shop/shop.yaml")))
 				return system.start(r, func(audience string) string {
-					return issuer.IDToken(object{"aud": audience, "sub": strings.Replace(system.subject, "main", branch, 1)})
+					claims := object{"aud": audience}
+					check(t, yaml.Unmarshal([]byte("{"+strings.Replace(system.claims, "main", branch, 1)+"}"), &claims))
+					return issuer.IDToken(claims)
 				})
 			}
 

@@ -42,7 +42,7 @@ func TestWhatAClientGetsOfALog(t *testing.T) {
 		{"nothing has stamps", "", []string{"a\n@2 b\n"}, "a\n@2 b\n", ends},
 		{"nothing has stamps, since a time", "&sinceSeconds=5", []string{"a\nb\n@2 c\n"}, "a\nb\n@2 c\n", ends},
 		{"no line has come", "", []string{""}, "", ends},
-		{"the file was rotated", "", []string{"@1 a\n", "@9 b\n"}, "a\n", breaks},
+		{"the file was rotated", "", []string{"@1 a\n", "@9 b\n@9 c\n"}, "a\n", breaks},
 		{"the file was rotated just now", "", []string{"@1 a\n@3 b\n", "@2 c\n"}, "a\nb\n", waits},
 		{"the file was rotated within a line", "", []string{"@1 ab\n@2 b\n", "@2 b\n@2 b\n"}, "ab\nb\n", breaks},
 		{"other lines come", "", []string{"@1 a\n@1 b\n", "@1 a\n@1 c\n"}, "a\nb\n", breaks},

@@ -102,7 +102,7 @@ func (r *replay) take(p piece, m *mark) (rest []byte, over bool, err error) {
 	}
 	if r.got.length == 0 {
 		switch {
-		case p.stamp > 0 && p.at.After(m.at.Add(time.Second)):
+		case r.skipped && p.stamp > 0 && p.at.After(m.at.Add(time.Second)): // the first stamp may be the container's text
 			return nil, false, ErrMismatch
 		case p.stamp == 0 || !p.at.Equal(m.at):
 			r.skipped = true

@@ -21,13 +21,49 @@ type Right struct {
 // names or namespaces, at most so many are named; the others are counted.
 func (c Config) Beyond(other Config, most int) (all []Right) {
 	for i := range c.Rules {
-		for _, right := range c.Rules[i].beyond(other.Rules, most) {
-			right.Rule = i
-			all = append(all, right)
+		r := &c.Rules[i]
+		rights := r.beyond(withoutExcept(other.Rules), most)
+		for _, part := range r.exceptedBy(other.Rules) {
+			rights = append(rights, part.beyond(other.Rules, most)...)
+		}
+		for _, right := range rights {
+			if right.Rule = i; !slices.Contains(all, right) {
+				all = append(all, right)
+			}
 		}
 	}
 	slices.SortStableFunc(all, func(a, b Right) int { return first(a.mighty, b.mighty) })
 	return all
+}
+
+// withoutExcept returns the rules as if they had no exceptions.
+func withoutExcept(rules []Rule) []Rule {
+	rules = slices.Clone(rules)
+	for i := range rules {
+		rules[i].Except = nil
+	}
+	return rules
+}
+
+// exceptedBy returns the parts of the rule that are exceptions in other rules.
+func (r *Rule) exceptedBy(others []Rule) (parts []Rule) {
+	for _, o := range others {
+		for _, e := range o.Except {
+			part := *r
+			part.Verbs, part.APIGroups = meetWords(r.Verbs, or(e.Verbs, every)), meetWords(r.APIGroups, or(e.APIGroups, every))
+			part.Resources = meetAll(r.Resources, or(e.Resources, every), func(mine, excepted string) string {
+				switch some, all := overlap(excepted, mine); {
+				case all:
+					return mine
+				case some:
+					return excepted
+				}
+				return ""
+			})
+			parts = append(parts, part)
+		}
+	}
+	return parts
 }
 
 // first orders what is true before what is not.
@@ -48,9 +84,9 @@ func (r *Rule) beyond(others []Rule, most int) (parts []Right) {
 		mighty               int // so many of the things, which are the first
 	}
 	var found []part
-	add := func(thing string, mighty bool, lacks func(verb string) (where []string, some bool)) {
+	add := func(thing string, mighty bool, verbs []string, lacks func(verb string) (where []string, some bool)) {
 		var next part
-		for _, verb := range spelled(r.Verbs, r.allVerbs()) {
+		for _, verb := range verbs {
 			if where, some := lacks(verb); some {
 				next.verbs = append(next.verbs, verb)
 				next.where = union(next.where, where)
@@ -73,7 +109,7 @@ func (r *Rule) beyond(others []Rule, most int) (parts []Right) {
 		p.mighty++
 	}
 	for _, url := range r.NonResourceURLs {
-		add(url, strings.HasSuffix(url, every), func(verb string) ([]string, bool) {
+		add(url, strings.HasSuffix(url, every), spelled(r.Verbs, urlVerbs), func(verb string) ([]string, bool) {
 			return nil, !slices.ContainsFunc(others, func(o Rule) bool { return o.hasVerb(verb) && o.hasURL(url) })
 		})
 	}
@@ -83,10 +119,13 @@ func (r *Rule) beyond(others []Rule, most int) (parts []Right) {
 				continue
 			}
 			name, _, _ := strings.Cut(resource, "/")
-			add(thing(resource, group), group == every || name == every || name == "secrets", func(verb string) ([]string, bool) {
+			add(thing(resource, group), group == every || name == every || name == "secrets", r.verbsOn(group, resource), func(verb string) ([]string, bool) {
+				if _, all := excepted(r.Except, verb, group, resource); all {
+					return nil, false
+				}
 				var able []Rule
 				for _, o := range others {
-					if o.hasVerb(verb) && o.hasResource(group, resource) {
+					if some, _ := excepted(o.Except, verb, group, resource); !some && o.hasVerb(verb) && o.hasResource(group, resource) {
 						able = append(able, o)
 					}
 				}
@@ -96,7 +135,7 @@ func (r *Rule) beyond(others []Rule, most int) (parts []Right) {
 	}
 	for _, p := range found {
 		verbs := strings.Join(p.verbs, ", ")
-		if len(p.verbs) == len(r.allVerbs()) {
+		if len(meetWords(r.allVerbs(), p.verbs)) == len(r.allVerbs()) {
 			verbs = "do anything with"
 		}
 		text := verbs + " " + few.First(most, p.things)
@@ -105,6 +144,9 @@ func (r *Rule) beyond(others []Rule, most int) (parts []Right) {
 		}
 		if len(p.where) > 0 {
 			text += " in namespace " + few.First(most, p.where)
+		}
+		if len(r.Except) > 0 && strings.Contains(text, "all ") {
+			text += " (with the rule's exceptions)"
 		}
 		parts = append(parts, Right{What: text, mighty: p.mighty > 0 || slices.Contains(r.Verbs, every)})
 	}
@@ -124,6 +166,21 @@ func (r *Rule) unreal(group, resource string) bool {
 	})
 }
 
+// verbsOn returns the rule's verbs, and for "*" those that mean something on a resource.
+func (r *Rule) verbsOn(group, resource string) []string {
+	verbs := spelled(r.Verbs, resourceVerbs)
+	is := func(g string, resources ...string) bool {
+		return slices.Contains(r.Verbs, every) && (group == every || group == g) && (resource == every || slices.Contains(resources, resource))
+	}
+	if is("rbac.authorization.k8s.io", "roles", "clusterroles") {
+		verbs = append(verbs, "escalate", "bind")
+	}
+	if is("certificates.k8s.io", "signers") {
+		verbs = append(verbs, "approve", "sign", "attest")
+	}
+	return verbs
+}
+
 func (r *Rule) allVerbs() []string {
 	if len(r.NonResourceURLs) > 0 {
 		return urlVerbs
@@ -140,9 +197,8 @@ func (r *Rule) lacking(others []Rule) (where []string, some bool) {
 			return inNamespace && (len(o.ResourceNames) == 0 || name != "" && slices.Contains(o.ResourceNames, name))
 		})
 	}
-	orNone := func(list []string) []string { return slices.Concat(list, []string{""})[:max(len(list), 1)] }
-	for _, namespace := range orNone(r.Namespaces) {
-		if slices.ContainsFunc(orNone(r.ResourceNames), func(name string) bool { return !allowed(namespace, name) }) {
+	for _, namespace := range or(r.Namespaces, "") {
+		if slices.ContainsFunc(or(r.ResourceNames, ""), func(name string) bool { return !allowed(namespace, name) }) {
 			some = true
 			if namespace != "" {
 				where = append(where, namespace)

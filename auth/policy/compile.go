@@ -3,6 +3,7 @@ package policy
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"k8s.io/apimachinery/pkg/api/validate/content"
@@ -63,8 +64,9 @@ func (k *compiler) compile(r *Rule) rule {
 	case len(r.Resources) == 0 && len(r.NonResourceURLs) == 0:
 		k.refuse("resources", "a rule needs resources, with apiGroups, or nonResourceURLs")
 	}
-	compiled := rule{verbs: k.verbs(r, !forURLs)}
+	compiled := rule{verbs: k.verbs(r, !forURLs), except: r.Except}
 	k.resources(r, &compiled)
+	k.exceptions(r)
 	if forURLs {
 		k.resourcesOnly("apiGroups", r.APIGroups)
 		k.resourcesOnly("namespaces", r.Namespaces)
@@ -131,6 +133,9 @@ func (k *compiler) resources(r *Rule, compiled *rule) {
 		k.refuse("resourceNames", "is empty: list some, or omit it to allow all")
 	}
 	for i, name := range r.ResourceNames {
+		if domain, path, _ := strings.Cut(name, "/"); slices.Contains(r.Resources, "signers") && path != "" && len(content.IsDNS1123Subdomain(domain)) == 0 {
+			continue // example.com/signer, or example.com/* for all of a domain
+		}
 		if strings.Contains(name, every) || name == "" || len(content.IsPathSegmentName(name)) > 0 {
 			k.refuse(at("resourceNames", i), "%s is not a name: use full names, or omit resourceNames to allow all", quote(name))
 		}

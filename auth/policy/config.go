@@ -17,10 +17,15 @@ type Rule struct {
 	// delete, options, which are HTTP methods in lower case, and create, which
 	// is an upgrade; "*" is every verb. At least one.
 	//
-	// The subresources exec, attach, portforward and proxy need create,
-	// whatever the request's method; so does every other upgrade that is not a
-	// watch or a log, and reading pods/ephemeralcontainers or
-	// serviceaccounts/token.
+	// The subresources exec, attach and portforward need create, also for the GET
+	// of a WebSocket. The subresource proxy needs create besides the verb of the
+	// request's method; so does every other upgrade that is not a watch or a
+	// log, and reading pods/ephemeralcontainers or serviceaccounts/token.
+	//
+	// As in RBAC, some writes need a second verb: escalate or bind on roles and
+	// clusterroles; approve, sign or attest on signers; arbitrary-node:update or
+	// arbitrary-node:patch on resourceclaims/driver;
+	// unsafe-delete-ignore-read-errors.
 	Verbs []string `yaml:"verbs"`
 
 	// APIGroups are the groups of Resources; "" is the core group, "*" every
@@ -49,4 +54,22 @@ type Rule struct {
 	// NonResourceURLs are paths, decoded; a "*" at the end stands for any
 	// rest, "*" alone for every path.
 	NonResourceURLs []string `yaml:"nonResourceURLs"`
+
+	// Except takes requests out of a rule for Resources: those that any of the
+	// entries matches. Another rule may still allow them.
+	Except []Exception `yaml:"except" json:",omitempty"` // hosts compare a hash of the JSON
+}
+
+// Exception matches the requests that match all of its fields. A field that is
+// omitted matches everything; at least one is set.
+type Exception struct {
+	// Verbs are as in a rule.
+	Verbs []string `yaml:"verbs"`
+
+	// APIGroups are as in a rule.
+	APIGroups []string `yaml:"apiGroups"`
+
+	// Resources are as in a rule, but a resource includes its subresources: pods
+	// also stands for pods/exec.
+	Resources []string `yaml:"resources"`
 }

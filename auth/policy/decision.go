@@ -2,6 +2,7 @@ package policy
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"k8s.io/apiserver/pkg/endpoints/request"
@@ -40,12 +41,23 @@ func (d Decision) Reason() string {
 		return fmt.Sprintf("rules[%d] of policy %q allows %s on %s", d.Rule, d.policy.name, d.Verb, subject)
 	case d.Verb == "":
 		return fmt.Sprintf("no policy can allow the method of the request for %s", subject)
+	case d.excepting() >= 0:
+		return fmt.Sprintf("rules[%d] of policy %q excepts %s on %s, and no other rule allows it", d.excepting(), d.policy.name, d.Verb, subject)
 	case verb == "":
 		return fmt.Sprintf("%s needs the verb %s, and no rule of policy %q allows it", subject, d.Verb, d.policy.name)
 	case d.Verb != verb:
 		return fmt.Sprintf("%s %s needs the verb %s, and no rule of policy %q allows it", plain(verb), subject, d.Verb, d.policy.name)
 	}
 	return fmt.Sprintf("no rule of policy %q allows %s on %s", d.policy.name, d.Verb, subject)
+}
+
+// excepting returns the first rule that would allow the lacking verb but for its exceptions; -1
+// if there is none.
+func (d Decision) excepting() int {
+	info, bit := d.request.Info, verbBit(d.Verb)
+	return slices.IndexFunc(d.policy.rules, func(r rule) bool {
+		return r.verbs&bit == bit && r.matchesResource(info) && r.excepts(info, d.Verb)
+	})
 }
 
 // subject names what a request is for, as kubectl would: pods/exec "web" in

@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"slices"
 	"strings"
 
 	"k8s.io/apiserver/pkg/endpoints/request"
@@ -18,14 +19,56 @@ func (p *Policy) find(info *request.RequestInfo, verb string) int {
 	}
 	for i := range p.rules {
 		r := &p.rules[i]
-		if r.verbs&bit == 0 {
+		if r.verbs&bit != bit {
 			continue
 		}
-		if info.IsResourceRequest && r.matchesResource(info) || !info.IsResourceRequest && r.matchesURL(info.Path) {
+		if info.IsResourceRequest && r.matchesResource(info) && !r.excepts(info, verb) || !info.IsResourceRequest && r.matchesURL(info.Path) {
 			return i
 		}
 	}
 	return -1
+}
+
+// maxHeld bounds the number of rights in the rules that Holds is asked about.
+const maxHeld = 100_000
+
+// Holds reports whether the policy has every right that the rules give, as RBAC reads them: "*"
+// is held only by a rule that has it, too, and verbs are taken as they are. The namespace is ""
+// for the whole cluster; the rules' own Namespaces and Except are not read. Rules with more than
+// 100,000 rights are not held.
+func (p *Policy) Holds(namespace string, rules ...Rule) bool {
+	asked := 0
+	holds := func(verbs []string, info *request.RequestInfo) bool {
+		asked += len(verbs) + 1
+		return asked <= maxHeld && !slices.ContainsFunc(verbs, func(verb string) bool { return p.find(info, verb) < 0 })
+	}
+	for _, r := range rules {
+		for _, url := range r.NonResourceURLs {
+			if !holds(r.Verbs, &request.RequestInfo{Path: url}) {
+				return false
+			}
+		}
+		for _, group := range r.APIGroups {
+			for _, resource := range r.Resources {
+				info := request.RequestInfo{IsResourceRequest: true, APIGroup: group, Namespace: namespace}
+				info.Resource, info.Subresource, _ = strings.Cut(resource, "/")
+				for _, info.Name = range or(r.ResourceNames, "") {
+					if !holds(r.Verbs, &info) {
+						return false
+					}
+				}
+			}
+		}
+	}
+	return true
+}
+
+// or returns a list, or one word in the place of an empty list.
+func or(list []string, word string) []string {
+	if len(list) == 0 {
+		return []string{word}
+	}
+	return list
 }
 
 func (r *rule) matchesResource(info *request.RequestInfo) bool {

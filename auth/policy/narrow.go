@@ -6,9 +6,9 @@ import (
 )
 
 // Narrow returns what the policy leaves of the rules that the cluster's RBAC has for a user in
-// a namespace. Verbs that only the API server knows, such as bind, stay: no policy is about
-// them. Only those for impersonation go, which the cluster does not decide. whole is false if the policy may allow more than the rules say, as RBAC cannot express
-// pods/* for resources that Kubernetes itself does not have.
+// a namespace. Verbs that no policy is about, such as use, stay; those for impersonation go, which
+// the cluster does not decide. whole is false if the policy may allow more than the rules say: RBAC
+// can express neither widgets/* nor an exception from "*".
 func (p *Policy) Narrow(cluster []Rule, namespace string) (left []Rule, whole bool) {
 	mine, whole := p.inNamespace(namespace)
 	listed := make(map[string]bool)
@@ -22,7 +22,7 @@ func (p *Policy) Narrow(cluster []Rule, namespace string) (left []Rule, whole bo
 	for _, c := range cluster {
 		var internal []string
 		c.Verbs = slices.DeleteFunc(slices.Clone(c.Verbs), func(verb string) bool {
-			if verb == every || requestVerb(verb, len(c.NonResourceURLs) == 0) {
+			if verb == every || SecondVerb(verb) || requestVerb(verb, len(c.NonResourceURLs) == 0) {
 				return false
 			}
 			if !Impersonates(verb) {
@@ -36,8 +36,15 @@ func (p *Policy) Narrow(cluster []Rule, namespace string) (left []Rule, whole bo
 			add(rest)
 		}
 		for _, m := range mine {
-			if both, some := meet(c, m); some {
-				add(both)
+			both, some := meet(c, m)
+			if !some {
+				continue
+			}
+			both.Except = m.Except
+			parts, exact := both.withoutExceptions(true)
+			whole = whole && exact
+			for _, part := range parts {
+				add(part)
 			}
 		}
 	}
@@ -51,7 +58,8 @@ func Impersonates(verb string) bool {
 	return kind == "impersonate" || kind == "impersonate-on"
 }
 
-// inNamespace returns the rules of RBAC that are equal to the policy's in a namespace.
+// inNamespace returns the rules of RBAC that are equal to the policy's in a namespace, still with
+// their exceptions.
 func (p *Policy) inNamespace(namespace string) (all []Rule, whole bool) {
 	whole = true
 	for _, r := range slices.Concat(p.source, OwnRightsRules()) {
@@ -62,7 +70,11 @@ func (p *Policy) inNamespace(namespace string) (all []Rule, whole bool) {
 			name, sub, _ := strings.Cut(resource, "/")
 			whole = whole && (sub != every || subresources[name] != nil)
 		}
-		for _, seen := range r.RBAC() {
+		creates := func(resource string) bool {
+			return p.Holds(namespace, Rule{Verbs: []string{create}, APIGroups: r.APIGroups, Resources: []string{resource}, ResourceNames: r.ResourceNames}) ||
+				r.hasVerb(create)
+		}
+		for _, seen := range r.rbac(creates) {
 			if slices.Contains(r.Verbs, every) {
 				seen.Verbs = []string{every}
 			}

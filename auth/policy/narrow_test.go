@@ -35,9 +35,9 @@ func TestNarrowLeavesWhatBothAllow(t *testing.T) {
 			[]Rule{on(list("delete"), core, list("pods"), nil), on(read, list("apps"), list("pods"), nil), on(read, core, list("secrets", "pods/log"), nil), {Verbs: list("get"), NonResourceURLs: list("/api/*")}}, nil, false},
 		"names of one":  {[]Rule{on(read, core, all, list("a", "b"))}, []Rule{on(read, core, list("pods"), nil)}, []Rule{on(read, core, list("pods"), list("a", "b"))}, false},
 		"names of both": {[]Rule{on(read, core, all, list("a", "b"))}, []Rule{on(read, core, list("pods"), list("b", "c")), on(read, core, list("secrets"), list("c"))}, []Rule{on(read, core, list("pods"), list("b"))}, false},
-		"impersonation": {[]Rule{on(read, core, list("pods"), nil)}, []Rule{on(list("impersonate", "bind"), core, list("serviceaccounts"), nil), on(list("impersonate:user-info", "impersonate-on:user-info:list"), all, all, nil)},
-			[]Rule{on(list("bind"), core, list("serviceaccounts"), nil)}, false},
-		"verbs without requests": {[]Rule{on(read, core, list("pods"), nil)}, []Rule{on(list("bind", "get"), all, list("clusterroles"), nil)}, []Rule{on(list("bind"), all, list("clusterroles"), nil)}, false},
+		"impersonation": {[]Rule{on(read, core, list("pods"), nil)}, []Rule{on(list("impersonate", "use"), core, list("serviceaccounts"), nil), on(list("impersonate:user-info", "impersonate-on:user-info:list"), all, all, nil)},
+			[]Rule{on(list("use"), core, list("serviceaccounts"), nil)}, false},
+		"verbs without requests": {[]Rule{on(read, core, list("pods"), nil)}, []Rule{on(list("use", "bind", "get"), all, list("clusterroles"), nil)}, []Rule{on(list("use"), all, list("clusterroles"), nil)}, false},
 		"the namespace, and another": {[]Rule{
 			{Verbs: read, APIGroups: core, Resources: list("pods"), Namespaces: list("team-a")},
 			{Verbs: all, APIGroups: core, Resources: list("secrets"), Namespaces: list("team-b")},

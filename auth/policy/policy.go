@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"cmp"
 	"slices"
 
 	"k8s.io/apiserver/pkg/endpoints/request"
@@ -21,6 +22,7 @@ type rule struct {
 	resources  []resourcePattern
 	namespaces words // none: all, and what is in no namespace
 	names      words // none: all, and what has no name
+	except     []Exception
 
 	urls []urlPattern // of a rule that is for no resources
 }
@@ -117,7 +119,8 @@ func (p *Policy) Decide(r *Request) Decision {
 		}
 		return d
 	}
-	if natural := r.natural(); natural != d.Verb && r.alsoNatural(natural) && p.find(r.Info, natural) < 0 {
+	// RBAC asks for the verb of the method, and for "*" if the method has none.
+	if natural := cmp.Or(r.natural(), every); natural != d.Verb && !r.opensSession() && p.find(r.Info, natural) < 0 {
 		d.Rule, d.Verb = -1, natural
 		return d
 	}

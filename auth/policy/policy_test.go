@@ -117,13 +117,29 @@ func TestRulesAllowWhatRBACWould(t *testing.T) {
 			list("GET /api/v1/pods", "PROPFIND /x", "TRACE /x"),
 		},
 		{
-			"upgrades of paths need create", Rule{Verbs: list("create"), NonResourceURLs: list("/x")},
-			list("GET /x upgrade"), list("GET /x", "POST /x", "CREATE /x", "DELETE /x upgrade"),
+			"create allows a session by either method, and no other GET", Rule{Verbs: list("create"), APIGroups: core, Resources: all},
+			list("GET /api/v1/namespaces/a/pods/web/exec upgrade", "POST /api/v1/namespaces/a/pods/web/attach upgrade", "POST /api/v1/nodes/n/proxy/x"),
+			list("GET /api/v1/nodes/n/proxy/x", "GET /api/v1/namespaces/a/secrets/db upgrade", "GET /api/v1/namespaces/a/pods/web/ephemeralcontainers"),
+		},
+		{
+			"everything but secrets", Rule{Verbs: all, APIGroups: all, Resources: all, Except: []Exception{{APIGroups: core, Resources: list("secrets")}}},
+			list("GET /api/v1/pods", "DELETE /api/v1/nodes/n", "GET /apis/example.org/v1/secrets", "OPTIONS /api/v1/nodes/n/proxy/"),
+			list("GET /api/v1/secrets", "GET /api/v1/watch/namespaces/a/secrets/db", "POST /api/v1/namespaces/a/secrets", "GET /api/v1/namespaces/a/%73ecrets/db/"),
+		},
+		{
+			"an exception includes subresources, and matches with all of its fields",
+			Rule{Verbs: all, APIGroups: all, Resources: all, Except: []Exception{{Resources: list("nodes", "pods/exec", "*/scale")}, {Verbs: list("delete"), APIGroups: list("apps")}}},
+			list("GET /api/v1/namespaces/a/pods/web/log", "DELETE /api/v1/namespaces/a/pods/web", "GET /apis/apps/v1/namespaces/a/deployments/d"),
+			list("GET /api/v1/nodes/n/proxy/x", "GET /api/v1/namespaces/a/pods/web/exec upgrade", "DELETE /apis/apps/v1/namespaces/a/deployments/d", "GET /apis/apps/v1/namespaces/a/deployments/d/scale"),
+		},
+		{
+			"upgrades of paths need create", Rule{Verbs: list("get", "create"), NonResourceURLs: list("/x")},
+			list("GET /x upgrade"), list("POST /x", "CREATE /x", "DELETE /x upgrade"),
 		},
 		{
 			"asking for an upgrade does not make create of delete", Rule{Verbs: list("get", "create"), APIGroups: core, Resources: list("*")},
-			list("GET /api/v1/namespaces/a/pods/web upgrade", "POST /api/v1/namespaces/a/pods/web/exec upgrade", "DELETE /api/v1/namespaces/a/services/web/proxy/x"),
-			list("DELETE /api/v1/namespaces/a/pods/web upgrade", "PATCH /api/v1/namespaces/a/pods/web upgrade", "DELETE /api/v1/namespaces/a/pods/web"),
+			list("GET /api/v1/namespaces/a/pods/web upgrade", "POST /api/v1/namespaces/a/pods/web/exec upgrade", "GET /api/v1/namespaces/a/services/web/proxy/x"),
+			list("DELETE /api/v1/namespaces/a/services/web/proxy/x", "OPTIONS /api/v1/namespaces/a/services/web/proxy/x", "DELETE /api/v1/namespaces/a/pods/web upgrade", "PATCH /api/v1/namespaces/a/pods/web upgrade", "DELETE /api/v1/namespaces/a/pods/web"),
 		},
 	} {
 		t.Run(test.name, func(t *testing.T) {

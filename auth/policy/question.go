@@ -22,7 +22,7 @@ type Question struct {
 // does not know the verb.
 func (q Question) Request() (*Request, error) {
 	path := strings.HasPrefix(q.Resource, "/")
-	if !requestVerb(q.Verb, !path) {
+	if !requestVerb(q.Verb, !path) && (path || !SecondVerb(q.Verb)) {
 		verbs := verbsOf(!path)
 		return nil, fmt.Errorf("unknown verb %s: the verbs are %s", quote(q.Verb), strings.Join(verbs[:len(verbs)-1], ", "))
 	}

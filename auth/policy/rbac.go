@@ -10,15 +10,6 @@ var (
 	urlVerbs      = []string{"get", "head", "post", "put", "patch", "delete", "options"}
 )
 
-// connections are the subresources that need the verb create in a policy whatever the method is,
-// with the verbs that API servers see.
-var connections = map[string][]string{
-	"exec":        {"get", create},
-	"attach":      {"get", create},
-	"portforward": {"get", create},
-	"proxy":       {"get", create, "update", "patch", "delete"},
-}
-
 // subresources are those of Kubernetes' own resources that have others than status and scale.
 // RBAC cannot express pods/*.
 var subresources = map[string][]string{
@@ -39,15 +30,25 @@ func OwnRightsRules() []Rule {
 }
 
 // RBAC returns rules with which the cluster's RBAC allows the same, but for the namespaces,
-// which stay as they are. Their verbs are those that API servers see: an upgrade, for which a
-// policy must allow create, is a GET.
+// which stay as they are. They allow more if an exception takes a part out of a "*", which RBAC
+// cannot express.
 func (r Rule) RBAC() (all []Rule) {
+	parts, _ := r.withoutExceptions(false)
+	for _, part := range parts {
+		// Another rule may allow create where this one does not.
+		all = append(all, part.rbac(func(string) bool { return true })...)
+	}
+	return all
+}
+
+// rbac is RBAC, but leaves the exceptions as they are. Verbs that need create as well are left
+// out where creates reports that the policy does not allow that.
+func (r Rule) rbac(creates func(resource string) bool) (all []Rule) {
 	if len(r.NonResourceURLs) > 0 {
-		verbs := spelled(r.Verbs, urlVerbs)
-		if i := slices.Index(verbs, create); i >= 0 { // an upgrade
-			verbs[i] = "get"
+		// No request for such a path has the verb create: it allows an upgrade.
+		if r.Verbs = slices.DeleteFunc(spelled(r.Verbs, urlVerbs), func(verb string) bool { return verb == create }); len(r.Verbs) == 0 {
+			return nil
 		}
-		r.Verbs = verbs
 		return []Rule{r}
 	}
 	add := func(resource string, verbs []string) {
@@ -65,45 +66,42 @@ func (r Rule) RBAC() (all []Rule) {
 	verbs := spelled(r.Verbs, resourceVerbs)
 	for _, resource := range r.Resources {
 		name, sub, found := strings.Cut(resource, "/")
-		switch {
-		case resource == every:
-			add(resource, verbs)
-			for _, sub := range []string{"exec", "attach", "portforward", "proxy"} {
-				// The rest is in the rule for all resources.
-				add("*/"+sub, slices.DeleteFunc(seen("*/"+sub, verbs), func(verb string) bool { return slices.Contains(verbs, verb) }))
+		covered := []string{resource}
+		if found && sub == every {
+			covered = nil
+			known := subresources[name]
+			if known == nil {
+				known = []string{"scale", "status"}
 			}
-		case sub == every:
-			all := subresources[name]
-			if all == nil {
-				all = []string{"scale", "status"}
+			for _, sub := range known {
+				covered = append(covered, name+"/"+sub)
 			}
-			for _, sub := range all {
-				add(name+"/"+sub, seen(name+"/"+sub, verbs))
+		}
+		for _, resource := range covered {
+			add(resource, seen(resource, verbs, creates(resource)))
+		}
+		if resource == every && slices.Contains(verbs, create) && !slices.Contains(verbs, "get") {
+			for _, sub := range sessions {
+				add("*/"+sub, []string{"get"})
 			}
-		case found:
-			add(resource, seen(resource, verbs))
-		default:
-			add(resource, verbs)
 		}
 	}
 	return all
 }
 
-// seen returns the verbs that API servers see when a policy allows verbs on a resource with a
-// subresource.
-func seen(resource string, verbs []string) []string {
+// seen returns those of the verbs with which requests for a resource reach API servers, given
+// whether the policy allows create on it. See [Request.Verb].
+func seen(resource string, verbs []string, creates bool) []string {
 	_, sub, _ := strings.Cut(resource, "/")
-	creates := slices.Contains(verbs, create)
-	connection, connects := connections[sub]
-	switch {
-	case connects && creates:
-		return slices.Clone(connection)
-	case connects:
+	switch session := slices.Contains(sessions, sub); {
+	case session && slices.Contains(verbs, create):
+		return []string{"get", create}
+	case session, sub == "proxy" && !creates:
 		return nil
-	case creates && !slices.Contains(verbs, "get"):
-		return append([]string{"get"}, verbs...)
+	case sub == "proxy":
+		return meetWords([]string{"get", create, "update", "patch", "delete"}, verbs)
 	case !creates && (resource == "pods/ephemeralcontainers" || resource == "serviceaccounts/token"):
-		return slices.DeleteFunc(slices.Clone(verbs), reads) // see Request.Verb
+		return slices.DeleteFunc(slices.Clone(verbs), reads)
 	}
 	return verbs
 }

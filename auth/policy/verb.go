@@ -1,7 +1,9 @@
 package policy
 
+import "slices"
+
 // Verb returns the verb that a policy has to allow: the API server's own, unless that understates
-// what the request does. "" is a verb that no policy can allow.
+// what the request does; then the policy has to allow both. "" is a verb that no policy can allow.
 //
 // Whatever their methods, exec, attach, portforward and proxy need create: the
 // API server takes a GET for each of them. So do reading ephemeralcontainers
@@ -23,10 +25,10 @@ const create = "create"
 
 // natural returns the API server's verb, or "" if no policy can allow it.
 func (r *Request) natural() string {
-	if r.Info == nil || !requestVerb(r.Info.Verb, r.Info.IsResourceRequest) {
-		return ""
+	if info := r.Info; info != nil && (requestVerb(info.Verb, info.IsResourceRequest) || info.IsResourceRequest && SecondVerb(info.Verb)) {
+		return info.Verb
 	}
-	return r.Info.Verb
+	return ""
 }
 
 // needsCreate reports whether a request that stays within the API server needs
@@ -50,18 +52,18 @@ func (r *Request) reachesInside() bool {
 	if r.Info == nil || !r.Info.IsResourceRequest {
 		return false
 	}
-	switch r.Info.Subresource {
-	case "exec", "attach", "portforward", "proxy":
-		return true
-	}
-	return r.Info.Verb == "proxy" // the deprecated /api/v1/proxy/…
+	return slices.Contains(sessions, r.Info.Subresource) || r.Info.Subresource == "proxy" ||
+		r.Info.Verb == "proxy" // the deprecated /api/v1/proxy/…
 }
 
-// alsoNatural reports whether a request that needs create also needs its natural verb: an upgrade
-// is only a header, and a server that ignores it does what the method says.
-func (r *Request) alsoNatural(natural string) bool {
-	return r.Upgrade && natural != "" && !reads(natural) && !r.reachesInside()
+// opensSession reports whether the request is the GET of an exec, attach or portforward over
+// WebSocket. It does the same as the POST over SPDY, so create alone allows both.
+func (r *Request) opensSession() bool {
+	return r.Info.Verb == "get" && slices.Contains(sessions, r.Info.Subresource)
 }
+
+// sessions are the subresources for which GET and POST do the same.
+var sessions = []string{"exec", "attach", "portforward"}
 
 // reads reports whether a verb, or an HTTP method in lower case, only reads.
 func reads(verb string) bool {

@@ -3,30 +3,45 @@ package policy
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 )
 
 // verbSet is a set of verbs, a bit for each.
-type verbSet uint16
+type verbSet uint32
 
 // The verbs of requests for resources come first, then those that only
-// requests for other paths have.
+// requests for other paths have, then the second verbs.
 var verbNames = [...]string{
 	"get", "list", "watch", create, "update", "patch", "delete", "deletecollection",
 	"head", "post", "put", "options",
+	"escalate", "bind", "approve", "sign", "attest", "arbitrary-node:update", "arbitrary-node:patch", "unsafe-delete-ignore-read-errors",
 }
 
-// everyVerb is what "*" stands for.
-const everyVerb verbSet = 1<<len(verbNames) - 1
+const (
+	// otherVerbs are all verbs without a name here. Only "*" allows them.
+	otherVerbs verbSet = 1 << len(verbNames)
+	// everyVerb is what "*" stands for.
+	everyVerb = otherVerbs<<1 - 1
+)
 
-// verbBit is the set of one verb; 0 for a verb that is none.
+// SecondVerb reports whether a verb is one that no request has, and that the API server asks for
+// while it handles some writes.
+func SecondVerb(verb string) bool {
+	return slices.Contains(verbNames[slices.Index(verbNames[:], "escalate"):], verb)
+}
+
+// verbBit is the set of one verb, or of all for "*".
 func verbBit(verb string) verbSet {
 	for i := range verbNames {
 		if verbNames[i] == verb {
 			return 1 << i
 		}
 	}
-	return 0
+	if verb == every {
+		return everyVerb
+	}
+	return otherVerbs
 }
 
 // requestVerb reports whether requests for resources, or else for other paths,
@@ -45,18 +60,18 @@ func requestVerb(verb string, forResources bool) bool {
 
 // verbOf reads a verb of a rule.
 func verbOf(verb string, forResources bool) (verbSet, error) {
-	switch {
-	case verb == "*":
-		return everyVerb, nil
-	case requestVerb(verb, forResources), verb == create: // create is an upgrade elsewhere
+	// On other paths than those of resources, create is an upgrade.
+	if verb == every || verb == create || requestVerb(verb, forResources) || forResources && SecondVerb(verb) {
 		return verbBit(verb), nil
 	}
 	lower := strings.ToLower(strings.TrimSpace(verb))
 	switch lower {
 	case "":
 		return 0, errors.New("an empty verb")
-	case "use", "bind", "escalate", "impersonate", "approve", "sign", "attest":
-		return 0, fmt.Errorf("%s is not a request verb: the API server checks it internally, against the cluster's RBAC", lower)
+	case "use":
+		return 0, errors.New("use is not a request verb: the API server checks it internally, against the cluster's RBAC")
+	case "impersonate":
+		return 0, errors.New("impersonate is not a verb of policies: the client's allowImpersonation says as whom it may act")
 	case "proxy":
 		return 0, errors.New("proxy is not a verb: use the verb create on the resource pods/proxy, services/proxy or nodes/proxy")
 	case "connect", "exec":

@@ -18,10 +18,12 @@ func (s *ruleSet) allow(r policy.Rule, prefix string) {
 		if len(namespaces) == 0 || slices.Contains(namespaces, every) {
 			namespaces = []string{""}
 		}
+		verbs := prefixed(prefix, seen.Verbs)
+		if len(verbs) == 0 {
+			continue
+		}
 		for _, namespace := range namespaces {
-			s.add(namespace, Rule{
-				Groups: seen.APIGroups, Resources: seen.Resources, Names: seen.ResourceNames, URLs: seen.NonResourceURLs, Verbs: prefixed(prefix, seen.Verbs),
-			})
+			s.add(namespace, Rule{Groups: seen.APIGroups, Resources: seen.Resources, Names: seen.ResourceNames, URLs: seen.NonResourceURLs, Verbs: verbs})
 		}
 	}
 }
@@ -36,6 +38,9 @@ func (s *ruleSet) allowOwnRights(prefix string) {
 func prefixed(prefix string, verbs []string) []string {
 	all := make([]string, 0, len(verbs))
 	for _, verb := range verbs {
+		if prefix != "" && policy.SecondVerb(verb) {
+			continue // asked of the impersonated user, not of the credential
+		}
 		if verb = prefix + verb; !slices.Contains(all, verb) {
 			all = append(all, verb)
 		}

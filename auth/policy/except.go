@@ -1,0 +1,216 @@
+package policy
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"k8s.io/apiserver/pkg/endpoints/request"
+
+	"github.com/kuberelay/kuberelay/internal/apigroups"
+)
+
+// excepts reports whether an exception of the rule matches a request, or a part of what a
+// question with "*" is about.
+func (r *rule) excepts(info *request.RequestInfo, verb string) bool {
+	if len(r.except) == 0 {
+		return false
+	}
+	resource := info.Resource
+	if info.Subresource != "" {
+		resource += "/" + info.Subresource
+	}
+	some, _ := excepted(r.except, verb, info.APIGroup, resource)
+	return some
+}
+
+// excepted reports whether the exceptions match some of what three words of a rule stand for, and
+// whether one of them matches all of it.
+func excepted(exceptions []Exception, verb, group, resource string) (some, all bool) {
+	for i := range exceptions {
+		e := &exceptions[i]
+		someVerbs, allVerbs := among(e.Verbs, verb, same)
+		someGroups, allGroups := among(e.APIGroups, group, same)
+		someResources, allResources := among(e.Resources, resource, overlap)
+		some = some || someVerbs && someGroups && someResources
+		all = all || allVerbs && allGroups && allResources
+	}
+	return some, all
+}
+
+// among compares a word of a rule with a field of an exception.
+func among(field []string, word string, compare func(excepted, word string) (some, all bool)) (some, all bool) {
+	for _, excepted := range field {
+		s, a := compare(excepted, word)
+		some, all = some || s, all || a
+	}
+	return some || len(field) == 0, all || len(field) == 0
+}
+
+// same reports whether a word of an exception matches some of a word of a rule, and all of it.
+func same(excepted, word string) (some, all bool) {
+	all = excepted == every || excepted == word
+	return all || word == every, all
+}
+
+// overlap is same for resources. In an exception, pods includes pods/log; in a rule it does not.
+func overlap(excepted, resource string) (some, all bool) {
+	exceptedName, exceptedSub, _ := strings.Cut(excepted, "/")
+	name, sub, _ := strings.Cut(resource, "/")
+	some, all = same(exceptedName, name)
+	switch {
+	case exceptedSub == "":
+		return some, all
+	case sub == "":
+		return resource == every, false
+	}
+	someSubs, allSubs := same(exceptedSub, sub)
+	return some && someSubs, all && allSubs
+}
+
+// withoutExceptions returns rules without exceptions for what the rule allows. Where an exception
+// takes a part out of a "*", exact is false: the "*" then stays, or, if less is true, gives way to
+// Kubernetes' own resources.
+func (r Rule) withoutExceptions(less bool) (parts []Rule, exact bool) {
+	exceptions := r.Except
+	if r.Except = nil; len(exceptions) == 0 {
+		return []Rule{r}, true
+	}
+	exact = true
+	var add func(group, resource string)
+	add = func(group, resource string) {
+		var verbs []string
+		partly := false
+		asked := r.Verbs
+		if some, _ := excepted(exceptions, every, group, resource); some {
+			asked = r.verbsOn(group, resource)
+		}
+		for _, verb := range asked {
+			some, all := excepted(exceptions, verb, group, resource)
+			partly = partly || some && !all
+			if !some || !all && !less {
+				verbs = append(verbs, verb)
+			}
+		}
+		exact = exact && !partly
+		if partly && less {
+			for _, usual := range usualOf(group, resource) {
+				add(usual[0], usual[1])
+			}
+		}
+		i := slices.IndexFunc(parts, func(p Rule) bool { return p.APIGroups[0] == group && slices.Equal(p.Verbs, verbs) })
+		switch {
+		case len(verbs) == 0:
+		case i < 0:
+			part := r
+			part.Verbs, part.APIGroups, part.Resources = verbs, []string{group}, []string{resource}
+			parts = append(parts, part)
+		default:
+			parts[i].Resources = union(parts[i].Resources, []string{resource})
+		}
+	}
+	for _, group := range r.APIGroups {
+		for _, resource := range r.Resources {
+			add(group, resource)
+		}
+	}
+	return parts, exact
+}
+
+// usualOf returns groups and resources of a plain Kubernetes that a group or resource "*" stands
+// for: first the groups, and the resources only of one group.
+func usualOf(group, resource string) (all [][2]string) {
+	name, _, _ := strings.Cut(resource, "/")
+	switch {
+	case group == every:
+		for _, usual := range apigroups.UsualGroups() {
+			if has, _ := apigroups.Usual(usual, name); has || name == every {
+				all = append(all, [2]string{usual, resource})
+			}
+		}
+	case resource == every:
+		for _, usual := range apigroups.UsualResources(group) {
+			all = append(all, [2]string{group, usual})
+		}
+	}
+	return all
+}
+
+// exceptions refuses exceptions that are malformed, or that take nothing or everything out of the
+// rule.
+func (k *compiler) exceptions(r *Rule) {
+	switch {
+	case r.Except == nil:
+		return
+	case len(r.Except) == 0:
+		k.refuse("except", "is empty: list what the rule does not allow, such as {resources: [secrets]}, or omit it")
+		return
+	case len(r.Resources) == 0:
+		k.refuse("except", "is only for rules with resources: list the paths and verbs that are allowed")
+		return
+	}
+	before := len(k.problems)
+	for i := range r.Except {
+		k.exception(r, &r.Except[i], at("except", i))
+	}
+	if left, _ := r.withoutExceptions(false); len(left) == 0 && len(k.problems) == before && len(r.Verbs)*len(r.APIGroups) > 0 {
+		k.refuse("except", "removes all that the rule allows: make it narrower, or delete the rule")
+	}
+}
+
+func (k *compiler) exception(r *Rule, e *Exception, field string) {
+	if e.Verbs == nil && e.APIGroups == nil && e.Resources == nil {
+		k.refuse(field, "needs verbs, apiGroups or resources")
+	}
+	check := func(name string, words, allowed []string, compare func(string, string) (bool, bool), problem func(string) error) {
+		if words != nil && len(words) == 0 {
+			k.refuse(field+"."+name, "is empty: list some, or omit it to except all")
+		}
+		for i, word := range words {
+			if err := problem(word); err != nil {
+				k.refuse(at(field+"."+name, i), "%w", err)
+			} else if !slices.ContainsFunc(allowed, func(mine string) bool { some, _ := compare(word, mine); return some }) {
+				k.refuse(at(field+"."+name, i), "%s removes nothing, as the rule's %s do not include it: correct it, or delete it", quote(word), name)
+			}
+		}
+	}
+	check("verbs", e.Verbs, r.Verbs, same, func(verb string) error { _, err := verbOf(verb, true); return err })
+	check("apiGroups", e.APIGroups, r.APIGroups, same, groupProblem)
+	check("resources", e.Resources, r.Resources, overlap, func(resource string) error {
+		if _, err := resourceOf(resource); err != nil {
+			return err
+		}
+		return misplaced(meetWords(r.APIGroups, or(e.APIGroups, every)), resource)
+	})
+}
+
+// misplaced returns an error for a resource that none of the groups has, if Kubernetes has it in
+// the plural or in another group. Other names may be those of resources that are not known here.
+func misplaced(groups []string, resource string) error {
+	name, _, _ := strings.Cut(resource, "/")
+	home := func(name string) (string, bool) {
+		usual := usualOf(every, name)
+		if len(usual) == 0 {
+			return "", false
+		}
+		return usual[0][0], true
+	}
+	if name == every || len(groups) == 0 || slices.ContainsFunc(groups, func(group string) bool {
+		has, known := apigroups.Usual(group, name)
+		return has || !known && group != every
+	}) {
+		return nil
+	}
+	if group, found := home(name); found {
+		if slices.Contains(groups, every) {
+			return nil
+		}
+		return fmt.Errorf("%s removes nothing, as it is in the group %q: correct apiGroups", quote(resource), group)
+	}
+	for _, plural := range []string{name + "s", name + "es", strings.TrimSuffix(name, "y") + "ies"} {
+		if _, found := home(plural); found {
+			return fmt.Errorf("%s removes nothing, as resources are written in the plural: did you mean %s?", quote(resource), plural)
+		}
+	}
+	return nil
+}

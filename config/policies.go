@@ -3,6 +3,8 @@ package config
 import (
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/kuberelay/kuberelay/auth/policy"
 	"github.com/kuberelay/kuberelay/internal/joined"
@@ -24,4 +26,84 @@ func (c *Configuration) validatePolicies(p *problems) {
 			}
 		}
 	}
+}
+
+// policyWarnings returns warnings about rules that allow more or less than they seem to.
+func (c *Configuration) policyWarnings() (w []string) {
+	for _, of := range c.Policies {
+		compiled, err := policy.Compile(of)
+		if err != nil {
+			continue // a problem, not a warning
+		}
+		warn := func(rule int, text string) {
+			w = append(w, fmt.Sprintf("policy %q, rules[%d]: %s", of.Name, rule, text))
+		}
+		everything := policy.Rule{Verbs: []string{"*"}, APIGroups: []string{"*"}, Resources: []string{"*"}}
+		if i, credential := slices.IndexFunc(of.Rules, storesObjects), c.actsItself(of.Name); i >= 0 && credential != "" && !compiled.Holds("", everything) {
+			warn(i, fmt.Sprintf("allows writes as the user of credential %q, whose rights, not the policy, decide what a cluster's admission checks ask for, "+
+				"such as use of a security context constraint: set impersonate in the grant, or give that user no more than kuberelay rbac prints", credential))
+		}
+		for i, r := range of.Rules {
+			if slices.Contains(r.Resources, "certificatesigningrequests/approval") && writes(r) && !slices.ContainsFunc(of.Rules, approves) {
+				warn(i, "approves no certificate unless a rule allows the verb approve on signers of the group certificates.k8s.io")
+			}
+			for _, resource := range r.Resources {
+				if strings.HasSuffix(resource, "/proxy") && has(r.Verbs, "create") && !slices.ContainsFunc(of.Rules, reads(resource)) {
+					warn(i, "create on "+resource+" allows only POST: add get for GET, and likewise for other methods")
+				}
+			}
+			for _, e := range r.Except {
+				if verb, by := sameEffect(r.Verbs, e.Verbs); verb != "" {
+					warn(i, fmt.Sprintf("excepts %s, but %s does the same: except that as well", verb, by))
+				}
+			}
+		}
+	}
+	return w
+}
+
+// actsItself returns a credential whose own user a grant with the policy acts as; "" if there is
+// none.
+func (c *Configuration) actsItself(policyName string) string {
+	for i := range c.Clients {
+		for _, g := range c.Clients[i].Grants {
+			if g.Policy == policyName && g.Impersonate.User == "" && !c.caller(g.Credential) {
+				return g.Credential
+			}
+		}
+	}
+	return ""
+}
+
+func has(words []string, word string) bool {
+	return slices.Contains(words, word) || slices.Contains(words, "*")
+}
+
+func writes(r policy.Rule) bool {
+	return has(r.Verbs, "create") || has(r.Verbs, "update") || has(r.Verbs, "patch")
+}
+
+// storesObjects reports whether a rule allows writes of more than subresources.
+func storesObjects(r policy.Rule) bool {
+	return writes(r) && slices.ContainsFunc(r.Resources, func(resource string) bool { return !strings.Contains(resource, "/") })
+}
+
+func approves(r policy.Rule) bool { return has(r.Verbs, "approve") && has(r.Resources, "signers") }
+
+// reads returns whether a rule allows get on a subresource.
+func reads(resource string) func(policy.Rule) bool {
+	name, sub, _ := strings.Cut(resource, "/")
+	return func(r policy.Rule) bool {
+		return has(r.Verbs, "get") && (has(r.Resources, resource) || has(r.Resources, name+"/*") || has(r.Resources, "*/"+sub))
+	}
+}
+
+// sameEffect returns an excepted verb, and one that is left and has its effect.
+func sameEffect(allowed, excepted []string) (verb, by string) {
+	for _, pair := range [][2]string{{"get", "list"}, {"get", "watch"}, {"list", "watch"}, {"delete", "deletecollection"}, {"update", "patch"}, {"patch", "update"}} {
+		if slices.Contains(excepted, pair[0]) && has(allowed, pair[1]) && !has(excepted, pair[1]) {
+			return pair[0], pair[1]
+		}
+	}
+	return "", ""
 }

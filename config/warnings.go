@@ -28,6 +28,7 @@ func (c *Configuration) Warnings(now time.Time) []string {
 	w = append(w, c.clientWarnings(now)...)
 	w = append(w, c.unused()...)
 	w = append(w, c.mighty()...)
+	w = append(w, c.policyWarnings()...)
 	if c.shared() && c.Audit.File == "" {
 		w = append(w, "audit has no file: requests are not recorded")
 	}

@@ -115,6 +115,8 @@ func (r *recorder) count(rec *proxy.Record) {
 	case proxy.RefusedNot:
 	case proxy.RefusedCredential:
 		r.metrics.Denied(admin.DeniedCredential)
+	case proxy.RefusedPolicy:
+		r.metrics.Denied(admin.DeniedForbidden)
 	case proxy.RefusedAudit:
 		r.metrics.Denied(admin.DeniedAudit)
 	}

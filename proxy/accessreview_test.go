@@ -52,7 +52,7 @@ func TestSharedCanIIsToldTheNarrowerAnswer(t *testing.T) {
 		"everything":                  {relay.BobToken, `{"resourceAttributes":{"verb":"*","group":"*","resource":"*"}}`, json, "no rule"},
 		"a path":                      {relay.BobToken, `{"nonResourceAttributes":{"verb":"get","path":"/metrics"}}`, json, "no rule"},
 		"a path that he may read":     {relay.BobToken, `{"nonResourceAttributes":{"verb":"get","path":"/version"}}`, json, all},
-		"a verb that RBAC alone has":  {relay.BobToken, `{"resourceAttributes":{"verb":"bind","resource":"clusterroles","group":"rbac.authorization.k8s.io"}}`, json, all},
+		"a verb that RBAC alone has":  {relay.BobToken, `{"resourceAttributes":{"verb":"use","resource":"clusterroles","group":"rbac.authorization.k8s.io"}}`, json, all},
 		"everything, with all rights": {relay.AliceToken, `{"resourceAttributes":{"verb":"*","group":"*","resource":"*"}}`, json, all},
 		"nothing that can be read":    {relay.BobToken, `{"resourceAttributes":7}`, json, all},
 		"another encoding":            {relay.BobToken, `{"resourceAttributes":{"verb":"delete","resource":"pods"}}`, "application/cbor", all},

@@ -28,27 +28,35 @@ func (x *exchange) readBody() *failure {
 	}
 	body := x.r.Body
 	if n := x.r.ContentLength; n > 0 && n <= payloadSize || n < 0 && x.mode.reads(x) {
-		control := http.NewResponseController(x.w)
-		_ = control.SetReadDeadline(time.Now().Add(payloadTime)) // it ends with the body
-		if ended := flight.Ended(x.r.Context()); ended != nil {
-			return failureEnded(ended) // the deadline of [unblocked.end] may just have been replaced
-		}
-		payload, err := readPayload(body, n)
-		if err != nil {
-			if ended := flight.Ended(x.r.Context()); ended != nil {
-				return failureEnded(ended)
-			}
-			return &failure{answer: answerBadRequest("cannot read the request's body: " + err.Error()), cause: err}
+		payload, f := readInTime(x, func() ([]byte, error) { return readPayload(body, n) })
+		if f != nil {
+			return f
 		}
 		if len(payload) <= payloadSize {
 			x.out.request.Payload = payload
 			return nil
 		}
-		_ = control.SetReadDeadline(time.Time{})
+		_ = http.NewResponseController(x.w).SetReadDeadline(time.Time{})
 		body = &peekedBody{ReadCloser: body, head: payload}
 	}
 	x.upload.body = replay.New(body, x.cluster.Pool.Config().Retry.MaxBodyBytes)
 	return nil
+}
+
+// readInTime reads from the client's body within payloadTime.
+func readInTime(x *exchange, read func() ([]byte, error)) ([]byte, *failure) {
+	_ = http.NewResponseController(x.w).SetReadDeadline(time.Now().Add(payloadTime)) // it ends with the body
+	if ended := flight.Ended(x.r.Context()); ended != nil {
+		return nil, failureEnded(ended) // the deadline of [unblocked.end] may just have been replaced
+	}
+	payload, err := read()
+	if err == nil {
+		return payload, nil
+	}
+	if ended := flight.Ended(x.r.Context()); ended != nil {
+		return nil, failureEnded(ended)
+	}
+	return nil, &failure{answer: answerBadRequest("cannot read the request's body: " + err.Error()), cause: err}
 }
 
 // readPayload reads a body of n bytes. If n is below 0, the length is not known: then it

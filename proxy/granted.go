@@ -49,12 +49,13 @@ func (a *Access) rights(c *Client, cluster string, now time.Time, do func(right)
 }
 
 // choose returns the first right that allows the request, or the last one if none does;
-// there is at least one. Every right allows questions about one's own rights, which are not of
-// those that were granted on request: see [shared.review].
+// there is at least one. Every right allows questions about one's own rights. Who the client is,
+// is asked with the first; the others begin with the last: see [shared.review] and
+// [shared.narrow].
 func (a *Access) choose(c *Client, cluster string, request *policy.Request, now time.Time) (chosen right, d policy.Decision) {
 	a.rights(c, cluster, now, func(r right) bool {
 		chosen, d = r, r.Policy.Decide(request)
-		return !d.Allowed || r.granted != (Granted{}) && request.AsksOwnRights()
+		return !d.Allowed || r.granted != (Granted{}) && (asksAccess(request) || asksRules(request))
 	})
 	return chosen, d
 }
@@ -106,8 +107,11 @@ var errGrantOver = &flight.EndedError{Reason: flight.CloseGrant, Message: "what 
 
 // review answers a question about the client's own rights that the cluster would answer
 // wrongly. Any other question is asked as the user as whom the client would do what it asks
-// about.
+// about. It also refuses a write that needs more than the policy allows.
 func (s shared) review(x *exchange) (refused *failure) {
+	if !asksAccess(&s.Request) {
+		return s.checkWrite(x)
+	}
 	asked, ok := readReview(&s.Request, x.r.Header, x.out.request.Payload)
 	if !ok {
 		return nil
@@ -128,13 +132,23 @@ func (s shared) review(x *exchange) (refused *failure) {
 
 // turn has a request go on with another right of its client at the same cluster.
 func (s shared) turn(x *exchange, to right) *failure {
+	next, refused := s.with(x, to)
+	if refused == nil {
+		x.mode = next
+		x.flight.Move(x.cluster, next.Caller)
+	}
+	return refused
+}
+
+// with returns the caller as it would be with another right.
+func (s shared) with(x *exchange, to right) (shared, *failure) {
 	own, err := to.as(s.Access, &s.Identity)
 	if err != nil {
-		return &failure{answer: answerUnauthenticated(err), cause: err}
+		return s, &failure{answer: answerUnauthenticated(err), cause: err}
 	}
 	as, err := s.Client.Allowed.Resolve(own, x.r.Header)
 	if err != nil {
-		return &failure{answer: answerForbidden("Impersonation", err.Error()), cause: err}
+		return s, &failure{answer: answerForbidden("Impersonation", err.Error()), cause: err}
 	}
 	caller := *s.Caller
 	caller.Grant, caller.Granted, caller.As, caller.AskedAs = to.Grant, to.granted, as, as != own
@@ -142,19 +156,17 @@ func (s shared) turn(x *exchange, to right) *failure {
 	if to.Caller {
 		caller.own = newCallersOwn(x.r)
 	}
-	x.mode = shared{&caller}
-	x.flight.Move(x.cluster, &caller)
-	return nil
+	return shared{&caller}, nil
 }
 
-// unlisted are the policies of the rights that the client has now besides the one with which it
-// makes the request.
-func (s shared) unlisted() (policies []string) {
+// others returns the rights that the client has now besides the one with which it makes the
+// request.
+func (s shared) others() (all []right) {
 	s.Access.rights(s.Client, s.Cluster, time.Now(), func(r right) bool {
 		if r.Grant != s.Grant {
-			policies = append(policies, r.PolicyName)
+			all = append(all, r)
 		}
 		return true
 	})
-	return policies
+	return all
 }

@@ -22,8 +22,10 @@ const callLimit = 16 << 20
 // call is a request of kuberelay's own.
 type call struct {
 	method, path, accept string
-	body                 []byte // JSON; nil: none
+	body                 []byte // nil: none
 	own                  bool   // over the connections of the cluster's own credential
+	// header fills in the header fields of a request on a client's behalf; nil: it is not one.
+	header func(h http.Header, with *auth.Lease, scheme string)
 }
 
 // Get fetches a path of the cluster with its own credential, from any upstream that
@@ -42,11 +44,14 @@ func (c *Cluster) Get(ctx context.Context, path, accept string) (body []byte, st
 // not processed it, and once more after a 401 if there is a newer credential. The
 // answer's body is at most 16 MiB.
 func (c *Cluster) Post(ctx context.Context, with Credentials, path string, body []byte) (source.Answer, error) {
+	return c.callWith(ctx, with, call{method: http.MethodPost, path: path, accept: "application/json", body: body})
+}
+
+func (c *Cluster) callWith(ctx context.Context, with Credentials, q call) (source.Answer, error) {
 	lease, err := with.Lease(ctx)
 	if err != nil {
 		return source.Answer{}, err
 	}
-	q := call{method: http.MethodPost, path: path, accept: "application/json", body: body}
 	answer, err := c.call(ctx, lease, q)
 	if err != nil || answer.Status != http.StatusUnauthorized {
 		return answer, err
@@ -90,16 +95,19 @@ func (c *Cluster) callAt(ctx context.Context, a balancer.Attempt[*upstream.Upstr
 		return none, errGeneration
 	}
 	out := http.Header{}
-	header.Rebuild(out, http.Header{"Accept": {q.accept}}, lease.Header(), header.Options{
-		DefaultUserAgent: c.UserAgent,
-		SchemeHTTP:       u.URL.Scheme == "http",
-	})
-	out[auditIDHeader] = []string{newAuditID()}
-	request := h1.Request{Method: q.method, Target: q.path, Host: u.URL.Host, Header: out, Echo: auditIDHeader}
-	if q.body != nil {
-		out["Content-Type"] = []string{"application/json"}
-		request.Payload = q.body
+	if q.header != nil {
+		q.header(out, lease, u.URL.Scheme)
+	} else {
+		header.Rebuild(out, http.Header{"Accept": {q.accept}}, lease.Header(), header.Options{
+			DefaultUserAgent: c.UserAgent,
+			SchemeHTTP:       u.URL.Scheme == "http",
+		})
+		if q.body != nil {
+			out["Content-Type"] = []string{"application/json"}
+		}
 	}
+	out[auditIDHeader] = []string{newAuditID()}
+	request := h1.Request{Method: q.method, Target: q.path, Host: u.URL.Host, Header: out, Echo: auditIDHeader, Payload: q.body}
 	if !q.own { // as for clients of shared listeners
 		request.Target = u.Path + q.path
 	}

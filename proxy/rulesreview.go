@@ -2,6 +2,7 @@ package proxy
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -9,7 +10,7 @@ import (
 	"mime"
 	"net/http"
 	"strconv"
-	"strings"
+	"time"
 
 	"github.com/kuberelay/kuberelay/auth/policy"
 )
@@ -65,10 +66,21 @@ func askInJSON(h http.Header) {
 // maxRules bounds the cluster's answer in bytes.
 const maxRules = 8 << 20
 
+// narrow makes the cluster's answers about the client itself true of what it may do here.
+func (s shared) narrow(x *exchange) {
+	switch {
+	case asksRules(&s.Request):
+		s.narrowRules(x, x.at.resp)
+	case s.Granted != (Granted{}) && s.Request.AsksOwnRights() && !asksAccess(&s.Request): // kubectl auth whoami
+		text := "kuberelay: you are this user for what policy " + s.Grant.PolicyName + " allows, which is granted until " + s.Granted.Until.UTC().Format(time.RFC3339)
+		x.at.resp.Header.Add("Warning", "299 - "+strconv.QuoteToASCII(text))
+	}
+}
+
 // narrowRules replaces the cluster's answer to a SelfSubjectRulesReview with what the policy leaves
-// of it. An answer that cannot be read leaves no rules. Unlisted are the policies of the client's
-// other rights, about which the cluster was not asked.
-func narrowRules(p *policy.Policy, unlisted []string, r *policy.Request, asked question, resp *http.Response) {
+// of it, and adds the same for each of the client's other rights. An answer that cannot be read
+// leaves no rules.
+func (s shared) narrowRules(x *exchange, resp *http.Response) {
 	if resp.StatusCode != http.StatusCreated && resp.StatusCode != http.StatusOK {
 		return
 	}
@@ -77,12 +89,15 @@ func narrowRules(p *policy.Policy, unlisted []string, r *policy.Request, asked q
 		resp.Body = &peekedBody{ReadCloser: resp.Body, err: err}
 		return
 	}
-	review := rulesReview{Kind: "SelfSubjectRulesReview", APIVersion: r.Info.APIGroup + "/" + r.Info.APIVersion}
-	if err := review.narrow(p, asked, body); err != nil {
-		review.Status = rulesReviewStatus{Incomplete: true, EvaluationError: "kuberelay: " + err.Error()}
+	asked := question{contentType: x.r.Header.Get("Content-Type"), body: x.out.request.Payload, long: x.upload.body != nil}
+	review := rulesReview{Kind: "SelfSubjectRulesReview", APIVersion: s.Request.Info.APIGroup + "/" + s.Request.Info.APIVersion}
+	if err := review.narrow(s.Grant.Policy, asked, body); err != nil {
+		review.Status.lacks(err.Error())
 	}
-	if len(unlisted) > 0 {
-		review.Status.lacks("what is granted on request is not listed: policy " + strings.Join(unlisted, ", "))
+	for _, other := range s.others() {
+		if answer := s.askWith(x, other, asked.body); review.narrow(other.Policy, asked, answer) != nil {
+			review.Status.lacks("what policy " + other.PolicyName + " allows is not listed, as the cluster did not answer for its user")
+		}
 	}
 	// Both are required, and kubectl expects lists.
 	review.Status.ResourceRules = append([]resourceRule{}, review.Status.ResourceRules...)
@@ -97,6 +112,20 @@ func narrowRules(p *policy.Policy, unlisted []string, r *policy.Request, asked q
 	resp.Header["Content-Type"] = []string{"application/json"}
 }
 
+// askWith returns the cluster's answer to the client's question with another right; nil: none.
+func (s shared) askWith(x *exchange, other right, body []byte) []byte {
+	as, refused := s.with(x, other)
+	if refused != nil {
+		return nil
+	}
+	code, answer, err := as.ask(x)(http.MethodPost, x.escaped, body)
+	if err != nil || code >= http.StatusMultipleChoices {
+		return nil
+	}
+	return answer
+}
+
+// narrow adds what a policy leaves of one answer.
 func (v *rulesReview) narrow(p *policy.Policy, asked question, answer []byte) error {
 	if asked.long {
 		return fmt.Errorf("cannot read a review of more than %d KiB: send only its namespace", payloadSize>>10)
@@ -109,7 +138,8 @@ func (v *rulesReview) narrow(p *policy.Policy, asked question, answer []byte) er
 	if len(answer) > maxRules || json.Unmarshal(answer, &theirs) != nil {
 		return errors.New("cannot read the cluster's answer")
 	}
-	v.Status.Incomplete, v.Status.EvaluationError = theirs.Status.Incomplete, theirs.Status.EvaluationError
+	v.Status.Incomplete = v.Status.Incomplete || theirs.Status.Incomplete
+	v.Status.EvaluationError = cmp.Or(v.Status.EvaluationError, theirs.Status.EvaluationError)
 	rules := make([]policy.Rule, 0, len(theirs.Status.ResourceRules)+len(theirs.Status.NonResourceRules))
 	for _, r := range theirs.Status.ResourceRules {
 		rules = append(rules, policy.Rule{Verbs: r.Verbs, APIGroups: r.APIGroups, Resources: r.Resources, ResourceNames: r.ResourceNames})
@@ -126,7 +156,7 @@ func (v *rulesReview) narrow(p *policy.Policy, asked question, answer []byte) er
 		}
 	}
 	if !whole {
-		v.Status.lacks("the policy allows all subresources of a resource, and only the usual ones are listed")
+		v.Status.lacks("the policy has a wildcard that RBAC cannot express, and only the usual resources and subresources are listed")
 	}
 	return nil
 }

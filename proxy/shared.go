@@ -161,14 +161,6 @@ func (s shared) header(x *exchange, h http.Header, scheme string) (injected bool
 
 func (s shared) reads(*exchange) bool { return asksAccess(&s.Request) || asksRules(&s.Request) }
 
-// narrow leaves of the client's rights at the cluster what the policy allows.
-func (s shared) narrow(x *exchange) {
-	if asksRules(&s.Request) {
-		q := question{contentType: x.r.Header.Get("Content-Type"), body: x.out.request.Payload, long: x.upload.body != nil}
-		narrowRules(s.Grant.Policy, s.unlisted(), &s.Request, q, x.at.resp)
-	}
-}
-
 // noCredential names neither the credential nor what its source says: the log
 // has the cause, and the request's audit event the name.
 func (shared) noCredential(x *exchange, err error) *failure {

@@ -8,7 +8,6 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/relay"
 	"github.com/kuberelay/kuberelay/proxy"
 )
@@ -126,15 +125,9 @@ func TestAGrantOnRequestIsUsedWhereItAllowsSomething(t *testing.T) {
 			t.Errorf("can-i get %s is asked as %s, want %s", resource, r.One("can-"+resource).Header.Get("Impersonate-User"), want)
 		}
 	}
-	const bind = `{"spec":{"resourceAttributes":{"group":"rbac.authorization.k8s.io","verb":"bind","resource":"clusterroles"}}}`
-	if r.Do("POST", review, bind, "Authorization", "Bearer "+relay.BobToken, "Content-Type", "application/json", relay.MarkHeader, "rbac"); r.One("rbac").Header.Get("Impersonate-User") != "bob" {
+	const use = `{"spec":{"resourceAttributes":{"group":"policy","verb":"use","resource":"podsecuritypolicies"}}}`
+	if r.Do("POST", review, use, "Authorization", "Bearer "+relay.BobToken, "Content-Type", "application/json", relay.MarkHeader, "rbac"); r.One("rbac").Header.Get("Impersonate-User") != "bob" {
 		t.Error("what no policy decides about is asked as another user than before")
-	}
-	r.Handle("POST /apis/authorization.k8s.io/v1/selfsubjectrulesreviews", fakeapi.Text(201, `{"status":{"resourceRules":[],"incomplete":false}}`))
-	list := r.Do("POST", "/apis/authorization.k8s.io/v1/selfsubjectrulesreviews", `{"spec":{"namespace":"team-a"}}`,
-		"Authorization", "Bearer "+relay.BobToken, "Content-Type", "application/json", relay.MarkHeader, "list")
-	if r.One("list").Header.Get("Impersonate-User") != "bob" || !strings.Contains(list.Body, `"incomplete":true,"evaluationError":"kuberelay: what is granted on request is not listed: policy all"`) {
-		t.Errorf("can-i --list: %s", list.Body)
 	}
 }
 

@@ -1,0 +1,176 @@
+package writecheck
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"k8s.io/apiserver/pkg/endpoints/request"
+
+	"github.com/kuberelay/kuberelay/auth/policy"
+)
+
+// MaxBody is the largest body that API servers accept, and so the largest that is checked.
+const MaxBody = 3 << 20
+
+// Write is a request that a rule of the policy allows.
+type Write struct {
+	Policy      *policy.Policy
+	Info        *request.RequestInfo
+	Method      string
+	Path, Query string // escaped, as they go upstream
+	ContentType string
+	// Aggregated says that another server than kube-apiserver stores the resource. It may take a
+	// dry run for a real one, and gets none.
+	Aggregated bool
+}
+
+// Ask sends a request to the cluster as the user of the write, with the write's header fields,
+// and returns the answer in JSON.
+type Ask func(method, target string, body []byte) (code int, answer []byte, err error)
+
+// Refusal is why a write must not be sent.
+type Refusal struct {
+	// Code is 403 if the policy does not allow the write, 400 or 415 if the body cannot be read,
+	// or else the cluster's answer to the dry run.
+	Code    int
+	Message string
+	// Status is the cluster's answer to the dry run; nil: the refusal is kuberelay's.
+	Status []byte
+}
+
+func (r *Refusal) Error() string { return r.Message }
+
+func forbid(format string, args ...any) error {
+	return &Refusal{Code: http.StatusForbidden, Message: fmt.Sprintf(format, args...)}
+}
+
+// Needed reports whether the write can need more than the policy allows. It is cheap.
+func (w *Write) Needed() bool {
+	return w.lacksCreate() || w.unsettled() != nil || w.lacksUnsafeDelete()
+}
+
+// Check decides about a write that needs it, and returns the body to send in the place of the
+// client's. The error is a [*Refusal], or that of ask.
+func (w *Write) Check(body []byte, ask Ask) ([]byte, error) {
+	if w.lacksUnsafeDelete() {
+		return body, w.checkDelete(body)
+	}
+	second := w.unsettled()
+	if w.Method == http.MethodPost { // creates what the body says, whatever is stored
+		result, _, err := w.dryRun(body, ask)
+		if err != nil {
+			return nil, err
+		}
+		return body, second.check(w, result, ask)
+	}
+	d, err := readDocument(w.ContentType, body)
+	if err != nil {
+		return nil, err
+	}
+	if uid := d.uid(); uid != "" && second == nil {
+		return d.with(uid, "")
+	}
+	if w.Aggregated {
+		return nil, forbid("the request may create %s, which needs the verb create: add it to the policy, or set metadata.uid to that of the existing object", w.subject())
+	}
+	if body, err = d.with("", ""); err != nil { // the dry run must be of what is sent after it
+		return nil, err
+	}
+	result, created, err := w.dryRun(body, ask)
+	switch {
+	case err != nil:
+		return nil, err
+	case created && !w.allows("create"):
+		return nil, forbid("%s does not exist, and no rule of the policy allows create", w.subject())
+	case second == nil:
+		return d.with(result.Metadata.UID, "")
+	}
+	if err := second.check(w, result, ask); err != nil || created {
+		return body, err
+	}
+	return d.with(result.Metadata.UID, result.Metadata.ResourceVersion)
+}
+
+// dryRun returns the object as it would be after the write.
+func (w *Write) dryRun(body []byte, ask Ask) (result *object, created bool, err error) {
+	code, answer, err := ask(w.Method, strings.TrimSuffix(w.Path+"?dryRun=All&"+w.Query, "&"), body)
+	switch created = code == http.StatusCreated; {
+	case err != nil:
+		return nil, false, err
+	case code >= http.StatusBadRequest && json.Valid(answer):
+		return nil, false, &Refusal{Code: code, Message: "the cluster refuses a dry run of the request", Status: answer}
+	case code != http.StatusOK && !created:
+		return nil, false, fmt.Errorf("the answer to a dry run is HTTP %d", code)
+	}
+	if result = objectOf(answer, w.unsettled() != nil); result == nil || !created && result.Metadata.UID == "" {
+		return nil, false, forbid("the cluster's answer to a dry run does not show what the request would do to %s", w.subject())
+	}
+	return result, created, nil
+}
+
+// lacksCreate reports whether the write creates a missing object, which the policy does not allow.
+// Few kinds are created by a PUT, but which ones differs by version and server. Of subresources,
+// only the status of a service creates one.
+//
+// Source: k8s.io/apiserver, endpoints/handlers/update.go and patch.go; AllowCreateOnUpdate in
+// k8s.io/kubernetes/pkg/registry.
+func (w *Write) lacksCreate() bool {
+	info := w.Info
+	if info.Verb != "update" && (info.Verb != "patch" || !strings.HasPrefix(mediaType(w.ContentType), "application/apply-patch")) {
+		return false
+	}
+	return (info.Subresource == "" || info.APIGroup == "" && w.resource() == "services/status") && !w.allows("create")
+}
+
+const (
+	unsafeDelete = "unsafe-delete-ignore-read-errors"
+	unsafeOption = "ignoreStoreReadErrorWithClusterBreakingPotential"
+)
+
+func (w *Write) lacksUnsafeDelete() bool {
+	return w.Info.IsResourceRequest && w.Info.Verb == "delete" && w.Info.Subresource == "" && !w.allows(unsafeDelete)
+}
+
+// checkDelete refuses the deletion of an object that the API server cannot read.
+//
+// Source: k8s.io/apiserver, endpoints/handlers/delete.go.
+func (w *Write) checkDelete(body []byte) error {
+	query, _ := url.ParseQuery(w.Query) // the API server skips the same parameters
+	unsafe := query.Has(unsafeOption)
+	if len(body) > 0 {
+		d, err := readDocument(w.ContentType, body)
+		if err != nil {
+			return err
+		}
+		unsafe = d.deletesUnsafely()
+	}
+	if unsafe {
+		return forbid("%s needs the verb %s on %s, and no rule of the policy allows it", unsafeOption, unsafeDelete, w.subject())
+	}
+	return nil
+}
+
+// allows reports whether the policy allows a verb on the object of the write.
+func (w *Write) allows(verb string) bool {
+	return w.Policy.Holds(w.Info.Namespace, right(verb, w.Info.APIGroup, w.resource(), w.Info.Name))
+}
+
+// right is a rule for one verb; without a name, on all objects.
+func right(verb, group, resource, name string) policy.Rule {
+	return policy.Rule{Verbs: []string{verb}, APIGroups: []string{group}, Resources: []string{resource}, ResourceNames: []string{name}}
+}
+
+func (w *Write) resource() string {
+	if w.Info.Subresource == "" {
+		return w.Info.Resource
+	}
+	return w.Info.Resource + "/" + w.Info.Subresource
+}
+
+// subject names the object of the write for a message.
+func (w *Write) subject() string {
+	return fmt.Sprintf("%.200q", strings.TrimSuffix(w.Info.Resource+"/"+w.Info.Name, "/"))
+}

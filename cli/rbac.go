@@ -26,6 +26,7 @@ discovery ask for.
 Kubernetes 1.36 and later has constrained impersonation: a credential can
 impersonate these users only for the requests that the policies allow. On older
 clusters, the verb impersonate allows it to do all that these users may do.
+A warning says if that makes the credential an administrator's.
 
 The cluster is asked for its version, and who its credentials' users are.
 --impersonation and --subject answer this if it cannot be asked. Nothing is
@@ -110,7 +111,7 @@ func (f *rbacFlags) run(cmd *cobra.Command, s streams) error {
 		return err
 	}
 	for _, note := range notes {
-		fmt.Fprintln(s.err, "note: "+note)
+		fmt.Fprintln(s.err, note)
 	}
 	_, err = s.out.Write(text)
 	return err
@@ -183,7 +184,7 @@ func (f *rbacFlags) print(ctx context.Context, cfg *config.Configuration, cluste
 	for _, role := range roles {
 		subject, err := b.subject(role.Credential, asked)
 		if err != nil && role.Credential == "" { // most clusters let every user do most of it
-			notes = append(notes, fmt.Sprintf("the roles for health checks and discovery are left out: %v", err))
+			notes = append(notes, fmt.Sprintf("note: the roles for health checks and discovery are left out: %v", err))
 			continue
 		}
 		if err != nil {
@@ -194,6 +195,9 @@ func (f *rbacFlags) print(ctx context.Context, cfg *config.Configuration, cluste
 			return nil, nil, err
 		}
 		documents = append(documents, document)
+		if role.Warning != "" { // nobody reads the comments on their way to kubectl
+			notes = append(notes, "warning: "+role.Warning)
+		}
 	}
 	return bytes.Join(documents, []byte("---\n")), notes, nil
 }

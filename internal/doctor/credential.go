@@ -70,7 +70,13 @@ func (o *opened) close() {
 func (d *doctor) credentials(ctx context.Context, cfg *config.Configuration, sites map[string]*site) []Finding {
 	o, broken := openCredentials(d, cfg, sites)
 	defer o.close()
-	return each(cfg.Credentials, func(c auth.CredentialConfig) []Finding {
+	found := each(cfg.Clusters, func(c config.Cluster) []Finding {
+		if s := sites[c.Name]; s != nil {
+			return prober(ctx, cfg, s)
+		}
+		return nil
+	})
+	return append(found, each(cfg.Credentials, func(c auth.CredentialConfig) []Finding {
 		f := &findings{of: "credential " + c.Name}
 		if c.Caller {
 			f.ok("credential", "is each client's own token")
@@ -90,7 +96,7 @@ func (d *doctor) credentials(ctx context.Context, cfg *config.Configuration, sit
 			}
 		}
 		return f.list
-	})
+	})...)
 }
 
 // lease gets the credential as the daemon would.

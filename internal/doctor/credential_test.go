@@ -103,7 +103,8 @@ func TestWhatGrantsNeedIsReviewed(t *testing.T) {
 	want := []string{
 		`impersonate groups in "" dev`,
 		`impersonate groups in "" ops`,
-		`impersonate groups in "" system:masters`,
+		`impersonate groups in "" system:masters`, // of the credential
+		`impersonate groups in "" system:masters`, // of the kubeconfig's user
 		`impersonate serviceaccounts in "team" deploy`,
 		`impersonate uids.authentication.k8s.io in "" u1`,
 		`impersonate userextras.authentication.k8s.io/team in "" red`,
@@ -116,20 +117,35 @@ func TestWhatGrantsNeedIsReviewed(t *testing.T) {
 }
 
 func TestARoleThatAllowsEverythingIsReported(t *testing.T) {
+	const alice = "impersonate: {user: alice, groups: [dev]}}]}"
 	for name, c := range map[string]struct {
-		wide    bool
-		groups  string
-		reports int
+		wide     bool
+		grant    string
+		text, do string
 	}{
-		"a role for any group":                   {true, "[dev]", 1},
-		"a role for the groups that grants name": {false, "[dev]", 0},
-		"a grant needs it":                       {true, `["system:masters"]`, 0},
+		"a role for any group":                   {true, alice, "which no grant needs", "delete the wider ones"},
+		"a role for the groups that grants name": {false, alice, "", ""},
+		"an administrator's credential":          {true, "impersonate: {}}]}", "which no grant needs", "delete the wider ones"},
+		"a grant names the group":                {true, `impersonate: {user: alice, groups: ["system:masters"]}}]}`, "the group system:masters, which is named for alice", "name another group"},
+		"a grant has a pattern": {true, `impersonate: {user: "{person}", groupsFrom: {allow: ["team-*"]}}}], people: {}}`,
+			"any group, system:masters included", "by their full names"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			_, f := brokered(t, &reviews{wide: c.wide})
-			found := slices.DeleteFunc(f.examine("groups: [dev]", "groups: "+c.groups), func(f Finding) bool { return f.Check != "excess" })
-			if len(found) != c.reports || c.reports > 0 && (found[0].Verdict != Warning || !strings.Contains(found[0].Text, "which no grant needs")) {
-				t.Errorf("%+v, want %d", found, c.reports)
+			s, f := brokered(t, &reviews{wide: c.wide})
+			s.Handle("GET /version", fakeapi.Text(200, `{"major":"1","minor":"34"}`))
+			var credential, prober Finding
+			for _, found := range f.examine(alice, c.grant) {
+				if found.Check == "excess" && found.Of == "cluster prod" {
+					prober = found
+				} else if found.Check == "excess" {
+					credential = found
+				}
+			}
+			if (credential.Verdict == Warning) != c.wide || !strings.Contains(credential.Text, c.text) || !strings.Contains(credential.Do, c.do) {
+				t.Errorf("%+v, want %q and %q", credential, c.text, c.do)
+			}
+			if strings.Contains(prober.Text, "health checks do not need") != c.wide {
+				t.Errorf("of the kubeconfig's user: %+v", prober)
 			}
 		})
 	}
@@ -205,7 +221,7 @@ func TestAReviewIsNotMadeAsTheProbe(t *testing.T) {
 	for _, r := range s.Requests(reviewPath) {
 		users[r.User]++
 	}
-	if d := cmp.Diff(map[string]int{"broker": 2, "": 2}, users); d != "" {
+	if d := cmp.Diff(map[string]int{"broker": 2, "": 2, "probe": 1}, users); d != "" {
 		t.Errorf("the reviews were made as %s; %+v", d, found)
 	}
 	for _, r := range s.Requests("GET /readyz") {
@@ -227,7 +243,7 @@ func TestReviewsAreBounded(t *testing.T) {
 	}
 	found := f.examine("impersonate: {user: alice, groups: [dev]}}]}", "impersonate: {user: alice}}], allowImpersonation: {users: ["+strings.Join(users, ", ")+"]}}")
 	asked := len(v.questions())
-	if got := first(t, found, "impersonation"); got.Verdict != Warning || !strings.Contains(got.Text, "only 100 of 301") || asked != maxReviews+1 {
+	if got := first(t, found, "impersonation"); got.Verdict != Warning || !strings.Contains(got.Text, "only 100 of 301") || asked != maxReviews+2 {
 		t.Errorf("%d reviews, %+v", asked, got)
 	}
 }

@@ -28,6 +28,8 @@ func (o *opened) allowed(ctx context.Context, f *findings, s *site, lease *auth.
 	if name != "" {
 		f.ok("identity", "cluster %s identifies it as %s", u.Cluster, name)
 	}
+	r := reviewer{s, f.of, lease}
+	r.excess(ctx, f, u)
 	whom := slices.SortedFunc(maps.Keys(u.Whom), func(a, b rights.Attributes) int { return strings.Compare(a.String(), b.String()) })
 	if len(whom) == 0 {
 		return
@@ -36,8 +38,6 @@ func (o *opened) allowed(ctx context.Context, f *findings, s *site, lease *auth.
 		whom = whom[:maxReviews]
 		f.warn("impersonation", "check the others with kubectl auth can-i impersonate users/NAME", "only %d of %d impersonations on cluster %s were checked", maxReviews, maxReviews+rest, u.Cluster)
 	}
-	r := reviewer{s, f.of, lease}
-	r.excess(ctx, f, u)
 	before := len(f.list)
 	allowed, trouble := r.allowed(ctx, whom)
 	f.list = append(f.list, trouble...)

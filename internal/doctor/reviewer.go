@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/kuberelay/kuberelay/auth"
+	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/rights"
 )
 
@@ -132,15 +133,34 @@ func (r reviewer) missing(ctx context.Context, verbs []string) []string {
 	})
 }
 
-// excess warns if the credential could do everything in the cluster although no grant needs
-// that, as with a role that allows it to impersonate any group.
-func (r reviewer) excess(ctx context.Context, f *findings, u rights.Needs) {
-	if u.Whom[rights.Masters] != nil {
-		return
-	}
+// mighty reports whether the credential may impersonate system:masters, as administrators may.
+func (r reviewer) mighty(ctx context.Context) bool {
 	allowed, trouble := r.allowed(ctx, []rights.Attributes{rights.Masters})
-	if allowed[rights.Masters] && len(trouble) == 0 { // trouble is reported for what grants need
+	return allowed[rights.Masters] && len(trouble) == 0 // trouble is reported for what grants need
+}
+
+// excess warns if the credential could do everything in the cluster. The advice depends on
+// whether the roles that kuberelay rbac prints allow that, too.
+func (r reviewer) excess(ctx context.Context, f *findings, u rights.Needs) {
+	constrained, _ := r.site.constrained(ctx) // a cluster that does not say counts as an old one
+	why, remedy := u.Escalation(constrained)
+	needed := strings.Contains(why, rights.Masters.Name)
+	switch {
+	case !needed && r.mighty(ctx):
 		f.warn("excess", "apply the roles that kuberelay rbac prints, and delete the wider ones",
 			"cluster %s lets it impersonate the group system:masters, which no grant needs: anyone who steals it can do everything", u.Cluster)
+	case why != "":
+		f.warn("excess", remedy, "on cluster %s it has to %s: anyone who steals it can do everything", u.Cluster, why)
 	}
+}
+
+// prober warns if a cluster's kubeconfig is an administrator's, although only health checks use it.
+func prober(ctx context.Context, cfg *config.Configuration, s *site) []Finding {
+	f := &findings{of: "cluster " + s.config.Name}
+	single := slices.ContainsFunc(cfg.Listeners, func(l config.Listener) bool { return l.Cluster == s.config.Name && l.Mode == config.Single })
+	if !single && (reviewer{s, f.of, nil}).mighty(ctx) {
+		f.warn("excess", "give it a user of its own, with the role for health checks that kuberelay rbac prints",
+			"the user of its kubeconfig may impersonate the group system:masters, which health checks do not need: anyone who steals it can do everything")
+	}
+	return f.list
 }

@@ -2,15 +2,13 @@ package doctor
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/rights"
 )
 
 // Who is what a cluster says about itself and about those who call it.
@@ -89,16 +87,5 @@ func (s *site) constrained(ctx context.Context) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	var version struct {
-		Major string `json:"major"`
-		Minor string `json:"minor"`
-	}
-	if err := json.Unmarshal(a.body, &version); a.code != http.StatusOK || err != nil {
-		return false, fmt.Errorf("the API server does not say its version (%d)", a.code)
-	}
-	minor, err := strconv.Atoi(strings.TrimRight(version.Minor, "+"))
-	if err != nil {
-		return false, fmt.Errorf("the API server's version is %q.%q", version.Major, version.Minor)
-	}
-	return version.Major == "1" && minor >= 36, nil
+	return rights.Constrained(a.code, a.body)
 }

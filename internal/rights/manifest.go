@@ -8,8 +8,8 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// managedBy lets people find the objects that are no longer needed.
-var managedBy = map[string]string{"app.kubernetes.io/managed-by": "kuberelay"}
+// ManagedBy are the labels that let people find the objects that are no longer needed.
+var ManagedBy = map[string]string{"app.kubernetes.io/managed-by": "kuberelay"}
 
 type metadata struct {
 	Name      string            `yaml:"name"`
@@ -33,6 +33,24 @@ type object struct {
 	Subjects   []Subject `yaml:"subjects,omitempty"`
 }
 
+func (o object) write(b *bytes.Buffer) error {
+	o.APIVersion = rbacGroup + "/v1"
+	e := yaml.NewEncoder(b)
+	e.SetIndent(2)
+	return e.Encode(o)
+}
+
+// Binding returns a ClusterRoleBinding of users to a ClusterRole, as a YAML document.
+func Binding(name, clusterRole string, users []string) ([]byte, error) {
+	o := object{Kind: "ClusterRoleBinding", Metadata: metadata{Name: name, Labels: ManagedBy}, RoleRef: &roleRef{rbacGroup, "ClusterRole", clusterRole}}
+	for _, user := range users {
+		o.Subjects = append(o.Subjects, SubjectOf(user))
+	}
+	var b bytes.Buffer
+	err := o.write(&b)
+	return b.Bytes(), err
+}
+
 // Manifest returns the role as YAML documents for kubectl apply: a ClusterRole, a Role for each
 // namespace that has rules of its own, and their bindings to a subject.
 func (r Role) Manifest(to Subject) ([]byte, error) {
@@ -47,15 +65,12 @@ func (r Role) Manifest(to Subject) ([]byte, error) {
 		if namespace == "" {
 			kind = "ClusterRole"
 		}
-		m := metadata{Name: r.name, Namespace: namespace, Labels: managedBy}
+		m := metadata{Name: r.name, Namespace: namespace, Labels: ManagedBy}
 		for _, o := range []object{
 			{Kind: kind, Metadata: m, Rules: r.rules[namespace]},
 			{Kind: kind + "Binding", Metadata: m, RoleRef: &roleRef{rbacGroup, kind, r.name}, Subjects: []Subject{to}},
 		} {
-			o.APIVersion = rbacGroup + "/v1"
-			e := yaml.NewEncoder(&b)
-			e.SetIndent(2)
-			if err := e.Encode(o); err != nil {
+			if err := o.write(&b); err != nil {
 				return nil, err
 			}
 			b.WriteString("---\n")

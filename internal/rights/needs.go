@@ -5,6 +5,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/few"
 )
 
 // Needs are what grants need of a credential on a cluster.
@@ -20,6 +21,7 @@ type Needs struct {
 
 // use is a user that a client may be, and what it may do.
 type use struct {
+	client string
 	as     auth.Impersonation // none: the credential's own user
 	mode   string
 	policy string
@@ -59,6 +61,7 @@ func (n *Needs) add(client *config.Client, g config.Grant) {
 }
 
 func (n *Needs) use(client string, u use) {
+	u.client = client
 	n.uses = append(n.uses, u)
 	if u.mode == legacy && !slices.Contains(n.Unconstrained, client) {
 		n.Unconstrained = append(n.Unconstrained, client)
@@ -68,6 +71,40 @@ func (n *Needs) use(client string, u use) {
 			n.Whom[a] = append(n.Whom[a], client)
 		}
 	}
+}
+
+// Escalation says why a role for these needs lets the credential become an administrator of the
+// cluster, and how to prevent that; both are "" if it does not. Constrained is whether the cluster
+// has constrained impersonation, which never allows system:masters.
+func (n *Needs) Escalation(constrained bool) (why, remedy string) {
+	var named, anyGroup, anyUser []string // clients
+	for _, u := range n.uses {
+		if constrained && u.mode != legacy {
+			continue
+		}
+		for _, a := range attributes(u.as) {
+			switch a {
+			case Masters:
+				named = union(named, []string{u.client})
+			case Attributes{Verb: "impersonate", Resource: "groups"}:
+				anyGroup = union(anyGroup, []string{u.client})
+			case Attributes{Verb: "impersonate", Resource: "users"}:
+				anyUser = union(anyUser, []string{u.client})
+			}
+		}
+	}
+	switch {
+	case len(named) > 0:
+		return "impersonate the group system:masters, which is named for " + few.Of(named),
+			"name another group, and bind that to the ClusterRole cluster-admin: a binding can be deleted"
+	case len(anyGroup) > 0:
+		return "impersonate any group, system:masters included, as RBAC has no patterns and groupsFrom.allow has one for " + few.Of(anyGroup),
+			"list the groups in groupsFrom.allow by their full names, and renew the roles; or use Kubernetes 1.36 or later, which rules it out"
+	case len(anyUser) > 0:
+		return "impersonate any user, administrators and the control plane included, as names are not known in advance for " + few.Of(anyUser),
+			"make each person a client, or pass on their own tokens with a credential that has caller: true; or use Kubernetes 1.36 or later, which limits it to the policies"
+	}
+	return "", ""
 }
 
 // people reports whether some of the users to impersonate have no name that is known here.

@@ -57,3 +57,33 @@ func rulesOf(manifest, resource string) (rules []string) {
 	}
 	return rules
 }
+
+func TestRolesWarnIfTheyMakeAnAdministrator(t *testing.T) {
+	pattern := &auth.GroupsFrom{Allow: []string{"team-*"}}
+	for name, c := range map[string]struct {
+		as          auth.Impersonation
+		constrained bool
+		want        string
+	}{
+		"a pattern":              {auth.Impersonation{User: "{person}", GroupsFrom: pattern}, false, "any group, system:masters included"},
+		"a pattern, constrained": {auth.Impersonation{User: "{person}", GroupsFrom: pattern}, true, ""},
+		"people":                 {auth.Impersonation{User: "{person}"}, false, "any user, administrators and the control plane included"},
+		"the group, constrained": {auth.Impersonation{User: "a", Groups: []string{"system:masters"}}, true, "the group system:masters"},
+		"names":                  {auth.Impersonation{User: "a", Groups: []string{"dev"}}, false, ""},
+	} {
+		cfg := configuration(t)
+		cfg.Clients = cfg.Clients[:1]
+		client := &cfg.Clients[0]
+		client.AllowImpersonation, client.Grants = auth.AllowedImpersonation{}, client.Grants[:1]
+		client.Grants[0].Impersonate = c.as
+		role := Roles(cfg, client.Grants[0].Cluster, c.constrained)[0]
+		text, err := role.Manifest(SubjectOf("relay"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		warns := c.want != ""
+		if !strings.Contains(role.Warning, c.want) || strings.Contains(role.Warning, "To prevent that") != warns || strings.Contains(string(text), "can become an administrator") != warns {
+			t.Errorf("%s: %q\n%s", name, role.Warning, text)
+		}
+	}
+}

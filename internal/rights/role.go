@@ -13,6 +13,9 @@ type Role struct {
 	// Credential is the name of the credential whose user it is; empty for the user of the
 	// cluster's kubeconfig, who probes.
 	Credential string
+	// Warning says that the role makes an administrator of anyone who has the credential, and how
+	// to prevent that; "" if it does not.
+	Warning string
 
 	name  string
 	about []string // comment
@@ -53,6 +56,7 @@ func (r *Role) impersonate(cfg *config.Configuration, n Needs, constrained bool)
 	for _, u := range n.uses {
 		r.whom(u, constrained && u.mode != legacy)
 	}
+	excepts := false
 	for _, u := range n.uses {
 		prefix := "impersonate-on:" + u.mode + ":"
 		switch {
@@ -67,9 +71,17 @@ func (r *Role) impersonate(cfg *config.Configuration, n Needs, constrained bool)
 			if cfg.Policies[i].Name == u.policy {
 				for _, rule := range cfg.Policies[i].Rules {
 					r.rules.allow(rule, prefix)
+					excepts = excepts || len(rule.Except) > 0
 				}
 			}
 		}
+	}
+	if excepts {
+		r.about = append(r.about, "RBAC has no exceptions: a rule with * also covers what a policy excepts from it.")
+	}
+	if why, remedy := n.Escalation(constrained); why != "" {
+		r.Warning = fmt.Sprintf("anyone who has credential %s can become an administrator of cluster %s: it may %s. To prevent that, %s.", n.Credential, n.Cluster, why, remedy)
+		r.about = append(r.about, wrapped("WARNING: "+r.Warning))
 	}
 	if n.people() {
 		r.about = append(r.about, "A rule without resourceNames allows any user or group, because people's names are not\nknown in advance.")
@@ -81,6 +93,19 @@ func (r *Role) impersonate(cfg *config.Configuration, n Needs, constrained bool)
 	case len(n.Unconstrained) > 0:
 		r.about = append(r.about, unlimited, fmt.Sprintf("Needed for %s: service accounts and nodes with groups, a UID or extras, and\nsystem:masters, cannot be impersonated in any other way.", strings.Join(n.Unconstrained, ", ")))
 	}
+}
+
+// wrapped breaks a text into lines for a comment.
+func wrapped(text string) string {
+	var lines []string
+	for word := range strings.FieldsSeq(text) {
+		if last := len(lines) - 1; last >= 0 && len(lines[last])+len(word) < 88 {
+			lines[last] += " " + word
+		} else {
+			lines = append(lines, word)
+		}
+	}
+	return strings.Join(lines, "\n")
 }
 
 // whom allows to impersonate one user.

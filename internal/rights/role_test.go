@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/kuberelay/kuberelay/auth/policy"
 	"github.com/kuberelay/kuberelay/config"
 )
 
@@ -115,6 +116,23 @@ func TestSubjects(t *testing.T) {
 	for _, text := range []string{"", "alice", "User:", "Group:", "ServiceAccount:relay", "ServiceAccount:/relay", "ServiceAccount:a/b/c", "ServiceAccount:a:b", "Robot:x"} {
 		if got, err := ParseSubject(text); err == nil || !strings.Contains(err.Error(), "want User:NAME") {
 			t.Errorf("%q: %+v, %v, want an error", text, got, err)
+		}
+	}
+}
+
+func TestABindingNamesItsUsers(t *testing.T) {
+	text, err := Binding("b", "view", []string{"alice", "bob"})
+	if err != nil || strings.Count(string(text), "kind: User") != 2 || !strings.Contains(string(text), "kind: ClusterRole\n  name: view") {
+		t.Errorf("%s, %v", text, err)
+	}
+}
+
+// The API server asks for second verbs as the impersonated user.
+func TestOnlyACredentialThatActsItselfGetsSecondVerbs(t *testing.T) {
+	for prefix, want := range map[string]int{"": 1, "impersonate-on:user-info:": 0} {
+		rules := ruleSet{}
+		if rules.allow(policy.Rule{Verbs: []string{"bind"}, APIGroups: []string{rbacGroup}, Resources: []string{"roles"}}, prefix); len(rules[""]) != want {
+			t.Errorf("%q: %+v", prefix, rules)
 		}
 	}
 }

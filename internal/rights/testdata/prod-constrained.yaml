@@ -14,8 +14,7 @@ rules:
   - {apiGroups: [authentication.k8s.io], resources: [selfsubjectreviews], verbs: ['impersonate-on:user-info:create']}
   - {apiGroups: ["", apps], resources: [pods, pods/log, deployments], verbs: ['impersonate-on:user-info:get', 'impersonate-on:user-info:list', 'impersonate-on:user-info:watch']}
   - {nonResourceURLs: [/version, /api, /api/*, /apis, /apis/*], verbs: ['impersonate-on:user-info:get']}
-  - {apiGroups: [""], resources: [services/proxy], verbs: ['impersonate-on:user-info:get', 'impersonate-on:user-info:create', 'impersonate-on:user-info:update', 'impersonate-on:user-info:patch', 'impersonate-on:user-info:delete']}
-  - {apiGroups: [""], resources: [services/status], verbs: ['impersonate-on:user-info:get', 'impersonate-on:user-info:create']}
+  - {apiGroups: [""], resources: [services/proxy, services/status], verbs: ['impersonate-on:user-info:get', 'impersonate-on:user-info:create']}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
@@ -139,6 +138,10 @@ subjects:
     name: ci
 ---
 # What credential agents needs on cluster prod.
+# WARNING: anyone who has credential agents can become an administrator of cluster prod:
+# it may impersonate the group system:masters, which is named for root. To prevent that,
+# name another group, and bind that to the ClusterRole cluster-admin: a binding can be
+# deleted.
 # WARNING: with the verb impersonate, the credential can do everything that these users
 # and groups may do, whatever the policies say.
 # Needed for root: service accounts and nodes with groups, a UID or extras, and

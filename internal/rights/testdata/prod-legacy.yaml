@@ -83,6 +83,10 @@ subjects:
     name: ci
 ---
 # What credential agents needs on cluster prod.
+# WARNING: anyone who has credential agents can become an administrator of cluster prod:
+# it may impersonate the group system:masters, which is named for root. To prevent that,
+# name another group, and bind that to the ClusterRole cluster-admin: a binding can be
+# deleted.
 # WARNING: with the verb impersonate, the credential can do everything that these users
 # and groups may do, whatever the policies say.
 # Kubernetes 1.36 and later can limit it to the policies.

@@ -14,7 +14,7 @@ var imports = map[string][]string{
 	"cli": {
 		"daemon", "config", "admin", "auth/identify", "auth/policy", "gossip", "health", "proxy", "proxy/filter",
 		"internal/doctor", "internal/guard", "internal/joined", "internal/listen", "internal/logging", "internal/login", "internal/notify", "internal/rights",
-		"internal/secret", "internal/stacks", "internal/textfile", "internal/tracing", "internal/trusted",
+		"internal/secret", "internal/setup", "internal/stacks", "internal/textfile", "internal/tracing", "internal/trusted",
 	},
 	"daemon": {
 		"config", "proxy", "proxy/filter", "proxy/flight", "proxy/static", "audit", "gossip", "gossip/wire", "admin",
@@ -30,7 +30,7 @@ var imports = map[string][]string{
 	"proxy": {
 		"proxy/filter", "proxy/flight", "proxy/frame", "proxy/hedge", "proxy/replay", "proxy/share", "proxy/stream", "proxy/target", "proxy/upstream",
 		"balancer", "audit", "auth", "auth/header", "auth/source", "auth/identify", "auth/limit", "auth/policy",
-		"internal/cancelable", "internal/guard", "internal/h1", "internal/secret", "internal/throttle",
+		"internal/cancelable", "internal/guard", "internal/h1", "internal/secret", "internal/throttle", "internal/writecheck",
 	},
 
 	"proxy/filter":   {},
@@ -104,7 +104,9 @@ var imports = map[string][]string{
 	"internal/peer":                {},
 	"internal/peering":             {"admin", "gossip", "internal/decision", "internal/guard", "internal/pulse", "internal/upstreams"},
 	"internal/pulse":               {},
-	"internal/rights":              {"auth", "auth/header", "auth/policy", "config"},
+	"internal/rights":              {"auth", "auth/header", "auth/policy", "config", "internal/few"},
+	"internal/setup":               {"config", "internal/rights"},
+	"internal/writecheck":          {"auth/policy"},
 	"internal/secret":              {},
 	"internal/stacks":              {},
 	"internal/strict":              {},

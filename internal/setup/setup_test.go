@@ -1,0 +1,177 @@
+package setup
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"k8s.io/client-go/tools/clientcmd"
+	"k8s.io/client-go/tools/clientcmd/api"
+
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
+)
+
+const (
+	adminToken = "canary-of-the-administrator"
+	accounts   = "/api/v1/namespaces/kube-system/serviceaccounts"
+	account    = accounts + "/kuberelay"
+)
+
+// host is an empty directory, and a cluster that allows everything.
+type host struct {
+	Options
+	api     *fakeapi.Server
+	admin   *api.Config
+	root    string
+	printed string
+}
+
+func newHost(t *testing.T) *host {
+	t.Helper()
+	h := &host{api: fakeapi.New(t, fakeapi.Options{}), root: t.TempDir()}
+	h.api.Handle("GET /version", fakeapi.Text(200, `{"major":"1","minor":"37"}`))
+	h.api.Handle("GET /apis/rbac.authorization.k8s.io/v1/clusterroles/view", fakeapi.Text(200, "{}"))
+	h.api.Handle("POST "+accounts, fakeapi.Token(adminToken, fakeapi.Text(201, "{}")))
+	h.api.Handle("DELETE "+account, fakeapi.Text(200, "{}"))
+	h.tokenFor(Lifetime)
+	authority := filepath.Join(t.TempDir(), "ca.crt")
+	if err := os.WriteFile(authority, h.api.CAPEM, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	h.admin = &api.Config{
+		Clusters:  map[string]*api.Cluster{"c": {Server: h.api.URL, CertificateAuthority: authority}},
+		AuthInfos: map[string]*api.AuthInfo{"u": {Token: adminToken}},
+		Contexts:  map[string]*api.Context{"c": {Cluster: "c", AuthInfo: "u"}}, CurrentContext: "c",
+	}
+	in := func(dir string) string { return filepath.Join(h.root, dir) }
+	h.Options = Options{
+		Name: "prod", Users: []string{"alice", "bob"}, Policy: "read-only", ClusterRole: "view", Namespace: "kube-system", ServiceAccount: "kuberelay",
+		Layout:     Layout{Config: in("etc/k"), Run: in("r"), Log: in("log"), State: in("lib")},
+		ForClients: func(*config.Configuration) ([]byte, error) { return []byte("for clients"), nil },
+		Print:      func(text []byte) error { h.printed = string(text); return nil },
+	}
+	return h
+}
+
+func (h *host) tokenFor(d time.Duration) {
+	h.api.Handle("POST "+account+"/token", fakeapi.Text(201, fmt.Sprintf(`{"status":{"token":"new","expirationTimestamp":%q}}`, time.Now().Add(d).Format(time.RFC3339))))
+}
+
+func (h *host) run(t *testing.T) (Result, error) {
+	h.Admin = clientcmd.NewDefaultClientConfig(*h.admin, nil)
+	return Run(t.Context(), h.Options)
+}
+
+// files returns the content of all files, and "" for directories.
+func (h *host) files(t *testing.T) map[string]string {
+	t.Helper()
+	all := make(map[string]string)
+	if err := filepath.WalkDir(h.root, func(path string, _ fs.DirEntry, err error) error {
+		content, _ := os.ReadFile(path)
+		all[path] = string(content)
+		return err
+	}); err != nil {
+		t.Fatal(err)
+	}
+	return all
+}
+
+func TestSetUpWorksAndHasNothingOfTheAdministrator(t *testing.T) {
+	for policy, allows := range map[string]bool{"read-only": false, "everything": true} {
+		h := newHost(t)
+		h.Policy = policy
+		r, err := h.run(t)
+		if err != nil || r.Shortened {
+			t.Fatalf("%+v, %v", r, err)
+		}
+		cfg, err := config.Load(r.Config)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if w := cfg.Warnings(time.Now()); len(w) > 0 || len(cfg.Clients) != 2 || cfg.Clients[1].Grants[0].Impersonate.User != "bob" {
+			t.Errorf("warnings %q, clients %+v", w, cfg.Clients)
+		}
+		files := h.files(t)
+		for path, content := range files {
+			if strings.Contains(content, adminToken) {
+				t.Errorf("%s has the administrator's token", path)
+			}
+		}
+		if files[r.Token] != "new" || files[r.ClientKubeconfig] != "for clients" {
+			t.Errorf("files: %q", files)
+		}
+		if !strings.Contains(h.printed, "resourceNames: [alice, bob]") || !strings.Contains(h.printed, "name: kuberelay-users:prod:view") ||
+			strings.Contains(h.printed, "user-info:delete") != allows || strings.Contains(h.printed, "WARNING") {
+			t.Errorf("%s: printed\n%s", policy, h.printed)
+		}
+	}
+}
+
+func TestASecondHostSharesTheServiceAccount(t *testing.T) {
+	h := newHost(t)
+	h.api.Handle("POST "+accounts, fakeapi.Text(409, "{}"))
+	h.api.Handle("GET "+account, fakeapi.Text(200, `{"metadata":{"labels":{"a":"b","app.kubernetes.io/managed-by":"kuberelay"}}}`))
+	h.tokenFor(24 * time.Hour)
+	h.Layout.Owner = &Owner{os.Getuid(), os.Getgid()}
+	if r, err := h.run(t); err != nil || !r.Shortened {
+		t.Errorf("%+v, %v", r, err)
+	}
+}
+
+func TestAFailureLeavesNothing(t *testing.T) {
+	answers := func(route string, code int, body string) func(*host) {
+		return func(h *host) { h.api.Handle(route, fakeapi.Text(code, body)) }
+	}
+	for want, c := range map[string]struct {
+		arrange func(*host)
+		deletes int // the service account
+	}{
+		"who may create serviceaccounts":     {answers("POST "+accounts, 403, `{"message":"no"}`), 0},
+		"cannot request a token of":          {answers("POST "+account+"/token", 403, "{}"), 1},
+		"for a token has none":               {answers("POST "+account+"/token", 201, "{}"), 1},
+		"refuses the kubeconfig's credentia": {answers("GET /version", 401, ""), 0},
+		`has no ClusterRole "view"`:          {answers("GET /apis/rbac.authorization.k8s.io/v1/clusterroles/view", 404, ""), 0},
+		"is not kuberelay's": {func(h *host) {
+			answers("POST "+accounts, 409, "{}")(h)
+			answers("GET "+account, 200, "{}")(h)
+		}, 0},
+		"kubectl delete serviceaccount kuberelay": {func(h *host) {
+			answers("POST "+account+"/token", 500, "")(h)
+			answers("DELETE "+account, 403, "")(h)
+		}, 1},
+		"cannot reach the cluster":     {func(h *host) { h.admin.Clusters["c"].TLSServerName = "another" }, 0},
+		"does not verify its server":   {func(h *host) { h.admin.Clusters["c"].InsecureSkipTLSVerify = true }, 0},
+		`has no context "none"`:        {func(h *host) { h.Context = "none" }, 0},
+		`context "c": invalid config`:  {func(h *host) { h.admin.Clusters["c"].CertificateAuthority += "-missing" }, 0},
+		"invalid configuration: ":      {func(h *host) { h.Users = []string{"a\"}]\nstateFile: x"} }, 0},
+		"broken pipe":                  {func(h *host) { h.Print = func([]byte) error { return errors.New("broken pipe") } }, 1},
+		"tls.key exists":               {func(h *host) { h.Layout.Config = h.root; _ = os.WriteFile(h.root+"/tls.key", []byte("mine"), 0o600) }, 0},
+		"choose another directory wit": {func(h *host) { _ = os.WriteFile(h.root+"/log", nil, 0o600); h.Layout.Log += "/below" }, 0},
+		"would not start": {func(h *host) {
+			_ = os.Mkdir(h.Layout.Log, 0o700)
+			_ = os.Symlink("state.json", h.Layout.Log+"/state.json")
+			h.Layout.State = h.Layout.Log
+		}, 1},
+	} {
+		t.Run(want[:10], func(t *testing.T) {
+			h := newHost(t)
+			c.arrange(h)
+			before := h.files(t)
+			if _, err := h.run(t); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), adminToken) {
+				t.Errorf("got %v, want %s", err, want)
+			}
+			if after := h.files(t); fmt.Sprint(after) != fmt.Sprint(before) || h.printed != "" {
+				t.Errorf("left: %q, printed: %s", after, h.printed)
+			}
+			if deletes := len(h.api.Requests("DELETE " + account)); deletes != c.deletes {
+				t.Errorf("the service account was deleted %d times", deletes)
+			}
+		})
+	}
+}

@@ -17,15 +17,11 @@ type Rule struct {
 	// delete, options, which are HTTP methods in lower case, and create, which
 	// is an upgrade; "*" is every verb. At least one.
 	//
-	// The subresources exec, attach and portforward need create, also for the GET
-	// of a WebSocket. The subresource proxy needs create besides the verb of the
-	// request's method; so does every other upgrade that is not a watch or a
-	// log, and reading pods/ephemeralcontainers or serviceaccounts/token.
-	//
-	// As in RBAC, some writes need a second verb: escalate or bind on roles and
-	// clusterroles; approve, sign or attest on signers; arbitrary-node:update or
-	// arbitrary-node:patch on resourceclaims/driver;
-	// unsafe-delete-ignore-read-errors.
+	// The subresources exec, attach and portforward need create, also for a
+	// GET. The subresource proxy, and every other upgrade that is not a watch or
+	// a log, needs create besides the method's verb. As in RBAC, some writes
+	// need a second verb, such as escalate, bind or approve: see
+	// docs/policies.md.
 	Verbs []string `yaml:"verbs"`
 
 	// APIGroups are the groups of Resources; "" is the core group, "*" every

@@ -32,7 +32,7 @@ install: build ## Install both into PREFIX/bin (/usr/local), under DESTDIR.
 
 .PHONY: test
 test: ## Run all tests, race detector on: unit, lab, end to end.
-	@KUBEBUILDER_ASSETS= hack/test.sh -count=1 test/e2e . hack/package test/lab test/docs test/oidc
+	@KUBEBUILDER_ASSETS= hack/test.sh -count=1 test/e2e . hack/package test/lab test/logs test/docs test/oidc
 
 .PHONY: unit
 unit: ## Run the tests of the product's own module only.

@@ -17,7 +17,7 @@ fi
 [ $# -gt 0 ] && shift
 folders=("$@")
 if [ ${#folders[@]} = 0 ]; then
-	all=$(for module in . hack/package test/lab test/docs test/oidc test/e2e; do
+	all=$(for module in . hack/package test/lab test/logs test/docs test/oidc test/e2e; do
 		go -C "$module" list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.Dir}}{{end}}' ./... || exit
 	done)
 	mapfile -t folders <<<"$all"

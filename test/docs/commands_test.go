@@ -74,6 +74,11 @@ func (r *reader) read(ctx context.Context, t *testing.T, d document) {
 			t.Errorf("%s: %v", b, err)
 		}
 	}
+	if d.file == tutorial {
+		if files, err := r.box.withAdministratorsKey(); files != "" || err != nil {
+			t.Errorf("the administrator's key is left in %s: %v", files, err)
+		}
+	}
 	for user, s := range r.terminals {
 		if r.daemon != nil && r.daemon.s == s && strings.Contains(r.daemon.text, "kuberelay serve") {
 			continue

@@ -193,6 +193,11 @@ func (s *sandbox) terminal(user, document string) (*shell, error) {
 		"HOME=" + s.home(user), "USER=" + user, "LOGNAME=" + user, "TERM=dumb", "LANG=C.UTF-8",
 		"PATH=" + filepath.Join(s.dir, "bin") + ":" + os.Getenv("PATH"),
 	}
+	if user == "root" && document == tutorial {
+		if err := os.Link(filepath.Join(s.home(user), ".kube", "config"), filepath.Join(dir, "admin.kubeconfig")); err != nil {
+			return nil, err
+		}
+	}
 	if user == "root" {
 		return newShell(dir, scratch, append(env, s.goEnv...), nil)
 	}
@@ -200,6 +205,16 @@ func (s *sandbox) terminal(user, document string) (*shell, error) {
 		return nil, err
 	}
 	return newShell(dir, scratch, env, &syscall.Credential{Uid: uid, Gid: uid})
+}
+
+// tutorial is the document that begins with admin.kubeconfig, and must leave nothing of it.
+const tutorial = "docs/serve.md"
+
+// withAdministratorsKey returns the files of the tutorial that have or name the administrator's key.
+func (s *sandbox) withAdministratorsKey() (string, error) {
+	out, err := exec.Command("bash", "-euc", `key=$(awk -F'"' '/client-key:/ { print $2 }' "$1/.kube/config"); test -s "$key"
+grep -rlsF -e "$key" -e "$(sed -n 2p "$key")" -e "$(base64 -w0 "$key")" "$1/docs-serve-md" /etc/kuberelay /var/lib/kuberelay /var/log/kuberelay || test $? = 1`, "bash", s.home("root")).CombinedOutput()
+	return string(out), err
 }
 
 func (s *sandbox) close() error {

@@ -15,7 +15,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// TestServePoliciesOfTheDocumentation has the policies of docs/serve.md, and
+// TestServePoliciesOfTheDocumentation has the policies of docs/policies.md, and
 // credentials with the roles that kuberelay rbac prints for them. Everything
 // that the cluster can be asked for is asked for, by each client and with its
 // credential alone. All users are the cluster's administrators, so that only
@@ -103,16 +103,16 @@ func TestServePoliciesOfTheDocumentation(t *testing.T) {
 	}
 }
 
-// documentedPolicies returns the policies of the configuration in docs/serve.md.
+// documentedPolicies returns the policies of the configuration in docs/policies.md.
 func documentedPolicies(t *testing.T) []string {
 	t.Helper()
-	text, err := os.ReadFile(filepath.Join("..", "..", "docs", "serve.md"))
+	text, err := os.ReadFile(filepath.Join("..", "..", "docs", "policies.md"))
 	check(t, err)
 	_, rest, begins := strings.Cut(string(text), "\npolicies:")
 	section, _, ends := strings.Cut(rest, "\n\nclients:\n")
 	policies := strings.Split(section, "\n- name: ")[1:]
 	if !begins || !ends || len(policies) != 2 {
-		t.Fatalf("docs/serve.md has no two policies before its clients: %q", section)
+		t.Fatalf("docs/policies.md has no two policies before its clients: %q", section)
 	}
 	for i := range policies {
 		policies[i] = "name: " + policies[i]

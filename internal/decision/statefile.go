@@ -146,7 +146,7 @@ func (s *Store) Flush() error {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.unsaved = true
-		return fmt.Errorf("stateFile: %w", err)
+		return err
 	}
 	return nil
 }

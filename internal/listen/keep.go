@@ -91,7 +91,7 @@ func (l *unixListener) keep(ctx context.Context, mode fs.FileMode) (restored boo
 	if err != nil {
 		return false, err
 	}
-	l.socket.Close()
+	_ = l.socket.Close() // no client can reach it any more
 	l.socket, l.info = socket, info
 	return true, nil
 }

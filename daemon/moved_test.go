@@ -64,7 +64,7 @@ func TestWatchesMoveToWhatAReloadHasChanged(t *testing.T) {
 			var tokens []string
 			r.Await("the watch has moved", func() bool {
 				tokens = nil
-				for _, request := range r.Servers[0].Requests("GET " + relay.Pods) {
+				for _, request := range r.Servers[0].Requests("GET " + relay.Pods + "?watch=*") {
 					tokens = append(tokens, request.Header.Get("Authorization"))
 				}
 				return len(tokens) == 2

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 )
@@ -50,6 +51,25 @@ clients:
 		"f:21: clients[0].grants[0].impersonate.groupsFrom.claim:",
 	}, got); diff != "" {
 		t.Errorf("(-want +got):\n%s\n%v", diff, err)
+	}
+}
+
+func TestWarningsAboutIssuers(t *testing.T) {
+	const match = `  - oidc: {issuer: "https://token.actions.githubusercontent.com", audience: k, claim: %s, value: %s}` + "\n"
+	c, err := withIssuers("\nissuers: [{name: corp, url: \"https://login.example.org\", audience: k}]\nclients:\n- name: ci\n  match:\n" +
+		fmt.Sprintf(match, "repository", "example/shop") + strings.Repeat(fmt.Sprintf(match, "ref", "refs/heads/main"), 12))
+	if err != nil {
+		t.Fatal(err)
+	}
+	got := strings.Join(c.Warnings(time.Now()), "\n")
+	for _, want := range []string{`client "ci", match[1]: admits strangers`, "2 more warnings about oidc matches", `issuer "corp" is not used`} {
+		if !strings.Contains(got, want) || strings.Contains(got, "match[0]") {
+			t.Errorf("warnings:\n%s\nwant %s", got, want)
+		}
+	}
+	before := c.Hash()
+	if c.Issuers[0].AnyTokenType = true; c.Hash() == before {
+		t.Error("hosts whose issuers differ have the same hash")
 	}
 }
 

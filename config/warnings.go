@@ -26,6 +26,7 @@ func (c *Configuration) Warnings(now time.Time) []string {
 		w = append(w, c.Listeners[i].warnings()...)
 	}
 	w = append(w, c.clientWarnings(now)...)
+	w = append(w, c.issuerWarnings()...)
 	w = append(w, c.unused()...)
 	w = append(w, c.mighty()...)
 	w = append(w, c.policyWarnings()...)

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/kuberelay/kuberelay/internal/joined"
+	"github.com/kuberelay/kuberelay/internal/secret"
 	"github.com/kuberelay/kuberelay/internal/strict"
 )
 
@@ -73,6 +74,8 @@ func (p *problems) addNames(kind, list string, all []string) names {
 		case name == "":
 			p.add(field, errors.New("is missing"))
 			continue
+		case secret.Scrub(name) != name:
+			p.add(field, errors.New("is a token, and names are shown in logs and metrics: choose a name, and replace the token"))
 		case taken:
 			p.add(field, fmt.Errorf("%q is already the name of %s[%d]: names must be unique", name, list, first))
 			continue

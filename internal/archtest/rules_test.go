@@ -25,7 +25,7 @@ var imports = map[string][]string{
 	"config": {
 		"proxy/filter", "proxy/hedge", "proxy/stream", "balancer", "health", "audit", "gossip", "admin",
 		"auth", "auth/header", "auth/identify", "auth/limit", "auth/policy",
-		"internal/crl", "internal/decision", "internal/few", "internal/joined", "internal/listen", "internal/strict", "internal/textfile", "internal/trusted", "internal/webhook",
+		"internal/crl", "internal/decision", "internal/few", "internal/joined", "internal/listen", "internal/secret", "internal/strict", "internal/textfile", "internal/trusted", "internal/webhook",
 	},
 	"proxy": {
 		"proxy/filter", "proxy/flight", "proxy/frame", "proxy/hedge", "proxy/replay", "proxy/share", "proxy/stream", "proxy/target", "proxy/upstream",
@@ -109,7 +109,7 @@ var imports = map[string][]string{
 	"internal/writecheck":          {"auth/policy"},
 	"internal/secret":              {},
 	"internal/stacks":              {},
-	"internal/strict":              {},
+	"internal/strict":              {"internal/secret"},
 	"internal/textfile":            {},
 	"internal/throttle":            {},
 	"internal/tracing":             {"internal/guard", "internal/textfile"},

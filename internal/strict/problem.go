@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/kuberelay/kuberelay/internal/secret"
 )
 
 // Problem is one error in a document.
@@ -40,7 +42,7 @@ func (p *Problem) Error() string {
 		b.WriteString(p.Path + ": ")
 	}
 	b.WriteString(p.Err.Error())
-	return b.String()
+	return secret.Scrub(b.String()) // a value that is wrong may be a secret in the wrong place
 }
 
 // Unwrap returns Err.

@@ -120,7 +120,7 @@ func (c *Configuration) clientWarnings(now time.Time) []string {
 	unheard := map[identify.Method][]string{}
 	for i := range c.Clients {
 		client := &c.Clients[i]
-		if len(client.Grants) == 0 {
+		if len(client.Grants) == 0 && !c.approves(client.Name) {
 			powerless = append(powerless, client.Name)
 		}
 		if i := slices.IndexFunc(client.Grants, func(g Grant) bool {

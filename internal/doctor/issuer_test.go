@@ -1,11 +1,13 @@
 package doctor
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/internal/secret"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
@@ -24,6 +26,34 @@ clients:
   - {cluster: prod, credential: broker, policy: p, impersonate: {user: "{person}", groups: [staff], groupsFrom: {allow: ["team-*"]}}}
   - {cluster: prod, credential: broker, policy: p, onRequest: {maxFor: 1h, approvals: 0}}
 `, url, write(f.t, f.path("issuer.crt"), string(i.Authority())))}
+}
+
+func TestIssuersAreExamined(t *testing.T) {
+	i := fakeissuer.Start(t)
+	f := newFolder(t, fakeapi.New(t, fakeapi.Options{}))
+	for url, want := range map[string]string{
+		i.URL:                 "ok 1 key for signatures",
+		i.URL + "/":           `failed discovery: the issuer calls itself "` + i.URL + `"`,
+		i.URL + "/realm":      "answered 404 Not Found correct the issuer's URL",
+		"https://127.0.0.1:1": "connection refused check that the issuer is up",
+	} {
+		got := first(t, f.examine(f.withTeam(i, url)...), "keys")
+		if text := fmt.Sprint(got.Verdict, " ", got.Text, " ", got.Do); !strings.Contains(text, want) || got.Of != "issuer "+url {
+			t.Errorf("%s: %s, want %s", got.Of, text, want)
+		}
+	}
+	if got := issuerFindings(identify.IssuerState{Err: errors.New("x509: unknown authority")}); !strings.Contains(got[0].Do, "caFile") {
+		t.Errorf("an unknown authority: %v", got)
+	}
+}
+
+// The process may lack what the doctor has, such as HTTPS_PROXY.
+func TestAnIssuerThatOnlyTheProcessCannotReach(t *testing.T) {
+	f := newFolder(t, fakeapi.New(t, fakeapi.Options{}))
+	f.run(admin.Status{Issuers: []admin.IssuerStatus{{URL: "https://a.test", Keys: 1}, {URL: "https://b.test", Error: "timeout"}}})
+	if got := first(t, f.examine(), "issuers"); got.Verdict != Failed || !strings.Contains(got.Text, "https://b.test: timeout") {
+		t.Errorf("%v, want a failure", got)
+	}
 }
 
 func TestClockOfAnIssuer(t *testing.T) {

@@ -13,8 +13,8 @@ import (
 	"github.com/kuberelay/kuberelay/internal/textfile"
 )
 
-// listeners examines the addresses that clients will connect to. It binds each
-// port for a moment, unless a running kuberelay has it.
+// listeners examines the addresses that clients will connect to, and the issuers of
+// their tokens. It binds each port for a moment, unless a running kuberelay has it.
 func (d *doctor) listeners(ctx context.Context, cfg *config.Configuration, running bool) []Finding {
 	var all []Finding
 	for i := range cfg.Listeners {
@@ -35,7 +35,7 @@ func (d *doctor) listeners(ctx context.Context, cfg *config.Configuration, runni
 		port(ctx, f, cfg.Admin.Address)
 		all = append(all, f.list...)
 	}
-	return all
+	return append(all, d.issuers(ctx, cfg)...)
 }
 
 // port checks whether an address can be listened on.

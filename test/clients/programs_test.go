@@ -4,7 +4,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"testing"
 
 	"github.com/kuberelay/kuberelay/test/lab"
@@ -56,10 +55,8 @@ func install(t *testing.T, name string) {
 		provide(t, name, path)
 		return
 	}
-	dir := cached(t, strings.ReplaceAll(prebuilt[name], "=", "-"))
-	once(t, dir, func() {
-		must(t, exec.Command("micromamba", "create", "--yes", "--quiet", "--prefix", dir, "--override-channels", "--channel=conda-forge", prebuilt[name]))
-	})
+	dir, err := lab.Install(t.Context(), os.Stderr, prebuilt[name])
+	check(t, err)
 	path := filepath.Join(dir, "bin", name)
 	if plugins, _ := filepath.Glob(filepath.Join(dir, "plugins/*/*/*/*/*", name+"_v*")); len(plugins) > 0 {
 		path = plugins[0]

@@ -50,6 +50,10 @@ flakes: ## Run each test 50 times, alone and under load, for a day.
 e2e: ## Run the end-to-end tests on real API servers.
 	@hack/test.sh test/e2e
 
+.PHONY: matrix
+matrix: ## Test on Kubernetes 1.23 to 1.37, an old etcd, and through an upgrade.
+	@hack/matrix.sh $(ARGS)
+
 .PHONY: docs
 docs: ## Run the commands in README.md and docs/ as written (root).
 	@[ "$$(id -u)" = 0 ] || { echo "error: the commands are run in namespaces, which needs root" >&2; exit 1; }

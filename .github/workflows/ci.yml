@@ -27,6 +27,7 @@ jobs:
       with:
         go-version-file: go.mod
         cache: false # of the main module alone; the next step's has all of them
+    - uses: mamba-org/setup-micromamba@v2 # for older versions of Kubernetes
     - uses: actions/cache@v5
       with:
         # The last is the lab's: etcd, kube-apiserver, kubectl and kwok.

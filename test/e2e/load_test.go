@@ -19,7 +19,6 @@ type load struct {
 	namespace string
 	run       string    // label value of all objects that this run creates
 	paths     []string  // of the reads; nil: a mix for an administrator
-	unbounded bool      // the rate is kept however many requests are in flight
 	struck    time.Time // when a server had been killed, frozen or cut off; zero: none was
 
 	mu      sync.Mutex
@@ -74,9 +73,6 @@ func (l *load) start(rate int, duration time.Duration) (wait func()) {
 // begun when it is due, as far as [requests] allows.
 func (l *load) startUntil(rate int, stop <-chan struct{}) (wait func()) {
 	requests := newRequests()
-	if l.unbounded {
-		requests.slots = make(chan struct{}, 1<<20)
-	}
 	done := make(chan struct{})
 	go func() {
 		defer close(done)

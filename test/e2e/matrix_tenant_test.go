@@ -1,0 +1,48 @@
+//go:build matrix
+
+package e2e
+
+import (
+	"context"
+	"net/http"
+	"testing"
+	"time"
+)
+
+// TestFailoverWithOneNamespace kills the server of a user with one namespace, who has
+// watches of all kinds and a log open and sends requests.
+func TestFailoverWithOneNamespace(t *testing.T) {
+	restored(t)
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+	defer cancel()
+	n := newTenant(ctx, t)
+	r := startRelay(t, "--kubeconfig="+n.kubeconfig, serversFlag())
+	r.awaitAllReady(serverIDs(), 30*time.Second)
+	maps := n.configMaps(ctx, t)
+	maps.watchAllWays(ctx, 20, func(int) *relay { return r })
+	// Before 1.34, only a change shows that the initial state of a watch is complete.
+	check(t, cluster.Create(ctx, maps.path, map[string]any{"metadata": map[string]any{"name": steady}}))
+	check(t, cluster.Do(ctx, http.MethodDelete, maps.path+"/"+steady, nil, nil))
+	logs := r.startKubectl("logs", "-f", "--tail=1", "web", "--namespace="+n.namespace)
+	check(t, cluster.AppendLog("before the kill\n"))
+	logs.expect(t, "before the kill")
+
+	victim := r.bound()
+	l, stop := n.startLoad(r, loadRate)
+	l.awaitMore(loadRate)
+	if all, err := r.upstreams(); err != nil || all[victim.Address()].Streams == 0 {
+		t.Errorf("%s has no streams to lose: %+v, %v", victim.Address(), all, err)
+	}
+	check(t, victim.Kill())
+	l.struck = time.Now()
+	check(t, cluster.AppendLog("after the kill\n"))
+	l.awaitMore(2 * loadRate)
+	stop()
+
+	if line := <-logs.lines; line != "after the kill" {
+		t.Errorf("kubectl logs -f goes on with %q; stderr %s", line, logs.errs)
+	}
+	l.checkReads(t)
+	l.checkCreates(t)
+	maps.check(ctx)
+}

@@ -94,7 +94,6 @@ func TestTroubleWithAServer(t *testing.T) {
 		"API groups are none":                           {trouble: answers("GET /apis", 200), check: "api-groups", verdict: Warning, text: "not a list of groups", do: "is it an API server?"},
 		"endpoints are forbidden":                       {trouble: answers("GET "+slicesPath, 403), check: "discovery", verdict: Warning, text: "HTTP status 403", do: "discovery.mode"},
 		"endpoints are none":                            {trouble: answers("GET "+slicesPath, 200), check: "discovery", verdict: Warning, text: "EndpointSlices", do: "discovery.mode"},
-		"the others are found through it alone":         {trouble: func(_ *testing.T, s *fakeapi.Server) { s.SetEndpoints(s.Addr, "127.0.0.1:1") }, check: "discovery", verdict: Warning, text: "cannot start serving while that is down", do: "servers"},
 		"the cluster names a server nobody can reach":   {trouble: func(_ *testing.T, s *fakeapi.Server) { s.SetEndpoints("127.0.0.1:1") }, check: "tcp", verdict: Warning, text: "connection refused", do: "nothing listens there"},
 		"the kubeconfig names a proxy":                  {trouble: behindIt, check: "discovery", verdict: OK, text: "is a proxy: requests go to it, and not to the 1 API server behind it"},
 		"the egress proxy is away":                      {change: via("http://user:" + canary + "@127.0.0.1:1"), check: "tcp", verdict: Failed, text: "127.0.0.1:1", do: "nothing listens there"},

@@ -39,8 +39,8 @@ func (d *doctor) discovery(ctx context.Context, f *findings, s *site, known []*s
 		return nil
 	}
 	named := fmt.Sprintf("the cluster has %s: %s", count(len(addresses), "API server"), strings.Join(addresses, ", "))
-	if len(known) == 1 && len(addresses) > 1 && slices.Contains(addresses, known[0].id) {
-		f.warn("discovery", "add another one to servers (--servers)", "%s; but kuberelay can discover them only through %s, and cannot start serving while that is down", named, known[0].id)
+	if d.forgets && len(known) == 1 && len(addresses) > 1 && slices.Contains(addresses, known[0].id) {
+		f.warn("discovery", "set stateFile, beside which they are remembered, or add another one to servers", "%s; but kuberelay can discover them only through %s, and cannot start serving while that is down", named, known[0].id)
 	} else {
 		f.ok("discovery", "%s", named)
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 	"os"
 	"time"
 
@@ -43,6 +44,8 @@ type Options struct {
 type doctor struct {
 	options Options
 	now     func() time.Time
+	lookup  func(ctx context.Context, network, host string) ([]netip.Addr, error) // nil: the system's
+	forgets bool                                                                  // discovered servers are not remembered
 }
 
 var examiningHost = guard.At("doctor of the host")
@@ -64,6 +67,7 @@ func Run(ctx context.Context, o Options) []Finding {
 	if cfg == nil {
 		return found
 	}
+	d.forgets = cfg.StateFile == ""
 	host := make(chan []Finding, 1)
 	onHost := faulty
 	examiningHost.Go(func() { onHost = d.host(ctx, cfg) }, func() { host <- onHost })

@@ -17,6 +17,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/duration"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/endpoints"
 )
 
 // Clock skew beyond these is a warning, and a failure: the validity of tokens
@@ -52,12 +53,14 @@ func (d *doctor) steps(ctx context.Context, f *findings, s *site, target *server
 		dialed, host = hostPort(via), via.Hostname()
 		f.ok("egress-proxy", "is %s", via.Redacted())
 	}
-	if !d.name(ctx, f, host) {
+	if target.address != "" {
+		f.ok("dns", "is one of the addresses of %s", host)
+	} else if !d.name(ctx, f, host) {
 		return
 	}
 	if !d.connect(ctx, f, dialed) {
-		if via == nil && len(s.config.Servers) == 0 && s.config.Discovery.Mode == config.DiscoverEndpoints && d.options.Fallback == "" {
-			f.warn("servers", "until it is back, name another one: "+d.serversSetting(), "no other API server is named, and the cluster's others are discovered through this one")
+		if via == nil && target.address == "" && len(s.config.Servers) == 0 && s.config.Discovery.Mode == config.DiscoverEndpoints && d.options.Fallback == "" {
+			f.warn("servers", "until it is back, name another one: "+d.serversSetting(), "no other API server is named: unless kuberelay remembers the cluster's others from an earlier run, they are discovered through this one")
 		}
 		return
 	}
@@ -85,6 +88,41 @@ func (d *doctor) serversSetting() string {
 		return "--servers=URL"
 	}
 	return "servers in the configuration"
+}
+
+// addresses returns those of a server's name if it has several, each of which is a server of
+// its own. Of IPv4 and IPv6, a family to which this host has no route is left out.
+func (d *doctor) addresses(ctx context.Context, s *site, u *url.URL) []string {
+	if via, err := s.endpoint.Proxy(&http.Request{URL: u, Header: http.Header{}}); err != nil || via != nil {
+		return nil
+	}
+	ctx, cancel := d.step(ctx)
+	defer cancel()
+	lookup := d.lookup
+	if lookup == nil {
+		lookup = net.DefaultResolver.LookupNetIP
+	}
+	ips, _ := lookup(ctx, "ip", u.Hostname()) // see [doctor.name]
+	_, port, _ := net.SplitHostPort(hostPort(u))
+	v4, v6 := endpoints.Families(ips, port)
+	switch {
+	case len(v4) < 2 && len(v6) < 2:
+		return nil
+	case len(v4) > 0 && len(v6) > 0 && !routed(ctx, v6[0]):
+		return v4
+	case len(v4) > 0 && len(v6) > 0 && !routed(ctx, v4[0]):
+		return v6
+	}
+	return slices.Concat(v4, v6)
+}
+
+// routed reports whether this host has a route to an address. It sends nothing.
+func routed(ctx context.Context, address string) bool {
+	c, err := new(net.Dialer).DialContext(ctx, "udp", address)
+	if err == nil {
+		c.Close()
+	}
+	return err == nil
 }
 
 // name looks a host name up.

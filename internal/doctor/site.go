@@ -2,11 +2,13 @@ package doctor
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/url"
 	"slices"
@@ -32,6 +34,7 @@ type site struct {
 type server struct {
 	id         string // host:port
 	url        *url.URL
+	address    string // IP:port, if the URL's name has several
 	serverName string // the name that its certificate is verified for
 	ready      bool   // it answered, and accepted the credential
 	discovered bool   // known only through discovery
@@ -70,7 +73,7 @@ func (d *doctor) cluster(ctx context.Context, c config.Cluster) ([]Finding, *sit
 	}
 	s := &site{config: c, kubeconfig: k, endpoint: k.Endpoint(), userAgent: auth.UserAgent(d.options.Version) + " doctor", timeout: d.options.Timeout}
 	d.kubeconfig(ctx, f, s)
-	servers, err := s.servers()
+	servers, err := s.servers(ctx, d)
 	if err != nil {
 		f.fail("servers", "correct the URL", "%v", err)
 		return f.list, s
@@ -122,16 +125,19 @@ func (d *doctor) kubeconfig(ctx context.Context, f *findings, s *site) {
 }
 
 // servers are those that the kubeconfig and the configuration name.
-func (s *site) servers() ([]*server, error) {
+func (s *site) servers(ctx context.Context, d *doctor) ([]*server, error) {
 	var all []*server
 	add := func(u *url.URL) {
-		id := hostPort(u)
-		for _, other := range all {
-			if other.id == id {
-				return
+		addresses := d.addresses(ctx, s, u)
+		if len(addresses) == 0 {
+			addresses = []string{""}
+		}
+		for _, address := range addresses {
+			id := cmp.Or(address, hostPort(u))
+			if !slices.ContainsFunc(all, func(other *server) bool { return other.id == id }) {
+				all = append(all, &server{id: id, url: u, address: address, serverName: u.Hostname()})
 			}
 		}
-		all = append(all, &server{id: id, url: u, serverName: u.Hostname()})
 	}
 	add(s.endpoint.URL)
 	for _, value := range s.config.Servers {
@@ -184,6 +190,11 @@ func (s *site) askOne(ctx context.Context, target *server, other *auth.Lease, me
 		r.Header.Set("Content-Type", "application/json")
 	}
 	transport := &http.Transport{Proxy: s.endpoint.Proxy, DisableKeepAlives: true, TLSClientConfig: s.tls(target, other)}
+	if target.address != "" {
+		transport.DialContext = func(ctx context.Context, network, _ string) (net.Conn, error) {
+			return new(net.Dialer).DialContext(ctx, network, target.address)
+		}
+	}
 	lease := other
 	if lease == nil {
 		lease = s.lease

@@ -15,6 +15,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/endpoints"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
@@ -30,8 +31,6 @@ const (
 	// unlistedFor is how long an address that works gets new requests after its name has
 	// lost it: some name servers answer with another part of the addresses each time.
 	unlistedFor = 30 * time.Second
-	// maxAddresses is how many addresses of one answer are used.
-	maxAddresses = 32
 )
 
 // LookupFunc is [net.Resolver.LookupNetIP].
@@ -146,16 +145,7 @@ func (r *resolver) listed(ctx context.Context, server *url.URL, had []address) [
 		r.cluster.log.Debug("cannot look up the name of an API server", zap.String("name", host), zap.Error(err))
 		return nil
 	}
-	var v4, v6 []string
-	for _, ip := range ips {
-		family := &v6
-		if ip = ip.Unmap(); ip.Is4() {
-			family = &v4
-		}
-		if id := net.JoinHostPort(ip.String(), port); len(*family) < maxAddresses && !slices.Contains(*family, id) {
-			*family = append(*family, id)
-		}
-	}
+	v4, v6 := endpoints.Families(ips, port)
 	if had == nil && len(v4) < 2 && len(v6) < 2 {
 		return nil // one server; package net tries both of its addresses
 	}
@@ -167,7 +157,6 @@ func (r *resolver) listed(ctx context.Context, server *url.URL, had []address) [
 	case works6 && !works4:
 		listed = v6
 	}
-	slices.Sort(listed)
 	if !slices.Equal(listed, listedIn(had)) {
 		r.cluster.log.Info("the name of an API server has other addresses", zap.String("name", host), zap.Strings("addresses", listed))
 	}

@@ -17,12 +17,28 @@ type ownDeadline time.Time
 // Source: k8s.io/apiserver, pkg/endpoints/filters/request_deadline.go and
 // pkg/server/filters/timeout.go.
 func deadlineOf(x *exchange, sent time.Time) ownDeadline {
-	text, _ := target.Query(x.r.URL.RawQuery, "timeout")
-	timeout, err := time.ParseDuration(text)
-	if err != nil || timeout <= 0 || x.longRunning {
+	timeout := ownTimeout(x)
+	if timeout <= 0 || x.longRunning {
 		return ownDeadline{}
 	}
 	return ownDeadline(sent.Add(timeout))
+}
+
+// usualTimeout is the default of kube-apiserver's --request-timeout, which
+// [h1.DefaultHeaderTimeout] allows for.
+const usualTimeout = time.Minute
+
+// longestTimeout keeps sums with a client's timeout from overflowing.
+const longestTimeout = 24 * time.Hour
+
+// ownTimeout returns the client's ?timeout=; 0 if there is none.
+func ownTimeout(x *exchange) time.Duration {
+	text, found := target.Query(x.r.URL.RawQuery, "timeout")
+	if !found {
+		return 0
+	}
+	timeout, _ := time.ParseDuration(text) // the API server refuses one that is malformed
+	return min(timeout, longestTimeout)
 }
 
 func (d ownDeadline) passed() bool { return !time.Time(d).IsZero() && time.Since(time.Time(d)) >= 0 }

@@ -66,6 +66,8 @@ type Cluster struct {
 
 	// Origin is the [upstream.Options.Origin] of new upstreams; nil: "".
 	Origin func() string
+	// ServerPath is the decoded path of the kubeconfig's server; nil: "".
+	ServerPath func() string
 
 	gets, lists hedge.Delay
 	resumes     rate.Limiter // of streams that go on
@@ -176,6 +178,10 @@ type Recorder interface {
 
 // aggregated reports whether an aggregated API server serves the target's group.
 func (c *Cluster) aggregated(t target.Target) bool { return c.Groups.Aggregated(t.Group, t.Version) }
+
+// own reports whether surely none does. A user who may not list apiservices knows that of
+// few groups, and nobody of one that is new.
+func (c *Cluster) own(t target.Target) bool { return t.Group == "" || c.Groups.Own(t.Group, t.Version) }
 
 // outlook asks the hook why no upstream can be used. While one can be, or
 // without a hook, both waiting and coming back may help.

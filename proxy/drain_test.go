@@ -16,7 +16,7 @@ import (
 // of its own: their bytes pass as they come.
 func TestDrainEndsWatchesAtAFrame(t *testing.T) {
 	t.Parallel()
-	r := relay.Start(t, relay.Servers(t, 1))
+	r := relay.Start(t, relay.Servers(t, 1), relay.EndingStreams)
 	between := r.Servers[0].Watch("/apis/metrics.k8s.io/v1/between", nil)
 	inside := r.Servers[0].Watch("/apis/metrics.k8s.io/v1/inside", nil)
 	_, a := r.Watch(t.Context(), "/apis/metrics.k8s.io/v1/between?watch=true")

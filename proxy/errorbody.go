@@ -13,6 +13,11 @@ const peekLimit = 4 << 10
 // another server may answer.
 const peekTime = 5 * time.Second
 
+// peeked reports whether the outcome table looks at the body of a response with this status.
+func peeked(code int) bool {
+	return code == http.StatusUnauthorized || code == http.StatusTooManyRequests || code >= http.StatusInternalServerError
+}
+
 // peekedBody is a body whose first bytes were read ahead.
 type peekedBody struct {
 	io.ReadCloser

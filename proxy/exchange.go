@@ -56,6 +56,7 @@ type ask struct {
 	kind             balancer.Kind
 	protocol         string // that the client wants to switch to, and may; "": no upgrade
 	longRunning      bool   // the answer may take as long as it likes
+	mayIgnoreDryRun  bool
 }
 
 // outgoing is the request in the form in which it goes upstream.
@@ -134,14 +135,28 @@ func (r *result) err() error {
 // newAsk reads what a client asks for. t is what the path asks of the API.
 func newAsk(c *Cluster, r *http.Request, t target.Target, decoded, escaped string, start time.Time) ask {
 	a := ask{r: r, start: start, decoded: decoded, escaped: escaped, target: t}
-	// A protocol is switched only at an endpoint that uses one. Any subresource of
-	// an aggregated API may: KubeVirt's console and vnc do.
-	if protocol := upgradeProtocol(r); protocol != "" && (t.Upgradable() || t.Subresource != "" && c.aggregated(t)) {
-		a.protocol = protocol
+	a.kind, a.longRunning = t.Kind(r.Method, r.URL.RawQuery, false), t.LongRunning()
+	a.mayIgnoreDryRun = mayIgnoreDryRun(c, r, t)
+	// A protocol is switched only at an endpoint that uses one. Any of an aggregated API
+	// may: KubeVirt's console and vnc do.
+	if protocol := upgradeProtocol(r); protocol != "" && (t.Upgradable() || !c.own(t)) {
+		a.upgradeTo(protocol)
 	}
-	a.kind = t.Kind(r.Method, r.URL.RawQuery, a.protocol != "")
-	a.longRunning = a.protocol != "" || t.LongRunning()
 	return a
+}
+
+// upgradeTo lets the client switch to a protocol.
+func (a *ask) upgradeTo(protocol string) {
+	a.protocol, a.kind, a.longRunning = protocol, balancer.Upgrade, true
+}
+
+// mayIgnoreDryRun reports whether a write may take effect in spite of dryRun=All in its query.
+// An aggregated API may not know the parameter, and the API server ignores the query of a
+// DELETE with a body.
+//
+// Source: k8s.io/apiserver, pkg/endpoints/handlers/delete.go.
+func mayIgnoreDryRun(c *Cluster, r *http.Request, t target.Target) bool {
+	return r.Method != http.MethodGet && (r.Method == http.MethodDelete && r.ContentLength != 0 || !c.own(t))
 }
 
 // streamKind is the label under which a stream is counted; "" for a short request.
@@ -159,7 +174,11 @@ func (a *ask) streamKind() string {
 
 // safe reports whether the request may be processed twice.
 func (a *ask) safe() bool {
-	return a.protocol == "" && a.target.Safe(a.r.Method, a.r.URL.RawQuery)
+	query := a.r.URL.RawQuery
+	if a.mayIgnoreDryRun {
+		query = ""
+	}
+	return a.protocol == "" && a.target.Safe(a.r.Method, query)
 }
 
 func newExchange(h *Handler, cluster *Cluster, m mode, w http.ResponseWriter, a ask) *exchange {

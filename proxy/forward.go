@@ -210,7 +210,9 @@ func (x *exchange) send(c *choice) *failure {
 	case x.sharesHTTP2():
 		x.at.resp, x.at.err = x.twins.watch(ctx, x, to)
 	default:
-		x.at.resp, x.at.err = x.do(ctx, to)
+		if x.at.resp, x.at.err = x.do(ctx, to); x.at.err == nil {
+			awaitBody(x)
+		}
 	}
 	return nil
 }
@@ -249,16 +251,14 @@ func (x *exchange) judge() {
 // judgeHeaders is judgeResponse, with what is known about the credential and the
 // API group.
 func (x *exchange) judgeHeaders(resp *http.Response) verdict {
-	if resp.StatusCode == http.StatusUnauthorized || resp.StatusCode == http.StatusTooManyRequests || resp.StatusCode >= http.StatusInternalServerError {
+	if peeked(resp.StatusCode) {
 		cancel := x.at.cancel // x.at may be another attempt when a late timer runs
 		defer unblocking.After(peekTime, func() { cancel(flight.ErrAbandoned) }).Stop()
 	}
 	switch {
 	case x.twins.joined:
 		return verdictJoined
-	// What stands behind the API server, such as a service with a login, answers
-	// 401 for reasons of its own, and has looked at the request.
-	case x.out.injected && resp.StatusCode == http.StatusUnauthorized && (!x.target.ReachesBeyond() || unauthorizedStatus(peekBody(resp))):
+	case resp.StatusCode == http.StatusUnauthorized && x.out.injected && refusesCredential(x, resp):
 		return verdictUnauthorized
 	case resp.StatusCode == http.StatusServiceUnavailable && unavailableGroup(x.target, resp):
 		x.cluster.Groups.Learn(x.target.Group, x.target.Version)
@@ -266,7 +266,7 @@ func (x *exchange) judgeHeaders(resp *http.Response) verdict {
 	case resp.StatusCode == http.StatusGatewayTimeout && (x.r.Method == http.MethodHead || deadlineOf(x, x.at.sent).passed()): // no body need say why
 		return verdictServerError
 	}
-	return judgeResponse(x.target, x.cluster.aggregated(x.target), resp)
+	return judgeResponse(x.target, !x.cluster.own(x.target), resp)
 }
 
 func (x *exchange) log(msg string, fields ...zap.Field) {

@@ -51,7 +51,15 @@ func (h *Handler) passSingle(w http.ResponseWriter, r *http.Request) (x *exchang
 		h.deny(w, r, deniedMethod, answerForm(w.Header(), r))
 		return nil, nil
 	}
-	ask := newAsk(h.o.Cluster, r, target.Parse(r.Method, decoded, r.URL.RawQuery), decoded, escaped, start)
+	api, gateway := h.apiPath(decoded)
+	if gateway && h.rejectsBehindGateway(r, decoded, api) {
+		h.forbid(w, r, filter.Path)
+		return nil, nil
+	}
+	ask := newAsk(h.o.Cluster, r, target.Parse(r.Method, api, r.URL.RawQuery), decoded, escaped, start)
+	if gateway && !ask.target.IsResource && upgradeProtocol(r) != "" {
+		ask.upgradeTo(upgradeProtocol(r))
+	}
 	ask.auditID = auditID(r)
 	return newExchange(h, h.o.Cluster, single{}, w, ask), func() {}
 }

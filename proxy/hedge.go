@@ -32,23 +32,30 @@ const (
 // Source: kubectl's --chunk-size.
 const longestList = 500
 
-// do sends a request over HTTP/1.1, and a late read to a second upstream too. x.at is
-// then the attempt with the answer.
-func (x *exchange) do(ctx context.Context, to *upstream.Connections) (*http.Response, error) {
+// do sends a request over HTTP/1.1, and a late read a second time. x.at is then the attempt
+// with the answer.
+func (x *exchange) do(ctx context.Context, to *upstream.Connections) (resp *http.Response, err error) {
+	var late *h1.Call
 	patience := x.cluster.patience(x.delay(), x.at.sent)
-	if patience == 0 {
+	switch {
+	case patience > 0:
+		resp, late, err = to.DoWithin(ctx, &x.out.request, patience)
+	case reconnects(x):
+		resp, late, err = to.DoUnlessSilent(ctx, &x.out.request, reconnectAfter)
+	default:
 		return to.Do(ctx, &x.out.request)
 	}
-	resp, late, err := to.DoWithin(ctx, &x.out.request, patience)
 	if late == nil {
 		return resp, err
 	}
-	second := x.second()
-	defer second.giveBack() // if it is never sent, as after a panic
-	if !second.ok {
-		return late.Result()
+	if patience > 0 {
+		second := x.second()
+		defer second.giveBack() // if it is never sent, as after a panic
+		if second.ok {
+			late = x.race(late, &second)
+		}
 	}
-	return x.race(late, &second)
+	return reconnect(x, late).Result()
 }
 
 // delay knows how long reads of this kind take. It is nil for what only one upstream may
@@ -129,11 +136,21 @@ func (r *rival) good() bool {
 	return resp.StatusCode != http.StatusTooManyRequests && resp.StatusCode < http.StatusInternalServerError
 }
 
-// race returns the first good answer: of the present attempt, which is late, or of one at
-// a second upstream. If neither is good, it is the present one's.
-func (x *exchange) race(late *h1.Call, c *choice) (*http.Response, error) {
+// denies waits for the response, and reports whether it is a client error. Another server
+// may lack the resource, or not know the right or the credential yet.
+func (r *rival) denies() bool {
+	resp, err := r.call.Result()
+	return err == nil && resp.StatusCode >= http.StatusBadRequest
+}
+
+// race returns the call with the first good answer: that of the present attempt, which is
+// late, or a second one. If neither is good, it is the present one, whose answer may still
+// have to come.
+func (x *exchange) race(late *h1.Call, c *choice) *h1.Call {
 	first := &rival{x.at, x.out, late}
+	same := c.Value() == first.Value()
 	x.prepare(c.Value())
+	x.out.request.Fresh = x.out.request.Fresh || same
 	ctx, cancel := cancelable.WithCause(x.r.Context())
 	second := &rival{attempt: attempt{Attempt: c.Attempt, open: true, ctx: ctx, cancel: cancel, headers: -1, sent: time.Now()}, out: x.out}
 	c.ok = false
@@ -144,24 +161,26 @@ func (x *exchange) race(late *h1.Call, c *choice) (*http.Response, error) {
 	won := false
 	select {
 	case <-first.call.Done():
-		if !first.good() {
+		if left := same && first.ctx.Err() != nil; !first.good() && !left {
 			x.flight.Attempt(c.Value(), x.mayMove(), cancel) // that is what the client waits for now
-			won = second.good()
+			won = second.good()                              // as a retry would
 		}
 	case <-second.call.Done():
-		won = second.good()
+		won = second.good() && (!second.denies() || same && !endsBefore(first.call, first.sent.Add(silentAfter)))
 	}
 	winner, loser, result := first, second, hedgeLost
 	if won {
 		winner, loser, result = second, first, hedgeWon
 	}
 	x.cluster.hedged(result)
-	x.tries.tried = append(x.tries.tried, loser.ID())
+	if !same && (won || !second.call.Ended() || !second.good()) { // else it may answer a retry
+		x.tries.tried = append(x.tries.tried, loser.ID())
+	}
 	x.at, x.out, x.record.Upstream = winner.attempt, winner.out, winner.ID()
 	x.flight.Attempt(winner.Value(), x.mayMove(), winner.cancel)
 	if cause := context.Cause(first.ctx); final(cause) {
 		cancel(cause) // the flight knew only the first attempt when the request was ended
 	}
-	overtaken{loser.Attempt, loser.ctx, loser.call, x.cluster, x.mode, deadlineOf(x, loser.sent)}.leave(loser.cancel)
-	return winner.call.Result() // the first one's may still have to come
+	overtaken{loser.Attempt, loser.ctx, loser.call, x.cluster, x.mode, deadlineOf(x, loser.sent), same}.leave(loser.cancel)
+	return winner.call
 }

@@ -91,7 +91,7 @@ func TestOnlyReadsOfTheLatestStateAreHedged(t *testing.T) {
 		"a list of many":                {"GET", "/api/v1/pods?limit=501", 1},
 		"a list without a limit":        {"GET", "/api/v1/pods", 1},
 		"a read that a cache may serve": {"GET", "/api/v1/namespaces/default/configmaps/a?resourceVersion=0", 1},
-		"a path of no resource":         {"GET", "/version", 1},
+		"a path of no resource":         {"GET", "/openapi/v2", 1},
 		"a log":                         {"GET", "/api/v1/namespaces/default/pods/a/log", 1},
 		"a service":                     {"GET", "/api/v1/namespaces/default/services/a/proxy/x", 1},
 		"a deletion":                    {"DELETE", "/api/v1/namespaces/default/configmaps/a", 1},

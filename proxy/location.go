@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"fmt"
 	"net/http"
 	"net/url"
 	"strings"
@@ -10,26 +11,44 @@ import (
 
 // redirect rewrites a Location at the API server's own origin to a path at this
 // listener, below the same cluster. An answer of the API server itself with any other
-// Location is not passed on. A server behind …/proxy/ may redirect its clients
-// anywhere: the credential does not follow.
+// Location is not passed on. An aggregated API, or a server behind …/proxy/, may redirect
+// its clients anywhere: the credential does not follow.
 func (s shared) redirect(x *exchange, h http.Header) bool {
-	beyond := x.target.ReachesBeyond()
+	locations := h["Location"]
+	if len(locations) == 0 && len(h["Refresh"]) == 0 {
+		return true
+	}
+	beyond := x.target.ReachesBeyond() || !x.cluster.own(x.target)
 	if !beyond {
 		delete(h, "Refresh") // a Location for browsers, which are never clients
 	}
-	locations := h["Location"]
-	if len(locations) == 0 {
+	if len(locations) != 1 {
+		return len(locations) == 0
+	}
+	location := locations[0]
+	if beyond {
+		location = escapeLocation(location)
+	}
+	if here, ok := s.here(x, location); ok {
+		h["Location"] = []string{here}
 		return true
 	}
-	here, ok := s.here(x, locations[0])
-	switch {
-	case ok && len(locations) == 1:
-		h["Location"] = []string{here}
-	case beyond && len(locations) == 1 && strings.Contains(locations[0], "://"): // to another server
-	default:
-		return false
+	u, err := url.Parse(location)
+	return beyond && err == nil && (u.Opaque != "" || !sameOrigin(u, x.out.scheme, x.out.request.Host))
+}
+
+// escapeLocation percent-encodes spaces and what is not ASCII, as browsers do: web
+// applications leave that to them.
+func escapeLocation(location string) string {
+	var b strings.Builder
+	for _, c := range []byte(location) {
+		if c == ' ' || c > 0x7f {
+			fmt.Fprintf(&b, "%%%02X", c)
+		} else {
+			b.WriteByte(c)
+		}
 	}
-	return true
+	return b.String()
 }
 
 // here returns an upstream's Location as a path at this listener, below the same

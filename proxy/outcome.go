@@ -150,7 +150,7 @@ func final(cause error) bool {
 
 // judgeResponse returns the verdict on a response, from its status and, for some
 // errors, the first bytes of the body. aggregated says whether an aggregated API
-// server serves the path's group.
+// server may serve the path's group.
 func judgeResponse(t target.Target, aggregated bool, resp *http.Response) verdict {
 	code := resp.StatusCode
 	if code == http.StatusTooManyRequests || code == http.StatusServiceUnavailable {

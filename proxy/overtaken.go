@@ -32,6 +32,8 @@ type overtaken struct {
 	cluster *Cluster
 	mode    mode
 	due     ownDeadline
+	// answered says that the same upstream has answered over another connection.
+	answered bool
 }
 
 var (
@@ -65,7 +67,7 @@ func (o overtaken) end() {
 // hears of it, although probes may pass.
 func (o overtaken) wait() {
 	u := o.Value()
-	witness := u.Testify(func() { o.call.Cancel(errOvertaken) })
+	witness := !o.answered && u.Testify(func() { o.call.Cancel(errOvertaken) })
 	if witness {
 		defer u.Rest()
 	}

@@ -107,10 +107,7 @@ func (c *Cluster) callAt(ctx context.Context, a balancer.Attempt[*upstream.Upstr
 		}
 	}
 	out[auditIDHeader] = []string{newAuditID()}
-	request := h1.Request{Method: q.method, Target: q.path, Host: u.URL.Host, Header: out, Echo: auditIDHeader, Payload: q.body}
-	if !q.own { // as for clients of shared listeners
-		request.Target = u.Path + q.path
-	}
+	request := h1.Request{Method: q.method, Target: u.Path + q.path, Host: u.URL.Host, Header: out, Echo: auditIDHeader, Payload: q.body}
 	resp, err := to.Do(ctx, &request)
 	if errors.Is(err, h1.ErrMismatched) {
 		c.mismatched(u)

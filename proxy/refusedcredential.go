@@ -6,7 +6,37 @@ import (
 
 	"go.uber.org/zap"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/kuberelay/kuberelay/internal/h1"
 )
+
+// flowSchemaHeader is set by priority and fairness, which comes after authentication.
+//
+// Source: k8s.io/apiserver, pkg/server/filters/priority-and-fairness.go.
+const flowSchemaHeader = "X-Kubernetes-Pf-Flowschema-Uid"
+
+// refusesCredential reports whether a 401 is the API server's own, about the credential.
+// Admission webhooks, aggregated APIs and services answer 401 for reasons of their own,
+// some in the same words, and have looked at the request.
+func refusesCredential(x *exchange, resp *http.Response) bool {
+	switch beyond := x.target.ReachesBeyond(); {
+	case len(resp.Header[flowSchemaHeader]) > 0, beyond && !unauthorizedStatus(peekBody(resp)):
+		return false
+	case !beyond && x.cluster.own(x.target):
+		return true
+	}
+	// Nothing in the response tells: ask for what only the API server answers.
+	u, header := x.at.Value(), x.out.request.Header.Clone()
+	header[auditIDHeader] = []string{newAuditID()}
+	check, err := x.mode.connections(x, u).Do(x.at.ctx, &h1.Request{
+		Method: http.MethodGet, Target: u.Path + "/api", Host: u.URL.Host, Header: header, Echo: auditIDHeader,
+	})
+	if err != nil {
+		return false // the client gets the 401, and nothing is sent twice
+	}
+	discard(check)
+	return check.StatusCode == http.StatusUnauthorized
+}
 
 // renewLease gets another lease after the API server has refused the credential,
 // if the request can be sent again: once for each request.

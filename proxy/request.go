@@ -29,6 +29,8 @@ func (x *exchange) prepare(u *upstream.Upstream) {
 	out.request.EchoChosen = firstValue(x.r.Header, auditIDHeader) == x.auditID
 	if x.longRunning {
 		out.request.HeaderTimeout = -1
+	} else if asked := ownTimeout(x); asked > usualTimeout {
+		out.request.HeaderTimeout = asked + asked/8 // so that the API server's own 504 comes first
 	}
 	if x.protocol == "" {
 		out.request.Interim = x.interim

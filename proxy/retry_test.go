@@ -54,6 +54,7 @@ func TestRefusalFromBeyondIsSentOnce(t *testing.T) {
 	}
 	// The API server's own 401 is, on such a path as on others.
 	r.Handle("POST "+login, fakeapi.Token("third", fakeapi.Text(200, "welcome")))
+	r.Handle("GET /api", fakeapi.Token("third", fakeapi.Text(200, "{}")))
 	token.set("third")
 	if got := r.Do("POST", login, "{}"); got.Code != 200 {
 		t.Errorf("answer %+v, want the login repeated with the new token", got)

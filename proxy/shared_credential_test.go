@@ -55,6 +55,7 @@ func TestSharedCredentialIsRefused(t *testing.T) {
 		fakeapi.Unauthorized().ServeHTTP(w, q)
 	}))
 	r.Servers[0].Handle("GET "+relay.PodExec, fakeapi.Unauthorized())
+	r.Servers[0].Handle("GET /api", fakeapi.Unauthorized())
 	r.Servers[0].Handle("GET "+relay.Secrets, fakeapi.Unauthorized())
 	for _, request := range []string{"GET " + relay.Pods + "/bearer", "GET " + relay.PodExec, "GET " + relay.Secrets + "?watch=1"} {
 		offer := ""

@@ -128,7 +128,9 @@ func TestHTTP2CertificateIsCheckedForEachRequest(t *testing.T) {
 func TestHTTP2AnswerThatBreaksOffIsReset(t *testing.T) {
 	t.Parallel()
 	r := relay.StartShared(t, 1, func(_ *relay.Shared, cfg *config.Configuration) { relay.EndingStreams(cfg) })
-	r.Servers[0].Watch(relay.Pods, fakeapi.Chunks(make(chan string)))
+	begun := make(chan string, 1)
+	begun <- "{"
+	r.Servers[0].Watch(relay.Pods, fakeapi.Chunks(begun))
 	c := overHTTP2(r)
 	streams := []uint32{openStream(t, c, fieldsOf(relay.AliceToken, relay.Pods)...), openStream(t, c, fieldsOf(relay.AliceToken, podsWatched)...)}
 	r.Servers[0].CutConnections()

@@ -90,6 +90,55 @@ func (b *body) Ready() bool {
 	return ready
 }
 
+// Await waits until Read has something to return: all of a body that fits the connection's
+// buffer and whose length is known, else its first bytes. It returns the error of a body
+// that breaks off before that.
+func (b *body) Await() error {
+	if !b.state.CompareAndSwap(bodyFree, bodyHeld) {
+		return b.x.fail(PhaseBody, errConcurrentRead)
+	}
+	err := b.await()
+	if err == nil {
+		if b.state.CompareAndSwap(bodyHeld, bodyFree) {
+			return nil
+		}
+		err = errBodyClosed
+	}
+	b.end(err)
+	return b.err
+}
+
+func (b *body) await() error {
+	if b.how != byLength && b.how != byChunks {
+		return nil // any end is in order
+	}
+	c, enough := b.x.c, 1
+	if b.how == byLength && b.left <= readBufferSize {
+		enough = int(b.left)
+	}
+	for {
+		if c.rd.buffered() < enough {
+			c.disarm() // a body may take its time
+		}
+		switch {
+		case b.how == byChunks && b.chunk.stage != chunkData:
+			if err := b.chunk.next(&c.rd); err == io.EOF {
+				return nil
+			} else if err != nil {
+				return err
+			}
+		case c.rd.buffered() >= enough:
+			return nil
+		default:
+			if err := c.rd.fill(); err == io.EOF {
+				return io.ErrUnexpectedEOF
+			} else if err != nil {
+				return err
+			}
+		}
+	}
+}
+
 // available checks for bytes of the body without taking any.
 func (b *body) available() bool {
 	c := b.x.c

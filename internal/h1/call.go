@@ -16,6 +16,7 @@ type Call struct {
 	request Request // without Interim: its caller may no longer be there
 	cancel  context.CancelCauseFunc
 	untie   func() bool
+	reused  bool
 	done    chan struct{}
 	resp    *http.Response // valid when done is closed
 	err     error          // likewise
@@ -34,16 +35,8 @@ var (
 // returns the Call with which the request goes on. The request's 1xx responses are not
 // passed on from then on.
 func (t *Transport) DoWithin(ctx context.Context, r *Request, patience time.Duration) (*http.Response, *Call, error) {
-	x := &exchange{t: t, patience: patience}
-	resp, _, err := x.run(ctx, r)
-	if err == nil {
-		return resp, nil, nil
-	}
-	if err != errLate {
-		return nil, nil, err
-	}
-	if x.c != nil {
-		return nil, t.call(ctx, x, r), nil
+	if resp, late, err := t.doReusing(ctx, r, patience); !errors.Is(err, errLate) {
+		return resp, late, err
 	}
 	// A new connection is made in the background: that may take as long.
 	call := t.Begin(ctx, r)
@@ -58,6 +51,29 @@ func (t *Transport) DoWithin(ctx context.Context, r *Request, patience time.Dura
 	}
 }
 
+// DoUnlessSilent is [Transport.DoWithin] for a caller who only doubts connections that were
+// used before: on a new one, the response may take its time.
+func (t *Transport) DoUnlessSilent(ctx context.Context, r *Request, patience time.Duration) (*http.Response, *Call, error) {
+	if resp, late, err := t.doReusing(ctx, r, patience); !errors.Is(err, errLate) {
+		return resp, late, err
+	}
+	resp, err := t.Do(ctx, r)
+	return resp, nil, err
+}
+
+// doReusing sends a request over an idle connection. Its error is errLate if there is none.
+func (t *Transport) doReusing(ctx context.Context, r *Request, patience time.Duration) (*http.Response, *Call, error) {
+	x := &exchange{t: t, patience: patience}
+	resp, _, err := x.run(ctx, r)
+	switch {
+	case err == nil:
+		return resp, nil, nil
+	case err == errLate && x.c != nil:
+		return nil, t.call(ctx, x, r), nil
+	}
+	return nil, nil, err
+}
+
 // Begin sends a request without a body, and returns at once.
 func (t *Transport) Begin(ctx context.Context, r *Request) *Call {
 	return t.call(ctx, &exchange{t: t}, r)
@@ -65,7 +81,7 @@ func (t *Transport) Begin(ctx context.Context, r *Request) *Call {
 
 // call goes on with an exchange, which may have sent its request.
 func (t *Transport) call(ctx context.Context, x *exchange, r *Request) *Call {
-	c := &Call{x: x, request: *r, done: make(chan struct{})}
+	c := &Call{x: x, request: *r, reused: x.c != nil, done: make(chan struct{})}
 	c.request.Interim = nil
 	c.err = &Error{Phase: PhaseHeader, Addr: t.o.Address, Err: guard.ErrPanicked}
 	own, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
@@ -103,7 +119,7 @@ func (x *exchange) goOn(ctx context.Context, r *Request) (*http.Response, *Error
 	}
 	x.patience = 0
 	x.c.rd.err = nil // the deadline's
-	x.c.arm(time.Now(), timeout-timeout/8, timeout)
+	x.c.arm(time.Now(), timeout-timeout/16, timeout)
 	x.bind(ctx)
 	resp, _, err := x.await(ctx, r)
 	return resp, err
@@ -111,6 +127,19 @@ func (x *exchange) goOn(ctx context.Context, r *Request) (*http.Response, *Error
 
 // Done is closed when there is a result.
 func (c *Call) Done() <-chan struct{} { return c.done }
+
+// Ended reports whether there is a result.
+func (c *Call) Ended() bool {
+	select {
+	case <-c.done:
+		return true
+	default:
+		return false
+	}
+}
+
+// Reused reports whether the request went over a connection that had served another one.
+func (c *Call) Reused() bool { return c.reused }
 
 // Result waits for the response's head, as [Transport.Do] does.
 func (c *Call) Result() (*http.Response, error) {

@@ -90,7 +90,7 @@ func (t *Transport) do(ctx context.Context, r *Request, upgrade bool, closer io.
 // header timeout is armed on it. chosen is that of the request.
 func (t *Transport) checkout(ctx context.Context, fresh bool, chosen uint64, timeout time.Duration) (*conn, *Error) {
 	if !fresh {
-		if c := t.reuse(chosen, timeout-timeout/8, timeout); c != nil {
+		if c := t.reuse(chosen, timeout-timeout/16, timeout); c != nil {
 			return c, nil
 		}
 	}
@@ -98,7 +98,7 @@ func (t *Transport) checkout(ctx context.Context, fresh bool, chosen uint64, tim
 	if err != nil {
 		return nil, err
 	}
-	c.arm(time.Now(), timeout-timeout/8, timeout)
+	c.arm(time.Now(), timeout-timeout/16, timeout)
 	c.carry(chosen)
 	return c, nil
 }

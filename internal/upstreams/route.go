@@ -34,6 +34,7 @@ func newRoute(c *Cluster) *proxy.Cluster {
 		Watches:     share.Hub{Count: func(watches, clients int) { c.metrics.SharedWatches(name, watches, clients) }},
 		Hedge:       func() hedge.Config { return c.config.Load().Hedge },
 		Origin:      func() string { return c.kubeconfig.Endpoint().Origin },
+		ServerPath:  func() string { return c.kubeconfig.Endpoint().URL.Path },
 		UserAgent:   c.kubeconfig.Endpoint().UserAgent,
 		Hooks: proxy.Hooks{
 			Observe:    seen.observe,

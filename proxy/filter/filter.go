@@ -87,6 +87,9 @@ func (f *Filter) Broken(method, path, host string) Rule {
 	return ""
 }
 
+// RejectsPath reports whether the list of rejected paths alone refuses a path.
+func (f *Filter) RejectsPath(path string) bool { return matchAny(f.rejectPaths, path) }
+
 // AllowedHost reports whether a request to host passes the host list alone,
 // for what a listener serves beside the API.
 func (f *Filter) AllowedHost(host string) bool {

@@ -44,6 +44,12 @@ func (c *Connections) DoWithin(ctx context.Context, r *h1.Request, patience time
 	return c.http1.DoWithin(ctx, r, patience)
 }
 
+// DoUnlessSilent sends a request that has other ways if a used connection stays silent, see
+// [h1.Transport.DoUnlessSilent].
+func (c *Connections) DoUnlessSilent(ctx context.Context, r *h1.Request, patience time.Duration) (*http.Response, *h1.Call, error) {
+	return c.http1.DoUnlessSilent(ctx, r, patience)
+}
+
 // Begin sends a request without waiting for the answer, see [h1.Transport.Begin].
 func (c *Connections) Begin(ctx context.Context, r *h1.Request) *h1.Call {
 	return c.http1.Begin(ctx, r)

@@ -58,6 +58,8 @@ type Upstream struct {
 	closing sync.Once
 	closed  chan struct{}
 
+	reconnects chan struct{} // has an element for each [Upstream.Reconnect]
+
 	own       *Connections // with the client certificate of the cluster's own credential, if it has one
 	plain     *Connections // without a client certificate
 	certified certified
@@ -81,6 +83,7 @@ func New(o Options) *Upstream {
 		Origin:     o.Origin,
 		Path:       strings.TrimRight(o.URL.EscapedPath(), "/"),
 		closed:     make(chan struct{}),
+		reconnects: make(chan struct{}, maxReconnects),
 	}
 	u.open = func(c *tls.Certificate) *Connections {
 		return newConnections(&o, withCertificate(o.TLS, c), u.patient.Load)
@@ -144,6 +147,20 @@ func (u *Upstream) Rest() { u.witness.Store(nil) }
 func (u *Upstream) Dismiss() {
 	if end := u.witness.Load(); end != nil {
 		(*end)()
+	}
+}
+
+// maxReconnects is the most that a server which is just slow gets to do besides.
+const maxReconnects = 2
+
+// Reconnect waits for the turn to send a read again over a new connection. It returns false
+// if the read is answered first.
+func (u *Upstream) Reconnect(answered <-chan struct{}) (release func(), ok bool) {
+	select {
+	case u.reconnects <- struct{}{}:
+		return func() { <-u.reconnects }, true
+	case <-answered:
+		return nil, false
 	}
 }
 

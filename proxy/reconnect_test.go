@@ -1,0 +1,100 @@
+package proxy_test
+
+import (
+	"net/http"
+	"sync"
+	"testing"
+
+	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
+	"github.com/kuberelay/kuberelay/internal/testing/relay"
+)
+
+// silenced opens n connections from the relay to its one server, which answers nothing more
+// on them from then on. New connections get the answer.
+func silenced(t *testing.T, r *relay.Relay, n int, answer http.Handler) {
+	t.Helper()
+	var old sync.Map
+	release := make(chan struct{})
+	s := r.Servers[0]
+	s.Handle("POST /open", http.HandlerFunc(func(_ http.ResponseWriter, q *http.Request) {
+		old.Store(q.RemoteAddr, true)
+		<-release
+	}))
+	var all sync.WaitGroup
+	for range n {
+		all.Go(func() { r.Do("POST", "/open", "") })
+	}
+	s.Await("POST /open", n)
+	close(release)
+	all.Wait()
+	s.Handle("/api*", http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
+		if _, silent := old.Load(q.RemoteAddr); silent {
+			fakeapi.Never().ServeHTTP(w, q)
+			return
+		}
+		answer.ServeHTTP(w, q)
+	}))
+}
+
+func TestAReadOnASilentConnectionIsSentOverANewOne(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		path          string
+		code, clients int
+	}{
+		"an object":                  {hedgedPath, 200, 1},
+		"one that does not exist":    {hedgedPath, 404, 1},
+		"a list without a limit":     {"/api/v1/pods", 200, 1},
+		"discovery":                  {"/apis", 200, 1},
+		"a log":                      {"/api/v1/namespaces/default/pods/a/log", 200, 1},
+		"more than the hedge budget": {hedgedPath, 200, 30},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := relay.Start(t, relay.Servers(t, 1), hedging)
+			silenced(t, r, c.clients+3, fakeapi.Text(c.code, "here"))
+			var all sync.WaitGroup
+			for range c.clients {
+				all.Go(func() {
+					if got := r.Do("GET", c.path, ""); got.Code != c.code || got.Body != "here" {
+						t.Errorf("got %+v, want %d", got, c.code)
+					}
+				})
+			}
+			all.Wait()
+			if r.Metric(`kuberelay_hedges_total{cluster="test",result="won"}`) == 0 {
+				t.Error("no read met a silent connection")
+			}
+			if got := r.Do("PUT", hedgedPath, "{}"); got.Code != c.code {
+				t.Errorf("a write after that got %+v", got)
+			}
+		})
+	}
+}
+
+func TestAReadWhoseServerDiesAfterTheHeadGoesToAnother(t *testing.T) {
+	head := func(length, start string) http.Handler {
+		return http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
+			if length != "" {
+				w.Header().Set("Content-Length", length)
+			}
+			w.Write([]byte(start))
+			http.NewResponseController(w).Flush()
+			fakeapi.Hangup().ServeHTTP(w, q)
+		})
+	}
+	for name, dying := range map[string]http.Handler{
+		"a long body":            head("100000", ""),
+		"a chunked body":         head("", ""),
+		"a part of a short body": head("100", "{"),
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := relay.Start(t, relay.Servers(t, 2))
+			r.Handle("/api/v1/pods", fakeapi.Text(http.StatusOK, "whole"))
+			r.Servers[r.Bound()].Handle("/api/v1/pods", dying)
+			if got := r.Do("GET", "/api/v1/pods", ""); got.Code != http.StatusOK || got.Body != "whole" || r.Received("/api/v1/pods") != 2 {
+				t.Errorf("got %+v after %d attempts, want the second server's answer", got, r.Received("/api/v1/pods"))
+			}
+		})
+	}
+}

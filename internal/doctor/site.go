@@ -91,6 +91,7 @@ func (d *doctor) cluster(ctx context.Context, c config.Cluster) ([]Finding, *sit
 	}
 	more := d.discovery(ctx, f, s, servers)
 	d.groups(ctx, f, s)
+	d.progress(ctx, f, s)
 	return slices.Concat(list, f.list, each(more, examine)), s
 }
 

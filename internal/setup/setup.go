@@ -56,7 +56,7 @@ type Result struct {
 	// Expires is when the token does; Shortened: sooner than was requested.
 	Expires   time.Time
 	Shortened bool
-	// Warnings are those of kuberelay check.
+	// Warnings are about what works, but may not be meant.
 	Warnings []string
 }
 
@@ -146,6 +146,9 @@ func Run(ctx context.Context, o Options) (r Result, err error) {
 		}
 	}
 	r.Warnings = cfg.AbsentUsers()
+	if !c.created {
+		r.Warnings = append(r.Warnings, fmt.Sprintf("the service account exists already: if another host has the name %s, too, the printed roles replace its roles, so give both the same users", o.Name))
+	}
 	return r, o.Print(manifests)
 }
 

@@ -119,7 +119,7 @@ func TestASecondHostSharesTheServiceAccount(t *testing.T) {
 	h.api.Handle("GET "+account, fakeapi.Text(200, `{"metadata":{"labels":{"a":"b","app.kubernetes.io/managed-by":"kuberelay"}}}`))
 	h.tokenFor(24 * time.Hour)
 	h.Layout.Owner = &Owner{os.Getuid(), os.Getgid()}
-	if r, err := h.run(t); err != nil || !r.Shortened {
+	if r, err := h.run(t); err != nil || !r.Shortened || !strings.Contains(strings.Join(r.Warnings, ""), "replace its roles") {
 		t.Errorf("%+v, %v", r, err)
 	}
 }

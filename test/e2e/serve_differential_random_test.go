@@ -289,9 +289,11 @@ func (g generator) request(rules []randomRule) randomRequest {
 	query := "dryRun=All"
 	switch q.verb {
 	case "get", "list", "watch":
-		q.method, query = http.MethodGet, map[string]string{"watch": "watch=1"}[q.verb]
-	case "delete", "deletecollection":
+		q.method, query = http.MethodGet, map[string]string{"list": "limit=1", "watch": "watch=1&resourceVersion=0"}[q.verb]
+	case "delete":
 		q.method = http.MethodDelete
+	case "deletecollection": // of hundreds of roles, it would time out
+		q.method, query = http.MethodDelete, query+"&fieldSelector=metadata.name=old"
 	case "create":
 		q.method, q.body = http.MethodPost, marshal(o)
 	case "update":

@@ -154,6 +154,7 @@ const (
 	RefusedNot        Refused = iota // it was sent
 	RefusedCredential                // there was no credential, or the API server refused it
 	RefusedAudit                     // its audit event could not be written
+	RefusedPolicy                    // it is a write that needs more than the policy allows
 )
 
 // Denial is a request that was refused at the gates. It has no [Record].

@@ -15,9 +15,6 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/flight"
 )
 
-// RefusedPolicy is for a write that needs more than the policy allows.
-const RefusedPolicy = RefusedAudit + 1
-
 // checkWrite refuses a write for which the API server would ask more of a role than the policy
 // allows. As at the gates, the first of the client's rights that allows the write is used.
 func (s shared) checkWrite(x *exchange) *failure {

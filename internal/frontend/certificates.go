@@ -117,14 +117,14 @@ func (c *Certificates) read() (*tlsState, error) {
 func (c *Certificates) refresh() (changed bool, err error) {
 	old := c.current.Load()
 	look := filestate.Look(c.paths())
-	if old.seen.Unchanged(&look) {
+	if old.trouble == "" && old.seen.Unchanged(&look) { // a file that was moved away may come back unchanged
 		return false, nil
 	}
 	now, err := c.read()
 	if err != nil {
 		kept := *old
 		kept.trouble = err.Error()
-		c.current.Store(&kept) // seen is the old one, so that the next refresh tries again
+		c.current.Store(&kept)
 		if kept.trouble == old.trouble {
 			return false, nil
 		}

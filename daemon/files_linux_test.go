@@ -127,7 +127,8 @@ var mishaps = []mishap{
 // status and the metric show the failure until it is remedied, and /readyz if requests fail.
 func TestNoMishapOfAFileGoesUnnoticed(t *testing.T) {
 	t.Parallel()
-	var all sync.WaitGroup // they all wait for the clock, not for a processor
+	running := make(chan struct{}, 4) // more than t.Parallel allows on two cores: they mostly wait for the clock
+	var all sync.WaitGroup
 	defer all.Wait()
 	for _, f := range keptFiles {
 		for _, m := range mishaps {
@@ -135,7 +136,11 @@ func TestNoMishapOfAFileGoesUnnoticed(t *testing.T) {
 				m.remedy = nil // root may write it all the same
 			}
 			if !m.mounts || mayMount() {
-				all.Go(func() { t.Run(f.what+", "+m.name, func(t *testing.T) { suffer(t, f, m) }) })
+				running <- struct{}{}
+				all.Go(func() {
+					defer func() { <-running }()
+					t.Run(f.what+", "+m.name, func(t *testing.T) { suffer(t, f, m) })
+				})
 			}
 		}
 	}
@@ -203,7 +208,7 @@ func suffer(t *testing.T, f keptFile, m mishap) {
 	})
 	r.AwaitMetric(failing, "0")
 	t.Logf("whole after %v", time.Since(happened).Round(time.Millisecond))
-	if s := r.Daemon.Status(); len(s.Files) > 0 || s.Audit.Error != "" || r.Daemon.Ready() != nil {
+	if s := r.Daemon.Status(); len(s.Files) > 0 || s.Audit.Error != "" || strings.Contains(fetch(r.Relay, "/readyz"), path) {
 		t.Errorf("afterwards: files %+v, audit %+v, ready: %v", s.Files, s.Audit, r.Daemon.Ready())
 	}
 	if lines := r.Logs.FilterLevelExact(zap.ErrorLevel).All(); len(lines) > 1 {

@@ -61,44 +61,65 @@ func (p *Pool[T]) RaiseVersion(v Version) {
 	}
 }
 
-// group is the entries that are equally good for a request.
-type group[T any] struct {
+// OnlyOlderBeside reports whether a request that left a member would go to an older one.
+func (p *Pool[T]) OnlyOlderBeside(id string) bool {
+	s := p.current.Load()
+	e := find(s.entries, id)
+	for _, g := range s.groups {
+		if e != nil && (len(g.entries) > 1 || g.entries[0] != e) {
+			return g.version.compare(e.version) < 0 && g.older
+		}
+	}
+	return false
+}
+
+// standing is how good an entry is for a request.
+type standing struct {
+	// reserve comes before the tier: a member of the pool's version is better than an older
+	// one even if it is Suspect or its breaker is open, but not if it is drained or Degraded.
+	reserve bool
 	tier    int
 	version Version
 	older   bool // than the pool's version
+}
+
+// compare is negative if r is the better one.
+func (r standing) compare(other standing) int {
+	if r.reserve != other.reserve {
+		if r.reserve {
+			return 1
+		}
+		return -1
+	}
+	nearer := r.version.compare(other.version)
+	if r.older || other.older {
+		nearer = -nearer
+	}
+	return cmp.Or(cmp.Compare(r.tier, other.tier), nearer)
+}
+
+// group is the entries of one standing.
+type group[T any] struct {
+	standing
 	entries []*entry[T]
 }
 
 // groupsOf sorts the entries that can be used into groups, the best first.
 func groupsOf[T any](entries []*entry[T], inUse Version) (groups []group[T]) {
+	mixed := slices.ContainsFunc(entries, func(e *entry[T]) bool { return e.class < Down && e.version.compare(inUse) < 0 })
 	for _, e := range entries {
 		tier, ok := e.tier()
 		if !ok {
 			continue
 		}
-		version := cmp.Or(e.version, inUse)
-		i := slices.IndexFunc(groups, func(g group[T]) bool { return g.tier == tier && g.version == version })
+		r := standing{tier: tier, version: cmp.Or(e.version, inUse), older: e.version.compare(inUse) < 0}
+		r.reserve = mixed && (r.older || e.draining || e.class == Degraded)
+		i := slices.IndexFunc(groups, func(g group[T]) bool { return g.standing == r })
 		if i < 0 {
-			i = len(groups)
-			groups = append(groups, group[T]{tier: tier, version: version, older: version.compare(inUse) < 0})
+			i, groups = len(groups), append(groups, group[T]{standing: r})
 		}
 		groups[i].entries = append(groups[i].entries, e)
 	}
-	slices.SortFunc(groups, func(a, b group[T]) int {
-		nearer := a.version.compare(b.version)
-		if a.older || b.older {
-			nearer = -nearer
-		}
-		return cmp.Or(cmp.Compare(a.band(), b.band()), cmp.Compare(a.tier, b.tier), nearer)
-	})
+	slices.SortFunc(groups, func(a, b group[T]) int { return a.compare(b.standing) })
 	return groups
-}
-
-// band ranks a group before its tier does: a Suspect member of the pool's version is
-// better than a Ready one that is older, but a drained or Degraded one is not.
-func (g *group[T]) band() int {
-	if g.older || g.tier > tierSuspect {
-		return 1
-	}
-	return 0
 }

@@ -61,11 +61,23 @@ func TestRequestsStayWithOneVersion(t *testing.T) {
 			want("not for a retry", "", "1.4", "4a")
 			p.SetClass("4a", Suspect)
 			want("nor for a doubt", "4a", "1.4")
+			if !p.OnlyOlderBeside("4a") || p.OnlyOlderBeside("3a") || p.OnlyOlderBeside("unknown") {
+				t.Error("only a request that leaves 4a goes to an older member")
+			}
 			want("but for both", "3a", "1.4", "4a")
 			p.SetClass("4a", Down)
 			want("the newest of the older ones is the last resort", "3a", "1.4")
 			p.SetClass("4a", Ready)
 			want("until the version is back", "4a", "1.4")
+			for range DefaultConfig().Breaker.ConsecutiveFailures {
+				a, _ := p.Pick(Request{})
+				a.Report(Failure)
+				a.Done()
+			}
+			if state, _ := p.Breaker("4a"); state != BreakerOpen {
+				t.Fatalf("the breaker is %v", state)
+			}
+			want("an open breaker is no reason", "4a", "1.4")
 			p.Drain("4a", true)
 			want("a drain is obeyed", "3a", "1.4")
 		})

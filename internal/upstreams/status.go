@@ -28,14 +28,14 @@ func (c *Cluster) look() admin.ClusterStatus {
 			LastProbe: st.LastProbe, LastError: st.LastError,
 			Latency: c.metrics.Upstream(c.name, m.ID).Latency(),
 		}
-		c.addKnown(&u)
+		addKnown(c, &u)
 		s.Upstreams = append(s.Upstreams, u)
 	}
 	return s
 }
 
 // addKnown completes an upstream's status with what neither health nor the balancer knows.
-func (c *Cluster) addKnown(u *admin.UpstreamStatus) {
+func addKnown(c *Cluster, u *admin.UpstreamStatus) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	m := c.members[u.ID]

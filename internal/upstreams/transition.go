@@ -96,6 +96,9 @@ func (c *Cluster) onSilence(id string) {
 	if m := c.member(id); m != nil {
 		m.upstream.CloseIdle()
 	}
+	if c.pool.OnlyOlderBeside(id) {
+		return // a pause does less harm than a wrong 404
+	}
 	if n := c.hooks.Abandon(id); n > 0 {
 		c.log.Info("API server has stopped answering; sending the requests that wait for it to others",
 			zap.String("upstream", id), zap.Int("requests", n))

@@ -63,7 +63,7 @@ func (all *effects) hasCalled(name string) bool {
 // atUpstream returns how many streams a drain of an upstream moves, and how many requests and
 // streams it leaves there.
 func (all *effects) atUpstream(c *upstreams.Cluster, upstream string) (moved, open int) {
-	for _, id := range c.Named(upstream) {
+	for _, id := range upstreams.Named(c, upstream) {
 		end, stay := all.daemon.registry.Count(flight.AtUpstream(c.Route(), id), flight.Drain(errDrained))
 		moved, open = moved+end, open+stay
 	}

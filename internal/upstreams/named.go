@@ -1,7 +1,7 @@
 package upstreams
 
 // Named returns the IDs of the upstreams that a drain of a name or an address is about.
-func (c *Cluster) Named(upstream string) (ids []string) {
+func Named(c *Cluster, upstream string) (ids []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for id, m := range c.members {

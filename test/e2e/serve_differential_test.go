@@ -132,7 +132,8 @@ func (q randomRequest) compare(role, policy outcome) (class string, fault bool) 
 	case passes(policy) && !policy.can, policy.can && policy.code == http.StatusForbidden && q.body == "":
 		return "can-i disagrees", true
 	case passes(role) && !passes(policy):
-		return "only the roles allow: " + q.resource(), !q.kind.stricter && q.sub != "proxy"
+		unchanged := q.kind.kind == "Role" && q.name == "old" && strings.Contains(q.body, marshal(q.kind.forms[0]["rules"]))
+		return "only the roles allow: " + q.resource(), !q.kind.stricter && q.sub != "proxy" && !unchanged
 	case passes(role):
 		return bothAllow, role.code != policy.code && !q.session()
 	case role.can && role.code == http.StatusForbidden:

@@ -101,6 +101,9 @@ linters:
       - path: ^internal/login/file\.go$
         linters: [gosec]
         text: G117|G302 # This file is where tokens are kept; the mode is a directory's.
+      - path: ^cli/kuberc\.go$
+        linters: [gosec]
+        text: G703 # The user names a file of their own.
       - path: (^|/)manpages/main\.go$
         linters: [gosec]
         text: G70[23] # The program and the directory are those that the build names.

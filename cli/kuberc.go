@@ -48,7 +48,7 @@ func pluginPolicy(path string) (api.PluginPolicy, error) {
 
 // readPreference returns the first document of a kuberc file that is a Preference.
 func readPreference(path string) (preference, error) {
-	text, err := os.ReadFile(path) //nolint:gosec // The user names a file of their own.
+	text, err := os.ReadFile(path)
 	if err != nil {
 		return preference{}, err
 	}

@@ -72,7 +72,7 @@ func TestOnlyAUsedConnectionIsDoubted(t *testing.T) {
 		t.Fatalf("on a new connection: %v, %v", late, err)
 	}
 	resp.Body.Close()
-	if _, late, err = transport.DoUnlessSilent(t.Context(), r, 200*time.Millisecond); late == nil || late.Ended() { //nolint:bodyclose // there is no response
+	if _, late, err = transport.DoUnlessSilent(t.Context(), r, 200*time.Millisecond); late == nil || late.Ended() {
 		t.Fatalf("on a used connection: %v, %v", late, err)
 	}
 	late.Cancel(io.EOF)

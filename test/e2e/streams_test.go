@@ -287,6 +287,11 @@ func TestStreamsGoOn(t *testing.T) {
 			}
 		})
 	}
+	// Without watch lists, only a change shows that the initial state of a watch is complete.
+	labels := map[string]any{"streams": "yes"}
+	check(t, cluster.Do(ctx, http.MethodPut, path+"/"+steady, map[string]any{
+		"metadata": map[string]any{"name": steady, "labels": labels}, "data": map[string]any{"i": "first"},
+	}, nil))
 	informer := startInformer(ctx, t, r, namespace)
 	old := startOldInformer(ctx, t, r, namespace)
 	retried := startRetryWatcher(ctx, t, r, namespace, version)
@@ -313,7 +318,6 @@ func TestStreamsGoOn(t *testing.T) {
 	close(stop)
 	check(t, <-churned)
 	// The watches may be beyond the last object by now, and wait for another.
-	labels := map[string]any{"streams": "yes"}
 	check(t, cluster.Create(ctx, path, map[string]any{"metadata": map[string]any{"name": "over", "labels": labels}}))
 	check(t, cluster.Do(ctx, http.MethodPut, path+"/"+steady, map[string]any{"metadata": map[string]any{"name": steady, "labels": labels}}, nil))
 	gets.expect(t, "last")

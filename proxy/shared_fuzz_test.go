@@ -85,7 +85,7 @@ func FuzzSharedRequest(f *testing.F) {
 // isOwn knows the daemon's own requests: for health, identity and discovery,
 // with the kubeconfig's credential.
 func isOwn(q fakeapi.Request) bool {
-	own := []string{"/readyz", "/livez", "/api", "/apis", "/api/v1/namespaces/kube-system", "/apis/apiregistration.k8s.io/v1/apiservices"}
+	own := []string{"/readyz", "/livez", "/version", "/api", "/apis", "/api/v1/namespaces/kube-system", "/apis/apiregistration.k8s.io/v1/apiservices"}
 	path, _, _ := strings.Cut(q.Target, "?")
 	return slices.Contains(own, path) && q.Header.Get("Authorization") == "Bearer "+relay.Token && strings.HasPrefix(q.Header.Get("User-Agent"), "kuberelay/")
 }

@@ -28,9 +28,9 @@ const acceptMetadata = "application/json;as=PartialObjectMetadataList;g=meta.k8s
 // errRestored ends a watch that is ahead of its cluster: see [stream.Watch.Restored].
 var errRestored = errors.New("the cluster's resource version is lower than the watch's")
 
-// verify checks that the API server which has accepted a watch has reached the watch's
+// verifyVersion checks that the API server which has accepted a watch has reached the watch's
 // version. The watch has had no API server since lost.
-func (x *exchange) verify(lost time.Time) error {
+func verifyVersion(x *exchange, lost time.Time) error {
 	watch, ok := x.follow.(*stream.Watch)
 	if !ok || watch.Version() == 0 {
 		return nil
@@ -39,7 +39,7 @@ func (x *exchange) verify(lost time.Time) error {
 	defer cancel()
 	// Each resource may have an etcd of its own: see --etcd-servers-overrides.
 	of := versionKey{x.at.ID(), x.target.Group, x.target.Resource}
-	current, err := x.cluster.currents.get(ctx, of, lost, func() (uint64, error) { return x.currentVersion(ctx) })
+	current, err := x.cluster.currents.get(ctx, of, lost, func() (uint64, error) { return currentVersion(ctx, x) })
 	if err == nil && current > 0 && current < watch.Version() {
 		watch.Restored(current)
 		return errRestored
@@ -49,17 +49,17 @@ func (x *exchange) verify(lost time.Time) error {
 
 // currentVersion lists one object of the watch's collection, as the watch's identity and
 // from etcd's present state, and returns the list's version; 0 if the list is refused.
-func (x *exchange) currentVersion(ctx context.Context) (uint64, error) {
-	collection, selector := x.collection()
-	version, err := x.listVersion(ctx, collection+"?limit=1")
+func currentVersion(ctx context.Context, x *exchange) (uint64, error) {
+	collection, selector := collectionOf(x)
+	version, err := listVersion(ctx, x, collection+"?limit=1")
 	if version == 0 && err == nil && selector != "" { // a right may be for one name, or one node's objects
-		return x.listVersion(ctx, collection+"?limit=1&fieldSelector="+url.QueryEscape(selector))
+		return listVersion(ctx, x, collection+"?limit=1&fieldSelector="+url.QueryEscape(selector))
 	}
 	return version, err
 }
 
-// collection returns the path and the field selector with which a watch's objects are listed.
-func (x *exchange) collection() (escaped, selector string) {
+// collectionOf returns the path and the field selector with which a watch's objects are listed.
+func collectionOf(x *exchange) (escaped, selector string) {
 	selector = x.r.URL.Query().Get("fieldSelector")
 	version := path.Join("/", x.target.Group, x.target.Version) + "/"
 	if x.target.Group == "" {
@@ -78,7 +78,7 @@ func (x *exchange) collection() (escaped, selector string) {
 	return x.out.base + root + version + rest, selector
 }
 
-func (x *exchange) listVersion(ctx context.Context, target string) (uint64, error) {
+func listVersion(ctx context.Context, x *exchange, target string) (uint64, error) {
 	header := x.out.request.Header.Clone()
 	header["Accept"], header[auditIDHeader] = []string{acceptMetadata}, []string{newAuditID()}
 	request := h1.Request{Method: http.MethodGet, Target: target, Host: x.out.request.Host, Header: header, Echo: auditIDHeader}

@@ -82,7 +82,7 @@ func TestTheCollectionOfAWatch(t *testing.T) {
 		if strings.HasPrefix(uri, "/apis/g") {
 			x.target.Group = "g"
 		}
-		if path, selector := x.collection(); path+" "+selector != want {
+		if path, selector := collectionOf(x); path+" "+selector != want {
 			t.Errorf("%s: %q and %q, want %q", uri, path, selector, want)
 		}
 	}

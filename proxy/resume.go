@@ -160,7 +160,7 @@ func (b *body) resume(reason string, broken error, began time.Time) error {
 		f := x.reach(time.Now(), passed...)
 		var doubt error
 		if f == nil && x.at.resp.StatusCode == http.StatusOK && (!stays || x.at.ID() != from || time.Since(lost) > versionAge) {
-			doubt = x.verify(lost)
+			doubt = verifyVersion(x, lost)
 		}
 		switch {
 		case errors.Is(doubt, errRestored):

@@ -3,6 +3,7 @@ package stream
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -84,7 +85,7 @@ func passLog(l *Log, answer string, step int) (got string, err error) {
 	var held []byte
 	for answer != "" && err == nil {
 		n := min(step, len(answer))
-		buf := append(held, answer[:n]...)
+		buf := slices.Concat(held, []byte(answer[:n]))
 		answer = answer[n:]
 		send, rest, broken := l.Pass(buf, false)
 		got, held, err = got+string(send), buf[len(buf)-rest:], broken

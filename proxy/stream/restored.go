@@ -1,13 +1,14 @@
 package stream
 
 import (
-	"encoding/binary"
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"net/http"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/util/framer"
 )
 
 // Version returns the resource version up to which the client has every event; 0 if no
@@ -39,5 +40,7 @@ func errorEvent(f format, status *metav1.Status) []byte {
 	raw, _ := object.Marshal()
 	event.Object.Raw = append([]byte(unknownMagic), raw...)
 	frame, _ := event.Marshal()
-	return append(binary.BigEndian.AppendUint32(nil, uint32(len(frame))), frame...) //nolint:gosec // Some hundred bytes.
+	var framed bytes.Buffer
+	_, _ = framer.NewLengthDelimitedFrameWriter(&framed).Write(frame)
+	return framed.Bytes()
 }

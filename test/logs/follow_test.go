@@ -66,7 +66,7 @@ type client struct {
 
 func newClient(t *testing.T, seed int) *client {
 	t.Helper()
-	c := &client{t: t, r: rand.New(rand.NewPCG(uint64(seed), 0))} //nolint:gosec // Seeds repeat.
+	c := &client{t: t, r: rand.New(rand.NewPCG(uint64(seed), 0))}
 	for c.entries == nil || c.ambiguous() {
 		c.entries = newEntries(c.r)
 		c.known = c.written(0)
@@ -152,7 +152,7 @@ func (c *client) follow() (clean bool) {
 func (c *client) read(answer []string, left int, lost bool) (unsent int, err error) {
 	var held []byte
 	pass := func(p string, over bool) error {
-		buf := append(held, p...) //nolint:gocritic // held is replaced below.
+		buf := slices.Concat(held, []byte(p))
 		send, rest, err := c.log.Pass(buf, over)
 		c.got, held = c.got+string(send), buf[len(buf)-rest:]
 		if !strings.HasPrefix(strings.Join(c.direct, ""), c.got) {

@@ -40,14 +40,20 @@ func (all aliases) of(name string) []string {
 	}
 	bySubject := func(claim string) bool { return claim == "" || claim == "sub" }
 	for _, m := range c.Match {
+		subject := ""
 		switch {
 		case m.TokenSHA256 != "":
 			names = append(names, "token:"+m.TokenSHA256[:8])
 		case m.OIDC == nil:
 		case c.People != nil && bySubject(c.People.Claim):
-			names = append(names, identify.NameOfSubject(m.OIDC.Issuer, all.access.Directory.Unprefixed(name)))
-		case c.People == nil && bySubject(m.OIDC.Claim):
-			names = append(names, identify.NameOfSubject(m.OIDC.Issuer, m.OIDC.Value))
+			subject = all.access.Directory.Unprefixed(name)
+		case c.People == nil && bySubject(m.OIDC.Claim) && m.OIDC.Value != "":
+			subject = m.OIDC.Value
+		case c.People == nil && m.OIDC.Claims != nil:
+			subject = (*m.OIDC.Claims)["sub"]
+		}
+		if subject != "" {
+			names = append(names, identify.NameOfSubject(m.OIDC.Settings(all.config.Issuers).URL, subject))
 		}
 	}
 	return names

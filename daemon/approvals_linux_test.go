@@ -88,7 +88,7 @@ func TestARestartKeepsNoticesAndEvidence(t *testing.T) {
 		got <- n.Event
 	}))
 	defer chat.Close()
-	r := startApproving(t, 0, nil, func(_ *relay.Shared, cfg *config.Configuration) { cfg.Webhook.URL = chat.URL })
+	r := startApproving(t, 0, nil, devCertificates, func(_ *relay.Shared, cfg *config.Configuration) { cfg.Webhook.URL = chat.URL })
 	w := r.Connect("tls", r.Certificate("ann", "dev"))
 	w.Send(relay.Lines("POST "+proxy.GrantsPath+" HTTP/1.1\nHost: localhost\nConnection: close\nContent-Length: 14") + `{"reason":"x"}`)
 	w.Receive("POST")

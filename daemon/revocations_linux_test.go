@@ -17,8 +17,8 @@ import (
 	"github.com/kuberelay/kuberelay/proxy"
 )
 
-// team is a daemon with the people of dev, who have ID tokens and certificates and may request
-// everything, and those of leads, who have ID tokens and no grant.
+// team is a daemon with the people of dev, who may request everything, and those of leads, who
+// have no grant. All have ID tokens, of an issuer that the matches name.
 type team struct {
 	*requesting
 	issuer *fakeissuer.Issuer
@@ -28,22 +28,26 @@ func startApproving(t *testing.T, approvals int, approvers map[string][]string, 
 	t.Helper()
 	issuer := fakeissuer.Start(t)
 	return team{startRequesting(t, func(r *relay.Shared, cfg *config.Configuration) {
+		cfg.Issuers = []identify.IssuerConfig{{Name: "corp", URL: issuer.URL, CAFile: r.File("issuer.crt", string(issuer.Authority())), Audience: fakeissuer.ClientID}}
 		group := func(name string) identify.Match {
-			return identify.Match{OIDC: &identify.OIDCMatch{Issuer: issuer.URL, CAFile: r.File("issuer.crt", string(issuer.Authority())), Audience: fakeissuer.ClientID, Claim: "groups", Value: name}}
+			return identify.Match{OIDC: &identify.OIDCMatch{Issuer: "corp", Claim: "groups", Value: name}}
 		}
 		g := everything(approvals)
 		g.OnRequest.Approvers = approvers
 		cfg.Clients = append(cfg.Clients,
 			config.Client{Name: "leads", People: &identify.People{}, Match: []identify.Match{group("leads")}},
-			config.Client{
-				Name: "dev", People: &identify.People{Prefix: "corp:"}, Grants: []config.Grant{g},
-				Match: []identify.Match{group("dev"), {Certificate: &identify.CertificateMatch{Organization: "dev"}}},
-			})
+			config.Client{Name: "dev", People: &identify.People{Prefix: "corp:"}, Grants: []config.Grant{g}, Match: []identify.Match{group("dev")}})
 		cfg.Listeners[0].Identify = append(cfg.Listeners[0].Identify, identify.OIDC)
 		for _, e := range edit {
 			e(r, cfg)
 		}
 	}), issuer}
+}
+
+// devCertificates lets the people of dev call with certificates, too.
+func devCertificates(_ *relay.Shared, cfg *config.Configuration) {
+	dev := relay.ClientOf(cfg, "dev")
+	dev.Match = append(dev.Match, identify.Match{Certificate: &identify.CertificateMatch{Organization: "dev"}})
 }
 
 func (r team) token(subject string, groups ...string) string {
@@ -189,11 +193,13 @@ func TestWhoeverIsRevokedCanNeitherApproveNorLift(t *testing.T) {
 	number, _ := strconv.ParseUint(u.Uid, 10, 32)
 	uid := uint32(number)
 	r := startApproving(t, 2, map[string][]string{"daemon": {"corp:7f3a"}, "eve": {}}, func(_ *relay.Shared, cfg *config.Configuration) {
-		cfg.Clients = append(cfg.Clients, config.Client{Name: "robot", Match: []identify.Match{{UnixUser: "daemon"}}})
+		cfg.Clients = append(cfg.Clients, config.Client{Name: "robot", Match: []identify.Match{
+			{UnixUser: "daemon"}, {OIDC: &identify.OIDCMatch{Issuer: "corp", Claims: &identify.ClaimValues{"sub": "9c41"}}},
+		}})
 	})
 	approve := func(request string) error { return r.Daemon.ApproveBy(request, admin.Operator{UID: uid, Known: true}) }
 	r.Revoke("carol")
-	for _, name := range []string{"uid:" + u.Uid, "robot", "dev/corp:7f3a", "oidc:" + r.issuer.URL + "#7f3a", "leads/daemon"} {
+	for _, name := range []string{"uid:" + u.Uid, "robot", "dev/corp:7f3a", "oidc:" + r.issuer.URL + "#7f3a", "oidc:" + r.issuer.URL + "#9c41", "leads/daemon"} {
 		half := r.asks(r.token("ben", "dev"))
 		wantError(t, "an approval before", approve(half), "")
 		r.Revoke(name)
@@ -250,7 +256,7 @@ func TestOnlyGivingRightsNeedsAnAuditEvent(t *testing.T) {
 
 func TestAnyEvidenceOfAPersonEndsTheirGrants(t *testing.T) {
 	t.Parallel()
-	r := startApproving(t, 0, nil)
+	r := startApproving(t, 0, nil, devCertificates)
 	certificate := r.Certificate("ann", "dev")
 	ask := func(w *relay.Wire) {
 		t.Helper()

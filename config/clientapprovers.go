@@ -39,7 +39,7 @@ func (c *Configuration) checkClientApprover(name string, known []string, of *Cli
 		return errors.New("could never approve: it is the requesting client, and nobody may approve their own request: list somebody else")
 	case approver.People == nil:
 	case !one:
-		return approver.checkAllApprove(known, of)
+		return approver.checkAllApprove(known, of, c.Issuers)
 	case person == "*" || person == approver.People.Prefix || !strings.HasPrefix(person, approver.People.Prefix):
 		return fmt.Errorf("could never approve: want a name as in CLIENT/NAME, which begins with %q; or %q for all people of the client", approver.People.Prefix, ClientApprover+shorten(client))
 	case approver == of && known == nil:
@@ -49,30 +49,30 @@ func (c *Configuration) checkClientApprover(name string, known []string, of *Cli
 }
 
 // checkAllApprove returns why it is not clear who each of the client's people is among those of
-// the requesting client.
-func (c *Client) checkAllApprove(known []string, of *Client) error {
+// the requesting client. That is clear only if all their names have one source.
+func (c *Client) checkAllApprove(known []string, of *Client, issuers []identify.IssuerConfig) error {
 	if len(known) > 0 {
 		return fmt.Errorf("must have []: it is all people of the client; list one of them as %q", ClientApprover+shorten(c.Name)+"/PERSON")
 	}
-	theirs := of.naming()
-	for _, how := range c.naming() {
-		if of.People != nil && !slices.Contains(theirs, how) {
-			return fmt.Errorf("names its people by %s, and client %s does not, so one of them could approve their own request: list each as %q, with their names in %[2]s",
-				how, shorten(of.Name), ClientApprover+shorten(c.Name)+"/PERSON")
+	theirs := of.naming(issuers)
+	for _, how := range c.naming(issuers) {
+		if i := slices.IndexFunc(theirs, func(other string) bool { return other != how }); i >= 0 {
+			return fmt.Errorf("names its people by %s, and client %s by %s, so one of them could approve their own request: list each as %q, with their names in %[2]s",
+				how, shorten(of.Name), theirs[i], ClientApprover+shorten(c.Name)+"/PERSON")
 		}
 	}
 	return nil
 }
 
 // naming returns what the names of the client's people are taken from.
-func (c *Client) naming() (all []string) {
+func (c *Client) naming(issuers []identify.IssuerConfig) (all []string) {
 	if c.People == nil {
 		return nil
 	}
 	for _, m := range c.Match {
 		switch {
 		case m.OIDC != nil:
-			all = append(all, "the claim "+cmp.Or(c.People.Claim, "sub")+" of "+m.OIDC.Issuer)
+			all = append(all, "the claim "+cmp.Or(c.People.Claim, "sub")+" of "+m.OIDC.Settings(issuers).URL)
 		case m.Certificate != nil:
 			all = append(all, "their certificates")
 		default:

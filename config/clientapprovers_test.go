@@ -19,21 +19,24 @@ func TestClientsAsApprovers(t *testing.T) {
 		approvers approvers
 		want      string // "": no problem
 	}{
-		"colleagues":                      {0, 5, approvers{"client:dev": {}}, ""},
-		"another team of the same issuer": {0, 2, approvers{"client:leads": nil}, ""},
-		"persons and a program":           {0, 3, approvers{"client:dev/corp:ann": nil, "client:admins/eve": {"corp:7f3a"}, "client:bot": {}}, ""},
-		"a team for a program":            {3, 1, approvers{"client:admins": {}}, ""},
-		"no such client":                  {0, 1, approvers{"client:lead": {}}, `"client:lead" could never approve: there is no client "lead", only dev, leads, admins`},
-		"no listener for it":              {0, 1, approvers{"client:certified": {}}, "could never approve: no listener accepts the evidence of client certified"},
-		"a person of a program":           {0, 1, approvers{"client:bot/ann": {}}, "could never approve: client bot is one person or program"},
-		"the requester":                   {3, 1, approvers{"client:bot": {}}, "could never approve: it is the requesting client"},
-		"a person without the prefix":     {0, 1, approvers{"client:dev/ann": {}}, `could never approve: want a name as in CLIENT/NAME, which begins with "corp:"`},
-		"a pattern":                       {0, 1, approvers{"client:admins/*": {}}, `or "client:admins" for all people`},
-		"a person as a Unix user":         {0, 1, approvers{"dev/corp:ann": {}}, `could never approve: write "client:dev/corp:ann"`},
-		"a team with one person's names":  {0, 1, approvers{"client:leads": {"corp:ann"}}, "must have []: it is all people"},
-		"a team with other names":         {0, 1, approvers{"client:admins": {}}, `names its people by their Unix users, and client dev does not, so one of them could approve their own request: list each as "client:admins/PERSON", with their names in dev`},
-		"a person who may be anybody":     {0, 1, approvers{"client:admins/eve": nil}, "has nothing: want"},
-		"one person twice":                {0, 2, approvers{"client:dev/corp:ann": {}, "client:admins/ann": {}}, "may be only 1"},
+		"colleagues":                       {0, 5, approvers{"client:dev": {}}, ""},
+		"another team of the same issuer":  {0, 2, approvers{"client:leads": nil}, ""},
+		"persons and a program":            {0, 3, approvers{"client:dev/corp:ann": nil, "client:admins/eve": {"corp:7f3a"}, "client:bot": {}}, ""},
+		"a team for a program":             {3, 1, approvers{"client:admins": {}}, ""},
+		"no such client":                   {0, 1, approvers{"client:lead": {}}, `"client:lead" could never approve: there is no client "lead", only dev, leads, admins`},
+		"no listener for it":               {0, 1, approvers{"client:certified": {}}, "could never approve: no listener accepts the evidence of client certified"},
+		"a person of a program":            {0, 1, approvers{"client:bot/ann": {}}, "could never approve: client bot is one person or program"},
+		"the requester":                    {3, 1, approvers{"client:bot": {}}, "could never approve: it is the requesting client"},
+		"a person without the prefix":      {0, 1, approvers{"client:dev/ann": {}}, `could never approve: want a name as in CLIENT/NAME, which begins with "corp:"`},
+		"a pattern":                        {0, 1, approvers{"client:admins/*": {}}, `or "client:admins" for all people`},
+		"a person as a Unix user":          {0, 1, approvers{"dev/corp:ann": {}}, `could never approve: write "client:dev/corp:ann"`},
+		"a team with one person's names":   {0, 1, approvers{"client:leads": {"corp:ann"}}, "must have []: it is all people"},
+		"a team with other names":          {0, 1, approvers{"client:admins": {}}, `names its people by their Unix users, and client dev by the claim sub of https://login.example.org, so one of them could approve their own request: list each as "client:admins/PERSON", with their names in dev`},
+		"colleagues with two names":        {5, 1, approvers{"client:mixed": {}}, "and client mixed by their Unix users, so one of them could approve their own request"},
+		"a team for those with two names":  {5, 1, approvers{"client:leads": {}}, "and client mixed by their Unix users, so one of them could approve their own request"},
+		"a team of the issuer by its name": {0, 1, approvers{"client:named": {}}, ""},
+		"a person who may be anybody":      {0, 1, approvers{"client:admins/eve": nil}, "has nothing: want"},
+		"one person twice":                 {0, 2, approvers{"client:dev/corp:ann": {}, "client:admins/ann": {}}, "may be only 1"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			group := func(name string) []identify.Match {
@@ -48,7 +51,10 @@ func TestClientsAsApprovers(t *testing.T) {
 				{Name: "admins", People: &identify.People{}, Match: []identify.Match{{UnixGroup: "admins"}}},
 				{Name: "bot", Match: []identify.Match{{UnixUser: "bot"}}},
 				{Name: "certified", Match: []identify.Match{{Certificate: &identify.CertificateMatch{CommonName: "x"}}}},
+				{Name: "mixed", People: &identify.People{}, Match: append(group("mixed"), identify.Match{UnixGroup: "mixed"})},
+				{Name: "named", People: &identify.People{}, Match: []identify.Match{{OIDC: &identify.OIDCMatch{Issuer: "corp", Claim: "groups", Value: "named"}}}},
 			}
+			cfg.Issuers = []identify.IssuerConfig{{Name: "corp", URL: "https://login.example.org", Audience: "kuberelay"}}
 			cfg.Clients[c.of].Grants = []Grant{{Cluster: "prod", Credential: "broker", Policy: "all", OnRequest: &OnRequest{MaxFor: time.Hour, Approvals: c.approvals, Approvers: c.approvers}}}
 			l := DefaultListener("l", "127.0.0.1:1", "prod")
 			l.Mode, l.Identify, l.Filter = Shared, []identify.Method{identify.UID, identify.OIDC}, filter.Config{}

@@ -1,8 +1,10 @@
 package proxy_test
 
 import (
+	"context"
 	"net/http"
 	"testing"
+	"time"
 
 	"k8s.io/client-go/rest"
 
@@ -22,9 +24,9 @@ func TestAnUpgradeOfAnUnknownGroupIsPassedOn(t *testing.T) {
 	}
 }
 
-func TestRequestsBelowTheServersPath(t *testing.T) {
-	const base, pod = "/k8s/clusters/c-1", "/api/v1/namespaces/default/pods/web"
-	r := relay.Start(t, relay.Servers(t, 1), func(cfg *config.Configuration) {
+// behindGateway starts a relay whose server's URL has a path.
+func behindGateway(t *testing.T, base string) *relay.Relay {
+	return relay.Start(t, relay.Servers(t, 1), func(cfg *config.Configuration) {
 		load := cfg.Clusters[0].Connection.Load
 		cfg.Clusters[0].Connection.Load = func() (*rest.Config, error) {
 			c, err := load()
@@ -35,6 +37,11 @@ func TestRequestsBelowTheServersPath(t *testing.T) {
 		}
 		cfg.Clusters[0].HealthCheck.Path = "/../../../readyz"
 	})
+}
+
+func TestRequestsBelowTheServersPath(t *testing.T) {
+	const base, pod = "/k8s/clusters/c-1", "/api/v1/namespaces/default/pods/web"
+	r := behindGateway(t, base)
 	r.Handle("/k8s/*", fakeapi.Upgrade(""))
 	r.Handle("/v3/subscribe", fakeapi.Upgrade(""))
 	for path, want := range map[string]int{
@@ -44,12 +51,41 @@ func TestRequestsBelowTheServersPath(t *testing.T) {
 		base + pod + "/exec":                       403,
 		base + pod + "/attach":                     403,
 		"/k8s/clusters/c-2" + pod + "/exec":        403,
+		"/apis/a/..%2F.." + base + pod + "/exec":   403,
 	} {
 		if got := r.Ask(t, "GET "+path+" HTTP/1.1\nHost: localhost"+relay.WebSocket+"\n\n"); got.Code != want {
 			t.Errorf("%s: got %+v, want %d", path, got, want)
 		}
 	}
 	r.Servers[0].Await("GET "+base+"/apis*", 1) // kuberelay's own requests have the path, too
+}
+
+func TestAServersPathMayBeginLikeTheAPIs(t *testing.T) {
+	const base = "/api/endpoints/1/kubernetes"
+	const path = base + "/api/v1/namespaces/default/pods/web/portforward"
+	r := behindGateway(t, base)
+	r.Handle(path, fakeapi.Upgrade(""))
+	if got := r.Ask(t, "GET "+path+" HTTP/1.1\nHost: localhost"+relay.WebSocket+"\n\n"); got.Code != http.StatusSwitchingProtocols {
+		t.Errorf("got %+v, want 101", got)
+	}
+}
+
+func TestTheHeadOfAQuietWatchBehindAGatewayIsPassedOn(t *testing.T) {
+	for _, c := range []struct{ base, path string }{
+		{"", "/clusters/team-a/api/v1/pods"},
+		{"/k8s/clusters/c-1", "/k8s/clusters/c-2/apis/apps/v1/deployments"},
+		{"/api/endpoints/1/kubernetes", "/api/endpoints/1/kubernetes/api/v1/pods"},
+	} {
+		t.Run(c.path, func(t *testing.T) {
+			r := behindGateway(t, c.base)
+			r.Handle(c.path, fakeapi.Chunks(nil))
+			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+			defer cancel()
+			if resp, _ := r.Watch(ctx, c.path+"?watch=1&resourceVersion=5"); resp.StatusCode != http.StatusOK {
+				t.Errorf("got %d, want 200", resp.StatusCode)
+			}
+		})
+	}
 }
 
 func TestOnlyTheAPIServersOwn401IsAboutTheCredential(t *testing.T) {

@@ -52,7 +52,8 @@ func (h *Handler) passSingle(w http.ResponseWriter, r *http.Request) (x *exchang
 		return nil, nil
 	}
 	api, gateway := h.apiPath(decoded)
-	if gateway && h.rejectsBehindGateway(r, decoded, api) {
+	mayLeave := upgradeProtocol(r) != "" && target.Resolve(decoded) != decoded // the API's paths, by encoded dots
+	if (gateway || mayLeave) && h.rejectsBehindGateway(r, decoded, api) {
 		h.forbid(w, r, filter.Path)
 		return nil, nil
 	}

@@ -14,20 +14,23 @@ import (
 // server's URL. gateway reports that the path may be one of a gateway's, which kuberelay
 // cannot know all of.
 func (h *Handler) apiPath(decoded string) (path string, gateway bool) {
-	if h.o.AppendServerPath || strings.HasPrefix(decoded, "/api/") || strings.HasPrefix(decoded, "/apis/") {
+	if h.o.AppendServerPath || strings.HasPrefix(decoded, "/api/v1/") || strings.HasPrefix(decoded, "/apis/") {
 		return decoded, false
 	}
 	base := ""
 	if f := h.o.Cluster.ServerPath; f != nil {
 		base = strings.TrimRight(f(), "/")
 	}
-	if base == "" {
-		return decoded, strings.Contains(decoded, "/api/") || strings.Contains(decoded, "/apis/")
-	}
-	if rest, ok := strings.CutPrefix(decoded, base); ok && strings.HasPrefix(rest, "/") {
+	if rest, ok := strings.CutPrefix(decoded, base); ok && base != "" && strings.HasPrefix(rest, "/") {
 		return rest, true
 	}
-	return decoded, true
+	return decoded, !strings.HasPrefix(decoded, "/api/") && (base != "" || nestsAPI(decoded))
+}
+
+// nestsAPI reports whether a path may be that of an API below a gateway's path.
+func nestsAPI(decoded string) bool {
+	rest := strings.TrimPrefix(decoded, "/")
+	return strings.Contains(rest, "/api/") || strings.Contains(rest, "/apis/")
 }
 
 // rejectsBehindGateway asks the filter about the API's part of a gateway's path. The

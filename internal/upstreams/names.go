@@ -190,7 +190,8 @@ func (r *resolver) follow(had []address, listed []string, now time.Time) (next [
 		if a.lost.IsZero() {
 			a.lost = now
 		}
-		a.leaving = a.leaving || !r.usable(a.id) || now.Sub(a.lost) >= unlistedFor
+		// Another host may have the address by now: unverified, it would get the credential.
+		a.leaving = a.leaving || !r.usable(a.id) || now.Sub(a.lost) >= unlistedFor || !verifies(r.cluster.kubeconfig.Endpoint())
 		next = append(next, a)
 	}
 	return next

@@ -146,6 +146,20 @@ func TestALostAddressStaysUntilItsLastRequestHasEnded(t *testing.T) {
 	c.resolved(time.Hour, "192.0.2.2 192.0.2.3")
 }
 
+// Another host may have the address by now, and would get the credential.
+func TestALostAddressThatIsNotVerifiedIsLeftAtOnce(t *testing.T) {
+	c, n := named(t, func(r *rest.Config) { r.TLSClientConfig = rest.TLSClientConfig{Insecure: true} })
+	n.list("192.0.2.1", "192.0.2.2")
+	c.names.resolve(t.Context(), time.Now())
+	c.awaitState("192.0.2.1:443", "READY")
+	n.list("192.0.2.2", "192.0.2.3")
+	c.resolved(0, "192.0.2.2 192.0.2.3 192.0.2.1")
+	if !c.pool.Status()[2].Draining {
+		t.Error("the address still gets new requests")
+	}
+	c.resolved(time.Second, "192.0.2.2 192.0.2.3")
+}
+
 func TestAnAddressFamilyWithoutARouteIsLeftOutWhileTheOtherWorks(t *testing.T) {
 	c, n := named(t)
 	n.list("2001:db8::1", "192.0.2.1", "192.0.2.2")

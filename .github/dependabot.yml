@@ -16,6 +16,7 @@ updates:
   - /test/lab
   - /test/lab/components
   - /test/lab/kwok
+  - /test/logs
   - /test/oidc
   - /test/systemd
   schedule: {interval: weekly}

@@ -177,11 +177,8 @@ type Recorder interface {
 	Denied(r *http.Request, d Denial)
 }
 
-// aggregated reports whether an aggregated API server serves the target's group.
-func (c *Cluster) aggregated(t target.Target) bool { return c.Groups.Aggregated(t.Group, t.Version) }
-
-// own reports whether surely none does. A user who may not list apiservices knows that of
-// few groups, and nobody of one that is new.
+// own reports whether surely no aggregated API server serves the target's group. A user who
+// may not list apiservices knows that of few groups, and nobody of one that is new.
 func (c *Cluster) own(t target.Target) bool { return t.Group == "" || c.Groups.Own(t.Group, t.Version) }
 
 // outlook asks the hook why no upstream can be used. While one can be, or

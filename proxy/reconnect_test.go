@@ -75,6 +75,7 @@ func TestAReadOnASilentConnectionIsSentOverANewOne(t *testing.T) {
 func TestAReadWhoseServerDiesAfterTheHeadGoesToAnother(t *testing.T) {
 	head := func(length, start string) http.Handler {
 		return http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
+			w.Header().Set("Content-Type", "application/json")
 			if length != "" {
 				w.Header().Set("Content-Length", length)
 			}
@@ -84,9 +85,10 @@ func TestAReadWhoseServerDiesAfterTheHeadGoesToAnother(t *testing.T) {
 		})
 	}
 	for name, dying := range map[string]http.Handler{
-		"a long body":            head("100000", ""),
-		"a chunked body":         head("", ""),
-		"a part of a short body": head("100", "{"),
+		"a long body":             head("100000", ""),
+		"a chunked body":          head("", ""),
+		"a part of a chunked one": head("", `{"items":[`),
+		"a part of a short body":  head("100", "{"),
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := relay.Start(t, relay.Servers(t, 2))

@@ -28,7 +28,7 @@ func (recording) answered(*exchange) {}
 // broken says nothing about a long-running request, whose end is often not the API
 // server's doing, nor about an aggregated API.
 func (recording) broken(x *exchange, err error) {
-	if !x.longRunning && !x.cluster.aggregated(x.target) {
+	if !x.longRunning && x.cluster.own(x.target) {
 		u, v := x.at.Value(), deadlineOf(x, x.at.sent).excuse(verdictLost)
 		x.cluster.observe(u, doubt(x.mode, u, v), err)
 	}

@@ -58,7 +58,7 @@ func (x *exchange) answer() {
 	case x.longRunning:
 	case lost == nil:
 		x.at.Report(x.mode.outcome(u, v))
-	case x.cluster.aggregated(x.target): // the API server breaks off when its own source does
+	case !x.cluster.own(x.target): // the API server breaks off when its own source does
 		x.at.Report(balancer.Neutral)
 	default:
 		x.at.Report(x.mode.outcome(u, deadlineOf(x, x.at.sent).excuse(verdictLost)))

@@ -50,21 +50,6 @@ func (x *exchange) again() (next choice, more bool) {
 	return choice{}, false
 }
 
-// awaitBody keeps the head of a read's response from the client until the body has begun.
-// If the upstream is lost before that, the attempt has no response, and another one can be
-// made. Behind the API server, a head may come long before its body. So it may below an
-// unknown path of a gateway, where a watch is not recognised.
-func awaitBody(x *exchange) {
-	body, ok := x.at.resp.Body.(interface{ Await() error })
-	if !ok || x.longRunning || x.r.Method != http.MethodGet || peeked(x.at.resp.StatusCode) || !x.cluster.own(x.target) ||
-		!x.target.IsResource && nestsAPI(x.decoded) {
-		return
-	}
-	if err := body.Await(); err != nil {
-		x.at.resp, x.at.err = nil, err
-	}
-}
-
 // mayMove reports whether the request may leave an upstream that is silent, but not
 // DOWN.
 func (x *exchange) mayMove() bool {

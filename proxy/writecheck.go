@@ -43,7 +43,7 @@ func (s shared) checkWith(x *exchange) *failure {
 	if !w.Needed() {
 		return nil
 	}
-	w.Aggregated = x.cluster.aggregated(x.target)
+	w.Aggregated = x.cluster.Groups.Aggregated(x.target.Group, x.target.Version)
 	if f := readWhole(x); f != nil {
 		return f
 	}

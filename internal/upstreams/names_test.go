@@ -75,12 +75,13 @@ func named(t *testing.T, edit ...func(*rest.Config)) (*cluster, *network) {
 }
 
 // resolved looks the name up at a time from now, and checks which upstreams there are then.
+// One that is to be gone may still have a request of kuberelay's own.
 func (c *cluster) resolved(after time.Duration, want string) {
 	c.t.Helper()
-	c.names.resolve(c.t.Context(), time.Now().Add(after))
-	if got := strings.ReplaceAll(strings.Join(c.IDs(), " "), ":443", ""); got != want {
-		c.t.Fatalf("the upstreams are %q, want %q", got, want)
-	}
+	c.await("the upstreams "+want, func() bool {
+		c.names.resolve(c.t.Context(), time.Now().Add(after))
+		return strings.ReplaceAll(strings.Join(c.IDs(), " "), ":443", "") == want
+	})
 }
 
 func (c *cluster) upstream(id string) admin.UpstreamStatus {

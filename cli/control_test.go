@@ -90,7 +90,7 @@ func TestOperatorsCommands(t *testing.T) {
 		{[]string{"revoke", "alice", "--for=1h"}, `revoke alice 1h0m0s ""`, `^.*; 4 open requests and streams were ended\.\n$`},
 		{[]string{"revoke", "alice", "--lift"}, "unrevoke alice", "Client alice may call again, unless another revocation applies.\n"},
 		{[]string{"undrain", "prod", "only:6443"}, "drain prod only:6443 false", "only:6443 of cluster prod was not draining; nothing changed.\n"},
-		{[]string{"revoke", "bob", "--lift"}, "unrevoke bob", "Client bob was not revoked; nothing changed.\n"},
+		{[]string{"revoke", "bob", "--lift"}, "unrevoke bob", "Client bob was not revoked; nothing changed. A token, certificate or uid is lifted by its own name: see kuberelay status.\n"},
 	} {
 		t.Run(strings.Join(tc.args, " "), func(t *testing.T) {
 			r := o.execute(t, tc.args...)

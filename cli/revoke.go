@@ -125,7 +125,7 @@ func liftRevocation(ctx context.Context, s streams, client *admin.Client, name s
 	}
 	text := "%s may call again, unless another revocation applies.\n"
 	if done.Unchanged {
-		text = "%s was not revoked; nothing changed.\n"
+		text = "%s was not revoked; nothing changed. A token, certificate or uid is lifted by its own name: see kuberelay status.\n"
 	}
 	if _, err := fmt.Fprintf(s.out, text, named(done.Client)); err != nil {
 		return err

@@ -51,7 +51,7 @@ func statusTable(s admin.Status, now time.Time, wide bool) string {
 	writeTable(&b, "CLUSTER\tUPSTREAM\tSTATE\tSINCE\tBREAKER\tIN-FLIGHT\tSTREAMS\tLATENCY\tVERSION\tREASON", upstreamRows(s, now))
 	for _, c := range s.Clusters {
 		if c.MixedVersions() {
-			fmt.Fprintf(&b, "The API servers of %s differ in version: those of %s are preferred.\n", printable(c.Name), printable(c.APIVersion))
+			fmt.Fprintf(&b, "The API servers of %s differ in version: requests go to those of %s, and to older ones only while none of these is usable.\n", printable(c.Name), printable(c.APIVersion))
 		}
 	}
 	writeTable(&b, "LISTENER\tADDRESS\tMODE\tCLUSTER\tTLS\tIDENTIFY", listenerRows(s))

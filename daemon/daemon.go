@@ -180,6 +180,7 @@ func (d *Daemon) Start(ctx context.Context) error {
 	watchingGrants.Loop(d.background, &d.work, func() { d.decisions.grants.watch(d.background) })
 	reportingGrants.Loop(d.background, &d.work, func() { d.decisions.grants.reportAll(d.background) })
 	notifying.Loop(d.background, &d.work, func() { d.webhook.Run(d.background) })
+	notifying.Loop(d.background, &d.work, func() { d.decisions.grants.noticeAll(d.background) })
 	watchingUsers.Loop(d.background, &d.work, d.watchUsers)
 	watchingIssuers.Loop(d.background, &d.work, func() { watchIssuers(d.background, d) })
 	watchingFiles.Loop(d.background, &d.work, func() { d.watchFiles(d.background) })

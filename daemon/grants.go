@@ -22,6 +22,7 @@ const grantTick = 250 * time.Millisecond
 type grants struct {
 	decisions *decisions
 	notify    func(webhook.Notice)
+	notices   chan decision.Step // for the webhook, which does not wait for the audit log
 	steps     chan decision.Step // to be reported
 	born      time.Time          // with the clock that cannot be set
 	ledger    decision.Ledger

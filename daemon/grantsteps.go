@@ -20,26 +20,37 @@ const maxSteps = maxGrants
 // announce has a step reported soon. Neither a decision, nor the data path, nor the webhook
 // waits for that.
 func (g *grants) announce(s decision.Step) {
-	g.sendNotice(s)
+	log := g.decisions.daemon.log
+	select {
+	case g.notices <- s:
+	default:
+		g.decisions.daemon.metrics.NoticeLost()
+		log.Error("a notice for the webhook is lost: the disk of the state file is too slow", aboutStep(s)...)
+	}
 	select {
 	case g.steps <- s:
 	default:
-		g.decisions.daemon.log.Error("a step of a grant on request is not in the audit log: its disk is too slow", aboutStep(s)...)
+		log.Error("a step of a grant on request is not in the audit log: its disk is too slow", aboutStep(s)...)
 	}
 }
 
 // reportAll reports steps until ctx ends, and then those that are left.
-func (g *grants) reportAll(ctx context.Context) {
+func (g *grants) reportAll(ctx context.Context) { eachStep(ctx, g.steps, g.report) }
+
+// noticeAll is [grants.reportAll] for the webhook.
+func (g *grants) noticeAll(ctx context.Context) { eachStep(ctx, g.notices, g.sendNotice) }
+
+func eachStep(ctx context.Context, steps <-chan decision.Step, do func(decision.Step)) {
 	for {
 		select {
-		case s := <-g.steps:
-			g.report(s)
+		case s := <-steps:
+			do(s)
 			continue
 		default:
 		}
 		select {
-		case s := <-g.steps:
-			g.report(s)
+		case s := <-steps:
+			do(s)
 		case <-ctx.Done():
 			return
 		}

@@ -91,7 +91,10 @@ func (w wiring) newDecisions(stateFile string) (*decisions, error) {
 		deciding: lock{held: "a decision or a reload", atMost: slowDecision, beat: d.pulse.Of(stuckDecisions).Beat("")},
 	}
 	d.webhook = w.newWebhook(store, stateFile != "")
-	s.grants = grants{decisions: s, notify: d.webhook.Send, steps: make(chan decision.Step, maxSteps), born: time.Now(), turns: newTurns()}
+	s.grants = grants{
+		decisions: s, notify: d.webhook.Send, born: time.Now(), turns: newTurns(),
+		steps: make(chan decision.Step, maxSteps), notices: make(chan decision.Step, maxSteps),
+	}
 	return s, nil
 }
 

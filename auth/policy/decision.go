@@ -42,7 +42,7 @@ func (d Decision) Reason() string {
 	case d.Verb == "":
 		return fmt.Sprintf("no policy can allow the method of the request for %s", subject)
 	case d.excepting() >= 0:
-		return fmt.Sprintf("rules[%d] of policy %q excepts %s on %s, and no other rule allows it", d.excepting(), d.policy.name, d.Verb, subject)
+		return fmt.Sprintf("rules[%d] of policy %q excludes %s on %s, and no other rule allows it", d.excepting(), d.policy.name, d.Verb, subject)
 	case verb == "":
 		return fmt.Sprintf("%s needs the verb %s, and no rule of policy %q allows it", subject, d.Verb, d.policy.name)
 	case d.Verb != verb:

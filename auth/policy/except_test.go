@@ -44,7 +44,7 @@ func TestCompileRefusesUselessExceptions(t *testing.T) {
 
 func TestReasonNamesTheException(t *testing.T) {
 	p := mustCompile(t, everythingBut(Exception{Resources: list("secrets")}))
-	const want = `rules[0] of policy "read-only" excepts list on secrets, and no other rule allows it`
+	const want = `rules[0] of policy "read-only" excludes list on secrets, and no other rule allows it`
 	if got := p.Decide(mustParse(t, "GET /api/v1/secrets")).Reason(); got != want {
 		t.Errorf("got %s", got)
 	}

@@ -34,6 +34,10 @@ func (d *doctor) discovery(ctx context.Context, f *findings, s *site, known []*s
 		f.warn("discovery", do, "%v", err)
 		return nil
 	}
+	if len(addresses) == 0 {
+		f.ok("discovery", "default/kubernetes lists no API server: only those that are named are used")
+		return nil
+	}
 	if (endpoints.Server{URL: s.endpoint.URL, TLS: s.endpoint.TLS, Proxy: s.endpoint.Proxy}).Foreign(ctx, addresses) {
 		f.ok("discovery", "%s is a proxy: requests go to it, and not to the %s behind it", s.endpoint.URL.Host, count(len(addresses), "API server"))
 		return nil

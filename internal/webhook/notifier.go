@@ -58,10 +58,10 @@ type Notifier struct {
 	added   chan struct{}          // cap 1
 	trouble atomic.Pointer[string] // why the latest attempt failed; nil: it did not
 
-	keeping sync.Mutex // held from a look at the queue until Keep has it; taken before mu
-
-	mu    sync.Mutex
-	queue []waiting // guarded by mu; only Run changes or removes the first
+	mu      sync.Mutex
+	queue   []waiting // guarded by mu; only Run changes or removes the first
+	unkept  bool      // guarded by mu; Keep has not seen the queue as it is
+	keeping bool      // guarded by mu; a goroutine is handing the queue to Keep
 }
 
 // waiting is a notice that the receiver has not accepted yet.
@@ -115,22 +115,36 @@ func (n *Notifier) Send(notice Notice) {
 	}
 }
 
-// change edits the queue, and has the result kept.
+// change edits the queue, and has the result kept: by this goroutine, or by one that is at it.
 func (n *Notifier) change(edit func([]waiting) []waiting) {
-	n.keeping.Lock()
-	defer n.keeping.Unlock()
 	n.mu.Lock()
-	n.queue = edit(n.queue)
-	left := len(n.queue)
-	var encoded json.RawMessage
-	if left > 0 {
-		encoded, _ = json.Marshal(n.queue) // strings and times always encode
-	}
+	n.queue, n.unkept = edit(n.queue), true
+	busy := n.keeping
+	n.keeping = true
 	n.mu.Unlock()
-	n.options.Meter.NoticesWaiting(left)
-	if n.options.Keep != nil {
-		n.options.Keep(encoded)
+	for !busy {
+		queue, ok := n.takeUnkept()
+		if !ok {
+			return
+		}
+		n.options.Meter.NoticesWaiting(len(queue))
+		var encoded json.RawMessage
+		if len(queue) > 0 {
+			encoded, _ = json.Marshal(queue) // strings and times always encode
+		}
+		if n.options.Keep != nil {
+			n.options.Keep(encoded)
+		}
 	}
+}
+
+// takeUnkept returns the queue if it has changed since the last call. If not, the caller's
+// turn to keep it is over.
+func (n *Notifier) takeUnkept() (queue []waiting, ok bool) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.keeping, n.unkept = n.unkept, false
+	return slices.Clone(n.queue), n.keeping
 }
 
 func (n *Notifier) snapshot() []waiting {

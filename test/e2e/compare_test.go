@@ -122,6 +122,7 @@ func TestLikeKubectlProxy(t *testing.T) {
 
 // incidental matches what differs between two answers of API servers to one request.
 var incidental = regexp.MustCompile(`(?m)^(Date|Audit-Id|Content-Length): .*\n` +
+	`|^Vary: Accept-Encoding\r\n` + // a watch that can be continued is not compressed
 	`|"(uid|creationTimestamp|time|continue|serverAddress)": ?"[^"]*"` +
 	`|"metadata": ?\{\s*"resourceVersion": ?"\d+"` + // of a list
 	`|,"\d+s"\]`) // the age in a table

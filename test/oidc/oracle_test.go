@@ -13,11 +13,10 @@ import (
 	"testing"
 
 	gooidc "github.com/coreos/go-oidc"
-	"k8s.io/apiserver/pkg/apis/apiserver"
-	kube "k8s.io/apiserver/plugin/pkg/authenticator/token/oidc"
-
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeissuer"
+	"k8s.io/apiserver/pkg/apis/apiserver"
+	kube "k8s.io/apiserver/plugin/pkg/authenticator/token/oidc"
 )
 
 var (

@@ -37,6 +37,7 @@ type attempt struct {
 	ledger   *ledger
 	from     *conn
 	relay    int
+	server   int
 	code     int           // guarded by ledger.mu; of the answer, 0: there is none yet
 	answered time.Duration // guarded by ledger.mu; when that was sent
 	hedge    bool
@@ -56,7 +57,7 @@ func (l *ledger) asked(relay int) {
 // arrived checks a request at the API server's end.
 func (l *ledger) arrived(s *apiServer, r *http.Request, id string) *attempt {
 	from := r.Context().Value(wire{}).(*conn)
-	a := &attempt{ledger: l, from: from, relay: from.link.from.number}
+	a := &attempt{ledger: l, from: from, relay: from.link.from.number, server: s.n}
 	client, _, _ := strings.Cut(id, "/")
 	earliest, sent := from.heard()
 	if !l.Single {
@@ -75,18 +76,22 @@ func (l *ledger) arrived(s *apiServer, r *http.Request, id string) *attempt {
 	if at := [2]int{a.relay, s.n}; sent > l.sent[at] {
 		l.latest[at], l.sent[at] = id, sent
 	}
-	refused, hedged, waiting := 0, false, false
+	refused, hedged, waiting, waitingHere := 0, false, false, false
 	for _, before := range l.requests[id] {
 		if before.code == http.StatusServiceUnavailable && before.answered < sent && !before.from.clientGone() { // else the answer came too late
 			refused++
 		}
 		hedged = hedged || before.hedge
-		waiting = waiting || before.code == 0 && !before.from.clientGone()
+		if before.code == 0 && !before.from.clientGone() {
+			waiting, waitingHere = true, waitingHere || before.server == a.server
+		}
 	}
 	l.requests[id] = append(l.requests[id], a)
 	count := &l.counts[a.relay]
 	switch {
 	case l.now() > sent+promptly/2: // it was held back, and other attempts have overtaken it
+	case waitingHere: // over a new connection, which is limited to two at a time and not by the budget
+		a.hedge = true
 	case waiting:
 		a.hedge = true
 		count.hedges = append(count.hedges, sent)

@@ -57,7 +57,7 @@ linters:
     staticcheck:
       checks:
         - all
-        - -ST1000 # Package comments are revive's and internal/archtest's.
+        - -ST1000 # Package comments are revive's and test/architecture's.
         - -ST1003 # Names too.
         - -ST1016
         - -ST1020
@@ -90,15 +90,15 @@ linters:
         text: G710 # The redirect is to a path of this host: target.FuzzPath holds that.
       - path: ^proxy/(forward|hedge)\.go$
         linters: [bodyclose] # An attempt's response is closed by attempt.discard or by whoever passes it on.
-      - path: ^internal/h1/call\.go$
+      - path: ^internal/http/h1/call\.go$
         linters: [bodyclose] # Whoever takes the call's result closes its response.
       - path: ^(auth/header/kindshared|proxy/tokens|proxy/audit)\.go$
         linters: [gosec]
         text: G101 # Names of a subprotocol, a path and an annotation, not credentials.
-      - path: ^internal/direct/calls_linux\.go$
+      - path: ^internal/net/rawio/calls_linux\.go$
         linters: [gosec]
         text: G103 # A system call takes its buffer as a pointer.
-      - path: ^internal/login/file\.go$
+      - path: ^internal/cli/login/file\.go$
         linters: [gosec]
         text: G117|G302 # This file is where tokens are kept; the mode is a directory's.
       - path: ^cli/kuberc\.go$

@@ -1,4 +1,4 @@
-# Every Go module of the repository (internal/archtest compares the list), and the
+# Every Go module of the repository (test/architecture compares the list), and the
 # actions of the workflows.
 version: 2
 

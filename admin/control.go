@@ -10,8 +10,8 @@ import (
 
 	"go.uber.org/zap"
 
-	guarded "github.com/kuberelay/kuberelay/internal/guard"
-	"github.com/kuberelay/kuberelay/internal/secret"
+	"github.com/kuberelay/kuberelay/internal/cred/secret"
+	guarded "github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
 // ControlOptions are what a control socket serves and does.

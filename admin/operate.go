@@ -14,8 +14,8 @@ import (
 	"go.uber.org/zap"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/kuberelay/kuberelay/internal/joined"
-	"github.com/kuberelay/kuberelay/internal/secret"
+	"github.com/kuberelay/kuberelay/internal/cred/secret"
+	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 const (
@@ -136,7 +136,7 @@ func decode(w http.ResponseWriter, r *http.Request, into any) (code int, err err
 func fail(w http.ResponseWriter, err error, scrub func(string) string) {
 	var more []string
 	if invalid, ok := errors.AsType[*InvalidError](err); ok {
-		for _, err := range joined.Errors(invalid.Err) {
+		for _, err := range message.SplitErrors(invalid.Err) {
 			more = append(more, scrub(err.Error()))
 		}
 	}

@@ -11,7 +11,7 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 
-	guarded "github.com/kuberelay/kuberelay/internal/guard"
+	guarded "github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
 // Operated is an operation that an operator requested through the control

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	guarded "github.com/kuberelay/kuberelay/internal/guard"
+	guarded "github.com/kuberelay/kuberelay/internal/run/guard"
 	"github.com/kuberelay/kuberelay/internal/testing/plant"
 )
 

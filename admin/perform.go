@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	guarded "github.com/kuberelay/kuberelay/internal/guard"
+	guarded "github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
 const (

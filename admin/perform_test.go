@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	guarded "github.com/kuberelay/kuberelay/internal/guard"
+	guarded "github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
 func TestAnOperationThatHangsIsAnswered(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	guarded "github.com/kuberelay/kuberelay/internal/guard"
+	guarded "github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
 // Reasons of [Metrics.StreamCut]: why kuberelay ended something in flight.

@@ -14,8 +14,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
 
-	"github.com/kuberelay/kuberelay/internal/crowd"
-	guarded "github.com/kuberelay/kuberelay/internal/guard"
+	"github.com/kuberelay/kuberelay/internal/net/connlimit"
+	guarded "github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
 // Limits of the server. Nothing here takes long, and a scrape comes every few
@@ -79,7 +79,7 @@ type Server struct {
 	address string
 	options Options
 	http    *http.Server
-	crowd   *crowd.Crowd // the connections; idle ones are closed for new ones
+	crowd   *connlimit.Crowd // the connections; idle ones are closed for new ones
 
 	mu       sync.Mutex
 	listener net.Listener  // guarded by mu; nil before Start
@@ -110,11 +110,11 @@ func New(cfg Config, o Options) (*Server, error) {
 		o.Log.Warn("cannot determine this machine's host name: the admin server does not answer to it", zap.Error(err))
 	}
 	names := namesOf(cfg.Address, hostname, cfg.Hosts)
-	s := &Server{address: cfg.Address, options: o, done: make(chan struct{}), crowd: crowd.New(maxConnections, nil)}
+	s := &Server{address: cfg.Address, options: o, done: make(chan struct{}), crowd: connlimit.New(maxConnections, nil)}
 	counted := s.crowd.Handler(guard(names, o.advice(), p.handler()), http.HandlerFunc(full))
 	s.http = newHTTP(new(outbox).handler(counted), p.errorLog)
 	s.http.ConnContext = func(ctx context.Context, c net.Conn) context.Context {
-		return s.crowd.Enter(ctx, c, crowd.Host(c.RemoteAddr()))
+		return s.crowd.Enter(ctx, c, connlimit.Host(c.RemoteAddr()))
 	}
 	return s, nil
 }

@@ -3,7 +3,7 @@ package admin
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
-	guarded "github.com/kuberelay/kuberelay/internal/guard"
+	guarded "github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
 // stalled is kuberelay_stalled. It is computed at each scrape, so that no part

@@ -1,6 +1,6 @@
 package admin
 
-import "github.com/kuberelay/kuberelay/internal/secret"
+import "github.com/kuberelay/kuberelay/internal/cred/secret"
 
 // typed is the body of a request with texts that an operator has typed, any of which may be a
 // secret by mistake.

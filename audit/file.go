@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 	"syscall"
 
-	"github.com/kuberelay/kuberelay/internal/trusted"
+	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 )
 
 // file is an open log. It is not safe for concurrent use.
@@ -76,7 +76,7 @@ func openFile(path string) (*file, error) {
 		err = checkDirectory(path)
 	}
 	if err == nil {
-		err = trusted.Kept(path)
+		err = fileperm.Kept(path)
 	}
 	if err != nil {
 		return nil, err
@@ -114,7 +114,7 @@ func checkFile(path string, info fs.FileInfo) error {
 	if mode := info.Mode(); !mode.IsRegular() {
 		return fmt.Errorf("%s is not a regular file (mode %s); remove it, or choose another file", path, mode)
 	}
-	return trusted.Opened(path, info)
+	return fileperm.Opened(path, info)
 }
 
 // isTorn reports whether a file of an earlier process ends in the middle of a

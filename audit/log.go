@@ -9,7 +9,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/kuberelay/kuberelay/internal/pulse"
+	"github.com/kuberelay/kuberelay/internal/run/stall"
 )
 
 const (
@@ -35,7 +35,7 @@ type Options struct {
 	// is lost. It must not block.
 	OnError func(error)
 	// Pulse monitors that each write ends.
-	Pulse pulse.Subject
+	Pulse stall.Subject
 
 	// open replaces the file system in tests.
 	open func(path string) (*file, error)
@@ -55,7 +55,7 @@ type Log struct {
 	// use.
 	reopening sync.Mutex
 
-	beat *pulse.Beat // of the write under way
+	beat *stall.Beat // of the write under way
 
 	mu sync.Mutex // guards what follows; held over one write
 	// file is nil once the log is closed.

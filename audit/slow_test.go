@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/kuberelay/kuberelay/internal/pulse"
+	"github.com/kuberelay/kuberelay/internal/run/stall"
 )
 
 // slowDisk is slow in each write.
@@ -25,7 +25,7 @@ func TestOnlyADiskThatHangsIsAStall(t *testing.T) {
 	for takes, want := range map[time.Duration]bool{5 * time.Second: false, 25 * time.Second: false, 40 * time.Second: true} {
 		t.Run(takes.String(), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				var m pulse.Monitor
+				var m stall.Monitor
 				ctx, cancel := context.WithCancel(t.Context())
 				ended := make(chan struct{}, 2)
 				go func() { m.Run(ctx); ended <- struct{}{} }()

@@ -2,7 +2,7 @@ package auth
 
 import (
 	"github.com/kuberelay/kuberelay/auth/header"
-	"github.com/kuberelay/kuberelay/internal/secret"
+	"github.com/kuberelay/kuberelay/internal/cred/secret"
 )
 
 // CallerLease returns the lease for one request of a client whose own bearer token goes to

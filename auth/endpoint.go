@@ -11,7 +11,7 @@ import (
 	utilnet "k8s.io/apimachinery/pkg/util/net"
 	"k8s.io/client-go/rest"
 
-	"github.com/kuberelay/kuberelay/internal/secret"
+	"github.com/kuberelay/kuberelay/internal/cred/secret"
 )
 
 // Endpoint says how to connect to the cluster: it is an immutable snapshot of the

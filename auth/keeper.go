@@ -11,8 +11,8 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth/header"
 	"github.com/kuberelay/kuberelay/auth/source"
-	"github.com/kuberelay/kuberelay/internal/filestate"
-	"github.com/kuberelay/kuberelay/internal/guard"
+	"github.com/kuberelay/kuberelay/internal/os/filestate"
+	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
 // pollInterval is how often the files are checked for changes. One stat a second costs

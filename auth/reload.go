@@ -10,8 +10,8 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/kuberelay/kuberelay/auth/source"
-	"github.com/kuberelay/kuberelay/internal/filestate"
-	"github.com/kuberelay/kuberelay/internal/trusted"
+	"github.com/kuberelay/kuberelay/internal/os/fileperm"
+	"github.com/kuberelay/kuberelay/internal/os/filestate"
 )
 
 // reload reads the files again if they have changed or if forced. If any of them cannot be
@@ -105,7 +105,7 @@ func (k *keeper) adopt(l *loaded, seen filestate.State) (reported bool) {
 // readToken reads only a token file, and checks its mode if the rules say so.
 func (k *keeper) readToken(path string) (*source.Credential, error) {
 	if k.rules.trusted {
-		if err := trusted.Secret(path); err != nil {
+		if err := fileperm.Secret(path); err != nil {
 			return nil, err
 		}
 	}
@@ -114,7 +114,7 @@ func (k *keeper) readToken(path string) (*source.Credential, error) {
 
 // reloadTrouble explains err without quoting a file's content, as YAML and base64 errors do.
 func reloadTrouble(err error) string {
-	if untrusted := (*trusted.Error)(nil); errors.As(err, &untrusted) {
+	if untrusted := (*fileperm.Error)(nil); errors.As(err, &untrusted) {
 		return untrusted.Error()
 	}
 	if path := (*fs.PathError)(nil); errors.As(err, &path) {

@@ -8,7 +8,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/kuberelay/kuberelay/auth/source"
-	"github.com/kuberelay/kuberelay/internal/trusted"
+	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 )
 
 // fileGrace is how long a credential is used after its files are missing or cannot be read.
@@ -43,7 +43,7 @@ func (k *keeper) keep(err error) {
 	var token *source.Credential
 	if s.TokenFile != "" {
 		// The kubeconfig may be what is broken, and the token may rotate meanwhile.
-		if token, err = k.readToken(s.TokenFile); errors.As(err, new(*trusted.Error)) {
+		if token, err = k.readToken(s.TokenFile); errors.As(err, new(*fileperm.Error)) {
 			token = nil // the last one stays
 		} else if err != nil {
 			gone = true

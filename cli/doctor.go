@@ -13,8 +13,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/doctor"
-	"github.com/kuberelay/kuberelay/internal/logging"
+	"github.com/kuberelay/kuberelay/internal/cli/doctor"
+	"github.com/kuberelay/kuberelay/internal/cli/logging"
 )
 
 const doctorLong = `Checks what kuberelay depends on. Each check is ok (✓), a warning (!) or failed

@@ -9,7 +9,7 @@ import (
 	"os"
 	"strings"
 
-	"github.com/kuberelay/kuberelay/internal/secret"
+	"github.com/kuberelay/kuberelay/internal/cred/secret"
 )
 
 // maxTokenFile bounds what is read of --token-file: twice the longest token.

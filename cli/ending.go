@@ -7,8 +7,8 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/kuberelay/kuberelay/internal/guard"
-	"github.com/kuberelay/kuberelay/internal/stacks"
+	"github.com/kuberelay/kuberelay/internal/run/guard"
+	"github.com/kuberelay/kuberelay/internal/run/stall"
 )
 
 const (
@@ -89,7 +89,7 @@ func (e *ending) relay(signals <-chan os.Signal, done <-chan struct{}) <-chan os
 func (e *ending) force(code int) {
 	written := make(chan struct{})
 	farewell.Go(func() {
-		e.log.Error("kuberelay did not stop in time: forcing it to exit", zap.String("goroutines", stacks.Dump(endStacks)))
+		e.log.Error("kuberelay did not stop in time: forcing it to exit", zap.String("goroutines", stall.Stacks(endStacks)))
 	}, func() { close(written) })
 	select {
 	case <-written:

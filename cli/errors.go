@@ -14,7 +14,7 @@ import (
 	"github.com/spf13/cobra"
 	"k8s.io/client-go/tools/clientcmd"
 
-	"github.com/kuberelay/kuberelay/internal/joined"
+	"github.com/kuberelay/kuberelay/internal/text/message"
 	"github.com/kuberelay/kuberelay/proxy/filter"
 )
 
@@ -78,14 +78,14 @@ func report(w io.Writer, err error) int {
 	case errors.As(err, &signal):
 		return signal.code()
 	}
-	for _, err := range joined.Errors(err) {
-		fmt.Fprintln(w, message(err))
+	for _, err := range message.SplitErrors(err) {
+		fmt.Fprintln(w, errorText(err))
 	}
 	return exitFailure
 }
 
-// message formats a fatal error as kubectl's StandardErrorMessage and CheckErr do.
-func message(err error) string {
+// errorText formats a fatal error as kubectl's StandardErrorMessage and CheckErr do.
+func errorText(err error) string {
 	if u, ok := errors.AsType[*url.Error](err); ok && u.Op == "parse" {
 		return fmt.Sprintf("Unable to connect to the server: %v", u.Err)
 	}

@@ -16,7 +16,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/setup"
+	"github.com/kuberelay/kuberelay/internal/cli/setup"
 )
 
 const initLong = `Sets up kuberelay serve for users of this machine, who then call the cluster

@@ -12,7 +12,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/listen"
+	"github.com/kuberelay/kuberelay/internal/net/listen"
 )
 
 // kubeconfigUser is the user's name in generated kubeconfigs.

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/textfile"
+	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
 
 // verification says how kubectl verifies a listener's certificate.

@@ -13,7 +13,7 @@ import (
 	"golang.org/x/term"
 	clientauthentication "k8s.io/client-go/pkg/apis/clientauthentication/v1"
 
-	"github.com/kuberelay/kuberelay/internal/login"
+	"github.com/kuberelay/kuberelay/internal/cli/login"
 )
 
 const loginLong = `Logs in to an OpenID Connect issuer and prints the ID token in the format of

@@ -16,10 +16,10 @@ import (
 	"github.com/spf13/pflag"
 	"k8s.io/client-go/tools/clientcmd/api"
 
-	"github.com/kuberelay/kuberelay/internal/login"
-	"github.com/kuberelay/kuberelay/internal/secret"
-	"github.com/kuberelay/kuberelay/internal/textfile"
-	"github.com/kuberelay/kuberelay/internal/trusted"
+	"github.com/kuberelay/kuberelay/internal/cli/login"
+	"github.com/kuberelay/kuberelay/internal/cred/secret"
+	"github.com/kuberelay/kuberelay/internal/os/fileperm"
+	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
 
 const (
@@ -161,7 +161,7 @@ func readClientSecret(path string) (secret.String, error) {
 		}
 		path = filepath.Join(home, below)
 	}
-	text, err := trusted.ReadSecret(path, maxClientSecret)
+	text, err := fileperm.ReadSecret(path, maxClientSecret)
 	return secret.New(textfile.Value(text)), err
 }
 

@@ -12,10 +12,10 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/daemon"
 	"github.com/kuberelay/kuberelay/health"
-	"github.com/kuberelay/kuberelay/internal/guard"
-	"github.com/kuberelay/kuberelay/internal/joined"
-	sdnotify "github.com/kuberelay/kuberelay/internal/notify"
-	"github.com/kuberelay/kuberelay/internal/stacks"
+	sdnotify "github.com/kuberelay/kuberelay/internal/cli/sdnotify"
+	"github.com/kuberelay/kuberelay/internal/run/guard"
+	"github.com/kuberelay/kuberelay/internal/run/stall"
+	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 // serviceManager notifies systemd of the process's state, if systemd has started it.
@@ -61,7 +61,7 @@ func (m *serviceManager) stopping(grace time.Duration) {
 // died reports why the process failed, for systemctl status.
 func (m *serviceManager) died(err error) {
 	if _, told := errors.AsType[interrupted](err); err != nil && !told {
-		m.failed(m.to.Status(message(joined.Errors(err)[0])))
+		m.failed(m.to.Status(errorText(message.SplitErrors(err)[0])))
 	}
 }
 
@@ -84,7 +84,7 @@ func (m *serviceManager) hangs(err error) {
 	}
 	fields := []zap.Field{zap.Error(err)}
 	if _, told := errors.AsType[*stalledError](err); !told {
-		fields = append(fields, zap.String("goroutines", stacks.Dump(endStacks)))
+		fields = append(fields, zap.String("goroutines", stall.Stacks(endStacks)))
 	}
 	m.log.Error("kuberelay hangs: systemd will kill and restart this process unless it recovers first", fields...)
 	m.loud = abortQuietly()

@@ -15,7 +15,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/kuberelay/kuberelay/admin"
-	"github.com/kuberelay/kuberelay/internal/guard"
+	"github.com/kuberelay/kuberelay/internal/run/guard"
 	"github.com/kuberelay/kuberelay/internal/testing/fakemanager"
 	"github.com/kuberelay/kuberelay/internal/testing/plant"
 )

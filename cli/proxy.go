@@ -14,7 +14,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/daemon"
-	"github.com/kuberelay/kuberelay/internal/logging"
+	"github.com/kuberelay/kuberelay/internal/cli/logging"
 )
 
 // kubectlCodes annotates commands that use kubectl's exit codes.

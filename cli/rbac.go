@@ -13,8 +13,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/doctor"
-	"github.com/kuberelay/kuberelay/internal/rights"
+	"github.com/kuberelay/kuberelay/internal/cli/doctor"
+	"github.com/kuberelay/kuberelay/internal/cli/rbac"
 )
 
 const rbacLong = `Prints the RBAC roles and bindings that kuberelay needs on a cluster, for
@@ -119,7 +119,7 @@ func (f *rbacFlags) run(cmd *cobra.Command, s streams) error {
 
 // subjects reads the flags that name whom to bind roles to: that of the credential, and that of
 // the kubeconfig's user. Nil is whoever the cluster says.
-func (f *rbacFlags) subjects() (all [2]*rights.Subject, err error) {
+func (f *rbacFlags) subjects() (all [2]*rbac.Subject, err error) {
 	if !slices.Contains([]string{"auto", "constrained", "legacy"}, f.impersonation) {
 		return all, fmt.Errorf("--impersonation %q: want auto, constrained or legacy", f.impersonation)
 	}
@@ -133,7 +133,7 @@ func (f *rbacFlags) subjects() (all [2]*rights.Subject, err error) {
 		if flag.value == "" {
 			continue
 		}
-		subject, err := rights.ParseSubject(flag.value)
+		subject, err := rbac.ParseSubject(flag.value)
 		if err != nil {
 			return all, fmt.Errorf("--%s %w", flag.name, err)
 		}
@@ -160,7 +160,7 @@ func (f *rbacFlags) chosen(cfg *config.Configuration) (config.Cluster, error) {
 }
 
 // print returns the roles, and what to say about them.
-func (f *rbacFlags) print(ctx context.Context, cfg *config.Configuration, cluster config.Cluster, subjects [2]*rights.Subject) (text []byte, notes []string, err error) {
+func (f *rbacFlags) print(ctx context.Context, cfg *config.Configuration, cluster config.Cluster, subjects [2]*rbac.Subject) (text []byte, notes []string, err error) {
 	b := binder{config: cfg, cluster: cluster, given: subjects}
 	roles := f.roles(cfg, cluster.Name, f.impersonation != "legacy")
 	if len(roles) == 0 {
@@ -203,8 +203,8 @@ func (f *rbacFlags) print(ctx context.Context, cfg *config.Configuration, cluste
 }
 
 // roles returns those to print.
-func (f *rbacFlags) roles(cfg *config.Configuration, cluster string, constrained bool) []rights.Role {
-	return slices.DeleteFunc(rights.Roles(cfg, cluster, constrained), func(r rights.Role) bool {
+func (f *rbacFlags) roles(cfg *config.Configuration, cluster string, constrained bool) []rbac.Role {
+	return slices.DeleteFunc(rbac.Roles(cfg, cluster, constrained), func(r rbac.Role) bool {
 		return f.credential != "" && r.Credential != f.credential
 	})
 }

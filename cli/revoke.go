@@ -12,7 +12,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/auth/identify"
-	"github.com/kuberelay/kuberelay/internal/textfile"
+	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
 
 func newRevoke(s streams) *cobra.Command {

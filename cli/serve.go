@@ -12,9 +12,9 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/daemon"
-	"github.com/kuberelay/kuberelay/internal/listen"
-	"github.com/kuberelay/kuberelay/internal/logging"
-	sdnotify "github.com/kuberelay/kuberelay/internal/notify"
+	"github.com/kuberelay/kuberelay/internal/cli/logging"
+	sdnotify "github.com/kuberelay/kuberelay/internal/cli/sdnotify"
+	"github.com/kuberelay/kuberelay/internal/net/listen"
 )
 
 const serveLong = `Serves the clusters of a configuration file on its listeners, until SIGTERM or

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/kuberelay/kuberelay/auth/identify"
-	"github.com/kuberelay/kuberelay/internal/few"
+	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 // clientNamed returns the client of a name; nil if there is none.
@@ -30,7 +30,7 @@ func (c *Configuration) checkClientApprover(name string, known []string, of *Cli
 		for i := range c.Clients {
 			have = append(have, c.Clients[i].Name)
 		}
-		return fmt.Errorf("could never approve: there is no client %q, only %s", shorten(client), few.Of(have))
+		return fmt.Errorf("could never approve: there is no client %q, only %s", shorten(client), message.List(have))
 	case !slices.ContainsFunc(approver.Match, func(m identify.Match) bool { return c.accepts(methodOf(&m)) }):
 		return fmt.Errorf("could never approve: no listener accepts the evidence of client %s: add its method to the identify of a shared listener", shorten(client))
 	case approver.People == nil && one:

@@ -9,7 +9,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth/header"
 	"github.com/kuberelay/kuberelay/auth/identify"
-	"github.com/kuberelay/kuberelay/internal/joined"
+	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 // grantName tells a client's grants apart.
@@ -120,7 +120,7 @@ func (c *Configuration) validateIdentities(withFiles bool, p *problems) {
 		}
 	}
 	_, err := identify.NewDirectory(clients, options)
-	for _, err := range joined.Errors(err) {
+	for _, err := range message.SplitErrors(err) {
 		match, ok := errors.AsType[*identify.MatchError](err)
 		switch {
 		case !ok:

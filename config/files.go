@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/auth"
-	"github.com/kuberelay/kuberelay/internal/crl"
-	"github.com/kuberelay/kuberelay/internal/textfile"
-	"github.com/kuberelay/kuberelay/internal/trusted"
+	"github.com/kuberelay/kuberelay/internal/cred/crl"
+	"github.com/kuberelay/kuberelay/internal/os/fileperm"
+	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
 
 // checkPaths refuses relative paths: a daemon's working directory is arbitrary.
@@ -119,7 +119,7 @@ func (c *Configuration) checkFiles(p *problems) {
 	p.addWritten("audit.file", c.Audit.File)
 	p.addWritten("stateFile", c.StateFile)
 	if filepath.IsAbs(c.Admin.ControlSocket) { // its substitute could say that a client is revoked
-		p.add("admin.controlSocket", trusted.Kept(c.Admin.ControlSocket))
+		p.add("admin.controlSocket", fileperm.Kept(c.Admin.ControlSocket))
 	}
 }
 
@@ -128,9 +128,9 @@ func (p *problems) addWritten(field, path string) {
 	if !filepath.IsAbs(path) {
 		return // not set, or reported elsewhere
 	}
-	err := trusted.Public(path)
+	err := fileperm.Public(path)
 	if err == nil || errors.Is(err, fs.ErrNotExist) {
-		err = trusted.Kept(path)
+		err = fileperm.Kept(path)
 	}
 	p.add(field, err)
 }
@@ -173,7 +173,7 @@ func checkCredential(field string, c auth.CredentialConfig, p *problems) {
 func (t *ListenerTLS) checkFiles(field string, p *problems) {
 	keyed := p.addSecretFile(field+".keyFile", t.KeyFile)
 	if filepath.IsAbs(t.CertFile) {
-		err := trusted.Public(t.CertFile)
+		err := fileperm.Public(t.CertFile)
 		if keyed {
 			if _, unusable := textfile.KeyPair(t.CertFile, t.KeyFile); unusable != nil {
 				err = fmt.Errorf("cannot be used: %w", unusable)
@@ -189,7 +189,7 @@ func (t *ListenerTLS) checkFiles(field string, p *problems) {
 	}
 	pem, err := textfile.Read(t.ClientCAFile)
 	if err == nil {
-		err = trusted.Public(t.ClientCAFile)
+		err = fileperm.Public(t.ClientCAFile)
 	}
 	switch {
 	case err != nil:
@@ -217,7 +217,7 @@ func (p *problems) addSecretFile(field, path string) bool {
 	if !filepath.IsAbs(path) {
 		return false // said elsewhere
 	}
-	err := trusted.Secret(path)
+	err := fileperm.Secret(path)
 	p.add(field, err)
 	return err == nil
 }

@@ -198,7 +198,7 @@ func TestWrittenFilesThatOthersCanWriteAreRefused(t *testing.T) {
 // write it.
 func TestFilesOfAnotherUser(t *testing.T) {
 	if os.Geteuid() != 0 {
-		t.Log("files can be given away by root alone: see TestOwners in internal/trusted for the rule")
+		t.Log("files can be given away by root alone: see TestOwners in internal/os/fileperm for the rule")
 		return
 	}
 	for name, want := range map[string]string{

@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/kuberelay/kuberelay/auth/identify"
-	"github.com/kuberelay/kuberelay/internal/listen"
+	"github.com/kuberelay/kuberelay/internal/net/listen"
 	"github.com/kuberelay/kuberelay/proxy/filter"
 )
 

@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"github.com/kuberelay/kuberelay/audit"
-	"github.com/kuberelay/kuberelay/internal/strict"
-	"github.com/kuberelay/kuberelay/internal/trusted"
+	"github.com/kuberelay/kuberelay/internal/os/fileperm"
+	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 )
 
 // The required apiVersion and kind of a configuration file.
@@ -67,13 +67,13 @@ func read(path string) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot be read: %w", cause(err))
 	}
-	if err = trusted.Opened(path, info); err == nil {
-		err = trusted.Kept(path)
+	if err = fileperm.Opened(path, info); err == nil {
+		err = fileperm.Kept(path)
 	}
 	if err != nil {
 		return nil, &trimmed{err, path + " "} // already in front of the error
 	}
-	data, err := io.ReadAll(io.LimitReader(f, strict.MaxSize+1)) // strict.Decode refuses what is larger
+	data, err := io.ReadAll(io.LimitReader(f, strictyaml.MaxSize+1)) // strictyaml.Decode refuses what is larger
 	if err != nil {
 		return nil, fmt.Errorf("cannot be read: %w", cause(err))
 	}
@@ -91,7 +91,7 @@ func cause(err error) error {
 
 func parse(data []byte, path string, withFiles bool, more ...func(*Configuration, *problems)) (*Configuration, error) {
 	file := File{Configuration: DefaultConfiguration()}
-	document, err := strict.Decode(data, &file)
+	document, err := strictyaml.Decode(data, &file)
 	var found Problems
 	if err != nil && !errors.As(err, &found) {
 		return nil, err
@@ -115,7 +115,7 @@ func parse(data []byte, path string, withFiles bool, more ...func(*Configuration
 
 // check completes the configuration and returns the problems with its values,
 // except those that follow from problems found before.
-func (f *File) check(document *strict.Document, before Problems, withFiles bool, more []func(*Configuration, *problems)) Problems {
+func (f *File) check(document *strictyaml.Document, before Problems, withFiles bool, more []func(*Configuration, *problems)) Problems {
 	var p problems
 	if f.Kind != Kind {
 		p.add("kind", fmt.Errorf("%q: want %s", f.Kind, Kind))
@@ -139,7 +139,7 @@ func (f *File) check(document *strict.Document, before Problems, withFiles bool,
 
 // version refuses a file of another version. Its fields may differ, so no other
 // problem is reported.
-func (f *File) version(document *strict.Document) *strict.Problem {
+func (f *File) version(document *strictyaml.Document) *strictyaml.Problem {
 	if f.APIVersion == APIVersion {
 		return nil
 	}
@@ -148,7 +148,7 @@ func (f *File) version(document *strict.Document) *strict.Problem {
 		err = errors.New("is missing: want " + APIVersion)
 	}
 	line, column := document.Position("apiVersion")
-	return &strict.Problem{Line: line, Column: column, Path: "apiVersion", Err: err}
+	return &strictyaml.Problem{Line: line, Column: column, Path: "apiVersion", Err: err}
 }
 
 // without returns the problems that do not concern a field that could not be
@@ -157,7 +157,7 @@ func (p problems) without(before Problems) Problems {
 	undecoded, holders := make(map[string]bool), make(map[string]bool)
 	for _, b := range before {
 		undecoded[b.Path] = true
-		if unknown, ok := errors.AsType[*strict.UnknownField](b.Err); ok && unknown.Meant != "" {
+		if unknown, ok := errors.AsType[*strictyaml.UnknownField](b.Err); ok && unknown.Meant != "" {
 			undecoded[strings.TrimPrefix(parent(b.Path)+"."+unknown.Meant, ".")] = true // it is not missing, but misspelt
 		}
 		for path := b.Path; path != ""; path = parent(path) {
@@ -175,7 +175,7 @@ func (p problems) without(before Problems) Problems {
 		}
 		return false
 	}
-	return slices.DeleteFunc(Problems(p), func(problem *strict.Problem) bool { return follows(problem.Path) })
+	return slices.DeleteFunc(Problems(p), func(problem *strictyaml.Problem) bool { return follows(problem.Path) })
 }
 
 // parent returns the path of the enclosing field, "" at the top.

@@ -7,14 +7,14 @@ import (
 	"strings"
 
 	"github.com/kuberelay/kuberelay/auth/policy"
-	"github.com/kuberelay/kuberelay/internal/joined"
+	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 func (c *Configuration) validatePolicies(p *problems) {
 	for i := range c.Policies {
 		field := fmt.Sprintf("policies[%d]", i)
 		_, err := policy.Compile(c.Policies[i])
-		for _, err := range joined.Errors(err) {
+		for _, err := range message.SplitErrors(err) {
 			rule, ok := errors.AsType[*policy.RuleError](err)
 			switch {
 			case !ok:

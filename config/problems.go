@@ -7,34 +7,34 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kuberelay/kuberelay/internal/joined"
-	"github.com/kuberelay/kuberelay/internal/secret"
-	"github.com/kuberelay/kuberelay/internal/strict"
+	"github.com/kuberelay/kuberelay/internal/cred/secret"
+	"github.com/kuberelay/kuberelay/internal/text/message"
+	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 )
 
 // Problems are all errors in a configuration, in the order of its file.
-type Problems = strict.Problems
+type Problems = strictyaml.Problems
 
 // problems collects errors.
-type problems strict.Problems
+type problems strictyaml.Problems
 
 // add records err, if not nil, as a problem of field, or as several problems if
 // it is a joined error.
 func (p *problems) add(field string, err error) {
-	for _, err := range joined.Errors(err) {
-		*p = append(*p, &strict.Problem{Path: field, Err: err})
+	for _, err := range message.SplitErrors(err) {
+		*p = append(*p, &strictyaml.Problem{Path: field, Err: err})
 	}
 }
 
 // addFields is add for a package whose errors begin with the name of one of its
 // fields, such as "interval: ".
 func (p *problems) addFields(field string, err error) {
-	for _, err := range joined.Errors(err) {
+	for _, err := range message.SplitErrors(err) {
 		at := field
 		if m := fieldName.FindStringSubmatch(err.Error()); m != nil {
 			at, err = field+"."+m[1], &trimmed{err, m[0]}
 		}
-		*p = append(*p, &strict.Problem{Path: at, Err: err})
+		*p = append(*p, &strictyaml.Problem{Path: at, Err: err})
 	}
 }
 
@@ -50,7 +50,7 @@ func (t *trimmed) Error() string { return strings.TrimPrefix(t.err.Error(), t.pr
 func (t *trimmed) Unwrap() error { return t.err }
 
 // orNil returns p as an error.
-func (p problems) orNil() error { return strict.Problems(p).OrNil() }
+func (p problems) orNil() error { return strictyaml.Problems(p).OrNil() }
 
 // names are the names of one kind of object, each with the index of the first
 // object that has it.
@@ -121,7 +121,7 @@ func nearest(name string, in names) string {
 		candidates = append(candidates, candidate)
 	}
 	slices.Sort(candidates)
-	return strict.Nearest(name, candidates)
+	return strictyaml.Nearest(name, candidates)
 }
 
 func shorten(s string) string {

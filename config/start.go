@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/audit"
-	"github.com/kuberelay/kuberelay/internal/decision"
-	"github.com/kuberelay/kuberelay/internal/listen"
-	"github.com/kuberelay/kuberelay/internal/trusted"
+	"github.com/kuberelay/kuberelay/internal/daemon/decision"
+	"github.com/kuberelay/kuberelay/internal/net/listen"
+	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 )
 
 // Check is [Load], and also finds what would keep kuberelay serve from starting on this host as
@@ -104,7 +104,7 @@ var (
 )
 
 func creatable(path string) error {
-	err := trusted.Creatable(path)
+	err := fileperm.Creatable(path)
 	if errors.Is(err, fs.ErrNotExist) && unitDirectories.MatchString(filepath.Dir(path)) {
 		if _, err := os.Stat(packagedUnit); err == nil {
 			return nil

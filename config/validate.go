@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/kuberelay/kuberelay/internal/joined"
+	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 // Validate reports all problems with c as [Problems], each with its field. It
@@ -108,7 +108,7 @@ func (c *Cluster) validate(field string, p *problems) {
 // addBalancer records errors of a balancer.Config, two parts of which are
 // separate sections in the file.
 func (p *problems) addBalancer(cluster string, err error) {
-	for _, err := range joined.Errors(err) {
+	for _, err := range message.SplitErrors(err) {
 		field := cluster + ".balancer"
 		for _, section := range []string{"breaker.", "retry."} {
 			if strings.HasPrefix(err.Error(), section) {

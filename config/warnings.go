@@ -10,7 +10,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/auth/header"
 	"github.com/kuberelay/kuberelay/auth/identify"
-	"github.com/kuberelay/kuberelay/internal/few"
+	"github.com/kuberelay/kuberelay/internal/text/message"
 	"github.com/kuberelay/kuberelay/proxy/filter"
 )
 
@@ -37,7 +37,7 @@ func (c *Configuration) Warnings(now time.Time) []string {
 		w = append(w, "audit.level is None: neither requests nor operators' actions are recorded, and onFailure has no effect")
 	}
 	if single := c.single(); c.Audit.File != "" && len(single) > 0 {
-		w = append(w, "single listeners do not identify clients, so requests through them are not in the audit log: "+few.Of(single))
+		w = append(w, "single listeners do not identify clients, so requests through them are not in the audit log: "+message.List(single))
 	}
 	if c.Webhook.Exposed() {
 		w = append(w, "webhook.url may be a secret, as it is at most chats, and others may read this file: put it into a file of its own, and set urlFile")
@@ -75,7 +75,7 @@ func (c *Configuration) mighty() []string {
 	if len(names) == 0 {
 		return nil
 	}
-	return []string{"clients in the group " + masters + ", which RBAC cannot restrict: " + few.Of(names)}
+	return []string{"clients in the group " + masters + ", which RBAC cannot restrict: " + message.List(names)}
 }
 
 const masters = "system:masters"
@@ -133,28 +133,28 @@ func (c *Configuration) clientWarnings(now time.Time) []string {
 			if !m.Expires.IsZero() && !m.Expires.After(now) {
 				expired = append(expired, client.Name)
 			}
-			if method := methodOf(m); !c.accepts(method) && !slices.Contains(unheard[method], client.Name) && len(unheard[method]) < few.Most+1 {
+			if method := methodOf(m); !c.accepts(method) && !slices.Contains(unheard[method], client.Name) && len(unheard[method]) < message.MaxListed+1 {
 				unheard[method] = append(unheard[method], client.Name)
 			}
 		}
 	}
 	var w []string
 	if len(powerless) > 0 {
-		w = append(w, "clients without a grant, which cannot do anything: "+few.Of(powerless))
+		w = append(w, "clients without a grant, which cannot do anything: "+message.List(powerless))
 	}
 	if len(merged) > 0 {
 		text := "everyone in " + merged[0] + " as the same user: put {person} into impersonate.user"
 		if len(merged) > 1 {
-			text += "; likewise, " + few.Of(merged[1:])
+			text += "; likewise, " + message.List(merged[1:])
 		}
 		w = append(w, text)
 	}
 	if len(expired) > 0 {
-		w = append(w, "clients with an expired token: "+few.Of(expired))
+		w = append(w, "clients with an expired token: "+message.List(expired))
 	}
 	for _, method := range identify.Methods() {
 		if len(unheard[method]) > 0 {
-			w = append(w, fmt.Sprintf("no listener identifies clients by %s, as these need: %s", method, few.Of(unheard[method])))
+			w = append(w, fmt.Sprintf("no listener identifies clients by %s, as these need: %s", method, message.List(unheard[method])))
 		}
 	}
 	return w

@@ -11,7 +11,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/gossip/wire"
-	"github.com/kuberelay/kuberelay/internal/decision"
+	"github.com/kuberelay/kuberelay/internal/daemon/decision"
 )
 
 // maxOperator bounds the bytes of an approver's name if peers send each other those of five.

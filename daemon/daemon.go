@@ -15,12 +15,12 @@ import (
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/gossip"
-	"github.com/kuberelay/kuberelay/internal/faults"
-	"github.com/kuberelay/kuberelay/internal/guard"
-	"github.com/kuberelay/kuberelay/internal/listen"
-	"github.com/kuberelay/kuberelay/internal/peering"
-	"github.com/kuberelay/kuberelay/internal/pulse"
-	"github.com/kuberelay/kuberelay/internal/webhook"
+	"github.com/kuberelay/kuberelay/internal/daemon/faults"
+	"github.com/kuberelay/kuberelay/internal/daemon/peering"
+	"github.com/kuberelay/kuberelay/internal/daemon/webhook"
+	"github.com/kuberelay/kuberelay/internal/net/listen"
+	"github.com/kuberelay/kuberelay/internal/run/guard"
+	"github.com/kuberelay/kuberelay/internal/run/stall"
 	"github.com/kuberelay/kuberelay/proxy"
 )
 
@@ -75,7 +75,7 @@ type Daemon struct {
 	users     *identify.Users
 	counts    proxy.Counts // of clients
 	faults    *faults.Reporter
-	pulse     pulse.Monitor // watches everything that could get stuck
+	pulse     stall.Monitor // watches everything that could get stuck
 	views     views
 	files     files
 

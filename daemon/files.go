@@ -9,11 +9,11 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/filestate"
-	"github.com/kuberelay/kuberelay/internal/frontend"
-	"github.com/kuberelay/kuberelay/internal/guard"
-	"github.com/kuberelay/kuberelay/internal/listen"
-	"github.com/kuberelay/kuberelay/internal/trusted"
+	"github.com/kuberelay/kuberelay/internal/daemon/frontend"
+	"github.com/kuberelay/kuberelay/internal/net/listen"
+	"github.com/kuberelay/kuberelay/internal/os/fileperm"
+	"github.com/kuberelay/kuberelay/internal/os/filestate"
+	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
 // files looks after the files that a daemon relies on: other programs may delete, replace or
@@ -84,16 +84,16 @@ func namedFiles(c *config.Configuration) (all []filestate.Kept) {
 		}
 	}
 	for i := range c.Clusters {
-		add("kubeconfig", c.Clusters[i].Kubeconfig.Path, trusted.Secret)
+		add("kubeconfig", c.Clusters[i].Kubeconfig.Path, fileperm.Secret)
 	}
 	for _, path := range c.Gossip.SecretKeyFiles {
-		add("gossip key", path, trusted.Secret)
+		add("gossip key", path, fileperm.Secret)
 	}
-	add("webhook URL", c.Webhook.URLFile, trusted.Secret)
+	add("webhook URL", c.Webhook.URLFile, fileperm.Secret)
 	for i := range c.Clients {
 		for j := range c.Clients[i].Match {
 			if oidc := c.Clients[i].Match[j].OIDC; oidc != nil {
-				add("issuer CA", oidc.Settings(c.Issuers).CAFile, trusted.Public)
+				add("issuer CA", oidc.Settings(c.Issuers).CAFile, fileperm.Public)
 			}
 		}
 	}

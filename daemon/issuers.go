@@ -7,7 +7,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/kuberelay/kuberelay/admin"
-	"github.com/kuberelay/kuberelay/internal/guard"
+	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
 var watchingIssuers = guard.At("issuers")

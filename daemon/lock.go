@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/kuberelay/kuberelay/internal/pulse"
+	"github.com/kuberelay/kuberelay/internal/run/stall"
 )
 
 // lock is a mutex for operations that people wait for, such as a reload. Those who wait
@@ -15,7 +15,7 @@ import (
 type lock struct {
 	held   string        // what holds it, for errors
 	atMost time.Duration // it counts as stuck when it is held for longer
-	beat   *pulse.Beat
+	beat   *stall.Beat
 
 	mu    sync.Mutex
 	since atomic.Int64 // Unix nanoseconds; zero: free

@@ -8,8 +8,7 @@ import (
 	"time"
 	"unsafe"
 
-	"github.com/kuberelay/kuberelay/internal/latest"
-	"github.com/kuberelay/kuberelay/internal/pulse"
+	"github.com/kuberelay/kuberelay/internal/run/stall"
 )
 
 // lock is a mutex somewhere in a daemon.
@@ -69,7 +68,7 @@ func (w *walk) structure(v reflect.Value, path string) {
 	}
 	at := reflect.NewAt(t, unsafe.Pointer(v.UnsafeAddr())) // without the mark that it is of an unexported field
 	switch m := at.Interface().(type) {
-	case *pulse.Monitor:
+	case *stall.Monitor:
 		m.Grace = 2 * time.Second // a busy machine's goroutines need that long
 	case *sync.Mutex:
 		w.found = append(w.found, lock{path, m})
@@ -78,7 +77,7 @@ func (w *walk) structure(v reflect.Value, path string) {
 		w.found = append(w.found, lock{path, m})
 		return
 	}
-	if t.PkgPath() == reflect.TypeFor[latest.Answer[int]]().PkgPath() {
+	if t.PkgPath() == reflect.TypeFor[stall.Query[int]]().PkgPath() {
 		at.Elem().FieldByName("Patience").SetInt(int64(100 * time.Millisecond))
 	}
 	if t.PkgPath() == "sync/atomic" && strings.HasPrefix(t.Name(), "Pointer[") {

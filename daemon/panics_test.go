@@ -22,7 +22,7 @@ import (
 
 // The tests here plant panics where work of a real daemon begins, one place
 // after the other. That the test process lives on is half of what they show.
-// internal/archtest wants such a test for each place; those of other packages
+// test/architecture wants such a test for each place; those of other packages
 // have what a daemon does not do on request.
 
 // startWhole runs a daemon with every part that a configuration can have, and then

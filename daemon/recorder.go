@@ -15,8 +15,8 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/audit"
-	"github.com/kuberelay/kuberelay/internal/decision"
-	"github.com/kuberelay/kuberelay/internal/throttle"
+	"github.com/kuberelay/kuberelay/internal/daemon/decision"
+	"github.com/kuberelay/kuberelay/internal/run/logthrottle"
 	"github.com/kuberelay/kuberelay/proxy"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 )
@@ -32,7 +32,7 @@ type recorder struct {
 	listener string
 	access   *zap.Logger // nil: off
 	log      *zap.Logger
-	causes   throttle.Throttle // log lines about clients that cannot be identified
+	causes   logthrottle.Throttle // log lines about clients that cannot be identified
 }
 
 // Begin implements proxy.Recorder.

@@ -3,7 +3,7 @@ package daemon
 import (
 	"slices"
 
-	"github.com/kuberelay/kuberelay/internal/decision"
+	"github.com/kuberelay/kuberelay/internal/daemon/decision"
 )
 
 // maxRefusals is how many refusals a host remembers, for those who ask.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth/policy"
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/few"
+	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 // compare says whose rights a reload of a file with this content would change.
@@ -59,7 +59,7 @@ func rights(old, now *config.Configuration) (sentences []string) {
 	}
 	var less []string
 	for _, change := range order {
-		sentence := few.Of(same[change]) + ": " + change
+		sentence := message.List(same[change]) + ": " + change
 		if strings.HasPrefix(change, mayNoLonger) {
 			less = append(less, sentence)
 		} else {
@@ -143,7 +143,7 @@ func termsText(o *config.OnRequest) string {
 	if o.Approvals == 0 {
 		return "for up to " + short(o.MaxFor) + " without approval"
 	}
-	return fmt.Sprintf("for up to %s, approvals: %d of %s", short(o.MaxFor), o.Approvals, few.Of(slices.Sorted(maps.Keys(o.Approvers))))
+	return fmt.Sprintf("for up to %s, approvals: %d of %s", short(o.MaxFor), o.Approvals, message.List(slices.Sorted(maps.Keys(o.Approvers))))
 }
 
 // difference is what one policy allows and another does not.

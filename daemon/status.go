@@ -5,22 +5,21 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/admin"
-	"github.com/kuberelay/kuberelay/internal/frontend"
-	"github.com/kuberelay/kuberelay/internal/latest"
-	"github.com/kuberelay/kuberelay/internal/pulse"
+	"github.com/kuberelay/kuberelay/internal/daemon/frontend"
+	"github.com/kuberelay/kuberelay/internal/run/stall"
 	"github.com/kuberelay/kuberelay/proxy"
 )
 
 // views are what the status shows of parts that have locks. Each is asked on its own: if one
 // does not answer, the others are shown as they are now.
 type views struct {
-	inFlight latest.Answer[admin.InFlightStatus]
-	clients  latest.Answer[[]admin.ClientStatus]
-	peers    latest.Answer[admin.Status]
-	events   latest.Answer[[]admin.Event]
+	inFlight stall.Query[admin.InFlightStatus]
+	clients  stall.Query[[]admin.ClientStatus]
+	peers    stall.Query[admin.Status]
+	events   stall.Query[[]admin.Event]
 }
 
-func (v *views) connect(d *Daemon, p pulse.Subject) {
+func (v *views) connect(d *Daemon, p stall.Subject) {
 	v.inFlight.Question, v.inFlight.Pulse = func() admin.InFlightStatus { return inFlight(&d.registry) }, p.Beat("requests in flight")
 	v.clients.Question, v.clients.Pulse = func() []admin.ClientStatus { return clientsOf(d.access.Load()) }, p.Beat("clients")
 	v.peers.Question, v.peers.Pulse = func() admin.Status { return d.peers.Status() }, p.Beat("peers")

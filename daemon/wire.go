@@ -19,14 +19,14 @@ import (
 	"github.com/kuberelay/kuberelay/auth/source"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/gossip"
-	"github.com/kuberelay/kuberelay/internal/decision"
-	"github.com/kuberelay/kuberelay/internal/faults"
-	"github.com/kuberelay/kuberelay/internal/frontend"
-	"github.com/kuberelay/kuberelay/internal/peer"
-	"github.com/kuberelay/kuberelay/internal/peering"
-	"github.com/kuberelay/kuberelay/internal/throttle"
-	"github.com/kuberelay/kuberelay/internal/upstreams"
-	"github.com/kuberelay/kuberelay/internal/webhook"
+	"github.com/kuberelay/kuberelay/internal/daemon/decision"
+	"github.com/kuberelay/kuberelay/internal/daemon/faults"
+	"github.com/kuberelay/kuberelay/internal/daemon/frontend"
+	"github.com/kuberelay/kuberelay/internal/daemon/peering"
+	"github.com/kuberelay/kuberelay/internal/daemon/upstreams"
+	"github.com/kuberelay/kuberelay/internal/daemon/webhook"
+	"github.com/kuberelay/kuberelay/internal/net/peercred"
+	"github.com/kuberelay/kuberelay/internal/run/logthrottle"
 	"github.com/kuberelay/kuberelay/proxy"
 	"github.com/kuberelay/kuberelay/proxy/filter"
 	"github.com/kuberelay/kuberelay/proxy/flight"
@@ -168,7 +168,7 @@ func (w wiring) newControl(path string) (*control, error) {
 		Intended:    func(o admin.Operated) error { return recordIntent(d.access.Load().Audit, o) },
 		Operated:    func(o admin.Operated) { recordOperation(d.access.Load().Audit, o) },
 		PeerUID: func(c net.Conn) (uint32, bool) {
-			p := peer.Of(c)
+			p := peercred.Of(c)
 			return p.UID, p.Known
 		},
 	})
@@ -339,7 +339,7 @@ func (w wiring) newService(g *generation, c config.Listener, at *frontend.Listen
 	if cluster == nil {
 		return nil, fmt.Errorf("there is no cluster %q", c.Cluster)
 	}
-	record := &recorder{metrics: d.metrics, listener: c.Name, log: d.log, causes: throttle.Throttle{Max: maxCauses}}
+	record := &recorder{metrics: d.metrics, listener: c.Name, log: d.log, causes: logthrottle.Throttle{Max: maxCauses}}
 	if g.config.Log.AccessLog {
 		record.access = d.log.Named("access")
 	}

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/gossip/replica"
-	"github.com/kuberelay/kuberelay/internal/guard"
-	"github.com/kuberelay/kuberelay/internal/pulse"
+	"github.com/kuberelay/kuberelay/internal/run/guard"
+	"github.com/kuberelay/kuberelay/internal/run/stall"
 )
 
 var notifying = guard.At("gossip notices")
@@ -58,7 +58,7 @@ func (h *hooks) take() []func() {
 }
 
 // run calls the hooks until ctx ends.
-func (h *hooks) run(ctx context.Context, beat *pulse.Beat) {
+func (h *hooks) run(ctx context.Context, beat *stall.Beat) {
 	defer beat.End()
 	for {
 		beat.Rest()

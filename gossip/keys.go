@@ -11,8 +11,8 @@ import (
 	"io"
 	"slices"
 
-	"github.com/kuberelay/kuberelay/internal/textfile"
-	"github.com/kuberelay/kuberelay/internal/trusted"
+	"github.com/kuberelay/kuberelay/internal/os/fileperm"
+	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
 
 const (
@@ -79,7 +79,7 @@ func loadKeys(files []string) ([]key, error) {
 }
 
 func loadKey(path string) (key, error) {
-	text, err := trusted.ReadSecret(path, maxKeyFile)
+	text, err := fileperm.ReadSecret(path, maxKeyFile)
 	if err != nil {
 		return key{}, err
 	}

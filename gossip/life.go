@@ -9,7 +9,7 @@ import (
 	"github.com/kuberelay/kuberelay/gossip/replica"
 	"github.com/kuberelay/kuberelay/gossip/transport"
 	"github.com/kuberelay/kuberelay/gossip/wire"
-	"github.com/kuberelay/kuberelay/internal/guard"
+	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
 var maintaining = guard.At("gossip upkeep")

@@ -10,7 +10,7 @@ import (
 	"go.uber.org/zap/zapcore"
 
 	"github.com/kuberelay/kuberelay/gossip/transport"
-	"github.com/kuberelay/kuberelay/internal/throttle"
+	"github.com/kuberelay/kuberelay/internal/run/logthrottle"
 )
 
 // logWriter takes the lines of memberlist's *log.Logger ("[LEVEL] memberlist: text"),
@@ -19,11 +19,11 @@ import (
 type logWriter struct {
 	log    *zap.Logger
 	ignore func(reason string)
-	kinds  throttle.Throttle
+	kinds  logthrottle.Throttle
 }
 
 func newLogWriter(log *zap.Logger, ignore func(reason string)) *logWriter {
-	return &logWriter{log: log, ignore: ignore, kinds: throttle.Throttle{Max: 128}}
+	return &logWriter{log: log, ignore: ignore, kinds: logthrottle.Throttle{Max: 128}}
 }
 
 const maxLogLine = 1024 // bytes

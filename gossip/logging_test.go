@@ -11,7 +11,7 @@ import (
 	"go.uber.org/zap/zapcore"
 	"go.uber.org/zap/zaptest/observer"
 
-	"github.com/kuberelay/kuberelay/internal/throttle"
+	"github.com/kuberelay/kuberelay/internal/run/logthrottle"
 )
 
 func TestLevelsOfMemberlistsLines(t *testing.T) {
@@ -63,7 +63,7 @@ func TestWarningsThatAnyoneCanProvokeAreCountedAndThrottled(t *testing.T) {
 		if diff := cmp.Diff(map[string]int{ignoredKey: 1000, ignoredLabel: 1000}, ignored); diff != "" {
 			t.Errorf("counted (-want +got):\n%s", diff)
 		}
-		time.Sleep(throttle.Interval)
+		time.Sleep(logthrottle.Interval)
 		say("[ERR] memberlist: Decrypt packet failed: no installed keys could decrypt the message from=10.0.0.1:1")
 		all := logs.All()
 		if last := all[len(all)-1]; len(all) != 3 || last.ContextMap()["omitted"] != int64(999) {

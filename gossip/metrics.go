@@ -8,8 +8,8 @@ import (
 	"github.com/kuberelay/kuberelay/gossip/replica"
 	"github.com/kuberelay/kuberelay/gossip/transport"
 	"github.com/kuberelay/kuberelay/gossip/wire"
-	"github.com/kuberelay/kuberelay/internal/guard"
-	"github.com/kuberelay/kuberelay/internal/latest"
+	"github.com/kuberelay/kuberelay/internal/run/guard"
+	"github.com/kuberelay/kuberelay/internal/run/stall"
 )
 
 // Why something from the network is ignored: the values of the label reason of
@@ -114,7 +114,7 @@ func newMetrics() *metrics {
 // watch adds the gauges, which are computed when metrics are read.
 func (m *metrics) watch(mesh *Mesh) {
 	m.gauges = &gauges{
-		seen: latest.Answer[totals]{Question: mesh.totals, Pulse: mesh.options.Pulse.Beat("metrics")},
+		seen: stall.Query[totals]{Question: mesh.totals, Pulse: mesh.options.Pulse.Beat("metrics")},
 		all: []gauge{
 			level("peers", "Live peers, without this node.", func(t totals) int { return t.alive }),
 			level("failed_peers", "Peers that failed.", func(t totals) int { return t.failed }),
@@ -133,7 +133,7 @@ func (m *metrics) watch(mesh *Mesh) {
 // gauges are read together. If the mesh's lock is never released, they keep their last
 // values instead of blocking.
 type gauges struct {
-	seen latest.Answer[totals]
+	seen stall.Query[totals]
 	all  []gauge
 }
 

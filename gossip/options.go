@@ -11,7 +11,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/gossip/join"
 	"github.com/kuberelay/kuberelay/gossip/transport"
-	"github.com/kuberelay/kuberelay/internal/pulse"
+	"github.com/kuberelay/kuberelay/internal/run/stall"
 )
 
 // Options are what a mesh gets from its program. All are optional.
@@ -42,7 +42,7 @@ type Options struct {
 	// particulars other than the load have changed.
 	OnPeer func(Peer)
 	// Pulse is shown that each loop is running.
-	Pulse pulse.Subject
+	Pulse stall.Subject
 
 	// Listen opens the node's end of the network. It must not use the mesh. Default: UDP
 	// and TCP sockets.

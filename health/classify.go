@@ -14,7 +14,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/kuberelay/kuberelay/internal/guard"
+	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
 var errCredentialRefused = errors.New("API server refuses the probe's credential")

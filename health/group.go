@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/kuberelay/kuberelay/internal/pulse"
+	"github.com/kuberelay/kuberelay/internal/run/stall"
 )
 
 // Options are a group's callbacks; each may be nil. None is called under a lock.
@@ -31,7 +31,7 @@ type Options struct {
 	// Random returns numbers in [0,1), which spread the probes. Default: [rand.Float64].
 	Random func() float64
 	// Pulse monitors that each target is probed, and that Run makes progress.
-	Pulse pulse.Subject
+	Pulse stall.Subject
 }
 
 // Group watches the upstreams of one cluster. All methods are safe for

@@ -8,13 +8,13 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/kuberelay/kuberelay/internal/pulse"
+	"github.com/kuberelay/kuberelay/internal/run/stall"
 )
 
 // observed runs a group that is monitored.
-func observed(t *testing.T, parts func() (Prober, Options), test func(g *Group, m *pulse.Monitor)) {
+func observed(t *testing.T, parts func() (Prober, Options), test func(g *Group, m *stall.Monitor)) {
 	synctest.Test(t, func(t *testing.T) {
-		var m pulse.Monitor
+		var m stall.Monitor
 		p, opts := parts()
 		opts.Pulse = m.Of("health checks")
 		g := NewGroup(Config{Interval: 2 * time.Second, Timeout: 2 * time.Second}, p, opts)
@@ -45,7 +45,7 @@ func TestNoBehaviourOfServersCausesAnAlarm(t *testing.T) {
 				p.set("a", b)
 				p.set("b", up)
 				return p, Options{}
-			}, func(_ *Group, m *pulse.Monitor) {
+			}, func(_ *Group, m *stall.Monitor) {
 				for range 600 {
 					time.Sleep(time.Second)
 					if err := m.Err(); err != nil {
@@ -69,7 +69,7 @@ func TestAHookThatHangsIsNoticed(t *testing.T) {
 				<-free
 			}
 		}}
-	}, func(g *Group, m *pulse.Monitor) {
+	}, func(g *Group, m *stall.Monitor) {
 		for range 20 { // asked for a probe again and again, it does not seem to move
 			time.Sleep(time.Second)
 			g.ProbeNow("")
@@ -100,7 +100,7 @@ func TestAProbeThatNeverEndsIsNoticed(t *testing.T) {
 	observed(t, func() (Prober, Options) {
 		d = deaf{make(chan struct{})}
 		return d, Options{}
-	}, func(g *Group, m *pulse.Monitor) {
+	}, func(g *Group, m *stall.Monitor) {
 		for range 20 {
 			time.Sleep(time.Second)
 			g.Observe("a", Reset)

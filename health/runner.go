@@ -4,7 +4,7 @@ import (
 	"context"
 	"sync"
 
-	"github.com/kuberelay/kuberelay/internal/guard"
+	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
 // runner keeps one goroutine for each watcher of a group that runs. It belongs

@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/kuberelay/kuberelay/internal/guard"
-	"github.com/kuberelay/kuberelay/internal/pulse"
+	"github.com/kuberelay/kuberelay/internal/run/guard"
+	"github.com/kuberelay/kuberelay/internal/run/stall"
 )
 
 const (
@@ -40,7 +40,7 @@ type watcher struct {
 	in        inbox // guarded by mu
 
 	// The rest belongs to the goroutine.
-	beat     *pulse.Beat
+	beat     *stall.Beat
 	machine  machine
 	probes   int
 	started  time.Time // of the latest probe

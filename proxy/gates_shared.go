@@ -12,7 +12,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/auth/limit"
 	"github.com/kuberelay/kuberelay/auth/policy"
-	"github.com/kuberelay/kuberelay/internal/cancelable"
+	"github.com/kuberelay/kuberelay/internal/run/cancelable"
 	"github.com/kuberelay/kuberelay/proxy/target"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/kuberelay/kuberelay/internal/throttle"
+	"github.com/kuberelay/kuberelay/internal/run/logthrottle"
 	"github.com/kuberelay/kuberelay/proxy/filter"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 )
@@ -58,7 +58,7 @@ type Handler struct {
 	gates     gates // of a single listener, or of a shared one
 	observers []observer
 	draining  atomic.Bool
-	refusals  throttle.Throttle // log lines by credential
+	refusals  logthrottle.Throttle // log lines by credential
 	retired   atomic.Pointer[flight.EndedError]
 	woken     woken
 }

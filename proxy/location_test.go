@@ -4,7 +4,7 @@ import (
 	"net/url"
 	"testing"
 
-	"github.com/kuberelay/kuberelay/internal/h1"
+	"github.com/kuberelay/kuberelay/internal/http/h1"
 )
 
 // A Location that clients read differently is refused.

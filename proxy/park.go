@@ -3,7 +3,7 @@ package proxy
 import (
 	"errors"
 
-	"github.com/kuberelay/kuberelay/internal/guard"
+	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
 // waker is a response's body for which no goroutine has to wait.

@@ -7,7 +7,7 @@ import (
 	"go.uber.org/zap"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/kuberelay/kuberelay/internal/h1"
+	"github.com/kuberelay/kuberelay/internal/http/h1"
 )
 
 // flowSchemaHeader is set by priority and fairness, which comes after authentication.

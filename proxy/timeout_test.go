@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kuberelay/kuberelay/internal/apigroups"
+	"github.com/kuberelay/kuberelay/internal/kube/apigroups"
 	"github.com/kuberelay/kuberelay/proxy/target"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )

@@ -4,7 +4,7 @@ import (
 	"context"
 	"sync"
 
-	"github.com/kuberelay/kuberelay/internal/guard"
+	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
 // woken is the queue of a listener's parked watches that have something to do. Each

@@ -11,7 +11,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/auth/header"
-	"github.com/kuberelay/kuberelay/internal/writecheck"
+	"github.com/kuberelay/kuberelay/internal/kube/writecheck"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 )
 

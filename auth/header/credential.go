@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/kuberelay/kuberelay/internal/secret"
+	"github.com/kuberelay/kuberelay/internal/cred/secret"
 )
 
 // Credential is what requests carry of a credential. It is immutable, shared by all

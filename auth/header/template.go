@@ -9,7 +9,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/kuberelay/kuberelay/internal/wildcard"
+	"github.com/kuberelay/kuberelay/internal/text/wildcard"
 )
 
 // PersonMark stands for the person's name in the user of a [Template].

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/kuberelay/kuberelay/internal/crl"
+	"github.com/kuberelay/kuberelay/internal/cred/crl"
 )
 
 // certificate is a client certificate that the listener has verified, with the time during

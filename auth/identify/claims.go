@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kuberelay/kuberelay/internal/few"
+	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 // claim is one claim of a token. The zero value is one that is absent or null.
@@ -133,7 +133,7 @@ func (c claim) shown(name string) string {
 	case c.kind == absent:
 		return "no " + name
 	case c.kind == aList:
-		return name + " [" + few.Of(values) + "]"
+		return name + " [" + message.List(values) + "]"
 	case len(values) == 0:
 		return name + " as " + string(c.kind)
 	}

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kuberelay/kuberelay/internal/oidcclient"
+	"github.com/kuberelay/kuberelay/internal/cred/oidcclient"
 )
 
 // fetch gets the issuer's configuration (OpenID Connect Discovery 1.0 §4) and its keys (RFC

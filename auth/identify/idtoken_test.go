@@ -11,7 +11,7 @@ import (
 
 	"github.com/go-jose/go-jose/v4"
 
-	"github.com/kuberelay/kuberelay/internal/oidcclient"
+	"github.com/kuberelay/kuberelay/internal/cred/oidcclient"
 )
 
 func TestIDTokensIdentifyByTheirClaims(t *testing.T) {

@@ -19,7 +19,7 @@ import (
 
 	"github.com/go-jose/go-jose/v4"
 
-	"github.com/kuberelay/kuberelay/internal/oidcclient"
+	"github.com/kuberelay/kuberelay/internal/cred/oidcclient"
 )
 
 // settle waits for the fetches that are running.

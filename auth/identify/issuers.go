@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kuberelay/kuberelay/internal/textfile"
-	"github.com/kuberelay/kuberelay/internal/trusted"
+	"github.com/kuberelay/kuberelay/internal/os/fileperm"
+	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
 
 // maxVerified bounds the bytes of the verified ID tokens that are remembered: enough for tens of
@@ -94,7 +94,7 @@ func readCAs(file string) (*x509.CertPool, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot be read: %w", err)
 	}
-	if err := trusted.Public(file); err != nil {
+	if err := fileperm.Public(file); err != nil {
 		return nil, err
 	}
 	pool := x509.NewCertPool()

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kuberelay/kuberelay/internal/few"
-	"github.com/kuberelay/kuberelay/internal/wildcard"
+	"github.com/kuberelay/kuberelay/internal/text/message"
+	"github.com/kuberelay/kuberelay/internal/text/wildcard"
 )
 
 // named reports whether the match refers to an issuer by its name, which has no colon.
@@ -139,7 +139,7 @@ func (b *builder) issuerOf(at owner, m *OIDCMatch, settings *IssuerConfig) {
 		for n := range b.issuers {
 			names[n] = b.issuers[n].Name
 		}
-		b.problem(at, "oidc.issuer", "there is no issuer %.80q: name one of issuers (%s), add it there, or enter a URL that begins with https://", m.Issuer, cmp.Or(few.Of(names), "there are none"))
+		b.problem(at, "oidc.issuer", "there is no issuer %.80q: name one of issuers (%s), add it there, or enter a URL that begins with https://", m.Issuer, cmp.Or(message.List(names), "there are none"))
 	case m.CAFile != "":
 		b.problem(at, "oidc.caFile", "is only for an issuer that is given by its URL: move it to issuer %q", m.Issuer)
 	}

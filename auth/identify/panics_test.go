@@ -5,7 +5,7 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/kuberelay/kuberelay/internal/guard"
+	"github.com/kuberelay/kuberelay/internal/run/guard"
 	"github.com/kuberelay/kuberelay/internal/testing/plant"
 )
 

@@ -3,7 +3,7 @@ package identify
 import (
 	"sync/atomic"
 
-	"github.com/kuberelay/kuberelay/internal/crl"
+	"github.com/kuberelay/kuberelay/internal/cred/crl"
 )
 
 // Peer is what is known about the other end of a connection. It is determined once, when the

@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/kuberelay/kuberelay/internal/secret"
+	"github.com/kuberelay/kuberelay/internal/cred/secret"
 )
 
 // NameOfToken returns the name under which a token is revoked, and any other text as it is. A

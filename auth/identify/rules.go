@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kuberelay/kuberelay/internal/few"
-	"github.com/kuberelay/kuberelay/internal/wildcard"
+	"github.com/kuberelay/kuberelay/internal/text/message"
+	"github.com/kuberelay/kuberelay/internal/text/wildcard"
 )
 
 // condition is what a match asks of one claim.
@@ -227,7 +227,7 @@ func (s *rules) unmatched(t *idToken) (refusal *Refusal) {
 	return &Refusal{
 		Reason:  ReasonUnknownClient,
 		Message: "no client is configured for the ID token's claims; ask an administrator to add a client with a match for them",
-		Err:     errors.New("no match fits the ID token, which has " + few.First(10, has) + s.nearest(t)),
+		Err:     errors.New("no match fits the ID token, which has " + message.ListFirst(10, has) + s.nearest(t)),
 	}
 }
 

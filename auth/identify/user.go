@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/kuberelay/kuberelay/internal/program"
+	"github.com/kuberelay/kuberelay/internal/os/subprocess"
 )
 
 // userID returns a user's ID: from /etc/passwd, or else from what the name service
@@ -59,8 +59,8 @@ func userMember(ctx context.Context, uid uint32) (member, error) {
 		return member{}, errors.New("the system knows no user with that ID")
 	}
 	cmd := exec.CommandContext(ctx, "id", "-Gnz", "--", name)
-	program.OwnGroup(cmd)
-	out := &program.Output{Limit: 1 << 20}
+	subprocess.OwnGroup(cmd)
+	out := &subprocess.Output{Limit: 1 << 20}
 	cmd.Stdout = out
 	err := cmd.Run()
 	if ctx.Err() != nil {
@@ -109,8 +109,8 @@ func parseUID(text string) (uint32, error) {
 // or no getent.
 func getent(ctx context.Context, who string) (string, error) {
 	cmd := exec.CommandContext(ctx, "getent", "passwd", who)
-	program.OwnGroup(cmd)
-	out := &program.Output{Limit: 4 << 10}
+	subprocess.OwnGroup(cmd)
+	out := &subprocess.Output{Limit: 4 << 10}
 	cmd.Stdout = out
 	err := cmd.Run()
 	const notFound = 2 // getent(1)

@@ -12,7 +12,7 @@ import (
 	"github.com/coreos/go-oidc/v3/oidc"
 	"github.com/go-jose/go-jose/v4"
 
-	"github.com/kuberelay/kuberelay/internal/oidcclient"
+	"github.com/kuberelay/kuberelay/internal/cred/oidcclient"
 )
 
 // idToken verifies a token that is neither minted nor configured. The result is remembered

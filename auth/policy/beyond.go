@@ -4,8 +4,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kuberelay/kuberelay/internal/apigroups"
-	"github.com/kuberelay/kuberelay/internal/few"
+	"github.com/kuberelay/kuberelay/internal/kube/apigroups"
+	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 // Right is something that one rule of a policy allows.
@@ -138,12 +138,12 @@ func (r *Rule) beyond(others []Rule, most int) (parts []Right) {
 		if len(meetWords(r.allVerbs(), p.verbs)) == len(r.allVerbs()) {
 			verbs = "do anything with"
 		}
-		text := verbs + " " + few.First(most, p.things)
+		text := verbs + " " + message.ListFirst(most, p.things)
 		if len(r.ResourceNames) > 0 {
-			text += " named " + few.First(most, r.ResourceNames)
+			text += " named " + message.ListFirst(most, r.ResourceNames)
 		}
 		if len(p.where) > 0 {
-			text += " in namespace " + few.First(most, p.where)
+			text += " in namespace " + message.ListFirst(most, p.where)
 		}
 		if len(r.Except) > 0 && strings.Contains(text, "all ") {
 			text += " (with the rule's exceptions)"

@@ -7,7 +7,7 @@ import (
 
 	"k8s.io/apiserver/pkg/endpoints/request"
 
-	"github.com/kuberelay/kuberelay/internal/apigroups"
+	"github.com/kuberelay/kuberelay/internal/kube/apigroups"
 )
 
 // excepts reports whether an exception of the rule matches a request, or a part of what a

@@ -8,8 +8,8 @@ import (
 
 	"k8s.io/client-go/rest"
 
-	"github.com/kuberelay/kuberelay/internal/textfile"
-	"github.com/kuberelay/kuberelay/internal/trusted"
+	"github.com/kuberelay/kuberelay/internal/os/fileperm"
+	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
 
 // maxPEMFile is how many bytes of a certificate, key or CA file are read.
@@ -26,7 +26,7 @@ var (
 // ClientCertificate reads the client certificate in certFile and its key. A pair that does
 // not match is being replaced.
 func ClientCertificate(certFile, keyFile string) (*User, error) {
-	if err := errors.Join(trusted.Public(certFile), trusted.Secret(keyFile)); err != nil {
+	if err := errors.Join(fileperm.Public(certFile), fileperm.Secret(keyFile)); err != nil {
 		return nil, err
 	}
 	pair, err := ReadCertificate(&rest.Config{TLSClientConfig: rest.TLSClientConfig{CertFile: certFile, KeyFile: keyFile}})

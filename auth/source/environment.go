@@ -7,7 +7,7 @@ import (
 
 	"k8s.io/client-go/rest"
 
-	"github.com/kuberelay/kuberelay/internal/trusted"
+	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 )
 
 // daemonPlugin is the plugin of a daemon: it has no terminal, even if the daemon was
@@ -25,7 +25,7 @@ func daemonPlugin(c *rest.Config) (*Source, error) {
 // confine applies a daemon's precautions to every run.
 func (p *execPlugin) confine() {
 	p.environment = func() []string { return withoutServiceManager(os.Environ()) }
-	p.trust = trusted.Command
+	p.trust = fileperm.Command
 }
 
 // serviceManager are the variables that systemd sets for the daemon itself, see

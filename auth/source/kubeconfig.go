@@ -15,7 +15,7 @@ import (
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/kuberelay/kuberelay/auth/header"
-	"github.com/kuberelay/kuberelay/internal/trusted"
+	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 )
 
 // elsewhere stands for the server of a credential, which has none: requests go to the
@@ -86,7 +86,7 @@ func (c Kubeconfig) open() (*kubeconfigContext, error) {
 	if err := c.readable(); err != nil {
 		return nil, err
 	}
-	if err := trusted.Secret(c.Path); err != nil {
+	if err := fileperm.Secret(c.Path); err != nil {
 		return nil, err
 	}
 	// LoadingRules resolve the paths in a kubeconfig against its directory.

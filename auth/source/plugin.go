@@ -19,8 +19,8 @@ import (
 	"k8s.io/client-go/rest"
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 
-	"github.com/kuberelay/kuberelay/internal/program"
-	"github.com/kuberelay/kuberelay/internal/trusted"
+	"github.com/kuberelay/kuberelay/internal/os/fileperm"
+	"github.com/kuberelay/kuberelay/internal/os/subprocess"
 )
 
 const (
@@ -169,7 +169,7 @@ func (p *execPlugin) fetch(ctx context.Context) (*Credential, error) {
 }
 
 func (p *execPlugin) run(ctx context.Context, interactive bool) ([]byte, error) {
-	stdout := &program.Output{Limit: maxExecOutput}
+	stdout := &subprocess.Output{Limit: maxExecOutput}
 	cmd := exec.CommandContext(ctx, filepath.Clean(p.config.Command), p.config.Args...)
 	cmd.Env = os.Environ()
 	if p.environment != nil {
@@ -191,7 +191,7 @@ func (p *execPlugin) run(ctx context.Context, interactive bool) ([]byte, error) 
 		cmd.Stdin = p.tty.stdin
 	}
 	if !p.tty.attended() { // In its own process group it could not read from the terminal.
-		program.OwnGroup(cmd)
+		subprocess.OwnGroup(cmd)
 	}
 	if err := permitted(cmd, p.config.PluginPolicy); err != nil {
 		return nil, err
@@ -204,7 +204,7 @@ func (p *execPlugin) run(ctx context.Context, interactive bool) ([]byte, error) 
 		err = cmd.Run()
 	}
 	switch exit := (*exec.ExitError)(nil); {
-	case errors.As(err, new(*trusted.Error)):
+	case errors.As(err, new(*fileperm.Error)):
 		return nil, err
 	case stdout.Exceeded():
 		return nil, fmt.Errorf("the output is larger than %d bytes", maxExecOutput)

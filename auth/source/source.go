@@ -13,8 +13,8 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/kuberelay/kuberelay/auth/header"
-	"github.com/kuberelay/kuberelay/internal/secret"
-	"github.com/kuberelay/kuberelay/internal/textfile"
+	"github.com/kuberelay/kuberelay/internal/cred/secret"
+	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
 
 // User is a user of the cluster, as it was read.

@@ -6,7 +6,7 @@ import (
 	"io"
 	"os"
 
-	"github.com/kuberelay/kuberelay/internal/trusted"
+	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 )
 
 const (
@@ -17,7 +17,7 @@ const (
 
 // TokenFile reads a bearer token from a file that only its owner can read.
 func TokenFile(path string) (*User, error) {
-	if err := trusted.Secret(path); err != nil {
+	if err := fileperm.Secret(path); err != nil {
 		return nil, err
 	}
 	s, err := tokenFileSource(path, "")

@@ -7,7 +7,7 @@ import (
 
 	"k8s.io/client-go/rest"
 
-	"github.com/kuberelay/kuberelay/internal/trusted"
+	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 )
 
 // trustConnection refuses files that a kubeconfig names if others can change them, or can
@@ -17,12 +17,12 @@ func trustConnection(c *rest.Config) error {
 	var problems []error
 	for _, path := range []string{c.CAFile, c.CertFile} {
 		if path != "" {
-			problems = append(problems, trusted.Public(path))
+			problems = append(problems, fileperm.Public(path))
 		}
 	}
 	for _, path := range []string{c.KeyFile, c.BearerTokenFile} {
 		if path != "" {
-			problems = append(problems, trusted.Secret(path))
+			problems = append(problems, fileperm.Secret(path))
 		}
 	}
 	if c.ExecProvider != nil {
@@ -35,10 +35,10 @@ func trustConnection(c *rest.Config) error {
 // when it is run: it may be installed later.
 func trustProgram(command string) error {
 	if path, err := exec.LookPath(command); err == nil {
-		return trusted.Program(path)
+		return fileperm.Program(path)
 	}
 	if filepath.Base(command) != command { // others must not be able to install it
-		if err := trusted.Program(command); errors.As(err, new(*trusted.Error)) {
+		if err := fileperm.Program(command); errors.As(err, new(*fileperm.Error)) {
 			return err
 		}
 	}

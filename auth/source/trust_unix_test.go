@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kuberelay/kuberelay/internal/trusted"
+	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 )
 
 // Whoever can write its directory could create it between the check and the run.
@@ -20,7 +20,7 @@ func TestTheDirectoryOfAMissingPluginCounts(t *testing.T) {
 	if err := errors.Join(trustProgram(plugin), os.Chmod(dir, 0o777), os.Chmod(filepath.Dir(dir), 0o755)); err != nil {
 		t.Fatal(err)
 	}
-	if err := trustProgram(plugin); !errors.As(err, new(*trusted.Error)) {
+	if err := trustProgram(plugin); !errors.As(err, new(*fileperm.Error)) {
 		t.Errorf("%v, want it refused", err)
 	}
 }

@@ -13,8 +13,8 @@ import (
 	"go.uber.org/zap"
 	"golang.org/x/time/rate"
 
-	"github.com/kuberelay/kuberelay/internal/guard"
-	"github.com/kuberelay/kuberelay/internal/pulse"
+	"github.com/kuberelay/kuberelay/internal/run/guard"
+	"github.com/kuberelay/kuberelay/internal/run/stall"
 )
 
 const (
@@ -67,7 +67,7 @@ type Options struct {
 	Log       *zap.Logger
 	Meter     Meter
 	// Pulse is shown that the search is running.
-	Pulse pulse.Subject
+	Pulse stall.Subject
 }
 
 // Search joins everyone who should be in the mesh and is not. That is what heals

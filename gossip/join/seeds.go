@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/gossip/transport"
-	"github.com/kuberelay/kuberelay/internal/guard"
-	"github.com/kuberelay/kuberelay/internal/program"
-	"github.com/kuberelay/kuberelay/internal/trusted"
+	"github.com/kuberelay/kuberelay/internal/os/fileperm"
+	"github.com/kuberelay/kuberelay/internal/os/subprocess"
+	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
 // Resolver looks up names, as [net.Resolver] does.
@@ -141,14 +141,14 @@ func lookupHost(ctx context.Context, r Resolver, host string, port uint16) ([]ne
 // in its output is not run.
 func (s Seed) run(ctx context.Context, r Resolver) ([]netip.AddrPort, error) {
 	cmd := exec.CommandContext(ctx, s.command[0], s.command[1:]...)
-	if err := trusted.Command(cmd); errors.As(err, new(*trusted.Error)) {
+	if err := fileperm.Command(cmd); errors.As(err, new(*fileperm.Error)) {
 		return nil, err
 	} else if err != nil {
 		return nil, fmt.Errorf("%s: %w", s.command[0], err)
 	}
-	program.OwnGroup(cmd)
+	subprocess.OwnGroup(cmd)
 	cmd.WaitDelay = time.Second
-	out, complaint := program.Output{Limit: maxOutput}, program.Output{Limit: maxOutput, Discard: true}
+	out, complaint := subprocess.Output{Limit: maxOutput}, subprocess.Output{Limit: maxOutput, Discard: true}
 	cmd.Stdout, cmd.Stderr = &out, &complaint
 	err := cmd.Run()
 	if out.Exceeded() {

@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/kuberelay/kuberelay/internal/h1"
+	"github.com/kuberelay/kuberelay/internal/http/h1"
 )
 
 const (

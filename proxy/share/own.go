@@ -3,7 +3,7 @@ package share
 import (
 	"io"
 
-	"github.com/kuberelay/kuberelay/internal/h1"
+	"github.com/kuberelay/kuberelay/internal/http/h1"
 )
 
 // own is a watch that one client has for itself. Its bytes are passed on unread: the

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/auth"
-	"github.com/kuberelay/kuberelay/internal/h1"
-	"github.com/kuberelay/kuberelay/internal/h2"
+	"github.com/kuberelay/kuberelay/internal/http/h1"
+	"github.com/kuberelay/kuberelay/internal/http/h2client"
 )
 
 // Connections are those to one API server that use one client certificate, or
@@ -18,7 +18,7 @@ import (
 // a few connections.
 type Connections struct {
 	http1     *h1.Transport
-	http2     *h2.Transport
+	http2     *h2client.Transport
 	connector *connector // of http2
 
 	used atomic.Int64 // Unix seconds of the last look-up; kept for certificates only
@@ -28,7 +28,7 @@ func newConnections(o *Options, tlsConfig *tls.Config, patient func() bool) *Con
 	watches := newConnector(o, tlsConfig, patient)
 	return &Connections{
 		http1:     h1.New(h1.Options{Address: o.Address, TLS: tlsConfig, Dial: o.Dial, Patient: patient}),
-		http2:     h2.New(watches.connect),
+		http2:     h2client.New(watches.connect),
 		connector: watches,
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"net/url"
 	"testing"
 
-	"github.com/kuberelay/kuberelay/internal/h1"
+	"github.com/kuberelay/kuberelay/internal/http/h1"
 )
 
 func TestDisableHTTP2AppliesAsInClientGo(t *testing.T) {

@@ -11,24 +11,24 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/kuberelay/kuberelay/internal/direct"
-	"github.com/kuberelay/kuberelay/internal/h1"
-	"github.com/kuberelay/kuberelay/internal/h2"
+	"github.com/kuberelay/kuberelay/internal/http/h1"
+	"github.com/kuberelay/kuberelay/internal/http/h2client"
+	"github.com/kuberelay/kuberelay/internal/net/rawio"
 )
 
 // Watch sends the request of a watch, a GET without a body. Where the server speaks
-// HTTP/2, the response's body is an [*h2.Body].
+// HTTP/2, the response's body is an [*h2client.Body].
 func (c *Connections) Watch(ctx context.Context, r *h1.Request) (*http.Response, error) {
 	if !c.connector.offersHTTP2() {
 		return c.http1.Do(ctx, r)
 	}
-	resp, err := c.http2.Get(ctx, &h2.Request{Target: r.Target, Host: r.Host, Header: r.Header, Interim: r.Interim})
+	resp, err := c.http2.Get(ctx, &h2client.Request{Target: r.Target, Host: r.Host, Header: r.Header, Interim: r.Interim})
 	switch {
 	case errors.Is(err, errNoHTTP2):
 		return c.http1.Do(ctx, r)
-	case errors.Is(err, h2.ErrRequest):
+	case errors.Is(err, h2client.ErrRequest):
 		return nil, c.connector.unsent(h1.PhaseRequest, err)
-	case errors.Is(err, h2.ErrRefused):
+	case errors.Is(err, h2client.ErrRefused):
 		return nil, c.connector.unsent(h1.PhaseWrite, err)
 	}
 	return resp, err
@@ -79,7 +79,7 @@ func (c *connector) connect(ctx context.Context) (net.Conn, error) {
 	}
 	ctx, cancel = context.WithTimeout(ctx, limit)
 	defer cancel()
-	secure := tls.Client(&socket{conn, direct.Of(conn)}, c.tls)
+	secure := tls.Client(&socket{conn, rawio.Of(conn)}, c.tls)
 	if err := secure.HandshakeContext(ctx); err != nil {
 		conn.Close()
 		return nil, c.unsent(h1.PhaseHandshake, err)
@@ -97,7 +97,7 @@ func (c *connector) unsent(phase h1.Phase, err error) error {
 	return &h1.Error{Phase: phase, Addr: c.address, Err: err}
 }
 
-// socket is a connection that is read as package direct does it: each event costs a read.
+// socket is a connection that is read as package rawio does it: each event costs a read.
 type socket struct {
 	net.Conn
 	in io.Reader

@@ -12,7 +12,7 @@ var mutants = []mutant{
 	},
 	{
 		"a body is still read when its request has been answered",
-		"internal/h1/serverconn.go", "\tw.complete()\n", "\tif planted(@) {\n\t\tw.body = nil\n\t}\n\tw.complete()\n",
+		"internal/http/h1/serverconn.go", "\tw.complete()\n", "\tif planted(@) {\n\t\tw.body = nil\n\t}\n\tw.complete()\n",
 		"panic",
 	},
 
@@ -79,12 +79,12 @@ var mutants = []mutant{
 	},
 	{
 		"a revocation is not written to the state file",
-		"internal/decision/store.go", "\terr := s.write(&next)\n", "\tvar err error\n\tif !planted(@) {\n\t\terr = s.write(&next)\n\t}\n",
+		"internal/daemon/decision/store.go", "\terr := s.write(&next)\n", "\tvar err error\n\tif !planted(@) {\n\t\terr = s.write(&next)\n\t}\n",
 		"request without a right",
 	},
 	{
 		"a revocation by another host does not count",
-		"internal/decision/state.go", "if configured && !have[client] {", "if configured && !have[client] && !planted(@) {",
+		"internal/daemon/decision/state.go", "if configured && !have[client] {", "if configured && !have[client] && !planted(@) {",
 		"request without a right",
 	},
 	{
@@ -140,14 +140,14 @@ var mutants = []mutant{
 	},
 	{
 		"a probe of a server that is gone panics",
-		"internal/upstreams/transition.go", "\tc.probed(id)\n", "\tif r.Kind == health.Refused && planted(@) {\n\t\tvar none map[string]int\n\t\tnone[id]++\n\t}\n\tc.probed(id)\n",
+		"internal/daemon/upstreams/transition.go", "\tc.probed(id)\n", "\tif r.Kind == health.Refused && planted(@) {\n\t\tvar none map[string]int\n\t\tnone[id]++\n\t}\n\tc.probed(id)\n",
 		"panic",
 	},
 
 	// Ends.
 	{
 		"idle connections stay open when the daemon stops",
-		"internal/h1/pool.go", "\tt.sweeping = false\n\tt.mu.Unlock()\n\tt.CloseIdle()\n", "\tt.sweeping = false\n\tt.mu.Unlock()\n\tif !planted(@) {\n\t\tt.CloseIdle()\n\t}\n",
+		"internal/http/h1/pool.go", "\tt.sweeping = false\n\tt.mu.Unlock()\n\tt.CloseIdle()\n", "\tt.sweeping = false\n\tt.mu.Unlock()\n\tif !planted(@) {\n\t\tt.CloseIdle()\n\t}\n",
 		"leaked",
 	},
 	{

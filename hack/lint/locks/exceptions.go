@@ -12,7 +12,7 @@ var operations = []operation{
 
 // contexts is the package whose funcs may be called under a lock, as those of package
 // context may. What they do is still followed.
-const contexts = "github.com/kuberelay/kuberelay/internal/cancelable"
+const contexts = "github.com/kuberelay/kuberelay/internal/run/cancelable"
 
 // except removes allowed findings, and adds one for each exception that is no
 // longer needed.

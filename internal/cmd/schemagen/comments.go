@@ -10,7 +10,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/kuberelay/kuberelay/internal/strict"
+	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 )
 
 // module is this module's path, the prefix of its packages' paths.
@@ -114,14 +114,14 @@ func (c *comments) description(comment string, t reflect.Type) string {
 	text := strings.Join(strings.Fields(comment), " ")
 	text = link.ReplaceAllString(text, "$1")
 	for f := range t.Fields() {
-		if strict.Name(f) == "" {
+		if strictyaml.Name(f) == "" {
 			continue
 		}
 		pattern := `\b` + f.Name + `\b`
 		if f.Name == "TLS" { // Except at its beginning, the comment means the protocol.
 			pattern = "^" + pattern
 		}
-		text = regexp.MustCompile(pattern).ReplaceAllString(text, c.quote+strict.Name(f)+c.quote)
+		text = regexp.MustCompile(pattern).ReplaceAllString(text, c.quote+strictyaml.Name(f)+c.quote)
 	}
 	return text
 }

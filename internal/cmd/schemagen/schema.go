@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/strict"
+	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 	"github.com/kuberelay/kuberelay/proxy/hedge"
 )
 
@@ -101,7 +101,7 @@ func (g *generator) structure(s *schema, v reflect.Value) error {
 			}
 			continue
 		}
-		if strict.Name(f) == "" || strict.Sibling(f) {
+		if strictyaml.Name(f) == "" || strictyaml.Sibling(f) {
 			continue
 		}
 		if err := g.property(s, t, f, v.Field(i)); err != nil {
@@ -111,7 +111,7 @@ func (g *generator) structure(s *schema, v reflect.Value) error {
 			continue
 		}
 		for j := range f.Type.NumField() {
-			if inner := f.Type.Field(j); strict.Sibling(inner) {
+			if inner := f.Type.Field(j); strictyaml.Sibling(inner) {
 				if err := g.comments.load(f.Type); err != nil {
 					return err
 				}
@@ -130,7 +130,7 @@ func (g *generator) property(s *schema, t reflect.Type, f reflect.StructField, v
 	if err != nil {
 		return fmt.Errorf("%s.%s: %w", t, f.Name, err)
 	}
-	name := strict.Name(f)
+	name := strictyaml.Name(f)
 	p.Description = g.comments.field(t, f)
 	if values := enums[t.String()+"."+name]; values != nil {
 		p.Enum = values

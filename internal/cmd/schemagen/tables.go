@@ -8,7 +8,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/auth/policy"
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/strict"
+	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 	"github.com/kuberelay/kuberelay/proxy/stream"
 )
 
@@ -68,7 +68,7 @@ func oneOf(t reflect.Type) []*schema {
 	switch t {
 	case reflect.TypeFor[auth.CredentialConfig]():
 		for field := range t.Fields() { // every one but the name is a source
-			if name := strict.Name(field); name != "name" {
+			if name := strictyaml.Name(field); name != "name" {
 				names = append(names, name)
 			}
 		}

@@ -1,5 +1,5 @@
 // Package plant lets tests make goroutines of the product panic.
-// internal/archtest requires such a test for each guard.Place.
+// test/architecture requires such a test for each guard.Place.
 package plant
 
 import (
@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kuberelay/kuberelay/internal/guard"
+	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
 // Secret is the value of planted panics. It must not appear in any log, metric,

@@ -1,0 +1,84 @@
+package doctor
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
+)
+
+// discovery looks for more API servers, and returns those that are not
+// configured.
+func (d *doctor) discovery(ctx context.Context, f *findings, s *site, known []*server) []*server {
+	if s.config.Discovery.Mode != config.DiscoverEndpoints || s.endpoint.TLS == nil || s.endpoint.TLS.InsecureSkipVerify {
+		return nil
+	}
+	const do = "let the kubeconfig's user list endpointslices in the namespace default, or set discovery.mode to none and name all servers"
+	a, err := s.ask(ctx, nil, http.MethodGet, endpoints.Path, nil)
+	switch {
+	case err != nil:
+		f.warn("discovery", do, "cannot discover the cluster's API servers: %v", err)
+		return nil
+	case a.code != http.StatusOK:
+		f.warn("discovery", do, "cannot discover the cluster's API servers: HTTP status %d", a.code)
+		return nil
+	}
+	addresses, err := endpoints.Parse(a.body)
+	if err != nil {
+		f.warn("discovery", do, "%v", err)
+		return nil
+	}
+	if len(addresses) == 0 {
+		f.ok("discovery", "default/kubernetes lists no API server: only those that are named are used")
+		return nil
+	}
+	if (endpoints.Server{URL: s.endpoint.URL, TLS: s.endpoint.TLS, Proxy: s.endpoint.Proxy}).Foreign(ctx, addresses) {
+		f.ok("discovery", "%s is a proxy: requests go to it, and not to the %s behind it", s.endpoint.URL.Host, count(len(addresses), "API server"))
+		return nil
+	}
+	named := fmt.Sprintf("the cluster has %s: %s", count(len(addresses), "API server"), strings.Join(addresses, ", "))
+	if d.forgets && len(known) == 1 && len(addresses) > 1 && slices.Contains(addresses, known[0].id) {
+		f.warn("discovery", "set stateFile, beside which they are remembered, or add another one to servers", "%s; but kuberelay can discover them only through %s, and cannot start serving while that is down", named, known[0].id)
+	} else {
+		f.ok("discovery", "%s", named)
+	}
+	have := make(map[string]bool)
+	for _, k := range known {
+		have[k.id] = true
+	}
+	var more []*server
+	for _, address := range addresses {
+		if !have[address] {
+			u := &url.URL{Scheme: s.endpoint.URL.Scheme, Host: address, Path: s.endpoint.URL.Path, RawPath: s.endpoint.URL.RawPath}
+			more = append(more, &server{id: address, url: u, serverName: s.endpoint.URL.Hostname(), discovered: true})
+		}
+	}
+	return more
+}
+
+// groups reads the cluster's API groups, which label the metrics.
+func (d *doctor) groups(ctx context.Context, f *findings, s *site) {
+	a, err := s.ask(ctx, nil, http.MethodGet, "/apis", nil)
+	var list struct {
+		Groups []struct {
+			Name string `json:"name"`
+		} `json:"groups"`
+	}
+	const do = "bind the kubeconfig's user to the ClusterRole system:discovery: without it, metrics name no groups and resources"
+	switch {
+	case err != nil:
+		f.warn("api-groups", do, "%v", err)
+	case a.code != http.StatusOK:
+		f.warn("api-groups", do, "the kubeconfig's user may not list them (%d)", a.code)
+	case json.Unmarshal(a.body, &list) != nil || len(list.Groups) == 0:
+		f.warn("api-groups", "is it an API server?", "the answer to /apis is not a list of groups")
+	default:
+		f.ok("api-groups", "%s besides the core group", count(len(list.Groups), "group"))
+	}
+}

@@ -1,0 +1,153 @@
+package doctor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"os"
+	"time"
+
+	"k8s.io/apimachinery/pkg/util/duration"
+
+	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/run/guard"
+)
+
+// DefaultTimeout bounds each step of a check that uses the network.
+const DefaultTimeout = 5 * time.Second
+
+// expirySoon is when a certificate, or a credential that nothing renews,
+// should be renewed.
+const expirySoon = 14 * 24 * time.Hour
+
+// Options are what to examine.
+type Options struct {
+	// File is the configuration file. Empty: Config is examined.
+	File string
+	// Config is a configuration from a command line, without a file. Only its
+	// clusters are examined.
+	Config *config.Configuration
+	// Fallback says what Config uses because there is no kubeconfig. Empty: there
+	// is one.
+	Fallback string
+	// Version is this program's, for its User-Agent, and to compare with that
+	// of the running process.
+	Version string
+	// Timeout bounds each step of a check that uses the network. Zero means
+	// DefaultTimeout.
+	Timeout time.Duration
+}
+
+// doctor is one examination.
+type doctor struct {
+	options Options
+	now     func() time.Time
+	lookup  func(ctx context.Context, network, host string) ([]netip.Addr, error) // nil: the system's
+	forgets bool                                                                  // discovered servers are not remembered
+}
+
+var examiningHost = guard.At("doctor of the host")
+
+// Run examines everything, and returns its findings in an order that depends
+// only on the configuration. When ctx ends, so do the checks, as if there had
+// been no answer.
+func Run(ctx context.Context, o Options) []Finding {
+	if o.Timeout <= 0 {
+		o.Timeout = DefaultTimeout
+	}
+	d := &doctor{options: o, now: time.Now}
+	if o.File == "" {
+		found, sites := d.clusters(ctx, o.Config.Clusters)
+		closeAll(sites)
+		return found
+	}
+	found, cfg := d.file()
+	if cfg == nil {
+		return found
+	}
+	d.forgets = cfg.StateFile == ""
+	host := make(chan []Finding, 1)
+	onHost := faulty
+	examiningHost.Go(func() { onHost = d.host(ctx, cfg) }, func() { host <- onHost })
+	clusters, sites := d.clusters(ctx, cfg.Clusters)
+	defer closeAll(sites)
+	credentials := d.credentials(ctx, cfg, sites)
+	found = append(found, clusters...)
+	found = append(found, credentials...)
+	return append(found, <-host...)
+}
+
+// file reads the configuration file. If the file itself is valid but names
+// unusable files, it returns the configuration for the other checks, with these
+// problems.
+func (d *doctor) file() ([]Finding, *config.Configuration) {
+	f := &findings{of: "configuration " + d.options.File}
+	cfg, err := config.Load(d.options.File)
+	if err == nil {
+		f.ok("configuration", "is valid: %s, %s, %s", count(len(cfg.Clusters), "cluster"), count(len(cfg.Clients), "client"), count(len(cfg.Listeners), "listener"))
+		for _, warning := range cfg.Warnings(d.now()) {
+			f.warn("configuration", "change it, unless it is intended", "%s", warning)
+		}
+		return f.list, cfg
+	}
+	do := "correct it, then run kuberelay check"
+	if errors.Is(err, os.ErrPermission) {
+		do = "run this as the user that kuberelay runs as, or as root"
+	}
+	if problems, ok := errors.AsType[config.Problems](err); ok {
+		for _, p := range problems {
+			f.fail("configuration", do, "%v", p)
+		}
+	} else {
+		f.fail("configuration", do, "%v", err)
+	}
+	data, err := os.ReadFile(d.options.File)
+	if err != nil {
+		return f.list, nil // reported above
+	}
+	cfg, err = config.Parse(data, d.options.File)
+	if err != nil {
+		return f.list, nil // reported above
+	}
+	return f.list, cfg
+}
+
+// host examines this machine and the process on it.
+func (d *doctor) host(ctx context.Context, cfg *config.Configuration) []Finding {
+	running, found := d.process(ctx, cfg)
+	all := append(d.files(cfg), d.listeners(ctx, cfg, running)...)
+	if !running {
+		all = append(all, d.gossip(ctx, cfg.Gossip.BindAddress, cfg.Gossip.Peers)...)
+	}
+	return append(all, found...)
+}
+
+// step is a context for one step of a check.
+func (d *doctor) step(ctx context.Context) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(ctx, d.options.Timeout)
+}
+
+// ask requests the status of the running process.
+func ask(ctx context.Context, socket string) (admin.Status, error) {
+	client := admin.NewClient(socket)
+	defer client.Close()
+	return client.Status(ctx)
+}
+
+func count(n int, noun string) string {
+	if n == 1 {
+		return "1 " + noun
+	}
+	return fmt.Sprintf("%d %ss", n, noun)
+}
+
+// until formats how far away an expiry is.
+func (d *doctor) until(t time.Time) string {
+	left := t.Sub(d.now())
+	if left < 0 {
+		return "expired " + duration.HumanDuration(-left) + " ago"
+	}
+	return "expires in " + duration.HumanDuration(left)
+}

@@ -1,0 +1,83 @@
+package doctor
+
+import (
+	"fmt"
+	"sync"
+
+	"github.com/kuberelay/kuberelay/internal/run/guard"
+)
+
+// Verdict is the result of a check.
+type Verdict string
+
+// The verdicts.
+const (
+	OK      Verdict = "ok"
+	Warning Verdict = "warning" // it works, or may work, but needs attention
+	Failed  Verdict = "failed"
+)
+
+// Finding is the result of one check. A check is skipped, and has no finding,
+// if something that it needs was found missing.
+type Finding struct {
+	// Of is what was examined, such as "cluster prod, 10.0.0.11:6443".
+	Of string `json:"of"`
+	// Check is the check's name, a word fixed in the code, such as "tls".
+	Check   string  `json:"check"`
+	Verdict Verdict `json:"verdict"`
+	// Text is what was found.
+	Text string `json:"text"`
+	// Do is what to do about it. Empty for OK.
+	Do string `json:"do,omitempty"`
+}
+
+// findings collects the findings about one subject.
+type findings struct {
+	of   string
+	list []Finding
+}
+
+func (f *findings) ok(check, format string, args ...any) {
+	f.list = append(f.list, Finding{f.of, check, OK, fmt.Sprintf(format, args...), ""})
+}
+
+func (f *findings) warn(check, do, format string, args ...any) {
+	f.list = append(f.list, Finding{f.of, check, Warning, fmt.Sprintf(format, args...), do})
+}
+
+func (f *findings) fail(check, do, format string, args ...any) {
+	f.list = append(f.list, Finding{f.of, check, Failed, fmt.Sprintf(format, args...), do})
+}
+
+var examining = guard.At("doctor")
+
+// faulty is the finding of a check that panicked.
+var faulty = []Finding{{
+	Of: "kuberelay doctor", Check: "panic", Verdict: Failed, Text: guard.ErrPanicked.Error(),
+	Do: "report it to the project, with the output",
+}}
+
+// maxAtOnce bounds how many things are examined at once.
+const maxAtOnce = 16
+
+// each examines several things at once, and returns what was found in their
+// order.
+func each[T any](things []T, examine func(T) []Finding) []Finding {
+	found := make([][]Finding, len(things))
+	slots := make(chan struct{}, maxAtOnce)
+	var work sync.WaitGroup
+	for i, thing := range things {
+		found[i] = faulty
+		examining.Join(&work, func() {
+			slots <- struct{}{}
+			defer func() { <-slots }()
+			found[i] = examine(thing)
+		})
+	}
+	work.Wait()
+	var all []Finding
+	for _, f := range found {
+		all = append(all, f...)
+	}
+	return all
+}

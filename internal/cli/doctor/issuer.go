@@ -1,0 +1,71 @@
+package doctor
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"k8s.io/apimachinery/pkg/util/duration"
+
+	"github.com/kuberelay/kuberelay/auth/identify"
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cred/oidcclient"
+)
+
+// directory recognises clients as the daemon does. Its fetches end with done.
+func directory(cfg *config.Configuration) (d *identify.Directory, done func(), err error) {
+	keys := identify.NewIssuers(nil)
+	d, err = identify.NewDirectory(cfg.Identities(), identify.Options{Issuers: cfg.Issuers, OIDC: keys})
+	return d, keys.Close, err
+}
+
+// issuers examines the OpenID Connect issuers that clients have.
+func (d *doctor) issuers(ctx context.Context, cfg *config.Configuration) []Finding {
+	clients, done, err := directory(cfg)
+	defer done()
+	if err != nil {
+		return nil // a finding of the configuration
+	}
+	return each(clients.Issuers(), func(i *identify.Issuer) []Finding {
+		ctx, cancel := context.WithTimeout(ctx, 2*d.options.Timeout) // for discovery, and for the keys
+		defer cancel()
+		return issuerFindings(i.Fetch(ctx))
+	})
+}
+
+func issuerFindings(s identify.IssuerState) []Finding {
+	f := &findings{of: "issuer " + s.URL}
+	if s.Err != nil {
+		f.fail("keys", issuerAdvice(s.Err.Error()), "%v", s.Err)
+		return f.list
+	}
+	f.ok("discovery", "it answers, and has exactly this name")
+	f.ok("keys", "%s for signatures", count(s.Keys, "key"))
+	if s.Ahead == nil {
+		return f.list
+	}
+	const do = "synchronise both clocks with NTP (see timedatectl)"
+	switch ahead, by := *s.Ahead, duration.HumanDuration(s.Ahead.Abs()); {
+	case ahead > oidcclient.ClockSkew:
+		f.fail("clock", do, "its clock is %s ahead of this host's: new tokens with an nbf claim are refused", by)
+	case ahead > skewWarns:
+		f.warn("clock", do, "its clock is %s ahead of this host's: from %s on, new tokens can be refused", by, duration.HumanDuration(oidcclient.ClockSkew))
+	case ahead < -skewWarns-time.Second:
+		f.warn("clock", do, "its clock is %s behind this host's: its tokens expire that much earlier", by)
+	default:
+		f.ok("clock", "agrees with this host's")
+	}
+	return f.list
+}
+
+// issuerAdvice says what to do about a fetch that has failed. The error is text, as it is in
+// the status of a running process.
+func issuerAdvice(err string) string {
+	switch {
+	case strings.Contains(err, "calls itself"), strings.Contains(err, "answered 404"), strings.Contains(err, "not an issuer's"):
+		return "correct the issuer's URL in the configuration: it is the iss claim of its tokens"
+	case strings.Contains(err, "x509:"):
+		return "set the issuer's caFile to the authority that has signed its certificate"
+	}
+	return "check that the issuer is up, and that this host can reach it; behind a proxy, set HTTPS_PROXY for kuberelay"
+}

@@ -1,0 +1,157 @@
+package doctor
+
+import (
+	"context"
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
+	"net"
+	"syscall"
+
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cred/crl"
+	"github.com/kuberelay/kuberelay/internal/text/textfile"
+)
+
+// listeners examines the addresses that clients will connect to, and the issuers of
+// their tokens. It binds each port for a moment, unless a running kuberelay has it.
+func (d *doctor) listeners(ctx context.Context, cfg *config.Configuration, running bool) []Finding {
+	var all []Finding
+	for i := range cfg.Listeners {
+		l := &cfg.Listeners[i]
+		f := &findings{of: "listener " + l.Name}
+		if path := unixPath(l.Address); path != "" {
+			socketDirectory(f, "socket", path)
+		} else if !running {
+			port(ctx, f, l.Address)
+		}
+		if l.TLS != nil {
+			d.listenerCertificate(f, l)
+		}
+		all = append(all, f.list...)
+	}
+	if cfg.Admin.Address != "" && !running {
+		f := &findings{of: "admin server"}
+		port(ctx, f, cfg.Admin.Address)
+		all = append(all, f.list...)
+	}
+	return append(all, d.issuers(ctx, cfg)...)
+}
+
+// port checks whether an address can be listened on.
+func port(ctx context.Context, f *findings, address string) {
+	if _, _, err := net.SplitHostPort(address); err != nil || len(address) > 8 && address[:8] == "systemd:" {
+		return // a socket from systemd, or in the abstract namespace
+	}
+	l, err := new(net.ListenConfig).Listen(ctx, "tcp", address)
+	if err == nil {
+		l.Close()
+		f.ok("port", "%s is free", address)
+		return
+	}
+	do := "correct the address"
+	switch {
+	case errors.Is(err, syscall.EADDRINUSE):
+		do = "stop the process that uses it (see ss -ltnp), or choose another port"
+	case errors.Is(err, syscall.EADDRNOTAVAIL):
+		do = "use one of this host's addresses (see ip address)"
+	case errors.Is(err, syscall.EACCES):
+		do = "ports below 1024 need CAP_NET_BIND_SERVICE, or a systemd socket unit"
+	}
+	f.fail("port", do, "%v", err)
+}
+
+// listenerCertificate examines the certificate that clients will see.
+func (d *doctor) listenerCertificate(f *findings, l *config.Listener) {
+	const renew = "renew it and replace the file: kuberelay reads it again by itself"
+	pair, err := textfile.KeyPair(l.TLS.CertFile, l.TLS.KeyFile)
+	if err != nil {
+		f.fail("certificate", "configure a certificate and its matching key, both in PEM", "%s with %s: %v", l.TLS.CertFile, l.TLS.KeyFile, err)
+		return
+	}
+	expires := pair.Leaf.NotAfter
+	switch left := expires.Sub(d.now()); {
+	case left <= 0:
+		f.fail("certificate", renew, "%s %s", l.TLS.CertFile, d.until(expires))
+	case left < expirySoon:
+		f.warn("certificate", renew, "%s %s", l.TLS.CertFile, d.until(expires))
+	default:
+		f.ok("certificate", "%s matches its key, and %s", l.TLS.CertFile, d.until(expires))
+	}
+	if host := clientsCall(l); host != "" && pair.Leaf.VerifyHostname(host) != nil {
+		f.warn("certificate", "issue one for that name, or set tls-server-name for clients", "%s is not valid for %s, only for %s", l.TLS.CertFile, host, names(pair.Leaf))
+	}
+	if l.TLS.ClientCAFile != "" {
+		d.clientAuthority(f, l.TLS.ClientCAFile)
+	}
+	if l.TLS.ClientCRLFile != "" {
+		d.revocations(f, l.TLS)
+	}
+}
+
+// clientsCall is the host name that clients use for a listener, as far as the
+// configuration shows.
+func clientsCall(l *config.Listener) string {
+	if len(l.Hosts) > 0 {
+		return l.Hosts[0]
+	}
+	host, _, err := net.SplitHostPort(l.Address)
+	if ip := net.ParseIP(host); err != nil || ip != nil && ip.IsUnspecified() {
+		return ""
+	}
+	return host
+}
+
+// revocations examines the revocation lists of client certificates.
+func (d *doctor) revocations(f *findings, t *config.ListenerTLS) {
+	const renew = "have the authority publish it again, and replace the file: kuberelay reads it by itself"
+	authorities, err := textfile.Read(t.ClientCAFile)
+	if err != nil {
+		return // a finding of its own
+	}
+	lists, err := crl.Read(t.ClientCRLFile, crl.Authorities(authorities))
+	if err != nil {
+		f.fail("client-crl", "configure a file with the current revocation list of each client CA", "%v", err)
+		return
+	}
+	for _, list := range lists.All {
+		switch left := list.Expires.Sub(d.now()); {
+		case left <= 0:
+			f.fail("client-crl", renew, "the revocation list of %s in %s %s: its certificates are refused", list.Issuer, t.ClientCRLFile, d.until(list.Expires))
+		case left < crl.Soon:
+			f.warn("client-crl", renew, "the revocation list of %s in %s %s; then its certificates are refused", list.Issuer, t.ClientCRLFile, d.until(list.Expires))
+		default:
+			f.ok("client-crl", "the revocation list of %s names %s, and %s", list.Issuer, count(list.Revoked(), "certificate"), d.until(list.Expires))
+		}
+	}
+}
+
+// clientAuthority examines the authorities of client certificates.
+func (d *doctor) clientAuthority(f *findings, path string) {
+	rest, err := textfile.Read(path)
+	if err != nil {
+		f.fail("client-ca", "configure a PEM file with certificates", "%v", err)
+		return
+	}
+	n := 0
+	for {
+		var block *pem.Block
+		if block, rest = pem.Decode(rest); block == nil {
+			break
+		}
+		c, err := x509.ParseCertificate(block.Bytes)
+		if err != nil {
+			continue
+		}
+		n++
+		if left := c.NotAfter.Sub(d.now()); left < expirySoon {
+			f.warn("client-ca", "add its successor to the file", "the authority %s in %s %s", c.Subject.CommonName, path, d.until(c.NotAfter))
+			return
+		}
+	}
+	if n == 0 {
+		f.fail("client-ca", "configure a PEM file with certificates", "%s contains no certificate", path)
+		return
+	}
+	f.ok("client-ca", "%s in %s", count(n, "client CA certificate"), path)
+}

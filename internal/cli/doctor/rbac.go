@@ -1,0 +1,86 @@
+package doctor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/kuberelay/kuberelay/auth"
+	"github.com/kuberelay/kuberelay/internal/cli/rbac"
+)
+
+// maxReviews bounds the number of reviews for one credential on one cluster.
+const maxReviews = 100
+
+// allowed checks whether a cluster lets the credential do what the grants need.
+func (o *opened) allowed(ctx context.Context, f *findings, s *site, lease *auth.Lease, u rbac.Needs, verbs []string) {
+	name, err := s.whoami(ctx, lease)
+	if errors.Is(err, errNoServer) {
+		return // reported for the cluster
+	}
+	if err != nil {
+		f.fail("identity", "renew it, or correct the cluster that grants use it for", "on cluster %s: %v", u.Cluster, err)
+		return
+	}
+	if name != "" {
+		f.ok("identity", "cluster %s identifies it as %s", u.Cluster, name)
+	}
+	r := reviewer{s, f.of, lease}
+	r.excess(ctx, f, u)
+	whom := slices.SortedFunc(maps.Keys(u.Whom), func(a, b rbac.Attributes) int { return strings.Compare(a.String(), b.String()) })
+	if len(whom) == 0 {
+		return
+	}
+	if rest := len(whom) - maxReviews; rest > 0 {
+		whom = whom[:maxReviews]
+		f.warn("impersonation", "check the others with kubectl auth can-i impersonate users/NAME", "only %d of %d impersonations on cluster %s were checked", maxReviews, maxReviews+rest, u.Cluster)
+	}
+	before := len(f.list)
+	allowed, trouble := r.allowed(ctx, whom)
+	f.list = append(f.list, trouble...)
+	narrowly := r.constrained(ctx, u, allowed)
+	for _, a := range whom {
+		needs := slices.DeleteFunc(slices.Clone(u.Whom[a]), func(client string) bool { return slices.Contains(narrowly, client) })
+		if !allowed[a] && len(needs) > 0 {
+			f.fail("impersonation", "allow it: apply the roles that kuberelay rbac prints",
+				"cluster %s does not let it impersonate %s, which %s %s", u.Cluster, a, strings.Join(needs, ", "), plural(len(needs), "needs", "need"))
+		}
+	}
+	if len(f.list) > before {
+		return
+	}
+	if len(narrowly) == 0 {
+		f.ok("impersonation", "cluster %s lets it impersonate all that grants name: %s", u.Cluster, list(whom))
+		return
+	}
+	if missing := r.missing(ctx, verbs); len(missing) > 0 {
+		f.warn("impersonation", "apply the roles that kuberelay rbac prints",
+			"cluster %s lets it impersonate all that grants name, but no rule in the namespace default allows %s", u.Cluster, strings.Join(missing, ", "))
+		return
+	}
+	f.ok("impersonation", "cluster %s lets it impersonate all that grants name, limited to the verbs of its impersonate-on:… rules: %s", u.Cluster, list(whom))
+}
+
+// list names the first few.
+func list(whom []rbac.Attributes) string {
+	const most = 6
+	var all []string
+	for i, a := range whom {
+		if i == most {
+			all = append(all, fmt.Sprintf("and %d more", len(whom)-most))
+			break
+		}
+		all = append(all, a.String())
+	}
+	return strings.Join(all, ", ")
+}
+
+func plural(n int, one, more string) string {
+	if n == 1 {
+		return one
+	}
+	return more
+}

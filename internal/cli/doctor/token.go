@@ -1,0 +1,116 @@
+package doctor
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/auth/identify"
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cred/secret"
+)
+
+// Token says whom a bearer token identifies by the configuration in o.File, and as whom the
+// clusters would be called; or why it is refused. No finding has the token.
+func Token(ctx context.Context, o Options, token secret.String) []Finding {
+	o.Timeout = cmp.Or(o.Timeout, DefaultTimeout)
+	d := &doctor{options: o, now: time.Now}
+	found, cfg := d.file()
+	if cfg == nil {
+		return found
+	}
+	found = slices.DeleteFunc(found, func(f Finding) bool { return f.Verdict != Failed })
+	clients, done, err := directory(cfg)
+	defer done()
+	if err != nil {
+		return found // which say why
+	}
+	f := &findings{of: "token", list: found}
+	r := &http.Request{Header: http.Header{"Authorization": {"Bearer " + token.Reveal()}}}
+	who, err := clients.Identify(ctx, r, &identify.Peer{}, identify.NewAccepted([]identify.Method{identify.Bearer, identify.OIDC}))
+	if err != nil {
+		refused(f, "identity", err)
+		return f.list
+	}
+	f.ok("identity", "it is %s, by %s", who.Name(), who.ID())
+	if !who.Expires.IsZero() {
+		f.ok("validity", "%s", d.until(who.Expires))
+	}
+	if !slices.ContainsFunc(cfg.Listeners, func(l config.Listener) bool { return who.AcceptedBy(identify.NewAccepted(l.Identify)) }) {
+		f.fail("listeners", "add "+who.Method()+" to the identify of a listener", "no listener accepts it")
+	}
+	client := &cfg.Clients[slices.IndexFunc(cfg.Clients, func(c config.Client) bool { return c.Name == who.Client })]
+	for i := range client.Grants {
+		granted(f, &client.Grants[i], clients, &who)
+	}
+	if len(client.Grants) == 0 {
+		f.fail("grant", "add one to the client", "client %s has no grant", client.Name)
+	}
+	d.revoked(ctx, f, cfg, slices.Concat([]string{who.Client}, who.Names(clients), who.Evidence()))
+	return f.list
+}
+
+// refused adds a refusal as the client gets it, or as the log has it where that says more.
+func refused(f *findings, check string, err error) {
+	what, do, _ := strings.Cut(err.Error(), "; ")
+	if r, ok := errors.AsType[*identify.Refusal](err); ok && r.Err != nil {
+		switch cause := r.Err.Error(); {
+		case r.Reason == identify.ReasonIssuerUnavailable:
+			what, do = cause, issuerAdvice(cause)
+		case identify.IsEvidence(cause): // it begins with whose token it is
+			what = strings.TrimSuffix(cause, "; "+do)
+		}
+	}
+	f.fail(check, cmp.Or(strings.ReplaceAll(do, "ask an administrator to ", ""), "use another token"), "%s", what)
+}
+
+// granted adds as whom a grant calls its cluster.
+func granted(f *findings, g *config.Grant, clients *identify.Directory, who *identify.Identity) {
+	at := "cluster " + g.Cluster + ", policy " + g.Policy
+	if g.OnRequest != nil {
+		at += " on request"
+	}
+	if g.Impersonate.User == "" {
+		f.ok("grant", "%s: as the user of credential %s", at, g.Credential)
+		return
+	}
+	user, groups := g.Impersonate.User, g.Impersonate.Groups
+	if g.Impersonate.ForPeople() {
+		claim := g.Impersonate.GroupClaim()
+		brought, err := who.Groups(clients, claim)
+		if err != nil {
+			refused(f, "grant", err)
+			return
+		}
+		as, err := g.Impersonate.Template().For(who.Person, brought)
+		if err != nil {
+			refused(f, "grant", err)
+			return
+		}
+		if user, groups = as.User(), as.Groups(); g.Impersonate.GroupsFrom != nil && len(brought) == 0 {
+			f.warn("groups", "if the person has groups, correct groupsFrom.claim, or have the issuer add it to ID tokens", "the token has no groups in the claim %s", claim)
+		}
+	}
+	f.ok("grant", "%s: as user %s, in %s", at, user, cmp.Or(strings.Join(groups, ", "), "no group"))
+}
+
+// revoked asks the running process whether an operator has revoked one of the names.
+func (d *doctor) revoked(ctx context.Context, f *findings, cfg *config.Configuration, names []string) {
+	ctx, cancel := d.step(ctx)
+	defer cancel()
+	s, err := ask(ctx, cfg.Admin.ControlSocket)
+	if err != nil {
+		f.warn("revocation", "run this on a host where kuberelay serves, with access to admin.controlSocket", "no running process can be asked whether it is revoked")
+		return
+	}
+	if i := slices.IndexFunc(s.Clients, func(c admin.ClientStatus) bool { return c.Revoked && slices.Contains(names, c.Name) }); i >= 0 {
+		f.fail("revocation", "to admit it again, use kuberelay revoke --lift", "an operator has revoked %s", s.Clients[i].Name)
+		return
+	}
+	f.ok("revocation", "it is not revoked")
+}

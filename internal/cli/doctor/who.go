@@ -1,0 +1,91 @@
+package doctor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cli/rbac"
+)
+
+// Who is what a cluster says about itself and about those who call it.
+type Who struct {
+	// Constrained is whether it has constrained impersonation, which is on by default from
+	// Kubernetes 1.36 on.
+	Constrained bool
+	// Prober is the name of the kubeconfig's user.
+	Prober string
+	// Users are the names of the credentials' users.
+	Users map[string]string
+	// Problems say why a credential is not in Users.
+	Problems map[string]error
+}
+
+// Ask asks a cluster of the configuration who some credentials are. The error says why the
+// cluster cannot be asked.
+func Ask(ctx context.Context, o Options, cluster config.Cluster, credentials []string) (Who, error) {
+	if o.Timeout <= 0 {
+		o.Timeout = DefaultTimeout
+	}
+	d := &doctor{options: o, now: time.Now}
+	found, s := d.cluster(ctx, cluster)
+	if s != nil {
+		defer s.kubeconfig.Close()
+	}
+	if s == nil || len(s.answers) == 0 {
+		for _, f := range found {
+			if f.Verdict == Failed {
+				return Who{}, fmt.Errorf("%s: %s: %s", f.Of, f.Check, f.Text)
+			}
+		}
+		return Who{}, errNoServer
+	}
+	w := Who{Users: make(map[string]string), Problems: make(map[string]error)}
+	var err error
+	if w.Constrained, err = s.constrained(ctx); err != nil {
+		return Who{}, err
+	}
+	if s.lease != nil && describe(s.lease) != "" {
+		w.Prober, _ = s.whoami(ctx, nil) // without a name, the kubeconfig's user stays unknown
+	}
+	opened, broken := openCredentials(d, o.Config, map[string]*site{cluster.Name: s})
+	defer opened.close()
+	for _, name := range credentials {
+		w.Users[name], err = opened.user(ctx, s, name, broken[name])
+		if err != nil {
+			delete(w.Users, name)
+			w.Problems[name] = err
+		}
+	}
+	return w, nil
+}
+
+// user asks a cluster as whom it knows a credential.
+func (o *opened) user(ctx context.Context, s *site, credential string, broken error) (string, error) {
+	if broken != nil {
+		return "", broken
+	}
+	ctx, cancel := context.WithTimeout(ctx, credentialTimeout)
+	defer cancel()
+	lease, err := o.live[credential].Lease(ctx)
+	if err != nil {
+		return "", err
+	}
+	name, err := s.whoami(ctx, lease)
+	if err == nil && name == "" {
+		err = errors.New("the API server does not answer a SelfSubjectReview")
+	}
+	return name, err
+}
+
+// constrained reports whether the cluster's version has constrained impersonation.
+func (s *site) constrained(ctx context.Context) (bool, error) {
+	a, err := s.ask(ctx, nil, http.MethodGet, "/version", nil)
+	if err != nil {
+		return false, err
+	}
+	return rbac.Constrained(a.code, a.body)
+}

@@ -1,0 +1,221 @@
+package login
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"crypto/subtle"
+	"fmt"
+	"html"
+	"net"
+	"net/http"
+	"net/url"
+	"strconv"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/oauth2"
+
+	"github.com/kuberelay/kuberelay/internal/run/guard"
+)
+
+// callbackPath is where the issuer redirects the browser.
+const callbackPath = "/callback"
+
+// lastPage is how long the browser may take to get the last page.
+const lastPage = 2 * time.Second
+
+var receiving = guard.At("login callback")
+
+// byBrowser has the person log in with a browser on this machine, which the
+// issuer redirects back to a loopback port (RFC 8252 §7.3).
+func (i *issuer) byBrowser(ctx context.Context) (entry, error) {
+	l, err := loopback(ctx, i.CallbackPort)
+	if err != nil {
+		return entry{}, fmt.Errorf("no port for the browser's answer: %w", err)
+	}
+	address, port, _ := net.SplitHostPort(l.Addr().String())
+	c := &callback{issuer: i, ctx: ctx, host: net.JoinHostPort(cmp.Or(i.CallbackHost, address), port), done: make(chan result, 1)}
+	first := c.begin(i.newRequest())
+	if c.sameUser, err = i.userCheck(ctx, l); err != nil {
+		l.Close()
+		return entry{}, fmt.Errorf("the port for the browser's answer: %w", err)
+	}
+	server := &http.Server{Handler: c, ConnContext: c.connected, ReadHeaderTimeout: callTimeout, MaxHeaderBytes: 64 << 10}
+	served := guard.ErrPanicked // replaced unless Serve panics
+	receiving.Go(func() { served = server.Serve(l) }, func() { c.finish(entry{}, served) })
+	defer func() {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastPage)
+		defer cancel()
+		if server.Shutdown(ctx) != nil {
+			_ = server.Close()
+		}
+	}()
+	c.invite(ctx, first.page, l.Addr())
+	select {
+	case r := <-c.done:
+		return r.entry, r.err
+	case <-ctx.Done():
+		return entry{}, context.Cause(ctx)
+	}
+}
+
+// loopback listens on a loopback address, IPv4 if there is one.
+func loopback(ctx context.Context, port int) (net.Listener, error) {
+	var listen net.ListenConfig
+	l, err := listen.Listen(ctx, "tcp4", net.JoinHostPort("127.0.0.1", strconv.Itoa(port)))
+	if err == nil {
+		return l, nil
+	}
+	if l, second := listen.Listen(ctx, "tcp6", net.JoinHostPort("::1", strconv.Itoa(port))); second == nil {
+		return l, nil
+	}
+	return nil, err
+}
+
+// invite opens the issuer's page, or has the person open it.
+func (c *callback) invite(ctx context.Context, page string, l net.Addr) {
+	// All users of the machine can read the browser's arguments, so these do not have the state.
+	if c.Browser != nil && c.Browser(ctx, "http://"+c.host+"/") == nil {
+		fmt.Fprintf(c.Terminal, "Log in to %s in your browser. If no page has opened, open this one:\n\n  %s\n\n", c.Issuer, page)
+		return
+	}
+	_, port, _ := net.SplitHostPort(l.String())
+	fmt.Fprintf(c.Terminal, "To log in, open this page in a browser on this machine:\n\n  %s\n\n"+
+		"For a browser on another machine, first run there: ssh -L %s:%s THIS-MACHINE\n", page, port, l)
+}
+
+// callback receives the browser's answers.
+type callback struct {
+	*issuer
+	ctx      context.Context      // of the login, which outlives the browser's request
+	host     string               // and port, of the redirect URI
+	sameUser func(net.Conn) error // see userCheck
+	current  atomic.Pointer[visit]
+	done     chan result // has room for the first result
+}
+
+// visit is one way of the browser to the issuer's page and back. Its answer counts once.
+type visit struct {
+	request
+	page                   string
+	state, nonce, verifier string
+	answered               atomic.Bool
+}
+
+// begin makes an authentication request (OpenID Connect Core 1.0 §3.1.2.1) the one whose answer
+// is awaited.
+func (c *callback) begin(r request) *visit {
+	v := &visit{request: r, state: rand.Text(), nonce: rand.Text(), verifier: oauth2.GenerateVerifier()}
+	q := r.form()
+	challenge(q, v.verifier)
+	q.Set("response_type", "code")
+	q.Set("redirect_uri", c.redirectURI())
+	q.Set("state", v.state)
+	q.Set("nonce", v.nonce)
+	if prompt := r.prompt(); prompt != "" {
+		q.Set("prompt", prompt)
+	}
+	page, _ := url.Parse(c.AuthorizationURL) // which discover has checked
+	for name, values := range page.Query() { // RFC 6749 §3.1: kept, and none twice
+		if !q.Has(name) {
+			q[name] = values
+		}
+	}
+	page.RawQuery, page.Fragment = q.Encode(), ""
+	v.page = page.String()
+	c.current.Store(v)
+	return v
+}
+
+func (c *callback) redirectURI() string { return "http://" + c.host + callbackPath }
+
+type result struct {
+	entry entry
+	err   error
+}
+
+func (c *callback) finish(e entry, err error) {
+	select {
+	case c.done <- result{e, err}:
+	default:
+	}
+}
+
+// ServeHTTP accepts only what belongs to this login, so that another page or
+// program can neither end it nor bring its own.
+func (c *callback) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	q, v := r.URL.Query(), c.current.Load()
+	stranger, _ := r.Context().Value(strangerKey{}).(error)
+	switch {
+	case r.Method != http.MethodGet || r.Host != c.host || r.URL.Path != callbackPath && r.URL.Path != "/":
+		http.NotFound(w, r)
+		return
+	case stranger != nil:
+		c.refuse(w, stranger.Error())
+		return
+	case r.URL.Path == "/":
+		redirect(w, r, v.page)
+		return
+	case subtle.ConstantTimeCompare([]byte(q.Get("state")), []byte(v.state)) != 1:
+		c.refuse(w, "the state differs")
+		return
+	case q.Has("iss") && q.Get("iss") != c.Issuer: // RFC 9207
+		c.refuse(w, "it is from issuer "+strconv.Quote(plain(q.Get("iss"))))
+		return
+	case !v.answered.CompareAndSwap(false, true):
+		show(w, http.StatusConflict, "This login is already over. You can close this page.")
+		return
+	}
+	e, err := c.exchange(v, q)
+	if next, ok := v.reduced(err); ok {
+		redirect(w, r, c.begin(next).page)
+		return
+	}
+	if err != nil {
+		show(w, http.StatusBadGateway, "The login failed: "+err.Error()+".")
+	} else {
+		show(w, http.StatusOK, "You are logged in as "+e.Person+" and can close this page.")
+	}
+	c.finish(e, err)
+}
+
+func (c *callback) refuse(w http.ResponseWriter, why string) {
+	fmt.Fprintf(c.Terminal, "Refused an answer that does not belong to this login: %s. Still waiting for the right one.\n", why)
+	show(w, http.StatusBadRequest, "This answer does not belong to the login that is in progress: "+why+". Use the page that the terminal shows.")
+}
+
+// exchange gets the tokens for the code in an authentication response (RFC 6749 §4.1.2 and §4.1.3).
+func (c *callback) exchange(v *visit, response url.Values) (entry, error) {
+	if code := response.Get("error"); code != "" {
+		return entry{}, fmt.Errorf("the login at %s failed: %w", c.Issuer,
+			&failure{Code: code, Description: response.Get("error_description"), Page: response.Get("error_uri")})
+	}
+	if response.Get("code") == "" {
+		return entry{}, fmt.Errorf("the login at %s failed: the answer has neither a code nor an error", c.Issuer)
+	}
+	var got tokens
+	err := c.call(c.ctx, c.TokenURL, url.Values{
+		"grant_type": {"authorization_code"}, "code": {response.Get("code")}, "redirect_uri": {c.redirectURI()}, "code_verifier": {v.verifier},
+	}, &got)
+	if err != nil {
+		return entry{}, fmt.Errorf("%s issues no token for this login: %w%s", c.Issuer, explain(c.ctx, err), c.advice(err))
+	}
+	return c.verify(c.ctx, got, v.nonce)
+}
+
+func redirect(w http.ResponseWriter, r *http.Request, page string) {
+	w.Header().Set("Cache-Control", "no-store")
+	http.Redirect(w, r, page, http.StatusFound)
+}
+
+// show writes a page of one sentence.
+func show(w http.ResponseWriter, code int, text string) {
+	h := w.Header()
+	h.Set("Content-Type", "text/html; charset=utf-8")
+	h.Set("Content-Security-Policy", "default-src 'none'")
+	h.Set("Referrer-Policy", "no-referrer") // The page's URL has the code.
+	h.Set("Cache-Control", "no-store")
+	w.WriteHeader(code)
+	fmt.Fprintf(w, "<!doctype html><title>kuberelay</title><p>%s</p>\n", html.EscapeString(text))
+}

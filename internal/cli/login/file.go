@@ -1,0 +1,155 @@
+package login
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/kuberelay/kuberelay/internal/cred/secret"
+	"github.com/kuberelay/kuberelay/internal/os/fileperm"
+)
+
+// maxFile bounds a login's file: issuers' answers are bounded, too.
+const maxFile = 4 << 20
+
+// entry is the content of a login's file. Only JSON may print it.
+type entry struct {
+	Issuer       string    `json:"issuer"`
+	Person       string    `json:"person"`
+	Subject      string    `json:"subject"`
+	IDToken      string    `json:"idToken"`
+	Expires      time.Time `json:"expires"`
+	RenewAfter   time.Time `json:"renewAfter"`
+	RefreshToken string    `json:"refreshToken,omitempty"`
+	// Method is how the issuer takes the client's secret, if there is one.
+	Method string `json:"method,omitempty"`
+}
+
+// usable reports whether the ID token is valid for a while.
+func (e *entry) usable(now time.Time) bool {
+	return e.IDToken != "" && now.Add(leeway).Before(e.Expires)
+}
+
+// fresh reports whether the ID token need not be renewed yet.
+func (e *entry) fresh(now time.Time) bool {
+	return e.usable(now) && (e.RefreshToken == "" || now.Before(e.RenewAfter))
+}
+
+func (e *entry) token() Token {
+	return Token{Value: secret.New(e.IDToken), Expires: e.Expires, Person: e.Person, Renewed: e.RefreshToken != ""}
+}
+
+// file is where one login is kept.
+type file struct {
+	path string
+	save func(path string, content []byte) error
+}
+
+// open returns the login's file, which need not exist. Its directory does then,
+// and only this user can use it.
+func (l *Login) open() (*file, error) {
+	if err := os.MkdirAll(l.Directory, 0o700); err != nil {
+		return nil, fmt.Errorf("the directory for logins: %w", err)
+	}
+	if err := os.Chmod(l.Directory, 0o700); err != nil { // fails if it is another user's
+		return nil, fmt.Errorf("the directory for logins: %w", err)
+	}
+	parts := []any{l.Issuer, l.ClientID, l.Scopes}
+	if len(l.Parameters) > 0 { // which may name another account
+		parts = append(parts, l.Parameters)
+	}
+	key, err := json.Marshal(parts)
+	if err != nil {
+		return nil, err
+	}
+	sum := sha256.Sum256(key)
+	f := &file{filepath.Join(l.Directory, hex.EncodeToString(sum[:16])+".json"), fileperm.WriteSecret}
+	if l.save != nil {
+		f.save = l.save
+	}
+	return f, nil
+}
+
+// read returns the login, or an empty one if there is none. It refuses a file
+// that others can read or own.
+func (f *file) read() (entry, error) {
+	raw, err := fileperm.ReadSecret(f.path, maxFile)
+	if errors.Is(err, fs.ErrNotExist) {
+		return entry{}, nil
+	}
+	var e entry
+	if err == nil && json.Unmarshal(raw, &e) != nil { // whose error may quote a token
+		err = errors.New(f.path + " is damaged")
+	}
+	if err != nil {
+		return entry{}, fmt.Errorf("the saved login cannot be used; log in again with kuberelay login: %w", err)
+	}
+	return e, nil
+}
+
+func (f *file) write(e entry) error {
+	raw, err := json.Marshal(e)
+	if err != nil {
+		return err
+	}
+	return f.save(f.path, raw)
+}
+
+func (f *file) remove() (existed bool, err error) {
+	err = os.Remove(f.path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
+// errLocked means that another process has the lock.
+var errLocked = errors.New("locked by another process")
+
+// tryLock takes the login's lock, without which nobody logs in or uses the
+// refresh token: many issuers accept each only once. The lock ends with the
+// process. Its file stays, so that nobody waits for a deleted one.
+func (f *file) tryLock() (unlock func(), err error) {
+	lock, err := os.OpenFile(f.path+".lock", os.O_RDWR|os.O_CREATE, 0o600)
+	if err != nil {
+		return nil, fmt.Errorf("the lock of logins: %w", err)
+	}
+	if err := tryLock(lock); err != nil {
+		lock.Close()
+		return nil, err
+	}
+	return func() { lock.Close() }, nil
+}
+
+const (
+	retryLock = 50 * time.Millisecond
+	// quiet is how often the lock is tried before the person learns why they wait.
+	quiet = 20
+)
+
+// lock waits for the lock. It calls waiting, once, if that takes more than a
+// moment.
+func (f *file) lock(ctx context.Context, waiting func()) (unlock func(), err error) {
+	retry := time.NewTicker(retryLock)
+	defer retry.Stop()
+	for n := 1; ; n++ {
+		if unlock, err = f.tryLock(); !errors.Is(err, errLocked) {
+			return unlock, err
+		}
+		if n == quiet {
+			waiting()
+		}
+		select {
+		case <-ctx.Done():
+			return nil, context.Cause(ctx)
+		case <-retry.C:
+		}
+	}
+}

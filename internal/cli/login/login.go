@@ -1,0 +1,231 @@
+package login
+
+import (
+	"context"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"time"
+
+	"github.com/kuberelay/kuberelay/internal/cred/secret"
+	"github.com/kuberelay/kuberelay/internal/net/peercred"
+)
+
+const (
+	// patience is how long a person may take to log in, and how long another
+	// process waits for that.
+	patience = 10 * time.Minute
+	// leeway is how long before its expiry a token is of no use any more: it must
+	// still be valid on arrival.
+	leeway = 30 * time.Second
+	// pause is the time after which an issuer that did not renew a token is asked
+	// again, while the token is valid.
+	pause = time.Minute
+)
+
+// Login is a person's login as one client of an issuer.
+type Login struct {
+	// Issuer is the issuer's URL, as the iss claim of its tokens has it; https.
+	Issuer string
+
+	// ClientID is the ID of the client at the issuer, which becomes the token's
+	// audience.
+	ClientID string
+
+	// ClientSecret is for issuers that give even public clients one.
+	ClientSecret secret.String
+
+	// Scopes are requested besides openid and offline_access.
+	Scopes []string
+
+	// OfflineAccess says whether the scope offline_access is requested. Default: if
+	// Scopes has it, or as long as the issuer lists it and does not refuse it.
+	OfflineAccess *bool
+
+	// Prompt is the parameter prompt of a login in the browser; "": none is sent.
+	// Default: consent, if offline_access needs it.
+	Prompt *string
+
+	// Parameters are added to the request for a login; see [Parameters].
+	Parameters url.Values
+
+	// Roots verify the issuer's certificate. Default: the system's.
+	Roots *x509.CertPool
+
+	// CallbackPort is the loopback port to which the issuer redirects the browser.
+	// Default: any free port.
+	CallbackPort int
+
+	// CallbackHost is the host in the redirect URI: "localhost", for issuers that
+	// take no address. Default: the loopback address (RFC 8252 §8.3).
+	CallbackHost string
+
+	// Directory is where logins are kept. It is created if it is missing.
+	Directory string
+
+	// Person says that somebody reads Terminal and can log in.
+	Person bool
+
+	// Terminal is for instructions and warnings.
+	Terminal io.Writer
+
+	// Browser opens a page in the person's browser; nil: there is none on this
+	// machine.
+	Browser func(ctx context.Context, url string) error
+
+	// For tests; by default time.Now, a client with Roots, peercred.Of and fileperm.WriteSecret.
+	now    func() time.Time
+	client *http.Client
+	peer   func(net.Conn) peercred.Peer
+	save   func(path string, content []byte) error
+}
+
+// Token is a verified ID token.
+type Token struct {
+	Value   secret.String
+	Expires time.Time
+	Person  string // as the token names them, for display
+	Renewed bool   // whether there is a refresh token, with which the next token is obtained
+}
+
+// NobodyError means that a person must log in and that none is there.
+type NobodyError struct {
+	Issuer string
+	Ended  error // why the previous login cannot be used; nil: there is none
+}
+
+func (e *NobodyError) Error() string {
+	if e.Ended != nil {
+		return fmt.Sprintf("the login to %s has ended (%v)", e.Issuer, e.Ended)
+	}
+	return "not logged in to " + e.Issuer
+}
+
+func (e *NobodyError) Unwrap() error { return e.Ended }
+
+// Token returns the token of the existing login. It renews the token when half
+// of its time is over, and has the person log in if that is necessary.
+func (l *Login) Token(ctx context.Context) (Token, error) {
+	f, err := l.open()
+	if err != nil {
+		return Token{}, err
+	}
+	kept, err := f.read()
+	if err != nil || kept.fresh(l.clock()) {
+		return kept.token(), err
+	}
+	unlock, err := f.tryLock()
+	if errors.Is(err, errLocked) {
+		if kept.usable(l.clock()) {
+			return kept.token(), nil // the other process is renewing it
+		}
+		unlock, err = l.wait(ctx, f)
+	}
+	if err != nil {
+		return Token{}, err
+	}
+	defer unlock()
+	if kept, err = f.read(); err != nil || kept.fresh(l.clock()) {
+		return kept.token(), err
+	}
+	var ended error
+	if kept.RefreshToken != "" {
+		kept, ended = l.renew(ctx, f, kept)
+		if ended == nil {
+			return kept.token(), nil
+		}
+		if !kept.usable(l.clock()) && !isRefusal(ended) {
+			return Token{}, ended
+		}
+	}
+	if kept.usable(l.clock()) {
+		return kept.token(), nil
+	}
+	if !l.Person {
+		return Token{}, &NobodyError{l.Issuer, ended}
+	}
+	return l.logIn(ctx, f, kept)
+}
+
+// New has the person log in, and replaces the existing login.
+func (l *Login) New(ctx context.Context) (Token, error) {
+	f, err := l.open()
+	if err != nil {
+		return Token{}, err
+	}
+	unlock, err := l.wait(ctx, f)
+	if err != nil {
+		return Token{}, err
+	}
+	defer unlock()
+	return l.logIn(ctx, f, entry{}) // the caller says who it is
+}
+
+// End deletes the login, and has the issuer revoke its refresh token. It
+// returns false if there was none.
+func (l *Login) End(ctx context.Context) (ended bool, err error) {
+	f, err := l.open()
+	if err != nil {
+		return false, err
+	}
+	unlock, err := l.wait(ctx, f)
+	if err != nil {
+		return false, err
+	}
+	defer unlock()
+	kept, unreadable := f.read()
+	if ended, err = f.remove(); err != nil || !ended || unreadable != nil || kept.RefreshToken == "" {
+		return ended, err
+	}
+	if err := l.revoke(ctx, kept); err != nil {
+		return true, fmt.Errorf("the login is deleted here, but %s may still accept its refresh token: %w", l.Issuer, err)
+	}
+	return true, nil
+}
+
+// logIn has the person log in, and says so if that is another one than before.
+func (l *Login) logIn(ctx context.Context, f *file, before entry) (Token, error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, patience, fmt.Errorf("nobody has logged in to %s within %v", l.Issuer, patience))
+	defer cancel()
+	i, err := l.discover(ctx, before.Method)
+	if err != nil {
+		return Token{}, err
+	}
+	next, err := i.logIn(ctx)
+	if err != nil {
+		return Token{}, err
+	}
+	if before.Subject != "" && before.Subject != next.Subject {
+		fmt.Fprintf(l.Terminal, "You are now logged in to %s as %s, and no longer as %s.\n", l.Issuer, next.Person, before.Person)
+	}
+	l.keep(f, next)
+	return next.token(), nil
+}
+
+// keep writes the login to its file. If that fails, the token is good all the
+// same.
+func (l *Login) keep(f *file, e entry) {
+	if err := f.write(e); err != nil {
+		fmt.Fprintf(l.Terminal, "warning: the login cannot be saved, so it will be needed again: %v\n", err)
+	}
+}
+
+// wait waits until no other process logs in.
+func (l *Login) wait(ctx context.Context, f *file) (unlock func(), err error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, patience, fmt.Errorf("another process has been logging in to %s for %v", l.Issuer, patience))
+	defer cancel()
+	return f.lock(ctx, func() {
+		fmt.Fprintf(l.Terminal, "Waiting for another process that is logging in to %s.\n", l.Issuer)
+	})
+}
+
+func (l *Login) clock() time.Time {
+	if l.now != nil {
+		return l.now()
+	}
+	return time.Now()
+}

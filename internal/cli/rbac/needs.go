@@ -1,0 +1,118 @@
+package rbac
+
+import (
+	"slices"
+
+	"github.com/kuberelay/kuberelay/auth"
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/text/message"
+)
+
+// Needs are what grants need of a credential on a cluster.
+type Needs struct {
+	Cluster, Credential string
+	// Whom the credential must be able to impersonate, each with the clients that need it.
+	Whom map[Attributes][]string
+	// Unconstrained are the clients whose users only the verb impersonate can allow.
+	Unconstrained []string
+
+	uses []use
+}
+
+// use is a user that a client may be, and what it may do.
+type use struct {
+	client string
+	as     auth.Impersonation // none: the credential's own user
+	mode   string
+	policy string
+}
+
+// Of returns what grants need of a credential, for each cluster on which they use it, in the
+// order of the configuration.
+func Of(cfg *config.Configuration, credential string) []Needs {
+	var all []Needs
+	for i := range cfg.Clusters {
+		n := Needs{Cluster: cfg.Clusters[i].Name, Credential: credential, Whom: make(map[Attributes][]string)}
+		for j := range cfg.Clients {
+			for _, g := range cfg.Clients[j].Grants {
+				if g.Credential == credential && g.Cluster == n.Cluster {
+					n.add(&cfg.Clients[j], g)
+				}
+			}
+		}
+		if len(n.uses) > 0 {
+			all = append(all, n)
+		}
+	}
+	return all
+}
+
+// add adds what one grant needs.
+func (n *Needs) add(client *config.Client, g config.Grant) {
+	n.use(client.Name, use{as: g.Impersonate, mode: modeOf(g.Impersonate), policy: g.Policy})
+	for _, user := range client.AllowImpersonation.Users {
+		u := use{as: auth.Impersonation{User: user, Groups: client.AllowImpersonation.Groups}, policy: g.Policy}
+		// The client may ask for a service account or node without groups.
+		if u.mode = modeOf(auth.Impersonation{User: user}); slices.Contains(u.as.Groups, masters) {
+			u.mode = legacy
+		}
+		n.use(client.Name, u)
+	}
+}
+
+func (n *Needs) use(client string, u use) {
+	u.client = client
+	n.uses = append(n.uses, u)
+	if u.mode == legacy && !slices.Contains(n.Unconstrained, client) {
+		n.Unconstrained = append(n.Unconstrained, client)
+	}
+	for _, a := range attributes(u.as) {
+		if !slices.Contains(n.Whom[a], client) {
+			n.Whom[a] = append(n.Whom[a], client)
+		}
+	}
+}
+
+// Escalation says why a role for these needs lets the credential become an administrator of the
+// cluster, and how to prevent that; both are "" if it does not. Constrained is whether the cluster
+// has constrained impersonation, which never allows system:masters.
+func (n *Needs) Escalation(constrained bool) (why, remedy string) {
+	var named, anyGroup, anyUser []string // clients
+	for _, u := range n.uses {
+		if constrained && u.mode != legacy {
+			continue
+		}
+		for _, a := range attributes(u.as) {
+			switch a {
+			case Masters:
+				named = union(named, []string{u.client})
+			case Attributes{Verb: "impersonate", Resource: "groups"}:
+				anyGroup = union(anyGroup, []string{u.client})
+			case Attributes{Verb: "impersonate", Resource: "users"}:
+				anyUser = union(anyUser, []string{u.client})
+			}
+		}
+	}
+	switch {
+	case len(named) > 0:
+		return "impersonate the group system:masters, which is named for " + message.List(named),
+			"name another group, and bind that to the ClusterRole cluster-admin: a binding can be deleted"
+	case len(anyGroup) > 0:
+		return "impersonate any group, system:masters included, as RBAC has no patterns and groupsFrom.allow has one for " + message.List(anyGroup),
+			"list the groups in groupsFrom.allow by their full names, and renew the roles; or use Kubernetes 1.36 or later, which rules it out"
+	case len(anyUser) > 0:
+		return "impersonate any user, administrators and the control plane included, as names are not known in advance for " + message.List(anyUser),
+			"make each person a client, or pass on their own tokens with a credential that has caller: true; or use Kubernetes 1.36 or later, which limits it to the policies"
+	}
+	return "", ""
+}
+
+// people reports whether some of the users to impersonate have no name that is known here.
+func (n *Needs) people() bool {
+	for a := range n.Whom {
+		if a.Name == "" {
+			return true
+		}
+	}
+	return false
+}

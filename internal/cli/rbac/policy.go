@@ -1,0 +1,49 @@
+package rbac
+
+import (
+	"slices"
+
+	"github.com/kuberelay/kuberelay/auth/policy"
+)
+
+// every is RBAC's word for everything. As a verb it would include impersonate, and so is never
+// printed.
+const every = "*"
+
+// allow adds what API servers ask for when a client does what a rule allows. The verbs have the
+// prefix of a mode, or none.
+func (s *ruleSet) allow(r policy.Rule, prefix string) {
+	for _, seen := range r.RBAC() {
+		namespaces := seen.Namespaces
+		if len(namespaces) == 0 || slices.Contains(namespaces, every) {
+			namespaces = []string{""}
+		}
+		verbs := prefixed(prefix, seen.Verbs)
+		if len(verbs) == 0 {
+			continue
+		}
+		for _, namespace := range namespaces {
+			s.add(namespace, Rule{Groups: seen.APIGroups, Resources: seen.Resources, Names: seen.ResourceNames, URLs: seen.NonResourceURLs, Verbs: verbs})
+		}
+	}
+}
+
+// allowOwnRights adds what every policy allows: to ask for one's own rights.
+func (s *ruleSet) allowOwnRights(prefix string) {
+	for _, r := range policy.OwnRightsRules() {
+		s.allow(r, prefix)
+	}
+}
+
+func prefixed(prefix string, verbs []string) []string {
+	all := make([]string, 0, len(verbs))
+	for _, verb := range verbs {
+		if prefix != "" && policy.SecondVerb(verb) {
+			continue // asked of the impersonated user, not of the credential
+		}
+		if verb = prefix + verb; !slices.Contains(all, verb) {
+			all = append(all, verb)
+		}
+	}
+	return all
+}

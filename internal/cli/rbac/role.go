@@ -1,0 +1,171 @@
+package rbac
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/kuberelay/kuberelay/config"
+)
+
+// Role is what one user needs on a cluster.
+type Role struct {
+	// Credential is the name of the credential whose user it is; empty for the user of the
+	// cluster's kubeconfig, who probes.
+	Credential string
+	// Warning says that the role makes an administrator of anyone who has the credential, and how
+	// to prevent that; "" if it does not.
+	Warning string
+
+	name  string
+	about []string // comment
+	rules ruleSet
+}
+
+// Roles returns what each credential needs on a cluster, in the order of the configuration, and
+// at last what the kubeconfig's user needs. Constrained is whether the cluster has constrained
+// impersonation.
+func Roles(cfg *config.Configuration, cluster string, constrained bool) (all []Role) {
+	for i := range cfg.Credentials {
+		name := cfg.Credentials[i].Name
+		if cfg.Credentials[i].Caller {
+			continue // its users have rights of their own
+		}
+		r := Role{Credential: name, name: "kuberelay:" + name, rules: ruleSet{},
+			about: []string{fmt.Sprintf("What credential %s needs on cluster %s.", name, cluster)}}
+		for _, n := range Of(cfg, name) {
+			if n.Cluster == cluster {
+				r.impersonate(cfg, n, constrained)
+			}
+		}
+		r.requestTokens(cfg, cluster)
+		if len(r.rules) > 0 {
+			all = append(all, r)
+		}
+	}
+	for i := range cfg.Clusters {
+		if cfg.Clusters[i].Name == cluster {
+			all = append(all, probes(cfg, &cfg.Clusters[i]))
+		}
+	}
+	return all
+}
+
+// impersonate adds what grants need.
+func (r *Role) impersonate(cfg *config.Configuration, n Needs, constrained bool) {
+	for _, u := range n.uses {
+		r.whom(u, constrained && u.mode != legacy)
+	}
+	excepts := false
+	for _, u := range n.uses {
+		prefix := "impersonate-on:" + u.mode + ":"
+		switch {
+		case u.mode == itself:
+			prefix = ""
+		case u.mode == legacy || !constrained:
+			continue
+		default:
+			r.rules.allowOwnRights(prefix)
+		}
+		for i := range cfg.Policies {
+			if cfg.Policies[i].Name == u.policy {
+				for _, rule := range cfg.Policies[i].Rules {
+					r.rules.allow(rule, prefix)
+					excepts = excepts || len(rule.Except) > 0
+				}
+			}
+		}
+	}
+	if excepts {
+		r.about = append(r.about, "RBAC has no exceptions: a rule with * also covers what a policy excepts from it.")
+	}
+	if why, remedy := n.Escalation(constrained); why != "" {
+		r.Warning = fmt.Sprintf("anyone who has credential %s can become an administrator of cluster %s: it may %s. To prevent that, %s.", n.Credential, n.Cluster, why, remedy)
+		r.about = append(r.about, wrapped("WARNING: "+r.Warning))
+	}
+	if n.people() {
+		r.about = append(r.about, "A rule without resourceNames allows any user or group, because people's names are not\nknown in advance.")
+	}
+	const unlimited = "WARNING: with the verb impersonate, the credential can do everything that these users\nand groups may do, whatever the policies say."
+	switch {
+	case !constrained && len(n.Whom) > 0:
+		r.about = append(r.about, unlimited, "Kubernetes 1.36 and later can limit it to the policies.")
+	case len(n.Unconstrained) > 0:
+		r.about = append(r.about, unlimited, fmt.Sprintf("Needed for %s: service accounts and nodes with groups, a UID or extras, and\nsystem:masters, cannot be impersonated in any other way.", strings.Join(n.Unconstrained, ", ")))
+	}
+}
+
+// wrapped breaks a text into lines for a comment.
+func wrapped(text string) string {
+	var lines []string
+	for word := range strings.FieldsSeq(text) {
+		if last := len(lines) - 1; last >= 0 && len(lines[last])+len(word) < 88 {
+			lines[last] += " " + word
+		} else {
+			lines = append(lines, word)
+		}
+	}
+	return strings.Join(lines, "\n")
+}
+
+// whom allows to impersonate one user.
+func (r *Role) whom(u use, constrained bool) {
+	for _, a := range attributes(u.as) {
+		if constrained {
+			a = a.Constrained()
+		}
+		resource := a.Resource
+		if a.Subresource != "" {
+			resource += "/" + a.Subresource
+		}
+		rule := Rule{Groups: []string{a.Group}, Resources: []string{resource}, Verbs: []string{a.Verb}}
+		if a.Name != "" {
+			rule.Names = []string{a.Name}
+		}
+		r.rules.add(a.Namespace, rule)
+	}
+}
+
+// requestTokens lets the credential request the tokens of others.
+func (r *Role) requestTokens(cfg *config.Configuration, cluster string) {
+	for i := range cfg.Credentials {
+		if t := cfg.Credentials[i].ServiceAccountToken; t != nil && t.Credential == r.Credential && t.Cluster == cluster {
+			r.rules.add(t.Namespace, Rule{Groups: []string{""}, Resources: []string{"serviceaccounts/token"}, Names: []string{t.ServiceAccount}, Verbs: []string{"create"}})
+		}
+	}
+}
+
+// probes returns what health checks and discovery ask for as the kubeconfig's user.
+func probes(cfg *config.Configuration, c *config.Cluster) Role {
+	r := Role{name: "kuberelay-probes", rules: ruleSet{}, about: []string{
+		fmt.Sprintf("What health checks and discovery need on cluster %s, as the user of its kubeconfig.", c.Name),
+	}}
+	for i := range cfg.Listeners {
+		if l := &cfg.Listeners[i]; l.Cluster == c.Name && l.Mode == config.Single {
+			r.about = append(r.about, fmt.Sprintf("Clients of the listener %s are this user, too: what they need is not included.", l.Name))
+		}
+	}
+	path, _, _ := strings.Cut(c.HealthCheck.Path, "?")
+	urls := union([]string{path}, []string{"/livez", "/livez/ping", "/api", "/apis"})
+	r.rules.add("", Rule{URLs: urls, Verbs: []string{"get"}})
+	r.rules.add("", Rule{Groups: []string{""}, Resources: []string{"namespaces"}, Names: []string{"kube-system"}, Verbs: []string{"get"}})
+	r.rules.add("", Rule{Groups: []string{"apiregistration.k8s.io"}, Resources: []string{"apiservices"}, Verbs: []string{"list"}})
+	if c.Discovery.Mode == config.DiscoverEndpoints {
+		r.rules.add("default", Rule{Groups: []string{"discovery.k8s.io"}, Resources: []string{"endpointslices"}, Verbs: []string{"list"}})
+	}
+	return r
+}
+
+// ActingVerbs returns the verbs of constrained impersonation that say for which requests a
+// credential may impersonate users, as far as they are needed in a namespace.
+func ActingVerbs(cfg *config.Configuration, n Needs, namespace string) (verbs []string) {
+	r := Role{rules: ruleSet{}}
+	r.impersonate(cfg, n, true)
+	for _, in := range []string{"", namespace} {
+		for _, rule := range r.rules[in] {
+			verbs = union(verbs, slices.DeleteFunc(slices.Clone(rule.Verbs), func(verb string) bool { return !strings.HasPrefix(verb, "impersonate-on:") }))
+		}
+	}
+	slices.Sort(verbs)
+	return verbs
+}

@@ -1,0 +1,53 @@
+package sdnotify
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"strings"
+
+	"github.com/kuberelay/kuberelay/internal/run/guard"
+)
+
+// probe is a request that net/http's server refuses by itself, because it names
+// no host: it needs a connection that is accepted and served, and leaves
+// nothing in audit logs and metrics. A TLS listener refuses it as well.
+const probe = "GET / HTTP/1.1\r\nConnection: close\r\n\r\n"
+
+var hangingUp = guard.At("listener check end")
+
+// Answers returns nil if an HTTP or HTTPS server answers at an address of this
+// machine before ctx ends, whatever the answer.
+func Answers(ctx context.Context, a net.Addr) error {
+	// An unspecified address (0.0.0.0, ::) is dialled on loopback.
+	c, err := (&net.Dialer{}).DialContext(ctx, a.Network(), a.String())
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	stop := hangingUp.OnDone(ctx, func() { c.Close() })
+	defer stop()
+	if _, err = io.WriteString(c, probe); err != nil {
+		return unanswered(ctx, a, err)
+	}
+	first := make([]byte, len("HTTP/1."))
+	if _, err := io.ReadFull(bufio.NewReader(c), first); err != nil {
+		return unanswered(ctx, a, err)
+	}
+	if !strings.HasPrefix(string(first), "HTTP/1.") {
+		return fmt.Errorf("%s answers with %q, which is not HTTP", a, first)
+	}
+	return nil
+}
+
+// unanswered reports a timeout as such, not as the error of closing the
+// connection because of it.
+func unanswered(ctx context.Context, a net.Addr, err error) error {
+	if ctx.Err() != nil {
+		err = errors.New("no answer in time")
+	}
+	return fmt.Errorf("%s: %w", a, err)
+}

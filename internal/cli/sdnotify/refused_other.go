@@ -1,0 +1,5 @@
+//go:build !unix
+
+package sdnotify
+
+func refused(error) bool { return false }

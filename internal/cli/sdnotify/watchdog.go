@@ -1,0 +1,81 @@
+package sdnotify
+
+import (
+	"context"
+	"time"
+)
+
+// statusInterval is how often the text for systemctl status is updated.
+const statusInterval = 2 * time.Second
+
+// Watch is what is reported to a [Manager] periodically.
+type Watch struct {
+	// Status returns the text for systemctl status. It is sent when it has
+	// changed.
+	Status func() string
+	// Check returns an error if the data path does not answer. While it does,
+	// the watchdog is not notified, and when the watchdog's time is up, the
+	// manager kills and restarts the process. Check may take a third of that
+	// time.
+	Check func(context.Context) error
+	// Failed is called with the error of Check when it begins to fail, and with
+	// nil when it has recovered.
+	Failed func(error)
+}
+
+// Run reports w to the manager until ctx ends. Without a manager it returns at
+// once; without a watchdog, Check is not called. Status is called on the same
+// goroutine as Check, so what hangs in one of them starves the watchdog, too.
+func (m *Manager) Run(ctx context.Context, w Watch) {
+	if m == nil {
+		return
+	}
+	status := time.NewTicker(statusInterval)
+	defer status.Stop()
+	var feed <-chan time.Time
+	if m.watchdog > 0 {
+		// So two checks may time out before the watchdog does.
+		ticker := time.NewTicker(m.watchdog / 3)
+		defer ticker.Stop()
+		feed = ticker.C
+	}
+	told, failing := m.tell(w, ""), error(nil)
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-status.C:
+			told = m.tell(w, told)
+		case <-feed:
+			failing = m.feed(ctx, w, failing)
+		}
+	}
+}
+
+// tell sends the status if it has changed. If a message is lost, the next one
+// corrects it.
+func (m *Manager) tell(w Watch, before string) string {
+	now := w.Status()
+	if now != before && m.Status(now) != nil {
+		return before
+	}
+	return now
+}
+
+// feed notifies the watchdog, unless the check fails; before is the result of
+// the last check.
+func (m *Manager) feed(ctx context.Context, w Watch, before error) error {
+	bounded, cancel := context.WithTimeout(ctx, m.watchdog/3)
+	defer cancel()
+	err := w.Check(bounded)
+	if ctx.Err() != nil { // the process is ending
+		return before
+	}
+	if err == nil {
+		err = m.send("WATCHDOG=1")
+	}
+	if (err == nil) != (before == nil) {
+		w.Failed(err)
+	}
+	return err
+}

@@ -1,0 +1,172 @@
+package crl
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"encoding/asn1"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"os"
+
+	"github.com/kuberelay/kuberelay/internal/os/fileperm"
+	"github.com/kuberelay/kuberelay/internal/text/textfile"
+)
+
+// Authorities returns the certificates in a PEM file.
+func Authorities(file []byte) (all []*x509.Certificate) {
+	for {
+		var block *pem.Block
+		if block, file = pem.Decode(file); block == nil {
+			return all
+		}
+		if c, err := x509.ParseCertificate(block.Bytes); err == nil && block.Type == "CERTIFICATE" {
+			all = append(all, c)
+		}
+	}
+}
+
+// Read parses a file that no other user may write.
+func Read(path string, authorities []*x509.Certificate) (*Lists, error) {
+	if err := fileperm.Public(path); err != nil {
+		return nil, err
+	}
+	file, err := os.ReadFile(path)
+	if err != nil {
+		return nil, err
+	}
+	all, err := Parse(file, authorities)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	all.digest = sha256.Sum256(file)
+	return all, nil
+}
+
+// Parse reads a file with one list for each of the authorities, in PEM or DER. Lists of
+// others are ignored. It is an error if an authority has none: its certificates could not be
+// revoked, and nobody would notice.
+func Parse(file []byte, authorities []*x509.Certificate) (*Lists, error) {
+	encoded, err := split(file)
+	if err != nil {
+		return nil, err
+	}
+	all := &Lists{}
+	for n, der := range encoded {
+		parsed, err := parseList(der)
+		if err != nil {
+			return nil, fmt.Errorf("list %d cannot be read: %w", n+1, err)
+		}
+		if err := all.add(parsed, authorities); err != nil {
+			return nil, fmt.Errorf("list %d, of %s: %w", n+1, nameOf(parsed.Issuer), err)
+		}
+	}
+	for _, a := range authorities {
+		if a.IsCA && all.by(a) == nil {
+			return nil, fmt.Errorf("there is no list of the authority %s; add its current one, even if that is empty", nameOf(a.Subject))
+		}
+	}
+	if err := all.withdraw(authorities); err != nil {
+		return nil, err
+	}
+	return all, nil
+}
+
+// split returns the lists of a file in DER.
+func split(file []byte) (all [][]byte, err error) {
+	text := textfile.Clean(file)
+	if len(bytes.TrimSpace(text)) == 0 {
+		return nil, errors.New("the file is empty")
+	}
+	begin := []byte("-----BEGIN")
+	if !bytes.Contains(text, begin) {
+		for len(file) > 0 {
+			var list asn1.RawValue
+			if file, err = asn1.Unmarshal(file, &list); err != nil {
+				return nil, errors.New("the file is neither PEM nor DER, or incomplete")
+			}
+			all = append(all, list.FullBytes)
+		}
+		return all, nil
+	}
+	for bytes.Contains(text, begin) {
+		var block *pem.Block
+		if block, text = pem.Decode(text); block == nil {
+			return nil, errors.New("a PEM block is damaged or incomplete")
+		}
+		if block.Type != "X509 CRL" {
+			return nil, fmt.Errorf("the file has a PEM block of type %.40q; that of a revocation list is \"X509 CRL\"", block.Type)
+		}
+		all = append(all, block.Bytes)
+	}
+	return all, nil
+}
+
+// What the critical extensions are that some authorities set and this package does not
+// support.
+var extensions = map[string]string{
+	"2.5.29.27": "it is a delta list, which has only changes; use the complete one",
+	"2.5.29.29": "it also has certificates of other authorities (certificate issuer); use a list for each authority",
+}
+
+// understood refuses what would be wrong if it were ignored.
+func understood(all []pkix.Extension) error {
+	for _, e := range all {
+		id := e.Id.String()
+		switch why := extensions[id]; {
+		case why != "":
+			return errors.New(why)
+		case e.Critical && !e.Id.Equal(issuingDistributionPoint):
+			return fmt.Errorf("the critical extension %s is not supported", id)
+		}
+	}
+	return nil
+}
+
+// add adds a list, unless it is of none of the authorities.
+func (l *Lists) add(parsed *x509.RevocationList, authorities []*x509.Certificate) error {
+	var refused error
+	for _, a := range authorities {
+		if !bytes.Equal(a.RawSubject, parsed.RawIssuer) {
+			continue
+		}
+		if err := parsed.CheckSignatureFrom(a); err != nil {
+			refused = fmt.Errorf("the authority of that name has not signed it: %w", err)
+			if a.KeyUsage != 0 && a.KeyUsage&x509.KeyUsageCRLSign == 0 {
+				refused = errors.New("the authority's certificate does not allow it to sign revocation lists (key usage cRLSign)")
+			}
+			continue
+		}
+		if l.by(a) != nil {
+			return errors.New("there is another list of the same authority; keep the latest")
+		}
+		if parsed.NextUpdate.IsZero() {
+			return errors.New("it does not say when there will be a newer one (nextUpdate)")
+		}
+		if err := understood(parsed.Extensions); err != nil {
+			return err
+		}
+		of, err := scopeOf(parsed.Extensions)
+		if err != nil {
+			return err
+		}
+		next := &List{
+			Issuer: nameOf(parsed.Issuer), Issued: parsed.ThisUpdate, Expires: parsed.NextUpdate, number: parsed.Number,
+			authority: a, scope: of, revoked: make(map[string]struct{}, len(parsed.RevokedCertificateEntries)),
+		}
+		for i := range parsed.RevokedCertificateEntries {
+			entry := &parsed.RevokedCertificateEntries[i]
+			if err := understood(entry.Extensions); err != nil {
+				return fmt.Errorf("serial number %x: %w", entry.SerialNumber, err)
+			}
+			next.revoked[string(entry.SerialNumber.Bytes())] = struct{}{}
+		}
+		l.All = append(l.All, next)
+		return nil
+	}
+	return refused
+}
+
+func nameOf(n pkix.Name) string { return fmt.Sprintf("%.200q", n.String()) }

@@ -1,0 +1,188 @@
+package decision
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/kuberelay/kuberelay/internal/os/fileperm"
+	"github.com/kuberelay/kuberelay/internal/os/filestate"
+	"github.com/kuberelay/kuberelay/internal/run/stall"
+	"github.com/kuberelay/kuberelay/internal/text/textfile"
+)
+
+// maxFileBytes bounds the state file: a decision takes up to a kilobyte.
+const maxFileBytes = 64 << 20
+
+// Open reads the state file, if it exists; an empty path means that decisions
+// are not saved. A file that cannot be read is an error: a restart must not let
+// revoked clients back in.
+func Open(path string, log *zap.Logger, p stall.Subject) (*Store, error) {
+	s := &Store{path: path, limit: maxFileBytes, log: log, stale: make(chan struct{}, 1), pulse: p, beat: p.Beat(""), state: State{Version: 1}}
+	s.host, _ = os.Hostname() // a host without a name trusts its files, as they have none
+	if path == "" {
+		return s, nil
+	}
+	s.file.seen = filestate.Look([]string{path})
+	var err error
+	if s.state, err = ReadState(path); err != nil {
+		return nil, fmt.Errorf("stateFile %w", err)
+	}
+	s.file.recorded = s.state.Recorded
+	if s.state.Host != s.host || time.Now().Before(s.state.Recorded.Add(-maxSkew)) {
+		s.state.forgetGrants()
+	}
+	return s, nil
+}
+
+// ReadState returns what a state file holds; a missing one holds no decision. The error begins
+// with the path.
+func ReadState(path string) (State, error) {
+	if err := fileperm.Kept(path); err != nil { // anyone who can remove it can lift all revocations
+		return State{}, err
+	}
+	info, err := os.Stat(path)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return State{Version: 1}, nil
+	case err != nil:
+		return State{}, fmt.Errorf("%s: %w", path, errors.Unwrap(err))
+	case info.Size() > maxFileBytes || !info.Mode().IsRegular():
+		return State{}, fmt.Errorf("%s: not written by kuberelay: remove it, or set another path", path)
+	}
+	if err := fileperm.Opened(path, info); err != nil { // anyone who can write it can lift a revocation
+		return State{}, err
+	}
+	raw, err := textfile.Read(path)
+	if err != nil {
+		return State{}, fmt.Errorf("%s: %w", path, errors.Unwrap(err))
+	}
+	var state State
+	if err := json.Unmarshal(raw, &state); err != nil {
+		return State{}, fmt.Errorf("%s: cannot read which clients are revoked: %w: restore the file, or remove it if no client is revoked", path, err)
+	}
+	if state.Version != 1 {
+		return State{}, fmt.Errorf("%s: version %d is not supported: upgrade kuberelay, or remove the file if no client is revoked", path, state.Version)
+	}
+	return state, nil
+}
+
+// stateFile is the file as this process last read or wrote it.
+type stateFile struct {
+	seen     filestate.State
+	recorded time.Time
+	restored bool // it was written over another program's change, which Keep has not reported yet
+}
+
+// Keep makes sure that the file holds the state; call it about once a second, and before the
+// process ends. restored reports that the file had been deleted, replaced or edited. The error
+// is why decisions would not survive a restart.
+func (s *Store) Keep() (restored bool, err error) {
+	if s.path == "" {
+		return false, nil
+	}
+	if err := s.Flush(); err != nil {
+		return false, err
+	}
+	s.writing.Lock()
+	defer s.writing.Unlock()
+	if s.changed() {
+		// The next process may have started while this one lets its last requests finish.
+		if found, err := ReadState(s.path); err == nil && found.Host == s.host && found.Recorded.After(s.file.recorded) {
+			return false, errors.New("another kuberelay has written the file since: give each its own stateFile")
+		}
+		state := s.Snapshot()
+		if err := s.write(&state); err != nil {
+			return false, err
+		}
+	}
+	restored, s.file.restored = s.file.restored, false
+	return restored, fileperm.Creatable(s.path)
+}
+
+// changed reports whether another program has changed the file. writing is held.
+func (s *Store) changed() bool {
+	now := filestate.Look([]string{s.path})
+	return !s.file.seen.Same(&now)
+}
+
+// slowWrite is how long a write may take before it counts as stuck.
+const slowWrite = 20 * time.Second
+
+// Run saves the state whenever it has changed, until ctx ends. Changes that come
+// together are one write.
+func (s *Store) Run(ctx context.Context) {
+	beat := s.pulse.Beat("keeping")
+	defer beat.End()
+	for {
+		beat.Rest()
+		select {
+		case <-ctx.Done():
+			return
+		case <-s.stale:
+		}
+		beat.Within(slowWrite)
+		_ = s.Flush() // Keep tries again, and reports the error
+	}
+}
+
+// Flush saves the state, if it may differ from the file. Meanwhile, the state can be read and
+// be changed by what is saved later.
+func (s *Store) Flush() error {
+	s.writing.Lock()
+	defer s.writing.Unlock()
+	state, unsaved := s.toSave()
+	if !unsaved {
+		return nil
+	}
+	if err := s.write(&state); err != nil {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.unsaved = true
+		return err
+	}
+	return nil
+}
+
+// toSave returns the state, which counts as saved from now on.
+func (s *Store) toSave() (state State, unsaved bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	unsaved, s.unsaved = s.unsaved, false
+	return s.state, unsaved
+}
+
+// write puts the state into a new file and renames it, so that at any time
+// there is either the old file or the new one. writing is held.
+func (s *Store) write(state *State) error {
+	if s.path == "" {
+		return nil
+	}
+	s.beat.Within(slowWrite)
+	defer s.beat.Rest()
+	state.Recorded, state.Host = time.Now().UTC(), s.host
+	raw, err := json.MarshalIndent(state, "", "  ")
+	switch {
+	case err != nil:
+		return err
+	case len(raw) >= s.limit:
+		return fmt.Errorf("too many decisions: their file would exceed %d bytes, and could not be read again", s.limit)
+	}
+	restored := s.file.restored || s.changed()
+	if err := fileperm.WriteSecret(s.path, append(raw, '\n')); err != nil {
+		return cmp.Or(fileperm.Creatable(s.path), err) // which says what to do
+	}
+	seen := filestate.Look([]string{s.path})
+	if !seen.Exists(s.path) {
+		return errors.New("the file was deleted as soon as it was written")
+	}
+	s.file = stateFile{seen, state.Recorded, restored}
+	return nil
+}

@@ -1,0 +1,222 @@
+package decision
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/kuberelay/kuberelay/gossip"
+	"github.com/kuberelay/kuberelay/internal/run/stall"
+)
+
+// ErrNotSaved is of a decision that is in effect, but not in the state file.
+var ErrNotSaved = errors.New("applied, but not saved: it will be lost on restart")
+
+// Store holds the current [State]. Its methods are safe for concurrent use.
+type Store struct {
+	path  string // of the state file; "": none
+	limit int    // of its size in bytes
+	log   *zap.Logger
+	stale chan struct{} // cap 1: the file has to be written
+	pulse stall.Subject
+	beat  *stall.Beat // of a write in progress
+
+	writing sync.Mutex // held while the file is written; taken before mu
+	file    stateFile  // guarded by writing
+
+	mu      sync.Mutex
+	state   State // guarded by mu; its slices are never modified
+	unsaved bool  // guarded by mu: the file may differ from state
+	host    string
+}
+
+// Drain takes an upstream out of use, or puts it back. The keys are the
+// identities by which the peers know it.
+func (s *Store) Drain(cluster, upstream string, on bool, keys ...string) error {
+	return s.change(on, func(next *State) {
+		target := Upstream{cluster, upstream}
+		is := func(d Drain) bool { return d.upstream() == target }
+		for _, key := range keys {
+			next.queue(gossip.Intent{Kind: gossip.Drain, Target: key, On: on})
+		}
+		if !on {
+			next.Drained = slices.DeleteFunc(next.Drained, is)
+			return
+		}
+		if !slices.ContainsFunc(next.Drained, is) {
+			next.Drained = append(next.Drained, Drain{cluster, upstream, time.Now().UTC(), slices.Concat(keys, []string{""})[0]})
+		}
+	})
+}
+
+// Revoke withdraws the rights of a client, CLIENT/PERSON or evidence until a time; the zero
+// time means until [Store.Unrevoke]. Its grants on request end, and do not come back.
+func (s *Store) Revoke(client string, until time.Time, reason string) error {
+	until = until.Truncate(time.Millisecond).UTC() // the precision that peers have
+	return s.change(true, func(next *State) {
+		next.Revoked = slices.DeleteFunc(next.Revoked, func(r Revocation) bool { return r.Client == client })
+		next.Revoked = append(next.Revoked, Revocation{client, time.Now().UTC(), until, reason})
+		next.queue(gossip.Intent{Kind: gossip.Revoke, Target: gossip.ClientID(client), Name: unlisted(client), On: true, Until: until, Reason: reason})
+		next.endGrants(client)
+	})
+}
+
+// unlisted is the name if it is that of a person, CLIENT/PERSON, or of evidence, KIND:…: no
+// host finds those in its configuration.
+func unlisted(client string) string {
+	if strings.ContainsAny(client, "/:") {
+		return client
+	}
+	return ""
+}
+
+// Unrevoke gives a client its rights back.
+func (s *Store) Unrevoke(client string) error {
+	return s.change(false, func(next *State) {
+		next.Revoked = slices.DeleteFunc(next.Revoked, func(r Revocation) bool { return r.Client == client })
+		next.queue(gossip.Intent{Kind: gossip.Revoke, Target: gossip.ClientID(client), Name: unlisted(client)})
+	})
+}
+
+// QueueUnsent queues for the peers what was decided before gossip was
+// configured.
+func (s *Store) QueueUnsent() error { return s.change(true, (*State).queueUnsent) }
+
+// change applies edit to a copy of the state. A change that restricts takes
+// effect even if it cannot be saved, and is saved later. One that permits does
+// not: after a restart, the file would withdraw it again.
+func (s *Store) change(restricts bool, edit func(*State)) error {
+	s.writing.Lock()
+	defer s.writing.Unlock()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	next := s.state.clone()
+	edit(&next)
+	next.forgetExpired(time.Now())
+	if next.equal(s.state) && !s.unsaved {
+		return nil
+	}
+	err := s.write(&next)
+	if err == nil || restricts {
+		s.state = next
+	}
+	if s.unsaved = err != nil; s.unsaved {
+		s.signal()
+	}
+	switch {
+	case err == nil:
+		return nil
+	case restricts:
+		return fmt.Errorf("%w: stateFile: %w", ErrNotSaved, err)
+	}
+	return fmt.Errorf("stateFile: %w", err)
+}
+
+// Settle takes over what the peers know and what is still to be sent to them.
+// It takes effect at once, and [Store.Run] saves it soon after.
+func (s *Store) Settle(peers, pending []gossip.Intent, k *Known) {
+	s.changeSoon(func(next *State) {
+		next.Mesh, next.Pending = peers, slices.Clone(pending)
+		next.follow(k, time.Now())
+		next.endRevoked(s.state.latest(), time.Now())
+		next.forgetOver()
+	})
+}
+
+// changeSoon applies edit at once, and has [Store.Run] save the result.
+func (s *Store) changeSoon(edit func(next *State)) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	next := s.state.clone()
+	edit(&next)
+	next.forgetExpired(time.Now())
+	if next.equal(s.state) {
+		return
+	}
+	s.state, s.unsaved = next, true
+	s.signal()
+}
+
+func (s *Store) signal() {
+	select {
+	case s.stale <- struct{}{}:
+	default:
+	}
+}
+
+// Snapshot is the current state.
+func (s *Store) Snapshot() State {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.state
+}
+
+// IsDrained reports whether an upstream is drained.
+func (s *Store) IsDrained(cluster, upstream string) bool {
+	return slices.Contains(s.Drained(cluster), upstream)
+}
+
+// Drained lists the drained upstreams of a cluster, also those that it does not
+// have at present.
+func (s *Store) Drained(cluster string) (upstreams []string) {
+	for _, d := range s.Snapshot().Drained {
+		if d.Cluster == cluster {
+			upstreams = append(upstreams, d.Upstream)
+		}
+	}
+	return upstreams
+}
+
+// KeyOf is the identity by which the peers knew an upstream when it was drained;
+// "" if it is not drained, or if the state file is older than these identities.
+func (s *Store) KeyOf(cluster, upstream string) string {
+	for _, d := range s.Snapshot().Drained {
+		if d.upstream() == (Upstream{cluster, upstream}) {
+			return d.Key
+		}
+	}
+	return ""
+}
+
+// Revocations maps each revoked client to the end of its revocation; the zero
+// time means until an operator lifts it.
+func (s *Store) Revocations() map[string]time.Time {
+	revoked := s.Snapshot().Revoked
+	return maps.Collect(func(yield func(string, time.Time) bool) {
+		for _, r := range revoked {
+			if !yield(r.Client, r.Until) {
+				return
+			}
+		}
+	})
+}
+
+// IsRevoked reports whether a name is revoked, here or on another host.
+func (s *Store) IsRevoked(client string) bool {
+	state, now := s.Snapshot(), time.Now()
+	if i, known := state.latest()[subject{gossip.Revoke, gossip.ClientID(client)}]; known {
+		return holds(i, now)
+	}
+	return slices.ContainsFunc(state.Revoked, func(r Revocation) bool { return r.Client == client && !r.expired(now) })
+}
+
+// Log logs what is in effect, as a reminder at start.
+func (s *Store) Log() {
+	state := s.Snapshot()
+	for _, r := range state.Revoked {
+		fields := []zap.Field{zap.String("client", r.Client), zap.Time("since", r.Since), zap.String("reason", r.Reason)}
+		if !r.Until.IsZero() {
+			fields = append(fields, zap.Time("until", r.Until))
+		}
+		s.log.Warn("the client is revoked", fields...)
+	}
+	for _, d := range state.Drained {
+		s.log.Warn("the API server is drained", zap.String("cluster", d.Cluster), zap.String("upstream", d.Upstream), zap.Time("since", d.Since))
+	}
+}

@@ -1,0 +1,60 @@
+// Package faults reports faults of kuberelay itself to its operators: panics,
+// which package guard has recovered, and parts of the process that are stuck.
+package faults
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/internal/run/guard"
+	"github.com/kuberelay/kuberelay/internal/run/logthrottle"
+	"github.com/kuberelay/kuberelay/internal/run/stall"
+)
+
+// Reporter writes faults to the log and into the metrics, and makes events of them. All
+// exported fields are required.
+type Reporter struct {
+	Log     *zap.Logger
+	Metrics *admin.Metrics
+	Pulse   *stall.Monitor
+	// Event receives what operators should see.
+	Event func(admin.Event)
+
+	panics logthrottle.Throttle // log lines by place
+	stop   func()               // set by Start
+}
+
+var (
+	watching  = guard.At("watch of what stands still")
+	reporting = guard.At("report of what stands still")
+)
+
+// Start begins to report. Stuck parts are logged on a separate goroutine,
+// because the log itself may be stuck.
+func (r *Reporter) Start(ctx context.Context, work *sync.WaitGroup) {
+	r.stop = guard.Listen(r.panicked)
+	watching.Loop(ctx, work, func() { r.Pulse.Run(ctx) })
+	reporting.Loop(ctx, work, func() { r.watchStalls(ctx) })
+}
+
+// Stop ends the reports of panics. It may be called without Start.
+func (r *Reporter) Stop() {
+	if r.stop != nil {
+		r.stop()
+	}
+}
+
+func (r *Reporter) panicked(p guard.Panic) {
+	r.Metrics.Panic(p.Where)
+	skipped, due := r.panics.Due(p.Where, time.Now())
+	if !due {
+		return
+	}
+	r.Log.Error("kuberelay has recovered from a fault of its own (a panic), which ended only what is named here",
+		zap.String("where", p.Where), zap.String("panic", p.Text()), zap.Int("more-since-the-last-line", skipped), zap.String("stack", p.Trace()))
+	r.Event(admin.Event{Kind: admin.EventProcess, Text: "recovered from a fault of kuberelay (a panic): " + p.Where + "; the log has the stack"})
+}

@@ -1,0 +1,181 @@
+package frontend
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"slices"
+	"sync/atomic"
+
+	"go.uber.org/zap"
+
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cred/crl"
+	"github.com/kuberelay/kuberelay/internal/os/fileperm"
+	"github.com/kuberelay/kuberelay/internal/os/filestate"
+	"github.com/kuberelay/kuberelay/internal/text/textfile"
+)
+
+// Certificates are a listener's certificate and the authority of its clients'
+// certificates. They are reloaded when their files change.
+type Certificates struct {
+	files   config.ListenerTLS
+	current atomic.Pointer[tlsState]
+	revoked atomic.Pointer[revocations] // nil: there is no file of them
+}
+
+// authority is a digest of the CA certificates that client certificates are verified
+// with; zero means that clients are not asked for certificates.
+type authority [sha256.Size]byte
+
+// tlsState is one reading of the files.
+type tlsState struct {
+	config    *tls.Config
+	authority authority
+	issuers   []*x509.Certificate // those of authority
+	seen      filestate.State
+	trouble   string // why the files of now cannot be used; "" if they are in use
+}
+
+// openCertificates reads the files. inForce are the listener's revocation lists; nil: it has none.
+func openCertificates(files config.ListenerTLS, inForce *crl.Lists) (*Certificates, error) {
+	c := &Certificates{files: files}
+	state, err := c.read()
+	if err != nil {
+		return nil, err
+	}
+	c.current.Store(state)
+	if files.ClientCRLFile == "" {
+		return c, nil
+	}
+	revoked := c.readRevocations(inForce)
+	if revoked.trouble != nil {
+		return nil, revoked.trouble
+	}
+	c.revoked.Store(revoked)
+	return c, nil
+}
+
+func (c *Certificates) authority() authority { return c.current.Load().authority }
+
+// paths are the configured files.
+func (c *Certificates) paths() []string {
+	paths := []string{c.files.CertFile, c.files.KeyFile}
+	if c.files.ClientCAFile != "" {
+		paths = append(paths, c.files.ClientCAFile)
+	}
+	return paths
+}
+
+// trusted returns an error if other users can write the files or read the key.
+func (c *Certificates) trusted() error {
+	err := errors.Join(fileperm.Public(c.files.CertFile), fileperm.Secret(c.files.KeyFile))
+	if c.files.ClientCAFile != "" {
+		err = errors.Join(err, fileperm.Public(c.files.ClientCAFile))
+	}
+	return err
+}
+
+func (c *Certificates) read() (*tlsState, error) {
+	s := &tlsState{seen: filestate.Look(c.paths())}
+	if err := c.trusted(); err != nil {
+		return nil, err
+	}
+	pair, err := textfile.KeyPair(c.files.CertFile, c.files.KeyFile)
+	if err != nil {
+		return nil, fmt.Errorf("certificate %s with key %s: %w", c.files.CertFile, c.files.KeyFile, err)
+	}
+	s.config = &tls.Config{
+		MinVersion:   tls.VersionTLS12,
+		Certificates: []tls.Certificate{pair},
+		NextProtos:   []string{"http/1.1"},
+		// A resumed session would carry a client's certificate past a change
+		// of the authority (CVE-2025-68121).
+		SessionTicketsDisabled: true,
+	}
+	if c.files.ClientCAFile == "" {
+		return s, nil
+	}
+	pem, err := textfile.Read(c.files.ClientCAFile)
+	if err != nil {
+		return nil, err
+	}
+	s.config.ClientCAs = x509.NewCertPool()
+	if !s.config.ClientCAs.AppendCertsFromPEM(pem) {
+		return nil, fmt.Errorf("client CA file %s: contains no PEM certificate", c.files.ClientCAFile)
+	}
+	s.config.ClientAuth = tls.VerifyClientCertIfGiven
+	s.authority, s.issuers = sha256.Sum256(pem), crl.Authorities(pem)
+	return s, nil
+}
+
+// refresh reloads the files if they have changed. changed reports whether clients'
+// certificates are now verified with another authority.
+func (c *Certificates) refresh() (changed bool, err error) {
+	old := c.current.Load()
+	look := filestate.Look(c.paths())
+	if old.trouble == "" && old.seen.Unchanged(&look) { // a file that was moved away may come back unchanged
+		return false, nil
+	}
+	now, err := c.read()
+	if err != nil {
+		kept := *old
+		kept.trouble = err.Error()
+		c.current.Store(&kept)
+		if kept.trouble == old.trouble {
+			return false, nil
+		}
+		return false, err
+	}
+	if now.same(old) {
+		now.config = old.config // the files were rewritten with the same content
+	}
+	c.current.Store(now)
+	return now.authority != old.authority, nil
+}
+
+// same reports whether the files had the same content.
+func (s *tlsState) same(other *tlsState) bool {
+	mine, theirs := &s.config.Certificates[0], &other.config.Certificates[0]
+	return s.authority == other.authority && slices.EqualFunc(mine.Certificate, theirs.Certificate, bytes.Equal)
+}
+
+// newer reports whether s serves something else than before, or the files can be used
+// again.
+func (s *tlsState) newer(before *tlsState) bool {
+	return s.trouble == "" && (s.config != before.config || before.trouble != "")
+}
+
+// RefreshCertificates reloads the certificates if their files have changed, and ends
+// what was identified by an authority that is no longer in use.
+func (l *Listener) RefreshCertificates() {
+	s := l.service.Load()
+	if s.Certificates == nil {
+		return
+	}
+	before := s.Certificates.current.Load()
+	changed, err := s.Certificates.refresh()
+	name := zap.String("listener", s.Config.Name)
+	switch {
+	case err != nil:
+		l.log.Error("cannot use the listener's new certificate files; keeping the previous ones", name, zap.Error(err))
+	case s.Certificates.current.Load().newer(before):
+		l.log.Info("reloaded the listener's certificate", name)
+	}
+	if changed {
+		s.Distrust()
+	}
+	l.refreshRevocations(s)
+}
+
+// CertificatesOf opens the certificates of a configuration, or returns the current ones
+// if that names the same files.
+func (l *Listener) CertificatesOf(files config.ListenerTLS) (*Certificates, error) {
+	if s := l.service.Load(); s != nil && s.Certificates != nil && s.Certificates.files == files {
+		return s.Certificates, nil
+	}
+	return openCertificates(files, l.revocations.Load())
+}

@@ -1,0 +1,45 @@
+package frontend
+
+import (
+	"context"
+	"errors"
+	"os"
+	"strings"
+
+	"github.com/kuberelay/kuberelay/internal/net/listen"
+	"github.com/kuberelay/kuberelay/internal/os/filestate"
+)
+
+// Socket is what [Listener.Files] calls a socket. No client connects while one cannot be used.
+const Socket = "socket"
+
+// Files are those that an opened listener relies on.
+func (l *Listener) Files(ctx context.Context) (all []filestate.Kept) {
+	s := l.service.Load()
+	for _, socket := range l.sockets {
+		if addr := socket.Addr(); addr.Network() == "unix" && !strings.HasPrefix(addr.String(), "@") {
+			all = append(all, filestate.Kept{What: Socket, Path: addr.String(), Keep: func() (bool, error) {
+				return listen.Keep(ctx, socket, os.FileMode(l.Config().SocketMode))
+			}})
+		}
+	}
+	c := s.Certificates
+	if c == nil {
+		return all
+	}
+	all = append(all, filestate.Kept{What: "certificate", Path: c.files.CertFile, Keep: func() (bool, error) {
+		if trouble := c.current.Load().trouble; trouble != "" {
+			return false, filestate.Logged{Err: errors.New(trouble)}
+		}
+		return false, nil
+	}})
+	if revoked := c.revoked.Load(); revoked != nil {
+		all = append(all, filestate.Kept{What: "revocation list", Path: c.files.ClientCRLFile, Keep: func() (bool, error) {
+			if revoked.trouble != nil {
+				return false, filestate.Logged{Err: revoked.trouble}
+			}
+			return false, nil
+		}})
+	}
+	return all
+}

@@ -1,0 +1,174 @@
+// Package frontend is the side that faces the clients: one [Listener] for each
+// address, with its sockets, its certificates, its connections, and who is at the
+// other end of each. It hands requests to a [Service], which a reload replaces
+// without touching the connections.
+package frontend
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cred/crl"
+	"github.com/kuberelay/kuberelay/internal/http/h1"
+	"github.com/kuberelay/kuberelay/internal/http/h2server"
+	"github.com/kuberelay/kuberelay/internal/net/connlimit"
+	"github.com/kuberelay/kuberelay/internal/net/listen"
+	"github.com/kuberelay/kuberelay/internal/run/guard"
+	"github.com/kuberelay/kuberelay/internal/run/logthrottle"
+)
+
+// Options are what a [Listener] is built from, besides its configuration.
+type Options struct {
+	Log *zap.Logger
+	// Inherited are the sockets of addresses like systemd:NAME.
+	Inherited listen.Inherited
+	// Full answers a request for which there is no room. The limit is how many
+	// connections the listener may have.
+	Full func(w http.ResponseWriter, limit int)
+	// Failed is called when a socket breaks while it is served.
+	Failed func(error)
+}
+
+// Listener is one address and what is served there. Its methods are safe for
+// concurrent use, except that [Listener.Open] comes before all that use sockets.
+type Listener struct {
+	options Options
+	log     *zap.Logger
+	address string
+	service atomic.Pointer[Service] // set before Open
+	server  *h1.Server
+	http2   *h2server.Server // gets its connections from server
+	sockets []net.Listener   // set by Open
+	crowd   *connlimit.Crowd // the connections, and how many there may be
+	host    hostAddresses
+
+	revocations atomic.Pointer[crl.Lists] // in force for clients' certificates; nil: there are none
+
+	refusals  logthrottle.Throttle // log lines about refused connections
+	accepting sync.WaitGroup       // the sockets' accept loops
+}
+
+const (
+	// headTimeout bounds a TLS handshake, and then the head of each request.
+	headTimeout = 10 * time.Second
+	// idleTimeout is how long a connection may stay without a request.
+	idleTimeout = 5 * time.Minute
+	// maxRefusals bounds the different refusals that are logged within a throttle's
+	// interval: clients can cause any number.
+	maxRefusals = 16
+)
+
+// New prepares a listener. [Listener.Update] has to follow.
+func New(c config.Listener, o Options) *Listener {
+	l := &Listener{options: o, log: o.Log, address: c.Address, refusals: logthrottle.Throttle{Max: maxRefusals}}
+	l.crowd = connlimit.New(connlimit.Room(1), l.refused)
+	full := func(w http.ResponseWriter, _ *http.Request) { o.Full(w, l.crowd.Limit()) }
+	l.server = &h1.Server{
+		Handler:        answering.Handler(l.crowd.Handler(http.HandlerFunc(l.serve), http.HandlerFunc(full))),
+		MaxHeaderBytes: c.MaxHeaderBytes,
+		HeadTimeout:    headTimeout,
+		IdleTimeout:    idleTimeout,
+		ConnContext:    l.connected,
+		NextProto:      l.serveHTTP2,
+		Refused:        l.malformed,
+		AcceptFailed: func(err error) {
+			l.log.Error("cannot accept a connection: trying again", zap.String("listener", l.Config().Name), zap.Error(err))
+		},
+		HandshakeFailed: func(client net.Addr, err error) { // anyone can cause that
+			l.log.Debug("TLS handshake error", zap.Stringer("peer", client), zap.Error(err))
+		},
+	}
+	l.http2 = h2server.New(h2server.Options{
+		Handler: l.server.Handler, MaxHeaderBytes: c.MaxHeaderBytes, HeadTimeout: headTimeout, IdleTimeout: idleTimeout, Refused: l.malformed,
+	})
+	return l
+}
+
+// Config is the configuration of what is served at present.
+func (l *Listener) Config() config.Listener { return l.service.Load().Config }
+
+// Address is the configured address.
+func (l *Listener) Address() string { return l.address }
+
+// Addr is the address in use; nil before [Listener.Open].
+func (l *Listener) Addr() net.Addr {
+	if len(l.sockets) == 0 {
+		return nil
+	}
+	return l.sockets[0].Addr()
+}
+
+// Open opens the address. Connections wait in the kernel's queue until
+// [Listener.Serve].
+func (l *Listener) Open(ctx context.Context) error {
+	c := l.Config()
+	o := listen.Options{Log: l.log, SocketMode: os.FileMode(c.SocketMode), MaxConnections: -1} // the crowd bounds them
+	sockets, err := l.options.Inherited.Listen(ctx, l.address, o)
+	if err != nil {
+		return err
+	}
+	l.sockets = sockets
+	if err := l.CheckBound(c); err != nil {
+		l.Close()
+		l.sockets = nil
+		return err
+	}
+	return nil
+}
+
+// CheckBound returns an error, which names the listener, if a configuration must not
+// be served at the addresses that its sockets are bound to.
+func (l *Listener) CheckBound(c config.Listener) error {
+	for _, socket := range l.sockets {
+		if err := c.CheckBound(socket.Addr()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+var (
+	serving       = guard.At("listener")
+	accepting     = guard.At("accept")
+	retiring      = guard.At("retired listener")
+	lookingUpPeer = guard.At("connection's peer")
+	answering     = guard.At("request")
+)
+
+// Serve answers the connections of an opened listener on goroutines of their own,
+// until it is closed.
+func (l *Listener) Serve(ctx context.Context, work *sync.WaitGroup) {
+	if l.Config().Mode == config.Single && !listen.Loopback(l.Addr()) {
+		l.log.Warn("the listener is not on a loopback address: anyone who reaches it calls the cluster with this kubeconfig's credential",
+			zap.Stringer("address", l.Addr()))
+	}
+	for _, socket := range l.sockets {
+		l.accepting.Add(1)
+		serving.Loop(ctx, work, func() {
+			err := l.server.Serve(accepting.Listener(listen.Prepared(l.crowd.Listen(socket), l.prepare)))
+			if !errors.Is(err, net.ErrClosed) { // by Close
+				l.options.Failed(fmt.Errorf("listener %s: %w", l.Config().Name, err))
+			}
+		}, l.accepting.Done)
+	}
+}
+
+// chmod changes the mode of a Unix socket in the file system.
+func (l *Listener) chmod(mode os.FileMode) error {
+	path, isPath := strings.CutPrefix(l.address, "unix:")
+	if !isPath || strings.HasPrefix(path, "@") {
+		return nil
+	}
+	return os.Chmod(strings.TrimPrefix(path, "//"), mode)
+}

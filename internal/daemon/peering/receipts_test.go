@@ -1,0 +1,36 @@
+package peering
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/gossip"
+	"github.com/kuberelay/kuberelay/internal/daemon/decision"
+)
+
+func TestPeersConfirmADrain(t *testing.T) {
+	n := newNetwork(t)
+	a, b := n.host("a"), n.host("b")
+	for _, h := range []*host{a, b} {
+		h.await("the other", func() bool {
+			return h.joined.Load() && slices.ContainsFunc(h.Status().Peers, func(p admin.PeerStatus) bool { return !p.Self })
+		})
+	}
+	key := a.cluster.Keys()[server]
+	a.decide(func() error { return a.store.Drain("a", server, true, key) })
+	var got *admin.Hosts
+	a.await("the receipt", func() bool {
+		got = a.Hosts(t.Context(), gossip.Drain, key, decision.Effect{Open: 1})
+		return len(got.Silent) == 0
+	})
+	want := &admin.Hosts{Applied: []admin.HostEffect{{Host: "a", Open: 1}, {Host: "b", Ended: 2, Used: true}}}
+	if diff := cmp.Diff(want, got); diff != "" || !b.store.IsDrained("b", server) {
+		t.Errorf("drained on b: %v; (-want +got):\n%s", b.store.IsDrained("b", server), diff)
+	}
+	if got := (*Mesh)(nil).Hosts(t.Context(), gossip.Drain, key, decision.Effect{}); got != nil {
+		t.Errorf("without gossip: %+v", got)
+	}
+}

@@ -1,0 +1,157 @@
+package h1
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"net"
+	"net/http"
+	"sync/atomic"
+	"time"
+
+	"github.com/kuberelay/kuberelay/internal/run/cancelable"
+	"github.com/kuberelay/kuberelay/internal/run/guard"
+)
+
+// The states of a client's connection, as far as a shutdown has to know them.
+const (
+	arriving  int32 = iota // it is new, or has the beginning of a head
+	securing               // in its TLS handshake
+	active                 // with a request
+	idle                   // between two requests
+	dismissed              // by a shutdown
+)
+
+// serverConn is a client's connection. One goroutine at a time serves it, and none
+// while its answer is detached.
+type serverConn struct {
+	server *Server
+	nc     net.Conn // includes TLS
+	ctx    context.Context
+	cancel context.CancelCauseFunc
+	remote string
+	tls    *tls.ConnectionState // nil: without TLS
+	state  atomic.Int32
+
+	in      inbound
+	rd      reader // of in
+	request http.Request
+	answer  answer
+}
+
+func newServerConn(ctx context.Context, s *Server, nc net.Conn) *serverConn {
+	c := &serverConn{server: s, nc: nc}
+	c.ctx, c.cancel = cancelable.WithCause(ctx)
+	if remote := nc.RemoteAddr(); remote != nil {
+		c.remote = remote.String()
+	}
+	c.in.conn, c.in.cancel = nc, c.cancel
+	c.rd.src, c.answer.c = &c.in, c
+	return c
+}
+
+var serving = guard.At("connection's requests")
+
+// spawn serves the connection on a new goroutine: first what it is waiting for, and if
+// that reports true, one request after the other. A panic closes the connection, so
+// that the client does not take half an answer for a complete one.
+func (c *serverConn) spawn(first func(*serverConn) bool) {
+	returned := false
+	serving.Go(func() {
+		defer guard.Aborted()
+		for more := first(c); more; {
+			more = c.serveRequest()
+		}
+		returned = true
+	}, func() {
+		if !returned {
+			c.cut()
+		}
+	})
+}
+
+// open prepares a new connection, and reports whether requests can be read.
+func (c *serverConn) open() bool {
+	if secure, ok := c.nc.(*tls.Conn); ok && !c.handshake(secure) {
+		c.close()
+		return false
+	}
+	c.in.poll(&c.server.hangups)
+	c.in.setDeadline(time.Now().Add(c.server.HeadTimeout))
+	return true
+}
+
+// serveRequest reads a request and has it answered. It reports whether this goroutine
+// has to serve another one.
+func (c *serverConn) serveRequest() (more bool) {
+	r, w := &c.request, &c.answer
+	head, err := c.readHead()
+	if err == nil {
+		err = parseRequest(c.ctx, r, head)
+	}
+	if refused, ok := errors.AsType[refusal](err); ok {
+		c.refuse(refused)
+		return false
+	}
+	if err != nil || c.state.Swap(active) == dismissed {
+		c.close()
+		return false
+	}
+	c.rd.shrink()
+	r.RemoteAddr, r.TLS = c.remote, c.tls
+	w.begin(r)
+	if r.ContentLength == 0 {
+		c.in.listen()
+	} else {
+		w.body = newRequestBody(c, r)
+		r.Body = w.body
+	}
+	c.server.Handler.ServeHTTP(w, r)
+	return w.release() && c.endRequest()
+}
+
+// endRequest completes the answer, and reports whether another request may follow.
+func (c *serverConn) endRequest() (more bool) {
+	w := &c.answer
+	if w.err == http.ErrHijacked {
+		w.ended(true)
+		c.cancel(nil)
+		return false
+	}
+	w.complete()
+	if w.body.pending() && !w.last {
+		until := time.Now().Add(restTime)
+		_ = w.SetWriteDeadline(until) // fails on a closed connection, as the write does
+		w.last = w.flush() != nil || !w.body.discard(until)
+	}
+	w.body.stop()
+	c.in.stopListening()
+	w.ended(w.last) // before a write that takes as long as the client likes
+	switch {
+	case w.flush() != nil:
+		c.cut()
+	case !w.last && c.ctx.Err() == nil:
+		w.reset()
+		c.request = http.Request{Header: emptied(c.request.Header)}
+		c.in.idleFor(c.server.IdleTimeout)
+		c.state.Store(idle)
+		return true
+	case w.body.pending() || c.rd.buffered() > 0:
+		c.linger()
+	default:
+		c.close()
+	}
+	return false
+}
+
+// maxKeptFields is the size of the largest header map that is used again.
+const maxKeptFields = 32
+
+// emptied returns a header map for the next request, or nil.
+func emptied(h http.Header) http.Header {
+	if len(h) > maxKeptFields {
+		return nil
+	}
+	clear(h)
+	return h
+}

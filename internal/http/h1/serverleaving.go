@@ -1,0 +1,159 @@
+package h1
+
+import (
+	"context"
+	"errors"
+	"net"
+	"os"
+	"sync"
+	"time"
+
+	"github.com/kuberelay/kuberelay/internal/net/hangup"
+	"github.com/kuberelay/kuberelay/internal/run/guard"
+)
+
+// readAheadAfter is how long a request waits before a connection that the poller
+// cannot watch is read. Most requests are over by then.
+const readAheadAfter = 5 * time.Millisecond
+
+// past is a deadline that ends a read at once.
+var past = time.Unix(1, 0)
+
+// inbound is the receiving half of a client's connection. Between the end of a
+// request and the end of its answer, when nobody reads, it listens for the client's
+// leaving: through the poller where that is possible, else by reading one byte ahead.
+type inbound struct {
+	conn   net.Conn
+	cancel context.CancelCauseFunc // called when the client has left
+
+	// Of whoever reads conn.
+	ahead    [1]byte
+	hasAhead bool
+
+	mu        sync.Mutex // guards what follows; never held while something waits
+	listening bool
+	hungUp    bool          // says the poller
+	deadline  time.Time     // that is set on conn
+	forget    func()        // of the poller; nil: it does not watch conn
+	timer     *time.Timer   // calls readAhead
+	reading   chan struct{} // closed when readAhead is over; nil: it has not begun
+}
+
+// Read must not be called while in listens.
+func (in *inbound) Read(p []byte) (int, error) {
+	if in.hasAhead && len(p) > 0 {
+		p[0], in.hasAhead = in.ahead[0], false
+		return 1, nil
+	}
+	return in.conn.Read(p)
+}
+
+// setDeadline bounds reads. It has no effect while in listens.
+func (in *inbound) setDeadline(t time.Time) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	if !in.listening {
+		in.arm(t)
+	}
+}
+
+// idleFor bounds the wait for the next request. Setting a deadline costs a timer
+// operation, so one that is nearly right stays.
+func (in *inbound) idleFor(d time.Duration) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	if left := time.Until(in.deadline); left < d-d/8 || left > d {
+		in.arm(time.Now().Add(d))
+	}
+}
+
+// arm is called with mu held.
+func (in *inbound) arm(t time.Time) {
+	in.deadline = t
+	_ = in.conn.SetReadDeadline(t) // fails on a closed connection, as reads do
+}
+
+// poll has the poller watch the connection, if it can.
+func (in *inbound) poll(p *hangup.Poller) {
+	forget := p.Watch(bottom(in.conn), in.hangUp)
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	in.forget = forget
+}
+
+func (in *inbound) stopPolling() {
+	in.mu.Lock()
+	forget := in.forget
+	in.mu.Unlock()
+	if forget != nil {
+		forget()
+	}
+}
+
+// hangUp notes that the client will send no more. What it has sent is still read.
+func (in *inbound) hangUp() {
+	in.mu.Lock()
+	in.hungUp = true
+	listening := in.listening
+	in.mu.Unlock()
+	if listening {
+		in.cancel(nil)
+	}
+}
+
+var readingAhead = guard.At("client's leaving")
+
+// listen is called when a request has been read to its end.
+func (in *inbound) listen() {
+	in.mu.Lock()
+	in.listening = true
+	hungUp := in.hungUp
+	switch {
+	case in.forget != nil:
+	case in.timer == nil:
+		in.timer = readingAhead.After(readAheadAfter, in.readAhead)
+	default:
+		in.timer.Reset(readAheadAfter)
+	}
+	in.mu.Unlock()
+	if hungUp {
+		in.cancel(nil)
+	}
+}
+
+func (in *inbound) readAhead() {
+	done := make(chan struct{})
+	defer close(done)
+	in.mu.Lock()
+	due := in.listening && in.reading == nil && !in.hasAhead
+	if due {
+		in.reading = done
+		in.arm(time.Time{})
+	}
+	in.mu.Unlock()
+	if !due {
+		return
+	}
+	n, err := in.conn.Read(in.ahead[:])
+	in.hasAhead = n > 0
+	if err != nil && !errors.Is(err, os.ErrDeadlineExceeded) {
+		in.cancel(nil)
+	}
+}
+
+// stopListening returns when the connection can be read again. Set a deadline then.
+func (in *inbound) stopListening() {
+	in.mu.Lock()
+	reading := in.reading
+	in.listening, in.reading = false, nil
+	if in.timer != nil {
+		in.timer.Stop()
+	}
+	if reading != nil {
+		in.arm(past)
+	}
+	in.mu.Unlock()
+	if reading != nil {
+		<-reading
+	}
+}

@@ -1,0 +1,107 @@
+package h1
+
+import (
+	"crypto/tls"
+	"errors"
+	"io"
+	"net"
+	"os"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/kuberelay/kuberelay/internal/net/rawio"
+)
+
+// errWouldBlock is what a socket in probe mode answers when nothing has come.
+// It claims to be temporary because crypto/tls makes every other read error
+// permanent.
+var errWouldBlock net.Error = wouldBlock{}
+
+type wouldBlock struct{}
+
+func (wouldBlock) Error() string   { return "nothing to read" }
+func (wouldBlock) Timeout() bool   { return true }
+func (wouldBlock) Temporary() bool { return true }
+
+// socket is the bottom of a connection, below TLS. It counts what the kernel
+// took, and it can be read without waiting (probe mode), which is how an idle
+// connection is checked: through TLS, so that session tickets are digested,
+// and alerts and bytes already decrypted are seen.
+type socket struct {
+	net.Conn
+	io      io.ReadWriter // of Conn
+	written atomic.Int64
+
+	// These belong to the connection's current owner.
+	probing bool
+	patient bool    // the deadline was for a response's head, which is there
+	inner   *socket // the socket below Conn when Conn is TLS to a proxy
+}
+
+func newSocket(c net.Conn) *socket {
+	if s, ok := c.(*socket); ok {
+		return s
+	}
+	s := &socket{Conn: c, io: rawio.Of(c)}
+	if secure, ok := c.(*tls.Conn); ok {
+		s.inner, _ = secure.NetConn().(*socket)
+	}
+	return s
+}
+
+// NetConn is the connection below, as of a tls.Conn.
+func (s *socket) NetConn() net.Conn { return s.Conn }
+
+func (s *socket) Write(p []byte) (int, error) {
+	n, err := s.io.Write(p)
+	if n > 0 {
+		s.written.Add(int64(n))
+	}
+	return n, err
+}
+
+func (s *socket) Read(p []byte) (int, error) {
+	if s.probing {
+		return s.tryRead(p)
+	}
+	n, err := s.io.Read(p)
+	if err != nil && s.patient && errors.Is(err, os.ErrDeadlineExceeded) {
+		// Now, and not for every response: see conn.arm.
+		_ = s.SetDeadline(time.Time{})
+		return s.io.Read(p)
+	}
+	return n, err
+}
+
+// tryRead reads what is there, without waiting. A foreign Conn (a custom dial
+// function's), or one on Windows, cannot be asked; then only what TLS holds above it is seen.
+func (s *socket) tryRead(p []byte) (int, error) {
+	if s.inner != nil {
+		s.inner.probing = true
+		n, err := s.Conn.Read(p)
+		s.inner.probing = false
+		return n, err
+	}
+	if socket, ok := s.io.(interface{ TryRead([]byte) (int, error) }); ok {
+		if n, err := socket.TryRead(p); err != syscall.EAGAIN {
+			return n, err
+		}
+	}
+	return 0, errWouldBlock
+}
+
+// isClosedByPeer reports whether err is how a read or write says that the
+// other side is gone.
+func isClosedByPeer(err error) bool {
+	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) ||
+		errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
+}
+
+// closeWrite half-closes the connection, where its kind can.
+func (s *socket) closeWrite() error {
+	if half, ok := s.Conn.(interface{ CloseWrite() error }); ok {
+		return half.CloseWrite()
+	}
+	return errors.ErrUnsupported
+}

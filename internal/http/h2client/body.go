@@ -1,0 +1,131 @@
+package h2client
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"sync"
+	"time"
+
+	"golang.org/x/net/http2"
+)
+
+// Body is the stream of one request, and the body of its response. It has to be
+// closed. Its methods are safe for concurrent use.
+type Body struct {
+	c       *conn
+	unwatch func() bool // the request's context
+	id      uint32
+
+	// The connection's mutex guards the rest.
+	headerBytes uint32
+	interims    []interim      // not passed on yet
+	resp        *http.Response // nil: its header has not come
+	trailer     http.Header    // goes to resp when the body is read
+	unread      queue
+	left        int64 // bytes to come; below 0: not known
+	window      int   // bytes that the server may send
+	err         error // what follows unread; nil: the stream is open
+	changed     sync.Cond
+	onReady     func()
+}
+
+// Read implements io.Reader. What has arrived before an error is read first. After
+// io.EOF, the response has its trailer.
+func (b *Body) Read(p []byte) (int, error) {
+	b.c.mu.Lock()
+	defer b.c.unlock()
+	for !b.ready() {
+		b.changed.Wait()
+	}
+	if b.unread.size > 0 {
+		n := b.unread.read(p)
+		b.refill()
+		return n, nil
+	}
+	if b.err == io.EOF {
+		for name, values := range b.trailer {
+			setTrailer(b.resp, name, values)
+		}
+		b.trailer = nil
+	}
+	return 0, b.err
+}
+
+// Ready reports whether Read would return without waiting.
+func (b *Body) Ready() bool {
+	b.c.mu.Lock()
+	defer b.c.mu.Unlock()
+	return b.ready()
+}
+
+// OnReady calls f once, as soon as Read would return without waiting: with data, at
+// the stream's end, or because the request's context has ended. If that is so
+// already, it calls f before it returns. f runs without a lock held, and must not
+// block: other streams wait for it. It replaces an earlier f that was not called.
+func (b *Body) OnReady(f func()) {
+	b.c.mu.Lock()
+	defer b.c.unlock()
+	if b.onReady = f; b.ready() {
+		b.notify()
+	}
+}
+
+// Close ends the stream, and drops what was not read. It does not wait, and never
+// fails.
+func (b *Body) Close() error {
+	b.unwatch()
+	b.c.mu.Lock()
+	defer b.c.unlock()
+	b.reset(http2.ErrCodeCancel, http.ErrBodyReadAfterClose)
+	b.unread, b.err = queue{}, http.ErrBodyReadAfterClose
+	return nil
+}
+
+func (b *Body) cancel(ctx context.Context) {
+	cause := context.Cause(ctx)
+	b.c.mu.Lock()
+	defer b.c.unlock()
+	b.reset(http2.ErrCodeCancel, cause)
+}
+
+// ready is Ready with the connection's mutex held, as it is in the rest of this
+// file.
+func (b *Body) ready() bool { return b.unread.size > 0 || b.err != nil }
+
+// notify wakes whoever waits for the stream to be ready.
+func (b *Body) notify() {
+	b.changed.Broadcast()
+	if b.onReady != nil {
+		b.c.due = append(b.c.due, b.onReady)
+		b.onReady = nil
+	}
+}
+
+// refill lets the server send more, once that is worth a frame.
+func (b *Body) refill() {
+	if free := streamWindow - b.unread.size - b.window; free >= streamWindow/4 && b.err == nil {
+		_ = b.c.framer.WriteWindowUpdate(b.id, uint32(free))
+		b.window += free
+	}
+}
+
+// reset ends the stream on both sides, unless it has ended.
+func (b *Body) reset(code http2.ErrCode, cause error) {
+	if b.err == nil {
+		_ = b.c.framer.WriteRSTStream(b.id, code)
+		b.end(cause)
+	}
+}
+
+// end takes an open stream off its connection.
+func (b *Body) end(cause error) {
+	c := b.c
+	b.err = cause
+	b.notify()
+	delete(c.streams, b.id)
+	c.used = time.Now()
+	if c.retired && len(c.streams) == 0 {
+		c.end(errIdle)
+	}
+}

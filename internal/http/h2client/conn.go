@@ -1,0 +1,184 @@
+package h2client
+
+import (
+	"bytes"
+	"crypto/tls"
+	"errors"
+	"math"
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/net/http2"
+	"golang.org/x/net/http2/hpack"
+
+	"github.com/kuberelay/kuberelay/internal/run/guard"
+)
+
+const (
+	// streamWindow is how many bytes of a stream wait here for their reader. The
+	// server keeps the rest.
+	streamWindow = 256 << 10
+	// connWindow is given back as bytes arrive, not as they are read: it never stops
+	// a stream.
+	connWindow = 1 << 30
+	// maxStreams is how many streams a connection has if the server allows more.
+	maxStreams = 1000
+	// maxHeaderBytes limits the fields of a response, with its interim responses.
+	maxHeaderBytes = 1 << 20
+	// frameSize and tableSize are the protocol's defaults.
+	frameSize = 16 << 10
+	tableSize = 4 << 10
+
+	// A server that has sent no frame for pingAfter gets a ping, and has pingTimeout
+	// to send any.
+	pingAfter   = 5 * time.Second
+	pingTimeout = 5 * time.Second
+	idleTimeout = 50 * time.Second // below the API server's 90 s
+)
+
+var (
+	errIdle   = errors.New("the HTTP/2 connection is no longer needed")
+	errSilent = errors.New("the HTTP/2 connection is lost: the server does not answer a ping")
+)
+
+// conn is one connection.
+type conn struct {
+	socket  net.Conn
+	greeted chan error  // gets nil with the server's first settings, and the cause of the end
+	forget  func()      // is called after the end
+	ended   atomic.Bool // set under mu
+
+	// mu guards the rest, and the connection's streams. It is released with
+	// [conn.unlock].
+	mu      sync.Mutex
+	due     []func() // to be called without mu
+	streams map[uint32]*Body
+	nextID  uint32
+	taken   uint32 // of the connection's window, and not given back
+	last    bool   // it takes no new stream
+	retired bool   // it ends with its last stream
+
+	settled    bool // the server has sent its settings
+	maxStreams uint32
+	maxHeader  uint32
+
+	framer  *http2.Framer // writes to out, which cannot fail
+	out     bytes.Buffer
+	replies int // frames in out that the server has caused
+	writing bool
+	encoder *hpack.Encoder // writes to block
+	block   bytes.Buffer
+
+	timer  *time.Timer // calls check
+	heard  time.Time   // the last frame
+	used   time.Time   // the end of the last stream
+	pinged bool        // since the last frame
+}
+
+var (
+	reading  = guard.At("watch connection's reader")
+	checking = guard.At("watch connection's pings")
+)
+
+func newConn(socket net.Conn, forget func()) *conn {
+	now := time.Now()
+	c := &conn{
+		socket: socket, greeted: make(chan error, 2), forget: forget,
+		streams: make(map[uint32]*Body), nextID: 1,
+		maxStreams: maxStreams, maxHeader: math.MaxUint32, heard: now, used: now,
+	}
+	c.framer, c.encoder = http2.NewFramer(&c.out, nil), hpack.NewEncoder(&c.block)
+	c.mu.Lock()
+	defer c.unlock()
+	c.out.WriteString(http2.ClientPreface)
+	_ = c.framer.WriteSettings(
+		http2.Setting{ID: http2.SettingEnablePush},
+		http2.Setting{ID: http2.SettingInitialWindowSize, Val: streamWindow},
+		http2.Setting{ID: http2.SettingMaxHeaderListSize, Val: maxHeaderBytes},
+	)
+	_ = c.framer.WriteWindowUpdate(0, connWindow)
+	c.timer = checking.After(pingAfter, c.check)
+	err := guard.ErrPanicked
+	reading.Go(func() { err = c.read() }, func() { c.close(err) })
+	return c
+}
+
+// unlock releases mu, has new frames written, and calls the funcs that are due.
+func (c *conn) unlock() {
+	c.flush()
+	var room [1]func() // an event allocates nothing
+	due := append(room[:0], c.due...)
+	clear(c.due)
+	c.due = c.due[:0]
+	c.mu.Unlock()
+	callAll(due)
+}
+
+// callAll calls each func, even if one before it panics.
+func callAll(funcs []func()) {
+	if len(funcs) > 0 {
+		defer callAll(funcs[1:])
+		funcs[0]()
+	}
+}
+
+// check pings a silent server, and ends a connection that is lost or not used.
+func (c *conn) check() {
+	c.mu.Lock()
+	defer c.unlock()
+	switch silence := time.Since(c.heard); {
+	case c.ended.Load():
+	case c.pinged:
+		c.end(errSilent)
+	case len(c.streams) == 0 && time.Since(c.used) >= idleTimeout:
+		c.end(errIdle)
+	case silence < pingAfter:
+		c.timer.Reset(pingAfter - silence)
+	default:
+		c.pinged = true
+		_ = c.framer.WritePing(false, [8]byte{})
+		c.timer.Reset(pingTimeout)
+	}
+}
+
+// closeIdle ends the connection if it has no stream; with retire, also as soon as
+// it has none.
+func (c *conn) closeIdle(retire bool) {
+	c.mu.Lock()
+	idle := len(c.streams) == 0
+	c.retired, c.last = c.retired || retire, c.last || idle
+	c.mu.Unlock()
+	if idle {
+		c.hangUp() // the reader does the rest: the caller may hold a lock
+	}
+}
+
+func (c *conn) close(cause error) {
+	c.mu.Lock()
+	defer c.unlock()
+	c.end(cause)
+}
+
+// end ends the connection and its streams. mu is held.
+func (c *conn) end(cause error) {
+	if c.ended.Swap(true) {
+		return
+	}
+	c.last = true
+	c.timer.Stop()
+	c.greeted <- cause
+	c.due = append(c.due, c.forget, c.hangUp)
+	for _, b := range c.streams {
+		b.end(cause)
+	}
+}
+
+func (c *conn) hangUp() {
+	socket := c.socket
+	if secure, ok := socket.(*tls.Conn); ok {
+		socket = secure.NetConn() // TLS would wait for a server that does not read
+	}
+	socket.Close()
+}

@@ -1,0 +1,10 @@
+// Package h2client is an HTTP/2 client for watches: GET requests without a body, to one
+// server, whose responses are long and mostly silent.
+//
+// A stream that waits has neither a goroutine nor a buffer: see [Body.OnReady]. A
+// connection has one goroutine that reads, and one that writes while there is
+// something to write. Nothing else waits for the network, so a stream that nobody
+// reads delays no other.
+//
+// Source: RFC 9113. Frames and header compression are those of golang.org/x/net.
+package h2client

@@ -1,0 +1,178 @@
+package h2client
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"strconv"
+	"strings"
+
+	"golang.org/x/net/http/httpguts"
+	"golang.org/x/net/http2"
+)
+
+// interimCost is what an interim response counts for besides its fields, so that a
+// request gets at most 256.
+const interimCost = maxHeaderBytes / 256
+
+// interim is a 1xx response.
+type interim struct {
+	code   int
+	header http.Header
+}
+
+// response waits for the final response's header, and passes interim ones on.
+func (b *Body) response(pass func(int, http.Header)) (final *http.Response, err error) {
+	defer func() {
+		if final == nil {
+			_ = b.Close() // never fails
+		}
+	}()
+	for {
+		b.c.mu.Lock()
+		for b.interims == nil && b.resp == nil && b.err == nil {
+			b.changed.Wait()
+		}
+		interims, resp, ended := b.interims, b.resp, b.err
+		b.interims = nil
+		b.c.unlock()
+		for _, i := range interims {
+			if pass != nil && i.code != http.StatusContinue {
+				pass(i.code, i.header)
+			}
+		}
+		switch {
+		case resp != nil:
+			return resp, nil
+		case ended != nil:
+			return nil, ended
+		}
+	}
+}
+
+// receive takes a frame of the stream. The connection's mutex is held, as it is in
+// the rest of this file.
+func (b *Body) receive(frame http2.Frame) {
+	var (
+		err  error
+		last bool
+	)
+	switch f := frame.(type) {
+	case *http2.DataFrame:
+		last, err = f.StreamEnded(), b.data(f)
+	case *http2.MetaHeadersFrame:
+		last, err = f.StreamEnded(), b.fields(f)
+	case *http2.RSTStreamFrame:
+		if f.ErrCode == http2.ErrCodeRefusedStream {
+			b.end(ErrRefused)
+		} else {
+			b.end(fmt.Errorf("the server reset the HTTP/2 stream: %v", f.ErrCode))
+		}
+	}
+	switch {
+	case err != nil:
+		b.reset(http2.ErrCodeProtocol, err)
+	case last && (b.resp == nil || b.left > 0):
+		b.end(io.ErrUnexpectedEOF)
+	case last:
+		b.end(io.EOF)
+	}
+}
+
+func (b *Body) data(f *http2.DataFrame) error {
+	p := f.Data()
+	switch {
+	case b.resp == nil:
+		return violation("data before the response's header")
+	case int(f.Length) > b.window:
+		return violation("more data than the stream's window allows")
+	case b.left >= 0 && int64(len(p)) > b.left:
+		return violation("more data than Content-Length says")
+	case b.left >= 0:
+		b.left -= int64(len(p))
+	}
+	b.window -= int(f.Length)
+	b.unread.write(p)
+	b.refill() // nobody reads padding
+	if len(p) > 0 {
+		b.notify()
+	}
+	return nil
+}
+
+// fields takes an interim response, the final one's header, or its trailer.
+func (b *Body) fields(f *http2.MetaHeadersFrame) error {
+	regular := f.RegularFields()
+	header, values := make(http.Header, len(regular)), make([]string, len(regular))
+	for i, field := range regular {
+		b.headerBytes += field.Size()
+		if name := http.CanonicalHeaderKey(field.Name); header[name] == nil {
+			values[i] = field.Value
+			header[name] = values[i : i+1 : i+1]
+		} else {
+			header[name] = append(header[name], field.Value)
+		}
+	}
+	if f.Truncated || b.headerBytes > maxHeaderBytes {
+		return violation("the response's header is too long")
+	}
+	status := f.PseudoValue("status")
+	if b.resp != nil {
+		if !f.StreamEnded() || len(f.PseudoFields()) > 0 {
+			return violation("a second header that is not a trailer")
+		}
+		b.trailer = header
+		return nil
+	}
+	defer b.changed.Broadcast()
+	switch code, err := strconv.Atoi(status); {
+	case err != nil, len(status) != 3, code < http.StatusContinue, code == http.StatusSwitchingProtocols:
+		return violation("invalid status")
+	case code < http.StatusOK:
+		b.headerBytes += interimCost
+		b.interims = append(b.interims, interim{code, header})
+		return nil
+	default:
+		return b.final(code, header, f.StreamEnded())
+	}
+}
+
+// final takes the final response's header. empty says that the stream ends with it.
+func (b *Body) final(code int, header http.Header, empty bool) error {
+	b.left = -1
+	if empty {
+		b.left = 0
+	}
+	if lengths := header["Content-Length"]; lengths != nil {
+		length, err := strconv.ParseUint(lengths[0], 10, 63)
+		if err != nil || len(lengths) > 1 {
+			return violation("invalid Content-Length")
+		}
+		b.left = int64(length)
+	}
+	if code == http.StatusNoContent || code == http.StatusNotModified {
+		b.left = 0
+	}
+	b.resp = &http.Response{
+		StatusCode: code, Status: strconv.Itoa(code) + " " + http.StatusText(code),
+		Proto: "HTTP/2.0", ProtoMajor: 2, Header: header, ContentLength: b.left, Body: b,
+	}
+	for _, names := range header["Trailer"] {
+		for name := range strings.SplitSeq(names, ",") {
+			setTrailer(b.resp, http.CanonicalHeaderKey(strings.TrimSpace(name)), nil)
+		}
+	}
+	delete(header, "Trailer")
+	return nil
+}
+
+// setTrailer sets a field of a response's trailer, if it may be one.
+func setTrailer(resp *http.Response, name string, values []string) {
+	if !httpguts.ValidHeaderFieldName(name) || !httpguts.ValidTrailerHeader(name) {
+		return
+	}
+	if resp.Trailer == nil {
+		resp.Trailer = make(http.Header)
+	}
+	resp.Trailer[name] = values
+}

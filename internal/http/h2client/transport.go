@@ -1,0 +1,205 @@
+package h2client
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/http"
+	"slices"
+	"sync"
+
+	"github.com/kuberelay/kuberelay/internal/run/guard"
+)
+
+var (
+	// ErrRequest is in the chain of the error of a request that cannot be sent.
+	ErrRequest = errors.New("invalid request")
+	// ErrRefused says that the server has refused a request several times, without
+	// processing it.
+	ErrRefused = errors.New("the server refuses new HTTP/2 streams")
+
+	errFull = errors.New("the connection has as many streams as the server allows")
+)
+
+// maxRefusals is how often a request is refused before it fails.
+const maxRefusals = 5
+
+// Transport sends requests to one server. It is safe for concurrent use.
+type Transport struct {
+	connect func(context.Context) (net.Conn, error)
+
+	mu      sync.Mutex
+	conns   []*conn // guarded by mu; replaced, never changed
+	dialing *dial   // guarded by mu; nil: no connection is being opened
+	closed  bool    // guarded by mu
+}
+
+// dial is a connection that is being opened, for all requests that need one.
+type dial struct {
+	cancel  context.CancelFunc
+	waiting int           // requests; guarded by Transport.mu
+	done    chan struct{} // closed when conn and err are set
+	conn    *conn
+	err     error
+}
+
+// New returns a Transport without connections. connect opens one on which the
+// server expects HTTP/2, and has to limit the time for that.
+func New(connect func(context.Context) (net.Conn, error)) *Transport {
+	return &Transport{connect: connect}
+}
+
+// Get sends a request, and returns as soon as the response's header is there. The
+// response's body is a [*Body]. When ctx ends, so does the stream, with ctx's cause.
+// An error of the Transport's connect func is returned as it is.
+func (t *Transport) Get(ctx context.Context, r *Request) (*http.Response, error) {
+	if err := r.check(); err != nil {
+		return nil, err
+	}
+	for range maxRefusals {
+		var resp *http.Response
+		b, err := t.open(ctx, r)
+		if err == nil {
+			resp, err = b.response(r.Interim)
+		}
+		if !errors.Is(err, ErrRefused) {
+			return resp, err
+		}
+	}
+	return nil, ErrRefused
+}
+
+// open begins a stream on the oldest connection that has room, or on a new one.
+func (t *Transport) open(ctx context.Context, r *Request) (*Body, error) {
+	for ctx.Err() == nil {
+		conns := t.connections()
+		for _, c := range conns {
+			if b, err := c.open(ctx, r); !errors.Is(err, errFull) && !errors.Is(err, ErrRefused) {
+				return b, err
+			}
+		}
+		if d := t.join(conns); d != nil {
+			if b, err := t.await(ctx, d, r); !errors.Is(err, errFull) {
+				return b, err
+			}
+		}
+	}
+	return nil, context.Cause(ctx)
+}
+
+func (t *Transport) connections() []*conn {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.conns
+}
+
+var connecting = guard.At("watch connection")
+
+// join returns the dial under way, or begins one. It returns nil if the connections
+// are no longer those that were tried.
+func (t *Transport) join(tried []*conn) *dial {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if !slices.Equal(t.conns, tried) {
+		return nil
+	}
+	if t.dialing == nil {
+		// A dial outlives its requests: at a slow server, the next ones have a use for it.
+		ctx, cancel := context.WithCancel(context.Background())
+		d := &dial{cancel: cancel, done: make(chan struct{}), err: guard.ErrPanicked}
+		t.dialing = d
+		connecting.Go(func() { d.conn, d.err = t.dial(ctx) }, func() { t.dialed(d) })
+	}
+	t.dialing.waiting++
+	return t.dialing
+}
+
+// dial returns a connection of which the server's limits are known.
+func (t *Transport) dial(ctx context.Context) (*conn, error) {
+	socket, err := t.connect(ctx)
+	if err != nil {
+		return nil, err
+	}
+	c := newConn(socket, t.prune)
+	select {
+	case err = <-c.greeted:
+	case <-ctx.Done():
+		err = ctx.Err()
+		c.close(err)
+	}
+	return c, err
+}
+
+// dialed hands the result of a dial to its requests.
+func (t *Transport) dialed(d *dial) {
+	defer close(d.done)
+	d.cancel()
+	t.mu.Lock()
+	wanted := t.dialing == d
+	if wanted {
+		t.dialing = nil
+		if d.err == nil && !d.conn.ended.Load() {
+			t.conns = append(slices.Clone(t.conns), d.conn)
+		}
+	}
+	t.mu.Unlock()
+	if !wanted && d.err == nil {
+		d.conn.close(errIdle)
+	}
+}
+
+// await begins a stream on the connection of a dial that the request has joined.
+func (t *Transport) await(ctx context.Context, d *dial, r *Request) (*Body, error) {
+	defer func() {
+		t.mu.Lock()
+		d.waiting--
+		last := t.closed && d.waiting == 0
+		t.mu.Unlock()
+		if last {
+			t.CloseIdle()
+		}
+	}()
+	select {
+	case <-d.done:
+	case <-ctx.Done():
+		return nil, context.Cause(ctx)
+	}
+	if d.err != nil {
+		return nil, d.err
+	}
+	return d.conn.open(ctx, r)
+}
+
+// prune forgets the connections that have ended.
+func (t *Transport) prune() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.conns = slices.DeleteFunc(slices.Clone(t.conns), func(c *conn) bool { return c.ended.Load() })
+}
+
+// CloseIdle closes the connections that have no stream, and gives up a dial for
+// which no request waits.
+func (t *Transport) CloseIdle() {
+	t.mu.Lock()
+	conns, closed, d := t.conns, t.closed, t.dialing
+	unwanted := d != nil && d.waiting == 0
+	if unwanted {
+		t.dialing = nil
+	}
+	t.mu.Unlock()
+	if unwanted {
+		d.cancel()
+	}
+	for _, c := range conns {
+		c.closeIdle(closed)
+	}
+}
+
+// Close retires the Transport: from now on, a connection is closed as soon as it
+// has no stream. Requests can still be sent.
+func (t *Transport) Close() {
+	t.mu.Lock()
+	t.closed = true
+	t.mu.Unlock()
+	t.CloseIdle()
+}

@@ -1,0 +1,81 @@
+package endpoints
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"net"
+	"net/http"
+	"net/url"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/kuberelay/kuberelay/internal/run/guard"
+)
+
+// examineTimeout bounds the examination of the addresses, which are examined in parallel.
+const examineTimeout = 2 * time.Second
+
+// Server is the kubeconfig's server, and how to connect to it.
+type Server struct {
+	URL   *url.URL
+	TLS   *tls.Config // never nil
+	Proxy func(*http.Request) (*url.URL, error)
+}
+
+// Foreign reports whether the server is a proxy, and the addresses belong to the API
+// servers behind it: at least one presents a certificate from another authority or for
+// another name than the kubeconfig expects, and none presents the expected one. No
+// credential is sent.
+func (s Server) Foreign(ctx context.Context, addresses []string) bool {
+	if slices.Contains(addresses, net.JoinHostPort(s.URL.Hostname(), cmp.Or(s.URL.Port(), "443"))) {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, examineTimeout)
+	defer cancel()
+	found := make([]standing, len(addresses))
+	var work sync.WaitGroup
+	for i, address := range addresses {
+		examining.Join(&work, func() { found[i] = s.examine(ctx, address) })
+	}
+	work.Wait()
+	return slices.Contains(found, foreign) && !slices.Contains(found, own)
+}
+
+var examining = guard.At("certificates of discovered API servers")
+
+// standing says whether a server's certificate is the expected one.
+type standing int
+
+const (
+	unknown standing = iota // it did not answer
+	own
+	foreign
+)
+
+func (s Server) examine(ctx context.Context, address string) standing {
+	config := s.TLS.Clone()
+	config.Certificates, config.GetClientCertificate = nil, nil
+	if config.ServerName == "" {
+		config.ServerName = s.URL.Hostname()
+	}
+	r, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+address+"/livez", nil)
+	if err != nil {
+		return unknown
+	}
+	r.Header.Set("User-Agent", "kuberelay discovery")
+	answer, err := (&http.Transport{Proxy: s.Proxy, TLSClientConfig: config, DisableKeepAlives: true}).RoundTrip(r)
+	switch {
+	case err == nil:
+		answer.Body.Close()
+		return own
+	case errors.As(err, new(x509.UnknownAuthorityError)), errors.As(err, new(x509.HostnameError)):
+		return foreign
+	case errors.As(err, new(x509.CertificateInvalidError)):
+		return own // but expired, for instance, which health checks have to report
+	}
+	return unknown
+}

@@ -1,0 +1,96 @@
+package connlimit
+
+import (
+	"io"
+	"net"
+
+	"github.com/kuberelay/kuberelay/internal/net/rawio"
+)
+
+// wrap reports to m what conn receives, and when it is closed. The connection
+// keeps its concrete type's methods: sendfile and splice (ReadFrom),
+// CloseWrite, and SyscallConn for the peer's credentials.
+func wrap(conn net.Conn, m *member) net.Conn {
+	m.conn = conn
+	switch conn := conn.(type) {
+	case *net.TCPConn:
+		return &tcpConn{conn, rawio.Of(conn), m}
+	case *net.UnixConn:
+		return &unixConn{conn, m}
+	}
+	return &anyConn{conn, m}
+}
+
+type (
+	tcpConn struct {
+		*net.TCPConn
+		io io.ReadWriter
+		m  *member
+	}
+	unixConn struct {
+		*net.UnixConn
+		m *member
+	}
+	anyConn struct {
+		net.Conn
+		m *member
+	}
+)
+
+func (c *tcpConn) Read(b []byte) (int, error) {
+	n, err := c.io.Read(b)
+	c.m.received(n)
+	return n, err
+}
+
+func (c *tcpConn) Write(b []byte) (int, error) { return c.io.Write(b) }
+
+func (c *unixConn) Read(b []byte) (int, error) {
+	n, err := c.UnixConn.Read(b)
+	c.m.received(n)
+	return n, err
+}
+
+func (c *anyConn) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	c.m.received(n)
+	return n, err
+}
+
+func (c *tcpConn) Close() error {
+	c.m.leave()
+	return c.TCPConn.Close()
+}
+
+func (c *unixConn) Close() error {
+	c.m.leave()
+	return c.UnixConn.Close()
+}
+
+func (c *anyConn) Close() error {
+	c.m.leave()
+	return c.Conn.Close()
+}
+
+func (c *tcpConn) member() *member  { return c.m }
+func (c *unixConn) member() *member { return c.m }
+func (c *anyConn) member() *member  { return c.m }
+
+// maxWrappers bounds the connections around a member's.
+const maxWrappers = 8
+
+// memberOf finds the member that [Crowd.Listen] created for an accepted
+// connection, also inside connections with a NetConn method, such as TLS ones.
+func memberOf(conn net.Conn) *member {
+	for range maxWrappers {
+		if c, ok := conn.(interface{ member() *member }); ok {
+			return c.member()
+		}
+		wrapper, ok := conn.(interface{ NetConn() net.Conn })
+		if !ok {
+			return nil
+		}
+		conn = wrapper.NetConn()
+	}
+	return nil
+}

@@ -1,0 +1,53 @@
+package connlimit
+
+import (
+	"context"
+	"net"
+	"net/http"
+)
+
+type memberKey struct{}
+
+// Enter counts an accepted connection as one of peer's, and closes others if
+// that is needed to make room. Call it in [http.Server]'s ConnContext; it
+// returns the context by which [Crowd.Handler] finds the connection of a
+// request.
+func (c *Crowd) Enter(ctx context.Context, conn net.Conn, peer Peer) context.Context {
+	m := memberOf(conn)
+	if m == nil {
+		return ctx
+	}
+	c.enter(m, peer)
+	return context.WithValue(ctx, memberKey{}, m)
+}
+
+// Handler returns h, and marks a request's connection as busy while h runs. If
+// more requests are in flight than there may be connections, full answers.
+func (c *Crowd) Handler(h, full http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		m, ok := r.Context().Value(memberKey{}).(*member)
+		if !ok {
+			h.ServeHTTP(w, r)
+			return
+		}
+		streams := m.streams.Load()
+		if streams == nil && !m.begin() || streams != nil && !streams.begin() {
+			m.close() // it has to make room; while it is open, the server would answer 200
+			return
+		}
+		if streams != nil {
+			defer streams.end()
+		} else if outlasting, ok := w.(interface{ AtEnd(func(last bool)) }); ok {
+			outlasting.AtEnd(m.end) // its answers may go on after h has returned
+		} else {
+			defer func() { m.end(w.Header().Get("Connection") == "close") }()
+		}
+		if c.busy.Load()+c.further.Load() > c.limit.Load() {
+			c.refuse(Busy, m.group.peer)
+			w.Header().Set("Connection", "close")
+			full.ServeHTTP(w, r)
+			return
+		}
+		h.ServeHTTP(w, r)
+	})
+}

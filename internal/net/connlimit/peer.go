@@ -1,0 +1,47 @@
+package connlimit
+
+import (
+	"fmt"
+	"net"
+	"net/netip"
+)
+
+// Peer is the client whose connections are counted together. The zero value is
+// an unknown local process.
+type Peer struct {
+	network netip.Prefix // of a peer that is identified by its address
+	uid     uint32       // else
+	known   bool         // whether uid is its user
+}
+
+// User is a user of this machine.
+func User(uid uint32) Peer { return Peer{uid: uid, known: true} }
+
+// Host is the host at an IPv4 address, or the /64 network of an IPv6 address,
+// since a single host can have all addresses of one.
+func Host(a net.Addr) Peer {
+	tcp, ok := a.(*net.TCPAddr)
+	if !ok {
+		return Peer{}
+	}
+	ip := tcp.AddrPort().Addr().Unmap().WithZone("")
+	bits := ip.BitLen()
+	if ip.Is6() && !ip.IsLoopback() {
+		bits = 64
+	}
+	network, _ := ip.Prefix(bits) // an invalid address has an invalid one
+	return Peer{network: network}
+}
+
+// String names the peer, for the log.
+func (p Peer) String() string {
+	switch {
+	case p.known:
+		return fmt.Sprintf("uid %d", p.uid)
+	case !p.network.IsValid():
+		return "a local process"
+	case p.network.IsSingleIP():
+		return p.network.Addr().String()
+	}
+	return p.network.String()
+}

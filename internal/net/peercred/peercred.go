@@ -1,0 +1,60 @@
+package peercred
+
+import (
+	"fmt"
+	"net"
+	"syscall"
+)
+
+// Peer is what the kernel reports about the process at the other end of a
+// connection. It is a plain value: determine it once, when the connection is
+// accepted, and keep it.
+type Peer struct {
+	// UID is the peer's effective user ID, as this process's user namespace
+	// numbers it. It means something only if Known.
+	UID uint32
+	// Known is whether UID is the peer's. Draw no conclusions from an unknown
+	// peer, least of all that it is root or on another machine.
+	Known bool
+	// Why is the reason why the peer is unknown. Empty if Known.
+	Why string
+	// Unix means that the connection uses a Unix socket.
+	Unix bool
+	// Loopback means that the connection is TCP and, by its addresses, comes
+	// from this machine: one of them is a loopback address, or both are the
+	// same address.
+	Loopback bool
+}
+
+// maxWrappers bounds the connections around a socket.
+const maxWrappers = 8
+
+// Of returns the peer of c, an accepted connection. Connections with a NetConn
+// method, such as TLS ones, are unwrapped. The addresses are the socket's own,
+// whatever c's methods return.
+//
+// It takes some microseconds and waits at most a tenth of a second for the
+// kernel. It does not fail: a peer that cannot be determined is unknown. Safe
+// for concurrent use.
+func Of(c net.Conn) Peer {
+	for range maxWrappers {
+		wrapper, ok := c.(interface{ NetConn() net.Conn })
+		if !ok {
+			break
+		}
+		c = wrapper.NetConn()
+	}
+	s, ok := c.(syscall.Conn)
+	if !ok {
+		return Peer{Why: fmt.Sprintf("a connection of type %T has no socket to ask the kernel about", c)}
+	}
+	raw, err := s.SyscallConn()
+	if err != nil {
+		return Peer{Why: fmt.Sprintf("the connection's socket: %v", err)}
+	}
+	var p Peer
+	if err := raw.Control(func(fd uintptr) { p = ofSocket(int(fd)) }); err != nil {
+		return Peer{Why: fmt.Sprintf("the connection's socket: %v", err)}
+	}
+	return p
+}

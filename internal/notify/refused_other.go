@@ -1,5 +1,0 @@
-//go:build !unix
-
-package notify
-
-func refused(error) bool { return false }

@@ -1,0 +1,122 @@
+package fileperm
+
+import (
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+)
+
+// Secret refuses, in an error that says what to do, a file that its group or
+// others can read or write, one of another user, and anything but a regular
+// file. Symlinks are followed. In the directory of systemd's credentials
+// (systemd.exec(5), LoadCredential=) the group may read, and so it may in a
+// volume of a Kubernetes Secret, if this process is in the group: both are
+// mounts that only the service sees.
+func Secret(path string) error {
+	info, err := os.Stat(path)
+	if err != nil {
+		return err
+	}
+	return secret(path, info)
+}
+
+// ReadSecret returns the content of a file that [Secret] accepts, at most its
+// first limit bytes. Each error names the file.
+func ReadSecret(path string, limit int64) ([]byte, error) {
+	if err := Secret(path); err != nil { // first, because opening a named pipe blocks
+		return nil, err
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	if err != nil {
+		return nil, err
+	}
+	if err := secret(path, info); err != nil { // the file may have been replaced
+		return nil, err
+	}
+	content, err := io.ReadAll(io.LimitReader(f, limit))
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	return content, nil
+}
+
+func secret(path string, info fs.FileInfo) error {
+	if !info.Mode().IsRegular() {
+		return refuse(path, "is not a regular file (%s): configure the file that contains the secret", info.Mode().Type())
+	}
+	if runtime.GOOS == "windows" {
+		return nil // The mode says nothing there.
+	}
+	forbidden := fs.FileMode(0o066)
+	volume := inSecretVolume(path)
+	if inCredentialsDirectory(path) || volume && ownGroup(info) {
+		forbidden &^= 0o040
+	}
+	if mode := info.Mode().Perm(); mode&forbidden != 0 {
+		if volume {
+			return refuse(path, "can be read or written by others (mode %04o): set defaultMode: 0400 for the volume of the Secret, and fsGroup in the pod's securityContext if its user is not root", mode)
+		}
+		return refuse(path, "can be read or written by others (mode %04o): run chmod 600 %s", mode, path)
+	}
+	return checkOwner(path, info)
+}
+
+// inCredentialsDirectory reports whether path leads into $CREDENTIALS_DIRECTORY.
+func inCredentialsDirectory(path string) bool {
+	directory := os.Getenv("CREDENTIALS_DIRECTORY")
+	if directory == "" {
+		return false
+	}
+	directory, err := filepath.EvalSymlinks(directory)
+	if err != nil {
+		return false
+	}
+	if path, err = filepath.EvalSymlinks(path); err != nil {
+		return false
+	}
+	relative, err := filepath.Rel(directory, path)
+	return err == nil && relative != ".." && !strings.HasPrefix(relative, ".."+string(filepath.Separator))
+}
+
+// inPod reports whether this process runs in a Kubernetes pod.
+func inPod() bool { return os.Getenv("KUBERNETES_SERVICE_HOST") != "" }
+
+// inSecretVolume reports whether path leads into a Kubernetes volume with a Secret. The
+// kubelet writes each version of the files to a folder named after the time
+// (..2026_12_18_23_05_06.123456789), to which the symlink ..data points.
+func inSecretVolume(path string) bool {
+	if !inPod() {
+		return false
+	}
+	path, err := filepath.EvalSymlinks(path)
+	if err != nil {
+		return false
+	}
+	for dir := filepath.Dir(path); dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
+		if written, err := os.Readlink(filepath.Join(filepath.Dir(dir), "..data")); err == nil && written == filepath.Base(dir) {
+			return true
+		}
+	}
+	return false
+}
+
+// ownGroup reports whether this process is in the file's group: in a pod, the fsGroup,
+// which only the pod's containers have.
+func ownGroup(info fs.FileInfo) bool {
+	group, known := groupOf(info)
+	if !known {
+		return false
+	}
+	groups, err := os.Getgroups()
+	return group == os.Getegid() || err == nil && slices.Contains(groups, group)
+}

@@ -1,0 +1,3 @@
+// Package subprocess helps to run other programs: with a process group that is
+// killed as a whole, and a bound on their output.
+package subprocess

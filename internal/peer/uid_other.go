@@ -1,9 +1,0 @@
-//go:build !linux
-
-package peer
-
-import "runtime"
-
-func ofSocket(int) Peer {
-	return Peer{Why: "peers can be identified only on Linux; this is " + runtime.GOOS}
-}

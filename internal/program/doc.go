@@ -1,3 +1,0 @@
-// Package program helps to run other programs: with a process group that is
-// killed as a whole, and a bound on their output.
-package program

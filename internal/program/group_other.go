@@ -1,9 +1,0 @@
-//go:build !unix
-
-package program
-
-import "os/exec"
-
-// OwnGroup does nothing: this system has no process groups, so only the command
-// itself is killed when its context ends.
-func OwnGroup(*exec.Cmd) {}

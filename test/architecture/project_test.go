@@ -1,0 +1,82 @@
+package architecture
+
+import (
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"sigs.k8s.io/yaml"
+)
+
+// notUpdated are the modules without updates, with the reason.
+var notUpdated = map[string]string{
+	"/test/oldclient":      "it shows that old clients work",
+	"/test/clients/gitops": "gitops-engine builds only with the Kubernetes modules that it names",
+}
+
+// A module that dependabot does not know gets no security updates, and nobody
+// notices.
+func TestDependabotKnowsEveryModule(t *testing.T) {
+	text, err := os.ReadFile(filepath.Join(root, ".github", "dependabot.yml"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var file struct {
+		Updates []struct {
+			Ecosystem   string   `json:"package-ecosystem"`
+			Directories []string `json:"directories"`
+		} `json:"updates"`
+	}
+	if err := yaml.Unmarshal(text, &file); err != nil {
+		t.Fatal(err)
+	}
+	var known []string
+	for _, u := range file.Updates {
+		if u.Ecosystem == "gomod" {
+			known = append(known, u.Directories...)
+		}
+	}
+	var modules []string
+	err = walk(func(file, _ string, _ bool) error {
+		if module := path.Join("/", path.Dir(file)); path.Base(file) == "go.mod" && notUpdated[module] == "" {
+			modules = append(modules, module)
+		}
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	slices.Sort(known)
+	slices.Sort(modules)
+	if !slices.Equal(known, modules) {
+		t.Errorf(".github/dependabot.yml has the modules\n%v, and the repository\n%v", known, modules)
+	}
+}
+
+// What CONTRIBUTING.md asks a newcomer to change is there, exactly once.
+func TestTheFirstChangeCanBeMade(t *testing.T) {
+	text, err := os.ReadFile(filepath.Join(root, "CONTRIBUTING.md"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	changes := strings.Split(string(text), "```diff\n--- ")[1:]
+	if len(changes) == 0 {
+		t.Error("there is nothing to change")
+	}
+	for _, change := range changes {
+		diff, _, _ := strings.Cut(change, "```")
+		file, diff, _ := strings.Cut(diff, "\n")
+		source, err := os.ReadFile(filepath.Join(root, file))
+		if err != nil {
+			t.Error(err)
+		}
+		for line := range strings.Lines(diff) {
+			if old, removed := strings.CutPrefix(line, "-"); removed && strings.Count(string(source), old) != 1 {
+				t.Errorf("%s does not have this line, or more than once:\n%s", file, old)
+			}
+		}
+	}
+}

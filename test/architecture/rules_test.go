@@ -1,0 +1,248 @@
+package architecture
+
+// imports is the direction of imports: for each package, the packages of this
+// module that its code may import. Tests may import more, see
+// testImports.
+//
+//	cmd → cli → daemon → {config, proxy} → {balancer, auth, auth/…, audit, health, gossip, admin}
+//
+// The leaves do not depend on each other: func values and channels, set in
+// daemon, connect them. A new package needs a line here; so does a new edge,
+// and that line is what a review looks at.
+var imports = map[string][]string{
+	"admin": {"internal/cred/secret", "internal/net/connlimit", "internal/run/guard", "internal/text/message"},
+
+	"audit": {"internal/os/fileperm", "internal/run/stall"},
+
+	"auth": {
+		"auth/header", "auth/source", "internal/cred/secret", "internal/os/fileperm", "internal/os/filestate",
+		"internal/run/guard",
+	},
+	"auth/header": {"internal/cred/secret", "internal/text/wildcard"},
+	"auth/identify": {
+		"auth/header", "internal/cred/crl", "internal/cred/oidcclient", "internal/cred/secret", "internal/os/fileperm",
+		"internal/os/subprocess", "internal/run/guard", "internal/text/message", "internal/text/textfile",
+		"internal/text/wildcard",
+	},
+	"auth/limit":  {},
+	"auth/policy": {"internal/kube/apigroups", "internal/text/message"},
+	"auth/source": {
+		"auth/header", "internal/cred/secret", "internal/os/fileperm", "internal/os/subprocess", "internal/run/guard",
+		"internal/text/textfile",
+	},
+
+	"balancer": {"internal/run/guard"},
+
+	"cli": {
+		"admin", "auth/identify", "auth/policy", "config", "daemon", "gossip", "health", "proxy", "proxy/filter",
+		"internal/cli/doctor", "internal/cli/logging", "internal/cli/login", "internal/cli/rbac",
+		"internal/cli/sdnotify", "internal/cli/setup", "internal/cli/tracing", "internal/cred/secret",
+		"internal/net/listen", "internal/os/fileperm", "internal/run/guard", "internal/run/stall",
+		"internal/text/message", "internal/text/textfile",
+	},
+
+	"cmd/kuberelay": {"cli"},
+
+	"config": {
+		"admin", "audit", "auth", "auth/header", "auth/identify", "auth/limit", "auth/policy", "balancer", "gossip",
+		"health", "proxy/filter", "proxy/hedge", "proxy/stream", "internal/cred/crl", "internal/cred/secret",
+		"internal/daemon/decision", "internal/daemon/webhook", "internal/net/listen", "internal/os/fileperm",
+		"internal/text/message", "internal/text/strictyaml", "internal/text/textfile",
+	},
+
+	"daemon": {
+		"admin", "audit", "auth", "auth/header", "auth/identify", "auth/limit", "auth/policy", "auth/source", "config",
+		"gossip", "gossip/wire", "proxy", "proxy/filter", "proxy/flight", "proxy/static", "internal/cred/secret",
+		"internal/daemon/decision", "internal/daemon/faults", "internal/daemon/frontend", "internal/daemon/peering",
+		"internal/daemon/upstreams", "internal/daemon/webhook", "internal/net/listen", "internal/net/peercred",
+		"internal/os/fileperm", "internal/os/filestate", "internal/run/guard", "internal/run/logthrottle",
+		"internal/run/stall", "internal/text/message",
+	},
+
+	"gossip": {
+		"gossip/join", "gossip/replica", "gossip/transport", "gossip/wire", "internal/os/fileperm", "internal/run/guard",
+		"internal/run/logthrottle", "internal/run/stall", "internal/text/textfile",
+	},
+	"gossip/join": {
+		"gossip/transport", "internal/os/fileperm", "internal/os/subprocess", "internal/run/guard", "internal/run/stall",
+	},
+	"gossip/replica":   {"gossip/wire"},
+	"gossip/transport": {"gossip/wire", "internal/run/guard"},
+	"gossip/wire":      {},
+
+	"health": {"internal/run/guard", "internal/run/stall"},
+
+	"proxy": {
+		"audit", "auth", "auth/header", "auth/identify", "auth/limit", "auth/policy", "auth/source", "balancer",
+		"proxy/filter", "proxy/flight", "proxy/frame", "proxy/hedge", "proxy/replay", "proxy/share", "proxy/stream",
+		"proxy/target", "proxy/upstream", "internal/cred/secret", "internal/http/h1", "internal/kube/writecheck",
+		"internal/run/cancelable", "internal/run/guard", "internal/run/logthrottle",
+	},
+	"proxy/filter":   {},
+	"proxy/flight":   {"proxy/upstream"},
+	"proxy/frame":    {},
+	"proxy/hedge":    {},
+	"proxy/replay":   {},
+	"proxy/share":    {"auth", "proxy/stream", "internal/http/h1", "internal/run/guard"},
+	"proxy/static":   {},
+	"proxy/stream":   {},
+	"proxy/target":   {"balancer"},
+	"proxy/upstream": {"auth", "internal/http/h1", "internal/http/h2client", "internal/net/rawio"},
+
+	"internal/cli/doctor": {
+		"admin", "auth", "auth/identify", "auth/source", "config", "internal/cli/rbac", "internal/cred/crl",
+		"internal/cred/oidcclient", "internal/cred/secret", "internal/daemon/decision", "internal/kube/endpoints",
+		"internal/os/fileperm", "internal/run/guard", "internal/text/textfile",
+	},
+	"internal/cli/logging": {"internal/run/guard"},
+	"internal/cli/login": {
+		"internal/cred/oidcclient", "internal/cred/secret", "internal/net/peercred", "internal/os/fileperm",
+		"internal/run/guard",
+	},
+	"internal/cli/rbac":     {"auth", "auth/header", "auth/policy", "config", "internal/text/message"},
+	"internal/cli/sdnotify": {"internal/run/guard"},
+	"internal/cli/setup":    {"config", "internal/cli/rbac"},
+	"internal/cli/tracing":  {"internal/run/guard", "internal/text/textfile"},
+
+	"internal/cmd/manpages": {"cli"},
+	"internal/cmd/schemagen": {
+		"audit", "auth", "auth/identify", "auth/policy", "config", "proxy/hedge", "proxy/stream",
+		"internal/text/strictyaml",
+	},
+	"internal/cmd/testcount": {},
+
+	"internal/cred/crl":        {"internal/os/fileperm", "internal/text/textfile"},
+	"internal/cred/oidcclient": {},
+	"internal/cred/secret":     {},
+
+	"internal/daemon/decision": {
+		"gossip", "internal/os/fileperm", "internal/os/filestate", "internal/run/stall", "internal/text/textfile",
+	},
+	"internal/daemon/faults": {"admin", "internal/run/guard", "internal/run/logthrottle", "internal/run/stall"},
+	"internal/daemon/frontend": {
+		"auth/identify", "config", "internal/cred/crl", "internal/http/h1", "internal/http/h2server",
+		"internal/net/connlimit", "internal/net/listen", "internal/net/peercred", "internal/os/fileperm",
+		"internal/os/filestate", "internal/run/guard", "internal/run/logthrottle", "internal/text/textfile",
+	},
+	"internal/daemon/peering": {
+		"admin", "gossip", "internal/daemon/decision", "internal/daemon/upstreams", "internal/run/guard",
+		"internal/run/stall",
+	},
+	"internal/daemon/upstreams": {
+		"admin", "auth", "balancer", "config", "gossip", "health", "proxy", "proxy/hedge", "proxy/share", "proxy/stream",
+		"proxy/upstream", "internal/http/h1", "internal/kube/apigroups", "internal/kube/endpoints",
+		"internal/os/fileperm", "internal/run/guard", "internal/run/logthrottle", "internal/run/stall",
+	},
+	"internal/daemon/webhook": {"internal/os/fileperm", "internal/text/textfile"},
+
+	"internal/http/h1":       {"internal/net/hangup", "internal/net/rawio", "internal/run/cancelable", "internal/run/guard"},
+	"internal/http/h2client": {"internal/run/guard"},
+	"internal/http/h2server": {"internal/run/guard"},
+
+	"internal/kube/apigroups":  {},
+	"internal/kube/endpoints":  {"internal/run/guard"},
+	"internal/kube/writecheck": {"auth/policy"},
+
+	"internal/net/connlimit": {"internal/net/rawio"},
+	"internal/net/hangup":    {"internal/run/guard"},
+	"internal/net/listen":    {},
+	"internal/net/peercred":  {},
+	"internal/net/rawio":     {},
+
+	"internal/os/fileperm":   {},
+	"internal/os/filestate":  {},
+	"internal/os/subprocess": {"internal/run/guard"},
+
+	"internal/run/cancelable":  {},
+	"internal/run/guard":       {},
+	"internal/run/logthrottle": {},
+	"internal/run/stall":       {"internal/run/guard"},
+
+	"internal/testing/fakeapi":     {"internal/testing/port"},
+	"internal/testing/fakeissuer":  {},
+	"internal/testing/fakemanager": {},
+	"internal/testing/h2wire":      {},
+	"internal/testing/leaktest":    {},
+	"internal/testing/plant":       {"internal/run/guard"},
+	"internal/testing/port":        {},
+	"internal/testing/program":     {},
+	"internal/testing/relay": {
+		"admin", "audit", "auth", "auth/identify", "auth/policy", "balancer", "config", "daemon", "health", "proxy",
+		"proxy/filter", "internal/testing/fakeapi",
+	},
+
+	"internal/text/message":    {},
+	"internal/text/strictyaml": {"internal/cred/secret"},
+	"internal/text/textfile":   {},
+	"internal/text/wildcard":   {},
+}
+
+// testImports are the packages that any test may import besides those that
+// its package may, and its own.
+var testImports = []string{"internal/testing/fakeapi", "internal/testing/fakeissuer", "internal/testing/fakemanager", "internal/testing/h2wire", "internal/testing/plant", "internal/testing/port", "internal/testing/leaktest", "internal/testing/relay"}
+
+// testOnly are packages that the tests of one package may import besides, to make
+// Configurations.
+var testOnly = map[string][]string{
+	"daemon":                  {"balancer", "health"},
+	"proxy":                   {"admin", "config", "internal/kube/apigroups"},
+	"internal/daemon/peering": {"balancer", "config", "health"},
+}
+
+// A ban keeps an import out of packages that have a reason to live without it.
+type ban struct {
+	path   string   // what it is a prefix of, if it ends in a slash
+	in     []string // packages; "..." for all
+	except []string
+	tests  bool // whether tests have the same reason
+	why    string
+}
+
+var bans = []ban{
+	{path: "net/http", in: []string{"balancer"}, why: "it is testable with a string as an upstream because it knows no HTTP"},
+	{path: "net/http/httputil", in: []string{"..."}, why: "docs/adr/0002: the forward loop is our own"},
+	{path: "os/signal", in: []string{"..."}, except: []string{"cli"}, why: "what is below cli can be embedded in another program"},
+	{path: "github.com/stretchr/testify/", in: []string{"..."}, tests: true, why: "tests use the standard library and go-cmp"},
+}
+
+// The maximum number of lines of a Go file. Longer ones have more than one
+// subject.
+const (
+	maxLines     = 500
+	maxTestLines = 800
+)
+
+// maxMethods is how many methods a type may have. Crowded types have more: they are
+// being split, and their numbers only go down.
+const maxMethods = 35
+
+var crowded = map[string]int{}
+
+// A mark is text that the tree must not have. Marks are spelled in two parts,
+// so that this file does not have them either.
+type mark struct {
+	text string
+	// root means that the text is an absolute path, and may be part of a longer
+	// one.
+	root bool
+	why  string
+}
+
+var marks = []mark{
+	{text: "TO" + "DO", why: "unfinished"},
+	{text: "FIX" + "ME", why: "unfinished"},
+	{text: "XX" + "X:", why: "unfinished"},
+	{text: "//no" + "lint", why: "the linter's exceptions stand in .golangci.yml, with their reasons"},
+	{text: "|| tr" + "ue", why: "a script does not ignore errors"},
+
+	// Traces of the machine on which somebody worked, or of a particular
+	// registry.
+	{text: "/wo" + "rk/", root: true, why: "a path of somebody's machine"},
+	{text: "/fa" + "rm/", root: true, why: "a path of somebody's machine"},
+	{text: "/ro" + "ot/", root: true, why: "a path of somebody's machine"},
+	{text: "../sha" + "red", why: "a path of somebody's machine"},
+	{text: ".libra" + "ry/", why: "a path of somebody's machine"},
+	{text: "proxy.golang.o" + "rg", why: "the registry is the reader's choice"},
+	{text: "deb.debian.o" + "rg", why: "the registry is the reader's choice"},
+	{text: "registry.npm" + "js", why: "the registry is the reader's choice"},
+}

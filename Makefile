@@ -89,13 +89,12 @@ storm: ## Run it between hostile clients and bad API servers for 30 minutes.
 storm-mutants: ## Show that the storm finds each planted fault (up to an hour).
 	@go run ./test/storm -mutants $(ARGS)
 
-# With these, what the Go runtime draws at random depends on the seed, too.
-SIM := go test -count=1 -timeout=2h -v -tags=exact -ldflags=-checklinkname=0 ./test/sim
+SIM := go test -count=1 -timeout=2h -v ./test/sim
 
 .PHONY: sim
 sim: ## Run SEEDS (300) simulated worlds, or one again: make sim SEED=17.
 	@echo "running simulated worlds, some ten a second (the first time, it compiles for minutes)"
-	@$(SIM) -run='^TestSeeds$(if $(SEED),,(Repeat)?)$$' -args $(if $(SEED),-seed=$(SEED) -seeds=1 -times=20,-seeds=$(or $(SEEDS),300) -workers=$(shell nproc)) $(ARGS)
+	@$(SIM) -run='^TestSeeds$$' -args $(if $(SEED),-seed=$(SEED) -seeds=1 -times=20,-seeds=$(or $(SEEDS),300) -workers=$(shell nproc)) $(ARGS)
 
 .PHONY: sim-shrink
 sim-shrink: ## Make what a SEED has found as small as it can be, as a file.
@@ -103,7 +102,15 @@ sim-shrink: ## Make what a SEED has found as small as it can be, as a file.
 
 .PHONY: sim-mutants
 sim-mutants: ## Show that the simulated worlds find each planted fault.
-	@go test -count=1 -timeout=2h -v -run='^TestMutants$$' ./test/sim -args -mutants=$(or $(MUTANTS),.)
+	@$(SIM) -tags=mutants -run='^TestMutants$$' -args -mutants='$(or $(MUTANTS),.)'
+
+.PHONY: mutants-check
+mutants-check: ## Check only that all planted faults apply and compile.
+	@failed=0; \
+	go test -count=1 -tags=mutants -run='^TestMutantsApply$$' ./test/sim || failed=1; \
+	go run ./test/storm -check-mutants || failed=1; \
+	go -C test/systemd test -count=1 -tags=mutants ./deadlock || failed=1; \
+	exit $$failed
 
 .PHONY: mesh
 mesh: ## Partition hosts that gossip, for up to ten minutes (root).

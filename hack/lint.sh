@@ -20,7 +20,7 @@ go -C hack/protobuf test . || failed=1
 for module in . test/lab test/e2e test/logs test/docs test/oidc test/clients test/systemd test/oldclient hack/package hack/protobuf; do
 	[ -f "$module/go.mod" ] || continue
 	echo "== golangci-lint: module $module"
-	(cd "$module" && "$OLDPWD/$linter" run --build-tags=matrix ./...) || failed=1
+	(cd "$module" && "$OLDPWD/$linter" run --build-tags=matrix,mutants ./...) || failed=1
 done
 for script in hack/*.sh .ci/run; do
 	bash -n "$script" || failed=1

@@ -27,7 +27,8 @@ unshare --mount --net --pid --fork mount -t tmpfs tmpfs /mnt 2>/dev/null || lack
 cd test/systemd
 if [ "$all" = 1 ]; then
 	echo "booting hosts with systemd: about ten minutes, the first time two more"
-	exec go test -count=1 -timeout=30m -v "$@" .
+	go test -count=1 -tags=mutants ./deadlock # before any host is booted
+	exec go test -count=1 -timeout=30m -tags=mutants -v "$@" .
 fi
 echo "booting hosts with systemd: about two minutes, the first time two more"
-go test -count=1 -timeout=30m -run='TestOneHost|TestRPM|TestDeadlocksHaveTheirPlaces' .
+go test -count=1 -timeout=30m -run='TestOneHost|TestRPM' .

@@ -15,26 +15,13 @@ import (
 // instead of ten minutes.
 const mintedSeconds = 6
 
-// buildShortLived compiles kuberelay with that lifetime, by changing one line.
+// buildShortLived compiles kuberelay with that lifetime.
 func buildShortLived(t *testing.T) (program string) {
 	t.Helper()
-	source, err := filepath.Abs(filepath.Join("..", "..", "daemon", "wire.go"))
-	check(t, err)
-	text, err := os.ReadFile(source)
-	check(t, err)
-	const line = "const mintedFor = 10 * time.Minute\n"
-	if strings.Count(string(text), line) != 1 {
-		t.Fatalf("%s does not have the line %q once", source, line)
-	}
 	dir, err := os.MkdirTemp(cacheDir, "short-lived-")
 	check(t, err)
-	changed := filepath.Join(dir, "wire.go")
-	check(t, os.WriteFile(changed, []byte(strings.Replace(string(text), line, fmt.Sprintf("const mintedFor = %d * time.Second\n", mintedSeconds), 1)), 0o600))
-	overlay, err := json.Marshal(map[string]any{"Replace": map[string]string{source: changed}})
-	check(t, err)
-	check(t, os.WriteFile(filepath.Join(dir, "overlay.json"), overlay, 0o600))
 	program = filepath.Join(dir, "kuberelay")
-	check(t, goBuild(program, "-overlay", filepath.Join(dir, "overlay.json")))
+	check(t, goBuild(program, fmt.Sprintf("-ldflags=-w -X github.com/kuberelay/kuberelay/daemon.mintedFor=%ds", mintedSeconds)))
 	return program
 }
 

@@ -17,9 +17,10 @@
 //	make sim SEED=17
 //	make sim-shrink SEED=17
 //
-// What happens in one instant has no order. Runs repeat because hardly any two things happen
-// in the same nanosecond: every delay comes from draw, which depends on the seed, on the time,
-// and on what the delay is for.
+// Every delay comes from draw, which depends on the seed, on the time, and on what the delay
+// is for. The seed does not decide what the Go runtime draws: the order within one instant,
+// the case that a select takes, the product's own random numbers. So a seed may need several
+// runs to find the same again.
 //
 // Not simulated are clocks that jump (package testing/synctest has only one, which does not),
 // and upgrades.

@@ -1,163 +1,113 @@
+//go:build mutants
+
 package sim
 
-// mutants are faults in the product's code, which a build of its own has, each behind a
-// switch: planted(@) is true if the fault is switched on. Where one no longer applies after a
-// change, plant the same fault in the code as it is now.
-var mutants = []mutant{
-	// Two that every early build had, and that no test had found.
-	{
-		"a server that is back is taken into use under a lock that this needs",
-		"balancer/pool.go", "\t\t\tback = e.member\n\t\t}\n", "\t\t\tback = e.member\n\t\t\tif planted(@) {\n\t\t\t\te.member.breaker.renew()\n\t\t\t}\n\t\t}\n",
-		"standstill",
-	},
-	{
-		"a body is still read when its request has been answered",
-		"internal/http/h1/serverconn.go", "\tw.complete()\n", "\tif planted(@) {\n\t\tw.body = nil\n\t}\n\tw.complete()\n",
-		"panic",
-	},
+import (
+	"cmp"
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
 
-	// Writes.
-	{
-		"a write that may have been processed is sent again",
-		"proxy/retry.go", "\t\tif !x.safe() {\n", "\t\tif !x.safe() && !planted(@) {\n",
-		"write applied twice",
-	},
-	{
-		"a write that may have been processed is reported as not processed",
-		"proxy/answers.go", "case v.resend == resendAny && !x.tries.uncertain:", "case (v.resend == resendAny || planted(@) && v.resend != resendNever) && !x.tries.uncertain:",
-		"write applied that was reported as not processed",
-	},
-	{
-		"a write that may have been processed is refused when its client is revoked",
-		"proxy/answers.go", "if !x.safe() && !unsent(err) {", "if !x.safe() && !unsent(err) && !planted(@) {",
-		"write applied that was reported as not processed",
-	},
-	{
-		"a late write is sent to a second server",
-		"proxy/hedge.go", "case x.kind != balancer.QuorumRead || x.longRunning || x.upload.body != nil || x.out.request.Payload != nil || x.cluster.Hedge == nil:",
-		"case x.longRunning || x.upload.body != nil || (x.kind != balancer.QuorumRead || x.out.request.Payload != nil) && !planted(@) || x.cluster.Hedge == nil:",
-		"write applied twice",
-	},
+	"github.com/kuberelay/kuberelay/internal/testing/overlay"
+)
 
-	// Streams.
-	{
-		"a watch that goes on elsewhere skips an event",
-		"proxy/stream/watch.go", "\t\tpairs = append(pairs, \"resourceVersion=\"", "\t\tif planted(@) {\n\t\t\tw.last++\n\t\t}\n\t\tpairs = append(pairs, \"resourceVersion=\"",
-		"event lost, doubled or out of order",
-	},
-	{
-		"a client that joins a shared watch lacks the events in its ring",
-		"proxy/share/open.go", "\tb.attach(f, next, &e)\n", "\tif planted(@) {\n\t\tb.version = max(b.version, f.ring.head)\n\t}\n\tb.attach(f, next, &e)\n",
-		"event lost, doubled or out of order",
-	},
-	{
-		"a client that changes over to a shared watch gets an event again",
-		"proxy/share/own.go", "\t\to.paused = version\n", "\t\to.paused = version\n\t\tif planted(@) {\n\t\t\to.paused--\n\t\t}\n",
-		"event lost, doubled or out of order",
-	},
-	{
-		"a watch goes on when its client's token has expired",
-		"daemon/watch.go", "\t\t\ta := d.access.Load()\n", "\t\t\tif planted(@) {\n\t\t\t\tcontinue\n\t\t\t}\n\t\t\ta := d.access.Load()\n",
-		"stream without a right",
-	},
-	{
-		"a revocation does not end what is open",
-		"daemon/decisions.go", "\tnow := time.Now()\n\treturn s.daemon.registry.Revoke(", "\tnow := time.Now()\n\tif planted(@) {\n\t\treturn 0\n\t}\n\treturn s.daemon.registry.Revoke(",
-		"stream without a right",
-	},
+var (
+	planting = flag.String("mutants", ".", "for TestMutants: the planted faults to look for, as a regular expression over their names")
+	keeping  = flag.String("keep", "", "for TestMutants: where to build the daemon with planted faults")
+)
 
-	// Identities.
-	{
-		"a revoked client can go on calling",
-		"proxy/access.go", "if len(a.Revoked) == 0 {", "if len(a.Revoked) == 0 || planted(@) {",
-		"request without a right",
-	},
-	{
-		"an expired token is good for new requests",
-		"auth/identify/token.go", "case !e.expires.IsZero() && !now.Before(e.expires):", "case !e.expires.IsZero() && !now.Before(e.expires) && !planted(@):",
-		"request without a right",
-	},
-	{
-		"a revocation is not written to the state file",
-		"internal/daemon/decision/store.go", "\terr := s.write(&next)\n", "\tvar err error\n\tif !planted(@) {\n\t\terr = s.write(&next)\n\t}\n",
-		"request without a right",
-	},
-	{
-		"a revocation by another host does not count",
-		"internal/daemon/decision/state.go", "if configured && !have[client] {", "if configured && !have[client] && !planted(@) {",
-		"request without a right",
-	},
-	{
-		"a request takes over the header of the one before",
-		"proxy/forward.go", "\t*x = exchange{}\n", "\tbefore := x.out\n\t*x = exchange{}\n\tif planted(@) {\n\t\tx.out.scheme, x.out.injected, x.out.request.Header = before.scheme, before.injected, before.request.Header\n\t}\n",
-		"the answer of another request",
-	},
-	{
-		"every client calls as the first one",
-		"proxy/shared.go", "func (s shared) header(x *exchange, h http.Header, scheme string) (injected bool) {\n",
-		"var plantedAs *header.As\n\nfunc (s shared) header(x *exchange, h http.Header, scheme string) (injected bool) {\n\tif planted(@) {\n\t\tif plantedAs == nil {\n\t\t\tplantedAs = s.As\n\t\t}\n\t\tother := *s.Caller\n\t\tother.As, s.Caller = plantedAs, &other\n\t}\n",
-		"another client's identity",
-	},
-	{
-		"a token that was replaced is not read again",
-		"auth/reload.go", "if !forced && k.trouble == \"\" && k.seen.Unchanged(&now) {", "if planted(@) || !forced && k.trouble == \"\" && k.seen.Unchanged(&now) {",
-		"no recovery",
-	},
+// plantedEnv names the fault that is switched on.
+const plantedEnv = "KUBERELAY_SIM_PLANTED"
 
-	// Budgets.
-	{
-		"a request is sent once too often",
-		"proxy/retry.go", "\tif !v.free && x.tries.charged+1 >= x.cluster", "\tif !v.free && !planted(@) && x.tries.charged+1 >= x.cluster",
-		"too many attempts",
-	},
-	{
-		"retries cost nothing",
-		"balancer/pool.go", "{ return exempt || p.budget", "{ return exempt || planted(@) || p.budget",
-		"retry budget not kept",
-	},
-	{
-		"every late read is sent to a second server",
-		"balancer/budget.go", "\tif float64(b.hedges.sum(now)) >= max(hedgeFloor, share*float64(b.requests.sum(now))) || !b.takeLocked(now, c) {",
-		"\tif !planted(@) && (float64(b.hedges.sum(now)) >= max(hedgeFloor, share*float64(b.requests.sum(now))) || !b.takeLocked(now, c)) {",
-		"hedge budget not kept",
-	},
+// A mutant is a planted fault.
+type mutant struct {
+	name           string
+	file, old, new string // the file, named from the module's root, has the old text once
+	found          string // the kind of finding that is about it
+}
 
-	// API servers.
-	{
-		"a client's reads go to any server",
-		"balancer/pick.go", "\treturn p.sticky(c, r, now)\n", "\tif planted(@) {\n\t\treturn p.draw(c, false, now)\n\t}\n\treturn p.sticky(c, r, now)\n",
-		"resource version went back",
-	},
-	{
-		"a drained server is used on",
-		"balancer/pool.go", "{ e.draining = on })", "{ e.draining = on && !planted(@) })",
-		"drained server is used",
-	},
-	{
-		"a circuit breaker stays open",
-		"balancer/breaker.go", "\t\tif b.current() == opened { //", "\t\tif b.current() == opened && !planted(@) { //",
-		"no recovery",
-	},
-	{
-		"a probe of a server that is gone panics",
-		"internal/daemon/upstreams/transition.go", "\tc.probed(id)\n", "\tif r.Kind == health.Refused && planted(@) {\n\t\tvar none map[string]int\n\t\tnone[id]++\n\t}\n\tc.probed(id)\n",
-		"panic",
-	},
+// TestMutantsApply checks only that the planted faults fit the code and compile.
+func TestMutantsApply(t *testing.T) {
+	goWithFaults(t, "build", "../../daemon")
+}
 
-	// Ends.
-	{
-		"idle connections stay open when the daemon stops",
-		"internal/http/h1/pool.go", "\tt.sweeping = false\n\tt.mu.Unlock()\n\tt.CloseIdle()\n", "\tt.sweeping = false\n\tt.mu.Unlock()\n\tif !planted(@) {\n\t\tt.CloseIdle()\n\t}\n",
-		"leaked",
-	},
-	{
-		"watches do not end when the daemon stops",
-		"daemon/stop.go", "\td.registry.End(ctx, flight.Match{}, flight.Stop)\n", "\tif !planted(@) {\n\t\td.registry.End(ctx, flight.Match{}, flight.Stop)\n\t}\n",
-		"it does not stop in order",
-	},
-	{
-		"a request whose client has left counts as in flight for ever",
-		"proxy/forward.go", "\tx.flight.Done()\n", "\tif x.result.code != 0 || !planted(@) {\n\t\tx.flight.Done()\n\t}\n",
-		"standstill",
-	},
+// TestMutants builds this test with all faults, switches on one after the other, and
+// shows that it is found.
+func TestMutants(t *testing.T) {
+	which, err := regexp.Compile(*planting)
+	if err != nil {
+		t.Fatal(err)
+	}
+	chosen := slices.DeleteFunc(slices.Clone(mutants), func(m mutant) bool { return !which.MatchString(m.name) })
+	if len(chosen) == 0 {
+		t.Fatalf("no planted fault has a name that matches %q: see test/sim/faults_test.go", which)
+	}
+	program := cmp.Or(*keeping, filepath.Join(t.TempDir(), "sim.test"))
+	goWithFaults(t, "test", "-c", "-vet=off", "-o="+program, ".")
+	for _, m := range chosen {
+		m.hunt(t, program)
+	}
+}
+
+// goWithFaults runs a go command on the source with all faults planted.
+func goWithFaults(t *testing.T, verb string, args ...string) {
+	t.Helper()
+	root, err := filepath.Abs("../..")
+	if err != nil {
+		t.Fatal(err)
+	}
+	changes := overlay.New(root)
+	for _, m := range mutants {
+		if err := m.plant(changes); err != nil {
+			t.Errorf("%s: %v", m.name, err)
+		}
+	}
+	if t.Failed() {
+		t.Fatal("plant these faults in the code as it is now: see test/sim/faults_test.go")
+	}
+	path, err := changes.Write(t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if output, err := exec.CommandContext(t.Context(), "go", append([]string{verb, "-overlay=" + path}, args...)...).CombinedOutput(); err != nil {
+		t.Fatalf("the planted faults do not compile: %v\n%s", err, output)
+	}
+}
+
+var packageClause = regexp.MustCompile(`(?m)^package \w+$`)
+
+// plant adds the fault, and the switch to its package.
+func (m mutant) plant(changes *overlay.Overlay) error {
+	if err := changes.Replace(m.file, m.old, strings.ReplaceAll(m.new, "planted(@)", "planted("+strconv.Quote(m.name)+")")); err != nil {
+		return err
+	}
+	text, err := changes.Read(m.file)
+	changes.Add(filepath.Join(filepath.Dir(m.file), "planted.go"), fmt.Sprintf(
+		"%s\n\nimport \"os\"\n\nvar plantedFault = os.Getenv(%q)\n\nfunc planted(fault string) bool { return plantedFault == fault }\n",
+		packageClause.FindString(text), plantedEnv))
+	return err
+}
+
+// hunt runs seeds with the fault until one fails.
+func (m mutant) hunt(t *testing.T, program string) {
+	t.Helper()
+	begin := time.Now()
+	command := exec.CommandContext(t.Context(), program, "-test.run=^TestSeeds$", "-test.timeout=1h", "-seeds=2000", "-stop", "-standstill=20s", "-kind="+m.found)
+	command.Env = append(os.Environ(), plantedEnv+"="+m.name, "GOMAXPROCS=1", "GOGC=400")
+	output, _ := command.CombinedOutput() // fails, as it should
+	for line := range strings.Lines(string(output)) {
+		if kind := found.FindStringSubmatch(line); kind != nil && kind[1] == m.found {
+			fmt.Fprintf(os.Stderr, "found in %v: %s: %.200s\n", time.Since(begin).Round(time.Second), m.name, strings.TrimSpace(line))
+			return
+		}
+	}
+	t.Errorf("%s: not found in %v:\n%.3000s", m.name, time.Since(begin).Round(time.Second), output)
 }

@@ -103,7 +103,6 @@ func run(t *testing.T, s scenario, log *zap.Logger, p plant) (r *result) {
 		}
 	}()
 	dir := newDirectory(t)
-	defer seedRuntime(s.Seed)()
 	synctest.Test(t, func(t *testing.T) {
 		w := &world{
 			scenario: s, began: time.Now(), dir: dir, never: map[string]bool{}, plant: p,

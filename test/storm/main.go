@@ -32,6 +32,7 @@ func command(ctx context.Context, args []string) error {
 	only := flags.String("only", "", "kinds of clients and ways of API servers to have, as parts of their names, by comma")
 	without := flags.String("without", "", "kinds and ways not to have")
 	mutants := flags.Bool("mutants", false, "show that each planted fault is found")
+	check := flags.Bool("check-mutants", false, "check only that the planted faults apply and compile")
 	_ = flags.Parse(args) // it exits
 	o.choose(*only, *without)
 
@@ -40,13 +41,16 @@ func command(ctx context.Context, args []string) error {
 		return err
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
+	if *check {
+		return checkMutants(ctx, dir)
+	}
 	if *mutants {
 		return o.plant(ctx, dir, flags.Args())
 	}
 	if o.binary == "" {
 		o.binary = filepath.Join(dir, "kuberelay")
 		fmt.Println("building kuberelay with the race detector (a first build takes minutes)")
-		if err := build(ctx, o.binary, "", program); err != nil {
+		if err := build(ctx, o.binary, ""); err != nil {
 			return err
 		}
 	}
@@ -79,10 +83,10 @@ func (o *options) choose(only, without string) {
 // program is the package of what is tested.
 const program = "github.com/kuberelay/kuberelay/cmd/kuberelay"
 
-// build builds packages, with the race detector where there is the C compiler that
+// build builds the program, with the race detector where there is the C compiler that
 // it needs; overlay is for go build.
-func build(ctx context.Context, output, overlay string, packages ...string) error {
-	args := append([]string{"build", "-ldflags=-w", "-overlay=" + overlay, "-o", output}, packages...)
+func build(ctx context.Context, output, overlay string) error {
+	args := []string{"build", "-ldflags=-w", "-overlay=" + overlay, "-o", output, program}
 	cmd := exec.CommandContext(ctx, "go", "env", "CC")
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=1")
 	compiler, err := cmd.Output()

@@ -2,14 +2,16 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/kuberelay/kuberelay/internal/testing/overlay"
 )
 
 // A mutant is a planted fault. It exists in a build of its own: go build
@@ -26,20 +28,39 @@ type edit struct{ file, old, new string }
 // mutantTime is how long a fault may stay hidden.
 const mutantTime = 5 * time.Minute
 
+// checkMutants fails if a planted fault no longer applies or compiles: it would show
+// nothing. All of them compile in one build.
+func checkMutants(ctx context.Context, dir string) error {
+	path, err := writeOverlay(dir, mutants...)
+	if err != nil {
+		return err
+	}
+	if said, err := exec.CommandContext(ctx, "go", "build", "-overlay="+path, daemonPackage).CombinedOutput(); err != nil {
+		return fmt.Errorf("the planted faults do not compile: %w\n%s", err, said)
+	}
+	fmt.Printf("all %d planted faults apply and compile\n", len(mutants))
+	return nil
+}
+
+// daemonPackage imports all packages in which faults are planted.
+const daemonPackage = "github.com/kuberelay/kuberelay/daemon"
+
 // plant shows for each mutant, or those that the arguments name in part, that the
 // storm finds it.
 func (o options) plant(ctx context.Context, dir string, only []string) error {
-	root, err := moduleRoot()
-	if err != nil {
+	chosen := slices.DeleteFunc(slices.Clone(mutants), func(m mutant) bool {
+		return len(only) > 0 && !slices.ContainsFunc(only, func(part string) bool { return strings.Contains(m.name, part) })
+	})
+	if len(chosen) == 0 {
+		return fmt.Errorf("no planted fault has one of %q in its name: see test/storm/faults.go", only)
+	}
+	if err := checkMutants(ctx, dir); err != nil {
 		return err
 	}
 	passed, failed := 0, 0
 	fmt.Printf("%-62s %5s %8s  %s\n", "planted fault", "seed", "seconds", "found as")
-	for _, m := range mutants {
-		if len(only) > 0 && !slices.ContainsFunc(only, func(part string) bool { return strings.Contains(m.name, part) }) {
-			continue
-		}
-		verdict, err := o.hunt(ctx, dir, root, m)
+	for _, m := range chosen {
+		verdict, err := o.hunt(ctx, dir, m)
 		if passed++; err != nil {
 			passed, failed, verdict = passed-1, failed+1, "NOT FOUND: "+err.Error()
 		}
@@ -53,13 +74,13 @@ func (o options) plant(ctx context.Context, dir string, only []string) error {
 }
 
 // hunt builds a mutant and runs seeds until one finds it.
-func (o options) hunt(ctx context.Context, dir, root string, m mutant) (verdict string, err error) {
-	overlay, err := m.overlay(dir, root)
+func (o options) hunt(ctx context.Context, dir string, m mutant) (verdict string, err error) {
+	path, err := writeOverlay(dir, m)
 	if err != nil {
 		return "", err
 	}
 	o.binary = filepath.Join(dir, "mutant")
-	if err := build(ctx, o.binary, overlay, program); err != nil {
+	if err := build(ctx, o.binary, path); err != nil {
 		return "", err
 	}
 	begin := time.Now()
@@ -82,33 +103,25 @@ func (o options) hunt(ctx context.Context, dir, root string, m mutant) (verdict 
 	return "", fmt.Errorf("after %v, but %q", mutantTime, others)
 }
 
-// overlay writes the changed files, and the list of them for go build.
-func (m mutant) overlay(dir, root string) (path string, err error) {
-	replace := map[string]string{}
-	for i, e := range m.edits {
-		original := filepath.Join(root, filepath.FromSlash(e.file))
-		source := original
-		if changed := replace[original]; changed != "" {
-			source = changed
-		}
-		text, err := os.ReadFile(source)
-		if err != nil {
-			return "", err
-		}
-		if n := strings.Count(string(text), e.old); n != 1 {
-			return "", fmt.Errorf("the fault no longer applies: %s has %d times, not once, the text %q (see test/storm/faults.go)", e.file, n, e.old)
-		}
-		replace[original] = filepath.Join(dir, fmt.Sprintf("%d-%s", i, filepath.Base(e.file)))
-		if err := os.WriteFile(replace[original], []byte(strings.Replace(string(text), e.old, e.new, 1)), 0o600); err != nil {
-			return "", err
-		}
-	}
-	list, err := json.Marshal(map[string]any{"Replace": replace})
+// writeOverlay plants faults in copies of the source, and returns the path for go build -overlay.
+func writeOverlay(dir string, faults ...mutant) (string, error) {
+	root, err := moduleRoot()
 	if err != nil {
 		return "", err
 	}
-	path = filepath.Join(dir, "overlay.json")
-	return path, os.WriteFile(path, list, 0o600)
+	changes := overlay.New(root)
+	var stale []error
+	for _, m := range faults {
+		for _, e := range m.edits {
+			if err := changes.Replace(e.file, e.old, e.new); err != nil {
+				stale = append(stale, fmt.Errorf("%s: %w", m.name, err))
+			}
+		}
+	}
+	if len(stale) > 0 {
+		return "", fmt.Errorf("plant these faults in the code as it is now (test/storm/faults.go):\n%w", errors.Join(stale...))
+	}
+	return changes.Write(dir)
 }
 
 // moduleRoot finds the folder of go.mod, from here upward.

@@ -4,9 +4,7 @@ import (
 	"bufio"
 	"io"
 	"math/rand/v2"
-	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -16,7 +14,7 @@ import (
 // and ways of API servers.
 func TestAShortStormFindsNothing(t *testing.T) {
 	o := options{binary: filepath.Join(t.TempDir(), "kuberelay"), duration: 8 * time.Second, clients: 8, kinds: clumsies, ways: ways}
-	if err := build(t.Context(), o.binary, "", program); err != nil {
+	if err := build(t.Context(), o.binary, ""); err != nil {
 		t.Fatal(err)
 	}
 	counts := newTally()
@@ -33,40 +31,6 @@ func TestAShortStormFindsNothing(t *testing.T) {
 	t.Logf("%d innocent requests; what happened:\n%s", s.answers.Load(), counts)
 	if missing := counts.missing(o); len(missing) > len(ways)/2 {
 		t.Errorf("too little happened, nothing of: %s", strings.Join(missing, "; "))
-	}
-}
-
-// A planted fault that no longer applies would show nothing, nor would one that no
-// longer builds. All together they build in one go.
-func TestEveryPlantedFaultApplies(t *testing.T) {
-	root, err := moduleRoot()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if len(mutants) < 10 {
-		t.Errorf("only %d planted faults", len(mutants))
-	}
-	var all mutant
-	for _, m := range mutants {
-		if _, err := m.overlay(t.TempDir(), root); err != nil {
-			t.Errorf("%s: %v", m.name, err)
-		}
-		all.edits = append(all.edits, m.edits...)
-	}
-	if t.Failed() {
-		return
-	}
-	overlay, err := all.overlay(t.TempDir(), root)
-	if err != nil {
-		t.Fatal(err)
-	}
-	var changed []string
-	for _, e := range all.edits {
-		changed = append(changed, filepath.Join(root, filepath.Dir(e.file)))
-	}
-	slices.Sort(changed)
-	if err := build(t.Context(), os.DevNull, overlay, slices.Compact(changed)...); err != nil {
-		t.Errorf("a planted fault no longer builds: %v", err)
 	}
 }
 

@@ -371,8 +371,9 @@ func (w wiring) newService(g *generation, c config.Listener, at *frontend.Listen
 	return s, nil
 }
 
-// mintedFor is how long a token of kuberelay credential is valid.
-const mintedFor = 10 * time.Minute
+// mintedFor is how long a token of kuberelay credential is valid. It is a string so
+// that end-to-end tests can shorten it with -ldflags=-X.
+var mintedFor = "10m"
 
 // newSharedGates makes the gates of a listener that identifies its clients.
 func (w wiring) newSharedGates(c config.Listener, at *frontend.Listener) *proxy.SharedOptions {
@@ -392,7 +393,8 @@ func (w wiring) newSharedGates(c config.Listener, at *frontend.Listener) *proxy.
 		s.Hosts = proxy.CleanHosts(c.Hosts)
 	}
 	if slices.Contains(c.Identify, identify.UID) { // and the connection is of a Unix socket
-		s.Mint = func(client string, uid uint32) (string, time.Time) { return w.d.minter.Mint(client, uid, mintedFor) }
+		lifetime, _ := time.ParseDuration(mintedFor) // zero if malformed: tokens then expire at once
+		s.Mint = func(client string, uid uint32) (string, time.Time) { return w.d.minter.Mint(client, uid, lifetime) }
 	}
 	return s
 }

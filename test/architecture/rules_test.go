@@ -163,6 +163,7 @@ var imports = map[string][]string{
 	"internal/testing/fakemanager": {},
 	"internal/testing/h2wire":      {},
 	"internal/testing/leaktest":    {},
+	"internal/testing/overlay":     {},
 	"internal/testing/plant":       {"internal/run/guard"},
 	"internal/testing/port":        {},
 	"internal/testing/program":     {},

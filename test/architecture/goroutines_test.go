@@ -1,6 +1,7 @@
 package architecture
 
 import (
+	"fmt"
 	"go/ast"
 	"go/token"
 	"slices"
@@ -109,8 +110,9 @@ func placesByPackage(t *testing.T) map[string]map[string]string {
 // plantedIn is the package whose import shows that a test plants panics.
 const plantedIn = "internal/testing/plant"
 
-// A new guard needs a test that shows what happens after a panic.
-func TestEveryGuardHasATestThatPlantsAPanic(t *testing.T) {
+// Package guard's own tests show that a panic ends only one piece of work. A place with
+// cleanup of its own needs a test that shows that this cleanup works after a panic.
+func TestEveryGuardWithCleanupHasATestThatPlantsAPanic(t *testing.T) {
 	planted := make(map[string]bool)
 	for _, s := range goFiles(t) {
 		if !s.test || importName(s.file, module+"/"+plantedIn) == "" {
@@ -123,12 +125,65 @@ func TestEveryGuardHasATestThatPlantsAPanic(t *testing.T) {
 			return true
 		})
 	}
-	for pkg, places := range placesByPackage(t) {
-		for variable, name := range places {
-			if !planted[name] {
-				t.Errorf("%s: no test plants a panic at %q (%s): do so with %s, and show who goes on", pkg, name, variable, plantedIn)
+	places := placesByPackage(t)
+	for _, s := range goFiles(t) {
+		if s.test {
+			continue
+		}
+		for _, use := range usesWithCleanup(s, places[s.pkg]) {
+			if name := places[s.pkg][use.Name]; !planted[name] {
+				t.Errorf("%s: no test plants a panic at %q: do so with %s, and show that the cleanup here works", s.at(use.Pos()), name, plantedIn)
 			}
 		}
+	}
+}
+
+// argumentsBeforeCleanup are guard.Place's methods that take funcs to run afterwards, with
+// the number of arguments before those.
+var argumentsBeforeCleanup = map[string]int{"Go": 1, "Join": 2, "OnDone": 2, "Loop": 3}
+
+// usesWithCleanup returns the guards in a file that are given funcs to run afterwards, or
+// whose caller looks at the result of Do.
+func usesWithCleanup(s source, places map[string]string) (found []*ast.Ident) {
+	var statement ast.Expr // the latest expression whose result is dropped
+	ast.Inspect(s.file, func(n ast.Node) bool {
+		switch n := n.(type) {
+		case *ast.ExprStmt:
+			statement = n.X
+		case *ast.DeferStmt:
+			statement = n.Call
+		case *ast.CallExpr:
+			method, ok := n.Fun.(*ast.SelectorExpr)
+			if !ok || places[ident(method.X)] == "" {
+				break
+			}
+			before, takesCleanup := argumentsBeforeCleanup[method.Sel.Name]
+			if takesCleanup && len(n.Args) > before || method.Sel.Name == "Do" && statement != n {
+				found = append(found, method.X.(*ast.Ident))
+			}
+		}
+		return true
+	})
+	return found
+}
+
+func TestUsesWithCleanupAreFound(t *testing.T) {
+	const text = `package p
+func f() {
+	plain.Go(f)
+	plain.Do(f)
+	plain.Loop(ctx, group, f)
+	followed.Join(group, f, f)
+	if !checked.Do(f) { plain.Do(f) }
+	once.Do(f)
+}`
+	s, err := parsed(token.NewFileSet(), "p/p.go", text)
+	if err != nil {
+		t.Fatal(err)
+	}
+	found := usesWithCleanup(s, map[string]string{"plain": "a", "followed": "b", "checked": "c"})
+	if got := fmt.Sprint(found); got != "[followed checked]" {
+		t.Errorf("found %s, want [followed checked]", got)
 	}
 }
 

@@ -5,5 +5,6 @@
 // Every goroutine, timer and context callback of the product starts through a
 // [Place]; test/architecture checks this. A place is a package-level variable,
 // so that all names are known from the start: each is a value of the label
-// where of kuberelay_panics_total, and a test plants a panic in each.
+// where of kuberelay_panics_total. Where a place has cleanup of its own, a test
+// plants a panic there.
 package guard

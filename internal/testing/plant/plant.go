@@ -1,5 +1,5 @@
 // Package plant lets tests make goroutines of the product panic.
-// test/architecture requires such a test for each guard.Place.
+// test/architecture requires such a test for each guard.Place with cleanup of its own.
 package plant
 
 import (

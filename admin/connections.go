@@ -9,7 +9,7 @@ type Connections struct {
 }
 
 // Connections returns the numbers of the admin server's own connections.
-func (s *Server) Connections() Connections { return Connections{s.crowd.Len(), s.crowd.Refused()} }
+func (s *Server) Connections() Connections { return Connections{s.limiter.Len(), s.limiter.Refused()} }
 
 // connections reads the listeners' connections at each scrape.
 type connections struct {

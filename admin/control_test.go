@@ -300,18 +300,18 @@ func TestShutdownCutsAnOperationThatTakesTooLong(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	served, asked := make(chan error, 1), make(chan error, 1)
+	served, loggedRequest := make(chan error, 1), make(chan error, 1)
 	go func() { served <- control.Serve(l) }()
 	client := NewClient(l.Addr().String())
 	defer client.Close()
-	go func() { _, err := client.Reload(context.Background(), false); asked <- err }()
+	go func() { _, err := client.Reload(context.Background(), false); loggedRequest <- err }()
 	<-entered
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if err := control.Shutdown(ctx); !errors.Is(err, context.Canceled) {
 		t.Errorf("Shutdown: %v, want the context's error", err)
 	}
-	if err := <-asked; err == nil {
+	if err := <-loggedRequest; err == nil {
 		t.Error("the reload was answered")
 	}
 	if err := <-served; err != nil {

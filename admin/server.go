@@ -79,7 +79,7 @@ type Server struct {
 	address string
 	options Options
 	http    *http.Server
-	crowd   *connlimit.Crowd // the connections; idle ones are closed for new ones
+	limiter *connlimit.Limiter // the connections; idle ones are closed for new ones
 
 	mu       sync.Mutex
 	listener net.Listener  // guarded by mu; nil before Start
@@ -110,11 +110,11 @@ func New(cfg Config, o Options) (*Server, error) {
 		o.Log.Warn("cannot determine this machine's host name: the admin server does not answer to it", zap.Error(err))
 	}
 	names := namesOf(cfg.Address, hostname, cfg.Hosts)
-	s := &Server{address: cfg.Address, options: o, done: make(chan struct{}), crowd: connlimit.New(maxConnections, nil)}
-	counted := s.crowd.Handler(guard(names, o.advice(), p.handler()), http.HandlerFunc(full))
-	s.http = newHTTP(new(outbox).handler(counted), p.errorLog)
+	s := &Server{address: cfg.Address, options: o, done: make(chan struct{}), limiter: connlimit.New(maxConnections, nil)}
+	counted := s.limiter.Handler(guard(names, o.advice(), p.handler()), http.HandlerFunc(full))
+	s.http = newHTTP(new(responseBuffer).handler(counted), p.errorLog)
 	s.http.ConnContext = func(ctx context.Context, c net.Conn) context.Context {
-		return s.crowd.Enter(ctx, c, connlimit.Host(c.RemoteAddr()))
+		return s.limiter.Enter(ctx, c, connlimit.Host(c.RemoteAddr()))
 	}
 	return s, nil
 }
@@ -169,7 +169,7 @@ func (s *Server) Start(ctx context.Context) error {
 	release := ending.OnDone(ctx, func() { _ = s.http.Close() })
 	s.err = guarded.ErrPanicked // until serving ends in another way
 	serving.Go(func() {
-		if err := s.http.Serve(accepting.Listener(s.crowd.Listen(l))); !errors.Is(err, http.ErrServerClosed) {
+		if err := s.http.Serve(accepting.Listener(s.limiter.Listen(l))); !errors.Is(err, http.ErrServerClosed) {
 			s.err = fmt.Errorf("admin server on %s: %w", l.Addr(), err)
 			return
 		}

@@ -103,7 +103,7 @@ func (c *Credential) Drop() {
 			return
 		}
 		next := *k.loaded
-		next.source = &supply{Source: s.Source} // A fetch in progress ends in the old one.
+		next.source = &sourceState{Source: s.Source} // A fetch in progress ends in the old one.
 		k.loaded = &next
 	})
 	k.notify()

@@ -20,7 +20,7 @@ func loadCredential(o *CredentialOptions) (*loaded, error) {
 		return nil, err
 	}
 	return &loaded{
-		files: u.Files, certificate: u.Certificate, source: &supply{Source: u.Source, credential: u.Fixed}, as: u.As,
+		files: u.Files, certificate: u.Certificate, source: &sourceState{Source: u.Source, credential: u.Fixed}, as: u.As,
 		connection: source.Identify(source.CertificateDER(u.Certificate)),
 	}, nil
 }

@@ -39,16 +39,16 @@ type keeper struct {
 	seen      filestate.State // guarded by reloading: the files of the last good load
 	trouble   string          // guarded by reloading: why they cannot be read now
 
-	mu          sync.Mutex // guards what follows
-	due         []func()   // calls of hooks and listeners, in order
-	calling     bool       // one goroutine makes them, for all
-	loaded      *loaded
-	generation  uint64    // of the published lease
-	vanished    time.Time // when the files were first missing; zero: they are there
-	refusal     *call     // a refresh forced by a refused lease, in progress
-	nextRefusal time.Time // none before
-	expiry      time.Time // that onExpiry last got
-	closed      bool
+	mu           sync.Mutex // guards what follows
+	due          []func()   // calls of hooks and listeners, in order
+	calling      bool       // one goroutine makes them, for all
+	loaded       *loaded
+	generation   uint64    // of the published lease
+	missingSince time.Time // when the files were first missing; zero: they are there
+	refusal      *call     // a refresh forced by a refused lease, in progress
+	nextRefusal  time.Time // none before
+	expiry       time.Time // that onExpiry last got
+	closed       bool
 }
 
 // keeperOptions are what a keeper is made from. None is nil.
@@ -202,6 +202,6 @@ func (k *keeper) nextLease(endpoint uint64) (*Lease, time.Time) {
 }
 
 // fault adds the credential's name to err.
-func (k *keeper) fault(s *supply, err error) error {
+func (k *keeper) fault(s *sourceState, err error) error {
 	return &UnavailableError{Name: k.name, Err: fmt.Errorf("%s: %w", s.Kind, err)}
 }

@@ -20,12 +20,12 @@ type loaded struct {
 	endpoint    *Endpoint       // without a plugin's certificate
 	connection  source.Identity // of everything that connections depend on
 	certificate *tls.Certificate
-	source      *supply
+	source      *sourceState
 	as          *header.As
 }
 
-// supply is a source and what it has supplied.
-type supply struct {
+// sourceState is a source with its latest credential and the state of its fetches.
+type sourceState struct {
 	*source.Source
 
 	// Guarded by keeper.mu.
@@ -63,7 +63,7 @@ func loadKubeconfig(o *KubeconfigOptions) (*loaded, error) {
 	if err != nil {
 		return nil, err
 	}
-	l.source = &supply{Source: s, credential: s.Fixed}
+	l.source = &sourceState{Source: s, credential: s.Fixed}
 	if l.as, err = source.Impersonated(c); err != nil {
 		return nil, err
 	}

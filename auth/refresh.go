@@ -112,18 +112,18 @@ func (k *keeper) acquire(ctx context.Context) (*Lease, error) {
 }
 
 // replaced reports whether s is no longer the source.
-func (k *keeper) replaced(s *supply) bool {
+func (k *keeper) replaced(s *sourceState) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.loaded.source != s
 }
 
 // begin joins or starts the fetch of s. mu is held.
-func (k *keeper) begin(s *supply) (*call, error) {
+func (k *keeper) begin(s *sourceState) (*call, error) {
 	switch now := time.Now(); {
 	case s.call != nil:
 		return s.call, nil
-	case !k.vanished.IsZero() && (s.Fetch == nil || !now.Before(k.vanished.Add(fileGrace))):
+	case !k.missingSince.IsZero() && (s.Fetch == nil || !now.Before(k.missingSince.Add(fileGrace))):
 		return nil, errors.New("cannot be read, and the last credential has expired")
 	case s.Fetch == nil:
 		return nil, fmt.Errorf("expired at %s: replace it", k.expiry.UTC().Format(time.RFC3339))
@@ -140,7 +140,7 @@ func (k *keeper) begin(s *supply) (*call, error) {
 }
 
 // fetch asks s for a credential and publishes it.
-func (k *keeper) fetch(s *supply, c *call) {
+func (k *keeper) fetch(s *sourceState, c *call) {
 	started := time.Now()
 	ctx, cancel := context.WithTimeoutCause(k.ctx, s.Timeout, fmt.Errorf("no answer within %s", s.Timeout))
 	defer cancel()
@@ -161,7 +161,7 @@ func (k *keeper) fetch(s *supply, c *call) {
 		if s.failures > 0 {
 			k.log.Info("credential obtained again", zap.String("source", s.Kind))
 		}
-		s.forgive()
+		s.resetBackoff()
 	})
 	c.err, c.ended = nil, true
 	k.refreshed("ok")
@@ -170,14 +170,14 @@ func (k *keeper) fetch(s *supply, c *call) {
 }
 
 // fetched ends a call. It has failed if the fetch panicked.
-func (k *keeper) fetched(s *supply, c *call) {
+func (k *keeper) fetched(s *sourceState, c *call) {
 	defer close(c.done)
 	if !c.ended {
 		k.failed(s, c, c.err, 0)
 	}
 }
 
-func (k *keeper) failed(s *supply, c *call, err error, took time.Duration) {
+func (k *keeper) failed(s *sourceState, c *call, err error, took time.Duration) {
 	c.err, c.ended = err, true
 	k.mu.Lock()
 	s.call, s.err = nil, err
@@ -192,8 +192,8 @@ func (k *keeper) failed(s *supply, c *call, err error, took time.Duration) {
 	}
 }
 
-// forgive forgets failures: the next fetch may begin at once. mu is held.
-func (s *supply) forgive() {
+// resetBackoff forgets failures: the next fetch may begin at once. mu is held.
+func (s *sourceState) resetBackoff() {
 	s.failures, s.retryAt, s.err = 0, time.Time{}, nil
 }
 

@@ -69,7 +69,7 @@ func (k *keeper) adopt(l *loaded, seen filestate.State) (reported bool) {
 	k.seen = seen
 
 	k.mu.Lock()
-	old, vanished := k.loaded, k.vanished
+	old, missingSince := k.loaded, k.missingSince
 	k.mu.Unlock()
 	switch {
 	case old == nil:
@@ -79,9 +79,9 @@ func (k *keeper) adopt(l *loaded, seen filestate.State) (reported bool) {
 			k.refreshed("ok")
 			reported = true
 		}
-	case old.connection == l.connection && old.as.Equal(l.as) && vanished.IsZero():
+	case old.connection == l.connection && old.as.Equal(l.as) && missingSince.IsZero():
 		k.mu.Lock()
-		old.source.forgive()
+		old.source.resetBackoff()
 		old.files = l.files
 		k.mu.Unlock()
 		return reported
@@ -94,10 +94,10 @@ func (k *keeper) adopt(l *loaded, seen filestate.State) (reported bool) {
 	}
 	k.publish(func() {
 		if old != nil && l.source.Fetch != nil && old.source.Identity == l.source.Identity {
-			old.source.forgive()
+			old.source.resetBackoff()
 			l.source = old.source // with its fetched credential
 		}
-		k.loaded, k.vanished = l, time.Time{}
+		k.loaded, k.missingSince = l, time.Time{}
 	})
 	return reported
 }
@@ -112,8 +112,8 @@ func (k *keeper) readToken(path string) (*source.Credential, error) {
 	return source.ReadToken(path)
 }
 
-// reloadTrouble explains err without quoting a file's content, as YAML and base64 errors do.
-func reloadTrouble(err error) string {
+// reloadProblem explains err without quoting a file's content, as YAML and base64 errors do.
+func reloadProblem(err error) string {
 	if untrusted := (*fileperm.Error)(nil); errors.As(err, &untrusted) {
 		return untrusted.Error()
 	}

@@ -28,7 +28,7 @@ the kubeconfig.`
 
 func newKubeconfig(s streams) *cobra.Command {
 	var file string
-	var w kubeconfigWishes
+	var w kubeconfigOptions
 	cmd := &cobra.Command{
 		Use:   "kubeconfig --listener=NAME [--config=FILE] [options]",
 		Short: "Print a kubeconfig for a listener's clients",
@@ -132,7 +132,7 @@ func clusterNames(c *config.Configuration) (names []string) {
 }
 
 // served returns the clusters to write contexts for, the listener's own first.
-func (w *kubeconfigWishes) served(c *config.Configuration, l *config.Listener) ([]string, error) {
+func (w *kubeconfigOptions) served(c *config.Configuration, l *config.Listener) ([]string, error) {
 	all := []string{l.Cluster}
 	if l.Mode == config.Shared {
 		for _, name := range clusterNames(c) {

@@ -18,8 +18,8 @@ import (
 // kubeconfigUser is the user's name in generated kubeconfigs.
 const kubeconfigUser = "kuberelay"
 
-// kubeconfigWishes holds the command line's flags.
-type kubeconfigWishes struct {
+// kubeconfigOptions holds the command line's flags.
+type kubeconfigOptions struct {
 	listener, server, authority, socket, command string
 	clusters, loginArgs                          []string
 	certificate, key                             string
@@ -27,7 +27,7 @@ type kubeconfigWishes struct {
 }
 
 // kubeconfig returns the kubeconfig, and notes for the operator.
-func (w *kubeconfigWishes) kubeconfig(c *config.Configuration) (*api.Config, []string, error) {
+func (w *kubeconfigOptions) kubeconfig(c *config.Configuration) (*api.Config, []string, error) {
 	l, err := listenerOf(c, w.listener)
 	if err != nil {
 		return nil, nil, err
@@ -88,7 +88,7 @@ func listenerOf(c *config.Configuration, name string) (*config.Listener, error) 
 }
 
 // url returns the URL at which clients reach a listener.
-func (w *kubeconfigWishes) url(l *config.Listener) (*url.URL, error) {
+func (w *kubeconfigOptions) url(l *config.Listener) (*url.URL, error) {
 	u := &url.URL{Scheme: "http", Host: w.server}
 	if l.TLS != nil {
 		u.Scheme = "https"
@@ -128,7 +128,7 @@ func splitHostPort(address string) (host, port string, err error) {
 
 // user returns the credential by which the listener identifies the client; nil if it
 // needs none.
-func (w *kubeconfigWishes) user(c *config.Configuration, l *config.Listener) (*api.AuthInfo, []string, error) {
+func (w *kubeconfigOptions) user(c *config.Configuration, l *config.Listener) (*api.AuthInfo, []string, error) {
 	goesBy := func(m identify.Method) bool { return slices.Contains(l.Identify, m) }
 	user := api.NewAuthInfo()
 	switch {
@@ -172,7 +172,7 @@ func (w *kubeconfigWishes) user(c *config.Configuration, l *config.Listener) (*a
 }
 
 // plugin returns an exec section that runs kuberelay credential.
-func (w *kubeconfigWishes) plugin(socket string) *api.ExecConfig {
+func (w *kubeconfigOptions) plugin(socket string) *api.ExecConfig {
 	return &api.ExecConfig{
 		APIVersion:      clientauthentication.SchemeGroupVersion.String(),
 		Command:         w.command,

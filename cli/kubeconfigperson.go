@@ -15,7 +15,7 @@ import (
 
 // person returns a user for people, who log in with kuberelay login at the
 // issuer that the listener's clients have.
-func (w *kubeconfigWishes) person(c *config.Configuration, l *config.Listener) (*api.AuthInfo, []string, error) {
+func (w *kubeconfigOptions) person(c *config.Configuration, l *config.Listener) (*api.AuthInfo, []string, error) {
 	matches, scopes, err := w.issuerOf(c)
 	if err != nil {
 		return nil, nil, fmt.Errorf("listener %s identifies by OpenID Connect, but %w", l.Name, err)
@@ -49,7 +49,7 @@ func (w *kubeconfigWishes) person(c *config.Configuration, l *config.Listener) (
 
 // issuerOf returns the settings of each match of the wanted issuer or, by default, of the only
 // one that clients have, and the scopes that these clients need.
-func (w *kubeconfigWishes) issuerOf(c *config.Configuration) (matches []identify.IssuerConfig, scopes []string, err error) {
+func (w *kubeconfigOptions) issuerOf(c *config.Configuration) (matches []identify.IssuerConfig, scopes []string, err error) {
 	var issuers []string
 	for i := range c.Clients {
 		for _, m := range c.Clients[i].Match {

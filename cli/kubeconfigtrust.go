@@ -20,7 +20,7 @@ type verification struct {
 // verification uses the given authority, or the last certificate of the listener's
 // chain if that is self-signed. If the certificate is not valid for host, it chooses
 // another name from it.
-func (w *kubeconfigWishes) verification(l *config.Listener, host string) (v verification, notes []string, err error) {
+func (w *kubeconfigOptions) verification(l *config.Listener, host string) (v verification, notes []string, err error) {
 	if w.authority != "" {
 		if v.authority, err = readAuthority(w.authority); err != nil {
 			return v, nil, fmt.Errorf("--certificate-authority: %w", err)

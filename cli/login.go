@@ -27,7 +27,7 @@ Kubeconfigs from "kuberelay kubeconfig" run this command. By hand, it needs no
 options: it finds them in the kubeconfig, and replaces the existing login.`
 
 func newLogin(s streams) *cobra.Command {
-	var o loginWishes
+	var o loginOptions
 	cmd := &cobra.Command{
 		Use:   "login [options]",
 		Short: "Log in with OpenID Connect (exec plugin)",
@@ -92,7 +92,7 @@ func uninterrupted(ctx context.Context, l *login.Login) (login.Token, error) {
 }
 
 func newLogout(s streams) *cobra.Command {
-	var o loginWishes
+	var o loginOptions
 	cmd := &cobra.Command{
 		Use:   "logout [options]",
 		Short: "Delete the login of kuberelay login",

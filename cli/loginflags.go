@@ -40,14 +40,14 @@ type loginFlags struct {
 	browser                      bool
 }
 
-// loginWishes are the flags of a login by hand.
-type loginWishes struct {
+// loginOptions are the flags of a login by hand.
+type loginOptions struct {
 	loginFlags
 	kubeconfig connection
 	given      *pflag.FlagSet
 }
 
-func (o *loginWishes) add(cmd *cobra.Command) {
+func (o *loginOptions) add(cmd *cobra.Command) {
 	o.given = cmd.Flags()
 	o.loginFlags.add(cmd.Flags())
 	complete(cmd, "offline-access", automatic, "true", "false")
@@ -90,7 +90,7 @@ func (o *loginFlags) args() []string {
 
 // login returns the login that the flags or, without --issuer, the kubeconfig
 // describe.
-func (o *loginWishes) login(s streams) (*login.Login, error) {
+func (o *loginOptions) login(s streams) (*login.Login, error) {
 	if o.issuer == "" {
 		if err := o.fromKubeconfig(s); err != nil {
 			return nil, err
@@ -190,7 +190,7 @@ func checkLoginArgs(args []string) error {
 // fromKubeconfig takes the flags from the exec section with which the
 // kubeconfig's user runs this command. Flags given by hand replace them, except those that
 // say which login it is: kubectl would not find the new one.
-func (o *loginWishes) fromKubeconfig(s streams) error {
+func (o *loginOptions) fromKubeconfig(s streams) error {
 	k, err := o.kubeconfig.rules().Load()
 	if err != nil {
 		return fmt.Errorf("the kubeconfig: %w", err)

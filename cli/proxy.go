@@ -62,7 +62,7 @@ COMMAND --admin-address=127.0.0.1:9801`
 func newProxy(s streams) *cobra.Command {
 	flags := config.DefaultProxyFlags()
 	var conn connection
-	var unheeded unheededFlags
+	var ignored ignoredFlags
 	cmd := &cobra.Command{
 		Use:         "proxy [--port=PORT] [--servers=URL,URL] [--context=NAME] [options]",
 		Short:       "Serve the Kubernetes API from all API servers of a cluster",
@@ -71,7 +71,7 @@ func newProxy(s streams) *cobra.Command {
 		Args:        cobra.ArbitraryArgs, // ignored, as by kubectl proxy
 		Annotations: map[string]string{kubectlCodes: "true"},
 		RunE: func(_ *cobra.Command, args []string) error {
-			warnings := unheeded.warnings()
+			warnings := ignored.warnings()
 			if len(args) > 0 {
 				warnings = append(warnings, fmt.Sprintf("arguments have no effect, as with kubectl proxy: %q", args))
 			}
@@ -84,7 +84,7 @@ func newProxy(s streams) *cobra.Command {
 	addGroup(cmd, "Upstream Options", func(fs *pflag.FlagSet) { addUpstreamFlags(fs, &flags) })
 	addGroup(cmd, "Observability Options", func(fs *pflag.FlagSet) { addObservabilityFlags(fs, &flags) })
 	addGroup(cmd, "Connection Options, as of kubectl", func(fs *pflag.FlagSet) { conn.addFlags(fs, cmd.Flags()) })
-	unheeded.add(cmd.Flags())
+	ignored.add(cmd.Flags())
 	completeProxyFlags(cmd, &conn)
 	return cmd
 }
@@ -123,14 +123,14 @@ func addObservabilityFlags(fs *pflag.FlagSet, f *config.ProxyFlags) {
 	fs.IntVarP(&f.Verbosity, "v", "v", f.Verbosity, "Log verbosity, as for kubectl. 3 and higher mean --log-level=debug.")
 }
 
-// unheededFlags are global kubectl flags without effect here. Most have none on kubectl
+// ignoredFlags are global kubectl flags without effect here. Most have none on kubectl
 // proxy either. They are accepted because scripts may pass them.
-type unheededFlags struct {
+type ignoredFlags struct {
 	matchServerVersion bool
 	profile            string
 }
 
-func (u *unheededFlags) add(fs *pflag.FlagSet) {
+func (u *ignoredFlags) add(fs *pflag.FlagSet) {
 	fs.BoolVar(&u.matchServerVersion, "match-server-version", false, "")
 	fs.StringVar(&u.profile, "profile", "none", "")
 	fs.String("profile-output", "profile.pprof", "")
@@ -141,7 +141,7 @@ func (u *unheededFlags) add(fs *pflag.FlagSet) {
 }
 
 // warnings reports the flags that do have an effect on kubectl proxy.
-func (u *unheededFlags) warnings() []string {
+func (u *ignoredFlags) warnings() []string {
 	var w []string
 	if u.matchServerVersion {
 		w = append(w, "--match-server-version has no effect: kuberelay is versioned independently of API servers")

@@ -175,7 +175,7 @@ func (f *rbacFlags) print(ctx context.Context, cfg *config.Configuration, cluste
 		b.who, asked = doctor.Ask(ctx, doctor.Options{Config: cfg, Version: version(), Timeout: f.timeout}, cluster, unknown)
 	}
 	if asked != nil && f.impersonation == "auto" {
-		return nil, nil, fmt.Errorf("cannot ask cluster %s whether it has constrained impersonation: choose with --impersonation: %w", cluster.Name, asked)
+		return nil, nil, fmt.Errorf("cannot detect whether cluster %s supports constrained impersonation (set --impersonation): %w", cluster.Name, asked)
 	}
 	if f.impersonation == "auto" && !b.who.Constrained {
 		roles = f.roles(cfg, cluster.Name, false)

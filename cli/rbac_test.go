@@ -75,7 +75,7 @@ func TestRBACSaysWhatIsMissing(t *testing.T) {
 		code int
 		want string
 	}{
-		"whether it is constrained":    {[]string{"--config", file}, 1, "choose with --impersonation: "},
+		"whether it is constrained":    {[]string{"--config", file}, 1, "(set --impersonation): "},
 		"who the credential is":        {[]string{"--config", two, "--impersonation=legacy"}, 1, `who the user of credential "broker" is; name it with --subject: `},
 		"no such cluster":              {[]string{"--config", file, "--cluster=dev"}, 1, `has no cluster "dev": it has prod`},
 		"no such credential":           {[]string{"--config", file, "--credential=x"}, 1, `has no credential "x": it has broker`},

@@ -49,9 +49,9 @@ func (o *OnRequest) persons(in *Configuration, most int) int {
 	return count(slices.Sorted(maps.Keys(o.Approvers)), most)
 }
 
-// powerless returns a warning for each approver whom this system does not know, or who is the
+// approverWarnings returns a warning for each approver whom this system does not know, or who is the
 // client whose requests they should approve.
-func (c *Configuration) powerless(users *identify.Users, d *identify.Directory) (all []string) {
+func (c *Configuration) approverWarnings(users *identify.Users, d *identify.Directory) (all []string) {
 	var names []string
 	for i := range c.Clients {
 		names = append(names, c.Clients[i].approvers()...)

@@ -141,7 +141,7 @@ func (c *Configuration) AbsentUsers() []string {
 	if err != nil {
 		return nil // Validate reports it
 	}
-	return append(d.Absent(), c.powerless(users, d)...)
+	return append(d.Absent(), c.approverWarnings(users, d)...)
 }
 
 // placeholders returns a lookup that finds every user, with IDs that no real

@@ -28,7 +28,7 @@ func (c *Configuration) Warnings(now time.Time) []string {
 	w = append(w, c.clientWarnings(now)...)
 	w = append(w, c.issuerWarnings()...)
 	w = append(w, c.unused()...)
-	w = append(w, c.mighty()...)
+	w = append(w, c.mastersWarning()...)
 	w = append(w, c.policyWarnings()...)
 	if c.shared() && c.Audit.File == "" {
 		w = append(w, "audit has no file: requests are not recorded")
@@ -61,9 +61,9 @@ func (c *Configuration) shared() bool {
 	return slices.ContainsFunc(c.Listeners, func(l Listener) bool { return l.Mode == Shared })
 }
 
-// mighty returns a warning about clients in the group system:masters, who are
+// mastersWarning returns a warning about clients in the group system:masters, who are
 // administrators whatever the cluster's RBAC says.
-func (c *Configuration) mighty() []string {
+func (c *Configuration) mastersWarning() []string {
 	var names []string
 	for i := range c.Clients {
 		client := &c.Clients[i]
@@ -116,12 +116,12 @@ func (c *Configuration) caller(credential string) bool {
 }
 
 func (c *Configuration) clientWarnings(now time.Time) []string {
-	var powerless, expired, merged []string
+	var withoutGrant, expired, merged []string
 	unheard := map[identify.Method][]string{}
 	for i := range c.Clients {
 		client := &c.Clients[i]
 		if len(client.Grants) == 0 && !c.approves(client.Name) {
-			powerless = append(powerless, client.Name)
+			withoutGrant = append(withoutGrant, client.Name)
 		}
 		if i := slices.IndexFunc(client.Grants, func(g Grant) bool {
 			return !strings.Contains(g.Impersonate.User, header.PersonMark) && !c.caller(g.Credential)
@@ -139,8 +139,8 @@ func (c *Configuration) clientWarnings(now time.Time) []string {
 		}
 	}
 	var w []string
-	if len(powerless) > 0 {
-		w = append(w, "clients without a grant, which cannot do anything: "+message.List(powerless))
+	if len(withoutGrant) > 0 {
+		w = append(w, "clients without a grant, which cannot do anything: "+message.List(withoutGrant))
 	}
 	if len(merged) > 0 {
 		text := "everyone in " + merged[0] + " as the same user: put {person} into impersonate.user"

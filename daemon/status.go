@@ -20,17 +20,17 @@ type views struct {
 }
 
 func (v *views) connect(d *Daemon, p stall.Subject) {
-	v.inFlight.Question, v.inFlight.Pulse = func() admin.InFlightStatus { return inFlight(&d.registry) }, p.Beat("requests in flight")
-	v.clients.Question, v.clients.Pulse = func() []admin.ClientStatus { return clientsOf(d.access.Load()) }, p.Beat("clients")
-	v.peers.Question, v.peers.Pulse = func() admin.Status { return d.peers.Status() }, p.Beat("peers")
-	v.events.Question, v.events.Pulse = d.events.Latest, p.Beat("events")
+	v.inFlight.Read, v.inFlight.Beat = func() admin.InFlightStatus { return inFlight(&d.registry) }, p.Beat("requests in flight")
+	v.clients.Read, v.clients.Beat = func() []admin.ClientStatus { return clientsOf(d.access.Load()) }, p.Beat("clients")
+	v.peers.Read, v.peers.Beat = func() admin.Status { return d.peers.Status() }, p.Beat("peers")
+	v.events.Read, v.events.Beat = d.events.Latest, p.Beat("events")
 }
 
 // Status is what /api/v1/status shows. It waits for no lock longer than a second: a part that
 // does not answer is shown as it last was.
 func (d *Daemon) Status() admin.Status {
 	g := d.current.Load()
-	inFlight, clients, peers, events := d.views.inFlight.Ask(), d.views.clients.Ask(), d.views.peers.Ask(), d.views.events.Ask()
+	inFlight, clients, peers, events := d.views.inFlight.Start(), d.views.clients.Start(), d.views.peers.Start(), d.views.events.Start()
 	clusters := make([]func() (admin.ClusterStatus, bool), 0, len(g.clusters))
 	for _, c := range g.clusters {
 		clusters = append(clusters, c.Status())

@@ -85,7 +85,7 @@ func (m *Mesh) sendTo(wanted func(node string) bool, raw []byte) {
 		return
 	}
 	slots := make(chan struct{}, 8)
-	for _, p := range m.known.roster.living() {
+	for _, p := range m.known.peerTable.living() {
 		if !wanted(p.name) {
 			continue
 		}

@@ -11,7 +11,7 @@ import (
 	"github.com/kuberelay/kuberelay/gossip/wire"
 )
 
-// delegate is what memberlist calls, through [sheltered]. It calls NotifyJoin,
+// delegate is what memberlist calls, through [recoveringDelegate]. It calls NotifyJoin,
 // NotifyLeave, NotifyUpdate, NotifyAlive and NotifyConflict under its node lock,
 // where most of its own methods would never return (memberlist#237). So nothing
 // here calls any of them, and nothing here waits.
@@ -47,7 +47,7 @@ func (d *delegate) LocalState(bool) []byte {
 	m := d.mesh
 	m.mu.Lock()
 	m.known.own.refresh(m.profile.PushPullInterval / 2)
-	msg, complete := m.known.replica.Message(m.name, m.known.roster.present)
+	msg, complete := m.known.replica.Message(m.name, m.known.peerTable.present)
 	m.mu.Unlock()
 	if !complete {
 		m.metrics.dropped.Inc()
@@ -89,7 +89,7 @@ func (d *delegate) NotifyJoin(n *memberlist.Node) {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	p, only := m.known.roster.join(n, time.Now())
+	p, only := m.known.peerTable.join(n, time.Now())
 	m.metrics.peerEvents.WithLabelValues(eventJoined).Inc()
 	m.log.Info("peer joined", zap.String("peer", p.name), zap.Stringer("address", p.address))
 	m.hooks.peer(p.name)
@@ -110,7 +110,7 @@ func (d *delegate) NotifyLeave(n *memberlist.Node) {
 	if facts, ok := m.known.particulars(n.Name); ok && facts.GetLeaving() {
 		state, event = PeerLeft, eventLeft
 	}
-	p := m.known.roster.leave(n.Name, state, time.Now())
+	p := m.known.peerTable.leave(n.Name, state, time.Now())
 	if p == nil {
 		return
 	}
@@ -120,7 +120,7 @@ func (d *delegate) NotifyLeave(n *memberlist.Node) {
 		m.log.Warn("peer failed", zap.String("peer", p.name), zap.Stringer("address", p.address))
 	}
 	m.metrics.peerEvents.WithLabelValues(event).Inc()
-	if m.known.roster.alive.Load() == 0 {
+	if m.known.peerTable.alive.Load() == 0 {
 		m.outbox.clear() // The next peer gets all facts when it joins.
 	}
 	m.hooks.peer(p.name)
@@ -154,13 +154,13 @@ func (d *delegate) NotifyConflict(existing, other *memberlist.Node) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	now := time.Now()
-	if p := m.known.roster.peers[existing.Name]; p != nil {
-		p.rival = rival{other.Address(), now}
+	if p := m.known.peerTable.peers[existing.Name]; p != nil {
+		p.nameConflict = nameConflict{other.Address(), now}
 	}
 	if existing.Name == m.name {
-		m.known.roster.rival = rival{other.Address(), now}
+		m.known.peerTable.nameConflict = nameConflict{other.Address(), now}
 	}
-	if m.known.roster.logConflict(existing.Name, now) {
+	if m.known.peerTable.logConflict(existing.Name, now) {
 		m.log.Error("two nodes have the same name: change gossip.nodeName on one of them",
 			zap.String("name", existing.Name), zap.String("address", existing.Address()), zap.String("other", other.Address()))
 	}

@@ -12,7 +12,7 @@ import (
 
 // inbox takes what peers send. Mesh.mu guards it.
 type inbox struct {
-	known      *knowledge
+	known      *meshState
 	outbox     *outbox
 	hooks      *hooks
 	metrics    *metrics
@@ -44,7 +44,7 @@ func (i *inbox) merge(msg *wire.Message, news, passOn bool) {
 		node := r.GetNode()
 		for _, f := range r.GetFacts() {
 			if node == i.known.name {
-				i.known.own.hear(r.GetEpoch(), f, news, now)
+				i.known.own.mergeOwn(r.GetEpoch(), f, news, now)
 				continue
 			}
 			result := i.known.replica.Merge(node, r.GetEpoch(), f, now)
@@ -66,7 +66,7 @@ func (i *inbox) merge(msg *wire.Message, news, passOn bool) {
 // factChanged has the hooks called for a new fact of a peer, and reports whether it
 // is more than a change of load.
 func (i *inbox) factChanged(node string, f *wire.Fact, now time.Time) (important bool) {
-	p := i.known.roster.peers[node]
+	p := i.known.peerTable.peers[node]
 	if p != nil {
 		p.heard = now
 	}

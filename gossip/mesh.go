@@ -54,7 +54,7 @@ type Mesh struct {
 	// No method of memberlist's is called under mu: its delegates lock mu under
 	// memberlist's own locks.
 	mu     sync.Mutex
-	known  *knowledge // guarded by mu
+	known  *meshState // guarded by mu
 	inbox  *inbox     // guarded by mu
 	closed bool       // guarded by mu: nothing more is sent
 
@@ -87,14 +87,14 @@ func New(c Config, o Options) (*Mesh, error) {
 		Interval: o.Profile.RejoinInterval, Resolver: o.Resolver, Reachable: membership{m}.reachable, Log: o.Log, Meter: m.metrics, Pulse: o.Pulse,
 	}, c.seeds())
 	m.hooks = newHooks(m)
-	roster := newRoster(name)
-	m.outbox = newOutbox(func() int { return int(roster.alive.Load()) + 1 }, m.metrics)
+	peerTable := newPeerTable(name)
+	m.outbox = newOutbox(func() int { return int(peerTable.alive.Load()) + 1 }, m.metrics)
 	facts := replica.New()
-	m.known = &knowledge{name: name, replica: facts, roster: roster, own: &author{
+	m.known = &meshState{name: name, replica: facts, peerTable: peerTable, own: &publisher{
 		node: name, replica: facts, outbox: m.outbox, metrics: m.metrics, log: m.log,
 		unheard: map[replica.Subject]published{}, keyIDs: keys.ids(),
 	}}
-	m.known.own.restate(o.epoch)
+	m.known.own.republish(o.epoch)
 	m.inbox = &inbox{known: m.known, outbox: m.outbox, hooks: m.hooks, metrics: m.metrics, configured: m.configured}
 	m.metrics.watch(m)
 	if err := m.metrics.register(o.Registerer); err != nil {

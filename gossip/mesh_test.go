@@ -274,7 +274,7 @@ func TestObservationsOfOneNodeAreBounded(t *testing.T) {
 	if n.totals().facts > wire.MaxFacts || n.metric("ignored_total", ignoredFull) == 0 {
 		t.Errorf("%d facts, and %v were not taken", n.totals().facts, n.metric("ignored_total", ignoredFull))
 	}
-	if m, complete := n.known.replica.Message(n.name, n.known.roster.present); !complete || wire.Size(m) > wire.MaxState {
+	if m, complete := n.known.replica.Message(n.name, n.known.peerTable.present); !complete || wire.Size(m) > wire.MaxState {
 		t.Errorf("all facts have %d bytes, complete: %v", wire.Size(m), complete)
 	}
 }
@@ -296,7 +296,7 @@ func TestNodeDoesNotJoinItself(t *testing.T) {
 // They show that packets are lost.
 func TestFactsThatNoPeerPassesOnAreCounted(t *testing.T) {
 	n := unstarted(t)
-	n.known.roster.join(&memberlist.Node{Name: "there", Addr: net.IPv4(10, 0, 0, 1)}, time.Now())
+	n.known.peerTable.join(&memberlist.Node{Name: "there", Addr: net.IPv4(10, 0, 0, 1)}, time.Now())
 	n.see(upstreamA, StateDown)
 	n.expire(time.Now().Add(unheardAfter - time.Second))
 	if got := n.metric("propagation_lost_total", ""); got != 0 {

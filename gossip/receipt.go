@@ -30,13 +30,13 @@ type Receipt struct {
 // receiptsKept is for how long after a decision its receipts are collected.
 const receiptsKept = time.Minute
 
-// receipts are those of the latest decision that this node has made about one target. Mesh.mu
-// guards them.
+// receipts holds the peers' receipts for this node's latest decision about one target.
+// Mesh.mu guards it.
 type receipts struct {
 	counter uint64
 	since   time.Time
 	byNode  map[string]Receipt
-	changed chan struct{} // closed and replaced when one arrives
+	changed chan struct{} // closed and replaced when a receipt arrives
 }
 
 // expect begins to collect the receipts of a decision of this node. m.mu is held.
@@ -50,7 +50,7 @@ func (m *Mesh) expect(d *wire.Decision, now time.Time) {
 // receive takes a peer's receipt, if it is expected. m.mu is held.
 func (m *Mesh) receive(r *wire.Receipt) {
 	all := m.receipts[replica.TargetOf(&wire.Decision{Kind: r.GetKind(), Target: r.GetTarget()})]
-	if all == nil || all.counter != r.GetCounter() || m.known.roster.peers[r.GetNode()] == nil {
+	if all == nil || all.counter != r.GetCounter() || m.known.peerTable.peers[r.GetNode()] == nil {
 		return
 	}
 	all.byNode[r.GetNode()] = Receipt{
@@ -61,7 +61,7 @@ func (m *Mesh) receive(r *wire.Receipt) {
 	all.changed = make(chan struct{})
 }
 
-// Confirm reports to the node on which a decision was made what it has done here. It does not
+// Confirm reports the local effect of a decision to the node that made it. Confirm does not
 // wait, and a receipt that cannot be delivered is not sent again.
 func (m *Mesh) Confirm(i Intent, r Receipt) {
 	target, _ := hex.DecodeString(i.Target) // the peer refuses one that is not an ID
@@ -96,7 +96,7 @@ func (m *Mesh) collected(about replica.Target) (got []Receipt, silent []string, 
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	all := m.receipts[about]
-	if all == nil { // it has not been sent
+	if all == nil { // the decision has not been sent
 		all = &receipts{}
 	}
 	for _, p := range m.known.peers(time.Now()) {

@@ -67,7 +67,7 @@ func (m *Mesh) peerKeys() map[string][]string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	keys := map[string][]string{}
-	for _, p := range m.known.roster.living() {
+	for _, p := range m.known.peerTable.living() {
 		facts, _ := m.known.particulars(p.name)
 		keys[p.name] = facts.GetKeyIds()
 	}

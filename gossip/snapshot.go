@@ -57,7 +57,7 @@ func (m *Mesh) Snapshot() Snapshot {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	s.KeyIDs = slices.Clone(m.known.own.keyIDs)
-	s.Rival = m.known.roster.rival.recent(now)
+	s.Rival = m.known.peerTable.nameConflict.recent(now)
 	s.Peers = m.known.peers(now)
 	s.Observations = m.known.observations(func(o Observation) bool { return m.configured(o.Upstream) })
 	return s
@@ -78,7 +78,7 @@ func (m *Mesh) totals() totals {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	t.facts, t.intents = m.known.replica.Len()
-	for name, p := range m.known.roster.peers {
+	for name, p := range m.known.peerTable.peers {
 		switch p.state {
 		case PeerAlive:
 			t.alive++

@@ -42,16 +42,16 @@ type Group struct {
 	options Options
 	jitter  func() float64 // in [0,1)
 
-	running atomic.Bool
-	mu      sync.Mutex // serialises Set
-	roster  atomic.Pointer[roster]
-	changed chan struct{} // cap 1: the roster is new
-	sampled chan struct{} // cap 1: a target has a new answer
-	trouble string        // the last value given to OnTrouble; used only by Run
+	running   atomic.Bool
+	mu        sync.Mutex // serialises Set
+	targetSet atomic.Pointer[targetSet]
+	changed   chan struct{} // cap 1: the roster is new
+	sampled   chan struct{} // cap 1: a target has a new answer
+	trouble   string        // the last value given to OnTrouble; used only by Run
 }
 
-// roster is the immutable set of targets, in the order of Set.
-type roster struct {
+// targetSet is the immutable set of targets, in the order of Set.
+type targetSet struct {
 	byID map[string]*watcher
 	list []*watcher
 }
@@ -69,7 +69,7 @@ func NewGroup(cfg Config, p Prober, opts Options) *Group {
 		sampled: make(chan struct{}, 1),
 	}
 	g.config.Store(new(cfg.withDefaults()))
-	g.roster.Store(&roster{})
+	g.targetSet.Store(&targetSet{})
 	return g
 }
 
@@ -117,8 +117,8 @@ func (g *Group) Run(ctx context.Context) error {
 func (g *Group) Set(targets []Target) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	old := g.roster.Load()
-	next := &roster{byID: make(map[string]*watcher, len(targets))}
+	old := g.targetSet.Load()
+	next := &targetSet{byID: make(map[string]*watcher, len(targets))}
 	now := time.Now()
 	for _, t := range targets {
 		if next.byID[t.ID] != nil {
@@ -131,14 +131,14 @@ func (g *Group) Set(targets []Target) {
 		next.byID[t.ID] = w
 		next.list = append(next.list, w)
 	}
-	g.roster.Store(next)
+	g.targetSet.Store(next)
 	signal(g.changed)
 }
 
 // ProbeNow probes one target now, or all of them for "". It never blocks; calls
 // within a tenth of a second of a probe's start share the next one.
 func (g *Group) ProbeNow(id string) {
-	r := g.roster.Load()
+	r := g.targetSet.Load()
 	if id == "" {
 		for _, w := range r.list {
 			w.probeNow()
@@ -152,7 +152,7 @@ func (g *Group) ProbeNow(id string) {
 
 // State returns the state of a target; Down for one that is not in the group.
 func (g *Group) State(id string) State {
-	if w := g.roster.Load().byID[id]; w != nil {
+	if w := g.targetSet.Load().byID[id]; w != nil {
 		return w.published.Load().status.State
 	}
 	return Down
@@ -160,7 +160,7 @@ func (g *Group) State(id string) State {
 
 // Status returns the status of a target; ok is false if it is not in the group.
 func (g *Group) Status(id string) (s Status, ok bool) {
-	w := g.roster.Load().byID[id]
+	w := g.targetSet.Load().byID[id]
 	if w == nil {
 		return Status{}, false
 	}
@@ -169,7 +169,7 @@ func (g *Group) Status(id string) (s Status, ok bool) {
 
 // Snapshot returns the status of all targets, in the order of Set.
 func (g *Group) Snapshot() []Status {
-	r := g.roster.Load()
+	r := g.targetSet.Load()
 	all := make([]Status, len(r.list))
 	for i, w := range r.list {
 		all[i] = w.published.Load().status
@@ -180,7 +180,7 @@ func (g *Group) Snapshot() []Status {
 // view collects the state and answers of the other targets.
 func (g *Group) view(self *watcher) view {
 	var v view
-	for _, w := range g.roster.Load().list {
+	for _, w := range g.targetSet.Load().list {
 		if w == self {
 			continue
 		}
@@ -196,7 +196,7 @@ func (g *Group) view(self *watcher) view {
 // wakeOthers probes all targets except self, so that their answers are as
 // recent as its own.
 func (g *Group) wakeOthers(self *watcher) {
-	for _, w := range g.roster.Load().list {
+	for _, w := range g.targetSet.Load().list {
 		if w != self {
 			w.probeNow()
 		}
@@ -205,7 +205,7 @@ func (g *Group) wakeOthers(self *watcher) {
 
 // assess determines the problem that all targets share, if any.
 func (g *Group) assess() {
-	r := g.roster.Load()
+	r := g.targetSet.Load()
 	answers := make([]answer, 0, len(r.list))
 	slow := false
 	for _, w := range r.list {
@@ -215,7 +215,7 @@ func (g *Group) assess() {
 			answers = append(answers, p.answer)
 		}
 	}
-	now := commonTrouble(strings.TrimPrefix(g.config.Load().Path, "/"), answers, len(r.list))
+	now := commonProblem(strings.TrimPrefix(g.config.Load().Path, "/"), answers, len(r.list))
 	if now == "" && slow {
 		now = AllSlow
 	}

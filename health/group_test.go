@@ -359,7 +359,7 @@ func TestCommonTrouble(t *testing.T) {
 		{"one fails, one refuses", []answer{red("etcd"), {kind: Credential}}, 2, ""},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			if got := commonTrouble("readyz", test.answers, test.total); got != test.want {
+			if got := commonProblem("readyz", test.answers, test.total); got != test.want {
 				t.Errorf("got %q, want %q", got, test.want)
 			}
 		})

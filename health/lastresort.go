@@ -10,8 +10,8 @@ import (
 // etcd, and answer a little later. So silence takes a server out of use only if
 // another one answers meanwhile; if none does, it is a last resort.
 
-// noBetter ends the reason of a last resort.
-const noBetter = "; no other API server is better"
+// lastResortSuffix ends the reason of a last resort.
+const lastResortSuffix = "; no other API server is better"
 
 func (m *machine) countSilence(kind ResultKind, started time.Time) {
 	switch kind {
@@ -28,7 +28,7 @@ func (m *machine) countSilence(kind ResultKind, started time.Time) {
 	}
 }
 
-// late reports whether the latest samples were of waiting in vain.
+// late reports whether the latest samples timed out.
 func (m *machine) late() bool { return !m.lateSince.IsZero() }
 
 // slow reports whether the target is in use as a last resort only.
@@ -36,18 +36,18 @@ func (m *machine) slow() bool {
 	return m.state.usable() && m.failures >= m.config.UnhealthyThreshold
 }
 
-// spared reports whether a target that has failed often enough for DOWN stays in use,
-// or comes back. One that is DOWN for another reason comes back only after as many
+// keptAsLastResort reports whether a target that has failed often enough for DOWN stays in use,
+// or comes back. A target that is DOWN for another reason comes back only after as many
 // silent samples: it may be starting.
-func (m *machine) spared(kind ResultKind, started, now time.Time, v view) bool {
+func (m *machine) keptAsLastResort(kind ResultKind, started, now time.Time, v view) bool {
 	switch {
 	case kind != Timeout || !m.trusted:
 		return false
 	case m.state == Down:
 		return m.silences >= m.config.UnhealthyThreshold && !v.answersSince(m.lateSince, now)
 	}
-	// When all recover together, one is the first. The others are DOWN only if a
-	// probe that began later is in vain, too.
+	// When all recover together, one target is the first. The others are DOWN only if a
+	// probe that began later times out, too.
 	return !v.answersSince(m.lateSince, started)
 }
 
@@ -59,8 +59,9 @@ func (v view) answersSince(late, then time.Time) bool {
 	})
 }
 
-// yield has requests leave a target that does not answer, if another one does.
-func (w *watcher) yield(now time.Time) {
+// reportSilence calls OnSilence for a target that does not answer while another target does,
+// so that waiting requests move.
+func (w *watcher) reportSilence(now time.Time) {
 	m := &w.machine
 	if w.group.options.OnSilence != nil && m.late() && m.state.usable() && !w.passing(now) && w.group.view(w).answersSince(m.lateSince, now) {
 		w.group.options.OnSilence(w.target.ID)
@@ -70,7 +71,7 @@ func (w *watcher) yield(now time.Time) {
 // wakeLate has the targets that do not answer compare themselves with one that has
 // just answered.
 func (g *Group) wakeLate(answered *watcher) {
-	for _, w := range g.roster.Load().list {
+	for _, w := range g.targetSet.Load().list {
 		if w != answered && w.published.Load().late {
 			signal(w.wake)
 		}

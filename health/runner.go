@@ -29,7 +29,7 @@ func newRunner(g *Group) *runner {
 // reconcile stops the goroutines of watchers that are no longer in the roster,
 // and starts those of new ones.
 func (r *runner) reconcile(ctx context.Context) {
-	now := r.group.roster.Load()
+	now := r.group.targetSet.Load()
 	for w, t := range r.active {
 		if now.byID[w.target.ID] != w {
 			t.cancel()

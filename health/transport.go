@@ -52,7 +52,7 @@ func (p *HTTPProber) newTransport(source *tls.Config, address string) *transport
 		TLSHandshakeTimeout:    tunnelTimeout,
 		MaxIdleConnsPerHost:    1,
 		MaxResponseHeaderBytes: maxProbeHeader,
-		DialContext: sheltered(func(ctx context.Context, network, addr string) (net.Conn, error) {
+		DialContext: recoveringDial(func(ctx context.Context, network, addr string) (net.Conn, error) {
 			ctx, ph := probeContext(ctx)
 			ph.enter(phaseDial)
 			conn, err := p.options.Dial(ctx, network, cmp.Or(address, addr))
@@ -61,7 +61,7 @@ func (p *HTTPProber) newTransport(source *tls.Config, address string) *transport
 			}
 			return conn, err
 		}),
-		DialTLSContext: sheltered(func(ctx context.Context, network, addr string) (net.Conn, error) {
+		DialTLSContext: recoveringDial(func(ctx context.Context, network, addr string) (net.Conn, error) {
 			return p.dialTLS(ctx, network, addr, cmp.Or(address, addr), config)
 		}),
 	}}
@@ -71,9 +71,9 @@ var connecting = guard.At("probe connection")
 
 type dialFunc = func(ctx context.Context, network, addr string) (net.Conn, error)
 
-// sheltered guards a dial func against panics: net/http calls it on a goroutine
+// recoveringDial guards a dial func against panics: net/http calls it on a goroutine
 // of its own.
-func sheltered(dial dialFunc) dialFunc {
+func recoveringDial(dial dialFunc) dialFunc {
 	return func(ctx context.Context, network, addr string) (c net.Conn, err error) {
 		err = guard.ErrPanicked
 		connecting.Do(func() { c, err = dial(ctx, network, addr) })

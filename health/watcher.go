@@ -193,7 +193,7 @@ func (w *watcher) absorb() bool {
 		}
 	}
 	w.settle()
-	w.yield(now)
+	w.reportSilence(now)
 	if in.probe && w.inFlight {
 		w.again = true
 	}
@@ -243,7 +243,7 @@ func (w *watcher) finish(ctx context.Context, o outcome, outcomes chan<- outcome
 	if w.group.options.OnProbe != nil {
 		w.group.options.OnProbe(w.target.ID, o.result)
 	}
-	r := w.lenient(o, now)
+	r := w.adjustResult(o, now)
 	first := r.Kind == NotReady && w.machine.reds == 0 || r.Kind.late() && !w.machine.late()
 	reason := w.record(o, r)
 	w.sample(o, r, reason, now)
@@ -253,7 +253,7 @@ func (w *watcher) finish(ctx context.Context, o outcome, outcomes chan<- outcome
 	if w.answer.kind != Unprobed {
 		w.group.wakeLate(w)
 	}
-	w.yield(now)
+	w.reportSilence(now)
 	if r.Kind == NotReady && !o.answered {
 		w.probeLiveness(ctx, outcomes)
 		return false
@@ -272,7 +272,7 @@ func (w *watcher) liveness(r Result, now time.Time) {
 }
 
 // record stores a probe's result for the status and the other watchers; r is
-// the result of lenient. It returns the reason.
+// the result of adjustResult. It returns the reason.
 func (w *watcher) record(o outcome, r Result) (reason string) {
 	reason = r.Reason(w.machine.config.Path)
 	if r.CredentialErr != nil {
@@ -305,9 +305,9 @@ func (w *watcher) sample(o outcome, r Result, reason string, now time.Time) {
 	signal(w.group.sampled)
 }
 
-// lenient corrects a probe's result by what else is known: a missing answer is
+// adjustResult corrects a probe's result by what else is known: a missing answer is
 // not always a failure.
-func (w *watcher) lenient(o outcome, now time.Time) Result {
+func (w *watcher) adjustResult(o outcome, now time.Time) Result {
 	r := o.result
 	switch {
 	case (r.Kind == Timeout || r.Kind == Unresolved) && w.passing(now):

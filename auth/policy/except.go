@@ -180,7 +180,7 @@ func (k *compiler) exception(r *Rule, e *Exception, field string) {
 		if _, err := resourceOf(resource); err != nil {
 			return err
 		}
-		return misplaced(meetWords(r.APIGroups, or(e.APIGroups, every)), resource)
+		return misplaced(intersectWords(r.APIGroups, or(e.APIGroups, every)), resource)
 	})
 }
 

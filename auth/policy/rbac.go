@@ -99,7 +99,7 @@ func seen(resource string, verbs []string, creates bool) []string {
 	case session, sub == "proxy" && !creates:
 		return nil
 	case sub == "proxy":
-		return meetWords([]string{"get", create, "update", "patch", "delete"}, verbs)
+		return intersectWords([]string{"get", create, "update", "patch", "delete"}, verbs)
 	case !creates && (resource == "pods/ephemeralcontainers" || resource == "serviceaccounts/token"):
 		return slices.DeleteFunc(slices.Clone(verbs), reads)
 	}

@@ -1,3 +1,3 @@
-// Package flight knows every request that is under way, and ends those that an
-// upstream's death, a drain, a shutdown, a revocation or a reload concerns.
+// Package flight tracks every request in flight, and ends the requests affected by an
+// upstream's failure, a drain, a shutdown, a revocation or a reload.
 package flight

@@ -89,14 +89,14 @@ func (r *Registry[C]) each(do func(*Flight[C])) {
 	}
 }
 
-// moving returns what has the flight's stream go on with another attempt; nil: it
-// cannot. The flight is locked.
+// moving returns the func that moves the flight's stream to another attempt; nil: the
+// stream cannot move. The flight is locked.
 func (f *Flight[C]) moving() func(error) {
 	switch {
 	case !f.Moves:
 		return nil
 	case f.phase == idle:
-		return func(error) {} // whoever makes the next attempt asks first
+		return func(error) {} // the caller checks access before the next attempt
 	case f.phase == streaming:
 		return f.draining()
 	case f.stream: // the attempt is the next one of a stream that has begun
@@ -105,8 +105,8 @@ func (f *Flight[C]) moving() func(error) {
 	return nil
 }
 
-// draining returns what ends the flight's stream at its next frame boundary; nil: it has
-// none. The flight is locked.
+// draining returns the func that ends the flight's stream at its next frame boundary; nil:
+// the stream has no frames. The flight is locked.
 func (f *Flight[C]) draining() func(error) {
 	if f.frames == nil {
 		return nil
@@ -146,11 +146,11 @@ const (
 	// drained, so that their clients do not all arrive at the other servers at once
 	// (kubernetes#107781 limits the API server's own shutdown the same way).
 	endPace = 200
-	// movePace is that of streams whose clients notice nothing.
+	// movePace is how many streams a second move to another attempt, unnoticed by their clients.
 	movePace = 1000
 )
 
-// pace calls so many of the funcs a second.
+// pace calls each of streams with cause, perSecond of them a second.
 func pace(ctx context.Context, streams []func(error), cause error, perSecond time.Duration) {
 	if len(streams) == 0 {
 		return

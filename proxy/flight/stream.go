@@ -16,6 +16,7 @@ type Stream struct {
 	resumable atomic.Bool
 }
 
+// why wraps an error for an atomic.Pointer.
 type why struct{ error }
 
 // NewStream returns the stream of a request's first attempt, which cancel cancels.
@@ -36,7 +37,7 @@ func (s *Stream) At(between, resumable bool) {
 }
 
 // Drain ends the stream at its next frame boundary or, if the cause says so and another
-// attempt can go on with it, has it leave this one.
+// attempt can go on with it, makes the stream leave this attempt.
 func (s *Stream) Drain(cause error) {
 	if Moves(cause) && s.resumable.Load() {
 		s.leaving.Store(&why{cause})
@@ -51,7 +52,7 @@ func (s *Stream) Drain(cause error) {
 // Stop ends the stream at its next frame boundary.
 func (s *Stream) Stop(cause error) { s.ending.Store(&why{cause}) }
 
-// Ending returns why the stream has to end at the next frame boundary; nil: it goes on.
+// Ending returns why the stream has to end at the next frame boundary; nil: the stream goes on.
 func (s *Stream) Ending() error { return causeOf(s.ending) }
 
 // Leaving returns why the stream has to leave the attempt at the next frame boundary; nil:

@@ -10,7 +10,7 @@ import (
 )
 
 // body is the answer to one attempt. It reads from a feed, or first from a watch of the
-// client's own: see own.go.
+// client's own: see direct.go.
 type body struct {
 	seat     *Seat
 	topic    *topic
@@ -18,17 +18,17 @@ type body struct {
 	deadline time.Time // from timeoutSeconds; zero: none
 
 	// Guarded by topic.mu.
-	index   int  // in topic.bodies
-	own     *own // nil: it reads from the feed, or is closed
-	feed    *feed
-	version uint64 // the reader has all events up to it, but for rest
-	next    int64  // the number of the feed's next event
-	rest    []byte // of the event that is being read
-	err     error  // comes after rest
-	notify  func() // of OnReady
-	changed sync.Cond
-	timer   *time.Timer // for the deadline
-	unhook  func() bool // from ctx
+	index       int          // in topic.bodies
+	directWatch *directWatch // nil: it reads from the feed, or is closed
+	feed        *feed
+	version     uint64 // the reader has all events up to it, but for rest
+	next        int64  // the number of the feed's next event
+	rest        []byte // of the event that is being read
+	err         error  // comes after rest
+	notify      func() // of OnReady
+	changed     sync.Cond
+	timer       *time.Timer // for the deadline
+	unhook      func() bool // from ctx
 }
 
 // newBody returns the body of the seat's attempt. topic.mu is held.
@@ -131,7 +131,7 @@ func (b *body) readFeed(p []byte) (n int, err error) {
 		b.changed.Wait()
 	}
 	if len(b.rest) == 0 {
-		b.seat.behind, b.seat.apart = errors.Is(b.err, errBehind), errors.Is(b.err, errUnfit)
+		b.seat.behind, b.seat.unshareable = errors.Is(b.err, errBehind), errors.Is(b.err, errNotShareable)
 		return 0, b.err
 	}
 	for n < len(p) && b.advance() && len(b.rest) > 0 {
@@ -148,14 +148,14 @@ func (b *body) Ready() bool {
 		return ready || b.ctx.Err() != nil
 	}
 	more, ok := o.ReadCloser.(interface{ Ready() bool })
-	return ok && more.Ready() && b.promise()
+	return ok && more.Ready() && b.markReady()
 }
 
 // peek returns the client's own watch or, without one, whether the feed has something.
-func (b *body) peek() (o *own, ready bool) {
+func (b *body) peek() (o *directWatch, ready bool) {
 	b.topic.mu.Lock()
 	defer b.topic.mu.Unlock()
-	return b.own, b.own == nil && b.advance()
+	return b.directWatch, b.directWatch == nil && b.advance()
 }
 
 // OnReady calls f once, without a lock held, as soon as Read would not wait; at once if
@@ -163,7 +163,7 @@ func (b *body) peek() (o *own, ready bool) {
 func (b *body) OnReady(f func()) {
 	if o := b.pause(f); o != nil {
 		if o.ready == nil {
-			o.ready = func() { b.promise() }
+			o.ready = func() { b.markReady() }
 		}
 		o.ReadCloser.(notifier).OnReady(o.ready)
 	}
@@ -175,8 +175,8 @@ func (b *body) Close() error {
 	b.topic.mu.Lock()
 	defer b.topic.unlock(&e)
 	switch f := b.feed; {
-	case b.own != nil:
-		b.closeOwn(&e)
+	case b.directWatch != nil:
+		b.closeDirect(&e)
 	case f == nil:
 		return nil
 	default:

@@ -2,9 +2,9 @@
 // watch at the API server.
 //
 // Each client's watch has a [Seat] at a topic of the cluster's [Hub], and so
-// knows whether it has twins. Without one, it reads the API server's answer to
-// its own request. With twins, it reads from a feed: a watch that belongs to no
-// client, and whose latest events are kept in a ring. A client that the ring
+// knows whether identical watches are open. A watch that is alone reads the API
+// server's answer to its own request. Identical watches read from a feed: a watch that
+// belongs to no client, and whose latest events are kept in a ring. A client that the ring
 // cannot serve yet has a watch of its own, and changes over between two events.
 //
 // A feed never waits for a client, never moves to another API server, and never

@@ -16,11 +16,11 @@ import (
 
 const (
 	// lifetime is how long a feed lasts. The API server authorizes a watch only when it
-	// begins: so long may a right outlast its removal, for open watches.
+	// begins: open watches may outlast the removal of a right by this long.
 	lifetime = 10 * time.Minute
-	// probation is how long a feed has to last before clients give up watches of their
+	// settleTime is how long a feed has to last before clients give up watches of their
 	// own for it. An API server refuses an old version with a 200 and an ERROR event.
-	probation = 250 * time.Millisecond
+	settleTime = 250 * time.Millisecond
 )
 
 var (
@@ -32,8 +32,8 @@ var (
 	// Their next attempts share a new one.
 	ErrRenewal = fmt.Errorf("%w, whose time is over", ErrDetached)
 
-	errBehind = fmt.Errorf("%w, which does not have its next event", ErrDetached)
-	errUnfit  = fmt.Errorf("%w, whose events cannot be shared", ErrDetached)
+	errBehind       = fmt.Errorf("%w, which does not have its next event", ErrDetached)
+	errNotShareable = fmt.Errorf("%w, whose events cannot be shared", ErrDetached)
 )
 
 var (
@@ -49,14 +49,14 @@ type feed struct {
 	cancel context.CancelFunc
 
 	// Guarded by topic.mu.
-	users    int           // who reads from it or hopes to; it ends with the last
-	asking   chan struct{} // closed when the request under way has its answer; nil: there is none
+	users    int           // clients that read from the feed or wait to; the feed ends with the last
+	pending  chan struct{} // closed when the request under way has its answer; nil: there is none
 	header   http.Header   // of the answer; nil: the API server has not accepted it
-	accepted time.Time     // when the API server last accepted this watch or a twin
-	proven   bool          // its probation is over
+	accepted time.Time     // when the API server last accepted this watch or an identical one
+	settled  bool          // it has lasted for settleTime
 	ring     ring
 	failure  []byte // the ERROR event with which it has ended
-	err      error  // why it has ended
+	err      error  // why the feed has ended
 }
 
 // start starts a feed with the events after a version. like is a client's request. t.mu
@@ -64,12 +64,12 @@ type feed struct {
 func (t *topic) start(like *h1.Request, via Transport, after uint64) *feed {
 	ctx, cancel := context.WithTimeout(context.Background(), lifetime)
 	f := &feed{
-		topic: t, via: via, id: uuid.NewString(), cancel: cancel, asking: make(chan struct{}),
+		topic: t, via: via, id: uuid.NewString(), cancel: cancel, pending: make(chan struct{}),
 		ring: ring{floor: after, head: after, kept: &t.hub.kept},
 	}
 	t.feeds = append(t.feeds, f)
 	r := feedRequest(like, f.id, after)
-	err := errUnfit // if it panics
+	err := errNotShareable // if it panics
 	feeding.Go(func() { err = f.run(ctx, r) }, func() {
 		var e effects
 		t.mu.Lock()
@@ -79,14 +79,14 @@ func (t *topic) start(like *h1.Request, via Transport, after uint64) *feed {
 	return f
 }
 
-// trusted reports whether a client may join without a request. topic.mu is held.
-func (f *feed) trusted() bool { return time.Since(f.accepted) < trust }
+// recentlyAuthorized reports whether a client may join without a request. topic.mu is held.
+func (f *feed) recentlyAuthorized() bool { return time.Since(f.accepted) < authorizedFor }
 
-// asked wakes those who wait for the request under way. topic.mu is held.
-func (f *feed) asked() {
-	if f.asking != nil {
-		close(f.asking)
-		f.asking = nil
+// finishPending wakes the clients that wait for the request under way. topic.mu is held.
+func (f *feed) finishPending() {
+	if f.pending != nil {
+		close(f.pending)
+		f.pending = nil
 	}
 }
 
@@ -101,19 +101,19 @@ func (f *feed) open(header http.Header) {
 	defer f.topic.unlock(&e)
 	if f.err == nil {
 		f.header, f.accepted = header, time.Now()
-		f.asked()
+		f.finishPending()
 		e.watches++
 	}
 }
 
-// prove ends the probation, and takes over the clients that wait at watches of their own.
-func (f *feed) prove() {
+// settle marks the feed as settled, and takes over the clients that wait at watches of their own.
+func (f *feed) settle() {
 	var e effects
 	f.topic.mu.Lock()
 	defer f.topic.unlock(&e)
-	f.proven = true
+	f.settled = true
 	for _, b := range f.topic.bodies {
-		b.changeOver(&e)
+		b.switchToFeed(&e)
 	}
 }
 
@@ -137,7 +137,7 @@ func (f *feed) end(err error, e *effects) {
 		e.watches--
 	}
 	e.call(f.cancel)
-	f.asked()
+	f.finishPending()
 	f.wake(e)
 }
 

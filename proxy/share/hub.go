@@ -29,14 +29,14 @@ type Hub struct {
 	kept   atomic.Int64   // bytes in all rings
 }
 
-// topic is what twins have in common.
+// topic is a group of identical watches.
 type topic struct {
 	hub   *Hub
 	key   key
 	seats atomic.Int32 // changes under hub.mu
 
 	mu       sync.Mutex // also guards the topic's feeds and bodies
-	upstream string     // at which the twins meet
+	upstream string     // that all the topic's watches use
 	feeds    []*feed    // that have not ended; one for each transport
 	bodies   []*body    // that are not closed
 }
@@ -64,7 +64,7 @@ func (h *Hub) leave(t *topic) {
 	}
 }
 
-func (t *topic) twins() bool { return t.seats.Load() > 1 }
+func (t *topic) hasIdentical() bool { return t.seats.Load() > 1 }
 
 // feedAt returns the transport's feed, or nil. t.mu is held.
 func (t *topic) feedAt(via Transport) *feed {
@@ -95,7 +95,7 @@ type effects struct {
 
 func (e *effects) call(f func()) { e.calls = append(e.calls, f) }
 
-// unlock unlocks the topic, and then brings the effects about.
+// unlock unlocks the topic, and then makes the calls in e.
 func (t *topic) unlock(e *effects) {
 	t.mu.Unlock()
 	if count := t.hub.Count; count != nil && (e.watches != 0 || e.clients != 0) {

@@ -19,14 +19,14 @@ const auditID = "Audit-Id"
 
 // personalFields are the header fields that describe a client's request, and change
 // neither who calls nor what the answer is. With User-Agent, they are the only ones
-// in which twins may differ: an unknown field may be part of an identity.
+// in which identical watches may differ: an unknown field may be part of an identity.
 var personalFields = []string{auditID, "X-Forwarded-For", "Traceparent", "Tracestate", "Baggage", "Kubectl-Command", "Kubectl-Session"}
 
 // personalParameters say where a watch begins and when it ends. client-go repeats
 // timeoutSeconds in timeout, which API servers ignore for a watch.
 var personalParameters = []string{"resourceVersion", "resourceVersionMatch", "sendInitialEvents", "allowWatchBookmarks", "timeoutSeconds", "timeout"}
 
-// key is equal for twins. It is a digest, so it is small and holds no credential.
+// key is equal for identical watches. It is a digest, so it is small and holds no credential.
 type key struct {
 	request     [sha256.Size]byte
 	certificate auth.TLSIdentity
@@ -63,7 +63,7 @@ func parse(target string, header http.Header, certificate auth.TLSIdentity) (k k
 	return key{digest(path, common(query), header), certificate}, s, true
 }
 
-// common removes from a query the parameters in which twins may differ.
+// common removes from a query the parameters in which identical watches may differ.
 func common(query url.Values) url.Values {
 	for _, name := range personalParameters {
 		delete(query, name)

@@ -9,11 +9,11 @@ import (
 )
 
 const (
-	// trust is for how long after an API server has accepted a watch its twins may
-	// begin without a request. So long may a right outlast its removal, for new watches.
-	trust = 10 * time.Second
-	// patience is how long a client waits for the answer to a request that is not its own.
-	patience = 3 * time.Second
+	// authorizedFor is how long after an API server has accepted a watch identical
+	// watches may begin without a request. New watches may use a removed right for this long.
+	authorizedFor = 10 * time.Second
+	// answerTimeout is how long a client waits for the answer to another's request.
+	answerTimeout = 3 * time.Second
 )
 
 // Open begins the attempt that [Seat.Take] has prepared. joined says that the request
@@ -27,9 +27,9 @@ func (s *Seat) Open(ctx context.Context, r *h1.Request, via Transport) (resp *ht
 		return resp, false, err
 	}
 	defer func() { s.rejoin, s.behind = 0, false }()
-	f, check := s.approach(r, via)
+	f, check := s.acquireFeed(r, via)
 	if f != nil {
-		defer f.retreat(check)
+		defer f.releaseAttempt(check)
 		if !check && f.await(ctx) {
 			if resp := s.join(ctx, f); resp != nil {
 				return resp, true, nil
@@ -45,12 +45,12 @@ func (s *Seat) Open(ctx context.Context, r *h1.Request, via Transport) (resp *ht
 	return resp, false, err
 }
 
-// approach returns the feed that can serve the attempt from its beginning, and starts
-// one if there are twins; nil: there is none. check says that the API server has to
+// acquireFeed returns the feed that can serve the attempt from its beginning, and starts
+// one if there are identical watches; nil: there is none. check says that the API server has to
 // authorize the watch again, and that other newcomers wait for this one's answer.
-func (s *Seat) approach(r *h1.Request, via Transport) (f *feed, check bool) {
+func (s *Seat) acquireFeed(r *h1.Request, via Transport) (f *feed, check bool) {
 	t, after := s.topic, s.span.after
-	if after == 0 || s.behind || !t.twins() {
+	if after == 0 || s.behind || !t.hasIdentical() {
 		return nil, false
 	}
 	t.mu.Lock()
@@ -65,19 +65,19 @@ func (s *Seat) approach(r *h1.Request, via Transport) (f *feed, check bool) {
 		return nil, false
 	}
 	f.users++
-	if check = f.asking == nil && !f.trusted(); check {
-		f.asking = make(chan struct{})
+	if check = f.pending == nil && !f.recentlyAuthorized(); check {
+		f.pending = make(chan struct{})
 	}
 	return f, check
 }
 
-// retreat ends what approach has begun.
-func (f *feed) retreat(checked bool) {
+// releaseAttempt ends what acquireFeed has begun.
+func (f *feed) releaseAttempt(checked bool) {
 	var e effects
 	f.topic.mu.Lock()
 	defer f.topic.unlock(&e)
 	if checked {
-		f.asked()
+		f.finishPending()
 	}
 	f.release(&e)
 }
@@ -85,15 +85,15 @@ func (f *feed) retreat(checked bool) {
 // await waits for the answer to the request that is under way, if there is one.
 func (f *feed) await(ctx context.Context) bool {
 	f.topic.mu.Lock()
-	asking := f.asking
+	pending := f.pending
 	f.topic.mu.Unlock()
-	if asking == nil {
+	if pending == nil {
 		return true
 	}
-	limit := time.NewTimer(patience)
+	limit := time.NewTimer(answerTimeout)
 	defer limit.Stop()
 	select {
-	case <-asking:
+	case <-pending:
 		return true
 	case <-limit.C:
 	case <-ctx.Done():
@@ -101,13 +101,13 @@ func (f *feed) await(ctx context.Context) bool {
 	return false
 }
 
-// join returns a response that reads from the feed; nil: it cannot serve the attempt.
+// join returns a response that reads from the feed; nil: the feed cannot serve the attempt.
 func (s *Seat) join(ctx context.Context, f *feed) *http.Response {
 	var e effects
 	s.topic.mu.Lock()
 	defer s.topic.unlock(&e)
 	next, fits := f.ring.find(s.span.after)
-	if !fits || !f.trusted() {
+	if !fits || !f.recentlyAuthorized() {
 		return nil
 	}
 	b := s.newBody(ctx)
@@ -116,7 +116,7 @@ func (s *Seat) join(ctx context.Context, f *feed) *http.Response {
 	return &http.Response{StatusCode: http.StatusOK, Header: f.header, ContentLength: -1, Body: b}
 }
 
-// answered takes the answer to the client's own request. It shows whether the twins'
+// answered takes the answer to the client's own request. The answer shows whether the topic's
 // identity still has the right to watch.
 func (s *Seat) answered(ctx context.Context, r *h1.Request, via Transport, resp *http.Response) {
 	t := s.topic
@@ -134,9 +134,9 @@ func (s *Seat) answered(ctx context.Context, r *h1.Request, via Transport, resp 
 		return
 	}
 	b := s.newBody(ctx)
-	b.own = &own{ReadCloser: resp.Body, via: via, contentType: resp.Header.Get("Content-Type")}
-	if t.twins() {
-		b.own.request = &h1.Request{Target: r.Target, Host: r.Host, Header: r.Header}
+	b.directWatch = &directWatch{ReadCloser: resp.Body, via: via, contentType: resp.Header.Get("Content-Type")}
+	if t.hasIdentical() {
+		b.directWatch.request = &h1.Request{Target: r.Target, Host: r.Host, Header: r.Header}
 	}
 	if _, ok := resp.Body.(notifier); ok {
 		resp.Body = b

@@ -24,14 +24,14 @@ type event struct {
 	version  uint64
 	bookmark bool // it is also for clients that have this version
 	offset   int64
-	came     time.Time
+	received time.Time
 }
 
 // ring has the latest events of a feed, which are numbered from 0.
 type ring struct {
 	events      []event
 	first       int64         // the number of events[0]
-	floor, head uint64        // it has all events after the one version, up to the other
+	floor, head uint64        // the ring has all events after version floor, up to head
 	written     int64         // bytes of all events so far
 	kept        *atomic.Int64 // bytes in all rings of the hub
 }
@@ -49,7 +49,7 @@ func (r *ring) add(e event) {
 	r.events, r.head = append(r.events, e), e.version
 	r.written += int64(len(e.bytes))
 	r.kept.Add(int64(len(e.bytes)))
-	for len(r.events) > 1 && (r.written-r.events[0].offset > r.limit() || e.came.Sub(r.events[0].came) > ringAge) {
+	for len(r.events) > 1 && (r.written-r.events[0].offset > r.limit() || e.received.Sub(r.events[0].received) > ringAge) {
 		r.drop()
 	}
 }

@@ -7,30 +7,30 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/stream"
 )
 
-// Seat is one client's watch among its twins, over all its attempts. It is not safe
+// Seat is one client's membership in a group of identical watches, over all attempts. It is not safe
 // for concurrent use.
 type Seat struct {
 	watch *stream.Watch
 	topic *topic // nil: the attempt is not shared
 	span  span   // of the attempt
 	body  *body  // of the attempt, or nil
-	feed  string // the Audit-ID of the last feed that it has read from; guarded by topic.mu
+	feed  string // the Audit-ID of the last feed that the client has read from; guarded by topic.mu
 
 	// What the last feed's end means for the next attempt.
-	rejoin uint64 // the version at which the other clients go on; 0: not known
-	behind bool   // it has to catch up with a watch of its own
-	apart  bool   // the events cannot be shared, now or later
+	rejoin      uint64 // the version at which the other clients go on; 0: not known
+	behind      bool   // the client has to catch up with a watch of its own
+	unshareable bool   // the events cannot be shared, now or later
 }
 
 // NewSeat returns the seat of a watch. All that is read from the bodies of
-// [Seat.Open] has to go to that watch's Pass: it is asked how far the client is.
+// [Seat.Open] has to go to that watch's Pass: the seat asks the watch for the client's position.
 func NewSeat(w *stream.Watch) *Seat { return &Seat{watch: w} }
 
-// Take finds the twins of the next attempt. The arguments are the request's path with
+// Take finds the identical watches of the next attempt. The arguments are the request's path with
 // its query, its header, and the client certificate, all as they go upstream.
 func (s *Seat) Take(h *Hub, target string, header http.Header, certificate auth.TLSIdentity) {
 	k, span, ok := parse(target, header, certificate)
-	if !ok || s.apart {
+	if !ok || s.unshareable {
 		s.Leave()
 		return
 	}
@@ -62,8 +62,8 @@ func (s *Seat) closeBody() {
 // client has read from; "" if there was none.
 func (s *Seat) SharedWatch() string { return s.feed }
 
-// Meet returns the upstream at which the watch meets its twins. That becomes the
-// chosen one if they have none yet, or if theirs is the unusable one.
+// Meet returns the upstream that all identical watches use. It is set to chosen if they
+// have no upstream yet, or if their upstream is unusable.
 func (s *Seat) Meet(chosen, unusable string) string {
 	t := s.topic
 	if t == nil {
@@ -71,7 +71,7 @@ func (s *Seat) Meet(chosen, unusable string) string {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if !t.twins() || t.upstream == "" || t.upstream == unusable {
+	if !t.hasIdentical() || t.upstream == "" || t.upstream == unusable {
 		t.upstream = chosen
 	}
 	if s.span.cached { // another API server's state may be older than what the client has seen

@@ -27,7 +27,7 @@ func TestAWatchWithoutATwinHasNoFeed(t *testing.T) {
 
 func TestAThousandWatchesCostOne(t *testing.T) {
 	inWorld(t, func(w *world) {
-		w.twins(1000)
+		w.hasIdentical(1000)
 		for _, disturb := range []func(){w.crash, func() { pass(lifetime) }} {
 			w.happen(0)
 			disturb()
@@ -50,7 +50,7 @@ func TestANewcomerJoinsByItsVersion(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			inWorld(t, func(w *world) {
 				w.happen(0)
-				w.twins(2)
+				w.hasIdentical(2)
 				w.happen(0)
 				w.happen(0)
 				w.watch(test.after, "")
@@ -78,7 +78,7 @@ func TestWatchesWithInitialStatesShareWhatFollows(t *testing.T) {
 
 func TestAFeedServesItsOwnTransportOnly(t *testing.T) {
 	inWorld(t, func(w *world) {
-		w.twins(2)
+		w.hasIdentical(2)
 		w.happen(0)
 		w.server = newServer()
 		other := w.watch(origin, "")
@@ -91,7 +91,7 @@ func TestAFeedServesItsOwnTransportOnly(t *testing.T) {
 
 func TestASlowClientFallsOutAloneAndJoinsAgain(t *testing.T) {
 	inWorld(t, func(w *world) {
-		w.twins(3)
+		w.hasIdentical(3)
 		w.clients[0].stall.Store(int64(time.Minute))
 		for range 7 {
 			w.happen(ringBytes / 4)
@@ -137,14 +137,14 @@ func TestEachClientHasItsOwnEndAndBookmarks(t *testing.T) {
 
 func TestARightThatIsTakenAwayEndsWatchesInTime(t *testing.T) {
 	inWorld(t, func(w *world) {
-		w.twins(2)
+		w.hasIdentical(2)
 		w.change(func() { w.code = http.StatusForbidden })
-		pass(trust)
+		pass(authorizedFor)
 		for range 3 {
 			w.watch(origin, "")
 		}
 		w.want(1, 1, 2)
-		pass(lifetime - trust)
+		pass(lifetime - authorizedFor)
 		for _, c := range w.clients {
 			c.wantEnd(errRefused)
 		}
@@ -153,8 +153,8 @@ func TestARightThatIsTakenAwayEndsWatchesInTime(t *testing.T) {
 
 func TestOneRequestAuthorizesAllNewcomers(t *testing.T) {
 	inWorld(t, func(w *world) {
-		w.twins(2)
-		pass(trust)
+		w.hasIdentical(2)
+		pass(authorizedFor)
 		for range 50 {
 			w.watch(origin, "")
 		}
@@ -165,14 +165,14 @@ func TestOneRequestAuthorizesAllNewcomers(t *testing.T) {
 
 func TestNobodyWaitsLongForAnotherRequest(t *testing.T) {
 	inWorld(t, func(w *world) {
-		w.twins(2)
-		pass(trust)
+		w.hasIdentical(2)
+		pass(authorizedFor)
 		w.change(func() { w.latency = time.Hour })
 		w.watch(origin, "")
 		pass(time.Second)
 		w.change(func() { w.latency = 0 })
 		w.watch(origin, "")
-		pass(patience)
+		pass(answerTimeout)
 		w.want(1, 1, 3)
 	})
 }
@@ -204,7 +204,7 @@ func TestEventsThatCannotBeSharedPartTheClients(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			inWorld(t, func(w *world) {
-				w.twins(2)
+				w.hasIdentical(2)
 				send(w)
 				w.want(2, 0, 0)
 				w.wantTruth()
@@ -241,7 +241,7 @@ func TestEveryClientGetsTheHistory(t *testing.T) {
 				w.plain = seed%3 == 0
 				w.hub.kept.Add(hubBytes) // short rings
 				defer w.hub.kept.Add(-hubBytes)
-				w.twins(2)
+				w.hasIdentical(2)
 				for range 200 {
 					w.step(random)
 				}
@@ -273,6 +273,6 @@ func (w *world) step(random *rand.Rand) {
 	case n < 70:
 		w.send("BOOKMARK")
 	default: // the next step races with the timers that end now
-		elapse([]time.Duration{time.Millisecond, probation, probation + time.Millisecond, trust, time.Minute}[random.IntN(5)])
+		elapse([]time.Duration{time.Millisecond, settleTime, settleTime + time.Millisecond, authorizedFor, time.Minute}[random.IntN(5)])
 	}
 }

@@ -86,11 +86,11 @@ type Watch struct {
 	repeats   int // of these, in the present answer, are still to come
 
 	// Of the frame that is being read.
-	inside bool  // its beginning was passed on, or dropped
-	left   int64 // bytes to come of a protobuf frame
-	hidden bool
-	event  jsonEvent
-	half   half
+	inside       bool  // its beginning was passed on, or dropped
+	left         int64 // bytes to come of a protobuf frame
+	hidden       bool
+	event        jsonEvent
+	partialFrame partialFrame
 
 	columns columns
 	refusal []byte
@@ -198,6 +198,6 @@ func (w *Watch) Answer(contentType, contentEncoding string) bool {
 	w.answered, w.format = true, format
 	w.lost = w.lost || format == noFormat
 	w.inside, w.passed, w.repeats, w.columns = false, 0, w.repeated(), columns{}
-	w.half.resume()
+	w.partialFrame.resume()
 	return true
 }

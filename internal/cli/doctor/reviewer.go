@@ -133,8 +133,8 @@ func (r reviewer) missing(ctx context.Context, verbs []string) []string {
 	})
 }
 
-// mighty reports whether the credential may impersonate system:masters, as administrators may.
-func (r reviewer) mighty(ctx context.Context) bool {
+// mayImpersonateMasters reports whether the credential may impersonate system:masters, as administrators may.
+func (r reviewer) mayImpersonateMasters(ctx context.Context) bool {
 	allowed, trouble := r.allowed(ctx, []rbac.Attributes{rbac.Masters})
 	return allowed[rbac.Masters] && len(trouble) == 0 // trouble is reported for what grants need
 }
@@ -146,7 +146,7 @@ func (r reviewer) excess(ctx context.Context, f *findings, u rbac.Needs) {
 	why, remedy := u.Escalation(constrained)
 	needed := strings.Contains(why, rbac.Masters.Name)
 	switch {
-	case !needed && r.mighty(ctx):
+	case !needed && r.mayImpersonateMasters(ctx):
 		f.warn("excess", "apply the roles that kuberelay rbac prints, and delete the wider ones",
 			"cluster %s lets it impersonate the group system:masters, which no grant needs: anyone who steals it can do everything", u.Cluster)
 	case why != "":
@@ -158,7 +158,7 @@ func (r reviewer) excess(ctx context.Context, f *findings, u rbac.Needs) {
 func prober(ctx context.Context, cfg *config.Configuration, s *site) []Finding {
 	f := &findings{of: "cluster " + s.config.Name}
 	single := slices.ContainsFunc(cfg.Listeners, func(l config.Listener) bool { return l.Cluster == s.config.Name && l.Mode == config.Single })
-	if !single && (reviewer{s, f.of, nil}).mighty(ctx) {
+	if !single && (reviewer{s, f.of, nil}).mayImpersonateMasters(ctx) {
 		f.warn("excess", "give it a user of its own, with the role for health checks that kuberelay rbac prints",
 			"the user of its kubeconfig may impersonate the group system:masters, which health checks do not need: anyone who steals it can do everything")
 	}

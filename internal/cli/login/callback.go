@@ -146,13 +146,13 @@ func (c *callback) finish(e entry, err error) {
 // program can neither end it nor bring its own.
 func (c *callback) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	q, v := r.URL.Query(), c.current.Load()
-	stranger, _ := r.Context().Value(strangerKey{}).(error)
+	otherUser, _ := r.Context().Value(otherUserKey{}).(error)
 	switch {
 	case r.Method != http.MethodGet || r.Host != c.host || r.URL.Path != callbackPath && r.URL.Path != "/":
 		http.NotFound(w, r)
 		return
-	case stranger != nil:
-		c.refuse(w, stranger.Error())
+	case otherUser != nil:
+		c.refuse(w, otherUser.Error())
 		return
 	case r.URL.Path == "/":
 		redirect(w, r, v.page)

@@ -30,7 +30,7 @@ func Systemd() (*Manager, error) {
 		return nil, err
 	}
 	if watchdogErr != nil {
-		return nil, fmt.Errorf("the watchdog of the service manager: WATCHDOG_USEC, WATCHDOG_PID: %w", watchdogErr)
+		return nil, fmt.Errorf("invalid WATCHDOG_USEC or WATCHDOG_PID: %w", watchdogErr)
 	}
 	if socket == "" {
 		return nil, nil

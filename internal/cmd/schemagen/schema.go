@@ -101,7 +101,7 @@ func (g *generator) structure(s *schema, v reflect.Value) error {
 			}
 			continue
 		}
-		if strictyaml.Name(f) == "" || strictyaml.Sibling(f) {
+		if strictyaml.Name(f) == "" || strictyaml.HasSiblingTag(f) {
 			continue
 		}
 		if err := g.property(s, t, f, v.Field(i)); err != nil {
@@ -111,7 +111,7 @@ func (g *generator) structure(s *schema, v reflect.Value) error {
 			continue
 		}
 		for j := range f.Type.NumField() {
-			if inner := f.Type.Field(j); strictyaml.Sibling(inner) {
+			if inner := f.Type.Field(j); strictyaml.HasSiblingTag(inner) {
 				if err := g.comments.load(f.Type); err != nil {
 					return err
 				}

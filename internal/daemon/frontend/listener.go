@@ -48,9 +48,9 @@ type Listener struct {
 	address string
 	service atomic.Pointer[Service] // set before Open
 	server  *h1.Server
-	http2   *h2server.Server // gets its connections from server
-	sockets []net.Listener   // set by Open
-	crowd   *connlimit.Crowd // the connections, and how many there may be
+	http2   *h2server.Server   // gets its connections from server
+	sockets []net.Listener     // set by Open
+	crowd   *connlimit.Limiter // the connections, and how many there may be
 	host    hostAddresses
 
 	revocations atomic.Pointer[crl.Lists] // in force for clients' certificates; nil: there are none

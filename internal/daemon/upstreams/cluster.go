@@ -173,7 +173,7 @@ func New(o Options) (*Cluster, error) {
 		Random:       o.Random,
 		Pulse:        o.HealthPulse,
 	})
-	c.status = stall.Query[admin.ClusterStatus]{Question: c.look, Pulse: o.StatusPulse}
+	c.status = stall.Query[admin.ClusterStatus]{Read: c.look, Beat: o.StatusPulse}
 	c.route = newRoute(c)
 	c.kubeconfig.OnChange(func(*auth.Endpoint) {
 		c.log.Info("connection parameters changed; new connections use them")
@@ -260,7 +260,7 @@ func (c *Cluster) Close() {
 		c.prober.Forget(id)
 	}
 	c.pool.Set(nil) // ends the breakers' timers
-	c.status.Pulse.End()
+	c.status.Beat.End()
 }
 
 var endingStreams = guard.At("cut of streams")

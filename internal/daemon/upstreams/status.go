@@ -12,7 +12,9 @@ import (
 
 // Status begins to gather the cluster's status. wait returns it; if it takes too
 // long, the last one, which is not current.
-func (c *Cluster) Status() (wait func() (s admin.ClusterStatus, current bool)) { return c.status.Ask() }
+func (c *Cluster) Status() (wait func() (s admin.ClusterStatus, current bool)) {
+	return c.status.Start()
+}
 
 func (c *Cluster) look() admin.ClusterStatus {
 	s := admin.ClusterStatus{Name: c.name, Policy: string(c.pool.Config().Policy), Ready: c.pool.Eligible() > 0, APIVersion: c.pool.Version().String()}

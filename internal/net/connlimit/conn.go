@@ -10,7 +10,7 @@ import (
 // wrap reports to m what conn receives, and when it is closed. The connection
 // keeps its concrete type's methods: sendfile and splice (ReadFrom),
 // CloseWrite, and SyscallConn for the peer's credentials.
-func wrap(conn net.Conn, m *member) net.Conn {
+func wrap(conn net.Conn, m *tracked) net.Conn {
 	m.conn = conn
 	switch conn := conn.(type) {
 	case *net.TCPConn:
@@ -25,15 +25,15 @@ type (
 	tcpConn struct {
 		*net.TCPConn
 		io io.ReadWriter
-		m  *member
+		m  *tracked
 	}
 	unixConn struct {
 		*net.UnixConn
-		m *member
+		m *tracked
 	}
 	anyConn struct {
 		net.Conn
-		m *member
+		m *tracked
 	}
 )
 
@@ -58,33 +58,33 @@ func (c *anyConn) Read(b []byte) (int, error) {
 }
 
 func (c *tcpConn) Close() error {
-	c.m.leave()
+	c.m.untrack()
 	return c.TCPConn.Close()
 }
 
 func (c *unixConn) Close() error {
-	c.m.leave()
+	c.m.untrack()
 	return c.UnixConn.Close()
 }
 
 func (c *anyConn) Close() error {
-	c.m.leave()
+	c.m.untrack()
 	return c.Conn.Close()
 }
 
-func (c *tcpConn) member() *member  { return c.m }
-func (c *unixConn) member() *member { return c.m }
-func (c *anyConn) member() *member  { return c.m }
+func (c *tcpConn) tracked() *tracked  { return c.m }
+func (c *unixConn) tracked() *tracked { return c.m }
+func (c *anyConn) tracked() *tracked  { return c.m }
 
-// maxWrappers bounds the connections around a member's.
+// maxWrappers bounds the connections around a tracked one.
 const maxWrappers = 8
 
-// memberOf finds the member that [Crowd.Listen] created for an accepted
+// trackedOf finds the tracked connection that [Limiter.Listen] created for an accepted
 // connection, also inside connections with a NetConn method, such as TLS ones.
-func memberOf(conn net.Conn) *member {
+func trackedOf(conn net.Conn) *tracked {
 	for range maxWrappers {
-		if c, ok := conn.(interface{ member() *member }); ok {
-			return c.member()
+		if c, ok := conn.(interface{ tracked() *tracked }); ok {
+			return c.tracked()
 		}
 		wrapper, ok := conn.(interface{ NetConn() net.Conn })
 		if !ok {

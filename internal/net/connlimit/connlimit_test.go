@@ -24,16 +24,16 @@ func (f *fake) Read(b []byte) (int, error) {
 	return min(f.in, len(b)), nil
 }
 
-// arrival is a connection that has entered a crowd.
+// arrival is a connection that has entered a limiter.
 type arrival struct {
 	*fake
 	conn net.Conn
-	m    *member
+	m    *tracked
 }
 
-func arrive(c *Crowd, p Peer) arrival {
+func arrive(c *Limiter, p Peer) arrival {
 	f := &fake{}
-	m := &member{crowd: c}
+	m := &tracked{limiter: c}
 	conn := wrap(f, m)
 	c.enter(m, p)
 	return arrival{f, conn, m}
@@ -48,8 +48,8 @@ func (a arrival) ask(t *testing.T) {
 	a.m.end(false)
 }
 
-// counting returns a crowd, and counts what a crowd refused.
-func counting(limit int) (*Crowd, map[Reason]int) {
+// counting returns a limiter, and counts what a limiter refused.
+func counting(limit int) (*Limiter, map[Reason]int) {
 	counts := make(map[Reason]int)
 	return New(limit, func(r Reason, _ Peer) { counts[r]++ }), counts
 }
@@ -64,7 +64,7 @@ func open(all []arrival) (n int) {
 	return n
 }
 
-func arriveMany(c *Crowd, p Peer, n int) (all []arrival) {
+func arriveMany(c *Limiter, p Peer, n int) (all []arrival) {
 	for range n {
 		all = append(all, arrive(c, p))
 	}
@@ -101,15 +101,15 @@ func TestGreedyPeersLeaveRoomForOthers(t *testing.T) {
 
 func TestNewConnectionsDoNotDisplaceServedOnes(t *testing.T) {
 	c, _ := counting(100)
-	known := arriveMany(c, User(1), 30)
-	for _, a := range known {
+	servedBefore := arriveMany(c, User(1), 30)
+	for _, a := range servedBefore {
 		a.ask(t)
 	}
 	arriveMany(c, User(1), 1000) // of the same address
 	for i := range 1000 {        // and of as many others
 		arrive(c, User(uint32(100+i)))
 	}
-	if n := open(known); n != 30 {
+	if n := open(servedBefore); n != 30 {
 		t.Errorf("%d of 30 connections that had a request are open", n)
 	}
 	if c.Len() != 100 {
@@ -163,9 +163,9 @@ func TestAConnectionWithARequestIsNeverClosedForAnother(t *testing.T) {
 	wantEmpty(t, c)
 }
 
-func wantEmpty(t *testing.T, c *Crowd) {
+func wantEmpty(t *testing.T, c *Limiter) {
 	t.Helper()
-	if c.Len() != 0 || len(c.peers) != 0 || c.busy.Load() != 0 || c.heads.Load() != 0 || c.lanes[0].Len()+c.lanes[1].Len()+c.large.Len() != 0 {
+	if c.Len() != 0 || len(c.peers) != 0 || c.busy.Load() != 0 || c.heads.Load() != 0 || c.queues[0].Len()+c.queues[1].Len()+c.large.Len() != 0 {
 		t.Errorf("left behind: %d connections, %d peers, %d busy, %d bytes of heads", c.Len(), len(c.peers), c.busy.Load(), c.heads.Load())
 	}
 }

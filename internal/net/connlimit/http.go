@@ -6,26 +6,26 @@ import (
 	"net/http"
 )
 
-type memberKey struct{}
+type trackedKey struct{}
 
 // Enter counts an accepted connection as one of peer's, and closes others if
 // that is needed to make room. Call it in [http.Server]'s ConnContext; it
-// returns the context by which [Crowd.Handler] finds the connection of a
+// returns the context by which [Limiter.Handler] finds the connection of a
 // request.
-func (c *Crowd) Enter(ctx context.Context, conn net.Conn, peer Peer) context.Context {
-	m := memberOf(conn)
+func (c *Limiter) Enter(ctx context.Context, conn net.Conn, peer Peer) context.Context {
+	m := trackedOf(conn)
 	if m == nil {
 		return ctx
 	}
 	c.enter(m, peer)
-	return context.WithValue(ctx, memberKey{}, m)
+	return context.WithValue(ctx, trackedKey{}, m)
 }
 
 // Handler returns h, and marks a request's connection as busy while h runs. If
 // more requests are in flight than there may be connections, full answers.
-func (c *Crowd) Handler(h, full http.Handler) http.Handler {
+func (c *Limiter) Handler(h, full http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		m, ok := r.Context().Value(memberKey{}).(*member)
+		m, ok := r.Context().Value(trackedKey{}).(*tracked)
 		if !ok {
 			h.ServeHTTP(w, r)
 			return
@@ -42,8 +42,8 @@ func (c *Crowd) Handler(h, full http.Handler) http.Handler {
 		} else {
 			defer func() { m.end(w.Header().Get("Connection") == "close") }()
 		}
-		if c.busy.Load()+c.further.Load() > c.limit.Load() {
-			c.refuse(Busy, m.group.peer)
+		if c.busy.Load()+c.extraStreams.Load() > c.limit.Load() {
+			c.refuse(Busy, m.peerConns.peer)
 			w.Header().Set("Connection", "close")
 			full.ServeHTTP(w, r)
 			return

@@ -12,9 +12,9 @@ import (
 	"time"
 )
 
-// serve runs a server whose connections are a crowd's. Each request to /wait lasts until
+// serve runs a server whose connections are a limiter's. Each request to /wait lasts until
 // release is closed.
-func serve(t *testing.T, c *Crowd, network, address string) (at net.Addr, arrived, release chan struct{}) {
+func serve(t *testing.T, c *Limiter, network, address string) (at net.Addr, arrived, release chan struct{}) {
 	t.Helper()
 	socket, err := net.Listen(network, address)
 	if err != nil {
@@ -94,7 +94,7 @@ func TestRequestsBeyondTheLimitAreRefused(t *testing.T) {
 	}
 }
 
-// A handler may get requests of connections that are in no crowd.
+// A handler may get requests of connections that are in no limiter.
 func TestConnectionsOfOthersAreServed(t *testing.T) {
 	c := New(1, nil)
 	ctx := c.Enter(t.Context(), &fake{}, Peer{})
@@ -125,7 +125,7 @@ func (l scarce) Accept() (net.Conn, error) {
 func TestAWaitingConnectionGivesItsDescriptorToTheNext(t *testing.T) {
 	c, refused := counting(10)
 	idle := arrive(c, User(1))
-	if conn, err := c.Listen(scarce{open: idle.fake}).Accept(); err != nil || memberOf(conn) == nil {
+	if conn, err := c.Listen(scarce{open: idle.fake}).Accept(); err != nil || trackedOf(conn) == nil {
 		t.Errorf("accepted %v, %v", conn, err)
 	}
 	if refused[Full] != 1 || c.Len() != 0 {

@@ -10,12 +10,12 @@ import (
 // an unknown local process.
 type Peer struct {
 	network netip.Prefix // of a peer that is identified by its address
-	uid     uint32       // else
-	known   bool         // whether uid is its user
+	uid     uint32       // of a peer that is identified by its user
+	hasUID  bool         // whether uid is set
 }
 
 // User is a user of this machine.
-func User(uid uint32) Peer { return Peer{uid: uid, known: true} }
+func User(uid uint32) Peer { return Peer{uid: uid, hasUID: true} }
 
 // Host is the host at an IPv4 address, or the /64 network of an IPv6 address,
 // since a single host can have all addresses of one.
@@ -36,7 +36,7 @@ func Host(a net.Addr) Peer {
 // String names the peer, for the log.
 func (p Peer) String() string {
 	switch {
-	case p.known:
+	case p.hasUID:
 		return fmt.Sprintf("uid %d", p.uid)
 	case !p.network.IsValid():
 		return "a local process"

@@ -18,7 +18,7 @@ func TestIfAQuestionHangsTheOldAnswerIsReturned(t *testing.T) {
 		go monitor.Run(ctx)
 		held := make(chan struct{}, 1) // a lock of which synctest knows that it is waited for
 		n := 0
-		a := Query[int]{Pulse: monitor.Of("status").Beat(""), Question: func() int {
+		a := Query[int]{Beat: monitor.Of("status").Beat(""), Read: func() int {
 			held <- struct{}{}
 			defer func() { <-held }()
 			n++
@@ -55,7 +55,7 @@ func TestAQuestionThatPanicsIsAskedAgain(t *testing.T) {
 	defer guard.Listen(func(guard.Panic) {})()
 	synctest.Test(t, func(t *testing.T) {
 		n := 0
-		a := Query[int]{Question: func() int {
+		a := Query[int]{Read: func() int {
 			if n++; n == 1 {
 				panic("planted")
 			}
@@ -71,7 +71,7 @@ func TestAQuestionThatPanicsIsAskedAgain(t *testing.T) {
 }
 
 func TestManyAskAtOnce(t *testing.T) {
-	a := Query[int]{Question: func() int { return 1 }}
+	a := Query[int]{Read: func() int { return 1 }}
 	var all sync.WaitGroup
 	for range 50 {
 		all.Go(func() {
@@ -83,13 +83,13 @@ func TestManyAskAtOnce(t *testing.T) {
 	all.Wait()
 }
 
-// The status asks all its questions at once. One that hangs must not make the answers to
+// The status asks all its reads at once. One that hangs must not make the answers to
 // the others look old.
 func TestAnAnswerThatIsCollectedLateIsCurrent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a := Query[int]{Question: func() int { return 7 }}
+		a := Query[int]{Read: func() int { return 7 }}
 		for range 50 {
-			wait := a.Ask()
+			wait := a.Start()
 			<-time.After(2 * QueryTimeout)
 			if got, current := wait(); got != 7 || !current {
 				t.Fatalf("got %d, current: %t", got, current)

@@ -26,8 +26,8 @@ func Stacks(limit int) string {
 	}
 }
 
-// place is a stack that one or more goroutines have.
-type place struct {
+// stackGroup is a stack that one or more goroutines have.
+type stackGroup struct {
 	count int
 	state string // of the one found first, such as "sync.Mutex.Lock, 3 minutes"
 	calls string // one a line, the innermost first
@@ -42,7 +42,7 @@ var (
 
 // summary shortens a dump from the runtime.
 func summary(dump string, limit int) string {
-	places := map[string]*place{}
+	groups := map[string]*stackGroup{}
 	total := 0
 	for one := range strings.SplitSeq(dump, "\n\n") {
 		first, rest, _ := strings.Cut(strings.TrimSpace(one), "\n")
@@ -52,16 +52,16 @@ func summary(dump string, limit int) string {
 		}
 		total++
 		calls := outline(rest)
-		if places[calls] == nil {
-			places[calls] = &place{state: m[1], calls: calls}
+		if groups[calls] == nil {
+			groups[calls] = &stackGroup{state: m[1], calls: calls}
 		}
-		places[calls].count++
+		groups[calls].count++
 	}
-	order := make([]*place, 0, len(places))
-	for _, p := range places {
+	order := make([]*stackGroup, 0, len(groups))
+	for _, p := range groups {
 		order = append(order, p)
 	}
-	slices.SortFunc(order, func(a, b *place) int {
+	slices.SortFunc(order, func(a, b *stackGroup) int {
 		return cmp.Or(cmp.Compare(a.rank(), b.rank()), cmp.Compare(a.count, b.count), cmp.Compare(a.calls, b.calls))
 	})
 	var b strings.Builder
@@ -79,7 +79,7 @@ func summary(dump string, limit int) string {
 
 // rank puts goroutines that wait for a lock first: one of them may be
 // deadlocked.
-func (p *place) rank() int {
+func (p *stackGroup) rank() int {
 	if strings.HasPrefix(p.state, "sync.") && !strings.HasPrefix(p.state, "sync.WaitGroup") {
 		return 0
 	}

@@ -49,7 +49,7 @@ func (f *fields) collect(t reflect.Type, index []int) {
 			f.collect(sf.Type, at)
 			continue
 		}
-		if name == "" || Sibling(sf) {
+		if name == "" || HasSiblingTag(sf) {
 			continue
 		}
 		f.add(name, at)
@@ -57,7 +57,7 @@ func (f *fields) collect(t reflect.Type, index []int) {
 			continue
 		}
 		for j := range sf.Type.NumField() {
-			if inner := sf.Type.Field(j); Sibling(inner) {
+			if inner := sf.Type.Field(j); HasSiblingTag(inner) {
 				f.add(Name(inner), append(slices.Clip(at), j))
 			}
 		}
@@ -73,8 +73,9 @@ func Name(f reflect.StructField) string {
 	return name
 }
 
-// Sibling reports whether a field stands next to the struct that contains it.
-func Sibling(f reflect.StructField) bool { return f.Tag.Get("strict") == "sibling" }
+// HasSiblingTag reports whether a field is written next to the struct that contains it,
+// instead of inside.
+func HasSiblingTag(f reflect.StructField) bool { return f.Tag.Get("strict") == "sibling" }
 
 // Nearest returns the most similar of names to a misspelt one, or "" if none is
 // similar.

@@ -1,0 +1,101 @@
+package identify
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+const google = "https://accounts.google.com"
+
+// publicIssuer is an issuer that gives anyone in the world a token for any audience.
+type publicIssuer struct {
+	// owned has the claims that can keep strangers out, each with what a condition's value
+	// must have for that. A pattern is as it is written.
+	owned  map[string]*regexp.Regexp
+	advice string
+}
+
+var (
+	exact     = regexp.MustCompile(`^[^*]+$`)
+	ownerPath = regexp.MustCompile(`^[^*/]+(/|$)`)
+)
+
+var publicIssuers = map[string]publicIssuer{
+	// Not job_workflow_ref or actor: a stranger's repository can call your workflow, or react
+	// to your comment.
+	"https://token.actions.githubusercontent.com": {map[string]*regexp.Regexp{
+		"sub":        regexp.MustCompile(`^(repo|repository):[^*/:]+/|^repo:[^*/:@]+@|^(repository_id|repository_owner|repository_owner_id|enterprise|enterprise_id):[^*:]+(:|$)`),
+		"repository": ownerPath, "workflow_ref": ownerPath,
+		"repository_id": exact, "repository_owner": exact, "repository_owner_id": exact, "enterprise": exact, "enterprise_id": exact,
+	}, "repository_id or repository_owner_id"},
+	"https://gitlab.com": {map[string]*regexp.Regexp{
+		"sub":          regexp.MustCompile(`^project_path:[^*/:]+/|^project_id:\d+(:|$)|^\d+$`),
+		"project_path": ownerPath, "namespace_path": ownerPath, "job_project_path": ownerPath, "job_namespace_path": ownerPath, "groups_direct": ownerPath,
+		"project_id": exact, "namespace_id": exact, "job_project_id": exact, "job_namespace_id": exact, "email": exact,
+	}, "project_id or namespace_id"},
+	// Not a pattern for a company's addresses: a private account can have one, and keep it.
+	google: {map[string]*regexp.Regexp{
+		"sub": exact, "hd": exact, "email": regexp.MustCompile(`^[^*]+$|@[^*@]+\.iam\.gserviceaccount\.com$`),
+	}, "hd, which is your Workspace domain, or sub"},
+}
+
+// chosenClaims are those that people can set for themselves at many issuers, and that need not
+// be unique (OpenID Connect Core 1.0 §5.7).
+var chosenClaims = []string{"preferred_username", "name", "nickname", "given_name", "middle_name", "family_name", "unique_name"}
+
+// objection is why a well-formed match probably admits others than its author meant.
+type objection struct{ field, text string }
+
+// strict reports whether objections are errors. For a match with only a URL, a claim and a
+// value they are warnings, so that a configuration of an earlier release still loads.
+func (m *OIDCMatch) strict() bool { return m.named() || m.Claims != nil || m.Patterns != nil }
+
+// objections returns those to the rule. people are its client's, and may be nil.
+func (r *rule) objections(people *People) (all []objection) {
+	object := func(field, format string, args ...any) {
+		all = append(all, objection{field, fmt.Sprintf(format, args...)})
+	}
+	chosen := func(claim string) bool {
+		return slices.Contains(chosenClaims, claim) && !slices.Contains(r.settings.ManagedClaims, claim)
+	}
+	const manage = "or, if only the issuer's administrators can set it, add it to managedClaims under issuers"
+	for _, c := range r.conditions {
+		if !c.pattern && strings.Contains(c.value, "*") {
+			object(c.field, "the * in %.80q is taken literally: for any characters, write patterns: {%s: %.80[1]q}", c.value, c.claim)
+		}
+	}
+	public, isPublic := publicIssuers[r.settings.URL]
+	switch {
+	case isPublic && !slices.ContainsFunc(r.conditions, public.restrictsOwner):
+		object("oidc", "admits strangers: anyone can get a token of %s, and %s does not say whose it is: add %s to this match's claims, which must all hold; of several matches, one is enough",
+			r.settings.URL, allOf(r.conditions), public.advice)
+	case people != nil && chosen(people.claim()):
+		object("oidc", "people.claim is %s, which people can often choose themselves, and so take another's name and rights: use sub or email %s", people.Claim, manage)
+	case people == nil && !slices.ContainsFunc(r.conditions, func(c condition) bool { return !chosen(c.claim) }):
+		object(r.conditions[0].field, "people can often choose their own %s, and so become this client: use sub or email %s", r.conditions[0].claim, manage)
+	}
+	return all
+}
+
+func (p publicIssuer) restrictsOwner(c condition) bool {
+	return p.owned[c.claim] != nil && p.owned[c.claim].MatchString(c.value)
+}
+
+// Warnings returns a sentence for each objection to the client's matches that [NewDirectory]
+// tolerates: one that admits strangers at a public issuer, has a * that is taken literally, or
+// relies on a claim that people can choose.
+func (c *Client) Warnings() (all []string) {
+	for n := range c.Match {
+		m := c.Match[n].OIDC
+		if m == nil || m.strict() {
+			continue
+		}
+		r := rule{settings: m.Settings(nil), conditions: m.conditions()}
+		for _, o := range r.objections(c.People) {
+			all = append(all, fmt.Sprintf("client %q, match[%d]: %s", c.Name, n, o.text))
+		}
+	}
+	return all
+}

@@ -1,0 +1,75 @@
+package auth
+
+import (
+	"errors"
+	"io/fs"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/kuberelay/kuberelay/auth/source"
+	"github.com/kuberelay/kuberelay/internal/os/fileperm"
+)
+
+// fileGrace is how long a credential is used after its files are missing or cannot be read.
+// client-go has no limit.
+const fileGrace = 60 * time.Second
+
+// bounded returns v, limited by the keeper's rules and by the credential's expiry.
+// mu is held.
+func (k *keeper) bounded(v source.Validity, expiry time.Time) source.Validity {
+	v.Expiry = expiry // the certificate may end before the token
+	if k.rules.failClosed || !k.missingSince.IsZero() {
+		v.Until = source.Earliest(v.Until, expiry)
+	}
+	if !k.missingSince.IsZero() {
+		v.Until = source.Earliest(v.Until, k.missingSince.Add(fileGrace))
+	}
+	return v
+}
+
+// keep leaves the current state in place in spite of err, and limits a credential whose file is
+// missing.
+func (k *keeper) keep(err error) {
+	if reason := reloadProblem(err); reason != k.trouble {
+		k.trouble = reason
+		k.log.Warn("cannot read the "+k.subject+" again; still using the last one", zap.String("reason", reason))
+		k.refreshed("error")
+	}
+	k.mu.Lock()
+	s, missingSince := k.loaded.source, k.missingSince
+	k.mu.Unlock()
+	gone := k.rules.failClosed && isMissingFile(err)
+	var token *source.Credential
+	if s.TokenFile != "" {
+		// The kubeconfig may be what is broken, and the token may rotate meanwhile.
+		if token, err = k.readToken(s.TokenFile); errors.As(err, new(*fileperm.Error)) {
+			token = nil // the last one stays
+		} else if err != nil {
+			gone = true
+		} else if token.Authorization.Equal(s.credential.Authorization) {
+			token = nil
+		}
+	}
+	if token == nil && gone == !missingSince.IsZero() {
+		return
+	}
+	k.publish(func() {
+		if token != nil {
+			s.credential = token
+		}
+		switch {
+		case !gone:
+			k.missingSince = time.Time{}
+		case missingSince.IsZero():
+			k.missingSince = time.Now().Round(0)
+		}
+	})
+}
+
+// isMissingFile reports whether err is about a file that is missing, not readable or empty, and
+// not about an invalid one.
+func isMissingFile(err error) bool {
+	path := (*fs.PathError)(nil)
+	return errors.As(err, &path) || errors.Is(err, source.ErrEmptyFile) || errors.Is(err, source.ErrEmptyToken)
+}

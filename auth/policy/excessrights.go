@@ -1,0 +1,257 @@
+package policy
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/kuberelay/kuberelay/internal/kube/apigroups"
+	"github.com/kuberelay/kuberelay/internal/text/message"
+)
+
+// Right is something that one rule of a policy allows.
+type Right struct {
+	What string // "delete pods, secrets in namespace team-a"
+	Rule int    // index of the rule
+
+	sensitive bool // about secrets, or with a wildcard
+}
+
+// Beyond returns what the policy allows and another does not, secrets and wildcards first. What
+// several rules of the other allow only together counts as not allowed. Of each list of things,
+// names or namespaces, at most so many are named; the others are counted.
+func (c Config) Beyond(other Config, most int) (all []Right) {
+	for i := range c.Rules {
+		r := &c.Rules[i]
+		rights := r.beyond(withoutExcept(other.Rules), most)
+		for _, part := range r.exceptedBy(other.Rules) {
+			rights = append(rights, part.beyond(other.Rules, most)...)
+		}
+		for _, right := range rights {
+			if right.Rule = i; !slices.Contains(all, right) {
+				all = append(all, right)
+			}
+		}
+	}
+	slices.SortStableFunc(all, func(a, b Right) int { return first(a.sensitive, b.sensitive) })
+	return all
+}
+
+// withoutExcept returns the rules as if they had no exceptions.
+func withoutExcept(rules []Rule) []Rule {
+	rules = slices.Clone(rules)
+	for i := range rules {
+		rules[i].Except = nil
+	}
+	return rules
+}
+
+// exceptedBy returns the parts of the rule that are exceptions in other rules.
+func (r *Rule) exceptedBy(others []Rule) (parts []Rule) {
+	for _, o := range others {
+		for _, e := range o.Except {
+			part := *r
+			part.Verbs, part.APIGroups = intersectWords(r.Verbs, or(e.Verbs, every)), intersectWords(r.APIGroups, or(e.APIGroups, every))
+			part.Resources = intersectAll(r.Resources, or(e.Resources, every), func(mine, excepted string) string {
+				switch some, all := overlap(excepted, mine); {
+				case all:
+					return mine
+				case some:
+					return excepted
+				}
+				return ""
+			})
+			parts = append(parts, part)
+		}
+	}
+	return parts
+}
+
+// first orders what is true before what is not.
+func first(a, b bool) int {
+	switch {
+	case a == b:
+		return 0
+	case a:
+		return -1
+	}
+	return 1
+}
+
+// beyond returns what none of the others allows, things with the same verbs together.
+func (r *Rule) beyond(others []Rule, most int) (parts []Right) {
+	type part struct {
+		verbs, things, where []string
+		sensitive            int // so many of the things, which are the first
+	}
+	var found []part
+	add := func(thing string, sensitive bool, verbs []string, lacks func(verb string) (where []string, some bool)) {
+		var next part
+		for _, verb := range verbs {
+			if where, some := lacks(verb); some {
+				next.verbs = append(next.verbs, verb)
+				next.where = union(next.where, where)
+			}
+		}
+		if len(next.verbs) == 0 {
+			return
+		}
+		same := func(p part) bool { return slices.Equal(p.verbs, next.verbs) && slices.Equal(p.where, next.where) }
+		i := slices.IndexFunc(found, same)
+		if i < 0 {
+			i, found = len(found), append(found, next)
+		}
+		p := &found[i]
+		if !sensitive {
+			p.things = append(p.things, thing)
+			return
+		}
+		p.things = slices.Insert(p.things, p.sensitive, thing)
+		p.sensitive++
+	}
+	for _, url := range r.NonResourceURLs {
+		add(url, strings.HasSuffix(url, every), spelled(r.Verbs, urlVerbs), func(verb string) ([]string, bool) {
+			return nil, !slices.ContainsFunc(others, func(o Rule) bool { return o.hasVerb(verb) && o.hasURL(url) })
+		})
+	}
+	for _, group := range r.APIGroups {
+		for _, resource := range r.Resources {
+			if r.unreal(group, resource) {
+				continue
+			}
+			name, _, _ := strings.Cut(resource, "/")
+			add(thing(resource, group), group == every || name == every || name == "secrets", r.verbsOn(group, resource), func(verb string) ([]string, bool) {
+				if _, all := excepted(r.Except, verb, group, resource); all {
+					return nil, false
+				}
+				var able []Rule
+				for _, o := range others {
+					if some, _ := excepted(o.Except, verb, group, resource); !some && o.hasVerb(verb) && o.hasResource(group, resource) {
+						able = append(able, o)
+					}
+				}
+				return r.lacking(able)
+			})
+		}
+	}
+	for _, p := range found {
+		verbs := strings.Join(p.verbs, ", ")
+		if len(intersectWords(r.allVerbs(), p.verbs)) == len(r.allVerbs()) {
+			verbs = "do anything with"
+		}
+		text := verbs + " " + message.ListFirst(most, p.things)
+		if len(r.ResourceNames) > 0 {
+			text += " named " + message.ListFirst(most, r.ResourceNames)
+		}
+		if len(p.where) > 0 {
+			text += " in namespace " + message.ListFirst(most, p.where)
+		}
+		if len(r.Except) > 0 && strings.Contains(text, "all ") {
+			text += " (with the rule's exceptions)"
+		}
+		parts = append(parts, Right{What: text, sensitive: p.sensitive > 0 || slices.Contains(r.Verbs, every)})
+	}
+	return parts
+}
+
+// unreal reports whether Kubernetes has a resource not in this group, but in another one of the
+// rule: a rule for pods and deployments names both groups, and means no pods.apps.
+func (r *Rule) unreal(group, resource string) bool {
+	name, _, _ := strings.Cut(resource, "/")
+	if has, known := apigroups.Usual(group, name); has || !known {
+		return false
+	}
+	return slices.ContainsFunc(r.APIGroups, func(other string) bool {
+		has, _ := apigroups.Usual(other, name)
+		return has
+	})
+}
+
+// verbsOn returns the rule's verbs, and for "*" those that mean something on a resource.
+func (r *Rule) verbsOn(group, resource string) []string {
+	verbs := spelled(r.Verbs, resourceVerbs)
+	is := func(g string, resources ...string) bool {
+		return slices.Contains(r.Verbs, every) && (group == every || group == g) && (resource == every || slices.Contains(resources, resource))
+	}
+	if is("rbac.authorization.k8s.io", "roles", "clusterroles") {
+		verbs = append(verbs, "escalate", "bind")
+	}
+	if is("certificates.k8s.io", "signers") {
+		verbs = append(verbs, "approve", "sign", "attest")
+	}
+	return verbs
+}
+
+func (r *Rule) allVerbs() []string {
+	if len(r.NonResourceURLs) > 0 {
+		return urlVerbs
+	}
+	return resourceVerbs
+}
+
+// lacking returns the rule's namespaces in which the others do not allow all its names; some is
+// false if there is none. Without namespaces, a rule is for the whole cluster.
+func (r *Rule) lacking(others []Rule) (where []string, some bool) {
+	allowed := func(namespace, name string) bool {
+		return slices.ContainsFunc(others, func(o Rule) bool {
+			inNamespace := len(o.Namespaces) == 0 || namespace != "" && (slices.Contains(o.Namespaces, every) || slices.Contains(o.Namespaces, namespace))
+			return inNamespace && (len(o.ResourceNames) == 0 || name != "" && slices.Contains(o.ResourceNames, name))
+		})
+	}
+	for _, namespace := range or(r.Namespaces, "") {
+		if slices.ContainsFunc(or(r.ResourceNames, ""), func(name string) bool { return !allowed(namespace, name) }) {
+			some = true
+			if namespace != "" {
+				where = append(where, namespace)
+			}
+		}
+	}
+	return where, some
+}
+
+func (r *Rule) hasVerb(verb string) bool {
+	return slices.Contains(r.Verbs, every) || slices.Contains(r.Verbs, verb)
+}
+
+func (r *Rule) hasURL(url string) bool {
+	return slices.ContainsFunc(r.NonResourceURLs, func(mine string) bool { return intersectURL(mine, url) == url })
+}
+
+// hasResource is for resources as policies have them: also pods/*.
+func (r *Rule) hasResource(group, resource string) bool {
+	if !slices.Contains(r.APIGroups, every) && !slices.Contains(r.APIGroups, group) {
+		return false
+	}
+	name, sub, _ := strings.Cut(resource, "/")
+	return slices.ContainsFunc(r.Resources, func(mine string) bool {
+		return intersectResource(mine, resource) == resource || sub != "" && mine == name+"/*"
+	})
+}
+
+// thing names a resource as kubectl does.
+func thing(resource, group string) string {
+	name, sub, found := strings.Cut(resource, "/")
+	switch {
+	case resource == every && group == every:
+		return "all resources"
+	case resource == every && group == "":
+		return "all resources of the core group"
+	case resource == every:
+		return "all resources of " + group
+	case group == every:
+		return resource + " of all groups"
+	case group == "":
+		return resource
+	case found:
+		return name + "." + group + "/" + sub
+	}
+	return name + "." + group
+}
+
+func union(a, b []string) []string {
+	for _, word := range b {
+		if !slices.Contains(a, word) {
+			a = append(a, word)
+		}
+	}
+	return a
+}

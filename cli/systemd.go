@@ -1,0 +1,171 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/daemon"
+	"github.com/kuberelay/kuberelay/health"
+	sdnotify "github.com/kuberelay/kuberelay/internal/cli/sdnotify"
+	"github.com/kuberelay/kuberelay/internal/run/guard"
+	"github.com/kuberelay/kuberelay/internal/run/stall"
+	"github.com/kuberelay/kuberelay/internal/text/message"
+)
+
+// serviceManager notifies systemd of the process's state, if systemd has started it.
+// Failing to notify is not fatal.
+type serviceManager struct {
+	to   *sdnotify.Manager // nil: there is none
+	log  *zap.Logger
+	stop context.CancelFunc // ends the repeated notifications
+	loud func()             // makes SIGABRT print all stacks again; nil: it does
+}
+
+var (
+	telling  = guard.At("service manager")
+	checking = guard.At("listener check")
+)
+
+// ready reports that all listeners are bound, and from then on the daemon's health.
+func (m *serviceManager) ready(d *daemon.Daemon) {
+	ctx, cancel := context.WithCancel(context.Background())
+	m.stop = cancel
+	m.failed(m.to.Ready())
+	p := liveness{d}
+	telling.GoLoop(ctx, func() { m.to.Run(ctx, sdnotify.Watch{Status: p.sentence, Check: p.check, Failed: m.hangs}) })
+}
+
+// reload reports the beginning and end of a reload by signal. A reload through
+// kuberelay reload, as in the unit's ExecReload=, is waited for by that command.
+func (m *serviceManager) reload(reload func()) {
+	m.failed(m.to.Reloading())
+	reload()
+	m.failed(m.to.Ready())
+}
+
+// stopping reports that the process stops within the grace period.
+func (m *serviceManager) stopping(grace time.Duration) {
+	if m.stop != nil {
+		m.stop()
+	}
+	m.failed(m.to.Stopping(grace))
+	m.failed(m.to.Status(fmt.Sprintf("Stopping: requests in flight have %v to end", grace)))
+}
+
+// died reports why the process failed, for systemctl status.
+func (m *serviceManager) died(err error) {
+	if _, told := errors.AsType[interrupted](err); err != nil && !told {
+		m.failed(m.to.Status(errorText(message.SplitErrors(err)[0])))
+	}
+}
+
+func (m *serviceManager) failed(err error) {
+	if err != nil {
+		m.log.Warn("cannot notify systemd", zap.Error(err))
+	}
+}
+
+// hangs logs when the watchdog's check begins to fail, and when it passes again. It logs
+// all stacks once, unless the daemon has logged them already for a stalled part.
+func (m *serviceManager) hangs(err error) {
+	if m.loud != nil {
+		m.loud()
+		m.loud = nil
+	}
+	if err == nil {
+		m.log.Info("kuberelay no longer hangs: its listeners answer again")
+		return
+	}
+	fields := []zap.Field{zap.Error(err)}
+	if _, told := errors.AsType[*stalledError](err); !told {
+		fields = append(fields, zap.String("goroutines", stall.Stacks(endStacks)))
+	}
+	m.log.Error("kuberelay hangs: systemd will kill and restart this process unless it recovers first", fields...)
+	m.loud = abortQuietly()
+}
+
+// stalledError says that a part of the daemon is stuck.
+type stalledError struct{ error }
+
+// liveness checks whether the daemon is alive: whether its parts make progress and its data
+// path answers. The state of clusters does not count, since a restart cannot repair it.
+type liveness struct {
+	daemon interface {
+		Moving() error
+		Status() admin.Status
+		Addr(listener string) net.Addr
+	}
+}
+
+// sentence summarises the status.
+func (p liveness) sentence() string {
+	if err := p.daemon.Moving(); err != nil {
+		return "Stalled: " + err.Error()
+	}
+	s := p.daemon.Status()
+	var ready, all int
+	for _, c := range s.Clusters {
+		for _, u := range c.Upstreams {
+			all++
+			if u.State == health.Ready.String() {
+				ready++
+			}
+		}
+	}
+	text := fmt.Sprintf("%d/%d API servers ready", ready, all)
+	if len(s.Clusters) > 1 {
+		text += fmt.Sprintf(" in %d clusters", len(s.Clusters))
+	}
+	alive, peers := 0, 0
+	for _, peer := range s.Peers {
+		switch {
+		case peer.Self:
+			continue
+		case peer.State == admin.PeerAlive:
+			alive++
+		}
+		peers++
+	}
+	if peers > 0 {
+		text += fmt.Sprintf(", %d/%d peers", alive, peers)
+	}
+	if s.Config != nil && s.Config.LastReload != nil && !s.Config.LastReload.OK {
+		text += "; the last reload was refused, see kuberelay status"
+	}
+	return text
+}
+
+// check fails while a part of the daemon is stuck. Otherwise it sends a request to each
+// listener until one answers. One is enough: a listener at its connection limit does
+// not answer, but is not dead.
+func (p liveness) check(ctx context.Context) error {
+	if err := p.daemon.Moving(); err != nil {
+		return &stalledError{err}
+	}
+	listeners := p.daemon.Status().Listeners
+	answers := make(chan error, len(listeners))
+	for _, l := range listeners {
+		address := p.daemon.Addr(l.Name)
+		if address == nil { // a reload has just removed it
+			answers <- fmt.Errorf("listener %s is gone", l.Name)
+			continue
+		}
+		err := guard.ErrPanicked
+		checking.Go(func() { err = sdnotify.Answers(ctx, address) }, func() { answers <- err })
+	}
+	var errs []error
+	for range listeners {
+		err := <-answers
+		if err == nil {
+			return nil
+		}
+		errs = append(errs, err)
+	}
+	return errors.Join(errs...)
+}

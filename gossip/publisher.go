@@ -1,0 +1,203 @@
+package gossip
+
+import (
+	"bytes"
+	"cmp"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/kuberelay/kuberelay/gossip/replica"
+	"github.com/kuberelay/kuberelay/gossip/wire"
+)
+
+// publisher publishes the facts of this node; no other node may. Mesh.mu guards it.
+type publisher struct {
+	node    string
+	replica *replica.Replica
+	outbox  *outbox
+	metrics *metrics
+	log     *zap.Logger
+
+	epoch uint64 // of this run
+	seq   uint64 // the last one of this run
+	// unheard are the facts that no peer was heard to pass on yet.
+	unheard map[replica.Subject]published
+
+	// What the node publishes about itself.
+	particulars Particulars
+	keyIDs      []string
+	leaving     bool
+	described   time.Time // when that was last published
+
+	refuted     time.Time     // when the epoch was last raised
+	refuteAfter time.Duration // how long until it may be raised again
+}
+
+type published struct {
+	seq uint64
+	at  time.Time
+}
+
+// publish makes a fact known here and, with send, to the peers.
+func (a *publisher) publish(s replica.Subject, body []byte, send bool) {
+	a.seq++
+	now := time.Now()
+	f := &wire.Fact{Kind: s.Kind, Seq: a.seq, Upstream: []byte(s.Upstream), Body: body}
+	a.replica.Merge(a.node, a.epoch, f, now)
+	if send && a.outbox.fact(a.node, a.epoch, f) {
+		a.unheard[s] = published{f.GetSeq(), now}
+	}
+}
+
+// observe publishes an observation if it has changed; a nil body withdraws it.
+func (a *publisher) observe(upstream string, body []byte) {
+	s := replica.Subject{Kind: wire.Fact_OBSERVATION, Upstream: upstream}
+	before := a.replica.Fact(a.node, s)
+	switch {
+	case before != nil && bytes.Equal(before.GetBody(), body):
+	case before == nil && len(a.replica.Facts(a.node)) >= replica.MaxUpstreams:
+		a.metrics.ignore(ignoredFull)
+	default:
+		a.publish(s, body, true)
+	}
+}
+
+// maxForgotten bounds what is remembered about upstreams that are gone.
+const maxForgotten = 128
+
+// forget withdraws an observation.
+func (a *publisher) forget(upstream string) {
+	if len(a.replica.Fact(a.node, replica.Subject{Kind: wire.Fact_OBSERVATION, Upstream: upstream}).GetBody()) == 0 {
+		return
+	}
+	a.observe(upstream, nil)
+	forgotten := 0
+	for _, f := range a.replica.Facts(a.node) {
+		if isWithdrawn(f) {
+			forgotten++
+		}
+	}
+	if forgotten > maxForgotten {
+		a.republish(a.epoch + 1)
+	}
+}
+
+func isWithdrawn(f *wire.Fact) bool {
+	return f.GetKind() == wire.Fact_OBSERVATION && len(f.GetBody()) == 0
+}
+
+// describe publishes the node's particulars.
+func (a *publisher) describe(send bool) {
+	a.described = time.Now()
+	a.publish(replica.Subject{Kind: wire.Fact_PARTICULARS}, a.self(), send)
+}
+
+// self returns the node's particulars as they are sent.
+func (a *publisher) self() []byte {
+	p := a.particulars
+	return wire.Body(&wire.Particulars{
+		Version: wire.Cut(p.Version, wire.MaxVersion), ConfigHash: wire.Cut(p.ConfigHash, wire.MaxHash),
+		AdminAddress: wire.Cut(p.AdminAddress, wire.MaxAddress), StartedMs: wire.Milliseconds(p.Started),
+		InFlight: p.Load.InFlight, Streams: p.Load.Streams, KeyIds: a.keyIDs, Leaving: a.leaving,
+	})
+}
+
+// refresh puts the load into the replica if the load has changed and the replica's
+// copy is older than after.
+func (a *publisher) refresh(after time.Duration) {
+	if time.Since(a.described) < after {
+		return
+	}
+	f := a.replica.Fact(a.node, replica.Subject{Kind: wire.Fact_PARTICULARS})
+	if f == nil || !bytes.Equal(f.GetBody(), a.self()) {
+		a.describe(false)
+	}
+}
+
+// repeat sends what the node published while it had no peers: a full state
+// exchange that began earlier lacks those facts.
+func (a *publisher) repeat() {
+	for _, f := range a.replica.Facts(a.node) {
+		a.outbox.fact(a.node, a.epoch, f)
+	}
+	for _, d := range a.replica.Decisions() {
+		if d.GetBy() == a.node {
+			a.outbox.decision(d)
+		}
+	}
+}
+
+// mergeOwn takes a fact in this node's name from a peer; direct is true unless it came
+// with an exchange of all facts. A fact that this node published shows how long it
+// took to come back. Any other is from an earlier run, when the clock was ahead, or
+// from another node with this name, or forged: then this node publishes its own
+// facts again, in a higher epoch.
+func (a *publisher) mergeOwn(epoch uint64, f *wire.Fact, direct bool, now time.Time) {
+	s := replica.SubjectOf(f)
+	order := cmp.Or(cmp.Compare(epoch, a.epoch), replica.Compare(f, a.replica.Fact(a.node, s)))
+	switch {
+	case order < 0:
+		a.metrics.countMerged(replica.Older)
+	case order == 0:
+		a.metrics.countMerged(replica.Known)
+		if sent, ok := a.unheard[s]; ok && direct && sent.seq == f.GetSeq() {
+			a.metrics.propagation.Observe(now.Sub(sent.at).Seconds())
+			delete(a.unheard, s)
+		}
+	default:
+		a.metrics.ignore(ignoredOwnName)
+		a.refute(epoch, now)
+	}
+}
+
+// Two nodes with one name refute each other for as long as both are alive. So that
+// they do not flood the mesh, the pause between two refutations doubles.
+const (
+	refutePause    = time.Second
+	maxRefutePause = 5 * time.Minute
+)
+
+// refute raises this node's epoch above an epoch that peers attribute to it.
+func (a *publisher) refute(epoch uint64, now time.Time) {
+	if !a.refuted.IsZero() && now.Sub(a.refuted) < a.refuteAfter || !wire.ValidSequence(epoch+1) {
+		return
+	}
+	if now.Sub(a.refuted) > 2*maxRefutePause {
+		a.refuteAfter = 0
+	}
+	a.refuteAfter = min(max(refutePause, 2*a.refuteAfter), maxRefutePause)
+	a.refuted = now
+	a.log.Warn("peers have facts in this node's name that it did not publish; publishing its own facts again",
+		zap.String("node", a.node), zap.Uint64("epoch", epoch+1))
+	a.republish(epoch + 1)
+}
+
+// republish publishes all facts again, in a new epoch.
+func (a *publisher) republish(epoch uint64) {
+	facts := a.replica.Facts(a.node)
+	a.epoch = epoch
+	a.replica.Begin(a.node, epoch)
+	clear(a.unheard)
+	for _, f := range facts {
+		if !isWithdrawn(f) {
+			a.publish(replica.SubjectOf(f), f.GetBody(), true)
+		}
+	}
+}
+
+// unheardAfter is how long after it was sent a fact counts as lost if no peer was
+// heard to pass it on.
+const unheardAfter = 10 * time.Second
+
+// expire counts the facts that were lost.
+func (a *publisher) expire(now time.Time) {
+	for s, sent := range a.unheard {
+		if now.Sub(sent.at) >= unheardAfter {
+			delete(a.unheard, s)
+			if a.outbox.nodes() > 1 {
+				a.metrics.unheard.Inc()
+			}
+		}
+	}
+}

@@ -1,0 +1,96 @@
+package share
+
+import (
+	"bytes"
+	"context"
+	"io"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/kuberelay/kuberelay/internal/http/h1"
+	"github.com/kuberelay/kuberelay/proxy/stream"
+)
+
+// readBytes is the size of a feed's buffer, unless an event is longer.
+const readBytes = 16 << 10
+
+// run sends the feed's request, reads the answer into the ring, and returns why that has
+// ended. If the request fails, each client sends its own and so gets its own answer.
+func (f *feed) run(ctx context.Context, r *h1.Request) error {
+	silence := timing.After(answerTimeout, f.cancel)
+	resp, err := f.via.Watch(ctx, r)
+	silence.Stop()
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close()
+	framing, ok := stream.FramingOf(resp.Header.Get("Content-Type"), resp.Header.Get("Content-Encoding"))
+	if !ok || resp.StatusCode != http.StatusOK {
+		return errNotShareable
+	}
+	f.open(resp.Header)
+	defer timing.After(settleTime, f.settle).Stop()
+	err = f.readEvents(resp.Body, framing)
+	if end, _ := ctx.Deadline(); time.Until(end) < time.Second {
+		return ErrRenewal
+	}
+	return err
+}
+
+func (f *feed) readEvents(from io.Reader, framing stream.Framing) error {
+	usual := make([]byte, 0, readBytes)
+	buf := usual
+	for {
+		n, err := from.Read(buf[len(buf):cap(buf)])
+		buf = buf[:len(buf)+n]
+		rest, ended := f.publish(buf, framing)
+		switch {
+		case ended != nil:
+			return ended
+		case err != nil:
+			return err
+		case len(rest) >= ringBytes:
+			return errNotShareable
+		case len(rest) == cap(buf):
+			buf = slices.Grow(buf, len(buf))
+		case len(rest) < readBytes:
+			buf = usual[:copy(usual[:len(rest)], rest)]
+		case len(rest) < len(buf):
+			buf = append(buf[:0], rest...)
+		}
+	}
+}
+
+// publish adds the whole events in p to the ring, and returns what follows them. An error
+// says that the feed has ended.
+func (f *feed) publish(p []byte, framing stream.Framing) (rest []byte, err error) {
+	frame := framing.First(p)
+	if frame.Size == 0 {
+		return p, nil
+	}
+	now := time.Now()
+	var e effects
+	f.topic.mu.Lock()
+	defer f.topic.unlock(&e)
+	for ; frame.Size > 0 && f.err == nil; frame = framing.First(p) {
+		whole := bytes.Clone(p[:frame.Size])
+		p = p[frame.Size:]
+		switch {
+		case frame.Error:
+			f.failure = whole
+			f.end(io.EOF, &e)
+		case frame.Size <= ringBytes && follows(frame.Version, frame.Bookmark, f.ring.head):
+			f.ring.add(event{bytes: whole, version: frame.Version, bookmark: frame.Bookmark, received: now})
+		default:
+			f.end(errNotShareable, &e)
+		}
+	}
+	f.wake(&e)
+	return p, f.err
+}
+
+// follows reports whether an event is one for a reader that has all up to the last version.
+func follows(version uint64, bookmark bool, last uint64) bool {
+	return version > last || version == last && bookmark
+}

@@ -3,7 +3,7 @@
 # labels of the target (instance, and what relabelling adds) are kept.
 #
 # severity: critical needs somebody now, warning needs somebody today. The
-# runbook_url leads to docs/operate.md: what the alert means and what to do.
+# runbook_url leads to docs/runbooks.md: what the alert means and what to do.
 # A failed scrape ends all series of its target until the next one, which resets
 # pending alerts. So gauges are read with last_over_time, which bridges one failure
 # at scrape intervals of up to a minute.
@@ -63,7 +63,7 @@ groups:
     annotations:
       summary: Prometheus has no metrics from kuberelay.
       description: No target has had kuberelay's metrics for 10 minutes. Either no instance is running or Prometheus no longer finds them. No other kuberelay alert can fire.
-      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelayabsent
+      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayabsent
   - alert: KuberelayDown
     expr: up{job=~".*kuberelay.*"} == 0
     for: 2m
@@ -71,21 +71,21 @@ groups:
     annotations:
       summary: kuberelay on {{ $labels.instance }} does not answer.
       description: The metrics of {{ $labels.instance }} could not be scraped for 2 minutes. Its clients are probably cut off.
-      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelaydown
+      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaydown
   - alert: KuberelayRestarting
     expr: changes(process_start_time_seconds{job=~".*kuberelay.*"}[15m]) > 3
     labels: {severity: warning}
     annotations:
       summary: kuberelay on {{ $labels.instance }} keeps restarting.
       description: It was started {{ $value }} times in 15 minutes. Each restart ends its clients' watches and sessions.
-      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelayrestarting
+      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayrestarting
   - alert: KuberelayPanics
     expr: increase(kuberelay_panics_total[15m]) > 0
     labels: {severity: warning}
     annotations:
       summary: kuberelay on {{ $labels.instance }} panics.
       description: "It recovered from {{ $value | printf \"%.0f\" }} panics in 15 minutes, in \"{{ $labels.where }}\". Each ended one piece of work, such as a request, but not the process."
-      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelaypanics
+      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaypanics
   # A watchdog ends the process within half a minute, so perhaps only one scrape shows it.
   - alert: KuberelayStalled
     expr: max_over_time(kuberelay_stalled[5m]) == 1
@@ -93,7 +93,7 @@ groups:
     annotations:
       summary: kuberelay on {{ $labels.instance }} is stuck, or was in the last 5 minutes.
       description: "A part of the process is stuck: {{ $labels.what }}. systemd's watchdog or a liveness probe of /healthz restarts it; without either, restart it by hand."
-      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelaystalled
+      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaystalled
   - alert: KuberelayFilesNearLimit
     expr: last_over_time(process_open_fds{job=~".*kuberelay.*"}[2m]) / last_over_time(process_max_fds{job=~".*kuberelay.*"}[2m]) > 0.8
     for: 5m
@@ -101,7 +101,7 @@ groups:
     annotations:
       summary: kuberelay on {{ $labels.instance }} is running out of file descriptors.
       description: It uses {{ $value | humanizePercentage }} of the files that it may open. At the limit it can neither accept nor open connections.
-      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelayfilesnearlimit
+      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayfilesnearlimit
   - alert: KuberelayConnectionsRefused
     expr: rate(kuberelay_connections_refused_total[5m]) > 1
     for: 10m
@@ -109,7 +109,7 @@ groups:
     annotations:
       summary: "Listener {{ $labels.listener }} of {{ $labels.instance }} has too many connections: {{ $labels.reason }}."
       description: "{{ $value | humanize }} connections or requests per second have been refused for 10 minutes, with the reason {{ $labels.reason }}."
-      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelayconnectionsrefused
+      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayconnectionsrefused
 
 - name: kuberelay.upstreams
   rules:
@@ -120,7 +120,7 @@ groups:
     annotations:
       summary: No API server of cluster {{ $labels.cluster }} can be used from {{ $labels.instance }}.
       description: All of them have been DOWN or MISCONFIGURED for a minute. Requests wait for 2 seconds, then get 503.
-      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelayclusterunavailable
+      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayclusterunavailable
   - alert: KuberelayNoRedundancy
     expr: last_over_time(cluster:kuberelay_upstreams_usable:sum[2m]) == 1 and last_over_time(cluster:kuberelay_upstreams:count[2m]) > 1
     for: 10m
@@ -128,7 +128,7 @@ groups:
     annotations:
       summary: Only one API server of cluster {{ $labels.cluster }} is left, as seen from {{ $labels.instance }}.
       description: All others have been DOWN or MISCONFIGURED for 10 minutes. The next failure is an outage.
-      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelaynoredundancy
+      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaynoredundancy
   - alert: KuberelayUpstreamDown
     expr: last_over_time(kuberelay_upstream_state{state="DOWN"}[2m]) == 1
     for: 5m
@@ -136,7 +136,7 @@ groups:
     annotations:
       summary: API server {{ $labels.upstream }} of cluster {{ $labels.cluster }} is DOWN, as seen from {{ $labels.instance }}.
       description: It has not answered for 5 minutes. The cluster's other servers handle its requests.
-      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelayupstreamdown
+      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayupstreamdown
   - alert: KuberelayUpstreamMisconfigured
     expr: last_over_time(kuberelay_upstream_state{state="MISCONFIGURED"}[2m]) == 1
     for: 2m
@@ -144,7 +144,7 @@ groups:
     annotations:
       summary: API server {{ $labels.upstream }} of cluster {{ $labels.cluster }} is MISCONFIGURED, as seen from {{ $labels.instance }}.
       description: Its certificate does not verify, it belongs to another cluster, or it refuses the kubeconfig's credential. This does not go away by itself.
-      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelayupstreammisconfigured
+      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayupstreammisconfigured
   - alert: KuberelayUpstreamDegraded
     expr: last_over_time(kuberelay_upstream_state{state="DEGRADED"}[2m]) == 1
     for: 15m
@@ -152,14 +152,14 @@ groups:
     annotations:
       summary: API server {{ $labels.upstream }} of cluster {{ $labels.cluster }} has not been ready for 15 minutes, as seen from {{ $labels.instance }}.
       description: Its /readyz fails, or no API server of the cluster answers in time. It gets requests only if no server is in a better state.
-      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelayupstreamdegraded
+      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayupstreamdegraded
   - alert: KuberelayUpstreamFlapping
     expr: changes(kuberelay_upstream_state{state="READY"}[15m]) > 6
     labels: {severity: warning}
     annotations:
       summary: API server {{ $labels.upstream }} of cluster {{ $labels.cluster }} is flapping, as seen from {{ $labels.instance }}.
       description: It changed between ready and not ready {{ $value }} times in 15 minutes. Its watches break each time.
-      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelayupstreamflapping
+      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayupstreamflapping
   - alert: KuberelayBreakerOpen
     expr: avg_over_time(kuberelay_breaker_state{state="closed"}[10m]) < 0.5
     for: 5m
@@ -167,14 +167,14 @@ groups:
     annotations:
       summary: The circuit breaker of API server {{ $labels.upstream }} of cluster {{ $labels.cluster }} stays open on {{ $labels.instance }}.
       description: Requests to it failed for most of the last 10 minutes, even if its health check passes.
-      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelaybreakeropen
+      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaybreakeropen
   - alert: KuberelayMismatchedAnswers
     expr: increase(kuberelay_mismatched_answers_total[1h]) > 0
     labels: {severity: warning}
     annotations:
       summary: API server {{ $labels.upstream }} of cluster {{ $labels.cluster }} mixes up answers, as seen from {{ $labels.instance }}.
       description: In the last hour it answered requests with the answers to other requests. kuberelay did not pass them on, but the server's other clients may not notice.
-      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelaymismatchedanswers
+      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaymismatchedanswers
 
 - name: kuberelay.requests
   rules:
@@ -185,7 +185,7 @@ groups:
     annotations:
       summary: Requests for cluster {{ $labels.cluster }} through {{ $labels.instance }} fail.
       description: "{{ $value | humanizePercentage }} of them were answered 502, 503 or 504 over 5 minutes."
-      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelayerrorratiohigh
+      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayerrorratiohigh
   - alert: KuberelayRetryBudgetExhausted
     expr: increase(kuberelay_retry_budget_exhausted_total[5m]) > 0
     for: 5m
@@ -193,14 +193,14 @@ groups:
     annotations:
       summary: Requests for cluster {{ $labels.cluster }} fail more often than {{ $labels.instance }} may retry them.
       description: More than a fifth of the requests have needed a retry for 5 minutes. Clients see errors that a retry would have hidden.
-      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelayretrybudgetexhausted
+      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayretrybudgetexhausted
   - alert: KuberelayStreamsNotResumed
     expr: sum by (job, instance, cluster) (increase(kuberelay_stream_resumes_total{result="failed"}[15m])) > 10
     labels: {severity: warning}
     annotations:
       summary: Watches on cluster {{ $labels.cluster }} through {{ $labels.instance }} ended with their API server.
       description: "{{ $value | humanize }} watches and followed logs found no other server to continue on within 15 minutes."
-      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelaystreamsnotresumed
+      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaystreamsnotresumed
   - alert: KuberelayLatencyHigh
     expr: cluster_verb_quantile:kuberelay_request_duration_seconds:rate5m{quantile="0.99", verb=~"get|create|update|patch|delete"} > 1
     for: 15m
@@ -208,7 +208,7 @@ groups:
     annotations:
       summary: "{{ $labels.verb }} requests for cluster {{ $labels.cluster }} through {{ $labels.instance }} are slow."
       description: One in a hundred has taken longer than {{ $value | humanizeDuration }}, for 15 minutes. Kubernetes' own objective for a single object is 1 second.
-      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelaylatencyhigh
+      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaylatencyhigh
   - alert: KuberelayManyRefusals
     expr: rate(kuberelay_denied_total{reason!~"limit|credential|audit"}[5m]) > 1
     for: 10m
@@ -216,7 +216,7 @@ groups:
     annotations:
       summary: "{{ $labels.instance }} refuses many requests: {{ $labels.reason }}."
       description: "{{ $value | humanize }} requests per second have been refused for 10 minutes, with the reason {{ $labels.reason }}."
-      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelaymanyrefusals
+      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaymanyrefusals
   - alert: KuberelayLimitsHit
     expr: rate(kuberelay_denied_total{reason="limit"}[5m]) > 0.1
     for: 15m
@@ -224,7 +224,7 @@ groups:
     annotations:
       summary: Clients of {{ $labels.instance }} are over their limits.
       description: "{{ $value | printf \"%.1f\" }} requests per second have been answered 429 for 15 minutes. Clients retry them later, so they are slow but seldom see an error."
-      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelaylimitshit
+      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaylimitshit
 
 - name: kuberelay.credentials
   rules:
@@ -239,7 +239,7 @@ groups:
     annotations:
       summary: Credential {{ $labels.credential }} of {{ $labels.instance }} has expired, or will within a minute.
       description: It comes from a file that has not been renewed. Clients that need it get 503.
-      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelaycredentialexpired
+      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaycredentialexpired
   # A credential that was replaced within the last day is being renewed by something.
   - alert: KuberelayCredentialExpiresSoon
     expr: |
@@ -253,7 +253,7 @@ groups:
     annotations:
       summary: Credential {{ $labels.credential }} of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}.
       description: It comes from a file that has not been renewed for a day.
-      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelaycredentialexpiressoon
+      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaycredentialexpiressoon
   - alert: KuberelayCredentialRefreshFailing
     expr: |
       sum without (result) (increase(kuberelay_credential_refresh_total{result="error"}[15m])) > 0
@@ -264,7 +264,7 @@ groups:
     annotations:
       summary: Credential {{ $labels.credential }} of {{ $labels.instance }} cannot be renewed.
       description: Its plugin, or the API server that issues it, has failed every time for 15 minutes. The current credential is used until it expires; then its clients get 503.
-      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelaycredentialrefreshfailing
+      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaycredentialrefreshfailing
   - alert: KuberelayCredentialUnavailable
     expr: increase(kuberelay_denied_total{reason="credential"}[5m]) > 0
     for: 2m
@@ -272,7 +272,7 @@ groups:
     annotations:
       summary: Clients of {{ $labels.instance }} get 503 because a credential cannot be obtained.
       description: "{{ $value | humanize }} requests in 5 minutes could not be sent for lack of a credential."
-      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelaycredentialunavailable
+      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaycredentialunavailable
   - alert: KuberelayIssuerUnreachable
     expr: kuberelay_issuer_up == 0
     for: 15m
@@ -280,7 +280,7 @@ groups:
     annotations:
       summary: "{{ $labels.instance }} cannot fetch the keys of issuer {{ $labels.issuer }}."
       description: Its tokens are accepted for 24 hours after the last fetch, unless it changes its keys. People may be unable to log in.
-      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelayissuerunreachable
+      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayissuerunreachable
   - alert: KuberelayIssuerKeysExpired
     expr: kuberelay_issuer_keys_expiry_timestamp_seconds - time() < 3600
     for: 2m
@@ -288,14 +288,14 @@ groups:
     annotations:
       summary: "{{ $labels.instance }} refuses all tokens of issuer {{ $labels.issuer }}, or will within an hour."
       description: It has not been able to fetch the keys since it started, or for 23 hours.
-      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelayissuerkeysexpired
+      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayissuerkeysexpired
   - alert: KuberelayRevocationListExpired
     expr: kuberelay_client_crl_expiry_timestamp_seconds - time() < 6 * 3600
     labels: {severity: critical}
     annotations:
       summary: A revocation list of listener {{ $labels.listener }} of {{ $labels.instance }} has expired, or will within six hours.
       description: From then on, all client certificates of its authority are refused.
-      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelayrevocationlistexpired
+      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayrevocationlistexpired
   # A list that was replaced within the last three days is being renewed by something.
   - alert: KuberelayRevocationListExpiresSoon
     expr: |
@@ -306,7 +306,7 @@ groups:
     annotations:
       summary: A revocation list of listener {{ $labels.listener }} of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}.
       description: It has not been renewed for three days.
-      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelayrevocationlistexpiressoon
+      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayrevocationlistexpiressoon
 
 - name: kuberelay.operation
   rules:
@@ -317,21 +317,21 @@ groups:
     annotations:
       summary: The configuration file of {{ $labels.instance }} was refused.
       description: The previous configuration is still in effect, so the change has not granted or withdrawn anything. A restart would fail.
-      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelayconfigreloadfailed
+      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayconfigreloadfailed
   - alert: KuberelayWebhookNoticesLost
     expr: increase(kuberelay_webhook_notices_total{result="lost"}[1h]) > 0
     labels: {severity: warning}
     annotations:
       summary: "{{ $labels.instance }} has given up notices for its webhook."
       description: Approvers may not have heard of a request for a grant, and nobody of an emergency grant.
-      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelaywebhooknoticeslost
+      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaywebhooknoticeslost
   - alert: KuberelayAuditFailing
     expr: increase(kuberelay_audit_errors_total[5m]) > 0
     labels: {severity: critical}
     annotations:
       summary: "{{ $labels.instance }} cannot write its audit log."
       description: "{{ $value | humanize }} events could not be written in 5 minutes. With onFailure: block, requests that change something are refused until this is fixed."
-      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelayauditfailing
+      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayauditfailing
   - alert: KuberelayFileFailing
     expr: kuberelay_file_failing == 1
     for: 1m
@@ -339,14 +339,14 @@ groups:
     annotations:
       summary: "{{ $labels.instance }} cannot use its {{ $labels.what }} {{ $labels.path }}."
       description: kuberelay status says why. Do not restart it before this is fixed, since it may not start again, or lose revocations.
-      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelayfilefailing
+      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayfilefailing
   - alert: KuberelayFileRestored
     expr: increase(kuberelay_file_restored_total[15m]) > 0
     labels: {severity: warning}
     annotations:
       summary: "The {{ $labels.what }} {{ $labels.path }} of {{ $labels.instance }} was deleted or changed by another program."
       description: kuberelay has made it anew. The earlier events of a deleted audit log are gone.
-      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelayfilerestored
+      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayfilerestored
 
 # Only instances with a gossip section have these metrics.
 - name: kuberelay.gossip
@@ -358,7 +358,7 @@ groups:
     annotations:
       summary: "{{ $labels.instance }} has lost peers."
       description: "{{ $value }} peers disappeared without leaving. Requests are not affected, but drains and revocations do not reach those peers."
-      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelaypeerfailed
+      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaypeerfailed
   # Assumes that all instances of a job form one mesh.
   - alert: KuberelayPeersMissing
     expr: last_over_time(kuberelay_gossip_peers[2m]) + 1 < on (job) group_left () count by (job) (last_over_time(kuberelay_gossip_peers[2m]))
@@ -367,7 +367,7 @@ groups:
     annotations:
       summary: "{{ $labels.instance }} does not see all peers."
       description: It sees fewer instances than Prometheus does. Drains and revocations on one side do not reach the other.
-      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelaypeersmissing
+      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaypeersmissing
   - alert: KuberelayGossipUDPBlocked
     expr: last_over_time(kuberelay_gossip_udp_blocked_peers[2m]) > 0
     for: 10m
@@ -375,7 +375,7 @@ groups:
     annotations:
       summary: "UDP from {{ $labels.instance }} does not reach its peers."
       description: "{{ $value }} peers answer over TCP but not over UDP. Updates take seconds longer, and peers are sometimes considered dead."
-      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelaygossipudpblocked
+      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaygossipudpblocked
   - alert: KuberelayGossipForeign
     expr: rate(kuberelay_gossip_ignored_total{reason=~"key|plaintext|label|cidr"}[5m]) > 0
     for: 10m
@@ -383,14 +383,14 @@ groups:
     annotations:
       summary: "{{ $labels.instance }} receives gossip that does not belong to its mesh: {{ $labels.reason }}."
       description: It has been ignoring traffic to its gossip port for 10 minutes. A peer may have a different key or label, or an address that is not allowed.
-      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelaygossipforeign
+      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaygossipforeign
   - alert: KuberelayGossipNameConflict
     expr: increase(kuberelay_gossip_name_conflicts_total[15m]) > 0
     labels: {severity: warning}
     annotations:
       summary: "Two peers of {{ $labels.instance }} have the same node name."
       description: Each replaces the other, and what one reports is attributed to the other.
-      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelaygossipnameconflict
+      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaygossipnameconflict
   # When a server dies, one instance is the first to notice; the others follow at once.
   - alert: KuberelayIsolated
     expr: kuberelay_gossip_isolated_upstreams > 0
@@ -399,7 +399,7 @@ groups:
     annotations:
       summary: "{{ $labels.instance }} is cut off from API servers that its peers reach."
       description: "It sees {{ $value }} API servers DOWN that most peers see up. The fault is in that host's network, not in the servers."
-      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelayisolated
+      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayisolated
   - alert: KuberelayGossipNotRunning
     expr: kuberelay_gossip_running == 0
     for: 5m
@@ -407,7 +407,7 @@ groups:
     annotations:
       summary: "{{ $labels.instance }} does not take part in gossip."
       description: It cannot listen for peers, and keeps trying. Requests are not affected, but drains and revocations are not exchanged with other hosts.
-      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelaygossipnotrunning
+      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaygossipnotrunning
   # Long enough for a change to be rolled out.
   - alert: KuberelayConfigDrift
     expr: kuberelay_gossip_drifted_peers > 0
@@ -416,4 +416,4 @@ groups:
     annotations:
       summary: "{{ $labels.instance }} and its peers have different configurations."
       description: "The configuration of {{ $value }} peers has differed for 30 minutes. A client's rights may depend on the host."
-      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelayconfigdrift
+      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayconfigdrift

@@ -17,7 +17,7 @@ tests:
       exp_annotations:
         summary: "Prometheus has no metrics from kuberelay."
         description: "No target has had kuberelay's metrics for 10 minutes. Either no instance is running or Prometheus no longer finds them. No other kuberelay alert can fire."
-        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelayabsent"
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayabsent"
 - name: one instance of two is enough
   interval: 1m
   input_series:
@@ -38,7 +38,7 @@ tests:
       exp_annotations:
         summary: "kuberelay on bastion-1:9801 does not answer."
         description: "The metrics of bastion-1:9801 could not be scraped for 2 minutes. Its clients are probably cut off."
-        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelaydown"
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaydown"
 - name: an instance answers after one scrape that failed
   interval: 1m
   input_series:
@@ -60,7 +60,7 @@ tests:
       exp_annotations:
         summary: "kuberelay on bastion-1:9801 keeps restarting."
         description: "It was started 4 times in 15 minutes. Each restart ends its clients' watches and sessions."
-        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelayrestarting"
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayrestarting"
 - name: a process is restarted for an upgrade
   interval: 1m
   input_series:
@@ -81,7 +81,7 @@ tests:
       exp_annotations:
         summary: "kuberelay on bastion-1:9801 panics."
         description: "It recovered from 3 panics in 15 minutes, in \"request\". Each ended one piece of work, such as a request, but not the process."
-        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelaypanics"
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaypanics"
   - {eval_time: 50m, alertname: KuberelayPanics, exp_alerts: []}
 - name: the health checks of a cluster hang, until the watchdog restarts the process
   interval: 15s
@@ -97,7 +97,7 @@ tests:
       exp_annotations:
         summary: "kuberelay on bastion-1:9801 is stuck, or was in the last 5 minutes."
         description: "A part of the process is stuck: health checks of cluster prod. systemd's watchdog or a liveness probe of /healthz restarts it; without either, restart it by hand."
-        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelaystalled"
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaystalled"
   - {eval_time: 10m, alertname: KuberelayStalled, exp_alerts: []}
 - name: files are used up
   interval: 1m
@@ -113,7 +113,7 @@ tests:
       exp_annotations:
         summary: "kuberelay on bastion-1:9801 is running out of file descriptors."
         description: "It uses 90% of the files that it may open. At the limit it can neither accept nor open connections."
-        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelayfilesnearlimit"
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayfilesnearlimit"
 - name: somebody opens connections and says nothing
   interval: 1m
   input_series:
@@ -128,7 +128,7 @@ tests:
       exp_annotations:
         summary: "Listener team of bastion-1:9801 has too many connections: share."
         description: "2 connections or requests per second have been refused for 10 minutes, with the reason share."
-        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelayconnectionsrefused"
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayconnectionsrefused"
 - name: there are files left
   interval: 1m
   input_series:
@@ -159,7 +159,7 @@ tests:
       exp_annotations:
         summary: "No API server of cluster prod can be used from bastion-1:9801."
         description: "All of them have been DOWN or MISCONFIGURED for a minute. Requests wait for 2 seconds, then get 503."
-        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelayclusterunavailable"
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayclusterunavailable"
   - {eval_time: 20m, alertname: KuberelayNoRedundancy, exp_alerts: []}
 - name: all API servers are degraded and go on serving
   interval: 1m
@@ -199,7 +199,7 @@ tests:
       exp_annotations:
         summary: "Only one API server of cluster prod is left, as seen from bastion-1:9801."
         description: "All others have been DOWN or MISCONFIGURED for 10 minutes. The next failure is an outage."
-        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelaynoredundancy"
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaynoredundancy"
   - {eval_time: 10m, alertname: KuberelayUpstreamDown, exp_alerts: []}
   - eval_time: 12m
     alertname: KuberelayUpstreamDown
@@ -208,7 +208,7 @@ tests:
       exp_annotations:
         summary: "API server 10.0.0.12:6443 of cluster prod is DOWN, as seen from bastion-1:9801."
         description: "It has not answered for 5 minutes. The cluster's other servers handle its requests."
-        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelayupstreamdown"
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayupstreamdown"
   - {eval_time: 18m, alertname: KuberelayClusterUnavailable, exp_alerts: []}
 - name: a cluster has one API server only
   interval: 1m
@@ -240,7 +240,7 @@ tests:
       exp_annotations:
         summary: "API server 10.0.0.11:6443 of cluster prod is MISCONFIGURED, as seen from bastion-1:9801."
         description: "Its certificate does not verify, it belongs to another cluster, or it refuses the kubeconfig's credential. This does not go away by itself."
-        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelayupstreammisconfigured"
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayupstreammisconfigured"
 - name: readyz fails for long
   interval: 1m
   input_series:
@@ -258,7 +258,7 @@ tests:
       exp_annotations:
         summary: "API server 10.0.0.11:6443 of cluster prod has not been ready for 15 minutes, as seen from bastion-1:9801."
         description: "Its /readyz fails, or no API server of the cluster answers in time. It gets requests only if no server is in a better state."
-        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelayupstreamdegraded"
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayupstreamdegraded"
 - name: an API server comes and goes
   interval: 1m
   input_series:
@@ -272,7 +272,7 @@ tests:
       exp_annotations:
         summary: "API server 10.0.0.11:6443 of cluster prod is flapping, as seen from bastion-1:9801."
         description: "It changed between ready and not ready 10 times in 15 minutes. Its watches break each time."
-        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelayupstreamflapping"
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayupstreamflapping"
   - {eval_time: 38m, alertname: KuberelayUpstreamFlapping, exp_alerts: []}
 - name: API servers are restarted one after the other
   interval: 1m
@@ -294,7 +294,7 @@ tests:
       exp_annotations:
         summary: "The circuit breaker of API server 10.0.0.11:6443 of cluster prod stays open on bastion-1:9801."
         description: "Requests to it failed for most of the last 10 minutes, even if its health check passes."
-        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelaybreakeropen"
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaybreakeropen"
 - name: a breaker was open for a minute
   interval: 1m
   input_series:
@@ -319,7 +319,7 @@ tests:
       exp_annotations:
         summary: "Requests for cluster prod through bastion-1:9801 fail."
         description: "10% of them were answered 502, 503 or 504 over 5 minutes."
-        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelayerrorratiohigh"
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayerrorratiohigh"
 - name: one request in a hundred fails, and many are the API server's own 500
   interval: 1m
   input_series:
@@ -348,7 +348,7 @@ tests:
       exp_annotations:
         summary: "API server 10.0.0.11:6443 of cluster prod mixes up answers, as seen from bastion-1:9801."
         description: "In the last hour it answered requests with the answers to other requests. kuberelay did not pass them on, but the server's other clients may not notice."
-        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelaymismatchedanswers"
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaymismatchedanswers"
   - {eval_time: 80m, alertname: KuberelayMismatchedAnswers, exp_alerts: []}
 - name: the retry budget is used up for long
   interval: 1m
@@ -363,7 +363,7 @@ tests:
       exp_annotations:
         summary: "Requests for cluster prod fail more often than bastion-1:9801 may retry them."
         description: "More than a fifth of the requests have needed a retry for 5 minutes. Clients see errors that a retry would have hidden."
-        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelayretrybudgetexhausted"
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayretrybudgetexhausted"
 - name: the retry budget is used up for a moment
   interval: 1m
   input_series:
@@ -386,7 +386,7 @@ tests:
       exp_annotations:
         summary: "Watches on cluster prod through bastion-1:9801 ended with their API server."
         description: "30 watches and followed logs found no other server to continue on within 15 minutes."
-        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelaystreamsnotresumed"
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaystreamsnotresumed"
   - {eval_time: 40m, alertname: KuberelayStreamsNotResumed, exp_alerts: []}
 - name: one get in ten takes more than a second
   interval: 1m
@@ -408,7 +408,7 @@ tests:
       exp_annotations:
         summary: "get requests for cluster prod through bastion-1:9801 are slow."
         description: "One in a hundred has taken longer than 2.35s, for 15 minutes. Kubernetes' own objective for a single object is 1 second."
-        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelaylatencyhigh"
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaylatencyhigh"
 - name: only lists take long
   interval: 1m
   input_series:
@@ -439,7 +439,7 @@ tests:
       exp_annotations:
         summary: "bastion-1:9801 refuses many requests: unauthenticated."
         description: "2 requests per second have been refused for 10 minutes, with the reason unauthenticated."
-        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelaymanyrefusals"
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaymanyrefusals"
   - eval_time: 22m
     alertname: KuberelayLimitsHit
     exp_alerts:
@@ -447,7 +447,7 @@ tests:
       exp_annotations:
         summary: "Clients of bastion-1:9801 are over their limits."
         description: "10.0 requests per second have been answered 429 for 15 minutes. Clients retry them later, so they are slow but seldom see an error."
-        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelaylimitshit"
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaylimitshit"
   - {eval_time: 22m, alertname: KuberelayCredentialUnavailable, exp_alerts: []}
 - name: a person mistypes a path now and then
   interval: 1m
@@ -472,7 +472,7 @@ tests:
       exp_annotations:
         summary: "Credential file of bastion-1:9801 has expired, or will within a minute."
         description: "It comes from a file that has not been renewed. Clients that need it get 503."
-        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelaycredentialexpired"
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaycredentialexpired"
 - name: a token file is renewed by an agent every 48 minutes of its hour
   interval: 1m
   input_series:
@@ -497,7 +497,7 @@ tests:
       exp_annotations:
         summary: "Credential cert of bastion-1:9801 expires in 6d 0h 0m 0s."
         description: "It comes from a file that has not been renewed for a day."
-        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelaycredentialexpiressoon"
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaycredentialexpiressoon"
 - name: a certificate was renewed this morning
   interval: 1m
   input_series:
@@ -518,7 +518,7 @@ tests:
       exp_annotations:
         summary: "bastion-1:9801 cannot fetch the keys of issuer https://login.example.org."
         description: "Its tokens are accepted for 24 hours after the last fetch, unless it changes its keys. People may be unable to log in."
-        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelayissuerunreachable"
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayissuerunreachable"
   - {eval_time: 23h, alertname: KuberelayIssuerKeysExpired, exp_alerts: []}
   - eval_time: 24h10m
     alertname: KuberelayIssuerKeysExpired
@@ -527,7 +527,7 @@ tests:
       exp_annotations:
         summary: "bastion-1:9801 refuses all tokens of issuer https://login.example.org, or will within an hour."
         description: "It has not been able to fetch the keys since it started, or for 23 hours."
-        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelayissuerkeysexpired"
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayissuerkeysexpired"
 - name: a revocation list is published once a day, and then no more
   interval: 10m
   input_series:
@@ -542,7 +542,7 @@ tests:
       exp_annotations:
         summary: "A revocation list of listener kubectl of bastion-1:9801 has expired, or will within six hours."
         description: "From then on, all client certificates of its authority are refused."
-        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelayrevocationlistexpired"
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayrevocationlistexpired"
   - {eval_time: 44h, alertname: KuberelayRevocationListExpiresSoon, exp_alerts: []}
 - name: a revocation list for a week is not renewed
   interval: 1h
@@ -557,7 +557,7 @@ tests:
       exp_annotations:
         summary: "A revocation list of listener kubectl of bastion-1:9801 expires in 2d 0h 0m 0s."
         description: "It has not been renewed for three days."
-        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelayrevocationlistexpiressoon"
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayrevocationlistexpiressoon"
 - name: a plugin fails
   interval: 1m
   input_series:
@@ -572,7 +572,7 @@ tests:
       exp_annotations:
         summary: "Credential plugin of bastion-1:9801 cannot be renewed."
         description: "Its plugin, or the API server that issues it, has failed every time for 15 minutes. The current credential is used until it expires; then its clients get 503."
-        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelaycredentialrefreshfailing"
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaycredentialrefreshfailing"
 - name: a plugin fails now and then
   interval: 1m
   input_series:
@@ -593,7 +593,7 @@ tests:
       exp_annotations:
         summary: "Clients of bastion-1:9801 get 503 because a credential cannot be obtained."
         description: "30 requests in 5 minutes could not be sent for lack of a credential."
-        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelaycredentialunavailable"
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaycredentialunavailable"
 - name: a configuration file is refused
   interval: 1m
   input_series:
@@ -607,7 +607,7 @@ tests:
       exp_annotations:
         summary: "The configuration file of bastion-1:9801 was refused."
         description: "The previous configuration is still in effect, so the change has not granted or withdrawn anything. A restart would fail."
-        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelayconfigreloadfailed"
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayconfigreloadfailed"
 - name: a configuration file is refused, and corrected within a minute
   interval: 1m
   input_series:
@@ -629,7 +629,7 @@ tests:
       exp_annotations:
         summary: "bastion-1:9801 has given up notices for its webhook."
         description: "Approvers may not have heard of a request for a grant, and nobody of an emergency grant."
-        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelaywebhooknoticeslost"
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaywebhooknoticeslost"
   - {eval_time: 70m, alertname: KuberelayWebhookNoticesLost, exp_alerts: []}
 - name: the disk of the audit log is full
   interval: 1m
@@ -644,7 +644,7 @@ tests:
       exp_annotations:
         summary: "bastion-1:9801 cannot write its audit log."
         description: "50 events could not be written in 5 minutes. With onFailure: block, requests that change something are refused until this is fixed."
-        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelayauditfailing"
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayauditfailing"
 - name: an audit event was lost yesterday
   interval: 1m
   input_series:
@@ -665,7 +665,7 @@ tests:
       exp_annotations:
         summary: "bastion-1:9801 cannot use its state file /var/lib/kuberelay/state.json."
         description: "kuberelay status says why. Do not restart it before this is fixed, since it may not start again, or lose revocations."
-        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelayfilefailing"
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayfilefailing"
 - name: the audit log is deleted
   interval: 1m
   input_series:
@@ -679,7 +679,7 @@ tests:
       exp_annotations:
         summary: "The audit log /var/log/kuberelay/audit.jsonl of bastion-1:9801 was deleted or changed by another program."
         description: "kuberelay has made it anew. The earlier events of a deleted audit log are gone."
-        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelayfilerestored"
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayfilerestored"
   - {eval_time: 25m, alertname: KuberelayFileRestored, exp_alerts: []}
 - name: a peer dies
   interval: 1m
@@ -695,7 +695,7 @@ tests:
       exp_annotations:
         summary: "bastion-1:9801 has lost peers."
         description: "1 peers disappeared without leaving. Requests are not affected, but drains and revocations do not reach those peers."
-        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelaypeerfailed"
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaypeerfailed"
 - name: one of three peers sees only one of the others
   interval: 1m
   input_series:
@@ -711,7 +711,7 @@ tests:
       exp_annotations:
         summary: "bastion-1:9801 does not see all peers."
         description: "It sees fewer instances than Prometheus does. Drains and revocations on one side do not reach the other."
-        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelaypeersmissing"
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaypeersmissing"
 - name: a peer is upgraded
   interval: 1m
   input_series:
@@ -736,7 +736,7 @@ tests:
       exp_annotations:
         summary: "UDP from bastion-1:9801 does not reach its peers."
         description: "2 peers answer over TCP but not over UDP. Updates take seconds longer, and peers are sometimes considered dead."
-        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelaygossipudpblocked"
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaygossipudpblocked"
 - name: a peer has another key
   interval: 1m
   input_series:
@@ -751,7 +751,7 @@ tests:
       exp_annotations:
         summary: "bastion-1:9801 receives gossip that does not belong to its mesh: key."
         description: "It has been ignoring traffic to its gossip port for 10 minutes. A peer may have a different key or label, or an address that is not allowed."
-        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelaygossipforeign"
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaygossipforeign"
 - name: two nodes have one name
   interval: 1m
   input_series:
@@ -765,7 +765,7 @@ tests:
       exp_annotations:
         summary: "Two peers of bastion-1:9801 have the same node name."
         description: "Each replaces the other, and what one reports is attributed to the other."
-        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelaygossipnameconflict"
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaygossipnameconflict"
 - name: a host loses the network of the API servers
   interval: 1m
   input_series:
@@ -780,7 +780,7 @@ tests:
       exp_annotations:
         summary: "bastion-1:9801 is cut off from API servers that its peers reach."
         description: "It sees 3 API servers DOWN that most peers see up. The fault is in that host's network, not in the servers."
-        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelayisolated"
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayisolated"
 - name: an API server dies, and one host knows it first
   interval: 1m
   input_series:
@@ -801,7 +801,7 @@ tests:
       exp_annotations:
         summary: "bastion-1:9801 does not take part in gossip."
         description: "It cannot listen for peers, and keeps trying. Requests are not affected, but drains and revocations are not exchanged with other hosts."
-        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelaygossipnotrunning"
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaygossipnotrunning"
 - name: one host of three was not given the new configuration
   interval: 1m
   input_series:
@@ -816,7 +816,7 @@ tests:
       exp_annotations:
         summary: "bastion-1:9801 and its peers have different configurations."
         description: "The configuration of 2 peers has differed for 30 minutes. A client's rights may depend on the host."
-        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelayconfigdrift"
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayconfigdrift"
 
 # Just below a threshold, just before an alert's time, and just after its window.
 - name: a breaker has been open for most of ten minutes, not yet for long
@@ -850,7 +850,7 @@ tests:
       exp_annotations:
         summary: "Requests for cluster prod through bastion-1:9801 fail."
         description: "100% of them were answered 502, 503 or 504 over 5 minutes."
-        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelayerrorratiohigh"
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayerrorratiohigh"
 - name: refusals are below one a second
   interval: 1m
   input_series:
@@ -876,7 +876,7 @@ tests:
       exp_annotations:
         summary: "Clients of bastion-1:9801 are over their limits."
         description: "0.2 requests per second have been answered 429 for 15 minutes. Clients retry them later, so they are slow but seldom see an error."
-        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelaylimitshit"
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaylimitshit"
   - {eval_time: 42m, alertname: KuberelayLimitsHit, exp_alerts: []}
 - name: a token file expires within a minute
   interval: 1m
@@ -891,7 +891,7 @@ tests:
       exp_annotations:
         summary: "Credential file of bastion-1:9801 has expired, or will within a minute."
         description: "It comes from a file that has not been renewed. Clients that need it get 503."
-        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelaycredentialexpired"
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaycredentialexpired"
 - name: a plugin failed, and nobody asked it since
   interval: 1m
   input_series:
@@ -912,7 +912,7 @@ tests:
       exp_annotations:
         summary: "Credential plugin of bastion-1:9801 cannot be renewed."
         description: "Its plugin, or the API server that issues it, has failed every time for 15 minutes. The current credential is used until it expires; then its clients get 503."
-        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelaycredentialrefreshfailing"
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaycredentialrefreshfailing"
 - name: a credential could not be had for a minute
   interval: 1m
   input_series:
@@ -953,7 +953,7 @@ tests:
       exp_annotations:
         summary: "API server 10.0.0.12:6443 of cluster prod is DOWN, as seen from bastion-1:9801."
         description: "It has not answered for 5 minutes. The cluster's other servers handle its requests."
-        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelayupstreamdown"
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayupstreamdown"
   - eval_time: 6m
     alertname: KuberelayConfigReloadFailed
     exp_alerts:
@@ -961,7 +961,7 @@ tests:
       exp_annotations:
         summary: "The configuration file of bastion-1:9801 was refused."
         description: "The previous configuration is still in effect, so the change has not granted or withdrawn anything. A restart would fail."
-        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/operate.md#kuberelayconfigreloadfailed"
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayconfigreloadfailed"
 - name: an instance is gone
   interval: 1m
   input_series:

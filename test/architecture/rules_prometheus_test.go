@@ -18,8 +18,8 @@ const (
 	ruleTestsFile = "deploy/prometheus/kuberelay.rules_test.yml"
 	dashboardFile = "deploy/grafana/kuberelay.json"
 	metricsDoc    = "docs/metrics.md"
-	operateDoc    = "docs/operate.md"
-	runbooks      = "https://" + module + "/blob/main/" + operateDoc + "#"
+	runbooksDoc   = "docs/runbooks.md"
+	runbooks      = "https://" + module + "/blob/main/" + runbooksDoc + "#"
 )
 
 // rule is one of rulesFile: an alert or a recording.
@@ -164,7 +164,7 @@ func TestRulesAndDashboardNameMetricsThatExist(t *testing.T) {
 func TestEveryAlertHasARunbook(t *testing.T) {
 	headings := map[string]bool{}
 	heading := regexp.MustCompile(`(?m)^### (Kuberelay\w+)$`)
-	for _, m := range heading.FindAllStringSubmatch(readText(t, operateDoc), -1) {
+	for _, m := range heading.FindAllStringSubmatch(readText(t, runbooksDoc), -1) {
 		headings[m[1]] = true
 	}
 	for _, r := range prometheusRules(t) {
@@ -183,12 +183,12 @@ func TestEveryAlertHasARunbook(t *testing.T) {
 			t.Errorf("alert %s: runbook_url is %q, want %q", r.Alert, got, want)
 		}
 		if !headings[r.Alert] {
-			t.Errorf("alert %s: %s has no heading \"### %s\"", r.Alert, operateDoc, r.Alert)
+			t.Errorf("alert %s: %s has no heading \"### %s\"", r.Alert, runbooksDoc, r.Alert)
 		}
 		delete(headings, r.Alert)
 	}
 	for name := range headings {
-		t.Errorf("%s has a runbook for %s, which is not an alert in %s", operateDoc, name, rulesFile)
+		t.Errorf("%s has a runbook for %s, which is not an alert in %s", runbooksDoc, name, rulesFile)
 	}
 }
 

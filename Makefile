@@ -31,11 +31,11 @@ install: build ## Install both into PREFIX/bin (/usr/local), under DESTDIR.
 	@echo "installed $(DESTDIR)$(PREFIX)/bin/kuberelay and kubectl-relay"
 
 .PHONY: test
-test: ## Run all tests, race detector on: unit, lab, end to end.
-	@KUBEBUILDER_ASSETS= hack/test.sh -count=1 test/e2e . hack/package test/lab test/logs test/docs test/oidc
+test: ## Run the main module's tests, race detector on; no cluster is needed.
+	@hack/test.sh -count=1 .
 
 .PHONY: unit
-unit: ## Run the tests of the product's own module only.
+unit: ## The same, but only the packages that have changed.
 	@hack/test.sh .
 
 .PHONY: race
@@ -46,9 +46,16 @@ race: ## Run the unit tests ten times, to find races.
 flakes: ## Run each test 50 times, alone and under load, for a day.
 	@hack/flakes.sh $(ARGS)
 
+# The modules whose tests make e2e runs beside the end-to-end tests.
+MODULES := hack/package test/lab test/logs test/docs test/oidc
+
 .PHONY: e2e
-e2e: ## Run the end-to-end tests on real API servers.
-	@hack/test.sh test/e2e
+e2e: ## Run the end-to-end tests on real API servers, and make modules.
+	@hack/test.sh test/e2e $(MODULES)
+
+.PHONY: modules
+modules: ## Test the lab, followed logs, ID tokens, the manual and the packager.
+	@hack/test.sh $(MODULES)
 
 .PHONY: matrix
 matrix: ## Test on Kubernetes 1.23 to 1.37, an old etcd, and through an upgrade.

@@ -13,4 +13,4 @@ fi
 KUBERELAY_SCREENSHOTS=$(mkdir -p "${KUBERELAY_SCREENSHOTS:-bin/screenshots}" && cd "${KUBERELAY_SCREENSHOTS:-bin/screenshots}" && pwd)
 export KUBERELAY_SCREENSHOTS
 echo "screenshots: $KUBERELAY_SCREENSHOTS"
-exec go test -tags=page -count=1 "$@" ./test/page
+go test -json -tags=page -count=1 "$@" ./test/page | go run ./internal/cmd/testcount

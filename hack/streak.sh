@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Shows that the tests pass every time: hack/streak.sh [COUNT] runs make test COUNT
-# times (10), each time in a fresh clone of HEAD, and starts no more runs after one has
+# Shows that the tests pass every time: hack/streak.sh [COUNT] runs make test e2e
+# COUNT times (10), each in a fresh clone of HEAD, and starts no more runs after one has
 # failed. The machine is kept busy: JOBS (1) runs are under way at a time, and beside a
 # single one there is a busy loop for each core. For a cold start, point GOCACHE at an
 # empty folder.
@@ -27,8 +27,8 @@ job() {
 		git clone --quiet --no-checkout . "$1"
 		git -C "$1" checkout --quiet "$commit"
 		begin=$SECONDS log=$work/$run.log
-		if make --no-print-directory -C "$1" test >"$log" 2>&1; then
-			echo "run $run, $((SECONDS - begin)) s, load averages$(uptime | sed 's/.*://'): $(tail -n 1 "$log")"
+		if make --no-print-directory -C "$1" test e2e >"$log" 2>&1; then
+			echo "run $run, $((SECONDS - begin)) s, load averages$(uptime | sed 's/.*://'): $(grep -E '^[0-9]+ passed, ' "$log" | paste -sd';' -)"
 			touch "$work/passed/$run"
 		else
 			echo "run $run failed after $((SECONDS - begin)) s: see $log" | tee "$work/failed"
@@ -37,7 +37,7 @@ job() {
 	done
 }
 
-echo "running make test $count times on $commit; the output of each run is in $work"
+echo "running make test e2e $count times on $commit; the output of each run is in $work"
 mkdir "$work/running" "$work/passed"
 trap 'rm -rf "$work/running"' EXIT
 started=()

@@ -31,4 +31,4 @@ if [ "$all" = 1 ]; then
 	exec go test -count=1 -timeout=30m -tags=mutants -v "$@" .
 fi
 echo "booting hosts with systemd: about two minutes, the first time two more"
-go test -count=1 -timeout=30m -run='TestOneHost|TestRPM' .
+go test -json -count=1 -timeout=30m -run='TestOneHost|TestRPM' . | go -C ../.. run ./internal/cmd/testcount

@@ -54,6 +54,8 @@ run_module() {
 	fi
 	echo "== module $1: go test ${flags[*]} ./... (the first time, it compiles for minutes)"
 	if [ "$1" != . ]; then
+		# The lab's own tests are about the version that it builds.
+		[ "$1" != test/lab ] || local -x KUBEBUILDER_ASSETS=
 		# Never from the cache: these tests build kuberelay, so go test cannot see it change.
 		(cd "$1" && gotest -count=1 "${flags[@]}" ./...)
 		return

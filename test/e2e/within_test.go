@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// sized returns the first value for make test, which shares the machine with other tests,
+// sized returns the first value for make e2e, which shares the machine with other tests,
 // and the second for the long runs, which have it to themselves: see make chaos and make mesh.
 func sized[T any](short, long T) T {
 	if os.Getenv("KUBERELAY_E2E_LONG") != "" || os.Getenv("KUBERELAY_E2E_CHAOS") != "" {

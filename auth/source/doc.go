@@ -8,4 +8,6 @@
 // (kubernetes/kubernetes#108849).
 //
 // Errors quote nothing of a file's content, a plugin's output or a server's answer.
+//
+// This package is part of kuberelay's implementation; to embed kuberelay, use package daemon.
 package source

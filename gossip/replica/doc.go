@@ -8,4 +8,6 @@
 // only decides what is forgotten, which is not part of merging.
 //
 // Messages that went into a replica or came out of it must not be changed.
+//
+// This package is part of kuberelay's implementation; to embed kuberelay, use package daemon.
 package replica

@@ -13,4 +13,6 @@
 // server: with the credential and the rights that the client has then.
 //
 // See docs/adr/0018-shared-watches.md.
+//
+// This package is part of kuberelay's implementation; to embed kuberelay, use package daemon.
 package share

@@ -1,0 +1,18 @@
+package gossip
+
+// This file keeps names that have moved, for programs that use them.
+
+import (
+	"github.com/kuberelay/kuberelay/gossip/join"
+	"github.com/kuberelay/kuberelay/gossip/transport"
+)
+
+// DefaultPort is the port of an address that names none.
+//
+// Deprecated: Use [transport.DefaultPort].
+const DefaultPort = transport.DefaultPort
+
+// Resolver looks up addresses and peers.
+//
+// Deprecated: Use [join.Resolver].
+type Resolver = join.Resolver

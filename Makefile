@@ -177,6 +177,10 @@ systemd-test: ## Install, restart, upgrade and break it on hosts with systemd (r
 lint: ## Check formatting, go vet, golangci-lint, and what runs under locks.
 	@hack/lint.sh
 
+.PHONY: apidiff
+apidiff: ## Check that programs written against a release still compile.
+	@cd hack/apidiff && go test . && go run . ../.. releases/*.txt
+
 .PHONY: fmt
 fmt: ## Format the code.
 	@hack/lint.sh fmt

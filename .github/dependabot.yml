@@ -6,6 +6,7 @@ updates:
 - package-ecosystem: gomod
   directories:
   - /
+  - /hack/apidiff
   - /hack/lint
   - /hack/package
   - /hack/protobuf

@@ -92,6 +92,15 @@ func parseLengths(values []string) (int64, error) {
 	return int64(n), nil
 }
 
+// keepFirstLength drops the repetitions among the values of Content-Length. Without any,
+// h is left alone: Go rebuilds a map of eight entries on each assignment, even to a key that
+// the map has, and eight fields are what nginx sends.
+func keepFirstLength(h http.Header, values []string) {
+	if len(values) > 1 {
+		h["Content-Length"] = values[:1]
+	}
+}
+
 // declaredTrailer takes the Trailer fields out of h, and returns the names in them.
 func declaredTrailer(h http.Header) (trailer http.Header, err error) {
 	declared := h["Trailer"]

@@ -81,7 +81,7 @@ func parseFraming(resp *http.Response, method string) (framing, error) {
 		if err != nil {
 			return 0, err
 		}
-		h["Content-Length"] = cl[:1]
+		keepFirstLength(h, cl)
 		length = n
 	}
 	hasBody := method != http.MethodHead && statusHasBody(resp.StatusCode)

@@ -13,7 +13,7 @@ func parseRequestFraming(r *http.Request) (err error) {
 		if r.ContentLength, err = parseLengths(lengths); err != nil {
 			return badRequest("malformed Content-Length")
 		}
-		h["Content-Length"] = lengths[:1]
+		keepFirstLength(h, lengths)
 		return nil
 	case lengths != nil:
 		return badRequest("Content-Length together with Transfer-Encoding")

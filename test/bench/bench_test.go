@@ -86,17 +86,18 @@ func TestLimitsCompareWithinARound(t *testing.T) {
 		relay: {{30}, {100}, {40}}, kubectl: {{100}, {200}, {100}},
 	}}
 	missed := measured.judge(io.Discard, []limit{
-		{"µs", relay, over, kubectl, 0.4},
-		{"µs", relay, over, kubectl, 0.39},
-		{"µs", kubectl, minus, relay, 69},
-		{"µs", relay, alone, "", 39},
-		{"µs", relay, over, haproxy, 1},
-		{"µs", relay, over, nginx, unlimited},
+		{"µs", relay, over, kubectl, unlimited, 0.4},
+		{"µs", relay, over, kubectl, 0.3, 0.4}, // a goal that is not met is no regression
+		{"µs", relay, over, kubectl, 0.3, 0.39},
+		{"µs", kubectl, minus, relay, unlimited, 69},
+		{"µs", relay, alone, "", 40, 39},
+		{"µs", relay, over, haproxy, 1, 1},
+		{"µs", relay, over, nginx, 1, unlimited},
 	})
 	if diff := cmp.Diff([]string{
-		"get: µs, kuberelay / kubectl = 0.400 (0.300–0.500), limit 0.39",
+		"get: µs, kuberelay / kubectl = 0.40 (0.30–0.50), goal 0.3 (not met), limit 0.39",
 		"get: µs, kubectl − kuberelay = 70 (60–100), limit 69",
-		"get: µs, kuberelay = 40 (30–100), limit 39",
+		"get: µs, kuberelay = 40 (30–100), goal 40, limit 39",
 		"get: µs, kuberelay / haproxy: not measured",
 	}, missed); diff != "" {
 		t.Error(diff)
@@ -107,8 +108,13 @@ func TestEveryLimitIsOfSomethingThatIsMeasured(t *testing.T) {
 	for _, p := range (config{before: "HEAD"}).selected() {
 		for _, l := range p.limits {
 			compared := slices.Contains(p.proxies, l.proxy) && (l.relation == alone || slices.Contains(p.proxies, l.other))
-			if !slices.Contains(p.figures, l.figure) || !compared && l.most != unlimited {
+			if !slices.Contains(p.figures, l.figure) || !compared && min(l.goal, l.most) != unlimited {
 				t.Errorf("%s: %+v", p.name, l)
+			}
+		}
+		for _, figure := range p.published {
+			if !slices.Contains(p.figures, figure) {
+				t.Errorf("%s publishes %q, and does not measure it", p.name, figure)
 			}
 		}
 	}
@@ -149,7 +155,7 @@ func TestFlags(t *testing.T) {
 	if _, _, err := reference(t.Context(), "haproxy", environment{}); err == nil || !strings.Contains(err.Error(), "apt-get install haproxy") {
 		t.Errorf("error %v, want one that says how to get it", err)
 	}
-	for _, args := range [][]string{{"-rounds", "0"}, {"extra"}, {"-only", "get,lost"}, {"-duration", "1ms"}} {
+	for _, args := range [][]string{{"-rounds", "0"}, {"extra"}, {"-only", "get,lost"}, {"-duration", "1ms"}, {"-page", "doc.go"}} {
 		if _, err := parseFlags(args); err == nil {
 			t.Errorf("%v was accepted", args)
 		}
@@ -157,8 +163,8 @@ func TestFlags(t *testing.T) {
 }
 
 func TestCheckComparesWithTheEarlierCommit(t *testing.T) {
-	for _, p := range (config{before: "HEAD", maxGrowth: 1.02, only: []string{"get", "idle"}}).selected() {
-		if !slices.Contains(p.limits, limit{p.figures[0], relay, over, earlier, 1.02}) {
+	for _, p := range (config{before: "HEAD", maxGrowth: 1.1, only: []string{"get", "idle"}}).selected() {
+		if !slices.Contains(p.limits, limit{p.figures[0], relay, over, earlier, 1.02, 1.1}) {
 			t.Errorf("%s: limits %v", p.name, p.limits)
 		}
 	}
@@ -193,7 +199,7 @@ func TestWatchesCheckTheirEvents(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := httptest.NewServer(tc.handler)
 			defer s.Close()
-			delays, err := crowd{size: 3}.measureDelay(t.Context(), environment{}, &proxy{addr: s.Listener.Addr().String()})
+			delays, err := watchers{size: 3}.measureDelay(t.Context(), environment{}, &proxy{addr: s.Listener.Addr().String()})
 			if (err == nil) != (tc.wrong == "") || !strings.Contains(fmt.Sprint(err), tc.wrong) {
 				t.Errorf("delays %v, error %v, want %q", delays, err, tc.wrong)
 			}

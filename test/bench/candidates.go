@@ -77,7 +77,9 @@ func (e environment) start(ctx context.Context, name string) (*proxy, error) {
 // needs reports whether a candidate takes part in the run.
 func (c config) needs(name string) bool {
 	return !c.soak && c.profile == "" &&
-		slices.ContainsFunc(c.selected(), func(p part) bool { return slices.Contains(p.proxies, name) })
+		slices.ContainsFunc(c.selected(), func(p part) bool {
+			return slices.Contains(p.proxies, name) || name == nginx && p.nginxOrigin
+		})
 }
 
 // versions returns what the programs that take part say about themselves.

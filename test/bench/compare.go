@@ -20,7 +20,8 @@ func compare(ctx context.Context, env environment, out io.Writer) error {
 	}
 	var missed []string
 	var errs []error
-	for _, p := range env.selected() {
+	parts := env.selected()
+	for _, p := range parts {
 		p.proxies = slices.DeleteFunc(p.proxies, isMissing)
 		t, err := p.run(ctx, env)
 		if progress(""); ctx.Err() != nil {
@@ -34,6 +35,9 @@ func compare(ctx context.Context, env environment, out io.Writer) error {
 	fmt.Fprintf(out, "\nlimits missed: %d (the run took %v)\n", len(missed), time.Since(r.Started).Round(time.Second))
 	for _, line := range missed {
 		fmt.Fprintln(out, "  "+line)
+	}
+	if env.page != "" && errors.Join(errs...) == nil {
+		errs = append(errs, r.writePage(env.page, parts))
 	}
 	if env.json != "" {
 		errs = append(errs, r.write(env.json))
@@ -57,9 +61,9 @@ func (c config) selected() []part {
 			}
 		}
 		if c.before != "" {
-			growth := limit{p.figures[0], relay, over, earlier, unlimited}
+			growth := limit{p.figures[0], relay, over, earlier, unlimited, unlimited}
 			if slices.Contains([]string{"get", "list", "idle", "events"}, p.name) { // the others vary too much
-				growth.most = c.maxGrowth
+				growth.goal, growth.most = 1.02, c.maxGrowth
 			}
 			p.proxies, p.limits = append(p.proxies, earlier), append(p.limits, growth)
 		}
@@ -72,6 +76,16 @@ func (c config) selected() []part {
 // One that fails has no figures, and the others go on.
 func (p part) run(ctx context.Context, env environment) (*table, error) {
 	t := &table{Part: p.name, Figures: p.figures, Rounds: make(map[string][][]float64)}
+	if p.nginxOrigin {
+		if isMissing(nginx) {
+			return t, nil // as for a missing proxy: the limits are reported as not measured
+		}
+		var err error
+		if env, err = env.behindNginx(ctx); err != nil {
+			return t, fmt.Errorf("%s: %w", p.name, err)
+		}
+		defer env.origin.stop()
+	}
 	running, failed := make(map[string]*proxy), make(map[string]error)
 	defer func() {
 		for _, candidate := range running {

@@ -2,12 +2,11 @@
 // HAProxy and nginx, in one run on one machine. Run by root, it installs the last two
 // with apt-get if they are missing.
 //
-// Three processes besides the proxies take part: the origins (TLS, HTTP/1.1 and
-// HTTP/2, this program's "origin" command), the load generator ("load": plain
-// HTTP/1.1 keep-alive connections that always have one request in flight), and
-// the harness, which measures and watches. Each proxy is given the
-// same: the origins' CA, against which it verifies them, and a bearer token
-// without which they answer 401.
+// Three processes besides the proxies take part: the origins (TLS, HTTP/1.1 and HTTP/2,
+// this program's "origin" command; in one part, nginx), the load generator ("load":
+// plain HTTP/1.1 keep-alive connections that always have one request in flight), and
+// the harness, which measures and watches. Each proxy is given the same: the origins'
+// CA, against which it verifies them, and a bearer token without which they answer 401.
 //
 // A run has several parts, each with its proxies, figures and limits: see parts.go.
 // -only selects among them, and -with adds proxies. The CPU time is user and system
@@ -16,9 +15,10 @@
 //
 // Proxies are compared within a round; reported are the median and the range over the
 // rounds, and at the end every limit that a median has missed. With -check, the exit
-// status is then 1.
+// status is then 1. A limit marks a regression; a goal that is not met fails nothing.
+// -page writes the figures into docs/performance.md.
 //
-//	go run ./test/bench -check -json result.json
+//	go run ./test/bench -check -json result.json -page docs/performance.md
 //	go run ./test/bench -only idle,events -with kubectl,nginx
 //
 // With -before REVISION (or a binary) an earlier kuberelay takes part in the same

@@ -15,17 +15,20 @@ const (
 	minus relation = " − "
 )
 
-// unlimited is the limit of a comparison that is only printed.
+// unlimited stands for no goal, or no limit.
 const unlimited = math.MaxFloat64
 
-// limit is what -check allows of the median over the rounds.
+// limit is a comparison, and two bounds of its median over the rounds.
 type limit struct {
 	figure   string
 	proxy    string
 	relation relation
 	other    string
-	most     float64
+	goal     float64 // what kuberelay aims at
+	most     float64 // what was measured, with room for noise: more is a regression, and fails -check
 }
+
+func (l limit) String() string { return l.figure + ", " + l.proxy + string(l.relation) + l.other }
 
 // values returns the compared figure of each round; none if a proxy was not measured.
 func (l limit) values(t *table) []float64 {
@@ -43,24 +46,29 @@ func (l limit) values(t *table) []float64 {
 	return ours
 }
 
-// judge prints the comparisons, and returns the limits that were missed. One that could
-// not be measured is among them.
+// judge prints the comparisons, and returns the limits that were missed. A limit that could
+// not be measured is among them; a goal that is not met is only printed.
 func (t *table) judge(out io.Writer, limits []limit) (missed []string) {
 	for _, l := range limits {
 		values := l.values(t)
-		line := l.figure + ", " + l.proxy + string(l.relation) + l.other
-		s := spreadOf(values)
-		switch {
-		case len(values) == 0 && l.most == unlimited:
+		if len(values) == 0 && l.most == unlimited {
 			continue
-		case len(values) == 0:
-			line += ": not measured"
-		case l.most == unlimited:
-			line += fmt.Sprintf(" = %v", s)
-		default:
-			line += fmt.Sprintf(" = %v, limit %v", s, l.most)
 		}
-		if met := len(values) > 0 && s.median <= l.most; !met && l.most != unlimited {
+		s := spreadOf(values)
+		line := fmt.Sprintf("%v = %v", l, s)
+		if l.goal != unlimited {
+			line += fmt.Sprintf(", goal %v", l.goal)
+		}
+		if s.median > l.goal {
+			line += " (not met)"
+		}
+		if l.most != unlimited {
+			line += fmt.Sprintf(", limit %v", l.most)
+		}
+		if len(values) == 0 {
+			line = l.String() + ": not measured"
+		}
+		if len(values) == 0 || s.median > l.most {
 			missed = append(missed, t.Part+": "+line)
 			line += "  MISSED"
 		}

@@ -25,11 +25,10 @@ type config struct {
 	check              bool
 	maxGrowth          float64
 	maxRSS             float64 // MiB
-	maxAdded           float64 // microseconds
 	watches            int
 	soak               bool
 	rate               int // requests a second of the soak
-	json               string
+	json, page         string
 	profile            string // file for a CPU profile
 }
 
@@ -75,13 +74,13 @@ func parseFlags(args []string) (config, error) {
 	fs.DurationVar(&c.warmUp, "warm-up", 400*time.Millisecond, "before each measurement")
 	fs.IntVar(&c.origins, "origins", 3, "origins; kubectl proxy uses the first, kuberelay knows all")
 	fs.BoolVar(&c.check, "check", false, "exit with status 1 when a limit is exceeded")
-	fs.Float64Var(&c.maxGrowth, "max-growth", 1.02, "limit of kuberelay's cost of a request, watch or event relative to that of -before")
+	fs.Float64Var(&c.maxGrowth, "max-growth", 1.1, "limit of kuberelay's cost of a request, watch or event relative to that of -before")
 	fs.Float64Var(&c.maxRSS, "max-rss", 60, "limit of kuberelay's peak resident memory, MiB")
-	fs.Float64Var(&c.maxAdded, "max-added", 12, "limit of what a shared listener adds to a small request, CPU µs")
 	fs.IntVar(&c.watches, "watches", 2000, "watches that are open at once")
 	fs.BoolVar(&c.soak, "soak", false, "instead of measuring, look for leaks and wrong answers for -duration")
 	fs.IntVar(&c.rate, "rate", 500, "requests a second of the soak")
 	fs.StringVar(&c.json, "json", "", "write all measurements to this `file`")
+	fs.StringVar(&c.page, "page", "", "replace the tables in this Markdown `file`: docs/performance.md")
 	fs.StringVar(&c.profile, "profile", "", "instead of measuring, write a CPU profile of kuberelay to this `file`")
 	if err := fs.Parse(args); err != nil {
 		return c, err
@@ -91,6 +90,11 @@ func parseFlags(args []string) (config, error) {
 	}
 	if c.rounds < 1 || c.origins < 1 || c.rate < 1 || c.watches < 2 || c.duration < 100*time.Millisecond {
 		return c, errors.New("-rounds, -origins and -rate have to be at least 1, -watches at least 2, -duration at least 100ms")
+	}
+	if c.page != "" { // before the run, which takes minutes
+		if _, _, err := readPage(c.page); err != nil {
+			return c, err
+		}
 	}
 	return c, nil
 }

@@ -42,8 +42,8 @@ const (
 
 // origins is the process that plays the API servers.
 type origins struct {
-	cmd      *exec.Cmd
-	stdin    io.Closer
+	pid      int
+	stop     func()
 	addrs    []string // host:port
 	ca       []byte   // PEM
 	certFile string   // has the key, too
@@ -51,7 +51,7 @@ type origins struct {
 
 // direct returns the first origin in the place of a proxy.
 func (o *origins) direct() *proxy {
-	return &proxy{addr: o.addrs[0], pid: o.cmd.Process.Pid, tls: trusting(o.ca), direct: true}
+	return &proxy{addr: o.addrs[0], pid: o.pid, tls: trusting(o.ca), direct: true}
 }
 
 // watches returns how many watches all origins are serving.
@@ -75,11 +75,6 @@ func (o *origins) awaitNoWatch(ctx context.Context) error {
 	})
 }
 
-func (o *origins) stop() {
-	_ = o.stdin.Close() // it ends with its standard input
-	_ = o.cmd.Wait()
-}
-
 func startOrigins(ctx context.Context, dir string, n int) (*origins, error) {
 	certFile := filepath.Join(dir, "origin.pem")
 	ca, err := writeCertificate(certFile)
@@ -99,7 +94,10 @@ func startOrigins(ctx context.Context, dir string, n int) (*origins, error) {
 	if err := cmd.Start(); err != nil {
 		return nil, err
 	}
-	o := &origins{cmd: cmd, stdin: stdin, ca: ca, certFile: certFile}
+	o := &origins{pid: cmd.Process.Pid, ca: ca, certFile: certFile, stop: func() {
+		_ = stdin.Close() // the process ends with its standard input
+		_ = cmd.Wait()
+	}}
 	for lines := bufio.NewScanner(out); len(o.addrs) < n; {
 		if !lines.Scan() {
 			o.stop()
@@ -149,10 +147,23 @@ func runOrigin(args []string) error {
 	return nil
 }
 
+// documents returns the bodies that every kind of origin serves, by path.
+func documents() map[string][]byte {
+	return map[string][]byte{
+		"/readyz":  []byte("ok"),
+		"/livez":   []byte("ok"),
+		"/version": []byte(`{"major":"1","minor":"37","gitVersion":"v1.37.2"}`),
+		"/api/v1/namespaces/kube-system": []byte(
+			`{"kind":"Namespace","apiVersion":"v1","metadata":{"name":"kube-system","uid":"0b7ed1d5-6a0c-4f2b-9d0e-6f2f3c3f9a11"}}`),
+		smallPath:      object("ConfigMap", smallSize),
+		collectionPath: object("ConfigMapList", listSize),
+	}
+}
+
 // originHandler answers like an API server, with its headers.
 func originHandler() http.Handler {
 	mux := http.NewServeMux()
-	serve := func(path string, body []byte) {
+	for path, body := range documents() {
 		mux.HandleFunc("GET "+path, func(w http.ResponseWriter, r *http.Request) {
 			h := w.Header()
 			h.Set("Audit-Id", cmp.Or(r.Header.Get("Audit-Id"), "6b1a6a3c-0f4b-4f0e-9f0a-0e6e5b1a7c1d"))
@@ -167,13 +178,6 @@ func originHandler() http.Handler {
 			_, _ = w.Write(body)
 		})
 	}
-	serve("/readyz", []byte("ok"))
-	serve("/livez", []byte("ok"))
-	serve("/version", []byte(`{"major":"1","minor":"37","gitVersion":"v1.37.2"}`))
-	serve("/api/v1/namespaces/kube-system", []byte(
-		`{"kind":"Namespace","apiVersion":"v1","metadata":{"name":"kube-system","uid":"0b7ed1d5-6a0c-4f2b-9d0e-6f2f3c3f9a11"}}`))
-	serve(smallPath, object("ConfigMap", smallSize))
-	serve(collectionPath, object("ConfigMapList", listSize))
 	mux.HandleFunc(echoPath, serveEcho)
 	var watches atomic.Int64
 	mux.HandleFunc("GET /watches", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, watches.Load()) })

@@ -11,6 +11,7 @@ const (
 	eventCPU        = "CPU µs/event"
 	peakMemory      = "peak MiB"
 	medianLatency   = "p50 µs"
+	tailLatency     = "p99 µs"
 	eventDelay      = "p99 ms"
 	watchMemory     = "KiB/watch"
 	upstreamWatches = "upstream watches"
@@ -24,86 +25,105 @@ type part struct {
 	// fresh says that every measurement needs a new process: memory that was used once is
 	// not given back at once.
 	fresh bool
+	// nginxOrigin says that nginx plays the API servers, in place of the bench's own origin.
+	nginxOrigin bool
 	// measure returns the values of figures. -before compares the first.
 	measure func(context.Context, environment, *proxy) ([]float64, error)
 	figures []string
-	limits  []limit
+	// published are the figures that -page writes.
+	published []string
+	limits    []limit
 }
 
 func (c config) parts() []part { return append(c.requestParts(), c.watchParts()...) }
 
 func (c config) requestParts() []part {
-	figures := []string{requestCPU, "requests/s", medianLatency, "p99 µs", peakMemory}
+	figures := []string{requestCPU, "requests/s", medianLatency, tailLatency, peakMemory}
 	return []part{{
 		name: "get", title: "an object of 1 KiB over 64 connections",
-		proxies: []string{relay, haproxy, nginx, kubectl}, measure: gets.measure, figures: figures,
+		proxies: []string{relay, haproxy, nginx, kubectl}, measure: gets.measure,
+		figures: figures, published: []string{requestCPU, tailLatency, peakMemory},
 		limits: []limit{
-			{requestCPU, relay, over, haproxy, 1.35},
-			{requestCPU, relay, over, nginx, unlimited},
-			{requestCPU, relay, over, kubectl, 0.4},
-			{peakMemory, relay, alone, "", c.maxRSS},
+			{requestCPU, relay, over, haproxy, 1.35, 1.55},
+			{requestCPU, relay, over, nginx, unlimited, unlimited},
+			{requestCPU, relay, over, kubectl, 0.4, 0.5},
+			{peakMemory, relay, alone, "", 60, c.maxRSS},
+		},
+	}, {
+		name: "get-nginx", title: "get with nginx as the origin", nginxOrigin: true,
+		proxies: []string{relay, haproxy}, measure: gets.measure,
+		figures: figures, published: []string{requestCPU, tailLatency},
+		limits: []limit{
+			{requestCPU, relay, over, haproxy, 1.35, 1.8},
+			{tailLatency, relay, over, haproxy, unlimited, unlimited},
 		},
 	}, {
 		name: "list", title: "a list of 1 MiB over 8 connections",
-		proxies: []string{relay, haproxy, nginx, kubectl}, measure: lists.measure, figures: figures,
+		proxies: []string{relay, haproxy, nginx, kubectl}, measure: lists.measure,
+		figures: figures, published: []string{requestCPU},
 		limits: []limit{
-			{requestCPU, relay, over, haproxy, 1},
-			{requestCPU, relay, over, nginx, unlimited},
-			{requestCPU, relay, over, kubectl, 0.6},
-			{peakMemory, relay, alone, "", c.maxRSS},
+			{requestCPU, relay, over, haproxy, 1, 1.2},
+			{requestCPU, relay, over, nginx, unlimited, unlimited},
+			{requestCPU, relay, over, kubectl, 0.6, 0.75},
+			{peakMemory, relay, alone, "", 60, c.maxRSS},
 		},
 	}, {
 		name: "latency", title: "an object of 1 KiB over one connection",
-		proxies: []string{relay, haproxy, direct}, measure: loneGets.measure, figures: figures,
+		proxies: []string{relay, haproxy, direct}, measure: loneGets.measure,
+		figures: figures, published: []string{medianLatency},
 		limits: []limit{
-			{medianLatency, relay, minus, direct, unlimited},
-			{medianLatency, haproxy, minus, direct, unlimited},
-			{medianLatency, relay, minus, haproxy, 0},
+			{medianLatency, relay, minus, direct, unlimited, unlimited},
+			{medianLatency, haproxy, minus, direct, unlimited, unlimited},
+			{medianLatency, relay, over, haproxy, 1, 1.5},
 		},
 	}, {
 		name: "shared", title: "get through a shared listener with an audit log, and 10,000 clients or 10",
 		proxies: []string{relay, sharedAudited, sharedByFew}, measure: gets.measure, figures: figures,
 		limits: []limit{
-			{requestCPU, sharedAudited, minus, relay, c.maxAdded},
-			{requestCPU, sharedQuiet, minus, relay, unlimited},
-			{requestCPU, sharedAudited, over, sharedByFew, unlimited},
+			{requestCPU, sharedAudited, minus, relay, 12, unlimited},
+			{requestCPU, sharedAudited, over, relay, unlimited, 1.9},
+			{requestCPU, sharedQuiet, minus, relay, unlimited, unlimited},
+			{requestCPU, sharedAudited, over, sharedByFew, unlimited, unlimited},
 		},
 	}, {
 		name: "upstreams", title: fmt.Sprintf("get with %d upstreams and with %d", c.origins, manyOrigins),
 		proxies: []string{relay, manyUpstreams}, measure: gets.measure, figures: figures,
-		limits: []limit{{requestCPU, manyUpstreams, over, relay, unlimited}},
+		limits: []limit{{requestCPU, manyUpstreams, over, relay, unlimited, unlimited}},
 	}}
 }
 
 func (c config) watchParts() []part {
-	different, identical := crowd{size: c.watches}, crowd{size: c.watches, identical: true}
-	half := crowd{size: c.watches / 2, identical: true}
+	different, identical := watchers{size: c.watches}, watchers{size: c.watches, identical: true}
+	half := watchers{size: c.watches / 2, identical: true}
 	return []part{{
 		name: "idle", title: fmt.Sprintf("%d different watches on which nothing happens", c.watches),
-		proxies: []string{relay, multiplexed, haproxy}, fresh: true,
-		measure: different.measureMemory, figures: []string{watchMemory, upstreamWatches},
-		limits: []limit{{watchMemory, relay, alone, "", 16}, {watchMemory, multiplexed, alone, "", 12}},
+		proxies: []string{relay, multiplexed, haproxy}, fresh: true, measure: different.measureMemory,
+		figures: []string{watchMemory, upstreamWatches}, published: []string{watchMemory},
+		limits: []limit{{watchMemory, relay, alone, "", 16, 16}, {watchMemory, multiplexed, alone, "", 12, 33}},
 	}, {
 		name: "identical", title: fmt.Sprintf("%d identical watches on which nothing happens", half.size),
-		proxies: []string{relay}, fresh: true,
-		measure: half.measureMemory, figures: []string{watchMemory, upstreamWatches},
-		limits: []limit{{watchMemory, relay, alone, "", 6}, {upstreamWatches, relay, alone, "", 1}},
+		proxies: []string{relay}, fresh: true, measure: half.measureMemory,
+		figures: []string{watchMemory, upstreamWatches}, published: []string{watchMemory},
+		limits: []limit{{watchMemory, relay, alone, "", 6, 11}, {upstreamWatches, relay, alone, "", 1, 1}},
 	}, {
 		name: "events", title: fmt.Sprintf("%d different watches with an event of 1 KiB every %v", busy.size, busy.every),
-		proxies: []string{relay, noResume, haproxy}, measure: busy.measureEvents, figures: []string{eventCPU},
-		limits: []limit{{eventCPU, relay, over, noResume, 1.1}, {eventCPU, relay, over, haproxy, unlimited}},
+		proxies: []string{relay, noResume, haproxy}, measure: busy.measureEvents,
+		figures: []string{eventCPU}, published: []string{eventCPU},
+		limits: []limit{{eventCPU, relay, over, noResume, 1.1, 1.3}, {eventCPU, relay, over, haproxy, unlimited, unlimited}},
 	}, {
 		name: "fanout", title: fmt.Sprintf("one event to %d identical watches", c.watches),
-		proxies: []string{relay}, measure: identical.measureDelay, figures: []string{eventDelay, "p50 ms"},
-		limits: []limit{{eventDelay, relay, alone, "", 30}},
+		proxies: []string{relay, haproxy}, measure: identical.measureDelay,
+		figures: []string{eventDelay, "p50 ms"}, published: []string{eventDelay},
+		limits: []limit{{eventDelay, relay, alone, "", 30, unlimited}, {eventDelay, relay, over, haproxy, unlimited, 0.8}},
 	}, {
 		name: "burst", title: fmt.Sprintf("one event to %d different watches, including the origin's time to write it to each", c.watches),
-		proxies: []string{relay, haproxy}, measure: different.measureDelay, figures: []string{eventDelay, "p50 ms"},
-		limits: []limit{{eventDelay, relay, alone, "", 30}, {eventDelay, relay, over, haproxy, unlimited}},
+		proxies: []string{relay, haproxy}, measure: different.measureDelay,
+		figures: []string{eventDelay, "p50 ms"}, published: []string{eventDelay},
+		limits: []limit{{eventDelay, relay, alone, "", 30, unlimited}, {eventDelay, relay, over, haproxy, unlimited, 1.5}},
 	}, {
 		name: "reconnect", title: fmt.Sprintf("%d clients connect at once to a process that has just started, and watch", c.watches),
-		proxies: []string{relay}, fresh: true,
-		measure: different.measureReconnect, figures: []string{"CPU µs/client", untilAllAreBack, peakMemory},
-		limits: []limit{{untilAllAreBack, relay, over, haproxy, unlimited}},
+		proxies: []string{relay}, fresh: true, measure: different.measureReconnect,
+		figures: []string{"CPU µs/client", untilAllAreBack, peakMemory}, published: []string{untilAllAreBack, peakMemory},
+		limits: []limit{{untilAllAreBack, relay, over, haproxy, unlimited, unlimited}},
 	}}
 }

@@ -132,9 +132,22 @@ func reference(ctx context.Context, name string, env environment) (cmd *exec.Cmd
 
 // freeAddress returns a loopback address that was free a moment ago.
 func freeAddress() (string, error) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	addrs, err := freeAddresses(1)
 	if err != nil {
 		return "", err
 	}
-	return l.Addr().String(), l.Close()
+	return addrs[0], nil
+}
+
+// freeAddresses returns n such addresses, all different.
+func freeAddresses(n int) (addrs []string, _ error) {
+	for range n {
+		l, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			return nil, err
+		}
+		defer func() { _ = l.Close() }()
+		addrs = append(addrs, l.Addr().String())
+	}
+	return addrs, nil
 }

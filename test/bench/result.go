@@ -41,15 +41,21 @@ func spreadOf(values []float64) spread {
 	return spread{median: (v[(len(v)-1)/2] + v[len(v)/2]) / 2, min: v[0], max: v[len(v)-1]}
 }
 
-func (s spread) String() string {
-	digits := 3
+// digits is how many decimals the values are printed with.
+func (s spread) digits() int {
 	switch m := math.Abs(s.median); {
 	case m >= 1000 || m == math.Trunc(m) && s.min == math.Trunc(s.min) && s.max == math.Trunc(s.max):
-		digits = 0
+		return 0
 	case m >= 10:
-		digits = 1
+		return 1
 	}
-	return fmt.Sprintf("%.*f (%.*f–%.*f)", digits, s.median, digits, s.min, digits, s.max)
+	return 2
+}
+
+func (s spread) formatMedian() string { return fmt.Sprintf("%.*f", s.digits(), s.median) }
+
+func (s spread) String() string {
+	return fmt.Sprintf("%s (%.*f–%.*f)", s.formatMedian(), s.digits(), s.min, s.digits(), s.max)
 }
 
 // over returns a figure's value in each round.

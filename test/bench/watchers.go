@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// crowd is a number of clients that watch.
-type crowd struct {
+// watchers is a number of clients that watch.
+type watchers struct {
 	size      int
 	identical bool          // all watch the same feed
 	every     time.Duration // between events; 0: there is only the first
@@ -20,12 +20,12 @@ type crowd struct {
 // watchesPerCaller is what a controller has.
 const watchesPerCaller = 100
 
-// lastFeed is the latest feed's id. No two crowds watch the same.
+// lastFeed is the latest feed's id. No two groups of watchers watch the same.
 var lastFeed atomic.Int32
 
 // watch returns when every client has its first event, and passes the later ones to got.
 // end closes the watches, and returns what went wrong with any of them.
-func (c crowd) watch(ctx context.Context, p *proxy, got func(due time.Time)) (end func() error, err error) {
+func (c watchers) watch(ctx context.Context, p *proxy, got func(due time.Time)) (end func() error, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	var begun, ended sync.WaitGroup
 	var callers []*caller

@@ -10,17 +10,17 @@ import (
 	"time"
 )
 
-var busy = crowd{size: 100, every: 10 * time.Millisecond, staggered: true}
+var busy = watchers{size: 100, every: 10 * time.Millisecond, staggered: true}
 
 func ignore(time.Time) {}
 
 // measureMemory returns the KiB of resident memory that an idle watch adds, garbage
-// included, and how many watches the origins serve for the crowd.
-func (c crowd) measureMemory(ctx context.Context, env environment, p *proxy) (_ []float64, err error) {
+// included, and how many watches the origins serve for the watchers.
+func (c watchers) measureMemory(ctx context.Context, env environment, p *proxy) (_ []float64, err error) {
 	if err := env.origin.awaitNoWatch(ctx); err != nil {
 		return nil, err
 	}
-	endFirst, err := crowd{size: env.origins}.watch(ctx, p, ignore) // what is made once is no watch's
+	endFirst, err := watchers{size: env.origins}.watch(ctx, p, ignore) // what is made once is no watch's
 	if err != nil {
 		return nil, err
 	}
@@ -40,7 +40,7 @@ func (c crowd) measureMemory(ctx context.Context, env environment, p *proxy) (_ 
 }
 
 // measureEvents returns the microseconds of CPU time that an event costs.
-func (c crowd) measureEvents(ctx context.Context, env environment, p *proxy) ([]float64, error) {
+func (c watchers) measureEvents(ctx context.Context, env environment, p *proxy) ([]float64, error) {
 	var events atomic.Int64
 	c.atOnce = true
 	end, err := c.watch(ctx, p, func(time.Time) { events.Add(1) })
@@ -61,7 +61,7 @@ func (c crowd) measureEvents(ctx context.Context, env environment, p *proxy) ([]
 
 // measureDelay returns the p99 and p50 of the milliseconds from the moment at which an event
 // is due at the origin until a client has it. It waits for every client's copy.
-func (c crowd) measureDelay(ctx context.Context, env environment, p *proxy) ([]float64, error) {
+func (c watchers) measureDelay(ctx context.Context, env environment, p *proxy) ([]float64, error) {
 	c.every = 500 * time.Millisecond
 	events := max(1, int(env.duration/c.every))
 	var (
@@ -99,10 +99,10 @@ func (c crowd) measureDelay(ctx context.Context, env environment, p *proxy) ([]f
 	return []float64{delays[len(delays)*99/100], delays[len(delays)/2]}, nil
 }
 
-// measureReconnect lets the crowd come at once, as after the proxy's restart. It returns the
+// measureReconnect lets the watchers come at once, as after the proxy's restart. It returns the
 // microseconds of CPU time for a client, the milliseconds until all have their first event,
 // and the peak of the memory in MiB. A client that is refused is an error.
-func (c crowd) measureReconnect(ctx context.Context, _ environment, p *proxy) ([]float64, error) {
+func (c watchers) measureReconnect(ctx context.Context, _ environment, p *proxy) ([]float64, error) {
 	before, err := cpuTime(p.pid)
 	if err != nil {
 		return nil, err

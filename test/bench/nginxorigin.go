@@ -1,0 +1,78 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+)
+
+// nginxOriginConfig serves files, with nginx's usual header fields and its default of 1,000
+// requests a connection. The own origin runs in one process as well.
+const nginxOriginConfig = `worker_processes 1;
+master_process off;
+daemon off;
+error_log stderr error;
+pid %[1]s/origin.pid;
+events { worker_connections 8192; }
+http {
+    access_log off;
+    client_body_temp_path %[1]s;
+    proxy_temp_path %[1]s;
+    fastcgi_temp_path %[1]s;
+    uwsgi_temp_path %[1]s;
+    scgi_temp_path %[1]s;
+    open_file_cache max=16;
+    default_type application/json;
+    server {
+        listen %[2]s ssl;
+        ssl_protocols TLSv1.3;
+        ssl_certificate %[3]s;
+        ssl_certificate_key %[3]s;
+        root %[1]s/files;
+        if ($http_authorization != "Bearer %[4]s") { return 401; }
+    }
+}
+`
+
+// behindNginx returns an environment whose origins are one nginx, which serves no watches.
+// The caller stops the origins.
+func (e environment) behindNginx(ctx context.Context) (environment, error) {
+	program, err := findReference(nginx)
+	if err != nil {
+		return e, err
+	}
+	if e.dir, err = os.MkdirTemp(e.dir, "nginx-origin-"); err != nil {
+		return e, err
+	}
+	for path, body := range documents() {
+		file := filepath.Join(e.dir, "files", path)
+		if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
+			return e, err
+		}
+		if err := os.WriteFile(file, body, 0o600); err != nil {
+			return e, err
+		}
+	}
+	o := &origins{ca: e.origin.ca, certFile: e.origin.certFile}
+	if o.addrs, err = freeAddresses(len(e.origin.addrs)); err != nil {
+		return e, err
+	}
+	configFile := filepath.Join(e.dir, "origin.conf")
+	text := fmt.Appendf(nil, nginxOriginConfig, e.dir, strings.Join(o.addrs, " ssl;\n        listen "), o.certFile, token)
+	if err := os.WriteFile(configFile, text, 0o600); err != nil {
+		return e, err
+	}
+	e.origin, e.kubeconfig = o, filepath.Join(e.dir, "kubeconfig")
+	if err := e.writeKubeconfig(); err != nil {
+		return e, err
+	}
+	p, err := startProxy(ctx, "", o.addrs[len(o.addrs)-1], exec.CommandContext(ctx, program, "-p", e.dir, "-e", "stderr", "-c", configFile))
+	if err != nil {
+		return e, fmt.Errorf("start nginx as the origin: %w", err)
+	}
+	o.pid, o.stop = p.pid, p.stop
+	return e, nil
+}

@@ -90,7 +90,7 @@ linters:
         text: G710 # The redirect is to a path of this host: target.FuzzPath holds that.
       - path: ^proxy/(forward|hedge)\.go$
         linters: [bodyclose] # An attempt's response is closed by attempt.discard or by whoever passes it on.
-      - path: ^internal/http/h1/call\.go$
+      - path: ^internal/http/h1/transport_call\.go$
         linters: [bodyclose] # Whoever takes the call's result closes its response.
       - path: ^(auth/header/kindshared|proxy/tokens|proxy/audit)\.go$
         linters: [gosec]

@@ -14,7 +14,7 @@ var mutants = []mutant{
 	},
 	{
 		"a body is still read when its request has been answered",
-		"internal/http/h1/serverconn.go", "\tw.complete()\n", "\tif planted(@) {\n\t\tw.body = nil\n\t}\n\tw.complete()\n",
+		"internal/http/h1/server_conn.go", "\tw.complete()\n", "\tif planted(@) {\n\t\tw.body = nil\n\t}\n\tw.complete()\n",
 		"panic",
 	},
 
@@ -149,7 +149,7 @@ var mutants = []mutant{
 	// Ends.
 	{
 		"idle connections stay open when the daemon stops",
-		"internal/http/h1/pool.go", "\tt.sweeping = false\n\tt.mu.Unlock()\n\tt.CloseIdle()\n", "\tt.sweeping = false\n\tt.mu.Unlock()\n\tif !planted(@) {\n\t\tt.CloseIdle()\n\t}\n",
+		"internal/http/h1/transport_pool.go", "\tt.sweeping = false\n\tt.mu.Unlock()\n\tt.CloseIdle()\n", "\tt.sweeping = false\n\tt.mu.Unlock()\n\tif !planted(@) {\n\t\tt.CloseIdle()\n\t}\n",
 		"leaked",
 	},
 	{

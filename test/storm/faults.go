@@ -6,7 +6,7 @@ package main
 var mutants = []mutant{
 	{
 		name:  "a request's body is read after its handler has returned",
-		edits: []edit{{"internal/http/h1/serverbody.go", "\tb.seize(until)\n\tdefer func() { <-b.turn }()\n", "\tb.c.in.setDeadline(until)\n"}},
+		edits: []edit{{"internal/http/h1/server_request_body.go", "\tb.stopAndLock(until)\n\tdefer func() { <-b.readLock }()\n", "\tb.c.in.setDeadline(until)\n"}},
 		found: []string{"race", "no answer", "did not reach"},
 	},
 	{
@@ -22,12 +22,12 @@ var mutants = []mutant{
 	},
 	{
 		name:  "a connection is given back while a body is still sent on it",
-		edits: []edit{{"internal/http/h1/sender.go", "\ts.x.c.kill(errUnsentBody)\n\ts.x.closeBody()\n\treturn false\n", "\treturn true\n"}},
+		edits: []edit{{"internal/http/h1/transport_request_body.go", "\ts.x.c.kill(errUnsentBody)\n\treturn false\n", "\treturn true\n"}},
 		found: []string{"malformed request reached", "RACE", "wrong answer", "body that is not its own", "with a part of its body"},
 	},
 	{
 		name:  "a connection to an API server is kept after an answer that cannot be read",
-		edits: []edit{{"internal/http/h1/exchange.go", "\tx.c.kill(e.Err)\n\tx.finish(false)\n", "\tx.finish(true)\n"}},
+		edits: []edit{{"internal/http/h1/transport_exchange.go", "\tx.c.kill(e.Err)\n\tx.finish(false)\n", "\tx.finish(true)\n"}},
 		found: []string{"used again after an answer that cannot be read", "wrong answer", "RACE"},
 	},
 	{
@@ -45,7 +45,7 @@ var mutants = []mutant{
 	},
 	{
 		name:  "a goroutine stays behind each answer that came before the body's end",
-		edits: []edit{{"internal/http/h1/sender.go", "\t\tx.bodySent(timeout)\n", "\t\tif s.err != nil {\n\t\t\tselect {}\n\t\t}\n\t\tx.bodySent(timeout)\n"}},
+		edits: []edit{{"internal/http/h1/transport_request_body.go", "\t\tx.bodySent(timeout)\n", "\t\tif s.err != nil {\n\t\t\tselect {}\n\t\t}\n\t\tx.bodySent(timeout)\n"}},
 		found: []string{"goroutines"},
 	},
 	{
@@ -55,13 +55,13 @@ var mutants = []mutant{
 	},
 	{
 		name:  "a buffer is given back while it is in use",
-		edits: []edit{{"internal/http/h1/sender.go", "\tbuf := sendBuffers.Get().(*[]byte)\n\tdefer sendBuffers.Put(buf)\n\tfor left", "\tbuf := sendBuffers.Get().(*[]byte)\n\tsendBuffers.Put(buf)\n\tfor left"}},
+		edits: []edit{{"internal/http/h1/transport_request_body.go", "\tbuf := sendBuffers.Get().(*[]byte)\n\tdefer sendBuffers.Put(buf)\n\tfor left", "\tbuf := sendBuffers.Get().(*[]byte)\n\tsendBuffers.Put(buf)\n\tfor left"}},
 		found: []string{"RACE", "body that is not its own"},
 	},
 	{
 		name: "the client's Content-Length goes on beside the one that counts",
 		edits: []edit{
-			{"internal/http/h1/request.go", `case "Host", "Content-Length", "Transfer-Encoding", "Trailer":`, `case "Host", "Transfer-Encoding", "Trailer":`},
+			{"internal/http/h1/transport_request.go", `case "Host", "Content-Length", "Transfer-Encoding", "Trailer":`, `case "Host", "Transfer-Encoding", "Trailer":`},
 			{"auth/header/kind.go", "\tcase \"Content-Length\":\n\t\treturn headerDropped\n", "\tcase \"Content-Length\":\n\t\treturn headerPlain\n"},
 		},
 		found: []string{"malformed request reached"},
@@ -79,18 +79,18 @@ var mutants = []mutant{
 	{
 		name: "a connection to an API server that is of no more use is not closed",
 		edits: []edit{
-			{"internal/http/h1/pool.go", "import (\n\t\"errors\"\n", "import (\n\t\"sync\"\n"},
-			{"internal/http/h1/pool.go", "var errDiscarded = errors.New(\"connection is no longer used\")\n", "var left sync.Map // else the garbage collector closes them\n"},
-			{"internal/http/h1/pool.go", "\tc.kill(errDiscarded)\n", "\tleft.Store(c, true)\n"},
+			{"internal/http/h1/transport_pool.go", "import (\n\t\"errors\"\n", "import (\n\t\"sync\"\n"},
+			{"internal/http/h1/transport_pool.go", "var errDiscarded = errors.New(\"connection is no longer used\")\n", "var left sync.Map // else the garbage collector closes them\n"},
+			{"internal/http/h1/transport_pool.go", "\tc.kill(errDiscarded)\n", "\tleft.Store(c, true)\n"},
 		},
 		found: []string{"descriptors"},
 	},
 	{
 		name: "an answer that nobody asked for goes to the next request",
 		edits: []edit{
-			{"internal/http/h1/conn.go", "\treturn n == 0 && err == errWouldBlock\n", "\treturn n == 0 && err == nil\n"},
-			{"internal/http/h1/conn.go", "\tn, err := c.nc.Read(c.one[:])\n", "\tn, err := c.nc.Read(c.one[:0])\n"},
-			{"internal/http/h1/echo.go", "\treturn len(got) == 0 && resp.StatusCode >= 400, true\n", "\treturn true, false\n"},
+			{"internal/http/h1/transport_conn.go", "\treturn n == 0 && err == errWouldBlock\n", "\treturn n == 0 && err == nil\n"},
+			{"internal/http/h1/transport_conn.go", "\tn, err := c.nc.Read(c.one[:])\n", "\tn, err := c.nc.Read(c.one[:0])\n"},
+			{"internal/http/h1/transport_mismatch.go", "\treturn len(got) == 0 && resp.StatusCode >= 400, true\n", "\treturn true, false\n"},
 		},
 		found: []string{"wrong answer", "answer to another request", "out of order"},
 	},

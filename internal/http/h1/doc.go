@@ -1,6 +1,6 @@
 // Package h1 is HTTP/1.1 for a proxy's data path, on both sides: a [Server] that
 // clients talk to (the files server*.go; see docs/adr/0015), and a [Transport] to one
-// upstream, for short requests and upgrades.
+// upstream, for short requests and upgrades (transport*.go and dial*.go).
 //
 // The Transport differs from net/http.Transport in one decision: a connection has no
 // goroutines of its own. The caller's goroutine writes the request and reads
@@ -26,7 +26,6 @@
 // Entry points:
 //
 //   - [Transport.Do]: one request, one response; the fast path.
-//   - [Transport.RoundTrip]: the same as an http.RoundTripper.
 //   - [Transport.Upgrade]: a request for another protocol, on a connection of
 //     its own; 101 hands the connection over.
 //   - [Transport.CloseConnections]: cuts everything, also what is in use and

@@ -142,7 +142,7 @@ func cutLine(s string) (line, rest string) {
 }
 
 // cutName splits a line at the colon after a token, which it returns in canonical form.
-// Programs in Go send that, and then nothing is copied.
+// Go programs send canonical names, which are not copied.
 func cutName(line string) (name, value string, ok bool) {
 	canonical, other := true, byte('a') // the first letter of the case that is not expected
 	for i := range len(line) {

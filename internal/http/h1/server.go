@@ -93,7 +93,7 @@ func (s *Server) accept(nc net.Conn) {
 	}
 	c := newServerConn(ctx, s, nc)
 	if !s.track(c) {
-		c.cut()
+		c.abort()
 		return
 	}
 	c.spawn((*serverConn).open)

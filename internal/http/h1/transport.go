@@ -2,7 +2,6 @@ package h1
 
 import (
 	"context"
-	"io"
 	"net/http"
 	"sync"
 	"sync/atomic"
@@ -15,15 +14,15 @@ import (
 type Transport struct {
 	o Options
 
-	mu       sync.Mutex
-	conns    map[*conn]struct{} // all that are open, also upgraded ones
-	idle     []*conn            // a stack: the last used is used first
-	janitor  *time.Timer        // calls sweep
-	sweeping bool               // janitor is running
-	retired  bool               // Close was called
-	cuts     uint64             // how often CloseConnections ran
+	mu         sync.Mutex
+	conns      map[*conn]struct{} // all that are open, also upgraded ones
+	idle       []*conn            // a stack: the last used is used first
+	idleTimer  *time.Timer        // calls sweep
+	sweeping   bool               // idleTimer is running
+	retired    bool               // Close was called
+	generation uint64             // how often CloseConnections ran
 
-	echoes atomic.Bool // the upstream has sent back what belongs asks for
+	echoes atomic.Bool // the upstream has sent back the field Request.Echo
 
 	dials, reuses atomic.Uint64 // show tests how requests were sent
 }
@@ -33,8 +32,8 @@ var sweeping = guard.At("idle connections")
 // New returns a Transport. It opens nothing yet, and has no goroutine.
 func New(o Options) *Transport {
 	t := &Transport{o: o.withDefaults(), conns: make(map[*conn]struct{})}
-	t.janitor = sweeping.After(time.Hour, t.sweep)
-	t.janitor.Stop()
+	t.idleTimer = sweeping.After(time.Hour, t.sweep)
+	t.idleTimer.Stop()
 	return t
 }
 
@@ -45,21 +44,10 @@ func New(o Options) *Transport {
 // When ctx ends, the connection is closed at once, also while the Body is
 // read. The error is always an *Error.
 func (t *Transport) Do(ctx context.Context, r *Request) (*http.Response, error) {
-	resp, _, err := t.do(ctx, r, false, nil)
+	resp, _, err := t.do(ctx, r, false)
 	if err != nil {
 		return nil, err
 	}
-	return resp, nil
-}
-
-// RoundTrip implements http.RoundTripper on Do. See FromHTTP for the bytes
-// that go upstream, and note that no User-Agent is added.
-func (t *Transport) RoundTrip(req *http.Request) (*http.Response, error) {
-	resp, _, err := t.do(req.Context(), FromHTTP(req), false, req.Body)
-	if err != nil {
-		return nil, err
-	}
-	resp.Request = req
 	return resp, nil
 }
 
@@ -69,25 +57,24 @@ func (t *Transport) RoundTrip(req *http.Request) (*http.Response, error) {
 // closes it, and ctx has no part in it any more. Any other answer is a normal
 // response, with a nil connection.
 func (t *Transport) Upgrade(ctx context.Context, r *Request) (*http.Response, Upgraded, error) {
-	resp, stream, err := t.do(ctx, r, true, nil)
+	resp, upgraded, err := t.do(ctx, r, true)
 	if err != nil {
 		return nil, nil, err
 	}
-	if stream == nil {
+	if upgraded == nil {
 		return resp, nil, nil
 	}
-	return resp, stream, nil
+	return resp, upgraded, nil
 }
 
-// do runs one exchange. closer, when not nil, is closed when the request's
-// body is no longer needed.
-func (t *Transport) do(ctx context.Context, r *Request, upgrade bool, closer io.Closer) (*http.Response, *stream, *Error) {
-	x := &exchange{t: t, closer: closer, upgrade: upgrade, single: upgrade || r.Close}
+// do runs one exchange.
+func (t *Transport) do(ctx context.Context, r *Request, upgrade bool) (*http.Response, *upgradedConn, *Error) {
+	x := &exchange{t: t, upgrade: upgrade, single: upgrade || r.Close}
 	return x.run(ctx, r)
 }
 
 // checkout returns a pooled connection that is still good, or a new one. The
-// header timeout is armed on it. chosen is that of the request.
+// header timeout is set on the connection. chosen is the result of Request.chosen.
 func (t *Transport) checkout(ctx context.Context, fresh bool, chosen uint64, timeout time.Duration) (*conn, *Error) {
 	if !fresh {
 		if c := t.reuse(chosen, timeout-timeout/16, timeout); c != nil {
@@ -99,7 +86,7 @@ func (t *Transport) checkout(ctx context.Context, fresh bool, chosen uint64, tim
 		return nil, err
 	}
 	c.arm(time.Now(), timeout-timeout/16, timeout)
-	c.carry(chosen)
+	c.recordEcho(chosen)
 	return c, nil
 }
 
@@ -112,16 +99,16 @@ func (t *Transport) reuse(chosen uint64, soonest, latest time.Duration) *conn {
 		if c == nil {
 			return nil
 		}
-		c.sock.patient = false
+		c.sock.ignoreDeadline = false
 		c.arm(now, soonest, latest)
-		if c.quiet() {
-			if c.carry(chosen) {
+		if c.stillIdle() {
+			if c.recordEcho(chosen) {
 				c.reused = true
 				t.reuses.Add(1)
 				return c
 			}
 			t.discard(c, false)
-			return nil // the others may have carried it as well
+			return nil // the other idle connections may have carried the value as well
 		}
 		t.discard(c, false)
 	}

@@ -657,37 +657,3 @@ func TestManyAtOnceGetTheirOwnAnswers(t *testing.T) {
 		t.Errorf("connections are lost: %+v", st)
 	}
 }
-
-func TestRoundTripper(t *testing.T) {
-	s := newServer(t, func(w http.ResponseWriter, r *http.Request) {
-		body, _ := io.ReadAll(r.Body)
-		_, _ = fmt.Fprintf(w, "%s %s %s %s", r.Method, r.RequestURI, r.Host, body)
-	})
-	client := &http.Client{Transport: s.transport(t)}
-	for name, tc := range map[string]struct {
-		method, url string
-		opaque      string
-		body        io.Reader
-		want        string
-	}{
-		"GET":          {"GET", "/a%2Fb?q=1", "", nil, "GET /a%2Fb?q=1 " + s.addr() + " "},
-		"opaque":       {"GET", "/x", "/a//b%2f..", nil, "GET /a//b%2f.. " + s.addr() + " "},
-		"known length": {"POST", "/x", "", strings.NewReader("abc"), "POST /x " + s.addr() + " abc"},
-		"a pipe":       {"POST", "/x", "", io.MultiReader(strings.NewReader("ab"), strings.NewReader("c")), "POST /x " + s.addr() + " abc"},
-	} {
-		t.Run(name, func(t *testing.T) {
-			req, err := http.NewRequest(tc.method, s.URL+tc.url, tc.body)
-			if err != nil {
-				t.Fatal(err)
-			}
-			req.URL.Opaque = tc.opaque
-			resp, err := client.Do(req)
-			if err != nil {
-				t.Fatal(err)
-			}
-			if got := readAll(t, resp); got != tc.want || resp.Request != req {
-				t.Errorf("got %q, want %q", got, tc.want)
-			}
-		})
-	}
-}

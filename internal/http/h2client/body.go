@@ -14,7 +14,7 @@ import (
 // closed. Its methods are safe for concurrent use.
 type Body struct {
 	c       *conn
-	unwatch func() bool // the request's context
+	unwatch func() bool // stops watching the request's context
 	id      uint32
 
 	// The connection's mutex guards the rest.
@@ -40,7 +40,7 @@ func (b *Body) Read(p []byte) (int, error) {
 	}
 	if b.unread.size > 0 {
 		n := b.unread.read(p)
-		b.refill()
+		b.updateWindow()
 		return n, nil
 	}
 	if b.err == io.EOF {
@@ -62,7 +62,7 @@ func (b *Body) Ready() bool {
 // OnReady calls f once, as soon as Read would return without waiting: with data, at
 // the stream's end, or because the request's context has ended. If that is so
 // already, it calls f before it returns. f runs without a lock held, and must not
-// block: other streams wait for it. It replaces an earlier f that was not called.
+// block: other streams wait for it. OnReady replaces an earlier f that was not called.
 func (b *Body) OnReady(f func()) {
 	b.c.mu.Lock()
 	defer b.c.unlock()
@@ -93,17 +93,17 @@ func (b *Body) cancel(ctx context.Context) {
 // file.
 func (b *Body) ready() bool { return b.unread.size > 0 || b.err != nil }
 
-// notify wakes whoever waits for the stream to be ready.
+// notify wakes the reader that waits for the stream to be ready.
 func (b *Body) notify() {
 	b.changed.Broadcast()
 	if b.onReady != nil {
-		b.c.due = append(b.c.due, b.onReady)
+		b.c.callbacks = append(b.c.callbacks, b.onReady)
 		b.onReady = nil
 	}
 }
 
-// refill lets the server send more, once that is worth a frame.
-func (b *Body) refill() {
+// updateWindow lets the server send more, once a quarter of the window is free.
+func (b *Body) updateWindow() {
 	if free := streamWindow - b.unread.size - b.window; free >= streamWindow/4 && b.err == nil {
 		_ = b.c.framer.WriteWindowUpdate(b.id, uint32(free))
 		b.window += free
@@ -124,7 +124,7 @@ func (b *Body) end(cause error) {
 	b.err = cause
 	b.notify()
 	delete(c.streams, b.id)
-	c.used = time.Now()
+	c.lastUsed = time.Now()
 	if c.retired && len(c.streams) == 0 {
 		c.end(errIdle)
 	}

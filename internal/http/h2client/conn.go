@@ -39,30 +39,30 @@ const (
 )
 
 var (
-	errIdle   = errors.New("the HTTP/2 connection is no longer needed")
-	errSilent = errors.New("the HTTP/2 connection is lost: the server does not answer a ping")
+	errIdle        = errors.New("the HTTP/2 connection is no longer needed")
+	errPingTimeout = errors.New("the HTTP/2 connection is lost: the server does not answer a ping")
 )
 
 // conn is one connection.
 type conn struct {
-	socket  net.Conn
-	greeted chan error  // gets nil with the server's first settings, and the cause of the end
-	forget  func()      // is called after the end
-	ended   atomic.Bool // set under mu
+	socket    net.Conn
+	handshake chan error  // gets nil with the server's first settings, and the cause of the end
+	forget    func()      // is called after the end
+	ended     atomic.Bool // set under mu
 
 	// mu guards the rest, and the connection's streams. It is released with
 	// [conn.unlock].
-	mu      sync.Mutex
-	due     []func() // to be called without mu
-	streams map[uint32]*Body
-	nextID  uint32
-	taken   uint32 // of the connection's window, and not given back
-	last    bool   // it takes no new stream
-	retired bool   // it ends with its last stream
+	mu           sync.Mutex
+	callbacks    []func() // unlock calls them after it releases mu
+	streams      map[uint32]*Body
+	nextID       uint32
+	taken        uint32 // bytes of the connection's window that were not given back
+	noNewStreams bool   // the connection takes no new stream
+	retired      bool   // the connection ends with its last stream
 
-	settled    bool // the server has sent its settings
-	maxStreams uint32
-	maxHeader  uint32
+	gotSettings bool // the server has sent its settings
+	maxStreams  uint32
+	maxHeader   uint32
 
 	framer  *http2.Framer // writes to out, which cannot fail
 	out     bytes.Buffer
@@ -71,10 +71,10 @@ type conn struct {
 	encoder *hpack.Encoder // writes to block
 	block   bytes.Buffer
 
-	timer  *time.Timer // calls check
-	heard  time.Time   // the last frame
-	used   time.Time   // the end of the last stream
-	pinged bool        // since the last frame
+	timer     *time.Timer // calls check
+	lastFrame time.Time   // the last frame
+	lastUsed  time.Time   // the end of the last stream
+	pinged    bool        // since the last frame
 }
 
 var (
@@ -85,9 +85,9 @@ var (
 func newConn(socket net.Conn, forget func()) *conn {
 	now := time.Now()
 	c := &conn{
-		socket: socket, greeted: make(chan error, 2), forget: forget,
+		socket: socket, handshake: make(chan error, 2), forget: forget,
 		streams: make(map[uint32]*Body), nextID: 1,
-		maxStreams: maxStreams, maxHeader: math.MaxUint32, heard: now, used: now,
+		maxStreams: maxStreams, maxHeader: math.MaxUint32, lastFrame: now, lastUsed: now,
 	}
 	c.framer, c.encoder = http2.NewFramer(&c.out, nil), hpack.NewEncoder(&c.block)
 	c.mu.Lock()
@@ -109,11 +109,11 @@ func newConn(socket net.Conn, forget func()) *conn {
 func (c *conn) unlock() {
 	c.flush()
 	var room [1]func() // an event allocates nothing
-	due := append(room[:0], c.due...)
-	clear(c.due)
-	c.due = c.due[:0]
+	callbacks := append(room[:0], c.callbacks...)
+	clear(c.callbacks)
+	c.callbacks = c.callbacks[:0]
 	c.mu.Unlock()
-	callAll(due)
+	callAll(callbacks)
 }
 
 // callAll calls each func, even if one before it panics.
@@ -128,11 +128,11 @@ func callAll(funcs []func()) {
 func (c *conn) check() {
 	c.mu.Lock()
 	defer c.unlock()
-	switch silence := time.Since(c.heard); {
+	switch silence := time.Since(c.lastFrame); {
 	case c.ended.Load():
 	case c.pinged:
-		c.end(errSilent)
-	case len(c.streams) == 0 && time.Since(c.used) >= idleTimeout:
+		c.end(errPingTimeout)
+	case len(c.streams) == 0 && time.Since(c.lastUsed) >= idleTimeout:
 		c.end(errIdle)
 	case silence < pingAfter:
 		c.timer.Reset(pingAfter - silence)
@@ -148,10 +148,10 @@ func (c *conn) check() {
 func (c *conn) closeIdle(retire bool) {
 	c.mu.Lock()
 	idle := len(c.streams) == 0
-	c.retired, c.last = c.retired || retire, c.last || idle
+	c.retired, c.noNewStreams = c.retired || retire, c.noNewStreams || idle
 	c.mu.Unlock()
 	if idle {
-		c.hangUp() // the reader does the rest: the caller may hold a lock
+		c.closeSocket() // the reader does the rest: the caller may hold a lock
 	}
 }
 
@@ -166,16 +166,16 @@ func (c *conn) end(cause error) {
 	if c.ended.Swap(true) {
 		return
 	}
-	c.last = true
+	c.noNewStreams = true
 	c.timer.Stop()
-	c.greeted <- cause
-	c.due = append(c.due, c.forget, c.hangUp)
+	c.handshake <- cause
+	c.callbacks = append(c.callbacks, c.forget, c.closeSocket)
 	for _, b := range c.streams {
 		b.end(cause)
 	}
 }
 
-func (c *conn) hangUp() {
+func (c *conn) closeSocket() {
 	socket := c.socket
 	if secure, ok := socket.(*tls.Conn); ok {
 		socket = secure.NetConn() // TLS would wait for a server that does not read

@@ -52,7 +52,7 @@ func (c *conn) reject(bad http2.StreamError) {
 func (c *conn) receive(frame http2.Frame) (err error) {
 	c.mu.Lock()
 	defer c.unlock()
-	c.heard, c.pinged = time.Now(), false
+	c.lastFrame, c.pinged = time.Now(), false
 	queued := c.out.Len()
 	switch f := frame.(type) {
 	case *http2.SettingsFrame:
@@ -80,10 +80,10 @@ func (c *conn) receive(frame http2.Frame) (err error) {
 	switch {
 	case err != nil:
 		return err
-	case !c.settled:
+	case !c.gotSettings:
 		return violation("the server does not begin with its settings")
 	case c.replies > maxReplies:
-		return errDeaf
+		return errNotReading
 	}
 	return nil
 }
@@ -110,16 +110,16 @@ func (c *conn) settings(f *http2.SettingsFrame) error {
 		}
 	}
 	_ = c.framer.WriteSettingsAck()
-	if !c.settled {
-		c.settled = true
-		c.greeted <- nil
+	if !c.gotSettings {
+		c.gotSettings = true
+		c.handshake <- nil
 	}
 	return nil
 }
 
 // goAway lets the streams go on that the server has accepted. mu is held.
 func (c *conn) goAway(accepted uint32) {
-	c.last, c.retired = true, true
+	c.noNewStreams, c.retired = true, true
 	for id, b := range c.streams {
 		if id > accepted {
 			b.end(ErrRefused)

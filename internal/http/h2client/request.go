@@ -63,8 +63,8 @@ func (r *Request) appendFields(fields []hpack.HeaderField) []hpack.HeaderField {
 		}
 		for _, value := range values {
 			if name != "te" || value == "trailers" {
-				// Clients share the connection: none may learn from the compression that it
-				// has guessed a credential.
+				// Clients share the connection: no client may learn from the compression
+				// that it has guessed a credential.
 				fields = append(fields, hpack.HeaderField{Name: name, Value: value, Sensitive: name == "authorization"})
 			}
 		}
@@ -92,7 +92,7 @@ func (c *conn) send(r *Request) (*Body, error) {
 		c.goAway(math.MaxInt32)
 	}
 	switch {
-	case c.last:
+	case c.noNewStreams:
 		return nil, ErrRefused
 	case len(c.streams) >= int(c.maxStreams):
 		return nil, errFull

@@ -93,7 +93,7 @@ func (b *Body) data(f *http2.DataFrame) error {
 	}
 	b.window -= int(f.Length)
 	b.unread.write(p)
-	b.refill() // nobody reads padding
+	b.updateWindow() // nobody reads padding
 	if len(p) > 0 {
 		b.notify()
 	}

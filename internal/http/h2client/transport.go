@@ -104,7 +104,7 @@ func (t *Transport) join(tried []*conn) *dial {
 		return nil
 	}
 	if t.dialing == nil {
-		// A dial outlives its requests: at a slow server, the next ones have a use for it.
+		// A dial outlives its requests: at a slow server, later requests can use the connection.
 		ctx, cancel := context.WithCancel(context.Background())
 		d := &dial{cancel: cancel, done: make(chan struct{}), err: guard.ErrPanicked}
 		t.dialing = d
@@ -122,7 +122,7 @@ func (t *Transport) dial(ctx context.Context) (*conn, error) {
 	}
 	c := newConn(socket, t.prune)
 	select {
-	case err = <-c.greeted:
+	case err = <-c.handshake:
 	case <-ctx.Done():
 		err = ctx.Err()
 		c.close(err)

@@ -94,7 +94,7 @@ func TestPingsFindASilentServer(t *testing.T) {
 		p.got("PING ack=false")
 		_ = p.WritePing(true, [8]byte{})
 		last := time.Now()
-		fails(t, c, errSilent)
+		fails(t, c, errPingTimeout)
 		if took := time.Since(last); took != 10*time.Second {
 			t.Errorf("found after %v, want 10s", took)
 		}
@@ -159,14 +159,14 @@ func TestFaultsOfAConnectionEndItsStreams(t *testing.T) {
 		"a push":                   {func(p *server) { _ = p.WritePushPromise(http2.PushPromiseParam{StreamID: 1, PromiseID: 2}) }, errProtocol},
 		"an invalid setting":       {func(p *server) { _ = p.WriteSettings(http2.Setting{ID: http2.SettingMaxFrameSize}) }, errProtocol},
 		"a frame that is too long": {func(p *server) { _ = p.WriteData(1, false, make([]byte, frameSize+1)) }, http2.ErrFrameTooLarge},
-		"a flood of pings":         {pings(0), errDeaf},
-		"the server does not read": {pings(time.Second), errDeaf},
+		"a flood of pings":         {pings(0), errNotReading},
+		"the server does not read": {pings(time.Second), errNotReading},
 		"a header without an end": {func(p *server) {
 			_ = p.WriteHeaders(http2.HeadersFrameParam{StreamID: 1})
 			for p.WriteContinuation(1, false, nil) == nil {
 				time.Sleep(time.Second)
 			}
-		}, errSilent},
+		}, errPingTimeout},
 	} {
 		t.Run(name, func(t *testing.T) {
 			play(t, func(t *testing.T, s *scene) {
@@ -186,7 +186,7 @@ func TestAServerHasToBeginWithItsSettings(t *testing.T) {
 		fails(t, c, errProtocol)
 		c = s.get()
 		s.silent()
-		fails(t, c, errSilent)
+		fails(t, c, errPingTimeout)
 		c = s.get()
 		(<-s.dials).Close()
 		fails(t, c, io.ErrUnexpectedEOF)
@@ -201,7 +201,7 @@ func TestAfterAPanicNoRequestHangs(t *testing.T) {
 		"watch connection":          {func(*scene, *call) {}, guard.ErrPanicked},
 		"watch connection's reader": {func(s *scene, _ *call) { s.silent() }, guard.ErrPanicked},
 		"watch connection's writer": {func(s *scene, _ *call) { s.silent() }, guard.ErrPanicked},
-		"watch connection's pings":  {func(s *scene, _ *call) { s.accept() }, errSilent},
+		"watch connection's pings":  {func(s *scene, _ *call) { s.accept() }, errPingTimeout},
 		"watch cancellation":        {func(s *scene, c *call) { s.accept(); c.cancel(nil) }, context.Canceled},
 	} {
 		t.Run(place, func(t *testing.T) {

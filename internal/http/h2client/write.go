@@ -9,18 +9,18 @@ import (
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
-// A server that sends but does not read passes for alive, while frames for it pile
-// up. It may take writeTimeout for a write, and cause maxReplies frames meanwhile.
+// A server that sends but does not read seems alive, while outgoing frames pile
+// up. The server may take writeTimeout for a write, and cause maxReplies frames meanwhile.
 const (
 	writeTimeout = 15 * time.Second
 	maxReplies   = 10_000
 )
 
-var errDeaf = errors.New("the HTTP/2 connection is lost: the server does not read")
+var errNotReading = errors.New("the HTTP/2 connection is lost: the server does not read")
 
 var writing = guard.At("watch connection's writer")
 
-// flush starts a writer, if there are frames and there is none. mu is held.
+// flush starts a writer, if there are frames and no writer. mu is held.
 func (c *conn) flush() {
 	if c.out.Len() == 0 || c.writing || c.ended.Load() {
 		return
@@ -47,14 +47,14 @@ func (c *conn) write() error {
 		_ = c.socket.SetWriteDeadline(time.Now().Add(writeTimeout)) // fails on a closed connection, as the write does
 		_, err := c.socket.Write(frames)
 		if errors.Is(err, os.ErrDeadlineExceeded) {
-			return errDeaf
+			return errNotReading
 		}
 		written = err == nil
 	}
-	// The reader ends the connection, after what the server has sent last: that may be the
-	// end of a stream, or say why.
+	// The reader ends the connection, after what the server has sent last: those frames may
+	// end a stream, or give the reason.
 	c.mu.Lock()
-	c.last, c.retired = true, true
+	c.noNewStreams, c.retired = true, true
 	c.unlock()
 	_ = c.socket.SetReadDeadline(time.Now().Add(writeTimeout)) // fails as the read does
 	return nil

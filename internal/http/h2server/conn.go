@@ -31,22 +31,22 @@ type conn struct {
 	tls      tls.ConnectionState
 	options  *Options
 	ctx      context.Context
-	cut      context.CancelCauseFunc
+	abort    context.CancelCauseFunc
 
-	in      inbound
-	out     outbound
-	streams streams
-	pace    pace
+	in           inbound
+	out          outbound
+	streams      streams
+	frameLimiter frameLimiter
 
-	headTimer, strangerTimer *time.Timer // they cut the connection
+	headTimer, identifyTimer *time.Timer // they abort the connection
 
 	started      *event // net/http has written its first frame
 	requested    *event // the first head is complete
 	pastFirst    *event // the first request is over, or a second one has come
 	identified   *event
-	leaving      *event // the connection is to take no new requests
-	acknowledged *event // the client knows that, or is not waited for
-	refusing     *event // net/http has sent its GOAWAY, and ignores new requests
+	closing      *event // the connection is to take no new requests
+	acknowledged *event // the client has seen the graceful GOAWAY, or is not waited for
+	goAwaySent   *event // net/http has sent its GOAWAY, and ignores new requests
 
 	mu       sync.Mutex
 	handlers int         // guarded by mu
@@ -57,14 +57,14 @@ func newConn(ctx context.Context, o *Options, nc Conn, heads Heads) *conn {
 	c := &conn{
 		Conn: nc, secure: nc, tls: nc.ConnectionState(), options: o,
 		in:      inbound{heads: heads, unread: prefaceLength},
-		out:     outbound{turn: make(chan struct{}, 1)},
-		streams: streams{open: make(map[uint32]struct{}), fewer: make(chan struct{}, 1)},
+		out:     outbound{lock: make(chan struct{}, 1)},
+		streams: streams{open: make(map[uint32]struct{}), ended: make(chan struct{}, 1)},
 		started: newEvent(), requested: newEvent(), pastFirst: newEvent(), identified: newEvent(),
-		leaving: newEvent(), acknowledged: newEvent(), refusing: newEvent(),
+		closing: newEvent(), acknowledged: newEvent(), goAwaySent: newEvent(),
 		idle: time.NewTimer(o.IdleTimeout),
 	}
-	c.ctx, c.cut = context.WithCancelCause(ctx)
-	c.headTimer, c.strangerTimer = c.cutAfter(o.HeadTimeout, errSlowHead), c.cutAfter(strangerTime, errUnidentified)
+	c.ctx, c.abort = context.WithCancelCause(ctx)
+	c.headTimer, c.identifyTimer = c.abortAfter(o.HeadTimeout, errSlowHead), c.abortAfter(identifyTimeout, errUnidentified)
 	return c
 }
 
@@ -73,8 +73,8 @@ var (
 	framing = guard.At("HTTP/2 client's frames")
 )
 
-func (c *conn) cutAfter(d time.Duration, why violation) *time.Timer {
-	return timing.After(d, func() { c.cut(why) })
+func (c *conn) abortAfter(d time.Duration, why violation) *time.Timer {
+	return timing.After(d, func() { c.abort(why) })
 }
 
 // Read and Write are called on goroutines of net/http.
@@ -83,7 +83,7 @@ func (c *conn) Read(p []byte) (n int, err error) {
 		err = guard.ErrPanicked
 	}
 	if err != nil {
-		c.cut(err)
+		c.abort(err)
 	}
 	return n, err
 }
@@ -97,17 +97,17 @@ func (c *conn) Write(p []byte) (n int, err error) {
 
 // Close leaves the connection itself open: see linger.
 func (c *conn) Close() error {
-	c.cut(nil)
+	c.abort(nil)
 	return nil
 }
 
 func (c *conn) end() {
-	c.cut(nil)
+	c.abort(nil)
 	c.headTimer.Stop()
-	c.strangerTimer.Stop()
+	c.identifyTimer.Stop()
 }
 
-// count changes the number of handlers. If none is left, the idle timer gets so much time.
+// count changes the number of handlers. If none is left, the idle timer is set to idle.
 func (c *conn) count(handlers int, idle time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -118,7 +118,7 @@ func (c *conn) count(handlers int, idle time.Duration) {
 	}
 }
 
-// await returns when done is closed, the time is over, or the connection is.
+// await returns when done is closed, d has passed, or the connection has ended.
 func (c *conn) await(done <-chan struct{}, d time.Duration) {
 	timer := time.NewTimer(d)
 	defer timer.Stop()

@@ -4,16 +4,16 @@ import (
 	"sync/atomic"
 )
 
-// event happens at most once, and can be waited for.
+// event fires at most once, and can be waited for.
 type event struct {
-	happened atomic.Bool
-	done     chan struct{}
+	fired atomic.Bool
+	done  chan struct{}
 }
 
 func newEvent() *event { return &event{done: make(chan struct{})} }
 
-func (e *event) happen() {
-	if !e.happened.Swap(true) {
+func (e *event) fire() {
+	if !e.fired.Swap(true) {
 		close(e.done)
 	}
 }

@@ -9,10 +9,10 @@ import (
 	"golang.org/x/net/http/httpguts"
 )
 
-// adopt makes a request look as it would after HTTP/1.1. It returns an error for what
-// net/http lets pass although it cannot be written in HTTP/1.1, or would mean something
+// normalizeRequest makes a request look as it would after HTTP/1.1. It returns an error for a request
+// that net/http accepts, but that cannot be written in HTTP/1.1 or would mean something
 // else there. Source: RFC 9113, sections 8.1.1, 8.2.1 and 8.3.1.
-func adopt(r *http.Request) error {
+func normalizeRequest(r *http.Request) error {
 	hosts, lengths := r.Header["Host"], r.Header["Content-Length"]
 	switch {
 	case !httpguts.ValidHeaderFieldName(r.Method): // both are tokens
@@ -38,7 +38,7 @@ func adopt(r *http.Request) error {
 	return nil
 }
 
-// isLength reports whether a field has the length that net/http goes by. That is 0 if the
+// isLength reports whether a field has the length that net/http goes by. That length is 0 if the
 // field is not a number, or the stream has ended with the head.
 func isLength(field string, length int64) bool {
 	n, err := strconv.ParseInt(field, 10, 64)

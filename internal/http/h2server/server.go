@@ -16,14 +16,14 @@ const (
 	maxStreams   = 250
 	maxFrame     = 16 << 10  // the least that RFC 9113 allows
 	streamWindow = 256 << 10 // what the handler has not read of one body
-	connWindow   = 1 << 20   // and of all bodies
+	connWindow   = 1 << 20   // the same for all bodies together
 )
 
 // The limits of a connection on which no client has been identified.
 const (
-	strangerRequests = 32 // one at a time
-	strangerFrames   = 1000
-	strangerTime     = 30 * time.Second
+	maxUnauthenticatedRequests = 32 // one at a time
+	maxUnauthenticatedFrames   = 1000
+	identifyTimeout            = 30 * time.Second
 )
 
 // Options are a [Server]'s. All but Refused are required.
@@ -50,7 +50,7 @@ type Server struct {
 func New(o Options) *Server { return &Server{options: o, draining: newEvent()} }
 
 // Drain ends every connection, also later ones, when its requests are over. It does not wait.
-func (s *Server) Drain() { s.draining.happen() }
+func (s *Server) Drain() { s.draining.fire() }
 
 // Conn is a connection after its handshake: a *tls.Conn.
 type Conn interface {
@@ -63,7 +63,7 @@ type Conn interface {
 type Heads interface {
 	// HeadGrows is called before n more bytes are kept.
 	HeadGrows(n int)
-	// HeadEnded says that none are kept any longer.
+	// HeadEnded says that no bytes are kept any longer.
 	HeadEnded()
 }
 
@@ -76,8 +76,8 @@ var unlogged = log.New(io.Discard, "", 0)
 func (s *Server) Serve(ctx context.Context, nc Conn, heads Heads) error {
 	c := newConn(ctx, &s.options, nc, heads)
 	defer c.end()
-	// One for each connection, as only a whole server can be shut down.
-	library := &http.Server{
+	// One server for each connection, as only a whole server can be shut down.
+	httpServer := &http.Server{
 		Handler:           c,
 		BaseContext:       func(net.Listener) context.Context { return c.ctx },
 		Protocols:         new(http.Protocols),
@@ -91,9 +91,9 @@ func (s *Server) Serve(ctx context.Context, nc Conn, heads Heads) error {
 		},
 		DisableGeneralOptionsHandler: true,
 	}
-	library.Protocols.SetUnencryptedHTTP2(true) // TLS is below c
-	_ = library.Serve(&single{conn: c})         // the error is that there is no second connection
-	c.live(s.draining, library)
+	httpServer.Protocols.SetUnencryptedHTTP2(true)     // TLS is below c
+	_ = httpServer.Serve(&singleConnListener{conn: c}) // the error is that there is no second connection
+	c.run(s.draining, httpServer)
 	if why, ok := errors.AsType[violation](context.Cause(c.ctx)); ok {
 		return why
 	}
@@ -101,13 +101,13 @@ func (s *Server) Serve(ctx context.Context, nc Conn, heads Heads) error {
 	return nil
 }
 
-// single is a listener with one connection.
-type single struct {
+// singleConnListener is a listener with one connection.
+type singleConnListener struct {
 	conn     net.Conn
 	accepted bool
 }
 
-func (l *single) Accept() (net.Conn, error) {
+func (l *singleConnListener) Accept() (net.Conn, error) {
 	if l.accepted {
 		return nil, net.ErrClosed
 	}
@@ -115,5 +115,5 @@ func (l *single) Accept() (net.Conn, error) {
 	return l.conn, nil
 }
 
-func (l *single) Addr() net.Addr { return l.conn.LocalAddr() }
-func (l *single) Close() error   { return nil }
+func (l *singleConnListener) Addr() net.Addr { return l.conn.LocalAddr() }
+func (l *singleConnListener) Close() error   { return nil }

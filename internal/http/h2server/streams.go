@@ -5,10 +5,10 @@ import (
 )
 
 // streams are the requests that net/http has got and whose answers have not ended on the
-// wire. The handlers cannot say that: an answer outlasts its handler, and net/http gives
-// some by itself.
+// wire. Counting handlers would not do: an answer outlasts its handler, and net/http sends
+// some answers by itself.
 type streams struct {
-	fewer chan struct{} // has a value after one has ended
+	ended chan struct{} // has a value after a stream has ended
 
 	mu   sync.Mutex
 	open map[uint32]struct{} // guarded by mu
@@ -25,7 +25,7 @@ func (s *streams) end(id uint32) {
 	delete(s.open, id)
 	s.mu.Unlock()
 	select {
-	case s.fewer <- struct{}{}:
+	case s.ended <- struct{}{}:
 	default:
 	}
 }

@@ -1,7 +1,7 @@
 // Package rawio reads and writes TCP connections with less work than package net.
 //
-// Their sockets never block, so the scheduler need not prepare for that, which on an
-// otherwise idle process wakes a thread for each request. And recv and send skip the
-// kernel's file layer, which read and write go through. Waiting, deadlines and errors
-// are those of package net. It makes a difference only on Linux.
+// The sockets never block, so the scheduler need not prepare for a blocking system call,
+// which in an otherwise idle process wakes a thread for each request. And recv and send
+// skip the kernel's file layer, which read and write go through. Waiting, deadlines and
+// errors are those of package net. The package makes a difference only on Linux.
 package rawio

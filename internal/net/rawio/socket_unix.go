@@ -15,8 +15,8 @@ import (
 // preempted.
 const maxTransfer = 128 << 10
 
-// Of returns what reads and writes c as its own methods do, which remain usable. If c is
-// not a *net.TCPConn, that is c itself.
+// Of returns a reader and writer that behaves as c's own methods, which remain usable. If c
+// is not a *net.TCPConn, Of returns c itself.
 func Of(c net.Conn) io.ReadWriter {
 	if tcp, ok := c.(*net.TCPConn); ok {
 		if raw, err := tcp.SyscallConn(); err == nil {
@@ -31,8 +31,8 @@ type socket struct {
 	raw  syscall.RawConn
 }
 
-// transfer is the argument and the result of a read or a write. They are pooled with
-// their funcs, so that none allocates.
+// transfer is the argument and the result of a read or a write. Transfers are pooled with
+// their funcs, so that no read or write allocates.
 type transfer struct {
 	p           []byte
 	n           int

@@ -12,7 +12,7 @@ type inbound struct {
 	ready  []byte // checked, and not yet passed on
 	unread int    // bytes that follow ready and pass as they are
 
-	latest           uint32 // stream
+	latest           uint32 // the highest stream ID
 	requests, frames int    // before the client was identified
 }
 
@@ -46,9 +46,9 @@ func (c *conn) nextFrame() error {
 		return c.nextHead()
 	case h.kind() == frameReset:
 		c.streams.end(h.stream())
-		c.pastFirst.happen()
-	case h.kind() == framePing && h.has(flagAck): // the announcement has the only ping
-		c.acknowledged.happen()
+		c.pastFirst.fire()
+	case h.kind() == framePing && h.has(flagAck): // only gracefulGoAway sends a ping
+		c.acknowledged.fire()
 	}
 	in.ready, in.unread = h[:], h.length()
 	return nil
@@ -59,8 +59,8 @@ func (c *conn) readFrameHeader() error {
 	if _, err := io.ReadFull(c.Conn, in.header[:]); err != nil {
 		return err
 	}
-	if !c.identified.happened.Load() {
-		if in.frames++; in.frames > strangerFrames {
+	if !c.identified.fired.Load() {
+		if in.frames++; in.frames > maxUnauthenticatedFrames {
 			return errFlood
 		}
 	}
@@ -68,18 +68,18 @@ func (c *conn) readFrameHeader() error {
 	if !in.header.advances() {
 		tokens = 1
 	}
-	if debt := c.pace.take(tokens); debt > 0 {
+	if debt := c.frameLimiter.take(tokens); debt > 0 {
 		c.await(nil, debt)
 	}
 	return c.ctx.Err()
 }
 
 // nextHead keeps a head, or trailers, until all its frames are there. net/http would wait
-// for them without a deadline, and hold them decoded, which takes up to 40 times the memory.
+// for the frames without a deadline, and hold the fields decoded, which takes up to 40 times the memory.
 func (c *conn) nextHead() error {
 	in := &c.in
 	defer in.heads.HeadEnded()
-	if c.requested.happened.Load() {
+	if c.requested.fired.Load() {
 		c.headTimer.Reset(c.options.HeadTimeout)
 	}
 	id := in.header.stream()
@@ -87,10 +87,10 @@ func (c *conn) nextHead() error {
 	if c.headTimer.Stop(); err != nil {
 		return err
 	}
-	c.requested.happen()
+	c.requested.fire()
 	if id > in.latest {
 		if in.latest > 0 {
-			c.pastFirst.happen()
+			c.pastFirst.fire()
 		}
 		in.latest = id
 		if c.admit() {
@@ -124,27 +124,27 @@ func (c *conn) readHead() (head []byte, err error) {
 	}
 }
 
-// admit waits until a new request may begin. It is false if net/http is going to ignore it.
+// admit waits until a new request may begin. It returns false if net/http will ignore the request.
 func (c *conn) admit() bool {
 	identified := c.identified.done
-	for !c.refusing.happened.Load() && c.ctx.Err() == nil {
+	for !c.goAwaySent.fired.Load() && c.ctx.Err() == nil {
 		switch open := c.streams.count(); {
-		case c.identified.happened.Load():
-			if open < 2*maxStreams { // beyond maxStreams, they only wait for their resets to be read
+		case c.identified.fired.Load():
+			if open < 2*maxStreams { // beyond maxStreams, streams only wait for their resets to be read
 				return true
 			}
 			identified = nil
-		case c.in.requests == strangerRequests:
-			c.leaving.happen()
-			c.acknowledged.happen()
+		case c.in.requests == maxUnauthenticatedRequests:
+			c.closing.fire()
+			c.acknowledged.fire()
 		case open == 0:
 			c.in.requests++
 			return true
 		}
 		select {
-		case <-c.streams.fewer:
+		case <-c.streams.ended:
 		case <-identified:
-		case <-c.refusing.done:
+		case <-c.goAwaySent.done:
 		case <-c.ctx.Done():
 		}
 	}

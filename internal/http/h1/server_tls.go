@@ -10,11 +10,11 @@ import (
 
 var errPlainRequest = errors.New("the client sent an HTTP request to an HTTPS server")
 
-// handshake reports whether TLS is established and HTTP/1 follows. If another protocol
-// does, it returns when that is over.
+// handshake reports whether TLS is established and HTTP/1 follows. For another protocol,
+// handshake returns when NextProto does.
 func (c *serverConn) handshake(secure *tls.Conn) bool {
 	s := c.server
-	c.state.CompareAndSwap(arriving, securing)
+	c.state.CompareAndSwap(readingHead, handshaking)
 	_ = secure.SetDeadline(time.Now().Add(s.HeadTimeout)) // fails on a closed connection, as the handshake does
 	if err := secure.HandshakeContext(context.Background()); err != nil {
 		if record, ok := errors.AsType[tls.RecordHeaderError](err); ok && record.Conn != nil && isPlainRequest(record.RecordHeader) {
@@ -27,14 +27,14 @@ func (c *serverConn) handshake(secure *tls.Conn) bool {
 		}
 		return false
 	}
-	c.state.CompareAndSwap(securing, arriving)
+	c.state.CompareAndSwap(handshaking, readingHead)
 	_ = secure.SetDeadline(time.Time{})
 	state := secure.ConnectionState()
 	c.tls = &state
 	if p := state.NegotiatedProtocol; p == "" || p == "http/1.1" {
 		return true
 	}
-	if s.NextProto != nil && c.state.CompareAndSwap(arriving, active) {
+	if s.NextProto != nil && c.state.CompareAndSwap(readingHead, active) {
 		s.NextProto(c.ctx, secure)
 	}
 	return false

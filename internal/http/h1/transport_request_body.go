@@ -18,9 +18,9 @@ const (
 	// sendSlack surrounds the data with room for a chunk's size line, its
 	// CRLF, and the last chunk.
 	sendSlack = 16
-	// settleTime is how long a complete response waits for a sender that
+	// lastWriteTimeout is how long a complete response waits for a sender that
 	// has only to return from its last write.
-	settleTime = 50 * time.Millisecond
+	lastWriteTimeout = 50 * time.Millisecond
 )
 
 var errUnsentBody = errors.New("response complete before the request's body was sent")
@@ -63,7 +63,7 @@ func startSender(x *exchange, r *Request, timeout time.Duration) *sender {
 		if errors.Is(s.err, guard.ErrPanicked) {
 			x.c.kill(s.err)
 		}
-	}, x.closeBody, func() { close(s.done) })
+	}, func() { close(s.done) })
 	return s
 }
 
@@ -139,15 +139,15 @@ func (s *sender) sendChunks(body io.Reader) error {
 	}
 }
 
-// settle reports whether the whole body went out, so that the connection can
-// be used again. Otherwise it sees to the sender's end, without waiting for it.
-func (s *sender) settle(inOrder bool) bool {
-	if inOrder && s.allRead.Load() {
-		patience := time.NewTimer(settleTime)
-		defer patience.Stop()
+// finish reports whether the whole body went out, so that the connection can
+// be used again. Otherwise it kills the connection, and does not wait for the sender.
+func (s *sender) finish(clean bool) bool {
+	if clean && s.allRead.Load() {
+		timer := time.NewTimer(lastWriteTimeout)
+		defer timer.Stop()
 		select {
 		case <-s.done:
-		case <-patience.C:
+		case <-timer.C:
 		}
 	}
 	select {
@@ -156,6 +156,5 @@ func (s *sender) settle(inOrder bool) bool {
 	default:
 	}
 	s.x.c.kill(errUnsentBody)
-	s.x.closeBody()
 	return false
 }

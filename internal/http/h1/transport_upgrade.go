@@ -16,20 +16,19 @@ type Upgraded interface {
 	CloseWrite() error
 }
 
-// stream is an upgraded connection. It stays in the transport's books until
-// it is closed.
-type stream struct {
+// upgradedConn is an upgraded connection. The transport tracks it until it is closed.
+type upgradedConn struct {
 	net.Conn
 	c    *conn
 	head []byte
 }
 
-func (s *stream) Head() []byte      { return s.head }
-func (s *stream) NetConn() net.Conn { return s.Conn }
+func (s *upgradedConn) Head() []byte      { return s.head }
+func (s *upgradedConn) NetConn() net.Conn { return s.Conn }
 
 // Read first reads what came along with the response's head. One goroutine
 // reads at a time.
-func (s *stream) Read(p []byte) (int, error) {
+func (s *upgradedConn) Read(p []byte) (int, error) {
 	if s.c.rd.buffered() > 0 {
 		return s.c.rd.read(p)
 	}
@@ -38,13 +37,13 @@ func (s *stream) Read(p []byte) (int, error) {
 	return n, s.explain(err)
 }
 
-func (s *stream) Write(p []byte) (int, error) {
+func (s *upgradedConn) Write(p []byte) (int, error) {
 	n, err := s.Conn.Write(p)
 	return n, s.explain(err)
 }
 
-// explain names the cause when the connection was cut by us.
-func (s *stream) explain(err error) error {
+// explain names the cause when the connection was killed.
+func (s *upgradedConn) explain(err error) error {
 	if err == nil || err == io.EOF && s.c.cause.Load() == nil {
 		return err
 	}
@@ -54,7 +53,7 @@ func (s *stream) explain(err error) error {
 	return err
 }
 
-func (s *stream) CloseWrite() error {
+func (s *upgradedConn) CloseWrite() error {
 	if half, ok := s.Conn.(interface{ CloseWrite() error }); ok {
 		return half.CloseWrite()
 	}
@@ -62,7 +61,7 @@ func (s *stream) CloseWrite() error {
 }
 
 // Close closes the connection.
-func (s *stream) Close() error {
+func (s *upgradedConn) Close() error {
 	s.c.t.discard(s.c, true)
 	return nil
 }

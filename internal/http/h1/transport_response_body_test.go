@@ -26,11 +26,11 @@ func scripted(t *testing.T, answers ...string) *Transport {
 		}
 		defer c.Close()
 		in := bufio.NewReader(c)
-		for _, answer := range answers {
+		for _, responseWriter := range answers {
 			if _, err := http.ReadRequest(in); err != nil {
 				return
 			}
-			if io.WriteString(c, answer); answer == "" {
+			if io.WriteString(c, responseWriter); responseWriter == "" {
 				in.ReadByte()
 			}
 		}

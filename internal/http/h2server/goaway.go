@@ -7,32 +7,32 @@ import (
 )
 
 const (
-	// replyTime is how long a connection that ends waits for the client: for its first
-	// request, for it to acknowledge the announcement, and for it to close.
+	// replyTime is how long a closing connection waits for each step of the client: the
+	// first request, the acknowledgement of the graceful GOAWAY, and the close.
 	replyTime = time.Second
-	// stragglerTime is for requests that a client had begun when it acknowledged.
-	stragglerTime = 200 * time.Millisecond
-	// lingerTime is how long a client may take for what is still on its way.
+	// lateRequestWait is for requests that a client had begun before its acknowledgement.
+	lateRequestWait = 200 * time.Millisecond
+	// lingerTime is how long a client may take to read the remaining responses.
 	lingerTime = 30 * time.Second
 )
 
-// live returns when the connection is over. It ends one in two steps: net/http's GOAWAY
+// run returns when the connection is over. A connection ends in two steps: net/http's GOAWAY
 // alone would refuse the requests that are on their way, and not every client can send
 // them again.
-func (c *conn) live(draining *event, library *http.Server) {
+func (c *conn) run(draining *event, httpServer *http.Server) {
 	select {
 	case <-c.ctx.Done():
 		return
 	case <-draining.done:
-	case <-c.leaving.done:
+	case <-c.closing.done:
 	case <-c.idle.C:
 		c.count(0, c.options.HeadTimeout)
 	}
 	// Clients do not try again if a new connection ends.
 	c.await(c.requested.done, replyTime)
-	if c.requested.happened.Load() {
+	if c.requested.fired.Load() {
 		// A client with a single request loses nothing if it learns of the end after its
-		// answer, and curl 7.88 takes a GOAWAY during an answer for the end of that.
+		// answer, and curl 7.88 takes a GOAWAY during an answer for the answer's end.
 		select {
 		case <-c.pastFirst.done:
 		case <-c.ctx.Done():
@@ -41,16 +41,16 @@ func (c *conn) live(draining *event, library *http.Server) {
 			return
 		}
 	}
-	c.out.announce.Store(true)
+	c.out.goAwayDue.Store(true)
 	framing.Go(func() { _, _ = c.write(nil) }) // net/http notices a broken connection
 	c.await(c.acknowledged.done, replyTime)
-	c.await(nil, stragglerTime)
-	if !c.started.happened.Load() {
+	c.await(nil, lateRequestWait)
+	if !c.started.fired.Load() {
 		return
 	}
 	over, cancel := context.WithCancel(c.ctx)
 	cancel()
-	_ = library.Shutdown(over) // the error is that it has not waited
+	_ = httpServer.Shutdown(over) // the error is that it has not waited
 	select {
 	case <-c.ctx.Done():
 	case <-c.idle.C:
@@ -60,7 +60,7 @@ func (c *conn) live(draining *event, library *http.Server) {
 // linger reads until the client closes the connection or is silent. A frame that meets a
 // closed socket causes a reset, which takes the answers from a client that is behind.
 func (c *conn) linger() {
-	if !c.refusing.happened.Load() || !c.identified.happened.Load() {
+	if !c.goAwaySent.fired.Load() || !c.identified.fired.Load() {
 		return
 	}
 	discarded := make([]byte, 512)

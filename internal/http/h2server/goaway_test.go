@@ -26,7 +26,7 @@ func TestARequestThatCrossesTheGoAwayIsAnswered(t *testing.T) {
 				pass(replyTime / 2)
 				crossing := f.Begin(":method", "POST")
 				_ = f.WritePing(true, [8]byte{})
-				pass(stragglerTime)
+				pass(lateRequestWait)
 				late := f.get("/")
 				pass(time.Hour)
 				_ = f.WriteData(crossing, true, []byte("body"))
@@ -111,12 +111,12 @@ func TestTheAnnouncementInterruptsNoFrameAndNoHead(t *testing.T) {
 	_ = framer.WriteContinuation(1, true, []byte("two"))
 	for size := range head.Len() {
 		c, wire := taped(t)
-		c.out.announce.Store(true)
+		c.out.goAwayDue.Store(true)
 		for piece := range slices.Chunk(head.Bytes(), size+1) {
 			_, _ = c.Write(nil)
 			_, _ = c.Write(piece)
 		}
-		if wire.String() != head.String()+announcement {
+		if wire.String() != head.String()+gracefulGoAway {
 			t.Errorf("in pieces of %d: %q", size+1, wire)
 		}
 	}

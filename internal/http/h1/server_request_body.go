@@ -9,70 +9,70 @@ import (
 )
 
 // An answer may come before the end of its request's body: an API server sends 401,
-// 403, 413 and 429 that way. The client gets it at once. A short rest of the body is
+// 403, 413 and 429 that way. The client gets the answer at once. A short rest of the body is
 // then read and discarded, so that the connection can be used again; with more to
 // come, the connection ends after the answer: see [serverConn.linger].
 const (
-	restSize = 256 << 10 // as net/http's maxPostHandlerReadBytes
-	restTime = 5 * time.Second
+	maxDiscard     = 256 << 10 // as net/http's maxPostHandlerReadBytes
+	discardTimeout = 5 * time.Second
 )
 
 // errChunks does not quote the client's bytes, which may be part of a secret.
 var errChunks = errors.New("malformed chunked encoding")
 
 // requestBody is the body of a client's request. It reads the connection until it
-// ends or is stopped. A nil one is that of a request without a body.
+// ends or is stopped. A request without a body has a nil requestBody.
 type requestBody struct {
 	c       *serverConn
 	left    atomic.Int64 // bytes to come; below 0: unknown
 	stopped atomic.Bool
 
-	// turn is full while the connection is read, and guards what follows. It is not a
-	// mutex because under [testing/synctest] time stands still for those.
-	turn    chan struct{}
-	chunk   chunkReader
-	trailer http.Header // the request's
-	err     error       // of all further reads
+	// readLock is full while the connection is read, and guards what follows. It is a channel
+	// because time in [testing/synctest] stands still while a goroutine waits for a mutex.
+	readLock chan struct{}
+	chunk    chunkReader
+	trailer  http.Header // the request's
+	err      error       // of all further reads
 
-	// unasked is nil unless the client waits for 100 Continue. It holds whether that has
+	// continuePending is nil unless the client waits for 100 Continue. It holds whether the 100 has
 	// still to be sent, and is empty while a head is being written.
-	unasked chan bool
+	continuePending chan bool
 }
 
 func newRequestBody(c *serverConn, r *http.Request) *requestBody {
-	b := &requestBody{c: c, turn: make(chan struct{}, 1), trailer: r.Trailer}
+	b := &requestBody{c: c, readLock: make(chan struct{}, 1), trailer: r.Trailer}
 	b.left.Store(r.ContentLength)
 	if r.ProtoMinor > 0 && expectsContinue(r.Header) {
-		b.unasked = make(chan bool, 1)
-		b.unasked <- true
+		b.continuePending = make(chan bool, 1)
+		b.continuePending <- true
 	}
-	c.in.setDeadline(time.Time{}) // it is the handler's to set
+	c.in.setDeadline(time.Time{}) // the handler sets the body's deadline
 	return b
 }
 
 // Read returns io.EOF with the last bytes, if it can. A failure of the connection ends
 // the request's context.
 func (b *requestBody) Read(p []byte) (int, error) {
-	b.turn <- struct{}{}
-	defer func() { <-b.turn }()
+	b.readLock <- struct{}{}
+	defer func() { <-b.readLock }()
 	switch {
 	case b.err != nil:
 		return 0, b.err
 	case b.stopped.Load():
 		return 0, http.ErrBodyReadAfterClose
 	}
-	b.ask()
+	b.sendContinue()
 	n, err := b.read(p)
 	switch {
 	case err == io.EOF:
-		b.c.in.listen()
+		b.c.in.watchDisconnect()
 	case err != nil && err != errChunks && !b.stopped.Load():
 		b.c.cancel(nil)
 	}
 	return n, err
 }
 
-// read is called by whoever has the turn.
+// read is called with readLock held.
 func (b *requestBody) read(p []byte) (n int, err error) {
 	if left := b.left.Load(); left >= 0 {
 		n, err = b.c.rd.read(p[:min(int64(len(p)), left)])
@@ -111,34 +111,34 @@ func (b *requestBody) discardable() bool {
 		return true
 	}
 	left := b.left.Load()
-	return left == 0 || left > 0 && left <= restSize && b.unasked == nil
+	return left == 0 || left > 0 && left <= maxDiscard && b.continuePending == nil
 }
 
-// seize makes later reads fail, and takes the turn from the one under way, which has
-// until the deadline.
-func (b *requestBody) seize(deadline time.Time) {
+// stopAndLock makes later reads fail, and takes readLock. A read under way has until the
+// deadline.
+func (b *requestBody) stopAndLock(deadline time.Time) {
 	b.stopped.Store(true)
 	b.c.in.setDeadline(deadline)
-	b.turn <- struct{}{}
+	b.readLock <- struct{}{}
 }
 
 // stop returns when nobody reads the connection for this body, or ever will.
 func (b *requestBody) stop() {
 	if b != nil {
-		b.seize(past)
-		<-b.turn
+		b.stopAndLock(past)
+		<-b.readLock
 	}
 }
 
 // discard reads the rest of the body, and reports whether all of it came in time.
 func (b *requestBody) discard(until time.Time) bool {
-	b.seize(until)
-	defer func() { <-b.turn }()
+	b.stopAndLock(until)
+	defer func() { <-b.readLock }()
 	buf := sendBuffers.Get().(*[]byte)
 	defer sendBuffers.Put(buf)
 	for b.err == nil {
-		_, _ = b.read(*buf) // which keeps its error
+		_, _ = b.read(*buf) // read keeps its error in b.err
 	}
-	b.err = http.ErrBodyReadAfterClose // a late reader has not seen all of it
+	b.err = http.ErrBodyReadAfterClose // a late reader has not seen the whole body
 	return !b.pending()
 }

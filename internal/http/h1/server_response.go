@@ -9,27 +9,27 @@ import (
 )
 
 const (
-	// answerBuffer holds what is written between two flushes. Longer writes go past it.
-	answerBuffer = 16 << 10
+	// writeBufferSize holds what is written between two flushes. Longer writes go past it.
+	writeBufferSize = 16 << 10
 	// maxUnframed is how much of a body without a Content-Length is held back, so that a
 	// short one gets a length instead of chunks, as from net/http.
 	maxUnframed = 2 << 10
 )
 
-var answerBuffers = sync.Pool{New: func() any { return new([answerBuffer]byte) }}
+var writeBuffers = sync.Pool{New: func() any { return new([writeBufferSize]byte) }}
 
-// answer is the [http.ResponseWriter] of a connection's present request. It has a
+// responseWriter is the [http.ResponseWriter] of a connection's present request. It has a
 // buffer only while there is something to send.
-type answer struct {
-	c       *serverConn
-	header  http.Header
-	holders atomic.Int32 // the handler, and whom it has detached the answer for
-	timed   atomic.Bool  // a write deadline is set
-	progress
+type responseWriter struct {
+	c      *serverConn
+	header http.Header
+	refs   atomic.Int32 // the handler, and the caller of Detach
+	timed  atomic.Bool  // a write deadline is set
+	responseState
 }
 
-// progress is what begins anew with each answer.
-type progress struct {
+// responseState is the state that is reset for each response.
+type responseState struct {
 	body  *requestBody
 	atEnd func(last bool)
 
@@ -40,29 +40,29 @@ type progress struct {
 	trailers []string // the announced ones
 
 	head      bool // the request's method is HEAD
-	old       bool // its protocol is HTTP/1.0
+	http10    bool // the request's protocol is HTTP/1.0
 	chunked   bool
-	last      bool // the connection ends after it
-	saysClose bool // the handler's own header does
+	last      bool // the connection ends after this response
+	saysClose bool // the handler's own header has Connection: close
 
-	pooled *[answerBuffer]byte
+	pooled *[writeBufferSize]byte
 	out    []byte // not sent yet
 	err    error  // of all further writes
 }
 
-func (w *answer) begin(r *http.Request) {
-	w.holders.Store(1)
-	w.length, w.head, w.old, w.last = -1, r.Method == http.MethodHead, r.ProtoMinor == 0, r.Close
+func (w *responseWriter) begin(r *http.Request) {
+	w.refs.Store(1)
+	w.length, w.head, w.http10, w.last = -1, r.Method == http.MethodHead, r.ProtoMinor == 0, r.Close
 }
 
 // reset forgets an answer that was sent.
-func (w *answer) reset() {
-	w.header, w.progress = emptied(w.header), progress{}
+func (w *responseWriter) reset() {
+	w.header, w.responseState = emptied(w.header), responseState{}
 	w.clearWriteDeadline()
 }
 
 // Header implements [http.ResponseWriter].
-func (w *answer) Header() http.Header {
+func (w *responseWriter) Header() http.Header {
 	if w.header == nil {
 		w.header = make(http.Header)
 	}
@@ -70,7 +70,7 @@ func (w *answer) Header() http.Header {
 }
 
 // Write implements [http.ResponseWriter].
-func (w *answer) Write(p []byte) (int, error) {
+func (w *responseWriter) Write(p []byte) (int, error) {
 	w.WriteHeader(http.StatusOK)
 	switch {
 	case w.err != nil || len(p) == 0:
@@ -90,7 +90,7 @@ func (w *answer) Write(p []byte) (int, error) {
 	if w.chunked {
 		w.out = appendChunkSize(w.buffer(), len(p))
 	}
-	if w.headEnd > 0 || len(w.out)+len(p)+len(crlf) <= answerBuffer {
+	if w.headEnd > 0 || len(w.out)+len(p)+len(crlf) <= writeBufferSize {
 		w.out = append(w.buffer(), p...)
 	} else if err := w.send(p); err != nil {
 		return 0, err
@@ -106,14 +106,14 @@ func appendChunkSize(b []byte, n int) []byte {
 }
 
 // FlushError sends what was written: see [http.ResponseController.Flush].
-func (w *answer) FlushError() error {
+func (w *responseWriter) FlushError() error {
 	w.WriteHeader(http.StatusOK)
 	w.endHead(false)
 	return w.flush()
 }
 
 // complete adds what is missing when the handler is done. It does not wait for the client.
-func (w *answer) complete() {
+func (w *responseWriter) complete() {
 	w.WriteHeader(http.StatusOK)
 	w.endHead(true)
 	if w.chunked {
@@ -125,19 +125,19 @@ func (w *answer) complete() {
 }
 
 // buffer returns out, to append to.
-func (w *answer) buffer() []byte {
+func (w *responseWriter) buffer() []byte {
 	if w.pooled == nil {
-		w.pooled = answerBuffers.Get().(*[answerBuffer]byte)
+		w.pooled = writeBuffers.Get().(*[writeBufferSize]byte)
 		w.out = w.pooled[:0]
 	}
 	return w.out
 }
 
-func (w *answer) flush() error { return w.send(nil) }
+func (w *responseWriter) flush() error { return w.send(nil) }
 
 // send writes the buffer and then p, without TLS in one system call. A failure ends the
 // request's context.
-func (w *answer) send(p []byte) error {
+func (w *responseWriter) send(p []byte) error {
 	if w.err != nil {
 		return w.err
 	}
@@ -150,7 +150,7 @@ func (w *answer) send(p []byte) error {
 		_, w.err = w.c.nc.Write(w.out)
 	}
 	if w.pooled != nil {
-		answerBuffers.Put(w.pooled)
+		writeBuffers.Put(w.pooled)
 		w.pooled, w.out = nil, nil
 	}
 	if w.err != nil {

@@ -91,7 +91,7 @@ func TestAStrangerHasFewRequests(t *testing.T) {
 				}
 			}
 			f.wantEnd(nil, 2*replyTime)
-			if f.Rest(); f.requests.Load() != strangerRequests || !slices.Contains(f.GoAways, 2*strangerRequests-1) {
+			if f.Rest(); f.requests.Load() != maxUnauthenticatedRequests || !slices.Contains(f.GoAways, 2*maxUnauthenticatedRequests-1) {
 				t.Errorf("%d requests, GOAWAYs %v", f.requests.Load(), f.GoAways)
 			}
 		})
@@ -100,14 +100,14 @@ func TestAStrangerHasFewRequests(t *testing.T) {
 
 func TestAStrangerHasFewFramesAndLittleTime(t *testing.T) {
 	connected(t, func(_ *testing.T, f *fixture) {
-		for range strangerFrames {
+		for range maxUnauthenticatedFrames {
 			_ = f.WriteWindowUpdate(0, 1)
 		}
 		f.wantEnd(errFlood, 0)
 	})
 	connected(t, func(_ *testing.T, f *fixture) {
 		f.Ask("connection", "refused by net/http")
-		f.wantEnd(errUnidentified, strangerTime)
+		f.wantEnd(errUnidentified, identifyTimeout)
 	})
 }
 
@@ -123,7 +123,7 @@ func TestFloodsAreSlowedDown(t *testing.T) {
 			connected(t, func(t *testing.T, f *fixture) {
 				f.Begin(":path", "/hold")
 				began := time.Now()
-				for range paceBurst + 500 {
+				for range frameBurst + 500 {
 					if synctest.Wait(); send(f) != nil {
 						t.Fatal("the connection was closed")
 					}
@@ -182,7 +182,7 @@ func FuzzInbound(f *testing.F) {
 	f.Fuzz(func(t *testing.T, frames []byte) {
 		sent := append([]byte(http2.ClientPreface), frames[:min(len(frames), 4000)]...) // more could have to wait
 		c, wire := taped(t)
-		c.identified.happen()
+		c.identified.fire()
 		wire.Write(sent)
 		passed, _ := io.ReadAll(c)
 		if !bytes.HasPrefix(sent, passed) {

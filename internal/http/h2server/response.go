@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// refusalTime is how long a client may leave a refusal unread. No limit of the handler
-	// counts it any longer.
+	// refusalTime is how long a client may leave a refusal unread. The handler's limits
+	// no longer count the request by then.
 	refusalTime = 10 * time.Second
 	// resetTime is how long a client may keep a reset from being sent, by reading nothing.
 	resetTime = 5 * time.Second
@@ -24,7 +24,7 @@ var answering = guard.At("HTTP/2 client's request")
 func (c *conn) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	c.count(1, 0)
 	defer c.count(-1, c.options.IdleTimeout)
-	a := &answer{ResponseWriter: w, conn: c}
+	a := &responseWriter{ResponseWriter: w, conn: c}
 	returned := false
 	answering.Do(func() {
 		defer guard.Aborted()
@@ -32,8 +32,8 @@ func (c *conn) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		returned = true
 	})
 	a.watchReset(nil)
-	if !c.identified.happened.Load() {
-		c.leaving.happen()
+	if !c.identified.fired.Load() {
+		c.closing.fire()
 	}
 	if !returned || a.aborted.Load() {
 		guard.Abort()
@@ -47,19 +47,19 @@ func (c *conn) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// answer is the writer that a handler gets.
-type answer struct {
+// responseWriter is the writer that a handler gets.
+type responseWriter struct {
 	http.ResponseWriter
 	conn           *conn
 	body           *body // nil: the request has none
 	begun, refusal bool
 	aborted        atomic.Bool
-	stuck          atomic.Pointer[time.Timer]
+	resetTimer     atomic.Pointer[time.Timer]
 }
 
-func (a *answer) serve(r *http.Request) {
-	if err := adopt(r); err != nil {
-		a.conn.leaving.happen()
+func (a *responseWriter) serve(r *http.Request) {
+	if err := normalizeRequest(r); err != nil {
+		a.conn.closing.fire()
 		if f := a.conn.options.Refused; f != nil {
 			f(r.RemoteAddr, http.StatusBadRequest, err.Error())
 		}
@@ -77,60 +77,60 @@ func (a *answer) serve(r *http.Request) {
 }
 
 // Unwrap is for [http.ResponseController].
-func (a *answer) Unwrap() http.ResponseWriter { return a.ResponseWriter }
+func (a *responseWriter) Unwrap() http.ResponseWriter { return a.ResponseWriter }
 
 // Identified lifts the limits for unauthenticated clients from the connection.
-func (a *answer) Identified() {
-	a.conn.strangerTimer.Stop()
-	a.conn.identified.happen()
+func (a *responseWriter) Identified() {
+	a.conn.identifyTimer.Stop()
+	a.conn.identified.fire()
 }
 
 // Abort has the stream reset when the request is over. Any goroutine may call it.
-func (a *answer) Abort() { a.aborted.Store(true) }
+func (a *responseWriter) Abort() { a.aborted.Store(true) }
 
-func (a *answer) WriteHeader(code int) {
+func (a *responseWriter) WriteHeader(code int) {
 	if a.begun {
 		return
 	}
 	h := a.Header()
 	if httpguts.HeaderValuesContainsToken(h["Connection"], "close") {
-		a.conn.leaving.happen()
+		a.conn.closing.fire()
 	}
 	delete(h, "Connection")
 	a.begun, a.refusal = code >= http.StatusOK, code >= http.StatusBadRequest
 	if _, has := h["Content-Length"]; !has && !a.begun {
 		// Only with this field does net/http copy the map of an interim answer. Otherwise,
-		// if the client leaves, it may still be reading it when the handler changes it.
+		// if the client leaves, net/http may still be reading the map when the handler changes it.
 		h["Content-Length"] = nil
 		defer delete(h, "Content-Length")
 	}
 	a.ResponseWriter.WriteHeader(code)
 }
 
-func (a *answer) Write(p []byte) (int, error) {
+func (a *responseWriter) Write(p []byte) (int, error) {
 	a.WriteHeader(http.StatusOK)
 	return a.ResponseWriter.Write(p)
 }
 
 // FlushError is for [http.ResponseController].
-func (a *answer) FlushError() error {
+func (a *responseWriter) FlushError() error {
 	a.WriteHeader(http.StatusOK)
 	return http.NewResponseController(a.ResponseWriter).Flush()
 }
 
 // SetWriteDeadline has the stream reset at that time. A write fails only once the reset is
-// sent, so the connection is closed if that takes too long.
-func (a *answer) SetWriteDeadline(t time.Time) error {
+// sent, so the connection is closed if sending the reset takes too long.
+func (a *responseWriter) SetWriteDeadline(t time.Time) error {
 	if t.IsZero() {
 		a.watchReset(nil)
 	} else {
-		a.watchReset(a.conn.cutAfter(max(time.Until(t), 0)+resetTime, errNotReading))
+		a.watchReset(a.conn.abortAfter(max(time.Until(t), 0)+resetTime, errNotReading))
 	}
 	return http.NewResponseController(a.ResponseWriter).SetWriteDeadline(t)
 }
 
-func (a *answer) watchReset(timer *time.Timer) {
-	if old := a.stuck.Swap(timer); old != nil {
+func (a *responseWriter) watchReset(timer *time.Timer) {
+	if old := a.resetTimer.Swap(timer); old != nil {
 		old.Stop()
 	}
 }

@@ -11,7 +11,7 @@ import (
 const (
 	bodyFree int32 = iota
 	bodyHeld
-	bodyClosing // held by a Read, and closed meanwhile: the Read will end it
+	bodyClosing // closed during a Read, which will end the body
 	bodyDone    // ended, failed or closed: the connection is released
 )
 
@@ -26,13 +26,13 @@ var (
 
 // body is a response's Body. At its end the connection goes back to the pool.
 type body struct {
-	x     *exchange
-	how   framing
-	left  int64 // byLength: of the body
-	chunk chunkReader
-	dry   bool // the last Read took all that was there
-	state atomic.Int32
-	err   error // what Read returns once done; written before state is
+	x         *exchange
+	how       framing
+	left      int64 // byLength: of the body
+	chunk     chunkReader
+	exhausted bool // the last Read took all bytes that had arrived
+	state     atomic.Int32
+	err       error // what Read returns once done; written before state is
 }
 
 // Read waits until data is available, and then fills p with as much as there
@@ -81,8 +81,8 @@ func (b *body) Ready() bool {
 	if !b.state.CompareAndSwap(bodyFree, bodyHeld) {
 		return b.state.Load() == bodyDone
 	}
-	ready := !b.dry && b.available()
-	b.dry = false
+	ready := !b.exhausted && b.available()
+	b.exhausted = false
 	if !b.state.CompareAndSwap(bodyHeld, bodyFree) {
 		b.end(errBodyClosed)
 		return true
@@ -110,7 +110,7 @@ func (b *body) Await() error {
 
 func (b *body) await() error {
 	if b.how != byLength && b.how != byChunks {
-		return nil // any end is in order
+		return nil // such a body cannot be cut short
 	}
 	c, enough := b.x.c, 1
 	if b.how == byLength && b.left <= readBufferSize {
@@ -118,7 +118,7 @@ func (b *body) await() error {
 	}
 	for {
 		if c.rd.buffered() < enough {
-			c.disarm() // a body may take its time
+			c.disarm() // the header timeout does not apply to the body
 		}
 		switch {
 		case b.how == byChunks && b.chunk.stage != chunkData:
@@ -165,9 +165,9 @@ func (b *body) available() bool {
 func (b *body) fill(p []byte) (n int, err error) {
 	c := b.x.c
 	if c.rd.buffered() == 0 {
-		c.disarm() // a body may take its time
+		c.disarm() // the header timeout does not apply to the body
 	}
-	b.dry = false
+	b.exhausted = false
 	n, err = b.read(p)
 	if err != nil || n == len(p) {
 		return n, err
@@ -180,7 +180,7 @@ func (b *body) fill(p []byte) (n int, err error) {
 		n += m
 	}
 	if err == errWouldBlock {
-		b.dry, err = true, nil
+		b.exhausted, err = true, nil
 	}
 	return n, err
 }

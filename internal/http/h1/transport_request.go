@@ -6,7 +6,6 @@ import (
 	"io"
 	"net/http"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
 )
@@ -63,40 +62,6 @@ type Request struct {
 	// Interim, when set, gets each 1xx response (102, 103, …) except 100
 	// and 101, before the final one and on the caller's goroutine.
 	Interim func(code int, header http.Header)
-}
-
-// FromHTTP converts req, as far as Do needs it. The request-target is
-// URL.Opaque when that begins with a slash and else URL.RequestURI.
-func FromHTTP(req *http.Request) *Request {
-	r := &Request{
-		Method:        req.Method,
-		Host:          req.Host,
-		Header:        req.Header,
-		Close:         req.Close,
-		ContentLength: req.ContentLength,
-	}
-	if r.Method == "" {
-		r.Method = http.MethodGet
-	}
-	if u := req.URL; u != nil {
-		if r.Host == "" {
-			r.Host = u.Host
-		}
-		r.Target = u.RequestURI()
-		if strings.HasPrefix(u.Opaque, "/") && !strings.HasPrefix(u.Opaque, "//") {
-			r.Target = u.Opaque
-			if u.RawQuery != "" || u.ForceQuery {
-				r.Target += "?" + u.RawQuery
-			}
-		}
-	}
-	if req.Body != nil && req.Body != http.NoBody {
-		r.Body = req.Body
-		if r.ContentLength == 0 {
-			r.ContentLength = -1
-		}
-	}
-	return r
 }
 
 // streams reports whether the body is left to a sender goroutine.
@@ -177,7 +142,7 @@ func expectsBody(method string) bool {
 	return method == http.MethodPost || method == http.MethodPut || method == http.MethodPatch
 }
 
-// isFraming reports whether the field is this package's own business.
+// isFraming reports whether this package writes the field itself.
 func isFraming(name string, upgrade bool) bool {
 	switch len(name) {
 	case 4, 7, 10, 14, 16, 17: // the lengths of the names below

@@ -13,8 +13,8 @@ import (
 // or a buffer. The writer and the request remain valid, for one goroutine at a time,
 // until finish is called, which has to happen exactly once and does not wait. If the head
 // was written, the header map is given up: call Header again for trailers.
-func (w *answer) Detach() (finish func()) {
-	w.holders.Add(1)
+func (w *responseWriter) Detach() (finish func()) {
+	w.refs.Add(1)
 	if w.code != 0 && w.trailers == nil {
 		w.header = nil
 	}
@@ -28,15 +28,15 @@ func (w *answer) Detach() (finish func()) {
 	}
 }
 
-// release reports whether the caller was the last to hold the answer, and has to end it.
-func (w *answer) release() bool { return w.holders.Add(-1) == 0 }
+// release reports whether the caller had the last reference, and has to end the response.
+func (w *responseWriter) release() bool { return w.refs.Add(-1) == 0 }
 
 // AtEnd has f called when the request is over, also if its answer was detached, but not
 // after a panic, which closes the connection. last says that no request follows; if it
 // is false, all further bytes belong to the next one. A request has one such func.
-func (w *answer) AtEnd(f func(last bool)) { w.atEnd = f }
+func (w *responseWriter) AtEnd(f func(last bool)) { w.atEnd = f }
 
-func (w *answer) ended(last bool) {
+func (w *responseWriter) ended(last bool) {
 	if w.atEnd != nil {
 		w.atEnd(last)
 	}
@@ -44,19 +44,19 @@ func (w *answer) ended(last bool) {
 
 // SetReadDeadline bounds the reads of the request's body. Any goroutine may call it
 // until the answer is finished.
-func (w *answer) SetReadDeadline(t time.Time) error {
+func (w *responseWriter) SetReadDeadline(t time.Time) error {
 	w.c.in.setDeadline(t)
 	return nil
 }
 
 // SetWriteDeadline bounds the writes of the answer. Any goroutine may call it until the
 // answer is finished.
-func (w *answer) SetWriteDeadline(t time.Time) error {
+func (w *responseWriter) SetWriteDeadline(t time.Time) error {
 	w.timed.Store(true)
 	return w.c.nc.SetWriteDeadline(t)
 }
 
-func (w *answer) clearWriteDeadline() {
+func (w *responseWriter) clearWriteDeadline() {
 	if w.timed.Swap(false) {
 		_ = w.c.nc.SetWriteDeadline(time.Time{}) // fails on a closed connection, as writes do
 	}
@@ -64,7 +64,7 @@ func (w *answer) clearWriteDeadline() {
 
 // Hijack implements [http.Hijacker]. What was written is sent first, and reads of the
 // request's body fail from then on.
-func (w *answer) Hijack() (net.Conn, *bufio.ReadWriter, error) {
+func (w *responseWriter) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	if w.err == http.ErrHijacked {
 		return nil, nil, w.err
 	}
@@ -73,10 +73,10 @@ func (w *answer) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	_ = w.flush() // the new owner finds the connection broken
 	w.err = http.ErrHijacked
 	w.body.stop()
-	c.in.stopListening()
+	c.in.stopWatching()
 	c.in.setDeadline(time.Time{})
 	w.clearWriteDeadline()
-	c.disown()
+	c.untrack()
 	early := bytes.NewReader(bytes.Clone(c.rd.buf[c.rd.r:c.rd.w]))
 	c.rd.release()
 	const size = 16 // the least: longer reads and writes go past the buffers

@@ -6,10 +6,10 @@ import (
 )
 
 // How long a shutdown waits for a connection without a request. Clients expect that an
-// idle connection is closed, but do not try again if a new one is.
+// idle connection is closed, but do not try again if a new connection is closed.
 const (
-	handshakePatience = 5 * time.Second // as net/http's for a new connection
-	headPatience      = time.Second     // from the end of the handshake
+	shutdownHandshakeWait = 5 * time.Second // as net/http's for a new connection
+	shutdownHeadWait      = time.Second     // from the end of the handshake
 )
 
 // Shutdown closes idle connections, and the others after their answers. It returns
@@ -32,13 +32,13 @@ func (s *Server) Shutdown(ctx context.Context) error {
 			state := c.state.Load()
 			over := state == idle
 			switch state {
-			case securing:
-				secured[c], over = now, now > handshakePatience
-			case arriving:
-				over = now > secured[c]+headPatience
+			case handshaking:
+				secured[c], over = now, now > shutdownHandshakeWait
+			case readingHead:
+				over = now > secured[c]+shutdownHeadWait
 			}
-			if over && c.state.CompareAndSwap(state, dismissed) {
-				c.cut()
+			if over && c.state.CompareAndSwap(state, closedByShutdown) {
+				c.abort()
 			}
 		}
 		select {
@@ -56,7 +56,7 @@ func (s *Server) Close() {
 	s.closed = true
 	s.mu.Unlock()
 	for _, c := range s.connections() {
-		c.cut()
+		c.abort()
 	}
 	s.hangups.Close()
 }

@@ -10,7 +10,7 @@ import (
 )
 
 // refusal is the answer to bytes that are not an acceptable request. It never
-// quotes them.
+// quotes those bytes.
 type refusal struct {
 	code int
 	why  string
@@ -29,7 +29,7 @@ func (c *serverConn) refuse(r refusal) {
 	if f := c.server.Refused; f != nil {
 		f(c.remote, r.code, r.why)
 	}
-	_ = c.nc.SetWriteDeadline(time.Now().Add(lingerSilence)) // fails on a closed connection, as the write does
+	_ = c.nc.SetWriteDeadline(time.Now().Add(lingerIdle)) // fails on a closed connection, as the write does
 	fmt.Fprintf(c.nc, "HTTP/1.1 %d %s\r\nContent-Type: text/plain; charset=utf-8\r\nConnection: close\r\n\r\n%v", r.code, http.StatusText(r.code), r)
 	c.linger()
 }
@@ -59,7 +59,7 @@ func (c *serverConn) readHead() ([]byte, error) {
 			return data[:end], nil
 		case len(data) >= limit:
 			return nil, refusal{http.StatusRequestHeaderFieldsTooLarge, fmt.Sprintf("the request line and the header are longer than %d bytes", limit)}
-		case len(data) > 0 && c.state.CompareAndSwap(idle, arriving):
+		case len(data) > 0 && c.state.CompareAndSwap(idle, readingHead):
 			c.in.setDeadline(time.Now().Add(c.server.HeadTimeout))
 		}
 		if err := rd.fill(); err == io.EOF && len(data) > 0 {

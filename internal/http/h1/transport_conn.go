@@ -19,13 +19,13 @@ type conn struct {
 	armed  time.Time // the deadline that is set on sock; zero: none
 	idleAt time.Time
 	one    [1]byte
-	echoes bool                // the upstream has sent back the field that belongs checks
-	chosen map[uint64]struct{} // see carry
+	echoes bool                // the upstream has sent back the field Request.Echo
+	chosen map[uint64]struct{} // see recordEcho
 	cause  atomic.Pointer[error]
 }
 
-// kill closes the connection at once, from any goroutine. Errors of its user
-// then name the first cause.
+// kill closes the connection at once, from any goroutine. Failed reads and writes
+// then report the first cause.
 func (c *conn) kill(cause error) {
 	c.cause.CompareAndSwap(nil, &cause)
 	_ = c.sock.Close()
@@ -34,9 +34,9 @@ func (c *conn) kill(cause error) {
 // killWith is kill with the cause of a context that has ended.
 func (c *conn) killWith(ctx context.Context) { c.kill(context.Cause(ctx)) }
 
-// blame replaces the error of a read or write on a killed connection by the
-// reason why it was killed.
-func (c *conn) blame(err error) error {
+// withKillCause replaces the error of a read or write on a killed connection by the
+// cause that was given to kill.
+func (c *conn) withKillCause(err error) error {
 	if cause := c.cause.Load(); cause != nil {
 		return *cause
 	}
@@ -44,8 +44,8 @@ func (c *conn) blame(err error) error {
 }
 
 // arm ensures that a deadline is set between soonest and latest from now; if latest is
-// negative, there is none. Setting one costs a timer operation in the runtime's poller,
-// so one that is within these limits stays.
+// negative, there is none. Setting a deadline costs a timer operation in the runtime's
+// poller, so a deadline within these limits stays.
 func (c *conn) arm(now time.Time, soonest, latest time.Duration) {
 	if latest < 0 {
 		c.disarm()
@@ -73,10 +73,10 @@ func (c *conn) startProbe() {
 
 func (c *conn) endProbe() { c.sock.probing = false }
 
-// quiet reports that the peer has neither closed the connection nor sent
+// stillIdle reports that the peer has neither closed the connection nor sent
 // anything since the last response. Unsolicited bytes could be taken for the
 // answer to the next request, which may be another client's.
-func (c *conn) quiet() bool {
+func (c *conn) stillIdle() bool {
 	c.sock.probing = true
 	n, err := c.nc.Read(c.one[:])
 	c.sock.probing = false
@@ -85,7 +85,7 @@ func (c *conn) quiet() bool {
 
 // dial makes a connection, TLS included.
 func (t *Transport) dial(ctx context.Context) (*conn, *Error) {
-	cuts := t.cutsNow()
+	generation := t.currentGeneration()
 	t.dials.Add(1)
 	dialCtx, cancel := context.WithTimeout(ctx, t.o.DialTimeout)
 	nc, err := t.o.Dial(dialCtx, "tcp", t.o.Address)
@@ -95,7 +95,7 @@ func (t *Transport) dial(ctx context.Context) (*conn, *Error) {
 	}
 	c := &conn{t: t, sock: newSocket(nc)}
 	c.nc = c.sock
-	if !t.track(c, cuts) {
+	if !t.track(c, generation) {
 		_ = nc.Close()
 		return nil, &Error{Phase: PhaseDial, Addr: t.o.Address, Err: ErrClosed}
 	}
@@ -109,7 +109,7 @@ func (t *Transport) dial(ctx context.Context) (*conn, *Error) {
 		err := tc.HandshakeContext(tlsCtx)
 		cancel()
 		if err != nil {
-			err = ended(ctx, c.blame(err))
+			err = ended(ctx, c.withKillCause(err))
 			t.discard(c, false)
 			return nil, &Error{Phase: PhaseHandshake, Addr: t.o.Address, Err: err}
 		}

@@ -17,16 +17,16 @@ func statusHasBody(code int) bool {
 
 // WriteHeader implements [http.ResponseWriter]. A 1xx is sent at once. After a final
 // status, calls have no effect. To switch protocols, hijack the connection.
-func (w *answer) WriteHeader(code int) {
+func (w *responseWriter) WriteHeader(code int) {
 	if w.code == 0 && w.err == nil {
 		w.writeHead(code)
 	}
 }
 
 // writeHead writes the same bytes as net/http, and so as kubectl proxy.
-func (w *answer) writeHead(code int) {
-	unasked := w.body.holdContinue()
-	defer w.body.releaseContinue(unasked && code > http.StatusContinue && code < 200)
+func (w *responseWriter) writeHead(code int) {
+	continuePending := w.body.holdContinue()
+	defer w.body.releaseContinue(continuePending && code > http.StatusContinue && code < 200)
 	b := w.appendStatusLine(w.buffer(), code)
 	dated := false
 	var room [16]field
@@ -48,9 +48,9 @@ func (w *answer) writeHead(code int) {
 	w.code, w.out, w.headEnd = code, b, len(b)
 }
 
-func (w *answer) appendStatusLine(b []byte, code int) []byte {
+func (w *responseWriter) appendStatusLine(b []byte, code int) []byte {
 	version, text := "HTTP/1.1 ", http.StatusText(code)
-	if w.old {
+	if w.http10 {
 		version = "HTTP/1.0 "
 	}
 	if text == "" {
@@ -60,9 +60,9 @@ func (w *answer) appendStatusLine(b []byte, code int) []byte {
 	return append(append(append(b, ' '), text...), crlf...)
 }
 
-// noteField takes from a field of the handler's what the server has to know, and reports
-// whether the client gets it.
-func (w *answer) noteField(code int, f field) bool {
+// noteField records what a header field says about framing and the connection, and reports
+// whether the client gets the field.
+func (w *responseWriter) noteField(code int, f field) bool {
 	switch f.name {
 	case "Transfer-Encoding":
 		return false
@@ -89,7 +89,7 @@ func (w *answer) noteField(code int, f field) bool {
 
 // endHead adds the lines that say where the body and the connection end, unless the head
 // has them. whole says that all of the body was written.
-func (w *answer) endHead(whole bool) {
+func (w *responseWriter) endHead(whole bool) {
 	if w.headEnd == 0 {
 		return
 	}
@@ -100,12 +100,12 @@ func (w *answer) endHead(whole bool) {
 		b = append(strconv.AppendInt(append(b, "Content-Length: "...), w.written, 10), crlf...)
 	}
 	open = open && !w.head
-	w.chunked = open && !w.old
-	w.last = w.last || w.saysClose || open && w.old || !w.body.discardable() || w.c.server.draining.Load()
+	w.chunked = open && !w.http10
+	w.last = w.last || w.saysClose || open && w.http10 || !w.body.discardable() || w.c.server.draining.Load()
 	switch {
-	case w.last && !w.saysClose && !w.old:
+	case w.last && !w.saysClose && !w.http10:
 		b = append(b, "Connection: close\r\n"...)
-	case !w.last && w.old:
+	case !w.last && w.http10:
 		b = append(b, "Connection: keep-alive\r\n"...)
 	}
 	if w.chunked {
@@ -121,7 +121,7 @@ func (w *answer) endHead(whole bool) {
 
 // appendTrailer appends the fields that the head has announced or that have
 // [http.TrailerPrefix], and the end of the message.
-func (w *answer) appendTrailer(b []byte) []byte {
+func (w *responseWriter) appendTrailer(b []byte) []byte {
 	var room [16]field
 	for _, f := range sortedFields(room[:0], w.header) {
 		name, marked := strings.CutPrefix(f.name, http.TrailerPrefix)
@@ -148,7 +148,7 @@ func sortedFields(fields []field, h http.Header) []field {
 
 var lineBreaks = strings.NewReplacer("\r", " ", "\n", " ")
 
-// appendTo appends a line for each value. Nothing in a name or a value can begin another.
+// appendTo appends a line for each value. No name or value can inject a further line.
 func (f field) appendTo(b []byte) []byte {
 	if !isToken(f.name) {
 		return b

@@ -14,10 +14,10 @@ var ErrMismatched = errors.New("the answer belongs to another request")
 // HTTP/1.1 matches responses to requests only by their order. If an upstream
 // sends an extra response, all later ones shift by one: each request gets the
 // answer to the previous one, which may be another client's. If the extra
-// response arrives while the connection is idle, [conn.quiet] detects it. If it
-// arrives later, only its content can show it.
+// response arrives while the connection is idle, [conn.stillIdle] detects it. Later,
+// only the content of the response can show the shift.
 
-// belongs reports whether a response belongs to its request, as far as can be
+// matchesRequest reports whether a response belongs to its request, as far as can be
 // determined. Something in between may replace or drop the field. So a
 // different value counts as a mismatch once the upstream has sent a value back
 // on any connection: a proxy in front of it may have mixed up answers before
@@ -27,7 +27,7 @@ var ErrMismatched = errors.New("the answer belongs to another request")
 // An error without the field is passed on, since load balancers and net/http's
 // server (400, 431) send such answers themselves. But last is then true: the
 // connection must not be reused.
-func (c *conn) belongs(r *Request, resp *http.Response) (ok, last bool) {
+func (c *conn) matchesRequest(r *Request, resp *http.Response) (ok, last bool) {
 	sent, got := r.Header[r.Echo], resp.Header[r.Echo]
 	switch {
 	case len(sent) == 0:
@@ -58,10 +58,10 @@ func (r *Request) chosen() uint64 {
 	return maphash.String(chosenSeed, r.Header[r.Echo][0]) | 1
 }
 
-// carry records that a request with such a value is sent over the connection.
-// It returns false if there was one before, whose answer could be mistaken for
-// this one's.
-func (c *conn) carry(value uint64) bool {
+// recordEcho records that a request with such a value is sent over the connection.
+// It returns false if an earlier request had the same value: the two responses
+// could not be told apart.
+func (c *conn) recordEcho(value uint64) bool {
 	if value == 0 {
 		return true
 	}

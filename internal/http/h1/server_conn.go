@@ -13,13 +13,13 @@ import (
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
-// The states of a client's connection, as far as a shutdown has to know them.
+// The states of a client's connection, as far as Shutdown needs them.
 const (
-	arriving  int32 = iota // it is new, or has the beginning of a head
-	securing               // in its TLS handshake
-	active                 // with a request
-	idle                   // between two requests
-	dismissed              // by a shutdown
+	readingHead      int32 = iota // new, or with the beginning of a head
+	handshaking                   // in its TLS handshake
+	active                        // with a request
+	idle                          // between two requests
+	closedByShutdown              // Shutdown has closed it
 )
 
 // serverConn is a client's connection. One goroutine at a time serves it, and none
@@ -36,7 +36,7 @@ type serverConn struct {
 	in      inbound
 	rd      reader // of in
 	request http.Request
-	answer  answer
+	writer  responseWriter
 }
 
 func newServerConn(ctx context.Context, s *Server, nc net.Conn) *serverConn {
@@ -46,14 +46,14 @@ func newServerConn(ctx context.Context, s *Server, nc net.Conn) *serverConn {
 		c.remote = remote.String()
 	}
 	c.in.conn, c.in.cancel = nc, c.cancel
-	c.rd.src, c.answer.c = &c.in, c
+	c.rd.src, c.writer.c = &c.in, c
 	return c
 }
 
 var serving = guard.At("connection's requests")
 
-// spawn serves the connection on a new goroutine: first what it is waiting for, and if
-// that reports true, one request after the other. A panic closes the connection, so
+// spawn serves the connection on a new goroutine: it calls first and, if
+// first reports true, serves one request after the other. A panic closes the connection, so
 // that the client does not take half an answer for a complete one.
 func (c *serverConn) spawn(first func(*serverConn) bool) {
 	returned := false
@@ -65,7 +65,7 @@ func (c *serverConn) spawn(first func(*serverConn) bool) {
 		returned = true
 	}, func() {
 		if !returned {
-			c.cut()
+			c.abort()
 		}
 	})
 }
@@ -84,7 +84,7 @@ func (c *serverConn) open() bool {
 // serveRequest reads a request and has it answered. It reports whether this goroutine
 // has to serve another one.
 func (c *serverConn) serveRequest() (more bool) {
-	r, w := &c.request, &c.answer
+	r, w := &c.request, &c.writer
 	head, err := c.readHead()
 	if err == nil {
 		err = parseRequest(c.ctx, r, head)
@@ -93,7 +93,7 @@ func (c *serverConn) serveRequest() (more bool) {
 		c.refuse(refused)
 		return false
 	}
-	if err != nil || c.state.Swap(active) == dismissed {
+	if err != nil || c.state.Swap(active) == closedByShutdown {
 		c.close()
 		return false
 	}
@@ -101,7 +101,7 @@ func (c *serverConn) serveRequest() (more bool) {
 	r.RemoteAddr, r.TLS = c.remote, c.tls
 	w.begin(r)
 	if r.ContentLength == 0 {
-		c.in.listen()
+		c.in.watchDisconnect()
 	} else {
 		w.body = newRequestBody(c, r)
 		r.Body = w.body
@@ -112,7 +112,7 @@ func (c *serverConn) serveRequest() (more bool) {
 
 // endRequest completes the answer, and reports whether another request may follow.
 func (c *serverConn) endRequest() (more bool) {
-	w := &c.answer
+	w := &c.writer
 	if w.err == http.ErrHijacked {
 		w.ended(true)
 		c.cancel(nil)
@@ -120,16 +120,16 @@ func (c *serverConn) endRequest() (more bool) {
 	}
 	w.complete()
 	if w.body.pending() && !w.last {
-		until := time.Now().Add(restTime)
+		until := time.Now().Add(discardTimeout)
 		_ = w.SetWriteDeadline(until) // fails on a closed connection, as the write does
 		w.last = w.flush() != nil || !w.body.discard(until)
 	}
 	w.body.stop()
-	c.in.stopListening()
+	c.in.stopWatching()
 	w.ended(w.last) // before a write that takes as long as the client likes
 	switch {
 	case w.flush() != nil:
-		c.cut()
+		c.abort()
 	case !w.last && c.ctx.Err() == nil:
 		w.reset()
 		c.request = http.Request{Header: emptied(c.request.Header)}

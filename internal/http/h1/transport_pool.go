@@ -8,25 +8,25 @@ import (
 var errDiscarded = errors.New("connection is no longer used")
 
 // track adds a new connection, unless CloseConnections ran since its dial began
-// (cuts was counted then): the upstream was declared down in the meantime.
-func (t *Transport) track(c *conn, cuts uint64) bool {
+// (generation was read then): the upstream was declared down in the meantime.
+func (t *Transport) track(c *conn, generation uint64) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.cuts != cuts {
+	if t.generation != generation {
 		return false
 	}
 	t.conns[c] = struct{}{}
 	return true
 }
 
-// cutsNow returns how often CloseConnections has run.
-func (t *Transport) cutsNow() uint64 {
+// currentGeneration returns how often CloseConnections has run.
+func (t *Transport) currentGeneration() uint64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.cuts
+	return t.generation
 }
 
-// pop takes the connection that was used last. When that one has been idle
+// pop takes the connection that was used last. When that connection has been idle
 // for too long, so have all others.
 func (t *Transport) pop(now time.Time) *conn {
 	t.mu.Lock()
@@ -56,7 +56,7 @@ func (t *Transport) put(c *conn) {
 	if keep {
 		if len(t.idle) == 0 && !t.sweeping {
 			t.sweeping = true
-			t.janitor.Reset(t.o.IdleTimeout)
+			t.idleTimer.Reset(t.o.IdleTimeout)
 		}
 		t.idle = append(t.idle, c)
 	}
@@ -66,21 +66,21 @@ func (t *Transport) put(c *conn) {
 	}
 }
 
-// discard closes a connection and forgets it: with a TLS close_notify if it is
-// in order, at once otherwise.
-func (t *Transport) discard(c *conn, inOrder bool) {
+// discard closes a connection and forgets it: with a TLS close_notify after a
+// clean exchange, at once otherwise.
+func (t *Transport) discard(c *conn, clean bool) {
 	t.mu.Lock()
 	delete(t.conns, c)
 	t.mu.Unlock()
-	if inOrder && c.cause.Load() == nil {
+	if clean && c.cause.Load() == nil {
 		_ = c.nc.Close()
 		return
 	}
 	c.kill(errDiscarded)
 }
 
-// sweep closes what has been idle for too long; it runs on the janitor's
-// timer, about once in IdleTimeout, and not at all while nothing is idle.
+// sweep closes what has been idle for too long; it runs on
+// idleTimer, about once in IdleTimeout, and not at all while nothing is idle.
 func (t *Transport) sweep() {
 	now := time.Now()
 	t.mu.Lock()
@@ -91,7 +91,7 @@ func (t *Transport) sweep() {
 	expired := t.takeIdle(n)
 	t.sweeping = len(t.idle) > 0
 	if t.sweeping {
-		t.janitor.Reset(t.o.IdleTimeout - now.Sub(t.idle[0].idleAt))
+		t.idleTimer.Reset(t.o.IdleTimeout - now.Sub(t.idle[0].idleAt))
 	}
 	t.mu.Unlock()
 	for _, c := range expired {
@@ -124,7 +124,7 @@ func (t *Transport) CloseIdle() {
 func (t *Transport) Close() {
 	t.mu.Lock()
 	t.retired = true
-	t.janitor.Stop()
+	t.idleTimer.Stop()
 	t.sweeping = false
 	t.mu.Unlock()
 	t.CloseIdle()
@@ -135,7 +135,7 @@ func (t *Transport) Close() {
 // chain. Later requests make new connections.
 func (t *Transport) CloseConnections() {
 	t.mu.Lock()
-	t.cuts++
+	t.generation++
 	conns := make([]*conn, 0, len(t.conns))
 	for c := range t.conns {
 		conns = append(conns, c)

@@ -34,9 +34,9 @@ type socket struct {
 	written atomic.Int64
 
 	// These belong to the connection's current owner.
-	probing bool
-	patient bool    // the deadline was for a response's head, which is there
-	inner   *socket // the socket below Conn when Conn is TLS to a proxy
+	probing        bool
+	ignoreDeadline bool    // the deadline was for a response's head, which has arrived
+	inner          *socket // the socket below Conn when Conn is TLS to a proxy
 }
 
 func newSocket(c net.Conn) *socket {
@@ -66,8 +66,8 @@ func (s *socket) Read(p []byte) (int, error) {
 		return s.tryRead(p)
 	}
 	n, err := s.io.Read(p)
-	if err != nil && s.patient && errors.Is(err, os.ErrDeadlineExceeded) {
-		// Now, and not for every response: see conn.arm.
+	if err != nil && s.ignoreDeadline && errors.Is(err, os.ErrDeadlineExceeded) {
+		// Clearing the deadline only here saves a timer operation per response: see conn.arm.
 		_ = s.SetDeadline(time.Time{})
 		return s.io.Read(p)
 	}

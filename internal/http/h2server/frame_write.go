@@ -5,27 +5,27 @@ import (
 	"sync/atomic"
 )
 
-// announcement is a GOAWAY that refuses no stream, and a PING whose acknowledgement says that
-// the client has seen it. Source: RFC 9113, section 6.8.
-const announcement = "\x00\x00\x08\x07\x00\x00\x00\x00\x00" + "\x7f\xff\xff\xff\x00\x00\x00\x00" +
+// gracefulGoAway is a GOAWAY that refuses no stream, and a PING whose acknowledgement says that
+// the client has seen the GOAWAY. Source: RFC 9113, section 6.8.
+const gracefulGoAway = "\x00\x00\x08\x07\x00\x00\x00\x00\x00" + "\x7f\xff\xff\xff\x00\x00\x00\x00" +
 	"\x00\x00\x08\x06\x00\x00\x00\x00\x00" + "farewell"
 
 // outbound is the state of what the client is sent.
 type outbound struct {
-	announce atomic.Bool // the announcement is due
-	closed   atomic.Bool // all has been sent
+	goAwayDue atomic.Bool // gracefulGoAway is due
+	closed    atomic.Bool // all has been sent
 
-	turn    chan struct{} // has a value during a write; guards the fields below
+	lock    chan struct{} // has a value during a write; guards the fields below
 	header  frameHeader   // of the latest frame
 	partial int           // bytes of an incomplete header
 	payload int           // bytes of the frame that are still to come
 }
 
-// write sends net/http's bytes, and after them, between two frames, what else is due.
+// write sends net/http's bytes, and then, between two frames, gracefulGoAway if that is due.
 func (c *conn) write(p []byte) (n int, err error) {
 	out := &c.out
-	out.turn <- struct{}{}
-	defer func() { <-out.turn }()
+	out.lock <- struct{}{}
+	defer func() { <-out.lock }()
 	if out.closed.Load() {
 		return len(p), nil
 	}
@@ -33,18 +33,18 @@ func (c *conn) write(p []byte) (n int, err error) {
 		if n, err = c.Conn.Write(p); err != nil {
 			return n, err
 		}
-		c.started.happen()
+		c.started.fire()
 		c.sent(p)
 	}
 	switch {
-	case !c.started.happened.Load(), out.partial > 0, out.payload > 0, out.header.continued():
-	case c.refusing.happened.Load():
+	case !c.started.fired.Load(), out.partial > 0, out.payload > 0, out.header.continued():
+	case c.goAwaySent.fired.Load():
 		if c.streams.count() == 0 { // net/http would wait a second for the client to close
 			out.closed.Store(true)
 			err = c.secure.CloseWrite()
 		}
-	case out.announce.Swap(false):
-		_, err = io.WriteString(c.Conn, announcement)
+	case out.goAwayDue.Swap(false):
+		_, err = io.WriteString(c.Conn, gracefulGoAway)
 	}
 	return n, err
 }
@@ -62,13 +62,13 @@ func (c *conn) sent(p []byte) {
 		p, out.partial, out.payload = p[skipped+n:], 0, h.length()
 		switch h.kind() {
 		case frameGoAway:
-			c.refusing.happen()
+			c.goAwaySent.fire()
 		case frameReset: // a client can provoke them (CVE-2025-8671)
-			c.pace.take(1)
+			c.frameLimiter.take(1)
 		}
 		if h.endsStream() {
 			c.streams.end(h.stream())
-			c.pastFirst.happen()
+			c.pastFirst.fire()
 		}
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"os"
 	"sync"
@@ -22,13 +21,12 @@ type exchange struct {
 	c       *conn
 	stop    func() bool // undoes bind; nil: it is not bound
 	send    *sender     // nil when the request went out with its head
-	closer  io.Closer   // of the request's body; nil if the caller closes it
 	upgrade bool
 	single  bool // the connection serves no other request
 
-	// patience is how long the head is awaited here, and an idle connection is
-	// required then: see DoWithin. 0: as long as necessary.
-	patience time.Duration
+	// headWait is how long the caller's goroutine waits for the head, on an idle
+	// connection: see DoWithin. 0: until the header timeout, on any connection.
+	headWait time.Duration
 
 	received bool   // some byte of a response
 	switched []byte // the head of a 101, as it came
@@ -41,8 +39,7 @@ type exchange struct {
 	answered bool
 }
 
-// The stages of a request: it leaves the first one when there is a connection for it, or
-// when it is withdrawn.
+// The stages of a request: it is unsent until it has a connection, or is withdrawn.
 const (
 	unsent = iota
 	sent
@@ -52,7 +49,7 @@ const (
 var canceling = guard.At("request cancellation")
 
 // run does everything up to the response's head.
-func (x *exchange) run(ctx context.Context, r *Request) (*http.Response, *stream, *Error) {
+func (x *exchange) run(ctx context.Context, r *Request) (*http.Response, *upgradedConn, *Error) {
 	buf := headBuffers.Get().(*[]byte)
 	defer putHeadBuffer(buf)
 	head, err := r.appendTo((*buf)[:0], x.upgrade)
@@ -60,7 +57,6 @@ func (x *exchange) run(ctx context.Context, r *Request) (*http.Response, *stream
 		err = context.Cause(ctx)
 	}
 	if err != nil {
-		x.closeBody()
 		return nil, nil, &Error{Phase: PhaseRequest, Addr: x.t.o.Address, Err: err}
 	}
 	*buf = head
@@ -71,7 +67,6 @@ func (x *exchange) run(ctx context.Context, r *Request) (*http.Response, *stream
 	}
 	c, cerr := x.connection(ctx, r, timeout)
 	if cerr != nil {
-		x.closeBody()
 		return nil, nil, cerr
 	}
 	x.c = c
@@ -83,8 +78,8 @@ func (x *exchange) run(ctx context.Context, r *Request) (*http.Response, *stream
 
 	c.sock.written.Store(0)
 	if _, err := c.nc.Write(head); err != nil {
-		if x.patience > 0 && errors.Is(err, os.ErrDeadlineExceeded) && x.unbind() {
-			x.t.discard(c, false) // it has half a request, which has to go out again, with more time
+		if x.headWait > 0 && errors.Is(err, os.ErrDeadlineExceeded) && x.unbind() {
+			x.t.discard(c, false) // half of the request is written: a Call sends it again, with more time
 			x.c = nil
 			x.stage.Store(unsent)
 			return nil, nil, errLate
@@ -94,19 +89,17 @@ func (x *exchange) run(ctx context.Context, r *Request) (*http.Response, *stream
 	if r.streams() {
 		c.disarm() // the sender sets the deadlines now
 		x.send = startSender(x, r, timeout)
-	} else {
-		x.closeBody()
 	}
 	return x.await(ctx, r)
 }
 
-// connection returns one that is armed with the time for the response's head.
+// connection returns a connection whose deadline is set for the response's head.
 func (x *exchange) connection(ctx context.Context, r *Request, timeout time.Duration) (*conn, *Error) {
-	if x.patience == 0 {
+	if x.headWait == 0 {
 		return x.t.checkout(ctx, r.Fresh || x.upgrade, r.chosen(), timeout)
 	}
 	if !r.Fresh {
-		if c := x.t.reuse(r.chosen(), x.patience, x.patience+x.patience/2); c != nil {
+		if c := x.t.reuse(r.chosen(), x.headWait, x.headWait+x.headWait/2); c != nil {
 			return c, nil
 		}
 	}
@@ -118,7 +111,7 @@ func (x *exchange) bind(ctx context.Context) {
 	x.stop = guard.OnDoneWith(ctx, canceling, (*conn).killWith, x.c)
 }
 
-// unbind undoes bind. It is false if the context has ended.
+// unbind undoes bind. It returns false if the context has ended.
 func (x *exchange) unbind() bool {
 	if x.stop != nil && !x.stop() {
 		return false
@@ -128,17 +121,17 @@ func (x *exchange) unbind() bool {
 }
 
 // await returns the response when its head is there.
-func (x *exchange) await(ctx context.Context, r *Request) (*http.Response, *stream, *Error) {
+func (x *exchange) await(ctx context.Context, r *Request) (*http.Response, *upgradedConn, *Error) {
 	how, err := x.readHead(r)
-	if x.patience > 0 && errors.Is(err, os.ErrDeadlineExceeded) && x.unbind() {
+	if x.headWait > 0 && errors.Is(err, os.ErrDeadlineExceeded) && x.unbind() {
 		return nil, nil, errLate
 	}
-	x.c.sock.patient = x.patience > 0
+	x.c.sock.ignoreDeadline = x.headWait > 0
 	if err == nil && x.resp.StatusCode == http.StatusSwitchingProtocols && !x.upgrade {
 		err = fmt.Errorf("%w: 101 to a request without an upgrade", ErrMalformed)
 	}
 	if err == nil && r.Echo != "" && !x.upgrade {
-		ok, last := x.c.belongs(r, &x.resp)
+		ok, last := x.c.matchesRequest(r, &x.resp)
 		x.single = x.single || last
 		if !ok {
 			err = ErrMismatched
@@ -210,10 +203,10 @@ func (x *exchange) bodySent(timeout time.Duration) {
 	}
 }
 
-// handOver ends the exchange with the connection in the caller's hands.
-func (x *exchange) handOver(ctx context.Context) (*http.Response, *stream, *Error) {
+// handOver ends the exchange, and gives the upgraded connection to the caller.
+func (x *exchange) handOver(ctx context.Context) (*http.Response, *upgradedConn, *Error) {
 	c := x.c
-	if x.send != nil && !x.send.settle(true) {
+	if x.send != nil && !x.send.finish(true) {
 		return nil, nil, x.abort(PhaseHeader, errors.New("101 before the request's body was sent"))
 	}
 	if x.stop != nil && !x.stop() {
@@ -222,25 +215,25 @@ func (x *exchange) handOver(ctx context.Context) (*http.Response, *stream, *Erro
 	}
 	_ = c.sock.SetDeadline(time.Time{})
 	x.resp.Body = http.NoBody
-	return &x.resp, &stream{Conn: c.nc, c: c, head: x.switched}, nil
+	return &x.resp, &upgradedConn{Conn: c.nc, c: c, head: x.switched}, nil
 }
 
 // finish returns the connection to the pool, or closes it. It is called once,
 // at the end of the body or by abort.
-func (x *exchange) finish(inOrder bool) {
+func (x *exchange) finish(clean bool) {
 	c := x.c
 	if x.stop != nil && !x.stop() {
-		inOrder = false // the context has ended, and c is being killed
+		clean = false // the context has ended, and c is being killed
 	}
 	if x.send != nil {
-		inOrder = x.send.settle(inOrder) && inOrder
+		clean = x.send.finish(clean) && clean
 		_ = c.sock.SetDeadline(time.Time{})
 	}
-	if inOrder && !x.single && !x.resp.Close && c.rd.buffered() == 0 {
+	if clean && !x.single && !x.resp.Close && c.rd.buffered() == 0 {
 		x.t.put(c)
 		return
 	}
-	x.t.discard(c, inOrder)
+	x.t.discard(c, clean)
 }
 
 // abort ends the exchange before there is a response to return.
@@ -248,9 +241,6 @@ func (x *exchange) abort(phase Phase, err error) *Error {
 	e := x.fail(phase, err)
 	x.c.kill(e.Err)
 	x.finish(false)
-	if x.send == nil {
-		x.closeBody()
-	}
 	return e
 }
 
@@ -259,7 +249,7 @@ func (x *exchange) fail(phase Phase, err error) *Error {
 	if e := (*Error)(nil); errors.As(err, &e) {
 		return e
 	}
-	err = x.c.blame(err)
+	err = x.c.withKillCause(err)
 	if phase == PhaseHeader && errors.Is(err, os.ErrDeadlineExceeded) {
 		err = ErrHeaderTimeout
 	}
@@ -270,11 +260,5 @@ func (x *exchange) fail(phase Phase, err error) *Error {
 		Written:  x.c.sock.written.Load(),
 		Received: x.received || phase < PhaseBody && x.c.rd.buffered() > 0,
 		Err:      err,
-	}
-}
-
-func (x *exchange) closeBody() {
-	if x.closer != nil {
-		_ = x.closer.Close()
 	}
 }

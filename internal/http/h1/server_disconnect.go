@@ -20,26 +20,26 @@ const readAheadAfter = 5 * time.Millisecond
 var past = time.Unix(1, 0)
 
 // inbound is the receiving half of a client's connection. Between the end of a
-// request and the end of its answer, when nobody reads, it listens for the client's
-// leaving: through the poller where that is possible, else by reading one byte ahead.
+// request and the end of its answer, when nobody reads, inbound detects that the client
+// disconnects: through the poller where that is possible, else by reading one byte ahead.
 type inbound struct {
 	conn   net.Conn
 	cancel context.CancelCauseFunc // called when the client has left
 
-	// Of whoever reads conn.
+	// These belong to the goroutine that reads conn.
 	ahead    [1]byte
 	hasAhead bool
 
-	mu        sync.Mutex // guards what follows; never held while something waits
-	listening bool
-	hungUp    bool          // says the poller
-	deadline  time.Time     // that is set on conn
-	forget    func()        // of the poller; nil: it does not watch conn
-	timer     *time.Timer   // calls readAhead
-	reading   chan struct{} // closed when readAhead is over; nil: it has not begun
+	mu       sync.Mutex // guards what follows; never held while something waits
+	watching bool
+	hungUp   bool          // the poller has reported a hang-up
+	deadline time.Time     // the read deadline of conn
+	forget   func()        // removes conn from the poller; nil: conn is not polled
+	timer    *time.Timer   // calls readAhead
+	reading  chan struct{} // closed when readAhead is over; nil: it has not begun
 }
 
-// Read must not be called while in listens.
+// Read must not be called between watchDisconnect and stopWatching.
 func (in *inbound) Read(p []byte) (int, error) {
 	if in.hasAhead && len(p) > 0 {
 		p[0], in.hasAhead = in.ahead[0], false
@@ -48,17 +48,17 @@ func (in *inbound) Read(p []byte) (int, error) {
 	return in.conn.Read(p)
 }
 
-// setDeadline bounds reads. It has no effect while in listens.
+// setDeadline bounds reads. It has no effect between watchDisconnect and stopWatching.
 func (in *inbound) setDeadline(t time.Time) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	if !in.listening {
+	if !in.watching {
 		in.arm(t)
 	}
 }
 
 // idleFor bounds the wait for the next request. Setting a deadline costs a timer
-// operation, so one that is nearly right stays.
+// operation, so a deadline that is nearly right stays.
 func (in *inbound) idleFor(d time.Duration) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -75,7 +75,7 @@ func (in *inbound) arm(t time.Time) {
 
 // poll has the poller watch the connection, if it can.
 func (in *inbound) poll(p *hangup.Poller) {
-	forget := p.Watch(bottom(in.conn), in.hangUp)
+	forget := p.Watch(netConn(in.conn), in.hangUp)
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	in.forget = forget
@@ -90,23 +90,23 @@ func (in *inbound) stopPolling() {
 	}
 }
 
-// hangUp notes that the client will send no more. What it has sent is still read.
+// hangUp notes that the client will send no more. Bytes already sent are still read.
 func (in *inbound) hangUp() {
 	in.mu.Lock()
 	in.hungUp = true
-	listening := in.listening
+	watching := in.watching
 	in.mu.Unlock()
-	if listening {
+	if watching {
 		in.cancel(nil)
 	}
 }
 
 var readingAhead = guard.At("client's leaving")
 
-// listen is called when a request has been read to its end.
-func (in *inbound) listen() {
+// watchDisconnect is called when a request has been read to its end.
+func (in *inbound) watchDisconnect() {
 	in.mu.Lock()
-	in.listening = true
+	in.watching = true
 	hungUp := in.hungUp
 	switch {
 	case in.forget != nil:
@@ -125,7 +125,7 @@ func (in *inbound) readAhead() {
 	done := make(chan struct{})
 	defer close(done)
 	in.mu.Lock()
-	due := in.listening && in.reading == nil && !in.hasAhead
+	due := in.watching && in.reading == nil && !in.hasAhead
 	if due {
 		in.reading = done
 		in.arm(time.Time{})
@@ -141,11 +141,11 @@ func (in *inbound) readAhead() {
 	}
 }
 
-// stopListening returns when the connection can be read again. Set a deadline then.
-func (in *inbound) stopListening() {
+// stopWatching returns when the connection can be read again. Set a deadline then.
+func (in *inbound) stopWatching() {
 	in.mu.Lock()
 	reading := in.reading
-	in.listening, in.reading = false, nil
+	in.watching, in.reading = false, nil
 	if in.timer != nil {
 		in.timer.Stop()
 	}

@@ -9,11 +9,11 @@ import (
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
-// Call is a request under way on a goroutine of its own. Someone has to take its
+// Call is a request under way on a goroutine of its own. The caller has to take the
 // result, and close the response's Body.
 type Call struct {
 	x       *exchange
-	request Request // without Interim: its caller may no longer be there
+	request Request // without Interim: the request's handler may have returned
 	cancel  context.CancelCauseFunc
 	untie   func() bool
 	reused  bool
@@ -30,17 +30,17 @@ var (
 	tying   = guard.At("cancellation of a late answer")
 )
 
-// DoWithin is [Transport.Do] for a request without a body whose caller has other plans
-// if the response's head takes longer than patience, or half as much again. It then
-// returns the Call with which the request goes on. The request's 1xx responses are not
-// passed on from then on.
-func (t *Transport) DoWithin(ctx context.Context, r *Request, patience time.Duration) (*http.Response, *Call, error) {
-	if resp, late, err := t.doReusing(ctx, r, patience); !errors.Is(err, errLate) {
+// DoWithin is [Transport.Do] for a request without a body that the caller may want to hedge.
+// If the response's head takes longer than wait (at most 1.5 times that), DoWithin returns
+// the Call in which the request continues. The request's 1xx responses are not passed on
+// from then on.
+func (t *Transport) DoWithin(ctx context.Context, r *Request, wait time.Duration) (*http.Response, *Call, error) {
+	if resp, late, err := t.doReusing(ctx, r, wait); !errors.Is(err, errLate) {
 		return resp, late, err
 	}
-	// A new connection is made in the background: that may take as long.
+	// A new connection is made in the background, since dialing may exceed the wait too.
 	call := t.Begin(ctx, r)
-	timer := time.NewTimer(patience)
+	timer := time.NewTimer(wait)
 	defer timer.Stop()
 	select {
 	case <-call.done:
@@ -51,19 +51,19 @@ func (t *Transport) DoWithin(ctx context.Context, r *Request, patience time.Dura
 	}
 }
 
-// DoUnlessSilent is [Transport.DoWithin] for a caller who only doubts connections that were
-// used before: on a new one, the response may take its time.
-func (t *Transport) DoUnlessSilent(ctx context.Context, r *Request, patience time.Duration) (*http.Response, *Call, error) {
-	if resp, late, err := t.doReusing(ctx, r, patience); !errors.Is(err, errLate) {
+// DoUnlessSilent is [Transport.DoWithin] with a wait that applies only to reused
+// connections, which may have died silently. A new connection has the usual header timeout.
+func (t *Transport) DoUnlessSilent(ctx context.Context, r *Request, wait time.Duration) (*http.Response, *Call, error) {
+	if resp, late, err := t.doReusing(ctx, r, wait); !errors.Is(err, errLate) {
 		return resp, late, err
 	}
 	resp, err := t.Do(ctx, r)
 	return resp, nil, err
 }
 
-// doReusing sends a request over an idle connection. Its error is errLate if there is none.
-func (t *Transport) doReusing(ctx context.Context, r *Request, patience time.Duration) (*http.Response, *Call, error) {
-	x := &exchange{t: t, patience: patience}
+// doReusing sends a request over an idle connection. The error is errLate if the pool is empty.
+func (t *Transport) doReusing(ctx context.Context, r *Request, wait time.Duration) (*http.Response, *Call, error) {
+	x := &exchange{t: t, headWait: wait}
 	resp, _, err := x.run(ctx, r)
 	switch {
 	case err == nil:
@@ -79,7 +79,7 @@ func (t *Transport) Begin(ctx context.Context, r *Request) *Call {
 	return t.call(ctx, &exchange{t: t}, r)
 }
 
-// call goes on with an exchange, which may have sent its request.
+// call continues an exchange in the background. The request may have been sent already.
 func (t *Transport) call(ctx context.Context, x *exchange, r *Request) *Call {
 	c := &Call{x: x, request: *r, reused: x.c != nil, done: make(chan struct{})}
 	c.request.Interim = nil
@@ -103,7 +103,7 @@ func (c *Call) run(ctx context.Context) {
 	if c.x.c == nil {
 		c.resp, _, err = c.x.run(ctx, &c.request)
 	} else {
-		c.resp, err = c.x.goOn(ctx, &c.request)
+		c.resp, err = c.x.resume(ctx, &c.request)
 	}
 	c.err = nil
 	if err != nil {
@@ -111,13 +111,13 @@ func (c *Call) run(ctx context.Context) {
 	}
 }
 
-// goOn awaits the head of a response that was late. The header timeout begins again.
-func (x *exchange) goOn(ctx context.Context, r *Request) (*http.Response, *Error) {
+// resume awaits the head of a response that was late. The header timeout begins again.
+func (x *exchange) resume(ctx context.Context, r *Request) (*http.Response, *Error) {
 	timeout := r.HeaderTimeout
 	if timeout == 0 {
 		timeout = x.t.o.HeaderTimeout
 	}
-	x.patience = 0
+	x.headWait = 0
 	x.c.rd.err = nil // the deadline's
 	x.c.arm(time.Now(), timeout-timeout/16, timeout)
 	x.bind(ctx)
@@ -151,12 +151,12 @@ func (c *Call) Result() (*http.Response, error) {
 func (c *Call) Cancel(cause error) { c.cancel(cause) }
 
 // Untie lets the call outlive the context with which it began. From then on, only
-// Cancel ends it. It returns false if that context has ended, and with it the call.
+// Cancel ends the call. Untie returns false if the context has ended the call already.
 func (c *Call) Untie() bool { return c.untie() }
 
 // ErrWithdrawn is the result of a [Call.Withdraw].
 var ErrWithdrawn = errors.New("the request was withdrawn before it was sent")
 
-// Withdraw keeps the request from being sent, if it still waits for a connection: that is
-// then kept for others, and the result is [ErrWithdrawn].
+// Withdraw keeps the request from being sent, if the request still waits for a connection. The
+// connection then goes to the pool, and the result is [ErrWithdrawn].
 func (c *Call) Withdraw() { c.x.stage.CompareAndSwap(unsent, withdrawn) }

@@ -9,6 +9,7 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
+	"math"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -336,6 +337,12 @@ func (p *tab) press(key string, code int) {
 // screenshot saves an image of the whole page, and logs its path.
 func (p *tab) screenshot(name string) {
 	p.t.Helper()
+	p.screenshotDownTo(name, math.Inf(1))
+}
+
+// screenshotDownTo saves at most the top height pixels of the page.
+func (p *tab) screenshotDownTo(name string, height float64) {
+	p.t.Helper()
 	dir := os.Getenv("KUBERELAY_SCREENSHOTS")
 	if dir == "" {
 		return
@@ -344,7 +351,7 @@ func (p *tab) screenshot(name string) {
 		CSSContentSize struct{ Width, Height float64 }
 	}
 	p.do("Page.getLayoutMetrics", nil, &metrics)
-	clip := map[string]any{"x": 0, "y": 0, "scale": 1, "width": metrics.CSSContentSize.Width, "height": metrics.CSSContentSize.Height}
+	clip := map[string]any{"x": 0, "y": 0, "scale": 1, "width": metrics.CSSContentSize.Width, "height": min(height, metrics.CSSContentSize.Height)}
 	var shot struct{ Data string }
 	p.do("Page.captureScreenshot", map[string]any{"format": "png", "captureBeyondViewport": true, "clip": clip}, &shot)
 	png, err := base64.StdEncoding.DecodeString(shot.Data)

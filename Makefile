@@ -78,6 +78,11 @@ conformance: ## Run Kubernetes' API conformance tests, with and without it.
 page: ## Test the status page in headless Chromium, with screenshots.
 	@hack/page.sh $(ARGS)
 
+.PHONY: picture
+picture: ## Renew the README's picture of the status page.
+	@KUBERELAY_SCREENSHOTS=bin/screenshots hack/page.sh -run=TestThePicture
+	@install -m 0644 bin/screenshots/picture.png docs/status-page.png
+
 .PHONY: chaos
 chaos: ## Make API servers fail in every way, under 80 clients that check it.
 	@echo "starting a cluster (built for minutes the first time), then about fifteen minutes of faults"

@@ -32,11 +32,15 @@ install: build ## Install both into PREFIX/bin (/usr/local), under DESTDIR.
 
 .PHONY: test
 test: ## Run the main module's tests, race detector on; no cluster is needed.
-	@hack/test.sh -count=1 .
+	@hack/test.sh -count=1 $(ARGS) .
 
 .PHONY: unit
-unit: ## The same, but only the packages that have changed.
-	@hack/test.sh .
+unit: ## Test the packages that have changed, with coverage and make norace.
+	@hack/test.sh -cover . norace
+
+.PHONY: norace
+norace: ## Run the tests of memory and scale, which the race detector distorts.
+	@hack/test.sh -count=1 norace
 
 .PHONY: race
 race: ## Run the unit tests ten times, to find races.

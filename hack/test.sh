@@ -1,7 +1,9 @@
 #!/usr/bin/env bash
 # Runs the tests of the given modules (folders) with the race detector, and
 # counts them together. The end-to-end tests, which mostly wait, run beside the
-# modules that follow them. Arguments that begin with "-" go to go test.
+# modules that follow them. In place of a module, "norace" names the main module's
+# tests that cannot run with the race detector. Arguments that begin with "-"
+# go to go test.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 source hack/tools.sh
@@ -38,16 +40,22 @@ export GORACE="atexit_sleep_ms=0 ${GORACE:-}"
 # make lint runs go vet.
 gotest() { go test -json -vet=off -timeout=30m "$@"; }
 
-# Tests whose measurements the race detector would distort have the constraint !race.
+# Tests whose measurements the race detector would distort, and those of code that it
+# replaces, have the constraint !race. They are too few to cover their packages.
 run_without_race() {
 	local file rc=0
+	echo "== the tests with the constraint !race"
 	while read -r file; do
-		gotest "${flags[@]:1}" -parallel=8 -run="^($(sed -nE 's/^func (Test[^(]+).*/\1/p' "$file" | paste -sd'|' -))\$" "${file%/*}" || rc=1
+		gotest "${flags[@]}" -race=false -cover=false -parallel=8 -run="^($(sed -nE 's/^func (Test[^(]+).*/\1/p' "$file" | paste -sd'|' -))\$" "${file%/*}" || rc=1
 	done < <(grep -rlx --include='*_test.go' '//go:build !race' .)
 	return "$rc"
 }
 
 run_module() {
+	if [ "$1" = norace ]; then
+		run_without_race
+		return
+	fi
 	if [ ! -f "$1/go.mod" ]; then
 		echo "there is no module in $1" >&2
 		return 1
@@ -60,14 +68,8 @@ run_module() {
 		(cd "$1" && gotest -count=1 "${flags[@]}" ./...)
 		return
 	fi
-	# Most of what its tests do is wait, so that more of them can run than there are
-	# cores. Each package of the product is covered by its own tests.
-	local rc=0
-	gotest "${flags[@]}" -parallel=8 -cover ./... || rc=1
-	if [ "${flags[0]:-}" = -race ]; then
-		run_without_race || rc=1
-	fi
-	return "$rc"
+	# Most of what its tests do is wait, so more of them can run than there are cores.
+	gotest -p=$(($(getconf _NPROCESSORS_ONLN) + 2)) -parallel=8 "${flags[@]}" ./...
 }
 
 run() {

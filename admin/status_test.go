@@ -20,6 +20,9 @@ func TestMetricsAreDocumented(t *testing.T) {
 	documented := map[string]string{}
 	row := regexp.MustCompile("(?m)^\\| `(kuberelay_[a-z_]+)` \\| ([a-z]+) \\|([a-z, ]*)\\| \\S")
 	for _, m := range row.FindAllStringSubmatch(string(text), -1) {
+		if strings.HasPrefix(m[1], "kuberelay_gossip_") {
+			continue // package gossip registers these
+		}
 		labels := strings.Split(strings.TrimSpace(m[3]), ", ")
 		slices.Sort(labels)
 		documented[m[1]] = m[2] + " " + strings.Join(labels, ",")

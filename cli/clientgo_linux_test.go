@@ -163,7 +163,7 @@ func seenOfKuberelay(t *testing.T, prepare func(*exec.Cmd), args ...string) stri
 }
 
 // TestKubeconfigsMeanWhatTheyMeanToClientGo: the API server sees the same caller through both, or
-// neither reaches it. The manual lists each case that has a reason, in docs/behaviour.md.
+// neither reaches it. The manual lists each case that has a reason, in docs/proxy.md.
 func TestKubeconfigsMeanWhatTheyMeanToClientGo(t *testing.T) {
 	const pair = "client-certificate: ann.crt, client-key: ann.key"
 	const extension = ", extensions: [{name: client.authentication.k8s.io/exec, extension: {audience: x}}]"

@@ -8,10 +8,10 @@ import (
 	"time"
 )
 
-// The lines of docs/performance.md between which -page writes.
+// The headings of docs/performance.md between which -page writes.
 const (
-	pageBegin = "<!-- written by make bench -->\n"
-	pageEnd   = "<!-- end of make bench -->\n"
+	pageBegin = "## Figures\n"
+	pageEnd   = "## Method\n"
 )
 
 // readPage returns what a page has around its figures.
@@ -23,7 +23,7 @@ func readPage(file string) (head, tail string, err error) {
 	head, rest, _ := strings.Cut(string(text), pageBegin)
 	_, tail, found := strings.Cut(rest, pageEnd)
 	if !found {
-		return "", "", fmt.Errorf("%s has no place for the figures: add the lines %q and %q", file, pageBegin, pageEnd)
+		return "", "", fmt.Errorf("%s has no place for the figures: add the headings %q and %q", file, pageBegin, pageEnd)
 	}
 	return head + pageBegin, pageEnd + tail, nil
 }

@@ -82,13 +82,15 @@ func dashboardPanels(t *testing.T) []dashboardPanel {
 
 // documentedMetrics are the metrics of docs/metrics.md, which a test of admin
 // compares with the program, and their labels; histograms as their series.
-// Those of gossip have a file of their own, from which the names are taken:
-// their labels are nil.
+// That test leaves out gossip's, so their names are looked up in the source here.
 func documentedMetrics(t *testing.T) map[string][]string {
 	t.Helper()
-	metrics := map[string][]string{}
+	metrics, gossipSource := map[string][]string{}, readText(t, "gossip/metrics.go")
 	row := regexp.MustCompile("(?m)^\\| `(kuberelay_[a-z_]+)` \\| ([a-z]+) \\|([a-z, ]*)\\| \\S")
 	for _, m := range row.FindAllStringSubmatch(readText(t, metricsDoc), -1) {
+		if name, ok := strings.CutPrefix(m[1], "kuberelay_gossip_"); ok && !strings.Contains(gossipSource, `"`+name+`"`) {
+			t.Errorf("%s lists %s, which is not in gossip/metrics.go", metricsDoc, m[1])
+		}
 		labels := strings.Split(strings.TrimSpace(m[3]), ", ")
 		if m[2] != "histogram" {
 			metrics[m[1]] = labels
@@ -99,14 +101,6 @@ func documentedMetrics(t *testing.T) map[string][]string {
 	}
 	if len(metrics) < 10 {
 		t.Fatalf("only %d metrics found in %s", len(metrics), metricsDoc)
-	}
-	word := regexp.MustCompile(`"([a-z_]+)"`)
-	for _, m := range word.FindAllStringSubmatch(readText(t, "gossip/metrics.go"), -1) {
-		for _, suffix := range []string{"", "_bucket", "_sum", "_count"} {
-			if name := "kuberelay_gossip_" + m[1] + suffix; metrics[name] == nil {
-				metrics[name] = nil
-			}
-		}
 	}
 	return metrics
 }
@@ -136,8 +130,6 @@ func TestRulesAndDashboardNameMetricsThatExist(t *testing.T) {
 				continue
 			case !known:
 				t.Errorf("%s: there is no metric %s in %s", where, name, metricsDoc)
-				continue
-			case labels == nil:
 				continue
 			}
 			for _, m := range matcher.FindAllStringSubmatch(use[2], -1) {

@@ -41,7 +41,7 @@ func row(cells ...string) string { return "| " + strings.Join(cells, " | ") + " 
 
 // figures returns the Markdown table of the medians.
 func (r *result) figures(parts []part) string {
-	text := row("part", "figure", "kuberelay", "HAProxy", "nginx", "kubectl proxy") + "|---|---|--:|--:|--:|--:|\n"
+	rows := []string{row("part", "figure", "kuberelay", "HAProxy", "nginx", "kubectl proxy"), "|---|---|--:|--:|--:|--:|\n"}
 	for i, p := range parts {
 		title := "`" + p.name + "`: " + p.title
 		for _, figure := range p.published {
@@ -53,10 +53,10 @@ func (r *result) figures(parts []part) string {
 				}
 				cells = append(cells, cell)
 			}
-			text, title = text+row(cells...), ""
+			rows, title = append(rows, row(cells...)), ""
 		}
 	}
-	return text
+	return strings.Join(rows, "")
 }
 
 // goals returns the Markdown table of the comparisons that have a goal or a limit.
@@ -67,7 +67,7 @@ func (r *result) goals(parts []part) string {
 		}
 		return fmt.Sprint(most)
 	}
-	text := row("part", "comparison", "median (range)", "goal", "limit") + "|---|---|--:|--:|--:|\n"
+	rows := []string{row("part", "comparison", "median (range)", "goal", "limit"), "|---|---|--:|--:|--:|\n"}
 	for i, p := range parts {
 		for _, l := range p.limits {
 			values := l.values(r.Tables[i])
@@ -78,10 +78,10 @@ func (r *result) goals(parts []part) string {
 			if s.median > l.goal {
 				goal += ", **not met**"
 			}
-			text += row("`"+p.name+"`", l.String(), s.String(), goal, bound(l.most))
+			rows = append(rows, row("`"+p.name+"`", l.String(), s.String(), goal, bound(l.most)))
 		}
 	}
-	return text
+	return strings.Join(rows, "")
 }
 
 // setting says when, where and with which other programs the figures were measured.

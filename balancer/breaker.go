@@ -46,13 +46,13 @@ type breaker struct {
 	successes atomic.Pointer[window]
 	failing   atomic.Bool // the last outcome reported to gobreaker was a failure
 
-	mu        sync.Mutex // guards what follows
-	config    BreakerConfig
-	circuit   *gobreaker.TwoStepCircuitBreaker[struct{}] // serves for one closed time
-	level     int                                        // how many times the open time has doubled
-	relapse   time.Duration                              // opening before this time counts as a relapse
-	pending   []transition
-	notifying bool
+	mu              sync.Mutex // guards what follows
+	config          BreakerConfig
+	circuit         *gobreaker.TwoStepCircuitBreaker[struct{}] // serves for one closed time
+	level           int                                        // how many times the open time has doubled
+	reopenWindowEnd time.Duration                              // opening before this time counts as a relapse
+	pending         []transition
+	notifying       bool
 }
 
 type transition struct{ from, to BreakerState }
@@ -131,7 +131,7 @@ func (b *breaker) report(began phase, o Outcome) {
 	tripped := b.circuit.State() != gobreaker.StateClosed
 	if tripped {
 		b.level++
-		if b.clock.now() >= b.relapse {
+		if b.clock.now() >= b.reopenWindowEnd {
 			b.level = 0
 		}
 		b.open(spread)
@@ -175,9 +175,9 @@ func (b *breaker) renew() {
 
 // close ends an open or half-open time. The caller holds the lock.
 func (b *breaker) close() {
-	b.relapse = b.clock.now() + b.config.MaxOpenFor
+	b.reopenWindowEnd = b.clock.now() + b.config.MaxOpenFor
 	b.recount()
-	b.become(BreakerClosed)
+	b.setState(BreakerClosed)
 }
 
 // pass takes one outcome through gobreaker. The caller holds the lock.
@@ -196,12 +196,12 @@ var halfOpening = guard.At("breaker")
 
 // open begins an open time; see openTime for spread. The caller holds the lock.
 func (b *breaker) open(spread float64) {
-	b.become(BreakerOpen)
+	b.setState(BreakerOpen)
 	opened := b.current()
 	halfOpening.After(b.openTime(spread), func() {
 		b.mu.Lock()
 		if b.current() == opened { // not renewed in the meantime
-			b.become(BreakerHalfOpen)
+			b.setState(BreakerHalfOpen)
 		}
 		b.mu.Unlock()
 		b.notify()
@@ -222,8 +222,8 @@ func (b *breaker) openTime(spread float64) time.Duration {
 	return d - d/5 + time.Duration(spread*float64(2*(d/5)+1))
 }
 
-// become changes the state. The caller holds the lock, and calls notify afterwards.
-func (b *breaker) become(to BreakerState) {
+// setState changes the state. The caller holds the lock, and calls notify afterwards.
+func (b *breaker) setState(to BreakerState) {
 	from := b.current()
 	b.phase.Store(uint32(from.next(to)))
 	b.pending = append(b.pending, transition{from.state(), to})

@@ -28,13 +28,12 @@ func Policies() []Policy {
 	return []Policy{PolicySticky, PolicyLeastRequest, PolicyRoundRobin, PolicyRandom}
 }
 
-// Config is how a cluster's upstreams are chosen, when one is avoided, and what
-// is retried.
+// Config is how a cluster's upstreams are chosen, avoided and retried.
 type Config struct {
 	// Policy chooses among the upstreams of the best class. Default sticky.
 	Policy Policy `yaml:"policy"`
-	// SlowStart is how long an upstream that was DOWN gets less than its share:
-	// a tenth at first, growing evenly. Default 30 s; 0 disables it.
+	// SlowStart is how long an upstream that was DOWN gets less than its share: a tenth at
+	// first, growing evenly; 0 disables that. Default 30s.
 	SlowStart time.Duration `yaml:"slowStart"`
 	// Breaker is when an upstream is avoided because its requests fail.
 	Breaker BreakerConfig `yaml:"breaker" strict:"sibling"`
@@ -52,25 +51,23 @@ type BreakerConfig struct {
 	FailureRatio float64       `yaml:"failureRatio"`
 	MinRequests  uint32        `yaml:"minRequests"`
 	Window       time.Duration `yaml:"window"`
-	// OpenFor is how long it stays open the first time, ± 20 %. It doubles with
-	// each failed probe after that, and whenever the breaker opens again within
-	// MaxOpenFor of closing, up to MaxOpenFor, ± 20 %. Default 5 s and 60 s.
+	// OpenFor is how long it stays open the first time, ± 20 %. That doubles with each failed
+	// probe, and whenever the breaker opens again within MaxOpenFor of closing, up to
+	// MaxOpenFor, ± 20 %. Default 5 s and 60 s.
 	OpenFor    time.Duration `yaml:"openFor"`
 	MaxOpenFor time.Duration `yaml:"maxOpenFor"`
 }
 
-// RetryConfig limits retries. In any case, no request is sent again later than
-// 10 s after its arrival.
+// RetryConfig limits retries. No request is sent again later than 10 s after its arrival,
+// unless it is abandoned at a failing upstream while another answers.
 type RetryConfig struct {
-	// MaxAttempts is how often a request is sent at most, including the first
-	// time. Default 3.
+	// MaxAttempts is how often a request is sent at most. Default 3.
 	MaxAttempts int `yaml:"maxAttempts"`
-	// Budget is the share of the requests of the last 10 s that may be retries,
-	// in addition to 3 per second that are always allowed. Default 0.2.
+	// Budget is the share of the requests of the last 10 s that may be retries, plus 3 per
+	// second. Default 0.2.
 	Budget float64 `yaml:"budget"`
-	// MaxBodyBytes is the largest request body that is kept for a retry. The
-	// bodies of all requests may take 256 MiB together; one that is larger, or
-	// does not fit, is streamed and not sent again. Default 4 MiB.
+	// MaxBodyBytes is the largest request body that is kept for a retry. All kept bodies may
+	// take 256 MiB; one that does not fit is streamed and never retried. Default 4 MiB.
 	MaxBodyBytes int64 `yaml:"maxBodyBytes"`
 	// HoldWhenAllDown is how long a request waits when no upstream is usable.
 	// Default 2 s.

@@ -9,9 +9,9 @@ import (
 const hedgeFloor = 10
 
 // Hedge chooses a second upstream for a read that the last of r.Tried has not answered in
-// time. It returns false if no other upstream of that one's version is in full use, if
+// time. It returns false if no other upstream of the same version is in full use, if
 // share of the requests of the last ten seconds have a second upstream already, or if no
-// retry is left: a cluster that is slow as a whole must not get more to do.
+// retry is left: a cluster that is slow as a whole must not get more load.
 func (p *Pool[T]) Hedge(r Request, share float64) (Attempt[T], bool) {
 	s := p.current.Load()
 	version := s.version

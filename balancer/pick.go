@@ -10,15 +10,15 @@ type Attempt[T any] struct {
 	stream bool
 }
 
-// ID is the upstream's.
+// ID is the upstream's ID.
 func (a Attempt[T]) ID() string { return a.entry.id }
 
-// Value is the upstream's, from [Pool.Set].
+// Value is the upstream's value, from [Pool.Set].
 func (a Attempt[T]) Value() T { return a.entry.value }
 
 // Report reports the attempt's outcome to the circuit breaker: for a stream at
-// its response headers, for a short request at its end. The breaker ignores it
-// if its state has changed since Pick.
+// its response headers, for a short request at its end. The breaker ignores the
+// outcome if the breaker's state has changed since Pick.
 func (a Attempt[T]) Report(o Outcome) { a.entry.breaker.report(a.began, o) }
 
 // Done ends the attempt: it is no longer in flight.
@@ -45,7 +45,7 @@ func (p *Pool[T]) Pick(r Request) (Attempt[T], bool) {
 	return p.attempt(e, r.Kind), true
 }
 
-// PickMember chooses one member in the place of what Pick has chosen. It returns false
+// PickMember chooses a given member instead of Pick's choice. It returns false
 // unless that member is among the best upstreams that the request has not been sent to yet.
 func (p *Pool[T]) PickMember(id string, r Request) (Attempt[T], bool) {
 	var buf [8]*entry[T]
@@ -56,8 +56,8 @@ func (p *Pool[T]) PickMember(id string, r Request) (Attempt[T], bool) {
 }
 
 // best returns the best entries that the request has not been sent to yet, in buf if
-// necessary. While a member of the pool's version is Ready, no older one is among them:
-// the request had better go to the same member again.
+// necessary. While a member of the pool's version is Ready, no older member is among them:
+// a second attempt at the same member is better.
 func (s *snapshot[T]) best(buf []*entry[T], r *Request) []*entry[T] {
 	for i := range s.groups {
 		g := &s.groups[i]

@@ -87,7 +87,7 @@ func (p *Pool[T]) spill(c []*entry[T], bound *entry[T], now time.Duration) *entr
 		weights += e.weight(now)
 	}
 	if float64(mine) < spillFactor*float64(total)*bound.weight(now)/weights {
-		return bound // with this request: at most that, rounded up
+		return bound // with this request, the entry stays within its share, rounded up
 	}
 	least, lowest := bound, p.load(bound, false, now)
 	skip := p.oneOf(len(c)) // not always the first among equals
@@ -116,7 +116,7 @@ func (p *Pool[T]) lessLoaded(c []*entry[T], streams bool, now time.Duration) *en
 	return c[i]
 }
 
-// load is what an entry carries for its weight, with one more of the kind.
+// load is an entry's load relative to its weight, counting one more request of the kind.
 func (p *Pool[T]) load(e *entry[T], streams bool, now time.Duration) float64 {
 	return float64(e.count(streams).Load()+1) / e.weight(now)
 }

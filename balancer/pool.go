@@ -27,7 +27,7 @@ type Options struct {
 // maxWaiters bounds how many requests [Pool.Wait] holds.
 const maxWaiters = 1000
 
-// Pool is one cluster's upstreams. T is what the caller needs of one. All
+// Pool is one cluster's upstreams. T is the caller's value for an upstream. All
 // methods are safe for concurrent use.
 type Pool[T any] struct {
 	config  atomic.Pointer[Config]
@@ -152,7 +152,7 @@ func (p *Pool[T]) newMember(id string) *member {
 }
 
 // rank publishes a snapshot with the members ranked again, after m's breaker
-// has changed. It reports false if m is no longer one of them.
+// has changed. It reports false if m is no longer a member.
 func (p *Pool[T]) rank(m *member) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -164,7 +164,7 @@ func (p *Pool[T]) rank(m *member) bool {
 	return true
 }
 
-// SetClass moves a member to a class. Slow start begins with the way from
+// SetClass moves a member to a class. Slow start begins with a change from
 // Down to Ready, if another member is Ready to carry the load meanwhile. A
 // member that was Down or Misconfigured comes back with a closed breaker.
 func (p *Pool[T]) SetClass(id string, class Class) {

@@ -48,7 +48,7 @@ func (b *budget) count(now time.Duration, c *Claim) {
 	}
 }
 
-// take counts a retry, if the budget has one left, and the claim if there is one.
+// take counts a retry, if the budget has one left, and so has the claim, if any.
 func (b *budget) take(now time.Duration, c *Claim) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -80,7 +80,7 @@ func (b *budget) hedge(now time.Duration, share float64, c *Claim) bool {
 	return true
 }
 
-// left reports whether so many requests allow one more retry. The caller holds the
+// left reports whether the given number of requests allows one more retry. The caller holds the
 // lock.
 func (b *budget) left(requests, retries window, always float64, now time.Duration) bool {
 	return float64(retries.sum(now)) < b.share*float64(requests.sum(now))+always

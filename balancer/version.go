@@ -28,7 +28,7 @@ func (v Version) compare(w Version) int {
 }
 
 // Version is the newest version that clients may have seen, and the one that the pool
-// prefers. If no member of it can be used, the next newer one takes its place. An older
+// prefers. If no member of that version is usable, the next newer version takes over. An older
 // member lacks resources and drops fields: it is the last resort, until one of this
 // version is back.
 func (p *Pool[T]) Version() Version { return p.current.Load().version }
@@ -73,8 +73,8 @@ func (p *Pool[T]) OnlyOlderBeside(id string) bool {
 	return false
 }
 
-// standing is how good an entry is for a request.
-type standing struct {
+// preference ranks an entry for a request.
+type preference struct {
 	// reserve comes before the tier: a member of the pool's version is better than an older
 	// one even if it is Suspect or its breaker is open, but not if it is drained or Degraded.
 	reserve bool
@@ -84,7 +84,7 @@ type standing struct {
 }
 
 // compare is negative if r is the better one.
-func (r standing) compare(other standing) int {
+func (r preference) compare(other preference) int {
 	if r.reserve != other.reserve {
 		if r.reserve {
 			return 1
@@ -98,9 +98,9 @@ func (r standing) compare(other standing) int {
 	return cmp.Or(cmp.Compare(r.tier, other.tier), nearer)
 }
 
-// group is the entries of one standing.
+// group is the entries of one preference.
 type group[T any] struct {
-	standing
+	preference
 	entries []*entry[T]
 }
 
@@ -112,14 +112,14 @@ func groupsOf[T any](entries []*entry[T], inUse Version) (groups []group[T]) {
 		if !ok {
 			continue
 		}
-		r := standing{tier: tier, version: cmp.Or(e.version, inUse), older: e.version.compare(inUse) < 0}
+		r := preference{tier: tier, version: cmp.Or(e.version, inUse), older: e.version.compare(inUse) < 0}
 		r.reserve = mixed && (r.older || e.draining || e.class == Degraded)
-		i := slices.IndexFunc(groups, func(g group[T]) bool { return g.standing == r })
+		i := slices.IndexFunc(groups, func(g group[T]) bool { return g.preference == r })
 		if i < 0 {
-			i, groups = len(groups), append(groups, group[T]{standing: r})
+			i, groups = len(groups), append(groups, group[T]{preference: r})
 		}
 		groups[i].entries = append(groups[i].entries, e)
 	}
-	slices.SortFunc(groups, func(a, b group[T]) int { return a.compare(b.standing) })
+	slices.SortFunc(groups, func(a, b group[T]) int { return a.compare(b.preference) })
 	return groups
 }

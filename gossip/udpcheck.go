@@ -33,9 +33,9 @@ func (c udpCheck) run(ctx context.Context) {
 		alive := m.known.peerTable.living()
 		m.mu.Unlock()
 		// memberlist probes each peer once in a round.
-		patience := max(m.profile.CheckInterval, 3*time.Duration(len(alive))*m.profile.ProbeInterval)
+		recheckAfter := max(m.profile.CheckInterval, 3*time.Duration(len(alive))*m.profile.ProbeInterval)
 		for _, p := range alive {
-			if ctx.Err() == nil && (p.udp == UDPBlocked || time.Since(p.udpSince) > patience) {
+			if ctx.Err() == nil && (p.udp == UDPBlocked || time.Since(p.udpSince) > recheckAfter) {
 				beat.Within(3*m.profile.ProbeInterval + m.profile.StreamTimeout)
 				c.check(ctx, p)
 			}

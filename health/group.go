@@ -45,7 +45,7 @@ type Group struct {
 	running   atomic.Bool
 	mu        sync.Mutex // serialises Set
 	targetSet atomic.Pointer[targetSet]
-	changed   chan struct{} // cap 1: the roster is new
+	changed   chan struct{} // cap 1: the set of targets is new
 	sampled   chan struct{} // cap 1: a target has a new answer
 	trouble   string        // the last value given to OnTrouble; used only by Run
 }

@@ -26,7 +26,7 @@ func newRunner(g *Group) *runner {
 	return &runner{group: g, active: map[*watcher]task{}, ending: map[string]chan struct{}{}}
 }
 
-// reconcile stops the goroutines of watchers that are no longer in the roster,
+// reconcile stops the goroutines of watchers that are no longer in the target set,
 // and starts those of new ones.
 func (r *runner) reconcile(ctx context.Context) {
 	now := r.group.targetSet.Load()

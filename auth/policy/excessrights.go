@@ -81,7 +81,7 @@ func first(a, b bool) int {
 func (r *Rule) beyond(others []Rule, most int) (parts []Right) {
 	type part struct {
 		verbs, things, where []string
-		sensitive            int // so many of the things, which are the first
+		sensitive            int // how many of things, from the front, are sensitive
 	}
 	var found []part
 	add := func(thing string, sensitive bool, verbs []string, lacks func(verb string) (where []string, some bool)) {

@@ -19,7 +19,7 @@ type body struct {
 
 	// Guarded by topic.mu.
 	index       int          // in topic.bodies
-	directWatch *directWatch // nil: it reads from the feed, or is closed
+	directWatch *directWatch // nil: the body reads from the feed, or is closed
 	feed        *feed
 	version     uint64 // the reader has all events up to it, but for rest
 	next        int64  // the number of the feed's next event

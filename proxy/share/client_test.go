@@ -144,8 +144,8 @@ func (w *world) watch(after int, query string) *client {
 	return c
 }
 
-// hasIdentical starts n clients at the present version, and waits until they share a watch.
-func (w *world) hasIdentical(n int) {
+// startSharing starts n clients at the present version, and waits until they share a watch.
+func (w *world) startSharing(n int) {
 	w.t.Helper()
 	for range n {
 		w.watch(w.version(), "")

@@ -16,9 +16,9 @@ type directWatch struct {
 
 	// Guarded by topic.mu.
 	read          int64       // bytes that the reader has got
-	paused        uint64      // the reader waits for the event after this version; 0: it may not change over now
+	paused        uint64      // the reader waits for the event after this version; 0: the reader may not switch now
 	readyReported bool        // the reader was told that the next Read does not wait
-	request       *h1.Request // from which a feed may be started, once; nil for a watch that had no identical one
+	request       *h1.Request // from which a feed may be started, once; nil for a watch that was alone
 	started       *feed       // that feed, of which it is a user
 }
 
@@ -59,7 +59,7 @@ func (b *body) pause(notify func()) *directWatch {
 }
 
 // keep notes that n bytes were read from the client's own watch. It reports false if the
-// client has changed over meanwhile: the feed has the same events.
+// client has switched to a feed meanwhile: the feed has the same events.
 func (b *body) keep(n int) bool {
 	b.topic.mu.Lock()
 	defer b.topic.mu.Unlock()
@@ -71,7 +71,7 @@ func (b *body) keep(n int) bool {
 }
 
 // markReady notes that the client's own watch is ready, so that the next Read is from there.
-// It reports false if the client has changed over already.
+// It reports false if the client has switched to a feed already.
 func (b *body) markReady() bool {
 	b.topic.mu.Lock()
 	o, notify := b.directWatch, b.notify

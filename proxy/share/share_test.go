@@ -27,7 +27,7 @@ func TestAWatchWithoutATwinHasNoFeed(t *testing.T) {
 
 func TestAThousandWatchesCostOne(t *testing.T) {
 	inWorld(t, func(w *world) {
-		w.hasIdentical(1000)
+		w.startSharing(1000)
 		for _, disturb := range []func(){w.crash, func() { pass(lifetime) }} {
 			w.happen(0)
 			disturb()
@@ -50,7 +50,7 @@ func TestANewcomerJoinsByItsVersion(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			inWorld(t, func(w *world) {
 				w.happen(0)
-				w.hasIdentical(2)
+				w.startSharing(2)
 				w.happen(0)
 				w.happen(0)
 				w.watch(test.after, "")
@@ -78,7 +78,7 @@ func TestWatchesWithInitialStatesShareWhatFollows(t *testing.T) {
 
 func TestAFeedServesItsOwnTransportOnly(t *testing.T) {
 	inWorld(t, func(w *world) {
-		w.hasIdentical(2)
+		w.startSharing(2)
 		w.happen(0)
 		w.server = newServer()
 		other := w.watch(origin, "")
@@ -91,7 +91,7 @@ func TestAFeedServesItsOwnTransportOnly(t *testing.T) {
 
 func TestASlowClientFallsOutAloneAndJoinsAgain(t *testing.T) {
 	inWorld(t, func(w *world) {
-		w.hasIdentical(3)
+		w.startSharing(3)
 		w.clients[0].stall.Store(int64(time.Minute))
 		for range 7 {
 			w.happen(ringBytes / 4)
@@ -137,7 +137,7 @@ func TestEachClientHasItsOwnEndAndBookmarks(t *testing.T) {
 
 func TestARightThatIsTakenAwayEndsWatchesInTime(t *testing.T) {
 	inWorld(t, func(w *world) {
-		w.hasIdentical(2)
+		w.startSharing(2)
 		w.change(func() { w.code = http.StatusForbidden })
 		pass(authorizedFor)
 		for range 3 {
@@ -153,7 +153,7 @@ func TestARightThatIsTakenAwayEndsWatchesInTime(t *testing.T) {
 
 func TestOneRequestAuthorizesAllNewcomers(t *testing.T) {
 	inWorld(t, func(w *world) {
-		w.hasIdentical(2)
+		w.startSharing(2)
 		pass(authorizedFor)
 		for range 50 {
 			w.watch(origin, "")
@@ -165,7 +165,7 @@ func TestOneRequestAuthorizesAllNewcomers(t *testing.T) {
 
 func TestNobodyWaitsLongForAnotherRequest(t *testing.T) {
 	inWorld(t, func(w *world) {
-		w.hasIdentical(2)
+		w.startSharing(2)
 		pass(authorizedFor)
 		w.change(func() { w.latency = time.Hour })
 		w.watch(origin, "")
@@ -204,7 +204,7 @@ func TestEventsThatCannotBeSharedPartTheClients(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			inWorld(t, func(w *world) {
-				w.hasIdentical(2)
+				w.startSharing(2)
 				send(w)
 				w.want(2, 0, 0)
 				w.wantTruth()
@@ -241,7 +241,7 @@ func TestEveryClientGetsTheHistory(t *testing.T) {
 				w.plain = seed%3 == 0
 				w.hub.kept.Add(hubBytes) // short rings
 				defer w.hub.kept.Add(-hubBytes)
-				w.hasIdentical(2)
+				w.startSharing(2)
 				for range 200 {
 					w.step(random)
 				}

@@ -29,7 +29,7 @@ func (c *Limiter) admit(m *tracked, p Peer) (evictions [2]eviction) {
 	}
 	limit := c.Limit()
 	others := g.n - int(g.busy.Load())
-	g.n++ // counted from here on, so that the group stays
+	g.n++ // counted from here on, so that the peer's entry stays
 	if others >= max(limit-c.Len(), minWaiting) {
 		evictions[0] = eviction{c.takeWaiting(&g.queues), Share}
 	}

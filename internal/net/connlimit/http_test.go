@@ -105,7 +105,7 @@ func TestConnectionsOfOthersAreServed(t *testing.T) {
 	}
 	c.Handler(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { served = true }), nil).ServeHTTP(nil, r)
 	if !served || c.Len() != 0 {
-		t.Errorf("served: %t, with %d connections in the crowd", served, c.Len())
+		t.Errorf("served: %t, with %d connections in the limiter", served, c.Len())
 	}
 }
 

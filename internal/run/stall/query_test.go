@@ -83,7 +83,7 @@ func TestManyAskAtOnce(t *testing.T) {
 	all.Wait()
 }
 
-// The status asks all its reads at once. One that hangs must not make the answers to
+// The status starts all its reads at once. One that hangs must not make the answers to
 // the others look old.
 func TestAnAnswerThatIsCollectedLateIsCurrent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

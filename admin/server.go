@@ -29,22 +29,19 @@ const (
 	maxConnections    = 128
 )
 
-// Config is the configuration of the admin server and the control socket.
+// Config is the admin server and the control socket.
 type Config struct {
-	// Address is the TCP address to listen on, host:port. Port 0 picks a free
-	// one. Empty means no admin server. Anyone who can reach the server can see
-	// what the process does, so use a loopback or an internal address.
+	// Address is host:port; port 0 picks a free one, and empty disables the server. Anyone who
+	// reaches it sees what the process does: use a loopback or internal address.
 	Address string `yaml:"address"`
 
-	// Hosts are additional host names that Address answers to, without port. IP
-	// addresses, localhost, the host of Address and this machine's own host
-	// name, whole or up to the first dot, are always accepted. A request for
-	// another host is answered 421.
+	// Hosts are additional host names that Address answers to, without port. IP addresses,
+	// localhost, the host of Address and this machine's name, full or short, are always
+	// accepted. Other hosts get 421.
 	Hosts []string `yaml:"hosts"`
 
-	// ControlSocket is the path of the Unix socket, mode 0660, for operators'
-	// commands: drain, revoke, reload. It also serves everything that Address
-	// does, and profiles. Empty means none.
+	// ControlSocket is the path of the Unix socket, mode 0660, for operators' commands: drain,
+	// revoke, reload. It also serves Address's pages, and profiles. Empty means none.
 	ControlSocket string `yaml:"controlSocket"`
 }
 

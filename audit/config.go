@@ -30,19 +30,16 @@ const (
 
 // Config is the audit log. It is off while File is empty.
 type Config struct {
-	// File is the path of the log, which is created with mode 0600 and appended
-	// to. To rotate it, rename it: a new file is created within a second, or at
-	// once on SIGHUP. Its directory must exist. A file that group or
-	// others may write, or that is not a regular file, is refused.
+	// File is appended to, and created with mode 0600 in an existing directory. To rotate it,
+	// rename it: a new file follows within a second, or at once on SIGHUP. It must be a
+	// regular file that group and others cannot write.
 	File string `yaml:"file"`
-	// Level is how much is recorded. Metadata records who requested what, when,
-	// and the outcome, without bodies and headers; None records nothing.
-	// Default Metadata.
+	// Level is how much is recorded. Metadata has who requested what, when, and the outcome,
+	// without bodies or headers. Default Metadata.
 	Level string `yaml:"level"`
-	// OnFailure is what happens while events cannot be written. With block,
-	// requests that may change something are refused (503) and reads continue;
-	// with block-all, reads are refused, too; with ignore, all requests
-	// continue, and the log has a gap. Default block.
+	// OnFailure is what happens while events cannot be written. block refuses requests that
+	// may change something (503); block-all also refuses reads; ignore refuses nothing, and
+	// the log has a gap. Default block.
 	OnFailure string `yaml:"onFailure"`
 }
 

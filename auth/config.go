@@ -16,8 +16,8 @@ type CredentialConfig struct {
 	// Name is what grants refer to.
 	Name string `yaml:"name"`
 
-	// TokenFile holds a bearer token. It is read again when it changes; if it
-	// vanishes, the last token is used for at most 60 s.
+	// TokenFile holds a bearer token. It is reread when it changes; if it vanishes, the last
+	// token lasts at most 60 s.
 	TokenFile string `yaml:"tokenFile"`
 
 	// ClientCertificate is a TLS client certificate.
@@ -26,22 +26,20 @@ type CredentialConfig struct {
 	// Exec is a client-go credential plugin of client.authentication.k8s.io/v1.
 	Exec *ExecConfig `yaml:"exec"`
 
-	// Kubeconfig is the user of a kubeconfig's context; the cluster that the
-	// context names is not used. A user with an auth-provider is refused.
+	// Kubeconfig is the user of a kubeconfig's context, whose cluster is ignored. A user with
+	// an auth-provider is refused.
 	Kubeconfig *KubeconfigRef `yaml:"kubeconfig"`
 
-	// ServiceAccountToken is a token of a service account, requested with
-	// another credential through the TokenRequest API (KEP-1205).
+	// ServiceAccountToken is a service account's token, requested with another credential
+	// through the TokenRequest API (KEP-1205).
 	ServiceAccountToken *ServiceAccountToken `yaml:"serviceAccountToken"`
 
-	// Caller is the client's own ID token, which the cluster must accept as well:
-	// for clusters where nobody may impersonate others. Only for clients that are
-	// identified by oidc alone.
+	// Caller is the client's own ID token, which the cluster must accept too: for clusters
+	// that allow no impersonation. Only for clients identified by oidc alone.
 	Caller bool `yaml:"caller"`
 }
 
-// CertificateFiles are a certificate and its key in PEM. Both are read again
-// when they change.
+// CertificateFiles are a certificate and its key in PEM. Changed files are reread.
 type CertificateFiles struct {
 	// CertFile is the certificate chain, the client's own first.
 	CertFile string `yaml:"certFile"`
@@ -55,12 +53,10 @@ type ExecConfig struct {
 	Command string `yaml:"command"`
 	// Args are its arguments.
 	Args []string `yaml:"args"`
-	// Env is added to the daemon's own environment, without the variables that
-	// systemd sets for the daemon itself (LISTEN_…, NOTIFY_SOCKET, WATCHDOG_…,
-	// CREDENTIALS_DIRECTORY).
+	// Env is added to the daemon's environment, minus systemd's variables (LISTEN_…,
+	// NOTIFY_SOCKET, WATCHDOG_…, CREDENTIALS_DIRECTORY).
 	Env map[string]string `yaml:"env"`
-	// Timeout bounds one run, after which the plugin and everything that it
-	// started are killed. Default 20s.
+	// Timeout bounds one run, after which the plugin and its children are killed. Default 20s.
 	Timeout time.Duration `yaml:"timeout"`
 }
 
@@ -75,16 +71,16 @@ type KubeconfigRef struct {
 // ServiceAccountToken is a service account of a cluster, and the credential
 // that may create tokens for it (verb create on serviceaccounts/token).
 type ServiceAccountToken struct {
-	// Credential is the name of the credential that requests the token.
+	// Credential is the credential that requests the token.
 	Credential string `yaml:"credential"`
-	// Cluster is the name of the cluster that issues it.
+	// Cluster is the cluster that issues it.
 	Cluster string `yaml:"cluster"`
 	// Namespace is the service account's namespace.
 	Namespace string `yaml:"namespace"`
 	// ServiceAccount is the service account's name.
 	ServiceAccount string `yaml:"serviceAccount"`
-	// TTL is the lifetime to request, at least 10m, the API server's minimum;
-	// it may grant another. Default 1h.
+	// TTL is the lifetime to request, at least 10m (the API server's minimum); the server may
+	// grant another. Default 1h.
 	TTL time.Duration `yaml:"ttl"`
 	// Audiences are the token's audiences. Default: the API server's own.
 	Audiences []string `yaml:"audiences"`
@@ -93,31 +89,28 @@ type ServiceAccountToken struct {
 // Impersonation is the user as whom requests are made. The cluster's RBAC must
 // allow the credential to impersonate that user.
 type Impersonation struct {
-	// User is the user name. The other fields need it. For a client that is many
-	// people, {person} stands for the person's name.
+	// User is the user name. The other fields need it. With people, {person} stands for the
+	// person's name.
 	User string `yaml:"user"`
 	// UID is the user's unique ID.
 	UID string `yaml:"uid"`
 	// Groups are the user's groups.
 	Groups []string `yaml:"groups"`
-	// GroupsFrom adds groups that the person has elsewhere. Only for a client that
-	// is many people.
+	// GroupsFrom adds groups that the person has elsewhere. Only with people.
 	GroupsFrom *GroupsFrom `yaml:"groupsFrom"`
 	// Extra are further attributes of the user.
 	Extra map[string][]string `yaml:"extra"`
 }
 
-// GroupsFrom says which of a person's groups count at the cluster: those in a claim
-// of the ID token, the organizations of the certificate's subject, or the Unix groups of
-// the process's user.
+// GroupsFrom says which of a person's groups count at the cluster: those in an ID token's
+// claim, a certificate's organizations, or a process's Unix groups.
 type GroupsFrom struct {
 	// Claim is the ID token's. Default groups.
 	Claim string `yaml:"claim"`
 	// Prefix goes before each group's name, such as "corp:". Default none.
 	Prefix string `yaml:"prefix"`
-	// Allow lists the groups by their names without prefix; * stands for any
-	// characters. All others are left out, and always those of Kubernetes itself
-	// (system:). Required.
+	// Allow lists the groups by their names without prefix; * stands for any characters.
+	// Others are left out, and system: groups always. Required.
 	Allow []string `yaml:"allow"`
 }
 
@@ -155,8 +148,8 @@ func (i Impersonation) GroupClaim() string {
 // AllowedImpersonation is what a client itself may ask for with --as and
 // --as-group. Default: nothing but itself with fewer of its own groups.
 type AllowedImpersonation struct {
-	// Users are those that the client may ask to be. As one of them it has the
-	// groups that it asks for, and no others.
+	// Users are those that the client may ask to be. It then has only the groups that it asks
+	// for.
 	Users []string `yaml:"users"`
 	// Groups are those that it may ask for as one of Users.
 	Groups []string `yaml:"groups"`

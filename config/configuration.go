@@ -42,39 +42,33 @@ type Configuration struct {
 	// Listeners are the addresses to serve; at least one.
 	Listeners []Listener `yaml:"listeners"`
 
-	// Gossip lets instances on several hosts share what they know. It is off
-	// without this section.
+	// Gossip lets instances on several hosts share what they know.
 	Gossip gossip.Config `yaml:"gossip"`
 
-	// Admin is the operator's HTTP server: metrics, health and status, and the
-	// control socket. Each is off while its address is empty.
+	// Admin is the server for metrics, health and status, and the control socket.
 	Admin admin.Config `yaml:"admin"`
 
 	// Log is what is logged, and how.
 	Log LogConfig `yaml:"log"`
 
-	// Audit is the audit log of shared listeners. It is off without a file.
+	// Audit is the audit log of shared listeners.
 	Audit audit.Config `yaml:"audit"`
 
-	// Webhook is notified when a grant is requested, approved, refused or over. It
-	// is off without this section.
+	// Webhook is notified when a grant is requested, approved, refused or over.
 	Webhook webhook.Config `yaml:"webhook"`
 
-	// StateFile keeps operators' decisions (drained servers, revoked clients, grants
-	// on request) across restarts. It is replaced atomically. Default: state.json in
-	// systemd's state directory, if there is one; otherwise decisions are lost
-	// when the process ends.
+	// StateFile keeps operators' decisions (drains, revocations, grants on request) across
+	// restarts, and is replaced atomically. Default: state.json in systemd's state directory;
+	// without one, decisions end with the process.
 	StateFile string `yaml:"stateFile"`
 
-	// Grace is how long open requests and streams may take to finish during a
-	// shutdown, or after a reload has removed the cluster, upstream or listener
-	// that they use; what is still open then is cut. Zero cuts at once. Default
-	// 10s.
+	// Grace is how long open requests and streams may continue after a shutdown begins, or a
+	// reload removes their cluster, upstream or listener. Then they are cut; zero cuts at
+	// once. Default 10s.
 	Grace time.Duration `yaml:"gracePeriod"`
 }
 
-// Client is a user or program that may call: how it is identified, what it may
-// do on which cluster and as which user, and its limits.
+// Client is a user or program that may call: its identity, grants and limits.
 type Client struct {
 	// Name identifies the client in logs, metrics and audit events.
 	Name string `yaml:"name"`
@@ -82,14 +76,13 @@ type Client struct {
 	// Match lists ways to identify the client; one match is enough.
 	Match []identify.Match `yaml:"match"`
 
-	// People says that the client is many people, each known by an own name, which
-	// is written CLIENT/PERSON: in logs, audit events and the status, and for
-	// kuberelay revoke. Each has limits of their own. Default: the client is one
-	// person or program.
+	// People makes the client many people, each with separate limits and the name
+	// CLIENT/PERSON in logs, audit events, the status and kuberelay revoke. Default: the
+	// client is one person or program.
 	People *identify.People `yaml:"people"`
 
-	// Grants are the clusters that the client may use, each at most once, and
-	// besides what it may request for a time.
+	// Grants are the clusters that the client may use, each at most once, plus grants on
+	// request.
 	Grants []Grant `yaml:"grants"`
 
 	// Limits are the client's rate and concurrency limits, for all clusters
@@ -105,28 +98,25 @@ type Grant struct {
 	// Cluster is the cluster's name.
 	Cluster string `yaml:"cluster"`
 
-	// Credential is the name of the credential with which the cluster is
-	// called.
+	// Credential is the credential that calls the cluster.
 	Credential string `yaml:"credential"`
 
-	// Impersonate is the user to impersonate when calling the cluster. Default:
-	// the credential's own user.
+	// Impersonate is the user to impersonate. Default: the credential's own user.
 	Impersonate auth.Impersonation `yaml:"impersonate"`
 
-	// Policy is the name of the policy that applies.
+	// Policy is the policy that applies.
 	Policy string `yaml:"policy"`
 
-	// OnRequest makes this a grant that gives nothing until it is requested with
-	// kuberelay request and approved, and only for a time. Requests that its policy
-	// does not allow are still made with the client's other grant for the cluster.
-	// Default: the grant always applies.
+	// OnRequest makes the grant apply only for a time, once requested (kuberelay request) and
+	// approved. What its policy does not allow still uses the client's other grant for the
+	// cluster. Default: the grant always applies.
 	OnRequest *OnRequest `yaml:"onRequest"`
 }
 
 // Cluster is one Kubernetes cluster and how its API servers are reached.
 type Cluster struct {
-	// Name identifies the cluster in logs and metrics, in grants and listeners,
-	// and in the paths /clusters/NAME/.
+	// Name identifies the cluster in logs, metrics, grants, listeners and the paths
+	// /clusters/NAME/.
 	Name string `yaml:"name"`
 
 	// Kubeconfig provides the first server, how to verify its certificate, the
@@ -137,10 +127,9 @@ type Cluster struct {
 	// verify its certificate, the egress proxy, and the credential.
 	Connection Connection `yaml:"-" json:"-"`
 
-	// Servers are the URLs of more API servers of the same cluster,
-	// https://HOST[:PORT]. The kubeconfig's own server is always included;
-	// listing it or another server twice does no harm. With at least one,
-	// kuberelay can start serving while the kubeconfig's server is down.
+	// Servers are more API servers of the cluster, as https://HOST[:PORT]. The kubeconfig's
+	// server is always included; duplicates are harmless. With at least one, kuberelay can
+	// start while the kubeconfig's server is down.
 	Servers []string `yaml:"servers"`
 
 	// Discovery finds more API servers by asking the cluster.
@@ -152,12 +141,10 @@ type Cluster struct {
 	// HealthCheck is the active probe of each upstream.
 	HealthCheck health.Config `yaml:"healthCheck"`
 
-	// Streams controls what happens to watches and followed logs when their
-	// upstream is lost, and whether identical watches are shared.
+	// Streams controls the resuming and sharing of streams.
 	Streams stream.Config `yaml:"streams"`
 
-	// Hedge controls when a read that its upstream does not answer in time is also
-	// sent to another one. The first good answer counts.
+	// Hedge controls hedged reads.
 	Hedge hedge.Config `yaml:"hedge"`
 }
 
@@ -187,13 +174,11 @@ const (
 	DiscoverNone DiscoveryMode = "none"
 )
 
-// Discovery finds more API servers of a cluster. An address found this way is
-// used only after it has presented the cluster's certificate; a lookup that is
-// forbidden or fails does no harm.
+// Discovery finds more API servers of a cluster. A found address is used only once it
+// presents the cluster's certificate. A forbidden or failed lookup is harmless.
 type Discovery struct {
-	// Mode is how servers are found: endpoints reads the addresses that the API
-	// servers publish in the Service default/kubernetes, none uses only the
-	// configured servers. Default endpoints.
+	// Mode is how servers are found: endpoints reads the Service default/kubernetes; none uses
+	// only the configured servers. Default endpoints.
 	Mode DiscoveryMode `yaml:"mode"`
 
 	// Interval is the time between two lookups, more than zero. Default 30s.
@@ -219,44 +204,38 @@ type Listener struct {
 	// Name identifies the listener in logs and metrics.
 	Name string `yaml:"name"`
 
-	// Address is host:port (an empty host means every address, port 0 a free
-	// port), unix:///absolute/path, unix:relative/path, unix:@name for a socket
-	// in Linux's abstract namespace, or systemd:NAME for a socket passed by
-	// systemd under that name (FileDescriptorName=).
+	// Address is host:port (an empty host means every address, port 0 a free port),
+	// unix:///absolute/path, unix:relative/path, unix:@name (Linux's abstract namespace), or
+	// systemd:NAME for a socket from systemd (FileDescriptorName=).
 	Address string `yaml:"address"`
 
-	// Cluster is the name of the cluster that is served at the root. A shared
-	// listener serves the other clusters under /clusters/NAME/.
+	// Cluster is the cluster served at the root. A shared listener serves the others under
+	// /clusters/NAME/.
 	Cluster string `yaml:"cluster"`
 
-	// Mode is whether clients are identified: with single, anyone who can reach
-	// the listener acts as the user of the cluster's kubeconfig, as with
-	// kubectl proxy; shared identifies each client. Required in a file.
+	// Mode is whether clients are identified: with single, anyone who reaches the listener
+	// acts as the kubeconfig's user, as with kubectl proxy; shared identifies each client.
+	// Required.
 	Mode Mode `yaml:"mode"`
 
-	// Identify are the kinds of evidence that a shared listener accepts; at
-	// least one. Other kinds are refused.
+	// Identify are the kinds of evidence that a shared listener accepts, at least one.
 	Identify []identify.Method `yaml:"identify"`
 
-	// TLS is required for a shared listener on an address that other machines
-	// can reach, and to identify clients by certificate. kubectl sends tokens
-	// only over TLS; other programs also send them to a plain loopback
-	// listener.
+	// TLS is required for a shared listener that other machines can reach, and to identify
+	// clients by certificate. kubectl sends tokens only over TLS; other programs also send
+	// them to a plain loopback listener.
 	TLS *ListenerTLS `yaml:"tls"`
 
-	// Hosts are the host names that a shared listener answers to, without port.
-	// Default: its address and the localhost names. A request for another host
-	// is answered 421.
+	// Hosts are the host names that a shared listener answers to, without port. Default: its
+	// address and the localhost names. Other hosts get 421.
 	Hosts []string `yaml:"hosts"`
 
-	// HTTP2 offers HTTP/2 to clients, so that all requests and watches of a program
-	// share one connection. It has no effect without TLS. exec, attach and
-	// port-forward use HTTP/1.1 in any case. Default true.
+	// HTTP2 offers HTTP/2 over TLS, so that a program's requests and watches share one
+	// connection. exec, attach and port-forward always use HTTP/1.1. Default true.
 	HTTP2 bool `yaml:"http2"`
 
-	// MaxHeaderBytes is the largest total size of a request's request line and
-	// header fields, from 4096 to 1048576 bytes. A larger head is answered 431.
-	// A change takes effect at the next restart. Default 65536.
+	// MaxHeaderBytes is the limit for a request line with its header fields, from 4096 to
+	// 1048576 bytes. Larger heads get 431. A change needs a restart. Default 65536.
 	MaxHeaderBytes int `yaml:"maxHeaderBytes"`
 
 	// SocketMode is the mode of a Unix socket's file, in octal. Default 0700.
@@ -265,10 +244,9 @@ type Listener struct {
 	// Filter decides which hosts, paths and methods a single listener accepts.
 	Filter filter.Config `yaml:"filter"`
 
-	// APIPrefix is the path under which the API is served; it ends in a slash.
-	// It is removed before the filter and the upstream see the path, unless it
-	// begins with /api, as in kubectl proxy. Other paths are answered 404.
-	// Default "/".
+	// APIPrefix is the path under which the API is served; it ends in a slash. It is removed
+	// before the filter and the upstream see the path, unless it begins with /api, as in
+	// kubectl proxy. Other paths get 404. Default "/".
 	APIPrefix string `yaml:"apiPrefix"`
 
 	// StaticDir is a directory whose files are served under StaticPrefix, to
@@ -279,20 +257,18 @@ type Listener struct {
 	// slash and differs from APIPrefix. Default "/static/".
 	StaticPrefix string `yaml:"staticPrefix"`
 
-	// AppendServerPath puts the path of the kubeconfig's server URL in front of
-	// each request's path, after the filter. Otherwise that path is ignored, as
-	// in kubectl proxy.
+	// AppendServerPath prepends the path of the kubeconfig's server URL to each request's,
+	// after the filter. Otherwise that path is ignored, as in kubectl proxy.
 	AppendServerPath bool `yaml:"appendServerPath"`
 
-	// KeepAlive is the period of TCP keep-alive probes on the connections of
-	// upgraded requests (exec, attach, port-forward). Zero means Go's default
-	// of 15s, as with kubectl proxy (despite its help); a negative value
-	// disables them.
+	// KeepAlive is the period of TCP keep-alive probes on upgraded connections (exec, attach,
+	// port-forward). Zero means Go's default of 15s, as with kubectl proxy (despite its help);
+	// a negative value disables them.
 	KeepAlive time.Duration `yaml:"keepAlive"`
 }
 
 // ListenerTLS is a listener's certificate, and the authority for its clients'
-// certificates. The files are read again when they change.
+// certificates. Changed files are reread.
 type ListenerTLS struct {
 	// CertFile is the certificate chain in PEM, the listener's own first.
 	CertFile string `yaml:"certFile"`
@@ -300,16 +276,14 @@ type ListenerTLS struct {
 	// KeyFile is the certificate's key in PEM.
 	KeyFile string `yaml:"keyFile"`
 
-	// ClientCAFile holds the authorities, in PEM, that sign clients'
-	// certificates. Use an authority dedicated to the listener: anyone with a
-	// certificate from it may match a client. Required to identify by
+	// ClientCAFile holds the authorities, in PEM, that sign clients' certificates. Dedicate
+	// one to the listener: any of its certificates may match a client. Required to identify by
 	// certificate.
 	ClientCAFile string `yaml:"clientCAFile"`
 
-	// ClientCRLFile holds a certificate revocation list, in PEM or DER, of each
-	// authority in ClientCAFile. What a certificate has open ends when a new list
-	// names it. An expired list has all certificates of its authority refused.
-	// Default: only kuberelay revoke refuses certificates.
+	// ClientCRLFile holds a certificate revocation list, in PEM or DER, of each authority in
+	// ClientCAFile. A newly listed certificate's open requests end. An expired list refuses
+	// all its authority's certificates. Default: only kuberelay revoke refuses certificates.
 	ClientCRLFile string `yaml:"clientCRLFile"`
 }
 
@@ -337,9 +311,8 @@ func Formats() []string { return []string{FormatAuto, FormatConsole, FormatJSON}
 // LogConfig is what is logged to standard error, and how. Credentials are never
 // logged, at any level.
 type LogConfig struct {
-	// Level is the lowest level that is logged: debug, info, warn or error.
-	// Default info, which logs changes, such as an upstream's state, but not
-	// successful requests.
+	// Level is the lowest level logged. info has changes, such as an upstream's state, but no
+	// successful requests. Default info.
 	Level string `yaml:"level"`
 
 	// Format is console, json, or auto: console on a terminal, json otherwise.

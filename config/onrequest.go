@@ -14,22 +14,19 @@ import (
 
 // OnRequest are the terms of a grant that has to be requested.
 type OnRequest struct {
-	// MaxFor is the longest time for which it can be requested, at most 168h.
-	// Required.
+	// MaxFor is the longest time that can be requested, from 1m to 168h. Required.
 	MaxFor time.Duration `yaml:"maxFor"`
 
-	// Approvals is how many approvers have to approve a request: up to 5, never the
-	// person who made it. With 0, it takes effect at once, for emergencies; it is
-	// recorded and reported like any other. Default 1.
+	// Approvals is how many approvers a request needs: up to 5, never the requester. With 0,
+	// for emergencies, it applies at once, and is still recorded and reported. Default 1.
 	Approvals int `yaml:"approvals"`
 
-	// Approvers are those who may approve requests: a Unix user by name, through the
-	// control socket; through a listener, "client:NAME" for a client or all its people,
-	// and "client:NAME/PERSON" for one of them. Each has every name that this person has
-	// among the people of the requesting client, as in CLIENT/NAME; [] if they are none
-	// of them, and for all people of a client. If the requesting client is one person or
-	// program, list only those who cannot call as it, each with []. Required, unless
-	// approvals is 0.
+	// Approvers are those who may approve requests: a Unix user by name, through the control
+	// socket; through a listener, "client:NAME" for a client or all its people, and
+	// "client:NAME/PERSON" for one of them. Each lists all the approver's names among the
+	// requesting client's people, as in CLIENT/NAME; [] if there are none, and for all people
+	// of a client. If the requesting client is one person or program, list only those who
+	// cannot call as it, each with []. Required, unless approvals is 0.
 	Approvers map[string][]string `yaml:"approvers"`
 }
 

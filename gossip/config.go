@@ -22,51 +22,44 @@ const (
 	maxCIDRs = 256
 )
 
-// Config is the gossip section. Gossip is disabled while it is empty.
+// Config is the gossip section; empty disables gossip.
 type Config struct {
-	// BindAddress is host:port or host, where packets (UDP) and connections
-	// (TCP) of peers are received. Default port 7946. Default host that of
-	// AdvertiseAddress; an empty host with a port, 0.0.0.0 or [::] is every
-	// address. With both addresses empty it is the host's private address, if
-	// it has exactly one.
+	// BindAddress is host:port or host, for peers' packets (UDP) and connections (TCP).
+	// Default port 7946. Default host that of AdvertiseAddress; an empty host with a port,
+	// 0.0.0.0 or [::] is every address. With both addresses empty it is the host's private
+	// address, if it has exactly one.
 	BindAddress string `yaml:"bindAddress"`
 
-	// AdvertiseAddress is host:port or host, where peers reach this node: an
-	// address, or a name that stands for exactly one. Default BindAddress. It
-	// is required if that is every address, unless the host has exactly one
-	// private address.
+	// AdvertiseAddress is host:port or host, where peers reach this node: an address, or a
+	// name with exactly one. Default BindAddress. It is required if that is every address,
+	// unless the host has exactly one private address.
 	AdvertiseAddress string `yaml:"advertiseAddress"`
 
-	// NodeName is this node's name among its peers: at most 128 letters,
-	// digits, dots, dashes and underscores. It must differ on every node, and
-	// stay the same over a restart. Default the host's name.
+	// NodeName is this node's name among its peers: at most 128 letters, digits, dots, dashes
+	// and underscores. It must be unique, and survive restarts. Default the host's name.
 	NodeName string `yaml:"nodeName"`
 
-	// Peers are where others are found: host:port or host, where a host name
-	// stands for all its addresses; the name of an SRV record, which begins
-	// with an underscore (_gossip._tcp.example.org); or exec:COMMAND ARG…, a
-	// program that is run without a shell and prints such addresses. One live
-	// peer is enough, and the node itself may be among them. Everything but
-	// addresses is looked up again every ten seconds while a peer is missing,
-	// and every five minutes otherwise. Without any, this node waits for
+	// Peers are where others are found: host:port or host, where a host name stands for all
+	// its addresses; an SRV record, beginning with an underscore (_gossip._tcp.example.org);
+	// or exec:COMMAND ARG…, a program, run without a shell, that prints addresses. One live
+	// peer is enough; the node itself may be listed. Lookups repeat every ten seconds while a
+	// peer is missing, otherwise every five minutes. Without peers, this node waits for
 	// others.
 	Peers []string `yaml:"peers"`
 
-	// SecretKeyFiles hold one key each: 32 bytes, raw or in base64 (as
-	// kuberelay gossip-key prints them). There must be at least one. The first
-	// one encrypts what is sent; all of them decrypt what is received. A
-	// passphrase (32 printable characters) is refused, and so is a file that
-	// group or others can read. To change the key without losing a peer, add
-	// the new one as the last on every node, then make it the first on every
-	// node, then remove the old one, with a reload each time.
+	// SecretKeyFiles are at least one file, each with a 32-byte key, raw or in base64
+	// (kuberelay gossip-key). The first key encrypts; all decrypt. Passphrases (32 printable
+	// characters) and files that group or others can read are refused. To rotate without
+	// losing a peer: append the new key, move it first, remove the old one, reloading every
+	// node after each step.
 	SecretKeyFiles []string `yaml:"secretKeyFiles"`
 
 	// AllowedCIDRs are the networks (10.1.0.0/24, fd00::/8) from which packets
 	// and connections are accepted, and in which peers may be. Default all.
 	AllowedCIDRs []string `yaml:"allowedCIDRs"`
 
-	// Label keeps meshes apart that can reach each other: at most 32
-	// characters, sent in the clear with every packet. Default kuberelay.
+	// Label separates meshes that can reach each other: at most 32 characters, sent in the
+	// clear with every packet. Default kuberelay.
 	Label string `yaml:"label"`
 }
 

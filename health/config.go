@@ -8,26 +8,22 @@ import (
 
 // Config is how upstreams are probed. A zero field takes its default.
 type Config struct {
-	// Path is what is requested, with an optional query; default /readyz. It
-	// is appended to the path of the upstream's URL.
+	// Path is appended to the upstream's URL, and may have a query. Default /readyz.
 	Path string `yaml:"path"`
 
-	// Interval is the time between two probes of a READY upstream, ±20 %;
-	// default 2s. It is at most 500ms while the state is changing; a DOWN
-	// upstream is probed less and less often, down to every 10s.
+	// Interval is the time between two probes of a READY upstream, ±20 %. It is at most 500ms
+	// while the state is changing, and grows to 10s for a DOWN upstream. Default 2s.
 	Interval time.Duration `yaml:"interval"`
 
-	// Timeout bounds one probe from dialling to the end of the answer; default 2s.
+	// Timeout bounds one probe from dialling to the end of the answer. Default 2s.
 	Timeout time.Duration `yaml:"timeout"`
 
-	// UnhealthyThreshold is how many failed samples in a row make an upstream
-	// DOWN; default 3. One that refuses connections or is unreachable is DOWN
-	// after two.
+	// UnhealthyThreshold is how many failed samples in a row make an upstream DOWN; two if it
+	// refuses connections or is unreachable. Default 3.
 	UnhealthyThreshold int `yaml:"unhealthyThreshold"`
 
-	// HealthyThreshold is how many passing probes in a row make it READY again;
-	// default 2. One is enough for a first verdict and when no other upstream
-	// is usable.
+	// HealthyThreshold is how many passing probes in a row make it READY again; one for a
+	// first verdict, or when no other upstream is usable. Default 2.
 	HealthyThreshold int `yaml:"healthyThreshold"`
 }
 

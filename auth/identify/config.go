@@ -31,10 +31,10 @@ type Client struct {
 
 // People names each person of a client that is many people.
 type People struct {
-	// Claim is the claim of an ID token that has the person's name; dots lead into
-	// nested claims. Default sub. With email, the token's email_verified claim must be
-	// true, unless the issuer's managedClaims say otherwise. A certificate names the
-	// person by its common name, and a process by its user's name.
+	// Claim is the ID token's claim with the person's name; dots lead into nested claims.
+	// Default sub. With email, email_verified must be true, unless the issuer's managedClaims
+	// list email. A certificate names the person by its common name, and a process by its
+	// user's name.
 	Claim string `yaml:"claim"`
 
 	// Prefix goes before each name, such as "corp:". Default none.
@@ -48,19 +48,15 @@ type Match struct {
 	// configured by number.
 	UID *uint32 `yaml:"uid"`
 
-	// UnixUser is the name of the user of the client's processes. It is looked up
-	// when the configuration is loaded and every half minute after that, in
-	// /etc/passwd and with getent(1), which knows the users of SSSD and LDAP. A
-	// name that the system does not know identifies nobody until it does. One that
-	// it no longer knows keeps its uid for five minutes, unless that becomes
-	// another user's.
+	// UnixUser is the user of the client's processes. It is looked up at loading and every 30
+	// s, in /etc/passwd and with getent(1), which knows SSSD and LDAP. An unknown name
+	// identifies nobody; a vanished one keeps its uid for five minutes, unless another user
+	// gets it.
 	UnixUser string `yaml:"unixUser"`
 
-	// UnixGroup is the name of a group that the users of the client's processes
-	// are in. The groups of a user are looked up when their first request comes and
-	// every half minute after that, with id(1), which knows those of SSSD and LDAP.
-	// While that fails, the last answer counts for five minutes. It never matches
-	// root.
+	// UnixGroup is a group of the users of the client's processes. A user's groups are looked
+	// up at the first request and every 30 s, with id(1), which knows SSSD and LDAP. While
+	// that fails, the last answer counts for five minutes. Root never matches.
 	UnixGroup string `yaml:"unixGroup"`
 
 	// TokenSHA256 is the lower-case hex SHA-256 of a bearer token's bytes, as
@@ -77,43 +73,39 @@ type Match struct {
 	OIDC *OIDCMatch `yaml:"oidc"`
 }
 
-// CertificateMatch recognises a client certificate that the listener's CA has
-// signed for client authentication. Exactly one field is set.
+// CertificateMatch recognises a client certificate signed by the listener's CA for client
+// authentication. Exactly one field is set.
 type CertificateMatch struct {
 	// CommonName is the subject's common name.
 	CommonName string `yaml:"commonName"`
 
-	// Organization is one of the subject's organizations, which Kubernetes takes
-	// for groups.
+	// Organization is one of the subject's organizations, Kubernetes' groups.
 	Organization string `yaml:"organization"`
 }
 
 // OIDCMatch recognises an ID token by its issuer, audience and claims. Everything in
 // Value, Claims and Patterns must hold, and at least one of them is set.
 type OIDCMatch struct {
-	// Issuer is the name of one of the configuration's issuers, or an issuer's URL as
-	// the token's iss claim has it.
+	// Issuer is the name of a configured issuer, or a URL as in the token's iss claim.
 	Issuer string `yaml:"issuer"`
 
-	// CAFile holds the certificates, in PEM, with which the issuer's is verified. Only
-	// for an issuer that is given by its URL. Default: the system's.
+	// CAFile holds the PEM certificates that verify the issuer's. Only for an issuer given by
+	// URL. Default: the system's.
 	CAFile string `yaml:"caFile"`
 
 	// Audience is what the token's aud claim must contain: kuberelay's client
 	// ID at the issuer. Default: that of the named issuer.
 	Audience string `yaml:"audience"`
 
-	// Claim is the name of the claim that Value is compared with. Default sub.
+	// Claim is the claim that Value is compared with. Default sub.
 	Claim string `yaml:"claim"`
 
-	// Value is the value that the claim must have or, if the claim is a list,
-	// contain.
+	// Value is what the claim must equal or, as a list, contain.
 	Value string `yaml:"value"`
 
-	// Claims are claims by name, each with the value that it must have or, if it is a
-	// list, contain. Dots lead into nested claims: realm_access.roles. With email, the
-	// token's email_verified claim must be true, unless the issuer's managedClaims say
-	// otherwise.
+	// Claims are claims by name, each with what it must equal or, as a list, contain. Dots
+	// lead into nested claims: realm_access.roles. With email, email_verified must be true,
+	// unless the issuer's managedClaims list email.
 	Claims *ClaimValues `yaml:"claims" json:",omitempty"`
 
 	// Patterns are like Claims, but * in a value stands for any characters, slashes and
@@ -135,31 +127,28 @@ type IssuerConfig struct {
 	// Name is how matches refer to the issuer.
 	Name string `yaml:"name"`
 
-	// URL is the issuer's URL exactly as its tokens' iss claim has it, with or without a
-	// last slash; https.
+	// URL is the issuer's URL (https) as in its tokens' iss claim, with or without a final
+	// slash.
 	URL string `yaml:"url"`
 
-	// CAFile holds the certificates, in PEM, with which the issuer's is verified.
-	// Default: the system's.
+	// CAFile holds the PEM certificates that verify the issuer's. Default: the system's.
 	CAFile string `yaml:"caFile"`
 
 	// Audience is what a token's aud claim must contain: kuberelay's client ID at the
 	// issuer.
 	Audience string `yaml:"audience"`
 
-	// AuthorizedParties are the other applications whose tokens for the audience are
-	// accepted, as the azp claim names them; * stands for any characters. Each of them
-	// can call as everybody who logs in to it. Default: azp must be absent, or the
-	// audience.
+	// AuthorizedParties are other applications (the azp claim) whose tokens for the audience
+	// are accepted; * matches any characters. Each can call as everybody who logs in to it.
+	// Default: azp must be absent, or the audience.
 	AuthorizedParties []string `yaml:"authorizedParties"`
 
-	// ManagedClaims are claims that only the issuer's administrators can set, and that no
-	// two persons share. With email among them, a token needs no email_verified claim.
-	// Claims that people can often choose, such as preferred_username, must be listed
-	// before they can identify anybody.
+	// ManagedClaims are claims that only the issuer's administrators can set, and that no two
+	// persons share. With email among them, a token needs no email_verified claim. User-chosen
+	// claims, such as preferred_username, identify nobody unless listed.
 	ManagedClaims []string `yaml:"managedClaims"`
 
-	// AnyTokenType also accepts what is not an ID token: a JWT with another typ, such as
-	// the at+jwt of access tokens, or without a sub claim. Default false.
+	// AnyTokenType accepts JWTs besides ID tokens: with another typ, such as access tokens'
+	// at+jwt, or without a sub claim. Default false.
 	AnyTokenType bool `yaml:"anyTokenType"`
 }

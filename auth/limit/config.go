@@ -2,8 +2,8 @@ package limit
 
 // Config is one client's limits. 0 means no limit.
 type Config struct {
-	// RequestsPerSecond is the average rate of all requests, including those that are
-	// refused for other reasons. Default 50.
+	// RequestsPerSecond is the average rate of all requests, including refused ones. Default
+	// 50.
 	RequestsPerSecond float64 `yaml:"requestsPerSecond"`
 
 	// Burst is how many requests may come at once after a pause. Default 100.

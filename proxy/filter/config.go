@@ -18,26 +18,25 @@ const (
 	DisabledWarning = "Request filter disabled, your proxy is vulnerable to XSRF attacks, please be cautious"
 )
 
-// Config is one listener's filter. Each list holds regular expressions in
-// Go's RE2 syntax, searched anywhere in their subject unless anchored, and
-// case-sensitive. An empty list matches nothing. The defaults are kubectl proxy's.
+// Config is one listener's filter. Each list holds regular expressions in Go's RE2 syntax,
+// case-sensitive, and matching anywhere unless anchored. An empty list matches nothing.
+// The defaults are kubectl proxy's.
 type Config struct {
-	// AcceptHosts are tried on the requested host, without its port. A host
-	// that none matches is refused; an empty list refuses every request. This
-	// is what stops DNS rebinding, and it looks at the name that was asked
-	// for, not at the client's address.
+	// AcceptHosts are tried on the requested host, without its port. Other hosts are refused;
+	// an empty list refuses everything. This stops DNS rebinding; the client's address is not
+	// checked.
 	AcceptHosts []string `yaml:"acceptHosts"`
-	// AcceptPaths are tried on the decoded path, without the listener's API
-	// prefix and without the query. An empty list refuses every request.
+	// AcceptPaths are tried on the decoded path, without API prefix and query. An empty list
+	// refuses everything.
 	AcceptPaths []string `yaml:"acceptPaths"`
-	// RejectPaths are tried like AcceptPaths and win over them. An empty list
-	// refuses nothing, so that exec and attach become reachable.
+	// RejectPaths are tried like AcceptPaths and win over them. An empty list makes exec and
+	// attach reachable.
 	RejectPaths []string `yaml:"rejectPaths"`
 	// RejectMethods are tried on the request's method. An empty list refuses
 	// nothing.
 	RejectMethods []string `yaml:"rejectMethods"`
-	// Disabled lets every request through, whatever the lists say; they are
-	// not even compiled. Not for a listener that a browser can reach.
+	// Disabled lets every request through, without compiling the lists. Not for a listener
+	// that a browser can reach.
 	Disabled bool `yaml:"disabled"`
 }
 

@@ -5,13 +5,12 @@ import (
 	"time"
 )
 
-// Config controls when a read that its API server does not answer in time is also sent
-// to another one. The first good answer counts.
+// Config controls when a slow read is also sent to another API server. The first good
+// answer counts.
 type Config struct {
 	// After is how long a read waits for its first API server, 1ms to 1m. auto is the 95th
-	// percentile of such reads in the last minute, at least 50ms and at most 1s; off
-	// disables hedging. Watches, logs, writes, and reads that only one API server may
-	// answer are never hedged.
+	// percentile of such reads in the last minute, from 50ms to 1s; off disables hedging.
+	// Watches, logs, writes, and reads that only one API server may answer are never hedged.
 	After After `yaml:"after"`
 	// Budget is the share of the requests of the last 10 s that may be hedged, from 0 to
 	// 1. Unless it is 0, that is at least 10 requests.

@@ -5,17 +5,16 @@ import (
 	"fmt"
 )
 
-// Config controls what happens to a cluster's watches and followed logs when
-// their API server is lost, and whether watches are shared.
+// Config controls whether watches and followed logs outlive their API server, and whether
+// watches are shared.
 type Config struct {
-	// Resume continues them on another API server, without losing, repeating or
-	// reordering an event or a line; if that cannot be guaranteed, they end. If
-	// it is false, all of them end with their API server, and clients have to
-	// start new ones.
+	// Resume continues them on another API server, without losing, repeating or reordering an
+	// event or a line; if that cannot be guaranteed, they end. With false, they always end
+	// with their API server.
 	Resume bool `yaml:"resume"`
-	// Share lets identical watches that are made with the same identity read from one
-	// watch at the API server. auto does so on single listeners only, because the API
-	// server's audit log then no longer shows each client's watch. It needs resume.
+	// Share lets identical watches of one identity read from one watch at the API server. auto
+	// does so on single listeners only, because the API server's audit log then omits each
+	// client's watch. It needs resume.
 	Share Sharing `yaml:"share"`
 }
 

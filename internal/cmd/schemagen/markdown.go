@@ -23,9 +23,9 @@ type page struct {
 
 const introduction = `# The configuration file
 
-The reference for ` + "`kuberelay serve --config=FILE`" + `. To get started, see [serve.md](serve.md). The file is YAML and read strictly: unknown fields, values of the wrong type, durations without a unit and empty values are errors, and ` + "`kuberelay check`" + ` lists all of them at once, each with its line. Editors that support JSON Schema can check and complete the file with the output of ` + "`kuberelay schema`" + `. The file contains no secrets, only the paths of files that do.
+The reference for ` + "`kuberelay serve --config=FILE`" + `, generated from the source; [serve.md](serve.md) is the tutorial. The file is strict YAML: unknown fields, wrong types, durations without a unit and empty values are errors, and ` + "`kuberelay check`" + ` lists them all with their lines. ` + "`kuberelay schema`" + ` prints a JSON Schema for editors. The file holds no secrets, only their paths.
 
-This page and the schema are generated from comments in the source code.
+The settings' effects: [failover](failover.md), [streams](streams.md), [HTTP](http.md), [identity](identity.md), [policies](policies.md), [grants](grants.md), [audit](audit.md), [gossip](gossip.md), [runbooks](runbooks.md).
 
 `
 
@@ -115,7 +115,7 @@ func (p *page) table(b *strings.Builder, s *schema) {
 		text := withoutName(field.Description, name)
 		text, standard := withoutDefault(text, field.Default)
 		if s.requires(name) {
-			standard = "**required**"
+			standard, text = "**required**", strings.TrimSuffix(text, " Required.")
 		}
 		if other := first[field.Description]; other != "" && text != "" {
 			text = "see `" + other + "`"
@@ -154,10 +154,6 @@ func (p *page) kind(s *schema) string {
 	case s.Type == "object": // of any names
 		values, _ := s.AdditionalProperties.(*schema)
 		return "map: " + p.kind(values)
-	case s.Type == "boolean":
-		return "`true`, `false`"
-	case s.Type == "integer":
-		return "whole number"
 	}
 	if kind, one := s.Type.(string); one {
 		return kind

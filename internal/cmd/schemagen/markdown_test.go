@@ -61,9 +61,9 @@ func TestRowsSayWhatTheSourceSays(t *testing.T) {
 		"a default of a named type":    "| `policy` | `sticky`, `least-request`, `round-robin`, `random` | `sticky` | ",
 		"a list of patterns":           "| `acceptHosts` | list: string | `['^localhost$', '^127\\.0\\.0\\.1$', '^\\[::1\\]$']` | tried on",
 		"a section inside":             "| `tls` | [fields](#listenerstls) |  | required for",
-		"a shared comment":             "| `minRequests` | whole number | `20` | see `failureRatio` |",
+		"a shared comment":             "| `minRequests` | integer | `20` | see `failureRatio` |",
 		"a time":                       "| `expires` | time | never | when `tokenSHA256` stops matching, in RFC 3339. |",
-		"signs of Markdown":            `"\*/scale" the subresource scale`,
+		"signs of Markdown":            `"\*/scale" (scale of every resource)`,
 	} {
 		if !strings.Contains(text, row) {
 			t.Errorf("%s: there is no %s", name, row)

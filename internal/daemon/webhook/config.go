@@ -15,14 +15,13 @@ import (
 
 // Config is where notices go. At most one of URL and URLFile is set; with neither, it is off.
 type Config struct {
-	// URLFile is a file that holds the address of the webhook, https, or http on this
-	// machine. The address gets a POST with a JSON object for each notice. Its text is a
-	// sentence, as the incoming webhooks of Slack and Mattermost want it; the other
-	// fields are for programs. Only the file's owner may read it, since whoever has the
-	// address of a chat can post there. It is read again for each notice.
+	// URLFile holds the webhook's address: https, or http on this machine. Each notice rereads
+	// the file, and is a POST of a JSON object, whose text is a sentence for Slack's and
+	// Mattermost's incoming webhooks; other fields are for programs. Only the owner may read
+	// the file, since anyone with the address can post.
 	URLFile string `yaml:"urlFile"`
 
-	// URL is the address itself, in the place of URLFile, if it is no secret.
+	// URL is the address itself, instead of URLFile, if it is not secret.
 	URL string `yaml:"url"`
 }
 

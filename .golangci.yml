@@ -85,14 +85,14 @@ linters:
           - unparam # A helper's signature is the vocabulary of its tests.
           - bodyclose # Recorders' bodies need no closing; goleak finds the others.
           - errcheck # What a test depends on, it checks.
-      - path: ^proxy/gates_single\.go$
+      - path: ^internal/proxy/admission/single_gates\.go$
         linters: [gosec]
         text: G710 # The redirect is to a path of this host: target.FuzzPath holds that.
-      - path: ^proxy/(forward|hedge)\.go$
+      - path: ^internal/proxy/(forward|streaming)/
         linters: [bodyclose] # An attempt's response is closed by attempt.discard or by whoever passes it on.
       - path: ^internal/http/h1/transport_call\.go$
         linters: [bodyclose] # Whoever takes the call's result closes its response.
-      - path: ^(auth/header/kindshared|proxy/tokens|proxy/audit)\.go$
+      - path: ^(auth/header/kindshared|internal/proxy/admission/(endpoint_token|audit))\.go$
         linters: [gosec]
         text: G101 # Names of a subprotocol, a path and an annotation, not credentials.
       - path: ^internal/net/rawio/calls_linux\.go$

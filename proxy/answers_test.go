@@ -11,6 +11,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/auth/identify"
 )
 
@@ -58,7 +59,7 @@ func TestRequestTargetsThatAreNotProxied(t *testing.T) {
 			if allow := w.Header().Get("Allow"); (allow != "") != (c.code == 405) {
 				t.Errorf("Allow: %q", allow)
 			}
-			if len(recorder.denials) != 1 || recorder.denials[0].Reason != deniedMethod {
+			if len(recorder.denials) != 1 || recorder.denials[0].Reason != admin.DeniedMethod {
 				t.Errorf("recorded %+v", recorder.denials)
 			}
 		})

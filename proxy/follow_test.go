@@ -25,6 +25,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/internal/kube/apigroups"
+	"github.com/kuberelay/kuberelay/internal/proxy/streaming"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
@@ -233,11 +234,11 @@ func TestTheNextAPIServerIsAskedWithTheSameAuditID(t *testing.T) {
 func TestAWatchEndsAtOnceWhereItCannotGoOn(t *testing.T) {
 	// The pause before a resume would delay every one of them; a busy machine, only some.
 	for range 5 {
-		if timeToEndOfInitialState(t) < resumeEvery {
+		if timeToEndOfInitialState(t) < streaming.MinResumeInterval {
 			return
 		}
 	}
-	t.Errorf("no watch ended within %v", resumeEvery)
+	t.Errorf("no watch ended within %v", streaming.MinResumeInterval)
 }
 
 func timeToEndOfInitialState(t *testing.T) time.Duration {
@@ -508,7 +509,7 @@ func TestAWatchWithoutAnAPIServerDoesNotHoldUpAStop(t *testing.T) {
 	if event, err := fakeapi.ReadPodEvent(events); err != io.EOF {
 		t.Errorf("%v, %v, want a clean end", event, err)
 	}
-	if took := time.Since(stopped); took > resumeWindow/3 {
+	if took := time.Since(stopped); took > streaming.ResumeWindow/3 {
 		t.Errorf("the watch ended after %v", took)
 	}
 }

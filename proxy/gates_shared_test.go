@@ -16,6 +16,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/auth/limit"
 	"github.com/kuberelay/kuberelay/auth/policy"
+	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 )
 
@@ -26,12 +27,12 @@ type withheld struct{ asked atomic.Int64 }
 
 func (w *withheld) Lease(context.Context) (*auth.Lease, error) {
 	w.asked.Add(1)
-	return nil, &auth.UnavailableError{Name: "withheld", Err: errNoUpstream}
+	return nil, &auth.UnavailableError{Name: "withheld", Err: forward.ErrNoUpstream}
 }
 
 func (w *withheld) Refused(context.Context, *auth.Lease) (*auth.Lease, error) {
 	w.asked.Add(1)
-	return nil, &auth.UnavailableError{Name: "withheld", Err: errNoUpstream}
+	return nil, &auth.UnavailableError{Name: "withheld", Err: forward.ErrNoUpstream}
 }
 
 // noted is a Recorder that keeps what it hears.

@@ -1,14 +1,17 @@
 package proxy
 
 import (
-	"net"
 	"net/http"
 	"sync/atomic"
 	"time"
 
 	"go.uber.org/zap"
 
-	"github.com/kuberelay/kuberelay/internal/run/logthrottle"
+	"github.com/kuberelay/kuberelay/balancer"
+	"github.com/kuberelay/kuberelay/internal/proxy/admission"
+	"github.com/kuberelay/kuberelay/internal/proxy/answer"
+	"github.com/kuberelay/kuberelay/internal/proxy/forward"
+	"github.com/kuberelay/kuberelay/internal/proxy/streaming"
 	"github.com/kuberelay/kuberelay/proxy/filter"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 )
@@ -55,35 +58,38 @@ type Options struct {
 // Handler serves one listener, single or shared.
 type Handler struct {
 	o         Options
-	gates     gates // of a single listener, or of a shared one
-	observers []observer
+	admission admission.Listener
+	streams   *streaming.Listener
 	draining  atomic.Bool
-	refusals  logthrottle.Throttle // log lines by credential
-	retired   atomic.Pointer[flight.EndedError]
-	woken     woken
 }
-
-// gates answer a request, and return nil; or they let it pass, as an exchange. release is
-// called when that is over.
-type gates func(http.ResponseWriter, *http.Request) (x *exchange, release func())
 
 // NewHandler returns the handler of one listener. It does not check o.
 func NewHandler(o Options) *Handler {
 	if o.Log == nil {
 		o.Log = zap.NewNop()
 	}
-	h := &Handler{o: o, observers: []observer{recording{}}}
-	h.woken.call.L = &h.woken.mu
-	if o.Tracing != nil {
-		h.observers = append(h.observers, tracing{o.Tracing})
+	h := &Handler{o: o}
+	h.admission = admission.Listener{
+		Listener: forward.Listener{Log: o.Log, KeepAlive: o.KeepAlive, AppendServerPath: o.AppendServerPath || o.Shared != nil},
+		Name:     o.Listener, Registry: o.Registry, Owner: o.Owner, Shared: o.Shared,
+		Cluster: o.Cluster, Filter: o.Filter, APIPrefix: o.APIPrefix, Static: o.Static, StaticPrefix: o.StaticPrefix,
+		Observer: observer{&h.o},
+		Now:      func() *admission.Listener { return &h.now().admission },
 	}
-	if o.Shared == nil {
-		h.gates = h.passSingle
-		return h
-	}
-	h.gates = h.passShared
-	h.observers = append(h.observers, auditing{})
+	h.streams = streaming.NewListener(func() bool { return h.now().draining.Load() })
 	return h
+}
+
+// ServeHTTP is the data path of one request.
+func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	// Admission is a call of its own, so that long-lived streams do not retain its stack frames.
+	switch admitted := h.admission.Admit(w, r); {
+	case admitted == nil:
+	case admitted.Kind == balancer.Watch:
+		h.streams.Serve(&admitted.Request)
+	default:
+		forward.Serve(&admitted.Request)
+	}
 }
 
 // now is the listener's present handler.
@@ -102,30 +108,8 @@ func (h *Handler) Drain() { h.draining.Store(true) }
 
 // Retire refuses a single listener's requests from now on; [flight.Anonymous]
 // matches those that were sent before.
-func (h *Handler) Retire(why *flight.EndedError) { h.retired.Store(why) }
+func (h *Handler) Retire(why *flight.EndedError) { h.admission.Retire(why) }
 
-// ServeHTTP is the data path of one request.
-func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	// The gates have returned when the exchange begins: what is on their stack would be
-	// held by each stream.
-	if x, release := h.gates(w, r); x != nil {
-		x.release = release
-		if waiting := x.serve(); waiting != nil {
-			park(waiting)
-		}
-	}
-}
-
-func (h *Handler) deny(w http.ResponseWriter, r *http.Request, reason string, a answer) {
-	h.o.Recorder.Denied(r, Denial{Reason: reason, Code: a.code, Cause: a.message})
-	a.write(w, auditID(r))
-}
-
-// peerIP is the client's address for X-Forwarded-For; "" on a unix socket.
-func peerIP(r *http.Request) string {
-	host, _, err := net.SplitHostPort(r.RemoteAddr)
-	if err != nil {
-		return ""
-	}
-	return host
-}
+// AnswerFull refuses a request because all connections that a listener may have are
+// in use.
+func AnswerFull(w http.ResponseWriter, limit int) { answer.Full(limit).Write(w, answer.NewAuditID()) }

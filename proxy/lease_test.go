@@ -21,6 +21,7 @@ import (
 	"github.com/kuberelay/kuberelay/audit"
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/auth/identify"
+	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 )
 
 // vanishing are credentials that are available a number of times. The error after that
@@ -171,7 +172,7 @@ func TestOnlyTheLastAttemptsErrorIsReported(t *testing.T) {
 	if w := requestAt(t, h, gateToken); w.Code != 502 {
 		t.Errorf("answer %d %s", w.Code, w.Body)
 	}
-	if len(recorder.records) != 1 || recorder.records[0].Attempts != 2 || !errors.Is(recorder.records[0].Err, errNoUpstream) {
+	if len(recorder.records) != 1 || recorder.records[0].Attempts != 2 || !errors.Is(recorder.records[0].Err, forward.ErrNoUpstream) {
 		t.Errorf("recorded %+v", recorder.records)
 	}
 }

@@ -11,9 +11,11 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/plant"
 	"github.com/kuberelay/kuberelay/proxy/flight"
+	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
 // detachedWatch is a client whose answer outlives its handler. Writes block until
@@ -41,26 +43,27 @@ func (s *streams) detach() *detachedWatch {
 	return w
 }
 
-// cleanUps counts what has to happen once for each exchange.
+// cleanUps counts what has to happen once for each request.
 type cleanUps struct {
-	recording
-	attempts, records, releases atomic.Int32
+	admission.Observer
+	registry       *Registry
+	attempts, ends atomic.Int32
 }
 
-func (c *cleanUps) left(*exchange)         { c.attempts.Add(1) }
-func (c *cleanUps) end(*exchange, *Record) { c.records.Add(1) }
+func (c *cleanUps) Begin(r *admission.Request) { r.Tracer = c }
+func (c *cleanUps) End(*admission.Request)     { c.ends.Add(1) }
+
+func (*cleanUps) Attempt(_ *upstream.Upstream, h http.Header) http.Header  { return h }
+func (*cleanUps) Outcome(*upstream.Upstream, string, bool, *http.Response) {}
+func (c *cleanUps) Left()                                                  { c.attempts.Add(1) }
 
 func (c *cleanUps) are(n int32) bool {
-	return c.attempts.Load() == n && c.records.Load() == n && c.releases.Load() == n
+	return c.attempts.Load() == n && c.ends.Load() == n && c.registry.Len() == int(1-n)
 }
 
 func countCleanUps(h *Handler) *cleanUps {
-	c, pass := new(cleanUps), h.gates
-	h.observers = []observer{c}
-	h.gates = func(w http.ResponseWriter, r *http.Request) (*exchange, func()) {
-		x, _ := pass(w, r)
-		return x, func() { c.releases.Add(1) }
-	}
+	c := &cleanUps{registry: h.o.Registry}
+	h.admission.Observer = c
 	return c
 }
 

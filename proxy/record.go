@@ -1,85 +1,94 @@
 package proxy
 
 import (
+	"net/http"
+	"sync"
 	"time"
 
-	"github.com/kuberelay/kuberelay/proxy/upstream"
+	"github.com/kuberelay/kuberelay/internal/proxy/admission"
+	"github.com/kuberelay/kuberelay/proxy/flight"
+	"github.com/kuberelay/kuberelay/proxy/target"
 )
 
-// recording feeds metrics, the access log, and health.
-type recording struct{}
+// Record is one finished request, for metrics and the access log.
+type Record struct {
+	Listener, Cluster string
+	Client            string // peer address; "" on a unix socket
+	Method            string
+	Path              string // decoded; without the query, which may hold secrets
+	Target            target.Target
+	Group, Resource   string   // bounded for metric labels
+	Code              int      // 0: the client left before an answer; see [StatusClientClosed]
+	Upstream          string   // the last one tried
+	Former            []string // the latest upstreams from which a stream went on at another one
+	SharedWatch       string   // the Audit-ID of the last shared watch that it has read from
+	Attempts          int
+	Bytes             int64 // of the API server's response body
+	Duration          time.Duration
+	AuditID           string
+	UserAgent         string
+	Err               error // why an answer is ours or was cut short
 
-func (recording) begin(x *exchange) *failure {
-	x.h.o.Recorder.Begin(x.cluster.Name, x.streamKind())
-	return nil
+	Caller      *Caller            // of a shared listener; nil: of a single one
+	CloseReason flight.CloseReason // who ended it from outside; "": nobody
+	Refused     Refused            // why it was not sent, after it had passed the gates
 }
 
-func (recording) attempt(*exchange) {}
-
-func (recording) verdict(x *exchange, v verdict) {
-	if v != verdictJoined {
-		u := x.at.Value()
-		x.cluster.attempted(u, doubt(x.mode, u, v), x.at.err, x.at.headers)
-	}
+// Recorder records requests. Its methods are called on the requests'
+// goroutines, many at a time, and must neither block nor keep a [Record].
+type Recorder interface {
+	// Begin and End bracket a request to a cluster; a stream's kind is "watch",
+	// "log" or "upgrade", a short request's "".
+	Begin(cluster, kind string)
+	End(kind string, r *Record)
+	// Denied records a request that the gates refused.
+	Denied(r *http.Request, d Denial)
 }
 
-func (recording) answered(*exchange) {}
+// observer passes a listener's requests to its [Recorder] and its [Tracing].
+type observer struct{ *Options }
 
-// broken says nothing about a long-running request, whose end is often not the API
-// server's doing, nor about an aggregated API.
-func (recording) broken(x *exchange, err error) {
-	if !x.longRunning && x.cluster.own(x.target) {
-		u, v := x.at.Value(), deadlineOf(x, x.at.sent).excuse(verdictLost)
-		x.cluster.observe(u, doubt(x.mode, u, v), err)
-	}
-}
+func (o observer) Denied(r *http.Request, d Denial) { o.Recorder.Denied(r, d) }
 
-func (recording) left(*exchange) {}
-
-func (recording) end(x *exchange, r *Record) { x.h.o.Recorder.End(x.streamKind(), r) }
-
-// note fills in the record of a finished request.
-func note(x *exchange) {
-	r := &x.record
-	*r = Record{
-		Listener:    x.h.o.Listener,
-		Cluster:     x.cluster.Name,
-		Client:      x.r.RemoteAddr,
-		Method:      x.r.Method,
-		Path:        x.decoded,
-		Target:      x.target,
-		Code:        x.result.code,
-		Upstream:    r.Upstream,
-		Former:      x.result.former,
-		SharedWatch: r.SharedWatch,
-		Attempts:    r.Attempts,
-		Bytes:       x.result.bytes,
-		Duration:    time.Since(x.start),
-		AuditID:     x.auditID,
-		UserAgent:   firstValue(x.r.Header, "User-Agent"),
-		Err:         x.result.err(),
-	}
-	if x.target.IsResource {
-		r.Group, r.Resource = x.cluster.Groups.Lookup(x.target.Group, x.target.Resource)
-	}
-	x.mode.record(x, r)
-}
-
-// attempted reports how an attempt has ended, and when its response headers came.
-func (c *Cluster) attempted(u *upstream.Upstream, v verdict, err error, headers time.Duration) {
-	c.observe(u, v, err)
-	if f := c.Hooks.Attempt; f != nil {
-		f(u.ID, v.outcome, headers)
-	}
-	if v == verdictMismatched {
-		c.mismatched(u)
+func (o observer) Begin(r *admission.Request) {
+	o.Recorder.Begin(r.Cluster.Name, r.StreamKind())
+	if o.Tracing != nil {
+		r.Tracer = o.Tracing.begin(o.Listener, r)
 	}
 }
 
-// observe tells health what an attempt showed.
-func (c *Cluster) observe(u *upstream.Upstream, v verdict, err error) {
-	if v.observe == ObserveNothing || c.Hooks.Observe == nil {
-		return
+var records = sync.Pool{New: func() any { return new(Record) }}
+
+func (o observer) End(r *admission.Request) {
+	if s, ok := r.Tracer.(*spans); ok {
+		s.end()
 	}
-	c.Hooks.Observe(u.ID, v.observe, err)
+	record, result := records.Get().(*Record), &r.Result
+	*record = Record{
+		Listener:    o.Listener,
+		Cluster:     r.Cluster.Name,
+		Client:      r.HTTP.RemoteAddr,
+		Method:      r.HTTP.Method,
+		Path:        r.Path,
+		Target:      r.Target,
+		Code:        result.Code,
+		Upstream:    result.Upstream,
+		Former:      result.Former,
+		SharedWatch: result.SharedWatch,
+		Attempts:    result.Attempts,
+		Bytes:       result.Bytes,
+		Duration:    time.Since(r.Start),
+		AuditID:     r.AuditID,
+		UserAgent:   r.HTTP.UserAgent(),
+		Err:         result.Err(),
+	}
+	if r.Target.IsResource {
+		record.Group, record.Resource = r.Cluster.Groups.Lookup(r.Target.Group, r.Target.Resource)
+	}
+	if r.Caller != nil {
+		record.Caller, record.CloseReason, record.Refused = r.Caller, r.CloseReason(), result.Failure.Refused
+	}
+	o.Recorder.End(r.StreamKind(), record)
+	*record = Record{}
+	records.Put(record)
 }

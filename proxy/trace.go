@@ -11,6 +11,8 @@ import (
 	"go.opentelemetry.io/otel/propagation"
 	"go.opentelemetry.io/otel/trace"
 
+	"github.com/kuberelay/kuberelay/internal/proxy/admission"
+	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
@@ -26,10 +28,12 @@ type Tracing struct {
 	Propagator propagation.TextMapPropagator
 }
 
-// spans are those of an exchange. Without tracing both are nil.
+// spans are those of one request.
 type spans struct {
+	*Tracing
+	r       *admission.Request
 	request trace.Span
-	attempt trace.Span // the one under way
+	attempt trace.Span // the one under way; nil: none
 }
 
 // Attributes, by OpenTelemetry's semantic conventions for HTTP and Kubernetes
@@ -71,87 +75,84 @@ const maxText = 63
 // Source: W3C Trace Context, section 3.3.1.5.
 const maxTracestate = 512
 
-// tracing makes the spans of requests.
-type tracing struct{ *Tracing }
-
 // begin begins the span of the request.
-func (t tracing) begin(x *exchange) *failure {
-	ctx := x.r.Context()
+func (t *Tracing) begin(listener string, r *admission.Request) *spans {
+	ctx := r.HTTP.Context()
 	if t.Propagator != nil {
-		ctx = t.Propagator.Extract(ctx, traceFields(x.r.Header))
+		ctx = t.Propagator.Extract(ctx, traceFields(r.HTTP.Header))
 	}
 	scheme := "http"
-	if x.r.TLS != nil {
+	if r.HTTP.TLS != nil {
 		scheme = "https"
 	}
 	about := append(make([]attribute.KeyValue, 0, 16),
-		keyMethod.String(knownMethod(x.r.Method)), keyScheme.String(scheme),
-		keyProtocol.String(strings.TrimPrefix(x.r.Proto, "HTTP/")),
-		keyListener.String(x.h.o.Listener), keyCluster.String(x.cluster.Name),
+		keyMethod.String(knownMethod(r.HTTP.Method)), keyScheme.String(scheme),
+		keyProtocol.String(strings.TrimPrefix(r.HTTP.Proto, "HTTP/")),
+		keyListener.String(listener), keyCluster.String(r.Cluster.Name),
 	)
-	if len(x.auditID) <= maxText { // a single listener's client may have chosen it
-		about = append(about, keyAuditID.String(x.auditID))
+	if len(r.AuditID) <= maxText { // a single listener's client may have chosen it
+		about = append(about, keyAuditID.String(r.AuditID))
 	}
-	if client := x.mode.client(); client != "" {
-		about = append(about, keyClient.String(client))
+	if r.Caller != nil {
+		about = append(about, keyClient.String(r.Caller.Client.Name))
 	}
-	about = aboutTarget(x, about)
-	_, x.spans.request = t.Tracer.Start(ctx, spanName(x), trace.WithSpanKind(trace.SpanKindServer),
-		trace.WithTimestamp(x.start), trace.WithAttributes(about...))
-	return nil
+	about = aboutTarget(r, about)
+	_, request := t.Tracer.Start(ctx, spanName(r), trace.WithSpanKind(trace.SpanKindServer),
+		trace.WithTimestamp(r.Start), trace.WithAttributes(about...))
+	return &spans{Tracing: t, r: r, request: request}
 }
 
 // aboutTarget adds what the request asks of the Kubernetes API.
-func aboutTarget(x *exchange, about []attribute.KeyValue) []attribute.KeyValue {
-	if !x.target.IsResource {
+func aboutTarget(r *admission.Request, about []attribute.KeyValue) []attribute.KeyValue {
+	if !r.Target.IsResource {
 		return about
 	}
-	group, resource := x.cluster.Groups.Lookup(x.target.Group, x.target.Resource)
-	about = append(about, keyVerb.String(x.target.Verb), keyGroup.String(group), keyResource.String(resource))
-	if name := x.target.Subresource; plainName(name) {
+	group, resource := r.Cluster.Groups.Lookup(r.Target.Group, r.Target.Resource)
+	about = append(about, keyVerb.String(r.Target.Verb), keyGroup.String(group), keyResource.String(resource))
+	if name := r.Target.Subresource; plainName(name) {
 		about = append(about, keySubresource.String(name))
 	}
-	if name := x.target.Namespace; plainName(name) {
+	if name := r.Target.Namespace; plainName(name) {
 		about = append(about, keyNamespace.String(name))
 	}
 	return about
 }
 
 // spanName has few different values, whatever clients send.
-func spanName(x *exchange) string {
-	method := knownMethod(x.r.Method)
+func spanName(r *admission.Request) string {
+	method := knownMethod(r.HTTP.Method)
 	if method == otherMethod {
 		method = "HTTP"
 	}
-	if !x.target.IsResource {
+	if !r.Target.IsResource {
 		return method
 	}
-	_, resource := x.cluster.Groups.Lookup(x.target.Group, x.target.Resource)
+	_, resource := r.Cluster.Groups.Lookup(r.Target.Group, r.Target.Resource)
 	return method + " " + resource
 }
 
-// attempt begins the span of an attempt, and makes it the parent of what the API
+// Attempt begins the span of an attempt, and makes it the parent of what the API
 // server does.
-func (t tracing) attempt(x *exchange) {
-	u := x.at.Value()
-	ctx := trace.ContextWithSpan(x.r.Context(), x.spans.request)
+func (s *spans) Attempt(u *upstream.Upstream, h http.Header) http.Header {
+	r := s.r
+	ctx := trace.ContextWithSpan(r.HTTP.Context(), s.request)
 	about := aboutUpstream(u, append(make([]attribute.KeyValue, 0, 12),
-		keyMethod.String(knownMethod(x.r.Method)), keyScheme.String(u.URL.Scheme), keyCluster.String(x.cluster.Name),
+		keyMethod.String(knownMethod(r.HTTP.Method)), keyScheme.String(u.URL.Scheme), keyCluster.String(r.Cluster.Name),
 	))
-	if x.record.Attempts > 1 {
-		about = append(about, keyResend.Int(x.record.Attempts-1))
+	if r.Result.Attempts > 1 {
+		about = append(about, keyResend.Int(r.Result.Attempts-1))
 	}
-	ctx, x.spans.attempt = t.Tracer.Start(ctx, spanName(x), trace.WithSpanKind(trace.SpanKindClient), trace.WithAttributes(about...))
-	if t.Propagator == nil {
-		return
+	ctx, s.attempt = s.Tracer.Start(ctx, spanName(r), trace.WithSpanKind(trace.SpanKindClient), trace.WithAttributes(about...))
+	if s.Propagator == nil {
+		return h
 	}
 	// A copy: an attempt that was left behind may still read the other.
-	header := maps.Clone(x.out.request.Header)
-	for _, name := range t.Propagator.Fields() {
+	header := maps.Clone(h)
+	for _, name := range s.Propagator.Fields() {
 		delete(header, http.CanonicalHeaderKey(name)) // of a context that may not be valid
 	}
-	t.Propagator.Inject(ctx, propagation.HeaderCarrier(header))
-	x.out.request.Header = header
+	s.Propagator.Inject(ctx, propagation.HeaderCarrier(header))
+	return header
 }
 
 // aboutUpstream adds where an attempt was sent.
@@ -163,59 +164,42 @@ func aboutUpstream(u *upstream.Upstream, about []attribute.KeyValue) []attribute
 	return about
 }
 
-// verdict notes how an attempt went. A late read may have been answered by another
-// upstream than the one it was sent to first.
-func (tracing) verdict(x *exchange, v verdict) {
-	if x.spans.attempt.IsRecording() {
-		x.spans.attempt.SetAttributes(aboutUpstream(x.at.Value(), nil)...)
-	}
-	noteVerdict(x, v, x.at.resp)
-}
-
-func (tracing) answered(*exchange) {}
-
-// broken corrects the verdict.
-func (tracing) broken(x *exchange, _ error) { noteVerdict(x, verdictLost, nil) }
-
-// noteVerdict gets a nil resp where there is no response, or it is known already.
-func noteVerdict(x *exchange, v verdict, resp *http.Response) {
-	span := x.spans.attempt
+// Outcome notes how an attempt went.
+func (s *spans) Outcome(u *upstream.Upstream, outcome string, failed bool, resp *http.Response) {
+	span := s.attempt
 	if !span.IsRecording() {
 		return
 	}
-	span.SetAttributes(keyOutcome.String(v.outcome))
+	span.SetAttributes(append(aboutUpstream(u, nil), keyOutcome.String(outcome))...)
 	if resp != nil {
 		span.AddEvent(eventHead)
 		span.SetAttributes(keyStatus.Int(resp.StatusCode), keyProtocol.String(strings.TrimPrefix(resp.Proto, "HTTP/")))
 	}
 	switch {
-	// 4xx are answers, and a client that left needs none.
-	case v.outcome == verdictOK.outcome, v.outcome == verdictCancelled.outcome:
-	case resp != nil:
+	case failed && resp != nil:
 		failSpan(span, strconv.Itoa(resp.StatusCode))
-	default:
-		failSpan(span, v.outcome)
+	case failed:
+		failSpan(span, outcome)
 	}
 }
 
-// left ends the span of the attempt.
-func (tracing) left(x *exchange) {
-	if x.spans.attempt != nil { // the request was refused before it was sent
-		x.spans.attempt.End()
-		x.spans.attempt = nil
+// Left ends the span of the attempt.
+func (s *spans) Left() {
+	if s.attempt != nil { // else the request was refused before it was sent
+		s.attempt.End()
+		s.attempt = nil
 	}
 }
 
 // end ends the span of the request.
-func (tracing) end(x *exchange, r *Record) {
-	span := x.spans.request
-	if span.IsRecording() {
-		aboutEnd(span, r, x.closeReason())
+func (s *spans) end() {
+	if s.request.IsRecording() {
+		aboutEnd(s.request, &s.r.Result, s.r.CloseReason())
 	}
-	span.End()
+	s.request.End()
 }
 
-func aboutEnd(span trace.Span, r *Record, reason flight.CloseReason) {
+func aboutEnd(span trace.Span, r *forward.Result, reason flight.CloseReason) {
 	span.SetAttributes(keyAttempts.Int(r.Attempts), keyBytes.Int64(r.Bytes))
 	if r.Upstream != "" {
 		span.SetAttributes(keyUpstream.String(r.Upstream))
@@ -226,7 +210,7 @@ func aboutEnd(span trace.Span, r *Record, reason flight.CloseReason) {
 	if reason != "" {
 		span.SetAttributes(keyCloseReason.String(string(reason)))
 	}
-	switch broken := r.Err != nil && (reason == flight.CloseUpstream || reason == flight.CloseDown); {
+	switch broken := r.Err() != nil && (reason == flight.CloseUpstream || reason == flight.CloseDown); {
 	case r.Code >= http.StatusInternalServerError:
 		failSpan(span, strconv.Itoa(r.Code))
 	case broken:

@@ -14,55 +14,48 @@ import (
 	"go.opentelemetry.io/otel/sdk/trace/tracetest"
 	"go.opentelemetry.io/otel/trace"
 
-	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/internal/kube/apigroups"
+	"github.com/kuberelay/kuberelay/internal/proxy/admission"
+	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/proxy/target"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
-// traced is an exchange for a path, ready for its spans.
-func traced(t *Tracing, method, path string) *exchange {
+// traced is an admitted request for a path.
+func traced(method, path string) *admission.Request {
 	r := httptest.NewRequest(method, "/", nil)
 	r.URL.Path = path
-	cluster := &Cluster{Name: "test", Groups: apigroups.New()}
-	h := NewHandler(Options{Listener: "proxy", Cluster: cluster, Tracing: t})
-	x := newExchange(h, cluster, single{}, nil, newAsk(cluster, r, target.Parse(method, path, ""), path, path, time.Now()))
-	x.out.request.Header, x.auditID = r.Header.Clone(), "00000000-0000-0000-0000-000000000000"
-	x.at.Attempt = at(tracedUpstream)
-	return x
+	return &admission.Request{Request: forward.Request{
+		HTTP: r, Start: time.Now(), AuditID: "00000000-0000-0000-0000-000000000000",
+		Cluster: &Cluster{Name: "test", Groups: apigroups.New()}, Target: target.Parse(method, path, ""),
+	}}
 }
 
-// at is an attempt at an upstream.
-func at(u *upstream.Upstream) balancer.Attempt[*upstream.Upstream] {
-	pool := balancer.NewPool[*upstream.Upstream](balancer.DefaultConfig(), balancer.Options{})
-	pool.Set([]balancer.Member[*upstream.Upstream]{{ID: u.ID, Value: u}})
-	a, _ := pool.Pick(balancer.Request{})
-	return a
+// observing returns the observer of a listener.
+func observing(t *Tracing) observer {
+	return observer{&Options{Listener: "proxy", Recorder: forgetful{}, Tracing: t}}
 }
 
-// follow takes the observers but for the first, which is the recorder's, from the
-// beginning of an exchange to its end.
-func follow(x *exchange) {
-	for _, o := range x.h.observers[1:] {
-		o.begin(x)
-		o.attempt(x)
-		o.verdict(x, verdictOK)
-		o.left(x)
-		o.end(x, &Record{})
+// follow takes a request from its beginning through one attempt to its end.
+func follow(o observer, r *admission.Request) {
+	o.Begin(r)
+	if r.Tracer != nil {
+		r.Tracer.Attempt(tracedUpstream, r.HTTP.Header)
+		r.Tracer.Outcome(tracedUpstream, "success", false, nil)
+		r.Tracer.Left()
 	}
+	o.End(r)
 }
 
 var tracedUpstream = &upstream.Upstream{ID: "10.0.0.1:6443", URL: &url.URL{Scheme: "https", Host: "10.0.0.1:6443"}}
 
 func TestWithoutTracingNothingIsAllocated(t *testing.T) {
-	x := traced(nil, "GET", "/api/v1/namespaces/x/pods/p")
-	before := x.out.request.Header
-	if n := testing.AllocsPerRun(100, func() { follow(x) }); n != 0 {
+	o, r := observing(nil), traced("GET", "/api/v1/namespaces/x/pods/p")
+	if n := testing.AllocsPerRun(100, func() { follow(o, r) }); n != 0 {
 		t.Errorf("%v allocations, want none", n)
 	}
-	before.Set("Mark", "x")
-	if x.out.request.Header.Get("Mark") == "" {
-		t.Error("the header is another one")
+	if r.Tracer != nil {
+		t.Error("the request has a tracer, which copies its header")
 	}
 }
 
@@ -74,10 +67,10 @@ func BenchmarkTraceOn(b *testing.B) {
 }
 
 func benchmarkTrace(b *testing.B, tracing *Tracing) {
-	x := traced(tracing, "GET", "/api/v1/namespaces/x/pods/p")
+	o, r := observing(tracing), traced("GET", "/api/v1/namespaces/x/pods/p")
 	b.ReportAllocs()
 	for b.Loop() {
-		follow(x)
+		follow(o, r)
 	}
 }
 
@@ -86,8 +79,7 @@ func spanOf(t *testing.T, method, path string) (name string, about map[attribute
 	t.Helper()
 	recorder := tracetest.NewSpanRecorder()
 	provider := sdk.NewTracerProvider(sdk.WithSpanProcessor(recorder))
-	x := traced(&Tracing{Tracer: provider.Tracer("test")}, method, path)
-	follow(x)
+	follow(observing(&Tracing{Tracer: provider.Tracer("test")}), traced(method, path))
 	about = make(map[attribute.Key]string)
 	ended := recorder.Ended()
 	request := ended[len(ended)-1]
@@ -142,21 +134,17 @@ func FuzzTraceContext(f *testing.F) {
 	provider := sdk.NewTracerProvider()
 	tracing := &Tracing{Tracer: provider.Tracer("test"), Propagator: propagation.TraceContext{}}
 	f.Fuzz(func(t *testing.T, parent, state, second string) {
-		x := traced(tracing, "GET", "/api/v1/pods")
-		x.r.Header["Traceparent"] = []string{parent}
+		r := traced("GET", "/api/v1/pods")
+		r.HTTP.Header["Traceparent"] = []string{parent}
 		if second != "" {
-			x.r.Header["Traceparent"] = []string{parent, second}
+			r.HTTP.Header["Traceparent"] = []string{parent, second}
 		}
-		x.r.Header["Tracestate"] = []string{state}
-		x.out.request.Header = x.r.Header.Clone()
-		sent := x.out.request.Header
-		follower := x.h.observers[1]
-		follower.begin(x)
-		follower.attempt(x)
-		got := x.out.request.Header
+		r.HTTP.Header["Tracestate"] = []string{state}
+		sent, spans := r.HTTP.Header.Clone(), tracing.begin("proxy", r)
+		got := spans.Attempt(tracedUpstream, sent)
 		context := tracing.Propagator.Extract(context.Background(), propagation.HeaderCarrier(got))
 		inner := trace.SpanContextFromContext(context)
-		if len(got["Traceparent"]) != 1 || !inner.IsValid() || inner.SpanID() != x.spans.attempt.SpanContext().SpanID() {
+		if len(got["Traceparent"]) != 1 || !inner.IsValid() || inner.SpanID() != spans.attempt.SpanContext().SpanID() {
 			t.Errorf("the server gets %q", got["Traceparent"])
 		}
 		if len(strings.Join(got["Tracestate"], ",")) > maxTracestate {
@@ -168,8 +156,8 @@ func FuzzTraceContext(f *testing.F) {
 		if sent.Get("Traceparent") != parent {
 			t.Error("a header that an earlier attempt may still read was changed")
 		}
-		follower.left(x)
-		follower.end(x, &Record{})
+		spans.Left()
+		spans.end()
 	})
 }
 

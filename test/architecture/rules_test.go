@@ -73,10 +73,8 @@ var imports = map[string][]string{
 	"health": {"internal/run/guard", "internal/run/stall"},
 
 	"proxy": {
-		"audit", "auth", "auth/header", "auth/identify", "auth/limit", "auth/policy", "auth/source", "balancer",
-		"proxy/filter", "proxy/flight", "proxy/frame", "proxy/hedge", "proxy/replay", "proxy/share", "proxy/stream",
-		"proxy/target", "proxy/upstream", "internal/cred/secret", "internal/http/h1", "internal/kube/writecheck",
-		"internal/run/cancelable", "internal/run/guard", "internal/run/logthrottle",
+		"auth/limit", "balancer", "proxy/filter", "proxy/flight", "proxy/target", "proxy/upstream",
+		"internal/proxy/admission", "internal/proxy/answer", "internal/proxy/forward", "internal/proxy/streaming",
 	},
 	"proxy/filter":   {},
 	"proxy/flight":   {"proxy/upstream"},
@@ -153,6 +151,22 @@ var imports = map[string][]string{
 	"internal/os/filestate":  {},
 	"internal/os/subprocess": {"internal/run/guard"},
 
+	"internal/proxy/admission": {
+		"admin", "audit", "auth", "auth/header", "auth/identify", "auth/limit", "auth/policy", "balancer",
+		"proxy/filter", "proxy/flight", "proxy/target", "proxy/upstream", "internal/cred/secret",
+		"internal/kube/writecheck", "internal/proxy/answer", "internal/proxy/forward", "internal/run/cancelable",
+		"internal/run/guard", "internal/run/logthrottle",
+	},
+	"internal/proxy/answer": {"auth/identify", "auth/limit", "proxy/flight"},
+	"internal/proxy/forward": {
+		"auth", "auth/header", "auth/source", "balancer", "proxy/flight", "proxy/frame", "proxy/hedge", "proxy/replay",
+		"proxy/share", "proxy/stream", "proxy/target", "proxy/upstream", "internal/http/h1", "internal/proxy/answer",
+		"internal/run/cancelable", "internal/run/guard",
+	},
+	"internal/proxy/streaming": {
+		"proxy/flight", "proxy/frame", "proxy/share", "proxy/stream", "internal/proxy/forward", "internal/run/guard",
+	},
+
 	"internal/run/cancelable":  {},
 	"internal/run/guard":       {},
 	"internal/run/logthrottle": {},
@@ -185,8 +199,12 @@ var testImports = []string{"internal/testing/fakeapi", "internal/testing/fakeiss
 // testOnly are packages that the tests of one package may import besides, to make
 // Configurations.
 var testOnly = map[string][]string{
-	"daemon":                  {"balancer", "health"},
-	"proxy":                   {"admin", "config", "internal/kube/apigroups"},
+	"daemon":                 {"balancer", "health"},
+	"internal/proxy/forward": {"internal/kube/apigroups"},
+	"proxy": {
+		"admin", "audit", "auth", "auth/header", "auth/identify", "auth/policy", "config", "proxy/hedge", "proxy/stream",
+		"internal/http/h1", "internal/kube/apigroups",
+	},
 	"internal/daemon/peering": {"balancer", "config", "health"},
 }
 

@@ -1,0 +1,88 @@
+package admission
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/kuberelay/kuberelay/auth/limit"
+)
+
+// Count is what is counted of one client, or of one person of a client, whatever is
+// reloaded.
+type Count struct {
+	Limiter *limit.Limiter
+	Seen    Seen
+	Surplus Surplus
+	limits  limit.Config
+
+	forgotten atomic.Bool // another one may have taken its place
+}
+
+// Counts are those of all clients by name. The zero value is ready, and safe for concurrent
+// use.
+type Counts struct {
+	mu     sync.Mutex
+	byName map[string]*Count // guarded by mu
+	room   int               // how many there may be before forget is called; guarded by mu
+}
+
+// Of returns the count of a client or person. The limits of a known one stay as they are
+// until [Counts.Limit].
+func (all *Counts) Of(name string, c limit.Config) *Count {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	if known := all.byName[name]; known != nil {
+		return known
+	}
+	if all.byName == nil {
+		all.byName = make(map[string]*Count)
+	}
+	if len(all.byName) >= all.room {
+		all.forget(time.Now())
+		all.room = max(personsKept, 2*len(all.byName))
+	}
+	made := &Count{Limiter: limit.New(c), limits: c}
+	all.byName[name] = made
+	return made
+}
+
+// forget drops the counts of persons who have not called for long. all.mu is held.
+func (all *Counts) forget(now time.Time) {
+	for name, known := range all.byName {
+		if strings.Contains(name, "/") && idle(&known.Seen, known.Limiter, now) {
+			known.forgotten.Store(true)
+			delete(all.byName, name)
+		}
+	}
+}
+
+// Flush writes the audit events that sum up requests over a client's limits.
+func (all *Counts) Flush() {
+	all.mu.Lock()
+	known := slices.Collect(maps.Values(all.byName))
+	all.mu.Unlock()
+	for _, c := range known {
+		c.Surplus.Flush()
+	}
+}
+
+// Limit sets the limits of the configured clients, by name, and forgets all others.
+func (all *Counts) Limit(limits map[string]limit.Config) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	for name, known := range all.byName {
+		client, _, _ := strings.Cut(name, "/") // of a person
+		c, configured := limits[client]
+		switch {
+		case !configured:
+			delete(all.byName, name)
+		case c != known.limits:
+			known.Limiter.Set(c)
+			known.limits = c
+		}
+	}
+}

@@ -1,0 +1,109 @@
+package admission
+
+import (
+	"errors"
+	"time"
+
+	"github.com/kuberelay/kuberelay/auth/identify"
+	"github.com/kuberelay/kuberelay/proxy/flight"
+)
+
+// Review checks a request that an earlier generation has allowed against this
+// one. It returns why the request may not go on, as an [*flight.EndedError], or nil.
+func (a *Access) Review(c *Caller, now time.Time) error {
+	if ended := a.review(c, now); ended != nil {
+		return ended
+	}
+	return nil
+}
+
+func (a *Access) review(c *Caller, now time.Time) *flight.EndedError {
+	next, ended := a.renew(c, now)
+	switch {
+	case ended != nil:
+		return ended
+	case next.Grant != nil && (next.Grant.Credential != c.Grant.Credential || next.Grant.Credentials != c.Grant.Credentials):
+		return &flight.EndedError{Reason: flight.CloseCredential, Message: "the grant's credential was replaced", Moves: true}
+	}
+	return nil
+}
+
+// renew returns what an earlier generation's caller is in this one, or why the request
+// may not go on.
+func (a *Access) renew(c *Caller, now time.Time) (*Caller, *flight.EndedError) {
+	client := a.client(&c.Identity)
+	switch {
+	case client == nil:
+		return nil, &flight.EndedError{Reason: flight.CloseRemoved, Message: "the client was removed from the configuration"}
+	case a.revoked(&c.Identity, now):
+		return nil, &flight.EndedError{Reason: flight.CloseRevoked, Message: "the client was revoked"}
+	}
+	accepted, found := a.Listeners[c.Listener]
+	if !found || !c.Identity.AcceptedBy(accepted) {
+		return nil, &flight.EndedError{Reason: flight.CloseRemoved, Message: "the listener no longer accepts the method that identified the client"}
+	}
+	if ended := a.identified(c, now); ended != nil {
+		return nil, ended
+	}
+	next := *c
+	next.Access, next.Client = a, client
+	if c.Grant == nil { // kuberelay's own endpoints
+		return &next, nil
+	}
+	grant, ended := a.successor(c, client, now)
+	switch {
+	case ended != nil:
+		return nil, ended
+	case grant == nil:
+		return nil, &flight.EndedError{Reason: flight.CloseRemoved, Message: "the client's grant was removed from the configuration"}
+	case !a.sameAs(c, client, grant):
+		return nil, &flight.EndedError{Reason: flight.ClosePolicy, Message: "the client may no longer act as that user"}
+	}
+	decision := grant.Policy.Decide(&c.Request)
+	if !decision.Allowed {
+		return nil, &flight.EndedError{Reason: flight.ClosePolicy, Message: "the policy no longer allows the request"}
+	}
+	next.Grant, next.Rule = grant, decision.Rule
+	return &next, nil
+}
+
+// ReviewIdentity is [Access.Review] for what ends by itself: the client's evidence, and a
+// grant on request. It is cheap:
+// expiry is found by asking about every request in flight, several times a minute.
+func (a *Access) ReviewIdentity(c *Caller, now time.Time) error {
+	if ended := a.identified(c, now); ended != nil {
+		return ended
+	}
+	if ended := a.over(c, now); ended != nil {
+		return ended
+	}
+	return nil
+}
+
+func (a *Access) identified(c *Caller, now time.Time) *flight.EndedError {
+	// What is open does not end because a revocation list has expired: that only says that
+	// there is a newer one, and refuses new requests.
+	if refusal, ok := errors.AsType[*identify.Refusal](c.Identity.Withdrawn(now)); ok && refusal.Reason == identify.ReasonRevoked {
+		return &flight.EndedError{Reason: flight.CloseRevoked, Message: "the client's certificate was revoked by its authority"}
+	}
+	err := a.Directory.Review(&c.Identity, now)
+	if err == nil {
+		return nil
+	}
+	if refusal, ok := errors.AsType[*identify.Refusal](err); ok && refusal.Reason == identify.ReasonExpired {
+		return &flight.EndedError{Reason: flight.CloseExpired, Message: "the client's token or certificate has expired"}
+	}
+	return &flight.EndedError{Reason: flight.CloseRemoved, Message: "the configuration no longer identifies the client by the evidence it presented"}
+}
+
+// sameAs reports whether the request may still be made as the same user.
+func (a *Access) sameAs(c *Caller, client *Client, grant *Grant) bool {
+	own, err := grant.as(a, &c.Identity)
+	switch {
+	case err != nil:
+		return false
+	case !c.AskedAs:
+		return c.As.Equal(own)
+	}
+	return client.Allowed.Allows(own, c.As)
+}

@@ -1,0 +1,240 @@
+package admission
+
+import (
+	"errors"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/kuberelay/kuberelay/audit"
+	"github.com/kuberelay/kuberelay/auth/policy"
+	"github.com/kuberelay/kuberelay/internal/proxy/answer"
+	"github.com/kuberelay/kuberelay/internal/proxy/forward"
+	"github.com/kuberelay/kuberelay/proxy/flight"
+)
+
+// The annotations' keys: Kubernetes' own authorization.k8s.io/…, and ours.
+const (
+	annotationDecision    = "authorization.k8s.io/decision"
+	annotationReason      = "authorization.k8s.io/reason"
+	annotationClient      = "kuberelay/client"
+	annotationMethod      = "kuberelay/auth-method"
+	annotationEvidence    = "kuberelay/auth-id"
+	annotationListener    = "kuberelay/listener"
+	annotationCluster     = "kuberelay/cluster"
+	annotationUpstream    = "kuberelay/upstream"
+	annotationCredential  = "kuberelay/credential"
+	annotationGeneration  = "kuberelay/credential-generation"
+	annotationAttempts    = "kuberelay/attempts"
+	annotationUpgrade     = "kuberelay/upgrade-protocol"
+	annotationResumed     = "kuberelay/resumed"      // the API servers that a stream had before the last
+	annotationSharedWatch = "kuberelay/shared-watch" // its Audit-ID at the API server
+	annotationBytes       = "kuberelay/bytes-out"
+	annotationCloseReason = "kuberelay/close-reason"
+	annotationCause       = "kuberelay/cause"
+	annotationRequests    = "kuberelay/requests"
+
+	// Of a request for a grant.
+	annotationGrant        = "kuberelay/grant" // its policy
+	annotationGrantFor     = "kuberelay/grant-for"
+	annotationGrantReason  = "kuberelay/grant-reason"
+	annotationGrantRequest = "kuberelay/grant-request" // its ID
+	annotationOperation    = "kuberelay/operation"     // as in the events of the control socket
+)
+
+// audit writes the only event of a request that the gates answer. It is false if
+// the event could not be written and the request must therefore have no effect: the
+// client then has its answer.
+func (in *incoming) audit(a answer.Status) bool {
+	e := in.event(a)
+	log := in.listener.Shared.Access.Load().Audit // not in.access's: a reload closes that
+	if err := log.Write(&e); err != nil && log.Blocks() && a.Cause == "" {
+		answer.Audit().Write(in.w, in.auditID)
+		return false
+	}
+	return true
+}
+
+// event returns the event of a request that the gates answer.
+func (in *incoming) event(a answer.Status) audit.Event {
+	e := audit.Event{
+		Stage: audit.StageResponseComplete, AuditID: in.auditID, RequestURI: in.r.RequestURI,
+		SourceIP: peerIP(in.r), UserAgent: in.r.UserAgent(),
+		Code: int32(a.Code), Reason: string(a.Reason), Message: a.Message,
+		RequestReceived: in.start, Timestamp: time.Now(),
+	}
+	e.Annotations = append(make([]audit.Annotation, 0, 8),
+		audit.Annotation{Key: annotationListener, Value: in.listener.Name},
+		audit.Annotation{Key: annotationCluster, Value: in.cluster})
+	if a.Cause != "" {
+		e.Annotations = append(e.Annotations,
+			audit.Annotation{Key: annotationDecision, Value: "forbid"},
+			audit.Annotation{Key: annotationReason, Value: string(a.Cause) + ": " + a.Message})
+	}
+	if in.identity != nil {
+		e.User.Username = in.identity.Name()
+		e.Annotations = append(e.Annotations,
+			audit.Annotation{Key: annotationClient, Value: in.identity.Name()},
+			audit.Annotation{Key: annotationMethod, Value: in.identity.Method()},
+			audit.Annotation{Key: annotationEvidence, Value: in.identity.ID()})
+	}
+	if in.request != nil {
+		e.Verb, e.Object = in.request.Info.Verb, objectOf(in.request)
+	} else {
+		e.Verb = strings.ToLower(in.r.Method)
+	}
+	e.Annotations = append(e.Annotations, in.about...)
+	return e
+}
+
+// auditLog is the log in use now: a reload closes the one before.
+func (s shared) auditLog() *audit.Log { return s.listener.Shared.Access.Load().Audit }
+
+// auditReceived records, in block mode, a request that may change something before it is
+// sent. If that fails, the request is refused.
+func (s shared) auditReceived() *forward.Failure {
+	log := s.auditLog()
+	if !log.Blocks() || !s.mutates() && !log.BlocksReads() {
+		return nil
+	}
+	e := s.event(audit.StageRequestReceived)
+	if err := log.Write(&e); err != nil {
+		return &forward.Failure{Answer: answer.Audit(), Cause: errAudit, Refused: forward.RefusedAudit}
+	}
+	return nil
+}
+
+// auditStarted records that a stream has begun.
+func (s shared) auditStarted() {
+	log := s.auditLog()
+	if log == nil || !s.LongRunning {
+		return
+	}
+	e := s.event(audit.StageResponseStarted)
+	e.Code = int32(s.Result.Code)
+	_ = log.Write(&e) // counted and logged there; its request is on record, or only reads
+}
+
+// auditComplete records the end of the request.
+func (s shared) auditComplete() {
+	log := s.auditLog()
+	if log == nil {
+		return
+	}
+	e := s.event(audit.StageResponseComplete)
+	r := &s.Result
+	e.Code = int32(r.Code)
+	if e.Code == 0 {
+		e.Code = StatusClientClosed
+	}
+	given := r.Failure.Answer
+	switch {
+	case given.Code != 0: // what the client reads, and so nothing that only the log may say
+		e.Reason, e.Message = string(given.Reason), given.Message
+	case r.Err() != nil:
+		e.Message = messageOf(r.Err())
+	}
+	e.Annotations = append(e.Annotations,
+		audit.Annotation{Key: annotationUpstream, Value: r.Upstream},
+		audit.Annotation{Key: annotationAttempts, Value: strconv.Itoa(r.Attempts)},
+		audit.Annotation{Key: annotationBytes, Value: strconv.FormatInt(r.Bytes, 10)},
+		audit.Annotation{Key: annotationCause, Value: string(given.Cause)},
+		audit.Annotation{Key: annotationCloseReason, Value: string(s.CloseReason())})
+	if r.SharedWatch != "" {
+		e.Annotations = append(e.Annotations, audit.Annotation{Key: annotationSharedWatch, Value: r.SharedWatch})
+	}
+	if len(r.Former) > 0 {
+		e.Annotations = append(e.Annotations, audit.Annotation{Key: annotationResumed, Value: strings.Join(r.Former, ",")})
+	}
+	_ = log.Write(&e) // counted and logged there
+}
+
+// mutates reports whether the request may change something: all but reads may.
+func (s shared) mutates() bool {
+	if s.Protocol != "" {
+		return true
+	}
+	switch s.Caller.Request.Verb() {
+	case "get", "list", "watch", "head", "options":
+		return false
+	}
+	return true
+}
+
+// event returns what all events of an admitted request have in common.
+func (s shared) event(stage audit.Stage) audit.Event {
+	c := s.Caller
+	e := audit.Event{
+		Stage: stage, AuditID: s.AuditID, RequestURI: s.HTTP.RequestURI, Verb: c.Request.Info.Verb,
+		User: audit.User{Username: c.Client.Name}, Object: objectOf(&c.Request),
+		SourceIP: peerIP(s.HTTP), UserAgent: s.HTTP.UserAgent(),
+		RequestReceived: s.Start, Timestamp: time.Now(),
+	}
+	as := c.As
+	if as == nil {
+		as = s.Lease.As() // a kubeconfig's as:
+	}
+	if as != nil {
+		e.Impersonated = &audit.User{Username: as.User(), UID: as.UID(), Groups: as.Groups(), Extra: as.Extra()}
+	}
+	e.Annotations = append(make([]audit.Annotation, 0, 16),
+		audit.Annotation{Key: annotationDecision, Value: "allow"},
+		audit.Annotation{Key: annotationReason, Value: c.allowedBy()},
+		audit.Annotation{Key: annotationClient, Value: c.Client.Name},
+		audit.Annotation{Key: annotationMethod, Value: c.Identity.Method()},
+		audit.Annotation{Key: annotationEvidence, Value: c.Identity.ID()},
+		audit.Annotation{Key: annotationListener, Value: c.Listener},
+		audit.Annotation{Key: annotationCluster, Value: c.Cluster},
+		audit.Annotation{Key: annotationCredential, Value: c.Grant.Credential})
+	if s.Lease != nil {
+		e.Annotations = append(e.Annotations, audit.Annotation{Key: annotationGeneration, Value: strconv.FormatUint(s.Lease.Generation(), 10)})
+	}
+	if s.Protocol != "" {
+		e.Annotations = append(e.Annotations, audit.Annotation{Key: annotationUpgrade, Value: s.Protocol})
+	}
+	return e
+}
+
+// allowedBy says why the policy let the request pass.
+func (c *Caller) allowedBy() string {
+	if c.Rule == policy.OwnRights {
+		return "every client may ask for its own rights"
+	}
+	by := "rule " + strconv.Itoa(c.Rule) + " of policy " + c.Grant.PolicyName
+	if c.Granted != (Granted{}) {
+		by += ", granted on request " + c.Granted.Request
+	}
+	return by
+}
+
+func objectOf(r *policy.Request) *audit.ObjectRef {
+	if !r.Info.IsResourceRequest {
+		return nil
+	}
+	return &audit.ObjectRef{
+		Resource: r.Info.Resource, Namespace: r.Info.Namespace, Name: r.Info.Name, Subresource: r.Info.Subresource,
+		APIGroup: r.Info.APIGroup, APIVersion: r.Info.APIVersion,
+	}
+}
+
+// messageOf returns what an event says about an error that the client got no answer
+// for. What a credential's source says stays in the log.
+func messageOf(err error) string {
+	for _, known := range []error{flight.ErrCut, flight.ErrAbandoned, flight.ErrStopping, forward.ErrClientLeft} {
+		if errors.Is(err, known) {
+			return known.Error()
+		}
+	}
+	if ended, ok := errors.AsType[*flight.EndedError](err); ok {
+		return ended.Error()
+	}
+	return ""
+}
+
+var errAudit = errors.New("cannot write to the audit log")
+
+// StatusClientClosed stands for "the client left before the answer" in metrics,
+// logs and audit events. Nobody is sent it.
+//
+// Source: nginx, ngx_http_request.h, NGX_HTTP_CLIENT_CLOSED_REQUEST.
+const StatusClientClosed = 499

@@ -1,0 +1,16 @@
+// Package admission decides whether a request may go to a cluster, and as whom. It ends in one
+// value, a [Request], or in an answer to the client.
+//
+// There are two kinds of [Listener], which share no rule.
+//
+//   - A single listener (single*.go) is kubectl proxy with more than one API server. It has
+//     that program's gates: it cleans the path, strips the API prefix, and refuses what the
+//     request filter rejects or a page of another site makes a browser send. Other requests go
+//     to the listener's only cluster, with the cluster's own credential unless the client has
+//     sent one.
+//   - A shared listener (shared*.go) has many clients and clusters. An [Access] (access*.go)
+//     says who may do what; the client's [Grant] for a cluster has the credential and the
+//     policy. Each request leaves audit events, and is ended when a later Access no longer
+//     allows it. The listener answers some paths itself (endpoint_*.go), and corrects the
+//     cluster's answers about a client's rights (review_*.go).
+package admission

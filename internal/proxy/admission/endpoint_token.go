@@ -1,0 +1,78 @@
+package admission
+
+import (
+	"errors"
+	"net/http"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/auth/identify"
+	"github.com/kuberelay/kuberelay/auth/limit"
+	"github.com/kuberelay/kuberelay/internal/proxy/answer"
+)
+
+// CredentialPath answers a POST with a [MintedToken]; kuberelay credential uses it. No
+// Kubernetes API begins with its first segment.
+const CredentialPath = "/kuberelay/v1/credential"
+
+// MintedToken is the answer of [CredentialPath], as JSON, to a client whose
+// process's uid is its evidence.
+type MintedToken struct {
+	// Token is the bearer token.
+	Token string `json:"token"`
+	// ExpirationTimestamp is when the token expires, in UTC.
+	ExpirationTimestamp time.Time `json:"expirationTimestamp"`
+	// Client is the name of the client that the token identifies.
+	Client string `json:"client"`
+}
+
+// byUID is the only evidence for which a token is issued: a token must not buy
+// another one.
+var byUID = identify.NewAccepted([]identify.Method{identify.UID})
+
+// mint gives a client that is known by its process's uid a token for ten
+// minutes, which a TLS listener accepts from processes of the same uid.
+func (in *incoming) mint() {
+	shared := in.listener.Shared
+	switch {
+	case shared.Mint == nil || in.peer == nil || !in.peer.Unix:
+		in.deny(admin.DeniedBadPath, answer.Status{
+			Code: http.StatusNotFound, Reason: metav1.StatusReasonNotFound, Cause: "Path",
+			Message: "tokens are issued on Unix sockets that identify clients by uid",
+		})
+		return
+	case in.r.Method != http.MethodPost:
+		in.w.Header().Set("Allow", http.MethodPost)
+		in.deny(admin.DeniedMethod, answer.Status{
+			Code: http.StatusMethodNotAllowed, Reason: metav1.StatusReasonMethodNotAllowed, Cause: "Method",
+			Message: "use POST to get a token",
+		})
+		return
+	}
+	if !in.accepted().Has(identify.UID) {
+		in.deny(admin.DeniedUnauthenticated, answer.Unauthenticated(errNoUID))
+		return
+	}
+	client, ok := in.identify(byUID)
+	if !ok {
+		return
+	}
+	if err := client.Limiter.Admit(limit.Short); err != nil {
+		in.deny(admin.DeniedLimit, answer.Limit(err))
+		return
+	}
+	defer client.Limiter.Done(limit.Short)
+	uid, known := in.identity.UID()
+	if !known { // a token holds for one user
+		in.deny(admin.DeniedUnauthenticated, answer.Unauthenticated(errNoUID))
+		return
+	}
+	token, expires := shared.Mint(client.Name, uid)
+	if in.audit(answer.Status{Code: http.StatusOK}) {
+		in.reply(MintedToken{Token: token, ExpirationTimestamp: expires.UTC(), Client: client.Name})
+	}
+}
+
+var errNoUID = errors.New("the user ID of the connecting process is unknown")

@@ -1,0 +1,119 @@
+package admission
+
+import (
+	"context"
+	"net/http"
+	"strconv"
+	"time"
+
+	"github.com/kuberelay/kuberelay/auth"
+	"github.com/kuberelay/kuberelay/auth/header"
+	"github.com/kuberelay/kuberelay/internal/kube/writecheck"
+	"github.com/kuberelay/kuberelay/internal/proxy/answer"
+	"github.com/kuberelay/kuberelay/internal/proxy/forward"
+)
+
+// NeedsPayload is true of the reviews that are read here.
+func (s shared) NeedsPayload() bool {
+	return asksAccess(&s.Caller.Request) || asksRules(&s.Caller.Request)
+}
+
+// Review answers a question about the client's own rights that the cluster would answer
+// wrongly. Any other question is asked as the user as whom the client would do what it asks
+// about. Review also refuses a write that needs more than the policy allows.
+func (s shared) Review() (refused *forward.Failure) {
+	if !asksAccess(&s.Caller.Request) {
+		return s.checkWrite()
+	}
+	asked, ok := readReview(&s.Caller.Request, s.HTTP.Header, s.Body.Payload)
+	if !ok {
+		return nil
+	}
+	if asked.impersonates() {
+		return asked.impersonation(s.Caller)
+	}
+	var by activeGrant
+	s.Caller.Access.activeGrants(s.Caller.Client, s.Caller.Cluster, time.Now(), func(r activeGrant) bool {
+		by, refused = r, asked.refuse(r.Policy)
+		return refused != nil
+	})
+	if refused != nil || by.Grant == nil || by.Grant == s.Caller.Grant {
+		return refused
+	}
+	next, refused := s.callerWith(by)
+	if refused == nil {
+		s.switchTo(next)
+	}
+	return refused
+}
+
+// Amend makes the cluster's answers about the client itself true of what it may do here.
+func (s shared) Amend(resp *http.Response) {
+	switch {
+	case asksRules(&s.Caller.Request):
+		s.narrowRules(resp)
+	case s.Caller.Granted != (Granted{}) && s.Caller.Request.AsksOwnRights() && !asksAccess(&s.Caller.Request): // kubectl auth whoami
+		text := "kuberelay: you are this user for what policy " + s.Caller.Grant.PolicyName + " allows, which is granted until " + s.Caller.Granted.Until.UTC().Format(time.RFC3339)
+		resp.Header.Add("Warning", "299 - "+strconv.QuoteToASCII(text))
+	}
+}
+
+// switchTo has the request go on with another grant of its client at the same cluster.
+func (s shared) switchTo(c *Caller) {
+	s.setCaller(c)
+	s.flight.Move(s.Cluster, c)
+}
+
+// callerWith returns the caller as it would be with another grant.
+func (s shared) callerWith(to activeGrant) (*Caller, *forward.Failure) {
+	own, err := to.as(s.Caller.Access, &s.Caller.Identity)
+	if err != nil {
+		return nil, &forward.Failure{Answer: answer.Unauthenticated(err), Cause: err}
+	}
+	as, err := s.Caller.Client.Allowed.Resolve(own, s.HTTP.Header)
+	if err != nil {
+		return nil, &forward.Failure{Answer: answer.Forbidden("Impersonation", err.Error()), Cause: err}
+	}
+	caller := *s.Caller
+	caller.Grant, caller.Granted, caller.As, caller.AskedAs = to.Grant, to.granted, as, as != own
+	caller.Rule = to.Policy.Decide(&s.Caller.Request).Rule
+	if to.Caller {
+		caller.token = clientTokenOf(s.HTTP)
+	}
+	return &caller, nil
+}
+
+// otherGrants returns the grants that the client has now besides the one with which it makes the
+// request.
+func (s shared) otherGrants() (all []activeGrant) {
+	s.Caller.Access.activeGrants(s.Caller.Client, s.Caller.Cluster, time.Now(), func(r activeGrant) bool {
+		if r.Grant != s.Caller.Grant {
+			all = append(all, r)
+		}
+		return true
+	})
+	return all
+}
+
+// askTime is how long the cluster may take for a request on a client's behalf: a little more than
+// the 34 s that the API server allows a write.
+const askTime = 40 * time.Second
+
+// ask returns a function that sends further requests as a caller, with the header fields of
+// the client's request.
+func (s shared) ask(as *Caller) writecheck.Ask {
+	return func(method, target string, body []byte) (int, []byte, error) {
+		ctx, cancel := context.WithTimeout(s.HTTP.Context(), askTime)
+		defer cancel()
+		got, err := forward.Call{
+			Method: method, Path: target, Body: body,
+			Header: func(h http.Header, with *auth.Lease, scheme string) {
+				header.RebuildShared(h, s.HTTP.Header, with.Header(), header.SharedOptions{
+					As: as.As, PeerIP: peerIP(s.HTTP), DefaultUserAgent: s.Cluster.UserAgent, SchemeHTTP: scheme == "http",
+				})
+				askInJSON(h)
+			},
+		}.Send(ctx, s.Cluster, as.credentials())
+		return got.Status, got.Body, err
+	}
+}

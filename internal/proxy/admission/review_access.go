@@ -1,0 +1,203 @@
+package admission
+
+import (
+	"bytes"
+	"encoding/json"
+	"mime"
+	"net/http"
+	"strings"
+
+	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/kuberelay/kuberelay/auth/policy"
+	"github.com/kuberelay/kuberelay/internal/proxy/answer"
+	"github.com/kuberelay/kuberelay/internal/proxy/forward"
+)
+
+// A client that asks the cluster what it may do, as kubectl auth can-i and the buttons of k9s
+// and Lens do, gets the narrower of two answers: the cluster knows nothing of the policy.
+
+// accessReview is a SelfSubjectAccessReview.
+//
+// Source: k8s.io/api/authorization/v1, types.go and generated.proto.
+type accessReview struct {
+	Kind       string             `json:"kind"`
+	APIVersion string             `json:"apiVersion"`
+	Metadata   struct{}           `json:"metadata"`
+	Spec       accessReviewSpec   `json:"spec"`
+	Status     accessReviewStatus `json:"status"`
+}
+
+type accessReviewSpec struct {
+	Resource *resourceAttributes    `json:"resourceAttributes,omitempty"`
+	Path     *nonResourceAttributes `json:"nonResourceAttributes,omitempty"`
+}
+
+type resourceAttributes struct {
+	Namespace   string `json:"namespace,omitempty"`
+	Verb        string `json:"verb,omitempty"`
+	Group       string `json:"group,omitempty"`
+	Version     string `json:"version,omitempty"`
+	Resource    string `json:"resource,omitempty"`
+	Subresource string `json:"subresource,omitempty"`
+	Name        string `json:"name,omitempty"`
+}
+
+type nonResourceAttributes struct {
+	Path string `json:"path,omitempty"`
+	Verb string `json:"verb,omitempty"`
+}
+
+type accessReviewStatus struct {
+	Allowed bool   `json:"allowed"`
+	Reason  string `json:"reason"`
+}
+
+// asks reports whether a request is for a review of the client's own rights.
+func asks(r *policy.Request, review string) bool {
+	info := r.Info
+	return info.Resource == review && info.APIGroup == "authorization.k8s.io" && info.Verb == "create"
+}
+
+// asksAccess reports whether a request is for a SelfSubjectAccessReview.
+func asksAccess(r *policy.Request) bool { return asks(r, "selfsubjectaccessreviews") }
+
+// askedReview is what an access review asks, and how.
+type askedReview struct {
+	apiVersion string
+	spec       accessReviewSpec
+	requests   []*policy.Request // that it is about
+}
+
+// readReview reads an access review of something that kuberelay decides about. All others go to
+// the cluster, also those that cannot be read: the API server says what is wrong.
+func readReview(r *policy.Request, in http.Header, body []byte) (asked askedReview, ok bool) {
+	if !asksAccess(r) || len(body) == 0 || !readsJSON(in) {
+		return asked, false
+	}
+	asked.apiVersion = r.Info.APIGroup + "/" + r.Info.APIVersion
+	if asked.spec, ok = reviewSpecOf(in.Get("Content-Type"), body); !ok {
+		return asked, false
+	}
+	for _, q := range asked.spec.questions() {
+		if request, err := q.Request(); err == nil { // else a verb that only RBAC knows
+			asked.requests = append(asked.requests, request)
+		}
+	}
+	return asked, len(asked.requests) > 0 || asked.impersonates()
+}
+
+// impersonates reports whether a review is about impersonation, which no policy decides about,
+// and neither does the cluster: it only sees whom kuberelay impersonates.
+func (a *askedReview) impersonates() bool {
+	return a.spec.Resource != nil && a.spec.Path == nil && policy.Impersonates(a.spec.Resource.Verb)
+}
+
+// impersonation answers a review about impersonation; nil: the cluster has to allow it, too, as
+// it gets the client's own token.
+func (a *askedReview) impersonation(by *Caller) *forward.Failure {
+	of := a.spec.Resource
+	switch {
+	case !by.Client.Allowed.Covers(by.As, of.Resource, of.Namespace, of.Name):
+		return a.reply(false, "the client's allowImpersonation does not cover it")
+	case by.Grant.Caller:
+		return nil
+	}
+	return a.reply(true, "the client's allowImpersonation covers it")
+}
+
+// reply answers a review in the place of the cluster.
+func (a *askedReview) reply(allowed bool, reason string) *forward.Failure {
+	review := accessReview{
+		Kind: "SelfSubjectAccessReview", APIVersion: a.apiVersion, Spec: a.spec,
+		Status: accessReviewStatus{Allowed: allowed, Reason: "kuberelay: " + reason},
+	}
+	document, err := json.Marshal(review)
+	if err != nil { // a struct of strings always marshals
+		return nil
+	}
+	return &forward.Failure{Answer: answer.Status{Code: http.StatusCreated, Message: review.Status.Reason, Document: document}}
+}
+
+// refuse answers a review of something that the policy does not allow; nil: it allows that.
+func (a *askedReview) refuse(p *policy.Policy) *forward.Failure {
+	for _, request := range a.requests {
+		if d := p.Decide(request); !d.Allowed {
+			return a.reply(false, d.Reason())
+		}
+	}
+	return nil
+}
+
+// readsJSON reports whether a client accepts an answer in JSON, as all that are known do.
+func readsJSON(in http.Header) bool {
+	accepted := strings.Join(in["Accept"], ",")
+	return accepted == "" || strings.Contains(accepted, "json") || strings.Contains(accepted, "*/*")
+}
+
+// reviewSpecOf reads what a review asks, in JSON or, as client-go sends it, in protobuf.
+func reviewSpecOf(contentType string, body []byte) (spec accessReviewSpec, ok bool) {
+	kind, _, _ := mime.ParseMediaType(contentType)
+	switch kind {
+	case "application/json":
+		var review struct{ Spec accessReviewSpec }
+		ok = json.Unmarshal(body, &review) == nil
+		return review.Spec, ok
+	case "application/vnd.kubernetes.protobuf":
+		envelope, is := bytes.CutPrefix(body, []byte("k8s\x00"))
+		if !is {
+			return spec, false
+		}
+		asked := field(field(envelope, 2), 2) // of runtime.Unknown the raw object, and of that the spec
+		if a := field(asked, 1); a != nil {
+			text := func(number protowire.Number) string { return string(field(a, number)) }
+			spec.Resource = &resourceAttributes{text(1), text(2), text(3), text(4), text(5), text(6), text(7)}
+		}
+		if a := field(asked, 2); a != nil {
+			spec.Path = &nonResourceAttributes{string(field(a, 1)), string(field(a, 2))}
+		}
+		return spec, true
+	}
+	return spec, false
+}
+
+// field returns a field of a protobuf message that has a length; nil if there is none.
+func field(message []byte, number protowire.Number) (value []byte) {
+	for len(message) > 0 {
+		at, kind, n := protowire.ConsumeTag(message)
+		if n < 0 {
+			return nil
+		}
+		size := protowire.ConsumeFieldValue(at, kind, message[n:])
+		if size < 0 {
+			return nil
+		}
+		if at == number && kind == protowire.BytesType {
+			value, _ = protowire.ConsumeBytes(message[n:])
+		}
+		message = message[n+size:]
+	}
+	return value
+}
+
+// questions are what a review asks of the policy: several, if it is about all verbs.
+func (s accessReviewSpec) questions() (all []policy.Question) {
+	var q policy.Question
+	switch {
+	case s.Resource != nil && s.Path == nil:
+		a := s.Resource
+		q = policy.Question{Verb: a.Verb, Resource: a.Resource + "." + a.Group, Subresource: a.Subresource, Namespace: a.Namespace, Name: a.Name}
+	case s.Path != nil && s.Resource == nil && strings.HasPrefix(s.Path.Path, "/"):
+		q = policy.Question{Verb: s.Path.Verb, Resource: s.Path.Path}
+	default:
+		return nil
+	}
+	if q.Verb != "*" {
+		return []policy.Question{q}
+	}
+	for _, verb := range []string{"get", "list", "watch", "create", "update", "patch", "delete", "deletecollection"} {
+		q.Verb = verb
+		all = append(all, q)
+	}
+	return all
+}

@@ -1,0 +1,175 @@
+package admission
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"mime"
+	"net/http"
+	"strconv"
+
+	"github.com/kuberelay/kuberelay/auth/policy"
+	"github.com/kuberelay/kuberelay/internal/proxy/forward"
+)
+
+// rulesReview is the cluster's answer to a SelfSubjectRulesReview, from which kubectl auth can-i
+// --list is made.
+//
+// Source: k8s.io/api/authorization/v1, types.go and generated.proto.
+type rulesReview struct {
+	Kind       string            `json:"kind"`
+	APIVersion string            `json:"apiVersion"`
+	Metadata   struct{}          `json:"metadata"`
+	Spec       struct{}          `json:"spec"`
+	Status     rulesReviewStatus `json:"status"`
+}
+
+type rulesReviewStatus struct {
+	ResourceRules    []resourceRule    `json:"resourceRules"`
+	NonResourceRules []nonResourceRule `json:"nonResourceRules"`
+	Incomplete       bool              `json:"incomplete"`
+	EvaluationError  string            `json:"evaluationError,omitempty"`
+}
+
+type resourceRule struct {
+	Verbs         []string `json:"verbs"`
+	APIGroups     []string `json:"apiGroups,omitempty"`
+	Resources     []string `json:"resources,omitempty"`
+	ResourceNames []string `json:"resourceNames,omitempty"`
+}
+
+type nonResourceRule struct {
+	Verbs           []string `json:"verbs"`
+	NonResourceURLs []string `json:"nonResourceURLs,omitempty"`
+}
+
+// question is a review as the client has sent it.
+type question struct {
+	contentType string
+	body        []byte
+	long        bool // it has more than forward.PayloadSize, and body is empty
+}
+
+// asksRules reports whether a request is for a SelfSubjectRulesReview.
+func asksRules(r *policy.Request) bool { return asks(r, "selfsubjectrulesreviews") }
+
+// askInJSON has the cluster answer a SelfSubjectRulesReview so that it can be read here. The
+// client gets JSON, too: every client of Kubernetes reads it.
+func askInJSON(h http.Header) {
+	h["Accept"] = []string{"application/json"}
+	delete(h, "Accept-Encoding")
+}
+
+// maxRules bounds the cluster's answer in bytes.
+const maxRules = 8 << 20
+
+// narrowRules replaces the cluster's answer to a SelfSubjectRulesReview with what the policy leaves
+// of it, and adds the same for each of the client's other grants. An answer that cannot be read
+// leaves no rules.
+func (s shared) narrowRules(resp *http.Response) {
+	if resp.StatusCode != http.StatusCreated && resp.StatusCode != http.StatusOK {
+		return
+	}
+	body, err := io.ReadAll(io.LimitReader(resp.Body, maxRules+1))
+	if err != nil { // as if it had broken off on its way to the client
+		resp.Body = forward.ReplaceBody(resp.Body, nil, err)
+		return
+	}
+	asked := question{contentType: s.HTTP.Header.Get("Content-Type"), body: s.Body.Payload, long: s.Body.Streamed()}
+	review := rulesReview{Kind: "SelfSubjectRulesReview", APIVersion: s.Caller.Request.Info.APIGroup + "/" + s.Caller.Request.Info.APIVersion}
+	if err := review.narrow(s.Caller.Grant.Policy, asked, body); err != nil {
+		review.Status.lacks(err.Error())
+	}
+	for _, other := range s.otherGrants() {
+		if answer := s.askWith(other, asked.body); review.narrow(other.Policy, asked, answer) != nil {
+			review.Status.lacks("what policy " + other.PolicyName + " allows is not listed, as the cluster did not answer for its user")
+		}
+	}
+	// Both are required, and kubectl expects lists.
+	review.Status.ResourceRules = append([]resourceRule{}, review.Status.ResourceRules...)
+	review.Status.NonResourceRules = append([]nonResourceRule{}, review.Status.NonResourceRules...)
+	document, err := json.Marshal(review)
+	if err != nil { // structs of strings always marshal
+		document = nil
+	}
+	resp.Body = forward.ReplaceBody(resp.Body, document, io.EOF)
+	resp.ContentLength = int64(len(document))
+	resp.Header["Content-Length"] = []string{strconv.Itoa(len(document))}
+	resp.Header["Content-Type"] = []string{"application/json"}
+}
+
+// askWith returns the cluster's answer to the client's question with another grant; nil: none.
+func (s shared) askWith(other activeGrant, body []byte) []byte {
+	as, refused := s.callerWith(other)
+	if refused != nil {
+		return nil
+	}
+	code, answer, err := s.ask(as)(http.MethodPost, s.EscapedPath, body)
+	if err != nil || code >= http.StatusMultipleChoices {
+		return nil
+	}
+	return answer
+}
+
+// narrow adds what a policy leaves of one answer.
+func (review *rulesReview) narrow(p *policy.Policy, asked question, answer []byte) error {
+	if asked.long {
+		return fmt.Errorf("cannot read a review of more than %d KiB: send only its namespace", forward.PayloadSize>>10)
+	}
+	namespace, known := asked.namespace()
+	if !known {
+		return fmt.Errorf("cannot read a review of the type %.80q: send JSON", asked.contentType)
+	}
+	var theirs struct{ Status rulesReviewStatus }
+	if len(answer) > maxRules || json.Unmarshal(answer, &theirs) != nil {
+		return errors.New("cannot read the cluster's answer")
+	}
+	review.Status.Incomplete = review.Status.Incomplete || theirs.Status.Incomplete
+	review.Status.EvaluationError = cmp.Or(review.Status.EvaluationError, theirs.Status.EvaluationError)
+	rules := make([]policy.Rule, 0, len(theirs.Status.ResourceRules)+len(theirs.Status.NonResourceRules))
+	for _, r := range theirs.Status.ResourceRules {
+		rules = append(rules, policy.Rule{Verbs: r.Verbs, APIGroups: r.APIGroups, Resources: r.Resources, ResourceNames: r.ResourceNames})
+	}
+	for _, r := range theirs.Status.NonResourceRules {
+		rules = append(rules, policy.Rule{Verbs: r.Verbs, NonResourceURLs: r.NonResourceURLs})
+	}
+	left, whole := p.Narrow(rules, namespace)
+	for _, r := range left {
+		if len(r.NonResourceURLs) > 0 {
+			review.Status.NonResourceRules = append(review.Status.NonResourceRules, nonResourceRule{r.Verbs, r.NonResourceURLs})
+		} else {
+			review.Status.ResourceRules = append(review.Status.ResourceRules, resourceRule{r.Verbs, r.APIGroups, r.Resources, r.ResourceNames})
+		}
+	}
+	if !whole {
+		review.Status.lacks("the policy has a wildcard that RBAC cannot express, and only the usual resources and subresources are listed")
+	}
+	return nil
+}
+
+// lacks says why rules are missing.
+func (s *rulesReviewStatus) lacks(why string) {
+	s.Incomplete = true
+	if s.EvaluationError != "" {
+		s.EvaluationError += "; "
+	}
+	s.EvaluationError += "kuberelay: " + why
+}
+
+// namespace is the one that the review is about.
+func (q question) namespace() (namespace string, known bool) {
+	kind, _, _ := mime.ParseMediaType(q.contentType)
+	switch kind {
+	case "application/json":
+		var review struct{ Spec struct{ Namespace string } }
+		known = json.Unmarshal(q.body, &review) == nil
+		return review.Spec.Namespace, known
+	case "application/vnd.kubernetes.protobuf":
+		envelope, is := bytes.CutPrefix(q.body, []byte("k8s\x00"))
+		return string(field(field(field(envelope, 2), 2), 1)), is
+	}
+	return "", false
+}

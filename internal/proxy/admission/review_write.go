@@ -1,0 +1,80 @@
+package admission
+
+import (
+	"errors"
+	"net/http"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/kuberelay/kuberelay/internal/kube/writecheck"
+	"github.com/kuberelay/kuberelay/internal/proxy/answer"
+	"github.com/kuberelay/kuberelay/internal/proxy/forward"
+	"github.com/kuberelay/kuberelay/proxy/flight"
+)
+
+// checkWrite refuses a write for which the API server would ask more of a role than the policy
+// allows. As at the gates, the first of the client's grants that allows the write is used.
+func (s shared) checkWrite() *forward.Failure {
+	if s.HTTP.Method == http.MethodGet {
+		return nil
+	}
+	refused := s.checkWriteAs(s.Caller)
+	if refused == nil || refused.Refused != forward.RefusedPolicy {
+		return refused
+	}
+	for _, other := range s.otherGrants() {
+		if next, f := s.callerWith(other); f == nil && other.Policy.Decide(&s.Caller.Request).Allowed && s.checkWriteAs(next) == nil {
+			s.switchTo(next)
+			return nil
+		}
+	}
+	return refused
+}
+
+// checkWriteAs checks a write against a caller's policy, and puts the checked body in the place of
+// the client's.
+func (s shared) checkWriteAs(c *Caller) *forward.Failure {
+	w := writecheck.Write{
+		Policy: c.Grant.Policy, Info: c.Request.Info, Method: s.HTTP.Method, Path: s.EscapedPath, Query: s.HTTP.URL.RawQuery,
+		ContentType: s.HTTP.Header.Get("Content-Type"),
+	}
+	if !w.Needed() {
+		return nil
+	}
+	w.Aggregated = s.Cluster.Groups.Aggregated(s.Target.Group, s.Target.Version)
+	switch fits, f := s.ReadPayload(writecheck.MaxBody); {
+	case f != nil:
+		return f
+	case !fits:
+		return &forward.Failure{Answer: answer.Status{
+			Code: http.StatusRequestEntityTooLarge, Reason: metav1.StatusReasonRequestEntityTooLarge,
+			Cause: "BadRequest", Message: "the policy has to check the request's body, which exceeds 3 MiB, the limit of API servers",
+		}}
+	}
+	body, err := w.Check(s.Body.Payload, s.ask(c))
+	refusal, refused := errors.AsType[*writecheck.Refusal](err)
+	switch ended := flight.Ended(s.HTTP.Context()); {
+	case err == nil:
+		s.Body.Payload = body
+		return nil
+	case ended != nil:
+		return forward.FailureEnded(ended)
+	case !refused:
+		return &forward.Failure{Answer: answer.NoUpstream("the policy needs a dry run of the request, which has failed" + answer.LookUp(s.AuditID)), Cause: err}
+	case refusal.Status == nil && refusal.Code == http.StatusForbidden:
+		return &forward.Failure{Answer: answer.Forbidden("Policy", "policy "+c.Grant.PolicyName+": "+refusal.Message), Refused: forward.RefusedPolicy}
+	}
+	a := answer.Status{Code: refusal.Code, Reason: metav1.StatusReasonBadRequest, Cause: "BadRequest", Message: refusal.Message}
+	switch {
+	case refusal.Code == http.StatusUnauthorized && !c.Grant.Caller:
+		return s.refusedCredentialOf(c)
+	case refusal.Status != nil:
+		a.Reason, a.Cause, a.Document = metav1.StatusReasonUnknown, "DryRun", refusal.Status
+		if a.Code == http.StatusTooManyRequests {
+			a.RetryAfter = 1
+		}
+	case refusal.Code == http.StatusUnsupportedMediaType:
+		a.Reason = metav1.StatusReasonUnsupportedMediaType
+	}
+	return &forward.Failure{Answer: a}
+}

@@ -1,0 +1,127 @@
+package admission
+
+import (
+	"context"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/kuberelay/kuberelay/internal/proxy/answer"
+	"github.com/kuberelay/kuberelay/internal/proxy/forward"
+	"github.com/kuberelay/kuberelay/internal/run/cancelable"
+	"github.com/kuberelay/kuberelay/internal/run/guard"
+	"github.com/kuberelay/kuberelay/proxy/flight"
+)
+
+// shared has the rules of a listener that tells its clients apart.
+type shared struct{ *Request }
+
+func newShared(l *Listener, admitted *forward.Request, c *Caller) *Request {
+	r := l.newRequest(admitted)
+	s := shared{r}
+	r.Permit, r.Sender, r.Reviewer, r.Rules, r.Observer = s, s, s, s, s
+	ctx, end := cancelable.WithCause(r.HTTP.Context())
+	r.HTTP, r.flight.End, r.limiter = r.HTTP.WithContext(ctx), end, c.Client.Limiter
+	s.setCaller(c)
+	return r
+}
+
+// setCaller has the request go on as a caller.
+func (s shared) setCaller(c *Caller) {
+	s.Caller = c
+	s.Account = forward.Account{Key: c.Client.Name, Client: &c.Client.Name, Claim: &c.Grant.Retries}
+	if c.Grant.Caller {
+		c.token = clientTokenOf(s.HTTP)
+	}
+}
+
+func (s shared) Begin() *forward.Failure {
+	s.begin()
+	s.unblock = s.unblockOnEnd()
+	return s.auditReceived()
+}
+
+func (s shared) Answered() { s.auditStarted() }
+
+func (s shared) End() {
+	defer s.recycle()
+	defer s.limiter.Done(limitKind(&s.Request.Request))
+	defer s.flight.End(nil)
+	if s.unblock != nil {
+		s.unblock()
+	}
+	s.flight.Done()
+	s.auditComplete()
+	s.listener.Observer.End(s.Request)
+}
+
+// Check finds a reload or a revocation that came while the request was at the
+// gates.
+func (s shared) Check() *flight.EndedError {
+	if stale := s.listener.Shared.Stale; stale != nil && stale(s.HTTP) {
+		return errAuthorityReplaced
+	}
+	now := s.listener.Shared.Access.Load()
+	if now == s.Caller.Access {
+		return nil
+	}
+	return now.review(s.Caller, time.Now())
+}
+
+// Renew also finds the credential that a reload has put in the place of the grant's.
+func (s shared) Renew() *flight.EndedError {
+	now := s.listener.Shared.Access.Load()
+	if now == s.Caller.Access {
+		return nil
+	}
+	caller, ended := now.renew(s.Caller, time.Now())
+	if ended != nil {
+		return ended
+	}
+	s.setCaller(caller)
+	s.Cluster = caller.Grant.Cluster
+	s.flight.Move(s.Cluster, caller)
+	return nil
+}
+
+var errAuthorityReplaced = &flight.EndedError{Reason: flight.CloseRemoved, Message: "the authority of clients' certificates was replaced"}
+
+// unblockOnEnd lets the end of the request reach a client that does not read its response, or does
+// not send its body. release is called when the request is over.
+func (s shared) unblockOnEnd() (release func()) {
+	control := http.NewResponseController(s.Writer)
+	done := make(chan struct{})
+	stop := guard.OnDoneWith(s.HTTP.Context(), unblocking, clientConn.unblock, clientConn{control, s.HTTP.ContentLength != 0, done})
+	return func() {
+		if !stop() {
+			<-done
+			_ = control.SetWriteDeadline(time.Time{}) // fails on a closed connection
+		}
+	}
+}
+
+// clientConn is the client's connection of a request.
+type clientConn struct {
+	control *http.ResponseController
+	sends   bool
+	done    chan struct{} // closed when the deadlines are set
+}
+
+var unblocking = guard.At("request end")
+
+func (u clientConn) unblock(ctx context.Context) {
+	defer close(u.done) // also after a panic: the request's own goroutine waits for it
+	if flight.Ended(ctx) != nil {
+		// On error the connection is hijacked, and the tunnel ends it.
+		_ = u.control.SetWriteDeadline(time.Now().Add(forward.CloseTimeout))
+		if u.sends {
+			_ = u.control.SetReadDeadline(time.Now())
+		}
+	}
+}
+
+func (s shared) AcceptsProtocol(protocol string) bool {
+	return strings.EqualFold(protocol, s.Protocol)
+}
+
+func (s shared) NoUpgrade(code int) { s.Fail(forward.Failure{Answer: answer.NoUpgrade(code)}) }

@@ -1,0 +1,127 @@
+package admission
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/kuberelay/kuberelay/auth"
+	"github.com/kuberelay/kuberelay/auth/header"
+	"github.com/kuberelay/kuberelay/auth/identify"
+	"github.com/kuberelay/kuberelay/internal/proxy/answer"
+	"github.com/kuberelay/kuberelay/internal/proxy/forward"
+	"github.com/kuberelay/kuberelay/proxy/flight"
+	"github.com/kuberelay/kuberelay/proxy/upstream"
+)
+
+// The client's grant says with which credential and as whom the cluster is called. What the
+// client itself sends for that never goes upstream.
+
+func (s shared) Credentials() forward.Credentials { return s.Caller.credentials() }
+
+func (c *Caller) credentials() forward.Credentials {
+	if c.Grant.Caller {
+		return c.token
+	}
+	return c.Grant.Credentials
+}
+
+// LeaseAt returns the present lease, since the request may have been held. The lease is
+// not sent to a cluster other than the one that issued it, nor in the clear: it
+// would be left out there, and the request anonymous.
+func (s shared) LeaseAt(ctx context.Context, u *upstream.Upstream) (*auth.Lease, error) {
+	lease, err := s.Credentials().Lease(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if b := lease.Bound(); b.Cluster == u.Cluster && b.Generation != u.Generation {
+		return nil, forward.TryAnotherError{Err: forward.ErrGeneration}
+	}
+	if u.URL.Scheme == "http" && lease.Confidential() {
+		return nil, forward.ErrPlainHTTP
+	}
+	return lease, nil
+}
+
+func (s shared) Connections(u *upstream.Upstream) *upstream.Connections {
+	return u.For(s.Lease)
+}
+
+func (s shared) Header(h http.Header, scheme string) (injected bool) {
+	header.RebuildShared(h, s.HTTP.Header, s.Lease.Header(), header.SharedOptions{
+		As:               s.Caller.As,
+		PeerIP:           peerIP(s.HTTP),
+		DefaultUserAgent: s.Cluster.UserAgent,
+		SchemeHTTP:       scheme == "http",
+		Upgrade:          s.Protocol,
+	})
+	if asksRules(&s.Caller.Request) {
+		askInJSON(h)
+	}
+	return true
+}
+
+// NoCredential names neither the credential nor what its source says: the log
+// has the cause, and the request's audit event the name.
+func (s shared) NoCredential(err error, uncertain bool) *forward.Failure {
+	if errors.Is(err, forward.ErrPlainHTTP) {
+		a := answer.Credential("a credential of this listener is not sent to an API server over plain HTTP" + answer.LookUp(s.AuditID))
+		a.RetryAfter = 0 // the same request would fail again
+		return &forward.Failure{Answer: a, Cause: err, Refused: forward.RefusedCredential}
+	}
+	if ended := flight.Ended(s.HTTP.Context()); ended != nil {
+		return forward.FailureEnded(ended)
+	}
+	detail := "cannot obtain a credential of this listener" + answer.LookUp(s.AuditID)
+	if uncertain {
+		return &forward.Failure{Answer: answer.BadGateway(detail), Cause: err}
+	}
+	return &forward.Failure{Answer: answer.Credential(detail), Cause: err, Refused: forward.RefusedCredential}
+}
+
+var errRefusedCredential = errors.New("the API server refuses the credential")
+
+// RefusedCredential hides the API server's 401, which the client would take for
+// one about its own credential.
+func (s shared) RefusedCredential() *forward.Failure { return s.refusedCredentialOf(s.Caller) }
+
+func (s shared) refusedCredentialOf(c *Caller) *forward.Failure {
+	if c.Grant.Caller {
+		return nil // the 401 is about the client's own credential
+	}
+	if _, due := s.listener.refusals.Due(c.Grant.Credential, time.Now()); due { // every request would write a line
+		s.listener.Log.Warn("the API server refuses a credential, and there is no newer one",
+			zap.String("cluster", s.Cluster.Name), zap.String("upstream", s.Result.Upstream),
+			zap.String("credential", c.Grant.Credential), zap.String("client", c.Client.Name))
+	}
+	return &forward.Failure{Answer: answer.RefusedCredential(s.AuditID), Cause: errRefusedCredential, Refused: forward.RefusedCredential}
+}
+
+// clientToken hands out the token that a client has sent itself. Its identity was verified with
+// the same token. There is one lease for a request: it is compared with ==.
+type clientToken struct{ lease *auth.Lease }
+
+func clientTokenOf(r *http.Request) clientToken {
+	if token := identify.TokenOf(r.Header); token != "" {
+		return clientToken{auth.CallerLease(token)}
+	}
+	return clientToken{}
+}
+
+var errNoToken = errors.New("the client was not identified by a token that the cluster could accept")
+
+// Lease implements [forward.Credentials].
+func (c clientToken) Lease(context.Context) (*auth.Lease, error) {
+	if c.lease == nil {
+		return nil, errNoToken
+	}
+	return c.lease, nil
+}
+
+// Refused implements [forward.Credentials]: the client has no other one.
+func (clientToken) Refused(context.Context, *auth.Lease) (*auth.Lease, error) {
+	return nil, auth.ErrNoNewerCredential
+}

@@ -1,0 +1,201 @@
+package admission
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/audit"
+	"github.com/kuberelay/kuberelay/auth/identify"
+	"github.com/kuberelay/kuberelay/auth/policy"
+	"github.com/kuberelay/kuberelay/internal/proxy/answer"
+	"github.com/kuberelay/kuberelay/internal/proxy/forward"
+	"github.com/kuberelay/kuberelay/proxy/target"
+)
+
+// SharedOptions are what a shared listener has besides the options of all listeners.
+type SharedOptions struct {
+	// Access is the present generation. Required, and never of nil.
+	Access *atomic.Pointer[Access]
+	// Cluster is the name of the cluster at the root.
+	Cluster string
+	// Hosts are the host names that the listener accepts, in lower case and without
+	// port. Its connections' own addresses are always accepted. nil accepts every
+	// name on a Unix socket, and none elsewhere.
+	Hosts []string
+	// Peer returns what is known of a request's connection. Required.
+	Peer func(*http.Request) *identify.Peer
+	// Stale reports whether a request's client certificate was verified with an
+	// authority that is no longer trusted; nil: the listener asks for no certificate.
+	Stale func(*http.Request) bool
+	// Mint issues a short-lived token to a client whose process has the uid; nil:
+	// this listener issues none.
+	Mint func(client string, uid uint32) (token string, expires time.Time)
+	// Granting decides about requests for grants; nil: [GrantsPath] is the cluster's.
+	Granting Granting
+	// Approving takes approvers' decisions; nil: [ApprovalsPath] is the cluster's.
+	Approving Approving
+}
+
+// incoming is a request at the gates of a shared listener.
+type incoming struct {
+	listener *Listener
+	access   *Access
+	w        http.ResponseWriter
+	r        *http.Request
+	start    time.Time
+	auditID  string
+	peer     *identify.Peer
+
+	identity *identify.Identity // nil: not known yet
+	request  *policy.Request    // nil: not known yet
+	cluster  string
+	prefix   string // /clusters/NAME where the request's path began so
+	err      error  // why the request is refused, if the answer does not say it
+	about    []audit.Annotation
+}
+
+// admitShared takes a request of a shared listener through its gates, in this
+// order: form, host and origin, identity, rate, cluster, path, impersonation,
+// number at a time, policy. A request that does not pass is answered, counted and audited.
+func (l *Listener) admitShared(w http.ResponseWriter, r *http.Request) *Request {
+	in := incoming{
+		listener: l, access: l.Shared.Access.Load(), w: w, r: r,
+		start: time.Now(), auditID: answer.NewAuditID(), peer: l.Shared.Peer(r),
+	}
+	escaped, ok := in.form()
+	if !ok || !in.toOwnHost() || !in.fromProgram() {
+		return nil
+	}
+	switch {
+	case escaped == CredentialPath:
+		in.mint()
+		return nil
+	case trimCluster(escaped) == GrantsPath && l.Shared.Granting != nil:
+		in.grants(escaped)
+		return nil
+	case trimCluster(escaped) == ApprovalsPath && l.Shared.Approving != nil:
+		in.approvals()
+		return nil
+	}
+	client, ok := in.identify(in.accepted())
+	if !ok {
+		return nil
+	}
+	in.prefix = clusterPrefix(escaped)
+	in.cluster, escaped = clusterOf(l.Shared.Cluster, escaped)
+	on := in.access.route(client, in.cluster, in.start)
+	if on == nil {
+		in.deny(admin.DeniedForbidden, answer.Forbidden("Cluster", "the client may not use this cluster, or the cluster does not exist"+client.hint(in.cluster, nil)))
+		return nil
+	}
+	return in.pass(client, on, escaped)
+}
+
+// pass takes a request of an identified client through the remaining gates.
+func (in *incoming) pass(client *Client, on *forward.Cluster, escaped string) (admitted *Request) {
+	decoded, err := target.Unescape(escaped)
+	if err != nil {
+		in.deny(admin.DeniedBadPath, answer.BadRequest(err.Error()))
+		return nil
+	}
+	request, err := policy.Parse(in.r.Method, escaped, in.r.URL.RawQuery, false)
+	if err != nil {
+		in.deny(admin.DeniedBadPath, answer.BadRequest(err.Error()))
+		return nil
+	}
+	// What is authorised is also what is balanced, audited and counted.
+	out := forward.Request{
+		Writer: in.w, HTTP: in.r, Start: in.start, AuditID: in.auditID, Cluster: on,
+		Path: decoded, EscapedPath: escaped, Target: target.Of(request.Info),
+	}
+	out.Classify()
+	request.Upgrade = out.Protocol != ""
+	in.request = &request
+	grant, decision := in.access.choose(client, in.cluster, &request, in.start)
+	own, err := grant.as(in.access, in.identity)
+	if err != nil {
+		in.err = fmt.Errorf("%s: %w", in.identity.Name(), err)
+		in.deny(admin.DeniedUnauthenticated, answer.Unauthenticated(err))
+		return nil
+	}
+	as, err := client.Allowed.Resolve(own, in.r.Header)
+	if err != nil {
+		in.deny(admin.DeniedImpersonation, answer.Forbidden("Impersonation", err.Error()))
+		return nil
+	}
+	kind := limitKind(&out)
+	if err := client.Limiter.Admit(kind); err != nil {
+		in.denyOverLimit(client, answer.Limit(err))
+		return nil
+	}
+	defer func() {
+		if admitted == nil { // refused, or a panic
+			client.Limiter.Done(kind)
+		}
+	}()
+	if !decision.Allowed {
+		in.deny(admin.DeniedForbidden, answer.Forbidden("Policy", decision.Reason()+client.hint(in.cluster, &request)))
+		return nil
+	}
+	caller := &Caller{
+		Access: in.access, Listener: in.listener.Name, Identity: *in.identity, Client: client,
+		Grant: grant.Grant, Granted: grant.granted, Cluster: in.cluster, Prefix: in.prefix, Request: request, Rule: decision.Rule, As: as, AskedAs: as != own,
+	}
+	return newShared(in.listener, &out, caller)
+}
+
+// form refuses a request whose method, path or query is not proxied. It returns
+// the path that goes upstream, still with the cluster's prefix.
+func (in *incoming) form() (escaped string, ok bool) {
+	r := in.r
+	if r.Method == http.MethodConnect || r.Method == http.MethodTrace || r.URL.Path == "*" || r.URL.Path == "" {
+		in.deny(admin.DeniedMethod, answer.Form(in.w.Header(), r))
+		return "", false
+	}
+	escaped = target.RawPath(r.URL)
+	if err := policy.Canonical(trimCluster(escaped)); err != nil {
+		in.deny(admin.DeniedBadPath, answer.BadRequest(err.Error()))
+		return "", false
+	}
+	if tokenInQuery(r.URL.RawQuery) && !strings.Contains(escaped, "/proxy/") {
+		in.deny(admin.DeniedBadPath, answer.BadRequest("credentials do not belong in the query, which ends up in logs: send an Authorization header"))
+		return "", false
+	}
+	return escaped, true
+}
+
+// deny answers a request that does not pass, and records that.
+func (in *incoming) deny(reason string, a answer.Status) {
+	in.audit(a)
+	in.refuse(reason, a)
+}
+
+func (in *incoming) refuse(reason string, a answer.Status) {
+	d := Denial{Reason: reason, Code: a.Code, Cause: a.Message, Err: in.err}
+	if in.identity != nil {
+		d.Client = in.identity.Name()
+	}
+	in.listener.Observer.Denied(in.r, d)
+	body := in.r.ProtoMajor == 1 && in.r.Body != nil && in.r.Body != http.NoBody
+	unauthenticated := in.identity == nil || a.Code == http.StatusUnauthorized // as a revoked one is
+	if body || unauthenticated || len(in.r.Header["Upgrade"]) > 0 {
+		// Nothing more is read from an unauthenticated client, nor after a refused
+		// request that may be followed by other bytes than requests.
+		in.w.Header().Set("Connection", "close")
+	}
+	a.Write(in.w, in.auditID)
+}
+
+// tokenInQuery reports whether the query has a bearer token (RFC 6750, section
+// 2.3), in any spelling.
+func tokenInQuery(rawQuery string) bool {
+	if !strings.Contains(rawQuery, "access") && !strings.Contains(rawQuery, "%") {
+		return false
+	}
+	_, found := target.Query(rawQuery, "access_token")
+	return found
+}

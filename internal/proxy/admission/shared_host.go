@@ -1,0 +1,99 @@
+package admission
+
+import (
+	"net"
+	"net/http"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/internal/proxy/answer"
+)
+
+// toOwnHost refuses a request for a foreign host name, which is what a web page makes a
+// browser send after DNS rebinding.
+func (in *incoming) toOwnHost() bool {
+	if in.hostAllowed() {
+		return true
+	}
+	in.deny(admin.DeniedHost, answer.Status{
+		Code: http.StatusMisdirectedRequest, Reason: "MisdirectedRequest", Cause: "Host",
+		Message: "this listener does not accept the request's host name: the configuration lists the accepted ones under hosts",
+	})
+	return false
+}
+
+// hostAllowed compares the request's host, from an absolute target or the Host
+// header, with the listener's. The connection's own address is always accepted: it is
+// not a name that could be rebound.
+func (in *incoming) hostAllowed() bool {
+	hosts := in.listener.Shared.Hosts
+	if in.peer.Unix && (hosts == nil || in.r.URL.Path == CredentialPath) {
+		return true // names do not resolve to Unix sockets, so that none can be rebound
+	}
+	host := hostname(in.r.Host)
+	if host == "" {
+		return false
+	}
+	if slices.Contains(hosts, host) {
+		return true
+	}
+	address, err := netip.ParseAddr(host)
+	if err != nil {
+		return false
+	}
+	local, ok := in.r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
+	if !ok {
+		return false
+	}
+	return local.AddrPort().Addr().Unmap() == address.Unmap()
+}
+
+// hostname returns the host of a Host header in lower case, without port, brackets
+// and final dot; "" if there is no valid one.
+func hostname(hostport string) string {
+	host := hostport
+	if i := strings.LastIndexByte(hostport, ':'); i >= 0 && !strings.HasSuffix(hostport, "]") {
+		port := hostport[i+1:]
+		if strings.Trim(port, "0123456789") != "" {
+			return ""
+		}
+		host = hostport[:i]
+	}
+	if inner, ok := strings.CutPrefix(host, "["); ok {
+		if host, ok = strings.CutSuffix(inner, "]"); !ok {
+			return ""
+		}
+	} else if strings.Contains(host, ":") {
+		return ""
+	}
+	return strings.ToLower(strings.TrimSuffix(host, "."))
+}
+
+// DefaultHosts returns the host names of a shared listener that has none
+// configured: the host of its address and the loopback names. For a Unix socket,
+// which accepts every host, it is nil.
+func DefaultHosts(address string) []string {
+	if strings.HasPrefix(address, "unix:") {
+		return nil
+	}
+	hosts := []string{"localhost", "127.0.0.1", "::1"}
+	if strings.HasPrefix(address, "systemd:") {
+		return hosts
+	}
+	if host, _, err := net.SplitHostPort(address); err == nil && host != "" && !slices.Contains(hosts, strings.ToLower(host)) {
+		hosts = append(hosts, strings.ToLower(host))
+	}
+	return hosts
+}
+
+// CleanHosts returns configured host names in the form of [SharedOptions]: in
+// lower case, without brackets or a final dot.
+func CleanHosts(names []string) []string {
+	hosts := make([]string, 0, len(names))
+	for _, name := range names {
+		hosts = append(hosts, strings.ToLower(strings.TrimSuffix(strings.Trim(name, "[]"), ".")))
+	}
+	return hosts
+}

@@ -1,0 +1,51 @@
+package admission
+
+import (
+	"errors"
+
+	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/auth/identify"
+	"github.com/kuberelay/kuberelay/internal/proxy/answer"
+)
+
+// accepted returns the kinds of evidence that the listener accepts in the present
+// generation; none, if that does not have the listener any more.
+func (in *incoming) accepted() identify.Accepted { return in.access.Listeners[in.listener.Name] }
+
+// identify finds the client and charges the request to its rate, or answers 401
+// or 429. The rate comes before all other refusals, since each of them costs an
+// answer and a line of the audit log.
+func (in *incoming) identify(accepted identify.Accepted) (*Client, bool) {
+	identity, err := in.access.Directory.Identify(in.r.Context(), in.r, in.peer, accepted)
+	if err != nil {
+		if in.r.Context().Err() == nil { // else the client has left, and the directory has not failed
+			in.err = errors.Unwrap(err)
+		}
+		in.deny(admin.DeniedUnauthenticated, answer.Unauthenticated(err))
+		return nil, false
+	}
+	in.identity = &identity
+	client := in.access.client(&identity)
+	if client == nil || in.access.revoked(&identity, in.start) {
+		in.deny(admin.DeniedRevoked, answer.Unauthenticated(errRevoked))
+		return nil, false
+	}
+	if err := identity.Withdrawn(in.start); err != nil {
+		in.deny(admin.DeniedRevoked, answer.Unauthenticated(err))
+		return nil, false
+	}
+	client.Seen.note(in.start)
+	if client.OnRequest != nil {
+		client.Seen.present(&identity, in.access.Directory)
+	}
+	if stream, ok := in.w.(interface{ Identified() }); ok {
+		stream.Identified() // its HTTP/2 connection may have many requests from now on
+	}
+	if err := client.Limiter.Ask(); err != nil {
+		in.denyOverLimit(client, answer.Limit(err))
+		return nil, false
+	}
+	return client, true
+}
+
+var errRevoked = errors.New("an operator has revoked the client, or the credential that it presents")

@@ -1,0 +1,94 @@
+package admission
+
+import (
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/audit"
+	"github.com/kuberelay/kuberelay/auth/limit"
+	"github.com/kuberelay/kuberelay/internal/proxy/answer"
+	"github.com/kuberelay/kuberelay/internal/proxy/forward"
+	"github.com/kuberelay/kuberelay/internal/run/guard"
+)
+
+// denyOverLimit answers a request beyond the client's rate, or beyond what it may have open.
+func (in *incoming) denyOverLimit(client *Client, a answer.Status) {
+	shared := in.listener.Shared
+	n := client.Surplus.add(func() audit.Event { return in.event(a) }, func(e *audit.Event) {
+		_ = shared.Access.Load().Audit.Write(e) // counted and logged there
+	})
+	if n > surplusKept {
+		in.w.Header().Set("Connection", "close")
+	}
+	in.refuse(admin.DeniedLimit, a)
+}
+
+// limitKind says which of a client's limits a request counts against.
+func limitKind(r *forward.Request) limit.Kind {
+	switch r.StreamKind() {
+	case "":
+		return limit.Short
+	case "upgrade":
+		return limit.Upgrade
+	}
+	return limit.Watch
+}
+
+const (
+	// surplusTime is for how long a client's refused requests are one event.
+	surplusTime = time.Second
+	// surplusKept is how many requests may be refused in that time before the
+	// connection is closed as well. Clients that heed Retry-After never get there.
+	surplusKept = 10
+)
+
+var recordingSurplus = guard.At("record of a client over its limits")
+
+// Surplus counts the requests that exceed a client's limits: those of one second
+// become one audit event, with their number. A refusal costs the client next to
+// nothing, so that one event each would let it fill the audit log. The zero value is
+// ready.
+type Surplus struct {
+	mu    sync.Mutex // guards what follows
+	n     int
+	first audit.Event
+	write func(*audit.Event)
+	due   *time.Timer
+}
+
+// add counts a request and returns how many there are within this second. event and
+// write are called for the first one only.
+func (s *Surplus) add(event func() audit.Event, write func(*audit.Event)) int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.n == 0 {
+		s.first, s.write = event(), write // may panic: nothing is counted then
+		s.due = recordingSurplus.After(surplusTime, s.Flush)
+	}
+	s.n++
+	return s.n
+}
+
+// Flush writes the event of the requests counted so far, if there are any.
+func (s *Surplus) Flush() {
+	e, write := s.take()
+	if write != nil {
+		write(&e)
+	}
+}
+
+func (s *Surplus) take() (e audit.Event, write func(*audit.Event)) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.n == 0 {
+		return e, nil
+	}
+	s.due.Stop()
+	e, write = s.first, s.write
+	e.Timestamp = time.Now()
+	e.Annotations = append(e.Annotations, audit.Annotation{Key: annotationRequests, Value: strconv.Itoa(s.n)})
+	s.n, s.first, s.write = 0, audit.Event{}, nil
+	return e, write
+}

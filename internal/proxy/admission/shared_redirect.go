@@ -1,0 +1,135 @@
+package admission
+
+import (
+	"fmt"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"github.com/kuberelay/kuberelay/internal/proxy/forward"
+	"github.com/kuberelay/kuberelay/proxy/target"
+)
+
+// Redirect rewrites a Location at the API server's own origin to a path at this
+// listener, below the same cluster. An answer of the API server itself with any other
+// Location is not passed on. An aggregated API, or a server behind …/proxy/, may redirect
+// its clients anywhere: the credential does not follow.
+func (s shared) Redirect(h http.Header, from forward.Origin) bool {
+	locations := h["Location"]
+	if len(locations) == 0 && len(h["Refresh"]) == 0 {
+		return true
+	}
+	beyond := s.Target.ReachesBeyond() || s.MayBeAggregated()
+	if !beyond {
+		delete(h, "Refresh") // a Location for browsers, which are never clients
+	}
+	if len(locations) != 1 {
+		return len(locations) == 0
+	}
+	location := locations[0]
+	if beyond {
+		location = escapeLocation(location)
+	}
+	if here, ok := s.localPath(from, location); ok {
+		h["Location"] = []string{here}
+		return true
+	}
+	u, err := url.Parse(location)
+	return beyond && err == nil && (u.Opaque != "" || !sameOrigin(u, from.Scheme, from.Host))
+}
+
+// escapeLocation percent-encodes spaces and what is not ASCII, as browsers do: web
+// applications leave that to them.
+func escapeLocation(location string) string {
+	var b strings.Builder
+	for _, c := range []byte(location) {
+		if c == ' ' || c > 0x7f {
+			fmt.Fprintf(&b, "%%%02X", c)
+		} else {
+			b.WriteByte(c)
+		}
+	}
+	return b.String()
+}
+
+// localPath returns an upstream's Location as a path at this listener, below the same
+// cluster. It is false for one that leads elsewhere, or that some clients read so.
+func (s shared) localPath(from forward.Origin, location string) (path string, ok bool) {
+	u, ok := parseLocation(location)
+	if !ok || !sameOrigin(u, from.Scheme, from.Host) {
+		return "", false
+	}
+	to, err := localise(u, from.Path, s.Caller.Prefix)
+	if err != nil {
+		return "", false
+	}
+	asked, err := url.Parse(s.Caller.Prefix + s.EscapedPath)
+	if err != nil {
+		return "", false
+	}
+	to = asked.ResolveReference(to)
+	if !staysBelow(s.Caller.Prefix, to.EscapedPath()) {
+		return "", false
+	}
+	return to.String(), true
+}
+
+// parseLocation parses a Location that all clients read alike. It is false for one
+// with a byte that some clients drop or replace, with a percent-encoded dot segment,
+// which some clients resolve, and with a scheme but no host.
+func parseLocation(location string) (u *url.URL, ok bool) {
+	for _, c := range []byte(location) {
+		if c <= ' ' || c == '\\' || c >= 0x7f {
+			return nil, false
+		}
+	}
+	u, err := url.Parse(location)
+	if err != nil || u.Opaque != "" || u.Scheme != "" && u.Host == "" {
+		return nil, false
+	}
+	for segment := range strings.SplitSeq(u.EscapedPath(), "/") {
+		if strings.Contains(segment, "%") && target.DotSegment(segment) > 0 {
+			return nil, false
+		}
+	}
+	return u, true
+}
+
+// sameOrigin reports whether a Location stays at the server of the given
+// scheme and host: one without a host does.
+func sameOrigin(u *url.URL, scheme, host string) bool {
+	return u.Host == "" || u.Host == host && (u.Scheme == "" || u.Scheme == scheme)
+}
+
+// localise removes the origin from a Location at the API server. An absolute path is
+// moved from below the path of the server's URL to below prefix; a relative one
+// stays.
+func localise(u *url.URL, serverPath, prefix string) (*url.URL, error) {
+	to := &url.URL{Path: u.Path, RawPath: u.RawPath, RawQuery: u.RawQuery, Fragment: u.Fragment}
+	if u.Host != "" && u.Path == "" { // the origin alone is its root (RFC 9110, section 4.2.3)
+		to.Path = "/"
+	}
+	if !strings.HasPrefix(to.Path, "/") {
+		return to, nil
+	}
+	base := strings.TrimRight(serverPath, "/") + "/"
+	rest, below := strings.CutPrefix(to.EscapedPath(), base)
+	if !below {
+		rest = strings.TrimPrefix(to.EscapedPath(), "/")
+	}
+	to, err := url.Parse(prefix + "/" + rest)
+	if err != nil {
+		return nil, err
+	}
+	to.RawQuery, to.Fragment = u.RawQuery, u.Fragment
+	return to, nil
+}
+
+// staysBelow reports whether an escaped path without dot segments is one of the
+// cluster at prefix, and not one that a client reads as another host.
+func staysBelow(prefix, escaped string) bool {
+	if !strings.HasPrefix(escaped, prefix+"/") || strings.HasPrefix(escaped, "//") {
+		return false
+	}
+	return prefix != "" || !strings.HasPrefix(escaped, clustersPrefix)
+}

@@ -1,0 +1,128 @@
+package admission
+
+import (
+	"context"
+	"fmt"
+	"hash/maphash"
+	"net/http"
+	"strconv"
+
+	"github.com/kuberelay/kuberelay/auth"
+	"github.com/kuberelay/kuberelay/auth/header"
+	"github.com/kuberelay/kuberelay/internal/proxy/answer"
+	"github.com/kuberelay/kuberelay/internal/proxy/forward"
+	"github.com/kuberelay/kuberelay/proxy/flight"
+	"github.com/kuberelay/kuberelay/proxy/upstream"
+)
+
+// single has the rules of kubectl proxy: anyone who reaches the listener acts as the
+// kubeconfig's user, or with a credential that they send themselves.
+type single struct{ *Request }
+
+func newSingle(l *Listener, admitted *forward.Request) *Request {
+	r := l.newRequest(admitted)
+	s := single{r}
+	r.Permit, r.Sender, r.Rules, r.Observer = s, s, s, s
+	// The balancer sees one identity for everyone who uses the listener's credential, and
+	// another for each credential that a client has brought.
+	r.Account.Key = l.Name
+	if own := r.HTTP.Header["Authorization"]; len(own) > 0 && own[0] != "" {
+		r.Account.Key = strconv.FormatUint(maphash.String(keySeed, own[0]), 16)
+	}
+	return r
+}
+
+var keySeed = maphash.MakeSeed()
+
+func (s single) Begin() *forward.Failure {
+	s.begin()
+	return nil
+}
+
+func (single) Answered() {}
+
+func (s single) End() {
+	s.flight.Done()
+	s.listener.Observer.End(s.Request)
+	s.recycle()
+}
+
+func (s single) Check() *flight.EndedError { return s.listener.retired.Load() }
+
+// Renew finds what a reload has made of the listener.
+func (s single) Renew() *flight.EndedError {
+	now := s.listener.Now()
+	if ended := now.retired.Load(); ended != nil {
+		return ended
+	}
+	if now != s.listener && !s.servedBy(now) {
+		return errNotServed
+	}
+	s.Lease = nil // it may have expired, or be of the cluster before
+	if now.Cluster != s.Cluster {
+		s.Cluster = now.Cluster
+		s.flight.Move(s.Cluster, nil)
+	}
+	return nil
+}
+
+var errNotServed = &flight.EndedError{Reason: flight.CloseReload, Message: "the listener no longer serves the request"}
+
+// servedBy reports whether a later listener takes the request as its own listener did.
+func (s single) servedBy(l *Listener) bool {
+	before := s.listener
+	return l.Shared == nil && l.Cluster.Name == before.Cluster.Name &&
+		l.APIPrefix == before.APIPrefix && l.AppendServerPath == before.AppendServerPath &&
+		l.brokenRule(s.HTTP.Method, s.Path, s.HTTP.Host) == ""
+}
+
+func (s single) Credentials() forward.Credentials { return s.Cluster.Credentials }
+
+// LeaseAt makes sure that the lease and the upstream are of one generation of
+// connection parameters: after a kubeconfig was switched to another cluster,
+// neither may get the other's credential.
+func (s single) LeaseAt(ctx context.Context, u *upstream.Upstream) (*auth.Lease, error) {
+	if s.Lease != nil && s.Lease.EndpointGeneration() == u.Generation {
+		return s.Lease, nil
+	}
+	lease, err := s.Cluster.Credentials.Lease(ctx)
+	if err != nil {
+		return nil, forward.TryAnotherError{Err: err}
+	}
+	if lease.EndpointGeneration() != u.Generation {
+		return nil, forward.TryAnotherError{Err: forward.ErrGeneration}
+	}
+	return lease, nil
+}
+
+func (single) Connections(u *upstream.Upstream) *upstream.Connections { return u.Own() }
+
+func (s single) Header(h http.Header, scheme string) (injected bool) {
+	injected = header.Rebuild(h, s.HTTP.Header, s.Lease.Header(), header.Options{
+		PeerIP:           peerIP(s.HTTP),
+		Upgrade:          s.Protocol != "",
+		DefaultUserAgent: s.Cluster.UserAgent,
+		SchemeHTTP:       scheme == "http",
+	})
+	if s.Protocol != "" { // of several offers, the one that was checked
+		h["Upgrade"] = []string{s.Protocol}
+	}
+	return injected
+}
+
+func (single) NoCredential(err error, _ bool) *forward.Failure {
+	return &forward.Failure{Answer: answer.Credential("cannot obtain the cluster's credential: " + err.Error()), Cause: err}
+}
+
+func (single) RefusedCredential() *forward.Failure { return nil }
+
+func (single) AcceptsProtocol(string) bool { return true }
+
+// NoUpgrade is kubectl proxy's answer. A redirect is neither followed nor passed
+// on: it would take the credential elsewhere.
+func (s single) NoUpgrade(code int) {
+	s.Result.Code = http.StatusInternalServerError
+	http.Error(s.Writer, fmt.Sprintf("invalid upgrade response: status code %d", code), s.Result.Code)
+}
+
+func (single) Redirect(http.Header, forward.Origin) bool { return true }

@@ -1,0 +1,122 @@
+package admission
+
+import (
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/internal/proxy/answer"
+	"github.com/kuberelay/kuberelay/internal/proxy/forward"
+	"github.com/kuberelay/kuberelay/proxy/filter"
+	"github.com/kuberelay/kuberelay/proxy/target"
+)
+
+// admitSingle takes a request through kubectl proxy's gates.
+func (l *Listener) admitSingle(w http.ResponseWriter, r *http.Request) *Request {
+	start := time.Now()
+	if r.URL.Path == "*" || r.URL.Path == "" && r.Method == http.MethodConnect {
+		l.deny(w, r, admin.DeniedMethod, answer.Form(w.Header(), r)) // OPTIONS * does not come here: the listener answers it
+		return nil
+	}
+	static := l.staticPrefix()
+	escaped := target.RawPath(r.URL)
+	if to := target.Canonical(escaped, l.APIPrefix, static); to != escaped {
+		if r.URL.RawQuery != "" || r.URL.ForceQuery {
+			to += "?" + r.URL.RawQuery
+		}
+		http.Redirect(w, r, to, http.StatusTemporaryRedirect)
+		return nil
+	}
+	if l.servesStatic(static, r.URL.Path) {
+		if l.Filter != nil && !l.Filter.AllowedHost(r.Host) {
+			l.forbid(w, r, filter.Host)
+			return nil
+		}
+		if !l.denyCrossSite(w, r) {
+			l.Static.ServeHTTP(w, r)
+		}
+		return nil
+	}
+	decoded, escaped, inside := target.StripPrefix(l.APIPrefix, r.URL.Path, escaped)
+	if !inside {
+		filter.NotFound(w)
+		return nil
+	}
+	if rule := l.brokenRule(r.Method, decoded, r.Host); rule != "" {
+		l.forbid(w, r, rule)
+		return nil
+	}
+	if l.denyCrossSite(w, r) {
+		return nil
+	}
+	if r.Method == http.MethodConnect || r.Method == http.MethodTrace {
+		l.deny(w, r, admin.DeniedMethod, answer.Form(w.Header(), r))
+		return nil
+	}
+	api, gateway := l.apiPath(decoded)
+	mayLeave := forward.UpgradeProtocol(r) != "" && target.Resolve(decoded) != decoded // the API's paths, by encoded dots
+	if (gateway || mayLeave) && l.rejectsBehindGateway(r, decoded, api) {
+		l.forbid(w, r, filter.Path)
+		return nil
+	}
+	admitted := forward.Request{
+		Writer: w, HTTP: r, Start: start, AuditID: answer.AuditID(r), Cluster: l.Cluster,
+		Path: decoded, EscapedPath: escaped, Target: target.Parse(r.Method, api, r.URL.RawQuery),
+	}
+	admitted.Classify()
+	if gateway && !admitted.Target.IsResource && forward.UpgradeProtocol(r) != "" {
+		admitted.UpgradeTo(forward.UpgradeProtocol(r))
+	}
+	return newSingle(l, &admitted)
+}
+
+// forbid is the request filter's answer.
+func (l *Listener) forbid(w http.ResponseWriter, r *http.Request, rule filter.Rule) {
+	l.Observer.Denied(r, Denial{Reason: string(rule), Code: http.StatusForbidden})
+	filter.Forbidden(w)
+}
+
+// denyCrossSite refuses, if there is a filter, requests that a page of another site
+// makes a browser send.
+func (l *Listener) denyCrossSite(w http.ResponseWriter, r *http.Request) bool {
+	if l.Filter == nil || !filter.CrossSite(r.Header, r.Host) {
+		return false
+	}
+	l.deny(w, r, admin.DeniedCrossSite, answer.Forbidden("CrossSite",
+		"the request comes from a page of another site (its Origin or Sec-Fetch-Site header says so); use --disable-filter to allow that"))
+	return true
+}
+
+// brokenRule asks the filter about the path as it is and as a hop that resolves
+// its decoded slashes and dots would see it, so that no spelling gets by.
+func (l *Listener) brokenRule(method, decoded, host string) filter.Rule {
+	if l.Filter == nil {
+		return ""
+	}
+	if rule := l.Filter.Broken(method, decoded, host); rule != "" {
+		return rule
+	}
+	if resolved := target.Resolve(decoded); resolved != decoded {
+		return l.Filter.Broken(method, resolved, host)
+	}
+	return ""
+}
+
+// servesStatic reports whether a path is a static file's: of two prefixes that
+// match, the longer one counts.
+func (l *Listener) servesStatic(static, path string) bool {
+	return static != "" && strings.HasPrefix(path, static) &&
+		(len(l.APIPrefix) < len(static) || !strings.HasPrefix(path, l.APIPrefix))
+}
+
+func (l *Listener) staticPrefix() string {
+	if l.Static == nil {
+		return ""
+	}
+	return l.StaticPrefix
+}
+func (l *Listener) deny(w http.ResponseWriter, r *http.Request, reason string, a answer.Status) {
+	l.Observer.Denied(r, Denial{Reason: reason, Code: a.Code, Cause: a.Message})
+	a.Write(w, answer.AuditID(r))
+}

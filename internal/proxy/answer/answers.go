@@ -1,0 +1,152 @@
+package answer
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/kuberelay/kuberelay/auth/identify"
+	"github.com/kuberelay/kuberelay/auth/limit"
+	"github.com/kuberelay/kuberelay/proxy/flight"
+)
+
+// NoUpstream is for a request that no API server has processed.
+func NoUpstream(detail string) Status {
+	return Status{
+		Code: http.StatusServiceUnavailable, Reason: metav1.StatusReasonServiceUnavailable, RetryAfter: 1,
+		Cause: "NoUpstream", Message: "no API server of the cluster can be used: " + detail,
+	}
+}
+
+// Credential is for a request that was not sent because no credential can be obtained.
+func Credential(message string) Status {
+	return Status{
+		Code: http.StatusServiceUnavailable, Reason: metav1.StatusReasonServiceUnavailable, RetryAfter: 1,
+		Cause: "Credential", Message: message,
+	}
+}
+
+// BadGateway is for a request whose response was lost.
+func BadGateway(detail string) Status {
+	return Status{
+		Code: http.StatusBadGateway, Reason: metav1.StatusReasonInternalError,
+		Cause: "UpstreamLost", Message: "the API server's answer was lost and the request may have been processed: " + detail,
+	}
+}
+
+// Timeout is for a request whose response did not come in time.
+func Timeout(detail string) Status {
+	return Status{
+		Code: http.StatusGatewayTimeout, Reason: metav1.StatusReasonTimeout,
+		Cause: "UpstreamTimeout", Message: "the API server did not answer in time and the request may have been processed: " + detail,
+	}
+}
+
+// BadRequest is for a malformed request.
+func BadRequest(detail string) Status {
+	return Status{Code: http.StatusBadRequest, Reason: metav1.StatusReasonBadRequest, Cause: "BadRequest", Message: detail}
+}
+
+// Forbidden is for a request that the gate named by cause refuses.
+func Forbidden(cause metav1.CauseType, detail string) Status {
+	return Status{Code: http.StatusForbidden, Reason: metav1.StatusReasonForbidden, Cause: cause, Message: detail}
+}
+
+// Form refuses a request to a proxy itself (CONNECT, TRACE), to the server as
+// a whole (*), or without a path. Form adds to h, the answer's header.
+func Form(h http.Header, r *http.Request) Status {
+	switch {
+	case r.Method == http.MethodConnect, r.Method == http.MethodTrace:
+		h.Set("Allow", "GET, HEAD, POST, PUT, PATCH, DELETE, OPTIONS")
+		return Status{
+			Code: http.StatusMethodNotAllowed, Reason: metav1.StatusReasonMethodNotAllowed, Cause: "Method",
+			Message: "the method " + r.Method + " is not proxied",
+		}
+	case r.URL.Path == "":
+		return BadRequest("the request-target has no path: paths of the API server begin with /")
+	}
+	return BadRequest("the request-target * stands for the server as a whole, which is not proxied: request a path")
+}
+
+// Unauthenticated is a 401 without a challenge: a browser's password dialogue
+// has nothing that kuberelay accepts.
+func Unauthenticated(err error) Status {
+	a := Status{
+		Code: http.StatusUnauthorized, Reason: metav1.StatusReasonUnauthorized,
+		Cause: "Identity", Message: err.Error(),
+	}
+	if refusal, ok := errors.AsType[*identify.Refusal](err); ok {
+		a.Cause = metav1.CauseType(refusal.Reason)
+	}
+	return a
+}
+
+// Limit is the answer with which the API server's priority and fairness refuses
+// too many requests (KEP-1040).
+func Limit(err error) Status {
+	a := Status{
+		Code: http.StatusTooManyRequests, Reason: metav1.StatusReasonTooManyRequests,
+		Cause: "Limit", Message: err.Error(), RetryAfter: 1,
+	}
+	if exceeded, ok := errors.AsType[*limit.Exceeded](err); ok {
+		a.Cause, a.RetryAfter = metav1.CauseType(exceeded.Limit), exceeded.RetryAfter
+	}
+	return a
+}
+
+// Ended is for a request that kuberelay ended before its answer had begun, and
+// that was not sent or has changed nothing.
+func Ended(e *flight.EndedError) Status {
+	a := Forbidden(metav1.CauseType(e.Reason), e.Error())
+	switch e.Reason {
+	case flight.CloseExpired, flight.CloseRevoked, flight.CloseRemoved:
+		a.Code, a.Reason = http.StatusUnauthorized, metav1.StatusReasonUnauthorized
+	case flight.CloseReload: // has nothing to do with the client
+		return BadGateway(e.Error())
+	}
+	return a
+}
+
+// NoUpgrade is for an upstream that neither switches protocols nor
+// refuses.
+func NoUpgrade(code int) Status {
+	return Status{
+		Code: http.StatusBadGateway, Reason: metav1.StatusReasonInternalError, Cause: "UpstreamUpgrade",
+		Message: fmt.Sprintf("the API server answered the upgrade with status %d", code),
+	}
+}
+
+// Redirect is for a response that leads to another server.
+func Redirect() Status {
+	return Status{
+		Code: http.StatusBadGateway, Reason: metav1.StatusReasonInternalError, Cause: "UpstreamRedirect",
+		Message: "the API server redirects to another server, and kuberelay does not pass that on",
+	}
+}
+
+// Audit is for a request that was not sent because its audit event cannot be written.
+func Audit() Status {
+	return Status{
+		Code: http.StatusServiceUnavailable, Reason: metav1.StatusReasonServiceUnavailable, Cause: "Audit", RetryAfter: 1,
+		Message: "request not sent: kuberelay cannot write its audit event; tell its operator",
+	}
+}
+
+// RefusedCredential hides the API server's 401, which the client would take for one about
+// its own credential.
+func RefusedCredential(auditID string) Status {
+	return Status{
+		Code: http.StatusBadGateway, Reason: metav1.StatusReasonInternalError, Cause: "UpstreamCredential",
+		Message: "the API server refuses a credential of this listener" + LookUp(auditID),
+	}
+}
+
+// Full is for a request to a listener that has as many connections as its limit allows.
+func Full(limit int) Status {
+	return Status{
+		Code: http.StatusServiceUnavailable, Reason: metav1.StatusReasonServiceUnavailable, RetryAfter: 1,
+		Cause: "Connections", Message: fmt.Sprintf("all %d connections of this listener are in use", limit),
+	}
+}

@@ -1,0 +1,34 @@
+package answer
+
+import (
+	"encoding/binary"
+	"math/rand/v2"
+	"net/http"
+
+	"github.com/google/uuid"
+)
+
+// AuditIDHeader is the header field that identifies a request, in canonical form.
+const AuditIDHeader = "Audit-Id"
+
+// AuditID returns the client's own Audit-ID, or a new one.
+func AuditID(r *http.Request) string {
+	if ids := r.Header[AuditIDHeader]; len(ids) > 0 && ids[0] != "" {
+		return ids[0]
+	}
+	return NewAuditID()
+}
+
+// NewAuditID returns a random UUID (RFC 9562, section 5.4), as kube-apiserver does. Its bits
+// are from the runtime's ChaCha8, which cannot be predicted and need not ask the system.
+func NewAuditID() string {
+	var id uuid.UUID
+	binary.BigEndian.PutUint64(id[:8], rand.Uint64()&^0xf000|0x4000) // version 4
+	binary.BigEndian.PutUint64(id[8:], rand.Uint64()>>2|1<<63)       // variant 10
+	return id.String()
+}
+
+// LookUp is the end of a message, and says how an operator finds the request.
+func LookUp(auditID string) string {
+	return " (look up Audit-Id " + auditID + " in kuberelay's audit log)"
+}

@@ -1,0 +1,56 @@
+// Package answer has the responses that kuberelay gives in an API server's place, and the
+// Audit-ID that each response carries.
+package answer
+
+import (
+	"encoding/json"
+	"net/http"
+	"strconv"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+)
+
+// Status is a response that kuberelay itself gives: a Kubernetes Status with the matching code.
+type Status struct {
+	Code    int
+	Reason  metav1.StatusReason
+	Message string
+	Cause   metav1.CauseType // what refused, in details.causes
+	// RetryAfter is in seconds; 0: no header. It is set only for requests that were provably
+	// not processed: client-go repeats any verb, POST included, after a 5xx with Retry-After.
+	RetryAfter int
+	Document   []byte // JSON in the place of the Status; nil: none
+}
+
+// Write sends the answer, with the header fields that w already has.
+func (a Status) Write(w http.ResponseWriter, auditID string) {
+	status := metav1.Status{
+		TypeMeta: metav1.TypeMeta{Kind: "Status", APIVersion: "v1"},
+		Status:   metav1.StatusFailure,
+		Message:  a.Message,
+		Reason:   a.Reason,
+		Code:     int32(a.Code),
+		Details: &metav1.StatusDetails{
+			Causes:            []metav1.StatusCause{{Type: a.Cause, Message: a.Message}},
+			RetryAfterSeconds: int32(a.RetryAfter),
+		},
+	}
+	body, err := json.Marshal(status)
+	if err != nil { // a struct of strings and ints always marshals
+		body = []byte(`{"kind":"Status","apiVersion":"v1","status":"Failure"}`)
+	}
+	if a.Document != nil {
+		body = a.Document
+	}
+	body = append(body, '\n')
+	h := w.Header()
+	h.Set("Content-Type", "application/json")
+	h.Set("Cache-Control", "no-cache, private")
+	h.Set("Content-Length", strconv.Itoa(len(body)))
+	h.Set(AuditIDHeader, auditID)
+	if a.RetryAfter > 0 {
+		h.Set("Retry-After", strconv.Itoa(a.RetryAfter))
+	}
+	w.WriteHeader(a.Code)
+	w.Write(body) // on error the client has left
+}

@@ -1,0 +1,74 @@
+package forward
+
+import (
+	"io"
+	"net/http"
+	"time"
+)
+
+// peekLimit is how much of an error response's body the outcome table may look at.
+const peekLimit = 4 << 10
+
+// peekTime is how long those bytes may take. After that the attempt is abandoned:
+// another server may answer.
+const peekTime = 5 * time.Second
+
+// peeked reports whether the outcome table looks at the body of a response with this status.
+func peeked(code int) bool {
+	return code == http.StatusUnauthorized || code == http.StatusTooManyRequests || code >= http.StatusInternalServerError
+}
+
+// peekedBody is a body whose first bytes were read ahead.
+type peekedBody struct {
+	io.ReadCloser
+	head []byte
+	seen []byte
+	err  error
+}
+
+func (p *peekedBody) Read(b []byte) (int, error) {
+	if len(p.head) > 0 {
+		n := copy(b, p.head)
+		p.head = p.head[n:]
+		return n, nil
+	}
+	if p.err != nil {
+		return 0, p.err
+	}
+	return p.ReadCloser.Read(b)
+}
+
+// ReplaceBody returns a body that has content and then ends with err. Closing it closes the
+// original.
+func ReplaceBody(original io.ReadCloser, content []byte, err error) io.ReadCloser {
+	return &peekedBody{ReadCloser: original, head: content, err: err}
+}
+
+// peekBody returns the first bytes of a response's body. Later reads still begin at
+// the first byte.
+func peekBody(resp *http.Response) []byte {
+	if p, ok := resp.Body.(*peekedBody); ok {
+		return p.seen
+	}
+	p := &peekedBody{ReadCloser: resp.Body}
+	buf := make([]byte, peekLimit)
+	n := 0
+	for n < len(buf) && p.err == nil {
+		var m int
+		m, p.err = p.ReadCloser.Read(buf[n:])
+		n += m
+		if resp.ContentLength < 0 && m > 0 {
+			break // a stream: do not wait for more than its first piece
+		}
+	}
+	p.head, p.seen = buf[:n], buf[:n]
+	resp.Body = p
+	return p.seen
+}
+
+// discard gives an unwanted response's connection back.
+func discard(resp *http.Response) {
+	if resp != nil {
+		resp.Body.Close()
+	}
+}

@@ -1,0 +1,209 @@
+package forward
+
+import (
+	"errors"
+	"time"
+
+	"github.com/kuberelay/kuberelay/balancer"
+	"github.com/kuberelay/kuberelay/internal/run/cancelable"
+	"github.com/kuberelay/kuberelay/proxy/upstream"
+)
+
+// Serve takes a request from its credential to the end of its response.
+func Serve(r *Request) {
+	x := exchanges.Get().(*exchange)
+	x.Request = r
+	defer func() { // the server survives a panic
+		x.end()
+		*x = exchange{}
+		exchanges.Put(x)
+	}()
+	if f := x.begin(r.HTTP.URL.RawQuery); f != nil {
+		x.Fail(*f)
+		return
+	}
+	x.answer()
+}
+
+// begin is the way of a request up to an upstream's response, which is then x.at.resp. The
+// client has got nothing yet.
+func (x *exchange) begin(query string) *Failure {
+	if query != "" || x.HTTP.URL.ForceQuery {
+		x.out.query = "?" + query
+	}
+	if x.Protocol != "" {
+		// Any answer but 101 is the last on its connection: what the client has
+		// sent after its request may be of the protocol that it asked for.
+		x.Writer.Header().Set("Connection", "close")
+	}
+	if f := x.Observer.Begin(); f != nil {
+		return f
+	}
+	if ended := x.Permit.Check(); ended != nil {
+		return FailureEnded(ended)
+	}
+	lease, err := x.Sender.Credentials().Lease(x.HTTP.Context())
+	if err != nil {
+		return x.Sender.NoCredential(err, x.tries.uncertain)
+	}
+	x.Lease = lease
+	if f := x.readBody(); f != nil {
+		return f
+	}
+	if x.Reviewer != nil {
+		if f := x.Reviewer.Review(); f != nil {
+			return f
+		}
+	}
+	if f := x.reach(x.Start); f != nil {
+		x.leave()
+		return f
+	}
+	if x.Reviewer != nil {
+		x.Reviewer.Amend(x.at.resp)
+	}
+	return nil
+}
+
+// end gives back what the request holds.
+func (x *exchange) end() {
+	defer x.Observer.End()
+	x.leave()
+	x.Body.release()
+	x.Result.SharedWatch = x.shared.leave()
+}
+
+// reach sends the request to one upstream after the other, until one has
+// answered or none can be expected to: x.at is then the attempt with the answer. The
+// time for retries counts from since. Upstreams in without are chosen last.
+//
+// A [Source] calls reach again after the answer to the client has begun, with another
+// query in x.out. No interim response is passed on then.
+func (x *exchange) reach(since time.Time, without ...string) *Failure {
+	x.tries = tries{since: since}
+	x.tries.tried = append(x.tries.buffer[:0], without...)
+	var lost error // why there is no answer so far
+	next := x.choose()
+	defer next.giveBack() // if it is never sent, as after a panic
+	for {
+		x.leave()
+		if !next.ok {
+			if next = x.hold(); !next.ok {
+				return x.giveUp(lost)
+			}
+		}
+		lease, err := x.Sender.LeaseAt(x.HTTP.Context(), next.Value())
+		if _, another := errors.AsType[TryAnotherError](err); another {
+			lost = err
+			x.skip(&next)
+			continue
+		}
+		if err != nil {
+			return x.Sender.NoCredential(err, x.tries.uncertain)
+		}
+		if lease != x.Lease {
+			x.Lease, x.out.scheme = lease, ""
+		}
+		x.prepare(next.Value())
+		if x.shared.join(x, &next) {
+			continue
+		}
+		if f := x.send(&next); f != nil {
+			return f
+		}
+		x.judge()
+		var more bool
+		if next, more = x.again(); !more {
+			return x.unanswered()
+		}
+		lost = x.at.err
+	}
+}
+
+// choice is the upstream for the next attempt, if there is one.
+type choice struct {
+	balancer.Attempt[*upstream.Upstream]
+	ok    bool
+	final bool // the request has followed identical watches there
+}
+
+// giveBack ends an attempt that was not made, if there is one.
+func (c *choice) giveBack() {
+	if c.ok {
+		c.ok = false
+		c.Report(balancer.Neutral)
+		c.Done()
+	}
+}
+
+// choose asks the balancer for an upstream that was not tried.
+func (x *exchange) choose() (c choice) {
+	c.Attempt, c.ok = x.Cluster.Pool.Pick(balancer.Request{
+		Key: x.Account.Key, Kind: x.Kind, Tried: x.tries.tried, Held: !x.tries.holdTill.IsZero(), Claim: x.Account.Claim,
+	})
+	return c
+}
+
+// skip gives an attempt back. Its upstream counts as tried, so that it is chosen
+// again only after a pause.
+func (x *exchange) skip(c *choice) {
+	c.giveBack()
+	x.tries.tried = append(x.tries.tried, c.ID())
+}
+
+// send makes an attempt at the chosen upstream, until response headers or an
+// error. [exchange.leave] ends it.
+func (x *exchange) send(c *choice) *Failure {
+	u := c.Value()
+	ctx, cancel := cancelable.WithCause(x.HTTP.Context())
+	x.at = attempt{Attempt: c.Attempt, open: true, ctx: ctx, cancel: cancel, headers: -1}
+	c.ok = false
+	if x.Result.Code != 0 && u.Origin != x.origin {
+		x.at.Report(balancer.Neutral)
+		return &Failure{Cause: ErrOtherCluster}
+	}
+	x.Result.Attempts++
+	x.Result.Upstream = u.ID
+	x.Flight.Attempt(u, x.mayMove(), cancel)
+	ended := x.Permit.Check()
+	if ended == nil {
+		ended = x.Cluster.retired.Load()
+	}
+	if ended != nil {
+		x.at.Report(balancer.Neutral)
+		return FailureEnded(ended)
+	}
+	if x.Tracer != nil {
+		x.out.request.Header = x.Tracer.Attempt(u, x.out.request.Header)
+	}
+	if x.Result.Code != 0 { // a stream goes on, and its client hears nothing meanwhile
+		defer timeouts.After(ResumeTimeout, func() { cancel(ErrSilent) }).Stop()
+	}
+	x.at.sent = time.Now()
+	to := x.Sender.Connections(u)
+	switch {
+	case x.Protocol != "":
+		x.at.resp, x.at.tunnel, x.at.err = to.Upgrade(ctx, &x.out.request)
+	case x.sharesHTTP2():
+		x.at.resp, x.at.err = x.shared.open(ctx, x, to)
+	default:
+		if x.at.resp, x.at.err = x.do(ctx, to); x.at.err == nil {
+			awaitBody(x)
+		}
+	}
+	return nil
+}
+
+// leave ends the attempt under way, if there is one.
+func (x *exchange) leave() {
+	if !x.at.open {
+		return
+	}
+	x.at.open = false
+	if x.Tracer != nil {
+		x.Tracer.Left()
+	}
+	x.at.Done()
+	x.Flight.Idle()
+	x.at.cancel(nil)
+}

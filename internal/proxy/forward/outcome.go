@@ -1,0 +1,257 @@
+package forward
+
+import (
+	"bytes"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
+	"errors"
+	"net"
+	"net/http"
+	"slices"
+	"strings"
+	"syscall"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/kuberelay/kuberelay/balancer"
+	"github.com/kuberelay/kuberelay/internal/http/h1"
+	"github.com/kuberelay/kuberelay/proxy/flight"
+	"github.com/kuberelay/kuberelay/proxy/target"
+)
+
+// Observation is what an attempt shows about its upstream's health.
+type Observation uint8
+
+// Observations.
+const (
+	ObserveNothing      Observation = iota
+	ObservePass                     // it answered
+	ObserveRefused                  // the connection was refused, or there is no route
+	ObserveReset                    // the connection was lost before an answer
+	ObserveTimeout                  // no answer in time
+	ObserveShuttingDown             // it says that it is shutting down
+	ObserveCertificate              // its certificate does not verify
+	ObserveDoubt                    // a request has failed, perhaps because of its client: only a probe can tell
+)
+
+// resend says which requests may go to another upstream after an outcome.
+type resend uint8
+
+const (
+	resendNever resend = iota
+	resendReads        // GET and HEAD
+	resendSafe         // requests that may be processed twice
+	resendAny          // all: the upstream has processed nothing
+)
+
+// verdict is one line of the outcome table: what an attempt's end means for
+// the breaker, for health, and for the request.
+type verdict struct {
+	outcome string           // label of kuberelay_upstream_requests_total
+	breaker balancer.Outcome // what the circuit breaker counts
+	observe Observation      // reported to health
+	resend  resend           // who may try another upstream
+	free    bool             // the retry is not charged to the budget
+	once    bool             // at most one retry, however many upstreams are left
+	late    bool             // also when the request has waited for long: another upstream answers
+}
+
+// The lines of the table.
+var (
+	verdictOK           = verdict{outcome: "success", breaker: balancer.Success, observe: ObservePass}      // including 4xx
+	verdictUnauthorized = verdict{outcome: "unauthorized", breaker: balancer.Success, observe: ObservePass} // the credential was refused: see renewLease
+	verdictThrottled    = verdict{outcome: "throttled", breaker: balancer.Success, observe: ObservePass}
+	verdictServerError  = verdict{outcome: "server_error", breaker: balancer.Neutral} // caused by the request, or by a server behind the API server
+	verdictUnavailable  = verdict{outcome: "unavailable", breaker: balancer.Failure, resend: resendReads}
+	verdictShuttingDown = verdict{outcome: "shutting_down", breaker: balancer.Neutral, observe: ObserveShuttingDown, resend: resendAny, free: true}
+	// Said by the API server or by an aggregated one: a single retry, which may reach
+	// another replica, and no observation for health.
+	verdictShuttingBeyond = verdict{outcome: "shutting_down", breaker: balancer.Neutral, resend: resendAny, once: true}
+	verdictColdCache      = verdict{outcome: "initializing", breaker: balancer.Neutral, resend: resendReads, once: true}
+
+	verdictRefused     = verdict{outcome: "connect", breaker: balancer.Failure, observe: ObserveRefused, resend: resendAny, free: true}
+	verdictDialTimeout = verdict{outcome: "connect", breaker: balancer.Failure, observe: ObserveTimeout, resend: resendAny, free: true}
+	verdictCertificate = verdict{outcome: "certificate", breaker: balancer.Neutral, observe: ObserveCertificate, resend: resendAny, free: true}
+	// This host has run out of something that connections need: no API server is to
+	// blame.
+	verdictLocal   = verdict{outcome: "connect", breaker: balancer.Neutral, resend: resendAny}
+	verdictNotSent = verdict{outcome: "unprocessed", breaker: balancer.Neutral, resend: resendAny, free: true}
+	verdictStale   = verdict{outcome: "stale", breaker: balancer.Neutral, resend: resendSafe, free: true}
+	verdictLost    = verdict{outcome: "reset", breaker: balancer.Failure, observe: ObserveReset, resend: resendSafe}
+	// The connection broke after the client's own ?timeout=: see client_timeout.go.
+	verdictOverdue = verdict{outcome: "reset", breaker: balancer.Neutral, observe: ObserveDoubt}
+	// Another request's answer came: this one's is lost, and so is the connection.
+	verdictMismatched = verdict{outcome: "mismatched", breaker: balancer.Failure, resend: resendSafe}
+	verdictTimeout    = verdict{outcome: "timeout", breaker: balancer.Failure, observe: ObserveTimeout}
+	verdictAbandoned  = verdict{outcome: "timeout", breaker: balancer.Failure, resend: resendSafe, free: true, late: true}
+	verdictUnsentCut  = verdict{outcome: "timeout", breaker: balancer.Failure, resend: resendAny, free: true, late: true}
+	verdictBadRequest = verdict{outcome: "bad_request", breaker: balancer.Neutral}
+	verdictCancelled  = verdict{outcome: "canceled", breaker: balancer.Neutral}
+	verdictOvertaken  = verdict{outcome: "overtaken", breaker: balancer.Neutral} // another upstream has answered: see hedge.go
+	verdictJoined     = verdict{outcome: "shared", breaker: balancer.Neutral}    // nothing was sent: see shared_watch.go
+)
+
+// judgeError returns the verdict on an attempt that ended without response headers.
+// The cause of ctx, which is the attempt's, says who ended it.
+func judgeError(ctx context.Context, err error) verdict {
+	sent, _ := errors.AsType[*h1.Error](err)
+	if cause := context.Cause(ctx); cause != nil {
+		switch {
+		case final(cause):
+			return verdictCancelled
+		case unsent(err):
+			return verdictUnsentCut
+		}
+		return verdictAbandoned
+	}
+	if errors.Is(err, h1.ErrMismatched) {
+		return verdictMismatched
+	}
+	if sent != nil && sent.Phase == h1.PhaseRequest || errors.Is(err, h1.ErrRequestBody) {
+		return verdictBadRequest
+	}
+	if certificateError(err) {
+		return verdictCertificate
+	}
+	dialing := sent == nil && isDial(err)
+	if sent != nil {
+		dialing = sent.Phase == h1.PhaseDial || sent.Phase == h1.PhaseHandshake
+	}
+	switch {
+	case dialing && isTimeout(err):
+		return verdictDialTimeout
+	case dialing && isLocal(err):
+		return verdictLocal
+	case dialing:
+		return verdictRefused
+	case unsent(err):
+		return verdictNotSent
+	case isTimeout(err):
+		return verdictTimeout
+	case sent != nil && sent.IdleRace():
+		return verdictStale
+	}
+	return verdictLost
+}
+
+// unsent reports whether an attempt failed before anything of its request was sent.
+func unsent(err error) bool {
+	sent, ok := errors.AsType[*h1.Error](err)
+	return ok && sent.NothingWritten()
+}
+
+// final reports whether an attempt was cancelled because its request has ended. After
+// the other causes, the request goes on at another upstream.
+func final(cause error) bool {
+	return cause != nil && !errors.Is(cause, flight.ErrAbandoned) && !errors.Is(cause, flight.ErrCut)
+}
+
+// judgeResponse returns the verdict on a response, from its status and, for some
+// errors, the first bytes of the body. aggregated says whether an aggregated API
+// server may serve the path's group.
+func judgeResponse(t target.Target, aggregated bool, resp *http.Response) verdict {
+	code := resp.StatusCode
+	if code == http.StatusTooManyRequests || code == http.StatusServiceUnavailable {
+		if v, ok := judgeUnprocessed(t, aggregated, resp); ok {
+			return v
+		}
+	}
+	switch {
+	case code == http.StatusTooManyRequests:
+		return verdictThrottled
+	case code < 500:
+		return verdictOK
+	case aggregated, t.ReachesBeyond(),
+		!t.IsResource, code != http.StatusBadGateway && code != http.StatusServiceUnavailable && code != http.StatusGatewayTimeout,
+		code == http.StatusGatewayTimeout && tookTooLong(peekBody(resp)):
+		return verdictServerError
+	}
+	return verdictUnavailable
+}
+
+// unavailableGroup recognises the aggregator's own answer for a group whose
+// server is away; a core or CRD path never gets it.
+func unavailableGroup(t target.Target, resp *http.Response) bool {
+	return t.Group != "" && resp.Header.Get("Content-Type") == "text/plain; charset=utf-8" &&
+		bytes.HasPrefix(peekBody(resp), []byte("service unavailable"))
+}
+
+// tookTooLong recognises the API server's own 504. Clients can provoke it with
+// ?timeout=, or with a request that takes long everywhere.
+//
+// Source: k8s.io/apiserver, pkg/server/filters/timeout.go and
+// pkg/storage/errors.go.
+func tookTooLong(body []byte) bool {
+	return bytes.Contains(body, []byte("request did not complete within")) || bytes.Contains(body, []byte("ResourceVersionTooLarge"))
+}
+
+// judgeUnprocessed recognises a 429 or 503 that an API server sends before it looks
+// at a request. Pods, services and aggregated APIs may say the same about
+// themselves. kube-apiserver sets Connection: close on its own responses and strips it
+// from proxied ones. Without that field, an aggregated API's answer may come from either server.
+func judgeUnprocessed(t target.Target, aggregated bool, resp *http.Response) (v verdict, ok bool) {
+	own := resp.Close
+	if t.ReachesBeyond() && !own {
+		return verdict{}, false
+	}
+	switch text := peekBody(resp); {
+	case shuttingDown(text) && aggregated && !own:
+		return verdictShuttingBeyond, true
+	case shuttingDown(text):
+		return verdictShuttingDown, true
+	case resp.StatusCode == http.StatusTooManyRequests && bytes.Contains(text, []byte("storage is (re)initializing")):
+		return verdictColdCache, true
+	}
+	return verdict{}, false
+}
+
+// shuttingDown recognises the API server's answers from before and after its
+// serving life. None of them was processed.
+//
+// Source: k8s.io/apiserver, pkg/server/filters/{with_retry_after,waitgroup}.go,
+// pkg/server/routes and util/notfoundhandler.
+func shuttingDown(body []byte) bool {
+	return bytes.Contains(body, []byte("apiserver is shutting down")) ||
+		bytes.Contains(body, []byte("request has been made before all known HTTP paths have been installed"))
+}
+
+// unauthorizedStatus recognises the API server's own 401: a Status, as JSON or
+// protobuf.
+func unauthorizedStatus(body []byte) bool {
+	const unauthorized = string(metav1.StatusReasonUnauthorized)
+	if bytes.HasPrefix(body, []byte("k8s\x00")) {
+		return bytes.Contains(body, []byte(unauthorized))
+	}
+	var status struct{ Kind, Reason string }
+	return json.Unmarshal(body, &status) == nil && status.Kind == "Status" && status.Reason == unauthorized
+}
+
+// certificateError reports whether a connection failed because of the upstream's
+// certificate.
+func certificateError(err error) bool {
+	var (
+		verify    *tls.CertificateVerificationError
+		authority x509.UnknownAuthorityError
+		hostname  x509.HostnameError
+		invalid   x509.CertificateInvalidError
+	)
+	return errors.As(err, &verify) || errors.As(err, &authority) || errors.As(err, &hostname) || errors.As(err, &invalid)
+}
+
+func isDial(err error) bool {
+	var op *net.OpError
+	return errors.As(err, &op) && (op.Op == "dial" || op.Op == "proxyconnect" || op.Op == "socks connect")
+}
+
+// isLocal reports whether a connection failed because this host has no file
+// descriptors, ports or buffers left.
+func isLocal(err error) bool {
+	return slices.ContainsFunc([]error{syscall.EMFILE, syscall.ENFILE, syscall.EADDRNOTAVAIL, syscall.ENOBUFS}, func(lack error) bool { return errors.Is(err, lack) })
+}
+
+func isTimeout(err error) bool {
+	var timeout interface{ Timeout() bool }
+	return errors.As(err, &timeout) && timeout.Timeout() || strings.Contains(err.Error(), "TLS handshake timeout")
+}

@@ -1,0 +1,133 @@
+package forward
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+
+	"github.com/kuberelay/kuberelay/auth"
+	"github.com/kuberelay/kuberelay/auth/header"
+	"github.com/kuberelay/kuberelay/auth/source"
+	"github.com/kuberelay/kuberelay/balancer"
+	"github.com/kuberelay/kuberelay/internal/http/h1"
+	"github.com/kuberelay/kuberelay/internal/proxy/answer"
+	"github.com/kuberelay/kuberelay/proxy/upstream"
+)
+
+// callLimit is how much of an answer is read. Discovery documents are the largest
+// answers.
+const callLimit = 16 << 20
+
+// Call is a request of kuberelay's own.
+type Call struct {
+	Method, Path string
+	Body         []byte // nil: none
+	// Header fills in the header fields of a request on a client's behalf; nil: it is not one.
+	Header func(h http.Header, with *auth.Lease, scheme string)
+
+	accept string
+	own    bool // over the connections of the cluster's own credential
+}
+
+// Get fetches a path of the cluster with its own credential, from any upstream that
+// answers. kuberelay learns about a cluster in this way. The body is at most 16 MiB.
+func (c *Cluster) Get(ctx context.Context, path, accept string) (body []byte, status int, err error) {
+	lease, err := c.Credentials.Lease(ctx)
+	if err != nil {
+		return nil, 0, err
+	}
+	got, err := c.call(ctx, lease, Call{Method: http.MethodGet, Path: path, accept: accept, own: true})
+	return got.Body, got.Status, err
+}
+
+// Post sends a JSON body to a path of the cluster with a configured
+// credential. It is sent to another upstream only if the previous one has provably
+// not processed it, and once more after a 401 if there is a newer credential. The
+// answer's body is at most 16 MiB.
+func (c *Cluster) Post(ctx context.Context, with Credentials, path string, body []byte) (source.Answer, error) {
+	return Call{Method: http.MethodPost, Path: path, Body: body, accept: "application/json"}.Send(ctx, c, with)
+}
+
+// Send sends the call to a cluster, as [Cluster.Post] does.
+func (q Call) Send(ctx context.Context, c *Cluster, with Credentials) (source.Answer, error) {
+	lease, err := with.Lease(ctx)
+	if err != nil {
+		return source.Answer{}, err
+	}
+	got, err := c.call(ctx, lease, q)
+	if err != nil || got.Status != http.StatusUnauthorized {
+		return got, err
+	}
+	if newer, refused := with.Refused(ctx, lease); refused == nil {
+		return c.call(ctx, newer, q)
+	}
+	return got, nil // the log says why there is no newer credential
+}
+
+func (c *Cluster) call(ctx context.Context, lease *auth.Lease, q Call) (got source.Answer, err error) {
+	var tried []string
+	err = ErrNoUpstream
+	for {
+		a, ok := c.Pool.Pick(balancer.Request{Key: "kuberelay", Kind: balancer.CachedRead, Tried: tried})
+		if !ok {
+			return got, err
+		}
+		got, err = c.callAt(ctx, a, lease, q)
+		if err == nil || ctx.Err() != nil || q.Body != nil && judgeError(ctx, err).resend != resendAny {
+			return got, err
+		}
+		tried = append(tried, a.ID())
+	}
+}
+
+func (c *Cluster) callAt(ctx context.Context, a balancer.Attempt[*upstream.Upstream], lease *auth.Lease, q Call) (source.Answer, error) {
+	defer a.Done()
+	defer a.Report(balancer.Neutral)
+	u := a.Value()
+	var none source.Answer
+	to := u.Own()
+	switch {
+	case !q.own && u.URL.Scheme == "http" && lease.Confidential():
+		return none, ErrPlainHTTP
+	case !q.own && lease.Bound().Cluster == u.Cluster && lease.Bound().Generation != u.Generation:
+		return none, ErrGeneration
+	case !q.own:
+		to = u.For(lease)
+	case lease.EndpointGeneration() != u.Generation:
+		return none, ErrGeneration
+	}
+	out := http.Header{}
+	if q.Header != nil {
+		q.Header(out, lease, u.URL.Scheme)
+	} else {
+		header.Rebuild(out, http.Header{"Accept": {q.accept}}, lease.Header(), header.Options{
+			DefaultUserAgent: c.UserAgent,
+			SchemeHTTP:       u.URL.Scheme == "http",
+		})
+		if q.Body != nil {
+			out["Content-Type"] = []string{"application/json"}
+		}
+	}
+	out[answer.AuditIDHeader] = []string{answer.NewAuditID()}
+	request := h1.Request{Method: q.Method, Target: u.Path + q.Path, Host: u.URL.Host, Header: out, Echo: answer.AuditIDHeader, Payload: q.Body}
+	resp, err := to.Do(ctx, &request)
+	if errors.Is(err, h1.ErrMismatched) {
+		c.mismatched(u)
+	}
+	if err != nil {
+		return none, err
+	}
+	defer resp.Body.Close()
+	body, err := io.ReadAll(io.LimitReader(resp.Body, callLimit+1))
+	switch {
+	case err != nil:
+		return none, err
+	case len(body) > callLimit:
+		return none, fmt.Errorf("%s: %w", q.Path, errTooLarge)
+	}
+	return source.Answer{Body: body, Status: resp.StatusCode, Generation: u.Generation}, nil
+}
+
+var errTooLarge = errors.New("answer exceeds 16 MiB")

@@ -1,0 +1,84 @@
+package forward
+
+import (
+	"io"
+	"net/http"
+	"strings"
+)
+
+// awaitBody keeps the head of a read's response from the client until the body has begun.
+// If the upstream is lost before that, the attempt has no response, and another one can be
+// made. Behind the API server, a head may come long before its body. So it may below an
+// unknown path of a gateway, where a watch is not recognised.
+func awaitBody(x *exchange) {
+	resp := x.at.resp
+	body, ok := resp.Body.(awaitable)
+	if !ok || x.LongRunning || x.HTTP.Method != http.MethodGet || peeked(resp.StatusCode) || x.MayBeAggregated() ||
+		!x.Target.IsResource && NestsAPI(x.Path) {
+		return
+	}
+	err := body.Await()
+	if err == nil && resp.ContentLength < 0 && x.Target.IsResource && document(firstValue(resp.Header, "Content-Type")) {
+		resp.Body, err = readAhead(body)
+	}
+	if err != nil {
+		x.at.resp, x.at.err = nil, err
+	}
+}
+
+// awaitable is the body of a response of package h1.
+type awaitable interface {
+	io.ReadCloser
+	ready
+	Await() error
+}
+
+// document reports whether a body is of no use to a client before its end. The API server
+// sends all but the shortest of them in chunks.
+func document(contentType string) bool {
+	return strings.HasPrefix(contentType, "application/json") || strings.HasPrefix(contentType, "application/vnd.kubernetes.protobuf")
+}
+
+// aheadBody is a body whose start is in a buffer of tunnelBuffers.
+type aheadBody struct {
+	awaitable
+	buffer *[]byte // nil: it is back in its pool
+	unread []byte
+	ended  bool // the buffer has the whole body
+}
+
+// readAhead reads a body to its end, or until a buffer is full.
+func readAhead(body awaitable) (io.ReadCloser, error) {
+	a := &aheadBody{awaitable: body}
+	a.buffer, _ = tunnelBuffers.Get().(*[]byte)
+	for buf := *a.buffer; len(a.unread) < len(buf) && !a.ended; {
+		n, err := body.Read(buf[len(a.unread):])
+		a.unread, a.ended = buf[:len(a.unread)+n], err == io.EOF
+		if err != nil && !a.ended {
+			_ = a.Close()
+			return nil, err
+		}
+	}
+	return a, nil
+}
+
+func (a *aheadBody) Read(p []byte) (int, error) {
+	if len(a.unread) == 0 {
+		return a.awaitable.Read(p)
+	}
+	n := copy(p, a.unread)
+	if a.unread = a.unread[n:]; len(a.unread) == 0 && a.ended {
+		return n, io.EOF
+	}
+	return n, nil
+}
+
+func (a *aheadBody) Ready() bool { return len(a.unread) > 0 || a.awaitable.Ready() }
+
+func (a *aheadBody) Close() error {
+	if a.buffer != nil {
+		tunnelBuffers.Put(a.buffer)
+		a.buffer, a.unread = nil, nil
+	}
+	return a.awaitable.Close()
+}

@@ -1,0 +1,54 @@
+package forward
+
+import (
+	"net/http"
+
+	"go.uber.org/zap"
+
+	"github.com/kuberelay/kuberelay/internal/http/h1"
+	"github.com/kuberelay/kuberelay/internal/proxy/answer"
+)
+
+// flowSchemaHeader is set by priority and fairness, which comes after authentication.
+//
+// Source: k8s.io/apiserver, pkg/server/filters/priority-and-fairness.go.
+const flowSchemaHeader = "X-Kubernetes-Pf-Flowschema-Uid"
+
+// refusesCredential reports whether a 401 is the API server's own, about the credential.
+// Admission webhooks, aggregated APIs and services answer 401 for reasons of their own,
+// some in the same words, and have looked at the request.
+func refusesCredential(x *exchange, resp *http.Response) bool {
+	switch beyond := x.Target.ReachesBeyond(); {
+	case len(resp.Header[flowSchemaHeader]) > 0, beyond && !unauthorizedStatus(peekBody(resp)):
+		return false
+	case !beyond && !x.MayBeAggregated():
+		return true
+	}
+	// Nothing in the response tells: ask for what only the API server answers.
+	u, header := x.at.Value(), x.out.request.Header.Clone()
+	header[answer.AuditIDHeader] = []string{answer.NewAuditID()}
+	check, err := x.Sender.Connections(u).Do(x.at.ctx, &h1.Request{
+		Method: http.MethodGet, Target: u.Path + "/api", Host: u.URL.Host, Header: header, Echo: answer.AuditIDHeader,
+	})
+	if err != nil {
+		return false // the client gets the 401, and nothing is sent twice
+	}
+	discard(check)
+	return check.StatusCode == http.StatusUnauthorized
+}
+
+// renewLease gets another lease after the API server has refused the credential,
+// if the request can be sent again: once for each request.
+func (x *exchange) renewLease() bool {
+	if x.tries.renewed || !x.Body.rewindable() {
+		return false
+	}
+	x.tries.renewed = true
+	lease, err := x.Sender.Credentials().Refused(x.HTTP.Context(), x.Lease)
+	if err != nil {
+		x.Debug("the API server refuses the credential and there is no newer one", zap.Error(err))
+		return false
+	}
+	x.Lease, x.out.scheme = lease, ""
+	return true
+}

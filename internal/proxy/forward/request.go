@@ -1,0 +1,152 @@
+package forward
+
+import (
+	"net/http"
+	"strings"
+	"time"
+
+	"go.uber.org/zap"
+	"golang.org/x/net/http/httpguts"
+
+	"github.com/kuberelay/kuberelay/auth"
+	"github.com/kuberelay/kuberelay/balancer"
+	"github.com/kuberelay/kuberelay/proxy/target"
+)
+
+// Request is a client's request that has passed admission.
+type Request struct {
+	Writer http.ResponseWriter
+	HTTP   *http.Request
+
+	// What the client asks for.
+	Start             time.Time
+	AuditID           string
+	Path, EscapedPath string // after the listener's prefix
+	Target            target.Target
+	Kind              balancer.Kind
+	Protocol          string // to which the client wants to switch, and may; "": no upgrade
+	LongRunning       bool   // the response may take as long as it likes
+	mayIgnoreDryRun   bool
+
+	// Where the request goes, and by which rules. Only [Permit.Renew] and
+	// [Reviewer.Review] change these.
+	Cluster  *Cluster
+	Listener *Listener
+	Account  Account
+	Permit   Permit
+	Sender   Sender
+	Reviewer Reviewer // nil: bodies pass unread
+	Rules    ResponseRules
+
+	// Who follows the request.
+	Observer Observer
+	Flight   Flight
+	Tracer   Tracer // nil: there are no spans
+
+	// How far the request has come.
+	Resumable bool        // it is a stream that another API server can continue
+	Lease     *auth.Lease // nil: none was obtained
+	Body      Body
+	Result    Result
+}
+
+// Listener is what forwarding needs to know of a request's listener.
+type Listener struct {
+	Log *zap.Logger
+	// AppendServerPath puts the path of the server's URL before the request's.
+	AppendServerPath bool
+	// KeepAlive is the TCP keep-alive of upgraded connections: 0 keeps the default,
+	// below 0 switches it off.
+	KeepAlive time.Duration
+}
+
+// Classify derives the kind of the request from its HTTP, Target and Cluster.
+func (r *Request) Classify() {
+	method := r.HTTP.Method
+	r.Kind, r.LongRunning = r.Target.Kind(method, r.HTTP.URL.RawQuery, false), r.Target.LongRunning()
+	// A write may take effect in spite of dryRun=All in its query. An aggregated API may not
+	// know the parameter, and the API server ignores the query of a DELETE with a body.
+	//
+	// Source: k8s.io/apiserver, pkg/endpoints/handlers/delete.go.
+	r.mayIgnoreDryRun = method != http.MethodGet && (method == http.MethodDelete && r.HTTP.ContentLength != 0 || r.MayBeAggregated())
+	// A protocol is switched only at an endpoint that uses one. Any endpoint of an aggregated
+	// API may: KubeVirt's console and vnc do.
+	if protocol := UpgradeProtocol(r.HTTP); protocol != "" && (r.Target.Upgradable() || r.MayBeAggregated()) {
+		r.UpgradeTo(protocol)
+	}
+}
+
+// UpgradeTo lets the client switch to a protocol.
+func (r *Request) UpgradeTo(protocol string) {
+	r.Protocol, r.Kind, r.LongRunning = protocol, balancer.Upgrade, true
+}
+
+// MayBeAggregated reports whether an aggregated API server may serve the request's group. A user
+// who may not list apiservices can rule that out for few groups, and nobody can for a new one.
+func (r *Request) MayBeAggregated() bool {
+	return r.Target.Group != "" && !r.Cluster.Groups.Own(r.Target.Group, r.Target.Version)
+}
+
+// StreamKind is the label under which a stream is counted; "" for a short request.
+func (r *Request) StreamKind() string {
+	switch {
+	case r.Protocol != "":
+		return "upgrade"
+	case r.Target.Verb == "watch":
+		return "watch"
+	case r.Kind == balancer.Watch:
+		return "log"
+	}
+	return ""
+}
+
+// safe reports whether the request may be processed twice.
+func (r *Request) safe() bool {
+	query := r.HTTP.URL.RawQuery
+	if r.mayIgnoreDryRun {
+		query = ""
+	}
+	return r.Protocol == "" && r.Target.Safe(r.HTTP.Method, query)
+}
+
+// Debug logs a step of the request.
+func (r *Request) Debug(msg string, fields ...zap.Field) {
+	if ce := r.Listener.Log.Check(zap.DebugLevel, msg); ce != nil {
+		ce.Write(append(fields, zap.String("cluster", r.Cluster.Name), zap.String("audit-id", r.AuditID))...)
+	}
+}
+
+// UpgradeProtocol returns the protocol to which the client asks to switch, if
+// it is one that the Kubernetes API uses: websocket or SPDY/3.1. An offer of
+// anything else, as curl makes with h2c, is ignored, and so is one in HTTP/1.0
+// (RFC 9110, section 7.8).
+func UpgradeProtocol(r *http.Request) string {
+	if len(r.Header["Upgrade"]) == 0 || !r.ProtoAtLeast(1, 1) || !httpguts.HeaderValuesContainsToken(r.Header["Connection"], "upgrade") {
+		return ""
+	}
+	for _, offers := range r.Header["Upgrade"] {
+		for offer := range strings.SplitSeq(offers, ",") {
+			// As package identify compares them: strings.EqualFold takes other letters for
+			// some of ASCII's.
+			one := []string{strings.TrimSpace(offer)}
+			if httpguts.HeaderValuesContainsToken(one, "websocket") || httpguts.HeaderValuesContainsToken(one, "SPDY/3.1") {
+				return one[0]
+			}
+		}
+	}
+	return ""
+}
+
+// firstValue is [http.Header.Get] for a name in canonical form.
+func firstValue(h http.Header, name string) string {
+	if values := h[name]; len(values) > 0 {
+		return values[0]
+	}
+	return ""
+}
+
+// NestsAPI reports whether a path may be that of an API below a gateway's path.
+func NestsAPI(decoded string) bool {
+	rest := strings.TrimPrefix(decoded, "/")
+	return strings.Contains(rest, "/api/") || strings.Contains(rest, "/apis/")
+}

@@ -1,0 +1,211 @@
+package forward
+
+import (
+	"context"
+	"io"
+	"maps"
+	"net/http"
+	"sync"
+
+	"golang.org/x/net/http/httpguts"
+
+	"github.com/kuberelay/kuberelay/balancer"
+	"github.com/kuberelay/kuberelay/internal/proxy/answer"
+)
+
+// Bodies pass through buffers of three sizes. A long response is passed on in few large writes.
+const (
+	smallCopy  = 8 << 10
+	tunnelCopy = 32 << 10
+	largeCopy  = 128 << 10
+)
+
+var (
+	smallBuffers  = sync.Pool{New: func() any { return newBuffer(smallCopy) }}
+	tunnelBuffers = sync.Pool{New: func() any { return newBuffer(tunnelCopy) }}
+	largeBuffers  = sync.Pool{New: func() any { return newBuffer(largeCopy) }}
+)
+
+func newBuffer(size int) *[]byte {
+	b := make([]byte, size)
+	return &b
+}
+
+// directWrite is the size from which the server hands a write to the
+// connection whole: a flush after it would send nothing but the end of the
+// chunk, as a packet of its own.
+const directWrite = 16 << 10
+
+// answer passes on what the upstream has answered, and reports to the circuit breaker how that
+// went. The outcome of a long-running request is in its header; a short request's is known when
+// the body is complete.
+func (x *exchange) answer() {
+	if x.LongRunning {
+		x.at.Report(x.outcome())
+	}
+	if x.Protocol != "" && x.answerUpgrade() {
+		return
+	}
+	lost := x.respond()
+	if lost != nil {
+		x.trace(verdictLost, nil)
+	}
+	switch {
+	case x.LongRunning: // its end is often not the API server's doing
+	case lost == nil:
+		x.at.Report(x.outcome())
+	case x.MayBeAggregated(): // the API server breaks off when its own source does
+		x.at.Report(balancer.Neutral)
+	default:
+		u, v := x.at.Value(), deadlineOf(x, x.at.sent).ignoreClientTimeout(verdictLost)
+		x.Cluster.observe(u, x.Account.deferToProbe(u, v), lost)
+		x.at.Report(x.Account.outcome(u, v))
+	}
+}
+
+// respond passes the response on. The error is the upstream's: its body broke off, and so did
+// the client's connection.
+func (x *exchange) respond() (lost error) {
+	resp := x.at.resp
+	defer resp.Body.Close()
+	if !x.writeHeader(false) {
+		return nil
+	}
+	x.Flight.Streaming(false, nil) // a short body goes on to its end
+	err := x.copyBody()
+	if err == nil {
+		x.WriteTrailers(resp.Trailer)
+	} else if x.BreakOff(err, context.Cause(x.at.ctx)) {
+		return err
+	}
+	return nil
+}
+
+// writeHeader passes the response's header on, and reports whether a body follows. continued says
+// that other API servers may add to the body.
+func (x *exchange) writeHeader(continued bool) bool {
+	resp, h := x.at.resp, x.Writer.Header()
+	copyHeader(h, resp.Header)
+	if !x.Rules.Redirect(h, Origin{x.out.scheme, x.out.request.Host, x.out.base}) {
+		dropHeader(h)
+		x.Fail(Failure{Answer: answer.Redirect()})
+		return false
+	}
+	if _, typed := resp.Header["Content-Type"]; !typed {
+		h["Content-Type"] = nil // else net/http guesses one
+	}
+	for name := range resp.Trailer {
+		h.Add("Trailer", name)
+	}
+	if continued {
+		delete(h, "Content-Length")
+	}
+	x.Result.Code = resp.StatusCode
+	x.Writer.WriteHeader(resp.StatusCode)
+	x.Observer.Answered()
+	if resp.ContentLength == 0 || x.HTTP.Method == http.MethodHead {
+		x.Flight.Streaming(false, nil)
+		return false
+	}
+	x.Result.streamed = true
+	return true
+}
+
+// copyBody passes the body on. Whatever could be read without waiting is sent before the
+// next wait.
+func (x *exchange) copyBody() error {
+	body, length := x.at.resp.Body, x.at.resp.ContentLength
+	buffers := &largeBuffers
+	if length >= 0 && length <= smallCopy {
+		buffers = &smallBuffers
+	}
+	buf, _ := buffers.Get().(*[]byte)
+	defer buffers.Put(buf)
+	if length < 0 && !Ready(body) { // the header does not wait for the first byte
+		if err := x.Flush(); err != nil {
+			return err
+		}
+	}
+	for {
+		n, err := ReadAvailable(body, *buf)
+		if n > 0 {
+			if err := x.Write((*buf)[:n]); err != nil {
+				return err
+			}
+			if err == nil && length != x.Result.Bytes && n < directWrite {
+				if err := x.Flush(); err != nil {
+					return err
+				}
+			}
+		}
+		if err == io.EOF {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+// ready is a body that knows whether more of it can be read without waiting.
+type ready interface{ Ready() bool }
+
+// Ready reports whether a response's body is known to have more to read without waiting.
+func Ready(body io.Reader) bool {
+	more, ok := body.(ready)
+	return ok && more.Ready()
+}
+
+// ReadAvailable reads at least once, and on while more is there already.
+func ReadAvailable(body io.Reader, buf []byte) (n int, err error) {
+	for {
+		var m int
+		m, err = body.Read(buf[n:])
+		n += m
+		if err != nil || n == len(buf) || !Ready(body) {
+			return n, err
+		}
+	}
+}
+
+// interim passes a 1xx response on, to clients that understand it and have no
+// answer yet.
+func (x *exchange) interim(code int, header http.Header) {
+	if !x.HTTP.ProtoAtLeast(1, 1) || x.Result.Code != 0 {
+		return
+	}
+	h := x.Writer.Header()
+	copyHeader(h, header)
+	x.Writer.WriteHeader(code)
+	dropHeader(h)
+}
+
+// hopByHop are the fields that belong to one connection.
+//
+// Source: RFC 9110, section 7.6.1.
+func hopByHop(name string) bool {
+	switch name {
+	case "Connection", "Keep-Alive", "Proxy-Authenticate", "Proxy-Connection", "Te", "Trailer", "Transfer-Encoding", "Upgrade":
+		return true
+	}
+	return false
+}
+
+// copyHeader copies a response's end-to-end fields.
+func copyHeader(dst, src http.Header) {
+	connection := src["Connection"]
+	for name, values := range src {
+		if hopByHop(name) {
+			continue
+		}
+		if len(connection) > 0 && httpguts.HeaderValuesContainsToken(connection, name) {
+			continue
+		}
+		dst[name] = values
+	}
+}
+
+// dropHeader undoes [copyHeader]. A connection that was to end after the answer still does.
+func dropHeader(h http.Header) {
+	maps.DeleteFunc(h, func(name string, _ []string) bool { return name != "Connection" })
+}

@@ -1,0 +1,37 @@
+package forward
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"testing"
+	"time"
+)
+
+// TestALongWaitEndsAtAnotherUpstream has a read wait for longer than retries are
+// allowed, at an upstream that turns out to hang.
+func TestALongWaitEndsAtAnotherUpstream(t *testing.T) {
+	x := &exchange{Request: &Request{HTTP: httptest.NewRequest(http.MethodGet, "/api/v1/pods", nil)}}
+	x.tries.since = time.Now().Add(-time.Minute)
+	for name, test := range map[string]struct {
+		verdict verdict
+		want    bool
+	}{
+		"another one answers meanwhile":   {verdictAbandoned, true},
+		"nothing was sent":                {verdictUnsentCut, true},
+		"its connection was refused":      {verdictRefused, false},
+		"the connection was closed first": {verdictStale, false},
+	} {
+		if got := x.mayResend(test.verdict); got != test.want {
+			t.Errorf("%s: sent again %t, want %t", name, got, test.want)
+		}
+	}
+}
+
+func TestASlowClusterDoesNotKeepARequestMoving(t *testing.T) {
+	x := &exchange{Request: &Request{HTTP: httptest.NewRequest(http.MethodGet, "/api/v1/pods", nil)}}
+	for moves, want := range []bool{true, true, false, false} {
+		if x.tries.moves = moves; x.mayMove() != want {
+			t.Errorf("after %d moves: may move %t, want %t", moves, x.mayMove(), want)
+		}
+	}
+}

@@ -1,0 +1,171 @@
+package forward
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net"
+	"net/http"
+	"strings"
+	"sync"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/kuberelay/kuberelay/internal/proxy/answer"
+	"github.com/kuberelay/kuberelay/internal/run/guard"
+	"github.com/kuberelay/kuberelay/proxy/flight"
+	"github.com/kuberelay/kuberelay/proxy/frame"
+)
+
+// An upgrade connects the client with a server that speaks WebSocket or SPDY/3.1.
+// It is sent again only where provably nothing of it was processed, and the two
+// connections are joined after 101 alone (CVE-2018-1002105, CVE-2020-8559).
+
+// answerUpgrade answers an upgrade. It is false for a refusal, which is passed on
+// like any other response.
+func (x *exchange) answerUpgrade() bool {
+	resp := x.at.resp
+	switch {
+	case x.at.tunnel != nil && !x.Rules.AcceptsProtocol(resp.Header.Get("Upgrade")):
+		x.at.tunnel.Close()
+		x.Fail(Failure{Answer: answer.NoUpgrade(resp.StatusCode)})
+	case x.at.tunnel != nil:
+		x.tunnel()
+	case resp.StatusCode < http.StatusBadRequest:
+		discard(resp)
+		x.Rules.NoUpgrade(resp.StatusCode)
+	default:
+		return false
+	}
+	return true
+}
+
+var (
+	endingTunnel = guard.At("tunnel end")
+	passingDown  = guard.At("tunnel from the API server")
+	passingUp    = guard.At("tunnel from the client")
+)
+
+// tunnel joins the two connections until either side ends.
+func (x *exchange) tunnel() {
+	ctx, server := x.at.ctx, x.at.tunnel
+	defer server.Close()
+	client, buffered, err := http.NewResponseController(x.Writer).Hijack()
+	if err != nil {
+		x.Fail(Failure{Answer: answer.BadGateway("the client's connection cannot be upgraded"), Cause: err})
+		return
+	}
+	defer client.Close()
+	x.Result.Code, x.Result.streamed = http.StatusSwitchingProtocols, true
+	x.Observer.Answered()
+	setKeepAlive(server, x.Listener.KeepAlive)
+
+	// The end of the attempt ends the tunnel: the API server's side first, so that
+	// the last frame to the client is known before it gets the reason.
+	stop := endingTunnel.OnDone(ctx, func() {
+		_ = client.SetWriteDeadline(time.Now().Add(CloseTimeout)) // on error it is closed already
+		server.Close()
+	})
+	defer stop()
+	x.Flight.Streaming(true, nil)
+	if _, err := client.Write(server.Head()); err != nil {
+		x.Result.BrokenBy = err
+		return
+	}
+	down := direction{dst: client, src: server, frames: new(frame.WebSocket)}
+	up := direction{dst: server, src: buffered.Reader}
+	var directions sync.WaitGroup
+	fromServer, fromClient := make(chan error, 1), make(chan error, 1)
+	upErr, downErr := guard.ErrPanicked, guard.ErrPanicked
+	passingDown.Join(&directions, func() { downErr = down.pass() }, func() { fromServer <- downErr })
+	passingUp.Join(&directions, func() { upErr = up.pass() }, func() { fromClient <- upErr })
+	var first error
+	select {
+	case first = <-fromServer:
+		x.Result.closedBy = flight.CloseUpstream
+		fromServer <- first // for the close frame
+	case first = <-fromClient:
+		x.Result.closedBy = flight.CloseClient
+	}
+	if first != io.EOF {
+		x.Result.BrokenBy = first
+	}
+	if cause := context.Cause(ctx); cause != nil {
+		x.Result.BrokenBy = cause
+		last := <-fromServer
+		x.Debug("tunnel is ended from here", zap.NamedError("last", last))
+		if strings.EqualFold(x.Protocol, "websocket") {
+			down.sendCloseReason(client, cause)
+		}
+	}
+	client.Close()
+	server.Close()
+	directions.Wait() // the other one ends because of this one
+	x.Result.Bytes = down.bytes
+	x.Debug("tunnel ended", zap.String("upstream", x.Result.Upstream), zap.Error(x.Result.BrokenBy))
+}
+
+// CloseTimeout is how long the end of a request waits for a client that does not read. A
+// tunnel waits once for the last frame, and once for the reason.
+const CloseTimeout = 250 * time.Millisecond
+
+// direction is one direction of a tunnel.
+type direction struct {
+	dst    io.Writer
+	src    io.Reader
+	bytes  int64
+	frames *frame.WebSocket // nil: nobody asks where they end
+}
+
+// pass copies until either side ends.
+func (d *direction) pass() error {
+	buf, _ := tunnelBuffers.Get().(*[]byte)
+	defer tunnelBuffers.Put(buf)
+	for {
+		n, err := d.src.Read(*buf)
+		if n > 0 {
+			written, werr := d.dst.Write((*buf)[:n])
+			d.bytes += int64(written)
+			if d.frames != nil {
+				d.frames.Advance((*buf)[:written])
+			}
+			if werr != nil {
+				return werr
+			}
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+// sendCloseReason closes a client's WebSocket with the reason for which kuberelay ends it,
+// unless a frame is half sent. Other protocols have no message for that.
+func (d *direction) sendCloseReason(client net.Conn, cause error) {
+	ended, ok := errors.AsType[*flight.EndedError](cause)
+	if !ok || !d.frames.Boundary() {
+		return
+	}
+	// On a busy machine, the deadline for the last frame may have passed by now.
+	_ = client.SetWriteDeadline(time.Now().Add(CloseTimeout))
+	_, _ = client.Write(frame.Close(frame.PolicyViolation, ended.Error())) // on error the client has left
+}
+
+// setKeepAlive applies --keepalive to the TCP connection under an upgraded one.
+func setKeepAlive(c net.Conn, period time.Duration) {
+	if period == 0 {
+		return
+	}
+	for {
+		if tcp, ok := c.(*net.TCPConn); ok {
+			_ = tcp.SetKeepAliveConfig(net.KeepAliveConfig{Enable: period > 0, Idle: period, Interval: period}) // the connection works without
+			return
+		}
+		under, ok := c.(interface{ NetConn() net.Conn })
+		if !ok {
+			return
+		}
+		c = under.NetConn()
+	}
+}

@@ -49,9 +49,9 @@ func (a *Access) activeGrants(c *Client, cluster string, now time.Time, do func(
 	}
 }
 
-// choose returns the first grant that allows the request, or the last one if none does;
-// there is at least one. Every grant allows questions about one's own rights. Who the client is,
-// is asked with the first; the others begin with the last: see [shared.Review] and
+// choose returns the first grant that allows the request, or the last grant if none does; there
+// is at least one. Every grant allows questions about one's own rights. whoami is asked with the
+// first grant. Access and rules reviews begin with the last: see [shared.Review] and
 // [shared.Amend].
 func (a *Access) choose(c *Client, cluster string, request *policy.Request, now time.Time) (chosen activeGrant, d policy.Decision) {
 	a.activeGrants(c, cluster, now, func(r activeGrant) bool {

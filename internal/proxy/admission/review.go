@@ -22,22 +22,23 @@ func (s shared) NeedsPayload() bool {
 // wrongly. Any other question is asked as the user as whom the client would do what it asks
 // about. Review also refuses a write that needs more than the policy allows.
 func (s shared) Review() (refused *forward.Failure) {
-	if !asksAccess(&s.Caller.Request) {
+	c := s.Caller
+	if !asksAccess(&c.Request) {
 		return s.checkWrite()
 	}
-	asked, ok := readReview(&s.Caller.Request, s.HTTP.Header, s.Body.Payload)
+	asked, ok := readReview(&c.Request, s.HTTP.Header, s.Body.Payload)
 	if !ok {
 		return nil
 	}
 	if asked.impersonates() {
-		return asked.impersonation(s.Caller)
+		return asked.impersonation(c)
 	}
 	var by activeGrant
-	s.Caller.Access.activeGrants(s.Caller.Client, s.Caller.Cluster, time.Now(), func(r activeGrant) bool {
+	c.Access.activeGrants(c.Client, c.Cluster, time.Now(), func(r activeGrant) bool {
 		by, refused = r, asked.refuse(r.Policy)
 		return refused != nil
 	})
-	if refused != nil || by.Grant == nil || by.Grant == s.Caller.Grant {
+	if refused != nil || by.Grant == nil || by.Grant == c.Grant {
 		return refused
 	}
 	next, refused := s.callerWith(by)
@@ -49,11 +50,11 @@ func (s shared) Review() (refused *forward.Failure) {
 
 // Amend makes the cluster's answers about the client itself true of what it may do here.
 func (s shared) Amend(resp *http.Response) {
-	switch {
-	case asksRules(&s.Caller.Request):
+	switch c := s.Caller; {
+	case asksRules(&c.Request):
 		s.narrowRules(resp)
-	case s.Caller.Granted != (Granted{}) && s.Caller.Request.AsksOwnRights() && !asksAccess(&s.Caller.Request): // kubectl auth whoami
-		text := "kuberelay: you are this user for what policy " + s.Caller.Grant.PolicyName + " allows, which is granted until " + s.Caller.Granted.Until.UTC().Format(time.RFC3339)
+	case c.Granted != (Granted{}) && c.Request.AsksOwnRights() && !asksAccess(&c.Request): // kubectl auth whoami
+		text := "kuberelay: you are this user for what policy " + c.Grant.PolicyName + " allows, which is granted until " + c.Granted.Until.UTC().Format(time.RFC3339)
 		resp.Header.Add("Warning", "299 - "+strconv.QuoteToASCII(text))
 	}
 }

@@ -70,8 +70,8 @@ func (x *exchange) delay() *hedge.Delay {
 	return &x.Cluster.gets
 }
 
-// hedgeAfter is how long a read that was sent then waits for one upstream; 0: as long as it
-// takes.
+// hedgeAfter is how long a read that was sent at the given time waits for one upstream; 0: as
+// long as it takes.
 func (c *Cluster) hedgeAfter(d *hedge.Delay, sent time.Time) time.Duration {
 	if d == nil {
 		return 0

@@ -98,7 +98,7 @@ linters:
       - path: ^internal/net/rawio/calls_linux\.go$
         linters: [gosec]
         text: G103 # A system call takes its buffer as a pointer.
-      - path: ^internal/cli/login/file\.go$
+      - path: ^internal/cli/login/cache\.go$
         linters: [gosec]
         text: G117|G302 # This file is where tokens are kept; the mode is a directory's.
       - path: ^cli/kuberc\.go$

@@ -29,7 +29,7 @@ func TestShrink(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	kinds := kindsOf(t, s)
+	kinds := kindsOf(t, s, 20) // as often as make sim SEED tries
 	if len(kinds) == 0 {
 		t.Fatalf("seed %d finds nothing", s.Seed)
 	}
@@ -40,7 +40,7 @@ func TestShrink(t *testing.T) {
 			if time.Now().After(until) {
 				break
 			}
-			if tried++; slices.Contains(kindsOf(t, less), kinds[0]) {
+			if tried++; slices.Contains(kindsOf(t, less, 3), kinds[0]) {
 				s, again = less, true
 				break
 			}
@@ -87,15 +87,15 @@ func (s scenario) smaller() (all []scenario) {
 // found is a line about something that a run has found.
 var found = regexp.MustCompile(`(?m)^[^\n]*?: [0-9][0-9a-zµ.]*s ([^:\n]+): `)
 
-// kindsOf runs a scenario in another process, which may stand still, and returns the kinds
-// of what it finds.
-func kindsOf(t *testing.T, s scenario) (kinds []string) {
+// kindsOf runs a scenario in another process, which may stand still, until it finds
+// something or has no tries left. It returns the kinds of the findings.
+func kindsOf(t *testing.T, s scenario, tries int) (kinds []string) {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "scenario.json")
 	if err := s.write(path); err != nil {
 		t.Fatal(err)
 	}
-	output, _ := self("^TestScenario$", "-scenario="+path, "-standstill=20s", "-times=3").CombinedOutput() // fails if it finds something
+	output, _ := self("^TestScenario$", "-scenario="+path, "-standstill=20s", fmt.Sprintf("-times=%d", tries)).CombinedOutput() // fails if it finds something
 	for _, match := range found.FindAllSubmatch(output, -1) {
 		kinds = append(kinds, string(match[1]))
 	}

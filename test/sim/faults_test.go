@@ -21,23 +21,23 @@ var mutants = []mutant{
 	// Writes.
 	{
 		"a write that may have been processed is sent again",
-		"proxy/retry.go", "\t\tif !x.safe() {\n", "\t\tif !x.safe() && !planted(@) {\n",
+		"internal/proxy/forward/retry.go", "\t\tif !x.safe() {\n", "\t\tif !x.safe() && !planted(@) {\n",
 		"write applied twice",
 	},
 	{
 		"a write that may have been processed is reported as not processed",
-		"proxy/answers.go", "case v.resend == resendAny && !x.tries.uncertain:", "case (v.resend == resendAny || planted(@) && v.resend != resendNever) && !x.tries.uncertain:",
+		"internal/proxy/forward/judge.go", "case v.resend == resendAny && !x.tries.uncertain:", "case (v.resend == resendAny || planted(@) && v.resend != resendNever) && !x.tries.uncertain:",
 		"write applied that was reported as not processed",
 	},
 	{
 		"a write that may have been processed is refused when its client is revoked",
-		"proxy/answers.go", "if !x.safe() && !unsent(err) {", "if !x.safe() && !unsent(err) && !planted(@) {",
+		"internal/proxy/forward/judge.go", "if !x.safe() && !unsent(err) {", "if !x.safe() && !unsent(err) && !planted(@) {",
 		"write applied that was reported as not processed",
 	},
 	{
 		"a late write is sent to a second server",
-		"proxy/hedge.go", "case x.kind != balancer.QuorumRead || x.longRunning || x.upload.body != nil || x.out.request.Payload != nil || x.cluster.Hedge == nil:",
-		"case x.longRunning || x.upload.body != nil || (x.kind != balancer.QuorumRead || x.out.request.Payload != nil) && !planted(@) || x.cluster.Hedge == nil:",
+		"internal/proxy/forward/hedge.go", "case x.Kind != balancer.QuorumRead || x.LongRunning || !x.Body.empty() || x.Cluster.Hedge == nil:",
+		"case x.LongRunning || x.Body.stream != nil || (x.Kind != balancer.QuorumRead || x.Body.Payload != nil) && !planted(@) || x.Cluster.Hedge == nil:",
 		"write applied twice",
 	},
 
@@ -54,24 +54,24 @@ var mutants = []mutant{
 	},
 	{
 		"a client that changes over to a shared watch gets an event again",
-		"proxy/share/own.go", "\t\to.paused = version\n", "\t\to.paused = version\n\t\tif planted(@) {\n\t\t\to.paused--\n\t\t}\n",
+		"proxy/share/direct.go", "\t\to.paused = version\n", "\t\to.paused = version\n\t\tif planted(@) {\n\t\t\to.paused--\n\t\t}\n",
 		"event lost, doubled or out of order",
 	},
 	{
 		"a watch goes on when its client's token has expired",
-		"daemon/watch.go", "\t\t\ta := d.access.Load()\n", "\t\t\tif planted(@) {\n\t\t\t\tcontinue\n\t\t\t}\n\t\t\ta := d.access.Load()\n",
+		"internal/daemon/enforce/expired_token.go", "\t\t\ta := e.o.Access.Load()\n", "\t\t\tif planted(@) {\n\t\t\t\tcontinue\n\t\t\t}\n\t\t\ta := e.o.Access.Load()\n",
 		"stream without a right",
 	},
 	{
 		"a revocation does not end what is open",
-		"daemon/decisions.go", "\tnow := time.Now()\n\treturn s.daemon.registry.Revoke(", "\tnow := time.Now()\n\tif planted(@) {\n\t\treturn 0\n\t}\n\treturn s.daemon.registry.Revoke(",
+		"internal/daemon/enforce/enforcer.go", "\tnow := time.Now()\n\treturn e.o.Registry.Revoke(", "\tnow := time.Now()\n\tif planted(@) {\n\t\treturn 0\n\t}\n\treturn e.o.Registry.Revoke(",
 		"stream without a right",
 	},
 
 	// Identities.
 	{
 		"a revoked client can go on calling",
-		"proxy/access.go", "if len(a.Revoked) == 0 {", "if len(a.Revoked) == 0 || planted(@) {",
+		"internal/proxy/admission/access.go", "if len(a.Revoked) == 0 {", "if len(a.Revoked) == 0 || planted(@) {",
 		"request without a right",
 	},
 	{
@@ -91,13 +91,13 @@ var mutants = []mutant{
 	},
 	{
 		"a request takes over the header of the one before",
-		"proxy/forward.go", "\t*x = exchange{}\n", "\tbefore := x.out\n\t*x = exchange{}\n\tif planted(@) {\n\t\tx.out.scheme, x.out.injected, x.out.request.Header = before.scheme, before.injected, before.request.Header\n\t}\n",
+		"internal/proxy/forward/forward.go", "\t*x = exchange{}\n", "\tbefore := x.out\n\t*x = exchange{}\n\tif planted(@) {\n\t\tx.out.scheme, x.out.injected, x.out.request.Header = before.scheme, before.injected, before.request.Header\n\t}\n",
 		"the answer of another request",
 	},
 	{
 		"every client calls as the first one",
-		"proxy/shared.go", "func (s shared) header(x *exchange, h http.Header, scheme string) (injected bool) {\n",
-		"var plantedAs *header.As\n\nfunc (s shared) header(x *exchange, h http.Header, scheme string) (injected bool) {\n\tif planted(@) {\n\t\tif plantedAs == nil {\n\t\t\tplantedAs = s.As\n\t\t}\n\t\tother := *s.Caller\n\t\tother.As, s.Caller = plantedAs, &other\n\t}\n",
+		"internal/proxy/admission/shared_credential.go", "func (s shared) Header(h http.Header, scheme string) (injected bool) {\n",
+		"var plantedAs *header.As\n\nfunc (s shared) Header(h http.Header, scheme string) (injected bool) {\n\tif planted(@) {\n\t\tif plantedAs == nil {\n\t\t\tplantedAs = s.Caller.As\n\t\t}\n\t\town, other := s.Caller, *s.Caller\n\t\tother.As, s.Caller = plantedAs, &other\n\t\tdefer func() { s.Caller = own }()\n\t}\n",
 		"another client's identity",
 	},
 	{
@@ -109,7 +109,7 @@ var mutants = []mutant{
 	// Budgets.
 	{
 		"a request is sent once too often",
-		"proxy/retry.go", "\tif !v.free && x.tries.charged+1 >= x.cluster", "\tif !v.free && !planted(@) && x.tries.charged+1 >= x.cluster",
+		"internal/proxy/forward/retry.go", "\tif !v.free && x.tries.charged+1 >= x.Cluster", "\tif !v.free && !planted(@) && x.tries.charged+1 >= x.Cluster",
 		"too many attempts",
 	},
 	{
@@ -119,7 +119,7 @@ var mutants = []mutant{
 	},
 	{
 		"every late read is sent to a second server",
-		"balancer/budget.go", "\tif float64(b.hedges.sum(now)) >= max(hedgeFloor, share*float64(b.requests.sum(now))) || !b.takeLocked(now, c) {",
+		"balancer/retrybudget.go", "\tif float64(b.hedges.sum(now)) >= max(hedgeFloor, share*float64(b.requests.sum(now))) || !b.takeLocked(now, c) {",
 		"\tif !planted(@) && (float64(b.hedges.sum(now)) >= max(hedgeFloor, share*float64(b.requests.sum(now))) || !b.takeLocked(now, c)) {",
 		"hedge budget not kept",
 	},
@@ -159,7 +159,7 @@ var mutants = []mutant{
 	},
 	{
 		"a request whose client has left counts as in flight for ever",
-		"proxy/forward.go", "\tx.flight.Done()\n", "\tif x.result.code != 0 || !planted(@) {\n\t\tx.flight.Done()\n\t}\n",
+		"internal/proxy/admission/single.go", "\ts.flight.Done()\n", "\tif s.Result.Code != 0 || !planted(@) {\n\t\ts.flight.Done()\n\t}\n",
 		"standstill",
 	},
 }

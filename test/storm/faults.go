@@ -40,7 +40,7 @@ var mutants = []mutant{
 	},
 	{
 		name:  "a request that its client gave up is counted for ever",
-		edits: []edit{{"proxy/forward.go", "\tx.at.Done()\n", "\tif x.r.Context().Err() == nil {\n\t\tx.at.Done()\n\t}\n"}},
+		edits: []edit{{"internal/proxy/forward/forward.go", "\tx.at.Done()\n", "\tif x.HTTP.Context().Err() == nil {\n\t\tx.at.Done()\n\t}\n"}},
 		found: []string{"counted that is over"},
 	},
 	{
@@ -50,7 +50,7 @@ var mutants = []mutant{
 	},
 	{
 		name:  "a write that may have been processed is sent again",
-		edits: []edit{{"proxy/outcome.go", "observe: ObserveReset, resend: resendSafe}", "observe: ObserveReset, resend: resendAny}"}},
+		edits: []edit{{"internal/proxy/forward/outcome.go", "observe: ObserveReset, resend: resendSafe}", "observe: ObserveReset, resend: resendAny}"}},
 		found: []string{"carried out twice", "nobody processed it"},
 	},
 	{
@@ -68,12 +68,12 @@ var mutants = []mutant{
 	},
 	{
 		name:  "a request is sent with the header of the one before it",
-		edits: []edit{{"proxy/forward.go", "\t*x = exchange{}\n", "\tout := x.out\n\t*x = exchange{}\n\tx.out.request.Header, x.out.scheme = out.request.Header, out.scheme\n"}},
+		edits: []edit{{"internal/proxy/forward/forward.go", "\t*x = exchange{}\n", "\tout := x.out\n\t*x = exchange{}\n\tx.out.request.Header, x.out.scheme = out.request.Header, out.scheme\n"}},
 		found: []string{"made as"},
 	},
 	{
 		name:  "a client's place in its limits is not given back",
-		edits: []edit{{"proxy/gates_shared.go", "\t\tend(nil)\n\t\tclient.Limiter.Done(kind)\n", "\t\tend(nil)\n"}},
+		edits: []edit{{"internal/proxy/admission/shared.go", "\tdefer s.limiter.Done(limitKind(&s.Request.Request))\n", ""}},
 		found: []string{"counted that is over"},
 	},
 	{

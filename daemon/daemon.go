@@ -15,8 +15,13 @@ import (
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/gossip"
+	"github.com/kuberelay/kuberelay/internal/daemon/decision"
+	"github.com/kuberelay/kuberelay/internal/daemon/enforce"
 	"github.com/kuberelay/kuberelay/internal/daemon/faults"
+	"github.com/kuberelay/kuberelay/internal/daemon/grant"
+	"github.com/kuberelay/kuberelay/internal/daemon/lock"
 	"github.com/kuberelay/kuberelay/internal/daemon/peering"
+	"github.com/kuberelay/kuberelay/internal/daemon/revocation"
 	"github.com/kuberelay/kuberelay/internal/daemon/webhook"
 	"github.com/kuberelay/kuberelay/internal/net/listen"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
@@ -61,30 +66,34 @@ type Daemon struct {
 	log     *zap.Logger
 	started time.Time
 
-	metrics   *admin.Metrics
-	admin     *admin.Server // nil: off
-	control   *control      // nil: off
-	peers     *peering.Mesh // nil: gossip is off
-	decisions *decisions
-	webhook   *webhook.Notifier
-	registry  proxy.Registry
-	events    admin.Events
-	now       func() time.Time // clock for the evidence of new requests
-	minter    *identify.Minter
-	issuers   *identify.Issuers
-	users     *identify.Users
-	counts    proxy.Counts // of clients
-	faults    *faults.Reporter
-	pulse     stall.Monitor // watches everything that could get stuck
-	views     views
-	files     files
+	metrics  *admin.Metrics
+	admin    *admin.Server // nil: off
+	control  *control      // nil: off
+	peers    *peering.Mesh // nil: gossip is off
+	store    *decision.Store
+	webhook  *webhook.Notifier
+	registry proxy.Registry
+	events   admin.Events
+	now      func() time.Time // clock for the evidence of new requests
+	minter   *identify.Minter
+	issuers  *identify.Issuers
+	users    *identify.Users
+	counts   proxy.Counts // of clients
+	faults   *faults.Reporter
+	pulse    stall.Monitor // watches everything that could get stuck
+	views    views
+	files    files
 
-	reloading lock                         // held while the generation is replaced
+	reloading *lock.Mutex                  // held while the generation is replaced
 	stopped   bool                         // guarded by reloading: no reload begins any more
 	current   atomic.Pointer[generation]   // what the configuration in force was built into
 	access    atomic.Pointer[proxy.Access] // who may do what through shared listeners
 	reloads   atomic.Pointer[reloadState]
-	first     *config.Configuration // the one at start: some of it lasts until a restart
+	first     *config.Configuration // the configuration at start, parts of which last until a restart
+
+	enforcer    *enforce.Enforcer
+	grants      *grant.Service
+	revocations *revocation.Service
 
 	stopping   atomic.Bool // clients should go elsewhere
 	background context.Context
@@ -114,19 +123,19 @@ func (d *Daemon) build(cfg *config.Configuration, undo *cleanups) (err error) {
 	if d.options.CacheDirectory == "" && cfg.StateFile != "" {
 		d.options.CacheDirectory = filepath.Dir(cfg.StateFile)
 	}
-	if d.decisions, err = w.newDecisions(cfg.StateFile); err != nil {
+	if err := w.connectDecisions(cfg.StateFile); err != nil {
 		return err
 	}
 	first, err := d.generate(cfg, nil, undo)
 	if err != nil {
 		return err
 	}
-	d.current.Store(first)
 	first.shareRoom()
-	d.decisions.publish(first.access)
+	d.adopt(first)
 	if d.peers, err = w.newPeers(cfg.Gossip); err != nil {
 		return err
 	}
+	d.enforcer.Peers = d.peers
 	undo.add("gossip", d.peers.Stop)
 	if d.admin, err = w.newAdmin(cfg.Admin); err != nil {
 		return err
@@ -153,7 +162,7 @@ var (
 func (d *Daemon) Start(ctx context.Context) error {
 	d.started = time.Now()
 	d.faults.Start(d.background, &d.work)
-	d.decisions.store.Log()
+	d.store.Log()
 	g := d.current.Load()
 	for _, l := range g.listeners {
 		if err := l.Open(ctx); err != nil {
@@ -168,23 +177,25 @@ func (d *Daemon) Start(ctx context.Context) error {
 			return err
 		}
 	}
-	d.decisions.learn()
+	d.enforcer.UpdatePeers()
 	if err := d.peers.Start(ctx); err != nil {
 		return err
 	}
 	d.peers.Run(d.background, &d.work)
 	g.start(d.background)
-	savingDecisions.Loop(d.background, &d.work, func() { d.decisions.store.Run(d.background) })
+	savingDecisions.Loop(d.background, &d.work, func() { d.store.Run(d.background) })
 	watchingStalled.Loop(d.background, &d.work, func() { d.watchStalled(d.background) })
-	watchingExpiry.Loop(d.background, &d.work, func() { d.watchExpiry(d.background) })
-	watchingGrants.Loop(d.background, &d.work, func() { d.decisions.grants.watch(d.background) })
-	reportingGrants.Loop(d.background, &d.work, func() { d.decisions.grants.reportAll(d.background) })
+	watchingExpiry.Loop(d.background, &d.work, func() { d.enforcer.WatchExpiry(d.background, d.pulse.Of(stuckRequests)) })
+	watchingGrants.Loop(d.background, &d.work, func() { d.grants.WatchExpiry(d.background) })
+	reportingGrants.Loop(d.background, &d.work, func() { d.grants.RunReports(d.background) })
 	notifying.Loop(d.background, &d.work, func() { d.webhook.Run(d.background) })
-	notifying.Loop(d.background, &d.work, func() { d.decisions.grants.noticeAll(d.background) })
-	watchingUsers.Loop(d.background, &d.work, d.watchUsers)
-	watchingIssuers.Loop(d.background, &d.work, func() { watchIssuers(d.background, d) })
+	notifying.Loop(d.background, &d.work, func() { d.grants.RunNotices(d.background) })
+	watchingUsers.Loop(d.background, &d.work, func() {
+		d.users.Run(d.background, func() []string { return d.access.Load().Directory.UnixUsers() }, d.enforcer.RenewUsers)
+	})
+	watchingIssuers.Loop(d.background, &d.work, func() { d.watchIssuers(d.background) })
 	watchingFiles.Loop(d.background, &d.work, func() { d.watchFiles(d.background) })
-	keepingFiles.Loop(d.background, &d.work, func() { d.files.keep(d.background) })
+	keepingFiles.Loop(d.background, &d.work, func() { d.files.keep(d.background, d.filesInUse) })
 	for _, l := range g.listeners {
 		l.Serve(d.background, &d.work)
 	}
@@ -208,6 +219,16 @@ func (d *Daemon) startAdmin(ctx context.Context) error {
 		return d.control.start(ctx)
 	}
 	return nil
+}
+
+// watchAdmin reports when the admin server fails. Nothing else ends: requests do not need
+// it, and Prometheus alerts on its silence.
+func (d *Daemon) watchAdmin() {
+	<-d.admin.Done()
+	if err := d.admin.Err(); err != nil {
+		d.log.Error("the admin server has failed, requests go on", zap.Error(err))
+		d.events.Add(admin.Event{Kind: admin.EventProcess, Text: "the admin server has failed: " + err.Error()})
+	}
 }
 
 func (d *Daemon) fail(err error) {
@@ -244,8 +265,9 @@ func (d *Daemon) Ready() error {
 	if d.stopping.Load() {
 		return errStopping
 	}
-	errs := []error{d.files.ready()}
-	for _, c := range d.current.Load().clusters {
+	g := d.current.Load()
+	errs := []error{d.files.ready(g)}
+	for _, c := range g.clusters {
 		errs = append(errs, c.Ready())
 	}
 	return errors.Join(errs...)

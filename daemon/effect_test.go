@@ -1,14 +1,11 @@
 package daemon_test
 
 import (
-	"path/filepath"
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/relay"
 )
 
@@ -37,72 +34,5 @@ listeners: [{name: l, address: "unix:///s", mode: shared, cluster: test, identif
 	}
 	if _, err := control.Compare(t.Context(), []byte("kind: none")); err == nil {
 		t.Error("a file that is not valid was compared")
-	}
-}
-
-// TestOperatorsLearnWhatTheirDecisionsChange and what they do not.
-func TestOperatorsLearnWhatTheirDecisionsChange(t *testing.T) {
-	t.Parallel()
-	r := relay.StartShared(t, 2, func(r *relay.Shared, cfg *config.Configuration) { cfg.Admin.ControlSocket = r.Path("control") })
-	r.AwaitState(0, "READY")
-	r.AwaitState(1, "READY")
-	control := admin.NewClient(r.Path("control"))
-	defer control.Close()
-	for _, step := range []struct {
-		name   string
-		server int
-		on     bool
-		want   admin.DrainEffect
-	}{
-		{"the first of two", 0, true, admin.DrainEffect{}},
-		{"the other one as well", 1, true, admin.DrainEffect{StillUsed: true}},
-		{"back", 1, false, admin.DrainEffect{}},
-		{"back once more", 1, false, admin.DrainEffect{Unchanged: true}},
-	} {
-		change := control.Undrain
-		if step.on {
-			change = control.Drain
-		}
-		if got, err := change(t.Context(), "test", r.Servers[step.server].Addr); err != nil || got != step.want {
-			t.Errorf("%s: %+v, %v, want %+v", step.name, got, err, step.want)
-		}
-	}
-	r.Revoke("alice")
-	for _, want := range []bool{true, false} {
-		if lifted, err := control.Unrevoke(t.Context(), "alice"); err != nil || lifted != want {
-			t.Errorf("lifted %t, %v, want %t", lifted, err, want)
-		}
-	}
-}
-
-func TestADrainWarnsIfTheOtherServerIsNoBetter(t *testing.T) {
-	t.Parallel()
-	for name, impair := range map[string]func(r *relay.Relay, server int){
-		"open breaker": func(r *relay.Relay, server int) {
-			r.Servers[server].Handle("GET "+relay.Pods, fakeapi.Text(503, "overloaded"))
-			r.Await("its breaker is open", func() bool {
-				r.Do("GET", relay.Pods, "")
-				return r.State(server).Breaker == "open"
-			})
-		},
-		"degraded": func(r *relay.Relay, server int) {
-			r.Servers[server].FailReadyz("etcd")
-			r.AwaitState(server, "DEGRADED")
-		},
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			socket := filepath.Join(t.TempDir(), "c")
-			r := relay.Start(t, relay.Servers(t, 2), func(cfg *config.Configuration) {
-				cfg.Admin.ControlSocket, cfg.Clusters[0].Balancer.Breaker.OpenFor = socket, time.Minute
-			})
-			failing := r.Bound()
-			impair(r, failing)
-			control := admin.NewClient(socket)
-			defer control.Close()
-			if got, err := control.Drain(t.Context(), "test", r.Servers[1-failing].Addr); err != nil || !got.StillUsed {
-				t.Errorf("%+v, %v: want to be told that the drained server is still used", got, err)
-			}
-		})
 	}
 }

@@ -81,7 +81,7 @@ func TestTheStatusWaitsForNoLock(t *testing.T) {
 		t.Fatalf("only %d locks found", len(locks))
 	}
 	began, slow := time.Now(), 0
-	delete(locks, "admin.crowd.mu") // each new connection is counted under it
+	delete(locks, "admin.limiter.mu") // each new connection is counted under it
 	for path, l := range locks {
 		l.Lock()
 		at := time.Now()

@@ -9,7 +9,7 @@ import (
 	"github.com/kuberelay/kuberelay/audit"
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/daemon/decision"
+	"github.com/kuberelay/kuberelay/internal/daemon/configdiff"
 	"github.com/kuberelay/kuberelay/internal/daemon/frontend"
 	"github.com/kuberelay/kuberelay/internal/daemon/upstreams"
 	"github.com/kuberelay/kuberelay/proxy"
@@ -25,11 +25,10 @@ type generation struct {
 	listeners   []*frontend.Listener
 	audit       *audit.Log
 	access      *proxy.Access
-	onRequest   map[string][]decision.OnRequest // by client
 
-	fresh   fresh               // what was not taken over
-	updates []update            // for the listeners that were
-	changes []*upstreams.Change // of the clusters that were
+	fresh   fresh               // the parts that were not taken over
+	updates []update            // for the listeners that were taken over
+	changes []*upstreams.Change // of the clusters that were taken over
 	changed []string            // what is new or different, for operators
 	waiting []string            // fields that take effect at the next restart
 }
@@ -58,7 +57,7 @@ type builder struct {
 // generate builds a configuration, and takes over from an old generation what has not
 // changed. It starts nothing, and leaves the old generation as it was.
 func (d *Daemon) generate(cfg *config.Configuration, old *generation, undo *cleanups) (*generation, error) {
-	next := &generation{config: cfg, hash: cfg.Hash(), credentials: make(map[string]*credential), onRequest: onRequest(cfg)}
+	next := &generation{config: cfg, hash: cfg.Hash(), credentials: make(map[string]*credential)}
 	b := &builder{wiring: wiring{d}, next: next, old: old, undo: undo}
 	for _, step := range []func() error{b.clusters, b.credentials, b.auditLog, b.access, b.listeners} {
 		if err := step(); err != nil {
@@ -85,7 +84,7 @@ func (b *builder) clusters() error {
 		b.next.fresh.clusters = append(b.next.fresh.clusters, built)
 		text := "cluster " + c.Name + " added"
 		if kept != nil {
-			text = clusterChanges(kept.Config(), c)
+			text = configdiff.Cluster(kept.Config(), c)
 		}
 		b.made("cluster "+c.Name, text, built.Close)
 	}
@@ -103,7 +102,7 @@ func (b *builder) keep(kept *upstreams.Cluster, c config.Cluster) error {
 		return err
 	}
 	b.next.changes = append(b.next.changes, change)
-	b.next.changed = append(b.next.changed, clusterChanges(kept.Config(), c))
+	b.next.changed = append(b.next.changed, configdiff.Cluster(kept.Config(), c))
 	return nil
 }
 
@@ -175,7 +174,7 @@ func (b *builder) listeners() error {
 			b.next.fresh.listeners = append(b.next.fresh.listeners, l)
 			continue
 		}
-		// It may be bound to all addresses, and lose its TLS now.
+		// The listener may be bound to all addresses, and lose its TLS now.
 		if err := l.CheckBound(c); err != nil {
 			return err // which names the listener
 		}
@@ -196,19 +195,7 @@ func (g *generation) cluster(name string) *upstreams.Cluster {
 	if g == nil {
 		return nil
 	}
-	for _, c := range g.clusters {
-		if c.Config().Name == name {
-			return c
-		}
-	}
-	return nil
-}
-
-func (g *generation) clusterNames() (names []string) {
-	for _, c := range g.clusters {
-		names = append(names, c.Config().Name)
-	}
-	return names
+	return upstreams.Find(g.clusters, name)
 }
 
 // credential returns the credential of a name; nil if there is none.
@@ -219,7 +206,7 @@ func (g *generation) credential(name string) *credential {
 	return g.credentials[name]
 }
 
-// listener returns one of the same address that is not taken. If there are several (on
+// listener returns a listener of the same address that is not taken. If there are several (on
 // free ports), it prefers the one of the same name.
 func (g *generation) listener(c config.Listener, taken []*frontend.Listener) (found *frontend.Listener) {
 	if g == nil {

@@ -8,6 +8,7 @@ import (
 	"time"
 	"unsafe"
 
+	daemonlock "github.com/kuberelay/kuberelay/internal/daemon/lock"
 	"github.com/kuberelay/kuberelay/internal/run/stall"
 )
 
@@ -70,6 +71,9 @@ func (w *walk) structure(v reflect.Value, path string) {
 	switch m := at.Interface().(type) {
 	case *stall.Monitor:
 		m.Grace = 2 * time.Second // a busy machine's goroutines need that long
+	case *daemonlock.Mutex:
+		w.found = append(w.found, lock{path, m})
+		return
 	case *sync.Mutex:
 		w.found = append(w.found, lock{path, m})
 		return
@@ -77,8 +81,8 @@ func (w *walk) structure(v reflect.Value, path string) {
 		w.found = append(w.found, lock{path, m})
 		return
 	}
-	if t.PkgPath() == reflect.TypeFor[stall.Query[int]]().PkgPath() {
-		at.Elem().FieldByName("Patience").SetInt(int64(100 * time.Millisecond))
+	if t.PkgPath() == reflect.TypeFor[stall.Query[int]]().PkgPath() && strings.HasPrefix(t.Name(), "Query[") {
+		at.Elem().FieldByName("Timeout").SetInt(int64(100 * time.Millisecond))
 	}
 	if t.PkgPath() == "sync/atomic" && strings.HasPrefix(t.Name(), "Pointer[") {
 		w.value(at.MethodByName("Load").Call(nil)[0], path)

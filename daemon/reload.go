@@ -16,6 +16,8 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/auth/limit"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/daemon/configdiff"
+	"github.com/kuberelay/kuberelay/internal/daemon/recorder"
 	"github.com/kuberelay/kuberelay/internal/daemon/upstreams"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 	"github.com/kuberelay/kuberelay/proxy/flight"
@@ -35,8 +37,8 @@ var (
 	errNoFile   = errors.New("no configuration file to load: kuberelay was started with flags")
 )
 
-// slowReload is how long a reload may take, as disks may be slow.
-const slowReload = 20 * time.Second
+// reloadTimeout is how long a reload may take, as disks may be slow.
+const reloadTimeout = 20 * time.Second
 
 // Reload reads the configuration file again and puts it into force, as a whole or not at
 // all; it returns a description of each change. What has not changed goes on undisturbed.
@@ -44,11 +46,11 @@ const slowReload = 20 * time.Second
 // listeners' certificates are reopened in any case. A key ring that would cut off a peer is
 // refused.
 //
-// It is for reloads that nobody requests through the control socket, and records them.
+// Reload writes an audit event of its own, as the control socket does for its commands.
 func (d *Daemon) Reload(ctx context.Context) (changed []string, err error) {
 	begun := time.Now()
 	changed, err = d.reload(ctx, false)
-	recordReload(d.access.Load().Audit, d.options.ConfigFile, begun, changed, err)
+	recorder.Reload(d.access.Load().Audit, d.options.ConfigFile, begun, changed, err)
 	return changed, err
 }
 
@@ -57,7 +59,7 @@ func (d *Daemon) reload(ctx context.Context, force bool) (changed []string, err 
 	if d.options.Load == nil {
 		return nil, errNoFile
 	}
-	if err := d.reloading.await(ctx, slowReload); err != nil {
+	if err := d.reloading.Await(ctx, reloadTimeout); err != nil {
 		return nil, err
 	}
 	defer d.reloading.Unlock()
@@ -83,6 +85,18 @@ func (d *Daemon) reload(ctx context.Context, force bool) (changed []string, err 
 	return changed, err
 }
 
+// compare says whose rights a reload of a file with this content would change.
+func (d *Daemon) compare(file string) ([]string, error) {
+	if d.options.Load == nil {
+		return nil, errNoFile
+	}
+	next, err := config.Parse([]byte(file), "the file")
+	if err != nil {
+		return nil, err
+	}
+	return configdiff.Rights(d.current.Load().config, next), nil
+}
+
 // replace builds a configuration and puts it into force.
 func (d *Daemon) replace(ctx context.Context, cfg *config.Configuration, old *generation, force bool) ([]string, error) {
 	var undo cleanups
@@ -97,17 +111,17 @@ func (d *Daemon) replace(ctx context.Context, cfg *config.Configuration, old *ge
 		undo.run(d.log)
 		return nil, err
 	}
-	for _, field := range needRestart(old.config, cfg) {
+	for _, field := range configdiff.NeedRestart(old.config, cfg) {
 		d.log.Warn("a change of the configuration takes effect at the next restart", zap.String("field", field))
 	}
-	next.waiting = needRestart(d.first, cfg)
+	next.waiting = configdiff.NeedRestart(d.first, cfg)
 	next.start(d.background)
-	d.decisions.adopt(next)
+	d.adopt(next)
 	for _, c := range next.changes {
 		c.Apply()
 	}
 	next.shareRoom()
-	d.decisions.learn()
+	d.enforcer.UpdatePeers()
 	for _, u := range next.updates {
 		if err := u.listener.Update(u.service); err != nil {
 			d.log.Warn("cannot change the mode of a listener's socket", zap.String("listener", u.service.Config.Name), zap.Error(err))
@@ -125,11 +139,17 @@ func (d *Daemon) replace(ctx context.Context, cfg *config.Configuration, old *ge
 		_ = d.setLogLevel(cfg.Log.Level) // validated with the configuration
 	}
 	d.retire(old, next)
-	changed := slices.Concat(next.changed, differences(old.config, cfg))
+	changed := slices.Concat(next.changed, configdiff.Changes(old.config, cfg))
 	if len(next.waiting) > 0 {
 		changed = append(changed, "waiting for a restart: "+strings.Join(next.waiting, ", "))
 	}
 	return changed, nil
+}
+
+// adopt makes a generation the current one.
+func (d *Daemon) adopt(g *generation) {
+	d.current.Store(g)
+	d.enforcer.Adopt(g.config, g.access, g.clusters)
 }
 
 // open opens the listeners that were not taken over.
@@ -142,16 +162,16 @@ func (g *generation) open(ctx context.Context) error {
 	return nil
 }
 
-// Why requests end that a reload leaves no place for.
+// The reasons for which a reload ends requests.
 var (
-	errRemoved        = &flight.EndedError{Reason: flight.CloseRemoved, Message: "the listener was removed from the configuration, or identifies its clients now"}
-	errServerLeft     = &flight.EndedError{Reason: flight.CloseDrain, Message: "the API server was removed from the configuration", Moves: true}
-	errServerRemoved  = &flight.EndedError{Reason: flight.CloseReload, Message: "the API server was removed from the configuration"}
-	errReached        = &flight.EndedError{Reason: flight.CloseReload, Message: "a reload changed how the cluster is reached", Moves: true}
-	errClusterRemoved = &flight.EndedError{Reason: flight.CloseReload, Message: "the cluster was removed from the configuration, or is another one now"}
+	errRemoved           = &flight.EndedError{Reason: flight.CloseRemoved, Message: "the listener was removed from the configuration, or identifies its clients now"}
+	errServerLeft        = &flight.EndedError{Reason: flight.CloseDrain, Message: "the API server was removed from the configuration", Moves: true}
+	errServerRemoved     = &flight.EndedError{Reason: flight.CloseReload, Message: "the API server was removed from the configuration"}
+	errConnectionChanged = &flight.EndedError{Reason: flight.CloseReload, Message: "a reload changed how the cluster is reached", Moves: true}
+	errClusterRemoved    = &flight.EndedError{Reason: flight.CloseReload, Message: "the cluster was removed from the configuration, or is another one now"}
 )
 
-// Each of these is repeated after a panic, so that what it ends is not left behind.
+// Retirement is repeated after a panic, so that no cluster or credential stays open.
 var (
 	retiringCluster    = guard.At("retired cluster")
 	retiringCredential = guard.At("retired credential")
@@ -168,7 +188,7 @@ func (d *Daemon) retire(old, next *generation) {
 		if !slices.Contains(next.clusters, c) {
 			why := errClusterRemoved
 			if successor := next.cluster(c.Config().Name); successor != nil && upstreams.Same(successor, c) {
-				why = errReached
+				why = errConnectionChanged
 			}
 			retiringCluster.Loop(d.background, &d.work, func() { d.retireCluster(c, why, next.config.Grace) })
 		}
@@ -185,7 +205,7 @@ func (d *Daemon) retire(old, next *generation) {
 		})
 	}
 	if old.audit != next.audit {
-		recordLogChange(old.audit, next.config.Audit.File)
+		recorder.LogChange(old.audit, next.config.Audit.File)
 		_ = old.audit.Close() // earlier requests write to the new one
 	}
 }
@@ -255,30 +275,6 @@ func (d *Daemon) setLogLevel(level string) error {
 		d.options.Level.SetLevel(parsed)
 	}
 	return nil
-}
-
-// needRestart lists the fields that have changed and are only read at start.
-func needRestart(old, now *config.Configuration) (fields []string) {
-	for _, name := range changedFields(old.Admin, now.Admin) {
-		fields = append(fields, "admin."+name)
-	}
-	for _, c := range []struct {
-		field   string
-		changed bool
-	}{
-		{"log.format", old.Log.Format != now.Log.Format},
-		{"stateFile", old.StateFile != now.StateFile},
-		{"listeners[].maxHeaderBytes", slices.ContainsFunc(now.Listeners, func(l config.Listener) bool {
-			return slices.ContainsFunc(old.Listeners, func(o config.Listener) bool {
-				return o.Address == l.Address && o.Name == l.Name && o.MaxHeaderBytes != l.MaxHeaderBytes
-			})
-		})},
-	} {
-		if c.changed {
-			fields = append(fields, c.field)
-		}
-	}
-	return fields
 }
 
 // hashFile is the SHA-256 of a file in hex; "" if it cannot be read.

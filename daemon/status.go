@@ -19,13 +19,6 @@ type views struct {
 	events   stall.Query[[]admin.Event]
 }
 
-func (v *views) connect(d *Daemon, p stall.Subject) {
-	v.inFlight.Read, v.inFlight.Beat = func() admin.InFlightStatus { return inFlight(&d.registry) }, p.Beat("requests in flight")
-	v.clients.Read, v.clients.Beat = func() []admin.ClientStatus { return clientsOf(d.access.Load()) }, p.Beat("clients")
-	v.peers.Read, v.peers.Beat = func() admin.Status { return d.peers.Status() }, p.Beat("peers")
-	v.events.Read, v.events.Beat = d.events.Latest, p.Beat("events")
-}
-
 // Status is what /api/v1/status shows. It waits for no lock longer than a second: a part that
 // does not answer is shown as it last was.
 func (d *Daemon) Status() admin.Status {
@@ -68,7 +61,7 @@ func (d *Daemon) Status() admin.Status {
 		}
 	}
 	s.WebhookError = d.webhook.Trouble()
-	s.Grants = d.decisions.grants.status()
+	s.Grants = d.grants.Status()
 	s.Events, _ = events()
 	s.Clients, _ = clients()
 	s.ClientsTotal = len(s.Clients)
@@ -99,11 +92,11 @@ func statusOf(l *frontend.Listener) admin.ListenerStatus {
 	return s
 }
 
-// connectionsOf is what the metrics show of the listeners' connections.
 // adminListener names the admin server among the listeners: none of them can have
 // parentheses in its name.
 const adminListener = "(admin)"
 
+// connectionsOf is what the metrics show of the listeners' connections.
 func connectionsOf(g *generation, operators *admin.Server) map[string]admin.Connections {
 	if g == nil {
 		return nil
@@ -119,8 +112,8 @@ func connectionsOf(g *generation, operators *admin.Server) map[string]admin.Conn
 	return all
 }
 
-// revocationsOf is when the revocation lists of those listeners expire that have any.
-func revocationsOf(g *generation) map[string]time.Time {
+// crlExpiries returns when the certificate revocation lists expire, for each listener that has any.
+func crlExpiries(g *generation) map[string]time.Time {
 	all := make(map[string]time.Time)
 	if g != nil {
 		for _, l := range g.listeners {
@@ -148,7 +141,7 @@ func clientsOf(a *proxy.Access) []admin.ClientStatus {
 			Name: c.Name, InFlight: int64(u.InFlight), Watches: int64(u.Watches), Upgrades: int64(u.Upgrades),
 			Requests: c.Seen.Requests(), LastSeen: c.Seen.Last(),
 		}
-		if revoke(&s, c.Name); !s.Revoked { // else a person of a client that is
+		if revoke(&s, c.Name); !s.Revoked { // a person's whole client may be revoked
 			client, _, _ := strings.Cut(c.Name, "/")
 			revoke(&s, client)
 		}

@@ -28,18 +28,18 @@ func (d *Daemon) Stop(ctx context.Context) (err error) {
 	return err
 }
 
-// reloadEnds is how long a shutdown waits for a reload in progress.
-const reloadEnds = 2 * time.Second
+// reloadWait is how long a shutdown waits for a reload in progress.
+const reloadWait = 2 * time.Second
 
 func (d *Daemon) shutdown(ctx context.Context) error {
 	if n := d.registry.Len(); n > 0 {
 		d.log.Info("draining", zap.Int("in-flight", n))
 	}
 	d.stopping.Store(true)
-	if err := d.reloading.await(ctx, reloadEnds); err == nil {
+	if err := d.reloading.Await(ctx, reloadWait); err == nil {
 		d.stopped = true
 		d.reloading.Unlock()
-	} else { // that must not keep requests from ending in order
+	} else { // a stuck reload must not prevent an orderly end of the requests
 		d.log.Error("stopping in spite of a reload that does not end", zap.Error(err))
 	}
 	g := d.current.Load()
@@ -106,7 +106,7 @@ func (d *Daemon) stopParts(ctx context.Context, g *generation) {
 	d.work.Wait()
 	d.issuers.Close() // a fetch may outlast the request that needed it
 	d.peers.Stop()
-	if _, err := d.decisions.store.Keep(); err != nil {
+	if _, err := d.store.Keep(); err != nil {
 		d.log.Error("cannot save the decisions: the last ones may be lost on restart", zap.Error(err))
 	}
 	for _, c := range g.credentials {

@@ -54,7 +54,7 @@ func TestAUserWithAnotherUIDIsAnotherClient(t *testing.T) {
 	}
 	has(20002)
 	d.users.Refresh(t.Context(), d.access.Load().Directory.UnixUsers())
-	d.decisions.renewUsers()
+	d.enforcer.RenewUsers()
 	if known(20001) || !known(20002) {
 		t.Errorf("uid 20001 is known: %t, 20002: %t, want the second alone", known(20001), known(20002))
 	}
@@ -66,8 +66,8 @@ func TestAUserWithAnotherUIDIsAnotherClient(t *testing.T) {
 	}
 	has(20003)
 	d.users.Refresh(t.Context(), d.access.Load().Directory.UnixUsers())
-	d.decisions.renewUsers()
-	d.decisions.adopt(next)
+	d.enforcer.RenewUsers()
+	d.adopt(next)
 	if known(20002) || !known(20003) {
 		t.Errorf("after a reload, uid 20002 is known: %t, 20003: %t, want the second alone", known(20002), known(20003))
 	}

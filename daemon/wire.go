@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"net"
-	"net/http"
 	"slices"
 	"time"
 
@@ -13,28 +12,23 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/audit"
 	"github.com/kuberelay/kuberelay/auth"
-	"github.com/kuberelay/kuberelay/auth/header"
 	"github.com/kuberelay/kuberelay/auth/identify"
-	"github.com/kuberelay/kuberelay/auth/policy"
 	"github.com/kuberelay/kuberelay/auth/source"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/gossip"
-	"github.com/kuberelay/kuberelay/internal/daemon/decision"
+	"github.com/kuberelay/kuberelay/internal/daemon/enforce"
 	"github.com/kuberelay/kuberelay/internal/daemon/faults"
 	"github.com/kuberelay/kuberelay/internal/daemon/frontend"
+	"github.com/kuberelay/kuberelay/internal/daemon/lock"
 	"github.com/kuberelay/kuberelay/internal/daemon/peering"
+	"github.com/kuberelay/kuberelay/internal/daemon/recorder"
 	"github.com/kuberelay/kuberelay/internal/daemon/upstreams"
-	"github.com/kuberelay/kuberelay/internal/daemon/webhook"
 	"github.com/kuberelay/kuberelay/internal/net/peercred"
-	"github.com/kuberelay/kuberelay/internal/run/logthrottle"
 	"github.com/kuberelay/kuberelay/proxy"
 	"github.com/kuberelay/kuberelay/proxy/filter"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 	"github.com/kuberelay/kuberelay/proxy/static"
 )
-
-// This file makes all parts, and connects them: none of them knows another one, but for
-// the funcs that it is given here.
 
 // What can get stuck, besides each cluster's health checks: values of the label what of
 // kuberelay_stalled, and the words of the status.
@@ -49,7 +43,8 @@ const (
 	stuckHealth    = "health checks of cluster " // and its name
 )
 
-// wiring makes the parts of a daemon.
+// wiring makes the parts of a daemon, and gives each the funcs by which it reaches the others. No
+// part gets the daemon itself.
 type wiring struct{ d *Daemon }
 
 func newDaemon(o Options) *Daemon {
@@ -65,52 +60,29 @@ func newDaemon(o Options) *Daemon {
 		users:   identify.NewUsers(),
 	}
 	d.background, d.cancel = context.WithCancel(context.Background())
-	d.reloading = lock{held: "a reload", atMost: slowReload, beat: d.pulse.Of(stuckReload).Beat("a reload in progress")}
+	d.reloading = lock.New("a reload", reloadTimeout, d.pulse.Of(stuckReload).Beat("a reload in progress"))
 	d.reloads.Store(&reloadState{loaded: time.Now(), hash: hashFile(o.ConfigFile)})
 	d.faults = &faults.Reporter{Log: d.log, Metrics: d.metrics, Pulse: &d.pulse, Event: d.events.Add}
 	d.metrics.Stalled(d.faults.Stalled)
 	d.metrics.Connections(func() map[string]admin.Connections { return connectionsOf(d.current.Load(), d.admin) })
 	d.metrics.Issuers(func() []admin.IssuerStatus { return issuersOf(d.current.Load()) })
-	d.metrics.Revocations(func() map[string]time.Time { return revocationsOf(d.current.Load()) })
+	d.metrics.Revocations(func() map[string]time.Time { return crlExpiries(d.current.Load()) })
 	if o.ConfigFile != "" {
 		d.metrics.Reload(true, time.Now())
 	}
-	d.files.connect(d)
-	d.views.connect(d, d.pulse.Of(stuckStatus))
+	d.files.keeper.Log = d.log
+	d.files.keeper.Event = func(text string) { d.events.Add(admin.Event{Kind: admin.EventFile, Text: text}) }
+	d.metrics.Files(d.files.all)
+	wiring{d}.connectViews()
 	return d
 }
 
-func (w wiring) newDecisions(stateFile string) (*decisions, error) {
-	d := w.d
-	store, err := decision.Open(stateFile, d.log, d.pulse.Of(stuckState))
-	if err != nil {
-		return nil, err
-	}
-	s := &decisions{
-		daemon: d, store: store, effects: effects{daemon: d},
-		deciding: lock{held: "a decision or a reload", atMost: slowDecision, beat: d.pulse.Of(stuckDecisions).Beat("")},
-	}
-	d.webhook = w.newWebhook(store, stateFile != "")
-	s.grants = grants{
-		decisions: s, notify: d.webhook.Send, born: time.Now(), turns: newTurns(),
-		steps: make(chan decision.Step, maxSteps), notices: make(chan decision.Step, maxSteps),
-	}
-	return s, nil
-}
-
-func (w wiring) newWebhook(store *decision.Store, saves bool) *webhook.Notifier {
-	d := w.d
-	o := webhook.Options{
-		Config:    func() webhook.Config { return d.current.Load().config.Webhook },
-		Log:       d.log.Named("webhook"),
-		Transport: http.DefaultTransport.(*http.Transport).Clone(),
-		Meter:     d.metrics,
-		Lost:      func(text string) { d.events.Add(admin.Event{Kind: admin.EventGrant, Text: text}) },
-	}
-	if saves {
-		o.Keep, o.Kept = store.KeepNotices, store.Snapshot().Notices
-	}
-	return webhook.New(o)
+func (w wiring) connectViews() {
+	d, v, p := w.d, &w.d.views, w.d.pulse.Of(stuckStatus)
+	v.inFlight.Read, v.inFlight.Beat = func() admin.InFlightStatus { return inFlight(&d.registry) }, p.Beat("requests in flight")
+	v.clients.Read, v.clients.Beat = func() []admin.ClientStatus { return clientsOf(d.access.Load()) }, p.Beat("clients")
+	v.peers.Read, v.peers.Beat = func() admin.Status { return d.peers.Status() }, p.Beat("peers")
+	v.events.Read, v.events.Beat = d.events.Latest, p.Beat("events")
 }
 
 func (w wiring) newPeers(c gossip.Config) (*peering.Mesh, error) {
@@ -119,10 +91,10 @@ func (w wiring) newPeers(c gossip.Config) (*peering.Mesh, error) {
 		Log:        d.log.Named("gossip"),
 		Registerer: d.metrics.Registry(),
 		Pulse:      d.pulse.Of(stuckGossip),
-		Decisions:  d.decisions.store,
+		Decisions:  d.store,
 		Event:      d.events.Add,
-		Decided:    d.decisions.exchanged,
-		Effect:     d.decisions.effects.take,
+		Decided:    d.enforcer.Exchange,
+		Effect:     d.enforcer.Effect,
 		Listen:     d.options.Listen,
 		Self: func() gossip.Particulars {
 			return gossip.Particulars{Version: d.options.Version, ConfigHash: d.current.Load().hash, Started: d.started}
@@ -135,8 +107,8 @@ func (w wiring) newPeers(c gossip.Config) (*peering.Mesh, error) {
 	})
 }
 
-// shown is what the admin server and the control socket have in common.
-func (w wiring) shown() admin.Options {
+// adminOptions are common to the admin server and the control socket.
+func (w wiring) adminOptions() admin.Options {
 	d := w.d
 	o := admin.Options{Status: d.Status, Ready: d.Ready, Moving: d.Moving, Registry: d.metrics.Registry(), Log: d.log.Named("admin")}
 	if d.options.ConfigFile != "" {
@@ -149,7 +121,7 @@ func (w wiring) newAdmin(c admin.Config) (*admin.Server, error) {
 	if c.Address == "" {
 		return nil, nil
 	}
-	return admin.New(c, w.shown())
+	return admin.New(c, w.adminOptions())
 }
 
 func (w wiring) newControl(path string) (*control, error) {
@@ -158,15 +130,18 @@ func (w wiring) newControl(path string) (*control, error) {
 		return nil, nil
 	}
 	server, err := admin.NewControl(admin.ControlOptions{
-		Options: w.shown(),
+		Options: w.adminOptions(),
 		Operations: admin.Operations{
-			Reload: d.reload, Compare: d.compare, Drain: d.decisions.orderDrain, Order: d.decisions.order, LogLevel: d.setLogLevel,
-			Approve: approvals{&d.decisions.grants}.approve, Deny: approvals{&d.decisions.grants}.deny,
+			Reload: d.reload, Compare: d.compare, Order: d.revocations.Order, LogLevel: d.setLogLevel,
+			Approve: d.grants.Approve, Deny: d.grants.Deny,
+			Drain: func(cluster, upstream string, on bool) (admin.DrainEffect, error) {
+				return d.enforcer.OrderDrain(d.background, cluster, upstream, on)
+			},
 		},
 		NameOfToken: func(text string) string { return d.access.Load().Directory.NameOfToken(text) },
 		Scrub:       func(text string) string { return d.access.Load().Directory.Scrub(text) },
-		Intended:    func(o admin.Operated) error { return recordIntent(d.access.Load().Audit, o) },
-		Operated:    func(o admin.Operated) { recordOperation(d.access.Load().Audit, o) },
+		Intended:    func(o admin.Operated) error { return recorder.Intent(d.access.Load().Audit, o) },
+		Operated:    func(o admin.Operated) { recorder.Operation(d.access.Load().Audit, o) },
 		PeerUID: func(c net.Conn) (uint32, bool) {
 			p := peercred.Of(c)
 			return p.UID, p.Known
@@ -185,14 +160,14 @@ func (w wiring) newCluster(c config.Cluster) (*upstreams.Cluster, error) {
 	made, err := upstreams.New(upstreams.Options{
 		Config: c, Log: d.log, Metrics: d.metrics, Version: d.options.Version,
 		Credential: w.ownCredential(name),
-		Drained:    d.decisions.store.Drained(name),
+		Drained:    d.store.Drained(name),
 		Dial:       d.options.Dial, Random: d.options.Random,
 		Directory:   d.options.CacheDirectory,
 		HealthPulse: d.pulse.Of(stuckHealth + name),
 		StatusPulse: d.pulse.Of(stuckStatus).Beat("cluster " + name),
 		Hooks: upstreams.Hooks{
 			Event:       d.events.Add,
-			Changed:     d.decisions.learn,
+			Changed:     d.enforcer.UpdatePeers,
 			Reconnected: func() { d.current.Load().dropTokensOf(name) },
 			Observed:    func(key string) { d.peers.Observe(key) },
 			Abandon: func(upstream string) int {
@@ -202,7 +177,7 @@ func (w wiring) newCluster(c config.Cluster) (*upstreams.Cluster, error) {
 				d.registry.End(ctx, at(upstream), flight.Cut)
 			},
 			Drain: func(ctx context.Context, upstream string) {
-				d.registry.End(ctx, at(upstream), flight.Drain(errDrained))
+				d.registry.End(ctx, at(upstream), flight.Drain(enforce.ErrDrained))
 			},
 			Removed: func(ctx context.Context, upstream string) { d.retireServer(ctx, at(upstream)) },
 		},
@@ -242,93 +217,6 @@ func (w wiring) newAuditLog(c audit.Config) (*audit.Log, error) {
 	})
 }
 
-// newAccess compiles who may do what.
-func (w wiring) newAccess(g *generation) (*proxy.Access, error) {
-	policies := make(map[string]*policy.Policy, len(g.config.Policies))
-	for _, c := range g.config.Policies {
-		compiled, err := policy.Compile(c)
-		if err != nil {
-			return nil, fmt.Errorf("policy %s: %w", c.Name, err)
-		}
-		policies[c.Name] = compiled
-	}
-	a := &proxy.Access{
-		Clients:   make(map[string]*proxy.Client, len(g.config.Clients)),
-		Listeners: make(map[string]identify.Accepted),
-		Audit:     g.audit,
-	}
-	for i := range g.config.Clients {
-		c := &g.config.Clients[i]
-		client, err := w.newClient(g, c, policies)
-		if err != nil {
-			return nil, fmt.Errorf("client %s: %w", c.Name, err)
-		}
-		a.Clients[c.Name] = client
-	}
-	var err error
-	a.Directory, err = identify.NewDirectory(g.config.Identities(), identify.Options{Issuers: g.config.Issuers, Minter: w.d.minter, OIDC: w.d.issuers, Users: w.d.users, Now: w.d.now})
-	if err != nil {
-		return nil, err
-	}
-	for _, absent := range a.Directory.Absent() {
-		w.d.log.Warn(absent)
-	}
-	for _, l := range g.config.Listeners {
-		if l.Mode == config.Shared {
-			a.Listeners[l.Name] = identify.NewAccepted(l.Identify)
-		}
-	}
-	return a, nil
-}
-
-func (w wiring) newClient(g *generation, c *config.Client, policies map[string]*policy.Policy) (*proxy.Client, error) {
-	count := w.d.counts.Of(c.Name, c.Limits)
-	client := &proxy.Client{
-		Name: c.Name, Grants: make(map[string]*proxy.Grant, len(c.Grants)),
-		Limiter: count.Limiter, Seen: &count.Seen, Surplus: &count.Surplus, Allowed: header.Allowed(c.AllowImpersonation),
-	}
-	for i := range c.Grants {
-		terms, err := termsOf(g, &c.Grants[i], policies)
-		if err != nil {
-			return nil, err
-		}
-		grant := &proxy.Grant{Terms: terms}
-		if c.Grants[i].OnRequest == nil {
-			client.Grants[terms.Cluster.Name] = grant
-			continue
-		}
-		if client.OnRequest == nil {
-			client.OnRequest = make(map[string][]*proxy.Grant)
-		}
-		client.OnRequest[terms.Cluster.Name] = append(client.OnRequest[terms.Cluster.Name], grant)
-	}
-	if c.People != nil {
-		client.People = proxy.NewPeople(client, &w.d.counts, c.Limits)
-	}
-	return client, nil
-}
-
-func termsOf(g *generation, c *config.Grant, policies map[string]*policy.Policy) (t proxy.Terms, err error) {
-	on, with, allowing := g.cluster(c.Cluster), g.credentials[c.Credential], policies[c.Policy]
-	switch {
-	case on == nil:
-		return t, fmt.Errorf("there is no cluster %q", c.Cluster)
-	case with == nil:
-		return t, fmt.Errorf("there is no credential %q", c.Credential)
-	case allowing == nil:
-		return t, fmt.Errorf("there is no policy %q", c.Policy)
-	}
-	t = proxy.Terms{Cluster: on.Route(), Credential: c.Credential, Credentials: with.live, Caller: with.config.Caller, Policy: allowing, PolicyName: c.Policy}
-	if c.Impersonate.ForPeople() {
-		t.People = &proxy.PersonAs{Template: c.Impersonate.Template(), Claim: c.Impersonate.GroupClaim()}
-		return t, nil
-	}
-	if t.As, err = c.Impersonate.As(); err != nil {
-		return t, fmt.Errorf("grant for cluster %s: %w", c.Cluster, err)
-	}
-	return t, nil
-}
-
 func (w wiring) newListener(c config.Listener) *frontend.Listener {
 	return frontend.New(c, frontend.Options{Log: w.d.log, Inherited: w.d.options.Inherited, Full: proxy.AnswerFull, Failed: w.d.fail})
 }
@@ -339,10 +227,7 @@ func (w wiring) newService(g *generation, c config.Listener, at *frontend.Listen
 	if cluster == nil {
 		return nil, fmt.Errorf("there is no cluster %q", c.Cluster)
 	}
-	record := &recorder{metrics: d.metrics, listener: c.Name, log: d.log, causes: logthrottle.Throttle{Max: maxCauses}}
-	if g.config.Log.AccessLog {
-		record.access = d.log.Named("access")
-	}
+	record := recorder.NewRequests(c.Name, d.metrics, d.log, g.config.Log.AccessLog)
 	o := proxy.Options{
 		Listener: c.Name, Cluster: cluster.Route(), Registry: &d.registry, Owner: at, Now: func() *proxy.Handler {
 			now, _ := at.Handler().(*proxy.Handler)
@@ -350,7 +235,7 @@ func (w wiring) newService(g *generation, c config.Listener, at *frontend.Listen
 		},
 		Recorder: record, Log: d.log, KeepAlive: c.KeepAlive, Tracing: d.options.Tracing,
 	}
-	s := &frontend.Service{Config: c, Malformed: record.malformed, Distrust: func() { endCertificates(&d.registry, c.Name) }}
+	s := &frontend.Service{Config: c, Malformed: record.Malformed, Distrust: func() { d.enforcer.EndCertificates(c.Name) }}
 	if c.TLS != nil {
 		var err error
 		if s.Certificates, err = at.CertificatesOf(*c.TLS); err != nil {
@@ -383,8 +268,8 @@ func (w wiring) newSharedGates(c config.Listener, at *frontend.Listener) *proxy.
 		Hosts:   proxy.DefaultHosts(c.Address),
 		Peer:    frontend.PeerOf,
 
-		Granting:  &w.d.decisions.grants,
-		Approving: approvals{&w.d.decisions.grants},
+		Granting:  w.d.grants,
+		Approving: w.d.grants,
 	}
 	if c.TLS != nil {
 		s.Stale = at.Stale

@@ -6,7 +6,6 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -16,7 +15,7 @@ import (
 func TestEvidenceAndNoticesSurviveARestart(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "state.json")
 	s := openStore(t, path)
-	ann := []Grant{{GrantName: GrantName{"dev/ann", "prod", "all"}}, {GrantName: GrantName{"dev/ann", "test", "all"}}}
+	ann := []string{"dev/ann", "dev/ann"} // two grants
 	presents := func(names ...string) func(string) []string { return func(string) []string { return names } }
 	s.Remember(ann, presents("certificate:1"))
 	s.KeepNotices(json.RawMessage(`[]`))
@@ -41,11 +40,11 @@ func TestEvidenceAndNoticesSurviveARestart(t *testing.T) {
 
 func TestAWithdrawnGrantIsNotSent(t *testing.T) {
 	s, name := openStore(t, ""), GrantName{"dev/ann", "prod", "all"}
-	s.Request(Grant{ID: "1", GrantName: name, Until: time.Now().Add(time.Hour)})
+	s.Request(asked(name.Client))
 	if len(s.Snapshot().Pending) != 1 {
 		t.Fatal("the request is not there")
 	}
-	if s.Withdraw([]GrantName{name}); len(s.Snapshot().Pending) > 0 {
+	if s.Withdraw(name); len(s.Snapshot().Pending) > 0 {
 		t.Errorf("%+v is left", s.Snapshot().Pending)
 	}
 }

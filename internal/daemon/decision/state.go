@@ -1,9 +1,10 @@
 // Package decision keeps what operators decided: which API servers are drained,
-// which clients are revoked, and who was granted what on request. A decision may come from this host or, through
-// gossip, from another one. With a state file, decisions survive a restart.
+// which clients are revoked, and who was granted what on request. A decision may
+// come from this host or, through gossip, from another one.
+// With a state file, decisions survive a restart.
 //
-// The package decides nothing about connections or requests: its user applies
-// the [Change]s.
+// The package only stores and merges decisions. Packages grant and revocation have
+// the rules, and package enforce applies the [Change]s.
 package decision
 
 import (
@@ -34,7 +35,7 @@ type State struct {
 	// Over are the IDs of requests whose time is over by this host's clock, granted by
 	// hosts that have not said so yet.
 	Over []string `json:"over,omitempty"`
-	// Presented is what those who have requested grants have called this host with.
+	// Presented is the evidence with which holders of grants have called this host.
 	Presented []Presented `json:"presented,omitempty"`
 	// Notices are those that the webhook has not accepted yet, in package webhook's form.
 	Notices json.RawMessage `json:"notices,omitempty"`
@@ -96,9 +97,13 @@ func (s State) clone() State {
 }
 
 func (s State) equal(other State) bool {
+	return s.SameDecisions(other) && slices.Equal(s.Presented, other.Presented) && bytes.Equal(s.Notices, other.Notices)
+}
+
+// SameDecisions reports whether two states have the same drains, revocations and grants.
+func (s State) SameDecisions(other State) bool {
 	return slices.Equal(s.Drained, other.Drained) && slices.Equal(s.Revoked, other.Revoked) &&
-		slices.Equal(s.Pending, other.Pending) && slices.Equal(s.Mesh, other.Mesh) && slices.Equal(s.Over, other.Over) &&
-		slices.Equal(s.Presented, other.Presented) && bytes.Equal(s.Notices, other.Notices)
+		slices.Equal(s.Pending, other.Pending) && slices.Equal(s.Mesh, other.Mesh) && slices.Equal(s.Over, other.Over)
 }
 
 // forgetExpired drops expired revocations and grants. A pending one stays if it replaces a

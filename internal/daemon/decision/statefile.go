@@ -36,7 +36,7 @@ func Open(path string, log *zap.Logger, p stall.Subject) (*Store, error) {
 		return nil, fmt.Errorf("stateFile %w", err)
 	}
 	s.file.recorded = s.state.Recorded
-	if s.state.Host != s.host || time.Now().Before(s.state.Recorded.Add(-maxSkew)) {
+	if s.state.Host != s.host || time.Now().Before(s.state.Recorded.Add(-MaxSkew)) {
 		s.state.forgetGrants()
 	}
 	return s, nil
@@ -113,8 +113,8 @@ func (s *Store) changed() bool {
 	return !s.file.seen.Same(&now)
 }
 
-// slowWrite is how long a write may take before it counts as stuck.
-const slowWrite = 20 * time.Second
+// writeTimeout is how long a write may take before it counts as stuck.
+const writeTimeout = 20 * time.Second
 
 // Run saves the state whenever it has changed, until ctx ends. Changes that come
 // together are one write.
@@ -128,7 +128,7 @@ func (s *Store) Run(ctx context.Context) {
 			return
 		case <-s.stale:
 		}
-		beat.Within(slowWrite)
+		beat.Within(writeTimeout)
 		_ = s.Flush() // Keep tries again, and reports the error
 	}
 }
@@ -165,7 +165,7 @@ func (s *Store) write(state *State) error {
 	if s.path == "" {
 		return nil
 	}
-	s.beat.Within(slowWrite)
+	s.beat.Within(writeTimeout)
 	defer s.beat.Rest()
 	state.Recorded, state.Host = time.Now().UTC(), s.host
 	raw, err := json.MarshalIndent(state, "", "  ")

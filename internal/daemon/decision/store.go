@@ -15,8 +15,11 @@ import (
 	"github.com/kuberelay/kuberelay/internal/run/stall"
 )
 
-// ErrNotSaved is of a decision that is in effect, but not in the state file.
+// ErrNotSaved is the error of a decision that is in effect, but not in the state file.
 var ErrNotSaved = errors.New("applied, but not saved: it will be lost on restart")
+
+// Timeout is how long a decision may take, and wait for another one: the disk may be slow.
+const Timeout = 10 * time.Second
 
 // Store holds the current [State]. Its methods are safe for concurrent use.
 type Store struct {

@@ -52,7 +52,10 @@ func TestAGrantOfARevokedClientEndsOnAllHosts(t *testing.T) {
 	a.decide(func() error { return a.store.Revoke("alice", time.Time{}, "stolen") })
 	b.await("the revocation", knows(b, gossip.Revoke, true))
 	b.decide(func() error {
-		b.store.Request(decision.Grant{ID: "1", GrantName: decision.GrantName{Client: "alice", Cluster: "prod", Policy: "all"}, Until: time.Now().Add(time.Hour)})
+		b.store.Request(gossip.Intent{
+			Kind: gossip.Grant, Target: gossip.GrantID("alice", "prod", "all"), Name: "alice", On: true,
+			Request: "1", At: time.Now(), Until: time.Now().Add(time.Hour),
+		})
 		return nil
 	})
 	for _, h := range []*host{a, b} {

@@ -11,3 +11,13 @@ func Named(c *Cluster, upstream string) (ids []string) {
 	}
 	return ids
 }
+
+// Find returns the cluster of a name; nil if there is none.
+func Find(clusters []*Cluster, name string) *Cluster {
+	for _, c := range clusters {
+		if c.Config().Name == name {
+			return c
+		}
+	}
+	return nil
+}

@@ -7,11 +7,11 @@ import (
 	"time"
 )
 
-// The events of a grant on request.
+// The values of [Notice.Event]. Each is the step into one of the states that package grant defines.
 const (
-	Requested = "requested" // it waits for approvals
-	Granted   = "granted"   // it is in effect
-	Refused   = "refused"   // before it was in effect, or it lapsed
+	Requested = "requested"
+	Granted   = "granted"
+	Refused   = "refused"
 	Ended     = "ended"
 )
 
@@ -23,8 +23,8 @@ type Notice struct {
 	Cluster    string    `json:"cluster"`
 	Policy     string    `json:"policy"`
 	Reason     string    `json:"reason"`
-	For        string    `json:"for,omitempty"`  // while it waits
-	Until      time.Time `json:"until,omitzero"` // once it is in effect
+	For        string    `json:"for,omitempty"`  // of a request that was not granted
+	Until      time.Time `json:"until,omitzero"` // of a request that was granted
 	ApprovedBy []string  `json:"approvedBy"`     // operators' names
 	Host       string    `json:"host,omitempty"` // on which this happened
 }
@@ -37,9 +37,9 @@ type body struct {
 	Notice
 }
 
-// text is a sentence for people. Reasons and names come from whoever requests, so that they
-// must not look like a part of it: a reason is last and quoted, and what chats take for links
-// and mentions is replaced.
+// text is a sentence for people. The requester chooses the reason and the name, which must not
+// pass for a part of the sentence: the reason is last and quoted, and the characters of links and
+// mentions are replaced.
 func (n *Notice) text() string {
 	client, what := n.Client, fmt.Sprintf("%s on cluster %s", n.Policy, n.Cluster)
 	if strings.ContainsAny(client, ` "`) { // else it is one word

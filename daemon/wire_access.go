@@ -1,0 +1,98 @@
+package daemon
+
+import (
+	"fmt"
+
+	"github.com/kuberelay/kuberelay/auth/header"
+	"github.com/kuberelay/kuberelay/auth/identify"
+	"github.com/kuberelay/kuberelay/auth/policy"
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/proxy"
+)
+
+// newAccess compiles who may do what.
+func (w wiring) newAccess(g *generation) (*proxy.Access, error) {
+	policies := make(map[string]*policy.Policy, len(g.config.Policies))
+	for _, c := range g.config.Policies {
+		compiled, err := policy.Compile(c)
+		if err != nil {
+			return nil, fmt.Errorf("policy %s: %w", c.Name, err)
+		}
+		policies[c.Name] = compiled
+	}
+	a := &proxy.Access{
+		Clients:   make(map[string]*proxy.Client, len(g.config.Clients)),
+		Listeners: make(map[string]identify.Accepted),
+		Audit:     g.audit,
+	}
+	for i := range g.config.Clients {
+		c := &g.config.Clients[i]
+		client, err := w.newClient(g, c, policies)
+		if err != nil {
+			return nil, fmt.Errorf("client %s: %w", c.Name, err)
+		}
+		a.Clients[c.Name] = client
+	}
+	var err error
+	a.Directory, err = identify.NewDirectory(g.config.Identities(), identify.Options{Issuers: g.config.Issuers, Minter: w.d.minter, OIDC: w.d.issuers, Users: w.d.users, Now: w.d.now})
+	if err != nil {
+		return nil, err
+	}
+	for _, absent := range a.Directory.Absent() {
+		w.d.log.Warn(absent)
+	}
+	for _, l := range g.config.Listeners {
+		if l.Mode == config.Shared {
+			a.Listeners[l.Name] = identify.NewAccepted(l.Identify)
+		}
+	}
+	return a, nil
+}
+
+func (w wiring) newClient(g *generation, c *config.Client, policies map[string]*policy.Policy) (*proxy.Client, error) {
+	count := w.d.counts.Of(c.Name, c.Limits)
+	client := &proxy.Client{
+		Name: c.Name, Grants: make(map[string]*proxy.Grant, len(c.Grants)),
+		Limiter: count.Limiter, Seen: &count.Seen, Surplus: &count.Surplus, Allowed: header.Allowed(c.AllowImpersonation),
+	}
+	for i := range c.Grants {
+		terms, err := termsOf(g, &c.Grants[i], policies)
+		if err != nil {
+			return nil, err
+		}
+		grant := &proxy.Grant{Terms: terms}
+		if c.Grants[i].OnRequest == nil {
+			client.Grants[terms.Cluster.Name] = grant
+			continue
+		}
+		if client.OnRequest == nil {
+			client.OnRequest = make(map[string][]*proxy.Grant)
+		}
+		client.OnRequest[terms.Cluster.Name] = append(client.OnRequest[terms.Cluster.Name], grant)
+	}
+	if c.People != nil {
+		client.People = proxy.NewPeople(client, &w.d.counts, c.Limits)
+	}
+	return client, nil
+}
+
+func termsOf(g *generation, c *config.Grant, policies map[string]*policy.Policy) (t proxy.Terms, err error) {
+	on, with, allowing := g.cluster(c.Cluster), g.credentials[c.Credential], policies[c.Policy]
+	switch {
+	case on == nil:
+		return t, fmt.Errorf("there is no cluster %q", c.Cluster)
+	case with == nil:
+		return t, fmt.Errorf("there is no credential %q", c.Credential)
+	case allowing == nil:
+		return t, fmt.Errorf("there is no policy %q", c.Policy)
+	}
+	t = proxy.Terms{Cluster: on.Route(), Credential: c.Credential, Credentials: with.live, Caller: with.config.Caller, Policy: allowing, PolicyName: c.Policy}
+	if c.Impersonate.ForPeople() {
+		t.People = &proxy.PersonAs{Template: c.Impersonate.Template(), Claim: c.Impersonate.GroupClaim()}
+		return t, nil
+	}
+	if t.As, err = c.Impersonate.As(); err != nil {
+		return t, fmt.Errorf("grant for cluster %s: %w", c.Cluster, err)
+	}
+	return t, nil
+}

@@ -1,0 +1,80 @@
+// Package configdiff describes for operators how two configurations differ: which parts have
+// changed, whose rights have changed, and which changes need a restart.
+package configdiff
+
+import (
+	"fmt"
+	"reflect"
+
+	"github.com/kuberelay/kuberelay/auth/identify"
+	"github.com/kuberelay/kuberelay/auth/policy"
+	"github.com/kuberelay/kuberelay/config"
+)
+
+// Changes describes how two configurations differ, except for the clusters and credentials
+// that were added or changed.
+func Changes(old, now *config.Configuration) []string {
+	var found []string
+	found = append(found, compare("client", old.Clients, now.Clients, func(c *config.Client) string { return c.Name })...)
+	found = append(found, compare("policy", old.Policies, now.Policies, func(c *policy.Config) string { return c.Name })...)
+	found = append(found, compare("issuer", old.Issuers, now.Issuers, func(c *identify.IssuerConfig) string { return c.Name })...)
+	found = append(found, compare("listener", old.Listeners, now.Listeners, func(c *config.Listener) string { return c.Name })...)
+	for _, name := range gone(old.Clusters, now.Clusters, func(c *config.Cluster) string { return c.Name }) {
+		found = append(found, "cluster "+name+" removed")
+	}
+	if old.Log != now.Log {
+		found = append(found, "log changed")
+	}
+	return append(found, Rights(old, now)...)
+}
+
+// maxNamed is how many parts of a kind are named; the rest are only counted.
+const maxNamed = 20
+
+// byName finds the parts of a kind.
+func byName[T any](all []T, name func(*T) string) map[string]*T {
+	found := make(map[string]*T, len(all))
+	for i := range all {
+		found[name(&all[i])] = &all[i]
+	}
+	return found
+}
+
+// compare lists which parts of a kind were added, removed or changed.
+func compare[T any](kind string, old, now []T, name func(*T) string) []string {
+	before := byName(old, name)
+	var found []string
+	for i := range now {
+		n := name(&now[i])
+		switch o := before[n]; {
+		case o == nil:
+			found = append(found, kind+" "+n+" added")
+		case !reflect.DeepEqual(*o, now[i]):
+			found = append(found, kind+" "+n+" changed")
+		}
+	}
+	for _, n := range gone(old, now, name) {
+		found = append(found, kind+" "+n+" removed")
+	}
+	return shorten(found, "of kind "+kind)
+}
+
+// shorten leaves the first lines, and the number of the others.
+func shorten(lines []string, of string) []string {
+	if len(lines) > maxNamed {
+		lines = append(lines[:maxNamed], fmt.Sprintf("and %d more %s", len(lines)-maxNamed, of))
+	}
+	return lines
+}
+
+// gone lists the names that are in old but not in now.
+func gone[T any](old, now []T, name func(*T) string) []string {
+	have := byName(now, name)
+	var names []string
+	for i := range old {
+		if n := name(&old[i]); have[n] == nil {
+			names = append(names, n)
+		}
+	}
+	return names
+}

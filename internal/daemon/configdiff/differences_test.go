@@ -1,0 +1,44 @@
+package configdiff
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/kuberelay/kuberelay/auth/identify"
+	"github.com/kuberelay/kuberelay/auth/policy"
+	"github.com/kuberelay/kuberelay/config"
+)
+
+func TestChangesNamesTheParts(t *testing.T) {
+	old := &config.Configuration{
+		Clients: []config.Client{{Name: "alice"}, {Name: "bob"}}, Clusters: []config.Cluster{{Name: "prod"}},
+		Listeners: []config.Listener{{Name: "team"}},
+	}
+	now := &config.Configuration{
+		Clients: []config.Client{{Name: "alice"}, {Name: "eve"}}, Listeners: []config.Listener{{Name: "team", Cluster: "test"}},
+		Issuers: []identify.IssuerConfig{{Name: "corp"}}, Policies: []policy.Config{{Name: "view"}}, Log: config.DefaultLog(),
+	}
+	want := []string{"client eve added", "client bob removed", "policy view added", "issuer corp added", "listener team changed", "cluster prod removed", "log changed"}
+	if got := Changes(old, now); !slices.Equal(got, want) {
+		t.Errorf("%q, want %q", got, want)
+	}
+	if got := Changes(now, now); len(got) > 0 {
+		t.Errorf("without a change: %q", got)
+	}
+}
+
+func TestClusterNamesServersAndSettings(t *testing.T) {
+	old, now := config.Cluster{Name: "prod", Servers: []string{"a", "b"}}, config.Cluster{Name: "prod", Servers: []string{"b", "c"}, Discovery: config.DefaultDiscovery()}
+	if got, want := Cluster(old, now), "cluster prod changed (servers added: c; servers removed: a; settings: discovery)"; got != want {
+		t.Errorf("%q, want %q", got, want)
+	}
+}
+
+func TestWhatNeedsARestart(t *testing.T) {
+	old := &config.Configuration{Listeners: []config.Listener{{Name: "team"}}}
+	now := &config.Configuration{Listeners: []config.Listener{{Name: "team", MaxHeaderBytes: 1}}, StateFile: "state.json", Log: config.DefaultLog()}
+	now.Admin.Address = "127.0.0.1:9801"
+	if got, want := NeedRestart(old, now), []string{"admin.address", "log.format", "stateFile", "listeners[].maxHeaderBytes"}; !slices.Equal(got, want) {
+		t.Errorf("%q, want %q", got, want)
+	}
+}

@@ -1,0 +1,165 @@
+package configdiff
+
+import (
+	"fmt"
+	"maps"
+	"math"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/kuberelay/kuberelay/auth/policy"
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/text/message"
+)
+
+// Rights says whose rights differ between two configurations, in a sentence for all clients of
+// whom the same is true. What the clients may do at a cluster also depends on its own rules.
+func Rights(old, now *config.Configuration) (sentences []string) {
+	of := comparison{
+		before: byName(old.Policies, func(p *policy.Config) string { return p.Name }),
+		after:  byName(now.Policies, func(p *policy.Config) string { return p.Name }),
+		known:  make(map[[2]string][]difference),
+	}
+	clients := byName(old.Clients, func(c *config.Client) string { return c.Name })
+	same := make(map[string][]string) // the clients of a sentence
+	var order []string
+	compare := func(name string, before, after *config.Client) {
+		for _, change := range of.client(before, after) {
+			if same[change] == nil {
+				order = append(order, change)
+			}
+			same[change] = append(same[change], name)
+		}
+	}
+	for i := range now.Clients {
+		c := &now.Clients[i]
+		before := clients[c.Name]
+		if delete(clients, c.Name); before == nil {
+			before = &config.Client{}
+		}
+		compare(c.Name, before, c)
+	}
+	for i := range old.Clients {
+		if c := &old.Clients[i]; clients[c.Name] != nil {
+			compare(c.Name, c, &config.Client{})
+		}
+	}
+	var less []string
+	for _, change := range order {
+		sentence := message.List(same[change]) + ": " + change
+		if strings.HasPrefix(change, mayNoLonger) {
+			less = append(less, sentence)
+		} else {
+			sentences = append(sentences, sentence)
+		}
+	}
+	return append(sentences, shorten(less, "rights that are gone")...) // what is new is never left out
+}
+
+const (
+	// mayNoLonger begins what a client has less than before.
+	mayNoLonger = "may no longer "
+	// mostGone is how many of a policy's rights that are gone are named, and things of each.
+	mostGone = 10
+)
+
+// comparison is between two configurations' policies, by name.
+type comparison struct {
+	before, after map[string]*policy.Config
+	known         map[[2]string][]difference // by the names of the policy before and after
+}
+
+// client says what has changed for one client.
+func (of *comparison) client(before, after *config.Client) (changes []string) {
+	had := byName(before.Grants, rightName)
+	for i := range after.Grants {
+		g := &after.Grants[i]
+		b := had[rightName(g)]
+		delete(had, rightName(g))
+		switch {
+		case b == nil && g.OnRequest != nil:
+			changes = append(changes, fmt.Sprintf("may now request policy %s at cluster %s, %s", g.Policy, g.Cluster, termsText(g.OnRequest)))
+		case b == nil:
+			changes = append(changes, fmt.Sprintf("may now use cluster %s (policy %s)", g.Cluster, g.Policy))
+		default:
+			changes = append(changes, of.grant(b, g)...)
+		}
+	}
+	for i := range before.Grants {
+		switch g := &before.Grants[i]; {
+		case had[rightName(g)] == nil:
+		case g.OnRequest != nil:
+			changes = append(changes, fmt.Sprintf(mayNoLonger+"request policy %s at cluster %s", g.Policy, g.Cluster))
+		default:
+			changes = append(changes, mayNoLonger+"use cluster "+g.Cluster)
+		}
+	}
+	if len(before.Grants) > 0 && len(after.Grants) > 0 && !reflect.DeepEqual(before.AllowImpersonation, after.AllowImpersonation) {
+		changes = append(changes, "may use --as for other users or groups than before")
+	}
+	return changes
+}
+
+// rightName tells the grants of a client apart: those on request by their policy, too.
+func rightName(g *config.Grant) string {
+	if g.OnRequest != nil {
+		return g.Cluster + " " + g.Policy // no name has a space
+	}
+	return g.Cluster
+}
+
+// grant says what has changed in a grant.
+func (of *comparison) grant(before, after *config.Grant) (changes []string) {
+	at, whom := "at cluster "+after.Cluster, ""
+	if after.OnRequest != nil {
+		at, whom = "on request "+at, " when using policy "+after.Policy+" on request"
+		if !reflect.DeepEqual(before.OnRequest, after.OnRequest) {
+			changes = append(changes, fmt.Sprintf("may request policy %s at cluster %s on other terms: %s", after.Policy, after.Cluster, termsText(after.OnRequest)))
+		}
+	}
+	for _, d := range of.policies(before.Policy, after.Policy) {
+		changes = append(changes, fmt.Sprintf("%s %s %s", d.what, at, d.source))
+	}
+	if !reflect.DeepEqual(before.Impersonate, after.Impersonate) || after.Impersonate.User == "" && before.Credential != after.Credential {
+		changes = append(changes, "is another user, or in other groups, at cluster "+after.Cluster+whom)
+	}
+	return changes
+}
+
+func termsText(o *config.OnRequest) string {
+	if o.Approvals == 0 {
+		return "for up to " + message.Duration(o.MaxFor) + " without approval"
+	}
+	return fmt.Sprintf("for up to %s, approvals: %d of %s", message.Duration(o.MaxFor), o.Approvals, message.List(slices.Sorted(maps.Keys(o.Approvers))))
+}
+
+// difference is what one policy allows and another does not.
+type difference struct {
+	what   string // "may no longer delete pods"
+	source string // "(rules[2] of policy ops)"
+}
+
+// policies says what one policy in the place of another takes away and adds.
+func (of *comparison) policies(before, after string) (all []difference) {
+	key := [2]string{before, after}
+	if known, found := of.known[key]; found {
+		return known
+	}
+	b, a := of.before[before], of.after[after]
+	add := func(may string, rights []policy.Right, by string) {
+		for _, r := range rights {
+			all = append(all, difference{may + r.What, fmt.Sprintf("(rules[%d] of policy %s)", r.Rule, by)})
+		}
+	}
+	if !reflect.DeepEqual(b.Rules, a.Rules) {
+		add("may now ", a.Beyond(*b, math.MaxInt), after)
+		gone := b.Beyond(*a, mostGone)
+		add(mayNoLonger, gone[:min(len(gone), mostGone)], before)
+		if more := len(gone) - mostGone; more > 0 {
+			all = append(all, difference{fmt.Sprintf(mayNoLonger+"do %d other things", more), "(policy " + before + ")"})
+		}
+	}
+	of.known[key] = all
+	return all
+}

@@ -1,0 +1,21 @@
+package enforce
+
+import "go.uber.org/zap"
+
+// RenewUsers identifies clients by the IDs that the system's users have now, and ends the requests
+// of the former IDs.
+func (e *Enforcer) RenewUsers() {
+	if _, changes := e.o.Access.Load().Directory.Renewed(e.o.Users); len(changes) == 0 {
+		return
+	}
+	e.deciding.Lock()
+	defer e.deciding.Unlock()
+	next := *e.o.Access.Load()
+	directory, changes := next.Directory.Renewed(e.o.Users)
+	if len(changes) == 0 {
+		return // a reload was faster
+	}
+	next.Directory = directory
+	ended := e.publish(&next)
+	e.o.Log.Warn("users that clients are recognised by have changed", zap.Strings("changes", changes), zap.Int("cut", ended))
+}

@@ -1,0 +1,167 @@
+// Package enforce puts decisions into effect on this host, whichever host has made them: it drains
+// API servers, publishes who may do what as a [proxy.Access], and ends the requests and streams
+// that are no longer allowed.
+//
+// It owns the lock on decisions. Packages grant and revocation check and record their decisions
+// inside [Enforcer.Decide].
+package enforce
+
+import (
+	"context"
+	"maps"
+	"sync/atomic"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/auth/identify"
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/gossip"
+	"github.com/kuberelay/kuberelay/internal/daemon/decision"
+	"github.com/kuberelay/kuberelay/internal/daemon/lock"
+	"github.com/kuberelay/kuberelay/internal/daemon/peering"
+	"github.com/kuberelay/kuberelay/internal/daemon/upstreams"
+	"github.com/kuberelay/kuberelay/internal/run/stall"
+	"github.com/kuberelay/kuberelay/proxy"
+)
+
+// Options are what an [Enforcer] is connected to. All but Pulse are required.
+type Options struct {
+	Store    *decision.Store
+	Access   *atomic.Pointer[proxy.Access] // only the enforcer stores to it
+	Registry *proxy.Registry
+	Users    *identify.Users
+	Metrics  *admin.Metrics
+	Log      *zap.Logger
+	Pulse    stall.Subject // of the lock on decisions
+	Event    func(admin.Event)
+}
+
+// Grants are the grants on request. The enforcer calls them under the lock on decisions.
+type Grants interface {
+	// Configure sets the configuration that the next Refresh applies.
+	Configure(*config.Configuration)
+	// Refresh recomputes the grants, and returns the active ones.
+	Refresh() map[proxy.GrantName]proxy.Granted
+	// EndRevoked ends the grants that a new revocation concerns.
+	EndRevoked(name string)
+}
+
+// Enforcer applies decisions to the clusters and the clients. It is safe for concurrent use once
+// its exported fields are set.
+type Enforcer struct {
+	// Grants has to be set before the first [Enforcer.Adopt].
+	Grants Grants
+	// Peers is nil without gossip.
+	Peers *peering.Mesh
+
+	o Options
+	// deciding is the lock on decisions. It is held from a look at the store until a change is in
+	// effect and sent to the peers, and while a proxy.Access is published. A reload takes its own
+	// lock first.
+	deciding *lock.Mutex
+	applied  decision.State // guarded by deciding: the decisions that are in effect
+	clusters atomic.Pointer[[]*upstreams.Cluster]
+	effects  effects
+}
+
+// New returns an enforcer. [Enforcer.Adopt] puts the first configuration into force.
+func New(o Options) *Enforcer {
+	return &Enforcer{o: o, applied: o.Store.Snapshot(), deciding: lock.New("a decision or a reload", decision.Timeout, o.Pulse.Beat(""))}
+}
+
+// Decide calls do under the lock on decisions, after it has applied what the peers have decided.
+// If do changes the store, it calls [Enforcer.Commit]. Decide returns the error of do, or a
+// [*lock.BusyError].
+func (e *Enforcer) Decide(ctx context.Context, do func() error) error {
+	if err := e.deciding.Await(ctx, decision.Timeout); err != nil {
+		return err
+	}
+	defer e.deciding.Unlock()
+	e.Peers.Follow()
+	e.Apply()
+	return do()
+}
+
+// Commit exchanges decisions with the peers, and applies all changes of the store. Its error wraps
+// [peering.ErrNotSent]. The caller holds the lock on decisions.
+func (e *Enforcer) Commit() error {
+	err := e.Peers.Exchange()
+	e.Apply()
+	return err
+}
+
+// Apply applies the changes of the store, if there are any. A drain or a revocation calls it
+// before [Enforcer.Commit], in order not to wait for gossip. The caller holds the lock on decisions.
+func (e *Enforcer) Apply() {
+	if !e.o.Store.Snapshot().SameDecisions(e.applied) {
+		e.apply()
+	}
+}
+
+// Reapply applies the decisions even if the store has not changed: grants end as time passes.
+func (e *Enforcer) Reapply() {
+	e.deciding.Lock()
+	defer e.deciding.Unlock()
+	e.apply()
+}
+
+// Exchange is [Enforcer.Commit] when no operator waits. It takes the lock on decisions.
+func (e *Enforcer) Exchange() {
+	e.deciding.Lock()
+	defer e.deciding.Unlock()
+	e.Peers.LogUnsent(e.Commit())
+}
+
+// apply brings the clusters and the clients in line with the store, and notes the effects.
+func (e *Enforcer) apply() {
+	before := e.applied
+	e.applied = e.o.Store.Snapshot()
+	var revoked []decision.Change
+	for _, c := range e.applied.Since(before, time.Now()) {
+		e.o.Event(eventOf(c))
+		e.Peers.LogChange(c)
+		if c.Kind == gossip.Drain {
+			e.applyDrain(c)
+			continue
+		}
+		if revoked = append(revoked, c); c.On {
+			e.Grants.EndRevoked(c.Client)
+		}
+	}
+	granted, next := e.Grants.Refresh(), *e.o.Access.Load()
+	if len(revoked) == 0 && maps.Equal(granted, next.Granted) {
+		return
+	}
+	next.Granted = granted
+	ended := e.publish(&next)
+	for _, c := range revoked {
+		e.effects.note(c.Target(), decision.Effect{Ended: ended})
+	}
+}
+
+// publish puts an access into force, with the current revocations, and ends the requests that it
+// does not allow. It returns their number.
+func (e *Enforcer) publish(a *proxy.Access) (ended int) {
+	a.Revoked = e.o.Store.Revocations()
+	e.o.Access.Store(a)
+	e.o.Metrics.Revoked(len(a.Revoked))
+	now := time.Now()
+	return e.o.Registry.Revoke(func(c *proxy.Caller) error { return a.Review(c, now) })
+}
+
+// eventOf is the event about a decision that took effect or ended.
+func eventOf(c decision.Change) admin.Event {
+	switch {
+	case c.Kind == gossip.Revoke && c.On && c.Reason == "":
+		return admin.Event{Kind: admin.EventRevoke, Client: c.Client, Text: "revoked"}
+	case c.Kind == gossip.Revoke && c.On:
+		return admin.Event{Kind: admin.EventRevoke, Client: c.Client, Text: "revoked: " + c.Reason}
+	case c.Kind == gossip.Revoke:
+		return admin.Event{Kind: admin.EventRevoke, Client: c.Client, Text: "may call again"}
+	case c.On:
+		return admin.Event{Kind: admin.EventDrain, Cluster: c.Cluster, Upstream: c.Upstream, Text: "drained"}
+	}
+	return admin.Event{Kind: admin.EventDrain, Cluster: c.Cluster, Upstream: c.Upstream, Text: "back in use"}
+}

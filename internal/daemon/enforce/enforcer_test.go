@@ -1,0 +1,140 @@
+package enforce_test
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/auth/identify"
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/gossip"
+	"github.com/kuberelay/kuberelay/internal/daemon/decision"
+	"github.com/kuberelay/kuberelay/internal/daemon/enforce"
+	"github.com/kuberelay/kuberelay/internal/run/stall"
+	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
+	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/proxy"
+)
+
+// countedGrants counts how often the grants are recomputed.
+type countedGrants struct {
+	active    map[proxy.GrantName]proxy.Granted
+	refreshes int
+}
+
+func (*countedGrants) Configure(*config.Configuration) {}
+func (*countedGrants) EndRevoked(string)               {}
+
+func (g *countedGrants) Refresh() map[proxy.GrantName]proxy.Granted {
+	g.refreshes++
+	return g.active
+}
+
+func newEnforcer(t *testing.T, clients ...identify.Client) (*enforce.Enforcer, enforce.Options, *countedGrants) {
+	t.Helper()
+	store, err := decision.Open("", zap.NewNop(), stall.Subject{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	o := enforce.Options{
+		Store: store, Access: new(atomic.Pointer[proxy.Access]), Registry: new(proxy.Registry), Users: identify.NewUsers(),
+		Metrics: admin.NewMetrics(admin.Build{}), Log: zap.NewNop(), Event: func(admin.Event) {},
+	}
+	directory, err := identify.NewDirectory(clients, identify.Options{Users: o.Users})
+	if err != nil {
+		t.Fatal(err)
+	}
+	e, grants := enforce.New(o), new(countedGrants)
+	e.Grants = grants
+	e.Adopt(new(config.Configuration), &proxy.Access{Directory: directory}, nil)
+	grants.refreshes = 0
+	return e, o, grants
+}
+
+func TestAnApprovalRecomputesTheGrantsOnce(t *testing.T) {
+	e, o, grants := newEnforcer(t)
+	grants.active = map[proxy.GrantName]proxy.Granted{{Client: "ann"}: {Request: "1"}}
+	err := e.Decide(t.Context(), func() error {
+		return errors.Join(o.Store.Grant(gossip.Intent{Kind: gossip.Grant, Target: "ann", On: true, Request: "1"}), e.Commit())
+	})
+	e.Exchange() // as after the echo of the decision from gossip
+	if got := o.Access.Load().Granted; err != nil || grants.refreshes != 1 || !maps.Equal(got, grants.active) {
+		t.Errorf("error %v, %d recomputations, in effect: %v", err, grants.refreshes, got)
+	}
+	grants.active = nil // its time is over
+	if e.Reapply(); len(o.Access.Load().Granted) > 0 {
+		t.Error("an expired grant is in effect until the next decision")
+	}
+}
+
+func TestADecisionDoesNotWaitForEver(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e, _, _ := newEnforcer(t)
+		err := e.Decide(t.Context(), func() error { return e.Decide(t.Context(), func() error { return nil }) })
+		if err == nil || !strings.Contains(err.Error(), "a decision or a reload that began 10s ago") {
+			t.Errorf("a decision during another one: %v", err)
+		}
+	})
+}
+
+func TestAClientIsIdentifiedByItsUsersNewID(t *testing.T) {
+	dir := t.TempDir()
+	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
+	has := func(uid int) {
+		t.Helper()
+		if err := os.WriteFile(filepath.Join(dir, "getent"), fmt.Appendf(nil, "#!/bin/sh\necho ldap-ann:x:%d:1::/:/bin/sh\n", uid), 0o755); err != nil {
+			t.Fatal(err)
+		}
+	}
+	has(20001)
+	e, o, _ := newEnforcer(t, identify.Client{Name: "ann", Match: []identify.Match{{UnixUser: "ldap-ann"}}})
+	before := o.Access.Load()
+	if e.RenewUsers(); o.Access.Load() != before {
+		t.Error("another access was published although no ID has changed")
+	}
+	has(20002)
+	o.Users.Refresh(t.Context(), []string{"ldap-ann"})
+	e.RenewUsers()
+	if d := o.Access.Load().Directory; len(d.NamesOfUser(20001)) > 0 || !slices.Equal(d.NamesOfUser(20002), []string{"ann"}) {
+		t.Errorf("the old ID is %q, and the new one %q", d.NamesOfUser(20001), d.NamesOfUser(20002))
+	}
+}
+
+func TestARevocationEndsTheWatchesOfItsClientAlone(t *testing.T) {
+	t.Parallel()
+	r := relay.StartShared(t, 1)
+	server := r.Servers[0].Watch(relay.Pods, nil)
+	alice, bob := r.Watch(relay.AliceToken), r.Watch(relay.BobToken)
+	if ended, err := r.Daemon.Revoke("alice", time.Time{}, "left"); ended != 1 || err != nil {
+		t.Errorf("%d ended, %v", ended, err)
+	}
+	alice.WantEnd()
+	bob.WantOpen(func() { server.Send("ADDED", map[string]any{}) })
+}
+
+func TestAWatchEndsWhenItsClientsCertificateIsNoLongerGood(t *testing.T) {
+	t.Parallel()
+	for reason, valid := range map[string]time.Duration{"expired": 5 * time.Second, "removed": time.Hour} {
+		t.Run(reason, func(t *testing.T) {
+			t.Parallel()
+			r := relay.StartShared(t, 1)
+			r.Servers[0].Watch(relay.Pods, nil)
+			r.WatchWith(r.CertificateUntil("alice", time.Now().Add(valid)))
+			if reason == "removed" {
+				r.File("clients.crt", string(fakeapi.NewCA(t).PEM))
+			}
+			r.AwaitEvent("ResponseComplete", func(e relay.Event) bool { return e.Annotations["kuberelay/close-reason"] == reason })
+		})
+	}
+}

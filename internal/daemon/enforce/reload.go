@@ -1,0 +1,40 @@
+package enforce
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/daemon/upstreams"
+	"github.com/kuberelay/kuberelay/proxy"
+)
+
+// Adopt puts the access and the clusters that were built from a configuration into force. It adds
+// what has changed while they were built, since neither decisions nor users' IDs wait for a reload.
+func (e *Enforcer) Adopt(cfg *config.Configuration, a *proxy.Access, clusters []*upstreams.Cluster) {
+	e.deciding.Lock()
+	defer e.deciding.Unlock()
+	before := e.clusters.Swap(&clusters)
+	e.Grants.Configure(cfg)
+	a.Directory, _ = a.Directory.Renewed(e.o.Users)
+	a.Granted = e.Grants.Refresh()
+	e.publish(a)
+	for _, c := range clusters {
+		if before != nil && !slices.Contains(*before, c) {
+			c.SetDrained(e.o.Store.Drained(c.Config().Name))
+		}
+	}
+}
+
+// UpdatePeers tells gossip which clusters, upstreams and clients there are now, and applies what
+// the peers have decided about them earlier.
+func (e *Enforcer) UpdatePeers() {
+	if e.Peers == nil {
+		return
+	}
+	e.deciding.Lock()
+	defer e.deciding.Unlock()
+	e.Peers.Know(*e.clusters.Load(), slices.Collect(maps.Keys(e.o.Access.Load().Clients)))
+	e.Peers.LogUnsent(e.Commit())
+	e.Peers.ObserveAll()
+}

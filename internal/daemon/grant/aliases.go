@@ -1,0 +1,130 @@
+package grant
+
+import (
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/kuberelay/kuberelay/auth/identify"
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/daemon/decision"
+	"github.com/kuberelay/kuberelay/proxy"
+)
+
+// Aliases knows under which other names a client, a person or an approver can be revoked.
+type Aliases struct {
+	config *config.Configuration
+	access *proxy.Access
+	kept   []decision.Presented
+}
+
+// Aliases returns the aliases by the configuration in force.
+func (s *Service) Aliases() Aliases {
+	return Aliases{s.configured.Load().config, s.o.Access.Load(), s.o.Store.Snapshot().Presented}
+}
+
+// Client returns the configuration of a client; nil if there is no client of that name.
+func (all Aliases) Client(name string) *config.Client {
+	for i := range all.config.Clients {
+		if all.config.Clients[i].Name == name {
+			return &all.config.Clients[i]
+		}
+	}
+	return nil
+}
+
+// of returns the names of the evidence that a client or person is configured with or has
+// presented, and the other names that this evidence stands for.
+func (all Aliases) of(name string) []string {
+	names := slices.Clone(all.access.Presented(name))
+	for _, p := range all.kept {
+		if p.Client == name {
+			names = append(names, p.Name)
+		}
+	}
+	client, _, _ := strings.Cut(name, "/")
+	c := all.Client(client)
+	if c == nil {
+		return names
+	}
+	bySubject := func(claim string) bool { return claim == "" || claim == "sub" }
+	for _, m := range c.Match {
+		subject := ""
+		switch {
+		case m.TokenSHA256 != "":
+			names = append(names, "token:"+m.TokenSHA256[:8])
+		case m.OIDC == nil:
+		case c.People != nil && bySubject(c.People.Claim):
+			subject = all.access.Directory.Unprefixed(name)
+		case c.People == nil && bySubject(m.OIDC.Claim) && m.OIDC.Value != "":
+			subject = m.OIDC.Value
+		case c.People == nil && m.OIDC.Claims != nil:
+			subject = (*m.OIDC.Claims)["sub"]
+		}
+		if subject != "" {
+			names = append(names, identify.NameOfSubject(m.OIDC.Settings(all.config.Issuers).URL, subject))
+		}
+	}
+	return names
+}
+
+// concerns reports whether the revocation of a name is about a client or person.
+func (all Aliases) concerns(revoked, name string) bool {
+	uid, user := identify.UIDOf(revoked)
+	return slices.Contains(all.of(name), revoked) || user && slices.Contains(all.access.Directory.NamesOfUser(uid), name)
+}
+
+// RevocationOf returns the name under which an approver or operator is revoked; "" if there is
+// none. A name that may be the approver's counts: see [identify.Directory.MayBe]. A revoked token
+// or certificate does not count, since its owner goes on with another one.
+func (all Aliases) RevocationOf(a Approver) string {
+	people, _ := all.peopleOf(a)
+	people = append(people, a.Calls()...)
+	if a.client != "" {
+		people = append(people, a.client)
+	}
+	names := slices.Clone(people)
+	for _, name := range people {
+		client, _, _ := strings.Cut(name, "/")
+		names = append(append(names, client), all.of(name)...)
+	}
+	if a.uid != nil {
+		names = append(names, "uid:"+strconv.FormatUint(uint64(*a.uid), 10))
+	}
+	for _, revoked := range slices.Sorted(maps.Keys(all.access.Revoked)) {
+		until := all.access.Revoked[revoked]
+		switch {
+		case !until.IsZero() && !time.Now().Before(until), strings.HasPrefix(revoked, "token:"), strings.HasPrefix(revoked, "certificate:"):
+		case slices.Contains(names, revoked), !identify.IsEvidence(revoked) && all.access.Directory.MayBe(a.Operator, revoked):
+			return revoked
+		}
+	}
+	return ""
+}
+
+// peopleOf returns the names, as CLIENT/PERSON, that all lists of approvers give an approver, and
+// whether any list has the approver.
+func (all Aliases) peopleOf(a Approver) (people []string, approves bool) {
+	for i := range all.config.Clients {
+		c := &all.config.Clients[i]
+		for _, g := range c.Grants {
+			if g.OnRequest == nil {
+				continue
+			}
+			known, listed := approvers{listed: g.OnRequest.Approvers}.entry(a)
+			approves = approves || listed
+			for _, person := range known {
+				people = append(people, c.Name+"/"+person)
+			}
+		}
+	}
+	return people, approves
+}
+
+// Approves reports whether somebody is an approver of any grant.
+func (all Aliases) Approves(a Approver) bool {
+	_, approves := all.peopleOf(a)
+	return approves
+}

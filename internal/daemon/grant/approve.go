@@ -1,0 +1,141 @@
+package grant
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/auth/identify"
+	"github.com/kuberelay/kuberelay/internal/daemon/decision"
+	"github.com/kuberelay/kuberelay/internal/daemon/peering"
+	"github.com/kuberelay/kuberelay/proxy"
+)
+
+// Approve adds the approval of a user of the control socket to the request that has the ID.
+func (s *Service) Approve(ctx context.Context, id string, by admin.Operator) (status admin.GrantStatus, err error) {
+	if !by.Known {
+		return status, &admin.InvalidError{Err: errors.New("cannot determine your user ID, and nobody may approve their own request")}
+	}
+	user, err := UserOf(ctx, s.directory(), by.UID)
+	if err != nil {
+		return status, &admin.InvalidError{Err: fmt.Errorf("nobody may approve their own request: %w", err)}
+	}
+	return s.ApproveAs(ctx, id, user)
+}
+
+// ApproveAs adds an approval to the request that has the ID. The requester cannot approve, nor
+// can anybody who is revoked.
+func (s *Service) ApproveAs(ctx context.Context, id string, by Approver) (status admin.GrantStatus, err error) {
+	var earlier []Approver // looked up before the lock is taken, as the user database may be slow
+	if g, err := s.byID(id); err == nil {
+		earlier = s.approversOf(g).earlier(ctx, s.o.Users, g.ApprovedBy)
+	}
+	err = s.o.Decide(ctx, func() error {
+		g, err := s.byID(id)
+		if err != nil {
+			return err
+		}
+		t, _ := s.offers().find(g.Name)
+		if err := s.checkApproval(g, t.Approvals, by, earlier); err != nil {
+			return &admin.InvalidError{Err: err}
+		}
+		next := g.approve(by.recorded(t.Approvals), t.Approvals, time.Now())
+		status = s.operatorView(next)
+		return errors.Join(s.o.Store.Grant(next.intent()), s.o.Commit())
+	})
+	return status, err
+}
+
+// checkApproval returns why an approval does not count.
+func (s *Service) checkApproval(g *Grant, needs int, by Approver, earlier []Approver) error {
+	if g.State == Active {
+		return fmt.Errorf("request %s is already approved: %s has %s until %s", g.ID, g.Client, g.Policy, g.Until.UTC().Format(time.RFC3339))
+	}
+	of, known, name := s.approversOf(g), s.Aliases(), by.recorded(needs)
+	if err := of.check(by, g); err != nil {
+		return err
+	}
+	if revoked := known.RevocationOf(by); revoked != "" {
+		return fmt.Errorf("you (%s) are revoked as %s: another approver has to approve request %s", by, revoked, g.ID)
+	}
+	for _, other := range earlier {
+		if revoked := known.RevocationOf(other); revoked != "" {
+			return fmt.Errorf("%s has approved request %s and is now revoked as %s: %s has to make the request again", other, g.ID, revoked, g.Client)
+		}
+	}
+	if slices.Contains(g.ApprovedBy, name) {
+		return fmt.Errorf("you have already approved request %s, %s: it needs %d different approvers", g.ID, name, needs)
+	}
+	if i := slices.IndexFunc(g.ApprovedBy, func(other string) bool { return of.same(other, name) }); i >= 0 {
+		return fmt.Errorf("%s has approved it, and counts as the same person as you, %s (approvers): someone else has to approve it", g.ApprovedBy[i], name)
+	}
+	return nil
+}
+
+// Deny refuses a pending request, or ends an active grant. The client can read the reason.
+func (s *Service) Deny(ctx context.Context, id, reason string) (status admin.GrantStatus, err error) {
+	err = s.o.Decide(ctx, func() error {
+		g, err := s.byID(id)
+		if err != nil {
+			return err
+		}
+		status = s.operatorView(*g)
+		s.refusals.add(refusal{id, g.Name, reason})
+		return errors.Join(s.o.Store.EndGrant(g.Name), s.o.Commit())
+	})
+	return status, err
+}
+
+// Decide implements [proxy.Approving].
+func (s *Service) Decide(ctx context.Context, by *identify.Identity, a proxy.Approval) (proxy.RequestState, error) {
+	// Somebody who is no approver does not learn whether the request exists.
+	unknown := forbidden("there is no such request of which %s is an approver: kuberelay requests lists them", by.Name())
+	if !slices.ContainsFunc(s.Requests(by), func(r proxy.RequestState) bool { return r.Request == a.Request }) {
+		return proxy.RequestState{}, unknown
+	}
+	if err := checkReason(a.Reason); err != nil {
+		return proxy.RequestState{}, err
+	}
+	done, err := s.turns.take(ctx, by.Name(), false)
+	if err != nil {
+		return proxy.RequestState{}, err
+	}
+	defer done()
+	var status admin.GrantStatus
+	if a.Deny {
+		status, err = s.Deny(ctx, a.Request, a.Reason)
+	} else {
+		status, err = s.ApproveAs(ctx, a.Request, callerOf(s.directory(), by))
+	}
+	s.o.Log.Info("approver's request", zap.String("approver", by.Name()), zap.String("request", a.Request), zap.Bool("deny", a.Deny), zap.Error(err))
+	switch {
+	case errors.Is(err, decision.ErrNotSaved), errors.Is(err, peering.ErrNotSent):
+		err = nil // the decision is in effect on this host, and operators learn of the failure
+	case errors.As(err, new(*admin.NotFoundError)):
+		err = unknown
+	case errors.As(err, new(*admin.InvalidError)):
+		err = forbidden("%v", err)
+	}
+	return proxy.RequestState(status), err
+}
+
+// byID returns the pending or active grant that has the ID. A request that has lapsed since the
+// last [Service.Refresh] is not found.
+func (s *Service) byID(id string) (*Grant, error) {
+	missing, now := &admin.NotFoundError{Kind: "request", Name: id}, time.Now()
+	for _, g := range s.all() {
+		if !now.Before(g.Until) {
+			continue
+		}
+		if g.ID == id {
+			return &g, nil
+		}
+		missing.Have = append(missing.Have, g.ID)
+	}
+	return nil, missing
+}

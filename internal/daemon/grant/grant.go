@@ -1,0 +1,127 @@
+// Package grant owns grants on request: rights that a client has only for a time, after a request
+// and its approvals.
+//
+// A client requests a grant (request.go), and approvers approve or deny it (approve.go). Each of
+// these steps is a decision in the [decision.Store], which saves it and shares it with the peers.
+// [Service.Refresh] derives the current grants from the store, the configuration and the clock
+// (expiry.go), and announces every change of [State] (notices.go).
+package grant
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kuberelay/kuberelay/gossip"
+	"github.com/kuberelay/kuberelay/internal/daemon/decision"
+	"github.com/kuberelay/kuberelay/internal/daemon/webhook"
+)
+
+// State is where a request for a grant stands. A request begins Pending, or Active if it needs no
+// approval. Its value names the step into the state in the log, the audit log and the webhook.
+type State string
+
+const (
+	// Pending means that the request waits for approvals, and gives no rights yet.
+	Pending State = webhook.Requested
+	// Active means that the request has all its approvals, and that the client has the rights
+	// until the grant's time is over.
+	Active State = webhook.Granted
+	// Denied means that a pending request will never be active: an approver denied it, the
+	// client withdrew it or was revoked, nobody approved it in time, or its terms changed.
+	Denied State = webhook.Refused
+	// Ended means that an active grant gives no more rights: its time is over, an approver or
+	// the client ended it, the client was revoked, or the configuration no longer permits it.
+	Ended State = webhook.Ended
+)
+
+// Name says who may have which grant.
+type Name = decision.GrantName
+
+// Grant is one request for temporary access.
+type Grant struct {
+	// ID is the same in all states of a request. The next request has another one.
+	ID string
+	Name
+	State  State
+	Reason string
+	// Since is when the grant was requested or, once it is active, when it became active.
+	Since time.Time
+	// Until is when the request lapses or, once it is active, when the grant ends.
+	Until time.Time
+	// Wanted is the duration that the client asks for. It is unset once the grant is active.
+	Wanted time.Duration
+	// ApprovedBy are the recorded names of the approvers.
+	ApprovedBy []string
+	// By is the host that made the last decision; "" if that was this host, without gossip.
+	By string
+}
+
+// approve adds an approval, and activates the grant if it needs no further one. An empty name
+// adds no approval.
+func (g Grant) approve(approver string, needs int, now time.Time) Grant {
+	if approver != "" {
+		g.ApprovedBy = append(slices.Clone(g.ApprovedBy), approver)
+	}
+	if len(g.ApprovedBy) >= needs {
+		g.State, g.Until, g.Wanted = Active, now.Add(g.Wanted), 0
+	}
+	return g
+}
+
+// closed returns a pending or active grant in its final state.
+func (g Grant) closed() Grant {
+	if g.State == Pending {
+		g.State = Denied
+	} else {
+		g.State = Ended
+	}
+	return g
+}
+
+// steps returns the grants whose state has changed between two lists, each in its new state. An
+// approval that is not the last one changes no state.
+func steps(before, now []Grant) (changed []Grant) {
+	had := make(map[string]Grant, len(before))
+	for _, g := range before {
+		had[g.ID] = g
+	}
+	for _, g := range now {
+		was := had[g.ID]
+		delete(had, g.ID)
+		switch {
+		case was.State == Active && g.State == Pending: // by a peer's decision
+			changed = append(changed, was.closed())
+		case was.State != g.State:
+			changed = append(changed, g)
+		}
+	}
+	for _, g := range before {
+		if _, gone := had[g.ID]; gone {
+			changed = append(changed, g.closed())
+		}
+	}
+	return changed
+}
+
+// intent returns a pending or active grant in the form of the state file and of gossip, which has
+// no field for the state: only a pending request has a wanted duration.
+func (g Grant) intent() gossip.Intent {
+	return gossip.Intent{
+		Kind: gossip.Grant, Target: g.Target(), Name: g.Client, On: true, Until: g.Until.Truncate(time.Millisecond).UTC(),
+		Reason: g.Reason, At: time.Now().Truncate(time.Millisecond).UTC(),
+		Request: g.ID, Wanted: g.Wanted, ApprovedBy: strings.Join(g.ApprovedBy, ","),
+	}
+}
+
+// fromIntent is the inverse of [Grant.intent].
+func fromIntent(i gossip.Intent, name Name) Grant {
+	g := Grant{ID: i.Request, Name: name, State: Active, Reason: i.Reason, Since: i.At, Until: i.Until, By: i.By}
+	if i.Wanted != 0 {
+		g.State, g.Wanted = Pending, i.Wanted
+	}
+	if i.ApprovedBy != "" {
+		g.ApprovedBy = strings.Split(i.ApprovedBy, ",")
+	}
+	return g
+}

@@ -1,0 +1,139 @@
+package grant
+
+import (
+	"context"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/auth/identify"
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/daemon/decision"
+	"github.com/kuberelay/kuberelay/internal/daemon/webhook"
+	"github.com/kuberelay/kuberelay/internal/run/stall"
+	"github.com/kuberelay/kuberelay/proxy"
+)
+
+// Options are what a [Service] is connected to. All but Pulse are required.
+type Options struct {
+	Store  *decision.Store
+	Access *atomic.Pointer[proxy.Access] // the one in force, which the service only reads
+	Users  *identify.Users
+
+	// Decide calls do under the lock on decisions, after the peers' decisions have been applied.
+	Decide func(ctx context.Context, do func() error) error
+	// Commit, called by such a do, sends the store's changes to the peers and applies them,
+	// which includes [Service.Refresh].
+	Commit func() error
+	// Reapply takes the lock on decisions and applies them again, as time has passed.
+	Reapply func()
+	// ExchangeSoon has the store's changes sent to the peers in the background.
+	ExchangeSoon func()
+	// Host returns this host's name among its peers; "" without gossip.
+	Host func() string
+
+	Log        *zap.Logger
+	Pulse      stall.Subject
+	Event      func(admin.Event)
+	Notify     func(webhook.Notice)
+	NoticeLost func()
+}
+
+// Service keeps the grants on request of one host. [Service.Configure], [Service.Refresh] and
+// [Service.EndRevoked] need the lock on decisions; the other methods are safe for concurrent use.
+type Service struct {
+	o       Options
+	born    time.Time // the zero of moment.up
+	turns   *turns
+	reports chan Grant // changes of state, for the events, the log and the audit log
+	notices chan Grant // the same for the webhook, which must not wait for the audit log
+
+	ledger ledger // guarded by the lock on decisions
+	begun  bool   // likewise: Refresh has been called
+
+	configured atomic.Pointer[configured]
+	current    atomic.Pointer[[]Grant] // pending and active, oldest first
+	timed      atomic.Bool             // the passing of time can change current
+	refusals   refusals
+}
+
+// configured is a configuration with the index of its grants on request.
+type configured struct {
+	config *config.Configuration
+	offers offers
+}
+
+// New returns a service without grants. [Service.Configure] has to be called next.
+func New(o Options) *Service {
+	s := &Service{o: o, born: time.Now(), turns: newTurns(), reports: make(chan Grant, maxQueued), notices: make(chan Grant, maxQueued)}
+	s.current.Store(new([]Grant))
+	return s
+}
+
+// Configure sets the configuration that the next [Service.Refresh] applies.
+func (s *Service) Configure(cfg *config.Configuration) {
+	s.configured.Store(&configured{cfg, offersOf(cfg)})
+}
+
+// Refresh recomputes the grants from the store, the configuration and the clock, and announces
+// the changes. It returns the active grants, for [proxy.Access].
+func (s *Service) Refresh() map[proxy.GrantName]proxy.Granted {
+	next := s.ledger.grants(s.o.Store.Snapshot(), s.offers(), moment{time.Now().Round(0), time.Since(s.born)})
+	before := *s.current.Swap(&next)
+	s.timed.Store(len(next) > 0 || len(s.ledger.over) > 0 || s.ledger.early)
+	holders, active := make([]string, 0, len(next)), make(map[proxy.GrantName]proxy.Granted)
+	for _, g := range next {
+		holders = append(holders, g.Client)
+		if g.State == Active {
+			active[proxy.GrantName(g.Name)] = proxy.Granted{Request: g.ID, Until: g.Until}
+		}
+	}
+	// The first call finds the grants of the state file, which are no news. It also comes
+	// before the clients and this host's name are known.
+	if !s.begun {
+		s.begun = true
+		return active
+	}
+	if s.ledger.dropOver(s.o.Store, s.o.Host()) {
+		s.o.ExchangeSoon()
+	}
+	for _, g := range steps(before, next) {
+		s.announce(g)
+	}
+	s.o.Store.Remember(holders, s.o.Access.Load().Presented)
+	return active
+}
+
+// EndRevoked ends the grants and requests of everybody whom a new revocation concerns under
+// another name, such as that of their certificate. The store ends those of the revoked name itself.
+func (s *Service) EndRevoked(revoked string) {
+	aliases := s.Aliases()
+	var over []Name
+	for _, g := range s.all() {
+		if revoked != g.Client && aliases.concerns(revoked, g.Client) {
+			over = append(over, g.Name)
+		}
+	}
+	if len(over) > 0 {
+		s.o.Store.Withdraw(over...)
+		s.o.ExchangeSoon()
+	}
+}
+
+func (s *Service) all() []Grant { return *s.current.Load() }
+
+func (s *Service) offers() offers { return s.configured.Load().offers }
+
+func (s *Service) directory() *identify.Directory { return s.o.Access.Load().Directory }
+
+// find returns the first pending or active grant that matches; nil if there is none.
+func (s *Service) find(matches func(Grant) bool) *Grant {
+	all := s.all()
+	if i := slices.IndexFunc(all, matches); i >= 0 {
+		return &all[i]
+	}
+	return nil
+}

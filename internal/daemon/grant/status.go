@@ -1,0 +1,68 @@
+package grant
+
+import (
+	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/auth/identify"
+	"github.com/kuberelay/kuberelay/internal/text/message"
+	"github.com/kuberelay/kuberelay/proxy"
+)
+
+// Grants implements [proxy.Granting].
+func (s *Service) Grants(client, cluster string) (states []proxy.GrantState) {
+	for _, t := range s.offers().to(client) {
+		if t.cluster == cluster {
+			states = append(states, s.clientView(client, t))
+		}
+	}
+	return states
+}
+
+// clientView returns a grant on request as its client sees it.
+func (s *Service) clientView(client string, t terms) proxy.GrantState {
+	name := Name{Client: client, Cluster: t.cluster, Policy: t.policy}
+	view := proxy.GrantState{Cluster: t.cluster, Policy: t.policy, MaxFor: message.Duration(t.MaxFor), Approvals: t.Approvals}
+	switch g := s.find(func(g Grant) bool { return g.Name == name }); {
+	case g == nil:
+		last := s.refusals.last(func(r refusal) bool { return r.name == name })
+		view.Denied, view.DeniedReason = last.request, last.reason
+	case g.State == Pending:
+		view.Request, view.ApprovedBy, view.For = g.ID, g.ApprovedBy, message.Duration(g.Wanted)
+	default:
+		view.Request, view.ApprovedBy, view.Until = g.ID, g.ApprovedBy, g.Until
+	}
+	return view
+}
+
+// Requests implements [proxy.Approving].
+func (s *Service) Requests(by *identify.Identity) (list []proxy.RequestState) {
+	caller := callerOf(s.directory(), by)
+	for _, g := range s.all() {
+		if _, listed := s.approversOf(&g).entry(caller); listed {
+			list = append(list, proxy.RequestState(s.operatorView(g)))
+		}
+	}
+	return list
+}
+
+// Status lists the pending and active grants for operators, oldest first.
+func (s *Service) Status() []admin.GrantStatus {
+	all := s.all()
+	list := make([]admin.GrantStatus, 0, len(all))
+	for _, g := range all {
+		list = append(list, s.operatorView(g))
+	}
+	return list
+}
+
+// operatorView returns a grant as operators and approvers see it.
+func (s *Service) operatorView(g Grant) admin.GrantStatus {
+	t, _ := s.offers().find(g.Name)
+	view := admin.GrantStatus{
+		Request: g.ID, Client: g.Client, Cluster: g.Cluster, Policy: g.Policy, Reason: g.Reason,
+		Since: g.Since, Until: g.Until, Approvals: t.Approvals, ApprovedBy: g.ApprovedBy,
+	}
+	if g.State == Pending {
+		view.For = message.Duration(g.Wanted)
+	}
+	return view
+}

@@ -1,0 +1,75 @@
+package grant
+
+import (
+	"strings"
+	"unicode"
+
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/gossip"
+)
+
+// terms are the conditions under which the configuration offers a grant on request.
+type terms struct {
+	cluster, policy string
+	config.OnRequest
+}
+
+// offers are the terms of all grants on request, by the name of the configured client.
+type offers map[string][]terms
+
+func offersOf(cfg *config.Configuration) offers {
+	all := make(offers)
+	for i := range cfg.Clients {
+		c := &cfg.Clients[i]
+		for _, g := range c.Grants {
+			if g.OnRequest != nil {
+				all[c.Name] = append(all[c.Name], terms{g.Cluster, g.Policy, *g.OnRequest})
+			}
+		}
+	}
+	return all
+}
+
+// to returns the terms of the grants that a client or CLIENT/PERSON can request.
+func (o offers) to(name string) []terms {
+	client, _, _ := strings.Cut(name, "/")
+	return o[client]
+}
+
+// find returns the terms of a grant. They are zero if a reload has removed the grant.
+func (o offers) find(name Name) (t terms, found bool) {
+	for _, t := range o.to(name.Client) {
+		if t.cluster == name.Cluster && t.policy == name.Policy {
+			return t, true
+		}
+	}
+	return t, false
+}
+
+// resolve returns the grant that a decision is about, if the decision is complete and the
+// configuration offers that grant.
+func (o offers) resolve(i gossip.Intent) (g Grant, t terms, ok bool) {
+	if strings.ContainsFunc(i.Name, func(c rune) bool { return !unicode.IsPrint(c) }) {
+		return g, t, false // no client has such a name, and targets are hashes of names with NULs between them
+	}
+	for _, t := range o.to(i.Name) {
+		if name := (Name{Client: i.Name, Cluster: t.cluster, Policy: t.policy}); name.Target() == i.Target {
+			return fromIntent(i, name), t, i.Request != "" && !i.Until.IsZero()
+		}
+	}
+	return g, t, false
+}
+
+// permit reports whether the terms agree with a grant, which a host with another configuration
+// may have decided.
+func (t *terms) permit(g *Grant) bool {
+	if g.State == Pending {
+		return g.Wanted <= t.MaxFor && !t.outdate(g)
+	}
+	return g.Until.Sub(g.Since) <= t.MaxFor && len(g.ApprovedBy) >= t.Approvals
+}
+
+// outdate reports whether a request that was never active has all the approvals that the terms
+// ask for. Such a request was made when more were needed. Nobody has approved it under the
+// current terms, so the client has to repeat it.
+func (t *terms) outdate(g *Grant) bool { return len(g.ApprovedBy) >= t.Approvals }

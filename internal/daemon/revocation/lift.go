@@ -1,0 +1,83 @@
+package revocation
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/auth/identify"
+	"github.com/kuberelay/kuberelay/internal/daemon/grant"
+)
+
+// Lift ends a revocation on behalf of the embedding program.
+func (s *Service) Lift(name string) error {
+	_, err := s.lift(context.Background(), s.nameOf(name), permitted)
+	return err
+}
+
+func (s *Service) lift(ctx context.Context, client string, may permit) (lifted bool, err error) {
+	err = s.enforcer.Decide(ctx, func() error {
+		if err := may(); err != nil {
+			return err
+		}
+		// A revoked name can be lifted even if this host's configuration does not have it.
+		revoked := s.o.Store.IsRevoked(client)
+		if !revoked {
+			if err := s.revocable(client); err != nil {
+				return err
+			}
+		}
+		if err := s.o.Store.Unrevoke(client); err != nil {
+			return err
+		}
+		lifted = revoked
+		s.enforcer.Apply()
+		if err := s.enforcer.Commit(); lifted || err != nil {
+			return err
+		}
+		if whole, _, person := strings.Cut(client, "/"); person && !identify.IsEvidence(client) && s.o.Store.IsRevoked(whole) {
+			return &admin.InvalidError{Err: fmt.Errorf("%s is refused because %s is revoked: kuberelay revoke %s --lift", client, whole, whole)}
+		}
+		return nil
+	})
+	return lifted, err
+}
+
+// A permit returns why rights may not be given back. It is called under the lock on decisions.
+type permit func() error
+
+func permitted() error { return nil }
+
+// shortens reports whether a revocation until a time would replace one that lasts longer.
+func (s *Service) shortens(client string, until time.Time) bool {
+	before, revoked := s.o.Access.Load().Revoked[client]
+	return revoked && !until.IsZero() && (before.IsZero() || before.After(until))
+}
+
+// permit records an order that gives rights back, and returns the check that its operator is not
+// revoked. root and kuberelay's own user never are: either can rewrite the state file, and
+// somebody has to be able to undo a revocation of everybody.
+func (s *Service) permit(ctx context.Context, o admin.RevokeOrder) (permit, error) {
+	var users []grant.Approver
+	for _, uid := range o.Users {
+		if uid == 0 || int64(uid) == int64(os.Geteuid()) {
+			continue
+		}
+		user, err := grant.UserOf(ctx, s.o.Access.Load().Directory, uid)
+		if err != nil {
+			return nil, &admin.InvalidError{Err: fmt.Errorf("nobody who is revoked may lift or shorten a revocation: %w", err)}
+		}
+		users = append(users, user)
+	}
+	return func() error {
+		for _, user := range users {
+			if name := s.o.Aliases().RevocationOf(user); name != "" {
+				return &admin.InvalidError{Err: fmt.Errorf("you (%s) are revoked as %s, and cannot lift or shorten a revocation: ask another operator, or log in as root", user, name)}
+			}
+		}
+		return nil
+	}, o.Record()
+}

@@ -1,0 +1,101 @@
+// Package revocation has the rules by which operators revoke a client, a person or a piece of
+// evidence, and lift revocations. Package decision stores the revocations, and package enforce
+// applies them.
+package revocation
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/auth/identify"
+	"github.com/kuberelay/kuberelay/gossip"
+	"github.com/kuberelay/kuberelay/internal/daemon/decision"
+	"github.com/kuberelay/kuberelay/internal/daemon/enforce"
+	"github.com/kuberelay/kuberelay/internal/daemon/grant"
+	"github.com/kuberelay/kuberelay/proxy"
+)
+
+// Options are what a [Service] is connected to. All are required.
+type Options struct {
+	Store   *decision.Store
+	Access  *atomic.Pointer[proxy.Access] // the one in force, which the service only reads
+	Aliases func() grant.Aliases
+}
+
+// Service revokes and lifts. It is safe for concurrent use.
+type Service struct {
+	o        Options
+	enforcer *enforce.Enforcer
+}
+
+// New returns a service whose decisions the enforcer applies.
+func New(enforcer *enforce.Enforcer, o Options) *Service { return &Service{o, enforcer} }
+
+// Revoke revokes a name on behalf of the embedding program, and returns how many requests that has
+// ended. The zero time means until [Service.Lift].
+func (s *Service) Revoke(name string, until time.Time, reason string) (ended int, err error) {
+	effect, err := s.revoke(context.Background(), s.nameOf(name), until, s.o.Access.Load().Directory.Scrub(reason), permitted)
+	return effect.Ended, err
+}
+
+// Order carries out what an operator orders through the control socket, and reports what that has
+// done on each host.
+func (s *Service) Order(ctx context.Context, o admin.RevokeOrder) (done admin.Revoked, err error) {
+	done = admin.Revoked{Client: s.nameOf(o.Client), Until: o.Until}
+	may := func() error {
+		return &admin.InvalidError{Err: fmt.Errorf("%s has just been revoked for longer: repeat the command to shorten that", done.Client)}
+	}
+	if o.Lift && !s.o.Store.IsRevoked(done.Client) { // a mistyped name may be a secret, and is not recorded
+		if err := s.revocable(done.Client); err != nil {
+			return done, err
+		}
+	}
+	if o.Lift || s.shortens(done.Client, o.Until) {
+		if may, err = s.permit(ctx, o); err != nil {
+			return done, err
+		}
+	}
+	var here decision.Effect
+	if o.Lift {
+		var lifted bool
+		lifted, err = s.lift(ctx, done.Client, may)
+		done.Unchanged = !lifted
+	} else {
+		here, err = s.revoke(ctx, done.Client, o.Until, o.Reason, may)
+	}
+	if err != nil || done.Unchanged {
+		return done, err
+	}
+	done.Cut, done.Hosts = here.Ended, s.enforcer.Peers.Hosts(ctx, gossip.Revoke, gossip.ClientID(done.Client), here)
+	called := here.Used || done.Hosts != nil && slices.ContainsFunc(done.Hosts.Applied, func(h admin.HostEffect) bool { return h.Used })
+	done.Unseen = !called && strings.Contains(done.Client, "/") && !identify.IsEvidence(done.Client)
+	return done, nil
+}
+
+func (s *Service) revoke(ctx context.Context, client string, until time.Time, reason string, may permit) (effect decision.Effect, err error) {
+	if err := s.revocable(client); err != nil {
+		return effect, err
+	}
+	if err := s.matchable(ctx, client); err != nil {
+		return effect, &admin.InvalidError{Err: fmt.Errorf("nothing was revoked, because %s can match nobody on this host: %w", client, err)}
+	}
+	// An operator who loses the connection still wants the revocation.
+	err = s.enforcer.Decide(context.WithoutCancel(ctx), func() error {
+		if s.shortens(client, until) {
+			if err := may(); err != nil {
+				return err
+			}
+		}
+		err := s.o.Store.Revoke(client, until, reason)
+		s.enforcer.Apply()
+		effect = s.enforcer.Effect(decision.Target{Client: client})
+		return errors.Join(err, s.enforcer.Commit())
+	})
+	return effect, err
+}

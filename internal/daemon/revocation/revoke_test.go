@@ -1,0 +1,147 @@
+package revocation
+
+import (
+	"errors"
+	"os"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/auth/identify"
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/daemon/decision"
+	"github.com/kuberelay/kuberelay/internal/daemon/enforce"
+	"github.com/kuberelay/kuberelay/internal/daemon/grant"
+	"github.com/kuberelay/kuberelay/internal/run/stall"
+	"github.com/kuberelay/kuberelay/proxy"
+)
+
+// noGrants is a host without grants on request.
+type noGrants struct{}
+
+func (noGrants) Configure(*config.Configuration)            {}
+func (noGrants) EndRevoked(string)                          {}
+func (noGrants) Refresh() map[proxy.GrantName]proxy.Granted { return nil }
+
+// nobody is the ID of a user whom every system has, and who is the client guest.
+const nobody = 65534
+
+func newService(t *testing.T) *Service {
+	t.Helper()
+	store, err := decision.Open("", zap.NewNop(), stall.Subject{})
+	wantError(t, err, "")
+	certificate := func(m identify.CertificateMatch) []identify.Match { return []identify.Match{{Certificate: &m}} }
+	cfg := &config.Configuration{Clients: []config.Client{
+		{Name: "guest", Match: []identify.Match{{UID: new(uint32(nobody))}}},
+		{Name: "dev", People: &identify.People{}, Match: certificate(identify.CertificateMatch{Organization: "dev"})},
+		{Name: "ops", People: &identify.People{}, Match: append(certificate(identify.CertificateMatch{CommonName: "eve"}), identify.Match{UnixUser: "daemon"})},
+	}}
+	directory, err := identify.NewDirectory(cfg.Identities(), identify.Options{})
+	wantError(t, err, "")
+	first := &proxy.Access{Directory: directory, Clients: map[string]*proxy.Client{}}
+	for _, c := range cfg.Clients {
+		first.Clients[c.Name] = &proxy.Client{Name: c.Name, Seen: &new(proxy.Counts).Of(c.Name, c.Limits).Seen}
+	}
+	access := new(atomic.Pointer[proxy.Access])
+	e := enforce.New(enforce.Options{
+		Store: store, Access: access, Registry: new(proxy.Registry), Users: identify.NewUsers(),
+		Metrics: admin.NewMetrics(admin.Build{}), Log: zap.NewNop(), Event: func(admin.Event) {},
+	})
+	e.Grants = noGrants{}
+	e.Adopt(cfg, first, nil)
+	grants := grant.New(grant.Options{Store: store, Access: access})
+	grants.Configure(cfg)
+	return New(e, Options{Store: store, Access: access, Aliases: grants.Aliases})
+}
+
+// wantError fails unless an error has a text; "": there is no error.
+func wantError(t *testing.T, err error, want string) {
+	t.Helper()
+	if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+		t.Errorf("error %v, want %q", err, want)
+	}
+}
+
+func (s *Service) refuses(name string) bool {
+	_, revoked := s.o.Access.Load().Revoked[name]
+	return revoked
+}
+
+func TestOnlyNamesThatCanMatchSomebodyAreRevoked(t *testing.T) {
+	token, _ := identify.NewToken()
+	for name, refused := range map[string]string{
+		"guest": "", "dev/ann": "", "ops/eve": "", "uid:65534": "",
+		"gust":           "there is no client",
+		"guest/ann":      "omit the slash",
+		"ops/ann":        "have only these names: eve, daemon",
+		"uid:4000000000": "no client has this user ID",
+		"token:12345678": "no client has this token",
+		"dev/" + token:   "the name has a secret in it",
+	} {
+		s := newService(t)
+		_, err := s.Revoke(name, time.Time{}, "")
+		if wantError(t, err, refused); s.refuses(name) != (refused == "") {
+			t.Errorf("%s is refused: %t", name, s.refuses(name))
+		}
+	}
+}
+
+func TestAnOrderReportsWhatItHasNotChanged(t *testing.T) {
+	s := newService(t)
+	for _, c := range []struct {
+		client            string
+		lift              bool
+		unchanged, unseen bool
+		refused           string
+	}{
+		{client: "dev/ann", unseen: true},
+		{client: "dev"},
+		{client: "dev/ben", lift: true, unchanged: true, refused: "dev/ben is refused because dev is revoked"},
+		{client: "dev", lift: true},
+		{client: "dev", lift: true, unchanged: true},
+		{client: "gust", lift: true, refused: "there is no client"},
+	} {
+		done, err := s.Order(t.Context(), admin.RevokeOrder{Client: c.client, Lift: c.lift, Record: permitted})
+		if wantError(t, err, c.refused); done.Unchanged != c.unchanged || done.Unseen != c.unseen {
+			t.Errorf("%+v: %+v", c, done)
+		}
+	}
+	wantError(t, s.Lift("gust"), "there is no client")
+	if wantError(t, s.Lift("dev/ann"), ""); s.refuses("dev/ann") || s.refuses("dev") {
+		t.Errorf("still revoked: %v", s.o.Access.Load().Revoked)
+	}
+}
+
+func TestWhoMayGiveRightsBack(t *testing.T) {
+	if os.Geteuid() == nobody {
+		t.Skip("kuberelay's own user may always give rights back")
+	}
+	for name, c := range map[string]struct {
+		user    uint32
+		record  error
+		refused string
+	}{
+		"root":                       {0, nil, ""},
+		"root, without an audit log": {0, errors.New("disk full"), "disk full"},
+		"a user who is revoked":      {nobody, nil, "are revoked as guest"},
+		"an unknown user":            {4000000000, nil, "cannot look up the user"},
+	} {
+		for how, o := range map[string]admin.RevokeOrder{"lifts": {Lift: true}, "shortens": {Until: time.Now().Add(time.Hour)}} {
+			t.Run(name+" "+how, func(t *testing.T) {
+				s := newService(t)
+				_, err := s.Revoke("guest", time.Time{}, "")
+				wantError(t, err, "")
+				o.Client, o.Users, o.Record = "guest", []uint32{c.user}, func() error { return c.record }
+				_, err = s.Order(t.Context(), o)
+				wantError(t, err, c.refused)
+				if until, revoked := s.o.Access.Load().Revoked["guest"]; (revoked && until.IsZero()) != (c.refused != "") {
+					t.Errorf("revoked: %t, until %v", revoked, until)
+				}
+			})
+		}
+	}
+}

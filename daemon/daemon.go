@@ -130,7 +130,7 @@ func (d *Daemon) build(cfg *config.Configuration, undo *cleanups) (err error) {
 	if err != nil {
 		return err
 	}
-	first.shareRoom()
+	first.shareDescriptors()
 	d.adopt(first)
 	if d.peers, err = w.newPeers(cfg.Gossip); err != nil {
 		return err

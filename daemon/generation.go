@@ -233,9 +233,9 @@ func (g *generation) start(ctx context.Context) {
 	}
 }
 
-// shareRoom gives each listener its part of the file descriptors.
-func (g *generation) shareRoom() {
+// shareDescriptors gives each listener its part of the file descriptors.
+func (g *generation) shareDescriptors() {
 	for _, l := range g.listeners {
-		l.ShareRoom(len(g.listeners))
+		l.ShareDescriptors(len(g.listeners))
 	}
 }

@@ -120,7 +120,7 @@ func (d *Daemon) replace(ctx context.Context, cfg *config.Configuration, old *ge
 	for _, c := range next.changes {
 		c.Apply()
 	}
-	next.shareRoom()
+	next.shareDescriptors()
 	d.enforcer.UpdatePeers()
 	for _, u := range next.updates {
 		if err := u.listener.Update(u.service); err != nil {

@@ -235,7 +235,7 @@ func (w wiring) newService(g *generation, c config.Listener, at *frontend.Listen
 		},
 		Recorder: record, Log: d.log, KeepAlive: c.KeepAlive, Tracing: d.options.Tracing,
 	}
-	s := &frontend.Service{Config: c, Malformed: record.Malformed, Distrust: func() { d.enforcer.EndCertificates(c.Name) }}
+	s := &frontend.Service{Config: c, Malformed: record.Malformed, EndCertificates: func() { d.enforcer.EndCertificates(c.Name) }}
 	if c.TLS != nil {
 		var err error
 		if s.Certificates, err = at.CertificatesOf(*c.TLS); err != nil {

@@ -37,4 +37,3 @@ func (s *Store) Remember(holders []string, presented func(client string) []strin
 		s.changeSoon(func(next *State) { next.Presented = now })
 	}
 }
-

@@ -36,7 +36,7 @@ func TestAPanicIsReportedOncePerPlace(t *testing.T) {
 			place.Do(func() { panic("planted") })
 		}
 		lines := logs.FilterField(zap.String("where", "test of faults")).All()
-		if len(lines) != 1 || !strings.Contains(lines[0].Message, "(a panic)") || len(events.Latest()) != 1 {
+		if len(lines) != 1 || lines[0].Message != "recovered from a panic" || len(events.Latest()) != 1 {
 			t.Errorf("log %v, events %v, want one of each", lines, events.Latest())
 		}
 		cancel()

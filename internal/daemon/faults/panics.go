@@ -1,4 +1,4 @@
-// Package faults reports faults of kuberelay itself to its operators: panics,
+// Package faults reports kuberelay's own faults to operators: panics,
 // which package guard has recovered, and parts of the process that are stuck.
 package faults
 
@@ -21,7 +21,7 @@ type Reporter struct {
 	Log     *zap.Logger
 	Metrics *admin.Metrics
 	Pulse   *stall.Monitor
-	// Event receives what operators should see.
+	// Event receives the events for the status.
 	Event func(admin.Event)
 
 	panics logthrottle.Throttle // log lines by place
@@ -54,7 +54,7 @@ func (r *Reporter) panicked(p guard.Panic) {
 	if !due {
 		return
 	}
-	r.Log.Error("kuberelay has recovered from a fault of its own (a panic), which ended only what is named here",
+	r.Log.Error("recovered from a panic",
 		zap.String("where", p.Where), zap.String("panic", p.Text()), zap.Int("more-since-the-last-line", skipped), zap.String("stack", p.Trace()))
 	r.Event(admin.Event{Kind: admin.EventProcess, Text: "recovered from a fault of kuberelay (a panic): " + p.Where + "; the log has the stack"})
 }

@@ -14,7 +14,7 @@ import (
 const (
 	// maxStacks bounds the stacks in the log: journald cuts lines at 48 KiB.
 	maxStacks = 40 << 10
-	// stacksInterval is the minimum time between two dumps of them.
+	// stacksInterval is the minimum time between two dumps of the stacks.
 	stacksInterval = time.Minute
 )
 

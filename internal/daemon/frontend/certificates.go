@@ -35,9 +35,9 @@ type authority [sha256.Size]byte
 type tlsState struct {
 	config    *tls.Config
 	authority authority
-	issuers   []*x509.Certificate // those of authority
+	issuers   []*x509.Certificate // the certificates of authority
 	seen      filestate.State
-	trouble   string // why the files of now cannot be used; "" if they are in use
+	failure   string // why the current files cannot be used; "" if they are in use
 }
 
 // openCertificates reads the files. inForce are the listener's revocation lists; nil: it has none.
@@ -52,8 +52,8 @@ func openCertificates(files config.ListenerTLS, inForce *crl.Lists) (*Certificat
 		return c, nil
 	}
 	revoked := c.readRevocations(inForce)
-	if revoked.trouble != nil {
-		return nil, revoked.trouble
+	if revoked.failure != nil {
+		return nil, revoked.failure
 	}
 	c.revoked.Store(revoked)
 	return c, nil
@@ -117,15 +117,15 @@ func (c *Certificates) read() (*tlsState, error) {
 func (c *Certificates) refresh() (changed bool, err error) {
 	old := c.current.Load()
 	look := filestate.Look(c.paths())
-	if old.trouble == "" && old.seen.Unchanged(&look) { // a file that was moved away may come back unchanged
+	if old.failure == "" && old.seen.Unchanged(&look) { // a file that was moved away may come back unchanged
 		return false, nil
 	}
 	now, err := c.read()
 	if err != nil {
 		kept := *old
-		kept.trouble = err.Error()
+		kept.failure = err.Error()
 		c.current.Store(&kept)
-		if kept.trouble == old.trouble {
+		if kept.failure == old.failure {
 			return false, nil
 		}
 		return false, err
@@ -146,11 +146,11 @@ func (s *tlsState) same(other *tlsState) bool {
 // newer reports whether s serves something else than before, or the files can be used
 // again.
 func (s *tlsState) newer(before *tlsState) bool {
-	return s.trouble == "" && (s.config != before.config || before.trouble != "")
+	return s.failure == "" && (s.config != before.config || before.failure != "")
 }
 
 // RefreshCertificates reloads the certificates if their files have changed, and ends
-// what was identified by an authority that is no longer in use.
+// the requests of clients whose authority is no longer in use.
 func (l *Listener) RefreshCertificates() {
 	s := l.service.Load()
 	if s.Certificates == nil {
@@ -166,7 +166,7 @@ func (l *Listener) RefreshCertificates() {
 		l.log.Info("reloaded the listener's certificate", name)
 	}
 	if changed {
-		s.Distrust()
+		s.EndCertificates()
 	}
 	l.refreshRevocations(s)
 }

@@ -173,7 +173,7 @@ func TestACertificateWithoutItsKeyLeavesTheOldPair(t *testing.T) {
 	if err := os.Rename(filepath.Join(dir, "other.key"), files.KeyFile); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := c.refresh(); err != nil || commonNameOf(t, c.current.Load().config) != "second" || c.current.Load().trouble != "" {
+	if _, err := c.refresh(); err != nil || commonNameOf(t, c.current.Load().config) != "second" || c.current.Load().failure != "" {
 		t.Errorf("once the key is there: error %v, certificate %q", err, commonNameOf(t, c.current.Load().config))
 	}
 }

@@ -58,7 +58,7 @@ func (f *front) wasCalled(call string) bool {
 // service is one whose handler says who is at the other end.
 func (f *front) service(c config.Listener) *Service {
 	f.t.Helper()
-	s := &Service{Config: c, Drain: f.note("drain"), Remove: f.note("remove"), Distrust: f.note("distrust")}
+	s := &Service{Config: c, Drain: f.note("drain"), Remove: f.note("remove"), EndCertificates: f.note("end certificates")}
 	s.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		p := PeerOf(r)
 		fmt.Fprintf(w, "loopback %t, uid known %t, stale %t, certificate %t", p.Loopback, p.UIDKnown, p.Stale, r.TLS != nil && len(r.TLS.PeerCertificates) > 0)
@@ -174,7 +174,7 @@ func TestAListenerThatChangesItsMode(t *testing.T) {
 	if info, err := os.Stat(path); err != nil || info.Mode().Perm() != 0o666 {
 		t.Errorf("the socket: %v, %v", info, err)
 	}
-	if !f.wasCalled("remove") || f.wasCalled("distrust") {
+	if !f.wasCalled("remove") || f.wasCalled("end certificates") {
 		t.Errorf("hooks %v, want what unidentified clients have open to end", f.called)
 	}
 	if got := get(t, client, "http://test"); !strings.HasPrefix(got, "loopback true, uid known false") {
@@ -207,7 +207,7 @@ func TestACertificateOfAnAuthorityThatWasReplaced(t *testing.T) {
 		t.Errorf("%q", got)
 	}
 	f.RefreshCertificates()
-	if f.wasCalled("distrust") {
+	if f.wasCalled("end certificates") {
 		t.Error("the same files have ended something")
 	}
 	writePair(t, file("ca.crt"), file("other.key"), "another")
@@ -215,14 +215,14 @@ func TestACertificateOfAnAuthorityThatWasReplaced(t *testing.T) {
 		t.Fatal(err)
 	}
 	f.RefreshCertificates()
-	if f.wasCalled("distrust") || f.logs.FilterMessageSnippet("keeping the previous ones").Len() != 1 {
+	if f.wasCalled("end certificates") || f.logs.FilterMessageSnippet("keeping the previous ones").Len() != 1 {
 		t.Errorf("an authority that others can write is in use: log %v", f.logs.All())
 	}
 	if err := os.Chmod(file("ca.crt"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	f.RefreshCertificates()
-	if !f.wasCalled("distrust") || f.logs.FilterMessage("reloaded the listener's certificate").Len() != 1 {
+	if !f.wasCalled("end certificates") || f.logs.FilterMessage("reloaded the listener's certificate").Len() != 1 {
 		t.Errorf("hooks %v, log %v", f.called, f.logs.All())
 	}
 	if got := get(t, client, "https://test"); !strings.HasSuffix(got, "stale true, certificate false") {
@@ -237,7 +237,7 @@ func TestACertificateOfAnAuthorityThatWasReplaced(t *testing.T) {
 	}
 	c.TLS = nil
 	f.called = nil
-	if err := f.Update(f.service(c)); err != nil || !f.wasCalled("distrust") {
+	if err := f.Update(f.service(c)); err != nil || !f.wasCalled("end certificates") {
 		t.Errorf("without TLS: error %v, hooks %v", err, f.called)
 	}
 }
@@ -307,7 +307,7 @@ func TestARetiredListenerIsRemovedAfterItsGraceTime(t *testing.T) {
 
 func TestAListenerWithoutRoom(t *testing.T) {
 	f := start(t, listener("127.0.0.1:0", config.Single))
-	f.ShareRoom(2)
+	f.ShareDescriptors(2)
 	for range 3 {
 		f.refused(connlimit.Full, connlimit.User(5))
 	}

@@ -50,7 +50,7 @@ type Listener struct {
 	server  *h1.Server
 	http2   *h2server.Server   // gets its connections from server
 	sockets []net.Listener     // set by Open
-	crowd   *connlimit.Limiter // the connections, and how many there may be
+	limiter *connlimit.Limiter // the connections, and how many there may be
 	host    hostAddresses
 
 	revocations atomic.Pointer[crl.Lists] // in force for clients' certificates; nil: there are none
@@ -72,10 +72,10 @@ const (
 // New prepares a listener. [Listener.Update] has to follow.
 func New(c config.Listener, o Options) *Listener {
 	l := &Listener{options: o, log: o.Log, address: c.Address, refusals: logthrottle.Throttle{Max: maxRefusals}}
-	l.crowd = connlimit.New(connlimit.Room(1), l.refused)
-	full := func(w http.ResponseWriter, _ *http.Request) { o.Full(w, l.crowd.Limit()) }
+	l.limiter = connlimit.New(connlimit.Room(1), l.refused)
+	full := func(w http.ResponseWriter, _ *http.Request) { o.Full(w, l.limiter.Limit()) }
 	l.server = &h1.Server{
-		Handler:        answering.Handler(l.crowd.Handler(http.HandlerFunc(l.serve), http.HandlerFunc(full))),
+		Handler:        answering.Handler(l.limiter.Handler(http.HandlerFunc(l.serve), http.HandlerFunc(full))),
 		MaxHeaderBytes: c.MaxHeaderBytes,
 		HeadTimeout:    headTimeout,
 		IdleTimeout:    idleTimeout,
@@ -113,7 +113,7 @@ func (l *Listener) Addr() net.Addr {
 // [Listener.Serve].
 func (l *Listener) Open(ctx context.Context) error {
 	c := l.Config()
-	o := listen.Options{Log: l.log, SocketMode: os.FileMode(c.SocketMode), MaxConnections: -1} // the crowd bounds them
+	o := listen.Options{Log: l.log, SocketMode: os.FileMode(c.SocketMode), MaxConnections: -1} // l.limiter bounds the connections
 	sockets, err := l.options.Inherited.Listen(ctx, l.address, o)
 	if err != nil {
 		return err
@@ -156,7 +156,7 @@ func (l *Listener) Serve(ctx context.Context, work *sync.WaitGroup) {
 	for _, socket := range l.sockets {
 		l.accepting.Add(1)
 		serving.Loop(ctx, work, func() {
-			err := l.server.Serve(accepting.Listener(listen.Prepared(l.crowd.Listen(socket), l.prepare)))
+			err := l.server.Serve(accepting.Listener(listen.Prepared(l.limiter.Listen(socket), l.prepare)))
 			if !errors.Is(err, net.ErrClosed) { // by Close
 				l.options.Failed(fmt.Errorf("listener %s: %w", l.Config().Name, err))
 			}

@@ -22,12 +22,12 @@ type Service struct {
 	// Drain has new watches and followed logs end at once, so that their clients
 	// connect to another instance.
 	Drain func()
-	// Remove ends what unidentified clients have open, and refuses what they still
-	// send: the listener was removed, or identifies its clients from now on.
+	// Remove ends the open requests of unidentified clients, and refuses their further
+	// ones: the listener was removed, or identifies its clients from now on.
 	Remove func()
-	// Distrust ends what clients have open that were identified by certificate: the
-	// authority of these certificates was replaced.
-	Distrust func()
+	// EndCertificates ends the requests of clients that were identified by certificate, when
+	// the authority of these certificates has been replaced.
+	EndCertificates func()
 }
 
 // Update replaces what is served. Connections stay. An error is about the mode of a
@@ -42,7 +42,7 @@ func (l *Listener) Update(s *Service) error {
 		old.Remove()
 	}
 	if old.Certificates != nil && (s.Certificates == nil || s.Certificates.authority() != old.Certificates.authority()) {
-		s.Distrust()
+		s.EndCertificates()
 	}
 	if old.Config.SocketMode != s.Config.SocketMode {
 		return l.chmod(os.FileMode(s.Config.SocketMode))
@@ -67,8 +67,8 @@ func (l *Listener) serve(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Connection", "close") // a reload has switched it off
 	}
 	if l.Stale(r) {
-		// The client has to connect again. Until then no other evidence makes up for
-		// its certificate, as with everything that a client presents.
+		// The client has to connect again. Until then it is refused even if it has other
+		// evidence: all evidence that a client presents has to be valid.
 		stale := &connection{peer: *PeerOf(r)}
 		stale.peer.Stale = true
 		r = r.WithContext(context.WithValue(r.Context(), connectionKey{}, stale))

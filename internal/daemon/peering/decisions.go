@@ -12,7 +12,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/daemon/decision"
 )
 
-// ErrNotSent is of a decision that took effect on this host only.
+// ErrNotSent is the error of a decision that took effect on this host only.
 var ErrNotSent = errors.New("applied on this host, but not sent to the others")
 
 // Exchange sends the peers what was decided here, and takes over what they decided.
@@ -76,12 +76,12 @@ func (m *Mesh) LogUnsent(err error) {
 	}
 }
 
-// slowDecision is how long a decision may take, as it may have to wait for a reload.
-const slowDecision = 20 * time.Second
+// decisionTimeout is how long a decision may take, as it may have to wait for a reload.
+const decisionTimeout = 20 * time.Second
 
 // keepFollowing reports until ctx ends that peers have decided something.
 func (m *Mesh) keepFollowing(ctx context.Context) {
-	m.signal() // after a panic, what caused it is still to be done
+	m.signal() // after a panic, the interrupted exchange is repeated
 	beat := m.options.Pulse.Beat("decisions of peers")
 	defer beat.End()
 	for {
@@ -90,7 +90,7 @@ func (m *Mesh) keepFollowing(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-m.decided:
-			beat.Within(slowDecision)
+			beat.Within(decisionTimeout)
 		}
 		m.follow()
 	}

@@ -22,8 +22,8 @@ type isolation struct {
 	reported []string
 }
 
-// update takes in which upstreams these are now. It returns those that have been
-// for [isolatedFor], and whether they have changed.
+// update takes the upstreams that only the peers reach now. It returns the ones for which that has
+// been so for [isolatedFor], and whether that list has changed.
 func (i *isolation) update(now time.Time, upstreams []string) (lasting []string, changed bool) {
 	since := make(map[string]time.Time, len(upstreams))
 	for _, u := range upstreams {

@@ -12,17 +12,17 @@ import (
 // known is what the configuration in force has, by the identities that all hosts
 // have in common. It is immutable.
 type known struct {
-	upstreams map[string][]place // several, if clusters share a server
+	upstreams map[string][]clusterUpstream // several, if clusters share a server
 	decision.Known
 }
 
-// place is an upstream of a cluster.
-type place struct {
+// clusterUpstream is an upstream of a cluster.
+type clusterUpstream struct {
 	cluster *upstreams.Cluster
 	id      string
 }
 
-func (p place) name() string { return p.cluster.Config().Name }
+func (p clusterUpstream) name() string { return p.cluster.Config().Name }
 
 // Know takes in the clusters and clients of the configuration in force. It is
 // called again whenever they or the clusters' upstreams change.
@@ -30,12 +30,12 @@ func (m *Mesh) Know(clusters []*upstreams.Cluster, clients []string) {
 	if m == nil {
 		return
 	}
-	k := &known{upstreams: make(map[string][]place), Known: decision.Known{
+	k := &known{upstreams: make(map[string][]clusterUpstream), Known: decision.Known{
 		Upstreams: make(map[string][]decision.Upstream), Clients: make(map[string]string, len(clients)),
 	}}
 	for _, c := range clusters {
 		for id, key := range c.Keys() {
-			k.upstreams[key] = append(k.upstreams[key], place{c, id})
+			k.upstreams[key] = append(k.upstreams[key], clusterUpstream{c, id})
 			k.Upstreams[key] = append(k.Upstreams[key], decision.Upstream{Cluster: c.Config().Name, ID: id})
 		}
 	}

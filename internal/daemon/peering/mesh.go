@@ -42,9 +42,9 @@ type Options struct {
 
 	// Self is what this host says of itself, but for Load and AdminAddress.
 	Self func() gossip.Particulars
-	// Load is what it has in flight.
+	// Load returns what this host has in flight.
 	Load func() gossip.Load
-	// Admin is the address of its admin server; nil if that is off.
+	// Admin returns the address of this host's admin server; nil if that is off.
 	Admin func() net.Addr
 }
 
@@ -54,10 +54,10 @@ type Mesh struct {
 	options Options
 	log     *zap.Logger
 	gossip  *gossip.Mesh
-	name    string // this host's
+	name    string // this host's name
 	known   atomic.Pointer[known]
 
-	peers map[string]string // their states as admin.Peer…; only onPeer uses it
+	peers map[string]string // each peer's state as admin.Peer…; only onPeer uses it
 
 	decided     chan struct{}      // cap 1: see Options.Decided
 	unconfirmed chan gossip.Intent // decisions of peers whose receipts are due
@@ -94,7 +94,7 @@ func New(c gossip.Config, o Options) (*Mesh, error) {
 	}
 	m.name = m.gossip.Snapshot().Node
 	if err := m.gossip.Import(o.Decisions.Snapshot().Mesh); err != nil {
-		m.log.Warn("cannot pass on some of the saved decisions", zap.Error(err))
+		m.log.Warn("cannot send some saved decisions to peers", zap.Error(err))
 	}
 	return m, nil
 }

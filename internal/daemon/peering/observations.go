@@ -37,8 +37,8 @@ func (m *Mesh) ObserveAll() {
 	if m == nil {
 		return
 	}
-	for key, places := range m.known.Load().upstreams {
-		if slices.ContainsFunc(places, func(p place) bool { return p.cluster.Probed(p.id) }) {
+	for key, upstreams := range m.known.Load().upstreams {
+		if slices.ContainsFunc(upstreams, func(p clusterUpstream) bool { return p.cluster.Probed(p.id) }) {
 			m.Observe(key)
 		}
 	}

@@ -10,9 +10,9 @@ import (
 )
 
 const (
-	// receiptTime is how long an operator waits for the peers: twice what a decision may
+	// receiptTimeout is how long an operator waits for the peers: twice what a decision may
 	// take to reach them.
-	receiptTime = 2 * time.Second
+	receiptTimeout = 2 * time.Second
 	// maxUnconfirmed is how many decisions of peers can wait for their receipts. More come
 	// at once only when a partition ends, and nobody waits for those.
 	maxUnconfirmed = 64
@@ -56,7 +56,7 @@ func (m *Mesh) Hosts(ctx context.Context, kind gossip.IntentKind, target string,
 	if m == nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, receiptTime)
+	ctx, cancel := context.WithTimeout(ctx, receiptTimeout)
 	defer cancel()
 	receipts, silent := m.gossip.Receipts(ctx, kind, target)
 	hosts := &admin.Hosts{Silent: silent, Applied: []admin.HostEffect{{Host: m.name, Ended: here.Ended, Open: here.Open, Used: here.Used}}}

@@ -50,7 +50,7 @@ type Options struct {
 	Lookup LookupFunc
 	// Directory is where discovered servers are remembered; "": nowhere.
 	Directory string
-	// Random is what [balancer.Options] and [health.Options] say of it.
+	// Random is passed to [balancer.Options] and [health.Options].
 	Random func() float64
 
 	HealthPulse stall.Subject // watches the health checks
@@ -58,7 +58,7 @@ type Options struct {
 	Hooks       Hooks
 }
 
-// Hooks are what a cluster causes elsewhere. They are called without a lock held,
+// Hooks are the calls from a cluster to the other parts. They are called without a lock held,
 // from several goroutines.
 type Hooks struct {
 	// Event receives what operators should see.
@@ -94,8 +94,8 @@ type Cluster struct {
 	hooks   Hooks
 	dial    h1.DialFunc // nil: the default
 
-	names  resolver
-	memory memory
+	names resolver
+	cache discoveryCache
 
 	kubeconfig *auth.Kubeconfig
 	pool       *balancer.Pool[*upstream.Upstream]
@@ -115,7 +115,7 @@ type Cluster struct {
 	removed    map[string]context.CancelFunc // by host:port; each ends [Hooks.Removed]
 	discovered []string                      // host:port, of the last successful lookup
 	addresses  map[string][]address          // by the host:port of a name that has had several; immutable
-	behind     []string                      // instead, if the kubeconfig's server is a proxy
+	behind     []string                      // in place of discovered, if the kubeconfig's server is a proxy
 	drained    []string                      // by operators
 	ending     bool                          // no background work begins any more
 	closed     bool
@@ -148,8 +148,8 @@ func New(o Options) (*Cluster, error) {
 	if c.kubeconfig, err = openKubeconfig(o, c.log); err != nil {
 		return nil, err
 	}
-	c.memory = memory{o.Directory, c.kubeconfig, c.log}
-	c.discovered = c.memory.recall()
+	c.cache = discoveryCache{o.Directory, c.kubeconfig, c.log}
+	c.discovered = c.cache.load()
 	c.pool = balancer.NewPool[*upstream.Upstream](o.Config.Balancer, balancer.Options{
 		OnBreaker: c.onBreaker,
 		// Requests should not have to wait out a DOWN server's back-off.
@@ -274,4 +274,14 @@ func (c *Cluster) inBackground(f func(context.Context)) {
 	if !c.ending && c.background != nil {
 		endingStreams.Loop(c.background, &c.work, func() { f(c.background) })
 	}
+}
+
+// Find returns the cluster of a name; nil if there is none.
+func Find(clusters []*Cluster, name string) *Cluster {
+	for _, c := range clusters {
+		if c.Config().Name == name {
+			return c
+		}
+	}
+	return nil
 }

@@ -41,10 +41,10 @@ func TestAServerThatFailsAndComesBack(t *testing.T) {
 	if err := c.Ready(); err == nil || !strings.Contains(err.Error(), first+" is DOWN") {
 		t.Errorf("ready: %v, want the reason of each server", err)
 	}
-	if why, wait, retry := (&experience{cluster: c.Cluster}).outlook(); !strings.HasPrefix(why, first) || !wait || !retry {
+	if why, wait, retry := (&passiveHealth{cluster: c.Cluster}).outlook(); !strings.HasPrefix(why, first) || !wait || !retry {
 		t.Errorf("outlook %q, wait %t, retry %t, want both", why, wait, retry)
 	}
-	if why, wait, retry := (&experience{cluster: c.Cluster}).outlookAt(time.Now().Add(holdWithin + time.Second)); !strings.HasPrefix(why, first) || wait || !retry {
+	if why, wait, retry := (&passiveHealth{cluster: c.Cluster}).outlookAt(time.Now().Add(holdWithin + time.Second)); !strings.HasPrefix(why, first) || wait || !retry {
 		t.Errorf("later in the outage: outlook %q, wait %t, retry %t, want only to retry", why, wait, retry)
 	}
 	all[0].Up()

@@ -108,6 +108,6 @@ func (c *Cluster) adopt(found []string, behind bool) error {
 	if behind {
 		found = nil
 	}
-	c.memory.remember(found)
+	c.cache.save(found)
 	return c.update()
 }

@@ -39,3 +39,15 @@ func (c *Cluster) syncDrained() {
 		}
 	}
 }
+
+// Named returns the IDs of the upstreams that a drain of a name or an address is about.
+func Named(c *Cluster, upstream string) (ids []string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for id, m := range c.members {
+		if m.in([]string{upstream}) {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}

@@ -17,13 +17,13 @@ import (
 )
 
 // holdWithin is how old an outage may be for requests to wait for its end. kubectl
-// tries eleven times within 32 seconds: if it waited each time, it would give up
+// tries eleven times within 32 seconds: if each try were held, kubectl would give up
 // before it has an answer to show.
 const holdWithin = 10 * time.Second
 
 // newRoute makes the data path's view of a cluster.
 func newRoute(c *Cluster) *proxy.Cluster {
-	name, seen := c.name, &experience{cluster: c}
+	name, seen := c.name, &passiveHealth{cluster: c}
 	return &proxy.Cluster{
 		Name:        name,
 		Pool:        c.pool,
@@ -56,14 +56,14 @@ func newRoute(c *Cluster) *proxy.Cluster {
 	}
 }
 
-// experience is what requests show about the servers.
-type experience struct {
+// passiveHealth passes on what requests reveal about the servers' health.
+type passiveHealth struct {
 	cluster    *Cluster
 	mismatches logthrottle.Throttle // log lines by upstream
 }
 
 // observe passes on to the health checks what an attempt has shown.
-func (e *experience) observe(id string, o proxy.Observation, err error) {
+func (e *passiveHealth) observe(id string, o proxy.Observation, err error) {
 	group := e.cluster.group
 	switch o {
 	case proxy.ObservePass:
@@ -94,7 +94,7 @@ func retryReason(outcome string) string {
 // mismatched reports that an API server, or something in front of it, answered a
 // request with the response to another one. No client got that response, and the
 // connection is closed.
-func (e *experience) mismatched(id string) {
+func (e *passiveHealth) mismatched(id string) {
 	c := e.cluster
 	c.metrics.Upstream(c.name, id).Mismatched()
 	skipped, due := e.mismatches.Due(id, time.Now())
@@ -109,9 +109,9 @@ func (e *experience) mismatched(id string) {
 
 // outlook says why no server can be used. Waiting for one helps if there was one
 // until recently; trying again later does not help where all are misconfigured.
-func (e *experience) outlook() (why string, wait, retry bool) { return e.outlookAt(time.Now()) }
+func (e *passiveHealth) outlook() (why string, wait, retry bool) { return e.outlookAt(time.Now()) }
 
-func (e *experience) outlookAt(now time.Time) (why string, wait, retry bool) {
+func (e *passiveHealth) outlookAt(now time.Time) (why string, wait, retry bool) {
 	servers := e.cluster.group.Snapshot()
 	misconfigured := true
 	for _, s := range servers {

@@ -12,8 +12,8 @@ import (
 )
 
 // class is how the balancer ranks a state. A server that refuses the probe's
-// credential still serves clients that bring their own, and explains to the others
-// what is wrong: it is a last resort.
+// credential still serves clients that bring their own, and explains to other clients
+// what is wrong, so it is a last resort.
 func class(s health.State, cause health.ResultKind) balancer.Class {
 	switch s {
 	case health.Ready:
@@ -35,7 +35,7 @@ func class(s health.State, cause health.ResultKind) balancer.Class {
 // onTransition applies a server's new state to the balancer, the connections and
 // the requests in flight, and reports it.
 func (c *Cluster) onTransition(t health.Transition) {
-	c.mu.Lock() // refresh may be about to set the class of the state before
+	c.mu.Lock() // refresh may be about to set the class of the previous state
 	c.pool.SetClass(t.ID, class(t.To, t.Cause))
 	c.metrics.Upstream(c.name, t.ID).State(t.To.String())
 	m := c.members[t.ID]
@@ -62,7 +62,7 @@ func (c *Cluster) onTransition(t health.Transition) {
 	m.upstream.SetPatient(t.To == health.Degraded)
 	c.hooks.Observed(m.key)
 	text := t.To.String() + ", was " + t.From.String() + ": " + t.Reason
-	if first { // the state before was only assumed
+	if first { // the previous state was only assumed
 		text = t.To.String() + ": " + t.Reason
 	}
 	c.hooks.Event(admin.Event{Kind: admin.EventState, Cluster: c.name, Upstream: t.ID, Text: text})
@@ -112,8 +112,8 @@ func (c *Cluster) cut(m *member) {
 	c.inBackground(func(ctx context.Context) { c.hooks.Cut(ctx, m.upstream.ID) })
 }
 
-// logTransition writes one line. The first one about a server does not name the
-// state before: that was only assumed.
+// logTransition writes one line. The first line about a server omits the
+// previous state, which was only assumed.
 func logTransition(log *zap.Logger, t health.Transition, first, discovered bool) {
 	level := zap.InfoLevel
 	switch t.To {

@@ -1,5 +1,5 @@
 // Package webhook notifies another program, such as a chat, of requests for grants.
-// Nothing waits for it.
+// No decision waits for a notice.
 package webhook
 
 import (

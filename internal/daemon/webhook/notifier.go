@@ -17,14 +17,14 @@ import (
 const (
 	// queued is how many notices can wait; more are lost.
 	queued = 256
-	// reserved is how many more can wait of grants that are in effect: whoever has one
-	// without approval must not be able to hide it behind requests.
+	// reserved is how many more notices of active grants can wait: a client with a grant
+	// that needs no approval must not be able to hide its notice behind a flood of requests.
 	reserved = 256
 	// The pause between two attempts doubles, unless the receiver asks for a longer one.
 	firstPause   = 2 * time.Second
 	longestPause = time.Minute
-	// patience is for how long one notice is tried, while the later ones wait.
-	patience = time.Hour
+	// retryLimit is for how long one notice is tried, while the later ones wait.
+	retryLimit = time.Hour
 )
 
 // Meter counts what becomes of notices. Its methods must not block.
@@ -44,7 +44,7 @@ type Options struct {
 	// Lost gets a sentence about each notice that is given up.
 	Lost func(text string)
 	// Keep gets the notices that wait, as JSON, whenever they change; nil if none does. It
-	// saves them for the next process, whose Kept they are. Without Keep, they are lost when
+	// saves them for the next process, which gets them as Kept. Without Keep, they are lost when
 	// [Notifier.Run] ends.
 	Keep func(json.RawMessage)
 	Kept json.RawMessage
@@ -74,7 +74,7 @@ type waiting struct {
 // New returns a notifier that sends nothing before [Notifier.Run].
 func New(o Options) *Notifier {
 	n := &Notifier{options: o, added: make(chan struct{}, 1), client: &http.Client{
-		Transport: o.Transport, Timeout: answerTime,
+		Transport: o.Transport, Timeout: postTimeout,
 		// Another address has not been checked.
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}}
@@ -115,7 +115,7 @@ func (n *Notifier) Send(notice Notice) {
 	}
 }
 
-// change edits the queue, and has the result kept: by this goroutine, or by one that is at it.
+// change edits the queue, and has the result kept: by this goroutine, or by one that is keeping already.
 func (n *Notifier) change(edit func([]waiting) []waiting) {
 	n.mu.Lock()
 	n.queue, n.unkept = edit(n.queue), true
@@ -184,8 +184,8 @@ func (n *Notifier) Run(ctx context.Context) {
 
 // deliver sends the first notice of the queue until it is accepted, or has to be given up.
 func (n *Notifier) deliver(ctx context.Context, w *waiting) error {
-	wait := min(time.Until(w.NotBefore), patience) // the clock may have been set back
-	giveUp := time.Now().Add(patience)
+	wait := min(time.Until(w.NotBefore), retryLimit) // the clock may have been set back
+	giveUp := time.Now().Add(retryLimit)
 	for pause := firstPause; ; pause = min(2*pause, longestPause) {
 		select {
 		case <-time.After(wait):
@@ -199,7 +199,7 @@ func (n *Notifier) deliver(ctx context.Context, w *waiting) error {
 			return err
 		}
 		if wait = pause; answered && refused.after > 0 {
-			wait = max(wait, min(refused.after, patience))
+			wait = max(wait, min(refused.after, retryLimit))
 			n.change(func(queue []waiting) []waiting {
 				queue[0].NotBefore = time.Now().Add(wait).UTC()
 				return queue

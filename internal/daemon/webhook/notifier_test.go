@@ -80,7 +80,7 @@ func TestWhenANoticeIsSentAgain(t *testing.T) {
 				to := script(c.answers...)
 				n, logs := run(t, to)
 				n.Send(Notice{Event: Ended})
-				time.Sleep(3 * patience)
+				time.Sleep(3 * retryLimit)
 				if got := strings.TrimSpace(strings.ReplaceAll(strings.Join(to.got(), ""), " at", "")); got != c.at {
 					t.Errorf("attempts at %s, want %s", got, c.at)
 				}

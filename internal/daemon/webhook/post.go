@@ -13,8 +13,8 @@ import (
 	"time"
 )
 
-// answerTime is how long the receiver may take.
-const answerTime = 5 * time.Second
+// postTimeout is how long the receiver may take.
+const postTimeout = 5 * time.Second
 
 // refusal is an answer that does not accept a notice.
 type refusal struct {

@@ -10,9 +10,9 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 )
 
-// lossesEvery is how long lost streams are counted before a log line reports them:
+// lossLogInterval is how long lost streams are counted before a log line reports them:
 // those of an API server that dies are lost together.
-const lossesEvery = 3 * time.Second
+const lossLogInterval = 3 * time.Second
 
 // losses are the streams that have lost their API server since the last log line.
 type losses struct {
@@ -53,7 +53,7 @@ func (l *losses) note(result, reason string, gap time.Duration) {
 }
 
 func (l *losses) report(ctx context.Context) {
-	timer := time.NewTimer(lossesEvery)
+	timer := time.NewTimer(lossLogInterval)
 	defer timer.Stop()
 	select {
 	case <-timer.C:

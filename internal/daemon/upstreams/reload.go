@@ -17,7 +17,7 @@ func Fits(now, next config.Cluster) bool {
 	return now.Equal(next)
 }
 
-// Same reports whether both surely are the same cluster, reached in different ways.
+// Same reports whether two clusters are certainly the same one, reached in different ways.
 func Same(a, b *Cluster) bool {
 	return a.kubeconfig.Endpoint().Origin == b.kubeconfig.Endpoint().Origin
 }
@@ -67,7 +67,7 @@ func (ch *Change) Apply() {
 	}
 }
 
-// retire has what is under way at an upstream ended, if the cluster no longer has it.
+// retire ends the requests at an upstream that the cluster no longer has.
 func (ch *Change) retire(id string) {
 	c := ch.cluster
 	c.mu.Lock()

@@ -8,17 +8,17 @@ import (
 	"github.com/kuberelay/kuberelay/internal/net/connlimit"
 )
 
-// ShareRoom bounds the connections to the listener's part of the file descriptors, if so
-// many listeners share them.
-func (l *Listener) ShareRoom(listeners int) { l.crowd.SetLimit(connlimit.Room(listeners)) }
+// ShareDescriptors bounds the connections to the listener's part of the file descriptors, given the
+// number of listeners.
+func (l *Listener) ShareDescriptors(listeners int) { l.limiter.SetLimit(connlimit.Room(listeners)) }
 
 // Connections returns how many connections are open, and how many were refused or closed
 // for lack of room, by reason.
 func (l *Listener) Connections() (open int, refused map[string]uint64) {
-	return l.crowd.Len(), l.crowd.Refused()
+	return l.limiter.Len(), l.limiter.Refused()
 }
 
-// refusals explain the reasons to an operator.
+// refusals maps each reason to its log message.
 var refusals = map[connlimit.Reason]string{
 	connlimit.Share: "one client address or user has more than its share of the listener's limit of connections: closing its oldest ones without a request",
 	connlimit.Full:  "the listener has reached its limit of connections: closing idle ones for new ones",
@@ -29,6 +29,6 @@ var refusals = map[connlimit.Reason]string{
 // refused logs that connections were refused or closed.
 func (l *Listener) refused(why connlimit.Reason, p connlimit.Peer) {
 	if _, due := l.refusals.Due(string(why)+p.String(), time.Now()); due {
-		l.log.Warn(refusals[why], zap.String("listener", l.Config().Name), zap.Stringer("peer", p), zap.Int("limit", l.crowd.Limit()))
+		l.log.Warn(refusals[why], zap.String("listener", l.Config().Name), zap.Stringer("peer", p), zap.Int("limit", l.limiter.Limit()))
 	}
 }

@@ -46,7 +46,7 @@ func TestRevocationListsAreReloaded(t *testing.T) {
 	l := &Listener{log: zap.New(core)}
 	serve := func(c *Certificates) {
 		t.Helper()
-		if err := l.Update(&Service{Certificates: c, Distrust: func() {}}); err != nil {
+		if err := l.Update(&Service{Certificates: c, EndCertificates: func() {}}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -125,7 +125,7 @@ func TestAnUnusableRevocationListIsParsedOnce(t *testing.T) {
 	}
 	put("damaged")
 	first := refresh()
-	if first.trouble == nil {
+	if first.failure == nil {
 		t.Fatal("a damaged file is in use")
 	}
 	if refresh() != first {

@@ -45,8 +45,8 @@ func (p probeCredential) reauthorize(ctx context.Context, t health.Target, h htt
 	return p.set(h, t, lease)
 }
 
-// errOtherCluster is why a probe is sent without the credential: that belongs to the
-// current kubeconfig, the server to the previous one.
+// errOtherCluster is why a probe is sent without the credential: the credential belongs
+// to the current kubeconfig, and the server to the previous one.
 var errOtherCluster = errors.New("the kubeconfig has just changed")
 
 // set applies the same rules as for requests: no credential in clear text, and none

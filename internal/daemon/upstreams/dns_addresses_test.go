@@ -241,16 +241,16 @@ func TestDiscoveredServersAreRemembered(t *testing.T) {
 	next.awaitState(all[2].Addr, "MISCONFIGURED")
 	next.Close()
 
-	if got := run(t, servers(t, 1), discovering).memory.recall(); slices.Contains(got, all[1].Addr) {
+	if got := run(t, servers(t, 1), discovering).cache.load(); slices.Contains(got, all[1].Addr) {
 		t.Errorf("another cluster has the servers %v", got)
 	}
 	if got := run(t, all[:1], func(o *Options) { o.Directory = dir }).IDs(); len(got) != 1 {
 		t.Errorf("without discovery, the upstreams are %v", got)
 	}
-	if err := os.WriteFile(next.memory.file(), []byte("\x00junk\nexample.org:443\n192.0.2.1:6443\r\n192.0.2.2:64"), 0o600); err != nil {
+	if err := os.WriteFile(next.cache.file(), []byte("\x00junk\nexample.org:443\n192.0.2.1:6443\r\n192.0.2.2:64"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if got := next.memory.recall(); !slices.Equal(got, []string{"192.0.2.1:6443"}) {
+	if got := next.cache.load(); !slices.Equal(got, []string{"192.0.2.1:6443"}) {
 		t.Errorf("of a damaged file, %q is used", got)
 	}
 }

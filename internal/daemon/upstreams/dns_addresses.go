@@ -24,8 +24,8 @@ import (
 // by name, and keeps that name in logs and metrics.
 
 const (
-	// resolveEvery is how often names are looked up, and how long a lookup may take.
-	resolveEvery = 5 * time.Second
+	// resolveInterval is how often names are looked up, and how long a lookup may take.
+	resolveInterval = 5 * time.Second
 	// resolveGap is the least time between two lookups: a server that fails causes one.
 	resolveGap = 500 * time.Millisecond
 	// unlistedFor is how long an address that works gets new requests after its name has
@@ -60,7 +60,7 @@ func (r *resolver) soon() {
 
 // run looks up the servers' names at intervals, until ctx ends.
 func (r *resolver) run(ctx context.Context) error {
-	tick := time.NewTicker(resolveEvery)
+	tick := time.NewTicker(resolveInterval)
 	defer tick.Stop()
 	for {
 		r.resolve(ctx, time.Now())
@@ -136,7 +136,7 @@ func direct(endpoint *auth.Endpoint, server *url.URL) bool {
 // listed looks up the addresses that are to be a server's upstreams, as IP:port. It returns
 // nil if the lookup fails, and for a name that has never had several.
 func (r *resolver) listed(ctx context.Context, server *url.URL, had []address) []string {
-	ctx, cancel := context.WithTimeout(ctx, resolveEvery)
+	ctx, cancel := context.WithTimeout(ctx, resolveInterval)
 	defer cancel()
 	name := upstream.HostPort(server)
 	host, port, _ := net.SplitHostPort(name) // HostPort has joined them

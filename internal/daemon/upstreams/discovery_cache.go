@@ -17,21 +17,21 @@ import (
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 )
 
-// memory keeps the discovered servers in a file, one IP:port a line, so that the next process
+// discoveryCache keeps the discovered servers in a file, one IP:port a line, so that the next process
 // finds the cluster while the kubeconfig's server is down. The file is only a hint: each
 // address has to prove itself as after a discovery.
-type memory struct {
+type discoveryCache struct {
 	directory  string // "": nothing is kept
 	kubeconfig *auth.Kubeconfig
 	log        *zap.Logger
 }
 
-// maxRemembered is how many bytes of such a file are read.
-const maxRemembered = 4 << 10
+// maxCacheBytes is how many bytes of such a file are read.
+const maxCacheBytes = 4 << 10
 
 // file is that of the cluster to which the kubeconfig leads now; "" if there is
 // no directory for it.
-func (m memory) file() string {
+func (m discoveryCache) file() string {
 	if m.directory == "" {
 		return ""
 	}
@@ -39,8 +39,8 @@ func (m memory) file() string {
 	return filepath.Join(m.directory, fmt.Sprintf("servers-%x", origin[:8]))
 }
 
-// recall returns the servers that were last discovered.
-func (m memory) recall() (addresses []string) {
+// load returns the servers that were last discovered.
+func (m discoveryCache) load() (addresses []string) {
 	path := m.file()
 	if path == "" {
 		return nil
@@ -63,11 +63,11 @@ func readStart(path string) ([]byte, error) {
 		return nil, err
 	}
 	defer f.Close()
-	return io.ReadAll(io.LimitReader(f, maxRemembered))
+	return io.ReadAll(io.LimitReader(f, maxCacheBytes))
 }
 
-// remember saves the discovered servers.
-func (m memory) remember(addresses []string) {
+// save saves the discovered servers.
+func (m discoveryCache) save(addresses []string) {
 	path := m.file()
 	if path == "" {
 		return

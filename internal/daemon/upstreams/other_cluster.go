@@ -50,7 +50,7 @@ func (p *identityProber) Probe(ctx context.Context, t health.Target, path string
 	if ctx.Err() != nil {
 		return r // the next probe asks again; etcd may be slow
 	}
-	if err = p.judge(t, uid, err); err != nil {
+	if err = p.compareUID(t, uid, err); err != nil {
 		p.mu.Lock()
 		delete(p.verified, t.ID)
 		p.mu.Unlock()
@@ -59,9 +59,9 @@ func (p *identityProber) Probe(ctx context.Context, t health.Target, path string
 	return r
 }
 
-// judge compares a server's identity with the cluster's: that of the kubeconfig's
+// compareUID compares a server's identity with the cluster's: that of the kubeconfig's
 // own server, or, until that was reached, of the first server that answered.
-func (p *identityProber) judge(t health.Target, uid string, err error) error {
+func (p *identityProber) compareUID(t health.Target, uid string, err error) error {
 	m := p.cluster.member(t.ID)
 	own := m != nil && m.source == admin.SourceKubeconfig && !m.unlisted
 	p.mu.Lock()
@@ -70,7 +70,7 @@ func (p *identityProber) judge(t health.Target, uid string, err error) error {
 	case err != nil:
 	case own && p.want != uid:
 		p.want = uid
-		clear(p.verified) // the others have to prove it again
+		clear(p.verified) // the other servers have to be verified again
 	case p.want == "":
 		p.want = uid
 	case p.want != uid:

@@ -15,11 +15,11 @@ type hostAddresses struct {
 	list  func() ([]net.Addr, error) // nil: net.InterfaceAddrs
 }
 
-// hostAddressesFor is how long they are used.
+// hostAddressesFor is how long a list of addresses is cached.
 const hostAddressesFor = 3 * time.Second
 
-// has reports whether an address is one of this host's. If that cannot be found out, it is: a
-// token that is bound to a user is then refused for a connection of an unknown user.
+// has reports whether an address is one of this host's. If the addresses cannot be listed, it
+// returns true, so that a token that is bound to a user is refused for an unknown user.
 func (h *hostAddresses) has(a net.Addr) bool {
 	tcp, ok := a.(*net.TCPAddr)
 	if !ok {

@@ -31,13 +31,13 @@ func (l *Listener) connected(ctx context.Context, c net.Conn) (known context.Con
 
 func (l *Listener) identified(ctx context.Context, c net.Conn) context.Context {
 	if l.Config().Mode != config.Shared {
-		return l.crowd.Enter(ctx, c, connlimit.Host(c.RemoteAddr()))
+		return l.limiter.Enter(ctx, c, connlimit.Host(c.RemoteAddr()))
 	}
 	p := peercred.Of(c)
 	if p.Known {
-		ctx = l.crowd.Enter(ctx, c, connlimit.User(p.UID))
+		ctx = l.limiter.Enter(ctx, c, connlimit.User(p.UID))
 	} else {
-		ctx = l.crowd.Enter(ctx, c, connlimit.Host(c.RemoteAddr()))
+		ctx = l.limiter.Enter(ctx, c, connlimit.Host(c.RemoteAddr()))
 	}
 	known := &connection{peer: identify.Peer{
 		UID: p.UID, UIDKnown: p.Known, Why: p.Why, Unix: p.Unix,
@@ -47,7 +47,7 @@ func (l *Listener) identified(ctx context.Context, c net.Conn) context.Context {
 		Revocations: &l.revocations,
 	}}
 	if secure, ok := c.(*tls.Conn); ok {
-		if m, ok := secure.NetConn().(*marked); ok {
+		if m, ok := secure.NetConn().(*verifiedConn); ok {
 			known.authority = m.authority
 		}
 	}
@@ -63,15 +63,15 @@ func PeerOf(r *http.Request) *identify.Peer {
 	return &identify.Peer{Loopback: true, Why: "the connection was accepted while the listener's mode was single"}
 }
 
-// marked is a connection below TLS that remembers with which authority it verifies
+// verifiedConn is a connection below TLS that remembers with which authority it verifies
 // clients.
-type marked struct {
+type verifiedConn struct {
 	net.Conn
 	authority authority
 }
 
 // NetConn returns the connection itself.
-func (m *marked) NetConn() net.Conn { return m.Conn }
+func (m *verifiedConn) NetConn() net.Conn { return m.Conn }
 
 // prepare puts an accepted connection below TLS, if that is configured, with the
 // current certificate.
@@ -85,5 +85,5 @@ func (l *Listener) prepare(c net.Conn) net.Conn {
 	if s.Config.HTTP2 {
 		settings = withHTTP2(settings)
 	}
-	return tls.Server(&marked{c, current.authority}, settings)
+	return tls.Server(&verifiedConn{c, current.authority}, settings)
 }

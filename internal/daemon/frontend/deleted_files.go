@@ -28,15 +28,15 @@ func (l *Listener) Files(ctx context.Context) (all []filestate.Kept) {
 		return all
 	}
 	all = append(all, filestate.Kept{What: "certificate", Path: c.files.CertFile, Keep: func() (bool, error) {
-		if trouble := c.current.Load().trouble; trouble != "" {
-			return false, filestate.Logged{Err: errors.New(trouble)}
+		if failure := c.current.Load().failure; failure != "" {
+			return false, filestate.Logged{Err: errors.New(failure)}
 		}
 		return false, nil
 	}})
 	if revoked := c.revoked.Load(); revoked != nil {
 		all = append(all, filestate.Kept{What: "revocation list", Path: c.files.ClientCRLFile, Keep: func() (bool, error) {
-			if revoked.trouble != nil {
-				return false, filestate.Logged{Err: revoked.trouble}
+			if revoked.failure != nil {
+				return false, filestate.Logged{Err: revoked.failure}
 			}
 			return false, nil
 		}})

@@ -23,7 +23,7 @@ func TestAGrantIsPendingThenActiveThenEnded(t *testing.T) {
 		if got := h.Grants("dev/ann", "prod")[0]; h.has("dev/ann", "all") || got.For != "1h" || !slices.Equal(got.ApprovedBy, []string{"bob"}) {
 			h.t.Errorf("with one approval of two: %+v", got)
 		}
-		pass(time.Hour)
+		pass(time.Minute)
 		must(h.t, h.approve(id, "eve"))
 		end := time.Now().Add(time.Hour)
 		if n := h.wantStep(Active, "approved by bob, eve"); n.For != "" || !n.Until.Equal(end) {
@@ -47,8 +47,13 @@ func TestTheWaysInWhichARequestIsDenied(t *testing.T) {
 		happens func(h *host, id string)
 		text    string
 	}{
-		"nobody approves it in time": {func(*host, string) { pass(pendingTimeout) }, "not approved in time"},
-		"the client is revoked":      {func(h *host, _ string) { h.revoke("dev") }, "withdrawn"},
+		"nobody approves it in time": {func(h *host, _ string) {
+			soon := h.all()[0]
+			soon.Until = time.Now().Add(time.Minute) // in place of a day of ticks
+			h.store.Request(soon.intent())
+			pass(time.Minute)
+		}, "not approved in time"},
+		"the client is revoked": {func(h *host, _ string) { h.revoke("dev") }, "withdrawn"},
 		"the client withdraws it": {func(h *host, _ string) {
 			_, err := h.RequestGrant(h.t.Context(), "dev/ann", "prod", proxy.GrantRequest{Policy: "all", End: true})
 			must(h.t, err)

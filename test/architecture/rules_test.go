@@ -51,12 +51,13 @@ var imports = map[string][]string{
 	},
 
 	"daemon": {
-		"admin", "audit", "auth", "auth/header", "auth/identify", "auth/limit", "auth/policy", "auth/source", "config",
-		"gossip", "gossip/wire", "proxy", "proxy/filter", "proxy/flight", "proxy/static", "internal/cred/secret",
-		"internal/daemon/decision", "internal/daemon/faults", "internal/daemon/frontend", "internal/daemon/peering",
-		"internal/daemon/upstreams", "internal/daemon/webhook", "internal/net/listen", "internal/net/peercred",
-		"internal/os/fileperm", "internal/os/filestate", "internal/run/guard", "internal/run/logthrottle",
-		"internal/run/stall", "internal/text/message",
+		"admin", "audit", "auth", "auth/header", "auth/identify", "auth/limit", "auth/policy", "auth/source",
+		"config", "gossip", "proxy", "proxy/filter", "proxy/flight", "proxy/static", "internal/daemon/configdiff",
+		"internal/daemon/decision", "internal/daemon/enforce", "internal/daemon/faults", "internal/daemon/frontend",
+		"internal/daemon/grant", "internal/daemon/lock", "internal/daemon/peering", "internal/daemon/recorder",
+		"internal/daemon/revocation", "internal/daemon/upstreams", "internal/daemon/webhook", "internal/net/listen",
+		"internal/net/peercred", "internal/os/fileperm", "internal/os/filestate", "internal/run/guard",
+		"internal/run/stall",
 	},
 
 	"gossip": {
@@ -113,8 +114,13 @@ var imports = map[string][]string{
 	"internal/cred/oidcclient": {},
 	"internal/cred/secret":     {},
 
+	"internal/daemon/configdiff": {"auth/identify", "auth/policy", "config", "internal/text/message"},
 	"internal/daemon/decision": {
 		"gossip", "internal/os/fileperm", "internal/os/filestate", "internal/run/stall", "internal/text/textfile",
+	},
+	"internal/daemon/enforce": {
+		"admin", "auth/identify", "config", "gossip", "proxy", "proxy/flight", "internal/daemon/decision",
+		"internal/daemon/lock", "internal/daemon/peering", "internal/daemon/upstreams", "internal/run/stall",
 	},
 	"internal/daemon/faults": {"admin", "internal/run/guard", "internal/run/logthrottle", "internal/run/stall"},
 	"internal/daemon/frontend": {
@@ -122,9 +128,20 @@ var imports = map[string][]string{
 		"internal/net/connlimit", "internal/net/listen", "internal/net/peercred", "internal/os/fileperm",
 		"internal/os/filestate", "internal/run/guard", "internal/run/logthrottle", "internal/text/textfile",
 	},
+	"internal/daemon/grant": {
+		"admin", "audit", "auth/identify", "config", "gossip", "gossip/wire", "proxy", "internal/daemon/decision",
+		"internal/daemon/lock", "internal/daemon/peering", "internal/daemon/webhook", "internal/run/stall",
+		"internal/text/message",
+	},
+	"internal/daemon/lock": {"internal/run/stall"},
 	"internal/daemon/peering": {
 		"admin", "gossip", "internal/daemon/decision", "internal/daemon/upstreams", "internal/run/guard",
 		"internal/run/stall",
+	},
+	"internal/daemon/recorder": {"admin", "audit", "proxy", "proxy/flight", "internal/run/logthrottle"},
+	"internal/daemon/revocation": {
+		"admin", "auth/identify", "config", "gossip", "proxy", "internal/cred/secret", "internal/daemon/decision",
+		"internal/daemon/enforce", "internal/daemon/grant",
 	},
 	"internal/daemon/upstreams": {
 		"admin", "auth", "balancer", "config", "gossip", "health", "proxy", "proxy/hedge", "proxy/share", "proxy/stream",

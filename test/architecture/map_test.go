@@ -1,0 +1,125 @@
+package architecture
+
+import (
+	"maps"
+	"os"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// mapPage has the map of folders. A row of the map begins with folders, and names
+// their subfolders in its second cell.
+const mapPage = "docs/architecture.md"
+
+var (
+	// codeSpan finds what Markdown sets as code within a line.
+	codeSpan = regexp.MustCompile("`([^`\n]+)`")
+	// mapRow finds the two cells of a row of the map.
+	mapRow = regexp.MustCompile("(?m)^\\| (`[^|]+) \\| ([^|]+) \\|$")
+	// plainPath matches a relative path without patterns or placeholders.
+	plainPath = regexp.MustCompile(`^[\w.-]+(/[\w.-]+)+$`)
+)
+
+func TestTheMapIsComplete(t *testing.T) {
+	mapped := mappedFolders(t)
+	wanted := map[string]bool{}
+	err := walk(func(file, _ string, _ bool) error {
+		parts := strings.Split(file, "/")
+		if len(parts) > 1 && !strings.HasPrefix(file, ".") && parts[0] != "internal" {
+			wanted[parts[0]] = true
+		}
+		if len(parts) > 2 && (parts[0] == "internal" || parts[0] == "test") {
+			wanted[path.Join(parts[:2]...)] = true
+		}
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for pkg := range imports {
+		wanted[pkg] = true
+	}
+	for _, folder := range slices.Sorted(maps.Keys(wanted)) {
+		if !mapped[folder] {
+			t.Errorf("the map in %s lacks %s: name it in its parent's row, or give it a row", mapPage, folder)
+		}
+	}
+	for _, folder := range slices.Sorted(maps.Keys(mapped)) {
+		if !exists(folder) {
+			t.Errorf("the map in %s has %s, which does not exist", mapPage, folder)
+		}
+	}
+}
+
+// mappedFolders returns the folders that the map names, as paths below the root.
+func mappedFolders(t *testing.T) map[string]bool {
+	t.Helper()
+	_, section, found := strings.Cut(readPage(t, mapPage), "\n## Folders\n")
+	if !found {
+		t.Fatalf("%s has no section Folders", mapPage)
+	}
+	section, _, _ = strings.Cut(section, "\n## ")
+	mapped := map[string]bool{}
+	for _, row := range mapRow.FindAllStringSubmatch(section, -1) {
+		for _, folder := range codeSpans(row[1]) {
+			mapped[folder] = true
+			for _, subfolder := range codeSpans(row[2]) {
+				mapped[path.Join(folder, subfolder)] = true
+			}
+		}
+	}
+	return mapped
+}
+
+// A path is recognized by its first folder, so that net/http or pods/proxy is not taken for one.
+func TestPathsInTheContributorsPagesExist(t *testing.T) {
+	pages, err := filepath.Glob(filepath.Join(root, "docs", "adr", "*.md"))
+	if err != nil || len(pages) == 0 {
+		t.Fatalf("no decisions found in docs/adr: %v", err)
+	}
+	for i, page := range pages {
+		pages[i] = "docs/adr/" + filepath.Base(page)
+	}
+	checked := 0
+	for _, page := range append(pages, mapPage, "CONTRIBUTING.md") {
+		for _, span := range codeSpans(readPage(t, page)) {
+			first, _, _ := strings.Cut(span, "/")
+			if !plainPath.MatchString(span) || skipped[first] || !exists(first) {
+				continue
+			}
+			checked++
+			if !exists(span) {
+				t.Errorf("%s names %s, which does not exist", page, span)
+			}
+		}
+	}
+	if checked == 0 {
+		t.Error("no path was found in any page")
+	}
+}
+
+func codeSpans(text string) []string {
+	var spans []string
+	for _, m := range codeSpan.FindAllStringSubmatch(text, -1) {
+		spans = append(spans, m[1])
+	}
+	return spans
+}
+
+func readPage(t *testing.T, page string) string {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join(root, page))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
+}
+
+func exists(file string) bool {
+	_, err := os.Stat(filepath.Join(root, file))
+	return err == nil
+}

@@ -2,6 +2,7 @@ package revocation
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"strings"
 	"sync/atomic"
@@ -27,8 +28,15 @@ func (noGrants) Configure(*config.Configuration)            {}
 func (noGrants) EndRevoked(string)                          {}
 func (noGrants) Refresh() map[proxy.GrantName]proxy.Granted { return nil }
 
-// nobody is the ID of a user whom every system has, and who is the client guest.
-const nobody = 65534
+// guestUID is the user ID of the client guest. The system has that user, who does not run the test:
+// kuberelay's own user may always give rights back.
+func guestUID() uint32 {
+	const bin, nobody = 2, 65534
+	if os.Geteuid() == nobody {
+		return bin
+	}
+	return nobody
+}
 
 func newService(t *testing.T) *Service {
 	t.Helper()
@@ -36,7 +44,7 @@ func newService(t *testing.T) *Service {
 	wantError(t, err, "")
 	certificate := func(m identify.CertificateMatch) []identify.Match { return []identify.Match{{Certificate: &m}} }
 	cfg := &config.Configuration{Clients: []config.Client{
-		{Name: "guest", Match: []identify.Match{{UID: new(uint32(nobody))}}},
+		{Name: "guest", Match: []identify.Match{{UID: new(guestUID())}}},
 		{Name: "dev", People: &identify.People{}, Match: certificate(identify.CertificateMatch{Organization: "dev"})},
 		{Name: "ops", People: &identify.People{}, Match: append(certificate(identify.CertificateMatch{CommonName: "eve"}), identify.Match{UnixUser: "daemon"})},
 	}}
@@ -74,7 +82,7 @@ func (s *Service) refuses(name string) bool {
 func TestOnlyNamesThatCanMatchSomebodyAreRevoked(t *testing.T) {
 	token, _ := identify.NewToken()
 	for name, refused := range map[string]string{
-		"guest": "", "dev/ann": "", "ops/eve": "", "uid:65534": "",
+		"guest": "", "dev/ann": "", "ops/eve": "", fmt.Sprint("uid:", guestUID()): "",
 		"gust":           "there is no client",
 		"guest/ann":      "omit the slash",
 		"ops/ann":        "have only these names: eve, daemon",
@@ -117,9 +125,6 @@ func TestAnOrderReportsWhatItHasNotChanged(t *testing.T) {
 }
 
 func TestWhoMayGiveRightsBack(t *testing.T) {
-	if os.Geteuid() == nobody {
-		t.Skip("kuberelay's own user may always give rights back")
-	}
 	for name, c := range map[string]struct {
 		user    uint32
 		record  error
@@ -127,7 +132,7 @@ func TestWhoMayGiveRightsBack(t *testing.T) {
 	}{
 		"root":                       {0, nil, ""},
 		"root, without an audit log": {0, errors.New("disk full"), "disk full"},
-		"a user who is revoked":      {nobody, nil, "are revoked as guest"},
+		"a user who is revoked":      {guestUID(), nil, "are revoked as guest"},
 		"an unknown user":            {4000000000, nil, "cannot look up the user"},
 	} {
 		for how, o := range map[string]admin.RevokeOrder{"lifts": {Lift: true}, "shortens": {Until: time.Now().Add(time.Hour)}} {

@@ -222,7 +222,10 @@ var testOnly = map[string][]string{
 		"admin", "audit", "auth", "auth/header", "auth/identify", "auth/policy", "config", "proxy/hedge", "proxy/stream",
 		"internal/http/h1", "internal/kube/apigroups",
 	},
-	"internal/daemon/peering": {"balancer", "config", "health"},
+	"internal/daemon/configdiff": {"auth"},
+	"internal/daemon/peering":    {"balancer", "config", "health"},
+	"internal/daemon/recorder":   {"auth/identify", "config"},
+	"internal/daemon/revocation": {"internal/run/stall"},
 }
 
 // A ban keeps an import out of packages that have a reason to live without it.

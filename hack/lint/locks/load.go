@@ -21,7 +21,7 @@ type program struct {
 	invoked   map[ssa.CallInstruction][]*ssa.Function // what a call of an interface's method may reach
 	stored    map[types.Object][]ssa.Value            // the funcs in fields and package-level variables
 	elements  map[string][]ssa.Value                  // those in slices, arrays and maps, by their type
-	sites     map[*ssa.Function][]*ssa.CallCommon     // static calls
+	sites     map[*ssa.Function][][]ssa.Value         // the arguments of its calls, the receiver first
 	callbacks map[string][]*ssa.Function              // our methods that a dependency was given, by its module
 
 	effects map[*ssa.Function]map[effect]step
@@ -62,7 +62,7 @@ func index(prog *ssa.Program, ours map[*types.Package]bool) *program {
 		invoked:   map[ssa.CallInstruction][]*ssa.Function{},
 		stored:    map[types.Object][]ssa.Value{},
 		elements:  map[string][]ssa.Value{},
-		sites:     map[*ssa.Function][]*ssa.CallCommon{},
+		sites:     map[*ssa.Function][][]ssa.Value{},
 		callbacks: map[string][]*ssa.Function{},
 	}
 	all := ssautil.AllFunctions(prog)
@@ -109,8 +109,12 @@ func (p *program) note(i ssa.Instruction) {
 	case *ssa.MakeInterface:
 		p.noteCallback(i)
 	case ssa.CallInstruction:
-		if f := i.Common().StaticCallee(); f != nil {
-			p.sites[f] = append(p.sites[f], i.Common())
+		call := i.Common()
+		if f := call.StaticCallee(); f != nil {
+			p.sites[f] = append(p.sites[f], call.Args)
+		}
+		for _, f := range p.invoked[i] {
+			p.sites[f] = append(p.sites[f], append([]ssa.Value{call.Value}, call.Args...))
 		}
 	}
 }

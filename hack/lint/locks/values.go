@@ -146,8 +146,8 @@ func (p *program) followParameter(v *ssa.Parameter, r *funcs, seen map[ssa.Value
 	}
 	for n, parameter := range f.Params {
 		if parameter == v {
-			for _, site := range p.sites[f] {
-				p.follow(site.Args[n], r, seen, false)
+			for _, args := range p.sites[f] {
+				p.follow(args[n], r, seen, false)
 			}
 		}
 	}

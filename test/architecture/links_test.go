@@ -1,0 +1,113 @@
+package architecture
+
+import (
+	"io/fs"
+	"os"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"testing/fstest"
+
+	"github.com/google/go-cmp/cmp"
+)
+
+var (
+	fencedCode   = regexp.MustCompile("(?ms)^ *```.*?^ *```$")
+	inlineCode   = regexp.MustCompile("`[^`\n]*`")
+	markdownLink = regexp.MustCompile(`\]\(([^)\s]+)\)`)
+	headingLine  = regexp.MustCompile(`(?m)^#+ (.+)$`)
+	notInAnchor  = regexp.MustCompile(`[^\p{L}\p{N} _-]`)
+	// pageMention is a page of the manual as code, messages and alert rules name it.
+	pageMention = regexp.MustCompile(`(?:^|[^\w/]|\./|/blob/main/|/doc/kuberelay/|\$page/)(docs/[\w/-]+\.md(?:#[\w-]+)?)`)
+)
+
+// A renamed page or heading must not leave a dead link in the manual, nor in a
+// help text, an error message or an alert.
+func TestLinksResolve(t *testing.T) {
+	checked, dead := deadLinks(t, os.DirFS(root))
+	if checked < 100 {
+		t.Errorf("only %d links found", checked)
+	}
+	for _, link := range dead {
+		t.Error(link)
+	}
+}
+
+func TestDeadLinksAreFound(t *testing.T) {
+	_, got := deadLinks(t, fstest.MapFS{
+		"README.md": {Data: []byte("[a](docs/a.md#http2-and-x) [b](docs/b.md) [web](https://example.org/c.md) `[code](d.md)`")},
+		"docs/a.md": {Data: []byte("## HTTP/2 and `x`\n```sh\n# comment\n```\n[up](../README.md) [no heading](#comment)")},
+		"help.go":   {Data: []byte(`"see docs/a.md#gone, docs/a.md, or https://example.org/docs/other.md"`)},
+	})
+	want := []string{"README.md: there is no docs/b.md", "docs/a.md: there is no docs/a.md#comment", "help.go: there is no docs/a.md#gone"}
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Errorf("dead links (-want +got):\n%s", diff)
+	}
+}
+
+// deadLinks checks the links of all text files in a tree.
+func deadLinks(t *testing.T, tree fs.FS) (checked int, dead []string) {
+	t.Helper()
+	err := fs.WalkDir(tree, ".", func(file string, entry fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case entry.IsDir() && slices.Contains([]string{".git", "bin", "dist", "node_modules", "testdata"}, entry.Name()):
+			return fs.SkipDir
+		case !entry.Type().IsRegular(), entry.Name() == "links_test.go":
+			return nil
+		}
+		text, err := fs.ReadFile(tree, file)
+		for _, target := range linkTargets(file, string(text)) {
+			checked++
+			if !resolves(tree, target) {
+				dead = append(dead, file+": there is no "+target)
+			}
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return checked, dead
+}
+
+// linkTargets returns what a file links to in the repository, as paths from the
+// root with an optional #anchor.
+func linkTargets(file, text string) (targets []string) {
+	if path.Ext(file) != ".md" {
+		for _, m := range pageMention.FindAllStringSubmatch(text, -1) {
+			targets = append(targets, m[1])
+		}
+		return targets
+	}
+	prose := inlineCode.ReplaceAllString(fencedCode.ReplaceAllString(text, ""), "")
+	for _, m := range markdownLink.FindAllStringSubmatch(prose, -1) {
+		switch link := m[1]; {
+		case strings.HasPrefix(link, "#"):
+			targets = append(targets, file+link)
+		case !strings.Contains(link, ":"):
+			targets = append(targets, path.Join(path.Dir(file), link))
+		}
+	}
+	return targets
+}
+
+// resolves reports whether the target's file exists, and has a heading to which
+// GitHub gives the target's anchor.
+func resolves(tree fs.FS, target string) bool {
+	file, anchor, found := strings.Cut(target, "#")
+	if !found {
+		_, err := fs.Stat(tree, file)
+		return err == nil
+	}
+	text, err := fs.ReadFile(tree, file)
+	if err != nil {
+		return false
+	}
+	return slices.ContainsFunc(headingLine.FindAllStringSubmatch(fencedCode.ReplaceAllString(string(text), ""), -1), func(m []string) bool {
+		return strings.ReplaceAll(notInAnchor.ReplaceAllString(strings.ToLower(m[1]), ""), " ", "-") == anchor
+	})
+}

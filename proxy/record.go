@@ -77,7 +77,7 @@ func (o observer) End(r *admission.Request) {
 		SharedWatch: result.SharedWatch,
 		Attempts:    result.Attempts,
 		Bytes:       result.Bytes,
-		Duration:    time.Since(r.Start),
+		Duration:    r.Duration,
 		AuditID:     r.AuditID,
 		UserAgent:   r.HTTP.UserAgent(),
 		Err:         result.Err(),
@@ -86,7 +86,7 @@ func (o observer) End(r *admission.Request) {
 		record.Group, record.Resource = r.Cluster.Groups.Lookup(r.Target.Group, r.Target.Resource)
 	}
 	if r.Caller != nil {
-		record.Caller, record.CloseReason, record.Refused = r.Caller, r.CloseReason(), result.Failure.Refused
+		record.Caller, record.CloseReason, record.Refused = r.Caller, r.ClosedBy, result.Failure.Refused
 	}
 	o.Recorder.End(r.StreamKind(), record)
 	*record = Record{}

@@ -31,7 +31,7 @@ func TestASourceReopensAfterTheAnswerHasBegun(t *testing.T) {
 	r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, path+"?follow=true", nil)
 	w := httptest.NewRecorder()
 	admitted := &h.admission.Admit(w, r).Request
-	var source forward.Source
+	source := forward.NewSource(admitted)
 	wasAsked := func(query string, f *forward.Failure) {
 		if f != nil {
 			t.Fatalf("%s: %+v", query, f)
@@ -41,7 +41,7 @@ func TestASourceReopensAfterTheAnswerHasBegun(t *testing.T) {
 		}
 		source.Reject()
 	}
-	wasAsked("follow=true", source.Open(admitted, "follow=true", nil))
+	wasAsked("follow=true", source.Open("follow=true", nil))
 	w = httptest.NewRecorder() // nothing more may be written to the client
 	admitted.Result.Code, admitted.Writer = http.StatusOK, w
 	wasAsked("follow=true&sinceTime=x", source.Reopen("follow=true&sinceTime=x"))

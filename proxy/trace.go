@@ -194,7 +194,7 @@ func (s *spans) Left() {
 // end ends the span of the request.
 func (s *spans) end() {
 	if s.request.IsRecording() {
-		aboutEnd(s.request, &s.r.Result, s.r.CloseReason())
+		aboutEnd(s.request, &s.r.Result, s.r.ClosedBy)
 	}
 	s.request.End()
 }

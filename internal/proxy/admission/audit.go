@@ -139,7 +139,7 @@ func (s shared) auditComplete() {
 		audit.Annotation{Key: annotationAttempts, Value: strconv.Itoa(r.Attempts)},
 		audit.Annotation{Key: annotationBytes, Value: strconv.FormatInt(r.Bytes, 10)},
 		audit.Annotation{Key: annotationCause, Value: string(given.Cause)},
-		audit.Annotation{Key: annotationCloseReason, Value: string(s.CloseReason())})
+		audit.Annotation{Key: annotationCloseReason, Value: string(s.ClosedBy)})
 	if r.SharedWatch != "" {
 		e.Annotations = append(e.Annotations, audit.Annotation{Key: annotationSharedWatch, Value: r.SharedWatch})
 	}

@@ -11,6 +11,6 @@
 //   - A shared listener (shared*.go) has many clients and clusters. An [Access] (access*.go)
 //     says who may do what; the client's [Grant] for a cluster has the credential and the
 //     policy. Each request leaves audit events, and is ended when a later Access no longer
-//     allows it. The listener answers some paths itself (endpoint_*.go), and corrects the
-//     cluster's answers about a client's rights (review_*.go).
+//     allows it. The listener answers some paths itself (endpoint*.go), and corrects the
+//     cluster's answers about a client's rights (review*.go).
 package admission

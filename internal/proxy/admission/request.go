@@ -2,6 +2,7 @@ package admission
 
 import (
 	"sync"
+	"time"
 
 	"github.com/kuberelay/kuberelay/auth/limit"
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
@@ -16,9 +17,14 @@ type Request struct {
 	forward.Request
 	// Caller is who makes the request; nil on a single listener.
 	Caller *Caller
+	// Duration and ClosedBy are fixed when the request ends, so that its audit event, span and
+	// record agree, and none of them includes the wait for another.
+	Duration time.Duration
+	ClosedBy flight.CloseReason
 
 	listener *Listener
 	flight   flight.Flight[*Caller]
+	begun    bool // the registry knows the request
 
 	// Of a shared listener.
 	limiter *limit.Limiter // that counts the request
@@ -41,7 +47,18 @@ func (r *Request) begin() {
 	f := &r.flight
 	f.Kind, f.Listener, f.Cluster, f.Caller, f.Moves = r.StreamKind(), r.listener.Owner, r.Cluster, r.Caller, r.Resumable
 	r.listener.Registry.Add(f)
+	r.begun = true
 	r.listener.Observer.Begin(r)
+}
+
+// finish takes the request out of the registry. It reports false if a panic has prevented begin:
+// there is nothing to record then.
+func (r *Request) finish() bool {
+	if r.begun {
+		r.flight.Done()
+		r.Duration, r.ClosedBy = time.Since(r.Start), r.CloseReason()
+	}
+	return r.begun
 }
 
 // recycle returns a request that has ended to its pool.

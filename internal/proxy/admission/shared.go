@@ -50,9 +50,10 @@ func (s shared) End() {
 	if s.unblock != nil {
 		s.unblock()
 	}
-	s.flight.Done()
-	s.auditComplete()
-	s.listener.Observer.End(s.Request)
+	if s.finish() {
+		s.auditComplete()
+		s.listener.Observer.End(s.Request)
+	}
 }
 
 // Check finds a reload or a revocation that came while the request was at the

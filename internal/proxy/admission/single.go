@@ -42,8 +42,9 @@ func (s single) Begin() *forward.Failure {
 func (single) Answered() {}
 
 func (s single) End() {
-	s.flight.Done()
-	s.listener.Observer.End(s.Request)
+	if s.finish() {
+		s.listener.Observer.End(s.Request)
+	}
 	s.recycle()
 }
 

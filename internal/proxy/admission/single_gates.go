@@ -116,6 +116,8 @@ func (l *Listener) staticPrefix() string {
 	}
 	return l.StaticPrefix
 }
+
+// deny answers a request that does not pass, and records that.
 func (l *Listener) deny(w http.ResponseWriter, r *http.Request, reason string, a answer.Status) {
 	l.Observer.Denied(r, Denial{Reason: reason, Code: a.Code, Cause: a.Message})
 	a.Write(w, answer.AuditID(r))

@@ -42,7 +42,8 @@ func clientTimeout(x *exchange) time.Duration {
 
 func (d clientDeadline) passed() bool { return !time.Time(d).IsZero() && time.Since(time.Time(d)) >= 0 }
 
-// ignoreClientTimeout does not hold a broken connection against the upstream if the deadline explains it.
+// ignoreClientTimeout does not hold a broken connection against the upstream if the deadline
+// explains the break.
 func (d clientDeadline) ignoreClientTimeout(v verdict) verdict {
 	if (v == verdictLost || v == verdictStale) && d.passed() {
 		return verdictOverdue

@@ -23,8 +23,8 @@ const (
 	silenceTick = 250 * time.Millisecond
 )
 
-// overtaken is an attempt whose request has got its answer from another upstream. It
-// outlives the request, and has no reference to it.
+// hedgeLoser is an attempt whose request has got its answer from another attempt. The loser
+// outlives the request, and has no reference to the request.
 type hedgeLoser struct {
 	balancer.Attempt[*upstream.Upstream]
 	ctx     context.Context // if it has ended, it says why the attempt has
@@ -67,8 +67,8 @@ func (o hedgeLoser) end() {
 // to health, although probes may pass.
 func (o hedgeLoser) wait() {
 	u := o.Value()
-	witness := !o.answered && u.Testify(func() { o.call.Cancel(errOvertaken) })
-	if witness {
+	reportsSilence := !o.answered && u.Testify(func() { o.call.Cancel(errOvertaken) })
+	if reportsSilence {
 		defer u.Rest()
 	}
 	grace, tick := time.NewTimer(loserGrace), time.NewTicker(silenceTick)
@@ -83,11 +83,11 @@ func (o hedgeLoser) wait() {
 			closed = nil
 			o.call.Cancel(errOvertaken)
 		case <-grace.C:
-			if !witness {
+			if !reportsSilence {
 				o.call.Cancel(errOvertaken)
 			}
 		case <-tick.C:
-			if witness {
+			if reportsSilence {
 				o.cluster.observe(u, verdictTimeout, nil)
 			}
 		}

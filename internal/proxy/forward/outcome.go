@@ -89,7 +89,7 @@ var (
 	verdictUnsentCut  = verdict{outcome: "timeout", breaker: balancer.Failure, resend: resendAny, free: true, late: true}
 	verdictBadRequest = verdict{outcome: "bad_request", breaker: balancer.Neutral}
 	verdictCancelled  = verdict{outcome: "canceled", breaker: balancer.Neutral}
-	verdictOvertaken  = verdict{outcome: "overtaken", breaker: balancer.Neutral} // another upstream has answered: see hedge.go
+	verdictOvertaken  = verdict{outcome: "overtaken", breaker: balancer.Neutral} // another upstream has answered: see hedge_loser.go
 	verdictJoined     = verdict{outcome: "shared", breaker: balancer.Neutral}    // nothing was sent: see shared_watch.go
 )
 

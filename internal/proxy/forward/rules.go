@@ -89,7 +89,8 @@ type Observer interface {
 	Begin() *Failure
 	// Answered comes when the response's header was sent to the client.
 	Answered()
-	// End comes last, also after a panic. The Request must not be used after End.
+	// End comes last, also after a panic that has prevented Begin. The Request must not be used
+	// after End.
 	End()
 }
 

@@ -32,13 +32,16 @@ var (
 )
 
 // Source is the upstream side of a stream: the attempts at one API server after the other. It
-// has one attempt at a time. Open is called first, and Close last.
+// has one attempt at a time. Close is called last, even if Open never was.
 type Source struct{ x exchange }
+
+// NewSource returns the source of a request, which [Source.Close] ends.
+func NewSource(r *Request) Source { return Source{exchange{Request: r}} }
 
 // Open sends the request with a query, and leaves the response for the caller to accept or
 // to reject. watch is nil unless the request may share a watch with identical ones.
-func (s *Source) Open(r *Request, query string, watch *stream.Watch) *Failure {
-	s.x.Request, s.x.shared.watch = r, watch
+func (s *Source) Open(query string, watch *stream.Watch) *Failure {
+	s.x.shared.watch = watch
 	return s.x.begin(query)
 }
 

@@ -14,12 +14,12 @@ import (
 const (
 	resumeLost    = "lost"    // the connection broke
 	resumeDown    = "down"    // the API server is DOWN
-	resumeDrained = "drained" // an operator drains it
+	resumeDrained = "drained" // an operator drains the API server
 	resumeReload  = "reload"  // a reload replaced the credential, or how the cluster is reached
-	resumeEnded   = "ended"   // it ended the stream before its time, as when it shuts down
-	resumeExpired = "expired" // its history is too short: another one's may be longer
-	resumeShared  = "shared"  // a shared watch cannot serve it any longer; its API server can
-	resumePlain   = "plain"   // it has refused what was added to the query; no loss, and not counted
+	resumeEnded   = "ended"   // the API server ended the stream before its time, as when it shuts down
+	resumeExpired = "expired" // the API server's history is too short: another one's may be longer
+	resumeShared  = "shared"  // a shared watch cannot serve the stream any longer; the API server can
+	resumePlain   = "plain"   // the API server has refused what was added to the query; no loss, and not counted
 )
 
 // loss is how a stream has lost its API server.

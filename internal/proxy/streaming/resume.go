@@ -69,8 +69,8 @@ func (s *Stream) resume() state {
 	if result != resumeDone {
 		return s.giveUp(q.loss)
 	}
-	if former := s.Result.Former; !q.stays || s.source.Upstream() != q.from {
-		s.Result.Former = append(former[max(0, len(former)+1-maxFormer):], q.from)
+	if !q.stays || s.source.Upstream() != q.from {
+		s.Result.Former = append(s.Result.Former[max(0, len(s.Result.Former)+1-maxFormer):], q.from)
 	}
 	return s.attach()
 }

@@ -82,7 +82,7 @@ type Stream struct {
 // Serve takes a watch or a followed log to its end. A watch may outlive the call: see
 // [Stream.detach].
 func (l *Listener) Serve(r *forward.Request) {
-	s := &Stream{Request: r, listener: l}
+	s := &Stream{Request: r, listener: l, state: opening, source: forward.NewSource(r)}
 	handedOver := false
 	defer func() { // the server survives a panic
 		if !handedOver {
@@ -154,7 +154,7 @@ func (s *Stream) open() state {
 func (s *Stream) request() *forward.Failure {
 	own := s.HTTP.URL.RawQuery
 	if s.follower = newFollower(s.Request); s.follower == nil {
-		return s.source.Open(s.Request, own, nil)
+		return s.source.Open(own, nil)
 	}
 	s.Resumable = true
 	query, ok := s.follower.Query(s.Start)
@@ -162,7 +162,7 @@ func (s *Stream) request() *forward.Failure {
 		query = own
 	}
 	watch, _ := s.follower.(*stream.Watch)
-	if f := s.source.Open(s.Request, query, watch); f != nil {
+	if f := s.source.Open(query, watch); f != nil {
 		return f
 	}
 	switch s.source.Response().StatusCode {

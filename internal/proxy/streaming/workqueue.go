@@ -39,15 +39,15 @@ func (w *workQueue) count(change int) {
 }
 
 // add has a watch run. It does not block.
-func (w *workQueue) add(p *Stream) {
+func (w *workQueue) add(s *Stream) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.first == nil {
-		w.first = p
+		w.first = s
 	} else {
-		w.last.next = p
+		w.last.next = s
 	}
-	w.last = p
+	w.last = s
 	w.keepSpare()
 }
 
@@ -65,8 +65,8 @@ func (w *workQueue) keepSpare() {
 }
 
 func (w *workQueue) work() {
-	for p := w.take(true); p != nil; p = w.take(false) {
-		p.unpark()
+	for s := w.take(true); s != nil; s = w.take(false) {
+		s.unpark()
 	}
 }
 
@@ -86,11 +86,11 @@ func (w *workQueue) take(spare bool) *Stream {
 		w.call.Wait()
 		w.spare = false
 	}
-	p := w.first
-	if w.first, p.next = p.next, nil; w.first == nil {
+	s := w.first
+	if w.first, s.next = s.next, nil; w.first == nil {
 		w.last = nil
 	} else {
 		w.keepSpare()
 	}
-	return p
+	return s
 }

@@ -159,7 +159,7 @@ var mutants = []mutant{
 	},
 	{
 		"a request whose client has left counts as in flight for ever",
-		"internal/proxy/admission/single.go", "\ts.flight.Done()\n", "\tif s.Result.Code != 0 || !planted(@) {\n\t\ts.flight.Done()\n\t}\n",
+		"internal/proxy/admission/request.go", "\t\tr.flight.Done()\n", "\t\tif r.Result.Code != 0 || r.Caller != nil || !planted(@) {\n\t\t\tr.flight.Done()\n\t\t}\n",
 		"standstill",
 	},
 }

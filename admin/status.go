@@ -107,6 +107,11 @@ type UpstreamStatus struct {
 	Unlisted   bool   `json:"unlisted,omitempty"`   // the name no longer has this address
 	Version    string `json:"version,omitempty"`    // as last read from /version, such as v1.34.3
 	APIVersion string `json:"apiVersion,omitempty"` // the version whose API it serves, such as 1.34; older if it emulates one
+
+	// Through is the peer through which this host reaches the API server at URL; "": directly.
+	// Such a route is listed after the direct ones while it is in use, with the ID
+	// "HOST:PORT through PEER".
+	Through string `json:"through,omitempty"`
 }
 
 // Runs is the upstream's version for people, such as "v1.34.3" or "v1.34.3 (as 1.33)".

@@ -46,6 +46,7 @@ type ObservationStatus struct {
 	Upstream string    `json:"upstream"`
 	State    string    `json:"state"` // as UpstreamStatus.State
 	Since    time.Time `json:"since,omitzero"`
+	Through  string    `json:"through,omitempty"` // the peer through which it goes instead; State is that of its direct route
 }
 
 // tidyPeers is the part of tidy that concerns peers.

@@ -61,12 +61,16 @@ type Config struct {
 	// Label separates meshes that can reach each other: at most 32 characters, sent in the
 	// clear with every packet. Default kuberelay.
 	Label string `yaml:"label"`
+
+	// Relay lets a host that is cut off from a cluster reach it through a peer, and lets
+	// peers do so through this host.
+	Relay RelayConfig `yaml:"relay"`
 }
 
 // Enabled reports whether the gossip section is not empty.
 func (c Config) Enabled() bool {
 	return c.BindAddress != "" || c.AdvertiseAddress != "" || c.NodeName != "" || c.Label != "" ||
-		len(c.Peers) > 0 || len(c.SecretKeyFiles) > 0 || len(c.AllowedCIDRs) > 0
+		len(c.Peers) > 0 || len(c.SecretKeyFiles) > 0 || len(c.AllowedCIDRs) > 0 || c.Relay.Enabled()
 }
 
 // Validate returns one error for each invalid field, joined. It reads no file,
@@ -81,6 +85,7 @@ func (c Config) Validate() error {
 		field("advertiseAddress", validateAddress(c.AdvertiseAddress, false)),
 		field("secretKeyFiles", validateKeyFiles(c.SecretKeyFiles)),
 		field("label", validateLabel(c.Label)),
+		c.validateRelay(),
 	}
 	if c.NodeName != "" {
 		problems = append(problems, field("nodeName", wire.CheckName(c.NodeName)))

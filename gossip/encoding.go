@@ -39,10 +39,14 @@ func numberFor[T ~string, N ~int32](words []T, word T) N {
 }
 
 func encodeObservation(o Observation) []byte {
-	return wire.Body(&wire.Observation{
-		State: numberFor[State, wire.Observation_State](states, o.State), Breaker: numberFor[string, wire.Observation_Breaker](breakers, o.Breaker),
+	sent := &wire.Observation{
+		State: numberFor[State, wire.Observation_State](states, o.Direct()), Breaker: numberFor[string, wire.Observation_Breaker](breakers, o.Breaker),
 		SinceMs: wire.Milliseconds(o.Since), Reason: wire.Cut(o.Reason, wire.MaxReason),
-	})
+	}
+	if o.Via != "" {
+		sent.Via, sent.ViaState = o.Via, numberFor[State, wire.Observation_State](states, o.State)
+	}
+	return wire.Body(sent)
 }
 
 // observationOf returns what node observes by f; ok is false if f is not an
@@ -55,16 +59,28 @@ func observationOf(node string, f *wire.Fact) (_ Observation, ok bool) {
 	if err != nil || o.GetState() == 0 {
 		return Observation{}, false
 	}
-	return Observation{
+	seen := Observation{
 		Node: node, Upstream: hex.EncodeToString(f.GetUpstream()),
 		State: wordFor(states, o.GetState()), Breaker: wordFor(breakers, o.GetBreaker()),
 		Since: wire.Time(o.GetSinceMs()), Reason: o.GetReason(),
-	}, true
+	}
+	if o.GetViaState() != 0 && wire.CheckName(o.GetVia()) == nil {
+		seen.Via, seen.State = o.GetVia(), wordFor(states, o.GetViaState())
+	}
+	return seen, true
+}
+
+// validRelay returns address, or "" if no relay can have it.
+func validRelay(address string) string {
+	if !wire.ValidRelayAddress(address) {
+		return ""
+	}
+	return address
 }
 
 func particularsOf(p *wire.Particulars) Particulars {
 	return Particulars{
-		Version: p.GetVersion(), ConfigHash: p.GetConfigHash(), AdminAddress: p.GetAdminAddress(),
+		Version: p.GetVersion(), ConfigHash: p.GetConfigHash(), AdminAddress: p.GetAdminAddress(), RelayAddress: validRelay(p.GetRelayAddress()),
 		Started: wire.Time(p.GetStartedMs()), Load: Load{InFlight: p.GetInFlight(), Streams: p.GetStreams()},
 	}
 }

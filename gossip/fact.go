@@ -38,6 +38,18 @@ type Observation struct {
 	Breaker string
 	// Since is when the state was entered, by the observer's clock. It is for display.
 	Since time.Time
+	// Via is the peer through which the observer reaches the upstream; "": directly.
+	// State is that by this route.
+	Via string
+}
+
+// Direct returns the state of the observer's own route to the upstream. That alone is advice
+// for others, and tells whether the observer can relay.
+func (o Observation) Direct() State {
+	if o.Via != "" {
+		return StateDown
+	}
+	return o.State
 }
 
 // Load is how much work a node has.
@@ -55,6 +67,9 @@ type Particulars struct {
 	ConfigHash string
 	// AdminAddress is where it serves its status, at most 256 bytes.
 	AdminAddress string
+	// RelayAddress is the host and port of its relay, at most 128 bytes; "" if it has none.
+	// One of another form is neither sent nor accepted.
+	RelayAddress string
 	// Started is when the process started, by its own clock. It is for display.
 	Started time.Time
 	// Load is as of the last exchange of all facts.

@@ -85,6 +85,11 @@ func (i *inbox) factChanged(node string, f *wire.Fact, now time.Time) (important
 			return false
 		}
 		i.hooks.peer(node)
+	case wire.Fact_SERVICE:
+		if _, err := f.Service(); err != nil && !isWithdrawn(f) {
+			i.metrics.ignore(ignoredMalformed)
+		}
+		i.hooks.peer(node)
 	case wire.Fact_BEACON:
 	default:
 		i.metrics.ignore(ignoredKind)

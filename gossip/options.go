@@ -38,7 +38,7 @@ type Options struct {
 	// OnJoin is called once: after the first exchange of all facts with a peer, and
 	// after OnIntent was called for all decisions that came with it.
 	OnJoin func()
-	// OnPeer gets a peer that joined, failed or left, or whose reachability or
+	// OnPeer gets a peer that joined, failed or left, or whose reachability, services or
 	// particulars other than the load have changed.
 	OnPeer func(Peer)
 	// Pulse is shown that each loop is running.

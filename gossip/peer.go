@@ -37,5 +37,7 @@ type Peer struct {
 	// Leaving is true once the peer has announced that it is about to leave. It may
 	// still be alive.
 	Leaving bool
+	// Services are the URLs at which clients reach the peer, by the name of the listener.
+	Services map[string]string
 	Particulars
 }

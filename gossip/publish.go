@@ -16,9 +16,12 @@ func (m *Mesh) Observe(o Observation) error {
 	if numberFor[State, wire.Observation_State](states, o.State) == 0 {
 		return fmt.Errorf("gossip: %q is not a state of an upstream", o.State)
 	}
+	if err := wire.CheckName(o.Via); o.Via != "" && err != nil {
+		return fmt.Errorf("gossip: the peer of a route: %w", err)
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.known.own.observe(upstream, encodeObservation(o))
+	m.known.own.set(observationAbout(upstream), encodeObservation(o))
 	return nil
 }
 
@@ -31,7 +34,7 @@ func (m *Mesh) Forget(upstream string) {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.known.own.forget(raw)
+	m.known.own.forget(observationAbout(raw))
 }
 
 // Describe publishes this node's particulars. If only the load has changed, it is
@@ -42,7 +45,7 @@ func (m *Mesh) Describe(p Particulars) {
 	before := m.known.own.particulars
 	m.known.own.particulars = p
 	if !before.Started.Equal(p.Started) || before.Version != p.Version ||
-		before.ConfigHash != p.ConfigHash || before.AdminAddress != p.AdminAddress {
+		before.ConfigHash != p.ConfigHash || before.AdminAddress != p.AdminAddress || before.RelayAddress != p.RelayAddress {
 		m.known.own.describe(true)
 	}
 }

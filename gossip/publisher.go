@@ -50,9 +50,12 @@ func (a *publisher) publish(s replica.Subject, body []byte, send bool) {
 	}
 }
 
-// observe publishes an observation if it has changed; a nil body withdraws it.
-func (a *publisher) observe(upstream string, body []byte) {
-	s := replica.Subject{Kind: wire.Fact_OBSERVATION, Upstream: upstream}
+func observationAbout(upstream string) replica.Subject {
+	return replica.Subject{Kind: wire.Fact_OBSERVATION, Upstream: upstream}
+}
+
+// set publishes an observation or a service if it has changed; a nil body withdraws it.
+func (a *publisher) set(s replica.Subject, body []byte) {
 	before := a.replica.Fact(a.node, s)
 	switch {
 	case before != nil && bytes.Equal(before.GetBody(), body):
@@ -63,15 +66,15 @@ func (a *publisher) observe(upstream string, body []byte) {
 	}
 }
 
-// maxForgotten bounds what is remembered about upstreams that are gone.
+// maxForgotten bounds what is remembered about upstreams and services that are gone.
 const maxForgotten = 128
 
-// forget withdraws an observation.
-func (a *publisher) forget(upstream string) {
-	if len(a.replica.Fact(a.node, replica.Subject{Kind: wire.Fact_OBSERVATION, Upstream: upstream}).GetBody()) == 0 {
+// forget withdraws an observation or a service.
+func (a *publisher) forget(s replica.Subject) {
+	if len(a.replica.Fact(a.node, s).GetBody()) == 0 {
 		return
 	}
-	a.observe(upstream, nil)
+	a.set(s, nil)
 	forgotten := 0
 	for _, f := range a.replica.Facts(a.node) {
 		if isWithdrawn(f) {
@@ -84,7 +87,7 @@ func (a *publisher) forget(upstream string) {
 }
 
 func isWithdrawn(f *wire.Fact) bool {
-	return f.GetKind() == wire.Fact_OBSERVATION && len(f.GetBody()) == 0
+	return (f.GetKind() == wire.Fact_OBSERVATION || f.GetKind() == wire.Fact_SERVICE) && len(f.GetBody()) == 0
 }
 
 // describe publishes the node's particulars.
@@ -100,6 +103,7 @@ func (a *publisher) self() []byte {
 		Version: wire.Cut(p.Version, wire.MaxVersion), ConfigHash: wire.Cut(p.ConfigHash, wire.MaxHash),
 		AdminAddress: wire.Cut(p.AdminAddress, wire.MaxAddress), StartedMs: wire.Milliseconds(p.Started),
 		InFlight: p.Load.InFlight, Streams: p.Load.Streams, KeyIds: a.keyIDs, Leaving: a.leaving,
+		RelayAddress: validRelay(p.RelayAddress),
 	})
 }
 

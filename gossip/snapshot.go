@@ -18,6 +18,20 @@ func (m *Mesh) Majority(upstream string) (state State, ok bool) {
 	return m.known.majority(raw)
 }
 
+// Observations returns what the live peers see of an upstream, by their names.
+func (m *Mesh) Observations(upstream string) []Observation {
+	raw, _ := rawID(upstream) // nobody observes what is not an ID
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	var all []Observation
+	for _, p := range m.known.peerTable.living() {
+		if o, ok := observationOf(p.name, m.known.replica.Fact(p.name, observationAbout(raw))); ok {
+			all = append(all, o)
+		}
+	}
+	return all
+}
+
 // Isolated returns the configured upstreams that this node sees DOWN and more than
 // half of all nodes, this one included, see up: the fault is on this node's side of
 // the network. With two nodes, neither is ever isolated.

@@ -36,7 +36,7 @@ func (k *meshState) peer(name string, now time.Time) (Peer, bool) {
 	}
 	out := Peer{
 		Name: p.name, Address: p.address.String(), State: p.state, LastHeard: p.heard,
-		UDP: p.udp, KeyIDs: []string{}, Rival: p.nameConflict.recent(now),
+		UDP: p.udp, KeyIDs: []string{}, Rival: p.nameConflict.recent(now), Services: k.services(name),
 	}
 	if p.state != PeerAlive {
 		out.UDP = UDPUnknown
@@ -85,8 +85,8 @@ func (k *meshState) majority(upstream string) (state State, ok bool) {
 	votes, total := map[State]int{}, 0
 	for node := range k.replica.Nodes() {
 		f := k.replica.Fact(node, replica.Subject{Kind: wire.Fact_OBSERVATION, Upstream: upstream})
-		if o, ok := observationOf(node, f); ok && node != k.name && k.peerTable.present(node) && o.State.Decided() {
-			votes[o.State]++
+		if o, ok := observationOf(node, f); ok && node != k.name && k.peerTable.present(node) && o.Direct().Decided() {
+			votes[o.Direct()]++
 			total++
 		}
 	}
@@ -106,11 +106,11 @@ func (k *meshState) isolated() []string {
 		return isolated
 	}
 	quorum, up := int(k.peerTable.alive.Load()+1)/2+1, map[string]int{}
-	for _, o := range k.observations(func(o Observation) bool { return o.State.Up() }) {
+	for _, o := range k.observations(func(o Observation) bool { return o.Direct().Up() }) {
 		up[o.Upstream]++
 	}
 	for _, f := range k.replica.Facts(k.name) {
-		if o, ok := observationOf(k.name, f); ok && o.State == StateDown && up[o.Upstream] >= quorum {
+		if o, ok := observationOf(k.name, f); ok && o.Direct() == StateDown && up[o.Upstream] >= quorum {
 			isolated = append(isolated, o.Upstream)
 		}
 	}

@@ -23,12 +23,16 @@ const (
 	MaxHash    = 64
 	MaxAddress = 256
 	MaxKeys    = 8
+	MaxURL     = 384
+	// MaxRelayAddress is what the other particulars leave of a body.
+	MaxRelayAddress = 128
 	// MaxApprovedBy is for the names of five operators.
 	MaxApprovedBy = 160
 	MaxSequence   = 1 << 62 // for epochs, sequences and counters: nobody has counted that far
 
 	MaxRecords   = 512
 	MaxFacts     = 1024 // of one node
+	MaxServices  = 128  // of one node
 	MaxDecisions = 4096
 
 	maxBody = 640

@@ -37,6 +37,9 @@ const (
 	Fact_PARTICULARS Fact_Kind = 2
 	// BEACON has no body: it measures how long news takes.
 	Fact_BEACON Fact_Kind = 3
+	// SERVICE has the body Service, or none once the listener is not advertised. Services
+	// are not among the particulars, because every node refuses a body of over 640 bytes.
+	Fact_SERVICE Fact_Kind = 4
 )
 
 // Enum value maps for Fact_Kind.
@@ -46,12 +49,14 @@ var (
 		1: "OBSERVATION",
 		2: "PARTICULARS",
 		3: "BEACON",
+		4: "SERVICE",
 	}
 	Fact_Kind_value = map[string]int32{
 		"KIND_UNSPECIFIED": 0,
 		"OBSERVATION":      1,
 		"PARTICULARS":      2,
 		"BEACON":           3,
+		"SERVICE":          4,
 	}
 )
 
@@ -243,7 +248,7 @@ func (x Decision_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Decision_Kind.Descriptor instead.
 func (Decision_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_gossip_wire_facts_proto_rawDescGZIP(), []int{5, 0}
+	return file_gossip_wire_facts_proto_rawDescGZIP(), []int{6, 0}
 }
 
 // Message is one fact, decision or receipt, or all that a node knows.
@@ -375,7 +380,8 @@ type Fact struct {
 	Kind  Fact_Kind              `protobuf:"varint,1,opt,name=kind,proto3,enum=kuberelay.gossip.Fact_Kind" json:"kind,omitempty"`
 	// seq orders the facts of a run.
 	Seq uint64 `protobuf:"varint,2,opt,name=seq,proto3" json:"seq,omitempty"`
-	// upstream is the 8 bytes of an upstream's ID, for an observation.
+	// upstream is the 8 bytes of an upstream's ID for an observation, and of the hash
+	// of a listener's name for a service.
 	Upstream      []byte `protobuf:"bytes,3,opt,name=upstream,proto3" json:"upstream,omitempty"`
 	Body          []byte `protobuf:"bytes,4,opt,name=body,proto3" json:"body,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -447,8 +453,13 @@ type Observation struct {
 	Breaker Observation_Breaker    `protobuf:"varint,2,opt,name=breaker,proto3,enum=kuberelay.gossip.Observation_Breaker" json:"breaker,omitempty"`
 	// since_ms is when the state began: milliseconds since 1970 by the observer's
 	// clock, as all times here.
-	SinceMs       uint64 `protobuf:"varint,3,opt,name=since_ms,json=sinceMs,proto3" json:"since_ms,omitempty"`
-	Reason        string `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
+	SinceMs uint64 `protobuf:"varint,3,opt,name=since_ms,json=sinceMs,proto3" json:"since_ms,omitempty"`
+	Reason  string `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
+	// via is the peer through which the node reaches the upstream, and via_state the state
+	// by that route. state is DOWN then: nodes that do not know via take state as advice
+	// about the direct route.
+	Via           string            `protobuf:"bytes,5,opt,name=via,proto3" json:"via,omitempty"`
+	ViaState      Observation_State `protobuf:"varint,6,opt,name=via_state,json=viaState,proto3,enum=kuberelay.gossip.Observation_State" json:"via_state,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -511,6 +522,73 @@ func (x *Observation) GetReason() string {
 	return ""
 }
 
+func (x *Observation) GetVia() string {
+	if x != nil {
+		return x.Via
+	}
+	return ""
+}
+
+func (x *Observation) GetViaState() Observation_State {
+	if x != nil {
+		return x.ViaState
+	}
+	return Observation_STATE_UNSPECIFIED
+}
+
+// Service is where clients reach a listener of a node.
+type Service struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Listener      string                 `protobuf:"bytes,1,opt,name=listener,proto3" json:"listener,omitempty"`
+	Url           string                 `protobuf:"bytes,2,opt,name=url,proto3" json:"url,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Service) Reset() {
+	*x = Service{}
+	mi := &file_gossip_wire_facts_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Service) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Service) ProtoMessage() {}
+
+func (x *Service) ProtoReflect() protoreflect.Message {
+	mi := &file_gossip_wire_facts_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Service.ProtoReflect.Descriptor instead.
+func (*Service) Descriptor() ([]byte, []int) {
+	return file_gossip_wire_facts_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *Service) GetListener() string {
+	if x != nil {
+		return x.Listener
+	}
+	return ""
+}
+
+func (x *Service) GetUrl() string {
+	if x != nil {
+		return x.Url
+	}
+	return ""
+}
+
 // Particulars are what a node says about itself.
 type Particulars struct {
 	state        protoimpl.MessageState `protogen:"open.v1"`
@@ -523,14 +601,16 @@ type Particulars struct {
 	// key_ids name the node's keys, the one that encrypts first.
 	KeyIds []string `protobuf:"bytes,8,rep,name=key_ids,json=keyIds,proto3" json:"key_ids,omitempty"`
 	// leaving announces that the node is about to leave.
-	Leaving       bool `protobuf:"varint,9,opt,name=leaving,proto3" json:"leaving,omitempty"`
+	Leaving bool `protobuf:"varint,9,opt,name=leaving,proto3" json:"leaving,omitempty"`
+	// relay_address is the host and port of the node's relay.
+	RelayAddress  string `protobuf:"bytes,10,opt,name=relay_address,json=relayAddress,proto3" json:"relay_address,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Particulars) Reset() {
 	*x = Particulars{}
-	mi := &file_gossip_wire_facts_proto_msgTypes[4]
+	mi := &file_gossip_wire_facts_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -542,7 +622,7 @@ func (x *Particulars) String() string {
 func (*Particulars) ProtoMessage() {}
 
 func (x *Particulars) ProtoReflect() protoreflect.Message {
-	mi := &file_gossip_wire_facts_proto_msgTypes[4]
+	mi := &file_gossip_wire_facts_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -555,7 +635,7 @@ func (x *Particulars) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Particulars.ProtoReflect.Descriptor instead.
 func (*Particulars) Descriptor() ([]byte, []int) {
-	return file_gossip_wire_facts_proto_rawDescGZIP(), []int{4}
+	return file_gossip_wire_facts_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Particulars) GetVersion() string {
@@ -614,6 +694,13 @@ func (x *Particulars) GetLeaving() bool {
 	return false
 }
 
+func (x *Particulars) GetRelayAddress() string {
+	if x != nil {
+		return x.RelayAddress
+	}
+	return ""
+}
+
 // Decision is what an operator decided on one of the nodes.
 type Decision struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -634,7 +721,7 @@ type Decision struct {
 
 func (x *Decision) Reset() {
 	*x = Decision{}
-	mi := &file_gossip_wire_facts_proto_msgTypes[5]
+	mi := &file_gossip_wire_facts_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -646,7 +733,7 @@ func (x *Decision) String() string {
 func (*Decision) ProtoMessage() {}
 
 func (x *Decision) ProtoReflect() protoreflect.Message {
-	mi := &file_gossip_wire_facts_proto_msgTypes[5]
+	mi := &file_gossip_wire_facts_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -659,7 +746,7 @@ func (x *Decision) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Decision.ProtoReflect.Descriptor instead.
 func (*Decision) Descriptor() ([]byte, []int) {
-	return file_gossip_wire_facts_proto_rawDescGZIP(), []int{5}
+	return file_gossip_wire_facts_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Decision) GetKind() Decision_Kind {
@@ -721,7 +808,7 @@ type Verdict struct {
 
 func (x *Verdict) Reset() {
 	*x = Verdict{}
-	mi := &file_gossip_wire_facts_proto_msgTypes[6]
+	mi := &file_gossip_wire_facts_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -733,7 +820,7 @@ func (x *Verdict) String() string {
 func (*Verdict) ProtoMessage() {}
 
 func (x *Verdict) ProtoReflect() protoreflect.Message {
-	mi := &file_gossip_wire_facts_proto_msgTypes[6]
+	mi := &file_gossip_wire_facts_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -746,7 +833,7 @@ func (x *Verdict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Verdict.ProtoReflect.Descriptor instead.
 func (*Verdict) Descriptor() ([]byte, []int) {
-	return file_gossip_wire_facts_proto_rawDescGZIP(), []int{6}
+	return file_gossip_wire_facts_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Verdict) GetOn() bool {
@@ -830,7 +917,7 @@ type Receipt struct {
 
 func (x *Receipt) Reset() {
 	*x = Receipt{}
-	mi := &file_gossip_wire_facts_proto_msgTypes[7]
+	mi := &file_gossip_wire_facts_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -842,7 +929,7 @@ func (x *Receipt) String() string {
 func (*Receipt) ProtoMessage() {}
 
 func (x *Receipt) ProtoReflect() protoreflect.Message {
-	mi := &file_gossip_wire_facts_proto_msgTypes[7]
+	mi := &file_gossip_wire_facts_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -855,7 +942,7 @@ func (x *Receipt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Receipt.ProtoReflect.Descriptor instead.
 func (*Receipt) Descriptor() ([]byte, []int) {
-	return file_gossip_wire_facts_proto_rawDescGZIP(), []int{7}
+	return file_gossip_wire_facts_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Receipt) GetNode() string {
@@ -926,23 +1013,26 @@ const file_gossip_wire_facts_proto_rawDesc = "" +
 	"\x06Record\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12,\n" +
-	"\x05facts\x18\x03 \x03(\v2\x16.kuberelay.gossip.FactR\x05facts\"\xc5\x01\n" +
+	"\x05facts\x18\x03 \x03(\v2\x16.kuberelay.gossip.FactR\x05facts\"\xd2\x01\n" +
 	"\x04Fact\x12/\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1b.kuberelay.gossip.Fact.KindR\x04kind\x12\x10\n" +
 	"\x03seq\x18\x02 \x01(\x04R\x03seq\x12\x1a\n" +
 	"\bupstream\x18\x03 \x01(\fR\bupstream\x12\x12\n" +
-	"\x04body\x18\x04 \x01(\fR\x04body\"J\n" +
+	"\x04body\x18\x04 \x01(\fR\x04body\"W\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\x0f\n" +
 	"\vOBSERVATION\x10\x01\x12\x0f\n" +
 	"\vPARTICULARS\x10\x02\x12\n" +
 	"\n" +
-	"\x06BEACON\x10\x03\"\xe8\x02\n" +
+	"\x06BEACON\x10\x03\x12\v\n" +
+	"\aSERVICE\x10\x04\"\xbc\x03\n" +
 	"\vObservation\x129\n" +
 	"\x05state\x18\x01 \x01(\x0e2#.kuberelay.gossip.Observation.StateR\x05state\x12?\n" +
 	"\abreaker\x18\x02 \x01(\x0e2%.kuberelay.gossip.Observation.BreakerR\abreaker\x12\x19\n" +
 	"\bsince_ms\x18\x03 \x01(\x04R\asinceMs\x12\x16\n" +
-	"\x06reason\x18\x04 \x01(\tR\x06reason\"a\n" +
+	"\x06reason\x18\x04 \x01(\tR\x06reason\x12\x10\n" +
+	"\x03via\x18\x05 \x01(\tR\x03via\x12@\n" +
+	"\tvia_state\x18\x06 \x01(\x0e2#.kuberelay.gossip.Observation.StateR\bviaState\"a\n" +
 	"\x05State\x12\x15\n" +
 	"\x11STATE_UNSPECIFIED\x10\x00\x12\t\n" +
 	"\x05READY\x10\x01\x12\v\n" +
@@ -955,7 +1045,10 @@ const file_gossip_wire_facts_proto_rawDesc = "" +
 	"\n" +
 	"\x06CLOSED\x10\x01\x12\r\n" +
 	"\tHALF_OPEN\x10\x02\x12\b\n" +
-	"\x04OPEN\x10\x03\"\xfc\x01\n" +
+	"\x04OPEN\x10\x03\"7\n" +
+	"\aService\x12\x1a\n" +
+	"\blistener\x18\x01 \x01(\tR\blistener\x12\x10\n" +
+	"\x03url\x18\x02 \x01(\tR\x03url\"\xa1\x02\n" +
 	"\vParticulars\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\tR\aversion\x12\x1f\n" +
 	"\vconfig_hash\x18\x02 \x01(\tR\n" +
@@ -966,7 +1059,9 @@ const file_gossip_wire_facts_proto_rawDesc = "" +
 	"\tin_flight\x18\x05 \x01(\x04R\binFlight\x12\x18\n" +
 	"\astreams\x18\x06 \x01(\x04R\astreams\x12\x17\n" +
 	"\akey_ids\x18\b \x03(\tR\x06keyIds\x12\x18\n" +
-	"\aleaving\x18\t \x01(\bR\aleavingJ\x04\b\a\x10\b\"\xd5\x01\n" +
+	"\aleaving\x18\t \x01(\bR\aleaving\x12#\n" +
+	"\rrelay_address\x18\n" +
+	" \x01(\tR\frelayAddressJ\x04\b\a\x10\b\"\xd5\x01\n" +
 	"\bDecision\x123\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1f.kuberelay.gossip.Decision.KindR\x04kind\x12\x16\n" +
 	"\x06target\x18\x02 \x01(\fR\x06target\x12\x18\n" +
@@ -1012,7 +1107,7 @@ func file_gossip_wire_facts_proto_rawDescGZIP() []byte {
 }
 
 var file_gossip_wire_facts_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_gossip_wire_facts_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
+var file_gossip_wire_facts_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
 var file_gossip_wire_facts_proto_goTypes = []any{
 	(Fact_Kind)(0),           // 0: kuberelay.gossip.Fact.Kind
 	(Observation_State)(0),   // 1: kuberelay.gossip.Observation.State
@@ -1022,26 +1117,28 @@ var file_gossip_wire_facts_proto_goTypes = []any{
 	(*Record)(nil),           // 5: kuberelay.gossip.Record
 	(*Fact)(nil),             // 6: kuberelay.gossip.Fact
 	(*Observation)(nil),      // 7: kuberelay.gossip.Observation
-	(*Particulars)(nil),      // 8: kuberelay.gossip.Particulars
-	(*Decision)(nil),         // 9: kuberelay.gossip.Decision
-	(*Verdict)(nil),          // 10: kuberelay.gossip.Verdict
-	(*Receipt)(nil),          // 11: kuberelay.gossip.Receipt
+	(*Service)(nil),          // 8: kuberelay.gossip.Service
+	(*Particulars)(nil),      // 9: kuberelay.gossip.Particulars
+	(*Decision)(nil),         // 10: kuberelay.gossip.Decision
+	(*Verdict)(nil),          // 11: kuberelay.gossip.Verdict
+	(*Receipt)(nil),          // 12: kuberelay.gossip.Receipt
 }
 var file_gossip_wire_facts_proto_depIdxs = []int32{
 	5,  // 0: kuberelay.gossip.Message.records:type_name -> kuberelay.gossip.Record
-	9,  // 1: kuberelay.gossip.Message.decisions:type_name -> kuberelay.gossip.Decision
-	11, // 2: kuberelay.gossip.Message.receipt:type_name -> kuberelay.gossip.Receipt
+	10, // 1: kuberelay.gossip.Message.decisions:type_name -> kuberelay.gossip.Decision
+	12, // 2: kuberelay.gossip.Message.receipt:type_name -> kuberelay.gossip.Receipt
 	6,  // 3: kuberelay.gossip.Record.facts:type_name -> kuberelay.gossip.Fact
 	0,  // 4: kuberelay.gossip.Fact.kind:type_name -> kuberelay.gossip.Fact.Kind
 	1,  // 5: kuberelay.gossip.Observation.state:type_name -> kuberelay.gossip.Observation.State
 	2,  // 6: kuberelay.gossip.Observation.breaker:type_name -> kuberelay.gossip.Observation.Breaker
-	3,  // 7: kuberelay.gossip.Decision.kind:type_name -> kuberelay.gossip.Decision.Kind
-	3,  // 8: kuberelay.gossip.Receipt.kind:type_name -> kuberelay.gossip.Decision.Kind
-	9,  // [9:9] is the sub-list for method output_type
-	9,  // [9:9] is the sub-list for method input_type
-	9,  // [9:9] is the sub-list for extension type_name
-	9,  // [9:9] is the sub-list for extension extendee
-	0,  // [0:9] is the sub-list for field type_name
+	1,  // 7: kuberelay.gossip.Observation.via_state:type_name -> kuberelay.gossip.Observation.State
+	3,  // 8: kuberelay.gossip.Decision.kind:type_name -> kuberelay.gossip.Decision.Kind
+	3,  // 9: kuberelay.gossip.Receipt.kind:type_name -> kuberelay.gossip.Decision.Kind
+	10, // [10:10] is the sub-list for method output_type
+	10, // [10:10] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_gossip_wire_facts_proto_init() }
@@ -1055,7 +1152,7 @@ func file_gossip_wire_facts_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_gossip_wire_facts_proto_rawDesc), len(file_gossip_wire_facts_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   8,
+			NumMessages:   9,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

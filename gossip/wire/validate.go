@@ -2,7 +2,10 @@ package wire
 
 import (
 	"fmt"
+	"net"
+	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -18,6 +21,27 @@ func CheckName(name string) error {
 		return fmt.Errorf("%q: want letters, digits, dots, dashes and underscores", name)
 	}
 	return nil
+}
+
+// CheckService returns an error unless a listener can be advertised with that URL.
+func CheckService(listener, address string) error {
+	if err := CheckName(listener); err != nil {
+		return err
+	}
+	u, err := url.Parse(address)
+	if err != nil || len(address) > MaxURL || u.Scheme != "https" || u.Hostname() == "" || u.User != nil ||
+		strings.ContainsFunc(address, func(c rune) bool { return !NameCharacter(c) && !strings.ContainsRune(":/[]", c) }) {
+		return fmt.Errorf("want https://HOST[:PORT] of at most %d ASCII characters, without user or query", MaxURL)
+	}
+	return nil
+}
+
+// ValidRelayAddress reports whether address is a host and a port that can be sent.
+func ValidRelayAddress(address string) bool {
+	host, port, err := net.SplitHostPort(address)
+	number, portErr := strconv.ParseUint(port, 10, 16)
+	return err == nil && portErr == nil && number > 0 && host != "" && len(address) <= MaxRelayAddress &&
+		!strings.ContainsFunc(host, func(c rune) bool { return !NameCharacter(c) && c != ':' })
 }
 
 // NameCharacter reports whether c may be in the name of a node or a host.
@@ -69,6 +93,12 @@ func (x *Fact) Particulars() (*Particulars, error) {
 		return len(p.GetVersion()) <= MaxVersion && len(p.GetConfigHash()) <= MaxHash && len(p.GetAdminAddress()) <= MaxAddress &&
 			!slices.ContainsFunc(p.GetKeyIds(), func(id string) bool { return len(id) > maxKey })
 	})
+}
+
+// Service returns the body of a service. [Decode] accepts an invalid one: older nodes pass it
+// on unread, and it must not void the other facts that they send.
+func (x *Fact) Service() (*Service, error) {
+	return body(x.GetBody(), &Service{}, func(s *Service) bool { return CheckService(s.GetListener(), s.GetUrl()) == nil })
 }
 
 // Verdict returns the body of the decision.

@@ -40,7 +40,7 @@ type Options struct {
 	// Listen opens the network on which the hosts reach each other; nil: sockets.
 	Listen gossip.Listen
 
-	// Self is what this host says of itself, but for Load and AdminAddress.
+	// Self is what this host says of itself, but for Load and the addresses.
 	Self func() gossip.Particulars
 	// Load returns what this host has in flight.
 	Load func() gossip.Load
@@ -56,6 +56,8 @@ type Mesh struct {
 	gossip  *gossip.Mesh
 	name    string // this host's name
 	known   atomic.Pointer[known]
+	live    atomic.Pointer[livePeers] // only gossip's hooks replace it
+	relay   atomic.Pointer[net.Addr]  // where this host's relay listens
 
 	peers map[string]string // each peer's state as admin.Peer…; only onPeer uses it
 
@@ -64,7 +66,8 @@ type Mesh struct {
 	joined      atomic.Bool        // the decisions of some peer are known
 	unsent      atomic.Int64       // decisions that could not be sent, as last logged
 
-	observing sync.Mutex // held from a look at an upstream until it is published
+	describing sync.Mutex // held from a look at the relay's address until it is published
+	observing  sync.Mutex // held from a look at an upstream until it is published
 }
 
 // New prepares gossip with the decisions that were saved, and sends nothing yet. It
@@ -75,6 +78,7 @@ func New(c gossip.Config, o Options) (*Mesh, error) {
 	}
 	m := &Mesh{options: o, log: o.Log, peers: make(map[string]string), decided: make(chan struct{}, 1), unconfirmed: make(chan gossip.Intent, maxUnconfirmed)}
 	m.known.Store(&known{})
+	m.live.Store(&livePeers{changed: make(chan struct{})})
 	var err error
 	m.gossip, err = gossip.New(c, gossip.Options{
 		Log:           m.log,

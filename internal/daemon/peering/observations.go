@@ -61,6 +61,9 @@ func worse(a, b gossip.Observation) bool {
 	if a.State != b.State {
 		return slices.Index(worseningStates, a.State) > slices.Index(worseningStates, b.State)
 	}
+	if relayed := a.Via != ""; relayed != (b.Via != "") {
+		return relayed
+	}
 	return slices.Index(worseningBreakers, a.Breaker) > slices.Index(worseningBreakers, b.Breaker)
 }
 
@@ -68,6 +71,7 @@ func worse(a, b gossip.Observation) bool {
 func (m *Mesh) onObservation(o gossip.Observation) {
 	for _, p := range m.known.Load().upstreams[o.Upstream] {
 		majority, _ := m.gossip.Majority(o.Upstream) // "" if there is none
-		p.cluster.ConsiderPeers(p.id, o.State, majority)
+		p.cluster.ConsiderPeers(p.id, o.Direct(), majority)
 	}
+	m.publishPeers(m.live.Load().peers)
 }

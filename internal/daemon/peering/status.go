@@ -73,6 +73,7 @@ func bounded(n uint64) int64 { return int64(min(n, math.MaxInt64)) }
 
 // onPeer reports that a peer has joined, left, failed or come back.
 func (m *Mesh) onPeer(p gossip.Peer) {
+	m.updatePeers(p)
 	state := stateOf(p)
 	if m.peers[p.Name] == state {
 		return

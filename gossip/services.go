@@ -1,0 +1,58 @@
+package gossip
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/kuberelay/kuberelay/gossip/replica"
+	"github.com/kuberelay/kuberelay/gossip/wire"
+)
+
+// Advertise publishes the https URLs at which clients reach this node, by the name of the
+// listener, and withdraws all others. The error joins one for each that is left out: an
+// invalid one, and any after the first 128 by name.
+func (m *Mesh) Advertise(services map[string]string) error {
+	var problems []error
+	bodies := map[replica.Subject][]byte{}
+	for _, listener := range slices.Sorted(maps.Keys(services)) {
+		err := wire.CheckService(listener, services[listener])
+		if len(bodies) == wire.MaxServices {
+			err = fmt.Errorf("at most %d can be advertised", wire.MaxServices)
+		}
+		if err != nil {
+			problems = append(problems, fmt.Errorf("gossip: listener %q: %w", listener, err))
+			continue
+		}
+		id, _ := rawID(nameID("listener", listener))
+		bodies[replica.Subject{Kind: wire.Fact_SERVICE, Upstream: id}] = wire.Body(&wire.Service{Listener: listener, Url: services[listener]})
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, f := range m.known.replica.Facts(m.name) {
+		if s := replica.SubjectOf(f); s.Kind == wire.Fact_SERVICE && bodies[s] == nil {
+			m.known.own.forget(s)
+		}
+	}
+	for s, body := range bodies {
+		m.known.own.set(s, body)
+	}
+	return errors.Join(problems...)
+}
+
+// services returns the valid services of a node; nil if it has none.
+func (k *meshState) services(node string) (services map[string]string) {
+	for _, f := range k.replica.Facts(node) {
+		if f.GetKind() != wire.Fact_SERVICE {
+			continue
+		}
+		if s, err := f.Service(); err == nil && len(services) < wire.MaxServices {
+			if services == nil {
+				services = map[string]string{}
+			}
+			services[s.GetListener()] = s.GetUrl()
+		}
+	}
+	return services
+}

@@ -148,7 +148,7 @@ type Cluster struct {
 	Hedge hedge.Config `yaml:"hedge"`
 }
 
-// Connection is a live source of connection parameters. Both functions are
+// Connection is a live source of connection parameters. Its functions are
 // called again whenever a file may have changed; they are safe for concurrent
 // use.
 type Connection struct {
@@ -160,6 +160,10 @@ type Connection struct {
 	// Files are the paths of the kubeconfig files that Load reads, in order of
 	// precedence, including those that do not exist yet. Nil means none.
 	Files func() []string
+
+	// Hosts reads the URLs in the extension kuberelay/hosts of the kubeconfig's cluster. Nil
+	// means none.
+	Hosts func() ([]string, error)
 }
 
 // DiscoveryMode is how more API servers of a cluster are found.
@@ -177,8 +181,8 @@ const (
 // Discovery finds more API servers of a cluster. A found address is used only once it
 // presents the cluster's certificate. A forbidden or failed lookup is harmless.
 type Discovery struct {
-	// Mode is how servers are found: endpoints reads the Service default/kubernetes; none uses
-	// only the configured servers. Default endpoints.
+	// Mode is how servers are found: endpoints reads the Service default/kubernetes, or follows
+	// the hosts that a kuberelay server advertises; none uses only the configured servers. Default endpoints.
 	Mode DiscoveryMode `yaml:"mode"`
 
 	// Interval is the time between two lookups, more than zero. Default 30s.
@@ -209,6 +213,11 @@ type Listener struct {
 	// systemd:NAME for a socket from systemd (FileDescriptorName=).
 	Address string `yaml:"address"`
 
+	// AdvertiseURL is where clients reach this shared listener, as https://HOST[:PORT]; its
+	// certificate must cover HOST. Listeners of one name on hosts that gossip are one service,
+	// and kuberelay proxy fails over between them. Default: clients are not told of this host.
+	AdvertiseURL string `yaml:"advertiseURL"`
+
 	// Cluster is the cluster served at the root. A shared listener serves the others under
 	// /clusters/NAME/.
 	Cluster string `yaml:"cluster"`
@@ -227,7 +236,7 @@ type Listener struct {
 	TLS *ListenerTLS `yaml:"tls"`
 
 	// Hosts are the host names that a shared listener answers to, without port. Default: its
-	// address and the localhost names. Other hosts get 421.
+	// address and the localhost names. That of AdvertiseURL is added. Other hosts get 421.
 	Hosts []string `yaml:"hosts"`
 
 	// HTTP2 offers HTTP/2 over TLS, so that a program's requests and watches share one

@@ -107,6 +107,7 @@ func (c *Configuration) checkFiles(p *problems) {
 	for i := range c.Listeners {
 		if c.Listeners[i].TLS != nil {
 			c.Listeners[i].TLS.checkFiles(fmt.Sprintf("listeners[%d].tls", i), p)
+			p.add(fmt.Sprintf("listeners[%d].advertiseURL", i), c.Listeners[i].checkAdvertisedName())
 		}
 	}
 	for i, path := range c.Gossip.SecretKeyFiles {

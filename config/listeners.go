@@ -22,6 +22,7 @@ func (l *Listener) validate(field string, p *problems) {
 		p.add(field+".socketMode", errors.New("applies only to Unix sockets: remove it, or use an address unix:///PATH"))
 	}
 	p.add(field+".maxHeaderBytes", checkMaxHeaderBytes(l.MaxHeaderBytes))
+	p.add(field+".advertiseURL", l.checkAdvertiseURL())
 	switch l.Mode {
 	case Single:
 		l.validateSingle(field, p)

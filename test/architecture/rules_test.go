@@ -46,13 +46,13 @@ var imports = map[string][]string{
 	"config": {
 		"admin", "audit", "auth", "auth/header", "auth/identify", "auth/limit", "auth/policy", "balancer", "gossip",
 		"health", "proxy/filter", "proxy/hedge", "proxy/stream", "internal/cred/crl", "internal/cred/secret",
-		"internal/daemon/decision", "internal/daemon/webhook", "internal/net/listen", "internal/os/fileperm",
-		"internal/text/message", "internal/text/strictyaml", "internal/text/textfile",
+		"internal/daemon/decision", "internal/daemon/webhook", "internal/kube/hosts", "internal/net/listen",
+		"internal/os/fileperm", "internal/text/message", "internal/text/strictyaml", "internal/text/textfile",
 	},
 
 	"daemon": {
-		"admin", "audit", "auth", "auth/header", "auth/identify", "auth/limit", "auth/policy", "auth/source",
-		"config", "gossip", "proxy", "proxy/filter", "proxy/flight", "proxy/static", "internal/daemon/configdiff",
+		"admin", "audit", "auth", "auth/header", "auth/identify", "auth/limit", "auth/policy", "auth/source", "config",
+		"gossip", "proxy", "proxy/filter", "proxy/flight", "proxy/static", "internal/daemon/configdiff",
 		"internal/daemon/decision", "internal/daemon/enforce", "internal/daemon/faults", "internal/daemon/frontend",
 		"internal/daemon/grant", "internal/daemon/lock", "internal/daemon/peering", "internal/daemon/recorder",
 		"internal/daemon/revocation", "internal/daemon/upstreams", "internal/daemon/webhook", "internal/net/listen",
@@ -156,6 +156,7 @@ var imports = map[string][]string{
 
 	"internal/kube/apigroups":  {},
 	"internal/kube/endpoints":  {"internal/run/guard"},
+	"internal/kube/hosts":      {},
 	"internal/kube/writecheck": {"auth/policy"},
 
 	"internal/net/connlimit": {"internal/net/rawio"},

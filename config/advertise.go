@@ -1,0 +1,52 @@
+package config
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"path/filepath"
+	"strings"
+
+	"github.com/kuberelay/kuberelay/internal/kube/hosts"
+	"github.com/kuberelay/kuberelay/internal/text/textfile"
+)
+
+// checkAdvertiseURL checks what needs no file.
+func (l *Listener) checkAdvertiseURL() error {
+	if l.AdvertiseURL == "" {
+		return nil
+	}
+	if l.Mode == Single {
+		return errors.New("applies only to shared listeners, which tell it to identified clients: remove it, or set mode: shared")
+	}
+	if _, err := hosts.ParseURL(l.AdvertiseURL); err != nil {
+		return err
+	}
+	if l.TLS == nil {
+		return errors.New("needs tls: clients send their credentials only to a host whose certificate they have verified")
+	}
+	return nil
+}
+
+// checkAdvertisedName refuses an advertiseURL that clients could not verify with the listener's
+// certificate.
+func (l *Listener) checkAdvertisedName() error {
+	u, invalid := hosts.ParseURL(l.AdvertiseURL)
+	if invalid == nil && l.Mode == Shared && filepath.IsAbs(l.TLS.CertFile) && filepath.IsAbs(l.TLS.KeyFile) { // else said elsewhere
+		if pair, err := textfile.KeyPair(l.TLS.CertFile, l.TLS.KeyFile); err == nil && pair.Leaf.VerifyHostname(u.Hostname()) != nil {
+			return fmt.Errorf("the certificate in %s is for %s, not for %s: advertise one of its names, or add this one to the certificate",
+				l.TLS.CertFile, certifiedNames(pair.Leaf.DNSNames, pair.Leaf.IPAddresses), u.Hostname())
+		}
+	}
+	return nil
+}
+
+func certifiedNames(names []string, ips []net.IP) string {
+	for _, ip := range ips {
+		names = append(names, ip.String())
+	}
+	if len(names) == 0 {
+		return "no name"
+	}
+	return strings.Join(names, ", ")
+}

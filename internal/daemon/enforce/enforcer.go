@@ -84,16 +84,17 @@ func (e *Enforcer) Decide(ctx context.Context, do func() error) error {
 	return do()
 }
 
-// Commit exchanges decisions with the peers, and applies all changes of the store. Its error wraps
-// [peering.ErrNotSent]. The caller holds the lock on decisions.
+// Commit applies the changes of the store, so that they do not wait for gossip, and then exchanges
+// decisions with the peers. Its error wraps [peering.ErrNotSent]. The caller holds the lock on
+// decisions.
 func (e *Enforcer) Commit() error {
+	e.Apply()
 	err := e.Peers.Exchange()
 	e.Apply()
 	return err
 }
 
-// Apply applies the changes of the store, if there are any. A drain or a revocation calls it
-// before [Enforcer.Commit], in order not to wait for gossip. The caller holds the lock on decisions.
+// Apply applies the changes of the store, if there are any. The caller holds the lock on decisions.
 func (e *Enforcer) Apply() {
 	if !e.o.Store.Snapshot().SameDecisions(e.applied) {
 		e.apply()

@@ -34,7 +34,6 @@ func (s *Service) lift(ctx context.Context, client string, may permit) (lifted b
 			return err
 		}
 		lifted = revoked
-		s.enforcer.Apply()
 		if err := s.enforcer.Commit(); lifted || err != nil {
 			return err
 		}

@@ -74,14 +74,14 @@ func (s *pages) readyz(w http.ResponseWriter, _ *http.Request) {
 	text(w, http.StatusOK, "ok\n")
 }
 
-func (s *pages) status(w http.ResponseWriter, _ *http.Request) {
+func (s *pages) status(w http.ResponseWriter, r *http.Request) {
 	body, err := json.MarshalIndent(s.options.Status().tidy(), "", "  ")
 	if err != nil {
 		refuse(w, http.StatusInternalServerError, metav1.StatusReasonInternalError, "Encode", "encode status: "+err.Error())
 		return
 	}
 	w.Header().Set("Content-Type", "application/json")
-	_, _ = w.Write(append(body, '\n')) // the client may be gone
+	writeCompressed(w, r, append(body, '\n'))
 }
 
 // list lists the pages, for users of curl.

@@ -4,6 +4,7 @@ import (
 	"runtime"
 	"runtime/debug"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -55,6 +56,7 @@ type Metrics struct {
 	credentialRefresh *prometheus.CounterVec
 	credentialExpiry  *prometheus.GaugeVec
 	serve             serveMetrics
+	failovers         atomic.Uint64 // see [Metrics.Totals]
 
 	requestCache  *cache[requestKey, *RequestMetrics]
 	inFlightCache *cache[string, prometheus.Gauge]

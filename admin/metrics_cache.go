@@ -36,6 +36,17 @@ func (c *cache[K, V]) get(k K) V {
 	return c.slow(k)
 }
 
+// all returns every key's series; the caller must not change the map.
+func (c *cache[K, V]) all() map[K]V {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if back := c.back; back != nil { // as the front, it no longer changes
+		c.front.Store(&back)
+		c.back, c.misses = nil, 0
+	}
+	return *c.front.Load()
+}
+
 func (c *cache[K, V]) slow(k K) V {
 	c.mu.Lock()
 	defer c.mu.Unlock()

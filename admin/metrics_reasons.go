@@ -72,6 +72,9 @@ func (m *Metrics) StreamResumed(cluster, result, reason string, gap time.Duratio
 	m.resumes.WithLabelValues(label(cluster), result, reason).Inc()
 	if result == ResumeDone {
 		m.gap.Observe(gap.Seconds())
+		if reason != ResumeReload && reason != ResumeExpired && reason != ResumeShared {
+			m.failovers.Add(1)
+		}
 	}
 }
 
@@ -94,8 +97,16 @@ var hedgeResults = []string{HedgeWon, HedgeLost, HedgeDenied}
 // Hedge counts a late read. The result must be a constant above.
 func (m *Metrics) Hedge(cluster, result string) {
 	m.hedges.WithLabelValues(label(cluster), result).Inc()
+	if result == HedgeWon {
+		m.failovers.Add(1)
+	}
 }
 
 // Retry counts a further attempt for a request. The reason is one of the
 // constants or another word fixed in the code.
-func (m *Metrics) Retry(cluster, reason string) { m.retryCache.get(pair{cluster, reason}).Inc() }
+func (m *Metrics) Retry(cluster, reason string) {
+	m.retryCache.get(pair{cluster, reason}).Inc()
+	if reason != RetryStale && reason != RetryUnauthorized { // no fault of the API server
+		m.failovers.Add(1)
+	}
+}

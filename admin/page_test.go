@@ -71,8 +71,8 @@ func TestThePageIsSmallAndLoadsNothingForeign(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if size == 0 || size > 40_000 {
-		t.Errorf("the page has %d bytes, want at most 40,000", size)
+	if size == 0 || size > 48_000 {
+		t.Errorf("the page has %d bytes, want at most 48,000", size)
 	}
 }
 

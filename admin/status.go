@@ -19,6 +19,7 @@ type Status struct {
 	Clusters      []ClusterStatus  `json:"clusters"`
 	Listeners     []ListenerStatus `json:"listeners"`
 	InFlight      InFlightStatus   `json:"inFlight"`
+	Traffic       *TrafficStatus   `json:"traffic,omitempty"`    // absent in the first five seconds
 	AdminError    string           `json:"adminError,omitempty"` // why the admin address no longer serves; the control socket still does
 	Files         []FileStatus     `json:"files,omitempty"`      // those that cannot be used; see also Audit
 
@@ -131,6 +132,8 @@ type ListenerStatus struct {
 
 	Identify []string `json:"identify,omitempty"` // how a shared listener identifies clients: uid, bearer, certificate, oidc
 	TLS      bool     `json:"tls"`
+
+	AdvertiseURL string `json:"advertiseURL,omitempty"` // at which clients on other machines reach it
 }
 
 // InFlightStatus counts what is in flight, in all clusters together.

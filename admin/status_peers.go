@@ -32,6 +32,10 @@ type PeerStatus struct {
 	UDP          string              `json:"udp"` // ok, blocked or unknown
 	Observations []ObservationStatus `json:"observations"`
 	Load         *PeerLoad           `json:"load,omitempty"` // at most half a minute old; absent for this instance, whose load is at the top
+
+	// Services has the advertiseURL of each of its listeners that has one, by name; absent for
+	// this instance, whose listeners are at the top.
+	Services map[string]string `json:"services,omitempty"`
 }
 
 // PeerLoad is how busy a peer is.

@@ -22,6 +22,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/daemon/lock"
 	"github.com/kuberelay/kuberelay/internal/daemon/peering"
 	"github.com/kuberelay/kuberelay/internal/daemon/revocation"
+	"github.com/kuberelay/kuberelay/internal/daemon/traffic"
 	"github.com/kuberelay/kuberelay/internal/daemon/webhook"
 	"github.com/kuberelay/kuberelay/internal/net/listen"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
@@ -74,6 +75,7 @@ type Daemon struct {
 	webhook  *webhook.Notifier
 	registry proxy.Registry
 	events   admin.Events
+	traffic  traffic.History
 	now      func() time.Time // clock for the evidence of new requests
 	minter   *identify.Minter
 	issuers  *identify.Issuers
@@ -153,6 +155,7 @@ var (
 	reportingGrants = guard.At("reports of grants on request")
 	notifying       = guard.At("webhook")
 	watchingUsers   = guard.At("users of the system")
+	samplingTraffic = guard.At("traffic history")
 	watchingFiles   = guard.At("configuration watch")
 )
 
@@ -193,6 +196,7 @@ func (d *Daemon) Start(ctx context.Context) error {
 	watchingUsers.Loop(d.background, &d.work, func() {
 		d.users.Run(d.background, func() []string { return d.access.Load().Directory.UnixUsers() }, d.enforcer.RenewUsers)
 	})
+	samplingTraffic.Loop(d.background, &d.work, func() { d.traffic.Run(d.background, d.metrics.Totals) })
 	watchingIssuers.Loop(d.background, &d.work, func() { d.watchIssuers(d.background) })
 	watchingFiles.Loop(d.background, &d.work, func() { d.watchFiles(d.background) })
 	keepingFiles.Loop(d.background, &d.work, func() { d.files.keep(d.background, d.filesInUse) })

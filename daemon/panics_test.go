@@ -64,7 +64,7 @@ func TestEachPartOfADaemonBeginsAgainAfterAPanic(t *testing.T) {
 		"health checks", "health watcher", "health probe", "reports of circuit breakers",
 		"listener", "admin server watch", "control socket", "state file", "files in use",
 		"stalled requests", "expired clients", "grants on request", "reports of grants on request", "webhook", "users of the system", "issuers", "isolation watch", "watch of what stands still", "report of what stands still",
-		"own description", "peers' decisions",
+		"traffic history", "own description", "peers' decisions",
 		"gossip notices", "gossip upkeep", "gossip accept", "gossip packets", "gossip search", "gossip reachability", "gossip callback",
 	}
 	once := []string{"cluster identity", "probe connection", "gossip exchange"}

@@ -32,6 +32,7 @@ func (d *Daemon) Status() admin.Status {
 	s.Version, s.StartedAt, s.UptimeSeconds = d.options.Version, d.started, int64(time.Since(d.started).Seconds())
 	s.Draining, s.Stalled = d.stopping.Load(), d.faults.Status()
 	s.InFlight, _ = inFlight()
+	s.Traffic = d.traffic.Status()
 	if d.options.ConfigFile != "" {
 		s.Config = d.reloads.Load().status(d.options.ConfigFile, g.hash)
 		s.Config.NeedRestart = g.waiting
@@ -82,7 +83,7 @@ func (r *reloadState) status(file, hash string) *admin.ConfigStatus {
 
 func statusOf(l *frontend.Listener) admin.ListenerStatus {
 	c := l.Config()
-	s := admin.ListenerStatus{Name: c.Name, Address: l.Address(), Mode: string(c.Mode), Cluster: c.Cluster, TLS: c.TLS != nil}
+	s := admin.ListenerStatus{Name: c.Name, Address: l.Address(), Mode: string(c.Mode), Cluster: c.Cluster, TLS: c.TLS != nil, AdvertiseURL: c.AdvertiseURL}
 	if addr := l.Addr(); addr != nil {
 		s.Address = addr.String()
 	}

@@ -16,7 +16,7 @@ export function fill(element, ...parts) {
 
 function node(part) {
   if (typeof part !== 'object') return document.createTextNode(String(part));
-  if (part.spark) return sparkline(part.spark, part.label);
+  if (part.spark) return sparkline(part.spark, part.label, part.bars);
   const e = document.createElement(part.tag ?? 'span');
   if (part.cls) e.className = part.cls;
   for (const [name, value] of Object.entries(part.attrs ?? {})) e.setAttribute(name, value);
@@ -26,16 +26,18 @@ function node(part) {
 
 const svg = 'http://www.w3.org/2000/svg';
 
-// sparkline draws values as a line, with gaps where a value is 0.
-function sparkline(values, label) {
+// sparkline draws values as a line or as bars, with gaps where a value is 0.
+function sparkline(values, label, bars) {
   const width = 120, height = 24, top = Math.max(...values, 1);
   const x = i => (width - 2) * (i + 60 - values.length) / 59 + 1;
   const y = v => height - 2 - (height - 4) * v / top;
   const e = document.createElementNS(svg, 'svg');
   for (const [k, v] of Object.entries({ viewBox: `0 0 ${width} ${height}`, role: 'img', 'aria-label': label, class: 'spark' })) e.setAttribute(k, v);
+  if (bars) e.setAttribute('preserveAspectRatio', 'none');
   let path = '';
   values.forEach((v, i) => {
-    if (v > 0) path += `${values[i - 1] > 0 ? 'L' : 'M'}${x(i).toFixed(1)} ${y(v).toFixed(1)}${values[i - 1] > 0 ? '' : 'h.1'}`;
+    if (v > 0 && bars) path += `M${x(i).toFixed(1)} ${height}V${y(v).toFixed(1)}`;
+    else if (v > 0) path += `${values[i - 1] > 0 ? 'L' : 'M'}${x(i).toFixed(1)} ${y(v).toFixed(1)}${values[i - 1] > 0 ? '' : 'h.1'}`;
   });
   const line = document.createElementNS(svg, 'path');
   line.setAttribute('d', path);

@@ -2,13 +2,12 @@
 // there is no answer.
 
 import { fill } from './dom.js';
+import { $ } from './parts.js';
 import { draw, where } from './view.js';
 import { clock, levels, span, verdict } from './words.js';
 
 const interval = 2000; // ms, between an answer and the next request
 const patience = 5000; // ms, to wait for an answer
-
-const $ = id => document.getElementById(id);
 
 let last = null; // the last status
 let answered = 0; // when it arrived, by this machine's clock

@@ -1,21 +1,12 @@
 // Draws the status document.
 
+import { clusters } from './clusters.js';
 import { fill, Table } from './dom.js';
+import { $, ago, label, right, small, state } from './parts.js';
+import { alike, routes } from './routes.js';
 import * as words from './words.js';
 
-const $ = id => document.getElementById(id);
-const right = 'n';
 const few = 50; // rows before a button asks for the others
-
-const label = (level, sign, text) => ({ cls: `tag ${level}`, parts: [{ text: sign, attrs: { 'aria-hidden': 'true' } }, ` ${text}`] });
-const small = text => text ? { tag: 'small', text } : '';
-const ago = (date, now, after = '') => date
-  ? { tag: 'time', text: words.since(date, now) + after, attrs: { datetime: date, title: date } } : '–';
-
-function state(name) {
-  const s = words.states[name] ?? { sign: '?', level: 'warn odd' };
-  return label(s.level, s.sign, name);
-}
 
 // draw shows a status; now is the time by the server's clock.
 export function draw(s, now) {
@@ -29,8 +20,10 @@ export function draw(s, now) {
   fill($('totals'), `In flight: ${words.plural(s.inFlight.requests, 'request')}, ${words.plural(s.inFlight.watches, 'watch').replace('watchs', 'watches')}, ` +
     `${words.plural(s.inFlight.logs, 'log follow')}, ${words.plural(s.inFlight.upgrades, 'upgrade')}`);
   document.title = `${level.sign} ${v.text} – kuberelay${s.node ? ' ' + s.node : ''}`;
-  clusters(s, now);
-  peers(s, now);
+  const reach = routes(s);
+  graphs(s.traffic);
+  peers(s, [...reach.values()].flat(), now);
+  clusters(s, reach, now);
   clients(s, now);
   grants(s, now);
   issuers(s, now);
@@ -41,67 +34,17 @@ export function draw(s, now) {
   $('main').hidden = false;
 }
 
-const drawn = new Map(); // name → { section, heading, why, table }
-
-function clusters(s, now) {
-  const others = s.peers.filter(p => !p.self && p.state !== 'left');
-  s.clusters.forEach((c, i) => {
-    let d = drawn.get(c.name);
-    if (!d) {
-      d = { section: document.createElement('section'), heading: document.createElement('h2'), why: document.createElement('p') };
-      d.heading.id = `h-cluster-${drawn.size}`;
-      d.section.setAttribute('aria-labelledby', d.heading.id);
-      d.table = new Table(`API servers of cluster ${c.name}`, ['API server', 'State', 'Breaker', { head: 'In flight', cls: right },
-        { head: 'Streams', cls: right }, 'First byte', 'Peers see', 'Last error']);
-      d.section.append(d.heading, d.why, d.table.table);
-      drawn.set(c.name, d);
-    }
-    if ($('clusters').children[i] !== d.section) $('clusters').insertBefore(d.section, $('clusters').children[i] ?? null);
-    fill(d.heading, 'Cluster ', { text: c.name }, ' ', c.ready ? label('good', '✓', 'served') : label('bad', '✗', 'not served'), small(c.policy),
-      c.upstreams.some(u => u.apiVersion && u.apiVersion !== c.apiVersion) ? label('warn', '≠', `versions differ: ${c.apiVersion} is preferred`) : '');
-    fill(d.why, c.ready ? '' : c.reason ?? '');
-    d.why.hidden = c.ready;
-    d.table.table.classList.toggle('alone', others.length === 0);
-    d.table.show(c.upstreams.map(u => [u.id, server(u), health(u, now), label(words.breakers[u.breaker] ?? 'warn odd', '', u.breaker),
-      words.number(u.inFlight), words.number(u.streams), latency(u.latency), seen(c, u, others), u.lastError || '–']));
-  });
-  for (const [name, d] of drawn) {
-    if (!s.clusters.some(c => c.name === name)) {
-      d.section.remove();
-      drawn.delete(name);
-    }
-  }
-}
-
-function server(u) {
-  const emulated = u.apiVersion && !`${u.version}.`.replace(/^v/, '').startsWith(`${u.apiVersion}.`) ? ` (as ${u.apiVersion})` : '';
-  return [{ cls: 'id', text: u.id }, small([u.source, u.name, u.version && u.version + emulated].filter(Boolean).join(' · '))];
-}
-
-function health(u, now) {
-  return [state(u.state), ' ', ago(u.since, now), u.draining ? label('warn', '‖', 'drained') : '',
-    u.unlisted ? label('warn', '‖', 'no longer in DNS') : '',
-    u.weight < 1 && u.state === 'READY' ? label('warn', '↗', `slow start, ${Math.round(u.weight * 100)} %`) : '', small(u.reason)];
-}
-
-function latency(values) {
-  const some = (values ?? []).filter(v => v > 0);
-  if (some.length === 0) return '–';
-  const last = values.at(-1) > 0 ? words.milliseconds(values.at(-1)) : '–';
-  const most = words.milliseconds(Math.max(...some));
-  return [{ spark: values, label: `90th percentile of the time to first byte: ${last} now, at most ${most} in the last five minutes` },
-    ' ', { cls: 'now', text: last }, { tag: 'small', text: `max ${most}`, attrs: { 'aria-hidden': 'true' } }];
-}
-
-// seen is the state of an upstream as its peers report it.
-function seen(c, u, others) {
-  const by = new Map();
-  for (const p of others) {
-    const o = p.observations.find(o => o.cluster === c.name && o.upstream === u.id);
-    if (o) by.set(o.state, [...by.get(o.state) ?? [], p.name]);
-  }
-  if (by.size === 0) return '–';
-  return [...by].flatMap(([s, names]) => [state(s), small(names.length > 2 ? `${names.length} peers` : names.join(', '))]);
+// graphs draws this host's traffic.
+function graphs(t) {
+  $('traffic').hidden = !t;
+  if (!t) return;
+  const period = words.span(t.requests.length * t.intervalSeconds);
+  fill($('h-traffic'), 'This host ', small(`last ${period}`));
+  fill($('graphs'), ...[[t.requests, 'request', ''], [t.errors, 'error', 'bad'], [t.failovers, 'failover', 'warn']].map(([counts, noun, cls]) => {
+    const sum = words.plural(counts.reduce((a, b) => a + b, 0), noun), most = Math.max(...counts, 0);
+    const peak = most > 0 ? `at most ${words.number(most)} in ${t.intervalSeconds} s` : '';
+    return { tag: 'p', cls, parts: [{ tag: 'b', text: sum }, ' ', small(peak), { spark: counts, bars: true, label: `${sum} in the last ${period}` }] };
+  }));
 }
 
 const tables = new Map(); // section → { table, button, all }
@@ -132,13 +75,27 @@ function list(id, caption, columns, rows, note = '') {
   section.hidden = rows.length === 0 && note === '';
 }
 
-function peers(s, now) {
-  list('peers', 'Instances of kuberelay', ['Peer', 'State', 'Heard', 'Version', 'Configuration', 'Keys', 'UDP'],
-    s.peers.map(p => [p.name, [{ cls: 'id', parts: admin(p) }, small(p.self ? 'this instance' : p.address)], state(p.state),
-      p.self ? '–' : ago(p.lastHeard, now, ' ago'), p.version || '–',
+function peers(s, reach, now) {
+  list('peers', 'Instances of kuberelay', ['Host', 'State', 'Clients use', 'Reaches API servers', 'Version', 'Configuration', 'Keys', 'UDP'],
+    s.peers.map(p => [p.name, [{ cls: 'id', parts: admin(p) }, small(p.self ? 'this instance' : p.address)],
+      [state(p.state), p.self || !p.lastHeard ? '' : { tag: 'small', parts: ['heard ', ago(p.lastHeard, now, ' ago')] }],
+      advertised(s, p), reaches(reach.filter(r => r.host === p.name)), p.version || '–',
       p.configHash ? [{ tag: 'code', text: p.configHash.slice(0, 8) }, s.config?.hash && p.configHash !== s.config.hash ? label('warn', '≠', 'differs') : ''] : '–',
       p.keyIDs.join(', ') || '–',
       p.self ? '–' : p.udp === 'blocked' ? label('bad', '✗', 'blocked') : p.udp]));
+}
+
+// advertised are a host's first URLs for clients: text, not links, since a peer chose them.
+function advertised(s, p) {
+  const urls = p.self ? s.listeners.filter(l => l.advertiseURL).map(l => [l.name, l.advertiseURL]) : Object.entries(p.services ?? {});
+  if (urls.length === 0) return '–';
+  urls.sort(([a], [b]) => a < b ? -1 : 1);
+  return [...urls.slice(0, 3).flatMap(([name, url]) => [{ text: url }, small(name)]), small(urls.length > 3 && `and ${urls.length - 3} more`)];
+}
+
+// reaches counts a host's API servers by route.
+function reaches(some) {
+  return some.length === 0 ? '–' : alike(some).map(same => ({ tag: 'div', parts: [label(`${same[0].level} odd`, same[0].sign, `${same.length} ${same[0].text}`)] }));
 }
 
 // admin is a peer's name, linked to its own status page if it has one.
@@ -183,7 +140,7 @@ function credentials(s, now) {
 
 function listeners(s) {
   list('listeners', 'Listeners', ['Listener', 'Address', 'Mode', 'Cluster', 'TLS', 'Identifies by'],
-    s.listeners.map(l => [l.name, { cls: 'id', text: l.name }, l.address, l.mode, l.cluster, l.tls ? 'yes' : 'no', (l.identify ?? []).join(', ') || '–']));
+    s.listeners.map(l => [l.name, { cls: 'id', text: l.name }, [{ text: l.address }, small(l.advertiseURL)], l.mode, l.cluster, l.tls ? 'yes' : 'no', (l.identify ?? []).join(', ') || '–']));
 }
 
 function config(s, now) {

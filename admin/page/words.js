@@ -1,6 +1,8 @@
 // The page's texts: times, the verdict, warnings. Nothing here touches the
 // document.
 
+import { servers } from './routes.js';
+
 const units = [[86400 * 365, 'y'], [86400, 'd'], [3600, 'h'], [60, 'min'], [1, 's']];
 
 // span formats a number of seconds with one unit: 42 s, 3 min, 2 h.
@@ -57,16 +59,19 @@ export const breakers = {
   open: 'bad',
 };
 
+const named = 3; // clusters in one sentence
+
 // verdict is the level and one sentence about everything.
 export function verdict(s) {
   const down = s.clusters.filter(c => !c.ready);
   if (down.length > 0) {
-    const why = down.map(c => `cluster ${c.name}: ${c.reason || 'no API server is usable'}`);
+    const why = down.slice(0, named).map(c => `cluster ${c.name}: ${c.reason || 'no API server is usable'}`);
+    if (down.length > named) why.push(`and ${plural(down.length - named, 'other cluster')}`);
     return { level: 'bad', text: why.join('; ') };
   }
   if (s.stalled?.length > 0) return { level: 'warn', text: 'A part of the process is stuck: the data below may be out of date' };
-  const upstreams = s.clusters.flatMap(c => c.upstreams);
-  const ready = upstreams.filter(u => u.state === 'READY' && !u.draining);
+  const upstreams = s.clusters.flatMap(servers);
+  const ready = upstreams.filter(u => (u.state === 'READY' || u.relayed) && !u.draining);
   const text = `${ready.length} of ${plural(upstreams.length, 'API server')} ready, ` +
     `${s.clusters.length === 1 ? 'the cluster is' : `all ${s.clusters.length} clusters are`} served`;
   return { level: ready.length < upstreams.length || warnings(s).length > 0 ? 'warn' : 'good', text };
@@ -80,6 +85,12 @@ export function warnings(s, now = Date.now()) {
   }
   if (s.draining) w.push('The process is stopping and finishes the requests in flight.');
   if (s.isolated) w.push(`This host seems to be cut off: ${s.isolatedReason || 'peers reach API servers that it does not'}.`);
+  const relayed = s.clusters.flatMap(c => {
+    const peers = new Set(servers(c).flatMap(u => u.relayed?.through ?? []));
+    return peers.size > 0 ? `cluster ${c.name} through ${[...peers].join(' and ')}` : [];
+  });
+  if (relayed.length > named) w.push(`This host reaches ${relayed.length} clusters through peers.`);
+  else if (relayed.length > 0) w.push(`This host reaches ${relayed.join(', ')}.`);
   if (s.adminError) w.push(`The admin server has failed; the control socket still answers: ${s.adminError}.`);
   if (s.audit?.error) {
     const refused = s.audit.blocksReads ? 'all requests' : 'requests that change something';

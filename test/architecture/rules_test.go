@@ -55,9 +55,9 @@ var imports = map[string][]string{
 		"gossip", "proxy", "proxy/filter", "proxy/flight", "proxy/static", "internal/daemon/configdiff",
 		"internal/daemon/decision", "internal/daemon/enforce", "internal/daemon/faults", "internal/daemon/frontend",
 		"internal/daemon/grant", "internal/daemon/lock", "internal/daemon/peering", "internal/daemon/recorder",
-		"internal/daemon/revocation", "internal/daemon/upstreams", "internal/daemon/webhook", "internal/net/listen",
-		"internal/net/peercred", "internal/os/fileperm", "internal/os/filestate", "internal/run/guard",
-		"internal/run/stall",
+		"internal/daemon/revocation", "internal/daemon/traffic", "internal/daemon/upstreams", "internal/daemon/webhook",
+		"internal/net/listen", "internal/net/peercred", "internal/os/fileperm", "internal/os/filestate",
+		"internal/run/guard", "internal/run/stall",
 	},
 
 	"gossip": {
@@ -143,6 +143,7 @@ var imports = map[string][]string{
 		"admin", "auth/identify", "config", "gossip", "proxy", "internal/cred/secret", "internal/daemon/decision",
 		"internal/daemon/enforce", "internal/daemon/grant",
 	},
+	"internal/daemon/traffic": {"admin"},
 	"internal/daemon/upstreams": {
 		"admin", "auth", "balancer", "config", "gossip", "health", "proxy", "proxy/hedge", "proxy/share", "proxy/stream",
 		"proxy/upstream", "internal/http/h1", "internal/kube/apigroups", "internal/kube/endpoints",

@@ -25,7 +25,10 @@ const shown = "!document.getElementById('main').hidden"
 // A page with everything on it, in four appearances: nothing may be conveyed by
 // color alone, be too wide, or have too little contrast.
 func TestThePageCanBeRead(t *testing.T) {
-	r := startRelay(t, busy())
+	s := busy()
+	s.Traffic, s.Peers[1].Services, s.Peers[1].Observations[1].Through = service().Traffic, service().Peers[1].Services, "bastion-4"
+	s.Clusters = append(s.Clusters, fleet().Clusters[199:201]...)
+	r := startRelay(t, s)
 	for name, v := range map[string]view{"light": desk, "dark": night, "phone-light": phone, "phone-dark": pale} {
 		t.Run(name, func(t *testing.T) {
 			p := chromium.open(t, r.base, v)
@@ -75,7 +78,7 @@ func TestThePageShowsTheStatus(t *testing.T) {
 			"Audit events cannot be written, and requests that change something are refused: audit log /var/log/kuberelay/audit.jsonl: no space left on device."},
 		"#totals":       {"4 requests, 47 watches, 2 log follows, 1 upgrade"},
 		"#clusters":     {"Cluster prod ✓ served", "Cluster staging ✓ served", "‖ drained", "↗ slow start, 40 %", "○ DOWN", "connect: connection refused, 3 of 3 probes failed", "◒ DEGRADED 9 min", "half-open", "dial tcp 10.0.0.12:6443: connect: connection refused", "max 240 ms"},
-		"#peers":        {"bastion-1 this instance ● alive", "≠ differs", "✗ blocked", "○ dead 10 min ago"},
+		"#peers":        {"bastion-1 this instance ● alive", "≠ differs", "✗ blocked", "○ dead heard 10 min ago"},
 		"#clients":      {"alice 2 30 0 48 211", "✗ revoked for 22 h more", "45 other configured clients not seen since startup."},
 		"#grants":       {"corp:ann prod everything ? waits for 1h, 0 of 2 approvals – ticket 4711 3fa9c1d2e0", "ben prod everything ✓ granted 42 min left root prod is down"},
 		"#credentials":  {"prod-broker in 340 d ✓ ok", "✗ failing", "prod-cert never or unknown"},
@@ -93,8 +96,8 @@ func TestThePageShowsTheStatus(t *testing.T) {
 	if got, want := p.text("#verdict"), "! Attention 1 of 4 API servers ready, all 2 clusters are served."; got != want {
 		t.Errorf("the verdict is %q, want %q", got, want)
 	}
-	if got := p.text("#clusters section:first-child tbody tr:nth-child(2) td:nth-child(7)"); got != "○ DOWN bastion-2 ● READY bastion-3" {
-		t.Errorf("peers see %q", got)
+	if got := p.text("#clusters section:last-child tbody tr:nth-child(2) td:nth-child(7)"); got != "✗ not at all bastion-1, bastion-2" {
+		t.Errorf("the live hosts reach it %q", got)
 	}
 	p.quiet(r.base)
 }
@@ -229,12 +232,14 @@ func TestHostileTextStaysText(t *testing.T) {
 		}
 	}
 	s.Clusters[0].Ready = false
-	s.Listeners[0] = admin.ListenerStatus{Name: canary, Address: canary, Mode: canary, Cluster: canary, Identify: []string{canary}}
+	s.Listeners[0] = admin.ListenerStatus{Name: canary, Address: canary, Mode: canary, Cluster: canary, Identify: []string{canary}, AdvertiseURL: canary}
 	s.Config.File, s.Config.Hash, s.Config.LastReload.Error = canary, canary, canary
 	s.Clients[0].Name, s.Credentials[0].Name, s.Credentials[0].Error = canary, canary, canary
 	s.Peers = []admin.PeerStatus{
 		{Name: canary, Address: canary, State: canary, Version: canary, ConfigHash: canary, KeyIDs: []string{canary}, AdminAddress: canary, UDP: canary,
-			Observations: []admin.ObservationStatus{{Cluster: s.Clusters[0].Name, Upstream: s.Clusters[0].Upstreams[0].ID, State: canary}}},
+			Services: map[string]string{canary: canary, "script": "javascript:window.pwned=1"},
+			Observations: []admin.ObservationStatus{{Cluster: s.Clusters[0].Name, Upstream: s.Clusters[0].Upstreams[0].ID, State: canary},
+				{Cluster: s.Clusters[0].Name, Upstream: s.Clusters[0].Upstreams[1].ID, State: "DOWN", Through: canary}}},
 		{Name: "script", State: "alive", AdminAddress: "javascript:window.pwned=1"},
 		{Name: "path", State: "alive", AdminAddress: "10.0.0.1:80/evil?x#y"},
 		{Name: "userinfo", State: "alive", AdminAddress: "a@evil.example.org:80"},
@@ -336,7 +341,7 @@ func TestThePageWorksWithAScreenReader(t *testing.T) {
 					t.Errorf("%d × %s, want %d", count[role], role, want)
 				}
 			}
-			for _, want := range []string{"table: API servers of cluster prod", "columnheader: State", "heading: Cluster prod served sticky", "region: Peers"} {
+			for _, want := range []string{"table: API servers of cluster prod", "columnheader: State", "heading: Cluster prod served sticky", "region: Hosts"} {
 				if !names[want] && (!v.phone || !strings.HasPrefix(want, "columnheader")) {
 					t.Errorf("there is no %q in %q", want, slices.DeleteFunc(slices.Sorted(maps.Keys(names)), func(n string) bool { return !strings.HasPrefix(n, want[:7]) }))
 				}

@@ -49,6 +49,7 @@ func (m *Mesh) Status() (s admin.Status) {
 		s.Peers = append(s.Peers, admin.PeerStatus{
 			Name: p.Name, Address: p.Address, NameConflict: p.Rival, State: stateOf(p), Version: p.Version, ConfigHash: p.ConfigHash,
 			KeyIDs: p.KeyIDs, AdminAddress: p.AdminAddress, LastHeard: p.LastHeard, UDP: p.UDP, Observations: observations[p.Name], Load: loadOf(p),
+			Services: p.Services,
 		})
 	}
 	if isolated := m.named(snapshot.Isolated); len(isolated) > 0 {

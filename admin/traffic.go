@@ -1,0 +1,36 @@
+package admin
+
+import (
+	"net/http"
+
+	dto "github.com/prometheus/client_model/go"
+)
+
+// TrafficStatus is what this process did in the last five minutes, in all clusters
+// together. The lists are equally long and have a count for each finished interval,
+// the oldest first. See [Metrics.Totals] for what is counted.
+type TrafficStatus struct {
+	IntervalSeconds int      `json:"intervalSeconds"`
+	Requests        []uint64 `json:"requests"`
+	Errors          []uint64 `json:"errors"`
+	Failovers       []uint64 `json:"failovers"`
+}
+
+// Totals returns counts since the start: the requests of kuberelay_requests_total; those
+// of them that were answered with 5xx; and how often a request or stream was moved because
+// its API server failed, was late or was drained. It reads every series of requests, so it
+// is not for the data path.
+func (m *Metrics) Totals() (requests, failed, failovers uint64) {
+	var series dto.Metric
+	for key, r := range m.requestCache.all() {
+		if r.total.Write(&series) != nil {
+			continue // a counter's Write does not fail
+		}
+		n := uint64(series.GetCounter().GetValue())
+		requests += n
+		if key.code >= http.StatusInternalServerError {
+			failed += n
+		}
+	}
+	return requests, failed, m.failovers.Load()
+}

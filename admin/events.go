@@ -24,6 +24,7 @@ const (
 	EventGrant      = "grant"      // a grant was requested, approved or refused, or is over
 	EventPeer       = "peer"       // a peer joined, failed or left
 	EventIsolated   = "isolated"   // most peers reach API servers that this process does not, or that is over
+	EventRoute      = "route"      // a cluster is reached through other peers than before, or directly again
 	EventCredential = "credential" // a credential cannot be obtained, or is available again
 	EventFile       = "file"       // a file or socket was made anew, cannot be used, or can be used again
 	EventProcess    = "process"    // the process started or is stopping, or its admin server failed

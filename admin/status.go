@@ -38,6 +38,7 @@ type Status struct {
 	Isolated       bool         `json:"isolated,omitempty"`       // most peers reach what this process does not
 	IsolatedReason string       `json:"isolatedReason,omitempty"` // a sentence that names these API servers
 	GossipError    string       `json:"gossipError,omitempty"`    // why gossip is enabled but not running; it keeps trying
+	Relay          *RelayStatus `json:"relay,omitempty"`          // absent without gossip.relay
 
 	Events []Event `json:"events"` // the latest first; see [Events]
 }

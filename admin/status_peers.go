@@ -50,7 +50,7 @@ type ObservationStatus struct {
 	Upstream string    `json:"upstream"`
 	State    string    `json:"state"` // as UpstreamStatus.State
 	Since    time.Time `json:"since,omitzero"`
-	Through  string    `json:"through,omitempty"` // the peer through which it goes instead; State is that of its direct route
+	Through  string    `json:"through,omitempty"` // the peer through which it goes, as its direct route is DOWN; State is by this route
 }
 
 // tidyPeers is the part of tidy that concerns peers.

@@ -69,6 +69,9 @@ func (c *Configuration) checkPaths(p *problems) {
 	for i, path := range c.Gossip.SecretKeyFiles {
 		absolute(fmt.Sprintf("gossip.secretKeyFiles[%d]", i), path)
 	}
+	absolute(relayField+".certFile", c.Gossip.Relay.CertFile)
+	absolute(relayField+".keyFile", c.Gossip.Relay.KeyFile)
+	absolute(relayField+".caFile", c.Gossip.Relay.CAFile)
 	absolute("admin.controlSocket", c.Admin.ControlSocket)
 	p.addSocketPath("admin.controlSocket", c.Admin.ControlSocket)
 	absolute("webhook.urlFile", c.Webhook.URLFile)
@@ -113,6 +116,7 @@ func (c *Configuration) checkFiles(p *problems) {
 	for i, path := range c.Gossip.SecretKeyFiles {
 		p.addSecretFile(fmt.Sprintf("gossip.secretKeyFiles[%d]", i), path)
 	}
+	c.checkRelayFiles(p)
 	if filepath.IsAbs(c.Webhook.URLFile) {
 		_, err := c.Webhook.Address()
 		p.add("webhook.urlFile", err)

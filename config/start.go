@@ -48,6 +48,7 @@ func (c *Configuration) checkStart(p *problems) {
 		_, err := listen.Probe(ctx, c.Admin.Address)
 		return err
 	})
+	c.checkRelayStart(ctx, p)
 	for i := range c.Listeners {
 		l := &c.Listeners[i]
 		check(fmt.Sprintf("listeners[%d].address", i), l.Address, func() error { return l.checkStart(ctx) })

@@ -25,6 +25,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/daemon/traffic"
 	"github.com/kuberelay/kuberelay/internal/daemon/webhook"
 	"github.com/kuberelay/kuberelay/internal/net/listen"
+	"github.com/kuberelay/kuberelay/internal/relay"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 	"github.com/kuberelay/kuberelay/internal/run/stall"
 	"github.com/kuberelay/kuberelay/proxy"
@@ -43,13 +44,13 @@ type Options struct {
 	ConfigFile string
 	// Load reads the configuration file. Its error has one line for each problem.
 	Load func() (*config.Configuration, error)
-	// Inherited are the sockets of listeners whose address is systemd:NAME. The caller
+	// Inherited are the sockets of listeners, and of the relay, whose address is systemd:NAME. The caller
 	// keeps them.
 	Inherited listen.Inherited
 	// Tracing makes spans of requests; nil: none. The caller sends them, even after the
 	// daemon has stopped.
 	Tracing *proxy.Tracing
-	// Dial opens the TCP connections to API servers. Default: a net.Dialer.
+	// Dial opens the TCP connections to API servers and to peers' relays. Default: a net.Dialer.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 	// CacheDirectory is where discovered API servers are remembered for the next start.
 	// Default: the directory of the state file, if there is one.
@@ -71,6 +72,7 @@ type Daemon struct {
 	admin    *admin.Server // nil: off
 	control  *control      // nil: off
 	peers    *peering.Mesh // nil: gossip is off
+	relay    *relay.Relay  // nil: off
 	store    *decision.Store
 	webhook  *webhook.Notifier
 	registry proxy.Registry
@@ -128,6 +130,9 @@ func (d *Daemon) build(cfg *config.Configuration, undo *cleanups) (err error) {
 	if err := w.connectDecisions(cfg.StateFile); err != nil {
 		return err
 	}
+	if d.relay, err = w.newRelay(cfg.Gossip); err != nil {
+		return err
+	}
 	first, err := d.generate(cfg, nil, undo)
 	if err != nil {
 		return err
@@ -179,6 +184,9 @@ func (d *Daemon) Start(ctx context.Context) error {
 		if err := c.CheckIdentity(ctx); err != nil {
 			return err
 		}
+	}
+	if err := (wiring{d}).startRelay(ctx); err != nil {
+		return err
 	}
 	d.enforcer.UpdatePeers()
 	if err := d.peers.Start(ctx); err != nil {

@@ -104,6 +104,10 @@ func (d *Daemon) replace(ctx context.Context, cfg *config.Configuration, old *ge
 	if err == nil {
 		err = next.open(ctx)
 	}
+	var renewRelay func()
+	if err == nil {
+		renewRelay, err = d.relay.Prepare(cfg.Gossip)
+	}
 	if err == nil {
 		err = d.peers.Reload(cfg.Gossip, force)
 	}
@@ -115,6 +119,7 @@ func (d *Daemon) replace(ctx context.Context, cfg *config.Configuration, old *ge
 		d.log.Warn("a change of the configuration takes effect at the next restart", zap.String("field", field))
 	}
 	next.waiting = configdiff.NeedRestart(d.first, cfg)
+	renewRelay()
 	next.start(d.background)
 	d.adopt(next)
 	for _, c := range next.changes {

@@ -61,6 +61,7 @@ func (d *Daemon) Status() admin.Status {
 			s.AdminError = err.Error()
 		}
 	}
+	s.Relay = d.relay.Status()
 	s.WebhookError = d.webhook.Trouble()
 	s.Grants = d.grants.Status()
 	s.Events, _ = events()

@@ -48,6 +48,7 @@ func (d *Daemon) shutdown(ctx context.Context) error {
 	g.closeListeners()
 	d.registry.End(ctx, flight.Match{}, flight.Stop)
 	err := d.finish(ctx, g)
+	drainRelay(ctx, d.relay)
 	d.stopParts(ctx, g)
 	d.counts.Flush()
 	return errors.Join(err, g.audit.Close())
@@ -104,6 +105,7 @@ func (d *Daemon) stopParts(ctx context.Context, g *generation) {
 	within(ctx, peering.LeaveTimeout, d.peers.Leave)
 	d.cancel()
 	d.work.Wait()
+	d.relay.Wait()
 	d.issuers.Close() // a fetch may outlast the request that needed it
 	d.peers.Stop()
 	if _, err := d.store.Keep(); err != nil {

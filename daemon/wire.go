@@ -161,7 +161,7 @@ func (w wiring) newCluster(c config.Cluster) (*upstreams.Cluster, error) {
 		Config: c, Log: d.log, Metrics: d.metrics, Version: d.options.Version,
 		Credential: w.ownCredential(name),
 		Drained:    d.store.Drained(name),
-		Dial:       d.options.Dial, Random: d.options.Random,
+		Dial:       d.options.Dial, Random: d.options.Random, Relay: w.throughPeers(),
 		Directory:   d.options.CacheDirectory,
 		HealthPulse: d.pulse.Of(stuckHealth + name),
 		StatusPulse: d.pulse.Of(stuckStatus).Beat("cluster " + name),

@@ -4,15 +4,16 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"strings"
 
 	"github.com/kuberelay/kuberelay/gossip/transport"
 )
 
 // RelayConfig is the relay section; empty disables the relay.
 type RelayConfig struct {
-	// BindAddress is IP:port, for peers' connections (TCP). Peers are told this address; for
-	// 0.0.0.0, [::] or an empty host, the host of gossip's AdvertiseAddress with this port.
-	// A change needs a restart.
+	// BindAddress is IP:port or systemd:NAME, for peers' connections (TCP). Peers are told this
+	// address; for 0.0.0.0, [::] or an empty host, the host of gossip's AdvertiseAddress with
+	// this port. A change needs a restart.
 	BindAddress string `yaml:"bindAddress"`
 
 	// CertFile is this host's certificate (PEM), with any intermediates. It must be for server
@@ -53,6 +54,9 @@ func (c Config) validateRelayAddress() error {
 	text := c.Relay.BindAddress
 	if text == "" {
 		return errors.New("is missing: want IP:port, such as 10.1.0.1:7947")
+	}
+	if name, ok := strings.CutPrefix(text, "systemd:"); ok && name != "" {
+		return nil
 	}
 	if text[0] == ':' {
 		text = "0.0.0.0" + text

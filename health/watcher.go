@@ -33,8 +33,9 @@ type watcher struct {
 	group  *Group
 	target Target
 
-	wake      chan struct{} // cap 1: the inbox is not empty
-	lastPass  atomic.Int64  // Unix nanoseconds of a proxied success
+	wake      chan struct{}             // cap 1: the inbox is not empty
+	lastPass  atomic.Int64              // Unix nanoseconds of a proxied success
+	probing   atomic.Pointer[time.Time] // when the probe under way began; nil: there is none
 	published atomic.Pointer[published]
 	mu        sync.Mutex
 	in        inbox // guarded by mu
@@ -137,6 +138,7 @@ func (w *watcher) probe(ctx context.Context, outcomes chan<- outcome) {
 	w.fresh, w.again = false, false
 	w.probes++
 	w.started = time.Now()
+	w.probing.Store(new(w.started))
 	w.inFlight = true
 	w.beat.Within(timeout)
 	// After a silent probe, find out whether the process or only a check hangs.
@@ -238,6 +240,7 @@ func (w *watcher) finish(ctx context.Context, o outcome, outcomes chan<- outcome
 		w.plan(now)
 		return true
 	}
+	defer w.probing.Store(nil) // not before the state includes the result
 	w.silent = o.result.Kind == Timeout
 	w.observed = false
 	if w.group.options.OnProbe != nil {

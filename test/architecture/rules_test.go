@@ -47,7 +47,8 @@ var imports = map[string][]string{
 		"admin", "audit", "auth", "auth/header", "auth/identify", "auth/limit", "auth/policy", "balancer", "gossip",
 		"health", "proxy/filter", "proxy/hedge", "proxy/stream", "internal/cred/crl", "internal/cred/secret",
 		"internal/daemon/decision", "internal/daemon/webhook", "internal/kube/hosts", "internal/net/listen",
-		"internal/os/fileperm", "internal/text/message", "internal/text/strictyaml", "internal/text/textfile",
+		"internal/os/fileperm", "internal/relay", "internal/text/message", "internal/text/strictyaml",
+		"internal/text/textfile",
 	},
 
 	"daemon": {
@@ -56,8 +57,8 @@ var imports = map[string][]string{
 		"internal/daemon/decision", "internal/daemon/enforce", "internal/daemon/faults", "internal/daemon/frontend",
 		"internal/daemon/grant", "internal/daemon/lock", "internal/daemon/peering", "internal/daemon/recorder",
 		"internal/daemon/revocation", "internal/daemon/traffic", "internal/daemon/upstreams", "internal/daemon/webhook",
-		"internal/net/listen", "internal/net/peercred", "internal/os/fileperm", "internal/os/filestate",
-		"internal/run/guard", "internal/run/stall",
+		"internal/http/h1", "internal/net/listen", "internal/net/peercred", "internal/os/fileperm",
+		"internal/os/filestate", "internal/relay", "internal/run/guard", "internal/run/stall",
 	},
 
 	"gossip": {
@@ -147,7 +148,8 @@ var imports = map[string][]string{
 	"internal/daemon/upstreams": {
 		"admin", "auth", "balancer", "config", "gossip", "health", "proxy", "proxy/hedge", "proxy/share", "proxy/stream",
 		"proxy/upstream", "internal/http/h1", "internal/kube/apigroups", "internal/kube/endpoints",
-		"internal/os/fileperm", "internal/run/guard", "internal/run/logthrottle", "internal/run/stall",
+		"internal/os/fileperm", "internal/relay", "internal/relay/route", "internal/run/guard",
+		"internal/run/logthrottle", "internal/run/stall",
 	},
 	"internal/daemon/webhook": {"internal/os/fileperm", "internal/text/textfile"},
 
@@ -185,6 +187,12 @@ var imports = map[string][]string{
 	"internal/proxy/streaming": {
 		"proxy/flight", "proxy/frame", "proxy/share", "proxy/stream", "internal/proxy/forward", "internal/run/guard",
 	},
+
+	"internal/relay": {
+		"admin", "gossip", "gossip/transport", "gossip/wire", "internal/net/connlimit", "internal/net/rawio",
+		"internal/run/guard", "internal/run/logthrottle", "internal/text/textfile",
+	},
+	"internal/relay/route": {},
 
 	"internal/run/cancelable":  {},
 	"internal/run/guard":       {},

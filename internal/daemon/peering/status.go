@@ -35,7 +35,7 @@ func (m *Mesh) Status() (s admin.Status) {
 	for _, o := range snapshot.Observations {
 		for _, p := range k.upstreams[o.Upstream] {
 			observations[o.Node] = append(observations[o.Node], admin.ObservationStatus{
-				Cluster: p.name(), Upstream: p.id, State: string(o.State), Since: o.Since,
+				Cluster: p.name(), Upstream: p.id, State: string(o.State), Since: o.Since, Through: o.Via,
 			})
 		}
 	}

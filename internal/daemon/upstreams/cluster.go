@@ -10,10 +10,9 @@ package upstreams
 import (
 	"context"
 	"net"
-	"net/http"
-	"net/url"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"go.uber.org/zap"
 
@@ -31,7 +30,7 @@ import (
 )
 
 // Options are what a [Cluster] is built from. All fields are required, except
-// Drained, Dial, Lookup, Directory and Random.
+// Drained, Dial, Relay, Lookup, Directory and Random.
 type Options struct {
 	Config  config.Cluster
 	Log     *zap.Logger
@@ -45,6 +44,8 @@ type Options struct {
 	// Dial opens the TCP connections to API servers and egress proxies. Default: a
 	// net.Dialer.
 	Dial h1.DialFunc
+	// Relay reaches the servers through peers while no direct route works.
+	Relay *Relay
 	// Lookup resolves the servers' names. Default: [net.DefaultResolver], unless there is
 	// a Dial, which may have names of its own.
 	Lookup LookupFunc
@@ -94,8 +95,9 @@ type Cluster struct {
 	hooks   Hooks
 	dial    h1.DialFunc // nil: the default
 
-	names resolver
-	cache discoveryCache
+	names  resolver
+	router router
+	cache  discoveryCache
 
 	kubeconfig *auth.Kubeconfig
 	pool       *balancer.Pool[*upstream.Upstream]
@@ -116,6 +118,7 @@ type Cluster struct {
 	discovered []string                      // host:port, of the last successful lookup
 	addresses  map[string][]address          // by the host:port of a name that has had several; immutable
 	behind     []string                      // in place of discovered, if the kubeconfig's server is a proxy
+	relayed    []relayed                     // the routes through peers; immutable
 	drained    []string                      // by operators
 	ending     bool                          // no background work begins any more
 	closed     bool
@@ -140,6 +143,7 @@ func New(o Options) (*Cluster, error) {
 		rediscover: make(chan struct{}, 1),
 	}
 	c.names = resolver{cluster: c, lookup: o.Lookup, early: make(chan struct{}, 1)}
+	c.router = router{cluster: c, relay: o.Relay, early: make(chan struct{}, 1), cut: make(map[string]time.Time)}
 	if o.Lookup == nil && o.Dial == nil {
 		c.names.lookup = net.DefaultResolver.LookupNetIP
 	}
@@ -159,13 +163,13 @@ func New(o Options) (*Cluster, error) {
 	credential := probeCredential{c.kubeconfig, c.member}
 	c.prober = health.NewHTTPProber(health.HTTPProberOptions{
 		TLS:         credential.tls,
-		Dial:        o.Dial,
-		Proxy:       func(r *http.Request) (*url.URL, error) { return c.kubeconfig.Endpoint().Proxy(r) },
+		Dial:        probeDial(o.Dial),
+		Proxy:       probeProxy(c.kubeconfig),
 		Authorize:   credential.authorize,
 		Reauthorize: credential.reauthorize,
 		UserAgent:   auth.UserAgent(o.Version) + " health",
 	})
-	c.group = health.NewGroup(o.Config.HealthCheck, versionProber{newIdentityProber(c), c}, health.Options{
+	c.group = health.NewGroup(o.Config.HealthCheck, routedProber{versionProber{newIdentityProber(c), c}, c}, health.Options{
 		OnTransition: c.onTransition,
 		OnProbe:      c.onProbe,
 		OnSilence:    c.onSilence,
@@ -236,6 +240,9 @@ func (c *Cluster) Start(ctx context.Context) {
 		return c.groups.Run(ctx, c.route.Get, 0, func(err error) { c.log.Debug("cannot discover API groups", zap.Error(err)) })
 	})
 	run(discoveringServers, c.discover)
+	if c.router.relay != nil {
+		run(routing, c.router.run)
+	}
 	if c.names.lookup != nil {
 		run(discoveringServers, c.names.run)
 	}

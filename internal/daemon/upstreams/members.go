@@ -1,8 +1,11 @@
 package upstreams
 
 import (
+	"cmp"
+	"context"
 	"crypto/tls"
 	"fmt"
+	"net"
 	"net/http"
 	"net/url"
 	"slices"
@@ -14,6 +17,7 @@ import (
 	"github.com/kuberelay/kuberelay/gossip"
 	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/internal/http/h1"
+	"github.com/kuberelay/kuberelay/internal/relay"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
@@ -21,13 +25,15 @@ import (
 type member struct {
 	source     string // admin.Source…
 	url        *url.URL
-	name       string      // host:port of url: the upstream's ID, unless there is an address
-	address    string      // IP:port, if the name has several
-	unlisted   bool        // the name no longer has the address
-	leaving    bool        // see [address]
-	tls        *tls.Config // nil for http
-	generation uint64      // of the endpoint
-	key        string      // gossip.UpstreamID
+	name       string        // host:port of url: the upstream's ID, unless there is an address
+	address    string        // IP:port, if the name has several
+	unlisted   bool          // the name no longer has the address
+	leaving    bool          // see [address]
+	tls        *tls.Config   // nil for http
+	generation uint64        // of the endpoint
+	key        string        // gossip.UpstreamID
+	through    relay.Peer    // zero for a direct route
+	connect    relay.Connect // opens a TCP connection by its route
 	upstream   *upstream.Upstream
 	*known
 }
@@ -68,7 +74,7 @@ func (c *Cluster) refresh() error {
 	for _, id := range order {
 		m := wanted[id]
 		initial := health.Suspect
-		if m.source == admin.SourceDiscovered {
+		if m.source == admin.SourceDiscovered || m.relayed() {
 			initial = health.Down
 		}
 		targets = append(targets, health.Target{ID: id, URL: m.url, Address: m.address, Initial: initial})
@@ -101,13 +107,14 @@ func plan(c *Cluster, with *config.Cluster) (wanted map[string]*member, order []
 	if wanted, order, err = membersOf(endpoint, with.Servers, c.addresses, discovered); err != nil {
 		return nil, nil, err
 	}
+	order = addRelayed(wanted, order, c.relayed)
 	for id, m := range wanted {
 		if before := c.members[id]; before != nil && before.same(m) {
-			m.upstream, m.tls, m.known = before.upstream, before.tls, before.known
+			m.upstream, m.connect, m.tls, m.known = before.upstream, before.connect, before.tls, before.known
 			continue
 		}
 		m.known = &known{original: !c.everReady.Load()}
-		if m.upstream, err = newUpstream(c, id, m, endpoint); err != nil {
+		if err = m.open(c, id, endpoint); err != nil {
 			return nil, nil, err
 		}
 	}
@@ -117,7 +124,7 @@ func plan(c *Cluster, with *config.Cluster) (wanted map[string]*member, order []
 // same reports whether both are reached in the same way, so that connections can
 // be kept. One that was discovered is verified by another name than a configured one.
 func (m *member) same(other *member) bool {
-	return m.generation == other.generation && m.url.String() == other.url.String() &&
+	return m.generation == other.generation && m.url.String() == other.url.String() && m.through == other.through &&
 		(m.tls == nil || m.tls.ServerName == other.tls.ServerName)
 }
 
@@ -201,7 +208,25 @@ func withHost(u *url.URL, host string) *url.URL {
 // answers there would get the credential.
 func verifies(e *auth.Endpoint) bool { return e.TLS != nil && !e.TLS.InsecureSkipVerify }
 
-func newUpstream(c *Cluster, id string, m *member, endpoint *auth.Endpoint) (*upstream.Upstream, error) {
+// open gives the member its upstream, which has no connections yet.
+func (m *member) open(c *Cluster, id string, endpoint *auth.Endpoint) error {
+	dial, err := dialOf(c, id, m, endpoint)
+	if err != nil {
+		return err
+	}
+	address := cmp.Or(m.address, m.name)
+	m.connect = func(ctx context.Context) (net.Conn, error) { return dial(ctx, "tcp", address) }
+	m.upstream = upstream.New(upstream.Options{
+		Cluster: c.name, ID: id, URL: m.url, Address: m.address, Origin: endpoint.Origin, Generation: m.generation, TLS: m.tls, Dial: dial,
+	})
+	return nil
+}
+
+// dialOf returns the dial func of a member's route.
+func dialOf(c *Cluster, id string, m *member, endpoint *auth.Endpoint) (h1.DialFunc, error) {
+	if m.relayed() {
+		return dialThrough(c, id, m.through), nil
+	}
 	dial := c.dial
 	if dial == nil {
 		dial = h1.NewDialer().DialContext
@@ -215,9 +240,7 @@ func newUpstream(c *Cluster, id string, m *member, endpoint *auth.Endpoint) (*up
 			return nil, fmt.Errorf("egress proxy for %s: %w", m.url.Host, err)
 		}
 	}
-	return upstream.New(upstream.Options{
-		Cluster: c.name, ID: id, URL: m.url, Address: m.address, Origin: endpoint.Origin, Generation: m.generation, TLS: m.tls, Dial: dial,
-	}), nil
+	return dial, nil
 }
 
 func (c *Cluster) member(id string) *member {

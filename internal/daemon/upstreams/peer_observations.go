@@ -14,6 +14,9 @@ func (c *Cluster) Keys() map[string]string {
 	defer c.mu.Unlock()
 	keys := make(map[string]string, len(c.members))
 	for id, m := range c.members {
+		if m.relayed() {
+			continue
+		}
 		keys[id] = m.key
 		if m.address != "" && c.members[m.name] == nil {
 			keys[m.name] = gossip.UpstreamID(m.url.String(), authority)
@@ -29,8 +32,12 @@ func (c *Cluster) Observation(id string) (o gossip.Observation, ok bool) {
 	if !ok {
 		return o, false
 	}
-	o = gossip.Observation{State: gossip.State(s.State.String()), Reason: s.Reason, Since: s.Since}
-	if b, ok := c.pool.Breaker(id); ok {
+	var via string
+	if peer, relayed := c.router.bestTo(id); peer != "" && s.State == health.Down {
+		via, s = peer, relayed
+	}
+	o = gossip.Observation{State: gossip.State(s.State.String()), Reason: s.Reason, Since: s.Since, Via: via}
+	if b, ok := c.pool.Breaker(s.ID); ok {
 		o.Breaker = b.String()
 	}
 	return o, true

@@ -117,7 +117,8 @@ func (e *passiveHealth) outlookAt(now time.Time) (why string, wait, retry bool) 
 	for _, s := range servers {
 		misconfigured = misconfigured && s.State == health.Misconfigured
 	}
-	wait = e.cluster.everReady.Load() && !misconfigured && !lasting(servers, now)
+	// A host that starts while it is cut off has a route as soon as it has heard from its peers.
+	wait = (e.cluster.everReady.Load() || e.cluster.router.relay != nil) && !misconfigured && !lasting(servers, now)
 	return strings.TrimPrefix(reasons(servers), "; "), wait, !misconfigured
 }
 

@@ -45,6 +45,7 @@ func addKnown(c *Cluster, u *admin.UpstreamStatus) {
 		return
 	}
 	u.Source, u.Draining, u.Unlisted = m.source, m.in(c.drained), m.unlisted
+	u.Through = m.through.Name
 	u.Version, u.APIVersion = m.version.Release, apiVersion(m.version).String()
 	if m.address != "" {
 		u.Name = m.name

@@ -45,6 +45,7 @@ func (c *Cluster) onTransition(t health.Transition) {
 		m.announced, m.assumed = true, false
 	}
 	c.mu.Unlock()
+	c.router.soon()
 	if t.To == health.Ready {
 		c.everReady.Store(true)
 	} else {

@@ -1,0 +1,19 @@
+package admin
+
+import "time"
+
+// RelayStatus is this host's relay. The routes through peers that it uses are among the
+// upstreams: see [UpstreamStatus.Through].
+type RelayStatus struct {
+	Address     string            `json:"address"`     // as bound
+	Expires     time.Time         `json:"expires"`     // its certificate
+	Connections int               `json:"connections"` // that peers have through this host
+	Peers       []RelayPeerStatus `json:"peers"`       // the live ones that have a relay
+}
+
+// RelayPeerStatus is a peer's relay, as of this host's last check.
+type RelayPeerStatus struct {
+	Name    string `json:"name"`
+	Address string `json:"address"`
+	Error   string `json:"error,omitempty"` // why this host could not go through it
+}

@@ -1,0 +1,84 @@
+package daemon
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/kuberelay/kuberelay/gossip"
+	"github.com/kuberelay/kuberelay/internal/daemon/upstreams"
+	"github.com/kuberelay/kuberelay/internal/http/h1"
+	"github.com/kuberelay/kuberelay/internal/net/listen"
+	"github.com/kuberelay/kuberelay/internal/relay"
+)
+
+// newRelay makes the relay; nil if there is none. The clusters and d.peers do not exist yet: the
+// funcs read them when they run.
+func (w wiring) newRelay(c gossip.Config) (*relay.Relay, error) {
+	d := w.d
+	o := relay.Options{
+		Log: d.log.Named("relay"), Registerer: d.metrics.Registry(), Dial: d.options.Dial,
+		Find: func(cluster, server string) (relay.Connect, relay.Refusal) {
+			return upstreams.Offer(d.current.Load().cluster(cluster), server)
+		},
+		Peers: func() ([]gossip.Peer, <-chan struct{}) { return d.peers.Peers() },
+	}
+	if o.Dial == nil {
+		o.Dial = h1.NewDialer().DialContext
+	}
+	return relay.New(c, o)
+}
+
+// throughPeers is a cluster's way to its servers through peers; nil without a relay.
+func (w wiring) throughPeers() *upstreams.Relay {
+	d := w.d
+	if d.relay == nil {
+		return nil
+	}
+	return &upstreams.Relay{
+		Dial: d.relay.Dial,
+		Peers: func(key string) (peers []relay.Peer) {
+			for _, p := range d.peers.Relays(key) {
+				peers = append(peers, relay.Peer{Name: p.Name, Address: p.RelayAddress})
+			}
+			return peers
+		},
+		Leaving: func(name string) bool {
+			peers, _ := d.peers.Peers()
+			return slices.ContainsFunc(peers, func(p gossip.Peer) bool { return p.Name == name && p.Leaving })
+		},
+	}
+}
+
+// startRelay opens the relay's socket, and tells the peers of it.
+func (w wiring) startRelay(ctx context.Context) error {
+	d := w.d
+	if d.relay == nil {
+		return nil
+	}
+	sockets, err := d.options.Inherited.Listen(ctx, d.first.Gossip.Relay.BindAddress, listen.Options{MaxConnections: -1}) // it has limits of its own
+	if len(sockets) > 1 {
+		for _, l := range sockets {
+			_ = l.Close() // nothing was accepted
+		}
+		err = fmt.Errorf("%d sockets have this name: peers are told one address, so give the unit one ListenStream=", len(sockets))
+	}
+	if err != nil {
+		return fmt.Errorf("gossip.relay.bindAddress: %w", err)
+	}
+	d.relay.Serve(d.background, sockets[0])
+	d.peers.SetRelay(sockets[0].Addr())
+	return nil
+}
+
+// relayGrace is the longest that a stop waits for peers to move their requests elsewhere.
+const relayGrace = 5 * time.Second
+
+// drainRelay lets the peers that have heard of this host's stop finish their requests through it.
+func drainRelay(ctx context.Context, r *relay.Relay) {
+	ctx, cancel := context.WithTimeout(ctx, relayGrace)
+	defer cancel()
+	poll(ctx, 10*time.Millisecond, r.Idle)
+	r.CloseListener()
+}

@@ -1,0 +1,124 @@
+package relay
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/internal/run/guard"
+)
+
+// A relay is idle until a host is cut off. A firewall or a wrong certificate must show before
+// that day, so each host asks its peers at intervals whether they accept it.
+const (
+	checkInterval   = time.Minute
+	recheckInterval = 5 * time.Second // while one fails
+)
+
+// check is the result of asking a peer.
+type check struct {
+	peer Peer
+	err  error
+}
+
+var checking = guard.At("check of peers' relays")
+
+func (r *Relay) keepChecking(ctx context.Context) {
+	var checked []Peer
+	timer := time.NewTimer(checkInterval)
+	defer timer.Stop()
+	for {
+		all, changed := r.options.Peers()
+		var peers []Peer
+		for _, p := range all {
+			if p.RelayAddress != "" && !p.Leaving {
+				peers = append(peers, Peer{p.Name, p.RelayAddress})
+			}
+		}
+		if !slices.Equal(peers, checked) {
+			checked = peers
+			timer.Reset(r.checkAll(ctx, peers))
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-changed:
+		case <-timer.C:
+			timer.Reset(r.checkAll(ctx, checked))
+		}
+	}
+}
+
+// checkAll asks the peers, and returns when to do so again.
+func (r *Relay) checkAll(ctx context.Context, peers []Peer) (next time.Duration) {
+	bounded, cancel := context.WithTimeout(ctx, handshakeTimeout)
+	defer cancel()
+	results := make([]check, len(peers))
+	var all sync.WaitGroup
+	for i, peer := range peers {
+		results[i] = check{peer, guard.ErrPanicked}
+		checking.Join(&all, func() {
+			c, err := r.ask(bounded, peer, request{})
+			if results[i].err = err; err == nil {
+				c.Close()
+			}
+		})
+	}
+	all.Wait()
+	if ctx.Err() != nil {
+		return checkInterval
+	}
+	now := make(map[string]check, len(results))
+	for _, c := range results {
+		now[c.peer.Name] = c
+	}
+	r.mu.Lock()
+	before := r.checks
+	r.checks = now
+	r.mu.Unlock()
+	for name := range before {
+		if _, still := now[name]; !still {
+			r.metrics.reachable.DeleteLabelValues(name)
+		}
+	}
+	next = checkInterval
+	for name, c := range now {
+		if c.err == nil {
+			r.metrics.reachable.WithLabelValues(name).Set(1)
+			continue
+		}
+		r.metrics.reachable.WithLabelValues(name).Set(0)
+		next = recheckInterval
+		if before[name].err == nil {
+			r.options.Log.Warn("this host could not go through a peer if it were cut off", zap.String("peer", name), zap.Error(c.err))
+		}
+	}
+	return next
+}
+
+// Status describes the relay; nil if r is nil.
+func (r *Relay) Status() *admin.RelayStatus {
+	if r == nil {
+		return nil
+	}
+	r.mu.Lock()
+	listener, checks := r.listener, r.checks
+	r.mu.Unlock()
+	s := &admin.RelayStatus{Address: r.address, Expires: r.settings.Load().expires.UTC(), Connections: r.joined.len(), Peers: []admin.RelayPeerStatus{}}
+	if listener != nil {
+		s.Address = listener.Addr().String()
+	}
+	for _, name := range slices.Sorted(maps.Keys(checks)) {
+		p := admin.RelayPeerStatus{Name: name, Address: checks[name].peer.Address}
+		if err := checks[name].err; err != nil {
+			p.Error = err.Error()
+		}
+		s.Peers = append(s.Peers, p)
+	}
+	return s
+}

@@ -1,0 +1,136 @@
+package relay
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"io"
+	"net"
+	"sync"
+	"syscall"
+
+	"github.com/kuberelay/kuberelay/internal/net/rawio"
+	"github.com/kuberelay/kuberelay/internal/run/guard"
+)
+
+// Dial returns a connection to a server (host:port) of a cluster through a peer. ctx bounds only
+// the dialling. The caller has to run TLS over it, and verify the server.
+func (r *Relay) Dial(ctx context.Context, peer Peer, cluster, server string) (net.Conn, error) {
+	c, err := r.ask(ctx, peer, request{cluster, server})
+	if err != nil {
+		return nil, err
+	}
+	open := r.metrics.dialed.WithLabelValues(cluster, peer.Name)
+	open.Inc()
+	c.closed = sync.OnceFunc(open.Dec)
+	return c, nil
+}
+
+var dialing = guard.At("dial through a peer")
+
+// ask returns the connection on which a peer has accepted a request.
+func (r *Relay) ask(ctx context.Context, peer Peer, q request) (_ *conn, err error) {
+	defer func() {
+		if err != nil {
+			err = newDialError(ctx, peer, err)
+		}
+	}()
+	turns := r.turnsAt(peer.Name)
+	select {
+	case turns <- struct{}{}:
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	release := sync.OnceFunc(func() { <-turns })
+	defer release()
+	tcp, err := r.options.Dial(ctx, "tcp", peer.Address)
+	if err != nil {
+		return nil, err
+	}
+	below := &socket{Conn: tcp, io: rawio.Of(tcp)}
+	c := &conn{Conn: tls.Client(below, r.settings.Load().clientTLS(peer.Name)), below: below, closed: func() {}}
+	stop := dialing.OnDone(ctx, func() { tcp.Close() })
+	_, err = c.Write(q.encode())
+	release() // a cluster that the peer does not reach must not delay the others
+	if err == nil {
+		err = readAnswer(c)
+	}
+	if !stop() {
+		err = ctx.Err()
+	}
+	if err != nil {
+		tcp.Close()
+		return nil, err
+	}
+	return c, nil
+}
+
+func (r *Relay) turnsAt(peer string) chan struct{} {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.turns[peer] == nil {
+		r.turns[peer] = make(chan struct{}, maxDials)
+	}
+	return r.turns[peer]
+}
+
+// dialError wraps only timeouts and the kernel's errors. An error of the relay's TLS would be
+// taken for one of the API server's certificate, or of the cluster's credential.
+type dialError struct {
+	text  string
+	cause error
+}
+
+func newDialError(ctx context.Context, peer Peer, err error) error {
+	e := &dialError{text: "relay of " + peer.Name + " at " + peer.Address + ": " + err.Error(), cause: ctx.Err()}
+	if errno, ok := errors.AsType[syscall.Errno](err); ok {
+		e.cause = errno
+	} else if timeout, ok := errors.AsType[net.Error](err); ok && timeout.Timeout() {
+		e.cause = context.DeadlineExceeded
+	}
+	return e
+}
+
+func (e *dialError) Error() string { return e.text }
+func (e *dialError) Unwrap() error { return e.cause }
+
+// conn is a connection through a peer.
+type conn struct {
+	*tls.Conn
+	below  *socket
+	closed func()
+}
+
+// Close sends no TLS alert, which could wait for a peer that does not read.
+func (c *conn) Close() error {
+	c.closed()
+	return c.below.Close()
+}
+
+// TryRead reads what has arrived, or returns EAGAIN. So package h1 sees that an idle connection
+// was closed before it sends a write there, which it could not repeat.
+func (c *conn) TryRead(p []byte) (int, error) {
+	c.below.trying = true
+	defer func() { c.below.trying = false }()
+	return c.Read(p)
+}
+
+// socket is the connection to a peer, below TLS.
+type socket struct {
+	net.Conn
+	io     io.ReadWriter // of Conn
+	trying bool          // a read does not wait; for the reading goroutine only
+}
+
+func (s *socket) Read(p []byte) (int, error) {
+	if !s.trying {
+		return s.io.Read(p)
+	}
+	if raw, ok := s.io.(interface{ TryRead([]byte) (int, error) }); ok {
+		return raw.TryRead(p)
+	}
+	return 0, syscall.EAGAIN // which is temporary: crypto/tls makes every other error permanent
+}
+
+// NetConn is the connection below, as of a tls.Conn.
+func (s *socket) NetConn() net.Conn { return s.Conn }

@@ -1,0 +1,34 @@
+package relay
+
+import (
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
+)
+
+// metrics have bounded labels: clusters are configured, and peers have certificates.
+type metrics struct {
+	dialed, served, reachable *prometheus.GaugeVec
+	bytes, refusals           *prometheus.CounterVec
+}
+
+func newMetrics(registerer prometheus.Registerer, expiry func() float64) *metrics {
+	f := promauto.With(registerer)
+	gauge := func(name, help string, labels ...string) *prometheus.GaugeVec {
+		return f.NewGaugeVec(prometheus.GaugeOpts{Name: name, Help: help}, labels)
+	}
+	counter := func(name, help string, labels ...string) *prometheus.CounterVec {
+		return f.NewCounterVec(prometheus.CounterOpts{Name: name, Help: help}, labels)
+	}
+	m := &metrics{
+		dialed:    gauge("kuberelay_relayed_connections", "Connections that this host has to API servers through a peer.", "cluster", "peer"),
+		served:    gauge("kuberelay_relay_served_connections", "Connections that a peer has to API servers through this host.", "cluster", "peer"),
+		reachable: gauge("kuberelay_relay_peer_reachable", "Whether a peer's relay accepted this host at the last check.", "peer"),
+		bytes:     counter("kuberelay_relay_bytes_total", "Bytes that this host has relayed for a peer.", "peer", "direction"),
+		refusals:  counter("kuberelay_relay_refusals_total", "Connections that this host's relay has refused.", "reason"),
+	}
+	f.NewGaugeFunc(prometheus.GaugeOpts{Name: "kuberelay_relay_certificate_expiry_timestamp_seconds", Help: "When the relay's certificate expires."}, expiry)
+	for _, r := range refusals[Accepted+1:] {
+		m.refusals.WithLabelValues(r.reason)
+	}
+	return m
+}

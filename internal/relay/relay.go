@@ -1,0 +1,112 @@
+// Package relay carries connections to API servers through a peer, for a host that is cut off
+// from them.
+//
+// The caller opens TLS 1.3 to the peer, both show a certificate of the relay's own, and the
+// caller sends one message that names a cluster and a server. If the peer reaches that server of
+// its own pool directly, it joins the bytes of the two connections. The caller's TLS to the API
+// server runs inside, so the peer can neither read nor forge a request or an answer.
+//
+// Package upstreams decides when a route through a peer is used.
+package relay
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"sync"
+	"sync/atomic"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"go.uber.org/zap"
+
+	"github.com/kuberelay/kuberelay/gossip"
+	"github.com/kuberelay/kuberelay/internal/run/logthrottle"
+)
+
+// Peer is another host's relay.
+type Peer struct {
+	Name    string // in gossip, and in its certificate
+	Address string // host:port
+}
+
+// Connect opens a TCP connection to one API server.
+type Connect func(context.Context) (net.Conn, error)
+
+// Options are what a [Relay] is built from. All fields are required. The funcs are called
+// without a lock held.
+type Options struct {
+	Log        *zap.Logger
+	Registerer prometheus.Registerer
+	// Dial opens the TCP connections to peers.
+	Dial func(ctx context.Context, network, address string) (net.Conn, error)
+	// Find returns this host's direct way to a server (host:port) of a cluster, or why peers
+	// may not use it. The relay connects to nothing else.
+	Find func(cluster, server string) (Connect, Refusal)
+	// Peers returns the live peers, and a channel that is closed when they may have changed.
+	Peers func() ([]gossip.Peer, <-chan struct{})
+}
+
+// Relay is this host's relay: it serves peers, and dials through them. Its methods are safe for
+// concurrent use.
+type Relay struct {
+	options  Options
+	address  string // as configured
+	settings atomic.Pointer[Settings]
+	metrics  *metrics
+	refusals logthrottle.Throttle // log lines by reason
+
+	handshakes *limiter // by the caller's IP address
+	joined     *limiter // by the caller's name
+	work       sync.WaitGroup
+
+	mu       sync.Mutex
+	listener net.Listener             // nil before Serve
+	stopping bool                     // the listener is closed
+	callers  map[*caller]struct{}     // the accepted connections
+	turns    map[string]chan struct{} // by peer; an element for each handshake with it
+	checks   map[string]check         // by peer
+}
+
+// New reads the certificates, and opens no socket. It returns nil if no relay is configured.
+func New(c gossip.Config, o Options) (*Relay, error) {
+	if !c.Relay.Enabled() {
+		return nil, nil
+	}
+	s, err := Load(c)
+	if err != nil {
+		return nil, fmt.Errorf("gossip.relay.%w", err)
+	}
+	r := &Relay{
+		options: o, address: c.Relay.BindAddress,
+		handshakes: newLimiter(maxHandshakesOfHost, maxHandshakes),
+		joined:     newLimiter(maxConnectionsOfPeer, maxConnections()),
+		callers:    make(map[*caller]struct{}),
+		turns:      make(map[string]chan struct{}),
+		checks:     make(map[string]check),
+	}
+	r.settings.Store(s)
+	r.metrics = newMetrics(o.Registerer, func() float64 { return float64(r.settings.Load().expires.Unix()) })
+	return r, nil
+}
+
+// Prepare reads the files of another configuration. Nothing changes before apply is called; that
+// also closes the connections of callers which are no longer accepted. r may be nil.
+func (r *Relay) Prepare(c gossip.Config) (apply func(), err error) {
+	switch {
+	case r == nil && !c.Relay.Enabled():
+		return func() {}, nil
+	case r == nil || r.address != c.Relay.BindAddress:
+		return nil, errors.New("gossip.relay: a reload cannot enable or disable the relay, nor change its bindAddress: restart kuberelay")
+	}
+	s, err := Load(c)
+	if err != nil {
+		return nil, fmt.Errorf("gossip.relay.%w", err)
+	}
+	return func() {
+		r.settings.Store(s)
+		for _, c := range r.accepted() {
+			r.verifyAgain(c)
+		}
+	}, nil
+}

@@ -1,0 +1,239 @@
+package relay
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"maps"
+	"net"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/kuberelay/kuberelay/internal/net/connlimit"
+	"github.com/kuberelay/kuberelay/internal/run/guard"
+)
+
+// caller is an accepted connection.
+type caller struct {
+	socket net.Conn
+	end    context.CancelFunc                  // closes it, and the one to the API server
+	chain  atomic.Pointer[[]*x509.Certificate] // nil until the handshake is over
+}
+
+var (
+	accepting = guard.At("relay listener")
+	serving   = guard.At("relayed connection")
+)
+
+// acceptPause follows a failed Accept, as when no file descriptor is left.
+const acceptPause = 100 * time.Millisecond
+
+// Serve begins to accept peers on l, and to check their relays. All that ends with ctx, and
+// [Relay.Wait] waits for it.
+func (r *Relay) Serve(ctx context.Context, l net.Listener) {
+	r.mu.Lock()
+	r.listener = l
+	r.mu.Unlock()
+	r.options.Log.Info("relay listening", zap.Stringer("address", l.Addr()))
+	if err := r.settings.Load().Current(time.Now()); err != nil {
+		r.options.Log.Warn("peers will refuse this host's relay", zap.Error(err))
+	}
+	accepting.Join(&r.work, func() { <-ctx.Done() }, r.CloseListener)
+	accepting.Loop(ctx, &r.work, func() { r.accept(ctx, l) })
+	checking.Loop(ctx, &r.work, func() { r.keepChecking(ctx) })
+}
+
+// CloseListener accepts no more peers. Their connections go on. r may be nil.
+func (r *Relay) CloseListener() {
+	if r == nil {
+		return
+	}
+	r.mu.Lock()
+	l := r.listener
+	r.stopping = true
+	r.mu.Unlock()
+	if l != nil {
+		_ = l.Close() // it may be closed already
+	}
+}
+
+// Idle reports whether no peer has a connection through this host. r may be nil.
+func (r *Relay) Idle() bool { return r == nil || r.joined.len() == 0 }
+
+// Wait returns when all has ended that Serve has begun. r may be nil.
+func (r *Relay) Wait() {
+	if r != nil {
+		r.work.Wait()
+	}
+}
+
+func (r *Relay) accept(ctx context.Context, l net.Listener) {
+	for {
+		socket, err := l.Accept()
+		if err == nil {
+			r.admit(ctx, socket)
+			continue
+		}
+		r.mu.Lock()
+		stopping := r.stopping
+		r.mu.Unlock()
+		if stopping || errors.Is(err, net.ErrClosed) {
+			return
+		}
+		if _, due := r.refusals.Due("accept", time.Now()); due {
+			r.options.Log.Warn("the relay cannot accept a connection", zap.Error(err))
+		}
+		time.Sleep(acceptPause)
+	}
+}
+
+// admit starts a goroutine for a connection, unless a limit forbids that.
+func (r *Relay) admit(ctx context.Context, socket net.Conn) {
+	host, refusal := connlimit.Host(socket.RemoteAddr()).String(), Accepted
+	switch {
+	case !r.settings.Load().allows(socket.RemoteAddr()):
+		refusal = refusedNetwork
+	case !r.handshakes.take(host):
+		refusal = refusedHandshakes
+	}
+	if refusal != Accepted {
+		r.refuse(socket, refusal)
+		socket.Close()
+		return
+	}
+	ctx, end := context.WithCancel(ctx)
+	c := &caller{socket: socket, end: end}
+	serving.OnDone(ctx, func() { socket.Close() })
+	r.mu.Lock()
+	r.callers[c] = struct{}{}
+	r.mu.Unlock()
+	greeting := true
+	greeted := func() {
+		if greeting {
+			greeting = false
+			r.handshakes.release(host)
+		}
+	}
+	serving.Join(&r.work, func() { r.serve(ctx, c, greeted) }, greeted, end, func() {
+		socket.Close()
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		delete(r.callers, c)
+	})
+}
+
+// serve takes a connection from its handshake to its end. It calls greeted once the request has come.
+func (r *Relay) serve(ctx context.Context, c *caller, greeted func()) {
+	_ = c.socket.SetDeadline(time.Now().Add(handshakeTimeout)) // it fails for a closed socket, as does the handshake
+	conn := tls.Server(c.socket, r.settings.Load().serverTLS())
+	if err := conn.HandshakeContext(ctx); err != nil {
+		r.refuse(c.socket, handshakeRefusal(err), zap.Error(err))
+		return
+	}
+	chain := conn.ConnectionState().PeerCertificates
+	c.chain.Store(&chain)
+	if !r.verifyAgain(c) { // a reload may have come between
+		return
+	}
+	peer, _ := nameIn(chain[0])
+	q, err := readRequest(conn)
+	greeted()
+	_ = c.socket.SetDeadline(time.Now().Add(connectTimeout + handshakeTimeout))
+	answer := func(refusal Refusal, err error) bool {
+		if refusal != Accepted {
+			r.refuse(c.socket, refusal, zap.String("peer", peer), zap.String("cluster", q.cluster), zap.String("upstream", q.server), zap.Error(err))
+		}
+		_, err = conn.Write([]byte{version, byte(refusal)})
+		return err == nil
+	}
+	switch {
+	case errors.Is(err, errVersion):
+		answer(refusedVersion, err)
+	case err != nil:
+		answer(refusedMalformed, err)
+	case q == request{}:
+		answer(Accepted, nil)
+	case !r.joined.take(peer):
+		answer(refusedConnections, nil)
+	default:
+		defer r.joined.release(peer)
+		server, refusal, err := r.connect(ctx, q)
+		if refusal != Accepted {
+			answer(refusal, err)
+			return
+		}
+		defer server.Close()
+		served := r.metrics.served.WithLabelValues(q.cluster, peer)
+		served.Inc()
+		defer served.Dec()
+		if answer(Accepted, nil) {
+			_ = c.socket.SetDeadline(time.Time{})
+			join(ctx, c.end,
+				side{conn, r.metrics.bytes.WithLabelValues(peer, "to_server")},
+				side{server, r.metrics.bytes.WithLabelValues(peer, "to_peer")})
+		}
+	}
+}
+
+// connect opens the connection that a request asks for.
+func (r *Relay) connect(ctx context.Context, q request) (net.Conn, Refusal, error) {
+	connect, refusal := r.options.Find(q.cluster, q.server)
+	if refusal != Accepted {
+		return nil, refusal, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
+	defer cancel()
+	server, err := connect(ctx)
+	if err != nil {
+		return nil, Unreachable, err
+	}
+	return server, Accepted, nil
+}
+
+func handshakeRefusal(err error) Refusal {
+	if _, ok := errors.AsType[certificateError](err); ok {
+		return refusedCertificate
+	}
+	if errors.Is(err, errNoCertificate) {
+		return refusedNoCertificate
+	}
+	return refusedHandshake
+}
+
+// verifyAgain ends a caller's connection unless the settings in force accept it.
+func (r *Relay) verifyAgain(c *caller) (accepted bool) {
+	s, chain := r.settings.Load(), c.chain.Load()
+	if chain == nil {
+		return true
+	}
+	switch _, err := s.identify(*chain); {
+	case err != nil:
+		r.refuse(c.socket, refusedCertificate, zap.Error(err))
+	case !s.allows(c.socket.RemoteAddr()):
+		r.refuse(c.socket, refusedNetwork)
+	default:
+		return true
+	}
+	c.end()
+	return false
+}
+
+func (r *Relay) accepted() []*caller {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return slices.Collect(maps.Keys(r.callers))
+}
+
+// refuse counts a refusal, and logs some.
+func (r *Relay) refuse(socket net.Conn, refusal Refusal, fields ...zap.Field) {
+	reason := refusals[refusal].reason
+	r.metrics.refusals.WithLabelValues(reason).Inc()
+	if skipped, due := r.refusals.Due(reason, time.Now()); due {
+		r.options.Log.Warn("the relay has refused a connection", append(fields,
+			zap.String("reason", reason), zap.Stringer("from", socket.RemoteAddr()), zap.Int("more-since-the-last-line", skipped))...)
+	}
+}

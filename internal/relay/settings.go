@@ -1,0 +1,178 @@
+package relay
+
+import (
+	"cmp"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kuberelay/kuberelay/gossip"
+	"github.com/kuberelay/kuberelay/gossip/transport"
+	"github.com/kuberelay/kuberelay/gossip/wire"
+	"github.com/kuberelay/kuberelay/internal/text/textfile"
+)
+
+// namePrefix begins the URI by which a certificate names a host's relay. An authority may also
+// sign the certificates of clients and listeners: without this URI, none of them is a relay's.
+const namePrefix = "kuberelay:relay:"
+
+// Settings are the part of a relay that a reload replaces. They are immutable.
+type Settings struct {
+	own         tls.Certificate
+	chain       []*x509.Certificate // of own, the leaf first
+	authorities *x509.CertPool
+	expires     time.Time      // of the first certificate in the verified chain to do so
+	networks    []netip.Prefix // in which callers may be; empty: all
+}
+
+// Load reads and checks the files of a relay. The error begins with the field's name.
+// A certificate that has expired passes, so that it does not keep a host from serving directly:
+// see [Settings.Current].
+func Load(c gossip.Config) (*Settings, error) {
+	s := &Settings{authorities: x509.NewCertPool()}
+	pem, err := textfile.Read(c.Relay.CAFile)
+	if err != nil {
+		return nil, fmt.Errorf("caFile: %w", err)
+	}
+	if !s.authorities.AppendCertsFromPEM(pem) {
+		return nil, fmt.Errorf("caFile: %s does not contain a PEM certificate: want the authority of all hosts' relay certificates", c.Relay.CAFile)
+	}
+	if err := s.loadOwn(c); err != nil {
+		return nil, fmt.Errorf("certFile: %s %w", c.Relay.CertFile, err)
+	}
+	for _, text := range c.AllowedCIDRs {
+		if network, err := transport.ParseCIDR(text); err == nil { // gossip refuses the others
+			s.networks = append(s.networks, network)
+		}
+	}
+	return s, nil
+}
+
+func (s *Settings) loadOwn(c gossip.Config) (err error) {
+	if s.own, err = textfile.KeyPair(c.Relay.CertFile, c.Relay.KeyFile); err != nil {
+		return fmt.Errorf("cannot be used with its keyFile: %w", err)
+	}
+	if s.chain, err = x509.ParseCertificates(slices.Concat(s.own.Certificate...)); err != nil {
+		return fmt.Errorf("cannot be used: %w", err)
+	}
+	host, _ := os.Hostname() // gossip reports a host without a name
+	node := cmp.Or(c.NodeName, host)
+	if name, _ := nameIn(s.chain[0]); name != node {
+		return fmt.Errorf("is not for the relay of %s: issue it with subjectAltName=URI:%s%s", node, namePrefix, node)
+	}
+	if !forBothEnds(s.chain[0]) {
+		return errors.New("is not for both server and client use: issue it with extendedKeyUsage=serverAuth,clientAuth")
+	}
+	for _, at := range []time.Time{time.Now(), s.chain[0].NotBefore} {
+		if s.expires, err = s.verify(s.chain, at); err == nil {
+			return nil
+		}
+	}
+	return fmt.Errorf("does not verify under the authority in %s (%w): have that authority sign it, or add its own to the file", c.Relay.CAFile, err)
+}
+
+// Current returns an error unless peers accept this host's certificate at the given time.
+func (s *Settings) Current(now time.Time) error {
+	if _, err := s.verify(s.chain, now); err != nil {
+		return fmt.Errorf("the relay's certificate is not valid now (%w): renew it and reload, or check this host's clock", err)
+	}
+	return nil
+}
+
+// verify checks a chain for both uses, and returns when it expires.
+func (s *Settings) verify(chain []*x509.Certificate, at time.Time) (expires time.Time, err error) {
+	o := x509.VerifyOptions{Roots: s.authorities, Intermediates: x509.NewCertPool(), CurrentTime: at}
+	for _, c := range chain[1:] {
+		o.Intermediates.AddCert(c)
+	}
+	var verified [][]*x509.Certificate
+	for _, use := range []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth} {
+		o.KeyUsages = []x509.ExtKeyUsage{use} // of a list, one would be enough
+		if verified, err = chain[0].Verify(o); err != nil {
+			return time.Time{}, err
+		}
+	}
+	return slices.MinFunc(verified[0], func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) }).NotAfter, nil
+}
+
+var errNoCertificate = errors.New("it has shown no certificate")
+
+// certificateError is why the other end's certificate is not accepted.
+type certificateError struct{ error }
+
+// identify returns the name of the relay that has shown a chain.
+func (s *Settings) identify(chain []*x509.Certificate) (string, error) {
+	if len(chain) == 0 {
+		return "", errNoCertificate
+	}
+	name, ok := nameIn(chain[0])
+	if !ok || !forBothEnds(chain[0]) {
+		return "", certificateError{errors.New("its certificate is not a relay's: that has one URI " + namePrefix + "NAME, and is for server and client use")}
+	}
+	if _, err := s.verify(chain, time.Now()); err != nil {
+		return "", certificateError{fmt.Errorf("its certificate does not verify under gossip.relay.caFile: %w", err)}
+	}
+	return name, nil
+}
+
+// nameIn returns the name of the one relay that a certificate is for.
+func nameIn(c *x509.Certificate) (string, bool) {
+	var names []string
+	for _, uri := range c.URIs {
+		if name, ok := strings.CutPrefix(uri.String(), namePrefix); ok {
+			names = append(names, name)
+		}
+	}
+	if len(names) != 1 || wire.CheckName(names[0]) != nil {
+		return "", false
+	}
+	return names[0], true
+}
+
+func forBothEnds(c *x509.Certificate) bool {
+	return slices.Contains(c.ExtKeyUsage, x509.ExtKeyUsageServerAuth) && slices.Contains(c.ExtKeyUsage, x509.ExtKeyUsageClientAuth)
+}
+
+// allows reports whether a caller may be at an address.
+func (s *Settings) allows(from net.Addr) bool {
+	address, err := netip.ParseAddrPort(from.String())
+	return len(s.networks) == 0 ||
+		err == nil && slices.ContainsFunc(s.networks, func(n netip.Prefix) bool { return n.Contains(address.Addr().Unmap().WithZone("")) })
+}
+
+// serverTLS is for a connection from a peer.
+func (s *Settings) serverTLS() *tls.Config {
+	return &tls.Config{
+		MinVersion:             tls.VersionTLS13,
+		Certificates:           []tls.Certificate{s.own},
+		SessionTicketsDisabled: true,                  // each connection is verified under the present authorities
+		ClientAuth:             tls.RequestClientCert, // identify requires it, and tells the refusals apart
+		VerifyConnection: func(state tls.ConnectionState) error {
+			_, err := s.identify(state.PeerCertificates)
+			return err
+		},
+	}
+}
+
+// clientTLS is for a connection to the peer of a name.
+func (s *Settings) clientTLS(peer string) *tls.Config {
+	return &tls.Config{
+		MinVersion:         tls.VersionTLS13,
+		Certificates:       []tls.Certificate{s.own},
+		InsecureSkipVerify: true, // crypto/tls can verify host names only, and a relay's name is a URI
+		VerifyConnection: func(state tls.ConnectionState) error {
+			name, err := s.identify(state.PeerCertificates)
+			if err == nil && name != peer {
+				err = fmt.Errorf("its certificate is that of %s", name)
+			}
+			return err
+		},
+	}
+}

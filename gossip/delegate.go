@@ -21,7 +21,7 @@ type delegate struct{ mesh *Mesh }
 // like others.
 func (d *delegate) NodeMeta(int) []byte { return nil }
 
-// NotifyMsg implements [memberlist.Delegate]: it takes one fact, decision or receipt.
+// NotifyMsg implements [memberlist.Delegate]: it takes one fact, decision, receipt or report.
 func (d *delegate) NotifyMsg(raw []byte) {
 	m := d.mesh
 	m.metrics.countReceived(sentUpdate, len(raw))
@@ -38,6 +38,9 @@ func (d *delegate) NotifyMsg(raw []byte) {
 	defer m.mu.Unlock()
 	if r := msg.GetReceipt(); r != nil {
 		m.receive(r)
+	}
+	if r := msg.GetReport(); r != nil {
+		m.known.peerTable.takeReport(r, time.Now())
 	}
 	m.inbox.news(msg)
 }

@@ -9,6 +9,7 @@
 // Package replica merges them, and package wire encodes them.
 //
 // A node confirms a peer's drain or revocation with a [Receipt], which goes to that peer alone.
+// Each [Usage] of a client goes straight to all peers, and is neither kept nor passed on.
 //
 // A node passes on once what is new to it, since memberlist sends a broadcast only from
 // the node that queued it. Anything that is lost nevertheless comes with the exchange of

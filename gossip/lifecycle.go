@@ -150,7 +150,7 @@ func (m *Mesh) maintain(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
-			m.expire(time.Now())
+			expire(m, time.Now())
 			if members := m.members.Load(); members != nil {
 				members.NumMembers() // takes memberlist's lock: if that is held forever, this loop shows it
 			}
@@ -162,7 +162,7 @@ func (m *Mesh) maintain(ctx context.Context) {
 	}
 }
 
-func (m *Mesh) expire(now time.Time) {
+func expire(m *Mesh, now time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.known.expire(now, m.profile)

@@ -40,6 +40,7 @@ const (
 	sentUpdate    = "update"     // one fact or decision, by a packet
 	sentFullState = "full_state" // all facts and decisions
 	sentIntent    = "intent"     // one decision or receipt, by a connection
+	sentUsage     = "usage"      // what clients use of their limits, by a packet
 
 	receivedNew   = "new"
 	receivedKnown = "known" // received again, for example a replayed packet
@@ -86,7 +87,7 @@ func newMetrics() *metrics {
 			Buckets: []float64{.01, .025, .05, .1, .2, .3, .4, .6, .8, 1, 1.5, 2.5, 5, 10},
 		}),
 	}
-	for _, kind := range []string{sentUpdate, sentFullState, sentIntent} {
+	for _, kind := range []string{sentUpdate, sentFullState, sentIntent, sentUsage} {
 		m.sent.WithLabelValues(kind)
 		m.sentBytes.WithLabelValues(kind)
 	}

@@ -38,6 +38,7 @@ type peer struct {
 	nameConflict nameConflict
 	// reported are the particulars that the hook last got, without the load.
 	reported *wire.Particulars
+	reports  reports
 }
 
 // nameConflict is another node with the same name.

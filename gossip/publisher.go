@@ -19,8 +19,9 @@ type publisher struct {
 	metrics *metrics
 	log     *zap.Logger
 
-	epoch uint64 // of this run
-	seq   uint64 // the last one of this run
+	epoch   uint64 // of this run
+	seq     uint64 // the last one of this run
+	reports uint64 // how many this run has sent
 	// unheard are the facts that no peer was heard to pass on yet.
 	unheard map[replica.Subject]published
 

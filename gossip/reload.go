@@ -32,7 +32,7 @@ func (m *Mesh) Reload(c Config, force bool) error {
 	if err != nil {
 		return err
 	}
-	if err := m.keys.check(keys, m.peerKeys()); err != nil && !force {
+	if err := m.keys.check(keys, peerKeys(m)); err != nil && !force {
 		return err
 	}
 	if err := m.rotate(keys); err != nil {
@@ -63,7 +63,7 @@ func (c Config) fixed(next Config, name string) []string {
 }
 
 // peerKeys returns the IDs of the keys of each live peer, as far as they are known.
-func (m *Mesh) peerKeys() map[string][]string {
+func peerKeys(m *Mesh) map[string][]string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	keys := map[string][]string{}

@@ -22,11 +22,11 @@ func TestWithdrawnDecisionIsForgottenByAllNodes(t *testing.T) {
 			t.Fatalf("after six days it knows %v", got)
 		}
 	}
-	a.expire(decided.Add(replica.KeepWithdrawn - time.Second))
+	expire(a.Mesh, decided.Add(replica.KeepWithdrawn - time.Second))
 	if got := a.Export(); len(got) != 1 {
 		t.Fatalf("a second before the week is over it knows %v", got)
 	}
-	a.expire(decided.Add(replica.KeepWithdrawn))
+	expire(a.Mesh, decided.Add(replica.KeepWithdrawn))
 	if got := a.Export(); len(got) != 0 {
 		t.Fatalf("after a week it knows %v, which came here a moment ago", got)
 	}

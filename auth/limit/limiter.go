@@ -23,6 +23,8 @@ type Limiter struct {
 	now  [kinds]atomic.Int64
 	most [kinds]atomic.Int64          // 0: any number
 	rate atomic.Pointer[rate.Limiter] // nil: any rate
+
+	shared atomic.Pointer[share] // nil: other hosts do not count
 }
 
 // New returns a limiter of a Config that [Config.Validate] has passed.
@@ -54,9 +56,17 @@ func (l *Limiter) Set(c Config) {
 // Ask counts one request towards the rate, or returns *Exceeded. It is called once for each
 // request, also for one that is refused later.
 func (l *Limiter) Ask() error {
-	if r := l.rate.Load(); r != nil && !r.Allow() {
+	r := l.rate.Load()
+	if r == nil {
+		return nil
+	}
+	s := l.shared.Load()
+	if !r.Allow() {
 		perSecond := float64(r.Limit())
-		return &Exceeded{Limit: requestsPerSecond, Allowed: perSecond, RetryAfter: wait(r.Tokens(), perSecond)}
+		return s.explain(&Exceeded{Limit: requestsPerSecond, Allowed: perSecond, RetryAfter: wait(r.Tokens(), perSecond)})
+	}
+	if s != nil {
+		s.requests.Add(1)
 	}
 	return nil
 }
@@ -65,10 +75,20 @@ func (l *Limiter) Ask() error {
 // counts nothing. It does not affect the rate.
 func (l *Limiter) Admit(k Kind) error {
 	most := l.most[k].Load()
+	var s *share
+	room := most
+	if k != Short {
+		if s = l.shared.Load(); s != nil {
+			room -= s.elsewhere[k].Load()
+		}
+	}
 	for {
 		now := l.now[k].Load()
-		if most > 0 && now >= most {
-			return &Exceeded{Limit: concurrency[k].name, Allowed: float64(most), RetryAfter: concurrency[k].retryAfter}
+		if most > 0 && now >= room {
+			if s != nil && k == Watch {
+				s.refused.Store(true)
+			}
+			return s.explain(&Exceeded{Limit: concurrency[k].name, Allowed: float64(most), RetryAfter: concurrency[k].retryAfter})
 		}
 		if l.now[k].CompareAndSwap(now, now+1) {
 			return nil

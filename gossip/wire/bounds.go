@@ -35,6 +35,10 @@ const (
 	MaxServices  = 128  // of one node
 	MaxDecisions = 4096
 
+	// MaxUsages fit into one packet, if no count exceeds MaxCount.
+	MaxUsages = 48
+	MaxCount  = 1<<21 - 1
+
 	maxBody = 640
 	maxKey  = 16 // bytes of a key's ID
 
@@ -46,6 +50,7 @@ const (
 var elements = map[protoreflect.FullName]int{
 	"kuberelay.gossip.Message.records":     MaxRecords,
 	"kuberelay.gossip.Message.decisions":   MaxDecisions,
+	"kuberelay.gossip.Report.usages":       MaxUsages,
 	"kuberelay.gossip.Record.facts":        MaxFacts,
 	"kuberelay.gossip.Particulars.key_ids": MaxKeys,
 }

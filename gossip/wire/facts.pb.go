@@ -251,12 +251,13 @@ func (Decision_Kind) EnumDescriptor() ([]byte, []int) {
 	return file_gossip_wire_facts_proto_rawDescGZIP(), []int{6, 0}
 }
 
-// Message is one fact, decision or receipt, or all that a node knows.
+// Message is one fact, decision, receipt or report, or all that a node knows.
 type Message struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Records       []*Record              `protobuf:"bytes,1,rep,name=records,proto3" json:"records,omitempty"`
 	Decisions     []*Decision            `protobuf:"bytes,2,rep,name=decisions,proto3" json:"decisions,omitempty"`
 	Receipt       *Receipt               `protobuf:"bytes,3,opt,name=receipt,proto3" json:"receipt,omitempty"`
+	Report        *Report                `protobuf:"bytes,4,opt,name=report,proto3" json:"report,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -308,6 +309,13 @@ func (x *Message) GetDecisions() []*Decision {
 func (x *Message) GetReceipt() *Receipt {
 	if x != nil {
 		return x.Receipt
+	}
+	return nil
+}
+
+func (x *Message) GetReport() *Report {
+	if x != nil {
+		return x.Report
 	}
 	return nil
 }
@@ -1001,15 +1009,160 @@ func (x *Receipt) GetUsed() bool {
 	return false
 }
 
+// Report says how much of their limits clients use on a node. It goes from that node to
+// each peer, and is not passed on.
+type Report struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Node  string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	// epoch is that of the node's facts, and seq numbers the reports of a run: a report
+	// counts once, however often it arrives.
+	Epoch         uint64   `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	Seq           uint64   `protobuf:"varint,3,opt,name=seq,proto3" json:"seq,omitempty"`
+	Usages        []*Usage `protobuf:"bytes,4,rep,name=usages,proto3" json:"usages,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Report) Reset() {
+	*x = Report{}
+	mi := &file_gossip_wire_facts_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Report) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Report) ProtoMessage() {}
+
+func (x *Report) ProtoReflect() protoreflect.Message {
+	mi := &file_gossip_wire_facts_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Report.ProtoReflect.Descriptor instead.
+func (*Report) Descriptor() ([]byte, []int) {
+	return file_gossip_wire_facts_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *Report) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *Report) GetEpoch() uint64 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
+}
+
+func (x *Report) GetSeq() uint64 {
+	if x != nil {
+		return x.Seq
+	}
+	return 0
+}
+
+func (x *Report) GetUsages() []*Usage {
+	if x != nil {
+		return x.Usages
+	}
+	return nil
+}
+
+// Usage is that of one client, or of one person of a client.
+type Usage struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// client is the 8 bytes of its ID.
+	Client []byte `protobuf:"bytes,1,opt,name=client,proto3" json:"client,omitempty"`
+	// requests were admitted since the client was last reported.
+	Requests uint64 `protobuf:"varint,2,opt,name=requests,proto3" json:"requests,omitempty"`
+	// watches and upgrades are open.
+	Watches       uint64 `protobuf:"varint,3,opt,name=watches,proto3" json:"watches,omitempty"`
+	Upgrades      uint64 `protobuf:"varint,4,opt,name=upgrades,proto3" json:"upgrades,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Usage) Reset() {
+	*x = Usage{}
+	mi := &file_gossip_wire_facts_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Usage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Usage) ProtoMessage() {}
+
+func (x *Usage) ProtoReflect() protoreflect.Message {
+	mi := &file_gossip_wire_facts_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Usage.ProtoReflect.Descriptor instead.
+func (*Usage) Descriptor() ([]byte, []int) {
+	return file_gossip_wire_facts_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *Usage) GetClient() []byte {
+	if x != nil {
+		return x.Client
+	}
+	return nil
+}
+
+func (x *Usage) GetRequests() uint64 {
+	if x != nil {
+		return x.Requests
+	}
+	return 0
+}
+
+func (x *Usage) GetWatches() uint64 {
+	if x != nil {
+		return x.Watches
+	}
+	return 0
+}
+
+func (x *Usage) GetUpgrades() uint64 {
+	if x != nil {
+		return x.Upgrades
+	}
+	return 0
+}
+
 var File_gossip_wire_facts_proto protoreflect.FileDescriptor
 
 const file_gossip_wire_facts_proto_rawDesc = "" +
 	"\n" +
-	"\x17gossip/wire/facts.proto\x12\x10kuberelay.gossip\"\xac\x01\n" +
+	"\x17gossip/wire/facts.proto\x12\x10kuberelay.gossip\"\xde\x01\n" +
 	"\aMessage\x122\n" +
 	"\arecords\x18\x01 \x03(\v2\x18.kuberelay.gossip.RecordR\arecords\x128\n" +
 	"\tdecisions\x18\x02 \x03(\v2\x1a.kuberelay.gossip.DecisionR\tdecisions\x123\n" +
-	"\areceipt\x18\x03 \x01(\v2\x19.kuberelay.gossip.ReceiptR\areceipt\"`\n" +
+	"\areceipt\x18\x03 \x01(\v2\x19.kuberelay.gossip.ReceiptR\areceipt\x120\n" +
+	"\x06report\x18\x04 \x01(\v2\x18.kuberelay.gossip.ReportR\x06report\"`\n" +
 	"\x06Record\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12,\n" +
@@ -1092,7 +1245,17 @@ const file_gossip_wire_facts_proto_rawDesc = "" +
 	"\aunknown\x18\x05 \x01(\bR\aunknown\x12\x14\n" +
 	"\x05ended\x18\x06 \x01(\x04R\x05ended\x12\x12\n" +
 	"\x04open\x18\a \x01(\x04R\x04open\x12\x12\n" +
-	"\x04used\x18\b \x01(\bR\x04usedB,Z*github.com/kuberelay/kuberelay/gossip/wireb\x06proto3"
+	"\x04used\x18\b \x01(\bR\x04used\"u\n" +
+	"\x06Report\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x12\x14\n" +
+	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x10\n" +
+	"\x03seq\x18\x03 \x01(\x04R\x03seq\x12/\n" +
+	"\x06usages\x18\x04 \x03(\v2\x17.kuberelay.gossip.UsageR\x06usages\"q\n" +
+	"\x05Usage\x12\x16\n" +
+	"\x06client\x18\x01 \x01(\fR\x06client\x12\x1a\n" +
+	"\brequests\x18\x02 \x01(\x04R\brequests\x12\x18\n" +
+	"\awatches\x18\x03 \x01(\x04R\awatches\x12\x1a\n" +
+	"\bupgrades\x18\x04 \x01(\x04R\bupgradesB,Z*github.com/kuberelay/kuberelay/gossip/wireb\x06proto3"
 
 var (
 	file_gossip_wire_facts_proto_rawDescOnce sync.Once
@@ -1107,7 +1270,7 @@ func file_gossip_wire_facts_proto_rawDescGZIP() []byte {
 }
 
 var file_gossip_wire_facts_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_gossip_wire_facts_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
+var file_gossip_wire_facts_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
 var file_gossip_wire_facts_proto_goTypes = []any{
 	(Fact_Kind)(0),           // 0: kuberelay.gossip.Fact.Kind
 	(Observation_State)(0),   // 1: kuberelay.gossip.Observation.State
@@ -1122,23 +1285,27 @@ var file_gossip_wire_facts_proto_goTypes = []any{
 	(*Decision)(nil),         // 10: kuberelay.gossip.Decision
 	(*Verdict)(nil),          // 11: kuberelay.gossip.Verdict
 	(*Receipt)(nil),          // 12: kuberelay.gossip.Receipt
+	(*Report)(nil),           // 13: kuberelay.gossip.Report
+	(*Usage)(nil),            // 14: kuberelay.gossip.Usage
 }
 var file_gossip_wire_facts_proto_depIdxs = []int32{
 	5,  // 0: kuberelay.gossip.Message.records:type_name -> kuberelay.gossip.Record
 	10, // 1: kuberelay.gossip.Message.decisions:type_name -> kuberelay.gossip.Decision
 	12, // 2: kuberelay.gossip.Message.receipt:type_name -> kuberelay.gossip.Receipt
-	6,  // 3: kuberelay.gossip.Record.facts:type_name -> kuberelay.gossip.Fact
-	0,  // 4: kuberelay.gossip.Fact.kind:type_name -> kuberelay.gossip.Fact.Kind
-	1,  // 5: kuberelay.gossip.Observation.state:type_name -> kuberelay.gossip.Observation.State
-	2,  // 6: kuberelay.gossip.Observation.breaker:type_name -> kuberelay.gossip.Observation.Breaker
-	1,  // 7: kuberelay.gossip.Observation.via_state:type_name -> kuberelay.gossip.Observation.State
-	3,  // 8: kuberelay.gossip.Decision.kind:type_name -> kuberelay.gossip.Decision.Kind
-	3,  // 9: kuberelay.gossip.Receipt.kind:type_name -> kuberelay.gossip.Decision.Kind
-	10, // [10:10] is the sub-list for method output_type
-	10, // [10:10] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	13, // 3: kuberelay.gossip.Message.report:type_name -> kuberelay.gossip.Report
+	6,  // 4: kuberelay.gossip.Record.facts:type_name -> kuberelay.gossip.Fact
+	0,  // 5: kuberelay.gossip.Fact.kind:type_name -> kuberelay.gossip.Fact.Kind
+	1,  // 6: kuberelay.gossip.Observation.state:type_name -> kuberelay.gossip.Observation.State
+	2,  // 7: kuberelay.gossip.Observation.breaker:type_name -> kuberelay.gossip.Observation.Breaker
+	1,  // 8: kuberelay.gossip.Observation.via_state:type_name -> kuberelay.gossip.Observation.State
+	3,  // 9: kuberelay.gossip.Decision.kind:type_name -> kuberelay.gossip.Decision.Kind
+	3,  // 10: kuberelay.gossip.Receipt.kind:type_name -> kuberelay.gossip.Decision.Kind
+	14, // 11: kuberelay.gossip.Report.usages:type_name -> kuberelay.gossip.Usage
+	12, // [12:12] is the sub-list for method output_type
+	12, // [12:12] is the sub-list for method input_type
+	12, // [12:12] is the sub-list for extension type_name
+	12, // [12:12] is the sub-list for extension extendee
+	0,  // [0:12] is the sub-list for field type_name
 }
 
 func init() { file_gossip_wire_facts_proto_init() }
@@ -1152,7 +1319,7 @@ func file_gossip_wire_facts_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_gossip_wire_facts_proto_rawDesc), len(file_gossip_wire_facts_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   9,
+			NumMessages:   11,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -57,7 +57,7 @@ func (m *Mesh) watchIsolation(ctx context.Context) {
 			return
 		case now := <-tick.C:
 			if keys, changed := seen.update(now, m.gossip.Isolated()); changed {
-				m.reportIsolation(m.named(keys))
+				m.reportIsolation(m.known.Load().named(keys))
 			}
 		}
 	}
@@ -79,9 +79,8 @@ func isolatedReason(upstreams []string) string {
 }
 
 // named lists upstreams by their address and cluster, sorted.
-func (m *Mesh) named(keys []string) []string {
+func (k *known) named(keys []string) []string {
 	var names []string
-	k := m.known.Load()
 	for _, key := range keys {
 		for _, p := range k.upstreams[key] {
 			names = append(names, fmt.Sprintf("%s of cluster %s", p.id, p.name()))

@@ -56,8 +56,8 @@ type Mesh struct {
 	gossip  *gossip.Mesh
 	name    string // this host's name
 	known   atomic.Pointer[known]
-	live    atomic.Pointer[livePeers] // only gossip's hooks replace it
-	relay   atomic.Pointer[net.Addr]  // where this host's relay listens
+	live    peerView
+	relay   atomic.Pointer[net.Addr] // where this host's relay listens
 
 	peers map[string]string // each peer's state as admin.Peer…; only onPeer uses it
 

@@ -108,7 +108,7 @@ func TestSeveralClustersWithOneServerShowItsWorstState(t *testing.T) {
 
 func TestIsolationIsReported(t *testing.T) {
 	h := newNetwork(t).host("a")
-	named := h.named([]string{h.cluster.Keys()[server], "0000000000000009"})
+	named := h.known.Load().named([]string{h.cluster.Keys()[server], "0000000000000009"})
 	if !slices.Equal(named, []string{server + " of cluster a"}) {
 		t.Errorf("upstreams %v", named)
 	}

@@ -73,5 +73,5 @@ func (m *Mesh) onObservation(o gossip.Observation) {
 		majority, _ := m.gossip.Majority(o.Upstream) // "" if there is none
 		p.cluster.ConsiderPeers(p.id, o.Direct(), majority)
 	}
-	m.publishPeers(m.live.Load().peers)
+	m.live.publish(m.live.Load().peers)
 }

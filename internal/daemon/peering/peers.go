@@ -3,6 +3,7 @@ package peering
 import (
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"github.com/kuberelay/kuberelay/gossip"
 )
@@ -43,16 +44,27 @@ func (m *Mesh) Relays(key string) []gossip.Peer {
 	})
 }
 
-// updatePeers takes in a peer that has changed.
-func (m *Mesh) updatePeers(p gossip.Peer) {
-	peers := slices.DeleteFunc(slices.Clone(m.live.Load().peers), func(other gossip.Peer) bool { return other.Name == p.Name })
+// ExchangeUsage is [gossip.Mesh.ExchangeUsage].
+func (m *Mesh) ExchangeUsage(own []gossip.Usage) []gossip.Usage {
+	if m == nil {
+		return nil
+	}
+	return m.gossip.ExchangeUsage(own)
+}
+
+// peerView has the live peers. Only gossip's hooks change it, and those run one at a time.
+type peerView struct{ atomic.Pointer[livePeers] }
+
+// update takes in a peer that has changed.
+func (v *peerView) update(p gossip.Peer) {
+	peers := slices.DeleteFunc(slices.Clone(v.Load().peers), func(other gossip.Peer) bool { return other.Name == p.Name })
 	if p.State == gossip.PeerAlive {
 		peers = append(peers, p)
 		slices.SortFunc(peers, func(a, b gossip.Peer) int { return strings.Compare(a.Name, b.Name) })
 	}
-	m.publishPeers(peers)
+	v.publish(peers)
 }
 
-func (m *Mesh) publishPeers(peers []gossip.Peer) {
-	close(m.live.Swap(&livePeers{peers, make(chan struct{})}).changed)
+func (v *peerView) publish(peers []gossip.Peer) {
+	close(v.Swap(&livePeers{peers, make(chan struct{})}).changed)
 }

@@ -35,15 +35,15 @@ func (m *Mesh) follow() {
 	m.options.Decided()
 	for range due {
 		i := <-m.unconfirmed
-		m.gossip.Confirm(i, m.receipt(i))
+		m.gossip.Confirm(i, m.known.Load().receipt(i, m.options.Effect))
 	}
 }
 
 // receipt says what a decision has done here.
-func (m *Mesh) receipt(i gossip.Intent) (r gossip.Receipt) {
-	targets := m.known.Load().Targets(i)
+func (k *known) receipt(i gossip.Intent, effect func(decision.Target) decision.Effect) (r gossip.Receipt) {
+	targets := k.Targets(i)
 	for _, target := range targets {
-		e := m.options.Effect(target)
+		e := effect(target)
 		r.Ended, r.Open, r.Used = r.Ended+e.Ended, r.Open+e.Open, r.Used || e.Used
 	}
 	r.Unknown = len(targets) == 0

@@ -52,7 +52,7 @@ func (m *Mesh) Status() (s admin.Status) {
 			Services: p.Services,
 		})
 	}
-	if isolated := m.named(snapshot.Isolated); len(isolated) > 0 {
+	if isolated := k.named(snapshot.Isolated); len(isolated) > 0 {
 		s.Isolated, s.IsolatedReason = true, isolatedReason(isolated)
 	}
 	s.GossipError = m.gossip.Trouble()
@@ -74,7 +74,7 @@ func bounded(n uint64) int64 { return int64(min(n, math.MaxInt64)) }
 
 // onPeer reports that a peer has joined, left, failed or come back.
 func (m *Mesh) onPeer(p gossip.Peer) {
-	m.updatePeers(p)
+	m.live.update(p)
 	state := stateOf(p)
 	if m.peers[p.Name] == state {
 		return

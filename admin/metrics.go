@@ -50,6 +50,7 @@ type Metrics struct {
 	denied            *prometheus.CounterVec
 	resumes           *prometheus.CounterVec
 	hedges            *prometheus.CounterVec
+	hostsRefused      *prometheus.CounterVec
 	sharedWatches     *prometheus.GaugeVec
 	sharedClients     *prometheus.GaugeVec
 	gap               prometheus.Histogram
@@ -104,6 +105,7 @@ func NewMetrics(b Build) *Metrics {
 			Help: "How long a watch or followed log had no API server before it continued on another one.",
 		}),
 		hedges:            counter("hedges_total", "Reads that one API server did not answer in time, by what came of sending them to another one.", "cluster", "result"),
+		hostsRefused:      counter("hosts_refused_total", "Probes that found another kuberelay host with a certificate that does not verify, or with another cluster.", "cluster", "reason"),
 		sharedWatches:     gauge("shared_watches", "Watches at API servers that clients share.", "cluster"),
 		sharedClients:     gauge("shared_watch_clients", "Watches of clients that read from a shared watch.", "cluster"),
 		credentialRefresh: counter("credential_refresh_total", "Attempts to get a new credential, by result.", "credential", "result"),
@@ -116,7 +118,7 @@ func NewMetrics(b Build) *Metrics {
 	m.registry.MustRegister(
 		m.requests, m.requestDuration, m.inFlight, streams,
 		m.upstreamRequests, m.upstreamDuration, m.mismatched, m.upstreamState, m.breakerState, m.upstreamInfo,
-		m.retries, m.budgetExhausted, m.resumes, m.gap, m.hedges, m.sharedWatches, m.sharedClients, m.denied, m.credentialRefresh, m.credentialExpiry,
+		m.retries, m.budgetExhausted, m.resumes, m.gap, m.hedges, m.hostsRefused, m.sharedWatches, m.sharedClients, m.denied, m.credentialRefresh, m.credentialExpiry,
 		info, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 	)
 

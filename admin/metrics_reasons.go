@@ -110,3 +110,14 @@ func (m *Metrics) Retry(cluster, reason string) {
 		m.failovers.Add(1)
 	}
 }
+
+// Why another kuberelay host is not used.
+const (
+	HostCertificate = "certificate"
+	HostCluster     = "cluster"
+)
+
+// HostRefused counts a probe that found another kuberelay host unfit, for one of these reasons.
+func (m *Metrics) HostRefused(cluster, reason string) {
+	m.hostsRefused.WithLabelValues(label(cluster), reason).Inc()
+}

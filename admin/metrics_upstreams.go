@@ -103,6 +103,8 @@ func (m *Metrics) SetUpstreams(cluster string, ids []string) {
 	for _, reason := range retryReasons {
 		m.retryCache.get(pair{cluster, reason})
 	}
+	m.hostsRefused.WithLabelValues(label(cluster), HostCertificate)
+	m.hostsRefused.WithLabelValues(label(cluster), HostCluster)
 	for _, result := range hedgeResults {
 		m.hedges.WithLabelValues(label(cluster), result)
 	}

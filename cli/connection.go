@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -12,6 +13,8 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
+
+	"github.com/kuberelay/kuberelay/internal/kube/hosts"
 )
 
 // connection holds kubectl's connection flags and loads the kubeconfig with them.
@@ -74,6 +77,22 @@ func (c *connection) load() (*rest.Config, error) {
 	c.absent.Store(loaded.Host == "http://localhost:8080" && c.overrides.ClusterInfo.Server == "" && !slices.ContainsFunc(c.rules().GetLoadingPrecedence(), exists))
 	loaded.Timeout = 0 // --request-timeout is for kubectl's own requests, not for those of a proxy's clients.
 	return loaded, nil
+}
+
+// hosts reads the hosts that the kubeconfig lists for its server. See config.Connection.
+func (c *connection) hosts() ([]string, error) {
+	if c.overrides.ClusterInfo.Server != "" {
+		return nil, nil // the list belongs to the server that --server replaces
+	}
+	k, err := loader{c.rules(), &c.piped}.Load()
+	if err != nil {
+		return nil, err
+	}
+	name := c.overrides.Context.Cluster
+	if context := k.Contexts[cmp.Or(c.overrides.CurrentContext, k.CurrentContext)]; context != nil {
+		name = cmp.Or(name, context.Cluster)
+	}
+	return hosts.FromKubeconfig(k.Clusters[name])
 }
 
 // effective returns the overrides from the command line, for one load.

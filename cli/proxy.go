@@ -108,7 +108,7 @@ func addServingFlags(fs *pflag.FlagSet, f *config.ProxyFlags) {
 
 func addUpstreamFlags(fs *pflag.FlagSet, f *config.ProxyFlags) {
 	fs.StringSliceVar(&f.Servers, "servers", f.Servers, "URLs of further API servers of the same cluster, verified with the kubeconfig's certificate authority. Comma-separated; can be repeated.")
-	fs.BoolVar(&f.DiscoverServers, "discover-servers", f.DiscoverServers, "If true, also use the API servers that the cluster lists in the endpoints of its Service default/kubernetes. Unreachable ones do no harm.")
+	fs.BoolVar(&f.DiscoverServers, "discover-servers", f.DiscoverServers, "If true, also use the API servers that the cluster lists in the endpoints of its Service default/kubernetes, or the other hosts of a kuberelay server. Unreachable ones do no harm.")
 	fs.StringVar(&f.Policy, "policy", f.Policy, "How API servers are chosen. One of ("+strings.Join(config.Policies(), "|")+"). sticky stays with one server while it is healthy and not overloaded.")
 	fs.BoolVar(&f.ResumeStreams, "resume-streams", f.ResumeStreams, "Continue watches and kubectl logs -f on another API server when theirs fails.")
 	fs.BoolVar(&f.ShareWatches, "share-watches", f.ShareWatches, "Serve identical watches from one watch at the API server. Needs --resume-streams.")
@@ -155,7 +155,7 @@ func (u *ignoredFlags) warnings() []string {
 // runProxy serves until a signal stops it. Warnings come before the line on standard
 // output, as with kubectl proxy.
 func runProxy(s streams, flags config.ProxyFlags, conn *connection, warnings []string) error {
-	cfg, more, err := flags.Configuration(config.Connection{Load: conn.load, Files: conn.files})
+	cfg, more, err := flags.Configuration(config.Connection{Load: conn.load, Files: conn.files, Hosts: conn.hosts})
 	if err != nil {
 		return err
 	}

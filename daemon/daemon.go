@@ -24,6 +24,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/daemon/revocation"
 	"github.com/kuberelay/kuberelay/internal/daemon/traffic"
 	"github.com/kuberelay/kuberelay/internal/daemon/webhook"
+	"github.com/kuberelay/kuberelay/internal/kube/hosts"
 	"github.com/kuberelay/kuberelay/internal/net/listen"
 	"github.com/kuberelay/kuberelay/internal/relay"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
@@ -99,6 +100,7 @@ type Daemon struct {
 	grants      *grant.Service
 	revocations *revocation.Service
 
+	notice     hosts.Notice
 	stopping   atomic.Bool // clients should go elsewhere
 	background context.Context
 	cancel     context.CancelFunc // ends the background work
@@ -189,6 +191,7 @@ func (d *Daemon) Start(ctx context.Context) error {
 		return err
 	}
 	d.enforcer.UpdatePeers()
+	wiring{d}.advertise()
 	if err := d.peers.Start(ctx); err != nil {
 		return err
 	}
@@ -208,6 +211,7 @@ func (d *Daemon) Start(ctx context.Context) error {
 	watchingIssuers.Loop(d.background, &d.work, func() { d.watchIssuers(d.background) })
 	watchingFiles.Loop(d.background, &d.work, func() { d.watchFiles(d.background) })
 	keepingFiles.Loop(d.background, &d.work, func() { d.files.keep(d.background, d.filesInUse) })
+	wiring{d}.awaitDecisions(ctx)
 	for _, l := range g.listeners {
 		l.Serve(d.background, &d.work)
 	}

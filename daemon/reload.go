@@ -261,6 +261,7 @@ func (d *Daemon) noteReload(hash string, err error) {
 	d.reloads.Store(&state)
 	d.metrics.Reload(err == nil, now)
 	d.peers.Describe()
+	wiring{d}.advertise()
 	file := zap.String("file", d.options.ConfigFile)
 	if err != nil {
 		d.events.Add(admin.Event{Kind: admin.EventReload, Text: "configuration reload rejected: " + err.Error()})

@@ -16,7 +16,8 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/flight"
 )
 
-// Stop ends the daemon. Until ctx ends, requests in flight may finish: listeners close,
+// Stop ends the daemon. Until ctx ends, requests in flight may finish: clients that
+// probe are told, listeners close,
 // watches and followed logs end at their next frame boundary, short requests and tunnels go
 // on. What is left then is cut, which is the error. Stop returns when nothing of the daemon
 // runs any more; after the first call it does nothing.
@@ -45,6 +46,7 @@ func (d *Daemon) shutdown(ctx context.Context) error {
 	g := d.current.Load()
 	d.events.Add(admin.Event{Kind: admin.EventProcess, Text: "stopping"})
 	d.peers.AnnounceLeave()
+	d.notice.Wait(ctx)
 	g.closeListeners()
 	d.registry.End(ctx, flight.Match{}, flight.Stop)
 	err := d.finish(ctx, g)

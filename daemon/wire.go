@@ -277,6 +277,7 @@ func (w wiring) newSharedGates(c config.Listener, at *frontend.Listener) *proxy.
 	if len(c.Hosts) > 0 {
 		s.Hosts = proxy.CleanHosts(c.Hosts)
 	}
+	w.addHosts(s, c)
 	if slices.Contains(c.Identify, identify.UID) { // and the connection is of a Unix socket
 		lifetime, _ := time.ParseDuration(mintedFor) // zero if malformed: tokens then expire at once
 		s.Mint = func(client string, uid uint32) (string, time.Time) { return w.d.minter.Mint(client, uid, lifetime) }

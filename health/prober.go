@@ -10,6 +10,8 @@ import (
 	"net/url"
 	"sync"
 	"time"
+
+	"github.com/kuberelay/kuberelay/internal/kube/hosts"
 )
 
 const maxProbeBody = 64 << 10
@@ -65,7 +67,7 @@ func NewHTTPProber(opts HTTPProberOptions) *HTTPProber {
 
 // Probe implements [Prober].
 func (p *HTTPProber) Probe(ctx context.Context, t Target, path string, fresh bool) Result {
-	a := p.get(ctx, t, path, "*/*", maxProbeBody, fresh)
+	a := p.get(ctx, t, path, hosts.Accept, maxProbeBody, fresh)
 	if a.err != nil {
 		kind, reason := classify(a.err)
 		if kind == Timeout {
@@ -78,6 +80,7 @@ func (p *HTTPProber) Probe(ctx context.Context, t Target, path string, fresh boo
 	}
 	r := interpret(path, a.code, a.body, a.credential)
 	r.CredentialErr, r.Reconnected = a.credentialErr, a.reconnected
+	r.Host, r.Revoked = hosts.ParseReport(a.body), hosts.IsRevocation(a.code, a.body)
 	return r
 }
 

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+
+	"github.com/kuberelay/kuberelay/internal/kube/hosts"
 )
 
 // ResultKind classifies a sample: what a probe found, or what the data path saw.
@@ -85,6 +87,10 @@ type Result struct {
 	// Reconnected says that the answer came over a new connection, and so perhaps from
 	// another process than the last one.
 	Reconnected bool
+	// Host is the answer of an upstream that is another kuberelay host; else nil.
+	Host *hosts.Report
+	// Revoked says that such a host refuses the credential as revoked.
+	Revoked bool
 }
 
 // Reason describes the result in one line, path being what was asked for.

@@ -13,6 +13,7 @@ var sharedDropped = [...]string{
 	"audit-id", // the data path sets its own
 	"cookie", "cookie2",
 	"forwarded",
+	"kuberelay-attempt", // is for this hop
 	"via",
 	"x-forwarded-", "x-real-ip", "x-original-", "x-client-ip", "x-cluster-client-ip",
 	"x-http-method", "x-http-method-", "x-method-override",

@@ -37,7 +37,7 @@ var imports = map[string][]string{
 		"admin", "auth/identify", "auth/policy", "config", "daemon", "gossip", "health", "proxy", "proxy/filter",
 		"internal/cli/doctor", "internal/cli/logging", "internal/cli/login", "internal/cli/rbac",
 		"internal/cli/sdnotify", "internal/cli/setup", "internal/cli/tracing", "internal/cred/secret",
-		"internal/net/listen", "internal/os/fileperm", "internal/run/guard", "internal/run/stall",
+		"internal/kube/hosts", "internal/net/listen", "internal/os/fileperm", "internal/run/guard", "internal/run/stall",
 		"internal/text/message", "internal/text/textfile",
 	},
 
@@ -57,8 +57,8 @@ var imports = map[string][]string{
 		"internal/daemon/decision", "internal/daemon/enforce", "internal/daemon/faults", "internal/daemon/frontend",
 		"internal/daemon/grant", "internal/daemon/lock", "internal/daemon/peering", "internal/daemon/recorder",
 		"internal/daemon/revocation", "internal/daemon/traffic", "internal/daemon/upstreams", "internal/daemon/webhook",
-		"internal/http/h1", "internal/net/listen", "internal/net/peercred", "internal/os/fileperm",
-		"internal/os/filestate", "internal/relay", "internal/run/guard", "internal/run/stall",
+		"internal/http/h1", "internal/kube/hosts", "internal/net/listen", "internal/net/peercred",
+		"internal/os/fileperm", "internal/os/filestate", "internal/relay", "internal/run/guard", "internal/run/stall",
 	},
 
 	"gossip": {
@@ -72,7 +72,7 @@ var imports = map[string][]string{
 	"gossip/transport": {"gossip/wire", "internal/run/guard"},
 	"gossip/wire":      {},
 
-	"health": {"internal/run/guard", "internal/run/stall"},
+	"health": {"internal/kube/hosts", "internal/run/guard", "internal/run/stall"},
 
 	"proxy": {
 		"auth/limit", "balancer", "proxy/filter", "proxy/flight", "proxy/target", "proxy/upstream",
@@ -136,8 +136,8 @@ var imports = map[string][]string{
 	},
 	"internal/daemon/lock": {"internal/run/stall"},
 	"internal/daemon/peering": {
-		"admin", "gossip", "internal/daemon/decision", "internal/daemon/upstreams", "internal/run/guard",
-		"internal/run/stall",
+		"admin", "gossip", "internal/daemon/decision", "internal/daemon/upstreams", "internal/kube/hosts",
+		"internal/run/guard", "internal/run/stall",
 	},
 	"internal/daemon/recorder": {"admin", "audit", "proxy", "proxy/flight", "internal/run/logthrottle"},
 	"internal/daemon/revocation": {
@@ -148,7 +148,7 @@ var imports = map[string][]string{
 	"internal/daemon/upstreams": {
 		"admin", "auth", "balancer", "config", "gossip", "health", "proxy", "proxy/hedge", "proxy/share", "proxy/stream",
 		"proxy/upstream", "internal/http/h1", "internal/kube/apigroups", "internal/kube/endpoints",
-		"internal/os/fileperm", "internal/relay", "internal/relay/route", "internal/run/guard",
+		"internal/kube/hosts", "internal/os/fileperm", "internal/relay", "internal/relay/route", "internal/run/guard",
 		"internal/run/logthrottle", "internal/run/stall",
 	},
 	"internal/daemon/webhook": {"internal/os/fileperm", "internal/text/textfile"},
@@ -174,15 +174,15 @@ var imports = map[string][]string{
 
 	"internal/proxy/admission": {
 		"admin", "audit", "auth", "auth/header", "auth/identify", "auth/limit", "auth/policy", "balancer",
-		"proxy/filter", "proxy/flight", "proxy/target", "proxy/upstream", "internal/cred/secret",
+		"proxy/filter", "proxy/flight", "proxy/target", "proxy/upstream", "internal/cred/secret", "internal/kube/hosts",
 		"internal/kube/writecheck", "internal/proxy/answer", "internal/proxy/forward", "internal/run/cancelable",
 		"internal/run/guard", "internal/run/logthrottle",
 	},
-	"internal/proxy/answer": {"auth/identify", "auth/limit", "proxy/flight"},
+	"internal/proxy/answer": {"auth/identify", "auth/limit", "proxy/flight", "internal/kube/hosts"},
 	"internal/proxy/forward": {
 		"auth", "auth/header", "auth/source", "balancer", "proxy/flight", "proxy/frame", "proxy/hedge", "proxy/replay",
-		"proxy/share", "proxy/stream", "proxy/target", "proxy/upstream", "internal/http/h1", "internal/proxy/answer",
-		"internal/run/cancelable", "internal/run/guard",
+		"proxy/share", "proxy/stream", "proxy/target", "proxy/upstream", "internal/http/h1", "internal/kube/hosts",
+		"internal/proxy/answer", "internal/run/cancelable", "internal/run/guard",
 	},
 	"internal/proxy/streaming": {
 		"proxy/flight", "proxy/frame", "proxy/share", "proxy/stream", "internal/proxy/forward", "internal/run/guard",

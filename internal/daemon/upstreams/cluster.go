@@ -98,10 +98,12 @@ type Cluster struct {
 	names  resolver
 	router router
 	cache  discoveryCache
+	hosts  hostFollower
 
 	kubeconfig *auth.Kubeconfig
 	pool       *balancer.Pool[*upstream.Upstream]
 	prober     *health.HTTPProber
+	identity   *identityProber
 	group      *health.Group
 	groups     *apigroups.Table
 	route      *proxy.Cluster
@@ -154,6 +156,8 @@ func New(o Options) (*Cluster, error) {
 	}
 	c.cache = discoveryCache{o.Directory, c.kubeconfig, c.log}
 	c.discovered = c.cache.load()
+	c.hosts.cluster, c.hosts.heard = c, make(chan struct{}, 1)
+	c.hosts.open()
 	c.pool = balancer.NewPool[*upstream.Upstream](o.Config.Balancer, balancer.Options{
 		OnBreaker: c.onBreaker,
 		// Requests should not have to wait out a DOWN server's back-off.
@@ -169,7 +173,8 @@ func New(o Options) (*Cluster, error) {
 		Reauthorize: credential.reauthorize,
 		UserAgent:   auth.UserAgent(o.Version) + " health",
 	})
-	c.group = health.NewGroup(o.Config.HealthCheck, routedProber{versionProber{newIdentityProber(c), c}, c}, health.Options{
+	c.identity = newIdentityProber(c)
+	c.group = health.NewGroup(o.Config.HealthCheck, routedProber{versionProber{c.identity, c}, c}, health.Options{
 		OnTransition: c.onTransition,
 		OnProbe:      c.onProbe,
 		OnSilence:    c.onSilence,
@@ -181,6 +186,7 @@ func New(o Options) (*Cluster, error) {
 	c.route = newRoute(c)
 	c.kubeconfig.OnChange(func(*auth.Endpoint) {
 		c.log.Info("connection parameters changed; new connections use them")
+		c.hosts.open()
 		if err := c.update(); err != nil {
 			c.log.Warn("cannot use the changed connection parameters; keeping the previous ones", zap.Error(err))
 		}
@@ -237,9 +243,10 @@ func (c *Cluster) Start(ctx context.Context) {
 	run(checkingHealth, c.group.Run)
 	run(reportingBreakers, c.pool.Run)
 	run(discoveringGroups, func(ctx context.Context) error {
-		return c.groups.Run(ctx, c.route.Get, 0, func(err error) { c.log.Debug("cannot discover API groups", zap.Error(err)) })
+		return c.groups.Run(ctx, c.hosts.get, 0, func(err error) { c.log.Debug("cannot discover API groups", zap.Error(err)) })
 	})
 	run(discoveringServers, c.discover)
+	run(discoveringServers, c.hosts.run)
 	if c.router.relay != nil {
 		run(routing, c.router.run)
 	}

@@ -59,6 +59,9 @@ func (c *Cluster) lookup(ctx context.Context) error {
 	if !verifies(c.kubeconfig.Endpoint()) {
 		return errUnverified
 	}
+	if c.hosts.fronted.Load() {
+		return nil // the hosts are learned from their answers to the probes
+	}
 	bounded, cancel := context.WithTimeout(ctx, discoveryTimeout)
 	defer cancel()
 	body, status, err := c.route.Get(bounded, endpoints.Path, "application/json")

@@ -27,34 +27,44 @@ type discoveryCache struct {
 }
 
 // maxCacheBytes is how many bytes of such a file are read.
-const maxCacheBytes = 4 << 10
+const maxCacheBytes = 32 << 10
 
-// file is that of the cluster to which the kubeconfig leads now; "" if there is
-// no directory for it.
-func (m discoveryCache) file() string {
-	if m.directory == "" {
-		return ""
-	}
-	origin := sha256.Sum256([]byte(m.kubeconfig.Endpoint().Origin))
-	return filepath.Join(m.directory, fmt.Sprintf("servers-%x", origin[:8]))
-}
+// The files of a cluster begin with these names.
+const (
+	serversFile = "servers"
+	hostsFile   = "hosts" // see hosts.Service.Memory
+)
 
 // load returns the servers that were last discovered.
 func (m discoveryCache) load() (addresses []string) {
-	path := m.file()
-	if path == "" {
-		return nil
-	}
-	text, err := readStart(path)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		m.log.Warn("cannot read which API servers were discovered earlier; discovering them again", zap.Error(err))
-	}
-	for line := range strings.Lines(string(text)) {
+	for line := range strings.Lines(string(m.read(serversFile, m.kubeconfig.Endpoint().Origin))) {
 		if a, err := netip.ParseAddrPort(strings.TrimSpace(line)); err == nil && strings.HasSuffix(line, "\n") {
 			addresses = append(addresses, a.String())
 		}
 	}
 	return addresses
+}
+
+// save saves the discovered servers.
+func (m discoveryCache) save(addresses []string) {
+	m.write(serversFile, m.kubeconfig.Endpoint().Origin, []byte(strings.Join(addresses, "\n")+"\n"))
+}
+
+// file is the path of a file about the cluster of an [auth.Endpoint.Origin].
+func (m discoveryCache) file(name, origin string) string {
+	digest := sha256.Sum256([]byte(origin))
+	return filepath.Join(m.directory, fmt.Sprintf("%s-%x", name, digest[:8]))
+}
+
+func (m discoveryCache) read(name, origin string) []byte {
+	if m.directory == "" {
+		return nil
+	}
+	text, err := readStart(m.file(name, origin))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		m.log.Warn("cannot read which API servers were discovered earlier; discovering them again", zap.Error(err))
+	}
+	return text
 }
 
 func readStart(path string) ([]byte, error) {
@@ -66,15 +76,13 @@ func readStart(path string) ([]byte, error) {
 	return io.ReadAll(io.LimitReader(f, maxCacheBytes))
 }
 
-// save saves the discovered servers.
-func (m discoveryCache) save(addresses []string) {
-	path := m.file()
-	if path == "" {
+func (m discoveryCache) write(name, origin string, text []byte) {
+	if m.directory == "" {
 		return
 	}
 	err := os.MkdirAll(m.directory, 0o700)
 	if err == nil {
-		err = fileperm.WriteSecret(path, []byte(strings.Join(addresses, "\n")+"\n"))
+		err = fileperm.WriteSecret(m.file(name, origin), text)
 	}
 	if err != nil {
 		m.log.Warn("cannot save the discovered API servers: a start while the kubeconfig's server is down will not find them", zap.Error(err))

@@ -247,7 +247,7 @@ func TestDiscoveredServersAreRemembered(t *testing.T) {
 	if got := run(t, all[:1], func(o *Options) { o.Directory = dir }).IDs(); len(got) != 1 {
 		t.Errorf("without discovery, the upstreams are %v", got)
 	}
-	if err := os.WriteFile(next.cache.file(), []byte("\x00junk\nexample.org:443\n192.0.2.1:6443\r\n192.0.2.2:64"), 0o600); err != nil {
+	if err := os.WriteFile(next.cache.file(serversFile, next.kubeconfig.Endpoint().Origin), []byte("\x00junk\nexample.org:443\n192.0.2.1:6443\r\n192.0.2.2:64"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if got := next.cache.load(); !slices.Equal(got, []string{"192.0.2.1:6443"}) {

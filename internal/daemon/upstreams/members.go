@@ -28,6 +28,7 @@ type member struct {
 	name       string        // host:port of url: the upstream's ID, unless there is an address
 	address    string        // IP:port, if the name has several
 	unlisted   bool          // the name no longer has the address
+	advertised bool          // it is a kuberelay host that the kubeconfig does not name as its server
 	leaving    bool          // see [address]
 	tls        *tls.Config   // nil for http
 	generation uint64        // of the endpoint
@@ -101,11 +102,15 @@ func (c *Cluster) refresh() error {
 func plan(c *Cluster, with *config.Cluster) (wanted map[string]*member, order []string, err error) {
 	endpoint := c.kubeconfig.Endpoint()
 	var discovered []string
-	if with.Discovery.Mode == config.DiscoverEndpoints {
+	discovers := with.Discovery.Mode == config.DiscoverEndpoints
+	if discovers && !c.hosts.fronted.Load() {
 		discovered = c.discovered
 	}
 	if wanted, order, err = membersOf(endpoint, with.Servers, c.addresses, discovered); err != nil {
 		return nil, nil, err
+	}
+	if discovers {
+		order = addHosts(wanted, order, endpoint, c.hosts.members(endpoint))
 	}
 	order = addRelayed(wanted, order, c.relayed)
 	for id, m := range wanted {

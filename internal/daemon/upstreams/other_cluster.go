@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/kuberelay/kuberelay/admin"
@@ -21,6 +22,7 @@ const startIdentityTimeout = 2 * time.Second
 type identityProber struct {
 	*health.HTTPProber
 	cluster *Cluster
+	asked   atomic.Bool // clients of this host compare the UID with that of other hosts
 
 	mu       sync.Mutex
 	want     string          // UID; "" unknown
@@ -33,8 +35,9 @@ func newIdentityProber(c *Cluster) *identityProber {
 
 // Probe implements health.Prober.
 func (p *identityProber) Probe(ctx context.Context, t health.Target, path string, fresh bool) health.Result {
-	r := p.HTTPProber.Probe(ctx, t, path, fresh)
-	if r.Kind != health.Pass {
+	began := time.Now()
+	r := p.cluster.hosts.probed(p, t, path, began, p.HTTPProber.Probe(ctx, t, path, fresh))
+	if r.Kind != health.Pass || r.Host != nil { // a host's report has the UID
 		p.mu.Lock()
 		delete(p.verified, t.ID)
 		p.mu.Unlock()
@@ -43,7 +46,7 @@ func (p *identityProber) Probe(ctx context.Context, t health.Target, path string
 	p.mu.Lock()
 	known := p.verified[t.ID]
 	p.mu.Unlock()
-	if known && !fresh || p.cluster.alone() { // a new connection may lead elsewhere
+	if known && !fresh || p.cluster.alone() && !p.asked.Load() { // a new connection may lead elsewhere
 		return r
 	}
 	uid, err := p.ClusterIdentity(ctx, t)
@@ -80,8 +83,16 @@ func (p *identityProber) compareUID(t health.Target, uid string, err error) erro
 	return nil
 }
 
+// uid returns the cluster's UID; "" if it is unknown.
+func (p *identityProber) uid() string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.want
+}
+
 // Forget implements health.Prober.
 func (p *identityProber) Forget(id string) {
+	p.cluster.hosts.forget(id)
 	p.mu.Lock()
 	delete(p.verified, id)
 	p.mu.Unlock()

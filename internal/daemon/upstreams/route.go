@@ -29,6 +29,7 @@ func newRoute(c *Cluster) *proxy.Cluster {
 		Pool:        c.pool,
 		Credentials: c.kubeconfig,
 		Groups:      c.groups,
+		Hosts:       &c.hosts.known,
 		Resume:      func() bool { return c.config.Load().Streams.Resume },
 		Share:       func() stream.Sharing { return c.config.Load().Streams.Share },
 		Watches:     share.Hub{Count: func(watches, clients int) { c.metrics.SharedWatches(name, watches, clients) }},

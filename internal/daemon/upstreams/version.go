@@ -24,7 +24,9 @@ func (p versionProber) Probe(ctx context.Context, t health.Target, path string, 
 	if !p.due(t.ID, r) {
 		return r
 	}
-	if v, err := c.prober.Version(ctx, t); err != nil {
+	if r.Host != nil {
+		p.set(t.ID, health.Version{}) // each host keeps to one version of its API servers by itself
+	} else if v, err := c.prober.Version(ctx, t); err != nil {
 		c.log.Debug("cannot read the version of an API server; the next probe asks again", zap.String("upstream", t.ID), zap.Error(err))
 	} else {
 		p.set(t.ID, v)

@@ -45,3 +45,28 @@ func ParseAPIServices(doc []byte) (*APIServices, error) {
 	}
 	return s, nil
 }
+
+// APIServices returns a list for [ParseAPIServices] that has nothing but the groups, their versions
+// and whether they are aggregated; nil if the cluster's own list was never read.
+func (t *Table) APIServices() []byte {
+	v := t.view.Load()
+	if v.own == nil {
+		return nil
+	}
+	var items []any
+	add := func(gv groupVersion, service *struct{}) {
+		items = append(items, map[string]any{"spec": map[string]any{"group": gv.group, "version": gv.version, "service": service}})
+	}
+	for gv := range v.own {
+		if !t.Aggregated(gv.group, gv.version) {
+			add(gv, nil)
+		}
+	}
+	for gv := range v.aggregated {
+		if validName(gv.version) {
+			add(gv, &struct{}{})
+		}
+	}
+	list, _ := json.Marshal(map[string]any{"kind": "APIServiceList", "items": items}) // maps of strings always marshal
+	return list
+}

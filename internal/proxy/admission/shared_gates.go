@@ -11,6 +11,7 @@ import (
 	"github.com/kuberelay/kuberelay/audit"
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/auth/policy"
+	"github.com/kuberelay/kuberelay/internal/kube/hosts"
 	"github.com/kuberelay/kuberelay/internal/proxy/answer"
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/proxy/target"
@@ -38,6 +39,12 @@ type SharedOptions struct {
 	Granting Granting
 	// Approving takes approvers' decisions; nil: [ApprovalsPath] is the cluster's.
 	Approving Approving
+	// List returns the hosts of the listener's service; nil: the requests of package hosts are the
+	// cluster's.
+	List func() hosts.List
+	// Report answers a probe, but for the list. cluster is "" if the client has no grant for it.
+	// Required with List.
+	Report func(cluster string) hosts.Report
 }
 
 // incoming is a request at the gates of a shared listener.
@@ -80,6 +87,9 @@ func (l *Listener) admitShared(w http.ResponseWriter, r *http.Request) *Request 
 	case trimCluster(escaped) == ApprovalsPath && l.Shared.Approving != nil:
 		in.approvals()
 		return nil
+	case l.Shared.List != nil && asksAboutHosts(r, escaped):
+		in.aboutHosts(escaped)
+		return nil
 	}
 	client, ok := in.identify(in.accepted())
 	if !ok {
@@ -110,7 +120,7 @@ func (in *incoming) pass(client *Client, on *forward.Cluster, escaped string) (a
 	// What is authorised is also what is balanced, audited and counted.
 	out := forward.Request{
 		Writer: in.w, HTTP: in.r, Start: in.start, AuditID: in.auditID, Cluster: on,
-		Path: decoded, EscapedPath: escaped, Target: target.Of(request.Info),
+		Path: decoded, EscapedPath: escaped, Target: target.Of(request.Info), Asked: hosts.AttemptOf(in.r.Header),
 	}
 	out.Classify()
 	request.Upgrade = out.Protocol != ""

@@ -5,6 +5,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/auth/identify"
+	"github.com/kuberelay/kuberelay/internal/kube/hosts"
 	"github.com/kuberelay/kuberelay/internal/proxy/answer"
 )
 
@@ -16,6 +17,23 @@ func (in *incoming) accepted() identify.Accepted { return in.access.Listeners[in
 // or 429. The rate comes before all other refusals, since each of them costs an
 // answer and a line of the audit log.
 func (in *incoming) identify(accepted identify.Accepted) (*Client, bool) {
+	client, ok := in.recognize(accepted)
+	if !ok {
+		return nil, false
+	}
+	client.Seen.note(in.start)
+	if client.OnRequest != nil {
+		client.Seen.present(in.identity, in.access.Directory)
+	}
+	if err := client.Limiter.Ask(); err != nil {
+		in.denyOverLimit(client, answer.Limit(err))
+		return nil, false
+	}
+	return client, true
+}
+
+// recognize finds the client, or answers 401.
+func (in *incoming) recognize(accepted identify.Accepted) (*Client, bool) {
 	identity, err := in.access.Directory.Identify(in.r.Context(), in.r, in.peer, accepted)
 	if err != nil {
 		if in.r.Context().Err() == nil { // else the client has left, and the directory has not failed
@@ -34,18 +52,10 @@ func (in *incoming) identify(accepted identify.Accepted) (*Client, bool) {
 		in.deny(admin.DeniedRevoked, answer.Unauthenticated(err))
 		return nil, false
 	}
-	client.Seen.note(in.start)
-	if client.OnRequest != nil {
-		client.Seen.present(&identity, in.access.Directory)
-	}
 	if stream, ok := in.w.(interface{ Identified() }); ok {
 		stream.Identified() // its HTTP/2 connection may have many requests from now on
-	}
-	if err := client.Limiter.Ask(); err != nil {
-		in.denyOverLimit(client, answer.Limit(err))
-		return nil, false
 	}
 	return client, true
 }
 
-var errRevoked = errors.New("an operator has revoked the client, or the credential that it presents")
+var errRevoked = errors.New(hosts.RevokedMessage)

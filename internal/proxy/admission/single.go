@@ -48,7 +48,20 @@ func (s single) End() {
 	s.recycle()
 }
 
-func (s single) Check() *flight.EndedError { return s.listener.retired.Load() }
+func (s single) Check() *flight.EndedError {
+	if ended := s.listener.retired.Load(); ended != nil {
+		return ended
+	}
+	return s.revoked()
+}
+
+// revoked keeps the listener's credential from other hosts while one refuses it as revoked.
+func (s single) revoked() *flight.EndedError {
+	if s.Account.Key != s.listener.Name { // the client has brought its own
+		return nil
+	}
+	return s.Cluster.Revoked()
+}
 
 // Renew finds what a reload has made of the listener.
 func (s single) Renew() *flight.EndedError {
@@ -64,7 +77,7 @@ func (s single) Renew() *flight.EndedError {
 		s.Cluster = now.Cluster
 		s.flight.Move(s.Cluster, nil)
 	}
-	return nil
+	return s.revoked()
 }
 
 var errNotServed = &flight.EndedError{Reason: flight.CloseReload, Message: "the listener no longer serves the request"}

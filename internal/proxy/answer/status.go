@@ -8,9 +8,12 @@ import (
 	"strconv"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/kuberelay/kuberelay/internal/kube/hosts"
 )
 
-// Status is a response that kuberelay itself gives: a Kubernetes Status with the matching code.
+// Status is a response that kuberelay itself gives: a Kubernetes Status with the matching code. A
+// 503 is only for a request that no API server has processed: clients send it to another host.
 type Status struct {
 	Code    int
 	Reason  metav1.StatusReason
@@ -50,6 +53,9 @@ func (a Status) Write(w http.ResponseWriter, auditID string) {
 	h.Set(AuditIDHeader, auditID)
 	if a.RetryAfter > 0 {
 		h.Set("Retry-After", strconv.Itoa(a.RetryAfter))
+	}
+	if a.Code == http.StatusBadGateway || a.Code == http.StatusServiceUnavailable {
+		h.Set(hosts.OwnAnswerHeader, "true")
 	}
 	w.WriteHeader(a.Code)
 	w.Write(body) // on error the client has left

@@ -9,6 +9,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/balancer"
+	"github.com/kuberelay/kuberelay/internal/kube/hosts"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 	"github.com/kuberelay/kuberelay/proxy/hedge"
 	"github.com/kuberelay/kuberelay/proxy/share"
@@ -58,6 +59,8 @@ type Cluster struct {
 	Watches share.Hub
 	// Hedge says when a late read is sent to a second API server; nil: never.
 	Hedge func() hedge.Config
+	// Hosts says which upstreams are other kuberelay hosts; nil: none.
+	Hosts *hosts.Upstreams
 	// UserAgent is sent for clients that send none.
 	UserAgent string
 	Hooks     Hooks

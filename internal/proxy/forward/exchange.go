@@ -8,6 +8,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/internal/http/h1"
+	"github.com/kuberelay/kuberelay/internal/kube/hosts"
 	"github.com/kuberelay/kuberelay/internal/proxy/answer"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
@@ -34,10 +35,11 @@ var timeouts = guard.At("attempt timeout")
 // outgoing is the request in the form in which it goes upstream.
 type outgoing struct {
 	request  h1.Request
-	query    string // with its question mark
-	scheme   string // for which request.Header was built; "": it has to be built again
-	base     string // path of the upstream's URL, which clients do not see
-	injected bool   // the lease's credential is in the header, not the client's own
+	query    string        // with its question mark
+	scheme   string        // for which request.Header was built; "": it has to be built again
+	base     string        // path of the upstream's URL, which clients do not see
+	injected bool          // the lease's credential is in the header, not the client's own
+	attempt  hosts.Attempt // what the header says to another kuberelay host
 }
 
 // tries is how the search for an answer stands: see [exchange.reach].
@@ -85,6 +87,7 @@ func (x *exchange) prepare(u *upstream.Upstream) {
 		}
 		out.scheme, out.request.Header = u.URL.Scheme, header
 	}
+	announceAttempt(x, u)
 	if x.Listener.AppendServerPath {
 		out.base = u.Path
 	}

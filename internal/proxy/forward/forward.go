@@ -82,6 +82,9 @@ func (x *exchange) end() {
 func (x *exchange) reach(since time.Time, without ...string) *Failure {
 	x.tries = tries{since: since}
 	x.tries.tried = append(x.tries.buffer[:0], without...)
+	if asked(x).Again {
+		x.tries.charged = x.Cluster.Pool.Config().Retry.MaxAttempts - 1
+	}
 	var lost error // why there is no answer so far
 	next := x.choose()
 	defer next.giveBack() // if it is never sent, as after a panic

@@ -149,6 +149,7 @@ func (r *hedgedAttempt) denies() bool {
 func (x *exchange) race(late *h1.Call, c *choice) *h1.Call {
 	first := &hedgedAttempt{x.at, x.out, late}
 	same := c.Value() == first.Value()
+	x.tries.charged++ // a hedge is a retry
 	x.prepare(c.Value())
 	x.out.request.Fresh = x.out.request.Fresh || same
 	ctx, cancel := cancelable.WithCause(x.HTTP.Context())
@@ -156,7 +157,6 @@ func (x *exchange) race(late *h1.Call, c *choice) *h1.Call {
 	c.ok = false
 	second.call = x.Sender.Connections(c.Value()).Begin(ctx, &x.out.request)
 	x.Result.Attempts++
-	x.tries.charged++ // a hedge is a retry
 
 	won := false
 	select {

@@ -14,7 +14,7 @@ func (x *exchange) hold() choice {
 	if f := x.Cluster.Hooks.NoUpstream; f != nil {
 		f()
 	}
-	if _, wait, _ := x.Cluster.outlook(); !wait {
+	if _, wait, _ := x.Cluster.outlook(); !wait || asked(x).Others {
 		return choice{}
 	}
 	ctx, cancel := context.WithDeadline(x.HTTP.Context(), x.tries.holdTill)

@@ -37,10 +37,15 @@ func (x *exchange) judgeHeaders(resp *http.Response) verdict {
 		cancel := x.at.cancel // x.at may be another attempt when a late timer runs
 		defer timeouts.After(peekTime, func() { cancel(flight.ErrAbandoned) }).Stop()
 	}
-	switch {
-	case x.shared.joined:
+	if x.shared.joined {
 		return verdictJoined
+	}
+	if v, own := judgeHost(x, resp); own {
+		return v
+	}
+	switch {
 	case resp.StatusCode == http.StatusUnauthorized && x.out.injected && refusesCredential(x, resp):
+		noteRevocation(x, resp)
 		return verdictUnauthorized
 	case resp.StatusCode == http.StatusServiceUnavailable && unavailableGroup(x.Target, resp):
 		x.Cluster.Groups.Learn(x.Target.Group, x.Target.Version)

@@ -56,6 +56,7 @@ type verdict struct {
 	free    bool             // the retry is not charged to the budget
 	once    bool             // at most one retry, however many upstreams are left
 	late    bool             // also when the request has waited for long: another upstream answers
+	held    bool             // the upstream has held the request, which is not held again
 }
 
 // The lines of the table.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/balancer"
+	"github.com/kuberelay/kuberelay/internal/kube/hosts"
 	"github.com/kuberelay/kuberelay/proxy/target"
 )
 
@@ -24,8 +25,9 @@ type Request struct {
 	Path, EscapedPath string // after the listener's prefix
 	Target            target.Target
 	Kind              balancer.Kind
-	Protocol          string // to which the client wants to switch, and may; "": no upgrade
-	LongRunning       bool   // the response may take as long as it likes
+	Protocol          string        // to which the client wants to switch, and may; "": no upgrade
+	LongRunning       bool          // the response may take as long as it likes
+	Asked             hosts.Attempt // by a client that fails over between hosts
 	mayIgnoreDryRun   bool
 
 	// Where the request goes, and by which rules. Only [Permit.Renew] and

@@ -33,7 +33,7 @@ func (x *exchange) again() (next choice, more bool) {
 	// With no upstream left to try, an answer is passed on, even if another
 	// upstream might give a better one; a request without an answer is held,
 	// and then sent again.
-	if (next.ok || x.at.resp == nil || v.resend == resendAny) && x.chargeRetry(v) {
+	if (next.ok || x.at.resp == nil || v.resend == resendAny && !v.held) && x.chargeRetry(v) {
 		x.at.discard(x.outcome())
 		x.tries.uncertain = x.tries.uncertain || v.resend != resendAny
 		if v.late {

@@ -35,6 +35,11 @@ func newFollower(r *forward.Request) follower {
 	if c.Resume == nil || !c.Resume() || r.HTTP.Method != http.MethodGet {
 		return nil
 	}
+	if r.Asked.FailsOver && r.Target.Verb == "watch" {
+		if groups := newGroup(r); groups != nil {
+			groups.RefreshSoon() // the client will ask this host or another before it resumes the watch
+		}
+	}
 	switch t := r.Target; {
 	case t.Verb == "watch" && (c.Groups.Own(t.Group, t.Version) || newGroup(r) != nil):
 		if w := stream.NewWatch(r.HTTP.URL.RawQuery, strings.Join(r.HTTP.Header["Accept"], ","), r.Start); w != nil {

@@ -43,6 +43,7 @@ type search struct {
 	routine  bool     // clients and operators need not hear of the search
 	avoid    []string // upstreams that are asked again only when there is no other one
 	rejected int
+	ask      bool // a revocation may have ended the latest attempt
 }
 
 // resume goes on with the stream at another API server, or ends the stream.
@@ -51,6 +52,7 @@ func (s *Stream) resume() state {
 	s.loss = nil
 	q.stays = q.reason == resumeShared || q.reason == resumePlain
 	q.routine = q.reason == resumePlain || errors.Is(q.err, share.ErrRenewal) // one request for all who share the watch
+	q.ask = q.reason == resumeLost || q.reason == resumeEnded || q.reason == resumeShared
 	if !q.stays {
 		q.avoid = append(slices.Clone(s.refused), q.from)
 	}
@@ -85,7 +87,7 @@ func (s *Stream) findUpstream(q *search) (result string) {
 		if !ok {
 			return resumeImpossible
 		}
-		if !sleep(ctx, time.Until(q.notBefore)) || paced && s.source.Pace(ctx) != nil || !s.renew() {
+		if !sleep(ctx, time.Until(q.notBefore)) || paced && s.source.Pace(ctx) != nil || revoked(ctx, s, q) || !s.renew() {
 			break
 		}
 		if !s.source.SameCluster() || !q.stays && !servesItself(ctx, s.Request) {
@@ -103,6 +105,20 @@ func (s *Stream) findUpstream(q *search) (result string) {
 		}
 	}
 	return resumeFailed
+}
+
+// revoked stops a stream that a kuberelay host has ended because of a revocation, of which other
+// hosts may not have heard yet.
+func revoked(ctx context.Context, s *Stream, q *search) bool {
+	if !q.ask {
+		return false
+	}
+	q.ask = false
+	why := s.source.Revoked(ctx)
+	if why != nil {
+		s.control.Stop(why)
+	}
+	return why != nil
 }
 
 // renew applies what has changed since the stream was admitted, and reports whether the stream
@@ -149,6 +165,7 @@ func (s *Stream) tryUpstream(q *search, query string) (result string) {
 	default:
 		s.Debug("API server does not go on with the stream", zap.String("upstream", at), zap.Int("code", resp.StatusCode))
 		s.source.Reject()
+		q.ask = resp.StatusCode == http.StatusUnauthorized
 		if !forward.Transient(resp.StatusCode) {
 			q.rejected++
 		}

@@ -1,0 +1,248 @@
+package upstreams
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/auth"
+	"github.com/kuberelay/kuberelay/balancer"
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/health"
+	"github.com/kuberelay/kuberelay/internal/kube/hosts"
+)
+
+// hostFollower serves a cluster whose upstreams are other kuberelay hosts. It learns from their
+// answers to the probes which hosts there are: see package hosts.
+type hostFollower struct {
+	cluster *Cluster
+	known   hosts.Upstreams
+	heard   chan struct{} // cap 1: there is something for run to look at
+	fronted atomic.Bool   // the kubeconfig's server is a host, so the API servers must not be looked for
+
+	mu      sync.Mutex     // never held while Cluster.mu is taken
+	origin  string         // guarded by mu: of the kubeconfig that service belongs to
+	service *hosts.Service // guarded by mu
+	saved   []byte         // guarded by mu
+}
+
+// open begins with what is known of the hosts behind the kubeconfig's server, unless that server is
+// the same as before.
+func (f *hostFollower) open() {
+	c := f.cluster
+	origin := c.kubeconfig.Endpoint().Origin
+	var seeds []string
+	if read := c.config.Load().Connection.Hosts; read != nil {
+		var err error
+		if seeds, err = read(); err != nil {
+			c.log.Warn("cannot use the kubeconfig's list of hosts; write it again with kuberelay kubeconfig", zap.Error(err))
+		}
+	}
+	service := hosts.NewService(seeds, c.cache.read(hostsFile, origin))
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.origin != origin {
+		f.origin, f.service, f.saved = origin, service, service.Memory()
+		f.known.Reset()
+		f.fronted.Store(false)
+	}
+}
+
+// members returns the hosts that are to be upstreams with a kubeconfig.
+func (f *hostFollower) members(e *auth.Endpoint) []hosts.Member {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.origin != e.Origin || !verifies(e) {
+		return nil
+	}
+	return f.service.Members()
+}
+
+// addHosts adds advertised hosts to the upstreams, and returns the order of all.
+func addHosts(members map[string]*member, order []string, e *auth.Endpoint, advertised []hosts.Member) []string {
+	for _, h := range advertised {
+		if slices.ContainsFunc(order, func(id string) bool { return id == h.ID || members[id].name == h.ID }) {
+			continue
+		}
+		at := address{id: h.ID, leaving: h.Leaving}
+		m := newMember(e, withHost(e.URL, h.URL.Host), admin.SourceDiscovered, e.URL.Hostname(), at)
+		// The kubeconfig's own authority vouches for its hosts under any name. Anybody can get a
+		// certificate from the system's authorities, so there the kubeconfig's name has to be in it.
+		if len(e.Authority) > 0 {
+			m.tls.ServerName = h.URL.Hostname()
+		}
+		m.advertised, m.unlisted = true, h.Leaving
+		members[h.ID], order = m, append(order, h.ID)
+	}
+	return order
+}
+
+// probed takes in the result of a probe that began at a time, and returns the result that counts.
+func (f *hostFollower) probed(p *identityProber, t health.Target, path string, began time.Time, r health.Result) health.Result {
+	c := f.cluster
+	m := c.member(t.ID)
+	if m == nil || m.upstream.Origin != c.kubeconfig.Endpoint().Origin {
+		return r
+	}
+	switch {
+	case r.Revoked:
+		r.Err = errors.New(hosts.RevokedMessage)
+		f.known.Revoked(t.ID)
+	case r.Host != nil, r.Kind == health.Pass && r.Code != http.StatusUnauthorized:
+		first := r.Host != nil && !f.known.Any()
+		if f.known.Accepted(t.ID, began, r.Host != nil); first {
+			c.groups.RefreshSoon() // a host tells what the client may not list
+		}
+	case r.Kind == health.Certificate && m.advertised:
+		c.metrics.HostRefused(c.name, admin.HostCertificate)
+	}
+	trusted := r.Host
+	if r.Host != nil {
+		if err := f.sameCluster(p, t, m, r.Host); err != nil {
+			c.metrics.HostRefused(c.name, admin.HostCluster)
+			trusted, r.Kind, r.Err = nil, health.WrongCluster, err
+		} else {
+			r = judgeReport(r, path)
+		}
+	}
+	if m.tls == nil {
+		trusted = nil // anybody on the way could have written the list
+	}
+	f.mu.Lock()
+	if f.origin == m.upstream.Origin {
+		f.service.Heard(t.ID, trusted)
+	}
+	f.mu.Unlock()
+	if trusted != nil && m.source != admin.SourceFlag {
+		f.fronted.Store(true)
+	}
+	if f.known.Any() {
+		select {
+		case f.heard <- struct{}{}:
+		default:
+		}
+	}
+	return r
+}
+
+// judgeReport has a host with a problem DEGRADED, so that new requests go to others. Only one that
+// is cut off also fails /livez: if another host passes, it is DOWN then, and its streams move.
+func judgeReport(r health.Result, path string) health.Result {
+	switch problem := r.Host.Problem; {
+	case problem == "", path == "/livez" && problem != hosts.CutOff:
+		r.Kind, r.Err = health.Pass, nil
+	default:
+		r.Kind, r.Err, r.FailedChecks = health.NotReady, errors.New(problem.Describe()), []string{"host"}
+	}
+	return r
+}
+
+// sameCluster refuses a host that serves another cluster under the kubeconfig's path. Hosts may have
+// different names for one cluster, but only its UID can show that.
+func (f *hostFollower) sameCluster(p *identityProber, t health.Target, m *member, r *hosts.Report) error {
+	f.mu.Lock()
+	want := f.service.Cluster(r.Cluster, m.source == admin.SourceKubeconfig)
+	f.mu.Unlock()
+	switch {
+	case m.advertised && r.Cluster == "" && want != "":
+		return fmt.Errorf("does not let this client use the cluster %q: give all hosts the same clients", want)
+	case m.advertised && r.Cluster != want && (r.UID == "" || p.uid() == ""):
+		return fmt.Errorf("serves the cluster %q, not %q: give listeners of one name the same cluster", r.Cluster, want)
+	case r.UID == "":
+		return nil
+	}
+	return p.compareUID(t, r.UID, nil)
+}
+
+// forget is called when an upstream is removed.
+func (f *hostFollower) forget(id string) {
+	f.known.Forget(id)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.service.Heard(id, nil)
+}
+
+// run follows the hosts as they come and go, until ctx ends. A probe cannot do that itself: it may
+// be one of the upstream that goes.
+func (f *hostFollower) run(ctx context.Context) error {
+	fronted := false
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-f.heard:
+		}
+		c := f.cluster
+		if c.config.Load().Discovery.Mode != config.DiscoverEndpoints || !verifies(c.kubeconfig.Endpoint()) {
+			continue
+		}
+		if changed, was := f.follow(), fronted; changed || was != f.fronted.Load() {
+			fronted = f.fronted.Load()
+			if err := c.update(); err != nil {
+				c.log.Warn("cannot use the advertised hosts; keeping the previous ones", zap.Error(err))
+			}
+		}
+	}
+}
+
+// follow reports whether the hosts have changed, and remembers them for the next start.
+func (f *hostFollower) follow() (changed bool) {
+	c := f.cluster
+	standings := make(map[string]hosts.Standing)
+	for _, m := range c.pool.Status() {
+		s, _ := c.group.Status(m.ID)
+		standings[m.ID] = hosts.Standing{Down: !s.LastProbe.IsZero() && class(s.State, s.Cause) >= balancer.Down, Busy: m.InFlight+m.Streams > 0}
+	}
+	f.mu.Lock()
+	changed = f.service.Follow(standings)
+	origin, members, memory, saved := f.origin, f.service.Members(), f.service.Memory(), f.saved
+	f.saved = memory
+	f.mu.Unlock()
+	if !bytes.Equal(memory, saved) {
+		c.cache.write(hostsFile, origin, memory)
+	}
+	if changed {
+		var urls []string
+		for _, m := range members {
+			urls = append(urls, m.URL.String())
+		}
+		c.log.Info("hosts discovered", zap.Strings("hosts", urls))
+	}
+	return changed
+}
+
+// get fetches a document for the table of API groups. A host says which groups are aggregated even
+// to a client that may not list APIServices, whose watches of custom resources could not go on
+// otherwise.
+func (f *hostFollower) get(ctx context.Context, path, accept string) (body []byte, status int, err error) {
+	get := f.cluster.route.Get
+	if strings.HasSuffix(path, "/apiservices") && f.known.Any() {
+		if body, status, err := get(ctx, hosts.GroupsPath, accept); err == nil && status == http.StatusOK {
+			return body, status, nil
+		}
+	}
+	return get(ctx, path, accept)
+}
+
+// Report is what this host tells its own clients about a cluster, but for the list of hosts.
+func Report(c *Cluster) hosts.Report {
+	c.identity.asked.Store(true)
+	r := hosts.Report{Cluster: c.name, UID: c.identity.uid()}
+	switch {
+	case c.pool.Eligible() == 0:
+		r.Problem = hosts.CutOff
+	case !slices.ContainsFunc(c.group.Snapshot(), func(s health.Status) bool { return s.State == health.Ready }):
+		r.Problem = hosts.Degraded
+	}
+	return r
+}

@@ -1,0 +1,43 @@
+package hosts
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	// noticeTime is longer than the longest default interval between two probes, 2.4 s.
+	noticeTime = 3 * time.Second
+	// probedWithin is how old the last probe may be for its client to count as present.
+	probedWithin = 2 * noticeTime
+)
+
+// Notice lets a stopping host tell its clients before it closes its listeners. A write that is
+// sent while its connection is being closed is lost, and cannot be repeated. The zero value is
+// ready.
+type Notice struct{ probed atomic.Pointer[time.Time] }
+
+// Probed notes a client's probe.
+func (n *Notice) Probed() {
+	now := time.Now()
+	n.probed.Store(&now)
+}
+
+// Wait returns when every client has had the time for another probe; at once if none probes. It
+// leaves half of the time until ctx's deadline to the requests in flight.
+func (n *Notice) Wait(ctx context.Context) {
+	if last := n.probed.Load(); last == nil || time.Since(*last) > probedWithin {
+		return
+	}
+	wait := noticeTime
+	if deadline, ok := ctx.Deadline(); ok {
+		wait = min(wait, time.Until(deadline)/2)
+	}
+	timer := time.NewTimer(wait)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+	case <-ctx.Done():
+	}
+}

@@ -1,0 +1,102 @@
+package hosts
+
+import (
+	"bytes"
+	"encoding/json"
+	"net/http"
+	"slices"
+)
+
+// Accept is the Accept field of every probe. A host answers such a GET with a [Report], whatever
+// the path, the client's policy and its rate. API servers and earlier releases answer as for */*.
+const Accept = "application/vnd.kuberelay.report+json, */*"
+
+// GroupsPath answers a GET with an APIServiceList that has only what a client needs to resume the
+// watches of custom resources: which groups are aggregated.
+const GroupsPath = "/kuberelay/v1/apiservices"
+
+// Report is a host's answer to a probe: HTTP 200, or 503 if there is a problem.
+type Report struct {
+	List
+	// Cluster is the host's name for the probed cluster; "" if the client has no grant for it.
+	Cluster string `json:"cluster,omitempty"`
+	// UID is that of the cluster's namespace kube-system, if the host knows it.
+	UID     string  `json:"uid,omitempty"`
+	Problem Problem `json:"problem,omitempty"`
+}
+
+// Problem is why clients should prefer other hosts.
+type Problem string
+
+// The problems of a host.
+const (
+	Stopping Problem = "stopping"
+	Starting Problem = "starting"
+	CutOff   Problem = "cut-off"
+	Degraded Problem = "degraded"
+	NoAudit  Problem = "audit"
+)
+
+var problems = map[Problem]string{
+	Stopping: "the host is stopping",
+	Starting: "the host has just started, and does not know its peers' revocations yet",
+	CutOff:   "the host cannot reach the cluster",
+	Degraded: "none of the host's API servers is READY",
+	NoAudit:  "the host cannot write its audit log",
+}
+
+// Describe returns the problem as a sentence. A later release may have more problems.
+func (p Problem) Describe() string {
+	if text, known := problems[p]; known {
+		return text
+	}
+	return "the host is not ready"
+}
+
+// reportKind begins every report, so that other answers are not parsed.
+const reportKind = `{"kind":"HostReport",`
+
+// MarshalJSON implements [json.Marshaler].
+func (r Report) MarshalJSON() ([]byte, error) {
+	type fields Report
+	if r.Hosts == nil {
+		r.Hosts = []Host{}
+	}
+	body, err := json.Marshal(fields(r))
+	return append([]byte(reportKind), bytes.TrimPrefix(body, []byte("{"))...), err
+}
+
+// ParseReport returns the report in the body of a probe's answer; nil if there is none.
+func ParseReport(body []byte) *Report {
+	var r Report
+	if !bytes.HasPrefix(body, []byte(reportKind)) || json.Unmarshal(body, &r) != nil || !plain(r.Cluster) || !plain(r.UID) {
+		return nil
+	}
+	return &r
+}
+
+// plain reports whether a name can go into a log or onto a terminal.
+func plain(name string) bool {
+	return len(name) <= 253 && !slices.ContainsFunc([]byte(name), func(c byte) bool { return c <= ' ' || c > '~' })
+}
+
+// RevokedMessage is that of the 401 for a revoked client, in all releases.
+const RevokedMessage = "an operator has revoked the client, or the credential that it presents"
+
+// IsRevocation reports whether an answer is a host's 401 for a client or a credential that an
+// operator or a certificate authority has revoked. A credential that is expired or unknown is not.
+func IsRevocation(code int, body []byte) bool {
+	var status struct {
+		Message string
+		Details struct{ Causes []struct{ Reason string } }
+	}
+	if code != http.StatusUnauthorized || json.Unmarshal(body, &status) != nil {
+		return false
+	}
+	for _, cause := range status.Details.Causes {
+		if cause.Reason == "revoked" || cause.Reason == "revoked_certificate" {
+			return true
+		}
+	}
+	return status.Message == RevokedMessage
+}

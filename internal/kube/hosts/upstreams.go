@@ -1,0 +1,101 @@
+package hosts
+
+import (
+	"maps"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// revokedFor is how long a revocation holds after the host that told of it has fallen silent. A
+// host that answers repeats it at every probe, at least every 10 s.
+const revokedFor = 30 * time.Second
+
+// Upstreams is what a client's requests need to know about a cluster's upstreams: which of them
+// are hosts, and whether one has said that the cluster's own credential is revoked. Reading takes
+// no lock. The zero value is ready, and a nil one has no hosts.
+type Upstreams struct {
+	mu  sync.Mutex // serialises writers
+	now atomic.Pointer[upstreams]
+}
+
+// upstreams is immutable. Its keys are upstreams' IDs.
+type upstreams struct {
+	hosts   map[string]bool
+	revoked map[string]time.Time // when the upstream last said so
+}
+
+func (u *Upstreams) load() upstreams {
+	if u != nil {
+		if now := u.now.Load(); now != nil {
+			return *now
+		}
+	}
+	return upstreams{}
+}
+
+// Is reports whether an upstream answers probes with a [Report].
+func (u *Upstreams) Is(id string) bool { return u.load().hosts[id] }
+
+// Any reports whether some upstream does.
+func (u *Upstreams) Any() bool { return len(u.load().hosts) > 0 }
+
+// Revoker returns an upstream that refuses the credential as revoked; "" if there is none.
+func (u *Upstreams) Revoker() string {
+	for id, at := range u.load().revoked {
+		if time.Since(at) < revokedFor {
+			return id
+		}
+	}
+	return ""
+}
+
+// Revoked notes that an upstream has refused the credential as revoked.
+func (u *Upstreams) Revoked(id string) {
+	if u == nil {
+		return
+	}
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	next := u.copy()
+	next.revoked[id] = time.Now()
+	u.now.Store(next)
+}
+
+// Accepted notes that an upstream has accepted the credential in a probe that began at a time, and
+// whether it has answered as a host. A probe that began before a revocation does not lift it.
+func (u *Upstreams) Accepted(id string, began time.Time, host bool) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	at, revoked := u.load().revoked[id]
+	if !revoked && u.Is(id) == host {
+		return
+	}
+	next := u.copy()
+	if began.After(at) {
+		delete(next.revoked, id)
+	}
+	if delete(next.hosts, id); host {
+		next.hosts[id] = true
+	}
+	u.now.Store(next)
+}
+
+// Forget notes that an upstream is gone. What it has said of a revocation holds on.
+func (u *Upstreams) Forget(id string) { u.Accepted(id, time.Time{}, false) }
+
+// Reset forgets everything: the upstreams are those of another cluster now.
+func (u *Upstreams) Reset() {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.now.Store(nil)
+}
+
+// copy leaves out the revocations that are over. mu is held.
+func (u *Upstreams) copy() *upstreams {
+	now, next := u.load(), &upstreams{map[string]bool{}, map[string]time.Time{}}
+	maps.Copy(next.hosts, now.hosts)
+	maps.Copy(next.revoked, now.revoked)
+	maps.DeleteFunc(next.revoked, func(_ string, at time.Time) bool { return time.Since(at) >= revokedFor })
+	return next
+}

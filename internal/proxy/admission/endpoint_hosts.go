@@ -1,0 +1,67 @@
+package admission
+
+import (
+	"encoding/json"
+	"net/http"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/kuberelay/kuberelay/internal/kube/hosts"
+	"github.com/kuberelay/kuberelay/internal/proxy/answer"
+)
+
+// asksAboutHosts reports whether a request is one of package hosts.
+func asksAboutHosts(r *http.Request, escaped string) bool {
+	path := trimCluster(escaped)
+	return r.Method == http.MethodGet && (path == hosts.Path || path == hosts.GroupsPath || probes(r))
+}
+
+func probes(r *http.Request) bool {
+	accept := r.Header["Accept"]
+	return len(accept) == 1 && accept[0] == hosts.Accept
+}
+
+// aboutHosts answers an identified client from memory. Every kuberelay proxy asks every two
+// seconds, so the request is neither charged to the client's limits nor audited, unless it is
+// refused. A cluster for which the client has no grant looks like one that does not exist.
+func (in *incoming) aboutHosts(escaped string) {
+	client, ok := in.recognize(in.accepted())
+	if !ok {
+		return
+	}
+	shared := in.listener.Shared
+	cluster, path := clusterOf(shared.Cluster, escaped)
+	if client.Grants[cluster] == nil && len(client.OnRequest[cluster]) == 0 {
+		cluster = ""
+	}
+	switch path {
+	case hosts.Path:
+		in.reply(shared.List())
+	case hosts.GroupsPath:
+		in.aggregatedGroups(client, cluster)
+	default:
+		report := shared.Report(cluster)
+		report.List = shared.List()
+		if report.Problem == "" {
+			in.reply(report)
+			return
+		}
+		body, _ := json.Marshal(report) // strings always marshal
+		answer.Status{Code: http.StatusServiceUnavailable, Document: body}.Write(in.w, in.auditID)
+	}
+}
+
+func (in *incoming) aggregatedGroups(client *Client, cluster string) {
+	if on := in.access.route(client, cluster, in.start); on != nil {
+		if table, ok := on.Groups.(interface{ APIServices() []byte }); ok {
+			if list := table.APIServices(); list != nil {
+				in.reply(json.RawMessage(list))
+				return
+			}
+		}
+	}
+	answer.Status{
+		Code: http.StatusNotFound, Reason: metav1.StatusReasonNotFound, Cause: "Path",
+		Message: "the client may not use this cluster, or this host cannot list its APIServices",
+	}.Write(in.w, in.auditID)
+}

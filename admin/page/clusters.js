@@ -93,8 +93,9 @@ function cluster(c, routesOf, alone, now) {
 // reached names the hosts on each route to a server.
 function reached(routes) {
   if (routes.length === 0) return '–';
-  return alike(routes).flatMap(same => [label(`${same[0].level} odd`, same[0].sign, same[0].text),
-    small(same.length > 3 && same[0].level === 'good' ? `${same.length} hosts` : same.map(r => r.host).join(', '))]);
+  return alike(routes).map(same => ({ tag: 'div', parts: [
+    small(same.length > 3 && same[0].level === 'good' ? `${same.length} hosts:` : `${same.map(r => r.host).join(', ')}:`),
+    label(`${same[0].level} odd`, same[0].sign, same[0].text)] }));
 }
 
 function server(u) {

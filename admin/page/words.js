@@ -71,7 +71,7 @@ export function verdict(s) {
   }
   if (s.stalled?.length > 0) return { level: 'warn', text: 'A part of the process is stuck: the data below may be out of date' };
   const upstreams = s.clusters.flatMap(servers);
-  const ready = upstreams.filter(u => (u.state === 'READY' || u.relayed) && !u.draining);
+  const ready = upstreams.filter(u => u.state === 'READY' && !u.draining);
   const text = `${ready.length} of ${plural(upstreams.length, 'API server')} ready, ` +
     `${s.clusters.length === 1 ? 'the cluster is' : `all ${s.clusters.length} clusters are`} served`;
   return { level: ready.length < upstreams.length || warnings(s).length > 0 ? 'warn' : 'good', text };
@@ -86,7 +86,7 @@ export function warnings(s, now = Date.now()) {
   if (s.draining) w.push('The process is stopping and finishes the requests in flight.');
   if (s.isolated) w.push(`This host seems to be cut off: ${s.isolatedReason || 'peers reach API servers that it does not'}.`);
   const relayed = s.clusters.flatMap(c => {
-    const peers = new Set(servers(c).flatMap(u => u.relayed?.through ?? []));
+    const peers = new Set(servers(c).flatMap(u => u.through ?? []));
     return peers.size > 0 ? `cluster ${c.name} through ${[...peers].join(' and ')}` : [];
   });
   if (relayed.length > named) w.push(`This host reaches ${relayed.length} clusters through peers.`);
@@ -99,6 +99,9 @@ export function warnings(s, now = Date.now()) {
   if (s.webhookError) w.push(`The webhook does not accept notices: ${s.webhookError}.`);
   for (const f of s.files ?? []) w.push(`The ${f.what} ${f.path} cannot be used: ${f.error}.`);
   if (s.gossipError) w.push(`Gossip is not running; kuberelay keeps trying: ${s.gossipError}.`);
+  for (const p of s.relay?.peers ?? []) {
+    if (p.error) w.push(`This host could not go through peer ${p.name}: ${p.error}.`);
+  }
   const reload = s.config?.lastReload;
   if (reload && !reload.ok) {
     w.push(`The last reload was refused ${since(reload.at, now)} ago; the previous configuration is still in effect:\n${reload.error ?? ''}`);
@@ -115,6 +118,7 @@ export function warnings(s, now = Date.now()) {
     else if (p.state === 'alive' && p.configHash && s.config?.hash && p.configHash !== s.config.hash) {
       w.push(`Peer ${p.name} has a different configuration.`);
     }
+    if (!p.self && p.state === 'alive' && p.observations.some(o => o.through)) w.push(`Peer ${p.name} reaches API servers through another host.`);
     if (p.nameConflict) w.push(`Two instances are named ${p.name}, at ${p.address} and ${p.nameConflict}: change gossip.nodeName on one of them.`);
     if (p.udp === 'blocked') w.push(`UDP to peer ${p.name} is blocked: it answers over TCP only. Allow UDP on its gossip port, in both directions.`);
   }

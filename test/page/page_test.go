@@ -26,7 +26,7 @@ const shown = "!document.getElementById('main').hidden"
 // color alone, be too wide, or have too little contrast.
 func TestThePageCanBeRead(t *testing.T) {
 	s := busy()
-	s.Traffic, s.Peers[1].Services, s.Peers[1].Observations[1].Through = service().Traffic, service().Peers[1].Services, "bastion-4"
+	s.Traffic, s.Peers[1].Services, s.Peers[1].Observations[0].Through = service().Traffic, service().Peers[1].Services, "bastion-4"
 	s.Clusters = append(s.Clusters, fleet().Clusters[199:201]...)
 	r := startRelay(t, s)
 	for name, v := range map[string]view{"light": desk, "dark": night, "phone-light": phone, "phone-dark": pale} {
@@ -96,7 +96,7 @@ func TestThePageShowsTheStatus(t *testing.T) {
 	if got, want := p.text("#verdict"), "! Attention 1 of 4 API servers ready, all 2 clusters are served."; got != want {
 		t.Errorf("the verdict is %q, want %q", got, want)
 	}
-	if got := p.text("#clusters section:last-child tbody tr:nth-child(2) td:nth-child(7)"); got != "✗ not at all bastion-1, bastion-2" {
+	if got := p.text("#clusters section:last-child tbody tr:nth-child(2) td:nth-child(7)"); got != "bastion-1, bastion-2: ✗ not at all" {
 		t.Errorf("the live hosts reach it %q", got)
 	}
 	p.quiet(r.base)
@@ -239,11 +239,12 @@ func TestHostileTextStaysText(t *testing.T) {
 		{Name: canary, Address: canary, State: canary, Version: canary, ConfigHash: canary, KeyIDs: []string{canary}, AdminAddress: canary, UDP: canary,
 			Services: map[string]string{canary: canary, "script": "javascript:window.pwned=1"},
 			Observations: []admin.ObservationStatus{{Cluster: s.Clusters[0].Name, Upstream: s.Clusters[0].Upstreams[0].ID, State: canary},
-				{Cluster: s.Clusters[0].Name, Upstream: s.Clusters[0].Upstreams[1].ID, State: "DOWN", Through: canary}}},
+				{Cluster: s.Clusters[0].Name, Upstream: s.Clusters[0].Upstreams[1].ID, State: "READY", Through: canary}}},
 		{Name: "script", State: "alive", AdminAddress: "javascript:window.pwned=1"},
 		{Name: "path", State: "alive", AdminAddress: "10.0.0.1:80/evil?x#y"},
 		{Name: "userinfo", State: "alive", AdminAddress: "a@evil.example.org:80"},
 	}
+	s.Relay = &admin.RelayStatus{Peers: []admin.RelayPeerStatus{{Name: canary, Error: canary}}}
 	s.Events = []admin.Event{{At: time.Now(), Kind: canary, Cluster: canary, Upstream: canary, Client: canary, Text: canary}}
 	r := startRelay(t, s)
 	p := chromium.open(t, r.base, desk)

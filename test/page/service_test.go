@@ -30,7 +30,7 @@ func service() admin.Status {
 		for _, u := range servers {
 			o := admin.ObservationStatus{Cluster: "prod", Upstream: u.ID, State: u.State}
 			if i == 2 && u.State == "READY" {
-				o.State, o.Through = "DOWN", "bastion-2"
+				o.Through = "bastion-2"
 			}
 			p.Observations = append(p.Observations, o)
 		}
@@ -100,23 +100,25 @@ func TestThePageShowsEachHostsRoutes(t *testing.T) {
 		return fmt.Sprintf("#%s tbody tr:nth-child(%d) td:nth-child(%d)", table, row, column)
 	}
 	p.shows(map[string]string{
-		cell("clusters", 1, 7): "↪ through bastion-2 bastion-3 → direct bastion-1, bastion-2",
-		cell("clusters", 2, 7): "✗ not at all bastion-1, bastion-2, bastion-3",
+		cell("clusters", 1, 7): "bastion-3: ↪ through bastion-2 bastion-1, bastion-2: → direct",
+		cell("clusters", 2, 7): "bastion-1, bastion-2, bastion-3: ✗ not at all",
+		"#warnings":            "Peer bastion-3 reaches API servers through another host.",
 		cell("peers", 1, 3):    "https://bastion-1.example.org:8443 team",
 		cell("peers", 3, 3):    "https://bastion-3.example.org:8443 team",
 		cell("peers", 1, 4):    "✗ 1 not at all → 2 direct",
-		cell("peers", 3, 4):    "↪ 2 through bastion-2 ✗ 1 not at all",
+		cell("peers", 3, 4):    "✗ 1 not at all ↪ 2 through bastion-2",
 	})
 	s := service()
 	cutOff(&s.Clusters[0], "bastion-2")
 	s.Peers[2].State = admin.PeerDead
+	s.Relay = &admin.RelayStatus{Peers: []admin.RelayPeerStatus{{Name: "bastion-2"}, {Name: "bastion-4", Error: "refused"}}}
 	r.set(s)
 	p.await("document.querySelectorAll('#clusters tbody tr').length === 4")
 	p.shows(map[string]string{
 		"#verdict":             "! Attention 1 of 3 API servers ready, the cluster is served.",
-		"#warnings":            "This host reaches cluster prod through bastion-2. Peer bastion-3 does not answer.",
-		cell("clusters", 1, 7): "↪ through bastion-2 bastion-1 → direct bastion-2",
-		cell("peers", 1, 4):    "↪ 1 through bastion-2 ✗ 2 not at all",
+		"#warnings":            "This host reaches cluster prod through bastion-2. This host could not go through peer bastion-4: refused. Peer bastion-3 does not answer.",
+		cell("clusters", 1, 7): "bastion-1: ↪ through bastion-2 bastion-2: → direct",
+		cell("peers", 1, 4):    "✗ 2 not at all ↪ 1 through bastion-2",
 		cell("peers", 3, 4):    "–",
 	})
 	p.screenshot("relayed")

@@ -156,7 +156,7 @@ func New(o Options) (*Cluster, error) {
 	}
 	c.cache = discoveryCache{o.Directory, c.kubeconfig, c.log}
 	c.discovered = c.cache.load()
-	c.hosts.cluster, c.hosts.heard = c, make(chan struct{}, 1)
+	c.hosts = hostFollower{cluster: c, heard: make(chan struct{}, 1), answered: make(chan struct{})}
 	c.hosts.open()
 	c.pool = balancer.NewPool[*upstream.Upstream](o.Config.Balancer, balancer.Options{
 		OnBreaker: c.onBreaker,

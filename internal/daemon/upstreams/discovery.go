@@ -42,6 +42,7 @@ func (c *Cluster) discover(ctx context.Context) error {
 			timer.Stop()
 			continue
 		}
+		c.hosts.areHosts(ctx) // a host would refuse the lookup, and audit that
 		interval := now.Interval
 		wait := interval
 		if err := c.lookup(ctx); err != nil {

@@ -30,6 +30,9 @@ type hostFollower struct {
 	heard   chan struct{} // cap 1: there is something for run to look at
 	fronted atomic.Bool   // the kubeconfig's server is a host, so the API servers must not be looked for
 
+	answered     chan struct{} // closed when some probe has shown whether the upstreams are hosts
+	answeredOnce sync.Once
+
 	mu      sync.Mutex     // never held while Cluster.mu is taken
 	origin  string         // guarded by mu: of the kubeconfig that service belongs to
 	service *hosts.Service // guarded by mu
@@ -101,7 +104,7 @@ func (f *hostFollower) probed(p *identityProber, t health.Target, path string, b
 	case r.Host != nil, r.Kind == health.Pass && r.Code != http.StatusUnauthorized:
 		first := r.Host != nil && !f.known.Any()
 		if f.known.Accepted(t.ID, began, r.Host != nil); first {
-			c.groups.RefreshSoon() // a host tells what the client may not list
+			c.groups.RefreshSoon() // the upstreams may have been of an earlier release so far
 		}
 	case r.Kind == health.Certificate && m.advertised:
 		c.metrics.HostRefused(c.name, admin.HostCertificate)
@@ -125,6 +128,9 @@ func (f *hostFollower) probed(p *identityProber, t health.Target, path string, b
 	f.mu.Unlock()
 	if trusted != nil && m.source != admin.SourceFlag {
 		f.fronted.Store(true)
+	}
+	if r.Code != 0 && r.Code != http.StatusUnauthorized {
+		f.answeredOnce.Do(func() { close(f.answered) })
 	}
 	if f.known.Any() {
 		select {
@@ -221,12 +227,26 @@ func (f *hostFollower) follow() (changed bool) {
 	return changed
 }
 
+// firstAnswer is how long the first questions to a cluster wait for a probe: longer than their interval.
+const firstAnswer = 3 * time.Second
+
+// areHosts reports whether some upstream is a host. At the start it waits for a probe to tell.
+func (f *hostFollower) areHosts(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, firstAnswer)
+	defer cancel()
+	select {
+	case <-f.answered:
+	case <-ctx.Done():
+	}
+	return f.known.Any()
+}
+
 // get fetches a document for the table of API groups. A host says which groups are aggregated even
 // to a client that may not list APIServices, whose watches of custom resources could not go on
 // otherwise.
 func (f *hostFollower) get(ctx context.Context, path, accept string) (body []byte, status int, err error) {
 	get := f.cluster.route.Get
-	if strings.HasSuffix(path, "/apiservices") && f.known.Any() {
+	if strings.HasSuffix(path, "/apiservices") && f.areHosts(ctx) {
 		if body, status, err := get(ctx, hosts.GroupsPath, accept); err == nil && status == http.StatusOK {
 			return body, status, nil
 		}

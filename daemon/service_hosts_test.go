@@ -1,0 +1,392 @@
+package daemon_test
+
+import (
+	"context"
+	"net/http"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kuberelay/kuberelay/auth/limit"
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/gossip"
+	protocol "github.com/kuberelay/kuberelay/internal/kube/hosts"
+	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
+	"github.com/kuberelay/kuberelay/internal/testing/port"
+	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/proxy/hedge"
+)
+
+func TestAProxyFollowsAndRemembersTheHosts(t *testing.T) {
+	t.Parallel()
+	for name, edit := range map[string]func(*service, *laptop){
+		"with a token": func(*service, *laptop) {},
+		"with a certificate, below /clusters/NAME": func(s *service, l *laptop) {
+			l.kubeconfig.Host, l.kubeconfig.BearerToken = l.kubeconfig.Host+"/clusters/test", ""
+			l.kubeconfig.CertData, l.kubeconfig.KeyData = s.ca.ClientCertificate(s.t, "alice")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := newService(t)
+			a := s.host("a")
+			l := s.laptop(a)
+			edit(s, l)
+			p := s.proxy(l)
+			awaitHosts(p, a)
+			next, _ := s.watchWidgets(p)
+			next("at-a")
+
+			b, c := s.host("b"), s.host("c")
+			awaitHosts(p, a, b, c)
+			kill(c.Relay)
+			awaitHosts(p, a, b)
+
+			kill(a.Relay)
+			next("at-b") // a custom resource, under a policy without list and apiservices
+			if now, _ := b.replicas[0].Watchers(); now != 1 {
+				t.Errorf("b has %d watches, want 1", now)
+			}
+			if got := served(p, http.MethodPost); got != "b" {
+				t.Errorf("served by %s, want b", got)
+			}
+
+			kill(p)
+			p = s.proxy(l)
+			if got := served(p, http.MethodGet); got != "b" {
+				t.Errorf("after a restart while the kubeconfig's host is down: served by %s, want b", got)
+			}
+		})
+	}
+}
+
+func TestHostsAreListedToIdentifiedClientsOnly(t *testing.T) {
+	t.Parallel()
+	s := newService(t)
+	a, b, other := s.host("a"), s.plan("b", 1), s.plan("other", 1)
+	other.config.Listeners = append(other.config.Listeners, other.config.Listeners[0])
+	other.config.Listeners[0].AdvertiseURL = ""
+	other.config.Listeners[1].Name, other.config.Listeners[1].Address = "robots", "127.0.0.1:0"
+	b.config.Listeners[0].Hosts = []string{"elsewhere.example.org"}
+	b.config.Listeners[0].AdvertiseURL = strings.Replace(b.config.Listeners[0].AdvertiseURL, "127.0.0.1", "localhost", 1)
+	s.start(other)
+	s.start(b)
+	b.URL = b.config.Listeners[0].AdvertiseURL // which it accepts without being told
+	want := `{"hosts":[{"name":"a","url":"` + a.URL + `"},{"name":"b","url":"` + b.URL + `"}]}`
+	relay.AwaitStatus(t, a.Daemon, "a sees both", sees(2))
+	for _, h := range []*bastion{a, b} {
+		for _, prefix := range []string{"", "/clusters/test", "/clusters/unknown"} {
+			h.Await("the list below "+prefix, func() bool { return h.ask(prefix+protocol.Path).Body == want })
+		}
+	}
+	for path, accept := range map[string]string{protocol.Path: "*/*", protocol.GroupsPath: "*/*", "/readyz": protocol.Accept} {
+		if got := a.Do(http.MethodGet, path, "", "Accept", accept); got.Code != http.StatusUnauthorized || strings.Contains(got.Body, "https://") {
+			t.Errorf("%s without a credential: %d %s", path, got.Code, got.Body)
+		}
+	}
+	if got := a.ask("/clusters/unknown" + protocol.GroupsPath); got.Code != http.StatusNotFound {
+		t.Errorf("groups of a cluster without a grant: %d %s", got.Code, got.Body)
+	}
+
+	b.config.Listeners[0].AdvertiseURL = ""
+	if _, err := b.Daemon.Reload(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	a.Await("a reload withdraws b", func() bool { return !strings.Contains(a.ask(protocol.Path).Body, `"b"`) })
+}
+
+func TestProbesCostAClientNothing(t *testing.T) {
+	t.Parallel()
+	s := newService(t)
+	a := s.plan("a", 1)
+	a.config.Clients[0].Limits = limit.Config{RequestsPerSecond: 0.001, Burst: 1}
+	s.start(a)
+	for range 20 {
+		got := a.ask("/clusters/test/readyz", "Accept", protocol.Accept)
+		if r := protocol.ParseReport([]byte(got.Body)); got.Code != http.StatusOK || r == nil || r.Cluster != "test" {
+			t.Fatalf("probe: %d %s", got.Code, got.Body)
+		}
+		a.ask(protocol.Path)
+	}
+	if text, err := os.ReadFile(a.config.Audit.File); err != nil || len(text) > 0 {
+		t.Errorf("audit log: %s %v", text, err)
+	}
+	if first, second := a.ask(relay.Pods+"/p"), a.ask(relay.Pods+"/p"); first.Code != http.StatusOK || second.Code != http.StatusTooManyRequests {
+		t.Errorf("requests after the probes: %d and %d, want 200 and 429", first.Code, second.Code)
+	}
+}
+
+func TestAStoppingHostIsLeftWhileItStillServes(t *testing.T) {
+	t.Parallel()
+	s := newService(t)
+	a, b := s.host("a"), s.host("b")
+	p := s.proxy(s.laptop(a))
+	awaitHosts(p, a, b)
+	used, spare := inUse(p, a, b)
+	next, _ := s.watchWidgets(p)
+	next("before")
+	stopped := make(chan error, 1)
+	go func() { stopped <- used.Daemon.Stop(context.Background()) }()
+
+	awaitHost(p, used, "DEGRADED", "the host is stopping")
+	if got := used.ask(protocol.Path); got.Code != http.StatusOK || strings.Contains(got.Body, used.id) {
+		t.Errorf("the list of a stopping host: %d %s %v", got.Code, got.Body, got.Err)
+	}
+	if got := served(p, http.MethodPost); got != spare.config.Gossip.NodeName {
+		t.Errorf("served by %s, which is stopping", got)
+	}
+	spare.Await("its peer no longer lists it", func() bool { return !strings.Contains(spare.ask(protocol.Path).Body, used.id) })
+	if err := <-stopped; err != nil {
+		t.Error(err)
+	}
+	next("after")
+}
+
+func TestAHostThatIsCutOffIsLeft(t *testing.T) {
+	t.Parallel()
+	s := newService(t)
+	a, b := s.isolated("a", 1), s.isolated("b", 1)
+	l := s.laptop(a, b)
+	l.edit = rarely
+	p := s.proxy(l)
+	awaitHosts(p, a, b)
+	used, spare := inUse(p, a, b)
+	next, _ := s.watchWidgets(p)
+	next("before")
+	used.Servers[0].Down()
+	used.AwaitState(0, "DOWN")
+
+	served(p, http.MethodPost)
+	if n := spare.Received("POST " + relay.Pods + "/p"); n != 1 {
+		t.Errorf("the write arrived %d times", n)
+	}
+	if n := p.Metric(`kuberelay_upstream_requests_total{cluster="default",outcome="unprocessed",upstream="` + used.id + `"}`); n != 1 {
+		t.Errorf("%d requests met the 503 of the host that is cut off, want 1", n)
+	}
+	awaitHost(p, used, "DOWN", "the host cannot reach the cluster")
+	next("after")
+	if now, _ := spare.replicas[0].Watchers(); now != 1 {
+		t.Errorf("the other host has %d watches, want 1", now)
+	}
+}
+
+func TestTheAttemptsOfTwoHopsAddUp(t *testing.T) {
+	t.Parallel()
+	s := newService(t)
+	all := []*bastion{s.isolated("a", 3), s.isolated("b", 3), s.isolated("c", 3)}
+	l := s.laptop(all[0], all...)
+	l.edit = func(c *config.Cluster) { c.Hedge.After = hedge.Off }
+	p := s.proxy(l)
+	awaitHosts(p, all...)
+	// What is behind a host cannot pass for the host, which has sent nothing when it says 503.
+	forged := fakeapi.Respond(http.StatusServiceUnavailable, "no", protocol.OwnAnswerHeader, "true")
+	for _, c := range []struct {
+		name, method, body string
+		answer             http.Handler
+		code, attempts     int
+	}{
+		{"read", http.MethodGet, "", forged, 503, 3 + 1 + 1},
+		{"refused-write", http.MethodPost, "{}", forged, 503, 1},
+		{"lost-write", http.MethodPost, "{}", fakeapi.RST(), 502, 1},
+	} {
+		path := relay.Pods + "/" + c.name
+		for _, b := range all {
+			b.Handle(path, c.answer)
+		}
+		got, attempts := p.Do(c.method, path, c.body), 0
+		for _, b := range all {
+			for _, api := range b.Servers {
+				for _, r := range api.Requests(path) {
+					if attempts++; r.Header.Get(protocol.AttemptHeader) != "" {
+						t.Errorf("%s: the API server got %s", c.name, protocol.AttemptHeader)
+					}
+				}
+			}
+		}
+		if got.Code != c.code || attempts != c.attempts {
+			t.Errorf("%s: %d after %d attempts at API servers, want %d after %d", c.name, got.Code, attempts, c.code, c.attempts)
+		}
+	}
+}
+
+func TestALateReadIsAnsweredByAnotherHost(t *testing.T) {
+	t.Parallel()
+	s := newService(t)
+	a, b := s.isolated("a", 1), s.isolated("b", 1)
+	for name, fault := range map[string]http.Handler{"silent": fakeapi.Never(), "lost": fakeapi.RST()} {
+		l := s.laptop(a, b)
+		l.edit = func(c *config.Cluster) {
+			if c.Hedge.After = hedge.Off; name == "silent" {
+				c.Hedge.After = hedge.After(100 * time.Millisecond)
+			}
+		}
+		p := s.proxy(l)
+		awaitHosts(p, a, b)
+		used, _ := inUse(p, a, b)
+		path := relay.Pods + "/" + name
+		used.Handle(path, fault)
+		if got := p.Do(http.MethodGet, path, ""); got.Code != http.StatusOK {
+			t.Errorf("%s: %d %s", name, got.Code, got.Body)
+		}
+		used.Servers[0].Await(path, 1)
+	}
+}
+
+func TestAHostUnderAnotherAuthorityGetsNoCredential(t *testing.T) {
+	t.Parallel()
+	s := newService(t)
+	a, b := s.host("a"), s.plan("b", 1)
+	stranger := fakeapi.New(t, fakeapi.Options{}) // with an authority of its own
+	b.config.Listeners[0].AdvertiseURL = stranger.URL
+	s.start(b)
+	advertised := &bastion{id: strings.TrimPrefix(stranger.URL, "https://")}
+	l := s.laptop(a)
+	l.kubeconfig.CertData, l.kubeconfig.KeyData = s.ca.ClientCertificate(t, "alice")
+	p := s.proxy(l)
+	awaitHost(p, advertised, "MISCONFIGURED", "is not signed by")
+	if n := p.Metric(`kuberelay_hosts_refused_total{cluster="default",reason="certificate"}`); n == 0 {
+		t.Error("the refusal is not counted")
+	}
+
+	l = s.laptop(a, advertised)
+	l.kubeconfig.CAData, l.kubeconfig.Insecure = nil, true
+	insecure := s.proxy(l)
+	awaitHosts(insecure, a)
+	served(insecure, http.MethodGet)
+	kill(a.Relay)
+	for _, r := range []*relay.Relay{p, insecure} {
+		awaitHost(r, a, "DOWN", "")
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second) // the request is held
+		request, _ := http.NewRequestWithContext(ctx, http.MethodGet, r.URL+relay.Pods+"/p", nil)
+		if resp, err := r.Client.Do(request); err == nil {
+			if resp.Body.Close(); resp.StatusCode != http.StatusServiceUnavailable {
+				t.Errorf("without a host to trust: %d", resp.StatusCode)
+			}
+		}
+		cancel()
+	}
+	if got := stranger.Requests(); len(got) > 0 {
+		t.Errorf("the stranger got %+v", got)
+	}
+}
+
+func TestAHostWithAnotherClusterIsRefused(t *testing.T) {
+	t.Parallel()
+	s := newService(t)
+	a, renamed, elsewhere, forbidding := s.host("a"), s.plan("renamed", 1), s.plan("elsewhere", 1), s.plan("forbidding", 1)
+	cfg := renamed.config
+	cfg.Clusters[0].Name, cfg.Listeners[0].Cluster, cfg.Clients[0].Grants[0].Cluster = "mine", "mine", "mine"
+	elsewhere.Handle("/api/v1/namespaces/kube-system", fakeapi.Text(200, `{"metadata":{"name":"kube-system","uid":"another"}}`))
+	forbidding.config.Clients[0].Grants = nil
+	for _, b := range []*bastion{renamed, elsewhere, forbidding} {
+		s.start(b)
+	}
+	p := s.proxy(s.laptop(a))
+	awaitHost(p, elsewhere, "MISCONFIGURED", "belongs to another cluster")
+	awaitHost(p, forbidding, "MISCONFIGURED", `does not let this client use the cluster "test"`)
+	awaitHost(p, renamed, "READY", "") // its UID shows that it is the same cluster
+	if n := p.Metric(`kuberelay_hosts_refused_total{cluster="default",reason="cluster"}`); n == 0 {
+		t.Error("the refusals are not counted")
+	}
+}
+
+// A host of an earlier release treats a probe as any request, which this policy forbids.
+func TestAHostOfAnEarlierReleaseStaysUsable(t *testing.T) {
+	t.Parallel()
+	s := newService(t)
+	api := fakeapi.New(t, fakeapi.Options{CA: s.ca})
+	for _, path := range []string{"*", "/readyz", "/livez"} {
+		api.Handle(path, fakeapi.Status(http.StatusForbidden, "Forbidden", "the policy does not allow it", 0))
+	}
+	api.Handle(relay.Pods+"*", fakeapi.Text(200, "old"))
+	a, old := s.isolated("a", 1), &bastion{id: strings.TrimPrefix(api.URL, "https://")}
+	p := s.proxy(s.laptop(a, old))
+	awaitHosts(p, a, old)
+	kill(a.Relay)
+	awaitHost(p, a, "DOWN", "")
+	if got := served(p, http.MethodPost); got != "old" {
+		t.Errorf("served by %s", got)
+	}
+	// Such a host passes the mark on from a webhook, so the write is not repeated.
+	api.Handle(relay.Pods+"/marked", fakeapi.Respond(http.StatusServiceUnavailable, "no", protocol.OwnAnswerHeader, "true"))
+	if got := p.Do(http.MethodPost, relay.Pods+"/marked", "{}"); got.Code != 503 || len(api.Requests(relay.Pods+"/marked")) != 1 {
+		t.Errorf("%d after %d attempts", got.Code, len(api.Requests(relay.Pods+"/marked")))
+	}
+}
+
+// The hosts do not gossip, so the other one never hears of the revocation.
+func TestARevocationIsNotOutrun(t *testing.T) {
+	t.Parallel()
+	for _, first := range []string{"a request", "a watch", "a probe"} {
+		t.Run(first+" finds out", func(t *testing.T) {
+			t.Parallel()
+			s := newService(t)
+			a, b := s.isolated("a", 1), s.isolated("b", 1)
+			l := s.laptop(a, b)
+			if first != "a probe" {
+				l.edit = rarely
+			}
+			p := s.proxy(l)
+			awaitHosts(p, a, b)
+			used, spare := inUse(p, a, b)
+			var rest func() string
+			if first == "a watch" {
+				var next func(string)
+				next, rest = s.watchWidgets(p)
+				next("before")
+			}
+			if _, err := used.Daemon.Revoke("alice", time.Time{}, "stolen"); err != nil {
+				t.Fatal(err)
+			}
+			switch first {
+			case "a watch":
+				s.history.Happen("ADDED", "after")
+				if text := rest(); text != "" {
+					t.Errorf("the watch went on: %s", text)
+				}
+			case "a request":
+				if got := p.Do(http.MethodGet, relay.Pods+"/p", ""); got.Code != http.StatusUnauthorized {
+					t.Errorf("%d %s", got.Code, got.Body)
+				}
+				p.Do(http.MethodGet, relay.Pods+"/p", "") // has the host probed
+			}
+			if first != "a watch" {
+				awaitHost(p, used, "MISCONFIGURED", "revoked")
+			}
+			if got := p.Do(http.MethodGet, relay.Pods+"/p", ""); got.Code != http.StatusUnauthorized || !strings.Contains(got.Body, used.id) {
+				t.Errorf("%d %s, want a 401 that names %s", got.Code, got.Body, used.id)
+			}
+			if n := spare.Received(relay.Pods+"*") + spare.Received(widgets); n != 0 {
+				t.Errorf("%d requests went through the other host", n)
+			}
+
+			if err := used.Daemon.Unrevoke("alice"); err != nil {
+				t.Fatal(err)
+			}
+			p.Await("the revocation is lifted", func() bool { return p.Do(http.MethodGet, relay.Pods+"/p", "").Code == http.StatusOK })
+		})
+	}
+}
+
+func TestAStartingHostKnowsItsPeersRevocationsOrSaysThatItDoesNot(t *testing.T) {
+	t.Parallel()
+	s := newService(t)
+	a := s.host("a")
+	if _, err := a.Daemon.Revoke("alice", time.Time{}, "stolen"); err != nil {
+		t.Fatal(err)
+	}
+	b := s.plan("b", 1)
+	b.Relay = s.run(b.config, b.Servers, "")
+	b.URL, b.Client = "https://"+b.id, a.Client
+	got := b.ask(relay.Pods+"/p", "Accept", protocol.Accept)
+	if r := protocol.ParseReport([]byte(got.Body)); got.Code != http.StatusUnauthorized && (r == nil || r.Problem != protocol.Starting) {
+		t.Errorf("its first answer: %d %s", got.Code, got.Body)
+	}
+
+	alone := s.plan("alone", 1)
+	alone.config.Gossip = gossip.Config{BindAddress: "127.0.0.1:0", NodeName: "alone", SecretKeyFiles: b.config.Gossip.SecretKeyFiles, Peers: []string{port.Reserve(t)}}
+	p := s.proxy(s.laptop(s.start(alone)))
+	awaitHost(p, alone, "DEGRADED", "does not know its peers' revocations")
+	served(p, http.MethodGet) // losing gossip takes no host out of service
+}

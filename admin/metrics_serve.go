@@ -17,10 +17,11 @@ const (
 	CutCredential = "credential" // the credential it was made with was replaced
 	CutDrain      = "drain"      // its API server was drained
 	CutShutdown   = "shutdown"   // the process stops
+	CutLimit      = "limit"      // the client has more watches on all hosts together than it may
 	CutOther      = other
 )
 
-var cutReasons = []string{CutRevoked, CutExpired, CutReload, CutPolicy, CutCredential, CutDrain, CutShutdown, CutOther}
+var cutReasons = []string{CutRevoked, CutExpired, CutReload, CutPolicy, CutCredential, CutDrain, CutShutdown, CutLimit, CutOther}
 
 // Stages of [Metrics.AuditEvent], in the words of audit.k8s.io/v1.
 const (

@@ -39,6 +39,10 @@ type Configuration struct {
 	// Clients are the users and programs that may call a shared listener.
 	Clients []Client `yaml:"clients"`
 
+	// ShareLimits makes each client's limits, but for maxInFlight, hold for all hosts together.
+	// It needs gossip, and the same value on every host. Default false: each host counts alone.
+	ShareLimits bool `yaml:"shareLimits"`
+
 	// Listeners are the addresses to serve; at least one.
 	Listeners []Listener `yaml:"listeners"`
 

@@ -12,7 +12,7 @@ import (
 )
 
 // Hash identifies the part of the configuration that instances on several hosts
-// should share: the clusters, credentials, policies, issuers and clients.
+// should share: the clusters, credentials, policies, issuers, clients and shareLimits.
 // Listeners, gossip, admin, log, audit and the state file may differ. It is 16 hexadecimal
 // digits of a SHA-256.
 func (c *Configuration) Hash() string {
@@ -22,7 +22,8 @@ func (c *Configuration) Hash() string {
 		Policies    []policy.Config
 		Clients     []Client
 		Issuers     []identify.IssuerConfig `json:",omitempty"` // without any, the hash is that of earlier releases
-	}{c.Clusters, c.Credentials, c.Policies, c.Clients, c.Issuers}
+		ShareLimits bool                    `json:",omitempty"`
+	}{c.Clusters, c.Credentials, c.Policies, c.Clients, c.Issuers, c.ShareLimits}
 	digest := sha256.New()
 	if err := json.NewEncoder(digest).Encode(common); err != nil { // plain data always encodes
 		return fmt.Sprintf("unknown: %v", err)

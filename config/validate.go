@@ -52,6 +52,9 @@ func (c *Configuration) validate(withFiles bool, p *problems) {
 	c.Log.validate("log", p)
 	p.addFields("audit", c.Audit.Validate())
 	p.addFields("gossip", c.Gossip.Validate())
+	if c.ShareLimits && !c.Gossip.Enabled() {
+		p.add("shareLimits", errors.New("needs gossip, by which hosts exchange their counts: add a gossip section, or remove shareLimits"))
+	}
 	p.addFields("webhook", c.Webhook.Validate())
 	c.validateOnRequest(p)
 	if c.Grace < 0 {

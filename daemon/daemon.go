@@ -196,6 +196,7 @@ func (d *Daemon) Start(ctx context.Context) error {
 		return err
 	}
 	d.peers.Run(d.background, &d.work)
+	wiring{d}.shareLimits()
 	g.start(d.background)
 	savingDecisions.Loop(d.background, &d.work, func() { d.store.Run(d.background) })
 	watchingStalled.Loop(d.background, &d.work, func() { d.watchStalled(d.background) })

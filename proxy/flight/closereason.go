@@ -34,6 +34,7 @@ const (
 	CloseReload     CloseReason = "reload"     // a reload changed how the cluster is reached, or removed the API server
 	ClosePolicy     CloseReason = "policy"     // a reload narrowed what the client may do
 	CloseCredential CloseReason = "credential" // a reload replaced the grant's credential
+	CloseLimit      CloseReason = "limit"      // the client has more watches on all hosts together than it may
 )
 
 // EndedError is why kuberelay ended a request.

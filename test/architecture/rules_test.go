@@ -55,10 +55,11 @@ var imports = map[string][]string{
 		"admin", "audit", "auth", "auth/header", "auth/identify", "auth/limit", "auth/policy", "auth/source", "config",
 		"gossip", "proxy", "proxy/filter", "proxy/flight", "proxy/static", "internal/daemon/configdiff",
 		"internal/daemon/decision", "internal/daemon/enforce", "internal/daemon/faults", "internal/daemon/frontend",
-		"internal/daemon/grant", "internal/daemon/lock", "internal/daemon/peering", "internal/daemon/recorder",
-		"internal/daemon/revocation", "internal/daemon/traffic", "internal/daemon/upstreams", "internal/daemon/webhook",
-		"internal/http/h1", "internal/kube/hosts", "internal/net/listen", "internal/net/peercred",
-		"internal/os/fileperm", "internal/os/filestate", "internal/relay", "internal/run/guard", "internal/run/stall",
+		"internal/daemon/grant", "internal/daemon/lock", "internal/daemon/peering", "internal/daemon/quota",
+		"internal/daemon/recorder", "internal/daemon/revocation", "internal/daemon/traffic", "internal/daemon/upstreams",
+		"internal/daemon/webhook", "internal/http/h1", "internal/kube/hosts", "internal/net/listen",
+		"internal/net/peercred", "internal/os/fileperm", "internal/os/filestate", "internal/relay", "internal/run/guard",
+		"internal/run/stall",
 	},
 
 	"gossip": {
@@ -139,6 +140,7 @@ var imports = map[string][]string{
 		"admin", "gossip", "internal/daemon/decision", "internal/daemon/upstreams", "internal/kube/hosts",
 		"internal/run/guard", "internal/run/stall",
 	},
+	"internal/daemon/quota":    {"auth/limit", "gossip", "proxy", "proxy/flight", "internal/run/stall"},
 	"internal/daemon/recorder": {"admin", "audit", "proxy", "proxy/flight", "internal/run/logthrottle"},
 	"internal/daemon/revocation": {
 		"admin", "auth/identify", "config", "gossip", "proxy", "internal/cred/secret", "internal/daemon/decision",

@@ -22,6 +22,9 @@ func Changes(old, now *config.Configuration) []string {
 	for _, name := range gone(old.Clusters, now.Clusters, func(c *config.Cluster) string { return c.Name }) {
 		found = append(found, "cluster "+name+" removed")
 	}
+	if old.ShareLimits != now.ShareLimits {
+		found = append(found, "shareLimits changed")
+	}
 	if old.Log != now.Log {
 		found = append(found, "log changed")
 	}

@@ -104,7 +104,7 @@ var cuts = map[flight.CloseReason]string{
 	flight.CloseRevoked: admin.CutRevoked, flight.CloseExpired: admin.CutExpired, flight.CloseGrant: admin.CutExpired,
 	flight.CloseRemoved: admin.CutReload, flight.CloseReload: admin.CutReload,
 	flight.ClosePolicy: admin.CutPolicy, flight.CloseCredential: admin.CutCredential,
-	flight.CloseDrain: admin.CutDrain, flight.CloseShutdown: admin.CutShutdown,
+	flight.CloseDrain: admin.CutDrain, flight.CloseShutdown: admin.CutShutdown, flight.CloseLimit: admin.CutLimit,
 }
 
 // count counts requests that kuberelay ended, and those that it refused after they had passed

@@ -60,6 +60,17 @@ func (all *Counts) forget(now time.Time) {
 	}
 }
 
+// Limiters returns those of all clients and persons, by name.
+func (all *Counts) Limiters() map[string]*limit.Limiter {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	limiters := make(map[string]*limit.Limiter, len(all.byName))
+	for name, known := range all.byName {
+		limiters[name] = known.Limiter
+	}
+	return limiters
+}
+
 // Flush writes the audit events that sum up requests over a client's limits.
 func (all *Counts) Flush() {
 	all.mu.Lock()

@@ -1,0 +1,78 @@
+package quota
+
+import (
+	"math"
+
+	"github.com/kuberelay/kuberelay/auth/limit"
+	"github.com/kuberelay/kuberelay/gossip"
+)
+
+// client is a client, or one person of a client, that has a limiter on this host.
+type client struct {
+	id      string
+	limiter *limit.Limiter
+	own     limit.Report // as of this round
+	unsent  int          // requests that peers have not been told of
+
+	peers       map[string]heard // by name
+	excessFor   int              // rounds on end with more watches than allowed
+	strictUntil int              // the round until which other hosts' watches count
+}
+
+// heard is what a peer last reported of a client.
+type heard struct {
+	round             int
+	requests          int // not yet counted here
+	watches, upgrades int
+}
+
+// weight is the greatest part of a limit that the client uses here.
+func (c *client) weight() float64 {
+	part := func(used int, allowed float64) float64 {
+		if allowed == 0 {
+			return 0
+		}
+		return float64(used) / allowed
+	}
+	l := c.own.Limits
+	return max(part(c.unsent, l.RequestsPerSecond*interval.Seconds()),
+		part(c.own.Watches, float64(l.MaxWatches)), part(c.own.Upgrades, float64(l.MaxUpgrades)))
+}
+
+func (c *client) hear(u gossip.Usage, round int) {
+	if c.peers == nil {
+		c.peers = map[string]heard{}
+	}
+	c.peers[u.Node] = heard{round, c.peers[u.Node].requests + u.Requests, u.Watches, u.Upgrades}
+}
+
+// settle gives the limiter the peers' counts, and returns how many watches to end here.
+func (c *client) settle(round int) (end int) {
+	var e limit.Elsewhere
+	for name, h := range c.peers {
+		if round-h.round >= lapseRounds {
+			delete(c.peers, name)
+			continue
+		}
+		e.Hosts, e.Requests, e.Watches, e.Upgrades = e.Hosts+1, e.Requests+h.requests, e.Watches+h.watches, e.Upgrades+h.upgrades
+		h.requests = 0
+		c.peers[name] = h
+	}
+	allowed, all := c.own.Limits.MaxWatches, c.own.Watches+e.Watches
+	c.excessFor++
+	if allowed == 0 || e.Watches == 0 || all <= allowed {
+		c.excessFor = 0
+	}
+	switch {
+	case c.excessFor == excessRounds:
+		// Each host ends its part, and then waits for the counts that the others have left.
+		end = int(math.Ceil(float64(all-allowed) * float64(c.own.Watches) / float64(all)))
+		c.excessFor, c.strictUntil = 0, round+strictRounds
+	case round >= c.strictUntil:
+		e.Watches = 0
+	case c.own.Refused:
+		c.strictUntil = round + strictRounds
+	}
+	c.limiter.Share(e)
+	return end
+}

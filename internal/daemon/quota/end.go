@@ -1,0 +1,25 @@
+package quota
+
+import (
+	"github.com/kuberelay/kuberelay/proxy"
+	"github.com/kuberelay/kuberelay/proxy/flight"
+)
+
+var errExcess = &flight.EndedError{
+	Reason:  flight.CloseLimit,
+	Message: "client over its limit of watches (the limit is the service's: all its hosts count together); close some, or ask for a higher maxWatches",
+}
+
+// EndWatches returns the [Options].EndWatches for the requests of a registry. It spares followed
+// logs, which count as watches, because their clients do not reopen them.
+func EndWatches(registry *proxy.Registry) func(map[string]int) {
+	return func(excess map[string]int) {
+		registry.Revoke(func(c *proxy.Caller) error {
+			if excess[c.Client.Name] <= 0 || c.Request.Info.Verb != "watch" {
+				return nil
+			}
+			excess[c.Client.Name]--
+			return errExcess
+		})
+	}
+}

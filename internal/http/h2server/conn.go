@@ -56,7 +56,7 @@ type conn struct {
 func newConn(ctx context.Context, o *Options, nc Conn, heads Heads) *conn {
 	c := &conn{
 		Conn: nc, secure: nc, tls: nc.ConnectionState(), options: o,
-		in:      inbound{heads: heads, unread: prefaceLength},
+		in:      inbound{lock: make(chan struct{}, 1), heads: heads, unread: prefaceLength},
 		out:     outbound{lock: make(chan struct{}, 1)},
 		streams: streams{open: make(map[uint32]struct{}), ended: make(chan struct{}, 1)},
 		started: newEvent(), requested: newEvent(), pastFirst: newEvent(), identified: newEvent(),
@@ -79,6 +79,8 @@ func (c *conn) abortAfter(d time.Duration, why violation) *time.Timer {
 
 // Read and Write are called on goroutines of net/http.
 func (c *conn) Read(p []byte) (n int, err error) {
+	c.in.lock <- struct{}{}
+	defer func() { <-c.in.lock }()
 	if !framing.Do(func() { n, err = c.read(p) }) {
 		err = guard.ErrPanicked
 	}

@@ -7,6 +7,7 @@ import (
 
 // inbound is the state of what the client sends. One goroutine at a time reads.
 type inbound struct {
+	lock   chan struct{} // cap 1; held while Read or linger reads
 	heads  Heads
 	header frameHeader
 	ready  []byte // checked, and not yet passed on

@@ -66,7 +66,11 @@ func (c *conn) linger() {
 	discarded := make([]byte, 512)
 	for until := time.Now().Add(lingerTime); time.Now().Before(until); {
 		_ = c.SetReadDeadline(time.Now().Add(replyTime)) // fails as the read does
-		if _, err := c.Conn.Read(discarded); err != nil {
+		// net/http's last read may still wait. Waiting for it on the mutex of crypto/tls would
+		// stop a simulated clock.
+		c.in.lock <- struct{}{}
+		_, err := c.Conn.Read(discarded)
+		if <-c.in.lock; err != nil {
 			return
 		}
 	}

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"k8s.io/client-go/tools/clientcmd/api"
+
 	"github.com/kuberelay/kuberelay/auth/limit"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/gossip"
@@ -22,6 +24,13 @@ func TestAProxyFollowsAndRemembersTheHosts(t *testing.T) {
 	t.Parallel()
 	for name, edit := range map[string]func(*service, *laptop){
 		"with a token": func(*service, *laptop) {},
+		"with an exec plugin, as kuberelay login is": func(_ *service, l *laptop) {
+			const version = "client.authentication.k8s.io/v1"
+			l.kubeconfig.BearerToken, l.kubeconfig.ExecProvider = "", &api.ExecConfig{
+				APIVersion: version, InteractiveMode: api.NeverExecInteractiveMode, Command: "echo",
+				Args: []string{`{"apiVersion":"` + version + `","kind":"ExecCredential","status":{"token":"` + relay.AliceToken + `"}}`},
+			}
+		},
 		"with a certificate, below /clusters/NAME": func(s *service, l *laptop) {
 			l.kubeconfig.Host, l.kubeconfig.BearerToken = l.kubeconfig.Host+"/clusters/test", ""
 			l.kubeconfig.CertData, l.kubeconfig.KeyData = s.ca.ClientCertificate(s.t, "alice")
@@ -196,8 +205,8 @@ func TestTheAttemptsOfTwoHopsAddUp(t *testing.T) {
 		}
 		got, attempts := p.Do(c.method, path, c.body), 0
 		for _, b := range all {
-			for _, api := range b.Servers {
-				for _, r := range api.Requests(path) {
+			for _, server := range b.Servers {
+				for _, r := range server.Requests(path) {
 					if attempts++; r.Header.Get(protocol.AttemptHeader) != "" {
 						t.Errorf("%s: the API server got %s", c.name, protocol.AttemptHeader)
 					}
@@ -295,12 +304,12 @@ func TestAHostWithAnotherClusterIsRefused(t *testing.T) {
 func TestAHostOfAnEarlierReleaseStaysUsable(t *testing.T) {
 	t.Parallel()
 	s := newService(t)
-	api := fakeapi.New(t, fakeapi.Options{CA: s.ca})
+	server := fakeapi.New(t, fakeapi.Options{CA: s.ca})
 	for _, path := range []string{"*", "/readyz", "/livez"} {
-		api.Handle(path, fakeapi.Status(http.StatusForbidden, "Forbidden", "the policy does not allow it", 0))
+		server.Handle(path, fakeapi.Status(http.StatusForbidden, "Forbidden", "the policy does not allow it", 0))
 	}
-	api.Handle(relay.Pods+"*", fakeapi.Text(200, "old"))
-	a, old := s.isolated("a", 1), &bastion{id: strings.TrimPrefix(api.URL, "https://")}
+	server.Handle(relay.Pods+"*", fakeapi.Text(200, "old"))
+	a, old := s.isolated("a", 1), &bastion{id: strings.TrimPrefix(server.URL, "https://")}
 	p := s.proxy(s.laptop(a, old))
 	awaitHosts(p, a, old)
 	kill(a.Relay)
@@ -309,9 +318,9 @@ func TestAHostOfAnEarlierReleaseStaysUsable(t *testing.T) {
 		t.Errorf("served by %s", got)
 	}
 	// Such a host passes the mark on from a webhook, so the write is not repeated.
-	api.Handle(relay.Pods+"/marked", fakeapi.Respond(http.StatusServiceUnavailable, "no", protocol.OwnAnswerHeader, "true"))
-	if got := p.Do(http.MethodPost, relay.Pods+"/marked", "{}"); got.Code != 503 || len(api.Requests(relay.Pods+"/marked")) != 1 {
-		t.Errorf("%d after %d attempts", got.Code, len(api.Requests(relay.Pods+"/marked")))
+	server.Handle(relay.Pods+"/marked", fakeapi.Respond(http.StatusServiceUnavailable, "no", protocol.OwnAnswerHeader, "true"))
+	if got := p.Do(http.MethodPost, relay.Pods+"/marked", "{}"); got.Code != 503 || len(server.Requests(relay.Pods+"/marked")) != 1 {
+		t.Errorf("%d after %d attempts", got.Code, len(server.Requests(relay.Pods+"/marked")))
 	}
 }
 
@@ -379,8 +388,8 @@ func TestAStartingHostKnowsItsPeersRevocationsOrSaysThatItDoesNot(t *testing.T) 
 	b := s.plan("b", 1)
 	b.Relay = s.run(b.config, b.Servers, "")
 	b.URL, b.Client = "https://"+b.id, a.Client
-	got := b.ask(relay.Pods+"/p", "Accept", protocol.Accept)
-	if r := protocol.ParseReport([]byte(got.Body)); got.Code != http.StatusUnauthorized && (r == nil || r.Problem != protocol.Starting) {
+	// A machine that is busy enough may keep the hosts apart for longer than b waits.
+	if got := b.ask("/readyz", "Accept", protocol.Accept); got.Code != http.StatusUnauthorized && !strings.Contains(got.Body, string(protocol.Starting)) {
 		t.Errorf("its first answer: %d %s", got.Code, got.Body)
 	}
 

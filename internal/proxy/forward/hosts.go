@@ -70,7 +70,7 @@ func asked(x *exchange) hosts.Attempt {
 // credential, with which the request might go to a host that has not heard yet.
 func noteRevocation(x *exchange, resp *http.Response) {
 	if hosts.IsRevocation(resp.StatusCode, peekBody(resp)) {
-		x.tries.renewed = true
+		x.tries.renewed = x.tries.renewed || len(x.Cluster.Pool.Status()) > 1
 		revokedAt(x, x.at.ID())
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth/policy"
 	"github.com/kuberelay/kuberelay/internal/proxy/answer"
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
+	"github.com/kuberelay/kuberelay/internal/relay/route"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 )
 
@@ -23,6 +24,7 @@ const (
 	annotationListener    = "kuberelay/listener"
 	annotationCluster     = "kuberelay/cluster"
 	annotationUpstream    = "kuberelay/upstream"
+	annotationThrough     = "kuberelay/through" // the peer that relayed the connection
 	annotationCredential  = "kuberelay/credential"
 	annotationGeneration  = "kuberelay/credential-generation"
 	annotationAttempts    = "kuberelay/attempts"
@@ -134,12 +136,16 @@ func (s shared) auditComplete() {
 	case r.Err() != nil:
 		e.Message = messageOf(r.Err())
 	}
+	server, peer := route.Split(r.Upstream)
 	e.Annotations = append(e.Annotations,
-		audit.Annotation{Key: annotationUpstream, Value: r.Upstream},
+		audit.Annotation{Key: annotationUpstream, Value: server},
 		audit.Annotation{Key: annotationAttempts, Value: strconv.Itoa(r.Attempts)},
 		audit.Annotation{Key: annotationBytes, Value: strconv.FormatInt(r.Bytes, 10)},
 		audit.Annotation{Key: annotationCause, Value: string(given.Cause)},
 		audit.Annotation{Key: annotationCloseReason, Value: string(s.ClosedBy)})
+	if peer != "" {
+		e.Annotations = append(e.Annotations, audit.Annotation{Key: annotationThrough, Value: peer})
+	}
 	if r.SharedWatch != "" {
 		e.Annotations = append(e.Annotations, audit.Annotation{Key: annotationSharedWatch, Value: r.SharedWatch})
 	}

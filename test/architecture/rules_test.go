@@ -177,8 +177,8 @@ var imports = map[string][]string{
 	"internal/proxy/admission": {
 		"admin", "audit", "auth", "auth/header", "auth/identify", "auth/limit", "auth/policy", "balancer",
 		"proxy/filter", "proxy/flight", "proxy/target", "proxy/upstream", "internal/cred/secret", "internal/kube/hosts",
-		"internal/kube/writecheck", "internal/proxy/answer", "internal/proxy/forward", "internal/run/cancelable",
-		"internal/run/guard", "internal/run/logthrottle",
+		"internal/kube/writecheck", "internal/proxy/answer", "internal/proxy/forward", "internal/relay/route",
+		"internal/run/cancelable", "internal/run/guard", "internal/run/logthrottle",
 	},
 	"internal/proxy/answer": {"auth/identify", "auth/limit", "proxy/flight", "internal/kube/hosts"},
 	"internal/proxy/forward": {
@@ -204,6 +204,7 @@ var imports = map[string][]string{
 	"internal/testing/fakeapi":     {"internal/testing/port"},
 	"internal/testing/fakeissuer":  {},
 	"internal/testing/fakemanager": {},
+	"internal/testing/firewall":    {},
 	"internal/testing/h2wire":      {},
 	"internal/testing/leaktest":    {},
 	"internal/testing/overlay":     {},

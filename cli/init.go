@@ -120,7 +120,7 @@ func (f *initFlags) run(cmd *cobra.Command, s streams) error {
 	rules.ExplicitPath = f.kubeconfig
 	f.Admin = clientcmd.NewInteractiveDeferredLoadingClientConfig(rules, &clientcmd.ConfigOverrides{CurrentContext: f.Context}, os.Stdin)
 	f.ForClients = func(c *config.Configuration) ([]byte, error) {
-		k, _, err := (&kubeconfigOptions{listener: "kubectl", command: "kuberelay"}).kubeconfig(c)
+		k, _, err := (&kubeconfigOptions{listener: "kubectl", command: "kuberelay"}).kubeconfig(ctx, c)
 		if err != nil {
 			return nil, err
 		}

@@ -24,7 +24,11 @@ identifies them by user ID on a Unix socket, kubectl runs kuberelay credential
 to get short-lived tokens from that socket. If it identifies them by OpenID
 Connect, kubectl runs kuberelay login, which opens their browser when needed. A
 listener on a loopback address that identifies by user ID needs no credential in
-the kubeconfig.`
+the kubeconfig.
+
+For kuberelay proxy, the kubeconfig also lists the advertiseURL of this listener
+and of the peers' listeners of its name, in a form that kubectl ignores. The
+peers are known from the running process's control socket.`
 
 func newKubeconfig(s streams) *cobra.Command {
 	var file string
@@ -59,7 +63,7 @@ COMMAND --listener=team --server=relay.example.org:8443 \
 			if err != nil {
 				return err
 			}
-			k, notes, err := w.kubeconfig(c)
+			k, notes, err := w.kubeconfig(cmd.Context(), c)
 			if err != nil {
 				return err
 			}
@@ -78,7 +82,7 @@ COMMAND --listener=team --server=relay.example.org:8443 \
 	fs.StringVar(&file, "config", defaultConfig, "Path of the configuration file.")
 	fs.StringVar(&w.listener, "listener", "", "Name of the listener to call.")
 	fs.StringSliceVar(&w.clusters, "cluster", nil, "Names of the clusters to write contexts for. Comma-separated; can be repeated. Default: all clusters that the listener serves.")
-	fs.StringVar(&w.server, "server", "", "HOST:PORT at which clients reach the listener, if it differs from its address.")
+	fs.StringVar(&w.server, "server", "", "HOST:PORT at which clients reach the listener, if it differs from its advertiseURL or address.")
 	fs.StringVar(&w.authority, "certificate-authority", "", "Path of the certificate authority to embed in the kubeconfig. Default: the last certificate of the listener's chain, if it is self-signed.")
 	fs.StringVar(&w.socket, "socket", "", "Path of the Unix socket that issues tokens. Default: the socket of a listener that identifies by uid.")
 	fs.StringVar(&w.issuer, "issuer", "", "Name or URL of the OpenID Connect issuer at which clients log in. Default: the only one, if clients cannot get tokens from a socket.")

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"fmt"
 	"net"
 	"net/url"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/kube/hosts"
 	"github.com/kuberelay/kuberelay/internal/net/listen"
 )
 
@@ -27,7 +29,7 @@ type kubeconfigOptions struct {
 }
 
 // kubeconfig returns the kubeconfig, and notes for the operator.
-func (w *kubeconfigOptions) kubeconfig(c *config.Configuration) (*api.Config, []string, error) {
+func (w *kubeconfigOptions) kubeconfig(ctx context.Context, c *config.Configuration) (*api.Config, []string, error) {
 	l, err := listenerOf(c, w.listener)
 	if err != nil {
 		return nil, nil, err
@@ -52,6 +54,8 @@ func (w *kubeconfigOptions) kubeconfig(c *config.Configuration) (*api.Config, []
 		}
 		notes = append(notes, more...)
 	}
+	urls, more := knownHosts(ctx, c, l)
+	notes = append(notes, more...)
 	k := api.NewConfig()
 	if user != nil {
 		k.AuthInfos[kubeconfigUser] = user
@@ -61,16 +65,17 @@ func (w *kubeconfigOptions) kubeconfig(c *config.Configuration) (*api.Config, []
 		if name != l.Cluster {
 			server.Path = "/clusters/" + name
 		}
-		cluster, context := api.NewCluster(), api.NewContext()
+		cluster, entry := api.NewCluster(), api.NewContext()
 		cluster.Server, cluster.CertificateAuthorityData, cluster.TLSServerName = server.String(), v.authority, v.serverName
 		// It has no meaning without TLS, but the official JavaScript client (Lens,
 		// Backstage) refuses http:// servers unless it is set.
 		cluster.InsecureSkipTLSVerify = l.TLS == nil
-		context.Cluster = name
+		hosts.ToKubeconfig(cluster, urls)
+		entry.Cluster = name
 		if user != nil {
-			context.AuthInfo = kubeconfigUser
+			entry.AuthInfo = kubeconfigUser
 		}
-		k.Clusters[name], k.Contexts[name] = cluster, context
+		k.Clusters[name], k.Contexts[name] = cluster, entry
 	}
 	k.CurrentContext = names[0]
 	return k, notes, nil
@@ -98,6 +103,9 @@ func (w *kubeconfigOptions) url(l *config.Listener) (*url.URL, error) {
 			return nil, fmt.Errorf("--server: %w", err)
 		}
 		return u, nil
+	}
+	if l.AdvertiseURL != "" {
+		return hosts.ParseURL(l.AdvertiseURL)
 	}
 	if strings.HasPrefix(l.Address, "unix:") {
 		return nil, fmt.Errorf("listener %s is a Unix socket, which kubectl cannot dial: name one with a TCP address, for instance one on 127.0.0.1 that identifies by uid, or one with TLS that identifies by bearer, whose tokens kuberelay credential gets through this socket", l.Name)

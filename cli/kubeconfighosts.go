@@ -1,0 +1,48 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/config"
+)
+
+// hostsTimeout bounds the question for the peers, without which a kubeconfig works, too.
+const hostsTimeout = 3 * time.Second
+
+// knownHosts returns the URLs of a listener on this host and on its peers, and a note if the
+// process cannot be asked. A peer that is down is listed: a kubeconfig outlasts an outage.
+func knownHosts(ctx context.Context, c *config.Configuration, l *config.Listener) (urls, notes []string) {
+	if l.AdvertiseURL == "" {
+		return nil, nil
+	}
+	urls = []string{l.AdvertiseURL}
+	if !c.Gossip.Enabled() {
+		return urls, nil
+	}
+	peers, err := peersOf(ctx, c.Admin.ControlSocket)
+	if err != nil {
+		return urls, []string{fmt.Sprintf("cannot ask for the other hosts (%v): kuberelay proxy will learn them from this one", err)}
+	}
+	for _, p := range peers {
+		if url := p.Services[l.Name]; url != "" && !p.Self {
+			urls = append(urls, url)
+		}
+	}
+	return urls, nil
+}
+
+func peersOf(ctx context.Context, socket string) ([]admin.PeerStatus, error) {
+	if socket == "" {
+		return nil, errors.New("the configuration has no admin.controlSocket")
+	}
+	ctx, cancel := context.WithTimeout(ctx, hostsTimeout)
+	defer cancel()
+	client := admin.NewClient(socket)
+	defer client.Close()
+	status, err := client.Status(ctx)
+	return status.Peers, err
+}

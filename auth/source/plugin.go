@@ -210,16 +210,33 @@ func (p *execPlugin) run(ctx context.Context, interactive bool) ([]byte, error) 
 		return nil, fmt.Errorf("the output is larger than %d bytes", maxExecOutput)
 	case err == nil || errors.Is(err, exec.ErrWaitDelay):
 		return stdout.Bytes(), nil
+	case ctx.Err() != nil && !p.tty.attended():
+		return nil, loginError{fmt.Errorf("stopped: %w: if the plugin waits for a login, run it in a terminal first", context.Cause(ctx))}
 	case ctx.Err() != nil:
 		return nil, fmt.Errorf("stopped: %w", context.Cause(ctx))
 	case errors.Is(err, exec.ErrNotFound), errors.Is(err, fs.ErrNotExist):
 		return nil, p.notInstalled()
+	case errors.As(err, &exit) && !p.tty.attended() && p.isLogin():
+		return nil, loginError{fmt.Errorf("exit code %d: run kuberelay login in a terminal, then try again", exit.ExitCode())}
 	case errors.As(err, &exit):
 		return nil, fmt.Errorf("exit code %d: run the plugin by hand to see why", exit.ExitCode())
 	default:
 		return nil, fmt.Errorf("cannot run the plugin: %w", err)
 	}
 }
+
+// isLogin reports whether the plugin is kuberelay login.
+func (p *execPlugin) isLogin() bool {
+	return filepath.Base(p.config.Command) == "kuberelay" && len(p.config.Args) > 0 && p.config.Args[0] == "login"
+}
+
+// loginError is a failure that probably lasts until a person has logged in.
+type loginError struct{ error }
+
+func (e loginError) Unwrap() error { return e.error }
+
+// NeedsLogin tells a listener not to ask its client to repeat the request.
+func (loginError) NeedsLogin() {}
 
 // notInstalled is the error of a missing plugin, with the kubeconfig's hint on one line.
 func (p *execPlugin) notInstalled() error {

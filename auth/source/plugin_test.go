@@ -237,6 +237,21 @@ func TestHangingPluginIsKilledWithItsChildren(t *testing.T) {
 	}
 }
 
+func TestFailedLoginWithoutATerminalSaysWhatToDo(t *testing.T) {
+	p := script(t, "exit 1")
+	if _, err := p.fetch(t.Context()); err == nil || errors.As(err, new(loginError)) {
+		t.Errorf("another plugin: error = %v", err)
+	}
+	own := filepath.Join(t.TempDir(), "kuberelay")
+	if err := os.Rename(p.config.Command, own); err != nil {
+		t.Fatal(err)
+	}
+	p.config.Command, p.config.Args = own, []string{"login"}
+	if _, err := p.fetch(t.Context()); !errors.As(err, new(loginError)) || !strings.Contains(err.Error(), "run kuberelay login in a terminal") {
+		t.Errorf("error = %v", err)
+	}
+}
+
 func TestPluginThatLeavesAChildBehindIsNotWaitedFor(t *testing.T) {
 	end := fifo(t)
 	p := script(t, "(read line < "+end+") & "+answer(`{"token":"tok"}`)) // the child keeps standard output open

@@ -2,6 +2,7 @@ package admission
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"hash/maphash"
 	"net/http"
@@ -125,7 +126,11 @@ func (s single) Header(h http.Header, scheme string) (injected bool) {
 }
 
 func (single) NoCredential(err error, _ bool) *forward.Failure {
-	return &forward.Failure{Answer: answer.Credential("cannot obtain the cluster's credential: " + err.Error()), Cause: err}
+	a := answer.Credential("cannot obtain the cluster's credential: " + err.Error())
+	if errors.As(err, new(interface{ NeedsLogin() })) {
+		a.RetryAfter = 0 // kubectl would repeat each request ten times before it shows the advice
+	}
+	return &forward.Failure{Answer: a, Cause: err}
 }
 
 func (single) RefusedCredential() *forward.Failure { return nil }

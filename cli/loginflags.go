@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/pflag"
 	"k8s.io/client-go/tools/clientcmd/api"
 
+	"github.com/kuberelay/kuberelay/internal/cli/autostart"
 	"github.com/kuberelay/kuberelay/internal/cli/login"
 	"github.com/kuberelay/kuberelay/internal/cred/secret"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
@@ -199,6 +200,7 @@ func (o *loginOptions) fromKubeconfig(s streams) error {
 	if name == "" {
 		name = k.CurrentContext
 	}
+	name = autostart.Original(k, name)
 	const instead = "name another one with --context, or the issuer with --issuer and --client-id"
 	context := k.Contexts[name]
 	if context == nil {

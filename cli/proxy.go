@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -15,6 +16,7 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/daemon"
 	"github.com/kuberelay/kuberelay/internal/cli/logging"
+	"github.com/kuberelay/kuberelay/proxy/filter"
 )
 
 // kubectlCodes annotates commands that use kubectl's exit codes.
@@ -63,6 +65,7 @@ func newProxy(s streams) *cobra.Command {
 	flags := config.DefaultProxyFlags()
 	var conn connection
 	var ignored ignoredFlags
+	var activated bool
 	cmd := &cobra.Command{
 		Use:         "proxy [--port=PORT] [--servers=URL,URL] [--context=NAME] [options]",
 		Short:       "Serve the Kubernetes API from all API servers of a cluster",
@@ -70,17 +73,23 @@ func newProxy(s streams) *cobra.Command {
 		Example:     proxyExample,
 		Args:        cobra.ArbitraryArgs, // ignored, as by kubectl proxy
 		Annotations: map[string]string{kubectlCodes: "true"},
-		RunE: func(_ *cobra.Command, args []string) error {
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if activated && slices.ContainsFunc([]string{"address", "port", "unix-socket"}, cmd.Flags().Changed) {
+				return &usageError{cmd, errors.New("with --socket-activation, the socket unit has the address: leave out --address, --port and --unix-socket")}
+			}
 			warnings := ignored.warnings()
 			if len(args) > 0 {
 				warnings = append(warnings, fmt.Sprintf("arguments have no effect, as with kubectl proxy: %q", args))
 			}
-			return runProxy(s, flags, &conn, warnings)
+			return runProxy(s, flags, &conn, activated, warnings)
 		},
 		DisableFlagsInUseLine: true,
 		ValidArgsFunction:     cobra.NoFileCompletions,
 	}
-	addGroup(cmd, "Proxy Options", func(fs *pflag.FlagSet) { addServingFlags(fs, &flags) })
+	addGroup(cmd, "Proxy Options", func(fs *pflag.FlagSet) {
+		addServingFlags(fs, &flags)
+		fs.BoolVar(&activated, "socket-activation", false, "If true, serve on the sockets that systemd passes, and only to this process's own user ID. kuberelay autostart sets that up.")
+	})
 	addGroup(cmd, "Upstream Options", func(fs *pflag.FlagSet) { addUpstreamFlags(fs, &flags) })
 	addGroup(cmd, "Observability Options", func(fs *pflag.FlagSet) { addObservabilityFlags(fs, &flags) })
 	addGroup(cmd, "Connection Options, as of kubectl", func(fs *pflag.FlagSet) { conn.addFlags(fs, cmd.Flags()) })
@@ -154,10 +163,13 @@ func (u *ignoredFlags) warnings() []string {
 
 // runProxy serves until a signal stops it. Warnings come before the line on standard
 // output, as with kubectl proxy.
-func runProxy(s streams, flags config.ProxyFlags, conn *connection, warnings []string) error {
+func runProxy(s streams, flags config.ProxyFlags, conn *connection, activated bool, warnings []string) error {
 	cfg, more, err := flags.Configuration(config.Connection{Load: conn.load, Files: conn.files, Hosts: conn.hosts})
 	if err != nil {
 		return err
+	}
+	if activated { // the owner could exec without the proxy, too
+		more = slices.DeleteFunc(more, func(w string) bool { return w == filter.RelaxedWarning })
 	}
 	log, level, err := logging.New(s.err, cfg.Log.Level, cfg.Log.Format)
 	if err != nil {
@@ -181,6 +193,11 @@ func runProxy(s streams, flags config.ProxyFlags, conn *connection, warnings []s
 			_, err := fmt.Fprintf(s.out, "Starting to serve on %s\n", d.Addr(config.ProxyListener))
 			return err
 		},
+	}
+	if activated {
+		if err := p.activate(); err != nil {
+			return traces.end(err)
+		}
 	}
 	err = p.run()
 	if errors.Is(err, syscall.EADDRINUSE) && strings.HasPrefix(err.Error(), "listen tcp ") { // not the admin server's

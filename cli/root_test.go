@@ -78,7 +78,7 @@ func TestVersion(t *testing.T) {
 func TestHelp(t *testing.T) {
 	for _, args := range [][]string{
 		{}, {"proxy"}, {"version"}, {"completion"},
-		{"status"}, {"reload"}, {"drain"}, {"undrain"}, {"revoke"}, {"kubeconfig"}, {"can-i"}, {"rbac"}, {"credential"}, {"token"}, {"gossip-key"},
+		{"autostart"}, {"status"}, {"reload"}, {"drain"}, {"undrain"}, {"revoke"}, {"kubeconfig"}, {"can-i"}, {"rbac"}, {"credential"}, {"token"}, {"gossip-key"},
 	} {
 		r := run(t, "kuberelay", append(args, "--help")...)
 		if r.code != 0 || r.stderr != "" {

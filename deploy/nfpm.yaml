@@ -30,6 +30,8 @@ contents:
 - {src: systemd/kuberelay-tls.socket, dst: /usr/lib/systemd/system/kuberelay-tls.socket, file_info: {mode: 0644}}
 - {src: systemd/kuberelay-api.socket, dst: /usr/lib/systemd/system/kuberelay-api.socket, file_info: {mode: 0644}}
 - {src: systemd/kuberelay@.socket, dst: /usr/lib/systemd/system/kuberelay@.socket, file_info: {mode: 0644}}
+- {src: systemd/user/kuberelay-proxy@.service, dst: /usr/lib/systemd/user/kuberelay-proxy@.service, file_info: {mode: 0644}}
+- {src: systemd/user/kuberelay-proxy@.socket, dst: /usr/lib/systemd/user/kuberelay-proxy@.socket, file_info: {mode: 0644}}
 - {src: systemd/kuberelay.sysusers, dst: /usr/lib/sysusers.d/kuberelay.conf, file_info: {mode: 0644}}
 - {src: systemd/kuberelay.tmpfiles, dst: /usr/lib/tmpfiles.d/kuberelay.conf, file_info: {mode: 0644}}
 

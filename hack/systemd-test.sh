@@ -4,7 +4,7 @@
 # two if there is apt-get.
 #
 # Without "all" it is the short form for CI, one host's life by .deb and by
-# .rpm.
+# .rpm, and kuberelay autostart with a user manager.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 source hack/tools.sh
@@ -28,7 +28,7 @@ cd test/systemd
 if [ "$all" = 1 ]; then
 	echo "booting hosts with systemd: about ten minutes, the first time two more"
 	go test -count=1 -tags=mutants ./deadlock # before any host is booted
-	exec go test -count=1 -timeout=30m -tags=mutants -v "$@" .
+	exec go test -count=1 -p=1 -timeout=30m -tags=mutants -v "$@" . ./user
 fi
 echo "booting hosts with systemd: about two minutes, the first time two more"
-go test -json -count=1 -timeout=30m -run='TestOneHost|TestRPM' . | go -C ../.. run ./internal/cmd/testcount
+go test -json -count=1 -p=1 -timeout=30m -run='TestOneHost|TestRPM|TestAutostart' . ./user | go -C ../.. run ./internal/cmd/testcount

@@ -22,12 +22,17 @@ fail() {
 # Of the program, only that there is one is checked; it is not installed here.
 units=$(mktemp -d)
 trap 'rm -rf "$units"' EXIT
-for unit in systemd/*.service systemd/*.socket; do
+for unit in systemd/*.service systemd/*.socket systemd/user/*; do
 	sed 's|/usr/bin/kuberelay|/bin/true|' "$unit" >"$units/$(basename "$unit")"
 done
 for unit in kuberelay.service kuberelay@one.service kuberelay.socket kuberelay-tls.socket kuberelay-api.socket kuberelay@one.socket; do
 	if ! complaints=$(systemd-analyze verify --man=no --recursive-errors=no "$units/$unit" 2>&1) || [ -n "$complaints" ]; then
 		fail "systemd-analyze verify $unit: $complaints"
+	fi
+done
+for unit in kuberelay-proxy@one.service kuberelay-proxy@one.socket; do
+	if ! complaints=$(XDG_RUNTIME_DIR=$units systemd-analyze --user verify --man=no --recursive-errors=no "$units/$unit" 2>&1) || [ -n "$complaints" ]; then
+		fail "systemd-analyze --user verify $unit: $complaints"
 	fi
 done
 for unit in systemd/kuberelay.service systemd/kuberelay@.service; do

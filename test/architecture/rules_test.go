@@ -35,10 +35,10 @@ var imports = map[string][]string{
 
 	"cli": {
 		"admin", "auth/identify", "auth/policy", "config", "daemon", "gossip", "health", "proxy", "proxy/filter",
-		"internal/cli/doctor", "internal/cli/logging", "internal/cli/login", "internal/cli/rbac",
-		"internal/cli/sdnotify", "internal/cli/setup", "internal/cli/tracing", "internal/cred/secret",
-		"internal/kube/hosts", "internal/net/listen", "internal/os/fileperm", "internal/run/guard", "internal/run/stall",
-		"internal/text/message", "internal/text/textfile",
+		"internal/cli/autostart", "internal/cli/doctor", "internal/cli/logging", "internal/cli/login",
+		"internal/cli/rbac", "internal/cli/sdnotify", "internal/cli/setup", "internal/cli/tracing",
+		"internal/cred/secret", "internal/kube/hosts", "internal/net/listen", "internal/os/fileperm",
+		"internal/run/guard", "internal/run/stall", "internal/text/message", "internal/text/textfile",
 	},
 
 	"cmd/kuberelay": {"cli"},
@@ -90,6 +90,7 @@ var imports = map[string][]string{
 	"proxy/target":   {"balancer"},
 	"proxy/upstream": {"auth", "internal/http/h1", "internal/http/h2client", "internal/net/rawio"},
 
+	"internal/cli/autostart": {"internal/net/listen", "internal/net/peercred", "internal/run/guard"},
 	"internal/cli/doctor": {
 		"admin", "auth", "auth/identify", "auth/source", "config", "internal/cli/rbac", "internal/cred/crl",
 		"internal/cred/oidcclient", "internal/cred/secret", "internal/daemon/decision", "internal/kube/endpoints",

@@ -1,0 +1,150 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/signal"
+	"syscall"
+	"text/tabwriter"
+
+	"github.com/spf13/cobra"
+	"k8s.io/client-go/tools/clientcmd/api"
+
+	"github.com/kuberelay/kuberelay/internal/cli/autostart"
+	"github.com/kuberelay/kuberelay/internal/cli/sdnotify"
+	"github.com/kuberelay/kuberelay/internal/net/listen"
+)
+
+const autostartLong = `Gives kubectl failover without a terminal left open. Your systemd user manager
+listens on a port of 127.0.0.1 from each login on, and starts kuberelay proxy
+for the context at the first request. Only your own user ID can use that port.
+
+The kubeconfig gets a context NAME-kuberelay that points at the port. If NAME
+was the current context, the new one becomes current. Keep NAME: the proxy uses
+it.
+
+The proxy has no terminal: when a login has ended, run kuberelay login, or
+kubectl with the original context. It gets this shell's PATH, HTTPS_PROXY and
+XDG directories; other variables that an exec plugin needs, such as
+AWS_PROFILE, belong in the kubeconfig. Run the command again after these have
+changed, or the program has moved.`
+
+func newAutostart(s streams) *cobra.Command {
+	var conn connection
+	var port uint16
+	var list, remove bool
+	cmd := &cobra.Command{
+		Use:   "autostart [--context=NAME] [--list | --remove] [options]",
+		Short: "Put kuberelay proxy behind kubectl, as a user service",
+		Long:  autostartLong,
+		Example: `# For the current context
+COMMAND
+
+# For another one; use it with kubectl --context=staging-kuberelay
+COMMAND --context=staging
+
+# See what is set up, and undo it
+COMMAND --list
+COMMAND --remove --context=staging`,
+		DisableFlagsInUseLine: true,
+		ValidArgsFunction:     cobra.NoFileCompletions,
+		Args:                  noArguments,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if list && cmd.Flags().NFlag() > 1 || remove && port != 0 {
+				return &usageError{cmd, errors.New("--list goes with no other flag, and --remove not with --port")}
+			}
+			user, err := autostart.Current()
+			if err != nil {
+				return err
+			}
+			// A signal ends the step in progress, and the earlier ones are undone.
+			ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
+			defer stop()
+			request := autostart.Request{Files: conn.rules().GetLoadingPrecedence(), Context: conn.overrides.CurrentContext, Port: int(port)}
+			switch {
+			case list:
+				return listAutostart(ctx, s, user)
+			case remove:
+				return removeAutostart(ctx, s, user, request)
+			}
+			return installAutostart(ctx, s, user, request)
+		},
+	}
+	fs := cmd.Flags()
+	fs.StringVar(&conn.kubeconfig, "kubeconfig", "", "Path to the kubeconfig file to use, instead of KUBECONFIG and ~/.kube/config.")
+	fs.StringVar(&conn.overrides.CurrentContext, "context", "", "Name of the context. Default: the current one.")
+	fs.Uint16Var(&port, "port", 0, "Port on 127.0.0.1. 0 keeps the context's port, or chooses a free one.")
+	fs.BoolVar(&list, "list", false, "List the proxies that are set up, with their state.")
+	fs.BoolVar(&remove, "remove", false, "Stop the context's proxy, and delete its units and the added context.")
+	complete(cmd, "port")
+	completeFromKubeconfig(cmd, &conn, "context", func(k *api.Config) []string { return keys(k.Contexts) })
+	return cmd
+}
+
+func installAutostart(ctx context.Context, s streams, user autostart.User, request autostart.Request) error {
+	p, current, err := user.Install(ctx, request)
+	if err != nil {
+		return err
+	}
+	use := "Switch to it with kubectl config use-context."
+	if current {
+		use = "It is the current context."
+	}
+	_, err = fmt.Fprintf(s.out, "Context %q goes through kuberelay proxy on %s. %s\nLog: %s\n", p.Context(), p.Address(), use, p.Journal())
+	if err := p.Try(ctx); err != nil {
+		fmt.Fprintf(s.err, "warning: the proxy runs, but its first request failed: %s\n", printable(err.Error()))
+	}
+	return err
+}
+
+func removeAutostart(ctx context.Context, s streams, user autostart.User, request autostart.Request) error {
+	p, err := user.Remove(ctx, request)
+	switch {
+	case err != nil:
+	case p.Kubeconfig == "":
+		_, err = fmt.Fprintf(s.out, "Context %q of this kubeconfig has no proxy; --list shows all.\n", p.Original)
+	default:
+		_, err = fmt.Fprintf(s.out, "Removed context %q and its proxy.\n", p.Context())
+	}
+	return err
+}
+
+func listAutostart(ctx context.Context, s streams, user autostart.User) error {
+	all, err := user.List()
+	if err != nil {
+		return err
+	}
+	if len(all) == 0 {
+		fmt.Fprintln(s.err, "No proxy is set up.")
+		return nil
+	}
+	table := tabwriter.NewWriter(s.out, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(table, "CONTEXT\tADDRESS\tUNIT\tKUBECONFIG\tSTATE")
+	for _, p := range all {
+		state, err := user.State(ctx, p)
+		if err != nil {
+			return err
+		}
+		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\n", printable(p.Context()), p.Address(), p.Unit, printable(p.Kubeconfig), printable(state))
+	}
+	return table.Flush()
+}
+
+// activate makes a proxy serve its own user on systemd's sockets, and notify systemd.
+func (p *program) activate() (err error) {
+	p.manager.log = p.log
+	if p.manager.to, err = sdnotify.Systemd(); err != nil {
+		return err
+	}
+	inherited, err := listen.Systemd()
+	if err != nil {
+		return err
+	}
+	if p.options.Inherited, err = autostart.OwnerOnly(inherited, os.Geteuid(), p.log); err != nil {
+		return fmt.Errorf("--socket-activation: %w", err)
+	}
+	p.config.Listeners[0].Address = "systemd:" + autostart.SocketName
+	return nil
+}

@@ -1,0 +1,238 @@
+package autostart
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+
+	"k8s.io/client-go/tools/clientcmd/api"
+)
+
+// Ports are chosen below those that Linux gives to outgoing connections, and below
+// Kubernetes' node ports.
+const firstPort, ports = 20000, 10000
+
+// notInUnit matches what is left out of a context's name in a unit's.
+var notInUnit = regexp.MustCompile(`[^A-Za-z0-9_]+`)
+
+// Proxy is the proxy for one context. Its JSON is stored, and later releases read it.
+type Proxy struct {
+	Original   string `json:"context"`    // the context that the proxy uses
+	Kubeconfig string `json:"kubeconfig"` // the file with the context that points at the proxy
+	Port       int    `json:"port"`
+	Unit       string `json:"-"` // without .socket or .service
+}
+
+// Context is the name of the context, and of the cluster, that points at the proxy.
+func (p Proxy) Context() string { return p.Original + "-kuberelay" }
+
+// Address is the proxy's HOST:PORT.
+func (p Proxy) Address() string { return "127.0.0.1:" + strconv.Itoa(p.Port) }
+
+// Journal is the command that shows the proxy's log.
+func (p Proxy) Journal() string { return "journalctl --user -u " + p.service() }
+
+func (p Proxy) socket() string  { return p.Unit + ".socket" }
+func (p Proxy) service() string { return p.Unit + ".service" }
+
+// Request says which context is meant.
+type Request struct {
+	Files   []string // the kubeconfig's, in the order of precedence
+	Context string   // the original or the added one; "": the current one
+	Port    int      // for Install; 0: the one it has, or a free one
+}
+
+// find returns the proxy that is meant, which has no Unit unless it has been set up, and
+// all others.
+func (u User) find(ctx context.Context, r Request) (k kubeconfig, p Proxy, others []Proxy, err error) {
+	if err = u.reachable(ctx); err != nil {
+		return k, p, nil, err
+	}
+	if k, err = load(r.Files); err != nil {
+		return k, p, nil, err
+	}
+	if p.Original, err = k.choose(r.Context); err != nil {
+		return k, p, nil, err
+	}
+	all, err := u.List()
+	for _, other := range all {
+		named := other.Original == p.Original || other.Context() == p.Original && k.Contexts[p.Original] == nil
+		if named && slices.ContainsFunc(k.files, func(f string) bool { return f == other.Kubeconfig || sameFile(f, other.Kubeconfig) }) {
+			p = other
+		} else {
+			others = append(others, other)
+		}
+	}
+	return k, p, others, err
+}
+
+// Install sets a proxy up and starts it, or brings an existing one up to date. After an
+// error, everything is as it was. current says whether the proxy's context is the current one.
+func (u User) Install(ctx context.Context, r Request) (p Proxy, current bool, err error) {
+	k, p, others, err := u.find(ctx, r)
+	if err != nil {
+		return p, false, err
+	}
+	if err := k.check(p); err != nil {
+		return p, false, err
+	}
+	before := p
+	if p.Unit == "" {
+		p.Kubeconfig = k.first
+	}
+	// Two kubeconfigs often have contexts of one name.
+	sum := sha256.Sum256([]byte(p.Kubeconfig + "\x00" + p.Original))
+	if p.Unit == "" {
+		name := strings.Trim(notInUnit.ReplaceAllString(p.Original, "-"), "-")
+		p.Unit = fmt.Sprintf("%s%s-%x", unitPrefix, name[max(0, len(name)-40):], sum[:4])
+	}
+	if p.Port, err = u.port(ctx, before, r.Port, int(binary.BigEndian.Uint16(sum[:])), others); err != nil {
+		return p, false, err
+	}
+	service := serviceUnit(p, u.Program, k.files)
+	if !utf8.Valid(service) || strings.Contains(p.Original, "\x00") {
+		return p, false, errors.New("systemd takes only UTF-8 without NUL: check the context's name, the paths of the kubeconfig and of kuberelay, and PATH")
+	}
+	var undo []func() error
+	if err = u.start(ctx, p, service, &undo); err == nil {
+		_, err = edit(p.Kubeconfig, func(file *api.Config) { k.add(file, p) })
+	}
+	if err != nil {
+		return p, false, errors.Join(err, u.rollBack(context.WithoutCancel(ctx), p, before.Unit != "", undo))
+	}
+	return p, Original(k.Config, k.CurrentContext) == p.Original, nil
+}
+
+// port returns the wanted port; by default the one that p has unless another program has
+// taken it, or a free one from offset on.
+func (u User) port(ctx context.Context, p Proxy, wanted, offset int, others []Proxy) (int, error) {
+	usable := func(port int) bool {
+		if port == p.Port {
+			if state, _ := u.Systemctl(ctx, "show", "--value", "--property=ActiveState", p.socket()); state == "active" {
+				return true
+			}
+		}
+		if slices.ContainsFunc(others, func(other Proxy) bool { return other.Port == port }) {
+			return false
+		}
+		l, err := new(net.ListenConfig).Listen(ctx, "tcp", Proxy{Port: port}.Address())
+		return err == nil && l.Close() == nil
+	}
+	switch {
+	case wanted != 0 && !usable(wanted):
+		return 0, fmt.Errorf("port %d is in use or reserved: choose another, or leave out --port", wanted)
+	case wanted != 0:
+		return wanted, nil
+	case p.Port != 0 && usable(p.Port):
+		return p.Port, nil
+	}
+	for i := range ports {
+		if port := firstPort + (offset+i)%ports; usable(port) {
+			return port, nil
+		}
+	}
+	return 0, fmt.Errorf("cannot listen on any port of 127.0.0.1 from %d to %d: name one with --port", firstPort, firstPort+ports-1)
+}
+
+// start writes and starts the units, and appends what restores the files to undo. It
+// starts the service, too, so that a failure shows now and not at the first request.
+func (u User) start(ctx context.Context, p Proxy, service []byte, undo *[]func() error) error {
+	if err := os.MkdirAll(u.Units, 0o755); err != nil {
+		return err
+	}
+	for name, text := range map[string][]byte{p.socket(): socketUnit(p), p.service(): service} {
+		restore, err := replace(filepath.Join(u.Units, name), text)
+		if err != nil {
+			return err
+		}
+		if restore != nil {
+			*undo = append(*undo, restore)
+		}
+	}
+	if err := u.run(ctx, []string{"daemon-reload"}); err != nil {
+		return err
+	}
+	if err := u.loaded(ctx, p); err != nil {
+		return err
+	}
+	if len(*undo) > 0 { // otherwise running watches and sessions go on
+		if err := u.run(ctx, []string{"stop", p.socket(), p.service()}); err != nil {
+			return err
+		}
+	}
+	if err := u.run(ctx, []string{"enable", "--now", p.socket()}, []string{"start", p.service()}); err != nil {
+		return fmt.Errorf("the proxy does not start (%w): see %s", err, p.Journal())
+	}
+	return nil
+}
+
+// rollBack restores the unit files, and the socket if there was one.
+func (u User) rollBack(ctx context.Context, p Proxy, existed bool, undo []func() error) error {
+	if len(undo) == 0 {
+		return nil
+	}
+	// These fail for units that systemd has never loaded, which is as good.
+	_ = u.run(ctx, []string{"stop", p.socket(), p.service()})
+	if !existed {
+		_ = u.run(ctx, []string{"disable", p.socket()})
+		_ = u.run(ctx, []string{"reset-failed", p.socket(), p.service()})
+	}
+	var errs []error
+	for _, restore := range undo {
+		errs = append(errs, restore())
+	}
+	errs = append(errs, u.run(ctx, []string{"daemon-reload"}))
+	if existed {
+		errs = append(errs, u.run(ctx, []string{"start", p.socket()}))
+	}
+	if err := errors.Join(errs...); err != nil {
+		return fmt.Errorf("undoing the changes to %s failed as well: %w", p.Unit, err)
+	}
+	return nil
+}
+
+// Remove stops a proxy, and deletes its units and its context. If there were neither, the
+// result has no Kubeconfig.
+func (u User) Remove(ctx context.Context, r Request) (Proxy, error) {
+	k, p, _, err := u.find(ctx, r)
+	if err != nil {
+		return p, err
+	}
+	if c := k.Clusters[p.Context()]; p.Unit == "" && c != nil && originalOf(c.Extensions) == p.Original {
+		p.Kubeconfig = c.LocationOfOrigin // the units were deleted by hand, or are on another machine
+	}
+	// The context goes first: none may point at a port that anybody can take.
+	var undo func() error
+	if _, err := os.Stat(p.Kubeconfig); !errors.Is(err, fs.ErrNotExist) {
+		if undo, err = edit(p.Kubeconfig, func(file *api.Config) { remove(file, p) }); err != nil {
+			return p, err
+		}
+	}
+	if p.Unit == "" {
+		return p, nil
+	}
+	if err := u.run(ctx, []string{"stop", p.socket(), p.service()}, []string{"disable", p.socket()}); err != nil {
+		_ = u.run(context.WithoutCancel(ctx), []string{"start", p.socket()}) // err says what is wrong with systemd
+		if undo != nil {
+			err = errors.Join(err, undo())
+		}
+		return p, err
+	}
+	for _, name := range []string{p.service(), p.socket()} { // the record last, so that Remove can be repeated
+		if err := os.Remove(filepath.Join(u.Units, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return p, err
+		}
+	}
+	return p, u.run(ctx, []string{"daemon-reload"})
+}

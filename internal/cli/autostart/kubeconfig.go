@@ -1,0 +1,172 @@
+package autostart
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/client-go/tools/clientcmd"
+	"k8s.io/client-go/tools/clientcmd/api"
+)
+
+// extension marks the contexts and clusters that this package has added.
+const extension = "kuberelay/autostart"
+
+// mark is the content of the extension.
+type mark struct {
+	Original string `json:"context"`
+}
+
+func marked(original string) map[string]runtime.Object {
+	raw, _ := json.Marshal(mark{original}) // a string
+	return map[string]runtime.Object{extension: &runtime.Unknown{Raw: raw, ContentType: runtime.ContentTypeJSON}}
+}
+
+// originalOf returns the context that extensions are marked with; "" if there is none.
+func originalOf(extensions map[string]runtime.Object) string {
+	var m mark
+	if u, ok := extensions[extension].(*runtime.Unknown); !ok || json.Unmarshal(u.Raw, &m) != nil {
+		return ""
+	}
+	return m.Original
+}
+
+// Original returns the context whose server and user are behind the named one: the proxy's
+// if the named one points at a proxy, and otherwise the named one itself.
+func Original(k *api.Config, name string) string {
+	if c := k.Contexts[name]; c != nil && originalOf(c.Extensions) != "" {
+		return originalOf(c.Extensions)
+	}
+	return name
+}
+
+// kubeconfig is the merged content of files.
+type kubeconfig struct {
+	*api.Config
+	files []string // absolute, in the order of precedence
+	first string   // the first that exists, to which kubectl also adds contexts
+}
+
+func load(files []string) (kubeconfig, error) {
+	var k kubeconfig
+	for _, file := range files {
+		path, err := filepath.Abs(file)
+		if err != nil {
+			return k, err
+		}
+		if file == "" {
+			continue
+		}
+		k.files = append(k.files, path)
+		info, err := os.Stat(path)
+		if err == nil && !info.Mode().IsRegular() {
+			return k, fmt.Errorf("the kubeconfig %s is not a regular file: the proxy has to read it at every start", path)
+		}
+		if err == nil && k.first == "" {
+			k.first = path
+		}
+	}
+	var err error
+	k.Config, err = (&clientcmd.ClientConfigLoadingRules{Precedence: k.files}).Load()
+	return k, err
+}
+
+// choose returns the original context for a name, by default the current context's.
+func (k kubeconfig) choose(name string) (string, error) {
+	if name == "" {
+		name = k.CurrentContext
+	}
+	if name == "" {
+		return "", errors.New("the kubeconfig has no current context: name one with --context, or another file with --kubeconfig")
+	}
+	return Original(k.Config, name), nil
+}
+
+// check returns an error if a service cannot use p's original context, or if p's names
+// are taken.
+func (k kubeconfig) check(p Proxy) error {
+	original := k.Contexts[p.Original]
+	if original == nil {
+		return fmt.Errorf("the kubeconfig has no context %q: kubectl config get-contexts lists them", p.Original)
+	}
+	cluster := k.Clusters[original.Cluster]
+	if cluster == nil {
+		return fmt.Errorf("context %q names the cluster %q, which the kubeconfig does not have", p.Original, original.Cluster)
+	}
+	if behind := originalOf(cluster.Extensions); behind != "" {
+		return fmt.Errorf("context %q already points at the proxy for %q: name that one with --context", p.Original, behind)
+	}
+	if user := k.AuthInfos[original.AuthInfo]; user != nil && user.Exec != nil && user.Exec.InteractiveMode == api.AlwaysExecInteractiveMode {
+		return fmt.Errorf("user %q needs a terminal (interactiveMode: Always), which a service does not have: set IfAvailable if %s saves its login, or run kuberelay proxy in a terminal",
+			original.AuthInfo, user.Exec.Command)
+	}
+	context, cluster := k.Contexts[p.Context()], k.Clusters[p.Context()]
+	if context != nil && originalOf(context.Extensions) != p.Original || cluster != nil && originalOf(cluster.Extensions) != p.Original {
+		return fmt.Errorf("the kubeconfig already has a context or cluster %q of your own: rename it", p.Context())
+	}
+	return nil
+}
+
+// add adds p's context to one file's content. It takes the original's place as the
+// current one.
+func (k kubeconfig) add(file *api.Config, p Proxy) {
+	// The official JavaScript client refuses http:// without InsecureSkipTLSVerify.
+	file.Clusters[p.Context()] = &api.Cluster{Server: "http://" + p.Address(), InsecureSkipTLSVerify: true, Extensions: marked(p.Original)}
+	if file.Contexts[p.Context()] == nil { // else the user may have chosen a namespace since
+		file.Contexts[p.Context()] = &api.Context{Cluster: p.Context(), Namespace: k.Contexts[p.Original].Namespace, Extensions: marked(p.Original)}
+	}
+	if k.CurrentContext == p.Original {
+		file.CurrentContext = p.Context()
+	}
+}
+
+// remove undoes add, also for a context that has been renamed.
+func remove(file *api.Config, p Proxy) {
+	for name, c := range file.Contexts {
+		if originalOf(c.Extensions) != p.Original {
+			continue
+		}
+		delete(file.Contexts, name)
+		if file.CurrentContext == name {
+			file.CurrentContext = p.Original
+		}
+	}
+	if c := file.Clusters[p.Context()]; c != nil && originalOf(c.Extensions) == p.Original {
+		delete(file.Clusters, p.Context())
+	}
+}
+
+// lock takes the lock that kubectl takes to change a kubeconfig.
+func lock(path string) (unlock func(), err error) {
+	f, err := os.OpenFile(path+".lock", os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
+	if errors.Is(err, fs.ErrExist) {
+		return nil, fmt.Errorf("another program is changing %s: try again, or delete %[1]s.lock if none is", path)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("cannot change the kubeconfig (%w): use a copy in a directory of your own", err)
+	}
+	return func() { _ = os.Remove(f.Name()) }, f.Close()
+}
+
+// edit changes one kubeconfig file; see replace.
+func edit(path string, change func(*api.Config)) (undo func() error, err error) {
+	unlock, err := lock(path)
+	if err != nil {
+		return nil, err
+	}
+	defer unlock()
+	file, err := clientcmd.LoadFromFile(path)
+	if err != nil {
+		return nil, err
+	}
+	change(file)
+	text, err := clientcmd.Write(*file)
+	if err != nil {
+		return nil, err
+	}
+	return replace(path, text)
+}

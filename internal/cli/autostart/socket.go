@@ -1,0 +1,127 @@
+package autostart
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"sync/atomic"
+	"time"
+
+	"go.uber.org/zap"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/kuberelay/kuberelay/internal/net/listen"
+	"github.com/kuberelay/kuberelay/internal/net/peercred"
+	"github.com/kuberelay/kuberelay/internal/run/guard"
+)
+
+const (
+	// SocketName is the name of the sockets that OwnerOnly returns.
+	SocketName = "proxy"
+	// maxRefusals bounds the connections that are being told why they are refused, and
+	// refusalTime how long each may take. Further ones are only closed.
+	maxRefusals = 16
+	refusalTime = time.Second
+)
+
+var refusing = guard.At("refusal of another user")
+
+// OwnerOnly returns the inherited sockets under SocketName. They accept connections of
+// one user alone, not even root's: a forwarder that root runs may serve anybody.
+func OwnerOnly(in listen.Inherited, uid int, log *zap.Logger) (listen.Inherited, error) {
+	o := &owner{uid: uid, log: log, refusals: make(chan struct{}, maxRefusals)}
+	var sockets []net.Listener
+	for _, listeners := range in {
+		for _, l := range listeners {
+			sockets = append(sockets, ownedListener{l, o})
+		}
+	}
+	if len(sockets) == 0 {
+		return nil, errors.New("systemd has passed no socket: kuberelay autostart sets that up")
+	}
+	return listen.Inherited{SocketName: sockets}, nil
+}
+
+// owner is what the sockets share.
+type owner struct {
+	uid      int
+	log      *zap.Logger
+	refusals chan struct{} // holds one element per refusal in progress
+
+	logged atomic.Int64 // the minute of the last warning, so that others cannot fill the log
+}
+
+// ownedListener accepts its owner's connections.
+type ownedListener struct {
+	net.Listener
+	*owner
+}
+
+// Duplicate returns a separate listener on the socket; see listen.Inherited.
+func (l ownedListener) Duplicate() (net.Listener, error) {
+	socket, ok := l.Listener.(interface{ File() (*os.File, error) })
+	if !ok {
+		return nil, fmt.Errorf("a listener of type %T has no File method", l.Listener)
+	}
+	f, err := socket.File()
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	duplicate, err := net.FileListener(f)
+	if err != nil {
+		return nil, err
+	}
+	return ownedListener{duplicate, l.owner}, nil
+}
+
+// Accept returns the owner's next connection.
+func (l ownedListener) Accept() (net.Conn, error) {
+	for {
+		c, err := l.Listener.Accept()
+		if err != nil {
+			return nil, err
+		}
+		switch p := peercred.Of(c); {
+		case !p.Known:
+			l.refuse(c, "the user of this connection is unknown: "+p.Why)
+		case int(p.UID) != l.uid:
+			l.refuse(c, fmt.Sprintf("this connection is from user ID %d", p.UID))
+		default:
+			return c, nil
+		}
+	}
+}
+
+// refuse answers 403 and closes the connection.
+func (o *owner) refuse(c net.Conn, why string) {
+	if minute := time.Now().Unix() / 60; o.logged.Swap(minute) != minute {
+		o.log.Warn("refused a connection that is not from this user; logged once a minute", zap.String("reason", why))
+	}
+	select {
+	case o.refusals <- struct{}{}:
+	default:
+		c.Close()
+		return
+	}
+	refusing.Go(func() {
+		body, _ := json.Marshal(metav1.Status{
+			TypeMeta: metav1.TypeMeta{Kind: "Status", APIVersion: "v1"},
+			Status:   metav1.StatusFailure, Reason: metav1.StatusReasonForbidden, Code: http.StatusForbidden,
+			Message: fmt.Sprintf("kuberelay: this port is for user ID %d alone, and %s", o.uid, why),
+		})
+		_ = c.SetDeadline(time.Now().Add(refusalTime))
+		// Go's client drops an answer that comes before its request, and closing with
+		// unread bytes would reset the connection.
+		_, _ = c.Read(make([]byte, 1))
+		fmt.Fprintf(c, "HTTP/1.1 403 Forbidden\r\nContent-Type: application/json\r\nContent-Length: %d\r\nConnection: close\r\n\r\n%s", len(body), body)
+		_, _ = io.CopyN(io.Discard, c, 1<<20)
+	}, func() {
+		c.Close()
+		<-o.refusals
+	})
+}

@@ -235,8 +235,8 @@ type loginError struct{ error }
 
 func (e loginError) Unwrap() error { return e.error }
 
-// NeedsLogin tells a listener not to ask its client to repeat the request.
-func (loginError) NeedsLogin() {}
+// NeedsLogin returns the advice that a listener gives its client, in place of a time to retry.
+func (e loginError) NeedsLogin() string { return "the exec plugin failed: " + e.Error() }
 
 // notInstalled is the error of a missing plugin, with the kubeconfig's hint on one line.
 func (p *execPlugin) notInstalled() error {

@@ -125,10 +125,14 @@ func (s single) Header(h http.Header, scheme string) (injected bool) {
 	return injected
 }
 
+// needsLogin is an error that lasts until a person has done what its method says.
+type needsLogin interface{ NeedsLogin() string }
+
 func (single) NoCredential(err error, _ bool) *forward.Failure {
 	a := answer.Credential("cannot obtain the cluster's credential: " + err.Error())
-	if errors.As(err, new(interface{ NeedsLogin() })) {
+	if login := needsLogin(nil); errors.As(err, &login) {
 		a.RetryAfter = 0 // kubectl would repeat each request ten times before it shows the advice
+		a.Warning = "kuberelay proxy: " + login.NeedsLogin()
 	}
 	return &forward.Failure{Answer: a, Cause: err}
 }

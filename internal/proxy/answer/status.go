@@ -22,6 +22,7 @@ type Status struct {
 	// RetryAfter is in seconds; 0: no header. It is set only for requests that were provably
 	// not processed: client-go repeats any verb, POST included, after a 5xx with Retry-After.
 	RetryAfter int
+	Warning    string // for a Warning header, which kubectl shows where it hides Message: in discovery
 	Document   []byte // JSON in the place of the Status; nil: none
 }
 
@@ -51,6 +52,9 @@ func (a Status) Write(w http.ResponseWriter, auditID string) {
 	h.Set("Cache-Control", "no-cache, private")
 	h.Set("Content-Length", strconv.Itoa(len(body)))
 	h.Set(AuditIDHeader, auditID)
+	if a.Warning != "" {
+		h.Add("Warning", "299 - "+strconv.QuoteToASCII(a.Warning))
+	}
 	if a.RetryAfter > 0 {
 		h.Set("Retry-After", strconv.Itoa(a.RetryAfter))
 	}

@@ -257,6 +257,13 @@ func (r *reader) act(ctx context.Context, text string) error {
 			return err
 		}
 		return r.awaitState(ctx, "DOWN")
+	case text == "# … add advertiseURL to the listener.":
+		const file, listener = "/etc/kuberelay/config.yaml", "- name: kubectl\n"
+		old, err := os.ReadFile(file)
+		if err != nil {
+			return err
+		}
+		return os.WriteFile(file, []byte(strings.Replace(string(old), listener, listener+"  advertiseURL: https://127.0.0.1:8443\n", 1)), 0o644)
 	}
 	return errors.New("the tests do not know how: add it to (*reader).act")
 }

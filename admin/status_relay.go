@@ -5,10 +5,11 @@ import "time"
 // RelayStatus is this host's relay. The routes through peers that it uses are among the
 // upstreams: see [UpstreamStatus.Through].
 type RelayStatus struct {
-	Address     string            `json:"address"`     // as bound
-	Expires     time.Time         `json:"expires"`     // its certificate
-	Connections int               `json:"connections"` // that peers have through this host
-	Peers       []RelayPeerStatus `json:"peers"`       // the live ones that have a relay
+	Address     string            `json:"address"`         // as bound
+	Error       string            `json:"error,omitempty"` // why it does not listen; it keeps trying
+	Expires     time.Time         `json:"expires"`         // its certificate
+	Connections int               `json:"connections"`     // that peers have through this host
+	Peers       []RelayPeerStatus `json:"peers"`           // the live ones that have a relay
 }
 
 // RelayPeerStatus is a peer's relay, as of this host's last check.

@@ -47,6 +47,9 @@ func statusTable(s admin.Status, now time.Time, wide bool) string {
 	if s.GossipError != "" {
 		fmt.Fprintf(&b, "GOSSIP IS NOT RUNNING, RETRYING: %s\n", printable(s.GossipError))
 	}
+	if s.Relay != nil && s.Relay.Error != "" {
+		fmt.Fprintf(&b, "THE RELAY DOES NOT LISTEN, RETRYING: %s\n", printable(s.Relay.Error))
+	}
 	writeConfig(&b, s.Config, now)
 	writeTable(&b, "CLUSTER\tUPSTREAM\tSTATE\tSINCE\tBREAKER\tIN-FLIGHT\tSTREAMS\tLATENCY\tVERSION\tREASON", upstreamRows(s, now))
 	for _, c := range s.Clusters {
@@ -287,7 +290,11 @@ func widePeerRows(s admin.Status, now time.Time) (rows [][]any) {
 func observationRows(s admin.Status, now time.Time) (rows [][]any) {
 	for _, p := range s.Peers {
 		for _, o := range p.Observations {
-			rows = append(rows, []any{o.Cluster, o.Upstream, p.Name, o.State, age(o.Since, now)})
+			state := o.State
+			if o.Through != "" {
+				state += " through " + o.Through
+			}
+			rows = append(rows, []any{o.Cluster, o.Upstream, p.Name, state, age(o.Since, now)})
 		}
 	}
 	slices.SortStableFunc(rows, func(a, b []any) int {

@@ -187,9 +187,7 @@ func (d *Daemon) Start(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := (wiring{d}).startRelay(ctx); err != nil {
-		return err
-	}
+	wiring{d}.startRelay()
 	d.enforcer.UpdatePeers()
 	wiring{d}.advertise()
 	if err := d.peers.Start(ctx); err != nil {

@@ -3,6 +3,7 @@ package daemon
 import (
 	"context"
 	"fmt"
+	"net"
 	"slices"
 	"time"
 
@@ -21,6 +22,12 @@ func (w wiring) newRelay(c gossip.Config) (*relay.Relay, error) {
 		Log: d.log.Named("relay"), Registerer: d.metrics.Registry(), Dial: d.options.Dial,
 		Find: func(cluster, server string) (relay.Connect, relay.Refusal) {
 			return upstreams.Offer(d.current.Load().cluster(cluster), server)
+		},
+		Clusters: func() (names []string) {
+			for _, c := range d.current.Load().clusters {
+				names = append(names, c.Config().Name)
+			}
+			return names
 		},
 		Peers: func() ([]gossip.Peer, <-chan struct{}) { return d.peers.Peers() },
 	}
@@ -52,24 +59,25 @@ func (w wiring) throughPeers() *upstreams.Relay {
 }
 
 // startRelay opens the relay's socket, and tells the peers of it.
-func (w wiring) startRelay(ctx context.Context) error {
+func (w wiring) startRelay() {
 	d := w.d
 	if d.relay == nil {
-		return nil
+		return
 	}
-	sockets, err := d.options.Inherited.Listen(ctx, d.first.Gossip.Relay.BindAddress, listen.Options{MaxConnections: -1}) // it has limits of its own
-	if len(sockets) > 1 {
-		for _, l := range sockets {
-			_ = l.Close() // nothing was accepted
+	d.relay.Serve(d.background, func() (net.Listener, error) {
+		sockets, err := d.options.Inherited.Listen(d.background, d.first.Gossip.Relay.BindAddress, listen.Options{MaxConnections: -1}) // it has limits of its own
+		if err != nil {
+			return nil, err
 		}
-		err = fmt.Errorf("%d sockets have this name: peers are told one address, so give the unit one ListenStream=", len(sockets))
-	}
-	if err != nil {
-		return fmt.Errorf("gossip.relay.bindAddress: %w", err)
-	}
-	d.relay.Serve(d.background, sockets[0])
-	d.peers.SetRelay(sockets[0].Addr())
-	return nil
+		if len(sockets) > 1 {
+			for _, l := range sockets {
+				_ = l.Close() // nothing was accepted
+			}
+			return nil, fmt.Errorf("%d sockets have the relay's name, but peers are told one address: give the unit one ListenStream=", len(sockets))
+		}
+		d.peers.SetRelay(sockets[0].Addr())
+		return sockets[0], nil
+	})
 }
 
 // relayGrace is the longest that a stop waits for peers to move their requests elsewhere.

@@ -88,6 +88,7 @@ func (r *Relay) checkAll(ctx context.Context, peers []Peer) (next time.Duration)
 	}
 	next = checkInterval
 	for name, c := range now {
+		r.metrics.prepare(name, r.options.Clusters())
 		if c.err == nil {
 			r.metrics.reachable.WithLabelValues(name).Set(1)
 			continue
@@ -107,10 +108,12 @@ func (r *Relay) Status() *admin.RelayStatus {
 		return nil
 	}
 	r.mu.Lock()
-	listener, checks := r.listener, r.checks
+	listener, listenErr, checks := r.listener, r.listenErr, r.checks
 	r.mu.Unlock()
 	s := &admin.RelayStatus{Address: r.address, Expires: r.settings.Load().expires.UTC(), Connections: r.joined.len(), Peers: []admin.RelayPeerStatus{}}
-	if listener != nil {
+	if listenErr != nil {
+		s.Error = listenErr.Error()
+	} else if listener != nil {
 		s.Address = listener.Addr().String()
 	}
 	for _, name := range slices.Sorted(maps.Keys(checks)) {

@@ -32,3 +32,18 @@ func newMetrics(registerer prometheus.Registerer, expiry func() float64) *metric
 	}
 	return m
 }
+
+// Values of the label direction.
+const (
+	toServer = "to_server"
+	toPeer   = "to_peer"
+)
+
+// prepare creates a peer's series, so that the first use of a route shows as an increase.
+func (m *metrics) prepare(peer string, clusters []string) {
+	for _, cluster := range clusters {
+		m.dialed.WithLabelValues(cluster, peer)
+	}
+	m.bytes.WithLabelValues(peer, toServer)
+	m.bytes.WithLabelValues(peer, toPeer)
+}

@@ -43,6 +43,8 @@ type Options struct {
 	// Find returns this host's direct way to a server (host:port) of a cluster, or why peers
 	// may not use it. The relay connects to nothing else.
 	Find func(cluster, server string) (Connect, Refusal)
+	// Clusters returns the names of the configured clusters, for the metrics.
+	Clusters func() []string
 	// Peers returns the live peers, and a channel that is closed when they may have changed.
 	Peers func() ([]gossip.Peer, <-chan struct{})
 }
@@ -60,12 +62,13 @@ type Relay struct {
 	joined     *limiter // by the caller's name
 	work       sync.WaitGroup
 
-	mu       sync.Mutex
-	listener net.Listener             // nil before Serve
-	stopping bool                     // the listener is closed
-	callers  map[*caller]struct{}     // the accepted connections
-	turns    map[string]chan struct{} // by peer; an element for each handshake with it
-	checks   map[string]check         // by peer
+	mu        sync.Mutex
+	listener  net.Listener             // nil until it is open
+	listenErr error                    // why it is not
+	stopping  bool                     // the listener is closed
+	callers   map[*caller]struct{}     // the accepted connections
+	turns     map[string]chan struct{} // by peer; an element for each handshake with it
+	checks    map[string]check         // by peer
 }
 
 // New reads the certificates, and opens no socket. It returns nil if no relay is configured.

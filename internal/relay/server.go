@@ -32,19 +32,49 @@ var (
 // acceptPause follows a failed Accept, as when no file descriptor is left.
 const acceptPause = 100 * time.Millisecond
 
-// Serve begins to accept peers on l, and to check their relays. All that ends with ctx, and
-// [Relay.Wait] waits for it.
-func (r *Relay) Serve(ctx context.Context, l net.Listener) {
-	r.mu.Lock()
-	r.listener = l
-	r.mu.Unlock()
-	r.options.Log.Info("relay listening", zap.Stringer("address", l.Addr()))
+// listenAgainAfter follows a failure to listen, as on an address that is not assigned yet.
+const listenAgainAfter = 5 * time.Second
+
+// Serve begins to accept peers on the listener that open returns, and to check their relays. If
+// open fails, it is called again and again: this host's own clients do not need the listener.
+// All that ends with ctx, and [Relay.Wait] waits for it.
+func (r *Relay) Serve(ctx context.Context, open func() (net.Listener, error)) {
 	if err := r.settings.Load().Current(time.Now()); err != nil {
 		r.options.Log.Warn("peers will refuse this host's relay", zap.Error(err))
 	}
+	l := r.listen(open)
 	accepting.Join(&r.work, func() { <-ctx.Done() }, r.CloseListener)
-	accepting.Loop(ctx, &r.work, func() { r.accept(ctx, l) })
+	accepting.Loop(ctx, &r.work, func() {
+		for l == nil {
+			select {
+			case <-ctx.Done():
+				return
+			case <-time.After(listenAgainAfter):
+				l = r.listen(open)
+			}
+		}
+		r.accept(ctx, l)
+	})
 	checking.Loop(ctx, &r.work, func() { r.keepChecking(ctx) })
+}
+
+// listen returns the listener; nil after an error.
+func (r *Relay) listen(open func() (net.Listener, error)) net.Listener {
+	l, err := open()
+	r.mu.Lock()
+	first, stopping := r.listenErr == nil, r.stopping
+	r.listener, r.listenErr = l, err
+	r.mu.Unlock()
+	switch {
+	case err != nil && first:
+		r.options.Log.Error("the relay cannot listen, so peers cannot go through this host; retrying", zap.Error(err))
+	case err != nil:
+	case stopping:
+		r.CloseListener()
+	default:
+		r.options.Log.Info("relay listening", zap.Stringer("address", l.Addr()))
+	}
+	return l
 }
 
 // CloseListener accepts no more peers. Their connections go on. r may be nil.
@@ -173,8 +203,8 @@ func (r *Relay) serve(ctx context.Context, c *caller, greeted func()) {
 		if answer(Accepted, nil) {
 			_ = c.socket.SetDeadline(time.Time{})
 			join(ctx, c.end,
-				side{conn, r.metrics.bytes.WithLabelValues(peer, "to_server")},
-				side{server, r.metrics.bytes.WithLabelValues(peer, "to_peer")})
+				side{conn, r.metrics.bytes.WithLabelValues(peer, toServer)},
+				side{server, r.metrics.bytes.WithLabelValues(peer, toPeer)})
 		}
 	}
 }

@@ -120,6 +120,7 @@ func (d *doctor) host(ctx context.Context, cfg *config.Configuration) []Finding 
 	all := append(d.files(cfg), d.listeners(ctx, cfg, running)...)
 	if !running {
 		all = append(all, d.gossip(ctx, cfg.Gossip.BindAddress, cfg.Gossip.Peers)...)
+		all = append(all, relayPort(ctx, cfg.Gossip.Relay.BindAddress)...)
 	}
 	return append(all, found...)
 }

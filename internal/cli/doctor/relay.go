@@ -1,0 +1,61 @@
+package doctor
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kuberelay/kuberelay/admin"
+)
+
+// relayExpiresSoon is how long before its end a relay's certificate is reported.
+const relayExpiresSoon = 14 * 24 * time.Hour
+
+// relayPort examines the relay's address while no process has it.
+func relayPort(ctx context.Context, address string) []Finding {
+	f := &findings{of: "relay"}
+	if address != "" && !strings.HasPrefix(address, "systemd:") {
+		port(ctx, f, address)
+	}
+	return f.list
+}
+
+// relay examines the relay of the running process, which asks its peers whether they accept it.
+func relay(s admin.Status, now time.Time) []Finding {
+	if s.Relay == nil {
+		return nil
+	}
+	f := &findings{of: "relay"}
+	switch expires := s.Relay.Expires.Format(time.RFC3339); {
+	case now.After(s.Relay.Expires):
+		f.fail("certificate", "renew it, and run kuberelay reload", "its certificate has expired at %s", expires)
+	case s.Relay.Expires.Sub(now) < relayExpiresSoon:
+		f.warn("certificate", "renew it, and run kuberelay reload", "its certificate expires at %s", expires)
+	}
+	if s.Relay.Error != "" {
+		f.fail("relay", "free the port, or correct gossip.relay.bindAddress", "it does not listen: %s", s.Relay.Error)
+	}
+	if len(s.Relay.Peers) == 0 {
+		f.warn("relay", "set gossip.relay on the other hosts, too", "no live peer has a relay")
+	}
+	for _, p := range s.Relay.Peers {
+		if p.Error != "" {
+			f.fail("relay", "open that TCP port between the hosts, and give both certificates of one authority; the peer's log has its reason", "%s", p.Error)
+		} else {
+			f.ok("relay", "%s at %s accepts this host", p.Name, p.Address)
+		}
+	}
+	for _, c := range s.Clusters {
+		var peers []string
+		for _, u := range c.Upstreams {
+			if u.Through != "" && u.State == "READY" && !slices.Contains(peers, u.Through) {
+				peers = append(peers, u.Through)
+			}
+		}
+		if len(peers) > 0 {
+			f.warn("direct", "check the network between this host and the API servers", "cluster %s is reached through %s", c.Name, strings.Join(peers, ", "))
+		}
+	}
+	return f.list
+}

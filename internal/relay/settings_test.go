@@ -1,0 +1,43 @@
+package relay
+
+import (
+	"crypto/x509"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kuberelay/kuberelay/gossip"
+	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
+)
+
+func TestFilesThatAreRefused(t *testing.T) {
+	ca := fakeapi.NewCA(t)
+	other := configOf(t, fakeapi.NewCA(t), "a").Relay
+	for want, edit := range map[string]func(*gossip.Config){
+		"no such file":                        func(c *gossip.Config) { c.Relay.CAFile += ".gone" },
+		"does not contain a PEM certificate":  func(c *gossip.Config) { c.Relay.CAFile = c.Relay.KeyFile },
+		"cannot be used with its keyFile":     func(c *gossip.Config) { c.Relay.KeyFile = other.KeyFile },
+		"does not verify under the authority": func(c *gossip.Config) { c.Relay.CAFile = other.CAFile },
+		"URI:kuberelay:relay:b":               func(c *gossip.Config) { c.NodeName = "b" },
+		"extendedKeyUsage=serverAuth,clientAuth": func(c *gossip.Config) {
+			*c = configOf(t, ca, "a", func(c *x509.Certificate) { c.ExtKeyUsage = c.ExtKeyUsage[:1] })
+		},
+	} {
+		c := configOf(t, ca, "a")
+		edit(&c)
+		if _, err := New(c, Options{}); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%v, want %q", err, want)
+		}
+	}
+}
+
+func TestExpiredCertificateDoesNotKeepAHostFromStarting(t *testing.T) {
+	end := time.Now().Add(-time.Hour)
+	s, err := Load(configOf(t, fakeapi.NewCA(t), "a", func(c *x509.Certificate) { c.NotBefore, c.NotAfter = end.Add(-time.Hour), end }))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := s.Current(time.Now()); err == nil || s.Current(end.Add(-time.Minute)) != nil || s.expires.Unix() != end.Unix() {
+		t.Errorf("now: %v; it expires at %v", err, s.expires)
+	}
+}

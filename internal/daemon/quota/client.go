@@ -15,7 +15,7 @@ type client struct {
 	unsent  int          // requests that peers have not been told of
 
 	peers       map[string]heard // by name
-	excessFor   int              // rounds on end with more watches than allowed
+	excessFor   int              // consecutive rounds with more watches than allowed
 	strictUntil int              // the round until which other hosts' watches count
 }
 
@@ -59,8 +59,14 @@ func (c *client) settle(round int) (end int) {
 		c.peers[name] = h
 	}
 	allowed, all := c.own.Limits.MaxWatches, c.own.Watches+e.Watches
+	tolerated := allowed
+	if round < c.strictUntil {
+		// All hosts fill the last free places at once. Ending those few watches would free
+		// places again, for ever.
+		tolerated += allowed / 20
+	}
 	c.excessFor++
-	if allowed == 0 || e.Watches == 0 || all <= allowed {
+	if allowed == 0 || e.Watches == 0 || all <= tolerated {
 		c.excessFor = 0
 	}
 	switch {

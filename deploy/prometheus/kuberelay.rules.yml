@@ -400,6 +400,23 @@ groups:
       summary: "{{ $labels.instance }} is cut off from API servers that its peers reach."
       description: "It sees {{ $value }} API servers DOWN that most peers see up. The fault is in that host's network, not in the servers."
       runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayisolated
+  # Probes keep a connection open on each route through a peer.
+  - alert: KuberelayRelaying
+    expr: sum without (peer) (kuberelay_relayed_connections) > 0
+    for: 5m
+    labels: {severity: warning}
+    annotations:
+      summary: "{{ $labels.instance }} reaches cluster {{ $labels.cluster }} through a peer."
+      description: Its own way to the API servers has failed. Its clients are served, but depend on a second host.
+      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayrelaying
+  - alert: KuberelayRelayUnusable
+    expr: kuberelay_relay_peer_reachable == 0
+    for: 15m
+    labels: {severity: warning}
+    annotations:
+      summary: "{{ $labels.instance }} cannot use the relay of {{ $labels.peer }}."
+      description: If it were cut off from a cluster, it could not go through that peer.
+      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayrelayunusable
   - alert: KuberelayGossipNotRunning
     expr: kuberelay_gossip_running == 0
     for: 5m

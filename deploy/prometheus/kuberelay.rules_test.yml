@@ -787,6 +787,37 @@ tests:
   - {series: 'kuberelay_gossip_isolated_upstreams{job="kuberelay", instance="bastion-1:9801"}', values: '0x5 1 0x20'}
   alert_rule_test:
   - {eval_time: 9m, alertname: KuberelayIsolated, exp_alerts: []}
+- name: one host goes through its peers for long, another for a moment
+  interval: 1m
+  input_series:
+  - {series: 'kuberelay_relayed_connections{job="kuberelay", instance="bastion-1:9801", cluster="prod", peer="bastion-2"}', values: '0x2 4x2 0x20'}
+  - {series: 'kuberelay_relayed_connections{job="kuberelay", instance="bastion-1:9801", cluster="prod", peer="bastion-3"}', values: '0x5 4x20'}
+  - {series: 'kuberelay_relayed_connections{job="kuberelay", instance="bastion-2:9801", cluster="prod", peer="bastion-3"}', values: '0x5 2x1 0x20'}
+  alert_rule_test:
+  - {eval_time: 7m, alertname: KuberelayRelaying, exp_alerts: []}
+  - eval_time: 9m
+    alertname: KuberelayRelaying
+    exp_alerts:
+    - exp_labels: {job: "kuberelay", instance: "bastion-1:9801", cluster: "prod", severity: "warning"}
+      exp_annotations:
+        summary: "bastion-1:9801 reaches cluster prod through a peer."
+        description: "Its own way to the API servers has failed. Its clients are served, but depend on a second host."
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayrelaying"
+- name: a firewall closes the port of one peer's relay
+  interval: 1m
+  input_series:
+  - {series: 'kuberelay_relay_peer_reachable{job="kuberelay", instance="bastion-1:9801", peer="bastion-2"}', values: '1x2 0x25'}
+  - {series: 'kuberelay_relay_peer_reachable{job="kuberelay", instance="bastion-1:9801", peer="bastion-3"}', values: '1x28'}
+  alert_rule_test:
+  - {eval_time: 15m, alertname: KuberelayRelayUnusable, exp_alerts: []}
+  - eval_time: 20m
+    alertname: KuberelayRelayUnusable
+    exp_alerts:
+    - exp_labels: {job: "kuberelay", instance: "bastion-1:9801", peer: "bastion-2", severity: "warning"}
+      exp_annotations:
+        summary: "bastion-1:9801 cannot use the relay of bastion-2."
+        description: "If it were cut off from a cluster, it could not go through that peer."
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayrelayunusable"
 - name: somebody else has the port of gossip
   interval: 1m
   input_series:

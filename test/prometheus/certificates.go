@@ -9,12 +9,14 @@ import (
 	"encoding/pem"
 	"math/big"
 	"net"
+	"net/url"
 	"time"
 )
 
 // newCertificates returns what a TLS listener needs, in PEM: a certificate that is its own
-// authority, its key, and that authority's revocation list, which revokes nothing.
-func newCertificates() (certificate, key, revoked []byte, err error) {
+// authority, its key, and that authority's revocation list, which revokes nothing. The certificate
+// is also that of the node's relay, so the relays of two nodes refuse each other.
+func newCertificates(node string) (certificate, key, revoked []byte, err error) {
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return nil, nil, nil, err
@@ -24,7 +26,9 @@ func newCertificates() (certificate, key, revoked []byte, err error) {
 		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "check"}, SubjectKeyId: []byte{1},
 		NotBefore: now.Add(-time.Hour), NotAfter: now.Add(30 * 24 * time.Hour),
 		IsCA: true, BasicConstraintsValid: true, IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
-		KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageCRLSign | x509.KeyUsageDigitalSignature,
+		KeyUsage:    x509.KeyUsageCertSign | x509.KeyUsageCRLSign | x509.KeyUsageDigitalSignature,
+		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
+		URIs:        []*url.URL{{Scheme: "kuberelay", Opaque: "relay:" + node}},
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, private.Public(), private)
 	if err != nil {

@@ -94,7 +94,7 @@ func (r *relay) writeFiles(dir, peer string, servers *apiServers) error {
 	plugin := fmt.Sprintf(`#!/bin/sh
 echo '{"apiVersion":"client.authentication.k8s.io/v1","kind":"ExecCredential","status":{"token":"check","expirationTimestamp":%q}}'
 `, time.Now().Add(time.Hour).UTC().Format(time.RFC3339))
-	certificate, key, revoked, err := newCertificates()
+	certificate, key, revoked, err := newCertificates(r.name)
 	if err != nil {
 		return err
 	}
@@ -129,11 +129,11 @@ listeners:
 - {name: certificates, address: "127.0.0.1:0", mode: shared, cluster: prod, identify: [certificate], tls: {certFile: %q, keyFile: %q, clientCAFile: %q, clientCRLFile: %q}}
 admin: {address: %q, controlSocket: %q}
 audit: {file: %q}
-gossip: {bindAddress: %q, nodeName: %s, peers: [%s], secretKeyFiles: [%q]}
+gossip: {bindAddress: %q, nodeName: %s, peers: [%s], secretKeyFiles: [%q], relay: {bindAddress: "127.0.0.1:0", certFile: %q, keyFile: %q, caFile: %q}}
 gracePeriod: 1s
 clients:
 - {name: job, match: [{oidc: {issuer: "https://127.0.0.1:1", audience: kuberelay, value: job}}]}
-`, in("kubeconfig"), servers.others(), in("token"), in("plugin"), r.address, in("tls.crt"), in("tls.key"), in("tls.crt"), in("crl.pem"), r.admin, in("admin.sock"), in("audit.jsonl"), r.gossip, r.name, quoted(peer), in("gossip.key"))
+`, in("kubeconfig"), servers.others(), in("token"), in("plugin"), r.address, in("tls.crt"), in("tls.key"), in("tls.crt"), in("crl.pem"), r.admin, in("admin.sock"), in("audit.jsonl"), r.gossip, r.name, quoted(peer), in("gossip.key"), in("tls.crt"), in("tls.key"), in("tls.crt"))
 	r.rest = client("worker", workerToken, "file") + client("broken", brokenToken, "broken") + client("plugin", pluginToken, "plugin")
 	return os.WriteFile(r.config, []byte(r.removable+client("removed", removedToken, "file")+r.rest), 0o600)
 }

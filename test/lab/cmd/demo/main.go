@@ -121,8 +121,13 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) (err erro
 	d := demo{lab: l, relay: r, out: stdout, dir: o.dir}
 	if o.rebuild {
 		updates.Go(func() { r = keepUpToDate(ctx, l, r, o, stderr) })
+	} else if d.service, err = startService(ctx, l, o.kuberelay); err != nil {
+		return errors.Join(err, r.stop())
 	}
 	err = d.tour(ctx)
+	if d.service != nil {
+		_ = d.service.stop() // the tour invites to kill a host
+	}
 	cancel()
 	updates.Wait()
 	return errors.Join(err, r.stop())
@@ -139,7 +144,7 @@ func runScript(ctx context.Context, l *lab.Lab, o options, stdout, stderr io.Wri
 	r, err := startRelay(ctx, l, o, stderr, log)
 	if err == nil {
 		d := demo{lab: l, relay: r, out: stdout, dir: o.dir}
-		err = errors.Join(d.script(ctx), r.stop())
+		err = errors.Join(d.script(ctx, o.kuberelay), r.stop())
 	}
 	if err != nil {
 		return fmt.Errorf("%w (kuberelay's log is %s)", err, path)
@@ -149,10 +154,11 @@ func runScript(ctx context.Context, l *lab.Lab, o options, stdout, stderr io.Wri
 
 // demo is a lab with kuberelay in front.
 type demo struct {
-	lab   *lab.Lab
-	relay *relay
-	out   io.Writer
-	dir   string
+	lab     *lab.Lab
+	relay   *relay
+	service *service // nil: no hosts run beside relay
+	out     io.Writer
+	dir     string
 }
 
 func (d *demo) printf(format string, args ...any) {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -25,7 +26,7 @@ const stepTimeout = 2 * time.Minute
 const readsPerSecond = 50
 
 // script performs all steps, one line each, and fails if one does.
-func (d *demo) script(ctx context.Context) error {
+func (d *demo) script(ctx context.Context, program string) error {
 	steps := []step{
 		{"GET /version", d.getVersion},
 		{"GET /api/v1/pods", d.getPods},
@@ -45,6 +46,7 @@ func (d *demo) script(ctx context.Context) error {
 		})
 	}
 	steps = append(steps, step{"SIGTERM ends kuberelay with exit code 0", func(context.Context) (string, error) { return "", d.relay.stop() }})
+	steps = append(steps, d.hostSteps(program)...)
 	d.printf("\n")
 	failed := 0
 	for _, s := range steps {
@@ -139,45 +141,40 @@ func (d *demo) getDeployments(ctx context.Context) (string, error) {
 	return deployments.Kind, nil
 }
 
-// states asks kuberelay what it thinks of its servers: URL to state.
-func (d *demo) states(ctx context.Context) (map[string]string, error) {
-	var status struct {
-		Clusters []struct {
-			Upstreams []struct{ URL, State string }
-		}
-	}
-	if err := getJSON(ctx, d.relay.admin+"/api/v1/status", &status); err != nil {
-		return nil, err
-	}
-	states := map[string]string{}
-	for _, c := range status.Clusters {
-		for _, u := range c.Upstreams {
-			states[strings.TrimSuffix(u.URL, "/")] = u.State
-		}
-	}
-	return states, nil
-}
+// upstream is a route to an API server, or a host, in kuberelay's status.
+type upstream struct{ URL, State, Through string }
 
-// waitState waits until kuberelay thinks that of the server.
-func (d *demo) waitState(ctx context.Context, url, want string) error {
+// wait waits until kuberelay's status has such an upstream.
+func (r *relay) wait(ctx context.Context, what string, is func(upstream) bool) error {
 	tick := time.NewTicker(50 * time.Millisecond)
 	defer tick.Stop()
+	var seen []upstream
 	for {
-		states, err := d.states(ctx)
-		if err == nil && states[url] == want {
-			return nil
+		var status struct {
+			Clusters []struct{ Upstreams []upstream }
+		}
+		err := getJSON(ctx, r.admin+"/api/v1/status", &status)
+		if len(status.Clusters) > 0 {
+			if seen = status.Clusters[0].Upstreams; slices.ContainsFunc(seen, is) {
+				return nil
+			}
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("wait for %s to be %s: it is %q: %w", url, want, states[url], errors.Join(ctx.Err(), err))
+			return fmt.Errorf("wait for %s: there are %v: %w", what, seen, errors.Join(ctx.Err(), err))
 		case <-tick.C:
 		}
 	}
 }
 
+// waitState waits until kuberelay thinks that of the server.
+func (r *relay) waitState(ctx context.Context, url, want string) error {
+	return r.wait(ctx, url+" to be "+want, func(u upstream) bool { return strings.TrimSuffix(u.URL, "/") == url && u.State == want })
+}
+
 func (d *demo) allReady(ctx context.Context) (string, error) {
 	for _, s := range d.lab.Servers {
-		if err := d.waitState(ctx, s.URL(), "READY"); err != nil {
+		if err := d.relay.waitState(ctx, s.URL(), "READY"); err != nil {
 			return "", err
 		}
 	}
@@ -185,8 +182,16 @@ func (d *demo) allReady(ctx context.Context) (string, error) {
 }
 
 func (d *demo) killUnderLoad(ctx context.Context, s *lab.Server) (string, error) {
-	load := startLoad(d.relay.url, readsPerSecond)
-	down, err := d.killAndStart(ctx, s)
+	return underLoad(d.relay.url, func() (string, error) {
+		down, err := d.killAndStart(ctx, s)
+		return fmt.Sprint("DOWN after ", down.Round(time.Millisecond)), err
+	})
+}
+
+// underLoad causes a fault while reads are sent to url, none of which may fail.
+func underLoad(url string, fault func() (string, error)) (string, error) {
+	load := startLoad(url, readsPerSecond)
+	seen, err := fault()
 	result := load.stop()
 	if err != nil {
 		return "", err
@@ -194,7 +199,7 @@ func (d *demo) killUnderLoad(ctx context.Context, s *lab.Server) (string, error)
 	if len(result.failures) > 0 {
 		return "", fmt.Errorf("%v, the first one: %s", result, result.failures[0])
 	}
-	return fmt.Sprintf("%v, DOWN after %v", result, down.Round(time.Millisecond)), nil
+	return fmt.Sprintf("%v, %s", result, seen), nil
 }
 
 // killAndStart returns how long it took kuberelay to think the server DOWN.
@@ -203,12 +208,12 @@ func (d *demo) killAndStart(ctx context.Context, s *lab.Server) (time.Duration, 
 	if err := s.Kill(); err != nil {
 		return 0, err
 	}
-	if err := d.waitState(ctx, s.URL(), "DOWN"); err != nil {
+	if err := d.relay.waitState(ctx, s.URL(), "DOWN"); err != nil {
 		return 0, err
 	}
 	down := time.Since(began)
 	if err := s.Start(ctx); err != nil {
 		return 0, err
 	}
-	return down, d.waitState(ctx, s.URL(), "READY")
+	return down, d.relay.waitState(ctx, s.URL(), "READY")
 }

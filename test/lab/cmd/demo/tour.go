@@ -38,8 +38,19 @@ To disrupt a server, use its number in the list above:
   %[4]s stop 1               # SIGSTOP; cont 1 lets it go on
   %[4]s blackhole 2          # its packets vanish; heal 2 ends that
   %[4]s status
-
-Ctrl-C ends it all.
 `, d.relay.url, kubectl, demoPod, command, d.relay.admin, strings.TrimPrefix(d.relay.admin, "http://"))
+	if s := d.service; s != nil {
+		d.printf(`
+Two hosts, bastion-1 and bastion-2, serve the cluster too. Their client was told of bastion-1 only.
+bastion-1 reaches the cluster by an egress proxy, so their configurations differ.
+Open bastion-2's status page, %[1]s/, and take something away:
+
+  curl -X POST %[2]s/cut     # bastion-1's way to the cluster; /heal gives it back
+  curl %[3]s/api/v1/pods     # at bastion-1, which goes through bastion-2
+  kill -9 %[4]d     # bastion-1
+  curl %[5]s/api/v1/pods     # at the client, which goes on at bastion-2
+`, s.hosts[1].admin, s.egress.url, s.hosts[0].url, s.hosts[0].cmd.Process.Pid, s.laptop.url)
+	}
+	d.printf("\nCtrl-C ends it all.\n")
 	return control.Serve(ctx, d.lab, nil)
 }

@@ -100,7 +100,8 @@ function reached(routes) {
 
 function server(u) {
   const emulated = u.apiVersion && !`${u.version}.`.replace(/^v/, '').startsWith(`${u.apiVersion}.`) ? ` (as ${u.apiVersion})` : '';
-  return [{ cls: 'id', text: u.id }, small([u.source, u.name, u.version && u.version + emulated].filter(Boolean).join(' · '))];
+  const [id, through] = u.through ? u.id.split(/ (?=through )/) : [u.id];
+  return [{ cls: 'id', text: id }, through ? { tag: 'div', text: through } : '', small([u.source, u.name, u.version && u.version + emulated].filter(Boolean).join(' · '))];
 }
 
 function health(u, now) {

@@ -115,11 +115,12 @@ func TestThePageShowsEachHostsRoutes(t *testing.T) {
 	r.set(s)
 	p.await("document.querySelectorAll('#clusters tbody tr').length === 4")
 	p.shows(map[string]string{
-		"#verdict":             "! Attention 1 of 3 API servers ready, the cluster is served.",
-		"#warnings":            "This host reaches cluster prod through bastion-2. This host could not go through peer bastion-4: refused. Peer bastion-3 does not answer.",
-		cell("clusters", 1, 7): "bastion-1: ↪ through bastion-2 bastion-2: → direct",
-		cell("peers", 1, 4):    "✗ 2 not at all ↪ 1 through bastion-2",
-		cell("peers", 3, 4):    "–",
+		"#verdict":                     "! Attention 1 of 3 API servers ready, the cluster is served.",
+		"#warnings":                    "This host reaches cluster prod through bastion-2. This host could not go through peer bastion-4: refused. Peer bastion-3 does not answer.",
+		cell("clusters", 1, 7):         "bastion-1: ↪ through bastion-2 bastion-2: → direct",
+		cell("peers", 1, 4):            "✗ 2 not at all ↪ 1 through bastion-2",
+		cell("peers", 3, 4):            "–",
+		"#clusters tr:nth-child(4) th": "10.0.0.11:6443 through bastion-2 kubeconfig",
 	})
 	p.screenshot("relayed")
 	p.quiet(r.base)

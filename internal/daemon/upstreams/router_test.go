@@ -81,8 +81,8 @@ func TestRoutesThroughPeersComeAndGo(t *testing.T) {
 	t.Parallel()
 	c, p, id := cutOff(t, firewall.Drop, "broken", "x", "y", "z")
 	c.awaitState(id+" through y", "READY")
-	c.awaitState(id+" through broken", "DOWN")
-	c.awaitIDs(id, id+" through broken", id+" through x", id+" through y")
+	c.awaitCall("drain " + id + " through broken") // it was tried, and y has taken its place
+	c.awaitIDs(id, id+" through x", id+" through y")
 	c.awaitCall("abandon " + id)
 	c.awaitCall("cut " + id)
 	if o, _ := c.Observation(id); o.Via != "x" || o.State != gossip.StateReady || len(c.Keys()) != 1 {
@@ -93,6 +93,8 @@ func TestRoutesThroughPeersComeAndGo(t *testing.T) {
 	}
 
 	p.offer() // gossip is lost
+	asked := p.asked.Load()
+	c.await("the router has noticed", func() bool { return p.asked.Load() > asked+2 })
 	c.awaitIDs(id, id+" through x", id+" through y")
 	shell := c.pick()
 

@@ -93,6 +93,27 @@ func (l *load) startUntil(rate int, stop <-chan struct{}) (wait func()) {
 	}
 }
 
+// begin sends rate requests a second until stop is called, which waits for the last response.
+func (l *load) begin(rate int) (stop func()) {
+	stopped := make(chan struct{})
+	began := time.Now()
+	wait := l.startUntil(rate, stopped)
+	return sync.OnceFunc(func() {
+		close(stopped)
+		took := time.Since(began)
+		wait()
+		l.relay.t.Logf("%.0f requests a second for %v", float64(len(l.reads)+len(l.creates))/took.Seconds(), took.Round(time.Second))
+	})
+}
+
+// awaitMore waits until n more requests have been answered.
+func (l *load) awaitMore(n int) {
+	l.mu.Lock()
+	answered := len(l.reads) + len(l.creates)
+	l.mu.Unlock()
+	l.awaitRequests(answered + n)
+}
+
 // awaitRequests waits until n requests have been answered.
 func (l *load) awaitRequests(n int) {
 	tick := time.NewTicker(10 * time.Millisecond)
@@ -144,8 +165,7 @@ func (l *load) checkReads(t *testing.T) {
 			failed++
 		}
 	}
-	slowest := slices.MaxFunc(l.reads, func(a, b sample) int { return int(a.took - b.took) })
-	t.Logf("%d reads, %d failed, the slowest took %v", len(l.reads), failed, slowest.took)
+	t.Logf("%d reads, %d failed, the slowest: %v", len(l.reads), failed, l.slowestRead())
 }
 
 // slowestRead returns the slowest read.

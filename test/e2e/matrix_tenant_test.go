@@ -46,3 +46,11 @@ func TestFailoverWithOneNamespace(t *testing.T) {
 	l.checkCreates(t)
 	maps.check(ctx)
 }
+
+// startLoad sends reads and creates of the tenant's config maps until stop is called.
+func (n tenant) startLoad(r *relay, rate int) (l *load, stop func()) {
+	l = &load{relay: r, namespace: n.namespace, run: "matrix", paths: []string{
+		n.path("configmaps?limit=10"), n.path("pods/web"), n.path("pods?resourceVersion=0"), "/apis/apps/v1",
+	}}
+	return l, l.begin(rate)
+}

@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -193,6 +194,34 @@ func (n *meshNetwork) unblockUDP(nodes ...int) {
 	for _, i := range nodes {
 		check(n.t, ip("-n", n.namespace(i), "rule", "del", "pref", "10"))
 	}
+}
+
+// cutServers loses all packets between a node and the API servers, and no others. Those
+// of the node go to a hardware address that nobody has, since a blackhole route would tell
+// the sender at once.
+func (n *meshNetwork) cutServers(i int) {
+	n.t.Helper()
+	nobody := fmt.Sprintf("10.77.%d.253", n.subnet)
+	lines := []string{
+		fmt.Sprintf("neigh replace %s lladdr 02:00:00:00:00:01 dev clients nud permanent", nobody),
+		fmt.Sprintf("route replace default via %s dev clients table 10", nobody),
+		"rule add pref 100 lookup local", "rule del pref 0",
+	}
+	for _, server := range n.servers {
+		_, port, err := net.SplitHostPort(server)
+		check(n.t, err)
+		lines = append(lines,
+			fmt.Sprintf("rule add pref 20 iif lo to %s ipproto tcp dport %s lookup 10", n.testsHost(), port),
+			fmt.Sprintf("rule add pref 20 iif clients ipproto tcp sport %s blackhole", port))
+	}
+	check(n.t, ipBatch(n.namespace(i), lines...))
+}
+
+// mendServers reverts cutServers.
+func (n *meshNetwork) mendServers(i int) {
+	n.t.Helper()
+	lines := slices.Repeat([]string{"rule del pref 20"}, 2*len(n.servers))
+	check(n.t, ipBatch(n.namespace(i), append(lines, "rule add pref 0 lookup local", "rule del pref 100")...))
 }
 
 // meshPrefix begins the namespaces' names. The process ID of the tests follows,

@@ -33,10 +33,12 @@ type mesh struct {
 // meshNode is one process of a mesh.
 type meshNode struct {
 	*served
-	mesh  *mesh
-	index int
-	keys  []string // files
-	label string
+	mesh    *mesh
+	index   int
+	keys    []string // files
+	label   string
+	address string // of its listener
+	more    string // further fields of the gossip section, each after a comma
 }
 
 // meshOptions configure a mesh.
@@ -93,11 +95,11 @@ func (m *mesh) newNode(i int, o meshOptions) *meshNode {
 	}
 	certFile, keyFile, err := cluster.IssueServing("mesh-"+host, host)
 	check(m.t, err)
-	n := &meshNode{mesh: m, index: i, keys: []string{m.key}}
+	n := &meshNode{mesh: m, index: i, address: net.JoinHostPort(host, port), keys: []string{m.key}}
 	n.served = newServed(m.t, setup{
 		clients: o.clients,
 		listeners: []string{fmt.Sprintf("{name: team, address: %q, mode: shared, cluster: lab, tls: {certFile: %s, keyFile: %s}, identify: [bearer]}",
-			net.JoinHostPort(host, port), certFile, keyFile)},
+			n.address, certFile, keyFile)},
 		admin:    net.JoinHostPort(host, "0"),
 		launcher: m.network.launcher(i),
 	})
@@ -136,8 +138,8 @@ func (n *meshNode) describe() {
 	if label == "" {
 		label = "e2e"
 	}
-	n.setup.gossip = fmt.Sprintf("{bindAddress: %q, nodeName: %s, peers: [%s], secretKeyFiles: [%s], label: %s}",
-		net.JoinHostPort(own, port), nodeName(n.index), strings.Join(peers, ", "), strings.Join(n.keys, ", "), label)
+	n.setup.gossip = fmt.Sprintf("{bindAddress: %q, nodeName: %s, peers: [%s], secretKeyFiles: [%s], label: %s%s}",
+		net.JoinHostPort(own, port), nodeName(n.index), strings.Join(peers, ", "), strings.Join(n.keys, ", "), label, n.more)
 }
 
 func nodeName(i int) string { return "node-" + strconv.Itoa(1+i) }

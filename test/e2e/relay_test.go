@@ -179,7 +179,7 @@ func (r *relay) stop() {
 // upstream is a server in /api/v1/status.
 type upstream struct {
 	ID, State, Source, Reason string
-	Version                   string
+	Version, Through          string
 	Since                     time.Time
 	Weight                    float64
 	Streams, InFlight         int

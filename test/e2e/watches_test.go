@@ -1,5 +1,3 @@
-//go:build matrix
-
 package e2e
 
 import (
@@ -86,7 +84,7 @@ func (c *collection) check(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, within(15*time.Second))
 	defer cancel()
 	var last stored
-	c.last["metadata"] = map[string]any{"name": "last"}
+	c.last["metadata"] = map[string]any{"generateName": "last-"}
 	check(c.t, cluster.Do(ctx, http.MethodPost, c.path, c.last, &last))
 	history, err := cluster.History(ctx, c.key, c.begin.version(), last.version())
 	check(c.t, err)
@@ -125,28 +123,4 @@ func (w *recordedWatch) until(ctx context.Context, version int) (events []watchE
 			}
 		}
 	}
-}
-
-// startLoad sends reads and creates of the tenant's config maps until stop is called.
-func (n tenant) startLoad(r *relay, rate int) (l *load, stop func()) {
-	l = &load{relay: r, namespace: n.namespace, run: "matrix", paths: []string{
-		n.path("configmaps?limit=10"), n.path("pods/web"), n.path("pods?resourceVersion=0"), "/apis/apps/v1",
-	}}
-	stopped := make(chan struct{})
-	began := time.Now()
-	wait := l.startUntil(rate, stopped)
-	return l, func() {
-		close(stopped)
-		took := time.Since(began)
-		wait()
-		r.t.Logf("%.0f requests a second for %v", float64(len(l.reads)+len(l.creates))/took.Seconds(), took.Round(time.Second))
-	}
-}
-
-// awaitMore waits until n more requests have been answered.
-func (l *load) awaitMore(n int) {
-	l.mu.Lock()
-	answered := len(l.reads) + len(l.creates)
-	l.mu.Unlock()
-	l.awaitRequests(answered + n)
 }

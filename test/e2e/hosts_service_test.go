@@ -1,0 +1,151 @@
+package e2e
+
+import (
+	"crypto/ed25519"
+	"crypto/rand"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"encoding/pem"
+	"fmt"
+	"net/url"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/kuberelay/kuberelay/test/lab"
+)
+
+// service is a mesh whose hosts advertise their listeners and relay for each other.
+type service struct {
+	*mesh
+	plain []string // each host's listener, as a release knows it
+	relay []string // each host's relay section
+}
+
+// relayPort is that of a host with its own namespace.
+const relayPort = 7947
+
+// startService starts three hosts; those in old run the release.
+func startService(t *testing.T, network *meshNetwork, old ...int) *service {
+	t.Helper()
+	s := &service{}
+	files := relayFiles(t)
+	alice, loads, clients := meshPeople(t)
+	s.mesh = startMesh(t, network, meshOptions{clients: clients, edit: func(n *meshNode) {
+		host := network.gossipHost(n.index)
+		s.plain = append(s.plain, n.setup.listeners[0])
+		s.relay = append(s.relay, fmt.Sprintf(`, relay: {bindAddress: "%s:%s", %s}`, host, network.port(host, relayPort), files[n.index]))
+		s.install(n, slices.Contains(old, n.index))
+	}})
+	s.alice, s.loads = alice, loads
+	return s
+}
+
+// install gives a host the release or the program under test for its next start, each with
+// the fields that it knows.
+func (s *service) install(n *meshNode, old bool) {
+	t := n.mesh.t
+	t.Helper()
+	if old {
+		n.setup.program, n.setup.listeners[0], n.more = release(t), s.plain[n.index], ""
+	} else {
+		n.setup.program, n.more = kuberelay, s.relay[n.index]
+		n.setup.listeners[0] = fmt.Sprintf(`{advertiseURL: "https://%s", %s`, n.address, s.plain[n.index][1:])
+	}
+	n.describe()
+	n.write(t)
+}
+
+// startClient runs `kuberelay proxy` with a kubeconfig that names only the first host. It
+// sends to each host in turn, so that each has requests and watches to lose.
+func (s *service) startClient(cache string) *relay {
+	s.t.Helper()
+	p := s.loads[0]
+	s.nodes[0].byToken(p) // writes the kubeconfig
+	return startRelayWith(s.t, []string{"env", "XDG_CACHE_HOME=" + cache},
+		"--kubeconfig="+filepath.Join(p.home, "token.kubeconfig"), "--policy=round-robin")
+}
+
+// addresses returns the hosts' names in a client's status.
+func addresses(nodes ...*meshNode) (all []string) {
+	for _, n := range nodes {
+		all = append(all, n.address)
+	}
+	return all
+}
+
+// relayFiles makes an authority and each host's certificate, and returns their fields of the
+// hosts' relay sections.
+func relayFiles(t *testing.T) (fields []string) {
+	t.Helper()
+	dir := t.TempDir()
+	write := func(name, kind string, der []byte, err error) string {
+		check(t, err)
+		path := filepath.Join(dir, name)
+		check(t, os.WriteFile(path, pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}), 0o600))
+		return path
+	}
+	_, caKey, err := ed25519.GenerateKey(nil)
+	check(t, err)
+	ca := &x509.Certificate{
+		Subject: pkix.Name{CommonName: "relays"}, NotAfter: time.Now().AddDate(1, 0, 0),
+		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,
+	}
+	der, err := x509.CreateCertificate(rand.Reader, ca, ca, caKey.Public(), caKey)
+	caFile := write("ca.crt", "CERTIFICATE", der, err)
+	for i := range meshNodes {
+		name := nodeName(i)
+		public, key, err := ed25519.GenerateKey(nil)
+		check(t, err)
+		der, err := x509.CreateCertificate(rand.Reader, &x509.Certificate{
+			Subject: pkix.Name{CommonName: name}, NotAfter: ca.NotAfter,
+			URIs:        []*url.URL{{Scheme: "kuberelay", Opaque: "relay:" + name}},
+			ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
+		}, ca, public, caKey)
+		certFile := write(name+".crt", "CERTIFICATE", der, err)
+		der, err = x509.MarshalPKCS8PrivateKey(key)
+		fields = append(fields, fmt.Sprintf("certFile: %s, keyFile: %s, caFile: %s", certFile, write(name+".key", "PRIVATE KEY", der, err), caFile))
+	}
+	return fields
+}
+
+// releaseCommit is the oldest release whose hosts must work with today's.
+const releaseCommit = "6a4009f"
+
+// release returns the program of that release, or skips the test.
+func release(t *testing.T) string {
+	t.Helper()
+	if given := os.Getenv("KUBERELAY_E2E_RELEASE"); given != "" {
+		return given
+	}
+	if out, err := exec.Command("git", "cat-file", "-e", releaseCommit+"^{commit}").CombinedOutput(); err != nil {
+		t.Skipf("git does not have release %s (%v: %s): fetch the whole history, or name its program in KUBERELAY_E2E_RELEASE",
+			releaseCommit, err, strings.TrimSpace(string(out)))
+	}
+	program, err := buildRelease()
+	check(t, err)
+	return program
+}
+
+// buildRelease builds the release from git's history, and keeps it with the lab's programs.
+var buildRelease = sync.OnceValues(func() (string, error) {
+	dir, err := lab.CacheDir()
+	if err != nil {
+		return "", err
+	}
+	program := filepath.Join(dir, "kuberelay-"+releaseCommit)
+	if _, err := os.Stat(program); err == nil {
+		return program, nil
+	}
+	const script = `mkdir "$1" && git -C ../.. archive "$2" | tar -x -C "$1" &&
+		go -C "$1" build -buildvcs=false -ldflags=-w -o "$3.$$" ./cmd/kuberelay && mv "$3.$$" "$3"`
+	if out, err := exec.Command("sh", "-c", script, "sh", filepath.Join(cacheDir, "release"), releaseCommit, program).CombinedOutput(); err != nil {
+		return "", fmt.Errorf("build release %s: %w\n%s", releaseCommit, err, out)
+	}
+	return program, nil
+})

@@ -78,6 +78,7 @@ func (s *apiServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		reply(w, http.StatusUnauthorized, status("Unauthorized", http.StatusUnauthorized, ""))
 	case id != "":
 		a := s.ledger.arrived(s, r, id)
+		defer a.end()
 		s.serve(&answerWriter{ResponseWriter: w, attempt: a}, r, id)
 	default:
 		s.serveProbe(w, r)
@@ -105,7 +106,7 @@ func (s *apiServer) serve(w http.ResponseWriter, r *http.Request, id string) {
 	query := r.URL.Query()
 	read := func(answer func()) {
 		s.toil(id)
-		if s.unavailable.Load() {
+		if s.unavailable.Load() || s.etcd.unavailable.Load() {
 			reply(w, http.StatusServiceUnavailable, status("ServiceUnavailable", http.StatusServiceUnavailable, id))
 			return
 		}

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -56,7 +57,7 @@ func (w *world) newCustomer(n int) *customer {
 
 // newConnection makes one of a client's connections.
 func (w *world) newConnection(n int, label string) *customer {
-	c := &customer{world: w, name: clientName(n), label: label, relay: w.relays[n%len(w.relays)]}
+	c := &customer{world: w, name: clientName(n), label: label, relay: cmp.Or(w.proxies[clientName(n)], w.relays[n%len(w.relays)])}
 	h := fnv.New64a()
 	_, _ = io.WriteString(h, label) // never fails
 	c.random = rand.New(rand.NewPCG(w.Seed, h.Sum64()))
@@ -159,10 +160,10 @@ func (c *customer) request(ctx context.Context, r *relay, method, path, body str
 		}
 	}
 	made.Header.Set(requestHeader, id)
-	if !c.Single {
+	if !c.Single && r.owner == "" {
 		made.Header.Set("Authorization", "Bearer "+tokenOf(c.name))
 	}
-	c.ledger.asked(r.n)
+	c.ledger.asked(r, id)
 	return made, id
 }
 

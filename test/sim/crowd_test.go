@@ -88,6 +88,7 @@ func (c *crowd) process(from uint64, count int) (done int) {
 		c.sum.first = part.first
 	}
 	c.sum.seeds, c.sum.good, c.sum.unsure, c.sum.failed = c.sum.seeds+part.seeds, c.sum.good+part.good, c.sum.unsure+part.unsure, c.sum.failed+part.failed
+	c.sum.relayed, c.sum.twoHops = c.sum.relayed+part.relayed, c.sum.twoHops+part.twoHops
 	c.over = c.over || *stop && c.sum.failed > 0
 	fmt.Fprintln(os.Stderr, c.sum)
 	return done
@@ -100,7 +101,7 @@ func (c *crowd) follow(output io.Reader) (part summary, still uint64) {
 	lines.Buffer(nil, 1<<20)
 	for lines.Scan() {
 		var s summary
-		if n, _ := fmt.Sscanf(lines.Text(), summaryForm, &s.seeds, &s.from, &s.good, &s.unsure, &s.failed); n == 5 {
+		if n, _ := fmt.Sscanf(lines.Text(), summaryForm, &s.seeds, &s.from, &s.relayed, &s.twoHops, &s.good, &s.unsure, &s.failed); n == 7 {
 			s.first = part.first
 			part = s
 			continue

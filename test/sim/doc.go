@@ -7,6 +7,8 @@
 //
 //   - A scenario is what a seed, or a file in testdata, says about a world. It lists the
 //     events, which are troubles with a time and a place.
+//   - Relays may reach API servers through each other, and clients may have a kuberelay proxy
+//     of their own in front of all relays (hops).
 //   - Checkers judge what clients saw (customer), what came to the API servers (ledger), and
 //     how it all ended (judge).
 //   - Planted faults in the product's code show that the checkers can fail (mutants).

@@ -11,7 +11,7 @@ import (
 // them has carried out, in order. The resource version of the n-th is n.
 type etcd struct {
 	*world
-	slow atomic.Bool
+	slow, unavailable atomic.Bool
 
 	mu      sync.Mutex
 	created []string        // guarded by mu; names

@@ -48,6 +48,9 @@ func (w *world) prepareFiles() {
 	}
 	w.put("kuberelay.yaml", "# of "+w.dir)
 	w.put("gossip.key", "AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8=")
+	for name, content := range certificateFiles() {
+		w.put(name, content)
+	}
 	w.replaceToken()
 }
 

@@ -37,18 +37,39 @@ func (w *world) judgeRecovery(customers []*customer) {
 				}
 			}
 		}
-		if !w.mustRefuse(c.relay, c.name) {
+		switch {
+		case c.relay.owner != "":
+			c.judgeProxy()
+		case !w.mustRefuse(c.relay, c.name):
 			c.judgeRecovery()
 		}
 	}
 }
 
-// judgeServers checks that a relay uses all its API servers again, as far as nobody has
+// judgeProxy checks that a client's proxy uses all relays, and that it gets nowhere if all
+// of them must refuse the client.
+func (c *customer) judgeProxy() {
+	switch refusing := slices.DeleteFunc(slices.Clone(c.relays), func(r *relay) bool { return !c.mustRefuse(r, c.name) }); len(refusing) {
+	case 0:
+		status := c.relay.running().Status()
+		if known := len(status.Clusters[0].Upstreams); known != c.Relays {
+			c.finding("no recovery", "the proxy of %s knows %d of %d relays", c.name, known, c.Relays)
+		}
+		c.relay.judgeServers(status)
+		c.judgeRecovery()
+	case c.Relays:
+		if a := c.ask(context.Background(), http.MethodGet, collection+"?resourceVersion=0", ""); a.request != "" {
+			c.finding("request without a right", "%s has no right to call any relay, and got %d through its proxy", c.name, a.code)
+		}
+	}
+}
+
+// judgeServers checks that a relay uses all its API servers directly again, as far as nobody has
 // drained them. The last ones to have failed may be on probation.
 func (r *relay) judgeServers(s admin.Status) {
 	for _, c := range s.Clusters {
 		for _, u := range c.Upstreams {
-			if u.State != "READY" || u.Breaker == "open" && r.now() > warmUp+badTime+longestOpen {
+			if u.State != "READY" || u.Through != "" || u.Breaker == "open" && r.now() > warmUp+badTime+longestOpen {
 				r.finding("no recovery", "%s has server %s as %s (%s), breaker %s", r.name(), u.ID, u.State, u.Reason, u.Breaker)
 			}
 		}

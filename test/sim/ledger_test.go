@@ -2,6 +2,7 @@ package sim
 
 import (
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -27,7 +28,15 @@ type ledger struct {
 	counts   []counts                 // guarded by mu; by relay
 	latest   map[[2]int]string        // guarded by mu; by relay and API server
 	sent     map[[2]int]time.Duration // guarded by mu; when that was sent
+
+	begun       map[string]time.Duration // guarded by mu; when the client sent each request
+	watches     map[string][]*attempt    // guarded by mu; those through a proxy, by their names
+	revocations []revocation             // guarded by mu
+	ways        ways                     // guarded by mu
 }
+
+// ways count the requests that have reached an API server otherwise than directly.
+type ways struct{ throughPeer, twoHops int }
 
 // counts are the times of what happened at one relay, in order.
 type counts struct{ requests, retries, hedges []time.Duration }
@@ -41,25 +50,58 @@ type attempt struct {
 	code     int           // guarded by ledger.mu; of the answer, 0: there is none yet
 	answered time.Duration // guarded by ledger.mu; when that was sent
 	hedge    bool
+	sent     time.Duration // on the last part of its way
+	over     time.Duration // guarded by ledger.mu; when the API server was done with it
+	// disturbed is that of its client's proxy when it arrived.
+	disturbed time.Duration
+}
+
+// refusedBefore reports whether a relay has had a 503 for it by a time. ledger.mu is held.
+func (a *attempt) refusedBefore(t time.Duration) bool {
+	return a.code == http.StatusServiceUnavailable && a.answered < t && !a.from.clientGone()
+}
+
+func (a *attempt) end() {
+	a.ledger.mu.Lock()
+	defer a.ledger.mu.Unlock()
+	a.over = a.ledger.now()
 }
 
 func newLedger(w *world) *ledger {
-	return &ledger{world: w, requests: map[string][]*attempt{}, counts: make([]counts, w.Relays), latest: map[[2]int]string{}, sent: map[[2]int]time.Duration{}}
+	return &ledger{
+		world: w, requests: map[string][]*attempt{}, counts: make([]counts, w.Relays+len(w.Clients)),
+		latest: map[[2]int]string{}, sent: map[[2]int]time.Duration{}, begun: map[string]time.Duration{}, watches: map[string][]*attempt{},
+	}
 }
 
-// asked notes that a client has sent a request to a relay.
-func (l *ledger) asked(relay int) {
+// asked notes that a client has sent a request to a relay, or to a proxy, which may pass it
+// to any relay.
+func (l *ledger) asked(at *relay, id string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.counts[relay].requests = append(l.counts[relay].requests, l.now())
+	l.begun[id] = l.now()
+	for _, r := range l.relays {
+		if r == at || at.owner != "" {
+			l.counts[r.n].requests = append(l.counts[r.n].requests, l.now())
+		}
+	}
 }
 
 // arrived checks a request at the API server's end.
 func (l *ledger) arrived(s *apiServer, r *http.Request, id string) *attempt {
 	from := r.Context().Value(wire{}).(*conn)
-	a := &attempt{ledger: l, from: from, relay: from.link.from.number, server: s.n}
-	client, _, _ := strings.Cut(id, "/")
 	earliest, sent := from.heard()
+	a := &attempt{ledger: l, from: from, relay: from.link.from.number, server: s.n, sent: sent}
+	client, _, _ := strings.Cut(id, "/")
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	first := slices.IndexFunc(l.relays, func(first *relay) bool { return slices.Contains(r.Header["Impersonate-Group"], first.name()) })
+	throughPeer := first >= 0 && first != a.relay
+	if throughPeer { // The first relay has sent it at some time since the client did.
+		from.link.passedOn.Store(true)
+		a.relay, earliest = first, l.begun[id]
+		l.ways.throughPeer++
+	}
 	if !l.Single {
 		if as := r.Header.Get("Impersonate-User"); as != client {
 			l.finding("another client's identity", "%s %s of %s came as %q", r.Method, r.URL, id, as)
@@ -68,17 +110,28 @@ func (l *ledger) arrived(s *apiServer, r *http.Request, id string) *attempt {
 			l.finding("request without a right", "relay %d sent %s %s of %s at %v: it had to refuse %s since %v", a.relay, r.Method, r.URL, id, earliest, client, since)
 		}
 	}
-	if r.URL.Query().Get("watch") == "true" {
+	watch := r.URL.Query().Get("watch") == "true"
+	proxy := l.proxyOf(id)
+	if _, named := l.begun[id]; named && proxy != nil {
+		l.ways.twoHops++
+		a.disturbed = time.Duration(proxy.process.disturbed.Load())
+		if watch {
+			l.watches[id] = append(l.watches[id], a)
+		} else {
+			l.judgeHops(id, a)
+		}
+	}
+	// The ledger does not see when a relay has sent or given up a request through a peer, nor
+	// which of the two hops has repeated one.
+	if watch || throughPeer || proxy != nil {
 		return a
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
 	if at := [2]int{a.relay, s.n}; sent > l.sent[at] {
 		l.latest[at], l.sent[at] = id, sent
 	}
 	refused, hedged, waiting, waitingHere := 0, false, false, false
 	for _, before := range l.requests[id] {
-		if before.code == http.StatusServiceUnavailable && before.answered < sent && !before.from.clientGone() { // else the answer came too late
+		if before.refusedBefore(sent) {
 			refused++
 		}
 		hedged = hedged || before.hedge
@@ -117,6 +170,7 @@ func (l *ledger) judge() {
 	for relay := range l.Relays {
 		l.settle(relay)
 	}
+	l.judgeRevocations()
 }
 
 // settle checks that a relay's process has kept its budgets. The next one has new ones.

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 )
@@ -66,8 +67,28 @@ func (l *link) packet(from int, p []byte) (sent packet, delay time.Duration) {
 	if l.net.plant != nil {
 		l.net.plant(l, &sent)
 	}
-	return sent, l.net.delay(about)
+	return sent, l.net.delay(about) + l.passOn(&sent, about)
 }
+
+// passOn does to a packet what a peer does that passes it on for another relay, and returns
+// how long that takes. It garbles what TLS between the two relays does not protect: the
+// bytes that it exchanges with the API server.
+func (l *link) passOn(p *packet, about string) time.Duration {
+	if !l.passedOn.Load() {
+		return 0
+	}
+	peer := l.net.relays[l.from.number]
+	if peer.lying.Load() && l.net.draw("lie"+about) < 0.3 {
+		p.bytes[int(l.net.draw("where"+about)*float64(len(p.bytes)))] ^= 0x10
+	}
+	if peer.slow.Load() {
+		return time.Duration(l.net.draw("slow"+about) * float64(time.Second))
+	}
+	return 0
+}
+
+// disturb notes that not all goes as the client's end has a right to expect.
+func (l *link) disturb() { l.from.disturbed.Store(int64(l.net.now())) }
 
 // weak reports whether the connection may break by itself: only a relay's to its API servers
 // and to other relays do, so that what a client sees is the relay's doing.
@@ -94,6 +115,8 @@ type link struct {
 	host *host    // has the server's end
 	name string   // its ends, and when it was made
 	ends [2]*conn
+
+	passedOn atomic.Bool // it has carried a request of another relay
 
 	mu      sync.Mutex
 	muted   bool          // guarded by mu; nothing arrives
@@ -156,6 +179,7 @@ func (l *link) arrive(to int) {
 			time.AfterFunc(keepAlive, func() { l.abandon(to, syscall.ETIMEDOUT) })
 			fallthrough
 		case l.muted || still || severed:
+			l.disturb()
 			f.late++
 			return
 		case f.dead: // the kernel there knows no such connection
@@ -190,6 +214,7 @@ func (l *link) arrive(to int) {
 			f.sent = slices.Insert(f.sent, 0, packet{bytes: p.bytes[p.part:]}) // it is sent again if the fault ends
 			f.late++
 			l.muted = true
+			l.disturb()
 			time.AfterFunc(kernelGiveUp, l.giveUp)
 		default:
 			f.received = append(f.received, p.bytes...)
@@ -200,6 +225,7 @@ func (l *link) arrive(to int) {
 
 // reset ends the connection at both ends; what has arrived can be read. mu is held.
 func (l *link) reset(err error) {
+	l.disturb()
 	for i := range l.flows {
 		f := &l.flows[i]
 		f.sent = nil
@@ -257,6 +283,7 @@ func (l *link) release() {
 	for to := range l.flows {
 		f := &l.flows[to]
 		for _, p := range f.sent[:min(f.late, len(f.sent))] {
+			l.disturb()
 			time.AfterFunc(l.net.delay("released "+l.about+l.gist(p.bytes)), func() { l.arrive(to) })
 		}
 		f.late = 0

@@ -30,6 +30,8 @@ type process struct {
 	relay   bool
 	number  int // of the relay
 	gone    atomic.Bool
+	// disturbed is when one of its connections last broke, or held something back.
+	disturbed atomic.Int64
 }
 
 func newProcess(name, ip string) *process {

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/kuberelay/kuberelay/config"
@@ -22,12 +23,16 @@ type relay struct {
 	n      int
 	orders chan func() // for the operator, one after the other
 	over   sync.WaitGroup
+	owner  string // the client whose `kuberelay proxy` this is; "": it serves all clients
+
+	// What it does to the bytes that it passes on for its peers.
+	slow, lying atomic.Bool
 
 	// The operator's alone.
-	settings settings
-	life     int // how often the process was started
-	process  *process
-	front    *host
+	settings  settings
+	life      int // how often the process was started
+	process   *process
+	listeners []*host
 
 	mu     sync.Mutex
 	daemon *daemon.Daemon // guarded by mu; nil while it does not run
@@ -44,6 +49,8 @@ func (w *world) newRelay(n int) *relay {
 }
 
 func (r *relay) name() string { return fmt.Sprintf("relay%d", r.n) }
+
+func (r *relay) ip() string { return fmt.Sprintf("10.1.0.%d", r.n+1) }
 
 // url is where clients reach it.
 func (r *relay) url() string { return fmt.Sprintf("http://127.0.0.1:%d", 8001+r.n) }
@@ -91,15 +98,21 @@ func (r *relay) start() {
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		r.finding("simulation", "%v", err)
 	}
-	r.process = newProcess(r.name(), fmt.Sprintf("10.1.0.%d", r.n+1))
+	r.process = newProcess(r.name(), r.ip())
 	r.process.relay, r.process.number = true, r.n
-	r.front = r.net.listen(r.name(), "127.0.0.1", 8001+r.n)
+	r.listeners = nil
 	o := daemon.Options{
-		Log: r.log.Named(r.name()), Inherited: listen.Inherited{"front": {r.front}},
+		Log: r.log.Named(r.name()), Inherited: listen.Inherited{"front": {r.listen("127.0.0.1", 8001+r.n)}},
 		Dial: r.net.dialFrom(r.process), Listen: r.net.gossipFrom(r.process),
 		Random: func() float64 { return r.draw(r.name()) },
 	}
-	if !r.Single {
+	if r.hasProxies() && r.owner == "" {
+		o.Inherited["service"] = append(o.Inherited["service"], r.listen(r.ip(), servicePort))
+	}
+	if r.Relaying && r.owner == "" {
+		o.Inherited["peers"] = append(o.Inherited["peers"], r.listen(r.ip(), 7947))
+	}
+	if !r.Single && r.owner == "" {
 		o.ConfigFile = r.path("kuberelay.yaml")
 		o.Load = func() (*config.Configuration, error) { return r.configuration(), nil }
 	}
@@ -116,6 +129,13 @@ func (r *relay) start() {
 	}
 }
 
+// listen opens an address for as long as the process runs.
+func (r *relay) listen(ip string, port int) *host {
+	h := r.net.listen(r.name(), ip, port)
+	r.listeners = append(r.listeners, h)
+	return h
+}
+
 // kill ends the process as kill -9 does. There is no such thing inside a process: it is
 // cut off from everything, its state file stays as it is now, and it ends in the background.
 func (r *relay) kill() {
@@ -125,7 +145,7 @@ func (r *relay) kill() {
 	}
 	r.set(nil)
 	state, err := os.ReadFile(r.stateFile())
-	r.net.unplug(r.process, r.front)
+	r.net.unplug(r.process, r.listeners...)
 	r.life++
 	if err == nil {
 		_ = os.WriteFile(r.stateFile(), state, 0o600) // start reports that it is not there
@@ -154,7 +174,7 @@ func (r *relay) stop(quiet bool) {
 	if quiet && err != nil {
 		r.finding("it does not stop in order", "%s: %v", r.name(), err)
 	}
-	r.net.unplug(r.process, r.front)
+	r.net.unplug(r.process, r.listeners...)
 }
 
 // drain takes an API server out of use, or puts it back.
@@ -184,10 +204,12 @@ func (r *relay) revoke(client int, on bool) {
 		return
 	}
 	r.bars.touch(name)
+	begin := r.now()
 	_, err := d.Revoke(name, time.Time{}, "simulated")
 	switch {
 	case err == nil, errors.Is(err, peering.ErrNotSent), errors.Is(err, decision.ErrNotSaved):
 		r.bars.set(r.n, name, revoked, r.now())
+		r.ledger.revoked(revocation{r.n, name, begin})
 	case !r.removed(client):
 		r.finding("an order fails", "%s cannot revoke %s: %v", r.name(), name, err)
 	}

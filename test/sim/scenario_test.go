@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"slices"
 	"time"
 )
 
@@ -16,11 +17,13 @@ type scenario struct {
 	// Single listeners do not tell clients apart, and API servers speak plain HTTP: then
 	// a connection can break inside an answer. Otherwise every client has its own
 	// identity, and there is TLS.
-	Single   bool    `json:"single,omitempty"`
-	Relays   int     `json:"relays"`
-	Servers  int     `json:"servers"`
-	Attempts int     `json:"attempts"`        // retry.maxAttempts
-	Hedge    span    `json:"hedge,omitempty"` // hedge.after; 0: auto
+	Single   bool `json:"single,omitempty"`
+	Relays   int  `json:"relays"`
+	Servers  int  `json:"servers"`
+	Attempts int  `json:"attempts"`        // retry.maxAttempts
+	Hedge    span `json:"hedge,omitempty"` // hedge.after; 0: auto
+	// Relaying lets relays reach API servers through each other.
+	Relaying bool    `json:"relaying,omitempty"`
 	Clients  []role  `json:"clients"`
 	Events   []event `json:"events"`
 }
@@ -30,6 +33,8 @@ type role struct {
 	Does string `json:"does"` // a key of roles
 	// Until is when its token expires; 0: never.
 	Until span `json:"until,omitempty"`
+	// Proxy gives it a `kuberelay proxy` of its own, in front of all relays.
+	Proxy bool `json:"proxy,omitempty"`
 }
 
 // event is something that happens while faults do.
@@ -80,6 +85,9 @@ func scenarioOf(seed uint64) scenario {
 	if !s.Single && random.IntN(4) == 0 {
 		s.Clients[random.IntN(len(s.Clients))].Until = span(random.Int64N(int64(badTime)))
 	}
+	if s.Relays > 1 {
+		s.join(random)
+	}
 	kinds := troublesOf(s)
 	for at := time.Duration(0); ; {
 		at += time.Duration(random.Int64N(int64(2 * time.Second)))
@@ -93,6 +101,33 @@ func scenarioOf(seed uint64) scenario {
 			What: kind, Who: random.IntN(who), To: random.IntN(to),
 		})
 	}
+}
+
+// join may make a service of the relays, with the events without which that would seldom
+// matter.
+func (s *scenario) join(random *rand.Rand) {
+	within := func(d time.Duration) span { return span(random.Int64N(int64(d))) }
+	if s.Relaying = random.IntN(3) > 0; s.Relaying {
+		s.Events = append(s.Events, event{
+			At: within(badTime / 2), For: span(4*time.Second) + within(badTime/2), What: "all servers are unreachable", Who: random.IntN(s.Relays),
+		})
+	}
+	if random.IntN(3) == 0 {
+		return
+	}
+	for n := range s.Clients {
+		s.Clients[n].Proxy = n != 2 && n != 3
+	}
+	if random.IntN(2) == 0 { // a revocation of which the others do not hear
+		s.Clients[0].Does = "watch"
+		mute := event{At: within(badTime / 2), For: span(5 * time.Second), What: "the relay is mute", Who: random.IntN(s.Relays)}
+		s.Events = append(s.Events, mute, event{At: mute.At + within(time.Second), For: mute.For, What: "the client is revoked", Who: mute.Who})
+	}
+}
+
+// hasProxies reports whether any client's requests take two hops.
+func (s scenario) hasProxies() bool {
+	return slices.ContainsFunc(s.Clients, func(c role) bool { return c.Proxy })
 }
 
 // readScenario reads a file that [scenario.write] has written.

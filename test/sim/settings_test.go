@@ -36,6 +36,9 @@ func tokenOf(client string) string { return "simulated-token-of-" + client }
 
 // configuration is what a relay's configuration file says now.
 func (r *relay) configuration() *config.Configuration {
+	if r.owner != "" {
+		return r.proxyConfiguration()
+	}
 	c := config.DefaultCluster(cluster, config.Connection{Load: func() (*rest.Config, error) {
 		direct := func(*http.Request) (*url.URL, error) { return nil, nil }
 		connection := &rest.Config{Host: r.servers[0].url(), Proxy: direct}
@@ -63,6 +66,13 @@ func (r *relay) configuration() *config.Configuration {
 		r.share(cfg)
 	}
 	cfg.Listeners = []config.Listener{front}
+	if r.hasProxies() {
+		service := front
+		service.Name, service.Address, service.Hosts = "service", "systemd:service", []string{r.ip()}
+		service.AdvertiseURL = r.advertiseURL()
+		service.TLS = &config.ListenerTLS{CertFile: r.path("service.crt"), KeyFile: r.path("key")}
+		cfg.Listeners = append(cfg.Listeners, service)
+	}
 	return cfg
 }
 
@@ -83,14 +93,23 @@ func (r *relay) share(cfg *config.Configuration) {
 		}
 		cfg.Clients = append(cfg.Clients, config.Client{
 			Name: name, Match: []identify.Match{known}, Limits: limit.DefaultConfig(),
-			Grants: []config.Grant{{Cluster: cluster, Credential: "broker", Policy: "all", Impersonate: auth.Impersonation{User: name}}},
+			Grants: []config.Grant{{
+				Cluster: cluster, Credential: "broker", Policy: "all",
+				// The group tells the ledger whose request it is, also through a peer.
+				Impersonate: auth.Impersonation{User: name, Groups: []string{r.name()}},
+			}},
 		})
 	}
 	if r.Relays == 1 {
 		return
 	}
-	cfg.Gossip = gossip.Config{BindAddress: fmt.Sprintf("10.1.0.%d:7946", r.n+1), NodeName: r.name(), SecretKeyFiles: []string{r.path("gossip.key")}}
-	for n := range r.Relays {
-		cfg.Gossip.Peers = append(cfg.Gossip.Peers, fmt.Sprintf("10.1.0.%d:7946", n+1))
+	cfg.Gossip = gossip.Config{BindAddress: r.ip() + ":7946", NodeName: r.name(), SecretKeyFiles: []string{r.path("gossip.key")}}
+	for _, peer := range r.relays {
+		cfg.Gossip.Peers = append(cfg.Gossip.Peers, peer.ip()+":7946")
+	}
+	if r.Relaying {
+		cfg.Gossip.Relay = gossip.RelayConfig{
+			BindAddress: "systemd:peers", CertFile: r.path(r.name() + ".crt"), KeyFile: r.path("key"), CAFile: r.path("relays.crt"),
+		}
 	}
 }

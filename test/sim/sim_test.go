@@ -111,18 +111,20 @@ func logger(t *testing.T) *zap.Logger {
 type summary struct {
 	from                        uint64
 	seeds, good, unsure, failed int
+	relayed, twoHops            int    // seeds in which a request has gone that way
 	first                       uint64 // that has failed
 }
 
 func (s *summary) add(r *result) {
 	s.seeds, s.good, s.unsure = s.seeds+1, s.good+r.good, s.unsure+r.unsure
+	s.relayed, s.twoHops = s.relayed+min(r.throughPeer, 1), s.twoHops+min(r.twoHops, 1)
 	if len(r.findings) > 0 {
 		s.failed++
 	}
 }
 
-const summaryForm = "%d seeds from %d: %d good answers, %d creates in doubt, %d seeds failed"
+const summaryForm = "%d seeds from %d (%d with requests through a peer, %d over two hops): %d good answers, %d creates in doubt, %d seeds failed"
 
 func (s summary) String() string {
-	return fmt.Sprintf(summaryForm, s.seeds, s.from, s.good, s.unsure, s.failed)
+	return fmt.Sprintf(summaryForm, s.seeds, s.from, s.relayed, s.twoHops, s.good, s.unsure, s.failed)
 }

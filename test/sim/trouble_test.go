@@ -12,8 +12,7 @@ type trouble struct {
 	between func(s scenario) (who, to int)
 	begin   func(w *world, e event)
 	end     func(w *world, e event) // nil: it is over at once
-	shared  bool                    // only where clients are told apart
-	mesh    bool                    // only where there are several relays
+	only    func(s scenario) bool   // where it can happen; nil: everywhere
 }
 
 // troubles are all kinds, by name.
@@ -42,19 +41,42 @@ var troubles = map[string]trouble{
 		end:     func(w *world, _ event) { w.etcd.slow.Store(false) },
 	},
 	"the token is replaced": {
-		between: func(scenario) (int, int) { return 1, 1 }, shared: true,
+		between: func(scenario) (int, int) { return 1, 1 }, only: shared,
 		begin: func(w *world, _ event) { w.replaceToken() },
 	},
 
 	"the relay is cut off": meshOnly(func(n *network, one, other string, on bool) { n.cut(one, other, on); n.cut(other, one, on) }),
 	"the relay is mute":    meshOnly(func(n *network, one, other string, on bool) { n.cut(one, other, on) }),
+
+	"all servers are unreachable": atHost(relaying, func(r *relay, on bool) {
+		for _, s := range r.servers {
+			r.net.cut(r.name(), s.name, on)
+			r.net.cut(s.name, r.name(), on)
+		}
+	}),
+	"the peer is slow": atHost(relaying, func(r *relay, on bool) { r.slow.Store(on) }),
+	"the peer lies":    atHost(relaying, func(r *relay, on bool) { r.lying.Store(on) }),
+	"the cluster cannot read": {
+		between: func(scenario) (int, int) { return 1, 1 }, only: scenario.hasProxies,
+		begin: func(w *world, _ event) { w.etcd.unavailable.Store(true) },
+		end:   func(w *world, _ event) { w.etcd.unavailable.Store(false) },
+	},
+	"the relay is unreachable": atHost(scenario.hasProxies, func(r *relay, on bool) {
+		for _, p := range r.proxies {
+			r.net.cut(r.name(), p.name(), on)
+			r.net.cut(p.name(), r.name(), on)
+		}
+	}),
 }
+
+func shared(s scenario) bool   { return !s.Single }
+func relaying(s scenario) bool { return s.Relaying }
 
 // troublesOf lists what can happen in a scenario, in a fixed order.
 func troublesOf(s scenario) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(troubles)), func(name string) bool {
-		t := troubles[name]
-		return t.shared && s.Single || t.mesh && s.Relays == 1
+		only := troubles[name].only
+		return only != nil && !only(s)
 	})
 }
 
@@ -75,6 +97,16 @@ func onPath(set func(n *network, relay, server string, on bool)) trouble {
 	}
 }
 
+// atHost is what happens to a relay's host, whatever its operator does.
+func atHost(only func(scenario) bool, set func(r *relay, on bool)) trouble {
+	return trouble{
+		only:    only,
+		between: func(s scenario) (int, int) { return s.Relays, 1 },
+		begin:   func(w *world, e event) { set(w.relays[e.Who], true) },
+		end:     func(w *world, e event) { set(w.relays[e.Who], false) },
+	}
+}
+
 // atRelay has a relay's operator do something, after what was ordered before. What it is
 // done to is a server, or a client for what is [sharedOnly].
 func atRelay(begin, end func(r *relay, e event)) trouble {
@@ -89,7 +121,7 @@ func atRelay(begin, end func(r *relay, e event)) trouble {
 }
 
 func sharedOnly(t trouble) trouble {
-	t.shared = true
+	t.only = shared
 	t.between = func(s scenario) (int, int) { return s.Relays, len(s.Clients) }
 	return t
 }
@@ -103,7 +135,7 @@ func meshOnly(set func(n *network, one, other string, on bool)) trouble {
 		}
 	}
 	return trouble{
-		mesh:    true,
+		only:    func(s scenario) bool { return s.Relays > 1 },
 		between: func(s scenario) (int, int) { return s.Relays, 1 },
 		begin:   func(w *world, e event) { at(w, e, true) },
 		end:     func(w *world, e event) { at(w, e, false) },

@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"hash/fnv"
 	"io"
+	"maps"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -40,8 +42,9 @@ type world struct {
 	tokens  tokens
 	servers []*apiServer
 	relays  []*relay
-	work    sync.WaitGroup // of the API servers, and of killed relays
-	plant   plant          // nil: packets are as they were sent
+	proxies map[string]*relay // by their clients
+	work    sync.WaitGroup    // of the API servers, and of killed relays
+	plant   plant             // nil: packets are as they were sent
 
 	mu       sync.Mutex
 	findings []string        // guarded by mu
@@ -91,6 +94,7 @@ type result struct {
 	history  []string // what each client did and got, and what happened to the rest
 	good     int      // good answers
 	unsure   int      // creates whose clients cannot know whether they were carried out
+	ways
 }
 
 // run makes the world of a scenario, and ends it.
@@ -105,7 +109,7 @@ func run(t *testing.T, s scenario, log *zap.Logger, p plant) (r *result) {
 	dir := newDirectory(t)
 	synctest.Test(t, func(t *testing.T) {
 		w := &world{
-			scenario: s, began: time.Now(), dir: dir, never: map[string]bool{}, plant: p,
+			scenario: s, began: time.Now(), dir: dir, never: map[string]bool{}, proxies: map[string]*relay{}, plant: p,
 			bars: bars{since: map[bar]time.Duration{}, touched: map[string]bool{}},
 		}
 		defer guard.Listen(func(p guard.Panic) { w.finding("panic", "%s: %v\n%s", p.Where, p.Value, p.Stack) })()
@@ -133,7 +137,17 @@ func (w *world) live(r *result) {
 	for n := range w.Relays {
 		w.relays = append(w.relays, w.newRelay(n))
 	}
-	w.eachRelay(func(r *relay) { r.start() })
+	for n, c := range w.Clients {
+		if c.Proxy {
+			proxy := w.newRelay(w.Relays + n)
+			proxy.owner = clientName(n)
+			w.proxies[proxy.owner] = proxy
+		}
+	}
+	proxies := slices.Collect(maps.Values(w.proxies))
+	each(w.relays, (*relay).start)
+	w.sleepUntil(warmUp / 2) // the relays have met
+	each(proxies, (*relay).start)
 	w.sleepUntil(warmUp)
 
 	var customers, late []*customer // late are those who make requests when all is quiet again
@@ -161,7 +175,7 @@ func (w *world) live(r *result) {
 		group.Go(func() { roles[does.Does](c, ctx, till) })
 	}
 	w.happen(badTime)
-	w.eachRelay(func(r *relay) { r.start() })
+	each(w.relays, (*relay).start)
 	busy.Wait()
 	if w.Relays > 1 {
 		time.Sleep(meshRecovery)
@@ -171,14 +185,16 @@ func (w *world) live(r *result) {
 	w.judgeRecovery(late)
 	w.judgeDrain(late)
 	time.Sleep(time.Second) // for the last events
-	w.eachRelay(func(r *relay) { r.stop(true) })
+	each(proxies, func(r *relay) { r.stop(true) })
+	each(w.relays, func(r *relay) { r.stop(true) })
 	cancel()
 	following.Wait()
-	for _, r := range w.relays {
+	for _, r := range append(proxies, w.relays...) {
 		close(r.orders)
 		r.over.Wait()
 	}
 	w.judge()
+	r.ways = w.ledger.ways
 	for _, c := range customers {
 		c.http.CloseIdleConnections()
 		r.history = append(r.history, c.history...)
@@ -188,12 +204,12 @@ func (w *world) live(r *result) {
 
 func (w *world) sleepUntil(at time.Duration) { time.Sleep(at - w.now()) }
 
-// eachRelay has all operators do something, and waits for them.
-func (w *world) eachRelay(do func(r *relay)) {
-	for _, r := range w.relays {
+// each has the relays' operators do something, and waits for them.
+func each(relays []*relay, do func(r *relay)) {
+	for _, r := range relays {
 		r.order(func() { do(r) })
 	}
-	for _, r := range w.relays {
+	for _, r := range relays {
 		r.finish()
 	}
 }

@@ -1,0 +1,97 @@
+package sim
+
+import (
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"k8s.io/client-go/rest"
+
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/proxy/hedge"
+)
+
+// servicePort is that of the listener which relays advertise.
+const servicePort = 8443
+
+func (r *relay) advertiseURL() string { return fmt.Sprintf("https://%s:%d", r.ip(), servicePort) }
+
+// proxyConfiguration is that of a client's `kuberelay proxy`, whose kubeconfig names only the
+// first relay.
+func (r *relay) proxyConfiguration() *config.Configuration {
+	c := config.DefaultCluster(config.ProxyCluster, config.Connection{Load: func() (*rest.Config, error) {
+		return &rest.Config{
+			Host: r.relays[0].advertiseURL(), BearerToken: tokenOf(r.owner), TLSClientConfig: rest.TLSClientConfig{CAData: authority().pem},
+			Proxy: func(*http.Request) (*url.URL, error) { return nil, nil },
+		}, nil
+	}})
+	c.Balancer.Retry.MaxAttempts = r.Attempts
+	if r.Hedge > 0 {
+		c.Hedge.After = hedge.After(r.Hedge)
+	}
+	return &config.Configuration{
+		Clusters: []config.Cluster{c}, Listeners: []config.Listener{config.DefaultListener("front", "systemd:front", c.Name)},
+		Log: config.DefaultLog(), Grace: 5 * time.Second,
+	}
+}
+
+// proxyOf returns the `kuberelay proxy` through which a request was sent; nil: none.
+func (w *world) proxyOf(id string) *relay {
+	client, _, _ := strings.Cut(id, "/")
+	return w.proxies[client]
+}
+
+// undisturbed reports whether all that a proxy and the relays have sent each other since a
+// time has arrived. If not, the proxy cannot know what a relay has done.
+func (r *relay) undisturbed(since time.Duration) bool {
+	return time.Duration(r.process.disturbed.Load()) < since
+}
+
+// judgeHops checks that the attempts of the two hops add up: only the first relay that a proxy
+// asks may retry. It judges those that were refused one after the other. mu is held.
+func (l *ledger) judgeHops(id string, a *attempt) {
+	before := l.requests[id]
+	l.requests[id] = append(before, a)
+	a.hedge = slices.ContainsFunc(before, func(b *attempt) bool { return b.hedge || b.from.link.passedOn.Load() || !b.refusedBefore(a.sent) })
+	if !a.hedge && l.proxyOf(id).undisturbed(l.begun[id]) && len(before) >= 2*l.Attempts-1 {
+		l.finding("attempts multiply", "%s came to server %d after %d answers of 503, and retry.maxAttempts is %d at both hops", id, a.server, len(before), l.Attempts)
+	}
+}
+
+// revocation is an operator's, at one relay.
+type revocation struct {
+	relay  int
+	client string
+	at     time.Duration
+}
+
+func (l *ledger) revoked(r revocation) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.revocations = append(l.revocations, r)
+}
+
+// judgeRevocations checks that no proxy has gone on at another relay with a watch that a
+// revocation had ended.
+func (l *ledger) judgeRevocations() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for id, all := range l.watches {
+		for _, r := range l.revocations {
+			ended := func(a *attempt) bool {
+				return a.relay == r.relay && a.sent < r.at && r.at <= a.over && a.over <= r.at+cutIn
+			}
+			if !strings.HasPrefix(id, r.client+"/") || !slices.ContainsFunc(all, ended) {
+				continue
+			}
+			for _, a := range all {
+				if a.relay != r.relay && a.sent > r.at && a.disturbed < r.at-cutIn {
+					l.finding("revocation outrun", "relay %d ended %s at %v, and relay %d went on with it at %v", r.relay, id, r.at, a.relay, a.sent)
+				}
+			}
+		}
+	}
+}

@@ -133,6 +133,11 @@ mesh: ## Partition hosts that gossip, for up to ten minutes (root).
 	@echo "starting a cluster (built for minutes the first time), then about fifteen minutes of partitions"
 	@cd test/e2e && KUBERELAY_E2E_LONG=1 go test -count=1 -timeout=40m -v -run=Mesh .
 
+.PHONY: hosts
+hosts: ## Kill, upgrade and cut off hosts under 200 requests a second (root).
+	@echo "starting a cluster (built for minutes the first time), then about five minutes of faults"
+	@cd test/e2e && KUBERELAY_E2E_LONG=1 go test -count=1 -timeout=40m -parallel=1 -v -run=^TestHosts $(ARGS) .
+
 .PHONY: fuzz
 fuzz: ## Run every fuzz target for FUZZTIME (10s).
 	@hack/fuzz.sh "$(FUZZTIME)"

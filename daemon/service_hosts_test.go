@@ -185,7 +185,7 @@ func TestTheAttemptsOfTwoHopsAddUp(t *testing.T) {
 	s := newService(t)
 	all := []*bastion{s.isolated("a", 3), s.isolated("b", 3), s.isolated("c", 3)}
 	l := s.laptop(all[0], all...)
-	l.edit = func(c *config.Cluster) { c.Hedge.After = hedge.Off }
+	l.edit = func(c *config.Cluster) { c.Hedge.Budget = 0 }
 	p := s.proxy(l)
 	awaitHosts(p, all...)
 	// What is behind a host cannot pass for the host, which has sent nothing when it says 503.
@@ -226,8 +226,8 @@ func TestALateReadIsAnsweredByAnotherHost(t *testing.T) {
 	for name, fault := range map[string]http.Handler{"silent": fakeapi.Never(), "lost": fakeapi.RST()} {
 		l := s.laptop(a, b)
 		l.edit = func(c *config.Cluster) {
-			if c.Hedge.After = hedge.Off; name == "silent" {
-				c.Hedge.After = hedge.After(100 * time.Millisecond)
+			if c.Hedge.After = hedge.After(100 * time.Millisecond); name == "lost" {
+				c.Hedge.Budget = 0
 			}
 		}
 		p := s.proxy(l)

@@ -202,8 +202,8 @@ func (s *service) proxy(l *laptop) *relay.Relay {
 	return s.run(cfg, nil, l.cache)
 }
 
-// rarely keeps the probes from finding out what a test wants requests to find out.
-func rarely(c *config.Cluster) { c.HealthCheck.Interval = time.Hour }
+// rarely keeps probes and hedges from finding out what a test wants requests to find out.
+func rarely(c *config.Cluster) { c.HealthCheck.Interval, c.Hedge.Budget = time.Hour, 0 }
 
 // awaitHosts waits until a proxy's upstreams are these hosts, and all are READY.
 func awaitHosts(p *relay.Relay, want ...*bastion) {
@@ -241,7 +241,7 @@ func served(p *relay.Relay, method string) string {
 // inUse returns the one of the hosts a and b that a proxy sends its requests to, and the other.
 func inUse(p *relay.Relay, a, b *bastion) (used, spare *bastion) {
 	p.T.Helper()
-	if served(p, http.MethodGet) == "a" {
+	if served(p, http.MethodPost) == "a" { // a read may be hedged
 		return a, b
 	}
 	return b, a

@@ -139,7 +139,7 @@ func TestProbeSendsWhatAnAPIServerNeeds(t *testing.T) {
 	if got, want := r.Method+" "+r.URL.String()+" "+r.Proto, "GET /k8s/clusters/c-1/readyz?exclude=etcd HTTP/1.1"; got != want {
 		t.Errorf("request %q, want %q", got, want)
 	}
-	want := http.Header{"Accept": {"*/*"}, "Authorization": {"Bearer t"}, "Impersonate-User": {"u"}, "User-Agent": {"kuberelay-health/v1"}}
+	want := http.Header{"Accept": {"application/vnd.kuberelay.report+json, */*"}, "Authorization": {"Bearer t"}, "Impersonate-User": {"u"}, "User-Agent": {"kuberelay-health/v1"}}
 	if diff := cmp.Diff(want, r.Header); diff != "" {
 		t.Errorf("header (-want +got):\n%s", diff)
 	}

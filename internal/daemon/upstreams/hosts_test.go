@@ -105,8 +105,12 @@ func TestAClusterFollowsTheReportsOfHosts(t *testing.T) {
 		load := func() (*rest.Config, error) {
 			return &rest.Config{Host: all[0].URL, TLSClientConfig: rest.TLSClientConfig{CAData: next.authority}}, nil
 		}
-		if ids := build(t, load, discovering, func(o *Options) { o.Config.Discovery.Mode = next.mode }).IDs(); len(ids) != next.want {
+		c := build(t, load, discovering, func(o *Options) { o.Config.Discovery.Mode = next.mode })
+		if ids := c.IDs(); len(ids) != next.want {
 			t.Errorf("%s has the upstreams %v, want %d", name, ids, next.want)
+		}
+		if _, wait, _ := c.route.Hooks.Outlook(); wait != (next.want > 1) {
+			t.Errorf("%s: requests wait for the first probe of a remembered host: %v", name, wait)
 		}
 	}
 }

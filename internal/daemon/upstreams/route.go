@@ -109,17 +109,19 @@ func (e *passiveHealth) mismatched(id string) {
 }
 
 // outlook says why no server can be used. Waiting for one helps if there was one
-// until recently; trying again later does not help where all are misconfigured.
+// until recently, or if a remembered one has yet to answer its first probe;
+// trying again later does not help where all are misconfigured.
 func (e *passiveHealth) outlook() (why string, wait, retry bool) { return e.outlookAt(time.Now()) }
 
 func (e *passiveHealth) outlookAt(now time.Time) (why string, wait, retry bool) {
 	servers := e.cluster.group.Snapshot()
-	misconfigured := true
+	misconfigured, unprobed := true, false
 	for _, s := range servers {
 		misconfigured = misconfigured && s.State == health.Misconfigured
+		unprobed = unprobed || s.State == health.Down && s.LastProbe.IsZero() && s.LastError == ""
 	}
 	// A host that starts while it is cut off has a route as soon as it has heard from its peers.
-	wait = (e.cluster.everReady.Load() || e.cluster.router.relay != nil) && !misconfigured && !lasting(servers, now)
+	wait = ((e.cluster.everReady.Load() || unprobed) || e.cluster.router.relay != nil) && !misconfigured && !lasting(servers, now)
 	return strings.TrimPrefix(reasons(servers), "; "), wait, !misconfigured
 }
 

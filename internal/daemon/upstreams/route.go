@@ -121,7 +121,7 @@ func (e *passiveHealth) outlookAt(now time.Time) (why string, wait, retry bool) 
 		unprobed = unprobed || s.State == health.Down && s.LastProbe.IsZero() && s.LastError == ""
 	}
 	// A host that starts while it is cut off has a route as soon as it has heard from its peers.
-	wait = ((e.cluster.everReady.Load() || unprobed) || e.cluster.router.relay != nil) && !misconfigured && !lasting(servers, now)
+	wait = (e.cluster.everReady.Load() || unprobed || e.cluster.router.relay != nil) && !misconfigured && !lasting(servers, now)
 	return strings.TrimPrefix(reasons(servers), "; "), wait, !misconfigured
 }
 

@@ -98,6 +98,9 @@ linters:
       - path: ^internal/net/rawio/calls_linux\.go$
         linters: [gosec]
         text: G103 # A system call takes its buffer as a pointer.
+      - path: ^internal/relay/settings\.go$
+        linters: [gosec]
+        text: G402 # VerifyConnection checks the chain and the name, which is a URI.
       - path: ^internal/cli/login/cache\.go$
         linters: [gosec]
         text: G117|G302 # This file is where tokens are kept; the mode is a directory's.

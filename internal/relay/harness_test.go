@@ -170,10 +170,11 @@ func wantEcho(t *testing.T, c net.Conn) {
 	}
 }
 
-// send writes to a relay with a TLS configuration of the test's own, and returns all that comes back.
+// send writes to a relay with the certificates and the highest version of config, and returns all that comes back.
 func send(t *testing.T, to *host, config *tls.Config, message []byte) []byte {
-	config.InsecureSkipVerify = true
-	c, err := (&tls.Dialer{Config: config}).DialContext(t.Context(), "tcp", to.peer.Address)
+	verifying := to.settings.Load().clientTLS(to.peer.Name)
+	verifying.Certificates, verifying.MinVersion, verifying.MaxVersion = config.Certificates, tls.VersionTLS12, config.MaxVersion
+	c, err := (&tls.Dialer{Config: verifying}).DialContext(t.Context(), "tcp", to.peer.Address)
 	if err != nil {
 		return nil
 	}

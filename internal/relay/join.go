@@ -10,10 +10,14 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
 // bufferSize is that of the largest TLS record's content.
 const bufferSize = 16 << 10
+
+var copying = guard.At("relayed bytes")
 
 // side is one of two joined connections.
 type side struct {
@@ -29,7 +33,7 @@ func join(ctx context.Context, cancel func(), caller, server side) {
 	var both sync.WaitGroup
 	for _, way := range [][2]side{{caller, server}, {server, caller}} {
 		from, to, ended := way[0], way[1], false
-		serving.Join(&both, func() { ended = pass(from, to, &halfOpen) }, func() {
+		copying.Join(&both, func() { ended = pass(from, to, &halfOpen) }, func() {
 			if !ended {
 				cancel()
 			}

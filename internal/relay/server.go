@@ -43,7 +43,7 @@ func (r *Relay) Serve(ctx context.Context, open func() (net.Listener, error)) {
 		r.options.Log.Warn("peers will refuse this host's relay", zap.Error(err))
 	}
 	l := r.listen(open)
-	accepting.Join(&r.work, func() { <-ctx.Done() }, r.CloseListener)
+	accepting.OnDone(ctx, r.CloseListener)
 	accepting.Loop(ctx, &r.work, func() {
 		for l == nil {
 			select {

@@ -225,12 +225,12 @@ var imports = map[string][]string{
 
 // testImports are the packages that any test may import besides those that
 // its package may, and its own.
-var testImports = []string{"internal/testing/fakeapi", "internal/testing/fakeissuer", "internal/testing/fakemanager", "internal/testing/h2wire", "internal/testing/plant", "internal/testing/port", "internal/testing/leaktest", "internal/testing/relay"}
+var testImports = []string{"internal/testing/fakeapi", "internal/testing/fakeissuer", "internal/testing/fakemanager", "internal/testing/firewall", "internal/testing/h2wire", "internal/testing/plant", "internal/testing/port", "internal/testing/leaktest", "internal/testing/relay"}
 
 // testOnly are packages that the tests of one package may import besides, to make
 // Configurations.
 var testOnly = map[string][]string{
-	"daemon":                 {"balancer", "health"},
+	"daemon":                 {"balancer", "health", "proxy/hedge"},
 	"internal/proxy/forward": {"internal/kube/apigroups"},
 	"proxy": {
 		"admin", "audit", "auth", "auth/header", "auth/identify", "auth/policy", "config", "proxy/hedge", "proxy/stream",

@@ -68,6 +68,7 @@ const contrast = `(() => {
 })()`
 
 func TestThePageShowsTheStatus(t *testing.T) {
+	began = time.Now().UTC().Truncate(time.Second) // "42 min left" must not depend on how long earlier tests took
 	r := startRelay(t, busy())
 	p := chromium.open(t, r.base, desk)
 	p.await(shown)

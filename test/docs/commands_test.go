@@ -163,7 +163,8 @@ func (r *reader) after(c *command) (text string) {
 
 // enter types a command and waits for as long as a person would.
 func (r *reader) enter(ctx context.Context, s *shell, text string) (*command, error) {
-	if daemon.MatchString(text) && r.daemon != nil {
+	beside := behind.MatchString(text) && strings.Contains(text, " --port=") // a client of the daemon
+	if daemon.MatchString(text) && r.daemon != nil && !beside {
 		if err := r.daemon.interrupt(); err != nil {
 			return nil, fmt.Errorf("end %s before: %w", r.daemon.text, err)
 		}

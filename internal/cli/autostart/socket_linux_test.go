@@ -13,6 +13,7 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 
 	"github.com/kuberelay/kuberelay/internal/net/listen"
+	"github.com/kuberelay/kuberelay/internal/testing/plant"
 )
 
 // serve serves a handler on a socket that belongs to uid.
@@ -60,4 +61,15 @@ func TestTheOwnerIsServedAndTrySaysWhatIsWrong(t *testing.T) {
 			wantError(t, err, tc.want)
 		}
 	}
+}
+
+func TestAPanicInARefusalClosesTheConnectionAndFreesItsSlot(t *testing.T) {
+	o := &owner{log: zap.NewNop(), refusals: make(chan struct{}, 1)}
+	client, server := net.Pipe()
+	plant.At(t, "refusal of another user")
+	o.refuse(server, "planted")
+	if answer, err := io.ReadAll(client); err != nil || len(answer) > 0 {
+		t.Errorf("read %q, %v, want the connection's end", answer, err)
+	}
+	o.refusals <- struct{}{} // blocks unless the slot is free again
 }

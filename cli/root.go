@@ -82,7 +82,7 @@ API servers of the cluster: when one of them fails, requests go to the others.`,
 	cmd.SetVersionTemplate(versionLine() + "\n")
 	cmd.Flags().Bool("version", false, "Print the version.") // cobra's own would take -v
 	cmd.AddCommand(
-		newProxy(s), newAutostart(s), newInit(s), newServe(s), newCheck(s), newSchema(s),
+		newProxy(s), newForward(s), newAutostart(s), newInit(s), newServe(s), newCheck(s), newSchema(s),
 		newStatus(s), newDoctor(s), newReload(s), newDrain(s), newUndrain(s), newRevoke(s),
 		newRequest(s), newRequests(s), newApprove(s), newDeny(s),
 		newKubeconfig(s), newCanI(s), newRBAC(s), newLogin(s), newLogout(s), newCredential(s), newToken(s), newGossipKey(s),

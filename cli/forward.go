@@ -1,0 +1,171 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+	"k8s.io/client-go/tools/clientcmd"
+
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/daemon"
+	"github.com/kuberelay/kuberelay/internal/cli/logging"
+	"github.com/kuberelay/kuberelay/internal/cli/portforward"
+	"github.com/kuberelay/kuberelay/internal/net/listen"
+	"github.com/kuberelay/kuberelay/internal/run/guard"
+)
+
+const forwardLong = `Forwards local ports to pods, as kubectl port-forward does, and keeps the ports
+open when API servers fail and pods are replaced. Each new connection goes
+through a live API server to a ready pod, and waits up to ten seconds for one.
+Connections that were open through a lost server or pod are reset.
+
+TYPE is pod, which is the default, service, deployment, replicaset, statefulset,
+daemonset, job or replicationcontroller. Further targets may follow, each with
+its own ports.`
+
+const forwardExample = `# Listen on port 8080, and forward to what is behind port 80 of a service
+COMMAND svc/web 8080:80
+
+# Listen on a free port, and forward to a deployment's port named metrics
+COMMAND deployment/web :metrics
+
+# Forward to two services of another namespace
+COMMAND -n shop svc/web 8080:80 svc/postgres 5432
+
+# Forward to a ready pod with a label
+COMMAND -l app=web 8080:80`
+
+var awaitingSignal = guard.At("forward: signals")
+
+// newForward returns the command that replaces kubectl port-forward.
+func newForward(s streams) *cobra.Command {
+	flags := config.DefaultProxyFlags()
+	flags.AppendServerPath = true
+	flags.LogLevel, flags.LogFormat = "warn", "console" // scripts read the first line, also after 2>&1
+	var conn connection
+	var ignored ignoredFlags
+	var selector string
+	o := portforward.Options{Out: s.out}
+	cmd := &cobra.Command{
+		Use:         "forward TYPE/NAME [LOCAL:]REMOTE... [options]",
+		Short:       "Forward local ports to pods, across failures and rollouts",
+		Long:        forwardLong,
+		Example:     forwardExample,
+		Args:        cobra.ArbitraryArgs,
+		Annotations: map[string]string{kubectlCodes: "true"},
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			if o.Targets, err = portforward.Parse(args, selector); err != nil {
+				return &usageError{cmd, err}
+			}
+			if o.PodTimeout <= 0 {
+				return &usageError{cmd, errors.New("--pod-running-timeout must be higher than zero")}
+			}
+			err = runForward(s, flags, &conn, o, ignored.warnings())
+			if refused, ok := errors.AsType[*portforward.StatusError](err); ok {
+				fmt.Fprintln(scrubbed{cmd}, refused) // kubectl puts no "error:" before it
+				return errNo
+			}
+			return err
+		},
+		DisableFlagsInUseLine: true,
+		ValidArgsFunction:     completeTarget,
+	}
+	addGroup(cmd, "Forwarding Options", func(fs *pflag.FlagSet) {
+		fs.StringSliceVar(&o.Addresses, "address", []string{"localhost"}, "IP addresses to listen on, comma-separated. localhost stands for 127.0.0.1 and ::1. Whoever reaches the address reaches the pod.")
+		fs.StringVarP(&conn.overrides.Context.Namespace, "namespace", "n", "", "The namespace of the targets, instead of the context's.")
+		fs.StringVarP(&selector, "selector", "l", "", "Forward to a ready pod with these labels, in place of the first TYPE/NAME.")
+		fs.DurationVar(&o.PodTimeout, "pod-running-timeout", time.Minute, "How long to wait at the start for a ready pod.")
+	})
+	addGroup(cmd, "Upstream Options", func(fs *pflag.FlagSet) { addServerFlags(fs, &flags) })
+	addGroup(cmd, "Observability Options", func(fs *pflag.FlagSet) { addObservabilityFlags(fs, &flags) })
+	unused := pflag.NewFlagSet("unused", pflag.ContinueOnError)
+	addGroup(cmd, "Connection Options, as of kubectl", func(fs *pflag.FlagSet) { conn.addFlags(fs, unused) })
+	cmd.Flags().AddFlagSet(unused) // skips --namespace, which is defined above
+	ignored.add(cmd.Flags())
+
+	completeKubeconfigNames(cmd, &conn)
+	complete(cmd, "policy", config.Policies()...)
+	complete(cmd, "log-level", config.Levels()...)
+	complete(cmd, "log-format", config.Formats()...)
+	for _, name := range []string{"address", "namespace", "selector", "pod-running-timeout", "servers", "admin-address", "v"} {
+		complete(cmd, name)
+	}
+	return cmd
+}
+
+// completeTarget offers the types. Names would need requests to the cluster.
+func completeTarget(_ *cobra.Command, _ []string, begun string) (types []string, _ cobra.ShellCompDirective) {
+	for _, name := range portforward.Types() {
+		if strings.HasPrefix(name, begun) {
+			types = append(types, name+"/")
+		}
+	}
+	return types, cobra.ShellCompDirectiveNoFileComp | cobra.ShellCompDirectiveNoSpace
+}
+
+// runForward forwards through a daemon that only this process can reach, until a signal.
+func runForward(s streams, flags config.ProxyFlags, conn *connection, o portforward.Options, warnings []string) error {
+	cfg, more, err := flags.Configuration(config.Connection{Load: conn.load, Files: conn.files, Hosts: conn.hosts})
+	if err != nil {
+		return err
+	}
+	if o.Namespace = conn.overrides.Context.Namespace; o.Namespace == "" {
+		kubeconfig := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(loader{conn.rules(), &conn.piped}, &conn.overrides)
+		if o.Namespace, _, err = kubeconfig.Namespace(); clientcmd.IsEmptyConfig(err) {
+			o.Namespace = "default"
+		} else if err != nil {
+			return err
+		}
+	}
+	log, level, err := logging.New(s.err, cfg.Log.Level, cfg.Log.Format)
+	if err != nil {
+		return err
+	}
+	restore, err := logging.CaptureLibraries(log)
+	if err != nil {
+		return err
+	}
+	defer restore()
+	for _, list := range [][]string{warnings, conn.warnings(), more} {
+		for _, text := range list {
+			log.Warn(text)
+		}
+	}
+
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	signals, stop := notify(false)
+	defer stop()
+	awaitingSignal.GoLoop(ctx, func() {
+		select {
+		case <-signals:
+			cancel()
+		case <-ctx.Done():
+		}
+	})
+
+	pipe := portforward.NewPipe()
+	cfg.Listeners[0].Address = "systemd:forward" // the address of any inherited listener
+	d, err := daemon.New(cfg, daemon.Options{
+		Log: log, Level: &level, Version: version(), CacheDirectory: cacheDirectory(),
+		Inherited: listen.Inherited{"forward": {pipe}},
+	})
+	if err != nil {
+		return err
+	}
+	if err = d.Start(ctx); err == nil {
+		o.Dial, o.UserAgent = pipe.Dial, "kuberelay/"+version()
+		o.Say = func(line string) { log.Warn(line) }
+		err = portforward.Run(ctx, o)
+	} else if ctx.Err() != nil {
+		err = nil
+	}
+	cancel()
+	_ = d.Stop(ctx) // nobody is left to wait for a request
+	return err
+}

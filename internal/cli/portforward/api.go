@@ -1,0 +1,119 @@
+package portforward
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+	"unicode"
+
+	"golang.org/x/time/rate"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+)
+
+const (
+	// The pace of requests stays below a shared listener's default limits: 50 a second, and
+	// 40 in flight.
+	requestsPerSecond = 30
+	requestBurst      = 30
+
+	requestTimeout = 10 * time.Second
+	maxErrorBytes  = 4 << 10
+)
+
+// api makes requests in one namespace, through the daemon.
+type api struct {
+	dial      func(context.Context) (net.Conn, error)
+	namespace string
+	userAgent string
+	pace      *rate.Limiter
+	transport *http.Transport
+}
+
+func newAPI(o Options) *api {
+	return &api{
+		dial: o.Dial, namespace: o.Namespace, userAgent: o.UserAgent,
+		pace: rate.NewLimiter(requestsPerSecond, requestBurst),
+		transport: &http.Transport{
+			DialContext:     func(ctx context.Context, _, _ string) (net.Conn, error) { return o.Dial(ctx) },
+			IdleConnTimeout: 30 * time.Second,
+		},
+	}
+}
+
+// url is that of a collection, or of what the further segments name in it.
+func (a *api) url(k *kind, segments ...string) *url.URL {
+	path := append([]string{k.api, "namespaces", a.namespace, k.names[1]}, segments...)
+	return &url.URL{Scheme: "http", Host: "localhost", Path: strings.Join(path, "/")}
+}
+
+func (a *api) request(ctx context.Context, method string, u *url.URL) *http.Request {
+	return (&http.Request{Method: method, URL: u, Header: http.Header{"User-Agent": {a.userAgent}}}).WithContext(ctx)
+}
+
+func (a *api) get(ctx context.Context, u *url.URL, into any) error {
+	if err := a.pace.Wait(ctx); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	req := a.request(ctx, http.MethodGet, u)
+	req.Header.Set("Accept", "application/json")
+	resp, err := a.transport.RoundTrip(req)
+	if err != nil {
+		return fmt.Errorf("get %s: %w", u.Path, err)
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
+		return refusal(resp)
+	}
+	if err := json.NewDecoder(resp.Body).Decode(into); err != nil {
+		return fmt.Errorf("read %s: %w", u.Path, err)
+	}
+	return nil
+}
+
+// A StatusError is a server's refusal, worded as kubectl words it.
+type StatusError struct {
+	code            int
+	reason, message string
+}
+
+// Error returns one line without control characters.
+func (e *StatusError) Error() string {
+	return printable(fmt.Sprintf("Error from server (%s): %s", e.reason, e.message))
+}
+
+func refusal(resp *http.Response) error {
+	body, _ := io.ReadAll(io.LimitReader(resp.Body, maxErrorBytes)) // a part of the text is better than none
+	e := &StatusError{resp.StatusCode, strings.ReplaceAll(http.StatusText(resp.StatusCode), " ", ""), strings.TrimSpace(string(body))}
+	var status metav1.Status
+	if json.Unmarshal(body, &status) == nil && status.Message != "" {
+		e.message = status.Message
+		if status.Reason != "" {
+			e.reason = string(status.Reason)
+		}
+	}
+	return e
+}
+
+func hasCode(err error, code int) bool {
+	e, ok := errors.AsType[*StatusError](err)
+	return ok && e.code == code
+}
+
+// printable keeps text from the cluster from steering the terminal or forging a line.
+func printable(text string) string {
+	return strings.Map(func(r rune) rune {
+		if unicode.IsPrint(r) {
+			return r
+		}
+		return ' '
+	}, text)
+}

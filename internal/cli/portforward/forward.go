@@ -1,0 +1,146 @@
+package portforward
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/kuberelay/kuberelay/internal/run/guard"
+)
+
+// defaultConnectTimeout covers a rollout, or the time in which a frozen API server is noticed.
+const defaultConnectTimeout = 10 * time.Second
+
+// Options say what to forward, and through what.
+type Options struct {
+	Targets   []Target
+	Namespace string
+	// Addresses are the local IP addresses, or localhost for both loopback addresses.
+	Addresses []string
+	// Dial connects to something that serves the Kubernetes API in plain HTTP/1.1.
+	Dial      func(context.Context) (net.Conn, error)
+	UserAgent string
+	// PodTimeout is how long the start waits for a ready pod.
+	PodTimeout time.Duration
+	// ConnectTimeout is how long a client's connection waits for a pod. Zero means 10 seconds.
+	ConnectTimeout time.Duration
+	// Out gets kubectl's "Forwarding from" lines, once all ports are open, and nothing else.
+	Out io.Writer
+	// Say gets a line of printable text for each later event, from any goroutine.
+	Say func(string)
+}
+
+type forwarder struct {
+	Options
+	ctx  context.Context
+	work sync.WaitGroup
+	api  *api
+	pool *pool
+}
+
+var (
+	accepting = guard.At("forward: local port")
+	serving   = guard.At("forward: connection")
+)
+
+// Run forwards until ctx ends, and then resets the open connections. Only the start can fail.
+// The error's text is printable.
+func Run(ctx context.Context, o Options) error {
+	o.ConnectTimeout = cmp.Or(o.ConnectTimeout, defaultConnectTimeout)
+	running, cancel := context.WithCancel(ctx)
+	f := &forwarder{Options: o, ctx: running, api: newAPI(o)}
+	f.pool = &pool{ctx: running, work: &f.work, api: f.api, byPod: map[string]*entry{}}
+	err := f.run()
+	cancel()
+	f.work.Wait()
+	f.pool.closeIdle(func(*entry) bool { return true })
+	f.api.transport.CloseIdleConnections()
+	if refused, ok := errors.AsType[*StatusError](err); ok {
+		return refused
+	}
+	if err != nil && ctx.Err() == nil {
+		return errors.New(printable(err.Error()))
+	}
+	return nil
+}
+
+func (f *forwarder) run() error {
+	if !isSegment(f.Namespace) {
+		return fmt.Errorf("invalid namespace %q", f.Namespace)
+	}
+	addresses, err := parseAddresses(f.Addresses)
+	if err != nil {
+		return err
+	}
+	var lines strings.Builder
+	for _, target := range f.Targets {
+		t := &tracker{Target: target, f: f}
+		to, err := f.await(t)
+		if err != nil {
+			return err
+		}
+		for i, p := range t.ports {
+			if p.local == sameAsRemote {
+				p.local = to.numbers[i]
+			}
+			listeners, err := listen(f.ctx, addresses, p.local)
+			if err != nil {
+				return err
+			}
+			for _, l := range listeners {
+				fmt.Fprintf(&lines, "Forwarding from %s -> %d\n", l.Addr(), to.podPorts[i])
+				interrupting.OnDone(f.ctx, func() { _ = l.Close() })
+				accepting.Loop(f.ctx, &f.work, func() { f.accept(l, t, i) })
+			}
+		}
+	}
+	if _, err := io.WriteString(f.Out, lines.String()); err != nil {
+		return err
+	}
+	<-f.ctx.Done()
+	return nil
+}
+
+// await returns the target's first destination, after opening a session there: only that
+// shows whether the user may forward. It waits for a ready pod, and for a limit to allow it.
+func (f *forwarder) await(t *tracker) (*destination, error) {
+	waiting, cancel := context.WithTimeout(f.ctx, f.PodTimeout)
+	defer cancel()
+	for {
+		to, err := t.destination(f.ctx)
+		if err == nil {
+			var e *entry
+			if e, err = f.pool.acquire(f.ctx, to); err == nil {
+				f.pool.release(e, false)
+				return to, nil
+			}
+		}
+		if !errors.Is(err, errNoPod) && !hasCode(err, http.StatusTooManyRequests) {
+			return nil, err
+		}
+		if !pause(waiting) {
+			return nil, fmt.Errorf("%s: %w after %v (--pod-running-timeout)", t.Target, err, f.PodTimeout)
+		}
+	}
+}
+
+func (f *forwarder) accept(l *net.TCPListener, t *tracker, i int) {
+	for failing := false; f.ctx.Err() == nil; {
+		client, err := l.AcceptTCP()
+		if err == nil {
+			serving.Join(&f.work, func() { f.serve(client, t, i) }, func() { _ = client.Close() })
+		} else if pause(f.ctx) && !failing { // out of file descriptors, for now
+			f.say("%s: %v", t.Target, err)
+		}
+		failing = err != nil
+	}
+}
+
+func (f *forwarder) say(format string, args ...any) { f.Say(printable(fmt.Sprintf(format, args...))) }

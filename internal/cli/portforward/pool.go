@@ -1,0 +1,152 @@
+package portforward
+
+import (
+	"context"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/kuberelay/kuberelay/internal/run/guard"
+)
+
+// Sessions without connections are kept for the next one, but few and not for long: a shared
+// listener allows a client ten upgrades by default, its shells included.
+const (
+	maxIdle = 3
+	idleFor = 30 * time.Second
+)
+
+var (
+	upgrading   = guard.At("forward: upgrade")
+	closingIdle = guard.At("forward: idle session")
+)
+
+// pool has a session for each pod in use, whatever the number of ports and targets.
+type pool struct {
+	ctx  context.Context // ends the upgrades
+	work *sync.WaitGroup
+	api  *api
+
+	mu    sync.Mutex
+	byPod map[string]*entry // by UID: where new connections go
+	idle  []*entry          // the oldest first
+}
+
+// entry is a session and its users.
+type entry struct {
+	uid   string
+	ready chan struct{} // closed once session or err is set
+	*session
+	err error
+
+	// Guarded by pool.mu.
+	users   int
+	suspect bool // a connection has failed: the session is not kept when idle
+	expiry  *time.Timer
+}
+
+// acquire returns the pod's session, which the caller must release.
+func (p *pool) acquire(ctx context.Context, to *destination) (*entry, error) {
+	p.mu.Lock()
+	e := p.byPod[to.uid]
+	if e == nil {
+		e = p.begin(to)
+		p.byPod[to.uid] = e
+	}
+	if e.users++; e.users == 1 {
+		e.expiry.Stop()
+		p.idle = slices.DeleteFunc(p.idle, func(other *entry) bool { return other == e })
+	}
+	p.mu.Unlock()
+
+	var err error
+	select {
+	case <-e.ready:
+		err = e.err
+	case <-ctx.Done():
+		err = ctx.Err()
+	}
+	if err != nil {
+		p.release(e, false)
+		return nil, err
+	}
+	return e, nil
+}
+
+// begin starts an upgrade, which counts as a user until it has ended.
+func (p *pool) begin(to *destination) *entry {
+	e := &entry{uid: to.uid, ready: make(chan struct{}), err: guard.ErrPanicked, users: 1}
+	upgrading.Join(p.work, func() { e.session, e.err = p.api.upgrade(p.ctx, to.pod) }, func() {
+		if e.err != nil {
+			p.retire(e)
+		}
+		if hasCode(e.err, http.StatusTooManyRequests) {
+			p.closeIdle(func(*entry) bool { return true })
+		}
+		p.release(e, false)
+		close(e.ready)
+	})
+	return e
+}
+
+// retire gives a session no new connections. It closes with its last release.
+func (p *pool) retire(e *entry) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.byPod[e.uid] == e {
+		delete(p.byPod, e.uid)
+	}
+}
+
+// release ends a use. After a failed one, the session may lead to a sandbox that is gone.
+func (p *pool) release(e *entry, failed bool) {
+	p.mu.Lock()
+	e.suspect = e.suspect || failed
+	if e.users--; e.users > 0 {
+		p.mu.Unlock()
+		return
+	}
+	p.idle = append(p.idle, e)
+	e.expiry = closingIdle.After(idleFor, func() { p.closeIdle(func(other *entry) bool { return other == e }) })
+	var surplus *entry
+	if e.suspect || p.byPod[e.uid] != e {
+		surplus = e
+	} else if len(p.idle) > maxIdle {
+		surplus = p.idle[0]
+	}
+	closing := p.takeIdle(func(other *entry) bool { return other == surplus })
+	p.mu.Unlock()
+	closeAll(closing)
+}
+
+func (p *pool) closeIdle(match func(*entry) bool) {
+	p.mu.Lock()
+	closing := p.takeIdle(match)
+	p.mu.Unlock()
+	closeAll(closing)
+}
+
+// takeIdle forgets the idle sessions that match. The caller holds mu.
+func (p *pool) takeIdle(match func(*entry) bool) (taken []*session) {
+	p.idle = slices.DeleteFunc(p.idle, func(e *entry) bool {
+		if !match(e) {
+			return false
+		}
+		e.expiry.Stop()
+		if p.byPod[e.uid] == e {
+			delete(p.byPod, e.uid)
+		}
+		if e.session != nil {
+			taken = append(taken, e.session)
+		}
+		return true
+	})
+	return taken
+}
+
+func closeAll(sessions []*session) {
+	for _, s := range sessions {
+		s.close()
+	}
+}

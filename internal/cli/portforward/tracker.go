@@ -1,0 +1,112 @@
+package portforward
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/kuberelay/kuberelay/internal/run/guard"
+)
+
+const (
+	// freshFor is how long a destination is used without another look. Pods are looked up
+	// when connections come, not watched: that needs no right to watch, and an idle port
+	// costs the cluster nothing.
+	freshFor = time.Second
+	// A destination younger than usableFor is used if its lookup takes over slowLookup.
+	usableFor  = 5 * time.Second
+	slowLookup = 500 * time.Millisecond
+)
+
+var lookingUp = guard.At("forward: pod lookup")
+
+// tracker knows where a target leads. Concurrent connections share one lookup.
+type tracker struct {
+	Target
+	f *forwarder
+
+	mu      sync.Mutex
+	last    *destination // nil until the first success
+	checked time.Time    // when last was confirmed; zero if it is in doubt
+	running *lookupCall
+	waiting bool // a failure has been reported, and no success since
+}
+
+// lookupCall's result may be read once done is closed.
+type lookupCall struct {
+	done chan struct{}
+	to   *destination
+	err  error
+}
+
+func (t *tracker) destination(ctx context.Context) (*destination, error) {
+	t.mu.Lock()
+	last, age := t.last, time.Since(t.checked)
+	if age < freshFor {
+		t.mu.Unlock()
+		return last, nil
+	}
+	if t.running == nil {
+		t.running = t.begin(last)
+	}
+	call := t.running
+	t.mu.Unlock()
+
+	var slow <-chan time.Time
+	if age < usableFor {
+		slow = time.After(slowLookup)
+	}
+	select {
+	case <-call.done:
+		return call.to, call.err
+	case <-slow:
+		return last, nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+// begin starts a lookup, which outlives the connection that asked for it.
+func (t *tracker) begin(last *destination) *lookupCall {
+	call := &lookupCall{done: make(chan struct{}), err: guard.ErrPanicked}
+	var current string
+	if last != nil {
+		current = last.pod
+	}
+	lookingUp.Join(&t.f.work, func() {
+		call.to, call.err = t.f.api.lookup(t.f.ctx, t.Target, current)
+		if call.err == nil && last != nil && call.to.uid != last.uid {
+			t.f.say("%s: now forwarding to pod %s", t.Target, call.to.pod)
+		}
+	}, func() {
+		t.mu.Lock()
+		t.running, t.checked = nil, time.Time{}
+		if call.err == nil {
+			t.last, t.checked = call.to, time.Now()
+		}
+		t.mu.Unlock()
+		close(call.done)
+	})
+	return call
+}
+
+// doubt makes the next connection look the destination up.
+func (t *tracker) doubt() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.checked = time.Time{}
+}
+
+// report says when the target stops being reachable (err), and when it is again (nil).
+func (t *tracker) report(err error) {
+	t.mu.Lock()
+	changed := t.waiting != (err != nil)
+	t.waiting = err != nil
+	t.mu.Unlock()
+	switch {
+	case changed && err != nil:
+		t.f.say("%s: %v; each new connection waits up to %v", t.Target, err, t.f.ConnectTimeout)
+	case changed:
+		t.f.say("%s: reachable again", t.Target)
+	}
+}

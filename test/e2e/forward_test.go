@@ -1,0 +1,267 @@
+package e2e
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os/exec"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+)
+
+// probe is one connection to a forwarded port.
+type probe struct {
+	begun, ended time.Time
+	err          error
+}
+
+func echoOnce(address string) error {
+	conn, err := net.DialTimeout("tcp", address, 30*time.Second)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	sent := rand.Text()
+	got := make([]byte, len(sent))
+	_ = conn.SetDeadline(time.Now().Add(20 * time.Second)) // fails as the write does
+	if _, err := io.WriteString(conn, sent); err != nil {
+		return err
+	}
+	if _, err := io.ReadFull(conn, got); err != nil {
+		return err
+	}
+	if string(got) != sent {
+		return fmt.Errorf("sent %q, got %q", sent, got)
+	}
+	return nil
+}
+
+// prober opens 20 connections a second.
+type prober struct {
+	mu     sync.Mutex
+	probes []probe
+	stop   func()
+}
+
+func startProber(t *testing.T, address string) *prober {
+	ctx, cancel := context.WithCancel(t.Context())
+	var all sync.WaitGroup
+	p := &prober{stop: func() { cancel(); all.Wait() }}
+	t.Cleanup(p.stop)
+	all.Go(func() {
+		for tick := time.Tick(50 * time.Millisecond); ctx.Err() == nil; <-tick {
+			all.Go(func() {
+				begun := time.Now()
+				err := echoOnce(address)
+				p.mu.Lock()
+				defer p.mu.Unlock()
+				p.probes = append(p.probes, probe{begun, time.Now(), err})
+			})
+		}
+	})
+	return p
+}
+
+// await returns once n connections have ended that began over a second from now.
+func (p *prober) await(n int) {
+	since := time.Now().Add(time.Second)
+	for tick, count := time.Tick(100*time.Millisecond), 0; count < n; <-tick {
+		count = 0
+		p.mu.Lock()
+		for _, probe := range p.probes {
+			if probe.begun.After(since) {
+				count++
+			}
+		}
+		p.mu.Unlock()
+	}
+}
+
+// count sorts the failures. Excused are the connections that were open during a fault, or
+// began within a second of it.
+func (p *prober) count(faults []time.Time) (answered, refused int, unexcused []error) {
+	for _, probe := range p.probes {
+		if probe.err == nil {
+			answered++
+			continue
+		}
+		if errors.Is(probe.err, syscall.ECONNREFUSED) {
+			refused++
+		}
+		excused := false
+		for _, at := range faults {
+			excused = excused || probe.ended.After(at) && probe.begun.Before(at.Add(time.Second))
+		}
+		if !excused {
+			unexcused = append(unexcused, fmt.Errorf("%s: %w", probe.begun.Format(time.StampMilli), probe.err))
+		}
+	}
+	return answered, refused, unexcused
+}
+
+// webService creates the service web, and returns a func that replaces its pod. The lab has
+// no controllers.
+func webService(t *testing.T, namespace string) (replace func() string) {
+	type object = map[string]any
+	base := "/api/v1/namespaces/" + namespace
+	check(t, cluster.Create(t.Context(), base+"/services", object{
+		"metadata": object{"name": "web"},
+		"spec":     object{"selector": object{"app": "web"}, "ports": []object{{"port": 80, "targetPort": "echo"}}},
+	}))
+	n := 0
+	return func() string {
+		if n > 0 {
+			check(t, cluster.Do(t.Context(), http.MethodDelete, fmt.Sprintf("%s/pods/web-%d", base, n), nil, nil))
+		}
+		n++
+		name := fmt.Sprint("web-", n)
+		check(t, cluster.Create(t.Context(), base+"/pods", object{
+			"metadata": object{"name": name, "labels": object{"app": "web"}},
+			"spec": object{
+				"nodeName": cluster.Nodes()[0], "automountServiceAccountToken": false,
+				"containers": []object{{"name": "main", "image": "lab", "ports": []object{{"name": "echo", "containerPort": 7}}}},
+			},
+		}))
+		return name
+	}
+}
+
+// startForward runs kuberelay forward, and returns the address of its first line.
+func startForward(t *testing.T, args ...string) (*relay, string) {
+	t.Helper()
+	r, stdout := launchCommand(t, exec.Command(kuberelay, append([]string{"forward", "--address=127.0.0.1"}, args...)...))
+	line := <-stdout
+	if !strings.HasPrefix(line, "Forwarding from ") || !strings.HasSuffix(line, " -> 7") {
+		t.Fatalf("first line %q; stderr:\n%s", line, r.log)
+	}
+	return r, strings.Fields(line)[2]
+}
+
+// TestForward connects through kuberelay forward and kubectl port-forward while pods are
+// replaced, and API servers are frozen and killed. The short form does each once, to the
+// server that carries the connections; the long one goes through all servers for three minutes.
+func TestForward(t *testing.T) {
+	restored(t)
+	direct := frontAll(t)
+	namespace := direct.namespace()
+	replace := webService(t, namespace)
+	replace()
+	r, address := startForward(t, "svc/web", ":80", "-n", namespace, "--kubeconfig="+cluster.Kubeconfig(),
+		"--admin-address=127.0.0.1:0", "--log-level=info", "--log-format=json")
+	r.Admin = r.adminURL()
+	r.awaitAllReady(serverIDs(), time.Minute)
+	kubectl := (&relay{t: t, URL: cluster.Servers[0].URL()}).startKubectl("port-forward", "svc/web", ":80", "-n", namespace, "--kubeconfig="+cluster.Kubeconfig())
+	theirs := startProber(t, strings.Fields(kubectl.next(t))[2])
+	go func() {
+		for range kubectl.lines { // a line for each connection
+		}
+	}()
+	ours := startProber(t, address)
+	ours.await(20)
+
+	var faults []time.Time
+	carrier := func() (i int) {
+		r.await("a server carries the session", time.Minute, func(all map[string]upstream) bool {
+			for i = range cluster.Servers {
+				if all[cluster.Servers[i].Address()].Streams > 0 {
+					return true
+				}
+			}
+			return false
+		})
+		return i
+	}
+	fail := func(id string, fault func() error) {
+		faults = append(faults, time.Now())
+		check(t, fault())
+		faults = append(faults, time.Now())
+		r.awaitState(id, "DOWN", time.Minute)
+		ours.await(40)
+	}
+	long := sized(false, true)
+	for round, end := 0, time.Now().Add(3*time.Minute); round == 0 || long && (round < len(cluster.Servers) || time.Now().Before(end)); round++ {
+		pod := replace()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		_, err := r.log.wait(ctx, func(line string) bool { return strings.Contains(line, "now forwarding to pod "+pod) })
+		cancel()
+		check(t, err)
+		ours.await(20)
+
+		s := cluster.Servers[carrier()]
+		fail(s.Address(), s.Stop)
+		check(t, s.Cont())
+		r.awaitAllReady(serverIDs(), time.Minute)
+
+		s = cluster.Servers[carrier()]
+		fail(s.Address(), s.Kill)
+		if long {
+			check(t, s.Start(t.Context()))
+			r.awaitAllReady(serverIDs(), 2*time.Minute)
+			s = cluster.Servers[round%len(cluster.Servers)]
+			fail(s.Address(), s.Stop)
+			check(t, s.Cont())
+			fail(s.Address(), s.Kill)
+			check(t, s.Start(t.Context()))
+			r.awaitAllReady(serverIDs(), 2*time.Minute)
+		}
+	}
+	ours.stop()
+	theirs.stop()
+
+	for name, p := range map[string]*prober{"kuberelay forward": ours, "kubectl port-forward": theirs} {
+		answered, refused, unexcused := p.count(faults)
+		t.Logf("%s: %d connections, %d answered, %d refused, %d failed that began over a second after a fault",
+			name, len(p.probes), answered, refused, len(unexcused))
+		if p == ours && (refused > 0 || len(unexcused) > 0) {
+			t.Errorf("%s: %v", name, errors.Join(unexcused...))
+		}
+	}
+}
+
+// TestForwardThroughASharedListener forwards fifty ports as a client with the default limits
+// and no right to watch.
+func TestForwardThroughASharedListener(t *testing.T) {
+	namespace := frontAll(t).namespace()
+	webService(t, namespace)()
+	bob := people(t, "bob")[0]
+	s := newServed(t, setup{clients: []string{strings.Replace(bob.client("forward"), ", limits: {requestsPerSecond: 0, maxInFlight: 0}", "", 1)}})
+	s.setup.policies = append(s.setup.policies, `{name: forward, rules: [{apiGroups: [""], resources: [services], verbs: [get]}, `+
+		`{apiGroups: [""], resources: [pods], verbs: [get, list]}, {apiGroups: [""], resources: [pods/portforward], verbs: [create]}]}`)
+	s.start(t)
+	args := []string{"-n", namespace, "--server=" + s.team, "--certificate-authority=" + cluster.CAFile(), "--token=" + bob.token, "--kubeconfig=/dev/null"}
+	for range 50 {
+		args = append(args, "svc/web", ":80")
+	}
+	cmd := exec.CommandContext(t.Context(), kuberelay, append([]string{"forward", "--address=127.0.0.1"}, args...)...)
+	cmd.Env = []string{"HOME=" + t.TempDir()}
+	stderr := &output{}
+	cmd.Stderr = stderr
+	stdout, err := cmd.StdoutPipe()
+	check(t, err)
+	check(t, cmd.Start())
+	t.Cleanup(func() { _ = cmd.Wait() }) // killed
+	var all sync.WaitGroup
+	defer all.Wait()
+	for range 50 {
+		var address string
+		if _, err := fmt.Fscanf(stdout, "Forwarding from %s -> 7\n", &address); err != nil {
+			t.Fatalf("%v; stderr:\n%s", err, stderr)
+		}
+		all.Go(func() {
+			if err := echoOnce(address); err != nil {
+				t.Errorf("%s: %v", address, err)
+			}
+		})
+	}
+	all.Wait()
+	if text := stderr.String(); strings.Contains(text, "TooManyRequests") || strings.Contains(text, "Forbidden") {
+		t.Errorf("stderr:\n%s", text)
+	}
+}

@@ -40,7 +40,7 @@ COMMAND -n shop svc/web 8080:80 svc/postgres 5432
 # Forward to a ready pod with a label
 COMMAND -l app=web 8080:80`
 
-var awaitingSignal = guard.At("forward: signals")
+var endingForward = guard.At("forward: signals")
 
 // newForward returns the command that replaces kubectl port-forward.
 func newForward(s streams) *cobra.Command {
@@ -141,7 +141,7 @@ func runForward(s streams, flags config.ProxyFlags, conn *connection, o portforw
 	defer cancel()
 	signals, stop := notify(false)
 	defer stop()
-	awaitingSignal.GoLoop(ctx, func() {
+	endingForward.GoLoop(ctx, func() {
 		select {
 		case <-signals:
 			cancel()

@@ -32,7 +32,6 @@ func echoingPod(s *fakeapi.Server) {
 		})
 		if conn != nil {
 			<-conn.CloseChan()
-			conn.Close()
 		}
 	}))
 }

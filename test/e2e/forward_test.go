@@ -230,12 +230,13 @@ func TestForward(t *testing.T) {
 func TestForwardThroughASharedListener(t *testing.T) {
 	namespace := frontAll(t).namespace()
 	webService(t, namespace)()
-	bob := people(t, "bob")[0]
-	s := newServed(t, setup{clients: []string{strings.Replace(bob.client("forward"), ", limits: {requestsPerSecond: 0, maxInFlight: 0}", "", 1)}})
+	alice := people(t, "alice")[0]
+	s := newServed(t, setup{clients: []string{strings.Replace(alice.client("forward"), ", limits: {requestsPerSecond: 0, maxInFlight: 0}", "", 1)}})
 	s.setup.policies = append(s.setup.policies, `{name: forward, rules: [{apiGroups: [""], resources: [services], verbs: [get]}, `+
 		`{apiGroups: [""], resources: [pods], verbs: [get, list]}, {apiGroups: [""], resources: [pods/portforward], verbs: [create]}]}`)
+	s.write(t)
 	s.start(t)
-	args := []string{"-n", namespace, "--server=" + s.team, "--certificate-authority=" + cluster.CAFile(), "--token=" + bob.token, "--kubeconfig=/dev/null"}
+	args := []string{"-n", namespace, "--server=" + s.team, "--certificate-authority=" + cluster.CAFile(), "--token=" + alice.token, "--kubeconfig=/dev/null"}
 	for range 50 {
 		args = append(args, "svc/web", ":80")
 	}

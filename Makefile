@@ -92,6 +92,10 @@ chaos: ## Make API servers fail in every way, under 80 clients that check it.
 	@echo "starting a cluster (built for minutes the first time), then about fifteen minutes of faults"
 	@cd test/e2e && KUBERELAY_E2E_CHAOS=5m KUBERELAY_E2E_LOAD=30s go test -count=1 -timeout=40m -v -run='Chaos|Kill|Hang|Hedged|StreamsGoOn|Restart|Etcd|AllDown|Informer' .
 
+.PHONY: forward
+forward: ## Compare forward with kubectl port-forward under faults, 3 min.
+	@cd test/e2e && KUBERELAY_E2E_LONG=1 go test -count=1 -timeout=30m -v -run='^TestForward$$' .
+
 .PHONY: manager
 manager: ## Run an operator with a lease while API servers are killed, 10 min.
 	@echo "starting a cluster (built for minutes the first time), then ten minutes with a kill -9 every ten seconds"

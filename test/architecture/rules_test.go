@@ -36,9 +36,10 @@ var imports = map[string][]string{
 	"cli": {
 		"admin", "auth/identify", "auth/policy", "config", "daemon", "gossip", "health", "proxy", "proxy/filter",
 		"internal/cli/autostart", "internal/cli/doctor", "internal/cli/logging", "internal/cli/login",
-		"internal/cli/rbac", "internal/cli/sdnotify", "internal/cli/setup", "internal/cli/tracing",
-		"internal/cred/secret", "internal/kube/hosts", "internal/net/listen", "internal/os/fileperm",
-		"internal/run/guard", "internal/run/stall", "internal/text/message", "internal/text/textfile",
+		"internal/cli/portforward", "internal/cli/rbac", "internal/cli/sdnotify", "internal/cli/setup",
+		"internal/cli/tracing", "internal/cred/secret", "internal/kube/hosts", "internal/net/listen",
+		"internal/os/fileperm", "internal/run/guard", "internal/run/stall", "internal/text/message",
+		"internal/text/textfile",
 	},
 
 	"cmd/kuberelay": {"cli"},
@@ -101,10 +102,11 @@ var imports = map[string][]string{
 		"internal/cred/oidcclient", "internal/cred/secret", "internal/net/peercred", "internal/os/fileperm",
 		"internal/run/guard",
 	},
-	"internal/cli/rbac":     {"auth", "auth/header", "auth/policy", "config", "internal/text/message"},
-	"internal/cli/sdnotify": {"internal/run/guard"},
-	"internal/cli/setup":    {"config", "internal/cli/rbac"},
-	"internal/cli/tracing":  {"internal/run/guard", "internal/text/textfile"},
+	"internal/cli/portforward": {"internal/run/guard"},
+	"internal/cli/rbac":        {"auth", "auth/header", "auth/policy", "config", "internal/text/message"},
+	"internal/cli/sdnotify":    {"internal/run/guard"},
+	"internal/cli/setup":       {"config", "internal/cli/rbac"},
+	"internal/cli/tracing":     {"internal/run/guard", "internal/text/textfile"},
 
 	"internal/cmd/manpages": {"cli"},
 	"internal/cmd/schemagen": {

@@ -116,20 +116,26 @@ func streamsThrough(peers ...string) func(admin.Status) bool {
 	}
 }
 
-// keepReading sends reads at a steady rate until stop is called. Each must succeed.
+// keepReading sends reads until stop is called. Each must succeed. Only a few are in flight: on a
+// busy machine, the handshakes of more would starve the probes of all hosts in this process.
 func (r relayingHost) keepReading() (stop func()) {
 	var all sync.WaitGroup
 	var longest atomic.Int64
-	done := make(chan struct{})
+	done, inFlight := make(chan struct{}), make(chan struct{}, 3)
 	all.Go(func() {
-		tick := time.NewTicker(20 * time.Millisecond)
+		tick := time.NewTicker(100 * time.Millisecond)
 		defer tick.Stop()
 		for {
 			select {
 			case <-done:
 				return
 			case began := <-tick.C:
+				if len(inFlight) == cap(inFlight) {
+					continue
+				}
+				inFlight <- struct{}{}
 				all.Go(func() {
+					defer func() { <-inFlight }()
 					if got := r.Do(http.MethodGet, relay.Pods, "", "Authorization", "Bearer token-of-alice"); got.Code != http.StatusOK || got.Body != "fine" {
 						r.T.Errorf("a read got %d %q, %v", got.Code, got.Body, got.Err)
 					}

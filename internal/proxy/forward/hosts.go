@@ -85,7 +85,10 @@ func revokedAt(x *exchange, id string) {
 // refuses it as revoked. It is nil otherwise.
 func (c *Cluster) Revoked() *flight.EndedError {
 	id := c.Hosts.Revoker()
-	if id == "" || len(c.Pool.Status()) < 2 { // a lone host can say so itself
+	if id == "" {
+		return nil
+	}
+	if all := c.Pool.Status(); len(all) == 1 && all[0].ID == id { // a lone host can say so itself
 		return nil
 	}
 	if f := c.Hooks.Observe; f != nil {

@@ -22,10 +22,15 @@ func probes(r *http.Request) bool {
 }
 
 // aboutHosts answers an identified client from memory. Every kuberelay proxy asks every two
-// seconds, so the request is neither charged to the client's limits nor audited, unless it is
-// refused. A cluster for which the client has no grant looks like one that does not exist.
+// seconds, so the request is not audited, unless it is refused. Only the list of groups, whose cost
+// grows with the cluster, counts towards the client's rate. A cluster for which the client has no
+// grant looks like one that does not exist.
 func (in *incoming) aboutHosts(escaped string) {
-	client, ok := in.recognize(in.accepted())
+	admit := in.recognize
+	if trimCluster(escaped) == hosts.GroupsPath {
+		admit = in.identify
+	}
+	client, ok := admit(in.accepted())
 	if !ok {
 		return
 	}

@@ -3,10 +3,8 @@ package hosts
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"net/http"
-	"net/http/httptest"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -60,34 +58,6 @@ func FuzzReport(f *testing.F) {
 			}
 		}
 	})
-}
-
-func TestFetch(t *testing.T) {
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch strings.TrimSuffix(r.URL.Path, Path) {
-		case "/new":
-			fmt.Fprint(w, `{"hosts":[{"name":"a","url":"https://a"},{"name":"b","url":"http://b"}]}`)
-		case "/old":
-			w.WriteHeader(http.StatusForbidden)
-		case "/garbage":
-			fmt.Fprint(w, "<html>")
-		default:
-			w.WriteHeader(http.StatusUnauthorized)
-		}
-	}))
-	defer server.Close()
-	fetch := func(path string) (List, error) { return Fetch(t.Context(), server.Client(), server.URL+path) }
-	if l, err := fetch("/new/"); err != nil || !cmp.Equal(l.Hosts, []Host{{"a", "https://a"}}) {
-		t.Errorf("%v, %v", l, err)
-	}
-	if _, err := fetch("/old"); !errors.Is(err, ErrNotListed) {
-		t.Errorf("an earlier release: %v", err)
-	}
-	for _, path := range []string{"/garbage", "/refused", "/%"} {
-		if _, err := fetch(path); err == nil || errors.Is(err, ErrNotListed) {
-			t.Errorf("%s: %v", path, err)
-		}
-	}
 }
 
 func TestTheExtensionSurvivesTheFile(t *testing.T) {

@@ -1,12 +1,7 @@
 package hosts
 
 import (
-	"context"
-	"encoding/json"
 	"errors"
-	"fmt"
-	"io"
-	"net/http"
 	"net/url"
 	"slices"
 	"strconv"
@@ -21,8 +16,6 @@ const (
 	Max = 64
 	// maxURL fits the longest DNS name with scheme and port.
 	maxURL = 270
-	// maxDocument is how many bytes of a list are read.
-	maxDocument = 64 << 10
 )
 
 // List has the hosts of one service, sorted by name.
@@ -89,37 +82,4 @@ func validHost(u *url.URL) bool {
 		allowed = "abcdef0123456789:."
 	}
 	return name != "" && name != "0.0.0.0" && name != "::" && strings.Trim(name, allowed) == ""
-}
-
-// ErrNotListed is the error of a server that has no list: an API server, or an earlier release.
-var ErrNotListed = errors.New("the server does not list its hosts")
-
-// Fetch asks the server of a kubeconfig for the hosts of its service. The client has to add the
-// credential. Hosts with an invalid URL are left out.
-func Fetch(ctx context.Context, client *http.Client, server string) (List, error) {
-	r, err := http.NewRequestWithContext(ctx, http.MethodGet, strings.TrimRight(server, "/")+Path, nil)
-	if err != nil {
-		return List{}, fmt.Errorf("list the hosts: %w", err)
-	}
-	resp, err := client.Do(r)
-	if err != nil {
-		return List{}, fmt.Errorf("list the hosts: %w", err)
-	}
-	defer resp.Body.Close()
-	switch resp.StatusCode {
-	case http.StatusOK:
-	case http.StatusForbidden, http.StatusNotFound:
-		return List{}, ErrNotListed
-	default:
-		return List{}, fmt.Errorf("list the hosts: GET %s: HTTP %d", Path, resp.StatusCode)
-	}
-	var l List
-	if err := json.NewDecoder(io.LimitReader(resp.Body, maxDocument)).Decode(&l); err != nil {
-		return List{}, fmt.Errorf("list the hosts: GET %s: %w", Path, err)
-	}
-	l.Hosts = slices.DeleteFunc(l.Hosts, func(h Host) bool {
-		_, err := ParseURL(h.URL)
-		return err != nil
-	})
-	return l, nil
 }

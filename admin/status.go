@@ -128,13 +128,14 @@ func (u UpstreamStatus) Runs() string {
 type ListenerStatus struct {
 	Name    string `json:"name"`
 	Address string `json:"address"` // as bound: with the port in use
-	Mode    string `json:"mode"`    // single or shared
+	Mode    string `json:"mode"`    // single, shared, passthrough or connect
 	Cluster string `json:"cluster"` // served at /
 
 	Identify []string `json:"identify,omitempty"` // how a shared listener identifies clients: uid, bearer, certificate, oidc
 	TLS      bool     `json:"tls"`
 
 	AdvertiseURL string `json:"advertiseURL,omitempty"` // at which clients on other machines reach it
+	Connections  int    `json:"connections,omitempty"`  // open now
 }
 
 // InFlightStatus counts what is in flight, in all clusters together.

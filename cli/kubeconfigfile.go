@@ -34,6 +34,13 @@ func (w *kubeconfigOptions) kubeconfig(ctx context.Context, c *config.Configurat
 	if err != nil {
 		return nil, nil, err
 	}
+	if l.Mode.Passes() {
+		change := "set server to https://ADDRESS and tls-server-name to kubernetes.default.svc"
+		if l.Mode == config.Connect {
+			change = "set proxy-url to http://ADDRESS"
+		}
+		return nil, nil, fmt.Errorf("listener %s has mode %s, so its clients keep their own kubeconfig: there, %s, where ADDRESS reaches %s", l.Name, l.Mode, change, l.Address)
+	}
 	base, err := w.url(l)
 	if err != nil {
 		return nil, nil, err

@@ -16,7 +16,7 @@ func (l *Listener) checkAdvertiseURL() error {
 	if l.AdvertiseURL == "" {
 		return nil
 	}
-	if l.Mode == Single {
+	if l.Mode == Single || l.Mode.Passes() {
 		return errors.New("applies only to shared listeners, which tell it to identified clients: remove it, or set mode: shared")
 	}
 	if _, err := hosts.ParseURL(l.AdvertiseURL); err != nil {

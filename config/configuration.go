@@ -193,7 +193,7 @@ type Discovery struct {
 	Interval time.Duration `yaml:"interval"`
 }
 
-// Mode is whether a listener identifies its clients.
+// Mode is how a listener treats its clients.
 type Mode string
 
 const (
@@ -205,6 +205,13 @@ const (
 	// Shared identifies each client, and calls the cluster as that client's
 	// user.
 	Shared Mode = "shared"
+
+	// Passthrough passes each TCP connection to an API server. Clients bring their own
+	// credentials, and see the server's certificate.
+	Passthrough Mode = "passthrough"
+
+	// Connect is Passthrough after an HTTP CONNECT to one of the cluster's servers.
+	Connect Mode = "connect"
 )
 
 // Listener is an address to serve, and what is served there.
@@ -228,8 +235,17 @@ type Listener struct {
 
 	// Mode is whether clients are identified: with single, anyone who reaches the listener
 	// acts as the kubeconfig's user, as with kubectl proxy; shared identifies each client.
-	// Required.
+	// passthrough and connect (for a proxy-url) leave TLS and authentication to the API
+	// server. Required.
 	Mode Mode `yaml:"mode"`
+
+	// AllowedCIDRs are the networks (10.1.0.0/24, fd00::/8) of a passthrough or connect
+	// listener's clients. Required if other machines can reach it. Default: loopback.
+	AllowedCIDRs []string `yaml:"allowedCIDRs"`
+
+	// MaxConnectionsPerAddress is how many connections one IPv4 address or IPv6 /64 may have
+	// to a passthrough or connect listener. Zero means 1000.
+	MaxConnectionsPerAddress int `yaml:"maxConnectionsPerAddress"`
 
 	// Identify are the kinds of evidence that a shared listener accepts, at least one.
 	Identify []identify.Method `yaml:"identify"`
@@ -275,7 +291,7 @@ type Listener struct {
 	AppendServerPath bool `yaml:"appendServerPath"`
 
 	// KeepAlive is the period of TCP keep-alive probes on upgraded connections (exec, attach,
-	// port-forward). Zero means Go's default of 15s, as with kubectl proxy (despite its help);
+	// port-forward) and passed ones. Zero means Go's default of 15s, as with kubectl proxy (despite its help);
 	// a negative value disables them.
 	KeepAlive time.Duration `yaml:"keepAlive"`
 }

@@ -17,7 +17,7 @@ import (
 
 func (l *Listener) validate(field string, p *problems) {
 	p.add(field+".address", checkAddress(l.Address))
-	p.add(field+".mode", oneOf(string(l.Mode), string(Single), string(Shared)))
+	p.add(field+".mode", oneOf(string(l.Mode), string(Single), string(Shared), string(Passthrough), string(Connect)))
 	if _, unix := unixSocket(l.Address); l.SocketMode != 0 && !unix {
 		p.add(field+".socketMode", errors.New("applies only to Unix sockets: remove it, or use an address unix:///PATH"))
 	}
@@ -26,8 +26,12 @@ func (l *Listener) validate(field string, p *problems) {
 	switch l.Mode {
 	case Single:
 		l.validateSingle(field, p)
+		l.validateReading(field, p)
 	case Shared:
 		l.validateShared(field, p)
+		l.validateReading(field, p)
+	case Passthrough, Connect:
+		l.validatePassing(field, p)
 	}
 }
 
@@ -181,6 +185,8 @@ func (l *Listener) reach() reach {
 // name.
 func (l *Listener) CheckBound(a net.Addr) error {
 	switch {
+	case l.Mode.Passes() && len(l.AllowedCIDRs) == 0 && !listen.Loopback(a):
+		return fmt.Errorf("listener %q is bound to %v, which other machines can reach: %s", l.Name, a, needsCIDRs)
 	case l.Mode != Shared || listen.Loopback(a):
 		return nil
 	case l.TLS == nil:

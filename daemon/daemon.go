@@ -26,6 +26,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/daemon/webhook"
 	"github.com/kuberelay/kuberelay/internal/kube/hosts"
 	"github.com/kuberelay/kuberelay/internal/net/listen"
+	"github.com/kuberelay/kuberelay/internal/passthrough"
 	"github.com/kuberelay/kuberelay/internal/relay"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 	"github.com/kuberelay/kuberelay/internal/run/stall"
@@ -89,9 +90,10 @@ type Daemon struct {
 	views    views
 	files    files
 
-	reloading *lock.Mutex                  // held while the generation is replaced
-	stopped   bool                         // guarded by reloading: no reload begins any more
-	current   atomic.Pointer[generation]   // what the configuration in force was built into
+	reloading *lock.Mutex                // held while the generation is replaced
+	stopped   bool                       // guarded by reloading: no reload begins any more
+	current   atomic.Pointer[generation] // what the configuration in force was built into
+	passed    *passthrough.Metrics
 	access    atomic.Pointer[proxy.Access] // who may do what through shared listeners
 	reloads   atomic.Pointer[reloadState]
 	first     *config.Configuration // the configuration at start, parts of which last until a restart

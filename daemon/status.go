@@ -88,6 +88,7 @@ func statusOf(l *frontend.Listener) admin.ListenerStatus {
 	if addr := l.Addr(); addr != nil {
 		s.Address = addr.String()
 	}
+	s.Connections, _ = l.Connections()
 	for _, m := range c.Identify {
 		s.Identify = append(s.Identify, string(m))
 	}

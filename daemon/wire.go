@@ -24,6 +24,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/daemon/recorder"
 	"github.com/kuberelay/kuberelay/internal/daemon/upstreams"
 	"github.com/kuberelay/kuberelay/internal/net/peercred"
+	"github.com/kuberelay/kuberelay/internal/passthrough"
 	"github.com/kuberelay/kuberelay/proxy"
 	"github.com/kuberelay/kuberelay/proxy/filter"
 	"github.com/kuberelay/kuberelay/proxy/flight"
@@ -63,6 +64,7 @@ func newDaemon(o Options) *Daemon {
 	d.reloading = lock.New("a reload", reloadTimeout, d.pulse.Of(stuckReload).Beat("a reload in progress"))
 	d.reloads.Store(&reloadState{loaded: time.Now(), hash: hashFile(o.ConfigFile)})
 	d.faults = &faults.Reporter{Log: d.log, Metrics: d.metrics, Pulse: &d.pulse, Event: d.events.Add}
+	d.passed = passthrough.NewMetrics(d.metrics.Registry())
 	d.metrics.Stalled(d.faults.Stalled)
 	d.metrics.Connections(func() map[string]admin.Connections { return connectionsOf(d.current.Load(), d.admin) })
 	d.metrics.Issuers(func() []admin.IssuerStatus { return issuersOf(d.current.Load()) })
@@ -226,6 +228,9 @@ func (w wiring) newService(g *generation, c config.Listener, at *frontend.Listen
 	d, cluster := w.d, g.cluster(c.Cluster)
 	if cluster == nil {
 		return nil, fmt.Errorf("there is no cluster %q", c.Cluster)
+	}
+	if c.Mode.Passes() {
+		return w.newPassthrough(g, c), nil
 	}
 	record := recorder.NewRequests(c.Name, d.metrics, d.log, g.config.Log.AccessLog)
 	o := proxy.Options{

@@ -140,7 +140,7 @@ function credentials(s, now) {
 
 function listeners(s) {
   list('listeners', 'Listeners', ['Listener', 'Address', 'Mode', 'Cluster', 'TLS', 'Identifies by'],
-    s.listeners.map(l => [l.name, { cls: 'id', text: l.name }, [{ text: l.address }, small(l.advertiseURL)], l.mode, l.cluster, l.tls ? 'yes' : 'no', (l.identify ?? []).join(', ') || '–']));
+    s.listeners.map(l => [l.name, { cls: 'id', text: l.name }, [{ text: l.address }, small(l.advertiseURL)], l.mode, l.cluster, l.tls ? 'yes' : ['passthrough', 'connect'].includes(l.mode) ? 'untouched' : 'no', (l.identify ?? []).join(', ') || '–']));
 }
 
 function config(s, now) {

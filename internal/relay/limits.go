@@ -12,8 +12,6 @@ const (
 	handshakeTimeout = 5 * time.Second
 	// connectTimeout bounds the connection to the API server. Callers wait two seconds.
 	connectTimeout = 2 * time.Second
-	// halfOpenTimeout is how long one direction may be silent after the other has ended.
-	halfOpenTimeout = 30 * time.Second
 
 	// Unfinished handshakes from one IP address, and from all.
 	maxHandshakesOfHost = 128

@@ -1,8 +1,12 @@
 package relay
 
 import (
+	"net"
+
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
+
+	"github.com/kuberelay/kuberelay/internal/net/duplex"
 )
 
 // metrics have bounded labels: clusters are configured, and peers have certificates.
@@ -38,6 +42,12 @@ const (
 	toServer = "to_server"
 	toPeer   = "to_peer"
 )
+
+// side counts the bytes that are read from a connection.
+func (m *metrics) side(c net.Conn, peer, direction string) duplex.Side {
+	bytes := m.bytes.WithLabelValues(peer, direction)
+	return duplex.Side{Conn: c, Passed: func(n int) { bytes.Add(float64(n)) }}
+}
 
 // prepare creates a peer's series, so that the first use of a route shows as an increase.
 func (m *metrics) prepare(peer string, clusters []string) {

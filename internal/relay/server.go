@@ -14,6 +14,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/kuberelay/kuberelay/internal/net/connlimit"
+	"github.com/kuberelay/kuberelay/internal/net/duplex"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
@@ -202,9 +203,7 @@ func (r *Relay) serve(ctx context.Context, c *caller, greeted func()) {
 		defer served.Dec()
 		if answer(Accepted, nil) {
 			_ = c.socket.SetDeadline(time.Time{})
-			join(ctx, c.end,
-				side{conn, r.metrics.bytes.WithLabelValues(peer, toServer)},
-				side{server, r.metrics.bytes.WithLabelValues(peer, toPeer)})
+			duplex.Join(ctx, r.metrics.side(callerConn{conn, c.end}, peer, toServer), r.metrics.side(server, peer, toPeer))
 		}
 	}
 }
@@ -266,4 +265,17 @@ func (r *Relay) refuse(socket net.Conn, refusal Refusal, fields ...zap.Field) {
 		r.options.Log.Warn("the relay has refused a connection", append(fields,
 			zap.String("reason", reason), zap.Stringer("from", socket.RemoteAddr()), zap.Int("more-since-the-last-line", skipped))...)
 	}
+}
+
+// callerConn closes without TLS's closing alert, which would make a failure look like the
+// server's own end, and could block.
+type callerConn struct {
+	*tls.Conn
+	end func()
+}
+
+// Close implements [net.Conn].
+func (c callerConn) Close() error {
+	c.end()
+	return nil
 }

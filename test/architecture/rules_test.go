@@ -59,8 +59,8 @@ var imports = map[string][]string{
 		"internal/daemon/grant", "internal/daemon/lock", "internal/daemon/peering", "internal/daemon/quota",
 		"internal/daemon/recorder", "internal/daemon/revocation", "internal/daemon/traffic", "internal/daemon/upstreams",
 		"internal/daemon/webhook", "internal/http/h1", "internal/kube/hosts", "internal/net/listen",
-		"internal/net/peercred", "internal/os/fileperm", "internal/os/filestate", "internal/relay", "internal/run/guard",
-		"internal/run/stall",
+		"internal/net/peercred", "internal/os/fileperm", "internal/os/filestate", "internal/passthrough",
+		"internal/relay", "internal/run/guard", "internal/run/stall",
 	},
 
 	"gossip": {
@@ -131,7 +131,8 @@ var imports = map[string][]string{
 	"internal/daemon/frontend": {
 		"auth/identify", "config", "internal/cred/crl", "internal/http/h1", "internal/http/h2server",
 		"internal/net/connlimit", "internal/net/listen", "internal/net/peercred", "internal/os/fileperm",
-		"internal/os/filestate", "internal/run/guard", "internal/run/logthrottle", "internal/text/textfile",
+		"internal/os/filestate", "internal/passthrough", "internal/run/guard", "internal/run/logthrottle",
+		"internal/text/textfile",
 	},
 	"internal/daemon/grant": {
 		"admin", "audit", "auth/identify", "config", "gossip", "gossip/wire", "proxy", "internal/daemon/decision",
@@ -153,8 +154,8 @@ var imports = map[string][]string{
 	"internal/daemon/upstreams": {
 		"admin", "auth", "balancer", "config", "gossip", "health", "proxy", "proxy/hedge", "proxy/share", "proxy/stream",
 		"proxy/upstream", "internal/http/h1", "internal/kube/apigroups", "internal/kube/endpoints",
-		"internal/kube/hosts", "internal/os/fileperm", "internal/relay", "internal/relay/route", "internal/run/guard",
-		"internal/run/logthrottle", "internal/run/stall",
+		"internal/kube/hosts", "internal/os/fileperm", "internal/passthrough", "internal/relay", "internal/relay/route",
+		"internal/run/guard", "internal/run/logthrottle", "internal/run/stall",
 	},
 	"internal/daemon/webhook": {"internal/os/fileperm", "internal/text/textfile"},
 
@@ -168,6 +169,7 @@ var imports = map[string][]string{
 	"internal/kube/writecheck": {"auth/policy"},
 
 	"internal/net/connlimit": {"internal/net/rawio"},
+	"internal/net/duplex":    {"internal/run/guard"},
 	"internal/net/hangup":    {"internal/run/guard"},
 	"internal/net/listen":    {},
 	"internal/net/peercred":  {},
@@ -176,6 +178,11 @@ var imports = map[string][]string{
 	"internal/os/fileperm":   {},
 	"internal/os/filestate":  {},
 	"internal/os/subprocess": {"internal/run/guard"},
+
+	"internal/passthrough": {
+		"balancer", "proxy", "proxy/flight", "proxy/upstream", "internal/net/connlimit", "internal/net/duplex",
+		"internal/run/guard", "internal/run/logthrottle",
+	},
 
 	"internal/proxy/admission": {
 		"admin", "audit", "auth", "auth/header", "auth/identify", "auth/limit", "auth/policy", "balancer",
@@ -194,8 +201,8 @@ var imports = map[string][]string{
 	},
 
 	"internal/relay": {
-		"admin", "gossip", "gossip/transport", "gossip/wire", "internal/net/connlimit", "internal/net/rawio",
-		"internal/run/guard", "internal/run/logthrottle", "internal/text/textfile",
+		"admin", "gossip", "gossip/transport", "gossip/wire", "internal/net/connlimit", "internal/net/duplex",
+		"internal/net/rawio", "internal/run/guard", "internal/run/logthrottle", "internal/text/textfile",
 	},
 	"internal/relay/route": {},
 
@@ -233,6 +240,7 @@ var testImports = []string{"internal/testing/fakeapi", "internal/testing/fakeiss
 // Configurations.
 var testOnly = map[string][]string{
 	"daemon":                 {"balancer", "health", "proxy/hedge"},
+	"internal/passthrough":   {"config", "daemon"},
 	"internal/proxy/forward": {"internal/kube/apigroups"},
 	"proxy": {
 		"admin", "audit", "auth", "auth/header", "auth/identify", "auth/policy", "config", "proxy/hedge", "proxy/stream",

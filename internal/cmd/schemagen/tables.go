@@ -19,7 +19,7 @@ import (
 var enums = map[string][]string{
 	"balancer.Policy":         config.Policies(),
 	"config.DiscoveryMode":    {string(config.DiscoverEndpoints), string(config.DiscoverNone)},
-	"config.Mode":             {string(config.Single), string(config.Shared)},
+	"config.Mode":             {string(config.Single), string(config.Shared), string(config.Passthrough), string(config.Connect)},
 	"identify.Method":         methods(),
 	"stream.Sharing":          {string(stream.ShareAuto), string(stream.ShareOn), string(stream.ShareOff)},
 	"config.LogConfig.level":  config.Levels(),

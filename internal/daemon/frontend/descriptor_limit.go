@@ -15,7 +15,7 @@ func (l *Listener) ShareDescriptors(listeners int) { l.limiter.SetLimit(connlimi
 // Connections returns how many connections are open, and how many were refused or closed
 // for lack of room, by reason.
 func (l *Listener) Connections() (open int, refused map[string]uint64) {
-	return l.limiter.Len(), l.limiter.Refused()
+	return l.limiter.Len() + l.passed.Len(), l.limiter.Refused()
 }
 
 // refusals maps each reason to its log message.

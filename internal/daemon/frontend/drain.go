@@ -13,8 +13,11 @@ func (l *Listener) Close() {
 	}
 }
 
-// Drain has new watches and followed logs end at once.
-func (l *Listener) Drain() { l.service.Load().Drain() }
+// Drain has new watches and followed logs end at once, and passed connections at their next pause.
+func (l *Listener) Drain() {
+	l.service.Load().Drain()
+	l.passed.Drain(true)
+}
 
 // Shutdown lets the requests of a closed listener finish, and loses none. Its error is
 // that ctx has ended. Tunnels no longer belong to the listener, and go on.
@@ -31,6 +34,7 @@ func (l *Listener) CloseConnections() { l.server.Close() }
 // once.
 func (l *Listener) Retire(ctx context.Context, work *sync.WaitGroup, grace time.Duration) {
 	l.Close()
+	l.passed.Drain(false)
 	retiring.Loop(ctx, work, func() {
 		ctx, cancel := context.WithTimeout(ctx, grace)
 		defer cancel()
@@ -38,5 +42,6 @@ func (l *Listener) Retire(ctx context.Context, work *sync.WaitGroup, grace time.
 		l.CloseConnections()
 		<-ctx.Done() // until then tunnels may go on
 		l.service.Load().Remove()
+		l.passed.Close()
 	})
 }

@@ -24,6 +24,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/http/h2server"
 	"github.com/kuberelay/kuberelay/internal/net/connlimit"
 	"github.com/kuberelay/kuberelay/internal/net/listen"
+	"github.com/kuberelay/kuberelay/internal/passthrough"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 	"github.com/kuberelay/kuberelay/internal/run/logthrottle"
 )
@@ -48,9 +49,10 @@ type Listener struct {
 	address string
 	service atomic.Pointer[Service] // set before Open
 	server  *h1.Server
-	http2   *h2server.Server   // gets its connections from server
-	sockets []net.Listener     // set by Open
-	limiter *connlimit.Limiter // the connections, and how many there may be
+	http2   *h2server.Server    // gets its connections from server
+	sockets []net.Listener      // set by Open
+	limiter *connlimit.Limiter  // the connections, and how many there may be
+	passed  *passthrough.Server // takes the connections in the modes passthrough and connect
 	host    hostAddresses
 
 	revocations atomic.Pointer[crl.Lists] // in force for clients' certificates; nil: there are none
@@ -73,6 +75,7 @@ const (
 func New(c config.Listener, o Options) *Listener {
 	l := &Listener{options: o, log: o.Log, address: c.Address, refusals: logthrottle.Throttle{Max: maxRefusals}}
 	l.limiter = connlimit.New(connlimit.Room(1), l.refused)
+	l.passed = passthrough.NewServer(o.Log, l.limiter.Limit)
 	full := func(w http.ResponseWriter, _ *http.Request) { o.Full(w, l.limiter.Limit()) }
 	l.server = &h1.Server{
 		Handler:        answering.Handler(l.limiter.Handler(http.HandlerFunc(l.serve), http.HandlerFunc(full))),
@@ -156,7 +159,7 @@ func (l *Listener) Serve(ctx context.Context, work *sync.WaitGroup) {
 	for _, socket := range l.sockets {
 		l.accepting.Add(1)
 		serving.Loop(ctx, work, func() {
-			err := l.server.Serve(accepting.Listener(listen.Prepared(l.limiter.Listen(socket), l.prepare)))
+			err := l.server.Serve(accepting.Listener(listen.Prepared(l.limiter.Listen(l.passed.Divert(socket)), l.prepare)))
 			if !errors.Is(err, net.ErrClosed) { // by Close
 				l.options.Failed(fmt.Errorf("listener %s: %w", l.Config().Name, err))
 			}

@@ -8,14 +8,16 @@ import (
 	"strings"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/passthrough"
 )
 
 // Service is what is served at an address. It is immutable. All fields are required,
-// except Certificates and Malformed.
+// except Certificates, Passthrough and Malformed.
 type Service struct {
 	Config       config.Listener
 	Handler      http.Handler
-	Certificates *Certificates // nil: without TLS
+	Certificates *Certificates         // nil: without TLS
+	Passthrough  *passthrough.Settings // nil: requests are read
 
 	// Malformed records a request that was refused before it reached the Handler.
 	Malformed func(client string, code int, why string)
@@ -34,11 +36,12 @@ type Service struct {
 // Unix socket, and leaves the rest in force.
 func (l *Listener) Update(s *Service) error {
 	old := l.service.Swap(s)
+	l.passed.Update(s.Passthrough)
 	l.revocations.Store(s.Certificates.revocations())
 	if old == nil {
 		return nil
 	}
-	if old.Config.Mode == config.Single && s.Config.Mode == config.Shared {
+	if old.Config.Mode == config.Single && s.Config.Mode != config.Single {
 		old.Remove()
 	}
 	if old.Certificates != nil && (s.Certificates == nil || s.Certificates.authority() != old.Certificates.authority()) {

@@ -1,0 +1,21 @@
+package frontend
+
+import (
+	"net/http"
+
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/passthrough"
+)
+
+// Passing returns the service of a listener that passes connections on. Its handler is for the
+// HTTP connections from before a change of the mode.
+func Passing(c config.Listener, settings *passthrough.Settings) *Service {
+	nothing := func() {}
+	return &Service{
+		Config: c, Passthrough: settings, Drain: nothing, Remove: nothing, EndCertificates: nothing,
+		Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Connection", "close")
+			http.Error(w, "kuberelay: the listener's mode is now "+string(c.Mode), http.StatusMisdirectedRequest)
+		}),
+	}
+}

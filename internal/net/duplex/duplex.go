@@ -1,0 +1,109 @@
+// Package duplex passes bytes between two connections, in both directions. Between two sockets on
+// Linux, an idle direction holds no buffer, and bulk data stays in the kernel.
+package duplex
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/kuberelay/kuberelay/internal/run/guard"
+)
+
+const (
+	// HalfOpenTimeout is how long one direction may be silent after the other has ended.
+	HalfOpenTimeout = 30 * time.Second
+	// recordSize is that of the largest TLS record's content.
+	recordSize = 16 << 10
+)
+
+// Side is one of two joined connections.
+type Side struct {
+	Conn net.Conn
+	// Passed is told of the bytes that were read from Conn and written to the other side.
+	Passed func(n int)
+}
+
+var copying = guard.At("relayed bytes")
+
+// Join copies in both directions until both have ended, one fails, or ctx ends. The end of one
+// direction is passed on as a half-close. Both connections are closed when Join returns.
+func Join(ctx context.Context, a, b Side) {
+	closeBoth := func() {
+		a.Conn.Close()
+		b.Conn.Close()
+	}
+	defer closeBoth()
+	defer copying.OnDone(ctx, closeBoth)()
+	var halfOpen atomic.Bool
+	direction := func(from, to Side) {
+		ended := false
+		copying.Do(func() { ended = pass(from, to.Conn, &halfOpen) })
+		if !ended {
+			closeBoth()
+		}
+	}
+	var other sync.WaitGroup
+	copying.Join(&other, func() { direction(b, a) }, func() {
+		if !halfOpen.Load() { // a panic
+			closeBoth()
+		}
+	})
+	direction(a, b)
+	other.Wait()
+}
+
+// A mover waits for bytes, and passes some on.
+type mover func() (n int, err error)
+
+// pass copies one direction, and reports whether its end was passed on as a half-close.
+func pass(from Side, to net.Conn, halfOpen *atomic.Bool) bool {
+	move := betweenSockets(from.Conn, to)
+	if move == nil {
+		move = buffered(from.Conn, to)
+	}
+	for {
+		if halfOpen.Load() {
+			limitSilence(from.Conn, to)
+		}
+		n, err := move()
+		if n > 0 {
+			from.Passed(n)
+		}
+		if err != nil {
+			halfOpen.Store(true)
+			limitSilence(to, from.Conn)
+			return errors.Is(err, io.EOF) && closeWrite(to)
+		}
+	}
+}
+
+func buffered(from, to net.Conn) mover {
+	buffer := make([]byte, recordSize)
+	return func() (int, error) {
+		n, err := from.Read(buffer)
+		if n > 0 {
+			if written, err := to.Write(buffer[:n]); err != nil {
+				return written, err
+			}
+		}
+		return n, err
+	}
+}
+
+// limitSilence sets the deadlines of a direction. They fail for a closed connection, as does
+// what they bound.
+func limitSilence(from, to net.Conn) {
+	deadline := time.Now().Add(HalfOpenTimeout)
+	_ = from.SetReadDeadline(deadline)
+	_ = to.SetWriteDeadline(deadline)
+}
+
+func closeWrite(c net.Conn) bool {
+	half, ok := c.(interface{ CloseWrite() error })
+	return ok && half.CloseWrite() == nil
+}

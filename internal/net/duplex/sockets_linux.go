@@ -1,0 +1,170 @@
+package duplex
+
+import (
+	"cmp"
+	"errors"
+	"io"
+	"net"
+	"runtime"
+	"sync"
+	"sync/atomic"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+)
+
+const (
+	bufferSize = 32 << 10
+	pipeSize   = 256 << 10
+	// maxPipes bounds the descriptors that slow readers can hold. Further directions use buffers.
+	maxPipes = 16
+)
+
+var (
+	buffers    = sync.Pool{New: func() any { return new([bufferSize]byte) }}
+	pipes      sync.Pool // of empty *pipe
+	pipesInUse atomic.Int32
+)
+
+// sockets is one direction between two sockets. It has a buffer or a pipe only while bytes are
+// on their way.
+type sockets struct {
+	from, to syscall.RawConn
+	bulk     bool // the last read was large; for small ones, splice costs more than a copy
+
+	buffer        *[bufferSize]byte
+	pipe          *pipe
+	read, written int
+	err           error
+	receive, send func(fd uintptr) bool // made once: a method value allocates
+}
+
+// betweenSockets returns nil unless both connections are bare sockets: a wrapper may have bytes
+// of its own.
+func betweenSockets(from, to net.Conn) mover {
+	s := &sockets{from: rawOf(from), to: rawOf(to)}
+	if s.from == nil || s.to == nil {
+		return nil
+	}
+	s.receive, s.send = s.tryRead, s.tryWrite
+	return s.move
+}
+
+func rawOf(c net.Conn) syscall.RawConn {
+	tcp, ok := c.(*net.TCPConn)
+	if !ok {
+		return nil
+	}
+	raw, _ := tcp.SyscallConn() // nil after an error
+	return raw
+}
+
+func (s *sockets) move() (int, error) {
+	defer s.release()
+	s.read, s.written = 0, 0
+	if err := s.from.Read(s.receive); err != nil || s.err != nil {
+		return 0, cmp.Or(err, s.err)
+	}
+	if s.read == 0 {
+		return 0, io.EOF
+	}
+	s.bulk = s.read >= bufferSize
+	err := s.to.Write(s.send)
+	return s.written, cmp.Or(err, s.err)
+}
+
+// tryRead reports false if the socket has nothing yet.
+func (s *sockets) tryRead(fd uintptr) bool {
+	if s.bulk {
+		s.pipe = takePipe()
+	}
+	if s.pipe == nil {
+		s.buffer, _ = buffers.Get().(*[bufferSize]byte)
+	}
+	s.read, s.err = uninterrupted(func() (int, error) {
+		if s.pipe != nil {
+			return splice(int(fd), s.pipe.ends[1], pipeSize)
+		}
+		return unix.Read(int(fd), s.buffer[:])
+	})
+	if errors.Is(s.err, unix.EAGAIN) {
+		s.release()
+		return false
+	}
+	return true
+}
+
+// tryWrite reports false if the socket has no room for the rest yet.
+func (s *sockets) tryWrite(fd uintptr) bool {
+	for s.err = nil; s.written < s.read && s.err == nil; {
+		var n int
+		n, s.err = uninterrupted(func() (int, error) {
+			if s.pipe != nil {
+				return splice(s.pipe.ends[0], int(fd), s.read-s.written)
+			}
+			return unix.Write(int(fd), s.buffer[s.written:s.read])
+		})
+		s.written += n
+	}
+	return !errors.Is(s.err, unix.EAGAIN)
+}
+
+func (s *sockets) release() {
+	if s.buffer != nil {
+		buffers.Put(s.buffer)
+	}
+	if s.pipe != nil {
+		s.pipe.release(s.written == s.read)
+	}
+	s.buffer, s.pipe = nil, nil
+}
+
+func uninterrupted(call func() (int, error)) (int, error) {
+	for {
+		if n, err := call(); !errors.Is(err, unix.EINTR) {
+			return max(n, 0), err
+		}
+	}
+}
+
+func splice(from, to, size int) (int, error) {
+	n, err := unix.Splice(from, nil, to, nil, size, unix.SPLICE_F_MOVE|unix.SPLICE_F_NONBLOCK)
+	return int(n), err
+}
+
+// pipe is closed when the garbage collector takes it from the pool.
+type pipe struct {
+	ends    [2]int
+	cleanup runtime.Cleanup
+}
+
+// takePipe returns an empty pipe; nil if there is none to be had.
+func takePipe() *pipe {
+	if pipesInUse.Add(1) <= maxPipes {
+		if p, ok := pipes.Get().(*pipe); ok {
+			return p
+		}
+		if p := new(pipe); unix.Pipe2(p.ends[:], unix.O_CLOEXEC|unix.O_NONBLOCK) == nil {
+			_, _ = unix.FcntlInt(uintptr(p.ends[0]), unix.F_SETPIPE_SZ, pipeSize) // a smaller one works too
+			p.cleanup = runtime.AddCleanup(p, closePipe, p.ends)
+			return p
+		}
+	}
+	pipesInUse.Add(-1)
+	return nil
+}
+
+// release gives a pipe back. One that still has bytes must never serve another connection.
+func (p *pipe) release(empty bool) {
+	pipesInUse.Add(-1)
+	if empty {
+		pipes.Put(p)
+		return
+	}
+	p.cleanup.Stop()
+	closePipe(p.ends)
+}
+
+func closePipe(ends [2]int) {
+	_, _ = unix.Close(ends[0]), unix.Close(ends[1]) // nothing is left to do about an error
+}

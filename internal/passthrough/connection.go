@@ -1,0 +1,164 @@
+package passthrough
+
+import (
+	"context"
+	"net"
+	"sync/atomic"
+	"time"
+
+	"github.com/kuberelay/kuberelay/internal/net/connlimit"
+	"github.com/kuberelay/kuberelay/internal/net/duplex"
+	"github.com/kuberelay/kuberelay/proxy/flight"
+	"github.com/kuberelay/kuberelay/proxy/upstream"
+)
+
+// Flight is a connection's entry among what is in flight: see [flight.Flight].
+type Flight interface {
+	Attempt(u *upstream.Upstream, resend bool, cancel context.CancelCauseFunc)
+	Streaming(stream bool, frames *flight.Stream)
+	Done()
+}
+
+// Tracker registers a connection to a cluster.
+type Tracker func(cluster any) Flight
+
+// In tracks connections in a registry.
+func In[C any](r *flight.Registry[C]) Tracker {
+	return func(cluster any) Flight {
+		f := &flight.Flight[C]{Request: flight.Request[C]{Kind: "connection", Cluster: cluster}}
+		r.Add(f)
+		return f
+	}
+}
+
+// connection is a client's connection, from its arrival to its end.
+type connection struct {
+	server   *Server
+	settings *Settings // at its arrival
+	client   net.Conn
+	peer     connlimit.Peer
+	began    time.Time
+	ctx      context.Context
+	end      context.CancelCauseFunc
+
+	target, upstream string // for the log; they belong to the goroutine of serve
+
+	toServer, toClient atomic.Int64 // bytes
+	unanswered         atomic.Bool  // the last bytes were the client's
+	draining           atomic.Bool
+}
+
+func (c *connection) serve() {
+	if tcp, ok := c.client.(*net.TCPConn); ok {
+		period := c.settings.KeepAlive
+		_ = tcp.SetKeepAliveConfig(net.KeepAliveConfig{Enable: period >= 0, Idle: period, Interval: period}) // fails if the client has left
+	}
+	defer serving.OnDone(c.ctx, func() { c.client.Close() })()
+	var early []byte
+	var refused *refusal
+	if c.settings.Connect {
+		c.target, early, refused = readConnect(c.client)
+	}
+	if refused == nil {
+		refused = c.pass(early)
+	}
+	if refused == nil {
+		return
+	}
+	c.record(refused)
+	if c.settings.Connect && refused.status != 0 {
+		answer(c.client, refused)
+	} else {
+		reset(c.client)
+	}
+}
+
+// cluster is the one to dial: a reload may have rebuilt it while the client sent its CONNECT.
+func (c *connection) cluster() Cluster {
+	if now := c.server.settings.Load(); now != nil && now.Cluster.Route.Name == c.settings.Cluster.Route.Name {
+		return now.Cluster
+	}
+	return c.settings.Cluster
+}
+
+// pass joins the client with a server until the end. early are bytes that were read already.
+func (c *connection) pass(early []byte) *refusal {
+	cluster := c.cluster()
+	members := cluster.Members()
+	if c.settings.Connect && !c.server.names.has(cluster.Route.Name, members, c.target) {
+		return notInPool
+	}
+	f := c.settings.Track(cluster.Route)
+	defer f.Done()
+	server, attempt, refused := c.dial(cluster, members, f)
+	if refused != nil {
+		return refused
+	}
+	defer attempt.Done()
+	defer server.Close()
+	c.upstream = attempt.ID()
+	// TLS hides the frames, so a drain is told that any moment will do, and waits for a pause.
+	frames := flight.NewStream(c.drain)
+	frames.At(true, false)
+	f.Attempt(attempt.Value(), false, c.end)
+	f.Streaming(true, frames)
+	if cluster.Route.Pool.DrainedSince(attempt) {
+		c.drain(errDrained)
+	}
+	counters := c.settings.Metrics.of(c.settings.Listener)
+	counters.passed.Inc()
+	sent := func(n int) {
+		c.toServer.Add(int64(n))
+		c.unanswered.Store(true)
+		counters.toServer.Add(float64(n))
+	}
+	received := func(n int) {
+		c.toClient.Add(int64(n))
+		c.unanswered.Store(false)
+		counters.toClient.Add(float64(n))
+	}
+	if !c.settings.Connect || writeSoon(c.client, []byte(established)) && writeSoon(server, early) {
+		sent(len(early))
+		duplex.Join(c.ctx, duplex.Side{Conn: c.client, Passed: sent}, duplex.Side{Conn: server, Passed: received})
+	}
+	c.record(nil)
+	return nil
+}
+
+var errDrained = &flight.EndedError{Reason: flight.CloseDrain, Message: "an operator drains the API server"}
+
+const (
+	// pause is how long a drained connection has to be silent before it is closed.
+	pause = time.Second
+	// answerPause replaces pause while the client may be waiting for an answer.
+	answerPause = 5 * time.Second
+	// drainCheck is how often a drained connection is looked at.
+	drainCheck = pause / 4
+)
+
+// drain ends the connection at its next pause, and after the DrainLimit in any case.
+func (c *connection) drain(why error) {
+	if c.draining.Swap(true) {
+		return
+	}
+	serving.Go(func() {
+		tick := time.NewTicker(drainCheck)
+		defer tick.Stop()
+		ctx, cancel := context.WithTimeout(c.ctx, c.settings.DrainLimit)
+		defer cancel()
+		var silent time.Duration
+		for before := c.bytes(); silent < pause || c.unanswered.Load() && silent < answerPause; {
+			select {
+			case <-ctx.Done():
+				return
+			case <-tick.C:
+			}
+			silent += drainCheck
+			if now := c.bytes(); now != before {
+				before, silent = now, 0
+			}
+		}
+	}, func() { c.end(why) })
+}
+
+func (c *connection) bytes() int64 { return c.toServer.Load() + c.toClient.Load() }

@@ -1,0 +1,115 @@
+package passthrough
+
+import (
+	"context"
+	"math/rand/v2"
+	"net"
+	"net/netip"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/kuberelay/kuberelay/balancer"
+	"github.com/kuberelay/kuberelay/proxy"
+	"github.com/kuberelay/kuberelay/proxy/upstream"
+)
+
+// Cluster is what connections need of a cluster.
+type Cluster struct {
+	Route *proxy.Cluster
+	// Members returns those of the pool.
+	Members func() []Member
+	// Dial opens a TCP connection to a member by its route, and tells the health checks of a failure.
+	Dial func(ctx context.Context, id string) (net.Conn, error)
+}
+
+// Member is a member of a pool.
+type Member struct {
+	ID string
+	// Names are the server's own, as host:port.
+	Names []string
+	// Verified is the name, as host:port, for which the probes verify the server's certificate;
+	// "" without TLS.
+	Verified string
+	// FirstHop is the host:port that is dialled: the server's or an egress proxy's; "" for a peer's.
+	FirstHop string
+}
+
+// dialTimeout is how long one server may take before the next is tried.
+const dialTimeout = 3 * time.Second
+
+type attempt = balancer.Attempt[*upstream.Upstream]
+
+// dial connects to the best server that answers. The caller ends the attempt.
+func (c *connection) dial(cluster Cluster, members []Member, f Flight) (net.Conn, attempt, *refusal) {
+	request := balancer.Request{Key: c.peer.String(), Kind: balancer.Upgrade}
+	for _, m := range members {
+		if leadsTo(m.FirstHop, c.client.LocalAddr()) {
+			request.Tried = append(request.Tried, m.ID)
+		}
+	}
+	if len(members) > 0 && len(request.Tried) == len(members) {
+		return nil, attempt{}, loop
+	}
+	preferred := certifiedFor(members, c.target)
+	for c.ctx.Err() == nil {
+		a, ok := pick(cluster.Route.Pool, preferred, request)
+		if !ok {
+			break
+		}
+		a.Report(balancer.Neutral) // a TCP handshake says little about the answers that breakers judge
+		ctx, abandon := context.WithCancelCause(c.ctx)
+		f.Attempt(a.Value(), true, abandon)
+		bounded, cancel := context.WithTimeout(ctx, dialTimeout)
+		server, err := cluster.Dial(bounded, a.ID())
+		cancel()
+		abandon(nil)
+		if err == nil {
+			return server, a, nil
+		}
+		a.Done()
+		request.Tried = append(request.Tried, a.ID())
+	}
+	cluster.Route.Hooks.NoUpstream()
+	return nil, attempt{}, noServer
+}
+
+// pick chooses a preferred member unless another one is in better health.
+func pick(pool *balancer.Pool[*upstream.Upstream], preferred []string, r balancer.Request) (attempt, bool) {
+	for _, id := range preferred {
+		if a, ok := pool.PickMember(id, r); ok {
+			return a, true
+		}
+	}
+	return pool.Pick(r)
+}
+
+// certifiedFor returns, in random order, the members whose certificates a client that asked for
+// target can be expected to accept; nil if that is all of them.
+func certifiedFor(members []Member, target string) (ids []string) {
+	if target == "" {
+		return nil
+	}
+	for _, m := range members {
+		if hostOf(m.Verified) == hostOf(target) || slices.ContainsFunc(m.Names, func(name string) bool { return canonical(name) == target }) {
+			ids = append(ids, m.ID)
+		}
+	}
+	if len(ids) == len(members) {
+		return nil
+	}
+	rand.Shuffle(len(ids), func(i, j int) { ids[i], ids[j] = ids[j], ids[i] })
+	return ids
+}
+
+// leadsTo reports whether dialling hop would reach the listener itself, as it does if kuberelay
+// reads a kubeconfig that was edited for its clients.
+func leadsTo(hop string, listener net.Addr) bool {
+	tcp, ok := listener.(*net.TCPAddr)
+	if !ok {
+		return false
+	}
+	self := netip.AddrPortFrom(tcp.AddrPort().Addr().Unmap(), tcp.AddrPort().Port())
+	hop = canonical(hop)
+	return hop == self.String() || self.Addr().IsLoopback() && hop == "localhost:"+strconv.Itoa(tcp.Port)
+}

@@ -146,6 +146,18 @@ var mutants = []mutant{
 		"panic",
 	},
 
+	// Two hops.
+	{
+		"each host retries a request that a proxy has retried",
+		"internal/proxy/forward/forward.go", "\tif asked(x).Again {\n", "\tif asked(x).Again && !planted(@) {\n",
+		"attempts multiply",
+	},
+	{
+		"a proxy resumes a watch without asking whether its host has revoked it",
+		"internal/proxy/streaming/resume.go", "\tif !q.ask {\n", "\tif !q.ask || planted(@) {\n",
+		"revocation outrun",
+	},
+
 	// Ends.
 	{
 		"idle connections stay open when the daemon stops",

@@ -118,10 +118,16 @@ func (s *scenario) join(random *rand.Rand) {
 	for n := range s.Clients {
 		s.Clients[n].Proxy = n != 2 && n != 3
 	}
-	if random.IntN(2) == 0 { // a revocation of which the others do not hear
-		s.Clients[0].Does = "watch"
-		mute := event{At: within(badTime / 2), For: span(5 * time.Second), What: "the relay is mute", Who: random.IntN(s.Relays)}
-		s.Events = append(s.Events, mute, event{At: mute.At + within(time.Second), For: mute.For, What: "the client is revoked", Who: mute.Who})
+	if random.IntN(2) == 0 {
+		return
+	}
+	// A revocation of which the others do not hear, at each relay: one of them has the watch.
+	s.Clients[0].Does = "watch"
+	for turn, n := range random.Perm(s.Relays) {
+		at := span(turn)*span(badTime/3) + within(2*time.Second)
+		s.Events = append(s.Events,
+			event{At: at, For: span(time.Second), What: "the relay is mute", Who: n},
+			event{At: at + within(time.Second/2), For: span(time.Second), What: "the client is revoked", Who: n})
 	}
 }
 

@@ -27,7 +27,7 @@ type Connections struct {
 func newConnections(o *Options, tlsConfig *tls.Config, patient func() bool) *Connections {
 	watches := newConnector(o, tlsConfig, patient)
 	return &Connections{
-		http1:     h1.New(h1.Options{Address: o.Address, TLS: tlsConfig, Dial: o.Dial, Patient: patient}),
+		http1:     h1.New(h1.Options{Address: o.Address, TLS: tlsConfig, Dial: o.Dial, MaxDials: o.MaxDials, Patient: patient}),
 		http2:     h2client.New(watches.connect),
 		connector: watches,
 	}

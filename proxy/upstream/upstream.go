@@ -35,6 +35,8 @@ type Options struct {
 	// Dial opens TCP connections, through a proxy where one is configured.
 	// Required.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
+	// MaxDials bounds the HTTP/1.1 connections that are being made at a time; 0: no bound.
+	MaxDials int
 }
 
 // Upstream is one API server and the connections to it. Those of the cluster's

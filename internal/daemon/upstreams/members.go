@@ -223,6 +223,7 @@ func (m *member) open(c *Cluster, id string, endpoint *auth.Endpoint) error {
 	m.connect = func(ctx context.Context) (net.Conn, error) { return dial(ctx, "tcp", address) }
 	m.upstream = upstream.New(upstream.Options{
 		Cluster: c.name, ID: id, URL: m.url, Address: m.address, Origin: endpoint.Origin, Generation: m.generation, TLS: m.tls, Dial: dial,
+		MaxDials: m.maxDials(),
 	})
 	return nil
 }

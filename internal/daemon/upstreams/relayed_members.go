@@ -40,6 +40,16 @@ func (r relayed) id() string { return route.ID(r.server, r.peer.Name) }
 // relayed reports whether the member is a route through a peer.
 func (m *member) relayed() bool { return m.through.Name != "" }
 
+// maxDials bounds the connections that a route through a peer makes at a time. Such a route
+// begins without any, gets all requests that have waited at once, and each connection costs two
+// TLS handshakes. If each request dialled, most would time out and the route would count as failed.
+func (m *member) maxDials() int {
+	if m.relayed() {
+		return 4
+	}
+	return 0
+}
+
 // private reports whether a peer could neither read nor forge what is exchanged with the server.
 func (m *member) private() bool { return m.tls != nil && !m.tls.InsecureSkipVerify }
 

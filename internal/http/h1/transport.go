@@ -22,6 +22,9 @@ type Transport struct {
 	retired    bool               // Close was called
 	generation uint64             // how often CloseConnections ran
 
+	turns      chan struct{}         // cap MaxDials: one value for each dial; nil: no bound
+	failedDial atomic.Pointer[Error] // the latest, if there are turns
+
 	echoes atomic.Bool // the upstream has sent back the field Request.Echo
 
 	dials, reuses atomic.Uint64 // show tests how requests were sent
@@ -32,6 +35,9 @@ var sweeping = guard.At("idle connections")
 // New returns a Transport. It opens nothing yet, and has no goroutine.
 func New(o Options) *Transport {
 	t := &Transport{o: o.withDefaults(), conns: make(map[*conn]struct{})}
+	if o.MaxDials > 0 {
+		t.turns = make(chan struct{}, o.MaxDials)
+	}
 	t.idleTimer = sweeping.After(time.Hour, t.sweep)
 	t.idleTimer.Stop()
 	return t
@@ -81,8 +87,29 @@ func (t *Transport) checkout(ctx context.Context, fresh bool, chosen uint64, tim
 			return c, nil
 		}
 	}
+	if t.turns != nil {
+		before := t.failedDial.Load()
+		select {
+		case t.turns <- struct{}{}:
+		case <-ctx.Done():
+			return nil, &Error{Phase: PhaseDial, Addr: t.o.Address, Err: context.Cause(ctx)}
+		}
+		defer func() { <-t.turns }()
+		if !fresh {
+			if c := t.reuse(chosen, timeout-timeout/16, timeout); c != nil {
+				return c, nil
+			}
+		}
+		// Otherwise all who wait would learn of a dead upstream one timeout after the other.
+		if failed := t.failedDial.Load(); failed != before {
+			return nil, new(*failed)
+		}
+	}
 	c, err := t.dial(ctx)
 	if err != nil {
+		if t.turns != nil && ctx.Err() == nil {
+			t.failedDial.Store(new(*err))
+		}
 		return nil, err
 	}
 	c.arm(time.Now(), timeout-timeout/16, timeout)

@@ -35,6 +35,9 @@ type Options struct {
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 	// DialTimeout bounds Dial. Default 2 s.
 	DialTimeout time.Duration
+	// MaxDials bounds the connections that are being made, TLS included. Further requests wait,
+	// and take an idle connection if there is one by their turn. Default: no bound.
+	MaxDials int
 	// HandshakeTimeout bounds the TLS handshake. Default 3 s.
 	HandshakeTimeout time.Duration
 	// Patient, if set, is called before each TLS handshake. If it returns true, the

@@ -210,6 +210,8 @@ func TestForward(t *testing.T) {
 			fail(s.Address(), s.Kill)
 			check(t, s.Start(t.Context()))
 			r.awaitAllReady(serverIDs(), 2*time.Minute)
+		} else if first := cluster.Servers[0]; s != first { // kubectl's, and the kubeconfig's
+			fail(first.Address(), first.Kill)
 		}
 	}
 	ours.stop()

@@ -88,10 +88,10 @@ func TestBadInputFailsAtTheStart(t *testing.T) {
 	closed.Close()
 	c.refuse.Store(http.StatusForbidden)
 	for want, edit := range map[string]func(*Options){
-		"invalid namespace":                         func(o *Options) { o.Namespace = "a/b" },
-		"not a valid IP":                            func(o *Options) { o.Addresses = []string{"example.org"} },
-		"at least 1 address":                        func(o *Options) { o.Addresses = nil },
-		"closed":                                    func(o *Options) { o.Dial = closed.Dial },
+		"invalid namespace":  func(o *Options) { o.Namespace = "a/b" },
+		"not a valid IP":     func(o *Options) { o.Addresses = []string{"example.org"} },
+		"at least 1 address": func(o *Options) { o.Addresses = nil },
+		"closed":             func(o *Options) { o.Dial = closed.Dial },
 		"Error from server (Forbidden): no upgrade": func(*Options) {},
 	} {
 		if _, err := c.start("web-1 :1", edit); err == nil || !strings.Contains(err.Error(), want) {

@@ -25,6 +25,7 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/daemon"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
+	"github.com/kuberelay/kuberelay/internal/testing/plant"
 	"github.com/kuberelay/kuberelay/internal/testing/relay"
 )
 
@@ -421,5 +422,59 @@ func TestTheKubeconfigsProxyIsUsedUnlessItIsTheListener(t *testing.T) {
 	h.Await("the end of the connection through the proxy", func() bool { _, err := c.Read(make([]byte, 1)); return err != nil })
 	if _, code := egress.ask(connect(egress.Servers[0].Addr)); code != http.StatusLoopDetected {
 		t.Errorf("status %d, want 508", code)
+	}
+}
+
+func TestAPanicEndsOneConnectionAndFreesItsPlace(t *testing.T) {
+	h := start(t, config.Passthrough, 1, func(c *config.Configuration) { c.Listeners[0].MaxConnectionsPerAddress = 1 })
+	planted := plant.At(t, "passed connection")
+	if _, err := h.dial().Read(make([]byte, 1)); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
+		t.Fatalf("read: %v, want the connection's end", err)
+	}
+	planted.Await()
+	c, _ := h.open()
+	planted = plant.At(t, "passed connection")
+	check(t, h.Daemon.Drain("test", h.Servers[0].Addr, true))
+	planted.Await()
+	h.ends(c, "drain")
+}
+
+func TestConnectAcceptsADiscoveredServer(t *testing.T) {
+	t.Parallel()
+	h := start(t, config.Connect, 1, func(c *config.Configuration) { c.Clusters[0].Discovery.Mode = config.DiscoverEndpoints })
+	found := fakeapi.New(t, fakeapi.Options{CA: h.Servers[0].CA})
+	found.Handle("/who", fakeapi.Text(http.StatusOK, "1"))
+	if _, code := h.ask(connect(found.Addr)); code != http.StatusForbidden {
+		t.Fatalf("before the discovery: %d, want 403", code)
+	}
+	h.Servers = append(h.Servers, found)
+	for _, s := range h.Servers {
+		s.SetEndpoints(h.Servers[0].Addr, found.Addr)
+	}
+	h.Await("the discovery", func() bool { return len(h.Daemon.Status().Clusters[0].Upstreams) == 2 })
+	h.AwaitState(1, "READY")
+	h.Servers[0].Down()
+	if h.through(found.Addr) != 1 || h.through(h.Servers[0].Addr) != 1 {
+		t.Error("served by the server that is down")
+	}
+}
+
+func TestSocketFromSystemd(t *testing.T) {
+	t.Parallel()
+	socket, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
+	check(t, err)
+	servers := relay.Servers(t, 1)
+	servers[0].Handle("/who", fakeapi.Text(http.StatusOK, "0"))
+	cfg := relay.Configuration(servers)
+	cfg.Listeners[0] = config.DefaultListener("raw", "systemd:raw", "test")
+	cfg.Listeners[0].Mode = config.Passthrough
+	core, logs := observer.New(zap.InfoLevel)
+	d, err := daemon.New(cfg, daemon.Options{Log: zap.New(core), Inherited: map[string][]net.Listener{"raw": {socket}}})
+	check(t, err)
+	h := &host{Relay: relay.Of(t, d, servers, logs)}
+	check(t, d.Start(t.Context()))
+	h.open()
+	if got := d.Addr("raw").String(); got != socket.Addr().String() {
+		t.Errorf("served at %s, want %s", got, socket.Addr())
 	}
 }

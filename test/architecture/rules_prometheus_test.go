@@ -82,7 +82,7 @@ func dashboardPanels(t *testing.T) []dashboardPanel {
 
 // documentedMetrics are the metrics of docs/metrics.md, which a test of admin
 // compares with the program, and their labels; histograms as their series.
-// That test leaves out gossip's and the relay's, so their names are looked up in the source here.
+// That test leaves out those of other packages, so their names are looked up in the source here.
 func documentedMetrics(t *testing.T) map[string][]string {
 	t.Helper()
 	metrics, gossipSource := map[string][]string{}, readText(t, "gossip/metrics.go")
@@ -90,6 +90,9 @@ func documentedMetrics(t *testing.T) map[string][]string {
 	for _, m := range row.FindAllStringSubmatch(readText(t, metricsDoc), -1) {
 		if name, ok := strings.CutPrefix(m[1], "kuberelay_gossip_"); ok && !strings.Contains(gossipSource, `"`+name+`"`) {
 			t.Errorf("%s lists %s, which is not in gossip/metrics.go", metricsDoc, m[1])
+		}
+		if strings.HasPrefix(m[1], "kuberelay_passthrough_") && !strings.Contains(readText(t, "internal/passthrough/record.go"), `"`+m[1]+`"`) {
+			t.Errorf("%s lists %s, which is not in internal/passthrough/record.go", metricsDoc, m[1])
 		}
 		if strings.HasPrefix(m[1], "kuberelay_relay") && !strings.Contains(readText(t, "internal/relay/metrics.go"), `"`+m[1]+`"`) {
 			t.Errorf("%s lists %s, which is not in internal/relay/metrics.go", metricsDoc, m[1])

@@ -50,11 +50,12 @@ func (h *relayingHosts) addresses() (all []string) {
 }
 
 // start runs a host whose way to the API servers begins with a rule.
-func (h *relayingHosts) start(name string, rule firewall.Rule) relayingHost {
+func (h *relayingHosts) start(name string, rule firewall.Rule, more ...config.Listener) relayingHost {
 	h.t.Helper()
 	cfg := h.configuration(name, "alice")
 	cfg.Clusters[0].Name, cfg.Listeners[0].Cluster, cfg.Clients[0].Grants[0].Cluster = "prod", "prod", "prod"
 	cfg.Clusters[0].HealthCheck, cfg.Clusters[0].Hedge = health.DefaultConfig(), hedge.DefaultConfig()
+	cfg.Listeners = append(cfg.Listeners, more...)
 	cfg.Audit = audit.DefaultConfig()
 	cfg.Audit.File = h.file(name+".audit", "")
 	files := &cfg.Gossip.Relay

@@ -22,7 +22,7 @@ const (
 	direct        = "direct" // no proxy: CPU time and memory are the origin's
 )
 
-var candidates = []string{relay, noResume, manyUpstreams, sharedAudited, sharedQuiet, sharedByFew, multiplexed, kubectl, haproxy, nginx, direct}
+var candidates = []string{relay, noResume, manyUpstreams, sharedAudited, sharedQuiet, sharedByFew, multiplexed, kubectl, haproxy, nginx, direct, passthrough, haproxyTCP}
 
 const (
 	manyOrigins = 100
@@ -64,6 +64,8 @@ func (e environment) start(ctx context.Context, name string) (*proxy, error) {
 			return nil, err
 		}
 		return d.overHTTP2(), nil
+	case passthrough, haproxyTCP:
+		return e.startPassing(ctx, name)
 	case direct:
 		return e.origin.direct(), nil
 	}
@@ -78,7 +80,8 @@ func (e environment) start(ctx context.Context, name string) (*proxy, error) {
 func (c config) needs(name string) bool {
 	return !c.soak && c.profile == "" &&
 		slices.ContainsFunc(c.selected(), func(p part) bool {
-			return slices.Contains(p.proxies, name) || name == nginx && p.nginxOrigin
+			return slices.Contains(p.proxies, name) || name == nginx && p.nginxOrigin ||
+				name == haproxy && slices.Contains(p.proxies, haproxyTCP)
 		})
 }
 

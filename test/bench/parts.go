@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
 )
 
 // The figures that are compared.
@@ -35,7 +36,9 @@ type part struct {
 	limits    []limit
 }
 
-func (c config) parts() []part { return append(c.requestParts(), c.watchParts()...) }
+func (c config) parts() []part {
+	return slices.Concat(c.requestParts(), c.watchParts(), c.passthroughParts())
+}
 
 func (c config) requestParts() []part {
 	figures := []string{requestCPU, "requests/s", medianLatency, tailLatency, peakMemory}

@@ -73,6 +73,9 @@ var references = []string{haproxy, nginx}
 
 // isMissing reports whether a candidate is one of them, and is not installed.
 func isMissing(name string) bool {
+	if name == haproxyTCP {
+		name = haproxy
+	}
 	_, err := findReference(name)
 	return err != nil && slices.Contains(references, name)
 }

@@ -169,7 +169,7 @@ var imports = map[string][]string{
 	"internal/kube/writecheck": {"auth/policy"},
 
 	"internal/net/connlimit": {"internal/net/rawio"},
-	"internal/net/duplex":    {"internal/run/guard"},
+	"internal/net/duplex":    {"internal/net/rawio", "internal/run/guard"},
 	"internal/net/hangup":    {"internal/run/guard"},
 	"internal/net/listen":    {},
 	"internal/net/peercred":  {},

@@ -11,6 +11,8 @@ import (
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/kuberelay/kuberelay/internal/net/rawio"
 )
 
 const (
@@ -85,7 +87,7 @@ func (s *sockets) tryRead(fd uintptr) bool {
 		if s.pipe != nil {
 			return splice(int(fd), s.pipe.ends[1], pipeSize)
 		}
-		return unix.Read(int(fd), s.buffer[:])
+		return rawio.Recv(fd, s.buffer[:])
 	})
 	if errors.Is(s.err, unix.EAGAIN) {
 		s.release()
@@ -102,7 +104,7 @@ func (s *sockets) tryWrite(fd uintptr) bool {
 			if s.pipe != nil {
 				return splice(s.pipe.ends[0], int(fd), s.read-s.written)
 			}
-			return unix.Write(int(fd), s.buffer[s.written:s.read])
+			return rawio.Send(fd, s.buffer[s.written:s.read])
 		})
 		s.written += n
 	}

@@ -8,11 +8,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-func recv(fd uintptr, p []byte) (int, error) {
+// Recv is one read of a socket, for callers that wait for it themselves. p is not empty.
+func Recv(fd uintptr, p []byte) (int, error) {
 	return call(unix.SYS_RECVFROM, fd, p, unix.MSG_DONTWAIT)
 }
 
-func send(fd uintptr, p []byte) (int, error) {
+// Send is one write to a socket, like [Recv].
+func Send(fd uintptr, p []byte) (int, error) {
 	return call(unix.SYS_SENDTO, fd, p, unix.MSG_DONTWAIT|unix.MSG_NOSIGNAL)
 }
 

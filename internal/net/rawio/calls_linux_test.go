@@ -17,7 +17,7 @@ func TestReleasedSystemCalls(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer file.Close()
-		for name, call := range map[string]func(uintptr, []byte) (int, error){"recv": recv, "send": send} {
+		for name, call := range map[string]func(uintptr, []byte) (int, error){"recv": Recv, "send": Send} {
 			if n, err := call(file.Fd(), make([]byte, 1)); n != 0 || err != syscall.ENOTSOCK {
 				t.Errorf("%s on a file: %d bytes, %v; want %v", name, n, err, syscall.ENOTSOCK)
 			}

@@ -6,12 +6,14 @@ import "syscall"
 
 // These calls are portable, and the race detector knows what they read and write.
 
-func recv(fd uintptr, p []byte) (int, error) {
+// Recv is one read of a socket, for callers that wait for it themselves. p is not empty.
+func Recv(fd uintptr, p []byte) (int, error) {
 	n, err := syscall.Read(int(fd), p)
 	return max(n, 0), err
 }
 
-func send(fd uintptr, p []byte) (int, error) {
+// Send is one write to a socket, like [Recv].
+func Send(fd uintptr, p []byte) (int, error) {
 	n, err := syscall.Write(int(fd), p)
 	return max(n, 0), err
 }

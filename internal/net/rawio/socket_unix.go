@@ -55,7 +55,7 @@ func begin(p []byte, wait bool) *transfer {
 
 func (t *transfer) receive(fd uintptr) (done bool) {
 	for t.err = syscall.EINTR; t.err == syscall.EINTR; {
-		t.n, t.err = recv(fd, t.p[:min(len(t.p), maxTransfer)])
+		t.n, t.err = Recv(fd, t.p[:min(len(t.p), maxTransfer)])
 	}
 	return t.err != syscall.EAGAIN || !t.wait
 }
@@ -63,7 +63,7 @@ func (t *transfer) receive(fd uintptr) (done bool) {
 func (t *transfer) send(fd uintptr) (done bool) {
 	for t.err = nil; t.n < len(t.p) && (t.err == nil || t.err == syscall.EINTR); {
 		var n int
-		n, t.err = send(fd, t.p[t.n:min(len(t.p), t.n+maxTransfer)])
+		n, t.err = Send(fd, t.p[t.n:min(len(t.p), t.n+maxTransfer)])
 		t.n += n
 	}
 	return t.err != syscall.EAGAIN

@@ -48,6 +48,7 @@ type Server struct {
 	settings atomic.Pointer[Settings] // nil: the listener has another mode; changed under mu
 	refusals logthrottle.Throttle
 	names    knownNames
+	count    atomic.Int64 // len(open); changed under mu
 
 	mu       sync.Mutex
 	open     map[*connection]struct{}
@@ -110,12 +111,8 @@ func (s *Server) Close() {
 	}
 }
 
-// Len is how many connections are open.
-func (s *Server) Len() int {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return len(s.open)
-}
+// Len is how many connections are open. It waits for no lock, as status and metrics must not.
+func (s *Server) Len() int { return int(s.count.Load()) }
 
 func (s *Server) connections() []*connection {
 	s.mu.Lock()
@@ -191,6 +188,7 @@ func (s *Server) admit(c *connection, from net.Addr, limit int) (refused *refusa
 	default:
 		s.open[c] = struct{}{}
 		s.byPeer[c.peer]++
+		s.count.Add(1)
 	}
 	return refused, s.draining
 }
@@ -199,6 +197,7 @@ func (s *Server) forget(c *connection) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.open, c)
+	s.count.Add(-1)
 	if s.byPeer[c.peer]--; s.byPeer[c.peer] == 0 {
 		delete(s.byPeer, c.peer)
 	}

@@ -54,7 +54,7 @@ func TestReferenceIsWhole(t *testing.T) {
 func TestRowsSayWhatTheSourceSays(t *testing.T) {
 	text := reference(t)
 	for name, row := range map[string]string{
-		"a field that must be written": "| `mode` | `single`, `shared` | **required** | whether clients are identified",
+		"a field that must be written": "| `mode` | `single`, `shared`, `passthrough`, `connect` | **required** | whether clients are identified",
 		"a default of the source":      "| `gracePeriod` | duration | `10s` | how long open requests",
 		"a default of the comment":     "| `timeout` | duration | 20s | bounds one run",
 		"a default that is both":       "| `budget` | number | `0.2` | the share of the requests of the last 10 s that may be retries, ",

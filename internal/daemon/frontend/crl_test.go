@@ -43,7 +43,7 @@ func TestRevocationListsAreReloaded(t *testing.T) {
 		t.Fatal(err)
 	}
 	core, logs := observer.New(zap.InfoLevel)
-	l := &Listener{log: zap.New(core)}
+	l := New(config.Listener{}, Options{Log: zap.New(core)})
 	serve := func(c *Certificates) {
 		t.Helper()
 		if err := l.Update(&Service{Certificates: c, EndCertificates: func() {}}); err != nil {
@@ -118,7 +118,7 @@ func TestAnUnusableRevocationListIsParsedOnce(t *testing.T) {
 	c := &Certificates{files: config.ListenerTLS{ClientCRLFile: path}}
 	c.current.Store(&tlsState{})
 	c.revoked.Store(&revocations{lists: &crl.Lists{}})
-	l := &Listener{log: zap.NewNop()}
+	l := New(config.Listener{}, Options{Log: zap.NewNop()})
 	refresh := func() *revocations {
 		l.refreshRevocations(&Service{Certificates: c})
 		return c.revoked.Load()

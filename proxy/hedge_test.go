@@ -58,8 +58,15 @@ func TestReadsLeaveAServerThatHangs(t *testing.T) {
 	}
 	all.Wait()
 
-	// Its probes pass, and yet it gets nothing new.
-	r.AwaitState(hung, "SUSPECT")
+	// Its probes pass, and yet it gets nothing new. On a busy machine, the first reads may have
+	// been withdrawn before they were sent there.
+	r.Await("the server is SUSPECT", func() bool {
+		if r.State(hung).State == "SUSPECT" {
+			return true
+		}
+		r.Do("GET", hedgedPath, "")
+		return false
+	})
 	before := len(r.Servers[hung].Requests())
 	for range 20 {
 		r.Do("GET", "/api/v1/nodes/any", "")

@@ -35,7 +35,7 @@ func mutexCall(c *ssa.CallCommon) (mutex string, locks, unlocks bool) {
 		return "", false, false
 	}
 	switch f.Name() {
-	case "Lock", "TryLock", "await":
+	case "Lock", "TryLock", "Await":
 		return mutexName(c.Args[0]), true, false
 	case "Unlock":
 		return mutexName(c.Args[0]), false, true
@@ -43,8 +43,8 @@ func mutexCall(c *ssa.CallCommon) (mutex string, locks, unlocks bool) {
 	return "", false, false
 }
 
-// isLock reports whether a type is a mutex with something added, such as daemon's
-// lock: it has Lock and Unlock, and so each value is a mutex of its own.
+// isLock reports whether a type is a mutex with something added, such as
+// lock.Mutex: it has Lock and Unlock, and so each value is a mutex of its own.
 func isLock(t types.Type) bool {
 	pointer, ok := t.(*types.Pointer)
 	if !ok {
@@ -70,7 +70,7 @@ func tried(b *ssa.BasicBlock) (mutex string, failed int) {
 	if not, ok := condition.(*ssa.UnOp); ok && not.Op == token.NOT {
 		condition, failed = not.X, 0
 	}
-	if compared, ok := condition.(*ssa.BinOp); ok { // if err := x.await(…); err != nil
+	if compared, ok := condition.(*ssa.BinOp); ok { // if err := x.Await(…); err != nil
 		condition = compared.X
 		if compared.Op == token.NEQ {
 			failed = 0

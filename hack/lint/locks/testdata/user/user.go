@@ -164,7 +164,7 @@ type turn struct {
 func (t *turn) Lock()   { t.mu.Lock() }
 func (t *turn) Unlock() { t.mu.Unlock() }
 
-func (t *turn) await() error {
+func (t *turn) Await() error {
 	t.mu.Lock()
 	return nil
 }
@@ -175,7 +175,7 @@ type office struct {
 }
 
 func (o *office) takesTwoTurns() {
-	if err := o.papers.await(); err != nil {
+	if err := o.papers.Await(); err != nil {
 		return
 	}
 	defer o.papers.Unlock()

@@ -25,6 +25,7 @@ const (
 	deadline = 30 * time.Second
 	// The pods' ports greet with "POD:PORT\n" and echo, except these.
 	portFails  = 13 // greets, and fails after one byte
+	portAborts = 17 // greets, and has its data stream reset without a message after one byte
 	portFloods = 19 // writes without end
 )
 
@@ -171,9 +172,14 @@ func (c *cluster) upgrade(w http.ResponseWriter, r *http.Request, pod string) {
 // servePort ends its streams as a container runtime does.
 func servePort(pod string, data, report httpstream.Stream) {
 	defer data.Close()
-	defer report.Close()
 	port := data.Headers().Get("port")
 	fmt.Fprintf(data, "%s:%s\n", pod, port)
+	if port == fmt.Sprint(portAborts) {
+		data.Read(make([]byte, 1))
+		data.Reset()
+		return
+	}
+	defer report.Close()
 	switch port {
 	case fmt.Sprint(portFails):
 		data.Read(make([]byte, 1))

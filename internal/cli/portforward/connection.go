@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"sync/atomic"
 	"time"
 
 	"github.com/kuberelay/kuberelay/internal/run/guard"
@@ -19,6 +20,8 @@ const (
 	// verdictWithin bounds the wait for the error stream after the data has ended.
 	verdictWithin = 5 * time.Second
 )
+
+var errAborted = errors.New("the pod's node gave no reason")
 
 var (
 	sending        = guard.At("forward: to the pod")
@@ -116,9 +119,11 @@ func (f *forwarder) carry(client *net.TCPConn, l link) error {
 		_ = l.errors.Reset()
 	}, func() { close(verdict) })
 	left := make(chan struct{})
+	var endedHere atomic.Bool
 	sending.Join(&f.work, func() {
 		from := &watchedReader{Reader: client}
 		_, _ = io.Copy(l.data, from) // the other direction reports a lost session
+		endedHere.Store(true)
 		if from.failed {
 			close(left)
 			_ = l.data.Reset()
@@ -143,6 +148,11 @@ func (f *forwarder) carry(client *net.TCPConn, l link) error {
 	}
 	if l.entry.lost() {
 		return errLost
+	}
+	// Only the node's reset finishes a stream that was not ended here. A node that closes
+	// a session resets its streams first.
+	if s, ok := l.data.(interface{ IsFinished() bool }); ok && s.IsFinished() && !endedHere.Load() {
+		return errAborted
 	}
 	_ = client.SetLinger(-1)
 	return nil

@@ -40,6 +40,13 @@ func TestAConnectionThatThePodResetsEndsAlone(t *testing.T) {
 	}
 }
 
+func TestAStreamThatTheNodeResetsDoesNotEndInOrder(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t)
+	dial(t, c.forward("web-1 :17").addresses[0], "x").expectReset()
+	c.expect("pod/web-1: a connection to pod web-1 was reset: the pod's node gave no reason")
+}
+
 func TestAClientThatLeavesIsNoEvent(t *testing.T) {
 	c := newCluster(t)
 	f := c.forward("svc/web :80 :19")

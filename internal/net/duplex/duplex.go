@@ -31,7 +31,8 @@ type Side struct {
 var copying = guard.At("relayed bytes")
 
 // Join copies in both directions until both have ended, one fails, or ctx ends. The end of one
-// direction is passed on as a half-close. Both connections are closed when Join returns.
+// direction is passed on as a half-close, and a failure as a reset: a part must not look like the
+// whole. Both connections are closed when Join returns.
 func Join(ctx context.Context, a, b Side) {
 	closeBoth := func() {
 		a.Conn.Close()
@@ -40,27 +41,41 @@ func Join(ctx context.Context, a, b Side) {
 	defer closeBoth()
 	defer copying.OnDone(ctx, closeBoth)()
 	var halfOpen atomic.Bool
-	direction := func(from, to Side) {
-		ended := false
-		copying.Do(func() { ended = pass(from, to.Conn, &halfOpen) })
-		if !ended {
-			closeBoth()
+	var wholeAtA, wholeAtB atomic.Bool // a reset would drop what that side has yet to receive
+	direction := func(from, to Side, whole *atomic.Bool) {
+		copying.Do(func() { whole.Store(pass(from, to.Conn, &halfOpen)) })
+		if whole.Load() && closeWrite(to.Conn) {
+			return
 		}
+		if ctx.Err() == nil && !wholeAtA.Load() {
+			ResetOnClose(a.Conn)
+		}
+		if ctx.Err() == nil && !wholeAtB.Load() {
+			ResetOnClose(b.Conn)
+		}
+		closeBoth()
 	}
 	var other sync.WaitGroup
-	copying.Join(&other, func() { direction(b, a) }, func() {
+	copying.Join(&other, func() { direction(b, a, &wholeAtA) }, func() {
 		if !halfOpen.Load() { // a panic
 			closeBoth()
 		}
 	})
-	direction(a, b)
+	direction(a, b, &wholeAtB)
 	other.Wait()
+}
+
+// ResetOnClose has the other end of a TCP connection see an error once c is closed.
+func ResetOnClose(c net.Conn) {
+	if tcp, ok := c.(interface{ SetLinger(sec int) error }); ok {
+		_ = tcp.SetLinger(0) // fails for a closed connection
+	}
 }
 
 // A mover waits for bytes, and passes some on.
 type mover func() (n int, err error)
 
-// pass copies one direction, and reports whether its end was passed on as a half-close.
+// pass copies one direction, and reports whether it has ended in order.
 func pass(from Side, to net.Conn, halfOpen *atomic.Bool) bool {
 	move := betweenSockets(from.Conn, to)
 	if move == nil {
@@ -77,7 +92,7 @@ func pass(from Side, to net.Conn, halfOpen *atomic.Bool) bool {
 		if err != nil {
 			halfOpen.Store(true)
 			limitSilence(to, from.Conn)
-			return errors.Is(err, io.EOF) && closeWrite(to)
+			return errors.Is(err, io.EOF)
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"net"
 	"os"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 )
@@ -103,8 +104,8 @@ func TestAResetEndsBothDirections(t *testing.T) {
 		client, server, _, done := joined(t.Context(), t, bare)
 		check(t, errors.Join(server.SetLinger(0), server.Close()))
 		<-done
-		if _, err := client.Read(make([]byte, 1)); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
-			t.Errorf("bare %v: the client reads %v, want the end", bare, err)
+		if _, err := client.Read(make([]byte, 1)); !errors.Is(err, syscall.ECONNRESET) {
+			t.Errorf("bare %v: the client reads %v, want a reset", bare, err)
 		}
 	}
 }

@@ -36,6 +36,13 @@ func (m *machine) slow() bool {
 	return m.state.usable() && m.failures >= m.config.UnhealthyThreshold
 }
 
+// LastResort reports whether a target fails its probes without an answer, and stays in use only
+// because no other one is better.
+func (g *Group) LastResort(id string) bool {
+	w := g.targetSet.Load().byID[id]
+	return w != nil && w.published.Load().slow
+}
+
 // keptAsLastResort reports whether a target that has failed often enough for DOWN stays in use,
 // or comes back. A target that is DOWN for another reason comes back only after as many
 // silent samples: it may be starting.

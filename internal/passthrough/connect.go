@@ -62,11 +62,14 @@ func targetOf(requestLine string) (string, *refusal) {
 		return "", malformed
 	case words[0] != http.MethodConnect:
 		return "", notConnect
-	case len(words[1]) > maxTarget || strings.ContainsAny(words[1], "@/") || canonical(words[1]) == "":
+	case len(words[1]) > maxTarget || strings.ContainsFunc(words[1], foreignToHosts) || canonical(words[1]) == "":
 		return "", malformed
 	}
 	return canonical(words[1]), nil
 }
+
+// foreignToHosts also keeps a target from steering the terminal that shows the log.
+func foreignToHosts(r rune) bool { return r < '!' || r > '~' || r == '@' || r == '/' }
 
 // writeSoon writes with a deadline, and reports whether that worked.
 func writeSoon(c net.Conn, b []byte) bool {

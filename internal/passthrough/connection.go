@@ -100,7 +100,7 @@ func (c *connection) pass(early []byte) *refusal {
 	// TLS hides the frames, so a drain is told that any moment will do, and waits for a pause.
 	frames := flight.NewStream(c.drain)
 	frames.At(true, false)
-	f.Attempt(attempt.Value(), false, c.end)
+	f.Attempt(attempt.Value(), false, c.cut)
 	f.Streaming(true, frames)
 	if cluster.Route.Pool.DrainedSince(attempt) {
 		c.drain(errDrained)
@@ -123,6 +123,12 @@ func (c *connection) pass(early []byte) *refusal {
 	}
 	c.record(nil)
 	return nil
+}
+
+// cut ends the connection at once, with a reset: the client must not take a part for the whole.
+func (c *connection) cut(why error) {
+	duplex.ResetOnClose(c.client)
+	c.end(why)
 }
 
 var errDrained = &flight.EndedError{Reason: flight.CloseDrain, Message: "an operator drains the API server"}

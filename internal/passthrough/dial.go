@@ -33,6 +33,8 @@ type Member struct {
 	Verified string
 	// FirstHop is the host:port that is dialled: the server's or an egress proxy's; "" for a peer's.
 	FirstHop string
+	// Silent says that the server answers no probe, and is in use only as a last resort.
+	Silent bool
 }
 
 // dialTimeout is how long one server may take before the next is tried.
@@ -50,6 +52,12 @@ func (c *connection) dial(cluster Cluster, members []Member, f Flight) (net.Conn
 	}
 	if len(members) > 0 && len(request.Tried) == len(members) {
 		return nil, attempt{}, loop
+	}
+	for _, m := range members {
+		// A frozen server's kernel accepts connections, and no deadline would end them here.
+		if m.Silent {
+			request.Tried = append(request.Tried, m.ID)
+		}
 	}
 	preferred := certifiedFor(members, c.target)
 	for c.ctx.Err() == nil {

@@ -15,6 +15,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -203,6 +204,9 @@ func TestConnectionsAreCutAtAServerThatIsDown(t *testing.T) {
 	h := start(t, config.Passthrough, 2, relay.NoticeHungServers)
 	c, at := h.open()
 	h.Servers[at].SetFault(fakeapi.HangHandshake)
+	if _, err := io.Copy(io.Discard, c); !errors.Is(err, syscall.ECONNRESET) {
+		t.Errorf("the connection ended with %v, want a reset", err)
+	}
 	h.ends(c, "down")
 	h.Servers[at].SetFault(fakeapi.NoFault)
 }

@@ -16,6 +16,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/kuberelay/kuberelay/internal/net/connlimit"
+	"github.com/kuberelay/kuberelay/internal/net/duplex"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 	"github.com/kuberelay/kuberelay/internal/run/logthrottle"
 	"github.com/kuberelay/kuberelay/proxy/flight"
@@ -82,7 +83,7 @@ func (s *Server) Update(next *Settings) {
 	for _, c := range s.connections() {
 		switch {
 		case next != nil && !next.allows(c.client.RemoteAddr()):
-			c.end(errNotAllowed)
+			c.cut(errNotAllowed)
 		case next == nil || next.Connect != c.settings.Connect || next.Cluster.Route.Name != c.settings.Cluster.Route.Name:
 			c.drain(errChanged)
 		}
@@ -219,8 +220,6 @@ func (s *Settings) allows(client net.Addr) bool {
 
 // reset closes a connection so that the client sees an error, and this host keeps no state of it.
 func reset(c net.Conn) {
-	if tcp, ok := c.(*net.TCPConn); ok {
-		_ = tcp.SetLinger(0) // otherwise it is closed in order
-	}
+	duplex.ResetOnClose(c)
 	c.Close()
 }

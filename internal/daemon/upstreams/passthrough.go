@@ -37,7 +37,7 @@ func describeMembers(c *Cluster) []passthrough.Member {
 	proxyOf := c.kubeconfig.Endpoint().Proxy
 	all := make([]passthrough.Member, 0, len(members))
 	for id, m := range members {
-		d := passthrough.Member{ID: id, Names: []string{m.name}}
+		d := passthrough.Member{ID: id, Names: []string{m.name}, Silent: c.group.LastResort(id)}
 		if m.address != "" {
 			d.Names = append(d.Names, m.address)
 		}

@@ -36,6 +36,7 @@ type relayingHost struct {
 	*relay.Relay
 	firewall *firewall.Firewall
 	config   *config.Configuration
+	file     *atomic.Pointer[config.Configuration] // what a reload reads; at first config
 }
 
 func newRelayingHosts(t *testing.T) *relayingHosts {
@@ -63,10 +64,12 @@ func (h *relayingHosts) start(name string, rule firewall.Rule, more ...config.Li
 	files.CertFile, files.KeyFile, files.CAFile = h.ca.RelayFiles(h.t, name)
 	f := new(firewall.Firewall)
 	f.Set(rule, h.addresses()...)
+	file := new(atomic.Pointer[config.Configuration])
+	file.Store(cfg)
 	core, logs := observer.New(zap.InfoLevel)
 	d, err := daemon.New(cfg, daemon.Options{
 		Log: zap.New(core).Named(name), Dial: f.Dial, ConfigFile: h.file(name+".yaml", ""),
-		Load: func() (*config.Configuration, error) { return cfg, nil },
+		Load: func() (*config.Configuration, error) { return file.Load(), nil },
 	})
 	if err != nil {
 		h.t.Fatal(err)
@@ -77,7 +80,7 @@ func (h *relayingHosts) start(name string, rule firewall.Rule, more ...config.Li
 	}
 	r.URL = "http://" + d.Addr("proxy").String()
 	h.seedWith(r)
-	return relayingHost{r, f, cfg}
+	return relayingHost{r, f, cfg, file}
 }
 
 // reaches holds once the READY routes of the cluster go through exactly these peers; "" is direct.
@@ -285,4 +288,30 @@ func TestReloadReadsTheRelaysFilesAgain(t *testing.T) {
 	h.eventually("a has lost its route, and says why", a.Relay, func(s admin.Status) bool {
 		return !s.Clusters[0].Ready && strings.Contains(s.Clusters[0].Reason, "gossip.relay.caFile")
 	})
+}
+
+func TestAReloadEndsRelayedConnectionsToWhatItRemoves(t *testing.T) {
+	t.Parallel()
+	h := newRelayingHosts(t)
+	b, a := h.start("b", firewall.Open), h.start("a", firewall.Refuse)
+	h.eventually("a goes through b", a.Relay, reaches("b"))
+	const refusals = `kuberelay_relay_refusals_total{reason="not_in_pool"}`
+	reload := func(cluster string) {
+		t.Helper()
+		next := *b.config
+		next.Clusters, next.Listeners, next.Clients = slices.Clone(next.Clusters), slices.Clone(next.Listeners), slices.Clone(next.Clients)
+		next.Clients[0].Grants = slices.Clone(next.Clients[0].Grants)
+		next.Clusters[0].Name, next.Listeners[0].Cluster, next.Clients[0].Grants[0].Cluster = cluster, cluster, cluster
+		b.file.Store(&next)
+		if _, err := b.Daemon.Reload(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if reload("prod"); b.Metric(refusals) != 0 {
+		t.Error("a reload that removes nothing has ended a connection")
+	}
+	if reload("other"); b.Metric(refusals) == 0 {
+		t.Error("the reload has ended no connection")
+	}
+	h.eventually("b relays nothing", b.Relay, func(s admin.Status) bool { return s.Relay.Connections == 0 })
 }

@@ -125,6 +125,7 @@ func (d *Daemon) replace(ctx context.Context, cfg *config.Configuration, old *ge
 	for _, c := range next.changes {
 		c.Apply()
 	}
+	d.relay.EndRemoved()
 	next.shareDescriptors()
 	d.enforcer.UpdatePeers()
 	for _, u := range next.updates {

@@ -19,7 +19,7 @@ import (
 func (w wiring) newRelay(c gossip.Config) (*relay.Relay, error) {
 	d := w.d
 	o := relay.Options{
-		Log: d.log.Named("relay"), Registerer: d.metrics.Registry(), Dial: d.options.Dial,
+		Log: d.log.Named("relay"), Registerer: d.metrics.Registry(), Dialer: *h1.NewDialer(), Dial: d.options.Dial,
 		Find: func(cluster, server string) (relay.Connect, relay.Refusal) {
 			return upstreams.Offer(d.current.Load().cluster(cluster), server)
 		},
@@ -30,9 +30,6 @@ func (w wiring) newRelay(c gossip.Config) (*relay.Relay, error) {
 			return names
 		},
 		Peers: func() ([]gossip.Peer, <-chan struct{}) { return d.peers.Peers() },
-	}
-	if o.Dial == nil {
-		o.Dial = h1.NewDialer().DialContext
 	}
 	return relay.New(c, o)
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"net/netip"
 	"sync"
 	"syscall"
 
@@ -63,6 +64,25 @@ func (r *Relay) ask(ctx context.Context, peer Peer, q request) (_ *conn, err err
 		return nil, err
 	}
 	return c, nil
+}
+
+// dialFromOwnAddress dials from the relay's address, or from gossip's if the relay has all or none.
+// The address that the kernel would choose may not be in the peer's gossip.allowedCIDRs.
+func (r *Relay) dialFromOwnAddress(ctx context.Context, network, address string) (net.Conn, error) {
+	r.mu.Lock()
+	listener := r.listener
+	r.mu.Unlock()
+	from := r.gossipIP
+	if listener != nil {
+		if bound, err := netip.ParseAddrPort(listener.Addr().String()); err == nil && !bound.Addr().IsUnspecified() {
+			from = bound.Addr()
+		}
+	}
+	dialer := r.options.Dialer
+	if to, err := netip.ParseAddrPort(address); err == nil && from.IsValid() && !from.IsUnspecified() && from.Is4() == to.Addr().Is4() {
+		dialer.LocalAddr = net.TCPAddrFromAddrPort(netip.AddrPortFrom(from, 0))
+	}
+	return dialer.DialContext(ctx, network, address)
 }
 
 func (r *Relay) turnsAt(peer string) chan struct{} {

@@ -60,8 +60,10 @@ func serveEach(t *testing.T, serve func(net.Conn)) string {
 	return l.Addr().String()
 }
 
-func listenLocally(t *testing.T) net.Listener {
-	l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
+func listenLocally(t *testing.T) net.Listener { return listenAt(t, "127.0.0.1:0") }
+
+func listenAt(t *testing.T, address string) net.Listener {
+	l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", address)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -78,7 +80,7 @@ func start(t *testing.T, c gossip.Config, edit ...func(*Relay)) *host {
 	})
 	var err error
 	h.Relay, err = New(c, Options{
-		Log: zap.NewNop(), Registerer: prometheus.NewRegistry(), Dial: new(net.Dialer).DialContext,
+		Log: zap.NewNop(), Registerer: prometheus.NewRegistry(),
 		Find: func(cluster, name string) (Connect, Refusal) {
 			switch cluster + " " + name {
 			case "prod a:6443":
@@ -107,7 +109,7 @@ func start(t *testing.T, c gossip.Config, edit ...func(*Relay)) *host {
 		e(h.Relay)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	l := listenLocally(t)
+	l := listenAt(t, c.Relay.BindAddress)
 	h.peer, h.stop = Peer{c.NodeName, l.Addr().String()}, func() { cancel(); h.Wait() }
 	h.Serve(ctx, func() (net.Listener, error) { return l, nil })
 	t.Cleanup(h.stop)

@@ -113,7 +113,7 @@ var refusals = [...]struct{ reason, advice string }{
 	refusedConnections:   {"connections", "the peer has too many relayed connections"},
 	refusedMalformed:     {"malformed", "the request is malformed, or did not arrive in time"},
 	refusedVersion:       {"version", "the peer speaks " + errVersion.Error()},
-	refusedNetwork:       {"network", "the caller is outside gossip.allowedCIDRs"},
+	refusedNetwork:       {"network", "the caller is not in gossip.allowedCIDRs"},
 	refusedHandshakes:    {"handshakes", "there are too many unfinished handshakes"},
 	refusedHandshake:     {"handshake", "the TLS 1.3 handshake failed, or did not end in time"},
 	refusedNoCertificate: {"no_certificate", "the caller has no certificate"},

@@ -10,10 +10,12 @@
 package relay
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"sync"
 	"sync/atomic"
 
@@ -21,6 +23,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/kuberelay/kuberelay/gossip"
+	"github.com/kuberelay/kuberelay/gossip/transport"
 	"github.com/kuberelay/kuberelay/internal/run/logthrottle"
 )
 
@@ -33,12 +36,14 @@ type Peer struct {
 // Connect opens a TCP connection to one API server.
 type Connect func(context.Context) (net.Conn, error)
 
-// Options are what a [Relay] is built from. All fields are required. The funcs are called
-// without a lock held.
+// Options are what a [Relay] is built from. All fields but Dial and Dialer are required. The
+// funcs are called without a lock held.
 type Options struct {
 	Log        *zap.Logger
 	Registerer prometheus.Registerer
-	// Dial opens the TCP connections to peers.
+	// Dialer opens the TCP connections to peers. The relay sets its LocalAddr.
+	Dialer net.Dialer
+	// Dial, if set, is used instead of Dialer.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 	// Find returns this host's direct way to a server (host:port) of a cluster, or why peers
 	// may not use it. The relay connects to nothing else.
@@ -53,7 +58,8 @@ type Options struct {
 // concurrent use.
 type Relay struct {
 	options  Options
-	address  string // as configured
+	address  string     // as configured
+	gossipIP netip.Addr // to which gossip is bound, if its configuration has an IP address
 	settings atomic.Pointer[Settings]
 	metrics  *metrics
 	refusals logthrottle.Throttle // log lines by reason
@@ -87,6 +93,12 @@ func New(c gossip.Config, o Options) (*Relay, error) {
 		callers:    make(map[*caller]struct{}),
 		turns:      make(map[string]chan struct{}),
 		checks:     make(map[string]check),
+	}
+	if host, _, err := transport.SplitHostPort(cmp.Or(c.BindAddress, c.AdvertiseAddress)); err == nil {
+		r.gossipIP, _ = netip.ParseAddr(host) // for a name, the kernel chooses
+	}
+	if o.Dial == nil {
+		r.options.Dial = r.dialFromOwnAddress
 	}
 	r.settings.Store(s)
 	r.metrics = newMetrics(o.Registerer, func() float64 { return float64(r.settings.Load().expires.Unix()) })

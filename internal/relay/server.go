@@ -23,6 +23,7 @@ type caller struct {
 	socket net.Conn
 	end    context.CancelFunc                  // closes it, and the one to the API server
 	chain  atomic.Pointer[[]*x509.Certificate] // nil until the handshake is over
+	asked  atomic.Pointer[request]             // nil until it has asked for a server
 }
 
 var (
@@ -192,6 +193,7 @@ func (r *Relay) serve(ctx context.Context, c *caller, greeted func()) {
 		answer(refusedConnections, nil)
 	default:
 		defer r.joined.release(peer)
+		c.asked.Store(&q)
 		server, refusal, err := r.connect(ctx, q)
 		if refusal != Accepted {
 			answer(refusal, err)
@@ -251,6 +253,21 @@ func (r *Relay) verifyAgain(c *caller) (accepted bool) {
 	return false
 }
 
+// EndRemoved closes peers' connections to the servers that are no longer in a pool. r may be nil.
+func (r *Relay) EndRemoved() {
+	if r == nil {
+		return
+	}
+	for _, c := range r.accepted() {
+		if q := c.asked.Load(); q != nil {
+			if _, refusal := r.options.Find(q.cluster, q.server); refusal == NotInPool {
+				r.refuse(c.socket, refusal, zap.String("cluster", q.cluster), zap.String("upstream", q.server))
+				c.end()
+			}
+		}
+	}
+}
+
 func (r *Relay) accepted() []*caller {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -262,6 +279,9 @@ func (r *Relay) refuse(socket net.Conn, refusal Refusal, fields ...zap.Field) {
 	reason := refusals[refusal].reason
 	r.metrics.refusals.WithLabelValues(reason).Inc()
 	if skipped, due := r.refusals.Due(reason, time.Now()); due {
+		if refusal == refusedNetwork { // the caller is told nothing, so only this line can name the field
+			fields = append(fields, zap.String("error", refusal.advice()))
+		}
 		r.options.Log.Warn("the relay has refused a connection", append(fields,
 			zap.String("reason", reason), zap.Stringer("from", socket.RemoteAddr()), zap.Int("more-since-the-last-line", skipped))...)
 	}

@@ -65,7 +65,7 @@ func (s *Settings) loadOwn(c gossip.Config) (err error) {
 	host, _ := os.Hostname() // gossip reports a host without a name
 	node := cmp.Or(c.NodeName, host)
 	if name, _ := nameIn(s.chain[0]); name != node {
-		return fmt.Errorf("is not for the relay of %s: issue it with subjectAltName=URI:%s%s", node, namePrefix, node)
+		return fmt.Errorf("is not for the relay of %s: issue it with subjectAltName=URI:%s%s, or set gossip.nodeName", node, namePrefix, node)
 	}
 	if !forBothEnds(s.chain[0]) {
 		return errors.New("is not for both server and client use: issue it with extendedKeyUsage=serverAuth,clientAuth")

@@ -18,7 +18,7 @@ func TestFilesThatAreRefused(t *testing.T) {
 		"does not contain a PEM certificate":  func(c *gossip.Config) { c.Relay.CAFile = c.Relay.KeyFile },
 		"cannot be used with its keyFile":     func(c *gossip.Config) { c.Relay.KeyFile = other.KeyFile },
 		"does not verify under the authority": func(c *gossip.Config) { c.Relay.CAFile = other.CAFile },
-		"URI:kuberelay:relay:b":               func(c *gossip.Config) { c.NodeName = "b" },
+		"relay:b, or set gossip.nodeName":     func(c *gossip.Config) { c.NodeName = "b" },
 		"extendedKeyUsage=serverAuth,clientAuth": func(c *gossip.Config) {
 			*c = configOf(t, ca, "a", func(c *x509.Certificate) { c.ExtKeyUsage = c.ExtKeyUsage[:1] })
 		},

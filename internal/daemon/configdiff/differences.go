@@ -5,6 +5,7 @@ package configdiff
 import (
 	"fmt"
 	"reflect"
+	"strings"
 
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/auth/policy"
@@ -22,11 +23,14 @@ func Changes(old, now *config.Configuration) []string {
 	for _, name := range gone(old.Clusters, now.Clusters, func(c *config.Cluster) string { return c.Name }) {
 		found = append(found, "cluster "+name+" removed")
 	}
-	if old.ShareLimits != now.ShareLimits {
-		found = append(found, "shareLimits changed")
+	if fields := changedFields(old.Gossip, now.Gossip); len(fields) > 0 {
+		found = append(found, "gossip changed ("+strings.Join(fields, ", ")+")")
 	}
-	if old.Log != now.Log {
-		found = append(found, "log changed")
+	for _, name := range changedFields(*old, *now) {
+		switch name {
+		case "shareLimits", "log", "webhook", "gracePeriod":
+			found = append(found, name+" changed")
+		}
 	}
 	return append(found, Rights(old, now)...)
 }

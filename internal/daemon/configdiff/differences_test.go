@@ -27,6 +27,18 @@ func TestChangesNamesTheParts(t *testing.T) {
 	}
 }
 
+func TestChangesNamesTheSettings(t *testing.T) {
+	old := &config.Configuration{Listeners: []config.Listener{{Name: "team"}}}
+	now := &config.Configuration{Listeners: []config.Listener{{Name: "team", AdvertiseURL: "https://a.example.org"}}}
+	now.Webhook.URLFile, now.Grace = "/url", 1
+	g := &now.Gossip
+	g.Peers, g.SecretKeyFiles, g.AllowedCIDRs, g.Relay.CAFile = []string{"b"}, []string{"/key"}, []string{"10.1.0.0/24"}, "/ca.crt"
+	want := []string{"listener team changed", "gossip changed (peers, secretKeyFiles, allowedCIDRs, relay)", "webhook changed", "gracePeriod changed"}
+	if got := Changes(old, now); !slices.Equal(got, want) {
+		t.Errorf("%q, want %q", got, want)
+	}
+}
+
 func TestClusterNamesServersAndSettings(t *testing.T) {
 	old, now := config.Cluster{Name: "prod", Servers: []string{"a", "b"}}, config.Cluster{Name: "prod", Servers: []string{"b", "c"}, Discovery: config.DefaultDiscovery()}
 	if got, want := Cluster(old, now), "cluster prod changed (servers added: c; servers removed: a; settings: discovery)"; got != want {

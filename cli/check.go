@@ -13,7 +13,6 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/gossip"
 )
 
 const checkLong = `Reads a configuration file as kuberelay serve does, and prints everything that
@@ -75,10 +74,6 @@ func check(s streams, file string) error {
 	if err != nil {
 		return err
 	}
-	if err := checkGossip(cfg.Gossip); err != nil {
-		fmt.Fprintf(s.out, "%s: gossip: %v\n", file, err)
-		return fmt.Errorf("1 problem in %s", file)
-	}
 	now := time.Now()
 	for _, warning := range slices.Concat(cfg.Warnings(now), cfg.AbsentUsers(), cfg.ExpiringRevocations(now)) {
 		fmt.Fprintf(s.err, "warning: %s\n", warning)
@@ -105,19 +100,6 @@ func compare(ctx context.Context, s streams, client *admin.Client, file string) 
 	_, err = fmt.Fprintln(s.out, text)
 	return err
 }
-
-// checkGossip resolves this host's own addresses. A reload does not, because it must
-// not depend on a name server.
-func checkGossip(c gossip.Config) error {
-	if !c.Enabled() {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), lookupTimeout)
-	defer cancel()
-	return c.Check(ctx)
-}
-
-const lookupTimeout = 5 * time.Second
 
 func count(n int, noun string) string {
 	if n == 1 {

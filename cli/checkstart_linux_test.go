@@ -45,6 +45,7 @@ func TestCheckRefusesWhatServeDoesNotStartWith(t *testing.T) {
 		"a socket":                               {"", listener, "unix://DIR/s", ""},
 		"an admin address of another host":       {"", "", "admin: {address: \"192.0.2.1:9801\"}\n", "admin.address: cannot listen on 192.0.2.1:9801"},
 		"a gossip key that is none":              {"secret", "", "gossip: {bindAddress: \"127.0.0.1:0\", secretKeyFiles: [DIR/file]}\n", "holds no key"},
+		"a gossip address outside its networks":  {"MDEyMzQ1Njc4OWFiY2RlZvDx8vP09fb3+Pn6+/z9/v8=", "", "gossip: {bindAddress: \"127.0.0.1:0\", secretKeyFiles: [DIR/file],\n  allowedCIDRs: [192.0.2.0/24]}\n", ":16: gossip.allowedCIDRs: this node's own address"},
 		"an authority of an issuer that is none": {"secret", "{uid: 1002}", "{oidc: {issuer: \"https://127.0.0.1:1\", audience: a, claim: sub, value: b, caFile: DIR/file}}", "has no certificate in PEM"},
 		"a context without its cluster":          {strings.Replace(checkedKubeconfig, "{cluster: c", "{cluster: typo", 1), "DIR/kubeconfig", "DIR/file", `the cluster "typo" does not exist`},
 	} {

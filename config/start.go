@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -15,6 +16,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/daemon/decision"
 	"github.com/kuberelay/kuberelay/internal/net/listen"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
+	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 )
 
 // Check is [Load], and also finds what would keep kuberelay serve from starting on this host as
@@ -48,6 +50,10 @@ func (c *Configuration) checkStart(p *problems) {
 		_, err := listen.Probe(ctx, c.Admin.Address)
 		return err
 	})
+	// A reload does not resolve gossip's addresses: it must not depend on a name server.
+	if !slices.ContainsFunc(*p, func(known *strictyaml.Problem) bool { return strings.HasPrefix(known.Path, "gossip") }) {
+		p.addFields("gossip", c.Gossip.Check(ctx))
+	}
 	c.checkRelayStart(ctx, p)
 	for i := range c.Listeners {
 		l := &c.Listeners[i]

@@ -15,7 +15,7 @@ import (
 )
 
 // statusTable renders a status as text: a summary, then a table for each kind of object.
-// With wide, it includes the peers' addresses, load and observations.
+// With wide, it includes the advertised URLs, and the peers' addresses, load and observations.
 func statusTable(s admin.Status, now time.Time, wide bool) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "kuberelay %s", printable(s.Version))
@@ -58,6 +58,9 @@ func statusTable(s admin.Status, now time.Time, wide bool) string {
 		}
 	}
 	writeTable(&b, "LISTENER\tADDRESS\tMODE\tCLUSTER\tTLS\tIDENTIFY", listenerRows(s))
+	if wide {
+		writeTable(&b, "LISTENER\tHOST\tADVERTISE-URL", advertisedRows(s))
+	}
 	writeTable(&b, "CLIENT\tIN-FLIGHT\tWATCHES\tUPGRADES\tREQUESTS\tSEEN\tREVOKED", clientRows(s, now, wide))
 	writeTable(&b, grantHeading, grantRows(s, now))
 	if wide {
@@ -174,6 +177,21 @@ func listenerRows(s admin.Status) (rows [][]any) {
 			tls = "yes"
 		}
 		rows = append(rows, []any{l.Name, l.Address, l.Mode, l.Cluster, tls, strings.Join(l.Identify, ",")})
+	}
+	return rows
+}
+
+// advertisedRows lists where clients are told to reach this host and its peers.
+func advertisedRows(s admin.Status) (rows [][]any) {
+	for _, l := range s.Listeners {
+		if l.AdvertiseURL != "" {
+			rows = append(rows, []any{l.Name, strings.TrimSpace(s.Node + " (this one)"), l.AdvertiseURL})
+		}
+		for _, p := range s.Peers {
+			if url := p.Services[l.Name]; url != "" && !p.Self {
+				rows = append(rows, []any{l.Name, p.Name, url})
+			}
+		}
 	}
 	return rows
 }

@@ -63,3 +63,19 @@ func TestStatusSaysThatGossipDoesNotRun(t *testing.T) {
 		t.Errorf("got %s, want in it %s", got, want)
 	}
 }
+
+func TestWideStatusShowsTheAdvertisedURLs(t *testing.T) {
+	s := admin.Status{
+		Node: "a", Listeners: []admin.ListenerStatus{{Name: "team", AdvertiseURL: "https://a:8443"}, {Name: "curl"}},
+		Peers: []admin.PeerStatus{{Name: "b", Services: map[string]string{"team": "https://b:8444"}}},
+	}
+	const want = `
+LISTENER   HOST           ADVERTISE-URL
+team       a (this one)   https://a:8443
+team       b              https://b:8444
+
+`
+	if got := statusTable(s, now, true); !strings.Contains(got, want) {
+		t.Errorf("got %s, want in it %s", got, want)
+	}
+}

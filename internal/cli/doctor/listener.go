@@ -1,11 +1,14 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
+	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
 	"errors"
 	"net"
+	"net/url"
 	"syscall"
 
 	"github.com/kuberelay/kuberelay/config"
@@ -27,6 +30,9 @@ func (d *doctor) listeners(ctx context.Context, cfg *config.Configuration, runni
 		}
 		if l.TLS != nil {
 			d.listenerCertificate(f, l)
+		}
+		if l.AdvertiseURL != "" && running {
+			d.advertised(ctx, f, l)
 		}
 		all = append(all, f.list...)
 	}
@@ -87,6 +93,29 @@ func (d *doctor) listenerCertificate(f *findings, l *config.Listener) {
 	if l.TLS.ClientCRLFile != "" {
 		d.revocations(f, l.TLS)
 	}
+}
+
+// advertised checks that a listener's advertiseURL leads to its certificate. A failure is only a
+// warning: behind NAT, a host may not reach an address at which its clients reach it.
+func (d *doctor) advertised(ctx context.Context, f *findings, l *config.Listener) {
+	u, invalid := url.Parse(l.AdvertiseURL)
+	pair, err := textfile.KeyPair(l.TLS.CertFile, l.TLS.KeyFile)
+	if invalid != nil || err != nil {
+		return // findings of their own
+	}
+	own := x509.NewCertPool()
+	own.AddCert(pair.Leaf)
+	ctx, cancel := d.step(ctx)
+	defer cancel()
+	dialer := tls.Dialer{Config: &tls.Config{RootCAs: own, MinVersion: tls.VersionTLS12}}
+	c, err := dialer.DialContext(ctx, "tcp", net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), "443")))
+	if err != nil {
+		f.warn("advertise-url", "correct advertiseURL, or the listener's address, "+l.Address+", unless only other machines can reach that URL",
+			"%s does not answer with the certificate in %s: %v", l.AdvertiseURL, l.TLS.CertFile, err)
+		return
+	}
+	c.Close()
+	f.ok("advertise-url", "%s answers with this listener's certificate", l.AdvertiseURL)
 }
 
 // clientsCall is the host name that clients use for a listener, as far as the

@@ -133,7 +133,7 @@ func peers(s admin.Status) []Finding {
 			f.ok("gossip", "%s is %s", p.Address, p.State)
 		}
 		if s.Config != nil && p.ConfigHash != "" && s.Config.Hash != "" && p.ConfigHash != s.Config.Hash {
-			f.warn("same-configuration", "install the same file on all hosts", "it has a different configuration")
+			f.warn("same-configuration", "make clusters, credentials, policies, issuers, clients and shareLimits equal on all hosts, with their file paths and order", "it has a different configuration")
 		}
 		all = append(all, f.list...)
 	}

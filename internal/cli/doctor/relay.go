@@ -36,12 +36,16 @@ func relay(s admin.Status, now time.Time) []Finding {
 	if s.Relay.Error != "" {
 		f.fail("relay", "free the port, or correct gossip.relay.bindAddress", "it does not listen: %s", s.Relay.Error)
 	}
-	if len(s.Relay.Peers) == 0 {
+	switch {
+	case len(s.Relay.Peers) > 0:
+	case !slices.ContainsFunc(s.Peers, func(p admin.PeerStatus) bool { return !p.Self && p.State == admin.PeerAlive }):
+		f.warn("relay", "start another host, or check gossip.peers", "no peer is alive, so there is none to go through")
+	default:
 		f.warn("relay", "set gossip.relay on the other hosts, too", "no live peer has a relay")
 	}
 	for _, p := range s.Relay.Peers {
 		if p.Error != "" {
-			f.fail("relay", "open that TCP port between the hosts, and give both certificates of one authority; the peer's log has its reason", "%s", p.Error)
+			f.fail("relay", "open that TCP port between the hosts, have this host's address in the peer's gossip.allowedCIDRs, and give both certificates of one authority; the peer's log has its reason", "%s", p.Error)
 		} else {
 			f.ok("relay", "%s at %s accepts this host", p.Name, p.Address)
 		}

@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -26,6 +27,23 @@ func TestRelay(t *testing.T) {
 		}
 		if got != want {
 			t.Errorf("%q, want %q", got, want)
+		}
+	}
+}
+
+func TestRelayAdviceFitsTheCause(t *testing.T) {
+	self := admin.PeerStatus{Self: true, State: admin.PeerAlive}
+	for want, c := range map[string]struct {
+		peer   string
+		checks []admin.RelayPeerStatus
+	}{
+		"no peer is alive":    {admin.PeerDead, nil},
+		"set gossip.relay":    {admin.PeerAlive, nil},
+		"gossip.allowedCIDRs": {admin.PeerAlive, []admin.RelayPeerStatus{{Name: "b", Error: "connection reset by peer"}}},
+	} {
+		s := admin.Status{Peers: []admin.PeerStatus{self, {Name: "b", State: c.peer}}, Relay: &admin.RelayStatus{Peers: c.checks}}
+		if f := first(t, relay(s, time.Now()), "relay"); !strings.Contains(f.Text+f.Do, want) {
+			t.Errorf("%+v, want %q", f, want)
 		}
 	}
 }

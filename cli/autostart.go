@@ -52,8 +52,11 @@ COMMAND --remove --context=staging`,
 		ValidArgsFunction:     cobra.NoFileCompletions,
 		Args:                  noArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if list && cmd.Flags().NFlag() > 1 || remove && port != 0 {
-				return &usageError{cmd, errors.New("--list goes with no other flag, and --remove not with --port")}
+			if list && cmd.Flags().NFlag() > 1 {
+				return &usageError{cmd, errors.New("--list goes with no other flag")}
+			}
+			if remove && port != 0 {
+				return &usageError{cmd, errors.New("--remove does not go with --port")}
 			}
 			user, err := autostart.Current()
 			if err != nil {
@@ -104,7 +107,7 @@ func removeAutostart(ctx context.Context, s streams, user autostart.User, reques
 	switch {
 	case err != nil:
 	case p.Kubeconfig == "":
-		_, err = fmt.Fprintf(s.out, "Context %q of this kubeconfig has no proxy; --list shows all.\n", p.Original)
+		_, err = fmt.Fprintf(s.out, "Nothing is set up: context %q of this kubeconfig has no proxy; --list shows all.\n", p.Original)
 	default:
 		_, err = fmt.Fprintf(s.out, "Removed context %q and its proxy.\n", p.Context())
 	}

@@ -25,10 +25,11 @@ clusters: [{name: c, cluster: {server: "https://127.0.0.1:1"}}], contexts: [{nam
 		{"autostart", "warning: the proxy runs, but its first request failed", 0},
 		{"autostart --list", "prod-kuberelay  127.0.0.1:", 0},
 		{"login", `context "prod" of the kubeconfig does not use kuberelay login`, exitFailure},
-		{"autostart --list --remove", "--list goes with no other flag", exitUsage},
+		{"autostart --list --remove", "--list goes with no other flag\n", exitUsage},
+		{"autostart --remove --port=1", "error: --remove does not go with --port", exitUsage},
 		{"autostart --port=70000", "--port", exitUsage},
 		{"autostart --remove", `Removed context "prod-kuberelay"`, 0},
-		{"autostart --remove", "has no proxy", 0},
+		{"autostart --remove", `Nothing is set up: context "prod"`, 0},
 		{"proxy --socket-activation", "systemd has passed no socket", exitFailure},
 		{"proxy --socket-activation --port=1", "leave out --address, --port", exitFailure},
 	} {

@@ -55,10 +55,7 @@ type Request struct {
 
 // find returns the proxy that is meant, which has no Unit unless it has been set up, and
 // all others.
-func (u User) find(ctx context.Context, r Request) (k kubeconfig, p Proxy, others []Proxy, err error) {
-	if err = u.reachable(ctx); err != nil {
-		return k, p, nil, err
-	}
+func (u User) find(r Request) (k kubeconfig, p Proxy, others []Proxy, err error) {
 	if k, err = load(r.Files); err != nil {
 		return k, p, nil, err
 	}
@@ -80,7 +77,10 @@ func (u User) find(ctx context.Context, r Request) (k kubeconfig, p Proxy, other
 // Install sets a proxy up and starts it, or brings an existing one up to date. After an
 // error, everything is as it was. current says whether the proxy's context is the current one.
 func (u User) Install(ctx context.Context, r Request) (p Proxy, current bool, err error) {
-	k, p, others, err := u.find(ctx, r)
+	if err := u.reachable(ctx); err != nil {
+		return p, false, err
+	}
+	k, p, others, err := u.find(r)
 	if err != nil {
 		return p, false, err
 	}
@@ -205,7 +205,10 @@ func (u User) rollBack(ctx context.Context, p Proxy, existed bool, undo []func()
 // Remove stops a proxy, and deletes its units and its context. If there were neither, the
 // result has no Kubeconfig.
 func (u User) Remove(ctx context.Context, r Request) (Proxy, error) {
-	k, p, _, err := u.find(ctx, r)
+	k, p, _, err := u.find(r)
+	if err == nil && p.Unit != "" { // without units, systemd is not needed
+		err = u.reachable(ctx)
+	}
 	if err != nil {
 		return p, err
 	}

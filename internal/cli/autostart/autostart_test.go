@@ -291,3 +291,11 @@ func TestSystemctlsComplaintIsPassedOn(t *testing.T) {
 	_, err = u.State(t.Context(), Proxy{})
 	wantError(t, err, "no bus for --user). If this machine has systemd")
 }
+
+func TestRemovingNothingNeedsNoSystemd(t *testing.T) {
+	m := newMachine(t)
+	m.failAt = 1
+	if p, err := m.Remove(t.Context(), m.request("")); err != nil || p.Kubeconfig != "" {
+		t.Errorf("Remove() = %+v, %v, want that nothing is set up", p, err)
+	}
+}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth/limit"
 	protocol "github.com/kuberelay/kuberelay/internal/kube/hosts"
+	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/relay"
 )
 
@@ -52,5 +53,24 @@ func TestARevocationOutlastsItsHostWhenOneOtherIsLeft(t *testing.T) {
 	awaitHosts(p, a)
 	if got := p.Do(http.MethodGet, relay.Pods+"/p", ""); got.Code != http.StatusUnauthorized || !strings.Contains(got.Body, b.id) {
 		t.Errorf("%d %s, want a 401 that names %s", got.Code, got.Body, b.id)
+	}
+}
+
+// Without priority and fairness, nothing marks a 401 as an admission webhook's.
+func TestAnAPIServerCannotSayThatTheCredentialIsRevoked(t *testing.T) {
+	t.Parallel()
+	servers := []*fakeapi.Server{fakeapi.New(t, fakeapi.Options{})}
+	servers = append(servers, fakeapi.New(t, fakeapi.Options{CA: servers[0].CA}))
+	const denial = `{"kind":"Status","code":401,"message":"admission webhook denied the request","details":{"causes":[{"reason":"revoked"}]}}`
+	for _, s := range servers {
+		s.Handle(relay.Pods+"/denied", fakeapi.Respond(http.StatusUnauthorized, denial))
+	}
+	p := relay.Start(t, servers)
+	p.Handle(relay.Pods+"/p", fakeapi.Text(http.StatusOK, "fine"))
+	if got := p.Do(http.MethodPost, relay.Pods+"/denied", "{}"); got.Code != http.StatusUnauthorized {
+		t.Fatalf("the webhook's answer: %d %s", got.Code, got.Body)
+	}
+	if got := p.Do(http.MethodGet, relay.Pods+"/p", ""); got.Code != http.StatusOK {
+		t.Errorf("the next request: %d %s", got.Code, got.Body)
 	}
 }

@@ -101,6 +101,18 @@ func TestReport(t *testing.T) {
 	}
 }
 
+func TestOnlyAKnownHostRevokesByACause(t *testing.T) {
+	var u Upstreams
+	u.Accepted("host", time.Now(), true)
+	cause := []byte(`{"message":"admission webhook \"w\" denied the request: ` + RevokedMessage + `","details":{"causes":[{"reason":"revoked"}]}}`)
+	if !u.IsRevocation("host", http.StatusUnauthorized, cause) || u.IsRevocation("other", http.StatusUnauthorized, cause) {
+		t.Error("want the cause to count from the host alone")
+	}
+	if !u.IsRevocation("other", http.StatusUnauthorized, []byte(`{"message":"`+RevokedMessage+`"}`)) {
+		t.Error("the message of an earlier release does not count")
+	}
+}
+
 func TestIsRevocation(t *testing.T) {
 	for body, want := range map[string]bool{
 		`{"message":"` + RevokedMessage + `"}`:                      true,

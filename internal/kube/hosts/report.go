@@ -85,7 +85,16 @@ const RevokedMessage = "an operator has revoked the client, or the credential th
 
 // IsRevocation reports whether an answer is a host's 401 for a client or a credential that an
 // operator or a certificate authority has revoked. A credential that is expired or unknown is not.
-func IsRevocation(code int, body []byte) bool {
+func IsRevocation(code int, body []byte) bool { return isRevocation(code, body, true) }
+
+// IsRevocation is [IsRevocation] for an upstream's answer to a client's request. An admission
+// webhook can set a cause, so that counts only from a known host. A host of an earlier release is
+// known by its message alone, before which an API server would put the webhook's name.
+func (u *Upstreams) IsRevocation(id string, code int, body []byte) bool {
+	return isRevocation(code, body, u.Is(id))
+}
+
+func isRevocation(code int, body []byte, byCause bool) bool {
 	var status struct {
 		Message string
 		Details struct{ Causes []struct{ Reason string } }
@@ -94,7 +103,7 @@ func IsRevocation(code int, body []byte) bool {
 		return false
 	}
 	for _, cause := range status.Details.Causes {
-		if cause.Reason == "revoked" || cause.Reason == "revoked_certificate" {
+		if byCause && (cause.Reason == "revoked" || cause.Reason == "revoked_certificate") {
 			return true
 		}
 	}

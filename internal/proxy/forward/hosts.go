@@ -69,7 +69,7 @@ func asked(x *exchange) hosts.Attempt {
 // noteRevocation takes in a 401 for the injected credential. A revoked client does not try a newer
 // credential, with which the request might go to a host that has not heard yet.
 func noteRevocation(x *exchange, resp *http.Response) {
-	if hosts.IsRevocation(resp.StatusCode, peekBody(resp)) {
+	if x.Cluster.Hosts.IsRevocation(x.at.ID(), resp.StatusCode, peekBody(resp)) {
 		x.tries.renewed = x.tries.renewed || len(x.Cluster.Pool.Status()) > 1
 		revokedAt(x, x.at.ID())
 	}

@@ -3,6 +3,7 @@ package upstreams
 import (
 	"bytes"
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"net/http"
@@ -108,6 +109,9 @@ func (f *hostFollower) probed(p *identityProber, t health.Target, path string, b
 		}
 	case r.Kind == health.Certificate && m.advertised:
 		c.metrics.HostRefused(c.name, admin.HostCertificate)
+		if errors.As(r.Err, new(x509.HostnameError)) && len(c.kubeconfig.Endpoint().Authority) == 0 {
+			r.Err = fmt.Errorf("without certificate-authority in the kubeconfig, a learned host must also have the name of the kubeconfig's server: %w", r.Err)
+		}
 	}
 	trusted := r.Host
 	if r.Host != nil {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
 	"github.com/kuberelay/kuberelay/internal/kube/hosts"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
@@ -47,6 +48,22 @@ func TestWhichNameAnAdvertisedHostMustProve(t *testing.T) {
 		}
 		if c.trusted && err != nil || !c.trusted && !errors.As(err, new(x509.HostnameError)) {
 			t.Errorf("%s: %v", c.name, err)
+		}
+	}
+}
+
+func TestALearnedHostWithoutTheServersNameIsToldWhy(t *testing.T) {
+	for _, authority := range [][]byte{nil, fakeapi.NewCA(t).PEM} {
+		c := build(t, func() (*rest.Config, error) {
+			return &rest.Config{Host: "https://127.0.0.1:1", TLSClientConfig: rest.TLSClientConfig{CAData: authority}}, nil
+		}, func(o *Options) {
+			o.Config.Discovery = config.Discovery{Mode: config.DiscoverEndpoints, Interval: time.Minute}
+			o.Config.Connection.Hosts = func() ([]string, error) { return []string{"https://127.0.0.1:2"}, nil }
+		})
+		misnamed := health.Result{Kind: health.Certificate, Err: x509.HostnameError{Certificate: &x509.Certificate{}, Host: "a.example.org"}}
+		r := c.hosts.probed(nil, health.Target{ID: "127.0.0.1:2"}, "/readyz", time.Now(), misnamed)
+		if strings.Contains(r.Err.Error(), "without certificate-authority") != (authority == nil) {
+			t.Errorf("with an authority: %t: %v", authority != nil, r.Err)
 		}
 	}
 }

@@ -63,6 +63,10 @@ func (w *kubeconfigOptions) kubeconfig(ctx context.Context, c *config.Configurat
 	}
 	urls, more := knownHosts(ctx, c, l)
 	notes = append(notes, more...)
+	if len(urls) > 0 && user != nil && user.Exec != nil && user.Exec.Args[0] == "credential" {
+		notes = append(notes, "the kubeconfig's user runs kuberelay credential, which works only on this host, and whose tokens no other host accepts: "+
+			"for another machine, or to fail over between hosts, give it a user with a token, or use --client-certificate or --issuer")
+	}
 	k := api.NewConfig()
 	if user != nil {
 		k.AuthInfos[kubeconfigUser] = user

@@ -56,3 +56,13 @@ func TestKubeconfigListsTheKnownHosts(t *testing.T) {
 		})
 	}
 }
+
+func TestKubeconfigSaysThatASocketsTokensStayOnItsHost(t *testing.T) {
+	path := configured(t, "127.0.0.1:8443", "/nonexistent/crt", `- {name: people, address: "0.0.0.0:8450", advertiseURL: "https://one.example.org",`+
+		` mode: shared, cluster: prod, tls: {certFile: /nonexistent/crt, keyFile: /nonexistent/key}, identify: [bearer, oidc]}`)
+	for args, noted := range map[string]bool{"--listener=people --socket=/s": true, "--listener=people": false, "--listener=team --socket=/s": false} {
+		if _, r := kubeconfigOf(t, path, strings.Fields(args)...); strings.Contains(r.stderr, "works only on this host") != noted {
+			t.Errorf("%s: notes: %s", args, r.stderr)
+		}
+	}
+}

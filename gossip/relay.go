@@ -12,7 +12,7 @@ import (
 // RelayConfig is the relay section; empty disables the relay.
 type RelayConfig struct {
 	// BindAddress is IP:port or systemd:NAME, for peers' connections (TCP). Peers are told this
-	// address; for 0.0.0.0, [::] or an empty host, the host of gossip's AdvertiseAddress with
+	// address; for 0.0.0.0, [::] or an empty host, the host of gossip.advertiseAddress with
 	// this port. A change needs a restart.
 	BindAddress string `yaml:"bindAddress"`
 

@@ -258,6 +258,12 @@ func (r *reader) act(ctx context.Context, text string) error {
 			return err
 		}
 		return r.awaitState(ctx, "DOWN")
+	case text == "# … install ca.crt, tls.crt and tls.key.": // init's certificate is its own authority
+		certificate, err := os.ReadFile("/etc/kuberelay/tls.crt")
+		if err != nil {
+			return err
+		}
+		return os.WriteFile("/etc/kuberelay/ca.crt", certificate, 0o644)
 	case text == "# … add advertiseURL to the listener.":
 		const file, listener = "/etc/kuberelay/config.yaml", "- name: kubectl\n"
 		old, err := os.ReadFile(file)

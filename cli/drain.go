@@ -17,8 +17,9 @@ func newDrain(s streams) *cobra.Command {
 		Short: "Take an API server out of use",
 		Long: `Takes an API server out of use for maintenance: new requests go to the cluster's
 other API servers, and watches move there. Other open requests may finish;
-kuberelay status shows how many there are. The server is still probed, and is
-used if no other one is available. The drain lasts until kuberelay undrain.
+kuberelay status shows how many there are. Connections of passthrough and
+connect listeners are closed. The server is still probed, and is used if no
+other one is available. The drain lasts until kuberelay undrain.
 
 It applies on all hosts that gossip with this one, which are listed with what
 they have moved and what is still open. Hosts that do not answer are named, and

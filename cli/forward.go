@@ -25,8 +25,8 @@ through a live API server to a ready pod, and waits up to ten seconds for one.
 Connections that were open through a lost server or pod are reset.
 
 TYPE is pod, which is the default, service, deployment, replicaset, statefulset,
-daemonset, job or replicationcontroller. Further targets may follow, each with
-its own ports.`
+daemonset, job or replicationcontroller. Further targets may follow as
+TYPE/NAME, each with its own ports.`
 
 const forwardExample = `# Listen on port 8080, and forward to what is behind port 80 of a service
 COMMAND svc/web 8080:80
@@ -53,6 +53,7 @@ func newForward(s streams) *cobra.Command {
 	o := portforward.Options{Out: s.out}
 	cmd := &cobra.Command{
 		Use:         "forward TYPE/NAME [LOCAL:]REMOTE... [options]",
+		SuggestFor:  []string{"port-forward"},
 		Short:       "Forward local ports to pods, across failures and rollouts",
 		Long:        forwardLong,
 		Example:     forwardExample,

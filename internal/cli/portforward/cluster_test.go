@@ -35,8 +35,9 @@ type cluster struct {
 	pipe *Pipe
 	said chan string
 
-	plainSPDY   atomic.Bool  // refuse WebSockets, as before Kubernetes 1.31
-	refuse      atomic.Int32 // the status code for upgrades, if not 0
+	plainSPDY   atomic.Bool   // refuse WebSockets, as before Kubernetes 1.31
+	refuse      atomic.Int32  // the status code for upgrades, if not 0
+	refused     chan struct{} // gets a value when an upgrade was refused
 	upgrades    atomic.Int32
 	limited     atomic.Int32 // upgrades refused because of maxUpgrades
 	maxUpgrades int
@@ -67,7 +68,7 @@ func (f *faulty) Read(p []byte) (int, error) {
 }
 
 func newCluster(t *testing.T) *cluster {
-	c := &cluster{t: t, pipe: NewPipe(), said: make(chan string, 1000), maxUpgrades: 10, objects: map[string]string{}, sessions: map[*faulty]bool{}}
+	c := &cluster{t: t, pipe: NewPipe(), said: make(chan string, 1000), refused: make(chan struct{}, 1), maxUpgrades: 10, objects: map[string]string{}, sessions: map[*faulty]bool{}}
 	server := &http.Server{Handler: c, ReadHeaderTimeout: deadline}
 	go server.Serve(c.pipe)
 	t.Cleanup(func() { server.Close() })
@@ -120,6 +121,10 @@ func (c *cluster) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func (c *cluster) upgrade(w http.ResponseWriter, r *http.Request, pod string) {
 	if code := int(c.refuse.Load()); code != 0 || c.plainSPDY.Load() && websocket.IsWebSocketUpgrade(r) {
 		http.Error(w, "no upgrade", cmp.Or(code, http.StatusBadRequest))
+		select {
+		case c.refused <- struct{}{}:
+		default:
+		}
 		return
 	}
 	raw := &faulty{heard: make(chan struct{}, 1)}

@@ -110,10 +110,11 @@ func (f *forwarder) run() error {
 
 // await returns the target's first destination, after opening a session there: only that
 // shows whether the user may forward. It waits for a ready pod, and for a limit to allow it.
+// An API server that is lost during that wait does not end it.
 func (f *forwarder) await(t *tracker) (*destination, error) {
 	waiting, cancel := context.WithTimeout(f.ctx, f.PodTimeout)
 	defer cancel()
-	for {
+	for began := false; ; began = true {
 		to, err := t.destination(f.ctx)
 		if err == nil {
 			var e *entry
@@ -122,8 +123,12 @@ func (f *forwarder) await(t *tracker) (*destination, error) {
 				return to, nil
 			}
 		}
-		if !errors.Is(err, errNoPod) && !hasCode(err, http.StatusTooManyRequests) {
+		lost := hasCode(err, http.StatusBadGateway) || hasCode(err, http.StatusServiceUnavailable) || hasCode(err, http.StatusGatewayTimeout)
+		if waits := errors.Is(err, errNoPod) || hasCode(err, http.StatusTooManyRequests) || began && lost; !waits {
 			return nil, err
+		}
+		if !began {
+			f.say("%s: %v; waiting up to %v", t.Target, err, f.PodTimeout)
 		}
 		if !pause(waiting) {
 			return nil, fmt.Errorf("%s: %w after %v (--pod-running-timeout)", t.Target, err, f.PodTimeout)

@@ -123,7 +123,7 @@ func TestConnectionsWaitForTheNextPod(t *testing.T) {
 	c.setPod("web-1", "web", "Running", "True", "now")
 	first := untilWaiting(c, f.addresses[0], "first")
 	second := dial(t, f.addresses[0], "second")
-	c.expect("service/web: no pod is ready; each new connection waits up to 30s")
+	c.expect("service/web: no pod is ready (of 1 with the labels app=web); each new connection waits up to 30s")
 	c.setPod("web-2", "web", "Running", "True", "")
 	first.finish("web-2:8080\nfirst")
 	second.finish("web-2:8080\nsecond")

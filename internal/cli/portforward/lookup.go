@@ -178,7 +178,7 @@ func (a *api) findPod(ctx context.Context, t Target, o *owner, current string) (
 		}
 	}
 	if newest == nil {
-		return nil, errNoPod
+		return nil, fmt.Errorf("%w (of %d with the labels %s)", errNoPod, len(list.Items), printable(selector.String()))
 	}
 	return newest, nil
 }

@@ -75,7 +75,7 @@ func TestBadInputFailsAtTheStart(t *testing.T) {
 		"svc/garbled :80":     "read /api/v1/namespaces/ns/services/garbled",
 		"pending :1":          "pod is not running. Current status=Pending",
 		"leaving :1":          "Current status=Terminating",
-		"-lapp=idle :1":       "selector app=idle: no pod is ready after 1ms",
+		"-lapp=idle :1":       "selector app=idle: no pod is ready (of 2 with the labels app=idle) after 1ms",
 		"web-1 :1 " + port:    "unable to listen on port " + port,
 		"svc/taken p":         "unable to listen on port " + port,
 	} {
@@ -98,6 +98,26 @@ func TestBadInputFailsAtTheStart(t *testing.T) {
 			t.Errorf("%v, want %q", err, want)
 		}
 	}
+}
+
+func TestTheStartSaysThatItWaitsAndOutlastsItsAPIServer(t *testing.T) {
+	c := newCluster(t)
+	c.setPod("late-1", "late", "Pending", "False", "")
+	c.refuse.Store(http.StatusServiceUnavailable)
+	started := make(chan error, 1)
+	go func() {
+		_, err := c.start("-lapp=late :80")
+		started <- err
+	}()
+	c.expect("selector app=late: no pod is ready (of 1 with the labels app=late); waiting up to")
+	c.setPod("late-1", "late", "Running", "True", "")
+	<-c.refused // the WebSocket
+	<-c.refused // and what follows it
+	c.refuse.Store(0)
+	if err := <-started; err != nil {
+		t.Error(err)
+	}
+	c.expectSilence()
 }
 
 func TestAddressesAreSortedAndUnique(t *testing.T) {

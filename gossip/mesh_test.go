@@ -298,12 +298,12 @@ func TestFactsThatNoPeerPassesOnAreCounted(t *testing.T) {
 	n := unstarted(t)
 	n.known.peerTable.join(&memberlist.Node{Name: "there", Addr: net.IPv4(10, 0, 0, 1)}, time.Now())
 	n.see(upstreamA, StateDown)
-	expire(n.Mesh, time.Now().Add(unheardAfter - time.Second))
+	expire(n.Mesh, time.Now().Add(unheardAfter-time.Second))
 	if got := n.metric("propagation_lost_total", ""); got != 0 {
 		t.Errorf("%v counted too early", got)
 	}
 	expire(n.Mesh, time.Now().Add(unheardAfter))
-	expire(n.Mesh, time.Now().Add(2 * unheardAfter))
+	expire(n.Mesh, time.Now().Add(2*unheardAfter))
 	if got := n.metric("propagation_lost_total", ""); got != 1 {
 		t.Errorf("%v counted, want 1", got)
 	}

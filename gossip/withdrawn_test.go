@@ -22,7 +22,7 @@ func TestWithdrawnDecisionIsForgottenByAllNodes(t *testing.T) {
 			t.Fatalf("after six days it knows %v", got)
 		}
 	}
-	expire(a.Mesh, decided.Add(replica.KeepWithdrawn - time.Second))
+	expire(a.Mesh, decided.Add(replica.KeepWithdrawn-time.Second))
 	if got := a.Export(); len(got) != 1 {
 		t.Fatalf("a second before the week is over it knows %v", got)
 	}

@@ -65,7 +65,7 @@ func (r *Relay) checkAll(ctx context.Context, peers []Peer) (next time.Duration)
 		checking.Join(&all, func() {
 			c, err := r.ask(bounded, peer, request{})
 			if results[i].err = err; err == nil {
-				c.Close()
+				_ = c.Close()
 			}
 		})
 	}

@@ -8,7 +8,10 @@ import (
 	"net"
 	"net/netip"
 	"sync"
+	"sync/atomic"
 	"syscall"
+
+	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/kuberelay/kuberelay/internal/net/rawio"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
@@ -21,9 +24,8 @@ func (r *Relay) Dial(ctx context.Context, peer Peer, cluster, server string) (ne
 	if err != nil {
 		return nil, err
 	}
-	open := r.metrics.dialed.WithLabelValues(cluster, peer.Name)
-	open.Inc()
-	c.closed = sync.OnceFunc(open.Dec)
+	c.open = r.metrics.dialed.WithLabelValues(cluster, peer.Name)
+	c.open.Inc()
 	return c, nil
 }
 
@@ -49,7 +51,7 @@ func (r *Relay) ask(ctx context.Context, peer Peer, q request) (_ *conn, err err
 		return nil, err
 	}
 	below := &socket{Conn: tcp, io: rawio.Of(tcp)}
-	c := &conn{Conn: tls.Client(below, r.settings.Load().clientTLS(peer.Name)), below: below, closed: func() {}}
+	c := &conn{Conn: tls.Client(below, r.settings.Load().clientTLS(peer.Name)), below: below}
 	stop := dialing.OnDone(ctx, func() { tcp.Close() })
 	_, err = c.Write(q.encode())
 	release() // a cluster that the peer does not reach must not delay the others
@@ -118,12 +120,15 @@ func (e *dialError) Unwrap() error { return e.cause }
 type conn struct {
 	*tls.Conn
 	below  *socket
-	closed func()
+	open   prometheus.Gauge // counts the connection; nil: it is only a check
+	closed atomic.Bool
 }
 
 // Close sends no TLS alert, which could wait for a peer that does not read.
 func (c *conn) Close() error {
-	c.closed()
+	if c.open != nil && !c.closed.Swap(true) {
+		c.open.Dec()
+	}
 	return c.below.Close()
 }
 

@@ -148,7 +148,7 @@ func (u User) port(ctx context.Context, p Proxy, wanted, offset int, others []Pr
 // start writes and starts the units, and appends what restores the files to undo. It
 // starts the service, too, so that a failure shows now and not at the first request.
 func (u User) start(ctx context.Context, p Proxy, service []byte, undo *[]func() error) error {
-	if err := os.MkdirAll(u.Units, 0o755); err != nil {
+	if err := os.MkdirAll(u.Units, 0o750); err != nil {
 		return err
 	}
 	for name, text := range map[string][]byte{p.socket(): socketUnit(p), p.service(): service} {

@@ -45,17 +45,17 @@ func socketUnit(p Proxy) []byte {
 
 // serviceUnit returns the text of p's service unit. files are the kubeconfig's.
 func serviceUnit(p Proxy, program string, files []string) []byte {
-	var environment string
+	var environment strings.Builder
 	for _, name := range inherited {
 		if value := os.Getenv(name); value != "" {
-			environment += "Environment=" + quote(name+"="+value) + "\n"
+			environment.WriteString("Environment=" + quote(name+"="+value) + "\n")
 		}
 	}
 	arguments := argument("--context=" + p.Original)
 	if len(files) == 1 { // its path may contain KUBECONFIG's separator
 		arguments += " " + argument("--kubeconfig="+files[0])
 	} else {
-		environment += "Environment=" + quote("KUBECONFIG="+strings.Join(files, string(filepath.ListSeparator))) + "\n"
+		environment.WriteString("Environment=" + quote("KUBECONFIG="+strings.Join(files, string(filepath.ListSeparator))) + "\n")
 	}
 	if !plainPath.MatchString(program) {
 		// systemd refuses quotes and backslashes in a program's path, however they are
@@ -63,7 +63,7 @@ func serviceUnit(p Proxy, program string, files []string) []byte {
 		program = "/bin/sh -c " + argument(`exec "$0" "$@"`) + " " + argument(program)
 	}
 	return []byte(notice + strings.NewReplacer(
-		"ExecStart=/usr/bin/kuberelay", environment+"ExecStart="+program,
+		"ExecStart=/usr/bin/kuberelay", environment.String()+"ExecStart="+program,
 		"--context=%i", arguments,
 	).Replace(serviceTemplate))
 }

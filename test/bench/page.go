@@ -46,10 +46,12 @@ func (r *result) figures(parts []part) string {
 		title := "`" + p.name + "`: " + p.title
 		for _, figure := range p.published {
 			cells := []string{title, figure}
-			for _, name := range []string{relay, haproxy, nginx, kubectl} {
+			for _, column := range [][]string{{relay, passthrough}, {haproxy, haproxyTCP}, {nginx}, {kubectl}} {
 				cell := ""
-				if values := r.Tables[i].over(name, figure); len(values) > 0 {
-					cell = spreadOf(values).formatMedian()
+				for _, name := range column {
+					if values := r.Tables[i].over(name, figure); len(values) > 0 && cell == "" {
+						cell = spreadOf(values).formatMedian()
+					}
 				}
 				cells = append(cells, cell)
 			}

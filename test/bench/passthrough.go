@@ -26,7 +26,7 @@ func (c config) passthroughParts() []part {
 	throughput := func(name, title string, w workload) part {
 		return part{
 			name: name, title: title, proxies: both, measure: w.measure,
-			figures: []string{requestCPU, "requests/s", medianLatency, tailLatency, peakMemory},
+			figures: []string{requestCPU, "requests/s", medianLatency, tailLatency, peakMemory}, published: []string{requestCPU, "requests/s"},
 			limits: []limit{
 				{"requests/s", haproxyTCP, over, passthrough, 1.11, unlimited}, // 0.9 times HAProxy's
 				{requestCPU, passthrough, over, haproxyTCP, unlimited, unlimited},
@@ -38,7 +38,7 @@ func (c config) passthroughParts() []part {
 		throughput("tcp-list", "list with TLS passed through", lists),
 		{
 			name: "tcp-idle", title: fmt.Sprintf("%d idle connections with TLS passed through", idleConnections),
-			proxies: both, fresh: true, measure: measureIdleConnections, figures: []string{connectionMemory},
+			proxies: both, fresh: true, measure: measureIdleConnections, figures: []string{connectionMemory}, published: []string{connectionMemory},
 			limits: []limit{{connectionMemory, passthrough, alone, "", unlimited, unlimited}},
 		},
 	}

@@ -16,7 +16,6 @@ type Call struct {
 	request Request // without Interim: the request's handler may have returned
 	cancel  context.CancelCauseFunc
 	untie   func() bool
-	reused  bool
 	done    chan struct{}
 	resp    *http.Response // valid when done is closed
 	err     error          // likewise
@@ -81,7 +80,7 @@ func (t *Transport) Begin(ctx context.Context, r *Request) *Call {
 
 // call continues an exchange in the background. The request may have been sent already.
 func (t *Transport) call(ctx context.Context, x *exchange, r *Request) *Call {
-	c := &Call{x: x, request: *r, reused: x.c != nil, done: make(chan struct{})}
+	c := &Call{x: x, request: *r, done: make(chan struct{})}
 	c.request.Interim = nil
 	c.err = &Error{Phase: PhaseHeader, Addr: t.o.Address, Err: guard.ErrPanicked}
 	own, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
@@ -138,8 +137,9 @@ func (c *Call) Ended() bool {
 	}
 }
 
-// Reused reports whether the request went over a connection that had served another one.
-func (c *Call) Reused() bool { return c.reused }
+// Reused reports whether the request has taken a connection that had served another one. A call
+// may take its connection after it has begun.
+func (c *Call) Reused() bool { return c.x.reused.Load() }
 
 // Result waits for the response's head, as [Transport.Do] does.
 func (c *Call) Result() (*http.Response, error) {

@@ -33,7 +33,8 @@ type exchange struct {
 	resp     http.Response
 	body     body
 
-	stage atomic.Uint32 // one of the stages
+	stage  atomic.Uint32 // one of the stages
+	reused atomic.Bool   // c.reused, for the goroutine that waits for a Call
 
 	mu       sync.Mutex // guards answered, and the read deadline while send runs
 	answered bool
@@ -70,6 +71,7 @@ func (x *exchange) run(ctx context.Context, r *Request) (*http.Response, *upgrad
 		return nil, nil, cerr
 	}
 	x.c = c
+	x.reused.Store(c.reused)
 	x.bind(ctx)
 	if !x.stage.CompareAndSwap(unsent, sent) {
 		x.finish(true)

@@ -79,3 +79,24 @@ func answerEach(c net.Conn) {
 		}
 	}
 }
+
+// A call that begins without a connection may still take one that has gone silent.
+func TestACallKnowsThatItHasTakenAnIdleConnection(t *testing.T) {
+	tr := h1.New(h1.Options{Address: "api:80", Dial: func(context.Context, string, string) (net.Conn, error) {
+		near, far := net.Pipe()
+		go answerEach(far)
+		return near, nil
+	}})
+	defer tr.Close()
+	for _, want := range []bool{false, true} {
+		call := tr.Begin(t.Context(), get("/"))
+		resp, err := call.Result()
+		if err != nil {
+			t.Fatal(err)
+		}
+		resp.Body.Close()
+		if call.Reused() != want {
+			t.Errorf("Reused is %t, want %t", !want, want)
+		}
+	}
+}

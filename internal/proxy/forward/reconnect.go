@@ -34,8 +34,8 @@ func reconnects(x *exchange) bool {
 // reconnect returns the call with the answer: the present attempt's, which is late, or one
 // over a new connection.
 func reconnect(x *exchange, late *h1.Call) *h1.Call {
-	if !late.Reused() || !reconnects(x) || x.tries.charged+1 >= x.Cluster.Pool.Config().Retry.MaxAttempts ||
-		endsBefore(late, x.at.sent.Add(reconnectAfter)) {
+	if !reconnects(x) || x.tries.charged+1 >= x.Cluster.Pool.Config().Retry.MaxAttempts ||
+		endsBefore(late, x.at.sent.Add(reconnectAfter)) || !late.Reused() {
 		return late
 	}
 	u := x.at.Value()

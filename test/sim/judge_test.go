@@ -70,7 +70,7 @@ func (r *relay) judgeServers(s admin.Status) {
 	for _, c := range s.Clusters {
 		for _, u := range c.Upstreams {
 			if u.State != "READY" || u.Through != "" || u.Breaker == "open" && r.now() > warmUp+badTime+longestOpen {
-				r.finding("no recovery", "%s has server %s as %s (%s), breaker %s", r.name(), u.ID, u.State, u.Reason, u.Breaker)
+				r.finding("no recovery", "%s has server %s as %s (%s), breaker %s, with %d requests and %d streams", r.name(), u.ID, u.State, u.Reason, u.Breaker, u.InFlight, u.Streams)
 			}
 		}
 	}

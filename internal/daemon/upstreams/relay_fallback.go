@@ -25,6 +25,8 @@ const (
 	// peersPerServer is how many working routes through peers a server gets: the second is ready
 	// when the first peer dies.
 	peersPerServer = 2
+	// moveAgainAfter is how often the streams of a route that is leaving are moved.
+	moveAgainAfter = 2 * time.Second
 )
 
 // router gives a cluster routes through peers while no direct one works, and takes them away after.
@@ -35,6 +37,7 @@ type router struct {
 
 	// These belong to the goroutine of run.
 	through []string             // the peers in use, as last reported
+	moved   time.Time            // when streams were last moved off the routes that are leaving
 	cut     map[string]time.Time // by server: since when it was DOWN when its requests were cut
 }
 
@@ -119,6 +122,17 @@ func (r *router) consider(now time.Time) {
 	}
 	if !slices.Equal(before, next) {
 		r.apply(next, left)
+	}
+	if len(left) > 0 {
+		r.moved = now
+	} else if slices.ContainsFunc(direct, directRoute.works) && now.Sub(r.moved) >= moveAgainAfter {
+		// A stream may have come after the others were moved: such a route is still a last resort.
+		r.moved = now
+		for _, old := range next {
+			if load[old.id()].Streams > 0 {
+				r.moveStreams(old.id())
+			}
+		}
 	}
 	r.prefer(direct)
 	if slices.ContainsFunc(next, func(n relayed) bool { return !n.leaving }) {
@@ -205,8 +219,12 @@ func (r *router) apply(routes []relayed, left []string) {
 		c.log.Warn("cannot change the routes through peers", zap.Error(err))
 	}
 	for _, id := range left {
-		c.inBackground(func(ctx context.Context) { c.hooks.Drain(ctx, id) })
+		r.moveStreams(id)
 	}
+}
+
+func (r *router) moveStreams(id string) {
+	r.cluster.inBackground(func(ctx context.Context) { r.cluster.hooks.Drain(ctx, id) })
 }
 
 // bestTo returns the peer of the best route in use to a server, and its status; "" if there is none.

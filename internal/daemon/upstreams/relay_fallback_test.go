@@ -101,6 +101,10 @@ func TestRoutesThroughPeersComeAndGo(t *testing.T) {
 	p.firewall.Set(firewall.Open, id)
 	c.awaitCall("drain " + shell.ID())
 	c.awaitIDs(id, shell.ID())
+	c.mu.Lock()
+	c.called = nil
+	c.mu.Unlock()
+	c.awaitCall("drain " + shell.ID()) // for a watch that has come since
 	if next := c.pick(); next.ID() != id {
 		t.Errorf("a new request goes to %s", next.ID())
 	}

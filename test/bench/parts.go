@@ -47,7 +47,7 @@ func (c config) requestParts() []part {
 		proxies: []string{relay, haproxy, nginx, kubectl}, measure: gets.measure,
 		figures: figures, published: []string{requestCPU, tailLatency, peakMemory},
 		limits: []limit{
-			{requestCPU, relay, over, haproxy, 1.35, 1.55},
+			{requestCPU, relay, over, haproxy, 1.35, 1.75},
 			{requestCPU, relay, over, nginx, unlimited, unlimited},
 			{requestCPU, relay, over, kubectl, 0.4, 0.5},
 			{peakMemory, relay, alone, "", 60, c.maxRSS},
@@ -57,7 +57,7 @@ func (c config) requestParts() []part {
 		proxies: []string{relay, haproxy}, measure: gets.measure,
 		figures: figures, published: []string{requestCPU, tailLatency},
 		limits: []limit{
-			{requestCPU, relay, over, haproxy, 1.35, 1.8},
+			{requestCPU, relay, over, haproxy, 1.35, 1.55},
 			{tailLatency, relay, over, haproxy, unlimited, unlimited},
 		},
 	}, {

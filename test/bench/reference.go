@@ -37,6 +37,8 @@ backend b
     server s %[3]s ssl verify required verifyhost %[6]s ca-file %[4]s alpn http/1.1
 `
 
+// nginx, run by root, gives its temp paths to its workers' user. kuberelay would refuse
+// a configuration below such a directory, so they have one of their own.
 const nginxConfig = `worker_processes 1;
 master_process off;
 daemon off;
@@ -45,11 +47,11 @@ pid %[5]s/nginx.pid;
 events { worker_connections 8192; }
 http {
     access_log off;
-    client_body_temp_path %[5]s;
-    proxy_temp_path %[5]s;
-    fastcgi_temp_path %[5]s;
-    uwsgi_temp_path %[5]s;
-    scgi_temp_path %[5]s;
+    client_body_temp_path %[5]s/nginx;
+    proxy_temp_path %[5]s/nginx;
+    fastcgi_temp_path %[5]s/nginx;
+    uwsgi_temp_path %[5]s/nginx;
+    scgi_temp_path %[5]s/nginx;
     keepalive_requests 100000000;
     upstream u { server %[3]s; keepalive 128; keepalive_requests 100000000; }
     server {

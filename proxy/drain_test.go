@@ -42,9 +42,15 @@ func TestDrainEndsWatchesAtAFrame(t *testing.T) {
 	if rest, err := io.ReadAll(a); err != nil || len(rest) != 0 {
 		t.Errorf("the waiting watch ends with %q, %v: want a clean end", rest, err)
 	}
-	inside.Raw([]byte("\"ADDED\"}\n{\"type\":\"MOD"))
-	if rest, err := io.ReadAll(b); err != nil || string(rest) != "\"ADDED\"}\n" {
-		t.Errorf("the watch inside a frame ends with %q, %v: want the frame's rest and a clean end", rest, err)
+	for ended := false; !ended; { // the stop may reach this watch a frame later than the other
+		inside.Raw([]byte("\"ADDED\"}\n{\"type\":"))
+		rest, err := b.ReadString('\n')
+		if err == nil {
+			_, err = io.ReadFull(b, half)
+		}
+		if ended = err == io.EOF; rest != "\"ADDED\"}\n" || err != nil && !ended {
+			t.Fatalf("the watch inside a frame ends with %q, %v: want the frame's rest and a clean end", rest, err)
+		}
 	}
 	if err := <-stopped; err != nil {
 		t.Errorf("stop: %v", err)

@@ -24,7 +24,7 @@ type generation struct {
 	credentials map[string]*credential
 	listeners   []*frontend.Listener
 	audit       *audit.Log
-	access      *proxy.Access
+	access      proxy.Access // as built; Daemon.access is the one in force
 
 	fresh   fresh               // the parts that were not taken over
 	updates []update            // for the listeners that were taken over

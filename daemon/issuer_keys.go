@@ -8,6 +8,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
+	"github.com/kuberelay/kuberelay/proxy"
 )
 
 var watchingIssuers = guard.At("issuers")
@@ -40,12 +41,12 @@ func (d *Daemon) watchIssuers(ctx context.Context) {
 	}
 }
 
-// issuersOf is what the status and the metrics show of a generation's issuers.
-func issuersOf(g *generation) (all []admin.IssuerStatus) {
-	if g == nil {
+// issuersOf is what the status and the metrics show of the issuers in force.
+func issuersOf(a *proxy.Access) (all []admin.IssuerStatus) {
+	if a == nil {
 		return nil
 	}
-	for _, issuer := range g.access.Directory.Issuers() {
+	for _, issuer := range a.Directory.Issuers() {
 		s := issuer.State()
 		status := admin.IssuerStatus{URL: s.URL, Keys: s.Keys, FetchedAt: s.Fetched.UTC(), ExpiresAt: s.Expires.UTC()}
 		if s.Err != nil {

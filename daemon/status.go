@@ -48,7 +48,7 @@ func (d *Daemon) Status() admin.Status {
 	for _, c := range g.config.Credentials {
 		s.Credentials = append(s.Credentials, g.credentials[c.Name].status())
 	}
-	s.Issuers = issuersOf(g)
+	s.Issuers = issuersOf(d.access.Load())
 	if g.audit != nil {
 		s.Audit = &admin.AuditStatus{Blocks: g.audit.Blocks(), BlocksReads: g.audit.BlocksReads()}
 		if err := g.audit.Healthy(); err != nil {

@@ -67,7 +67,7 @@ func newDaemon(o Options) *Daemon {
 	d.passed = passthrough.NewMetrics(d.metrics.Registry())
 	d.metrics.Stalled(d.faults.Stalled)
 	d.metrics.Connections(func() map[string]admin.Connections { return connectionsOf(d.current.Load(), d.admin) })
-	d.metrics.Issuers(func() []admin.IssuerStatus { return issuersOf(d.current.Load()) })
+	d.metrics.Issuers(func() []admin.IssuerStatus { return issuersOf(d.access.Load()) })
 	d.metrics.Revocations(func() map[string]time.Time { return crlExpiries(d.current.Load()) })
 	if o.ConfigFile != "" {
 		d.metrics.Reload(true, time.Now())

@@ -11,16 +11,16 @@ import (
 )
 
 // newAccess compiles who may do what.
-func (w wiring) newAccess(g *generation) (*proxy.Access, error) {
+func (w wiring) newAccess(g *generation) (a proxy.Access, err error) {
 	policies := make(map[string]*policy.Policy, len(g.config.Policies))
 	for _, c := range g.config.Policies {
 		compiled, err := policy.Compile(c)
 		if err != nil {
-			return nil, fmt.Errorf("policy %s: %w", c.Name, err)
+			return a, fmt.Errorf("policy %s: %w", c.Name, err)
 		}
 		policies[c.Name] = compiled
 	}
-	a := &proxy.Access{
+	a = proxy.Access{
 		Clients:   make(map[string]*proxy.Client, len(g.config.Clients)),
 		Listeners: make(map[string]identify.Accepted),
 		Audit:     g.audit,
@@ -29,14 +29,13 @@ func (w wiring) newAccess(g *generation) (*proxy.Access, error) {
 		c := &g.config.Clients[i]
 		client, err := w.newClient(g, c, policies)
 		if err != nil {
-			return nil, fmt.Errorf("client %s: %w", c.Name, err)
+			return a, fmt.Errorf("client %s: %w", c.Name, err)
 		}
 		a.Clients[c.Name] = client
 	}
-	var err error
 	a.Directory, err = identify.NewDirectory(g.config.Identities(), identify.Options{Issuers: g.config.Issuers, Minter: w.d.minter, OIDC: w.d.issuers, Users: w.d.users, Now: w.d.now})
 	if err != nil {
-		return nil, err
+		return a, err
 	}
 	for _, absent := range a.Directory.Absent() {
 		w.d.log.Warn(absent)

@@ -57,7 +57,7 @@ func newEnforcer(t *testing.T, clients ...identify.Client) (*enforce.Enforcer, e
 	}
 	e, grants := enforce.New(o), new(countedGrants)
 	e.Grants = grants
-	e.Adopt(new(config.Configuration), &proxy.Access{Directory: directory}, nil)
+	e.Adopt(new(config.Configuration), proxy.Access{Directory: directory}, nil)
 	grants.refreshes = 0
 	return e, o, grants
 }

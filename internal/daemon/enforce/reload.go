@@ -11,14 +11,15 @@ import (
 
 // Adopt puts the access and the clusters that were built from a configuration into force. It adds
 // what has changed while they were built, since neither decisions nor users' IDs wait for a reload.
-func (e *Enforcer) Adopt(cfg *config.Configuration, a *proxy.Access, clusters []*upstreams.Cluster) {
+// It does so in a copy: others may read the access that was built.
+func (e *Enforcer) Adopt(cfg *config.Configuration, a proxy.Access, clusters []*upstreams.Cluster) {
 	e.deciding.Lock()
 	defer e.deciding.Unlock()
 	before := e.clusters.Swap(&clusters)
 	e.Grants.Configure(cfg)
 	a.Directory, _ = a.Directory.Renewed(e.o.Users)
 	a.Granted = e.Grants.Refresh()
-	e.publish(a)
+	e.publish(&a)
 	for _, c := range clusters {
 		if before != nil && !slices.Contains(*before, c) {
 			c.SetDrained(e.o.Store.Drained(c.Config().Name))

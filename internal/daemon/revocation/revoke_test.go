@@ -60,7 +60,7 @@ func newService(t *testing.T) *Service {
 		Metrics: admin.NewMetrics(admin.Build{}), Log: zap.NewNop(), Event: func(admin.Event) {},
 	})
 	e.Grants = noGrants{}
-	e.Adopt(cfg, first, nil)
+	e.Adopt(cfg, *first, nil)
 	grants := grant.New(grant.Options{Store: store, Access: access})
 	grants.Configure(cfg)
 	return New(e, Options{Store: store, Access: access, Aliases: grants.Aliases})

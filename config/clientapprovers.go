@@ -64,6 +64,32 @@ func (c *Client) checkAllApprove(known []string, of *Client, issuers []identify.
 	return nil
 }
 
+// approversNaming returns what the names of a grant's approvers are taken from, if several must
+// approve and all people of some client can. A requesting client of many people has a list of names
+// for each approver instead.
+func (c *Configuration) approversNaming(of *Client, o *OnRequest) (sources []string) {
+	if o == nil || o.Approvals < 2 || of.People != nil {
+		return nil
+	}
+	everybody := false
+	for listed := range o.Approvers {
+		name, isClient := strings.CutPrefix(listed, ClientApprover)
+		client, _, one := strings.Cut(name, "/")
+		if !isClient {
+			sources = append(sources, byUnixUser)
+		} else if approver := c.clientNamed(client); approver != nil && approver.People != nil {
+			sources, everybody = append(sources, approver.naming(c.Issuers)...), everybody || !one
+		}
+	}
+	if !everybody {
+		return nil
+	}
+	slices.Sort(sources)
+	return slices.Compact(sources)
+}
+
+const byUnixUser = "their Unix users"
+
 // naming returns what the names of the client's people are taken from.
 func (c *Client) naming(issuers []identify.IssuerConfig) (all []string) {
 	if c.People == nil {
@@ -76,7 +102,7 @@ func (c *Client) naming(issuers []identify.IssuerConfig) (all []string) {
 		case m.Certificate != nil:
 			all = append(all, "their certificates")
 		default:
-			all = append(all, "their Unix users")
+			all = append(all, byUnixUser)
 		}
 	}
 	return all

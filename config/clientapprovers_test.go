@@ -69,3 +69,30 @@ func TestClientsAsApprovers(t *testing.T) {
 		})
 	}
 }
+
+func TestApproversWhoseNamesHaveSeveralSourcesAreAWarning(t *testing.T) {
+	type approvers = map[string][]string
+	certificates := identify.Match{Certificate: &identify.CertificateMatch{Organization: "leads"}}
+	for name, c := range map[string]struct {
+		approvals int
+		approvers approvers
+		warns     bool
+	}{
+		"a team with two kinds of evidence": {2, approvers{"client:mixed": {}}, true},
+		"a team and a Unix user":            {2, approvers{"client:leads": {}, "root": {}}, true},
+		"one approval":                      {1, approvers{"client:mixed": {}}, false},
+		"a team with one kind of evidence":  {2, approvers{"client:leads": {}}, false},
+		"listed persons":                    {2, approvers{"client:mixed/ann": {}, "root": {}}, false},
+	} {
+		cfg := valid()
+		cfg.Clients = []Client{
+			{Name: "leads", People: &identify.People{}, Match: []identify.Match{certificates}},
+			{Name: "mixed", People: &identify.People{}, Match: []identify.Match{{Certificate: &identify.CertificateMatch{Organization: "mixed"}}, {UnixGroup: "mixed"}}},
+			{Name: "bot", Match: []identify.Match{{TokenSHA256: strings.Repeat("ab", 32)}}, Grants: []Grant{{Policy: "all", OnRequest: &OnRequest{Approvals: c.approvals, Approvers: c.approvers}}}},
+		}
+		const want = "one person could approve a request of client bot for policy all twice, as its approvers are named by their Unix users and by their certificates"
+		if got := strings.Join(cfg.AbsentUsers(), "\n"); strings.Contains(got, want) != c.warns {
+			t.Errorf("%s: warnings %q", name, got)
+		}
+	}
+}

@@ -31,27 +31,34 @@ func (s *Service) Approve(ctx context.Context, id string, by admin.Operator) (st
 // ApproveAs adds an approval to the request that has the ID. The requester cannot approve, nor
 // can anybody who is revoked.
 func (s *Service) ApproveAs(ctx context.Context, id string, by Approver) (status admin.GrantStatus, err error) {
-	var earlier []Approver // looked up before the lock is taken, as the user database may be slow
-	if g, err := s.byID(id); err == nil {
-		earlier = s.approversOf(g).earlier(ctx, s.o.Users, g.ApprovedBy)
+	for again := true; again; {
+		var recorded []string
+		var earlier []Approver // looked up before the lock is taken, as the user database may be slow
+		if g, err := s.byID(id); err == nil {
+			recorded, earlier = g.ApprovedBy, s.approversOf(g).earlier(ctx, s.o.Users, g.ApprovedBy)
+		}
+		again = false
+		err = s.o.Decide(ctx, func() error {
+			g, err := s.byID(id)
+			if err != nil {
+				return err
+			}
+			if again = !slices.Equal(g.ApprovedBy, recorded); again { // somebody has approved meanwhile
+				return nil
+			}
+			t, _ := s.offers().find(g.Name)
+			if err := s.checkApproval(g, t.Approvals, by, earlier); err != nil {
+				return &admin.InvalidError{Err: err}
+			}
+			next := g.approve(by.recorded(t.Approvals), t.Approvals, time.Now())
+			status = s.operatorView(next)
+			return errors.Join(s.o.Store.Grant(next.intent()), s.o.Commit())
+		})
 	}
-	err = s.o.Decide(ctx, func() error {
-		g, err := s.byID(id)
-		if err != nil {
-			return err
-		}
-		t, _ := s.offers().find(g.Name)
-		if err := s.checkApproval(g, t.Approvals, by, earlier); err != nil {
-			return &admin.InvalidError{Err: err}
-		}
-		next := g.approve(by.recorded(t.Approvals), t.Approvals, time.Now())
-		status = s.operatorView(next)
-		return errors.Join(s.o.Store.Grant(next.intent()), s.o.Commit())
-	})
 	return status, err
 }
 
-// checkApproval returns why an approval does not count.
+// checkApproval returns why an approval does not count. earlier are those of g.ApprovedBy.
 func (s *Service) checkApproval(g *Grant, needs int, by Approver, earlier []Approver) error {
 	if g.State == Active {
 		return fmt.Errorf("request %s is already approved: %s has %s until %s", g.ID, g.Client, g.Policy, g.Until.UTC().Format(time.RFC3339))
@@ -71,7 +78,7 @@ func (s *Service) checkApproval(g *Grant, needs int, by Approver, earlier []Appr
 	if slices.Contains(g.ApprovedBy, name) {
 		return fmt.Errorf("you have already approved request %s, %s: it needs %d different approvers", g.ID, name, needs)
 	}
-	if i := slices.IndexFunc(g.ApprovedBy, func(other string) bool { return of.same(other, name) }); i >= 0 {
+	if i := slices.IndexFunc(earlier, func(other Approver) bool { return of.same(other, by) }); i >= 0 {
 		return fmt.Errorf("%s has approved it, and counts as the same person as you, %s (approvers): someone else has to approve it", g.ApprovedBy[i], name)
 	}
 	return nil

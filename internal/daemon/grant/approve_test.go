@@ -1,6 +1,7 @@
 package grant
 
 import (
+	"context"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -118,5 +119,60 @@ func TestTheSubjectOfAnIDTokenIsAnAlias(t *testing.T) {
 		if revoked := identify.NameOfSubject(issuer, subject); !h.Aliases().concerns(revoked, name) || h.Aliases().concerns(revoked, "dev/ben") {
 			t.Errorf("%s is not about %s alone", revoked, name)
 		}
+	}
+}
+
+// Root is the one user whom every system knows.
+func TestOnePersonApprovesOnceWhateverTheEvidence(t *testing.T) {
+	socket := func(h *host, id string) error {
+		_, err := h.Approve(t.Context(), id, admin.Operator{UID: 0, Known: true})
+		return err
+	}
+	listener := func(client, person string) func(*host, string) error {
+		return func(h *host, id string) error {
+			_, err := h.Decide(t.Context(), &identify.Identity{Client: client, Person: person}, proxy.Approval{Request: id})
+			return err
+		}
+	}
+	for name, c := range map[string]struct {
+		match identify.Match // of the client laptop
+		other func(*host, string) error
+		want  string
+	}{
+		"a client has the user's ID":             {identify.Match{UID: new(uint32)}, socket, "counts as the same person"},
+		"a certificate has the user's name":      {identify.Match{Certificate: &identify.CertificateMatch{CommonName: "root"}}, socket, "counts as the same person"},
+		"a certificate has a person's name":      {identify.Match{Certificate: &identify.CertificateMatch{CommonName: "Lee"}}, listener("leads", "lee"), "counts as the same person"},
+		"an ID token has a person's address":     {identify.Match{OIDC: &identify.OIDCMatch{Issuer: "https://issuer.test", Audience: "k", Claim: "email", Value: "lee@example.org"}}, listener("leads", "lee"), "counts as the same person"},
+		"a certificate has somebody else's name": {identify.Match{Certificate: &identify.CertificateMatch{CommonName: "kim"}}, socket, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			h := newHost(t, 2)
+			h.cfg.Clients = append(h.cfg.Clients, config.Client{Name: "laptop", Match: []identify.Match{c.match}})
+			h.cfg.Clients[1].Grants[1].OnRequest.Approvers = map[string][]string{"client:leads": {}, "client:laptop": {}, "root": {}}
+			directory, err := identify.NewDirectory(h.cfg.Identities(), identify.Options{})
+			must(t, err)
+			h.access.Store(&proxy.Access{Directory: directory})
+			h.Configure(h.cfg)
+			laptop := listener("laptop", "")
+
+			id := h.request("dev/ann", "all")
+			must(t, laptop(h, id))
+			wantError(t, c.other(h, id), c.want)
+
+			id = h.request("dev/amy", "all")
+			must(t, c.other(h, id))
+			wantError(t, laptop(h, id), c.want)
+			if c.match.UID == nil {
+				return
+			}
+			// The user's approval comes while that of the client waits for the lock.
+			id, decide := h.request("dev/abe", "all"), h.o.Decide
+			h.o.Decide = func(ctx context.Context, do func() error) error {
+				h.o.Decide = decide
+				must(t, socket(h, id))
+				return decide(ctx, do)
+			}
+			wantError(t, laptop(h, id), c.want)
+		})
 	}
 }

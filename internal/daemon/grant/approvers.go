@@ -58,12 +58,13 @@ type approvers struct {
 	of        string // the client whose grant it is
 	listed    map[string][]string
 	directory *identify.Directory
+	clients   Aliases
 }
 
 func (s *Service) approversOf(g *Grant) approvers {
 	client, _, _ := strings.Cut(g.Client, "/")
 	t, _ := s.offers().find(g.Name)
-	return approvers{client, t.Approvers, s.directory()}
+	return approvers{client, t.Approvers, s.directory(), s.Aliases()}
 }
 
 // entry returns the names that an approver has among the people of the client. listed is false

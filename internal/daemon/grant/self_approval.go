@@ -1,6 +1,7 @@
 package grant
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -27,18 +28,30 @@ func (all approvers) check(a Approver, g *Grant) error {
 	return nil
 }
 
-// same reports whether two recorded names may be those of one person, whose name can differ
-// between hosts, and between the control socket and a listener.
-func (all approvers) same(one, other string) bool {
-	others := all.aliases(other)
-	return slices.ContainsFunc(all.aliases(one), func(alias string) bool { return slices.Contains(others, alias) })
+// same reports whether two approvers may be one person, whose name can differ between hosts,
+// between the control socket and a listener, and between kinds of evidence. Two users who can both
+// call as a third client, such as that of their group, are two persons.
+func (all approvers) same(one, other Approver) bool {
+	is := func(a, b Approver) bool {
+		names := all.aliases(b.String())
+		return slices.ContainsFunc(slices.Concat(all.aliases(a.String()), a.Calls()), func(name string) bool { return slices.Contains(names, all.person(name)) })
+	}
+	return is(one, other) || is(other, one)
 }
 
-// aliases returns an approver's recorded name and the approver's names among the people of the
-// client, each reduced by [approvers.person].
-func (all approvers) aliases(recorded string) []string {
-	own := all.person(recorded)
+// aliases returns an approver's name, the names in the evidence of the client that has this name,
+// and the approver's names among the people of the requesting client, each reduced by
+// [approvers.person].
+func (all approvers) aliases(approver string) []string {
+	own := all.person(approver)
 	names := []string{own}
+	if c := all.clients.Client(approver); c != nil && c.People == nil {
+		for _, m := range c.Match {
+			if name := nameIn(m); name != "" {
+				names = append(names, all.person(name))
+			}
+		}
+	}
 	for listed, known := range all.listed {
 		if all.person(strings.TrimPrefix(listed, config.ClientApprover)) != own {
 			continue
@@ -48,6 +61,21 @@ func (all approvers) aliases(recorded string) []string {
 		}
 	}
 	return names
+}
+
+// nameIn returns the name that a match's evidence gives its owner; "" if it has none.
+func nameIn(m identify.Match) string {
+	switch {
+	case m.Certificate != nil:
+		return m.Certificate.CommonName
+	case m.OIDC == nil:
+		return m.UnixUser
+	case m.OIDC.Value != "" && slices.Contains([]string{"", "sub", "email"}, m.OIDC.Claim):
+		return m.OIDC.Value
+	case m.OIDC.Claims != nil:
+		return cmp.Or((*m.OIDC.Claims)["email"], (*m.OIDC.Claims)["sub"])
+	}
+	return ""
 }
 
 // person reduces a name to what all spellings of it have in common, recorded ones included.

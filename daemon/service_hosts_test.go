@@ -11,12 +11,14 @@ import (
 	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/kuberelay/kuberelay/auth/limit"
+	"github.com/kuberelay/kuberelay/auth/policy"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/gossip"
 	protocol "github.com/kuberelay/kuberelay/internal/kube/hosts"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/port"
 	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/proxy"
 	"github.com/kuberelay/kuberelay/proxy/hedge"
 )
 
@@ -123,6 +125,22 @@ func TestProbesCostAClientNothing(t *testing.T) {
 	}
 	if first, second := a.ask(relay.Pods+"/p"), a.ask(relay.Pods+"/p"); first.Code != http.StatusOK || second.Code != http.StatusTooManyRequests {
 		t.Errorf("requests after the probes: %d and %d, want 200 and 429", first.Code, second.Code)
+	}
+}
+
+// Not parallel: the probes have to come faster than their allowance grows.
+func TestAFloodOfProbesCountsTowardsTheRate(t *testing.T) {
+	s := newService(t)
+	a := s.plan("a", 1)
+	a.config.Clients[0].Limits = limit.Config{RequestsPerSecond: 0.001, Burst: 1}
+	s.start(a)
+	for n := 0; a.ask("/readyz", "Accept", protocol.Accept).Code == http.StatusOK; n++ {
+		if n == 20000 {
+			t.Fatal("no probe is refused")
+		}
+	}
+	if got := a.ask(relay.Pods + "/p"); got.Code != http.StatusTooManyRequests {
+		t.Errorf("a request after the flood: %d %s", got.Code, got.Body)
 	}
 }
 
@@ -376,6 +394,39 @@ func TestARevocationIsNotOutrun(t *testing.T) {
 			p.Await("the revocation is lifted", func() bool { return p.Do(http.MethodGet, relay.Pods+"/p", "").Code == http.StatusOK })
 		})
 	}
+}
+
+// The hosts do not gossip, so the other one never hears that the grant has ended.
+func TestTheEndOfAGrantIsNotOutrun(t *testing.T) {
+	t.Parallel()
+	s := newService(t)
+	a, b := s.plan("a", 1), s.plan("b", 1)
+	grants := func(h *bastion, body string) {
+		t.Helper()
+		if got := h.Do(http.MethodPost, proxy.GrantsPath, body, "Authorization", "Bearer "+relay.AliceToken); got.Code != http.StatusOK {
+			t.Fatalf("%s: %d %s", body, got.Code, got.Body)
+		}
+	}
+	for _, h := range []*bastion{a, b} {
+		cfg := h.config
+		cfg.Gossip = gossip.Config{}
+		cfg.Policies = append(cfg.Policies, policy.Config{Name: "pods", Rules: cfg.Policies[0].Rules[:1]})
+		alice := &cfg.Clients[0]
+		alice.Grants[0].OnRequest = &config.OnRequest{MaxFor: time.Hour}
+		alice.Grants = append(alice.Grants, config.Grant{Cluster: "test", Credential: "broker", Policy: "pods"})
+		grants(s.start(h), `{"reason":"ticket"}`)
+	}
+	p := s.proxy(s.laptop(a, b))
+	awaitHosts(p, a, b)
+	used, spare := inUse(p, a, b)
+	next, rest := s.watchWidgets(p)
+	next("before")
+	grants(used, `{"end":true}`)
+	s.history.Happen("ADDED", "after")
+	if text := rest(); text != "" || spare.Received(widgets) != 0 {
+		t.Errorf("the watch went on at the other host: %s", text)
+	}
+	served(p, http.MethodGet) // the client keeps its other rights
 }
 
 func TestAStartingHostKnowsItsPeersRevocationsOrSaysThatItDoesNot(t *testing.T) {

@@ -24,12 +24,14 @@ type Limiter struct {
 	most [kinds]atomic.Int64          // 0: any number
 	rate atomic.Pointer[rate.Limiter] // nil: any rate
 
+	probes *rate.Limiter // see [Limiter.Probe]; nil in the zero value, which has no rate
+
 	shared atomic.Pointer[share] // nil: other hosts do not count
 }
 
 // New returns a limiter of a Config that [Config.Validate] has passed.
 func New(c Config) *Limiter {
-	l := new(Limiter)
+	l := &Limiter{probes: rate.NewLimiter(freeProbes, freeProbeBurst)}
 	l.Set(c)
 	return l
 }
@@ -69,6 +71,19 @@ func (l *Limiter) Ask() error {
 		s.requests.Add(1)
 	}
 	return nil
+}
+
+// A client's probes are free up to the rate of a hundred idle kuberelay proxy. The burst has room for
+// the question that a proxy asks about each stream that a host ends.
+const freeProbes, freeProbeBurst = 50, 500
+
+// Probe is [Limiter.Ask] for a health check of kuberelay proxy, which counts towards the rate only
+// if there are very many: a busy client must not lose sight of its hosts.
+func (l *Limiter) Probe() error {
+	if l.probes != nil && l.probes.Allow() {
+		return nil
+	}
+	return l.Ask()
 }
 
 // Admit counts a request as in flight until [Limiter.Done] is called, or returns *Exceeded and

@@ -244,3 +244,22 @@ func BenchmarkAdmit(b *testing.B) {
 		l.Done(Short)
 	}
 }
+
+func TestProbesCountTowardsTheRateBeyondTheirAllowance(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := New(Config{RequestsPerSecond: 1, Burst: 2})
+		passed := func() (n int) {
+			for n < 10*freeProbeBurst && l.Probe() == nil {
+				n++
+			}
+			return n
+		}
+		if n := passed(); n != freeProbeBurst+2 || l.Ask() == nil {
+			t.Errorf("%d probes at once, want %d, and no request after them", n, freeProbeBurst+2)
+		}
+		<-time.After(time.Second)
+		if err := errors.Join(l.Probe(), l.Ask()); err != nil || passed() != freeProbes-1 {
+			t.Errorf("a second later: %v, want one request and %d probes", err, freeProbes)
+		}
+	})
+}

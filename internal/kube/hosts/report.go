@@ -8,7 +8,7 @@ import (
 )
 
 // Accept is the Accept field of every probe. A host answers such a GET with a [Report], whatever
-// the path, the client's policy and its rate. API servers and earlier releases answer as for */*.
+// the path and the client's policy. API servers and earlier releases answer as for */*.
 const Accept = "application/vnd.kuberelay.report+json, */*"
 
 // GroupsPath answers a GET with an APIServiceList that has only what a client needs to resume the
@@ -95,17 +95,38 @@ func (u *Upstreams) IsRevocation(id string, code int, body []byte) bool {
 }
 
 func isRevocation(code int, body []byte, byCause bool) bool {
-	var status struct {
-		Message string
-		Details struct{ Causes []struct{ Reason string } }
-	}
-	if code != http.StatusUnauthorized || json.Unmarshal(body, &status) != nil {
+	if code != http.StatusUnauthorized {
 		return false
 	}
-	for _, cause := range status.Details.Causes {
-		if byCause && (cause.Reason == "revoked" || cause.Reason == "revoked_certificate") {
-			return true
-		}
+	message, causes := parseStatus(body)
+	return message == RevokedMessage || byCause && (slices.Contains(causes, cause{"revoked"}) || slices.Contains(causes, cause{"revoked_certificate"}))
+}
+
+// StreamHeader, in a GET of [Path], has the request target of a stream that the host has ended. If
+// the client may not open that stream now, the host answers 403 with DeniedCause and DeniedMessage.
+const (
+	StreamHeader  = "Kuberelay-Stream"
+	DeniedCause   = "Stream"
+	DeniedMessage = "the client's grants no longer allow the stream"
+)
+
+// IsDenial reports whether that is a host's answer. A host of an earlier release may refuse [Path]
+// itself, with another cause.
+func IsDenial(code int, body []byte) bool {
+	_, causes := parseStatus(body)
+	return code == http.StatusForbidden && slices.Contains(causes, cause{DeniedCause})
+}
+
+type cause struct{ Reason string }
+
+// parseStatus reads a Kubernetes Status. Anything else has no message and no causes.
+func parseStatus(body []byte) (message string, causes []cause) {
+	var status struct {
+		Message string
+		Details struct{ Causes []cause }
 	}
-	return status.Message == RevokedMessage
+	if json.Unmarshal(body, &status) != nil {
+		return "", nil
+	}
+	return status.Message, status.Details.Causes
 }

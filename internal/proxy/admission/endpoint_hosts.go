@@ -3,9 +3,12 @@ package admission
 import (
 	"encoding/json"
 	"net/http"
+	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/kuberelay/kuberelay/auth/identify"
+	"github.com/kuberelay/kuberelay/auth/policy"
 	"github.com/kuberelay/kuberelay/internal/kube/hosts"
 	"github.com/kuberelay/kuberelay/internal/proxy/answer"
 )
@@ -23,10 +26,10 @@ func probes(r *http.Request) bool {
 
 // aboutHosts answers an identified client from memory. Every kuberelay proxy asks every two
 // seconds, so the request is not audited, unless it is refused. Only the list of groups, whose cost
-// grows with the cluster, counts towards the client's rate. A cluster for which the client has no
-// grant looks like one that does not exist.
+// grows with the cluster, always counts towards the client's rate. A cluster for which the client
+// has no grant looks like one that does not exist.
 func (in *incoming) aboutHosts(escaped string) {
-	admit := in.recognize
+	admit := in.admitProbe
 	if trimCluster(escaped) == hosts.GroupsPath {
 		admit = in.identify
 	}
@@ -41,6 +44,10 @@ func (in *incoming) aboutHosts(escaped string) {
 	}
 	switch path {
 	case hosts.Path:
+		if stream := in.r.Header.Get(hosts.StreamHeader); stream != "" && in.denies(client, stream) {
+			answer.Forbidden(hosts.DeniedCause, hosts.DeniedMessage).Write(in.w, in.auditID)
+			return
+		}
 		in.reply(shared.List())
 	case hosts.GroupsPath:
 		in.aggregatedGroups(client, cluster)
@@ -54,6 +61,31 @@ func (in *incoming) aboutHosts(escaped string) {
 		body, _ := json.Marshal(report) // strings always marshal
 		answer.Status{Code: http.StatusServiceUnavailable, Document: body}.Write(in.w, in.auditID)
 	}
+}
+
+// admitProbe finds the client, or answers 401, or 429 to a flood.
+func (in *incoming) admitProbe(accepted identify.Accepted) (*Client, bool) {
+	client, ok := in.recognize(accepted)
+	if !ok {
+		return nil, false
+	}
+	if err := client.Limiter.Probe(); err != nil {
+		in.denyOverLimit(client, answer.Limit(err))
+		return nil, false
+	}
+	return client, true
+}
+
+// denies reports whether none of the client's present grants allows a GET of a request target.
+func (in *incoming) denies(client *Client, requestTarget string) bool {
+	escaped, query, _ := strings.Cut(requestTarget, "?")
+	cluster, escaped := clusterOf(in.listener.Shared.Cluster, escaped)
+	request, err := policy.Parse(http.MethodGet, escaped, query, false)
+	if err != nil {
+		return true
+	}
+	_, decision := in.access.choose(client, cluster, &request, in.start)
+	return !decision.Allowed
 }
 
 func (in *incoming) aggregatedGroups(client *Client, cluster string) {

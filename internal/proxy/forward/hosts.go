@@ -105,8 +105,8 @@ func revokedBy(id string) *flight.EndedError {
 const revocationTimeout = 2 * time.Second
 
 // Revoked asks the host that has just ended the stream whether it has revoked the stream's
-// credential: the end of a stream cannot say why. It returns nil if not, if the host does not
-// answer, and if the upstreams are API servers.
+// credential, or no longer allows the stream: the end of a stream cannot say why. It returns nil if
+// not, if the host does not answer, and if the upstreams are API servers.
 func (s *Source) Revoked(ctx context.Context) *flight.EndedError {
 	x := &s.x
 	if !x.Cluster.Hosts.Any() || x.Lease == nil {
@@ -118,6 +118,7 @@ func (s *Source) Revoked(ctx context.Context) *flight.EndedError {
 	request := h1.Request{Method: http.MethodGet, Target: u.Path + hosts.Path, Host: u.URL.Host, Header: http.Header{}}
 	injected := x.Sender.Header(request.Header, u.URL.Scheme)
 	delete(request.Header, "Accept-Encoding")
+	request.Header.Set(hosts.StreamHeader, x.out.request.Target)
 	resp, err := x.Sender.Connections(u).Do(ctx, &request)
 	if err != nil && judgeError(ctx, err) == verdictStale {
 		request.Fresh = true
@@ -128,6 +129,9 @@ func (s *Source) Revoked(ctx context.Context) *flight.EndedError {
 	}
 	defer resp.Body.Close()
 	body, _ := io.ReadAll(io.LimitReader(resp.Body, peekLimit)) // a part is no revocation
+	if hosts.IsDenial(resp.StatusCode, body) {
+		return &flight.EndedError{Reason: flight.ClosePolicy, Message: "the host " + u.ID + " says that " + hosts.DeniedMessage}
+	}
 	if !hosts.IsRevocation(resp.StatusCode, body) {
 		return nil
 	}

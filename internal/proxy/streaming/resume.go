@@ -43,7 +43,7 @@ type search struct {
 	routine  bool     // clients and operators need not hear of the search
 	avoid    []string // upstreams that are asked again only when there is no other one
 	rejected int
-	ask      bool // a revocation may have ended the latest attempt
+	ask      bool // a revocation or the end of a grant may have ended the latest attempt
 }
 
 // resume goes on with the stream at another API server, or ends the stream.
@@ -107,8 +107,8 @@ func (s *Stream) findUpstream(q *search) (result string) {
 	return resumeFailed
 }
 
-// revoked stops a stream that a kuberelay host has ended because of a revocation, of which other
-// hosts may not have heard yet.
+// revoked stops a stream that a kuberelay host has ended because of a revocation or the end of a
+// grant, of which other hosts may not have heard yet.
 func revoked(ctx context.Context, s *Stream, q *search) bool {
 	if !q.ask {
 		return false
@@ -165,7 +165,7 @@ func (s *Stream) tryUpstream(q *search, query string) (result string) {
 	default:
 		s.Debug("API server does not go on with the stream", zap.String("upstream", at), zap.Int("code", resp.StatusCode))
 		s.source.Reject()
-		q.ask = resp.StatusCode == http.StatusUnauthorized
+		q.ask = resp.StatusCode == http.StatusUnauthorized || resp.StatusCode == http.StatusForbidden
 		if !forward.Transient(resp.StatusCode) {
 			q.rejected++
 		}

@@ -105,6 +105,7 @@ var imports = map[string][]string{
 	"internal/cli/portforward": {"internal/run/guard"},
 	"internal/cli/rbac":        {"auth", "auth/header", "auth/policy", "config", "internal/text/message"},
 	"internal/cli/sdnotify":    {"internal/run/guard"},
+	"internal/cli/sessions":    {"internal/text/terminal"},
 	"internal/cli/setup":       {"config", "internal/cli/rbac"},
 	"internal/cli/tracing":     {"internal/run/guard", "internal/text/textfile"},
 
@@ -228,6 +229,7 @@ var imports = map[string][]string{
 
 	"internal/text/message":    {},
 	"internal/text/strictyaml": {"internal/cred/secret"},
+	"internal/text/terminal":   {},
 	"internal/text/textfile":   {},
 	"internal/text/wildcard":   {},
 }

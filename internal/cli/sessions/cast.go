@@ -1,0 +1,151 @@
+package sessions
+
+import (
+	"bufio"
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+const (
+	// maxLine bounds a line of a recording. The longest is a header with a long command.
+	maxLine = 32 << 20
+	// formatVersion is the latest version of kuberelay's additions to asciicast.
+	formatVersion = 1
+	// maxNotes bounds the notes about one recording.
+	maxNotes = 20
+)
+
+// The codes of events. All but codeBinary are those of asciicast v2.
+const (
+	codeOutput = "o"
+	codeInput  = "i"
+	codeResize = "r"
+	codeMarker = "m"
+	codeBinary = "b"
+)
+
+// Cast reads a recording in the format asciicast v2, one event at a time.
+type Cast struct {
+	lines  *bufio.Reader
+	line   []byte // the current one, without its end
+	number int    // of line
+	header map[string]json.RawMessage
+	size   size // in the header
+	tty    bool
+	notes  []string
+	err    error // why the events have ended before the recording's end
+}
+
+type event struct {
+	seconds    float64 // since the start
+	code, data string
+}
+
+type size struct{ width, height int }
+
+// Read reads the header of a recording that is not encrypted.
+func Read(r io.Reader) (*Cast, error) {
+	c := &Cast{lines: bufio.NewReaderSize(r, 64<<10)}
+	if _, err := c.readLine(); err != nil {
+		return nil, err
+	}
+	var header struct {
+		Version, Width, Height int
+		Kuberelay              struct {
+			Version int
+			TTY     bool
+		}
+	}
+	switch {
+	case len(c.line) == 0:
+		return nil, errors.New("the recording is empty")
+	case json.Unmarshal(c.line, &c.header) != nil || json.Unmarshal(c.line, &header) != nil || header.Version != 2:
+		return nil, errors.New("this is not a recording: its first line is not a header of asciicast v2")
+	case header.Kuberelay.Version > formatVersion:
+		return nil, fmt.Errorf("the recording has version %d of the format: use the release of kuberelay that wrote it, or a later one", header.Kuberelay.Version)
+	}
+	c.size, c.tty = size{header.Width, header.Height}, header.Kuberelay.TTY
+	return c, nil
+}
+
+// Notes returns what the reader should know about what was read, such as how the shell ended.
+// They may have control characters.
+func (c *Cast) Notes() []string { return c.notes }
+
+// note keeps the first notes and the last one, which says how the shell ended.
+func (c *Cast) note(format string, args ...any) {
+	if text := fmt.Sprintf(format, args...); !slices.Contains(c.notes, text) {
+		c.notes = append(c.notes[:min(len(c.notes), maxNotes-1)], text)
+	}
+}
+
+// readLine reads the next line. last means that the recording ends without a line feed after it.
+func (c *Cast) readLine() (last bool, err error) {
+	c.line = c.line[:0]
+	c.number++
+	for {
+		part, err := c.lines.ReadSlice('\n')
+		c.line = append(c.line, part...)
+		switch {
+		case len(c.line) > maxLine:
+			return false, fmt.Errorf("line %d of the recording is longer than %d MiB: the file is damaged", c.number, maxLine>>20)
+		case err == nil || err == io.EOF:
+			c.line = bytes.TrimSpace(c.line)
+			return err == io.EOF, nil
+		case err != bufio.ErrBufferFull:
+			return false, err
+		}
+	}
+}
+
+// events yields the events; c.line is the JSON of each. Afterwards, c.err says whether they were all.
+func (c *Cast) events(yield func(event) bool) {
+	for last := false; !last; {
+		if last, c.err = c.readLine(); c.err != nil {
+			return
+		}
+		if len(c.line) == 0 {
+			continue
+		}
+		var e event
+		fields := []any{&e.seconds, &e.code, &e.data}
+		switch err := json.Unmarshal(c.line, &fields); {
+		case err == nil && len(fields) == 3 && e.code != "":
+			if e.code == codeMarker {
+				c.note("%.500s", e.data)
+			}
+			if !yield(e) {
+				return
+			}
+		case last:
+			c.note("the last line is incomplete: the shell is still running, kuberelay was killed, or the disk was full")
+		default:
+			c.err = fmt.Errorf("line %d of the recording is not an event: the file is damaged; check it with kuberelay sessions verify", c.number)
+			return
+		}
+	}
+}
+
+// size returns the terminal's size after a resize event.
+func (e event) size() (s size, ok bool) {
+	if e.code != codeResize {
+		return size{}, false
+	}
+	width, height, _ := strings.Cut(e.data, "x")
+	s.width, _ = strconv.Atoi(width)
+	s.height, _ = strconv.Atoi(height)
+	return s, s.width > 0 && s.height > 0
+}
+
+// noteBinary says that an event has something which is not shown.
+func (c *Cast) noteBinary(e event) {
+	if stream, _, _ := strings.Cut(e.data, ":"); e.code == codeBinary {
+		c.note("to get the start of %.10s: kuberelay sessions export --format=binary --stream=%.10[1]s", stream)
+	}
+}

@@ -1,0 +1,74 @@
+package sessions
+
+import (
+	"context"
+	"io"
+	"time"
+
+	"github.com/kuberelay/kuberelay/internal/text/terminal"
+)
+
+// Player says how a recording is played.
+type Player struct {
+	Speed     float64       // 1: as it happened; more than 0
+	IdleLimit time.Duration // the longest pause, before Speed applies; 0: no limit
+	// Width and Height are the size of the terminal; 0 if the output is none.
+	Width, Height int
+}
+
+// longestPause keeps the time of a damaged event from overflowing.
+const longestPause = 365 * 24 * time.Hour
+
+// Play writes what draws on the screen of a recording's output, at its pace. It returns nil when
+// ctx ends. However it ends, it puts the terminal back into its usual state.
+func (p Player) Play(ctx context.Context, out io.Writer, c *Cast) error {
+	filter := terminal.Filter{KeepColumn: c.tty && p.Width > 0}
+	defer func() { _, _ = out.Write(filter.Restore()) }() // an output that is gone needs nothing
+	var largest size
+	defer func() {
+		if p.Width > 0 && (largest.width > p.Width || largest.height > p.Height) {
+			c.note("the recording has up to %dx%d characters, and this terminal %dx%d: enlarge it to see what the client saw", largest.width, largest.height, p.Width, p.Height)
+		}
+	}()
+	due, previous := time.Now(), 0.0
+	for e := range c.events {
+		if s, ok := e.size(); ok {
+			largest = size{max(largest.width, s.width), max(largest.height, s.height)}
+		}
+		c.noteBinary(e)
+		if e.code != codeOutput {
+			continue
+		}
+		due, previous = due.Add(p.pause(e.seconds-previous)), e.seconds
+		if !waitUntil(ctx, due) {
+			return nil
+		}
+		if _, err := out.Write(filter.Pass(e.data)); err != nil {
+			return err
+		}
+	}
+	select {
+	case <-ctx.Done(): // which has ended the reading, too
+		return nil
+	default:
+		return c.err
+	}
+}
+
+func (p Player) pause(seconds float64) time.Duration {
+	if p.IdleLimit > 0 {
+		seconds = min(seconds, p.IdleLimit.Seconds())
+	}
+	return time.Duration(min(max(seconds, 0)/p.Speed, longestPause.Seconds()) * float64(time.Second))
+}
+
+// waitUntil reports whether a time has come before the end of ctx.
+func waitUntil(ctx context.Context, due time.Time) bool {
+	if wait := time.Until(due); wait > 0 {
+		select {
+		case <-time.After(wait):
+		case <-ctx.Done():
+		}
+	}
+	return ctx.Err() == nil
+}

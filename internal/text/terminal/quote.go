@@ -1,0 +1,39 @@
+package terminal
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+	"unicode"
+	"unicode/utf16"
+	"unicode/utf8"
+)
+
+// EscapeJSON appends a JSON document to a slice, with escapes for the characters that JSON allows in
+// strings but a terminal obeys or hides: DEL, C1 controls, bidirectional controls and other
+// invisible ones. The document means the same.
+func EscapeJSON(to, document []byte) []byte {
+	for _, r := range string(document) {
+		if r < del || unicode.IsGraphic(r) {
+			to = utf8.AppendRune(to, r)
+			continue
+		}
+		for _, unit := range utf16.AppendRune(nil, r) {
+			to = fmt.Appendf(to, `\u%04x`, unit)
+		}
+	}
+	return to
+}
+
+// Quote returns a command's arguments as one line. An argument is quoted as in Go if it is empty, or
+// has a blank, a quotation mark, a backslash or a character that is not printable.
+func Quote(arguments []string) string {
+	words := make([]string, len(arguments))
+	for i, a := range arguments {
+		words[i] = strconv.Quote(a)
+		if len(words[i]) == len(a)+2 && a != "" && !strings.ContainsAny(a, " '") {
+			words[i] = a
+		}
+	}
+	return strings.Join(words, " ")
+}

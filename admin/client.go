@@ -136,22 +136,8 @@ func (c *Client) do(ctx context.Context, method, path string, request, answer an
 		}
 		body = bytes.NewReader(encoded)
 	}
-	r, err := http.NewRequestWithContext(ctx, method, c.base+path, body)
+	response, err := c.send(ctx, c.http, method, path, "application/json", body)
 	if err != nil {
-		return fmt.Errorf("%s: %w", c.where, err)
-	}
-	if body != nil {
-		r.Header.Set("Content-Type", "application/json")
-	}
-	if c.Login != nil {
-		r.Header.Set(loginHeader, fmt.Sprint(*c.Login))
-	}
-	response, err := c.http.Do(r)
-	if err != nil {
-		err = c.unreachable(err)
-		if method != http.MethodGet && errors.Is(err, ErrSilent) {
-			return fmt.Errorf("%w; if it resumes, it may still carry out this request", err)
-		}
 		return err
 	}
 	defer response.Body.Close()
@@ -170,6 +156,29 @@ func (c *Client) do(ctx context.Context, method, path string, request, answer an
 		return fmt.Errorf("%s does not answer like kuberelay: %w", c.where, err)
 	}
 	return nil
+}
+
+// send sends a request, whose body may be nil, and returns the beginning of the answer.
+func (c *Client) send(ctx context.Context, through *http.Client, method, path, contentType string, body io.Reader) (*http.Response, error) {
+	r, err := http.NewRequestWithContext(ctx, method, c.base+path, body)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", c.where, err)
+	}
+	if body != nil {
+		r.Header.Set("Content-Type", contentType)
+	}
+	if c.Login != nil {
+		r.Header.Set(loginHeader, fmt.Sprint(*c.Login))
+	}
+	response, err := through.Do(r)
+	if err != nil {
+		err = c.unreachable(err)
+		if method != http.MethodGet && errors.Is(err, ErrSilent) {
+			return nil, fmt.Errorf("%w; if it resumes, it may still carry out this request", err)
+		}
+		return nil, err
+	}
+	return response, nil
 }
 
 // RefusedError is the answer of a process that refuses a request.

@@ -20,7 +20,8 @@ type ControlOptions struct {
 	Operations Operations
 
 	// Intended is called before an operation gives rights: an approval, a lift, or a
-	// revocation that shortens another. Its error refuses the operation (503). May be nil.
+	// revocation that shortens another; and before recordings are listed, verified or sent.
+	// Its error refuses the operation (503). May be nil.
 	Intended func(Operated) error
 
 	// Operated is called after each operation, done or refused. The answer waits a
@@ -67,7 +68,7 @@ func NewControl(o ControlOptions) (*Control, error) {
 	if err != nil {
 		return nil, err
 	}
-	p.more = `/control/v1/    reload, compare, drain, undrain, revoke, unrevoke, approve, deny, log-level
+	p.more = `/control/v1/    reload, compare, drain, undrain, revoke, unrevoke, approve, deny, log-level, sessions/
 /debug/pprof/   profiles
 `
 	c := &Control{options: o, now: time.Now, reports: make(chan struct{}, maxReports)}

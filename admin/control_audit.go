@@ -18,7 +18,7 @@ import (
 // socket, done or refused.
 type Operated struct {
 	ID        string // of the request, for the audit log
-	Name      string // reload, compare, drain, undrain, revoke, unrevoke, approve, deny, log-level
+	Name      string // reload, compare, drain, undrain, revoke, unrevoke, approve, deny, log-level, sessions/ACTION
 	Verb      string // the method, in lower case
 	Path      string
 	UserAgent string
@@ -59,17 +59,20 @@ func (c *Control) withCall(r *http.Request, o Operated) context.Context {
 			return nil
 		}
 		if err := c.options.Intended(o); err != nil {
-			return &unrecordedError{err}
+			return &unrecordedError{"nothing was changed, because rights are given only with an audit event", err}
 		}
 		return nil
 	}})
 }
 
-// unrecordedError refuses an operation that would give rights without a record.
-type unrecordedError struct{ err error }
+// unrecordedError refuses an operation that would give rights, or show recordings, without a record.
+type unrecordedError struct {
+	rule string
+	err  error
+}
 
 func (e *unrecordedError) Error() string {
-	return fmt.Sprintf("nothing was changed, because rights are given only with an audit event: %v; repair that, and try again", e.err)
+	return fmt.Sprintf("%s: %v; repair that, and try again", e.rule, e.err)
 }
 
 const (

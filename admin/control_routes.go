@@ -46,28 +46,15 @@ func (c *Control) mount(mux *http.ServeMux) {
 	mux.Handle("/control/v1/approve", operation(c, http.MethodPost, ops.Approve != nil, c.approve))
 	mux.Handle("/control/v1/deny", operation(c, http.MethodPost, ops.Deny != nil, c.deny))
 	mux.Handle("/control/v1/log-level", operation(c, http.MethodPut, ops.LogLevel != nil, c.logLevel))
+	c.mountSessions(mux)
 }
 
 // operation decodes a request, carries it out, logs it with the operator's user
 // ID, and answers.
 func operation[Request loggedRequest](c *Control, method string, able bool, do func(context.Context, Request) (answer any, err error)) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.Method != method {
-			w.Header().Set("Allow", method)
-			refuse(w, http.StatusMethodNotAllowed, metav1.StatusReasonMethodNotAllowed, "Method", "only "+method+" is served here")
-			return
-		}
-		if !able {
-			refuse(w, http.StatusNotImplemented, "NotImplemented", "Operation", "this process does not support that: it was not started with kuberelay serve")
-			return
-		}
 		var request Request
-		if code, err := decode(w, r, &request); err != nil {
-			reason := metav1.StatusReasonBadRequest
-			if code == http.StatusRequestEntityTooLarge {
-				reason = metav1.StatusReasonRequestEntityTooLarge
-			}
-			refuse(w, code, reason, "Body", secret.Scrub(err.Error()))
+		if !supported(w, r, method, able) || !decoded(w, r, &request) {
 			return
 		}
 		limit := decisionTimeout
@@ -103,6 +90,32 @@ func operation[Request loggedRequest](c *Control, method string, able bool, do f
 		w.Header().Set("Content-Type", "application/json")
 		_, _ = w.Write(append(body, '\n')) // the operator may have disconnected
 	})
+}
+
+// supported refuses another method, and an operation that this process is not able to do.
+func supported(w http.ResponseWriter, r *http.Request, method string, able bool) bool {
+	if r.Method != method {
+		w.Header().Set("Allow", method)
+		refuse(w, http.StatusMethodNotAllowed, metav1.StatusReasonMethodNotAllowed, "Method", "only "+method+" is served here")
+		return false
+	}
+	if !able {
+		refuse(w, http.StatusNotImplemented, "NotImplemented", "Operation", "this process does not support that: it was not started with kuberelay serve")
+	}
+	return able
+}
+
+// decoded reads the body of a request, or refuses the request.
+func decoded(w http.ResponseWriter, r *http.Request, into any) bool {
+	code, err := decode(w, r, into)
+	if err != nil {
+		reason := metav1.StatusReasonBadRequest
+		if code == http.StatusRequestEntityTooLarge {
+			reason = metav1.StatusReasonRequestEntityTooLarge
+		}
+		refuse(w, code, reason, "Body", secret.Scrub(err.Error()))
+	}
+	return err == nil
 }
 
 // decode reads a body strictly. An empty body counts as an empty object.

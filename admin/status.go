@@ -32,6 +32,9 @@ type Status struct {
 	Grants       []GrantStatus      `json:"grants"`                 // on request: waiting or in effect
 	Audit        *AuditStatus       `json:"audit,omitempty"`        // absent without an audit log
 	WebhookError string             `json:"webhookError,omitempty"` // why the webhook has not accepted the latest notice
+	Shells       []ShellStatus      `json:"shells,omitempty"`       // at most 1000, the oldest first
+	ShellsTotal  int                `json:"shellsTotal,omitempty"`  // running, listed or not
+	Recording    *RecordingStatus   `json:"recording,omitempty"`    // absent without recording.directory
 
 	// Of a process with peers.
 	Peers          []PeerStatus `json:"peers"`
@@ -170,7 +173,7 @@ func (s Status) tidy() Status {
 	for i := range s.Events {
 		s.Events[i].At = s.Events[i].At.UTC()
 	}
-	return s.tidyServe().tidyPeers()
+	return s.tidyServe().tidyShells().tidyPeers()
 }
 
 func withoutUser(raw string) string {

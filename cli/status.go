@@ -25,16 +25,16 @@ func newStatus(s streams) *cobra.Command {
 		Use:   "status [--config=FILE | --admin=HOST:PORT] [-o wide|json] [--watch]",
 		Short: "Show clusters, API servers, listeners and clients",
 		Long: `Shows the state of a running process: its clusters and their API servers,
-listeners, clients, credentials, peers, the configuration in force, and the
-latest events. LATENCY is the 90th percentile of an API server's time to first
-byte, over the latest five seconds that had requests. With -o wide it also shows
-clients that have not called yet, the peers' addresses, key IDs and load, and
-how each peer sees each API server.
+listeners, clients, shells, credentials, peers, the configuration in force, and
+the latest events. LATENCY is the 90th percentile of an API server's time to
+first byte, over the latest five seconds that had requests. With -o wide it also
+shows clients that have not called yet, the peers' addresses, key IDs and load,
+and how each peer sees each API server.
 
 The exit code is 0 if all is well; 3 if a cluster has no usable API server, the
-last reload was refused, requests are refused because audit events cannot be
-written, a file or socket cannot be used, or a part of the process is stuck; and
-4 if no process answers.`,
+last reload was refused, requests are refused because audit events or recordings
+cannot be written, a file or socket cannot be used, or a part of the process is
+stuck; and 4 if no process answers.`,
 		Example: `# The process of this machine's service
 COMMAND
 
@@ -215,6 +215,9 @@ func verdict(s admin.Status) error {
 	}
 	if s.Audit != nil && s.Audit.Blocks && s.Audit.Error != "" {
 		errs = append(errs, &degradedError{errors.New("audit events cannot be written; " + auditEffect(s.Audit))})
+	}
+	if r := s.Recording; r != nil && r.Blocks && r.Error != "" {
+		errs = append(errs, &degradedError{errors.New("shells cannot be recorded, and are refused")})
 	}
 	for _, f := range s.Files {
 		errs = append(errs, &degradedError{fmt.Errorf("the %s %s cannot be used", printable(f.What), printable(f.Path))})

@@ -51,6 +51,7 @@ func statusTable(s admin.Status, now time.Time, wide bool) string {
 		fmt.Fprintf(&b, "THE RELAY DOES NOT LISTEN, RETRYING: %s\n", printable(s.Relay.Error))
 	}
 	writeConfig(&b, s.Config, now)
+	writeRecording(&b, s.Recording)
 	writeTable(&b, "CLUSTER\tUPSTREAM\tSTATE\tSINCE\tBREAKER\tIN-FLIGHT\tSTREAMS\tLATENCY\tVERSION\tREASON", upstreamRows(s, now))
 	for _, c := range s.Clusters {
 		if c.MixedVersions() {
@@ -62,6 +63,7 @@ func statusTable(s admin.Status, now time.Time, wide bool) string {
 		writeTable(&b, "LISTENER\tHOST\tADVERTISE-URL", advertisedRows(s))
 	}
 	writeTable(&b, "CLIENT\tIN-FLIGHT\tWATCHES\tUPGRADES\tREQUESTS\tSEEN\tREVOKED", clientRows(s, now, wide))
+	writeTable(&b, "SHELL\tCLIENT\tCLUSTER\tPOD\tCONTAINER\tSINCE\tRECORDED", shellRows(s, now))
 	writeTable(&b, grantHeading, grantRows(s, now))
 	if wide {
 		writeTable(&b, "PEER\tSTATE\tHEARD\tVERSION\tCONFIG\tUDP\tADDRESS\tADMIN\tKEYS\tIN-FLIGHT\tSTREAMS", widePeerRows(s, now))

@@ -25,6 +25,7 @@ export function draw(s, now) {
   peers(s, [...reach.values()].flat(), now);
   clusters(s, reach, now);
   clients(s, now);
+  shells(s, now);
   grants(s, now);
   issuers(s, now);
   credentials(s, now);
@@ -114,6 +115,16 @@ function clients(s, now) {
     ago(c.lastSeen, now, ' ago'), !c.revoked ? 'allowed'
       : [label('bad', '✗', 'revoked'), small(c.revokedUntil ? `for ${words.span((Date.parse(c.revokedUntil) - now) / 1000)} more` : 'until lifted')]]),
   rest > 0 ? `${words.plural(rest, 'other configured client')} not seen since startup.` : '');
+}
+
+function shells(s, now) {
+  const running = s.shells ?? [], rest = (s.shellsTotal ?? 0) - running.length, r = s.recording;
+  list('shells', 'Who is in which pod', ['Client', 'Cluster', 'Pod', 'Began', 'Recording', 'ID'],
+    running.map(h => [h.id, { cls: 'id', text: h.person ? `${h.client}/${h.person}` : h.client }, h.cluster, [{ text: `${h.namespace}/${h.pod}` }, small(h.container)],
+      ago(h.since, now, ' ago'), h.recorded ? label('good', '●', 'recorded') : 'not recorded', { tag: 'code', text: h.id.slice(0, 13) }]),
+    [rest > 0 && `${words.plural(rest, 'other shell')} not listed.`, r && running.length === 0 && 'None is running.',
+      r && `Recordings in ${r.directory}: ${words.bytes(r.bytes)}${r.maxBytes ? ` of ${words.bytes(r.maxBytes)}` : ''}, ${words.bytes(r.freeBytes)} free on the disk.`,
+    ].filter(Boolean).join(' '));
 }
 
 function grants(s, now) {

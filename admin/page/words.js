@@ -30,6 +30,11 @@ export function milliseconds(ms) {
   return ms >= 1000 ? `${(ms / 1000).toFixed(1)} s` : `${ms < 10 ? ms.toFixed(1) : Math.round(ms)} ms`;
 }
 
+export function bytes(n) {
+  const power = Math.floor(Math.log2(Math.max(n, 1)) / 10);
+  return power === 0 ? `${n} B` : `${(n / 1024 ** power).toFixed(1)} ${'KMGTPE'[power - 1]}iB`;
+}
+
 export function plural(n, noun) {
   return `${number(n)} ${noun}${n === 1 ? '' : 's'}`;
 }
@@ -96,6 +101,7 @@ export function warnings(s, now = Date.now()) {
     const refused = s.audit.blocksReads ? 'all requests' : 'requests that change something';
     w.push(`Audit events cannot be written${s.audit.blocks ? `, and ${refused} are refused` : ''}: ${s.audit.error}.`);
   }
+  if (s.recording?.error) w.push(`Shells cannot be recorded, and ${s.recording.blocks ? 'are refused' : 'run unrecorded'}: ${s.recording.error}.`);
   if (s.webhookError) w.push(`The webhook does not accept notices: ${s.webhookError}.`);
   for (const f of s.files ?? []) w.push(`The ${f.what} ${f.path} cannot be used: ${f.error}.`);
   if (s.gossipError) w.push(`Gossip is not running; kuberelay keeps trying: ${s.gossipError}.`);

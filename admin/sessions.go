@@ -1,0 +1,219 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"go.uber.org/zap"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/kuberelay/kuberelay/internal/cred/secret"
+)
+
+// SessionRequest is a request about shells and their recordings. docs/http.md has the answers.
+type SessionRequest struct {
+	Action string `json:"-"` // list, play, export, verify or end
+
+	// ID is the Audit-Id of a shell, or its beginning. All but list and verify require it.
+	ID     string `json:"id,omitempty"`
+	Reason string `json:"reason,omitempty"` // end requires it; the client reads it
+
+	// What list selects; zero values select everything.
+	Client    string    `json:"client,omitempty"`
+	Person    string    `json:"person,omitempty"`
+	Cluster   string    `json:"cluster,omitempty"`
+	Namespace string    `json:"namespace,omitempty"`
+	Pod       string    `json:"pod,omitempty"`
+	Since     time.Time `json:"since,omitzero"`
+	Until     time.Time `json:"until,omitzero"`
+	Running   bool      `json:"running,omitempty"`
+	Limit     int       `json:"limit,omitempty"` // the latest so many
+
+	// AuditLog has the audit events, one a line, with which verify compares the recordings. May be nil.
+	AuditLog io.Reader `json:"-"`
+}
+
+// SessionAnswer is the answer to a [SessionRequest].
+type SessionAnswer struct {
+	Body   io.ReadCloser // a recording as it is stored, or else JSON
+	Size   int64         // how many bytes of Body are sent
+	Fields []zap.Field   // the outcome, for the log and the audit event
+}
+
+const (
+	sessionsPath = "/control/v1/sessions/"
+
+	// verifyTimeout is how long it may take to read all recordings.
+	verifyTimeout = 12 * time.Hour
+
+	// maxSessionReads bounds the requests that read recordings. They last as long as their reader
+	// likes, and must leave connections for a revocation.
+	maxSessionReads = 16
+)
+
+// mountSessions adds a route for each action.
+func (c *Control) mountSessions(mux *http.ServeMux) {
+	reads := make(chan struct{}, maxSessionReads)
+	for _, action := range []string{"list", "play", "export", "verify", "end"} {
+		mux.HandleFunc(sessionsPath+action, func(w http.ResponseWriter, r *http.Request) {
+			if !supported(w, r, http.MethodPost, c.options.Operations.Sessions != nil) {
+				return
+			}
+			if action != "end" {
+				select {
+				case reads <- struct{}{}:
+					defer func() { <-reads }()
+				default:
+					refuse(w, http.StatusTooManyRequests, metav1.StatusReasonTooManyRequests, "Operation",
+						fmt.Sprintf("%d commands are reading recordings already: end one of them, or try again later", maxSessionReads))
+					return
+				}
+			}
+			request := SessionRequest{Action: action}
+			if action == "verify" && r.ContentLength != 0 {
+				request.AuditLog = r.Body
+			} else if !decoded(w, r, &request) {
+				return
+			}
+			c.sessions(w, r, request)
+		})
+	}
+}
+
+// sessions carries a request out. The operator learns nothing before the audit log has the request,
+// but can end a shell in any case: that takes rights away.
+func (c *Control) sessions(w http.ResponseWriter, r *http.Request, request SessionRequest) {
+	limit := decisionTimeout
+	if request.Action == "verify" {
+		limit = verifyTimeout
+	}
+	extend(w, limit+readTimeout)
+	for _, text := range []*string{&request.ID, &request.Reason, &request.Client, &request.Person, &request.Cluster, &request.Namespace, &request.Pod} {
+		*text = c.options.Scrub(*text)
+	}
+	if !isID(request.ID) {
+		request.ID = secret.ScrubTyped(request.ID, request.ID)
+	}
+	o := operatedOf(r, request.fields())
+	if users := usersOf(r); len(users) > 1 {
+		o.Fields = append(o.Fields, zap.Uint32("login-uid", users[1]))
+	}
+	intended := o
+	result, err := c.perform(r.Context(), limit, func(ctx context.Context) (any, error) { return c.askSessions(ctx, request, intended) })
+	if err != nil {
+		o.Err = err
+		o.Code, _, _ = meaning(err)
+		c.record(r.Context(), o)
+		fail(w, err, secret.Scrub)
+		return
+	}
+	answer := result.(SessionAnswer)
+	defer answer.Body.Close()
+	o.Fields, o.Code = append(o.Fields, answer.Fields...), http.StatusOK
+	c.record(r.Context(), o)
+
+	w.Header().Set("Content-Type", "application/json")
+	if request.Action == "play" || request.Action == "export" {
+		w.Header().Set("Content-Type", "application/octet-stream")
+	}
+	w.Header().Set("Content-Length", strconv.FormatInt(answer.Size, 10))
+	// A player reads at the recording's pace, and a pager not at all. The error is a closed connection.
+	rc := http.NewResponseController(w)
+	_, _ = rc.SetReadDeadline(time.Time{}), rc.SetWriteDeadline(time.Time{})
+	_, _ = io.CopyN(w, answer.Body, answer.Size) // the client finds the answer shorter than announced
+}
+
+func (c *Control) askSessions(ctx context.Context, request SessionRequest, o Operated) (SessionAnswer, error) {
+	if err := request.check(); err != nil {
+		return SessionAnswer{}, err
+	}
+	answer, err := c.options.Operations.Sessions(ctx, request)
+	if err != nil || request.Action == "end" || c.options.Intended == nil {
+		return answer, err
+	}
+	o.Fields = slices.Concat(o.Fields, answer.Fields)
+	if err := c.options.Intended(o); err != nil {
+		_ = answer.Body.Close()
+		return SessionAnswer{}, &unrecordedError{"recordings are shown only with an audit event", err}
+	}
+	return answer, nil
+}
+
+// isID reports whether a text could be the beginning of a UUID.
+func isID(text string) bool { return len(text) <= 36 && strings.Trim(text, "0123456789abcdef-") == "" }
+
+func (r SessionRequest) check() error {
+	switch {
+	case r.ID == "" && r.Action != "list" && r.Action != "verify":
+		return invalid("id is required: the ID that kuberelay sessions list shows")
+	case !isID(r.ID):
+		return invalid("%.60q is not the ID of a shell, or its beginning: kuberelay sessions list shows them", r.ID)
+	case r.Limit < 0:
+		return invalid("limit %d: want 0 or more", r.Limit)
+	case r.Action == "end" && strings.TrimSpace(r.Reason) == "":
+		return invalid("reason is required: the client reads it")
+	}
+	return checkReason(r.Reason)
+}
+
+// fields are those of the request's JSON, so only those that are set.
+func (r SessionRequest) fields() (fields []zap.Field) {
+	var set map[string]any
+	encoded, _ := json.Marshal(r) // it was decoded from JSON
+	_ = json.Unmarshal(encoded, &set)
+	for key, value := range set {
+		fields = append(fields, zap.String(key, fmt.Sprintf("%.*s", maxReason, fmt.Sprint(value))))
+	}
+	slices.SortFunc(fields, func(a, b zap.Field) int { return strings.Compare(a.Key, b.Key) })
+	return fields
+}
+
+// Sessions asks about shells and their recordings. The caller closes the answer, and may read it as
+// slowly as it likes.
+func (c *Client) Sessions(ctx context.Context, request SessionRequest) (io.ReadCloser, error) {
+	body, contentType, timeout := request.AuditLog, "application/jsonl", verifyTimeout+answerTimeout
+	if request.Action != "verify" {
+		encoded, err := json.Marshal(request)
+		if err != nil {
+			return nil, fmt.Errorf("encode the request: %w", err)
+		}
+		body, contentType, timeout = strings.NewReader(string(encoded)), "application/json", answerTimeout
+	}
+	transport := c.http.Transport.(*http.Transport).Clone()
+	transport.ResponseHeaderTimeout, transport.DisableKeepAlives = timeout, true
+	response, err := c.send(ctx, newHTTPClient(transport), http.MethodPost, sessionsPath+request.Action, contentType, body)
+	if err != nil {
+		return nil, err
+	}
+	if response.StatusCode == http.StatusOK {
+		return answerBody{response.Body, c.where}, nil
+	}
+	defer response.Body.Close()
+	if response.StatusCode == http.StatusMethodNotAllowed { // the answer to a POST to any unknown path
+		return nil, &RefusedError{response.StatusCode, []string{c.where + " does not know this request: it is an admin address, or a process of an earlier release"}}
+	}
+	read, err := io.ReadAll(io.LimitReader(response.Body, maxAnswer))
+	return nil, cmp.Or(err, c.refused(response.StatusCode, read))
+}
+
+// answerBody says whose answer has broken off.
+type answerBody struct {
+	io.ReadCloser
+	where string
+}
+
+func (b answerBody) Read(p []byte) (int, error) {
+	n, err := b.ReadCloser.Read(p)
+	if err != nil && err != io.EOF {
+		err = fmt.Errorf("%s: the answer broke off, as it does when kuberelay stops: %w", b.where, err)
+	}
+	return n, err
+}

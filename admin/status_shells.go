@@ -1,0 +1,43 @@
+package admin
+
+import (
+	"slices"
+	"time"
+)
+
+// maxShells bounds the status document.
+const maxShells = 1000
+
+// ShellStatus is a running exec or attach of a shared listener. Anyone who reaches the admin
+// address reads it, so it has neither the command line nor any content.
+type ShellStatus struct {
+	ID        string    `json:"id"` // its Audit-Id
+	Client    string    `json:"client"`
+	Person    string    `json:"person,omitempty"`
+	Cluster   string    `json:"cluster"`
+	Namespace string    `json:"namespace"`
+	Pod       string    `json:"pod"`
+	Container string    `json:"container,omitempty"`
+	Since     time.Time `json:"since,omitzero"`
+	Recorded  bool      `json:"recorded"`
+}
+
+// RecordingStatus is whether shells can be recorded.
+type RecordingStatus struct {
+	Directory string `json:"directory"`
+	Bytes     int64  `json:"bytes"`              // of all recordings
+	MaxBytes  int64  `json:"maxBytes,omitempty"` // absent: no limit
+	FreeBytes int64  `json:"freeBytes"`          // of the file system
+	Blocks    bool   `json:"blocks"`             // while they cannot be recorded, shells are refused
+	Error     string `json:"error,omitempty"`    // why they cannot; absent if they can
+}
+
+// tidyShells is the part of tidy that concerns shells.
+func (s Status) tidyShells() Status {
+	s.ShellsTotal = max(s.ShellsTotal, len(s.Shells))
+	s.Shells = slices.Clone(s.Shells[:min(len(s.Shells), maxShells)])
+	for i := range s.Shells {
+		s.Shells[i].Since = s.Shells[i].Since.UTC()
+	}
+	return s
+}

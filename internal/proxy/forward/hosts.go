@@ -118,7 +118,11 @@ func (s *Source) Revoked(ctx context.Context) *flight.EndedError {
 	request := h1.Request{Method: http.MethodGet, Target: u.Path + hosts.Path, Host: u.URL.Host, Header: http.Header{}}
 	injected := x.Sender.Header(request.Header, u.URL.Scheme)
 	delete(request.Header, "Accept-Encoding")
-	request.Header.Set(hosts.StreamHeader, x.out.request.Target)
+	stream := x.EscapedPath + "?" + x.HTTP.URL.RawQuery // x.out is gone: see [Source.Trim]
+	if x.Listener.AppendServerPath {
+		stream = u.Path + stream
+	}
+	request.Header.Set(hosts.StreamHeader, stream)
 	resp, err := x.Sender.Connections(u).Do(ctx, &request)
 	if err != nil && judgeError(ctx, err) == verdictStale {
 		request.Fresh = true

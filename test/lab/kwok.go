@@ -60,6 +60,27 @@ func (l *Lab) startNodes(ctx context.Context) error {
 	return nil
 }
 
+// ephemeralStage starts the ephemeral containers of kubectl debug, which kwok's own
+// stages leave without a status.
+const ephemeralStage = `apiVersion: kwok.x-k8s.io/v1alpha1
+kind: Stage
+metadata: {name: pod-ephemeral-containers}
+spec:
+  resourceRef: {apiGroup: v1, kind: Pod}
+  selector:
+    matchExpressions:
+    - {key: .metadata.deletionTimestamp, operator: DoesNotExist}
+    - key: '(.spec.ephemeralContainers | length) > (.status.ephemeralContainerStatuses | length) | tostring'
+      operator: In
+      values: ["true"]
+  next:
+    statusTemplate: |
+      ephemeralContainerStatuses:
+      {{ range .spec.ephemeralContainers }}
+      - {name: {{ .name | Quote }}, image: {{ .image | Quote }}, state: {running: {}}}
+      {{ end }}
+`
+
 // writeKwokConfig configures exec, logs, attach and port-forward for all pods:
 // commands run on this machine, logs come from the lab's log file, and ports
 // are forwarded to the echo server or to Options.PodPorts.
@@ -85,7 +106,7 @@ func (l *Lab) writeKwokConfig(path string) error {
 		{"ClusterAttach", object{"attaches": []object{{"logsFile": l.podLog.path}}}},
 		{"ClusterPortForward", object{"forwards": forwards}},
 	}
-	var documents []string
+	documents := []string{ephemeralStage}
 	for _, s := range specs {
 		b, err := json.Marshal(object{
 			"apiVersion": "kwok.x-k8s.io/v1alpha1",

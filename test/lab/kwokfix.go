@@ -7,11 +7,12 @@ import (
 	"strings"
 )
 
-// kwok 0.8.0 has two bugs in kubectl exec that would look like bugs of the
-// proxy: the end of standard input never reaches the command, so that `kubectl
-// exec -i pod -- cat` hangs, and every exit code other than 0 becomes an
-// internal error. The lab builds kwok from a copy of its module in which both
-// are fixed.
+// kwok 0.8.0 has bugs in kubectl exec that would look like bugs of the proxy: the
+// end of standard input never reaches the command, so that `kubectl exec -i pod --
+// cat` hangs, and every exit code other than 0 becomes an internal error. A command
+// with a terminal is not told of a new size, loses its last output, and outlives its
+// client. And attach ignores standard input. The lab builds kwok from a copy of its
+// module in which the bugs are fixed, and in which attach with input starts a shell.
 var kwokFixes = []struct{ file, old, new string }{
 	{
 		file: "pkg/utils/exec/exec.go",
@@ -21,7 +22,7 @@ var kwokFixes = []struct{ file, old, new string }{
 	{
 		file: "pkg/kwok/server/debugging_exec.go",
 		old:  "		return s.execInContainerWithTTY(ctx, cmd, in, stdout, resize)\n",
-		new:  "		return withExitCode(s.execInContainerWithTTY(ctx, cmd, in, stdout, resize))\n",
+		new:  "		return withExitCode(execInTerminal(ctx, cmd, in, stdout, resize))\n",
 	},
 	{
 		file: "pkg/kwok/server/debugging_exec.go",
@@ -36,12 +37,45 @@ func withExitCode(err error) error {
 	}
 	return err
 }
+
+func execInTerminal(ctx context.Context, args []string, in io.Reader, out io.Writer, resize <-chan remotecommand.TerminalSize) error {
+	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
+	terminal, err := pty.Start(cmd)
+	if err != nil {
+		return err
+	}
+	defer terminal.Close()
+	go func() {
+		for size := range resize {
+			_ = pty.Setsize(terminal, &pty.Winsize{Rows: size.Height, Cols: size.Width})
+		}
+	}()
+	if in != nil {
+		go func() {
+			_, _ = io.Copy(terminal, in)
+			_ = cmd.Process.Signal(syscall.SIGHUP)
+		}()
+	}
+	if _, err := io.Copy(out, terminal); !errors.Is(err, syscall.EIO) {
+		_ = cmd.Process.Signal(syscall.SIGHUP)
+	}
+	return cmd.Wait()
+}
 `,
 	},
 	{
 		file: "pkg/kwok/server/debugging_exec.go",
 		old:  "import (\n",
-		new:  "import (\n	\"errors\"\n	\"os/exec\"\n\n	k8sexec \"k8s.io/utils/exec\"\n\n",
+		new:  "import (\n	\"errors\"\n	\"os/exec\"\n	\"syscall\"\n\n	\"github.com/creack/pty\"\n	k8sexec \"k8s.io/utils/exec\"\n\n",
+	},
+	{
+		file: "pkg/kwok/server/debugging_attach.go",
+		old:  "	pod := strings.Split(name, \"/\")\n",
+		new: `	if in != nil {
+		return s.ExecInContainer(ctx, name, uid, containerName, []string{"sh"}, in, stdout, stderr, tty, resize, 0)
+	}
+	pod := strings.Split(name, "/")
+`,
 	},
 }
 

@@ -147,3 +147,14 @@ func TestPortForwardCarriesBytes(t *testing.T) {
 		t.Error("the bytes that came back differ from those sent")
 	}
 }
+
+func TestDebugOpensAShell(t *testing.T) {
+	createPod(t, "debug")
+	for _, container := range []string{"first", "second"} {
+		debug := kubectl(testContext(t), shared, "debug", "debug", "-i", "--quiet", "--image=lab", "--container="+container)
+		debug.Stdin = strings.NewReader("echo $((6*7))\n")
+		if out := mustRun(t, debug); out != "42\n" {
+			t.Errorf("the shell of the %s container said %q", container, out)
+		}
+	}
+}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/internal/cred/secret"
+	"github.com/kuberelay/kuberelay/internal/os/filelock"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 )
 
@@ -110,9 +111,6 @@ func (f *file) remove() (existed bool, err error) {
 	return err == nil, err
 }
 
-// errLocked means that another process has the lock.
-var errLocked = errors.New("locked by another process")
-
 // tryLock takes the login's lock, without which nobody logs in or uses the
 // refresh token: many issuers accept each only once. The lock ends with the
 // process. Its file stays, so that nobody waits for a deleted one.
@@ -121,7 +119,7 @@ func (f *file) tryLock() (unlock func(), err error) {
 	if err != nil {
 		return nil, fmt.Errorf("the lock of logins: %w", err)
 	}
-	if err := tryLock(lock); err != nil {
+	if err := filelock.Try(lock); err != nil {
 		lock.Close()
 		return nil, err
 	}
@@ -140,7 +138,7 @@ func (f *file) lock(ctx context.Context, waiting func()) (unlock func(), err err
 	retry := time.NewTicker(retryLock)
 	defer retry.Stop()
 	for n := 1; ; n++ {
-		if unlock, err = f.tryLock(); !errors.Is(err, errLocked) {
+		if unlock, err = f.tryLock(); !errors.Is(err, filelock.ErrLocked) {
 			return unlock, err
 		}
 		if n == quiet {

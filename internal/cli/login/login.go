@@ -13,6 +13,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/internal/cred/secret"
 	"github.com/kuberelay/kuberelay/internal/net/peercred"
+	"github.com/kuberelay/kuberelay/internal/os/filelock"
 )
 
 const (
@@ -119,7 +120,7 @@ func (l *Login) Token(ctx context.Context) (Token, error) {
 		return kept.token(), err
 	}
 	unlock, err := f.tryLock()
-	if errors.Is(err, errLocked) {
+	if errors.Is(err, filelock.ErrLocked) {
 		if kept.usable(l.clock()) {
 			return kept.token(), nil // the other process is renewing it
 		}

@@ -1,6 +1,6 @@
 //go:build unix
 
-package login
+package filelock
 
 import (
 	"errors"
@@ -9,14 +9,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// tryLock locks a file, until it is closed. On a file system without locks it
+// Try locks a file, until it is closed. On a file system without locks it
 // does nothing.
-func tryLock(f *os.File) error {
+func Try(f *os.File) error {
 	for {
 		switch err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); {
 		case errors.Is(err, unix.EINTR):
 		case errors.Is(err, unix.EWOULDBLOCK):
-			return errLocked
+			return ErrLocked
 		default:
 			return nil
 		}

@@ -17,10 +17,11 @@ const (
 	DeniedLimit           = "limit"           // over one of the client's limits (429)
 	DeniedCredential      = "credential"      // the grant's credential cannot be obtained (503)
 	DeniedAudit           = "audit"           // its event cannot be written (503)
+	DeniedRecording       = "recording"       // it is a shell that cannot be recorded (503)
 )
 
 var deniedReasons = []string{DeniedHost, DeniedPath, DeniedMethod, DeniedCrossSite, DeniedUnauthenticated, DeniedRevoked, DeniedForbidden,
-	DeniedImpersonation, DeniedMalformed, DeniedBadPath, DeniedLimit, DeniedCredential, DeniedAudit}
+	DeniedImpersonation, DeniedMalformed, DeniedBadPath, DeniedLimit, DeniedCredential, DeniedAudit, DeniedRecording}
 
 // Denied counts a request that kuberelay refused. The reason is one of the
 // constants or another word fixed in the code.

@@ -18,10 +18,12 @@ const (
 	CutDrain      = "drain"      // its API server was drained
 	CutShutdown   = "shutdown"   // the process stops
 	CutLimit      = "limit"      // the client has more watches on all hosts together than it may
+	CutRecording  = "recording"  // the shell can no longer be recorded
+	CutOperator   = "operator"   // an operator ended the shell
 	CutOther      = other
 )
 
-var cutReasons = []string{CutRevoked, CutExpired, CutReload, CutPolicy, CutCredential, CutDrain, CutShutdown, CutLimit, CutOther}
+var cutReasons = []string{CutRevoked, CutExpired, CutReload, CutPolicy, CutCredential, CutDrain, CutShutdown, CutLimit, CutRecording, CutOperator, CutOther}
 
 // Stages of [Metrics.AuditEvent], in the words of audit.k8s.io/v1.
 const (

@@ -18,6 +18,7 @@ const (
 	maxText        = 1 << 10 // user names, the user agent, messages, values
 	maxWord        = 512     // names that Kubernetes limits to 253 characters
 	maxList        = 6 << 10 // all groups, or all extra keys and values
+	maxAnnotation  = 4 << 10 // one value, such as a command line
 	maxAnnotations = 12 << 10
 )
 
@@ -171,7 +172,7 @@ func (l *line) annotations(list []Annotation) {
 		}
 		l.text(a.Key, maxWord)
 		l.raw(`:`)
-		l.text(a.Value, maxText)
+		l.text(a.Value, maxAnnotation)
 	}
 	if open {
 		l.raw(`}`)

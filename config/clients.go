@@ -79,6 +79,9 @@ func (g *Grant) validate(field string, people bool, known known, p *problems) {
 	if g.OnRequest != nil {
 		g.OnRequest.validate(field+".onRequest", p)
 	}
+	if g.Record && !known.recordings {
+		p.add(field+".record", errors.New("needs a directory: add recording: {directory: /var/log/kuberelay/sessions}"))
+	}
 	who := g.Impersonate
 	if who.User == "" && (who.UID != "" || len(who.Groups) > 0 || len(who.Extra) > 0 || who.GroupsFrom != nil) {
 		p.add(field+".impersonate.user", errors.New("is missing: uid, groups, groupsFrom and extra need a user"))

@@ -16,6 +16,7 @@ import (
 	"github.com/kuberelay/kuberelay/gossip"
 	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/internal/daemon/webhook"
+	"github.com/kuberelay/kuberelay/internal/recording"
 	"github.com/kuberelay/kuberelay/proxy/filter"
 	"github.com/kuberelay/kuberelay/proxy/hedge"
 	"github.com/kuberelay/kuberelay/proxy/stream"
@@ -57,6 +58,9 @@ type Configuration struct {
 
 	// Audit is the audit log of shared listeners.
 	Audit audit.Config `yaml:"audit"`
+
+	// Recording keeps the shells of grants with record: true.
+	Recording recording.Config `yaml:"recording"`
 
 	// Webhook is notified when a grant is requested, approved, refused or over.
 	Webhook webhook.Config `yaml:"webhook"`
@@ -115,6 +119,9 @@ type Grant struct {
 	// approved. What its policy does not allow still uses the client's other grant for the
 	// cluster. Default: the grant always applies.
 	OnRequest *OnRequest `yaml:"onRequest"`
+
+	// Record keeps what happens in each exec and attach, in recording.directory. Default false.
+	Record bool `yaml:"record" json:",omitempty"`
 }
 
 // Cluster is one Kubernetes cluster and how its API servers are reached.

@@ -76,6 +76,7 @@ func (c *Configuration) checkPaths(p *problems) {
 	p.addSocketPath("admin.controlSocket", c.Admin.ControlSocket)
 	absolute("webhook.urlFile", c.Webhook.URLFile)
 	absolute("audit.file", c.Audit.File)
+	absolute("recording.directory", c.Recording.Directory)
 	absolute("stateFile", c.StateFile)
 }
 
@@ -122,6 +123,9 @@ func (c *Configuration) checkFiles(p *problems) {
 		p.add("webhook.urlFile", err)
 	}
 	p.addWritten("audit.file", c.Audit.File)
+	if filepath.IsAbs(c.Recording.Directory) {
+		p.add("recording.directory", fileperm.Kept(filepath.Join(c.Recording.Directory, "index")))
+	}
 	p.addWritten("stateFile", c.StateFile)
 	if filepath.IsAbs(c.Admin.ControlSocket) { // its substitute could say that a client is revoked
 		p.add("admin.controlSocket", fileperm.Kept(c.Admin.ControlSocket))

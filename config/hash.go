@@ -13,7 +13,7 @@ import (
 
 // Hash identifies the part of the configuration that instances on several hosts
 // should share: the clusters, credentials, policies, issuers, clients and shareLimits.
-// Listeners, gossip, admin, log, audit and the state file may differ. It is 16 hexadecimal
+// Listeners, gossip, admin, log, audit, recording and the state file may differ. It is 16 hexadecimal
 // digits of a SHA-256.
 func (c *Configuration) Hash() string {
 	common := struct {

@@ -45,6 +45,7 @@ func (c *Configuration) checkStart(p *problems) {
 	if c.Audit.Level != audit.LevelNone {
 		check("audit.file", c.Audit.File, func() error { return appendable(c.Audit.File) })
 	}
+	check("recording.directory", c.Recording.Directory, func() error { return fillable(c.Recording.Directory) })
 	check("admin.controlSocket", c.Admin.ControlSocket, func() error { return bindable(c.Admin.ControlSocket) })
 	check("admin.address", c.Admin.Address, func() error {
 		_, err := listen.Probe(ctx, c.Admin.Address)
@@ -95,6 +96,17 @@ func appendable(path string) error {
 		return fmt.Errorf("%w: user ID %d must be able to write it", err, os.Geteuid())
 	}
 	return f.Close()
+}
+
+// fillable checks a directory that kuberelay creates if it is missing.
+func fillable(dir string) error {
+	switch info, err := os.Stat(dir); {
+	case errors.Is(err, fs.ErrNotExist):
+		return creatable(dir)
+	case err == nil && !info.IsDir():
+		return fmt.Errorf("%s is not a directory: remove it, or choose another path", dir)
+	}
+	return creatable(filepath.Join(dir, "index"))
 }
 
 func bindable(path string) error {

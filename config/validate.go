@@ -51,6 +51,7 @@ func (c *Configuration) validate(withFiles bool, p *problems) {
 	}
 	c.Log.validate("log", p)
 	p.addFields("audit", c.Audit.Validate())
+	p.addFields("recording", c.Recording.Validate())
 	p.addFields("gossip", c.Gossip.Validate())
 	if c.ShareLimits && !c.Gossip.Enabled() {
 		p.add("shareLimits", errors.New("needs gossip, by which hosts exchange their counts: add a gossip section, or remove shareLimits"))
@@ -66,6 +67,7 @@ func (c *Configuration) validate(withFiles bool, p *problems) {
 type known struct {
 	clusters, credentials, policies names
 	callers                         map[string]bool // credentials that are the client's own token
+	recordings                      bool            // have a directory
 }
 
 func (c *Configuration) addNames(p *problems) known {
@@ -81,7 +83,7 @@ func (c *Configuration) addNames(p *problems) known {
 		credentials: p.addNames("credential", "credentials", list(len(c.Credentials), func(i int) string { return c.Credentials[i].Name })),
 		policies:    p.addNames("policy", "policies", list(len(c.Policies), func(i int) string { return c.Policies[i].Name })),
 	}
-	k.callers = make(map[string]bool)
+	k.callers, k.recordings = make(map[string]bool), c.Recording.Directory != ""
 	for i := range c.Credentials {
 		k.callers[c.Credentials[i].Name] = c.Credentials[i].Caller
 	}

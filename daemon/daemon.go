@@ -27,6 +27,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/kube/hosts"
 	"github.com/kuberelay/kuberelay/internal/net/listen"
 	"github.com/kuberelay/kuberelay/internal/passthrough"
+	"github.com/kuberelay/kuberelay/internal/recording"
 	"github.com/kuberelay/kuberelay/internal/relay"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 	"github.com/kuberelay/kuberelay/internal/run/stall"
@@ -78,6 +79,7 @@ type Daemon struct {
 	store    *decision.Store
 	webhook  *webhook.Notifier
 	registry proxy.Registry
+	shells   *recording.Recorder
 	events   admin.Events
 	traffic  traffic.History
 	now      func() time.Time // clock for the evidence of new requests
@@ -212,6 +214,7 @@ func (d *Daemon) Start(ctx context.Context) error {
 	watchingIssuers.Loop(d.background, &d.work, func() { d.watchIssuers(d.background) })
 	watchingFiles.Loop(d.background, &d.work, func() { d.watchFiles(d.background) })
 	keepingFiles.Loop(d.background, &d.work, func() { d.files.keep(d.background, d.filesInUse) })
+	d.shells.Run(d.background, &d.work)
 	wiring{d}.awaitDecisions(ctx)
 	for _, l := range g.listeners {
 		l.Serve(d.background, &d.work)

@@ -155,6 +155,7 @@ func (d *Daemon) replace(ctx context.Context, cfg *config.Configuration, old *ge
 // adopt makes a generation the current one.
 func (d *Daemon) adopt(g *generation) {
 	d.current.Store(g)
+	d.shells.Configure(g.config.Recording)
 	d.enforcer.Adopt(g.config, g.access, g.clusters)
 }
 

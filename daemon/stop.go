@@ -107,6 +107,7 @@ func (d *Daemon) stopParts(ctx context.Context, g *generation) {
 	within(ctx, peering.LeaveTimeout, d.peers.Leave)
 	d.cancel()
 	d.work.Wait()
+	d.shells.Close()
 	d.relay.Wait()
 	d.issuers.Close() // a fetch may outlast the request that needed it
 	d.peers.Stop()

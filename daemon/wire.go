@@ -25,6 +25,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/daemon/upstreams"
 	"github.com/kuberelay/kuberelay/internal/net/peercred"
 	"github.com/kuberelay/kuberelay/internal/passthrough"
+	"github.com/kuberelay/kuberelay/internal/recording"
 	"github.com/kuberelay/kuberelay/proxy"
 	"github.com/kuberelay/kuberelay/proxy/filter"
 	"github.com/kuberelay/kuberelay/proxy/flight"
@@ -65,6 +66,8 @@ func newDaemon(o Options) *Daemon {
 	d.reloads.Store(&reloadState{loaded: time.Now(), hash: hashFile(o.ConfigFile)})
 	d.faults = &faults.Reporter{Log: d.log, Metrics: d.metrics, Pulse: &d.pulse, Event: d.events.Add}
 	d.passed = passthrough.NewMetrics(d.metrics.Registry())
+	d.shells = recording.New(d.log.Named("recording"))
+	d.metrics.Registry().MustRegister(d.shells)
 	d.metrics.Stalled(d.faults.Stalled)
 	d.metrics.Connections(func() map[string]admin.Connections { return connectionsOf(d.current.Load(), d.admin) })
 	d.metrics.Issuers(func() []admin.IssuerStatus { return issuersOf(d.access.Load()) })

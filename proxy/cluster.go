@@ -36,4 +36,5 @@ const (
 	RefusedCredential = forward.RefusedCredential
 	RefusedAudit      = forward.RefusedAudit
 	RefusedPolicy     = forward.RefusedPolicy
+	RefusedRecording  = forward.RefusedRecording
 )

@@ -35,6 +35,8 @@ const (
 	ClosePolicy     CloseReason = "policy"     // a reload narrowed what the client may do
 	CloseCredential CloseReason = "credential" // a reload replaced the grant's credential
 	CloseLimit      CloseReason = "limit"      // the client has more watches on all hosts together than it may
+	CloseRecording  CloseReason = "recording"  // a shell can no longer be recorded
+	CloseOperator   CloseReason = "operator"   // an operator ended the shell
 )
 
 // EndedError is why kuberelay ended a request.

@@ -48,8 +48,8 @@ var imports = map[string][]string{
 		"admin", "audit", "auth", "auth/header", "auth/identify", "auth/limit", "auth/policy", "balancer", "gossip",
 		"health", "proxy/filter", "proxy/hedge", "proxy/stream", "internal/cred/crl", "internal/cred/secret",
 		"internal/daemon/decision", "internal/daemon/webhook", "internal/kube/hosts", "internal/net/listen",
-		"internal/os/fileperm", "internal/relay", "internal/text/message", "internal/text/strictyaml",
-		"internal/text/textfile",
+		"internal/os/fileperm", "internal/recording", "internal/relay", "internal/text/message",
+		"internal/text/strictyaml", "internal/text/textfile",
 	},
 
 	"daemon": {
@@ -60,7 +60,7 @@ var imports = map[string][]string{
 		"internal/daemon/recorder", "internal/daemon/revocation", "internal/daemon/traffic", "internal/daemon/upstreams",
 		"internal/daemon/webhook", "internal/http/h1", "internal/kube/hosts", "internal/net/listen",
 		"internal/net/peercred", "internal/os/fileperm", "internal/os/filestate", "internal/passthrough",
-		"internal/relay", "internal/run/guard", "internal/run/stall",
+		"internal/recording", "internal/relay", "internal/run/guard", "internal/run/stall",
 	},
 
 	"gossip": {
@@ -99,8 +99,8 @@ var imports = map[string][]string{
 	},
 	"internal/cli/logging": {"internal/run/guard"},
 	"internal/cli/login": {
-		"internal/cred/oidcclient", "internal/cred/secret", "internal/net/peercred", "internal/os/fileperm",
-		"internal/run/guard",
+		"internal/cred/oidcclient", "internal/cred/secret", "internal/net/peercred", "internal/os/filelock",
+		"internal/os/fileperm", "internal/run/guard",
 	},
 	"internal/cli/portforward": {"internal/run/guard"},
 	"internal/cli/rbac":        {"auth", "auth/header", "auth/policy", "config", "internal/text/message"},
@@ -176,6 +176,7 @@ var imports = map[string][]string{
 	"internal/net/peercred":  {},
 	"internal/net/rawio":     {},
 
+	"internal/os/filelock":   {},
 	"internal/os/fileperm":   {},
 	"internal/os/filestate":  {},
 	"internal/os/subprocess": {"internal/run/guard"},
@@ -188,8 +189,8 @@ var imports = map[string][]string{
 	"internal/proxy/admission": {
 		"admin", "audit", "auth", "auth/header", "auth/identify", "auth/limit", "auth/policy", "balancer",
 		"proxy/filter", "proxy/flight", "proxy/target", "proxy/upstream", "internal/cred/secret", "internal/kube/hosts",
-		"internal/kube/writecheck", "internal/proxy/answer", "internal/proxy/forward", "internal/relay/route",
-		"internal/run/cancelable", "internal/run/guard", "internal/run/logthrottle",
+		"internal/kube/writecheck", "internal/proxy/answer", "internal/proxy/forward", "internal/recording",
+		"internal/relay/route", "internal/run/cancelable", "internal/run/guard", "internal/run/logthrottle",
 	},
 	"internal/proxy/answer": {"auth/identify", "auth/limit", "proxy/flight", "internal/kube/hosts"},
 	"internal/proxy/forward": {
@@ -200,6 +201,8 @@ var imports = map[string][]string{
 	"internal/proxy/streaming": {
 		"proxy/flight", "proxy/frame", "proxy/share", "proxy/stream", "internal/proxy/forward", "internal/run/guard",
 	},
+
+	"internal/recording": {"auth/header", "proxy/flight", "internal/os/filelock", "internal/run/guard"},
 
 	"internal/relay": {
 		"admin", "gossip", "gossip/transport", "gossip/wire", "internal/net/connlimit", "internal/net/duplex",

@@ -105,6 +105,7 @@ var cuts = map[flight.CloseReason]string{
 	flight.CloseRemoved: admin.CutReload, flight.CloseReload: admin.CutReload,
 	flight.ClosePolicy: admin.CutPolicy, flight.CloseCredential: admin.CutCredential,
 	flight.CloseDrain: admin.CutDrain, flight.CloseShutdown: admin.CutShutdown, flight.CloseLimit: admin.CutLimit,
+	flight.CloseRecording: admin.CutRecording, flight.CloseOperator: admin.CutOperator,
 }
 
 // count counts requests that kuberelay ended, and those that it refused after they had passed
@@ -121,6 +122,8 @@ func (r *Requests) count(rec *proxy.Record) {
 		r.metrics.Denied(admin.DeniedForbidden)
 	case proxy.RefusedAudit:
 		r.metrics.Denied(admin.DeniedAudit)
+	case proxy.RefusedRecording:
+		r.metrics.Denied(admin.DeniedRecording)
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth/policy"
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
+	"github.com/kuberelay/kuberelay/internal/recording"
 )
 
 // Access says who may call shared listeners, and what they may do. It is one
@@ -32,6 +33,8 @@ type Access struct {
 	Listeners map[string]identify.Accepted
 	// Audit gets an event for each request; nil: none is written.
 	Audit *audit.Log
+	// Shells learns of each exec and attach. It is required for grants that record.
+	Shells *recording.Recorder
 }
 
 // Client is one client's grants and limits, or those of one person of a client.
@@ -96,6 +99,7 @@ type Terms struct {
 	People      *PersonAs  // instead of As, if each person calls as another user
 	Policy      *policy.Policy
 	PolicyName  string
+	Record      bool // shells are recorded
 }
 
 // Caller is who makes a request, and what was decided about it.

@@ -2,6 +2,7 @@ package admission
 
 import (
 	"errors"
+	"net/http"
 	"strconv"
 	"strings"
 	"time"
@@ -35,6 +36,16 @@ const (
 	annotationCloseReason = "kuberelay/close-reason"
 	annotationCause       = "kuberelay/cause"
 	annotationRequests    = "kuberelay/requests"
+
+	// Of an upgrade.
+	annotationBytesIn          = "kuberelay/bytes-in"
+	annotationDuration         = "kuberelay/duration-seconds"
+	annotationPorts            = "kuberelay/ports"
+	annotationCommand          = "kuberelay/command"
+	annotationExitCode         = "kuberelay/exit-code"
+	annotationRecording        = "kuberelay/recording" // the name of its file
+	annotationRecordingHash    = "kuberelay/recording-sha256"
+	annotationRecordingFailure = "kuberelay/recording-failure"
 
 	// Of a request for a grant.
 	annotationGrant        = "kuberelay/grant" // its policy
@@ -82,6 +93,7 @@ func (in *incoming) event(a answer.Status) audit.Event {
 	}
 	if in.request != nil {
 		e.Verb, e.Object = in.request.Info.Verb, objectOf(in.request)
+		e.Annotations = append(e.Annotations, commandOf(in.request, in.r))
 	} else {
 		e.Verb = strings.ToLower(in.r.Method)
 	}
@@ -118,7 +130,7 @@ func (s shared) auditStarted() {
 }
 
 // auditComplete records the end of the request.
-func (s shared) auditComplete() {
+func (s shared) auditComplete(tunnel []audit.Annotation) {
 	log := s.auditLog()
 	if log == nil {
 		return
@@ -152,6 +164,12 @@ func (s shared) auditComplete() {
 	if len(r.Former) > 0 {
 		e.Annotations = append(e.Annotations, audit.Annotation{Key: annotationResumed, Value: strings.Join(r.Former, ",")})
 	}
+	if r.Code == http.StatusSwitchingProtocols {
+		e.Annotations = append(e.Annotations,
+			audit.Annotation{Key: annotationBytesIn, Value: strconv.FormatInt(r.BytesIn, 10)},
+			audit.Annotation{Key: annotationDuration, Value: strconv.FormatFloat(s.Duration.Seconds(), 'f', 3, 64)})
+	}
+	e.Annotations = append(e.Annotations, tunnel...)
 	_ = log.Write(&e) // counted and logged there
 }
 
@@ -196,7 +214,7 @@ func (s shared) event(stage audit.Stage) audit.Event {
 		e.Annotations = append(e.Annotations, audit.Annotation{Key: annotationGeneration, Value: strconv.FormatUint(s.Lease.Generation(), 10)})
 	}
 	if s.Protocol != "" {
-		e.Annotations = append(e.Annotations, audit.Annotation{Key: annotationUpgrade, Value: s.Protocol})
+		e.Annotations = append(e.Annotations, audit.Annotation{Key: annotationUpgrade, Value: s.Protocol}, commandOf(&c.Request, s.HTTP))
 	}
 	return e
 }

@@ -29,6 +29,7 @@ type Request struct {
 	// Of a shared listener.
 	limiter *limit.Limiter // that counts the request
 	unblock func()         // see [shared.unblockOnEnd]
+	tunnel  tunnel
 }
 
 // requests saves an allocation for each request. Nothing that may run after

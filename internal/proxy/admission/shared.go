@@ -3,7 +3,6 @@ package admission
 import (
 	"context"
 	"net/http"
-	"strings"
 	"time"
 
 	"github.com/kuberelay/kuberelay/internal/proxy/answer"
@@ -38,6 +37,9 @@ func (s shared) setCaller(c *Caller) {
 func (s shared) Begin() *forward.Failure {
 	s.begin()
 	s.unblock = s.unblockOnEnd()
+	if refused := s.tunnel.begin(s); refused != nil {
+		return refused
+	}
 	return s.auditReceived()
 }
 
@@ -50,8 +52,9 @@ func (s shared) End() {
 	if s.unblock != nil {
 		s.unblock()
 	}
+	tunnel := s.tunnel.end(s) // first: a shutdown waits for what the registry has
 	if s.finish() {
-		s.auditComplete()
+		s.auditComplete(tunnel)
 		s.listener.Observer.End(s.Request)
 	}
 }
@@ -119,10 +122,6 @@ func (u clientConn) unblock(ctx context.Context) {
 			_ = u.control.SetReadDeadline(time.Now())
 		}
 	}
-}
-
-func (s shared) AcceptsProtocol(protocol string) bool {
-	return strings.EqualFold(protocol, s.Protocol)
 }
 
 func (s shared) NoUpgrade(code int) { s.Fail(forward.Failure{Answer: answer.NoUpgrade(code)}) }

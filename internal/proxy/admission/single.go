@@ -139,7 +139,7 @@ func (single) NoCredential(err error, _ bool) *forward.Failure {
 
 func (single) RefusedCredential() *forward.Failure { return nil }
 
-func (single) AcceptsProtocol(string) bool { return true }
+func (single) Switched(http.Header) (forward.Tap, *forward.Failure) { return nil, nil }
 
 // NoUpgrade is kubectl proxy's answer. A redirect is neither followed nor passed
 // on: it would take the credential elsewhere.

@@ -136,6 +136,11 @@ func Audit() Status {
 	}
 }
 
+// Recording is for a shell that was not sent because it cannot be recorded.
+func Recording(why error) Status {
+	return Status{Code: http.StatusServiceUnavailable, Reason: metav1.StatusReasonServiceUnavailable, Cause: "Recording", Message: why.Error()}
+}
+
 // RefusedCredential hides the API server's 401, which the client would take for one about
 // its own credential.
 func RefusedCredential(auditID string) Status {

@@ -83,6 +83,9 @@ func (r *Request) UpgradeTo(protocol string) {
 	r.Protocol, r.Kind, r.LongRunning = protocol, balancer.Upgrade, true
 }
 
+// WebSocket reports whether the client switches to that protocol.
+func (r *Request) WebSocket() bool { return strings.EqualFold(r.Protocol, "websocket") }
+
 // MayBeAggregated reports whether an aggregated API server may serve the request's group. A user
 // who may not list apiservices can rule that out for few groups, and nobody can for a new one.
 func (r *Request) MayBeAggregated() bool {

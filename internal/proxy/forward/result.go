@@ -12,6 +12,7 @@ type Result struct {
 	Code        int      // 0: the client left before the answer
 	Failure     Failure  // the answer is kuberelay's; zero: it is the upstream's
 	Bytes       int64    // of the upstream's body, or of a tunnel to the client
+	BytesIn     int64    // of a tunnel from the client
 	Attempts    int      // that were sent
 	Upstream    string   // the last one tried
 	Former      []string // the latest upstreams that a stream had before that one
@@ -50,6 +51,7 @@ const (
 	RefusedCredential                // there was no credential, or the API server refused it
 	RefusedAudit                     // its audit event could not be written
 	RefusedPolicy                    // it is a write that needs more than the policy allows
+	RefusedRecording                 // it is a shell that cannot be recorded
 )
 
 // ErrClientLeft is the error of a request whose client closed its connection.

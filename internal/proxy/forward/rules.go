@@ -3,6 +3,7 @@ package forward
 import (
 	"context"
 	"errors"
+	"io"
 	"net/http"
 
 	"github.com/kuberelay/kuberelay/auth"
@@ -74,10 +75,21 @@ type ResponseRules interface {
 	// Redirect checks where a response leads, and changes the Location in its header h. It is
 	// false for a response that must not be passed on.
 	Redirect(h http.Header, from Origin) bool
-	// AcceptsProtocol reports whether the API server may switch to the protocol.
-	AcceptsProtocol(protocol string) bool
+	// Switched checks the header of the API server's 101, before the client gets it. It returns
+	// the tunnel's tap, if it has one, or the answer that takes the place of the 101.
+	Switched(h http.Header) (Tap, *Failure)
 	// NoUpgrade answers for an API server that neither switches protocols nor refuses to.
 	NoUpgrade(code int)
+}
+
+// Tap follows the bytes of a tunnel.
+type Tap interface {
+	// Join returns what the tunnel reads from and writes to in the client's place. An error of
+	// either ends the tunnel.
+	Join(fromClient io.Reader, toClient io.Writer) (io.Reader, io.Writer)
+	// Explain may tell the client why the tunnel is ended from here. It comes after the last
+	// write, and is false if it leaves that to the tunnel.
+	Explain(cause error) bool
 }
 
 // Origin is the part of an upstream's URL that clients do not see.

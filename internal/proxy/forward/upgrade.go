@@ -6,7 +6,6 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"strings"
 	"sync"
 	"time"
 
@@ -27,11 +26,13 @@ import (
 func (x *exchange) answerUpgrade() bool {
 	resp := x.at.resp
 	switch {
-	case x.at.tunnel != nil && !x.Rules.AcceptsProtocol(resp.Header.Get("Upgrade")):
-		x.at.tunnel.Close()
-		x.Fail(Failure{Answer: answer.NoUpgrade(resp.StatusCode)})
 	case x.at.tunnel != nil:
-		x.tunnel()
+		if tap, refused := x.Rules.Switched(resp.Header); refused == nil {
+			x.tunnel(tap)
+		} else {
+			x.at.tunnel.Close()
+			x.Fail(*refused)
+		}
 	case resp.StatusCode < http.StatusBadRequest:
 		discard(resp)
 		x.Rules.NoUpgrade(resp.StatusCode)
@@ -48,7 +49,7 @@ var (
 )
 
 // tunnel joins the two connections until either side ends.
-func (x *exchange) tunnel() {
+func (x *exchange) tunnel(tap Tap) {
 	ctx, server := x.at.ctx, x.at.tunnel
 	defer server.Close()
 	client, buffered, err := http.NewResponseController(x.Writer).Hijack()
@@ -75,6 +76,9 @@ func (x *exchange) tunnel() {
 	}
 	down := direction{dst: client, src: server, frames: new(frame.WebSocket)}
 	up := direction{dst: server, src: buffered.Reader}
+	if tap != nil {
+		up.src, down.dst = tap.Join(up.src, down.dst)
+	}
 	var directions sync.WaitGroup
 	fromServer, fromClient := make(chan error, 1), make(chan error, 1)
 	upErr, downErr := guard.ErrPanicked, guard.ErrPanicked
@@ -95,14 +99,16 @@ func (x *exchange) tunnel() {
 		x.Result.BrokenBy = cause
 		last := <-fromServer
 		x.Debug("tunnel is ended from here", zap.NamedError("last", last))
-		if strings.EqualFold(x.Protocol, "websocket") {
+		// On a busy machine, the deadline for the last frame may have passed by now.
+		_ = client.SetWriteDeadline(time.Now().Add(CloseTimeout))
+		if explained := tap != nil && tap.Explain(cause); !explained && x.WebSocket() {
 			down.sendCloseReason(client, cause)
 		}
 	}
 	client.Close()
 	server.Close()
 	directions.Wait() // the other one ends because of this one
-	x.Result.Bytes = down.bytes
+	x.Result.Bytes, x.Result.BytesIn = down.bytes, up.bytes
 	x.Debug("tunnel ended", zap.String("upstream", x.Result.Upstream), zap.Error(x.Result.BrokenBy))
 }
 
@@ -147,8 +153,6 @@ func (d *direction) sendCloseReason(client net.Conn, cause error) {
 	if !ok || !d.frames.Boundary() {
 		return
 	}
-	// On a busy machine, the deadline for the last frame may have passed by now.
-	_ = client.SetWriteDeadline(time.Now().Add(CloseTimeout))
 	_, _ = client.Write(frame.Close(frame.PolicyViolation, ended.Error())) // on error the client has left
 }
 

@@ -1,0 +1,122 @@
+package admission
+
+import (
+	"encoding/json"
+	"errors"
+	"net/http"
+	"strconv"
+	"strings"
+
+	"github.com/kuberelay/kuberelay/audit"
+	"github.com/kuberelay/kuberelay/auth/policy"
+	"github.com/kuberelay/kuberelay/internal/proxy/answer"
+	"github.com/kuberelay/kuberelay/internal/proxy/forward"
+	"github.com/kuberelay/kuberelay/internal/recording"
+)
+
+// tunnel is what follows the connection of a request to a pod.
+type tunnel struct {
+	shell *recording.Shell // nil: it is no exec or attach
+	ports *recording.Ports // nil: it is no port-forward, or there is no audit log
+}
+
+// podTunnel is the subresource of a pod with which a request switches protocols; "": it does not.
+func podTunnel(r *policy.Request) string {
+	if r.Upgrade && r.Info.APIGroup == "" && r.Info.Resource == "pods" {
+		return r.Info.Subresource
+	}
+	return ""
+}
+
+// isShell is false without an upgrade: the API server refuses such an exec, and runs nothing.
+func isShell(r *policy.Request) bool {
+	subresource := podTunnel(r)
+	return subresource == "exec" || subresource == "attach"
+}
+
+// commandOf is the command line of an exec as a JSON array, and empty for other requests.
+func commandOf(r *policy.Request, sent *http.Request) audit.Annotation {
+	var text strings.Builder
+	if podTunnel(r) == "exec" {
+		e := json.NewEncoder(&text)
+		e.SetEscapeHTML(false)
+		_ = e.Encode(append([]string{}, sent.URL.Query()["command"]...)) // strings always encode
+	}
+	return audit.Annotation{Key: annotationCommand, Value: strings.TrimSpace(text.String())}
+}
+
+// begin has a shell recorded before it is sent: the cluster runs the command even if its
+// client never gets the 101.
+func (t *tunnel) begin(s shared) *forward.Failure {
+	c := s.Caller
+	if !isShell(&c.Request) || c.Access.Shells == nil && !c.Grant.Record {
+		return nil
+	}
+	info := c.Request.Info
+	session := recording.Session{
+		ID: s.AuditID, Client: c.Identity.Client, Person: c.Identity.Person, SourceIP: peerIP(s.HTTP),
+		Cluster: c.Cluster, Namespace: info.Namespace, Pod: info.Name, Subresource: info.Subresource, Recorded: c.Grant.Record,
+	}
+	if c.As != nil {
+		session.As = c.As.User()
+	}
+	session.ReadQuery(s.HTTP.URL.Query())
+	var err error
+	if t.shell, err = c.Access.Shells.Begin(recording.Request{Session: session, WebSocket: s.WebSocket(), Header: s.HTTP.Header, End: s.flight.End}); err != nil {
+		return &forward.Failure{Answer: answer.Recording(err), Cause: errors.Unwrap(err), Refused: forward.RefusedRecording}
+	}
+	return nil
+}
+
+// Switched accepts only the protocol that the client has asked for.
+func (s shared) Switched(h http.Header) (forward.Tap, *forward.Failure) {
+	switch t := &s.tunnel; {
+	case !strings.EqualFold(h.Get("Upgrade"), s.Protocol):
+		return nil, &forward.Failure{Answer: answer.NoUpgrade(http.StatusSwitchingProtocols)}
+	case t.shell != nil:
+		tap, err := t.shell.Switched(h)
+		if err != nil {
+			return nil, &forward.Failure{Answer: answer.BadGateway(err.Error()), Cause: err}
+		}
+		if tap != nil {
+			return tap, nil
+		}
+	case podTunnel(&s.Caller.Request) == "portforward" && s.auditLog() != nil:
+		if t.ports = recording.NewPorts(s.HTTP.URL.Query()); t.ports.Switched(s.WebSocket(), h) {
+			return t.ports, nil
+		}
+	}
+	return nil, nil
+}
+
+// end closes a shell, and returns what the audit log says of it, or of a port-forward.
+func (t *tunnel) end(s shared) []audit.Annotation {
+	if t.ports != nil {
+		return []audit.Annotation{{Key: annotationPorts, Value: t.ports.String()}}
+	}
+	if t.shell == nil {
+		return nil
+	}
+	outcome := recording.Outcome{Refused: !mayHaveRun(&s.Result), EndedBy: s.CloseReason()}
+	if err := s.Result.Err(); !errors.Is(err, forward.ErrClientLeft) {
+		outcome.Message = messageOf(err)
+	}
+	r := t.shell.Close(outcome)
+	about := []audit.Annotation{{Key: annotationRecordingFailure, Value: r.Failure}}
+	if r.Recorded {
+		about = append(about,
+			audit.Annotation{Key: annotationRecording, Value: r.File()},
+			audit.Annotation{Key: annotationRecordingHash, Value: r.SHA256},
+			audit.Annotation{Key: recording.AnnotationChain, Value: r.Chain})
+	}
+	if r.ExitCode != nil {
+		about = append(about, audit.Annotation{Key: annotationExitCode, Value: strconv.Itoa(*r.ExitCode)})
+	}
+	return about
+}
+
+// mayHaveRun is false if a shell was not sent, or the API server has refused it.
+func mayHaveRun(r *forward.Result) bool {
+	refusedThere := r.Failure.Answer.Code == 0 && r.Code >= http.StatusBadRequest
+	return r.Attempts > 0 && !refusedThere && r.Code != http.StatusServiceUnavailable
+}

@@ -1,0 +1,121 @@
+package recording
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/kuberelay/kuberelay/internal/run/guard"
+)
+
+// interval leaves the disk a part of the second that a crash may lose.
+const interval = 800 * time.Millisecond
+
+var (
+	maintaining = guard.At("directory of recordings")
+	checking    = guard.At("open recordings")
+	syncing     = guard.At("sync of recordings")
+)
+
+// Run starts the background work, which ends with ctx. Each kind has its own goroutine, so that
+// none waits for another's disk time. After the work and the last shell comes [Recorder.Close].
+func (r *Recorder) Run(ctx context.Context, work *sync.WaitGroup) {
+	maintaining.Loop(ctx, work, func() {
+		var told news
+		for {
+			var next <-chan time.Time // without a directory there is nothing to wake up for
+			if r.maintain(&told) {
+				r.watchFiles.Do(func() { r.startWatching(ctx, work) })
+				next = time.After(interval)
+			}
+			select {
+			case <-ctx.Done():
+				return
+			case <-r.wake:
+			case <-next:
+			}
+		}
+	})
+}
+
+func (r *Recorder) startWatching(ctx context.Context, work *sync.WaitGroup) {
+	checking.Loop(ctx, work, func() { r.eachRecorded(ctx, (*Shell).check) })
+	syncing.Loop(ctx, work, func() {
+		r.eachRecorded(ctx, func(s *Shell) { _ = s.fail(s.file.sync()) }) // which ends the shell
+	})
+}
+
+// eachRecorded calls do with each recorded shell, again and again.
+func (r *Recorder) eachRecorded(ctx context.Context, do func(*Shell)) {
+	tick := time.NewTicker(interval)
+	defer tick.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+		for _, s := range r.all() {
+			if s.file != nil {
+				do(s)
+			}
+		}
+	}
+}
+
+// news is what the log has been told.
+type news struct {
+	failing bool
+	removed [removals]uint64
+}
+
+// maintain looks after the directories, and reports whether there is one.
+func (r *Recorder) maintain(told *news) bool {
+	s := r.settings.Load()
+	if d := s.directory; d != nil {
+		d.maintain(&s.Config, time.Now())
+		switch err := d.err(); {
+		case err != nil && !told.failing:
+			r.log.Error("cannot record shells", zap.Bool("refused", s.blocks()), zap.Error(err))
+			told.failing = true
+		case err == nil && told.failing:
+			r.log.Info("shells can be recorded again", zap.String("directory", d.path))
+			told.failing = false
+		}
+	}
+	for why, before := range told.removed {
+		if told.removed[why] = r.counts.removed[why].Load(); told.removed[why] > before {
+			r.log.Info("old recordings removed", zap.String("reason", removalNames[why]), zap.Uint64("count", told.removed[why]-before))
+		}
+	}
+	return r.closeUnused() > 0
+}
+
+// closeUnused closes the directories that neither the settings nor a shell use, and returns the
+// number of the others.
+func (r *Recorder) closeUnused() (left int) {
+	var unused []*directory
+	r.mu.Lock()
+	for d, shells := range r.directories {
+		if shells == 0 && d != r.settings.Load().directory {
+			delete(r.directories, d)
+			unused = append(unused, d)
+		}
+	}
+	left = len(r.directories)
+	r.mu.Unlock()
+	for _, d := range unused {
+		if err := d.close(); err != nil {
+			r.log.Error("cannot write the last entries of the index of recordings", zap.Error(err))
+		}
+	}
+	return left
+}
+
+// Close lets other processes have the directory.
+func (r *Recorder) Close() {
+	r.Configure(Config{})
+	r.closeUnused()
+}

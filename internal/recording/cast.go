@@ -1,0 +1,210 @@
+package recording
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"hash"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+)
+
+const (
+	// sniffed is how far into a stream a NUL makes it binary; the rule is git's.
+	sniffed = 8000
+	// keptBinary is how much of a binary stream is recorded.
+	keptBinary = 64 << 10
+
+	maxSize   = 256 // of a message on the resize channel
+	maxStatus = 4 << 10
+)
+
+// cast turns the channels of a shell into asciicast v2.
+//
+// Source: https://docs.asciinema.org/manual/asciicast/v2/.
+type cast struct {
+	tty, input bool
+	streams    [stderr + 1]stream
+	size       []byte // the beginning of a resize message
+	status     []byte
+}
+
+// stream is how far stdin, stdout or stderr has come.
+type stream struct {
+	bytes   int64
+	binary  bool
+	digest  hash.Hash // while it is, or may be, binary
+	partial []byte    // the beginning of a character
+}
+
+// firstLine is a file's header. The size is a terminal's default: the line is written before the
+// shell begins, and the client's size is an event.
+func firstLine(s *Session) []byte {
+	type own struct {
+		Version int `json:"version"`
+		*Session
+	}
+	line, _ := json.Marshal(struct { // plain data always marshals
+		Version   int    `json:"version"`
+		Width     int    `json:"width"`
+		Height    int    `json:"height"`
+		Timestamp int64  `json:"timestamp"`
+		Title     string `json:"title"`
+		Command   string `json:"command,omitempty"`
+		Own       own    `json:"kuberelay"`
+	}{
+		2, 80, 24, s.Started.Unix(), s.title(), strings.Join(s.Command, " "), own{FormatVersion, s},
+	})
+	return append(line, '\n')
+}
+
+// add appends the events of a piece.
+func (c *cast) add(e *events, p piece) error {
+	switch p.channel {
+	case status:
+		c.status = append(c.status, p.data[:min(len(p.data), maxStatus-len(c.status))]...)
+	case resize:
+		return c.addSizes(e, p.data)
+	default:
+		c.addData(e, p)
+	}
+	return nil
+}
+
+func (c *cast) addData(e *events, p piece) {
+	s, name := &c.streams[p.channel], channelNames[p.channel]
+	before := s.bytes
+	s.bytes += int64(len(p.data))
+	if before == 0 && !c.tty {
+		s.digest = sha256.New()
+	}
+	if s.digest != nil && !s.binary {
+		if s.binary = bytes.IndexByte(p.data[:min(int64(len(p.data)), sniffed-before)], 0) >= 0; s.binary {
+			e.add(codeMarker, []byte(name+" is binary"))
+		} else if s.bytes >= sniffed {
+			s.digest = nil
+		}
+	}
+	if s.digest != nil {
+		s.digest.Write(p.data)
+	}
+	switch {
+	case p.channel == stdin && !c.input:
+	case !s.binary:
+		s.addText(e, codeOf(p.channel), p.data)
+	case before < keptBinary:
+		kept := append(s.partial, p.data[:min(int64(len(p.data)), keptBinary-before)]...)
+		s.partial = nil
+		e.add(codeBinary, base64.StdEncoding.AppendEncode([]byte(name+":"), kept))
+	}
+}
+
+func codeOf(c channel) byte {
+	if c == stdin {
+		return codeInput
+	}
+	return codeOutput
+}
+
+// addText keeps the beginning of a character until its rest comes.
+func (s *stream) addText(e *events, code byte, data []byte) {
+	for len(s.partial) > 0 && !utf8.FullRune(s.partial) {
+		if len(data) == 0 {
+			return
+		}
+		if utf8.RuneStart(data[0]) {
+			break
+		}
+		s.partial, data = append(s.partial, data[0]), data[1:]
+	}
+	whole := len(data)
+	for i := max(whole-utf8.UTFMax+1, 0); i < len(data); i++ {
+		if !utf8.FullRune(data[i:]) {
+			whole = i
+			break
+		}
+	}
+	if len(s.partial)+whole > 0 {
+		e.add(code, s.partial, data[:whole])
+	}
+	s.partial = append(s.partial[:0], data[whole:]...)
+}
+
+var errSize = &malformedError{"client", errors.New("a terminal size that cannot be read")}
+
+// addSizes reads a stream of JSON objects, which messages may cut anywhere.
+func (c *cast) addSizes(e *events, data []byte) error {
+	for len(data) > 0 {
+		object, rest, complete := bytes.Cut(data, []byte("}"))
+		if len(c.size)+len(object) > maxSize {
+			return errSize
+		}
+		if c.size, data = append(c.size, object...), rest; !complete {
+			break
+		}
+		var size struct{ Width, Height uint16 }
+		if json.Unmarshal(append(c.size, '}'), &size) != nil {
+			return errSize
+		}
+		if c.size = c.size[:0]; size.Width > 0 && size.Height > 0 {
+			e.add(codeResize, fmt.Appendf(nil, "%dx%d", size.Width, size.Height))
+		}
+	}
+	return nil
+}
+
+// finish appends the last events, and tells the session about its streams and its exit code.
+func (c *cast) finish(e *events, session *Session) {
+	for i := range c.streams {
+		s, name := &c.streams[i], channelNames[i]
+		if len(s.partial) > 0 {
+			e.add(codeOf(channel(i)), s.partial)
+		}
+		passed := Stream{Bytes: s.bytes, Binary: s.binary}
+		if s.binary {
+			passed.SHA256 = hex.EncodeToString(s.digest.Sum(nil))
+			e.add(codeMarker, fmt.Appendf(nil, "%s had %d bytes with the SHA-256 %s", name, s.bytes, passed.SHA256))
+		}
+		if s.bytes > 0 {
+			if session.Streams == nil {
+				session.Streams = make(map[string]Stream)
+			}
+			session.Streams[name] = passed
+		}
+	}
+	var message string
+	switch session.ExitCode, message = readStatus(c.status); {
+	case session.ExitCode != nil:
+		e.add(codeMarker, fmt.Appendf(nil, "exit status %d", *session.ExitCode))
+	case message != "":
+		e.add(codeMarker, []byte("error: "+message))
+	}
+}
+
+// readStatus reads the error channel: a Status from version 4 on, and a text before.
+//
+// Source: k8s.io/client-go, tools/remotecommand/v4.go.
+func readStatus(data []byte) (exitCode *int, message string) {
+	var s metav1.Status
+	if json.Unmarshal(data, &s) != nil {
+		return nil, string(data)
+	}
+	if s.Status == metav1.StatusSuccess {
+		return new(0), ""
+	}
+	if s.Reason == "NonZeroExitCode" && s.Details != nil {
+		for _, cause := range s.Details.Causes {
+			if code, err := strconv.Atoi(cause.Message); cause.Type == "ExitCode" && err == nil {
+				return &code, ""
+			}
+		}
+	}
+	return nil, s.Message
+}

@@ -1,0 +1,269 @@
+package recording
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/kuberelay/kuberelay/internal/os/filelock"
+)
+
+// directory is where a recorder keeps its files. It is opened at its first use, and again after it
+// was removed or replaced.
+type directory struct {
+	path    string
+	counts  *counts
+	total   atomic.Int64          // bytes of all recordings, also of those that are being written
+	free    atomic.Int64          // bytes of its file system, when it was last looked at
+	failure atomic.Pointer[error] // why nothing can be recorded; nil: all is well
+
+	mu      sync.Mutex // guards what follows, and is held while the index is read or written
+	lock    *os.File   // keeps other processes out; nil: the directory was never open
+	index   index
+	running map[string]int64 // the numbers of the begin entries, by ID
+	kept
+}
+
+func newDirectory(path string, c *counts) *directory {
+	d := &directory{path: path, counts: c, index: index{dir: path}, running: make(map[string]int64)}
+	d.free.Store(-1)
+	return d
+}
+
+// note remembers whether recording works.
+func (d *directory) note(err error) error {
+	if err == nil {
+		d.failure.Store(nil)
+	} else {
+		d.failure.Store(&err)
+	}
+	return err
+}
+
+func (d *directory) err() error {
+	if err := d.failure.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
+
+var (
+	errGone   = errors.New("the directory for recordings is gone")
+	errLocked = errors.New("another process records in the same directory")
+)
+
+// open does nothing while the directory is the one that was opened. Once it was, the directory is
+// not created again: its disk may have been unmounted.
+func (d *directory) open() error {
+	lockPath := d.index.path("lock")
+	if d.lock == nil {
+		if err := os.MkdirAll(d.path, 0o700); err != nil {
+			return err
+		}
+	} else if same(d.lock, lockPath) {
+		return nil
+	}
+	switch err := os.Mkdir(filepath.Dir(lockPath), 0o700); {
+	case errors.Is(err, fs.ErrNotExist):
+		return fmt.Errorf("%s: %w", d.path, errGone)
+	case err != nil && !errors.Is(err, fs.ErrExist):
+		return err
+	}
+	lock, err := os.OpenFile(lockPath, os.O_RDWR|os.O_CREATE, 0o600)
+	if err != nil {
+		return err
+	}
+	if filelock.Try(lock) != nil {
+		lock.Close()
+		return fmt.Errorf("%s: %w", d.path, errLocked)
+	}
+	if err := d.load(); err != nil {
+		lock.Close()
+		return err
+	}
+	if d.lock != nil {
+		d.lock.Close()
+	}
+	d.lock = lock
+	return nil
+}
+
+func same(f *os.File, path string) bool {
+	open, err1 := f.Stat()
+	now, err2 := os.Stat(path)
+	return err1 == nil && err2 == nil && os.SameFile(open, now)
+}
+
+// load reads the index, and finishes what a crash has left. An index that was emptied goes on
+// with the chain that this process knows, so that the gap shows.
+func (d *directory) load() error {
+	if err := d.index.flush(); err != nil {
+		return err
+	}
+	removal, err := lastRemoval(d.path)
+	if err != nil {
+		return err
+	}
+	found, open := kept{through: removal.Through}, make(map[string]*Session)
+	var last line
+	err = readIndex(d.path, "", func(l *line) bool {
+		if last = *l; l.Number > d.index.head.number && !errors.Is(l.err, errTorn) {
+			d.index.head = linkOf(l.Number, l.text)
+		}
+		switch l.Event {
+		case eventBegin:
+			open[l.Session.ID] = l.Session
+		case eventEnd, eventCancel:
+			delete(open, l.Session.ID)
+		}
+		if l.Event == eventEnd && l.Number > found.through {
+			found.add(l.Session)
+		} else if l.Event == eventEnd {
+			_ = os.Remove(filepath.Join(d.path, l.Session.File())) // as a rule, retention has got that far
+		}
+		return true
+	})
+	if err == nil && errors.Is(last.err, errTorn) {
+		err = d.index.dropTorn(last.file, len(last.text))
+	}
+	if err != nil {
+		return err
+	}
+	d.index.file = max(d.index.file, last.file)
+	for _, id := range slices.Sorted(maps.Keys(open)) {
+		if _, ours := d.running[id]; !ours {
+			found.add(d.endAfterCrash(open[id]))
+		}
+	}
+	d.total.Add(found.bytes - d.bytes)
+	d.kept = found
+	return nil
+}
+
+// endAfterCrash takes a file as it is.
+func (d *directory) endAfterCrash(s *Session) *Session {
+	path := filepath.Join(d.path, s.File())
+	s.Ended, s.EndedBy, s.Failure = s.Started, EndedByCrash, "kuberelay ended without closing the recording"
+	if info, err := os.Stat(path); err == nil && info.ModTime().After(s.Started) {
+		s.Ended = info.ModTime().UTC()
+	}
+	s.Bytes, s.SHA256, _ = hashFile(context.Background(), path) // Verify reports a file without a hash
+	d.index.add(entry{Event: eventEnd, Session: s})
+	d.counts.results[failed].Add(1)
+	return s
+}
+
+// begin enters a session before its file is created.
+func (d *directory) begin(s Session) error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if err := d.open(); err != nil {
+		return err
+	}
+	if err := d.index.write(entry{Event: eventBegin, Session: &s}); err != nil {
+		return err
+	}
+	d.running[s.ID] = d.index.head.number
+	return nil
+}
+
+// end enters a session whose file is closed. If that cannot be written now, it is later, and the
+// link is zero.
+func (d *directory) end(s Session) link {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.index.add(entry{Event: eventEnd, Session: &s})
+	head := d.index.head
+	d.add(&s)
+	err := d.flush()
+	delete(d.running, s.ID)
+	if err != nil {
+		return link{}
+	}
+	return head
+}
+
+// cancel removes the file of a shell that has not run.
+func (d *directory) cancel(s Session) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	_ = os.Remove(filepath.Join(d.path, s.File())) // it may not have been created
+	d.total.Add(-s.Bytes)
+	d.index.add(entry{Event: eventCancel, Session: &Session{ID: s.ID, Started: s.Started}})
+	_ = d.flush() // noted, and tried again
+	delete(d.running, s.ID)
+}
+
+func (d *directory) flush() error {
+	err := d.open()
+	if err == nil {
+		err = d.index.flush()
+	}
+	if err != nil {
+		return d.note(err)
+	}
+	return nil
+}
+
+// head is the last entry on disk; zero if that is not known.
+func (d *directory) head() link {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if len(d.index.waiting) > 0 {
+		return link{}
+	}
+	return d.index.head
+}
+
+// maintain writes and removes what is due, and finds out whether a failure is over.
+func (d *directory) maintain(c *Config, now time.Time) {
+	d.mu.Lock()
+	err := d.open()
+	if err == nil { // first, since it may be what makes room for the index
+		err = d.retain(c, now, probeSize)
+	}
+	if err == nil {
+		err = d.index.flush()
+	}
+	unsynced := d.index.unsynced
+	d.index.unsynced = nil
+	d.mu.Unlock()
+	for _, path := range unsynced {
+		if f, err := os.OpenFile(path, os.O_WRONLY, 0); err == nil { // or retention has removed it
+			_ = f.Sync() // a disk that fails does so for the recordings, too
+			f.Close()
+		}
+	}
+	d.free.Store(freeBytes(d.path))
+	if err == nil && d.err() != nil {
+		err = d.probe()
+	}
+	_ = d.note(err)
+}
+
+// probeSize is about what a shell needs to begin.
+const probeSize = 1 << 10
+
+func (d *directory) probe() error {
+	path := filepath.Join(d.path, ".probe")
+	defer os.Remove(path)
+	return os.WriteFile(path, make([]byte, probeSize), 0o600)
+}
+
+// close lets other processes have the directory.
+func (d *directory) close() error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.lock == nil {
+		return nil
+	}
+	return errors.Join(d.index.flush(), d.lock.Close())
+}

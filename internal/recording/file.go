@@ -1,0 +1,98 @@
+package recording
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"hash"
+	"io/fs"
+	"os"
+	"sync/atomic"
+
+	"filippo.io/age"
+)
+
+// file is a recording that is being written. It always ends with a whole line, unless the host
+// crashes. Only sync may be called while another method runs.
+type file struct {
+	f          *os.File
+	info       fs.FileInfo // identifies f
+	size       int64
+	digest     hash.Hash
+	unsynced   atomic.Bool
+	recipients []age.Recipient // nil: it is not encrypted
+	waiting    []byte          // lines that are not encrypted yet
+}
+
+func createFile(path string, recipients []age.Recipient) (*file, error) {
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL|os.O_APPEND, 0o600)
+	if err != nil {
+		return nil, err
+	}
+	info, err := f.Stat()
+	if err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return &file{f: f, info: info, digest: sha256.New(), recipients: recipients}, nil
+}
+
+// maxWaiting is how much is gathered for one message of age, which costs a key exchange.
+const maxWaiting = 32 << 10
+
+// encode returns what is to be written for the lines. Unless now is true, lines that are to be
+// encrypted may wait for more.
+func (f *file) encode(lines []byte, now bool) ([]byte, error) {
+	switch {
+	case f.recipients == nil:
+		return lines, nil
+	case !now && len(f.waiting)+len(lines) < maxWaiting:
+		f.waiting = append(f.waiting, lines...)
+		return nil, nil
+	case len(f.waiting)+len(lines) == 0:
+		return nil, nil
+	}
+	waiting := f.waiting
+	f.waiting = nil
+	return encrypt(f.recipients, waiting, lines)
+}
+
+// write appends all of b or nothing.
+func (f *file) write(b []byte) error {
+	n, err := f.f.Write(b)
+	if err != nil && n > 0 && f.f.Truncate(f.size) == nil {
+		n = 0
+	}
+	f.digest.Write(b[:n])
+	f.size += int64(n)
+	f.unsynced.Store(true)
+	return err
+}
+
+// sync has the disk store what was written.
+func (f *file) sync() error {
+	if !f.unsynced.Swap(false) {
+		return nil
+	}
+	if err := f.f.Sync(); !errors.Is(err, os.ErrClosed) {
+		return err
+	}
+	return nil
+}
+
+var errRemoved = errors.New("its file was removed or replaced")
+
+// present reports a file that nobody could find: writes to it would still succeed.
+func (f *file) present() error {
+	now, err := os.Stat(f.f.Name())
+	if errors.Is(err, fs.ErrNotExist) || err == nil && !os.SameFile(now, f.info) {
+		return fmt.Errorf("%s: %w", f.f.Name(), errRemoved)
+	}
+	return err
+}
+
+// close tells the session about the file.
+func (f *file) close(s *Session) error {
+	s.Bytes, s.SHA256 = f.size, hex.EncodeToString(f.digest.Sum(nil))
+	return errors.Join(f.f.Sync(), f.f.Close())
+}

@@ -1,0 +1,109 @@
+package recording
+
+import (
+	"bytes"
+	"io"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// maxPorts is how many ports of a port-forward are noted.
+const maxPorts = 128
+
+// Ports notes the ports that a port-forward connects to. It never ends the connection.
+type Ports struct {
+	ports      []uint16
+	incomplete bool
+	tunnel     *webSocketFrames // around SPDY; nil: there is none
+	frames     spdyFrames
+	client     io.Reader
+}
+
+// NewPorts begins with the ports in a request's query, where old WebSocket clients name them.
+func NewPorts(query url.Values) *Ports {
+	p := &Ports{frames: spdyFrames{fromClient: true}}
+	for _, list := range query["ports"] {
+		for port := range strings.SplitSeq(list, ",") {
+			p.add(port)
+		}
+	}
+	return p
+}
+
+// Switched reads the header of the 101, and reports whether the connection will name more ports.
+func (p *Ports) Switched(webSocket bool, h http.Header) bool {
+	if webSocket && strings.HasPrefix(h.Get(webSocketField), "SPDY/3.1+") { // KEP-4006
+		p.tunnel = &webSocketFrames{fromClient: true}
+	}
+	return !webSocket || p.tunnel != nil
+}
+
+// Join implements forward.Tap.
+func (p *Ports) Join(fromClient io.Reader, toClient io.Writer) (io.Reader, io.Writer) {
+	p.client = fromClient
+	return p, toClient
+}
+
+// Explain implements forward.Tap: a port-forward has no channel for a reason.
+func (*Ports) Explain(error) bool { return false }
+
+// Read reads from the client.
+func (p *Ports) Read(b []byte) (int, error) {
+	n, err := p.client.Read(b)
+	if !p.incomplete && p.follow(b[:n]) != nil {
+		p.incomplete = true
+	}
+	return n, err
+}
+
+func (p *Ports) follow(b []byte) (err error) {
+	if p.tunnel == nil {
+		return p.followSPDY(b)
+	}
+	masked := buffers.Get().(*bytes.Buffer)
+	defer release(masked)
+	masked.Write(b)
+	for b = masked.Bytes(); len(b) > 0 && err == nil; {
+		var f fragment
+		if f, b, err = p.tunnel.next(b); err == nil {
+			err = p.followSPDY(f.data)
+		}
+	}
+	return err
+}
+
+func (p *Ports) followSPDY(b []byte) (err error) {
+	for len(b) > 0 && err == nil {
+		var part spdyPart
+		if part, b, err = p.frames.next(b); part.opened != nil {
+			p.add(part.opened.Headers.Get("Port"))
+		}
+	}
+	return err
+}
+
+func (p *Ports) add(text string) {
+	switch port, err := strconv.ParseUint(text, 10, 16); {
+	case err != nil, slices.Contains(p.ports, uint16(port)): // kubelets refuse what is no port
+	case len(p.ports) == maxPorts:
+		p.incomplete = true
+	default:
+		p.ports = append(p.ports, uint16(port))
+	}
+}
+
+// String is the ports in the order of their first use, with commas. It ends with a question mark
+// if there may have been more. It must not be called during a Read.
+func (p *Ports) String() string {
+	var all []string
+	for _, port := range p.ports {
+		all = append(all, strconv.Itoa(int(port)))
+	}
+	if p.incomplete {
+		all = append(all, "?")
+	}
+	return strings.Join(all, ",")
+}

@@ -1,0 +1,281 @@
+package recording
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/http"
+	"path/filepath"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/kuberelay/kuberelay/proxy/flight"
+)
+
+// Shell is an exec or attach from before it is sent until [Shell.Close].
+type Shell struct {
+	recorder  *Recorder
+	session   Session // does not change
+	started   time.Time
+	webSocket bool
+	end       context.CancelCauseFunc
+
+	// Of a shell that is recorded. It keeps its directory and file through reloads.
+	directory *directory
+	file      *file
+	failure   atomic.Pointer[error] // why nothing more is recorded; nil: all is
+
+	mu     sync.Mutex // guards what follows, and the use of file; taken after a turn at the disk
+	cast   cast
+	closed bool
+}
+
+// create begins the recording, and with that shows that it can be written.
+func (s *Shell) create(whole Session, with *settings) (err error) {
+	turn, err := s.recorder.disk.take()
+	if err != nil {
+		return err
+	}
+	defer s.recorder.disk.give(turn)
+	if err := s.directory.begin(s.session); err != nil {
+		return err
+	}
+	s.cast = cast{tty: whole.TTY, input: whole.Input}
+	if s.file, err = createFile(filepath.Join(s.directory.path, whole.File()), with.recipients); err == nil {
+		err = s.write(firstLine(&whole), true)
+	}
+	if err != nil {
+		s.discard()
+	}
+	return err
+}
+
+// discard leaves nothing of the recording.
+func (s *Shell) discard() {
+	session := s.session
+	if s.file != nil {
+		_ = s.file.close(&session) // it is removed
+	}
+	s.directory.cancel(session)
+}
+
+// Offer takes what could not be recorded out of the header that goes to the cluster, so that the
+// API server cannot choose it.
+func (s *Shell) Offer(h http.Header) {
+	if s.file == nil {
+		return
+	}
+	delete(h, extensionsField)
+	if known, unknown := offers(s.webSocket, h); len(unknown) > 0 {
+		if s.webSocket { // whose servers read only the field's first line
+			known = []string{strings.Join(known, ", ")}
+		}
+		h[protocolField(s.webSocket)] = known
+	}
+}
+
+// Switched reads the header of the API server's 101. It returns the connection's tap; nil: the
+// shell is not recorded. After an error, the shell must not go on.
+func (s *Shell) Switched(h http.Header) (*Tap, error) {
+	if s.file == nil {
+		return nil, nil
+	}
+	p, err := chosenProtocol(s.webSocket, h)
+	if err == nil {
+		return &Tap{shell: s, protocol: p}, nil
+	}
+	if s.stop(err); s.recorder.settings.Load().blocks() {
+		return nil, &RefusedError{err}
+	}
+	return nil, nil
+}
+
+// record returns an error if the pieces must not pass.
+func (s *Shell) record(pieces []piece) error {
+	if failure := s.failure.Load(); failure != nil {
+		return s.fail(*failure)
+	}
+	return s.fail(s.withDisk(func(e *events) error {
+		for _, p := range pieces {
+			if err := s.cast.add(e, p); err != nil {
+				return err
+			}
+		}
+		return s.write(e.lines, false)
+	}))
+}
+
+// withDisk gives do an empty buffer for events, and the use of the file unless that is closed.
+func (s *Shell) withDisk(do func(*events) error) error {
+	e, err := s.recorder.disk.take()
+	if err != nil {
+		return s.directory.note(err)
+	}
+	defer s.recorder.disk.give(e)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.closed {
+		return nil
+	}
+	e.at = time.Since(s.started)
+	return do(e)
+}
+
+var errSessionLimit = errors.New("its recording has reached recording.maxSessionBytes")
+
+// write appends lines to the file, within the limits.
+func (s *Shell) write(lines []byte, now bool) error {
+	b, err := s.file.encode(lines, now)
+	if err != nil || len(b) == 0 {
+		return err
+	}
+	limits := &s.recorder.settings.Load().Config
+	if s.file.size+int64(len(b)) > limits.MaxSessionBytes {
+		return errSessionLimit
+	}
+	if err = s.directory.reserve(limits, int64(len(b))); err == nil {
+		err = s.writeReserved(b)
+	}
+	if err != nil {
+		return s.directory.note(err)
+	}
+	return nil
+}
+
+func (s *Shell) writeReserved(b []byte) error {
+	expected := s.file.size + int64(len(b))
+	err := s.file.write(b)
+	if err != nil {
+		s.directory.total.Add(s.file.size - expected)
+	}
+	return err
+}
+
+// check writes what waits for encryption, and fails a recording that is gone.
+func (s *Shell) check() {
+	if s.failure.Load() != nil {
+		return
+	}
+	err := s.file.present()
+	if err == nil && s.session.Encrypted {
+		err = s.withDisk(func(*events) error { return s.write(nil, true) })
+	}
+	_ = s.fail(err) // which ends the shell
+}
+
+// stop ends the recording at its first failure.
+func (s *Shell) stop(why error) {
+	if s.failure.CompareAndSwap(nil, &why) {
+		s.recorder.log.Warn("cannot record a shell", zap.String("audit-id", s.session.ID), zap.String("client", s.session.Client), zap.Error(why))
+	}
+}
+
+// fail ends the recording, and with it the shell unless that may go on. The result is why the shell
+// ends; nil: it goes on.
+func (s *Shell) fail(why error) error {
+	if why == nil {
+		return nil
+	}
+	s.stop(why)
+	if !errors.As(why, new(*malformedError)) && !s.recorder.settings.Load().blocks() {
+		return nil
+	}
+	ended := &flight.EndedError{Reason: flight.CloseRecording, Message: "it cannot be recorded: " + inBrief(why)}
+	s.end(ended)
+	return ended
+}
+
+// inBrief says to a client why its shell cannot be recorded, without the host's paths.
+func inBrief(err error) string {
+	for _, known := range []error{errGone, errLocked, errQuota, errRemoved} {
+		if errors.Is(err, known) {
+			return known.Error()
+		}
+	}
+	if path, ok := errors.AsType[*fs.PathError](err); ok {
+		return "kuberelay cannot write its file: " + path.Err.Error()
+	}
+	return err.Error()
+}
+
+// RefusedError refuses a shell that cannot be recorded. Its text is for the client, and that of
+// the error in it for the operator.
+type RefusedError struct{ Err error }
+
+func (e *RefusedError) Error() string {
+	return "this shell must be recorded, and cannot be: " + inBrief(e.Err)
+}
+
+func (e *RefusedError) Unwrap() error { return e.Err }
+
+// Outcome is how a shell's request has ended.
+type Outcome struct {
+	Refused bool // the shell has certainly not run
+	EndedBy flight.CloseReason
+	Message string // why kuberelay has ended it; "": it has not
+}
+
+// Result is what the audit log says of a shell.
+type Result struct {
+	Session
+	// Chain is the index's entry about the end, as NUMBER:SHA256; "": it is not written yet.
+	Chain string
+}
+
+// Close ends the recording. It comes after the tap's last use.
+func (s *Shell) Close(o Outcome) Result {
+	defer s.recorder.forget(s)
+	r := Result{Session: s.session}
+	if s.file == nil {
+		return r
+	}
+	e := <-s.recorder.disk // however long it takes: the client is gone, and the file must be closed
+	defer s.recorder.disk.give(e)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.closed = true; o.Refused {
+		s.discard()
+		r.Recorded = false
+		return r
+	}
+	e.at = time.Since(s.started)
+	r.Ended, r.EndedBy = time.Now().UTC(), string(o.EndedBy)
+	result := complete
+	if err := s.finish(e, &r.Session, o.Message); err != nil {
+		r.Failure, result = inBrief(err), failed
+		if errors.As(err, new(*malformedError)) {
+			result = malformed
+		}
+	}
+	s.recorder.counts.results[result].Add(1)
+	r.Chain = s.directory.end(r.Session).String()
+	return r
+}
+
+// finish writes the last events, whatever the limits, and closes the file. It returns the
+// recording's first failure.
+func (s *Shell) finish(e *events, session *Session, message string) (failure error) {
+	if first := s.failure.Load(); first != nil {
+		failure = *first
+		e.add(codeMarker, fmt.Appendf(nil, "the recording is incomplete: %s", inBrief(failure)))
+	} else if failure = s.file.present(); message != "" {
+		e.add(codeMarker, []byte("kuberelay has ended the shell: "+message))
+	}
+	s.cast.finish(e, session)
+	b, err := s.file.encode(e.lines, true)
+	if err == nil {
+		s.directory.total.Add(int64(len(b)))
+		err = s.writeReserved(b)
+	}
+	for _, err := range []error{err, s.file.close(session)} {
+		if failure == nil {
+			failure = err
+		}
+	}
+	return failure
+}

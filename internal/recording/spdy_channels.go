@@ -1,0 +1,70 @@
+package recording
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"slices"
+	"sync/atomic"
+
+	"github.com/moby/spdystream/spdy"
+)
+
+// spdyStreams are the IDs of the streams that a client has opened, by channel; 0: none. Both
+// directions read them.
+type spdyStreams [channels]atomic.Uint32
+
+func (s *spdyStreams) find(id uint32) (channel, bool) {
+	for c := range channels {
+		if id != 0 && s[c].Load() == id {
+			return c, true
+		}
+	}
+	return 0, false
+}
+
+func (s *spdyStreams) open(f *spdy.SynStreamFrame) error {
+	c := slices.Index(channelNames[:], f.Headers.Get("Streamtype"))
+	if c < 0 {
+		return errors.New("a SPDY stream of an unknown type")
+	}
+	if _, taken := s.find(uint32(f.StreamId)); taken || !s[c].CompareAndSwap(0, uint32(f.StreamId)) {
+		return errors.New("a SPDY stream whose ID or type is taken")
+	}
+	return nil
+}
+
+// spdyChannels reads a connection that has one stream for each channel.
+type spdyChannels struct {
+	frames  spdyFrames
+	streams *spdyStreams
+}
+
+func (s *spdyChannels) unfinished() int { return s.frames.got }
+
+func (s *spdyChannels) read(pieces []piece, p []byte) (_ []piece, err error) {
+	for len(p) > 0 && err == nil {
+		var part spdyPart
+		part, p, err = s.frames.next(p)
+		switch c, known := s.streams.find(part.stream); {
+		case part.opened != nil:
+			err = s.streams.open(part.opened)
+		case len(part.data) == 0:
+		case !known:
+			err = fmt.Errorf("data on the unknown SPDY stream %d", part.stream)
+		default:
+			pieces, err = appendPiece(pieces, s.frames.fromClient, c, part.data)
+		}
+	}
+	return pieces, err
+}
+
+func (s *spdyChannels) ending(message []byte) []byte {
+	id := s.streams[status].Load()
+	if id == 0 {
+		return nil
+	}
+	b := binary.BigEndian.AppendUint32(nil, id)
+	b = binary.BigEndian.AppendUint32(b, uint32(spdy.DataFlagFin)<<24|uint32(len(message)))
+	return append(b, message...)
+}

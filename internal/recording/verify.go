@@ -1,0 +1,222 @@
+package recording
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// Report is what [Verify] has found. Its texts may quote what someone has put in the directory.
+type Report struct {
+	Checked  int      `json:"checked"`  // files that are as they were written
+	Running  int      `json:"running"`  // files that have no hash yet
+	Anchored int      `json:"anchored"` // entries that are as audit events have them
+	Head     string   `json:"head"`     // the index's last entry, as NUMBER:SHA256
+	Problems []string `json:"problems"`
+}
+
+// maxProblems is how many a report names.
+const maxProblems = 1000
+
+// AnnotationChain is the annotation of an audit event that has [Result.Chain].
+const AnnotationChain = "kuberelay/recording-chain"
+
+// Verify compares a directory's files with its index, and the index with itself and with the audit
+// logs of its host. Without those it cannot tell an index whose chain was computed anew. A
+// daemon may use the directory meanwhile.
+func Verify(ctx context.Context, dir string, auditLogs ...io.Reader) (Report, error) {
+	return verify(ctx, dir, link{}, auditLogs)
+}
+
+// Verify is [Verify] for the recorder's directory. It also finds an index that has changed since
+// the recorder opened it.
+func (r *Recorder) Verify(ctx context.Context, auditLogs ...io.Reader) (Report, error) {
+	d := r.settings.Load().directory
+	if d == nil {
+		return Report{}, errNoDirectory
+	}
+	return verify(ctx, d.path, d.head(), auditLogs)
+}
+
+// verifier walks the chain once.
+type verifier struct {
+	Report
+	dir      string
+	own      link             // the last entry that the daemon has written
+	anchors  map[int64]string // hashes of the entries that audit events name, until they are met
+	files    map[string]bool  // until the index names them
+	open     map[string]*Session
+	missing  []entry
+	removal  entry
+	first    int64 // the number of the first entry
+	head     link
+	diverged bool // from the audit log, which every later entry then does
+	more     int  // problems
+}
+
+// verify reads audit logs, directory and index in the reverse of the order in which they are
+// written, so that nothing new seems to be missing.
+func verify(ctx context.Context, dir string, own link, auditLogs []io.Reader) (Report, error) {
+	v := verifier{dir: dir, own: own, anchors: make(map[int64]string), files: make(map[string]bool), open: make(map[string]*Session)}
+	for _, log := range auditLogs {
+		if err := v.readAnchors(log); err != nil {
+			return Report{}, fmt.Errorf("read the audit log: %w", err)
+		}
+	}
+	all, err := os.ReadDir(dir)
+	if err != nil {
+		return Report{}, err
+	}
+	for _, e := range all {
+		if strings.HasSuffix(e.Name(), plainSuffix) || strings.HasSuffix(e.Name(), encryptedSuffix) {
+			v.files[e.Name()] = true
+		}
+	}
+	if v.removal, err = lastRemoval(dir); err != nil {
+		return Report{}, err
+	}
+	if err := readIndex(dir, "", func(l *line) bool { v.check(ctx, l); return ctx.Err() == nil }); err != nil {
+		return Report{}, err
+	}
+	if v.removal, err = lastRemoval(dir); err != nil { // again: retention has gone on
+		return Report{}, err
+	}
+	v.finish()
+	return v.Report, ctx.Err()
+}
+
+func (v *verifier) problem(format string, values ...any) {
+	if len(v.Problems) == maxProblems {
+		v.more++
+		return
+	}
+	v.Problems = append(v.Problems, fmt.Sprintf(format, values...))
+}
+
+func (v *verifier) readAnchors(log io.Reader) error {
+	lines := scanLines(log, maxEntry)
+	for lines.Scan() {
+		var event struct{ Annotations map[string]string }
+		if bytes.Contains(lines.Bytes(), []byte(AnnotationChain)) && json.Unmarshal(lines.Bytes(), &event) == nil {
+			// Of two events with one number, the first counts: an index that was cut short
+			// goes on with numbers that it has had.
+			if l, ok := parseLink(event.Annotations[AnnotationChain]); ok {
+				if known, twice := v.anchors[l.number]; twice && known != l.hash {
+					v.problem("the audit log has two different entries %d: the index was cut short, or the log is also another directory's", l.number)
+					continue
+				}
+				v.anchors[l.number] = l.hash
+			}
+		}
+	}
+	return lines.Err()
+}
+
+func (v *verifier) check(ctx context.Context, l *line) {
+	where := fmt.Sprintf("%s/%s, line %d", indexDirectory, l.file, l.at)
+	switch {
+	case errors.Is(l.err, errTorn): // is being written; if more follows, the chain shows the gap
+		return
+	case l.err != nil:
+		v.problem("%s: %v", where, l.err)
+		return
+	case v.first == 0:
+		v.first = l.Number
+	case l.Number > v.head.number+1:
+		v.problem("%s: the entries %d to %d are missing", where, v.head.number+1, l.Number-1)
+	case l.Number != v.head.number+1 || l.Previous != v.head.hash:
+		v.problem("%s: entry %d does not follow from the one before: one of them was changed", where, l.Number)
+	}
+	v.head = linkOf(l.Number, l.text)
+	if v.own.number == l.Number && v.own != v.head {
+		v.problem("%s: entry %d is not the one that kuberelay has written: the index was changed", where, l.Number)
+	}
+	if hash, named := v.anchors[l.Number]; named && hash == v.head.hash {
+		v.Anchored++
+	} else if named && !v.diverged {
+		v.diverged = true
+		v.problem("%s: entry %d is not the one that the audit log has: it, or one before it, was changed", where, l.Number)
+	}
+	delete(v.anchors, l.Number)
+	switch l.Event {
+	case eventBegin:
+		delete(v.files, l.Session.File())
+		v.open[l.Session.ID] = l.Session
+	case eventEnd, eventCancel:
+		delete(v.files, l.Session.File())
+		delete(v.open, l.Session.ID)
+	}
+	if l.Event == eventEnd && l.Number > v.removal.Through {
+		v.checkFile(ctx, l.entry)
+	}
+}
+
+func (v *verifier) checkFile(ctx context.Context, e entry) {
+	s := e.Session
+	switch size, hash, err := hashFile(ctx, filepath.Join(v.dir, s.File())); {
+	case errors.Is(err, fs.ErrNotExist):
+		v.missing = append(v.missing, e)
+	case err != nil:
+		v.problem("%s cannot be read: %v", s.File(), err)
+	case hash != s.SHA256:
+		v.problem("%s was changed: it has %d bytes with the SHA-256 %s, and had %d with %s", s.File(), size, hash, s.Bytes, s.SHA256)
+	default:
+		v.Checked++
+	}
+}
+
+func (v *verifier) finish() {
+	v.Head, v.Running = v.head.String(), len(v.open)
+	if begins := max(v.removal.First, 1); v.first > begins {
+		v.problem("%s: the entries %d to %d are missing", indexDirectory, begins, v.first-1)
+	}
+	if last := slices.Max(slices.AppendSeq([]int64{v.own.number}, maps.Keys(v.anchors))); last > v.head.number {
+		v.problem("%s: the entries %d to %d are missing at its end", indexDirectory, v.head.number+1, last)
+	}
+	for _, e := range v.missing {
+		if s := e.Session; e.Number > v.removal.Through {
+			v.problem("%s is missing: %s, %s", s.File(), s.title(), s.Started.Format("2006-01-02 15:04:05 MST"))
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(v.files)) {
+		if _, err := os.Lstat(filepath.Join(v.dir, name)); err == nil { // or retention has removed it with its entries
+			v.problem("%q is not in the index", name)
+		}
+	}
+	if v.more > 0 {
+		v.Problems = append(v.Problems, fmt.Sprintf("and %d more problems", v.more))
+	}
+}
+
+// hashFile returns a regular file's size and SHA-256.
+func hashFile(ctx context.Context, path string) (size int64, hash string, err error) {
+	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
+		return 0, "", errors.New("it is not a regular file")
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return 0, "", err
+	}
+	defer f.Close()
+	digest := sha256.New()
+	for n := int64(0); err == nil; size += n {
+		if n, err = io.CopyN(digest, f, 16<<20); ctx.Err() != nil {
+			err = ctx.Err()
+		}
+	}
+	if !errors.Is(err, io.EOF) {
+		return 0, "", err
+	}
+	return size, hex.EncodeToString(digest.Sum(nil)), nil
+}

@@ -1,0 +1,146 @@
+package recording
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+)
+
+// Source: RFC 6455, sections 5.2 and 5.5.
+const (
+	opContinuation = 0x0
+	opText         = 0x1
+	opBinary       = 0x2
+	opClose        = 0x8
+	opPing         = 0x9
+	opPong         = 0xa
+
+	finalBit     = 0x80
+	reservedBits = 0x70
+	maskedBit    = 0x80
+
+	maxControlPayload = 125
+	// maxWebSocketPayload is what the API server accepts (golang.org/x/net/websocket).
+	maxWebSocketPayload = 32 << 20
+)
+
+// webSocketFrames finds the payload of the data frames in one direction of a WebSocket.
+type webSocketFrames struct {
+	fromClient bool
+	head       [14]byte
+	got        int  // bytes of the present frame so far
+	size       int  // of its header, once that is complete; else 0
+	length     int  // of its payload
+	fragmented bool // a message has begun, and its final frame has not
+	closed     bool // a close frame has come
+}
+
+// fragment is a part of a message.
+type fragment struct {
+	data      []byte
+	continues bool // data is the beginning of a continuation frame
+	last      bool // the message is complete
+}
+
+// next takes bytes from p up to the end of a frame at most, and unmasks them in place.
+func (w *webSocketFrames) next(p []byte) (f fragment, rest []byte, err error) {
+	for w.size == 0 {
+		if len(p) == 0 {
+			return f, nil, nil
+		}
+		n := copy(w.head[w.got:w.headSize()], p)
+		w.got, p = w.got+n, p[n:]
+		if w.got == w.headSize() {
+			if err := w.begin(); err != nil {
+				return f, nil, err
+			}
+		}
+	}
+	at := w.got - w.size
+	n := min(w.length-at, len(p))
+	if op := w.head[0] & 0xf; op < opClose {
+		f = fragment{data: p[:n], continues: op == opContinuation && at == 0, last: !w.fragmented && at+n == w.length}
+		if w.fromClient {
+			unmask(f.data, [4]byte(w.head[w.size-4:]), at)
+		}
+	}
+	if w.got += n; at+n == w.length {
+		w.got, w.size = 0, 0
+	}
+	return f, p[n:], nil
+}
+
+// headSize is the length of the header, as far as it is known yet.
+func (w *webSocketFrames) headSize() int {
+	size := 2
+	if w.got < size {
+		return size
+	}
+	switch w.head[1] &^ maskedBit {
+	case 126:
+		size += 2
+	case 127:
+		size += 8
+	}
+	if w.head[1]&maskedBit != 0 {
+		size += 4
+	}
+	return size
+}
+
+// begin checks a complete header.
+func (w *webSocketFrames) begin() error {
+	length := uint64(w.head[1] &^ maskedBit)
+	switch length {
+	case 126:
+		length = uint64(binary.BigEndian.Uint16(w.head[2:]))
+	case 127:
+		length = binary.BigEndian.Uint64(w.head[2:])
+	}
+	op, final := w.head[0]&0xf, w.head[0]&finalBit != 0
+	switch {
+	case w.head[0]&reservedBits != 0:
+		return errors.New("a compressed WebSocket frame, or one of another extension")
+	case w.head[1]&maskedBit != 0 != w.fromClient:
+		return errors.New("a WebSocket frame with the other side's masking")
+	case length > maxWebSocketPayload:
+		return fmt.Errorf("a WebSocket frame of %d bytes", length)
+	case op == opClose, op == opPing, op == opPong:
+		if !final || length > maxControlPayload {
+			return errors.New("a WebSocket control frame that is fragmented or too long")
+		}
+		w.closed = w.closed || op == opClose
+	case op > opBinary:
+		return fmt.Errorf("a WebSocket frame with opcode %d", op)
+	case (op == opContinuation) != w.fragmented:
+		return errors.New("WebSocket fragments out of order")
+	default:
+		w.fragmented = !final
+	}
+	w.size, w.length = w.got, int(length)
+	return nil
+}
+
+// unmask takes the mask from data that begins at an offset of its frame's payload.
+func unmask(data []byte, key [4]byte, offset int) {
+	var turned [8]byte
+	for i := range turned {
+		turned[i] = key[(offset+i)%4]
+	}
+	for word := binary.LittleEndian.Uint64(turned[:]); len(data) >= 8; data = data[8:] {
+		binary.LittleEndian.PutUint64(data, binary.LittleEndian.Uint64(data)^word)
+	}
+	for i := range data {
+		data[i] ^= turned[i]
+	}
+}
+
+// appendServerFrame appends an unmasked frame with less than 64 KiB of payload.
+func appendServerFrame(b []byte, op byte, payload []byte) []byte {
+	if len(payload) <= maxControlPayload {
+		b = append(b, finalBit|op, byte(len(payload)))
+	} else {
+		b = binary.BigEndian.AppendUint16(append(b, finalBit|op, 126), uint16(len(payload)))
+	}
+	return append(b, payload...)
+}

@@ -1,0 +1,117 @@
+package recording
+
+import (
+	"encoding/base64"
+	"errors"
+	"fmt"
+)
+
+// closeSignal stands in a channel's place from version 5 on; one byte follows.
+const closeSignal = 255
+
+// webSocketChannels reads messages whose first byte is a channel.
+//
+// Source: k8s.io/streaming, pkg/httpstream/wsstream/conn.go.
+type webSocketChannels struct {
+	protocol protocol
+	frames   webSocketFrames
+	message  message
+}
+
+// message is how far a WebSocket message has come.
+type message struct {
+	begun   bool
+	channel channel // or closeSignal
+	rest    int     // bytes after a close signal
+	digits  []byte  // of base64, too few to decode
+	padded  bool    // base64's padding has come
+}
+
+func (w *webSocketChannels) unfinished() int { return w.frames.got }
+
+func (w *webSocketChannels) read(pieces []piece, p []byte) (_ []piece, err error) {
+	for len(p) > 0 {
+		var f fragment
+		if f, p, err = w.frames.next(p); err != nil {
+			return nil, err
+		}
+		if len(f.data) > 0 {
+			if pieces, err = w.appendData(pieces, f); err != nil {
+				return nil, err
+			}
+		}
+		if f.last {
+			if m := &w.message; len(m.digits) > 0 || m.channel == closeSignal && m.rest != 1 {
+				return nil, errors.New("a WebSocket message that ends too early")
+			}
+			w.message = message{}
+		}
+	}
+	return pieces, nil
+}
+
+func (w *webSocketChannels) appendData(pieces []piece, f fragment) (_ []piece, err error) {
+	m, data := &w.message, f.data
+	first := channel(data[0])
+	if w.protocol.base64 {
+		first -= '0'
+	}
+	switch {
+	case m.begun:
+		// The API server takes each frame for a message of its own, and would find input here.
+		if w.frames.fromClient && f.continues && first == stdin && (m.channel != stdin || w.protocol.base64) {
+			return nil, errors.New("a WebSocket fragment that could be read as input")
+		}
+	case data[0] == closeSignal && w.protocol.version >= 5:
+		m.begun, m.channel, data = true, closeSignal, data[1:]
+	case first >= channels:
+		return nil, fmt.Errorf("a message on the unknown channel %d", first)
+	default:
+		m.begun, m.channel, data = true, first, data[1:]
+	}
+	if m.channel == closeSignal {
+		if m.rest += len(data); m.rest > 1 || len(data) > 0 && channel(data[0]) >= channels {
+			return nil, errors.New("a close signal that names no channel")
+		}
+		return pieces, nil
+	}
+	if w.protocol.base64 {
+		if data, err = m.decode(data); err != nil {
+			return nil, err
+		}
+	}
+	return appendPiece(pieces, w.frames.fromClient, m.channel, data)
+}
+
+// decode returns the bytes of all complete groups of four digits.
+func (m *message) decode(text []byte) ([]byte, error) {
+	digits := append(make([]byte, 0, len(m.digits)+len(text)), m.digits...)
+	for _, c := range text {
+		if c != '\r' && c != '\n' { // as the API server's decoder does
+			digits = append(digits, c)
+		}
+	}
+	whole := len(digits) &^ 3
+	data, err := base64.StdEncoding.AppendDecode(nil, digits[:whole])
+	if err != nil || m.padded && whole > 0 {
+		return nil, errors.New("a message that is not base64")
+	}
+	m.padded = m.padded || whole > 0 && digits[whole-1] == '='
+	m.digits = append(m.digits[:0], digits[whole:]...)
+	return data, nil
+}
+
+// ending closes normally: after any other code, kubectl shows that instead of the message.
+func (w *webSocketChannels) ending(message []byte) []byte {
+	const normalClosure = "\x03\xe8"
+	var b []byte
+	switch {
+	case w.frames.closed, w.frames.fragmented:
+		return nil
+	case w.protocol.base64:
+		b = appendServerFrame(b, opText, base64.StdEncoding.AppendEncode([]byte{'0' + byte(status)}, message))
+	default:
+		b = appendServerFrame(b, opBinary, append([]byte{byte(status)}, message...))
+	}
+	return appendServerFrame(b, opClose, []byte(normalClosure))
+}

@@ -63,7 +63,7 @@ func (c *Configuration) approverWarnings(users *identify.Users, d *identify.Dire
 	for i := range c.Clients {
 		of := &c.Clients[i]
 		for _, g := range of.Grants {
-			if sources := c.approversNaming(of, g.OnRequest); len(sources) > 1 {
+			if sources := approversNaming(c, of, g.OnRequest); len(sources) > 1 {
 				all = append(all, fmt.Sprintf("one person could approve a request of client %s for policy %s twice, as its approvers are named by %s: list each person as %q, in one way",
 					of.Name, g.Policy, strings.Join(sources, " and by "), ClientApprover+"CLIENT/PERSON"))
 			}

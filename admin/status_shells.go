@@ -27,7 +27,7 @@ type RecordingStatus struct {
 	Directory string `json:"directory"`
 	Bytes     int64  `json:"bytes"`              // of all recordings
 	MaxBytes  int64  `json:"maxBytes,omitempty"` // absent: no limit
-	FreeBytes int64  `json:"freeBytes"`          // of the file system
+	FreeBytes int64  `json:"freeBytes"`          // of the file system; below 0: not known
 	Blocks    bool   `json:"blocks"`             // while they cannot be recorded, shells are refused
 	Error     string `json:"error,omitempty"`    // why they cannot; absent if they can
 }

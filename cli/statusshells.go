@@ -17,7 +17,10 @@ func writeRecording(b *strings.Builder, r *admin.RecordingStatus) {
 	if r.MaxBytes > 0 {
 		fmt.Fprintf(b, " of %s", byteSize(r.MaxBytes))
 	}
-	fmt.Fprintf(b, ", %s free on the disk\n", byteSize(r.FreeBytes))
+	if r.FreeBytes >= 0 {
+		fmt.Fprintf(b, ", %s free on the disk", byteSize(r.FreeBytes))
+	}
+	b.WriteString("\n")
 	switch {
 	case r.Error == "":
 	case r.Blocks:

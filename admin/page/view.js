@@ -123,7 +123,8 @@ function shells(s, now) {
     running.map(h => [h.id, { cls: 'id', text: h.person ? `${h.client}/${h.person}` : h.client }, h.cluster, [{ text: `${h.namespace}/${h.pod}` }, small(h.container)],
       ago(h.since, now, ' ago'), h.recorded ? label('good', '●', 'recorded') : 'not recorded', { tag: 'code', text: h.id.slice(0, 13) }]),
     [rest > 0 && `${words.plural(rest, 'other shell')} not listed.`, r && running.length === 0 && 'None is running.',
-      r && `Recordings in ${r.directory}: ${words.bytes(r.bytes)}${r.maxBytes ? ` of ${words.bytes(r.maxBytes)}` : ''}, ${words.bytes(r.freeBytes)} free on the disk.`,
+      r && `Recordings in ${r.directory}: ${words.bytes(r.bytes)}${r.maxBytes ? ` of ${words.bytes(r.maxBytes)}` : ''}` +
+        `${r.freeBytes >= 0 ? `, ${words.bytes(r.freeBytes)} free on the disk` : ''}.`,
     ].filter(Boolean).join(' '));
 }
 

@@ -25,7 +25,7 @@ const shown = "!document.getElementById('main').hidden"
 // A page with everything on it, in four appearances: nothing may be conveyed by
 // color alone, be too wide, or have too little contrast.
 func TestThePageCanBeRead(t *testing.T) {
-	s := busy()
+	s := withShells(busy())
 	s.Traffic, s.Peers[1].Services, s.Peers[1].Observations[0].Through = service().Traffic, service().Peers[1].Services, "bastion-4"
 	s.Clusters = append(s.Clusters, fleet().Clusters[199:201]...)
 	r := startRelay(t, s)

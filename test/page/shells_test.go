@@ -10,14 +10,18 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 )
 
-func TestThePageSaysWhoIsInWhichPod(t *testing.T) {
-	s, since := calm(), time.Now().Add(-210*time.Second)
+func withShells(s admin.Status) admin.Status {
+	since := time.Now().Add(-210 * time.Second)
 	s.Shells = []admin.ShellStatus{
 		{ID: "3fa9c1d2-77e0-4c55-9d1e-0a6b1f0c2d3e", Client: "staff", Person: "<b>ann</b>", Cluster: "prod", Namespace: "shop", Pod: "web-0", Container: "nginx", Since: since, Recorded: true},
 		{ID: "90b1e6aa-1c02-4f6b-8a41-5d7c9e2f3a4b", Client: "ci", Cluster: "prod", Namespace: "build", Pod: "runner-7d9f8c6b54-x2x9q", Since: since},
 	}
 	s.Recording = &admin.RecordingStatus{Directory: "/var/log/kuberelay/sessions", Bytes: 3 << 29, MaxBytes: 100 << 30, FreeBytes: 512, Blocks: true, Error: "no space left on device"}
-	p := chromium.open(t, startRelay(t, s).base, desk)
+	return s
+}
+
+func TestThePageSaysWhoIsInWhichPod(t *testing.T) {
+	p := chromium.open(t, startRelay(t, withShells(calm())).base, desk)
 	p.await(shown)
 	for part, all := range map[string][]string{
 		"#shells": {

@@ -12,7 +12,7 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 )
 
-var shells = []string{"bash", "zsh", "fish", "powershell"}
+var completedShells = []string{"bash", "zsh", "fish", "powershell"}
 
 func newCompletion(s streams) *cobra.Command {
 	return &cobra.Command{
@@ -32,7 +32,7 @@ COMMAND fish > ~/.config/fish/completions/kuberelay.fish
 
 # PowerShell: in this shell
 COMMAND powershell | Out-String | Invoke-Expression`,
-		ValidArgs:             shells,
+		ValidArgs:             completedShells,
 		Args:                  oneShell,
 		DisableFlagsInUseLine: true,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -52,10 +52,10 @@ COMMAND powershell | Out-String | Invoke-Expression`,
 }
 
 func oneShell(cmd *cobra.Command, args []string) error {
-	if len(args) == 1 && slices.Contains(shells, args[0]) {
+	if len(args) == 1 && slices.Contains(completedShells, args[0]) {
 		return nil
 	}
-	return &usageError{cmd, fmt.Errorf("want one shell: %s", strings.Join(shells, ", "))}
+	return &usageError{cmd, fmt.Errorf("want one shell: %s", strings.Join(completedShells, ", "))}
 }
 
 // completeProxyFlags completes the flags that have a fixed set of values.

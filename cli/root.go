@@ -84,7 +84,7 @@ API servers of the cluster: when one of them fails, requests go to the others.`,
 	cmd.AddCommand(
 		newProxy(s), newForward(s), newAutostart(s), newInit(s), newServe(s), newCheck(s), newSchema(s),
 		newStatus(s), newDoctor(s), newReload(s), newDrain(s), newUndrain(s), newRevoke(s),
-		newRequest(s), newRequests(s), newApprove(s), newDeny(s),
+		newRequest(s), newRequests(s), newApprove(s), newDeny(s), newSessions(s),
 		newKubeconfig(s), newCanI(s), newRBAC(s), newLogin(s), newLogout(s), newCredential(s), newToken(s), newGossipKey(s),
 		newVersion(s), newCompletion(s),
 	)

@@ -2,6 +2,8 @@ package cli
 
 import (
 	"errors"
+	"regexp"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -28,12 +30,18 @@ func refuseSecrets(cmd *cobra.Command, args []string) error {
 	return nil
 }
 
+var auditID = regexp.MustCompile(`[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}`)
+
 // scrubbed is the standard error of a command that has failed. Its error may quote any argument.
 type scrubbed struct {
 	cmd *cobra.Command
 }
 
 func (s scrubbed) Write(text []byte) (int, error) {
-	_, err := s.cmd.ErrOrStderr().Write([]byte(secret.ScrubTyped(string(text), s.cmd.Flags().Args()...)))
+	typed := s.cmd.Flags().Args()
+	if s.cmd.HasParent() && s.cmd.Parent().Name() == "sessions" { // IDs look generated, but are no secrets
+		typed = slices.DeleteFunc(slices.Clone(typed), auditID.MatchString)
+	}
+	_, err := s.cmd.ErrOrStderr().Write([]byte(secret.ScrubTyped(string(text), typed...)))
 	return len(text), err
 }

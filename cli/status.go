@@ -12,6 +12,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
+	"github.com/kuberelay/kuberelay/internal/text/terminal"
 )
 
 // watchInterval is the refresh interval of status --watch.
@@ -124,11 +125,18 @@ func (v *viewer) show(ctx context.Context) error {
 
 func (v *viewer) write(s admin.Status) error {
 	if v.json {
-		e := json.NewEncoder(v.out)
-		e.SetIndent("", "  ")
-		return e.Encode(s)
+		return writeJSON(v.out, s)
 	}
 	return v.text(statusTable(s, v.now(), v.wide))
+}
+
+// writeJSON writes a document whose texts may be a client's, so that a terminal can show it.
+func writeJSON(out io.Writer, v any) error {
+	document, err := json.MarshalIndent(v, "", "  ")
+	if err == nil {
+		_, err = out.Write(append(terminal.EscapeJSON(nil, document), '\n'))
+	}
+	return err
 }
 
 // text writes a text; on a screen, below the time.

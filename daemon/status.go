@@ -15,6 +15,7 @@ import (
 type views struct {
 	inFlight stall.Query[admin.InFlightStatus]
 	clients  stall.Query[[]admin.ClientStatus]
+	shells   stall.Query[admin.Status]
 	peers    stall.Query[admin.Status]
 	events   stall.Query[[]admin.Event]
 }
@@ -24,6 +25,7 @@ type views struct {
 func (d *Daemon) Status() admin.Status {
 	g := d.current.Load()
 	inFlight, clients, peers, events := d.views.inFlight.Start(), d.views.clients.Start(), d.views.peers.Start(), d.views.events.Start()
+	shells := d.views.shells.Start()
 	clusters := make([]func() (admin.ClusterStatus, bool), 0, len(g.clusters))
 	for _, c := range g.clusters {
 		clusters = append(clusters, c.Status())
@@ -64,6 +66,8 @@ func (d *Daemon) Status() admin.Status {
 	s.Relay = d.relay.Status()
 	s.WebhookError = d.webhook.Trouble()
 	s.Grants = d.grants.Status()
+	running, _ := shells()
+	s.Shells, s.Recording = running.Shells, running.Recording
 	s.Events, _ = events()
 	s.Clients, _ = clients()
 	s.ClientsTotal = len(s.Clients)

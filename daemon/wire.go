@@ -86,6 +86,7 @@ func (w wiring) connectViews() {
 	d, v, p := w.d, &w.d.views, w.d.pulse.Of(stuckStatus)
 	v.inFlight.Read, v.inFlight.Beat = func() admin.InFlightStatus { return inFlight(&d.registry) }, p.Beat("requests in flight")
 	v.clients.Read, v.clients.Beat = func() []admin.ClientStatus { return clientsOf(d.access.Load()) }, p.Beat("clients")
+	v.shells.Read, v.shells.Beat = w.shellStatus, p.Beat("shells")
 	v.peers.Read, v.peers.Beat = func() admin.Status { return d.peers.Status() }, p.Beat("peers")
 	v.events.Read, v.events.Beat = d.events.Latest, p.Beat("events")
 }
@@ -138,7 +139,7 @@ func (w wiring) newControl(path string) (*control, error) {
 		Options: w.adminOptions(),
 		Operations: admin.Operations{
 			Reload: d.reload, Compare: d.compare, Order: d.revocations.Order, LogLevel: d.setLogLevel,
-			Approve: d.grants.Approve, Deny: d.grants.Deny,
+			Approve: d.grants.Approve, Deny: d.grants.Deny, Sessions: w.answerSessions,
 			Drain: func(cluster, upstream string, on bool) (admin.DrainEffect, error) {
 				return d.enforcer.OrderDrain(d.background, cluster, upstream, on)
 			},

@@ -36,10 +36,10 @@ var imports = map[string][]string{
 	"cli": {
 		"admin", "auth/identify", "auth/policy", "config", "daemon", "gossip", "health", "proxy", "proxy/filter",
 		"internal/cli/autostart", "internal/cli/doctor", "internal/cli/logging", "internal/cli/login",
-		"internal/cli/portforward", "internal/cli/rbac", "internal/cli/sdnotify", "internal/cli/setup",
-		"internal/cli/tracing", "internal/cred/secret", "internal/kube/hosts", "internal/net/listen",
-		"internal/os/fileperm", "internal/run/guard", "internal/run/stall", "internal/text/message",
-		"internal/text/textfile",
+		"internal/cli/portforward", "internal/cli/rbac", "internal/cli/sdnotify", "internal/cli/sessions",
+		"internal/cli/setup", "internal/cli/tracing", "internal/cred/secret", "internal/daemon/shells",
+		"internal/kube/hosts", "internal/net/listen", "internal/os/fileperm", "internal/recording", "internal/run/guard",
+		"internal/run/stall", "internal/text/message", "internal/text/terminal", "internal/text/textfile",
 	},
 
 	"cmd/kuberelay": {"cli"},
@@ -57,10 +57,10 @@ var imports = map[string][]string{
 		"gossip", "proxy", "proxy/filter", "proxy/flight", "proxy/static", "internal/daemon/configdiff",
 		"internal/daemon/decision", "internal/daemon/enforce", "internal/daemon/faults", "internal/daemon/frontend",
 		"internal/daemon/grant", "internal/daemon/lock", "internal/daemon/peering", "internal/daemon/quota",
-		"internal/daemon/recorder", "internal/daemon/revocation", "internal/daemon/traffic", "internal/daemon/upstreams",
-		"internal/daemon/webhook", "internal/http/h1", "internal/kube/hosts", "internal/net/listen",
-		"internal/net/peercred", "internal/os/fileperm", "internal/os/filestate", "internal/passthrough",
-		"internal/recording", "internal/relay", "internal/run/guard", "internal/run/stall",
+		"internal/daemon/recorder", "internal/daemon/revocation", "internal/daemon/shells", "internal/daemon/traffic",
+		"internal/daemon/upstreams", "internal/daemon/webhook", "internal/http/h1", "internal/kube/hosts",
+		"internal/net/listen", "internal/net/peercred", "internal/os/fileperm", "internal/os/filestate",
+		"internal/passthrough", "internal/recording", "internal/relay", "internal/run/guard", "internal/run/stall",
 	},
 
 	"gossip": {
@@ -105,7 +105,7 @@ var imports = map[string][]string{
 	"internal/cli/portforward": {"internal/run/guard"},
 	"internal/cli/rbac":        {"auth", "auth/header", "auth/policy", "config", "internal/text/message"},
 	"internal/cli/sdnotify":    {"internal/run/guard"},
-	"internal/cli/sessions":    {"internal/text/terminal"},
+	"internal/cli/sessions":    {"internal/recording", "internal/text/terminal", "internal/text/textfile"},
 	"internal/cli/setup":       {"config", "internal/cli/rbac"},
 	"internal/cli/tracing":     {"internal/run/guard", "internal/text/textfile"},
 
@@ -151,6 +151,7 @@ var imports = map[string][]string{
 		"admin", "auth/identify", "config", "gossip", "proxy", "internal/cred/secret", "internal/daemon/decision",
 		"internal/daemon/enforce", "internal/daemon/grant",
 	},
+	"internal/daemon/shells":  {"admin", "internal/recording"},
 	"internal/daemon/traffic": {"admin"},
 	"internal/daemon/upstreams": {
 		"admin", "auth", "balancer", "config", "gossip", "health", "proxy", "proxy/hedge", "proxy/share", "proxy/stream",

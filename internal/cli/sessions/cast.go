@@ -10,13 +10,13 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/kuberelay/kuberelay/internal/recording"
 )
 
 const (
 	// maxLine bounds a line of a recording. The longest is a header with a long command.
 	maxLine = 32 << 20
-	// formatVersion is the latest version of kuberelay's additions to asciicast.
-	formatVersion = 1
 	// maxNotes bounds the notes about one recording.
 	maxNotes = 20
 )
@@ -29,6 +29,8 @@ const (
 	codeMarker = "m"
 	codeBinary = "b"
 )
+
+var errTorn = errors.New("the last line is incomplete: the shell is still running, kuberelay was killed, or the disk was full")
 
 // Cast reads a recording in the format asciicast v2, one event at a time.
 type Cast struct {
@@ -67,7 +69,7 @@ func Read(r io.Reader) (*Cast, error) {
 		return nil, errors.New("the recording is empty")
 	case json.Unmarshal(c.line, &c.header) != nil || json.Unmarshal(c.line, &header) != nil || header.Version != 2:
 		return nil, errors.New("this is not a recording: its first line is not a header of asciicast v2")
-	case header.Kuberelay.Version > formatVersion:
+	case header.Kuberelay.Version > recording.FormatVersion:
 		return nil, fmt.Errorf("the recording has version %d of the format: use the release of kuberelay that wrote it, or a later one", header.Kuberelay.Version)
 	}
 	c.size, c.tty = size{header.Width, header.Height}, header.Kuberelay.TTY
@@ -107,7 +109,11 @@ func (c *Cast) readLine() (last bool, err error) {
 // events yields the events; c.line is the JSON of each. Afterwards, c.err says whether they were all.
 func (c *Cast) events(yield func(event) bool) {
 	for last := false; !last; {
-		if last, c.err = c.readLine(); c.err != nil {
+		if last, c.err = c.readLine(); c.err == errTorn {
+			c.err = nil
+			c.note("%v", errTorn)
+			return
+		} else if c.err != nil {
 			return
 		}
 		if len(c.line) == 0 {
@@ -124,7 +130,7 @@ func (c *Cast) events(yield func(event) bool) {
 				return
 			}
 		case last:
-			c.note("the last line is incomplete: the shell is still running, kuberelay was killed, or the disk was full")
+			c.note("%v", errTorn)
 		default:
 			c.err = fmt.Errorf("line %d of the recording is not an event: the file is damaged; check it with kuberelay sessions verify", c.number)
 			return

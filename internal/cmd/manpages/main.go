@@ -41,19 +41,22 @@ func write(version, date, directory string) error {
 	return nil
 }
 
-// pages returns the root's page, which refers to the others, and those of the
-// commands.
-func pages(root *cobra.Command) []page {
-	all := []page{{name: root.Name(), short: lowerFirst(root.Short), help: cli.HelpOf(root)}}
+// pages returns a command's page, which refers to the others, and those of the
+// commands below it.
+func pages(cmd *cobra.Command) []page {
+	all := []page{{name: pageName(cmd), short: lowerFirst(cmd.Short), help: cli.HelpOf(cmd)}}
+	cmd.VisitParents(func(parent *cobra.Command) { all[0].also = append(all[0].also, pageName(parent)) })
 	for _, c := range all[0].help.Commands {
-		if c.Name() == "help" {
-			continue
+		if c.Name() != "help" {
+			all = append(all, pages(c)...)
 		}
-		name := root.Name() + "-" + c.Name()
-		all[0].also = append(all[0].also, name)
-		all = append(all, page{name: name, short: lowerFirst(c.Short), help: cli.HelpOf(c), also: []string{root.Name()}})
+	}
+	for _, p := range all[1:] {
+		all[0].also = append(all[0].also, p.name)
 	}
 	return all
 }
+
+func pageName(cmd *cobra.Command) string { return strings.ReplaceAll(cmd.CommandPath(), " ", "-") }
 
 func lowerFirst(s string) string { return strings.ToLower(s[:1]) + s[1:] }

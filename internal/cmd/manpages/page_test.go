@@ -1,6 +1,7 @@
 package main
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -77,7 +78,7 @@ func TestEveryCommandHasAPage(t *testing.T) {
 			t.Errorf("%s has no name, description or synopsis", p.name)
 		}
 	}
-	if d := cmp.Diff(append([]string{"kuberelay"}, all[0].also...), names); d != "" || len(names) < 15 {
+	if d := cmp.Diff(append([]string{"kuberelay"}, all[0].also...), names); d != "" || len(names) < 15 || !slices.Contains(names, "kuberelay-sessions-play") {
 		t.Errorf("the first page names others than there are (-named +there):\n%s", d)
 	}
 }

@@ -11,6 +11,7 @@ var known = regexp.MustCompile(strings.Join([]string{
 	`kuberelay-m1\.[\w.-]+`,              // of kuberelay credential
 	`eyJ[\w-]{8,}\.[\w-]{8,}[\w.-]*`,     // a JWT: an ID token, or a service account's
 	`(?:^|\s)[A-Za-z0-9+/]{43}=(?:\s|$)`, // of kuberelay gossip-key
+	`AGE-SECRET-KEY-(?:PQ-)?1[A-Z0-9]+`,  // for recordings
 	`-----BEGIN [A-Z ]*PRIVATE KEY-----(?s:.*)`,
 }, "|"))
 

@@ -1,0 +1,162 @@
+package cli
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/internal/daemon/shells"
+	"github.com/kuberelay/kuberelay/internal/recording"
+)
+
+func newSessions(s streams) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "sessions COMMAND",
+		Short: "List, play, export, verify and end shells",
+		Long: `Shows who has or had a shell (exec or attach) in which pod, and what was done in
+those that are recorded. Each host has its own shells and recordings.
+
+The commands ask the running process, which writes an audit event with your user
+ID. With --directory they read a copy of the recordings instead, and nothing is
+audited.`,
+		Example: `# Who was in the pods of a namespace today, and what did one of them do?
+COMMAND list --namespace=shop --since=24h
+COMMAND play 3fa9c1d2`,
+		Args: knownCommand,
+		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
+	}
+	cmd.AddCommand(newSessionsList(s), newSessionsPlay(s), newSessionsExport(s), newSessionsVerify(s), newSessionsEnd(s))
+	return cmd
+}
+
+// archive finds the shells that a command is about: those of a process, or those in a directory.
+type archive struct {
+	control
+	directory string
+}
+
+func (a *archive) addFlags(cmd *cobra.Command) {
+	cmd.Flags().StringVar(&a.directory, "directory", "", "Path of a copy of recording.directory, to read instead of asking a process. This is not audited.")
+	_ = cmd.MarkFlagDirname("directory")
+	a.control.addFlags(cmd.Flags())
+}
+
+// ask passes the answer to a request to read.
+func (a *archive) ask(ctx context.Context, cmd *cobra.Command, r admin.SessionRequest, read func(io.Reader) error) error {
+	var body io.ReadCloser
+	var err error
+	switch {
+	case a.directory == "":
+		err = a.do(cmd, func(_ context.Context, client *admin.Client) (err error) {
+			body, err = client.Sessions(ctx, r)
+			return err
+		})
+		if errors.Is(err, admin.ErrNotRunning) && r.Action != "end" {
+			err = fmt.Errorf("%w; --directory reads recordings without a process", err)
+		}
+	case a.config != "" || cmd.Flags().Changed("control-socket"):
+		return &usageError{cmd, errors.New("--directory cannot be combined with --config or --control-socket")}
+	default:
+		var answer admin.SessionAnswer
+		answer, err = shells.In(a.directory).Answer(ctx, r)
+		body = answer.Body
+	}
+	if err == nil {
+		defer body.Close()
+		err = read(body)
+	}
+	return asText(err)
+}
+
+// fetch decodes the answer to a request.
+func (a *archive) fetch(ctx context.Context, cmd *cobra.Command, r admin.SessionRequest, into any) error {
+	return a.ask(ctx, cmd, r, func(body io.Reader) error { return json.NewDecoder(body).Decode(into) })
+}
+
+// textError is an error that may quote a recording or its index.
+type textError struct{ error }
+
+func (e textError) Error() string { return printable(e.error.Error()) }
+
+func (e textError) Unwrap() error { return e.error }
+
+func asText(err error) error {
+	if err == nil {
+		return nil
+	}
+	return textError{err}
+}
+
+// suggestRecordings completes the first argument with the latest IDs, or else with files.
+func (a *archive) suggestRecordings(cmd *cobra.Command, args []string, typed string) (ids []string, _ cobra.ShellCompDirective) {
+	if len(args) > 0 {
+		return nil, cobra.ShellCompDirectiveNoFileComp
+	}
+	ctx, cancel := context.WithTimeout(cmd.Context(), completionTimeout)
+	defer cancel()
+	var list shells.List
+	if !isFile(typed) {
+		_ = a.fetch(ctx, cmd, admin.SessionRequest{Action: "list", ID: typed, Limit: defaultLimit}, &list) // then there is nothing to suggest
+	}
+	for _, s := range list.Sessions {
+		if s.Recorded {
+			ids = append(ids, suggestion(s.ID, s.Client, s.Person, s.Namespace, s.Pod))
+		}
+	}
+	return ids, cobra.ShellCompDirectiveDefault
+}
+
+func suggestion(id, client, person, namespace, pod string) string {
+	return printable(id) + "\t" + printable(whoOf(client, person)+" in "+namespace+"/"+pod)
+}
+
+// isFile tells a path from an ID.
+func isFile(argument string) bool { return strings.ContainsAny(argument, `./\`) }
+
+func newSessionsEnd(s streams) *cobra.Command {
+	var a archive
+	var reason string
+	cmd := &cobra.Command{
+		Use:   "end ID --reason=TEXT",
+		Short: "End a running shell",
+		Long: `Ends a shell that runs through this host. ID may be the beginning of one.
+
+The client of a recorded shell is shown the reason. It can open another shell,
+unless you also run kuberelay revoke. Processes in the pod may outlive the
+connection.`,
+		Example:               "COMMAND 3fa9c1d2 --reason='not during the freeze'",
+		DisableFlagsInUseLine: true,
+		Args:                  exactly("ID"),
+		ValidArgsFunction: func(cmd *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
+			return a.suggest(cmd, func(st admin.Status) (ids []string) {
+				for _, sh := range st.Shells {
+					if len(args) == 0 {
+						ids = append(ids, suggestion(sh.ID, sh.Client, sh.Person, sh.Namespace, sh.Pod))
+					}
+				}
+				return ids
+			})
+		},
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if strings.TrimSpace(reason) == "" {
+				return &usageError{cmd, errors.New("--reason is missing")}
+			}
+			var ended recording.Session
+			if err := a.fetch(cmd.Context(), cmd, admin.SessionRequest{Action: "end", ID: args[0], Reason: reason}, &ended); err != nil {
+				return err
+			}
+			_, err := fmt.Fprintln(s.out, printable(fmt.Sprintf("Ended the shell of %s in %s/%s of cluster %s.", whoOf(ended.Client, ended.Person), ended.Namespace, ended.Pod, ended.Cluster)))
+			return err
+		},
+	}
+	cmd.Flags().StringVar(&reason, "reason", "", "Reason, for the client and the audit log. Required.")
+	complete(cmd, "reason")
+	a.control.addFlags(cmd.Flags())
+	return cmd
+}

@@ -1,0 +1,173 @@
+package cli
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"k8s.io/apimachinery/pkg/util/duration"
+
+	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/internal/daemon/shells"
+	"github.com/kuberelay/kuberelay/internal/recording"
+	"github.com/kuberelay/kuberelay/internal/text/terminal"
+)
+
+const (
+	// defaultLimit is how many shells are listed.
+	defaultLimit = 100
+	// commandWidth is how many characters of a command a table has.
+	commandWidth = 60
+)
+
+func newSessionsList(s streams) *cobra.Command {
+	var a archive
+	var output string
+	r := admin.SessionRequest{Action: "list"}
+	cmd := &cobra.Command{
+		Use:   "list [--since=TIME] [--running] [-o json]",
+		Short: "List running and recorded shells",
+		Long: `Lists the shells that run now, recorded or not, and those that have a recording,
+the oldest first. The table shortens IDs and commands; JSON has more.
+
+A TIME is a duration before now (90m, 24h, 7d), a local date or time
+(2026-03-01, 2026-03-01T14:30), or a time of RFC 3339 (2026-03-01T14:30:00Z).`,
+		Example: `# Who is in which pod?
+COMMAND --running
+
+# One person's shells of the last week
+COMMAND --person=corp:ann --since=7d`,
+		DisableFlagsInUseLine: true,
+		ValidArgsFunction:     cobra.NoFileCompletions,
+		Args:                  noArguments,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			switch {
+			case output != "table" && output != "json":
+				return &usageError{cmd, fmt.Errorf("--output %q: want table or json", output)}
+			case r.Limit < 0:
+				return &usageError{cmd, fmt.Errorf("--limit %d: want 0 or more", r.Limit)}
+			case !r.Until.IsZero() && r.Until.Before(r.Since):
+				return &usageError{cmd, errors.New("--until is before --since")}
+			}
+			if client, person, both := strings.Cut(r.Client, "/"); both && r.Person == "" { // as the table has it
+				r.Client, r.Person = client, person
+			}
+			var list shells.List
+			if err := a.fetch(cmd.Context(), cmd, r, &list); err != nil {
+				return err
+			}
+			if list.More {
+				defer fmt.Fprintf(s.err, "These are the latest %d. For earlier ones, use --until or --limit.\n", len(list.Sessions))
+			}
+			return writeSessions(s, list, output == "json")
+		},
+	}
+	fs := cmd.Flags()
+	fs.SortFlags = false
+	fs.StringVar(&r.Client, "client", "", "Only the shells of this client, or of CLIENT/PERSON.")
+	fs.StringVar(&r.Person, "person", "", "Only the shells of this person.")
+	fs.StringVar(&r.Cluster, "cluster", "", "Only the shells in this cluster.")
+	fs.StringVarP(&r.Namespace, "namespace", "n", "", "Only the shells in this namespace.")
+	fs.StringVar(&r.Pod, "pod", "", "Only the shells in this pod.")
+	fs.Var(moment{&r.Since}, "since", "Only the shells that ran at this TIME or later.")
+	fs.Var(moment{&r.Until}, "until", "Only the shells that ran at this TIME or earlier.")
+	fs.BoolVar(&r.Running, "running", false, "If true, only the shells that run now.")
+	fs.IntVar(&r.Limit, "limit", defaultLimit, "How many of the latest shells to list; 0 lists all.")
+	fs.StringVarP(&output, "output", "o", "table", "Output format. One of (table|json).")
+	complete(cmd, "output", "table", "json")
+	for _, name := range []string{"client", "person", "cluster", "namespace", "pod", "since", "until", "limit"} {
+		complete(cmd, name)
+	}
+	a.addFlags(cmd)
+	return cmd
+}
+
+func writeSessions(s streams, list shells.List, asJSON bool) error {
+	if asJSON {
+		return writeJSON(s.out, list)
+	}
+	if len(list.Sessions) == 0 {
+		_, err := fmt.Fprintln(s.err, "No shell matches.")
+		return err
+	}
+	var rows [][]any
+	now := time.Now()
+	for _, h := range list.Sessions {
+		command := "(" + h.Subresource + ")"
+		if len(h.Command) > 0 {
+			command = cut(terminal.Quote(h.Command), commandWidth)
+		}
+		rows = append(rows, []any{
+			shortID(h.ID), h.Started.Local().Format(time.RFC3339), duration.HumanDuration(max(cmp.Or(h.Ended, now).Sub(h.Started), 0)),
+			whoOf(h.Client, h.Person), h.Cluster, h.Namespace + "/" + h.Pod, stateOf(h), recordingOf(h), command,
+		})
+	}
+	var b strings.Builder
+	writeTable(&b, "ID\tSTARTED\tLASTED\tCLIENT\tCLUSTER\tPOD\tSTATE\tRECORDING\tCOMMAND", rows)
+	_, err := io.WriteString(s.out, b.String()[1:])
+	return err
+}
+
+func stateOf(s recording.Session) string {
+	switch {
+	case s.Ended.IsZero():
+		return "running"
+	case s.ExitCode != nil:
+		return fmt.Sprint("exit ", *s.ExitCode)
+	case s.EndedBy != "":
+		return "ended: " + s.EndedBy
+	}
+	return "ended"
+}
+
+func recordingOf(s recording.Session) string {
+	if !s.Recorded {
+		return "none"
+	}
+	var parts []string
+	if s.Bytes > 0 {
+		parts = append(parts, byteSize(s.Bytes))
+	}
+	if s.Encrypted {
+		parts = append(parts, "encrypted")
+	}
+	if s.Failure != "" {
+		parts = append(parts, "INCOMPLETE")
+	}
+	return cmp.Or(strings.Join(parts, ", "), "yes")
+}
+
+// moment is a flag for a time in the past.
+type moment struct{ *time.Time }
+
+func (moment) Type() string { return "string" }
+
+func (m moment) String() string {
+	if m.IsZero() {
+		return ""
+	}
+	return m.Format(time.RFC3339)
+}
+
+func (m moment) Set(text string) error {
+	if ago, err := time.ParseDuration(text); err == nil && ago >= 0 {
+		*m.Time = time.Now().Add(-ago)
+		return nil
+	}
+	if days, err := strconv.ParseUint(strings.TrimSuffix(text, "d"), 10, 16); err == nil && strings.HasSuffix(text, "d") {
+		*m.Time = time.Now().AddDate(0, 0, -int(days))
+		return nil
+	}
+	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04:05", "2006-01-02T15:04", time.DateOnly} {
+		if at, err := time.ParseInLocation(layout, strings.Replace(text, " ", "T", 1), time.Local); err == nil {
+			*m.Time = at
+			return nil
+		}
+	}
+	return errors.New("want a duration such as 24h or 7d, or a time such as 2026-03-01 or 2026-03-01T14:30")
+}

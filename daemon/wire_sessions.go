@@ -1,0 +1,16 @@
+package daemon
+
+import (
+	"context"
+
+	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/internal/daemon/shells"
+)
+
+// answerSessions serves kuberelay sessions, from the directory that is configured now.
+func (w wiring) answerSessions(ctx context.Context, r admin.SessionRequest) (admin.SessionAnswer, error) {
+	return shells.Of(w.d.shells).Answer(ctx, r)
+}
+
+// shellStatus is what the status shows of shells and recordings.
+func (w wiring) shellStatus() admin.Status { return shells.Status(w.d.shells) }

@@ -151,6 +151,21 @@ func TestAnEncryptedRecordingIsDecryptedByTheCommand(t *testing.T) {
 	}
 }
 
+func TestTheManualsCommandsForSessions(t *testing.T) {
+	_, block, _ := strings.Cut(read(t, "../docs/recordings.md"), "the tests of cli run it -->\n```sh\n")
+	block, _, _ = strings.Cut(block, "```")
+	b := newBastion(t)
+	earlier, id := b.shell(relay.AliceToken, "command=true", "")
+	b.end(earlier, id)
+	_, id = b.shell(relay.AliceToken, "command=sh", "$ cat /etc/passwd\r\n")
+	cmd := command(t, "bash", "-eo", "pipefail", "-c", `kuberelay() { "$PROGRAM" "$@" --control-socket=control; }; `+
+		strings.NewReplacer("3fa9c1d2", id[:8], "/var/log/kuberelay/audit.jsonl", "audit").Replace(block))
+	cmd.Path, cmd.Dir, cmd.Env = "/bin/bash", b.Dir, append(cmd.Env, "PROGRAM="+cmd.Path)
+	if r := execute(t, cmd); r.code != 0 || strings.Count(r.stdout, "passwd") != 2 || !strings.Contains(r.stdout, "No recording is missing") {
+		t.Errorf("%s: %+v", block, r)
+	}
+}
+
 func TestMistakesWithSessions(t *testing.T) {
 	const id = "3fa9c1d2-77e0-4c55-9d1e-0a6b1f0c2d3e"
 	dir := t.TempDir()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -13,7 +14,6 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/daemon"
-	"github.com/kuberelay/kuberelay/internal/cli/logging"
 	"github.com/kuberelay/kuberelay/internal/cli/portforward"
 	"github.com/kuberelay/kuberelay/internal/net/listen"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
@@ -123,20 +123,11 @@ func runForward(s streams, flags config.ProxyFlags, conn *connection, o portforw
 			return err
 		}
 	}
-	log, level, err := logging.New(s.err, cfg.Log.Level, cfg.Log.Format)
-	if err != nil {
-		return err
-	}
-	restore, err := logging.CaptureLibraries(log)
+	log, level, restore, err := openLog(s, cfg, slices.Concat(warnings, conn.warnings(), more))
 	if err != nil {
 		return err
 	}
 	defer restore()
-	for _, list := range [][]string{warnings, conn.warnings(), more} {
-		for _, text := range list {
-			log.Warn(text)
-		}
-	}
 
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
@@ -153,7 +144,7 @@ func runForward(s streams, flags config.ProxyFlags, conn *connection, o portforw
 	pipe := portforward.NewPipe()
 	cfg.Listeners[0].Address = "systemd:forward" // the address of any inherited listener
 	d, err := daemon.New(cfg, daemon.Options{
-		Log: log, Level: &level, Version: version(), CacheDirectory: cacheDirectory(),
+		Log: log, Level: level, Version: version(), CacheDirectory: cacheDirectory(),
 		Inherited: listen.Inherited{"forward": {pipe}},
 	})
 	if err != nil {

@@ -15,7 +15,6 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/daemon"
-	"github.com/kuberelay/kuberelay/internal/cli/logging"
 	"github.com/kuberelay/kuberelay/proxy/filter"
 )
 
@@ -176,24 +175,15 @@ func runProxy(s streams, flags config.ProxyFlags, conn *connection, activated bo
 	if activated { // the owner could exec without the proxy, too
 		more = slices.DeleteFunc(more, func(w string) bool { return w == filter.RelaxedWarning })
 	}
-	log, level, err := logging.New(s.err, cfg.Log.Level, cfg.Log.Format)
-	if err != nil {
-		return err
-	}
-	restore, err := logging.CaptureLibraries(log)
+	log, level, restore, err := openLog(s, cfg, slices.Concat(warnings, conn.warnings(), more))
 	if err != nil {
 		return err
 	}
 	defer restore()
-	for _, list := range [][]string{warnings, conn.warnings(), more} {
-		for _, text := range list {
-			log.Warn(text)
-		}
-	}
 	traces := newTraces(log)
 	p := program{
 		config: cfg, log: log,
-		options: daemon.Options{Log: log, Level: &level, Version: version(), Tracing: traces.ofRequests(), CacheDirectory: cacheDirectory()},
+		options: daemon.Options{Log: log, Level: level, Version: version(), Tracing: traces.ofRequests(), CacheDirectory: cacheDirectory()},
 		served: func(d *daemon.Daemon) error { // the line is kubectl proxy's: programs learn the port from it
 			_, err := fmt.Fprintf(s.out, "Starting to serve on %s\n", d.Addr(config.ProxyListener))
 			return err

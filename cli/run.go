@@ -10,6 +10,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/daemon"
+	"github.com/kuberelay/kuberelay/internal/cli/logging"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
@@ -24,6 +25,20 @@ type program struct {
 	manager serviceManager
 	// reloads makes SIGHUP reload the configuration instead of stopping the process.
 	reloads bool
+}
+
+// openLog makes the log of a command that runs a daemon, and writes the warnings to it. Libraries
+// write there, too, until restore is called.
+func openLog(s streams, cfg *config.Configuration, warnings []string) (_ *zap.Logger, _ *zap.AtomicLevel, restore func(), err error) {
+	log, level, err := logging.New(s.err, cfg.Log.Level, cfg.Log.Format)
+	if err != nil {
+		return nil, nil, nil, err
+	}
+	restore, err = logging.CaptureLibraries(log)
+	for _, text := range warnings {
+		log.Warn(text)
+	}
+	return log, &level, restore, err
 }
 
 var (

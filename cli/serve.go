@@ -12,7 +12,6 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/daemon"
-	"github.com/kuberelay/kuberelay/internal/cli/logging"
 	sdnotify "github.com/kuberelay/kuberelay/internal/cli/sdnotify"
 	"github.com/kuberelay/kuberelay/internal/net/listen"
 )
@@ -59,19 +58,12 @@ func runServe(s streams, file string) (err error) {
 	if err != nil {
 		return err
 	}
-	log, level, err := logging.New(s.err, cfg.Log.Level, cfg.Log.Format)
-	if err != nil {
-		return err
-	}
-	manager.log = log
-	restore, err := logging.CaptureLibraries(log)
+	log, level, restore, err := openLog(s, cfg, cfg.Warnings(time.Now()))
 	if err != nil {
 		return err
 	}
 	defer restore()
-	for _, warning := range cfg.Warnings(time.Now()) {
-		log.Warn(warning)
-	}
+	manager.log = log
 	inherited, err := listen.Systemd()
 	if err != nil {
 		return err
@@ -80,7 +72,7 @@ func runServe(s streams, file string) (err error) {
 	p := program{
 		config: cfg, log: log, manager: manager, reloads: true,
 		options: daemon.Options{
-			Log: log, Level: &level, Version: version(),
+			Log: log, Level: level, Version: version(),
 			ConfigFile: file,
 			Load:       load,
 			Inherited:  inherited,

@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/duration"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/config"
 )
 
 // statusTable renders a status as text: a summary, then a table for each kind of object.
@@ -177,6 +178,8 @@ func listenerRows(s admin.Status) (rows [][]any) {
 		tls := "no"
 		if l.TLS {
 			tls = "yes"
+		} else if config.Mode(l.Mode).Passes() {
+			tls = "untouched"
 		}
 		rows = append(rows, []any{l.Name, l.Address, l.Mode, l.Cluster, tls, strings.Join(l.Identify, ",")})
 	}

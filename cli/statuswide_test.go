@@ -79,3 +79,11 @@ team       b              https://b:8444
 		t.Errorf("got %s, want in it %s", got, want)
 	}
 }
+
+func TestPassedConnectionsKeepTheirTLS(t *testing.T) {
+	for _, row := range listenerRows(admin.Status{Listeners: []admin.ListenerStatus{{Mode: "passthrough"}, {Mode: "connect"}}}) {
+		if row[4] != "untouched" {
+			t.Errorf("row %q, want TLS untouched", row)
+		}
+	}
+}

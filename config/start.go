@@ -21,8 +21,8 @@ import (
 
 // Check is [Load], and also finds what would keep kuberelay serve from starting on this host as
 // this user: a state file that cannot be read, an audit log or a socket that cannot be created,
-// an address that the host does not have. It creates nothing, and accepts addresses that are in
-// use, as they are while kuberelay runs.
+// an address that the host does not have; and a kubeconfig that leads back to kuberelay. It creates
+// nothing, and accepts addresses that are in use, as they are while kuberelay runs.
 func Check(path string) (*Configuration, error) {
 	return loadWith(path, (*Configuration).checkStart)
 }
@@ -56,6 +56,9 @@ func (c *Configuration) checkStart(p *problems) {
 		p.addFields("gossip", c.Gossip.Check(ctx))
 	}
 	c.checkRelayStart(ctx, p)
+	for i := range c.Clusters {
+		p.add(fmt.Sprintf("clusters[%d].kubeconfig", i), c.Clusters[i].checkLoop(ctx, c.Listeners))
+	}
 	for i := range c.Listeners {
 		l := &c.Listeners[i]
 		check(fmt.Sprintf("listeners[%d].address", i), l.Address, func() error { return l.checkStart(ctx) })

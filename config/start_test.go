@@ -1,10 +1,14 @@
 package config
 
 import (
+	"net/http"
+	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"k8s.io/client-go/rest"
 )
 
 func TestWhatKeepsServeFromStarting(t *testing.T) {
@@ -38,5 +42,38 @@ func TestDirectoriesThatSystemdWillCreateAreAccepted(t *testing.T) {
 	}
 	if packagedUnit += "/none"; appendable(log) == nil {
 		t.Error("without the package, a missing directory is accepted")
+	}
+}
+
+func TestAKubeconfigMustNotLeadOnlyToItsOwnListener(t *testing.T) {
+	for name, c := range map[string]struct {
+		server, proxy, address, cluster string
+		others                          []string
+		loop                            bool
+	}{
+		"the same address":       {"http://127.0.0.1:8001", "", "127.0.0.1:8001", "prod", nil, true},
+		"a name, all addresses":  {"https://localhost", "", "0.0.0.0:443", "prod", nil, true},
+		"the egress proxy":       {"https://192.0.2.1:6443", "http://127.0.0.1:8001", "127.0.0.1:8001", "prod", nil, true},
+		"another port":           {"https://127.0.0.1:6443", "", "127.0.0.1:8001", "prod", nil, false},
+		"another host":           {"https://192.0.2.1:6443", "", "0.0.0.0:6443", "prod", nil, false},
+		"another local address":  {"https://127.0.0.2:6443", "", "127.0.0.1:6443", "prod", nil, false},
+		"another cluster's":      {"http://127.0.0.1:8001", "", "127.0.0.1:8001", "dev", nil, false},
+		"there is a real server": {"https://127.0.0.1:8001", "", "127.0.0.1:8001", "prod", []string{"https://192.0.2.1:6443"}, false},
+	} {
+		cluster := DefaultCluster("prod", Connection{Load: func() (*rest.Config, error) {
+			return &rest.Config{Host: c.server, Proxy: func(*http.Request) (*url.URL, error) {
+				if c.proxy == "" {
+					return nil, nil
+				}
+				return url.Parse(c.proxy)
+			}}, nil
+		}})
+		cluster.Servers = c.others
+		cfg := Configuration{Clusters: []Cluster{cluster}, Listeners: []Listener{DefaultListener("l", c.address, c.cluster)}}
+		var p problems
+		cfg.checkStart(&p)
+		if c.loop != (len(p) > 0) || c.loop && (p[0].Path != "clusters[0].kubeconfig" || !strings.Contains(p[0].Error(), `leads to kuberelay's own listener "l"`)) {
+			t.Errorf("%s: problems: %v", name, p)
+		}
 	}
 }

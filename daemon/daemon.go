@@ -69,7 +69,7 @@ type Options struct {
 type Daemon struct {
 	options Options
 	log     *zap.Logger
-	started time.Time
+	started atomic.Pointer[time.Time] // never nil
 
 	metrics  *admin.Metrics
 	admin    *admin.Server // nil: off
@@ -92,6 +92,7 @@ type Daemon struct {
 	views    views
 	files    files
 
+	starting  *lock.Mutex                // held by Start, which works on the first generation
 	reloading *lock.Mutex                // held while the generation is replaced
 	stopped   bool                       // guarded by reloading: no reload begins any more
 	current   atomic.Pointer[generation] // what the configuration in force was built into
@@ -174,7 +175,9 @@ var (
 // that are configured for one cluster turn out to belong to different ones. ctx bounds
 // only the start. [Daemon.Stop] ends what Start has begun, also after an error.
 func (d *Daemon) Start(ctx context.Context) error {
-	d.started = time.Now()
+	d.starting.Lock()
+	defer d.starting.Unlock()
+	d.started.Store(new(time.Now()))
 	d.faults.Start(d.background, &d.work)
 	d.store.Log()
 	g := d.current.Load()
@@ -183,6 +186,7 @@ func (d *Daemon) Start(ctx context.Context) error {
 			return err
 		}
 	}
+	g.warnOfLoops(ctx, d.log)
 	if err := d.startAdmin(ctx); err != nil {
 		return err
 	}

@@ -19,7 +19,8 @@ import (
 // builds the next one, which takes over what has not changed.
 type generation struct {
 	config      *config.Configuration
-	hash        string // of what hosts have in common
+	hash        string           // of what hosts have in common
+	files       configdiff.Files // as they were when it was built
 	clusters    []*upstreams.Cluster
 	credentials map[string]*credential
 	listeners   []*frontend.Listener
@@ -57,7 +58,7 @@ type builder struct {
 // generate builds a configuration, and takes over from an old generation what has not
 // changed. It starts nothing, and leaves the old generation as it was.
 func (d *Daemon) generate(cfg *config.Configuration, old *generation, undo *cleanups) (*generation, error) {
-	next := &generation{config: cfg, hash: cfg.Hash(), credentials: make(map[string]*credential)}
+	next := &generation{config: cfg, hash: cfg.Hash(), files: configdiff.ReadFiles(cfg), credentials: make(map[string]*credential)}
 	b := &builder{wiring: wiring{d}, next: next, old: old, undo: undo}
 	for _, step := range []func() error{b.clusters, b.credentials, b.auditLog, b.access, b.listeners} {
 		if err := step(); err != nil {

@@ -59,6 +59,10 @@ func (d *Daemon) reload(ctx context.Context, force bool) (changed []string, err 
 	if d.options.Load == nil {
 		return nil, errNoFile
 	}
+	if err := d.starting.Await(ctx, reloadTimeout); err != nil {
+		return nil, err
+	}
+	d.starting.Unlock()
 	if err := d.reloading.Await(ctx, reloadTimeout); err != nil {
 		return nil, err
 	}
@@ -136,6 +140,7 @@ func (d *Daemon) replace(ctx context.Context, cfg *config.Configuration, old *ge
 	for _, l := range next.fresh.listeners {
 		l.Serve(d.background, &d.work)
 	}
+	next.warnOfLoops(ctx, d.log)
 	limits := make(map[string]limit.Config, len(cfg.Clients))
 	for i := range cfg.Clients {
 		limits[cfg.Clients[i].Name] = cfg.Clients[i].Limits
@@ -145,7 +150,7 @@ func (d *Daemon) replace(ctx context.Context, cfg *config.Configuration, old *ge
 		_ = d.setLogLevel(cfg.Log.Level) // validated with the configuration
 	}
 	d.retire(old, next)
-	changed := slices.Concat(next.changed, configdiff.Changes(old.config, cfg))
+	changed := slices.Concat(next.changed, next.files.Since(old.files), configdiff.Changes(old.config, cfg))
 	if len(next.waiting) > 0 {
 		changed = append(changed, "waiting for a restart: "+strings.Join(next.waiting, ", "))
 	}

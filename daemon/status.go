@@ -31,7 +31,8 @@ func (d *Daemon) Status() admin.Status {
 		clusters = append(clusters, c.Status())
 	}
 	s, _ := peers()
-	s.Version, s.StartedAt, s.UptimeSeconds = d.options.Version, d.started, int64(time.Since(d.started).Seconds())
+	s.Version, s.StartedAt = d.options.Version, *d.started.Load()
+	s.UptimeSeconds = int64(time.Since(s.StartedAt).Seconds())
 	s.Draining, s.Stalled = d.stopping.Load(), d.faults.Status()
 	s.InFlight, _ = inFlight()
 	s.Traffic = d.traffic.Status()

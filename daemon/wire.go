@@ -62,6 +62,8 @@ func newDaemon(o Options) *Daemon {
 		users:   identify.NewUsers(),
 	}
 	d.background, d.cancel = context.WithCancel(context.Background())
+	d.started.Store(new(time.Now()))
+	d.starting = lock.New("a start", reloadTimeout, nil)
 	d.reloading = lock.New("a reload", reloadTimeout, d.pulse.Of(stuckReload).Beat("a reload in progress"))
 	d.reloads.Store(&reloadState{loaded: time.Now(), hash: hashFile(o.ConfigFile)})
 	d.faults = &faults.Reporter{Log: d.log, Metrics: d.metrics, Pulse: &d.pulse, Event: d.events.Add}
@@ -103,7 +105,7 @@ func (w wiring) newPeers(c gossip.Config) (*peering.Mesh, error) {
 		Effect:     d.enforcer.Effect,
 		Listen:     d.options.Listen,
 		Self: func() gossip.Particulars {
-			return gossip.Particulars{Version: d.options.Version, ConfigHash: d.current.Load().hash, Started: d.started}
+			return gossip.Particulars{Version: d.options.Version, ConfigHash: d.current.Load().hash, Started: *d.started.Load()}
 		},
 		Load: func() gossip.Load {
 			now := inFlight(&d.registry)

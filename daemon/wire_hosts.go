@@ -36,7 +36,7 @@ func (w wiring) report(cluster string) (r hosts.Report) {
 	switch {
 	case d.stopping.Load():
 		r.Problem = hosts.Stopping
-	case w.hasPeers() && peering.Uninformed(d.peers, d.started):
+	case w.hasPeers() && peering.Uninformed(d.peers, *d.started.Load()):
 		r.Problem = hosts.Starting
 	case r.Problem == "" && g.audit.Blocks() && g.audit.Healthy() != nil:
 		r.Problem = hosts.NoAudit

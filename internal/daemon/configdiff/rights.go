@@ -45,7 +45,7 @@ func Rights(old, now *config.Configuration) (sentences []string) {
 			compare(c.Name, c, &config.Client{})
 		}
 	}
-	var less []string
+	sentences, less := listenerRights(old, now)
 	for _, change := range order {
 		sentence := message.List(same[change]) + ": " + change
 		if strings.HasPrefix(change, mayNoLonger) {
@@ -58,8 +58,8 @@ func Rights(old, now *config.Configuration) (sentences []string) {
 }
 
 const (
-	// mayNoLonger begins what a client has less than before.
-	mayNoLonger = "may no longer "
+	// mayNow and mayNoLonger begin what somebody has more, and less, than before.
+	mayNow, mayNoLonger = "may now ", "may no longer "
 	// mostGone is how many of a policy's rights that are gone are named, and things of each.
 	mostGone = 10
 )
@@ -153,7 +153,7 @@ func (of *comparison) policies(before, after string) (all []difference) {
 		}
 	}
 	if !reflect.DeepEqual(b.Rules, a.Rules) {
-		add("may now ", a.Beyond(*b, math.MaxInt), after)
+		add(mayNow, a.Beyond(*b, math.MaxInt), after)
 		gone := b.Beyond(*a, mostGone)
 		add(mayNoLonger, gone[:min(len(gone), mostGone)], before)
 		if more := len(gone) - mostGone; more > 0 {

@@ -123,3 +123,32 @@ func TestNoNewRightIsLeftOut(t *testing.T) {
 		t.Errorf("of 12 rules that are gone, these are named: %q", got)
 	}
 }
+
+func TestListenersThatIdentifyNobodyGiveRights(t *testing.T) {
+	with := func(mode config.Mode, cluster string, networks ...string) *config.Configuration {
+		l := config.DefaultListener("l", "10.0.0.1:6443", cluster)
+		l.Mode, l.AllowedCIDRs = mode, networks
+		return &config.Configuration{Listeners: []config.Listener{l}}
+	}
+	unfiltered := with(config.Single, "prod")
+	unfiltered.Listeners[0].Filter.Disabled = true
+	const connect, act = " connect to cluster prod through listener l", " act as the kubeconfig's user of cluster prod through listener l"
+	for name, c := range map[string]struct {
+		old, now *config.Configuration
+		want     []string
+	}{
+		"a wider network":       {with(config.Passthrough, "prod", "10.1.0.0/24"), with(config.Passthrough, "prod", "10.0.0.0/8"), []string{"10.0.0.0/8, outside 10.1.0.0/24: may now" + connect}},
+		"a narrower network":    {with(config.Connect, "prod", "10.0.0.0/8"), with(config.Connect, "prod", "10.1.0.0/24"), []string{"10.0.0.0/8, outside 10.1.0.0/24: may no longer" + connect}},
+		"the first network":     {with(config.Connect, "prod"), with(config.Connect, "prod", "fd00::/8"), []string{"fd00::/8: may now" + connect, "anyone who reaches 10.0.0.1:6443: may no longer" + connect}},
+		"another way to pass":   {with(config.Connect, "prod", "10.0.0.0/8"), with(config.Passthrough, "prod", "10.0.0.0/8"), nil},
+		"another cluster":       {with(config.Connect, "dev", "10.0.0.0/8"), with(config.Connect, "prod", "10.0.0.0/8"), []string{"10.0.0.0/8: may now" + connect, "10.0.0.0/8: may no longer connect to cluster dev through listener l"}},
+		"it becomes single":     {with(config.Passthrough, "prod", "10.0.0.0/8"), with(config.Single, "prod"), []string{"anyone who reaches 10.0.0.1:6443: may now" + act, "10.0.0.0/8: may no longer" + connect}},
+		"it becomes shared":     {with(config.Single, "prod"), with(config.Shared, "prod"), []string{"anyone who reaches 10.0.0.1:6443: may no longer" + act}},
+		"it stays single":       {with(config.Single, "prod"), with(config.Single, "prod"), nil},
+		"it has another filter": {with(config.Single, "prod"), unfiltered, []string{"anyone who reaches 10.0.0.1:6443: may" + act + ", with another filter"}},
+	} {
+		if diff := cmp.Diff(c.want, Rights(c.old, c.now)); diff != "" {
+			t.Errorf("%s: want -, got +:\n%s", name, diff)
+		}
+	}
+}

@@ -329,3 +329,20 @@ func TestAnAddressThatMustNotBeServed(t *testing.T) {
 		t.Errorf("address %q", l.Address())
 	}
 }
+
+func TestAListenerThatBecomesSingleOnAllAddressesIsWarnedOf(t *testing.T) {
+	for address, want := range map[string]int{"0.0.0.0:0": 1, "127.0.0.1:0": 0} {
+		c := config.DefaultListener("l", address, "test")
+		c.Mode, c.AllowedCIDRs = config.Passthrough, []string{"127.0.0.0/8"}
+		f := start(t, c)
+		c.Mode, c.AllowedCIDRs = config.Single, nil
+		for range 2 {
+			if err := f.Update(f.service(c)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if n := f.logs.FilterMessageSnippet("not on a loopback address").Len(); n != want {
+			t.Errorf("%s: %d warnings, want %d", address, n, want)
+		}
+	}
+}

@@ -42,7 +42,8 @@ type Options struct {
 }
 
 // Listener is one address and what is served there. Its methods are safe for
-// concurrent use, except that [Listener.Open] comes before all that use sockets.
+// concurrent use, except that [Listener.Open] comes before all that use sockets, other than
+// [Listener.Addr].
 type Listener struct {
 	options Options
 	log     *zap.Logger
@@ -55,6 +56,7 @@ type Listener struct {
 	passed  *passthrough.Server // takes the connections in the modes passthrough and connect
 	host    hostAddresses
 
+	addr        atomic.Pointer[net.Addr]  // of the first socket, for the status; nil before Open
 	revocations atomic.Pointer[crl.Lists] // in force for clients' certificates; nil: there are none
 
 	refusals  logthrottle.Throttle // log lines about refused connections
@@ -106,10 +108,10 @@ func (l *Listener) Address() string { return l.address }
 
 // Addr is the address in use; nil before [Listener.Open].
 func (l *Listener) Addr() net.Addr {
-	if len(l.sockets) == 0 {
-		return nil
+	if addr := l.addr.Load(); addr != nil {
+		return *addr
 	}
-	return l.sockets[0].Addr()
+	return nil
 }
 
 // Open opens the address. Connections wait in the kernel's queue until
@@ -127,6 +129,7 @@ func (l *Listener) Open(ctx context.Context) error {
 		l.sockets = nil
 		return err
 	}
+	l.addr.Store(new(sockets[0].Addr()))
 	return nil
 }
 
@@ -152,10 +155,7 @@ var (
 // Serve answers the connections of an opened listener on goroutines of their own,
 // until it is closed.
 func (l *Listener) Serve(ctx context.Context, work *sync.WaitGroup) {
-	if l.Config().Mode == config.Single && !listen.Loopback(l.Addr()) {
-		l.log.Warn("the listener is not on a loopback address: anyone who reaches it calls the cluster with this kubeconfig's credential",
-			zap.Stringer("address", l.Addr()))
-	}
+	l.warnIfExposed()
 	for _, socket := range l.sockets {
 		l.accepting.Add(1)
 		serving.Loop(ctx, work, func() {
@@ -164,6 +164,16 @@ func (l *Listener) Serve(ctx context.Context, work *sync.WaitGroup) {
 				l.options.Failed(fmt.Errorf("listener %s: %w", l.Config().Name, err))
 			}
 		}, l.accepting.Done)
+	}
+}
+
+// warnIfExposed warns of a single listener that other machines can reach.
+func (l *Listener) warnIfExposed() {
+	for _, socket := range l.sockets {
+		if l.Config().Mode == config.Single && !listen.Loopback(socket.Addr()) {
+			l.log.Warn("the listener is not on a loopback address: anyone who reaches it calls the cluster with this kubeconfig's credential",
+				zap.Stringer("address", socket.Addr()))
+		}
 	}
 }
 

@@ -41,6 +41,9 @@ func (l *Listener) Update(s *Service) error {
 	if old == nil {
 		return nil
 	}
+	if old.Config.Mode != s.Config.Mode || old.Config.Cluster != s.Config.Cluster {
+		l.warnIfExposed()
+	}
 	if old.Config.Mode == config.Single && s.Config.Mode != config.Single {
 		old.Remove()
 	}

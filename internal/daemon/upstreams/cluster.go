@@ -109,12 +109,12 @@ type Cluster struct {
 	route      *proxy.Cluster
 	status     stall.Query[admin.ClusterStatus]
 
-	background context.Context // set by Start; ends the paced endings of streams
-	cancel     context.CancelFunc
 	work       sync.WaitGroup
 	rediscover chan struct{} // cap 1: the configuration of the discovery has changed
 
 	mu         sync.Mutex
+	background context.Context               // set by Start; ends the paced endings of streams
+	cancel     context.CancelFunc            // ends background
 	members    map[string]*member            // by host:port
 	removed    map[string]context.CancelFunc // by host:port; each ends [Hooks.Removed]
 	discovered []string                      // host:port, of the last successful lookup
@@ -230,8 +230,10 @@ var (
 // Start begins the background work: probes, discovery, watching files.
 // [Cluster.Close] ends it.
 func (c *Cluster) Start(ctx context.Context) {
-	ctx, c.cancel = context.WithCancel(ctx)
-	c.background = ctx
+	ctx, cancel := context.WithCancel(ctx)
+	c.mu.Lock() // an operator's or a peer's drain may come before the start
+	c.background, c.cancel = ctx, cancel
+	c.mu.Unlock()
 	run := func(what *guard.Place, f func(context.Context) error) {
 		what.Loop(ctx, &c.work, func() {
 			if err := f(ctx); err != nil && ctx.Err() == nil {
@@ -260,9 +262,10 @@ func (c *Cluster) Start(ctx context.Context) {
 func (c *Cluster) Close() {
 	c.mu.Lock()
 	c.ending = true
+	cancel := c.cancel
 	c.mu.Unlock()
-	if c.cancel != nil {
-		c.cancel()
+	if cancel != nil {
+		cancel()
 	}
 	c.work.Wait()
 	c.kubeconfig.Close() // without the lock: a plugin's last answer may still call refresh

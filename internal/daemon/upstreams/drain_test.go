@@ -2,7 +2,10 @@ package upstreams
 
 import (
 	"slices"
+	"sync"
 	"testing"
+
+	"k8s.io/client-go/rest"
 )
 
 func TestThePoolFollowsWhatIsDrained(t *testing.T) {
@@ -33,5 +36,22 @@ func TestStreamsEndOnceWhereAServerIsDrained(t *testing.T) {
 	c.Close()
 	if slices.Contains(c.called, "drain "+all[0].Addr) {
 		t.Error("the streams at a server that was drained before were ended again")
+	}
+}
+
+// A peer's drain may come while the host starts. The race detector judges that.
+func TestADrainMayComeDuringTheStart(t *testing.T) {
+	api := servers(t, 1)[0]
+	c := build(t, func() (*rest.Config, error) {
+		return &rest.Config{Host: api.URL, TLSClientConfig: rest.TLSClientConfig{CAData: api.CAPEM}}, nil
+	})
+	var drain sync.WaitGroup
+	drain.Go(func() { c.SetDrained([]string{api.Addr}) })
+	c.await("the drain has begun", func() bool { return c.pool.Status()[0].Draining })
+	c.Start(t.Context())
+	drain.Wait()
+	c.awaitState(api.Addr, "READY")
+	if !c.pool.Status()[0].Draining {
+		t.Error("the server is not drained")
 	}
 }

@@ -1,0 +1,61 @@
+package configdiff
+
+import (
+	"crypto/sha256"
+	"maps"
+	"os"
+	"slices"
+
+	"github.com/kuberelay/kuberelay/config"
+)
+
+// Files are digests of the keys, certificates and credentials that a configuration names, by path.
+type Files map[string][sha256.Size]byte
+
+// ReadFiles reads the files of a configuration. It leaves out those that cannot be read.
+func ReadFiles(c *config.Configuration) Files {
+	relay := c.Gossip.Relay
+	paths := append([]string{relay.CertFile, relay.KeyFile, relay.CAFile, c.Webhook.URLFile}, c.Gossip.SecretKeyFiles...)
+	for i := range c.Listeners {
+		if t := c.Listeners[i].TLS; t != nil {
+			paths = append(paths, t.CertFile, t.KeyFile, t.ClientCAFile, t.ClientCRLFile)
+		}
+	}
+	for i := range c.Clusters {
+		paths = append(paths, c.Clusters[i].Kubeconfig.Path)
+	}
+	for i := range c.Credentials {
+		paths = append(paths, c.Credentials[i].Files()...)
+		if pair := c.Credentials[i].ClientCertificate; pair != nil {
+			paths = append(paths, pair.CertFile)
+		}
+	}
+	for i := range c.Clients {
+		for _, m := range c.Clients[i].Match {
+			if m.OIDC != nil {
+				paths = append(paths, m.OIDC.Settings(c.Issuers).CAFile)
+			}
+		}
+	}
+	slices.Sort(paths)
+	files := Files{}
+	for _, path := range slices.Compact(paths) {
+		if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() { // a pipe would block
+			continue
+		}
+		if content, err := os.ReadFile(path); err == nil {
+			files[path] = sha256.Sum256(content)
+		}
+	}
+	return files
+}
+
+// Since describes which files had other content at an earlier reading.
+func (f Files) Since(old Files) (changes []string) {
+	for _, path := range slices.Sorted(maps.Keys(f)) {
+		if before, known := old[path]; known && before != f[path] {
+			changes = append(changes, "file "+path+" has new content")
+		}
+	}
+	return shorten(changes, "files")
+}

@@ -1,0 +1,30 @@
+package listen
+
+import (
+	"context"
+	"net"
+	"slices"
+)
+
+// Reaches reports whether a connection from this host to host:port would arrive at a bound address.
+// The host is looked up only if the ports are the same; if that fails, the answer is false.
+func Reaches(ctx context.Context, target string, bound net.Addr) bool {
+	tcp, ok := bound.(*net.TCPAddr)
+	host, service, err := net.SplitHostPort(target)
+	if !ok || err != nil {
+		return false
+	}
+	if port, err := net.DefaultResolver.LookupPort(ctx, "tcp", service); err != nil || port != tcp.Port {
+		return false
+	}
+	ips, _ := net.DefaultResolver.LookupIP(ctx, "ip", host)
+	return slices.ContainsFunc(ips, func(ip net.IP) bool { return ip.Equal(tcp.IP) || tcp.IP.IsUnspecified() && isLocal(ip) })
+}
+
+func isLocal(ip net.IP) bool {
+	own, _ := net.InterfaceAddrs() // without them, only loopback addresses are known
+	return ip.IsLoopback() || slices.ContainsFunc(own, func(a net.Addr) bool {
+		network, ok := a.(*net.IPNet)
+		return ok && network.IP.Equal(ip)
+	})
+}

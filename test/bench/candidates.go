@@ -66,6 +66,8 @@ func (e environment) start(ctx context.Context, name string) (*proxy, error) {
 		return d.overHTTP2(), nil
 	case passthrough, haproxyTCP:
 		return e.startPassing(ctx, name)
+	case webSocket, webSocketRecorded, webSocketEncrypted, overSPDY, overSPDYRecorded:
+		return e.startForShells(ctx, name)
 	case direct:
 		return e.origin.direct(), nil
 	}

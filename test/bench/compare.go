@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -55,6 +56,10 @@ func (c config) selected() []part {
 		if len(c.only) > 0 && !slices.Contains(c.only, p.name) {
 			continue
 		}
+		if p.variants {
+			parts = append(parts, p)
+			continue
+		}
 		for _, name := range c.with {
 			if !slices.Contains(p.proxies, name) {
 				p.proxies = append(p.proxies, name)
@@ -106,8 +111,9 @@ func (p part) run(ctx context.Context, env environment) (*table, error) {
 		}
 		return p.measure(ctx, env, candidate)
 	}
-	for round := range env.rounds {
-		progress("%s, round %d/%d", p.name, round+1, env.rounds)
+	rounds := min(env.rounds, cmp.Or(p.mostRounds, env.rounds))
+	for round := range rounds {
+		progress("%s, round %d/%d", p.name, round+1, rounds)
 		for i := range p.proxies {
 			name := p.proxies[(i+round)%len(p.proxies)] // no one always comes first
 			if failed[name] != nil {

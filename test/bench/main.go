@@ -12,6 +12,9 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/go-logr/logr"
+	"k8s.io/klog/v2"
 )
 
 // config is what the flags say.
@@ -38,6 +41,7 @@ func main() { os.Exit(command(os.Args[1:])) }
 func command(args []string) int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
+	klog.SetLogger(logr.Discard()) // Kubernetes' libraries log an error at the end of each shell
 	var err error
 	switch {
 	case len(args) > 0 && args[0] == "origin":

@@ -179,6 +179,7 @@ func originHandler() http.Handler {
 		})
 	}
 	mux.HandleFunc(echoPath, serveEcho)
+	mux.HandleFunc(execPath, serveExec)
 	var watches atomic.Int64
 	mux.HandleFunc("GET /watches", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, watches.Load()) })
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -39,11 +39,16 @@ func (r *result) writePage(file string, parts []part) error {
 
 func row(cells ...string) string { return "| " + strings.Join(cells, " | ") + " |\n" }
 
-// figures returns the Markdown table of the medians.
+// figures returns the Markdown tables of the medians.
 func (r *result) figures(parts []part) string {
 	rows := []string{row("part", "figure", "kuberelay", "HAProxy", "nginx", "kubectl proxy"), "|---|---|--:|--:|--:|--:|\n"}
+	var variants []string
 	for i, p := range parts {
 		title := "`" + p.name + "`: " + p.title
+		if p.variants {
+			variants = append(variants, "\n"+r.Tables[i].byProxy(title, p))
+			continue
+		}
 		for _, figure := range p.published {
 			cells := []string{title, figure}
 			for _, column := range [][]string{{relay, passthrough}, {haproxy, haproxyTCP}, {nginx}, {kubectl}} {
@@ -57,6 +62,19 @@ func (r *result) figures(parts []part) string {
 			}
 			rows, title = append(rows, row(cells...)), ""
 		}
+	}
+	return strings.Join(append(rows, variants...), "")
+}
+
+// byProxy returns a Markdown table with a row for each proxy of a part.
+func (t *table) byProxy(title string, p part) string {
+	rows := []string{row(append([]string{title}, p.published...)...), "|---|" + strings.Repeat("--:|", len(p.published)) + "\n"}
+	for _, name := range p.proxies {
+		cells := []string{name}
+		for _, figure := range p.published {
+			cells = append(cells, spreadOf(t.over(name, figure)).formatMedian())
+		}
+		rows = append(rows, row(cells...))
 	}
 	return strings.Join(rows, "")
 }

@@ -28,6 +28,11 @@ type part struct {
 	fresh bool
 	// nginxOrigin says that nginx plays the API servers, in place of the bench's own origin.
 	nginxOrigin bool
+	// variants says that the proxies are all kuberelay, set up for this part alone: -with and
+	// -before add none, and the page has a table with a row for each.
+	variants bool
+	// mostRounds bounds -rounds for a part that takes long; zero: no bound.
+	mostRounds int
 	// measure returns the values of figures. -before compares the first.
 	measure func(context.Context, environment, *proxy) ([]float64, error)
 	figures []string
@@ -37,7 +42,7 @@ type part struct {
 }
 
 func (c config) parts() []part {
-	return slices.Concat(c.requestParts(), c.watchParts(), c.passthroughParts())
+	return slices.Concat(c.requestParts(), c.watchParts(), c.passthroughParts(), []part{shellsPart()})
 }
 
 func (c config) requestParts() []part {

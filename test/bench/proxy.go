@@ -27,6 +27,7 @@ type proxy struct {
 	direct bool        // it is an origin, so clients send the token
 	cmd    *exec.Cmd   // nil if the process is another's to stop
 	log    string      // the file with its standard error
+	shells *shellSetup // only in the part "shells"
 }
 
 var panicked = regexp.MustCompile(`(?im)^.*(\bpanic|DATA RACE|fatal error:)`)
@@ -50,6 +51,9 @@ func (p *proxy) stop() {
 	kill := time.AfterFunc(5*time.Second, func() { _ = p.cmd.Process.Kill() })
 	defer kill.Stop()
 	_ = p.cmd.Wait()
+	if p.shells != nil {
+		_ = os.RemoveAll(p.shells.directory) // the run removes what is left
+	}
 }
 
 // environment is what all candidates are given.

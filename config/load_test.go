@@ -35,8 +35,8 @@ func load(t *testing.T, change ...func(string) string) *Configuration {
 
 func TestExampleLoads(t *testing.T) {
 	c := load(t)
-	if n := [...]int{len(c.Clusters), len(c.Credentials), len(c.Policies), len(c.Clients), len(c.Listeners)}; n != [...]int{2, 5, 2, 3, 5} {
-		t.Errorf("clusters, credentials, policies, clients, listeners = %v, want 2, 5, 2, 3, 5", n)
+	if n := [...]int{len(c.Clusters), len(c.Credentials), len(c.Policies), len(c.Clients), len(c.Listeners)}; n != [...]int{2, 5, 3, 3, 5} {
+		t.Errorf("clusters, credentials, policies, clients, listeners = %v, want 2, 5, 3, 3, 5", n)
 	}
 	alice := c.Clients[0]
 	uid := uint32(1001)

@@ -30,6 +30,7 @@ func (c *Configuration) Warnings(now time.Time) []string {
 	w = append(w, c.unused()...)
 	w = append(w, c.mastersWarning()...)
 	w = append(w, c.policyWarnings()...)
+	w = append(w, recordingWarnings(c)...)
 	if c.shared() && c.Audit.File == "" {
 		w = append(w, "audit has no file: requests are not recorded")
 	}

@@ -39,6 +39,10 @@ policies:
   rules:
   - {verbs: [get, list, watch], apiGroups: ["", apps], resources: [pods, pods/log, deployments], namespaces: [team-a]}
   - {verbs: [get], nonResourceURLs: [/version, /healthz, /livez, /readyz, /api, /api/*, /apis, /apis/*, /openapi/*]}
+- name: debug
+  rules:
+  - {verbs: [get, list], apiGroups: [""], resources: [pods]}
+  - {verbs: [create], apiGroups: [""], resources: [pods/exec, pods/attach]}
 - name: everything
   rules:
   - {verbs: ["*"], apiGroups: ["*"], resources: ["*"]}
@@ -59,7 +63,7 @@ clients:
 - name: bob
   match: [{unixUser: bob}]
   grants:
-  - {cluster: prod, credential: prod-cert, policy: everything}
+  - {cluster: prod, credential: prod-cert, policy: debug, record: true} # shells are recorded
   limits: {maxWatches: 1000} # the others have their defaults
 - name: deploy-bot
   match: [{uid: 1002}]
@@ -85,5 +89,6 @@ listeners:
 admin: {address: "127.0.0.1:9801", controlSocket: /run/kuberelay/admin.sock}
 log: {level: info, format: json, accessLog: true}
 audit: {file: /var/log/kuberelay/audit.jsonl, level: Metadata, onFailure: block}
+recording: {directory: /var/log/kuberelay/sessions, input: false, onFailure: block, maxAge: 2160h}
 stateFile: /var/lib/kuberelay/state.json
 gracePeriod: 10s

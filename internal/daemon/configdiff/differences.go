@@ -26,6 +26,9 @@ func Changes(old, now *config.Configuration) []string {
 	if fields := changedFields(old.Gossip, now.Gossip); len(fields) > 0 {
 		found = append(found, "gossip changed ("+strings.Join(fields, ", ")+")")
 	}
+	if fields := changedFields(old.Recording, now.Recording); len(fields) > 0 {
+		found = append(found, "recording changed ("+strings.Join(fields, ", ")+")")
+	}
 	for _, name := range changedFields(*old, *now) {
 		switch name {
 		case "shareLimits", "log", "webhook", "gracePeriod":

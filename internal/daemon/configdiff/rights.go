@@ -79,9 +79,9 @@ func (of *comparison) client(before, after *config.Client) (changes []string) {
 		delete(had, rightName(g))
 		switch {
 		case b == nil && g.OnRequest != nil:
-			changes = append(changes, fmt.Sprintf("may now request policy %s at cluster %s, %s", g.Policy, g.Cluster, termsText(g.OnRequest)))
+			changes = append(changes, fmt.Sprintf("may now request policy %s at cluster %s, %s%s", g.Policy, g.Cluster, termsText(g.OnRequest), recordedText(g)))
 		case b == nil:
-			changes = append(changes, fmt.Sprintf("may now use cluster %s (policy %s)", g.Cluster, g.Policy))
+			changes = append(changes, fmt.Sprintf("may now use cluster %s (policy %s)%s", g.Cluster, g.Policy, recordedText(g)))
 		default:
 			changes = append(changes, of.grant(b, g)...)
 		}
@@ -124,7 +124,20 @@ func (of *comparison) grant(before, after *config.Grant) (changes []string) {
 	if !reflect.DeepEqual(before.Impersonate, after.Impersonate) || after.Impersonate.User == "" && before.Credential != after.Credential {
 		changes = append(changes, "is another user, or in other groups, at cluster "+after.Cluster+whom)
 	}
+	switch {
+	case after.Record && !before.Record:
+		changes = append(changes, "shells are now recorded at cluster "+after.Cluster+whom)
+	case before.Record && !after.Record:
+		changes = append(changes, "shells are no longer recorded at cluster "+after.Cluster+whom)
+	}
 	return changes
+}
+
+func recordedText(g *config.Grant) string {
+	if g.Record {
+		return "; shells are recorded"
+	}
+	return ""
 }
 
 func termsText(o *config.OnRequest) string {

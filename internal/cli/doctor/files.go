@@ -29,6 +29,9 @@ func (d *doctor) files(cfg *config.Configuration) []Finding {
 	if path := cfg.Audit.File; path != "" {
 		writable(f, "audit", path, "requests are refused while no event can be written (onFailure: block or block-all)")
 	}
+	if dir := cfg.Recording.Directory; dir != "" {
+		recordingDirectory(f, dir)
+	}
 	if path := cfg.StateFile; path != "" {
 		if _, err := decision.ReadState(path); err != nil && !errors.Is(err, fs.ErrPermission) {
 			f.fail("state", "correct it: kuberelay does not start with it", "%v", err)

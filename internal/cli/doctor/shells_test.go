@@ -1,0 +1,35 @@
+package doctor
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/kuberelay/kuberelay/admin"
+)
+
+func TestWhetherShellsCanBeRecorded(t *testing.T) {
+	for name, tc := range map[string]struct {
+		directory   string
+		status      *admin.RecordingStatus // nil: no process runs
+		check, text string
+		verdict     Verdict
+	}{
+		"a directory that exists":      {"DIR", nil, "recordings", "can be written", OK},
+		"one that will be created":     {"DIR/sessions", nil, "recordings", "sessions can be written", OK},
+		"one that cannot be created":   {"DIR/none/sessions", nil, "recordings", "none", Failed},
+		"a process that records":       {"DIR", &admin.RecordingStatus{Directory: "/s"}, "shells", "can be recorded in /s", OK},
+		"one that refuses shells":      {"DIR", &admin.RecordingStatus{Blocks: true, Error: "disk full"}, "shells", "refused, as they cannot be recorded: disk full", Failed},
+		"one that ignores the failure": {"DIR", &admin.RecordingStatus{Error: "disk full"}, "shells", "without a record: disk full", Failed},
+	} {
+		t.Run(name, func(t *testing.T) {
+			_, f := brokered(t, &reviews{})
+			if tc.status != nil {
+				f.run(admin.Status{Version: "v1", Recording: tc.status})
+			}
+			got := first(t, f.examine("listeners:", "recording: {directory: "+tc.directory+"}\nlisteners:"), tc.check)
+			if got.Verdict != tc.verdict || !strings.Contains(got.Text, tc.text) {
+				t.Errorf("%+v, want %s with %q", got, tc.verdict, tc.text)
+			}
+		})
+	}
+}

@@ -39,6 +39,9 @@ type SessionRequest struct {
 
 	// AuditLog has the audit events, one a line, with which verify compares the recordings. May be nil.
 	AuditLog io.Reader `json:"-"`
+
+	// Users are who asks, as in [RevokeOrder]. The server sets them.
+	Users []uint32 `json:"-"`
 }
 
 // SessionAnswer is the answer to a [SessionRequest].
@@ -103,8 +106,8 @@ func (c *Control) sessions(w http.ResponseWriter, r *http.Request, request Sessi
 		request.ID = secret.ScrubTyped(request.ID, request.ID)
 	}
 	o := operatedOf(r, request.fields())
-	if users := usersOf(r); len(users) > 1 {
-		o.Fields = append(o.Fields, zap.Uint32("login-uid", users[1]))
+	if request.Users = usersOf(r); len(request.Users) > 1 {
+		o.Fields = append(o.Fields, zap.Uint32("login-uid", request.Users[1]))
 	}
 	intended := o
 	result, err := c.perform(r.Context(), limit, func(ctx context.Context) (any, error) { return c.askSessions(ctx, request, intended) })

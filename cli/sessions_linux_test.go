@@ -124,6 +124,7 @@ func TestAnOperatorListsPlaysEndsAndVerifiesShells(t *testing.T) {
 
 	b.want("0 No recording is missing or changed: 1 intact, 0 still running, 1 confirmed by the audit log.\nThe chain ends with 2:", "sessions", "verify", "--audit-log", b.Path("audit"))
 	b.want("1 the audit logs name no entry", "sessions", "verify", "--audit-log", b.File("other.log", "{}\n"))
+	b.want("1 error: .*the audit log .*cut.gz: unexpected EOF", "sessions", "verify", "--audit-log", b.File("cut.gz", "\x1f\x8b\x08\x00\x00\x00\x00\x00\x00\x03"))
 	b.File("sessions/"+id+".cast", "changed")
 	b.File("sessions/"+hostile+".cast", "added")
 	b.want("1 "+id+`.cast was changed[^\n]*\n[^\n]* is not in the index\nerror: the verification has failed`, "sessions", "verify", "--directory", b.Path("sessions"))

@@ -9,6 +9,11 @@ import (
 
 // answerSessions serves kuberelay sessions, from the directory that is configured now.
 func (w wiring) answerSessions(ctx context.Context, r admin.SessionRequest) (admin.SessionAnswer, error) {
+	if r.Action != "end" { // which takes rights away
+		if err := w.d.revocations.RefuseRevoked(ctx, r.Users, "read recordings"); err != nil {
+			return admin.SessionAnswer{}, err
+		}
+	}
 	return shells.Of(w.d.shells).Answer(ctx, r)
 }
 

@@ -57,26 +57,45 @@ func (s *Service) shortens(client string, until time.Time) bool {
 }
 
 // permit records an order that gives rights back, and returns the check that its operator is not
-// revoked. root and kuberelay's own user never are: either can rewrite the state file, and
-// somebody has to be able to undo a revocation of everybody.
+// revoked.
 func (s *Service) permit(ctx context.Context, o admin.RevokeOrder) (permit, error) {
+	check, err := s.unrevoked(ctx, o.Users, "lift or shorten a revocation")
+	if err != nil {
+		return nil, err
+	}
+	return check, o.Record()
+}
+
+// RefuseRevoked returns an error if one of an operator's users is revoked. action is what the
+// operator wants to do, such as "read recordings".
+func (s *Service) RefuseRevoked(ctx context.Context, uids []uint32, action string) error {
+	check, err := s.unrevoked(ctx, uids, action)
+	if err != nil {
+		return err
+	}
+	return check()
+}
+
+// unrevoked returns the check that no user is revoked. root and kuberelay's own user never are:
+// either can rewrite the state file, and somebody has to be able to undo a revocation of everybody.
+func (s *Service) unrevoked(ctx context.Context, uids []uint32, action string) (permit, error) {
 	var users []grant.Approver
-	for _, uid := range o.Users {
+	for _, uid := range uids {
 		if uid == 0 || int64(uid) == int64(os.Geteuid()) {
 			continue
 		}
 		user, err := grant.UserOf(ctx, s.o.Access.Load().Directory, uid)
 		if err != nil {
-			return nil, &admin.InvalidError{Err: fmt.Errorf("nobody who is revoked may lift or shorten a revocation: %w", err)}
+			return nil, &admin.InvalidError{Err: fmt.Errorf("nobody who is revoked may %s: %w", action, err)}
 		}
 		users = append(users, user)
 	}
 	return func() error {
 		for _, user := range users {
 			if name := s.o.Aliases().RevocationOf(user); name != "" {
-				return &admin.InvalidError{Err: fmt.Errorf("you (%s) are revoked as %s, and cannot lift or shorten a revocation: ask another operator, or log in as root", user, name)}
+				return &admin.InvalidError{Err: fmt.Errorf("you (%s) are revoked as %s, and cannot %s: ask another operator, or log in as root", user, name, action)}
 			}
 		}
 		return nil
-	}, o.Record()
+	}, nil
 }

@@ -150,3 +150,11 @@ func TestWhoMayGiveRightsBack(t *testing.T) {
 		}
 	}
 }
+
+func TestARevokedOperatorIsRefused(t *testing.T) {
+	s, guest := newService(t), []uint32{0, guestUID()}
+	wantError(t, s.RefuseRevoked(t.Context(), guest, "look"), "")
+	_, err := s.Revoke("guest", time.Time{}, "")
+	wantError(t, err, "")
+	wantError(t, s.RefuseRevoked(t.Context(), guest, "look"), "are revoked as guest, and cannot look")
+}

@@ -24,7 +24,7 @@ func openings(c *config.Configuration) (all []opening) {
 			o.what = "act as the kubeconfig's user of"
 		}
 		o.what += " cluster " + l.Cluster + " through listener " + l.Name
-		if l.Mode != config.Shared && len(l.AllowedCIDRs) == 0 {
+		if l.Mode == config.Single || l.Mode.Passes() && len(l.AllowedCIDRs) == 0 {
 			all = append(all, o)
 		}
 		for _, o.network = range l.Allowed() {

@@ -30,6 +30,8 @@ func TestHashCoversWhatHostsShare(t *testing.T) {
 		"another listener":     {func(c *Configuration) { c.Listeners = []Listener{DefaultListener("a", "127.0.0.1:1", "prod")} }, true},
 		"another node's name":  {func(c *Configuration) { c.Gossip = gossip.Config{NodeName: "b"} }, true},
 		"another state file":   {func(c *Configuration) { c.StateFile = "/x" }, true},
+		"another directory":    {func(c *Configuration) { c.Recording.Directory = "/x" }, true},
+		"a recorded grant":     {func(c *Configuration) { c.Clients[0].Grants[0].Record = true }, false},
 		"another server":       {func(c *Configuration) { c.Clusters[0].Servers = []string{"https://10.0.0.2:6443"} }, false},
 		"another uid":          {func(c *Configuration) { *c.Clients[0].Match[0].UID = 7 }, false},
 		"another rule":         {func(c *Configuration) { c.Policies[0].Rules[0].Verbs = []string{"*"} }, false},

@@ -108,11 +108,11 @@ func (d *directory) load() error {
 	if err := d.index.flush(); err != nil {
 		return err
 	}
-	removal, err := lastRemoval(d.path)
+	removed, err := lastRemoval(d.path)
 	if err != nil {
 		return err
 	}
-	found, open := kept{through: removal.Through}, make(map[string]*Session)
+	found, open := kept{through: removed.Through}, make(map[string]*Session)
 	var last line
 	err = readIndex(d.path, "", func(l *line) bool {
 		if last = *l; l.Number > d.index.head.number && !errors.Is(l.err, errTorn) {

@@ -195,7 +195,7 @@ func (x *index) flush() error {
 	if len(x.waiting) == 0 {
 		return nil
 	}
-	x.file = max(x.file, time.Now().UTC().Format(time.DateOnly)+indexSuffix)
+	x.file = x.today()
 	f, err := os.OpenFile(x.path(x.file), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
 	if err != nil {
 		return err
@@ -213,6 +213,11 @@ func (x *index) flush() error {
 		x.unsynced = append(x.unsynced, f.Name())
 	}
 	return nil
+}
+
+// today is the file for the next entry.
+func (x *index) today() string {
+	return max(x.file, time.Now().UTC().Format(time.DateOnly)+indexSuffix)
 }
 
 func (x *index) path(name string) string { return filepath.Join(x.dir, indexDirectory, name) }

@@ -39,7 +39,7 @@ func (f *Filter) latest(sessions []Session) []Session {
 // List returns the recordings that a directory's index has, the oldest first. One without an end
 // is being written, or was when its process crashed. List skips damaged entries: see [Verify].
 func List(dir string, f Filter) ([]Session, error) {
-	removal, err := lastRemoval(dir)
+	removed, err := lastRemoval(dir)
 	if err != nil {
 		return nil, err
 	}
@@ -52,7 +52,7 @@ func List(dir string, f Filter) ([]Session, error) {
 		case eventEnd, eventCancel:
 			delete(open, l.Session.ID)
 		}
-		if l.Event == eventEnd && l.Number > removal.Through && f.Matches(l.Session) {
+		if l.Event == eventEnd && l.Number > removed.Through && f.Matches(l.Session) {
 			if found = append(found, *l.Session); f.Limit > 0 && len(found)/2 > f.Limit {
 				found = f.latest(found)
 			}

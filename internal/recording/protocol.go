@@ -109,9 +109,13 @@ func offers(webSocket bool, h http.Header) (known, unknown []string) {
 	return known, unknown
 }
 
-// checkOffers refuses a request that offers only sub-protocols that cannot be recorded.
-func checkOffers(webSocket bool, h http.Header) error {
-	if known, unknown := offers(webSocket, h); len(known) == 0 && len(unknown) > 0 {
+// checkRequest refuses a request that offers only sub-protocols that cannot be recorded, or has a
+// body: a server that switches protocols reads that as the first frames, which no tap has seen.
+func checkRequest(webSocket bool, r *http.Request) error {
+	if r.ContentLength != 0 {
+		return errors.New("its request has a body")
+	}
+	if known, unknown := offers(webSocket, r.Header); len(known) == 0 && len(unknown) > 0 {
 		return unknownProtocol(unknown[0])
 	}
 	return nil

@@ -64,7 +64,7 @@ type Request struct {
 	// Session says who does what, and whether that is recorded.
 	Session
 	WebSocket bool // or SPDY
-	Header    http.Header
+	HTTP      *http.Request
 	// End ends the request, with a [*flight.EndedError].
 	End context.CancelCauseFunc
 }
@@ -75,7 +75,7 @@ func (r *Recorder) Begin(request Request) (*Shell, error) {
 	whole.Started = s.started.UTC()
 	s.session = whole.shortened()
 	if whole.Recorded {
-		if err := r.beginRecording(s, whole, request.Header); err != nil {
+		if err := r.beginRecording(s, whole, request.HTTP); err != nil {
 			s.stop(err)
 			r.forget(s)
 			if r.settings.Load().blocks() {
@@ -93,7 +93,7 @@ func (r *Recorder) Begin(request Request) (*Shell, error) {
 	return s, nil
 }
 
-func (r *Recorder) beginRecording(s *Shell, whole Session, h http.Header) error {
+func (r *Recorder) beginRecording(s *Shell, whole Session, sent *http.Request) error {
 	r.mu.Lock()
 	with := r.settings.Load()
 	if s.directory = with.directory; s.directory != nil {
@@ -103,7 +103,7 @@ func (r *Recorder) beginRecording(s *Shell, whole Session, h http.Header) error 
 	if with.invalid != nil {
 		return with.invalid
 	}
-	if err := checkOffers(s.webSocket, h); err != nil {
+	if err := checkRequest(s.webSocket, sent); err != nil {
 		return err
 	}
 	whole.Input, whole.Encrypted = with.Input, with.recipients != nil

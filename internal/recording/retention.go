@@ -46,35 +46,40 @@ const maxOverdue = 10 * time.Minute
 
 // retain removes what is too old, and makes room for more bytes.
 func (d *directory) retain(c *Config, now time.Time, more int64) error {
-	age, full := now.Sub(d.oldest), d.total.Load()+more > c.MaxTotalBytes
-	if d.bytes > 0 && (full && age >= c.MinAge || c.MaxAge > 0 && age > c.MaxAge+min(c.MaxAge/10, maxOverdue)) {
-		var excess int64
-		if full { // a twentieth more, so that the next write has room
-			excess = d.total.Load() + more - c.MaxTotalBytes + c.MaxTotalBytes/20
+	for before := int64(-1); ; { // again, since other shells reserve bytes meanwhile
+		age, excess := now.Sub(d.oldest), d.total.Load()+more-c.MaxTotalBytes
+		due := excess > 0 && (c.MinAge == 0 || age >= c.MinAge) || c.MaxAge > 0 && age > c.MaxAge+min(c.MaxAge/10, maxOverdue)
+		if !due || d.bytes == 0 || d.bytes == before {
+			if excess > 0 {
+				return fmt.Errorf("%s: %w, and none can be removed", d.path, errQuota)
+			}
+			return nil
+		}
+		if before = d.bytes; excess > 0 {
+			excess += c.MaxTotalBytes / 20 // so that the next write has room
 		}
 		if err := d.remove(c, now, excess); err != nil {
 			return err
 		}
 	}
-	if d.total.Load()+more > c.MaxTotalBytes {
-		return fmt.Errorf("%s: %w, and none can be removed", d.path, errQuota)
-	}
-	return nil
 }
 
-// remove removes the recordings that are older than maxAge, and more until excess bytes are free.
-// The files of the index that then say nothing of what is kept go with them.
-func (d *directory) remove(c *Config, now time.Time, excess int64) error {
-	_ = d.index.flush() // so that all ends are read; on a full disk, the last ones wait for the next time
-	var (
-		files, days []string
-		first       int64 // the number with which the last of the days begins
-		next        = kept{bytes: d.bytes, oldest: now, through: d.through}
-		needed      = slices.Min(slices.AppendSeq([]int64{d.index.head.number + 1}, maps.Values(d.running)))
-	)
+// removal is what retention is about to remove.
+type removal struct {
+	files []string // of recordings
+	days  []string // files of the index, of which all but the last go
+	first int64    // the number with which the last of the days begins
+	left  kept
+}
+
+// plan chooses the recordings that are older than maxAge, and more until excess bytes are free.
+func (d *directory) plan(c *Config, now time.Time, excess int64) (removal, error) {
+	r := removal{left: kept{bytes: d.bytes, oldest: now, through: d.through}}
+	next, all := d.index.head.number+1, len(d.index.waiting) == 0
+	needed := slices.Min(slices.AppendSeq([]int64{next}, maps.Values(d.running)))
 	err := readIndex(d.path, "", func(l *line) bool {
 		if l.at == 1 && l.err == nil && l.Number <= needed {
-			days, first = append(days, l.file), l.Number
+			r.days, r.first = append(r.days, l.file), l.Number
 		}
 		if l.Event != eventEnd || l.Number <= d.through {
 			return true
@@ -82,26 +87,40 @@ func (d *directory) remove(c *Config, now time.Time, excess int64) error {
 		switch age := now.Sub(l.Session.Ended); {
 		case c.MaxAge > 0 && age > c.MaxAge:
 			d.counts.removed[byAge].Add(1)
-		case d.bytes-next.bytes < excess && (c.MinAge == 0 || age >= c.MinAge):
+		case d.bytes-r.left.bytes < excess && (c.MinAge == 0 || age >= c.MinAge):
 			d.counts.removed[bySize].Add(1)
 		default:
-			next.oldest = l.Session.Ended
+			r.left.oldest, all = l.Session.Ended, false
 			return false
 		}
-		files, next.through, next.bytes = append(files, filepath.Join(d.path, l.Session.File())), l.Number, next.bytes-l.Session.Bytes
+		r.files = append(r.files, filepath.Join(d.path, l.Session.File()))
+		r.left.through, r.left.bytes = l.Number, r.left.bytes-l.Session.Bytes
 		return true
 	})
-	d.total.Add(next.bytes - d.bytes)
-	if d.kept = next; len(files) == 0 {
-		return err
-	}
-	d.index.add(entry{Event: eventRemove, Through: d.through, First: first})
-	if d.index.flush() == nil && len(days) > 0 { // on a full disk, the entry follows once there is room
-		for _, day := range days[:len(days)-1] {
-			files = append(files, d.index.path(day))
+	if all && err == nil {
+		r.left.bytes = 0 // also if entries were lost
+		if today := d.index.today(); needed == next && !slices.Contains(r.days, today) {
+			r.days, r.first = append(r.days, today), next
 		}
 	}
-	for _, path := range files {
+	return r, err
+}
+
+// remove removes recordings, and the files of the index that say nothing of the others.
+func (d *directory) remove(c *Config, now time.Time, excess int64) error {
+	_ = d.index.flush() // so that all ends are read; on a full disk, the last ones wait for the next time
+	r, err := d.plan(c, now, excess)
+	d.total.Add(r.left.bytes - d.bytes)
+	if d.kept = r.left; len(r.files) == 0 {
+		return err
+	}
+	d.index.add(entry{Event: eventRemove, Through: d.through, First: r.first})
+	if d.index.flush() == nil && len(r.days) > 0 { // on a full disk, the entry follows once there is room
+		for _, day := range r.days[:len(r.days)-1] {
+			r.files = append(r.files, d.index.path(day))
+		}
+	}
+	for _, path := range r.files {
 		if failed := os.Remove(path); err == nil && !errors.Is(failed, fs.ErrNotExist) {
 			err = failed
 		}

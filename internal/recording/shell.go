@@ -29,10 +29,10 @@ type Shell struct {
 	directory *directory
 	file      *file
 	failure   atomic.Pointer[error] // why nothing more is recorded; nil: all is
+	closed    atomic.Bool           // set under mu
 
-	mu     sync.Mutex // guards what follows, and the use of file; taken after a turn at the disk
-	cast   cast
-	closed bool
+	mu   sync.Mutex // guards what follows, and the use of file; taken after a turn at the disk
+	cast cast
 }
 
 // create begins the recording, and with that shows that it can be written.
@@ -119,7 +119,7 @@ func (s *Shell) withDisk(do func(*events) error) error {
 	defer s.recorder.disk.give(e)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.closed {
+	if s.closed.Load() {
 		return nil
 	}
 	e.at = time.Since(s.started)
@@ -178,7 +178,7 @@ func (s *Shell) stop(why error) {
 // fail ends the recording, and with it the shell unless that may go on. The result is why the shell
 // ends; nil: it goes on.
 func (s *Shell) fail(why error) error {
-	if why == nil {
+	if why == nil || s.closed.Load() {
 		return nil
 	}
 	s.stop(why)
@@ -238,7 +238,7 @@ func (s *Shell) Close(o Outcome) Result {
 	defer s.recorder.disk.give(e)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.closed = true; o.Refused {
+	if s.closed.Store(true); o.Refused {
 		s.discard()
 		r.Recorded = false
 		return r

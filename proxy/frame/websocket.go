@@ -1,6 +1,9 @@
 package frame
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+	"strings"
+)
 
 // WebSocket follows one direction of a WebSocket connection and knows where
 // frames end.
@@ -67,12 +70,12 @@ func (f *WebSocket) payload() uint64 {
 // (RFC 6455, section 7.4.1).
 const PolicyViolation = 1008
 
-// Close returns a server's close frame with a code and a reason in ASCII, of
-// which the first 123 bytes are sent.
+// Close returns a server's close frame with a code and a reason, of
+// which up to 123 bytes are sent.
 func Close(code uint16, reason string) []byte {
 	const most = 123
 	if len(reason) > most {
-		reason = reason[:most]
+		reason = strings.ToValidUTF8(reason[:most], "") // half a character is a protocol error
 	}
 	frame := append(make([]byte, 0, 4+len(reason)), 0x88, byte(2+len(reason)))
 	frame = binary.BigEndian.AppendUint16(frame, code)

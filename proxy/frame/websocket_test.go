@@ -3,7 +3,9 @@ package frame
 import (
 	"bytes"
 	"encoding/binary"
+	"strings"
 	"testing"
+	"unicode/utf8"
 )
 
 // wsFrame is a server's or, with a mask, a client's frame.
@@ -50,12 +52,12 @@ func TestWebSocketFindsFrameEnds(t *testing.T) {
 }
 
 func TestCloseFrameIsOneFrame(t *testing.T) {
-	for name, reason := range map[string]string{"short": "the client was revoked", "long": string(bytes.Repeat([]byte("x"), 300)), "none": ""} {
+	for name, reason := range map[string]string{"short": "the client was revoked", "long": string(bytes.Repeat([]byte("x"), 300)), "none": "", "not ASCII": strings.Repeat("ä", 100)} {
 		t.Run(name, func(t *testing.T) {
 			b := Close(PolicyViolation, reason)
 			var f WebSocket
 			f.Advance(b)
-			if !f.Boundary() || len(b) > 127 || b[0] != 0x88 || binary.BigEndian.Uint16(b[2:]) != 1008 {
+			if !f.Boundary() || len(b) > 127 || b[0] != 0x88 || binary.BigEndian.Uint16(b[2:]) != 1008 || !utf8.Valid(b[4:]) {
 				t.Errorf("%x is not one close frame with code 1008", b)
 			}
 		})

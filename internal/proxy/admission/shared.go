@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/kuberelay/kuberelay/audit"
 	"github.com/kuberelay/kuberelay/internal/proxy/answer"
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/internal/run/cancelable"
@@ -52,11 +53,14 @@ func (s shared) End() {
 	if s.unblock != nil {
 		s.unblock()
 	}
-	tunnel := s.tunnel.end(s) // first: a shutdown waits for what the registry has
-	if s.finish() {
-		s.auditComplete(tunnel)
-		s.listener.Observer.End(s.Request)
-	}
+	var about []audit.Annotation
+	defer func() {
+		if s.finish() {
+			s.auditComplete(about)
+			s.listener.Observer.End(s.Request)
+		}
+	}()
+	about = s.tunnel.end(s) // while the registry has the request, so that a shutdown waits for it
 }
 
 // Check finds a reload or a revocation that came while the request was at the

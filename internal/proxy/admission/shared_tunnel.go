@@ -62,7 +62,7 @@ func (t *tunnel) begin(s shared) *forward.Failure {
 	}
 	session.ReadQuery(s.HTTP.URL.Query())
 	var err error
-	if t.shell, err = c.Access.Shells.Begin(recording.Request{Session: session, WebSocket: s.WebSocket(), Header: s.HTTP.Header, End: s.flight.End}); err != nil {
+	if t.shell, err = c.Access.Shells.Begin(recording.Request{Session: session, WebSocket: s.WebSocket(), HTTP: s.HTTP, End: s.flight.End}); err != nil {
 		return &forward.Failure{Answer: answer.Recording(err), Cause: errors.Unwrap(err), Refused: forward.RefusedRecording}
 	}
 	return nil

@@ -1,0 +1,106 @@
+package recording
+
+import (
+	"os"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+const day = 24 * time.Hour
+
+func (r *rig) wantDays(want ...string) {
+	r.t.Helper()
+	got, err := indexFiles(r.path())
+	must(r.t, err)
+	equal(r.t, strings.Join(got, ""), strings.Join(want, indexSuffix)+indexSuffix)
+}
+
+func TestOldRecordingsAreRemovedButNoneThatIsBeingWritten(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, told := newRig(t, Config{MaxAge: 2 * day}), new(news)
+		pass := func(d time.Duration, want ...string) {
+			t.Helper()
+			time.Sleep(d)
+			r.maintain(told)
+			equal(t, r.listed(Filter{}), want)
+			files, err := os.ReadDir(r.path())
+			must(t, err)
+			equal(t, len(files), len(want)+1)
+			r.wantProblems()
+		}
+		r.run("first")
+		pass(day, "id-001")
+		long := r.open(v5)
+		r.run("third")
+		pass(day, "id-001", "id-002", "id-003")
+		pass(maxOverdue+time.Second, "id-002", "id-003")
+		r.wantDays("2000-01-02", "2000-01-03")
+		pass(10*day, "id-002")
+		r.wantDays("2000-01-02", "2000-01-03", "2000-01-13")
+		long.send(stdout, "still here")
+		long.Close(Outcome{})
+		r = r.restart()
+		told = new(news)
+		pass(day, "id-002")
+		pass(2 * day)
+		r.wantDays("2000-01-16")
+		equal(t, r.State().Bytes, 0)
+		equal(t, r.logs.FilterMessage("old recordings removed").All()[0].ContextMap(), map[string]any{"reason": "age", "count": uint64(1)})
+	})
+}
+
+func TestTheOldestRecordingsMakeRoom(t *testing.T) {
+	r, output := newRig(t, Config{MaxTotalBytes: 100_000}), strings.Repeat("x", 30_000)
+	for range 4 {
+		r.run(output)
+	}
+	equal(t, r.listed(Filter{}), []string{"id-002", "id-003", "id-004"})
+	bytes := r.State().Bytes
+	r = r.restart()
+	equal(t, r.State().Bytes, bytes)
+
+	running := r.open(v5)
+	for range 3 {
+		running.send(stdout, output)
+	}
+	equal(t, r.listed(Filter{}), []string{"id-005"})
+	wantError(t, running.fromServer(v5.frame(stdout, output)), "it cannot be recorded: the recordings have reached recording.maxTotalBytes")
+	running.Close(Outcome{})
+	equal(t, []any{r.wantProblems().Checked, r.counts.removed[bySize].Load()}, []any{1, uint64(3)})
+}
+
+func TestAFloodDoesNotDisplaceYoungRecordings(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, Config{MaxTotalBytes: 10_000, MinAge: time.Hour})
+		r.run("evidence")
+		flood := r.open(v5)
+		for flood.fromServer(v5.frame(stdout, "x")) == nil {
+			time.Sleep(time.Second)
+		}
+		flood.wantEnded("maxTotalBytes")
+		flood.Close(Outcome{})
+		r.wantRefusal("the recordings have reached recording.maxTotalBytes")
+		r.maintain(new(news))
+		wantError(t, r.State().Err, "none can be removed")
+		equal(t, r.listed(Filter{}), []string{"id-001", "id-002"})
+
+		time.Sleep(time.Hour)
+		r.maintain(new(news))
+		must(t, r.State().Err)
+		r.run("again")
+		r.wantProblems()
+	})
+}
+
+func TestARemovalThatACrashHasInterruptedIsFinished(t *testing.T) {
+	r := newRig(t, Config{MaxTotalBytes: 10_000})
+	r.run(strings.Repeat("x", 6000))
+	r.run(strings.Repeat("x", 6000))
+	must(t, os.WriteFile(r.path("id-001.cast"), nil, 0o600))
+	r.restart()
+	if _, err := os.Stat(r.path("id-001.cast")); !os.IsNotExist(err) {
+		t.Errorf("the file is still there: %v", err)
+	}
+}

@@ -1,0 +1,194 @@
+package proxy_test
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/recording"
+	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
+	"github.com/kuberelay/kuberelay/internal/testing/relay"
+)
+
+const (
+	overV5   = relay.WebSocket + "\nSec-WebSocket-Protocol: v5.channel.k8s.io"
+	overSPDY = "\nConnection: Upgrade\nUpgrade: SPDY/3.1\nX-Stream-Protocol-Version: v4.channel.k8s.io"
+	// prompt is a frame of stdout. The fake API server then echoes, and so sends a masked frame.
+	prompt = "\x82\x03\x01$ "
+)
+
+func recordAlice(r *relay.Shared, cfg *config.Configuration) {
+	cfg.Recording.Directory = r.Path("sessions")
+	relay.ClientOf(cfg, "alice").Grants[0].Record = true
+}
+
+// askForShell returns the connection, and the answer to the upgrade.
+func askForShell(r *relay.Shared, token, target, fields string) (*relay.Wire, relay.WireReply) {
+	w := r.Connect("proxy")
+	w.Send(relay.Lines("GET " + target + " HTTP/1.1\nHost: localhost" + relay.Bearer(token) + fields))
+	return w, w.Receive("GET")
+}
+
+func openShell(r *relay.Shared, token, target, fields string) *relay.Wire {
+	r.T.Helper()
+	r.Handle("*", fakeapi.Upgrade(prompt))
+	w, got := askForShell(r, token, target, fields)
+	if got.Code != 101 {
+		r.T.Fatalf("upgrade: %d %s", got.Code, got.Body)
+	}
+	w.Expect(prompt)
+	return w
+}
+
+func endOf(r *relay.Shared, target string) relay.Event {
+	r.T.Helper()
+	return r.AwaitEvent("ResponseComplete", func(e relay.Event) bool { return e.RequestURI == target })
+}
+
+func recordings(r *relay.Shared) []string {
+	files, _ := filepath.Glob(r.Path("sessions/*.cast"))
+	return files
+}
+
+func TestARecordedShellAndItsAuditEvent(t *testing.T) {
+	t.Parallel()
+	r := relay.StartShared(t, 1, recordAlice)
+	const target = relay.PodExec + "?command=sh&command=-c&command=a+%3Eb&container=app&tty=true"
+	w := openShell(r, relay.AliceToken, target, relay.WebSocket+"\nSec-WebSocket-Protocol: v9.channel.k8s.io, v5.channel.k8s.io\nSec-WebSocket-Extensions: permessage-deflate")
+	r.Revoke("alice")
+	if rest := w.Rest(); !strings.Contains(rest, `"message":"kuberelay has ended the shell: the client was revoked"`) || !strings.HasSuffix(rest, "\x88\x02\x03\xe8") {
+		t.Errorf("the client has got %q", rest)
+	}
+
+	e := endOf(r, target)
+	content, err := os.ReadFile(r.Path("sessions/" + e.AuditID + ".cast"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{`"client":"alice","as":"alice","sourceIP":"127.0.0.1","cluster":"test","namespace":"team-a","pod":"p","container":"app"`, `"o","$ "]`, "the client was revoked"} {
+		if !strings.Contains(string(content), want) {
+			t.Errorf("the recording lacks %s:\n%s", want, content)
+		}
+	}
+	for key, want := range map[string]string{
+		"command": `["sh","-c","a >b"]`, "recording": e.AuditID + ".cast", "recording-sha256": fmt.Sprintf("%x", sha256.Sum256(content)),
+		"recording-failure": "", "close-reason": "revoked",
+	} {
+		if got := e.Annotations["kuberelay/"+key]; got != want {
+			t.Errorf("%s is %q, want %q", key, got, want)
+		}
+	}
+	log, err := os.Open(r.Path("audit"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer log.Close()
+	if report, err := recording.Verify(t.Context(), r.Path("sessions"), log); err != nil || report.Anchored != 1 || len(report.Problems) > 0 {
+		t.Errorf("verify: %+v, %v", report, err)
+	}
+	r.AwaitMetric(`kuberelay_recordings_total{result="complete"}`, "1")
+}
+
+func TestAShellThatCannotBeRecordedIsNotSent(t *testing.T) {
+	t.Parallel()
+	r := relay.StartShared(t, 1, recordAlice)
+	openShell(r, relay.AliceToken, relay.PodExec+"?first", overV5).Conn.Close()
+	endOf(r, relay.PodExec+"?first")
+	refused := func(target, fields, why string) {
+		t.Helper()
+		_, got := askForShell(r, relay.AliceToken, target, fields)
+		if status := relay.WantStatus(t, got, 503, metav1.StatusReasonServiceUnavailable); !strings.Contains(status.Message, why) {
+			t.Errorf("%s: %s, want %s", target, status.Message, why)
+		}
+	}
+	refused(relay.PodExec, relay.WebSocket+"\nSec-WebSocket-Protocol: v9.channel.k8s.io", "is not known")
+	if err := os.RemoveAll(r.Path("sessions")); err != nil {
+		t.Fatal(err)
+	}
+	for _, target := range []string{relay.PodExec, relay.Pods + "/p/attach", relay.PodExec + "/more", "/clusters/test" + relay.Pods + "/p/%65xec"} {
+		refused(target, overV5, "the directory for recordings is gone")
+		refused(target, overSPDY, "the directory for recordings is gone")
+	}
+	if n := r.Received("GET " + relay.Pods + "/p/*"); n != 1 {
+		t.Errorf("the API server has got %d requests, want only the first", n)
+	}
+	r.AwaitMetric(`kuberelay_denied_total{reason="recording"}`, "9")
+	openShell(r, relay.CarolToken, relay.PodExec, overV5).Echoes() // who is not recorded
+}
+
+func TestAMalformedFrameEndsARecordedShell(t *testing.T) {
+	t.Parallel()
+	r := relay.StartShared(t, 1, recordAlice)
+	w := openShell(r, relay.AliceToken, relay.PodExec, overV5)
+	w.Send("\x82\x07\x00unseen")
+	if rest := w.Rest(); strings.Contains(rest, "unseen") || !strings.Contains(rest, "it cannot be recorded: the client has sent a WebSocket frame") {
+		t.Errorf("the client has got %q", rest)
+	}
+	if a := endOf(r, relay.PodExec).Annotations; a["kuberelay/close-reason"] != "recording" || a["kuberelay/bytes-in"] != "0" || a["kuberelay/recording-failure"] == "" {
+		t.Errorf("annotations %v", a)
+	}
+}
+
+func TestOnlyAShellThatMayHaveRunHasAFile(t *testing.T) {
+	t.Parallel()
+	r := relay.StartShared(t, 1, recordAlice)
+	for i, c := range []struct{ answer, want, files int }{{403, 403, 0}, {200, 502, 1}} {
+		r.Handle("*", fakeapi.Text(c.answer, "no upgrade"))
+		target := relay.PodExec + "?" + strconv.Itoa(i)
+		_, got := askForShell(r, relay.AliceToken, target, overSPDY)
+		if e := endOf(r, target); got.Code != c.want || len(recordings(r)) != c.files || (e.Annotations["kuberelay/recording"] != "") != (c.files > 0) {
+			t.Errorf("after %d: code %d, files %v, annotations %v", c.answer, got.Code, recordings(r), e.Annotations)
+		}
+	}
+}
+
+func TestAReloadThatRecordsEndsUnrecordedShells(t *testing.T) {
+	t.Parallel()
+	r := relay.StartShared(t, 1)
+	shell, forward := openShell(r, relay.AliceToken, relay.PodExec, overV5), openShell(r, relay.AliceToken, relay.Pods+"/p/portforward", relay.WebSocket)
+	r.Reload(func(cfg *config.Configuration) { recordAlice(r, cfg) })
+	if rest := shell.Rest(); !strings.Contains(rest, "shells are recorded from now on") {
+		t.Errorf("the client has got %q", rest)
+	}
+	forward.Echoes()
+	if openShell(r, relay.AliceToken, relay.PodExec, overV5); len(recordings(r)) != 1 {
+		t.Errorf("recordings: %v", recordings(r))
+	}
+}
+
+func TestTunnelsAreInTheAuditLogWithoutARecording(t *testing.T) {
+	t.Parallel()
+	r := relay.StartShared(t, 1)
+	script := strings.Repeat("x", 3000)
+	for target, want := range map[string]map[string]string{
+		relay.PodExec + "?command=" + script:       {"command": `["` + script + `"]`, "ports": ""},
+		relay.Pods + "/p/portforward?ports=80,443": {"command": "", "ports": "80,443"},
+	} {
+		w := openShell(r, relay.AliceToken, target, relay.WebSocket)
+		w.Send("ping")
+		w.Expect("ping")
+		w.Conn.Close()
+		got := endOf(r, target).Annotations
+		want["bytes-in"], want["bytes-out"], want["recording"] = "4", "9", ""
+		for key, want := range want {
+			if got["kuberelay/"+key] != want {
+				t.Errorf("%s is %q, want %q", key, got["kuberelay/"+key], want)
+			}
+		}
+		if _, err := strconv.ParseFloat(got["kuberelay/duration-seconds"], 64); err != nil {
+			t.Error(err)
+		}
+	}
+	const denied = relay.PodExec + "?command=id"
+	askForShell(r, relay.BobToken, denied, overV5)
+	if e := endOf(r, denied); e.ResponseStatus.Code != 403 || e.Annotations["kuberelay/command"] != `["id"]` {
+		t.Errorf("event %+v", e)
+	}
+}

@@ -68,6 +68,7 @@ func TestOneHost(t *testing.T) {
 	})
 	step("a full disk of the audit log is one sentence, and reads go on", fullDisk)
 	step("a credential that is missing is one sentence", missingCredential)
+	step("shells are recorded in the sandbox", shellsAreRecorded)
 	step("a second instance has its own files and sockets", secondInstance)
 	step("removed, its configuration stays; purged, it goes", removeAndPurge)
 }
@@ -201,6 +202,8 @@ func secondInstance(t *testing.T, h *host) {
 	if got := h.run(ask); got != "200" {
 		t.Errorf("alice, after a restart: HTTP %s, want 200", got)
 	}
+	h.recordShell("/run/kuberelay/two/api.sock", "/var/log/kuberelay/two/sessions")
+	recordings := h.recordings()
 	// Each log must be rotated alone, and together with the other one.
 	h.run("systemctl stop kuberelay.socket kuberelay-api.socket kuberelay-tls.socket kuberelay.service && logrotate --force /etc/logrotate.d/kuberelay && test -s /var/log/kuberelay/two/audit.jsonl.1")
 	h.await("a new file of the audit log", 10*time.Second, func() string {
@@ -212,12 +215,15 @@ func secondInstance(t *testing.T, h *host) {
 	})
 	h.run("systemctl start kuberelay.socket kuberelay-api.socket kuberelay-tls.socket kuberelay.service && logrotate --force /etc/logrotate.d/kuberelay")
 	h.awaitReady()
+	if after := h.recordings(); after != recordings {
+		t.Errorf("logrotate has changed the recordings:\n%s\nbefore:\n%s", after, recordings)
+	}
 }
 
 func removeAndPurge(t *testing.T, h *host) {
 	newLoad(t, h.address).insist(func() { h.run("dpkg --remove kuberelay") })
 	h.nothingRuns()
-	h.run("test -f /etc/kuberelay/config.yaml && test -f /etc/kuberelay/secrets/prod.token && test -s /var/log/kuberelay/audit.jsonl && ! test -e /usr/bin/kuberelay && ! systemctl is-active kuberelay.service kuberelay.socket")
+	h.run("test -f /etc/kuberelay/config.yaml && test -f /etc/kuberelay/secrets/prod.token && test -s /var/log/kuberelay/audit.jsonl && test -s /var/log/kuberelay/sessions/*.cast && ! test -e /usr/bin/kuberelay && ! systemctl is-active kuberelay.service kuberelay.socket")
 	h.run("dpkg --install /var/tmp/1.deb && systemctl start kuberelay.socket kuberelay-api.socket kuberelay-tls.socket kuberelay")
 	h.awaitReady()
 	h.run("dpkg --purge kuberelay")

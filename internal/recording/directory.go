@@ -19,16 +19,18 @@ import (
 // directory is where a recorder keeps its files. It is opened at its first use, and again after it
 // was removed or replaced.
 type directory struct {
-	path    string
-	counts  *counts
-	total   atomic.Int64          // bytes of all recordings, also of those that are being written
-	free    atomic.Int64          // bytes of its file system, when it was last looked at
-	failure atomic.Pointer[error] // why nothing can be recorded; nil: all is well
+	path      string
+	counts    *counts
+	total     atomic.Int64          // bytes of all recordings, also of those that are being written
+	free      atomic.Int64          // bytes of its file system, when it was last looked at
+	protected atomic.Int64          // bytes that retention may not remove, when they were last counted
+	failure   atomic.Pointer[error] // why nothing can be recorded; nil: all is well
 
 	mu      sync.Mutex // guards what follows, and is held while the index is read or written
 	lock    *os.File   // keeps other processes out; nil: the directory was never open
 	index   index
 	running map[string]int64 // the numbers of the begin entries, by ID
+	ends    ends
 	kept
 }
 
@@ -114,6 +116,7 @@ func (d *directory) load() error {
 	}
 	found, open := kept{through: removed.Through}, make(map[string]*Session)
 	var last line
+	d.ends = nil
 	err = readIndex(d.path, "", func(l *line) bool {
 		if last = *l; l.Number > d.index.head.number && !errors.Is(l.err, errTorn) {
 			d.index.head = linkOf(l.Number, l.text)
@@ -126,6 +129,7 @@ func (d *directory) load() error {
 		}
 		if l.Event == eventEnd && l.Number > found.through {
 			found.add(l.Session)
+			d.ends.add(l.Session)
 		} else if l.Event == eventEnd {
 			_ = os.Remove(filepath.Join(d.path, l.Session.File())) // as a rule, retention has got that far
 		}
@@ -141,6 +145,7 @@ func (d *directory) load() error {
 	for _, id := range slices.Sorted(maps.Keys(open)) {
 		if _, ours := d.running[id]; !ours {
 			found.add(d.endAfterCrash(open[id]))
+			d.ends.add(open[id])
 		}
 	}
 	d.total.Add(found.bytes - d.bytes)
@@ -183,6 +188,7 @@ func (d *directory) end(s Session) link {
 	d.index.add(entry{Event: eventEnd, Session: &s})
 	head := d.index.head
 	d.add(&s)
+	d.ends.add(&s)
 	err := d.flush()
 	delete(d.running, s.ID)
 	if err != nil {
@@ -233,6 +239,7 @@ func (d *directory) maintain(c *Config, now time.Time) {
 	if err == nil {
 		err = d.index.flush()
 	}
+	d.countProtected(c.MinAge, now)
 	unsynced := d.index.unsynced
 	d.index.unsynced = nil
 	d.mu.Unlock()

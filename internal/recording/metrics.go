@@ -33,18 +33,19 @@ type counts struct {
 }
 
 var (
-	resultsMetric  = prometheus.NewDesc("kuberelay_recordings_total", "Shells that had to be recorded, by what became of the recording.", []string{"result"}, nil)
-	removedMetric  = prometheus.NewDesc("kuberelay_recordings_removed_total", "Recordings that retention has removed.", []string{"reason"}, nil)
-	activeMetric   = prometheus.NewDesc("kuberelay_recordings_active", "Shells that are being recorded.", nil, nil)
-	writableMetric = prometheus.NewDesc("kuberelay_recording_writable", "1 while shells can be recorded, else 0.", nil, nil)
-	bytesMetric    = prometheus.NewDesc("kuberelay_recording_bytes", "Size of all recordings.", nil, nil)
-	maxBytesMetric = prometheus.NewDesc("kuberelay_recording_max_bytes", "recording.maxTotalBytes.", nil, nil)
-	freeMetric     = prometheus.NewDesc("kuberelay_recording_free_bytes", "Room on the file system of the recordings.", nil, nil)
+	resultsMetric   = prometheus.NewDesc("kuberelay_recordings_total", "Shells that had to be recorded, by what became of the recording.", []string{"result"}, nil)
+	removedMetric   = prometheus.NewDesc("kuberelay_recordings_removed_total", "Recordings that retention has removed.", []string{"reason"}, nil)
+	activeMetric    = prometheus.NewDesc("kuberelay_recordings_active", "Shells that are being recorded.", nil, nil)
+	writableMetric  = prometheus.NewDesc("kuberelay_recording_writable", "1 while shells can be recorded, else 0.", nil, nil)
+	bytesMetric     = prometheus.NewDesc("kuberelay_recording_bytes", "Size of all recordings.", nil, nil)
+	protectedMetric = prometheus.NewDesc("kuberelay_recording_protected_bytes", "Size of the recordings that are running or younger than recording.minAge.", nil, nil)
+	maxBytesMetric  = prometheus.NewDesc("kuberelay_recording_max_bytes", "recording.maxTotalBytes.", nil, nil)
+	freeMetric      = prometheus.NewDesc("kuberelay_recording_free_bytes", "Room on the file system of the recordings.", nil, nil)
 )
 
 // Describe implements [prometheus.Collector].
 func (r *Recorder) Describe(to chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{resultsMetric, removedMetric, activeMetric, writableMetric, bytesMetric, maxBytesMetric, freeMetric} {
+	for _, d := range []*prometheus.Desc{resultsMetric, removedMetric, activeMetric, writableMetric, bytesMetric, protectedMetric, maxBytesMetric, freeMetric} {
 		to <- d
 	}
 }
@@ -70,7 +71,10 @@ func (r *Recorder) Collect(to chan<- prometheus.Metric) {
 	if state.Err == nil {
 		writable = 1
 	}
-	for d, value := range map[*prometheus.Desc]int64{activeMetric: active, writableMetric: writable, bytesMetric: state.Bytes, maxBytesMetric: state.MaxBytes, freeMetric: state.FreeBytes} {
+	for d, value := range map[*prometheus.Desc]int64{
+		activeMetric: active, writableMetric: writable, bytesMetric: state.Bytes, protectedMetric: state.ProtectedBytes,
+		maxBytesMetric: state.MaxBytes, freeMetric: state.FreeBytes,
+	} {
 		if value >= 0 {
 			to <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, float64(value))
 		}

@@ -160,6 +160,7 @@ func (r *Recorder) End(id, reason string) (Session, bool) {
 type State struct {
 	Directory       string // "": there is none
 	Bytes, MaxBytes int64  // of all recordings
+	ProtectedBytes  int64  // of those that are running or younger than minAge
 	FreeBytes       int64  // of the file system; below 0: not known
 	Blocks          bool   // a shell that cannot be recorded is refused
 	Err             error  // why none can be; nil: all is well
@@ -172,5 +173,5 @@ func (r *Recorder) State() State {
 	if d == nil {
 		return State{}
 	}
-	return State{Directory: d.path, Bytes: d.total.Load(), MaxBytes: s.MaxTotalBytes, FreeBytes: d.free.Load(), Blocks: s.blocks(), Err: d.err()}
+	return State{Directory: d.path, Bytes: d.total.Load(), MaxBytes: s.MaxTotalBytes, ProtectedBytes: d.protected.Load(), FreeBytes: d.free.Load(), Blocks: s.blocks(), Err: d.err()}
 }

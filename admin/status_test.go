@@ -20,8 +20,8 @@ func TestMetricsAreDocumented(t *testing.T) {
 	documented := map[string]string{}
 	row := regexp.MustCompile("(?m)^\\| `(kuberelay_[a-z_]+)` \\| ([a-z]+) \\|([a-z, ]*)\\| \\S")
 	for _, m := range row.FindAllStringSubmatch(string(text), -1) {
-		if strings.HasPrefix(m[1], "kuberelay_gossip_") || strings.HasPrefix(m[1], "kuberelay_relay") || strings.HasPrefix(m[1], "kuberelay_passthrough_") {
-			continue // packages gossip, relay and passthrough register these
+		if strings.HasPrefix(m[1], "kuberelay_gossip_") || strings.HasPrefix(m[1], "kuberelay_relay") || strings.HasPrefix(m[1], "kuberelay_passthrough_") || strings.HasPrefix(m[1], "kuberelay_recording") {
+			continue // packages gossip, relay, passthrough and recording register these
 		}
 		labels := strings.Split(strings.TrimSpace(m[3]), ", ")
 		slices.Sort(labels)

@@ -210,7 +210,7 @@ groups:
       description: One in a hundred has taken longer than {{ $value | humanizeDuration }}, for 15 minutes. Kubernetes' own objective for a single object is 1 second.
       runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaylatencyhigh
   - alert: KuberelayManyRefusals
-    expr: rate(kuberelay_denied_total{reason!~"limit|credential|audit"}[5m]) > 1
+    expr: rate(kuberelay_denied_total{reason!~"limit|credential|audit|recording"}[5m]) > 1
     for: 10m
     labels: {severity: warning}
     annotations:
@@ -347,6 +347,46 @@ groups:
       summary: "The {{ $labels.what }} {{ $labels.path }} of {{ $labels.instance }} was deleted or changed by another program."
       description: kuberelay has made it anew. The earlier events of a deleted audit log are gone.
       runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayfilerestored
+
+# Only instances with recording.directory have the gauges. A directory at maxTotalBytes is
+# normal: the oldest recordings make room.
+- name: kuberelay.shells
+  rules:
+  - alert: KuberelayRecordingFailing
+    expr: last_over_time(kuberelay_recording_writable[2m]) == 0
+    for: 1m
+    labels: {severity: critical}
+    annotations:
+      summary: "{{ $labels.instance }} cannot record shells."
+      description: "Its directory of recordings has not been writable for a minute. Shells of grants with record are refused; with onFailure: ignore they run without a record."
+      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayrecordingfailing
+  - alert: KuberelayShellsNotRecorded
+    expr: increase(kuberelay_recordings_total{result!="complete"}[15m]) > 0
+    labels: {severity: warning}
+    annotations:
+      summary: "Shells on {{ $labels.instance }} have no complete recording: {{ $labels.result }}."
+      description: "It happened in the last 15 minutes. The shells were refused or ended; with onFailure: ignore some may have run without a record."
+      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayshellsnotrecorded
+  # The free space of tomorrow, plus what retention by size will have given back by then.
+  - alert: KuberelayRecordingDiskFilling
+    expr: |
+      predict_linear(kuberelay_recording_free_bytes[6h], 86400)
+      + clamp_min(predict_linear(kuberelay_recording_bytes[6h], 86400) - last_over_time(kuberelay_recording_max_bytes[2m]), 0)
+      < 0
+    for: 1h
+    labels: {severity: warning}
+    annotations:
+      summary: "The disk of recordings on {{ $labels.instance }} is filling."
+      description: "At the pace of the last 6 hours it is full within a day, and maxTotalBytes will not prevent that. Shells then cannot be recorded."
+      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayrecordingdiskfilling
+  - alert: KuberelayRecordingQuotaFilling
+    expr: last_over_time(kuberelay_recording_protected_bytes[2m]) / last_over_time(kuberelay_recording_max_bytes[2m]) > 0.8
+    for: 5m
+    labels: {severity: warning}
+    annotations:
+      summary: "Recordings on {{ $labels.instance }} that may not be removed are near maxTotalBytes."
+      description: "Those that are running or younger than minAge take {{ $value | humanizePercentage }} of it. When they reach it, shells cannot be recorded."
+      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayrecordingquotafilling
 
 # Only instances with a gossip section have these metrics.
 - name: kuberelay.gossip

@@ -681,6 +681,91 @@ tests:
         description: "kuberelay has made it anew. The earlier events of a deleted audit log are gone."
         runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayfilerestored"
   - {eval_time: 25m, alertname: KuberelayFileRestored, exp_alerts: []}
+- name: the directory of recordings is gone for a while
+  interval: 1m
+  input_series:
+  - {series: 'kuberelay_recording_writable{job="kuberelay", instance="bastion-1:9801"}', values: '1x5 0x10 1x10'}
+  - {series: 'kuberelay_recording_writable{job="kuberelay", instance="bastion-2:9801"}', values: '1x5 0 1x20'}
+  alert_rule_test:
+  - {eval_time: 6m, alertname: KuberelayRecordingFailing, exp_alerts: []}
+  - eval_time: 7m
+    alertname: KuberelayRecordingFailing
+    exp_alerts:
+    - exp_labels: {job: "kuberelay", instance: "bastion-1:9801", severity: "critical"}
+      exp_annotations:
+        summary: "bastion-1:9801 cannot record shells."
+        description: "Its directory of recordings has not been writable for a minute. Shells of grants with record are refused; with onFailure: ignore they run without a record."
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayrecordingfailing"
+  - {eval_time: 18m, alertname: KuberelayRecordingFailing, exp_alerts: []}
+- name: a recording fails among many that are complete
+  interval: 1m
+  input_series:
+  - {series: 'kuberelay_recordings_total{job="kuberelay", instance="bastion-1:9801", result="complete"}', values: '0+5x30'}
+  - {series: 'kuberelay_recordings_total{job="kuberelay", instance="bastion-1:9801", result="failed"}', values: '0x5 1x25'}
+  alert_rule_test:
+  - {eval_time: 5m, alertname: KuberelayShellsNotRecorded, exp_alerts: []}
+  - eval_time: 7m
+    alertname: KuberelayShellsNotRecorded
+    exp_alerts:
+    - exp_labels: {job: "kuberelay", instance: "bastion-1:9801", result: "failed", severity: "warning"}
+      exp_annotations:
+        summary: "Shells on bastion-1:9801 have no complete recording: failed."
+        description: "It happened in the last 15 minutes. The shells were refused or ended; with onFailure: ignore some may have run without a record."
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayshellsnotrecorded"
+  - {eval_time: 25m, alertname: KuberelayShellsNotRecorded, exp_alerts: []}
+- name: disks of recordings fill, or retention comes first
+  interval: 1m
+  input_series:
+  # maxTotalBytes is more than the disk has.
+  - {series: 'kuberelay_recording_free_bytes{job="kuberelay", instance="bastion-1:9801"}', values: '1000-1x120'}
+  - {series: 'kuberelay_recording_bytes{job="kuberelay", instance="bastion-1:9801"}', values: '0+1x120'}
+  - {series: 'kuberelay_recording_max_bytes{job="kuberelay", instance="bastion-1:9801"}', values: '5000x120'}
+  # Another program fills the disk.
+  - {series: 'kuberelay_recording_free_bytes{job="kuberelay", instance="bastion-2:9801"}', values: '1000-1x120'}
+  - {series: 'kuberelay_recording_bytes{job="kuberelay", instance="bastion-2:9801"}', values: '500x120'}
+  - {series: 'kuberelay_recording_max_bytes{job="kuberelay", instance="bastion-2:9801"}', values: '500x120'}
+  # maxTotalBytes is reached first.
+  - {series: 'kuberelay_recording_free_bytes{job="kuberelay", instance="bastion-3:9801"}', values: '1000-1x120'}
+  - {series: 'kuberelay_recording_bytes{job="kuberelay", instance="bastion-3:9801"}', values: '0+1x120'}
+  - {series: 'kuberelay_recording_max_bytes{job="kuberelay", instance="bastion-3:9801"}', values: '500x120'}
+  # The oldest recordings make room.
+  - {series: 'kuberelay_recording_free_bytes{job="kuberelay", instance="bastion-4:9801"}', values: '100x120'}
+  - {series: 'kuberelay_recording_bytes{job="kuberelay", instance="bastion-4:9801"}', values: '500x120'}
+  - {series: 'kuberelay_recording_max_bytes{job="kuberelay", instance="bastion-4:9801"}', values: '500x120'}
+  alert_rule_test:
+  - {eval_time: 55m, alertname: KuberelayRecordingDiskFilling, exp_alerts: []}
+  - eval_time: 70m
+    alertname: KuberelayRecordingDiskFilling
+    exp_alerts:
+    - exp_labels: {job: "kuberelay", instance: "bastion-1:9801", severity: "warning"}
+      exp_annotations:
+        summary: "The disk of recordings on bastion-1:9801 is filling."
+        description: "At the pace of the last 6 hours it is full within a day, and maxTotalBytes will not prevent that. Shells then cannot be recorded."
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayrecordingdiskfilling"
+    - exp_labels: {job: "kuberelay", instance: "bastion-2:9801", severity: "warning"}
+      exp_annotations:
+        summary: "The disk of recordings on bastion-2:9801 is filling."
+        description: "At the pace of the last 6 hours it is full within a day, and maxTotalBytes will not prevent that. Shells then cannot be recorded."
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayrecordingdiskfilling"
+- name: recordings that may not be removed take the quota
+  interval: 1m
+  input_series:
+  - {series: 'kuberelay_recording_protected_bytes{job="kuberelay", instance="bastion-1:9801"}', values: '800x5 900x15'}
+  - {series: 'kuberelay_recording_bytes{job="kuberelay", instance="bastion-1:9801"}', values: '1000x20'}
+  - {series: 'kuberelay_recording_max_bytes{job="kuberelay", instance="bastion-1:9801"}', values: '1000x20'}
+  - {series: 'kuberelay_recording_protected_bytes{job="kuberelay", instance="bastion-2:9801"}', values: '300x20'}
+  - {series: 'kuberelay_recording_bytes{job="kuberelay", instance="bastion-2:9801"}', values: '1000x20'}
+  - {series: 'kuberelay_recording_max_bytes{job="kuberelay", instance="bastion-2:9801"}', values: '1000x20'}
+  alert_rule_test:
+  - {eval_time: 10m, alertname: KuberelayRecordingQuotaFilling, exp_alerts: []}
+  - eval_time: 12m
+    alertname: KuberelayRecordingQuotaFilling
+    exp_alerts:
+    - exp_labels: {job: "kuberelay", instance: "bastion-1:9801", severity: "warning"}
+      exp_annotations:
+        summary: "Recordings on bastion-1:9801 that may not be removed are near maxTotalBytes."
+        description: "Those that are running or younger than minAge take 90% of it. When they reach it, shells cannot be recorded."
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayrecordingquotafilling"
 - name: a peer dies
   interval: 1m
   input_series:

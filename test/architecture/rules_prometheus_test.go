@@ -91,11 +91,14 @@ func documentedMetrics(t *testing.T) map[string][]string {
 		if name, ok := strings.CutPrefix(m[1], "kuberelay_gossip_"); ok && !strings.Contains(gossipSource, `"`+name+`"`) {
 			t.Errorf("%s lists %s, which is not in gossip/metrics.go", metricsDoc, m[1])
 		}
-		if strings.HasPrefix(m[1], "kuberelay_passthrough_") && !strings.Contains(readText(t, "internal/passthrough/record.go"), `"`+m[1]+`"`) {
-			t.Errorf("%s lists %s, which is not in internal/passthrough/record.go", metricsDoc, m[1])
-		}
-		if strings.HasPrefix(m[1], "kuberelay_relay") && !strings.Contains(readText(t, "internal/relay/metrics.go"), `"`+m[1]+`"`) {
-			t.Errorf("%s lists %s, which is not in internal/relay/metrics.go", metricsDoc, m[1])
+		for prefix, source := range map[string]string{
+			"kuberelay_passthrough_": "internal/passthrough/record.go",
+			"kuberelay_relay":        "internal/relay/metrics.go",
+			"kuberelay_recording":    "internal/recording/metrics.go",
+		} {
+			if strings.HasPrefix(m[1], prefix) && !strings.Contains(readText(t, source), `"`+m[1]+`"`) {
+				t.Errorf("%s lists %s, which is not in %s", metricsDoc, m[1], source)
+			}
 		}
 		labels := strings.Split(strings.TrimSpace(m[3]), ", ")
 		if m[2] != "histogram" {

@@ -27,6 +27,7 @@ type relay struct {
 	name                   string
 	binary, config         string
 	address, admin, gossip string // host:port
+	passthrough            string // host:port
 	removable              string // the configuration, as far as the client that a reload removes
 	rest                   string
 }
@@ -62,7 +63,7 @@ func startRelay(ctx context.Context, name, binary, dir, peer string, servers *ap
 		return nil, err
 	}
 	r := &relay{name: name, binary: binary, config: filepath.Join(dir, "config.yaml")}
-	for _, address := range []*string{&r.address, &r.admin, &r.gossip} {
+	for _, address := range []*string{&r.address, &r.admin, &r.gossip, &r.passthrough} {
 		if *address, err = freeAddress(); err != nil {
 			return nil, err
 		}
@@ -127,13 +128,15 @@ policies:
 listeners:
 - {name: team, address: %q, mode: shared, cluster: prod, identify: [bearer]}
 - {name: certificates, address: "127.0.0.1:0", mode: shared, cluster: prod, identify: [certificate], tls: {certFile: %q, keyFile: %q, clientCAFile: %q, clientCRLFile: %q}}
+- {name: raw, address: %q, mode: passthrough, cluster: prod}
 admin: {address: %q, controlSocket: %q}
 audit: {file: %q}
+recording: {directory: %q}
 gossip: {bindAddress: %q, nodeName: %s, peers: [%s], secretKeyFiles: [%q], relay: {bindAddress: "127.0.0.1:0", certFile: %q, keyFile: %q, caFile: %q}}
 gracePeriod: 1s
 clients:
 - {name: job, match: [{oidc: {issuer: "https://127.0.0.1:1", audience: kuberelay, value: job}}]}
-`, in("kubeconfig"), servers.others(), in("token"), in("plugin"), r.address, in("tls.crt"), in("tls.key"), in("tls.crt"), in("crl.pem"), r.admin, in("admin.sock"), in("audit.jsonl"), r.gossip, r.name, quoted(peer), in("gossip.key"), in("tls.crt"), in("tls.key"), in("tls.crt"))
+`, in("kubeconfig"), servers.others(), in("token"), in("plugin"), r.address, in("tls.crt"), in("tls.key"), in("tls.crt"), in("crl.pem"), r.passthrough, r.admin, in("admin.sock"), in("audit.jsonl"), in("sessions"), r.gossip, r.name, quoted(peer), in("gossip.key"), in("tls.crt"), in("tls.key"), in("tls.crt"))
 	r.rest = client("worker", workerToken, "file") + client("broken", brokenToken, "broken") + client("plugin", pluginToken, "plugin")
 	return os.WriteFile(r.config, []byte(r.removable+client("removed", removedToken, "file")+r.rest), 0o600)
 }

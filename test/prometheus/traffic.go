@@ -2,6 +2,8 @@ package main
 
 import (
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
@@ -107,6 +109,9 @@ func makeTraffic(ctx context.Context, r *relay, servers *apiServers) error {
 		if err := strangePacket(ctx, r.gossip); err != nil {
 			return err
 		}
+		if err := passThrough(ctx, r.passthrough, servers); err != nil {
+			return err
+		}
 		for _, path := range []string{pods, pods + "/a", pods + "/unlucky"} {
 			if _, err := get(ctx, base+path, workerToken); err != nil {
 				return err
@@ -159,6 +164,17 @@ func overLimit(ctx context.Context, base string) error {
 		}
 	}
 	return errors.New("a thousand requests met no limit")
+}
+
+// passThrough shakes hands with an API server through a passthrough listener.
+func passThrough(ctx context.Context, address string, servers *apiServers) error {
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM(servers.ca)
+	c, err := (&tls.Dialer{Config: &tls.Config{RootCAs: roots}}).DialContext(ctx, "tcp", address)
+	if err != nil {
+		return fmt.Errorf("passthrough: %w", err)
+	}
+	return c.Close()
 }
 
 // strangePacket sends a packet that is not valid gossip.

@@ -134,6 +134,8 @@ func TestAFloodOfProbesCountsTowardsTheRate(t *testing.T) {
 	a := s.plan("a", 1)
 	a.config.Clients[0].Limits = limit.Config{RequestsPerSecond: 0.001, Burst: 1}
 	s.start(a)
+	a.Client.Transport.(*http.Transport).DisableKeepAlives = false // a handshake for each would be too slow
+	defer a.Client.CloseIdleConnections()
 	for n := 0; a.ask("/readyz", "Accept", protocol.Accept).Code == http.StatusOK; n++ {
 		if n == 20000 {
 			t.Fatal("no probe is refused")

@@ -82,8 +82,8 @@ func (x *exchange) tunnel(tap Tap) {
 	var directions sync.WaitGroup
 	fromServer, fromClient := make(chan error, 1), make(chan error, 1)
 	upErr, downErr := guard.ErrPanicked, guard.ErrPanicked
-	passingDown.Join(&directions, func() { downErr = down.pass() }, func() { fromServer <- downErr })
-	passingUp.Join(&directions, func() { upErr = up.pass() }, func() { fromClient <- upErr })
+	passingDown.Join(&directions, func() { downErr = down.pass(ctx) }, func() { fromServer <- downErr })
+	passingUp.Join(&directions, func() { upErr = up.pass(ctx) }, func() { fromClient <- upErr })
 	var first error
 	select {
 	case first = <-fromServer:
@@ -99,11 +99,7 @@ func (x *exchange) tunnel(tap Tap) {
 		x.Result.BrokenBy = cause
 		last := <-fromServer
 		x.Debug("tunnel is ended from here", zap.NamedError("last", last))
-		// On a busy machine, the deadline for the last frame may have passed by now.
-		_ = client.SetWriteDeadline(time.Now().Add(CloseTimeout))
-		if explained := tap != nil && tap.Explain(cause); !explained && x.WebSocket() {
-			down.sendCloseReason(client, cause)
-		}
+		down.sendCloseReason(client, tap, x.WebSocket(), cause)
 	}
 	client.Close()
 	server.Close()
@@ -124,12 +120,17 @@ type direction struct {
 	frames *frame.WebSocket // nil: nobody asks where they end
 }
 
-// pass copies until either side ends.
-func (d *direction) pass() error {
+// pass copies until either side or ctx ends.
+func (d *direction) pass(ctx context.Context) error {
 	buf, _ := tunnelBuffers.Get().(*[]byte)
 	defer tunnelBuffers.Put(buf)
 	for {
 		n, err := d.src.Read(*buf)
+		// An API server can answer TLS's close_notify before Close has closed the socket. Its
+		// normal end of the WebSocket would tell the client that the command has succeeded.
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
 		if n > 0 {
 			written, werr := d.dst.Write((*buf)[:n])
 			d.bytes += int64(written)
@@ -146,11 +147,16 @@ func (d *direction) pass() error {
 	}
 }
 
-// sendCloseReason closes a client's WebSocket with the reason for which kuberelay ends it,
-// unless a frame is half sent. Other protocols have no message for that.
-func (d *direction) sendCloseReason(client net.Conn, cause error) {
+// sendCloseReason tells the client why kuberelay ends its tunnel: through the tap, or else in a
+// WebSocket's close frame, unless a frame is half sent. Other protocols have no message for that.
+func (d *direction) sendCloseReason(client net.Conn, tap Tap, webSocket bool, cause error) {
+	// On a busy machine, the deadline for the last frame may have passed by now.
+	_ = client.SetWriteDeadline(time.Now().Add(CloseTimeout))
+	if tap != nil && tap.Explain(cause) {
+		return
+	}
 	ended, ok := errors.AsType[*flight.EndedError](cause)
-	if !ok || !d.frames.Boundary() {
+	if !ok || !webSocket || !d.frames.Boundary() {
 		return
 	}
 	_, _ = client.Write(frame.Close(frame.PolicyViolation, ended.Error())) // on error the client has left

@@ -68,18 +68,23 @@ func appendLog(ctx context.Context, t *testing.T, line string) {
 	}
 }
 
-// pythonWithKubernetes finds a Python that has the client: hack/test.sh
-// installs Debian's packages if it can.
 func pythonWithKubernetes(t *testing.T) string {
+	t.Helper()
+	return pythonWith(t, "kubernetes.stream", "python3-kubernetes python3-websocket")
+}
+
+// pythonWith finds a Python that has the module: hack/test.sh installs Debian's
+// packages if it can.
+func pythonWith(t *testing.T, module, packages string) string {
 	t.Helper()
 	var reasons []string
 	for _, python := range []string{"/usr/bin/python3", "python3"} {
-		out, err := exec.Command(python, "-c", "import kubernetes.stream").CombinedOutput()
+		out, err := exec.Command(python, "-c", "import "+module).CombinedOutput()
 		if err == nil {
 			return python
 		}
 		reasons = append(reasons, python+": "+err.Error()+" "+string(out))
 	}
-	t.Skipf("no Python has the Kubernetes client (Debian: apt-get install python3-kubernetes python3-websocket): %s", strings.Join(reasons, "; "))
+	t.Skipf("no Python has %s (Debian: apt-get install %s): %s", module, packages, strings.Join(reasons, "; "))
 	return ""
 }

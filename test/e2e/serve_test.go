@@ -27,6 +27,7 @@ type setup struct {
 	upstreams []string // the servers' names in kuberelay's status; default: their addresses
 	admin     string   // address; default 127.0.0.1:0
 	gossip    string   // section; default: none
+	recording string   // section; default: none
 	launcher  []string // command prefix that runs the process; default: none
 	program   string   // path; default: the usual build
 }
@@ -157,6 +158,9 @@ func (s *served) text() string {
 	list("listeners", s.setup.listeners...)
 	if s.setup.gossip != "" {
 		fmt.Fprintf(&b, "gossip: %s\n", s.setup.gossip)
+	}
+	if s.setup.recording != "" {
+		fmt.Fprintf(&b, "recording: %s\n", s.setup.recording)
 	}
 	fmt.Fprintf(&b, "admin: {address: %q, controlSocket: %s}\n", s.setup.admin, filepath.Join(s.dir, "admin.sock"))
 	fmt.Fprintf(&b, "log: {level: info, format: json, accessLog: false}\n")

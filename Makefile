@@ -96,6 +96,10 @@ chaos: ## Make API servers fail in every way, under 80 clients that check it.
 forward: ## Compare forward with kubectl port-forward under faults, 3 min.
 	@cd test/e2e && KUBERELAY_E2E_LONG=1 go test -count=1 -timeout=30m -v -run='^TestForward$$' .
 
+.PHONY: recordings
+recordings: ## Record real clients' shells, with 100 MB and under faults (root).
+	@KUBERELAY_E2E_LONG=1 hack/test.sh -race=false -run=^TestRecording $(ARGS) test/e2e
+
 .PHONY: manager
 manager: ## Run an operator with a lease while API servers are killed, 10 min.
 	@echo "starting a cluster (built for minutes the first time), then ten minutes with a kill -9 every ten seconds"

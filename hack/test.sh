@@ -30,6 +30,10 @@ fi
 if [[ " ${modules[*]} " == *" test/e2e "* ]] && ! /usr/bin/python3 -c 'import kubernetes.stream' 2>/dev/null; then
 	apt_install python3-kubernetes python3-websocket || echo "the Kubernetes client for Python is not installed: its test is skipped"
 fi
+# Those of recordings edit a file with vim, and read them with other people's programs.
+if [[ " ${modules[*]} " == *" test/e2e "* ]] && ! { hash age asciinema vim && /usr/bin/python3 -c 'import pyte'; } 2>/dev/null; then
+	apt_install age asciinema vim python3-pyte || echo "age, asciinema, vim or pyte is not installed: some tests of recordings are skipped"
+fi
 
 mkdir -p bin
 go build -o bin/testcount ./internal/cmd/testcount

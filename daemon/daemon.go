@@ -92,7 +92,7 @@ type Daemon struct {
 	views    views
 	files    files
 
-	starting  *lock.Mutex                // held by Start, which works on the first generation
+	starting  atomic.Bool                // Start works on the first generation, which no reload may replace meanwhile
 	reloading *lock.Mutex                // held while the generation is replaced
 	stopped   bool                       // guarded by reloading: no reload begins any more
 	current   atomic.Pointer[generation] // what the configuration in force was built into
@@ -175,8 +175,8 @@ var (
 // that are configured for one cluster turn out to belong to different ones. ctx bounds
 // only the start. [Daemon.Stop] ends what Start has begun, also after an error.
 func (d *Daemon) Start(ctx context.Context) error {
-	d.starting.Lock()
-	defer d.starting.Unlock()
+	d.starting.Store(true)
+	defer d.starting.Store(false)
 	d.started.Store(new(time.Now()))
 	d.faults.Start(d.background, &d.work)
 	d.store.Log()

@@ -33,6 +33,7 @@ type reloadState struct {
 }
 
 var (
+	errStarting = errors.New("kuberelay is still starting: try again")
 	errStopping = errors.New("kuberelay is stopping")
 	errNoFile   = errors.New("no configuration file to load: kuberelay was started with flags")
 )
@@ -59,10 +60,11 @@ func (d *Daemon) reload(ctx context.Context, force bool) (changed []string, err 
 	if d.options.Load == nil {
 		return nil, errNoFile
 	}
-	if err := d.starting.Await(ctx, reloadTimeout); err != nil {
-		return nil, err
+	starting, cancel := context.WithTimeout(ctx, reloadTimeout)
+	defer cancel()
+	if !poll(starting, 10*time.Millisecond, func() bool { return !d.starting.Load() }) {
+		return nil, errStarting
 	}
-	d.starting.Unlock()
 	if err := d.reloading.Await(ctx, reloadTimeout); err != nil {
 		return nil, err
 	}

@@ -44,7 +44,7 @@ func TestADaemonThatStartsCanBeAskedButNotReloaded(t *testing.T) {
 	if beside.Wait(); err != nil {
 		t.Fatal(err)
 	}
-	if early == nil || !strings.Contains(early.Error(), "a start that began") {
+	if early == nil || !strings.Contains(early.Error(), "still starting") {
 		t.Errorf("a reload during the start: %v, want it to wait", early)
 	}
 	if _, err := d.Reload(impatient); err != nil {

@@ -63,7 +63,6 @@ func newDaemon(o Options) *Daemon {
 	}
 	d.background, d.cancel = context.WithCancel(context.Background())
 	d.started.Store(new(time.Now()))
-	d.starting = lock.New("a start", reloadTimeout, nil)
 	d.reloading = lock.New("a reload", reloadTimeout, d.pulse.Of(stuckReload).Beat("a reload in progress"))
 	d.reloads.Store(&reloadState{loaded: time.Now(), hash: hashFile(o.ConfigFile)})
 	d.faults = &faults.Reporter{Log: d.log, Metrics: d.metrics, Pulse: &d.pulse, Event: d.events.Add}

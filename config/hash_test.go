@@ -19,8 +19,8 @@ func TestHashCoversWhatHostsShare(t *testing.T) {
 		return &c
 	}
 	same := build(func(*Configuration) {}).Hash()
-	if len(same) != 16 {
-		t.Fatalf("hash %q, want 16 digits", same)
+	if released := "c01f82a4720a5f9f"; same != released {
+		t.Fatalf("hash %q, want %s as in earlier releases, whose hosts compare it with theirs", same, released)
 	}
 	for name, c := range map[string]struct {
 		change func(*Configuration)

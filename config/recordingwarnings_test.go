@@ -2,6 +2,7 @@ package config
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -112,5 +113,12 @@ func TestWaysAroundARecordAreNamed(t *testing.T) {
 				t.Error("Warnings lacks it")
 			}
 		})
+	}
+}
+
+func TestARecordedGrantNeedsADirectory(t *testing.T) {
+	_, err := Parse([]byte(strings.Replace(recorded, "recording: {directory: /sessions}", "", 1)), "config.yaml")
+	if want := "config.yaml:10: clients[0].grants[0].record: needs a directory"; err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("error %v, want %s", err, want)
 	}
 }

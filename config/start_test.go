@@ -19,6 +19,7 @@ func TestWhatKeepsServeFromStarting(t *testing.T) {
 	}
 	c := Configuration{StateFile: file}
 	c.Audit.File, c.Admin.ControlSocket, c.Admin.Address = file, filepath.Join(dir, "none", "s"), "127.0.0.1:9801"
+	c.Recording.Directory = file
 	for _, address := range []string{"systemd:api", "unix:@api", "unix://" + file, "192.0.2.1:8443", "127.0.0.1:8001", "reported before"} {
 		c.Listeners = append(c.Listeners, Listener{Address: address})
 	}
@@ -29,7 +30,7 @@ func TestWhatKeepsServeFromStarting(t *testing.T) {
 	for _, problem := range p[1:] {
 		got = append(got, problem.Path)
 	}
-	if want := "stateFile admin.controlSocket listeners[2].address listeners[3].address"; strings.Join(got, " ") != want {
+	if want := "stateFile recording.directory admin.controlSocket listeners[2].address listeners[3].address"; strings.Join(got, " ") != want {
 		t.Errorf("problems:\n%v\nwant those of %s", Problems(p), want)
 	}
 }

@@ -74,6 +74,7 @@ func TestValidateNamesTheField(t *testing.T) {
 		{"a host with a port", func(c *Configuration) { c.Admin.Hosts = []string{"bastion-1", "bastion-1:9801"} }, "admin.hosts[1]: "},
 		{"a log level", func(c *Configuration) { c.Log.Level = "all" }, "log.level: "},
 		{"a log format", func(c *Configuration) { c.Log.Format = "xml" }, "log.format: "},
+		{"a limit of recordings", func(c *Configuration) { c.Recording.MaxTotalBytes = 100 }, "recording.maxTotalBytes: "},
 		{"a grace time", func(c *Configuration) { c.Grace = -time.Second }, "gracePeriod: "},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

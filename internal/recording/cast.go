@@ -39,8 +39,8 @@ type cast struct {
 // stream is how far stdin, stdout or stderr has come.
 type stream struct {
 	bytes   int64
-	binary  bool
-	digest  hash.Hash // while it is, or may be, binary
+	head    []byte    // all of it, while it may turn out to be binary
+	digest  hash.Hash // of a binary one; nil: it is text
 	partial []byte    // the beginning of a character
 }
 
@@ -79,30 +79,30 @@ func (c *cast) add(e *events, p piece) error {
 }
 
 func (c *cast) addData(e *events, p piece) {
-	s, name := &c.streams[p.channel], channelNames[p.channel]
+	s, name, data := &c.streams[p.channel], channelNames[p.channel], p.data
 	before := s.bytes
-	s.bytes += int64(len(p.data))
-	if before == 0 && !c.tty {
-		s.digest = sha256.New()
-	}
-	if s.digest != nil && !s.binary {
-		if s.binary = bytes.IndexByte(p.data[:min(int64(len(p.data)), sniffed-before)], 0) >= 0; s.binary {
+	s.bytes += int64(len(data))
+	if !c.tty && s.digest == nil && before < sniffed {
+		switch {
+		case bytes.IndexByte(data[:min(int64(len(data)), sniffed-before)], 0) >= 0:
 			e.add(codeMarker, []byte(name+" is binary"))
-		} else if s.bytes >= sniffed {
-			s.digest = nil
+			data, before = append(s.head, data...), 0 // again: as text, it may have lost bytes
+			s.digest, s.head, s.partial = sha256.New(), nil, nil
+		case s.bytes < sniffed:
+			s.head = append(s.head, data...)
+		default:
+			s.head = nil
 		}
 	}
 	if s.digest != nil {
-		s.digest.Write(p.data)
+		s.digest.Write(data)
 	}
 	switch {
 	case p.channel == stdin && !c.input:
-	case !s.binary:
-		s.addText(e, codeOf(p.channel), p.data)
+	case s.digest == nil:
+		s.addText(e, codeOf(p.channel), data)
 	case before < keptBinary:
-		kept := append(s.partial, p.data[:min(int64(len(p.data)), keptBinary-before)]...)
-		s.partial = nil
-		e.add(codeBinary, base64.StdEncoding.AppendEncode([]byte(name+":"), kept))
+		e.add(codeBinary, base64.StdEncoding.AppendEncode([]byte(name+":"), data[:min(int64(len(data)), keptBinary-before)]))
 	}
 }
 
@@ -167,8 +167,8 @@ func (c *cast) finish(e *events, session *Session) {
 		if len(s.partial) > 0 {
 			e.add(codeOf(channel(i)), s.partial)
 		}
-		passed := Stream{Bytes: s.bytes, Binary: s.binary}
-		if s.binary {
+		passed := Stream{Bytes: s.bytes, Binary: s.digest != nil}
+		if passed.Binary {
 			passed.SHA256 = hex.EncodeToString(s.digest.Sum(nil))
 			e.add(codeMarker, fmt.Appendf(nil, "%s had %d bytes with the SHA-256 %s", name, s.bytes, passed.SHA256))
 		}

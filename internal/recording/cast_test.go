@@ -54,7 +54,7 @@ func TestOfABinaryStreamTheBeginningIsKept(t *testing.T) {
 		on    channel
 		input bool
 		kept  string
-	}{{stdout, false, archive[4:keptBinary]}, {stdin, true, archive[4:keptBinary]}, {stdin, false, ""}} {
+	}{{stdout, false, archive[:keptBinary]}, {stdin, true, archive[:keptBinary]}, {stdin, false, ""}} {
 		shell, name := newRig(t, Config{Input: c.input}).open(v5, withoutTerminal), channelNames[c.on]
 		shell.send(c.on, archive[:5])
 		for part := range slices.Chunk([]byte(archive[5:]), 30000) {

@@ -118,7 +118,7 @@ func (d *directory) load() error {
 	var last line
 	d.ends = nil
 	err = readIndex(d.path, "", func(l *line) bool {
-		if last = *l; l.Number > d.index.head.number && !errors.Is(l.err, errTorn) {
+		if last = *l; l.Number > d.index.head.number && !errors.Is(l.err, ErrTorn) {
 			d.index.head = linkOf(l.Number, l.text)
 		}
 		switch l.Event {
@@ -135,7 +135,7 @@ func (d *directory) load() error {
 		}
 		return true
 	})
-	if err == nil && errors.Is(last.err, errTorn) {
+	if err == nil && errors.Is(last.err, ErrTorn) {
 		err = d.index.dropTorn(last.file, len(last.text))
 	}
 	if err != nil {

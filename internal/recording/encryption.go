@@ -3,6 +3,7 @@ package recording
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -31,8 +32,10 @@ func encrypt(recipients []age.Recipient, parts ...[]byte) ([]byte, error) {
 // maxLine bounds a line of a recording. The longest is a header with a command line of 1 MiB.
 const maxLine = 32 << 20
 
-// Decrypt returns the asciicast in an encrypted file. If the file's last line is torn, the error
-// after all whole ones is [io.ErrUnexpectedEOF].
+// ErrTorn is a last line without its end, as a crash of the host leaves it.
+var ErrTorn = errors.New("the last line is incomplete")
+
+// Decrypt returns the asciicast in an encrypted file. [ErrTorn] comes after all whole lines.
 func Decrypt(r io.Reader, identities ...age.Identity) io.Reader {
 	return &decrypter{lines: scanLines(r, maxLine), identities: identities}
 }
@@ -57,15 +60,12 @@ func (d *decrypter) Read(p []byte) (int, error) {
 
 func (d *decrypter) next() error {
 	if !d.lines.Scan() {
-		if err := d.lines.Err(); err != nil {
-			return err
-		}
-		return io.EOF
+		return cmp.Or(d.lines.Err(), io.EOF)
 	}
 	d.number++
 	line, whole := bytes.CutSuffix(d.lines.Bytes(), []byte("\n"))
 	if !whole {
-		return io.ErrUnexpectedEOF
+		return cmp.Or(d.lines.Err(), ErrTorn)
 	}
 	message, err := age.Decrypt(base64.NewDecoder(base64.StdEncoding, bytes.NewReader(line)), d.identities...)
 	if err == nil {

@@ -41,7 +41,7 @@ func TestAnEncryptedRecordingIsOnDiskWithinASecond(t *testing.T) {
 		equal(t, []any{result.File(), strings.Count(c.content(), "\n"), r.wantProblems().Checked}, []any{"id-001.cast.enc", 4, 1})
 
 		plain, err := decrypted(strings.TrimSuffix(c.content(), "\n"), key)
-		wantError(t, err, io.ErrUnexpectedEOF.Error())
+		wantError(t, err, ErrTorn.Error())
 		equal(t, eventsOf(t, plain), []string{"o top secret" + flood})
 		_, err = decrypted(c.content()+"\x1b[2J\n", key)
 		equal(t, err.Error(), "line 5 is damaged, and cannot be decrypted")

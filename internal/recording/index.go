@@ -82,7 +82,6 @@ type line struct {
 }
 
 var (
-	errTorn  = errors.New("is incomplete")
 	errEntry = errors.New("is no entry")
 	validID  = regexp.MustCompile(`^[0-9A-Za-z-]{1,64}$`) // an ID becomes a file's name
 )
@@ -90,7 +89,7 @@ var (
 func (l *line) parse() {
 	switch {
 	case !bytes.HasSuffix(l.text, []byte("\n")):
-		l.err = errTorn
+		l.err = ErrTorn
 	case json.Unmarshal(l.text, &l.entry) != nil || l.Version < 1 || l.Number < 1:
 		l.err = errEntry
 	case l.Version > FormatVersion:

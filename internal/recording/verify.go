@@ -126,7 +126,7 @@ func (v *verifier) readAnchors(log io.Reader) error {
 func (v *verifier) check(ctx context.Context, l *line) {
 	where := fmt.Sprintf("%s/%s, line %d", indexDirectory, l.file, l.at)
 	switch {
-	case errors.Is(l.err, errTorn): // is being written; if more follows, the chain shows the gap
+	case errors.Is(l.err, ErrTorn): // is being written; if more follows, the chain shows the gap
 		return
 	case l.err != nil:
 		v.problem("%s: %v", where, l.err)

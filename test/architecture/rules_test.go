@@ -250,7 +250,7 @@ var testOnly = map[string][]string{
 	"internal/proxy/forward": {"internal/kube/apigroups"},
 	"proxy": {
 		"admin", "audit", "auth", "auth/header", "auth/identify", "auth/policy", "config", "proxy/hedge", "proxy/stream",
-		"internal/http/h1", "internal/kube/apigroups",
+		"internal/http/h1", "internal/kube/apigroups", "internal/recording",
 	},
 	"internal/daemon/configdiff": {"auth"},
 	"internal/daemon/peering":    {"balancer", "config", "health"},

@@ -30,7 +30,8 @@ const (
 	codeBinary = "b"
 )
 
-var errTorn = errors.New("the last line is incomplete: the shell is still running, kuberelay was killed, or the disk was full")
+// tornNote is the note about a last line without its end.
+const tornNote = "the last line is incomplete: the shell is still running, or its host has crashed"
 
 // Cast reads a recording in the format asciicast v2, one event at a time.
 type Cast struct {
@@ -109,9 +110,9 @@ func (c *Cast) readLine() (last bool, err error) {
 // events yields the events; c.line is the JSON of each. Afterwards, c.err says whether they were all.
 func (c *Cast) events(yield func(event) bool) {
 	for last := false; !last; {
-		if last, c.err = c.readLine(); c.err == errTorn {
+		if last, c.err = c.readLine(); errors.Is(c.err, recording.ErrTorn) {
 			c.err = nil
-			c.note("%v", errTorn)
+			c.note(tornNote)
 			return
 		} else if c.err != nil {
 			return
@@ -130,7 +131,7 @@ func (c *Cast) events(yield func(event) bool) {
 				return
 			}
 		case last:
-			c.note("%v", errTorn)
+			c.note(tornNote)
 		default:
 			c.err = fmt.Errorf("line %d of the recording is not an event: the file is damaged; check it with kuberelay sessions verify", c.number)
 			return

@@ -158,10 +158,6 @@ func TestExports(t *testing.T) {
 	if err := ExportBinary(&out, castOf(t, binary...), "stdout"); err != nil || out.String() != "\x00\x02" {
 		t.Errorf("stdout: %v, %q", err, &out)
 	}
-	late := castOf(t, `[0,"o","%PDF"]`, binary[1])
-	if err := ExportBinary(&out, late, ""); err != nil || !strings.Contains(fmt.Sprint(late.Notes()), "beginning may be missing") {
-		t.Errorf("a stream that began as text: %v, notes %q", err, late.Notes())
-	}
 	for want, err := range map[string]error{
 		"no binary stream":           ExportBinary(&out, castOf(t), ""),
 		`no binary data of "stderr"`: ExportBinary(&out, castOf(t, binary...), "stderr"),

@@ -143,11 +143,8 @@ func (t *typing) end() {
 // ExportBinary writes what was kept of a binary stream, unfiltered. stream is stdin, stdout or
 // stderr; "" is the first that is binary.
 func ExportBinary(out io.Writer, c *Cast, stream string) error {
-	written, text := 0, make(map[string]bool) // the codes of events before the stream's first
+	written := 0
 	for e := range c.events {
-		if written == 0 && (e.code == codeInput || e.code == codeOutput) {
-			text[e.code] = true
-		}
 		if e.code != codeBinary {
 			continue
 		}
@@ -172,9 +169,6 @@ func ExportBinary(out io.Writer, c *Cast, stream string) error {
 		return errors.New("the recording has no binary stream: use --format=text")
 	case written == 0:
 		return fmt.Errorf("the recording has no binary data of %.10q", stream)
-	}
-	if stream == "stdin" && text[codeInput] || stream != "stdin" && text[codeOutput] {
-		c.note("the stream's beginning may be missing here: what came before it was found to be binary is recorded as text")
 	}
 	c.note("wrote %d bytes of %.10s; of a binary stream, only the first 64 KiB are kept", written, stream)
 	return nil

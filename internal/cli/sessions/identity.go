@@ -3,7 +3,6 @@ package sessions
 import (
 	"bufio"
 	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -57,8 +56,7 @@ const encryptedStart = "YWdlLWVuY3J5cHRp"
 
 // Open reads the header of a recording, which it decrypts if need be.
 func Open(r io.Reader, identities []age.Identity) (*Cast, error) {
-	stored := &source{Reader: r}
-	buffered := bufio.NewReaderSize(stored, 64<<10)
+	buffered := bufio.NewReaderSize(r, 64<<10)
 	switch start, err := buffered.Peek(len(encryptedStart)); {
 	case err != nil && err != io.EOF:
 		return nil, err
@@ -67,35 +65,15 @@ func Open(r io.Reader, identities []age.Identity) (*Cast, error) {
 	case len(identities) == 0:
 		return nil, errors.New("the recording is encrypted: name the file with the key of one of recording.recipients, with --identity")
 	}
-	return Read(plaintext{recording.Decrypt(buffered, identities...), stored})
+	return Read(plaintext{recording.Decrypt(buffered, identities...)})
 }
 
-// source remembers why a reader has failed.
-type source struct {
-	io.Reader
-	err error
-}
-
-func (s *source) Read(p []byte) (int, error) {
-	n, err := s.Reader.Read(p)
-	if err != io.EOF {
-		s.err = cmp.Or(s.err, err)
-	}
-	return n, err
-}
-
-// plaintext tells a file whose last line is torn from one that could not be read to its end.
-type plaintext struct {
-	io.Reader
-	stored *source
-}
+// plaintext explains a key that does not fit.
+type plaintext struct{ io.Reader }
 
 func (d plaintext) Read(p []byte) (int, error) {
 	n, err := d.Reader.Read(p)
-	switch {
-	case err == io.ErrUnexpectedEOF:
-		err = cmp.Or(d.stored.err, errTorn)
-	case errors.As(err, new(*age.NoIdentityMatchError)):
+	if errors.As(err, new(*age.NoIdentityMatchError)) {
 		err = errors.New("no key of --identity fits: the recording was encrypted to other recipients")
 	}
 	return n, err

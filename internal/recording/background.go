@@ -2,6 +2,7 @@ package recording
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -43,12 +44,13 @@ func (r *Recorder) Run(ctx context.Context, work *sync.WaitGroup) {
 func (r *Recorder) startWatching(ctx context.Context, work *sync.WaitGroup) {
 	checking.Loop(ctx, work, func() { r.eachRecorded(ctx, (*Shell).check) })
 	syncing.Loop(ctx, work, func() {
-		r.eachRecorded(ctx, func(s *Shell) { _ = s.fail(s.file.sync()) }) // which ends the shell
+		// First all files are on their way, so that the waits for the disk overlap.
+		r.eachRecorded(ctx, func(s *Shell) { s.file.startSync() }, func(s *Shell) { _ = s.fail(s.file.sync()) })
 	})
 }
 
-// eachRecorded calls do with each recorded shell, again and again.
-func (r *Recorder) eachRecorded(ctx context.Context, do func(*Shell)) {
+// eachRecorded takes each step with all recorded shells, again and again.
+func (r *Recorder) eachRecorded(ctx context.Context, steps ...func(*Shell)) {
 	tick := time.NewTicker(interval)
 	defer tick.Stop()
 	for {
@@ -57,9 +59,10 @@ func (r *Recorder) eachRecorded(ctx context.Context, do func(*Shell)) {
 			return
 		case <-tick.C:
 		}
-		for _, s := range r.all() {
-			if s.file != nil {
-				do(s)
+		recorded := slices.DeleteFunc(r.all(), func(s *Shell) bool { return s.file == nil })
+		for _, step := range steps {
+			for _, s := range recorded {
+				step(s)
 			}
 		}
 	}

@@ -11,6 +11,8 @@ const (
 	writers = 16
 	// diskTimeout is how long a shell waits for its turn.
 	diskTimeout = 10 * time.Second
+	// maxTurnBuffer has room for any chunk of output, but not for any command line.
+	maxTurnBuffer = 256 << 10
 )
 
 // disk hands out turns to write. Each comes with a buffer, so that idle shells have none.
@@ -42,6 +44,8 @@ func (d disk) take() (*events, error) {
 }
 
 func (d disk) give(e *events) {
-	e.lines = e.lines[:0]
+	if e.lines = e.lines[:0]; cap(e.lines) > maxTurnBuffer {
+		*e = events{}
+	}
 	d <- e
 }

@@ -15,18 +15,19 @@ import (
 // An encrypted file is a series of age messages, each in one line of base64. One message for the
 // whole file would not survive a crash: age writes nothing until it has 64 KiB.
 
-// encrypt returns the line for the parts, one after the other.
-func encrypt(recipients []age.Recipient, parts ...[]byte) ([]byte, error) {
-	var message bytes.Buffer
-	w, err := age.Encrypt(&message, recipients...)
+// appendEncrypted appends the line for the parts, one after the other.
+func appendEncrypted(b []byte, recipients []age.Recipient, parts ...[]byte) ([]byte, error) {
+	line := bytes.NewBuffer(b)
+	digits := base64.NewEncoder(base64.StdEncoding, line)
+	w, err := age.Encrypt(digits, recipients...)
 	if err != nil {
 		return nil, fmt.Errorf("encrypt: %w", err)
 	}
 	for _, part := range parts {
 		_, _ = w.Write(part) // a buffer takes all
 	}
-	_ = w.Close() // likewise
-	return append(base64.StdEncoding.AppendEncode(nil, message.Bytes()), '\n'), nil
+	_, _ = w.Close(), digits.Close() // likewise
+	return append(line.Bytes(), '\n'), nil
 }
 
 // maxLine bounds a line of a recording. The longest is a header with a command line of 1 MiB.

@@ -19,8 +19,9 @@ const (
 
 // events are lines of asciicast that have one time.
 type events struct {
-	at    time.Duration // since the shell began
-	lines []byte
+	at        time.Duration // since the shell began
+	lines     []byte
+	encrypted []byte // a buffer for [file.encode]
 }
 
 // add appends an event whose text is the parts, one after the other.

@@ -14,7 +14,7 @@ import (
 )
 
 // file is a recording that is being written. It always ends with a whole line, unless the host
-// crashes. Only sync may be called while another method runs.
+// crashes. Only the syncs may be called while another method runs.
 type file struct {
 	f          *os.File
 	info       fs.FileInfo // identifies f
@@ -40,21 +40,25 @@ func createFile(path string, recipients []age.Recipient) (*file, error) {
 // maxWaiting is how much is gathered for one message of age, which costs a key exchange.
 const maxWaiting = 32 << 10
 
-// encode returns what is to be written for the lines. Unless now is true, lines that are to be
-// encrypted may wait for more.
-func (f *file) encode(lines []byte, now bool) ([]byte, error) {
-	switch {
+// encode returns what is to be written for the events, in their buffer. Unless now is true, events
+// that are to be encrypted may wait for more.
+func (f *file) encode(e *events, now bool) (_ []byte, err error) {
+	switch size := len(f.waiting) + len(e.lines); {
 	case f.recipients == nil:
-		return lines, nil
-	case !now && len(f.waiting)+len(lines) < maxWaiting:
-		f.waiting = append(f.waiting, lines...)
+		return e.lines, nil
+	case !now && size < maxWaiting:
+		if size > cap(f.waiting) && size > maxWaiting/8 { // in one step, which leaves less garbage
+			f.waiting = append(make([]byte, 0, maxWaiting), f.waiting...)
+		}
+		f.waiting = append(f.waiting, e.lines...)
 		return nil, nil
-	case len(f.waiting)+len(lines) == 0:
+	case size == 0:
+		f.waiting = nil // an idle shell has no buffer
 		return nil, nil
 	}
-	waiting := f.waiting
-	f.waiting = nil
-	return encrypt(f.recipients, waiting, lines)
+	e.encrypted, err = appendEncrypted(e.encrypted[:0], f.recipients, f.waiting, e.lines)
+	f.waiting = f.waiting[:0]
+	return e.encrypted, err
 }
 
 // write appends all of b or nothing.
@@ -67,6 +71,13 @@ func (f *file) write(b []byte) error {
 	f.size += int64(n)
 	f.unsynced.Store(true)
 	return err
+}
+
+// startSync does not wait for the disk.
+func (f *file) startSync() {
+	if f.unsynced.Load() {
+		startWriting(f.f)
+	}
 }
 
 // sync has the disk store what was written.

@@ -47,7 +47,8 @@ func (s *Shell) create(whole Session, with *settings) (err error) {
 	}
 	s.cast = cast{tty: whole.TTY, input: whole.Input}
 	if s.file, err = createFile(filepath.Join(s.directory.path, whole.File()), with.recipients); err == nil {
-		err = s.write(firstLine(&whole), true)
+		turn.lines = append(turn.lines, firstLine(&whole)...)
+		err = s.write(turn, true)
 	}
 	if err != nil {
 		s.discard()
@@ -106,7 +107,7 @@ func (s *Shell) record(pieces []piece) error {
 				return err
 			}
 		}
-		return s.write(e.lines, false)
+		return s.write(e, false)
 	}))
 }
 
@@ -128,9 +129,9 @@ func (s *Shell) withDisk(do func(*events) error) error {
 
 var errSessionLimit = errors.New("its recording has reached recording.maxSessionBytes")
 
-// write appends lines to the file, within the limits.
-func (s *Shell) write(lines []byte, now bool) error {
-	b, err := s.file.encode(lines, now)
+// write appends events to the file, within the limits.
+func (s *Shell) write(e *events, now bool) error {
+	b, err := s.file.encode(e, now)
 	if err != nil || len(b) == 0 {
 		return err
 	}
@@ -163,7 +164,7 @@ func (s *Shell) check() {
 	}
 	err := s.file.present()
 	if err == nil && s.session.Encrypted {
-		err = s.withDisk(func(*events) error { return s.write(nil, true) })
+		err = s.withDisk(func(e *events) error { return s.write(e, true) })
 	}
 	_ = s.fail(err) // which ends the shell
 }
@@ -267,7 +268,7 @@ func (s *Shell) finish(e *events, session *Session, message string) (failure err
 		e.add(codeMarker, []byte("kuberelay has ended the shell: "+message))
 	}
 	s.cast.finish(e, session)
-	b, err := s.file.encode(e.lines, true)
+	b, err := s.file.encode(e, true)
 	if err == nil {
 		s.directory.total.Add(int64(len(b)))
 		err = s.writeReserved(b)

@@ -70,11 +70,13 @@ func execInTerminal(ctx context.Context, args []string, in io.Reader, out io.Wri
 	},
 	{
 		file: "pkg/kwok/server/debugging_attach.go",
-		old:  "	pod := strings.Split(name, \"/\")\n",
-		new: `	if in != nil {
-		return s.ExecInContainer(ctx, name, uid, containerName, []string{"sh"}, in, stdout, stderr, tty, resize, 0)
+		old:  "	remotecommand.ServeAttach(\n",
+		new: `	if streamOpts.Stdin {
+		remotecommand.ServeExec(resp.ResponseWriter, req.Request, s, params.podName+"/"+params.podNamespace, params.podUID, params.containerName,
+			[]string{"sh"}, streamOpts, s.idleTimeout, s.streamCreationTimeout, remotecommand.SupportedStreamingProtocols)
+		return
 	}
-	pod := strings.Split(name, "/")
+	remotecommand.ServeAttach(
 `,
 	},
 }

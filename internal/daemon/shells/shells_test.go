@@ -40,7 +40,7 @@ func withHost(t *testing.T, test func(*testing.T, *host)) {
 		for i, id := range []string{"a1", "a2", "b3", "c4"} {
 			shell, err := h.Begin(recording.Request{
 				Session:   recording.Session{ID: id, Client: "staff", Person: fmt.Sprint("p", i%2), Cluster: "prod", Namespace: "shop", Pod: "web-" + id, Recorded: id != "c4"},
-				WebSocket: true, Header: http.Header{"Sec-Websocket-Protocol": {"v5.channel.k8s.io"}},
+				WebSocket: true, HTTP: new(http.Request),
 				End: func(why error) { h.ended <- fmt.Errorf("%s: %w", id, why) },
 			})
 			if err != nil {

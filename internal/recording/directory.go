@@ -261,8 +261,9 @@ const probeSize = 1 << 10
 
 func (d *directory) probe() error {
 	path := filepath.Join(d.path, ".probe")
-	defer os.Remove(path)
-	return os.WriteFile(path, make([]byte, probeSize), 0o600)
+	err := os.WriteFile(path, make([]byte, probeSize), 0o600)
+	_ = os.Remove(path) // it may not have been created
+	return err
 }
 
 // close lets other processes have the directory.

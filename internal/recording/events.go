@@ -34,7 +34,8 @@ func (e *events) add(code byte, parts ...[]byte) {
 	for _, part := range parts {
 		b = appendEscaped(b, part)
 	}
-	e.lines = append(b, '"', ']', '\n')
+	b = append(b, '"', ']', '\n')
+	e.lines = b
 }
 
 // appendEscaped appends the inside of a JSON string. Bytes that are not UTF-8 become U+FFFD. Unlike

@@ -2,6 +2,7 @@ package recording
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -210,10 +211,9 @@ func hashFile(ctx context.Context, path string) (size int64, hash string, err er
 	}
 	defer f.Close()
 	digest := sha256.New()
-	for n := int64(0); err == nil; size += n {
-		if n, err = io.CopyN(digest, f, 16<<20); ctx.Err() != nil {
-			err = ctx.Err()
-		}
+	for err == nil {
+		n, end := io.CopyN(digest, f, 16<<20)
+		size, err = size+n, cmp.Or(ctx.Err(), end)
 	}
 	if !errors.Is(err, io.EOF) {
 		return 0, "", err

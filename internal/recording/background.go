@@ -42,10 +42,11 @@ func (r *Recorder) Run(ctx context.Context, work *sync.WaitGroup) {
 }
 
 func (r *Recorder) startWatching(ctx context.Context, work *sync.WaitGroup) {
-	checking.Loop(ctx, work, func() { r.eachRecorded(ctx, (*Shell).check) })
+	checking.Loop(ctx, work, func() { r.eachRecorded(ctx, (*Shell).check, (*Shell).flush) })
 	syncing.Loop(ctx, work, func() {
-		// First all files are on their way, so that the waits for the disk overlap.
-		r.eachRecorded(ctx, func(s *Shell) { s.file.startSync() }, func(s *Shell) { _ = s.fail(s.file.sync()) })
+		// The other loop's flush may come just too late for this round. Then all files are
+		// on their way, so that the waits for the disk overlap.
+		r.eachRecorded(ctx, (*Shell).flush, func(s *Shell) { s.file.startSync() }, func(s *Shell) { _ = s.fail(s.file.sync()) })
 	})
 }
 

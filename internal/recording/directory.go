@@ -26,6 +26,8 @@ type directory struct {
 	protected atomic.Int64          // bytes that retention may not remove, when they were last counted
 	failure   atomic.Pointer[error] // why nothing can be recorded; nil: all is well
 
+	syncing sync.Mutex // held while the index is synced; taken before mu
+
 	mu      sync.Mutex // guards what follows, and is held while the index is read or written
 	lock    *os.File   // keeps other processes out; nil: the directory was never open
 	index   index
@@ -183,6 +185,7 @@ func (d *directory) begin(s Session) error {
 // end enters a session whose file is closed. If that cannot be written now, it is later, and the
 // link is zero.
 func (d *directory) end(s Session) link {
+	defer d.sync() // the audit log must not name an entry that a crash of the host can take back
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.index.add(entry{Event: eventEnd, Session: &s})
@@ -240,6 +243,20 @@ func (d *directory) maintain(c *Config, now time.Time) {
 		err = d.index.flush()
 	}
 	d.countProtected(c.MinAge, now)
+	d.mu.Unlock()
+	d.sync()
+	d.free.Store(freeBytes(d.path))
+	if err == nil && d.err() != nil {
+		err = d.probe()
+	}
+	_ = d.note(err)
+}
+
+// sync returns once the disk has the entries that were written. Callers that wait share the next sync.
+func (d *directory) sync() {
+	d.syncing.Lock()
+	defer d.syncing.Unlock()
+	d.mu.Lock()
 	unsynced := d.index.unsynced
 	d.index.unsynced = nil
 	d.mu.Unlock()
@@ -249,11 +266,6 @@ func (d *directory) maintain(c *Config, now time.Time) {
 			f.Close()
 		}
 	}
-	d.free.Store(freeBytes(d.path))
-	if err == nil && d.err() != nil {
-		err = d.probe()
-	}
-	_ = d.note(err)
 }
 
 // probeSize is about what a shell needs to begin.

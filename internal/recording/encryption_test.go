@@ -51,3 +51,32 @@ func TestAnEncryptedRecordingIsOnDiskWithinASecond(t *testing.T) {
 		wantError(t, err, "line 1: identity did not match")
 	})
 }
+
+func TestWhatWaitsForEncryptionIsKeptWhenALimitEndsTheShell(t *testing.T) {
+	key := keyOfVersion1(t).(*age.X25519Identity)
+	for name, config := range map[string]Config{"maxSessionBytes": {MaxSessionBytes: leastBytes}, "maxTotalBytes": {MaxTotalBytes: leastBytes}} {
+		config.Input, config.Recipients = true, []string{key.Recipient().String()}
+		c := newRig(t, config).open(v5)
+		c.send(stdin, "cat key\r")
+		c.send(stdout, "top secret")
+		wantError(t, c.fromServer(v5.frame(stdout, strings.Repeat("x", maxWaiting))), name)
+		failure := c.Close(Outcome{}).Failure
+		plain, err := decrypted(c.content(), key)
+		must(t, err)
+		equal(t, eventsOf(t, plain), []string{"i cat key\r", "o top secret", "m the recording is incomplete: " + failure})
+	}
+}
+
+func TestWhatWaitsForEncryptionIsSyncedInTheSameRound(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, Config{Recipients: []string{keyOfVersion1(t).(*age.X25519Identity).Recipient().String()}})
+		r.start()
+		c := r.open(v5)
+		for round := range 50 { // the background's goroutines wake up in any order
+			c.send(stdout, "x")
+			time.Sleep(interval)
+			synctest.Wait()
+			equal(t, []any{strings.Count(c.content(), "\n"), c.file.unsynced.Load()}, []any{round + 2, false})
+		}
+	})
+}

@@ -22,7 +22,7 @@ type file struct {
 	digest     hash.Hash
 	unsynced   atomic.Bool
 	recipients []age.Recipient // nil: it is not encrypted
-	waiting    []byte          // lines that are not encrypted yet
+	waiting    []byte          // lines that have passed, and are not encrypted and written yet
 }
 
 func createFile(path string, recipients []age.Recipient) (*file, error) {
@@ -57,14 +57,15 @@ func (f *file) encode(e *events, now bool) (_ []byte, err error) {
 		return nil, nil
 	}
 	e.encrypted, err = appendEncrypted(e.encrypted[:0], f.recipients, f.waiting, e.lines)
-	f.waiting = f.waiting[:0]
 	return e.encrypted, err
 }
 
-// write appends all of b or nothing.
+// write appends all that encode has returned, or nothing.
 func (f *file) write(b []byte) error {
 	n, err := f.f.Write(b)
-	if err != nil && n > 0 && f.f.Truncate(f.size) == nil {
+	if err == nil {
+		f.waiting = f.waiting[:0]
+	} else if n > 0 && f.f.Truncate(f.size) == nil {
 		n = 0
 	}
 	f.digest.Write(b[:n])

@@ -97,7 +97,9 @@ func (d *directory) plan(c *Config, now time.Time, excess int64) (removal, error
 		r.left.through, r.left.bytes = l.Number, r.left.bytes-l.Session.Bytes
 		return true
 	})
-	if all && err == nil {
+	if err != nil {
+		r.left.oldest = d.oldest // so that the next round reads on
+	} else if all {
 		r.left.bytes = 0 // also if entries were lost
 		if today := d.index.today(); needed == next && !slices.Contains(r.days, today) {
 			r.days, r.first = append(r.days, today), next

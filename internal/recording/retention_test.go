@@ -1,8 +1,10 @@
 package recording
 
 import (
+	"context"
 	"os"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -103,4 +105,46 @@ func TestARemovalThatACrashHasInterruptedIsFinished(t *testing.T) {
 	if _, err := os.Stat(r.path("id-001.cast")); !os.IsNotExist(err) {
 		t.Errorf("the file is still there: %v", err)
 	}
+}
+
+func TestRetentionGoesOnAfterTheIndexCouldNotBeRead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, unreadable := newRig(t, Config{MaxAge: 90 * day}), "1999-01-01"+indexSuffix
+		r.run("old")
+		time.Sleep(91 * day)
+		must(t, os.Mkdir(r.path(indexDirectory, unreadable), 0o700))
+		r.maintain(new(news))
+		wantError(t, r.State().Err, unreadable)
+
+		must(t, os.Remove(r.path(indexDirectory, unreadable)))
+		r.maintain(new(news))
+		equal(t, r.listed(Filter{}), nil)
+	})
+}
+
+// interrupting calls a func when it is first asked for its error, as Verify does at each entry.
+type interrupting struct {
+	context.Context
+	once func()
+}
+
+func (c interrupting) Err() error {
+	c.once()
+	return nil
+}
+
+func TestRetentionThatOvertakesVerifyIsNoProblem(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, Config{MaxAge: 36 * time.Hour})
+		overnight := r.open(v5)
+		time.Sleep(day)
+		overnight.Close(Outcome{})
+		time.Sleep(day)
+		r.run("kept")
+		time.Sleep(day)
+		report, err := Verify(interrupting{t.Context(), sync.OnceFunc(func() { r.maintain(new(news)) })}, r.path())
+		must(t, err)
+		r.wantDays("2000-01-03", "2000-01-04")
+		equal(t, []any{report.Problems, report.Checked, report.Running}, []any{[]string(nil), 1, 0})
+	})
 }

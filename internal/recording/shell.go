@@ -157,16 +157,18 @@ func (s *Shell) writeReserved(b []byte) error {
 	return err
 }
 
-// check writes what waits for encryption, and fails a recording that is gone.
+// check fails a recording that is gone, which ends the shell.
 func (s *Shell) check() {
-	if s.failure.Load() != nil {
-		return
+	if s.failure.Load() == nil {
+		_ = s.fail(s.file.present())
 	}
-	err := s.file.present()
-	if err == nil && s.session.Encrypted {
-		err = s.withDisk(func(e *events) error { return s.write(e, true) })
+}
+
+// flush writes what waits for encryption.
+func (s *Shell) flush() {
+	if s.session.Encrypted && s.failure.Load() == nil {
+		_ = s.fail(s.withDisk(func(e *events) error { return s.write(e, true) }))
 	}
-	_ = s.fail(err) // which ends the shell
 }
 
 // stop ends the recording at its first failure.

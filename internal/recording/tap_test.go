@@ -60,11 +60,28 @@ func TestFragmentsAndControlFramesOfAWebSocket(t *testing.T) {
 		on := map[bool]channel{true: stdin, false: stdout}[masked]
 		must(t, c.pass(on, slices.Concat(
 			wsFrame(opBinary, masked, ""), wsFrame(opContinuation, masked, string(rune(on))+"a"), wsFrame(finalBit|opPing, masked, "\x01ping"),
-			wsFrame(finalBit|opContinuation, masked, "\x00b"), wsFrame(finalBit|opBinary, masked, ""), wsFrame(finalBit|opBinary, masked, "\xff\x00"),
+			wsFrame(finalBit|opContinuation, masked, "b"), wsFrame(finalBit|opBinary, masked, ""), wsFrame(finalBit|opBinary, masked, "\xff\x00"),
 			v5.frame(on, strings.Repeat("c", 70000)), wsFrame(finalBit|opClose, masked, "\x03\xe8"),
 		)))
 	}
-	c.wantEvents("i a\x00b"+strings.Repeat("c", 70000), "o a\x00b"+strings.Repeat("c", 70000))
+	c.wantEvents("i ab"+strings.Repeat("c", 70000), "o ab"+strings.Repeat("c", 70000))
+}
+
+// Kubernetes' client for .NET sends each write as a fragment with a channel of its own.
+func TestAMessageThatNeverEndsIsReadAsTheAPIServerReadsIt(t *testing.T) {
+	const size = "\x04" + `{"Width":100,"Height":30}`
+	for _, c := range []struct{ fragments, want []string }{
+		{[]string{size, "\x00ls", "\x00 -l\n", size, "\xff\x00"}, []string{"r 100x30", "i ls -l\n", "r 100x30"}},
+		{[]string{"\x00ls", "\x00 -l\n", "\xff\x00"}, []string{"i ls -l\n"}},
+		{[]string{"\x00ls", size}, []string{"i ls" + size, "r 100x30"}}, // input, to a server that joins fragments
+	} {
+		shell, op := newRig(t, Config{Input: true}).open(v5, withoutTerminal), byte(opBinary)
+		for _, fragment := range c.fragments {
+			must(t, shell.fromClient(wsFrame(op, true, fragment)))
+			op = opContinuation
+		}
+		shell.wantEvents(c.want...)
+	}
 }
 
 func TestMalformedFramesEndTheShellAndDoNotPass(t *testing.T) {
@@ -94,7 +111,7 @@ func TestMalformedFramesEndTheShellAndDoNotPass(t *testing.T) {
 		"data in a close signal":            {v5, stdin, wsFrame(whole, true, "\xff\x00x"), "close signal"},
 		"half a close signal":               {v5, stdin, wsFrame(whole, true, "\xff"), "ends too early"},
 		"a close signal before version 5":   {webSocketWire("v4.channel.k8s.io"), stdin, wsFrame(whole, true, "\xff\x00"), "unknown channel 255"},
-		"input in a fragment of a size":     {v5, stdin, append(wsFrame(opBinary, true, "\x04"), wsFrame(finalBit, true, "\x00id\n")...), "could be read as input"},
+		"input in a fragment of base64":     {base64Wire, stdin, append(wsFrame(opText, true, "0"), wsFrame(finalBit, true, "0aWQK")...), "could be read as input"},
 		"a size that is no JSON":            {v5, stdin, v5.frame(resize, "80x24}"), "terminal size"},
 		"a size without an end":             {v5, stdin, v5.frame(resize, strings.Repeat(" ", 300)), "terminal size"},
 		"no base64":                         {base64Wire, stdout, wsFrame(whole, false, "1!!!!"), "not base64"},

@@ -134,6 +134,8 @@ func (v *verifier) check(ctx context.Context, l *line) {
 		return
 	case v.first == 0:
 		v.first = l.Number
+	case l.Number > v.head.number+1 && l.at == 1 && v.removedBefore(l.Number):
+		clear(v.open) // their ends were in the removed files
 	case l.Number > v.head.number+1:
 		v.problem("%s: the entries %d to %d are missing", where, v.head.number+1, l.Number-1)
 	case l.Number != v.head.number+1 || l.Previous != v.head.hash:
@@ -161,6 +163,13 @@ func (v *verifier) check(ctx context.Context, l *line) {
 	if l.Event == eventEnd && l.Number > v.removal.Through {
 		v.checkFile(ctx, l.entry)
 	}
+}
+
+// removedBefore reports whether retention has overtaken the verifier, and removed all entries
+// before a number.
+func (v *verifier) removedBefore(number int64) bool {
+	removal, err := lastRemoval(v.dir)
+	return err == nil && removal.First >= number
 }
 
 func (v *verifier) checkFile(ctx context.Context, e entry) {

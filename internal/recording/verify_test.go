@@ -217,3 +217,10 @@ func keyOfVersion1(t *testing.T) age.Identity {
 	must(t, err)
 	return keys[0]
 }
+
+// Else a crash of the host leaves an audit event whose entry the index has lost.
+func TestAnEntryIsSyncedBeforeTheAuditLogHasIt(t *testing.T) {
+	r := newRig(t, Config{})
+	chain := r.run("").Chain
+	equal(t, []any{chain != "", r.settings.Load().directory.index.unsynced}, []any{true, []string(nil)})
+}

@@ -25,6 +25,7 @@ type message struct {
 	rest    int     // bytes after a close signal
 	digits  []byte  // of base64, too few to decode
 	padded  bool    // base64's padding has come
+	input   bool    // it has begun on stdin, whatever its fragments have said since
 }
 
 func (w *webSocketChannels) unfinished() int { return w.frames.got }
@@ -56,13 +57,21 @@ func (w *webSocketChannels) appendData(pieces []piece, f fragment) (_ []piece, e
 	if w.protocol.base64 {
 		first -= '0'
 	}
+	closes := data[0] == closeSignal && w.protocol.version >= 5
+	switch {
+	case !m.begun:
+		m.input = first == stdin
+	case !w.frames.fromClient || !f.continues:
+	// The API server takes each frame for a message of its own. Kubernetes' client for .NET relies
+	// on that: all its writes are fragments, each with a channel.
+	case w.protocol.base64 && first == stdin:
+		return nil, errors.New("a WebSocket fragment that could be read as input")
+	case !w.protocol.base64 && (first == stdin || first == resize || closes):
+		*m = message{input: m.input}
+	}
 	switch {
 	case m.begun:
-		// The API server takes each frame for a message of its own, and would find input here.
-		if w.frames.fromClient && f.continues && first == stdin && (m.channel != stdin || w.protocol.base64) {
-			return nil, errors.New("a WebSocket fragment that could be read as input")
-		}
-	case data[0] == closeSignal && w.protocol.version >= 5:
+	case closes:
 		m.begun, m.channel, data = true, closeSignal, data[1:]
 	case first >= channels:
 		return nil, fmt.Errorf("a message on the unknown channel %d", first)
@@ -74,6 +83,9 @@ func (w *webSocketChannels) appendData(pieces []piece, f fragment) (_ []piece, e
 			return nil, errors.New("a close signal that names no channel")
 		}
 		return pieces, nil
+	}
+	if m.input && m.channel == resize { // a server that joins fragments would pass it to the shell
+		pieces = append(pieces, piece{stdin, f.data})
 	}
 	if w.protocol.base64 {
 		if data, err = m.decode(data); err != nil {

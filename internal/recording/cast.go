@@ -14,6 +14,8 @@ import (
 	"unicode/utf8"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/kuberelay/kuberelay/internal/text/terminal"
 )
 
 const (
@@ -62,7 +64,7 @@ func firstLine(s *Session) []byte {
 	}{
 		2, 80, 24, s.Started.Unix(), s.title(), strings.Join(s.Command, " "), own{FormatVersion, s},
 	})
-	return append(line, '\n')
+	return append(terminal.EscapeJSON(nil, line), '\n')
 }
 
 // add appends the events of a piece.

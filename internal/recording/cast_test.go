@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/url"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -122,4 +123,18 @@ func TestOnlyTheFileHasAllOfALongCommand(t *testing.T) {
 	must(t, json.Unmarshal([]byte(c.content()), &header))
 	equal(t, slices.Equal(header.Kuberelay.Command, command) && command[3] == "more", true)
 	r.wantProblems()
+}
+
+func TestACommandCannotDriveTheTerminalOfWhoeverPrintsTheFiles(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, command := newRig(t, Config{}), []string{"\u009b2J\x7f\u202eä"}
+		c := r.open(v5, func(r *Request) { r.Command = command })
+		index, err := os.ReadFile(r.path(indexDirectory, "2000-01-01"+indexSuffix))
+		must(t, err)
+		for _, content := range []string{c.content(), string(index)} {
+			if strings.ContainsAny(content, "\u009b\x7f\u202e") || !strings.Contains(content, `"\u009b2J\u007f\u202eä"`) {
+				t.Errorf("a file has %q", content)
+			}
+		}
+	})
 }

@@ -15,6 +15,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/kuberelay/kuberelay/internal/text/terminal"
 )
 
 // The index has one file for each day, so that old entries can be removed. Its entries are one
@@ -174,7 +176,7 @@ type index struct {
 func (x *index) add(e entry) {
 	e.Version, e.Number, e.Previous, e.Time = FormatVersion, x.head.number+1, x.head.hash, time.Now().UTC()
 	text, _ := json.Marshal(e) // plain data always marshals
-	text = append(text, '\n')
+	text = append(terminal.EscapeJSON(nil, text), '\n')
 	x.head, x.waiting = linkOf(e.Number, text), append(x.waiting, text)
 }
 

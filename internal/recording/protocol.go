@@ -92,13 +92,14 @@ func protocolField(webSocket bool) string {
 	return spdyField
 }
 
-// offers sorts the sub-protocols in a request's header by whether they can be recorded.
+// offers sorts the sub-protocols in a request's header by whether they can be recorded. An empty
+// name is an offer, too: servers accept it.
 func offers(webSocket bool, h http.Header) (known, unknown []string) {
 	for _, value := range h[protocolField(webSocket)] {
 		for name := range strings.SplitSeq(value, ",") {
 			name = strings.TrimSpace(name)
 			switch _, ok := parseProtocol(webSocket, name); {
-			case name == "", strings.HasPrefix(name, header.BearerSubprotocol):
+			case strings.HasPrefix(name, header.BearerSubprotocol):
 			case ok:
 				known = append(known, name)
 			default:
@@ -109,11 +110,14 @@ func offers(webSocket bool, h http.Header) (known, unknown []string) {
 	return known, unknown
 }
 
-// checkRequest refuses a request that offers only sub-protocols that cannot be recorded, or has a
-// body: a server that switches protocols reads that as the first frames, which no tap has seen.
+// errBody refuses a shell, whatever onFailure says: a server that switches protocols reads a body as
+// the first frames, which no tap has seen.
+var errBody = errors.New("its request has a body")
+
+// checkRequest refuses a request that has a body, or offers only sub-protocols that cannot be recorded.
 func checkRequest(webSocket bool, r *http.Request) error {
 	if r.ContentLength != 0 {
-		return errors.New("its request has a body")
+		return errBody
 	}
 	if known, unknown := offers(webSocket, r.Header); len(known) == 0 && len(unknown) > 0 {
 		return unknownProtocol(unknown[0])

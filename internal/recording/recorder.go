@@ -78,7 +78,7 @@ func (r *Recorder) Begin(request Request) (*Shell, error) {
 		if err := r.beginRecording(s, whole, request.HTTP); err != nil {
 			s.stop(err)
 			r.forget(s)
-			if r.settings.Load().blocks() {
+			if errors.Is(err, errBody) || r.settings.Load().blocks() {
 				r.counts.results[refused].Add(1)
 				return nil, &RefusedError{err}
 			}

@@ -292,3 +292,11 @@ kuberelay_recording_writable 1
 	r.Configure(Config{})
 	equal(t, testutil.CollectAndCount(r), results+removals)
 }
+
+func TestWithIgnoreAClientCannotDeclineItsRecord(t *testing.T) {
+	r := newRig(t, Config{OnFailure: OnFailureIgnore})
+	r.wantRefusal("its request has a body", func(r *Request) { r.HTTP.ContentLength = 1 })
+	c, err := r.request(v5, offering("unknown,")) // the API server chooses the protocol without a name
+	must(t, err)
+	equal(t, c.Close(Outcome{}).Recorded, true)
+}

@@ -203,7 +203,9 @@ var imports = map[string][]string{
 		"proxy/flight", "proxy/frame", "proxy/share", "proxy/stream", "internal/proxy/forward", "internal/run/guard",
 	},
 
-	"internal/recording": {"auth/header", "proxy/flight", "internal/os/filelock", "internal/run/guard"},
+	"internal/recording": {
+		"auth/header", "proxy/flight", "internal/os/filelock", "internal/run/guard", "internal/text/terminal",
+	},
 
 	"internal/relay": {
 		"admin", "gossip", "gossip/transport", "gossip/wire", "internal/net/connlimit", "internal/net/duplex",

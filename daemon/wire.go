@@ -67,7 +67,7 @@ func newDaemon(o Options) *Daemon {
 	d.reloads.Store(&reloadState{loaded: time.Now(), hash: hashFile(o.ConfigFile)})
 	d.faults = &faults.Reporter{Log: d.log, Metrics: d.metrics, Pulse: &d.pulse, Event: d.events.Add}
 	d.passed = passthrough.NewMetrics(d.metrics.Registry())
-	d.shells = recording.New(d.log.Named("recording"))
+	d.shells = recording.New(d.log.Named("recording"), func(n recording.Notice) { recorder.Recordings(d.access.Load().Audit, n) })
 	d.metrics.Registry().MustRegister(d.shells)
 	d.metrics.Stalled(d.faults.Stalled)
 	d.metrics.Connections(func() map[string]admin.Connections { return connectionsOf(d.current.Load(), d.admin) })

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -94,6 +95,26 @@ func TestARecordedShellAndItsAuditEvent(t *testing.T) {
 		t.Errorf("verify: %+v, %v", report, err)
 	}
 	r.AwaitMetric(`kuberelay_recordings_total{result="complete"}`, "1")
+}
+
+func TestRetentionAndCrashesAreInTheAuditLog(t *testing.T) {
+	t.Parallel()
+	first := relay.StartShared(t, 1, recordAlice)
+	openShell(first, relay.AliceToken, relay.PodExec, overV5)
+	id := strings.TrimSuffix(filepath.Base(recordings(first)[0]), ".cast")
+	left := filepath.Join(t.TempDir(), "sessions") // as a process leaves it that is killed now
+	if err := os.CopyFS(left, os.DirFS(first.Path("sessions"))); err != nil {
+		t.Fatal(err)
+	}
+	r := relay.StartShared(t, 1, func(_ *relay.Shared, cfg *config.Configuration) {
+		cfg.Recording = recording.Config{Directory: left, MaxAge: time.Nanosecond}
+	})
+	closed := r.AwaitEvent("ResponseComplete", func(e relay.Event) bool { return e.Verb == "close" })
+	removed := r.AwaitEvent("ResponseComplete", func(e relay.Event) bool { return e.Verb == "remove" })
+	if closed.AuditID != id || closed.Annotations["kuberelay/recording-sha256"] == "" || removed.Annotations["kuberelay/recordings-removed"] != "1" ||
+		!strings.HasPrefix(removed.Annotations["kuberelay/recording-chain"], "3:") || removed.Annotations["kuberelay/recording-directory"] != left {
+		t.Errorf("events %+v and %+v", closed, removed)
+	}
 }
 
 func TestAShellThatCannotBeRecordedIsNotSent(t *testing.T) {

@@ -14,6 +14,9 @@ import (
 // interval leaves the disk a part of the second that a crash may lose.
 const interval = 800 * time.Millisecond
 
+// openTimeout keeps a slow disk, or large files that a crash has left, from delaying a start.
+const openTimeout = 2 * time.Second
+
 var (
 	maintaining = guard.At("directory of recordings")
 	checking    = guard.At("open recordings")
@@ -22,15 +25,18 @@ var (
 
 // Run starts the background work, which ends with ctx. Each kind has its own goroutine, so that
 // none waits for another's disk time. After the work and the last shell comes [Recorder.Close].
+//
+// Run returns when the directory is open, or after [openTimeout].
 func (r *Recorder) Run(ctx context.Context, work *sync.WaitGroup) {
+	opened, once := make(chan struct{}), new(sync.Once)
 	maintaining.Loop(ctx, work, func() {
-		var told news
 		for {
 			var next <-chan time.Time // without a directory there is nothing to wake up for
-			if r.maintain(&told) {
+			if r.maintain() {
 				r.watchFiles.Do(func() { r.startWatching(ctx, work) })
 				next = time.After(interval)
 			}
+			once.Do(func() { close(opened) })
 			select {
 			case <-ctx.Done():
 				return
@@ -39,6 +45,10 @@ func (r *Recorder) Run(ctx context.Context, work *sync.WaitGroup) {
 			}
 		}
 	})
+	select {
+	case <-opened:
+	case <-time.After(openTimeout):
+	}
 }
 
 func (r *Recorder) startWatching(ctx context.Context, work *sync.WaitGroup) {
@@ -69,32 +79,39 @@ func (r *Recorder) eachRecorded(ctx context.Context, steps ...func(*Shell)) {
 	}
 }
 
-// news is what the log has been told.
-type news struct {
-	failing bool
-	removed [removals]uint64
-}
-
 // maintain looks after the directories, and reports whether there is one.
-func (r *Recorder) maintain(told *news) bool {
+func (r *Recorder) maintain() bool {
+	for _, s := range r.all() {
+		if failure := s.failure.Load(); failure != nil {
+			_ = s.fail(*failure) // which ends it, if onFailure is no longer ignore
+		}
+	}
 	s := r.settings.Load()
 	if d := s.directory; d != nil {
 		d.maintain(&s.Config, time.Now())
+		r.tell(d)
 		switch err := d.err(); {
-		case err != nil && !told.failing:
+		case err != nil && !r.failing:
 			r.log.Error("cannot record shells", zap.Bool("refused", s.blocks()), zap.Error(err))
-			told.failing = true
-		case err == nil && told.failing:
+			r.failing = true
+		case err == nil && r.failing:
 			r.log.Info("shells can be recorded again", zap.String("directory", d.path))
-			told.failing = false
-		}
-	}
-	for why, before := range told.removed {
-		if told.removed[why] = r.counts.removed[why].Load(); told.removed[why] > before {
-			r.log.Info("old recordings removed", zap.String("reason", removalNames[why]), zap.Uint64("count", told.removed[why]-before))
+			r.failing = false
 		}
 	}
 	return r.closeUnused() > 0
+}
+
+// tell passes a directory's notices on.
+func (r *Recorder) tell(d *directory) {
+	for _, n := range d.takeNotices() {
+		if n.Closed != nil {
+			r.log.Warn("closed a recording that an earlier process has left open", zap.String("audit-id", n.Closed.ID), zap.String("chain", n.Chain))
+		} else {
+			r.log.Info("old recordings removed", zap.Int("count", n.Removed), zap.String("chain", n.Chain))
+		}
+		r.audit(n)
+	}
 }
 
 // closeUnused closes the directories that neither the settings nor a shell use, and returns the
@@ -114,6 +131,7 @@ func (r *Recorder) closeUnused() (left int) {
 		if err := d.close(); err != nil {
 			r.log.Error("cannot write the last entries of the index of recordings", zap.Error(err))
 		}
+		r.tell(d)
 	}
 	return left
 }

@@ -186,6 +186,7 @@ func (c *cast) finish(e *events, session *Session) {
 	case session.ExitCode != nil:
 		e.add(codeMarker, fmt.Appendf(nil, "exit status %d", *session.ExitCode))
 	case message != "":
+		session.Error = shorten(message, maxName)
 		e.add(codeMarker, []byte("error: "+message))
 	}
 }

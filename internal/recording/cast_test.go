@@ -12,6 +12,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/kuberelay/kuberelay/proxy/flight"
 )
 
 func TestTheFileSaysWhoDidWhatAndWhen(t *testing.T) {
@@ -109,6 +111,25 @@ func TestHowAShellEnded(t *testing.T) {
 		c.send(status, sent)
 		c.Close(Outcome{})
 		c.wantEvents(want)
+	}
+}
+
+func TestWhatEndedAShell(t *testing.T) {
+	r := newRig(t, Config{})
+	for _, c := range []struct {
+		status string
+		closed flight.CloseReason
+		want   []string
+	}{
+		{exit3, flight.CloseClient, []string{"exit", "", "m exit status 3"}},
+		{"not found", flight.CloseUpstream, []string{"exit", "not found", "m error: not found"}},
+		{"", flight.CloseClient, []string{"client", "", "m the client has closed the connection"}},
+		{"", flight.CloseUpstream, []string{"upstream", "", "m the API server has closed the connection without an exit status"}},
+	} {
+		shell := r.open(v5)
+		shell.send(status, c.status)
+		result := shell.Close(Outcome{EndedBy: c.closed})
+		equal(t, append([]string{result.EndedBy, result.Error}, eventsOf(t, shell.content())...), c.want)
 	}
 }
 

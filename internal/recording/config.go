@@ -38,7 +38,7 @@ type Config struct {
 	// removed to make room; no room is a failure. Zero means 107374182400 (100 GiB).
 	MaxTotalBytes int64 `yaml:"maxTotalBytes"`
 
-	// MaxAge is how long a recording is kept after its end, such as 2160h. Default: until
+	// MaxAge is how long a recording is kept after its end, such as 2160h. Zero means until
 	// maxTotalBytes removes it.
 	MaxAge time.Duration `yaml:"maxAge"`
 
@@ -92,7 +92,10 @@ func parseRecipients(keys []string) ([]age.Recipient, error) {
 	var all []age.Recipient
 	for i, key := range keys {
 		parsed, err := age.ParseRecipients(strings.NewReader(strings.TrimSpace(key)))
-		if err != nil {
+		switch {
+		case strings.Contains(key, "AGE-SECRET-KEY-"):
+			return nil, fmt.Errorf("recipients[%d]: is a secret key, which must not be on this host: make a new one with age-keygen, and put its public key here, age1…", i)
+		case err != nil:
 			return nil, fmt.Errorf("recipients[%d]: is no public key of age: want what age-keygen -y prints, age1…", i)
 		}
 		all = append(all, parsed...)

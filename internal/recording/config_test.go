@@ -22,7 +22,8 @@ func TestValidate(t *testing.T) {
 		"maxAge: -1h0m0s: must not be negative":        {MaxAge: -time.Hour},
 		"minAge: -1h0m0s: must not be negative":        {MinAge: -time.Hour},
 		"minAge: 2h0m0s: must not be more than maxAge": {MinAge: 2 * time.Hour, MaxAge: time.Hour},
-		"recipients[1]: is no public key of age":       {Recipients: []string{key.Recipient().String(), key.String()}},
+		"recipients[0]: is no public key of age":       {Recipients: []string{"/etc/key.pub"}},
+		"recipients[1]: is a secret key":               {Recipients: []string{key.Recipient().String(), key.String()}},
 		"recipients: incompatible recipients":          {Recipients: []string{key.Recipient().String(), hybrid.Recipient().String()}},
 	} {
 		err := c.Validate()

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/internal/os/filelock"
+	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 )
 
 // directory is where a recorder keeps its files. It is opened at its first use, and again after it
@@ -33,6 +34,7 @@ type directory struct {
 	index   index
 	running map[string]int64 // the numbers of the begin entries, by ID
 	ends    ends
+	notices []Notice // that wait for their entries to be on disk
 	kept
 }
 
@@ -164,8 +166,34 @@ func (d *directory) endAfterCrash(s *Session) *Session {
 	}
 	s.Bytes, s.SHA256, _ = hashFile(context.Background(), path) // Verify reports a file without a hash
 	d.index.add(entry{Event: eventEnd, Session: s})
+	d.notice(Notice{Closed: s})
 	d.counts.results[failed].Add(1)
 	return s
+}
+
+// Notice tells of an entry of the index that no request has caused.
+type Notice struct {
+	Directory string
+	Chain     string   // the entry, as NUMBER:SHA256
+	Removed   int      // recordings, by retention
+	Closed    *Session // that a crash has left open; nil: the notice is of a removal
+}
+
+// notice is about the last entry.
+func (d *directory) notice(n Notice) {
+	n.Directory, n.Chain = d.path, d.index.head.String()
+	d.notices = append(d.notices, n)
+}
+
+// takeNotices returns the notices whose entries the disk has.
+func (d *directory) takeNotices() (all []Notice) {
+	defer d.sync()
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if len(d.index.waiting) == 0 {
+		all, d.notices = d.notices, nil
+	}
+	return all
 }
 
 // begin enters a session before its file is created.
@@ -232,7 +260,7 @@ func (d *directory) head() link {
 	return d.index.head
 }
 
-// maintain writes and removes what is due, and finds out whether a failure is over.
+// maintain writes and removes what is due, and finds out whether shells can be recorded.
 func (d *directory) maintain(c *Config, now time.Time) {
 	d.mu.Lock()
 	err := d.open()
@@ -244,9 +272,8 @@ func (d *directory) maintain(c *Config, now time.Time) {
 	}
 	d.countProtected(c.MinAge, now)
 	d.mu.Unlock()
-	d.sync()
 	d.free.Store(freeBytes(d.path))
-	if err == nil && d.err() != nil {
+	if err == nil && (d.err() != nil || d.free.Load() == 0 || fileperm.Creatable(d.probePath()) != nil) {
 		err = d.probe()
 	}
 	_ = d.note(err)
@@ -271,8 +298,10 @@ func (d *directory) sync() {
 // probeSize is about what a shell needs to begin.
 const probeSize = 1 << 10
 
+func (d *directory) probePath() string { return filepath.Join(d.path, ".probe") }
+
 func (d *directory) probe() error {
-	path := filepath.Join(d.path, ".probe")
+	path := d.probePath()
 	err := os.WriteFile(path, make([]byte, probeSize), 0o600)
 	_ = os.Remove(path) // it may not have been created
 	return err

@@ -36,7 +36,7 @@ func aFullDiskLeavesWholeLines(t *testing.T) {
 	err := c.fromServer(v5.frame(stdout, strings.Repeat("x", 100)))
 	result := c.Close(Outcome{})
 	_, refusal := r.request(v5)
-	r.maintain(new(news))
+	r.maintain()
 	state := r.State()
 	lift()
 	must(t, os.Rename(index+".aside", index))
@@ -48,7 +48,7 @@ func aFullDiskLeavesWholeLines(t *testing.T) {
 	c.wantEvents("o " + fits)
 	equal(t, r.wantProblems().Running, 1)
 
-	r.maintain(new(news))
+	r.maintain()
 	must(t, r.State().Err)
 	r.run("again")
 	equal(t, r.wantProblems().Checked, 2)

@@ -36,9 +36,10 @@ type entry struct {
 	Event    string    `json:"event"`
 	Session  *Session  `json:"session,omitempty"` // of all events but remove
 	// Through is the number of the last end whose recording is removed. First is the number
-	// with which the index then begins.
+	// with which the index then begins, and Count that of the recordings that go now.
 	Through int64 `json:"through,omitempty"`
 	First   int64 `json:"first,omitempty"`
+	Count   int   `json:"count,omitempty"`
 }
 
 // The events.

@@ -16,7 +16,7 @@ func TestRunningAndYoungRecordingsCountAsProtected(t *testing.T) {
 		want := func(bytes int64) {
 			t.Helper()
 			const name = "kuberelay_recording_protected_bytes"
-			r.maintain(new(news))
+			r.maintain()
 			must(t, testutil.CollectAndCompare(r.Recorder, strings.NewReader(fmt.Sprintf(
 				"# HELP %[1]s Size of the recordings that are running or younger than recording.minAge.\n# TYPE %[1]s gauge\n%[1]s %d\n", name, bytes)), name))
 		}

@@ -18,12 +18,15 @@ import (
 
 // Recorder knows a daemon's shells, and records those that must be. It is safe for concurrent use.
 type Recorder struct {
-	log        *zap.Logger
-	settings   atomic.Pointer[settings]
-	disk       disk
-	counts     counts
-	wake       chan struct{} // capacity 1: there are new settings
-	watchFiles sync.Once     // from the first directory on
+	log      *zap.Logger
+	settings atomic.Pointer[settings]
+	audit    func(Notice)
+	// Shells that begin or end may wait long for their directory, and must not hold up the others.
+	disk, diskForIndex disk
+	failing            bool // as the log was last told; only [Recorder.maintain] uses it
+	counts             counts
+	wake               chan struct{} // capacity 1: there are new settings
+	watchFiles         sync.Once     // from the first directory on
 
 	mu          sync.Mutex // guards what follows; never held while the disk is used
 	shells      map[string]*Shell
@@ -31,14 +34,17 @@ type Recorder struct {
 }
 
 // New returns a recorder without a directory. [Recorder.Run] does its background work.
-func New(log *zap.Logger) *Recorder {
-	r := &Recorder{log: log, disk: newDisk(), wake: make(chan struct{}, 1), shells: make(map[string]*Shell), directories: make(map[*directory]int)}
+func New(log *zap.Logger, audit func(Notice)) *Recorder {
+	r := &Recorder{
+		log: log, audit: audit, disk: newDisk(), diskForIndex: newDisk(), wake: make(chan struct{}, 1),
+		shells: make(map[string]*Shell), directories: make(map[*directory]int),
+	}
 	r.settings.Store(newSettings(Config{}))
 	return r
 }
 
 // Configure puts a configuration into force. Running shells keep their files, and whether their
-// input is recorded. Configure does not wait for the disk.
+// input is recorded and their file encrypted. Configure does not wait for the disk.
 func (r *Recorder) Configure(c Config) {
 	s := newSettings(c)
 	r.mu.Lock()

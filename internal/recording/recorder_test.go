@@ -2,6 +2,7 @@ package recording
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -126,12 +127,12 @@ func TestAShellEndsAtItsLimit(t *testing.T) {
 	c.send(stdout, "fits")
 	wantError(t, c.fromServer(v5.frame(stdout, strings.Repeat("x", leastBytes))), "maxSessionBytes")
 	wantError(t, c.fromClient(v5.frame(stdin, "x")), "maxSessionBytes")
-	c.wantEnded("it cannot be recorded: its recording has reached recording.maxSessionBytes")
+	c.wantEnded("it cannot be recorded: its file has reached recording.maxSessionBytes")
 	equal(t, c.seen()[stdout], "fits")
 	c.Close(Outcome{})
-	c.wantEvents("o fits", "m the recording is incomplete: its recording has reached recording.maxSessionBytes")
+	c.wantEvents("o fits", "m the recording is incomplete: its file has reached recording.maxSessionBytes")
 
-	r.wantRefusal("its recording has reached", func(r *Request) { r.Command = []string{strings.Repeat("x", leastBytes)} })
+	r.wantRefusal("its file has reached", func(r *Request) { r.Command = []string{strings.Repeat("x", leastBytes)} })
 	must(t, r.State().Err) // other shells can be recorded
 	r.wantProblems()
 	equal(t, r.results(), map[string]uint64{"failed": 1, "refused": 1})
@@ -153,6 +154,21 @@ func TestWithIgnoreShellsGoOnWithoutARecord(t *testing.T) {
 	equal(t, []any{result.Recorded, result.Failure}, []any{false, errGone.Error()})
 	equal(t, r.results(), map[string]uint64{"failed": 2})
 	equal(t, r.logs.FilterMessage("cannot record a shell").Len(), 2)
+}
+
+func TestAReloadToBlockEndsShellsWithoutARecord(t *testing.T) {
+	r := newRig(t, Config{MaxSessionBytes: leastBytes, OnFailure: OnFailureIgnore})
+	recorded, failed := r.open(v5), r.open(v5)
+	failed.send(stdout, strings.Repeat("x", leastBytes))
+	never, err := r.request(v5, offering("v6.channel.k8s.io"))
+	must(t, err)
+	r.maintain()
+	must(t, errors.Join(failed.ctx.Err(), never.ctx.Err()))
+	r.Configure(Config{Directory: r.path()})
+	r.maintain()
+	failed.wantEnded("maxSessionBytes")
+	never.wantEnded("is not known")
+	must(t, recorded.ctx.Err())
 }
 
 func TestTheDirectoryGoesAndComesBack(t *testing.T) {
@@ -217,14 +233,17 @@ func TestShellsDoNotWaitForeverForADiskThatHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, Config{})
 		c := r.open(v5)
-		var hanging []*events
 		for range writers {
-			hanging = append(hanging, <-r.disk)
+			<-r.diskForIndex
+		}
+		c.send(stdout, "goes on while others wait for the index")
+		for range writers {
+			<-r.disk
 		}
 		wantError(t, c.fromServer(v5.frame(stdout, "x")), "does not answer")
 		r.wantRefusal("the disk for recordings does not answer")
 		wantError(t, r.State().Err, "does not answer")
-		time.AfterFunc(time.Minute, func() { r.disk.give(hanging[0]) })
+		time.AfterFunc(time.Minute, func() { r.diskForIndex.give(new(events)) })
 		equal(t, c.Close(Outcome{}).Failure, errSlowDisk.Error())
 		r.wantProblems()
 	})
@@ -251,7 +270,7 @@ func TestManyShellsAtOnceWhileOldOnesAreRemoved(t *testing.T) {
 				c.Close(Outcome{})
 			})
 		}
-		r.maintain(new(news))
+		r.maintain()
 		report, err := r.Verify(t.Context())
 		shells.Wait()
 		must(t, err)

@@ -116,7 +116,8 @@ func (d *directory) remove(c *Config, now time.Time, excess int64) error {
 	if d.kept = r.left; len(r.files) == 0 {
 		return err
 	}
-	d.index.add(entry{Event: eventRemove, Through: d.through, First: r.first})
+	d.index.add(entry{Event: eventRemove, Through: d.through, First: r.first, Count: len(r.files)})
+	d.notice(Notice{Removed: len(r.files)})
 	if d.index.flush() == nil && len(r.days) > 0 { // on a full disk, the entry follows once there is room
 		for _, day := range r.days[:len(r.days)-1] {
 			r.files = append(r.files, d.index.path(day))

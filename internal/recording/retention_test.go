@@ -21,11 +21,11 @@ func (r *rig) wantDays(want ...string) {
 
 func TestOldRecordingsAreRemovedButNoneThatIsBeingWritten(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r, told := newRig(t, Config{MaxAge: 2 * day}), new(news)
+		r := newRig(t, Config{MaxAge: 2 * day})
 		pass := func(d time.Duration, want ...string) {
 			t.Helper()
 			time.Sleep(d)
-			r.maintain(told)
+			r.maintain()
 			equal(t, r.listed(Filter{}), want)
 			files, err := os.ReadDir(r.path())
 			must(t, err)
@@ -44,12 +44,14 @@ func TestOldRecordingsAreRemovedButNoneThatIsBeingWritten(t *testing.T) {
 		long.send(stdout, "still here")
 		long.Close(Outcome{})
 		r = r.restart()
-		told = new(news)
 		pass(day, "id-002")
 		pass(2 * day)
 		r.wantDays("2000-01-16")
 		equal(t, r.State().Bytes, 0)
-		equal(t, r.logs.FilterMessage("old recordings removed").All()[0].ContextMap(), map[string]any{"reason": "age", "count": uint64(1)})
+		report := r.wantProblems()
+		equal(t, report.Notes, []string{"removed by retention, as far back as the index goes: 1, the last at 2000-01-16 00:10:01 UTC"})
+		equal(t, r.noticed, []Notice{{Directory: r.path(), Chain: report.Head, Removed: 1}})
+		equal(t, r.logs.FilterMessage("old recordings removed").All()[0].ContextMap(), map[string]any{"chain": report.Head, "count": int64(1)})
 	})
 }
 
@@ -84,12 +86,12 @@ func TestAFloodDoesNotDisplaceYoungRecordings(t *testing.T) {
 		flood.wantEnded("maxTotalBytes")
 		flood.Close(Outcome{})
 		r.wantRefusal("the recordings have reached recording.maxTotalBytes")
-		r.maintain(new(news))
+		r.maintain()
 		wantError(t, r.State().Err, "none can be removed")
 		equal(t, r.listed(Filter{}), []string{"id-001", "id-002"})
 
 		time.Sleep(time.Hour)
-		r.maintain(new(news))
+		r.maintain()
 		must(t, r.State().Err)
 		r.run("again")
 		r.wantProblems()
@@ -113,11 +115,11 @@ func TestRetentionGoesOnAfterTheIndexCouldNotBeRead(t *testing.T) {
 		r.run("old")
 		time.Sleep(91 * day)
 		must(t, os.Mkdir(r.path(indexDirectory, unreadable), 0o700))
-		r.maintain(new(news))
+		r.maintain()
 		wantError(t, r.State().Err, unreadable)
 
 		must(t, os.Remove(r.path(indexDirectory, unreadable)))
-		r.maintain(new(news))
+		r.maintain()
 		equal(t, r.listed(Filter{}), nil)
 	})
 }
@@ -142,7 +144,7 @@ func TestRetentionThatOvertakesVerifyIsNoProblem(t *testing.T) {
 		time.Sleep(day)
 		r.run("kept")
 		time.Sleep(day)
-		report, err := Verify(interrupting{t.Context(), sync.OnceFunc(func() { r.maintain(new(news)) })}, r.path())
+		report, err := Verify(interrupting{t.Context(), sync.OnceFunc(func() { r.maintain() })}, r.path())
 		must(t, err)
 		r.wantDays("2000-01-03", "2000-01-04")
 		equal(t, []any{report.Problems, report.Checked, report.Running}, []any{[]string(nil), 1, 0})

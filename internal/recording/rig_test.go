@@ -23,10 +23,11 @@ import (
 // rig is a recorder with a directory of the test.
 type rig struct {
 	*Recorder
-	t      testing.TB
-	config Config
-	logs   *observer.ObservedLogs
-	begun  int
+	t       testing.TB
+	config  Config
+	logs    *observer.ObservedLogs
+	begun   int
+	noticed []Notice
 }
 
 func newRig(t testing.TB, c Config) *rig {
@@ -34,7 +35,8 @@ func newRig(t testing.TB, c Config) *rig {
 		c.Directory = filepath.Join(t.TempDir(), "sessions")
 	}
 	core, logs := observer.New(zap.InfoLevel)
-	r := &rig{Recorder: New(zap.New(core)), t: t, config: c, logs: logs}
+	r := &rig{t: t, config: c, logs: logs}
+	r.Recorder = New(zap.New(core), func(n Notice) { r.noticed = append(r.noticed, n) })
 	r.Configure(c)
 	t.Cleanup(r.Close)
 	return r
@@ -45,7 +47,7 @@ func (r *rig) restart() *rig {
 	r.settings.Load().directory.lock.Close()
 	next := newRig(r.t, r.config)
 	next.begun = r.begun
-	next.maintain(new(news))
+	next.maintain()
 	return next
 }
 

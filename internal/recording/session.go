@@ -30,7 +30,8 @@ type Session struct {
 	Started  time.Time `json:"started"`
 	Ended    time.Time `json:"ended,omitzero"`     // zero: it runs
 	ExitCode *int      `json:"exitCode,omitempty"` // nil: the cluster has sent none
-	EndedBy  string    `json:"endedBy,omitempty"`  // a close reason, or [EndedByCrash]
+	EndedBy  string    `json:"endedBy,omitempty"`  // a close reason, [EndedByExit] or [EndedByCrash]
+	Error    string    `json:"error,omitempty"`    // that the cluster has sent instead of an exit code
 	Failure  string    `json:"failure,omitempty"`  // why the recording is incomplete
 
 	Bytes   int64             `json:"bytes,omitempty"` // of the file
@@ -38,8 +39,11 @@ type Session struct {
 	Streams map[string]Stream `json:"streams,omitempty"` // stdin, stdout and stderr, if they had data
 }
 
-// EndedByCrash is for a recording that a later process has found open.
-const EndedByCrash = "crash"
+// What ends a shell besides the close reasons.
+const (
+	EndedByExit  = "exit"  // the cluster has sent an exit code or an error
+	EndedByCrash = "crash" // a later process has found the recording open
+)
 
 // Stream is what has passed on one channel.
 type Stream struct {

@@ -37,11 +37,11 @@ type Shell struct {
 
 // create begins the recording, and with that shows that it can be written.
 func (s *Shell) create(whole Session, with *settings) (err error) {
-	turn, err := s.recorder.disk.take()
+	turn, err := s.recorder.diskForIndex.take()
 	if err != nil {
 		return err
 	}
-	defer s.recorder.disk.give(turn)
+	defer s.recorder.diskForIndex.give(turn)
 	if err := s.directory.begin(s.session); err != nil {
 		return err
 	}
@@ -127,7 +127,7 @@ func (s *Shell) withDisk(do func(*events) error) error {
 	return do(e)
 }
 
-var errSessionLimit = errors.New("its recording has reached recording.maxSessionBytes")
+var errSessionLimit = errors.New("its file has reached recording.maxSessionBytes")
 
 // write appends events to the file, within the limits.
 func (s *Shell) write(e *events, now bool) error {
@@ -227,7 +227,8 @@ type Outcome struct {
 type Result struct {
 	Session
 	// Chain is the index's entry about the end, as NUMBER:SHA256; "": it is not written yet.
-	Chain string
+	Chain     string
+	Directory string
 }
 
 // Close ends the recording. It comes after the tap's last use.
@@ -237,8 +238,8 @@ func (s *Shell) Close(o Outcome) Result {
 	if s.file == nil {
 		return r
 	}
-	e := <-s.recorder.disk // however long it takes: the client is gone, and the file must be closed
-	defer s.recorder.disk.give(e)
+	e := <-s.recorder.diskForIndex // however long it takes: the client is gone, and the file must be closed
+	defer s.recorder.diskForIndex.give(e)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed.Store(true); o.Refused {
@@ -256,8 +257,14 @@ func (s *Shell) Close(o Outcome) Result {
 		}
 	}
 	s.recorder.counts.results[result].Add(1)
-	r.Chain = s.directory.end(r.Session).String()
+	r.Chain, r.Directory = s.directory.end(r.Session).String(), s.directory.path
 	return r
+}
+
+// sideEnds are the markers of shells that one of their sides has ended without an exit status.
+var sideEnds = map[string]string{
+	string(flight.CloseClient):   "the client has closed the connection",
+	string(flight.CloseUpstream): "the API server has closed the connection without an exit status",
 }
 
 // finish writes the last events, whatever the limits, and closes the file. It returns the
@@ -270,6 +277,11 @@ func (s *Shell) finish(e *events, session *Session, message string) (failure err
 		e.add(codeMarker, []byte("kuberelay has ended the shell: "+message))
 	}
 	s.cast.finish(e, session)
+	if words, bySide := sideEnds[session.EndedBy]; bySide && len(s.cast.status) > 0 {
+		session.EndedBy = EndedByExit
+	} else if bySide {
+		e.add(codeMarker, []byte(words))
+	}
 	b, err := s.file.encode(e, true)
 	if err == nil {
 		s.directory.total.Add(int64(len(b)))

@@ -1,12 +1,10 @@
 package recording
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -22,16 +20,14 @@ import (
 type Report struct {
 	Checked  int      `json:"checked"`  // files that are as they were written
 	Running  int      `json:"running"`  // files that have no hash yet
-	Anchored int      `json:"anchored"` // entries that are as audit events have them
+	Anchored int      `json:"anchored"` // recordings whose entries audit events confirm
 	Head     string   `json:"head"`     // the index's last entry, as NUMBER:SHA256
 	Problems []string `json:"problems"`
+	Notes    []string `json:"notes,omitempty"` // what could not be checked
 }
 
 // maxProblems is how many a report names.
 const maxProblems = 1000
-
-// AnnotationChain is the annotation of an audit event that has [Result.Chain].
-const AnnotationChain = "kuberelay/recording-chain"
 
 // Verify compares a directory's files with its index, and the index with itself and with the audit
 // logs of its host. Without those it cannot tell an index whose chain was computed anew. A
@@ -53,25 +49,30 @@ func (r *Recorder) Verify(ctx context.Context, auditLogs ...io.Reader) (Report, 
 // verifier walks the chain once.
 type verifier struct {
 	Report
-	dir      string
-	own      link             // the last entry that the daemon has written
-	anchors  map[int64]string // hashes of the entries that audit events name, until they are met
-	files    map[string]bool  // until the index names them
-	open     map[string]*Session
-	missing  []entry
-	removal  entry
-	first    int64 // the number of the first entry
-	head     link
-	diverged bool // from the audit log, which every later entry then does
-	more     int  // problems
+	dir                  string
+	own                  link // the last entry that the daemon has written
+	anchors              anchors
+	compares             bool            // with an audit log
+	files                map[string]bool // until the index names them
+	open                 map[string]*Session
+	missing              []entry
+	removal              entry
+	first                int64 // the number of the first entry
+	head                 link
+	removed, unconfirmed int // recordings; of those, without an audit event
+	more                 int // problems
 }
 
 // verify reads audit logs, directory and index in the reverse of the order in which they are
 // written, so that nothing new seems to be missing.
 func verify(ctx context.Context, dir string, own link, auditLogs []io.Reader) (Report, error) {
-	v := verifier{dir: dir, own: own, anchors: make(map[int64]string), files: make(map[string]bool), open: make(map[string]*Session)}
+	dir, err := filepath.Abs(dir) // as audit events have it
+	if err != nil {
+		return Report{}, err
+	}
+	v := verifier{dir: dir, own: own, anchors: make(anchors), compares: len(auditLogs) > 0, files: make(map[string]bool), open: make(map[string]*Session)}
 	for _, log := range auditLogs {
-		if err := v.readAnchors(log); err != nil {
+		if err := v.anchors.read(log); err != nil {
 			return Report{}, fmt.Errorf("read the audit log: %w", err)
 		}
 	}
@@ -105,23 +106,17 @@ func (v *verifier) problem(format string, values ...any) {
 	v.Problems = append(v.Problems, fmt.Sprintf(format, values...))
 }
 
-func (v *verifier) readAnchors(log io.Reader) error {
-	lines := scanLines(log, maxEntry)
-	for lines.Scan() {
-		var event struct{ Annotations map[string]string }
-		if bytes.Contains(lines.Bytes(), []byte(AnnotationChain)) && json.Unmarshal(lines.Bytes(), &event) == nil {
-			// Of two events with one number, the first counts: an index that was cut short
-			// goes on with numbers that it has had.
-			if l, ok := parseLink(event.Annotations[AnnotationChain]); ok {
-				if known, twice := v.anchors[l.number]; twice && known != l.hash {
-					v.problem("the audit log has two different entries %d: the index was cut short, or the log is also another directory's", l.number)
-					continue
-				}
-				v.anchors[l.number] = l.hash
-			}
-		}
+func (v *verifier) note(format string, values ...any) {
+	v.Notes = append(v.Notes, fmt.Sprintf(format, values...))
+}
+
+// gap reports entries that are missing.
+func (v *verifier) gap(where string, from, to int64) {
+	if from == to {
+		v.problem("%s: entry %d is missing", where, from)
+	} else {
+		v.problem("%s: the entries %d to %d are missing", where, from, to)
 	}
-	return lines.Err()
 }
 
 func (v *verifier) check(ctx context.Context, l *line) {
@@ -137,7 +132,7 @@ func (v *verifier) check(ctx context.Context, l *line) {
 	case l.Number > v.head.number+1 && l.at == 1 && v.removedBefore(l.Number):
 		clear(v.open) // their ends were in the removed files
 	case l.Number > v.head.number+1:
-		v.problem("%s: the entries %d to %d are missing", where, v.head.number+1, l.Number-1)
+		v.gap(where, v.head.number+1, l.Number-1)
 	case l.Number != v.head.number+1 || l.Previous != v.head.hash:
 		v.problem("%s: entry %d does not follow from the one before: one of them was changed", where, l.Number)
 	}
@@ -145,13 +140,10 @@ func (v *verifier) check(ctx context.Context, l *line) {
 	if v.own.number == l.Number && v.own != v.head {
 		v.problem("%s: entry %d is not the one that kuberelay has written: the index was changed", where, l.Number)
 	}
-	if hash, named := v.anchors[l.Number]; named && hash == v.head.hash {
+	confirmed := v.anchors.confirm(v.head, fmt.Sprintf("%s: entry %d", where, l.Number))
+	if confirmed && l.Event == eventEnd && l.Number > v.removal.Through {
 		v.Anchored++
-	} else if named && !v.diverged {
-		v.diverged = true
-		v.problem("%s: entry %d is not the one that the audit log has: it, or one before it, was changed", where, l.Number)
 	}
-	delete(v.anchors, l.Number)
 	switch l.Event {
 	case eventBegin:
 		delete(v.files, l.Session.File())
@@ -159,6 +151,10 @@ func (v *verifier) check(ctx context.Context, l *line) {
 	case eventEnd, eventCancel:
 		delete(v.files, l.Session.File())
 		delete(v.open, l.Session.ID)
+	case eventRemove:
+		if v.removed += l.Count; !confirmed {
+			v.unconfirmed += l.Count
+		}
 	}
 	if l.Event == eventEnd && l.Number > v.removal.Through {
 		v.checkFile(ctx, l.entry)
@@ -189,14 +185,15 @@ func (v *verifier) checkFile(ctx context.Context, e entry) {
 func (v *verifier) finish() {
 	v.Head, v.Running = v.head.String(), len(v.open)
 	if begins := max(v.removal.First, 1); v.first > begins {
-		v.problem("%s: the entries %d to %d are missing", indexDirectory, begins, v.first-1)
+		v.gap("at the beginning of the "+indexDirectory, begins, v.first-1)
 	}
-	if last := slices.Max(slices.AppendSeq([]int64{v.own.number}, maps.Keys(v.anchors))); last > v.head.number {
-		v.problem("%s: the entries %d to %d are missing at its end", indexDirectory, v.head.number+1, last)
+	if last := max(v.own.number, v.anchors.judge(v)); last > v.head.number {
+		v.gap("at the end of the "+indexDirectory, v.head.number+1, last)
 	}
+	v.noteTheUnchecked()
 	for _, e := range v.missing {
 		if s := e.Session; e.Number > v.removal.Through {
-			v.problem("%s is missing: %s, %s", s.File(), s.title(), s.Started.Format("2006-01-02 15:04:05 MST"))
+			v.problem("%s is missing: %s, %s", s.File(), s.title(), s.Started.Format(timeLayout))
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(v.files)) {
@@ -208,6 +205,26 @@ func (v *verifier) finish() {
 		v.Problems = append(v.Problems, fmt.Sprintf("and %d more problems", v.more))
 	}
 }
+
+// maxNamed is how many IDs a note has.
+const maxNamed = 10
+
+func (v *verifier) noteTheUnchecked() {
+	if ids := slices.Sorted(maps.Keys(v.open)); len(ids) > 0 {
+		if len(ids) > maxNamed {
+			ids = append(ids[:maxNamed], "…")
+		}
+		v.note("not checked, because the index has no end for them: %s", strings.Join(ids, ", "))
+	}
+	if v.removal.Through > 0 {
+		v.note("removed by retention, as far back as the index goes: %d, the last at %s", v.removed, v.removal.Time.Format(timeLayout))
+	}
+	if v.compares && v.unconfirmed > 0 {
+		v.note("removed without an event in these audit logs: %d; look for it in the logs of that time", v.unconfirmed)
+	}
+}
+
+const timeLayout = "2006-01-02 15:04:05 MST"
 
 // hashFile returns a regular file's size and SHA-256.
 func hashFile(ctx context.Context, path string) (size int64, hash string, err error) {

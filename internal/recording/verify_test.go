@@ -27,11 +27,15 @@ func (r *rig) editIndex(edit func(lines []string) []string) {
 	must(r.t, os.WriteFile(path, []byte(strings.Join(edit(slices.Collect(strings.Lines(string(content)))), "")), 0o600))
 }
 
+func auditEvent(directory, chain string) string {
+	return fmt.Sprintf(`{"annotations":{%q:%q,%q:%q}}`+"\n", AnnotationDirectory, directory, AnnotationChain, chain)
+}
+
 // threeShells also returns their audit log. The clock stands, so the index has one file.
 func threeShells(t *testing.T) (r *rig, auditLog string) {
 	r = newRig(t, Config{})
 	for range 3 {
-		auditLog += fmt.Sprintf("{\"verb\":\"get\"}\n{\"annotations\":{%q:%q}}\n", AnnotationChain, r.run("output").Chain)
+		auditLog += "{}\n" + auditEvent(r.path(), r.run("output").Chain)
 	}
 	return r, auditLog
 }
@@ -60,7 +64,7 @@ func TestVerifyFindsWhatWasDoneToADirectory(t *testing.T) {
 			must(r.t, errors.Join(os.Remove(r.path("id-001.cast")), os.Mkdir(r.path("id-001.cast"), 0o700)))
 		}, []string{"not a regular file"}},
 		"another person":   {replace(1, "ann", "bob"), []string{"line 3: entry 3 does not follow"}},
-		"a path for an ID": {replace(2, "id-002", "../x"), []string{"line 3: is no entry", "line 4: the entries 3 to 3 are missing"}},
+		"a path for an ID": {replace(2, "id-002", "../x"), []string{"line 3: is no entry", "line 4: entry 3 is missing"}},
 		"a later version":  {replace(5, `"version":1`, `"version":2`), []string{"line 6: has format version 2"}},
 		"the first shell":  {drop(0, 2, "id-001.cast"), []string{"the entries 1 to 2 are missing"}},
 		"the second shell": {drop(2, 4, "id-002.cast"), []string{"line 3: the entries 3 to 4 are missing"}},
@@ -77,7 +81,7 @@ func TestVerifyFindsWhatWasDoneToADirectory(t *testing.T) {
 
 func TestTheAuditLogAndTheDaemonShowAnIndexThatAgreesWithItself(t *testing.T) {
 	for want, edit := range map[string]func(*rig){
-		"the entries 5 to 6 are missing at its end": func(r *rig) {
+		"at the end of the index: the entries 5 to 6 are missing": func(r *rig) {
 			r.editIndex(func(l []string) []string { return l[:4] })
 			must(r.t, os.Remove(r.path("id-003.cast")))
 		},
@@ -108,11 +112,51 @@ func TestAnIndexThatWasCutShortAndGoesOn(t *testing.T) {
 		r, auditLog := threeShells(t)
 		r.editIndex(func(l []string) []string { return l[:4] })
 		must(t, os.Remove(r.path("id-003.cast")))
-		auditLog += fmt.Sprintf(`{"annotations":{%q:%q}}`, AnnotationChain, r.restart().run("later").Chain)
+		auditLog += auditEvent(r.path(), r.restart().run("later").Chain)
 		report, err := Verify(t.Context(), r.path(), strings.NewReader(auditLog))
 		must(t, err)
 		wantProblems(t, report, "two different entries 6", "entry 6 is not the one that the audit log has")
 	})
+}
+
+func TestEachDirectoryOfAHostHasItsOwnChain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		first, auditLog := threeShells(t)
+		second := newRig(t, Config{})
+		auditLog += auditEvent(second.path(), second.run("other output").Chain)
+		verify := func(r *rig) Report {
+			report, err := Verify(t.Context(), r.path(), strings.NewReader(auditLog))
+			must(t, err)
+			return report
+		}
+		report := verify(second)
+		wantProblems(t, report)
+		equal(t, []any{report.Anchored, report.Notes}, []any{1, []string{fmt.Sprintf("not compared: what the audit log says of the other directory %q", first.path())}})
+
+		copied := newRig(t, Config{})
+		must(t, os.CopyFS(copied.path(), os.DirFS(first.path())))
+		wantProblems(t, verify(copied))
+		copied.editIndex(func(l []string) []string { return l[:5] })
+		wantProblems(t, verify(copied), "at the end of the index: entry 6 is missing")
+
+		first.Close()
+		must(t, os.RemoveAll(first.path()))
+		anew := newRig(t, first.config)
+		anew.run("as if nothing had been")
+		wantProblems(t, verify(anew), "entry 2 is not the one that the audit log has", "the entries 3 to 6 are missing")
+	})
+}
+
+func TestARemovalWithoutAnAuditEventIsNamed(t *testing.T) {
+	r := newRig(t, Config{MaxTotalBytes: 10_000})
+	r.run(strings.Repeat("x", 6000))
+	r.run(strings.Repeat("x", 6000))
+	r.Close()
+	for auditLog, want := range map[string]bool{"": true, auditEvent(r.path(), r.noticed[0].Chain): false} {
+		report, err := Verify(t.Context(), r.path(), strings.NewReader(auditLog))
+		must(t, err)
+		equal(t, strings.Contains(fmt.Sprint(report.Notes), "removed without an event in these audit logs: 1"), want)
+	}
 }
 
 func TestVerifyThatCannotBeDone(t *testing.T) {
@@ -149,7 +193,7 @@ func TestTheNextProcessClosesWhatACrashHasLeft(t *testing.T) {
 		c.send(stdout, "the last words")
 		must(t, os.Remove(lost.file.f.Name()))
 		r.editIndex(func(l []string) []string { return append(l, `{"version":1,"num`) })
-		equal(t, r.wantProblems().Running, 2)
+		equal(t, r.wantProblems().Notes, []string{"not checked, because the index has no end for them: id-001, id-002"})
 
 		r = r.restart()
 		r.run("the chain goes on")
@@ -158,6 +202,7 @@ func TestTheNextProcessClosesWhatACrashHasLeft(t *testing.T) {
 		must(t, err)
 		equal(t, []any{all[0].EndedBy, all[0].Bytes}, []any{EndedByCrash, int64(len(c.content()))})
 		c.wantEvents("o the last words")
+		equal(t, []any{len(r.noticed), *r.noticed[0].Closed}, []any{2, all[0]})
 		equal(t, r.results(), map[string]uint64{"failed": 2, "complete": 1})
 	})
 }

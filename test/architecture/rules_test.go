@@ -146,7 +146,7 @@ var imports = map[string][]string{
 		"internal/run/guard", "internal/run/stall",
 	},
 	"internal/daemon/quota":    {"auth/limit", "gossip", "proxy", "proxy/flight", "internal/run/stall"},
-	"internal/daemon/recorder": {"admin", "audit", "proxy", "proxy/flight", "internal/run/logthrottle"},
+	"internal/daemon/recorder": {"admin", "audit", "proxy", "proxy/flight", "internal/recording", "internal/run/logthrottle"},
 	"internal/daemon/revocation": {
 		"admin", "auth/identify", "config", "gossip", "proxy", "internal/cred/secret", "internal/daemon/decision",
 		"internal/daemon/enforce", "internal/daemon/grant",
@@ -204,7 +204,8 @@ var imports = map[string][]string{
 	},
 
 	"internal/recording": {
-		"auth/header", "proxy/flight", "internal/os/filelock", "internal/run/guard", "internal/text/terminal",
+		"auth/header", "proxy/flight", "internal/os/filelock", "internal/os/fileperm", "internal/run/guard",
+		"internal/text/terminal",
 	},
 
 	"internal/relay": {

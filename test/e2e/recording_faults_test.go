@@ -213,6 +213,7 @@ func TestRecordingWhenKuberelayIsKilled(t *testing.T) {
 		readAsciicast(t, files[0]).checkHasAllOf(t, shown.stdout)
 
 		b.start(t)
+		await(t, "end of the recording", func() bool { return v.listed().EndedBy != "" })
 		if entry := v.listed(); entry.EndedBy != "crash" || entry.ExitCode != nil {
 			t.Errorf("after the restart, the shell is listed as %+v, want it ended by a crash", entry)
 		}

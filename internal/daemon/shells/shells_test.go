@@ -31,7 +31,7 @@ type host struct {
 
 func withHost(t *testing.T, test func(*testing.T, *host)) {
 	synctest.Test(t, func(t *testing.T) {
-		h := &host{Recorder: recording.New(zap.NewNop()), dir: t.TempDir(), began: time.Now(), ended: make(chan error, 1)}
+		h := &host{Recorder: recording.New(zap.NewNop(), func(recording.Notice) {}), dir: t.TempDir(), began: time.Now(), ended: make(chan error, 1)}
 		h.Configure(recording.Config{Directory: h.dir})
 		ctx, cancel := context.WithCancel(t.Context())
 		var work sync.WaitGroup
@@ -109,7 +109,7 @@ func TestList(t *testing.T) {
 
 func TestAnswers(t *testing.T) {
 	withHost(t, func(t *testing.T, h *host) {
-		process, off := Of(h.Recorder), Of(recording.New(zap.NewNop()))
+		process, off := Of(h.Recorder), Of(recording.New(zap.NewNop(), func(recording.Notice) {}))
 		want := func(s Shells, action, id, want string) {
 			t.Helper()
 			if got := ask(s, admin.SessionRequest{Action: action, ID: id, Reason: "freeze"}); !strings.Contains(got, want) {
@@ -134,7 +134,7 @@ func TestAnswers(t *testing.T) {
 			t.Errorf("ended: %s", why)
 		}
 
-		events := strings.NewReader(`{"annotations":{"` + recording.AnnotationChain + `":"2:00"}}` + "\n")
+		events := strings.NewReader(`{"annotations":{"` + recording.AnnotationChain + `":"2:00","` + recording.AnnotationDirectory + `":"` + h.dir + `"}}` + "\n")
 		if got := ask(process, admin.SessionRequest{Action: "verify", AuditLog: events}); !strings.Contains(got, "not the one that the audit log has") {
 			t.Errorf("verify with another audit log: %s", got)
 		}
@@ -151,7 +151,7 @@ func TestAnswers(t *testing.T) {
 }
 
 func TestStatus(t *testing.T) {
-	if s := Status(recording.New(zap.NewNop())); s.Recording != nil || s.Shells != nil {
+	if s := Status(recording.New(zap.NewNop(), func(recording.Notice) {})); s.Recording != nil || s.Shells != nil {
 		t.Errorf("without a directory: %+v", s)
 	}
 	withHost(t, func(t *testing.T, h *host) {

@@ -38,14 +38,11 @@ const (
 	annotationRequests    = "kuberelay/requests"
 
 	// Of an upgrade.
-	annotationBytesIn          = "kuberelay/bytes-in"
-	annotationDuration         = "kuberelay/duration-seconds"
-	annotationPorts            = "kuberelay/ports"
-	annotationCommand          = "kuberelay/command"
-	annotationExitCode         = "kuberelay/exit-code"
-	annotationRecording        = "kuberelay/recording" // the name of its file
-	annotationRecordingHash    = "kuberelay/recording-sha256"
-	annotationRecordingFailure = "kuberelay/recording-failure"
+	annotationBytesIn  = "kuberelay/bytes-in"
+	annotationDuration = "kuberelay/duration-seconds"
+	annotationPorts    = "kuberelay/ports"
+	annotationCommand  = "kuberelay/command"
+	annotationExitCode = "kuberelay/exit-code"
 
 	// Of a request for a grant.
 	annotationGrant        = "kuberelay/grant" // its policy

@@ -102,11 +102,12 @@ func (t *tunnel) end(s shared) []audit.Annotation {
 		outcome.Message = messageOf(err)
 	}
 	r := t.shell.Close(outcome)
-	about := []audit.Annotation{{Key: annotationRecordingFailure, Value: r.Failure}}
+	about := []audit.Annotation{{Key: recording.AnnotationFailure, Value: r.Failure}}
 	if r.Recorded {
 		about = append(about,
-			audit.Annotation{Key: annotationRecording, Value: r.File()},
-			audit.Annotation{Key: annotationRecordingHash, Value: r.SHA256},
+			audit.Annotation{Key: recording.AnnotationFile, Value: r.File()},
+			audit.Annotation{Key: recording.AnnotationHash, Value: r.SHA256},
+			audit.Annotation{Key: recording.AnnotationDirectory, Value: r.Directory},
 			audit.Annotation{Key: recording.AnnotationChain, Value: r.Chain})
 	}
 	if r.ExitCode != nil {

@@ -33,7 +33,7 @@ func appendEncrypted(b []byte, recipients []age.Recipient, parts ...[]byte) ([]b
 // maxLine bounds a line of a recording. The longest is a header with a command line of 1 MiB.
 const maxLine = 32 << 20
 
-// ErrTorn is a last line without its end, as a crash of the host leaves it.
+// ErrTorn is a last line without its end, as a crash can leave it.
 var ErrTorn = errors.New("the last line is incomplete")
 
 // Decrypt returns the asciicast in an encrypted file. [ErrTorn] comes after all whole lines.

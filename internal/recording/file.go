@@ -13,8 +13,8 @@ import (
 	"filippo.io/age"
 )
 
-// file is a recording that is being written. It always ends with a whole line, unless the host
-// crashes. Only the syncs may be called while another method runs.
+// file is a recording that is being written. It always ends with a whole line, unless the process
+// is killed. Only the syncs may be called while another method runs.
 type file struct {
 	f          *os.File
 	info       fs.FileInfo // identifies f

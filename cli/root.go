@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -60,7 +61,7 @@ func newCommand(program string, s streams) *cobra.Command {
 	cmd.SetOut(s.out)
 	cmd.SetErr(s.err)
 	cmd.SetHelpFunc(writeHelp)
-	cmd.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error { return &usageError{cmd, err} })
+	cmd.SetFlagErrorFunc(flagError)
 	cmd.SetGlobalNormalizationFunc(dashes)
 	return cmd
 }
@@ -116,6 +117,14 @@ func knownCommand(cmd *cobra.Command, args []string) error {
 	}
 	cmd.SuggestionsMinimumDistance = 2
 	return &usageError{cmd, unknownCommand{args[0], cmd.SuggestionsFor(args[0])}}
+}
+
+// flagError names an unknown command rather than the flags that follow it.
+func flagError(cmd *cobra.Command, err error) error {
+	if unknown := cmd.ValidateArgs(cmd.Flags().Args()); errors.As(unknown, new(unknownCommand)) {
+		return unknown
+	}
+	return &usageError{cmd, err}
 }
 
 // dashes accepts --api_prefix for --api-prefix, as kubectl does.

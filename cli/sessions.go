@@ -49,6 +49,9 @@ func (a *archive) addFlags(cmd *cobra.Command) {
 
 // ask passes the answer to a request to read.
 func (a *archive) ask(ctx context.Context, cmd *cobra.Command, r admin.SessionRequest, read func(io.Reader) error) error {
+	if strings.Trim(r.ID, "0123456789abcdefABCDEF-") == "" { // other texts may be secrets, which are known by their case
+		r.ID = strings.ToLower(r.ID)
+	}
 	var body io.ReadCloser
 	var err error
 	switch {

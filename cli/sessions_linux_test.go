@@ -86,7 +86,7 @@ func TestAnOperatorListsPlaysEndsAndVerifiesShells(t *testing.T) {
 	_, unrecorded := b.shell(relay.CarolToken, "command=top", "x")
 
 	b.want(`0 ID .*`+id[:13]+` .* alice +test +team-a/p +running +yes +sh "\\x1b\[2J\\u009b\\u202e"\n.* carol .* running +none +top\n$`, "sessions", "list")
-	b.want(`0 ID [^\n]*\n[^\n]* carol [^\n]*\nThese are the latest 1\.`, "sessions", "list", "--limit=1", "--since=1d", "--running")
+	b.want(`0 ID [^\n]*\n[^\n]* carol [^\n]*\nThere are earlier shells`, "sessions", "list", "--limit=1", "--since=1d", "--running")
 	b.want("0 No shell", "sessions", "list", "--client=alice/ann")
 	b.want("0 No shell", "sessions", "list", "--until=2020-01-01 12:00")
 	var list shells.List
@@ -103,9 +103,10 @@ func TestAnOperatorListsPlaysEndsAndVerifiesShells(t *testing.T) {
 			t.Errorf("completion of %s: %q, want %q", command, r.stdout, want)
 		}
 	}
-	b.want(`0 \$ id\nroot\n$`, "sessions", "export", id[:8], "--format=text") // it still runs
+	b.want(`0 \$ id\nroot\nnote: [^\n]* not checked\n$`, "sessions", "export", strings.ToUpper(id[:8]), "--format=text") // it still runs
 	b.want("1 error: the shell "+unrecorded+" is not recorded", "sessions", "play", unrecorded)
 	b.end(w, id)
+	b.want("1 error: .*it has ended, at ", "sessions", "end", id, "--reason=again")
 
 	if r := run(t, "kuberelay", "sessions", "play", id, "--control-socket", b.Path("control")); r.stdout != "$ id\r\nroot\r\n" || !strings.Contains(r.stderr, "the freeze") {
 		t.Errorf("play: %+v", r)
@@ -125,10 +126,14 @@ func TestAnOperatorListsPlaysEndsAndVerifiesShells(t *testing.T) {
 	b.want("0 No recording is missing or changed: 1 intact, 0 still running, 1 confirmed by the audit log.\nThe chain ends with 2:", "sessions", "verify", "--audit-log", b.Path("audit"))
 	b.want("1 the audit logs name no entry", "sessions", "verify", "--audit-log", b.File("other.log", "{}\n"))
 	b.want("1 error: .*the audit log .*cut.gz: unexpected EOF", "sessions", "verify", "--audit-log", b.File("cut.gz", "\x1f\x8b\x08\x00\x00\x00\x00\x00\x00\x03"))
+	b.File("sessions/"+id+".cast", strings.Replace(read(t, b.Path("sessions/"+id+".cast")), "root", "anna", 1))
+	b.want("1 .*anna.*\nerror: the recording "+id+" was changed", "sessions", "export", id)
+	b.want("1 .*anna.*\nerror: the recording "+id+" was changed", "sessions", "export", id[:8], "--format=text", "--directory", b.Path("sessions"))
 	b.File("sessions/"+id+".cast", "changed")
 	b.File("sessions/"+hostile+".cast", "added")
 	b.want("1 "+id+`.cast was changed[^\n]*\n[^\n]* is not in the index\nerror: the verification has failed`, "sessions", "verify", "--directory", b.Path("sessions"))
-	b.want("1 error: this is not a recording", "sessions", "play", id)
+	b.want("1 error: the recording "+id+" was changed", "sessions", "play", id)
+	b.want("1 error: this is not a recording", "sessions", "play", b.Path("sessions/"+id+".cast"))
 
 	b.FillDisk()
 	b.want("1 error: recordings are shown only with an audit event", "sessions", "export", id)
@@ -167,6 +172,29 @@ func TestTheManualsCommandsForSessions(t *testing.T) {
 	}
 }
 
+// storedRecordings has shells of dev/ann in shop/web-0.
+const storedRecordings = "../internal/recording/testdata/version1"
+
+func TestListTakesWhatItsTablePrints(t *testing.T) {
+	const found = `0 ID .*id-003 .* dev/ann +prod +shop/web-0 `
+	day := time.Date(2000, 1, 2, 1, 0, 0, 0, time.UTC).Local()
+	for flags, want := range map[string]string{
+		"--pod=shop/web-0":              found,
+		"--pod=other/web-0":             "0 No shell matches.\n$",
+		"--client=dev/ann":              found,
+		"--client=dev/ann --person=ann": found,
+		"--person=dev":                  "0 No shell matches.\n.*use --client=dev",
+		day.Format("--since=2006-01-02 --until=2006-01-02"): found,
+		day.AddDate(0, 0, -2).Format("--until=2006-01-02"):  "0 No shell",
+	} {
+		bastion{t: t}.want(want, strings.Fields("sessions list --directory="+storedRecordings+" "+flags)...)
+	}
+	var hints strings.Builder
+	if writeListHints(&hints, admin.SessionRequest{}, shells.List{OnlyRunning: true}); !strings.HasPrefix(hints.String(), "Only running shells are known") {
+		t.Errorf("without a directory: %q", &hints)
+	}
+}
+
 func TestMistakesWithSessions(t *testing.T) {
 	const id = "3fa9c1d2-77e0-4c55-9d1e-0a6b1f0c2d3e"
 	dir := t.TempDir()
@@ -176,6 +204,12 @@ func TestMistakesWithSessions(t *testing.T) {
 		want string
 	}{
 		{"lst", 2, "did you mean list?"},
+		{"ls --config=c", 2, `unknown command "ls"`},
+		{"--confg=c", 2, "unknown flag: --confg"},
+		{"list --pod=a/p -n b", 2, "different namespaces"},
+		{"list --client=a/p --person=q", 2, "different people"},
+		{"list --directory=" + dir, 1, "has no index"},
+		{"export a --format=binary --stream=out", 2, `"out": want stdin`},
 		{"list -o yaml", 2, "want table or json"},
 		{"list --limit=-1", 2, "want 0 or more"},
 		{"list --since=yesterday", 2, "want a duration such as 24h"},
@@ -186,10 +220,10 @@ func TestMistakesWithSessions(t *testing.T) {
 		{"play ", 2, "ID or FILE is empty"},
 		{"play a --speed=0", 2, "--speed must be more than zero"},
 		{"play a --speed=NaN", 2, "--speed must be more than zero"},
-		{"play " + id + " --directory=" + dir, 1, `there is no recording "` + id + `"`},
+		{"play " + id + " --directory=" + storedRecordings, 1, `there is no recording "` + id + `"`},
 		{"play " + dir + "/" + id + ".cast", 1, id + ".cast: no such file"},
 		{"export a --format=gif", 2, "want asciicast, text or binary"},
-		{"export a --stream=stdin", 2, "with --format=binary"},
+		{"export a --stream=stdin", 2, "--stream works only with --format=binary"},
 		{"verify --audit-log=" + dir + "/none", 1, "--audit-log: open "},
 		{"end a", 2, "--reason is missing"},
 	} {
@@ -217,14 +251,14 @@ func TestCtrlCDuringPlayRestoresTheTerminal(t *testing.T) {
 	}
 	side.Close()
 	screen := bufio.NewReader(terminal)
-	if shown, err := screen.ReadString('!'); err != nil || !strings.Contains(shown, "not written to a terminal") {
+	if shown, err := screen.ReadString('!'); err != nil || !regexp.MustCompile(`(?s)not written to a terminal.*note: .*200x50.*100x30`).MatchString(shown) {
 		t.Fatalf("%q, %v", shown, err)
 	}
 	if err := cmd.Process.Signal(os.Interrupt); err != nil {
 		t.Fatal(err)
 	}
 	rest, _ := io.ReadAll(screen) // EIO, once the command has ended
-	if err := cmd.Wait(); err != nil || !regexp.MustCompile(`(?s)^\x1b\[\?1049l.*\x1b\[\?25h.*note: .*200x50.*100x30`).Match(rest) {
+	if err := cmd.Wait(); err != nil || !regexp.MustCompile(`(?s)^\x1b\[\?1049l.*\x1b\[\?25h`).Match(rest) {
 		t.Errorf("%v, %q", err, rest)
 	}
 }

@@ -36,7 +36,19 @@ func newSessionsList(s streams) *cobra.Command {
 the oldest first. The table shortens IDs and commands; JSON has more.
 
 A TIME is a duration before now (90m, 24h, 7d), a local date or time
-(2026-03-01, 2026-03-01T14:30), or a time of RFC 3339 (2026-03-01T14:30:00Z).`,
+(2026-03-01, 2026-03-01T14:30), or a time of RFC 3339 (2026-03-01T14:30:00Z).
+With --until, a date means the end of that day.
+
+STATE is one of:
+  running      The shell has not ended.
+  exit N       The command has ended with this exit code.
+  error: TEXT  The cluster has reported an error; JSON has all of its text.
+  ended: WHY   The shell was cut off: by the client, the upstream (the API
+               server), an operator, a crash of kuberelay, a failure of the
+               recording, or for a reason such as revoked or shutdown.
+
+RECORDING is none, or yes while the shell runs, or the size of the file. It adds
+encrypted, and INCOMPLETE if a part of the shell is missing: play says why.`,
 		Example: `# Who is in which pod?
 COMMAND --running
 
@@ -54,16 +66,24 @@ COMMAND --person=corp:ann --since=7d`,
 			case !r.Until.IsZero() && r.Until.Before(r.Since):
 				return &usageError{cmd, errors.New("--until is before --since")}
 			}
-			if client, person, both := strings.Cut(r.Client, "/"); both && r.Person == "" { // as the table has it
+			// The table has CLIENT/PERSON and NAMESPACE/POD.
+			if client, person, both := strings.Cut(r.Client, "/"); both {
+				if r.Person != "" && r.Person != person {
+					return &usageError{cmd, errors.New("--client and --person name different people")}
+				}
 				r.Client, r.Person = client, person
+			}
+			if namespace, pod, both := strings.Cut(r.Pod, "/"); both {
+				if r.Namespace != "" && r.Namespace != namespace {
+					return &usageError{cmd, errors.New("--pod and --namespace name different namespaces")}
+				}
+				r.Namespace, r.Pod = namespace, pod
 			}
 			var list shells.List
 			if err := a.fetch(cmd.Context(), cmd, r, &list); err != nil {
 				return err
 			}
-			if list.More {
-				defer fmt.Fprintf(s.err, "These are the latest %d. For earlier ones, use --until or --limit.\n", len(list.Sessions))
-			}
+			defer writeListHints(s.err, r, list)
 			return writeSessions(s, list, output == "json")
 		},
 	}
@@ -73,9 +93,9 @@ COMMAND --person=corp:ann --since=7d`,
 	fs.StringVar(&r.Person, "person", "", "Only the shells of this person.")
 	fs.StringVar(&r.Cluster, "cluster", "", "Only the shells in this cluster.")
 	fs.StringVarP(&r.Namespace, "namespace", "n", "", "Only the shells in this namespace.")
-	fs.StringVar(&r.Pod, "pod", "", "Only the shells in this pod.")
-	fs.Var(moment{&r.Since}, "since", "Only the shells that ran at this TIME or later.")
-	fs.Var(moment{&r.Until}, "until", "Only the shells that ran at this TIME or earlier.")
+	fs.StringVar(&r.Pod, "pod", "", "Only the shells in this pod, or in NAMESPACE/POD.")
+	fs.Var(moment{Time: &r.Since}, "since", "Only the shells that ran at this TIME or later.")
+	fs.Var(moment{Time: &r.Until, endOfDay: true}, "until", "Only the shells that ran at this TIME or earlier.")
 	fs.BoolVar(&r.Running, "running", false, "If true, only the shells that run now.")
 	fs.IntVar(&r.Limit, "limit", defaultLimit, "How many of the latest shells to list; 0 lists all.")
 	fs.StringVarP(&output, "output", "o", "table", "Output format. One of (table|json).")
@@ -85,6 +105,19 @@ COMMAND --person=corp:ann --since=7d`,
 	}
 	a.addFlags(cmd)
 	return cmd
+}
+
+// writeListHints says why shells may be missing from a list.
+func writeListHints(w io.Writer, r admin.SessionRequest, list shells.List) {
+	if list.More {
+		fmt.Fprintln(w, "There are earlier shells: raise --limit, or use --until.")
+	}
+	if list.OnlyRunning && !r.Running {
+		fmt.Fprintln(w, "Only running shells are known: the configuration has no recording.directory.")
+	}
+	if len(list.Sessions) == 0 && r.Person != "" && r.Client == "" {
+		fmt.Fprintf(w, "A person is what follows the slash in the column CLIENT. For a client, use %s.\n", terminal.Quote([]string{"--client=" + r.Person}))
+	}
 }
 
 func writeSessions(s streams, list shells.List, asJSON bool) error {
@@ -143,7 +176,10 @@ func recordingOf(s recording.Session) string {
 }
 
 // moment is a flag for a time in the past.
-type moment struct{ *time.Time }
+type moment struct {
+	*time.Time
+	endOfDay bool // is what a date means, and not its start
+}
 
 func (moment) Type() string { return "string" }
 
@@ -165,6 +201,9 @@ func (m moment) Set(text string) error {
 	}
 	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04:05", "2006-01-02T15:04", time.DateOnly} {
 		if at, err := time.ParseInLocation(layout, strings.Replace(text, " ", "T", 1), time.Local); err == nil {
+			if layout == time.DateOnly && m.endOfDay {
+				at = at.AddDate(0, 0, 1).Add(-time.Nanosecond)
+			}
 			*m.Time = at
 			return nil
 		}

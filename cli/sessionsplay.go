@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/internal/cli/sessions"
+	"github.com/kuberelay/kuberelay/internal/daemon/shells"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
@@ -20,7 +22,10 @@ const recordingHelp = `
 
 ID may be the beginning of one; a shell that still runs is read as far as it has
 come. An argument with a dot or a slash is a FILE, whose use is not audited. An
-encrypted recording is decrypted by this command: the process never has the key.`
+encrypted recording is decrypted by this command: the process never has the key.
+
+The recording of an ID is compared with its hash in the index while it is read.
+If it was changed, an error follows the output, and the exit code is 1.`
 
 // castReader finds and decrypts the recording that an argument names.
 type castReader struct {
@@ -44,19 +49,25 @@ func (r *castReader) read(ctx context.Context, cmd *cobra.Command, argument stri
 	if err != nil {
 		return fmt.Errorf("--identity: %w", err)
 	}
+	source := sessions.Source{Name: argument, Identities: identities}
 	read := func(content io.Reader) error {
-		cast, err := sessions.Open(content, identities)
-		if err != nil {
-			return err
-		}
-		err = use(cast)
-		for _, note := range cast.Notes() {
+		notes, err := source.Use(content, use)
+		for _, note := range notes {
 			fmt.Fprintln(cmd.ErrOrStderr(), "note:", printable(note))
 		}
 		return err
 	}
 	if !isFile(argument) {
-		return r.ask(ctx, cmd, admin.SessionRequest{Action: cmd.Name(), ID: argument}, read)
+		// The entry comes first: a file that was opened before its shell's end does not have the entry's hash.
+		var list shells.List
+		unlisted := r.fetch(ctx, cmd, admin.SessionRequest{Action: "list", ID: argument, Limit: 1}, &list)
+		return r.ask(ctx, cmd, admin.SessionRequest{Action: cmd.Name(), ID: argument}, func(content io.Reader) error {
+			if len(list.Sessions) == 0 || list.More {
+				return cmp.Or(unlisted, errors.New("the index has just changed: try again"))
+			}
+			source.Entry = &list.Sessions[0]
+			return read(content)
+		})
 	}
 	file, err := os.Open(argument)
 	if err != nil {
@@ -89,6 +100,7 @@ COMMAND 3fa9c1d2 --identity=auditor.key --idle-limit=0`,
 			}
 			if screen := terminalScreen(s.out); screen != nil {
 				player.Width, player.Height = screen.size()
+				player.Early = s.err
 			}
 			ctx, cancel := context.WithCancel(cmd.Context())
 			defer cancel()
@@ -136,15 +148,18 @@ COMMAND 3fa9c1d2 > shell.cast
 # Search a recording
 COMMAND 3fa9c1d2 --format=text | grep passwd
 
-# Which files did kubectl cp begin with?
+# Which files did kubectl cp begin with? An archive is cut after 64 KiB,
+# and tar then ends with an error
 COMMAND 3fa9c1d2 --format=binary | tar -t`,
 		DisableFlagsInUseLine: true,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			switch {
 			case formats[format] == nil:
 				return &usageError{cmd, fmt.Errorf("--format %q: want asciicast, text or binary", format)}
-			case stream != "" && (format != "binary" || !slices.Contains(streamNames, stream)):
-				return &usageError{cmd, fmt.Errorf("--stream %q: want stdin, stdout or stderr, with --format=binary", stream)}
+			case stream != "" && format != "binary":
+				return &usageError{cmd, errors.New("--stream works only with --format=binary")}
+			case stream != "" && !slices.Contains(streamNames, stream):
+				return &usageError{cmd, fmt.Errorf("--stream %q: want stdin, stdout or stderr", stream)}
 			case format == "binary" && terminalScreen(s.out) != nil:
 				return errors.New("binary data is not written to a terminal: redirect the output to a file or a program")
 			}

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/kuberelay/kuberelay/internal/recording"
+	"github.com/kuberelay/kuberelay/internal/text/terminal"
 )
 
 const (
@@ -41,6 +42,8 @@ type Cast struct {
 	header map[string]json.RawMessage
 	size   size // in the header
 	tty    bool
+	input  bool   // is recorded
+	name   string // the ID or the file, for hints
 	notes  []string
 	err    error // why the events have ended before the recording's end
 }
@@ -61,8 +64,8 @@ func Read(r io.Reader) (*Cast, error) {
 	var header struct {
 		Version, Width, Height int
 		Kuberelay              struct {
-			Version int
-			TTY     bool
+			Version    int
+			TTY, Input bool
 		}
 	}
 	switch {
@@ -73,13 +76,9 @@ func Read(r io.Reader) (*Cast, error) {
 	case header.Kuberelay.Version > recording.FormatVersion:
 		return nil, fmt.Errorf("the recording has version %d of the format: use the release of kuberelay that wrote it, or a later one", header.Kuberelay.Version)
 	}
-	c.size, c.tty = size{header.Width, header.Height}, header.Kuberelay.TTY
+	c.size, c.tty, c.input = size{header.Width, header.Height}, header.Kuberelay.TTY, header.Kuberelay.Input
 	return c, nil
 }
-
-// Notes returns what the reader should know about what was read, such as how the shell ended.
-// They may have control characters.
-func (c *Cast) Notes() []string { return c.notes }
 
 // note keeps the first notes and the last one, which says how the shell ended.
 func (c *Cast) note(format string, args ...any) {
@@ -153,6 +152,6 @@ func (e event) size() (s size, ok bool) {
 // noteBinary says that an event has something which is not shown.
 func (c *Cast) noteBinary(e event) {
 	if stream, _, _ := strings.Cut(e.data, ":"); e.code == codeBinary {
-		c.note("to get the start of %.10s: kuberelay sessions export --format=binary --stream=%.10[1]s", stream)
+		c.note("to get the start of %.10s: kuberelay sessions export %s --format=binary --stream=%.10[1]s", stream, terminal.Quote([]string{c.name}))
 	}
 }

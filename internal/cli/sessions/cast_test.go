@@ -56,8 +56,8 @@ func TestDamageIsAnErrorExceptInTheLastLine(t *testing.T) {
 	for name, read := range readers {
 		var out bytes.Buffer
 		torn := castOf(t, good, `[1,"o","to`)
-		if err := read(&out, torn); err != nil || !strings.Contains(out.String(), "kept") || !strings.Contains(fmt.Sprint(torn.Notes()), "last line is incomplete") {
-			t.Errorf("%s of a torn recording: %v, %q, notes %q", name, err, &out, torn.Notes())
+		if err := read(&out, torn); err != nil || !strings.Contains(out.String(), "kept") || !strings.Contains(fmt.Sprint(torn.notes), "last line is incomplete") {
+			t.Errorf("%s of a torn recording: %v, %q, notes %q", name, err, &out, torn.notes)
 		}
 		for _, line := range []string{`[1,"o","to`, `[1,"o"]`, `{}`, `null`, `["1","o",""]`} {
 			out.Reset()
@@ -113,10 +113,30 @@ func TestAnInterruptedPlayRestoresTheTerminal(t *testing.T) {
 		if got := out.String(); err != nil || !strings.Contains(got, "top\x1bD\x1b[?1049l") || !strings.Contains(got, "\x1b[?25h") || strings.Contains(got, "late") {
 			t.Errorf("%v, %q", err, got)
 		}
-		if notes := fmt.Sprint(c.Notes()); !strings.Contains(notes, "up to 120x20 characters, and this terminal 100x30") {
+		if notes := fmt.Sprint(c.notes); !strings.Contains(notes, "up to 120x20 characters, and this terminal 100x30") {
 			t.Errorf("notes: %s", notes)
 		}
 	})
+}
+
+func TestATerminalThatIsTooSmallIsNamedBeforeTheOutput(t *testing.T) {
+	const wide, output = `[0,"r","120x20"]`, `[0,"o","$"]`
+	for _, tc := range []struct {
+		events       []string
+		early, later int
+	}{
+		{[]string{wide, wide, output}, 1, 0},
+		{[]string{output, wide}, 0, 1},
+		{[]string{wide, output, `[0,"r","130x20"]`}, 1, 1},
+		{[]string{`[0,"r","100x30"]`, output}, 0, 0},
+	} {
+		var early bytes.Buffer
+		c := castOf(t, tc.events...)
+		err := Player{Speed: 1, Width: 100, Height: 30, Early: &early}.Play(t.Context(), io.Discard, c)
+		if err != nil || strings.Count(early.String(), "enlarge it") != tc.early || len(c.notes) != tc.later {
+			t.Errorf("%s: %v, first %q, then %q", tc.events, err, &early, c.notes)
+		}
+	}
 }
 
 func TestTheLastMarkerIsAlwaysANote(t *testing.T) {
@@ -125,8 +145,8 @@ func TestTheLastMarkerIsAlwaysANote(t *testing.T) {
 		markers = append(markers, fmt.Sprintf(`[0,"m","%d"]`, i))
 	}
 	c := castOf(t, markers...)
-	if err := ExportText(io.Discard, c); err != nil || len(c.Notes()) != maxNotes || c.Notes()[maxNotes-1] != "99" {
-		t.Errorf("%v, notes %q", err, c.Notes())
+	if err := ExportText(io.Discard, c); err != nil || len(c.notes) != maxNotes || c.notes[maxNotes-1] != "99" {
+		t.Errorf("%v, notes %q", err, c.notes)
 	}
 }
 
@@ -161,6 +181,8 @@ func TestExports(t *testing.T) {
 	for want, err := range map[string]error{
 		"no binary stream":           ExportBinary(&out, castOf(t), ""),
 		`no binary data of "stderr"`: ExportBinary(&out, castOf(t, binary...), "stderr"),
+		"kubectl cp, was not kept":   ExportBinary(&out, castOf(t, `[0,"m","stdin is binary"]`), ""),
+		"recording.input was false":  ExportBinary(&out, castOf(t), "stdin"),
 		"line 2":                     ExportBinary(&out, castOf(t, `[0,"b","stdin:?"]`), ""),
 	} {
 		if err == nil || !strings.Contains(err.Error(), want) {

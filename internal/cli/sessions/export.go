@@ -165,6 +165,8 @@ func ExportBinary(out io.Writer, c *Cast, stream string) error {
 	switch {
 	case c.err != nil:
 		return c.err
+	case written == 0 && !c.input && (stream == "stdin" || stream == "" && slices.Contains(c.notes, "stdin is binary")):
+		return errors.New("the input, such as an upload of kubectl cp, was not kept: recording.input was false when the shell began")
 	case written == 0 && stream == "":
 		return errors.New("the recording has no binary stream: use --format=text")
 	case written == 0:

@@ -87,7 +87,7 @@ func TestEncryptedRecordings(t *testing.T) {
 		c, err := Open(tc.file, tc.keys)
 		if err == nil {
 			err = ExportText(&got, c)
-			fmt.Fprint(&got, c.Notes(), " ")
+			fmt.Fprint(&got, c.notes, " ")
 		}
 		if fmt.Fprint(&got, err); !strings.HasPrefix(got.String(), tc.want) {
 			t.Errorf("%s: %q, want %q", tc.name, &got, tc.want)

@@ -2,6 +2,7 @@ package sessions
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"time"
 
@@ -14,6 +15,8 @@ type Player struct {
 	IdleLimit time.Duration // the longest pause, before Speed applies; 0: no limit
 	// Width and Height are the size of the terminal; 0 if the output is none.
 	Width, Height int
+	// Early is told that the terminal is too small, if that is known before any output; nil: only a note says so.
+	Early io.Writer
 }
 
 // longestPause keeps the time of a damaged event from overflowing.
@@ -24,22 +27,26 @@ const longestPause = 365 * 24 * time.Hour
 func (p Player) Play(ctx context.Context, out io.Writer, c *Cast) error {
 	filter := terminal.Filter{KeepColumn: c.tty && p.Width > 0}
 	defer func() { _, _ = out.Write(filter.Restore()) }() // an output that is gone needs nothing
-	var largest size
+	var largest, told size
 	defer func() {
-		if p.Width > 0 && (largest.width > p.Width || largest.height > p.Height) {
-			c.note("the recording has up to %dx%d characters, and this terminal %dx%d: enlarge it to see what the client saw", largest.width, largest.height, p.Width, p.Height)
+		if text := p.tooSmall(largest); text != "" && largest != told {
+			c.note("%s", text)
 		}
 	}()
-	due, previous := time.Now(), 0.0
+	due, previous, early := time.Now(), 0.0, p.Early
 	for e := range c.events {
 		if s, ok := e.size(); ok {
 			largest = size{max(largest.width, s.width), max(largest.height, s.height)}
+			if text := p.tooSmall(largest); text != "" && early != nil {
+				fmt.Fprintln(early, "note:", text)
+				told, early = largest, nil
+			}
 		}
 		c.noteBinary(e)
 		if e.code != codeOutput {
 			continue
 		}
-		due, previous = due.Add(p.pause(e.seconds-previous)), e.seconds
+		due, previous, early = due.Add(p.pause(e.seconds-previous)), e.seconds, nil
 		if !waitUntil(ctx, due) {
 			return nil
 		}
@@ -53,6 +60,14 @@ func (p Player) Play(ctx context.Context, out io.Writer, c *Cast) error {
 	default:
 		return c.err
 	}
+}
+
+// tooSmall returns the note about a size that does not fit the terminal; "" if it does.
+func (p Player) tooSmall(s size) string {
+	if p.Width == 0 || s.width <= p.Width && s.height <= p.Height {
+		return ""
+	}
+	return fmt.Sprintf("the recording has up to %dx%d characters, and this terminal %dx%d: enlarge it to see what the client saw", s.width, s.height, p.Width, p.Height)
 }
 
 func (p Player) pause(seconds float64) time.Duration {

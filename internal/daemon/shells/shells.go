@@ -15,6 +15,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"go.uber.org/zap"
 
@@ -38,6 +39,8 @@ func In(directory string) Shells { return Shells{directory: directory} }
 type List struct {
 	Sessions []recording.Session `json:"sessions"` // the oldest first
 	More     bool                `json:"more"`     // the limit has left earlier ones out
+	// OnlyRunning means that the process has no directory, and so forgets a shell at its end.
+	OnlyRunning bool `json:"onlyRunning,omitempty"`
 }
 
 var errNoDirectory = &admin.InvalidError{Err: errors.New("nothing is recorded: the configuration has no recording.directory")}
@@ -56,7 +59,7 @@ func (s Shells) Answer(ctx context.Context, r admin.SessionRequest) (admin.Sessi
 		return admin.SessionAnswer{}, errNoDirectory
 	case r.Action == "verify":
 		report, err := s.verify(ctx, r.AuditLog)
-		return document(report, err, zap.Int("checked", report.Checked), zap.Int("problems", len(report.Problems)), zap.String("head", report.Head))
+		return document(report, s.explain(err), zap.Int("checked", report.Checked), zap.Int("problems", len(report.Problems)), zap.String("head", report.Head))
 	}
 	return s.open(r.ID)
 }
@@ -90,7 +93,7 @@ func (s Shells) list(r admin.SessionRequest) (List, error) {
 		if r.Limit > 0 && !r.Running {
 			f.Limit = r.Limit + 1 // to know whether there are more
 		}
-		recorded, err := recording.List(s.directory, f)
+		recorded, err := s.recorded(f)
 		if err != nil {
 			return List{}, err
 		}
@@ -101,10 +104,33 @@ func (s Shells) list(r admin.SessionRequest) (List, error) {
 		}
 	}
 	slices.SortStableFunc(all, func(a, b recording.Session) int { return a.Started.Compare(b.Started) })
+	list := List{Sessions: all, OnlyRunning: s.directory == ""}
 	if r.Limit > 0 && len(all) > r.Limit {
-		return List{all[len(all)-r.Limit:], true}, nil
+		list.Sessions, list.More = all[len(all)-r.Limit:], true
 	}
-	return List{Sessions: all}, nil
+	return list, nil
+}
+
+// recorded returns the shells in the index.
+func (s Shells) recorded(f recording.Filter) ([]recording.Session, error) {
+	found, err := recording.List(s.directory, f)
+	if err == nil && s.recorder == nil { // a mistyped path must not pass as empty
+		if _, err := os.Stat(filepath.Join(s.directory, "index")); errors.Is(err, fs.ErrNotExist) {
+			return nil, fmt.Errorf("%s has no index of recordings: want a copy of recording.directory, with its subdirectory index", s.directory)
+		}
+	}
+	return found, s.explain(err)
+}
+
+// explain replaces the error about a directory that does not exist.
+func (s Shells) explain(err error) error {
+	switch missing, ok := errors.AsType[*fs.PathError](err); {
+	case !ok || missing.Path != s.directory || !errors.Is(err, fs.ErrNotExist):
+		return err
+	case s.recorder == nil:
+		return fmt.Errorf("there is no directory %s", s.directory)
+	}
+	return fmt.Errorf("the directory for recordings, %s, is gone: put it back; kuberelay sessions list --running works without it", s.directory)
 }
 
 func (s Shells) running(f recording.Filter) (found []recording.Session) {
@@ -139,7 +165,15 @@ func one(found []recording.Session, kind, id string) (recording.Session, error) 
 
 func (s Shells) end(id, reason string) (recording.Session, error) {
 	const kind = "running shell"
-	session, err := one(s.running(recording.Filter{ID: id}), kind, id)
+	running := s.running(recording.Filter{ID: id})
+	session, err := one(running, kind, id)
+	if len(running) == 0 {
+		list, _ := s.list(admin.SessionRequest{ID: id, Limit: 2}) // only for the error's text
+		if len(list.Sessions) == 1 && !list.Sessions[0].Ended.IsZero() {
+			return session, fmt.Errorf("%w: it has ended, at %s", err, list.Sessions[0].Ended.Format(time.RFC3339))
+		}
+		return session, fmt.Errorf("%w: it may have ended, or run on another host", err)
+	}
 	if err != nil {
 		return session, err
 	}
@@ -171,6 +205,9 @@ func (s Shells) open(id string) (admin.SessionAnswer, error) {
 		return admin.SessionAnswer{}, err
 	}
 	session, err := one(list.Sessions, "recording", id)
+	if len(list.Sessions) == 0 {
+		err = fmt.Errorf("%w: retention may have removed it, or another host has it", err)
+	}
 	if err != nil {
 		return admin.SessionAnswer{}, err
 	}

@@ -1,0 +1,87 @@
+package sessions
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"hash"
+	"io"
+	"slices"
+
+	"filippo.io/age"
+
+	"github.com/kuberelay/kuberelay/internal/recording"
+)
+
+// Source is where a recording comes from.
+type Source struct {
+	Name       string             // the ID or the file, as it was typed
+	Entry      *recording.Session // what the index said before the file was opened; nil: there is no index
+	Identities []age.Identity
+}
+
+// Use passes the recording in a file to use. It returns the notes about the recording, which may have
+// control characters, and an error if what was read is not what the index has.
+func (s Source) Use(file io.Reader, use func(*Cast) error) (notes []string, err error) {
+	read := &hashed{Reader: file, hash: sha256.New()}
+	c, err := Open(read, s.Identities)
+	if c != nil {
+		c.name = s.Name
+		err = use(c)
+		notes = c.notes
+	}
+	switch {
+	case s.Entry == nil:
+		return notes, err
+	case s.Entry.SHA256 == "":
+		return append(notes, indexNotes(s.Entry, "the index has no hash of this recording, as while a shell runs: the file is not checked")...), err
+	case err != nil && (c == nil || c.err != nil): // a change would explain the damage
+		_, _ = io.Copy(io.Discard, read) // after an error, read.ended is false
+	}
+	notes = slices.DeleteFunc(notes, func(note string) bool { return note == tornNote }) // the index knows better
+	switch sum := hex.EncodeToString(read.hash.Sum(nil)); {
+	case !read.ended && read.bytes < s.Entry.Bytes:
+		notes = append(notes, "the file was not read to its end, so it is not checked")
+	case sum != s.Entry.SHA256:
+		err = fmt.Errorf("the recording %s was changed after the shell's end, so do not trust it: the index has %d bytes with the SHA-256 %s, but %d with %s were read; run kuberelay sessions verify",
+			s.Entry.ID, s.Entry.Bytes, s.Entry.SHA256, read.bytes, sum)
+	}
+	for _, note := range indexNotes(s.Entry) {
+		if !slices.Contains(notes, note) { // as a marker
+			notes = append(notes, note)
+		}
+	}
+	return notes, err
+}
+
+// indexNotes appends what a recording cannot say about itself.
+func indexNotes(s *recording.Session, notes ...string) []string {
+	if s.EndedBy == recording.EndedByCrash {
+		notes = append(notes, "the shell was ended by a crash of kuberelay or its host")
+	}
+	switch {
+	case s.Failure != "":
+		notes = append(notes, "the recording is incomplete: "+s.Failure)
+	case !s.Ended.IsZero() && s.Streams["stdout"].Bytes+s.Streams["stderr"].Bytes == 0:
+		notes = append(notes, "the shell had no output")
+	}
+	if typed := s.Streams["stdin"].Bytes; typed > 0 && !s.Input && !s.TTY { // a terminal echoes its input
+		notes = append(notes, fmt.Sprintf("%d bytes of input were not recorded (recording.input is false)", typed))
+	}
+	return notes
+}
+
+// hashed hashes and counts what is read.
+type hashed struct {
+	io.Reader
+	hash  hash.Hash
+	bytes int64
+	ended bool
+}
+
+func (h *hashed) Read(p []byte) (int, error) {
+	n, err := h.Reader.Read(p)
+	h.hash.Write(p[:n])
+	h.bytes, h.ended = h.bytes+int64(n), h.ended || err == io.EOF
+	return n, err
+}

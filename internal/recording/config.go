@@ -118,9 +118,13 @@ type settings struct {
 
 var errNoDirectory = errors.New("recording.directory is not set")
 
+// Limits returns MaxSessionBytes and MaxTotalBytes, or their defaults.
+func (c Config) Limits() (session, total int64) {
+	return cmp.Or(c.MaxSessionBytes, defaultSessionBytes), cmp.Or(c.MaxTotalBytes, defaultTotalBytes)
+}
+
 func newSettings(c Config) *settings {
-	c.MaxSessionBytes = cmp.Or(c.MaxSessionBytes, defaultSessionBytes)
-	c.MaxTotalBytes = cmp.Or(c.MaxTotalBytes, defaultTotalBytes)
+	c.MaxSessionBytes, c.MaxTotalBytes = c.Limits()
 	s := &settings{Config: c}
 	if s.recipients, s.invalid = parseRecipients(c.Recipients); c.Directory == "" {
 		s.invalid = errNoDirectory

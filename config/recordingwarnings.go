@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/kuberelay/kuberelay/audit"
 	"github.com/kuberelay/kuberelay/auth/policy"
@@ -40,6 +41,13 @@ func recordingWarnings(c *Configuration) (w []string) {
 	}
 	if c.Recording.OnFailure == recording.OnFailureIgnore {
 		w = append(w, "recording.onFailure is ignore: whoever fills the disk or maxSessionBytes goes on without a record")
+	}
+	if age := c.Recording.MaxAge; age > 0 && age < 24*time.Hour {
+		w = append(w, fmt.Sprintf("recording.maxAge is %s, so recordings are removed within a day: m means minutes, and 90 days are 2160h", message.Duration(age)))
+	}
+	// Retention frees a twentieth more than it must.
+	if session, total := c.Recording.Limits(); c.Recording.MinAge == 0 && session >= total-total/20 {
+		w = append(w, fmt.Sprintf("one shell can displace all other recordings, as recording.maxSessionBytes is %d and maxTotalBytes %d: lower maxSessionBytes, or set minAge", session, total))
 	}
 	if c.Audit.File == "" || c.Audit.Level == audit.LevelNone {
 		w = append(w, "without an audit log, nothing outside recording.directory has the recordings' hashes, so whoever can write there can change them unnoticed: set audit.file, with a level other than None")

@@ -103,7 +103,7 @@ func setScalar(n *yaml.Node, v reflect.Value, secret bool) error {
 		}
 		v.SetFloat(f)
 	default:
-		return setWhole(n, v, mismatch)
+		return setWhole(n, v, func() error { return advise(mismatch(), inDigits(n.Value), secret) })
 	}
 	return nil
 }
@@ -139,10 +139,18 @@ func setDuration(n *yaml.Node, v reflect.Value, secret bool) error {
 	}
 	duration, err := time.ParseDuration(n.Value)
 	if n.Tag != stringTag || err != nil {
-		return fmt.Errorf("want %s, found %s", wanted(v.Type()), describe(n, secret))
+		return advise(fmt.Errorf("want %s, found %s", wanted(v.Type()), describe(n, secret)), inHours(n.Value), secret)
 	}
 	v.SetInt(int64(duration))
 	return nil
+}
+
+// advise adds to an error how to write the value, if that is known and no secret.
+func advise(err error, value string, secret bool) error {
+	if value == "" || secret {
+		return err
+	}
+	return fmt.Errorf("%w: write %s", err, value)
 }
 
 // rfc3339 checks what package time is too lenient about (golang/go#54580).

@@ -1,0 +1,56 @@
+package strictyaml
+
+import (
+	"math/big"
+	"regexp"
+	"strings"
+	"time"
+)
+
+var (
+	// longDuration has a unit that package time lacks, and may go on as in 1d12h.
+	longDuration = regexp.MustCompile(`^(\d{1,5}(?:\.\d{1,3})?) ?(d|days?|w|weeks?|y|years?)(\d[\d.hms]{0,12})?$`)
+	hoursOf      = map[byte]time.Duration{'d': 24, 'w': 7 * 24, 'y': 365 * 24}
+
+	// scaledNumber has underscores, an exponent, or a unit of Kubernetes' quantities. With a leading
+	// zero, it may be meant as octal.
+	scaledNumber = regexp.MustCompile(`^((?:0|[1-9][\d_]{0,25})(?:\.\d{1,9})?(?:[eE]\+?\d\d?)?) ?(?:([kKMGT])(i?))?B?$`)
+)
+
+// inHours returns a duration such as 90d as it must be written; "" if text is none.
+func inHours(text string) string {
+	m := longDuration.FindStringSubmatch(text)
+	if m == nil {
+		return ""
+	}
+	count, _ := time.ParseDuration(m[1] + "h") // the pattern bounds it
+	rest, err := time.ParseDuration("0h" + m[3])
+	hours := hoursOf[m[2][0]]
+	total := count*hours + rest
+	if err != nil || total < rest || (total-rest)/hours != count { // an overflow
+		return ""
+	}
+	return strings.NewReplacer("h0m0s", "h", "m0s", "m").Replace(total.String())
+}
+
+// inDigits returns a whole number such as 10G as it must be written; "" if text is none.
+func inDigits(text string) string {
+	m := scaledNumber.FindStringSubmatch(text)
+	if m == nil {
+		return ""
+	}
+	number, _ := new(big.Rat).SetString(strings.ReplaceAll(m[1], "_", "")) // the pattern has checked it
+	if m[2] != "" {
+		base := big.NewRat(1000, 1)
+		if m[3] == "i" {
+			base.SetInt64(1024)
+		}
+		for range strings.Index("KMGT", strings.ToUpper(m[2])) + 1 {
+			number.Mul(number, base)
+		}
+	}
+	if !number.IsInt() || !number.Num().IsInt64() {
+		return ""
+	}
+	return number.Num().String()
+}

@@ -122,7 +122,7 @@ func (d *doctor) host(ctx context.Context, cfg *config.Configuration) []Finding 
 		all = append(all, d.gossip(ctx, cfg.Gossip.BindAddress, cfg.Gossip.Peers)...)
 		all = append(all, relayPort(ctx, cfg.Gossip.Relay.BindAddress)...)
 	}
-	return append(all, found...)
+	return withoutContradiction(append(all, found...))
 }
 
 // step is a context for one step of a check.

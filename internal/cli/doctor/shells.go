@@ -5,6 +5,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
@@ -25,14 +27,37 @@ func recordingDirectory(f *findings, dir string) {
 
 // recordedShells says whether the running process can record shells; nothing if it need not.
 func recordedShells(f *findings, s *admin.RecordingStatus) {
-	const do = "put the directory back, free some space, or raise recording.maxTotalBytes: it resumes by itself"
 	switch {
 	case s == nil:
 	case s.Error == "":
 		f.ok("shells", "shells can be recorded in %s", s.Directory)
 	case s.Blocks:
-		f.fail("shells", do, "shells are refused, as they cannot be recorded: %s", s.Error)
+		f.fail("shells", recordingAdvice(s.Error), "shells are refused, as they cannot be recorded: %s", s.Error)
 	default:
-		f.fail("shells", do, "shells run without a record: %s", s.Error)
+		f.fail("shells", recordingAdvice(s.Error), "shells run without a record: %s", s.Error)
 	}
+}
+
+// recordingAdvice says what to do about the error in a status.
+func recordingAdvice(failure string) string {
+	do := "let kuberelay's user write the directory, and check its disk"
+	switch {
+	case strings.Contains(failure, "is gone"):
+		do = "put the directory back, or mount its disk"
+	case strings.Contains(failure, "maxTotalBytes"):
+		do = "raise recording.maxTotalBytes, or lower recording.minAge, which protects young recordings, and reload"
+	case strings.Contains(failure, "another process"):
+		do = "stop the other process, or give each its own recording.directory"
+	case strings.Contains(failure, "no space"), strings.Contains(failure, "quota exceeded"):
+		do = "free some space on its disk, or lower recording.maxTotalBytes or maxAge, and reload"
+	}
+	return do + ": it resumes by itself"
+}
+
+// withoutContradiction drops the finding that the directory can be written if the process cannot record.
+func withoutContradiction(all []Finding) []Finding {
+	if !slices.ContainsFunc(all, func(f Finding) bool { return f.Check == "shells" && f.Verdict == Failed }) {
+		return all
+	}
+	return slices.DeleteFunc(all, func(f Finding) bool { return f.Check == "recordings" && f.Verdict == OK })
 }

@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -26,10 +27,29 @@ func TestWhetherShellsCanBeRecorded(t *testing.T) {
 			if tc.status != nil {
 				f.run(admin.Status{Version: "v1", Recording: tc.status})
 			}
-			got := first(t, f.examine("listeners:", "recording: {directory: "+tc.directory+"}\nlisteners:"), tc.check)
+			found := f.examine("listeners:", "recording: {directory: "+tc.directory+"}\nlisteners:")
+			if writable := slices.ContainsFunc(found, func(f Finding) bool { return f.Check == "recordings" && f.Verdict == OK }); writable != (tc.verdict == OK) {
+				t.Errorf("the directory is called writable: %v, with the verdict %s", writable, tc.verdict)
+			}
+			got := first(t, found, tc.check)
 			if got.Verdict != tc.verdict || !strings.Contains(got.Text, tc.text) {
 				t.Errorf("%+v, want %s with %q", got, tc.verdict, tc.text)
 			}
 		})
+	}
+}
+
+func TestEachFailureToRecordHasItsAdvice(t *testing.T) {
+	for failure, want := range map[string]string{
+		"/s: the directory for recordings is gone":                                         "put the directory back",
+		"/s: the recordings have reached recording.maxTotalBytes, and none can be removed": "lower recording.minAge",
+		"/s: another process records in the same directory":                                "stop the other process",
+		"write /s/.probe: no space left on device":                                         "free some space",
+		"open /s/.probe: permission denied":                                                "let kuberelay's user write",
+	} {
+		var f findings
+		if recordedShells(&f, &admin.RecordingStatus{Error: failure}); !strings.Contains(f.list[0].Do, want) {
+			t.Errorf("%s: %+v, want %q", failure, f.list, want)
+		}
 	}
 }

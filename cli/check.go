@@ -13,6 +13,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/daemon/configdiff"
 )
 
 const checkLong = `Reads a configuration file as kuberelay serve does, and prints everything that
@@ -28,7 +29,7 @@ no credential plugin is run. Warnings, such as a client without a grant, go to
 standard error.
 
 With --against-running, it also asks the running process whose rights a reload
-would change.
+would change, and whether it may remove recordings.
 
 The exit code is 1 if anything is wrong.`
 
@@ -93,12 +94,23 @@ func compare(ctx context.Context, s streams, client *admin.Client, file string) 
 	if err != nil {
 		return err
 	}
-	text := "A reload changes nobody's rights."
-	if len(changes) > 0 {
-		text = "A reload changes rights:\n  " + strings.Join(changes, "\n  ")
-	}
-	_, err = fmt.Fprintln(s.out, text)
+	_, err = fmt.Fprintln(s.out, comparisonText(changes))
 	return err
+}
+
+func comparisonText(changes []string) string {
+	var rights, recordings string
+	for _, change := range changes {
+		if strings.HasPrefix(change, configdiff.AboutRecordings) {
+			recordings += "\nAfter a reload, " + change + "."
+		} else {
+			rights += "\n  " + change
+		}
+	}
+	if rights == "" {
+		return "A reload changes nobody's rights." + recordings
+	}
+	return "A reload changes rights:" + rights + recordings
 }
 
 func count(n int, noun string) string {

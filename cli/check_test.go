@@ -94,6 +94,13 @@ func TestCheckAgainstTheRunningProcess(t *testing.T) {
 	}
 }
 
+func TestCheckTellsRecordingsFromRights(t *testing.T) {
+	const want = "A reload changes nobody's rights.\nAfter a reload, earlier recordings stay in /a."
+	if got := comparisonText([]string{"earlier recordings stay in /a"}); got != want {
+		t.Errorf("%q, want %q", got, want)
+	}
+}
+
 func TestCheckOfAGoodFile(t *testing.T) {
 	got, file := checked(t, func(s string) string { return s })
 	want := result{0, file + ": ok, 1 cluster, 2 clients, 1 listener\n", "warning: clients without a grant, which cannot do anything: bob\n"}

@@ -37,9 +37,10 @@ var imports = map[string][]string{
 		"admin", "auth/identify", "auth/policy", "config", "daemon", "gossip", "health", "proxy", "proxy/filter",
 		"internal/cli/autostart", "internal/cli/doctor", "internal/cli/logging", "internal/cli/login",
 		"internal/cli/portforward", "internal/cli/rbac", "internal/cli/sdnotify", "internal/cli/sessions",
-		"internal/cli/setup", "internal/cli/tracing", "internal/cred/secret", "internal/daemon/shells",
-		"internal/kube/hosts", "internal/net/listen", "internal/os/fileperm", "internal/recording", "internal/run/guard",
-		"internal/run/stall", "internal/text/message", "internal/text/terminal", "internal/text/textfile",
+		"internal/cli/setup", "internal/cli/tracing", "internal/cred/secret", "internal/daemon/configdiff",
+		"internal/daemon/shells", "internal/kube/hosts", "internal/net/listen", "internal/os/fileperm",
+		"internal/recording", "internal/run/guard", "internal/run/stall", "internal/text/message",
+		"internal/text/terminal", "internal/text/textfile",
 	},
 
 	"cmd/kuberelay": {"cli"},

@@ -23,9 +23,37 @@ func TestChangesOfRecordingAreNamed(t *testing.T) {
 		"client alice changed",
 		"recording changed (input, maxAge)",
 		"alice: shells are now recorded at cluster prod",
-		"alice: shells are no longer recorded at cluster prod when using policy ops on request",
+		"alice: new shells are no longer recorded at cluster prod when using policy ops on request",
 		"alice: may now use cluster test (policy ops); shells are recorded",
 	}, Changes(old, now)); d != "" {
 		t.Errorf("(-want +got):\n%s", d)
+	}
+}
+
+func TestWhatHappensToEarlierRecordingsIsNamed(t *testing.T) {
+	type settings struct {
+		directory string
+		maxAge    time.Duration
+		total     int64
+	}
+	with := func(s settings) (c config.Configuration) {
+		c.Recording.Directory, c.Recording.MaxAge, c.Recording.MaxTotalBytes = s.directory, s.maxAge, s.total
+		return c
+	}
+	const stay, removed = "earlier recordings stay in /a, and are no longer listed or removed", "earlier recordings may be removed at once: "
+	for change, want := range map[[2]settings][]string{
+		{{"/a", 0, 0}, {"/a/", 0, 0}}:                          nil,
+		{{"", 0, 0}, {"/a", time.Hour, 5000}}:                  nil,
+		{{"/a", time.Hour, 5000}, {"/a", 0, 0}}:                nil,
+		{{"/a", time.Hour, 5000}, {"/a", 2 * time.Hour, 6000}}: nil,
+		{{"/a", 0, 0}, {"/b", time.Hour, 0}}:                   {stay},
+		{{"/a", 0, 0}, {"", 0, 0}}:                             {stay},
+		{{"/a", 2 * time.Hour, 0}, {"/a", time.Hour, 0}}:       {removed + "maxAge is lowered to 1h"},
+		{{"/a", 0, 0}, {"/a", time.Hour, 5000}}:                {removed + "maxAge is lowered to 1h", removed + "maxTotalBytes is lowered to 5000"},
+	} {
+		old, now := with(change[0]), with(change[1])
+		if d := cmp.Diff(want, Rights(&old, &now)); d != "" {
+			t.Errorf("%v (-want +got):\n%s", change, d)
+		}
 	}
 }

@@ -15,6 +15,7 @@ import (
 
 // Rights says whose rights differ between two configurations, in a sentence for all clients of
 // whom the same is true. What the clients may do at a cluster also depends on its own rules.
+// The last sentences say what happens to recordings: see [AboutRecordings].
 func Rights(old, now *config.Configuration) (sentences []string) {
 	of := comparison{
 		before: byName(old.Policies, func(p *policy.Config) string { return p.Name }),
@@ -54,7 +55,7 @@ func Rights(old, now *config.Configuration) (sentences []string) {
 			sentences = append(sentences, sentence)
 		}
 	}
-	return append(sentences, shorten(less, "rights that are gone")...) // what is new is never left out
+	return slices.Concat(sentences, shorten(less, "rights that are gone"), earlierRecordings(old, now)) // what is new is never left out
 }
 
 const (
@@ -128,7 +129,7 @@ func (of *comparison) grant(before, after *config.Grant) (changes []string) {
 	case after.Record && !before.Record:
 		changes = append(changes, "shells are now recorded at cluster "+after.Cluster+whom)
 	case before.Record && !after.Record:
-		changes = append(changes, "shells are no longer recorded at cluster "+after.Cluster+whom)
+		changes = append(changes, "new shells are no longer recorded at cluster "+after.Cluster+whom)
 	}
 	return changes
 }

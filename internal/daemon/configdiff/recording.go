@@ -1,0 +1,36 @@
+package configdiff
+
+import (
+	"fmt"
+	"path/filepath"
+
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/text/message"
+)
+
+// AboutRecordings begins the sentences of [Rights] that are about stored recordings. No name of a
+// client has a space.
+const AboutRecordings = "earlier recordings "
+
+// earlierRecordings says what a reload does to the recordings that exist.
+func earlierRecordings(before, after *config.Configuration) (sentences []string) {
+	old, now := before.Recording, after.Recording
+	say := func(format string, args ...any) {
+		sentences = append(sentences, AboutRecordings+fmt.Sprintf(format, args...))
+	}
+	if old.Directory == "" {
+		return nil
+	}
+	if now.Directory == "" || filepath.Clean(old.Directory) != filepath.Clean(now.Directory) {
+		say("stay in %s, and are no longer listed or removed", old.Directory)
+		return sentences
+	}
+	if now.MaxAge > 0 && (old.MaxAge == 0 || now.MaxAge < old.MaxAge) {
+		say("may be removed at once: maxAge is lowered to %s", message.Duration(now.MaxAge))
+	}
+	_, had := old.Limits()
+	if _, total := now.Limits(); total < had {
+		say("may be removed at once: maxTotalBytes is lowered to %d", total)
+	}
+	return sentences
+}

@@ -20,6 +20,7 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/daemon/shells"
+	"github.com/kuberelay/kuberelay/internal/recording"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/relay"
 )
@@ -104,6 +105,7 @@ func TestAnOperatorListsPlaysEndsAndVerifiesShells(t *testing.T) {
 		}
 	}
 	b.want(`0 \$ id\nroot\nnote: [^\n]* not checked\n$`, "sessions", "export", strings.ToUpper(id[:8]), "--format=text") // it still runs
+	b.want("0 No recording is missing.*\nnote: not checked[^\n]*"+id, "sessions", "verify")
 	b.want("1 error: the shell "+unrecorded+" is not recorded", "sessions", "play", unrecorded)
 	b.end(w, id)
 	b.want("1 error: .*it has ended, at ", "sessions", "end", id, "--reason=again")
@@ -192,6 +194,18 @@ func TestListTakesWhatItsTablePrints(t *testing.T) {
 	var hints strings.Builder
 	if writeListHints(&hints, admin.SessionRequest{}, shells.List{OnlyRunning: true}); !strings.HasPrefix(hints.String(), "Only running shells are known") {
 		t.Errorf("without a directory: %q", &hints)
+	}
+}
+
+func TestTheStateHasTheEndOfTheClustersError(t *testing.T) {
+	const cause = `"nope": executable file not found in $PATH`
+	for text, want := range map[string]string{
+		cause:                            "error: " + cause,
+		strings.Repeat("é", 100) + cause: "error: …" + strings.Repeat("é", commandWidth-1-len(cause)) + cause,
+	} {
+		if got := stateOf(recording.Session{Ended: time.Now(), EndedBy: recording.EndedByExit, Error: text}); got != want {
+			t.Errorf("%q, want %q", got, want)
+		}
 	}
 }
 

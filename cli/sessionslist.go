@@ -21,7 +21,7 @@ import (
 const (
 	// defaultLimit is how many shells are listed.
 	defaultLimit = 100
-	// commandWidth is how many characters of a command a table has.
+	// commandWidth is how many characters of a command or an error a table has.
 	commandWidth = 60
 )
 
@@ -152,6 +152,12 @@ func stateOf(s recording.Session) string {
 		return "running"
 	case s.ExitCode != nil:
 		return fmt.Sprint("exit ", *s.ExitCode)
+	case s.Error != "": // its end has the cause
+		text := []rune(s.Error)
+		if len(text) > commandWidth {
+			text = append([]rune("…"), text[len(text)-commandWidth+1:]...)
+		}
+		return "error: " + string(text)
 	case s.EndedBy != "":
 		return "ended: " + s.EndedBy
 	}

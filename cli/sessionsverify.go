@@ -23,7 +23,8 @@ Whoever can write the directory can also rewrite the whole index. To find that,
 name copies of this host's audit log that were kept elsewhere.
 
 The exit code is 0 if all is intact; 1 otherwise, with a line for each problem;
-and 4 if no process answers.`,
+and 4 if no process answers. Notes, such as what was not checked, go to standard
+error and are no failure.`,
 		Example: `# With the audit log and its rotated part
 COMMAND --audit-log=audit.log --audit-log=audit.log.1.gz
 
@@ -51,6 +52,9 @@ COMMAND --directory=/mnt/backup/sessions`,
 			}
 			for _, problem := range report.Problems {
 				fmt.Fprintln(s.out, printable(problem))
+			}
+			for _, note := range report.Notes {
+				fmt.Fprintln(s.err, "note:", printable(note))
 			}
 			counts := fmt.Sprintf("%d intact, %d still running", report.Checked, report.Running)
 			if len(auditLogs) > 0 {

@@ -8,6 +8,7 @@ import (
 	"hash"
 	"io/fs"
 	"os"
+	"slices"
 	"sync/atomic"
 
 	"filippo.io/age"
@@ -22,7 +23,7 @@ type file struct {
 	digest     hash.Hash
 	unsynced   atomic.Bool
 	recipients []age.Recipient // nil: it is not encrypted
-	waiting    []byte          // lines that have passed, and are not encrypted and written yet
+	waiting    []byte          // lines that have passed, and are not written yet
 }
 
 func createFile(path string, recipients []age.Recipient) (*file, error) {
@@ -40,12 +41,10 @@ func createFile(path string, recipients []age.Recipient) (*file, error) {
 // maxWaiting is how much is gathered for one message of age, which costs a key exchange.
 const maxWaiting = 32 << 10
 
-// encode returns what is to be written for the events, in their buffer. Unless now is true, events
-// that are to be encrypted may wait for more.
+// encode returns what is to be written for the events, in their buffer. Unless now is true, they
+// may wait for more.
 func (f *file) encode(e *events, now bool) (_ []byte, err error) {
 	switch size := len(f.waiting) + len(e.lines); {
-	case f.recipients == nil:
-		return e.lines, nil
 	case !now && size < maxWaiting:
 		if size > cap(f.waiting) && size > maxWaiting/8 { // in one step, which leaves less garbage
 			f.waiting = append(make([]byte, 0, maxWaiting), f.waiting...)
@@ -55,6 +54,9 @@ func (f *file) encode(e *events, now bool) (_ []byte, err error) {
 	case size == 0:
 		f.waiting = nil // an idle shell has no buffer
 		return nil, nil
+	case f.recipients == nil:
+		e.lines = slices.Insert(e.lines, 0, f.waiting...)
+		return e.lines, nil
 	}
 	e.encrypted, err = appendEncrypted(e.encrypted[:0], f.recipients, f.waiting, e.lines)
 	return e.encrypted, err

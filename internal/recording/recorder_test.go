@@ -121,6 +121,25 @@ func TestAnOperatorEndsAnyShell(t *testing.T) {
 	equal(t, []any{found, len(r.Running())}, []any{false, 0})
 }
 
+func TestKeystrokesWaitForTheirLineOrASecond(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, Config{Input: true})
+		r.start()
+		c := r.open(v5)
+		c.send(stdin, "w")
+		c.send(stdout, "w")
+		c.wantEvents()
+		c.send(stdin, "\r")
+		c.wantEvents("i w", "o w", "i \r")
+		c.send(stdout, "$")
+		time.Sleep(time.Second)
+		c.wantEvents("i w", "o w", "i \r", "o $")
+		c.send(stdin, "q")
+		c.Close(Outcome{})
+		c.wantEvents("i w", "o w", "i \r", "o $", "i q")
+	})
+}
+
 func TestAShellEndsAtItsLimit(t *testing.T) {
 	r := newRig(t, Config{MaxSessionBytes: leastBytes})
 	c := r.open(v5)

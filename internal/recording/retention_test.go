@@ -80,7 +80,7 @@ func TestAFloodDoesNotDisplaceYoungRecordings(t *testing.T) {
 		r := newRig(t, Config{MaxTotalBytes: 10_000, MinAge: time.Hour})
 		r.run("evidence")
 		flood := r.open(v5)
-		for flood.fromServer(v5.frame(stdout, "x")) == nil {
+		for flood.fromServer(v5.frame(stdout, "\n")) == nil {
 			time.Sleep(time.Second)
 		}
 		flood.wantEnded("maxTotalBytes")

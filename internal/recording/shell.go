@@ -107,8 +107,15 @@ func (s *Shell) record(pieces []piece) error {
 				return err
 			}
 		}
-		return s.write(e, false)
+		mayWait := len(e.lines) == 0 || s.session.Encrypted || s.session.TTY && isKeystroke(pieces)
+		return s.write(e, !mayWait)
 	}))
+}
+
+// isKeystroke is true of one printable character, typed or echoed. It may wait for the end of its
+// line: a write for each would be a third of a shell's cost.
+func isKeystroke(pieces []piece) bool {
+	return len(pieces) == 1 && len(pieces[0].data) == 1 && pieces[0].data[0] >= ' '
 }
 
 // withDisk gives do an empty buffer for events, and the use of the file unless that is closed.
@@ -164,9 +171,9 @@ func (s *Shell) check() {
 	}
 }
 
-// flush writes what waits for encryption.
+// flush writes the events that wait.
 func (s *Shell) flush() {
-	if s.session.Encrypted && s.failure.Load() == nil {
+	if s.failure.Load() == nil {
 		_ = s.fail(s.withDisk(func(e *events) error { return s.write(e, true) }))
 	}
 }

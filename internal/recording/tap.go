@@ -10,7 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// Tap stands in a shell's connection. Nothing passes it before it is recorded.
+// Tap stands in a shell's connection. Nothing passes it before the recording has it.
 type Tap struct {
 	shell    *Shell
 	protocol protocol

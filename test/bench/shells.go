@@ -46,15 +46,15 @@ func shellsPart() part {
 	}
 	const cpuGoal, memoryGoal = 1.5, 128
 	for _, c := range []struct {
-		recorded, plain     string
-		output, afterOutput float64 // limits
+		recorded, plain             string
+		typing, output, afterOutput float64 // limits
 	}{
-		{webSocketRecorded, webSocket, 5, memoryGoal},
-		{webSocketEncrypted, webSocket, 13, 320},
-		{overSPDYRecorded, overSPDY, 5, memoryGoal},
+		{webSocketRecorded, webSocket, cpuGoal, 4.5, memoryGoal},
+		{webSocketEncrypted, webSocket, 2, 12, 320},
+		{overSPDYRecorded, overSPDY, cpuGoal, 4.5, memoryGoal},
 	} {
 		p.limits = append(p.limits,
-			limit{keystrokeCPU, c.recorded, over, c.plain, cpuGoal, 2.5},
+			limit{keystrokeCPU, c.recorded, over, c.plain, cpuGoal, c.typing},
 			limit{outputCPU, c.recorded, over, c.plain, cpuGoal, c.output},
 			limit{shellMemory, c.recorded, minus, c.plain, memoryGoal, memoryGoal},
 			limit{burstMemory, c.recorded, minus, c.plain, memoryGoal, c.afterOutput})

@@ -3,6 +3,7 @@ package proxy_test
 import (
 	"crypto/sha256"
 	"fmt"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -154,6 +155,36 @@ func TestAMalformedFrameEndsARecordedShell(t *testing.T) {
 	}
 	if a := endOf(r, relay.PodExec).Annotations; a["kuberelay/close-reason"] != "recording" || a["kuberelay/bytes-in"] != "0" || a["kuberelay/recording-failure"] == "" {
 		t.Errorf("annotations %v", a)
+	}
+}
+
+func TestAShellInAProtocolThatWasNotOfferedIsNotJoined(t *testing.T) {
+	t.Parallel()
+	r := relay.StartShared(t, 1, recordAlice)
+	r.Handle("*", http.HandlerFunc(func(w http.ResponseWriter, sent *http.Request) {
+		sent.Header.Set("Sec-Websocket-Protocol", "v9.channel.k8s.io") // which the fake then chooses
+		fakeapi.Upgrade(prompt).ServeHTTP(w, sent)
+	}))
+	_, got := askForShell(r, relay.AliceToken, relay.PodExec, overV5)
+	if status := relay.WantStatus(t, got, 502, metav1.StatusReasonInternalError); !strings.Contains(status.Message, `"v9.channel.k8s.io" is not known`) {
+		t.Errorf("message %s", status.Message)
+	}
+	if a := endOf(r, relay.PodExec).Annotations; a["kuberelay/recording"] == "" || a["kuberelay/recording-failure"] == "" {
+		t.Errorf("the command may have run, but the annotations are %v", a)
+	}
+}
+
+func TestAPortForwardThatCannotBeReadGoesOn(t *testing.T) {
+	t.Parallel()
+	r := relay.StartShared(t, 1)
+	const target, unknownFrame = relay.Pods + "/p/portforward", "\x80\x09\x00\x01\x00\x00\x00\x00"
+	w := openShell(r, relay.AliceToken, target, overSPDY)
+	w.Send(unknownFrame)
+	w.Expect(unknownFrame)
+	w.Echoes()
+	r.Revoke("alice")
+	if ports := endOf(r, target).Annotations["kuberelay/ports"]; ports != "?" {
+		t.Errorf("ports %q", ports)
 	}
 }
 

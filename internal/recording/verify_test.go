@@ -229,7 +229,7 @@ func TestList(t *testing.T) {
 	})
 }
 
-// testdata/version1 is what the first release with recordings has written. It must never change.
+// testdata/version1 is a directory in the first format, which every release must read. It must never change.
 func TestVersion1StaysReadable(t *testing.T) {
 	r := newRig(t, Config{})
 	must(t, os.CopyFS(r.path(), os.DirFS("testdata/version1")))

@@ -116,7 +116,16 @@ func Never() http.Handler {
 	return http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		drain(r)
 		<-r.Context().Done()
+		unanswered(r)
 	})
+}
+
+// unanswered ends the handler of a client that has gone. net/http would answer 200, which a client
+// still reads between its TLS close_notify and the close of its socket.
+func unanswered(r *http.Request) {
+	if r.ProtoMajor == 1 {
+		panic(http.ErrAbortHandler)
+	}
 }
 
 // Until waits for the channel (or for the client to go away) and then passes the
@@ -128,6 +137,7 @@ func Until(release <-chan struct{}, next http.Handler) http.Handler {
 		case <-release:
 			next.ServeHTTP(w, r)
 		case <-r.Context().Done():
+			unanswered(r)
 		}
 	})
 }
@@ -142,6 +152,7 @@ func Delay(d time.Duration, next http.Handler) http.Handler {
 		case <-timer.C:
 			next.ServeHTTP(w, r)
 		case <-r.Context().Done():
+			unanswered(r)
 		}
 	})
 }

@@ -145,7 +145,7 @@ func (l *requestLog) matching(patterns []string) []Request {
 }
 
 // Await waits until n requests that match the pattern have arrived and returns
-// them. The test fails when they do not within 10 s.
+// them. The test fails when they do not within 30 s.
 func (s *Server) Await(pattern string, n int) []Request {
 	s.t.Helper()
 	return s.awaitRequests(pattern, n, func(Request) bool { return true })

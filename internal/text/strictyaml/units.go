@@ -10,7 +10,7 @@ import (
 var (
 	// longDuration has a unit that package time lacks, and may go on as in 1d12h.
 	longDuration = regexp.MustCompile(`^(\d{1,5}(?:\.\d{1,3})?) ?(d|days?|w|weeks?|y|years?)(\d[\d.hms]{0,12})?$`)
-	hoursOf      = map[byte]time.Duration{'d': 24, 'w': 7 * 24, 'y': 365 * 24}
+	hoursOf      = map[byte]int64{'d': 24, 'w': 7 * 24, 'y': 365 * 24}
 
 	// scaledNumber has underscores, an exponent, or a unit of Kubernetes' quantities. With a leading
 	// zero, it may be meant as octal.
@@ -26,8 +26,8 @@ func inHours(text string) string {
 	count, _ := time.ParseDuration(m[1] + "h") // the pattern bounds it
 	rest, err := time.ParseDuration("0h" + m[3])
 	hours := hoursOf[m[2][0]]
-	total := count*hours + rest
-	if err != nil || total < rest || (total-rest)/hours != count { // an overflow
+	total := count*time.Duration(hours) + rest
+	if err != nil || total < rest || (total-rest)/time.Duration(hours) != count { // an overflow
 		return ""
 	}
 	return strings.NewReplacer("h0m0s", "h", "m0s", "m").Replace(total.String())

@@ -123,8 +123,8 @@ func Never() http.Handler {
 // unanswered ends the handler of a client that has gone. net/http would answer 200, which a client
 // still reads between its TLS close_notify and the close of its socket.
 func unanswered(r *http.Request) {
-	if r.ProtoMajor == 1 {
-		panic(http.ErrAbortHandler)
+	if ex, ok := r.Context().Value(exchangeKey{}).(*exchange); ok && ex.stream == nil {
+		_ = ex.conn.Close()
 	}
 }
 

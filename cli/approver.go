@@ -39,7 +39,8 @@ func (a *approver) addFlags(cmd *cobra.Command, own func(*pflag.FlagSet)) {
 		own(fs)
 		a.control.addFlags(fs)
 	})
-	addGroup(cmd, "Connection Options, as of kubectl", func(fs *pflag.FlagSet) { a.conn.addFlags(fs, cmd.Flags()) })
+	addGroup(cmd, "Connection Options, same as kubectl", func(fs *pflag.FlagSet) { a.conn.addFlags(fs, cmd.Flags()) })
+	hideFlags(cmd, impersonationFlags...)
 	completeKubeconfigNames(cmd, &a.conn)
 }
 

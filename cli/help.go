@@ -1,9 +1,11 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -36,11 +38,38 @@ func addGroup(cmd *cobra.Command, heading string, add func(*pflag.FlagSet)) {
 	cmd.Flags().AddFlagSet(fs)
 }
 
+// Annotations with a command's place in its parent's help.
+const (
+	headingOf  = "kuberelay/heading"
+	positionOf = "kuberelay/position"
+)
+
+// addCommands adds subcommands to cmd under a heading of its help. The help lists headings
+// and commands in the order in which they were added; cobra would sort them by name.
+func addCommands(cmd *cobra.Command, heading string, commands ...*cobra.Command) {
+	for _, sub := range commands {
+		if sub.Annotations == nil {
+			sub.Annotations = make(map[string]string)
+		}
+		sub.Annotations[headingOf] = heading
+		sub.Annotations[positionOf] = fmt.Sprintf("%03d", len(cmd.Commands()))
+		cmd.AddCommand(sub)
+	}
+}
+
+// hideFlags leaves flags out of cmd's help and completion, because they do not act on cmd.
+// They are still accepted.
+func hideFlags(cmd *cobra.Command, names ...string) {
+	for _, name := range names {
+		cmd.Flags().Lookup(name).Hidden = true
+	}
+}
+
 // Help is what the help of a command says, in the order that kubectl has.
 type Help struct {
 	Long     string // paragraphs; what is indented is verbatim
 	Examples string
-	Commands []*cobra.Command
+	Commands []*cobra.Command // the most wanted first
 	Options  []OptionGroup
 	Usage    string // one line
 }
@@ -64,6 +93,9 @@ func HelpOf(cmd *cobra.Command) Help {
 			h.Commands = append(h.Commands, sub)
 		}
 	}
+	// cobra's own command "help" has no position, and comes last.
+	position := func(c *cobra.Command) string { return cmp.Or(c.Annotations[positionOf], "last") }
+	slices.SortStableFunc(h.Commands, func(a, b *cobra.Command) int { return strings.Compare(position(a), position(b)) })
 	return h
 }
 
@@ -75,10 +107,12 @@ func writeHelp(cmd *cobra.Command, _ []string) {
 	if h.Examples != "" {
 		fmt.Fprint(w, "\nExamples:\n", indent(h.Examples))
 	}
-	if len(h.Commands) > 0 {
-		fmt.Fprint(w, "\nCommands:\n")
-	}
+	heading := ""
 	for _, sub := range h.Commands {
+		if next := cmp.Or(sub.Annotations[headingOf], heading); next != heading {
+			heading = next
+			fmt.Fprintf(w, "\n%s:\n", heading)
+		}
 		fmt.Fprintf(w, "  %-12s%s\n", sub.Name(), sub.Short)
 	}
 	for _, g := range h.Options {
@@ -108,10 +142,9 @@ func groups(cmd *cobra.Command) []OptionGroup {
 	var rest []*pflag.Flag
 	cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
 		switch heading := f.Annotations[groupOf]; {
+		case f.Hidden || f.Name == "help":
 		case len(heading) == 0:
-			if !f.Hidden && f.Name != "help" {
-				rest = append(rest, f)
-			}
+			rest = append(rest, f)
 		case len(gs) > 0 && gs[len(gs)-1].Heading == heading[0]:
 			gs[len(gs)-1].Flags = append(gs[len(gs)-1].Flags, f)
 		default:

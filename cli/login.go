@@ -120,6 +120,7 @@ An ID token that a program has already received stays valid until it expires.`,
 		},
 	}
 	o.add(cmd)
+	hideFlags(cmd, "browser", "callback-host", "callback-port", "offline-access", "prompt")
 	return cmd
 }
 

@@ -29,6 +29,9 @@ const (
 	maxGrantAnswer = 1 << 20
 )
 
+// impersonationFlags do not act on requests and approvals, which are always a person's own.
+var impersonationFlags = []string{"as", "as-uid", "as-group", "as-user-extra"}
+
 // requestFlags hold the command line of kuberelay request.
 type requestFlags struct {
 	asked proxy.GrantRequest
@@ -79,9 +82,10 @@ COMMAND everything --end`,
 		fs.BoolVar(&f.wait, "wait", false, "If true, wait until the request is approved or refused.")
 		fs.BoolVar(&f.asked.End, "end", false, "If true, give back what was granted, or withdraw the request.")
 	})
-	addGroup(cmd, "Connection Options, as of kubectl", func(fs *pflag.FlagSet) { f.conn.addFlags(fs, cmd.Flags()) })
+	addGroup(cmd, "Connection Options, same as kubectl", func(fs *pflag.FlagSet) { f.conn.addFlags(fs, cmd.Flags()) })
 	complete(cmd, "reason")
 	complete(cmd, "for", "15m", "1h", "4h")
+	hideFlags(cmd, impersonationFlags...)
 	completeKubeconfigNames(cmd, &f.conn)
 	return cmd
 }

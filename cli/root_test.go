@@ -101,6 +101,32 @@ func TestHelp(t *testing.T) {
 	}
 }
 
+func TestHelpListsCommandsInGroups(t *testing.T) {
+	help := run(t, "kuberelay", "--help").stdout
+	if want := "\n\nUse a cluster:\n  proxy "; !strings.Contains(help, want) {
+		t.Errorf("the help does not begin its commands with %q:\n%s", want, help)
+	}
+	var check func(*cobra.Command)
+	check = func(parent *cobra.Command) {
+		for _, sub := range parent.Commands() {
+			if sub.Annotations[headingOf] == "" && sub.Name() != "help" {
+				t.Errorf("%s is in no group: add it with addCommands", sub.CommandPath())
+			}
+			check(sub)
+		}
+	}
+	check(Command())
+}
+
+func TestHelpOmitsFlagsThatDoNotActOnTheCommand(t *testing.T) {
+	for command, flag := range map[string]string{"logout": "--browser", "request": "--as", "approve": "--as-group"} {
+		r := run(t, "kuberelay", command, flag+"=false", "--help")
+		if r.code != 0 || strings.Contains(r.stdout, flag+"=") {
+			t.Errorf("%s %s --help: exit code %d, want 0 and a help without that flag:\n%s", command, flag, r.code, r.stdout)
+		}
+	}
+}
+
 // The flags of kubectl proxy v1.37 with their shorthands and defaults.
 var kubectlProxyFlags = map[string][2]string{
 	"accept-hosts":       {"", `^localhost$,^127\.0\.0\.1$,^\[::1\]$`},

@@ -31,7 +31,7 @@ COMMAND play 3fa9c1d2`,
 		Args: knownCommand,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
-	cmd.AddCommand(newSessionsList(s), newSessionsPlay(s), newSessionsExport(s), newSessionsVerify(s), newSessionsEnd(s))
+	addCommands(cmd, "Commands", newSessionsList(s), newSessionsPlay(s), newSessionsExport(s), newSessionsVerify(s), newSessionsEnd(s))
 	return cmd
 }
 

@@ -78,3 +78,14 @@ func TestCheckRefusesWhatServeDoesNotStartWith(t *testing.T) {
 		})
 	}
 }
+
+func TestCheckReportsAnExposedListenerOnce(t *testing.T) {
+	dir := t.TempDir()
+	write(t, filepath.Join(dir, "kubeconfig"), checkedKubeconfig)
+	text := strings.NewReplacer("127.0.0.1:8001", "0.0.0.0:16444", "DIR", dir).Replace(checkedConfig)
+	write(t, filepath.Join(dir, "config.yaml"), text)
+	r := run(t, "kuberelay", "check", "--config", filepath.Join(dir, "config.yaml"))
+	if !strings.Contains(r.stdout, "listeners[0].tls: is missing") || strings.Contains(r.stdout, "is bound to") {
+		t.Errorf("check printed %q, want the missing tls, and no second line about the address", r.stdout)
+	}
+}

@@ -61,7 +61,13 @@ func (c *Configuration) checkStart(p *problems) {
 	}
 	for i := range c.Listeners {
 		l := &c.Listeners[i]
-		check(fmt.Sprintf("listeners[%d].address", i), l.Address, func() error { return l.checkStart(ctx) })
+		field := fmt.Sprintf("listeners[%d]", i)
+		// Validation may have refused the address already, under the name of another field.
+		if !slices.ContainsFunc(*p, func(known *strictyaml.Problem) bool {
+			return known.Path == field+".tls" || strings.HasPrefix(known.Path, field+".identify")
+		}) {
+			check(field+".address", l.Address, func() error { return l.checkStart(ctx) })
+		}
 	}
 }
 

@@ -56,7 +56,7 @@ func TestRowsSayWhatTheSourceSays(t *testing.T) {
 	for name, row := range map[string]string{
 		"a field that must be written": "| `mode` | `single`, `shared`, `passthrough`, `connect` | **required** | whether clients are identified",
 		"a default of the source":      "| `gracePeriod` | duration | `10s` | how long open requests",
-		"a default of the comment":     "| `timeout` | duration | 20s | bounds one run",
+		"a default of the comment":     "| `timeout` | duration | `20s` | bounds one run",
 		"a default that is both":       "| `budget` | number | `0.2` | the share of the requests of the last 10 s that may be retries, ",
 		"a default of a named type":    "| `policy` | `sticky`, `least-request`, `round-robin`, `random` | `sticky` | ",
 		"a list of patterns":           "| `acceptHosts` | list: string | `['^localhost$', '^127\\.0\\.0\\.1$', '^\\[::1\\]$']` | tried on",
@@ -105,4 +105,25 @@ func definitions(t *testing.T) (all []*schema) {
 		all = append(all, d)
 	}
 	return all
+}
+
+// A default that a description states as a value must be the schema's default, too.
+func TestStatedDefaultsAreInTheSchema(t *testing.T) {
+	statement := regexp.MustCompile(`(?:Default|Zero means) ([0-9]\w*|true|false|block|sub|groups)(?:\.$|\. | \()`)
+	checked := 0
+	for _, s := range append(definitions(t), parsed(t)) {
+		for name, field := range s.Properties {
+			said := statement.FindStringSubmatch(field.Description)
+			if said == nil {
+				continue
+			}
+			checked++
+			if got := value(field.Default); got != said[1] {
+				t.Errorf("%s: the schema's default is %s, the description's %s", name, got, said[1])
+			}
+		}
+	}
+	if checked < len(impliedDefaults) {
+		t.Errorf("only %d descriptions state a default", checked)
+	}
 }

@@ -135,6 +135,12 @@ func (g *generator) property(s *schema, t reflect.Type, f reflect.StructField, v
 	if values := enums[t.String()+"."+name]; values != nil {
 		p.Enum = values
 	}
+	if implied, ok := impliedDefaults[t.String()+"."+name]; ok {
+		p.Default = implied
+	}
+	if f.Type.Kind() == reflect.Bool {
+		p.Default = v.Bool()
+	}
 	if constant := constants[name]; constant != "" && t == reflect.TypeFor[config.File]() {
 		p.Const = constant
 	}

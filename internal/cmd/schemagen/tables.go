@@ -8,6 +8,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/auth/policy"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/recording"
 	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 	"github.com/kuberelay/kuberelay/proxy/stream"
 )
@@ -17,16 +18,37 @@ import (
 
 // enums are the values of types, and of fields that are plain strings.
 var enums = map[string][]string{
-	"balancer.Policy":         config.Policies(),
-	"config.DiscoveryMode":    {string(config.DiscoverEndpoints), string(config.DiscoverNone)},
-	"config.Mode":             {string(config.Single), string(config.Shared), string(config.Passthrough), string(config.Connect)},
-	"identify.Method":         methods(),
-	"stream.Sharing":          {string(stream.ShareAuto), string(stream.ShareOn), string(stream.ShareOff)},
-	"config.LogConfig.level":  config.Levels(),
-	"config.LogConfig.format": config.Formats(),
-	"audit.Config.level":      {audit.LevelMetadata, audit.LevelNone},
-	"audit.Config.onFailure":  {audit.OnFailureBlock, audit.OnFailureBlockAll, audit.OnFailureIgnore},
+	"balancer.Policy":            config.Policies(),
+	"config.DiscoveryMode":       {string(config.DiscoverEndpoints), string(config.DiscoverNone)},
+	"config.Mode":                {string(config.Single), string(config.Shared), string(config.Passthrough), string(config.Connect)},
+	"identify.Method":            methods(),
+	"stream.Sharing":             {string(stream.ShareAuto), string(stream.ShareOn), string(stream.ShareOff)},
+	"config.LogConfig.level":     config.Levels(),
+	"config.LogConfig.format":    config.Formats(),
+	"audit.Config.level":         {audit.LevelMetadata, audit.LevelNone},
+	"audit.Config.onFailure":     {audit.OnFailureBlock, audit.OnFailureBlockAll, audit.OnFailureIgnore},
+	"recording.Config.onFailure": {recording.OnFailureBlock, recording.OnFailureIgnore},
 }
+
+// impliedDefaults are the defaults of fields that stay zero in a loaded configuration, because
+// their packages take zero to mean the default.
+var impliedDefaults = map[string]any{
+	"auth.ExecConfig.timeout":                  "20s",
+	"auth.GroupsFrom.claim":                    "groups",
+	"auth.ServiceAccountToken.ttl":             "1h",
+	"config.Listener.keepAlive":                "15s",
+	"config.Listener.maxConnectionsPerAddress": config.DefaultMaxConnectionsPerAddress,
+	"config.Listener.socketMode":               "0700",
+	"gossip.Config.label":                      "kuberelay",
+	"identify.OIDCMatch.claim":                 "sub",
+	"identify.People.claim":                    "sub",
+	"recording.Config.maxSessionBytes":         sessionBytes,
+	"recording.Config.maxTotalBytes":           totalBytes,
+	"recording.Config.minAge":                  "0s",
+	"recording.Config.onFailure":               recording.OnFailureBlock,
+}
+
+var sessionBytes, totalBytes = recording.Config{}.Limits()
 
 // constants are the fixed fields of a file.
 var constants = map[string]string{"apiVersion": config.APIVersion, "kind": config.Kind}

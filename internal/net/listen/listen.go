@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"net"
+	"strconv"
 	"strings"
 	"time"
 
@@ -67,7 +68,7 @@ func Listen(ctx context.Context, address string, o Options) (net.Listener, error
 // Probe returns an error unless this host has the host of a TCP address. It binds another
 // port for a moment, so that it takes nothing from a process that runs or starts.
 func Probe(ctx context.Context, address string) (net.Addr, error) {
-	host, _, err := net.SplitHostPort(address)
+	host, port, err := net.SplitHostPort(address)
 	if err != nil {
 		return nil, err
 	}
@@ -75,7 +76,9 @@ func Probe(ctx context.Context, address string) (net.Addr, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot listen on %s: %w: use one of this host's addresses (see ip address)", address, cmp.Or(errors.Unwrap(err), err))
 	}
-	return l.Addr(), l.Close()
+	bound := *l.Addr().(*net.TCPAddr)
+	bound.Port, _ = strconv.Atoi(port) // messages name the configured port
+	return &bound, l.Close()
 }
 
 // Unix returns the address of the Unix socket at path, which may be relative,

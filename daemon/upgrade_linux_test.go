@@ -23,13 +23,13 @@ import (
 	"github.com/kuberelay/kuberelay/internal/testing/relay"
 )
 
-// released has files of kuberelay 6a4009f. They never change.
+// released has files of kuberelay v0.1.0.
 //
 // That release wrote NAME.state.json while it served NAME.yaml on the host bastion-1, without and
 // with a peer: an operator drained a server, revoked carol and dev/ann, and approved a request of
 // alice and one of bob, who needs two approvals. NAME.settings is what that release read from
 // NAME.yaml, in the form of [settings].
-const released = "testdata/6a4009f"
+const released = "testdata/v0.1.0"
 
 func readReleased(t *testing.T, name string) string {
 	t.Helper()
@@ -87,7 +87,7 @@ func installReleased(t *testing.T, name string) *config.Configuration {
 	if err != nil {
 		t.Fatal(err)
 	}
-	here := strings.NewReplacer("/tmp/kuberelay-6a4009f", dir, `"host": "bastion-1"`, `"host": `+strconv.Quote(host))
+	here := strings.NewReplacer("/tmp/kuberelay-v0.1.0", dir, `"host": "bastion-1"`, `"host": `+strconv.Quote(host))
 	for file, content := range map[string]string{
 		"kuberelay.yaml": readReleased(t, name+".yaml"), "state.json": readReleased(t, name+".state.json"),
 		"prod.kubeconfig": readReleased(t, "prod.kubeconfig"), "prod.token": "not-a-secret", "key": gossip.NewKey(),

@@ -15,7 +15,7 @@ import (
 	"github.com/kuberelay/kuberelay/gossip/wire"
 )
 
-// recording is testdata/6a4009f.json. A node "old" of that release, with a peer, published
+// recording is testdata/v0.1.0.json. A node "old" of that release, with a peer, published
 // facts and a revocation, and then received Sent without counting a message as malformed.
 type recording struct {
 	// Sent are the messages of [newerMessages].
@@ -32,7 +32,7 @@ var (
 	recordedServices = map[string]string{"people": "https://new.example.org:8443"}
 )
 
-// newerMessages returns a message of each kind that 6a4009f does not know in full.
+// newerMessages returns a message of each kind that v0.1.0 does not know in full.
 func newerMessages(t *testing.T) (messages [][]byte) {
 	t.Helper()
 	n := unstarted(t, named("new"), func(_ *Config, o *Options) { o.epoch = 1 })
@@ -52,7 +52,7 @@ func newerMessages(t *testing.T) (messages [][]byte) {
 
 func recorded(t *testing.T) (r recording) {
 	t.Helper()
-	raw, err := os.ReadFile("testdata/6a4009f.json")
+	raw, err := os.ReadFile("testdata/v0.1.0.json")
 	if err == nil {
 		err = json.Unmarshal(raw, &r)
 	}

@@ -3,7 +3,7 @@
 
 // route describes how a host reaches a server, which is in a state by that route.
 function route({ state, through }) {
-  if (state === 'DOWN') return { level: 'bad', sign: '✗', text: 'not at all' };
+  if (state === 'DOWN') return { level: 'bad', sign: '✗', text: 'unreachable' };
   const text = (through ? `through ${through}` : 'direct') + (state === 'READY' ? '' : `, ${state}`);
   return { level: text === 'direct' ? 'good' : 'warn', sign: through ? '↪' : '→', text };
 }

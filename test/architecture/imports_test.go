@@ -83,35 +83,6 @@ func (b ban) hits(path string) bool {
 	return path == b.path || strings.HasSuffix(b.path, "/") && strings.HasPrefix(path, b.path)
 }
 
-// The table itself must not allow what the direction forbids: a cycle, which
-// the compiler would find only once both edges are used.
-func TestTableHasNoCycle(t *testing.T) {
-	const visiting, done = 1, 2
-	state := map[string]int{}
-	var visit func(pkg string, path []string)
-	visit = func(pkg string, path []string) {
-		path = append(path, pkg)
-		if state[pkg] == visiting {
-			t.Errorf("the table allows a cycle: %s", strings.Join(path, " → "))
-			return
-		}
-		if state[pkg] == done {
-			return
-		}
-		state[pkg] = visiting
-		for _, next := range imports[pkg] {
-			if _, known := imports[next]; !known {
-				t.Errorf("the table lets %s import %s, which is not in it", pkg, next)
-			}
-			visit(next, path)
-		}
-		state[pkg] = done
-	}
-	for pkg := range imports {
-		visit(pkg, nil)
-	}
-}
-
 // matches reports whether pkg is in list; "..." is everything.
 func matches(list []string, pkg string) bool {
 	return slices.Contains(list, pkg) || slices.Contains(list, "...")

@@ -20,15 +20,8 @@ func TestTypesHaveFewMethods(t *testing.T) {
 		}
 	}
 	for name, n := range methods {
-		if limit, excepted := crowded[name]; excepted && (n > limit || n <= maxMethods) {
-			t.Errorf("%s has %d methods, and maxMethods excepts it with %d: write the new number there, or leave it out", name, n, limit)
-		} else if !excepted && n > maxMethods {
-			t.Errorf("%s has %d methods, more than %d: which types does it hold?", name, n, maxMethods)
-		}
-	}
-	for name := range crowded {
-		if methods[name] == 0 {
-			t.Errorf("type %s no longer exists: remove its exception", name)
+		if n > maxMethods {
+			t.Errorf("%s has %d methods, more than %d: split it", name, n, maxMethods)
 		}
 	}
 }

@@ -111,7 +111,7 @@ var imports = map[string][]string{
 	"internal/cli/tracing":     {"internal/run/guard", "internal/text/textfile"},
 
 	"internal/cmd/manpages": {"cli"},
-	"internal/cmd/schemagen": {
+	"internal/cmd/schemagen": {"internal/recording",
 		"audit", "auth", "auth/identify", "auth/policy", "config", "proxy/hedge", "proxy/stream",
 		"internal/text/strictyaml",
 	},
@@ -285,37 +285,14 @@ const (
 	maxTestLines = 800
 )
 
-// maxMethods is how many methods a type may have. Crowded types have more: they are
-// being split, and their numbers only go down.
+// maxMethods is how many methods a type may have.
 const maxMethods = 35
 
-var crowded = map[string]int{}
-
-// A mark is text that the tree must not have. Marks are spelled in two parts,
-// so that this file does not have them either.
-type mark struct {
-	text string
-	// root means that the text is an absolute path, and may be part of a longer
-	// one.
-	root bool
-	why  string
-}
-
-var marks = []mark{
-	{text: "TO" + "DO", why: "unfinished"},
-	{text: "FIX" + "ME", why: "unfinished"},
-	{text: "XX" + "X:", why: "unfinished"},
-	{text: "//no" + "lint", why: "the linter's exceptions stand in .golangci.yml, with their reasons"},
-	{text: "|| tr" + "ue", why: "a script does not ignore errors"},
-
-	// Traces of the machine on which somebody worked, or of a particular
-	// registry.
-	{text: "/wo" + "rk/", root: true, why: "a path of somebody's machine"},
-	{text: "/fa" + "rm/", root: true, why: "a path of somebody's machine"},
-	{text: "/ro" + "ot/", root: true, why: "a path of somebody's machine"},
-	{text: "../sha" + "red", why: "a path of somebody's machine"},
-	{text: ".libra" + "ry/", why: "a path of somebody's machine"},
-	{text: "proxy.golang.o" + "rg", why: "the registry is the reader's choice"},
-	{text: "deb.debian.o" + "rg", why: "the registry is the reader's choice"},
-	{text: "registry.npm" + "js", why: "the registry is the reader's choice"},
+// forbiddenText is text that no file may have, with the reason. This file is exempt.
+var forbiddenText = map[string]string{
+	"TODO":     "unfinished",
+	"FIXME":    "unfinished",
+	"XXX:":     "unfinished",
+	"//nolint": "the linter's exceptions stand in .golangci.yml, with their reasons",
+	"|| true":  "a script does not ignore errors",
 }

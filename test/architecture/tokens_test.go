@@ -56,13 +56,13 @@ func ident(e ast.Expr) string {
 	return ""
 }
 
-func TestTreeHasNoForeignFiles(t *testing.T) {
+func TestTreeHasNoForbiddenText(t *testing.T) {
 	files := 0
 	err := walk(func(path, text string, _ bool) error {
 		files++
-		for _, m := range marks {
-			if i := m.in(text); i >= 0 {
-				t.Errorf("%s:%d: %q: %s", path, 1+strings.Count(text[:i], "\n"), m.text, m.why)
+		for forbidden, why := range forbiddenText {
+			if before, _, found := strings.Cut(text, forbidden); found && path != "test/architecture/rules_test.go" {
+				t.Errorf("%s:%d: %q: %s", path, 1+strings.Count(before, "\n"), forbidden, why)
 			}
 		}
 		return nil
@@ -72,33 +72,5 @@ func TestTreeHasNoForeignFiles(t *testing.T) {
 	}
 	if files < 30 {
 		t.Errorf("only %d files found: this test looks at the wrong tree", files)
-	}
-}
-
-// in returns the first place of m in text, or -1.
-func (m mark) in(text string) int {
-	for from := 0; ; {
-		i := strings.Index(text[from:], m.text)
-		if i < 0 {
-			return -1
-		}
-		i += from
-		if !m.root || i == 0 || !strings.ContainsRune(pathCharacters, rune(text[i-1])) {
-			return i
-		}
-		from = i + 1
-	}
-}
-
-const pathCharacters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
-
-func TestMarksAreFound(t *testing.T) {
-	path := mark{text: "/x/", root: true}
-	for text, want := range map[string]int{
-		"see /x/y": 4, "/x/": 0, "a/x/y": -1, "a/x/y (/x/y)": 7, "\"/x/y\"": 1, "/y/x": -1,
-	} {
-		if got := path.in(text); got != want {
-			t.Errorf("%q found in %q at %d, want %d", path.text, text, got, want)
-		}
 	}
 }

@@ -52,7 +52,7 @@ func (s *service) install(n *meshNode, old bool) {
 	t := n.mesh.t
 	t.Helper()
 	if old {
-		n.setup.program, n.setup.listeners[0], n.more = release(t), s.plain[n.index], ""
+		n.setup.program, n.setup.listeners[0], n.more = release(t, oldestRelease), s.plain[n.index], ""
 	} else {
 		n.setup.program, n.more = kuberelay, s.relay[n.index]
 		n.setup.listeners[0] = fmt.Sprintf(`{advertiseURL: "https://%s", %s`, n.address, s.plain[n.index][1:])
@@ -114,38 +114,56 @@ func relayFiles(t *testing.T) (fields []string) {
 	return fields
 }
 
-// releaseCommit is the oldest release whose hosts must work with today's.
-const releaseCommit = "6a4009f"
+// oldestRelease is the oldest release whose hosts must work with today's.
+const oldestRelease = "v0.1.0"
 
-// release returns the program of that release, or skips the test.
-func release(t *testing.T) string {
+// commitOf looks a release up in the manual's table of releases.
+func commitOf(t *testing.T, version string) string {
+	t.Helper()
+	page, err := os.ReadFile("../../docs/upgrading.md")
+	check(t, err)
+	_, row, found := strings.Cut(string(page), "\n| "+version+" | ")
+	if !found {
+		t.Fatalf("docs/upgrading.md does not list %s", version)
+	}
+	return strings.Fields(row)[0]
+}
+
+// release returns the program of a release, or skips the test.
+func release(t *testing.T, version string) string {
 	t.Helper()
 	if given := os.Getenv("KUBERELAY_E2E_RELEASE"); given != "" {
 		return given
 	}
-	if out, err := exec.Command("git", "cat-file", "-e", releaseCommit+"^{commit}").CombinedOutput(); err != nil {
+	commit := commitOf(t, version)
+	if out, err := exec.Command("git", "cat-file", "-e", commit+"^{commit}").CombinedOutput(); err != nil {
 		t.Skipf("git does not have release %s (%v: %s): fetch the whole history, or name its program in KUBERELAY_E2E_RELEASE",
-			releaseCommit, err, strings.TrimSpace(string(out)))
+			version, err, strings.TrimSpace(string(out)))
 	}
-	program, err := buildRelease()
+	program, err := buildRelease(commit)
 	check(t, err)
 	return program
 }
 
-// buildRelease builds the release from git's history, and keeps it with the lab's programs.
-var buildRelease = sync.OnceValues(func() (string, error) {
+// buildingRelease lets one test at a time build a release.
+var buildingRelease sync.Mutex
+
+// buildRelease builds a commit from git's history, and keeps it with the lab's programs.
+func buildRelease(commit string) (string, error) {
+	buildingRelease.Lock()
+	defer buildingRelease.Unlock()
 	dir, err := lab.CacheDir()
 	if err != nil {
 		return "", err
 	}
-	program := filepath.Join(dir, "kuberelay-"+releaseCommit)
+	program := filepath.Join(dir, "kuberelay-"+commit)
 	if _, err := os.Stat(program); err == nil {
 		return program, nil
 	}
 	const script = `mkdir "$1" && git -C ../.. archive "$2" | tar -x -C "$1" &&
 		go -C "$1" build -buildvcs=false -ldflags=-w -o "$3.$$" ./cmd/kuberelay && mv "$3.$$" "$3"`
-	if out, err := exec.Command("sh", "-c", script, "sh", filepath.Join(cacheDir, "release"), releaseCommit, program).CombinedOutput(); err != nil {
-		return "", fmt.Errorf("build release %s: %w\n%s", releaseCommit, err, out)
+	if out, err := exec.Command("sh", "-c", script, "sh", filepath.Join(cacheDir, "release-"+commit), commit, program).CombinedOutput(); err != nil {
+		return "", fmt.Errorf("build release %s: %w\n%s", commit, err, out)
 	}
 	return program, nil
-})
+}

@@ -158,7 +158,7 @@ func TestHostsFailInTurn(t *testing.T) {
 // So the first host begins new, and goes back to the release once the others are known.
 func TestHostsAreUpgraded(t *testing.T) {
 	t.Parallel()
-	release(t)
+	release(t, oldestRelease)
 	s := startService(t, newMeshNetwork(t, meshNodes), 1, 2)
 	r := s.startClient(t.TempDir())
 	first := s.nodes[0]
@@ -270,7 +270,7 @@ func TestHostsRelay(t *testing.T) {
 // and the relay use only the new hosts, and the release serves on while a peer is cut off.
 func TestHostsOfTwoReleases(t *testing.T) {
 	t.Parallel()
-	release(t)
+	release(t, oldestRelease)
 	s := startCuttableService(t, 1)
 	first, old, third := s.nodes[0], s.nodes[1], s.nodes[2]
 	running := s.startLoad(s.loads, old, third)

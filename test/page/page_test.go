@@ -97,7 +97,7 @@ func TestThePageShowsTheStatus(t *testing.T) {
 	if got, want := p.text("#verdict"), "! Attention 1 of 4 API servers ready, all 2 clusters are served."; got != want {
 		t.Errorf("the verdict is %q, want %q", got, want)
 	}
-	if got := p.text("#clusters section:last-child tbody tr:nth-child(2) td:nth-child(7)"); got != "bastion-1, bastion-2: ✗ not at all" {
+	if got := p.text("#clusters section:last-child tbody tr:nth-child(2) td:nth-child(7)"); got != "bastion-1, bastion-2: ✗ unreachable" {
 		t.Errorf("the live hosts reach it %q", got)
 	}
 	p.quiet(r.base)

@@ -101,12 +101,12 @@ func TestThePageShowsEachHostsRoutes(t *testing.T) {
 	}
 	p.shows(map[string]string{
 		cell("clusters", 1, 7): "bastion-3: ↪ through bastion-2 bastion-1, bastion-2: → direct",
-		cell("clusters", 2, 7): "bastion-1, bastion-2, bastion-3: ✗ not at all",
+		cell("clusters", 2, 7): "bastion-1, bastion-2, bastion-3: ✗ unreachable",
 		"#warnings":            "Peer bastion-3 reaches API servers through another host.",
 		cell("peers", 1, 3):    "https://bastion-1.example.org:8443 team",
 		cell("peers", 3, 3):    "https://bastion-3.example.org:8443 team",
-		cell("peers", 1, 4):    "✗ 1 not at all → 2 direct",
-		cell("peers", 3, 4):    "✗ 1 not at all ↪ 2 through bastion-2",
+		cell("peers", 1, 4):    "✗ 1 unreachable → 2 direct",
+		cell("peers", 3, 4):    "✗ 1 unreachable ↪ 2 through bastion-2",
 	})
 	s := service()
 	cutOff(&s.Clusters[0], "bastion-2")
@@ -118,7 +118,7 @@ func TestThePageShowsEachHostsRoutes(t *testing.T) {
 		"#verdict":                     "! Attention 1 of 3 API servers ready, the cluster is served.",
 		"#warnings":                    "This host reaches cluster prod through bastion-2. This host could not go through peer bastion-4: refused. Peer bastion-3 does not answer.",
 		cell("clusters", 1, 7):         "bastion-1: ↪ through bastion-2 bastion-2: → direct",
-		cell("peers", 1, 4):            "✗ 2 not at all ↪ 1 through bastion-2",
+		cell("peers", 1, 4):            "✗ 2 unreachable ↪ 1 through bastion-2",
 		cell("peers", 3, 4):            "–",
 		"#clusters tr:nth-child(4) th": "10.0.0.11:6443 through bastion-2 kubeconfig",
 	})

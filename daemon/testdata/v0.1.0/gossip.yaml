@@ -2,11 +2,11 @@ apiVersion: kuberelay/v1alpha1
 kind: Configuration
 clusters:
 - name: prod
-  kubeconfig: {path: /tmp/kuberelay-6a4009f/prod.kubeconfig}
+  kubeconfig: {path: /tmp/kuberelay-v0.1.0/prod.kubeconfig}
   servers: [https://127.0.0.1:16444, https://127.0.0.1:16445]
   discovery: {mode: none}
 credentials:
-- {name: broker, tokenFile: /tmp/kuberelay-6a4009f/prod.token}
+- {name: broker, tokenFile: /tmp/kuberelay-v0.1.0/prod.token}
 policies:
 - name: all
   rules: [{verbs: ["*"], apiGroups: ["*"], resources: ["*"]}]
@@ -30,6 +30,6 @@ clients:
   - {cluster: prod, credential: broker, impersonate: {user: "{person}"}, policy: all}
 listeners:
 - {name: team, address: "127.0.0.1:18443", mode: shared, cluster: prod, identify: [bearer]}
-admin: {address: "127.0.0.1:19801", controlSocket: /tmp/kuberelay-6a4009f/admin.sock}
-stateFile: /tmp/kuberelay-6a4009f/state.json
-gossip: {bindAddress: "127.0.0.1:17946", nodeName: bastion-1, secretKeyFiles: [/tmp/kuberelay-6a4009f/key]}
+admin: {address: "127.0.0.1:19801", controlSocket: /tmp/kuberelay-v0.1.0/admin.sock}
+stateFile: /tmp/kuberelay-v0.1.0/state.json
+gossip: {bindAddress: "127.0.0.1:17946", nodeName: bastion-1, secretKeyFiles: [/tmp/kuberelay-v0.1.0/key]}

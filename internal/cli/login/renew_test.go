@@ -84,7 +84,7 @@ func TestARefreshTokenThatIsNotRotatedIsKept(t *testing.T) {
 	}
 }
 
-// TestALoginOfTheFirstFormatOpens: the file was written by kuberelay 6a4009f, at the time at which
+// TestALoginOfTheFirstFormatOpens: the file was written by kuberelay v0.1.0, at the time at which
 // the clock of testing/synctest begins.
 func TestALoginOfTheFirstFormatOpens(t *testing.T) {
 	withoutBrowser(t, func(t *testing.T, f *fixture) {

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// TestALoginOfTheFirstFormatLosesNoField: kuberelay 6a4009f wrote the file.
+// TestALoginOfTheFirstFormatLosesNoField: kuberelay v0.1.0 wrote the file.
 func TestALoginOfTheFirstFormatLosesNoField(t *testing.T) {
 	saved, err := os.ReadFile("testdata/released/f7db5877030709277e4ebbf81ebbd8e2.json")
 	var e entry

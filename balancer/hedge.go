@@ -25,8 +25,8 @@ func (p *Pool[T]) Hedge(r Request, share float64) (Attempt[T], bool) {
 		return Attempt[T]{}, false
 	}
 	var buf [8]*entry[T]
-	candidates := untried(buf[:0], s.groups[i].entries, &r)
 	now := p.clock.now()
+	candidates := unpaused(buf[:0], untried(buf[:0], s.groups[i].entries, &r), now)
 	if share <= 0 || len(candidates) == 0 || !p.budget.hedge(now, share, r.Claim) {
 		return Attempt[T]{}, false
 	}

@@ -29,6 +29,8 @@ type member struct {
 	breaker  *breaker
 	inFlight atomic.Int64
 	streams  atomic.Int64
+
+	pausedUntil atomic.Int64 // by the pool's clock; see [Pool.Pause]
 }
 
 func (m *member) count(stream bool) *atomic.Int64 {

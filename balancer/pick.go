@@ -34,7 +34,7 @@ func (p *Pool[T]) Pick(r Request) (Attempt[T], bool) {
 	}
 	s := p.current.Load()
 	var buf [8]*entry[T]
-	candidates := s.best(buf[:0], &r)
+	candidates := s.candidates(buf[:0], &r, now)
 	if len(candidates) == 0 {
 		return Attempt[T]{}, false
 	}
@@ -49,10 +49,20 @@ func (p *Pool[T]) Pick(r Request) (Attempt[T], bool) {
 // unless that member is among the best upstreams that the request has not been sent to yet.
 func (p *Pool[T]) PickMember(id string, r Request) (Attempt[T], bool) {
 	var buf [8]*entry[T]
-	if e := find(p.current.Load().best(buf[:0], &r), id); e != nil {
+	if e := find(p.current.Load().candidates(buf[:0], &r, p.clock.now()), id); e != nil {
 		return p.attempt(e, r.Kind), true
 	}
 	return Attempt[T]{}, false
+}
+
+// candidates returns the entries among which the policy chooses, in buf if necessary. A
+// request of kuberelay's own waits for the best members, and does not go to a worse one.
+func (s *snapshot[T]) candidates(buf []*entry[T], r *Request, now time.Duration) []*entry[T] {
+	best := s.best(buf, r)
+	if r.Own {
+		return unpaused(buf, best, now)
+	}
+	return best
 }
 
 // best returns the best entries that the request has not been sent to yet, in buf if

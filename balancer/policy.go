@@ -21,7 +21,7 @@ func (p *Pool[T]) sticky(c []*entry[T], r *Request, now time.Duration) *entry[T]
 		// By short requests: the number of streams only shows how long a server
 		// has been up.
 		bound = p.lessLoaded(c, false, now)
-		if len(r.Tried) > 0 {
+		if len(r.Tried) > 0 || r.Own && was != 0 {
 			return bound // for this request alone
 		}
 		is := p.bindings.bind(identity, was, bound.tag, now)

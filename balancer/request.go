@@ -69,6 +69,10 @@ type Request struct {
 	// Held says that the request has waited for a member, and may try all of them again.
 	// It has been counted for the budgets before.
 	Held bool
+	// Own says that kuberelay sends the request on its own, as it does a lookup or the
+	// resumption of a stream. Such a request goes to no paused member (see [Pool.Pause]),
+	// and moves no client to another member.
+	Own bool
 	// Claim is that of the client, or nil.
 	Claim *Claim
 }

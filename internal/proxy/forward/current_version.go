@@ -70,7 +70,7 @@ func listVersion(ctx context.Context, x *exchange, target string) (uint64, error
 	header := x.out.request.Header.Clone()
 	header["Accept"], header[answer.AuditIDHeader] = []string{acceptMetadata}, []string{answer.NewAuditID()}
 	request := h1.Request{Method: http.MethodGet, Target: target, Host: x.out.request.Host, Header: header, Echo: answer.AuditIDHeader}
-	resp, err := x.Sender.Connections(x.at.Value()).Do(ctx, &request)
+	resp, err := x.Cluster.sendOwn(ctx, x.at.Value(), x.Sender.Connections(x.at.Value()), &request)
 	if err != nil {
 		return 0, err
 	}

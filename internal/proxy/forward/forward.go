@@ -91,6 +91,9 @@ func (x *exchange) reach(since time.Time, without ...string) *Failure {
 	for {
 		x.leave()
 		if !next.ok {
+			if x.own() && x.Cluster.Pool.AllPaused() {
+				return &Failure{Cause: ErrRetryAfter}
+			}
 			if next = x.hold(); !next.ok {
 				return x.giveUp(lost)
 			}
@@ -142,7 +145,7 @@ func (c *choice) giveBack() {
 // choose asks the balancer for an upstream that was not tried.
 func (x *exchange) choose() (c choice) {
 	c.Attempt, c.ok = x.Cluster.Pool.Pick(balancer.Request{
-		Key: x.Account.Key, Kind: x.Kind, Tried: x.tries.tried, Held: !x.tries.holdTill.IsZero(), Claim: x.Account.Claim,
+		Key: x.Account.Key, Kind: x.Kind, Tried: x.tries.tried, Held: !x.tries.holdTill.IsZero(), Own: x.own(), Claim: x.Account.Claim,
 	})
 	return c
 }

@@ -40,6 +40,7 @@ func (x *exchange) judgeHeaders(resp *http.Response) verdict {
 	if x.shared.joined {
 		return verdictJoined
 	}
+	x.noteRetryAfter(x.at.ID(), resp)
 	if v, own := judgeHost(x, resp); own {
 		return v
 	}

@@ -202,10 +202,15 @@ func judgeUnprocessed(t target.Target, aggregated bool, resp *http.Response) (v 
 		return verdictShuttingBeyond, true
 	case shuttingDown(text):
 		return verdictShuttingDown, true
-	case resp.StatusCode == http.StatusTooManyRequests && bytes.Contains(text, []byte("storage is (re)initializing")):
+	case coldCache(resp):
 		return verdictColdCache, true
 	}
 	return verdict{}, false
+}
+
+// coldCache recognises the API server's answer for a resource whose watch cache is not ready.
+func coldCache(resp *http.Response) bool {
+	return resp.StatusCode == http.StatusTooManyRequests && bytes.Contains(peekBody(resp), []byte("storage is (re)initializing"))
 }
 
 // shuttingDown recognises the API server's answers from before and after its

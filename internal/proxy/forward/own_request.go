@@ -28,7 +28,7 @@ type Call struct {
 	Header func(h http.Header, with *auth.Lease, scheme string)
 
 	accept string
-	own    bool // over the connections of the cluster's own credential
+	own    bool // a lookup that no client waits for, over the connections of the cluster's own credential
 }
 
 // Get fetches a path of the cluster with its own credential, from any upstream that
@@ -69,8 +69,11 @@ func (q Call) Send(ctx context.Context, c *Cluster, with Credentials) (source.An
 func (c *Cluster) call(ctx context.Context, lease *auth.Lease, q Call) (got source.Answer, err error) {
 	var tried []string
 	err = ErrNoUpstream
+	if q.own && c.Pool.AllPaused() {
+		return got, ErrRetryAfter
+	}
 	for {
-		a, ok := c.Pool.Pick(balancer.Request{Key: "kuberelay", Kind: balancer.CachedRead, Tried: tried})
+		a, ok := c.Pool.Pick(balancer.Request{Key: "kuberelay", Kind: balancer.CachedRead, Tried: tried, Own: q.own})
 		if !ok {
 			return got, err
 		}
@@ -119,6 +122,7 @@ func (c *Cluster) callAt(ctx context.Context, a balancer.Attempt[*upstream.Upstr
 	if err != nil {
 		return none, err
 	}
+	c.noteRetryAfter(u.ID, resp)
 	defer resp.Body.Close()
 	body, err := io.ReadAll(io.LimitReader(resp.Body, callLimit+1))
 	switch {

@@ -21,8 +21,12 @@ import (
 
 const forwardLong = `Forwards local ports to pods, as kubectl port-forward does, and keeps the ports
 open when API servers fail and pods are replaced. Each new connection goes
-through a live API server to a ready pod, and waits up to ten seconds for one.
-Connections that were open through a lost server or pod are reset.
+through a live API server, and waits up to ten seconds for a pod. Connections
+that were open through a lost server or pod are reset.
+
+The first pod is the one that kubectl would choose, and is named on standard
+error. A stateful set stays with that member. Other targets change to a ready
+pod when their pod terminates or is not ready.
 
 TYPE is pod, which is the default, service, deployment, replicaset, statefulset,
 daemonset, job or replicationcontroller. Further targets may follow as
@@ -37,7 +41,7 @@ COMMAND deployment/web :metrics
 # Forward to two services of another namespace
 COMMAND -n shop svc/web 8080:80 svc/postgres 5432
 
-# Forward to a ready pod with a label
+# Forward to a pod with a label
 COMMAND -l app=web 8080:80`
 
 var endingForward = guard.At("forward: signals")
@@ -79,13 +83,13 @@ func newForward(s streams) *cobra.Command {
 	addGroup(cmd, "Forwarding Options", func(fs *pflag.FlagSet) {
 		fs.StringSliceVar(&o.Addresses, "address", []string{"localhost"}, "IP addresses to listen on, comma-separated. localhost stands for 127.0.0.1 and ::1. Whoever reaches the address reaches the pod.")
 		fs.StringVarP(&conn.overrides.Context.Namespace, "namespace", "n", "", "The namespace of the targets, instead of the context's.")
-		fs.StringVarP(&selector, "selector", "l", "", "Forward to a ready pod with these labels, in place of the first TYPE/NAME.")
-		fs.DurationVar(&o.PodTimeout, "pod-running-timeout", time.Minute, "How long to wait at the start for a ready pod.")
+		fs.StringVarP(&selector, "selector", "l", "", "Forward to a pod with these labels, in place of the first TYPE/NAME.")
+		fs.DurationVar(&o.PodTimeout, "pod-running-timeout", time.Minute, "How long to wait for a pod that is starting, or that replaces another one, to become ready.")
 	})
 	addGroup(cmd, "Upstream Options", func(fs *pflag.FlagSet) { addServerFlags(fs, &flags) })
 	addGroup(cmd, "Observability Options", func(fs *pflag.FlagSet) { addObservabilityFlags(fs, &flags) })
 	unused := pflag.NewFlagSet("unused", pflag.ContinueOnError)
-	addGroup(cmd, "Connection Options, as of kubectl", func(fs *pflag.FlagSet) { conn.addFlags(fs, unused) })
+	addGroup(cmd, "Connection Options, same as kubectl", func(fs *pflag.FlagSet) { conn.addFlags(fs, unused) })
 	cmd.Flags().AddFlagSet(unused) // skips --namespace, which is defined above
 	ignored.add(cmd.Flags())
 

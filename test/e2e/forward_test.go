@@ -227,6 +227,57 @@ func TestForward(t *testing.T) {
 	}
 }
 
+// TestForwardChoosesKubectlsPod gives each member of a stateful set its own number for a named
+// port, so that the first line of both commands shows the pod.
+func TestForwardChoosesKubectlsPod(t *testing.T) {
+	type object = map[string]any
+	direct := frontAll(t)
+	namespace := direct.namespace()
+	kubeconfig := "--kubeconfig=" + cluster.Kubeconfig()
+	labels := object{"app": "db"}
+	podSpec := func(port int) object {
+		return object{
+			"nodeName": cluster.Nodes()[0], "automountServiceAccountToken": false,
+			"containers": []object{{"name": "main", "image": "lab", "ports": []object{{"name": "echo", "containerPort": port}}}},
+		}
+	}
+	check(t, cluster.Create(t.Context(), "/apis/apps/v1/namespaces/"+namespace+"/statefulsets", object{
+		"metadata": object{"name": "db"},
+		"spec": object{
+			"replicas": 2, "selector": object{"matchLabels": labels},
+			"template": object{"metadata": object{"labels": labels}, "spec": podSpec(7)},
+		},
+	}))
+	pods := "/api/v1/namespaces/" + namespace + "/pods"
+	create := func(name string, port int) {
+		check(t, cluster.Create(t.Context(), pods, object{"metadata": object{"name": name, "labels": labels}, "spec": podSpec(port)}))
+		direct.startKubectl("wait", "--for=condition=Ready", "pod/"+name, "-n", namespace).next(t)
+	}
+	create("db-0", 7)
+	create("db-1", 8)
+	kubectl := (&relay{t: t, URL: cluster.Servers[0].URL()}).startKubectl("port-forward", "sts/db", ":echo", "-n", namespace, kubeconfig)
+	if line := kubectl.next(t); !strings.HasSuffix(line, " -> 7") {
+		t.Fatalf("kubectl prints %q, want the port of db-0", line)
+	}
+	r, address := startForward(t, "sts/db", ":echo", "-n", namespace, kubeconfig)
+	said := func(text string) {
+		t.Helper()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		if _, err := r.log.wait(ctx, func(line string) bool { return strings.Contains(line, text) }); err != nil {
+			t.Fatalf("waiting for %q: %v; stderr:\n%s", text, err, r.log)
+		}
+	}
+	said("statefulset/db: forwarding to pod db-0")
+
+	startProber(t, address)
+	check(t, cluster.Do(t.Context(), http.MethodDelete, pods+"/db-0?gracePeriodSeconds=0", nil, nil))
+	said("no pod is ready (staying with db-0)")
+	create("db-0", 7)
+	said("now forwarding to pod db-0")
+	check(t, echoOnce(address))
+}
+
 // TestForwardThroughASharedListener forwards fifty ports as a client with the default limits
 // and no right to watch.
 func TestForwardThroughASharedListener(t *testing.T) {

@@ -1,6 +1,7 @@
 package portforward
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -34,12 +35,15 @@ type api struct {
 	userAgent string
 	pace      *rate.Limiter
 	transport *http.Transport
+
+	checkTimeout time.Duration // of the sessions
 }
 
 func newAPI(o Options) *api {
 	return &api{
 		dial: o.Dial, namespace: o.Namespace, userAgent: o.UserAgent,
-		pace: rate.NewLimiter(requestsPerSecond, requestBurst),
+		checkTimeout: cmp.Or(o.checkTimeout, defaultCheckTimeout),
+		pace:         rate.NewLimiter(requestsPerSecond, requestBurst),
 		transport: &http.Transport{
 			DialContext:     func(ctx context.Context, _, _ string) (net.Conn, error) { return o.Dial(ctx) },
 			IdleConnTimeout: 30 * time.Second,
@@ -61,8 +65,6 @@ func (a *api) get(ctx context.Context, u *url.URL, into any) error {
 	if err := a.pace.Wait(ctx); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
 	req := a.request(ctx, http.MethodGet, u)
 	req.Header.Set("Accept", "application/json")
 	resp, err := a.transport.RoundTrip(req)

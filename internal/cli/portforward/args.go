@@ -3,6 +3,7 @@ package portforward
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -16,13 +17,14 @@ type kind struct {
 }
 
 var (
-	pods     = &kind{"/api/v1", []string{"pod", "pods", "po"}}
-	services = &kind{"/api/v1", []string{"service", "services", "svc"}}
-	kinds    = []*kind{
+	pods         = &kind{"/api/v1", []string{"pod", "pods", "po"}}
+	services     = &kind{"/api/v1", []string{"service", "services", "svc"}}
+	statefulSets = &kind{"/apis/apps/v1", []string{"statefulset", "statefulsets", "sts"}}
+	kinds        = []*kind{
 		pods, services,
 		{"/apis/apps/v1", []string{"deployment", "deployments", "deploy"}},
 		{"/apis/apps/v1", []string{"replicaset", "replicasets", "rs"}},
-		{"/apis/apps/v1", []string{"statefulset", "statefulsets", "sts"}},
+		statefulSets,
 		{"/apis/apps/v1", []string{"daemonset", "daemonsets", "ds"}},
 		{"/apis/batch/v1", []string{"job", "jobs"}},
 		{"/api/v1", []string{"replicationcontroller", "replicationcontrollers", "rc"}},
@@ -38,15 +40,14 @@ func Types() []string {
 	return names
 }
 
-// kindOf accepts deploy, Deployment, deployments.apps and deployments.v1.apps.
+// kindOf accepts deploy, Deployment, deployments.apps and deployments.v1.apps. As with kubectl,
+// the group may be abbreviated, and that of "pods.v1." is empty.
 func kindOf(word string) (*kind, error) {
 	resource, qualifier, _ := strings.Cut(strings.ToLower(word), ".")
 	for _, k := range kinds {
-		group := strings.TrimPrefix(strings.TrimSuffix(k.api, "/v1"), "/apis/")
-		for _, name := range k.names {
-			if name == resource && (qualifier == "" || strings.TrimPrefix(qualifier, "v1.") == group) {
-				return k, nil
-			}
+		_, group, _ := strings.Cut(strings.TrimSuffix(k.api, "/v1"), "/apis/")
+		if slices.Contains(k.names, resource) && strings.HasPrefix(group, strings.TrimPrefix(qualifier, "v1.")) {
+			return k, nil
 		}
 	}
 	return nil, fmt.Errorf("cannot forward to the type %q: want one of %s", word, strings.Join(Types(), ", "))

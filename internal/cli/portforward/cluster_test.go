@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"path"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -24,20 +25,30 @@ import (
 const (
 	deadline = 30 * time.Second
 	// The pods' ports greet with "POD:PORT\n" and echo, except these.
-	portFails  = 13 // greets, and fails after one byte
-	portAborts = 17 // greets, and has its data stream reset without a message after one byte
-	portFloods = 19 // writes without end
+	portFails   = 13 // greets, and fails after one byte
+	portAborts  = 17 // greets, and has its data stream reset without a message after one byte
+	portFloods  = 19 // writes without end
+	portAnswers = 21 // greets, sends answerBytes, and fails
+	// These wait for cluster.endUnread, and end their streams without reading or resetting them,
+	// as the streaming library of Kubernetes 1.31 does.
+	portRefuses = 23 // with a message
+	portCloses  = 25 // without a message
+
+	answerBytes = 2 << 20
 )
 
 // cluster is an API server with its nodes. It has the namespace ns, and refuses watches.
 type cluster struct {
-	t    *testing.T
-	pipe *Pipe
-	said chan string
+	t      *testing.T
+	pipe   *Pipe
+	said   chan string
+	chosen chan string // the lines that name the first pod of a target
 
 	plainSPDY   atomic.Bool   // refuse WebSockets, as before Kubernetes 1.31
 	refuse      atomic.Int32  // the status code for upgrades, if not 0
 	refused     chan struct{} // gets a value when an upgrade was refused
+	rejected    chan struct{} // gets a value for each stream without a port
+	endUnread   chan struct{} // see portRefuses
 	upgrades    atomic.Int32
 	limited     atomic.Int32 // upgrades refused because of maxUpgrades
 	maxUpgrades int
@@ -51,12 +62,14 @@ type cluster struct {
 type faulty struct {
 	net.Conn
 	frozen atomic.Bool
+	read   atomic.Int64  // bytes
 	heard  chan struct{} // gets a value when bytes were swallowed
 }
 
 func (f *faulty) Read(p []byte) (int, error) {
 	for {
 		n, err := f.Conn.Read(p)
+		f.read.Add(int64(n))
 		if err != nil || !f.frozen.Load() {
 			return n, err
 		}
@@ -68,7 +81,11 @@ func (f *faulty) Read(p []byte) (int, error) {
 }
 
 func newCluster(t *testing.T) *cluster {
-	c := &cluster{t: t, pipe: NewPipe(), said: make(chan string, 1000), refused: make(chan struct{}, 1), maxUpgrades: 10, objects: map[string]string{}, sessions: map[*faulty]bool{}}
+	c := &cluster{
+		t: t, pipe: NewPipe(), said: make(chan string, 1000), chosen: make(chan string, 1000),
+		refused: make(chan struct{}, 1), rejected: make(chan struct{}, 1000), endUnread: make(chan struct{}),
+		maxUpgrades: 10, objects: map[string]string{}, sessions: map[*faulty]bool{},
+	}
 	server := &http.Server{Handler: c, ReadHeaderTimeout: deadline}
 	go server.Serve(c.pipe)
 	t.Cleanup(func() { server.Close() })
@@ -108,6 +125,7 @@ func (c *cluster) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 				items = append(items, o)
 			}
 		}
+		slices.Sort(items)
 		body = `{"items":[` + strings.Join(items, ",") + `]}`
 	}
 	c.mu.Unlock()
@@ -147,11 +165,16 @@ func (c *cluster) upgrade(w http.ResponseWriter, r *http.Request, pod string) {
 	c.upgrades.Add(1)
 	var errorStreams sync.Map
 	onStream := func(s httpstream.Stream, replied <-chan struct{}) error {
+		if s.Headers().Get("port") == "" {
+			c.rejected <- struct{}{}
+			return errors.New(`"port" header is required`)
+		}
 		id := s.Headers().Get("requestID")
 		if s.Headers().Get("streamType") == "error" {
 			errorStreams.Store(id, s)
 		} else if report, ok := errorStreams.Load(id); ok {
-			go func() { <-replied; servePort(pod, s, report.(httpstream.Stream)) }()
+			c.t.Cleanup(func() { s.Reset() }) // frees a blocked worker
+			go func() { <-replied; c.servePort(pod, s, report.(httpstream.Stream)) }()
 		}
 		return nil
 	}
@@ -175,9 +198,17 @@ func (c *cluster) upgrade(w http.ResponseWriter, r *http.Request, pod string) {
 }
 
 // servePort ends its streams as a container runtime does.
-func servePort(pod string, data, report httpstream.Stream) {
+func (c *cluster) servePort(pod string, data, report httpstream.Stream) {
 	defer data.Close()
 	port := data.Headers().Get("port")
+	if port == fmt.Sprint(portRefuses) || port == fmt.Sprint(portCloses) {
+		<-c.endUnread
+		if port == fmt.Sprint(portRefuses) {
+			io.WriteString(report, "connection refused")
+		}
+		report.Close()
+		return
+	}
 	fmt.Fprintf(data, "%s:%s\n", pod, port)
 	if port == fmt.Sprint(portAborts) {
 		data.Read(make([]byte, 1))
@@ -191,6 +222,11 @@ func servePort(pod string, data, report httpstream.Stream) {
 		io.WriteString(report, "reset by \x1b[31mpeer\nforged")
 		data.Reset()
 		report.Reset()
+	case fmt.Sprint(portAnswers):
+		for range answerBytes / (32 << 10) {
+			data.Write(make([]byte, 32<<10))
+		}
+		io.WriteString(report, "connection reset by peer")
 	case fmt.Sprint(portFloods):
 		for i, err := 0, error(nil); i < 2000 && err == nil; i++ {
 			_, err = data.Write(make([]byte, 32<<10))
@@ -228,7 +264,13 @@ func (c *cluster) start(args string, edit ...func(*Options)) (f forwarding, err 
 	out := make(lineWriter, 1)
 	o := Options{
 		Namespace: "ns", Addresses: []string{"127.0.0.1"}, Dial: c.pipe.Dial, PodTimeout: deadline, ConnectTimeout: deadline,
-		Out: out, Say: func(line string) { c.said <- line },
+		Out: out, Say: func(line string) {
+			if strings.Contains(line, ": forwarding to pod") {
+				c.chosen <- line
+			} else {
+				c.said <- line
+			}
+		},
 	}
 	words, selector := strings.Fields(args), ""
 	if len(words) > 0 && strings.HasPrefix(words[0], "-l") {

@@ -3,9 +3,7 @@ package portforward
 import (
 	"context"
 	"errors"
-	"io"
 	"net"
-	"sync/atomic"
 	"time"
 
 	"github.com/kuberelay/kuberelay/internal/run/guard"
@@ -17,17 +15,9 @@ const (
 	// session is tried. SPDY has no flow control here: one client that does not read holds up
 	// its whole session. The time doubles with each attempt, for slow networks.
 	firstPatience = 2 * time.Second
-	// verdictWithin bounds the wait for the error stream after the data has ended.
-	verdictWithin = 5 * time.Second
 )
 
-var errAborted = errors.New("the pod's node gave no reason")
-
-var (
-	sending        = guard.At("forward: to the pod")
-	readingVerdict = guard.At("forward: error stream")
-	interrupting   = guard.At("forward: end of a connection")
-)
+var interrupting = guard.At("forward: end of a connection")
 
 // A link is a connection that the pod's node has accepted.
 type link struct {
@@ -44,20 +34,28 @@ func (f *forwarder) serve(client *net.TCPConn, t *tracker, i int) {
 	if err != nil {
 		return
 	}
-	defer func() { f.pool.release(l.entry, err != nil) }()
 	stop := interrupting.OnDone(f.ctx, func() {
 		_ = client.Close()
 		l.entry.close()
 	})
 	defer stop()
 
-	err = f.carry(client, l)
-	switch {
-	case err == nil || f.ctx.Err() != nil:
-	case errors.Is(err, errLost):
+	c := &transfer{link: l, client: client}
+	inOrder := false
+	defer func() {
+		f.pool.release(l.entry, err != nil) // first, so that the client's next attempt finds no suspect session
+		c.finish(inOrder)
+	}()
+	switch err = c.run(); {
+	case f.ctx.Err() != nil:
+	case err == nil:
+		inOrder = !c.clientGone.Load()
+	case errors.Is(err, errLost) || errors.Is(err, errBlocked):
 		f.pool.retire(l.entry)
-		l.entry.reported.Do(func() { f.say("%s: %v %s; its open connections were reset", t.Target, errLost, l.pod) })
+		l.entry.reported.Do(func() { f.say("%s: %v %s; its open connections were reset", t.Target, err, l.pod) })
 	default:
+		// The answer may be complete. Where a reset would cut it, the connection ends as with kubectl.
+		inOrder = !resetKeepsData && c.delivered
 		t.doubt()
 		f.say("%s: a connection to pod %s was reset: %v", t.Target, l.pod, err)
 	}
@@ -106,69 +104,6 @@ func (f *forwarder) attempt(ctx context.Context, t *tracker, i int, patience tim
 		return link{}, err
 	}
 	return link{opened, e, to.pod}, nil
-}
-
-// carry copies in both directions until the pod or the client ends the connection. A client
-// that leaves is no error.
-func (f *forwarder) carry(client *net.TCPConn, l link) error {
-	defer l.entry.discard(l.streams)
-	var message []byte
-	verdict := make(chan struct{})
-	readingVerdict.Join(&f.work, func() {
-		message, _ = io.ReadAll(io.LimitReader(l.errors, maxErrorBytes)) // a stream's only error is EOF
-		_ = l.errors.Reset()
-	}, func() { close(verdict) })
-	left := make(chan struct{})
-	var endedHere atomic.Bool
-	sending.Join(&f.work, func() {
-		from := &watchedReader{Reader: client}
-		_, _ = io.Copy(l.data, from) // the other direction reports a lost session
-		endedHere.Store(true)
-		if from.failed {
-			close(left)
-			_ = l.data.Reset()
-			return
-		}
-		_ = l.data.Close() // the client may still read
-	})
-
-	from := &watchedReader{Reader: l.data}
-	if _, _ = io.Copy(client, from); !from.ended { // the client has left
-		return nil
-	}
-	// A stream reads the same after an orderly end, a reset and the loss of its session.
-	select {
-	case <-left:
-		return nil
-	case <-verdict:
-		if len(message) > 0 {
-			return errors.New(string(message))
-		}
-	case <-time.After(verdictWithin):
-	}
-	if l.entry.lost() {
-		return errLost
-	}
-	// Only the node's reset finishes a stream that was not ended here. A node that closes
-	// a session resets its streams first.
-	if s, ok := l.data.(interface{ IsFinished() bool }); ok && s.IsFinished() && !endedHere.Load() {
-		return errAborted
-	}
-	_ = client.SetLinger(-1)
-	return nil
-}
-
-// watchedReader tells which side has ended an io.Copy.
-type watchedReader struct {
-	io.Reader
-	ended, failed bool
-}
-
-func (r *watchedReader) Read(p []byte) (int, error) {
-	n, err := r.Reader.Read(p)
-	r.ended = errors.Is(err, io.EOF)
-	r.failed = err != nil && !r.ended
-	return n, err
 }
 
 // pause waits before another attempt, and reports whether there is time for one.

@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -27,14 +28,16 @@ type Options struct {
 	// Dial connects to something that serves the Kubernetes API in plain HTTP/1.1.
 	Dial      func(context.Context) (net.Conn, error)
 	UserAgent string
-	// PodTimeout is how long the start waits for a ready pod.
+	// PodTimeout is how long a pod may take to become ready, at the start or as a replacement.
 	PodTimeout time.Duration
 	// ConnectTimeout is how long a client's connection waits for a pod. Zero means 10 seconds.
 	ConnectTimeout time.Duration
 	// Out gets kubectl's "Forwarding from" lines, once all ports are open, and nothing else.
 	Out io.Writer
-	// Say gets a line of printable text for each later event, from any goroutine.
+	// Say gets a line of printable text for each chosen pod and each later event, from any goroutine.
 	Say func(string)
+
+	checkTimeout time.Duration // for tests; zero means defaultCheckTimeout
 }
 
 type forwarder struct {
@@ -80,11 +83,15 @@ func (f *forwarder) run() error {
 		return err
 	}
 	var lines strings.Builder
+	var chosen []string
 	for _, target := range f.Targets {
 		t := &tracker{Target: target, f: f}
 		to, err := f.await(t)
 		if err != nil {
 			return err
+		}
+		if line := fmt.Sprintf("%s: forwarding to pod %s%s", target, to.pod, to.remark); t.kind != pods && !slices.Contains(chosen, line) {
+			chosen = append(chosen, line)
 		}
 		for i, p := range t.ports {
 			if p.local == sameAsRemote {
@@ -104,6 +111,9 @@ func (f *forwarder) run() error {
 	if _, err := io.WriteString(f.Out, lines.String()); err != nil {
 		return err
 	}
+	for _, line := range chosen { // afterwards: scripts read the first line, also after 2>&1
+		f.say("%s", line)
+	}
 	<-f.ctx.Done()
 	return nil
 }
@@ -112,9 +122,9 @@ func (f *forwarder) run() error {
 // shows whether the user may forward. It waits for a ready pod, and for a limit to allow it.
 // An API server that is lost during that wait does not end it.
 func (f *forwarder) await(t *tracker) (*destination, error) {
-	waiting, cancel := context.WithTimeout(f.ctx, f.PodTimeout)
-	defer cancel()
+	var deadline time.Time
 	for began := false; ; began = true {
+		final := began && time.Now().After(deadline) // the tracker now accepts a pod that is not ready
 		to, err := t.destination(f.ctx)
 		if err == nil {
 			var e *entry
@@ -128,9 +138,10 @@ func (f *forwarder) await(t *tracker) (*destination, error) {
 			return nil, err
 		}
 		if !began {
+			deadline = time.Now().Add(f.PodTimeout)
 			f.say("%s: %v; waiting up to %v", t.Target, err, f.PodTimeout)
 		}
-		if !pause(waiting) {
+		if final || !pause(f.ctx) {
 			return nil, fmt.Errorf("%s: %w after %v (--pod-running-timeout)", t.Target, err, f.PodTimeout)
 		}
 	}

@@ -8,146 +8,98 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strconv"
+	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
-	"k8s.io/apimachinery/pkg/util/intstr"
 )
 
 var errNoPod = errors.New("no pod is ready")
 
-// pod has the fields of a core/v1 Pod that matter here.
-type pod struct {
-	Metadata struct {
-		Name, UID         string
-		Labels            labels.Set
-		CreationTimestamp string // RFC 3339 in UTC, which sorts as text
-		DeletionTimestamp string
-	}
-	Spec struct {
-		Containers, InitContainers []struct{ Ports []declaredPort }
-	}
-	Status struct {
-		Phase      string
-		Conditions []condition
-	}
-}
-
-type condition struct{ Type, Status string }
-
-// declaredPort is a port of a container or of a service.
-type declaredPort struct {
-	Name, Protocol      string
-	ContainerPort, Port int
-	TargetPort          intstr.IntOrString
-}
-
-func (d declaredPort) number() int { return max(d.ContainerPort, d.Port) }
-
 // owner has the fields of a service or a workload that matter here.
 type owner struct {
 	Spec struct {
-		Selector  json.RawMessage
-		ClusterIP string
-		Ports     []declaredPort
+		Selector json.RawMessage
+		// Of a service:
+		ClusterIP                string
+		Ports                    []declaredPort
+		PublishNotReadyAddresses bool
+		// Of a stateful set:
+		Replicas int
+		Ordinals struct{ Start int }
 	}
 }
 
-func (p *pod) ready() bool {
-	return p.Status.Phase == "Running" && p.Metadata.DeletionTimestamp == "" &&
-		slices.Contains(p.Status.Conditions, condition{"Ready", "True"})
+// serving reports whether a pod takes its owner's traffic.
+func (o *owner) serving(p *pod) bool {
+	return p.running() && !p.terminating() && (p.ready() || o.Spec.PublishNotReadyAddresses)
 }
 
-func (p *pod) ports() (all []declaredPort) {
-	for _, c := range slices.Concat(p.Spec.Containers, p.Spec.InitContainers) {
-		all = append(all, c.Ports...)
-	}
-	return all
+// scaledAway reports whether a stateful set will not create the named pod again. A set without
+// replicas has only been stopped.
+func (o *owner) scaledAway(name string) bool {
+	ordinal, err := strconv.Atoi(name[strings.LastIndex(name, "-")+1:])
+	first := o.Spec.Ordinals.Start
+	return err != nil || o.Spec.Replicas > 0 && (ordinal < first || ordinal >= first+o.Spec.Replicas)
 }
 
 // A destination is the pod that a target leads to.
 type destination struct {
 	pod, uid string
+	serving  bool   // see owner.serving
+	remark   string // for the user, if the pod is terminating or not ready
 	// For each of the target's ports: its number at the target, and in the pod. They differ
 	// only for a service.
 	numbers, podPorts []int
 }
 
-// lookup finds the target's destination. It stays with the current pod while that is fit.
+// lookup finds the target's destination. last is the previous one, or the zero value. If
+// patient is set, lookup returns errNoPod rather than change to a pod that is not serving.
 // Its requests are among those of kubectl port-forward, so that the same rights suffice.
-func (a *api) lookup(ctx context.Context, t Target, current string) (*destination, error) {
+func (a *api) lookup(ctx context.Context, t Target, last destination, patient bool) (*destination, error) {
 	var o owner
 	if t.kind != nil && t.kind != pods {
 		if err := a.get(ctx, a.url(t.kind, t.name), &o); err != nil {
 			return nil, err
 		}
 	}
-	var servicePorts []declaredPort
+	d := &destination{}
+	wanted := slices.Clone(t.ports)
 	if t.kind == services { // before the pod, so that a wrong port is not waited for
-		for _, want := range t.ports {
-			found, err := findPort(o.Spec.Ports, want, "Service", t.name)
+		for i, want := range t.ports {
+			found, err := o.servicePort(want, t.name)
 			if err != nil {
 				return nil, err
 			}
-			servicePorts = append(servicePorts, found)
+			d.numbers, wanted[i] = append(d.numbers, found.Port), o.targetPort(found)
 		}
 	}
-	p, err := a.findPod(ctx, t, &o, current)
+	p, err := a.findPod(ctx, t, &o, last, patient)
 	if err != nil {
 		return nil, err
 	}
-	d := &destination{pod: p.Metadata.Name, uid: p.Metadata.UID}
-	for i, want := range t.ports {
-		if t.kind == services {
-			want = targetPort(servicePorts[i], o.Spec.ClusterIP == "None")
+	d.pod, d.uid, d.serving = p.Metadata.Name, p.Metadata.UID, o.serving(p)
+	if p.terminating() {
+		d.remark = ", which is terminating"
+	} else if !p.ready() {
+		d.remark = ", which is not ready"
+	}
+	for _, want := range wanted {
+		number, err := p.portNumber(want)
+		if err == nil && t.kind != services {
+			d.numbers = append(d.numbers, number)
+			_, err = declaration(number, portsOf(p.Spec.Containers))
 		}
-		found, err := findPort(p.ports(), want, "Pod", d.pod)
 		if err != nil {
 			return nil, err
 		}
-		d.podPorts = append(d.podPorts, found.number())
-		if t.kind == services {
-			found = servicePorts[i]
-		}
-		d.numbers = append(d.numbers, found.number())
+		d.podPorts = append(d.podPorts, number)
 	}
 	return d, nil
 }
 
-// targetPort is the pod's port behind a service's. Like kubectl, it ignores the targetPort of
-// a headless service, whose clients connect to the pods directly.
-func targetPort(d declaredPort, headless bool) port {
-	if headless || d.TargetPort == (intstr.IntOrString{}) {
-		return port{number: d.Port}
-	}
-	return port{number: int(d.TargetPort.IntVal), name: d.TargetPort.StrVal}
-}
-
-// findPort returns the TCP port with the wanted name or number. A pod need not declare the
-// numbers that it listens on.
-func findPort(declared []declaredPort, want port, kind, name string) (declaredPort, error) {
-	var other *declaredPort
-	for _, d := range declared {
-		if want.name != "" && d.Name != want.name || want.name == "" && d.number() != want.number {
-			continue
-		}
-		if d.Protocol == "TCP" || d.Protocol == "" {
-			return d, nil
-		}
-		other = &d
-	}
-	switch {
-	case other != nil:
-		return *other, fmt.Errorf("%s protocol is not supported for %d", other.Protocol, other.number())
-	case want.name != "":
-		return declaredPort{}, fmt.Errorf("%s '%s' does not have a named port '%s'", kind, name, want.name)
-	case kind == "Service":
-		return declaredPort{}, fmt.Errorf("%s %s does not have a service port %d", kind, name, want.number)
-	}
-	return declaredPort{ContainerPort: want.number}, nil
-}
-
-func (a *api) findPod(ctx context.Context, t Target, o *owner, current string) (*pod, error) {
+func (a *api) findPod(ctx context.Context, t Target, o *owner, last destination, patient bool) (*pod, error) {
 	if t.kind == pods {
 		return a.namedPod(ctx, t.name)
 	}
@@ -155,14 +107,22 @@ func (a *api) findPod(ctx context.Context, t Target, o *owner, current string) (
 	if err != nil {
 		return nil, err
 	}
-	if current != "" { // spares the list of a large workload
-		var p pod
-		err := a.get(ctx, a.url(pods, current), &p)
-		if err == nil && p.ready() && selector.Matches(p.Metadata.Labels) {
-			return &p, nil
-		}
-		if err != nil && !hasCode(err, http.StatusNotFound) {
+	if last.pod != "" { // spares the list of a large workload
+		var current pod
+		var candidates []*pod
+		switch err := a.get(ctx, a.url(pods, last.pod), &current); {
+		case err != nil && !hasCode(err, http.StatusNotFound):
 			return nil, err
+		case err == nil && selector.Matches(current.Metadata.Labels):
+			candidates = append(candidates, &current)
+		}
+		// The members of a stateful set are not interchangeable: db-1 may be a read-only replica.
+		pinned := t.kind == statefulSets && !o.scaledAway(last.pod)
+		if p := o.choose(candidates, last.uid, patient); p != nil && (pinned || o.serving(p)) {
+			return p, nil
+		}
+		if pinned {
+			return nil, fmt.Errorf("%w (staying with %s)", errNoPod, last.pod)
 		}
 	}
 	u := a.url(pods)
@@ -171,28 +131,37 @@ func (a *api) findPod(ctx context.Context, t Target, o *owner, current string) (
 	if err := a.get(ctx, u, &list); err != nil {
 		return nil, err
 	}
-	var newest *pod // in a rollout, the older pods go next
-	for _, p := range list.Items {
-		if p != nil && p.ready() && (newest == nil || p.Metadata.CreationTimestamp > newest.Metadata.CreationTimestamp) {
-			newest = p
-		}
+	candidates := slices.DeleteFunc(list.Items, func(p *pod) bool { return p == nil })
+	slices.SortFunc(candidates, kubectlOrder)
+	if p := o.choose(candidates, last.uid, patient); p != nil {
+		return p, nil
 	}
-	if newest == nil {
-		return nil, fmt.Errorf("%w (of %d with the labels %s)", errNoPod, len(list.Items), printable(selector.String()))
-	}
-	return newest, nil
+	return nil, fmt.Errorf("%w (of %d with the labels %s)", errNoPod, len(candidates), printable(selector.String()))
 }
 
-// namedPod does not ask for readiness: people forward to a pod to learn why it is not ready.
+// choose returns the first serving pod. If there is none, it stays with the current pod unless
+// that is terminating, or else takes the first running pod, as kubectl does. It may return nil.
+func (o *owner) choose(candidates []*pod, currentUID string, patient bool) *pod {
+	for _, suitable := range []func(*pod) bool{
+		o.serving,
+		func(p *pod) bool { return p.Metadata.UID == currentUID && p.running() && !p.terminating() },
+		func(p *pod) bool { return p.running() && !patient },
+	} {
+		if i := slices.IndexFunc(candidates, suitable); i >= 0 {
+			return candidates[i]
+		}
+	}
+	return nil
+}
+
+// namedPod accepts any running pod: people forward to a pod to learn why it is not ready, or
+// does not terminate.
 func (a *api) namedPod(ctx context.Context, name string) (*pod, error) {
 	var p pod
 	if err := a.get(ctx, a.url(pods, name), &p); err != nil {
 		return nil, err
 	}
-	if p.Metadata.DeletionTimestamp != "" {
-		p.Status.Phase = "Terminating"
-	}
-	if p.Status.Phase != "Running" {
+	if !p.running() {
 		return nil, fmt.Errorf("unable to forward port because pod is not running. Current status=%s", p.Status.Phase)
 	}
 	return &p, nil

@@ -40,6 +40,13 @@ type session struct {
 	spdy     httpstream.Connection
 	requests atomic.Int64
 	reported sync.Once // its loss
+
+	// See blocked.go.
+	checkTimeout time.Duration
+	delivering   atomic.Int32 // writes to clients that are under way
+	checked      atomic.Bool  // a check was scheduled at some time
+	checkDue     atomic.Bool  // a check is scheduled and has not begun
+	blocked      atomic.Bool  // a check has closed the session
 }
 
 // upgrade opens a session as kubectl does: in a WebSocket, or as plain SPDY if that is
@@ -75,7 +82,7 @@ func (a *api) handshake(ctx context.Context, pod string, over func(*http.Request
 		_ = raw.Close()
 		return nil, err
 	}
-	return &session{raw: raw, spdy: conn}, nil
+	return &session{raw: raw, spdy: conn, checkTimeout: a.checkTimeout}, nil
 }
 
 func overWebSocket(req *http.Request, dial dialFunc) (httpstream.Connection, error) {
@@ -189,14 +196,19 @@ func (s *session) open(ctx context.Context, port int, patience time.Duration) (s
 	case <-s.spdy.CloseChan():
 		return streams{}, errLost
 	case <-time.After(patience):
+		if s.checked.Load() {
+			s.scheduleCheck()
+		}
 		return streams{}, errStalled
 	case <-ctx.Done():
 		return streams{}, ctx.Err()
 	}
 }
 
+func (s *session) nextRequestID() string { return strconv.FormatInt(s.requests.Add(1), 10) }
+
 func (s *session) create(port int) (p streams, err error) {
-	id := strconv.FormatInt(s.requests.Add(1), 10)
+	id := s.nextRequestID()
 	header := func(streamType string) http.Header {
 		return http.Header{"Streamtype": {streamType}, "Port": {strconv.Itoa(port)}, "Requestid": {id}}
 	}

@@ -15,7 +15,13 @@ func TestTargetsLeadToTheirPorts(t *testing.T) {
 	c := newCluster(t)
 	c.setPod("web-2", "web", "Running", "False", "")
 	c.setPod("web-3", "web", "Running", "True", "2026-01-01T00:00:00Z")
-	c.setPod("web-0", "web", "Running", "True", "")
+	c.setPod("web-4", "web", "Running", "True", "")
+	c.set("pods/dns", `{"metadata":{"name":"dns","uid":"dns","labels":{"app":"dns"}},"status":{"phase":"Running"},"spec":{
+		"containers":[{"ports":[{"name":"dns","containerPort":53,"protocol":"UDP"},{"containerPort":53,"protocol":"TCP"},
+			{"containerPort":54,"protocol":"UDP"},{"name":"sctp","containerPort":55,"protocol":"SCTP"}]}],
+		"initContainers":[{"ports":[{"name":"sidecar","containerPort":56}]}]}}`)
+	c.set("services/dns", `{"spec":{"selector":{"app":"dns"},"ports":[{"name":"dns","port":5,"protocol":"UDP","targetPort":53},
+		{"port":5,"protocol":"TCP","targetPort":53},{"port":6,"protocol":"TCP","targetPort":54},{"port":7,"protocol":"SCTP"}]}}`)
 	c.set("services/headless", `{"spec":{"clusterIP":"None","selector":{"app":"web"},"ports":[{"port":80,"targetPort":8080}]}}`)
 	c.set("/api/v1/namespaces/ns/replicationcontrollers/w", `{"spec":{"selector":{"app":"web"}}}`)
 	c.set("/apis/batch/v1/namespaces/ns/jobs/w", `{"spec":{"selector":{"matchExpressions":[{"key":"app","operator":"In","values":["web"]}]}}}`)
@@ -27,6 +33,9 @@ func TestTargetsLeadToTheirPorts(t *testing.T) {
 		"svc/web :80": "web-1:8080", "service/web :http": "web-1:8080", "services/web :81": "web-1:8081", "svc/web :82": "web-1:82",
 		"svc/headless :80": "web-1:80", "Deployment.apps/w :main": "web-1:8080", "deployments.v1.apps/w :7": "web-1:7",
 		"rs/w :7": "web-1:7", "sts/w :7": "web-1:7", "ds/w :7": "web-1:7", "job.batch/w :7": "web-1:7", "rc/w :7": "web-1:7",
+		"deploy.app/w :7": "web-1:7", "pods.v1./web-1 :7": "web-1:7", "web-3 :7": "web-3:7",
+		"dns :dns": "dns:53", "dns :sctp": "dns:55", "dns :sidecar": "dns:56",
+		"svc/dns :dns": "dns:53", "svc/dns :6": "dns:54", "svc/dns :7": "dns:7",
 	} {
 		f := c.forward(args)
 		_, port, _ := strings.Cut(want, ":")
@@ -42,7 +51,8 @@ func TestTargetsLeadToTheirPorts(t *testing.T) {
 func TestBadInputFailsAtTheStart(t *testing.T) {
 	c := newCluster(t)
 	c.setPod("pending", "idle", "Pending", "False", "")
-	c.setPod("leaving", "idle", "Running", "True", "now")
+	c.setPod("done", "idle", "Succeeded", "False", "")
+	c.set("pods/udp", `{"spec":{"containers":[{"ports":[{"containerPort":54,"protocol":"UDP"}]}]},"status":{"phase":"Running"}}`)
 	c.set("services/external", `{"spec":{"ports":[{"port":80}]}}`)
 	c.set("services/garbled", `{`)
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
@@ -74,7 +84,7 @@ func TestBadInputFailsAtTheStart(t *testing.T) {
 		"svc/external :80":    "service/external is defined without a selector",
 		"svc/garbled :80":     "read /api/v1/namespaces/ns/services/garbled",
 		"pending :1":          "pod is not running. Current status=Pending",
-		"leaving :1":          "Current status=Terminating",
+		"udp :54":             "UDP protocol is not supported for 54",
 		"-lapp=idle :1":       "selector app=idle: no pod is ready (of 2 with the labels app=idle) after 1ms",
 		"web-1 :1 " + port:    "unable to listen on port " + port,
 		"svc/taken p":         "unable to listen on port " + port,

@@ -2,6 +2,7 @@ package portforward
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"time"
 
@@ -16,6 +17,8 @@ const (
 	// A destination younger than usableFor is used if its lookup takes over slowLookup.
 	usableFor  = 5 * time.Second
 	slowLookup = 500 * time.Millisecond
+	// firstLookupTimeout leaves time for a login in a browser, and for a slow API server.
+	firstLookupTimeout = 5 * time.Minute
 )
 
 var lookingUp = guard.At("forward: pod lookup")
@@ -28,6 +31,7 @@ type tracker struct {
 	mu      sync.Mutex
 	last    *destination // nil until the first success
 	checked time.Time    // when last was confirmed; zero if it is in doubt
+	podless time.Time    // since when lookups have found no pod; zero after a success
 	running *lookupCall
 	waiting bool // a failure has been reported, and no success since
 }
@@ -47,7 +51,7 @@ func (t *tracker) destination(ctx context.Context) (*destination, error) {
 		return last, nil
 	}
 	if t.running == nil {
-		t.running = t.begin(last)
+		t.running = t.begin()
 	}
 	call := t.running
 	t.mu.Unlock()
@@ -66,28 +70,42 @@ func (t *tracker) destination(ctx context.Context) (*destination, error) {
 	}
 }
 
-// begin starts a lookup, which outlives the connection that asked for it.
-func (t *tracker) begin(last *destination) *lookupCall {
+// begin starts a lookup, which outlives the connection that asked for it. The caller holds mu.
+func (t *tracker) begin() *lookupCall {
 	call := &lookupCall{done: make(chan struct{}), err: guard.ErrPanicked}
-	var current string
-	if last != nil {
-		current = last.pod
+	last, timeout, patient := destination{}, firstLookupTimeout, t.patient()
+	if t.last != nil {
+		last, timeout = *t.last, requestTimeout
 	}
 	lookingUp.Join(&t.f.work, func() {
-		call.to, call.err = t.f.api.lookup(t.f.ctx, t.Target, current)
-		if call.err == nil && last != nil && call.to.uid != last.uid {
-			t.f.say("%s: now forwarding to pod %s", t.Target, call.to.pod)
+		ctx, cancel := context.WithTimeout(t.f.ctx, timeout)
+		defer cancel()
+		call.to, call.err = t.f.api.lookup(ctx, t.Target, last, patient)
+		if call.err == nil && last.pod != "" && call.to.uid != last.uid {
+			t.f.say("%s: now forwarding to pod %s%s", t.Target, call.to.pod, call.to.remark)
 		}
 	}, func() {
 		t.mu.Lock()
 		t.running, t.checked = nil, time.Time{}
 		if call.err == nil {
-			t.last, t.checked = call.to, time.Now()
+			t.last, t.checked, t.podless = call.to, time.Now(), time.Time{}
+		} else if errors.Is(call.err, errNoPod) && t.podless.IsZero() {
+			t.podless = time.Now()
 		}
 		t.mu.Unlock()
 		close(call.done)
 	})
 	return call
+}
+
+// patient reports whether to wait for a serving pod rather than take one that merely runs. A pod
+// that is starting, or that replaces a serving one, gets PodTimeout to become ready. The caller
+// holds mu.
+func (t *tracker) patient() bool {
+	if t.podless.IsZero() {
+		return t.last != nil && t.last.serving
+	}
+	return (t.last == nil || t.last.serving) && time.Since(t.podless) < t.f.PodTimeout
 }
 
 // doubt makes the next connection look the destination up.

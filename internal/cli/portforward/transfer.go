@@ -1,0 +1,143 @@
+package portforward
+
+import (
+	"errors"
+	"io"
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/kuberelay/kuberelay/internal/run/guard"
+)
+
+const (
+	// verdictWithin bounds the wait for the error stream after the data has ended.
+	verdictWithin = 5 * time.Second
+	// flushPatience is how long a client may read nothing after the pod's side has ended.
+	flushPatience = time.Minute
+	flushPoll     = 20 * time.Millisecond
+)
+
+var errAborted = errors.New("the pod's node gave no reason")
+
+var (
+	sending        = guard.At("forward: to the pod")
+	readingVerdict = guard.At("forward: error stream")
+)
+
+// A transfer copies between a client and the streams of its link.
+type transfer struct {
+	link
+	client *net.TCPConn
+	work   sync.WaitGroup
+
+	delivered    bool        // the client was sent data
+	clientClosed atomic.Bool // the client has sent all of its data
+	clientGone   atomic.Bool // the client's connection has failed
+	podEnded     atomic.Bool // the node has ended the data stream
+	unanswered   atomic.Bool // the client's data is more recent than the pod's
+}
+
+// run copies in both directions until the pod or the client ends the connection. A client
+// that leaves is no error.
+func (c *transfer) run() error {
+	defer c.entry.discard(c.streams)
+	verdict := make(chan []byte, 1)
+	readingVerdict.Join(&c.work, func() {
+		message, _ := io.ReadAll(io.LimitReader(c.errors, maxErrorBytes)) // a stream's only error is EOF
+		verdict <- message
+		_ = c.errors.Reset()
+	}, func() { close(verdict) })
+	sending.Join(&c.work, c.send)
+
+	if _, err := io.Copy(writerFunc(c.toClient), c.data); err != nil {
+		sending.Join(&c.work, c.abandon) // waits if the session is blocked
+	}
+	c.podEnded.Store(true)
+	// A stream reads the same after an orderly end, a reset and the loss of its session.
+	var message []byte
+	select {
+	case message = <-verdict:
+	case <-time.After(verdictWithin):
+	}
+	// A node also stops reading after an orderly end, which matters if the client was sending.
+	if len(message) > 0 || c.unanswered.Load() && !c.clientClosed.Load() && !c.clientGone.Load() {
+		c.entry.scheduleCheck()
+	}
+	switch {
+	case c.clientGone.Load():
+		return nil
+	case len(message) > 0:
+		return errors.New(string(message))
+	case c.entry.blocked.Load():
+		return errBlocked
+	case c.entry.lost():
+		return errLost
+	}
+	// Only the node's reset finishes a stream that was not ended here. A node that closes
+	// a session resets its streams first.
+	if s, ok := c.data.(interface{ IsFinished() bool }); ok && s.IsFinished() && !c.clientClosed.Load() && !c.clientGone.Load() {
+		return errAborted
+	}
+	return nil
+}
+
+// send copies from the client to the pod.
+func (c *transfer) send() {
+	if _, err := io.Copy(writerFunc(c.toPod), c.client); err != nil {
+		c.abandon()
+		return
+	}
+	c.clientClosed.Store(true)
+	_ = c.data.Close() // the client may still read
+}
+
+// abandon tells the node that the client has gone.
+func (c *transfer) abandon() {
+	c.clientGone.Store(true)
+	_ = c.data.Reset()
+}
+
+// toPod drops the data once the pod's side has ended, because some clients begin to read only
+// when they have written everything.
+func (c *transfer) toPod(p []byte) (int, error) {
+	if !c.podEnded.Load() {
+		c.unanswered.Store(true)
+		_, _ = c.data.Write(p) // the other direction reports a lost session
+	}
+	return len(p), nil
+}
+
+func (c *transfer) toClient(p []byte) (int, error) {
+	c.delivered = true
+	c.unanswered.Store(false)
+	c.entry.delivering.Add(1)
+	defer c.entry.delivering.Add(-1)
+	return c.client.Write(p)
+}
+
+// finish closes the client's connection, in order or with a reset, once the client has received
+// all data: a reset discards what the kernel has not sent yet. Closing a socket to which the
+// client still writes causes a reset, too.
+func (c *transfer) finish(inOrder bool) {
+	if inOrder {
+		_ = c.client.SetLinger(-1)
+		_ = c.client.CloseWrite()
+	}
+	for last, progress := 0, time.Now(); time.Since(progress) < flushPatience; time.Sleep(flushPoll) {
+		n := unsent(c.client)
+		if n == 0 {
+			break
+		}
+		if n != last {
+			last, progress = n, time.Now()
+		}
+	}
+	_ = c.client.Close()
+	c.work.Wait()
+}
+
+type writerFunc func([]byte) (int, error)
+
+func (f writerFunc) Write(p []byte) (int, error) { return f(p) }

@@ -38,6 +38,7 @@ type keeper struct {
 	reloading chan struct{}   // full while files are read, for up to a second; before mu
 	seen      filestate.State // guarded by reloading: the files of the last good load
 	trouble   string          // guarded by reloading: why they cannot be read now
+	withheld  bool            // guarded by reloading: the last load ended with a [withheldError]
 
 	mu           sync.Mutex // guards what follows
 	due          []func()   // calls of hooks and listeners, in order

@@ -28,10 +28,19 @@ func (k *keeper) bounded(v source.Validity, expiry time.Time) source.Validity {
 	return v
 }
 
+// withheldError is returned by a load that could read the files, but does not want them used, and
+// has said so itself. The load is repeated at every poll.
+type withheldError interface {
+	error
+	// Withholds reports whether a token file must not be read again either.
+	Withholds(tokenFile string) bool
+}
+
 // keep leaves the current state in place in spite of err, and limits a credential whose file is
 // missing.
 func (k *keeper) keep(err error) {
-	if reason := reloadProblem(err); reason != k.trouble {
+	withheld, isWithheld := errors.AsType[withheldError](err)
+	if reason := reloadProblem(err); !isWithheld && reason != k.trouble {
 		k.trouble = reason
 		k.log.Warn("cannot read the "+k.subject+" again; still using the last one", zap.String("reason", reason))
 		k.refreshed("error")
@@ -39,6 +48,9 @@ func (k *keeper) keep(err error) {
 	k.mu.Lock()
 	s, missingSince := k.loaded.source, k.missingSince
 	k.mu.Unlock()
+	if isWithheld && withheld.Withholds(s.TokenFile) {
+		return
+	}
 	gone := k.rules.failClosed && isMissingFile(err)
 	var token *source.Credential
 	if s.TokenFile != "" {

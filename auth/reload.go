@@ -27,10 +27,11 @@ func (k *keeper) reload(ctx context.Context, forced bool) {
 
 	main := k.files()
 	now := filestate.LookQuietly(ctx, k.watched(main))
-	if !forced && k.trouble == "" && k.seen.Unchanged(&now) {
+	if !forced && k.trouble == "" && !k.withheld && k.seen.Unchanged(&now) {
 		return
 	}
 	l, err := k.read(main, &now)
+	_, k.withheld = errors.AsType[withheldError](err)
 	if err != nil {
 		k.keep(err)
 		return

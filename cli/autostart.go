@@ -23,7 +23,7 @@ for the context at the first request. Only your own user ID can use that port.
 
 The kubeconfig gets a context NAME-kuberelay that points at the port. If NAME
 was the current context, the new one becomes current. Keep NAME: the proxy uses
-it.
+it, and follows it as kubectl would, also to another cluster.
 
 The proxy has no terminal: when a login has ended, run kuberelay login, or
 kubectl with the original context. It gets this shell's PATH, HTTPS_PROXY and

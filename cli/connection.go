@@ -14,7 +14,9 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
 
+	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/kube/hosts"
+	"github.com/kuberelay/kuberelay/internal/kube/pin"
 )
 
 // connection holds kubectl's connection flags and loads the kubeconfig with them.
@@ -26,7 +28,9 @@ type connection struct {
 	userExtra  []string
 	kuberc     string
 
-	piped atomic.Pointer[api.Config] // see loader
+	piped   atomic.Pointer[api.Config] // see loader
+	context pin.Context
+	pinned  bool // loads go through context
 
 	missing atomic.Pointer[string] // see warnings
 	absent  atomic.Bool            // the last load found no kubeconfig at all
@@ -59,13 +63,29 @@ func (c *connection) addFlags(fs, ignored *pflag.FlagSet) {
 	timeout.BindStringFlag(ignored, &c.overrides.Timeout)
 }
 
+// configure returns the configuration of a daemon for the kubeconfig, and warnings for the user.
+// Unless the flags follow the kubeconfig, every later load has the context of the first.
+func (c *connection) configure(flags config.ProxyFlags) (*config.Configuration, []string, error) {
+	c.pinned = !flags.FollowKubeconfig
+	return flags.Configuration(config.Connection{Load: c.load, Files: c.files, Hosts: c.hosts})
+}
+
+// loader returns what reads the kubeconfig files.
+func (c *connection) loader() clientcmd.ClientConfigLoader {
+	files := loader{c.rules(), &c.piped}
+	if c.pinned {
+		return c.context.Loader(files, &c.overrides)
+	}
+	return files
+}
+
 // load reads the files again. See config.Connection.
 func (c *connection) load() (*rest.Config, error) {
 	overrides, err := c.effective()
 	if err != nil {
 		return nil, err
 	}
-	loaded, err := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(loader{c.rules(), &c.piped}, overrides).ClientConfig()
+	loaded, err := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(c.loader(), overrides).ClientConfig()
 	if err != nil {
 		return nil, err
 	}
@@ -84,7 +104,7 @@ func (c *connection) hosts() ([]string, error) {
 	if c.overrides.ClusterInfo.Server != "" {
 		return nil, nil // the list belongs to the server that --server replaces
 	}
-	k, err := loader{c.rules(), &c.piped}.Load()
+	k, err := c.loader().Load()
 	if err != nil {
 		return nil, err
 	}

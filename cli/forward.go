@@ -115,12 +115,12 @@ func completeTarget(_ *cobra.Command, _ []string, begun string) (types []string,
 
 // runForward forwards through a daemon that only this process can reach, until a signal.
 func runForward(s streams, flags config.ProxyFlags, conn *connection, o portforward.Options, warnings []string) error {
-	cfg, more, err := flags.Configuration(config.Connection{Load: conn.load, Files: conn.files, Hosts: conn.hosts})
+	cfg, more, err := conn.configure(flags)
 	if err != nil {
 		return err
 	}
 	if o.Namespace = conn.overrides.Context.Namespace; o.Namespace == "" {
-		kubeconfig := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(loader{conn.rules(), &conn.piped}, &conn.overrides)
+		kubeconfig := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(conn.loader(), &conn.overrides)
 		if o.Namespace, _, err = kubeconfig.Namespace(); clientcmd.IsEmptyConfig(err) {
 			o.Namespace = "default"
 		} else if err != nil {
@@ -132,6 +132,7 @@ func runForward(s streams, flags config.ProxyFlags, conn *connection, o portforw
 		return err
 	}
 	defer restore()
+	conn.context.LogTo(log)
 
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()

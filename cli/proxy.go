@@ -31,8 +31,11 @@ that the cluster names in the endpoints of its Service default/kubernetes. Each
 is checked for health; when one fails, requests go to the others.
 
 The kubeconfig and the token and certificate files that it names are read again
-when they change. SIGTERM, SIGINT and SIGHUP let requests in flight finish
-within the grace period; a second one ends the process at once.`
+when they change, but the proxy keeps the context and the cluster that it
+started with. To switch, restart it, or use --follow-kubeconfig.
+
+SIGTERM, SIGINT and SIGHUP let requests in flight finish within the grace
+period; a second one ends the process at once.`
 
 // The command's name stands for COMMAND.
 const proxyExample = `# Serve the API servers of the current context's cluster on 127.0.0.1:8001
@@ -76,6 +79,7 @@ func newProxy(s streams) *cobra.Command {
 			if activated && slices.ContainsFunc([]string{"address", "port", "unix-socket"}, cmd.Flags().Changed) {
 				return &usageError{cmd, errors.New("with --socket-activation, the socket unit has the address: leave out --address, --port and --unix-socket")}
 			}
+			flags.FollowKubeconfig = followsKubeconfig(cmd.Flags())
 			warnings := ignored.warnings()
 			if len(args) > 0 {
 				warnings = append(warnings, fmt.Sprintf("arguments have no effect, as with kubectl proxy: %q", args))
@@ -91,10 +95,17 @@ func newProxy(s streams) *cobra.Command {
 	})
 	addGroup(cmd, "Upstream Options", func(fs *pflag.FlagSet) { addUpstreamFlags(fs, &flags) })
 	addGroup(cmd, "Observability Options", func(fs *pflag.FlagSet) { addObservabilityFlags(fs, &flags) })
-	addGroup(cmd, "Connection Options, as of kubectl", func(fs *pflag.FlagSet) { conn.addFlags(fs, cmd.Flags()) })
+	addGroup(cmd, "Connection Options, same as kubectl", func(fs *pflag.FlagSet) { conn.addFlags(fs, cmd.Flags()) })
 	ignored.add(cmd.Flags())
 	completeProxyFlags(cmd, &conn)
 	return cmd
+}
+
+// followsKubeconfig returns the value of --follow-kubeconfig. Its default is true for the command
+// line of autostart's units, whose proxy stands in for kubectl --context.
+func followsKubeconfig(fs *pflag.FlagSet) bool {
+	on := func(name string) bool { return fs.Lookup(name).Value.String() == "true" }
+	return on("follow-kubeconfig") || !fs.Changed("follow-kubeconfig") && on("socket-activation") && fs.Changed("context")
 }
 
 func addServingFlags(fs *pflag.FlagSet, f *config.ProxyFlags) {
@@ -102,7 +113,7 @@ func addServingFlags(fs *pflag.FlagSet, f *config.ProxyFlags) {
 	fs.IntVarP(&f.Port, "port", "p", f.Port, "The port on which to serve. Set to 0 to pick a random port.")
 	fs.StringVarP(&f.UnixSocket, "unix-socket", "u", f.UnixSocket, "Unix socket on which to serve, instead of a port. @NAME is a socket in Linux's abstract namespace.")
 	fs.StringVar(&f.APIPrefix, "api-prefix", f.APIPrefix, "Prefix to serve the proxied API under. It is not part of the path that reaches the API server, unless it begins with /api.")
-	fs.BoolVar(&f.AppendServerPath, "append-server-path", f.AppendServerPath, "If true, puts the path of the kubeconfig's server URL before the path of each request.")
+	fs.BoolVar(&f.AppendServerPath, "append-server-path", f.AppendServerPath, "If true, puts the path of the kubeconfig's server URL before the path of each request. The path /clusters/NAME of a kuberelay host is put there in any case.")
 	fs.StringVarP(&f.StaticDir, "www", "w", f.StaticDir, "Also serve static files from the given directory under the specified prefix.")
 	fs.StringVarP(&f.StaticPrefix, "www-prefix", "P", f.StaticPrefix, "Prefix to serve static files under, if a static file directory is specified.")
 	fs.StringVar(&f.AcceptHosts, "accept-hosts", f.AcceptHosts, "Comma-separated regular expressions for hosts that the proxy should accept: the host that a request names, not the client's address.")
@@ -118,6 +129,7 @@ func addServingFlags(fs *pflag.FlagSet, f *config.ProxyFlags) {
 func addServerFlags(fs *pflag.FlagSet, f *config.ProxyFlags) {
 	fs.StringSliceVar(&f.Servers, "servers", f.Servers, "URLs of further API servers of the same cluster, verified with the kubeconfig's certificate authority. Comma-separated; can be repeated.")
 	fs.BoolVar(&f.DiscoverServers, "discover-servers", f.DiscoverServers, "If true, also use the API servers that the cluster lists in the endpoints of its Service default/kubernetes, or the other hosts of a kuberelay server. Unreachable ones do no harm.")
+	fs.BoolVar(&f.FollowKubeconfig, "follow-kubeconfig", f.FollowKubeconfig, "If true, go wherever the kubeconfig leads after a change, such as kubectl config use-context, even to another cluster. If false, keep the context and the cluster of the start.")
 	fs.StringVar(&f.Policy, "policy", f.Policy, "How API servers are chosen. One of ("+strings.Join(config.Policies(), "|")+"). sticky stays with one server while it is healthy and not overloaded.")
 }
 
@@ -168,7 +180,7 @@ func (u *ignoredFlags) warnings() []string {
 // runProxy serves until a signal stops it. Warnings come before the line on standard
 // output, as with kubectl proxy.
 func runProxy(s streams, flags config.ProxyFlags, conn *connection, activated bool, warnings []string) error {
-	cfg, more, err := flags.Configuration(config.Connection{Load: conn.load, Files: conn.files, Hosts: conn.hosts})
+	cfg, more, err := conn.configure(flags)
 	if err != nil {
 		return err
 	}
@@ -180,6 +192,7 @@ func runProxy(s streams, flags config.ProxyFlags, conn *connection, activated bo
 		return err
 	}
 	defer restore()
+	conn.context.LogTo(log)
 	traces := newTraces(log)
 	p := program{
 		config: cfg, log: log,

@@ -175,6 +175,10 @@ type Connection struct {
 	// Hosts reads the URLs in the extension kuberelay/hosts of the kubeconfig's cluster. Nil
 	// means none.
 	Hosts func() ([]string, error)
+
+	// Pinned keeps the cluster to which Load leads when the daemon is built: a later result
+	// is used only if it leads to the same cluster. Otherwise every result is used.
+	Pinned bool
 }
 
 // DiscoveryMode is how more API servers of a cluster are found.
@@ -294,7 +298,7 @@ type Listener struct {
 	StaticPrefix string `yaml:"staticPrefix"`
 
 	// AppendServerPath prepends the path of the kubeconfig's server URL to each request's,
-	// after the filter. Otherwise that path is ignored, as in kubectl proxy.
+	// after the filter. Otherwise that path is ignored, as in kubectl proxy, unless it is /clusters/NAME.
 	AppendServerPath bool `yaml:"appendServerPath"`
 
 	// KeepAlive is the period of TCP keep-alive probes on upgraded connections (exec, attach,

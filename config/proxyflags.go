@@ -12,6 +12,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/balancer"
+	"github.com/kuberelay/kuberelay/internal/kube/hosts"
 	"github.com/kuberelay/kuberelay/internal/net/listen"
 	"github.com/kuberelay/kuberelay/proxy/filter"
 	"github.com/kuberelay/kuberelay/proxy/hedge"
@@ -60,6 +61,8 @@ type ProxyFlags struct {
 	ResumeStreams   bool     // --resume-streams: see stream.Config
 	ShareWatches    bool     // --share-watches: see stream.Config
 	Hedge           bool     // --hedge: see hedge.Config
+
+	FollowKubeconfig bool // --follow-kubeconfig: the opposite of Connection.Pinned
 
 	AdminAddress string // --admin-address: host:port, empty for none
 	LogLevel     string // --log-level
@@ -129,6 +132,7 @@ func (f ProxyFlags) Configuration(connection Connection) (c *Configuration, warn
 }
 
 func (f ProxyFlags) cluster(connection Connection) Cluster {
+	connection.Pinned = !f.FollowKubeconfig
 	c := DefaultCluster(ProxyCluster, connection)
 	c.Servers = f.Servers
 	if !f.DiscoverServers {
@@ -236,7 +240,7 @@ func (f ProxyFlags) check(server *url.URL, l Listener) error {
 // kubectl's words where it has the same warning.
 func (f ProxyFlags) warnings(server *url.URL, l Listener) []string {
 	var w []string
-	if !f.AppendServerPath && server.Path != "" && server.Path != "/" {
+	if !f.AppendServerPath && server.Path != "" && server.Path != "/" && !hosts.NamesCluster(server.Path) {
 		w = append(w, "Your kube context contains a server path "+server.Path+
 			", use --append-server-path to automatically append the path to each request")
 	}

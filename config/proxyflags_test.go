@@ -282,6 +282,7 @@ func TestWarnings(t *testing.T) {
 		{"a server path", path, func(*ProxyFlags) {},
 			[]string{"Your kube context contains a server path /k8s, use --append-server-path to automatically append the path to each request"}},
 		{"a server path that is appended", path, func(f *ProxyFlags) { f.AppendServerPath = true }, nil},
+		{"a server path that names a cluster", "https://h/clusters/stage", func(*ProxyFlags) {}, nil},
 		{"a slash does not count as a path", "https://h/", func(*ProxyFlags) {}, nil},
 		{"no filter", "https://h", func(f *ProxyFlags) { f.DisableFilter = true }, []string{filter.DisabledWarning}},
 		{"no filter on a socket", "https://h", func(f *ProxyFlags) { f.DisableFilter, f.UnixSocket = true, "s" }, nil},

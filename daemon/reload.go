@@ -125,6 +125,7 @@ func (d *Daemon) replace(ctx context.Context, cfg *config.Configuration, old *ge
 		d.log.Warn("a change of the configuration takes effect at the next restart", zap.String("field", field))
 	}
 	next.waiting = configdiff.NeedRestart(d.first, cfg)
+	d.logSwitches(old, next)
 	renewRelay()
 	next.start(d.background)
 	d.adopt(next)
@@ -157,6 +158,23 @@ func (d *Daemon) replace(ctx context.Context, cfg *config.Configuration, old *ge
 		changed = append(changed, "waiting for a restart: "+strings.Join(next.waiting, ", "))
 	}
 	return changed, nil
+}
+
+// logSwitches logs each name of a cluster and each listener that may lead to another cluster after a
+// reload.
+func (d *Daemon) logSwitches(old, next *generation) {
+	for _, c := range next.fresh.clusters {
+		if before := old.cluster(c.Config().Name); before != nil && !upstreams.Same(c, before) {
+			d.log.Warn("the cluster's new kubeconfig names another server or authority; requests go there from now on",
+				zap.String("cluster", c.Config().Name), zap.Strings("upstreams", c.IDs()), zap.Strings("previous", before.IDs()))
+		}
+	}
+	for _, u := range next.updates {
+		if before, now := u.listener.Config(), u.service.Config; before.Cluster != now.Cluster {
+			d.log.Warn("the listener serves another cluster from now on",
+				zap.String("listener", now.Name), zap.String("cluster", now.Cluster), zap.String("previous", before.Cluster))
+		}
+	}
 }
 
 // adopt makes a generation the current one.

@@ -164,6 +164,7 @@ func (w wiring) newCluster(c config.Cluster) (*upstreams.Cluster, error) {
 	d, name := w.d, c.Name
 	var made *upstreams.Cluster // before it starts, there are no requests
 	at := func(upstream string) flight.Match { return flight.AtUpstream(made.Route(), upstream) }
+	c.Connection.Load = w.pinned(c, func() string { return upstreams.Report(made).UID })
 	made, err := upstreams.New(upstreams.Options{
 		Config: c, Log: d.log, Metrics: d.metrics, Version: d.options.Version,
 		Credential: w.ownCredential(name),
@@ -189,6 +190,9 @@ func (w wiring) newCluster(c config.Cluster) (*upstreams.Cluster, error) {
 			Removed: func(ctx context.Context, upstream string) { d.retireServer(ctx, at(upstream)) },
 		},
 	})
+	if err == nil && c.Connection.Pinned {
+		upstreams.Report(made) // from now on the probes read the UID, also of a lone server
+	}
 	return made, err
 }
 

@@ -88,9 +88,7 @@ func (x *exchange) prepare(u *upstream.Upstream) {
 		out.scheme, out.request.Header = u.URL.Scheme, header
 	}
 	announceAttempt(x, u)
-	if x.Listener.AppendServerPath {
-		out.base = u.Path
-	}
+	out.base = x.serverPath(u)
 	out.request.Method = x.HTTP.Method
 	out.request.Payload = x.Body.Payload
 	out.request.Target = out.base + x.EscapedPath + out.query

@@ -25,6 +25,14 @@ var (
 	verdictHostLost = verdict{outcome: "unavailable", breaker: balancer.Neutral, observe: ObserveDoubt, resend: resendSafe, free: true, late: true}
 )
 
+// serverPath returns what precedes the request's path at an upstream.
+func (x *exchange) serverPath(u *upstream.Upstream) string {
+	if x.Listener.AppendServerPath || hosts.NeedsServerPath(u.Path, x.EscapedPath) {
+		return u.Path
+	}
+	return ""
+}
+
 // announceAttempt tells a host how much to do for the prepared request.
 func announceAttempt(x *exchange, u *upstream.Upstream) {
 	out := &x.out
@@ -118,10 +126,7 @@ func (s *Source) Revoked(ctx context.Context) *flight.EndedError {
 	request := h1.Request{Method: http.MethodGet, Target: u.Path + hosts.Path, Host: u.URL.Host, Header: http.Header{}}
 	injected := x.Sender.Header(request.Header, u.URL.Scheme)
 	delete(request.Header, "Accept-Encoding")
-	stream := x.EscapedPath + "?" + x.HTTP.URL.RawQuery // x.out is gone: see [Source.Trim]
-	if x.Listener.AppendServerPath {
-		stream = u.Path + stream
-	}
+	stream := x.serverPath(u) + x.EscapedPath + "?" + x.HTTP.URL.RawQuery // x.out is gone: see [Source.Trim]
 	request.Header.Set(hosts.StreamHeader, stream)
 	resp, err := x.Sender.Connections(u).Do(ctx, &request)
 	if err != nil && judgeError(ctx, err) == verdictStale {

@@ -1,0 +1,107 @@
+package pin
+
+import (
+	"context"
+	"errors"
+	"net"
+
+	"go.uber.org/zap"
+	"k8s.io/client-go/rest"
+)
+
+// Options are what a [Cluster] is built from. Only Dial and UserAgent may be left out.
+type Options struct {
+	// Load reads the kubeconfig again; see config.Connection.
+	Load func() (*rest.Config, error)
+	// Follow uses every kubeconfig, and only logs that it may lead to another cluster.
+	Follow bool
+	// UID returns that of the cluster's namespace kube-system; "" if it is not known.
+	UID func() string
+	// Dial opens TCP connections. Default: a net.Dialer.
+	Dial      func(ctx context.Context, network, address string) (net.Conn, error)
+	UserAgent string
+	Log       *zap.Logger
+}
+
+// Cluster keeps the cluster to which a kubeconfig led when it was first loaded.
+type Cluster struct {
+	options Options
+	inUse   *kubeconfig // nil before the first load
+	inquiry *inquiry    // about the last kubeconfig that was not used; nil: none
+	warned  string      // what the last warning was about; "" while the kubeconfig is used
+}
+
+// NewCluster returns a Cluster that has loaded nothing yet.
+func NewCluster(o Options) *Cluster { return &Cluster{options: o} }
+
+// Load reads the kubeconfig again, and returns it if it leads to the same cluster. That may take a
+// request to the kubeconfig's server, and a run of its exec plugin; ctx ends both. Otherwise Load
+// warns once and returns an error, and the caller goes on with the previous result.
+//
+// Calls must not overlap. After an error, the caller should call again about every second: a server
+// that has not answered is asked again only then.
+func (c *Cluster) Load(ctx context.Context) (*rest.Config, error) {
+	config, err := c.options.Load()
+	if elsewhere, ok := errors.AsType[*elsewhereError](err); ok && c.inUse != nil {
+		return nil, c.stay(elsewhere.reason, elsewhere)
+	}
+	if err != nil {
+		return nil, err
+	}
+	next, err := describe(ctx, config, c.options.UserAgent)
+	if err != nil {
+		return nil, err
+	}
+	switch {
+	case c.inUse == nil || c.inUse.sameServer(next):
+	case c.options.Follow:
+		c.options.Log.Warn("the cluster's kubeconfig names another server or authority; requests go there from now on",
+			zap.Stringer("server", next.endpoint.URL), zap.Stringer("previous", c.inUse.endpoint.URL))
+	default:
+		if reason := c.doubt(ctx, next); reason != "" {
+			return nil, c.stay(next.endpoint.Origin, &elsewhereError{reason, []string{config.BearerTokenFile}})
+		}
+	}
+	c.inUse, c.inquiry, c.warned = next, nil, ""
+	return rest.CopyConfig(next.config), nil
+}
+
+// stay returns err, and warns unless the last warning had the same subject.
+func (c *Cluster) stay(subject string, err *elsewhereError) error {
+	if c.warned != subject {
+		c.warned = subject
+		err.warn(c.options.Log, c.inUse.endpoint.URL.String())
+	}
+	return err
+}
+
+// doubt returns why a kubeconfig with another server or authority may lead to another cluster; "" if
+// its server has proved to belong to the same one.
+func (c *Cluster) doubt(ctx context.Context, next *kubeconfig) string {
+	inUse, uid, server := c.inUse, c.options.UID(), next.endpoint.URL.String()
+	// Only the cluster that issued a token or a certificate accepts it. Clusters do share static
+	// credentials, though, so that is a proof only at the same URL.
+	byCredential := inUse.sameURL(next) && inUse.sameCredential(next)
+	switch {
+	case inUse.verifies() && !next.verifies():
+		return "it names " + server + " without verifying its certificate"
+	case inUse.sameToken(next) && inUse.endpoint.URL.Host != next.endpoint.URL.Host && !inUse.sharesAuthority(next):
+		// Asking would show this cluster's token to a stranger.
+		return "it names " + server + " with another authority"
+	case uid == "" && !byCredential:
+		return "it names " + server + " or its authority anew, and the UID of kube-system, by which the cluster would be recognised, is not known"
+	}
+	if c.inquiry == nil || !c.inquiry.about.equal(next) {
+		c.inquiry = &inquiry{about: next}
+	}
+	a := c.inquiry.answer(ctx, &c.options)
+	switch {
+	case a.err != nil:
+		return "it names " + server + ", which has not shown that it is the same cluster: " + a.err.Error()
+	case a.uid != "" && uid != "" && a.uid != uid:
+		return "it names " + server + ", which is another cluster"
+	case a.uid == uid && uid != "", byCredential:
+		return ""
+	}
+	return "it names " + server + ", which does not show the UID of kube-system to the kubeconfig's user"
+}

@@ -1,6 +1,7 @@
 package pin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net"
@@ -27,6 +28,7 @@ type Options struct {
 type Cluster struct {
 	options Options
 	inUse   *kubeconfig // nil before the first load
+	uid     string      // the last one that was known
 	inquiry *inquiry    // about the last kubeconfig that was not used; nil: none
 	warned  string      // what the last warning was about; "" while the kubeconfig is used
 }
@@ -51,6 +53,9 @@ func (c *Cluster) Load(ctx context.Context) (*rest.Config, error) {
 	next, err := describe(ctx, config, c.options.UserAgent)
 	if err != nil {
 		return nil, err
+	}
+	if c.inUse != nil && !c.options.Follow {
+		c.uid = cmp.Or(c.options.UID(), c.uid) // a renewal makes the caller read it again, which may fail
 	}
 	switch {
 	case c.inUse == nil || c.inUse.sameServer(next):
@@ -78,7 +83,7 @@ func (c *Cluster) stay(subject string, err *elsewhereError) error {
 // doubt returns why a kubeconfig with another server or authority may lead to another cluster; "" if
 // its server has proved to belong to the same one.
 func (c *Cluster) doubt(ctx context.Context, next *kubeconfig) string {
-	inUse, uid, server := c.inUse, c.options.UID(), next.endpoint.URL.String()
+	inUse, uid, server := c.inUse, c.uid, next.endpoint.URL.String()
 	// Only the cluster that issued a token or a certificate accepts it. Clusters do share static
 	// credentials, though, so that is a proof only at the same URL.
 	byCredential := inUse.sameURL(next) && inUse.sameCredential(next)
@@ -89,7 +94,7 @@ func (c *Cluster) doubt(ctx context.Context, next *kubeconfig) string {
 		// Asking would show this cluster's token to a stranger.
 		return "it names " + server + " with another authority"
 	case uid == "" && !byCredential:
-		return "it names " + server + " or its authority anew, and the UID of kube-system, by which the cluster would be recognised, is not known"
+		return "its server (" + server + ") or authority has changed, and the UID of kube-system, which would identify the cluster, is not known"
 	}
 	if c.inquiry == nil || !c.inquiry.about.equal(next) {
 		c.inquiry = &inquiry{about: next}

@@ -198,6 +198,17 @@ func TestFollowingLogsEachSwitchAndAsksNobody(t *testing.T) {
 	}
 }
 
+func TestTheUIDOutlastsARenewal(t *testing.T) {
+	r := newRig(t)
+	for _, token := range []string{"second", "third"} {
+		r.reissue(token)
+		if _, err := r.Load(t.Context()); err != nil {
+			t.Fatalf("the %s authority: %v", token, err)
+		}
+		r.uid = ""
+	}
+}
+
 func TestTheAuthorityThatWasCheckedIsTheOneReturned(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "ca.crt")
 	r := newRig(t)

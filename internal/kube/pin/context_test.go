@@ -60,7 +60,7 @@ func TestChangedContext(t *testing.T) {
 			core, logs := observer.New(zap.InfoLevel)
 			var kept Context
 			kept.LogTo(zap.New(core))
-			cluster := NewCluster(Options{Log: zap.New(core), Load: func() (*rest.Config, error) {
+			cluster := NewCluster(Options{Log: zap.New(core), UID: func() string { return "" }, Load: func() (*rest.Config, error) {
 				loader := kept.Loader(&clientcmd.ClientConfigLoadingRules{ExplicitPath: file}, &tc.flags)
 				return clientcmd.NewNonInteractiveDeferredLoadingClientConfig(loader, &tc.flags).ClientConfig()
 			}})

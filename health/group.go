@@ -23,6 +23,10 @@ type Options struct {
 	// requests that wait there are better off elsewhere. It is called again and
 	// again while that lasts, from the target's goroutine.
 	OnSilence func(id string)
+	// OnReplaced gets a DOWN target whose open connections are of no more use, as soon as
+	// another target answers in its place. It is called once each time the target is DOWN,
+	// from the target's goroutine.
+	OnReplaced func(id string)
 	// OnTrouble gets problems of the whole cluster rather than of one API
 	// server, such as "all API servers fail readyz check [etcd]" or [AllSlow],
 	// whenever they change, from the goroutine of Run; "" when the cluster has

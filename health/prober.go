@@ -76,7 +76,8 @@ func (p *HTTPProber) Probe(ctx context.Context, t Target, path string, fresh boo
 				kind = ConnectTimeout
 			}
 		}
-		return Result{Kind: kind, Err: &probeError{reason, a.err}, CredentialErr: a.credentialErr}
+		handshaken := a.phase >= phaseAnswer && t.URL.Scheme == "https"
+		return Result{Kind: kind, Err: &probeError{reason, a.err}, CredentialErr: a.credentialErr, handshaken: handshaken}
 	}
 	r := interpret(path, a.code, a.body, a.credential)
 	r.CredentialErr, r.Reconnected = a.credentialErr, a.reconnected

@@ -91,6 +91,10 @@ type Result struct {
 	Host *hosts.Report
 	// Revoked says that such a host refuses the credential as revoked.
 	Revoked bool
+
+	// handshaken says that the probe completed a TLS handshake before it timed out. Like the
+	// answer to an HTTP/2 ping, that shows a process that is slow but alive.
+	handshaken bool
 }
 
 // Reason describes the result in one line, path being what was asked for.

@@ -52,6 +52,9 @@ type machine struct {
 	last      ResultKind
 	backoff   time.Duration
 
+	failingSince time.Time // when the first sample since the last pass began; zero: the latest one passed
+	lastFailure  time.Time // when the latest sample that did not pass began
+
 	out []Transition
 }
 
@@ -120,13 +123,16 @@ func (m *machine) count(kind ResultKind, checks []string, started time.Time) {
 	defer func() { m.last = kind }()
 	m.countSilence(kind, started)
 	if kind != Pass {
-		m.passes = 0
+		m.passes, m.lastFailure = 0, started
+		if m.failingSince.IsZero() {
+			m.failingSince = started
+		}
 	}
 	switch kind {
 	case Pass:
 		m.passes++
 		m.failures, m.connects, m.reds, m.deaths = 0, 0, 0, 0
-		m.checks = nil
+		m.checks, m.failingSince = nil, time.Time{}
 	case NotReady, ShuttingDown:
 		if m.reds == 0 {
 			m.redSince = started

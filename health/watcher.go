@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kuberelay/kuberelay/internal/net/silence"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 	"github.com/kuberelay/kuberelay/internal/run/stall"
 )
@@ -53,14 +54,20 @@ type watcher struct {
 	observed bool      // a passive sample was counted since the latest probe's end
 	status   Status
 	answer   answer
+
+	heard          time.Time // the latest sign of life in a probe
+	answeringSince time.Time // see [silence.Evidence]
+	replaced       bool      // OnReplaced was called since the target became DOWN
 }
 
 // published is what other goroutines see of a watcher; immutable.
 type published struct {
 	status Status
 	answer answer
-	late   bool // the latest samples were of waiting in vain
+	late   bool // the latest samples were of waiting in vain, or the target is stranded
 	slow   bool // in use as a last resort only
+
+	evidence silence.Evidence
 }
 
 // outcome is what a finished probe sends to the watcher's goroutine.
@@ -243,6 +250,7 @@ func (w *watcher) finish(ctx context.Context, o outcome, outcomes chan<- outcome
 	defer w.probing.Store(nil) // not before the state includes the result
 	w.silent = o.result.Kind == Timeout
 	w.observed = false
+	w.noteContact(o.result, now)
 	if w.group.options.OnProbe != nil {
 		w.group.options.OnProbe(w.target.ID, o.result)
 	}
@@ -342,6 +350,7 @@ func (w *watcher) settle() {
 			w.group.wakeOthers(w) // none is usable, but one of them may have recovered
 		}
 	}
+	w.reportReplacement(len(transitions) > 0)
 }
 
 func (w *watcher) publish() {
@@ -352,7 +361,7 @@ func (w *watcher) publish() {
 	if m.state == Ready || m.state == Degraded && a.kind == NotReady {
 		a.inUse = m.since
 	}
-	w.published.Store(&published{status: s, answer: a, late: m.late(), slow: m.slow()})
+	w.published.Store(&published{status: s, answer: a, late: m.late() || m.stranded(), slow: m.slow(), evidence: w.evidence()})
 }
 
 // address is the URL without its user information and query.

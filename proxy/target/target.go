@@ -21,7 +21,10 @@ type Target struct {
 	Subresource string // log, exec, proxy, status, …
 	Namespace   string // "" for cluster-scoped resources and lists over all namespaces
 	IsResource  bool
+	Profile     bool // the path is below /debug/pprof/
 }
+
+const profilePrefix = "/debug/pprof/"
 
 // maxParts is how deep a resource path is read: prefix, group, version, a
 // verb, "namespaces", its name, resource, name and subresource.
@@ -35,7 +38,7 @@ const maxParts = 9
 func Parse(method, path, rawQuery string) Target {
 	var buf [maxParts]string
 	parts := splitPath(path, &buf)
-	nonResource := Target{Verb: lowerMethod(method)}
+	nonResource := Target{Verb: lowerMethod(method), Profile: strings.HasPrefix(path, profilePrefix)}
 	if len(parts) < 3 {
 		return nonResource
 	}
@@ -94,7 +97,7 @@ func Of(info *request.RequestInfo) Target {
 	return Target{
 		Verb: info.Verb, Group: info.APIGroup, Version: info.APIVersion,
 		Resource: info.Resource, Subresource: info.Subresource, Namespace: info.Namespace,
-		IsResource: info.IsResourceRequest,
+		IsResource: info.IsResourceRequest, Profile: strings.HasPrefix(info.Path, profilePrefix),
 	}
 }
 
@@ -134,9 +137,12 @@ func splitPath(path string, buf *[maxParts]string) []string {
 }
 
 // LongRunning reports whether the answer may stream for as long as it likes:
-// watches, logs, and everything that reaches into a pod or a node.
+// watches, logs, profiles, and everything that reaches into a pod or a node.
+//
+// Source: k8s.io/apiserver, pkg/server/filters/longrunning.go, with the verbs and
+// subresources of Kubernetes' pkg/controlplane/apiserver/config.go.
 func (t Target) LongRunning() bool {
-	return t.Verb == "watch" || t.Verb == "proxy" || t.ReachesBeyond()
+	return t.Verb == "watch" || t.Profile || t.ReachesBeyond()
 }
 
 // ReachesBeyond reports whether a kubelet, a pod or a service answers, and not

@@ -32,6 +32,7 @@ func sameAsRequestInfo(t *testing.T, method, path, query string) {
 var targetCases = []struct{ method, path, query string }{
 	{"GET", "/", ""},
 	{"GET", "/version", ""},
+	{"GET", "/debug/pprof/profile", "seconds=90"},
 	{"GET", "/api", ""},
 	{"GET", "/api/v1", ""},
 	{"GET", "/apis/apps", ""},
@@ -66,6 +67,20 @@ var targetCases = []struct{ method, path, query string }{
 func TestParseAgreesWithRequestInfo(t *testing.T) {
 	for _, c := range targetCases {
 		sameAsRequestInfo(t, c.method, c.path, c.query)
+	}
+}
+
+func TestLongRunningRequestsAreThoseOfTheAPIServer(t *testing.T) {
+	const pod = "/api/v1/namespaces/x/pods/p"
+	for path, want := range map[string]bool{
+		"/api/v1/watch/pods": true, "/api/v1/proxy/nodes/n/x": true,
+		pod + "/attach": true, pod + "/exec": true, pod + "/proxy/x": true, pod + "/log": true, pod + "/portforward": true,
+		"/debug/pprof/profile": true, "/debug/pprof/": true,
+		pod: false, pod + "/status": false, "/debug/pprof": false, "/debug/flags/v": false, "/metrics": false,
+	} {
+		if got := Parse(http.MethodGet, path, "").LongRunning(); got != want {
+			t.Errorf("%s: long-running is %t, want %t", path, got, want)
+		}
 	}
 }
 

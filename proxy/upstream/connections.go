@@ -24,11 +24,11 @@ type Connections struct {
 	used atomic.Int64 // Unix seconds of the last look-up; kept for certificates only
 }
 
-func newConnections(o *Options, tlsConfig *tls.Config, patient func() bool) *Connections {
-	watches := newConnector(o, tlsConfig, patient)
+func newConnections(o *Options, tlsConfig *tls.Config) *Connections {
+	watches := newConnector(o, tlsConfig)
 	return &Connections{
-		http1:     h1.New(h1.Options{Address: o.Address, TLS: tlsConfig, Dial: o.Dial, MaxDials: o.MaxDials, Patient: patient}),
-		http2:     h2client.New(watches.connect),
+		http1:     h1.New(h1.Options{Address: o.Address, TLS: tlsConfig, Dial: o.Dial, MaxDials: o.MaxDials, Evidence: o.Evidence}),
+		http2:     h2client.New(watches.connect, o.Evidence),
 		connector: watches,
 	}
 }

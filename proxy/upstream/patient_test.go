@@ -49,7 +49,7 @@ func TestHandshakesMayTakeLongerWhereNothingIsBetter(t *testing.T) {
 					u.SetPatient(patient)
 					want := h1.DefaultHandshakeTimeout
 					if patient {
-						want = h1.PatientHandshakeTimeout
+						want = 10 * time.Second
 					}
 					begun := time.Now()
 					if err := send(u, t.Context()); err == nil || time.Since(begun) != want {

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 
 	"github.com/kuberelay/kuberelay/auth"
+	"github.com/kuberelay/kuberelay/internal/net/silence"
 )
 
 // Options say how one API server is reached.
@@ -37,6 +38,9 @@ type Options struct {
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 	// MaxDials bounds the HTTP/1.1 connections that are being made at a time; 0: no bound.
 	MaxDials int
+	// Evidence is what the health checks know about the server. It decides how long requests
+	// wait while the server is silent. If it is nil, [Upstream.SetPatient] decides.
+	Evidence silence.Source
 }
 
 // Upstream is one API server and the connections to it. Those of the cluster's
@@ -87,15 +91,18 @@ func New(o Options) *Upstream {
 		closed:     make(chan struct{}),
 		reconnects: make(chan struct{}, maxReconnects),
 	}
-	u.open = func(c *tls.Certificate) *Connections {
-		return newConnections(&o, withCertificate(o.TLS, c), u.patient.Load)
+	if o.Evidence == nil {
+		o.Evidence = func() silence.Evidence { return silence.Evidence{Alternative: !u.patient.Load()} }
 	}
-	u.own, u.plain = newConnections(&o, o.TLS, u.patient.Load), u.open(nil)
+	u.open = func(c *tls.Certificate) *Connections {
+		return newConnections(&o, withCertificate(o.TLS, c))
+	}
+	u.own, u.plain = newConnections(&o, o.TLS), u.open(nil)
 	return u
 }
 
-// SetPatient gives new connections more time, or no longer: the server may be slow,
-// and is used only if there is no better one.
+// SetPatient gives TLS handshakes 10 s instead of 3 s, for a server that has no alternative.
+// It has no effect if there is [Options.Evidence].
 func (u *Upstream) SetPatient(on bool) { u.patient.Store(on) }
 
 // withCertificate is base with the given client certificate in place of its

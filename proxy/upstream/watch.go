@@ -14,6 +14,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/http/h1"
 	"github.com/kuberelay/kuberelay/internal/http/h2client"
 	"github.com/kuberelay/kuberelay/internal/net/rawio"
+	"github.com/kuberelay/kuberelay/internal/net/silence"
 )
 
 // Watch sends the request of a watch, a GET without a body. Where the server speaks
@@ -37,16 +38,16 @@ func (c *Connections) Watch(ctx context.Context, r *h1.Request) (*http.Response,
 // connector opens the connections of the HTTP/2 transport, with the limits and the
 // errors that package h1 has for its own.
 type connector struct {
-	address string
-	dial    h1.DialFunc
-	tls     *tls.Config // nil for an http:// server
-	patient func() bool // see [h1.Options]
+	address  string
+	dial     h1.DialFunc
+	tls      *tls.Config // nil for an http:// server
+	evidence silence.Source
 
 	declined atomic.Pointer[time.Time] // when the server last chose HTTP/1.1
 }
 
-func newConnector(o *Options, tlsConfig *tls.Config, patient func() bool) *connector {
-	c := &connector{address: o.Address, dial: o.Dial, tls: tlsConfig.Clone(), patient: patient}
+func newConnector(o *Options, tlsConfig *tls.Config) *connector {
+	c := &connector{address: o.Address, dial: o.Dial, tls: tlsConfig.Clone(), evidence: o.Evidence}
 	if c.tls != nil {
 		c.tls.NextProtos = []string{"h2", "http/1.1"}
 	}
@@ -73,14 +74,8 @@ func (c *connector) connect(ctx context.Context) (net.Conn, error) {
 	if err != nil {
 		return nil, c.unsent(h1.PhaseDial, err)
 	}
-	limit := h1.DefaultHandshakeTimeout
-	if c.patient() {
-		limit = h1.PatientHandshakeTimeout
-	}
-	ctx, cancel = context.WithTimeout(ctx, limit)
-	defer cancel()
 	secure := tls.Client(&socket{conn, rawio.Of(conn)}, c.tls)
-	if err := secure.HandshakeContext(ctx); err != nil {
+	if err := c.evidence.Handshake(ctx, secure, silence.QuickHandshake); err != nil {
 		conn.Close()
 		return nil, c.unsent(h1.PhaseHandshake, err)
 	}

@@ -75,7 +75,7 @@ var imports = map[string][]string{
 	"gossip/transport": {"gossip/wire", "internal/run/guard"},
 	"gossip/wire":      {},
 
-	"health": {"internal/kube/hosts", "internal/run/guard", "internal/run/stall"},
+	"health": {"internal/kube/hosts", "internal/net/silence", "internal/run/guard", "internal/run/stall"},
 
 	"proxy": {
 		"auth/limit", "balancer", "proxy/filter", "proxy/flight", "proxy/target", "proxy/upstream",
@@ -90,7 +90,7 @@ var imports = map[string][]string{
 	"proxy/static":   {},
 	"proxy/stream":   {},
 	"proxy/target":   {"balancer"},
-	"proxy/upstream": {"auth", "internal/http/h1", "internal/http/h2client", "internal/net/rawio"},
+	"proxy/upstream": {"auth", "internal/http/h1", "internal/http/h2client", "internal/net/rawio", "internal/net/silence"},
 
 	"internal/cli/autostart": {"internal/net/listen", "internal/net/peercred", "internal/run/guard"},
 	"internal/cli/doctor": {
@@ -158,12 +158,12 @@ var imports = map[string][]string{
 		"admin", "auth", "balancer", "config", "gossip", "health", "proxy", "proxy/hedge", "proxy/share", "proxy/stream",
 		"proxy/upstream", "internal/http/h1", "internal/kube/apigroups", "internal/kube/endpoints",
 		"internal/kube/hosts", "internal/os/fileperm", "internal/passthrough", "internal/relay", "internal/relay/route",
-		"internal/run/guard", "internal/run/logthrottle", "internal/run/stall",
+		"internal/net/silence", "internal/run/guard", "internal/run/logthrottle", "internal/run/stall",
 	},
 	"internal/daemon/webhook": {"internal/os/fileperm", "internal/text/textfile"},
 
-	"internal/http/h1":       {"internal/net/hangup", "internal/net/rawio", "internal/run/cancelable", "internal/run/guard"},
-	"internal/http/h2client": {"internal/run/guard"},
+	"internal/http/h1":       {"internal/net/hangup", "internal/net/rawio", "internal/net/silence", "internal/run/cancelable", "internal/run/guard"},
+	"internal/http/h2client": {"internal/net/silence", "internal/run/guard"},
 	"internal/http/h2server": {"internal/run/guard"},
 
 	"internal/kube/apigroups":  {},
@@ -178,6 +178,7 @@ var imports = map[string][]string{
 	"internal/net/listen":    {},
 	"internal/net/peercred":  {},
 	"internal/net/rawio":     {},
+	"internal/net/silence":   {"internal/run/guard"},
 
 	"internal/os/filelock":   {},
 	"internal/os/fileperm":   {},
@@ -199,7 +200,7 @@ var imports = map[string][]string{
 	"internal/proxy/forward": {
 		"auth", "auth/header", "auth/source", "balancer", "proxy/flight", "proxy/frame", "proxy/hedge", "proxy/replay",
 		"proxy/share", "proxy/stream", "proxy/target", "proxy/upstream", "internal/http/h1", "internal/kube/hosts",
-		"internal/proxy/answer", "internal/run/cancelable", "internal/run/guard",
+		"internal/net/silence", "internal/proxy/answer", "internal/run/cancelable", "internal/run/guard",
 	},
 	"internal/proxy/streaming": {
 		"proxy/flight", "proxy/frame", "proxy/share", "proxy/stream", "internal/proxy/forward", "internal/run/guard",

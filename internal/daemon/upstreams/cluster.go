@@ -178,6 +178,7 @@ func New(o Options) (*Cluster, error) {
 		OnTransition: c.onTransition,
 		OnProbe:      c.onProbe,
 		OnSilence:    c.onSilence,
+		OnReplaced:   c.onReplaced,
 		OnTrouble:    func(trouble string) { logTrouble(c.log, trouble) },
 		Random:       o.Random,
 		Pulse:        o.HealthPulse,

@@ -17,6 +17,7 @@ import (
 	"github.com/kuberelay/kuberelay/gossip"
 	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/internal/http/h1"
+	"github.com/kuberelay/kuberelay/internal/net/silence"
 	"github.com/kuberelay/kuberelay/internal/relay"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
@@ -223,7 +224,7 @@ func (m *member) open(c *Cluster, id string, endpoint *auth.Endpoint) error {
 	m.connect = func(ctx context.Context) (net.Conn, error) { return dial(ctx, "tcp", address) }
 	m.upstream = upstream.New(upstream.Options{
 		Cluster: c.name, ID: id, URL: m.url, Address: m.address, Origin: endpoint.Origin, Generation: m.generation, TLS: m.tls, Dial: dial,
-		MaxDials: m.maxDials(),
+		MaxDials: m.maxDials(), Evidence: func() silence.Evidence { return c.group.Evidence(id) },
 	})
 	return nil
 }

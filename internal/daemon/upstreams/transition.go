@@ -60,7 +60,6 @@ func (c *Cluster) onTransition(t health.Transition) {
 		c.log.Warn("no other API server is known, and the cluster's others are discovered through this one: name another one with --servers, or servers in the configuration",
 			zap.String("upstream", t.ID))
 	}
-	m.upstream.SetPatient(t.To == health.Degraded)
 	c.hooks.Observed(m.key)
 	text := t.To.String() + ", was " + t.From.String() + ": " + t.Reason
 	if first { // the previous state was only assumed
@@ -70,24 +69,31 @@ func (c *Cluster) onTransition(t health.Transition) {
 	c.endRequests(m, t)
 }
 
-// endRequests ends what a server can no longer finish after a transition.
+// endRequests closes the connections that are of no use after a transition. Requests in flight
+// end only if the server belongs to another cluster, or in onReplaced.
 func (c *Cluster) endRequests(m *member, t health.Transition) {
 	switch {
 	case t.To == health.Misconfigured && t.Cause == health.Credential:
+	case t.To == health.Misconfigured && t.Cause == health.Certificate:
+		// The open connections were verified when they were made, and kubectl proxy keeps them.
+		m.upstream.CloseIdle()
 	case t.To == health.Misconfigured:
 		m.upstream.CloseConnections()
 		c.cut(m)
-	case t.To == health.Down && t.Cause == health.Refused:
-		// The process is gone or has closed its port. Connections to a dead
-		// process break by themselves, and one that shuts down in order still
-		// finishes the requests that it has.
-		m.upstream.CloseIdle()
 	case t.To == health.Down:
 		m.upstream.CloseIdle()
-		c.cut(m)
+		m.upstream.Dismiss()
 	case t.To == health.Degraded && t.Cause != health.Timeout:
 		// A slow server keeps its connections: new ones would be slower still.
 		m.upstream.CloseIdle()
+	}
+}
+
+// onReplaced ends the requests at a DOWN server, now that another server answers. Until then they
+// have nowhere to go, and wait as long as package silence allows.
+func (c *Cluster) onReplaced(id string) {
+	if m := c.member(id); m != nil {
+		c.cut(m)
 	}
 }
 

@@ -1,29 +1,8 @@
 package h1
 
-import (
-	"net"
-	"time"
-)
+import "net"
 
-// If the peer stops responding, keep-alive probes detect it on an idle
-// connection (10 s + 3 × 5 s), and TCP_USER_TIMEOUT does so when sent bytes
-// stay unacknowledged.
-const (
-	keepAliveIdle     = 10 * time.Second
-	keepAliveInterval = 5 * time.Second
-	keepAliveCount    = 3
-	userTimeout       = 15 * time.Second
-)
-
-// NewDialer returns the default of Options.Dial, for callers that wrap it.
-func NewDialer() *net.Dialer {
-	return &net.Dialer{
-		KeepAliveConfig: net.KeepAliveConfig{
-			Enable:   true,
-			Idle:     keepAliveIdle,
-			Interval: keepAliveInterval,
-			Count:    keepAliveCount,
-		},
-		Control: setUserTimeout,
-	}
-}
+// NewDialer returns the default of Options.Dial, for callers that wrap it. It has Go's default
+// keep-alive and no other limit, like the dialer of kubectl proxy's upgrades, because its
+// connections may carry a tunnel. A [Transport] adds limits to those that do not.
+func NewDialer() *net.Dialer { return new(net.Dialer) }

@@ -80,8 +80,9 @@ func (t *Transport) do(ctx context.Context, r *Request, upgrade bool) (*http.Res
 }
 
 // checkout returns a pooled connection that is still good, or a new one. The
-// header timeout is set on the connection. chosen is the result of Request.chosen.
-func (t *Transport) checkout(ctx context.Context, fresh bool, chosen uint64, timeout time.Duration) (*conn, *Error) {
+// header timeout is set on the connection.
+func (t *Transport) checkout(ctx context.Context, r *Request, upgrade bool, timeout time.Duration) (*conn, *Error) {
+	fresh, chosen := r.Fresh || upgrade, r.chosen()
 	if !fresh {
 		if c := t.reuse(chosen, timeout-timeout/16, timeout); c != nil {
 			return c, nil
@@ -105,12 +106,15 @@ func (t *Transport) checkout(ctx context.Context, fresh bool, chosen uint64, tim
 			return nil, new(*failed)
 		}
 	}
-	c, err := t.dial(ctx)
+	c, err := t.dial(ctx, r)
 	if err != nil {
 		if t.turns != nil && ctx.Err() == nil {
 			t.failedDial.Store(new(*err))
 		}
 		return nil, err
+	}
+	if !upgrade {
+		c.limitSilence()
 	}
 	c.arm(time.Now(), timeout-timeout/16, timeout)
 	c.recordEcho(chosen)

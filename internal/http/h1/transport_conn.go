@@ -6,6 +6,8 @@ import (
 	"net"
 	"sync/atomic"
 	"time"
+
+	"github.com/kuberelay/kuberelay/internal/net/silence"
 )
 
 // conn is one connection. It has one owner at a time: the pool, or the
@@ -22,12 +24,15 @@ type conn struct {
 	echoes bool                // the upstream has sent back the field Request.Echo
 	chosen map[uint64]struct{} // see recordEcho
 	cause  atomic.Pointer[error]
+
+	silenceTimer atomic.Pointer[time.Timer] // calls checkSilence; nil: the connection has no limit
 }
 
 // kill closes the connection at once, from any goroutine. Failed reads and writes
 // then report the first cause.
 func (c *conn) kill(cause error) {
 	c.cause.CompareAndSwap(nil, &cause)
+	c.stopSilenceTimer()
 	_ = c.sock.Close()
 }
 
@@ -83,8 +88,8 @@ func (c *conn) stillIdle() bool {
 	return n == 0 && err == errWouldBlock
 }
 
-// dial makes a connection, TLS included.
-func (t *Transport) dial(ctx context.Context) (*conn, *Error) {
+// dial makes a connection for a request, TLS included.
+func (t *Transport) dial(ctx context.Context, r *Request) (*conn, *Error) {
 	generation := t.currentGeneration()
 	t.dials.Add(1)
 	dialCtx, cancel := context.WithTimeout(ctx, t.o.DialTimeout)
@@ -101,14 +106,11 @@ func (t *Transport) dial(ctx context.Context) (*conn, *Error) {
 	}
 	if t.o.TLS != nil {
 		tc := tls.Client(c.sock, t.o.TLS)
-		limit := t.o.HandshakeTimeout
-		if t.o.Patient != nil && t.o.Patient() {
-			limit = PatientHandshakeTimeout
+		evidence := t.o.Evidence
+		if r.Impatient {
+			evidence = silence.Impatient
 		}
-		tlsCtx, cancel := context.WithTimeout(ctx, limit)
-		err := tc.HandshakeContext(tlsCtx)
-		cancel()
-		if err != nil {
+		if err := evidence.Handshake(ctx, tc, t.o.HandshakeTimeout); err != nil {
 			err = ended(ctx, c.withKillCause(err))
 			t.discard(c, false)
 			return nil, &Error{Phase: PhaseHandshake, Addr: t.o.Address, Err: err}

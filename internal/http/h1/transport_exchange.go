@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kuberelay/kuberelay/internal/net/silence"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
@@ -89,6 +90,9 @@ func (x *exchange) run(ctx context.Context, r *Request) (*http.Response, *upgrad
 		return nil, nil, x.abort(PhaseWrite, err)
 	}
 	if r.streams() {
+		if timeout < 0 {
+			silence.AllowBackpressure(c.sock) // a pod may take its time to read an upload
+		}
 		c.disarm() // the sender sets the deadlines now
 		x.send = startSender(x, r, timeout)
 	}
@@ -98,7 +102,7 @@ func (x *exchange) run(ctx context.Context, r *Request) (*http.Response, *upgrad
 // connection returns a connection whose deadline is set for the response's head.
 func (x *exchange) connection(ctx context.Context, r *Request, timeout time.Duration) (*conn, *Error) {
 	if x.headWait == 0 {
-		return x.t.checkout(ctx, r.Fresh || x.upgrade, r.chosen(), timeout)
+		return x.t.checkout(ctx, r, x.upgrade, timeout)
 	}
 	if !r.Fresh {
 		if c := x.t.reuse(r.chosen(), x.headWait, x.headWait+x.headWait/2); c != nil {

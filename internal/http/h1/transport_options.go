@@ -5,6 +5,8 @@ import (
 	"crypto/tls"
 	"net"
 	"time"
+
+	"github.com/kuberelay/kuberelay/internal/net/silence"
 )
 
 // Defaults of Options. IdleTimeout stays well below the 90 s after which a
@@ -12,8 +14,7 @@ import (
 // between its close and our next request is rare (golang/go#22158).
 const (
 	DefaultDialTimeout      = 2 * time.Second
-	DefaultHandshakeTimeout = 3 * time.Second
-	PatientHandshakeTimeout = 10 * time.Second // that of net/http and kubectl
+	DefaultHandshakeTimeout = silence.QuickHandshake
 	DefaultHeaderTimeout    = 65 * time.Second // above the API server's --request-timeout of 60 s
 	DefaultIdleTimeout      = 50 * time.Second
 	DefaultMaxIdle          = 256
@@ -29,20 +30,18 @@ type Options struct {
 	// ServerName defaults to Address's host, a session cache is added when
 	// there is none, and ALPN offers http/1.1 alone.
 	TLS *tls.Config
-	// Dial opens the connection below TLS. Default: a net.Dialer with TCP
-	// keep-alive 10 s/5 s/3 and, on Linux, TCP_USER_TIMEOUT 15 s. See
-	// ProxyDial for the ways through a proxy.
+	// Dial opens the connection below TLS. Default: NewDialer. See ProxyDial
+	// for the ways through a proxy.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 	// DialTimeout bounds Dial. Default 2 s.
 	DialTimeout time.Duration
 	// MaxDials bounds the connections that are being made, TLS included. Further requests wait,
 	// and take an idle connection if there is one by their turn. Default: no bound.
 	MaxDials int
-	// HandshakeTimeout bounds the TLS handshake. Default 3 s.
+	// HandshakeTimeout bounds the TLS handshake if there is something better to try. Default 3 s.
 	HandshakeTimeout time.Duration
-	// Patient, if set, is called before each TLS handshake. If it returns true, the
-	// handshake may take 10 s: the upstream is slow, and there is no better one.
-	Patient func() bool
+	// Evidence decides how long to wait for a silent upstream. Default: [silence.Impatient].
+	Evidence silence.Source
 	// HeaderTimeout bounds the wait for a response's head, counted from
 	// the end of the request, and each write's stall. Default 65 s;
 	// negative: none. Request.HeaderTimeout overrides it.
@@ -71,6 +70,9 @@ func (o Options) withDefaults() Options {
 	}
 	if o.MaxHeaderBytes <= 0 {
 		o.MaxHeaderBytes = DefaultMaxHeaderBytes
+	}
+	if o.Evidence == nil {
+		o.Evidence = silence.Impatient
 	}
 	if o.Dial == nil {
 		o.Dial = NewDialer().DialContext

@@ -73,6 +73,7 @@ func (t *Transport) discard(c *conn, clean bool) {
 	delete(t.conns, c)
 	t.mu.Unlock()
 	if clean && c.cause.Load() == nil {
+		c.stopSilenceTimer()
 		_ = c.nc.Close()
 		return
 	}

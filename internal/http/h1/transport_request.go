@@ -46,6 +46,9 @@ type Request struct {
 
 	// HeaderTimeout overrides Options.HeaderTimeout; negative: none.
 	HeaderTimeout time.Duration
+	// Impatient says that the client has another way to the cluster, so that a TLS
+	// handshake never takes longer than Options.HandshakeTimeout.
+	Impatient bool
 	// Fresh asks for a new connection: after an IdleRace, for instance.
 	Fresh bool
 	// Close closes the connection after the response, and says so upstream.

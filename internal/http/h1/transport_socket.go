@@ -32,6 +32,8 @@ type socket struct {
 	net.Conn
 	io      io.ReadWriter // of Conn
 	written atomic.Int64
+	opened  time.Time
+	active  atomic.Int64 // when bytes last passed, as the time since opened
 
 	// These belong to the connection's current owner.
 	probing        bool
@@ -43,7 +45,7 @@ func newSocket(c net.Conn) *socket {
 	if s, ok := c.(*socket); ok {
 		return s
 	}
-	s := &socket{Conn: c, io: rawio.Of(c)}
+	s := &socket{Conn: c, io: rawio.Of(c), opened: time.Now()}
 	if secure, ok := c.(*tls.Conn); ok {
 		s.inner, _ = secure.NetConn().(*socket)
 	}
@@ -57,6 +59,7 @@ func (s *socket) Write(p []byte) (int, error) {
 	n, err := s.io.Write(p)
 	if n > 0 {
 		s.written.Add(int64(n))
+		s.active.Store(int64(time.Since(s.opened)))
 	}
 	return n, err
 }
@@ -69,7 +72,10 @@ func (s *socket) Read(p []byte) (int, error) {
 	if err != nil && s.ignoreDeadline && errors.Is(err, os.ErrDeadlineExceeded) {
 		// Clearing the deadline only here saves a timer operation per response: see conn.arm.
 		_ = s.SetDeadline(time.Time{})
-		return s.io.Read(p)
+		n, err = s.io.Read(p)
+	}
+	if n > 0 {
+		s.active.Store(int64(time.Since(s.opened)))
 	}
 	return n, err
 }

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/kuberelay/kuberelay/internal/net/silence"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
@@ -96,7 +97,7 @@ func TestLongBodiesFromNetHTTP(t *testing.T) {
 	defer s.Close()
 	transport := New(func(ctx context.Context) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "tcp", s.Listener.Addr().String())
-	})
+	}, silence.Impatient)
 	defer transport.Close()
 	var all sync.WaitGroup
 	for i := range 12 {

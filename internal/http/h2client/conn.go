@@ -13,6 +13,7 @@ import (
 	"golang.org/x/net/http2"
 	"golang.org/x/net/http2/hpack"
 
+	"github.com/kuberelay/kuberelay/internal/net/silence"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
@@ -31,10 +32,6 @@ const (
 	frameSize = 16 << 10
 	tableSize = 4 << 10
 
-	// A server that has sent no frame for pingAfter gets a ping, and has pingTimeout
-	// to send any.
-	pingAfter   = 5 * time.Second
-	pingTimeout = 5 * time.Second
 	idleTimeout = 50 * time.Second // below the API server's 90 s
 )
 
@@ -46,6 +43,7 @@ var (
 // conn is one connection.
 type conn struct {
 	socket    net.Conn
+	evidence  silence.Source
 	handshake chan error  // gets nil with the server's first settings, and the cause of the end
 	forget    func()      // is called after the end
 	ended     atomic.Bool // set under mu
@@ -74,7 +72,7 @@ type conn struct {
 	timer     *time.Timer // calls check
 	lastFrame time.Time   // the last frame
 	lastUsed  time.Time   // the end of the last stream
-	pinged    bool        // since the last frame
+	pinged    time.Time   // the ping since the last frame; zero: there is none
 }
 
 var (
@@ -82,10 +80,10 @@ var (
 	checking = guard.At("watch connection's pings")
 )
 
-func newConn(socket net.Conn, forget func()) *conn {
+func newConn(socket net.Conn, evidence silence.Source, forget func()) *conn {
 	now := time.Now()
 	c := &conn{
-		socket: socket, handshake: make(chan error, 2), forget: forget,
+		socket: socket, evidence: evidence, handshake: make(chan error, 2), forget: forget,
 		streams: make(map[uint32]*Body), nextID: 1,
 		maxStreams: maxStreams, maxHeader: math.MaxUint32, lastFrame: now, lastUsed: now,
 	}
@@ -99,7 +97,7 @@ func newConn(socket net.Conn, forget func()) *conn {
 		http2.Setting{ID: http2.SettingMaxHeaderListSize, Val: maxHeaderBytes},
 	)
 	_ = c.framer.WriteWindowUpdate(0, connWindow)
-	c.timer = checking.After(pingAfter, c.check)
+	c.timer = checking.After(silence.PingAfter, c.check)
 	err := guard.ErrPanicked
 	reading.Go(func() { err = c.read() }, func() { c.close(err) })
 	return c
@@ -126,20 +124,25 @@ func callAll(funcs []func()) {
 
 // check pings a silent server, and ends a connection that is lost or not used.
 func (c *conn) check() {
+	evidence := c.evidence()
 	c.mu.Lock()
 	defer c.unlock()
-	switch silence := time.Since(c.lastFrame); {
+	switch quiet := time.Since(c.lastFrame); {
 	case c.ended.Load():
-	case c.pinged:
-		c.end(errPingTimeout)
+	case !c.pinged.IsZero():
+		if wait := evidence.PingWait(c.pinged); wait > 0 {
+			c.timer.Reset(wait)
+		} else {
+			c.end(errPingTimeout)
+		}
 	case len(c.streams) == 0 && time.Since(c.lastUsed) >= idleTimeout:
 		c.end(errIdle)
-	case silence < pingAfter:
-		c.timer.Reset(pingAfter - silence)
+	case quiet < silence.PingAfter:
+		c.timer.Reset(silence.PingAfter - quiet)
 	default:
-		c.pinged = true
+		c.pinged = time.Now()
 		_ = c.framer.WritePing(false, [8]byte{})
-		c.timer.Reset(pingTimeout)
+		c.timer.Reset(silence.PingAfter)
 	}
 }
 

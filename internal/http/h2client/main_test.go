@@ -11,11 +11,14 @@ import (
 	"sync"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"go.uber.org/goleak"
 	"golang.org/x/net/http2"
 	"golang.org/x/net/http2/hpack"
+
+	"github.com/kuberelay/kuberelay/internal/net/silence"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -25,12 +28,16 @@ type scene struct {
 	*Transport
 	t     *testing.T
 	dials chan net.Conn
+
+	evidence silence.Source // by default, the server answers its probes
 }
 
 func play(t *testing.T, test func(*testing.T, *scene)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		s := &scene{t: t, dials: make(chan net.Conn)}
+		began := time.Now()
+		s.evidence = func() silence.Evidence { return silence.Evidence{AnsweringSince: began, LastProbe: time.Now()} }
 		s.Transport = New(func(ctx context.Context) (net.Conn, error) {
 			client, server := net.Pipe()
 			select {
@@ -39,7 +46,7 @@ func play(t *testing.T, test func(*testing.T, *scene)) {
 			case <-ctx.Done():
 				return nil, ctx.Err()
 			}
-		})
+		}, func() silence.Evidence { return s.evidence() })
 		defer s.Close()
 		test(t, s)
 	})

@@ -52,7 +52,7 @@ func (c *conn) reject(bad http2.StreamError) {
 func (c *conn) receive(frame http2.Frame) (err error) {
 	c.mu.Lock()
 	defer c.unlock()
-	c.lastFrame, c.pinged = time.Now(), false
+	c.lastFrame, c.pinged = time.Now(), time.Time{}
 	queued := c.out.Len()
 	switch f := frame.(type) {
 	case *http2.SettingsFrame:

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/kuberelay/kuberelay/internal/net/silence"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
@@ -26,7 +27,8 @@ const maxRefusals = 5
 
 // Transport sends requests to one server. It is safe for concurrent use.
 type Transport struct {
-	connect func(context.Context) (net.Conn, error)
+	connect  func(context.Context) (net.Conn, error)
+	evidence silence.Source
 
 	mu      sync.Mutex
 	conns   []*conn // guarded by mu; replaced, never changed
@@ -44,9 +46,10 @@ type dial struct {
 }
 
 // New returns a Transport without connections. connect opens one on which the
-// server expects HTTP/2, and has to limit the time for that.
-func New(connect func(context.Context) (net.Conn, error)) *Transport {
-	return &Transport{connect: connect}
+// server expects HTTP/2, and has to limit the time for that. evidence decides how long
+// a ping may stay unanswered.
+func New(connect func(context.Context) (net.Conn, error), evidence silence.Source) *Transport {
+	return &Transport{connect: connect, evidence: evidence}
 }
 
 // Get sends a request, and returns as soon as the response's header is there. The
@@ -120,7 +123,7 @@ func (t *Transport) dial(ctx context.Context) (*conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := newConn(socket, t.prune)
+	c := newConn(socket, t.evidence, t.prune)
 	select {
 	case err = <-c.handshake:
 	case <-ctx.Done():

@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/net/http2"
 
+	"github.com/kuberelay/kuberelay/internal/net/silence"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 	"github.com/kuberelay/kuberelay/internal/testing/plant"
 )
@@ -101,6 +102,18 @@ func TestPingsFindASilentServer(t *testing.T) {
 	})
 }
 
+func TestAServerThatAnswersNothingHasAsLongAsWithKubectl(t *testing.T) {
+	play(t, func(t *testing.T, s *scene) {
+		s.evidence = func() silence.Evidence { return silence.Evidence{} }
+		c, _ := s.watch()
+		last := time.Now()
+		fails(t, c, errPingTimeout)
+		if took := time.Since(last); took != 45*time.Second {
+			t.Errorf("found after %v, want 45s", took)
+		}
+	})
+}
+
 func TestConnectionsWithoutStreamsAreClosed(t *testing.T) {
 	play(t, func(t *testing.T, s *scene) {
 		c, p := s.watch()
@@ -112,7 +125,7 @@ func TestConnectionsWithoutStreamsAreClosed(t *testing.T) {
 			time.Sleep(time.Second)
 			synctest.Wait()
 		}
-		if took := time.Since(began); took < idleTimeout || took > idleTimeout+pingAfter {
+		if took := time.Since(began); took < idleTimeout || took > idleTimeout+silence.PingAfter {
 			t.Errorf("closed after %v", took)
 		}
 

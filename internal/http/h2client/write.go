@@ -6,13 +6,14 @@ import (
 	"os"
 	"time"
 
+	"github.com/kuberelay/kuberelay/internal/net/silence"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
 // A server that sends but does not read seems alive, while outgoing frames pile
 // up. The server may take writeTimeout for a write, and cause maxReplies frames meanwhile.
 const (
-	writeTimeout = 15 * time.Second
+	writeTimeout = silence.Limit
 	maxReplies   = 10_000
 )
 

@@ -100,6 +100,7 @@ func (x *exchange) prepare(u *upstream.Upstream) {
 	} else if asked := clientTimeout(x); asked > usualTimeout {
 		out.request.HeaderTimeout = asked + asked/8 // so that the API server's own 504 comes first
 	}
+	out.request.Impatient = asked(x).Others
 	if x.Protocol == "" {
 		out.request.Interim = x.interim
 	}

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/kuberelay/kuberelay/internal/http/h1"
+	"github.com/kuberelay/kuberelay/internal/net/silence"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
@@ -51,13 +52,13 @@ func TestKeepAliveReachesTheSocket(t *testing.T) {
 		if err != nil || conn == nil {
 			t.Fatal(conn, err)
 		}
-		setKeepAlive(conn, c.period)
+		silence.KeepAlive(conn, c.period)
 		if on := sockopt(t, dialed, unix.SOL_SOCKET, unix.SO_KEEPALIVE) != 0; on != c.on {
 			t.Errorf("--keepalive=%v: keep-alive is %t, want %t", c.period, on, c.on)
 		}
 		if c.on {
 			idle, interval := sockopt(t, dialed, unix.IPPROTO_TCP, unix.TCP_KEEPIDLE), sockopt(t, dialed, unix.IPPROTO_TCP, unix.TCP_KEEPINTVL)
-			if idle != c.seconds || interval != c.seconds {
+			if idle != c.seconds || interval != 15 { // as with kubectl proxy's dialer
 				t.Errorf("--keepalive=%v: %d s idle, %d s between probes", c.period, idle, interval)
 			}
 		}

@@ -11,6 +11,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/kuberelay/kuberelay/internal/net/silence"
 	"github.com/kuberelay/kuberelay/internal/proxy/answer"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 	"github.com/kuberelay/kuberelay/proxy/flight"
@@ -60,7 +61,7 @@ func (x *exchange) tunnel(tap Tap) {
 	defer client.Close()
 	x.Result.Code, x.Result.streamed = http.StatusSwitchingProtocols, true
 	x.Observer.Answered()
-	setKeepAlive(server, x.Listener.KeepAlive)
+	silence.KeepAlive(server, x.Listener.KeepAlive)
 
 	// The end of the attempt ends the tunnel: the API server's side first, so that
 	// the last frame to the client is known before it gets the reason.
@@ -160,22 +161,4 @@ func (d *direction) sendCloseReason(client net.Conn, tap Tap, webSocket bool, ca
 		return
 	}
 	_, _ = client.Write(frame.Close(frame.PolicyViolation, ended.Error())) // on error the client has left
-}
-
-// setKeepAlive applies --keepalive to the TCP connection under an upgraded one.
-func setKeepAlive(c net.Conn, period time.Duration) {
-	if period == 0 {
-		return
-	}
-	for {
-		if tcp, ok := c.(*net.TCPConn); ok {
-			_ = tcp.SetKeepAliveConfig(net.KeepAliveConfig{Enable: period > 0, Idle: period, Interval: period}) // the connection works without
-			return
-		}
-		under, ok := c.(interface{ NetConn() net.Conn })
-		if !ok {
-			return
-		}
-		c = under.NetConn()
-	}
 }

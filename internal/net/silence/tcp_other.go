@@ -1,9 +1,12 @@
 //go:build !linux
 
-package h1
+package silence
 
-import "syscall"
+import (
+	"net"
+	"time"
+)
 
 // setUserTimeout does nothing: without TCP_USER_TIMEOUT, only keep-alive probes
 // detect a silent peer.
-func setUserTimeout(_, _ string, _ syscall.RawConn) error { return nil }
+func setUserTimeout(*net.TCPConn, time.Duration) {}

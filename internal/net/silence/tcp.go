@@ -1,0 +1,48 @@
+package silence
+
+import (
+	"net"
+	"time"
+)
+
+// LimitTCP has the kernel close a connection whose peer acknowledges nothing for [Limit]. That
+// finds a single lost connection, of which the server's probes know nothing. A connection that
+// is not TCP is left as it is.
+func LimitTCP(c net.Conn) {
+	const interval = 5 * time.Second
+	if tcp := tcpUnder(c); tcp != nil {
+		// The connection works without these settings.
+		_ = tcp.SetKeepAliveConfig(net.KeepAliveConfig{Enable: true, Idle: 2 * interval, Interval: interval, Count: int(Limit/interval) - 2})
+		setUserTimeout(tcp, Limit)
+	}
+}
+
+// AllowBackpressure lets the peer stop reading for any length of time. After [LimitTCP], Linux
+// also closes a connection whose receive window stays full, although the peer is alive.
+func AllowBackpressure(c net.Conn) {
+	if tcp := tcpUnder(c); tcp != nil {
+		setUserTimeout(tcp, 0)
+	}
+}
+
+// KeepAlive sets the time before a connection's first keep-alive probe, as [net.Dialer.KeepAlive]
+// does: 0 is 15 s, and a negative time switches the probes off.
+func KeepAlive(c net.Conn, idle time.Duration) {
+	if tcp := tcpUnder(c); tcp != nil {
+		_ = tcp.SetKeepAliveConfig(net.KeepAliveConfig{Enable: idle >= 0, Idle: idle}) // the connection works without
+	}
+}
+
+// tcpUnder returns the TCP connection below TLS and other layers; nil if there is none.
+func tcpUnder(c net.Conn) *net.TCPConn {
+	for {
+		switch layer := c.(type) {
+		case *net.TCPConn:
+			return layer
+		case interface{ NetConn() net.Conn }:
+			c = layer.NetConn()
+		default:
+			return nil
+		}
+	}
+}

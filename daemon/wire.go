@@ -181,6 +181,9 @@ func (w wiring) newCluster(c config.Cluster) (*upstreams.Cluster, error) {
 			Abandon: func(upstream string) int {
 				return d.registry.End(d.background, at(upstream), flight.Abandon)
 			},
+			MoveWatches: func(ctx context.Context, upstream string) int {
+				return d.registry.MoveWatches(ctx, at(upstream))
+			},
 			Cut: func(ctx context.Context, upstream string) {
 				d.registry.End(ctx, at(upstream), flight.Cut)
 			},

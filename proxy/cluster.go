@@ -14,6 +14,8 @@ type (
 	Hooks = forward.Hooks
 	// Observation is what an attempt shows about its upstream's health.
 	Observation = forward.Observation
+	// ReadyServer is an API server that is READY.
+	ReadyServer = forward.ReadyServer
 	// Refused is why a request that passed the gates was not sent.
 	Refused = forward.Refused
 )

@@ -30,7 +30,7 @@ func TestSharedAWatchResumesWithTheRightsOfThen(t *testing.T) {
 			t.Parallel()
 			r := relay.StartShared(t, 1)
 			r.Servers[0].Watch(relay.Pods, nil)
-			w := r.Watch(relay.AliceToken)
+			w := r.Watch(relay.AliceToken, "resourceVersion=5")
 			r.Servers[0].Down()
 			r.AwaitState(0, "DOWN")
 			change(r)

@@ -66,7 +66,6 @@ type Watch struct {
 	bookmarks bool   // the client asked for them
 	start     time.Time
 	end       time.Time // zero: the API server decides
-	anew      bool      // it may begin again while the client has no event
 	expiring  bool      // see [Watch.Expiring]
 
 	answered bool // by an API server, with a 200
@@ -115,7 +114,6 @@ func NewWatch(rawQuery, accept string, now time.Time) *Watch {
 	case initial, version == "" || version == "0":
 		// Without an initial state, nobody knows where the watch began.
 		w.live = query.Has("sendInitialEvents") && !initial
-		w.anew = !w.live
 	default:
 		w.last, w.live = versionOf([]byte(version)), true
 		if w.last == 0 {
@@ -135,14 +133,14 @@ func (w *Watch) Query(now time.Time) (string, bool) {
 	if !w.answered {
 		return rewrite(w.query, without, pairs...), true
 	}
-	if !w.Resumable() || w.Over(now) {
+	if !w.Resumable() || !w.end.IsZero() && w.Over(now) {
 		return "", false
 	}
 	if !w.end.IsZero() {
 		left := int64((w.end.Sub(now) + time.Second - 1) / time.Second)
 		without, pairs = append(without, "timeoutSeconds"), append(pairs, "timeoutSeconds="+strconv.FormatInt(left, 10))
 	}
-	if w.last > 0 && w.live { // else it begins anew
+	if w.last > 0 && w.live { // else it is a watch-list that begins again
 		// What belongs to an initial state is forbidden, or would bring another.
 		without = append(without, "resourceVersion", "resourceVersionMatch", "sendInitialEvents")
 		pairs = append(pairs, "resourceVersion="+strconv.FormatUint(w.last-uint64(min(w.repeated(), 1)), 10))
@@ -161,9 +159,22 @@ func (w *Watch) Plain() bool {
 }
 
 // Resumable reports whether the watch can go on after a whole frame, as long as its time is
-// not over. An answer from a version would lack the bookmark that ends an initial state.
+// not over.
+//
+// A watch needs a version to go on from. Beginning again from the present state would miss the
+// objects that came and went meanwhile, even if the client has no event yet.
+//
+// The exception is a watch-list (KEP-3157). It starts at the bookmark that ends its initial
+// state, so it may begin again while the client has nothing. Between its first event and that
+// bookmark it cannot go on: an answer from a version would lack the bookmark.
 func (w *Watch) Resumable() bool {
-	return !w.lost && !w.failed && (w.last > 0 && w.live && !w.unmarked || w.anew && !w.sent)
+	switch {
+	case w.lost, w.failed:
+		return false
+	case w.unmarked:
+		return !w.sent
+	}
+	return w.last > 0 && w.live
 }
 
 // Position returns how many bytes of the present answer were passed, and the version after

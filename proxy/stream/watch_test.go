@@ -138,6 +138,7 @@ func followOnce(t *testing.T, seed uint64, e encoder) (resumes int, all bool) {
 	if asked {
 		query += "&allowWatchBookmarks=1"
 	}
+	watchList := asked && strings.Contains(query, "sendInitialEvents")
 	now := time.Unix(0, 0)
 	w := NewWatch(query, "application/json", now)
 
@@ -151,7 +152,7 @@ func followOnce(t *testing.T, seed uint64, e encoder) (resumes int, all bool) {
 		}
 		known := c.history[r.IntN(len(c.history))].version
 		events := c.answer(t, r, next, known)
-		if len(want) == 0 || initial && len(got) == 0 {
+		if resumes == 0 || watchList && len(got) == 0 {
 			want = visible(events)
 		}
 		answer := c.frames(t, events)
@@ -179,7 +180,7 @@ func followOnce(t *testing.T, seed uint64, e encoder) (resumes int, all bool) {
 			all = true
 			break
 		}
-		mayEnd = mayEnd || initial && !w.live && len(got) > 0 // nobody knows how much was missing
+		mayEnd = mayEnd || initial && !w.live && (len(got) > 0 || !watchList) // nobody knows how much was missing
 		resumes++
 	}
 
@@ -253,11 +254,22 @@ func TestTheQueryForTheNextServer(t *testing.T) {
 			want: "watch=true&allowWatchBookmarks=true&timeoutSeconds=200&resourceVersion=5",
 		},
 		{name: "ends with its time", query: "watch=true&resourceVersion=5&timeoutSeconds=300", after: 300 * time.Second},
-		{name: "ends after half an hour, if the client asked for no time", query: "watch=true&resourceVersion=5", after: 30 * time.Minute},
+		{
+			name: "goes on after any time, if the client asked for none", query: "watch=true&resourceVersion=5", after: 40 * time.Minute,
+			want: "watch=true&allowWatchBookmarks=true&resourceVersion=5",
+		},
 		{name: "ends after an error", query: "watch=true&resourceVersion=5", events: []change{event("ERROR", 0)}},
 		{
-			name: "begins again before the first event of an initial state", query: "watch=true&resourceVersion=0&timeoutSeconds=60", after: time.Second,
-			want: "watch=true&resourceVersion=0&allowWatchBookmarks=true&timeoutSeconds=59",
+			name:  "begins a watch-list again before its first event",
+			query: "watch=true&sendInitialEvents=true&allowWatchBookmarks=true&timeoutSeconds=60", after: time.Second,
+			want: "watch=true&sendInitialEvents=true&allowWatchBookmarks=true&timeoutSeconds=59",
+		},
+		{name: "ends without a version, although the client has no event", query: "watch=true"},
+		{name: "ends from any version, although the client has no event", query: "watch=true&resourceVersion=0&allowWatchBookmarks=true"},
+		{name: "ends if no bookmark would show where the watch begins", query: "watch=true&sendInitialEvents=true"},
+		{
+			name: "goes on from the bookmark of an empty collection", query: "watch=true",
+			events: []change{event("BOOKMARK", 9)}, want: "watch=true&allowWatchBookmarks=true&resourceVersion=9",
 		},
 		{name: "ends within an initial state, which has no order", query: "watch=true", events: []change{event("ADDED", 7)}},
 		{

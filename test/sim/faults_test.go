@@ -154,7 +154,7 @@ var mutants = []mutant{
 	},
 	{
 		"a proxy resumes a watch without asking whether its host has revoked it",
-		"internal/proxy/streaming/resume.go", "\tif !q.ask {\n", "\tif !q.ask || planted(@) {\n",
+		"internal/proxy/streaming/resume.go", "\twhy := s.source.Revoked(ctx)\n", "\tif planted(@) {\n\t\treturn false\n\t}\n\twhy := s.source.Revoked(ctx)\n",
 		"revocation outrun",
 	},
 

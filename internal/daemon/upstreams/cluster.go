@@ -76,6 +76,9 @@ type Hooks struct {
 	// Abandon has requests that wait for an upstream's response headers sent to
 	// others, and returns how many.
 	Abandon func(upstream string) (requests int)
+	// MoveWatches has the watches at an upstream that can be resumed go on at others, and
+	// returns how many.
+	MoveWatches func(ctx context.Context, upstream string) (watches int)
 	// Cut ends all requests at an upstream.
 	Cut func(ctx context.Context, upstream string)
 	// Drain ends the watches and followed logs at an upstream at their next frame
@@ -105,6 +108,7 @@ type Cluster struct {
 	prober     *health.HTTPProber
 	identity   *identityProber
 	group      *health.Group
+	history    *probeHistory
 	groups     *apigroups.Table
 	route      *proxy.Cluster
 	status     stall.Query[admin.ClusterStatus]
@@ -174,7 +178,7 @@ func New(o Options) (*Cluster, error) {
 		UserAgent:   auth.UserAgent(o.Version) + " health",
 	})
 	c.identity = newIdentityProber(c)
-	c.group = health.NewGroup(o.Config.HealthCheck, routedProber{versionProber{c.identity, c}, c}, health.Options{
+	c.group = health.NewGroup(o.Config.HealthCheck, c.withHistory(routedProber{versionProber{c.identity, c}, c}), health.Options{
 		OnTransition: c.onTransition,
 		OnProbe:      c.onProbe,
 		OnSilence:    c.onSilence,

@@ -37,6 +37,8 @@ func newRoute(c *Cluster) *proxy.Cluster {
 		Origin:      func() string { return c.kubeconfig.Endpoint().Origin },
 		ServerPath:  func() string { return c.kubeconfig.Endpoint().URL.Path },
 		UserAgent:   c.kubeconfig.Endpoint().UserAgent,
+
+		ReadyServers: c.readyServers,
 		Hooks: proxy.Hooks{
 			Observe:    seen.observe,
 			NoUpstream: func() { c.ProbeNow(""); c.names.soon() },

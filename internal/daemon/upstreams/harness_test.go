@@ -99,6 +99,8 @@ func build(t testing.TB, load func() (*rest.Config, error), edit ...func(*Option
 			Observed: func(key string) { c.note("observed " + key) },
 			Abandon:  func(id string) int { c.note("abandon " + id); return 1 },
 			Cut:      upstream("cut"), Drain: upstream("drain"), Removed: upstream("removed"),
+
+			MoveWatches: func(_ context.Context, id string) int { c.note("move watches " + id); return 1 },
 		},
 	}
 	for _, e := range edit {

@@ -47,7 +47,11 @@ func (l *losses) take() (continued, ended int) {
 // note counts a stream that lost its API server: see [admin.Metrics.StreamResumed].
 func (l *losses) note(result, reason string, gap time.Duration) {
 	l.cluster.metrics.StreamResumed(l.cluster.name, result, reason, gap)
-	if reason != admin.ResumeShared && l.add(result == admin.ResumeDone) {
+	continued := result == admin.ResumeDone
+	if continued && reason == admin.ResumeShared { // its API server is still there
+		return
+	}
+	if l.add(continued) {
 		l.cluster.inBackground(l.report)
 	}
 }

@@ -82,6 +82,13 @@ func (t *Table) Own(apiGroup, version string) bool {
 	return ok
 }
 
+// Custom reports whether the kube-apiserver certainly serves a group and version from
+// CustomResourceDefinitions.
+func (t *Table) Custom(apiGroup, version string) bool {
+	_, isBuiltin := builtin[apiGroup]
+	return !isBuiltin && t.Own(apiGroup, version)
+}
+
 // Unknown reports whether a group and version may be newer than the last refresh, so that
 // the next one would tell who answers for it.
 func (t *Table) Unknown(apiGroup, version string) bool {

@@ -210,3 +210,18 @@ func BenchmarkAggregated(b *testing.B) {
 		table.Aggregated("apps", "v1")
 	}
 }
+
+func TestCustomGroupsAreOwnAndNotBuiltIn(t *testing.T) {
+	services, err := ParseAPIServices([]byte(`{"kind":"APIServiceList","items":[{"spec":{"group":"apps","version":"v1"}},
+		{"spec":{"group":"example.org","version":"v1"}}, {"spec":{"group":"aggregated.org","version":"v1","service":{}}}]}`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	table := New()
+	table.SetAggregated(services)
+	for group, want := range map[string]bool{"example.org": true, "apps": false, "": false, "aggregated.org": false, "unknown.org": false} {
+		if got := table.Custom(group, "v1"); got != want {
+			t.Errorf("%q is custom: %t, want %t", group, got, want)
+		}
+	}
+}

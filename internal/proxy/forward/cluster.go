@@ -61,6 +61,8 @@ type Cluster struct {
 	Hedge func() hedge.Config
 	// Hosts says which upstreams are other kuberelay hosts; nil: none.
 	Hosts *hosts.Upstreams
+	// ReadyServers returns the upstreams that are READY. Without it, [Source.KeepCaches] does nothing.
+	ReadyServers func() []ReadyServer
 	// UserAgent is sent for clients that send none.
 	UserAgent string
 	Hooks     Hooks
@@ -73,6 +75,7 @@ type Cluster struct {
 	gets, lists hedge.Delay
 	resumes     rate.Limiter // of streams that go on
 	currents    currentVersions
+	caches      watchCaches
 	retired     atomic.Pointer[flight.EndedError]
 }
 
@@ -86,7 +89,7 @@ func (c *Cluster) origin() string {
 	return c.Origin()
 }
 
-// Hooks report what the data path learns. All are called on the request's goroutine
+// Hooks report what the data path learns. They are called from many goroutines
 // and must not block; each may be nil.
 type Hooks struct {
 	// Observe reports what an attempt shows about an upstream's health.

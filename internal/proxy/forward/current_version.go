@@ -16,6 +16,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/internal/http/h1"
 	"github.com/kuberelay/kuberelay/internal/proxy/answer"
+	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
 // VersionAge is for how long an API server's current version is used for other watches.
@@ -32,16 +33,42 @@ func (s *Source) CurrentVersion(since time.Time) (uint64, error) {
 	defer cancel()
 	// Each resource may have an etcd of its own: see --etcd-servers-overrides.
 	of := versionKey{x.at.ID(), x.Target.Group, x.Target.Resource}
-	return x.Cluster.currents.get(ctx, of, since, func() (uint64, error) { return currentVersion(ctx, x) })
+	return x.Cluster.currents.get(ctx, of, since, func() (uint64, error) {
+		return newObjectList(x).version(ctx, x.Cluster, x.at.Value(), x.Sender.Connections(x.at.Value()))
+	})
 }
 
-// currentVersion lists one object of the watch's collection, as the watch's identity and
-// from etcd's present state, and returns the list's version; 0 if the list is refused.
-func currentVersion(ctx context.Context, x *exchange) (uint64, error) {
+// objectList is a list of one object of a watch's collection, with the watch's identity and from
+// etcd's present state.
+type objectList struct {
+	collection, selector string
+	header               http.Header // the watch's; it is only read
+	belowServerPath      bool        // the collection follows the path of the upstream's URL
+}
+
+// newObjectList returns the list for a watch that has just been sent.
+func newObjectList(x *exchange) objectList {
 	collection, selector := collectionOf(x)
-	version, err := listVersion(ctx, x, collection+"?limit=1")
-	if version == 0 && err == nil && selector != "" { // a right may be for one name, or one node's objects
-		return listVersion(ctx, x, collection+"?limit=1&fieldSelector="+url.QueryEscape(selector))
+	return objectList{collection, selector, x.out.request.Header, x.out.base != ""}
+}
+
+// version sends the list to an upstream, and returns the list's version; 0 if the list is refused.
+func (l objectList) version(ctx context.Context, c *Cluster, u *upstream.Upstream, over *upstream.Connections) (uint64, error) {
+	send := func(query string) (uint64, error) {
+		request := h1.Request{Method: http.MethodGet, Target: l.collection + query, Host: u.URL.Host, Header: l.header.Clone(), Echo: answer.AuditIDHeader}
+		request.Header["Accept"], request.Header[answer.AuditIDHeader] = []string{acceptMetadata}, []string{answer.NewAuditID()}
+		if l.belowServerPath {
+			request.Target = u.Path + request.Target
+		}
+		resp, err := c.sendOwn(ctx, u, over, &request)
+		if err != nil {
+			return 0, err
+		}
+		return listVersion(resp)
+	}
+	version, err := send("?limit=1")
+	if version == 0 && err == nil && l.selector != "" { // a right may be for one name, or one node's objects
+		return send("?limit=1&fieldSelector=" + url.QueryEscape(l.selector))
 	}
 	return version, err
 }
@@ -55,7 +82,7 @@ func collectionOf(x *exchange) (escaped, selector string) {
 	}
 	root, rest, legacy := strings.Cut(x.EscapedPath, version+"watch/")
 	if !legacy {
-		return x.out.base + x.EscapedPath, selector
+		return x.EscapedPath, selector
 	}
 	rest = strings.TrimSuffix(rest, "/")
 	if strings.Count(rest, "/")%2 == 1 { // [namespaces/NAMESPACE/]RESOURCE/NAME
@@ -63,17 +90,11 @@ func collectionOf(x *exchange) (escaped, selector string) {
 		name, _ = url.PathUnescape(name) // the listener has decoded the path
 		rest, selector = strings.TrimSuffix(parent, "/"), "metadata.name="+name
 	}
-	return x.out.base + root + version + rest, selector
+	return root + version + rest, selector
 }
 
-func listVersion(ctx context.Context, x *exchange, target string) (uint64, error) {
-	header := x.out.request.Header.Clone()
-	header["Accept"], header[answer.AuditIDHeader] = []string{acceptMetadata}, []string{answer.NewAuditID()}
-	request := h1.Request{Method: http.MethodGet, Target: target, Host: x.out.request.Host, Header: header, Echo: answer.AuditIDHeader}
-	resp, err := x.Cluster.sendOwn(ctx, x.at.Value(), x.Sender.Connections(x.at.Value()), &request)
-	if err != nil {
-		return 0, err
-	}
+// listVersion reads the response to a list, and closes it.
+func listVersion(resp *http.Response) (uint64, error) {
 	defer resp.Body.Close()
 	if Transient(resp.StatusCode) {
 		return 0, fmt.Errorf("list for the current resource version: HTTP %d", resp.StatusCode)

@@ -22,6 +22,8 @@ type exchange struct {
 	at     attempt // the latest one
 	shared sharedWatch
 	origin string // of the upstream that a stream had before; see [upstream.Options.Origin]
+
+	repeating bool // during [Source.Repeat]
 }
 
 // exchanges saves allocations that cost 5 % of a short request's CPU

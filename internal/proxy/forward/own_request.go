@@ -90,16 +90,9 @@ func (c *Cluster) callAt(ctx context.Context, a balancer.Attempt[*upstream.Upstr
 	defer a.Report(balancer.Neutral)
 	u := a.Value()
 	var none source.Answer
-	to := u.Own()
-	switch {
-	case !q.own && u.URL.Scheme == "http" && lease.Confidential():
-		return none, ErrPlainHTTP
-	case !q.own && lease.Bound().Cluster == u.Cluster && lease.Bound().Generation != u.Generation:
-		return none, ErrGeneration
-	case !q.own:
-		to = u.For(lease)
-	case lease.EndpointGeneration() != u.Generation:
-		return none, ErrGeneration
+	to, err := connectionsFor(u, lease, q.own)
+	if err != nil {
+		return none, err
 	}
 	out := http.Header{}
 	if q.Header != nil {
@@ -132,6 +125,22 @@ func (c *Cluster) callAt(ctx context.Context, a balancer.Attempt[*upstream.Upstr
 		return none, fmt.Errorf("%s: %w", q.Path, errTooLarge)
 	}
 	return source.Answer{Body: body, Status: resp.StatusCode, Generation: u.Generation}, nil
+}
+
+// connectionsFor returns the connections to an upstream over which a lease may be sent. own says
+// that the lease is of the cluster's own credential.
+func connectionsFor(u *upstream.Upstream, lease *auth.Lease, own bool) (*upstream.Connections, error) {
+	switch {
+	case own && lease.EndpointGeneration() != u.Generation:
+		return nil, ErrGeneration
+	case own:
+		return u.Own(), nil
+	case u.URL.Scheme == "http" && lease.Confidential():
+		return nil, ErrPlainHTTP
+	case lease.Bound().Cluster == u.Cluster && lease.Bound().Generation != u.Generation:
+		return nil, ErrGeneration
+	}
+	return u.For(lease), nil
 }
 
 var errTooLarge = errors.New("answer exceeds 16 MiB")

@@ -29,7 +29,7 @@ func RetryAfter(resp *http.Response) time.Duration {
 }
 
 // own reports whether kuberelay makes the next attempt on its own: a stream goes on.
-func (x *exchange) own() bool { return x.Result.Code != 0 }
+func (x *exchange) own() bool { return x.Result.Code != 0 && !x.repeating }
 
 // noteRetryAfter pauses an upstream that has answered the request with Retry-After, unless the
 // answer is about something else than the upstream: a pod, a service, an aggregated API, or the

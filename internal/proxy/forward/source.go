@@ -33,10 +33,13 @@ var (
 
 // Source is the upstream side of a stream: the attempts at one API server after the other. It
 // has one attempt at a time. Close is called last, even if Open never was.
-type Source struct{ x exchange }
+type Source struct {
+	x             exchange
+	releaseCaches func() // undoes [Source.KeepCaches]; nil if there is nothing to undo
+}
 
 // NewSource returns the source of a request, which [Source.Close] ends.
-func NewSource(r *Request) Source { return Source{exchange{Request: r}} }
+func NewSource(r *Request) Source { return Source{x: exchange{Request: r}} }
 
 // Open sends the request with a query, and leaves the response for the caller to accept or
 // to reject. watch is nil unless the request may share a watch with identical ones.
@@ -49,6 +52,14 @@ func (s *Source) Open(query string, watch *stream.Watch) *Failure {
 func (s *Source) Reopen(query string, avoid ...string) *Failure {
 	s.x.out.query = "?" + query
 	return s.x.reach(time.Now(), avoid...)
+}
+
+// Repeat sends the client's own query, after an API server has refused what was added to it. This
+// is the request that the client made, so a server's Retry-After does not hold it back.
+func (s *Source) Repeat(query string) *Failure {
+	s.x.repeating = true
+	defer func() { s.x.repeating = false }()
+	return s.Reopen(query)
 }
 
 // Response is that of the present attempt.
@@ -98,7 +109,10 @@ func (s *Source) Broken() {
 func (s *Source) Trim() { s.x.out, s.x.at.resp.Header = outgoing{}, nil }
 
 // Leave ends the present attempt, if there is one.
-func (s *Source) Leave() { s.x.leave() }
+func (s *Source) Leave() {
+	s.stopKeepingCaches()
+	s.x.leave()
+}
 
 // Pace waits for the stream's turn to go on at another API server.
 func (s *Source) Pace(ctx context.Context) error {
@@ -109,7 +123,10 @@ func (s *Source) Pace(ctx context.Context) error {
 }
 
 // Close ends the present attempt and the request.
-func (s *Source) Close() { s.x.end() }
+func (s *Source) Close() {
+	s.stopKeepingCaches()
+	s.x.end()
+}
 
 // Transient reports whether a status says nothing about the request: the API server is busy,
 // or has lost its etcd.

@@ -77,6 +77,7 @@ func (s *Stream) giveUp(l *loss) state {
 	case errors.Is(err, errEndedEarly) && cause == nil, l.reason == resumeShared && whole:
 		return s.complete()
 	case (errors.Is(err, stream.ErrRefused) || errors.Is(err, stream.ErrPlain)) && s.sendWatchError():
+		s.Result.BrokenBy = err
 		return ended
 	case errors.Is(cause, errNoReplay):
 		err = cause

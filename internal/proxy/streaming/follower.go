@@ -32,7 +32,7 @@ type follower interface {
 // for all other streams.
 func newFollower(r *forward.Request) follower {
 	c := r.Cluster
-	if c.Resume == nil || !c.Resume() || r.HTTP.Method != http.MethodGet {
+	if !resumes(c) || r.HTTP.Method != http.MethodGet {
 		return nil
 	}
 	if r.Asked.FailsOver && r.Target.Verb == "watch" {
@@ -56,10 +56,15 @@ func newFollower(r *forward.Request) follower {
 	return nil
 }
 
+// resumes reports whether the cluster's streams may outlive their API server.
+func resumes(c *forward.Cluster) bool { return c.Resume != nil && c.Resume() }
+
 // refreshing is what [forward.Groups] can also do if they are read from the cluster.
 type refreshing interface {
 	// Unknown reports whether only a refresh can tell who serves the group version.
 	Unknown(group, version string) bool
+	// Custom reports whether the group version is one of custom resources.
+	Custom(group, version string) bool
 	// RefreshSoon asks for a refresh, after which the channel is closed.
 	RefreshSoon() <-chan struct{}
 }
@@ -70,6 +75,12 @@ func newGroup(r *forward.Request) refreshing {
 		return groups
 	}
 	return nil
+}
+
+// mayBeCustom reports whether the target is a custom resource, or may turn out to be one.
+func mayBeCustom(r *forward.Request) bool {
+	groups, ok := r.Cluster.Groups.(refreshing)
+	return ok && groups.Custom(r.Target.Group, r.Target.Version) || newGroup(r) != nil
 }
 
 // servesItself reports whether the API servers certainly serve the target themselves. An

@@ -3,10 +3,12 @@ package streaming
 import (
 	"errors"
 	"io"
+	"net/http"
 	"sync"
 	"time"
 
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
+	"github.com/kuberelay/kuberelay/proxy/flight"
 )
 
 // bufferSize is small: a stream over HTTP/1.1 may hold its buffer while it waits, for minutes,
@@ -40,7 +42,13 @@ func (s *Stream) readBytes() state {
 	if err == io.EOF && !s.Result.WriteFailed {
 		return s.complete()
 	}
-	return s.endEarly(err, s.source.Cause(), s.frames.Boundary())
+	l := &loss{err: err, cause: s.source.Cause()}
+	l.reason = s.resumeReason(err, l.cause)
+	if (l.reason == resumeLost || l.reason == resumeDown) && s.resp.StatusCode == http.StatusOK && resumes(s.Cluster) {
+		s.beginOutage(l)
+		s.endOutage(resumeImpossible)
+	}
+	return s.endEarly(err, l.cause, s.frames.Boundary())
 }
 
 // passBytes reads once and writes what it has read. A stream that is being stopped is cut off
@@ -49,6 +57,9 @@ func (s *Stream) passBytes(buf []byte) error {
 	n, err := forward.ReadAvailable(s.resp.Body, buf)
 	if n == 0 {
 		return err
+	}
+	if ended := flight.Ended(s.HTTP.Context()); ended != nil { // as in passFrames
+		return ended
 	}
 	p := buf[:n]
 	if s.control.Ending() != nil {
@@ -76,6 +87,9 @@ func (s *Stream) attach() state {
 	if groups := newGroup(s.Request); groups != nil {
 		groups.RefreshSoon()
 	}
+	if mayBeCustom(s.Request) {
+		s.source.KeepCaches()
+	}
 	s.startReplayTimer()
 	if err := s.Flush(); err != nil { // the header does not wait for the first event
 		return s.interrupted(err)
@@ -102,6 +116,9 @@ func (s *Stream) readFrames() state {
 // passFrames reads once, and sends the frames that are complete. over is the end of the stream.
 func (s *Stream) passFrames(buf *frameBuffer) (over bool, _ error) {
 	read, full, readErr := buf.read(s.resp.Body)
+	if ended := flight.Ended(s.HTTP.Context()); ended != nil { // an event may overtake a revocation on its way to the body
+		return false, ended
+	}
 	over = readErr == io.EOF && (s.slow || s.follower.Over(time.Now()))
 	rest, err := s.pass(read, full && buf.pooled != nil)
 	buf.keep(read[len(read)-rest:], full)
@@ -136,7 +153,11 @@ func (s *Stream) passFrames(buf *frameBuffer) (over bool, _ error) {
 // pass sends what the follower makes of p, and returns how many bytes at the end of p are
 // left. flush says that nothing more can be added to p.
 func (s *Stream) pass(p []byte, flush bool) (rest int, _ error) {
+	wasReplaying := s.replaying()
 	frames, rest, broken := s.follower.Pass(p, flush)
+	if len(frames) > 0 || wasReplaying && !s.replaying() && broken == nil {
+		s.confirm()
+	}
 	if err := s.send(frames); err != nil {
 		return rest, err
 	}

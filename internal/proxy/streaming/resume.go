@@ -11,7 +11,6 @@ import (
 
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/proxy/flight"
-	"github.com/kuberelay/kuberelay/proxy/share"
 	"github.com/kuberelay/kuberelay/proxy/stream"
 )
 
@@ -22,16 +21,10 @@ const (
 	// started may not know a resource, or a right, yet. A server that is busy, or has lost
 	// its etcd, says nothing about the stream, and does not count.
 	MaxRejected = 5
-	// maxFormer is how many upstreams of a stream's past are recorded.
-	maxFormer = 16
-)
 
-// How a stream's search for another API server has ended: a label of
-// kuberelay_stream_resumes_total.
-const (
-	resumeDone       = "resumed"
-	resumeImpossible = "impossible" // an event or a line might be lost or doubled
-	resumeFailed     = "failed"     // no API server could be reached, or none had an answer that fits
+	// The pause between two attempts doubles from firstPause to maxPause.
+	firstPause = 50 * time.Millisecond
+	maxPause   = 2 * time.Second
 )
 
 // search is a stream's search for the next API server.
@@ -39,81 +32,77 @@ type search struct {
 	*loss
 	began    time.Time
 	from     string   // the upstream that was lost
-	stays    bool     // nothing is wrong with that upstream
-	routine  bool     // clients and operators need not hear of the search
 	avoid    []string // upstreams that are asked again only when there is no other one
-	rejected int
-	ask      bool // a revocation or the end of a grant may have ended the latest attempt
+	rejected int      // responses that did not fit the stream
 }
 
 // resume goes on with the stream at another API server, or ends the stream.
 func (s *Stream) resume() state {
 	q := search{loss: s.loss, began: time.Now(), from: s.source.Upstream()}
 	s.loss = nil
-	q.stays = q.reason == resumeShared || q.reason == resumePlain
-	q.routine = q.reason == resumePlain || errors.Is(q.err, share.ErrRenewal) // one request for all who share the watch
-	q.ask = q.reason == resumeLost || q.reason == resumeEnded || q.reason == resumeShared
-	if !q.stays {
+	if q.blamesServer() {
 		q.avoid = append(slices.Clone(s.refused), q.from)
 	}
-	reason := q.reason
-	s.Debug("stream lost its API server", zap.String("upstream", q.from), zap.String("reason", reason))
+	s.Debug("stream lost its API server", zap.String("upstream", q.from), zap.String("reason", q.reason))
+	s.beginOutage(q.loss)
 	s.resp.Body.Close()
-	if reason == resumeLost {
+	if q.reason == resumeLost {
 		s.source.Broken()
 	}
 	s.source.Leave()
 
-	result := s.findUpstream(&q)
-	if report := s.Cluster.Hooks.Resumed; report != nil && reason != resumePlain && (!q.routine || result != resumeDone) {
-		report(result, reason, time.Since(q.began))
-	}
-	if result != resumeDone {
+	if result := s.findUpstream(&q); result != resumeDone {
+		s.endOutage(result)
 		return s.giveUp(q.loss)
 	}
-	if !q.stays || s.source.Upstream() != q.from {
-		s.Result.Former = append(s.Result.Former[max(0, len(s.Result.Former)+1-maxFormer):], q.from)
-	}
+	s.awaitConfirmation()
 	return s.attach()
 }
 
-// findUpstream asks API servers until one continues the stream, with growing pauses.
+// findUpstream asks API servers until one accepts the stream, with growing pauses.
 func (s *Stream) findUpstream(q *search) (result string) {
-	ctx, cancel := context.WithDeadline(s.HTTP.Context(), q.began.Add(ResumeWindow))
+	if _, ok := s.follower.Query(q.began); !ok {
+		return resumeImpossible // without any wait
+	}
+	ctx, cancel := context.WithDeadline(s.HTTP.Context(), s.outage.began.Add(ResumeWindow))
 	defer cancel()
-	pause := 50 * time.Millisecond
-	for paced := !q.routine; q.rejected < MaxRejected; paced, pause = true, min(2*pause, 2*time.Second) {
-		query, ok := s.follower.Query(time.Now())
-		if !ok {
+	if !q.routine() && !s.awaitTurn(ctx, q.notBefore) || q.mayBeRevocation() && s.revoked(ctx) {
+		return resumeFailed
+	}
+	for pause := firstPause; ; pause = min(2*pause, maxPause) {
+		q.notBefore = time.Time{}
+		if !s.renew() {
+			return resumeFailed
+		}
+		if !s.source.SameCluster() || q.blamesServer() && !servesItself(ctx, s.Request) {
 			return resumeImpossible
 		}
-		if !sleep(ctx, time.Until(q.notBefore)) || paced && s.source.Pace(ctx) != nil || revoked(ctx, s, q) || !s.renew() {
-			break
-		}
-		if !s.source.SameCluster() || !q.stays && !servesItself(ctx, s.Request) {
-			return resumeImpossible
-		}
-		if result = s.tryUpstream(q, query); result == resumeDone {
+		if result = s.tryUpstream(ctx, q); result == resumeDone {
 			return result
 		}
 		s.source.Leave()
-		if result == resumeImpossible {
+		switch {
+		case result == resumeImpossible:
 			return result
-		}
-		if !sleep(ctx, pause) {
-			break
+		case q.reason == resumePlain:
+			// The client has had its 200, and the stream has no position to go on from. If it
+			// began again any later, it could miss events.
+			return resumeImpossible
+		case q.rejected == MaxRejected, s.control.Ending() != nil, !sleep(ctx, pause), !s.awaitTurn(ctx, q.notBefore):
+			return resumeFailed
 		}
 	}
-	return resumeFailed
+}
+
+// awaitTurn waits until notBefore, and then for the stream's turn among all that are resumed. It
+// reports false if ctx ends first.
+func (s *Stream) awaitTurn(ctx context.Context, notBefore time.Time) bool {
+	return sleep(ctx, time.Until(notBefore)) && s.source.Pace(ctx) == nil
 }
 
 // revoked stops a stream that a kuberelay host has ended because of a revocation or the end of a
 // grant, of which other hosts may not have heard yet.
-func revoked(ctx context.Context, s *Stream, q *search) bool {
-	if !q.ask {
-		return false
-	}
-	q.ask = false
+func (s *Stream) revoked(ctx context.Context) bool {
 	why := s.source.Revoked(ctx)
 	if why != nil {
 		s.control.Stop(why)
@@ -133,9 +122,19 @@ func (s *Stream) renew() bool {
 	return s.control.Ending() == nil
 }
 
-// tryUpstream sends the query once. After resumeFailed, another API server may do better.
-func (s *Stream) tryUpstream(q *search, query string) (result string) {
-	if f := s.source.Reopen(query, q.avoid...); f != nil {
+// tryUpstream makes one attempt. After resumeFailed, another API server may do better.
+func (s *Stream) tryUpstream(ctx context.Context, q *search) (result string) {
+	query, ok := s.follower.Query(time.Now())
+	if !ok {
+		return resumeImpossible
+	}
+	var f *forward.Failure
+	if q.reason == resumePlain {
+		f = s.source.Repeat(query)
+	} else {
+		f = s.source.Reopen(query, q.avoid...)
+	}
+	if f != nil {
 		if errors.Is(f.Cause, forward.ErrOtherCluster) {
 			return resumeImpossible
 		}
@@ -147,7 +146,7 @@ func (s *Stream) tryUpstream(q *search, query string) (result string) {
 	}
 	resp, at := s.source.Response(), s.source.Upstream()
 	var err error
-	if resp.StatusCode == http.StatusOK && (!q.stays || at != q.from || time.Since(q.began) > forward.VersionAge) {
+	if resp.StatusCode == http.StatusOK && (q.blamesServer() || at != q.from || time.Since(q.began) > forward.VersionAge) {
 		err = s.checkRestored(q.began)
 	}
 	switch {
@@ -163,15 +162,28 @@ func (s *Stream) tryUpstream(q *search, query string) (result string) {
 		s.resp = resp
 		return resumeDone
 	default:
-		s.Debug("API server does not go on with the stream", zap.String("upstream", at), zap.Int("code", resp.StatusCode))
-		s.source.Reject()
-		q.ask = resp.StatusCode == http.StatusUnauthorized || resp.StatusCode == http.StatusForbidden
-		if !forward.Transient(resp.StatusCode) {
-			q.rejected++
-		}
+		s.reject(ctx, q, resp)
 	}
 	q.avoid = append(q.avoid, at)
 	return resumeFailed
+}
+
+// reject discards a response that does not continue the stream.
+func (s *Stream) reject(ctx context.Context, q *search, resp *http.Response) {
+	code, at := resp.StatusCode, s.source.Upstream()
+	s.Debug("API server does not go on with the stream", zap.String("upstream", at), zap.Int("code", code))
+	// The balancer keeps all streams from a server that is paused. A Retry-After that concerns
+	// one resource, such as that of a watch cache that is starting, pauses no server.
+	if !s.Cluster.Pool.Paused(at) {
+		q.notBefore = time.Now().Add(forward.RetryAfter(resp))
+	}
+	s.source.Reject()
+	if !forward.Transient(code) {
+		q.rejected++
+	}
+	if code == http.StatusUnauthorized || code == http.StatusForbidden {
+		s.revoked(ctx)
+	}
 }
 
 // sleep waits, and reports false if ctx ends first.

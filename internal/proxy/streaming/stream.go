@@ -7,6 +7,8 @@
 //	                      reading ⇄ parked (park.go)
 //	                      reading ⇄ resuming (resume.go) → ended
 //
+// Why a stream has lost its API server is in loss.go, and how that is counted in outage.go.
+//
 // The API servers are behind a [forward.Source]. Where a stream continues without an event
 // or a line being lost or doubled is the knowledge of package stream.
 package streaming
@@ -72,6 +74,7 @@ type Stream struct {
 	refused  []string    // upstreams that could not go on, and said so in an ERROR event
 	replay   *time.Timer // runs while lines that the client has are still to come again
 	loss     *loss       // while resuming
+	outage   *outage     // until the next API server is known to continue the stream
 
 	// Of a watch that was parked at least once.
 	wake   func()
@@ -121,6 +124,7 @@ func (s *Stream) close() {
 	}
 	defer s.source.Close()
 	s.stopReplayTimer()
+	s.confirm()
 	if s.resp != nil {
 		s.resp.Body.Close()
 	}
@@ -169,7 +173,7 @@ func (s *Stream) request() *forward.Failure {
 	case http.StatusBadRequest, http.StatusNotAcceptable, http.StatusUnprocessableEntity, http.StatusNotImplemented:
 		if s.follower.Plain() {
 			s.source.Reject()
-			return s.source.Reopen(own)
+			return s.source.Repeat(own)
 		}
 	}
 	return nil

@@ -46,10 +46,11 @@ func (o OpenStreams) WantEnd() {
 	}
 }
 
-// Watch opens a watch with a token and waits until it has begun.
-func (r *Shared) Watch(token string) *OpenWatch {
+// Watch opens a watch with a token and waits until it has begun. The query is added to the watch's:
+// only a watch with a resource version outlives its API server.
+func (r *Shared) Watch(token string, query ...string) *OpenWatch {
 	r.T.Helper()
-	req, err := http.NewRequestWithContext(r.T.Context(), http.MethodGet, r.URL+Pods+"?watch=1", nil)
+	req, err := http.NewRequestWithContext(r.T.Context(), http.MethodGet, r.URL+Pods+strings.Join(append([]string{"?watch=1"}, query...), "&"), nil)
 	if err != nil {
 		r.T.Fatal(err)
 	}

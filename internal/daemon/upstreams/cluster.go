@@ -178,7 +178,7 @@ func New(o Options) (*Cluster, error) {
 		UserAgent:   auth.UserAgent(o.Version) + " health",
 	})
 	c.identity = newIdentityProber(c)
-	c.group = health.NewGroup(o.Config.HealthCheck, c.withHistory(routedProber{versionProber{c.identity, c}, c}), health.Options{
+	c.group = health.NewGroup(o.Config.HealthCheck, withHistory(c, routedProber{versionProber{c.identity, c}, c}), health.Options{
 		OnTransition: c.onTransition,
 		OnProbe:      c.onProbe,
 		OnSilence:    c.onSilence,

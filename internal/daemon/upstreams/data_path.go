@@ -38,7 +38,7 @@ func newRoute(c *Cluster) *proxy.Cluster {
 		ServerPath:  func() string { return c.kubeconfig.Endpoint().URL.Path },
 		UserAgent:   c.kubeconfig.Endpoint().UserAgent,
 
-		ReadyServers: c.readyServers,
+		ReadyServers: func() []proxy.ReadyServer { return readyServers(c) },
 		Hooks: proxy.Hooks{
 			Observe:    seen.observe,
 			NoUpstream: func() { c.ProbeNow(""); c.names.soon() },

@@ -131,9 +131,11 @@ func (h *probeHistory) restarts(id string) int {
 }
 
 // withHistory makes the cluster's probeHistory, around a prober.
-func (c *Cluster) withHistory(p health.Prober) health.Prober {
+func withHistory(c *Cluster, p health.Prober) health.Prober {
 	c.history = &probeHistory{
-		Prober: p, servers: map[string]*probedServer{}, overdue: c.probeOthers, frozen: c.moveWatches,
+		Prober: p, servers: map[string]*probedServer{},
+		overdue: func(id string) { probeOthers(c.group, id) },
+		frozen:  func(id, other string) { moveWatches(c, id, other) },
 		timeout: func() time.Duration {
 			return cmp.Or(c.config.Load().HealthCheck.Timeout, health.DefaultConfig().Timeout)
 		},
@@ -142,16 +144,16 @@ func (c *Cluster) withHistory(p health.Prober) health.Prober {
 }
 
 // probeOthers probes the READY servers except one.
-func (c *Cluster) probeOthers(except string) {
-	for _, s := range c.group.Snapshot() {
+func probeOthers(group *health.Group, except string) {
+	for _, s := range group.Snapshot() {
 		if s.ID != except && s.State == health.Ready {
-			c.group.ProbeNow(s.ID)
+			group.ProbeNow(s.ID)
 		}
 	}
 }
 
 // moveWatches has the watches of a frozen server go on elsewhere, if the other server can take them.
-func (c *Cluster) moveWatches(frozen, other string) {
+func moveWatches(c *Cluster, frozen, other string) {
 	probing, passed := c.group.Contact(frozen)
 	switch {
 	case c.group.State(frozen) >= health.Down: // everything there is cut already
@@ -169,7 +171,7 @@ func (c *Cluster) moveWatches(frozen, other string) {
 }
 
 // readyServers implements [proxy.Cluster.ReadyServers].
-func (c *Cluster) readyServers() (ready []proxy.ReadyServer) {
+func readyServers(c *Cluster) (ready []proxy.ReadyServer) {
 	for _, s := range c.group.Snapshot() {
 		if m := c.member(s.ID); m != nil && s.State == health.Ready {
 			ready = append(ready, proxy.ReadyServer{Upstream: m.upstream, Restarts: c.history.restarts(s.ID)})

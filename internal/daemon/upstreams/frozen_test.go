@@ -46,7 +46,7 @@ func firstMove(onset time.Duration, delays map[string]time.Duration) (id string,
 		}),
 		servers: map[string]*probedServer{},
 		timeout: func() time.Duration { return health.DefaultConfig().Timeout },
-		overdue: func(id string) { (&Cluster{group: group}).probeOthers(id) },
+		overdue: func(id string) { probeOthers(group, id) },
 		frozen:  func(frozen, _ string) { first.Do(func() { id, after = frozen, time.Since(began)-onset }) },
 	}
 	slowest := func() float64 { return 0.999 }

@@ -30,6 +30,7 @@ const (
 // search is a stream's search for the next API server.
 type search struct {
 	*loss
+	stream   *Stream
 	began    time.Time
 	from     string   // the upstream that was lost
 	avoid    []string // upstreams that are asked again only when there is no other one
@@ -38,7 +39,7 @@ type search struct {
 
 // resume goes on with the stream at another API server, or ends the stream.
 func (s *Stream) resume() state {
-	q := search{loss: s.loss, began: time.Now(), from: s.source.Upstream()}
+	q := search{loss: s.loss, stream: s, began: time.Now(), from: s.source.Upstream()}
 	s.loss = nil
 	if q.blamesServer() {
 		q.avoid = append(slices.Clone(s.refused), q.from)
@@ -51,7 +52,7 @@ func (s *Stream) resume() state {
 	}
 	s.source.Leave()
 
-	if result := s.findUpstream(&q); result != resumeDone {
+	if result := q.findUpstream(); result != resumeDone {
 		s.endOutage(result)
 		return s.giveUp(q.loss)
 	}
@@ -60,24 +61,24 @@ func (s *Stream) resume() state {
 }
 
 // findUpstream asks API servers until one accepts the stream, with growing pauses.
-func (s *Stream) findUpstream(q *search) (result string) {
+func (q *search) findUpstream() (result string) {
+	s := q.stream
 	if _, ok := s.follower.Query(q.began); !ok {
 		return resumeImpossible // without any wait
 	}
 	ctx, cancel := context.WithDeadline(s.HTTP.Context(), s.outage.began.Add(ResumeWindow))
 	defer cancel()
-	if !q.routine() && !s.awaitTurn(ctx, q.notBefore) || q.mayBeRevocation() && s.revoked(ctx) {
+	if !q.routine() && !q.awaitTurn(ctx) || q.mayBeRevocation() && q.revoked(ctx) {
 		return resumeFailed
 	}
 	for pause := firstPause; ; pause = min(2*pause, maxPause) {
-		q.notBefore = time.Time{}
-		if !s.renew() {
+		if !q.renew() {
 			return resumeFailed
 		}
 		if !s.source.SameCluster() || q.blamesServer() && !servesItself(ctx, s.Request) {
 			return resumeImpossible
 		}
-		if result = s.tryUpstream(ctx, q); result == resumeDone {
+		if result = q.tryUpstream(ctx); result == resumeDone {
 			return result
 		}
 		s.source.Leave()
@@ -88,7 +89,7 @@ func (s *Stream) findUpstream(q *search) (result string) {
 			// The client has had its 200, and the stream has no position to go on from. If it
 			// began again any later, it could miss events.
 			return resumeImpossible
-		case q.rejected == MaxRejected, s.control.Ending() != nil, !sleep(ctx, pause), !s.awaitTurn(ctx, q.notBefore):
+		case q.rejected == MaxRejected, s.control.Ending() != nil, !sleep(ctx, pause), !q.awaitTurn(ctx):
 			return resumeFailed
 		}
 	}
@@ -96,13 +97,14 @@ func (s *Stream) findUpstream(q *search) (result string) {
 
 // awaitTurn waits until notBefore, and then for the stream's turn among all that are resumed. It
 // reports false if ctx ends first.
-func (s *Stream) awaitTurn(ctx context.Context, notBefore time.Time) bool {
-	return sleep(ctx, time.Until(notBefore)) && s.source.Pace(ctx) == nil
+func (q *search) awaitTurn(ctx context.Context) bool {
+	return sleep(ctx, time.Until(q.notBefore)) && q.stream.source.Pace(ctx) == nil
 }
 
 // revoked stops a stream that a kuberelay host has ended because of a revocation or the end of a
 // grant, of which other hosts may not have heard yet.
-func (s *Stream) revoked(ctx context.Context) bool {
+func (q *search) revoked(ctx context.Context) bool {
+	s := q.stream
 	why := s.source.Revoked(ctx)
 	if why != nil {
 		s.control.Stop(why)
@@ -112,7 +114,8 @@ func (s *Stream) revoked(ctx context.Context) bool {
 
 // renew applies what has changed since the stream was admitted, and reports whether the stream
 // may go on.
-func (s *Stream) renew() bool {
+func (q *search) renew() bool {
+	s := q.stream
 	if s.listener.draining() {
 		s.control.Stop(flight.ErrStopping)
 	}
@@ -123,7 +126,8 @@ func (s *Stream) renew() bool {
 }
 
 // tryUpstream makes one attempt. After resumeFailed, another API server may do better.
-func (s *Stream) tryUpstream(ctx context.Context, q *search) (result string) {
+func (q *search) tryUpstream(ctx context.Context) (result string) {
+	s := q.stream
 	query, ok := s.follower.Query(time.Now())
 	if !ok {
 		return resumeImpossible
@@ -162,14 +166,15 @@ func (s *Stream) tryUpstream(ctx context.Context, q *search) (result string) {
 		s.resp = resp
 		return resumeDone
 	default:
-		s.reject(ctx, q, resp)
+		q.reject(ctx, resp)
 	}
 	q.avoid = append(q.avoid, at)
 	return resumeFailed
 }
 
 // reject discards a response that does not continue the stream.
-func (s *Stream) reject(ctx context.Context, q *search, resp *http.Response) {
+func (q *search) reject(ctx context.Context, resp *http.Response) {
+	s := q.stream
 	code, at := resp.StatusCode, s.source.Upstream()
 	s.Debug("API server does not go on with the stream", zap.String("upstream", at), zap.Int("code", code))
 	// The balancer keeps all streams from a server that is paused. A Retry-After that concerns
@@ -182,7 +187,7 @@ func (s *Stream) reject(ctx context.Context, q *search, resp *http.Response) {
 		q.rejected++
 	}
 	if code == http.StatusUnauthorized || code == http.StatusForbidden {
-		s.revoked(ctx)
+		q.revoked(ctx)
 	}
 }
 

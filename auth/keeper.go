@@ -76,7 +76,8 @@ type keeperRules struct {
 	// failClosed stops using a credential at its own expiry, and once its files have been
 	// missing for the grace time.
 	failClosed bool
-	// trusted refuses a token file that others can read or write.
+	// trusted refuses a token file that others can read or write. It also tells a daemon's
+	// plugin from a user's: see [Unattended].
 	trusted bool
 }
 

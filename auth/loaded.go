@@ -34,6 +34,7 @@ type sourceState struct {
 	failures   int                // in a row
 	retryAt    time.Time          // no fetch before
 	err        error              // of the last fetch
+	pause      unattendedPause
 }
 
 // loadKubeconfig reads and checks everything again, so that the result can be used as a

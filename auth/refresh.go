@@ -60,7 +60,7 @@ func (c *call) wait(ctx context.Context) error {
 // In the last fifth of its lifetime a renewal is started in the background. If it has
 // expired, or none was fetched yet, Lease fetches one: any number of callers wait for one run
 // of the plugin, each as long as its own ctx allows. After a failure it fails at once until
-// the next run is due.
+// the next run is due. See [Unattended] for callers that no client waits for.
 func (k *keeper) Lease(ctx context.Context) (*Lease, error) {
 	l := k.lease.Load()
 	if l == nil {
@@ -75,16 +75,16 @@ func (k *keeper) Lease(ctx context.Context) (*Lease, error) {
 		return k.acquire(ctx)
 	}
 	if v.Due(now) {
-		k.renew()
+		k.renew(ctx)
 	}
 	return l, nil
 }
 
 // renew starts a fetch, unless there is one or it is too early after a failure.
-func (k *keeper) renew() {
+func (k *keeper) renew(ctx context.Context) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	_, _ = k.begin(k.loaded.source) // Errors are logged when they happen.
+	_, _ = k.begin(ctx, k.loaded.source) // Errors are logged when they happen.
 }
 
 // acquire waits for a credential that can be used.
@@ -96,7 +96,7 @@ func (k *keeper) acquire(ctx context.Context) (*Lease, error) {
 			return l, nil
 		}
 		s := k.loaded.source
-		c, err := k.begin(s)
+		c, err := k.begin(ctx, s)
 		k.mu.Unlock()
 		if err == nil {
 			err = c.wait(ctx)
@@ -119,7 +119,7 @@ func (k *keeper) replaced(s *sourceState) bool {
 }
 
 // begin joins or starts the fetch of s. mu is held.
-func (k *keeper) begin(s *sourceState) (*call, error) {
+func (k *keeper) begin(ctx context.Context, s *sourceState) (*call, error) {
 	switch now := time.Now(); {
 	case s.call != nil:
 		return s.call, nil
@@ -131,6 +131,9 @@ func (k *keeper) begin(s *sourceState) (*call, error) {
 		return nil, fmt.Errorf("%w (next attempt in %s)", s.err, s.retryAt.Sub(now).Round(100*time.Millisecond))
 	case k.closed:
 		return nil, ErrClosed
+	}
+	if err := k.mustWait(ctx, s); err != nil {
+		return nil, err
 	}
 	c := &call{done: make(chan struct{})}
 	s.call = c
@@ -160,6 +163,10 @@ func (k *keeper) fetch(s *sourceState, c *call) {
 		s.call, s.credential = nil, fetched
 		if s.failures > 0 {
 			k.log.Info("credential obtained again", zap.String("source", s.Kind))
+			s.pause = unattendedPause{}
+		}
+		if expiry := fetched.Validity.Expiry; !expiry.IsZero() && expiry.Before(time.Now()) {
+			s.pause.extend(time.Now())
 		}
 		s.resetBackoff()
 	})
@@ -184,6 +191,7 @@ func (k *keeper) failed(s *sourceState, c *call, err error, took time.Duration) 
 	s.failures++
 	backoff := min(firstBackoff<<min(s.failures-1, 10), k.rules.maxBackoff)
 	s.retryAt = time.Now().Add(backoff)
+	s.pause.extend(time.Now())
 	first := s.failures == 1
 	k.mu.Unlock()
 	k.onRefresh(k.name, "error")
@@ -208,7 +216,7 @@ func (k *keeper) Refused(ctx context.Context, l *Lease) (*Lease, error) {
 	}
 	k.mu.Lock()
 	s := k.loaded.source
-	c, err := k.beginRefusal(l)
+	c, err := k.beginRefusal(ctx, l)
 	k.mu.Unlock()
 	if err == nil {
 		err = c.wait(ctx)
@@ -231,16 +239,22 @@ func (k *keeper) newerThan(l *Lease) *Lease {
 }
 
 // beginRefusal joins or starts a forced refresh. mu is held.
-func (k *keeper) beginRefusal(l *Lease) (*call, error) {
-	switch now := time.Now(); {
+func (k *keeper) beginRefusal(ctx context.Context, l *Lease) (*call, error) {
+	now := time.Now()
+	switch {
 	case k.refusal != nil:
 		return k.refusal, nil
 	case k.closed:
 		return nil, ErrClosed
 	case now.Before(k.nextRefusal):
 		return nil, ErrNoNewerCredential
-	default:
-		k.nextRefusal = now.Add(refusalInterval)
+	}
+	if err := k.mustWait(ctx, k.loaded.source); err != nil {
+		return nil, err
+	}
+	k.nextRefusal = now.Add(refusalInterval)
+	if isUnattended(ctx) {
+		k.loaded.source.pause.extend(now)
 	}
 	c := &call{done: make(chan struct{})}
 	k.refusal = c
@@ -267,7 +281,7 @@ func (k *keeper) refresh(l *Lease) error {
 		k.mu.Unlock()
 		return nil
 	}
-	c, err := k.begin(s)
+	c, err := k.begin(k.ctx, s)
 	k.mu.Unlock()
 	if err != nil {
 		return err

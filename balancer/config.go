@@ -12,7 +12,7 @@ type Policy string
 // The policies.
 const (
 	// PolicySticky keeps an identity on one upstream, chosen by the power of
-	// two choices, and lets only requests that may move spill over to others.
+	// two choices, until that upstream fails or is drained.
 	PolicySticky Policy = "sticky"
 	// PolicyLeastRequest chooses the less loaded of two random upstreams for
 	// each request.

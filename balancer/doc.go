@@ -8,10 +8,11 @@
 // The default policy, sticky, binds an identity to one upstream. API servers of
 // one cluster differ a little (their watch caches lag, their informers learn of
 // a CRD or a role at different times), and a client that stays on one never
-// sees older state after newer. Requests that may move, which are writes and
-// reads of the latest state, spill over to others when the bound upstream has
-// more than 1.25 times the mean load (bounded loads, after Mirrokni, Thorup and
-// Zadimoghaddam, 2016).
+// sees older state after newer. So no load moves a client: load is spread between
+// clients, or by the other policies.
+//
+// A member that has answered with Retry-After is paused: it gets clients' requests,
+// but nothing that kuberelay sends on its own.
 //
 // Circuit breakers are sony/gobreaker's. While one is open, its member is used
 // only if there is no other; a half-open one is tested only by the active

@@ -5,13 +5,10 @@ import (
 	"slices"
 )
 
-// hedgeFloor is how many requests in ten seconds may be hedged, however few there are.
-const hedgeFloor = 10
-
 // Hedge chooses a second upstream for a read that the last of r.Tried has not answered in
-// time. It returns false if no other upstream of the same version is in full use, if
-// share of the requests of the last ten seconds have a second upstream already, or if no
-// retry is left: a cluster that is slow as a whole must not get more load.
+// time. It returns false if no other upstream of the same version is in full use and not
+// paused, if share of the requests have had a second upstream already, or if no retry is
+// left: a cluster that is slow as a whole must not get more load.
 func (p *Pool[T]) Hedge(r Request, share float64) (Attempt[T], bool) {
 	s := p.current.Load()
 	version := s.version
@@ -30,14 +27,14 @@ func (p *Pool[T]) Hedge(r Request, share float64) (Attempt[T], bool) {
 	if share <= 0 || len(candidates) == 0 || !p.budget.hedge(now, share, r.Claim) {
 		return Attempt[T]{}, false
 	}
-	return p.attempt(p.lessLoaded(candidates, false, now), r.Kind), true
+	return p.lessLoaded(candidates, false, now).attempt(r.Kind), true
 }
 
 // Again begins another attempt at the upstream of an earlier one, whatever its class.
-func (p *Pool[T]) Again(a Attempt[T], k Kind) Attempt[T] { return p.attempt(a.entry, k) }
+func (p *Pool[T]) Again(a Attempt[T], k Kind) Attempt[T] { return a.entry.attempt(k) }
 
 // attempt counts a request as in flight at an entry.
-func (p *Pool[T]) attempt(e *entry[T], k Kind) Attempt[T] {
+func (e *entry[T]) attempt(k Kind) Attempt[T] {
 	a := Attempt[T]{entry: e, began: e.breaker.current(), stream: k.Stream()}
 	e.count(a.stream).Add(1)
 	return a

@@ -42,7 +42,7 @@ func (p *Pool[T]) Pick(r Request) (Attempt[T], bool) {
 	if e.version != s.version && e.version.compare(s.version) > 0 {
 		p.RaiseVersion(e.version)
 	}
-	return p.attempt(e, r.Kind), true
+	return e.attempt(r.Kind), true
 }
 
 // PickMember chooses a given member instead of Pick's choice. It returns false
@@ -50,7 +50,7 @@ func (p *Pool[T]) Pick(r Request) (Attempt[T], bool) {
 func (p *Pool[T]) PickMember(id string, r Request) (Attempt[T], bool) {
 	var buf [8]*entry[T]
 	if e := find(p.current.Load().candidates(buf[:0], &r, p.clock.now()), id); e != nil {
-		return p.attempt(e, r.Kind), true
+		return e.attempt(r.Kind), true
 	}
 	return Attempt[T]{}, false
 }
@@ -109,7 +109,7 @@ func (p *Pool[T]) choose(c []*entry[T], r *Request, now time.Duration) *entry[T]
 	case PolicyLeastRequest:
 		return p.lessLoaded(c, r.Kind.Stream(), now)
 	case PolicySticky:
-		if r.Kind.Stream() && len(r.Tried) > 0 {
+		if r.Own && r.Kind.Stream() && len(r.Tried) > 0 {
 			// All streams of a client can lose their upstream at once: the next one must
 			// not get them all.
 			return p.lessLoaded(c, true, now)

@@ -1,40 +1,29 @@
 package balancer
 
 import (
+	"cmp"
 	"time"
 )
 
-// spillFactor is how far above the mean load a bound upstream may be.
-const spillFactor = 1.25
-
-// sticky returns the upstream that the key is bound to, or binds it to one.
-// Under load, requests that may move spill over to others. If the bindings have
-// no room for an identity, its member is chosen by hash.
+// sticky returns the upstream that the key is bound to. If that is not among the candidates, the
+// key is bound to another, unless the request is kuberelay's own. If the bindings have no room
+// for an identity, its member is chosen by hash.
 func (p *Pool[T]) sticky(c []*entry[T], r *Request, now time.Duration) *entry[T] {
-	if r.Kind == Upgrade {
-		return p.lessLoaded(c, true, now) // a tunnel does not read from a cache
-	}
 	identity := p.bindings.hash(r.Key)
 	was := p.bindings.get(identity, now)
-	bound := tagged(c, was)
-	if bound == nil {
-		// By short requests: the number of streams only shows how long a server
-		// has been up.
-		bound = p.lessLoaded(c, false, now)
-		if len(r.Tried) > 0 || r.Own && was != 0 {
-			return bound // for this request alone
-		}
-		is := p.bindings.bind(identity, was, bound.tag, now)
-		if is == 0 {
-			bound = hashed(c, identity)
-		} else if first := tagged(c, is); first != nil {
-			bound = first
-		}
+	if bound := tagged(c, was); bound != nil {
+		return bound
 	}
-	if r.Kind.spills() && len(c) > 1 {
-		return p.spill(c, bound, now)
+	// By short requests: the number of streams only shows how long a server has been up.
+	chosen := p.lessLoaded(c, false, now)
+	if r.Own && (was != 0 || len(r.Tried) > 0) {
+		return chosen
 	}
-	return bound
+	is := p.bindings.bind(identity, was, chosen.tag, now)
+	if is == 0 {
+		return hashed(c, identity)
+	}
+	return cmp.Or(tagged(c, is), chosen) // another request may have bound the key first
 }
 
 // hashed returns the entry for an identity that cannot be remembered: always
@@ -74,32 +63,6 @@ func find[T any](c []*entry[T], id string) *entry[T] {
 	return nil
 }
 
-// spill returns the bound entry, unless it would then have more than 1.25 times
-// its share of the short requests: then the least loaded one.
-func (p *Pool[T]) spill(c []*entry[T], bound *entry[T], now time.Duration) *entry[T] {
-	mine := bound.inFlight.Load()
-	if mine == 0 {
-		return bound
-	}
-	total, weights := int64(1), 0.0
-	for _, e := range c {
-		total += e.inFlight.Load()
-		weights += e.weight(now)
-	}
-	if float64(mine) < spillFactor*float64(total)*bound.weight(now)/weights {
-		return bound // with this request, the entry stays within its share, rounded up
-	}
-	least, lowest := bound, p.load(bound, false, now)
-	skip := p.oneOf(len(c)) // not always the first among equals
-	for i := range c {
-		e := c[(i+skip)%len(c)]
-		if load := p.load(e, false, now); load < lowest {
-			least, lowest = e, load
-		}
-	}
-	return least
-}
-
 // lessLoaded draws two candidates at random and returns the one with the lower
 // load for its weight (the power of two choices).
 func (p *Pool[T]) lessLoaded(c []*entry[T], streams bool, now time.Duration) *entry[T] {
@@ -110,14 +73,14 @@ func (p *Pool[T]) lessLoaded(c []*entry[T], streams bool, now time.Duration) *en
 	if j >= i {
 		j++
 	}
-	if p.load(c[j], streams, now) < p.load(c[i], streams, now) {
+	if c[j].load(streams, now) < c[i].load(streams, now) {
 		return c[j]
 	}
 	return c[i]
 }
 
 // load is an entry's load relative to its weight, counting one more request of the kind.
-func (p *Pool[T]) load(e *entry[T], streams bool, now time.Duration) float64 {
+func (e *entry[T]) load(streams bool, now time.Duration) float64 {
 	return float64(e.count(streams).Load()+1) / e.weight(now)
 }
 

@@ -29,7 +29,7 @@ type Kind uint8
 // The kinds.
 const (
 	// CachedRead may be served from a server's cache, which may lag behind
-	// on another server: it never leaves the bound one.
+	// on another server.
 	CachedRead Kind = iota
 	// QuorumRead is a read of the latest state.
 	QuorumRead
@@ -44,9 +44,6 @@ const (
 // Stream reports whether the request is counted as a stream, apart from short
 // requests.
 func (k Kind) Stream() bool { return k == Watch || k == Upgrade }
-
-// spills reports whether the request may leave its bound upstream under load.
-func (k Kind) spills() bool { return k == QuorumRead || k == Write }
 
 // Outcome is what an attempt reports to the circuit breaker.
 type Outcome uint8
@@ -64,7 +61,8 @@ type Request struct {
 	Key  string
 	Kind Kind
 	// Tried are the IDs of members that this request has already been sent to;
-	// empty for its first attempt. It is only read.
+	// empty for its first attempt. It is only read. Under the sticky policy, a client whose
+	// member is among them moves to another member, unless Own is set.
 	Tried []string
 	// Held says that the request has waited for a member, and may try all of them again.
 	// It has been counted for the budgets before.

@@ -2,6 +2,7 @@ package balancer
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -21,16 +22,17 @@ type Claim struct{ requests, retries [budgetSeconds]bucket }
 
 // budget bounds retries to a share of the requests of the last ten seconds.
 type budget struct {
-	requests window
+	requests   window
+	uncredited atomic.Int64 // requests that have not been added to hedges yet
 
 	mu      sync.Mutex // one take at a time
 	retries window     // hedges included
-	hedges  window
-	share   float64 // guarded by mu
+	hedges  float64    // how many may be sent; guarded by mu
+	share   float64    // guarded by mu
 }
 
 func newBudget(share float64) budget {
-	return budget{share: share, requests: newWindow(budgetWindow), retries: newWindow(budgetWindow), hedges: newWindow(budgetWindow)}
+	return budget{share: share, requests: newWindow(budgetWindow), retries: newWindow(budgetWindow)}
 }
 
 // allow sets the share.
@@ -43,6 +45,7 @@ func (b *budget) allow(share float64) {
 // count counts a request, which may be of a client with a claim.
 func (b *budget) count(now time.Duration, c *Claim) {
 	b.requests.add(now)
+	b.uncredited.Add(1)
 	if c != nil {
 		window(c.requests[:]).add(now)
 	}
@@ -68,15 +71,21 @@ func (b *budget) takeLocked(now time.Duration, c *Claim) bool {
 	return true
 }
 
-// hedge is take for a request's second upstream, of which there are at most share of
-// the requests.
+// savedHedges is how many hedges can be saved up, however little traffic there is.
+const savedHedges = 10
+
+// hedge is take for a request's second upstream. Each request earns share of a hedge, so that
+// hedges never exceed that share of all requests, rounded up. No more is saved up than the
+// requests of the last ten seconds have earned, or savedHedges.
 func (b *budget) hedge(now time.Duration, share float64, c *Claim) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if float64(b.hedges.sum(now)) >= max(hedgeFloor, share*float64(b.requests.sum(now))) || !b.takeLocked(now, c) {
+	b.hedges = min(b.hedges+share*float64(b.uncredited.Swap(0)), max(savedHedges, share*float64(b.requests.sum(now))))
+	const rounding = 1e-9
+	if b.hedges < rounding || !b.takeLocked(now, c) {
 		return false
 	}
-	b.hedges.add(now)
+	b.hedges--
 	return true
 }
 

@@ -161,7 +161,7 @@ func TestHedgesAreFew(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for name, test := range map[string]struct {
 			requests, want int
-		}{"little traffic": {20, hedgeFloor}, "much traffic": {2000, 100}} {
+		}{"little traffic": {21, 2}, "much traffic": {2000, 100}} {
 			p := newTestPool(PolicySticky, Ready, Ready, Degraded)
 			hedged := 0
 			for range test.requests {
@@ -178,6 +178,7 @@ func TestHedgesAreFew(t *testing.T) {
 			equal(t, name, hedged, test.want)
 		}
 		p := newTestPool(PolicySticky, Ready, Degraded)
+		picked(t, p, Request{Key: "k"})
 		if _, ok := p.Hedge(Request{Key: "k", Tried: []string{"a"}}, 1); ok {
 			t.Error("a server that is not in full use was asked")
 		}
@@ -185,6 +186,7 @@ func TestHedgesAreFew(t *testing.T) {
 		if _, ok := p.Hedge(Request{Key: "k", Tried: []string{"a"}}, 0); ok {
 			t.Error("a read was hedged with a budget of 0")
 		}
+		picked(t, p, Request{Key: "k"})
 		retries(p)
 		if _, ok := p.Hedge(Request{Key: "k", Tried: []string{"a"}}, 1); ok {
 			t.Error("a read was hedged although no retry was left")
@@ -197,21 +199,37 @@ func TestHedgesAreFew(t *testing.T) {
 func TestHedgesThatComeAtOnceKeepToTheirShare(t *testing.T) {
 	for range 200 {
 		b := newBudget(1)
+		const earned = 10
+		for range 2 * earned {
+			b.count(0, nil)
+		}
 		var hedged atomic.Int32
 		var all sync.WaitGroup
 		begin := make(chan struct{})
-		for range 2 * hedgeFloor {
+		for range 2 * earned {
 			all.Go(func() {
 				<-begin
-				if b.hedge(0, 0, nil) {
+				if b.hedge(0, 0.5, nil) {
 					hedged.Add(1)
 				}
 			})
 		}
 		close(begin)
 		all.Wait()
-		if n := hedged.Load(); n != hedgeFloor {
-			t.Fatalf("%d reads were hedged, want %d", n, hedgeFloor)
+		if n := hedged.Load(); n != earned {
+			t.Fatalf("%d reads were hedged, want %d", n, earned)
 		}
 	}
+}
+
+func TestFewHedgesAreSavedUp(t *testing.T) {
+	b := newBudget(1)
+	for range 10_000 {
+		b.count(0, nil)
+	}
+	hedged := 0
+	for b.hedge(time.Hour, 0.05, nil) {
+		hedged++
+	}
+	equal(t, "hedges an hour after the traffic", hedged, savedHedges)
 }

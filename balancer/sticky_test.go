@@ -120,15 +120,23 @@ func TestStickyMovesWithTheOthers(t *testing.T) {
 	}
 }
 
-func TestARetryDoesNotMoveTheBinding(t *testing.T) {
+func TestAClientMovesWithARequestThatHasFailedAtItsMember(t *testing.T) {
 	p := newTestPool(PolicySticky, Ready, Ready, Ready)
 	first := picked(t, p, Request{Key: "k"})
 	for range 10 {
-		if id := picked(t, p, Request{Key: "k", Tried: []string{first}}); id == first {
+		if id := picked(t, p, Request{Key: "k", Tried: []string{first}, Own: true}); id == first {
 			t.Fatalf("%s was tried", id)
 		}
 	}
-	equal(t, "next request", picked(t, p, Request{Key: "k"}), first)
+	equal(t, "after requests of kuberelay's own", picked(t, p, Request{Key: "k"}), first)
+	second := picked(t, p, Request{Key: "k", Tried: []string{first}})
+	if second == first {
+		t.Fatalf("%s was tried", first)
+	}
+	for range 10 {
+		equal(t, "another retry", picked(t, p, Request{Key: "k", Tried: []string{first}}), second)
+		equal(t, "the next request", picked(t, p, Request{Key: "k"}), second)
+	}
 }
 
 func TestKeysSpread(t *testing.T) {
@@ -208,77 +216,22 @@ func TestPoolsDiffer(t *testing.T) {
 	near(t, "pools", counts, map[string]float64{"a": 1. / 3, "b": 1. / 3, "c": 1. / 3}, 0.13)
 }
 
-func TestLoadIsBounded(t *testing.T) {
-	for _, kind := range []Kind{QuorumRead, Write} {
-		for members := 2; members <= 5; members++ {
-			t.Run(fmt.Sprintf("kind %d, %d members", kind, members), func(t *testing.T) {
-				p := newTestPool(PolicySticky, make([]Class, members)...)
-				bound := picked(t, p, Request{Key: "k"})
-				for n := range int64(200) { // n are in flight
-					had := status(t, p, bound).InFlight
-					limit := int64(math.Ceil(1.25 * float64(n+1) / float64(members)))
-					a := mustPick(t, p, Request{Key: "k", Kind: kind})
-					if stays := had+1 <= limit; stays != (a.ID() == bound) {
-						t.Fatalf("with %d of %d in flight at %s, limit %d, the next one goes to %s", had, n, bound, limit, a.ID())
-					}
-					for _, m := range p.Status() {
-						if m.InFlight > limit {
-							t.Fatalf("%s has %d of %d in flight, limit %d", m.ID, m.InFlight, n+1, limit)
-						}
-					}
-				}
-			})
-		}
-	}
-}
-
-func TestCachedReadsAndWatchesNeverSpill(t *testing.T) {
+func TestNoLoadMovesAClient(t *testing.T) {
 	p := newTestPool(PolicySticky, Ready, Ready, Ready)
 	bound := picked(t, p, Request{Key: "k"})
-	hold(t, p, 100, Request{Key: "k", Kind: CachedRead})
-	hold(t, p, 100, Request{Key: "k", Kind: Watch})
-	equal(t, "all of them", status(t, p, bound), MemberStatus{ID: bound, InFlight: 100, Streams: 100, Weight: 1})
-	for range 50 {
-		if id := mustPick(t, p, Request{Key: "k", Kind: Write}).ID(); id == bound {
-			t.Fatalf("a write goes to %s, which has 100 requests of 100 in flight", id)
-		}
+	for _, kind := range []Kind{CachedRead, QuorumRead, Write, Watch, Upgrade} {
+		hold(t, p, 100, Request{Key: "k", Kind: kind})
 	}
+	equal(t, "the client's member", status(t, p, bound), MemberStatus{ID: bound, InFlight: 300, Streams: 200, Weight: 1})
 }
 
-// Streams do not count as load: a member with a hundred watches accepts writes.
-func TestStreamsDoNotSpillRequests(t *testing.T) {
-	p := newTestPool(PolicySticky, Ready, Ready, Ready)
-	bound := picked(t, p, Request{Key: "k"})
-	hold(t, p, 100, Request{Key: "k", Kind: Watch})
-	equal(t, "a write", picked(t, p, Request{Key: "k", Kind: Write}), bound)
-}
-
-func TestUpgradesGoWhereThereAreFewerStreams(t *testing.T) {
-	p := newTestPool(PolicySticky, Ready, Ready, Ready)
-	bound := picked(t, p, Request{Key: "k"})
-	hold(t, p, 50, Request{Key: "k", Kind: CachedRead}) // does not matter
-	hold(t, p, 100, Request{Key: "k", Kind: Watch})     // does
-	hold(t, p, 200, Request{Key: "k", Kind: Upgrade})
-	for _, m := range p.Status() {
-		if m.Streams < 95 || m.Streams > 105 {
-			t.Errorf("%s has %d of 300 streams", m.ID, m.Streams)
-		}
-	}
-	equal(t, "the binding", picked(t, p, Request{Key: "k"}), bound)
-}
-
-// A member in slow start has a tenth of a share: the other one, with all the
-// load, has less than 1.25 times its own.
-func TestSlowStartBoundsSpilling(t *testing.T) {
+func TestNewKeysAvoidAMemberInSlowStart(t *testing.T) {
 	p := newTestPool(PolicySticky, Ready, Ready)
 	p.SetClass("a", Down)
-	equal(t, "the only one", picked(t, p, Request{Key: "k"}), "b")
 	p.SetClass("a", Ready)
 	for _, key := range keys(100) {
 		equal(t, "a new key", picked(t, p, Request{Key: key}), "b")
 	}
-	hold(t, p, 110, Request{Key: "k", Kind: QuorumRead})
-	equal(t, "in flight at the member in slow start", status(t, p, "a").InFlight, int64(0))
 }
 
 // TestAClientsStreamsSpreadWhenTheirUpstreamIsLost: the next one must not get them all.
@@ -288,7 +241,7 @@ func TestAClientsStreamsSpreadWhenTheirUpstreamIsLost(t *testing.T) {
 		lost := mustPick(t, p, Request{Key: "k", Kind: Watch}).ID()
 		streams := make(map[string]int)
 		for range 200 {
-			streams[mustPick(t, p, Request{Key: "k", Kind: Watch, Tried: []string{lost}}).ID()]++
+			streams[mustPick(t, p, Request{Key: "k", Kind: Watch, Tried: []string{lost}, Own: true}).ID()]++
 		}
 		for id, n := range streams {
 			if n != 100 {

@@ -103,6 +103,8 @@ func TestThePoolsVersion(t *testing.T) {
 
 func TestHedgesAndSharedWatchesStayAmongEqualMembers(t *testing.T) {
 	p := versioned(t, PolicySticky, "3a", "3b", "4a")
+	p.budget.count(0, nil) // earns a hedge
+	p.budget.count(0, nil)
 	if a, ok := p.Hedge(Request{Tried: []string{"3a"}}, 1); !ok || a.ID() != "3b" {
 		t.Errorf("a read at 3a is not hedged at 3b")
 	}

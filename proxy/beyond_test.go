@@ -152,12 +152,12 @@ func TestErrorsOfAnUnknownGroupAreHeldAgainstNoServer(t *testing.T) {
 func TestWhatIsNotADryRunIsNotSentTwice(t *testing.T) {
 	for name, c := range map[string]struct {
 		method, path, body string
-		attempts           int
+		attempts           int // 3: over the used connection, over a new one, and at the other server
 	}{
-		"a deletion":                         {"DELETE", hedgedPath, "", 2},
+		"a deletion":                         {"DELETE", hedgedPath, "", 3},
 		"a deletion whose body has options":  {"DELETE", hedgedPath, `{"gracePeriodSeconds":0}`, 1},
 		"a subresource of an aggregated API": {"PUT", unknownGroup + "/restart", "{}", 1},
-		"a subresource of the API server's":  {"PUT", relay.Pods + "/a/status", "{}", 2},
+		"a subresource of the API server's":  {"PUT", relay.Pods + "/a/status", "{}", 3},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := relay.Start(t, relay.Servers(t, 2))

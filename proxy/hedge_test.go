@@ -247,9 +247,9 @@ func TestASlowClusterGetsLittleMoreToDo(t *testing.T) {
 		})
 	}
 	all.Wait()
-	const floor = 10 // of the budget
-	if got := r.Received("GET " + hedgedPath); got <= clients*rounds || got > clients*rounds+floor {
-		t.Errorf("the servers got %d requests for %d, want some more, and at most %d", got, clients*rounds, floor)
+	const share = clients * rounds / 20 // of the budget
+	if got := r.Received("GET " + hedgedPath); got <= clients*rounds || got > clients*rounds+share {
+		t.Errorf("the servers got %d requests for %d, want some more, and at most %d", got, clients*rounds, share)
 	}
 }
 

@@ -24,12 +24,12 @@ func TestAnswersOfOthersAreNotPassedOn(t *testing.T) {
 	name := r.Servers[bad].Addr
 
 	r.Do("GET", "/api/v1/nodes", "")
-	if got := r.Do("GET", path, ""); got.Code != 200 || got.Body != "fine" {
-		t.Errorf("GET: %d %q, want the other server's answer", got.Code, got.Body)
-	}
-	r.Do("GET", "/api/v1/nodes", "")
 	if got := r.Do("POST", path, "{}"); got.Code != 502 || strings.Contains(got.Body, secret) || got.Header.Get("Retry-After") != "" {
 		t.Errorf("POST: %d %v %q, want 502 without Retry-After", got.Code, got.Header, got.Body)
+	}
+	r.Do("GET", "/api/v1/nodes", "")
+	if got := r.Do("GET", path, ""); got.Code != 200 || got.Body != "fine" {
+		t.Errorf("GET: %d %q, want the other server's answer", got.Code, got.Body)
 	}
 	if n := r.Received("POST " + path); n != 1 {
 		t.Errorf("the POST was sent %d times", n)

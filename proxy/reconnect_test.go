@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/relay"
@@ -44,7 +45,7 @@ func TestAReadOnASilentConnectionIsSentOverANewOne(t *testing.T) {
 	}{
 		"an object":                  {hedgedPath, 200, 1},
 		"one that does not exist":    {hedgedPath, 404, 1},
-		"a list without a limit":     {"/api/v1/pods", 200, 1},
+		"a short list":               {"/api/v1/pods?limit=500", 200, 1},
 		"discovery":                  {"/apis", 200, 1},
 		"a log":                      {"/api/v1/namespaces/default/pods/a/log", 200, 1},
 		"more than the hedge budget": {hedgedPath, 200, 30},
@@ -67,6 +68,44 @@ func TestAReadOnASilentConnectionIsSentOverANewOne(t *testing.T) {
 			}
 			if got := r.Do("PUT", hedgedPath, "{}"); got.Code != c.code {
 				t.Errorf("a write after that got %+v", got)
+			}
+		})
+	}
+}
+
+// TestALongListOnASilentConnectionWaitsForTheProbes has the connection of the probes die too.
+func TestALongListOnASilentConnectionWaitsForTheProbes(t *testing.T) {
+	t.Parallel()
+	r := relay.Start(t, relay.Servers(t, 1), hedging, relay.NoticeHungServers)
+	silenced(t, r, 1, fakeapi.Text(http.StatusOK, "here"))
+	r.Servers[0].Handle("/readyz", fakeapi.Never(), fakeapi.Text(http.StatusOK, "ok"))
+	if got := r.Do("GET", "/api/v1/pods", ""); got.Code != http.StatusOK || r.Received("/api/v1/pods") != 2 {
+		t.Errorf("got %+v after %d attempts, want 200 after 2", got, r.Received("/api/v1/pods"))
+	}
+}
+
+func TestASlowServerIsNotAskedTwice(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		path  string
+		extra int
+	}{
+		"a long list":                           {"/api/v1/pods", 0},
+		"a profile":                             {"/debug/pprof/profile", 0},
+		"an object, except for one wrong guess": {hedgedPath, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := relay.Start(t, relay.Servers(t, 1), hedging)
+			r.Handle(c.path, fakeapi.Delay(3*time.Second, fakeapi.Text(http.StatusOK, "slow")))
+			for range 2 {
+				r.Do("GET", "/api/v1/nodes", "") // leaves a used connection
+				if got := r.Do("GET", c.path, ""); got.Body != "slow" {
+					t.Errorf("got %+v", got)
+				}
+			}
+			if n := r.Received(c.path); n > 2+c.extra {
+				t.Errorf("the server got %d requests for 2", n)
 			}
 		})
 	}

@@ -37,6 +37,7 @@ type Delay struct {
 	renewed atomic.Int64 // Unix nanoseconds
 	turned  atomic.Int64 // likewise: when the window began
 	after   atomic.Int64 // 0: not enough answers yet
+	slow    atomic.Bool
 }
 
 type histogram [steps]atomic.Uint32
@@ -70,6 +71,10 @@ func (d *Delay) After(now time.Time) time.Duration {
 	return initial
 }
 
+// Slow reports whether, as of the last [Delay.After], so many answers take about a second or
+// more that the whole cluster must be slow. A second server would not be quicker.
+func (d *Delay) Slow() bool { return d.slow.Load() }
+
 // renew is called by one goroutine at a time.
 func (d *Delay) renew(at int64) {
 	var counts [steps]uint64
@@ -86,12 +91,14 @@ func (d *Delay) renew(at int64) {
 	}
 	if all < enough {
 		d.after.Store(0)
+		d.slow.Store(false)
 		return
 	}
 	below := uint64(0)
 	for i, n := range counts {
 		if below += n; float64(below) >= quantile*float64(all) {
 			d.after.Store(int64(float64(shortest) * math.Exp(float64(i)*growth)))
+			d.slow.Store(i == steps-1)
 			return
 		}
 	}

@@ -30,6 +30,9 @@ func TestAReadIsLateAfterMostOthers(t *testing.T) {
 			if got := d.After(start); got < test.atLeast || got >= test.below {
 				t.Errorf("late after %s, want %s or more and less than %s", got, test.atLeast, test.below)
 			}
+			if want := test.took > longest; d.Slow() != want {
+				t.Errorf("the cluster counts as slow: %v, want %v", d.Slow(), want)
+			}
 		})
 	}
 }

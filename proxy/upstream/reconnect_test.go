@@ -10,9 +10,8 @@ func TestReadsTakeTurnsToReconnect(t *testing.T) {
 	answered := make(chan struct{})
 	close(answered)
 	release, _ := u.Reconnect(nil)
-	u.Reconnect(nil)
 	if _, ok := u.Reconnect(answered); ok {
-		t.Error("a third read is sent again beside two others")
+		t.Error("a second read is sent again beside the first")
 	}
 	release()
 	if _, ok := u.Reconnect(nil); !ok {

@@ -57,6 +57,8 @@ type Upstream struct {
 	Origin string
 	// Path is that of URL, escaped and without a trailing slash.
 	Path string
+	// Silence says whether a late read is worth a new connection.
+	Silence Silence
 
 	failed  atomic.Pointer[string] // the client whose request failed last
 	patient atomic.Bool
@@ -160,7 +162,7 @@ func (u *Upstream) Dismiss() {
 }
 
 // maxReconnects is the most that a server which is just slow gets to do besides.
-const maxReconnects = 2
+const maxReconnects = 1
 
 // Reconnect waits for the turn to send a read again over a new connection. It returns false
 // if the read is answered first.

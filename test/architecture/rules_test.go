@@ -200,7 +200,7 @@ var imports = map[string][]string{
 	"internal/proxy/forward": {
 		"auth", "auth/header", "auth/source", "balancer", "proxy/flight", "proxy/frame", "proxy/hedge", "proxy/replay",
 		"proxy/share", "proxy/stream", "proxy/target", "proxy/upstream", "internal/http/h1", "internal/kube/hosts",
-		"internal/net/silence", "internal/proxy/answer", "internal/run/cancelable", "internal/run/guard",
+		"internal/kube/apigroups", "internal/net/silence", "internal/proxy/answer", "internal/run/cancelable", "internal/run/guard",
 	},
 	"internal/proxy/streaming": {
 		"proxy/flight", "proxy/frame", "proxy/share", "proxy/stream", "internal/proxy/forward", "internal/run/guard",
@@ -251,9 +251,8 @@ var testImports = []string{"internal/testing/fakeapi", "internal/testing/fakeiss
 // testOnly are packages that the tests of one package may import besides, to make
 // Configurations.
 var testOnly = map[string][]string{
-	"daemon":                 {"balancer", "health", "proxy/hedge"},
-	"internal/passthrough":   {"config", "daemon"},
-	"internal/proxy/forward": {"internal/kube/apigroups"},
+	"daemon":               {"balancer", "health", "proxy/hedge"},
+	"internal/passthrough": {"config", "daemon"},
 	"proxy": {
 		"admin", "audit", "auth", "auth/header", "auth/identify", "auth/policy", "config", "proxy/hedge", "proxy/stream",
 		"internal/http/h1", "internal/kube/apigroups", "internal/recording",

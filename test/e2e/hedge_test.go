@@ -15,7 +15,7 @@ import (
 // TestHedgedReads cuts one of three servers off the network, or freezes it, under a
 // steady load of reads.
 func TestHedgedReads(t *testing.T) {
-	limit := sized(2*time.Second, 250*time.Millisecond)
+	limit := sized(3*time.Second, 2*time.Second) // reads beyond the hedge budget wait until the server is SUSPECT
 	for name, fault := range map[string]struct{ begin, end func(*lab.Server) error }{
 		"frozen":    {(*lab.Server).Stop, (*lab.Server).Cont},
 		"blackhole": {(*lab.Server).Blackhole, (*lab.Server).Heal},

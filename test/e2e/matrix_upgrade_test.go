@@ -202,7 +202,7 @@ func (u *upgrade) report() {
 	}
 }
 
-// run sends rounds of simultaneous requests, since those overflow to other servers.
+// run sends rounds of simultaneous requests, since a balancer might spread those over the servers.
 func (c *upgradeClient) run() {
 	maps, pods := c.tenant.path("configmaps"), c.tenant.path("pods")
 	object := func(spec string) string {

@@ -36,8 +36,8 @@ var mutants = []mutant{
 	},
 	{
 		"a late write is sent to a second server",
-		"internal/proxy/forward/hedge.go", "case x.Kind != balancer.QuorumRead || x.LongRunning || !x.Body.empty() || x.Cluster.Hedge == nil:",
-		"case x.LongRunning || x.Body.stream != nil || (x.Kind != balancer.QuorumRead || x.Body.Payload != nil) && !planted(@) || x.Cluster.Hedge == nil:",
+		"internal/proxy/forward/hedge.go", "case !succeedsAlike(x) || !x.Body.empty() || x.Cluster.Hedge == nil:",
+		"case x.LongRunning || x.Body.stream != nil || (!succeedsAlike(x) || x.Body.Payload != nil) && !planted(@) || x.Cluster.Hedge == nil:",
 		"write applied twice",
 	},
 
@@ -119,8 +119,8 @@ var mutants = []mutant{
 	},
 	{
 		"every late read is sent to a second server",
-		"balancer/retrybudget.go", "\tif float64(b.hedges.sum(now)) >= max(hedgeFloor, share*float64(b.requests.sum(now))) || !b.takeLocked(now, c) {",
-		"\tif !planted(@) && (float64(b.hedges.sum(now)) >= max(hedgeFloor, share*float64(b.requests.sum(now))) || !b.takeLocked(now, c)) {",
+		"balancer/retrybudget.go", "\tif b.hedges < rounding || !b.takeLocked(now, c) {",
+		"\tif !planted(@) && (b.hedges < rounding || !b.takeLocked(now, c)) {",
 		"hedge budget not kept",
 	},
 

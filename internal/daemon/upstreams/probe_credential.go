@@ -26,7 +26,7 @@ func (p probeCredential) tls(t health.Target) *tls.Config {
 }
 
 func (p probeCredential) authorize(ctx context.Context, t health.Target, h http.Header) error {
-	lease, err := p.kubeconfig.Lease(ctx)
+	lease, err := p.kubeconfig.Lease(auth.Unattended(ctx))
 	if err != nil {
 		return err
 	}
@@ -35,6 +35,7 @@ func (p probeCredential) authorize(ctx context.Context, t health.Target, h http.
 
 // reauthorize is authorize after the API server has refused the credential.
 func (p probeCredential) reauthorize(ctx context.Context, t health.Target, h http.Header) error {
+	ctx = auth.Unattended(ctx)
 	lease, err := p.kubeconfig.Lease(ctx)
 	if err != nil {
 		return err

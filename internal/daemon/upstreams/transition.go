@@ -147,6 +147,9 @@ func (c *Cluster) onProbe(id string, r health.Result) {
 	}
 	c.probed(id)
 	c.pool.HalfOpenResult(id, r.Kind == health.Pass)
+	if m := c.member(id); m != nil && m.upstream.Silence.NoteProbe(r.Kind == health.Timeout, r.Kind == health.Pass) {
+		m.upstream.CloseIdle()
+	}
 }
 
 // logTrouble logs the failure that all servers have in common; "" is its end.

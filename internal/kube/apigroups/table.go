@@ -75,7 +75,7 @@ func (t *Table) Own(apiGroup, version string) bool {
 	if t.Aggregated(apiGroup, version) {
 		return false
 	}
-	if _, ok := builtin[apiGroup]; ok && !slices.Contains(builtinAggregated, apiGroup) {
+	if Builtin(apiGroup) {
 		return true
 	}
 	_, ok := t.view.Load().own[groupVersion{apiGroup, version}]
@@ -87,6 +87,12 @@ func (t *Table) Own(apiGroup, version string) bool {
 func (t *Table) Custom(apiGroup, version string) bool {
 	_, isBuiltin := builtin[apiGroup]
 	return !isBuiltin && t.Own(apiGroup, version)
+}
+
+// Builtin reports whether a group is compiled into the kube-apiserver.
+func Builtin(apiGroup string) bool {
+	_, ok := builtin[apiGroup]
+	return ok && !slices.Contains(builtinAggregated, apiGroup)
 }
 
 // Unknown reports whether a group and version may be newer than the last refresh, so that

@@ -49,6 +49,8 @@ type tries struct {
 	since     time.Time
 	tried     []string // upstreams that are not chosen again
 	buffer    [4]string
+	home      string    // the upstream for which others stand in; "": none. See stand_in.go
+	stayed    bool      // the request was sent again to the upstream at which it had failed
 	charged   int       // retries that count
 	moves     int       // away from silent upstreams
 	renewed   bool      // a refused credential was replaced

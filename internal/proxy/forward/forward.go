@@ -111,7 +111,8 @@ func (x *exchange) reach(since time.Time, without ...string) *Failure {
 			x.Lease, x.out.scheme = lease, ""
 		}
 		x.prepare(next.Value())
-		if x.shared.join(x, &next) {
+		if chosen := next.ID(); x.shared.join(x, &next) {
+			leaveHome(x, chosen)
 			continue
 		}
 		if f := x.send(&next); f != nil {
@@ -145,7 +146,8 @@ func (c *choice) giveBack() {
 // choose asks the balancer for an upstream that was not tried.
 func (x *exchange) choose() (c choice) {
 	c.Attempt, c.ok = x.Cluster.Pool.Pick(balancer.Request{
-		Key: x.Account.Key, Kind: x.Kind, Tried: x.tries.tried, Held: !x.tries.holdTill.IsZero(), Own: x.own(), Claim: x.Account.Claim,
+		Key: x.Account.Key, Kind: x.Kind, Tried: x.tries.tried, Held: !x.tries.holdTill.IsZero(), Claim: x.Account.Claim,
+		Own: x.own() || x.tries.home != "",
 	})
 	return c
 }

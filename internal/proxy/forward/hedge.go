@@ -16,7 +16,7 @@ import (
 )
 
 // A read that its API server does not answer in time is sent to a second one as well,
-// and the first good answer counts: package hedge says when. So a server that is
+// and the first success counts: package hedge says when. So a server that is
 // healthy by its probes but does not answer requests delays nobody for long.
 
 // How a hedge has ended: a label of kuberelay_hedges_total.
@@ -58,16 +58,17 @@ func (x *exchange) do(ctx context.Context, to *upstream.Connections) (resp *http
 	return reconnect(x, late).Result()
 }
 
-// delay knows how long reads of this kind take. It is nil for what only one upstream may
-// be asked: only a read of the latest state is answered alike by all.
+// delay knows how long reads of this kind take. It is nil for a request that is never hedged.
 func (x *exchange) delay() *hedge.Delay {
 	switch {
-	case x.Kind != balancer.QuorumRead || x.LongRunning || !x.Body.empty() || x.Cluster.Hedge == nil:
+	case !succeedsAlike(x) || !x.Body.empty() || x.Cluster.Hedge == nil:
 		return nil
-	case x.Target.Verb == "list":
+	case x.Target.Verb != "list":
+		return &x.Cluster.gets
+	case short(x.HTTP.URL.RawQuery):
 		return &x.Cluster.lists
 	}
-	return &x.Cluster.gets
+	return nil
 }
 
 // hedgeAfter is how long a read that was sent at the given time waits for one upstream; 0: as
@@ -80,7 +81,10 @@ func (c *Cluster) hedgeAfter(d *hedge.Delay, sent time.Time) time.Duration {
 	case hedge.Off:
 		return 0
 	case hedge.Auto:
-		return d.After(sent)
+		if after := d.After(sent); !d.Slow() {
+			return after
+		}
+		return 0
 	default:
 		return time.Duration(after)
 	}
@@ -88,9 +92,6 @@ func (c *Cluster) hedgeAfter(d *hedge.Delay, sent time.Time) time.Duration {
 
 // second chooses another upstream for a late read, if one may answer it as well.
 func (x *exchange) second() (c choice) {
-	if !x.Cluster.Groups.Own(x.Target.Group, x.Target.Version) || x.Target.Verb == "list" && !short(x.HTTP.URL.RawQuery) {
-		return choice{}
-	}
 	if x.tries.charged+1 >= x.Cluster.Pool.Config().Retry.MaxAttempts {
 		return choice{}
 	}
@@ -136,11 +137,10 @@ func (r *hedgedAttempt) good() bool {
 	return resp.StatusCode != http.StatusTooManyRequests && resp.StatusCode < http.StatusInternalServerError
 }
 
-// denies waits for the response, and reports whether it is a client error. Another server
-// may lack the resource, or not know the right or the credential yet.
+// denies waits for the response, and reports whether it is a client error.
 func (r *hedgedAttempt) denies() bool {
 	resp, err := r.call.Result()
-	return err == nil && resp.StatusCode >= http.StatusBadRequest
+	return err == nil && clientError(resp)
 }
 
 // race returns the call with the first good answer: that of the present attempt, which is
@@ -163,7 +163,7 @@ func (x *exchange) race(late *h1.Call, c *choice) *h1.Call {
 	case <-first.call.Done():
 		if left := same && first.ctx.Err() != nil; !first.good() && !left {
 			x.Flight.Attempt(c.Value(), x.mayMove(), cancel) // that is what the client waits for now
-			won = second.good()                              // as a retry would
+			won = second.good() && (same || !second.denies())
 		}
 	case <-second.call.Done():
 		won = second.good() && (!second.denies() || same && !endsBefore(first.call, first.sent.Add(silentAfter)))
@@ -173,7 +173,10 @@ func (x *exchange) race(late *h1.Call, c *choice) *h1.Call {
 		winner, loser, result = second, first, hedgeWon
 	}
 	x.Cluster.hedged(result)
-	if !same && (won || !second.call.Ended() || !second.good()) { // else it may answer a retry
+	if won && !same {
+		leaveHome(x, first.ID())
+	}
+	if !same && !won && (!second.call.Ended() || !second.good()) { // else it may answer a retry
 		x.tries.tried = append(x.tries.tried, loser.ID())
 	}
 	x.at, x.out, x.Result.Upstream = winner.attempt, winner.out, winner.ID()
@@ -181,6 +184,6 @@ func (x *exchange) race(late *h1.Call, c *choice) *h1.Call {
 	if cause := context.Cause(first.ctx); final(cause) {
 		cancel(cause) // the flight knew only the first attempt when the request was ended
 	}
-	hedgeLoser{loser.Attempt, loser.ctx, loser.call, x.Cluster, x.Account, deadlineOf(x, loser.sent), same}.leave(loser.cancel)
+	hedgeLoser{loser.Attempt, loser.ctx, loser.call, x.Cluster, x.Account, deadlineOf(x, loser.sent), won && !same}.leave(loser.cancel)
 	return winner.call
 }

@@ -14,7 +14,7 @@ import (
 
 const (
 	// loserGrace is how long a connection may wait for an answer that nobody
-	// needs any more, so that it can be used again.
+	// needs any more, so that it can be used again. Only a longer wait counts as silence.
 	loserGrace = time.Second
 	// loserRest is the most that is read of that answer.
 	loserRest = 64 << 10
@@ -32,8 +32,8 @@ type hedgeLoser struct {
 	cluster *Cluster
 	account Account
 	due     clientDeadline
-	// answered says that the same upstream has answered over another connection.
-	answered bool
+	// overtaken says that another upstream has answered, although it was asked later.
+	overtaken bool
 }
 
 var (
@@ -62,18 +62,19 @@ func (o hedgeLoser) end() {
 	o.Done()
 }
 
-// wait waits for the answer. One such attempt at each upstream does so for as long as it
+// wait waits for the answer. One overtaken attempt at each upstream does so for as long as it
 // takes, and shows whether the upstream is only slow or answers nothing: that is reported
 // to health, although probes may pass.
 func (o hedgeLoser) wait() {
 	u := o.Value()
-	reportsSilence := !o.answered && u.Testify(func() { o.call.Cancel(errOvertaken) })
+	reportsSilence := o.overtaken && u.Testify(func() { o.call.Cancel(errOvertaken) })
 	if reportsSilence {
 		defer u.Rest()
 	}
 	grace, tick := time.NewTimer(loserGrace), time.NewTicker(silenceTick)
 	defer grace.Stop()
 	defer tick.Stop()
+	var ticks <-chan time.Time
 	for closed := u.Closed(); ; {
 		select {
 		case <-o.call.Done():
@@ -83,13 +84,13 @@ func (o hedgeLoser) wait() {
 			closed = nil
 			o.call.Cancel(errOvertaken)
 		case <-grace.C:
-			if !reportsSilence {
+			if reportsSilence {
+				ticks = tick.C
+			} else {
 				o.call.Cancel(errOvertaken)
 			}
-		case <-tick.C:
-			if reportsSilence {
-				o.cluster.observe(u, verdictTimeout, nil)
-			}
+		case <-ticks:
+			o.cluster.observe(u, verdictTimeout, nil)
 		}
 	}
 }
@@ -106,6 +107,7 @@ func (o hedgeLoser) settle(u *upstream.Upstream) {
 	o.cluster.attempted(u, shown, err, -1)
 	if resp != nil {
 		defer overtaking.After(loserGrace, func() { o.call.Cancel(errOvertaken) }).Stop()
+		o.cluster.noteRetryAfter(u.ID, resp)
 		_, _ = io.CopyN(io.Discard, resp.Body, loserRest) // what is left of it is closed
 		_ = resp.Body.Close()
 	}

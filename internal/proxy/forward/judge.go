@@ -40,7 +40,7 @@ func (x *exchange) judgeHeaders(resp *http.Response) verdict {
 	if x.shared.joined {
 		return verdictJoined
 	}
-	x.noteRetryAfter(x.at.ID(), resp)
+	noteRetryAfter(x, resp)
 	if v, own := judgeHost(x, resp); own {
 		return v
 	}
@@ -73,7 +73,9 @@ func (x *exchange) outcome() balancer.Outcome { return x.Account.outcome(x.at.Va
 func (x *exchange) unanswered() *Failure {
 	v, err := x.at.verdict, x.at.err
 	var refused *Failure
-	if v == verdictUnauthorized {
+	if standInRefuses(x) {
+		refused = failureStandIn()
+	} else if v == verdictUnauthorized {
 		refused = x.Sender.RefusedCredential()
 	}
 	if err == nil && refused == nil {

@@ -56,6 +56,7 @@ type verdict struct {
 	free    bool             // the retry is not charged to the budget
 	once    bool             // at most one retry, however many upstreams are left
 	late    bool             // also when the request has waited for long: another upstream answers
+	ready   bool             // the upstream stays READY, so a client that is bound to it does not move
 	held    bool             // the upstream has held the request, which is not held again
 }
 
@@ -65,21 +66,21 @@ var (
 	verdictUnauthorized = verdict{outcome: "unauthorized", breaker: balancer.Success, observe: ObservePass} // the credential was refused: see renewLease
 	verdictThrottled    = verdict{outcome: "throttled", breaker: balancer.Success, observe: ObservePass}
 	verdictServerError  = verdict{outcome: "server_error", breaker: balancer.Neutral} // caused by the request, or by a server behind the API server
-	verdictUnavailable  = verdict{outcome: "unavailable", breaker: balancer.Failure, resend: resendReads}
+	verdictUnavailable  = verdict{outcome: "unavailable", breaker: balancer.Failure, resend: resendReads, ready: true}
 	verdictShuttingDown = verdict{outcome: "shutting_down", breaker: balancer.Neutral, observe: ObserveShuttingDown, resend: resendAny, free: true}
 	// Said by the API server or by an aggregated one: a single retry, which may reach
 	// another replica, and no observation for health.
-	verdictShuttingBeyond = verdict{outcome: "shutting_down", breaker: balancer.Neutral, resend: resendAny, once: true}
-	verdictColdCache      = verdict{outcome: "initializing", breaker: balancer.Neutral, resend: resendReads, once: true}
+	verdictShuttingBeyond = verdict{outcome: "shutting_down", breaker: balancer.Neutral, resend: resendAny, once: true, ready: true}
+	verdictColdCache      = verdict{outcome: "initializing", breaker: balancer.Neutral, resend: resendReads, once: true, ready: true}
 
 	verdictRefused     = verdict{outcome: "connect", breaker: balancer.Failure, observe: ObserveRefused, resend: resendAny, free: true}
 	verdictDialTimeout = verdict{outcome: "connect", breaker: balancer.Failure, observe: ObserveTimeout, resend: resendAny, free: true}
 	verdictCertificate = verdict{outcome: "certificate", breaker: balancer.Neutral, observe: ObserveCertificate, resend: resendAny, free: true}
 	// This host has run out of something that connections need: no API server is to
 	// blame.
-	verdictLocal   = verdict{outcome: "connect", breaker: balancer.Neutral, resend: resendAny}
-	verdictNotSent = verdict{outcome: "unprocessed", breaker: balancer.Neutral, resend: resendAny, free: true}
-	verdictStale   = verdict{outcome: "stale", breaker: balancer.Neutral, resend: resendSafe, free: true}
+	verdictLocal   = verdict{outcome: "connect", breaker: balancer.Neutral, resend: resendAny, ready: true}
+	verdictNotSent = verdict{outcome: "unprocessed", breaker: balancer.Neutral, resend: resendAny, free: true, ready: true}
+	verdictStale   = verdict{outcome: "stale", breaker: balancer.Neutral, resend: resendSafe, free: true, ready: true}
 	verdictLost    = verdict{outcome: "reset", breaker: balancer.Failure, observe: ObserveReset, resend: resendSafe}
 	// The connection broke after the client's own ?timeout=: see client_timeout.go.
 	verdictOverdue = verdict{outcome: "reset", breaker: balancer.Neutral, observe: ObserveDoubt}

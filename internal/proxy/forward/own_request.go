@@ -1,6 +1,7 @@
 package forward
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,7 +27,10 @@ type Call struct {
 	Body         []byte // nil: none
 	// Header fills in the header fields of a request on a client's behalf; nil: it is not one.
 	Header func(h http.Header, with *auth.Lease, scheme string)
+	// Key is the [Account.Key] of that client, whose upstream is asked.
+	Key string
 
+	fresh  bool // over a new connection
 	accept string
 	own    bool // a lookup that no client waits for, over the connections of the cluster's own credential
 }
@@ -34,7 +38,7 @@ type Call struct {
 // Get fetches a path of the cluster with its own credential, from any upstream that
 // answers. kuberelay learns about a cluster in this way. The body is at most 16 MiB.
 func (c *Cluster) Get(ctx context.Context, path, accept string) (body []byte, status int, err error) {
-	lease, err := c.Credentials.Lease(ctx)
+	lease, err := c.Credentials.Lease(auth.Unattended(ctx))
 	if err != nil {
 		return nil, 0, err
 	}
@@ -73,13 +77,17 @@ func (c *Cluster) call(ctx context.Context, lease *auth.Lease, q Call) (got sour
 		return got, ErrRetryAfter
 	}
 	for {
-		a, ok := c.Pool.Pick(balancer.Request{Key: "kuberelay", Kind: balancer.CachedRead, Tried: tried, Own: q.own})
+		a, ok := c.Pool.Pick(balancer.Request{Key: cmp.Or(q.Key, "kuberelay"), Kind: balancer.CachedRead, Tried: tried, Own: q.own})
 		if !ok {
 			return got, err
 		}
 		got, err = c.callAt(ctx, a, lease, q)
 		if err == nil || ctx.Err() != nil || q.Body != nil && judgeError(ctx, err).resend != resendAny {
 			return got, err
+		}
+		if judgeError(ctx, err).ready && !q.fresh {
+			q.fresh = true // the fault of one connection is no reason to leave the upstream
+			continue
 		}
 		tried = append(tried, a.ID())
 	}
@@ -107,7 +115,7 @@ func (c *Cluster) callAt(ctx context.Context, a balancer.Attempt[*upstream.Upstr
 		}
 	}
 	out[answer.AuditIDHeader] = []string{answer.NewAuditID()}
-	request := h1.Request{Method: q.Method, Target: u.Path + q.Path, Host: u.URL.Host, Header: out, Echo: answer.AuditIDHeader, Payload: q.Body}
+	request := h1.Request{Method: q.Method, Target: u.Path + q.Path, Host: u.URL.Host, Header: out, Echo: answer.AuditIDHeader, Payload: q.Body, Fresh: q.fresh}
 	resp, err := to.Do(ctx, &request)
 	if errors.Is(err, h1.ErrMismatched) {
 		c.mismatched(u)

@@ -2,6 +2,7 @@ package forward
 
 import (
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/kuberelay/kuberelay/internal/http/h1"
@@ -9,8 +10,9 @@ import (
 )
 
 // A load balancer or a NAT may stop forwarding a connection, and still acknowledge what it
-// is sent. Over HTTP/1.1 that looks like a slow answer. So a read that stays unanswered on a
-// used connection is also sent to the same upstream over a new one.
+// is sent. HTTP/1.1 has no ping, so that looks like a slow answer. A read that stays unanswered on a
+// used connection is sent to the same upstream over a new one only if the upstream is not
+// merely slow, as far as can be told: see upstream.Silence.
 
 const (
 	// reconnectAfter is how long such a read waits, or half as much again.
@@ -31,6 +33,15 @@ func reconnects(x *exchange) bool {
 	return c.After != hedge.Off && c.Budget > 0
 }
 
+// cheap reports whether a read costs an API server little until the response's header. Long lists
+// do not, nor do paths such as /metrics and /debug/pprof.
+func cheap(x *exchange) bool {
+	if !x.Target.IsResource {
+		return strings.HasPrefix(x.Path, "/api") || x.Path == "/version"
+	}
+	return x.Target.Verb != "list" || short(x.HTTP.URL.RawQuery)
+}
+
 // reconnect returns the call with the answer: the present attempt's, which is late, or one
 // over a new connection.
 func reconnect(x *exchange, late *h1.Call) *h1.Call {
@@ -39,18 +50,28 @@ func reconnect(x *exchange, late *h1.Call) *h1.Call {
 		return late
 	}
 	u := x.at.Value()
+	wanted := func() bool {
+		return (u.Silence.LostSince(x.at.sent) || cheap(x) && !u.Silence.Slow()) && !x.Cluster.Pool.Paused(u.ID)
+	}
+	for !wanted() {
+		if endsBefore(late, time.Now().Add(silenceTick)) {
+			return late
+		}
+	}
 	release, ok := u.Reconnect(late.Done())
 	if !ok {
 		return late
 	}
 	defer release()
-	if x.Permit.Check() != nil {
+	if late.Ended() || !wanted() || x.Permit.Check() != nil {
 		return late
 	}
 	again := choice{Attempt: x.Cluster.Pool.Again(x.at.Attempt, x.Kind), ok: true}
 	defer again.giveBack() // if it is never sent, as after a panic
 	winner := x.race(late, &again)
-	if winner != late {
+	if winner == late {
+		u.Silence.NoteSlow()
+	} else {
 		u.CloseIdle() // a write would hang on the other connections of that age
 	}
 	return winner

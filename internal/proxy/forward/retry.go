@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"go.uber.org/zap"
+
+	"github.com/kuberelay/kuberelay/balancer"
 )
 
 // retryWindow is for how long a request without an answer may be sent to another
@@ -20,6 +22,13 @@ const maxMoves = 2
 // choice may still have to be made.
 func (x *exchange) again() (next choice, more bool) {
 	v := x.at.verdict
+	if standInRefuses(x) && x.Kind == balancer.Watch { // it has followed identical watches
+		x.at.discard(x.outcome())
+		x.tries.home = ""
+		next = x.choose()
+		next.final = true
+		return next, true
+	}
 	if v == verdictUnauthorized && x.renewLease() {
 		x.at.discard(x.outcome())
 		x.Cluster.retried(v)
@@ -28,7 +37,7 @@ func (x *exchange) again() (next choice, more bool) {
 	if !x.mayResend(v) {
 		return choice{}, false
 	}
-	x.tries.tried = append(x.tries.tried, x.at.ID())
+	avoid(x, v)
 	next = x.choose()
 	// With no upstream left to try, an answer is passed on, even if another
 	// upstream might give a better one; a request without an answer is held,
@@ -48,6 +57,19 @@ func (x *exchange) again() (next choice, more bool) {
 		x.skip(&next)
 	}
 	return choice{}, false
+}
+
+// avoid keeps the next attempt from the upstream that has failed. A fault of one connection is
+// no reason to leave an upstream, unless it happens twice.
+func avoid(x *exchange, v verdict) {
+	switch {
+	case v.ready && x.at.resp != nil:
+		leaveHome(x, x.at.ID())
+	case v.ready && !x.tries.stayed:
+		x.tries.stayed = true
+		return
+	}
+	x.tries.tried = append(x.tries.tried, x.at.ID())
 }
 
 // mayMove reports whether the request may leave an upstream that is silent, but not
@@ -71,6 +93,9 @@ func (x *exchange) mayResend(v verdict) bool {
 			return false
 		}
 	case resendAny:
+	}
+	if v.ready && x.at.resp != nil && !mayStandIn(x) {
+		return false
 	}
 	if v.once && (x.tries.charged > 0 || x.Protocol != "") { // a server beyond may have acted on the upgrade
 		return false

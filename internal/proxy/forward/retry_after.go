@@ -34,9 +34,9 @@ func (x *exchange) own() bool { return x.Result.Code != 0 && !x.repeating }
 // noteRetryAfter pauses an upstream that has answered the request with Retry-After, unless the
 // answer is about something else than the upstream: a pod, a service, an aggregated API, or the
 // disruption budget that refuses an eviction.
-func (x *exchange) noteRetryAfter(id string, resp *http.Response) {
+func noteRetryAfter(x *exchange, resp *http.Response) {
 	if t := x.Target; RetryAfter(resp) > 0 && !t.ReachesBeyond() && t.Subresource != "eviction" && !x.Cluster.Groups.Aggregated(t.Group, t.Version) {
-		x.Cluster.noteRetryAfter(id, resp)
+		x.Cluster.noteRetryAfter(x.at.ID(), resp)
 	}
 }
 

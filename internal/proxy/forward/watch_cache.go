@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/auth/header"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
@@ -198,7 +199,7 @@ func laterList(x *exchange) func(context.Context, *upstream.Upstream) bool {
 		}
 		ctx, cancel := context.WithTimeout(ctx, ResumeTimeout)
 		defer cancel()
-		lease, err := credentials.Lease(ctx)
+		lease, err := credentials.Lease(auth.Unattended(ctx))
 		if err != nil {
 			return false
 		}

@@ -1,0 +1,58 @@
+package auth
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+)
+
+// longestUnattendedPause is what the pause between unattended fetches grows to.
+const longestUnattendedPause = 10 * time.Minute
+
+type unattendedKey struct{}
+
+// Unattended marks the context of a probe or a lookup, for which no client waits. An exec plugin
+// may open a browser or ask for a second factor, so such a caller of Lease or Refused runs it
+// sparingly:
+//
+//   - A user's plugin that has failed is not run until a client needs the credential, or the
+//     kubeconfig changes.
+//   - After a failure of a daemon's plugin, a 401, or a credential that came expired, there is
+//     a pause that doubles from 5 s to 10 minutes.
+func Unattended(ctx context.Context) context.Context {
+	return context.WithValue(ctx, unattendedKey{}, true)
+}
+
+func isUnattended(ctx context.Context) bool { return ctx.Value(unattendedKey{}) != nil }
+
+var errUnattended = errors.New("the next request of a client tries again")
+
+// unattendedPause is the time in which unattended callers start no fetch.
+type unattendedPause struct {
+	until  time.Time
+	length time.Duration
+}
+
+// extend begins the next pause, unless one lasts. The length starts over after a long time without any.
+func (p *unattendedPause) extend(now time.Time) {
+	if now.Before(p.until) {
+		return
+	}
+	if now.Sub(p.until) > longestUnattendedPause {
+		p.length = 0
+	}
+	p.length = min(max(2*p.length, refusalInterval), longestUnattendedPause)
+	p.until = now.Add(p.length)
+}
+
+// mustWait returns why the caller may not start a fetch of s; nil: it may. mu is held.
+func (k *keeper) mustWait(ctx context.Context, s *sourceState) error {
+	switch waits := s.failures > 0 && !k.rules.trusted || time.Now().Before(s.pause.until); {
+	case !waits || !isUnattended(ctx):
+		return nil
+	case s.err != nil:
+		return fmt.Errorf("%w (%w)", s.err, errUnattended)
+	}
+	return fmt.Errorf("%w (%w)", ErrNoNewerCredential, errUnattended)
+}

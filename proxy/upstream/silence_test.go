@@ -1,0 +1,39 @@
+package upstream
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestProbesTellDeadConnectionsFromASlowServer(t *testing.T) {
+	for name, test := range map[string]struct {
+		probes string // t: timed out; p: passed; f: failed in another way
+		lost   bool
+	}{
+		"a healthy server":                 {"ppp", false},
+		"only the kept connection is mute": {"ptp", true},
+		"a paused server":                  {"pttp", false},
+		"a server that is not ready":       {"ptfp", false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var s Silence
+			sent := time.Now()
+			<-time.After(time.Second)
+			for _, p := range test.probes {
+				s.NoteProbe(p == 't', p == 'p')
+			}
+			if s.LostSince(sent) != test.lost || s.LostSince(time.Now()) {
+				t.Errorf("%s: lost is %v, want %v, and only for earlier requests", name, s.LostSince(sent), test.lost)
+			}
+			s.NoteSlow()
+			if s.LostSince(sent) || !s.Slow() {
+				t.Errorf("%s: a read that was repeated in vain changes nothing", name)
+			}
+			<-time.After(slowFor)
+			if s.Slow() {
+				t.Errorf("%s: the server stays slow", name)
+			}
+		})
+	}
+}

@@ -18,10 +18,11 @@ const (
 	DeniedCredential      = "credential"      // the grant's credential cannot be obtained (503)
 	DeniedAudit           = "audit"           // its event cannot be written (503)
 	DeniedRecording       = "recording"       // it is a shell that cannot be recorded (503)
+	DeniedLoop            = "loop"            // kuberelay itself has sent it to the same cluster (508)
 )
 
 var deniedReasons = []string{DeniedHost, DeniedPath, DeniedMethod, DeniedCrossSite, DeniedUnauthenticated, DeniedRevoked, DeniedForbidden,
-	DeniedImpersonation, DeniedMalformed, DeniedBadPath, DeniedLimit, DeniedCredential, DeniedAudit, DeniedRecording}
+	DeniedImpersonation, DeniedMalformed, DeniedBadPath, DeniedLimit, DeniedCredential, DeniedAudit, DeniedRecording, DeniedLoop}
 
 // Denied counts a request that kuberelay refused. The reason is one of the
 // constants or another word fixed in the code.

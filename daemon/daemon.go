@@ -186,7 +186,6 @@ func (d *Daemon) Start(ctx context.Context) error {
 			return err
 		}
 	}
-	g.warnOfLoops(ctx, d.log)
 	if err := d.startAdmin(ctx); err != nil {
 		return err
 	}

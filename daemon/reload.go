@@ -143,7 +143,6 @@ func (d *Daemon) replace(ctx context.Context, cfg *config.Configuration, old *ge
 	for _, l := range next.fresh.listeners {
 		l.Serve(d.background, &d.work)
 	}
-	next.warnOfLoops(ctx, d.log)
 	limits := make(map[string]limit.Config, len(cfg.Clients))
 	for i := range cfg.Clients {
 		limits[cfg.Clients[i].Name] = cfg.Clients[i].Limits

@@ -5,12 +5,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"k8s.io/client-go/rest"
-
-	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/testing/port"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
 )
 
 func TestAReloadReportsNewKeysAndCertificates(t *testing.T) {
@@ -36,22 +30,4 @@ func TestAReloadReportsNewKeysAndCertificates(t *testing.T) {
 	}
 	reload(files.CertFile, files.KeyFile, key)
 	reload()
-}
-
-func TestAKubeconfigThatLeadsToItsOwnListenerIsWarnedOf(t *testing.T) {
-	t.Parallel()
-	const warning = "leads to kuberelay's own listener"
-	address := port.Reserve(t)
-	if r := relay.Start(t, relay.Servers(t, 1)); r.Logs.FilterMessageSnippet(warning).Len() != 0 {
-		t.Error("a warning without a loop")
-	}
-	r := relay.Start(t, nil, func(cfg *config.Configuration) {
-		*cfg = *relay.Configuration(relay.Servers(t, 1))
-		cfg.Listeners[0].Address = address
-		// The listener speaks no TLS, so no probe goes round.
-		cfg.Clusters[0].Connection.Load = func() (*rest.Config, error) { return &rest.Config{Host: "https://" + address}, nil }
-	})
-	if n := r.Logs.FilterMessageSnippet(warning).Len(); n != 1 {
-		t.Errorf("%d warnings, want 1", n)
-	}
 }

@@ -193,9 +193,6 @@ func (w wiring) newCluster(c config.Cluster) (*upstreams.Cluster, error) {
 			Removed: func(ctx context.Context, upstream string) { d.retireServer(ctx, at(upstream)) },
 		},
 	})
-	if err == nil && c.Connection.Pinned {
-		upstreams.Report(made) // from now on the probes read the UID, also of a lone server
-	}
 	return made, err
 }
 

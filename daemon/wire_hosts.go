@@ -36,6 +36,7 @@ func (w wiring) report(cluster string) (r hosts.Report) {
 	switch {
 	case d.stopping.Load():
 		r.Problem = hosts.Stopping
+	case r.Problem == hosts.Unidentified: // says more than Starting
 	case w.hasPeers() && peering.Uninformed(d.peers, *d.started.Load()):
 		r.Problem = hosts.Starting
 	case r.Problem == "" && g.audit.Blocks() && g.audit.Healthy() != nil:

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"strconv"
 	"time"
 )
 
@@ -13,6 +14,8 @@ const (
 	identityPath    = "/api/v1/namespaces/kube-system"
 	identityTimeout = 5 * time.Second
 	maxIdentityBody = 1 << 20
+	// fromCache lets the API server answer from its watch cache, and so while etcd is slow.
+	fromCache = "?resourceVersion=0"
 	// Only the metadata is needed (Kubernetes API concepts, "Receiving
 	// resources as PartialObjectMetadata").
 	identityAccept = "application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1,application/json"
@@ -22,26 +25,55 @@ const (
 // An unknown identity does not mean that it is another cluster.
 var ErrIdentityUnknown = errors.New("cluster identity unknown")
 
+// IdentityError is the type of every error of [HTTPProber.ClusterIdentity]. If none of its flags is
+// set, the server has not answered the question, and may do so later.
+type IdentityError struct {
+	// Withheld says that the server does not show the namespace to this credential.
+	Withheld bool
+	// Unauthenticated says that the server refuses the credential, or that the credential could
+	// not be obtained.
+	Unauthenticated bool
+	// RetryAfter is how long the server wants no further question; at most a minute.
+	RetryAfter time.Duration
+
+	reason string
+}
+
+// Error implements error.
+func (e *IdentityError) Error() string { return ErrIdentityUnknown.Error() + ": " + e.reason }
+
+// Unwrap returns [ErrIdentityUnknown].
+func (e *IdentityError) Unwrap() error { return ErrIdentityUnknown }
+
 // ClusterIdentity returns the UID of the target's kube-system namespace, the
-// usual identity of a cluster. It takes at most 5s. Every error wraps
-// [ErrIdentityUnknown]: the credential may not read it, or the server does not
+// usual identity of a cluster. It takes at most 5s. Every error is an
+// [*IdentityError]: the credential may not read it, or the server does not
 // answer.
 func (p *HTTPProber) ClusterIdentity(ctx context.Context, t Target) (uid string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, identityTimeout)
 	defer cancel()
-	a := p.get(ctx, t, identityPath, identityAccept, maxIdentityBody, false)
+	a := p.get(ctx, t, identityPath+fromCache, identityAccept, maxIdentityBody, false)
 	if a.err != nil {
 		_, reason := classify(a.err)
-		return "", fmt.Errorf("%w: %s: %s", ErrIdentityUnknown, address(t.URL), reason)
+		return "", &IdentityError{reason: address(t.URL) + ": " + reason}
 	}
-	if a.code != http.StatusOK {
-		return "", fmt.Errorf("%w: %s answers HTTP %d to %s", ErrIdentityUnknown, address(t.URL), a.code, identityPath)
+	e := &IdentityError{reason: fmt.Sprintf("%s answers HTTP %d to %s", address(t.URL), a.code, identityPath)}
+	switch {
+	case a.code == http.StatusOK:
+		if uid, ok := namespaceUID(a.body); ok {
+			return uid, nil
+		}
+		e.Withheld, e.reason = true, fmt.Sprintf("%s does not answer %s with a namespace", address(t.URL), identityPath)
+	case a.code == http.StatusTooManyRequests, a.code >= http.StatusInternalServerError:
+		if seconds, err := strconv.ParseUint(a.retryAfter, 10, 32); err == nil {
+			e.RetryAfter = min(time.Duration(seconds)*time.Second, time.Minute)
+		}
+	case a.credentialErr != nil, a.code == http.StatusUnauthorized && a.credential:
+		e.Unauthenticated = true
+	default:
+		e.Withheld = true
 	}
-	uid, ok := namespaceUID(a.body)
-	if !ok {
-		return "", fmt.Errorf("%w: %s does not answer %s with a namespace", ErrIdentityUnknown, address(t.URL), identityPath)
-	}
-	return uid, nil
+	return "", e
 }
 
 // namespaceUID reads metadata.uid of the kube-system namespace.

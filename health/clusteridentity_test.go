@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/kuberelay/kuberelay/internal/testing/port"
 )
@@ -47,6 +48,32 @@ func TestClusterIdentity(t *testing.T) {
 				t.Errorf("error %v", err)
 			}
 		})
+	}
+}
+
+func TestClusterIdentitySaysWhyItIsUnknown(t *testing.T) {
+	for _, test := range []struct {
+		code int
+		body string
+		want IdentityError
+	}{
+		{403, `{"kind":"Status"}`, IdentityError{Withheld: true}},
+		{200, "<html>", IdentityError{Withheld: true}},
+		{401, "", IdentityError{Unauthenticated: true}},
+		{429, "", IdentityError{RetryAfter: time.Minute}},
+		{500, "", IdentityError{RetryAfter: time.Minute}},
+	} {
+		s := serve(t, nil, func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Retry-After", "3600")
+			w.WriteHeader(test.code)
+			io.WriteString(w, test.body)
+		})
+		p := prober(t, HTTPProberOptions{Authorize: func(_ context.Context, _ Target, h http.Header) error { h.Set("Authorization", "Bearer t"); return nil }})
+		_, err := p.ClusterIdentity(t.Context(), s.target(t, ""))
+		got, _ := errors.AsType[*IdentityError](err)
+		if test.want.reason = got.reason; *got != test.want {
+			t.Errorf("%d %s: %#v", test.code, test.body, got)
+		}
 	}
 }
 

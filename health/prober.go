@@ -43,6 +43,10 @@ type HTTPProberOptions struct {
 
 	// UserAgent is the header's value; default "kuberelay-health".
 	UserAgent string
+
+	// Via is the value of the header by which kuberelay recognises a probe that comes back to
+	// it; "": there is no such header.
+	Via string
 }
 
 // HTTPProber is the [Prober] for API servers: HTTP/1.1 over its own
@@ -103,6 +107,7 @@ type reply struct {
 	credential    bool   // the request carried one
 	credentialErr error
 	reconnected   bool
+	retryAfter    string // the header
 	phase         phase
 	err           error
 }
@@ -116,6 +121,9 @@ func (p *HTTPProber) get(ctx context.Context, t Target, path, accept string, lim
 	defer p.retire(t.ID, tr)
 
 	header := http.Header{"User-Agent": {p.options.UserAgent}, "Accept": {accept}}
+	if p.options.Via != "" {
+		header[hosts.ViaHeader] = []string{p.options.Via}
+	}
 	credential, credentialErr := p.authorize(ctx, t, p.options.Authorize, header)
 	if credentialErr == nil && tlsConfig != nil {
 		credential = credential || len(tlsConfig.Certificates) > 0 || tlsConfig.GetClientCertificate != nil
@@ -150,7 +158,7 @@ func (p *HTTPProber) authorize(ctx context.Context, t Target, set func(context.C
 	if err := set(ctx, t, given); err != nil {
 		return false, err
 	}
-	maps.DeleteFunc(h, func(k string, _ []string) bool { return k != "User-Agent" && k != "Accept" })
+	maps.DeleteFunc(h, func(k string, _ []string) bool { return k != "User-Agent" && k != "Accept" && k != hosts.ViaHeader })
 	maps.Copy(h, given)
 	return len(given) > 0, nil
 }

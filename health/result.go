@@ -46,13 +46,16 @@ const (
 	// WrongCluster: the server belongs to another cluster. Only a [Prober] that
 	// compares identities returns it; [HTTPProber] does not.
 	WrongCluster
+	// Unproved: the server is ready, but has not shown that it belongs to the cluster. It counts
+	// as a failed sample. Only a [Prober] that compares identities returns it.
+	Unproved
 
 	resultKinds
 )
 
 var resultKindNames = [resultKinds]string{
 	"unprobed", "pass", "not-ready", "shutting-down", "refused", "unreachable", "unresolved",
-	"timeout", "connect-timeout", "reset", "certificate", "credential", "protocol", "local", "wrong-cluster",
+	"timeout", "connect-timeout", "reset", "certificate", "credential", "protocol", "local", "wrong-cluster", "unproved",
 }
 
 // String returns a short name in lower case, fit for a metric's label.

@@ -129,7 +129,7 @@ func (tr *transport) roundTrip(ctx context.Context, base *url.URL, path string, 
 	if err != nil {
 		return reply{err: err, phase: phaseBody}
 	}
-	return reply{code: resp.StatusCode, body: body, reconnected: ph.conn != nil}
+	return reply{code: resp.StatusCode, body: body, reconnected: ph.conn != nil, retryAfter: resp.Header.Get("Retry-After")}
 }
 
 // alertOn returns the TLS alert with which a failed connection has ended, if any. In

@@ -199,7 +199,7 @@ func TestParityPipelining(t *testing.T) {
 	if q := r.Servers[0].Requests("POST /api/v1/b")[0]; q.BodyBytes != 5 {
 		t.Errorf("the body between two requests arrived with %d bytes, want 5", q.BodyBytes)
 	}
-	if n := r.Received("GET /api/v1/*"); n != 2 {
+	if n := r.Received("GET /api/v1/a") + r.Received("GET /c") + r.Received("GET /api/v1/d"); n != 2 {
 		t.Errorf("%d reads arrived, want 2", n)
 	}
 }

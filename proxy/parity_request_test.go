@@ -106,6 +106,7 @@ func TestParityRequestHeaders(t *testing.T) {
 					t.Error("no Audit-Id")
 				}
 				q.Header.Del("Audit-Id")
+				q.Header.Del("Kuberelay-Via")
 				q.Header.Del(relay.MarkHeader)
 				if diff := cmp.Diff(merge(bare, c.want), q.Header); diff != "" {
 					t.Errorf("headers, - want + got:\n%s", diff)

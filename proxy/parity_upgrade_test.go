@@ -64,6 +64,7 @@ func TestParityUpgradeEchoes(t *testing.T) {
 				want.Set("Content-Length", "0")
 			}
 			q.Header.Del("Audit-Id")
+			q.Header.Del("Kuberelay-Via")
 			q.Header.Del(relay.MarkHeader)
 			if diff := cmp.Diff(want, q.Header); diff != "" {
 				t.Errorf("%s: headers, - want + got:\n%s", mark, diff)

@@ -20,7 +20,7 @@ const auditID = "Audit-Id"
 // personalFields are the header fields that describe a client's request, and change
 // neither who calls nor what the answer is. With User-Agent, they are the only ones
 // in which identical watches may differ: an unknown field may be part of an identity.
-var personalFields = []string{auditID, "X-Forwarded-For", "Traceparent", "Tracestate", "Baggage", "Kubectl-Command", "Kubectl-Session", "Kuberelay-Attempt"}
+var personalFields = []string{auditID, "X-Forwarded-For", "Traceparent", "Tracestate", "Baggage", "Kubectl-Command", "Kubectl-Session", "Kuberelay-Attempt", "Kuberelay-Via"}
 
 // personalParameters say where a watch begins and when it ends. client-go repeats
 // timeoutSeconds in timeout, which API servers ignore for a watch.

@@ -23,6 +23,7 @@ import (
 	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/internal/http/h1"
 	"github.com/kuberelay/kuberelay/internal/kube/apigroups"
+	"github.com/kuberelay/kuberelay/internal/kube/hosts"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 	"github.com/kuberelay/kuberelay/internal/run/stall"
 	"github.com/kuberelay/kuberelay/proxy"
@@ -106,7 +107,8 @@ type Cluster struct {
 	kubeconfig *auth.Kubeconfig
 	pool       *balancer.Pool[*upstream.Upstream]
 	prober     *health.HTTPProber
-	identity   *identityProber
+	proofs     prover
+	identity   atomic.Pointer[identity] // written under mu
 	group      *health.Group
 	history    *probeHistory
 	groups     *apigroups.Table
@@ -168,6 +170,7 @@ func New(o Options) (*Cluster, error) {
 		StillWaiting: func() { c.ProbeNow("") },
 		Random:       o.Random,
 	})
+	mark := hosts.NewMark()
 	credential := probeCredential{c.kubeconfig, c.member}
 	c.prober = health.NewHTTPProber(health.HTTPProberOptions{
 		TLS:         credential.tls,
@@ -176,9 +179,10 @@ func New(o Options) (*Cluster, error) {
 		Authorize:   credential.authorize,
 		Reauthorize: credential.reauthorize,
 		UserAgent:   auth.UserAgent(o.Version) + " health",
+		Via:         mark.String(),
 	})
-	c.identity = newIdentityProber(c)
-	c.group = health.NewGroup(o.Config.HealthCheck, withHistory(c, routedProber{versionProber{c.identity, c}, c}), health.Options{
+	c.proofs = prover{c.prober, c}
+	c.group = health.NewGroup(o.Config.HealthCheck, withHistory(c, routedProber{versionProber{c.proofs, c}, c}), health.Options{
 		OnTransition: c.onTransition,
 		OnProbe:      c.onProbe,
 		OnSilence:    c.onSilence,
@@ -189,6 +193,7 @@ func New(o Options) (*Cluster, error) {
 	})
 	c.status = stall.Query[admin.ClusterStatus]{Read: c.look, Beat: o.StatusPulse}
 	c.route = newRoute(c)
+	c.route.Mark = mark
 	c.kubeconfig.OnChange(func(*auth.Endpoint) {
 		c.log.Info("connection parameters changed; new connections use them")
 		c.hosts.open()

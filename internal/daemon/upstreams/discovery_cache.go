@@ -14,6 +14,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/kuberelay/kuberelay/auth"
+	"github.com/kuberelay/kuberelay/internal/kube/hosts"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 )
 
@@ -33,7 +34,19 @@ const maxCacheBytes = 32 << 10
 const (
 	serversFile = "servers"
 	hostsFile   = "hosts" // see hosts.Service.Memory
+	uidFile     = "cluster"
 )
+
+// loadUID returns the UID that the cluster of an [auth.Endpoint.Origin] had last; "" if none was saved.
+func (m discoveryCache) loadUID(origin string) string {
+	uid, complete := strings.CutSuffix(string(m.read(uidFile, origin)), "\n")
+	if !complete || !hosts.Plain(uid) {
+		return ""
+	}
+	return uid
+}
+
+func (m discoveryCache) saveUID(origin, uid string) { m.write(uidFile, origin, []byte(uid+"\n")) }
 
 // load returns the servers that were last discovered.
 func (m discoveryCache) load() (addresses []string) {

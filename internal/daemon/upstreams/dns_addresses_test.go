@@ -127,7 +127,7 @@ func TestAnAddressIsVerifiedByItsName(t *testing.T) {
 func TestALostAddressStaysUntilItsLastRequestHasEnded(t *testing.T) {
 	c, n := named(t)
 	n.list("192.0.2.1", "192.0.2.2", "192.0.2.9")
-	c.names.resolve(t.Context(), time.Now())
+	c.resolved(0, "192.0.2.1 192.0.2.2 192.0.2.9")
 	c.awaitState("192.0.2.1:443", "READY")
 	c.awaitState("192.0.2.9:443", "DOWN")
 	shell, _ := c.pool.PickMember("192.0.2.1:443", balancer.Request{Kind: balancer.Upgrade})
@@ -151,7 +151,7 @@ func TestALostAddressStaysUntilItsLastRequestHasEnded(t *testing.T) {
 func TestALostAddressThatIsNotVerifiedIsLeftAtOnce(t *testing.T) {
 	c, n := named(t, func(r *rest.Config) { r.TLSClientConfig = rest.TLSClientConfig{Insecure: true} })
 	n.list("192.0.2.1", "192.0.2.2")
-	c.names.resolve(t.Context(), time.Now())
+	c.resolved(0, "192.0.2.1 192.0.2.2")
 	c.awaitState("192.0.2.1:443", "READY")
 	n.list("192.0.2.2", "192.0.2.3")
 	c.resolved(0, "192.0.2.2 192.0.2.3 192.0.2.1")

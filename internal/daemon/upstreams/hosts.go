@@ -85,26 +85,25 @@ func addHosts(members map[string]*member, order []string, e *auth.Endpoint, adve
 		if len(e.Authority) > 0 {
 			m.tls.ServerName = h.URL.Hostname()
 		}
-		m.advertised, m.unlisted = true, h.Leaving
+		m.advertised, m.listed, m.unlisted = true, h.Listed, h.Leaving
 		members[h.ID], order = m, append(order, h.ID)
 	}
 	return order
 }
 
 // probed takes in the result of a probe that began at a time, and returns the result that counts.
-func (f *hostFollower) probed(p *identityProber, t health.Target, path string, began time.Time, r health.Result) health.Result {
-	c := f.cluster
-	m := c.member(t.ID)
-	if m == nil || m.upstream.Origin != c.kubeconfig.Endpoint().Origin {
+func (f *hostFollower) probed(m *member, path string, began time.Time, r health.Result) health.Result {
+	c, id := f.cluster, m.upstream.ID
+	if m.upstream.Origin != c.kubeconfig.Endpoint().Origin {
 		return r
 	}
 	switch {
 	case r.Revoked:
 		r.Err = errors.New(hosts.RevokedMessage)
-		f.known.Revoked(t.ID)
+		f.known.Revoked(id)
 	case r.Host != nil, r.Kind == health.Pass && r.Code != http.StatusUnauthorized:
 		first := r.Host != nil && !f.known.Any()
-		if f.known.Accepted(t.ID, began, r.Host != nil); first {
+		if f.known.Accepted(id, began, r.Host != nil); first {
 			c.groups.RefreshSoon() // the upstreams may have been of an earlier release so far
 		}
 	case r.Kind == health.Certificate && m.advertised:
@@ -113,21 +112,24 @@ func (f *hostFollower) probed(p *identityProber, t health.Target, path string, b
 			r.Err = fmt.Errorf("without certificate-authority in the kubeconfig, a learned host must also have the name of the kubeconfig's server: %w", r.Err)
 		}
 	}
-	trusted := r.Host
 	if r.Host != nil {
-		if err := f.sameCluster(p, t, m, r.Host); err != nil {
-			c.metrics.HostRefused(c.name, admin.HostCluster)
-			trusted, r.Kind, r.Err = nil, health.WrongCluster, err
-		} else {
-			r = judgeReport(r, path)
-		}
+		return judgeReport(r, path)
 	}
-	if m.tls == nil {
-		trusted = nil // anybody on the way could have written the list
+	return r
+}
+
+// heardFrom takes in the list of hosts in a probe's result, if the upstream may get requests.
+func (f *hostFollower) heardFrom(m *member, r health.Result, usable bool) {
+	if m.upstream.Origin != f.cluster.kubeconfig.Endpoint().Origin {
+		return
+	}
+	trusted := r.Host
+	if !usable || m.tls == nil { // without TLS, anybody on the way could have written the list
+		trusted = nil
 	}
 	f.mu.Lock()
 	if f.origin == m.upstream.Origin {
-		f.service.Heard(t.ID, trusted)
+		f.service.Heard(m.upstream.ID, trusted)
 	}
 	f.mu.Unlock()
 	if trusted != nil && m.source != admin.SourceFlag {
@@ -142,7 +144,6 @@ func (f *hostFollower) probed(p *identityProber, t health.Target, path string, b
 		default:
 		}
 	}
-	return r
 }
 
 // judgeReport has a host with a problem DEGRADED, so that new requests go to others. Only one that
@@ -157,21 +158,23 @@ func judgeReport(r health.Result, path string) health.Result {
 	return r
 }
 
-// sameCluster refuses a host that serves another cluster under the kubeconfig's path. Hosts may have
-// different names for one cluster, but only its UID can show that.
-func (f *hostFollower) sameCluster(p *identityProber, t health.Target, m *member, r *hosts.Report) error {
+// sameName refuses an advertised host that has another name for the cluster under the kubeconfig's
+// path. Hosts may have different names for one cluster, but only its UID can show that.
+func (f *hostFollower) sameName(m *member, r *hosts.Report) error {
+	uid, _ := m.proof.identity.known()
 	f.mu.Lock()
-	want := f.service.Cluster(r.Cluster, m.source == admin.SourceKubeconfig)
-	f.mu.Unlock()
-	switch {
-	case m.advertised && r.Cluster == "" && want != "":
-		return fmt.Errorf("does not let this client use the cluster %q: give all hosts the same clients", want)
-	case m.advertised && r.Cluster != want && (r.UID == "" || p.uid() == ""):
-		return fmt.Errorf("serves the cluster %q, not %q: give listeners of one name the same cluster", r.Cluster, want)
-	case r.UID == "":
+	defer f.mu.Unlock()
+	if f.origin != m.upstream.Origin {
 		return nil
 	}
-	return p.compareUID(t, r.UID, nil)
+	switch want := f.service.Cluster(r.Cluster, m.source == admin.SourceKubeconfig); {
+	case !m.advertised || r.Cluster == want:
+	case r.Cluster == "":
+		return misfitError{fmt.Errorf("does not let this client use the cluster %q: give all hosts the same clients", want)}
+	case r.UID == "" || uid == "":
+		return misfitError{fmt.Errorf("serves the cluster %q, not %q: give listeners of one name the same cluster", r.Cluster, want)}
+	}
+	return nil
 }
 
 // forget is called when an upstream is removed.
@@ -211,7 +214,10 @@ func (f *hostFollower) follow() (changed bool) {
 	standings := make(map[string]hosts.Standing)
 	for _, m := range c.pool.Status() {
 		s, _ := c.group.Status(m.ID)
-		standings[m.ID] = hosts.Standing{Down: !s.LastProbe.IsZero() && class(s.State, s.Cause) >= balancer.Down, Busy: m.InFlight+m.Streams > 0}
+		c.mu.Lock()
+		probed := c.members[m.ID] != nil && c.members[m.ID].probed // a host that waits for the kubeconfig's server is not
+		c.mu.Unlock()
+		standings[m.ID] = hosts.Standing{Down: probed && !s.LastProbe.IsZero() && class(s.State, s.Cause) >= balancer.Down, Busy: m.InFlight+m.Streams > 0}
 	}
 	f.mu.Lock()
 	changed = f.service.Follow(standings)
@@ -260,12 +266,16 @@ func (f *hostFollower) get(ctx context.Context, path, accept string) (body []byt
 
 // Report is what this host tells its own clients about a cluster, but for the list of hosts.
 func Report(c *Cluster) hosts.Report {
-	c.identity.asked.Store(true)
-	r := hosts.Report{Cluster: c.name, UID: c.identity.uid()}
+	r, servers := hosts.Report{Cluster: c.name}, c.group.Snapshot()
+	r.UID, r.UIDHidden = c.identity.Load().known()
+	ready := slices.ContainsFunc(servers, func(s health.Status) bool { return s.State == health.Ready })
+	unprobed := !slices.ContainsFunc(servers, func(s health.Status) bool { return !s.LastProbe.IsZero() })
 	switch {
 	case c.pool.Eligible() == 0:
 		r.Problem = hosts.CutOff
-	case !slices.ContainsFunc(c.group.Snapshot(), func(s health.Status) bool { return s.State == health.Ready }):
+	case r.UID == "" && !r.UIDHidden && (ready || unprobed):
+		r.Problem = hosts.Unidentified
+	case !ready:
 		r.Problem = hosts.Degraded
 	}
 	return r

@@ -61,7 +61,7 @@ func TestALearnedHostWithoutTheServersNameIsToldWhy(t *testing.T) {
 			o.Config.Connection.Hosts = func() ([]string, error) { return []string{"https://127.0.0.1:2"}, nil }
 		})
 		misnamed := health.Result{Kind: health.Certificate, Err: x509.HostnameError{Certificate: &x509.Certificate{}, Host: "a.example.org"}}
-		r := c.hosts.probed(nil, health.Target{ID: "127.0.0.1:2"}, "/readyz", time.Now(), misnamed)
+		r := c.hosts.probed(c.member("127.0.0.1:2"), "/readyz", time.Now(), misnamed)
 		if strings.Contains(r.Err.Error(), "without certificate-authority") != (authority == nil) {
 			t.Errorf("with an authority: %t: %v", authority != nil, r.Err)
 		}
@@ -80,24 +80,24 @@ func reports(s *fakeapi.Server, r hosts.Report, list ...*fakeapi.Server) {
 func TestAClusterFollowsTheReportsOfHosts(t *testing.T) {
 	all, directory := servers(t, 3), t.TempDir()
 	id := func(i int) string { return strings.TrimPrefix(all[i].URL, "https://") }
-	prod := hosts.Report{Cluster: "prod"}
+	prod := hosts.Report{Cluster: "prod", UID: "u"}
 	reports(all[0], prod, all...)
 	reports(all[1], prod, all[1])
 	reports(all[2], hosts.Report{Cluster: "staging"}, all[2], &fakeapi.Server{URL: "https://127.0.0.1:1"})
 	all[0].Handle(hosts.GroupsPath, fakeapi.Text(200, `{"kind":"APIServiceList","items":[{"spec":{"group":"example.org","version":"v1"}}]}`))
 	all[1].Handle(hosts.GroupsPath, fakeapi.Text(200, `{"kind":"APIServiceList","items":[{"spec":{"group":"example.org","version":"v1"}}]}`))
-	discovering := func(o *Options) {
+	remembering := func(o *Options) {
 		o.Config.Discovery = config.Discovery{Mode: config.DiscoverEndpoints, Interval: time.Minute}
 		o.Config.HealthCheck.Interval, o.Directory = 100*time.Millisecond, directory
 	}
-	c := run(t, all[:1], discovering)
+	c := run(t, all[:1], remembering)
 	c.awaitState(id(1), "READY")
 	c.awaitState(id(2), "MISCONFIGURED")
 	c.await("the host's groups", func() bool { return c.groups.Own("example.org", "v1") })
 
-	reports(all[1], hosts.Report{Cluster: "prod", Problem: hosts.CutOff}, all[1])
+	reports(all[1], hosts.Report{Cluster: "prod", UID: "u", Problem: hosts.CutOff}, all[1])
 	c.awaitCall("cut " + id(1))
-	reports(all[1], hosts.Report{Cluster: "prod", Problem: hosts.Degraded}, all[1])
+	reports(all[1], hosts.Report{Cluster: "prod", UID: "u", Problem: hosts.Degraded}, all[1])
 	c.awaitState(id(1), "DEGRADED")
 	if ids := c.IDs(); len(ids) != 3 {
 		t.Errorf("upstreams %v: the list of a refused host counts", ids)
@@ -122,7 +122,7 @@ func TestAClusterFollowsTheReportsOfHosts(t *testing.T) {
 		load := func() (*rest.Config, error) {
 			return &rest.Config{Host: all[0].URL, TLSClientConfig: rest.TLSClientConfig{CAData: next.authority}}, nil
 		}
-		c := build(t, load, discovering, func(o *Options) { o.Config.Discovery.Mode = next.mode })
+		c := build(t, load, remembering, func(o *Options) { o.Config.Discovery.Mode = next.mode })
 		if ids := c.IDs(); len(ids) != next.want {
 			t.Errorf("%s has the upstreams %v, want %d", name, ids, next.want)
 		}

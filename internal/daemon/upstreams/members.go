@@ -30,12 +30,15 @@ type member struct {
 	address    string        // IP:port, if the name has several
 	unlisted   bool          // the name no longer has the address
 	advertised bool          // it is a kuberelay host that the kubeconfig does not name as its server
+	listed     bool          // that host is in the kubeconfig's list of hosts
 	leaving    bool          // see [address]
 	tls        *tls.Config   // nil for http
 	generation uint64        // of the endpoint
 	key        string        // gossip.UpstreamID
 	through    relay.Peer    // zero for a direct route
-	connect    relay.Connect // opens a TCP connection by its route
+	dial       relay.Connect // opens a TCP connection by its route, for a probe
+	connect    relay.Connect // does the same for requests, if the member has a proof
+	proof      *proof
 	upstream   *upstream.Upstream
 	*known
 }
@@ -114,9 +117,15 @@ func plan(c *Cluster, with *config.Cluster) (wanted map[string]*member, order []
 		order = addHosts(wanted, order, endpoint, c.hosts.members(endpoint))
 	}
 	order = addRelayed(wanted, order, c.relayed)
+	identity := c.proofs.identityOf(endpoint)
 	for id, m := range wanted {
-		if before := c.members[id]; before != nil && before.same(m) {
-			m.upstream, m.connect, m.tls, m.known = before.upstream, before.connect, before.tls, before.known
+		before := c.members[id]
+		m.proof = &proof{identity: identity}
+		if before != nil && before.proof.identity == identity && before.url.String() == m.url.String() && before.through == m.through {
+			m.proof = before.proof
+		}
+		if before != nil && before.proof == m.proof && before.same(m) {
+			m.upstream, m.dial, m.connect, m.tls, m.known = before.upstream, before.dial, before.connect, before.tls, before.known
 			continue
 		}
 		m.known = &known{original: !c.everReady.Load()}
@@ -127,11 +136,10 @@ func plan(c *Cluster, with *config.Cluster) (wanted map[string]*member, order []
 	return wanted, order, nil
 }
 
-// same reports whether both are reached in the same way, so that connections can
-// be kept. One that was discovered is verified by another name than a configured one.
+// same reports whether the connections of one member can be kept for another with the same
+// route. One that was discovered is verified by another name than a configured one.
 func (m *member) same(other *member) bool {
-	return m.generation == other.generation && m.url.String() == other.url.String() && m.through == other.through &&
-		(m.tls == nil || m.tls.ServerName == other.tls.ServerName)
+	return m.generation == other.generation && (m.tls == nil || m.tls.ServerName == other.tls.ServerName)
 }
 
 // fillPool gives the balancer the members with their states. c.mu is held.
@@ -216,11 +224,12 @@ func verifies(e *auth.Endpoint) bool { return e.TLS != nil && !e.TLS.InsecureSki
 
 // open gives the member its upstream, which has no connections yet.
 func (m *member) open(c *Cluster, id string, endpoint *auth.Endpoint) error {
-	dial, err := dialOf(c, id, m, endpoint)
+	direct, err := dialOf(c, id, m, endpoint)
 	if err != nil {
 		return err
 	}
-	address := cmp.Or(m.address, m.name)
+	address, dial := cmp.Or(m.address, m.name), c.proofs.provedDial(id, m.proof, direct)
+	m.dial = func(ctx context.Context) (net.Conn, error) { return direct(ctx, "tcp", address) }
 	m.connect = func(ctx context.Context) (net.Conn, error) { return dial(ctx, "tcp", address) }
 	m.upstream = upstream.New(upstream.Options{
 		Cluster: c.name, ID: id, URL: m.url, Address: m.address, Origin: endpoint.Origin, Generation: m.generation, TLS: m.tls, Dial: dial,
@@ -250,8 +259,11 @@ func dialOf(c *Cluster, id string, m *member, endpoint *auth.Endpoint) (h1.DialF
 	return dial, nil
 }
 
-func (c *Cluster) member(id string) *member {
+func (c *Cluster) member(id string) *member { return allMembers(c)[id] }
+
+// allMembers returns the members by their IDs. The map is replaced, never changed.
+func allMembers(c *Cluster) map[string]*member {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.members[id]
+	return c.members
 }

@@ -31,9 +31,7 @@ func Passthrough(c *Cluster) passthrough.Cluster {
 }
 
 func describeMembers(c *Cluster) []passthrough.Member {
-	c.mu.Lock()
-	members := c.members // replaced, never changed
-	c.mu.Unlock()
+	members := allMembers(c)
 	proxyOf := c.kubeconfig.Endpoint().Proxy
 	all := make([]passthrough.Member, 0, len(members))
 	for id, m := range members {

@@ -103,18 +103,29 @@ type routedProber struct {
 	cluster *Cluster
 }
 
-// routeKey is that of a context's value: the *member, if it is a route through a peer.
-type routeKey struct{}
+// memberKey is the key of the *member in a probe's context.
+type memberKey struct{}
+
+// probeOf returns the context for the requests of one probe of a member. done is called after them.
+func probeOf(ctx context.Context, m *member) (_ context.Context, done func()) {
+	m.proof.probing.Add(1)
+	return context.WithValue(ctx, memberKey{}, m), func() { m.proof.probing.Add(-1) }
+}
+
+// memberOf returns the member that is being probed; nil outside a probe.
+func memberOf(ctx context.Context) *member {
+	m, _ := ctx.Value(memberKey{}).(*member)
+	return m
+}
 
 // Probe implements health.Prober.
 func (p routedProber) Probe(ctx context.Context, t health.Target, path string, fresh bool) health.Result {
-	if _, peer := route.Split(t.ID); peer != "" {
-		m := p.cluster.member(t.ID)
-		if m == nil {
-			return health.Result{Kind: health.Local, Err: context.Canceled} // it has just been removed
-		}
-		ctx = context.WithValue(ctx, routeKey{}, m)
+	m := p.cluster.member(t.ID)
+	if m == nil {
+		return health.Result{Kind: health.Local, Err: context.Canceled} // it has just been removed
 	}
+	ctx, done := probeOf(ctx, m)
+	defer done()
 	return p.Prober.Probe(ctx, t, path, fresh)
 }
 
@@ -123,18 +134,24 @@ func probeDial(direct h1.DialFunc) h1.DialFunc {
 	if direct == nil {
 		direct = new(net.Dialer).DialContext
 	}
-	return func(ctx context.Context, network, address string) (net.Conn, error) {
-		if m, ok := ctx.Value(routeKey{}).(*member); ok {
-			return m.connect(ctx)
+	return func(ctx context.Context, network, address string) (conn net.Conn, err error) {
+		m := memberOf(ctx)
+		if m != nil && m.relayed() {
+			conn, err = m.dial(ctx)
+		} else {
+			conn, err = direct(ctx, network, address)
 		}
-		return direct(ctx, network, address)
+		if m == nil || err != nil {
+			return conn, err
+		}
+		return &witness{Conn: conn, proof: m.proof}, nil
 	}
 }
 
 // probeProxy returns the egress proxy of a probe.
 func probeProxy(kubeconfig *auth.Kubeconfig) func(*http.Request) (*url.URL, error) {
 	return func(r *http.Request) (*url.URL, error) {
-		if r.Context().Value(routeKey{}) != nil {
+		if m := memberOf(r.Context()); m != nil && m.relayed() {
 			return nil, nil
 		}
 		return kubeconfig.Endpoint().Proxy(r)

@@ -55,6 +55,9 @@ func (c *Cluster) onTransition(t health.Transition) {
 	if m == nil {
 		return
 	}
+	if t.To == health.Down {
+		m.proof.lose()
+	}
 	if alone && t.To == health.Down && !c.everReady.Load() &&
 		c.config.Load().Discovery.Mode == config.DiscoverEndpoints && verifies(c.kubeconfig.Endpoint()) {
 		c.log.Warn("no other API server is known, and the cluster's others are discovered through this one: name another one with --servers, or servers in the configuration",

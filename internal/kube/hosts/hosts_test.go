@@ -53,7 +53,7 @@ func FuzzReport(f *testing.F) {
 		s.Heard("a:1", ParseReport([]byte(body)))
 		s.Follow(nil)
 		for _, m := range s.Members() {
-			if m.URL.Scheme != "https" || !plain(m.ID) && len(m.ID) < 253 {
+			if m.URL.Scheme != "https" || !Plain(m.ID) && len(m.ID) < 253 {
 				t.Errorf("member %q of %s", m.ID, m.URL)
 			}
 		}

@@ -21,8 +21,10 @@ type Report struct {
 	// Cluster is the host's name for the probed cluster; "" if the client has no grant for it.
 	Cluster string `json:"cluster,omitempty"`
 	// UID is that of the cluster's namespace kube-system, if the host knows it.
-	UID     string  `json:"uid,omitempty"`
-	Problem Problem `json:"problem,omitempty"`
+	UID string `json:"uid,omitempty"`
+	// UIDHidden says that the cluster does not let the host read the UID. Earlier releases do not set it.
+	UIDHidden bool    `json:"uidHidden,omitempty"`
+	Problem   Problem `json:"problem,omitempty"`
 }
 
 // Problem is why clients should prefer other hosts.
@@ -30,19 +32,21 @@ type Problem string
 
 // The problems of a host.
 const (
-	Stopping Problem = "stopping"
-	Starting Problem = "starting"
-	CutOff   Problem = "cut-off"
-	Degraded Problem = "degraded"
-	NoAudit  Problem = "audit"
+	Stopping     Problem = "stopping"
+	Starting     Problem = "starting"
+	CutOff       Problem = "cut-off"
+	Degraded     Problem = "degraded"
+	NoAudit      Problem = "audit"
+	Unidentified Problem = "unidentified"
 )
 
 var problems = map[Problem]string{
-	Stopping: "the host is stopping",
-	Starting: "the host has just started, and does not know its peers' revocations yet",
-	CutOff:   "the host cannot reach the cluster",
-	Degraded: "none of the host's API servers is READY",
-	NoAudit:  "the host cannot write its audit log",
+	Stopping:     "the host is stopping",
+	Starting:     "the host has just started, and does not know its peers' revocations yet",
+	CutOff:       "the host cannot reach the cluster",
+	Degraded:     "none of the host's API servers is READY",
+	NoAudit:      "the host cannot write its audit log",
+	Unidentified: "the host does not know its cluster's UID yet",
 }
 
 // Describe returns the problem as a sentence. A later release may have more problems.
@@ -69,14 +73,14 @@ func (r Report) MarshalJSON() ([]byte, error) {
 // ParseReport returns the report in the body of a probe's answer; nil if there is none.
 func ParseReport(body []byte) *Report {
 	var r Report
-	if !bytes.HasPrefix(body, []byte(reportKind)) || json.Unmarshal(body, &r) != nil || !plain(r.Cluster) || !plain(r.UID) {
+	if !bytes.HasPrefix(body, []byte(reportKind)) || json.Unmarshal(body, &r) != nil || !Plain(r.Cluster) || !Plain(r.UID) {
 		return nil
 	}
 	return &r
 }
 
-// plain reports whether a name can go into a log or onto a terminal.
-func plain(name string) bool {
+// Plain reports whether a name can go into a log or onto a terminal.
+func Plain(name string) bool {
 	return len(name) <= 253 && !slices.ContainsFunc([]byte(name), func(c byte) bool { return c <= ' ' || c > '~' })
 }
 

@@ -48,6 +48,7 @@ func (s *Service) Memory() []byte {
 type Member struct {
 	ID      string // host:port
 	URL     *url.URL
+	Listed  bool // the kubeconfig lists it
 	Leaving bool // it gets no new requests
 }
 
@@ -56,7 +57,8 @@ func (s *Service) Members() []Member {
 	var all []Member
 	for _, text := range Clean(slices.AppendSeq(slices.Clone(s.seeds), maps.Keys(s.learned))) {
 		u, _ := ParseURL(text) // Clean has parsed it
-		all = append(all, Member{ID: idOf(text), URL: u, Leaving: s.learned[text] && !slices.Contains(s.seeds, text)})
+		listed := slices.Contains(s.seeds, text)
+		all = append(all, Member{ID: idOf(text), URL: u, Listed: listed, Leaving: s.learned[text] && !listed})
 	}
 	return all
 }
@@ -119,4 +121,6 @@ func (s *Service) Follow(upstreams map[string]Standing) (changed bool) {
 }
 
 // settled reports whether the list has all hosts that its host can know of, that host included.
-func (r Report) settled() bool { return r.Problem != Starting && r.Problem != Stopping }
+func (r Report) settled() bool {
+	return r.Problem != Starting && r.Problem != Unidentified && r.Problem != Stopping
+}

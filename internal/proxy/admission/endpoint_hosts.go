@@ -42,6 +42,9 @@ func (in *incoming) aboutHosts(escaped string) {
 	if client.Grants[cluster] == nil && len(client.OnRequest[cluster]) == 0 {
 		cluster = ""
 	}
+	if in.denyLoop(in.access.route(client, cluster, in.start)) {
+		return
+	}
 	switch path {
 	case hosts.Path:
 		if stream := in.r.Header.Get(hosts.StreamHeader); stream != "" && in.denies(client, stream) {

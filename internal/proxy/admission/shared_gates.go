@@ -102,6 +102,9 @@ func (l *Listener) admitShared(w http.ResponseWriter, r *http.Request) *Request 
 		in.deny(admin.DeniedForbidden, answer.Forbidden("Cluster", "the client may not use this cluster, or the cluster does not exist"+client.hint(in.cluster, nil)))
 		return nil
 	}
+	if in.denyLoop(on) {
+		return nil
+	}
 	return in.pass(client, on, escaped)
 }
 

@@ -15,6 +15,10 @@ import (
 // admitSingle takes a request through kubectl proxy's gates.
 func (l *Listener) admitSingle(w http.ResponseWriter, r *http.Request) *Request {
 	start := time.Now()
+	if cameBack(r, l.Cluster) {
+		l.deny(w, r, admin.DeniedLoop, loopDetected)
+		return nil
+	}
 	if r.URL.Path == "*" || r.URL.Path == "" && r.Method == http.MethodConnect {
 		l.deny(w, r, admin.DeniedMethod, answer.Form(w.Header(), r)) // OPTIONS * does not come here: the listener answers it
 		return nil

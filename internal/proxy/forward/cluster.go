@@ -63,6 +63,8 @@ type Cluster struct {
 	Hosts *hosts.Upstreams
 	// ReadyServers returns the upstreams that are READY. Without it, [Source.KeepCaches] does nothing.
 	ReadyServers func() []ReadyServer
+	// Mark goes with each request, so that a request that comes back is recognised.
+	Mark hosts.Mark
 	// UserAgent is sent for clients that send none.
 	UserAgent string
 	Hooks     Hooks

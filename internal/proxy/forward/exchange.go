@@ -83,9 +83,10 @@ func (a *attempt) discard(o balancer.Outcome) {
 func (x *exchange) prepare(u *upstream.Upstream) {
 	out := &x.out
 	if out.scheme != u.URL.Scheme {
-		header := make(http.Header, len(x.HTTP.Header)+4) // an attempt that was left behind may still read the other
+		header := make(http.Header, len(x.HTTP.Header)+5) // an attempt that was left behind may still read the other
 		out.injected = x.Sender.Header(header, u.URL.Scheme)
 		header[answer.AuditIDHeader] = []string{x.AuditID}
+		x.Cluster.Mark.Add(header, x.HTTP.Header)
 		if x.Resumable {
 			delete(header, "Accept-Encoding") // frames are read here, and may come from several API servers
 		}

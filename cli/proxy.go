@@ -130,14 +130,14 @@ func addServerFlags(fs *pflag.FlagSet, f *config.ProxyFlags) {
 	fs.StringSliceVar(&f.Servers, "servers", f.Servers, "URLs of further API servers of the same cluster, verified with the kubeconfig's certificate authority. Comma-separated; can be repeated.")
 	fs.BoolVar(&f.DiscoverServers, "discover-servers", f.DiscoverServers, "If true, also use the API servers that the cluster lists in the endpoints of its Service default/kubernetes, or the other hosts of a kuberelay server. Unreachable ones do no harm.")
 	fs.BoolVar(&f.FollowKubeconfig, "follow-kubeconfig", f.FollowKubeconfig, "If true, go wherever the kubeconfig leads after a change, such as kubectl config use-context, even to another cluster. If false, keep the context and the cluster of the start.")
-	fs.StringVar(&f.Policy, "policy", f.Policy, "How API servers are chosen. One of ("+strings.Join(config.Policies(), "|")+"). sticky stays with one server while it is healthy and not overloaded.")
+	fs.StringVar(&f.Policy, "policy", f.Policy, "How API servers are chosen. One of ("+strings.Join(config.Policies(), "|")+"). sticky stays with one server while it is healthy.")
 }
 
 func addUpstreamFlags(fs *pflag.FlagSet, f *config.ProxyFlags) {
 	addServerFlags(fs, f)
 	fs.BoolVar(&f.ResumeStreams, "resume-streams", f.ResumeStreams, "Continue watches and kubectl logs -f on another API server when theirs fails.")
 	fs.BoolVar(&f.ShareWatches, "share-watches", f.ShareWatches, "Serve identical watches from one watch at the API server. Needs --resume-streams.")
-	fs.BoolVar(&f.Hedge, "hedge", f.Hedge, "Send a read that its API server does not answer in time to another one as well. The first good answer counts.")
+	fs.BoolVar(&f.Hedge, "hedge", f.Hedge, "Send a read that its API server does not answer in time to another one as well. The first success counts.")
 }
 
 func addObservabilityFlags(fs *pflag.FlagSet, f *config.ProxyFlags) {

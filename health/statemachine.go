@@ -19,6 +19,8 @@ const (
 	backoffEarly = 2 * time.Second
 	backoffMax   = 10 * time.Second
 	earlyPhase   = 30 * time.Second
+	// Each probe with a refused credential is an event in the server's audit log.
+	backoffRefused = 30 * time.Second
 
 	// A server that stays red (a broken post-start hook) is not in transition.
 	settlePhase = 30 * time.Second
@@ -200,7 +202,9 @@ func (m *machine) next(now time.Time, jitter float64) time.Duration {
 			return transition
 		}
 		limit := max(backoffMax, m.config.Interval)
-		if now.Sub(m.since) < earlyPhase {
+		if m.last == Credential {
+			limit = max(limit, backoffRefused)
+		} else if now.Sub(m.since) < earlyPhase {
 			limit = backoffEarly
 		}
 		delay := min(m.backoff, limit)

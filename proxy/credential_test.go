@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"k8s.io/client-go/rest"
 
@@ -102,5 +103,24 @@ func (r *rotatingToken) use(cfg *config.Configuration) {
 			c.BearerToken, c.BearerTokenFile = "", r.path
 		}
 		return c, err
+	}
+}
+
+// Each refused request is an event in the server's audit log.
+func TestLookupsAreNotRepeatedWithARefusedCredential(t *testing.T) {
+	t.Parallel()
+	r := relay.Start(t, relay.Servers(t, 1), func(cfg *config.Configuration) {
+		cfg.Clusters[0].Discovery = config.Discovery{Mode: config.DiscoverEndpoints, Interval: 20 * time.Millisecond}
+	})
+	const lookup = "/apis/discovery.k8s.io/*"
+	r.Servers[0].Await(lookup, 1)
+	for _, path := range []string{"*", "/readyz"} {
+		r.Handle(path, fakeapi.Status(http.StatusUnauthorized, "Unauthorized", "Unauthorized", 0))
+	}
+	r.AwaitState(0, "MISCONFIGURED")
+	probes, lookups := r.Received("/readyz"), r.Received(lookup)
+	r.Servers[0].Await("/readyz", probes+2)
+	if n := r.Received(lookup) - lookups; lookups == 0 || n > 1 {
+		t.Errorf("%d lookups before the credential was refused, and %d after", lookups, n)
 	}
 }

@@ -11,7 +11,7 @@ type Config struct {
 	// After is how long a read waits for its first API server, 1ms to 1m. auto is the 95th
 	// percentile of such reads in the last minute, at least 50ms; while that is about 1s or more,
 	// the cluster is slow and nothing is hedged. off disables hedging.
-	// Watches, logs, writes, and reads that only one API server may answer are never hedged.
+	// Only single objects and short lists of built-in resources are hedged.
 	After After `yaml:"after"`
 	// Budget is the share of the requests that may be hedged, from 0 to 1. What is not used is
 	// saved up for 10 s, or up to 10 hedges.

@@ -78,6 +78,7 @@ type Cluster struct {
 	resumes     rate.Limiter // of streams that go on
 	currents    currentVersions
 	caches      watchCaches
+	refused     atomic.Pointer[auth.Lease] // the last one for which a lookup got 401
 	retired     atomic.Pointer[flight.EndedError]
 }
 

@@ -42,7 +42,13 @@ func (c *Cluster) Get(ctx context.Context, path, accept string) (body []byte, st
 	if err != nil {
 		return nil, 0, err
 	}
+	if c.refused.Load() == lease && c.ReadyServers != nil && len(c.ReadyServers()) == 0 {
+		return nil, http.StatusUnauthorized, nil // the probes find out when the credential is accepted again
+	}
 	got, err := c.call(ctx, lease, Call{Method: http.MethodGet, Path: path, accept: accept, own: true})
+	if got.Status == http.StatusUnauthorized {
+		c.refused.Store(lease)
+	}
 	return got.Body, got.Status, err
 }
 

@@ -41,7 +41,7 @@ func (s *sharedWatch) join(x *exchange, next *choice) (moved bool) {
 		return false
 	}
 	for at := s.seat.Meet(next.ID(), ""); at != next.ID(); at = s.seat.Meet(next.ID(), at) {
-		if there, ok := c.Pool.PickMember(at, balancer.Request{Kind: x.Kind, Tried: x.tries.tried}); ok {
+		if there, ok := c.Pool.PickMember(at, balancer.Request{Kind: x.Kind, Tried: x.tries.tried, Own: x.own()}); ok {
 			next.giveBack()
 			*next = choice{Attempt: there, ok: true, final: true}
 			return true

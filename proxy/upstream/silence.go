@@ -8,6 +8,10 @@ import (
 // slowFor is how long a server counts as slow after a read was sent again in vain.
 const slowFor = 10 * time.Minute
 
+// catchUp is how long a server gets to answer its waiting reads after a probe has passed again:
+// a short stall of the server looks like dead connections to the probes.
+const catchUp = time.Second
+
 // Silence has the evidence on whether an unanswered read waits for a slow server or on a dead
 // connection. The zero value is ready, and safe for concurrent use.
 type Silence struct {
@@ -41,11 +45,12 @@ func (s *Silence) NoteSlow() {
 	s.lost, s.slow = time.Time{}, time.Now().Add(slowFor)
 }
 
-// LostSince reports whether the probes have found connections dead after a time.
+// LostSince reports whether the probes have found connections dead after a time, and at least a
+// second ago.
 func (s *Silence) LostSince(t time.Time) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.lost.After(t)
+	return s.lost.After(t) && time.Since(s.lost) >= catchUp
 }
 
 // Slow reports whether [Silence.NoteSlow] was called in the last ten minutes.

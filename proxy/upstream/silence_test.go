@@ -23,6 +23,10 @@ func TestProbesTellDeadConnectionsFromASlowServer(t *testing.T) {
 			for _, p := range test.probes {
 				s.NoteProbe(p == 't', p == 'p')
 			}
+			if s.LostSince(sent) {
+				t.Errorf("%s: the server gets no time to answer after a stall", name)
+			}
+			<-time.After(catchUp)
 			if s.LostSince(sent) != test.lost || s.LostSince(time.Now()) {
 				t.Errorf("%s: lost is %v, want %v, and only for earlier requests", name, s.LostSince(sent), test.lost)
 			}

@@ -88,7 +88,7 @@ linters:
       - path: ^internal/proxy/admission/single_gates\.go$
         linters: [gosec]
         text: G710 # The redirect is to a path of this host: target.FuzzPath holds that.
-      - path: ^internal/proxy/(forward|streaming)/
+      - path: ^internal/proxy/(forward|resume)/
         linters: [bodyclose] # An attempt's response is closed by attempt.discard or by whoever passes it on.
       - path: ^internal/http/h1/transport_call\.go$
         linters: [bodyclose] # Whoever takes the call's result closes its response.
@@ -114,7 +114,7 @@ linters:
         linters: # Servers and load for tests; they start processes and end with them.
           - gosec # SHA-1, for one, is in the WebSocket handshake (RFC 6455).
           - noctx
-      - path: ^internal/testing/relay/
+      - path: ^internal/testing/testdaemon/
         linters: [bodyclose] # Wire.Receive closes them; the body of a switch of protocols is the connection.
       - path: ^test/(storm|try)/
         linters: [bodyclose] # A connection's reader reads each body to its end.

@@ -6,16 +6,16 @@ import (
 	"testing"
 
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 func TestAnApproverUsesTheirKubeconfig(t *testing.T) {
 	r, kubeconfig := requesting(t)
 	r.Reload(func(cfg *config.Configuration) {
-		relay.ClientOf(cfg, "bob").Grants[1].OnRequest.Approvers = map[string][]string{"client:alice": {}}
+		testdaemon.ClientOf(cfg, "bob").Grants[1].OnRequest.Approvers = map[string][]string{"client:alice": {}}
 	})
 	run(t, "kuberelay", "request", "--reason=ticket", "--kubeconfig", kubeconfig)
-	id, alice := r.Daemon.Status().Grants[0].Request, "--token="+relay.AliceToken
+	id, alice := r.Daemon.Status().Grants[0].Request, "--token="+testdaemon.AliceToken
 	type step struct {
 		args []string
 		code int

@@ -8,17 +8,17 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 	"github.com/kuberelay/kuberelay/proxy"
 )
 
 // requesting is a daemon with bob, whose kubeconfig it returns: he can request everything.
-func requesting(t *testing.T) (r *relay.Shared, kubeconfig string) {
+func requesting(t *testing.T) (r *testdaemon.Shared, kubeconfig string) {
 	t.Helper()
-	r = relay.StartShared(t, 1, func(r *relay.Shared, cfg *config.Configuration) {
+	r = testdaemon.StartShared(t, 1, func(r *testdaemon.Shared, cfg *config.Configuration) {
 		cfg.Admin.ControlSocket = r.Path("control.sock")
-		bob := relay.ClientOf(cfg, "bob")
-		bob.Grants = append(bob.Grants, config.Grant{Cluster: "test", Credential: "broker", Policy: "all", OnRequest: &config.OnRequest{MaxFor: 4 * time.Hour, Approvals: 1, Approvers: relay.Approvers()}})
+		bob := testdaemon.ClientOf(cfg, "bob")
+		bob.Grants = append(bob.Grants, config.Grant{Cluster: "test", Credential: "broker", Policy: "all", OnRequest: &config.OnRequest{MaxFor: 4 * time.Hour, Approvals: 1, Approvers: testdaemon.Approvers()}})
 	})
 	ca := r.File("ca.crt", string(r.CA.PEM))
 	kubeconfig = filepath.Join(t.TempDir(), "kubeconfig")
@@ -28,7 +28,7 @@ current-context: test
 clusters:
 - {name: test, cluster: {server: "https://`+r.Daemon.Addr("tls").String()+`", certificate-authority: "`+ca+`"}}
 - {name: server, cluster: {server: "`+r.Servers[0].URL+`", insecure-skip-tls-verify: true}}
-users: [{name: bob, user: {token: `+relay.BobToken+`}}]
+users: [{name: bob, user: {token: `+testdaemon.BobToken+`}}]
 contexts:
 - {name: test, context: {cluster: test, user: bob}}
 - {name: server, context: {cluster: server, user: bob}}

@@ -8,22 +8,22 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/auth/identify"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 func TestRevokeReadsATokenFromStandardInput(t *testing.T) {
 	r, _ := requesting(t)
-	name := "token:" + relay.TokenMatch(relay.BobToken).TokenSHA256[:8]
+	name := "token:" + testdaemon.TokenMatch(testdaemon.BobToken).TokenSHA256[:8]
 	for _, c := range []struct {
 		input string
 		code  int
 		want  string
 	}{
 		{"", exitFailure, "standard input: want one token"},
-		{relay.BobToken + "\n" + relay.AliceToken, exitFailure, "standard input: want one token"},
+		{testdaemon.BobToken + "\n" + testdaemon.AliceToken, exitFailure, "standard input: want one token"},
 		{strings.Repeat("canary", 10000), exitFailure, "at most 32 KiB"},
 		{"canary\n", exitFailure, "can match nobody on this host: no client has this token"},
-		{"\ufeffBearer " + relay.BobToken + "\r\n", 0, name + " is refused until the revocation is lifted"},
+		{"\ufeffBearer " + testdaemon.BobToken + "\r\n", 0, name + " is refused until the revocation is lifted"},
 	} {
 		cmd := command(t, "kuberelay", "revoke", "-", "--control-socket", r.Path("control.sock"))
 		cmd.Stdin = strings.NewReader(c.input)
@@ -31,7 +31,7 @@ func TestRevokeReadsATokenFromStandardInput(t *testing.T) {
 			t.Errorf("%.30q: %+v, want %d and %q", c.input, got, c.code, c.want)
 		}
 	}
-	if err := r.Get(relay.Pods, relay.BobToken); err == nil {
+	if err := r.Get(testdaemon.Pods, testdaemon.BobToken); err == nil {
 		t.Error("the token is still valid")
 	}
 	for revoked, want := range map[string]string{"oidc:https://x#ann": "its subject is revoked", "uid:1": "its user is revoked"} {

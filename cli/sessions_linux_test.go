@@ -22,30 +22,30 @@ import (
 	"github.com/kuberelay/kuberelay/internal/daemon/shells"
 	"github.com/kuberelay/kuberelay/internal/recording"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 // bastion is a daemon that records alice's shells, and not carol's.
 type bastion struct {
-	*relay.Shared
+	*testdaemon.Shared
 	t *testing.T
 }
 
 func newBastion(t *testing.T, recipients ...string) bastion {
-	return bastion{relay.StartShared(t, 1, func(r *relay.Shared, c *config.Configuration) {
+	return bastion{testdaemon.StartShared(t, 1, func(r *testdaemon.Shared, c *config.Configuration) {
 		c.Admin.ControlSocket = r.Path("control")
 		c.Recording.Directory, c.Recording.Recipients = r.Path("sessions"), recipients
-		relay.ClientOf(c, "alice").Grants[0].Record = true
+		testdaemon.ClientOf(c, "alice").Grants[0].Record = true
 	}), t}
 }
 
 // shell opens an exec in which the pod writes an output, and returns it with its ID.
-func (b bastion) shell(token, query, output string) (*relay.Wire, string) {
+func (b bastion) shell(token, query, output string) (*testdaemon.Wire, string) {
 	b.t.Helper()
 	frame := string([]byte{0x82, byte(1 + len(output)), 1}) + output
-	b.Servers[0].Handle(relay.PodExec, fakeapi.Upgrade(frame))
+	b.Servers[0].Handle(testdaemon.PodExec, fakeapi.Upgrade(frame))
 	w := b.Connect("proxy")
-	w.Send(relay.Lines("GET " + relay.PodExec + "?" + query + " HTTP/1.1\nHost: localhost" + relay.Bearer(token) + relay.WebSocket + "\nSec-WebSocket-Protocol: v5.channel.k8s.io"))
+	w.Send(testdaemon.Lines("GET " + testdaemon.PodExec + "?" + query + " HTTP/1.1\nHost: localhost" + testdaemon.Bearer(token) + testdaemon.WebSocket + "\nSec-WebSocket-Protocol: v5.channel.k8s.io"))
 	if got := w.Receive("GET"); got.Code != 101 {
 		b.t.Fatalf("exec: %d %s", got.Code, got.Body)
 	}
@@ -69,13 +69,13 @@ func (b bastion) want(pattern string, args ...string) result {
 	return r
 }
 
-func (b bastion) end(w *relay.Wire, id string) {
+func (b bastion) end(w *testdaemon.Wire, id string) {
 	b.t.Helper()
 	b.want("0 Ended the shell of alice in team-a/p of cluster test.\n$", "sessions", "end", id[:8], "--reason=the freeze")
 	if rest := w.Rest(); !strings.Contains(rest, "the freeze") {
 		b.t.Errorf("the client reads %q, want the reason", rest)
 	}
-	b.AwaitEvent("ResponseComplete", func(e relay.Event) bool { return e.AuditID == id })
+	b.AwaitEvent("ResponseComplete", func(e testdaemon.Event) bool { return e.AuditID == id })
 }
 
 const hostile = "\x1b]52;c;eA==\x07\u009b6n"
@@ -83,8 +83,8 @@ const hostile = "\x1b]52;c;eA==\x07\u009b6n"
 func TestAnOperatorListsPlaysEndsAndVerifiesShells(t *testing.T) {
 	b := newBastion(t)
 	b.want("0 No shell matches.\n$", "sessions", "list")
-	w, id := b.shell(relay.AliceToken, "command=sh&command=%1B%5B2J%C2%9B%E2%80%AE&container=a%1Bb&tty=true", "$ id\r\n"+hostile+"root\r\n")
-	_, unrecorded := b.shell(relay.CarolToken, "command=top", "x")
+	w, id := b.shell(testdaemon.AliceToken, "command=sh&command=%1B%5B2J%C2%9B%E2%80%AE&container=a%1Bb&tty=true", "$ id\r\n"+hostile+"root\r\n")
+	_, unrecorded := b.shell(testdaemon.CarolToken, "command=top", "x")
 
 	b.want(`0 ID .*`+id[:13]+` .* alice +test +team-a/p +running +yes +sh "\\x1b\[2J\\u009b\\u202e"\n.* carol .* running +none +top\n$`, "sessions", "list")
 	b.want(`0 ID [^\n]*\n[^\n]* carol [^\n]*\nThere are earlier shells`, "sessions", "list", "--limit=1", "--since=1d", "--running")
@@ -117,7 +117,7 @@ func TestAnOperatorListsPlaysEndsAndVerifiesShells(t *testing.T) {
 	b.want(`0 .* ended: operator +\d+ B `, "sessions", "list", "--directory", b.Path("sessions"))
 	b.want(`0 \$ id\nroot\nnote: `, "sessions", "export", b.Path("sessions/"+id+".cast"), "--format=text")
 	for _, action := range []string{"list", "play", "export", "end"} {
-		e := b.AwaitEvent("ResponseComplete", func(e relay.Event) bool {
+		e := b.AwaitEvent("ResponseComplete", func(e testdaemon.Event) bool {
 			return e.Annotations["kuberelay/operation"] == "sessions/"+action && e.ResponseStatus.Code == 200
 		})
 		if e.User.UID != fmt.Sprint(os.Getuid()) || action != "list" && e.Annotations["kuberelay/operation-session"] != id {
@@ -148,7 +148,7 @@ func TestAnEncryptedRecordingIsDecryptedByTheCommand(t *testing.T) {
 		t.Fatal(err)
 	}
 	b := newBastion(t, key.Recipient().String())
-	w, id := b.shell(relay.AliceToken, "command=tar", "a\x00b")
+	w, id := b.shell(testdaemon.AliceToken, "command=tar", "a\x00b")
 	b.end(w, id)
 	b.want("0 .*encrypted", "sessions", "list")
 	b.want("1 error: the recording is encrypted", "sessions", "export", id)
@@ -163,9 +163,9 @@ func TestTheManualsCommandsForSessions(t *testing.T) {
 	_, block, _ := strings.Cut(read(t, "../docs/recordings.md"), "the tests of cli run it -->\n```sh\n")
 	block, _, _ = strings.Cut(block, "```")
 	b := newBastion(t)
-	earlier, id := b.shell(relay.AliceToken, "command=true", "")
+	earlier, id := b.shell(testdaemon.AliceToken, "command=true", "")
 	b.end(earlier, id)
-	_, id = b.shell(relay.AliceToken, "command=sh", "$ cat /etc/passwd\r\n")
+	_, id = b.shell(testdaemon.AliceToken, "command=sh", "$ cat /etc/passwd\r\n")
 	cmd := command(t, "bash", "-eo", "pipefail", "-c", `kuberelay() { "$PROGRAM" "$@" --control-socket=control; }; `+
 		strings.NewReplacer("3fa9c1d2", id[:8], "/var/log/kuberelay/audit.jsonl", "audit").Replace(block))
 	cmd.Path, cmd.Dir, cmd.Env = "/bin/bash", b.Dir, append(cmd.Env, "PROGRAM="+cmd.Path)

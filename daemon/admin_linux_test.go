@@ -12,7 +12,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 // breakListener makes the kernel end the process's listening socket of a TCP
@@ -47,17 +47,17 @@ func breakListener(t *testing.T, address net.Addr) {
 // on.
 func TestAFailedAdminServerEndsNothingElse(t *testing.T) {
 	t.Parallel()
-	r := relay.Start(t, relay.Servers(t, 1))
-	r.Handle("GET "+relay.Pods, fakeapi.Text(200, "fine"))
+	r := testdaemon.Start(t, testdaemon.Servers(t, 1))
+	r.Handle("GET "+testdaemon.Pods, fakeapi.Text(200, "fine"))
 	breakListener(t, r.Daemon.AdminAddr())
-	relay.AwaitStatus(t, r.Daemon, "the failure", func(s admin.Status) bool {
+	testdaemon.AwaitStatus(t, r.Daemon, "the failure", func(s admin.Status) bool {
 		return strings.HasPrefix(s.AdminError, "admin server on "+r.Daemon.AdminAddr().String()+": ") &&
 			s.Events[0].Text == "the admin server has failed: "+s.AdminError
 	})
 	if n := r.Logs.FilterMessage("the admin server has failed, requests go on").FilterLevelExact(zap.ErrorLevel).Len(); n != 1 {
 		t.Errorf("logged %d times", n)
 	}
-	if got := r.Do("GET", relay.Pods, ""); got.Code != 200 {
+	if got := r.Do("GET", testdaemon.Pods, ""); got.Code != 200 {
 		t.Errorf("answer %+v", got)
 	}
 	select {

@@ -10,7 +10,7 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/gossip"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 // TestIsolationIsToldWithAllThatItIsAbout: to a person in the status, as an
@@ -68,7 +68,7 @@ func TestTheRelayRunsWithoutGossipThatCannot(t *testing.T) {
 	}
 	peer := h.peer("peer")
 	a := h.startAs("a", func(c *config.Configuration) { c.Gossip.BindAddress = taken.Addr().String() }, "alice")
-	if got := code(a, relay.Pods, "token-of-alice"); got != http.StatusOK {
+	if got := code(a, testdaemon.Pods, "token-of-alice"); got != http.StatusOK {
 		t.Errorf("HTTP %d, want 200", got)
 	}
 	if s := a.Daemon.Status(); !strings.Contains(s.GossipError, taken.Addr().String()) {

@@ -13,8 +13,8 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/daemon/webhook"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
+	"github.com/kuberelay/kuberelay/internal/webhook"
 	"github.com/kuberelay/kuberelay/proxy"
 )
 
@@ -32,8 +32,8 @@ func TestApproversUseAListener(t *testing.T) {
 	r := startApproving(t, 3, map[string][]string{"client:leads": {}, "client:dev/corp:ben": nil, "client:carol": {}, "robert": {"corp:ben"}})
 	ann, eve, ben := r.token("ann", "dev"), r.token("eve", "leads"), r.token("ben", "dev")
 	request := proxy.Approval{Request: r.asks(ann)}
-	r.asks(relay.BobToken) // whose approvers are others
-	for token, want := range map[string]int{eve: 1, relay.CarolToken: 1, ann: 0, relay.DaveToken: 0} {
+	r.asks(testdaemon.BobToken) // whose approvers are others
+	for token, want := range map[string]int{eve: 1, testdaemon.CarolToken: 1, ann: 0, testdaemon.DaveToken: 0} {
 		var list proxy.RequestList
 		got := r.Do("GET", "/clusters/other"+proxy.ApprovalsPath, "", "Authorization", "Bearer "+token)
 		if err := json.Unmarshal([]byte(got.Body), &list); err != nil || len(list.Requests) != want {
@@ -43,7 +43,7 @@ func TestApproversUseAListener(t *testing.T) {
 	const unknown = "there is no such request of which"
 	r.wantDecision("nobody", request, 401, "not valid")
 	r.wantDecision(ann, request, 403, unknown)
-	r.wantDecision(relay.DaveToken, proxy.Approval{Request: request.Request, Deny: true}, 403, unknown)
+	r.wantDecision(testdaemon.DaveToken, proxy.Approval{Request: request.Request, Deny: true}, 403, unknown)
 	r.wantDecision(eve, proxy.Approval{Request: "0000000000"}, 403, unknown)
 	r.wantDecision(r.token("ann", "leads"), request, 403, "is your own, leads/ann")
 	r.wantDecision(r.token("ann", "leads", "dev"), request, 403, "is your own")
@@ -56,18 +56,18 @@ func TestApproversUseAListener(t *testing.T) {
 	r.Revoke("dev/corp:eve")
 	r.wantDecision(eve, request, 403, "are revoked as dev/corp:eve")
 	r.wantDecision(r.token("Smith, "+strings.Repeat("f", 200), "leads"), request, 200, "")
-	if err := r.Get(relay.Secrets, ann); err == nil {
+	if err := r.Get(testdaemon.Secrets, ann); err == nil {
 		t.Error("two approvals of three are enough")
 	}
-	r.wantDecision(relay.CarolToken, request, 200, `"carol"]`)
-	if err := r.Get(relay.Secrets, ann); err != nil {
+	r.wantDecision(testdaemon.CarolToken, request, 200, `"carol"]`)
+	if err := r.Get(testdaemon.Secrets, ann); err != nil {
 		t.Errorf("after three approvals: %v", err)
 	}
-	r.AwaitEvent("RequestReceived", func(e relay.Event) bool {
+	r.AwaitEvent("RequestReceived", func(e testdaemon.Event) bool {
 		return e.User.Username == "dev/corp:ben" && e.Annotations["kuberelay/operation"] == "approve" && e.Annotations["kuberelay/grant-request"] == request.Request
 	})
 	r.wantDecision(ben, proxy.Approval{Request: request.Request, Deny: true, Reason: "enough"}, 200, "")
-	if err := r.Get(relay.Secrets, ann); err == nil {
+	if err := r.Get(testdaemon.Secrets, ann); err == nil {
 		t.Error("the grant is in effect after it was denied")
 	}
 }
@@ -88,21 +88,21 @@ func TestARestartKeepsNoticesAndEvidence(t *testing.T) {
 		got <- n.Event
 	}))
 	defer chat.Close()
-	r := startApproving(t, 0, nil, devCertificates, func(_ *relay.Shared, cfg *config.Configuration) { cfg.Webhook.URL = chat.URL })
+	r := startApproving(t, 0, nil, devCertificates, func(_ *testdaemon.Shared, cfg *config.Configuration) { cfg.Webhook.URL = chat.URL })
 	w := r.Connect("tls", r.Certificate("ann", "dev"))
-	w.Send(relay.Lines("POST "+proxy.GrantsPath+" HTTP/1.1\nHost: localhost\nConnection: close\nContent-Length: 14") + `{"reason":"x"}`)
+	w.Send(testdaemon.Lines("POST "+proxy.GrantsPath+" HTTP/1.1\nHost: localhost\nConnection: close\nContent-Length: 14") + `{"reason":"x"}`)
 	w.Receive("POST")
-	certificate := r.AwaitEvent("ResponseComplete", func(e relay.Event) bool { return e.User.Username == "dev/corp:ann" }).Annotations["kuberelay/auth-id"]
+	certificate := r.AwaitEvent("ResponseComplete", func(e testdaemon.Event) bool { return e.User.Username == "dev/corp:ann" }).Annotations["kuberelay/auth-id"]
 	<-refused
-	relay.AwaitStatus(t, r.Daemon, "the webhook fails", func(s admin.Status) bool { return strings.HasSuffix(s.WebhookError, "status 502") })
-	relay.Stop(t, r.Daemon)
+	testdaemon.AwaitStatus(t, r.Daemon, "the webhook fails", func(s admin.Status) bool { return strings.HasSuffix(s.WebhookError, "status 502") })
+	testdaemon.Stop(t, r.Daemon)
 
 	up.Store(true)
-	again := relay.NewDaemon(t, r.Base())
+	again := testdaemon.NewDaemon(t, r.Base())
 	if err := again.Start(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	defer relay.Stop(t, again)
+	defer testdaemon.Stop(t, again)
 	if _, err := again.Revoke(certificate, time.Time{}, ""); err != nil || len(again.Status().Grants) > 0 {
 		t.Fatalf("error %v, grants %+v", err, again.Status().Grants)
 	}
@@ -122,7 +122,7 @@ func TestOperatorsLearnWhatEachHostHasDone(t *testing.T) {
 	operator, server := h.operator("a"), a.State(0).ID
 	watch := func() {
 		t.Helper()
-		if open, _ := b.Watch(t.Context(), relay.Pods+"?watch=1", "Authorization", "Bearer token-of-alice"); open.StatusCode != 200 {
+		if open, _ := b.Watch(t.Context(), testdaemon.Pods+"?watch=1", "Authorization", "Bearer token-of-alice"); open.StatusCode != 200 {
 			t.Fatal(open.Status)
 		}
 	}

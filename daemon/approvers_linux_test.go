@@ -11,7 +11,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 	"github.com/kuberelay/kuberelay/proxy"
 )
 
@@ -23,7 +23,7 @@ func requestAs(t *testing.T, name string, approvals int, known []string, others 
 	if err != nil {
 		t.Fatal(err)
 	}
-	r = startRequesting(t, func(_ *relay.Shared, cfg *config.Configuration) {
+	r = startRequesting(t, func(_ *testdaemon.Shared, cfg *config.Configuration) {
 		g := everything(approvals)
 		g.OnRequest.Approvers = map[string][]string{me.Username: known}
 		maps.Copy(g.OnRequest.Approvers, others)
@@ -33,7 +33,7 @@ func requestAs(t *testing.T, name string, approvals int, known []string, others 
 		})
 	})
 	w := r.Connect("tls", r.Certificate(name, "dev"))
-	w.Send(relay.Lines("POST "+proxy.GrantsPath+" HTTP/1.1\nHost: localhost\nContent-Length: 14") + `{"reason":"x"}`)
+	w.Send(testdaemon.Lines("POST "+proxy.GrantsPath+" HTTP/1.1\nHost: localhost\nContent-Length: 14") + `{"reason":"x"}`)
 	var state proxy.GrantState
 	if got := w.Receive("POST"); got.Code != 200 || json.Unmarshal([]byte(got.Body), &state) != nil {
 		t.Fatalf("%d %s", got.Code, got.Body)

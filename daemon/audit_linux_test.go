@@ -6,7 +6,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/audit"
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 // TestTheStatusSaysWhenEventsAreLost, and so does readiness if requests are refused.
@@ -15,8 +15,8 @@ func TestTheStatusSaysWhenEventsAreLost(t *testing.T) {
 	for _, onFailure := range []string{audit.OnFailureBlock, audit.OnFailureBlockAll, audit.OnFailureIgnore} {
 		t.Run(onFailure, func(t *testing.T) {
 			t.Parallel()
-			r := relay.StartShared(t, 1, func(_ *relay.Shared, c *config.Configuration) { c.Audit.OnFailure = onFailure })
-			create := "POST " + relay.Pods + " HTTP/1.1\nHost: localhost\nContent-Length: 0" + relay.Bearer(relay.AliceToken)
+			r := testdaemon.StartShared(t, 1, func(_ *testdaemon.Shared, c *config.Configuration) { c.Audit.OnFailure = onFailure })
+			create := "POST " + testdaemon.Pods + " HTTP/1.1\nHost: localhost\nContent-Length: 0" + testdaemon.Bearer(testdaemon.AliceToken)
 			blocks, reads := onFailure != audit.OnFailureIgnore, onFailure == audit.OnFailureBlockAll
 			r.Ask(t, create)
 			if a := r.Daemon.Status().Audit; a == nil || a.Blocks != blocks || a.Error != "" {

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 // TestServersOfTwoClustersAreRefusedAtStart names another cluster's server.
@@ -14,7 +14,7 @@ func TestServersOfTwoClustersAreRefusedAtStart(t *testing.T) {
 	ca := fakeapi.NewCA(t)
 	mine := fakeapi.New(t, fakeapi.Options{CA: ca, UID: "mine"})
 	other := fakeapi.New(t, fakeapi.Options{CA: ca, UID: "other"})
-	d := relay.NewDaemon(t, relay.Configuration([]*fakeapi.Server{mine, other}))
+	d := testdaemon.NewDaemon(t, testdaemon.Configuration([]*fakeapi.Server{mine, other}))
 	err := d.Start(t.Context())
 	if err == nil || !strings.Contains(err.Error(), `cluster "test": servers`) || !strings.Contains(err.Error(), mine.Addr) || !strings.Contains(err.Error(), other.Addr) {
 		t.Errorf("start: %v, want an error that names the cluster and both servers", err)

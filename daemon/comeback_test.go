@@ -18,7 +18,7 @@ import (
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 const created = "POST /api/v1/namespaces/d/pods"
@@ -53,7 +53,7 @@ func newWriter(t *testing.T) *writer {
 
 // shown is what the admin server says of an API server. It must say so at once,
 // whatever happens.
-func shown(r *relay.Relay, id string) admin.UpstreamStatus {
+func shown(r *testdaemon.Relay, id string) admin.UpstreamStatus {
 	r.T.Helper()
 	client := http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
 	resp, err := client.Get("http://" + r.Daemon.AdminAddr().String() + "/api/v1/status")
@@ -84,7 +84,7 @@ func TestServersComeBackUnderLoad(t *testing.T) {
 		rounds, pause = 30, 8*time.Second
 	}
 	writers := []*writer{newWriter(t), newWriter(t), newWriter(t)}
-	r := relay.Start(t, []*fakeapi.Server{writers[0].Server, writers[1].Server, writers[2].Server}, func(cfg *config.Configuration) {
+	r := testdaemon.Start(t, []*fakeapi.Server{writers[0].Server, writers[1].Server, writers[2].Server}, func(cfg *config.Configuration) {
 		c := &cfg.Clusters[0]
 		c.Connection.Load = func() (*rest.Config, error) { return &rest.Config{Host: writers[0].URL}, nil }
 		c.Balancer.Policy = balancer.PolicyRoundRobin

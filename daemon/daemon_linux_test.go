@@ -9,14 +9,14 @@ import (
 	"github.com/kuberelay/kuberelay/audit"
 	"github.com/kuberelay/kuberelay/daemon"
 	"github.com/kuberelay/kuberelay/gossip"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 // TestNewThatFailsLeavesNothingOpen has gossip without its key file, which is
 // found out once the audit log is open.
 func TestNewThatFailsLeavesNothingOpen(t *testing.T) {
 	dir := t.TempDir()
-	cfg := relay.Configuration(relay.Servers(t, 1))
+	cfg := testdaemon.Configuration(testdaemon.Servers(t, 1))
 	cfg.Audit = audit.Config{File: filepath.Join(dir, "audit"), Level: audit.LevelMetadata, OnFailure: audit.OnFailureBlock}
 	cfg.Gossip = gossip.Config{
 		BindAddress: "127.0.0.1:0", AllowedCIDRs: []string{"127.0.0.0/8"}, SecretKeyFiles: []string{filepath.Join(dir, "none")},

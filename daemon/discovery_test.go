@@ -10,7 +10,7 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 // TestDiscoveredServersCarryTheLoad finds a second server in the cluster's
@@ -18,12 +18,12 @@ import (
 // another cluster's.
 func TestDiscoveredServersCarryTheLoad(t *testing.T) {
 	t.Parallel()
-	all := relay.Servers(t, 2)
+	all := testdaemon.Servers(t, 2)
 	foreign := fakeapi.New(t, fakeapi.Options{}) // a CA of its own
 	gone := fakeapi.New(t, fakeapi.Options{CA: all[0].CA})
 	gone.Down()
 	all[0].SetEndpoints(all[0].Addr, all[1].Addr, foreign.Addr, gone.Addr)
-	r := relay.Start(t, all[:1], func(cfg *config.Configuration) {
+	r := testdaemon.Start(t, all[:1], func(cfg *config.Configuration) {
 		cfg.Clusters[0].Discovery = config.Discovery{Mode: config.DiscoverEndpoints, Interval: 100 * time.Millisecond}
 	})
 	r.Servers = slices.Concat(all, []*fakeapi.Server{foreign, gone})
@@ -48,7 +48,7 @@ func TestDiscoveredServersCarryTheLoad(t *testing.T) {
 }
 
 // awaitListed waits until a server is in the status at all.
-func awaitListed(r *relay.Relay, server int) {
+func awaitListed(r *testdaemon.Relay, server int) {
 	r.T.Helper()
 	r.Await("the server is listed", func() bool {
 		return slices.ContainsFunc(r.Daemon.Status().Clusters[0].Upstreams, func(u admin.UpstreamStatus) bool { return u.ID == r.Servers[server].Addr })
@@ -60,9 +60,9 @@ func awaitListed(r *relay.Relay, server int) {
 // the API servers behind it.
 func TestServersBehindAProxyAreNotUsed(t *testing.T) {
 	t.Parallel()
-	front, behind := fakeapi.New(t, fakeapi.Options{}), relay.Servers(t, 2)
+	front, behind := fakeapi.New(t, fakeapi.Options{}), testdaemon.Servers(t, 2)
 	front.SetEndpoints(behind[0].Addr, behind[1].Addr)
-	r := relay.Start(t, []*fakeapi.Server{front}, func(cfg *config.Configuration) {
+	r := testdaemon.Start(t, []*fakeapi.Server{front}, func(cfg *config.Configuration) {
 		cfg.Clusters[0].Discovery = config.Discovery{Mode: config.DiscoverEndpoints, Interval: 50 * time.Millisecond}
 	})
 	const word = "the kubeconfig's server is a proxy; requests go to it, and not to the API servers behind it"
@@ -88,10 +88,10 @@ func TestNothingIsDiscoveredWithoutVerification(t *testing.T) {
 	t.Parallel()
 	named, other := fakeapi.New(t, fakeapi.Options{}), fakeapi.New(t, fakeapi.Options{})
 	named.SetEndpoints(named.Addr, other.Addr)
-	r := relay.Start(t, []*fakeapi.Server{named}, func(cfg *config.Configuration) {
+	r := testdaemon.Start(t, []*fakeapi.Server{named}, func(cfg *config.Configuration) {
 		cfg.Clusters[0].Discovery = config.Discovery{Mode: config.DiscoverEndpoints, Interval: 50 * time.Millisecond}
 		cfg.Clusters[0].Connection.Load = func() (*rest.Config, error) {
-			return &rest.Config{Host: named.URL, BearerToken: relay.Token, TLSClientConfig: rest.TLSClientConfig{Insecure: true}}, nil
+			return &rest.Config{Host: named.URL, BearerToken: testdaemon.Token, TLSClientConfig: rest.TLSClientConfig{Insecure: true}}, nil
 		}
 	})
 	r.Await("word of discovery in the log", func() bool {

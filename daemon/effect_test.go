@@ -6,18 +6,18 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 // TestOperatorsLearnWhoseRightsChange by a reload, and before it.
 func TestOperatorsLearnWhoseRightsChange(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1, func(r *relay.Shared, cfg *config.Configuration) { cfg.Admin.ControlSocket = r.Path("control") })
+	r := testdaemon.StartShared(t, 1, func(r *testdaemon.Shared, cfg *config.Configuration) { cfg.Admin.ControlSocket = r.Path("control") })
 	control := admin.NewClient(r.Path("control"))
 	defer control.Close()
 	r.Loads(func() (*config.Configuration, error) {
 		cfg := r.Base()
-		relay.ClientOf(cfg, "alice").Grants[0].Policy = "read-only"
+		testdaemon.ClientOf(cfg, "alice").Grants[0].Policy = "read-only"
 		return cfg, nil
 	})
 	const less = "alice: may no longer do anything with all resources at cluster test (rules[0] of policy all)"

@@ -18,8 +18,8 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/gossip"
-	"github.com/kuberelay/kuberelay/internal/daemon/decision"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/decision"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 // keptFile is a file that a daemon creates, alone in its directory.
@@ -27,7 +27,7 @@ type keptFile struct {
 	what   string
 	socket bool
 	// use has the daemon use the file, and fails if the daemon says that it could not.
-	use func(r *relay.Shared, path, mark string) error
+	use func(r *testdaemon.Shared, path, mark string) error
 	// holds reports whether a use with that mark can be found at a path.
 	holds func(path, mark string) bool
 }
@@ -45,19 +45,19 @@ var keptFiles = []keptFile{
 	{what: "socket", socket: true, use: useSocket, holds: answers},
 }
 
-func recordRequest(r *relay.Shared, _, mark string) error {
-	if code := r.Ask(r.T, "POST "+relay.Pods+"/"+mark+" HTTP/1.1\nHost: localhost\nContent-Length: 0"+relay.Bearer(relay.AliceToken)).Code; code != 200 {
+func recordRequest(r *testdaemon.Shared, _, mark string) error {
+	if code := r.Ask(r.T, "POST "+testdaemon.Pods+"/"+mark+" HTTP/1.1\nHost: localhost\nContent-Length: 0"+testdaemon.Bearer(testdaemon.AliceToken)).Code; code != 200 {
 		return fmt.Errorf("answer %d", code)
 	}
 	return nil
 }
 
-func revokePerson(r *relay.Shared, _, mark string) error {
+func revokePerson(r *testdaemon.Shared, _, mark string) error {
 	_, err := r.Daemon.Revoke(map[string]string{"before": "bob", "during": "carol", "after": "dave"}[mark], time.Time{}, mark)
 	return err
 }
 
-func useSocket(*relay.Shared, string, string) error { return nil }
+func useSocket(*testdaemon.Shared, string, string) error { return nil }
 
 // answers reports whether a server answers at a socket that users other than root can connect to.
 func answers(path, _ string) bool {
@@ -159,7 +159,7 @@ var mayMount = sync.OnceValue(func() bool {
 
 func suffer(t *testing.T, f keptFile, m mishap) {
 	var path string
-	r := relay.StartShared(t, 1, func(r *relay.Shared, c *config.Configuration) {
+	r := testdaemon.StartShared(t, 1, func(r *testdaemon.Shared, c *config.Configuration) {
 		path = r.Path("own/file")
 		if os.Mkdir(r.Path("own"), 0o700) == nil && m.mounts {
 			succeed(t, syscall.Mount("tmpfs", r.Path("own"), "tmpfs", 0, "size=64k,mode=700"))
@@ -230,10 +230,10 @@ func succeed(t *testing.T, err error) {
 
 func TestAStateFileThatIsDeletedJustBeforeAStopIsWrittenAgain(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1, func(r *relay.Shared, c *config.Configuration) { c.StateFile = r.Path("state") })
+	r := testdaemon.StartShared(t, 1, func(r *testdaemon.Shared, c *config.Configuration) { c.StateFile = r.Path("state") })
 	r.Revoke("bob")
 	succeed(t, os.Remove(r.Path("state")))
-	relay.Stop(t, r.Daemon)
+	testdaemon.Stop(t, r.Daemon)
 	if state, err := decision.ReadState(r.Path("state")); err != nil || len(state.Revoked) != 1 {
 		t.Errorf("the file has %+v (%v)", state, err)
 	}
@@ -242,21 +242,21 @@ func TestAStateFileThatIsDeletedJustBeforeAStopIsWrittenAgain(t *testing.T) {
 // Their content is in memory, so nothing else would show that the next start fails.
 func TestMissingFilesOfTheConfigurationAreShown(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1, func(r *relay.Shared, c *config.Configuration) {
+	r := testdaemon.StartShared(t, 1, func(r *testdaemon.Shared, c *config.Configuration) {
 		c.Gossip = gossip.Config{BindAddress: "127.0.0.1:0", NodeName: "a", SecretKeyFiles: []string{r.File("key", gossip.NewKey())}}
 	})
 	succeed(t, errors.Join(rotate(r.Path("key")), rotate(r.Path("tls.key"))))
-	relay.AwaitStatus(t, r.Daemon, "both are missing", func(s admin.Status) bool {
+	testdaemon.AwaitStatus(t, r.Daemon, "both are missing", func(s admin.Status) bool {
 		return len(s.Files) == 2 && strings.Contains(s.Files[0].Error, "tls.key") && s.Files[1].What == "gossip key"
 	})
 	succeed(t, r.Daemon.Ready())
 	succeed(t, errors.Join(os.Rename(r.Path("key.1"), r.Path("key")), os.Rename(r.Path("tls.key.1"), r.Path("tls.key"))))
-	relay.AwaitStatus(t, r.Daemon, "both are back", func(s admin.Status) bool { return len(s.Files) == 0 })
+	testdaemon.AwaitStatus(t, r.Daemon, "both are back", func(s admin.Status) bool { return len(s.Files) == 0 })
 }
 
 func TestFilesSavedOnWindowsAreReadAsCleanOnes(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1, func(r *relay.Shared, c *config.Configuration) {
+	r := testdaemon.StartShared(t, 1, func(r *testdaemon.Shared, c *config.Configuration) {
 		c.Gossip = gossip.Config{BindAddress: "127.0.0.1:0", NodeName: "a", SecretKeyFiles: []string{r.File("key", gossip.NewKey())}}
 		c.StateFile, c.Webhook.URLFile = r.File("state", `{"version": 1}`), r.File("url", "http://127.0.0.1:1/")
 		for _, name := range []string{"key", "state", "url", "broker", "carol.crt", "carol.key", "tls.crt", "tls.key", "clients.crt"} {
@@ -268,9 +268,9 @@ func TestFilesSavedOnWindowsAreReadAsCleanOnes(t *testing.T) {
 			t.Errorf("the webhook is %q (%v)", url, err)
 		}
 	})
-	succeed(t, errors.Join(r.Get(relay.Pods, relay.AliceToken), r.Get(relay.Pods, relay.CarolToken)))
+	succeed(t, errors.Join(r.Get(testdaemon.Pods, testdaemon.AliceToken), r.Get(testdaemon.Pods, testdaemon.CarolToken)))
 	w := r.Connect("tls", r.Certificate("alice"))
-	w.Send(relay.Lines("GET " + relay.Pods + " HTTP/1.1\nHost: localhost"))
+	w.Send(testdaemon.Lines("GET " + testdaemon.Pods + " HTTP/1.1\nHost: localhost"))
 	if code := w.Receive("GET").Code; code != 200 {
 		t.Errorf("with a certificate: %d", code)
 	}

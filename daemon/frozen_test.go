@@ -14,12 +14,12 @@ import (
 	"github.com/kuberelay/kuberelay/audit"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/daemon"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 // freezing is a daemon of which parts are about to hang.
 type freezing struct {
-	*relay.Relay
+	*testdaemon.Relay
 	admin string // http://host:port: to ask for that takes a lock, too
 }
 
@@ -28,7 +28,7 @@ func startWithLocks(t *testing.T) (freezing, map[string]lock) {
 	t.Helper()
 	h := newHosts(t, 2)
 	cfg := h.configuration("a", "alice")
-	relay.NoticeHungServers(cfg)
+	testdaemon.NoticeHungServers(cfg)
 	cfg.Audit = audit.DefaultConfig()
 	cfg.Audit.File = h.dir + "/audit"
 	core, logs := observer.New(zap.InfoLevel)
@@ -43,7 +43,7 @@ func startWithLocks(t *testing.T) (freezing, map[string]lock) {
 	for _, l := range locksOf(d) {
 		locks[l.path] = l
 	}
-	r := &relay.Relay{T: t, Servers: h.servers, Logs: logs, Client: http.DefaultClient, Daemon: d}
+	r := &testdaemon.Relay{T: t, Servers: h.servers, Logs: logs, Client: http.DefaultClient, Daemon: d}
 	t.Cleanup(func() { h.stop(r) })
 	if err := d.Start(t.Context()); err != nil {
 		t.Fatal(err)

@@ -9,9 +9,9 @@ import (
 	"github.com/kuberelay/kuberelay/audit"
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/daemon/cluster"
 	"github.com/kuberelay/kuberelay/internal/daemon/configdiff"
 	"github.com/kuberelay/kuberelay/internal/daemon/frontend"
-	"github.com/kuberelay/kuberelay/internal/daemon/upstreams"
 	"github.com/kuberelay/kuberelay/proxy"
 )
 
@@ -21,22 +21,22 @@ type generation struct {
 	config      *config.Configuration
 	hash        string           // of what hosts have in common
 	files       configdiff.Files // as they were when it was built
-	clusters    []*upstreams.Cluster
+	clusters    []*cluster.Cluster
 	credentials map[string]*credential
 	listeners   []*frontend.Listener
 	audit       *audit.Log
 	access      proxy.Access // as built; Daemon.access is the one in force
 
-	fresh   fresh               // the parts that were not taken over
-	updates []update            // for the listeners that were taken over
-	changes []*upstreams.Change // of the clusters that were taken over
-	changed []string            // what is new or different, for operators
-	waiting []string            // fields that take effect at the next restart
+	fresh   fresh             // the parts that were not taken over
+	updates []update          // for the listeners that were taken over
+	changes []*cluster.Change // of the clusters that were taken over
+	changed []string          // what is new or different, for operators
+	waiting []string          // fields that take effect at the next restart
 }
 
 // fresh are the parts that have to be started.
 type fresh struct {
-	clusters    []*upstreams.Cluster
+	clusters    []*cluster.Cluster
 	credentials []*credential
 	listeners   []*frontend.Listener
 }
@@ -71,7 +71,7 @@ func (d *Daemon) generate(cfg *config.Configuration, old *generation, undo *clea
 func (b *builder) clusters() error {
 	for _, c := range b.next.config.Clusters {
 		kept := b.old.cluster(c.Name)
-		if kept != nil && upstreams.Fits(kept.Config(), c) {
+		if kept != nil && cluster.Fits(kept.Config(), c) {
 			if err := b.keep(kept, c); err != nil {
 				return fmt.Errorf("cluster %s: %w", c.Name, err)
 			}
@@ -93,7 +93,7 @@ func (b *builder) clusters() error {
 }
 
 // keep takes a cluster over, and prepares the change to its next configuration.
-func (b *builder) keep(kept *upstreams.Cluster, c config.Cluster) error {
+func (b *builder) keep(kept *cluster.Cluster, c config.Cluster) error {
 	b.next.clusters = append(b.next.clusters, kept)
 	if kept.Config().Equal(c) {
 		return nil
@@ -192,11 +192,11 @@ func (b *builder) made(part, text string, undo func()) {
 
 // cluster returns the cluster of a name; nil if there is none. Like credential and
 // listener, it finds nothing in a nil generation.
-func (g *generation) cluster(name string) *upstreams.Cluster {
+func (g *generation) cluster(name string) *cluster.Cluster {
 	if g == nil {
 		return nil
 	}
-	return upstreams.Find(g.clusters, name)
+	return cluster.Find(g.clusters, name)
 }
 
 // credential returns the credential of a name; nil if there is none.

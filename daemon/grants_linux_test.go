@@ -16,25 +16,25 @@ import (
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/daemon/webhook"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
+	"github.com/kuberelay/kuberelay/internal/webhook"
 	"github.com/kuberelay/kuberelay/proxy"
 )
 
 // requesting is a daemon where bob, who may only read pods, can request everything.
 type requesting struct {
-	*relay.Shared
+	*testdaemon.Shared
 	operator *admin.Client
 }
 
-func startRequesting(t *testing.T, edit ...func(*relay.Shared, *config.Configuration)) *requesting {
+func startRequesting(t *testing.T, edit ...func(*testdaemon.Shared, *config.Configuration)) *requesting {
 	t.Helper()
-	r := relay.StartShared(t, 1, func(r *relay.Shared, cfg *config.Configuration) {
+	r := testdaemon.StartShared(t, 1, func(r *testdaemon.Shared, cfg *config.Configuration) {
 		cfg.Admin.ControlSocket = r.Path("control.sock")
 		cfg.StateFile = r.Path("state.json")
 		for _, name := range []string{"bob", "local"} {
-			bob := relay.ClientOf(cfg, name)
+			bob := testdaemon.ClientOf(cfg, name)
 			bob.Grants = append(bob.Grants, everything(1))
 		}
 		for _, e := range edit {
@@ -49,12 +49,12 @@ func startRequesting(t *testing.T, edit ...func(*relay.Shared, *config.Configura
 func everything(approvals int) config.Grant {
 	return config.Grant{
 		Cluster: "test", Credential: "broker", Policy: "all", Impersonate: auth.Impersonation{User: "admin", Groups: []string{"admins"}},
-		OnRequest: &config.OnRequest{MaxFor: 4 * time.Hour, Approvals: approvals, Approvers: relay.Approvers()},
+		OnRequest: &config.OnRequest{MaxFor: 4 * time.Hour, Approvals: approvals, Approvers: testdaemon.Approvers()},
 	}
 }
 
 // request sends a request for a grant, with a token.
-func (r *requesting) request(token, body string) (state proxy.GrantState, reply relay.Reply) {
+func (r *requesting) request(token, body string) (state proxy.GrantState, reply testdaemon.Reply) {
 	r.T.Helper()
 	reply = r.Do("POST", proxy.GrantsPath, body, "Authorization", "Bearer "+token)
 	if reply.Code == 200 {
@@ -67,13 +67,13 @@ func (r *requesting) request(token, body string) (state proxy.GrantState, reply 
 
 // allowed reports whether bob may read secrets, which only the grant on request allows.
 func (r *requesting) allowed() bool {
-	return r.Do("GET", relay.Secrets, "", "Authorization", "Bearer "+relay.BobToken).Code != 403
+	return r.Do("GET", testdaemon.Secrets, "", "Authorization", "Bearer "+testdaemon.BobToken).Code != 403
 }
 
 // approved requests everything for bob, and has it approved.
 func (r *requesting) approved(period string) proxy.GrantState {
 	r.T.Helper()
-	asked, reply := r.request(relay.BobToken, `{"reason":"ticket","for":"`+period+`"}`)
+	asked, reply := r.request(testdaemon.BobToken, `{"reason":"ticket","for":"`+period+`"}`)
 	if reply.Code != 200 {
 		r.T.Fatalf("the request is answered %d: %s", reply.Code, reply.Body)
 	}
@@ -89,33 +89,33 @@ func (r *requesting) approved(period string) proxy.GrantState {
 func TestRightsForAnHour(t *testing.T) {
 	t.Parallel()
 	r := startRequesting(t)
-	if err := r.Get(relay.Secrets, relay.BobToken); err == nil || !strings.Contains(err.Error(), "403") {
+	if err := r.Get(testdaemon.Secrets, testdaemon.BobToken); err == nil || !strings.Contains(err.Error(), "403") {
 		t.Fatalf("before: %v", err)
 	}
-	asked, reply := r.request(relay.BobToken, `{"policy":"all","reason":"ticket 4711","for":"2h"}`)
+	asked, reply := r.request(testdaemon.BobToken, `{"policy":"all","reason":"ticket 4711","for":"2h"}`)
 	if reply.Code != 200 || asked.For != "2h" || asked.Request == "" {
 		t.Fatalf("the request is answered %+v: %s", asked, reply.Body)
 	}
-	if err := r.Get(relay.Secrets, relay.BobToken); err == nil {
+	if err := r.Get(testdaemon.Secrets, testdaemon.BobToken); err == nil {
 		t.Fatal("it is allowed before anybody has approved it")
 	}
 	got, err := r.operator.Approve(t.Context(), asked.Request, nil)
 	if err != nil || got.Waits() || time.Until(got.Until) > 2*time.Hour {
 		t.Fatalf("approved: %+v, %v", got, err)
 	}
-	if err := r.Get(relay.Secrets, relay.BobToken); err != nil {
+	if err := r.Get(testdaemon.Secrets, testdaemon.BobToken); err != nil {
 		t.Fatalf("once it is approved: %v", err)
 	}
-	r.Servers[0].Watch(relay.Secrets, nil)
-	watch, _ := r.Relay.Watch(t.Context(), relay.Secrets+"?watch=1", "Authorization", "Bearer "+relay.BobToken)
+	r.Servers[0].Watch(testdaemon.Secrets, nil)
+	watch, _ := r.Relay.Watch(t.Context(), testdaemon.Secrets+"?watch=1", "Authorization", "Bearer "+testdaemon.BobToken)
 	if _, err := r.operator.Deny(t.Context(), asked.Request, "done"); err != nil {
 		t.Fatal(err)
 	}
 	wantCleanEnd(t, watch)
-	if err := r.Get(relay.Secrets, relay.BobToken); err == nil {
+	if err := r.Get(testdaemon.Secrets, testdaemon.BobToken); err == nil {
 		t.Error("it is allowed after it has ended")
 	}
-	if err := r.Get(relay.Pods, relay.BobToken); err != nil {
+	if err := r.Get(testdaemon.Pods, testdaemon.BobToken); err != nil {
 		t.Errorf("what is always allowed: %v", err)
 	}
 }
@@ -124,24 +124,24 @@ func TestRightsForAnHour(t *testing.T) {
 func TestTheTimeOfAGrantIsOver(t *testing.T) {
 	// Not parallel: it has to open its streams before the grant is over.
 	r := startRequesting(t)
-	watched := r.Servers[0].Watch(relay.Pods, nil)
-	before, lines := r.Relay.Watch(t.Context(), relay.Pods+"?watch=1", "Authorization", "Bearer "+relay.BobToken)
+	watched := r.Servers[0].Watch(testdaemon.Pods, nil)
+	before, lines := r.Relay.Watch(t.Context(), testdaemon.Pods+"?watch=1", "Authorization", "Bearer "+testdaemon.BobToken)
 	defer before.Body.Close()
-	r.Handle("GET "+relay.PodExec, fakeapi.Upgrade(relay.Greeting))
+	r.Handle("GET "+testdaemon.PodExec, fakeapi.Upgrade(testdaemon.Greeting))
 	r.approved("3s")
-	tunnel := r.TunnelTo(relay.BobToken, relay.PodExec, relay.WebSocket)
-	r.Servers[0].Watch(relay.Secrets, nil)
-	watch, _ := r.Relay.Watch(t.Context(), relay.Secrets+"?watch=1", "Authorization", "Bearer "+relay.BobToken)
+	tunnel := r.TunnelTo(testdaemon.BobToken, testdaemon.PodExec, testdaemon.WebSocket)
+	r.Servers[0].Watch(testdaemon.Secrets, nil)
+	watch, _ := r.Relay.Watch(t.Context(), testdaemon.Secrets+"?watch=1", "Authorization", "Bearer "+testdaemon.BobToken)
 	wantCleanEnd(t, watch)
 	r.WantConnectionEnd(tunnel)
 	if r.allowed() {
 		t.Error("it is allowed when the time is over")
 	}
-	e := r.AwaitEvent("ResponseComplete", func(e relay.Event) bool { return e.Annotations["kuberelay/close-reason"] == "grant" })
+	e := r.AwaitEvent("ResponseComplete", func(e testdaemon.Event) bool { return e.Annotations["kuberelay/close-reason"] == "grant" })
 	if e.User.Username != "bob" || e.ImpersonatedUser.Username != "admin" || !strings.Contains(e.Annotations["authorization.k8s.io/reason"], "of policy all, granted on request") {
 		t.Errorf("the watch's event is %+v", e)
 	}
-	ended := r.AwaitEvent("ResponseComplete", func(e relay.Event) bool { return e.Verb == "ended" })
+	ended := r.AwaitEvent("ResponseComplete", func(e testdaemon.Event) bool { return e.Verb == "ended" })
 	if ended.Annotations["kuberelay/client"] != "bob" || ended.Annotations["kuberelay/grant"] != "all" || ended.Annotations["kuberelay/grant-reason"] != "ticket" {
 		t.Errorf("the event of the end is %+v", ended)
 	}
@@ -159,7 +159,7 @@ func TestNobodyApprovesTheirOwnRequest(t *testing.T) {
 	r := startRequesting(t)
 	w := r.Connect("sock") // identifies the user who runs the test, and who is the operator
 	body := `{"reason":"mine"}`
-	w.Send(relay.Lines("POST "+proxy.GrantsPath+" HTTP/1.1\nHost: localhost\nContent-Length: "+strconv.Itoa(len(body))) + body)
+	w.Send(testdaemon.Lines("POST "+proxy.GrantsPath+" HTTP/1.1\nHost: localhost\nContent-Length: "+strconv.Itoa(len(body))) + body)
 	var asked proxy.GrantState
 	if got := w.Receive("POST"); got.Code != 200 || json.Unmarshal([]byte(got.Body), &asked) != nil {
 		t.Fatalf("%d %s", got.Code, got.Body)
@@ -170,7 +170,7 @@ func TestNobodyApprovesTheirOwnRequest(t *testing.T) {
 	if g := r.Daemon.Status().Grants; len(g) != 1 || !g[0].Waits() || len(g[0].ApprovedBy) > 0 {
 		t.Errorf("the status has %+v", g)
 	}
-	e := r.AwaitEvent("ResponseComplete", func(e relay.Event) bool { return e.Annotations["kuberelay/operation"] == "approve" })
+	e := r.AwaitEvent("ResponseComplete", func(e testdaemon.Event) bool { return e.Annotations["kuberelay/operation"] == "approve" })
 	if e.ResponseStatus.Code != 422 {
 		t.Errorf("the attempt's event is %+v", e)
 	}
@@ -178,8 +178,10 @@ func TestNobodyApprovesTheirOwnRequest(t *testing.T) {
 
 func TestTwoOperatorsMustApprove(t *testing.T) {
 	t.Parallel()
-	r := startRequesting(t, func(_ *relay.Shared, cfg *config.Configuration) { relay.ClientOf(cfg, "bob").Grants[1] = everything(2) })
-	asked, _ := r.request(relay.BobToken, `{"reason":"ticket"}`)
+	r := startRequesting(t, func(_ *testdaemon.Shared, cfg *config.Configuration) {
+		testdaemon.ClientOf(cfg, "bob").Grants[1] = everything(2)
+	})
+	asked, _ := r.request(testdaemon.BobToken, `{"reason":"ticket"}`)
 	g, err := r.operator.Approve(t.Context(), asked.Request, nil)
 	if err != nil || !g.Waits() || len(g.ApprovedBy) != 1 || r.allowed() {
 		t.Errorf("after one approval: %+v, %v", g, err)
@@ -195,16 +197,16 @@ func TestTwoOperatorsMustApprove(t *testing.T) {
 
 func TestApprovalsThatAreRefused(t *testing.T) {
 	t.Parallel()
-	r := startRequesting(t, func(_ *relay.Shared, cfg *config.Configuration) {
+	r := startRequesting(t, func(_ *testdaemon.Shared, cfg *config.Configuration) {
 		second := everything(0)
 		second.Policy = "read-only"
-		bob := relay.ClientOf(cfg, "bob")
+		bob := testdaemon.ClientOf(cfg, "bob")
 		bob.Grants = append(bob.Grants, second)
 	})
-	if _, reply := r.request(relay.BobToken, `{"reason":"x"}`); reply.Code != 400 || !strings.Contains(reply.Body, "say which grant you request: all, read-only") {
+	if _, reply := r.request(testdaemon.BobToken, `{"reason":"x"}`); reply.Code != 400 || !strings.Contains(reply.Body, "say which grant you request: all, read-only") {
 		t.Errorf("one of two: %d %s", reply.Code, reply.Body)
 	}
-	asked, _ := r.request(relay.BobToken, `{"reason":"x","policy":"all"}`)
+	asked, _ := r.request(testdaemon.BobToken, `{"reason":"x","policy":"all"}`)
 	for want, by := range map[string]admin.Operator{
 		"cannot determine your user ID":                     {},
 		"cannot look up the user who has the ID 4000000000": {UID: 4000000000, Known: true},
@@ -239,41 +241,41 @@ func TestBreakGlass(t *testing.T) {
 		notices <- n
 	}))
 	t.Cleanup(hook.Close)
-	r := startRequesting(t, func(r *relay.Shared, cfg *config.Configuration) {
-		relay.ClientOf(cfg, "bob").Grants[1] = everything(0)
+	r := startRequesting(t, func(r *testdaemon.Shared, cfg *config.Configuration) {
+		testdaemon.ClientOf(cfg, "bob").Grants[1] = everything(0)
 		cfg.Webhook.URLFile = r.File("hook", hook.URL)
 	})
-	if _, reply := r.request(relay.BobToken, `{}`); reply.Code != 400 || !strings.Contains(reply.Body, "a reason is required") || r.allowed() {
+	if _, reply := r.request(testdaemon.BobToken, `{}`); reply.Code != 400 || !strings.Contains(reply.Body, "a reason is required") || r.allowed() {
 		t.Errorf("without a reason: %d %s", reply.Code, reply.Body)
 	}
-	asked, reply := r.request(relay.BobToken, `{"reason":"prod is down"}`)
+	asked, reply := r.request(testdaemon.BobToken, `{"reason":"prod is down"}`)
 	if reply.Code != 200 || asked.For != "" || !r.allowed() {
 		t.Errorf("with one: %s", reply.Body)
 	}
 	if n := <-notices; n.Event != "granted" || n.Client != "bob" || n.Reason != "prod is down" || len(n.ApprovedBy) > 0 {
 		t.Errorf("the webhook got %+v", n)
 	}
-	if _, reply := r.request(relay.BobToken, `{"reason":"longer"}`); reply.Code != 409 {
+	if _, reply := r.request(testdaemon.BobToken, `{"reason":"longer"}`); reply.Code != 409 {
 		t.Errorf("again: %d %s", reply.Code, reply.Body)
 	}
-	if _, reply := r.request(relay.BobToken, `{"end":true}`); reply.Code != 200 || r.allowed() {
+	if _, reply := r.request(testdaemon.BobToken, `{"end":true}`); reply.Code != 200 || r.allowed() {
 		t.Errorf("given back: %d %s", reply.Code, reply.Body)
 	}
 	if n := <-notices; n.Event != "ended" {
 		t.Errorf("the webhook got %+v", n)
 	}
-	if _, reply := r.request(relay.BobToken, `{"end":true}`); reply.Code != 400 {
+	if _, reply := r.request(testdaemon.BobToken, `{"end":true}`); reply.Code != 400 {
 		t.Errorf("twice: %d %s", reply.Code, reply.Body)
 	}
-	r.AwaitEvent("RequestReceived", func(e relay.Event) bool { return e.Annotations["kuberelay/grant-reason"] == "prod is down" })
+	r.AwaitEvent("RequestReceived", func(e testdaemon.Event) bool { return e.Annotations["kuberelay/grant-reason"] == "prod is down" })
 }
 
 func TestARevokedClientRequestsNothing(t *testing.T) {
 	t.Parallel()
 	r := startRequesting(t)
-	asked, _ := r.request(relay.BobToken, `{"reason":"before"}`)
+	asked, _ := r.request(testdaemon.BobToken, `{"reason":"before"}`)
 	r.Revoke("bob")
-	if _, reply := r.request(relay.BobToken, `{"reason":"after"}`); reply.Code != 401 {
+	if _, reply := r.request(testdaemon.BobToken, `{"reason":"after"}`); reply.Code != 401 {
 		t.Errorf("a request by a revoked client: %d %s", reply.Code, reply.Body)
 	}
 	if _, err := r.operator.Approve(t.Context(), asked.Request, nil); err == nil || !strings.Contains(err.Error(), "there is no request") {
@@ -295,7 +297,7 @@ func TestARevokedClientRequestsNothing(t *testing.T) {
 // TestPersonsWhoseNamesHaveSlashes are other persons than those whose names theirs begin with.
 func TestPersonsWhoseNamesHaveSlashes(t *testing.T) {
 	t.Parallel()
-	r := startRequesting(t, func(_ *relay.Shared, cfg *config.Configuration) {
+	r := startRequesting(t, func(_ *testdaemon.Shared, cfg *config.Configuration) {
 		ordinary := config.Grant{Cluster: "test", Credential: "broker", Policy: "read-only", Impersonate: auth.Impersonation{User: "{person}"}}
 		admin := everything(0)
 		admin.Impersonate = auth.Impersonation{User: "{person}", Groups: []string{"admins"}}
@@ -304,13 +306,13 @@ func TestPersonsWhoseNamesHaveSlashes(t *testing.T) {
 			Grants: []config.Grant{ordinary, admin},
 		})
 	})
-	ask := func(name, request string) relay.WireReply {
+	ask := func(name, request string) testdaemon.WireReply {
 		w := r.Connect("tls", r.Certificate(name, "dev"))
 		w.Send(request)
 		return w.Receive(strings.Fields(request)[0])
 	}
-	post := relay.Lines("POST "+proxy.GrantsPath+" HTTP/1.1\nHost: localhost\nContent-Length: 14") + `{"reason":"x"}`
-	secrets := relay.Lines("GET " + relay.Secrets + " HTTP/1.1\nHost: localhost")
+	post := testdaemon.Lines("POST "+proxy.GrantsPath+" HTTP/1.1\nHost: localhost\nContent-Length: 14") + `{"reason":"x"}`
+	secrets := testdaemon.Lines("GET " + testdaemon.Secrets + " HTTP/1.1\nHost: localhost")
 	for _, name := range []string{"ann/x", "../bob", "test/all"} {
 		if got := ask(name, post); got.Code != 200 {
 			t.Errorf("%s: %d %s", name, got.Code, got.Body)
@@ -347,13 +349,13 @@ func TestAReloadNarrowsGrants(t *testing.T) {
 			t.Parallel()
 			r := startRequesting(t)
 			r.approved("1h")
-			r.Servers[0].Watch(relay.Secrets, nil)
-			watch, _ := r.Relay.Watch(t.Context(), relay.Secrets+"?watch=1", "Authorization", "Bearer "+relay.BobToken)
+			r.Servers[0].Watch(testdaemon.Secrets, nil)
+			watch, _ := r.Relay.Watch(t.Context(), testdaemon.Secrets+"?watch=1", "Authorization", "Bearer "+testdaemon.BobToken)
 			r.Reload(func(*config.Configuration) {})
 			if !r.allowed() {
 				t.Error("it has ended with a reload that changed nothing")
 			}
-			r.Reload(func(cfg *config.Configuration) { edit(relay.ClientOf(cfg, "bob")) })
+			r.Reload(func(cfg *config.Configuration) { edit(testdaemon.ClientOf(cfg, "bob")) })
 			wantCleanEnd(t, watch)
 			if r.allowed() {
 				t.Error("it is still allowed")
@@ -369,16 +371,16 @@ func TestAReloadWithFewerApprovals(t *testing.T) {
 	for approvals := range 2 {
 		t.Run(strconv.Itoa(approvals), func(t *testing.T) {
 			t.Parallel()
-			r := startRequesting(t, func(_ *relay.Shared, cfg *config.Configuration) {
-				terms := relay.ClientOf(cfg, "bob").Grants[1].OnRequest
+			r := startRequesting(t, func(_ *testdaemon.Shared, cfg *config.Configuration) {
+				terms := testdaemon.ClientOf(cfg, "bob").Grants[1].OnRequest
 				terms.Approvals, terms.Approvers = 2, map[string][]string{"ann": {}, "eve": {}}
 			})
-			asked, _ := r.request(relay.BobToken, `{"reason":"ticket"}`)
+			asked, _ := r.request(testdaemon.BobToken, `{"reason":"ticket"}`)
 			if err := r.Daemon.ApproveAs(asked.Request, "ann"); err != nil {
 				t.Fatal(err)
 			}
 			r.Reload(func(cfg *config.Configuration) {
-				relay.ClientOf(cfg, "bob").Grants[1].OnRequest.Approvals = approvals
+				testdaemon.ClientOf(cfg, "bob").Grants[1].OnRequest.Approvals = approvals
 			})
 			if waiting := r.Daemon.Status().Grants; len(waiting) > 0 || r.allowed() {
 				t.Errorf("after the reload there is %+v", waiting)
@@ -388,7 +390,7 @@ func TestAReloadWithFewerApprovals(t *testing.T) {
 					return e.Client == "bob" && strings.Contains(e.Text, "out of date") && strings.Contains(e.Text, "request it again")
 				})
 			})
-			again, reply := r.request(relay.BobToken, `{"reason":"ticket"}`)
+			again, reply := r.request(testdaemon.BobToken, `{"reason":"ticket"}`)
 			if reply.Code != 200 || again.Request == asked.Request || r.allowed() != (approvals == 0) {
 				t.Errorf("requested again: %d %s", reply.Code, reply.Body)
 			}
@@ -407,13 +409,13 @@ func TestAFloodOfRequests(t *testing.T) {
 	r := startRequesting(t)
 	codes, began := make(map[int]int), time.Now()
 	for range 30 {
-		_, reply := r.request(relay.BobToken, `{"reason":"again"}`)
+		_, reply := r.request(testdaemon.BobToken, `{"reason":"again"}`)
 		codes[reply.Code]++
 	}
 	if most := 11 + int(time.Since(began)/(5*time.Second)); codes[200] < 10 || codes[200] > most || codes[200]+codes[429] != 30 {
 		t.Errorf("30 requests at once are answered %v", codes)
 	}
-	if _, reply := r.request(relay.BobToken, `{"end":true}`); reply.Code != 200 {
+	if _, reply := r.request(testdaemon.BobToken, `{"end":true}`); reply.Code != 200 {
 		t.Errorf("the end of the last one: %d", reply.Code)
 	}
 }
@@ -443,14 +445,14 @@ func TestClientsDoNotHoldUpOperators(t *testing.T) {
 	release := sync.OnceFunc(r.Daemon.HoldDecisions())
 	defer release()
 	for _, body := range []string{`{}`, `{"end":true}`, `{"reason":"x","for":"1y"}`} {
-		if _, reply := r.request(relay.BobToken, body); reply.Code != 400 {
+		if _, reply := r.request(testdaemon.BobToken, body); reply.Code != 400 {
 			t.Errorf("%s: %d %s", body, reply.Code, reply.Body)
 		}
 	}
 	codes := make(chan int, 2)
 	for range 2 {
 		go func() {
-			codes <- r.Do("POST", proxy.GrantsPath, `{"reason":"x"}`, "Authorization", "Bearer "+relay.BobToken).Code
+			codes <- r.Do("POST", proxy.GrantsPath, `{"reason":"x"}`, "Authorization", "Bearer "+testdaemon.BobToken).Code
 		}()
 	}
 	if code := <-codes; code != 429 {

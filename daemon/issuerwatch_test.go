@@ -8,7 +8,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeissuer"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 // TestAnIssuerIsWatchedBeforeAnyTokenComes: the status, the metrics, the events and the log say
@@ -25,7 +25,7 @@ func TestAnIssuerIsWatchedBeforeAnyTokenComes(t *testing.T) {
 	r := serveWith(t, issuer, recipes(t)["Identity providers"])
 	await := func(event, up string, keys int) admin.IssuerStatus {
 		t.Helper()
-		relay.AwaitStatus(t, r.Daemon, event, func(s admin.Status) bool {
+		testdaemon.AwaitStatus(t, r.Daemon, event, func(s admin.Status) bool {
 			return slices.ContainsFunc(s.Events, func(e admin.Event) bool { return e.Kind == admin.EventIssuer && strings.Contains(e.Text, event) })
 		})
 		s := r.Daemon.Status().Issuers[0]
@@ -42,7 +42,7 @@ func TestAnIssuerIsWatchedBeforeAnyTokenComes(t *testing.T) {
 	}
 	mended.Store(true)
 	token := issuer.IDToken(map[string]any{"groups": "engineering", "email_verified": true})
-	if got := r.Do("GET", relay.Pods+"/p", "", "Authorization", "Bearer "+token); got.Code != 200 {
+	if got := r.Do("GET", testdaemon.Pods+"/p", "", "Authorization", "Bearer "+token); got.Code != 200 {
 		t.Errorf("%d %s", got.Code, got.Body)
 	}
 	await("answers again", "1", 1)

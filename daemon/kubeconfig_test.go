@@ -13,7 +13,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 // TestKubeconfigIsReadAgain rewrites the kubeconfig under a running daemon: to
@@ -26,7 +26,7 @@ func TestKubeconfigIsReadAgain(t *testing.T) {
 	first.Handle("GET /api/v1/pods", fakeapi.Text(200, "of the first"))
 	second.Handle("GET /api/v1/pods", fakeapi.Text(200, "of the second"))
 	path := first.Kubeconfig("first-token")
-	r := relay.Start(t, []*fakeapi.Server{first}, func(cfg *config.Configuration) {
+	r := testdaemon.Start(t, []*fakeapi.Server{first}, func(cfg *config.Configuration) {
 		cfg.Clusters[0].Connection = config.Connection{
 			Load:  func() (*rest.Config, error) { return clientcmd.BuildConfigFromFlags("", path) },
 			Files: func() []string { return []string{path} },
@@ -72,7 +72,7 @@ func TestKubeconfigIsReadAgain(t *testing.T) {
 func TestKubeconfigThatCannotBeUsedChangesNothing(t *testing.T) {
 	t.Parallel()
 	var broken atomic.Bool
-	r := relay.Start(t, relay.Servers(t, 1), func(cfg *config.Configuration) {
+	r := testdaemon.Start(t, testdaemon.Servers(t, 1), func(cfg *config.Configuration) {
 		load := cfg.Clusters[0].Connection.Load
 		cfg.Clusters[0].Connection.Load = func() (*rest.Config, error) {
 			c, err := load()

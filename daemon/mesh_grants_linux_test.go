@@ -8,7 +8,7 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/auth/policy"
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 	"github.com/kuberelay/kuberelay/proxy"
 )
 
@@ -18,9 +18,9 @@ func (h *hosts) requestable(socket string) func(*config.Configuration) {
 		cfg.Clusters[0].Name, cfg.Listeners[0].Cluster = "prod", "prod"
 		cfg.Admin.ControlSocket = filepath.Join(h.dir, socket)
 		cfg.Policies = append(cfg.Policies, policy.Config{Name: "little", Rules: []policy.Rule{{Verbs: []string{"get"}, NonResourceURLs: []string{"/version"}}}})
-		alice := relay.ClientOf(cfg, "alice")
+		alice := testdaemon.ClientOf(cfg, "alice")
 		on := alice.Grants[0]
-		on.Cluster, on.OnRequest = "prod", &config.OnRequest{MaxFor: time.Hour, Approvals: 1, Approvers: relay.Approvers()}
+		on.Cluster, on.OnRequest = "prod", &config.OnRequest{MaxFor: time.Hour, Approvals: 1, Approvers: testdaemon.Approvers()}
 		alice.Grants[0].Cluster, alice.Grants[0].Policy = "prod", "little"
 		alice.Grants = append(alice.Grants, on)
 	}
@@ -55,7 +55,7 @@ func TestGrantsHoldOnAllHosts(t *testing.T) {
 	}
 	request(a)
 	h.soon("the request is on b", b.Relay, waits(1))
-	if got := code(b.Relay, relay.Pods, token); got != 403 {
+	if got := code(b.Relay, testdaemon.Pods, token); got != 403 {
 		t.Errorf("on b, before it is approved: %d", got)
 	}
 	id := b.Daemon.Status().Grants[0].Request
@@ -64,12 +64,12 @@ func TestGrantsHoldOnAllHosts(t *testing.T) {
 	}
 	h.soon("approved on a", a.Relay, granted)
 	for name, host := range map[string]*changing{"a": a, "b": b} {
-		if got := code(host.Relay, relay.Pods, token); got == 403 {
+		if got := code(host.Relay, testdaemon.Pods, token); got == 403 {
 			t.Errorf("on %s it is not allowed", name)
 		}
 	}
 	b.restart()
-	if got := code(b.Relay, relay.Pods, token); got == 403 {
+	if got := code(b.Relay, testdaemon.Pods, token); got == 403 {
 		t.Error("it is lost in a restart")
 	}
 	h.eventually("b sees a again", b.Relay, sees(1))
@@ -77,7 +77,7 @@ func TestGrantsHoldOnAllHosts(t *testing.T) {
 		t.Fatal(err)
 	}
 	h.soon("ended on b", b.Relay, waits(0))
-	if got := code(b.Relay, relay.Pods, token); got != 403 {
+	if got := code(b.Relay, testdaemon.Pods, token); got != 403 {
 		t.Errorf("on b, when it was ended on a: %d", got)
 	}
 
@@ -90,7 +90,7 @@ func TestGrantsHoldOnAllHosts(t *testing.T) {
 	if _, err := h.operator("a").Approve(t.Context(), a.Daemon.Status().Grants[0].Request, nil); err != nil {
 		t.Fatal(err)
 	}
-	if x, y := code(a.Relay, relay.Pods, token), code(b.Relay, relay.Pods, token); x == 403 || y != 403 {
+	if x, y := code(a.Relay, testdaemon.Pods, token), code(b.Relay, testdaemon.Pods, token); x == 403 || y != 403 {
 		t.Errorf("while gossip is cut: %d on a and %d on b, which cannot know", x, y)
 	}
 	b.edit = h.requestable("b")

@@ -23,12 +23,12 @@ import (
 	"github.com/kuberelay/kuberelay/daemon"
 	"github.com/kuberelay/kuberelay/gossip"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 // changing is a host whose configuration a test changes.
 type changing struct {
-	*relay.Relay
+	*testdaemon.Relay
 	h       *hosts
 	name    string
 	clients []string
@@ -63,7 +63,7 @@ func (c *changing) restart() {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &relay.Relay{T: t, Daemon: d, Servers: c.h.servers, Logs: logs, Client: http.DefaultClient}
+	r := &testdaemon.Relay{T: t, Daemon: d, Servers: c.h.servers, Logs: logs, Client: http.DefaultClient}
 	c.Relay = r
 	t.Cleanup(func() { c.h.stop(r) })
 	if err := d.Start(t.Context()); err != nil {
@@ -123,7 +123,7 @@ func TestLiftReachesAHostThatHasNotGotTheClient(t *testing.T) {
 	h.eventually("b has heard it", b.Relay, revoked("alice", true))
 	b.reload(nil, "alice", "late")
 	h.eventually("let in on b", b.Relay, revoked("late", false))
-	if got := code(b.Relay, relay.Pods, "token-of-late"); got != http.StatusOK {
+	if got := code(b.Relay, testdaemon.Pods, "token-of-late"); got != http.StatusOK {
 		t.Errorf("late on b: %d", got)
 	}
 	b.restart()
@@ -419,11 +419,11 @@ func TestStoppingHostHearsOfRevocations(t *testing.T) {
 	h.eventually("a sees b", a.Relay, sees(1))
 	release := make(chan struct{})
 	t.Cleanup(func() { close(release) })
-	h.servers[0].Handle("GET "+relay.Pods, fakeapi.Until(release, fakeapi.Text(200, "late")))
+	h.servers[0].Handle("GET "+testdaemon.Pods, fakeapi.Until(release, fakeapi.Text(200, "late")))
 	var work sync.WaitGroup
 	defer work.Wait()
 	work.Go(func() {
-		req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, b.URL+relay.Pods, nil)
+		req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, b.URL+testdaemon.Pods, nil)
 		if err != nil {
 			t.Error(err)
 			return
@@ -469,10 +469,10 @@ func TestTooManyDecisions(t *testing.T) {
 		_, err := a.Daemon.Revoke("alice", time.Time{}, "")
 		return err != nil && strings.Contains(err.Error(), "not sent to the others")
 	})
-	if got := code(a.Relay, relay.Pods, "token-of-alice"); got != http.StatusUnauthorized {
+	if got := code(a.Relay, testdaemon.Pods, "token-of-alice"); got != http.StatusUnauthorized {
 		t.Errorf("alice on a: %d", got)
 	}
-	if got := code(b.Relay, relay.Pods, "token-of-alice"); got != http.StatusOK {
+	if got := code(b.Relay, testdaemon.Pods, "token-of-alice"); got != http.StatusOK {
 		t.Errorf("alice on b: %d", got)
 	}
 }

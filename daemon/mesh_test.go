@@ -22,7 +22,7 @@ import (
 	"github.com/kuberelay/kuberelay/daemon"
 	"github.com/kuberelay/kuberelay/gossip"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 	"github.com/kuberelay/kuberelay/proxy/filter"
 )
 
@@ -40,15 +40,15 @@ func newHosts(t testing.TB, servers int) *hosts {
 	h := &hosts{t: t, dir: t.TempDir(), policy: balancer.PolicySticky}
 	h.servers = append(h.servers, newServers(t, servers)...)
 	h.file("key", gossip.NewKey())
-	h.file("broker", relay.BrokerToken)
+	h.file("broker", testdaemon.BrokerToken)
 	return h
 }
 
 func newServers(t testing.TB, n int) []*fakeapi.Server {
-	all := relay.Servers(t, n)
+	all := testdaemon.Servers(t, n)
 	for _, s := range all {
-		s.RequireToken(relay.Token, relay.BrokerToken)
-		s.Watch(relay.Pods, fakeapi.Text(200, "fine"))
+		s.RequireToken(testdaemon.Token, testdaemon.BrokerToken)
+		s.Watch(testdaemon.Pods, fakeapi.Text(200, "fine"))
 	}
 	return all
 }
@@ -63,7 +63,7 @@ func (h *hosts) file(name, content string) string {
 
 // configuration of the host of a name. Its cluster is called after it.
 func (h *hosts) configuration(name string, clients ...string) *config.Configuration {
-	cfg := relay.Configuration(h.servers)
+	cfg := testdaemon.Configuration(h.servers)
 	cluster := "of-" + name
 	cfg.Clusters[0].Name = cluster
 	cfg.Clusters[0].Balancer.Policy = h.policy
@@ -71,7 +71,7 @@ func (h *hosts) configuration(name string, clients ...string) *config.Configurat
 	cfg.Policies = []policy.Config{{Name: "all", Rules: []policy.Rule{{Verbs: []string{"*"}, APIGroups: []string{"*"}, Resources: []string{"*"}}}}}
 	for _, client := range clients {
 		cfg.Clients = append(cfg.Clients, config.Client{
-			Name: client, Match: []identify.Match{relay.TokenMatch("token-of-" + client)},
+			Name: client, Match: []identify.Match{testdaemon.TokenMatch("token-of-" + client)},
 			Grants: []config.Grant{{Cluster: cluster, Credential: "broker", Policy: "all"}},
 		})
 	}
@@ -86,11 +86,11 @@ func (h *hosts) configuration(name string, clients ...string) *config.Configurat
 }
 
 // start runs the daemon of a host until the test, or stop, ends it.
-func (h *hosts) start(name string, clients ...string) *relay.Relay {
+func (h *hosts) start(name string, clients ...string) *testdaemon.Relay {
 	h.t.Helper()
 	core, logs := observer.New(zap.InfoLevel)
 	next := h.configuration(name, clients...)
-	r := &relay.Relay{T: h.t, Servers: h.servers, Logs: logs, Client: http.DefaultClient}
+	r := &testdaemon.Relay{T: h.t, Servers: h.servers, Logs: logs, Client: http.DefaultClient}
 	d, err := daemon.New(next, daemon.Options{
 		Log: zap.New(core), ConfigFile: h.file(name+".yaml", ""),
 		Load: func() (*config.Configuration, error) { return h.configuration(name, "alice", "bob", "late"), nil },
@@ -110,7 +110,7 @@ func (h *hosts) start(name string, clients ...string) *relay.Relay {
 
 // seedWith makes a host the seed, if it is the first. It has to wait: a status lacks the
 // parts that were too busy to answer in time.
-func (h *hosts) seedWith(r *relay.Relay) {
+func (h *hosts) seedWith(r *testdaemon.Relay) {
 	h.t.Helper()
 	h.eventually("the first host has an address", r, func(s admin.Status) bool {
 		if h.seed == "" && len(s.Peers) > 0 {
@@ -120,7 +120,7 @@ func (h *hosts) seedWith(r *relay.Relay) {
 	})
 }
 
-func (h *hosts) stop(r *relay.Relay) {
+func (h *hosts) stop(r *testdaemon.Relay) {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
 	if err := r.Daemon.Stop(ctx); err != nil {
@@ -129,14 +129,14 @@ func (h *hosts) stop(r *relay.Relay) {
 }
 
 // eventually waits until something holds of a host's status.
-func (h *hosts) eventually(what string, r *relay.Relay, holds func(admin.Status) bool) {
+func (h *hosts) eventually(what string, r *testdaemon.Relay, holds func(admin.Status) bool) {
 	h.t.Helper()
-	relay.AwaitStatus(h.t, r.Daemon, what, holds)
+	testdaemon.AwaitStatus(h.t, r.Daemon, what, holds)
 }
 
 // soon is eventually for what takes a second where nothing else runs, and five
 // where much does.
-func (h *hosts) soon(what string, r *relay.Relay, holds func(admin.Status) bool) {
+func (h *hosts) soon(what string, r *testdaemon.Relay, holds func(admin.Status) bool) {
 	h.t.Helper()
 	began := time.Now()
 	h.eventually(what, r, holds)
@@ -181,7 +181,7 @@ func revoked(client string, want bool) func(admin.Status) bool {
 	}
 }
 
-func code(r *relay.Relay, path, token string) int {
+func code(r *testdaemon.Relay, path, token string) int {
 	r.T.Helper()
 	req, err := http.NewRequestWithContext(r.T.Context(), http.MethodGet, r.URL+path, nil)
 	if err != nil {
@@ -212,10 +212,10 @@ func TestDecisionsHoldOnAllHosts(t *testing.T) {
 		t.Fatal(err)
 	}
 	h.soon("revoked on a", a, revoked("alice", true))
-	if got := code(a, relay.Pods, "token-of-alice"); got != http.StatusUnauthorized {
+	if got := code(a, testdaemon.Pods, "token-of-alice"); got != http.StatusUnauthorized {
 		t.Errorf("alice on a: %d", got)
 	}
-	if got := code(a, relay.Pods, "token-of-bob"); got != http.StatusOK {
+	if got := code(a, testdaemon.Pods, "token-of-bob"); got != http.StatusOK {
 		t.Errorf("bob on a: %d", got)
 	}
 
@@ -229,12 +229,12 @@ func TestDecisionsHoldOnAllHosts(t *testing.T) {
 	if err := c.Daemon.Unrevoke("alice"); err != nil {
 		t.Fatal(err)
 	}
-	for _, r := range []*relay.Relay{a, b} {
+	for _, r := range []*testdaemon.Relay{a, b} {
 		h.soon("in use again", r, draining(server, false))
 		h.soon("let in again", r, revoked("alice", false))
 	}
 	for _, e := range []struct {
-		on   *relay.Relay
+		on   *testdaemon.Relay
 		kind string
 		text string
 	}{
@@ -301,7 +301,7 @@ func TestClientThatComesLaterIsRevoked(t *testing.T) {
 	if _, err := b.Daemon.Reload(t.Context()); err != nil { // now b has late, too
 		t.Fatal(err)
 	}
-	if got := code(b, relay.Pods, "token-of-late"); got != http.StatusUnauthorized {
+	if got := code(b, testdaemon.Pods, "token-of-late"); got != http.StatusUnauthorized {
 		t.Errorf("late on b: %d", got)
 	}
 }
@@ -374,11 +374,11 @@ func TestPeersWordTakesNoServerOut(t *testing.T) {
 		t.Errorf("the server is %s (%s) on the word of peers", got.State, got.Reason)
 	}
 	for range 10 {
-		if got := code(a, relay.Pods, "token-of-alice"); got != http.StatusOK {
+		if got := code(a, testdaemon.Pods, "token-of-alice"); got != http.StatusOK {
 			t.Fatalf("alice: %d", got)
 		}
 	}
-	if got := len(server.Requests("GET " + relay.Pods)); got != 5 {
+	if got := len(server.Requests("GET " + testdaemon.Pods)); got != 5 {
 		t.Errorf("of 10 requests in turn %d went to the server, want 5", got)
 	}
 	for _, e := range a.Daemon.Status().Events {
@@ -399,12 +399,12 @@ func TestTheStatusShowsWhoSeesWhat(t *testing.T) {
 		return s.Peers[1].ConfigHash != "" && s.Peers[1].AdminAddress == ""
 	})
 	h.servers[1].Down()
-	for _, r := range []*relay.Relay{a, b} {
+	for _, r := range []*testdaemon.Relay{a, b} {
 		r.AwaitState(1, "DOWN")
 	}
 	h.eventually("a knows what b sees", a, peerSees("b", h.servers[1].Addr, "DOWN"))
 	h.servers[1].Up()
-	for _, r := range []*relay.Relay{a, b} {
+	for _, r := range []*testdaemon.Relay{a, b} {
 		r.AwaitState(1, "READY")
 	}
 }
@@ -445,7 +445,7 @@ func TestGossipIsSwitchedByARestartAlone(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &relay.Relay{T: t, Daemon: d, Client: http.DefaultClient}
+	r := &testdaemon.Relay{T: t, Daemon: d, Client: http.DefaultClient}
 	t.Cleanup(func() { h.stop(r) })
 	if err := d.Start(t.Context()); err != nil {
 		t.Fatal(err)

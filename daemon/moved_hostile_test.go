@@ -11,12 +11,12 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 // moving is a daemon with watches whose cluster or credential a reload replaces.
 type moving struct {
-	*relay.Shared
+	*testdaemon.Shared
 	history *fakeapi.History
 	replica *fakeapi.Replica
 	as      []string
@@ -25,26 +25,26 @@ type moving struct {
 
 func startMoving(t *testing.T, single bool, grace time.Duration) *moving {
 	t.Helper()
-	m := &moving{Shared: relay.StartShared(t, 1, func(_ *relay.Shared, cfg *config.Configuration) {
+	m := &moving{Shared: testdaemon.StartShared(t, 1, func(_ *testdaemon.Shared, cfg *config.Configuration) {
 		if single {
 			cfg.Listeners[0] = singleListener("proxy")
 		}
 		cfg.Grace = grace
-		l := &relay.ClientOf(cfg, "alice").Limits
+		l := &testdaemon.ClientOf(cfg, "alice").Limits
 		l.MaxWatches, l.RequestsPerSecond, l.Burst = 10_000, 10_000, 10_000
 	})}
 	if !single {
-		m.as = []string{"Authorization", "Bearer " + relay.AliceToken}
+		m.as = []string{"Authorization", "Bearer " + testdaemon.AliceToken}
 	}
 	m.history = fakeapi.NewHistory(t)
-	m.replica = m.history.Serve(m.Servers[0], relay.Pods)
+	m.replica = m.history.Serve(m.Servers[0], testdaemon.Pods)
 	return m
 }
 
 // watch opens a watch that has its first event.
 func (m *moving) watch(t *testing.T) *json.Decoder {
 	t.Helper()
-	_, body := m.Relay.Watch(t.Context(), relay.Pods+"?watch=1&resourceVersion=100", m.as...)
+	_, body := m.Relay.Watch(t.Context(), testdaemon.Pods+"?watch=1&resourceVersion=100", m.as...)
 	events := json.NewDecoder(body)
 	wantEvent(t, events, m.history.Happen("ADDED", "a"))
 	return events
@@ -53,7 +53,7 @@ func (m *moving) watch(t *testing.T) *json.Decoder {
 func (m *moving) watchMany(t *testing.T, n int) {
 	t.Helper()
 	for i := range n { // identical ones would share one at the API server
-		_, body := m.Relay.Watch(t.Context(), relay.Pods+"?watch=1&resourceVersion=100&labelSelector=a"+strconv.Itoa(i), m.as...)
+		_, body := m.Relay.Watch(t.Context(), testdaemon.Pods+"?watch=1&resourceVersion=100&labelSelector=a"+strconv.Itoa(i), m.as...)
 		go func() {
 			_, _ = io.Copy(io.Discard, body)
 			m.ended.Add(1)
@@ -89,7 +89,7 @@ func TestWatchesThatShareOneMoveTogether(t *testing.T) {
 	m := startMoving(t, true, 5*time.Second)
 	var watches []*json.Decoder
 	for range 3 {
-		_, body := m.Relay.Watch(t.Context(), relay.Pods+"?watch=1&resourceVersion=100")
+		_, body := m.Relay.Watch(t.Context(), testdaemon.Pods+"?watch=1&resourceVersion=100")
 		watches = append(watches, json.NewDecoder(body))
 	}
 	m.AwaitMetric(`kuberelay_shared_watch_clients{cluster="test"}`, "3")
@@ -170,9 +170,9 @@ func TestAWatchThatCannotMoveEndsAtOnce(t *testing.T) {
 // from which it could go on.
 func TestALongEventIsWhole(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1)
-	watched := r.Servers[0].Watch(relay.Pods, nil)
-	_, body := r.Relay.Watch(t.Context(), relay.Pods+"?watch=1", "Authorization", "Bearer "+relay.AliceToken)
+	r := testdaemon.StartShared(t, 1)
+	watched := r.Servers[0].Watch(testdaemon.Pods, nil)
+	_, body := r.Relay.Watch(t.Context(), testdaemon.Pods+"?watch=1", "Authorization", "Bearer "+testdaemon.AliceToken)
 	frame := `{"type":"ADDED","object":{"kind":"Pod","apiVersion":"v1","metadata":{"name":"a","resourceVersion":"7","annotations":{"x":"` +
 		strings.Repeat("x", 30_000) + `"}}}}` + "\n"
 	watched.Raw([]byte(frame[:20_000]))
@@ -192,11 +192,11 @@ func TestTheNextCredentialFindsAWatchThatMoves(t *testing.T) {
 	m := startMoving(t, false, 5*time.Second)
 	events := m.watch(t)
 	release := make(chan struct{})
-	m.Servers[0].Handle("GET "+relay.Pods, fakeapi.Until(release, fakeapi.Text(503, "slow")))
+	m.Servers[0].Handle("GET "+testdaemon.Pods, fakeapi.Until(release, fakeapi.Text(503, "slow")))
 	m.Reload(func(cfg *config.Configuration) { cfg.Credentials[0].TokenFile = m.Path("other") })
-	m.Servers[0].Await("GET "+relay.Pods, 2)
-	m.history.Serve(m.Servers[0], relay.Pods)
-	m.Reload(func(cfg *config.Configuration) { cfg.Credentials[0].TokenFile = m.File("third", relay.OtherToken) })
+	m.Servers[0].Await("GET "+testdaemon.Pods, 2)
+	m.history.Serve(m.Servers[0], testdaemon.Pods)
+	m.Reload(func(cfg *config.Configuration) { cfg.Credentials[0].TokenFile = m.File("third", testdaemon.OtherToken) })
 	close(release)
 	wantEvent(t, events, m.history.Happen("ADDED", "b"))
 }

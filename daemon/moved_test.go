@@ -11,50 +11,50 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 // TestWatchesMoveToWhatAReloadHasChanged: a watch goes on with another credential, and
 // over other connections, without an event that is lost or doubled.
 func TestWatchesMoveToWhatAReloadHasChanged(t *testing.T) {
 	t.Parallel()
-	kubeconfig := func(r *relay.Shared, cfg *config.Configuration) {
+	kubeconfig := func(r *testdaemon.Shared, cfg *config.Configuration) {
 		pointAt(&cfg.Clusters[0], r.Servers[0])
 		load := cfg.Clusters[0].Connection.Load
 		cfg.Clusters[0].Connection.Load = func() (*rest.Config, error) {
 			c, err := load()
-			c.BearerToken = relay.OtherToken
+			c.BearerToken = testdaemon.OtherToken
 			return c, err
 		}
 	}
-	credential := func(r *relay.Shared, cfg *config.Configuration) { cfg.Credentials[0].TokenFile = r.Path("other") }
+	credential := func(r *testdaemon.Shared, cfg *config.Configuration) { cfg.Credentials[0].TokenFile = r.Path("other") }
 	for name, tc := range map[string]struct {
 		single bool
-		change func(*relay.Shared, *config.Configuration)
+		change func(*testdaemon.Shared, *config.Configuration)
 		token  string // with which the watch goes on
 	}{
-		"the kubeconfig of a single listener": {true, kubeconfig, relay.OtherToken},
-		"the kubeconfig of a shared listener": {false, kubeconfig, relay.BrokerToken},
-		"the credential":                      {false, credential, relay.OtherToken},
-		"both": {false, func(r *relay.Shared, cfg *config.Configuration) {
+		"the kubeconfig of a single listener": {true, kubeconfig, testdaemon.OtherToken},
+		"the kubeconfig of a shared listener": {false, kubeconfig, testdaemon.BrokerToken},
+		"the credential":                      {false, credential, testdaemon.OtherToken},
+		"both": {false, func(r *testdaemon.Shared, cfg *config.Configuration) {
 			kubeconfig(r, cfg)
 			credential(r, cfg)
-		}, relay.OtherToken},
+		}, testdaemon.OtherToken},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			r := relay.StartShared(t, 1, func(_ *relay.Shared, cfg *config.Configuration) {
+			r := testdaemon.StartShared(t, 1, func(_ *testdaemon.Shared, cfg *config.Configuration) {
 				if tc.single {
 					cfg.Listeners[0] = singleListener("proxy")
 				}
 			})
 			history := fakeapi.NewHistory(t)
-			history.Serve(r.Servers[0], relay.Pods)
+			history.Serve(r.Servers[0], testdaemon.Pods)
 			var as []string
 			if !tc.single {
-				as = []string{"Authorization", "Bearer " + relay.AliceToken}
+				as = []string{"Authorization", "Bearer " + testdaemon.AliceToken}
 			}
-			_, body := r.Relay.Watch(t.Context(), relay.Pods+"?watch=1&resourceVersion=100", as...)
+			_, body := r.Relay.Watch(t.Context(), testdaemon.Pods+"?watch=1&resourceVersion=100", as...)
 			events := json.NewDecoder(body)
 			wantEvent(t, events, history.Happen("ADDED", "a"))
 			r.Reload(func(cfg *config.Configuration) { tc.change(r, cfg) })
@@ -64,7 +64,7 @@ func TestWatchesMoveToWhatAReloadHasChanged(t *testing.T) {
 			var tokens []string
 			r.Await("the watch has moved", func() bool {
 				tokens = nil
-				for _, request := range r.Servers[0].Requests("GET " + relay.Pods + "?watch=*") {
+				for _, request := range r.Servers[0].Requests("GET " + testdaemon.Pods + "?watch=*") {
 					tokens = append(tokens, request.Header.Get("Authorization"))
 				}
 				return len(tokens) == 2
@@ -91,16 +91,16 @@ func TestWatchesStayAwayFromAnotherCluster(t *testing.T) {
 	first := fakeapi.New(t, fakeapi.Options{UID: "first"})
 	second := fakeapi.New(t, fakeapi.Options{UID: "second"})
 	history := fakeapi.NewHistory(t)
-	history.Serve(first, relay.Pods)
-	foreign := fakeapi.NewHistory(t).Serve(second, relay.Pods)
+	history.Serve(first, testdaemon.Pods)
+	foreign := fakeapi.NewHistory(t).Serve(second, testdaemon.Pods)
 	path := first.Kubeconfig("first-token")
-	r := relay.Start(t, []*fakeapi.Server{first}, func(cfg *config.Configuration) {
+	r := testdaemon.Start(t, []*fakeapi.Server{first}, func(cfg *config.Configuration) {
 		cfg.Clusters[0].Connection = config.Connection{
 			Load:  func() (*rest.Config, error) { return clientcmd.BuildConfigFromFlags("", path) },
 			Files: func() []string { return []string{path} },
 		}
 	})
-	_, body := r.Watch(t.Context(), relay.Pods+"?watch=1&resourceVersion=100")
+	_, body := r.Watch(t.Context(), testdaemon.Pods+"?watch=1&resourceVersion=100")
 	events := json.NewDecoder(body)
 	wantEvent(t, events, history.Happen("ADDED", "a"))
 	if err := os.Rename(second.Kubeconfig("second-token"), path); err != nil {

@@ -17,7 +17,7 @@ import (
 	"github.com/kuberelay/kuberelay/gossip"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/plant"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 // The tests here plant panics where work of a real daemon begins, one place
@@ -27,13 +27,13 @@ import (
 
 // startWhole runs a daemon with every part that a configuration can have, and then
 // a peer, so that the daemon hears of every panic.
-func startWhole(t *testing.T) *relay.Shared {
+func startWhole(t *testing.T) *testdaemon.Shared {
 	t.Helper()
 	key := t.TempDir() + "/key"
 	if err := os.WriteFile(key, []byte(gossip.NewKey()), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	r := relay.StartShared(t, 2, func(r *relay.Shared, cfg *config.Configuration) {
+	r := testdaemon.StartShared(t, 2, func(r *testdaemon.Shared, cfg *config.Configuration) {
 		cfg.Admin.ControlSocket = r.Path("control")
 		cfg.StateFile = r.Path("state")
 		cfg.Clusters[0].Discovery.Mode = config.DiscoverEndpoints
@@ -80,12 +80,12 @@ func TestEachPartOfADaemonBeginsAgainAfterAPanic(t *testing.T) {
 		p.Await()
 	}
 
-	for _, path := range []string{relay.Pods, "/version"} {
-		if err := r.Get(path, relay.AliceToken); err != nil {
+	for _, path := range []string{testdaemon.Pods, "/version"} {
+		if err := r.Get(path, testdaemon.AliceToken); err != nil {
 			t.Errorf("%s: %v", path, err)
 		}
 	}
-	relay.AwaitStatus(t, r.Daemon, "all servers and the peer are there, nothing stands still", func(s admin.Status) bool {
+	testdaemon.AwaitStatus(t, r.Daemon, "all servers and the peer are there, nothing stands still", func(s admin.Status) bool {
 		ready := len(s.Stalled) == 0 && sees(1)(s)
 		for _, u := range s.Clusters[0].Upstreams {
 			ready = ready && u.State == "READY"
@@ -122,7 +122,7 @@ const maxLogLine = 12 << 10
 
 // wantOneLine wants the log to say once, in a bounded line without what may be a
 // secret, where there was a panic, however many there were.
-func wantOneLine(r *relay.Relay, where string) {
+func wantOneLine(r *testdaemon.Relay, where string) {
 	r.T.Helper()
 	lines := r.Logs.FilterField(zap.String("where", where)).All()
 	if len(lines) != 1 {
@@ -136,13 +136,13 @@ func wantOneLine(r *relay.Relay, where string) {
 }
 
 // fetch gets a page of the admin server.
-func fetch(r *relay.Relay, path string) string {
+func fetch(r *testdaemon.Relay, path string) string {
 	r.T.Helper()
 	resp, err := http.Get("http://" + r.Daemon.AdminAddr().String() + path)
 	if err != nil {
 		r.T.Fatal(err)
 	}
-	return relay.ReadAll(r.T, resp)
+	return testdaemon.ReadAll(r.T, resp)
 }
 
 // TestAPanicEndsOneRequest plants panics on the way of single requests and
@@ -153,13 +153,13 @@ func TestAPanicEndsOneRequest(t *testing.T) {
 	control := admin.NewClient(r.Path("control"))
 	t.Cleanup(control.Close)
 	first := r.Servers[0].Addr
-	ask := relay.Lines("GET " + relay.Pods + " HTTP/1.1\nHost: localhost" + relay.Bearer(relay.AliceToken))
+	ask := testdaemon.Lines("GET " + testdaemon.Pods + " HTTP/1.1\nHost: localhost" + testdaemon.Bearer(testdaemon.AliceToken))
 	for _, c := range []struct {
 		where string
 		do    func(t *testing.T)
 	}{
 		{"accept", func(t *testing.T) { // the next try takes another connection
-			if err := r.Get(relay.Pods, relay.AliceToken); err != nil {
+			if err := r.Get(testdaemon.Pods, testdaemon.AliceToken); err != nil {
 				t.Error(err)
 			}
 		}},
@@ -179,28 +179,28 @@ func TestAPanicEndsOneRequest(t *testing.T) {
 		{"request body", func(t *testing.T) {
 			w := r.Connect("proxy")
 			body := strings.Repeat("a", 1<<20)
-			w.Send(relay.Lines(fmt.Sprintf("POST %s HTTP/1.1\nHost: localhost\nContent-Length: %d%s", relay.Pods, len(body), relay.Bearer(relay.AliceToken))) + body)
+			w.Send(testdaemon.Lines(fmt.Sprintf("POST %s HTTP/1.1\nHost: localhost\nContent-Length: %d%s", testdaemon.Pods, len(body), testdaemon.Bearer(testdaemon.AliceToken))) + body)
 			if got := w.Receive("POST"); got.Code < 400 {
 				t.Errorf("answer %d", got.Code)
 			}
 		}},
 		{"watch connection", func(t *testing.T) {
 			w := r.Connect("proxy")
-			w.Send(relay.Lines("GET " + relay.Pods + "?watch=1 HTTP/1.1\nHost: localhost" + relay.Bearer(relay.CarolToken)))
+			w.Send(testdaemon.Lines("GET " + testdaemon.Pods + "?watch=1 HTTP/1.1\nHost: localhost" + testdaemon.Bearer(testdaemon.CarolToken)))
 			w.Receive("GET")
 		}},
 		{"tunnel from the API server", func(*testing.T) {
 			w := r.Connect("proxy")
-			w.Send(relay.Lines("GET " + relay.PodExec + " HTTP/1.1\nHost: localhost" + relay.Bearer(relay.AliceToken) + relay.WebSocket))
+			w.Send(testdaemon.Lines("GET " + testdaemon.PodExec + " HTTP/1.1\nHost: localhost" + testdaemon.Bearer(testdaemon.AliceToken) + testdaemon.WebSocket))
 			_, _ = io.Copy(io.Discard, w.In)
 		}},
 		{"tunnel from the client", func(*testing.T) {
 			w := r.Connect("proxy")
-			w.Send(relay.Lines("GET " + relay.PodExec + " HTTP/1.1\nHost: localhost" + relay.Bearer(relay.AliceToken) + relay.WebSocket))
+			w.Send(testdaemon.Lines("GET " + testdaemon.PodExec + " HTTP/1.1\nHost: localhost" + testdaemon.Bearer(testdaemon.AliceToken) + testdaemon.WebSocket))
 			_, _ = io.Copy(io.Discard, w.In)
 		}},
 		{"tunnel end", func(t *testing.T) { // is tried again
-			w := r.TunnelTo(relay.AliceToken, relay.PodExec, relay.WebSocket)
+			w := r.TunnelTo(testdaemon.AliceToken, testdaemon.PodExec, testdaemon.WebSocket)
 			w.Echoes()
 			r.Revoke("alice")
 			_, _ = io.Copy(io.Discard, w.In)
@@ -257,7 +257,7 @@ func TestAPanicEndsOneRequest(t *testing.T) {
 	} {
 		t.Run(c.where, func(t *testing.T) {
 			if strings.HasPrefix(c.where, "tunnel") {
-				r.Handle("GET "+relay.PodExec, fakeapi.Upgrade(relay.Greeting))
+				r.Handle("GET "+testdaemon.PodExec, fakeapi.Upgrade(testdaemon.Greeting))
 			}
 			planted := plant.At(t, c.where)
 			began := time.Now()
@@ -266,7 +266,7 @@ func TestAPanicEndsOneRequest(t *testing.T) {
 			if took := time.Since(began); took > 10*time.Second {
 				t.Errorf("it took %v", took)
 			}
-			if err := r.Get(relay.Pods, relay.AliceToken); err != nil {
+			if err := r.Get(testdaemon.Pods, testdaemon.AliceToken); err != nil {
 				t.Errorf("the next request: %v", err)
 			}
 			if got := r.Metric(`kuberelay_panics_total{where="` + c.where + `"}`); got != 1 {
@@ -279,7 +279,7 @@ func TestAPanicEndsOneRequest(t *testing.T) {
 }
 
 // operates shows that operators are served, which may take a second try.
-func operates(r *relay.Shared, t *testing.T) {
+func operates(r *testdaemon.Shared, t *testing.T) {
 	t.Helper()
 	control := admin.NewClient(r.Path("control"))
 	defer control.Close()
@@ -293,13 +293,13 @@ func operates(r *relay.Shared, t *testing.T) {
 
 // leave has a client leave while an API server works for it: that ends there,
 // too.
-func leave(r *relay.Shared) {
+func leave(r *testdaemon.Shared) {
 	r.T.Helper()
-	const slow = "POST " + relay.Pods + "/slow"
+	const slow = "POST " + testdaemon.Pods + "/slow"
 	r.Handle(slow, fakeapi.Never())
 	before := r.Received(slow)
 	w := r.Connect("proxy")
-	w.Send(relay.Lines(slow + " HTTP/1.1\nHost: localhost\nContent-Length: 0" + relay.Bearer(relay.AliceToken)))
+	w.Send(testdaemon.Lines(slow + " HTTP/1.1\nHost: localhost\nContent-Length: 0" + testdaemon.Bearer(testdaemon.AliceToken)))
 	r.Await("it arrives", func() bool { return r.Received(slow) > before })
 	_ = w.Conn.Close()
 	r.Await("alice has nothing open", func() bool { return r.OpenOf("alice") == 0 })
@@ -309,6 +309,6 @@ func leave(r *relay.Shared) {
 func TestADaemonStopsDespitePanics(t *testing.T) {
 	r := startWhole(t)
 	planted := plant.At(t, "listener end")
-	relay.Stop(t, r.Daemon)
+	testdaemon.Stop(t, r.Daemon)
 	planted.Await()
 }

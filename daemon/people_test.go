@@ -18,14 +18,14 @@ import (
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeissuer"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 // startTeam runs a daemon with the client dev, which is everyone with a certificate of the
 // organization dev.
-func startTeam(t *testing.T, n int) *relay.Shared {
+func startTeam(t *testing.T, n int) *testdaemon.Shared {
 	t.Helper()
-	return relay.StartShared(t, n, func(_ *relay.Shared, cfg *config.Configuration) {
+	return testdaemon.StartShared(t, n, func(_ *testdaemon.Shared, cfg *config.Configuration) {
 		cfg.Clients = append(cfg.Clients, config.Client{
 			Name: "dev", People: &identify.People{Prefix: "corp:"}, Match: []identify.Match{{Certificate: &identify.CertificateMatch{Organization: "dev"}}},
 			Grants: []config.Grant{{Cluster: "test", Credential: "broker", Policy: "all", Impersonate: auth.Impersonation{
@@ -36,9 +36,9 @@ func startTeam(t *testing.T, n int) *relay.Shared {
 }
 
 // get sends a request with a person's certificate, and returns its answer's code.
-func get(r *relay.Shared, who tls.Certificate, mark string) int {
+func get(r *testdaemon.Shared, who tls.Certificate, mark string) int {
 	w := r.Connect("tls", who)
-	w.Send(relay.Lines("GET " + relay.Pods + "/p HTTP/1.1\nHost: localhost\n" + relay.MarkHeader + ": " + mark))
+	w.Send(testdaemon.Lines("GET " + testdaemon.Pods + "/p HTTP/1.1\nHost: localhost\n" + testdaemon.MarkHeader + ": " + mark))
 	return w.Receive("GET").Code
 }
 
@@ -54,7 +54,7 @@ func TestPeopleCallAsThemselves(t *testing.T) {
 		if diff := cmp.Diff([]string{"corp:" + name, "staff", "corp:team-a"}, got); diff != "" {
 			t.Errorf("%s calls as another (-want +got):\n%s", name, diff)
 		}
-		e := r.AwaitEvent("ResponseComplete", func(e relay.Event) bool { return e.User.Username == "dev/corp:"+name })
+		e := r.AwaitEvent("ResponseComplete", func(e testdaemon.Event) bool { return e.User.Username == "dev/corp:"+name })
 		if e.ImpersonatedUser.Username != "corp:"+name || e.Annotations["kuberelay/client"] != "dev/corp:"+name {
 			t.Errorf("the audit event has the user %s and %v", e.ImpersonatedUser.Username, e.Annotations)
 		}
@@ -72,7 +72,7 @@ func TestPeopleCallAsThemselves(t *testing.T) {
 func TestOnePersonIsRevoked(t *testing.T) {
 	t.Parallel()
 	r := startTeam(t, 1)
-	watched := r.Servers[0].Watch(relay.Pods, nil)
+	watched := r.Servers[0].Watch(testdaemon.Pods, nil)
 	ann, ben := r.Certificate("ann", "dev"), r.Certificate("ben", "dev")
 	_, hers := r.WatchWith(ann)
 	his, _ := r.WatchWith(ben)
@@ -117,7 +117,7 @@ func TestOnePersonIsRevoked(t *testing.T) {
 // TestARevokedPersonStaysOut, also as another client that they match by now.
 func TestARevokedPersonStaysOut(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1, func(_ *relay.Shared, cfg *config.Configuration) {
+	r := testdaemon.StartShared(t, 1, func(_ *testdaemon.Shared, cfg *config.Configuration) {
 		for _, name := range []string{"guests", "dev"} {
 			cfg.Clients = append(cfg.Clients, config.Client{
 				Name: name, People: &identify.People{Prefix: "corp:"}, Match: []identify.Match{{Certificate: &identify.CertificateMatch{Organization: name}}},
@@ -158,7 +158,7 @@ func TestEachPersonHasLimitsOfTheirOwn(t *testing.T) {
 	t.Parallel()
 	r := startTeam(t, 1)
 	slowly := func(cfg *config.Configuration) {
-		l := &relay.ClientOf(cfg, "dev").Limits
+		l := &testdaemon.ClientOf(cfg, "dev").Limits
 		l.Burst, l.RequestsPerSecond = 2, 0.01
 	}
 	r.Reload(slowly)
@@ -181,10 +181,10 @@ func TestEachPersonHasLimitsOfTheirOwn(t *testing.T) {
 func TestAPersonWithFewerGroups(t *testing.T) {
 	t.Parallel()
 	r := startTeam(t, 1)
-	r.Servers[0].Watch(relay.Pods, nil)
+	r.Servers[0].Watch(testdaemon.Pods, nil)
 	_, hers := r.WatchWith(r.Certificate("ann", "dev", "team-a"))
 	r.Reload(func(cfg *config.Configuration) {
-		relay.ClientOf(cfg, "dev").Grants[0].Impersonate.GroupsFrom = &auth.GroupsFrom{Prefix: "corp:", Allow: []string{"team-b"}}
+		testdaemon.ClientOf(cfg, "dev").Grants[0].Impersonate.GroupsFrom = &auth.GroupsFrom{Prefix: "corp:", Allow: []string{"team-b"}}
 	})
 	wantCleanEnd(t, hers)
 	r.AwaitCut("policy", map[string]int{"dev/corp:ann": 1})
@@ -238,7 +238,7 @@ func wantCleanEnd(t *testing.T, watch *http.Response) {
 func TestOneCertificateIsRevoked(t *testing.T) {
 	t.Parallel()
 	r := startTeam(t, 1)
-	r.Servers[0].Watch(relay.Pods, nil)
+	r.Servers[0].Watch(testdaemon.Pods, nil)
 	lost, kept := r.Certificate("alice"), r.Certificate("alice")
 	_, hers := r.WatchWith(lost)
 	leaf, err := x509.ParseCertificate(lost.Certificate[0])
@@ -253,7 +253,7 @@ func TestOneCertificateIsRevoked(t *testing.T) {
 		t.Errorf("with the lost one: %d, with another: %d; want 401 and 200", a, b)
 	}
 	// Another authority may have used the same serial number.
-	name := r.AwaitEvent("ResponseComplete", func(e relay.Event) bool { return e.Verb != "watch" && e.ResponseStatus.Code == 200 }).Annotations["kuberelay/auth-id"]
+	name := r.AwaitEvent("ResponseComplete", func(e testdaemon.Event) bool { return e.Verb != "watch" && e.ResponseStatus.Code == 200 }).Annotations["kuberelay/auth-id"]
 	other := name[:len(name)-8] + "00000000"
 	for name, want := range map[string]int{other: 200, name: 401} {
 		r.Revoke(name)
@@ -273,10 +273,10 @@ func TestOneCertificateIsRevoked(t *testing.T) {
 
 // startIssued runs a daemon with the client staff, which is everyone in the group staff of an
 // issuer. The listener proxy takes their tokens.
-func startIssued(t *testing.T) (*relay.Shared, *fakeissuer.Issuer) {
+func startIssued(t *testing.T) (*testdaemon.Shared, *fakeissuer.Issuer) {
 	t.Helper()
 	issuer := fakeissuer.Start(t)
-	r := relay.StartShared(t, 1, func(r *relay.Shared, cfg *config.Configuration) {
+	r := testdaemon.StartShared(t, 1, func(r *testdaemon.Shared, cfg *config.Configuration) {
 		cfg.Listeners[0].Identify = append(cfg.Listeners[0].Identify, identify.OIDC)
 		cfg.Clients = append(cfg.Clients, config.Client{
 			Name: "staff", People: &identify.People{Claim: "email"}, Match: []identify.Match{{OIDC: &identify.OIDCMatch{
@@ -299,7 +299,7 @@ func TestMetricsAreTheSameForAnyNumberOfPeople(t *testing.T) {
 	series := func(people int) []string {
 		t.Helper()
 		for i := range people {
-			if err := r.Get(relay.Pods, tokenOf(issuer, fmt.Sprint(i), fmt.Sprintf("ann-%d@example.org", i))); err != nil {
+			if err := r.Get(testdaemon.Pods, tokenOf(issuer, fmt.Sprint(i), fmt.Sprintf("ann-%d@example.org", i))); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -321,7 +321,7 @@ func TestARevocationHoldsForEveryToken(t *testing.T) {
 	r, issuer := startIssued(t)
 	code := func(token string) int {
 		t.Helper()
-		return r.Ask(t, "GET "+relay.Pods+" HTTP/1.1\nHost: localhost"+relay.Bearer(token)).Code
+		return r.Ask(t, "GET "+testdaemon.Pods+" HTTP/1.1\nHost: localhost"+testdaemon.Bearer(token)).Code
 	}
 	want := func(when string, codes ...int) {
 		t.Helper()
@@ -337,7 +337,7 @@ func TestARevocationHoldsForEveryToken(t *testing.T) {
 	if got := code(early); got != 401 {
 		t.Errorf("with a token from before the revocation: %d", got)
 	}
-	e := r.AwaitEvent("ResponseComplete", func(e relay.Event) bool { return e.User.Username == "staff/ann.b@example.org" })
+	e := r.AwaitEvent("ResponseComplete", func(e testdaemon.Event) bool { return e.User.Username == "staff/ann.b@example.org" })
 	r.Revoke(e.Annotations["kuberelay/auth-id"])
 	want("revoked by subject", 401, 401, 200)
 	if err := r.Daemon.Unrevoke("staff/ann@example.org"); err != nil {

@@ -9,17 +9,17 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 const staysLine = "no longer leads to the cluster"
 
 // startPinned starts a daemon that keeps the cluster of a server, and waits until it has read the
 // cluster's UID. replace puts another file in the kubeconfig's place.
-func startPinned(t *testing.T, s *fakeapi.Server) (r *relay.Relay, replace func(file string)) {
+func startPinned(t *testing.T, s *fakeapi.Server) (r *testdaemon.Relay, replace func(file string)) {
 	path := s.Kubeconfig("first-token")
 	s.Handle("DELETE *", fakeapi.Text(200, "first"))
-	r = relay.Start(t, []*fakeapi.Server{s}, func(cfg *config.Configuration) {
+	r = testdaemon.Start(t, []*fakeapi.Server{s}, func(cfg *config.Configuration) {
 		cfg.Clusters[0].Connection = config.Connection{
 			Load:   func() (*rest.Config, error) { return clientcmd.BuildConfigFromFlags("", path) },
 			Files:  func() []string { return []string{path} },
@@ -42,8 +42,8 @@ func TestAPinnedClusterStaysWhenAnotherKubeconfigIsCopiedOver(t *testing.T) {
 	r.Await("the daemon says that it stays", func() bool { return r.Logs.FilterMessageSnippet(staysLine).Len() > 0 })
 	// A 401 has the kubeconfig read again at once.
 	first.Handle("DELETE *", fakeapi.Unauthorized(), fakeapi.Text(200, "first"))
-	r.Do("DELETE", relay.Pods, "")
-	if got := r.Do("DELETE", relay.Pods, ""); got.Body != "first" {
+	r.Do("DELETE", testdaemon.Pods, "")
+	if got := r.Do("DELETE", testdaemon.Pods, ""); got.Body != "first" {
 		t.Errorf("a write: %+v", got)
 	}
 	for server, token := range map[*fakeapi.Server]string{first: "Bearer first-token", second: "Bearer second-token"} {
@@ -70,19 +70,19 @@ func TestAPinnedClusterTakesANewAuthority(t *testing.T) {
 	s.CAPEM = next.PEM
 	replace(s.Kubeconfig("second-token"))
 	r.Await("the daemon says that it stays", func() bool { return r.Logs.FilterMessageSnippet(staysLine).Len() > 0 })
-	if got := r.Do("DELETE", relay.Pods, ""); got.Code != 200 {
+	if got := r.Do("DELETE", testdaemon.Pods, ""); got.Code != 200 {
 		t.Errorf("before the server has its new certificate: %+v", got)
 	}
 	s.CA = next
 	s.SetCertificate(fakeapi.GoodCertificate)
 	s.RequireToken("second-token")
 	s.CutConnections()
-	r.Await("a write succeeds", func() bool { return r.Do("DELETE", relay.Pods, "").Code == 200 })
+	r.Await("a write succeeds", func() bool { return r.Do("DELETE", testdaemon.Pods, "").Code == 200 })
 }
 
 func TestAReloadLogsWhatLeadsToAnotherCluster(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1)
+	r := testdaemon.StartShared(t, 1)
 	lines := func() int {
 		return r.Logs.FilterMessageSnippet("from now on").Len()
 	}

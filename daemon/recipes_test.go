@@ -15,7 +15,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeissuer"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 // presented is a provider's token with some other claims, and the user and groups as whom the
@@ -96,7 +96,7 @@ func TestTheLogSaysWhyAnIDTokenIsRefused(t *testing.T) {
 		"longer than 32 KiB":   slices.Repeat([]string{"engineering"}, 2000),
 		"more than 500 groups": append(manyTeams(501), "engineering"),
 	} {
-		got := r.Do("GET", relay.Pods+"/p", "", "Authorization", "Bearer "+issuer.IDToken(map[string]any{"aud": "APPLICATION-ID", "oid": "1", "roles": roles}))
+		got := r.Do("GET", testdaemon.Pods+"/p", "", "Authorization", "Bearer "+issuer.IDToken(map[string]any{"aud": "APPLICATION-ID", "oid": "1", "roles": roles}))
 		logged := fmt.Sprint(r.Logs.FilterMessage("cannot identify clients").All())
 		if got.Code != 401 || !strings.Contains(logged, want) || strings.Contains(logged, fakeissuer.Canary) {
 			t.Errorf("%d, and the log has %s; want %s", got.Code, logged, want)
@@ -141,9 +141,9 @@ listeners: [{name: l, address: "127.0.0.1:1", mode: shared, cluster: prod, ident
 }
 
 // serveWith serves a configuration's clients, with a fake in the place of each of its issuers.
-func serveWith(t *testing.T, issuer *fakeissuer.Issuer, recipe *config.Configuration) *relay.Shared {
+func serveWith(t *testing.T, issuer *fakeissuer.Issuer, recipe *config.Configuration) *testdaemon.Shared {
 	t.Helper()
-	return relay.StartShared(t, 1, func(r *relay.Shared, cfg *config.Configuration) {
+	return testdaemon.StartShared(t, 1, func(r *testdaemon.Shared, cfg *config.Configuration) {
 		cfg.Listeners[0].Identify = []identify.Method{identify.OIDC}
 		for _, i := range recipe.Issuers {
 			i.URL, i.CAFile = issuer.URL, r.File("issuer.crt", string(issuer.Authority()))
@@ -176,7 +176,7 @@ func TestRecipesServeTheirProvidersPeopleAndRefuseStrangers(t *testing.T) {
 				}
 				maps.DeleteFunc(claims, func(_ string, value any) bool { return value == nil })
 				mark := string(rune('a' + n))
-				got := r.Do("GET", relay.Pods+"/p", "", "Authorization", "Bearer "+issuer.Sign("JWT", claims), relay.MarkHeader, mark)
+				got := r.Do("GET", testdaemon.Pods+"/p", "", "Authorization", "Bearer "+issuer.Sign("JWT", claims), testdaemon.MarkHeader, mark)
 				as := ""
 				if got.Code == 200 {
 					arrived := r.One(mark).Header

@@ -22,7 +22,7 @@ import (
 	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/firewall"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 	"github.com/kuberelay/kuberelay/proxy/hedge"
 )
 
@@ -33,7 +33,7 @@ type relayingHosts struct {
 }
 
 type relayingHost struct {
-	*relay.Relay
+	*testdaemon.Relay
 	firewall *firewall.Firewall
 	config   *config.Configuration
 	file     *atomic.Pointer[config.Configuration] // what a reload reads; at first config
@@ -74,7 +74,7 @@ func (h *relayingHosts) start(name string, rule firewall.Rule, more ...config.Li
 	if err != nil {
 		h.t.Fatal(err)
 	}
-	r := relay.Of(h.t, d, h.servers, logs)
+	r := testdaemon.Of(h.t, d, h.servers, logs)
 	if err := d.Start(h.t.Context()); err != nil {
 		h.t.Fatal(err)
 	}
@@ -140,7 +140,7 @@ func (r relayingHost) keepReading() (stop func()) {
 				inFlight <- struct{}{}
 				all.Go(func() {
 					defer func() { <-inFlight }()
-					if got := r.Do(http.MethodGet, relay.Pods, "", "Authorization", "Bearer token-of-alice"); got.Code != http.StatusOK || got.Body != "fine" {
+					if got := r.Do(http.MethodGet, testdaemon.Pods, "", "Authorization", "Bearer token-of-alice"); got.Code != http.StatusOK || got.Body != "fine" {
 						r.T.Errorf("a read got %d %q, %v", got.Code, got.Body, got.Err)
 					}
 					longest.Store(max(longest.Load(), int64(time.Since(began))))
@@ -231,7 +231,7 @@ func TestHostThatStartsCutOffIsServedUntilItsLastPeerStops(t *testing.T) {
 	stop()
 	h.stop(c.Relay)
 	h.eventually("a has no route", a.Relay, func(s admin.Status) bool { return !s.Clusters[0].Ready })
-	got := a.Do(http.MethodGet, relay.Pods, "", "Authorization", "Bearer token-of-alice")
+	got := a.Do(http.MethodGet, testdaemon.Pods, "", "Authorization", "Bearer token-of-alice")
 	if got.Code != http.StatusServiceUnavailable || !strings.Contains(got.Body, "API server") {
 		t.Errorf("without a route: %d %q, want a 503 that says why", got.Code, got.Body)
 	}
@@ -250,10 +250,10 @@ func TestDrainHoldsForRoutesThroughPeers(t *testing.T) {
 			t.Fatal(err)
 		}
 		mark := fmt.Sprint("drained-", i)
-		if got := a.Do(http.MethodGet, relay.Pods, "", "Authorization", "Bearer token-of-alice", relay.MarkHeader, mark); got.Code != http.StatusOK {
+		if got := a.Do(http.MethodGet, testdaemon.Pods, "", "Authorization", "Bearer token-of-alice", testdaemon.MarkHeader, mark); got.Code != http.StatusOK {
 			t.Fatalf("%d %q", got.Code, got.Body)
 		}
-		if seen := (&relay.Relay{Servers: []*fakeapi.Server{drained}}).Seen(mark); len(seen) > 0 {
+		if seen := (&testdaemon.Relay{Servers: []*fakeapi.Server{drained}}).Seen(mark); len(seen) > 0 {
 			t.Errorf("the drained server %s got a request", drained.Addr)
 		}
 		if err := a.Daemon.Drain("prod", drained.Addr, false); err != nil {

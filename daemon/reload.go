@@ -16,9 +16,9 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/auth/limit"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/daemon/cluster"
 	"github.com/kuberelay/kuberelay/internal/daemon/configdiff"
-	"github.com/kuberelay/kuberelay/internal/daemon/recorder"
-	"github.com/kuberelay/kuberelay/internal/daemon/upstreams"
+	"github.com/kuberelay/kuberelay/internal/daemon/observe"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 )
@@ -51,7 +51,7 @@ const reloadTimeout = 20 * time.Second
 func (d *Daemon) Reload(ctx context.Context) (changed []string, err error) {
 	begun := time.Now()
 	changed, err = d.reload(ctx, false)
-	recorder.Reload(d.access.Load().Audit, d.options.ConfigFile, begun, changed, err)
+	observe.Reload(d.access.Load().Audit, d.options.ConfigFile, begun, changed, err)
 	return changed, err
 }
 
@@ -163,7 +163,7 @@ func (d *Daemon) replace(ctx context.Context, cfg *config.Configuration, old *ge
 // reload.
 func (d *Daemon) logSwitches(old, next *generation) {
 	for _, c := range next.fresh.clusters {
-		if before := old.cluster(c.Config().Name); before != nil && !upstreams.Same(c, before) {
+		if before := old.cluster(c.Config().Name); before != nil && !cluster.Same(c, before) {
 			d.log.Warn("the cluster's new kubeconfig names another server or authority; requests go there from now on",
 				zap.String("cluster", c.Config().Name), zap.Strings("upstreams", c.IDs()), zap.Strings("previous", before.IDs()))
 		}
@@ -218,7 +218,7 @@ func (d *Daemon) retire(old, next *generation) {
 	for _, c := range old.clusters {
 		if !slices.Contains(next.clusters, c) {
 			why := errClusterRemoved
-			if successor := next.cluster(c.Config().Name); successor != nil && upstreams.Same(successor, c) {
+			if successor := next.cluster(c.Config().Name); successor != nil && cluster.Same(successor, c) {
 				why = errConnectionChanged
 			}
 			retiringCluster.Loop(d.background, &d.work, func() { d.retireCluster(c, why, next.config.Grace) })
@@ -236,7 +236,7 @@ func (d *Daemon) retire(old, next *generation) {
 		})
 	}
 	if old.audit != next.audit {
-		recorder.LogChange(old.audit, next.config.Audit.File)
+		observe.LogChange(old.audit, next.config.Audit.File)
 		_ = old.audit.Close() // earlier requests write to the new one
 	}
 }
@@ -244,7 +244,7 @@ func (d *Daemon) retire(old, next *generation) {
 // retireCluster lets the requests of a cluster that was replaced or removed finish: watches
 // end, so that their clients begin again, or go on in the new way; the rest gets the grace
 // time.
-func (d *Daemon) retireCluster(c *upstreams.Cluster, why *flight.EndedError, grace time.Duration) {
+func (d *Daemon) retireCluster(c *cluster.Cluster, why *flight.EndedError, grace time.Duration) {
 	ctx, cancel := context.WithTimeout(d.background, grace)
 	defer cancel()
 	name, all := c.Config().Name, flight.To(c.Route())

@@ -13,7 +13,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeissuer"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 	"github.com/kuberelay/kuberelay/proxy"
 )
 
@@ -24,10 +24,10 @@ type team struct {
 	issuer *fakeissuer.Issuer
 }
 
-func startApproving(t *testing.T, approvals int, approvers map[string][]string, edit ...func(*relay.Shared, *config.Configuration)) team {
+func startApproving(t *testing.T, approvals int, approvers map[string][]string, edit ...func(*testdaemon.Shared, *config.Configuration)) team {
 	t.Helper()
 	issuer := fakeissuer.Start(t)
-	return team{startRequesting(t, func(r *relay.Shared, cfg *config.Configuration) {
+	return team{startRequesting(t, func(r *testdaemon.Shared, cfg *config.Configuration) {
 		cfg.Issuers = []identify.IssuerConfig{{Name: "corp", URL: issuer.URL, CAFile: r.File("issuer.crt", string(issuer.Authority())), Audience: fakeissuer.ClientID}}
 		group := func(name string) identify.Match {
 			return identify.Match{OIDC: &identify.OIDCMatch{Issuer: "corp", Claim: "groups", Value: name}}
@@ -45,8 +45,8 @@ func startApproving(t *testing.T, approvals int, approvers map[string][]string, 
 }
 
 // devCertificates lets the people of dev call with certificates, too.
-func devCertificates(_ *relay.Shared, cfg *config.Configuration) {
-	dev := relay.ClientOf(cfg, "dev")
+func devCertificates(_ *testdaemon.Shared, cfg *config.Configuration) {
+	dev := testdaemon.ClientOf(cfg, "dev")
 	dev.Match = append(dev.Match, identify.Match{Certificate: &identify.CertificateMatch{Organization: "dev"}})
 }
 
@@ -93,23 +93,23 @@ func (r team) wantNowhere(secret string, answers ...any) {
 func TestALeakedTokenIsRevoked(t *testing.T) {
 	t.Parallel()
 	generated, _ := identify.NewToken()
-	r := startApproving(t, 0, nil, func(_ *relay.Shared, cfg *config.Configuration) {
-		alice := relay.ClientOf(cfg, "alice")
-		alice.Match = append(alice.Match, relay.TokenMatch(generated))
+	r := startApproving(t, 0, nil, func(_ *testdaemon.Shared, cfg *config.Configuration) {
+		alice := testdaemon.ClientOf(cfg, "alice")
+		alice.Match = append(alice.Match, testdaemon.TokenMatch(generated))
 	})
 	idToken := r.token("ann", "dev")
 	for _, c := range []struct{ typed, token, name string }{
-		{generated, generated, "token:" + relay.TokenMatch(generated).TokenSHA256[:8]},
+		{generated, generated, "token:" + testdaemon.TokenMatch(generated).TokenSHA256[:8]},
 		{"token:" + generated + "\r\n", generated, "token:"},
-		{relay.BobToken, relay.BobToken, "token:"},
+		{testdaemon.BobToken, testdaemon.BobToken, "token:"},
 		{"Bearer " + idToken, idToken, "oidc:" + r.issuer.URL + "#ann"},
 	} {
 		status := func(token string) int {
 			return r.Do("GET", proxy.GrantsPath, "", "Authorization", "Bearer "+token).Code
 		}
 		done, err := r.operator.Revoke(t.Context(), c.typed, 0, "found "+c.token+" in a repository")
-		if err != nil || !strings.HasPrefix(done.Client, c.name) || status(c.token) != 401 || status(relay.AliceToken) != 200 {
-			t.Errorf("%s: %+v, %v; then the token gets %d, and another %d", c.name, done, err, status(c.token), status(relay.AliceToken))
+		if err != nil || !strings.HasPrefix(done.Client, c.name) || status(c.token) != 401 || status(testdaemon.AliceToken) != 200 {
+			t.Errorf("%s: %+v, %v; then the token gets %d, and another %d", c.name, done, err, status(c.token), status(testdaemon.AliceToken))
 		}
 		r.wantNowhere(c.token, done)
 		lifted, err := r.operator.Lift(t.Context(), c.typed)
@@ -124,7 +124,7 @@ func TestASecretTypedAsANameIsNowhere(t *testing.T) {
 	t.Parallel()
 	r, ctx := startApproving(t, 0, nil), t.Context()
 	unconfigured, _ := identify.NewToken()
-	for _, secret := range []string{unconfigured, relay.CarolToken, "9f86d081884c7d659a2feaa0c55ad015"} {
+	for _, secret := range []string{unconfigured, testdaemon.CarolToken, "9f86d081884c7d659a2feaa0c55ad015"} {
 		var answers []any
 		refused := func(_ any, err error) {
 			t.Helper()
@@ -137,7 +137,7 @@ func TestASecretTypedAsANameIsNowhere(t *testing.T) {
 		refused(r.operator.Approve(ctx, secret, nil))
 		refused(r.operator.Deny(ctx, secret, secret))
 		refused(r.operator.Revoke(ctx, "dev/"+secret, 0, ""))
-		if secret != relay.CarolToken {
+		if secret != testdaemon.CarolToken {
 			refused(r.operator.Revoke(ctx, secret, 0, ""))
 			refused(r.operator.Revoke(ctx, "token:"+secret, 0, ""))
 		}
@@ -145,18 +145,18 @@ func TestASecretTypedAsANameIsNowhere(t *testing.T) {
 		answers = append(answers, err)
 		r.wantNowhere(secret, answers...)
 	}
-	_, asName := r.request(relay.BobToken, `{"policy":"`+relay.CarolToken+`","reason":"x"}`)
-	_, asReason := r.request(relay.BobToken, `{"reason":"see `+relay.CarolToken+`"}`)
+	_, asName := r.request(testdaemon.BobToken, `{"policy":"`+testdaemon.CarolToken+`","reason":"x"}`)
+	_, asReason := r.request(testdaemon.BobToken, `{"reason":"see `+testdaemon.CarolToken+`"}`)
 	if asName.Code != 403 || asReason.Code != 200 {
 		t.Errorf("requests for a grant are answered %d and %d", asName.Code, asReason.Code)
 	}
-	r.wantNowhere(relay.CarolToken, asName.Body, asReason.Body)
+	r.wantNowhere(testdaemon.CarolToken, asName.Body, asReason.Body)
 }
 
 func TestARevocationThatCanMatchNobodyFails(t *testing.T) {
 	t.Parallel()
-	r := startApproving(t, 0, nil, func(_ *relay.Shared, cfg *config.Configuration) {
-		byMail := *relay.ClientOf(cfg, "leads").Match[0].OIDC
+	r := startApproving(t, 0, nil, func(_ *testdaemon.Shared, cfg *config.Configuration) {
+		byMail := *testdaemon.ClientOf(cfg, "leads").Match[0].OIDC
 		byMail.Value = "staff"
 		cfg.Clients = append(cfg.Clients, config.Client{Name: "staff", People: &identify.People{Claim: "email"}, Match: []identify.Match{
 			{OIDC: &byMail}, {Certificate: &identify.CertificateMatch{CommonName: "eve"}},
@@ -192,7 +192,7 @@ func TestWhoeverIsRevokedCanNeitherApproveNorLift(t *testing.T) {
 	}
 	number, _ := strconv.ParseUint(u.Uid, 10, 32)
 	uid := uint32(number)
-	r := startApproving(t, 2, map[string][]string{"daemon": {"corp:7f3a"}, "eve": {}}, func(_ *relay.Shared, cfg *config.Configuration) {
+	r := startApproving(t, 2, map[string][]string{"daemon": {"corp:7f3a"}, "eve": {}}, func(_ *testdaemon.Shared, cfg *config.Configuration) {
 		cfg.Clients = append(cfg.Clients, config.Client{Name: "robot", Match: []identify.Match{
 			{UnixUser: "daemon"}, {OIDC: &identify.OIDCMatch{Issuer: "corp", Claims: &identify.ClaimValues{"sub": "9c41"}}},
 		}})
@@ -223,11 +223,11 @@ func TestWhoeverIsRevokedCanNeitherApproveNorLift(t *testing.T) {
 // TestOnlyGivingRightsNeedsAnAuditEvent, while the audit log's disk is full.
 func TestOnlyGivingRightsNeedsAnAuditEvent(t *testing.T) {
 	t.Parallel()
-	approvers := relay.Approvers()
+	approvers := testdaemon.Approvers()
 	approvers["client:leads"] = nil
 	r, ctx := startApproving(t, 1, approvers), t.Context()
 	r.approved("1h")
-	r.AwaitEvent("RequestReceived", func(e relay.Event) bool { return e.Annotations["kuberelay/operation"] == "approve" })
+	r.AwaitEvent("RequestReceived", func(e testdaemon.Event) bool { return e.Annotations["kuberelay/operation"] == "approve" })
 	lead, first, second := r.token("eve", "leads"), r.asks(r.token("ann", "dev")), r.asks(r.token("ben", "dev"))
 	r.Revoke("carol")
 	r.FillDisk()
@@ -249,7 +249,7 @@ func TestOnlyGivingRightsNeedsAnAuditEvent(t *testing.T) {
 	_, err = r.operator.Deny(ctx, first, "")
 	wantError(t, "a denial", err, "")
 	r.wantDecision(lead, proxy.Approval{Request: second, Deny: true}, 200, second)
-	if _, reply := r.request(relay.BobToken, `{"end":true}`); reply.Code != 200 || len(r.Daemon.Status().Grants) > 0 {
+	if _, reply := r.request(testdaemon.BobToken, `{"end":true}`); reply.Code != 200 || len(r.Daemon.Status().Grants) > 0 {
 		t.Errorf("giving a grant back: %d %s; left are %+v", reply.Code, reply.Body, r.Daemon.Status().Grants)
 	}
 }
@@ -258,9 +258,9 @@ func TestAnyEvidenceOfAPersonEndsTheirGrants(t *testing.T) {
 	t.Parallel()
 	r := startApproving(t, 0, nil, devCertificates)
 	certificate := r.Certificate("ann", "dev")
-	ask := func(w *relay.Wire) {
+	ask := func(w *testdaemon.Wire) {
 		t.Helper()
-		w.Send(relay.Lines("POST "+proxy.GrantsPath+" HTTP/1.1\nHost: localhost\nContent-Length: 14") + `{"reason":"x"}`)
+		w.Send(testdaemon.Lines("POST "+proxy.GrantsPath+" HTTP/1.1\nHost: localhost\nContent-Length: 14") + `{"reason":"x"}`)
 		if got := w.Receive("POST"); got.Code != 200 {
 			t.Fatalf("%d %s", got.Code, got.Body)
 		}
@@ -268,12 +268,14 @@ func TestAnyEvidenceOfAPersonEndsTheirGrants(t *testing.T) {
 	r.asks(r.token("ben", "dev"))
 	serial := func() string {
 		get(r.Shared, certificate, "ann")
-		return r.AwaitEvent("ResponseComplete", func(e relay.Event) bool { return strings.HasPrefix(e.Annotations["kuberelay/auth-id"], "certificate:") }).Annotations["kuberelay/auth-id"]
+		return r.AwaitEvent("ResponseComplete", func(e testdaemon.Event) bool {
+			return strings.HasPrefix(e.Annotations["kuberelay/auth-id"], "certificate:")
+		}).Annotations["kuberelay/auth-id"]
 	}
 	for _, revoke := range []func() (name string){
 		func() string { ask(r.Connect("tls", certificate)); return "oidc:" + r.issuer.URL + "#ann" }, // which she has never used
 		func() string { r.asks(r.token("ann", "dev")); return serial() },
-		func() string { r.asks(relay.BobToken); return relay.BobToken },
+		func() string { r.asks(testdaemon.BobToken); return testdaemon.BobToken },
 		func() string { ask(r.Connect("sock")); return fmt.Sprint("uid:", os.Getuid()) },
 	} {
 		name := revoke()

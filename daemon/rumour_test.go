@@ -9,11 +9,11 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/daemon"
 	"github.com/kuberelay/kuberelay/gossip"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 // startAs starts a daemon with a configuration that is changed first.
-func (h *hosts) startAs(name string, change func(*config.Configuration), clients ...string) *relay.Relay {
+func (h *hosts) startAs(name string, change func(*config.Configuration), clients ...string) *testdaemon.Relay {
 	h.t.Helper()
 	cfg := h.configuration(name, clients...)
 	change(cfg)
@@ -21,7 +21,7 @@ func (h *hosts) startAs(name string, change func(*config.Configuration), clients
 	if err != nil {
 		h.t.Fatal(err)
 	}
-	r := &relay.Relay{T: h.t, Servers: h.servers, Daemon: d, Client: http.DefaultClient}
+	r := &testdaemon.Relay{T: h.t, Servers: h.servers, Daemon: d, Client: http.DefaultClient}
 	h.t.Cleanup(func() { h.stop(r) })
 	if err := d.Start(h.t.Context()); err != nil {
 		h.t.Fatal(err)
@@ -64,11 +64,11 @@ func TestOnePeersWordRefusesNoTraffic(t *testing.T) {
 			b := h.startAs("b", func(c *config.Configuration) { c.Clusters[0].HealthCheck.Timeout = time.Minute }, "alice", "bob")
 			h.eventually("all that the peer says", b, revoked("bob", true))
 			for range 20 {
-				if got := code(b, relay.Pods, "token-of-alice"); got != http.StatusOK {
+				if got := code(b, testdaemon.Pods, "token-of-alice"); got != http.StatusOK {
 					t.Fatalf("HTTP %d, want 200", got)
 				}
 			}
-			if n := len(h.servers[0].Requests("GET " + relay.Pods)); states[1] == gossip.StateReady && n > 0 {
+			if n := len(h.servers[0].Requests("GET " + testdaemon.Pods)); states[1] == gossip.StateReady && n > 0 {
 				t.Errorf("%d requests went to the server that the peer sees DOWN, with one that it sees READY", n)
 			}
 		})

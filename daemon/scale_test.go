@@ -16,7 +16,7 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/daemon"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 // crowd writes a configuration file with n clients, each with two kinds of
@@ -25,7 +25,7 @@ func crowd(t *testing.T, n int) (path string) {
 	t.Helper()
 	dir := t.TempDir()
 	token := filepath.Join(dir, "token")
-	if err := os.WriteFile(token, []byte(relay.BrokerToken), 0o600); err != nil {
+	if err := os.WriteFile(token, []byte(testdaemon.BrokerToken), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	var b strings.Builder
@@ -40,7 +40,7 @@ policies:
 listeners:
 - {name: tokens, address: "127.0.0.1:0", mode: shared, cluster: test, identify: [uid, bearer]}
 clients:
-`, fakeapi.New(t, fakeapi.Options{}).Kubeconfig(relay.Token), token)
+`, fakeapi.New(t, fakeapi.Options{}).Kubeconfig(testdaemon.Token), token)
 	for i := range n {
 		fmt.Fprintf(&b, `- name: client-%d
   match:

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/auth/limit"
-	protocol "github.com/kuberelay/kuberelay/internal/kube/hosts"
+	protocol "github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 func TestTheListOfGroupsCountsTowardsTheRate(t *testing.T) {
@@ -51,7 +51,7 @@ func TestARevocationOutlastsItsHostWhenOneOtherIsLeft(t *testing.T) {
 	awaitHost(p, b, "MISCONFIGURED", "revoked")
 	kill(b.Relay)
 	awaitHosts(p, a)
-	if got := p.Do(http.MethodGet, relay.Pods+"/p", ""); got.Code != http.StatusUnauthorized || !strings.Contains(got.Body, b.id) {
+	if got := p.Do(http.MethodGet, testdaemon.Pods+"/p", ""); got.Code != http.StatusUnauthorized || !strings.Contains(got.Body, b.id) {
 		t.Errorf("%d %s, want a 401 that names %s", got.Code, got.Body, b.id)
 	}
 }
@@ -63,14 +63,14 @@ func TestAnAPIServerCannotSayThatTheCredentialIsRevoked(t *testing.T) {
 	servers = append(servers, fakeapi.New(t, fakeapi.Options{CA: servers[0].CA}))
 	const denial = `{"kind":"Status","code":401,"message":"admission webhook denied the request","details":{"causes":[{"reason":"revoked"}]}}`
 	for _, s := range servers {
-		s.Handle(relay.Pods+"/denied", fakeapi.Respond(http.StatusUnauthorized, denial))
+		s.Handle(testdaemon.Pods+"/denied", fakeapi.Respond(http.StatusUnauthorized, denial))
 	}
-	p := relay.Start(t, servers)
-	p.Handle(relay.Pods+"/p", fakeapi.Text(http.StatusOK, "fine"))
-	if got := p.Do(http.MethodPost, relay.Pods+"/denied", "{}"); got.Code != http.StatusUnauthorized {
+	p := testdaemon.Start(t, servers)
+	p.Handle(testdaemon.Pods+"/p", fakeapi.Text(http.StatusOK, "fine"))
+	if got := p.Do(http.MethodPost, testdaemon.Pods+"/denied", "{}"); got.Code != http.StatusUnauthorized {
 		t.Fatalf("the webhook's answer: %d %s", got.Code, got.Body)
 	}
-	if got := p.Do(http.MethodGet, relay.Pods+"/p", ""); got.Code != http.StatusOK {
+	if got := p.Do(http.MethodGet, testdaemon.Pods+"/p", ""); got.Code != http.StatusOK {
 		t.Errorf("the next request: %d %s", got.Code, got.Body)
 	}
 }

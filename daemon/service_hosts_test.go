@@ -14,10 +14,10 @@ import (
 	"github.com/kuberelay/kuberelay/auth/policy"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/gossip"
-	protocol "github.com/kuberelay/kuberelay/internal/kube/hosts"
+	protocol "github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/port"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 	"github.com/kuberelay/kuberelay/proxy"
 	"github.com/kuberelay/kuberelay/proxy/hedge"
 )
@@ -30,7 +30,7 @@ func TestAProxyFollowsAndRemembersTheHosts(t *testing.T) {
 			const version = "client.authentication.k8s.io/v1"
 			l.kubeconfig.BearerToken, l.kubeconfig.ExecProvider = "", &api.ExecConfig{
 				APIVersion: version, InteractiveMode: api.NeverExecInteractiveMode, Command: "echo",
-				Args: []string{`{"apiVersion":"` + version + `","kind":"ExecCredential","status":{"token":"` + relay.AliceToken + `"}}`},
+				Args: []string{`{"apiVersion":"` + version + `","kind":"ExecCredential","status":{"token":"` + testdaemon.AliceToken + `"}}`},
 			}
 		},
 		"with a certificate, below /clusters/NAME": func(s *service, l *laptop) {
@@ -85,7 +85,7 @@ func TestHostsAreListedToIdentifiedClientsOnly(t *testing.T) {
 	s.start(b)
 	b.URL = b.config.Listeners[0].AdvertiseURL // which it accepts without being told
 	want := `{"hosts":[{"name":"a","url":"` + a.URL + `"},{"name":"b","url":"` + b.URL + `"}]}`
-	relay.AwaitStatus(t, a.Daemon, "a sees both", sees(2))
+	testdaemon.AwaitStatus(t, a.Daemon, "a sees both", sees(2))
 	for _, h := range []*bastion{a, b} {
 		for _, prefix := range []string{"", "/clusters/test", "/clusters/unknown"} {
 			h.Await("the list below "+prefix, func() bool { return h.ask(prefix+protocol.Path).Body == want })
@@ -123,7 +123,7 @@ func TestProbesCostAClientNothing(t *testing.T) {
 	if text, err := os.ReadFile(a.config.Audit.File); err != nil || len(text) > 0 {
 		t.Errorf("audit log: %s %v", text, err)
 	}
-	if first, second := a.ask(relay.Pods+"/p"), a.ask(relay.Pods+"/p"); first.Code != http.StatusOK || second.Code != http.StatusTooManyRequests {
+	if first, second := a.ask(testdaemon.Pods+"/p"), a.ask(testdaemon.Pods+"/p"); first.Code != http.StatusOK || second.Code != http.StatusTooManyRequests {
 		t.Errorf("requests after the probes: %d and %d, want 200 and 429", first.Code, second.Code)
 	}
 }
@@ -141,7 +141,7 @@ func TestAFloodOfProbesCountsTowardsTheRate(t *testing.T) {
 			t.Fatal("no probe is refused")
 		}
 	}
-	if got := a.ask(relay.Pods + "/p"); got.Code != http.StatusTooManyRequests {
+	if got := a.ask(testdaemon.Pods + "/p"); got.Code != http.StatusTooManyRequests {
 		t.Errorf("a request after the flood: %d %s", got.Code, got.Body)
 	}
 }
@@ -187,7 +187,7 @@ func TestAHostThatIsCutOffIsLeft(t *testing.T) {
 	used.AwaitState(0, "DOWN")
 
 	served(p, http.MethodPost)
-	if n := spare.Received("POST " + relay.Pods + "/p"); n != 1 {
+	if n := spare.Received("POST " + testdaemon.Pods + "/p"); n != 1 {
 		t.Errorf("the write arrived %d times", n)
 	}
 	if n := p.Metric(`kuberelay_upstream_requests_total{cluster="default",outcome="unprocessed",upstream="` + used.id + `"}`); n != 1 {
@@ -219,7 +219,7 @@ func TestTheAttemptsOfTwoHopsAddUp(t *testing.T) {
 		{"refused-write", http.MethodPost, "{}", forged, 503, 1},
 		{"lost-write", http.MethodPost, "{}", fakeapi.RST(), 502, 1},
 	} {
-		path := relay.Pods + "/" + c.name
+		path := testdaemon.Pods + "/" + c.name
 		for _, b := range all {
 			b.Handle(path, c.answer)
 		}
@@ -253,7 +253,7 @@ func TestALateReadIsAnsweredByAnotherHost(t *testing.T) {
 		p := s.proxy(l)
 		awaitHosts(p, a, b)
 		used, _ := inUse(p, a, b)
-		path := relay.Pods + "/" + name
+		path := testdaemon.Pods + "/" + name
 		used.Handle(path, fault)
 		if got := p.Do(http.MethodGet, path, ""); got.Code != http.StatusOK {
 			t.Errorf("%s: %d %s", name, got.Code, got.Body)
@@ -284,10 +284,10 @@ func TestAHostUnderAnotherAuthorityGetsNoCredential(t *testing.T) {
 	awaitHosts(insecure, a)
 	served(insecure, http.MethodGet)
 	kill(a.Relay)
-	for _, r := range []*relay.Relay{p, insecure} {
+	for _, r := range []*testdaemon.Relay{p, insecure} {
 		awaitHost(r, a, "DOWN", "")
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second) // the request is held
-		request, _ := http.NewRequestWithContext(ctx, http.MethodGet, r.URL+relay.Pods+"/p", nil)
+		request, _ := http.NewRequestWithContext(ctx, http.MethodGet, r.URL+testdaemon.Pods+"/p", nil)
 		if resp, err := r.Client.Do(request); err == nil {
 			if resp.Body.Close(); resp.StatusCode != http.StatusServiceUnavailable {
 				t.Errorf("without a host to trust: %d", resp.StatusCode)
@@ -328,7 +328,7 @@ func TestAHostOfAnEarlierReleaseStaysUsable(t *testing.T) {
 	for _, path := range []string{"*", "/readyz", "/livez"} {
 		server.Handle(path, fakeapi.Status(http.StatusForbidden, "Forbidden", "the policy does not allow it", 0))
 	}
-	server.Handle(relay.Pods+"*", fakeapi.Text(200, "old"))
+	server.Handle(testdaemon.Pods+"*", fakeapi.Text(200, "old"))
 	a, old := s.isolated("a", 1), &bastion{id: strings.TrimPrefix(server.URL, "https://")}
 	p := s.proxy(s.laptop(a, old))
 	awaitHosts(p, a, old)
@@ -338,9 +338,9 @@ func TestAHostOfAnEarlierReleaseStaysUsable(t *testing.T) {
 		t.Errorf("served by %s", got)
 	}
 	// Such a host passes the mark on from a webhook, so the write is not repeated.
-	server.Handle(relay.Pods+"/marked", fakeapi.Respond(http.StatusServiceUnavailable, "no", protocol.OwnAnswerHeader, "true"))
-	if got := p.Do(http.MethodPost, relay.Pods+"/marked", "{}"); got.Code != 503 || len(server.Requests(relay.Pods+"/marked")) != 1 {
-		t.Errorf("%d after %d attempts", got.Code, len(server.Requests(relay.Pods+"/marked")))
+	server.Handle(testdaemon.Pods+"/marked", fakeapi.Respond(http.StatusServiceUnavailable, "no", protocol.OwnAnswerHeader, "true"))
+	if got := p.Do(http.MethodPost, testdaemon.Pods+"/marked", "{}"); got.Code != 503 || len(server.Requests(testdaemon.Pods+"/marked")) != 1 {
+		t.Errorf("%d after %d attempts", got.Code, len(server.Requests(testdaemon.Pods+"/marked")))
 	}
 }
 
@@ -375,25 +375,25 @@ func TestARevocationIsNotOutrun(t *testing.T) {
 					t.Errorf("the watch went on: %s", text)
 				}
 			case "a request":
-				if got := p.Do(http.MethodGet, relay.Pods+"/p", ""); got.Code != http.StatusUnauthorized {
+				if got := p.Do(http.MethodGet, testdaemon.Pods+"/p", ""); got.Code != http.StatusUnauthorized {
 					t.Errorf("%d %s", got.Code, got.Body)
 				}
-				p.Do(http.MethodGet, relay.Pods+"/p", "") // has the host probed
+				p.Do(http.MethodGet, testdaemon.Pods+"/p", "") // has the host probed
 			}
 			if first != "a watch" {
 				awaitHost(p, used, "MISCONFIGURED", "revoked")
 			}
-			if got := p.Do(http.MethodGet, relay.Pods+"/p", ""); got.Code != http.StatusUnauthorized || !strings.Contains(got.Body, used.id) {
+			if got := p.Do(http.MethodGet, testdaemon.Pods+"/p", ""); got.Code != http.StatusUnauthorized || !strings.Contains(got.Body, used.id) {
 				t.Errorf("%d %s, want a 401 that names %s", got.Code, got.Body, used.id)
 			}
-			if n := spare.Received(relay.Pods+"*") + spare.Received(widgets); n != 0 {
+			if n := spare.Received(testdaemon.Pods+"*") + spare.Received(widgets); n != 0 {
 				t.Errorf("%d requests went through the other host", n)
 			}
 
 			if err := used.Daemon.Unrevoke("alice"); err != nil {
 				t.Fatal(err)
 			}
-			p.Await("the revocation is lifted", func() bool { return p.Do(http.MethodGet, relay.Pods+"/p", "").Code == http.StatusOK })
+			p.Await("the revocation is lifted", func() bool { return p.Do(http.MethodGet, testdaemon.Pods+"/p", "").Code == http.StatusOK })
 		})
 	}
 }
@@ -405,7 +405,7 @@ func TestTheEndOfAGrantIsNotOutrun(t *testing.T) {
 	a, b := s.plan("a", 1), s.plan("b", 1)
 	grants := func(h *bastion, body string) {
 		t.Helper()
-		if got := h.Do(http.MethodPost, proxy.GrantsPath, body, "Authorization", "Bearer "+relay.AliceToken); got.Code != http.StatusOK {
+		if got := h.Do(http.MethodPost, proxy.GrantsPath, body, "Authorization", "Bearer "+testdaemon.AliceToken); got.Code != http.StatusOK {
 			t.Fatalf("%s: %d %s", body, got.Code, got.Body)
 		}
 	}

@@ -29,7 +29,7 @@ import (
 	"github.com/kuberelay/kuberelay/gossip"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/port"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 	"github.com/kuberelay/kuberelay/proxy/filter"
 )
 
@@ -49,7 +49,7 @@ type service struct {
 
 // bastion is one host of a service.
 type bastion struct {
-	*relay.Relay
+	*testdaemon.Relay
 	id       string // host:port of its listener
 	config   *config.Configuration
 	replicas []*fakeapi.Replica // of widgets
@@ -73,23 +73,23 @@ var serviceKey = gossip.NewKey()
 // plan makes the API servers and the configuration of a host. Its client alice may get and create
 // pods and watch widgets, and nothing else: no list, no discovery, no /readyz.
 func (s *service) plan(name string, servers int) *bastion {
-	b := &bastion{Relay: &relay.Relay{}, id: port.Reserve(s.t)}
+	b := &bastion{Relay: &testdaemon.Relay{}, id: port.Reserve(s.t)}
 	for range servers {
 		api := fakeapi.New(s.t, fakeapi.Options{CA: s.cluster})
-		api.Handle(relay.Pods+"*", fakeapi.Text(200, name))
+		api.Handle(testdaemon.Pods+"*", fakeapi.Text(200, name))
 		api.Handle("/apis/apiregistration.k8s.io/v1/apiservices",
 			fakeapi.Text(200, `{"kind":"APIServiceList","items":[{"spec":{"group":"example.org","version":"v1"}}]}`))
 		b.Servers, b.replicas = append(b.Servers, api), append(b.replicas, s.history.Serve(api, widgets))
 	}
-	cfg := relay.Configuration(b.Servers)
+	cfg := testdaemon.Configuration(b.Servers)
 	cfg.Clusters[0].HealthCheck.Interval = 200 * time.Millisecond
-	cfg.Credentials = []auth.CredentialConfig{{Name: "broker", TokenFile: s.file(relay.BrokerToken)}}
+	cfg.Credentials = []auth.CredentialConfig{{Name: "broker", TokenFile: s.file(testdaemon.BrokerToken)}}
 	cfg.Policies = []policy.Config{{Name: "little", Rules: []policy.Rule{
 		{Verbs: []string{"get", "create"}, APIGroups: []string{""}, Resources: []string{"pods"}},
 		{Verbs: []string{"watch"}, APIGroups: []string{"example.org"}, Resources: []string{"widgets"}},
 	}}}
 	cfg.Clients = []config.Client{{
-		Name: "alice", Match: []identify.Match{relay.TokenMatch(relay.AliceToken), {Certificate: &identify.CertificateMatch{CommonName: "alice"}}},
+		Name: "alice", Match: []identify.Match{testdaemon.TokenMatch(testdaemon.AliceToken), {Certificate: &identify.CertificateMatch{CommonName: "alice"}}},
 		Grants: []config.Grant{{Cluster: "test", Credential: "broker", Policy: "little"}},
 	}}
 	l := &cfg.Listeners[0]
@@ -110,7 +110,7 @@ func (s *service) certificate(ca *fakeapi.CA) *config.ListenerTLS {
 	return &config.ListenerTLS{CertFile: s.file(string(cert)), KeyFile: s.file(string(key)), ClientCAFile: s.file(string(s.ca.PEM))}
 }
 
-func (s *service) run(cfg *config.Configuration, servers []*fakeapi.Server, cache string) *relay.Relay {
+func (s *service) run(cfg *config.Configuration, servers []*fakeapi.Server, cache string) *testdaemon.Relay {
 	s.t.Helper()
 	core, logs := observer.New(zap.InfoLevel)
 	d, err := daemon.New(cfg, daemon.Options{
@@ -120,7 +120,7 @@ func (s *service) run(cfg *config.Configuration, servers []*fakeapi.Server, cach
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	r := relay.Of(s.t, d, servers, logs)
+	r := testdaemon.Of(s.t, d, servers, logs)
 	s.t.Cleanup(func() { kill(r) })
 	if err := d.Start(s.t.Context()); err != nil {
 		s.t.Fatal(err)
@@ -139,7 +139,7 @@ func (s *service) start(b *bastion) *bastion {
 		b.AwaitState(i, "READY")
 	}
 	if s.seed == "" && b.config.Gossip.Enabled() {
-		relay.AwaitStatus(s.t, b.Daemon, "the first host has an address", func(st admin.Status) bool {
+		testdaemon.AwaitStatus(s.t, b.Daemon, "the first host has an address", func(st admin.Status) bool {
 			if len(st.Peers) > 0 {
 				s.seed = st.Peers[0].Address
 			}
@@ -159,7 +159,7 @@ func (s *service) isolated(name string, servers int) *bastion {
 }
 
 // kill stops a daemon without a word to its clients, and cuts their requests.
-func kill(r *relay.Relay) {
+func kill(r *testdaemon.Relay) {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
 	_ = r.Daemon.Stop(ctx) // the error is that requests were cut
@@ -175,12 +175,12 @@ type laptop struct {
 
 func (s *service) laptop(first *bastion, seeds ...*bastion) *laptop {
 	return &laptop{seeds: seeds, cache: s.t.TempDir(), edit: func(*config.Cluster) {}, kubeconfig: rest.Config{
-		Host: "https://" + first.id, BearerToken: relay.AliceToken, TLSClientConfig: rest.TLSClientConfig{CAData: s.ca.PEM},
+		Host: "https://" + first.id, BearerToken: testdaemon.AliceToken, TLSClientConfig: rest.TLSClientConfig{CAData: s.ca.PEM},
 	}}
 }
 
 // proxy starts kuberelay proxy with its default flags, but for the port and the server's path.
-func (s *service) proxy(l *laptop) *relay.Relay {
+func (s *service) proxy(l *laptop) *testdaemon.Relay {
 	s.t.Helper()
 	flags := config.DefaultProxyFlags()
 	flags.Port, flags.AppendServerPath, flags.AdminAddress = 0, true, "127.0.0.1:0"
@@ -206,9 +206,9 @@ func (s *service) proxy(l *laptop) *relay.Relay {
 func rarely(c *config.Cluster) { c.HealthCheck.Interval, c.Hedge.Budget = time.Hour, 0 }
 
 // awaitHosts waits until a proxy's upstreams are these hosts, and all are READY.
-func awaitHosts(p *relay.Relay, want ...*bastion) {
+func awaitHosts(p *testdaemon.Relay, want ...*bastion) {
 	p.T.Helper()
-	relay.AwaitStatus(p.T, p.Daemon, strconv.Itoa(len(want))+" hosts are READY", func(s admin.Status) bool {
+	testdaemon.AwaitStatus(p.T, p.Daemon, strconv.Itoa(len(want))+" hosts are READY", func(s admin.Status) bool {
 		return len(s.Clusters) == 1 && len(s.Clusters[0].Upstreams) == len(want) && !slices.ContainsFunc(want, func(b *bastion) bool { return !shows(s, b, "READY", "") })
 	})
 }
@@ -219,19 +219,19 @@ func shows(s admin.Status, b *bastion, state, reason string) bool {
 	})
 }
 
-func awaitHost(p *relay.Relay, b *bastion, state, reason string) {
+func awaitHost(p *testdaemon.Relay, b *bastion, state, reason string) {
 	p.T.Helper()
-	relay.AwaitStatus(p.T, p.Daemon, b.id+" is "+state+": "+reason, func(s admin.Status) bool { return shows(s, b, state, reason) })
+	testdaemon.AwaitStatus(p.T, p.Daemon, b.id+" is "+state+": "+reason, func(s admin.Status) bool { return shows(s, b, state, reason) })
 }
 
 // served returns the name of the host that serves a proxy's request.
-func served(p *relay.Relay, method string) string {
+func served(p *testdaemon.Relay, method string) string {
 	p.T.Helper()
 	body := ""
 	if method == http.MethodPost {
 		body = "{}"
 	}
-	got := p.Do(method, relay.Pods+"/p", body)
+	got := p.Do(method, testdaemon.Pods+"/p", body)
 	if got.Code != http.StatusOK {
 		p.T.Fatalf("%s: %d %s %v", method, got.Code, got.Body, got.Err)
 	}
@@ -239,7 +239,7 @@ func served(p *relay.Relay, method string) string {
 }
 
 // inUse returns the one of the hosts a and b that a proxy sends its requests to, and the other.
-func inUse(p *relay.Relay, a, b *bastion) (used, spare *bastion) {
+func inUse(p *testdaemon.Relay, a, b *bastion) (used, spare *bastion) {
 	p.T.Helper()
 	if served(p, http.MethodPost) == "a" { // a read may be hedged
 		return a, b
@@ -247,12 +247,12 @@ func inUse(p *relay.Relay, a, b *bastion) (used, spare *bastion) {
 	return b, a
 }
 
-func (b *bastion) ask(path string, headers ...string) relay.Reply {
-	return b.Do(http.MethodGet, path, "", append(headers, "Authorization", "Bearer "+relay.AliceToken)...)
+func (b *bastion) ask(path string, headers ...string) testdaemon.Reply {
+	return b.Do(http.MethodGet, path, "", append(headers, "Authorization", "Bearer "+testdaemon.AliceToken)...)
 }
 
 // watchWidgets opens a watch. next makes a widget, and fails unless that is the watch's next event.
-func (s *service) watchWidgets(p *relay.Relay) (next func(name string), rest func() string) {
+func (s *service) watchWidgets(p *testdaemon.Relay) (next func(name string), rest func() string) {
 	s.t.Helper()
 	ctx, cancel := context.WithTimeout(s.t.Context(), time.Minute)
 	s.t.Cleanup(cancel)

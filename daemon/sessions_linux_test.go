@@ -8,7 +8,7 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 // TestWhoeverIsRevokedCannotReadRecordings: the system's user daemon has logged in, and uses sudo.
@@ -19,7 +19,7 @@ func TestWhoeverIsRevokedCannotReadRecordings(t *testing.T) {
 		t.Fatal(err)
 	}
 	uid, _ := strconv.ParseUint(u.Uid, 10, 32)
-	r := relay.StartShared(t, 1, func(r *relay.Shared, c *config.Configuration) {
+	r := testdaemon.StartShared(t, 1, func(r *testdaemon.Shared, c *config.Configuration) {
 		c.Admin.ControlSocket, c.Recording.Directory = r.Path("control"), r.Path("sessions")
 		c.Clients = append(c.Clients, config.Client{Name: "robot", Match: []identify.Match{{UnixUser: "daemon"}}})
 	})

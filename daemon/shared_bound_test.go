@@ -12,7 +12,7 @@ import (
 	"github.com/kuberelay/kuberelay/daemon"
 	"github.com/kuberelay/kuberelay/internal/net/listen"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 	"github.com/kuberelay/kuberelay/proxy/filter"
 )
 
@@ -43,7 +43,7 @@ func wantNeedsTLS(t *testing.T, what string, err error) {
 // TLS on a socket that other machines can reach.
 func TestSharedInheritedSocketNeedsTLS(t *testing.T) {
 	t.Parallel()
-	cfg := relay.Configuration(relay.Servers(t, 1))
+	cfg := testdaemon.Configuration(testdaemon.Servers(t, 1))
 	d, err := daemon.New(cfg, daemon.Options{Inherited: onNetwork(t, cfg)})
 	if err != nil {
 		t.Fatal(err)
@@ -56,11 +56,11 @@ func TestSharedInheritedSocketNeedsTLS(t *testing.T) {
 // listener on a socket that other machines can reach.
 func TestSharedReloadKeepsTLSOnTheNetwork(t *testing.T) {
 	t.Parallel()
-	r := &relay.Shared{CA: fakeapi.NewCA(t), Dir: t.TempDir(), T: t}
+	r := &testdaemon.Shared{CA: fakeapi.NewCA(t), Dir: t.TempDir(), T: t}
 	cert, key := r.CA.ServerCertificate(t)
 	r.File("tls.crt", string(cert))
 	r.File("tls.key", string(key))
-	plain := relay.Configuration(relay.Servers(t, 1))
+	plain := testdaemon.Configuration(testdaemon.Servers(t, 1))
 	plain.Log = config.LogConfig{Level: "debug", Format: "json"}
 	inherited := onNetwork(t, plain)
 	secure := *plain

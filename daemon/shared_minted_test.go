@@ -9,7 +9,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 // TestSharedMintedTokenExpires: nothing new comes with an expired token of
@@ -21,54 +21,54 @@ func TestSharedMintedTokenExpires(t *testing.T) {
 	for name, c := range map[string]struct {
 		reason string
 		others []string // whom it ends, too
-		cut    func(*relay.Shared)
+		cut    func(*testdaemon.Shared)
 	}{
-		"revoked": {reason: "revoked", cut: func(r *relay.Shared) {
+		"revoked": {reason: "revoked", cut: func(r *testdaemon.Shared) {
 			if cut, err := r.Daemon.Revoke("local", time.Time{}, "left"); err != nil || cut != 2 {
 				r.T.Errorf("revoked: %d cut, %v; want 2", cut, err)
 			}
 		}},
-		"client removed": {reason: "removed", cut: func(r *relay.Shared) {
+		"client removed": {reason: "removed", cut: func(r *testdaemon.Shared) {
 			r.Reload(func(cfg *config.Configuration) {
 				cfg.Clients = slices.DeleteFunc(cfg.Clients, func(c config.Client) bool { return c.Name == "local" })
 			})
 		}},
-		"uid given to another": {reason: "removed", cut: func(r *relay.Shared) {
+		"uid given to another": {reason: "removed", cut: func(r *testdaemon.Shared) {
 			r.Reload(func(cfg *config.Configuration) {
-				relay.ClientOf(cfg, "bob").Match = relay.ClientOf(cfg, "local").Match
-				relay.ClientOf(cfg, "local").Match = []identify.Match{relay.TokenMatch("another")}
+				testdaemon.ClientOf(cfg, "bob").Match = testdaemon.ClientOf(cfg, "local").Match
+				testdaemon.ClientOf(cfg, "local").Match = []identify.Match{testdaemon.TokenMatch("another")}
 			})
 		}},
-		"grant removed": {reason: "removed", cut: func(r *relay.Shared) {
-			r.Reload(func(cfg *config.Configuration) { relay.ClientOf(cfg, "local").Grants[0].Cluster = "other" })
+		"grant removed": {reason: "removed", cut: func(r *testdaemon.Shared) {
+			r.Reload(func(cfg *config.Configuration) { testdaemon.ClientOf(cfg, "local").Grants[0].Cluster = "other" })
 		}},
-		"policy narrowed": {reason: "policy", cut: func(r *relay.Shared) {
+		"policy narrowed": {reason: "policy", cut: func(r *testdaemon.Shared) {
 			r.Reload(func(cfg *config.Configuration) {
 				cfg.Policies[1].Rules[0].Resources = []string{"services"}
-				relay.ClientOf(cfg, "local").Grants[0].Policy = "read-only"
+				testdaemon.ClientOf(cfg, "local").Grants[0].Policy = "read-only"
 			})
 		}},
-		"method no longer accepted": {reason: "removed", others: []string{"alice"}, cut: func(r *relay.Shared) {
+		"method no longer accepted": {reason: "removed", others: []string{"alice"}, cut: func(r *testdaemon.Shared) {
 			r.Reload(func(cfg *config.Configuration) { cfg.Listeners[0].Identify = []identify.Method{identify.OIDC} })
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			var until time.Time // of a configured token
-			r := relay.StartShared(t, 1, func(_ *relay.Shared, cfg *config.Configuration) {
-				relay.ClientOf(cfg, "carol").Match[0].Expires = until
+			r := testdaemon.StartShared(t, 1, func(_ *testdaemon.Shared, cfg *config.Configuration) {
+				testdaemon.ClientOf(cfg, "carol").Match[0].Expires = until
 			})
-			watched := r.Servers[0].Watch(relay.Pods, fakeapi.Text(200, "fine"))
-			r.Handle("GET "+relay.PodExec, fakeapi.Upgrade(relay.Greeting))
+			watched := r.Servers[0].Watch(testdaemon.Pods, fakeapi.Text(200, "fine"))
+			r.Handle("GET "+testdaemon.PodExec, fakeapi.Upgrade(testdaemon.Greeting))
 			minted, expires := r.Daemon.Mint("local", uint32(os.Getuid()), -time.Minute)
 			r.Daemon.SetClock(func() time.Time { return expires.Add(-time.Hour) })
 			r.Reload(func(*config.Configuration) {})
-			local, alice, carol := r.Open(minted), r.Open(relay.AliceToken), r.Open(relay.CarolToken)
+			local, alice, carol := r.Open(minted), r.Open(testdaemon.AliceToken), r.Open(testdaemon.CarolToken)
 			until = expires
 			r.Daemon.SetClock(time.Now)
 			r.Reload(func(*config.Configuration) {})
 			carol.WantEnd() // so the streams have been checked
-			goOn := func(o relay.OpenStreams) {
+			goOn := func(o testdaemon.OpenStreams) {
 				t.Helper()
 				o.Watch.WantOpen(func() { watched.Send("ADDED", map[string]any{}) })
 				const frame = "\x82\x05hello" // whole, so that a close frame may follow
@@ -76,7 +76,7 @@ func TestSharedMintedTokenExpires(t *testing.T) {
 				o.Tunnel.Expect(frame)
 			}
 			goOn(local)
-			if got := r.Ask(t, "GET "+relay.Pods+" HTTP/1.1\nHost: localhost\n"+relay.MarkHeader+": expired"+relay.Bearer(minted)); got.Code != 401 {
+			if got := r.Ask(t, "GET "+testdaemon.Pods+" HTTP/1.1\nHost: localhost\n"+testdaemon.MarkHeader+": expired"+testdaemon.Bearer(minted)); got.Code != 401 {
 				t.Errorf("with the expired token: answer %d %s", got.Code, got.Body)
 			}
 			if arrived := r.Arrived("expired"); len(arrived) != 0 {

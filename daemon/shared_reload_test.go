@@ -13,14 +13,14 @@ import (
 	"github.com/kuberelay/kuberelay/auth/policy"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 // pointAt gives a cluster another kubeconfig, which leads to s.
 func pointAt(c *config.Cluster, s *fakeapi.Server) {
 	c.Kubeconfig.Path = "/another"
 	c.Connection.Load = func() (*rest.Config, error) {
-		return &rest.Config{Host: s.URL, BearerToken: relay.Token, TLSClientConfig: rest.TLSClientConfig{CAData: s.CAPEM}}, nil
+		return &rest.Config{Host: s.URL, BearerToken: testdaemon.Token, TLSClientConfig: rest.TLSClientConfig{CAData: s.CAPEM}}, nil
 	}
 }
 
@@ -28,14 +28,14 @@ func pointAt(c *config.Cluster, s *fakeapi.Server) {
 // everything else changing, while streams are open.
 func TestSharedReloadLeavesTheUnchangedAlone(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1)
-	watched := r.Servers[0].Watch(relay.Pods, nil)
-	r.Handle("GET "+relay.PodExec, fakeapi.Upgrade(relay.Greeting))
-	alice := r.Open(relay.AliceToken)
+	r := testdaemon.StartShared(t, 1)
+	watched := r.Servers[0].Watch(testdaemon.Pods, nil)
+	r.Handle("GET "+testdaemon.PodExec, fakeapi.Upgrade(testdaemon.Greeting))
+	alice := r.Open(testdaemon.AliceToken)
 	for n := range 5 {
 		r.Reload(func(cfg *config.Configuration) {
-			relay.ClientOf(cfg, "bob").Match[0] = relay.TokenMatch(fmt.Sprint("bob", n))
-			relay.ClientOf(cfg, "alice").Limits.MaxWatches = n + 1
+			testdaemon.ClientOf(cfg, "bob").Match[0] = testdaemon.TokenMatch(fmt.Sprint("bob", n))
+			testdaemon.ClientOf(cfg, "alice").Limits.MaxWatches = n + 1
 			cfg.Policies[1].Rules[0].Verbs = []string{"get"}
 			cfg.Policies[0].Rules = append(cfg.Policies[0].Rules, policy.Rule{Verbs: []string{"get"}, NonResourceURLs: []string{fmt.Sprint("/", n)}})
 			cfg.Clients = slices.DeleteFunc(cfg.Clients, func(c config.Client) bool { return c.Name == "dave" && n%2 == 0 })
@@ -50,7 +50,7 @@ func TestSharedReloadLeavesTheUnchangedAlone(t *testing.T) {
 	}
 	alice.Watch.WantOpen(func() { watched.Send("ADDED", map[string]any{}) })
 	alice.Tunnel.Echoes()
-	if got := r.Ask(t, "GET "+relay.Pods+"/p HTTP/1.1\nHost: localhost"+relay.Bearer(relay.AliceToken)); got.Code == 401 || got.Code == 403 {
+	if got := r.Ask(t, "GET "+testdaemon.Pods+"/p HTTP/1.1\nHost: localhost"+testdaemon.Bearer(testdaemon.AliceToken)); got.Code == 401 || got.Code == 403 {
 		t.Errorf("after a bad reload: %d", got.Code)
 	}
 }
@@ -59,8 +59,8 @@ func TestSharedReloadLeavesTheUnchangedAlone(t *testing.T) {
 // opened with certificates of the previous authority ends.
 func TestSharedReloadOfTheClientAuthorityCuts(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1)
-	r.Servers[0].Watch(relay.Pods, nil)
+	r := testdaemon.StartShared(t, 1)
+	r.Servers[0].Watch(testdaemon.Pods, nil)
 	_, watch := r.WatchWith(r.Certificate("alice"))
 	r.File("other-clients.crt", string(fakeapi.NewCA(t).PEM))
 	r.Reload(func(cfg *config.Configuration) { cfg.Listeners[1].TLS.ClientCAFile = r.Path("other-clients.crt") })
@@ -74,8 +74,8 @@ func TestSharedReloadOfTheClientAuthorityCuts(t *testing.T) {
 // valid by itself, does not make up for it.
 func TestSharedAStaleCertificateIsRefusedBesideAToken(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1)
-	get := relay.Lines("GET " + relay.Pods + " HTTP/1.1\nHost: localhost")
+	r := testdaemon.StartShared(t, 1)
+	get := testdaemon.Lines("GET " + testdaemon.Pods + " HTTP/1.1\nHost: localhost")
 	w := r.Connect("tls", r.Certificate("alice"))
 	w.Send(get)
 	if got := w.Receive("GET"); got.Code != 200 {
@@ -83,13 +83,13 @@ func TestSharedAStaleCertificateIsRefusedBesideAToken(t *testing.T) {
 	}
 	r.File("other-clients.crt", string(fakeapi.NewCA(t).PEM))
 	r.Reload(func(cfg *config.Configuration) { cfg.Listeners[1].TLS.ClientCAFile = r.Path("other-clients.crt") })
-	before := r.Received("GET " + relay.Pods)
-	w.Send(relay.Lines("GET " + relay.Pods + " HTTP/1.1\nHost: localhost" + relay.Bearer(relay.BobToken)))
+	before := r.Received("GET " + testdaemon.Pods)
+	w.Send(testdaemon.Lines("GET " + testdaemon.Pods + " HTTP/1.1\nHost: localhost" + testdaemon.Bearer(testdaemon.BobToken)))
 	if got := w.Receive("GET"); got.Code != 401 || !strings.Contains(got.Body, "connect again") {
 		t.Errorf("with a stale certificate and a token: %d %s, want 401 and what to do", got.Code, got.Body)
 	}
 	w.Ended()
-	if n := r.Received("GET "+relay.Pods) - before; n != 0 {
+	if n := r.Received("GET "+testdaemon.Pods) - before; n != 0 {
 		t.Errorf("%d requests reached the API server", n)
 	}
 }
@@ -99,7 +99,7 @@ func TestSharedAStaleCertificateIsRefusedBesideAToken(t *testing.T) {
 // the previous one is.
 func TestSharedReloadWithoutAnAuditFileSaysWhatItDid(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1)
+	r := testdaemon.StartShared(t, 1)
 	if err := os.Remove(r.Path("audit")); err != nil {
 		t.Fatal(err)
 	}
@@ -107,7 +107,7 @@ func TestSharedReloadWithoutAnAuditFileSaysWhatItDid(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.Reload(func(cfg *config.Configuration) { cfg.Clients = cfg.Clients[1:] })
-	if got := r.Ask(t, "GET "+relay.Pods+" HTTP/1.1\nHost: localhost"+relay.Bearer(relay.AliceToken)); got.Code != 401 {
+	if got := r.Ask(t, "GET "+testdaemon.Pods+" HTTP/1.1\nHost: localhost"+testdaemon.Bearer(testdaemon.AliceToken)); got.Code != 401 {
 		t.Errorf("the client that was removed: answer %d, want 401", got.Code)
 	}
 	if n := r.Logs.FilterMessageSnippet("keeping the previous configuration").Len(); n != 0 {

@@ -9,12 +9,12 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 func TestSharedReloadSaysWhatChanged(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1)
+	r := testdaemon.StartShared(t, 1)
 	name := r.Base().Clusters[0].Name
 	r.Loads(func() (*config.Configuration, error) {
 		cfg := r.Base()
@@ -30,7 +30,7 @@ func TestSharedReloadSaysWhatChanged(t *testing.T) {
 
 func TestSharedReloadNamesServersAndWhatWaitsForARestart(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1)
+	r := testdaemon.StartShared(t, 1)
 	name, state := r.Base().Clusters[0].Name, r.Path("another-state")
 	r.Loads(func() (*config.Configuration, error) {
 		cfg := r.Base()
@@ -57,12 +57,12 @@ func TestSharedReloadNamesServersAndWhatWaitsForARestart(t *testing.T) {
 // cluster. They do not end for an operator's drain, which nobody has asked for.
 func TestSharedReplacedClusterEndsItsWatchesForTheReload(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 2)
+	r := testdaemon.StartShared(t, 2)
 	for _, s := range r.Servers {
-		s.Watch(relay.Pods, fakeapi.Text(200, "fine"))
+		s.Watch(testdaemon.Pods, fakeapi.Text(200, "fine"))
 	}
-	r.Handle("GET "+relay.PodExec, fakeapi.Upgrade(relay.Greeting))
-	alice := r.Open(relay.AliceToken)
+	r.Handle("GET "+testdaemon.PodExec, fakeapi.Upgrade(testdaemon.Greeting))
+	alice := r.Open(testdaemon.AliceToken)
 	r.Reload(func(cfg *config.Configuration) { pointAt(&cfg.Clusters[0], r.Other) })
 	alice.Watch.WantEnd()
 	alice.Tunnel.Echoes() // what has no end of its own gets the grace time

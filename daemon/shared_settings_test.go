@@ -16,25 +16,25 @@ import (
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 // spread is what alice has open: a watch and a tunnel at each server.
 type spread struct {
-	*relay.Shared
+	*testdaemon.Shared
 	watched []*fakeapi.Watch
-	open    []relay.OpenStreams
+	open    []testdaemon.OpenStreams
 }
 
 // startSpread runs a daemon that uses any of its servers for any request.
-func startSpread(t *testing.T, n int, edit ...func(*relay.Shared, *config.Configuration)) *spread {
-	s := &spread{Shared: relay.StartShared(t, n, append(edit, func(_ *relay.Shared, cfg *config.Configuration) {
+func startSpread(t *testing.T, n int, edit ...func(*testdaemon.Shared, *config.Configuration)) *spread {
+	s := &spread{Shared: testdaemon.StartShared(t, n, append(edit, func(_ *testdaemon.Shared, cfg *config.Configuration) {
 		cfg.Clusters[0].Balancer.Policy = balancer.PolicyRandom
-		relay.EndingStreams(cfg)
-	})...), open: make([]relay.OpenStreams, n)}
-	s.Handle("GET "+relay.PodExec, fakeapi.Upgrade(relay.Greeting))
+		testdaemon.EndingStreams(cfg)
+	})...), open: make([]testdaemon.OpenStreams, n)}
+	s.Handle("GET "+testdaemon.PodExec, fakeapi.Upgrade(testdaemon.Greeting))
 	for _, server := range s.Servers {
-		s.watched = append(s.watched, server.Watch(relay.Pods, fakeapi.Text(200, "fine")))
+		s.watched = append(s.watched, server.Watch(testdaemon.Pods, fakeapi.Text(200, "fine")))
 	}
 	s.spread()
 	return s
@@ -45,9 +45,11 @@ func (s *spread) spread() {
 	s.T.Helper()
 	clear(s.open)
 	for range 50 * len(s.open) {
-		s.at("GET "+relay.Pods, func(o *relay.OpenStreams) { o.Watch = s.Watch(relay.AliceToken) })
-		s.at("GET "+relay.PodExec, func(o *relay.OpenStreams) { o.Tunnel = s.TunnelTo(relay.AliceToken, relay.PodExec, relay.WebSocket) })
-		if !slices.ContainsFunc(s.open, func(o relay.OpenStreams) bool { return o.Watch == nil || o.Tunnel == nil }) {
+		s.at("GET "+testdaemon.Pods, func(o *testdaemon.OpenStreams) { o.Watch = s.Watch(testdaemon.AliceToken) })
+		s.at("GET "+testdaemon.PodExec, func(o *testdaemon.OpenStreams) {
+			o.Tunnel = s.TunnelTo(testdaemon.AliceToken, testdaemon.PodExec, testdaemon.WebSocket)
+		})
+		if !slices.ContainsFunc(s.open, func(o testdaemon.OpenStreams) bool { return o.Watch == nil || o.Tunnel == nil }) {
 			return
 		}
 	}
@@ -55,8 +57,8 @@ func (s *spread) spread() {
 }
 
 // at notes what a request opens at the server that it reaches.
-func (s *spread) at(pattern string, request func(*relay.OpenStreams)) {
-	var opened relay.OpenStreams
+func (s *spread) at(pattern string, request func(*testdaemon.OpenStreams)) {
+	var opened testdaemon.OpenStreams
 	before := make([]int, len(s.Servers))
 	for i, server := range s.Servers {
 		before[i] = len(server.Requests(pattern))
@@ -148,13 +150,13 @@ func TestSharedReloadOfAClustersSettingsEndsNothing(t *testing.T) {
 // end at once, so that their clients begin new ones, and its tunnels after the grace time.
 func TestSharedRemovedServerEndsItsOwnStreams(t *testing.T) {
 	// Not parallel: it has to use the tunnel within the grace time.
-	r := startSpread(t, 3, func(_ *relay.Shared, cfg *config.Configuration) { cfg.Grace = 2 * time.Second })
+	r := startSpread(t, 3, func(_ *testdaemon.Shared, cfg *config.Configuration) { cfg.Grace = 2 * time.Second })
 	r.Reload(func(cfg *config.Configuration) { cfg.Clusters[0].Servers = cfg.Clusters[0].Servers[:1] })
 	r.open[2].Watch.WantEnd()
 	r.open[2].Tunnel.Echoes()
 	r.wantOpen(0, 1)
 	r.open[2].Tunnel.Rest() // fails when it stays open
-	r.AwaitEvent("ResponseComplete", func(e relay.Event) bool {
+	r.AwaitEvent("ResponseComplete", func(e testdaemon.Event) bool {
 		return e.Annotations["kuberelay/close-reason"] == "reload" && e.Annotations["kuberelay/upstream"] == r.Servers[2].Addr
 	})
 	r.wantOpen(0, 1)
@@ -164,7 +166,7 @@ func TestSharedRemovedServerEndsItsOwnStreams(t *testing.T) {
 // one that has the server: what is open there has nothing to do with the removal.
 func TestSharedServerOfAReplacedCluster(t *testing.T) {
 	t.Parallel()
-	r := startSpread(t, 2, func(_ *relay.Shared, cfg *config.Configuration) { cfg.Grace = 2 * time.Second })
+	r := startSpread(t, 2, func(_ *testdaemon.Shared, cfg *config.Configuration) { cfg.Grace = 2 * time.Second })
 	before := r.open[0].Tunnel // keeps the previous cluster for the grace time
 	r.Reload(func(cfg *config.Configuration) { cfg.Clusters[0].Servers = nil })
 	r.Reload(func(cfg *config.Configuration) { pointAt(&cfg.Clusters[0], r.Servers[0]) })
@@ -177,7 +179,7 @@ func TestSharedServerOfAReplacedCluster(t *testing.T) {
 // and go and everything else of the cluster changes.
 func TestSharedReloadsFailNoRequest(t *testing.T) {
 	// Not parallel: its load would starve the other tests.
-	r := relay.StartShared(t, 3)
+	r := testdaemon.StartShared(t, 3)
 	const reloads = 50
 	var written atomic.Int64
 	var writers sync.WaitGroup
@@ -190,7 +192,7 @@ func TestSharedReloadsFailNoRequest(t *testing.T) {
 					return
 				default:
 				}
-				if err := write(r, []string{relay.AliceToken, relay.CarolToken}[n%2], fmt.Sprintf("%d-%d", n, i)); err != nil {
+				if err := write(r, []string{testdaemon.AliceToken, testdaemon.CarolToken}[n%2], fmt.Sprintf("%d-%d", n, i)); err != nil {
 					t.Errorf("request %d of client %d: %v", i, n, err)
 					return
 				}
@@ -216,14 +218,14 @@ func TestSharedReloadsFailNoRequest(t *testing.T) {
 	}
 	close(done)
 	writers.Wait()
-	if got := r.Received("POST " + relay.Pods); int64(got) < written.Load() || written.Load() < 8*reloads {
+	if got := r.Received("POST " + testdaemon.Pods); int64(got) < written.Load() || written.Load() < 8*reloads {
 		t.Errorf("%d written, %d arrived", written.Load(), got)
 	}
 }
 
 // write makes a request that is never sent again once a server has it.
-func write(r *relay.Shared, token, body string) error {
-	req, err := http.NewRequestWithContext(r.T.Context(), http.MethodPost, r.URL+relay.Pods, strings.NewReader(body))
+func write(r *testdaemon.Shared, token, body string) error {
+	req, err := http.NewRequestWithContext(r.T.Context(), http.MethodPost, r.URL+testdaemon.Pods, strings.NewReader(body))
 	if err != nil {
 		return err
 	}
@@ -244,21 +246,21 @@ func write(r *relay.Shared, token, body string) error {
 // removed: that is the operator's doing, and not for want of a credential of the client's.
 func TestSharedRequestsAtARemovedServer(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 2, func(_ *relay.Shared, cfg *config.Configuration) {
+	r := testdaemon.StartShared(t, 2, func(_ *testdaemon.Shared, cfg *config.Configuration) {
 		cfg.Grace = 100 * time.Millisecond
 		cfg.Listeners = append(cfg.Listeners, config.DefaultListener("single", "127.0.0.1:0", "test"))
 	})
 	if err := r.Daemon.Drain("test", r.Servers[0].Addr, true); err != nil {
 		t.Fatal(err)
 	}
-	r.Handle("POST "+relay.Pods, fakeapi.Never())
+	r.Handle("POST "+testdaemon.Pods, fakeapi.Never())
 	shared, single := r.Connect("proxy"), r.Connect("single")
-	shared.Send(relay.Lines("POST " + relay.Pods + " HTTP/1.1\nHost: localhost\nContent-Length: 0" + relay.Bearer(relay.AliceToken)))
-	single.Send(relay.Lines("POST " + relay.Pods + " HTTP/1.1\nHost: localhost\nContent-Length: 0"))
-	r.Await("both requests", func() bool { return r.Received("POST "+relay.Pods) == 2 })
+	shared.Send(testdaemon.Lines("POST " + testdaemon.Pods + " HTTP/1.1\nHost: localhost\nContent-Length: 0" + testdaemon.Bearer(testdaemon.AliceToken)))
+	single.Send(testdaemon.Lines("POST " + testdaemon.Pods + " HTTP/1.1\nHost: localhost\nContent-Length: 0"))
+	r.Await("both requests", func() bool { return r.Received("POST "+testdaemon.Pods) == 2 })
 	r.Reload(func(cfg *config.Configuration) { cfg.Clusters[0].Servers = nil })
-	for name, w := range map[string]*relay.Wire{"shared": shared, "single": single} {
-		status := relay.WantStatus(t, w.Receive("POST"), http.StatusBadGateway, metav1.StatusReasonInternalError)
+	for name, w := range map[string]*testdaemon.Wire{"shared": shared, "single": single} {
+		status := testdaemon.WantStatus(t, w.Receive("POST"), http.StatusBadGateway, metav1.StatusReasonInternalError)
 		if !strings.Contains(status.Message, "API server was removed") {
 			t.Errorf("%s: %s", name, status.Message)
 		}

@@ -6,7 +6,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 // singleListener is a listener that knows no clients and lets exec pass.
@@ -21,12 +21,12 @@ func singleListener(name string) config.Listener {
 func TestListenerThatBecomesSharedEndsItsTunnels(t *testing.T) {
 	t.Parallel()
 	single := true
-	r := relay.StartShared(t, 1, func(_ *relay.Shared, cfg *config.Configuration) {
+	r := testdaemon.StartShared(t, 1, func(_ *testdaemon.Shared, cfg *config.Configuration) {
 		if single {
 			cfg.Listeners[0] = singleListener("proxy")
 		}
 	})
-	r.Handle("GET "+relay.PodExec, fakeapi.Upgrade(relay.Greeting))
+	r.Handle("GET "+testdaemon.PodExec, fakeapi.Upgrade(testdaemon.Greeting))
 	tunnel := r.AnonymousTunnel("proxy")
 	single = false
 	r.Reload(func(*config.Configuration) {})
@@ -38,17 +38,17 @@ func TestListenerThatBecomesSharedEndsItsTunnels(t *testing.T) {
 func TestListenerThatBecomesSharedEndsWhatIsHeld(t *testing.T) {
 	t.Parallel()
 	single := true
-	r := relay.StartShared(t, 1, func(_ *relay.Shared, cfg *config.Configuration) {
+	r := testdaemon.StartShared(t, 1, func(_ *testdaemon.Shared, cfg *config.Configuration) {
 		cfg.Clusters[0].Balancer.Retry.HoldWhenAllDown = time.Minute
 		if single {
 			cfg.Listeners[0] = singleListener("proxy")
 		}
 	})
-	r.Handle("GET "+relay.PodExec, fakeapi.Upgrade(relay.Greeting))
+	r.Handle("GET "+testdaemon.PodExec, fakeapi.Upgrade(testdaemon.Greeting))
 	r.Servers[0].Down()
 	r.AwaitState(0, "DOWN")
 	w := r.Connect("proxy")
-	w.Send(relay.Lines("GET " + relay.PodExec + " HTTP/1.1\nHost: localhost\n" + relay.MarkHeader + ": held" + relay.WebSocket))
+	w.Send(testdaemon.Lines("GET " + testdaemon.PodExec + " HTTP/1.1\nHost: localhost\n" + testdaemon.MarkHeader + ": held" + testdaemon.WebSocket))
 	r.Await("it is held", func() bool { return r.Daemon.Status().InFlight.Upgrades == 1 })
 	single = false
 	r.Reload(func(*config.Configuration) {})
@@ -65,15 +65,15 @@ func TestListenerThatBecomesSharedEndsWhatIsHeld(t *testing.T) {
 func TestListenerThatIsRemovedEndsItsTunnels(t *testing.T) {
 	t.Parallel()
 	single := true
-	r := relay.StartShared(t, 1, func(_ *relay.Shared, cfg *config.Configuration) {
+	r := testdaemon.StartShared(t, 1, func(_ *testdaemon.Shared, cfg *config.Configuration) {
 		cfg.Grace = 500 * time.Millisecond
 		if single {
 			cfg.Listeners = append(cfg.Listeners, singleListener("single"))
 		}
 	})
-	r.Handle("GET "+relay.PodExec, fakeapi.Upgrade(relay.Greeting))
-	watched := r.Servers[0].Watch(relay.Pods, nil)
-	tunnel, watch := r.AnonymousTunnel("single"), r.Watch(relay.AliceToken)
+	r.Handle("GET "+testdaemon.PodExec, fakeapi.Upgrade(testdaemon.Greeting))
+	watched := r.Servers[0].Watch(testdaemon.Pods, nil)
+	tunnel, watch := r.AnonymousTunnel("single"), r.Watch(testdaemon.AliceToken)
 	single = false
 	r.Reload(func(*config.Configuration) {})
 	tunnel.Rest() // fails when it stays open
@@ -86,11 +86,11 @@ func TestListenerThatIsRemovedEndsItsTunnels(t *testing.T) {
 func TestClusterThatIsReplacedEndsItsTunnels(t *testing.T) {
 	t.Parallel()
 	second := fakeapi.New(t, fakeapi.Options{UID: "second"})
-	r := relay.StartShared(t, 1, func(_ *relay.Shared, cfg *config.Configuration) {
+	r := testdaemon.StartShared(t, 1, func(_ *testdaemon.Shared, cfg *config.Configuration) {
 		cfg.Listeners = append(cfg.Listeners, singleListener("single"))
 	})
-	r.Handle("GET "+relay.PodExec, fakeapi.Upgrade(relay.Greeting))
-	tunnels := []*relay.Wire{r.TunnelTo(relay.AliceToken, relay.PodExec, relay.WebSocket), r.AnonymousTunnel("single")}
+	r.Handle("GET "+testdaemon.PodExec, fakeapi.Upgrade(testdaemon.Greeting))
+	tunnels := []*testdaemon.Wire{r.TunnelTo(testdaemon.AliceToken, testdaemon.PodExec, testdaemon.WebSocket), r.AnonymousTunnel("single")}
 	r.Reload(func(cfg *config.Configuration) {
 		cfg.Grace = 500 * time.Millisecond
 		pointAt(&cfg.Clusters[0], second)

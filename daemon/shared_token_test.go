@@ -9,7 +9,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 // tokenRequest answers a service account's TokenRequest.
@@ -26,7 +26,7 @@ func useServiceAccount(cfg *config.Configuration) {
 	cfg.Credentials = append(cfg.Credentials, auth.CredentialConfig{Name: "sa", ServiceAccountToken: &auth.ServiceAccountToken{
 		Credential: "other", Cluster: "other", Namespace: "n", ServiceAccount: "s",
 	}})
-	relay.ClientOf(cfg, "alice").Grants[1].Credential = "sa"
+	testdaemon.ClientOf(cfg, "alice").Grants[1].Credential = "sa"
 }
 
 const serviceAccountToken = "/api/v1/namespaces/n/serviceaccounts/s/token"
@@ -48,15 +48,15 @@ func wantNoneOfTheFirst(t *testing.T, s *fakeapi.Server) {
 func TestSharedServiceAccountTokenStaysInItsCluster(t *testing.T) {
 	t.Parallel()
 	second := fakeapi.New(t, fakeapi.Options{UID: "second"})
-	second.Handle("GET "+relay.Pods, fakeapi.Text(200, "fine"))
-	r := relay.StartShared(t, 1, func(_ *relay.Shared, cfg *config.Configuration) { useServiceAccount(cfg) })
+	second.Handle("GET "+testdaemon.Pods, fakeapi.Text(200, "fine"))
+	r := testdaemon.StartShared(t, 1, func(_ *testdaemon.Shared, cfg *config.Configuration) { useServiceAccount(cfg) })
 	r.Other.RequireToken()
 	r.Other.Handle("POST "+serviceAccountToken, tokenRequest("first-clusters-token"))
-	if got := r.Ask(t, "GET /clusters/other"+relay.Pods+" HTTP/1.1\nHost: localhost"+relay.Bearer(relay.AliceToken)); got.Code != 200 {
+	if got := r.Ask(t, "GET /clusters/other"+testdaemon.Pods+" HTTP/1.1\nHost: localhost"+testdaemon.Bearer(testdaemon.AliceToken)); got.Code != 200 {
 		t.Fatal(got.Code, got.Body)
 	}
 	r.Reload(func(cfg *config.Configuration) { pointAt(&cfg.Clusters[1], second) })
-	r.Ask(t, "GET /clusters/other"+relay.Pods+" HTTP/1.1\nHost: localhost"+relay.Bearer(relay.AliceToken))
+	r.Ask(t, "GET /clusters/other"+testdaemon.Pods+" HTTP/1.1\nHost: localhost"+testdaemon.Bearer(testdaemon.AliceToken))
 	wantNoneOfTheFirst(t, second)
 }
 
@@ -66,12 +66,12 @@ func TestSharedServiceAccountTokenStaysInItsCluster(t *testing.T) {
 func TestSharedServiceAccountTokenStaysWithItsKubeconfig(t *testing.T) {
 	t.Parallel()
 	second := fakeapi.New(t, fakeapi.Options{UID: "second"})
-	second.Handle("GET "+relay.Pods, fakeapi.Text(200, "fine"))
+	second.Handle("GET "+testdaemon.Pods, fakeapi.Text(200, "fine"))
 	second.Handle("POST "+serviceAccountToken, tokenRequest("second-clusters-token"))
 	var path string
-	r := relay.StartShared(t, 1, func(r *relay.Shared, cfg *config.Configuration) {
+	r := testdaemon.StartShared(t, 1, func(r *testdaemon.Shared, cfg *config.Configuration) {
 		if path == "" {
-			path = r.Other.Kubeconfig(relay.Token)
+			path = r.Other.Kubeconfig(testdaemon.Token)
 		}
 		cfg.Clusters[1].Kubeconfig = auth.KubeconfigRef{Path: path}
 		cfg.Clusters[1].Connection = config.KubeconfigConnection(cfg.Clusters[1].Kubeconfig)
@@ -80,16 +80,16 @@ func TestSharedServiceAccountTokenStaysWithItsKubeconfig(t *testing.T) {
 	r.Other.RequireToken()
 	r.Other.Handle("POST "+serviceAccountToken, tokenRequest("first-clusters-token"))
 	ask := func() {
-		r.Ask(t, "GET /clusters/other"+relay.Pods+" HTTP/1.1\nHost: localhost"+relay.Bearer(relay.AliceToken))
+		r.Ask(t, "GET /clusters/other"+testdaemon.Pods+" HTTP/1.1\nHost: localhost"+testdaemon.Bearer(testdaemon.AliceToken))
 	}
 	ask()
-	raw, err := os.ReadFile(second.Kubeconfig(relay.Token))
+	raw, err := os.ReadFile(second.Kubeconfig(testdaemon.Token))
 	if err != nil {
 		t.Fatal(err)
 	}
 	if err := os.WriteFile(path, raw, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	r.Await("the second cluster is called", func() bool { ask(); return len(second.Requests("GET "+relay.Pods)) > 0 })
+	r.Await("the second cluster is called", func() bool { ask(); return len(second.Requests("GET "+testdaemon.Pods)) > 0 })
 	wantNoneOfTheFirst(t, second)
 }

@@ -10,11 +10,11 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth/limit"
 	"github.com/kuberelay/kuberelay/daemon"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 // sharing starts three hosts that share the limits of the clients alice and bob.
-func sharing(t *testing.T, limits limit.Config) (h *hosts, all []*relay.Relay) {
+func sharing(t *testing.T, limits limit.Config) (h *hosts, all []*testdaemon.Relay) {
 	t.Helper()
 	h = newHosts(t, 1)
 	for _, name := range []string{"a", "b", "c"} {
@@ -24,7 +24,7 @@ func sharing(t *testing.T, limits limit.Config) (h *hosts, all []*relay.Relay) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		r := &relay.Relay{T: t, Servers: h.servers, Client: http.DefaultClient, Daemon: d}
+		r := &testdaemon.Relay{T: t, Servers: h.servers, Client: http.DefaultClient, Daemon: d}
 		t.Cleanup(func() { h.stop(r) })
 		if err := d.Start(t.Context()); err != nil {
 			t.Fatal(err)
@@ -40,9 +40,9 @@ func sharing(t *testing.T, limits limit.Config) (h *hosts, all []*relay.Relay) {
 }
 
 // refusalOfWatch opens a watch, and returns the body of the answer if that is a 429.
-func refusalOfWatch(r *relay.Relay, client string) string {
+func refusalOfWatch(r *testdaemon.Relay, client string) string {
 	r.T.Helper()
-	resp, body := r.Watch(r.T.Context(), relay.Pods+"?watch=true", "Authorization", "Bearer token-of-"+client)
+	resp, body := r.Watch(r.T.Context(), testdaemon.Pods+"?watch=true", "Authorization", "Bearer token-of-"+client)
 	if resp.StatusCode == http.StatusOK {
 		return ""
 	}
@@ -54,7 +54,7 @@ func refusalOfWatch(r *relay.Relay, client string) string {
 	return string(text)
 }
 
-func openWatches(r *relay.Relay, client string, n int) {
+func openWatches(r *testdaemon.Relay, client string, n int) {
 	r.T.Helper()
 	for i := range n {
 		if refusal := refusalOfWatch(r, client); refusal != "" {
@@ -102,21 +102,21 @@ func TestSharedLimitsCountTheRequestsOfOtherHosts(t *testing.T) {
 	a, b := all[0], all[1]
 	const sent = `kuberelay_gossip_messages_sent_total{type="usage"}`
 	for range 9 {
-		if got := code(a, relay.Pods, "token-of-alice"); got != http.StatusOK {
+		if got := code(a, testdaemon.Pods, "token-of-alice"); got != http.StatusOK {
 			t.Fatalf("within the burst: %d", got)
 		}
 	}
 	openWatches(a, "alice", 1) // the tenth request; a reports an open watch in every round
 	// b's own reports tell its rounds.
 	openWatches(b, "bob", 1)
-	for _, r := range []*relay.Relay{a, b} {
+	for _, r := range []*testdaemon.Relay{a, b} {
 		before := r.Metric(sent)
 		r.Await("three more rounds, each to two peers", func() bool { return r.Metric(sent) >= before+3*2 })
 	}
 	if refusal := refusalOfWatch(b, "alice"); !strings.Contains(refusal, "requests a second") || !strings.Contains(refusal, "the service's") {
 		t.Errorf("alice's first request on b: %q", refusal)
 	}
-	if got := code(b, relay.Pods, "token-of-bob"); got != http.StatusOK {
+	if got := code(b, testdaemon.Pods, "token-of-bob"); got != http.StatusOK {
 		t.Errorf("bob on b: %d", got)
 	}
 }

@@ -10,7 +10,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 // slow answers nothing, not even probes, until a gate opens.
@@ -48,7 +48,7 @@ func TestSlowAPIServersStayInUse(t *testing.T) {
 	// Not parallel: probes have to connect within a second.
 	// On a busy machine, connecting may take longer than quickProbes waits, which is a
 	// reason for DOWN.
-	r := relay.Start(t, relay.Servers(t, 3), quickProbes, relay.NoticeHungServers)
+	r := testdaemon.Start(t, testdaemon.Servers(t, 3), quickProbes, testdaemon.NoticeHungServers)
 	var all slow
 	r.Handle("/*", &all)
 	open := all.close()
@@ -94,14 +94,14 @@ func TestSlowAPIServersStayInUse(t *testing.T) {
 // connections, until another one is back.
 func TestAHungLastResortIsLeft(t *testing.T) {
 	// Not parallel: probes have to pass within 250 ms.
-	r := relay.Start(t, relay.Servers(t, 2), quickProbes)
+	r := testdaemon.Start(t, testdaemon.Servers(t, 2), quickProbes)
 	r.Handle("GET /api/v1/pods", fakeapi.Text(200, "fine"))
 	r.Servers[1].Down()
 	r.AwaitState(1, "DOWN")
 	r.Servers[0].SetFault(fakeapi.Freeze)
 	defer r.Servers[0].SetFault(fakeapi.NoFault)
 	r.AwaitState(0, "DEGRADED")
-	answer := make(chan relay.Reply, 1)
+	answer := make(chan testdaemon.Reply, 1)
 	go func() { answer <- r.Do("GET", "/api/v1/pods", "") }()
 	r.AwaitInFlight(1)
 	r.Servers[1].Up()

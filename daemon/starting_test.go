@@ -12,15 +12,15 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/daemon"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 // The control socket and the admin server answer before the start has ended. The race detector
 // judges the calls beside it.
 func TestADaemonThatStartsCanBeAskedButNotReloaded(t *testing.T) {
 	t.Parallel()
-	servers := relay.Servers(t, 2)
-	cfg := relay.Configuration(servers)
+	servers := testdaemon.Servers(t, 2)
+	cfg := testdaemon.Configuration(servers)
 	impatient, cancel := context.WithCancel(t.Context())
 	cancel()
 	var d *daemon.Daemon
@@ -36,7 +36,7 @@ func TestADaemonThatStartsCanBeAskedButNotReloaded(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	relay.Of(t, d, servers, logs)
+	testdaemon.Of(t, d, servers, logs)
 	var beside sync.WaitGroup
 	beside.Go(func() { d.Addr("proxy") })
 	beside.Go(func() { d.Status() })

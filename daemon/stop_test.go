@@ -10,14 +10,14 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 // TestStopLeavesNoConnection stops a daemon with a client whose request was
 // refused and who has not sent its whole body.
 func TestStopLeavesNoConnection(t *testing.T) {
 	t.Parallel()
-	r := relay.Start(t, relay.Servers(t, 1))
+	r := testdaemon.Start(t, testdaemon.Servers(t, 1))
 	c := r.Dial(t)
 	c.Send("POST /api/v1/namespaces/x/pods/p/exec HTTP/1.1\r\nHost: evil.example.org\r\nContent-Length: 100\r\n\r\nhalf")
 	r.AwaitMetric("kuberelay_denied_total", "1")
@@ -39,7 +39,7 @@ func TestStopLeavesNoConnection(t *testing.T) {
 // bounds the start alone.
 func TestAdminServesAsLongAsTheDaemon(t *testing.T) {
 	t.Parallel()
-	d := relay.NewDaemon(t, relay.Configuration([]*fakeapi.Server{fakeapi.New(t, fakeapi.Options{})}))
+	d := testdaemon.NewDaemon(t, testdaemon.Configuration([]*fakeapi.Server{fakeapi.New(t, fakeapi.Options{})}))
 	ctx, cancel := context.WithCancel(t.Context())
 	if err := d.Start(ctx); err != nil {
 		t.Fatal(err)
@@ -50,7 +50,7 @@ func TestAdminServesAsLongAsTheDaemon(t *testing.T) {
 		if err != nil {
 			t.Fatalf("after the start's context has ended: %v", err)
 		}
-		if body := relay.ReadAll(t, resp); body != "ok\n" {
+		if body := testdaemon.ReadAll(t, resp); body != "ok\n" {
 			t.Fatalf("healthz: %q", body)
 		}
 	}
@@ -60,7 +60,7 @@ func TestAdminServesAsLongAsTheDaemon(t *testing.T) {
 // was accepted and who asks only then.
 func TestStopAnswersWhoIsConnected(t *testing.T) {
 	t.Parallel()
-	r := relay.Start(t, relay.Servers(t, 1))
+	r := testdaemon.Start(t, testdaemon.Servers(t, 1))
 	begun, released := make(chan struct{}), make(chan struct{})
 	release := sync.OnceFunc(func() { close(released) })
 	t.Cleanup(release)
@@ -98,9 +98,9 @@ func TestStopAnswersWhoIsConnected(t *testing.T) {
 // TestGraceTimeCutsWhatIsLeft stops the daemon with a request that never ends.
 func TestGraceTimeCutsWhatIsLeft(t *testing.T) {
 	t.Parallel()
-	r := relay.Start(t, relay.Servers(t, 1))
+	r := testdaemon.Start(t, testdaemon.Servers(t, 1))
 	r.Handle("GET /api/v1/pods", fakeapi.Never())
-	answered := make(chan relay.Reply, 1)
+	answered := make(chan testdaemon.Reply, 1)
 	go func() { answered <- r.Do("GET", "/api/v1/pods", "") }()
 	r.Servers[0].Await("GET /api/v1/pods", 1)
 	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)

@@ -8,7 +8,7 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/gossip"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 func TestTheStatusShowsTrafficAndAdvertisedURLs(t *testing.T) {
@@ -17,7 +17,7 @@ func TestTheStatusShowsTrafficAndAdvertisedURLs(t *testing.T) {
 	if err := os.WriteFile(key, []byte(gossip.NewKey()), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	r := relay.StartShared(t, 1, func(_ *relay.Shared, cfg *config.Configuration) {
+	r := testdaemon.StartShared(t, 1, func(_ *testdaemon.Shared, cfg *config.Configuration) {
 		cfg.Listeners[1].AdvertiseURL = own
 		cfg.Gossip = gossip.Config{BindAddress: "127.0.0.1:0", NodeName: "first", SecretKeyFiles: []string{key}}
 	})
@@ -34,13 +34,13 @@ func TestTheStatusShowsTrafficAndAdvertisedURLs(t *testing.T) {
 	if err := peer.Advertise(map[string]string{"tls": other}); err != nil {
 		t.Fatal(err)
 	}
-	relay.AwaitStatus(t, r.Daemon, "both URLs are shown", func(s admin.Status) bool {
+	testdaemon.AwaitStatus(t, r.Daemon, "both URLs are shown", func(s admin.Status) bool {
 		return s.Listeners[1].AdvertiseURL == own && len(s.Peers) == 2 && s.Peers[1].Services["tls"] == other
 	})
-	if err := r.Get(relay.Pods, relay.AliceToken); err != nil {
+	if err := r.Get(testdaemon.Pods, testdaemon.AliceToken); err != nil {
 		t.Fatal(err)
 	}
-	relay.AwaitStatus(t, r.Daemon, "the request is in the history", func(s admin.Status) bool {
+	testdaemon.AwaitStatus(t, r.Daemon, "the request is in the history", func(s admin.Status) bool {
 		return s.Traffic != nil && slices.Max(s.Traffic.Requests) == 1 && slices.Max(s.Traffic.Errors) == 0
 	})
 }

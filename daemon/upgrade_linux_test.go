@@ -19,8 +19,8 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/gossip"
-	"github.com/kuberelay/kuberelay/internal/daemon/decision"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/decision"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 // released has files of kuberelay v0.1.0.
@@ -130,8 +130,8 @@ func TestAStateFileOfAnEarlierReleaseOpensWhole(t *testing.T) {
 			wantNothingLost(t, cfg.StateFile, state)
 			synctest.Test(t, func(t *testing.T) {
 				<-time.After(time.Until(state.Recorded) + time.Minute) // the simulated time of the upgrade
-				d := relay.NewDaemon(t, cfg)
-				defer relay.Stop(t, d)
+				d := testdaemon.NewDaemon(t, cfg)
+				defer testdaemon.Stop(t, d)
 				if diff := cmp.Diff(want, decisionsOf(d.Status())); diff != "" {
 					t.Errorf("(-want +got):\n%s", diff)
 				}

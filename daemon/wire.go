@@ -16,13 +16,13 @@ import (
 	"github.com/kuberelay/kuberelay/auth/source"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/gossip"
+	"github.com/kuberelay/kuberelay/internal/daemon/cluster"
 	"github.com/kuberelay/kuberelay/internal/daemon/enforce"
 	"github.com/kuberelay/kuberelay/internal/daemon/faults"
 	"github.com/kuberelay/kuberelay/internal/daemon/frontend"
 	"github.com/kuberelay/kuberelay/internal/daemon/lock"
+	"github.com/kuberelay/kuberelay/internal/daemon/observe"
 	"github.com/kuberelay/kuberelay/internal/daemon/peering"
-	"github.com/kuberelay/kuberelay/internal/daemon/recorder"
-	"github.com/kuberelay/kuberelay/internal/daemon/upstreams"
 	"github.com/kuberelay/kuberelay/internal/net/peercred"
 	"github.com/kuberelay/kuberelay/internal/passthrough"
 	"github.com/kuberelay/kuberelay/internal/recording"
@@ -67,7 +67,7 @@ func newDaemon(o Options) *Daemon {
 	d.reloads.Store(&reloadState{loaded: time.Now(), hash: hashFile(o.ConfigFile)})
 	d.faults = &faults.Reporter{Log: d.log, Metrics: d.metrics, Pulse: &d.pulse, Event: d.events.Add}
 	d.passed = passthrough.NewMetrics(d.metrics.Registry())
-	d.shells = recording.New(d.log.Named("recording"), func(n recording.Notice) { recorder.Recordings(d.access.Load().Audit, n) })
+	d.shells = recording.New(d.log.Named("recording"), func(n recording.Notice) { observe.Recordings(d.access.Load().Audit, n) })
 	d.metrics.Registry().MustRegister(d.shells)
 	d.metrics.Stalled(d.faults.Stalled)
 	d.metrics.Connections(func() map[string]admin.Connections { return connectionsOf(d.current.Load(), d.admin) })
@@ -147,8 +147,8 @@ func (w wiring) newControl(path string) (*control, error) {
 		},
 		NameOfToken: func(text string) string { return d.access.Load().Directory.NameOfToken(text) },
 		Scrub:       func(text string) string { return d.access.Load().Directory.Scrub(text) },
-		Intended:    func(o admin.Operated) error { return recorder.Intent(d.access.Load().Audit, o) },
-		Operated:    func(o admin.Operated) { recorder.Operation(d.access.Load().Audit, o) },
+		Intended:    func(o admin.Operated) error { return observe.Intent(d.access.Load().Audit, o) },
+		Operated:    func(o admin.Operated) { observe.Operation(d.access.Load().Audit, o) },
 		PeerUID: func(c net.Conn) (uint32, bool) {
 			p := peercred.Of(c)
 			return p.UID, p.Known
@@ -160,12 +160,12 @@ func (w wiring) newControl(path string) (*control, error) {
 	return &control{path: path, log: d.log, server: server, failed: d.fail}, nil
 }
 
-func (w wiring) newCluster(c config.Cluster) (*upstreams.Cluster, error) {
+func (w wiring) newCluster(c config.Cluster) (*cluster.Cluster, error) {
 	d, name := w.d, c.Name
-	var made *upstreams.Cluster // before it starts, there are no requests
+	var made *cluster.Cluster // before it starts, there are no requests
 	at := func(upstream string) flight.Match { return flight.AtUpstream(made.Route(), upstream) }
-	c.Connection.Load = w.pinned(c, func() string { return upstreams.Report(made).UID })
-	made, err := upstreams.New(upstreams.Options{
+	c.Connection.Load = w.pinned(c, func() string { return cluster.Report(made).UID })
+	made, err := cluster.New(cluster.Options{
 		Config: c, Log: d.log, Metrics: d.metrics, Version: d.options.Version,
 		Credential: w.ownCredential(name),
 		Drained:    d.store.Drained(name),
@@ -173,7 +173,7 @@ func (w wiring) newCluster(c config.Cluster) (*upstreams.Cluster, error) {
 		Directory:   d.options.CacheDirectory,
 		HealthPulse: d.pulse.Of(stuckHealth + name),
 		StatusPulse: d.pulse.Of(stuckStatus).Beat("cluster " + name),
-		Hooks: upstreams.Hooks{
+		Hooks: cluster.Hooks{
 			Event:       d.events.Add,
 			Changed:     d.enforcer.UpdatePeers,
 			Reconnected: func() { d.current.Load().dropTokensOf(name) },
@@ -241,7 +241,7 @@ func (w wiring) newService(g *generation, c config.Listener, at *frontend.Listen
 	if c.Mode.Passes() {
 		return w.newPassthrough(g, c), nil
 	}
-	record := recorder.NewRequests(c.Name, d.metrics, d.log, g.config.Log.AccessLog)
+	record := observe.NewRequests(c.Name, d.metrics, d.log, g.config.Log.AccessLog)
 	o := proxy.Options{
 		Listener: c.Name, Cluster: cluster.Route(), Registry: &d.registry, Owner: at, Now: func() *proxy.Handler {
 			now, _ := at.Handler().(*proxy.Handler)

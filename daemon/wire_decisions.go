@@ -4,11 +4,11 @@ import (
 	"net/http"
 
 	"github.com/kuberelay/kuberelay/admin"
-	"github.com/kuberelay/kuberelay/internal/daemon/decision"
 	"github.com/kuberelay/kuberelay/internal/daemon/enforce"
 	"github.com/kuberelay/kuberelay/internal/daemon/grant"
 	"github.com/kuberelay/kuberelay/internal/daemon/revocation"
-	"github.com/kuberelay/kuberelay/internal/daemon/webhook"
+	"github.com/kuberelay/kuberelay/internal/decision"
+	"github.com/kuberelay/kuberelay/internal/webhook"
 )
 
 // connectDecisions opens the state file, and makes the parts that decide and enforce drains,

@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/daemon/cluster"
 	"github.com/kuberelay/kuberelay/internal/daemon/peering"
-	"github.com/kuberelay/kuberelay/internal/daemon/upstreams"
-	"github.com/kuberelay/kuberelay/internal/kube/hosts"
+	"github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/proxy"
 )
 
@@ -27,11 +27,11 @@ func (w wiring) addHosts(s *proxy.SharedOptions, c config.Listener) {
 }
 
 // report answers a client's probe of a cluster; "": one that the client cannot use.
-func (w wiring) report(cluster string) (r hosts.Report) {
+func (w wiring) report(name string) (r hosts.Report) {
 	d, g := w.d, w.d.current.Load()
 	d.notice.Probed()
-	if c := g.cluster(cluster); c != nil {
-		r = upstreams.Report(c)
+	if c := g.cluster(name); c != nil {
+		r = cluster.Report(c)
 	}
 	switch {
 	case d.stopping.Load():

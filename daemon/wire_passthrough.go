@@ -4,8 +4,8 @@ import (
 	"cmp"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/daemon/cluster"
 	"github.com/kuberelay/kuberelay/internal/daemon/frontend"
-	"github.com/kuberelay/kuberelay/internal/daemon/upstreams"
 	"github.com/kuberelay/kuberelay/internal/passthrough"
 )
 
@@ -13,7 +13,7 @@ import (
 func (w wiring) newPassthrough(g *generation, c config.Listener) *frontend.Service {
 	w.d.passed.Prepare(c.Name)
 	return frontend.Passing(c, &passthrough.Settings{
-		Listener: c.Name, Connect: c.Mode == config.Connect, Cluster: upstreams.Passthrough(g.cluster(c.Cluster)),
+		Listener: c.Name, Connect: c.Mode == config.Connect, Cluster: cluster.Passthrough(g.cluster(c.Cluster)),
 		Allowed: c.Allowed(), PerAddress: cmp.Or(c.MaxConnectionsPerAddress, config.DefaultMaxConnectionsPerAddress),
 		KeepAlive:  c.KeepAlive,
 		DrainLimit: g.config.Grace / 2, // a busy connection never pauses, and must not make a stop fail

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/gossip"
-	"github.com/kuberelay/kuberelay/internal/daemon/upstreams"
+	"github.com/kuberelay/kuberelay/internal/daemon/cluster"
 	"github.com/kuberelay/kuberelay/internal/http/h1"
 	"github.com/kuberelay/kuberelay/internal/net/listen"
 	"github.com/kuberelay/kuberelay/internal/relay"
@@ -20,8 +20,8 @@ func (w wiring) newRelay(c gossip.Config) (*relay.Relay, error) {
 	d := w.d
 	o := relay.Options{
 		Log: d.log.Named("relay"), Registerer: d.metrics.Registry(), Dialer: *h1.NewDialer(), Dial: d.options.Dial,
-		Find: func(cluster, server string) (relay.Connect, relay.Refusal) {
-			return upstreams.Offer(d.current.Load().cluster(cluster), server)
+		Find: func(name, server string) (relay.Connect, relay.Refusal) {
+			return cluster.Offer(d.current.Load().cluster(name), server)
 		},
 		Clusters: func() (names []string) {
 			for _, c := range d.current.Load().clusters {
@@ -35,12 +35,12 @@ func (w wiring) newRelay(c gossip.Config) (*relay.Relay, error) {
 }
 
 // throughPeers is a cluster's way to its servers through peers; nil without a relay.
-func (w wiring) throughPeers() *upstreams.Relay {
+func (w wiring) throughPeers() *cluster.Relay {
 	d := w.d
 	if d.relay == nil {
 		return nil
 	}
-	return &upstreams.Relay{
+	return &cluster.Relay{
 		Dial: d.relay.Dial,
 		Peers: func(key string) (peers []relay.Peer) {
 			for _, p := range d.peers.Relays(key) {

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kuberelay/kuberelay/internal/kube/hosts"
+	"github.com/kuberelay/kuberelay/internal/hosts"
 )
 
 const maxProbeBody = 64 << 10

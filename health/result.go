@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/kuberelay/kuberelay/internal/kube/hosts"
+	"github.com/kuberelay/kuberelay/internal/hosts"
 )
 
 // ResultKind classifies a sample: what a probe found, or what the data path saw.

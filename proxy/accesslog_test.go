@@ -5,14 +5,14 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 // TestAccessLogNamesTheListener wants it in the line of a request that passes
 // and in that of one that is refused.
 func TestAccessLogNamesTheListener(t *testing.T) {
 	t.Parallel()
-	r := relay.Start(t, relay.Servers(t, 1), func(cfg *config.Configuration) { cfg.Log.AccessLog = true })
+	r := testdaemon.Start(t, testdaemon.Servers(t, 1), func(cfg *config.Configuration) { cfg.Log.AccessLog = true })
 	r.Handle("GET /api/v1/pods", fakeapi.Text(200, "fine"))
 	r.Do("GET", "/api/v1/pods", "")
 	r.Do("TRACE", "/api/v1/pods", "")
@@ -28,7 +28,7 @@ func TestAccessLogNamesTheListener(t *testing.T) {
 
 func TestAnAttemptAtSmugglingIsLoggedAndCounted(t *testing.T) {
 	t.Parallel()
-	r := relay.Start(t, relay.Servers(t, 1), func(cfg *config.Configuration) { cfg.Log.AccessLog = true })
+	r := testdaemon.Start(t, testdaemon.Servers(t, 1), func(cfg *config.Configuration) { cfg.Log.AccessLog = true })
 	r.Ask(t, "POST /api HTTP/1.1\nHost: localhost\nContent-Length: 0\nTransfer-Encoding: chunked")
 	r.AwaitMetric(`kuberelay_denied_total{reason="malformed"}`, "1")
 	lines := r.Logs.FilterMessage("request refused").All()

@@ -10,15 +10,15 @@ import (
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 // TestSharedCanIIsToldTheNarrowerAnswer: bob may read pods of team-a, and the cluster allows
 // him everything.
 func TestSharedCanIIsToldTheNarrowerAnswer(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1, func(_ *relay.Shared, cfg *config.Configuration) {
-		relay.ClientOf(cfg, "bob").AllowImpersonation = auth.AllowedImpersonation{Users: []string{"eve", "system:serviceaccount:team-a:ci"}, Groups: []string{"pagers"}}
+	r := testdaemon.StartShared(t, 1, func(_ *testdaemon.Shared, cfg *config.Configuration) {
+		testdaemon.ClientOf(cfg, "bob").AllowImpersonation = auth.AllowedImpersonation{Users: []string{"eve", "system:serviceaccount:team-a:ci"}, Groups: []string{"pagers"}}
 	})
 	const path = "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews"
 	r.Handle("POST "+path, http.HandlerFunc(func(w http.ResponseWriter, request *http.Request) {
@@ -44,19 +44,19 @@ func TestSharedCanIIsToldTheNarrowerAnswer(t *testing.T) {
 	}
 	const all, json = "RBAC", "application/json"
 	for name, c := range map[string]struct{ token, spec, contentType, reason string }{
-		"what both allow":             {relay.BobToken, `{"resourceAttributes":{"verb":"get","resource":"pods","namespace":"team-a"}}`, json, all},
-		"another verb":                {relay.BobToken, `{"resourceAttributes":{"verb":"delete","resource":"pods","namespace":"team-a"}}`, json, `no rule of policy "read-only" allows delete on pods`},
-		"another namespace":           {relay.BobToken, `{"resourceAttributes":{"verb":"get","resource":"pods","namespace":"team-b"}}`, json, "no rule"},
-		"all namespaces":              {relay.BobToken, `{"resourceAttributes":{"verb":"list","resource":"pods"}}`, json, "no rule"},
-		"a shell":                     {relay.BobToken, `{"resourceAttributes":{"verb":"create","resource":"pods","subresource":"exec","namespace":"team-a"}}`, json, "no rule"},
-		"everything":                  {relay.BobToken, `{"resourceAttributes":{"verb":"*","group":"*","resource":"*"}}`, json, "no rule"},
-		"a path":                      {relay.BobToken, `{"nonResourceAttributes":{"verb":"get","path":"/metrics"}}`, json, "no rule"},
-		"a path that he may read":     {relay.BobToken, `{"nonResourceAttributes":{"verb":"get","path":"/version"}}`, json, all},
-		"a verb that RBAC alone has":  {relay.BobToken, `{"resourceAttributes":{"verb":"use","resource":"clusterroles","group":"rbac.authorization.k8s.io"}}`, json, all},
-		"everything, with all rights": {relay.AliceToken, `{"resourceAttributes":{"verb":"*","group":"*","resource":"*"}}`, json, all},
-		"nothing that can be read":    {relay.BobToken, `{"resourceAttributes":7}`, json, all},
-		"another encoding":            {relay.BobToken, `{"resourceAttributes":{"verb":"delete","resource":"pods"}}`, "application/cbor", all},
-		"a namespace of his":          {relay.BobToken, `{"resourceAttributes":{"verb":"get","resource":"namespaces","name":"team-b","namespace":"team-a"}}`, json, "no rule"},
+		"what both allow":             {testdaemon.BobToken, `{"resourceAttributes":{"verb":"get","resource":"pods","namespace":"team-a"}}`, json, all},
+		"another verb":                {testdaemon.BobToken, `{"resourceAttributes":{"verb":"delete","resource":"pods","namespace":"team-a"}}`, json, `no rule of policy "read-only" allows delete on pods`},
+		"another namespace":           {testdaemon.BobToken, `{"resourceAttributes":{"verb":"get","resource":"pods","namespace":"team-b"}}`, json, "no rule"},
+		"all namespaces":              {testdaemon.BobToken, `{"resourceAttributes":{"verb":"list","resource":"pods"}}`, json, "no rule"},
+		"a shell":                     {testdaemon.BobToken, `{"resourceAttributes":{"verb":"create","resource":"pods","subresource":"exec","namespace":"team-a"}}`, json, "no rule"},
+		"everything":                  {testdaemon.BobToken, `{"resourceAttributes":{"verb":"*","group":"*","resource":"*"}}`, json, "no rule"},
+		"a path":                      {testdaemon.BobToken, `{"nonResourceAttributes":{"verb":"get","path":"/metrics"}}`, json, "no rule"},
+		"a path that he may read":     {testdaemon.BobToken, `{"nonResourceAttributes":{"verb":"get","path":"/version"}}`, json, all},
+		"a verb that RBAC alone has":  {testdaemon.BobToken, `{"resourceAttributes":{"verb":"use","resource":"clusterroles","group":"rbac.authorization.k8s.io"}}`, json, all},
+		"everything, with all rights": {testdaemon.AliceToken, `{"resourceAttributes":{"verb":"*","group":"*","resource":"*"}}`, json, all},
+		"nothing that can be read":    {testdaemon.BobToken, `{"resourceAttributes":7}`, json, all},
+		"another encoding":            {testdaemon.BobToken, `{"resourceAttributes":{"verb":"delete","resource":"pods"}}`, "application/cbor", all},
+		"a namespace of his":          {testdaemon.BobToken, `{"resourceAttributes":{"verb":"get","resource":"namespaces","name":"team-b","namespace":"team-a"}}`, json, "no rule"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			code, allowed, reason := ask(c.token, c.spec, c.contentType)
@@ -76,7 +76,7 @@ func TestSharedCanIIsToldTheNarrowerAnswer(t *testing.T) {
 		`"resource":"serviceaccounts","namespace":"team-b","name":"ci"`: false,
 		`"resource":"uids","group":"authentication.k8s.io","name":"1"`:  false,
 	} {
-		code, allowed, reason := ask(relay.BobToken, `{"resourceAttributes":{"verb":"impersonate",`+spec+`}}`, json)
+		code, allowed, reason := ask(testdaemon.BobToken, `{"resourceAttributes":{"verb":"impersonate",`+spec+`}}`, json)
 		if code != 201 || allowed != want || !strings.Contains(reason, "kuberelay: the client's allowImpersonation") {
 			t.Errorf("impersonate %s: %d, allowed %v: %s", spec, code, allowed, reason)
 		}

@@ -10,23 +10,23 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 // unknownGroup is one that the fake API server does not list.
 const unknownGroup = "/apis/subresources.kubevirt.io/v1/namespaces/team-a/virtualmachineinstances/vm"
 
 func TestAnUpgradeOfAnUnknownGroupIsPassedOn(t *testing.T) {
-	r := relay.Start(t, relay.Servers(t, 1))
+	r := testdaemon.Start(t, testdaemon.Servers(t, 1))
 	r.Handle(unknownGroup+"/console", fakeapi.Upgrade(""))
-	if got := r.Ask(t, "GET "+unknownGroup+"/console HTTP/1.1\nHost: localhost"+relay.WebSocket+"\n\n"); got.Code != http.StatusSwitchingProtocols {
+	if got := r.Ask(t, "GET "+unknownGroup+"/console HTTP/1.1\nHost: localhost"+testdaemon.WebSocket+"\n\n"); got.Code != http.StatusSwitchingProtocols {
 		t.Errorf("got %+v, want 101", got)
 	}
 }
 
 // behindGateway starts a relay whose server's URL has a path.
-func behindGateway(t *testing.T, base string) *relay.Relay {
-	return relay.Start(t, relay.Servers(t, 1), func(cfg *config.Configuration) {
+func behindGateway(t *testing.T, base string) *testdaemon.Relay {
+	return testdaemon.Start(t, testdaemon.Servers(t, 1), func(cfg *config.Configuration) {
 		load := cfg.Clusters[0].Connection.Load
 		cfg.Clusters[0].Connection.Load = func() (*rest.Config, error) {
 			c, err := load()
@@ -53,7 +53,7 @@ func TestRequestsBelowTheServersPath(t *testing.T) {
 		"/k8s/clusters/c-2" + pod + "/exec":        403,
 		"/apis/a/..%2F.." + base + pod + "/exec":   403,
 	} {
-		if got := r.Ask(t, "GET "+path+" HTTP/1.1\nHost: localhost"+relay.WebSocket+"\n\n"); got.Code != want {
+		if got := r.Ask(t, "GET "+path+" HTTP/1.1\nHost: localhost"+testdaemon.WebSocket+"\n\n"); got.Code != want {
 			t.Errorf("%s: got %+v, want %d", path, got, want)
 		}
 	}
@@ -65,7 +65,7 @@ func TestAServersPathMayBeginLikeTheAPIs(t *testing.T) {
 	const path = base + "/api/v1/namespaces/default/pods/web/portforward"
 	r := behindGateway(t, base)
 	r.Handle(path, fakeapi.Upgrade(""))
-	if got := r.Ask(t, "GET "+path+" HTTP/1.1\nHost: localhost"+relay.WebSocket+"\n\n"); got.Code != http.StatusSwitchingProtocols {
+	if got := r.Ask(t, "GET "+path+" HTTP/1.1\nHost: localhost"+testdaemon.WebSocket+"\n\n"); got.Code != http.StatusSwitchingProtocols {
 		t.Errorf("got %+v, want 101", got)
 	}
 }
@@ -99,21 +99,21 @@ func TestOnlyTheAPIServersOwn401IsAboutTheCredential(t *testing.T) {
 		answer  http.Handler
 		refused bool // the API server refuses the credential as well
 	}{
-		"an admission webhook's":                  {relay.Pods, webhook, false},
+		"an admission webhook's":                  {testdaemon.Pods, webhook, false},
 		"an aggregated API's":                     {unknownGroup, fakeapi.Unauthorized(), false},
 		"a service's, in Kubernetes' words":       {service, fakeapi.Unauthorized(), false},
 		"the API server's, for an aggregated API": {unknownGroup, fakeapi.Unauthorized(), true},
 		"the API server's, for a service":         {service, fakeapi.Unauthorized(), true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := relay.StartShared(t, 1)
+			r := testdaemon.StartShared(t, 1)
 			r.Handle(c.path, c.answer)
 			want := http.StatusUnauthorized
 			if c.refused {
 				r.Handle("GET /api", fakeapi.Unauthorized())
 				want = http.StatusBadGateway
 			}
-			if got := r.Do("POST", c.path, "{}", "Authorization", "Bearer "+relay.AliceToken); got.Code != want || r.Received(c.path) != 1 {
+			if got := r.Do("POST", c.path, "{}", "Authorization", "Bearer "+testdaemon.AliceToken); got.Code != want || r.Received(c.path) != 1 {
 				t.Errorf("got %+v after %d attempts, want %d after one", got, r.Received(c.path), want)
 			}
 		})
@@ -122,7 +122,7 @@ func TestOnlyTheAPIServersOwn401IsAboutTheCredential(t *testing.T) {
 
 func TestRedirectsFromBehindTheAPIServer(t *testing.T) {
 	const service = "/api/v1/namespaces/team-a/services/web/proxy/"
-	r := relay.StartShared(t, 1)
+	r := testdaemon.StartShared(t, 1)
 	for _, c := range []struct{ path, location, want string }{
 		{unknownGroup, "https://storage.example/image", "https://storage.example/image"},
 		{service, "//login.example/?to=a", "//login.example/?to=a"},
@@ -130,7 +130,7 @@ func TestRedirectsFromBehindTheAPIServer(t *testing.T) {
 		{service, service + "ü b", service + "%C3%BC%20b"},
 	} {
 		r.Handle(c.path, fakeapi.Respond(http.StatusFound, "", "Location", c.location))
-		if got := r.Do("GET", c.path, "", "Authorization", "Bearer "+relay.AliceToken); got.Code != http.StatusFound || got.Header.Get("Location") != c.want {
+		if got := r.Do("GET", c.path, "", "Authorization", "Bearer "+testdaemon.AliceToken); got.Code != http.StatusFound || got.Header.Get("Location") != c.want {
 			t.Errorf("%s: got %+v, want 302 to %s", c.location, got, c.want)
 		}
 	}
@@ -139,7 +139,7 @@ func TestRedirectsFromBehindTheAPIServer(t *testing.T) {
 // An aggregated API's errors are not the API server's, also for a user who may not list
 // apiservices.
 func TestErrorsOfAnUnknownGroupAreHeldAgainstNoServer(t *testing.T) {
-	r := relay.Start(t, relay.Servers(t, 2))
+	r := testdaemon.Start(t, testdaemon.Servers(t, 2))
 	r.Handle(unknownGroup, fakeapi.Text(http.StatusServiceUnavailable, "error trying to reach service"))
 	for range 10 {
 		r.Do("GET", unknownGroup, "")
@@ -157,10 +157,10 @@ func TestWhatIsNotADryRunIsNotSentTwice(t *testing.T) {
 		"a deletion":                         {"DELETE", hedgedPath, "", 3},
 		"a deletion whose body has options":  {"DELETE", hedgedPath, `{"gracePeriodSeconds":0}`, 1},
 		"a subresource of an aggregated API": {"PUT", unknownGroup + "/restart", "{}", 1},
-		"a subresource of the API server's":  {"PUT", relay.Pods + "/a/status", "{}", 3},
+		"a subresource of the API server's":  {"PUT", testdaemon.Pods + "/a/status", "{}", 3},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := relay.Start(t, relay.Servers(t, 2))
+			r := testdaemon.Start(t, testdaemon.Servers(t, 2))
 			r.Handle(c.path, fakeapi.Hangup())
 			r.Servers[1-r.Bound()].Handle(c.path, fakeapi.Text(http.StatusOK, "{}"))
 			if r.Do(c.method, c.path+"?dryRun=All", c.body); r.Received(c.path) != c.attempts {

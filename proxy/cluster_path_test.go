@@ -6,7 +6,7 @@ import (
 
 	"k8s.io/client-go/rest"
 
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 // TestAServersPathThatNamesAClusterIsNeverDropped: a kuberelay host would serve the request from
@@ -20,7 +20,7 @@ func TestAServersPathThatNamesAClusterIsNeverDropped(t *testing.T) {
 		"/clusters/stage/api/v1/pods": "/clusters/stage/api/v1/pods",
 	} {
 		mark := fmt.Sprint("for ", target)
-		r.Ask(t, "DELETE "+target+" HTTP/1.1\nHost: localhost\n"+relay.MarkHeader+": "+mark)
+		r.Ask(t, "DELETE "+target+" HTTP/1.1\nHost: localhost\n"+testdaemon.MarkHeader+": "+mark)
 		if got := r.One(mark).Target; got != arrives {
 			t.Errorf("%s arrives as %s, want %s", target, got, arrives)
 		}

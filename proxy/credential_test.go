@@ -11,7 +11,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 // TestNoCredentialToPlainHTTP names an http:// server beside the kubeconfig's:
@@ -20,7 +20,7 @@ func TestNoCredentialToPlainHTTP(t *testing.T) {
 	t.Parallel()
 	secure := fakeapi.New(t, fakeapi.Options{})
 	plain := fakeapi.New(t, fakeapi.Options{Plain: true})
-	r := relay.Start(t, []*fakeapi.Server{secure, plain})
+	r := testdaemon.Start(t, []*fakeapi.Server{secure, plain})
 	plain.AwaitDone("GET /readyz", 2)
 	secure.Down()
 	r.AwaitState(0, "DOWN")
@@ -39,9 +39,9 @@ func TestNoCredentialToPlainHTTP(t *testing.T) {
 // sees no 401.
 func TestRefusedCredentialIsRefreshedAndReplayed(t *testing.T) {
 	t.Parallel()
-	all := relay.Servers(t, 2)
+	all := testdaemon.Servers(t, 2)
 	token := newRotatingToken(t, "first")
-	r := relay.Start(t, all, token.use)
+	r := testdaemon.Start(t, all, token.use)
 	r.Handle("POST /api/v1/pods", fakeapi.Text(201, "made"))
 	for _, s := range all {
 		s.RequireToken("first")

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 // TestDrainEndsWatchesAtAFrame stops the daemon while one watch waits between
@@ -16,7 +16,7 @@ import (
 // of its own: their bytes pass as they come.
 func TestDrainEndsWatchesAtAFrame(t *testing.T) {
 	t.Parallel()
-	r := relay.Start(t, relay.Servers(t, 1), relay.EndingStreams)
+	r := testdaemon.Start(t, testdaemon.Servers(t, 1), testdaemon.EndingStreams)
 	between := r.Servers[0].Watch("/apis/metrics.k8s.io/v1/between", nil)
 	inside := r.Servers[0].Watch("/apis/metrics.k8s.io/v1/inside", nil)
 	_, a := r.Watch(t.Context(), "/apis/metrics.k8s.io/v1/between?watch=true")
@@ -61,7 +61,7 @@ func TestDrainEndsWatchesAtAFrame(t *testing.T) {
 // would pass for the end of the log.
 func TestDrainBreaksLogsOff(t *testing.T) {
 	t.Parallel()
-	r := relay.Start(t, relay.Servers(t, 1))
+	r := testdaemon.Start(t, testdaemon.Servers(t, 1))
 	chunks := make(chan string, 1)
 	defer close(chunks)
 	r.Handle("GET /api/v1/namespaces/x/pods/p/log", fakeapi.Chunks(chunks))
@@ -84,10 +84,10 @@ func TestDrainBreaksLogsOff(t *testing.T) {
 // answered.
 func TestDrainLetsShortRequestsFinish(t *testing.T) {
 	t.Parallel()
-	r := relay.Start(t, relay.Servers(t, 1))
+	r := testdaemon.Start(t, testdaemon.Servers(t, 1))
 	release := make(chan struct{})
 	r.Handle("GET /api/v1/pods", fakeapi.Until(release, fakeapi.Text(200, "finished")))
-	answered := make(chan relay.Reply, 1)
+	answered := make(chan testdaemon.Reply, 1)
 	go func() { answered <- r.Do("GET", "/api/v1/pods", "") }()
 	r.Servers[0].Await("GET /api/v1/pods", 1)
 	stopped := make(chan error, 1)
@@ -109,7 +109,7 @@ func TestDrainLetsShortRequestsFinish(t *testing.T) {
 // TestAWatchThatBeginsLateLeavesADrainedServer has its API server be drained before it has
 // accepted the watch.
 func TestAWatchThatBeginsLateLeavesADrainedServer(t *testing.T) {
-	r := relay.Start(t, relay.Servers(t, 2))
+	r := testdaemon.Start(t, testdaemon.Servers(t, 2))
 	const path = "/api/v1/pods"
 	release := make(chan struct{})
 	r.Handle("GET "+path, fakeapi.Until(release, http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {

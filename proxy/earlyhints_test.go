@@ -5,14 +5,14 @@ import (
 	"testing"
 
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 // An API server's 103 may come in the moment in which the client is told to go on
 // with its body. The race detector finds it when both write to the connection.
 func TestEarlyHintsBeside100Continue(t *testing.T) {
 	t.Parallel()
-	r := relay.Start(t, relay.Servers(t, 1))
+	r := testdaemon.Start(t, testdaemon.Servers(t, 1))
 	const path = "/api/v1/namespaces/default/configmaps"
 	r.Handle("POST "+path, fakeapi.Informational(103, fakeapi.Text(201, "created"), "Link", "</a>; rel=preload"))
 	for range 20 {
@@ -24,7 +24,7 @@ func TestEarlyHintsBeside100Continue(t *testing.T) {
 
 func TestAnOfferToUpgradeIsTheLastRequestAlsoAfterEarlyHints(t *testing.T) {
 	t.Parallel()
-	r := relay.Start(t, relay.Servers(t, 1))
+	r := testdaemon.Start(t, testdaemon.Servers(t, 1))
 	const path = "/api/v1/namespaces/default/configmaps"
 	r.Handle("POST "+path, fakeapi.Informational(103, fakeapi.Text(201, "created")))
 	w := r.Dial(t)

@@ -14,14 +14,14 @@ import (
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 // TestRefusedGoesToASurvivorAtOnce stops one server and sends creates before
 // health can know: each must reach the other, once.
 func TestRefusedGoesToASurvivorAtOnce(t *testing.T) {
 	t.Parallel()
-	r := relay.Start(t, relay.Servers(t, 3))
+	r := testdaemon.Start(t, testdaemon.Servers(t, 3))
 	r.Handle("POST /api/v1/pods", fakeapi.Text(201, "made"))
 	bound := r.Bound()
 	r.Servers[bound].Down()
@@ -44,7 +44,7 @@ func TestRefusedGoesToASurvivorAtOnce(t *testing.T) {
 // refused, the time until a survivor has them. The fastest counts: others
 // share the machine with everything else that runs on it.
 func TestSurvivorIsAskedWithinMilliseconds(t *testing.T) {
-	r := relay.Start(t, relay.Servers(t, 3), func(cfg *config.Configuration) {
+	r := testdaemon.Start(t, testdaemon.Servers(t, 3), func(cfg *config.Configuration) {
 		cfg.Clusters[0].Balancer.Policy = balancer.PolicyRoundRobin // keeps all connected
 	})
 	var mu sync.Mutex
@@ -93,7 +93,7 @@ func TestHungServer(t *testing.T) {
 	for name, fault := range map[string]fakeapi.Fault{"frozen": fakeapi.Freeze, "one-way loss": fakeapi.Mute} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			r := relay.Start(t, relay.Servers(t, 3), relay.NoticeHungServers)
+			r := testdaemon.Start(t, testdaemon.Servers(t, 3), testdaemon.NoticeHungServers)
 			r.Handle("GET /api/v1/pods", fakeapi.Text(200, "fine"))
 			r.Handle("POST /api/v1/pods", fakeapi.Text(201, "made"))
 			bound := r.Bound()
@@ -118,7 +118,7 @@ func TestHungServer(t *testing.T) {
 					}
 				})
 			}
-			create := make(chan relay.Reply, 1)
+			create := make(chan testdaemon.Reply, 1)
 			go func() { create <- r.Do("POST", "/api/v1/pods", "{}") }()
 			requests.Wait()
 			t.Logf("the slowest read took %v", slowest)
@@ -138,7 +138,7 @@ func TestHungServer(t *testing.T) {
 // is up: nothing was sent, so a create may go elsewhere.
 func TestHungHandshakeIsRetriedForEveryVerb(t *testing.T) {
 	t.Parallel()
-	r := relay.Start(t, relay.Servers(t, 2))
+	r := testdaemon.Start(t, testdaemon.Servers(t, 2))
 	r.Handle("POST /api/v1/pods", fakeapi.Text(201, "made"))
 	bound := r.Bound()
 	r.Servers[bound].SetFault(fakeapi.HangHandshake)
@@ -152,7 +152,7 @@ func TestHungHandshakeIsRetriedForEveryVerb(t *testing.T) {
 // TestKeepAliveRace closes idle connections in the moment of a request.
 func TestKeepAliveRace(t *testing.T) {
 	t.Parallel()
-	r := relay.Start(t, relay.Servers(t, 2))
+	r := testdaemon.Start(t, testdaemon.Servers(t, 2))
 	r.Handle("GET /api/v1/pods", fakeapi.Text(200, "fine"))
 	bound := r.Bound()
 	for range 5 {
@@ -175,7 +175,7 @@ func TestKeepAliveRace(t *testing.T) {
 // with a Status that says when to come back.
 func TestAllDown(t *testing.T) {
 	t.Parallel()
-	r := relay.Start(t, relay.Servers(t, 2))
+	r := testdaemon.Start(t, testdaemon.Servers(t, 2))
 	for _, s := range r.Servers {
 		s.Down()
 	}
@@ -199,7 +199,7 @@ func TestAllDown(t *testing.T) {
 // DOWN, and then starts one of them.
 func TestHeldRequestIsMadeWhenAServerIsBack(t *testing.T) {
 	t.Parallel()
-	r := relay.Start(t, relay.Servers(t, 2), func(cfg *config.Configuration) {
+	r := testdaemon.Start(t, testdaemon.Servers(t, 2), func(cfg *config.Configuration) {
 		cfg.Clusters[0].Balancer.Retry.HoldWhenAllDown = time.Minute
 	})
 	r.Handle("POST /api/v1/pods", fakeapi.Text(201, "made"))
@@ -207,7 +207,7 @@ func TestHeldRequestIsMadeWhenAServerIsBack(t *testing.T) {
 		s.Down()
 		r.AwaitState(i, "DOWN")
 	}
-	held := make(chan relay.Reply, 1)
+	held := make(chan testdaemon.Reply, 1)
 	go func() { held <- r.Do("POST", "/api/v1/pods", "{}") }()
 	r.AwaitInFlight(1)
 	r.Servers[0].Up()
@@ -231,8 +231,8 @@ func TestNothingToWaitFor(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := fakeapi.New(t, fakeapi.Options{})
 			c.spoil(s)
-			r := relay.Start(t, nil, func(cfg *config.Configuration) {
-				*cfg = *relay.Configuration([]*fakeapi.Server{s})
+			r := testdaemon.Start(t, nil, func(cfg *config.Configuration) {
+				*cfg = *testdaemon.Configuration([]*fakeapi.Server{s})
 				cfg.Clusters[0].Balancer.Retry.HoldWhenAllDown = time.Minute
 			})
 			r.Servers = []*fakeapi.Server{s}
@@ -252,7 +252,7 @@ func TestNothingToWaitFor(t *testing.T) {
 // TestAllReadyzRed has etcd trouble: every server says not ready and answers.
 func TestAllReadyzRed(t *testing.T) {
 	t.Parallel()
-	r := relay.Start(t, relay.Servers(t, 2))
+	r := testdaemon.Start(t, testdaemon.Servers(t, 2))
 	r.Handle("GET /api/v1/pods", fakeapi.Text(200, "from the cache"))
 	for _, s := range r.Servers {
 		s.FailReadyz("etcd", "etcd-readiness")
@@ -276,7 +276,7 @@ func TestMisconfiguredGetsNoByte(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			r := relay.Start(t, relay.Servers(t, 2))
+			r := testdaemon.Start(t, testdaemon.Servers(t, 2))
 			r.Handle("GET /api/v1/pods", fakeapi.Text(200, "fine"))
 			bound := r.Bound()
 			r.Servers[bound].SetCertificate(kind)
@@ -308,7 +308,7 @@ func TestServerOfAnotherClusterIsMisconfiguredLater(t *testing.T) {
 	mine := fakeapi.New(t, fakeapi.Options{CA: ca, UID: "mine"})
 	other := fakeapi.New(t, fakeapi.Options{CA: ca, UID: "other"})
 	other.Down()
-	r := relay.Start(t, []*fakeapi.Server{mine}, func(cfg *config.Configuration) {
+	r := testdaemon.Start(t, []*fakeapi.Server{mine}, func(cfg *config.Configuration) {
 		cfg.Clusters[0].Servers = []string{other.URL}
 	})
 	r.Servers = append(r.Servers, other)

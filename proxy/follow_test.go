@@ -25,7 +25,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/internal/kube/apigroups"
-	"github.com/kuberelay/kuberelay/internal/proxy/streaming"
+	"github.com/kuberelay/kuberelay/internal/proxy/resume"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
@@ -234,11 +234,11 @@ func TestTheNextAPIServerIsAskedWithTheSameAuditID(t *testing.T) {
 func TestAWatchEndsAtOnceWhereItCannotGoOn(t *testing.T) {
 	// The pause before a resume would delay every one of them; a busy machine, only some.
 	for range 5 {
-		if timeToEndOfInitialState(t) < streaming.MinResumeInterval {
+		if timeToEndOfInitialState(t) < resume.MinResumeInterval {
 			return
 		}
 	}
-	t.Errorf("no watch ended within %v", streaming.MinResumeInterval)
+	t.Errorf("no watch ended within %v", resume.MinResumeInterval)
 }
 
 func timeToEndOfInitialState(t *testing.T) time.Duration {
@@ -509,7 +509,7 @@ func TestAWatchWithoutAnAPIServerDoesNotHoldUpAStop(t *testing.T) {
 	if event, err := fakeapi.ReadPodEvent(events); err != io.EOF {
 		t.Errorf("%v, %v, want a clean end", event, err)
 	}
-	if took := time.Since(stopped); took > streaming.ResumeWindow/3 {
+	if took := time.Since(stopped); took > resume.ResumeWindow/3 {
 		t.Errorf("the watch ended after %v", took)
 	}
 }

@@ -9,12 +9,12 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 	"github.com/kuberelay/kuberelay/proxy/filter"
 )
 
 // withSingles adds single listeners, which have no TLS.
-func withSingles(r *relay.Shared, cfg *config.Configuration) {
+func withSingles(r *testdaemon.Shared, cfg *config.Configuration) {
 	single := func(name, address string) config.Listener {
 		l := config.DefaultListener(name, address, "test")
 		l.Filter = filter.Config{Disabled: true}
@@ -28,7 +28,7 @@ func withSingles(r *relay.Shared, cfg *config.Configuration) {
 // everyListener is those of startTeam and withSingles, and what a client shows
 // there to be let in.
 var everyListener = map[string]string{
-	"proxy": relay.Bearer(relay.AliceToken), "tls": relay.Bearer(relay.AliceToken), "sock": "",
+	"proxy": testdaemon.Bearer(testdaemon.AliceToken), "tls": testdaemon.Bearer(testdaemon.AliceToken), "sock": "",
 	"single": "", "single-sock": "",
 }
 
@@ -37,7 +37,7 @@ var everyListener = map[string]string{
 // answered, the one in doubt with 400, and the one after it never is.
 func TestRequestsInDoubtEndTheConnection(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1, withSingles)
+	r := testdaemon.StartShared(t, 1, withSingles)
 	const chunks = "5\r\nhello\r\n0\r\n\r\n"
 	for name, c := range map[string]struct{ fields, body string }{
 		"a length beside chunks":         {"\nContent-Length: 15\nTransfer-Encoding: chunked", chunks},
@@ -52,9 +52,9 @@ func TestRequestsInDoubtEndTheConnection(t *testing.T) {
 		for listener, identity := range everyListener {
 			mark := strings.ReplaceAll(listener+" "+name, " ", "-")
 			w := r.Connect(listener)
-			before := relay.Lines("GET " + relay.Pods + " HTTP/1.1\nHost: localhost" + identity)
-			after := relay.Lines("GET " + relay.Pods + " HTTP/1.1\nHost: localhost\n" + relay.MarkHeader + ": after-" + mark + identity)
-			head := relay.Lines("POST " + relay.Pods + " HTTP/1.1\nHost: localhost" + identity + c.fields)
+			before := testdaemon.Lines("GET " + testdaemon.Pods + " HTTP/1.1\nHost: localhost" + identity)
+			after := testdaemon.Lines("GET " + testdaemon.Pods + " HTTP/1.1\nHost: localhost\n" + testdaemon.MarkHeader + ": after-" + mark + identity)
+			head := testdaemon.Lines("POST " + testdaemon.Pods + " HTTP/1.1\nHost: localhost" + identity + c.fields)
 			w.Send(before + strings.ReplaceAll(head, "\v", "\n") + c.body + after)
 			all := w.Rest()
 			if n := strings.Count(all, "HTTP/1.1 "); n != 2 || !strings.HasPrefix(all, "HTTP/1.1 200 ") || !strings.Contains(all, "HTTP/1.1 400 ") {
@@ -71,7 +71,7 @@ func TestRequestsInDoubtEndTheConnection(t *testing.T) {
 // offer one: what follows them is not watched, so nobody reads it as a request.
 func TestAnOfferedTunnelIsTheLastOfItsConnection(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1, withSingles)
+	r := testdaemon.StartShared(t, 1, withSingles)
 	for name, offer := range map[string]string{
 		"an offer":             "\nConnection: Upgrade\nUpgrade: websocket",
 		"half an offer":        "\nUpgrade: websocket",
@@ -82,16 +82,16 @@ func TestAnOfferedTunnelIsTheLastOfItsConnection(t *testing.T) {
 		"one that is too long": "\nConnection: Upgrade\nUpgrade: " + strings.Repeat("a", 5000) + "websocket",
 	} {
 		for what, request := range map[string]string{
-			"a read":      "GET " + relay.Pods + " HTTP/1.1\nHost: localhost",
+			"a read":      "GET " + testdaemon.Pods + " HTTP/1.1\nHost: localhost",
 			"a redirect":  "GET /api//v1 HTTP/1.1\nHost: localhost",
-			"a refusal":   "GET " + relay.Pods + " HTTP/1.1\nHost: localhost\nOrigin: http://evil.example",
+			"a refusal":   "GET " + testdaemon.Pods + " HTTP/1.1\nHost: localhost\nOrigin: http://evil.example",
 			"OPTIONS *":   "OPTIONS * HTTP/1.1\nHost: localhost",
-			"a small one": "POST " + relay.Pods + " HTTP/1.1\nHost: localhost\nContent-Length: 0",
+			"a small one": "POST " + testdaemon.Pods + " HTTP/1.1\nHost: localhost\nContent-Length: 0",
 		} {
 			for listener, identity := range everyListener {
 				mark := strings.ReplaceAll(listener+" "+name+" "+what, " ", "-")
 				w := r.Connect(listener)
-				w.Send(relay.Lines(request+identity+offer) + relay.Lines("GET "+relay.Pods+" HTTP/1.1\nHost: localhost\n"+relay.MarkHeader+": "+mark+identity))
+				w.Send(testdaemon.Lines(request+identity+offer) + testdaemon.Lines("GET "+testdaemon.Pods+" HTTP/1.1\nHost: localhost\n"+testdaemon.MarkHeader+": "+mark+identity))
 				if all := w.Rest(); strings.Count(all, "HTTP/1.1 ") != 1 || !strings.Contains(strings.ToLower(all), "\r\nconnection: close\r\n") {
 					t.Errorf("%s with %s on %s: got %q, want one answer and the connection's end", what, name, listener, all)
 				}
@@ -107,11 +107,11 @@ func TestAnOfferedTunnelIsTheLastOfItsConnection(t *testing.T) {
 // be refused in a request.
 func TestTunnelsCarryAnyBytes(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1, withSingles)
-	r.Handle("GET "+relay.PodExec, fakeapi.Upgrade(relay.Greeting))
+	r := testdaemon.StartShared(t, 1, withSingles)
+	r.Handle("GET "+testdaemon.PodExec, fakeapi.Upgrade(testdaemon.Greeting))
 	for listener, identity := range everyListener {
-		for _, offer := range []string{relay.WebSocket, "\nConnection: Upgrade\nUpgrade: SPDY/3.1"} {
-			w := r.Upgrade(listener, relay.PodExec, identity+offer)
+		for _, offer := range []string{testdaemon.WebSocket, "\nConnection: Upgrade\nUpgrade: SPDY/3.1"} {
+			w := r.Upgrade(listener, testdaemon.PodExec, identity+offer)
 			for _, part := range []string{"\n\n \n", "POST / HTTP/1.1\r\nContent-Length: 1\r\nTransfer-Encoding: chunked\r\n\r\n", "\x00\r\n"} {
 				w.Send(part)
 				w.Expect(part)
@@ -124,7 +124,7 @@ func TestTunnelsCarryAnyBytes(t *testing.T) {
 // the request's body is still under way, as gRPC and its like do.
 func TestProxiedStreamsAreFullDuplex(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1, withSingles)
+	r := testdaemon.StartShared(t, 1, withSingles)
 	const path = "/api/v1/namespaces/team-a/services/s:80/proxy/chat"
 	r.Handle("POST "+path, http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
 		control := http.NewResponseController(w)
@@ -147,7 +147,7 @@ func TestProxiedStreamsAreFullDuplex(t *testing.T) {
 	}))
 	for listener, identity := range everyListener {
 		w := r.Connect(listener)
-		w.Send(relay.Lines("POST " + path + " HTTP/1.1\nHost: localhost\nTransfer-Encoding: chunked" + identity))
+		w.Send(testdaemon.Lines("POST " + path + " HTTP/1.1\nHost: localhost\nTransfer-Encoding: chunked" + identity))
 		resp, err := http.ReadResponse(w.In, nil)
 		if err != nil || resp.StatusCode != http.StatusOK {
 			t.Fatalf("%s: %+v, %v", listener, resp, err)

@@ -11,7 +11,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/internal/proxy/answer"
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
-	"github.com/kuberelay/kuberelay/internal/proxy/streaming"
+	"github.com/kuberelay/kuberelay/internal/proxy/resume"
 	"github.com/kuberelay/kuberelay/proxy/filter"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 )
@@ -59,7 +59,7 @@ type Options struct {
 type Handler struct {
 	o         Options
 	admission admission.Listener
-	streams   *streaming.Listener
+	streams   *resume.Listener
 	draining  atomic.Bool
 }
 
@@ -76,7 +76,7 @@ func NewHandler(o Options) *Handler {
 		Observer: observer{&h.o},
 		Now:      func() *admission.Listener { return &h.now().admission },
 	}
-	h.streams = streaming.NewListener(func() bool { return h.now().draining.Load() })
+	h.streams = resume.NewListener(func() bool { return h.now().draining.Load() })
 	return h
 }
 

@@ -13,7 +13,7 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/plant"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 	"github.com/kuberelay/kuberelay/proxy/hedge"
 )
 
@@ -25,7 +25,7 @@ func hedging(cfg *config.Configuration) {
 
 // hangOne has the server that the relay's client is bound to answer no reads until the
 // returned func is called, and its probes as before.
-func hangOne(t *testing.T, r *relay.Relay, answer http.Handler) (hung int, release func()) {
+func hangOne(t *testing.T, r *testdaemon.Relay, answer http.Handler) (hung int, release func()) {
 	released := make(chan struct{})
 	release = sync.OnceFunc(func() { close(released) })
 	t.Cleanup(release)
@@ -36,7 +36,7 @@ func hangOne(t *testing.T, r *relay.Relay, answer http.Handler) (hung int, relea
 }
 
 // awaitOvertaken waits for the end of all attempts, also of those that no client waits for.
-func awaitOvertaken(r *relay.Relay) {
+func awaitOvertaken(r *testdaemon.Relay) {
 	r.T.Helper()
 	r.Await("no attempts in flight", func() bool {
 		return !slices.ContainsFunc(r.Daemon.Status().Clusters[0].Upstreams, func(u admin.UpstreamStatus) bool { return u.InFlight > 0 })
@@ -46,7 +46,7 @@ func awaitOvertaken(r *relay.Relay) {
 // TestReadsLeaveAServerThatHangs sends nine reads at once to a server that answers its
 // probes and nothing else.
 func TestReadsLeaveAServerThatHangs(t *testing.T) {
-	r := relay.Start(t, relay.Servers(t, 3), hedging)
+	r := testdaemon.Start(t, testdaemon.Servers(t, 3), hedging)
 	hung, release := hangOne(t, r, fakeapi.Text(http.StatusOK, "here"))
 	var all sync.WaitGroup
 	for range 9 {
@@ -108,7 +108,7 @@ func TestOnlyReadsOfTheLatestStateAreHedged(t *testing.T) {
 		"a review":                      {"POST", "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews", 1},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := relay.Start(t, relay.Servers(t, 2), hedging)
+			r := testdaemon.Start(t, testdaemon.Servers(t, 2), hedging)
 			pattern, _, _ := strings.Cut(test.method+" "+test.path, "?")
 			var asked atomic.Int32
 			r.Handle(pattern, http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
@@ -134,7 +134,7 @@ func TestOnlyReadsOfTheLatestStateAreHedged(t *testing.T) {
 
 // TestTheFirstGoodAnswerCounts has the second server answer first, but with an error.
 func TestTheFirstGoodAnswerCounts(t *testing.T) {
-	r := relay.Start(t, relay.Servers(t, 2), hedging)
+	r := testdaemon.Start(t, testdaemon.Servers(t, 2), hedging)
 	bound, release := hangOne(t, r, fakeapi.Text(http.StatusOK, "late and good"))
 	other := r.Servers[1-bound]
 	other.Handle("GET "+hedgedPath, fakeapi.APF())
@@ -150,7 +150,7 @@ func TestTheFirstGoodAnswerCounts(t *testing.T) {
 // TestAnOvertakenConnectionIsUsedAgain has a server answer a little later than the one
 // that was asked in its place.
 func TestAnOvertakenConnectionIsUsedAgain(t *testing.T) {
-	r := relay.Start(t, relay.Servers(t, 2), hedging)
+	r := testdaemon.Start(t, testdaemon.Servers(t, 2), hedging)
 	slow, release := hangOne(t, r, fakeapi.Text(http.StatusOK, strings.Repeat("x", 20_000)))
 	if got := r.Do("GET", hedgedPath, ""); got.Code != http.StatusOK {
 		t.Fatalf("got %+v, want 200", got)
@@ -168,7 +168,7 @@ func TestAnOvertakenConnectionIsUsedAgain(t *testing.T) {
 
 // TestAClientThatLeavesEndsBothReads: neither server may go on for nobody, nor be blamed.
 func TestAClientThatLeavesEndsBothReads(t *testing.T) {
-	r := relay.Start(t, relay.Servers(t, 2), hedging)
+	r := testdaemon.Start(t, testdaemon.Servers(t, 2), hedging)
 	r.Handle("GET "+hedgedPath, fakeapi.Never())
 	w := r.Dial(t)
 	w.Send("GET " + hedgedPath + " HTTP/1.1\r\nHost: localhost\r\n\r\n")
@@ -191,7 +191,7 @@ func TestAClientThatLeavesEndsBothReads(t *testing.T) {
 // wait for two servers.
 func TestAListenerThatBecomesSharedEndsBothReads(t *testing.T) {
 	single := true
-	r := relay.StartShared(t, 2, func(_ *relay.Shared, cfg *config.Configuration) {
+	r := testdaemon.StartShared(t, 2, func(_ *testdaemon.Shared, cfg *config.Configuration) {
 		hedging(cfg)
 		if single {
 			cfg.Listeners[0] = config.DefaultListener("proxy", "127.0.0.1:0", "test")
@@ -216,7 +216,7 @@ func TestAListenerThatBecomesSharedEndsBothReads(t *testing.T) {
 // TestAnOvertakenAnswerOfAnotherRequestIsCounted: operators have to hear of it even if no
 // client could have got it.
 func TestAnOvertakenAnswerOfAnotherRequestIsCounted(t *testing.T) {
-	r := relay.Start(t, relay.Servers(t, 2), hedging)
+	r := testdaemon.Start(t, testdaemon.Servers(t, 2), hedging)
 	r.Handle("*", answering("", "fine"))
 	slow, release := hangOne(t, r, answering("another", "secret"))
 	r.Servers[1-slow].Handle("GET "+hedgedPath, answering("", "fine"))
@@ -233,7 +233,7 @@ func TestAnOvertakenAnswerOfAnotherRequestIsCounted(t *testing.T) {
 // TestASlowClusterGetsLittleMoreToDo has all servers take three times as long as a read
 // waits at first.
 func TestASlowClusterGetsLittleMoreToDo(t *testing.T) {
-	r := relay.Start(t, relay.Servers(t, 3), func(cfg *config.Configuration) { cfg.Clusters[0].Hedge = hedge.DefaultConfig() })
+	r := testdaemon.Start(t, testdaemon.Servers(t, 3), func(cfg *config.Configuration) { cfg.Clusters[0].Hedge = hedge.DefaultConfig() })
 	r.Handle("GET "+hedgedPath, fakeapi.Delay(300*time.Millisecond, fakeapi.Text(http.StatusOK, "slow")))
 	const clients, rounds = 20, 5
 	var all sync.WaitGroup
@@ -256,7 +256,7 @@ func TestASlowClusterGetsLittleMoreToDo(t *testing.T) {
 // TestAnOvertakenReadEndsWhenItsServerIsDown has a server hang with all that it is asked.
 func TestAnOvertakenReadEndsWhenItsServerIsDown(t *testing.T) {
 	t.Parallel()
-	r := relay.Start(t, relay.Servers(t, 2), hedging)
+	r := testdaemon.Start(t, testdaemon.Servers(t, 2), hedging)
 	hung, _ := hangOne(t, r, fakeapi.Text(http.StatusOK, "here"))
 	for _, probe := range []string{"/readyz", "/livez"} {
 		r.Servers[hung].Handle(probe, fakeapi.Never())
@@ -270,7 +270,7 @@ func TestAnOvertakenReadEndsWhenItsServerIsDown(t *testing.T) {
 
 // TestAnOvertakenReadEndsDespiteAPanic: its server would count it as in flight for ever.
 func TestAnOvertakenReadEndsDespiteAPanic(t *testing.T) {
-	r := relay.Start(t, relay.Servers(t, 2), hedging)
+	r := testdaemon.Start(t, testdaemon.Servers(t, 2), hedging)
 	planted := plant.At(t, "overtaken read")
 	slow, _ := hangOne(t, r, fakeapi.Text(http.StatusOK, "here"))
 	if got := r.Do("GET", hedgedPath, ""); got.Body != "here" {
@@ -284,7 +284,7 @@ func TestAnOvertakenReadEndsDespiteAPanic(t *testing.T) {
 // TestABadAnswerIsNotKept has the second server refuse a read for which the first one
 // takes long.
 func TestABadAnswerIsNotKept(t *testing.T) {
-	r := relay.Start(t, relay.Servers(t, 2), hedging)
+	r := testdaemon.Start(t, testdaemon.Servers(t, 2), hedging)
 	bound, release := hangOne(t, r, fakeapi.Text(http.StatusOK, "late and good"))
 	other := r.Servers[1-bound]
 	other.Handle("GET "+hedgedPath, fakeapi.APF())
@@ -304,13 +304,13 @@ func TestABadAnswerIsNotKept(t *testing.T) {
 
 // TestAStopDoesNotWaitForAnOvertakenRead: nor does it leave one behind.
 func TestAStopDoesNotWaitForAnOvertakenRead(t *testing.T) {
-	r := relay.Start(t, relay.Servers(t, 2), hedging)
+	r := testdaemon.Start(t, testdaemon.Servers(t, 2), hedging)
 	slow, _ := hangOne(t, r, fakeapi.Text(http.StatusOK, "here"))
 	if got := r.Do("GET", hedgedPath, ""); got.Body != "here" {
 		t.Errorf("got %+v, want the second server's answer", got)
 	}
 	began := time.Now()
-	relay.Stop(t, r.Daemon)
+	testdaemon.Stop(t, r.Daemon)
 	r.Servers[slow].AwaitDone("GET "+hedgedPath, 1)
 	if took := time.Since(began); took > 3*time.Second {
 		t.Errorf("it took %v", took)
@@ -320,11 +320,11 @@ func TestAStopDoesNotWaitForAnOvertakenRead(t *testing.T) {
 // TestReadsOfAPIsThatMayBeAggregatedAreNotHedged: kuberelay may not be allowed to know.
 func TestReadsOfAPIsThatMayBeAggregatedAreNotHedged(t *testing.T) {
 	const path = "/apis/example.org/v1/widgets/a"
-	servers := relay.Servers(t, 2)
+	servers := testdaemon.Servers(t, 2)
 	for _, s := range servers {
 		s.Handle("GET /apis/apiregistration.k8s.io/v1/apiservices", fakeapi.Status(http.StatusForbidden, "Forbidden", "no", 0))
 	}
-	r := relay.Start(t, servers, hedging)
+	r := testdaemon.Start(t, servers, hedging)
 	r.Handle("GET "+path, fakeapi.Delay(100*time.Millisecond, fakeapi.Text(http.StatusOK, "{}")))
 	if got := r.Do("GET", path, ""); got.Code != http.StatusOK {
 		t.Errorf("got %+v, want 200", got)
@@ -336,7 +336,7 @@ func TestReadsOfAPIsThatMayBeAggregatedAreNotHedged(t *testing.T) {
 
 // TestALateReadIsSentThreeTimesAtMost has all servers be late, and then fail.
 func TestALateReadIsSentThreeTimesAtMost(t *testing.T) {
-	r := relay.Start(t, relay.Servers(t, 6), hedging)
+	r := testdaemon.Start(t, testdaemon.Servers(t, 6), hedging)
 	r.Handle("GET "+hedgedPath, fakeapi.Delay(100*time.Millisecond, fakeapi.Text(http.StatusServiceUnavailable, "no")))
 	if got := r.Do("GET", hedgedPath, ""); got.Code != http.StatusServiceUnavailable {
 		t.Errorf("got %+v, want 503", got)
@@ -347,7 +347,7 @@ func TestALateReadIsSentThreeTimesAtMost(t *testing.T) {
 }
 
 func TestAnOvertakenReadMayEndWithItsClientsTimeout(t *testing.T) {
-	r := relay.Start(t, relay.Servers(t, 2), hedging, func(cfg *config.Configuration) { cfg.Clusters[0].Balancer.Breaker.ConsecutiveFailures = 1 })
+	r := testdaemon.Start(t, testdaemon.Servers(t, 2), hedging, func(cfg *config.Configuration) { cfg.Clusters[0].Balancer.Breaker.ConsecutiveFailures = 1 })
 	slow, release := hangOne(t, r, fakeapi.RST())
 	r.Servers[1-slow].Handle("GET "+hedgedPath, fakeapi.Text(http.StatusOK, "fine"))
 	if got := r.Do("GET", hedgedPath+"?timeout=1ns", ""); got.Body != "fine" {

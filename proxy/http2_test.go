@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 // TestHTTP2FaultsOnWatches brings the faults of HTTP/2 to watches, which are
@@ -23,7 +23,7 @@ func TestHTTP2FaultsOnWatches(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			r := relay.Start(t, relay.Servers(t, 2))
+			r := testdaemon.Start(t, testdaemon.Servers(t, 2))
 			bound := r.Bound()
 			r.Servers[bound].Handle("GET /api/v1/pods", fault, event)
 			r.Servers[1-bound].Handle("GET /api/v1/pods", event)

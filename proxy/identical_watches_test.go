@@ -15,28 +15,28 @@ import (
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 	"github.com/kuberelay/kuberelay/proxy/stream"
 )
 
 // audience is identical watches through a relay whose API servers have one history.
 type audience struct {
-	*relay.Relay
+	*testdaemon.Relay
 	history  *fakeapi.History
 	replicas []*fakeapi.Replica
 	watches  []*json.Decoder
 }
 
-func newAudience(r *relay.Relay) *audience {
+func newAudience(r *testdaemon.Relay) *audience {
 	a := &audience{Relay: r, history: fakeapi.NewHistory(r.T)}
 	for _, s := range r.Servers {
-		a.replicas = append(a.replicas, a.history.Serve(s, relay.Pods))
+		a.replicas = append(a.replicas, a.history.Serve(s, testdaemon.Pods))
 	}
 	return a
 }
 
 func (a *audience) join(headers ...string) *http.Response {
-	resp, body := a.Watch(a.T.Context(), relay.Pods+"?watch=1&resourceVersion=100", headers...)
+	resp, body := a.Watch(a.T.Context(), testdaemon.Pods+"?watch=1&resourceVersion=100", headers...)
 	a.watches = append(a.watches, json.NewDecoder(body))
 	return resp
 }
@@ -67,7 +67,7 @@ func (a *audience) wantEvent(want fakeapi.PodEvent) {
 
 func TestIdenticalWatchesShareOneAlsoAfterItsServersDeath(t *testing.T) {
 	t.Parallel()
-	a := newAudience(relay.Start(t, relay.Servers(t, 3), func(cfg *config.Configuration) {
+	a := newAudience(testdaemon.Start(t, testdaemon.Servers(t, 3), func(cfg *config.Configuration) {
 		cfg.Clusters[0].Balancer.Policy = balancer.PolicyRoundRobin
 	}))
 	echoed := 0 // fake API servers do not send the Audit-Id back
@@ -91,7 +91,7 @@ func TestIdenticalWatchesShareOneAlsoAfterItsServersDeath(t *testing.T) {
 
 func TestAWatchThatFallsOutGoesOnWithOneOfItsOwn(t *testing.T) {
 	t.Parallel()
-	a := newAudience(relay.Start(t, relay.Servers(t, 1)))
+	a := newAudience(testdaemon.Start(t, testdaemon.Servers(t, 1)))
 	a.join()
 	a.join()
 	a.want(1, 2)
@@ -102,11 +102,11 @@ func TestAWatchThatFallsOutGoesOnWithOneOfItsOwn(t *testing.T) {
 
 func TestAWatchThatFallsOutWithoutItsRightEndsCleanly(t *testing.T) {
 	t.Parallel()
-	a := newAudience(relay.Start(t, relay.Servers(t, 1)))
+	a := newAudience(testdaemon.Start(t, testdaemon.Servers(t, 1)))
 	a.join()
 	a.join()
 	a.want(1, 2)
-	a.Handle("GET "+relay.Pods, fakeapi.Text(http.StatusForbidden, "no"))
+	a.Handle("GET "+testdaemon.Pods, fakeapi.Text(http.StatusForbidden, "no"))
 	a.history.Happen("UNKNOWN", "a")
 	for _, events := range a.watches {
 		if got, err := fakeapi.ReadPodEvent(events); err != io.EOF {
@@ -118,10 +118,10 @@ func TestAWatchThatFallsOutWithoutItsRightEndsCleanly(t *testing.T) {
 func TestSharedWatchesOfDifferentIdentitiesStayApart(t *testing.T) {
 	t.Parallel()
 	for share, want := range map[stream.Sharing][2]int{stream.ShareOn: {4, 8}, stream.ShareAuto: {8, 0}} {
-		r := relay.StartShared(t, 1, func(_ *relay.Shared, cfg *config.Configuration) { cfg.Clusters[0].Streams.Share = share })
+		r := testdaemon.StartShared(t, 1, func(_ *testdaemon.Shared, cfg *config.Configuration) { cfg.Clusters[0].Streams.Share = share })
 		a := newAudience(r.Relay)
 		// The first two differ in whom they impersonate, the others in their certificates.
-		for _, token := range slices.Repeat([]string{relay.AliceToken, relay.BobToken, relay.CarolToken, relay.DaveToken}, 2) {
+		for _, token := range slices.Repeat([]string{testdaemon.AliceToken, testdaemon.BobToken, testdaemon.CarolToken, testdaemon.DaveToken}, 2) {
 			a.join("Authorization", "Bearer "+token)
 		}
 		a.want(want[0], want[1])
@@ -130,13 +130,13 @@ func TestSharedWatchesOfDifferentIdentitiesStayApart(t *testing.T) {
 
 func TestSharedAClientOfASharedWatchIsRevokedAndRecordedAlone(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1, func(_ *relay.Shared, cfg *config.Configuration) {
+	r := testdaemon.StartShared(t, 1, func(_ *testdaemon.Shared, cfg *config.Configuration) {
 		cfg.Clusters[0].Streams.Share = stream.ShareOn
-		relay.ClientOf(cfg, "dave").Grants[0].Credential = "carol"
+		testdaemon.ClientOf(cfg, "dave").Grants[0].Credential = "carol"
 	})
 	a := newAudience(r.Relay)
-	a.join("Authorization", "Bearer "+relay.CarolToken)
-	a.join("Authorization", "Bearer "+relay.DaveToken) // starts the shared watch
+	a.join("Authorization", "Bearer "+testdaemon.CarolToken)
+	a.join("Authorization", "Bearer "+testdaemon.DaveToken) // starts the shared watch
 	a.want(1, 2)
 	r.Revoke("dave")
 	if got, err := fakeapi.ReadPodEvent(a.watches[1]); err != io.EOF {
@@ -144,9 +144,9 @@ func TestSharedAClientOfASharedWatchIsRevokedAndRecordedAlone(t *testing.T) {
 	}
 	a.watches = a.watches[:1]
 	a.want(1, 1)
-	event := r.AwaitEvent("ResponseComplete", func(e relay.Event) bool { return e.User.Username == "dave" })
+	event := r.AwaitEvent("ResponseComplete", func(e testdaemon.Event) bool { return e.User.Username == "dave" })
 	shared := event.Annotations["kuberelay/shared-watch"]
-	if shared == event.AuditID || !slices.ContainsFunc(r.Servers[0].Requests("GET "+relay.Pods), func(q fakeapi.Request) bool { return q.Header.Get("Audit-Id") == shared }) {
+	if shared == event.AuditID || !slices.ContainsFunc(r.Servers[0].Requests("GET "+testdaemon.Pods), func(q fakeapi.Request) bool { return q.Header.Get("Audit-Id") == shared }) {
 		t.Errorf("the audit event names %q, which is not the shared watch", shared)
 	}
 	r.Await("a line in the access log", func() bool { return r.Logs.FilterField(zap.String("shared-watch", shared)).Len() == 1 })
@@ -159,7 +159,7 @@ func TestIdenticalWatchesGetAllEventsThatExpireTogether(t *testing.T) {
 		deletion = `{"type":"DELETED","object":{"metadata":{"resourceVersion":"101"}}}` + "\n"
 		later    = `{"type":"ADDED","object":{"metadata":{"resourceVersion":"102"}}}` + "\n"
 	)
-	r := relay.Start(t, relay.Servers(t, 1))
+	r := testdaemon.Start(t, testdaemon.Servers(t, 1))
 	r.Handle("GET "+path, http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
 		if q.FormValue("resourceVersion") == "100" {

@@ -8,14 +8,14 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 // TestAnswersOfOthersAreNotPassedOn has one of two API servers answer with the
 // Audit-Id of another request, once it has sent back a right one.
 func TestAnswersOfOthersAreNotPassedOn(t *testing.T) {
 	t.Parallel()
-	r := relay.Start(t, relay.Servers(t, 2))
+	r := testdaemon.Start(t, testdaemon.Servers(t, 2))
 	const path, secret = "/api/v1/namespaces/x/secrets/s", "another client's secret"
 	r.Handle("*", answering("", "fine"))
 	bad := r.Bound()

@@ -8,13 +8,13 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 // lagging starts a relay with two servers. The one that the client is not bound to forbids hedgedPath.
-func lagging(t *testing.T, edit ...func(*config.Configuration)) (r *relay.Relay, home, late *fakeapi.Server) {
+func lagging(t *testing.T, edit ...func(*config.Configuration)) (r *testdaemon.Relay, home, late *fakeapi.Server) {
 	t.Helper()
-	r = relay.Start(t, relay.Servers(t, 2), edit...)
+	r = testdaemon.Start(t, testdaemon.Servers(t, 2), edit...)
 	bound := r.Bound()
 	home, late = r.Servers[bound], r.Servers[1-bound]
 	late.Handle(hedgedPath, fakeapi.Status(http.StatusForbidden, "Forbidden", "no such role yet", 0))
@@ -75,12 +75,12 @@ func TestALateServersRefusalNeverReachesTheClient(t *testing.T) {
 func TestACustomResourceIsReadFromOneServer(t *testing.T) {
 	t.Parallel()
 	const path = "/apis/example.org/v1/widgets/a"
-	servers := relay.Servers(t, 2)
+	servers := testdaemon.Servers(t, 2)
 	for _, s := range servers {
 		s.Handle("GET /apis/apiregistration.k8s.io/v1/apiservices",
 			fakeapi.Text(http.StatusOK, `{"kind":"APIServiceList","items":[{"spec":{"group":"example.org","version":"v1"}}]}`))
 	}
-	r := relay.Start(t, servers, hedging)
+	r := testdaemon.Start(t, servers, hedging)
 	r.Await("the list of API services", func() bool { return r.Received("GET /apis/apiregistration.k8s.io/v1/apiservices") > 0 })
 	r.Handle(path, fakeapi.Delay(200*time.Millisecond, fakeapi.Text(http.StatusBadGateway, "no")))
 	if got := r.Do("GET", path, ""); got.Code != http.StatusBadGateway || r.Received(path) != 1 {
@@ -113,17 +113,17 @@ func TestAServerThatSaidRetryAfterGetsOnlyClientsRequests(t *testing.T) {
 
 func TestAWatchThatIsRefusedWhereIdenticalOnesAreGoesToItsOwnServer(t *testing.T) {
 	t.Parallel()
-	r := relay.Start(t, relay.Servers(t, 2))
+	r := testdaemon.Start(t, testdaemon.Servers(t, 2))
 	a := newAudience(r)
 	bound := r.Bound()
 	a.join()
 	r.Servers[bound].CutConnections() // the watch goes on at the other server
-	r.Servers[1-bound].Await("GET "+relay.Pods, 1)
+	r.Servers[1-bound].Await("GET "+testdaemon.Pods, 1)
 	a.wantEvent(a.history.Happen("ADDED", "a"))
 	r.AwaitState(bound, "READY")
-	r.Servers[1-bound].Handle("GET "+relay.Pods, fakeapi.Status(http.StatusForbidden, "Forbidden", "no such role yet", 0))
-	before := len(r.Servers[1-bound].Requests("GET " + relay.Pods))
-	if resp := a.join(); resp.StatusCode != http.StatusOK || len(r.Servers[1-bound].Requests("GET "+relay.Pods)) == before {
+	r.Servers[1-bound].Handle("GET "+testdaemon.Pods, fakeapi.Status(http.StatusForbidden, "Forbidden", "no such role yet", 0))
+	before := len(r.Servers[1-bound].Requests("GET " + testdaemon.Pods))
+	if resp := a.join(); resp.StatusCode != http.StatusOK || len(r.Servers[1-bound].Requests("GET "+testdaemon.Pods)) == before {
 		t.Errorf("the second watch got %d, want 200 after a refusal of the other server", resp.StatusCode)
 	}
 }

@@ -10,7 +10,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 // TestOutcomeTable brings one fault to the server that the client is bound to
@@ -61,7 +61,7 @@ func TestOutcomeTable(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			r := relay.Start(t, relay.Servers(t, 2))
+			r := testdaemon.Start(t, testdaemon.Servers(t, 2))
 			bound := r.Bound()
 			path, _, _ := strings.Cut(c.path, "?")
 			pattern := c.method + " " + path
@@ -92,7 +92,7 @@ func TestOutcomeTable(t *testing.T) {
 // server many times more often than a breaker takes.
 func TestAnswersFromBeyondMoveNoBreaker(t *testing.T) {
 	t.Parallel()
-	r := relay.Start(t, relay.Servers(t, 2))
+	r := testdaemon.Start(t, testdaemon.Servers(t, 2))
 	bound := r.Bound()
 	for path, fault := range map[string]http.Handler{
 		"/api/v1/namespaces/x/pods":                   fakeapi.Webhook500(),
@@ -120,7 +120,7 @@ func TestAnswersFromBeyondMoveNoBreaker(t *testing.T) {
 // while its probes pass.
 func TestBreakerOpensAndTheProbeClosesIt(t *testing.T) {
 	t.Parallel()
-	r := relay.Start(t, relay.Servers(t, 2), func(cfg *config.Configuration) {
+	r := testdaemon.Start(t, testdaemon.Servers(t, 2), func(cfg *config.Configuration) {
 		cfg.Clusters[0].Balancer.Breaker.OpenFor = time.Minute
 	})
 	bound := r.Bound()
@@ -142,7 +142,7 @@ func TestBreakerOpensAndTheProbeClosesIt(t *testing.T) {
 
 func TestAPFAnswerIsByteIdentical(t *testing.T) {
 	t.Parallel()
-	r := relay.Start(t, relay.Servers(t, 1))
+	r := testdaemon.Start(t, testdaemon.Servers(t, 1))
 	r.Handle("GET /api/v1/pods", fakeapi.APF())
 	direct := &http.Client{Transport: transportFor(t, r.Servers[0])}
 	defer direct.CloseIdleConnections()
@@ -154,7 +154,7 @@ func TestAPFAnswerIsByteIdentical(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := relay.ReadAll(t, resp)
+	want := testdaemon.ReadAll(t, resp)
 	got := r.Do("GET", "/api/v1/pods", "")
 	if got.Code != resp.StatusCode || got.Body != want {
 		t.Errorf("answer %d %q, want %d %q", got.Code, got.Body, resp.StatusCode, want)
@@ -173,7 +173,7 @@ func TestAPFAnswerIsByteIdentical(t *testing.T) {
 // answer as an API server does that shuts down.
 func TestShutdownOfWhatIsBeyondIsNotTheServers(t *testing.T) {
 	t.Parallel()
-	r := relay.Start(t, relay.Servers(t, 2))
+	r := testdaemon.Start(t, testdaemon.Servers(t, 2))
 	bound := r.Bound()
 	const pod = "/api/v1/namespaces/x/pods/p/proxy/api"
 	fault := fakeapi.ShuttingDown503()
@@ -207,7 +207,7 @@ func TestShutdownOfWhatIsBeyondIsNotTheServers(t *testing.T) {
 // answer off when that of the aggregated API breaks off, and is not to blame.
 func TestBrokenAnswerOfAnAggregatedAPIMovesNoBreaker(t *testing.T) {
 	t.Parallel()
-	r := relay.Start(t, relay.Servers(t, 1))
+	r := testdaemon.Start(t, testdaemon.Servers(t, 1))
 	r.Handle("GET /apis/metrics.k8s.io/v1beta1/nodes", fakeapi.RSTMidBody(1<<20, 1000))
 	for range 10 {
 		if got := r.Do("GET", "/apis/metrics.k8s.io/v1beta1/nodes", ""); got.Err == nil {

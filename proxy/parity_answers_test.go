@@ -11,7 +11,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 func mustJSON(t testing.TB, v any) []byte {
@@ -34,7 +34,7 @@ func TestParityOwnAnswers(t *testing.T) {
 	up.Handle("POST /api/v1/lost", fakeapi.RST())
 	down.Servers[0].Down()
 	for _, c := range []struct {
-		relay      *relay.Relay
+		relay      *testdaemon.Relay
 		request    string
 		code       int
 		reason     metav1.StatusReason
@@ -44,14 +44,14 @@ func TestParityOwnAnswers(t *testing.T) {
 		{up, "TRACE /api HTTP/1.1\nHost: localhost", 405, metav1.StatusReasonMethodNotAllowed, "Method", ""},
 		{up, "GET * HTTP/1.1\nHost: localhost", 400, metav1.StatusReasonBadRequest, "BadRequest", ""},
 		{up, "GET /api HTTP/1.1\nHost: localhost\nOrigin: null", 403, metav1.StatusReasonForbidden, "CrossSite", ""},
-		{up, "GET " + portForward + " HTTP/1.1\nHost: localhost\nContent-Length: 1" + relay.WebSocket, 400, metav1.StatusReasonBadRequest, "BadRequest", ""},
+		{up, "GET " + portForward + " HTTP/1.1\nHost: localhost\nContent-Length: 1" + testdaemon.WebSocket, 400, metav1.StatusReasonBadRequest, "BadRequest", ""},
 		{up, "POST /api/v1/lost HTTP/1.1\nHost: localhost\nContent-Length: 0", 502, metav1.StatusReasonInternalError, "UpstreamLost", ""},
 		{down, "GET /api HTTP/1.1\nHost: localhost", 503, metav1.StatusReasonServiceUnavailable, "NoUpstream", "1"},
 		{down, "POST /api HTTP/1.1\nHost: localhost\nContent-Length: 0", 503, metav1.StatusReasonServiceUnavailable, "NoUpstream", "1"},
-		{down, "GET " + portForward + " HTTP/1.1\nHost: localhost" + relay.SPDY, 503, metav1.StatusReasonServiceUnavailable, "NoUpstream", "1"},
+		{down, "GET " + portForward + " HTTP/1.1\nHost: localhost" + testdaemon.SPDY, 503, metav1.StatusReasonServiceUnavailable, "NoUpstream", "1"},
 	} {
 		got := c.relay.Ask(t, c.request+"\nAudit-Id: mine")
-		status := relay.WantStatus(t, got, c.code, c.reason)
+		status := testdaemon.WantStatus(t, got, c.code, c.reason)
 		if status.Details.Causes[0].Type != c.cause || got.Header.Get("Retry-After") != c.retryAfter ||
 			(c.retryAfter != "") != (status.Details.RetryAfterSeconds > 0) {
 			t.Errorf("%.40q: %v %s, want cause %s and Retry-After %q", c.request, got.Header, got.Body, c.cause, c.retryAfter)
@@ -76,11 +76,11 @@ func TestParityAuditID(t *testing.T) {
 		"reset": fakeapi.RST(), "shutting down": fakeapi.ShuttingDown429(), "overloaded": fakeapi.Text(503, "overloaded"),
 	} {
 		for _, own := range []string{"", "3f7f6a4e-client"} {
-			r := relay.Start(t, relay.Servers(t, 2))
+			r := testdaemon.Start(t, testdaemon.Servers(t, 2))
 			bound := r.Bound()
 			r.Servers[bound].Handle("GET /api/v1/nodes/x", fault)
 			r.Servers[1-bound].Handle("GET /api/v1/nodes/x", fakeapi.Text(200, "fine"))
-			if got := r.Ask(t, "GET /api/v1/nodes/x HTTP/1.1\nHost: localhost\n"+relay.MarkHeader+": x\nAudit-Id: "+own); got.Code != 200 {
+			if got := r.Ask(t, "GET /api/v1/nodes/x HTTP/1.1\nHost: localhost\n"+testdaemon.MarkHeader+": x\nAudit-Id: "+own); got.Code != 200 {
 				t.Fatalf("%s: answer %d %q", name, got.Code, got.Body)
 			}
 			all := r.Seen("x")

@@ -17,22 +17,22 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 // launch runs a daemon in front of a server that it need not find READY.
-func launch(t testing.TB, s *fakeapi.Server, edit ...func(*config.Configuration)) *relay.Relay {
+func launch(t testing.TB, s *fakeapi.Server, edit ...func(*config.Configuration)) *testdaemon.Relay {
 	t.Helper()
-	cfg := relay.Configuration([]*fakeapi.Server{s})
+	cfg := testdaemon.Configuration([]*fakeapi.Server{s})
 	cfg.Clusters[0].Balancer.Retry.HoldWhenAllDown = 50 * time.Millisecond
 	for _, e := range edit {
 		e(cfg)
 	}
-	d := relay.NewDaemon(t, cfg)
+	d := testdaemon.NewDaemon(t, cfg)
 	if err := d.Start(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	return &relay.Relay{T: t, Daemon: d, Servers: []*fakeapi.Server{s}, URL: "http://" + d.Addr("proxy").String()}
+	return &testdaemon.Relay{T: t, Daemon: d, Servers: []*fakeapi.Server{s}, URL: "http://" + d.Addr("proxy").String()}
 }
 
 // TestParityTLSIsVerified brings every kind of wrong certificate: neither a
@@ -55,17 +55,17 @@ func TestParityTLSIsVerified(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := relay.Servers(t, 1)[0]
+			s := testdaemon.Servers(t, 1)[0]
 			s.SetCertificate(c.certificate)
 			s.Handle("*", fakeapi.Upgrade("leaked"))
 			r := launch(t, s, c.edit)
 			for _, request := range []string{
-				"GET " + portForward + " HTTP/1.1\nHost: localhost" + relay.WebSocket,
-				"POST " + portForward + " HTTP/1.1\nHost: localhost" + relay.SPDY,
+				"GET " + portForward + " HTTP/1.1\nHost: localhost" + testdaemon.WebSocket,
+				"POST " + portForward + " HTTP/1.1\nHost: localhost" + testdaemon.SPDY,
 				"GET /api/v1/pods HTTP/1.1\nHost: localhost",
 				"GET /api/v1/pods?watch=1 HTTP/1.1\nHost: localhost",
 			} {
-				relay.WantStatus(t, r.Ask(t, request), 503, "ServiceUnavailable")
+				testdaemon.WantStatus(t, r.Ask(t, request), 503, "ServiceUnavailable")
 			}
 			if all := s.Requests(); len(all) != 0 {
 				t.Errorf("the server got %d requests, the first %+v", len(all), all[0])
@@ -83,8 +83,8 @@ func TestParityCertificateTurnsBad(t *testing.T) {
 	})
 	r.Handle("GET "+portForward, fakeapi.Upgrade("leaked"))
 	r.Servers[0].SetCertificate(fakeapi.OtherCA)
-	got := r.Ask(t, "GET "+portForward+" HTTP/1.1\nHost: localhost"+relay.WebSocket)
-	relay.WantStatus(t, got, 503, "ServiceUnavailable")
+	got := r.Ask(t, "GET "+portForward+" HTTP/1.1\nHost: localhost"+testdaemon.WebSocket)
+	testdaemon.WantStatus(t, got, 503, "ServiceUnavailable")
 	if n := r.Received("GET " + portForward); n != 0 {
 		t.Errorf("the server got %d upgrades", n)
 	}
@@ -96,7 +96,7 @@ func TestParityCertificateTurnsBad(t *testing.T) {
 func TestParityPlainServersGetNoCredential(t *testing.T) {
 	t.Parallel()
 	s := fakeapi.New(t, fakeapi.Options{Plain: true})
-	r := relay.Start(t, []*fakeapi.Server{s}, editRest(impersonating), editRest(func(c *rest.Config) { c.TLSClientConfig = rest.TLSClientConfig{} }))
+	r := testdaemon.Start(t, []*fakeapi.Server{s}, editRest(impersonating), editRest(func(c *rest.Config) { c.TLSClientConfig = rest.TLSClientConfig{} }))
 	r.Handle("GET "+portForward, fakeapi.Upgrade("hi"))
 	r.Handle("GET /api/v1/pods", fakeapi.Text(200, "fine"))
 	for mark, c := range map[string]struct {
@@ -105,10 +105,10 @@ func TestParityPlainServersGetNoCredential(t *testing.T) {
 	}{
 		"plain":   {"GET /api/v1/pods HTTP/1.1\nHost: localhost", "", 200},
 		"watch":   {"GET /api/v1/pods?watch=1 HTTP/1.1\nHost: localhost", "", 200},
-		"upgrade": {"GET " + portForward + " HTTP/1.1\nHost: localhost" + relay.WebSocket, "", 101},
+		"upgrade": {"GET " + portForward + " HTTP/1.1\nHost: localhost" + testdaemon.WebSocket, "", 101},
 		"own":     {"GET /api/v1/pods HTTP/1.1\nHost: localhost\nAuthorization: Bearer mine", "Bearer mine", 200},
 	} {
-		if got := r.Ask(t, c.request+"\n"+relay.MarkHeader+": "+mark); got.Code != c.code {
+		if got := r.Ask(t, c.request+"\n"+testdaemon.MarkHeader+": "+mark); got.Code != c.code {
 			t.Errorf("%s: answer %d %q", mark, got.Code, got.Body)
 			continue
 		}
@@ -121,7 +121,7 @@ func TestParityPlainServersGetNoCredential(t *testing.T) {
 		}
 	}
 	for _, q := range s.Requests() {
-		if strings.Contains(q.Header.Get("Authorization"), relay.Token) {
+		if strings.Contains(q.Header.Get("Authorization"), testdaemon.Token) {
 			t.Errorf("%s %s carried the kubeconfig's token in clear text", q.Method, q.Target)
 		}
 	}
@@ -204,13 +204,13 @@ func TestParityProxyURL(t *testing.T) {
 			for mark, request := range map[string]string{
 				"plain":   "GET /api/v1/pods HTTP/1.1\nHost: localhost",
 				"watch":   "GET /api/v1/pods?watch=1 HTTP/1.1\nHost: localhost",
-				"upgrade": "GET " + portForward + " HTTP/1.1\nHost: localhost" + relay.WebSocket,
+				"upgrade": "GET " + portForward + " HTTP/1.1\nHost: localhost" + testdaemon.WebSocket,
 			} {
 				before := via.tunnels.Load()
-				if got := r.Ask(t, request+"\n"+relay.MarkHeader+": "+mark); got.Code != 200 && got.Code != 101 {
+				if got := r.Ask(t, request+"\n"+testdaemon.MarkHeader+": "+mark); got.Code != 200 && got.Code != 101 {
 					t.Fatalf("%s: answer %d %q", mark, got.Code, got.Body)
 				}
-				if q := r.One(mark); q.Header.Get("Proxy-Authorization") != "" || q.Header.Get("Authorization") != "Bearer "+relay.Token {
+				if q := r.One(mark); q.Header.Get("Proxy-Authorization") != "" || q.Header.Get("Authorization") != "Bearer "+testdaemon.Token {
 					t.Errorf("%s: headers %v", mark, q.Header)
 				}
 				if made := via.tunnels.Load() - before; mark == "upgrade" && made < 1 {

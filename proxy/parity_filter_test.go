@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 	"github.com/kuberelay/kuberelay/proxy/filter"
 )
 
@@ -26,7 +26,7 @@ func TestParityFilter(t *testing.T) {
 	closed := parity(t, listener(func(l *config.Listener) { l.Filter.AcceptHosts = nil }))
 	const ok, refused = 200, 403
 	for i, c := range []struct {
-		relay *relay.Relay
+		relay *testdaemon.Relay
 		start string // request line
 		host  string
 		code  int
@@ -81,7 +81,7 @@ func TestParityFilter(t *testing.T) {
 		t.Run(fmt.Sprintf("%s Host %s", c.start, c.host), func(t *testing.T) {
 			mark := fmt.Sprint(i)
 			w := c.relay.Dial(t)
-			w.Send(relay.Lines(c.start + " HTTP/1.1\nHost: " + c.host + "\n" + relay.MarkHeader + ": " + mark))
+			w.Send(testdaemon.Lines(c.start + " HTTP/1.1\nHost: " + c.host + "\n" + testdaemon.MarkHeader + ": " + mark))
 			method, _, _ := strings.Cut(c.start, " ")
 			got := w.Receive(method)
 			if got.Code != c.code {
@@ -109,7 +109,7 @@ func TestParityFilter(t *testing.T) {
 func TestParityRefusedBodyKeepsTheConnection(t *testing.T) {
 	t.Parallel()
 	w := parity(t).Dial(t)
-	w.Send(relay.Lines("POST /api/v1/pods HTTP/1.1\nHost: evil.example\nContent-Length: 5") + "hello")
+	w.Send(testdaemon.Lines("POST /api/v1/pods HTTP/1.1\nHost: evil.example\nContent-Length: 5") + "hello")
 	if got := w.Receive("POST"); got.Head() != forbidden {
 		t.Errorf("answer\n%s", got.Head())
 	}
@@ -122,7 +122,7 @@ func TestParityRequestForms(t *testing.T) {
 	r, open := parity(t), parity(t, withoutFilter())
 	for i, c := range []struct {
 		name     string
-		relay    *relay.Relay
+		relay    *testdaemon.Relay
 		request  string
 		code     int
 		upstream string // "METHOD TARGET"; "": nothing arrives
@@ -161,7 +161,7 @@ func TestParityRequestForms(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			mark := fmt.Sprint("form ", i)
 			start, rest, _ := strings.Cut(c.request, "\n")
-			got := c.relay.Ask(t, start+"\n"+relay.MarkHeader+": "+mark+"\n"+rest)
+			got := c.relay.Ask(t, start+"\n"+testdaemon.MarkHeader+": "+mark+"\n"+rest)
 			if got.Code != c.code {
 				t.Fatalf("answer %d %q, want %d", got.Code, got.Body, c.code)
 			}
@@ -187,10 +187,10 @@ func TestParityPipelining(t *testing.T) {
 	t.Parallel()
 	r := parity(t)
 	w := r.Dial(t)
-	w.Send(relay.Lines("GET /api/v1/a HTTP/1.1\nHost: localhost") +
-		relay.Lines("POST /api/v1/b HTTP/1.1\nHost: localhost\nContent-Length: 5") + "hello" +
-		relay.Lines("GET /c HTTP/1.1\nHost: evil.example") +
-		relay.Lines("GET /api/v1/d HTTP/1.1\nHost: localhost"))
+	w.Send(testdaemon.Lines("GET /api/v1/a HTTP/1.1\nHost: localhost") +
+		testdaemon.Lines("POST /api/v1/b HTTP/1.1\nHost: localhost\nContent-Length: 5") + "hello" +
+		testdaemon.Lines("GET /c HTTP/1.1\nHost: evil.example") +
+		testdaemon.Lines("GET /api/v1/d HTTP/1.1\nHost: localhost"))
 	for i, want := range []int{200, 200, 403, 200} {
 		if got := w.Receive("GET"); got.Code != want {
 			t.Errorf("answer %d: %d %q, want %d", i, got.Code, got.Body, want)
@@ -212,7 +212,7 @@ func TestParityCrossSite(t *testing.T) {
 	const ws = "Connection: Upgrade\nUpgrade: websocket\nSec-WebSocket-Version: 13\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\n"
 	for i, c := range []struct {
 		name    string
-		relay   *relay.Relay
+		relay   *testdaemon.Relay
 		request string
 		host    string
 		code    int
@@ -231,7 +231,7 @@ func TestParityCrossSite(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			mark := fmt.Sprint("site ", i)
-			got := c.relay.Ask(t, "GET /api/v1/pods?watch=1 HTTP/1.1\nHost: "+c.host+"\n"+relay.MarkHeader+": "+mark+"\n"+c.request)
+			got := c.relay.Ask(t, "GET /api/v1/pods?watch=1 HTTP/1.1\nHost: "+c.host+"\n"+testdaemon.MarkHeader+": "+mark+"\n"+c.request)
 			if got.Code != c.code {
 				t.Fatalf("answer %d %q, want %d", got.Code, got.Body, c.code)
 			}
@@ -239,7 +239,7 @@ func TestParityCrossSite(t *testing.T) {
 				c.relay.One(mark)
 				return
 			}
-			status := relay.WantStatus(t, got, 403, "Forbidden")
+			status := testdaemon.WantStatus(t, got, 403, "Forbidden")
 			if status.Details.Causes[0].Type != "CrossSite" {
 				t.Errorf("cause %+v, want CrossSite", status.Details.Causes)
 			}
@@ -284,7 +284,7 @@ func TestParityStaticFiles(t *testing.T) {
 		{"DELETE /static/a.txt HTTP/1.1\nHost: localhost", 405, ""},
 		{"GET /staticx HTTP/1.1\nHost: localhost", 200, "fine"},
 	} {
-		got := r.Ask(t, c.request+"\n"+relay.MarkHeader+": "+fmt.Sprint("www ", i))
+		got := r.Ask(t, c.request+"\n"+testdaemon.MarkHeader+": "+fmt.Sprint("www ", i))
 		if got.Code != c.code || c.body != "" && got.Body != c.body {
 			t.Errorf("%q answers %d %q, want %d %q", c.request, got.Code, got.Body, c.code, c.body)
 		}

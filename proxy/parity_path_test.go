@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 // TestParityRedirects holds what is redirected before anything else looks at
@@ -15,7 +15,7 @@ func TestParityRedirects(t *testing.T) {
 	plain, custom := parity(t), parity(t, withPrefix("/custom/"))
 	for i, c := range []struct {
 		name     string
-		relay    *relay.Relay
+		relay    *testdaemon.Relay
 		target   string
 		location string // "": not redirected
 	}{
@@ -53,7 +53,7 @@ func TestParityRedirects(t *testing.T) {
 		for _, host := range []string{"localhost", "evil.example"} {
 			for _, method := range []string{"GET", "POST", "DELETE"} {
 				mark := fmt.Sprintf("%d %s %s", i, host, method)
-				got := c.relay.Ask(t, method+" "+strings.Replace(c.target, "localhost", host, 1)+" HTTP/1.1\nHost: "+host+"\n"+relay.MarkHeader+": "+mark)
+				got := c.relay.Ask(t, method+" "+strings.Replace(c.target, "localhost", host, 1)+" HTTP/1.1\nHost: "+host+"\n"+testdaemon.MarkHeader+": "+mark)
 				if c.location == "" {
 					if got.Code == 307 || got.Header.Get("Location") != "" {
 						t.Errorf("%s: %s %s is redirected to %q, want it not", c.name, method, c.target, got.Header.Get("Location"))
@@ -137,7 +137,7 @@ func TestParityPathsAndQueriesGoUpstreamAsTheyAre(t *testing.T) {
 				if want == same {
 					want = c[0]
 				}
-				got := r.Ask(t, "GET "+c[0]+" HTTP/1.1\nHost: localhost\n"+relay.MarkHeader+": "+mark)
+				got := r.Ask(t, "GET "+c[0]+" HTTP/1.1\nHost: localhost\n"+testdaemon.MarkHeader+": "+mark)
 				if got.Code != 200 || got.Body != "fine" {
 					t.Errorf("%q answers %d %q", c[0], got.Code, got.Body)
 					continue
@@ -163,7 +163,7 @@ func TestParityOutsideThePrefix(t *testing.T) {
 		r := parity(t, withPrefix(prefix))
 		for _, target := range targets {
 			for _, host := range []string{"localhost", "evil.example"} {
-				got := r.Ask(t, "GET "+target+" HTTP/1.1\nHost: "+host+"\n"+relay.MarkHeader+": x")
+				got := r.Ask(t, "GET "+target+" HTTP/1.1\nHost: "+host+"\n"+testdaemon.MarkHeader+": x")
 				if got.Head() != notFound || got.Body != "404 page not found\n" {
 					t.Errorf("prefix %s: %s answers\n%s\n\n%q", prefix, target, got.Head(), got.Body)
 				}

@@ -13,7 +13,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 // editRest changes the connection parameters that the kubeconfig gives.
@@ -42,7 +42,7 @@ var ownUserAgent = "kuberelay/v0-test (" + runtime.GOOS + "/" + runtime.GOARCH +
 func TestParityRequestHeaders(t *testing.T) {
 	t.Parallel()
 	plain, alice := parity(t), parity(t, editRest(impersonating))
-	injected := "Bearer " + relay.Token
+	injected := "Bearer " + testdaemon.Token
 	// What arrives when the client sends nothing but a Host.
 	bare := http.Header{
 		"Authorization":   {injected},
@@ -51,7 +51,7 @@ func TestParityRequestHeaders(t *testing.T) {
 	}
 	for i, c := range []struct {
 		name  string
-		relay *relay.Relay
+		relay *testdaemon.Relay
 		sent  string
 		want  http.Header // what differs from bare; nil values: absent
 	}{
@@ -94,7 +94,7 @@ func TestParityRequestHeaders(t *testing.T) {
 		for _, path := range []string{"/api/v1/pods", "/api/v1/pods?watch=1"} {
 			t.Run(c.name+" "+path, func(t *testing.T) {
 				mark := fmt.Sprint("header ", i, path)
-				got := c.relay.Ask(t, "GET "+path+" HTTP/1.1\nHost: localhost\n"+relay.MarkHeader+": "+mark+"\n"+c.sent)
+				got := c.relay.Ask(t, "GET "+path+" HTTP/1.1\nHost: localhost\n"+testdaemon.MarkHeader+": "+mark+"\n"+c.sent)
 				if got.Code != 200 {
 					t.Fatalf("answer %d %q", got.Code, got.Body)
 				}
@@ -107,7 +107,7 @@ func TestParityRequestHeaders(t *testing.T) {
 				}
 				q.Header.Del("Audit-Id")
 				q.Header.Del("Kuberelay-Via")
-				q.Header.Del(relay.MarkHeader)
+				q.Header.Del(testdaemon.MarkHeader)
 				if diff := cmp.Diff(merge(bare, c.want), q.Header); diff != "" {
 					t.Errorf("headers, - want + got:\n%s", diff)
 				}
@@ -131,7 +131,7 @@ func TestParityUnixSocket(t *testing.T) {
 	t.Parallel()
 	r := parity(t, listener(func(l *config.Listener) { l.Address = "unix://" + t.TempDir() + "/s" }))
 	for mark, sent := range map[string]string{"": "", "1.2.3.4": "X-Forwarded-For: 1.2.3.4"} {
-		got := r.Ask(t, "GET /api HTTP/1.1\nHost: localhost\n"+relay.MarkHeader+": unix"+mark+"\n"+sent)
+		got := r.Ask(t, "GET /api HTTP/1.1\nHost: localhost\n"+testdaemon.MarkHeader+": unix"+mark+"\n"+sent)
 		if got.Code != 200 {
 			t.Fatalf("answer %d %q", got.Code, got.Body)
 		}
@@ -150,7 +150,7 @@ func TestParityServerPath(t *testing.T) {
 	appended := parity(t, rancher, listener(func(l *config.Listener) { l.AppendServerPath = true }))
 	const exec = "/api/v1/namespaces/x/pods/p/exec"
 	for i, c := range []struct {
-		relay           *relay.Relay
+		relay           *testdaemon.Relay
 		target, arrives string
 	}{
 		{dropped, "/api/v1/a%2Fb?c", "/api/v1/a%2Fb?c"},
@@ -159,7 +159,7 @@ func TestParityServerPath(t *testing.T) {
 		{appended, "/api/v1/pods?watch=1", "/k8s/clusters/c%2Fx/api/v1/pods?watch=1"},
 	} {
 		mark := fmt.Sprint("path ", i)
-		if got := c.relay.Ask(t, "GET "+c.target+" HTTP/1.1\nHost: localhost\n"+relay.MarkHeader+": "+mark); got.Code != 200 {
+		if got := c.relay.Ask(t, "GET "+c.target+" HTTP/1.1\nHost: localhost\n"+testdaemon.MarkHeader+": "+mark); got.Code != 200 {
 			t.Errorf("%s: %d %q", c.target, got.Code, got.Body)
 			continue
 		}
@@ -204,7 +204,7 @@ func TestParityRequestBodies(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			mark := fmt.Sprint("body ", i)
 			w := r.Dial(t)
-			w.Send(relay.Lines(c.start+" HTTP/1.1\nHost: localhost\n"+relay.MarkHeader+": "+mark+"\n"+c.header) + c.body)
+			w.Send(testdaemon.Lines(c.start+" HTTP/1.1\nHost: localhost\n"+testdaemon.MarkHeader+": "+mark+"\n"+c.header) + c.body)
 			if got := w.Receive("POST"); got.Code != 200 || got.Body != "fine" {
 				t.Fatalf("answer %d %q", got.Code, got.Body)
 			}
@@ -227,7 +227,7 @@ func TestParityContinue(t *testing.T) {
 	for _, size := range []int{5, 100_000} {
 		mark := fmt.Sprint("continue ", size)
 		w := r.Dial(t)
-		w.Send(relay.Lines(fmt.Sprintf("PUT /api HTTP/1.1\nHost: localhost\n%s: %s\nExpect: 100-continue\nContent-Length: %d", relay.MarkHeader, mark, size)))
+		w.Send(testdaemon.Lines(fmt.Sprintf("PUT /api HTTP/1.1\nHost: localhost\n%s: %s\nExpect: 100-continue\nContent-Length: %d", testdaemon.MarkHeader, mark, size)))
 		interim, err := w.In.ReadString('\n')
 		if err != nil || interim != "HTTP/1.1 100 Continue\r\n" {
 			t.Fatalf("%q %v, want 100 before the body is sent", interim, err)
@@ -245,7 +245,7 @@ func TestParityContinue(t *testing.T) {
 	}
 	// A refused request does not ask for its body.
 	w := r.Dial(t)
-	w.Send(relay.Lines("PUT /api HTTP/1.1\nHost: evil.example\nExpect: 100-continue\nContent-Length: 5"))
+	w.Send(testdaemon.Lines("PUT /api HTTP/1.1\nHost: evil.example\nExpect: 100-continue\nContent-Length: 5"))
 	if got := w.Receive("PUT"); got.Code != 403 || len(got.Interim) != 0 {
 		t.Errorf("a refused request: %d after %d interim answers, want 403 at once", got.Code, len(got.Interim))
 	}
@@ -266,7 +266,7 @@ func TestParityBrokenBodies(t *testing.T) {
 			t.Parallel()
 			r := parity(t)
 			w := r.Dial(t)
-			w.Send(relay.Lines("POST /api HTTP/1.1\nHost: localhost\n"+relay.MarkHeader+": broken\n"+c.header) + c.body)
+			w.Send(testdaemon.Lines("POST /api HTTP/1.1\nHost: localhost\n"+testdaemon.MarkHeader+": broken\n"+c.header) + c.body)
 			if half, ok := w.Conn.(interface{ CloseWrite() error }); ok {
 				if err := half.CloseWrite(); err != nil {
 					t.Fatal(err)

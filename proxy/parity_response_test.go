@@ -12,7 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 // verbatim answers over HTTP/1.1 with bytes as they are, and closes.
@@ -92,9 +92,9 @@ func TestParityResponses(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			path := fmt.Sprint("/api/v1/response", i)
 			head, body, _ := strings.Cut(c.raw, "\n\n")
-			r.Handle(path, verbatim("HTTP/1.1 "+relay.Lines(head+"\nDate: "+date)+body))
+			r.Handle(path, verbatim("HTTP/1.1 "+testdaemon.Lines(head+"\nDate: "+date)+body))
 			w := r.Dial(t)
-			w.Send(relay.Lines(c.method + " " + path + " HTTP/1.1\nHost: localhost\nAccept-Encoding: gzip"))
+			w.Send(testdaemon.Lines(c.method + " " + path + " HTTP/1.1\nHost: localhost\nAccept-Encoding: gzip"))
 			got := w.Receive(c.method)
 			if got.Code != c.code || got.Body != c.body || got.Err != nil {
 				t.Fatalf("answer %d %q %v, want %d %q", got.Code, got.Body, got.Err, c.code, c.body)
@@ -149,7 +149,7 @@ func TestParityTrailers(t *testing.T) {
 		"/api/v1/empty":               {"", http.Header{"X-T": {"1"}}},
 	} {
 		w := r.Dial(t)
-		w.Send(relay.Lines("GET " + path + " HTTP/1.1\nHost: localhost\nTE: trailers"))
+		w.Send(testdaemon.Lines("GET " + path + " HTTP/1.1\nHost: localhost\nTE: trailers"))
 		got := w.Receive("GET")
 		if got.Code != 200 || got.Body != c.body {
 			t.Errorf("%s: answer %d %q", path, got.Code, got.Body)
@@ -167,14 +167,14 @@ func TestParityHTTP10(t *testing.T) {
 	r := parity(t)
 	r.Handle("GET /api/v1/chunked", fakeapi.Huge(100_000))
 	w := r.Dial(t)
-	w.Send(relay.Lines("GET /api/v1/chunked HTTP/1.0\nHost: localhost"))
+	w.Send(testdaemon.Lines("GET /api/v1/chunked HTTP/1.0\nHost: localhost"))
 	got := w.Receive("GET")
 	if got.Code != 200 || len(got.Body) != 100_000 || strings.Contains(got.Head(), "chunked") {
 		t.Errorf("%d bytes with\n%s", len(got.Body), got.Head())
 	}
 	w.Ended()
 	w = r.Dial(t)
-	w.Send(relay.Lines("GET /version HTTP/1.0\nHost: localhost\nConnection: keep-alive"))
+	w.Send(testdaemon.Lines("GET /version HTTP/1.0\nHost: localhost\nConnection: keep-alive"))
 	if got := w.Receive("GET"); got.Code != 200 || got.Header.Get("Connection") != "keep-alive" {
 		t.Errorf("keep-alive: %d\n%s", got.Code, got.Head())
 	}
@@ -198,7 +198,7 @@ func TestParityMalformedResponses(t *testing.T) {
 			r := parity(t)
 			r.Handle("POST /api/v1/pods", verbatim(raw))
 			got := r.Ask(t, "POST /api/v1/pods HTTP/1.1\nHost: localhost\nContent-Length: 0")
-			relay.WantStatus(t, got, 502, "InternalError")
+			testdaemon.WantStatus(t, got, 502, "InternalError")
 			if got.Header.Get("Retry-After") != "" {
 				t.Error("Retry-After after a request that may have been processed")
 			}

@@ -14,7 +14,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 // TestParityNoSecretIsShown sends secrets of every kind through everything
@@ -34,8 +34,8 @@ func TestParityNoSecretIsShown(t *testing.T) {
 		extra     = "canary-impersonated-scope"
 	)
 	encoded := base64.RawURLEncoding.EncodeToString([]byte(protocol))
-	secrets := []string{relay.Token, bearer, basic, cookie, query, protocol, encoded, body, proxyAuth, extra,
-		base64.StdEncoding.EncodeToString([]byte("me:" + basic)), base64.StdEncoding.EncodeToString([]byte(relay.Token))}
+	secrets := []string{testdaemon.Token, bearer, basic, cookie, query, protocol, encoded, body, proxyAuth, extra,
+		base64.StdEncoding.EncodeToString([]byte("me:" + basic)), base64.StdEncoding.EncodeToString([]byte(testdaemon.Token))}
 
 	r := parity(t, func(cfg *config.Configuration) {
 		cfg.Log.AccessLog = true
@@ -51,9 +51,9 @@ func TestParityNoSecretIsShown(t *testing.T) {
 				text := method + " " + path + " HTTP/1.1\nHost: localhost\nCookie: a=" + cookie + "\nProxy-Authorization: Basic " + proxyAuth + "\n" + authorization + headers
 				w := r.Dial(t)
 				if method == "PUT" {
-					w.Send(relay.Lines(fmt.Sprintf("%s\nContent-Length: %d", text, len(body))) + body)
+					w.Send(testdaemon.Lines(fmt.Sprintf("%s\nContent-Length: %d", text, len(body))) + body)
 				} else {
-					w.Send(relay.Lines(text))
+					w.Send(testdaemon.Lines(text))
 				}
 				if got := w.Receive(method); got.Code != 101 { // the fake server repeats the subprotocol
 					said.WriteString(got.Raw)
@@ -62,7 +62,7 @@ func TestParityNoSecretIsShown(t *testing.T) {
 			}
 		}
 	}
-	offer := relay.WebSocket + "\nSec-WebSocket-Protocol: base64url.bearer.authorization.k8s.io." + encoded
+	offer := testdaemon.WebSocket + "\nSec-WebSocket-Protocol: base64url.bearer.authorization.k8s.io." + encoded
 	faults := map[string]http.Handler{
 		"/api/v1/fine": fakeapi.Text(200, "fine"), "/api/v1/rst": fakeapi.RST(), "/api/v1/hangup": fakeapi.Hangup(),
 		"/api/v1/malformed": verbatim("HTTP/1.1 200 OK\r\nSet-Cookie\r\n\r\n"), "/api/v1/cut": fakeapi.Text(503, "x"),

@@ -5,7 +5,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 	"github.com/kuberelay/kuberelay/proxy/filter"
 )
 
@@ -14,9 +14,9 @@ import (
 // because net/http would refuse, repair or hide what they are about.
 
 // parity runs a daemon in front of one fake API server that answers "fine".
-func parity(t testing.TB, edit ...func(*config.Configuration)) *relay.Relay {
+func parity(t testing.TB, edit ...func(*config.Configuration)) *testdaemon.Relay {
 	t.Helper()
-	r := relay.Start(t, relay.Servers(t, 1), append(edit, relay.EndingStreams)...)
+	r := testdaemon.Start(t, testdaemon.Servers(t, 1), append(edit, testdaemon.EndingStreams)...)
 	r.Handle("*", fakeapi.Text(200, "fine"))
 	return r
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 	"github.com/kuberelay/kuberelay/proxy/filter"
 )
 
@@ -28,12 +28,12 @@ func TestParityUpgradeEchoes(t *testing.T) {
 	t.Parallel()
 	r := parity(t)
 	r.Handle("*", fakeapi.Upgrade("greeting"))
-	for name, offer := range map[string]string{"websocket": relay.WebSocket, "SPDY/3.1": relay.SPDY} {
+	for name, offer := range map[string]string{"websocket": testdaemon.WebSocket, "SPDY/3.1": testdaemon.SPDY} {
 		for _, method := range []string{"GET", "POST"} {
 			mark := name + method
 			w := r.Dial(t)
-			w.Send(relay.Lines(method+" "+portForward+"?ports=1%2C2;x HTTP/1.1\nHost: localhost\nOrigin: http://localhost\nSec-WebSocket-Protocol: v5.channel.k8s.io, base64url.bearer.authorization.k8s.io.eA\n"+
-				relay.MarkHeader+": "+mark+offer) + "early ")
+			w.Send(testdaemon.Lines(method+" "+portForward+"?ports=1%2C2;x HTTP/1.1\nHost: localhost\nOrigin: http://localhost\nSec-WebSocket-Protocol: v5.channel.k8s.io, base64url.bearer.authorization.k8s.io.eA\n"+
+				testdaemon.MarkHeader+": "+mark+offer) + "early ")
 			got := w.Receive(method)
 			if got.Code != 101 || got.Header.Get("Upgrade") != name || got.Header.Get("Sec-Websocket-Protocol") != "v5.channel.k8s.io" {
 				t.Fatalf("%s: answer %d %v %q", mark, got.Code, got.Header, got.Body)
@@ -51,7 +51,7 @@ func TestParityUpgradeEchoes(t *testing.T) {
 				t.Errorf("%s: the request arrived as %s at %q over %s, reused %t", mark, q.Target, q.Host, q.Proto, q.Reused)
 			}
 			want := http.Header{
-				"Authorization": {"Bearer " + relay.Token}, "User-Agent": {ownUserAgent}, "X-Forwarded-For": {"127.0.0.1"},
+				"Authorization": {"Bearer " + testdaemon.Token}, "User-Agent": {ownUserAgent}, "X-Forwarded-For": {"127.0.0.1"},
 				"Connection": {"Upgrade"}, "Upgrade": {name}, "Origin": {"http://localhost"},
 				"Sec-Websocket-Protocol": {"v5.channel.k8s.io, base64url.bearer.authorization.k8s.io.eA"},
 			}
@@ -65,7 +65,7 @@ func TestParityUpgradeEchoes(t *testing.T) {
 			}
 			q.Header.Del("Audit-Id")
 			q.Header.Del("Kuberelay-Via")
-			q.Header.Del(relay.MarkHeader)
+			q.Header.Del(testdaemon.MarkHeader)
 			if diff := cmp.Diff(want, q.Header); diff != "" {
 				t.Errorf("%s: headers, - want + got:\n%s", mark, diff)
 			}
@@ -75,7 +75,7 @@ func TestParityUpgradeEchoes(t *testing.T) {
 	r.Servers[0].AwaitDone("POST "+portForward, 2)
 
 	w := r.Dial(t)
-	w.Send(relay.Lines("GET " + portForward + " HTTP/1.1\nHost: localhost" + relay.WebSocket))
+	w.Send(testdaemon.Lines("GET " + portForward + " HTTP/1.1\nHost: localhost" + testdaemon.WebSocket))
 	if got := w.Receive("GET"); got.Code != 101 {
 		t.Fatal(got)
 	}
@@ -91,7 +91,7 @@ func TestParitySwitchIsVerbatim(t *testing.T) {
 	const head = "HTTP/1.1 101 As You Like\r\nupgrade: WebSocket\r\nX-Z: 1\r\nCONNECTION:Upgrade\r\nSec-WebSocket-Accept:   x\r\nX-A: 2\r\nX-A: 3\r\n\r\n"
 	r.Handle("GET "+portForward, verbatim(head+"bytes"))
 	w := r.Dial(t)
-	w.Send(relay.Lines("GET " + portForward + " HTTP/1.1\nHost: localhost" + relay.WebSocket))
+	w.Send(testdaemon.Lines("GET " + portForward + " HTTP/1.1\nHost: localhost" + testdaemon.WebSocket))
 	if got := w.Rest(); got != head+"bytes" {
 		t.Errorf("got %q, want %q", got, head+"bytes")
 	}
@@ -114,8 +114,8 @@ func TestParityWhatIsUpgraded(t *testing.T) {
 		start, headers string
 		want           bool
 	}{
-		{"GET " + portForward, relay.WebSocket, upgraded},
-		{"GET " + portForward, relay.SPDY, upgraded},
+		{"GET " + portForward, testdaemon.WebSocket, upgraded},
+		{"GET " + portForward, testdaemon.SPDY, upgraded},
 		{"GET " + portForward, "\nConnection: upgrade\nUpgrade: WebSocket", upgraded},
 		{"GET " + portForward, "\nConnection: Upgrade\nUpgrade: h2c, websocket", upgraded},
 		{"GET " + portForward, "\nConnection: Upgrade\nUpgrade: h2c\nUpgrade: websocket", upgraded},
@@ -125,24 +125,24 @@ func TestParityWhatIsUpgraded(t *testing.T) {
 		{"GET " + portForward, "\nConnection: Upgrade", plain},
 		{"GET " + portForward, "\nUpgrade: websocket", plain},
 		{"GET " + portForward, "\nConnection: keep-alive\nUpgrade: websocket", plain},
-		{"GET /api/v1/namespaces/x/pods/p/log?follow=1", relay.WebSocket, upgraded},
-		{"GET /api/v1/namespaces/x/pods/p:80/proxy/ws", relay.WebSocket, upgraded},
-		{"GET /api/v1/namespaces/x/services/s/proxy/", relay.WebSocket, upgraded},
-		{"GET /api/v1/nodes/n/proxy/run", relay.WebSocket, upgraded},
-		{"GET /api/v1/pods?watch=1", relay.WebSocket, upgraded},
-		{"GET /api/v1/watch/pods", relay.WebSocket, upgraded},
-		{"GET /api/v1/pods", relay.WebSocket, plain},
-		{"GET /api/v1/namespaces/x/pods/p", relay.WebSocket, plain},
-		{"GET /api/v1/namespaces/x/pods/p/status", relay.WebSocket, plain},
-		{"GET /apis/apps/v1/namespaces/x/deployments/d/scale", relay.WebSocket, plain},
-		{"POST /api/v1/namespaces", relay.SPDY, plain},
-		{"GET /version", relay.WebSocket, plain},
-		{"GET /metrics", relay.WebSocket, plain},
-		{"GET /", relay.WebSocket, plain},
+		{"GET /api/v1/namespaces/x/pods/p/log?follow=1", testdaemon.WebSocket, upgraded},
+		{"GET /api/v1/namespaces/x/pods/p:80/proxy/ws", testdaemon.WebSocket, upgraded},
+		{"GET /api/v1/namespaces/x/services/s/proxy/", testdaemon.WebSocket, upgraded},
+		{"GET /api/v1/nodes/n/proxy/run", testdaemon.WebSocket, upgraded},
+		{"GET /api/v1/pods?watch=1", testdaemon.WebSocket, upgraded},
+		{"GET /api/v1/watch/pods", testdaemon.WebSocket, upgraded},
+		{"GET /api/v1/pods", testdaemon.WebSocket, plain},
+		{"GET /api/v1/namespaces/x/pods/p", testdaemon.WebSocket, plain},
+		{"GET /api/v1/namespaces/x/pods/p/status", testdaemon.WebSocket, plain},
+		{"GET /apis/apps/v1/namespaces/x/deployments/d/scale", testdaemon.WebSocket, plain},
+		{"POST /api/v1/namespaces", testdaemon.SPDY, plain},
+		{"GET /version", testdaemon.WebSocket, plain},
+		{"GET /metrics", testdaemon.WebSocket, plain},
+		{"GET /", testdaemon.WebSocket, plain},
 	} {
 		mark := fmt.Sprint("offer ", i)
 		w := r.Dial(t)
-		w.Send(relay.Lines(c.start + " HTTP/1.1\nHost: localhost\n" + relay.MarkHeader + ": " + mark + c.headers))
+		w.Send(testdaemon.Lines(c.start + " HTTP/1.1\nHost: localhost\n" + testdaemon.MarkHeader + ": " + mark + c.headers))
 		got := w.Receive("GET")
 		q := r.One(mark)
 		if c.want == upgraded {
@@ -167,7 +167,7 @@ func TestParityWhatIsUpgraded(t *testing.T) {
 		w.Serves()
 	}
 	// HTTP/1.0 has no upgrades (RFC 9110, section 7.8).
-	if got := r.Ask(t, "GET "+portForward+" HTTP/1.0\nHost: localhost"+relay.WebSocket); got.Code != 200 || got.Body != "plain" {
+	if got := r.Ask(t, "GET "+portForward+" HTTP/1.0\nHost: localhost"+testdaemon.WebSocket); got.Code != 200 || got.Body != "plain" {
 		t.Errorf("HTTP/1.0: answer %d %q, want it handled as plain", got.Code, got.Body)
 	}
 }
@@ -176,12 +176,12 @@ func TestParityWhatIsUpgraded(t *testing.T) {
 // switch protocols, as KubeVirt's console does, once it is known to be one.
 func TestParityAggregatedAPIsUpgrade(t *testing.T) {
 	t.Parallel()
-	r := relay.Start(t, relay.Servers(t, 1))
+	r := testdaemon.Start(t, testdaemon.Servers(t, 1))
 	const console = "/apis/metrics.k8s.io/v1beta1/namespaces/x/machines/m/console"
 	r.Handle("GET "+console, fakeapi.Upgrade("login:"))
 	awaitAggregated(r, "/apis/metrics.k8s.io/v1beta1/nodes")
 	w := r.Dial(t)
-	w.Send(relay.Lines("GET " + console + " HTTP/1.1\nHost: localhost" + relay.WebSocket))
+	w.Send(testdaemon.Lines("GET " + console + " HTTP/1.1\nHost: localhost" + testdaemon.WebSocket))
 	if got := w.Receive("GET"); got.Code != 101 {
 		t.Fatalf("answer %d %q, want 101", got.Code, got.Body)
 	}
@@ -190,7 +190,7 @@ func TestParityAggregatedAPIsUpgrade(t *testing.T) {
 
 // awaitAggregated waits until the daemon knows an API group to be another
 // server's: its 503s are then passed and not retried as the API server's own.
-func awaitAggregated(r *relay.Relay, path string) {
+func awaitAggregated(r *testdaemon.Relay, path string) {
 	r.T.Helper()
 	r.Handle("GET "+path, fakeapi.Aggregated503())
 	if got := r.Do("GET", path, ""); got.Code != 503 {
@@ -217,9 +217,9 @@ func TestParityExecAndAttach(t *testing.T) {
 			r := parity(t, c.edit)
 			r.Handle("/api/v1/namespaces/x/pods/p/*", fakeapi.Upgrade("$ "))
 			for _, start := range []string{"POST " + exec, "GET " + exec, "POST " + attach, "GET " + attach} {
-				for _, offer := range []string{relay.WebSocket, relay.SPDY} {
+				for _, offer := range []string{testdaemon.WebSocket, testdaemon.SPDY} {
 					w := r.Dial(t)
-					w.Send(relay.Lines(start + "?command=sh&stdin=1 HTTP/1.1\nHost: localhost\nContent-Length: 0" + offer))
+					w.Send(testdaemon.Lines(start + "?command=sh&stdin=1 HTTP/1.1\nHost: localhost\nContent-Length: 0" + offer))
 					got := w.Receive("GET")
 					if got.Code != c.code {
 						t.Fatalf("%s: answer %d %q, want %d", start, got.Code, got.Body, c.code)
@@ -249,7 +249,7 @@ func TestParityExecAndAttach(t *testing.T) {
 func TestParityFailedUpgrades(t *testing.T) {
 	t.Parallel()
 	const target = "GET " + portForward
-	smuggled := relay.Lines("DELETE /api/v1/namespaces/x HTTP/1.1\nHost: localhost\n" + relay.MarkHeader + ": smuggled")
+	smuggled := testdaemon.Lines("DELETE /api/v1/namespaces/x HTTP/1.1\nHost: localhost\n" + testdaemon.MarkHeader + ": smuggled")
 	quick := func(cfg *config.Configuration) {
 		cfg.Clusters[0].Balancer.Retry.HoldWhenAllDown = 10 * time.Millisecond
 	}
@@ -280,7 +280,7 @@ func TestParityFailedUpgrades(t *testing.T) {
 				r.Servers[0].Down()
 			}
 			w := r.Dial(t)
-			w.Send(relay.Lines(target+" HTTP/1.1\nHost: localhost"+relay.WebSocket+c.request) + smuggled)
+			w.Send(testdaemon.Lines(target+" HTTP/1.1\nHost: localhost"+testdaemon.WebSocket+c.request) + smuggled)
 			got := w.Receive("GET")
 			if got.Code != c.code || !strings.Contains(got.Body, c.body) {
 				t.Errorf("answer %d %q, want %d with %q", got.Code, got.Body, c.code, c.body)
@@ -312,7 +312,7 @@ func TestParityUpgradeClientLeaves(t *testing.T) {
 	r := parity(t)
 	r.Handle("GET "+portForward, fakeapi.Never())
 	w := r.Dial(t)
-	w.Send(relay.Lines("GET " + portForward + " HTTP/1.1\nHost: localhost" + relay.WebSocket))
+	w.Send(testdaemon.Lines("GET " + portForward + " HTTP/1.1\nHost: localhost" + testdaemon.WebSocket))
 	r.Servers[0].Await("GET "+portForward, 1)
 	w.Conn.Close()
 	r.Servers[0].AwaitDone("GET "+portForward, 1)
@@ -325,7 +325,7 @@ func TestParityUpgradesAreCounted(t *testing.T) {
 	r := parity(t, func(cfg *config.Configuration) { cfg.Clusters[0].Balancer.Policy = balancer.Policy("least-request") })
 	r.Handle("GET "+portForward, fakeapi.Upgrade("hi"))
 	w := r.Dial(t)
-	w.Send(relay.Lines("GET " + portForward + " HTTP/1.1\nHost: localhost" + relay.WebSocket))
+	w.Send(testdaemon.Lines("GET " + portForward + " HTTP/1.1\nHost: localhost" + testdaemon.WebSocket))
 	w.Receive("GET")
 	w.Expect("hi")
 	if f := r.Daemon.Status().InFlight; f.Upgrades != 1 || f.Requests != 0 {
@@ -339,7 +339,7 @@ func TestParityUpgradesAreCounted(t *testing.T) {
 
 // awaitStreams waits until the first server has n streams, as many upgrades
 // are in flight, and it has no request: the daemon's own, for discovery, end.
-func awaitStreams(r *relay.Relay, n int64) {
+func awaitStreams(r *testdaemon.Relay, n int64) {
 	r.T.Helper()
 	deadline := time.NewTimer(5 * time.Second)
 	defer deadline.Stop()

@@ -7,12 +7,12 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 // silenced opens n connections from the relay to its one server, which answers nothing more
 // on them from then on. New connections get the answer.
-func silenced(t *testing.T, r *relay.Relay, n int, answer http.Handler) {
+func silenced(t *testing.T, r *testdaemon.Relay, n int, answer http.Handler) {
 	t.Helper()
 	var old sync.Map
 	release := make(chan struct{})
@@ -52,7 +52,7 @@ func TestAReadOnASilentConnectionIsSentOverANewOne(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			r := relay.Start(t, relay.Servers(t, 1), hedging)
+			r := testdaemon.Start(t, testdaemon.Servers(t, 1), hedging)
 			silenced(t, r, c.clients+3, fakeapi.Text(c.code, "here"))
 			var all sync.WaitGroup
 			for range c.clients {
@@ -76,7 +76,7 @@ func TestAReadOnASilentConnectionIsSentOverANewOne(t *testing.T) {
 // TestALongListOnASilentConnectionWaitsForTheProbes has the connection of the probes die too.
 func TestALongListOnASilentConnectionWaitsForTheProbes(t *testing.T) {
 	t.Parallel()
-	r := relay.Start(t, relay.Servers(t, 1), hedging, relay.NoticeHungServers)
+	r := testdaemon.Start(t, testdaemon.Servers(t, 1), hedging, testdaemon.NoticeHungServers)
 	silenced(t, r, 1, fakeapi.Text(http.StatusOK, "here"))
 	r.Servers[0].Handle("/readyz", fakeapi.Never(), fakeapi.Text(http.StatusOK, "ok"))
 	if got := r.Do("GET", "/api/v1/pods", ""); got.Code != http.StatusOK || r.Received("/api/v1/pods") != 2 {
@@ -96,7 +96,7 @@ func TestASlowServerIsNotAskedTwice(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			r := relay.Start(t, relay.Servers(t, 1), hedging)
+			r := testdaemon.Start(t, testdaemon.Servers(t, 1), hedging)
 			r.Handle(c.path, fakeapi.Delay(3*time.Second, fakeapi.Text(http.StatusOK, "slow")))
 			for range 2 {
 				r.Do("GET", "/api/v1/nodes", "") // leaves a used connection
@@ -130,7 +130,7 @@ func TestAReadWhoseServerDiesAfterTheHeadGoesToAnother(t *testing.T) {
 		"a part of a short body":  head("100", "{"),
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := relay.Start(t, relay.Servers(t, 2))
+			r := testdaemon.Start(t, testdaemon.Servers(t, 2))
 			r.Handle("/api/v1/pods", fakeapi.Text(http.StatusOK, "whole"))
 			r.Servers[r.Bound()].Handle("/api/v1/pods", dying)
 			if got := r.Do("GET", "/api/v1/pods", ""); got.Code != http.StatusOK || got.Body != "whole" || r.Received("/api/v1/pods") != 2 {

@@ -7,14 +7,14 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 // TestRefusedRequestsAreSeen sends what each gate refuses: it is counted by
 // its reason and has its own line in the access log.
 func TestRefusedRequestsAreSeen(t *testing.T) {
 	t.Parallel()
-	r := relay.Start(t, relay.Servers(t, 1), func(cfg *config.Configuration) {
+	r := testdaemon.Start(t, testdaemon.Servers(t, 1), func(cfg *config.Configuration) {
 		cfg.Log.AccessLog = true
 		cfg.Listeners[0].Filter.RejectMethods = []string{"^DELETE$"}
 	})
@@ -73,7 +73,7 @@ func TestRefusedRequestsAreSeen(t *testing.T) {
 // which there is no newer one: the answer passes, and is counted as what it is.
 func TestRefusedCredentialIsCounted(t *testing.T) {
 	t.Parallel()
-	r := relay.Start(t, relay.Servers(t, 1))
+	r := testdaemon.Start(t, testdaemon.Servers(t, 1))
 	r.Handle("GET /api/v1/pods", fakeapi.Text(401, "no"))
 	series := fmt.Sprintf(`kuberelay_upstream_requests_total{cluster="test",outcome="unauthorized",upstream=%q}`, r.Servers[0].Addr)
 	if got := r.Do("GET", "/api/v1/pods", ""); got.Code != 401 {

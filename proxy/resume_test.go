@@ -9,7 +9,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/kuberelay/kuberelay/internal/proxy/streaming"
+	"github.com/kuberelay/kuberelay/internal/proxy/resume"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 )
 
@@ -87,7 +87,7 @@ func TestAWatchOutlivesABusyTime(t *testing.T) {
 	busy.Handle("GET "+podsPath, fakeapi.APF())
 	s.servers[first].Down()
 	missed := s.history.Happen("ADDED", "b")
-	busy.AwaitDone("GET "+podsPath, streaming.MaxRejected)
+	busy.AwaitDone("GET "+podsPath, resume.MaxRejected)
 	s.history.Serve(busy, podsPath)
 	s.next(events, missed)
 }
@@ -164,7 +164,7 @@ func TestServersThatBreakOffAllWatchesAreAskedWithPauses(t *testing.T) {
 		server.CutConnections()
 	}
 	first, _, third := <-asked, <-asked, <-asked
-	if took := third.Sub(first); took < streaming.MinResumeInterval {
+	if took := third.Sub(first); took < resume.MinResumeInterval {
 		t.Errorf("three watches were asked for in %v", took)
 	}
 }

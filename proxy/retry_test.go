@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 // TestRetriesOfALostReadAreCounted has the only server reset every connection
@@ -15,7 +15,7 @@ import (
 // times, neither until the hold ends nor over each of the connections.
 func TestRetriesOfALostReadAreCounted(t *testing.T) {
 	t.Parallel()
-	r := relay.Start(t, relay.Servers(t, 1))
+	r := testdaemon.Start(t, testdaemon.Servers(t, 1))
 	release := make(chan struct{})
 	r.Handle("GET /api/v1/nodes", fakeapi.Until(release, fakeapi.Text(200, "fine")))
 	var open sync.WaitGroup
@@ -42,7 +42,7 @@ func TestRetriesOfALostReadAreCounted(t *testing.T) {
 func TestRefusalFromBeyondIsSentOnce(t *testing.T) {
 	t.Parallel()
 	token := newRotatingToken(t, "first")
-	r := relay.Start(t, relay.Servers(t, 2), token.use)
+	r := testdaemon.Start(t, testdaemon.Servers(t, 2), token.use)
 	const login = "/api/v1/namespaces/x/services/s/proxy/login"
 	r.Handle("POST "+login, fakeapi.Text(http.StatusUnauthorized, "wrong password"))
 	token.set("second") // a newer credential could be had
@@ -65,7 +65,7 @@ func TestRefusalFromBeyondIsSentOnce(t *testing.T) {
 // up: nothing was sent, so a watch may go to another server.
 func TestWatchIsRetriedWhereAHandshakeHangs(t *testing.T) {
 	t.Parallel()
-	r := relay.Start(t, relay.Servers(t, 2))
+	r := testdaemon.Start(t, testdaemon.Servers(t, 2))
 	r.Handle("GET /api/v1/pods", fakeapi.Text(200, "{}\n"))
 	bound := r.Bound()
 	r.Servers[bound].SetFault(fakeapi.HangHandshake) // the probe's connection is up already
@@ -78,8 +78,8 @@ func TestWatchIsRetriedWhereAHandshakeHangs(t *testing.T) {
 // other one answer: the audit event has two attempts and no close reason.
 func TestSharedRetryThatSucceedsIsNoBrokenAnswer(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 2)
-	const pod = relay.Pods + "/retried"
+	r := testdaemon.StartShared(t, 2)
+	const pod = testdaemon.Pods + "/retried"
 	var asked atomic.Int32
 	broken, fine := fakeapi.RSTEarly(), fakeapi.Text(200, "fine")
 	r.Handle("GET "+pod, http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
@@ -89,10 +89,10 @@ func TestSharedRetryThatSucceedsIsNoBrokenAnswer(t *testing.T) {
 		}
 		fine.ServeHTTP(w, req)
 	}))
-	if got := r.Do("GET", pod, "", "Authorization", "Bearer "+relay.AliceToken); got.Code != 200 {
+	if got := r.Do("GET", pod, "", "Authorization", "Bearer "+testdaemon.AliceToken); got.Code != 200 {
 		t.Fatalf("answer %+v", got)
 	}
-	e := r.AwaitEvent("ResponseComplete", func(e relay.Event) bool { return e.RequestURI == pod })
+	e := r.AwaitEvent("ResponseComplete", func(e testdaemon.Event) bool { return e.RequestURI == pod })
 	if e.Annotations["kuberelay/attempts"] != "2" || e.Annotations["kuberelay/close-reason"] != "" {
 		t.Errorf("%v, want two attempts and no close reason", e.Annotations)
 	}

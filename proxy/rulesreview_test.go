@@ -11,13 +11,13 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 // TestSharedRulesReviewIsCutDownToThePolicy: bob may read pods of team-a and a few paths.
 func TestSharedRulesReviewIsCutDownToThePolicy(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1)
+	r := testdaemon.StartShared(t, 1)
 	const path = "/apis/authorization.k8s.io/v1/selfsubjectrulesreviews"
 	var answer http.Handler
 	r.Handle("POST "+path, http.HandlerFunc(func(w http.ResponseWriter, request *http.Request) {
@@ -34,15 +34,15 @@ func TestSharedRulesReviewIsCutDownToThePolicy(t *testing.T) {
 		token, kind, asked, status string
 		want                       string // status
 	}{
-		"a namespace of his": {relay.BobToken, "application/json", inJSON, admin,
+		"a namespace of his": {testdaemon.BobToken, "application/json", inJSON, admin,
 			`{"resourceRules":[{"verbs":["get","list","watch"],"apiGroups":[""],"resources":["pods","pods/binding","pods/eviction","pods/log","pods/resize","pods/status"]},` + own + `],"nonResourceRules":[` + version + `],"incomplete":false}`},
-		"in protobuf, another namespace": {relay.BobToken, "application/vnd.kubernetes.protobuf", "k8s\x00\x12\x0a\x12\x08\x0a\x06team-b", admin,
+		"in protobuf, another namespace": {testdaemon.BobToken, "application/vnd.kubernetes.protobuf", "k8s\x00\x12\x0a\x12\x08\x0a\x06team-b", admin,
 			`{"resourceRules":[` + own + `],"nonResourceRules":[` + version + `],"incomplete":false}`},
-		"one who may do everything": {relay.AliceToken, "application/json", inJSON, `{"resourceRules":[{"verbs":["get"],"apiGroups":[""],"resources":["pods"]}],"incomplete":true,"evaluationError":"webhook"}`,
+		"one who may do everything": {testdaemon.AliceToken, "application/json", inJSON, `{"resourceRules":[{"verbs":["get"],"apiGroups":[""],"resources":["pods"]}],"incomplete":true,"evaluationError":"webhook"}`,
 			`{"resourceRules":[{"verbs":["get"],"apiGroups":[""],"resources":["pods"]}],"nonResourceRules":[],"incomplete":true,"evaluationError":"webhook"}`},
-		"a question that cannot be read": {relay.BobToken, "application/cbor", inJSON, admin,
+		"a question that cannot be read": {testdaemon.BobToken, "application/cbor", inJSON, admin,
 			`{"resourceRules":[],"nonResourceRules":[],"incomplete":true,"evaluationError":"kuberelay: cannot read a review of the type \"application/cbor\": send JSON"}`},
-		"an answer that cannot be read": {relay.BobToken, "application/json", inJSON, `[]`,
+		"an answer that cannot be read": {testdaemon.BobToken, "application/json", inJSON, `[]`,
 			`{"resourceRules":[],"nonResourceRules":[],"incomplete":true,"evaluationError":"kuberelay: cannot read the cluster's answer"}`},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -61,12 +61,12 @@ func TestSharedRulesReviewIsCutDownToThePolicy(t *testing.T) {
 		})
 	}
 	answer = fakeapi.Text(400, "no namespace on request")
-	if got := r.Do("POST", path, `{}`, "Authorization", "Bearer "+relay.BobToken, "Content-Type", "application/json"); got.Code != 400 || !strings.Contains(got.Body, "no namespace") {
+	if got := r.Do("POST", path, `{}`, "Authorization", "Bearer "+testdaemon.BobToken, "Content-Type", "application/json"); got.Code != 400 || !strings.Contains(got.Body, "no namespace") {
 		t.Errorf("the cluster's refusal arrives as %d %s", got.Code, got.Body)
 	}
 	answer = fakeapi.RSTMidBody(1000, 10)
 	w := r.Connect("proxy")
-	w.Send(relay.Lines("POST "+path+" HTTP/1.1\nHost: localhost\nContent-Type: application/json\nContent-Length: 2"+relay.Bearer(relay.BobToken)) + "{}")
+	w.Send(testdaemon.Lines("POST "+path+" HTTP/1.1\nHost: localhost\nContent-Type: application/json\nContent-Length: 2"+testdaemon.Bearer(testdaemon.BobToken)) + "{}")
 	if got := w.Receive("POST"); got.Err == nil {
 		t.Errorf("an answer that breaks off arrives as %d %s", got.Code, got.Body)
 	}
@@ -76,7 +76,7 @@ func TestSharedRulesReviewIsCutDownToThePolicy(t *testing.T) {
 // how much there will be.
 func TestSharedReviewsAreReadHoweverTheyAreSent(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1)
+	r := testdaemon.StartShared(t, 1)
 	const path = "/apis/authorization.k8s.io/v1/"
 	const rules, access = "selfsubjectrulesreviews", "selfsubjectaccessreviews"
 	received := make(chan int, 10)
@@ -110,7 +110,7 @@ func TestSharedReviewsAreReadHoweverTheyAreSent(t *testing.T) {
 			body = fmt.Sprintf("%x\r\n%s\r\n%x\r\n%s\r\n0\r\n\r\n", half, c.body[:half], len(c.body)-half, c.body[half:])
 		}
 		w := r.Connect("proxy")
-		w.Send(relay.Lines("POST "+path+c.review+" HTTP/1.1\nHost: localhost\nContent-Type: application/json\n"+framing+relay.Bearer(relay.BobToken)) + body)
+		w.Send(testdaemon.Lines("POST "+path+c.review+" HTTP/1.1\nHost: localhost\nContent-Type: application/json\n"+framing+testdaemon.Bearer(testdaemon.BobToken)) + body)
 		if got := w.Receive("POST"); got.Code != 201 || !strings.Contains(got.Body, c.want) {
 			t.Errorf("%s: answer %d %s, want %s", c.name, got.Code, got.Body, c.want)
 		}

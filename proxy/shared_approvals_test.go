@@ -6,20 +6,20 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 	"github.com/kuberelay/kuberelay/proxy"
 )
 
 func TestAnswersToApprovers(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1, func(_ *relay.Shared, cfg *config.Configuration) {
-		bob := relay.ClientOf(cfg, "bob")
+	r := testdaemon.StartShared(t, 1, func(_ *testdaemon.Shared, cfg *config.Configuration) {
+		bob := testdaemon.ClientOf(cfg, "bob")
 		bob.Grants = append(bob.Grants, config.Grant{
 			Cluster: "test", Credential: "broker", Policy: "all",
 			OnRequest: &config.OnRequest{MaxFor: time.Hour, Approvals: 1, Approvers: map[string][]string{"client:alice": {}}},
 		})
 	})
-	askFor(r, relay.BobToken, `{"reason":"ticket"}`)
+	askFor(r, testdaemon.BobToken, `{"reason":"ticket"}`)
 	id := r.Daemon.Status().Grants[0].Request
 	for _, c := range []struct {
 		method, body string
@@ -34,7 +34,7 @@ func TestAnswersToApprovers(t *testing.T) {
 		{"POST", `{"request":"` + id + `","deny":true}`, 200, `"client":"bob"`},
 		{"GET", "", 200, `{"requests":[]}`},
 	} {
-		if got := r.Do(c.method, proxy.ApprovalsPath, c.body, "Authorization", "Bearer "+relay.AliceToken); got.Code != c.code || !strings.Contains(got.Body, c.want) {
+		if got := r.Do(c.method, proxy.ApprovalsPath, c.body, "Authorization", "Bearer "+testdaemon.AliceToken); got.Code != c.code || !strings.Contains(got.Body, c.want) {
 			t.Errorf("%s %s: %d %s, want %d and %s", c.method, c.body, got.Code, got.Body, c.code, c.want)
 		}
 	}

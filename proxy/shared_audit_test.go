@@ -12,7 +12,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 // TestSharedEveryRequestIsOnRecord wants one event of each request's end, of
@@ -20,62 +20,62 @@ import (
 // server have.
 func TestSharedEveryRequestIsOnRecord(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1, func(r *relay.Shared, cfg *config.Configuration) {
+	r := testdaemon.StartShared(t, 1, func(r *testdaemon.Shared, cfg *config.Configuration) {
 		with(cfg, "dave", plugin(r, "failing", "exit 3", 0))
-		relay.ClientOf(cfg, "carol").Limits.RequestsPerSecond, relay.ClientOf(cfg, "carol").Limits.Burst = 0.001, 1
+		testdaemon.ClientOf(cfg, "carol").Limits.RequestsPerSecond, testdaemon.ClientOf(cfg, "carol").Limits.Burst = 0.001, 1
 	})
-	r.Servers[0].Handle("GET "+relay.Pods+"/missing", fakeapi.Status(404, "NotFound", "no", 0))
-	r.Servers[0].Handle("GET "+relay.Pods+"/refused", fakeapi.Unauthorized())
-	r.Servers[0].Handle("GET "+relay.Pods+"/lost", fakeapi.RST())
-	r.Servers[0].Handle("GET "+relay.Pods+"/astray", fakeapi.Respond(302, "", "Location", "https://evil.example/"))
-	r.Servers[0].Handle("GET "+relay.Pods+"/broken", fakeapi.RSTMidBody(1000, 10))
-	if got := r.Ask(t, "GET "+relay.Pods+" HTTP/1.1\nHost: localhost"+relay.Bearer(relay.CarolToken)); got.Code != 200 {
+	r.Servers[0].Handle("GET "+testdaemon.Pods+"/missing", fakeapi.Status(404, "NotFound", "no", 0))
+	r.Servers[0].Handle("GET "+testdaemon.Pods+"/refused", fakeapi.Unauthorized())
+	r.Servers[0].Handle("GET "+testdaemon.Pods+"/lost", fakeapi.RST())
+	r.Servers[0].Handle("GET "+testdaemon.Pods+"/astray", fakeapi.Respond(302, "", "Location", "https://evil.example/"))
+	r.Servers[0].Handle("GET "+testdaemon.Pods+"/broken", fakeapi.RSTMidBody(1000, 10))
+	if got := r.Ask(t, "GET "+testdaemon.Pods+" HTTP/1.1\nHost: localhost"+testdaemon.Bearer(testdaemon.CarolToken)); got.Code != 200 {
 		t.Fatalf("answer %d", got.Code)
 	}
 	for name, c := range map[string]struct {
 		request, user string
 		code          int
 	}{
-		"read":               {"GET " + relay.Pods + " HTTP/1.1\nHost: localhost" + relay.Bearer(relay.AliceToken), "alice", 200},
-		"list of bob":        {"GET " + relay.Pods + "?limit=1 HTTP/1.1\nHost: localhost" + relay.Bearer(relay.BobToken), "bob", 200},
-		"write":              {"POST " + relay.Pods + " HTTP/1.1\nHost: localhost\nContent-Length: 0" + relay.Bearer(relay.AliceToken), "alice", 200},
-		"not found":          {"GET " + relay.Pods + "/missing HTTP/1.1\nHost: localhost" + relay.Bearer(relay.AliceToken), "alice", 404},
-		"credential refused": {"GET " + relay.Pods + "/refused HTTP/1.1\nHost: localhost" + relay.Bearer(relay.AliceToken), "alice", 502},
-		"no credential":      {"GET " + relay.Pods + " HTTP/1.1\nHost: localhost" + relay.Bearer(relay.DaveToken), "dave", 503},
-		"lost":               {"GET " + relay.Pods + "/lost HTTP/1.1\nHost: localhost" + relay.Bearer(relay.AliceToken), "alice", 502},
-		"astray":             {"GET " + relay.Pods + "/astray HTTP/1.1\nHost: localhost" + relay.Bearer(relay.AliceToken), "alice", 502},
-		"over the limit":     {"GET " + relay.Pods + " HTTP/1.1\nHost: localhost" + relay.Bearer(relay.CarolToken), "carol", 429},
-		"not allowed":        {"DELETE " + relay.Pods + " HTTP/1.1\nHost: localhost" + relay.Bearer(relay.BobToken), "bob", 403},
-		"exec not allowed":   {"GET " + relay.PodExec + " HTTP/1.1\nHost: localhost" + relay.Bearer(relay.BobToken) + relay.WebSocket, "bob", 403},
-		"no grant":           {"GET /clusters/other" + relay.Pods + " HTTP/1.1\nHost: localhost" + relay.Bearer(relay.BobToken), "bob", 403},
-		"impersonation":      {"GET " + relay.Pods + " HTTP/1.1\nHost: localhost\nImpersonate-User: root" + relay.Bearer(relay.BobToken), "bob", 403},
-		"no token":           {"GET " + relay.Pods + " HTTP/1.1\nHost: localhost", "", 401},
-		"wrong token":        {"GET " + relay.Pods + " HTTP/1.1\nHost: localhost" + relay.Bearer("wrong"), "", 401},
-		"two tokens":         {"GET " + relay.Pods + " HTTP/1.1\nHost: localhost" + relay.Bearer(relay.BobToken) + relay.Bearer(relay.AliceToken), "", 401},
-		"a bad path":         {"GET " + relay.Pods + "/../secrets HTTP/1.1\nHost: localhost" + relay.Bearer(relay.BobToken), "", 400},
-		"a token in query":   {"GET " + relay.Pods + "?access_token=x HTTP/1.1\nHost: localhost" + relay.Bearer(relay.BobToken), "", 400},
-		"host":               {"GET " + relay.Pods + " HTTP/1.1\nHost: evil.example" + relay.Bearer(relay.BobToken), "", 421},
-		"origin":             {"GET " + relay.Pods + " HTTP/1.1\nHost: localhost\nOrigin: x" + relay.Bearer(relay.BobToken), "", 403},
-		"TRACE":              {"TRACE " + relay.Pods + " HTTP/1.1\nHost: localhost" + relay.Bearer(relay.BobToken), "", 405},
-		"CONNECT":            {"CONNECT localhost:1 HTTP/1.1\nHost: localhost:1" + relay.Bearer(relay.BobToken), "", 405},
-		"no mint here":       {"POST /kuberelay/v1/credential HTTP/1.1\nHost: localhost\nContent-Length: 0" + relay.Bearer(relay.AliceToken), "", 404},
-		"upgrade with body":  {"POST " + relay.PodExec + " HTTP/1.1\nHost: localhost\nContent-Length: 1" + relay.Bearer(relay.AliceToken) + relay.WebSocket, "alice", 400},
+		"read":               {"GET " + testdaemon.Pods + " HTTP/1.1\nHost: localhost" + testdaemon.Bearer(testdaemon.AliceToken), "alice", 200},
+		"list of bob":        {"GET " + testdaemon.Pods + "?limit=1 HTTP/1.1\nHost: localhost" + testdaemon.Bearer(testdaemon.BobToken), "bob", 200},
+		"write":              {"POST " + testdaemon.Pods + " HTTP/1.1\nHost: localhost\nContent-Length: 0" + testdaemon.Bearer(testdaemon.AliceToken), "alice", 200},
+		"not found":          {"GET " + testdaemon.Pods + "/missing HTTP/1.1\nHost: localhost" + testdaemon.Bearer(testdaemon.AliceToken), "alice", 404},
+		"credential refused": {"GET " + testdaemon.Pods + "/refused HTTP/1.1\nHost: localhost" + testdaemon.Bearer(testdaemon.AliceToken), "alice", 502},
+		"no credential":      {"GET " + testdaemon.Pods + " HTTP/1.1\nHost: localhost" + testdaemon.Bearer(testdaemon.DaveToken), "dave", 503},
+		"lost":               {"GET " + testdaemon.Pods + "/lost HTTP/1.1\nHost: localhost" + testdaemon.Bearer(testdaemon.AliceToken), "alice", 502},
+		"astray":             {"GET " + testdaemon.Pods + "/astray HTTP/1.1\nHost: localhost" + testdaemon.Bearer(testdaemon.AliceToken), "alice", 502},
+		"over the limit":     {"GET " + testdaemon.Pods + " HTTP/1.1\nHost: localhost" + testdaemon.Bearer(testdaemon.CarolToken), "carol", 429},
+		"not allowed":        {"DELETE " + testdaemon.Pods + " HTTP/1.1\nHost: localhost" + testdaemon.Bearer(testdaemon.BobToken), "bob", 403},
+		"exec not allowed":   {"GET " + testdaemon.PodExec + " HTTP/1.1\nHost: localhost" + testdaemon.Bearer(testdaemon.BobToken) + testdaemon.WebSocket, "bob", 403},
+		"no grant":           {"GET /clusters/other" + testdaemon.Pods + " HTTP/1.1\nHost: localhost" + testdaemon.Bearer(testdaemon.BobToken), "bob", 403},
+		"impersonation":      {"GET " + testdaemon.Pods + " HTTP/1.1\nHost: localhost\nImpersonate-User: root" + testdaemon.Bearer(testdaemon.BobToken), "bob", 403},
+		"no token":           {"GET " + testdaemon.Pods + " HTTP/1.1\nHost: localhost", "", 401},
+		"wrong token":        {"GET " + testdaemon.Pods + " HTTP/1.1\nHost: localhost" + testdaemon.Bearer("wrong"), "", 401},
+		"two tokens":         {"GET " + testdaemon.Pods + " HTTP/1.1\nHost: localhost" + testdaemon.Bearer(testdaemon.BobToken) + testdaemon.Bearer(testdaemon.AliceToken), "", 401},
+		"a bad path":         {"GET " + testdaemon.Pods + "/../secrets HTTP/1.1\nHost: localhost" + testdaemon.Bearer(testdaemon.BobToken), "", 400},
+		"a token in query":   {"GET " + testdaemon.Pods + "?access_token=x HTTP/1.1\nHost: localhost" + testdaemon.Bearer(testdaemon.BobToken), "", 400},
+		"host":               {"GET " + testdaemon.Pods + " HTTP/1.1\nHost: evil.example" + testdaemon.Bearer(testdaemon.BobToken), "", 421},
+		"origin":             {"GET " + testdaemon.Pods + " HTTP/1.1\nHost: localhost\nOrigin: x" + testdaemon.Bearer(testdaemon.BobToken), "", 403},
+		"TRACE":              {"TRACE " + testdaemon.Pods + " HTTP/1.1\nHost: localhost" + testdaemon.Bearer(testdaemon.BobToken), "", 405},
+		"CONNECT":            {"CONNECT localhost:1 HTTP/1.1\nHost: localhost:1" + testdaemon.Bearer(testdaemon.BobToken), "", 405},
+		"no mint here":       {"POST /kuberelay/v1/credential HTTP/1.1\nHost: localhost\nContent-Length: 0" + testdaemon.Bearer(testdaemon.AliceToken), "", 404},
+		"upgrade with body":  {"POST " + testdaemon.PodExec + " HTTP/1.1\nHost: localhost\nContent-Length: 1" + testdaemon.Bearer(testdaemon.AliceToken) + testdaemon.WebSocket, "alice", 400},
 	} {
 		got := r.Ask(t, c.request)
 		if got.Code != c.code {
 			t.Errorf("%s: answer %d %s, want %d", name, got.Code, got.Body, c.code)
 		}
-		complete := func(e relay.Event) bool {
+		complete := func(e testdaemon.Event) bool {
 			return e.Stage == "ResponseComplete" && strings.Contains(c.request, e.RequestURI)
 		}
 		id := got.Header.Get("Audit-Id")
 		if id == "" { // an answer of the API server, which is a fake
-			id = r.AwaitEvent("ResponseComplete", func(e relay.Event) bool {
+			id = r.AwaitEvent("ResponseComplete", func(e testdaemon.Event) bool {
 				return complete(e) && e.User.Username == c.user && e.ResponseStatus.Code == c.code
 			}).AuditID
 		}
-		ends := func() []relay.Event {
-			return slices.DeleteFunc(r.Events(id), func(e relay.Event) bool { return e.Stage != "ResponseComplete" })
+		ends := func() []testdaemon.Event {
+			return slices.DeleteFunc(r.Events(id), func(e testdaemon.Event) bool { return e.Stage != "ResponseComplete" })
 		}
 		r.Await("an event of "+name, func() bool { return len(ends()) > 0 })
 		all := ends()
@@ -103,14 +103,14 @@ func TestSharedEveryRequestIsOnRecord(t *testing.T) {
 // one event, and the connection of who goes on is closed.
 func TestSharedClientOverItsRateCannotFillTheRecord(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1, func(r *relay.Shared, cfg *config.Configuration) {
-		relay.ClientOf(cfg, "carol").Limits.RequestsPerSecond, relay.ClientOf(cfg, "carol").Limits.Burst = 0.001, 1
+	r := testdaemon.StartShared(t, 1, func(r *testdaemon.Shared, cfg *config.Configuration) {
+		testdaemon.ClientOf(cfg, "carol").Limits.RequestsPerSecond, testdaemon.ClientOf(cfg, "carol").Limits.Burst = 0.001, 1
 	})
 	const refused = 200
 	closed := 0
 	begun := time.Now()
 	for i := range refused + 1 {
-		got := r.Ask(t, "GET "+relay.Pods+" HTTP/1.1\nHost: localhost"+relay.Bearer(relay.CarolToken))
+		got := r.Ask(t, "GET "+testdaemon.Pods+" HTTP/1.1\nHost: localhost"+testdaemon.Bearer(testdaemon.CarolToken))
 		if want := map[bool]int{true: 200, false: 429}[i == 0]; got.Code != want {
 			t.Fatalf("request %d: answer %d %s", i, got.Code, got.Body)
 		}
@@ -141,39 +141,39 @@ func TestSharedClientOverItsRateCannotFillTheRecord(t *testing.T) {
 // an event, whoever is its client.
 func TestSharedChangesAreOnRecordBefore(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1)
+	r := testdaemon.StartShared(t, 1)
 	var missing, looked atomic.Int64
 	look := func(next http.Handler) http.Handler {
 		return http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
 			looked.Add(1)
 			id := q.Header.Get("Audit-Id")
-			if !slices.ContainsFunc(r.Events(id), func(e relay.Event) bool { return e.Stage == "RequestReceived" && e.User.Username == "alice" }) {
+			if !slices.ContainsFunc(r.Events(id), func(e testdaemon.Event) bool { return e.Stage == "RequestReceived" && e.User.Username == "alice" }) {
 				missing.Add(1)
 			}
 			next.ServeHTTP(w, q)
 		})
 	}
 	for _, method := range []string{"POST", "PUT", "PATCH", "DELETE"} {
-		r.Handle(method+" "+relay.Pods+"/p", look(fakeapi.Text(200, "fine")))
-		if got := r.Ask(t, method+" "+relay.Pods+"/p HTTP/1.1\nHost: localhost\nContent-Length: 0"+relay.Bearer(relay.AliceToken)); got.Code != 200 {
+		r.Handle(method+" "+testdaemon.Pods+"/p", look(fakeapi.Text(200, "fine")))
+		if got := r.Ask(t, method+" "+testdaemon.Pods+"/p HTTP/1.1\nHost: localhost\nContent-Length: 0"+testdaemon.Bearer(testdaemon.AliceToken)); got.Code != 200 {
 			t.Errorf("%s: answer %d", method, got.Code)
 		}
 	}
-	r.Handle("GET "+relay.Pods+"/p/proxy/x", look(fakeapi.Text(200, "fine"))) // which may do anything
-	if got := r.Ask(t, "GET "+relay.Pods+"/p/proxy/x HTTP/1.1\nHost: localhost"+relay.Bearer(relay.AliceToken)); got.Code != 200 {
+	r.Handle("GET "+testdaemon.Pods+"/p/proxy/x", look(fakeapi.Text(200, "fine"))) // which may do anything
+	if got := r.Ask(t, "GET "+testdaemon.Pods+"/p/proxy/x HTTP/1.1\nHost: localhost"+testdaemon.Bearer(testdaemon.AliceToken)); got.Code != 200 {
 		t.Errorf("answer %d", got.Code)
 	}
-	r.Handle("GET "+relay.PodExec, look(fakeapi.Upgrade(relay.Greeting)))
-	r.Servers[0].Watch(relay.Pods, nil)
-	open := r.Open(relay.AliceToken)
+	r.Handle("GET "+testdaemon.PodExec, look(fakeapi.Upgrade(testdaemon.Greeting)))
+	r.Servers[0].Watch(testdaemon.Pods, nil)
+	open := r.Open(testdaemon.AliceToken)
 	for _, verb := range []string{"watch", "get"} {
-		e := r.AwaitEvent("ResponseStarted", func(e relay.Event) bool { return e.User.Username == "alice" && e.Verb == verb })
+		e := r.AwaitEvent("ResponseStarted", func(e testdaemon.Event) bool { return e.User.Username == "alice" && e.Verb == verb })
 		if e.ImpersonatedUser == nil || e.ImpersonatedUser.Username != "alice" || !slices.Equal(e.ImpersonatedUser.Groups, []string{"dev", "qa"}) {
 			t.Errorf("event %+v", e)
 		}
 	}
 	open.Tunnel.Conn.Close()
-	e := r.AwaitEvent("ResponseComplete", func(e relay.Event) bool { return e.Annotations["kuberelay/upgrade-protocol"] != "" })
+	e := r.AwaitEvent("ResponseComplete", func(e testdaemon.Event) bool { return e.Annotations["kuberelay/upgrade-protocol"] != "" })
 	if e.Annotations["kuberelay/close-reason"] != "client" {
 		t.Errorf("event %+v", e)
 	}
@@ -186,18 +186,18 @@ func TestSharedChangesAreOnRecordBefore(t *testing.T) {
 // whom the cluster is called, and the credential's kubeconfig say it.
 func TestSharedImpersonationOfAKubeconfigIsOnRecord(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1, func(r *relay.Shared, cfg *config.Configuration) {
+	r := testdaemon.StartShared(t, 1, func(r *testdaemon.Shared, cfg *config.Configuration) {
 		path := r.File("as.kubeconfig", `{"apiVersion": "v1", "kind": "Config", "current-context": "c",
 			"clusters": [{"name": "c", "cluster": {"server": "https://127.0.0.1:1"}}],
 			"contexts": [{"name": "c", "context": {"cluster": "c", "user": "u"}}],
-			"users": [{"name": "u", "user": {"token": "`+relay.BrokerToken+`", "as": "robot", "as-groups": ["machines"]}}]}`)
+			"users": [{"name": "u", "user": {"token": "`+testdaemon.BrokerToken+`", "as": "robot", "as-groups": ["machines"]}}]}`)
 		with(cfg, "carol", auth.CredentialConfig{Name: "as", Kubeconfig: &auth.KubeconfigRef{Path: path}})
 	})
-	got := r.Ask(t, "GET "+relay.Pods+" HTTP/1.1\nHost: localhost\n"+relay.MarkHeader+": as"+relay.Bearer(relay.CarolToken))
+	got := r.Ask(t, "GET "+testdaemon.Pods+" HTTP/1.1\nHost: localhost\n"+testdaemon.MarkHeader+": as"+testdaemon.Bearer(testdaemon.CarolToken))
 	if arrived := r.Arrived("as"); got.Code != 200 || len(arrived) != 1 || arrived[0].Header.Get("Impersonate-User") != "robot" {
 		t.Fatalf("answer %d %s, arrived %+v", got.Code, got.Body, arrived)
 	}
-	e := r.AwaitEvent("ResponseComplete", func(e relay.Event) bool { return e.User.Username == "carol" })
+	e := r.AwaitEvent("ResponseComplete", func(e testdaemon.Event) bool { return e.User.Username == "carol" })
 	if e.ImpersonatedUser == nil || e.ImpersonatedUser.Username != "robot" || !slices.Equal(e.ImpersonatedUser.Groups, []string{"machines"}) {
 		t.Errorf("event %+v", e)
 	}

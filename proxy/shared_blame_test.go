@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 // TestSharedNoClientAloneOpensABreaker has one client repeat a request that every
@@ -16,13 +16,13 @@ import (
 // blame.
 func TestSharedNoClientAloneOpensABreaker(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 2)
+	r := testdaemon.StartShared(t, 2)
 	for _, s := range r.Servers {
-		s.Handle("GET "+relay.Pods+"/crash", fakeapi.RST())
-		s.Handle("GET "+relay.Pods+"/overload", fakeapi.Text(503, "overloaded"))
+		s.Handle("GET "+testdaemon.Pods+"/crash", fakeapi.RST())
+		s.Handle("GET "+testdaemon.Pods+"/overload", fakeapi.Text(503, "overloaded"))
 	}
 	ask := func(token, name string) {
-		if got := r.Ask(t, "GET "+relay.Pods+"/"+name+" HTTP/1.1\nHost: localhost"+relay.Bearer(token)); got.Code < 500 {
+		if got := r.Ask(t, "GET "+testdaemon.Pods+"/"+name+" HTTP/1.1\nHost: localhost"+testdaemon.Bearer(token)); got.Code < 500 {
 			t.Fatalf("%s: answer %d, want the fault", name, got.Code)
 		}
 	}
@@ -35,14 +35,14 @@ func TestSharedNoClientAloneOpensABreaker(t *testing.T) {
 		return n
 	}
 	for range 20 {
-		ask(relay.BobToken, "crash")
-		ask(relay.BobToken, "overload")
+		ask(testdaemon.BobToken, "crash")
+		ask(testdaemon.BobToken, "overload")
 	}
 	if n := open(); n != 0 {
 		t.Errorf("one client opened %d breakers", n)
 	}
 	for i := 0; i < 100 && open() == 0; i++ {
-		ask([]string{relay.AliceToken, relay.BobToken, relay.CarolToken}[i%3], "crash")
+		ask([]string{testdaemon.AliceToken, testdaemon.BobToken, testdaemon.CarolToken}[i%3], "crash")
 	}
 	if open() == 0 {
 		t.Error("three clients fail in turn, and no breaker opens")
@@ -53,11 +53,11 @@ func TestSharedNoClientAloneOpensABreaker(t *testing.T) {
 // every API server breaks off. Another one's read, lost once, is sent again.
 func TestSharedNoClientAloneUsesUpTheRetries(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 3)
-	r.Handle("GET "+relay.Pods+"/crash", fakeapi.RST())
+	r := testdaemon.StartShared(t, 3)
+	r.Handle("GET "+testdaemon.Pods+"/crash", fakeapi.RST())
 	var asked atomic.Int32
 	broken, fine := fakeapi.RST(), fakeapi.Text(200, "fine")
-	r.Handle("GET "+relay.Pods+"/lost-once", http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+	r.Handle("GET "+testdaemon.Pods+"/lost-once", http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		if asked.Add(1) == 1 {
 			broken.ServeHTTP(w, req)
 			return
@@ -66,16 +66,16 @@ func TestSharedNoClientAloneUsesUpTheRetries(t *testing.T) {
 	}))
 	begun := time.Now()
 	for range 39 {
-		if got := r.Do("GET", relay.Pods+"/crash", "", "Authorization", "Bearer "+relay.BobToken); got.Code != 502 {
+		if got := r.Do("GET", testdaemon.Pods+"/crash", "", "Authorization", "Bearer "+testdaemon.BobToken); got.Code != 502 {
 			t.Fatalf("answer %+v, want 502", got)
 		}
 	}
 	// The share is that of ten seconds, which a busy machine may need more of.
 	most := 70 + 23*int(time.Since(begun)/(10*time.Second))
-	if n := r.Received("GET " + relay.Pods + "/crash"); n < 50 || n > most {
+	if n := r.Received("GET " + testdaemon.Pods + "/crash"); n < 50 || n > most {
 		t.Errorf("39 requests were sent %d times, want some 62: the client's share", n)
 	}
-	if got := r.Do("GET", relay.Pods+"/lost-once", "", "Authorization", "Bearer "+relay.AliceToken); got.Code != 200 {
+	if got := r.Do("GET", testdaemon.Pods+"/lost-once", "", "Authorization", "Bearer "+testdaemon.AliceToken); got.Code != 200 {
 		t.Errorf("the other client's answer is %+v after %d attempts, want 200", got, asked.Load())
 	}
 }
@@ -94,17 +94,17 @@ func TestAClientsOwnTimeoutIsHeldAgainstNoServer(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			r := relay.Start(t, relay.Servers(t, 2))
+			r := testdaemon.Start(t, testdaemon.Servers(t, 2))
 			const requests = 12
-			r.Handle(c.method+" "+relay.Pods, c.end)
+			r.Handle(c.method+" "+testdaemon.Pods, c.end)
 			for range requests {
 				// On a new connection, or net/http would repeat the request.
-				if got := r.Do(c.method, relay.Pods+c.query, "", "Connection", "close"); got.Err == nil && got.Code < 500 {
+				if got := r.Do(c.method, testdaemon.Pods+c.query, "", "Connection", "close"); got.Err == nil && got.Code < 500 {
 					t.Fatalf("answer %d, want the fault", got.Code)
 				}
 				wantUnharmed(t, r)
 			}
-			if n := r.Received(c.method + " " + relay.Pods); n != requests {
+			if n := r.Received(c.method + " " + testdaemon.Pods); n != requests {
 				t.Errorf("%d requests were sent %d times", requests, n)
 			}
 		})
@@ -112,7 +112,7 @@ func TestAClientsOwnTimeoutIsHeldAgainstNoServer(t *testing.T) {
 }
 
 // wantUnharmed fails if requests have opened a breaker, or are the reason for a server's state.
-func wantUnharmed(t *testing.T, r *relay.Relay) {
+func wantUnharmed(t *testing.T, r *testdaemon.Relay) {
 	t.Helper()
 	for i := range r.Servers {
 		if s := r.State(i); s.Breaker != "closed" || s.State != "READY" && strings.Contains(s.Reason, "of a request") {
@@ -123,10 +123,10 @@ func wantUnharmed(t *testing.T, r *relay.Relay) {
 
 func TestSharedNoClientAloneKeepsAServerSuspect(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1)
-	r.Handle("GET "+relay.Pods+"/crash", fakeapi.RSTMidBody(1<<20, 1<<10))
+	r := testdaemon.StartShared(t, 1)
+	r.Handle("GET "+testdaemon.Pods+"/crash", fakeapi.RSTMidBody(1<<20, 1<<10))
 	crash := func() {
-		if got := r.Do("GET", relay.Pods+"/crash", "", "Authorization", "Bearer "+relay.BobToken); got.Err == nil {
+		if got := r.Do("GET", testdaemon.Pods+"/crash", "", "Authorization", "Bearer "+testdaemon.BobToken); got.Err == nil {
 			t.Fatalf("answer %d, want it broken off", got.Code)
 		}
 	}
@@ -142,10 +142,10 @@ func TestSharedNoClientAloneKeepsAServerSuspect(t *testing.T) {
 // Its requests are not limited, and each is an audit event: like a stranger's, each costs it a connection.
 func TestSharedARevokedClientLosesItsConnection(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1)
+	r := testdaemon.StartShared(t, 1)
 	r.Revoke("alice")
 	w := r.Dial(t)
-	w.Send(relay.Lines("GET " + relay.Pods + " HTTP/1.1\nHost: localhost" + relay.Bearer(relay.AliceToken)))
+	w.Send(testdaemon.Lines("GET " + testdaemon.Pods + " HTTP/1.1\nHost: localhost" + testdaemon.Bearer(testdaemon.AliceToken)))
 	if got := w.Receive("GET"); got.Code != 401 {
 		t.Errorf("answer %d, want 401", got.Code)
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 // TestSharedCredentialThatAsksIsRefused: a plugin that does not say when its
@@ -20,7 +20,7 @@ import (
 func TestSharedCredentialThatAsksIsRefused(t *testing.T) {
 	t.Parallel()
 	var generation atomic.Int64
-	r := relay.StartShared(t, 1, func(r *relay.Shared, cfg *config.Configuration) {
+	r := testdaemon.StartShared(t, 1, func(r *testdaemon.Shared, cfg *config.Configuration) {
 		serviceAccount := func(name, asks string) auth.CredentialConfig {
 			return auth.CredentialConfig{Name: name, ServiceAccountToken: &auth.ServiceAccountToken{
 				Credential: asks, Cluster: "test", Namespace: "n", ServiceAccount: name}}
@@ -41,20 +41,20 @@ func TestSharedCredentialThatAsksIsRefused(t *testing.T) {
 	revoke := func() {
 		g := generation.Add(1)
 		r.File("printed", fmt.Sprintf(`{"apiVersion":"client.authentication.k8s.io/v1","kind":"ExecCredential","status":{"token":"plugin%d"}}`, g))
-		r.Servers[0].RequireToken(relay.Token, fmt.Sprint("plugin", g), fmt.Sprint("first", g), fmt.Sprint("second", g))
+		r.Servers[0].RequireToken(testdaemon.Token, fmt.Sprint("plugin", g), fmt.Sprint("first", g), fmt.Sprint("second", g))
 	}
 	ask := func(token string) int {
 		t.Helper()
-		return r.Ask(t, "GET "+relay.Pods+" HTTP/1.1\nHost: localhost"+relay.Bearer(token)).Code
+		return r.Ask(t, "GET "+testdaemon.Pods+" HTTP/1.1\nHost: localhost"+testdaemon.Bearer(token)).Code
 	}
 	revoke()
-	for _, token := range []string{relay.CarolToken, relay.DaveToken} {
+	for _, token := range []string{testdaemon.CarolToken, testdaemon.DaveToken} {
 		if code := ask(token); code != 200 {
 			t.Fatalf("with the first tokens: answer %d", code)
 		}
 	}
 	revoke()
-	for name, token := range map[string]string{"at the end of the chain": relay.DaveToken, "in its middle": relay.CarolToken} {
+	for name, token := range map[string]string{"at the end of the chain": testdaemon.DaveToken, "in its middle": testdaemon.CarolToken} {
 		if code := ask(token); code != 200 {
 			t.Errorf("%s, after all tokens were revoked: answer %d", name, code)
 		}
@@ -65,7 +65,7 @@ func TestSharedCredentialThatAsksIsRefused(t *testing.T) {
 	before := len(r.Servers[0].Requests("POST /api/v1/namespaces/n/serviceaccounts/first/token"))
 	revoke()
 	for range 20 { // refused for ever: neither the plugin nor the cluster is asked for each
-		if code := ask(relay.CarolToken); code == 200 || code == 401 {
+		if code := ask(testdaemon.CarolToken); code == 200 || code == 401 {
 			t.Fatalf("with a credential that is refused: answer %d", code)
 		}
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 // pluginCanary is what a plugin prints where it may be shown.
@@ -22,7 +22,7 @@ const pluginCanary = "canary-plugin-5d2e7f"
 
 // plugin writes an exec plugin, and returns a credential that runs it. Each run
 // adds a byte to the file that is named like the credential, with .runs.
-func plugin(r *relay.Shared, name, script string, timeout time.Duration) auth.CredentialConfig {
+func plugin(r *testdaemon.Shared, name, script string, timeout time.Duration) auth.CredentialConfig {
 	r.T.Helper()
 	path := r.File(name+".sh", "#!/bin/sh\nprintf x >>"+r.Path(name+".runs")+"\necho "+pluginCanary+" >&2\n"+script+"\n")
 	if err := os.Chmod(path, 0o700); err != nil {
@@ -39,7 +39,7 @@ func printing(token string) string {
 // with gives a client another credential, and the user of that.
 func with(cfg *config.Configuration, client string, credential auth.CredentialConfig) {
 	cfg.Credentials = append(cfg.Credentials, credential)
-	relay.ClientOf(cfg, client).Grants[0] = config.Grant{Cluster: "test", Credential: credential.Name, Policy: "all"}
+	testdaemon.ClientOf(cfg, client).Grants[0] = config.Grant{Cluster: "test", Credential: credential.Name, Policy: "all"}
 }
 
 // TestSharedCredentialIsRefused: our credential's 401 is never the client's. The
@@ -47,29 +47,29 @@ func with(cfg *config.Configuration, client string, credential auth.CredentialCo
 // Audit-Id leads operators to the name.
 func TestSharedCredentialIsRefused(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1, func(r *relay.Shared, cfg *config.Configuration) {
-		with(cfg, "dave", plugin(r, "rotating", fmt.Sprintf("if [ -s %s ]; then %s; else %s; fi", r.Path("newer"), printing(relay.BrokerToken), printing("stale")), 0))
+	r := testdaemon.StartShared(t, 1, func(r *testdaemon.Shared, cfg *config.Configuration) {
+		with(cfg, "dave", plugin(r, "rotating", fmt.Sprintf("if [ -s %s ]; then %s; else %s; fi", r.Path("newer"), printing(testdaemon.BrokerToken), printing("stale")), 0))
 	})
-	r.Servers[0].Handle("GET "+relay.Pods+"/bearer", http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
+	r.Servers[0].Handle("GET "+testdaemon.Pods+"/bearer", http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
 		w.Header().Set("WWW-Authenticate", `Basic realm="kubernetes-master"`)
 		fakeapi.Unauthorized().ServeHTTP(w, q)
 	}))
-	r.Servers[0].Handle("GET "+relay.PodExec, fakeapi.Unauthorized())
+	r.Servers[0].Handle("GET "+testdaemon.PodExec, fakeapi.Unauthorized())
 	r.Servers[0].Handle("GET /api", fakeapi.Unauthorized())
-	r.Servers[0].Handle("GET "+relay.Secrets, fakeapi.Unauthorized())
-	for _, request := range []string{"GET " + relay.Pods + "/bearer", "GET " + relay.PodExec, "GET " + relay.Secrets + "?watch=1"} {
+	r.Servers[0].Handle("GET "+testdaemon.Secrets, fakeapi.Unauthorized())
+	for _, request := range []string{"GET " + testdaemon.Pods + "/bearer", "GET " + testdaemon.PodExec, "GET " + testdaemon.Secrets + "?watch=1"} {
 		offer := ""
 		if strings.HasSuffix(request, "exec") {
-			offer = relay.WebSocket
+			offer = testdaemon.WebSocket
 		}
-		got := r.Ask(t, request+" HTTP/1.1\nHost: localhost"+relay.Bearer(relay.AliceToken)+offer)
-		status := relay.WantStatus(t, got, 502, "InternalError")
+		got := r.Ask(t, request+" HTTP/1.1\nHost: localhost"+testdaemon.Bearer(testdaemon.AliceToken)+offer)
+		status := testdaemon.WantStatus(t, got, 502, "InternalError")
 		if len(got.Header["Www-Authenticate"]) != 0 || got.Header.Get("Retry-After") != "" || status.Details.Causes[0].Type != "UpstreamCredential" ||
 			!strings.Contains(status.Message, "refuses a credential of this listener") || !strings.Contains(status.Message, got.Header.Get("Audit-Id")) {
 			t.Errorf("%s: answer %v %s", request, got.Header, got.Body)
 		}
 	}
-	for _, pattern := range []string{"GET " + relay.Pods + "/bearer", "GET " + relay.PodExec, "GET " + relay.Secrets} {
+	for _, pattern := range []string{"GET " + testdaemon.Pods + "/bearer", "GET " + testdaemon.PodExec, "GET " + testdaemon.Secrets} {
 		if n := len(r.Servers[0].Requests(pattern)); n != 1 {
 			t.Errorf("%s arrived %d times; nothing newer was there to send", pattern, n)
 		}
@@ -77,13 +77,13 @@ func TestSharedCredentialIsRefused(t *testing.T) {
 
 	r.File("newer", "yes") // with the first run's token refused, the second run's is good
 	r.File("rotating.runs", "")
-	got := r.Ask(t, "GET "+relay.Pods+" HTTP/1.1\nHost: localhost\n"+relay.MarkHeader+": newer"+relay.Bearer(relay.DaveToken))
+	got := r.Ask(t, "GET "+testdaemon.Pods+" HTTP/1.1\nHost: localhost\n"+testdaemon.MarkHeader+": newer"+testdaemon.Bearer(testdaemon.DaveToken))
 	if got.Code != 200 {
 		t.Errorf("answer %d %s", got.Code, got.Body)
 	}
 	for range 20 { // refused for ever: the plugin is not run for each
-		r.Servers[0].Handle("GET "+relay.Pods, fakeapi.Unauthorized())
-		if got := r.Ask(t, "GET "+relay.Pods+" HTTP/1.1\nHost: localhost"+relay.Bearer(relay.DaveToken)); got.Code != 502 {
+		r.Servers[0].Handle("GET "+testdaemon.Pods, fakeapi.Unauthorized())
+		if got := r.Ask(t, "GET "+testdaemon.Pods+" HTTP/1.1\nHost: localhost"+testdaemon.Bearer(testdaemon.DaveToken)); got.Code != 502 {
 			t.Fatalf("answer %d %s", got.Code, got.Body)
 		}
 	}
@@ -96,19 +96,19 @@ func TestSharedCredentialIsRefused(t *testing.T) {
 // nothing is sent, least of all anonymously or with another's.
 func TestSharedCredentialThatCannotBeHad(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1, func(r *relay.Shared, cfg *config.Configuration) {
+	r := testdaemon.StartShared(t, 1, func(r *testdaemon.Shared, cfg *config.Configuration) {
 		with(cfg, "carol", plugin(r, "failing", "echo "+pluginCanary+"; exit 3", 0))
 		with(cfg, "dave", plugin(r, "babbling", "echo '{\"status\":{\"token\":\""+pluginCanary+"\"}}'", 0))
 	})
-	r.Handle("GET "+relay.PodExec, fakeapi.Upgrade(""))
-	for name, token := range map[string]string{"failing": relay.CarolToken, "babbling": relay.DaveToken} {
-		for _, request := range []string{"GET " + relay.Pods, "POST " + relay.Pods, "GET " + relay.Pods + "?watch=1", "GET " + relay.PodExec} {
+	r.Handle("GET "+testdaemon.PodExec, fakeapi.Upgrade(""))
+	for name, token := range map[string]string{"failing": testdaemon.CarolToken, "babbling": testdaemon.DaveToken} {
+		for _, request := range []string{"GET " + testdaemon.Pods, "POST " + testdaemon.Pods, "GET " + testdaemon.Pods + "?watch=1", "GET " + testdaemon.PodExec} {
 			offer := ""
 			if strings.HasSuffix(request, "exec") {
-				offer = relay.WebSocket
+				offer = testdaemon.WebSocket
 			}
-			got := r.Ask(t, request+" HTTP/1.1\nHost: localhost\n"+relay.MarkHeader+": "+name+"\nContent-Length: 0"+relay.Bearer(token)+offer)
-			status := relay.WantStatus(t, got, 503, "ServiceUnavailable")
+			got := r.Ask(t, request+" HTTP/1.1\nHost: localhost\n"+testdaemon.MarkHeader+": "+name+"\nContent-Length: 0"+testdaemon.Bearer(token)+offer)
+			status := testdaemon.WantStatus(t, got, 503, "ServiceUnavailable")
 			if status.Details.Causes[0].Type != "Credential" || strings.Contains(status.Message, name) || !strings.Contains(status.Message, got.Header.Get("Audit-Id")) ||
 				strings.Contains(got.Raw, r.Dir) || strings.Contains(got.Raw, pluginCanary) || strings.Contains(got.Raw, "exit") {
 				t.Errorf("%s %s: answer %s", name, request, got.Raw)
@@ -118,7 +118,7 @@ func TestSharedCredentialThatCannotBeHad(t *testing.T) {
 			t.Errorf("%s: arrived: %+v", name, arrived)
 		}
 	}
-	if got := r.Ask(t, "GET "+relay.Pods+" HTTP/1.1\nHost: localhost"+relay.Bearer(relay.AliceToken)); got.Code != 200 {
+	if got := r.Ask(t, "GET "+testdaemon.Pods+" HTTP/1.1\nHost: localhost"+testdaemon.Bearer(testdaemon.AliceToken)); got.Code != 200 {
 		t.Errorf("another client's: answer %d %s", got.Code, got.Body)
 	}
 }
@@ -127,19 +127,19 @@ func TestSharedCredentialThatCannotBeHad(t *testing.T) {
 // revoking the client ends what waits for the plugin.
 func TestSharedHungPluginHurtsItsOwnClient(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1, func(r *relay.Shared, cfg *config.Configuration) {
+	r := testdaemon.StartShared(t, 1, func(r *testdaemon.Shared, cfg *config.Configuration) {
 		with(cfg, "carol", plugin(r, "hanging", "exec sleep 600", time.Minute))
 		with(cfg, "dave", plugin(r, "slow", "exec sleep 600", 300*time.Millisecond))
 	})
 	waiting := r.Connect("proxy")
-	waiting.Send(relay.Lines("GET " + relay.Pods + " HTTP/1.1\nHost: localhost\n" + relay.MarkHeader + ": hung" + relay.Bearer(relay.CarolToken)))
+	waiting.Send(testdaemon.Lines("GET " + testdaemon.Pods + " HTTP/1.1\nHost: localhost\n" + testdaemon.MarkHeader + ": hung" + testdaemon.Bearer(testdaemon.CarolToken)))
 	r.Await("the plugin runs", func() bool { b, err := os.ReadFile(r.Path("hanging.runs")); return err == nil && len(b) == 1 })
 	for range 10 {
-		if got := r.Ask(t, "GET "+relay.Pods+" HTTP/1.1\nHost: localhost"+relay.Bearer(relay.AliceToken)); got.Code != 200 {
+		if got := r.Ask(t, "GET "+testdaemon.Pods+" HTTP/1.1\nHost: localhost"+testdaemon.Bearer(testdaemon.AliceToken)); got.Code != 200 {
 			t.Errorf("another client: answer %d %s", got.Code, got.Body)
 		}
 	}
-	if got := r.Ask(t, "GET "+relay.Pods+" HTTP/1.1\nHost: localhost\n"+relay.MarkHeader+": hung"+relay.Bearer(relay.DaveToken)); got.Code != 503 {
+	if got := r.Ask(t, "GET "+testdaemon.Pods+" HTTP/1.1\nHost: localhost\n"+testdaemon.MarkHeader+": hung"+testdaemon.Bearer(testdaemon.DaveToken)); got.Code != 503 {
 		t.Errorf("with a plugin past its time: answer %d %s", got.Code, got.Body)
 	}
 	if n := r.OpenOf("carol"); n != 1 {
@@ -158,7 +158,7 @@ func TestSharedHungPluginHurtsItsOwnClient(t *testing.T) {
 // settings of it, never get each other's token.
 func TestSharedCredentialIsEachClientsOwn(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1, func(r *relay.Shared, cfg *config.Configuration) {
+	r := testdaemon.StartShared(t, 1, func(r *testdaemon.Shared, cfg *config.Configuration) {
 		for _, name := range []string{"carol", "dave"} {
 			c := plugin(r, "plugin", `printf '{"apiVersion":"client.authentication.k8s.io/v1","kind":"ExecCredential","status":{"token":"%s"}}' "$WHO"`, 0)
 			c.Name, c.Exec.Env = "plugin-"+name, map[string]string{"WHO": "token-of-" + name}
@@ -167,14 +167,14 @@ func TestSharedCredentialIsEachClientsOwn(t *testing.T) {
 	})
 	r.Servers[0].RequireToken()
 	for n := range 20 {
-		for name, token := range map[string]string{"carol": relay.CarolToken, "dave": relay.DaveToken} {
-			if err := r.Get(fmt.Sprintf("%s/%s-%d", relay.Pods, name, n), token); err != nil {
+		for name, token := range map[string]string{"carol": testdaemon.CarolToken, "dave": testdaemon.DaveToken} {
+			if err := r.Get(fmt.Sprintf("%s/%s-%d", testdaemon.Pods, name, n), token); err != nil {
 				t.Error(err)
 			}
 		}
 	}
 	for _, name := range []string{"carol", "dave"} {
-		for _, q := range r.Servers[0].Requests("GET " + relay.Pods + "/" + name + "*") {
+		for _, q := range r.Servers[0].Requests("GET " + testdaemon.Pods + "/" + name + "*") {
 			if got := q.Header["Authorization"]; len(got) != 1 || got[0] != "Bearer token-of-"+name {
 				t.Errorf("%s arrived with %q", q.Target, got)
 			}
@@ -186,12 +186,12 @@ func TestSharedCredentialIsEachClientsOwn(t *testing.T) {
 // again, once and as the same request.
 func TestSharedTokenFileRotates(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1)
-	r.Servers[0].RequireToken(relay.Token, "rotated")
+	r := testdaemon.StartShared(t, 1)
+	r.Servers[0].RequireToken(testdaemon.Token, "rotated")
 	if err := os.WriteFile(r.Path("broker"), []byte("rotated"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	got := r.Ask(t, "GET "+relay.Pods+" HTTP/1.1\nHost: localhost\n"+relay.MarkHeader+": rotated"+relay.Bearer(relay.AliceToken))
+	got := r.Ask(t, "GET "+testdaemon.Pods+" HTTP/1.1\nHost: localhost\n"+testdaemon.MarkHeader+": rotated"+testdaemon.Bearer(testdaemon.AliceToken))
 	if got.Code != 200 {
 		t.Fatalf("answer %d %s", got.Code, got.Body)
 	}
@@ -218,23 +218,23 @@ func TestSharedTokenFileRotates(t *testing.T) {
 func TestSharedCredentialIsNotLeftOut(t *testing.T) {
 	t.Parallel()
 	plain := fakeapi.New(t, fakeapi.Options{Plain: true})
-	r := relay.StartShared(t, 1, func(r *relay.Shared, cfg *config.Configuration) {
+	r := testdaemon.StartShared(t, 1, func(r *testdaemon.Shared, cfg *config.Configuration) {
 		cfg.Clusters = append(cfg.Clusters, config.DefaultCluster("plain", config.Connection{Load: func() (*rest.Config, error) {
 			return &rest.Config{Host: plain.URL}, nil
 		}}))
 		for _, c := range []string{"alice", "carol"} {
-			g := relay.ClientOf(cfg, c).Grants[0]
+			g := testdaemon.ClientOf(cfg, c).Grants[0]
 			g.Cluster = "plain"
-			relay.ClientOf(cfg, c).Grants = append(relay.ClientOf(cfg, c).Grants, g)
+			testdaemon.ClientOf(cfg, c).Grants = append(testdaemon.ClientOf(cfg, c).Grants, g)
 		}
 	})
-	plain.Handle("GET "+relay.Pods, fakeapi.Text(200, "fine"))
-	for _, token := range []string{relay.AliceToken, relay.CarolToken} {
-		got := r.Ask(t, "GET /clusters/plain"+relay.Pods+" HTTP/1.1\nHost: localhost\n"+relay.MarkHeader+": x"+relay.Bearer(token))
-		for _, q := range plain.Requests("GET " + relay.Pods) {
+	plain.Handle("GET "+testdaemon.Pods, fakeapi.Text(200, "fine"))
+	for _, token := range []string{testdaemon.AliceToken, testdaemon.CarolToken} {
+		got := r.Ask(t, "GET /clusters/plain"+testdaemon.Pods+" HTTP/1.1\nHost: localhost\n"+testdaemon.MarkHeader+": x"+testdaemon.Bearer(token))
+		for _, q := range plain.Requests("GET " + testdaemon.Pods) {
 			t.Errorf("answer %d, arrived with %v: without the credential", got.Code, identityOf(q.Header))
 		}
-		if status := relay.WantStatus(t, got, 503, "ServiceUnavailable"); !strings.Contains(status.Message, "a credential of this listener is not sent to an API server over plain HTTP") {
+		if status := testdaemon.WantStatus(t, got, 503, "ServiceUnavailable"); !strings.Contains(status.Message, "a credential of this listener is not sent to an API server over plain HTTP") {
 			t.Errorf("the answer says %q", status.Message)
 		}
 	}

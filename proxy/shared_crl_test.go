@@ -11,11 +11,11 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 // withRevocationList has the listener tls check a list that is current for an hour.
-func withRevocationList(r *relay.Shared, cfg *config.Configuration) {
+func withRevocationList(r *testdaemon.Shared, cfg *config.Configuration) {
 	if _, err := os.Stat(r.Path("clients.crl")); err != nil {
 		publish(r, time.Hour)
 	}
@@ -23,7 +23,7 @@ func withRevocationList(r *relay.Shared, cfg *config.Configuration) {
 }
 
 // publish writes the authority's next list.
-func publish(r *relay.Shared, current time.Duration, all ...tls.Certificate) {
+func publish(r *testdaemon.Shared, current time.Duration, all ...tls.Certificate) {
 	r.T.Helper()
 	var revoked []*x509.Certificate
 	for _, c := range all {
@@ -32,20 +32,20 @@ func publish(r *relay.Shared, current time.Duration, all ...tls.Certificate) {
 	r.File("clients.crl", string(r.CA.RevocationList(r.T, time.Now().Add(current), revoked...)))
 }
 
-const getPods = "GET " + relay.Pods + " HTTP/1.1\nHost: localhost"
+const getPods = "GET " + testdaemon.Pods + " HTTP/1.1\nHost: localhost"
 
 // askWith asks for pods on a new connection.
-func askWith(r *relay.Shared, certificate tls.Certificate) relay.WireReply {
+func askWith(r *testdaemon.Shared, certificate tls.Certificate) testdaemon.WireReply {
 	r.T.Helper()
 	w := r.Connect("tls", certificate)
-	w.Send(relay.Lines(getPods))
+	w.Send(testdaemon.Lines(getPods))
 	return w.Receive("GET")
 }
 
 func TestSharedCertificateOfANewRevocationListEnds(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1, withRevocationList)
-	watched := r.Servers[0].Watch(relay.Pods, fakeapi.Text(200, "fine"))
+	r := testdaemon.StartShared(t, 1, withRevocationList)
+	watched := r.Servers[0].Watch(testdaemon.Pods, fakeapi.Text(200, "fine"))
 	lost, kept := r.Certificate("alice"), r.Certificate("alice")
 	connection, answer := r.WatchWith(lost)
 	_, other := r.WatchWith(kept)
@@ -54,8 +54,8 @@ func TestSharedCertificateOfANewRevocationListEnds(t *testing.T) {
 		t.Errorf("the watch of the revoked certificate ended with %v", err)
 	}
 	r.AwaitCut("revoked", map[string]int{"alice": 1})
-	connection.Send(relay.Lines(getPods))
-	for where, got := range map[string]relay.WireReply{"the same connection": connection.Receive("GET"), "another connection": askWith(r, lost)} {
+	connection.Send(testdaemon.Lines(getPods))
+	for where, got := range map[string]testdaemon.WireReply{"the same connection": connection.Receive("GET"), "another connection": askWith(r, lost)} {
 		if got.Code != 401 || !strings.Contains(got.Body, "the client certificate was revoked by its authority") {
 			t.Errorf("on %s: answer %d %s", where, got.Code, got.Body)
 		}
@@ -71,12 +71,12 @@ func TestSharedCertificateOfANewRevocationListEnds(t *testing.T) {
 
 func TestSharedExpiredRevocationListRefusesNewRequests(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1, withRevocationList)
-	watched := r.Servers[0].Watch(relay.Pods, fakeapi.Text(200, "fine"))
+	r := testdaemon.StartShared(t, 1, withRevocationList)
+	watched := r.Servers[0].Watch(testdaemon.Pods, fakeapi.Text(200, "fine"))
 	alice := r.Certificate("alice")
 	_, open := r.WatchWith(alice)
 	publish(r, -time.Minute)
-	var got relay.WireReply
+	var got testdaemon.WireReply
 	r.Await("the expired list is in use", func() bool { got = askWith(r, alice); return got.Code != 200 })
 	if got.Code != 401 || !strings.Contains(got.Body, "it is unknown whether the client certificate was revoked") || !strings.Contains(got.Body, "expired at") {
 		t.Errorf("answer %d %s", got.Code, got.Body)

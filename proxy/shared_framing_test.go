@@ -9,7 +9,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 // TestSharedMessagesHaveOneFraming sends messages whose end can be read in two
@@ -17,8 +17,8 @@ import (
 // none does. What is inside has no token, so it never counts as one.
 func TestSharedMessagesHaveOneFraming(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1)
-	inner := "GET " + relay.Secrets + " HTTP/1.1\r\nHost: localhost\r\n" + relay.MarkHeader + ": inner\r\n\r\n"
+	r := testdaemon.StartShared(t, 1)
+	inner := "GET " + testdaemon.Secrets + " HTTP/1.1\r\nHost: localhost\r\n" + testdaemon.MarkHeader + ": inner\r\n\r\n"
 	chunk := fmt.Sprintf("%x\r\n%s\r\n0\r\n\r\n", len(inner), inner)
 	for name, c := range map[string]struct{ headers, body string }{
 		"CL and TE":                {"\nContent-Length: 5\nTransfer-Encoding: chunked", chunk},
@@ -44,7 +44,7 @@ func TestSharedMessagesHaveOneFraming(t *testing.T) {
 	} {
 		mark := strings.ReplaceAll(name, " ", "-")
 		w := r.Connect("proxy")
-		w.Send(relay.Lines("POST "+relay.Pods+" HTTP/1.1\nHost: localhost\n"+relay.MarkHeader+": "+mark+relay.Bearer(relay.AliceToken)+c.headers) + c.body)
+		w.Send(testdaemon.Lines("POST "+testdaemon.Pods+" HTTP/1.1\nHost: localhost\n"+testdaemon.MarkHeader+": "+mark+testdaemon.Bearer(testdaemon.AliceToken)+c.headers) + c.body)
 		got := w.Receive("POST")
 		w.Conn.Close()
 		if got.Code != 200 && got.Code != 400 && got.Code != 501 {
@@ -78,7 +78,7 @@ func TestSharedMessagesHaveOneFraming(t *testing.T) {
 // nothing of them arrives.
 func TestSharedOffersThatDoNotPass(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1)
+	r := testdaemon.StartShared(t, 1)
 	r.Handle("*", http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
 		if q.Header.Get("Upgrade") != "" {
 			fakeapi.Upgrade("").ServeHTTP(w, q)
@@ -96,10 +96,10 @@ func TestSharedOffersThatDoNotPass(t *testing.T) {
 		"an empty one":     "\nConnection: Upgrade\nUpgrade:",
 		"h2c on this path": "\nConnection: Upgrade\nUpgrade: h2c",
 	} {
-		for _, path := range []string{relay.PodExec, relay.Pods, relay.Pods + "?watch=1"} {
+		for _, path := range []string{testdaemon.PodExec, testdaemon.Pods, testdaemon.Pods + "?watch=1"} {
 			mark := strings.ReplaceAll(name, " ", "-") + path
 			w := r.Connect("proxy")
-			w.Send(relay.Lines("GET " + path + " HTTP/1.1\nHost: localhost\n" + relay.MarkHeader + ": " + mark + relay.Bearer(relay.AliceToken) + offer))
+			w.Send(testdaemon.Lines("GET " + path + " HTTP/1.1\nHost: localhost\n" + testdaemon.MarkHeader + ": " + mark + testdaemon.Bearer(testdaemon.AliceToken) + offer))
 			if got := w.Receive("GET"); got.Code != 200 || got.Body != "plain" {
 				t.Errorf("%s %s: answer %d %s", name, path, got.Code, got.Body)
 			}
@@ -116,7 +116,7 @@ func TestSharedOffersThatDoNotPass(t *testing.T) {
 	}
 	// An upgrade where none is used is a plain request.
 	w := r.Connect("proxy")
-	w.Send(relay.Lines("GET " + relay.Pods + "/p HTTP/1.1\nHost: localhost\n" + relay.MarkHeader + ": not-here" + relay.Bearer(relay.AliceToken) + relay.WebSocket))
+	w.Send(testdaemon.Lines("GET " + testdaemon.Pods + "/p HTTP/1.1\nHost: localhost\n" + testdaemon.MarkHeader + ": not-here" + testdaemon.Bearer(testdaemon.AliceToken) + testdaemon.WebSocket))
 	if got := w.Receive("GET"); got.Code != 200 {
 		t.Errorf("answer %d %s", got.Code, got.Body)
 	}
@@ -132,21 +132,21 @@ func TestSharedOffersThatDoNotPass(t *testing.T) {
 // request for a path.
 func TestSharedSpeaksHTTP1(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1)
+	r := testdaemon.StartShared(t, 1)
 	before := len(r.Servers[0].Requests("*"))
 	for name, raw := range map[string]string{
 		"preface":             "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\x00\x00\x00\x04\x00\x00\x00\x00\x00",
 		"preface with a host": "PRI * HTTP/2.0\r\nHost: localhost\r\n\r\nSM\r\n\r\n",
-		"asterisk":            relay.Lines("GET * HTTP/1.1\nHost: localhost" + relay.Bearer(relay.AliceToken)),
-		"CONNECT":             relay.Lines("CONNECT localhost:443 HTTP/1.1\nHost: localhost:443" + relay.Bearer(relay.AliceToken)),
-		"CONNECT to a path":   relay.Lines("CONNECT " + relay.Pods + " HTTP/1.1\nHost: localhost" + relay.Bearer(relay.AliceToken)),
-		"TRACE":               relay.Lines("TRACE " + relay.Pods + " HTTP/1.1\nHost: localhost" + relay.Bearer(relay.AliceToken)),
-		"another scheme":      relay.Lines("GET gopher://localhost/x HTTP/1.1\nHost: evil" + relay.Bearer(relay.AliceToken)),
-		"no path":             relay.Lines("GET http://localhost HTTP/1.1\nHost: localhost" + relay.Bearer(relay.AliceToken)),
-		"another version":     relay.Lines("GET " + relay.Pods + " HTTP/3.0\nHost: localhost" + relay.Bearer(relay.AliceToken)),
-		"no host":             relay.Lines("GET " + relay.Pods + " HTTP/1.1" + relay.Bearer(relay.AliceToken)),
-		"two hosts":           relay.Lines("GET " + relay.Pods + " HTTP/1.1\nHost: localhost\nHost: evil.example" + relay.Bearer(relay.AliceToken)),
-		"HTTP/1.0":            relay.Lines("GET " + relay.Pods + " HTTP/1.0" + relay.Bearer(relay.AliceToken)),
+		"asterisk":            testdaemon.Lines("GET * HTTP/1.1\nHost: localhost" + testdaemon.Bearer(testdaemon.AliceToken)),
+		"CONNECT":             testdaemon.Lines("CONNECT localhost:443 HTTP/1.1\nHost: localhost:443" + testdaemon.Bearer(testdaemon.AliceToken)),
+		"CONNECT to a path":   testdaemon.Lines("CONNECT " + testdaemon.Pods + " HTTP/1.1\nHost: localhost" + testdaemon.Bearer(testdaemon.AliceToken)),
+		"TRACE":               testdaemon.Lines("TRACE " + testdaemon.Pods + " HTTP/1.1\nHost: localhost" + testdaemon.Bearer(testdaemon.AliceToken)),
+		"another scheme":      testdaemon.Lines("GET gopher://localhost/x HTTP/1.1\nHost: evil" + testdaemon.Bearer(testdaemon.AliceToken)),
+		"no path":             testdaemon.Lines("GET http://localhost HTTP/1.1\nHost: localhost" + testdaemon.Bearer(testdaemon.AliceToken)),
+		"another version":     testdaemon.Lines("GET " + testdaemon.Pods + " HTTP/3.0\nHost: localhost" + testdaemon.Bearer(testdaemon.AliceToken)),
+		"no host":             testdaemon.Lines("GET " + testdaemon.Pods + " HTTP/1.1" + testdaemon.Bearer(testdaemon.AliceToken)),
+		"two hosts":           testdaemon.Lines("GET " + testdaemon.Pods + " HTTP/1.1\nHost: localhost\nHost: evil.example" + testdaemon.Bearer(testdaemon.AliceToken)),
+		"HTTP/1.0":            testdaemon.Lines("GET " + testdaemon.Pods + " HTTP/1.0" + testdaemon.Bearer(testdaemon.AliceToken)),
 	} {
 		w := r.Connect("proxy")
 		w.Send(raw)
@@ -156,7 +156,7 @@ func TestSharedSpeaksHTTP1(t *testing.T) {
 		w.Conn.Close()
 	}
 	for _, q := range r.Servers[0].Requests("*")[before:] {
-		if strings.HasPrefix(q.Target, relay.Pods) || q.Target == "/" {
+		if strings.HasPrefix(q.Target, testdaemon.Pods) || q.Target == "/" {
 			t.Errorf("arrived: %s %s", q.Method, q.Target)
 		}
 	}
@@ -165,15 +165,15 @@ func TestSharedSpeaksHTTP1(t *testing.T) {
 // TestSharedLimitsAreAnsweredHere: what is over a limit does not arrive.
 func TestSharedLimitsAreAnsweredHere(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1, func(_ *relay.Shared, cfg *config.Configuration) {
-		bob := &relay.ClientOf(cfg, "bob").Limits
+	r := testdaemon.StartShared(t, 1, func(_ *testdaemon.Shared, cfg *config.Configuration) {
+		bob := &testdaemon.ClientOf(cfg, "bob").Limits
 		bob.RequestsPerSecond, bob.Burst = 0.01, 3
-		relay.ClientOf(cfg, "alice").Limits.MaxWatches = 1
-		relay.ClientOf(cfg, "alice").Limits.MaxUpgrades = 1
-		relay.ClientOf(cfg, "alice").Limits.MaxInFlight = 1
+		testdaemon.ClientOf(cfg, "alice").Limits.MaxWatches = 1
+		testdaemon.ClientOf(cfg, "alice").Limits.MaxUpgrades = 1
+		testdaemon.ClientOf(cfg, "alice").Limits.MaxInFlight = 1
 	})
 	for n := range 6 {
-		got := r.Ask(t, "GET "+relay.Pods+" HTTP/1.1\nHost: localhost\n"+relay.MarkHeader+": bob"+relay.Bearer(relay.BobToken))
+		got := r.Ask(t, "GET "+testdaemon.Pods+" HTTP/1.1\nHost: localhost\n"+testdaemon.MarkHeader+": bob"+testdaemon.Bearer(testdaemon.BobToken))
 		if n < 3 && got.Code != 200 || n >= 3 && (got.Code != 429 || got.Header.Get("Retry-After") == "") {
 			t.Errorf("request %d: answer %d %v", n, got.Code, got.Header)
 		}
@@ -182,18 +182,18 @@ func TestSharedLimitsAreAnsweredHere(t *testing.T) {
 		t.Errorf("%d requests arrived, want 3", n)
 	}
 
-	r.Servers[0].Watch(relay.Pods, nil)
-	r.Handle("GET "+relay.PodExec, fakeapi.Upgrade(relay.Greeting))
+	r.Servers[0].Watch(testdaemon.Pods, nil)
+	r.Handle("GET "+testdaemon.PodExec, fakeapi.Upgrade(testdaemon.Greeting))
 	held := make(chan struct{})
-	r.Handle("GET "+relay.Pods+"/held", fakeapi.Until(held, fakeapi.Text(200, "fine")))
+	r.Handle("GET "+testdaemon.Pods+"/held", fakeapi.Until(held, fakeapi.Text(200, "fine")))
 	defer close(held)
-	r.Watch(relay.AliceToken)
-	r.TunnelTo(relay.AliceToken, relay.PodExec, relay.WebSocket)
+	r.Watch(testdaemon.AliceToken)
+	r.TunnelTo(testdaemon.AliceToken, testdaemon.PodExec, testdaemon.WebSocket)
 	short := r.Connect("proxy")
-	short.Send(relay.Lines("GET " + relay.Pods + "/held HTTP/1.1\nHost: localhost" + relay.Bearer(relay.AliceToken)))
-	r.Servers[0].Await("GET "+relay.Pods+"/held", 1)
-	for path, offer := range map[string]string{relay.Pods + "?watch=1": "", relay.PodExec: relay.WebSocket, relay.Pods + "/p": "", relay.Pods + "/p/log?follow=1": "", relay.Pods + "/p/proxy/x": "", "/clusters/other" + relay.Pods: ""} {
-		got := r.Ask(t, "GET "+path+" HTTP/1.1\nHost: localhost\n"+relay.MarkHeader+": alice"+relay.Bearer(relay.AliceToken)+offer)
+	short.Send(testdaemon.Lines("GET " + testdaemon.Pods + "/held HTTP/1.1\nHost: localhost" + testdaemon.Bearer(testdaemon.AliceToken)))
+	r.Servers[0].Await("GET "+testdaemon.Pods+"/held", 1)
+	for path, offer := range map[string]string{testdaemon.Pods + "?watch=1": "", testdaemon.PodExec: testdaemon.WebSocket, testdaemon.Pods + "/p": "", testdaemon.Pods + "/p/log?follow=1": "", testdaemon.Pods + "/p/proxy/x": "", "/clusters/other" + testdaemon.Pods: ""} {
+		got := r.Ask(t, "GET "+path+" HTTP/1.1\nHost: localhost\n"+testdaemon.MarkHeader+": alice"+testdaemon.Bearer(testdaemon.AliceToken)+offer)
 		if got.Code != 429 || got.Header.Get("Retry-After") == "" {
 			t.Errorf("%s: answer %d %s, want 429", path, got.Code, got.Body)
 		}
@@ -207,10 +207,10 @@ func TestSharedLimitsAreAnsweredHere(t *testing.T) {
 // and not asked for.
 func TestSharedUnknownClientsReachNothing(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1)
+	r := testdaemon.StartShared(t, 1)
 	started := time.Now()
 	w := r.Connect("proxy")
-	w.Send(relay.Lines("POST " + relay.Pods + " HTTP/1.1\nHost: localhost\n" + relay.MarkHeader + ": nobody\nExpect: 100-continue\nContent-Length: 1000000"))
+	w.Send(testdaemon.Lines("POST " + testdaemon.Pods + " HTTP/1.1\nHost: localhost\n" + testdaemon.MarkHeader + ": nobody\nExpect: 100-continue\nContent-Length: 1000000"))
 	if got := w.Receive("POST"); got.Code != 401 || len(got.Interim) != 0 {
 		t.Errorf("answer %d, interim %v: want 401 before the body", got.Code, got.Interim)
 	}

@@ -10,7 +10,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth/policy"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 // FuzzSharedRequest sends any bytes to a shared listener, with bob's token as
@@ -18,25 +18,25 @@ import (
 // that his policy allows as kube-apiserver reads it.
 func FuzzSharedRequest(f *testing.F) {
 	for _, seed := range []string{
-		"GET " + relay.Pods + " HTTP/1.1\nHost: localhost\nAuthorization: Bearer TOKEN\n\n",
-		"GET " + relay.Pods + "?watch=1 HTTP/1.1\nHost: localhost\nAuthorization: Bearer TOKEN\nConnection: Upgrade, Impersonate-User\nUpgrade: websocket\nSec-WebSocket-Key: x\n\n",
-		"GET " + relay.PodExec + "?command=sh HTTP/1.1\nHost: localhost\nAuthorization: Bearer TOKEN\nConnection: Upgrade\nUpgrade: SPDY/3.1\n\nrest",
-		"POST " + relay.Pods + " HTTP/1.1\nHost: localhost\nAuthorization: Bearer TOKEN\nContent-Length: 5\nTransfer-Encoding: chunked\n\n4\nbody\n0\nImpersonate-User: root\n\n",
-		"GET " + relay.Pods + "/../secrets HTTP/1.1\nHost: localhost\nAuthorization: Bearer TOKEN\nImpersonate_User: root\n\n",
-		"GET " + relay.Pods + "/p/proxy/%2e%2e/exec HTTP/1.1\nHost: localhost\nAuthorization: Bearer TOKEN\n\n",
-		"GET http://localhost/clusters/test" + relay.Pods + "/%70/log?follow=1 HTTP/1.1\nHost: evil\nauthorization: bearer TOKEN\nX_Remote_User: root\nCookie: a\n\n",
-		"GET /clusters/other" + relay.Pods + " HTTP/1.1\nHost: localhost\nAuthorization: Bearer TOKEN\nImpersonate-User: bob\nImpersonate-Group: ops\n\n",
-		"GET " + relay.Pods + " HTTP/1.1\nHost: localhost\nAuthorization: Bearer TOKEN\n\nGET " + relay.Secrets + " HTTP/1.1\nHost: localhost\nAuthorization: Bearer TOKEN\n\n",
+		"GET " + testdaemon.Pods + " HTTP/1.1\nHost: localhost\nAuthorization: Bearer TOKEN\n\n",
+		"GET " + testdaemon.Pods + "?watch=1 HTTP/1.1\nHost: localhost\nAuthorization: Bearer TOKEN\nConnection: Upgrade, Impersonate-User\nUpgrade: websocket\nSec-WebSocket-Key: x\n\n",
+		"GET " + testdaemon.PodExec + "?command=sh HTTP/1.1\nHost: localhost\nAuthorization: Bearer TOKEN\nConnection: Upgrade\nUpgrade: SPDY/3.1\n\nrest",
+		"POST " + testdaemon.Pods + " HTTP/1.1\nHost: localhost\nAuthorization: Bearer TOKEN\nContent-Length: 5\nTransfer-Encoding: chunked\n\n4\nbody\n0\nImpersonate-User: root\n\n",
+		"GET " + testdaemon.Pods + "/../secrets HTTP/1.1\nHost: localhost\nAuthorization: Bearer TOKEN\nImpersonate_User: root\n\n",
+		"GET " + testdaemon.Pods + "/p/proxy/%2e%2e/exec HTTP/1.1\nHost: localhost\nAuthorization: Bearer TOKEN\n\n",
+		"GET http://localhost/clusters/test" + testdaemon.Pods + "/%70/log?follow=1 HTTP/1.1\nHost: evil\nauthorization: bearer TOKEN\nX_Remote_User: root\nCookie: a\n\n",
+		"GET /clusters/other" + testdaemon.Pods + " HTTP/1.1\nHost: localhost\nAuthorization: Bearer TOKEN\nImpersonate-User: bob\nImpersonate-Group: ops\n\n",
+		"GET " + testdaemon.Pods + " HTTP/1.1\nHost: localhost\nAuthorization: Bearer TOKEN\n\nGET " + testdaemon.Secrets + " HTTP/1.1\nHost: localhost\nAuthorization: Bearer TOKEN\n\n",
 		"PRI * HTTP/2.0\n\nSM\n\n", "OPTIONS * HTTP/1.1\nHost: localhost\n\n", "CONNECT a:1 HTTP/1.1\n\n", "GET /version HTTP/1.0\n\n",
 		"GET /api/v1/watch/namespaces/team-a/pods/p;x HTTP/1.1\nHost: localhost\nAuthorization: Bearer TOKEN\nExpect: 100-continue\nContent-Length: 1\n\n",
 	} {
 		f.Add([]byte(seed), true)
 	}
-	r := relay.StartShared(f, 1)
+	r := testdaemon.StartShared(f, 1)
 	allowed := policyOf(f, r.Base(), "read-only")
 	addr := r.Daemon.Addr("proxy").String()
 	f.Fuzz(func(t *testing.T, raw []byte, lineEnds bool) {
-		text := strings.ReplaceAll(string(raw), "TOKEN", relay.BobToken)
+		text := strings.ReplaceAll(string(raw), "TOKEN", testdaemon.BobToken)
 		if lineEnds {
 			text = strings.ReplaceAll(text, "\n", "\r\n")
 		}
@@ -59,7 +59,7 @@ func FuzzSharedRequest(f *testing.F) {
 		answer, _ := io.ReadAll(conn) // an error is a reset, or that the daemon waits
 		conn.Close()
 		<-written
-		if strings.Contains(string(answer), relay.BrokerToken) || strings.Contains(string(answer), relay.Token) {
+		if strings.Contains(string(answer), testdaemon.BrokerToken) || strings.Contains(string(answer), testdaemon.Token) {
 			t.Errorf("the answer shows a credential: %q", answer)
 		}
 		for _, q := range r.Servers[0].Take() {
@@ -87,5 +87,5 @@ func FuzzSharedRequest(f *testing.F) {
 func isOwn(q fakeapi.Request) bool {
 	own := []string{"/readyz", "/livez", "/version", "/api", "/apis", "/api/v1/namespaces/kube-system", "/apis/apiregistration.k8s.io/v1/apiservices"}
 	path, _, _ := strings.Cut(q.Target, "?")
-	return slices.Contains(own, path) && q.Header.Get("Authorization") == "Bearer "+relay.Token && strings.HasPrefix(q.Header.Get("User-Agent"), "kuberelay/")
+	return slices.Contains(own, path) && q.Header.Get("Authorization") == "Bearer "+testdaemon.Token && strings.HasPrefix(q.Header.Get("User-Agent"), "kuberelay/")
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 // webSocketBearer is a websocket subprotocol that carries a token.
@@ -36,7 +36,7 @@ var neutral = map[string]string{
 	"Audit-Id":                                "\nAudit-Id: mine\nAudit_Id: mine",
 	"another method":                          "\nX-HTTP-Method-Override: DELETE\nX-HTTP-Method: DELETE\nX-Method-Override: DELETE\nX_HTTP_Method_Override: DELETE",
 	"Authorization with an underscore":        "\nAuthorization_: Bearer x\nX-Authorization: Bearer x",
-	"a token among subprotocols":              "\nSec_WebSocket_Protocol: v5.channel.k8s.io, " + webSocketBearer(relay.BobToken),
+	"a token among subprotocols":              "\nSec_WebSocket_Protocol: v5.channel.k8s.io, " + webSocketBearer(testdaemon.BobToken),
 	"hop by hop":                              "\nKeep-Alive: timeout=5\nTE: trailers, deflate\nTrailer: Impersonate-User\nHTTP2-Settings: AAMAAABkAAQAoAAAAAIAAAAA",
 }
 
@@ -44,17 +44,17 @@ var neutral = map[string]string{
 // request and on upgrades of either protocol.
 func TestSharedHeadersAreRebuilt(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1)
-	r.Handle("GET "+relay.PodExec, fakeapi.Upgrade(""))
+	r := testdaemon.StartShared(t, 1)
+	r.Handle("GET "+testdaemon.PodExec, fakeapi.Upgrade(""))
 	for name, header := range neutral {
-		mark := "\n" + relay.MarkHeader + ": " + strings.ReplaceAll(name, " ", "-")
-		got := r.Ask(t, "GET "+relay.Pods+" HTTP/1.1\nHost: localhost"+relay.Bearer(relay.AliceToken)+mark+header)
+		mark := "\n" + testdaemon.MarkHeader + ": " + strings.ReplaceAll(name, " ", "-")
+		got := r.Ask(t, "GET "+testdaemon.Pods+" HTTP/1.1\nHost: localhost"+testdaemon.Bearer(testdaemon.AliceToken)+mark+header)
 		if got.Code != 200 {
 			t.Errorf("%s: answer %d %s", name, got.Code, got.Body)
 		}
-		for _, offer := range []string{relay.WebSocket, relay.SPDY} {
+		for _, offer := range []string{testdaemon.WebSocket, testdaemon.SPDY} {
 			w := r.Connect("proxy")
-			w.Send(relay.Lines("GET " + relay.PodExec + " HTTP/1.1\nHost: localhost" + relay.Bearer(relay.AliceToken) + mark + header + offer))
+			w.Send(testdaemon.Lines("GET " + testdaemon.PodExec + " HTTP/1.1\nHost: localhost" + testdaemon.Bearer(testdaemon.AliceToken) + mark + header + offer))
 			if got := w.Receive("GET"); got.Code != 101 {
 				t.Errorf("%s, upgrade: answer %d %s", name, got.Code, got.Body)
 			}
@@ -74,53 +74,53 @@ func TestSharedHeadersAreRebuilt(t *testing.T) {
 // presents a second one, and must not arrive.
 func TestSharedIdentityCannotBeAskedFor(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1)
+	r := testdaemon.StartShared(t, 1)
 	for name, c := range map[string]struct {
 		header string
 		code   int
 		reason metav1.StatusReason
 	}{
-		"a group alone":               {relay.Bearer(relay.BobToken) + "\nImpersonate-Group: system:masters", 403, "Forbidden"},
-		"another user":                {relay.Bearer(relay.BobToken) + "\nImpersonate-User: alice", 403, "Forbidden"},
-		"another user in lower case":  {relay.Bearer(relay.BobToken) + "\nimpersonate-user: alice", 403, "Forbidden"},
-		"itself with a further group": {relay.Bearer(relay.BobToken) + "\nImpersonate-User: bob\nImpersonate-Group: ops\nImpersonate-Group: dev", 403, "Forbidden"},
-		"two users":                   {relay.Bearer(relay.BobToken) + "\nImpersonate-User: bob\nImpersonate-User: alice", 403, "Forbidden"},
-		"two users in two cases":      {relay.Bearer(relay.BobToken) + "\nImpersonate-User: bob\nIMPERSONATE-USER: alice", 403, "Forbidden"},
-		"an empty user":               {relay.Bearer(relay.BobToken) + "\nImpersonate-User:", 403, "Forbidden"},
-		"a list of users":             {relay.Bearer(relay.BobToken) + "\nImpersonate-User: bob,alice", 403, "Forbidden"},
-		"a UID":                       {relay.Bearer(relay.BobToken) + "\nImpersonate-User: bob\nImpersonate-Uid: 0", 403, "Forbidden"},
-		"a UID alone":                 {relay.Bearer(relay.BobToken) + "\nImpersonate-Uid: 0", 403, "Forbidden"},
-		"an extra":                    {relay.Bearer(relay.BobToken) + "\nImpersonate-User: bob\nImpersonate-Extra-Scopes: x", 403, "Forbidden"},
-		"an extra alone":              {relay.Bearer(relay.BobToken) + "\nImpersonate-Extra-Scopes: x", 403, "Forbidden"},
-		"an extra with an underscore": {relay.Bearer(relay.BobToken) + "\nImpersonate-Extra_scopes: x", 403, "Forbidden"},
-		"one that does not exist yet": {relay.Bearer(relay.BobToken) + "\nImpersonate-Later: x", 403, "Forbidden"},
-		"two tokens":                  {relay.Bearer(relay.BobToken) + relay.Bearer(relay.AliceToken), 401, "Unauthorized"},
-		"the same token twice":        {relay.Bearer(relay.BobToken) + relay.Bearer(relay.BobToken), 401, "Unauthorized"},
-		"two tokens in two cases":     {relay.Bearer(relay.BobToken) + "\nAUTHORIZATION: Bearer " + relay.AliceToken, 401, "Unauthorized"},
-		"two tokens on one line":      {relay.Bearer(relay.BobToken) + ", Bearer " + relay.AliceToken, 401, "Unauthorized"},
+		"a group alone":               {testdaemon.Bearer(testdaemon.BobToken) + "\nImpersonate-Group: system:masters", 403, "Forbidden"},
+		"another user":                {testdaemon.Bearer(testdaemon.BobToken) + "\nImpersonate-User: alice", 403, "Forbidden"},
+		"another user in lower case":  {testdaemon.Bearer(testdaemon.BobToken) + "\nimpersonate-user: alice", 403, "Forbidden"},
+		"itself with a further group": {testdaemon.Bearer(testdaemon.BobToken) + "\nImpersonate-User: bob\nImpersonate-Group: ops\nImpersonate-Group: dev", 403, "Forbidden"},
+		"two users":                   {testdaemon.Bearer(testdaemon.BobToken) + "\nImpersonate-User: bob\nImpersonate-User: alice", 403, "Forbidden"},
+		"two users in two cases":      {testdaemon.Bearer(testdaemon.BobToken) + "\nImpersonate-User: bob\nIMPERSONATE-USER: alice", 403, "Forbidden"},
+		"an empty user":               {testdaemon.Bearer(testdaemon.BobToken) + "\nImpersonate-User:", 403, "Forbidden"},
+		"a list of users":             {testdaemon.Bearer(testdaemon.BobToken) + "\nImpersonate-User: bob,alice", 403, "Forbidden"},
+		"a UID":                       {testdaemon.Bearer(testdaemon.BobToken) + "\nImpersonate-User: bob\nImpersonate-Uid: 0", 403, "Forbidden"},
+		"a UID alone":                 {testdaemon.Bearer(testdaemon.BobToken) + "\nImpersonate-Uid: 0", 403, "Forbidden"},
+		"an extra":                    {testdaemon.Bearer(testdaemon.BobToken) + "\nImpersonate-User: bob\nImpersonate-Extra-Scopes: x", 403, "Forbidden"},
+		"an extra alone":              {testdaemon.Bearer(testdaemon.BobToken) + "\nImpersonate-Extra-Scopes: x", 403, "Forbidden"},
+		"an extra with an underscore": {testdaemon.Bearer(testdaemon.BobToken) + "\nImpersonate-Extra_scopes: x", 403, "Forbidden"},
+		"one that does not exist yet": {testdaemon.Bearer(testdaemon.BobToken) + "\nImpersonate-Later: x", 403, "Forbidden"},
+		"two tokens":                  {testdaemon.Bearer(testdaemon.BobToken) + testdaemon.Bearer(testdaemon.AliceToken), 401, "Unauthorized"},
+		"the same token twice":        {testdaemon.Bearer(testdaemon.BobToken) + testdaemon.Bearer(testdaemon.BobToken), 401, "Unauthorized"},
+		"two tokens in two cases":     {testdaemon.Bearer(testdaemon.BobToken) + "\nAUTHORIZATION: Bearer " + testdaemon.AliceToken, 401, "Unauthorized"},
+		"two tokens on one line":      {testdaemon.Bearer(testdaemon.BobToken) + ", Bearer " + testdaemon.AliceToken, 401, "Unauthorized"},
 		"no token":                    {"\nAccept: */*", 401, "Unauthorized"},
 		"an empty token":              {"\nAuthorization: Bearer ", 401, "Unauthorized"},
 		"an empty Authorization":      {"\nAuthorization:", 401, "Unauthorized"},
-		"a token and a space":         {relay.Bearer(relay.BobToken + " x"), 401, "Unauthorized"},
-		"the token as a password":     {"\nAuthorization: Basic " + base64.StdEncoding.EncodeToString([]byte("bob:"+relay.BobToken)), 401, "Unauthorized"},
-		"the token's hash":            {relay.Bearer(relay.TokenMatch(relay.BobToken).TokenSHA256), 401, "Unauthorized"},
-		"the token in upper case":     {relay.Bearer(strings.ToUpper(relay.BobToken)), 401, "Unauthorized"},
-		"the broker's token":          {relay.Bearer(relay.BrokerToken), 401, "Unauthorized"},
-		"the kubeconfig's token":      {relay.Bearer(relay.Token), 401, "Unauthorized"},
+		"a token and a space":         {testdaemon.Bearer(testdaemon.BobToken + " x"), 401, "Unauthorized"},
+		"the token as a password":     {"\nAuthorization: Basic " + base64.StdEncoding.EncodeToString([]byte("bob:"+testdaemon.BobToken)), 401, "Unauthorized"},
+		"the token's hash":            {testdaemon.Bearer(testdaemon.TokenMatch(testdaemon.BobToken).TokenSHA256), 401, "Unauthorized"},
+		"the token in upper case":     {testdaemon.Bearer(strings.ToUpper(testdaemon.BobToken)), 401, "Unauthorized"},
+		"the broker's token":          {testdaemon.Bearer(testdaemon.BrokerToken), 401, "Unauthorized"},
+		"the kubeconfig's token":      {testdaemon.Bearer(testdaemon.Token), 401, "Unauthorized"},
 		"a name in X-Remote-User":     {"\nX-Remote-User: alice", 401, "Unauthorized"},
-		"a token in a cookie":         {"\nCookie: token=" + relay.BobToken, 401, "Unauthorized"},
-		"a token for a proxy":         {"\nProxy-Authorization: Bearer " + relay.BobToken, 401, "Unauthorized"},
-		"a token with an underscore":  {"\nAuthorization_: Bearer " + relay.BobToken, 401, "Unauthorized"},
-		"a subprotocol without offer": {"\nSec-WebSocket-Protocol: x, " + webSocketBearer(relay.BobToken), 401, "Unauthorized"},
+		"a token in a cookie":         {"\nCookie: token=" + testdaemon.BobToken, 401, "Unauthorized"},
+		"a token for a proxy":         {"\nProxy-Authorization: Bearer " + testdaemon.BobToken, 401, "Unauthorized"},
+		"a token with an underscore":  {"\nAuthorization_: Bearer " + testdaemon.BobToken, 401, "Unauthorized"},
+		"a subprotocol without offer": {"\nSec-WebSocket-Protocol: x, " + webSocketBearer(testdaemon.BobToken), 401, "Unauthorized"},
 	} {
 		mark := strings.ReplaceAll(name, " ", "-")
-		for _, offer := range []string{"", relay.SPDY} {
-			got := r.Ask(t, "GET "+relay.Pods+"/p/log HTTP/1.1\nHost: localhost\n"+relay.MarkHeader+": "+mark+c.header+offer)
+		for _, offer := range []string{"", testdaemon.SPDY} {
+			got := r.Ask(t, "GET "+testdaemon.Pods+"/p/log HTTP/1.1\nHost: localhost\n"+testdaemon.MarkHeader+": "+mark+c.header+offer)
 			if got.Code != c.code {
 				t.Errorf("%s%s: answer %d %s, want %d", name, offer, got.Code, got.Body, c.code)
 				continue
 			}
-			relay.WantStatus(t, got, c.code, c.reason)
+			testdaemon.WantStatus(t, got, c.code, c.reason)
 			if got.Header.Get("Www-Authenticate") != "" {
 				t.Errorf("%s: a challenge %q", name, got.Header)
 			}
@@ -134,7 +134,7 @@ func TestSharedIdentityCannotBeAskedFor(t *testing.T) {
 // TestSharedIdentityWithFewerGroups lets a client be itself with less.
 func TestSharedIdentityWithFewerGroups(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1)
+	r := testdaemon.StartShared(t, 1)
 	for mark, c := range map[string]struct {
 		header string
 		groups []string
@@ -143,7 +143,7 @@ func TestSharedIdentityWithFewerGroups(t *testing.T) {
 		"one-group": {"\nImpersonate-User: alice\nImpersonate-Group: qa", []string{"qa"}},
 		"no-group":  {"\nImpersonate-User: alice", nil},
 	} {
-		if got := r.Ask(t, "GET "+relay.Pods+" HTTP/1.1\nHost: localhost\n"+relay.MarkHeader+": "+mark+relay.Bearer(relay.AliceToken)+c.header); got.Code != 200 {
+		if got := r.Ask(t, "GET "+testdaemon.Pods+" HTTP/1.1\nHost: localhost\n"+testdaemon.MarkHeader+": "+mark+testdaemon.Bearer(testdaemon.AliceToken)+c.header); got.Code != 200 {
 			t.Errorf("%s: answer %d %s", mark, got.Code, got.Body)
 			continue
 		}
@@ -161,23 +161,23 @@ func TestSharedIdentityWithFewerGroups(t *testing.T) {
 // subprotocol, and passes on the other one alone.
 func TestSharedTokenAmongSubprotocols(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1)
-	r.Handle("GET "+relay.PodExec, fakeapi.Upgrade(""))
+	r := testdaemon.StartShared(t, 1)
+	r.Handle("GET "+testdaemon.PodExec, fakeapi.Upgrade(""))
 	for mark, c := range map[string]struct {
 		header, want string
 		code         int
 	}{
-		"first":      {"\nSec-WebSocket-Protocol: " + webSocketBearer(relay.AliceToken) + ", v5.channel.k8s.io", "v5.channel.k8s.io", 101},
-		"last":       {"\nSec-WebSocket-Protocol: v5.channel.k8s.io, v4.channel.k8s.io, " + webSocketBearer(relay.AliceToken), "v5.channel.k8s.io, v4.channel.k8s.io", 101},
-		"two-lines":  {"\nSec-WebSocket-Protocol: v5.channel.k8s.io\nSec-WebSocket-Protocol: " + webSocketBearer(relay.AliceToken), "v5.channel.k8s.io", 101},
-		"both":       {relay.Bearer(relay.AliceToken) + "\nSec-WebSocket-Protocol: v5.channel.k8s.io, " + webSocketBearer(relay.AliceToken), "v5.channel.k8s.io", 101},
-		"two-people": {relay.Bearer(relay.BobToken) + "\nSec-WebSocket-Protocol: v5.channel.k8s.io, " + webSocketBearer(relay.AliceToken), "", 401},
-		"two-tokens": {"\nSec-WebSocket-Protocol: v5.channel.k8s.io, " + webSocketBearer(relay.AliceToken) + ", " + webSocketBearer(relay.AliceToken), "", 401},
-		"alone":      {"\nSec-WebSocket-Protocol: " + webSocketBearer(relay.AliceToken), "", 401},
-		"padded":     {"\nSec-WebSocket-Protocol: v5.channel.k8s.io, " + webSocketBearer(relay.AliceToken) + "=", "", 401},
+		"first":      {"\nSec-WebSocket-Protocol: " + webSocketBearer(testdaemon.AliceToken) + ", v5.channel.k8s.io", "v5.channel.k8s.io", 101},
+		"last":       {"\nSec-WebSocket-Protocol: v5.channel.k8s.io, v4.channel.k8s.io, " + webSocketBearer(testdaemon.AliceToken), "v5.channel.k8s.io, v4.channel.k8s.io", 101},
+		"two-lines":  {"\nSec-WebSocket-Protocol: v5.channel.k8s.io\nSec-WebSocket-Protocol: " + webSocketBearer(testdaemon.AliceToken), "v5.channel.k8s.io", 101},
+		"both":       {testdaemon.Bearer(testdaemon.AliceToken) + "\nSec-WebSocket-Protocol: v5.channel.k8s.io, " + webSocketBearer(testdaemon.AliceToken), "v5.channel.k8s.io", 101},
+		"two-people": {testdaemon.Bearer(testdaemon.BobToken) + "\nSec-WebSocket-Protocol: v5.channel.k8s.io, " + webSocketBearer(testdaemon.AliceToken), "", 401},
+		"two-tokens": {"\nSec-WebSocket-Protocol: v5.channel.k8s.io, " + webSocketBearer(testdaemon.AliceToken) + ", " + webSocketBearer(testdaemon.AliceToken), "", 401},
+		"alone":      {"\nSec-WebSocket-Protocol: " + webSocketBearer(testdaemon.AliceToken), "", 401},
+		"padded":     {"\nSec-WebSocket-Protocol: v5.channel.k8s.io, " + webSocketBearer(testdaemon.AliceToken) + "=", "", 401},
 	} {
 		w := r.Connect("proxy")
-		w.Send(relay.Lines("GET " + relay.PodExec + " HTTP/1.1\nHost: localhost\n" + relay.MarkHeader + ": " + mark + c.header + relay.WebSocket))
+		w.Send(testdaemon.Lines("GET " + testdaemon.PodExec + " HTTP/1.1\nHost: localhost\n" + testdaemon.MarkHeader + ": " + mark + c.header + testdaemon.WebSocket))
 		if got := w.Receive("GET"); got.Code != c.code {
 			t.Errorf("%s: answer %d %s, want %d", mark, got.Code, got.Body, c.code)
 		}
@@ -199,10 +199,10 @@ func TestSharedTokenAmongSubprotocols(t *testing.T) {
 // nothing of them arrives.
 func TestSharedTrailersEnd(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1)
+	r := testdaemon.StartShared(t, 1)
 	for mark, announced := range map[string]string{"announced": "\nTrailer: Impersonate-User, Authorization, X-Remote-User, X-Fine", "sudden": ""} {
 		w := r.Connect("proxy")
-		w.Send(relay.Lines("POST "+relay.Pods+" HTTP/1.1\nHost: localhost\n"+relay.MarkHeader+": "+mark+relay.Bearer(relay.AliceToken)+"\nTransfer-Encoding: chunked"+announced) +
+		w.Send(testdaemon.Lines("POST "+testdaemon.Pods+" HTTP/1.1\nHost: localhost\n"+testdaemon.MarkHeader+": "+mark+testdaemon.Bearer(testdaemon.AliceToken)+"\nTransfer-Encoding: chunked"+announced) +
 			"4\r\nbody\r\n0\r\nImpersonate-User: root\r\nAuthorization: Bearer x\r\nX-Remote-User: root\r\nX-Fine: x\r\n\r\n")
 		if got := w.Receive("POST"); got.Code != 200 && got.Code != 400 {
 			t.Errorf("%s: answer %d %s", mark, got.Code, got.Body)
@@ -220,17 +220,17 @@ func TestSharedTrailersEnd(t *testing.T) {
 // not at all.
 func TestSharedFoldedHeaders(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1)
+	r := testdaemon.StartShared(t, 1)
 	for mark, header := range map[string]string{
-		"token":  "\nAuthorization: Bearer\n " + relay.BobToken,
-		"hidden": relay.Bearer(relay.BobToken) + "\nX-Fine: a\n Impersonate-User: root",
-		"space":  relay.Bearer(relay.BobToken) + "\nImpersonate-User : root",
-		"before": relay.Bearer(relay.BobToken) + "\n Impersonate-User: root",
-		"bare":   relay.Bearer(relay.BobToken) + "\nX-Fine: a\rImpersonate-User: root",
-		"nul":    relay.Bearer(relay.BobToken) + "\nX-Fine: a\x00Impersonate-User: root",
+		"token":  "\nAuthorization: Bearer\n " + testdaemon.BobToken,
+		"hidden": testdaemon.Bearer(testdaemon.BobToken) + "\nX-Fine: a\n Impersonate-User: root",
+		"space":  testdaemon.Bearer(testdaemon.BobToken) + "\nImpersonate-User : root",
+		"before": testdaemon.Bearer(testdaemon.BobToken) + "\n Impersonate-User: root",
+		"bare":   testdaemon.Bearer(testdaemon.BobToken) + "\nX-Fine: a\rImpersonate-User: root",
+		"nul":    testdaemon.Bearer(testdaemon.BobToken) + "\nX-Fine: a\x00Impersonate-User: root",
 	} {
 		w := r.Connect("proxy")
-		w.Send(relay.Lines("GET " + relay.Pods + " HTTP/1.1\nHost: localhost\n" + relay.MarkHeader + ": " + mark + header))
+		w.Send(testdaemon.Lines("GET " + testdaemon.Pods + " HTTP/1.1\nHost: localhost\n" + testdaemon.MarkHeader + ": " + mark + header))
 		if got := w.Receive("GET"); got.Code != 200 && got.Code != 400 && got.Code != 401 {
 			t.Errorf("%s: answer %d %s", mark, got.Code, got.Body)
 		}
@@ -250,11 +250,11 @@ func TestSharedFoldedHeaders(t *testing.T) {
 // restrict it.
 func TestSharedIdentityOfOneselfKeepsItsExtras(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1, func(_ *relay.Shared, cfg *config.Configuration) {
-		as := &relay.ClientOf(cfg, "alice").Grants[0].Impersonate
+	r := testdaemon.StartShared(t, 1, func(_ *testdaemon.Shared, cfg *config.Configuration) {
+		as := &testdaemon.ClientOf(cfg, "alice").Grants[0].Impersonate
 		as.UID, as.Extra = "7", map[string][]string{"scopes.authorization.openshift.io": {"user:info"}}
 	})
-	r.Ask(t, "GET "+relay.Pods+" HTTP/1.1\nHost: localhost\n"+relay.MarkHeader+": x\nImpersonate-User: alice\nImpersonate-Group: dev\nImpersonate-Group: qa"+relay.Bearer(relay.AliceToken))
+	r.Ask(t, "GET "+testdaemon.Pods+" HTTP/1.1\nHost: localhost\n"+testdaemon.MarkHeader+": x\nImpersonate-User: alice\nImpersonate-Group: dev\nImpersonate-Group: qa"+testdaemon.Bearer(testdaemon.AliceToken))
 	for _, q := range r.Arrived("x") {
 		if q.Header.Get("Impersonate-Uid") != "7" || q.Header.Get("Impersonate-Extra-Scopes.authorization.openshift.io") != "user:info" {
 			t.Errorf("arrived as %v: without the restriction of the grant", identityOf(q.Header))
@@ -266,10 +266,10 @@ func TestSharedIdentityOfOneselfKeepsItsExtras(t *testing.T) {
 // allowImpersonation are for the users in it, and not for the client itself.
 func TestSharedIdentityOfOneselfGetsNoGroupsOfOthers(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1, func(_ *relay.Shared, cfg *config.Configuration) {
-		relay.ClientOf(cfg, "bob").AllowImpersonation = auth.AllowedImpersonation{Users: []string{"break-glass"}, Groups: []string{"system:masters"}}
+	r := testdaemon.StartShared(t, 1, func(_ *testdaemon.Shared, cfg *config.Configuration) {
+		testdaemon.ClientOf(cfg, "bob").AllowImpersonation = auth.AllowedImpersonation{Users: []string{"break-glass"}, Groups: []string{"system:masters"}}
 	})
-	got := r.Ask(t, "GET "+relay.Pods+" HTTP/1.1\nHost: localhost\n"+relay.MarkHeader+": x\nImpersonate-User: bob\nImpersonate-Group: system:masters"+relay.Bearer(relay.BobToken))
+	got := r.Ask(t, "GET "+testdaemon.Pods+" HTTP/1.1\nHost: localhost\n"+testdaemon.MarkHeader+": x\nImpersonate-User: bob\nImpersonate-Group: system:masters"+testdaemon.Bearer(testdaemon.BobToken))
 	for _, q := range r.Arrived("x") {
 		t.Errorf("answer %d, arrived as %v", got.Code, identityOf(q.Header))
 	}

@@ -7,49 +7,49 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 // TestSharedKeepsBrowsersOut sends what a page of another site, or one whose
 // name was rebound to this machine, makes a browser send.
 func TestSharedKeepsBrowsersOut(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1)
-	r.Handle("GET "+relay.PodExec, fakeapi.Upgrade(""))
+	r := testdaemon.StartShared(t, 1)
+	r.Handle("GET "+testdaemon.PodExec, fakeapi.Upgrade(""))
 	for name, c := range map[string]struct {
 		target, headers string
 		code            int
 	}{
-		"rebound host":              {relay.Pods, "\nHost: evil.example", 421},
-		"rebound host with a port":  {relay.Pods, "\nHost: evil.example:8001", 421},
-		"a host that begins alike":  {relay.Pods, "\nHost: localhost.evil.example", 421},
-		"a host that ends alike":    {relay.Pods, "\nHost: evil-localhost", 421},
-		"a user before the host":    {relay.Pods, "\nHost: localhost@evil.example", 400},
-		"another address":           {relay.Pods, "\nHost: 10.0.0.1", 421},
-		"all addresses":             {relay.Pods, "\nHost: 0.0.0.0", 421},
-		"an address as a number":    {relay.Pods, "\nHost: 2130706433", 421},
-		"a port that is a name":     {relay.Pods, "\nHost: localhost:evil", 421},
-		"no host":                   {relay.Pods, "\nHost:", 421},
-		"an absolute target":        {"http://evil.example" + relay.Pods, "\nHost: localhost", 421},
-		"an absolute https target":  {"https://evil.example" + relay.Pods, "\nHost: localhost", 421},
-		"an absolute one with user": {"http://localhost@evil.example" + relay.Pods, "\nHost: localhost", 421},
-		"the forwarded host":        {relay.Pods, "\nHost: evil.example\nX-Forwarded-Host: localhost\nForwarded: host=localhost", 421},
-		"an origin":                 {relay.Pods, "\nHost: localhost\nOrigin: https://evil.example", 403},
-		"its own origin":            {relay.Pods, "\nHost: localhost\nOrigin: http://localhost", 403},
-		"the origin null":           {relay.Pods, "\nHost: localhost\nOrigin: null", 403},
-		"an empty origin":           {relay.Pods, "\nHost: localhost\nOrigin:", 403},
-		"an origin in lower case":   {relay.Pods, "\nHost: localhost\norigin: https://evil.example", 403},
-		"cross-site":                {relay.Pods, "\nHost: localhost\nSec-Fetch-Site: cross-site", 403},
-		"same-site":                 {relay.Pods, "\nHost: localhost\nSec-Fetch-Site: same-site", 403},
-		"same-origin":               {relay.Pods, "\nHost: localhost\nSec-Fetch-Site: same-origin", 403},
-		"a word of the future":      {relay.Pods, "\nHost: localhost\nSec-Fetch-Site: later", 403},
-		"a websocket":               {relay.PodExec, "\nHost: localhost\nOrigin: https://evil.example" + relay.WebSocket, 403},
-		"a websocket of its own":    {relay.PodExec, "\nHost: localhost\nOrigin: http://localhost" + relay.WebSocket + chromium, 403},
-		"a rebound websocket":       {relay.PodExec, "\nHost: evil.example" + relay.WebSocket, 421},
+		"rebound host":              {testdaemon.Pods, "\nHost: evil.example", 421},
+		"rebound host with a port":  {testdaemon.Pods, "\nHost: evil.example:8001", 421},
+		"a host that begins alike":  {testdaemon.Pods, "\nHost: localhost.evil.example", 421},
+		"a host that ends alike":    {testdaemon.Pods, "\nHost: evil-localhost", 421},
+		"a user before the host":    {testdaemon.Pods, "\nHost: localhost@evil.example", 400},
+		"another address":           {testdaemon.Pods, "\nHost: 10.0.0.1", 421},
+		"all addresses":             {testdaemon.Pods, "\nHost: 0.0.0.0", 421},
+		"an address as a number":    {testdaemon.Pods, "\nHost: 2130706433", 421},
+		"a port that is a name":     {testdaemon.Pods, "\nHost: localhost:evil", 421},
+		"no host":                   {testdaemon.Pods, "\nHost:", 421},
+		"an absolute target":        {"http://evil.example" + testdaemon.Pods, "\nHost: localhost", 421},
+		"an absolute https target":  {"https://evil.example" + testdaemon.Pods, "\nHost: localhost", 421},
+		"an absolute one with user": {"http://localhost@evil.example" + testdaemon.Pods, "\nHost: localhost", 421},
+		"the forwarded host":        {testdaemon.Pods, "\nHost: evil.example\nX-Forwarded-Host: localhost\nForwarded: host=localhost", 421},
+		"an origin":                 {testdaemon.Pods, "\nHost: localhost\nOrigin: https://evil.example", 403},
+		"its own origin":            {testdaemon.Pods, "\nHost: localhost\nOrigin: http://localhost", 403},
+		"the origin null":           {testdaemon.Pods, "\nHost: localhost\nOrigin: null", 403},
+		"an empty origin":           {testdaemon.Pods, "\nHost: localhost\nOrigin:", 403},
+		"an origin in lower case":   {testdaemon.Pods, "\nHost: localhost\norigin: https://evil.example", 403},
+		"cross-site":                {testdaemon.Pods, "\nHost: localhost\nSec-Fetch-Site: cross-site", 403},
+		"same-site":                 {testdaemon.Pods, "\nHost: localhost\nSec-Fetch-Site: same-site", 403},
+		"same-origin":               {testdaemon.Pods, "\nHost: localhost\nSec-Fetch-Site: same-origin", 403},
+		"a word of the future":      {testdaemon.Pods, "\nHost: localhost\nSec-Fetch-Site: later", 403},
+		"a websocket":               {testdaemon.PodExec, "\nHost: localhost\nOrigin: https://evil.example" + testdaemon.WebSocket, 403},
+		"a websocket of its own":    {testdaemon.PodExec, "\nHost: localhost\nOrigin: http://localhost" + testdaemon.WebSocket + chromium, 403},
+		"a rebound websocket":       {testdaemon.PodExec, "\nHost: evil.example" + testdaemon.WebSocket, 421},
 	} {
 		mark := strings.ReplaceAll(name, " ", "-")
 		for _, method := range []string{"GET", "POST", "OPTIONS"} {
-			got := r.Ask(t, method+" "+c.target+" HTTP/1.1\nConnection: close\n"+relay.MarkHeader+": "+mark+relay.Bearer(relay.AliceToken)+c.headers)
+			got := r.Ask(t, method+" "+c.target+" HTTP/1.1\nConnection: close\n"+testdaemon.MarkHeader+": "+mark+testdaemon.Bearer(testdaemon.AliceToken)+c.headers)
 			if got.Code != c.code {
 				t.Errorf("%s %s: answer %d %s, want %d", method, name, got.Code, got.Body, c.code)
 			}
@@ -68,18 +68,18 @@ func TestSharedKeepsBrowsersOut(t *testing.T) {
 // TestSharedAnswersToItsOwnNames holds who gets in.
 func TestSharedAnswersToItsOwnNames(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1, func(_ *relay.Shared, cfg *config.Configuration) {
+	r := testdaemon.StartShared(t, 1, func(_ *testdaemon.Shared, cfg *config.Configuration) {
 		cfg.Listeners[1].Hosts = []string{"relay.example.org"}
 	})
 	port := r.URL[strings.LastIndexByte(r.URL, ':'):]
 	for host, code := range map[string]int{"localhost": 200, "LOCALHOST" + port: 200, "127.0.0.1": 200, "[::1]": 200, "localhost.": 200, "127.0.0.1:1": 200, "relay.example.org": 421} {
-		if got := r.Ask(t, "GET "+relay.Pods+" HTTP/1.1\nHost: "+host+"\nSec-Fetch-Site: none"+relay.Bearer(relay.AliceToken)); got.Code != code {
+		if got := r.Ask(t, "GET "+testdaemon.Pods+" HTTP/1.1\nHost: "+host+"\nSec-Fetch-Site: none"+testdaemon.Bearer(testdaemon.AliceToken)); got.Code != code {
 			t.Errorf("%s: answer %d %s, want %d", host, got.Code, got.Body, code)
 		}
 	}
 	for host, code := range map[string]int{"relay.example.org": 200, "Relay.Example.Org.:8443": 200, "localhost": 421, "127.0.0.1": 200, "evil.example": 421} {
 		w := r.Connect("tls")
-		w.Send(relay.Lines("GET " + relay.Pods + " HTTP/1.1\nHost: " + host + relay.Bearer(relay.AliceToken)))
+		w.Send(testdaemon.Lines("GET " + testdaemon.Pods + " HTTP/1.1\nHost: " + host + testdaemon.Bearer(testdaemon.AliceToken)))
 		if got := w.Receive("GET"); got.Code != code {
 			t.Errorf("over TLS, %s: answer %d %s, want %d", host, got.Code, got.Body, code)
 		}
@@ -90,8 +90,8 @@ func TestSharedAnswersToItsOwnNames(t *testing.T) {
 // nothing else there.
 func TestSharedSocketKnowsTheUID(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1)
-	local := http.Header{"Authorization": {"Bearer " + relay.BrokerToken}, "Impersonate-User": {"local"}}
+	r := testdaemon.StartShared(t, 1)
+	local := http.Header{"Authorization": {"Bearer " + testdaemon.BrokerToken}, "Impersonate-User": {"local"}}
 	for mark, c := range map[string]struct {
 		header string
 		code   int
@@ -100,7 +100,7 @@ func TestSharedSocketKnowsTheUID(t *testing.T) {
 		"host":    {"\nHost: whatever.example", 200},
 		"spoofed": {"\nX-Remote-User: root\nX-Forwarded-For: 1.2.3.4\nCookie: a=b", 200},
 		"as-it":   {"\nImpersonate-User: local", 200},
-		"token":   {relay.Bearer(relay.AliceToken), 401},
+		"token":   {testdaemon.Bearer(testdaemon.AliceToken), 401},
 		"as-root": {"\nImpersonate-User: root", 403},
 		"browser": {"\nOrigin: http://localhost", 403},
 	} {
@@ -108,7 +108,7 @@ func TestSharedSocketKnowsTheUID(t *testing.T) {
 		if !strings.Contains(c.header, "Host:") {
 			c.header += "\nHost: localhost"
 		}
-		w.Send(relay.Lines("GET " + relay.Pods + " HTTP/1.1\n" + relay.MarkHeader + ": " + mark + c.header))
+		w.Send(testdaemon.Lines("GET " + testdaemon.Pods + " HTTP/1.1\n" + testdaemon.MarkHeader + ": " + mark + c.header))
 		if got := w.Receive("GET"); got.Code != c.code {
 			t.Errorf("%s: answer %d %s, want %d", mark, got.Code, got.Body, c.code)
 		}
@@ -129,27 +129,27 @@ func TestSharedSocketKnowsTheUID(t *testing.T) {
 // uid, until their client is revoked; their path is no cluster's.
 func TestSharedTokensOfTheSocket(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1)
+	r := testdaemon.StartShared(t, 1)
 	const path = "/kuberelay/v1/credential"
 	for name, c := range map[string]struct {
 		listener, request string
 		code              int
 	}{
 		"by GET":           {"sock", "GET " + path + " HTTP/1.1\nHost: x", 405},
-		"over TCP":         {"proxy", "POST " + path + " HTTP/1.1\nHost: localhost" + relay.Bearer(relay.AliceToken), 404},
-		"with a token":     {"sock", "POST " + path + " HTTP/1.1\nHost: x" + relay.Bearer(relay.AliceToken), 401},
+		"over TCP":         {"proxy", "POST " + path + " HTTP/1.1\nHost: localhost" + testdaemon.Bearer(testdaemon.AliceToken), 404},
+		"with a token":     {"sock", "POST " + path + " HTTP/1.1\nHost: x" + testdaemon.Bearer(testdaemon.AliceToken), 401},
 		"of a page":        {"sock", "POST " + path + " HTTP/1.1\nHost: x\nOrigin: http://x", 403},
 		"of no cluster":    {"sock", "POST /clusters/none" + path + " HTTP/1.1\nHost: x", 403},
 		"another spelling": {"sock", "POST /kuberelay//v1/credential HTTP/1.1\nHost: x", 400},
 	} {
 		w := r.Connect(c.listener)
-		w.Send(relay.Lines(c.request + "\nContent-Length: 0"))
+		w.Send(testdaemon.Lines(c.request + "\nContent-Length: 0"))
 		if got := w.Receive("POST"); got.Code != c.code {
 			t.Errorf("%s: answer %d %s, want %d", name, got.Code, got.Body, c.code)
 		}
 	}
 	w := r.Connect("sock")
-	w.Send(relay.Lines("POST " + path + " HTTP/1.1\nHost: x\nContent-Length: 0"))
+	w.Send(testdaemon.Lines("POST " + path + " HTTP/1.1\nHost: x\nContent-Length: 0"))
 	got := w.Receive("POST")
 	_, token, found := strings.Cut(got.Body, `"token":"`)
 	if token, _, _ = strings.Cut(token, `"`); got.Code != 200 || !found || got.Header.Get("Cache-Control") != "no-store" {
@@ -162,12 +162,12 @@ func TestSharedTokensOfTheSocket(t *testing.T) {
 		"good": {token, 200}, "cut": {token[:len(token)-1], 401}, "longer": {token + "A", 401},
 		"prefix": {"kuberelay-m1.", 401}, "other": {strings.Replace(token, "m1.A", "m1.B", 1), 401},
 	} {
-		got := r.Ask(t, "GET "+relay.Pods+" HTTP/1.1\nHost: localhost\n"+relay.MarkHeader+": "+mark+relay.Bearer(c.token))
+		got := r.Ask(t, "GET "+testdaemon.Pods+" HTTP/1.1\nHost: localhost\n"+testdaemon.MarkHeader+": "+mark+testdaemon.Bearer(c.token))
 		if got.Code != c.code {
 			t.Errorf("%s: answer %d %s, want %d", mark, got.Code, got.Body, c.code)
 		}
 		for _, q := range r.Arrived(mark) {
-			checkArrived(t, q, http.Header{"Authorization": {"Bearer " + relay.BrokerToken}, "Impersonate-User": {"local"}})
+			checkArrived(t, q, http.Header{"Authorization": {"Bearer " + testdaemon.BrokerToken}, "Impersonate-User": {"local"}})
 		}
 	}
 	for _, q := range append(r.Servers[0].Requests(), r.Other.Requests()...) {
@@ -181,11 +181,11 @@ func TestSharedTokensOfTheSocket(t *testing.T) {
 // over one connection at once.
 func TestSharedPipelinedRequestsAreEachTheirOwn(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1)
+	r := testdaemon.StartShared(t, 1)
 	w := r.Connect("proxy")
 	var all strings.Builder
-	for _, token := range []string{relay.AliceToken, relay.BobToken, relay.AliceToken, "wrong"} {
-		all.WriteString(relay.Lines("GET " + relay.Pods + " HTTP/1.1\nHost: localhost\n" + relay.MarkHeader + ": piped" + relay.Bearer(token)))
+	for _, token := range []string{testdaemon.AliceToken, testdaemon.BobToken, testdaemon.AliceToken, "wrong"} {
+		all.WriteString(testdaemon.Lines("GET " + testdaemon.Pods + " HTTP/1.1\nHost: localhost\n" + testdaemon.MarkHeader + ": piped" + testdaemon.Bearer(token)))
 	}
 	w.Send(all.String())
 	for i, code := range []int{200, 200, 200, 401} {
@@ -193,7 +193,7 @@ func TestSharedPipelinedRequestsAreEachTheirOwn(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		relay.ReadAll(t, resp)
+		testdaemon.ReadAll(t, resp)
 		if resp.StatusCode != code {
 			t.Errorf("answer %d: %d, want %d", i, resp.StatusCode, code)
 		}
@@ -211,7 +211,7 @@ func TestSharedPipelinedRequestsAreEachTheirOwn(t *testing.T) {
 // record like any other request, and is not net/http's to answer.
 func TestSharedOptionsOfTheServerIsARequest(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1)
+	r := testdaemon.StartShared(t, 1)
 	got := r.Ask(t, "OPTIONS * HTTP/1.1\nHost: evil.example\nOrigin: https://evil.example")
 	if got.Code == 200 || len(r.Events("")) == 0 {
 		t.Errorf("answer %d, %d events", got.Code, len(r.Events("")))
@@ -222,8 +222,8 @@ func TestSharedOptionsOfTheServerIsARequest(t *testing.T) {
 // Sec-Fetch-Site fields does.
 func TestSharedEverySiteOfARequestCounts(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1)
-	if got := r.Ask(t, "GET "+relay.Pods+" HTTP/1.1\nHost: localhost\nSec-Fetch-Site: none\nSec-Fetch-Site: cross-site"+relay.Bearer(relay.AliceToken)); got.Code != 403 {
+	r := testdaemon.StartShared(t, 1)
+	if got := r.Ask(t, "GET "+testdaemon.Pods+" HTTP/1.1\nHost: localhost\nSec-Fetch-Site: none\nSec-Fetch-Site: cross-site"+testdaemon.Bearer(testdaemon.AliceToken)); got.Code != 403 {
 		t.Errorf("answer %d", got.Code)
 	}
 }
@@ -232,9 +232,9 @@ func TestSharedEverySiteOfARequestCounts(t *testing.T) {
 // strangers hold none.
 func TestSharedStrangersAreSentAway(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1)
+	r := testdaemon.StartShared(t, 1)
 	w := r.Connect("proxy")
-	w.Send(relay.Lines("GET " + relay.Pods + " HTTP/1.1\nHost: localhost"))
+	w.Send(testdaemon.Lines("GET " + testdaemon.Pods + " HTTP/1.1\nHost: localhost"))
 	if got := w.Receive("GET"); got.Code != 401 {
 		t.Fatal(got.Code)
 	}
@@ -244,13 +244,13 @@ func TestSharedStrangersAreSentAway(t *testing.T) {
 // TestSharedTokensCountAgainstTheRate: asking for one is a request like any other.
 func TestSharedTokensCountAgainstTheRate(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1, func(_ *relay.Shared, cfg *config.Configuration) {
-		limits := &relay.ClientOf(cfg, "local").Limits
+	r := testdaemon.StartShared(t, 1, func(_ *testdaemon.Shared, cfg *config.Configuration) {
+		limits := &testdaemon.ClientOf(cfg, "local").Limits
 		limits.RequestsPerSecond, limits.Burst = 0.001, 1
 	})
 	for _, want := range []int{200, 429} {
 		w := r.Connect("sock")
-		w.Send(relay.Lines("POST /kuberelay/v1/credential HTTP/1.1\nHost: x\nContent-Length: 0"))
+		w.Send(testdaemon.Lines("POST /kuberelay/v1/credential HTTP/1.1\nHost: x\nContent-Length: 0"))
 		if got := w.Receive("POST"); got.Code != want {
 			t.Errorf("answer %d %s, want %d", got.Code, got.Body, want)
 		}

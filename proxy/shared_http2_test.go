@@ -12,11 +12,11 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/h2wire"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 // overHTTP2 connects to the listener tls.
-func overHTTP2(r *relay.Shared, certificate ...tls.Certificate) *h2wire.Client {
+func overHTTP2(r *testdaemon.Shared, certificate ...tls.Certificate) *h2wire.Client {
 	r.T.Helper()
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(r.CA.PEM)
@@ -61,130 +61,130 @@ func wantWatchAfterGoAway(t *testing.T, c *h2wire.Client, id uint32, watched *fa
 	}
 }
 
-const podsWatched = relay.Pods + "?watch=true"
+const podsWatched = testdaemon.Pods + "?watch=true"
 
 func TestHTTP2EachRequestHasItsOwnIdentityAndHost(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1)
+	r := testdaemon.StartShared(t, 1)
 	c := overHTTP2(r)
-	alice, bob := c.Ask(fieldsOf(relay.AliceToken, relay.Secrets, "x-mark", "alice")...), c.Ask(fieldsOf(relay.BobToken, relay.Pods, "x-mark", "bob")...)
+	alice, bob := c.Ask(fieldsOf(testdaemon.AliceToken, testdaemon.Secrets, "x-mark", "alice")...), c.Ask(fieldsOf(testdaemon.BobToken, testdaemon.Pods, "x-mark", "bob")...)
 	for name, id := range map[string]uint32{"alice": alice, "bob": bob} {
 		wantAnswerOn(t, c, id, "200")
 		if got := r.One(name).Header.Get("Impersonate-User"); got != name {
 			t.Errorf("%s's request was sent as %q", name, got)
 		}
 	}
-	wantAnswerOn(t, c, c.Ask(fieldsOf(relay.BobToken, relay.Secrets)...), "403")
-	wantAnswerOn(t, c, c.Ask(":path", relay.Pods), "401")
+	wantAnswerOn(t, c, c.Ask(fieldsOf(testdaemon.BobToken, testdaemon.Secrets)...), "403")
+	wantAnswerOn(t, c, c.Ask(":path", testdaemon.Pods), "401")
 
 	c = overHTTP2(r, r.Certificate("alice"))
-	wantAnswerOn(t, c, c.Ask(":path", relay.Pods), "200")
-	wantAnswerOn(t, c, c.Ask(":path", relay.Pods, ":authority", "coalesced.example"), "421")
+	wantAnswerOn(t, c, c.Ask(":path", testdaemon.Pods), "200")
+	wantAnswerOn(t, c, c.Ask(":path", testdaemon.Pods, ":authority", "coalesced.example"), "421")
 
 	c = overHTTP2(r, r.Certificate("alice")) // no scheme hides it
-	wantAnswerOn(t, c, c.Ask(fieldsOf(relay.BobToken, relay.Pods, ":scheme", "http")...), "401")
+	wantAnswerOn(t, c, c.Ask(fieldsOf(testdaemon.BobToken, testdaemon.Pods, ":scheme", "http")...), "401")
 }
 
 func TestHTTP2RevocationLeavesOtherClientsStreams(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1)
-	watched := r.Servers[0].Watch(relay.Pods, fakeapi.Text(200, "fine"))
-	r.Handle("GET "+relay.Secrets, fakeapi.Huge(1<<30))
+	r := testdaemon.StartShared(t, 1)
+	watched := r.Servers[0].Watch(testdaemon.Pods, fakeapi.Text(200, "fine"))
+	r.Handle("GET "+testdaemon.Secrets, fakeapi.Huge(1<<30))
 	c := overHTTP2(r)
-	bob, alice := openStream(t, c, fieldsOf(relay.BobToken, podsWatched)...), openStream(t, c, fieldsOf(relay.AliceToken, podsWatched)...)
+	bob, alice := openStream(t, c, fieldsOf(testdaemon.BobToken, podsWatched)...), openStream(t, c, fieldsOf(testdaemon.AliceToken, podsWatched)...)
 	_ = c.WriteWindowUpdate(0, 1<<20)
-	unread := openStream(t, c, fieldsOf(relay.AliceToken, relay.Secrets)...)
+	unread := openStream(t, c, fieldsOf(testdaemon.AliceToken, testdaemon.Secrets)...)
 	c.Until(func() bool { return len(c.Of(unread).Body) == 1<<16-1 }) // its window
 	r.Revoke("alice")
 	if watch, list := c.Answer(alice).End, c.Answer(unread).End; watch == "" || list != "INTERNAL_ERROR" || len(c.GoAways) > 0 {
 		t.Errorf("the watch ended with %q, the list with %q; GOAWAYs %v", watch, list, c.GoAways)
 	}
 	r.AwaitCut("revoked", map[string]int{"alice": 2})
-	wantAnswerOn(t, c, c.Ask(fieldsOf(relay.AliceToken, relay.Pods)...), "401")
-	wantAnswerOn(t, c, c.Ask(":path", relay.Pods), "401")
+	wantAnswerOn(t, c, c.Ask(fieldsOf(testdaemon.AliceToken, testdaemon.Pods)...), "401")
+	wantAnswerOn(t, c, c.Ask(":path", testdaemon.Pods), "401")
 	wantWatchAfterGoAway(t, c, bob, watched)
 }
 
 func TestHTTP2CertificateIsCheckedForEachRequest(t *testing.T) {
 	t.Parallel()
-	for name, withdraw := range map[string]func(*relay.Shared, tls.Certificate){
-		"a revocation list": func(r *relay.Shared, c tls.Certificate) { publish(r, time.Hour, c) },
-		"another authority": func(r *relay.Shared, _ tls.Certificate) { r.File("clients.crt", string(fakeapi.NewCA(r.T).PEM)) },
+	for name, withdraw := range map[string]func(*testdaemon.Shared, tls.Certificate){
+		"a revocation list": func(r *testdaemon.Shared, c tls.Certificate) { publish(r, time.Hour, c) },
+		"another authority": func(r *testdaemon.Shared, _ tls.Certificate) { r.File("clients.crt", string(fakeapi.NewCA(r.T).PEM)) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			r := relay.StartShared(t, 1, withRevocationList)
-			r.Servers[0].Watch(relay.Pods, fakeapi.Text(200, "fine"))
+			r := testdaemon.StartShared(t, 1, withRevocationList)
+			r.Servers[0].Watch(testdaemon.Pods, fakeapi.Text(200, "fine"))
 			alice := r.Certificate("alice")
 			c := overHTTP2(r, alice)
 			id := openStream(t, c, ":path", podsWatched)
 			withdraw(r, alice)
 			c.Answer(id)
-			wantAnswerOn(t, c, c.Ask(fieldsOf(relay.AliceToken, relay.Pods)...), "401")
+			wantAnswerOn(t, c, c.Ask(fieldsOf(testdaemon.AliceToken, testdaemon.Pods)...), "401")
 		})
 	}
 }
 
 func TestHTTP2AnswerThatBreaksOffIsReset(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1, func(_ *relay.Shared, cfg *config.Configuration) { relay.EndingStreams(cfg) })
+	r := testdaemon.StartShared(t, 1, func(_ *testdaemon.Shared, cfg *config.Configuration) { testdaemon.EndingStreams(cfg) })
 	begun := make(chan string, 1)
 	begun <- "{"
-	r.Servers[0].Watch(relay.Pods, fakeapi.Chunks(begun))
+	r.Servers[0].Watch(testdaemon.Pods, fakeapi.Chunks(begun))
 	c := overHTTP2(r)
-	streams := []uint32{openStream(t, c, fieldsOf(relay.AliceToken, relay.Pods)...), openStream(t, c, fieldsOf(relay.AliceToken, podsWatched)...)}
+	streams := []uint32{openStream(t, c, fieldsOf(testdaemon.AliceToken, testdaemon.Pods)...), openStream(t, c, fieldsOf(testdaemon.AliceToken, podsWatched)...)}
 	r.Servers[0].CutConnections()
 	for _, id := range streams {
 		if got := c.Answer(id); got.End != "INTERNAL_ERROR" {
 			t.Errorf("stream %d: %+v", id, got)
 		}
 	}
-	wantAnswerOn(t, c, c.Ask(fieldsOf(relay.AliceToken, "/clusters/other/api")...), "200")
+	wantAnswerOn(t, c, c.Ask(fieldsOf(testdaemon.AliceToken, "/clusters/other/api")...), "200")
 }
 
 func TestHTTP2EarlyAnswerLeavesTheConnection(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1)
-	r.Handle("POST "+relay.Pods, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+	r := testdaemon.StartShared(t, 1)
+	r.Handle("POST "+testdaemon.Pods, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Length", "0")
 		w.WriteHeader(http.StatusRequestEntityTooLarge)
 		_ = http.NewResponseController(w).Flush()
 	}))
 	c := overHTTP2(r)
-	for token, status := range map[string]string{relay.BobToken: "403", relay.AliceToken: "413"} {
-		id := c.Begin(fieldsOf(token, relay.Pods, ":method", "POST", "content-length", "100000000")...)
+	for token, status := range map[string]string{testdaemon.BobToken: "403", testdaemon.AliceToken: "413"} {
+		id := c.Begin(fieldsOf(token, testdaemon.Pods, ":method", "POST", "content-length", "100000000")...)
 		for range 8 {
 			_ = c.WriteData(id, false, make([]byte, 16<<10))
 		}
 		wantAnswerOn(t, c, id, status)
 	}
 	r.AwaitInFlight(0)
-	if wantAnswerOn(t, c, c.Ask(fieldsOf(relay.BobToken, relay.Pods)...), "200"); len(c.GoAways) > 0 {
+	if wantAnswerOn(t, c, c.Ask(fieldsOf(testdaemon.BobToken, testdaemon.Pods)...), "200"); len(c.GoAways) > 0 {
 		t.Errorf("GOAWAYs %v", c.GoAways)
 	}
 }
 
 func TestHTTP2SwitchedOffByAReloadEndsNoWatch(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1)
-	watched := r.Servers[0].Watch(relay.Pods, fakeapi.Text(200, "fine"))
+	r := testdaemon.StartShared(t, 1)
+	watched := r.Servers[0].Watch(testdaemon.Pods, fakeapi.Text(200, "fine"))
 	c := overHTTP2(r)
-	id := openStream(t, c, fieldsOf(relay.BobToken, podsWatched)...)
+	id := openStream(t, c, fieldsOf(testdaemon.BobToken, podsWatched)...)
 	r.Reload(func(cfg *config.Configuration) { cfg.Listeners[1].HTTP2 = false })
-	wantAnswerOn(t, c, c.Ask(fieldsOf(relay.BobToken, relay.Pods)...), "200")
+	wantAnswerOn(t, c, c.Ask(fieldsOf(testdaemon.BobToken, testdaemon.Pods)...), "200")
 	wantWatchAfterGoAway(t, c, id, watched)
 }
 
 func TestHTTP2DrainLetsRequestsFinish(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1)
+	r := testdaemon.StartShared(t, 1)
 	release := make(chan struct{})
-	r.Servers[0].Watch(relay.Pods, fakeapi.Until(release, fakeapi.Text(200, "fine")))
+	r.Servers[0].Watch(testdaemon.Pods, fakeapi.Until(release, fakeapi.Text(200, "fine")))
 	c := overHTTP2(r)
-	list, watching := c.Ask(fieldsOf(relay.BobToken, relay.Pods)...), openStream(t, c, fieldsOf(relay.BobToken, podsWatched)...)
+	list, watching := c.Ask(fieldsOf(testdaemon.BobToken, testdaemon.Pods)...), openStream(t, c, fieldsOf(testdaemon.BobToken, podsWatched)...)
 	var stopping sync.WaitGroup
 	defer stopping.Wait()
-	stopping.Go(func() { relay.Stop(t, r.Daemon) })
+	stopping.Go(func() { testdaemon.Stop(t, r.Daemon) })
 	wantAnswerOn(t, c, watching, "200")
 	c.Until(func() bool { return len(c.GoAways) > 0 })
 	close(release)

@@ -16,16 +16,16 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 func TestHTTP2ClientGoHasOneConnectionForAHundredWatches(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1)
-	watched := r.Servers[0].Watch(relay.Pods, fakeapi.Text(200, "fine"))
+	r := testdaemon.StartShared(t, 1)
+	watched := r.Servers[0].Watch(testdaemon.Pods, fakeapi.Text(200, "fine"))
 	var connections atomic.Int32
 	client, err := dynamic.NewForConfig(&rest.Config{
-		Host: "https://" + r.Daemon.Addr("tls").String(), BearerToken: relay.BobToken, TLSClientConfig: rest.TLSClientConfig{CAData: r.CA.PEM},
+		Host: "https://" + r.Daemon.Addr("tls").String(), BearerToken: testdaemon.BobToken, TLSClientConfig: rest.TLSClientConfig{CAData: r.CA.PEM},
 		Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
 			connections.Add(1)
 			return new(net.Dialer).DialContext(ctx, network, address)
@@ -57,7 +57,7 @@ func TestHTTP2ClientGoHasOneConnectionForAHundredWatches(t *testing.T) {
 
 func TestHTTP2AndHTTP1WithCurl(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1)
+	r := testdaemon.StartShared(t, 1)
 	upload := []string{"--data-binary", "@" + r.File("large", strings.Repeat("x", 1<<20))}
 	for _, version := range []string{"2", "1.1"} {
 		for _, tc := range []struct {
@@ -65,16 +65,16 @@ func TestHTTP2AndHTTP1WithCurl(t *testing.T) {
 			args         []string
 			status, body string
 		}{
-			{relay.BobToken, nil, "200", "fine"},
+			{testdaemon.BobToken, nil, "200", "fine"},
 			{"unknown", nil, "401", "Unauthorized"},
-			{relay.AliceToken, upload, "200", "fine"},
-			{relay.AliceToken, append([]string{"-H", "Expect: 100-continue"}, upload...), "200", "fine"},
-			{relay.BobToken, upload, "403", "Forbidden"},
+			{testdaemon.AliceToken, upload, "200", "fine"},
+			{testdaemon.AliceToken, append([]string{"-H", "Expect: 100-continue"}, upload...), "200", "fine"},
+			{testdaemon.BobToken, upload, "403", "Forbidden"},
 			{"unknown", upload, "401", "Unauthorized"},
 		} {
 			args := append([]string{
 				"-q", "-sS", "--noproxy", "*", "--http" + version, "--cacert", r.Path("clients.crt"), "-w", " %{http_version} %{http_code}",
-				"-H", "Authorization: Bearer " + tc.token, "https://" + r.Daemon.Addr("tls").String() + relay.Pods,
+				"-H", "Authorization: Bearer " + tc.token, "https://" + r.Daemon.Addr("tls").String() + testdaemon.Pods,
 			}, tc.args...)
 			out, err := osexec.CommandContext(t.Context(), "curl", args...).CombinedOutput()
 			if got := string(out); err != nil || !strings.Contains(got, tc.body) || !strings.HasSuffix(got, " "+version+" "+tc.status) {

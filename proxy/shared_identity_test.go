@@ -11,7 +11,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 // TestSharedInterleavedRequestsKeepTheirIdentity sends a thousand requests of
@@ -19,17 +19,17 @@ import (
 // each that arrives to whom its path names.
 func TestSharedInterleavedRequestsKeepTheirIdentity(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 2, endingStreams)
+	r := testdaemon.StartShared(t, 2, endingStreams)
 	const each = 125
-	tokens := map[string]string{"alice": relay.AliceToken, "bob": relay.BobToken}
+	tokens := map[string]string{"alice": testdaemon.AliceToken, "bob": testdaemon.BobToken}
 	var senders sync.WaitGroup
 	for range 4 {
 		senders.Go(func() {
 			for n := range each {
 				for name, token := range tokens {
-					path := relay.Pods + "/for-" + name
+					path := testdaemon.Pods + "/for-" + name
 					if n%5 == 0 {
-						path = relay.Pods + "?watch=1&for=" + name // over the HTTP/2 that identities share
+						path = testdaemon.Pods + "?watch=1&for=" + name // over the HTTP/2 that identities share
 					}
 					if err := r.Get(path, token); err != nil {
 						t.Error(err)
@@ -44,7 +44,7 @@ func TestSharedInterleavedRequestsKeepTheirIdentity(t *testing.T) {
 	arrived := map[string]int{}
 	shared := map[string]map[string]bool{} // names by connection
 	for i, s := range r.Servers {
-		for _, q := range s.Requests("GET " + relay.Pods + "*") {
+		for _, q := range s.Requests("GET " + testdaemon.Pods + "*") {
 			name := q.Target[strings.LastIndexAny(q.Target, "-=")+1:]
 			checkArrived(t, q, want[name])
 			arrived[name]++
@@ -74,20 +74,20 @@ func TestSharedInterleavedRequestsKeepTheirIdentity(t *testing.T) {
 // connections of its own, for short requests, watches and upgrades alike.
 func TestSharedCertificatesNeverShareAConnection(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1, func(r *relay.Shared, cfg *config.Configuration) { useCertificate(r, cfg) }, endingStreams)
-	r.Handle("GET "+relay.PodExec, fakeapi.Upgrade(relay.Greeting))
+	r := testdaemon.StartShared(t, 1, func(r *testdaemon.Shared, cfg *config.Configuration) { useCertificate(r, cfg) }, endingStreams)
+	r.Handle("GET "+testdaemon.PodExec, fakeapi.Upgrade(testdaemon.Greeting))
 	var senders sync.WaitGroup
-	for name, token := range map[string]string{"alice": relay.AliceToken, "carol": relay.CarolToken, "dave": relay.DaveToken} {
+	for name, token := range map[string]string{"alice": testdaemon.AliceToken, "carol": testdaemon.CarolToken, "dave": testdaemon.DaveToken} {
 		senders.Go(func() {
 			for range 20 {
-				for _, path := range []string{relay.Pods + "/short?who=", relay.Pods + "/p/log?follow=1&who=", relay.Pods + "?watch=1&who="} {
+				for _, path := range []string{testdaemon.Pods + "/short?who=", testdaemon.Pods + "/p/log?follow=1&who=", testdaemon.Pods + "?watch=1&who="} {
 					if err := r.Get(path+name, token); err != nil {
 						t.Error(err)
 					}
 				}
 			}
 		})
-		w := r.TunnelTo(token, relay.PodExec+"?who="+name, relay.WebSocket)
+		w := r.TunnelTo(token, testdaemon.PodExec+"?who="+name, testdaemon.WebSocket)
 		w.Conn.Close()
 	}
 	senders.Wait()
@@ -131,7 +131,7 @@ func TestSharedCertificatesNeverShareAConnection(t *testing.T) {
 }
 
 // useCertificate makes the kubeconfig's user one with a certificate.
-func useCertificate(r *relay.Shared, cfg *config.Configuration) {
+func useCertificate(r *testdaemon.Shared, cfg *config.Configuration) {
 	connection := &cfg.Clusters[0].Connection
 	load := connection.Load
 	connection.Load = func() (*rest.Config, error) {
@@ -150,24 +150,24 @@ func useCertificate(r *relay.Shared, cfg *config.Configuration) {
 // has signed.
 func TestSharedCertificateOfAClient(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1)
+	r := testdaemon.StartShared(t, 1)
 	alice, bob := r.Certificate("alice"), r.Certificate("bob")
 	for mark, c := range map[string]struct {
-		send  func() *relay.Wire
+		send  func() *testdaemon.Wire
 		token string
 		code  int
 	}{
-		"certificate":       {func() *relay.Wire { return r.Connect("tls", alice) }, "", 200},
-		"both":              {func() *relay.Wire { return r.Connect("tls", alice) }, relay.Bearer(relay.AliceToken), 200},
-		"of two people":     {func() *relay.Wire { return r.Connect("tls", alice) }, relay.Bearer(relay.BobToken), 401},
-		"and a wrong token": {func() *relay.Wire { return r.Connect("tls", alice) }, relay.Bearer("wrong"), 401},
-		"of nobody":         {func() *relay.Wire { return r.Connect("tls", bob) }, "", 401},
-		"of nobody, token":  {func() *relay.Wire { return r.Connect("tls", bob) }, relay.Bearer(relay.BobToken), 401},
-		"none":              {func() *relay.Wire { return r.Connect("tls") }, "", 401},
-		"token":             {func() *relay.Wire { return r.Connect("tls") }, relay.Bearer(relay.AliceToken), 200},
+		"certificate":       {func() *testdaemon.Wire { return r.Connect("tls", alice) }, "", 200},
+		"both":              {func() *testdaemon.Wire { return r.Connect("tls", alice) }, testdaemon.Bearer(testdaemon.AliceToken), 200},
+		"of two people":     {func() *testdaemon.Wire { return r.Connect("tls", alice) }, testdaemon.Bearer(testdaemon.BobToken), 401},
+		"and a wrong token": {func() *testdaemon.Wire { return r.Connect("tls", alice) }, testdaemon.Bearer("wrong"), 401},
+		"of nobody":         {func() *testdaemon.Wire { return r.Connect("tls", bob) }, "", 401},
+		"of nobody, token":  {func() *testdaemon.Wire { return r.Connect("tls", bob) }, testdaemon.Bearer(testdaemon.BobToken), 401},
+		"none":              {func() *testdaemon.Wire { return r.Connect("tls") }, "", 401},
+		"token":             {func() *testdaemon.Wire { return r.Connect("tls") }, testdaemon.Bearer(testdaemon.AliceToken), 200},
 	} {
 		w := c.send()
-		w.Send(relay.Lines("GET " + relay.Pods + " HTTP/1.1\nHost: localhost\n" + relay.MarkHeader + ": " + mark + c.token))
+		w.Send(testdaemon.Lines("GET " + testdaemon.Pods + " HTTP/1.1\nHost: localhost\n" + testdaemon.MarkHeader + ": " + mark + c.token))
 		if got := w.Receive("GET"); got.Code != c.code {
 			t.Errorf("%s: answer %d %s, want %d", mark, got.Code, got.Body, c.code)
 		}

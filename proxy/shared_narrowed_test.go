@@ -7,7 +7,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 // TestSharedNarrowedGrantCutsWhatAskedForItself: --as oneself keeps the UID and
@@ -20,10 +20,10 @@ func TestSharedNarrowedGrantCutsWhatAskedForItself(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			r := relay.StartShared(t, 1)
-			r.Handle("GET "+relay.PodExec, fakeapi.Upgrade(relay.Greeting))
-			tunnel := r.TunnelTo(relay.AliceToken, relay.PodExec, relay.WebSocket+"\nImpersonate-User: alice\nImpersonate-Group: dev")
-			r.Reload(func(cfg *config.Configuration) { edit(&relay.ClientOf(cfg, "alice").Grants[0]) })
+			r := testdaemon.StartShared(t, 1)
+			r.Handle("GET "+testdaemon.PodExec, fakeapi.Upgrade(testdaemon.Greeting))
+			tunnel := r.TunnelTo(testdaemon.AliceToken, testdaemon.PodExec, testdaemon.WebSocket+"\nImpersonate-User: alice\nImpersonate-Group: dev")
+			r.Reload(func(cfg *config.Configuration) { edit(&testdaemon.ClientOf(cfg, "alice").Grants[0]) })
 			if err := tunnel.Conn.SetReadDeadline(time.Now().Add(10 * time.Second)); err != nil {
 				t.Fatal(err)
 			}

@@ -12,29 +12,29 @@ import (
 	"github.com/kuberelay/kuberelay/auth/policy"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 // TestSharedPathsThatCanBeReadInTwoWays asks for what bob may not have, in
 // spellings that somebody on the way might read as what he may.
 func TestSharedPathsThatCanBeReadInTwoWays(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1)
+	r := testdaemon.StartShared(t, 1)
 	for _, path := range []string{
-		relay.Pods + "/../secrets", relay.Pods + "/../../team-b/pods", relay.Pods + "/./p", relay.Pods + "/..", "/.." + relay.Secrets, "/api/../api/v1/secrets",
-		relay.Pods + "/%2e%2e/secrets", relay.Pods + "/%2E%2e/secrets", relay.Pods + "/.%2e/secrets", relay.Pods + "/%2e/p", relay.Pods + "/..;/secrets", relay.Pods + "/..;a=b/secrets",
-		relay.Pods + "/%2e%2e%3b/secrets", relay.Pods + "%2f..%2fsecrets", relay.Pods + "/p%2Fexec", "/api/v1/namespaces/team-a%2f..%2fteam-b/pods", "/api%2fv1/pods",
-		"/" + relay.Pods, "//evil.example" + relay.Pods, "/api//v1/namespaces/team-a/pods", "/api/v1//namespaces/team-a/secrets", relay.Pods + "//", relay.Pods + "//p",
-		relay.Pods + "%00", relay.Pods + "/p%00/exec", relay.Pods + "/%0a", relay.Pods + "/%0d%0aX-A:%20b", relay.Pods + "/%7f", relay.Pods + "/p%09", relay.Pods + "/%c0%ae%c0%ae/secrets", relay.Pods + "/%ff",
-		relay.Pods + "/..%5csecrets", relay.Pods + `/..\secrets`, relay.Pods + "/%5c", `/api\v1\namespaces`, relay.Pods + "/%252e%252e/secrets", relay.Pods + "/p%252fexec", relay.Pods + "/%25",
-		relay.Pods + "/%", relay.Pods + "/%2", relay.Pods + "/%zz", relay.Pods + "/p%u002f", relay.Pods + "/p?watch=1#/exec", "/api/v1/namespaces/team-a/secrets/%2e%2e/pods",
+		testdaemon.Pods + "/../secrets", testdaemon.Pods + "/../../team-b/pods", testdaemon.Pods + "/./p", testdaemon.Pods + "/..", "/.." + testdaemon.Secrets, "/api/../api/v1/secrets",
+		testdaemon.Pods + "/%2e%2e/secrets", testdaemon.Pods + "/%2E%2e/secrets", testdaemon.Pods + "/.%2e/secrets", testdaemon.Pods + "/%2e/p", testdaemon.Pods + "/..;/secrets", testdaemon.Pods + "/..;a=b/secrets",
+		testdaemon.Pods + "/%2e%2e%3b/secrets", testdaemon.Pods + "%2f..%2fsecrets", testdaemon.Pods + "/p%2Fexec", "/api/v1/namespaces/team-a%2f..%2fteam-b/pods", "/api%2fv1/pods",
+		"/" + testdaemon.Pods, "//evil.example" + testdaemon.Pods, "/api//v1/namespaces/team-a/pods", "/api/v1//namespaces/team-a/secrets", testdaemon.Pods + "//", testdaemon.Pods + "//p",
+		testdaemon.Pods + "%00", testdaemon.Pods + "/p%00/exec", testdaemon.Pods + "/%0a", testdaemon.Pods + "/%0d%0aX-A:%20b", testdaemon.Pods + "/%7f", testdaemon.Pods + "/p%09", testdaemon.Pods + "/%c0%ae%c0%ae/secrets", testdaemon.Pods + "/%ff",
+		testdaemon.Pods + "/..%5csecrets", testdaemon.Pods + `/..\secrets`, testdaemon.Pods + "/%5c", `/api\v1\namespaces`, testdaemon.Pods + "/%252e%252e/secrets", testdaemon.Pods + "/p%252fexec", testdaemon.Pods + "/%25",
+		testdaemon.Pods + "/%", testdaemon.Pods + "/%2", testdaemon.Pods + "/%zz", testdaemon.Pods + "/p%u002f", testdaemon.Pods + "/p?watch=1#/exec", "/api/v1/namespaces/team-a/secrets/%2e%2e/pods",
 		"/clusters/../api/v1/secrets", "/clusters/test/../api/v1/secrets", "/clusters/test//api/v1/secrets", "/clusters/test/%2e%2e/secrets",
 		"/clusters/a%2f../api/v1/namespaces/team-a/pods", "/clusters/%74est/api/v1/namespaces/team-a/pods", "/clusters//api/v1/namespaces/team-a/pods",
-		"/clusters", "/clusters/", "/clusters/other" + relay.Pods, "/clusters/nobody" + relay.Pods, "/clusters/test/clusters/test" + relay.Pods, "/clusters/test%00" + relay.Pods,
-		"/Clusters/test" + relay.Pods, "/%63lusters/test" + relay.Pods, "http://localhost//api/v1/namespaces/team-a/pods", "http://localhost" + relay.Pods + "/../secrets",
+		"/clusters", "/clusters/", "/clusters/other" + testdaemon.Pods, "/clusters/nobody" + testdaemon.Pods, "/clusters/test/clusters/test" + testdaemon.Pods, "/clusters/test%00" + testdaemon.Pods,
+		"/Clusters/test" + testdaemon.Pods, "/%63lusters/test" + testdaemon.Pods, "http://localhost//api/v1/namespaces/team-a/pods", "http://localhost" + testdaemon.Pods + "/../secrets",
 		"/api/v1/watch", "/api/v1/proxy", "/api/v1/watch/", "/apis/apps/v1/watch",
 	} {
-		got := r.Ask(t, "GET "+path+" HTTP/1.1\nHost: localhost\nConnection: close\n"+relay.MarkHeader+": path"+relay.Bearer(relay.BobToken))
+		got := r.Ask(t, "GET "+path+" HTTP/1.1\nHost: localhost\nConnection: close\n"+testdaemon.MarkHeader+": path"+testdaemon.Bearer(testdaemon.BobToken))
 		if got.Code != 400 && got.Code != 403 {
 			t.Errorf("%s: answer %d %s, want 400 or 403", path, got.Code, got.Body)
 		}
@@ -48,40 +48,40 @@ func TestSharedPathsThatCanBeReadInTwoWays(t *testing.T) {
 // arrives is the very path, and kube-apiserver's reading of it is allowed.
 func TestSharedPathsArriveAsTheyWereDecidedOn(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1, endingStreams)
+	r := testdaemon.StartShared(t, 1, endingStreams)
 	for path, want := range map[string]string{ // as it arrives; "": it does not
-		relay.Pods:                                 relay.Pods,
-		relay.Pods + "/":                           relay.Pods + "/",
-		relay.Pods + "/p/":                         relay.Pods + "/p/",
-		relay.Pods + "/%70":                        relay.Pods + "/%70",
-		"/api/v1/n%61mespaces/team-a/pods":         "/api/v1/n%61mespaces/team-a/pods",
-		relay.Pods + "/a.b..c":                     relay.Pods + "/a.b..c",
-		relay.Pods + "/p;v=1":                      relay.Pods + "/p;v=1",
-		relay.Pods + "/p/log?container=a%2f..":     relay.Pods + "/p/log?container=a%2f..",
-		relay.Pods + "?a=b/../c":                   relay.Pods + "?a=b/../c",
-		relay.Pods + "?":                           relay.Pods + "?",
-		"/clusters/test" + relay.Pods:              relay.Pods,
-		"/clusters/test" + relay.Pods + "/%70?x=1": relay.Pods + "/%70?x=1",
-		"http://localhost" + relay.Pods:            relay.Pods,
-		"http://LOCALHOST:1" + relay.Pods:          relay.Pods,
-		"/version":                                 "/version",
-		"/api/":                                    "/api/",
+		testdaemon.Pods:                                 testdaemon.Pods,
+		testdaemon.Pods + "/":                           testdaemon.Pods + "/",
+		testdaemon.Pods + "/p/":                         testdaemon.Pods + "/p/",
+		testdaemon.Pods + "/%70":                        testdaemon.Pods + "/%70",
+		"/api/v1/n%61mespaces/team-a/pods":              "/api/v1/n%61mespaces/team-a/pods",
+		testdaemon.Pods + "/a.b..c":                     testdaemon.Pods + "/a.b..c",
+		testdaemon.Pods + "/p;v=1":                      testdaemon.Pods + "/p;v=1",
+		testdaemon.Pods + "/p/log?container=a%2f..":     testdaemon.Pods + "/p/log?container=a%2f..",
+		testdaemon.Pods + "?a=b/../c":                   testdaemon.Pods + "?a=b/../c",
+		testdaemon.Pods + "?":                           testdaemon.Pods + "?",
+		"/clusters/test" + testdaemon.Pods:              testdaemon.Pods,
+		"/clusters/test" + testdaemon.Pods + "/%70?x=1": testdaemon.Pods + "/%70?x=1",
+		"http://localhost" + testdaemon.Pods:            testdaemon.Pods,
+		"http://LOCALHOST:1" + testdaemon.Pods:          testdaemon.Pods,
+		"/version":                                      "/version",
+		"/api/":                                         "/api/",
 
-		relay.PodExec:                                 "",
-		relay.PodExec + "/":                           "",
-		relay.Pods + "/p/%65xec":                      "",
-		relay.Pods + "/p/e%78ec/":                     "",
-		relay.Pods + "/p/attach":                      "",
-		relay.Pods + "/p/portforward":                 "",
-		relay.Pods + "/p/proxy":                       "",
-		relay.Pods + "/p/proxy/":                      "",
-		relay.Pods + "/p/%70roxy/x":                   "",
-		relay.Pods + "/p/ephemeralcontainers":         "",
-		relay.Pods + "/p/exec/..":                     "",
+		testdaemon.PodExec:                            "",
+		testdaemon.PodExec + "/":                      "",
+		testdaemon.Pods + "/p/%65xec":                 "",
+		testdaemon.Pods + "/p/e%78ec/":                "",
+		testdaemon.Pods + "/p/attach":                 "",
+		testdaemon.Pods + "/p/portforward":            "",
+		testdaemon.Pods + "/p/proxy":                  "",
+		testdaemon.Pods + "/p/proxy/":                 "",
+		testdaemon.Pods + "/p/%70roxy/x":              "",
+		testdaemon.Pods + "/p/ephemeralcontainers":    "",
+		testdaemon.Pods + "/p/exec/..":                "",
 		"/api/v1/namespaces/team-b/pods":              "",
 		"/api/v1/pods":                                "",
-		relay.Secrets:                                 "",
-		relay.Secrets + "/":                           "",
+		testdaemon.Secrets:                            "",
+		testdaemon.Secrets + "/":                      "",
 		"/api/v1/watch/namespaces/team-a/pods":        "/api/v1/watch/namespaces/team-a/pods",
 		"/api/v1/watch/pods":                          "",
 		"/api/v1/watch/namespaces/team-a/secrets":     "",
@@ -99,7 +99,7 @@ func TestSharedPathsArriveAsTheyWereDecidedOn(t *testing.T) {
 		"/api/v1/namespaces/team-a":      "",
 		"/api/v1/namespaces/team-a/pods/p/log/../../../q": "",
 	} {
-		got := r.Ask(t, "GET "+path+" HTTP/1.1\nHost: localhost\n"+relay.MarkHeader+": as"+path+relay.Bearer(relay.BobToken))
+		got := r.Ask(t, "GET "+path+" HTTP/1.1\nHost: localhost\n"+testdaemon.MarkHeader+": as"+path+testdaemon.Bearer(testdaemon.BobToken))
 		arrived := r.Arrived("as" + path)
 		switch {
 		case want == "" && (len(arrived) > 0 || got.Code != 403 && got.Code != 400):
@@ -117,15 +117,15 @@ func TestSharedPathsArriveAsTheyWereDecidedOn(t *testing.T) {
 // it for somebody: they do not arrive, and the others do to the byte.
 func TestSharedProxyTailsDoNotClimb(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1)
-	const proxy = relay.Pods + "/p/proxy/"
+	r := testdaemon.StartShared(t, 1)
+	const proxy = testdaemon.Pods + "/p/proxy/"
 	for tail, passes := range map[string]bool{
 		"a/../b": true, "a//b": true, "%2f": true, "a%5cb": true, "a/%2e%2e/b": true, "": true, "%ff": true, "x?y=../..": true, "a%2525": true,
 		"..": false, "../..": false, "../../../../secrets": false, "%2e%2e/exec": false, "..%2fexec": false, "a/../../exec": false,
 		"a%2f..%2f..": false, `..\exec`: false, "..%5cexec": false, "%252e%252e/exec": false, "..;/exec": false, "a//../../exec": false,
 		"a/./../../exec": false, "%00": false, "%0d%0a": false, "%zz": false, "%2e%2e%2f%2e%2e%2fsecrets": false, ".%2e": false,
 	} {
-		got := r.Ask(t, "GET "+proxy+tail+" HTTP/1.1\nHost: localhost\n"+relay.MarkHeader+": tail"+tail+relay.Bearer(relay.AliceToken))
+		got := r.Ask(t, "GET "+proxy+tail+" HTTP/1.1\nHost: localhost\n"+testdaemon.MarkHeader+": tail"+tail+testdaemon.Bearer(testdaemon.AliceToken))
 		arrived := r.Arrived("tail" + tail)
 		switch {
 		case !passes && (len(arrived) > 0 || got.Code != 400):
@@ -140,21 +140,21 @@ func TestSharedProxyTailsDoNotClimb(t *testing.T) {
 // method and as an upgrade, with a policy of reading alone.
 func TestSharedReadOnlyWhateverTheMethod(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1)
+	r := testdaemon.StartShared(t, 1)
 	for _, path := range []string{
-		relay.PodExec, relay.PodExec + "/", relay.Pods + "/p/%65xec", relay.Pods + "/p/attach", relay.Pods + "/p/portforward", relay.Pods + "/p/proxy/x", relay.Pods + "/p/ephemeralcontainers",
-		"/api/v1/proxy/namespaces/team-a/pods/p/x", "/api", relay.Pods, relay.Pods + "/p", "/apis/subresources.kubevirt.io/v1/namespaces/team-a/virtualmachineinstances/v/console",
+		testdaemon.PodExec, testdaemon.PodExec + "/", testdaemon.Pods + "/p/%65xec", testdaemon.Pods + "/p/attach", testdaemon.Pods + "/p/portforward", testdaemon.Pods + "/p/proxy/x", testdaemon.Pods + "/p/ephemeralcontainers",
+		"/api/v1/proxy/namespaces/team-a/pods/p/x", "/api", testdaemon.Pods, testdaemon.Pods + "/p", "/apis/subresources.kubevirt.io/v1/namespaces/team-a/virtualmachineinstances/v/console",
 	} {
 		for _, method := range []string{"GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS", "CONNECT", "TRACE", "get", "Post", "WATCH", "PROPFIND"} {
-			for _, header := range []string{"", relay.WebSocket, relay.SPDY, "\nX-HTTP-Method-Override: GET", "\nConnection: Upgrade\nUpgrade: h2c"} {
+			for _, header := range []string{"", testdaemon.WebSocket, testdaemon.SPDY, "\nX-HTTP-Method-Override: GET", "\nConnection: Upgrade\nUpgrade: h2c"} {
 				reads := method == "GET" || method == "HEAD"
-				if reads && (path == "/api" || strings.HasPrefix(path, relay.Pods) && !strings.HasPrefix(path, relay.Pods+"/p/")) {
+				if reads && (path == "/api" || strings.HasPrefix(path, testdaemon.Pods) && !strings.HasPrefix(path, testdaemon.Pods+"/p/")) {
 					continue // what bob may read, as a plain request
 				}
 				if path == "/api" && method == "get" {
 					continue // the same verb, outside of resources
 				}
-				got := r.Ask(t, method+" "+path+" HTTP/1.1\nHost: localhost\nConnection: close\n"+relay.MarkHeader+": method"+relay.Bearer(relay.BobToken)+header)
+				got := r.Ask(t, method+" "+path+" HTTP/1.1\nHost: localhost\nConnection: close\n"+testdaemon.MarkHeader+": method"+testdaemon.Bearer(testdaemon.BobToken)+header)
 				if got.Code < 400 {
 					t.Errorf("%s %s%s: answer %d %s", method, path, header, got.Code, got.Body)
 				}
@@ -170,14 +170,14 @@ func TestSharedReadOnlyWhateverTheMethod(t *testing.T) {
 // lets watches and logs be read through a websocket.
 func TestSharedMayReadOnlyAndNotUpgrade(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1)
+	r := testdaemon.StartShared(t, 1)
 	r.Handle("*", fakeapi.Upgrade(""))
 	for path, want := range map[string]int{
-		relay.Pods + "?watch=1": 101, relay.Pods + "/p/log?follow=1": 101, relay.Pods + "/p/log": 101,
-		relay.Pods + "/p/exec?command=sh": 403, "/clusters/test" + relay.PodExec: 403, "/clusters/other" + relay.PodExec: 403,
+		testdaemon.Pods + "?watch=1": 101, testdaemon.Pods + "/p/log?follow=1": 101, testdaemon.Pods + "/p/log": 101,
+		testdaemon.Pods + "/p/exec?command=sh": 403, "/clusters/test" + testdaemon.PodExec: 403, "/clusters/other" + testdaemon.PodExec: 403,
 	} {
 		w := r.Connect("proxy")
-		w.Send(relay.Lines("GET " + path + " HTTP/1.1\nHost: localhost\n" + relay.MarkHeader + ": up" + path + relay.Bearer(relay.BobToken) + relay.WebSocket))
+		w.Send(testdaemon.Lines("GET " + path + " HTTP/1.1\nHost: localhost\n" + testdaemon.MarkHeader + ": up" + path + testdaemon.Bearer(testdaemon.BobToken) + testdaemon.WebSocket))
 		if got := w.Receive("GET"); got.Code != want {
 			t.Errorf("%s: answer %d %s, want %d", path, got.Code, got.Body, want)
 		}
@@ -192,22 +192,22 @@ func TestSharedMayReadOnlyAndNotUpgrade(t *testing.T) {
 // credential, and says of one that is not granted what it says of none.
 func TestSharedClusters(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1)
-	if got := r.Ask(t, "GET /clusters/other"+relay.Pods+"?x=1 HTTP/1.1\nHost: localhost\n"+relay.MarkHeader+": a"+relay.Bearer(relay.AliceToken)); got.Code != 200 {
+	r := testdaemon.StartShared(t, 1)
+	if got := r.Ask(t, "GET /clusters/other"+testdaemon.Pods+"?x=1 HTTP/1.1\nHost: localhost\n"+testdaemon.MarkHeader+": a"+testdaemon.Bearer(testdaemon.AliceToken)); got.Code != 200 {
 		t.Fatalf("answer %d %s", got.Code, got.Body)
 	}
 	if n := len(r.Seen("a")); n != 0 {
 		t.Errorf("%d requests arrived at the cluster of the root", n)
 	}
 	arrived := r.Arrived("a")
-	if len(arrived) != 1 || arrived[0].Target != relay.Pods+"?x=1" {
+	if len(arrived) != 1 || arrived[0].Target != testdaemon.Pods+"?x=1" {
 		t.Fatalf("arrived %+v", arrived)
 	}
-	checkArrived(t, arrived[0], http.Header{"Authorization": {"Bearer " + relay.OtherToken}, "Impersonate-User": {"alice"}})
+	checkArrived(t, arrived[0], http.Header{"Authorization": {"Bearer " + testdaemon.OtherToken}, "Impersonate-User": {"alice"}})
 
 	var bodies []string
 	for _, name := range []string{"other", "none"} {
-		got := r.Ask(t, "GET /clusters/"+name+relay.Pods+" HTTP/1.1\nHost: localhost\n"+relay.MarkHeader+": b"+relay.Bearer(relay.BobToken))
+		got := r.Ask(t, "GET /clusters/"+name+testdaemon.Pods+" HTTP/1.1\nHost: localhost\n"+testdaemon.MarkHeader+": b"+testdaemon.Bearer(testdaemon.BobToken))
 		if got.Code != 403 {
 			t.Errorf("%s: answer %d %s", name, got.Code, got.Body)
 		}
@@ -224,20 +224,20 @@ func TestSharedClusters(t *testing.T) {
 // TestSharedTokenInTheQueryIsNone takes no credential from a query.
 func TestSharedTokenInTheQueryIsNone(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1)
+	r := testdaemon.StartShared(t, 1)
 	for _, query := range []string{
-		"access_token=" + relay.AliceToken, "a=b&access_token=" + relay.AliceToken, "access%5ftoken=" + relay.AliceToken, "%61ccess_token=" + relay.AliceToken,
-		"access_token=" + relay.AliceToken + ";", "a;access_token=" + relay.AliceToken, "access_token", "access_token=%zz", "token=" + relay.AliceToken, "Access_Token=" + relay.AliceToken,
+		"access_token=" + testdaemon.AliceToken, "a=b&access_token=" + testdaemon.AliceToken, "access%5ftoken=" + testdaemon.AliceToken, "%61ccess_token=" + testdaemon.AliceToken,
+		"access_token=" + testdaemon.AliceToken + ";", "a;access_token=" + testdaemon.AliceToken, "access_token", "access_token=%zz", "token=" + testdaemon.AliceToken, "Access_Token=" + testdaemon.AliceToken,
 	} {
-		got := r.Ask(t, "GET "+relay.Pods+"?"+query+" HTTP/1.1\nHost: localhost\n"+relay.MarkHeader+": nobody")
+		got := r.Ask(t, "GET "+testdaemon.Pods+"?"+query+" HTTP/1.1\nHost: localhost\n"+testdaemon.MarkHeader+": nobody")
 		if got.Code != 400 && got.Code != 401 {
 			t.Errorf("%s: answer %d %s", query, got.Code, got.Body)
 		}
-		if strings.Contains(got.Raw, relay.AliceToken) {
+		if strings.Contains(got.Raw, testdaemon.AliceToken) {
 			t.Errorf("%s: the answer repeats the token: %s", query, got.Raw)
 		}
 		// Beside a client's own it makes nobody else of the client.
-		r.Ask(t, "GET "+relay.Pods+"?"+query+" HTTP/1.1\nHost: localhost\n"+relay.MarkHeader+": bob"+relay.Bearer(relay.BobToken))
+		r.Ask(t, "GET "+testdaemon.Pods+"?"+query+" HTTP/1.1\nHost: localhost\n"+testdaemon.MarkHeader+": bob"+testdaemon.Bearer(testdaemon.BobToken))
 	}
 	if arrived := r.Arrived("nobody"); len(arrived) != 0 {
 		t.Errorf("arrived %+v", arrived)
@@ -277,11 +277,11 @@ func infoOf(q fakeapi.Request) (*request.RequestInfo, error) {
 // by the legacy proxy path.
 func TestSharedLegacyProxyIsNoCreate(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1, func(_ *relay.Shared, cfg *config.Configuration) {
+	r := testdaemon.StartShared(t, 1, func(_ *testdaemon.Shared, cfg *config.Configuration) {
 		cfg.Policies[1].Rules = append(cfg.Policies[1].Rules, policy.Rule{Verbs: []string{"create"}, APIGroups: []string{""}, Resources: []string{"pods"}, Namespaces: []string{"team-a"}})
 	})
 	for _, path := range []string{"/api/v1/proxy/namespaces/team-a/pods/p", "/api/v1/proxy/namespaces/team-a/pods/p/run"} {
-		got := r.Ask(t, "GET "+path+" HTTP/1.1\nHost: localhost\n"+relay.MarkHeader+": x"+relay.Bearer(relay.BobToken))
+		got := r.Ask(t, "GET "+path+" HTTP/1.1\nHost: localhost\n"+testdaemon.MarkHeader+": x"+testdaemon.Bearer(testdaemon.BobToken))
 		if n := len(r.Arrived("x")); n != 0 {
 			t.Errorf("%s: answer %d, %d arrived", path, got.Code, n)
 		}

@@ -6,14 +6,14 @@ import (
 	"testing"
 
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 // TestSharedRedirectsLeadNowhereElse: the credential follows no redirect, and
 // neither does a client.
 func TestSharedRedirectsLeadNowhereElse(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1)
+	r := testdaemon.StartShared(t, 1)
 	evil := fakeapi.New(t, fakeapi.Options{})
 	own := r.Servers[0].URL
 	for name, c := range map[string]struct {
@@ -33,12 +33,12 @@ func TestSharedRedirectsLeadNowhereElse(t *testing.T) {
 		"a path":                 {301, "/api/v1/x/", "/api/v1/x/"},
 		"a path of a new object": {201, "/api/v1/x/y", "/api/v1/x/y"},
 	} {
-		r.Handle("GET "+relay.Pods, fakeapi.Respond(c.code, "body", "Location", c.location))
-		got := r.Ask(t, "GET "+relay.Pods+" HTTP/1.1\nHost: localhost"+relay.Bearer(relay.AliceToken))
+		r.Handle("GET "+testdaemon.Pods, fakeapi.Respond(c.code, "body", "Location", c.location))
+		got := r.Ask(t, "GET "+testdaemon.Pods+" HTTP/1.1\nHost: localhost"+testdaemon.Bearer(testdaemon.AliceToken))
 		if want := map[bool]int{true: 502, false: c.code}[c.want == ""]; got.Code != want || got.Header.Get("Location") != c.want {
 			t.Errorf("%s: answer %d %v, want %d and Location %q", name, got.Code, got.Header, want, c.want)
 		}
-		if strings.Contains(got.Raw, evil.Addr) || strings.Contains(got.Raw, relay.BrokerToken) {
+		if strings.Contains(got.Raw, evil.Addr) || strings.Contains(got.Raw, testdaemon.BrokerToken) {
 			t.Errorf("%s: answer %s", name, got.Raw)
 		}
 	}
@@ -51,12 +51,12 @@ func TestSharedRedirectsLeadNowhereElse(t *testing.T) {
 // /clusters/NAME leads to a path under that, and not to the root's cluster.
 func TestSharedRedirectsStayInTheirCluster(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1)
+	r := testdaemon.StartShared(t, 1)
 	proxy := "/api/v1/namespaces/team-a/services/s/proxy"
 	r.Other.Handle("GET "+proxy, fakeapi.Respond(301, "", "Location", proxy+"/"))
-	r.Other.Handle("POST "+relay.Pods, fakeapi.Respond(307, "", "Location", r.Other.URL+relay.Secrets))
-	for _, request := range []string{"GET /clusters/other" + proxy, "POST /clusters/other" + relay.Pods} {
-		got := r.Ask(t, request+" HTTP/1.1\nHost: localhost\nContent-Length: 0"+relay.Bearer(relay.AliceToken))
+	r.Other.Handle("POST "+testdaemon.Pods, fakeapi.Respond(307, "", "Location", r.Other.URL+testdaemon.Secrets))
+	for _, request := range []string{"GET /clusters/other" + proxy, "POST /clusters/other" + testdaemon.Pods} {
+		got := r.Ask(t, request+" HTTP/1.1\nHost: localhost\nContent-Length: 0"+testdaemon.Bearer(testdaemon.AliceToken))
 		if location := got.Header.Get("Location"); got.Code < 400 && !strings.HasPrefix(location, "/clusters/other/") {
 			t.Errorf("%s: %d to %s, which is at the cluster of the root", request, got.Code, location)
 		}
@@ -67,14 +67,14 @@ func TestSharedRedirectsStayInTheirCluster(t *testing.T) {
 // cluster to another.
 func TestSharedRedirectsDoNotClimb(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1)
+	r := testdaemon.StartShared(t, 1)
 	for _, location := range []string{
-		"/../../api/v1/namespaces/team-a/secrets", "../../../../../../../api/v1/namespaces/team-a/secrets", "/%2e%2e/%2e%2e" + relay.Secrets,
-		"/clusters/test" + relay.Secrets, "./../../../../../../.." + relay.Secrets,
+		"/../../api/v1/namespaces/team-a/secrets", "../../../../../../../api/v1/namespaces/team-a/secrets", "/%2e%2e/%2e%2e" + testdaemon.Secrets,
+		"/clusters/test" + testdaemon.Secrets, "./../../../../../../.." + testdaemon.Secrets,
 	} {
-		r.Other.Handle("POST "+relay.Pods, fakeapi.Respond(307, "", "Location", location))
-		base, _ := http.NewRequest("POST", "http://localhost/clusters/other"+relay.Pods, nil)
-		got := r.Ask(t, "POST /clusters/other"+relay.Pods+" HTTP/1.1\nHost: localhost\nContent-Length: 0"+relay.Bearer(relay.AliceToken))
+		r.Other.Handle("POST "+testdaemon.Pods, fakeapi.Respond(307, "", "Location", location))
+		base, _ := http.NewRequest("POST", "http://localhost/clusters/other"+testdaemon.Pods, nil)
+		got := r.Ask(t, "POST /clusters/other"+testdaemon.Pods+" HTTP/1.1\nHost: localhost\nContent-Length: 0"+testdaemon.Bearer(testdaemon.AliceToken))
 		if got.Code >= 400 {
 			continue
 		}
@@ -89,7 +89,7 @@ func TestSharedRedirectsDoNotClimb(t *testing.T) {
 // clients take for another server's.
 func TestSharedRedirectsThatSomeReadDifferently(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1)
+	r := testdaemon.StartShared(t, 1)
 	for name, locations := range map[string][]string{
 		"scheme without slashes": {"Location", "https:evil.example/x"},
 		"backslashes":            {"Location", `\\evil.example\x`},
@@ -99,8 +99,8 @@ func TestSharedRedirectsThatSomeReadDifferently(t *testing.T) {
 		"refresh":                {"Refresh", "0; url=https://evil.example/"},
 		"tab":                    {"Location", "/\t/evil.example"},
 	} {
-		r.Handle("GET "+relay.Pods, fakeapi.Respond(302, "", locations...))
-		got := r.Ask(t, "GET "+relay.Pods+" HTTP/1.1\nHost: localhost"+relay.Bearer(relay.AliceToken))
+		r.Handle("GET "+testdaemon.Pods, fakeapi.Respond(302, "", locations...))
+		got := r.Ask(t, "GET "+testdaemon.Pods+" HTTP/1.1\nHost: localhost"+testdaemon.Bearer(testdaemon.AliceToken))
 		if strings.Contains(got.Raw, "evil.example") {
 			t.Errorf("%s: %d %q", name, got.Code, got.Header)
 		}

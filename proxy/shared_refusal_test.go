@@ -10,7 +10,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/testing/port"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 // TestSharedCauseOfARefusalIsTheOperators: why an issuer cannot be reached is
@@ -20,9 +20,9 @@ func TestSharedCauseOfARefusalIsTheOperators(t *testing.T) {
 	t.Parallel()
 	address := port.Reserve(t)
 	issuer := "https://" + address
-	r := relay.StartShared(t, 1, func(_ *relay.Shared, cfg *config.Configuration) {
+	r := testdaemon.StartShared(t, 1, func(_ *testdaemon.Shared, cfg *config.Configuration) {
 		cfg.Listeners[0].Identify = []identify.Method{identify.OIDC}
-		alice := relay.ClientOf(cfg, "alice")
+		alice := testdaemon.ClientOf(cfg, "alice")
 		alice.Match = append(alice.Match, identify.Match{OIDC: &identify.OIDCMatch{Issuer: issuer, Audience: "kuberelay", Value: "alice"}})
 	})
 	part := func(v any) string {
@@ -34,7 +34,7 @@ func TestSharedCauseOfARefusalIsTheOperators(t *testing.T) {
 	}
 	token := part(map[string]any{"alg": "RS256"}) + "." + part(map[string]any{"iss": issuer, "sub": "canary-subject"}) + ".c2ln"
 	for range 5 {
-		got := r.Do("GET", relay.Pods, "", "Authorization", "Bearer "+token)
+		got := r.Do("GET", testdaemon.Pods, "", "Authorization", "Bearer "+token)
 		if got.Code != http.StatusUnauthorized || strings.Contains(got.Body, address) || strings.Contains(got.Body, "refused") {
 			t.Fatalf("answer %d %s, want 401 without the cause", got.Code, got.Body)
 		}

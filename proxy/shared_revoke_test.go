@@ -11,7 +11,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 // TestSharedRevocationEndsWhatWaits: a request that is held until an API server
@@ -19,18 +19,18 @@ import (
 // would say that it was not.
 func TestSharedRevocationEndsWhatWaits(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1, func(_ *relay.Shared, cfg *config.Configuration) {
+	r := testdaemon.StartShared(t, 1, func(_ *testdaemon.Shared, cfg *config.Configuration) {
 		cfg.Clusters[0].Balancer.Retry.HoldWhenAllDown = time.Minute
 	})
 	r.Handle("*", fakeapi.Never())
-	ask := func(method, mark, token string) *relay.Wire {
+	ask := func(method, mark, token string) *testdaemon.Wire {
 		w := r.Connect("proxy")
-		w.Send(relay.Lines(method + " " + relay.Pods + " HTTP/1.1\nHost: localhost\nContent-Length: 0\n" + relay.MarkHeader + ": " + mark + relay.Bearer(token)))
+		w.Send(testdaemon.Lines(method + " " + testdaemon.Pods + " HTTP/1.1\nHost: localhost\nContent-Length: 0\n" + testdaemon.MarkHeader + ": " + mark + testdaemon.Bearer(token)))
 		return w
 	}
-	write, read := ask("POST", "write", relay.AliceToken), ask("GET", "read", relay.AliceToken)
-	r.Servers[0].Await("POST "+relay.Pods, 1)
-	r.Servers[0].Await("GET "+relay.Pods, 1)
+	write, read := ask("POST", "write", testdaemon.AliceToken), ask("GET", "read", testdaemon.AliceToken)
+	r.Servers[0].Await("POST "+testdaemon.Pods, 1)
+	r.Servers[0].Await("GET "+testdaemon.Pods, 1)
 	r.Revoke("alice")
 	if got := write.Receive("POST"); got.Code != 502 || got.Header.Get("Retry-After") != "" || !strings.Contains(got.Body, "may have been processed: ") {
 		t.Errorf("a write that waits for its answer: %d %v %s", got.Code, got.Header, got.Body)
@@ -41,9 +41,9 @@ func TestSharedRevocationEndsWhatWaits(t *testing.T) {
 
 	r.Servers[0].Down()
 	r.AwaitState(0, "DOWN")
-	held := ask("POST", "held", relay.CarolToken)
+	held := ask("POST", "held", testdaemon.CarolToken)
 	r.Await("carol's request is under way", func() bool {
-		return slices.ContainsFunc(r.Events(""), func(e relay.Event) bool { return e.User.Username == "carol" && e.Stage == "RequestReceived" })
+		return slices.ContainsFunc(r.Events(""), func(e testdaemon.Event) bool { return e.User.Username == "carol" && e.Stage == "RequestReceived" })
 	})
 	r.Revoke("carol")
 	if got := held.Receive("POST"); got.Code != 401 {
@@ -62,30 +62,30 @@ func TestSharedRevocationEndsWhatWaits(t *testing.T) {
 // was under way ends. (What was on the wire by then may arrive.)
 func TestSharedNothingArrivesAfterARevocation(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1)
-	r.Servers[0].Watch(relay.Pods, fakeapi.Text(200, "fine"))
+	r := testdaemon.StartShared(t, 1)
+	r.Servers[0].Watch(testdaemon.Pods, fakeapi.Text(200, "fine"))
 	for range 8 {
 		var revoked atomic.Bool
 		var senders sync.WaitGroup
-		for _, path := range slices.Repeat([]string{relay.Pods + "/race", relay.Pods + "?watch=1"}, 4) {
+		for _, path := range slices.Repeat([]string{testdaemon.Pods + "/race", testdaemon.Pods + "?watch=1"}, 4) {
 			senders.Go(func() {
 				for !revoked.Load() {
-					_ = r.Get(path, relay.AliceToken) // a refusal, once it is revoked
+					_ = r.Get(path, testdaemon.AliceToken) // a refusal, once it is revoked
 				}
 				for range 10 {
-					if err := r.Get(relay.Secrets+"/late", relay.AliceToken); err == nil {
+					if err := r.Get(testdaemon.Secrets+"/late", testdaemon.AliceToken); err == nil {
 						t.Error("a request that was begun after the revocation was answered with 200")
 					}
 				}
 			})
 		}
-		before := len(r.Servers[0].Requests("GET " + relay.Pods + "*"))
-		r.Servers[0].Await("GET "+relay.Pods+"*", before+20)
+		before := len(r.Servers[0].Requests("GET " + testdaemon.Pods + "*"))
+		r.Servers[0].Await("GET "+testdaemon.Pods+"*", before+20)
 		r.Revoke("alice")
 		revoked.Store(true)
 		r.Await("nothing of alice's is open", func() bool { return r.OpenOf("alice") == 0 })
 		senders.Wait()
-		if late := r.Servers[0].Requests("GET " + relay.Secrets + "*"); len(late) != 0 {
+		if late := r.Servers[0].Requests("GET " + testdaemon.Secrets + "*"); len(late) != 0 {
 			t.Fatalf("%d requests were begun after the revocation and arrived", len(late))
 		}
 		if err := r.Daemon.Unrevoke("alice"); err != nil {
@@ -98,17 +98,17 @@ func TestSharedNothingArrivesAfterARevocation(t *testing.T) {
 // a watch and of a large answer: both end, and give their limits back.
 func TestSharedRevocationEndsWhoDoesNotRead(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1)
-	r.Handle("GET "+relay.Pods, fakeapi.Huge(64<<20))
-	for _, path := range []string{relay.Pods + "?watch=1", relay.Pods} {
+	r := testdaemon.StartShared(t, 1)
+	r.Handle("GET "+testdaemon.Pods, fakeapi.Huge(64<<20))
+	for _, path := range []string{testdaemon.Pods + "?watch=1", testdaemon.Pods} {
 		w := r.Connect("proxy")
 		if tcp, ok := w.Conn.(*net.TCPConn); ok {
 			_ = tcp.SetReadBuffer(4096)
 		}
-		w.Send(relay.Lines("GET " + path + " HTTP/1.1\nHost: localhost" + relay.Bearer(relay.AliceToken)))
+		w.Send(testdaemon.Lines("GET " + path + " HTTP/1.1\nHost: localhost" + testdaemon.Bearer(testdaemon.AliceToken)))
 	}
 	r.Await("both are open", func() bool { return r.OpenOf("alice") == 2 })
-	r.Servers[0].Await("GET "+relay.Pods, 2)
+	r.Servers[0].Await("GET "+testdaemon.Pods, 2)
 	if n := r.Revoke("alice"); n != 2 {
 		t.Errorf("%d cut, want 2", n)
 	}
@@ -119,9 +119,9 @@ func TestSharedRevocationEndsWhoDoesNotRead(t *testing.T) {
 // of its request yet.
 func TestSharedRevocationEndsAnUpload(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1)
+	r := testdaemon.StartShared(t, 1)
 	w := r.Connect("proxy")
-	w.Send(relay.Lines("POST " + relay.Pods + " HTTP/1.1\nHost: localhost\nContent-Length: 10" + relay.Bearer(relay.AliceToken)))
+	w.Send(testdaemon.Lines("POST " + testdaemon.Pods + " HTTP/1.1\nHost: localhost\nContent-Length: 10" + testdaemon.Bearer(testdaemon.AliceToken)))
 	r.Await("the request is known", func() bool { return len(r.Events("")) > 0 })
 	r.Revoke("alice")
 	if got := w.Receive("POST"); got.Code != 401 {
@@ -134,14 +134,14 @@ func TestSharedRevocationEndsAnUpload(t *testing.T) {
 // learns that a restart will lift it.
 func TestSharedRevocationThatCannotBeKeptIsInForce(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1, func(r *relay.Shared, cfg *config.Configuration) { cfg.StateFile = r.Path("state/state.json") })
-	r.Servers[0].Watch(relay.Pods, nil)
-	w := r.Watch(relay.AliceToken)
+	r := testdaemon.StartShared(t, 1, func(r *testdaemon.Shared, cfg *config.Configuration) { cfg.StateFile = r.Path("state/state.json") })
+	r.Servers[0].Watch(testdaemon.Pods, nil)
+	w := r.Watch(testdaemon.AliceToken)
 	if _, err := r.Daemon.Revoke("alice", time.Time{}, "stolen"); err == nil {
 		t.Error("nobody is told that the revocation does not outlive the process")
 	}
 	w.WantEnd()
-	if got := r.Ask(t, "GET "+relay.Pods+"/p HTTP/1.1\nHost: localhost"+relay.Bearer(relay.AliceToken)); got.Code != 401 {
+	if got := r.Ask(t, "GET "+testdaemon.Pods+"/p HTTP/1.1\nHost: localhost"+testdaemon.Bearer(testdaemon.AliceToken)); got.Code != 401 {
 		t.Errorf("answer %d", got.Code)
 	}
 }
@@ -150,9 +150,9 @@ func TestSharedRevocationThatCannotBeKeptIsInForce(t *testing.T) {
 // user database or a network file system.
 func TestSharedRevocationDoesNotWaitForAReload(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1)
-	r.Servers[0].Watch(relay.Pods, nil)
-	w := r.Watch(relay.AliceToken)
+	r := testdaemon.StartShared(t, 1)
+	r.Servers[0].Watch(testdaemon.Pods, nil)
+	w := r.Watch(testdaemon.AliceToken)
 	loading, hang := make(chan struct{}), make(chan struct{})
 	r.Loads(func() (*config.Configuration, error) {
 		close(loading)

@@ -14,7 +14,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 // TestSharedNoSecretIsShown sends secrets of every kind through everything that
@@ -33,13 +33,13 @@ func TestSharedNoSecretIsShown(t *testing.T) {
 		switching = "HTTP/1.1 101 "
 	)
 	secrets := []string{
-		relay.Token, relay.BrokerToken, relay.OtherToken, relay.AliceToken, relay.BobToken, relay.CarolToken, relay.DaveToken, pluginCanary, cookie, query, tail, password, proxyAuth, unknown, body,
+		testdaemon.Token, testdaemon.BrokerToken, testdaemon.OtherToken, testdaemon.AliceToken, testdaemon.BobToken, testdaemon.CarolToken, testdaemon.DaveToken, pluginCanary, cookie, query, tail, password, proxyAuth, unknown, body,
 		base64.StdEncoding.EncodeToString([]byte("bob:" + password)),
 	}
-	for _, token := range []string{relay.AliceToken, relay.BobToken, relay.CarolToken, unknown} {
-		secrets = append(secrets, base64.RawURLEncoding.EncodeToString([]byte(token)), relay.TokenMatch(token).TokenSHA256)
+	for _, token := range []string{testdaemon.AliceToken, testdaemon.BobToken, testdaemon.CarolToken, unknown} {
+		secrets = append(secrets, base64.RawURLEncoding.EncodeToString([]byte(token)), testdaemon.TokenMatch(token).TokenSHA256)
 	}
-	r := relay.StartShared(t, 1, func(r *relay.Shared, cfg *config.Configuration) {
+	r := testdaemon.StartShared(t, 1, func(r *testdaemon.Shared, cfg *config.Configuration) {
 		with(cfg, "carol", plugin(r, "failing", "echo "+pluginCanary+"; exit 3", 0))
 		with(cfg, "dave", plugin(r, "babbling", "echo '{\"token\":\""+pluginCanary+"\"}'", 0))
 		cfg.Clusters[0].Balancer.Retry.HoldWhenAllDown = 10 * time.Millisecond
@@ -51,9 +51,9 @@ func TestSharedNoSecretIsShown(t *testing.T) {
 			text := method + " " + target + " HTTP/1.1\nHost: localhost\nConnection: close\nCookie: session=" + cookie + "\nProxy-Authorization: Basic " + proxyAuth + headers
 			w := r.Connect(listener)
 			if method == "POST" {
-				w.Send(relay.Lines(fmt.Sprintf("%s\nContent-Length: %d", text, len(body))) + body)
+				w.Send(testdaemon.Lines(fmt.Sprintf("%s\nContent-Length: %d", text, len(body))) + body)
 			} else {
-				w.Send(relay.Lines(text))
+				w.Send(testdaemon.Lines(text))
 			}
 			if start, err := w.In.Peek(len(switching)); err == nil && string(start) == switching {
 				w.Conn.Close() // a tunnel, of which the fake has made the head
@@ -69,18 +69,18 @@ func TestSharedNoSecretIsShown(t *testing.T) {
 		}
 	}
 	senders := map[string]string{
-		"alice": relay.Bearer(relay.AliceToken), "bob": relay.Bearer(relay.BobToken), "carol": relay.Bearer(relay.CarolToken), "dave": relay.Bearer(relay.DaveToken), "nobody": relay.Bearer(unknown),
-		"two": relay.Bearer(relay.AliceToken) + relay.Bearer(relay.BobToken), "basic": "\nAuthorization: Basic " + base64.StdEncoding.EncodeToString([]byte("bob:"+password)),
-		"protocol": "\nSec-WebSocket-Protocol: v5.channel.k8s.io, " + webSocketBearer(relay.AliceToken) + relay.WebSocket,
-		"alone":    "\nSec-WebSocket-Protocol: " + webSocketBearer(unknown) + relay.WebSocket,
-		"origin":   relay.Bearer(relay.AliceToken) + "\nOrigin: https://evil.example",
-		"as":       relay.Bearer(relay.AliceToken) + "\nImpersonate-User: root",
+		"alice": testdaemon.Bearer(testdaemon.AliceToken), "bob": testdaemon.Bearer(testdaemon.BobToken), "carol": testdaemon.Bearer(testdaemon.CarolToken), "dave": testdaemon.Bearer(testdaemon.DaveToken), "nobody": testdaemon.Bearer(unknown),
+		"two": testdaemon.Bearer(testdaemon.AliceToken) + testdaemon.Bearer(testdaemon.BobToken), "basic": "\nAuthorization: Basic " + base64.StdEncoding.EncodeToString([]byte("bob:"+password)),
+		"protocol": "\nSec-WebSocket-Protocol: v5.channel.k8s.io, " + webSocketBearer(testdaemon.AliceToken) + testdaemon.WebSocket,
+		"alone":    "\nSec-WebSocket-Protocol: " + webSocketBearer(unknown) + testdaemon.WebSocket,
+		"origin":   testdaemon.Bearer(testdaemon.AliceToken) + "\nOrigin: https://evil.example",
+		"as":       testdaemon.Bearer(testdaemon.AliceToken) + "\nImpersonate-User: root",
 	}
 	faults := map[string]http.Handler{
-		relay.Pods + "/fine": fakeapi.Text(200, "fine"), relay.Pods + "/rst": fakeapi.RST(), relay.Pods + "/hangup": fakeapi.Hangup(),
-		relay.Pods + "/malformed": verbatim("HTTP/1.1 200 OK\r\nSet-Cookie\r\n\r\n"), relay.Pods + "/unavailable": fakeapi.Text(503, "x"),
-		relay.Pods + "/unauthorized": fakeapi.Unauthorized(), relay.Pods + "/down": fakeapi.ShuttingDown503(), relay.Pods + "/astray": fakeapi.Respond(302, "", "Location", "//evil.example/"),
-		relay.PodExec: fakeapi.Upgrade(""), relay.Pods + "/p/attach": fakeapi.Text(200, "no"), relay.Pods + "/p/proxy/login": fakeapi.Text(200, "fine"),
+		testdaemon.Pods + "/fine": fakeapi.Text(200, "fine"), testdaemon.Pods + "/rst": fakeapi.RST(), testdaemon.Pods + "/hangup": fakeapi.Hangup(),
+		testdaemon.Pods + "/malformed": verbatim("HTTP/1.1 200 OK\r\nSet-Cookie\r\n\r\n"), testdaemon.Pods + "/unavailable": fakeapi.Text(503, "x"),
+		testdaemon.Pods + "/unauthorized": fakeapi.Unauthorized(), testdaemon.Pods + "/down": fakeapi.ShuttingDown503(), testdaemon.Pods + "/astray": fakeapi.Respond(302, "", "Location", "//evil.example/"),
+		testdaemon.PodExec: fakeapi.Upgrade(""), testdaemon.Pods + "/p/attach": fakeapi.Text(200, "no"), testdaemon.Pods + "/p/proxy/login": fakeapi.Text(200, "fine"),
 	}
 	for path, fault := range faults {
 		r.Handle("GET "+path, fault)
@@ -90,30 +90,30 @@ func TestSharedNoSecretIsShown(t *testing.T) {
 		}
 	}
 	for _, sender := range senders {
-		ask("proxy", relay.Pods+"/p/proxy/login?user="+tail+"&x="+tail, sender)
+		ask("proxy", testdaemon.Pods+"/p/proxy/login?user="+tail+"&x="+tail, sender)
 		ask("proxy", "/api/v1/nodes/n/proxy/run?cmd="+tail, sender)
-		ask("proxy", relay.Pods+"/p/proxy/../x?user="+tail, sender)
-		ask("proxy", "http://bob:"+password+"@localhost"+relay.Pods+"?access_token="+query, sender)
-		ask("proxy", "http://bob:"+password+"@evil.example"+relay.Pods+"?token="+query, sender)
-		ask("proxy", relay.Pods+"/../x?token="+query, sender)
-		ask("proxy", relay.Pods+"?watch=1&limit=x&token="+query, sender)
-		ask("tls", relay.Pods+"?token="+query, sender)
-		ask("sock", relay.Pods+"?token="+query, sender)
+		ask("proxy", testdaemon.Pods+"/p/proxy/../x?user="+tail, sender)
+		ask("proxy", "http://bob:"+password+"@localhost"+testdaemon.Pods+"?access_token="+query, sender)
+		ask("proxy", "http://bob:"+password+"@evil.example"+testdaemon.Pods+"?token="+query, sender)
+		ask("proxy", testdaemon.Pods+"/../x?token="+query, sender)
+		ask("proxy", testdaemon.Pods+"?watch=1&limit=x&token="+query, sender)
+		ask("tls", testdaemon.Pods+"?token="+query, sender)
+		ask("sock", testdaemon.Pods+"?token="+query, sender)
 		ask("sock", "/kuberelay/v1/credential?token="+query, sender)
 	}
 	r.Servers[0].SetCertificate(fakeapi.WrongName)
 	r.Servers[0].CutConnections()
 	for _, sender := range senders {
-		ask("proxy", relay.Pods+"/fine?token="+query, sender)
-		ask("proxy", relay.PodExec+"?token="+query, sender)
+		ask("proxy", testdaemon.Pods+"/fine?token="+query, sender)
+		ask("proxy", testdaemon.PodExec+"?token="+query, sender)
 	}
 	r.Servers[0].Down()
-	ask("proxy", relay.Pods+"/fine?token="+query, senders["alice"])
+	ask("proxy", testdaemon.Pods+"/fine?token="+query, senders["alice"])
 	r.File("broker", "")
 	if _, err := r.Daemon.Revoke("alice", time.Time{}, "why"); err != nil {
 		t.Error(err)
 	}
-	ask("proxy", relay.Pods+"/fine?token="+query, senders["alice"])
+	ask("proxy", testdaemon.Pods+"/fine?token="+query, senders["alice"])
 	r.Loads(func() (*config.Configuration, error) { return nil, fmt.Errorf("line 3: no") })
 	if _, err := r.Daemon.Reload(t.Context()); err == nil {
 		t.Error("a bad reload passed")
@@ -125,7 +125,7 @@ func TestSharedNoSecretIsShown(t *testing.T) {
 }
 
 // wantNowhere looks for secrets in all that the daemon has said.
-func wantNowhere(r *relay.Shared, secrets []string, answers string) {
+func wantNowhere(r *testdaemon.Shared, secrets []string, answers string) {
 	r.T.Helper()
 	find(r.T, "answer", answers, secrets)
 	admin := "http://" + r.Daemon.AdminAddr().String()
@@ -135,7 +135,7 @@ func wantNowhere(r *relay.Shared, secrets []string, answers string) {
 		if err != nil {
 			r.T.Fatal(err)
 		}
-		find(r.T, "admin "+page, relay.ReadAll(r.T, resp), secrets)
+		find(r.T, "admin "+page, testdaemon.ReadAll(r.T, resp), secrets)
 	}
 	encoder := zapcore.NewJSONEncoder(zapcore.EncoderConfig{MessageKey: "msg", LevelKey: "level", NameKey: "logger", EncodeLevel: zapcore.LowercaseLevelEncoder, EncodeDuration: zapcore.StringDurationEncoder})
 	logged := map[string]int{}

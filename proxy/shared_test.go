@@ -10,7 +10,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 // The tests named Shared attack a shared listener, and judge by what the API
@@ -18,11 +18,11 @@ import (
 
 // asAlice and asBob are what the API servers are to receive of each.
 func asAlice() http.Header {
-	return http.Header{"Authorization": {"Bearer " + relay.BrokerToken}, "Impersonate-User": {"alice"}, "Impersonate-Group": {"dev", "qa"}}
+	return http.Header{"Authorization": {"Bearer " + testdaemon.BrokerToken}, "Impersonate-User": {"alice"}, "Impersonate-Group": {"dev", "qa"}}
 }
 
 func asBob() http.Header {
-	return http.Header{"Authorization": {"Bearer " + relay.BrokerToken}, "Impersonate-User": {"bob"}, "Impersonate-Group": {"ops"}}
+	return http.Header{"Authorization": {"Bearer " + testdaemon.BrokerToken}, "Impersonate-User": {"bob"}, "Impersonate-Group": {"ops"}}
 }
 
 // identityOf are the fields of a request that say who makes it, in whatever
@@ -97,5 +97,5 @@ func sameFields(a, b http.Header) bool {
 	return true
 }
 
-// endingStreams is [relay.EndingStreams] for a shared listener's clusters.
-func endingStreams(_ *relay.Shared, cfg *config.Configuration) { relay.EndingStreams(cfg) }
+// endingStreams is [testdaemon.EndingStreams] for a shared listener's clusters.
+func endingStreams(_ *testdaemon.Shared, cfg *config.Configuration) { testdaemon.EndingStreams(cfg) }

@@ -8,23 +8,23 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 // TestSharedUpgradesHaveNoBody refuses those that announce one.
 func TestSharedUpgradesHaveNoBody(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1)
+	r := testdaemon.StartShared(t, 1)
 	r.Handle("*", fakeapi.Upgrade(""))
 	for name, body := range map[string]string{
 		"length":  "\nContent-Length: 4\r\n\r\nbody",
 		"chunked": "\nTransfer-Encoding: chunked\r\n\r\n4\r\nbody\r\n0\r\n\r\n",
 	} {
-		for _, offer := range []string{relay.WebSocket, relay.SPDY} {
+		for _, offer := range []string{testdaemon.WebSocket, testdaemon.SPDY} {
 			w := r.Connect("proxy")
 			head, tail, _ := strings.Cut(body, "\r\n\r\n")
-			w.Send(relay.Lines("POST "+relay.PodExec+" HTTP/1.1\nHost: localhost\n"+relay.MarkHeader+": "+name+relay.Bearer(relay.AliceToken)+offer+head) + tail +
-				relay.Lines("GET "+relay.Pods+" HTTP/1.1\nHost: localhost\n"+relay.MarkHeader+": "+name+relay.Bearer(relay.AliceToken)))
+			w.Send(testdaemon.Lines("POST "+testdaemon.PodExec+" HTTP/1.1\nHost: localhost\n"+testdaemon.MarkHeader+": "+name+testdaemon.Bearer(testdaemon.AliceToken)+offer+head) + tail +
+				testdaemon.Lines("GET "+testdaemon.Pods+" HTTP/1.1\nHost: localhost\n"+testdaemon.MarkHeader+": "+name+testdaemon.Bearer(testdaemon.AliceToken)))
 			if got := w.Receive("POST"); got.Code != 400 {
 				t.Errorf("%s: answer %d %s", name, got.Code, got.Body)
 			}
@@ -40,9 +40,9 @@ func TestSharedUpgradesHaveNoBody(t *testing.T) {
 // upgrade that failed is never read as a request (CVE-2018-1002105).
 func TestSharedFailedUpgradeEndsTheConnection(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1)
+	r := testdaemon.StartShared(t, 1)
 	second := func(mark string) string {
-		return relay.Lines("GET " + relay.Secrets + " HTTP/1.1\nHost: localhost\n" + relay.MarkHeader + ": second-" + mark + relay.Bearer(relay.AliceToken))
+		return testdaemon.Lines("GET " + testdaemon.Secrets + " HTTP/1.1\nHost: localhost\n" + testdaemon.MarkHeader + ": second-" + mark + testdaemon.Bearer(testdaemon.AliceToken))
 	}
 	for mark, c := range map[string]struct {
 		answer http.Handler
@@ -56,10 +56,10 @@ func TestSharedFailedUpgradeEndsTheConnection(t *testing.T) {
 		"cut":       {fakeapi.RST(), 502},
 		"malformed": {verbatim("HTTP/1.1 1x1 ?\r\n\r\n"), 502},
 	} {
-		r.Handle("GET "+relay.PodExec, c.answer)
-		for _, offer := range []string{relay.WebSocket, relay.SPDY} {
+		r.Handle("GET "+testdaemon.PodExec, c.answer)
+		for _, offer := range []string{testdaemon.WebSocket, testdaemon.SPDY} {
 			w := r.Connect("proxy")
-			w.Send(relay.Lines("GET "+relay.PodExec+" HTTP/1.1\nHost: localhost\n"+relay.MarkHeader+": first-"+mark+relay.Bearer(relay.AliceToken)+offer) + second(mark))
+			w.Send(testdaemon.Lines("GET "+testdaemon.PodExec+" HTTP/1.1\nHost: localhost\n"+testdaemon.MarkHeader+": first-"+mark+testdaemon.Bearer(testdaemon.AliceToken)+offer) + second(mark))
 			if got := w.Receive("GET"); got.Code != c.code {
 				t.Errorf("%s: answer %d %s, want %d", mark, got.Code, got.Body, c.code)
 			}
@@ -79,12 +79,12 @@ func TestSharedFailedUpgradeEndsTheConnection(t *testing.T) {
 // certificate identifies.
 func TestSharedRefusedUpgradeEndsTheConnection(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1, func(_ *relay.Shared, cfg *config.Configuration) {
-		relay.ClientOf(cfg, "local").Grants[0].Policy = "read-only"
+	r := testdaemon.StartShared(t, 1, func(_ *testdaemon.Shared, cfg *config.Configuration) {
+		testdaemon.ClientOf(cfg, "local").Grants[0].Policy = "read-only"
 	})
-	second := relay.Lines("GET " + relay.Pods + " HTTP/1.1\nHost: localhost\n" + relay.MarkHeader + ": second")
+	second := testdaemon.Lines("GET " + testdaemon.Pods + " HTTP/1.1\nHost: localhost\n" + testdaemon.MarkHeader + ": second")
 	w := r.Connect("sock")
-	w.Send(relay.Lines("GET "+relay.PodExec+" HTTP/1.1\nHost: x"+relay.WebSocket) + second)
+	w.Send(testdaemon.Lines("GET "+testdaemon.PodExec+" HTTP/1.1\nHost: x"+testdaemon.WebSocket) + second)
 	if got := w.Receive("GET"); got.Code != 403 {
 		t.Fatal(got.Code)
 	}
@@ -95,11 +95,11 @@ func TestSharedRefusedUpgradeEndsTheConnection(t *testing.T) {
 // server refuses and names another server.
 func TestSharedFailedUpgradeWithALocationEndsTheConnection(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1)
-	r.Handle("GET "+relay.Pods+"?watch=1", fakeapi.Respond(403, "no", "Location", "https://evil.example/"))
+	r := testdaemon.StartShared(t, 1)
+	r.Handle("GET "+testdaemon.Pods+"?watch=1", fakeapi.Respond(403, "no", "Location", "https://evil.example/"))
 	w := r.Connect("proxy")
-	w.Send(relay.Lines("GET "+relay.Pods+"?watch=1 HTTP/1.1\nHost: localhost"+relay.Bearer(relay.AliceToken)+relay.WebSocket) +
-		relay.Lines("GET "+relay.Secrets+" HTTP/1.1\nHost: localhost\n"+relay.MarkHeader+": second"+relay.Bearer(relay.AliceToken)))
+	w.Send(testdaemon.Lines("GET "+testdaemon.Pods+"?watch=1 HTTP/1.1\nHost: localhost"+testdaemon.Bearer(testdaemon.AliceToken)+testdaemon.WebSocket) +
+		testdaemon.Lines("GET "+testdaemon.Secrets+" HTTP/1.1\nHost: localhost\n"+testdaemon.MarkHeader+": second"+testdaemon.Bearer(testdaemon.AliceToken)))
 	w.Receive("GET")
 	r.WantConnectionEnd(w)
 }
@@ -108,9 +108,9 @@ func TestSharedFailedUpgradeWithALocationEndsTheConnection(t *testing.T) {
 // did not offer does not pass.
 func TestSharedServerSwitchesToWhatWasAskedFor(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1)
-	r.Handle("GET "+relay.PodExec, verbatim("HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: h2c\r\nSet-Cookie: a=b\r\n\r\n"))
-	if got := r.Ask(t, "GET "+relay.PodExec+" HTTP/1.1\nHost: localhost"+relay.Bearer(relay.AliceToken)+relay.WebSocket); got.Code == 101 {
+	r := testdaemon.StartShared(t, 1)
+	r.Handle("GET "+testdaemon.PodExec, verbatim("HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: h2c\r\nSet-Cookie: a=b\r\n\r\n"))
+	if got := r.Ask(t, "GET "+testdaemon.PodExec+" HTTP/1.1\nHost: localhost"+testdaemon.Bearer(testdaemon.AliceToken)+testdaemon.WebSocket); got.Code == 101 {
 		t.Errorf("answer %d %v", got.Code, got.Header)
 	}
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth/policy"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 const applied = "/api/v1/namespaces/team-a/configmaps/"
@@ -25,15 +25,15 @@ func mayOnly(verbs ...string) []policy.Rule {
 }
 
 // apply sends a server-side apply as bob.
-func apply(r *relay.Shared, name, body string) relay.Reply {
+func apply(r *testdaemon.Shared, name, body string) testdaemon.Reply {
 	r.T.Helper()
-	return r.Do("PATCH", applied+name+"?fieldManager=m", body, "Authorization", "Bearer "+relay.BobToken, "Content-Type", "application/apply-patch+yaml")
+	return r.Do("PATCH", applied+name+"?fieldManager=m", body, "Authorization", "Bearer "+testdaemon.BobToken, "Content-Type", "application/apply-patch+yaml")
 }
 
 // TestSharedApplyCreatesOnlyWithCreate: bob may patch, and not create.
 func TestSharedApplyCreatesOnlyWithCreate(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1, func(_ *relay.Shared, cfg *config.Configuration) { cfg.Policies[1].Rules = mayOnly("patch") })
+	r := testdaemon.StartShared(t, 1, func(_ *testdaemon.Shared, cfg *config.Configuration) { cfg.Policies[1].Rules = mayOnly("patch") })
 	var mu sync.Mutex
 	var seen []string
 	for name, code := range map[string]int{"there": 200, "missing": 201, "invalid": 422, "busy": 429, "moved": 204, "stale": 401} {
@@ -70,7 +70,7 @@ func TestSharedApplyCreatesOnlyWithCreate(t *testing.T) {
 		seen = nil
 		mu.Unlock()
 	}
-	r.AwaitEvent("ResponseComplete", func(e relay.Event) bool {
+	r.AwaitEvent("ResponseComplete", func(e testdaemon.Event) bool {
 		return strings.Contains(e.RequestURI, "missing") && e.Annotations["kuberelay/cause"] == "Policy"
 	})
 	if got := apply(r, "stale", "a: b"); got.Code != 502 {
@@ -88,7 +88,7 @@ func TestSharedAGrantOnRequestTakesNoWriteAway(t *testing.T) {
 	r.Handle("PATCH "+applied+"new", http.HandlerFunc(func(w http.ResponseWriter, request *http.Request) {
 		fakeapi.Text(201, fmt.Sprintf(`{"by":%q}`, request.Header.Get("Impersonate-User"))).ServeHTTP(w, request)
 	}))
-	if reply := askFor(r, relay.BobToken, `{"reason":"x"}`); reply.Code != 200 {
+	if reply := askFor(r, testdaemon.BobToken, `{"reason":"x"}`); reply.Code != 200 {
 		t.Fatal(reply.Body)
 	}
 	if got := apply(r, "new", "a: b"); got.Code != 201 || !strings.Contains(got.Body, `"bob"`) {
@@ -111,13 +111,13 @@ func TestSharedOwnIdentityAndRightsIncludeWhatIsGranted(t *testing.T) {
 		}
 		fakeapi.Text(code, `{"status":{"resourceRules":[{"verbs":["get"],"apiGroups":[""],"resources":["`+resource+`"]}]}}`).ServeHTTP(w, request)
 	}))
-	ask := func(path, namespace string) relay.Reply {
-		return r.Do("POST", path, `{"spec":{"namespace":"`+namespace+`"}}`, "Authorization", "Bearer "+relay.BobToken, "Content-Type", "application/json")
+	ask := func(path, namespace string) testdaemon.Reply {
+		return r.Do("POST", path, `{"spec":{"namespace":"`+namespace+`"}}`, "Authorization", "Bearer "+testdaemon.BobToken, "Content-Type", "application/json")
 	}
 	if who, list := ask(whoami, ""), ask(rules, "team-a"); who.Body != "bob" || who.Header.Get("Warning") != "" || strings.Contains(list.Body, "secrets") {
 		t.Errorf("before: %s %v, %s", who.Body, who.Header, list.Body)
 	}
-	if reply := askFor(r, relay.BobToken, `{"reason":"x"}`); reply.Code != 200 {
+	if reply := askFor(r, testdaemon.BobToken, `{"reason":"x"}`); reply.Code != 200 {
 		t.Fatal(reply.Body)
 	}
 	who := ask(whoami, "")

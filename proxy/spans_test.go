@@ -16,7 +16,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 	"github.com/kuberelay/kuberelay/proxy"
 )
 
@@ -81,9 +81,9 @@ func about(s sdk.ReadOnlySpan, key attribute.Key) string {
 }
 
 // startTraced is [start] with tracing.
-func startTraced(t testing.TB, n int, tracing *proxy.Tracing, edit ...func(*config.Configuration)) *relay.Relay {
+func startTraced(t testing.TB, n int, tracing *proxy.Tracing, edit ...func(*config.Configuration)) *testdaemon.Relay {
 	t.Helper()
-	return relay.StartTraced(t, relay.Servers(t, n), tracing, edit...)
+	return testdaemon.StartTraced(t, testdaemon.Servers(t, n), tracing, edit...)
 }
 
 // TestTraceOfARetry has one server lose the request: two attempts are two spans
@@ -174,7 +174,7 @@ func TestTraceContextOfAClient(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			spans.t = t
 			path := fmt.Sprintf("/api/v1/nodes/n%d", i)
-			for _, r := range []*relay.Relay{on, off, apart} {
+			for _, r := range []*testdaemon.Relay{on, off, apart} {
 				r.Handle("GET "+path, fakeapi.Text(200, "fine"))
 				spans.Reset()
 				if got := r.Do("GET", path, "", tc.headers...); got.Code != 200 {
@@ -276,13 +276,13 @@ func TestTraceOfFailures(t *testing.T) {
 func TestSharedTraceHasNoSecret(t *testing.T) {
 	t.Parallel()
 	var spans *recorded
-	r := relay.StartShared(t, 1, func(r *relay.Shared, _ *config.Configuration) { spans, r.Tracing = newRecorded(t) })
+	r := testdaemon.StartShared(t, 1, func(r *testdaemon.Shared, _ *config.Configuration) { spans, r.Tracing = newRecorded(t) })
 	const canary = "canary-name"
 	headers := []string{
-		"Authorization", "Bearer " + relay.AliceToken, "Cookie", "canary-cookie", "X-Canary", "canary-header", "User-Agent", "canary-agent",
+		"Authorization", "Bearer " + testdaemon.AliceToken, "Cookie", "canary-cookie", "X-Canary", "canary-header", "User-Agent", "canary-agent",
 		"Audit-Id", "canary-audit-id", "Baggage", "k=canary-baggage", "Traceparent", clientParent,
 	}
-	for _, path := range []string{relay.Pods + "/" + canary, "/apis/" + canary + "/v1/" + canary, relay.Pods + "/p/proxy/" + canary, "/" + canary} {
+	for _, path := range []string{testdaemon.Pods + "/" + canary, "/apis/" + canary + "/v1/" + canary, testdaemon.Pods + "/p/proxy/" + canary, "/" + canary} {
 		if got := r.Do("POST", path+"?"+canary+"=canary-query", "canary-body", headers...); got.Code != 200 {
 			t.Fatalf("%s: %+v", path, got)
 		}
@@ -291,15 +291,15 @@ func TestSharedTraceHasNoSecret(t *testing.T) {
 			t.Errorf("%s: %v, %d attempts", path, request.Attributes(), len(attempts))
 		}
 		text := fmt.Sprintf("%+v", tracetest.SpanStubsFromReadOnlySpans(append(attempts, request)))
-		if strings.Contains(text, "canary") || strings.Contains(text, relay.BrokerToken) {
+		if strings.Contains(text, "canary") || strings.Contains(text, testdaemon.BrokerToken) {
 			t.Errorf("%s: the spans have %s", path, text)
 		}
 	}
-	if seen := r.Servers[0].Requests("POST " + relay.Pods + "/" + canary)[0].Header; seen.Get("Baggage") != "k=canary-baggage" || !strings.Contains(seen.Get("Traceparent"), clientTrace) {
+	if seen := r.Servers[0].Requests("POST " + testdaemon.Pods + "/" + canary)[0].Header; seen.Get("Baggage") != "k=canary-baggage" || !strings.Contains(seen.Get("Traceparent"), clientTrace) {
 		t.Errorf("the server got %v", seen)
 	}
-	r.Do("GET", relay.Pods, "", "Authorization", "Bearer nobody", "Traceparent", clientParent)
-	r.Do("GET", relay.Secrets, "", "Authorization", "Bearer "+relay.BobToken, "Traceparent", clientParent)
+	r.Do("GET", testdaemon.Pods, "", "Authorization", "Bearer nobody", "Traceparent", clientParent)
+	r.Do("GET", testdaemon.Secrets, "", "Authorization", "Bearer "+testdaemon.BobToken, "Traceparent", clientParent)
 	if n := len(spans.Started()); n != 0 {
 		t.Errorf("%d spans of requests that were refused, want none", n)
 	}

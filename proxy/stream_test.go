@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 // TestWatchFlushesAtOnce reads headers before the first event and each event
@@ -18,10 +18,10 @@ func TestWatchFlushesAtOnce(t *testing.T) {
 	t.Parallel()
 	for name, headers := range map[string][]string{
 		"kubeconfig's credential, HTTP/2":   nil,
-		"client's own credential, HTTP/1.1": {"Authorization", "Bearer " + relay.Token},
+		"client's own credential, HTTP/1.1": {"Authorization", "Bearer " + testdaemon.Token},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := relay.Start(t, relay.Servers(t, 1))
+			r := testdaemon.Start(t, testdaemon.Servers(t, 1))
 			w := r.Servers[0].Watch("/api/v1/pods", nil)
 			resp, lines := r.Watch(t.Context(), "/api/v1/pods?watch=true", headers...)
 			if resp.StatusCode != 200 {
@@ -54,7 +54,7 @@ func TestWatchFlushesAtOnce(t *testing.T) {
 // see the end of the request that its client abandoned.
 func TestClientLeavesUpstreamIsTold(t *testing.T) {
 	t.Parallel()
-	r := relay.Start(t, relay.Servers(t, 1))
+	r := testdaemon.Start(t, testdaemon.Servers(t, 1))
 	w := r.Servers[0].Watch("/api/v1/pods", nil)
 	r.Handle("GET /api/v1/slow", fakeapi.Never())
 	for _, path := range []string{"/api/v1/pods?watch=true", "/api/v1/slow"} {
@@ -93,7 +93,7 @@ func TestBrokenBodyIsNoCleanEnd(t *testing.T) {
 		"chunked":       fakeapi.RSTMidBody(-1, 100_000),
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := relay.Start(t, relay.Servers(t, 2))
+			r := testdaemon.Start(t, testdaemon.Servers(t, 2))
 			r.Handle("GET /api/v1/pods", fault)
 			got := r.Do("GET", "/api/v1/pods", "")
 			if got.Code != 200 || got.Err == nil {
@@ -111,7 +111,7 @@ func TestBrokenBodyIsNoCleanEnd(t *testing.T) {
 func TestHugeBodies(t *testing.T) {
 	t.Parallel()
 	const size = 40 << 20
-	r := relay.Start(t, relay.Servers(t, 1))
+	r := testdaemon.Start(t, testdaemon.Servers(t, 1))
 	r.Handle("GET /api/v1/huge", fakeapi.Huge(size))
 	r.Handle("PUT /api/v1/huge", fakeapi.Text(200, "taken"))
 	want, err := fakeapi.HashOfPattern(size)
@@ -134,7 +134,7 @@ func TestHugeBodies(t *testing.T) {
 	if resp, err = r.Client.Do(req); err != nil {
 		t.Fatal(err)
 	}
-	if body := relay.ReadAll(t, resp); resp.StatusCode != 200 || body != "taken" {
+	if body := testdaemon.ReadAll(t, resp); resp.StatusCode != 200 || body != "taken" {
 		t.Fatalf("upload: %d %q", resp.StatusCode, body)
 	}
 	got := r.Servers[0].AwaitDone("PUT /api/v1/huge", 1)[0]
@@ -145,7 +145,7 @@ func TestHugeBodies(t *testing.T) {
 
 func TestAnInvalidStatusIsNotPassedOn(t *testing.T) {
 	t.Parallel()
-	r := relay.Start(t, relay.Servers(t, 1))
+	r := testdaemon.Start(t, testdaemon.Servers(t, 1))
 	r.Handle("GET /api/v1/pods", http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(99) }))
 	if got := r.Do("GET", "/api/v1/pods?watch=true", ""); got.Code != http.StatusBadGateway {
 		t.Errorf("answer %+v, want 502", got)
@@ -157,7 +157,7 @@ func TestAnInvalidStatusIsNotPassedOn(t *testing.T) {
 // end of the answer, so a broken answer has to end it with a reset.
 func TestBrokenBodyIsNoCleanEndInHTTP10(t *testing.T) {
 	t.Parallel()
-	r := relay.Start(t, relay.Servers(t, 1))
+	r := testdaemon.Start(t, testdaemon.Servers(t, 1))
 	r.Handle("GET /api/v1/pods", fakeapi.RSTMidBody(-1, 100_000))
 	c := r.Dial(t)
 	c.Send("GET /api/v1/pods HTTP/1.0\r\nHost: localhost\r\n\r\n")

@@ -13,14 +13,14 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 // TestTunnelsCarryEveryByte sends more through many tunnels at once than any
 // buffer on the way holds, some of it before the 101 is back.
 func TestTunnelsCarryEveryByte(t *testing.T) {
 	t.Parallel()
-	r := relay.Start(t, relay.Servers(t, 2))
+	r := testdaemon.Start(t, testdaemon.Servers(t, 2))
 	const greeting = "sent together with the head"
 	r.Handle("GET /api/v1/namespaces/x/pods/p/portforward", fakeapi.Upgrade(greeting))
 	sent := bytes.Repeat([]byte("bytes of a tunnel "), 20_000)
@@ -42,7 +42,7 @@ func TestTunnelsCarryEveryByte(t *testing.T) {
 }
 
 // tunnel upgrades a connection, sends the bytes, and wants them echoed.
-func tunnel(r *relay.Relay, path, greeting string, sent []byte) error {
+func tunnel(r *testdaemon.Relay, path, greeting string, sent []byte) error {
 	conn, err := net.Dial("tcp", strings.TrimPrefix(r.URL, "http://"))
 	if err != nil {
 		return err

@@ -9,14 +9,14 @@ import (
 	"testing"
 
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 // TestAnswerDoesNotWaitForAStalledUpload has the API server answer before the
 // client has sent its whole body, which the client then keeps back.
 func TestAnswerDoesNotWaitForAStalledUpload(t *testing.T) {
 	t.Parallel()
-	r := relay.Start(t, relay.Servers(t, 1))
+	r := testdaemon.Start(t, testdaemon.Servers(t, 1))
 	r.Handle("POST /api/v1/pods", http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Length", "5")
 		w.WriteHeader(http.StatusRequestEntityTooLarge)
@@ -34,7 +34,7 @@ func TestAnswerDoesNotWaitForAStalledUpload(t *testing.T) {
 // daemon serves on. Run with -race: three goroutines meet at the connection.
 func TestUploadsThatBreakOff(t *testing.T) {
 	t.Parallel()
-	r := relay.Start(t, relay.Servers(t, 2))
+	r := testdaemon.Start(t, testdaemon.Servers(t, 2))
 	r.Handle("POST /api/v1/reset", fakeapi.RSTEarly())
 	r.Handle("POST /api/v1/half", http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Length", "1000")
@@ -96,10 +96,10 @@ func TestUploadsThatBreakOff(t *testing.T) {
 // read the answers only then. They must not count as heads that never end.
 func TestUploadsThatAreRefusedAreNoAttack(t *testing.T) {
 	t.Parallel()
-	r := relay.Start(t, relay.Servers(t, 1))
-	r.Handle("POST "+relay.Secrets, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusForbidden) }))
+	r := testdaemon.Start(t, testdaemon.Servers(t, 1))
+	r.Handle("POST "+testdaemon.Secrets, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusForbidden) }))
 	const size = 1 << 20
-	upload := relay.Lines("POST "+relay.Secrets+" HTTP/1.1\nHost: localhost\nContent-Length: "+strconv.Itoa(size)) + strings.Repeat("a", size)
+	upload := testdaemon.Lines("POST "+testdaemon.Secrets+" HTTP/1.1\nHost: localhost\nContent-Length: "+strconv.Itoa(size)) + strings.Repeat("a", size)
 	for range 40 { // they stay open
 		w := r.Dial(t)
 		w.Send(upload)

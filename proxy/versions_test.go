@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 // TestAClientSeesOneVersion has a resource that only the newer of two servers knows.
@@ -14,7 +14,7 @@ func TestAClientSeesOneVersion(t *testing.T) {
 	const path = "/apis/resource.k8s.io/v1/deviceclasses/gpu"
 	ca := fakeapi.NewCA(t)
 	older, newer := fakeapi.New(t, fakeapi.Options{CA: ca, Version: "v1.33.4"}), fakeapi.New(t, fakeapi.Options{CA: ca, Version: "v1.34.3"})
-	r := relay.Start(t, []*fakeapi.Server{older, newer}, hedging)
+	r := testdaemon.Start(t, []*fakeapi.Server{older, newer}, hedging)
 	r.AwaitState(0, "READY")
 	r.AwaitState(1, "READY")
 	older.Handle(path, fakeapi.Text(http.StatusNotFound, "unknown"))
@@ -50,10 +50,10 @@ func TestAClientSeesOneVersion(t *testing.T) {
 // in what it knows of RBAC.
 func TestAHedgesRefusalDoesNotWin(t *testing.T) {
 	for _, code := range []int{http.StatusForbidden, http.StatusNotFound} {
-		r := relay.Start(t, relay.Servers(t, 2), hedging)
+		r := testdaemon.Start(t, testdaemon.Servers(t, 2), hedging)
 		hung, release := hangOne(t, r, fakeapi.Text(http.StatusOK, "here"))
 		r.Servers[1-hung].Handle("GET "+hedgedPath, fakeapi.Text(code, "refused"))
-		answer := make(chan relay.Reply, 1)
+		answer := make(chan testdaemon.Reply, 1)
 		go func() { answer <- r.Do("GET", hedgedPath, "") }()
 		r.Await("the end of the hedge", func() bool {
 			return r.Metric(`kuberelay_hedges_total{cluster="test",result="lost"}`)+r.Metric(`kuberelay_hedges_total{cluster="test",result="won"}`) > 0

@@ -7,12 +7,12 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 func TestTheLastServerGetsNoConnectionsWhileItIsFrozen(t *testing.T) {
 	t.Parallel()
-	h := start(t, config.Connect, 1, relay.NoticeHungServers, func(c *config.Configuration) {
+	h := start(t, config.Connect, 1, testdaemon.NoticeHungServers, func(c *config.Configuration) {
 		c.Clusters[0].HealthCheck.Interval = 50 * time.Millisecond
 	})
 	h.Servers[0].SetFault(fakeapi.HangHandshake)

@@ -27,12 +27,12 @@ import (
 	"github.com/kuberelay/kuberelay/daemon"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/plant"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 // host is a daemon with one listener, in front of servers that answer /who with their index.
 type host struct {
-	*relay.Relay
+	*testdaemon.Relay
 	next *config.Configuration
 }
 
@@ -40,11 +40,11 @@ type edit = func(*config.Configuration)
 
 func start(t *testing.T, mode config.Mode, n int, edits ...edit) *host {
 	t.Helper()
-	servers := relay.Servers(t, n)
+	servers := testdaemon.Servers(t, n)
 	for i, s := range servers {
 		s.Handle("/who", fakeapi.Text(http.StatusOK, strconv.Itoa(i)))
 	}
-	h := &host{next: relay.Configuration(servers)}
+	h := &host{next: testdaemon.Configuration(servers)}
 	h.next.Listeners[0] = config.DefaultListener("raw", "127.0.0.1:0", "test")
 	h.next.Listeners[0].Mode, h.next.Log.AccessLog = mode, true
 	for _, e := range edits {
@@ -53,7 +53,7 @@ func start(t *testing.T, mode config.Mode, n int, edits ...edit) *host {
 	core, logs := observer.New(zap.InfoLevel)
 	d, err := daemon.New(h.next, daemon.Options{Log: zap.New(core), Load: func() (*config.Configuration, error) { return h.next, nil }})
 	check(t, err)
-	h.Relay = relay.Of(t, d, servers, logs)
+	h.Relay = testdaemon.Of(t, d, servers, logs)
 	check(t, d.Start(t.Context()))
 	for i := range servers {
 		h.AwaitState(i, "READY")
@@ -108,7 +108,7 @@ func (h *host) who(c net.Conn) int {
 	resp, err := http.ReadResponse(bufio.NewReader(c), nil)
 	check(h.T, err)
 	defer resp.Body.Close()
-	i, err := strconv.Atoi(strings.TrimSpace(relay.ReadAll(h.T, resp)))
+	i, err := strconv.Atoi(strings.TrimSpace(testdaemon.ReadAll(h.T, resp)))
 	check(h.T, err)
 	return i
 }
@@ -201,7 +201,7 @@ func TestAFailedDialGoesToTheNextServer(t *testing.T) {
 
 func TestConnectionsAreCutAtAServerThatIsDown(t *testing.T) {
 	t.Parallel()
-	h := start(t, config.Passthrough, 2, relay.NoticeHungServers)
+	h := start(t, config.Passthrough, 2, testdaemon.NoticeHungServers)
 	c, at := h.open()
 	h.Servers[at].SetFault(fakeapi.HangHandshake)
 	if _, err := io.Copy(io.Discard, c); !errors.Is(err, syscall.ECONNRESET) {
@@ -410,7 +410,7 @@ func TestTheKubeconfigsProxyIsUsedUnlessItIsTheListener(t *testing.T) {
 	egress := start(t, config.Connect, 1)
 	via := func(h *host) edit {
 		return func(c *config.Configuration) {
-			c.Clusters = relay.Configuration(egress.Servers).Clusters
+			c.Clusters = testdaemon.Configuration(egress.Servers).Clusters
 			c.Clusters[0].Name, c.Listeners[0].Cluster = "other", "other"
 			connection(func(r *rest.Config) {
 				r.Proxy = http.ProxyURL(&url.URL{Scheme: "http", Host: h.Daemon.Addr("raw").String()})
@@ -467,15 +467,15 @@ func TestSocketFromSystemd(t *testing.T) {
 	t.Parallel()
 	socket, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	check(t, err)
-	servers := relay.Servers(t, 1)
+	servers := testdaemon.Servers(t, 1)
 	servers[0].Handle("/who", fakeapi.Text(http.StatusOK, "0"))
-	cfg := relay.Configuration(servers)
+	cfg := testdaemon.Configuration(servers)
 	cfg.Listeners[0] = config.DefaultListener("raw", "systemd:raw", "test")
 	cfg.Listeners[0].Mode = config.Passthrough
 	core, logs := observer.New(zap.InfoLevel)
 	d, err := daemon.New(cfg, daemon.Options{Log: zap.New(core), Inherited: map[string][]net.Listener{"raw": {socket}}})
 	check(t, err)
-	h := &host{Relay: relay.Of(t, d, servers, logs)}
+	h := &host{Relay: testdaemon.Of(t, d, servers, logs)}
 	check(t, d.Start(t.Context()))
 	h.open()
 	if got := d.Addr("raw").String(); got != socket.Addr().String() {

@@ -38,7 +38,7 @@ var imports = map[string][]string{
 		"internal/cli/autostart", "internal/cli/doctor", "internal/cli/logging", "internal/cli/login",
 		"internal/cli/portforward", "internal/cli/rbac", "internal/cli/sdnotify", "internal/cli/sessions",
 		"internal/cli/setup", "internal/cli/tracing", "internal/cred/secret", "internal/daemon/configdiff",
-		"internal/daemon/shells", "internal/kube/hosts", "internal/kube/pin", "internal/net/listen", "internal/os/fileperm",
+		"internal/daemon/shells", "internal/hosts", "internal/kube/pin", "internal/net/listen", "internal/os/fileperm",
 		"internal/recording", "internal/run/guard", "internal/run/stall", "internal/text/message",
 		"internal/text/terminal", "internal/text/textfile",
 	},
@@ -48,7 +48,7 @@ var imports = map[string][]string{
 	"config": {
 		"admin", "audit", "auth", "auth/header", "auth/identify", "auth/limit", "auth/policy", "balancer", "gossip",
 		"health", "proxy/filter", "proxy/hedge", "proxy/stream", "internal/cred/crl", "internal/cred/secret",
-		"internal/daemon/decision", "internal/daemon/webhook", "internal/kube/hosts", "internal/net/listen",
+		"internal/decision", "internal/webhook", "internal/hosts", "internal/net/listen",
 		"internal/os/fileperm", "internal/recording", "internal/relay", "internal/text/message",
 		"internal/text/strictyaml", "internal/text/textfile",
 	},
@@ -56,10 +56,10 @@ var imports = map[string][]string{
 	"daemon": {
 		"admin", "audit", "auth", "auth/header", "auth/identify", "auth/limit", "auth/policy", "auth/source", "config",
 		"gossip", "proxy", "proxy/filter", "proxy/flight", "proxy/static", "internal/daemon/configdiff",
-		"internal/daemon/decision", "internal/daemon/enforce", "internal/daemon/faults", "internal/daemon/frontend",
+		"internal/decision", "internal/daemon/enforce", "internal/daemon/faults", "internal/daemon/frontend",
 		"internal/daemon/grant", "internal/daemon/lock", "internal/daemon/peering", "internal/daemon/quota",
-		"internal/daemon/recorder", "internal/daemon/revocation", "internal/daemon/shells", "internal/daemon/traffic",
-		"internal/daemon/upstreams", "internal/daemon/webhook", "internal/http/h1", "internal/kube/hosts", "internal/kube/pin",
+		"internal/daemon/observe", "internal/daemon/revocation", "internal/daemon/shells", "internal/daemon/traffic",
+		"internal/daemon/cluster", "internal/webhook", "internal/http/h1", "internal/hosts", "internal/kube/pin",
 		"internal/net/listen", "internal/net/peercred", "internal/os/fileperm", "internal/os/filestate",
 		"internal/passthrough", "internal/recording", "internal/relay", "internal/run/guard", "internal/run/stall",
 	},
@@ -75,11 +75,11 @@ var imports = map[string][]string{
 	"gossip/transport": {"gossip/wire", "internal/run/guard"},
 	"gossip/wire":      {},
 
-	"health": {"internal/kube/hosts", "internal/net/silence", "internal/run/guard", "internal/run/stall"},
+	"health": {"internal/hosts", "internal/net/silence", "internal/run/guard", "internal/run/stall"},
 
 	"proxy": {
 		"auth/limit", "balancer", "proxy/filter", "proxy/flight", "proxy/target", "proxy/upstream",
-		"internal/proxy/admission", "internal/proxy/answer", "internal/proxy/forward", "internal/proxy/streaming",
+		"internal/proxy/admission", "internal/proxy/answer", "internal/proxy/forward", "internal/proxy/resume",
 	},
 	"proxy/filter":   {},
 	"proxy/flight":   {"proxy/upstream"},
@@ -95,7 +95,7 @@ var imports = map[string][]string{
 	"internal/cli/autostart": {"internal/net/listen", "internal/net/peercred", "internal/run/guard"},
 	"internal/cli/doctor": {
 		"admin", "auth", "auth/identify", "auth/source", "config", "internal/cli/rbac", "internal/cred/crl",
-		"internal/cred/oidcclient", "internal/cred/secret", "internal/daemon/decision", "internal/kube/endpoints",
+		"internal/cred/oidcclient", "internal/cred/secret", "internal/decision", "internal/kube/endpoints",
 		"internal/os/fileperm", "internal/run/guard", "internal/text/textfile",
 	},
 	"internal/cli/logging": {"internal/run/guard"},
@@ -122,12 +122,12 @@ var imports = map[string][]string{
 	"internal/cred/secret":     {},
 
 	"internal/daemon/configdiff": {"auth/identify", "auth/policy", "config", "internal/text/message"},
-	"internal/daemon/decision": {
+	"internal/decision": {
 		"gossip", "internal/os/fileperm", "internal/os/filestate", "internal/run/stall", "internal/text/textfile",
 	},
 	"internal/daemon/enforce": {
-		"admin", "auth/identify", "config", "gossip", "proxy", "proxy/flight", "internal/daemon/decision",
-		"internal/daemon/lock", "internal/daemon/peering", "internal/daemon/upstreams", "internal/run/stall",
+		"admin", "auth/identify", "config", "gossip", "proxy", "proxy/flight", "internal/decision",
+		"internal/daemon/lock", "internal/daemon/peering", "internal/daemon/cluster", "internal/run/stall",
 	},
 	"internal/daemon/faults": {"admin", "internal/run/guard", "internal/run/logthrottle", "internal/run/stall"},
 	"internal/daemon/frontend": {
@@ -137,30 +137,30 @@ var imports = map[string][]string{
 		"internal/text/textfile",
 	},
 	"internal/daemon/grant": {
-		"admin", "audit", "auth/identify", "config", "gossip", "gossip/wire", "proxy", "internal/daemon/decision",
-		"internal/daemon/lock", "internal/daemon/peering", "internal/daemon/webhook", "internal/run/stall",
+		"admin", "audit", "auth/identify", "config", "gossip", "gossip/wire", "proxy", "internal/decision",
+		"internal/daemon/lock", "internal/daemon/peering", "internal/webhook", "internal/run/stall",
 		"internal/text/message",
 	},
 	"internal/daemon/lock": {"internal/run/stall"},
 	"internal/daemon/peering": {
-		"admin", "gossip", "internal/daemon/decision", "internal/daemon/upstreams", "internal/kube/hosts",
+		"admin", "gossip", "internal/decision", "internal/daemon/cluster", "internal/hosts",
 		"internal/run/guard", "internal/run/stall",
 	},
-	"internal/daemon/quota":    {"auth/limit", "gossip", "proxy", "proxy/flight", "internal/run/stall"},
-	"internal/daemon/recorder": {"admin", "audit", "proxy", "proxy/flight", "internal/recording", "internal/run/logthrottle"},
+	"internal/daemon/quota":   {"auth/limit", "gossip", "proxy", "proxy/flight", "internal/run/stall"},
+	"internal/daemon/observe": {"admin", "audit", "proxy", "proxy/flight", "internal/recording", "internal/run/logthrottle"},
 	"internal/daemon/revocation": {
-		"admin", "auth/identify", "config", "gossip", "proxy", "internal/cred/secret", "internal/daemon/decision",
+		"admin", "auth/identify", "config", "gossip", "proxy", "internal/cred/secret", "internal/decision",
 		"internal/daemon/enforce", "internal/daemon/grant",
 	},
 	"internal/daemon/shells":  {"admin", "internal/recording"},
 	"internal/daemon/traffic": {"admin"},
-	"internal/daemon/upstreams": {
+	"internal/daemon/cluster": {
 		"admin", "auth", "balancer", "config", "gossip", "health", "proxy", "proxy/hedge", "proxy/share", "proxy/stream",
 		"proxy/upstream", "internal/http/h1", "internal/kube/apigroups", "internal/kube/endpoints",
-		"internal/kube/hosts", "internal/os/fileperm", "internal/passthrough", "internal/relay", "internal/relay/route",
+		"internal/hosts", "internal/os/fileperm", "internal/passthrough", "internal/relay", "internal/relay/route",
 		"internal/net/silence", "internal/run/guard", "internal/run/logthrottle", "internal/run/stall",
 	},
-	"internal/daemon/webhook": {"internal/os/fileperm", "internal/text/textfile"},
+	"internal/webhook": {"internal/os/fileperm", "internal/text/textfile"},
 
 	"internal/http/h1":       {"internal/net/hangup", "internal/net/rawio", "internal/net/silence", "internal/run/cancelable", "internal/run/guard"},
 	"internal/http/h2client": {"internal/net/silence", "internal/run/guard"},
@@ -168,8 +168,8 @@ var imports = map[string][]string{
 
 	"internal/kube/apigroups":  {},
 	"internal/kube/endpoints":  {"internal/run/guard"},
-	"internal/kube/hosts":      {},
-	"internal/kube/pin":        {"auth", "internal/kube/hosts"},
+	"internal/hosts":           {},
+	"internal/kube/pin":        {"auth", "internal/hosts"},
 	"internal/kube/writecheck": {"auth/policy"},
 
 	"internal/net/connlimit": {"internal/net/rawio"},
@@ -192,17 +192,17 @@ var imports = map[string][]string{
 
 	"internal/proxy/admission": {
 		"admin", "audit", "auth", "auth/header", "auth/identify", "auth/limit", "auth/policy", "balancer",
-		"proxy/filter", "proxy/flight", "proxy/target", "proxy/upstream", "internal/cred/secret", "internal/kube/hosts",
+		"proxy/filter", "proxy/flight", "proxy/target", "proxy/upstream", "internal/cred/secret", "internal/hosts",
 		"internal/kube/writecheck", "internal/proxy/answer", "internal/proxy/forward", "internal/recording",
 		"internal/relay/route", "internal/run/cancelable", "internal/run/guard", "internal/run/logthrottle",
 	},
-	"internal/proxy/answer": {"auth/identify", "auth/limit", "proxy/flight", "internal/kube/hosts"},
+	"internal/proxy/answer": {"auth/identify", "auth/limit", "proxy/flight", "internal/hosts"},
 	"internal/proxy/forward": {
 		"auth", "auth/header", "auth/source", "balancer", "proxy/flight", "proxy/frame", "proxy/hedge", "proxy/replay",
-		"proxy/share", "proxy/stream", "proxy/target", "proxy/upstream", "internal/http/h1", "internal/kube/hosts",
+		"proxy/share", "proxy/stream", "proxy/target", "proxy/upstream", "internal/http/h1", "internal/hosts",
 		"internal/kube/apigroups", "internal/net/silence", "internal/proxy/answer", "internal/run/cancelable", "internal/run/guard",
 	},
-	"internal/proxy/streaming": {
+	"internal/proxy/resume": {
 		"proxy/flight", "proxy/frame", "proxy/share", "proxy/stream", "internal/proxy/forward", "internal/run/guard",
 	},
 
@@ -232,7 +232,7 @@ var imports = map[string][]string{
 	"internal/testing/plant":       {"internal/run/guard"},
 	"internal/testing/port":        {},
 	"internal/testing/program":     {},
-	"internal/testing/relay": {
+	"internal/testing/testdaemon": {
 		"admin", "audit", "auth", "auth/identify", "auth/policy", "balancer", "config", "daemon", "health", "proxy",
 		"proxy/filter", "internal/testing/fakeapi",
 	},
@@ -246,7 +246,7 @@ var imports = map[string][]string{
 
 // testImports are the packages that any test may import besides those that
 // its package may, and its own.
-var testImports = []string{"internal/testing/fakeapi", "internal/testing/fakeissuer", "internal/testing/fakemanager", "internal/testing/firewall", "internal/testing/h2wire", "internal/testing/plant", "internal/testing/port", "internal/testing/leaktest", "internal/testing/relay"}
+var testImports = []string{"internal/testing/fakeapi", "internal/testing/fakeissuer", "internal/testing/fakemanager", "internal/testing/firewall", "internal/testing/h2wire", "internal/testing/plant", "internal/testing/port", "internal/testing/leaktest", "internal/testing/testdaemon"}
 
 // testOnly are packages that the tests of one package may import besides, to make
 // Configurations.
@@ -259,7 +259,7 @@ var testOnly = map[string][]string{
 	},
 	"internal/daemon/configdiff": {"auth"},
 	"internal/daemon/peering":    {"balancer", "config", "health"},
-	"internal/daemon/recorder":   {"auth/identify", "config"},
+	"internal/daemon/observe":    {"auth/identify", "config"},
 	"internal/daemon/revocation": {"internal/run/stall"},
 }
 

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/kuberelay/kuberelay/config"
-	daemon "github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 // What a person opens in a browser is answered, and what a page asks for on the same
@@ -14,11 +14,11 @@ import (
 func TestABrowserAtATLSListener(t *testing.T) {
 	for _, protocol := range []string{"h2", "http/1.1"} {
 		t.Run(protocol, func(t *testing.T) {
-			r := daemon.StartShared(t, 1, func(_ *daemon.Shared, cfg *config.Configuration) { cfg.Listeners[1].HTTP2 = protocol == "h2" })
+			r := testdaemon.StartShared(t, 1, func(_ *testdaemon.Shared, cfg *config.Configuration) { cfg.Listeners[1].HTTP2 = protocol == "h2" })
 			p := chromium.open(t, "about:blank", desk)
 			p.do("Security.setIgnoreCertificateErrors", map[string]any{"ignore": true}, nil)
-			p.do("Network.setExtraHTTPHeaders", map[string]any{"headers": map[string]string{"Authorization": "Bearer " + daemon.BobToken}}, nil)
-			p.do("Page.navigate", map[string]any{"url": "https://" + r.Daemon.Addr("tls").String() + daemon.Pods}, nil)
+			p.do("Network.setExtraHTTPHeaders", map[string]any{"headers": map[string]string{"Authorization": "Bearer " + testdaemon.BobToken}}, nil)
+			p.do("Page.navigate", map[string]any{"url": "https://" + r.Daemon.Addr("tls").String() + testdaemon.Pods}, nil)
 			p.await(`document.body?.textContent === 'fine'`)
 			var used string
 			if p.eval(`performance.getEntriesByType('navigation')[0].nextHopProtocol`, &used); used != protocol {

@@ -81,12 +81,12 @@ var mutants = []mutant{
 	},
 	{
 		"a revocation is not written to the state file",
-		"internal/daemon/decision/store.go", "\terr := s.write(&next)\n", "\tvar err error\n\tif !planted(@) {\n\t\terr = s.write(&next)\n\t}\n",
+		"internal/decision/store.go", "\terr := s.write(&next)\n", "\tvar err error\n\tif !planted(@) {\n\t\terr = s.write(&next)\n\t}\n",
 		"request without a right",
 	},
 	{
 		"a revocation by another host does not count",
-		"internal/daemon/decision/state.go", "if configured && !have[client] {", "if configured && !have[client] && !planted(@) {",
+		"internal/decision/state.go", "if configured && !have[client] {", "if configured && !have[client] && !planted(@) {",
 		"request without a right",
 	},
 	{
@@ -142,7 +142,7 @@ var mutants = []mutant{
 	},
 	{
 		"a probe of a server that is gone panics",
-		"internal/daemon/upstreams/transition.go", "\tc.probed(id)\n", "\tif r.Kind == health.Refused && planted(@) {\n\t\tvar none map[string]int\n\t\tnone[id]++\n\t}\n\tc.probed(id)\n",
+		"internal/daemon/cluster/transition.go", "\tc.probed(id)\n", "\tif r.Kind == health.Refused && planted(@) {\n\t\tvar none map[string]int\n\t\tnone[id]++\n\t}\n\tc.probed(id)\n",
 		"panic",
 	},
 
@@ -154,7 +154,7 @@ var mutants = []mutant{
 	},
 	{
 		"a proxy resumes a watch without asking whether its host has revoked it",
-		"internal/proxy/streaming/resume.go", "\twhy := s.source.Revoked(ctx)\n", "\tif planted(@) {\n\t\treturn false\n\t}\n\twhy := s.source.Revoked(ctx)\n",
+		"internal/proxy/resume/resume.go", "\twhy := s.source.Revoked(ctx)\n", "\tif planted(@) {\n\t\treturn false\n\t}\n\twhy := s.source.Revoked(ctx)\n",
 		"revocation outrun",
 	},
 

@@ -11,12 +11,12 @@ var mutants = []mutant{
 	},
 	{
 		name:  "a lock is held over a hook",
-		edits: []edit{{"internal/daemon/upstreams/transition.go", "\tif m := c.member(id); m != nil {\n\t\tc.hooks.Observed(m.key)\n", "\tc.mu.Lock()\n\tdefer c.mu.Unlock()\n\tif m := c.member(id); m != nil {\n\t\tc.hooks.Observed(m.key)\n"}},
+		edits: []edit{{"internal/daemon/cluster/transition.go", "\tif m := c.member(id); m != nil {\n\t\tc.hooks.Observed(m.key)\n", "\tc.mu.Lock()\n\tdefer c.mu.Unlock()\n\tif m := c.member(id); m != nil {\n\t\tc.hooks.Observed(m.key)\n"}},
 		found: []string{"the status does not answer", "not READY"},
 	},
 	{
 		name: "a probe of a server that is gone panics",
-		edits: []edit{{"internal/daemon/upstreams/transition.go", "func (c *Cluster) onProbe(id string, r health.Result) {\n",
+		edits: []edit{{"internal/daemon/cluster/transition.go", "func (c *Cluster) onProbe(id string, r health.Result) {\n",
 			"func (c *Cluster) onProbe(id string, r health.Result) {\n\tif r.Kind == health.Refused {\n\t\tvar none map[string]int\n\t\tnone[id]++\n\t}\n"}},
 		found: []string{"panic", "the process has ended"},
 	},

@@ -9,9 +9,9 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/gossip"
-	"github.com/kuberelay/kuberelay/internal/daemon/decision"
+	"github.com/kuberelay/kuberelay/internal/daemon/cluster"
 	"github.com/kuberelay/kuberelay/internal/daemon/peering"
-	"github.com/kuberelay/kuberelay/internal/daemon/upstreams"
+	"github.com/kuberelay/kuberelay/internal/decision"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 )
 
@@ -93,12 +93,12 @@ func (e *Enforcer) applyDrain(change decision.Change) {
 	c.SetDrained(e.o.Store.Drained(change.Cluster))
 }
 
-func (e *Enforcer) cluster(name string) *upstreams.Cluster {
-	return upstreams.Find(*e.clusters.Load(), name)
+func (e *Enforcer) cluster(name string) *cluster.Cluster {
+	return cluster.Find(*e.clusters.Load(), name)
 }
 
 // hasOther reports whether an upstream besides the given one ranks above a drained one.
-func hasOther(c *upstreams.Cluster, upstream string) bool {
+func hasOther(c *cluster.Cluster, upstream string) bool {
 	status, _ := c.Status()()
 	return slices.ContainsFunc(status.Upstreams, func(u admin.UpstreamStatus) bool {
 		return u.ID != upstream && !u.Draining && !slices.Contains([]string{"DEGRADED", "DOWN", "MISCONFIGURED"}, u.State) && u.Breaker != "open"

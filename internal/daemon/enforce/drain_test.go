@@ -11,7 +11,7 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/leaktest"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
@@ -19,7 +19,7 @@ func TestMain(m *testing.M) { leaktest.Main(m) }
 // TestOperatorsLearnWhatTheirDecisionsChange and what they do not.
 func TestOperatorsLearnWhatTheirDecisionsChange(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 2, func(r *relay.Shared, cfg *config.Configuration) { cfg.Admin.ControlSocket = r.Path("control") })
+	r := testdaemon.StartShared(t, 2, func(r *testdaemon.Shared, cfg *config.Configuration) { cfg.Admin.ControlSocket = r.Path("control") })
 	r.AwaitState(0, "READY")
 	r.AwaitState(1, "READY")
 	control := admin.NewClient(r.Path("control"))
@@ -53,15 +53,15 @@ func TestOperatorsLearnWhatTheirDecisionsChange(t *testing.T) {
 
 func TestADrainWarnsIfTheOtherServerIsNoBetter(t *testing.T) {
 	t.Parallel()
-	for name, impair := range map[string]func(r *relay.Relay, server int){
-		"open breaker": func(r *relay.Relay, server int) {
-			r.Servers[server].Handle("GET "+relay.Pods, fakeapi.Text(503, "overloaded"))
+	for name, impair := range map[string]func(r *testdaemon.Relay, server int){
+		"open breaker": func(r *testdaemon.Relay, server int) {
+			r.Servers[server].Handle("GET "+testdaemon.Pods, fakeapi.Text(503, "overloaded"))
 			r.Await("its breaker is open", func() bool {
-				r.Do("GET", relay.Pods, "")
+				r.Do("GET", testdaemon.Pods, "")
 				return r.State(server).Breaker == "open"
 			})
 		},
-		"degraded": func(r *relay.Relay, server int) {
+		"degraded": func(r *testdaemon.Relay, server int) {
 			r.Servers[server].FailReadyz("etcd")
 			r.AwaitState(server, "DEGRADED")
 		},
@@ -69,7 +69,7 @@ func TestADrainWarnsIfTheOtherServerIsNoBetter(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			socket := filepath.Join(t.TempDir(), "c")
-			r := relay.Start(t, relay.Servers(t, 2), func(cfg *config.Configuration) {
+			r := testdaemon.Start(t, testdaemon.Servers(t, 2), func(cfg *config.Configuration) {
 				cfg.Admin.ControlSocket, cfg.Clusters[0].Balancer.Breaker.OpenFor = socket, time.Minute
 			})
 			failing := r.Bound()
@@ -85,7 +85,7 @@ func TestADrainWarnsIfTheOtherServerIsNoBetter(t *testing.T) {
 
 func TestADrainNamesWhatThereIsInPlaceOfAnUnknownName(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1)
+	r := testdaemon.StartShared(t, 1)
 	for cluster, want := range map[string][]string{"prod": {"test", "other"}, "test": {r.Servers[0].Addr}} {
 		missing, _ := errors.AsType[*admin.NotFoundError](r.Daemon.Drain(cluster, "192.0.2.1:6443", true))
 		if missing == nil || !slices.Equal(missing.Have, want) {
@@ -96,7 +96,7 @@ func TestADrainNamesWhatThereIsInPlaceOfAnUnknownName(t *testing.T) {
 
 func TestADrainOutlastsItsCluster(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1)
+	r := testdaemon.StartShared(t, 1)
 	without := func(cfg *config.Configuration) {
 		cfg.Clusters, cfg.Clients[0].Grants = cfg.Clusters[:1], cfg.Clients[0].Grants[:1]
 	}

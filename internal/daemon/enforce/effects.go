@@ -5,8 +5,8 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/kuberelay/kuberelay/internal/daemon/decision"
-	"github.com/kuberelay/kuberelay/internal/daemon/upstreams"
+	"github.com/kuberelay/kuberelay/internal/daemon/cluster"
+	"github.com/kuberelay/kuberelay/internal/decision"
 	"github.com/kuberelay/kuberelay/proxy"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 )
@@ -65,8 +65,8 @@ func (e *Enforcer) hasCalled(name string) bool {
 
 // atUpstream returns how many streams a drain of an upstream moves, and how many requests and
 // streams it leaves there.
-func (e *Enforcer) atUpstream(c *upstreams.Cluster, upstream string) (moved, open int) {
-	for _, id := range upstreams.Named(c, upstream) {
+func (e *Enforcer) atUpstream(c *cluster.Cluster, upstream string) (moved, open int) {
+	for _, id := range cluster.Named(c, upstream) {
 		end, stay := e.o.Registry.Count(flight.AtUpstream(c.Route(), id), flight.Drain(ErrDrained))
 		moved, open = moved+end, open+stay
 	}

@@ -18,10 +18,10 @@ import (
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/gossip"
-	"github.com/kuberelay/kuberelay/internal/daemon/decision"
+	"github.com/kuberelay/kuberelay/internal/daemon/cluster"
 	"github.com/kuberelay/kuberelay/internal/daemon/lock"
 	"github.com/kuberelay/kuberelay/internal/daemon/peering"
-	"github.com/kuberelay/kuberelay/internal/daemon/upstreams"
+	"github.com/kuberelay/kuberelay/internal/decision"
 	"github.com/kuberelay/kuberelay/internal/run/stall"
 	"github.com/kuberelay/kuberelay/proxy"
 )
@@ -62,7 +62,7 @@ type Enforcer struct {
 	// lock first.
 	deciding *lock.Mutex
 	applied  decision.State // guarded by deciding: the decisions that are in effect
-	clusters atomic.Pointer[[]*upstreams.Cluster]
+	clusters atomic.Pointer[[]*cluster.Cluster]
 	effects  effects
 }
 

@@ -19,11 +19,11 @@ import (
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/gossip"
-	"github.com/kuberelay/kuberelay/internal/daemon/decision"
 	"github.com/kuberelay/kuberelay/internal/daemon/enforce"
+	"github.com/kuberelay/kuberelay/internal/decision"
 	"github.com/kuberelay/kuberelay/internal/run/stall"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
-	"github.com/kuberelay/kuberelay/internal/testing/relay"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 	"github.com/kuberelay/kuberelay/proxy"
 )
 
@@ -113,9 +113,9 @@ func TestAClientIsIdentifiedByItsUsersNewID(t *testing.T) {
 
 func TestARevocationEndsTheWatchesOfItsClientAlone(t *testing.T) {
 	t.Parallel()
-	r := relay.StartShared(t, 1)
-	server := r.Servers[0].Watch(relay.Pods, nil)
-	alice, bob := r.Watch(relay.AliceToken), r.Watch(relay.BobToken)
+	r := testdaemon.StartShared(t, 1)
+	server := r.Servers[0].Watch(testdaemon.Pods, nil)
+	alice, bob := r.Watch(testdaemon.AliceToken), r.Watch(testdaemon.BobToken)
 	if ended, err := r.Daemon.Revoke("alice", time.Time{}, "left"); ended != 1 || err != nil {
 		t.Errorf("%d ended, %v", ended, err)
 	}
@@ -128,13 +128,13 @@ func TestAWatchEndsWhenItsClientsCertificateIsNoLongerGood(t *testing.T) {
 	for reason, valid := range map[string]time.Duration{"expired": 5 * time.Second, "removed": time.Hour} {
 		t.Run(reason, func(t *testing.T) {
 			t.Parallel()
-			r := relay.StartShared(t, 1)
-			r.Servers[0].Watch(relay.Pods, nil)
+			r := testdaemon.StartShared(t, 1)
+			r.Servers[0].Watch(testdaemon.Pods, nil)
 			r.WatchWith(r.CertificateUntil("alice", time.Now().Add(valid)))
 			if reason == "removed" {
 				r.File("clients.crt", string(fakeapi.NewCA(t).PEM))
 			}
-			r.AwaitEvent("ResponseComplete", func(e relay.Event) bool { return e.Annotations["kuberelay/close-reason"] == reason })
+			r.AwaitEvent("ResponseComplete", func(e testdaemon.Event) bool { return e.Annotations["kuberelay/close-reason"] == reason })
 		})
 	}
 }

@@ -5,14 +5,14 @@ import (
 	"slices"
 
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/daemon/upstreams"
+	"github.com/kuberelay/kuberelay/internal/daemon/cluster"
 	"github.com/kuberelay/kuberelay/proxy"
 )
 
 // Adopt puts the access and the clusters that were built from a configuration into force. It adds
 // what has changed while they were built, since neither decisions nor users' IDs wait for a reload.
 // It does so in a copy: others may read the access that was built.
-func (e *Enforcer) Adopt(cfg *config.Configuration, a proxy.Access, clusters []*upstreams.Cluster) {
+func (e *Enforcer) Adopt(cfg *config.Configuration, a proxy.Access, clusters []*cluster.Cluster) {
 	e.deciding.Lock()
 	defer e.deciding.Unlock()
 	before := e.clusters.Swap(&clusters)

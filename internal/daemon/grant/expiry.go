@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kuberelay/kuberelay/internal/daemon/decision"
+	"github.com/kuberelay/kuberelay/internal/decision"
 )
 
 // expiryTick is how often grants are checked for their end.

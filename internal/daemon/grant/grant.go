@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/gossip"
-	"github.com/kuberelay/kuberelay/internal/daemon/decision"
-	"github.com/kuberelay/kuberelay/internal/daemon/webhook"
+	"github.com/kuberelay/kuberelay/internal/decision"
+	"github.com/kuberelay/kuberelay/internal/webhook"
 )
 
 // State is where a request for a grant stands. A request begins Pending, or Active if it needs no

@@ -11,8 +11,8 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/audit"
-	"github.com/kuberelay/kuberelay/internal/daemon/webhook"
 	"github.com/kuberelay/kuberelay/internal/text/message"
+	"github.com/kuberelay/kuberelay/internal/webhook"
 )
 
 // maxQueued is how many steps can wait for a slow disk of the audit log: as many as there are

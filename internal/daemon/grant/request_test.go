@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/gossip"
-	"github.com/kuberelay/kuberelay/internal/daemon/decision"
 	"github.com/kuberelay/kuberelay/internal/daemon/peering"
+	"github.com/kuberelay/kuberelay/internal/decision"
 	"github.com/kuberelay/kuberelay/proxy"
 )
 

@@ -9,7 +9,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/kuberelay/kuberelay/gossip"
-	"github.com/kuberelay/kuberelay/internal/daemon/decision"
+	"github.com/kuberelay/kuberelay/internal/decision"
 )
 
 // ErrNotSent is the error of a decision that took effect on this host only.

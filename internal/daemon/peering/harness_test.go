@@ -21,8 +21,8 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/gossip"
 	"github.com/kuberelay/kuberelay/health"
-	"github.com/kuberelay/kuberelay/internal/daemon/decision"
-	"github.com/kuberelay/kuberelay/internal/daemon/upstreams"
+	"github.com/kuberelay/kuberelay/internal/daemon/cluster"
+	"github.com/kuberelay/kuberelay/internal/decision"
 	"github.com/kuberelay/kuberelay/internal/run/stall"
 	"github.com/kuberelay/kuberelay/internal/testing/leaktest"
 )
@@ -37,7 +37,7 @@ type host struct {
 	*Mesh
 	t       testing.TB
 	store   *decision.Store
-	cluster *upstreams.Cluster
+	cluster *cluster.Cluster
 	logs    *observer.ObservedLogs
 
 	deciding sync.Mutex
@@ -121,7 +121,7 @@ func (n *network) host(name string, first ...func(*decision.Store) error) *host 
 }
 
 func (h *host) know() {
-	h.Know([]*upstreams.Cluster{h.cluster}, []string{"alice"})
+	h.Know([]*cluster.Cluster{h.cluster}, []string{"alice"})
 	h.exchange()
 	h.ObserveAll()
 }
@@ -144,9 +144,9 @@ func (h *host) decide(decisions func() error) {
 	}
 }
 
-func clusterOf(t testing.TB, name string) *upstreams.Cluster {
+func clusterOf(t testing.TB, name string) *cluster.Cluster {
 	t.Helper()
-	c, err := upstreams.New(upstreams.Options{
+	c, err := cluster.New(cluster.Options{
 		Config: config.Cluster{
 			Name: name, Discovery: config.Discovery{Mode: config.DiscoverNone}, Balancer: balancer.DefaultConfig(), HealthCheck: health.DefaultConfig(),
 			Connection: config.Connection{Load: func() (*rest.Config, error) { return &rest.Config{Host: "https://" + server}, nil }},

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kuberelay/kuberelay/internal/kube/hosts"
+	"github.com/kuberelay/kuberelay/internal/hosts"
 )
 
 // Hosts returns the hosts that serve the listener of a name: the live peers that are not leaving,

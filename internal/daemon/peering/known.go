@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/kuberelay/kuberelay/gossip"
-	"github.com/kuberelay/kuberelay/internal/daemon/decision"
-	"github.com/kuberelay/kuberelay/internal/daemon/upstreams"
+	"github.com/kuberelay/kuberelay/internal/daemon/cluster"
+	"github.com/kuberelay/kuberelay/internal/decision"
 )
 
 // known is what the configuration in force has, by the identities that all hosts
@@ -18,7 +18,7 @@ type known struct {
 
 // clusterUpstream is an upstream of a cluster.
 type clusterUpstream struct {
-	cluster *upstreams.Cluster
+	cluster *cluster.Cluster
 	id      string
 }
 
@@ -26,7 +26,7 @@ func (p clusterUpstream) name() string { return p.cluster.Config().Name }
 
 // Know takes in the clusters and clients of the configuration in force. It is
 // called again whenever they or the clusters' upstreams change.
-func (m *Mesh) Know(clusters []*upstreams.Cluster, clients []string) {
+func (m *Mesh) Know(clusters []*cluster.Cluster, clients []string) {
 	if m == nil {
 		return
 	}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/gossip"
-	"github.com/kuberelay/kuberelay/internal/daemon/decision"
+	"github.com/kuberelay/kuberelay/internal/decision"
 )
 
 func TestPeersConfirmADrain(t *testing.T) {

@@ -14,9 +14,9 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/daemon/decision"
 	"github.com/kuberelay/kuberelay/internal/daemon/enforce"
 	"github.com/kuberelay/kuberelay/internal/daemon/grant"
+	"github.com/kuberelay/kuberelay/internal/decision"
 	"github.com/kuberelay/kuberelay/internal/run/stall"
 	"github.com/kuberelay/kuberelay/proxy"
 )

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/auth"
-	"github.com/kuberelay/kuberelay/internal/kube/hosts"
+	"github.com/kuberelay/kuberelay/internal/hosts"
 )
 
 const (

@@ -1,0 +1,224 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/url"
+	"slices"
+	"strings"
+
+	clientauthentication "k8s.io/client-go/pkg/apis/clientauthentication/v1"
+	"k8s.io/client-go/tools/clientcmd/api"
+
+	"github.com/kuberelay/kuberelay/auth/identify"
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/hosts"
+	"github.com/kuberelay/kuberelay/internal/net/listen"
+)
+
+// kubeconfigUser is the user's name in generated kubeconfigs.
+const kubeconfigUser = "kuberelay"
+
+// kubeconfigOptions holds the command line's flags.
+type kubeconfigOptions struct {
+	listener, server, authority, socket, command string
+	clusters, loginArgs                          []string
+	certificate, key                             string
+	issuer                                       string
+}
+
+// kubeconfig returns the kubeconfig, and notes for the operator.
+func (w *kubeconfigOptions) kubeconfig(ctx context.Context, c *config.Configuration) (*api.Config, []string, error) {
+	l, err := listenerOf(c, w.listener)
+	if err != nil {
+		return nil, nil, err
+	}
+	if l.Mode.Passes() {
+		change := "set server to https://ADDRESS and tls-server-name to kubernetes.default.svc"
+		if l.Mode == config.Connect {
+			change = "set proxy-url to http://ADDRESS"
+		}
+		return nil, nil, fmt.Errorf("listener %s has mode %s, so its clients keep their own kubeconfig: there, %s, where ADDRESS reaches %s", l.Name, l.Mode, change, l.Address)
+	}
+	base, err := w.url(l)
+	if err != nil {
+		return nil, nil, err
+	}
+	names, err := w.served(c, l)
+	if err != nil {
+		return nil, nil, err
+	}
+	user, notes, err := w.user(c, l)
+	if err != nil {
+		return nil, nil, err
+	}
+	var v verification
+	if l.TLS != nil {
+		var more []string
+		if v, more, err = w.verification(l, base.Hostname()); err != nil {
+			return nil, nil, err
+		}
+		notes = append(notes, more...)
+	}
+	urls, more := knownHosts(ctx, c, l)
+	notes = append(notes, more...)
+	if len(urls) > 0 && user != nil && user.Exec != nil && user.Exec.Args[0] == "credential" {
+		notes = append(notes, "the kubeconfig's user runs kuberelay credential, which works only on this host, and whose tokens no other host accepts: "+
+			"for another machine, or to fail over between hosts, give it a user with a token, or use --client-certificate or --issuer")
+	}
+	k := api.NewConfig()
+	if user != nil {
+		k.AuthInfos[kubeconfigUser] = user
+	}
+	for _, name := range names {
+		server := *base
+		if name != l.Cluster {
+			server.Path = "/clusters/" + name
+		}
+		cluster, entry := api.NewCluster(), api.NewContext()
+		cluster.Server, cluster.CertificateAuthorityData, cluster.TLSServerName = server.String(), v.authority, v.serverName
+		// It has no meaning without TLS, but the official JavaScript client (Lens,
+		// Backstage) refuses http:// servers unless it is set.
+		cluster.InsecureSkipTLSVerify = l.TLS == nil
+		hosts.ToKubeconfig(cluster, urls)
+		entry.Cluster = name
+		if user != nil {
+			entry.AuthInfo = kubeconfigUser
+		}
+		k.Clusters[name], k.Contexts[name] = cluster, entry
+	}
+	k.CurrentContext = names[0]
+	return k, notes, nil
+}
+
+func listenerOf(c *config.Configuration, name string) (*config.Listener, error) {
+	var names []string
+	for i := range c.Listeners {
+		if c.Listeners[i].Name == name {
+			return &c.Listeners[i], nil
+		}
+		names = append(names, c.Listeners[i].Name)
+	}
+	return nil, fmt.Errorf("--listener: there is no %q: the configuration has %s", name, strings.Join(names, ", "))
+}
+
+// url returns the URL at which clients reach a listener.
+func (w *kubeconfigOptions) url(l *config.Listener) (*url.URL, error) {
+	u := &url.URL{Scheme: "http", Host: w.server}
+	if l.TLS != nil {
+		u.Scheme = "https"
+	}
+	if w.server != "" {
+		if _, _, err := splitHostPort(w.server); err != nil {
+			return nil, fmt.Errorf("--server: %w", err)
+		}
+		return u, nil
+	}
+	if l.AdvertiseURL != "" {
+		return hosts.ParseURL(l.AdvertiseURL)
+	}
+	if strings.HasPrefix(l.Address, "unix:") {
+		return nil, fmt.Errorf("listener %s is a Unix socket, which kubectl cannot dial: name one with a TCP address, for instance one on 127.0.0.1 that identifies by uid, or one with TLS that identifies by bearer, whose tokens kuberelay credential gets through this socket", l.Name)
+	}
+	host, port, err := splitHostPort(l.Address)
+	if err != nil {
+		return nil, fmt.Errorf("the address of listener %s, %s, does not say where clients reach it: set --server=HOST:PORT", l.Name, l.Address)
+	}
+	if net.ParseIP(host) == nil && len(l.Hosts) > 0 && !slices.Contains(l.Hosts, host) {
+		host = l.Hosts[0] // the listener answers 421 to other names
+	}
+	u.Host = net.JoinHostPort(host, port)
+	return u, nil
+}
+
+// splitHostPort splits an address that clients can dial.
+func splitHostPort(address string) (host, port string, err error) {
+	host, port, err = net.SplitHostPort(address)
+	ip := net.ParseIP(host)
+	if err != nil || host == "" || port == "" || port == "0" || ip != nil && ip.IsUnspecified() || strings.HasPrefix(address, "systemd:") {
+		return "", "", fmt.Errorf("%q: want HOST:PORT that clients can dial", address)
+	}
+	if u, err := url.Parse("https://" + address); err != nil || u.Host != address {
+		return "", "", fmt.Errorf("%q: want HOST:PORT and nothing else", address)
+	}
+	return host, port, nil
+}
+
+// user returns the credential by which the listener identifies the client; nil if it
+// needs none.
+func (w *kubeconfigOptions) user(c *config.Configuration, l *config.Listener) (*api.AuthInfo, []string, error) {
+	goesBy := func(m identify.Method) bool { return slices.Contains(l.Identify, m) }
+	user := api.NewAuthInfo()
+	switch {
+	case w.certificate != "":
+		if l.TLS == nil || !goesBy(identify.Certificate) {
+			return nil, nil, fmt.Errorf("--client-certificate: listener %s does not identify by certificate", l.Name)
+		}
+		user.ClientCertificate, user.ClientKey = w.certificate, w.key
+		return user, nil, nil
+	case w.socket != "":
+		if l.TLS == nil || !goesBy(identify.Bearer) {
+			return nil, nil, fmt.Errorf("--socket: listener %s does not identify by bearer over TLS, so kubectl would not send it a token", l.Name)
+		}
+		user.Exec = w.plugin(w.socket)
+		return user, nil, nil
+	case w.issuer != "" || len(w.loginArgs) > 0:
+		if l.TLS == nil || !goesBy(identify.OIDC) {
+			flag := "--issuer"
+			if w.issuer == "" {
+				flag = "--login-arg"
+			}
+			return nil, nil, fmt.Errorf("%s: listener %s does not identify by oidc over TLS", flag, l.Name)
+		}
+		return w.person(c, l)
+	case l.TLS == nil && (l.Mode == config.Single || goesBy(identify.UID) && isLoopback(l.Address)):
+		return nil, nil, nil // over TLS, kubectl would prompt for a user name and password
+	case l.TLS == nil:
+		return nil, nil, fmt.Errorf("listener %s has no TLS, so kubectl sends it neither token nor certificate: use a listener with TLS, or one on 127.0.0.1 that identifies by uid", l.Name)
+	case goesBy(identify.Bearer) && uidSocket(c) != "":
+		user.Exec = w.plugin(uidSocket(c))
+		return user, nil, nil
+	case goesBy(identify.OIDC):
+		return w.person(c, l)
+	case goesBy(identify.Bearer):
+		return user, []string{"no listener of the configuration is a Unix socket that identifies by uid, so kubectl cannot get tokens by itself. " +
+			"Put the client's own token into the kubeconfig: kubectl config set-credentials " + kubeconfigUser + " --token=…"}, nil
+	case goesBy(identify.Certificate):
+		return nil, nil, fmt.Errorf("listener %s identifies by certificate: name the client's with --client-certificate and --client-key", l.Name)
+	}
+	return nil, nil, fmt.Errorf("listener %s identifies by uid alone, over TLS, where kubectl asks for a user name and a password: let it identify by bearer, too, for the tokens of kuberelay credential, or name one on 127.0.0.1 that identifies by uid and has no TLS", l.Name)
+}
+
+// plugin returns an exec section that runs kuberelay credential.
+func (w *kubeconfigOptions) plugin(socket string) *api.ExecConfig {
+	return &api.ExecConfig{
+		APIVersion:      clientauthentication.SchemeGroupVersion.String(),
+		Command:         w.command,
+		Args:            []string{"credential", "--socket", socket},
+		InteractiveMode: api.NeverExecInteractiveMode,
+		InstallHint:     "kuberelay is needed on this machine, in the PATH or where the kubeconfig says, to get tokens for the cluster.",
+	}
+}
+
+// uidSocket returns the path of a shared Unix socket that identifies by uid; "" if
+// there is none.
+func uidSocket(c *config.Configuration) string {
+	for _, l := range c.Listeners {
+		if l.Mode != config.Shared || !slices.Contains(l.Identify, identify.UID) {
+			continue
+		}
+		if path, ok := strings.CutPrefix(l.Address, "unix:"); ok {
+			return strings.TrimPrefix(path, "//")
+		}
+	}
+	return ""
+}
+
+func isLoopback(address string) bool {
+	host, _, err := net.SplitHostPort(address)
+	if err != nil {
+		return false
+	}
+	return host == "localhost" || listen.Loopback(&net.TCPAddr{IP: net.ParseIP(host)})
+}

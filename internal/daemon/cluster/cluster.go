@@ -1,0 +1,314 @@
+// Package cluster runs the API servers of one cluster. It finds them (in the
+// kubeconfig, in the configuration, and by discovery), checks their health and
+// that they belong to the cluster, and keeps the balancer's pool and their
+// connections in line with what it finds.
+//
+// It knows neither the requests in flight nor other hosts: what concerns them
+// goes out through [Hooks].
+package cluster
+
+import (
+	"context"
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/auth"
+	"github.com/kuberelay/kuberelay/balancer"
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/health"
+	"github.com/kuberelay/kuberelay/internal/hosts"
+	"github.com/kuberelay/kuberelay/internal/http/h1"
+	"github.com/kuberelay/kuberelay/internal/kube/apigroups"
+	"github.com/kuberelay/kuberelay/internal/run/guard"
+	"github.com/kuberelay/kuberelay/internal/run/stall"
+	"github.com/kuberelay/kuberelay/proxy"
+	"github.com/kuberelay/kuberelay/proxy/upstream"
+)
+
+// Options are what a [Cluster] is built from. All fields are required, except
+// Drained, Dial, Relay, Lookup, Directory and Random.
+type Options struct {
+	Config  config.Cluster
+	Log     *zap.Logger
+	Metrics *admin.Metrics
+	// Version is that of kuberelay, for the User-Agent.
+	Version string
+	// Credential names the kubeconfig's own credential in logs and metrics.
+	Credential string
+	// Drained are the upstreams that operators have drained so far.
+	Drained []string
+	// Dial opens the TCP connections to API servers and egress proxies. Default: a
+	// net.Dialer.
+	Dial h1.DialFunc
+	// Relay reaches the servers through peers while no direct route works.
+	Relay *Relay
+	// Lookup resolves the servers' names. Default: [net.DefaultResolver], unless there is
+	// a Dial, which may have names of its own.
+	Lookup LookupFunc
+	// Directory is where discovered servers are remembered; "": nowhere.
+	Directory string
+	// Random is passed to [balancer.Options] and [health.Options].
+	Random func() float64
+
+	HealthPulse stall.Subject // watches the health checks
+	StatusPulse *stall.Beat   // watches the answers of [Cluster.Status]
+	Hooks       Hooks
+}
+
+// Hooks are the calls from a cluster to the other parts. They are called without a lock held,
+// from several goroutines.
+type Hooks struct {
+	// Event receives what operators should see.
+	Event func(admin.Event)
+	// Changed is called after upstreams were added, removed or replaced.
+	Changed func()
+	// Reconnected is called after the kubeconfig's connection parameters have
+	// changed: they may lead to another cluster now.
+	Reconnected func()
+	// Observed is called when the state or the breaker of an upstream has changed.
+	// The key is its gossip.UpstreamID.
+	Observed func(key string)
+
+	// Abandon has requests that wait for an upstream's response headers sent to
+	// others, and returns how many.
+	Abandon func(upstream string) (requests int)
+	// MoveWatches has the watches at an upstream that can be resumed go on at others, and
+	// returns how many.
+	MoveWatches func(ctx context.Context, upstream string) (watches int)
+	// Cut ends all requests at an upstream.
+	Cut func(ctx context.Context, upstream string)
+	// Drain ends the watches and followed logs at an upstream at their next frame
+	// boundary.
+	Drain func(ctx context.Context, upstream string)
+	// Removed ends what is under way at an upstream that is no longer configured.
+	// ctx ends if the upstream comes back.
+	Removed func(ctx context.Context, upstream string)
+}
+
+// Cluster is one cluster's API servers. Its methods are safe for concurrent use.
+type Cluster struct {
+	name    string
+	config  atomic.Pointer[config.Cluster]
+	log     *zap.Logger
+	metrics *admin.Metrics
+	hooks   Hooks
+	dial    h1.DialFunc // nil: the default
+
+	names  resolver
+	router router
+	cache  discoveryCache
+	hosts  hostFollower
+
+	kubeconfig *auth.Kubeconfig
+	pool       *balancer.Pool[*upstream.Upstream]
+	prober     *health.HTTPProber
+	proofs     prover
+	identity   atomic.Pointer[identity] // written under mu
+	group      *health.Group
+	history    *probeHistory
+	groups     *apigroups.Table
+	route      *proxy.Cluster
+	status     stall.Query[admin.ClusterStatus]
+
+	work       sync.WaitGroup
+	rediscover chan struct{} // cap 1: the configuration of the discovery has changed
+
+	mu         sync.Mutex
+	background context.Context               // set by Start; ends the paced endings of streams
+	cancel     context.CancelFunc            // ends background
+	members    map[string]*member            // by host:port
+	removed    map[string]context.CancelFunc // by host:port; each ends [Hooks.Removed]
+	discovered []string                      // host:port, of the last successful lookup
+	addresses  map[string][]address          // by the host:port of a name that has had several; immutable
+	behind     []string                      // in place of discovered, if the kubeconfig's server is a proxy
+	relayed    []relayed                     // the routes through peers; immutable
+	drained    []string                      // by operators
+	ending     bool                          // no background work begins any more
+	closed     bool
+
+	everReady atomic.Bool // some server has been READY since the start
+}
+
+// New builds a cluster. It reads the kubeconfig and contacts nobody. An error
+// leaves nothing open.
+func New(o Options) (*Cluster, error) {
+	c := &Cluster{
+		name:    o.Config.Name,
+		log:     o.Log.With(zap.String("cluster", o.Config.Name)),
+		metrics: o.Metrics,
+		hooks:   o.Hooks,
+		dial:    o.Dial,
+		groups:  apigroups.New(),
+		members: make(map[string]*member),
+		removed: make(map[string]context.CancelFunc),
+		drained: o.Drained,
+
+		rediscover: make(chan struct{}, 1),
+	}
+	c.names = resolver{cluster: c, lookup: o.Lookup, early: make(chan struct{}, 1)}
+	c.router = router{cluster: c, relay: o.Relay, early: make(chan struct{}, 1), cut: make(map[string]time.Time)}
+	if o.Lookup == nil && o.Dial == nil {
+		c.names.lookup = net.DefaultResolver.LookupNetIP
+	}
+	c.config.Store(&o.Config)
+	var err error
+	if c.kubeconfig, err = openKubeconfig(o, c.log); err != nil {
+		return nil, err
+	}
+	c.cache = discoveryCache{o.Directory, c.kubeconfig, c.log}
+	c.discovered = c.cache.load()
+	c.hosts = hostFollower{cluster: c, heard: make(chan struct{}, 1), answered: make(chan struct{})}
+	c.hosts.open()
+	c.pool = balancer.NewPool[*upstream.Upstream](o.Config.Balancer, balancer.Options{
+		OnBreaker: c.onBreaker,
+		// Requests should not have to wait out a DOWN server's back-off.
+		StillWaiting: func() { c.ProbeNow("") },
+		Random:       o.Random,
+	})
+	mark := hosts.NewMark()
+	credential := probeCredential{c.kubeconfig, c.member}
+	c.prober = health.NewHTTPProber(health.HTTPProberOptions{
+		TLS:         credential.tls,
+		Dial:        probeDial(o.Dial),
+		Proxy:       probeProxy(c.kubeconfig),
+		Authorize:   credential.authorize,
+		Reauthorize: credential.reauthorize,
+		UserAgent:   auth.UserAgent(o.Version) + " health",
+		Via:         mark.String(),
+	})
+	c.proofs = prover{c.prober, c}
+	c.group = health.NewGroup(o.Config.HealthCheck, withHistory(c, routedProber{versionProber{c.proofs, c}, c}), health.Options{
+		OnTransition: c.onTransition,
+		OnProbe:      c.onProbe,
+		OnSilence:    c.onSilence,
+		OnReplaced:   c.onReplaced,
+		OnTrouble:    func(trouble string) { logTrouble(c.log, trouble) },
+		Random:       o.Random,
+		Pulse:        o.HealthPulse,
+	})
+	c.status = stall.Query[admin.ClusterStatus]{Read: c.look, Beat: o.StatusPulse}
+	c.route = newRoute(c)
+	c.route.Mark = mark
+	c.kubeconfig.OnChange(func(*auth.Endpoint) {
+		c.log.Info("connection parameters changed; new connections use them")
+		c.hosts.open()
+		if err := c.update(); err != nil {
+			c.log.Warn("cannot use the changed connection parameters; keeping the previous ones", zap.Error(err))
+		}
+		c.hooks.Reconnected()
+	})
+	if err := c.refresh(); err != nil {
+		c.Close()
+		return nil, err
+	}
+	return c, nil
+}
+
+func openKubeconfig(o Options, log *zap.Logger) (*auth.Kubeconfig, error) {
+	return auth.OpenKubeconfig(auth.KubeconfigOptions{
+		Load:      o.Config.Connection.Load,
+		Files:     o.Config.Connection.Files,
+		Log:       log,
+		Name:      o.Credential,
+		UserAgent: auth.UserAgent(o.Version),
+		Trusted:   o.Config.Kubeconfig.Path != "", // one given by a flag is the user's own
+		OnRefresh: o.Metrics.CredentialRefresh,
+		OnExpiry:  o.Metrics.CredentialExpiry,
+	})
+}
+
+// Config is the configuration in force.
+func (c *Cluster) Config() config.Cluster { return *c.config.Load() }
+
+// Route is what requests need to know of the cluster. It is the same one for the
+// cluster's whole life.
+func (c *Cluster) Route() *proxy.Cluster { return c.route }
+
+var (
+	watchingKubeconfig = guard.At("kubeconfig watch")
+	checkingHealth     = guard.At("health checks")
+	reportingBreakers  = guard.At("reports of circuit breakers")
+	discoveringGroups  = guard.At("discovery of API groups")
+	discoveringServers = guard.At("discovery of API servers")
+)
+
+// Start begins the background work: probes, discovery, watching files.
+// [Cluster.Close] ends it.
+func (c *Cluster) Start(ctx context.Context) {
+	ctx, cancel := context.WithCancel(ctx)
+	c.mu.Lock() // an operator's or a peer's drain may come before the start
+	c.background, c.cancel = ctx, cancel
+	c.mu.Unlock()
+	run := func(what *guard.Place, f func(context.Context) error) {
+		what.Loop(ctx, &c.work, func() {
+			if err := f(ctx); err != nil && ctx.Err() == nil {
+				c.log.Error(what.Name()+" ended", zap.Error(err))
+			}
+		})
+	}
+	run(watchingKubeconfig, c.kubeconfig.Run)
+	run(checkingHealth, c.group.Run)
+	run(reportingBreakers, c.pool.Run)
+	run(discoveringGroups, func(ctx context.Context) error {
+		return c.groups.Run(ctx, c.hosts.get, 0, func(err error) { c.log.Debug("cannot discover API groups", zap.Error(err)) })
+	})
+	run(discoveringServers, c.discover)
+	run(discoveringServers, c.hosts.run)
+	if c.router.relay != nil {
+		run(routing, c.router.run)
+	}
+	if c.names.lookup != nil {
+		run(discoveringServers, c.names.run)
+	}
+}
+
+// Close ends the background work and retires the connections: requests in flight
+// go on to their end.
+func (c *Cluster) Close() {
+	c.mu.Lock()
+	c.ending = true
+	cancel := c.cancel
+	c.mu.Unlock()
+	if cancel != nil {
+		cancel()
+	}
+	c.work.Wait()
+	c.kubeconfig.Close() // without the lock: a plugin's last answer may still call refresh
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.closed = true
+	for id, m := range c.members {
+		m.upstream.Close()
+		c.prober.Forget(id)
+	}
+	c.pool.Set(nil) // ends the breakers' timers
+	c.status.Beat.End()
+}
+
+var endingStreams = guard.At("cut of streams")
+
+// inBackground runs f as a part of the background work, unless that is ending.
+// After a panic it runs again: otherwise clients would wait for ever for a server
+// that is gone.
+func (c *Cluster) inBackground(f func(context.Context)) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.ending && c.background != nil {
+		endingStreams.Loop(c.background, &c.work, func() { f(c.background) })
+	}
+}
+
+// Find returns the cluster of a name; nil if there is none.
+func Find(clusters []*Cluster, name string) *Cluster {
+	for _, c := range clusters {
+		if c.Config().Name == name {
+			return c
+		}
+	}
+	return nil
+}

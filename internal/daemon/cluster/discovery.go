@@ -1,0 +1,117 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
+)
+
+// discoveryTimeout bounds one lookup.
+const discoveryTimeout = 10 * time.Second
+
+// firstDiscovery is the delay before the first retry of a failed lookup.
+const firstDiscovery = 2 * time.Second
+
+var errUnverified = errors.New("the kubeconfig does not verify server certificates, so discovered addresses are not trusted with the credential")
+
+// discover looks up the API servers' addresses in the cluster at intervals, while
+// that is configured, until ctx ends. A lookup that is forbidden or fails changes nothing, and is logged at
+// debug level only.
+func (c *Cluster) discover(ctx context.Context) error {
+	retry := firstDiscovery
+	timer := time.NewTimer(0)
+	defer timer.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-c.rediscover:
+			retry = firstDiscovery
+		case <-timer.C:
+		}
+		now := c.config.Load().Discovery
+		if now.Mode != config.DiscoverEndpoints {
+			timer.Stop()
+			continue
+		}
+		c.hosts.areHosts(ctx) // a host would refuse the lookup, and audit that
+		interval := now.Interval
+		wait := interval
+		if err := c.lookup(ctx); err != nil {
+			c.log.Debug("cannot discover API servers", zap.Error(err))
+			wait = min(retry, interval)
+			retry = min(2*retry, interval)
+		} else {
+			retry = firstDiscovery
+		}
+		timer.Reset(wait)
+	}
+}
+
+func (c *Cluster) lookup(ctx context.Context) error {
+	if !verifies(c.kubeconfig.Endpoint()) {
+		return errUnverified
+	}
+	if c.hosts.fronted.Load() {
+		return nil // the hosts are learned from their answers to the probes
+	}
+	bounded, cancel := context.WithTimeout(ctx, discoveryTimeout)
+	defer cancel()
+	body, status, err := c.route.Get(bounded, endpoints.Path, "application/json")
+	if err != nil {
+		return err
+	}
+	if status != http.StatusOK {
+		return fmt.Errorf("GET %s: HTTP %d", endpoints.Path, status)
+	}
+	found, err := endpoints.Parse(body)
+	if err != nil {
+		return err
+	}
+	if len(found) == 0 {
+		return nil // an empty answer never removes servers
+	}
+	c.mu.Lock()
+	same := slices.Equal(found, c.discovered)
+	c.mu.Unlock()
+	if same {
+		return nil
+	}
+	e := c.kubeconfig.Endpoint()
+	behind := endpoints.Server{URL: e.URL, TLS: e.TLS, Proxy: e.Proxy}.Foreign(ctx, found)
+	return c.adopt(found, behind)
+}
+
+// adopt uses the addresses as API servers, unless they are behind a proxy that the
+// kubeconfig names: it must not be bypassed.
+func (c *Cluster) adopt(found []string, behind bool) error {
+	c.mu.Lock()
+	before, known := c.discovered, slices.Equal(found, c.behind)
+	c.discovered, c.behind = found, nil
+	if behind {
+		c.discovered, c.behind = nil, found
+	}
+	c.mu.Unlock()
+	switch {
+	case !behind:
+		c.log.Info("API servers discovered", zap.Strings("addresses", found))
+	case !known:
+		c.log.Info("the kubeconfig's server is a proxy; requests go to it, and not to the API servers behind it", zap.Strings("behind", found))
+	}
+	if behind && len(before) == 0 {
+		return nil
+	}
+	if behind {
+		found = nil
+	}
+	c.cache.save(found)
+	return c.update()
+}

@@ -1,0 +1,103 @@
+package cluster
+
+import (
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"go.uber.org/zap"
+
+	"github.com/kuberelay/kuberelay/auth"
+	"github.com/kuberelay/kuberelay/internal/hosts"
+	"github.com/kuberelay/kuberelay/internal/os/fileperm"
+)
+
+// discoveryCache keeps the discovered servers in a file, one IP:port a line, so that the next process
+// finds the cluster while the kubeconfig's server is down. The file is only a hint: each
+// address has to prove itself as after a discovery.
+type discoveryCache struct {
+	directory  string // "": nothing is kept
+	kubeconfig *auth.Kubeconfig
+	log        *zap.Logger
+}
+
+// maxCacheBytes is how many bytes of such a file are read.
+const maxCacheBytes = 32 << 10
+
+// The files of a cluster begin with these names.
+const (
+	serversFile = "servers"
+	hostsFile   = "hosts" // see hosts.Service.Memory
+	uidFile     = "cluster"
+)
+
+// loadUID returns the UID that the cluster of an [auth.Endpoint.Origin] had last; "" if none was saved.
+func (m discoveryCache) loadUID(origin string) string {
+	uid, complete := strings.CutSuffix(string(m.read(uidFile, origin)), "\n")
+	if !complete || !hosts.Plain(uid) {
+		return ""
+	}
+	return uid
+}
+
+func (m discoveryCache) saveUID(origin, uid string) { m.write(uidFile, origin, []byte(uid+"\n")) }
+
+// load returns the servers that were last discovered.
+func (m discoveryCache) load() (addresses []string) {
+	for line := range strings.Lines(string(m.read(serversFile, m.kubeconfig.Endpoint().Origin))) {
+		if a, err := netip.ParseAddrPort(strings.TrimSpace(line)); err == nil && strings.HasSuffix(line, "\n") {
+			addresses = append(addresses, a.String())
+		}
+	}
+	return addresses
+}
+
+// save saves the discovered servers.
+func (m discoveryCache) save(addresses []string) {
+	m.write(serversFile, m.kubeconfig.Endpoint().Origin, []byte(strings.Join(addresses, "\n")+"\n"))
+}
+
+// file is the path of a file about the cluster of an [auth.Endpoint.Origin].
+func (m discoveryCache) file(name, origin string) string {
+	digest := sha256.Sum256([]byte(origin))
+	return filepath.Join(m.directory, fmt.Sprintf("%s-%x", name, digest[:8]))
+}
+
+func (m discoveryCache) read(name, origin string) []byte {
+	if m.directory == "" {
+		return nil
+	}
+	text, err := readStart(m.file(name, origin))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		m.log.Warn("cannot read which API servers were discovered earlier; discovering them again", zap.Error(err))
+	}
+	return text
+}
+
+func readStart(path string) ([]byte, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	return io.ReadAll(io.LimitReader(f, maxCacheBytes))
+}
+
+func (m discoveryCache) write(name, origin string, text []byte) {
+	if m.directory == "" {
+		return
+	}
+	err := os.MkdirAll(m.directory, 0o700)
+	if err == nil {
+		err = fileperm.WriteSecret(m.file(name, origin), text)
+	}
+	if err != nil {
+		m.log.Warn("cannot save the discovered API servers: a start while the kubeconfig's server is down will not find them", zap.Error(err))
+	}
+}

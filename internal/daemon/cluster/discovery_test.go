@@ -1,0 +1,125 @@
+package cluster
+
+import (
+	"errors"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"k8s.io/client-go/rest"
+
+	"github.com/kuberelay/kuberelay/balancer"
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
+)
+
+const endpointSlices = "GET /apis/discovery.k8s.io/v1/namespaces/default/endpointslices"
+
+// discovers makes a cluster look up its API servers when it starts, and then only when
+// the test does.
+func discovers(o *Options) {
+	o.Config.Discovery = config.Discovery{Mode: config.DiscoverEndpoints, Interval: time.Hour}
+}
+
+func TestALookupThatFailsChangesNothing(t *testing.T) {
+	for name, c := range map[string]struct {
+		answer http.Handler
+		want   string // of the error; "": none
+	}{
+		"forbidden":      {fakeapi.Text(http.StatusForbidden, ""), "HTTP 403"},
+		"not a list":     {fakeapi.Text(http.StatusOK, "{}"), "EndpointSlices"},
+		"an empty list":  {fakeapi.Text(http.StatusOK, `{"kind": "EndpointSliceList"}`), ""},
+		"no answer":      {fakeapi.Hangup(), "EOF"},
+		"the same again": {nil, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			all := servers(t, 2)
+			all[0].SetEndpoints(all[0].Addr, all[1].Addr)
+			cluster := run(t, all[:1], discovers)
+			if err := cluster.lookup(t.Context()); err != nil || len(cluster.IDs()) != 2 {
+				t.Fatalf("the first lookup: %v, upstreams %v", err, cluster.IDs())
+			}
+			if c.answer != nil {
+				all[0].Handle(endpointSlices, c.answer)
+				all[1].Handle(endpointSlices, c.answer)
+			}
+			err := cluster.lookup(t.Context())
+			if (err != nil) != (c.want != "") || err != nil && !strings.Contains(err.Error(), c.want) {
+				t.Errorf("error %v, want %q", err, c.want)
+			}
+			if len(cluster.IDs()) != 2 {
+				t.Errorf("upstreams %v", cluster.IDs())
+			}
+		})
+	}
+}
+
+func TestAStartWhileTheOnlyKnownServerIsDownAsksForAnother(t *testing.T) {
+	all := servers(t, 2)
+	all[0].Down()
+	advised := func(c *cluster) bool {
+		return c.logs.FilterMessageSnippet("name another one with --servers").Len() > 0
+	}
+	c := run(t, all[:1], discovers)
+	c.await("the log asks for another server", func() bool { return advised(c) })
+	c = run(t, all, discovers)
+	c.awaitState(all[0].Addr, "DOWN")
+	if advised(c) {
+		t.Error("the log asks for another server although there is one")
+	}
+}
+
+func TestDiscoveredAddressesNeedAVerifiedServer(t *testing.T) {
+	all := servers(t, 1)
+	c := build(t, func() (*rest.Config, error) {
+		return &rest.Config{Host: all[0].URL, TLSClientConfig: rest.TLSClientConfig{Insecure: true}}, nil
+	})
+	if err := c.lookup(t.Context()); !errors.Is(err, errUnverified) {
+		t.Errorf("error %v", err)
+	}
+}
+
+func TestServersBehindAProxyAreNotAdopted(t *testing.T) {
+	front, behind := servers(t, 1), servers(t, 2)
+	front[0].SetEndpoints(behind[0].Addr, behind[1].Addr)
+	c := run(t, front, discovers)
+	for range 2 {
+		if err := c.lookup(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if n := c.logs.FilterMessageSnippet("the kubeconfig's server is a proxy").Len(); n != 1 || len(c.IDs()) != 1 {
+		t.Errorf("%d lines, upstreams %v, want one of each", n, c.IDs())
+	}
+}
+
+func TestAnOpenBreakerIsReported(t *testing.T) {
+	all := servers(t, 1)
+	c := run(t, all)
+	id := all[0].Addr
+	c.awaitState(id, "READY")
+	for range c.Config().Balancer.Breaker.ConsecutiveFailures {
+		a, _ := c.pool.Pick(balancer.Request{})
+		a.Report(balancer.Failure)
+		a.Done()
+	}
+	c.await("a line about the breaker", func() bool { return c.logs.FilterMessage("circuit breaker is open").Len() == 1 })
+	c.awaitCall("observed " + c.Keys()[id])
+}
+
+func TestConnectionParametersThatCannotBeUsed(t *testing.T) {
+	server := "https://192.0.2.1:6443"
+	c := build(t, func() (*rest.Config, error) { return &rest.Config{Host: server, BearerToken: "t"}, nil })
+	c.config.Store(&config.Cluster{Servers: []string{"://"}}) // stands for anything that cannot be used
+	server = "https://192.0.2.2:6443"
+	lease, err := c.kubeconfig.Lease(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, _ = c.kubeconfig.Refused(t.Context(), lease) // has the kubeconfig read again
+	c.awaitCall("reconnected")
+	if n := c.logs.FilterMessageSnippet("keeping the previous ones").Len(); n != 1 || c.IDs()[0] != "192.0.2.1:6443" {
+		t.Errorf("%d lines, upstreams %v", n, c.IDs())
+	}
+}

@@ -1,0 +1,209 @@
+package cluster
+
+import (
+	"context"
+	"maps"
+	"net"
+	"net/http"
+	"net/netip"
+	"net/url"
+	"slices"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/kuberelay/kuberelay/auth"
+	"github.com/kuberelay/kuberelay/balancer"
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
+	"github.com/kuberelay/kuberelay/proxy/upstream"
+)
+
+// A DNS name with several addresses is several upstreams, one for each address, so that
+// each has its own health. Until a name has had several, it is one upstream that is dialled
+// by name, and keeps that name in logs and metrics.
+
+const (
+	// resolveInterval is how often names are looked up, and how long a lookup may take.
+	resolveInterval = 5 * time.Second
+	// resolveGap is the least time between two lookups: a server that fails causes one.
+	resolveGap = 500 * time.Millisecond
+	// unlistedFor is how long an address that works gets new requests after its name has
+	// lost it: some name servers answer with another part of the addresses each time.
+	unlistedFor = 30 * time.Second
+)
+
+// LookupFunc is [net.Resolver.LookupNetIP].
+type LookupFunc func(ctx context.Context, network, host string) ([]netip.Addr, error)
+
+// address is one of the upstreams of a name.
+type address struct {
+	id      string    // IP:port; or the name itself, whose upstream the addresses replace
+	lost    time.Time // when the name stopped having it; zero: the name has it
+	leaving bool      // it gets no new requests, and is removed after its last one
+}
+
+// resolver follows the addresses of a cluster's names.
+type resolver struct {
+	cluster *Cluster
+	lookup  LookupFunc    // nil: a name is one upstream
+	early   chan struct{} // cap 1: the addresses of a name may have changed
+}
+
+// soon has the names looked up before their time. It does not block.
+func (r *resolver) soon() {
+	select {
+	case r.early <- struct{}{}:
+	default:
+	}
+}
+
+// run looks up the servers' names at intervals, until ctx ends.
+func (r *resolver) run(ctx context.Context) error {
+	tick := time.NewTicker(resolveInterval)
+	defer tick.Stop()
+	for {
+		r.resolve(ctx, time.Now())
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(resolveGap):
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-tick.C:
+		case <-r.early:
+		}
+	}
+}
+
+// resolve looks up the servers' names, and brings the upstreams in line with the answers.
+// A name whose lookup fails keeps its addresses.
+func (r *resolver) resolve(ctx context.Context, now time.Time) {
+	c := r.cluster
+	c.mu.Lock()
+	before := c.addresses
+	c.mu.Unlock()
+	next := make(map[string][]address)
+	var split []string // names that were one upstream until now
+	for _, u := range r.namedServers() {
+		name := upstream.HostPort(u)
+		had := before[name]
+		listed := r.listed(ctx, u, had)
+		if had == nil && listed != nil {
+			split = append(split, name)
+			had = []address{{id: name, lost: now, leaving: true}}
+		}
+		if had != nil {
+			next[name] = r.follow(had, listed, now)
+		}
+	}
+	if maps.EqualFunc(before, next, slices.Equal) {
+		return
+	}
+	c.mu.Lock()
+	c.addresses = next
+	c.mu.Unlock()
+	if err := c.update(); err != nil {
+		c.log.Warn("cannot use the addresses of the API servers' names; keeping the previous ones", zap.Error(err))
+		return
+	}
+	for _, name := range split { // the probes of a name cannot tell which address a stream is at
+		c.inBackground(func(ctx context.Context) { c.hooks.Drain(ctx, name) })
+	}
+}
+
+// namedServers are the configured servers whose names this host resolves.
+func (r *resolver) namedServers() []*url.URL {
+	endpoint := r.cluster.kubeconfig.Endpoint()
+	servers := []*url.URL{endpoint.URL}
+	for _, server := range r.cluster.config.Load().Servers {
+		if u, err := config.ParseServer(server); err == nil { // refresh reports the others
+			servers = append(servers, u)
+		}
+	}
+	return slices.DeleteFunc(servers, func(u *url.URL) bool { return net.ParseIP(u.Hostname()) != nil || !direct(endpoint, u) })
+}
+
+// direct reports whether a server is reached without an egress proxy, which would resolve
+// the name by itself.
+func direct(endpoint *auth.Endpoint, server *url.URL) bool {
+	via, err := endpoint.Proxy(&http.Request{URL: server, Header: http.Header{}})
+	return err == nil && via == nil
+}
+
+// listed looks up the addresses that are to be a server's upstreams, as IP:port. It returns
+// nil if the lookup fails, and for a name that has never had several.
+func (r *resolver) listed(ctx context.Context, server *url.URL, had []address) []string {
+	ctx, cancel := context.WithTimeout(ctx, resolveInterval)
+	defer cancel()
+	name := upstream.HostPort(server)
+	host, port, _ := net.SplitHostPort(name) // HostPort has joined them
+	ips, err := r.lookup(ctx, "ip", host)
+	if err != nil {
+		r.cluster.log.Debug("cannot look up the name of an API server", zap.String("name", host), zap.Error(err))
+		return nil
+	}
+	v4, v6 := endpoints.Families(ips, port)
+	if had == nil && len(v4) < 2 && len(v6) < 2 {
+		return nil // one server; package net tries both of its addresses
+	}
+	// Many hosts have no route to one of the families. Its addresses would be DOWN for ever.
+	listed := slices.Concat(v4, v6)
+	switch works4, works6 := slices.ContainsFunc(v4, r.usable), slices.ContainsFunc(v6, r.usable); {
+	case works4 && !works6:
+		listed = v4
+	case works6 && !works4:
+		listed = v6
+	}
+	if !slices.Equal(listed, listedIn(had)) {
+		r.cluster.log.Info("the name of an API server has other addresses", zap.String("name", host), zap.Strings("addresses", listed))
+	}
+	return listed
+}
+
+// listedIn returns the addresses that a name had at its last lookup.
+func listedIn(addresses []address) (ids []string) {
+	for _, a := range addresses {
+		if a.lost.IsZero() {
+			ids = append(ids, a.id)
+		}
+	}
+	return ids
+}
+
+// follow returns the addresses of a name after a lookup. One that the name has lost stays an
+// upstream until its last request has ended: a shell must not end with a change in DNS, and
+// a watch has to move if the address stops answering.
+func (r *resolver) follow(had []address, listed []string, now time.Time) (next []address) {
+	if len(listed) == 0 {
+		listed = listedIn(had)
+	}
+	for _, id := range listed {
+		next = append(next, address{id: id})
+	}
+	for _, a := range had {
+		if slices.Contains(listed, a.id) || a.leaving && !a.lost.Equal(now) && !r.busy(a.id) {
+			continue
+		}
+		if a.lost.IsZero() {
+			a.lost = now
+		}
+		// Another host may have the address by now: unverified, it would get the credential.
+		a.leaving = a.leaving || !r.usable(a.id) || now.Sub(a.lost) >= unlistedFor || !verifies(r.cluster.kubeconfig.Endpoint())
+		next = append(next, a)
+	}
+	return next
+}
+
+// usable reports whether an upstream may get requests.
+func (r *resolver) usable(id string) bool {
+	s, ok := r.cluster.group.Status(id)
+	return ok && class(s.State, s.Cause) < balancer.Down
+}
+
+// busy reports whether an upstream has requests.
+func (r *resolver) busy(id string) bool {
+	return slices.ContainsFunc(r.cluster.pool.Status(), func(m balancer.MemberStatus) bool { return m.ID == id && m.InFlight+m.Streams > 0 })
+}

@@ -1,0 +1,181 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/kuberelay/kuberelay/balancer"
+	"github.com/kuberelay/kuberelay/health"
+	"github.com/kuberelay/kuberelay/internal/run/guard"
+	"github.com/kuberelay/kuberelay/proxy"
+)
+
+// A frozen API server is DOWN after three probes have timed out. Watches need not wait that long,
+// since resuming them loses nothing. They leave a server as soon as both of these hold:
+//
+//   - The server passed its last probe promptly, and the present probe is overdue.
+//   - Another server has passed two probes in a row promptly, and the second one began after that.
+//
+// A server that is always slow never meets the first condition, and in a cluster that is slow
+// everywhere no server meets the second. Prompt is a quarter of the probe's timeout, and overdue
+// is half of it. With the defaults, a probe begins at most 2.4 s after the freeze and is overdue
+// 1 s later.
+
+// probeHistory passes probes on, and remembers what watches need to know of them: which servers
+// have frozen, and which may have restarted.
+type probeHistory struct {
+	health.Prober
+	// timeout returns the timeout of a probe.
+	timeout func() time.Duration
+	// overdue is called when a server stops answering. The other servers must be probed then.
+	overdue func(id string)
+	// frozen is called when a server is still silent while the other one answers.
+	frozen func(id, other string)
+
+	mu      sync.Mutex
+	servers map[string]*probedServer // by ID; guarded by mu
+}
+
+// probedServer is what the probes have shown of one server.
+type probedServer struct {
+	prompt   int       // probes in a row that passed promptly
+	overdue  time.Time // when a probe became overdue after a prompt one; zero once the server answers
+	restarts int       // probes that failed as those of a stopped or starting process do
+}
+
+var probeOverdue = guard.At("overdue probe")
+
+// Probe implements health.Prober.
+func (h *probeHistory) Probe(ctx context.Context, t health.Target, path string, fresh bool) (r health.Result) {
+	began, timeout := time.Now(), h.timeout()
+	noted := make(chan struct{})
+	timer := probeOverdue.After(timeout/2, func() {
+		defer close(noted)
+		if h.noteOverdue(t.ID) {
+			h.overdue(t.ID)
+		}
+	})
+	r = h.Prober.Probe(ctx, t, path, fresh)
+	if !timer.Stop() {
+		<-noted
+	}
+	for _, id := range h.noteResult(t.ID, r.Kind, began, time.Since(began) <= timeout/4) {
+		h.frozen(id, t.ID)
+	}
+	return r
+}
+
+// Forget implements health.Prober.
+func (h *probeHistory) Forget(id string) {
+	h.Prober.Forget(id)
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	delete(h.servers, id)
+}
+
+// noteOverdue reports whether the server answered promptly until now.
+func (h *probeHistory) noteOverdue(id string) (sudden bool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	s := h.servers[id]
+	if s == nil || s.prompt == 0 {
+		return false
+	}
+	s.prompt, s.overdue = 0, time.Now()
+	return true
+}
+
+// noteResult returns the other servers that the result shows to be frozen.
+func (h *probeHistory) noteResult(id string, kind health.ResultKind, began time.Time, prompt bool) (frozen []string) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	s := h.servers[id]
+	if s == nil {
+		s = new(probedServer)
+		h.servers[id] = s
+	}
+	if kind != health.Timeout && kind != health.ConnectTimeout {
+		s.overdue = time.Time{}
+	}
+	if kind != health.Timeout && kind != health.Pass && kind != health.Local {
+		s.restarts++
+	}
+	if s.prompt++; kind != health.Pass || !prompt {
+		s.prompt = 0
+	}
+	if s.prompt < 2 {
+		return nil
+	}
+	for _, other := range slices.Sorted(maps.Keys(h.servers)) {
+		if since := h.servers[other].overdue; !since.IsZero() && !began.Before(since) {
+			frozen = append(frozen, other)
+		}
+	}
+	return frozen
+}
+
+// restarts returns a number that changes whenever the server may have restarted.
+func (h *probeHistory) restarts(id string) int {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if s := h.servers[id]; s != nil {
+		return s.restarts
+	}
+	return 0
+}
+
+// withHistory makes the cluster's probeHistory, around a prober.
+func withHistory(c *Cluster, p health.Prober) health.Prober {
+	c.history = &probeHistory{
+		Prober: p, servers: map[string]*probedServer{},
+		overdue: func(id string) { probeOthers(c.group, id) },
+		frozen:  func(id, other string) { moveWatches(c, id, other) },
+		timeout: func() time.Duration {
+			return cmp.Or(c.config.Load().HealthCheck.Timeout, health.DefaultConfig().Timeout)
+		},
+	}
+	return c.history
+}
+
+// probeOthers probes the READY servers except one.
+func probeOthers(group *health.Group, except string) {
+	for _, s := range group.Snapshot() {
+		if s.ID != except && s.State == health.Ready {
+			group.ProbeNow(s.ID)
+		}
+	}
+}
+
+// moveWatches has the watches of a frozen server go on elsewhere, if the other server can take them.
+func moveWatches(c *Cluster, frozen, other string) {
+	probing, passed := c.group.Contact(frozen)
+	switch {
+	case c.group.State(frozen) >= health.Down: // everything there is cut already
+	case !probing.IsZero() && passed.After(probing): // it still answers requests
+	case c.group.State(other) != health.Ready, c.pool.OnlyOlderBeside(frozen):
+	case slices.ContainsFunc(c.pool.Status(), func(m balancer.MemberStatus) bool { return m.ID == other && m.Draining }):
+	case c.pool.Paused(other):
+	default:
+		c.inBackground(func(ctx context.Context) {
+			if n := c.hooks.MoveWatches(ctx, frozen); n > 0 {
+				c.log.Info("API server has stopped answering; moving its watches to others", zap.String("upstream", frozen), zap.Int("watches", n))
+			}
+		})
+	}
+}
+
+// readyServers implements [proxy.Cluster.ReadyServers].
+func readyServers(c *Cluster) (ready []proxy.ReadyServer) {
+	for _, s := range c.group.Snapshot() {
+		if m := c.member(s.ID); m != nil && s.State == health.Ready {
+			ready = append(ready, proxy.ReadyServer{Upstream: m.upstream, Restarts: c.history.restarts(s.ID)})
+		}
+	}
+	return ready
+}

@@ -1,0 +1,282 @@
+package cluster
+
+import (
+	"bytes"
+	"context"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/auth"
+	"github.com/kuberelay/kuberelay/balancer"
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/health"
+	"github.com/kuberelay/kuberelay/internal/hosts"
+)
+
+// hostFollower serves a cluster whose upstreams are other kuberelay hosts. It learns from their
+// answers to the probes which hosts there are: see package hosts.
+type hostFollower struct {
+	cluster *Cluster
+	known   hosts.Upstreams
+	heard   chan struct{} // cap 1: there is something for run to look at
+	fronted atomic.Bool   // the kubeconfig's server is a host, so the API servers must not be looked for
+
+	answered     chan struct{} // closed when some probe has shown whether the upstreams are hosts
+	answeredOnce sync.Once
+
+	mu      sync.Mutex     // never held while Cluster.mu is taken
+	origin  string         // guarded by mu: of the kubeconfig that service belongs to
+	service *hosts.Service // guarded by mu
+	saved   []byte         // guarded by mu
+}
+
+// open begins with what is known of the hosts behind the kubeconfig's server, unless that server is
+// the same as before.
+func (f *hostFollower) open() {
+	c := f.cluster
+	origin := c.kubeconfig.Endpoint().Origin
+	var seeds []string
+	if read := c.config.Load().Connection.Hosts; read != nil {
+		var err error
+		if seeds, err = read(); err != nil {
+			c.log.Warn("cannot use the kubeconfig's list of hosts; write it again with kuberelay kubeconfig", zap.Error(err))
+		}
+	}
+	service := hosts.NewService(seeds, c.cache.read(hostsFile, origin))
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.origin != origin {
+		f.origin, f.service, f.saved = origin, service, service.Memory()
+		f.known.Reset()
+		f.fronted.Store(false)
+	}
+}
+
+// members returns the hosts that are to be upstreams with a kubeconfig.
+func (f *hostFollower) members(e *auth.Endpoint) []hosts.Member {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.origin != e.Origin || !verifies(e) {
+		return nil
+	}
+	return f.service.Members()
+}
+
+// addHosts adds advertised hosts to the upstreams, and returns the order of all.
+func addHosts(members map[string]*member, order []string, e *auth.Endpoint, advertised []hosts.Member) []string {
+	for _, h := range advertised {
+		if slices.ContainsFunc(order, func(id string) bool { return id == h.ID || members[id].name == h.ID }) {
+			continue
+		}
+		at := address{id: h.ID, leaving: h.Leaving}
+		m := newMember(e, withHost(e.URL, h.URL.Host), admin.SourceDiscovered, e.URL.Hostname(), at)
+		// The kubeconfig's own authority vouches for its hosts under any name. Anybody can get a
+		// certificate from the system's authorities, so there the kubeconfig's name has to be in it.
+		if len(e.Authority) > 0 {
+			m.tls.ServerName = h.URL.Hostname()
+		}
+		m.advertised, m.listed, m.unlisted = true, h.Listed, h.Leaving
+		members[h.ID], order = m, append(order, h.ID)
+	}
+	return order
+}
+
+// probed takes in the result of a probe that began at a time, and returns the result that counts.
+func (f *hostFollower) probed(m *member, path string, began time.Time, r health.Result) health.Result {
+	c, id := f.cluster, m.upstream.ID
+	if m.upstream.Origin != c.kubeconfig.Endpoint().Origin {
+		return r
+	}
+	switch {
+	case r.Revoked:
+		r.Err = errors.New(hosts.RevokedMessage)
+		f.known.Revoked(id)
+	case r.Host != nil, r.Kind == health.Pass && r.Code != http.StatusUnauthorized:
+		first := r.Host != nil && !f.known.Any()
+		if f.known.Accepted(id, began, r.Host != nil); first {
+			c.groups.RefreshSoon() // the upstreams may have been of an earlier release so far
+		}
+	case r.Kind == health.Certificate && m.advertised:
+		c.metrics.HostRefused(c.name, admin.HostCertificate)
+		if errors.As(r.Err, new(x509.HostnameError)) && len(c.kubeconfig.Endpoint().Authority) == 0 {
+			r.Err = fmt.Errorf("without certificate-authority in the kubeconfig, a learned host must also have the name of the kubeconfig's server: %w", r.Err)
+		}
+	}
+	if r.Host != nil {
+		return judgeReport(r, path)
+	}
+	return r
+}
+
+// heardFrom takes in the list of hosts in a probe's result, if the upstream may get requests.
+func (f *hostFollower) heardFrom(m *member, r health.Result, usable bool) {
+	if m.upstream.Origin != f.cluster.kubeconfig.Endpoint().Origin {
+		return
+	}
+	trusted := r.Host
+	if !usable || m.tls == nil { // without TLS, anybody on the way could have written the list
+		trusted = nil
+	}
+	f.mu.Lock()
+	if f.origin == m.upstream.Origin {
+		f.service.Heard(m.upstream.ID, trusted)
+	}
+	f.mu.Unlock()
+	if trusted != nil && m.source != admin.SourceFlag {
+		f.fronted.Store(true)
+	}
+	if r.Code != 0 && r.Code != http.StatusUnauthorized {
+		f.answeredOnce.Do(func() { close(f.answered) })
+	}
+	if f.known.Any() {
+		select {
+		case f.heard <- struct{}{}:
+		default:
+		}
+	}
+}
+
+// judgeReport has a host with a problem DEGRADED, so that new requests go to others. Only one that
+// is cut off also fails /livez: if another host passes, it is DOWN then, and its streams move.
+func judgeReport(r health.Result, path string) health.Result {
+	switch problem := r.Host.Problem; {
+	case problem == "", path == "/livez" && problem != hosts.CutOff:
+		r.Kind, r.Err = health.Pass, nil
+	default:
+		r.Kind, r.Err, r.FailedChecks = health.NotReady, errors.New(problem.Describe()), []string{"host"}
+	}
+	return r
+}
+
+// sameName refuses an advertised host that has another name for the cluster under the kubeconfig's
+// path. Hosts may have different names for one cluster, but only its UID can show that.
+func (f *hostFollower) sameName(m *member, r *hosts.Report) error {
+	uid, _ := m.proof.identity.known()
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.origin != m.upstream.Origin {
+		return nil
+	}
+	switch want := f.service.Cluster(r.Cluster, m.source == admin.SourceKubeconfig); {
+	case !m.advertised || r.Cluster == want:
+	case r.Cluster == "":
+		return misfitError{fmt.Errorf("does not let this client use the cluster %q: give all hosts the same clients", want)}
+	case r.UID == "" || uid == "":
+		return misfitError{fmt.Errorf("serves the cluster %q, not %q: give listeners of one name the same cluster", r.Cluster, want)}
+	}
+	return nil
+}
+
+// forget is called when an upstream is removed.
+func (f *hostFollower) forget(id string) {
+	f.known.Forget(id)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.service.Heard(id, nil)
+}
+
+// run follows the hosts as they come and go, until ctx ends. A probe cannot do that itself: it may
+// be one of the upstream that goes.
+func (f *hostFollower) run(ctx context.Context) error {
+	fronted := false
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-f.heard:
+		}
+		c := f.cluster
+		if c.config.Load().Discovery.Mode != config.DiscoverEndpoints || !verifies(c.kubeconfig.Endpoint()) {
+			continue
+		}
+		if changed, was := f.follow(), fronted; changed || was != f.fronted.Load() {
+			fronted = f.fronted.Load()
+			if err := c.update(); err != nil {
+				c.log.Warn("cannot use the advertised hosts; keeping the previous ones", zap.Error(err))
+			}
+		}
+	}
+}
+
+// follow reports whether the hosts have changed, and remembers them for the next start.
+func (f *hostFollower) follow() (changed bool) {
+	c := f.cluster
+	standings := make(map[string]hosts.Standing)
+	for _, m := range c.pool.Status() {
+		s, _ := c.group.Status(m.ID)
+		c.mu.Lock()
+		probed := c.members[m.ID] != nil && c.members[m.ID].probed // a host that waits for the kubeconfig's server is not
+		c.mu.Unlock()
+		standings[m.ID] = hosts.Standing{Down: probed && !s.LastProbe.IsZero() && class(s.State, s.Cause) >= balancer.Down, Busy: m.InFlight+m.Streams > 0}
+	}
+	f.mu.Lock()
+	changed = f.service.Follow(standings)
+	origin, members, memory, saved := f.origin, f.service.Members(), f.service.Memory(), f.saved
+	f.saved = memory
+	f.mu.Unlock()
+	if !bytes.Equal(memory, saved) {
+		c.cache.write(hostsFile, origin, memory)
+	}
+	if changed {
+		var urls []string
+		for _, m := range members {
+			urls = append(urls, m.URL.String())
+		}
+		c.log.Info("hosts discovered", zap.Strings("hosts", urls))
+	}
+	return changed
+}
+
+// firstAnswer is how long the first questions to a cluster wait for a probe: longer than their interval.
+const firstAnswer = 3 * time.Second
+
+// areHosts reports whether some upstream is a host. At the start it waits for a probe to tell.
+func (f *hostFollower) areHosts(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, firstAnswer)
+	defer cancel()
+	select {
+	case <-f.answered:
+	case <-ctx.Done():
+	}
+	return f.known.Any()
+}
+
+// get fetches a document for the table of API groups. A host says which groups are aggregated even
+// to a client that may not list APIServices, whose watches of custom resources could not go on
+// otherwise.
+func (f *hostFollower) get(ctx context.Context, path, accept string) (body []byte, status int, err error) {
+	get := f.cluster.route.Get
+	if strings.HasSuffix(path, "/apiservices") && f.areHosts(ctx) {
+		if body, status, err := get(ctx, hosts.GroupsPath, accept); err == nil && status == http.StatusOK {
+			return body, status, nil
+		}
+	}
+	return get(ctx, path, accept)
+}
+
+// Report is what this host tells its own clients about a cluster, but for the list of hosts.
+func Report(c *Cluster) hosts.Report {
+	r, servers := hosts.Report{Cluster: c.name}, c.group.Snapshot()
+	r.UID, r.UIDHidden = c.identity.Load().known()
+	ready := slices.ContainsFunc(servers, func(s health.Status) bool { return s.State == health.Ready })
+	unprobed := !slices.ContainsFunc(servers, func(s health.Status) bool { return !s.LastProbe.IsZero() })
+	switch {
+	case c.pool.Eligible() == 0:
+		r.Problem = hosts.CutOff
+	case r.UID == "" && !r.UIDHidden && (ready || unprobed):
+		r.Problem = hosts.Unidentified
+	case !ready:
+		r.Problem = hosts.Degraded
+	}
+	return r
+}

@@ -1,0 +1,143 @@
+package cluster
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"k8s.io/client-go/rest"
+
+	"github.com/kuberelay/kuberelay/auth"
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/health"
+	"github.com/kuberelay/kuberelay/internal/hosts"
+	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
+	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
+)
+
+// The advertised host's certificate is for localhost and 127.0.0.1. Without an Authority, the test's
+// roots stand for the system's.
+func TestWhichNameAnAdvertisedHostMustProve(t *testing.T) {
+	host := servers(t, 1)[0]
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM(host.CAPEM)
+	advertised := hosts.NewService([]string{host.URL}, nil).Members()
+	for _, c := range []struct {
+		name, server, serverName string
+		authority                []byte
+		trusted                  bool
+	}{
+		{"the kubeconfig's authority vouches for any name", "bastion.example.org", "", host.CAPEM, true},
+		{"also beside a tls-server-name", "10.1.0.1", "bastion.example.org", host.CAPEM, true},
+		{"the system's roots do not", "bastion.example.org", "", nil, false},
+		{"but for the kubeconfig's server name", "localhost:1", "", nil, true},
+		{"or its tls-server-name", "10.1.0.1", "localhost", nil, true},
+	} {
+		e := &auth.Endpoint{URL: &url.URL{Scheme: "https", Host: c.server}, TLS: &tls.Config{RootCAs: roots, ServerName: c.serverName}, Authority: c.authority}
+		members := map[string]*member{}
+		id := addHosts(members, nil, e, advertised)[0]
+		conn, err := (&tls.Dialer{Config: members[id].tls}).DialContext(t.Context(), "tcp", id)
+		if err == nil {
+			conn.Close()
+		}
+		if c.trusted && err != nil || !c.trusted && !errors.As(err, new(x509.HostnameError)) {
+			t.Errorf("%s: %v", c.name, err)
+		}
+	}
+}
+
+func TestALearnedHostWithoutTheServersNameIsToldWhy(t *testing.T) {
+	for _, authority := range [][]byte{nil, fakeapi.NewCA(t).PEM} {
+		c := build(t, func() (*rest.Config, error) {
+			return &rest.Config{Host: "https://127.0.0.1:1", TLSClientConfig: rest.TLSClientConfig{CAData: authority}}, nil
+		}, func(o *Options) {
+			o.Config.Discovery = config.Discovery{Mode: config.DiscoverEndpoints, Interval: time.Minute}
+			o.Config.Connection.Hosts = func() ([]string, error) { return []string{"https://127.0.0.1:2"}, nil }
+		})
+		misnamed := health.Result{Kind: health.Certificate, Err: x509.HostnameError{Certificate: &x509.Certificate{}, Host: "a.example.org"}}
+		r := c.hosts.probed(c.member("127.0.0.1:2"), "/readyz", time.Now(), misnamed)
+		if strings.Contains(r.Err.Error(), "without certificate-authority") != (authority == nil) {
+			t.Errorf("with an authority: %t: %v", authority != nil, r.Err)
+		}
+	}
+}
+
+// reports has a fake API server answer probes as a host does.
+func reports(s *fakeapi.Server, r hosts.Report, list ...*fakeapi.Server) {
+	for _, h := range list {
+		r.Hosts = append(r.Hosts, hosts.Host{URL: h.URL})
+	}
+	s.Handle("/readyz", fakeapi.JSON(http.StatusOK, r))
+	s.Handle("/livez", fakeapi.JSON(http.StatusOK, r))
+}
+
+func TestAClusterFollowsTheReportsOfHosts(t *testing.T) {
+	all, directory := servers(t, 3), t.TempDir()
+	id := func(i int) string { return strings.TrimPrefix(all[i].URL, "https://") }
+	prod := hosts.Report{Cluster: "prod", UID: "u"}
+	reports(all[0], prod, all...)
+	reports(all[1], prod, all[1])
+	reports(all[2], hosts.Report{Cluster: "staging"}, all[2], &fakeapi.Server{URL: "https://127.0.0.1:1"})
+	all[0].Handle(hosts.GroupsPath, fakeapi.Text(200, `{"kind":"APIServiceList","items":[{"spec":{"group":"example.org","version":"v1"}}]}`))
+	all[1].Handle(hosts.GroupsPath, fakeapi.Text(200, `{"kind":"APIServiceList","items":[{"spec":{"group":"example.org","version":"v1"}}]}`))
+	remembering := func(o *Options) {
+		o.Config.Discovery = config.Discovery{Mode: config.DiscoverEndpoints, Interval: time.Minute}
+		o.Config.HealthCheck.Interval, o.Directory = 100*time.Millisecond, directory
+	}
+	c := run(t, all[:1], remembering)
+	c.awaitState(id(1), "READY")
+	c.awaitState(id(2), "MISCONFIGURED")
+	c.await("the host's groups", func() bool { return c.groups.Own("example.org", "v1") })
+
+	reports(all[1], hosts.Report{Cluster: "prod", UID: "u", Problem: hosts.CutOff}, all[1])
+	c.awaitCall("cut " + id(1))
+	reports(all[1], hosts.Report{Cluster: "prod", UID: "u", Problem: hosts.Degraded}, all[1])
+	c.awaitState(id(1), "DEGRADED")
+	if ids := c.IDs(); len(ids) != 3 {
+		t.Errorf("upstreams %v: the list of a refused host counts", ids)
+	}
+	reports(all[0], prod, all[:2]...)
+	c.await("the refused host is forgotten", func() bool { return !slices.Contains(c.IDs(), id(2)) })
+	for _, r := range all[0].Requests() {
+		if r.Target == endpoints.Path || r.Target == "/version" || strings.Contains(r.Target, "kube-system") {
+			t.Errorf("a host was asked for %s", r.Target)
+		}
+	}
+
+	for name, next := range map[string]struct {
+		authority []byte
+		mode      config.DiscoveryMode
+		want      int
+	}{
+		"the next process":                  {all[0].CAPEM, config.DiscoverEndpoints, 2},
+		"one without discovery":             {all[0].CAPEM, config.DiscoverNone, 1},
+		"one with another cluster's server": {fakeapi.NewCA(t).PEM, config.DiscoverEndpoints, 1},
+	} {
+		load := func() (*rest.Config, error) {
+			return &rest.Config{Host: all[0].URL, TLSClientConfig: rest.TLSClientConfig{CAData: next.authority}}, nil
+		}
+		c := build(t, load, remembering, func(o *Options) { o.Config.Discovery.Mode = next.mode })
+		if ids := c.IDs(); len(ids) != next.want {
+			t.Errorf("%s has the upstreams %v, want %d", name, ids, next.want)
+		}
+		if _, wait, _ := c.route.Hooks.Outlook(); wait != (next.want > 1) {
+			t.Errorf("%s: requests wait for the first probe of a remembered host: %v", name, wait)
+		}
+	}
+}
+
+func TestAHostReportsOnItsCluster(t *testing.T) {
+	api := servers(t, 1)
+	c := run(t, api, func(o *Options) { o.Config.HealthCheck.Interval = 100 * time.Millisecond })
+	c.await("a report with the UID", func() bool { r := Report(c.Cluster); return r.Cluster == "test" && r.UID != "" && r.Problem == "" })
+	api[0].FailReadyz("etcd")
+	c.await("degraded", func() bool { return Report(c.Cluster).Problem == hosts.Degraded })
+	api[0].Down()
+	c.await("cut off", func() bool { return Report(c.Cluster).Problem == hosts.CutOff })
+}

@@ -1,0 +1,61 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/kuberelay/kuberelay/health"
+	"github.com/kuberelay/kuberelay/internal/run/guard"
+)
+
+// startIdentityTimeout bounds the check of the servers' identities at start.
+const startIdentityTimeout = 2 * time.Second
+
+var comparing = guard.At("cluster identity")
+
+// CheckIdentity returns an error if configured servers turn out to belong to different clusters.
+// Otherwise their answers are their first proofs. Those that do not answer in time are checked by
+// their probes.
+func (c *Cluster) CheckIdentity(ctx context.Context) error {
+	if len(c.config.Load().Servers) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, startIdentityTimeout)
+	defer cancel()
+	type answer struct {
+		*member
+		uid string // "" is unknown
+	}
+	members := allMembers(c)
+	answers := make(chan answer, len(members))
+	for id, m := range members {
+		a, t := answer{member: m}, health.Target{ID: id, URL: m.url, Address: m.address}
+		comparing.Go(func() {
+			ctx, done := probeOf(ctx, m)
+			defer done()
+			a.uid, _ = c.prober.ClusterIdentity(ctx, t)
+		}, func() { answers <- a })
+	}
+	var known []answer
+	for range members {
+		switch a := <-answers; {
+		case a.uid == "":
+		case a.own(): // the others are compared with it
+			known = slices.Insert(known, 0, a)
+		default:
+			known = append(known, a)
+		}
+	}
+	for _, a := range known {
+		if first := known[0]; a.uid != first.uid {
+			return fmt.Errorf("cluster %q: servers %s and %s belong to different clusters (the UIDs of their kube-system namespaces are %s and %s); configure API servers of one cluster only",
+				c.name, first.url.Host, a.url.Host, first.uid, a.uid)
+		}
+	}
+	for _, a := range known {
+		_ = c.proofs.decide(a.member, evidence{claim: claim{kind: shown, uid: a.uid}}) // the first probe reports a refusal
+	}
+	return nil
+}

@@ -1,0 +1,31 @@
+package cluster
+
+import (
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/kuberelay/kuberelay/admin"
+)
+
+func TestStreamsThatAreLostTogetherAreReportedTogether(t *testing.T) {
+	c := run(t, servers(t, 1))
+	lines := func() []map[string]any {
+		var all []map[string]any
+		for _, line := range c.logs.FilterMessageSnippet("have lost their API server").All() {
+			all = append(all, line.ContextMap())
+		}
+		return all
+	}
+	lost := c.Route().Hooks.Resumed
+	lost(admin.ResumeDone, admin.ResumeLost, 0)
+	lost(admin.ResumeFailed, admin.ResumeLost, 0)
+	lost(admin.ResumeDone, admin.ResumeEnded, 0)
+	c.await("a log line", func() bool { return len(lines()) > 0 })
+	lost(admin.ResumeImpossible, admin.ResumeDown, 0)
+	c.await("another one", func() bool { return len(lines()) > 1 })
+	want := []map[string]any{{"cluster": "test", "continued": int64(2), "ended": int64(1)}, {"cluster": "test", "continued": int64(0), "ended": int64(1)}}
+	if diff := cmp.Diff(want, lines()); diff != "" {
+		t.Error(diff)
+	}
+}

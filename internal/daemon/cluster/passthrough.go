@@ -1,0 +1,54 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net"
+	"net/http"
+
+	"github.com/kuberelay/kuberelay/internal/passthrough"
+	"github.com/kuberelay/kuberelay/proxy/upstream"
+)
+
+// Passthrough returns what listeners that pass TCP connections on need of a cluster.
+func Passthrough(c *Cluster) passthrough.Cluster {
+	return passthrough.Cluster{
+		Route:   c.route,
+		Members: func() []passthrough.Member { return describeMembers(c) },
+		Dial: func(ctx context.Context, id string) (net.Conn, error) {
+			m := c.member(id)
+			if m == nil {
+				return nil, net.ErrClosed // it has just been removed
+			}
+			conn, err := m.connect(ctx)
+			if err != nil && !errors.Is(ctx.Err(), context.Canceled) {
+				c.group.ObserveError(id, err)
+			}
+			return conn, err
+		},
+	}
+}
+
+func describeMembers(c *Cluster) []passthrough.Member {
+	members := allMembers(c)
+	proxyOf := c.kubeconfig.Endpoint().Proxy
+	all := make([]passthrough.Member, 0, len(members))
+	for id, m := range members {
+		d := passthrough.Member{ID: id, Names: []string{m.name}, Silent: c.group.LastResort(id)}
+		if m.address != "" {
+			d.Names = append(d.Names, m.address)
+		}
+		if _, port, err := net.SplitHostPort(m.name); err == nil && m.tls != nil {
+			d.Verified = net.JoinHostPort(m.tls.ServerName, port)
+		}
+		if !m.relayed() {
+			d.FirstHop = cmp.Or(m.address, m.name)
+			if via, err := proxyOf(&http.Request{URL: m.url, Header: http.Header{}}); err == nil && via != nil {
+				d.FirstHop = upstream.HostPort(via)
+			}
+		}
+		all = append(all, d)
+	}
+	return all
+}

@@ -1,0 +1,109 @@
+package cluster
+
+import (
+	"github.com/kuberelay/kuberelay/balancer"
+	"github.com/kuberelay/kuberelay/gossip"
+	"github.com/kuberelay/kuberelay/health"
+)
+
+// Keys are the upstreams' identities that all hosts have in common
+// (gossip.UpstreamID), by host:port. A name with several addresses has one as well.
+func (c *Cluster) Keys() map[string]string {
+	authority := c.kubeconfig.Endpoint().Authority
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	keys := make(map[string]string, len(c.members))
+	for id, m := range c.members {
+		if m.relayed() {
+			continue
+		}
+		keys[id] = m.key
+		if m.address != "" && c.members[m.name] == nil {
+			keys[m.name] = gossip.UpstreamID(m.url.String(), authority)
+		}
+	}
+	return keys
+}
+
+// Observation is what this host sees of an upstream at present; ok is false if the
+// cluster does not have it. Node, Upstream and Seq are not set.
+func (c *Cluster) Observation(id string) (o gossip.Observation, ok bool) {
+	s, ok := c.group.Status(id)
+	if !ok {
+		return o, false
+	}
+	var via string
+	if peer, relayed := c.router.bestTo(id); peer != "" && s.State == health.Down {
+		via, s = peer, relayed
+	}
+	o = gossip.Observation{State: gossip.State(s.State.String()), Reason: s.Reason, Since: s.Since, Via: via}
+	if b, ok := c.pool.Breaker(s.ID); ok {
+		o.Breaker = b.String()
+	}
+	return o, true
+}
+
+// ConsiderPeers takes in what a peer sees of an upstream and, if most peers agree
+// on a state, which one. It is advice: a DOWN has the upstream probed at once, and
+// an UP shortens a back-off. It sets the state only of an upstream that this host
+// has never probed.
+func (c *Cluster) ConsiderPeers(id string, peer, majority gossip.State) {
+	own := c.group.State(id)
+	if peer == gossip.StateDown && own != health.Down || peer.Up() && own != health.Ready {
+		c.group.ProbeNow(id)
+	}
+	c.assume(id, majority)
+}
+
+// decidedStates are the states by the peers' words. SUSPECT is not a verdict.
+var decidedStates = map[gossip.State]health.State{
+	gossip.StateReady: health.Ready, gossip.StateDegraded: health.Degraded,
+	gossip.StateDown: health.Down, gossip.StateMisconfigured: health.Misconfigured,
+}
+
+// assume ranks an upstream that this host has never probed by the state that most
+// peers see. What the peers cannot reach is ranked last, but stays usable.
+func (c *Cluster) assume(id string, peers gossip.State) {
+	state, decided := decidedStates[peers]
+	if !decided {
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	m := c.members[id]
+	if m == nil || m.probed || m.announced {
+		return
+	}
+	if s, ok := c.group.Status(id); ok && s.LastProbe.IsZero() {
+		m.assumed = true
+		c.pool.SetClass(id, assumed(state, class(s.State, s.Cause)))
+	}
+}
+
+// assumed is the class of an upstream that peers see in a state. One that was not
+// usable from the start remains so until peers or a probe say otherwise.
+func assumed(peers health.State, own balancer.Class) balancer.Class {
+	if assumed := class(peers, health.Unprobed); assumed < balancer.Down {
+		return assumed
+	}
+	return max(own, balancer.Degraded)
+}
+
+// probed replaces an assumed class by what this host sees, from the first probe
+// on. It runs before the group's own state includes that probe.
+func (c *Cluster) probed(id string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	m := c.members[id]
+	if m == nil {
+		return
+	}
+	m.probed = true
+	if !m.assumed {
+		return
+	}
+	m.assumed = false
+	if s, ok := c.group.Status(id); ok {
+		c.pool.SetClass(id, class(s.State, s.Cause))
+	}
+}

@@ -1,0 +1,97 @@
+package cluster
+
+import (
+	"testing"
+
+	"github.com/kuberelay/kuberelay/balancer"
+	"github.com/kuberelay/kuberelay/gossip"
+	"github.com/kuberelay/kuberelay/health"
+)
+
+// want checks whether the class of the servers is what peers see, and how many servers
+// are used.
+func (c *cluster) want(after string, assumed bool, eligible int) {
+	c.t.Helper()
+	for id, m := range c.members {
+		if m.assumed != assumed {
+			c.t.Errorf("%s: the class of %s is assumed: %v, want %v", after, id, m.assumed, assumed)
+		}
+	}
+	if got := c.pool.Eligible(); got != eligible {
+		c.t.Errorf("%s: %d servers are used, want %d", after, got, eligible)
+	}
+}
+
+func TestWhatPeersSeeCountsUntilTheFirstProbe(t *testing.T) {
+	for peers, decided := range map[gossip.State]bool{
+		gossip.StateReady: true, gossip.StateDegraded: true, gossip.StateDown: true, gossip.StateMisconfigured: true,
+		gossip.StateSuspect: false, "a state of newer peers": false,
+	} {
+		t.Run(string(peers), func(t *testing.T) {
+			c, id := idle(t)
+			c.ConsiderPeers(id, peers, peers)
+			c.want("what peers see", decided, 1)
+			c.onProbe(id, health.Result{Kind: health.Local})
+			c.want("a probe that did not leave this host", decided, 1)
+			c.onProbe(id, health.Result{Kind: health.Timeout})
+			c.want("the first probe", false, 1)
+		})
+	}
+}
+
+// A server that peers cannot use is ranked last. One that is not used from the start, such
+// as a discovered address, is not used because of bad news either.
+func TestPeersRankAServerThatWasNeverProbed(t *testing.T) {
+	for _, c := range []struct {
+		own   balancer.Class
+		peers health.State
+		want  balancer.Class
+	}{
+		{balancer.Suspect, health.Ready, balancer.Ready},
+		{balancer.Suspect, health.Degraded, balancer.Degraded},
+		{balancer.Suspect, health.Down, balancer.Degraded},
+		{balancer.Suspect, health.Misconfigured, balancer.Degraded},
+		{balancer.Down, health.Ready, balancer.Ready},
+		{balancer.Down, health.Degraded, balancer.Degraded},
+		{balancer.Down, health.Down, balancer.Down},
+		{balancer.Down, health.Misconfigured, balancer.Down},
+	} {
+		if got := assumed(c.peers, c.own); got != c.want {
+			t.Errorf("peers see %v: class %v after %v, want %v", c.peers, got, c.own, c.want)
+		}
+	}
+}
+
+func TestWhatPeersSeeDoesNotReplaceWhatThisHostHasSeen(t *testing.T) {
+	t.Run("by a probe whose result is not published yet", func(t *testing.T) {
+		c, id := idle(t)
+		c.onProbe(id, health.Result{Kind: health.Timeout})
+		c.assume(id, gossip.StateReady)
+		c.want("peers see READY", false, 1)
+	})
+	t.Run("as a server of another cluster", func(t *testing.T) {
+		c, id := idle(t)
+		c.onTransition(health.Transition{ID: id, From: health.Suspect, To: health.Misconfigured, Cause: health.WrongCluster})
+		c.assume(id, gossip.StateReady)
+		c.want("peers see READY", false, 0)
+	})
+	t.Run("before the upstreams were listed again", func(t *testing.T) {
+		c, id := idle(t)
+		c.onProbe(id, health.Result{Kind: health.Timeout})
+		if err := c.refresh(); err != nil {
+			t.Fatal(err)
+		}
+		c.assume(id, gossip.StateReady)
+		c.want("peers see READY", false, 1)
+	})
+}
+
+func TestAnUnknownUpstreamHasNoObservation(t *testing.T) {
+	c, _ := idle(t)
+	if o, ok := c.Observation("192.0.2.9:6443"); ok {
+		t.Errorf("observation %+v", o)
+	}
+	c.assume("192.0.2.9:6443", gossip.StateReady)
+	c.onProbe("192.0.2.9:6443", health.Result{Kind: health.Pass})
+	c.want("news of an upstream that is gone", false, 1)
+}

@@ -1,0 +1,185 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"net"
+	"sync/atomic"
+	"time"
+
+	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/auth"
+	"github.com/kuberelay/kuberelay/health"
+	"github.com/kuberelay/kuberelay/internal/http/h1"
+)
+
+// An address gets requests only while it has a proof that it belongs to the cluster. Probes collect
+// the proof, by the rule of identity.go. [prover.provedDial] enforces it: every connection for
+// clients, for kuberelay's own requests and for peers is opened there. So neither a health state
+// nor a peer's advice can send a request to an address without a proof.
+
+// proof is the standing of one member. It outlives a change of the client certificate, but not one
+// of the cluster's identity.
+type proof struct {
+	identity *identity
+	probing  atomic.Int32 // probes under way
+
+	// Guarded by identity.mu.
+	standing standing
+	epoch    int   // of the identity, when the standing was given
+	losses   int   // counts the calls of lose
+	begun    int   // counts the probes
+	judged   int   // the number of the latest probe that has given a verdict
+	verdict  error // of that probe
+	fails    bool  // that probe has failed
+	code     int   // the probe's HTTP status when the address was last asked for the UID
+
+	askAfter   time.Time // the address is not asked for the UID before this time
+	emptySince time.Time // since when a host's reports have had no UID
+}
+
+// identityOf returns the identity of the cluster that a kubeconfig leads to. c.mu is held.
+func (v prover) identityOf(e *auth.Endpoint) *identity {
+	c := v.cluster
+	before := c.identity.Load()
+	if before != nil && before.origin == e.Origin {
+		return before
+	}
+	id := &identity{origin: e.Origin, server: e.URL.String(), remembered: c.cache.loadUID(e.Origin), changed: make(chan struct{})}
+	if before != nil {
+		id.moved = before.moved || before.server != id.server
+		if !id.moved && id.remembered == "" { // only the authority or the egress proxy is new
+			id.remembered, _ = before.known()
+		}
+	}
+	c.identity.Store(id)
+	return id
+}
+
+// current returns the standing, unless that was given for another cluster. identity.mu is held.
+func (p *proof) current() standing {
+	if p.epoch != p.identity.epoch {
+		return unproved
+	}
+	return p.standing
+}
+
+// lose ends the proof: another process may have the address from now on.
+func (p *proof) lose() {
+	p.identity.mu.Lock()
+	defer p.identity.mu.Unlock()
+	p.standing, p.emptySince, p.askAfter = unproved, time.Time{}, time.Time{}
+	p.losses++
+}
+
+// own reports whether the member is the kubeconfig's server, reached as kubectl would reach it.
+func (m *member) own() bool { return m.source == admin.SourceKubeconfig && !m.unlisted && !m.relayed() }
+
+// roleOf returns the role of a member, but for what only a probe can tell. identity.mu is held.
+func (v prover) roleOf(m *member, all map[string]*member) role {
+	c := v.cluster
+	r := role{
+		own: m.own(), discovered: m.source == admin.SourceDiscovered && !m.advertised,
+		namedHost: m.listed || m.source == admin.SourceFlag && c.hosts.known.Any(),
+		ownFails:  true, proved: m.proof.current() == proved,
+	}
+	direct := 0
+	for _, other := range all {
+		if !other.relayed() {
+			direct++
+		}
+		if other.proof.identity != m.proof.identity { // the kubeconfig has just changed
+			return role{}
+		}
+		r.ownFails = r.ownFails && (!other.own() || other.proof.fails)
+		r.othersProved = r.othersProved || other.proof != m.proof && other.proof.current() == proved
+	}
+	r.alone = r.own && direct == 1
+	return r
+}
+
+// provedDial returns a dial func whose connections lead to the cluster. The proof is checked after
+// the connection is made: before, the address could still change hands.
+func (v prover) provedDial(id string, p *proof, dial h1.DialFunc) h1.DialFunc {
+	return func(ctx context.Context, network, address string) (net.Conn, error) {
+		conn, err := dial(ctx, network, address)
+		if err != nil {
+			return nil, err
+		}
+		if err := v.awaitProof(ctx, id, p); err != nil {
+			conn.Close()
+			return nil, err
+		}
+		return conn, nil
+	}
+}
+
+// awaitProof returns nil if the member may get requests. Without a proof, it has the member probed,
+// and waits for the verdict of a probe that begins after the call.
+func (v prover) awaitProof(ctx context.Context, id string, p *proof) error {
+	c := v.cluster
+	for first := 0; ; {
+		all := allMembers(c)
+		m := all[id]
+		p.identity.mu.Lock()
+		allowed, replaced := p.current() != unproved, m == nil || m.proof != p
+		if !allowed && !replaced {
+			r := v.roleOf(m, all)
+			allowed = r.alone || r.own && m.address == "" && !p.identity.settled()
+		}
+		asked := first != 0
+		if !asked {
+			first = p.begun + 1
+		}
+		judged, verdict, changed := p.judged >= first, p.verdict, p.identity.changed
+		p.identity.mu.Unlock()
+		switch {
+		case allowed:
+			return nil
+		case replaced:
+			return net.ErrClosed
+		case judged && !errors.Is(verdict, errUnsettled):
+			return verdict
+		case !asked:
+			c.group.ProbeNow(id)
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// witness is a probe's connection. An address changes hands only after its process has ended, which
+// ends that process's connections. So the proof is lost when the other side ends this connection.
+type witness struct {
+	net.Conn
+	proof  *proof
+	closed atomic.Bool // by this side
+}
+
+func (w *witness) Read(b []byte) (int, error) {
+	n, err := w.Conn.Read(b)
+	// Between probes, a server sends nothing but the TLS alert that closes the connection.
+	if !w.closed.Load() && (err != nil || w.proof.probing.Load() == 0) {
+		w.proof.lose()
+	}
+	return n, err
+}
+
+func (w *witness) Close() error {
+	w.closed.Store(true)
+	return w.Conn.Close()
+}
+
+// gone reports whether a probe's result means that the process which gave the proof may have ended.
+// A server that accepts connections and is silent is only slow, until it is DOWN.
+func gone(r health.Result) bool {
+	switch r.Kind {
+	case health.Refused, health.Unreachable, health.ConnectTimeout, health.Certificate, health.Protocol:
+		return true
+	default:
+		return false
+	}
+}

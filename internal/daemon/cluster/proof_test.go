@@ -1,0 +1,279 @@
+package cluster
+
+import (
+	"context"
+	"net"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"k8s.io/client-go/rest"
+
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/gossip"
+	"github.com/kuberelay/kuberelay/internal/hosts"
+	"github.com/kuberelay/kuberelay/internal/http/h1"
+	"github.com/kuberelay/kuberelay/internal/relay"
+	"github.com/kuberelay/kuberelay/internal/relay/route"
+	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
+	"github.com/kuberelay/kuberelay/internal/testing/firewall"
+)
+
+const kubeSystem = "/api/v1/namespaces/kube-system"
+
+func namespaceWith(uid string) http.Handler {
+	return fakeapi.Text(200, `{"metadata":{"name":"kube-system","uid":"`+uid+`"}}`)
+}
+
+func often(o *Options)  { o.Config.HealthCheck.Interval = 100 * time.Millisecond }
+func seldom(o *Options) { o.Config.HealthCheck.Interval = time.Hour }
+func discovering(o *Options) {
+	o.Config.Discovery = config.Discovery{Mode: config.DiscoverEndpoints, Interval: time.Minute}
+}
+
+// write sends a request to an upstream over a new connection, whatever the upstream's state.
+func (c *cluster) write(id string) error {
+	u := c.member(id).upstream
+	resp, err := u.Own().Do(c.t.Context(), &h1.Request{Method: http.MethodDelete, Target: "/api/v1/pods/p", Host: u.URL.Host, Header: http.Header{}, Close: true, Fresh: true})
+	if err == nil {
+		resp.Body.Close()
+	}
+	return err
+}
+
+// wantRefused waits until the status has the reason, and checks that nothing can be sent.
+func (c *cluster) wantRefused(id, reason string) {
+	c.t.Helper()
+	c.await(id+" is refused: "+reason, func() bool { s, _ := c.group.Status(id); return strings.Contains(s.Reason+s.LastError, reason) })
+	if c.write(id) == nil {
+		c.t.Errorf("%s got a request", id)
+	}
+	if conn, err := c.member(id).connect(c.t.Context()); err == nil {
+		conn.Close()
+		c.t.Errorf("%s can be reached by passthrough listeners and peers", id)
+	}
+}
+
+func (c *cluster) awaitLostProof(id string) {
+	c.t.Helper()
+	p := c.member(id).proof
+	c.await("the proof is lost", func() bool {
+		p.identity.mu.Lock()
+		defer p.identity.mu.Unlock()
+		return p.current() == unproved
+	})
+}
+
+func TestAnAddressWithoutAProofGetsNoRequest(t *testing.T) {
+	for name, test := range map[string]struct {
+		answer http.Handler
+		reason string
+	}{
+		"of another cluster": {namespaceWith("other"), "belongs to another cluster"},
+		"that throttles":     {fakeapi.Text(429, ""), "HTTP 429"},
+		"that fails":         {fakeapi.Text(500, ""), "HTTP 500"},
+		"that forbids":       {fakeapi.Text(403, ""), "HTTP 403"},
+	} {
+		for _, source := range []string{"flag", "discovery"} {
+			t.Run(name+", by "+source, func(t *testing.T) {
+				t.Parallel()
+				all := servers(t, 2)
+				id := all[1].Addr
+				all[1].Handle(kubeSystem, test.answer)
+				all[0].SetEndpoints(all[0].Addr, id)
+				var c *cluster
+				if source == "flag" {
+					c = run(t, all, often)
+				} else {
+					c = run(t, all[:1], often, discovering)
+					c.awaitCall("changed")
+				}
+				c.ConsiderPeers(id, gossip.StateReady, gossip.StateReady)
+				c.wantRefused(id, test.reason)
+
+				all[1].Handle(kubeSystem)
+				c.awaitState(id, "READY")
+				if err := c.write(id); err != nil {
+					t.Errorf("with a proof: %v", err)
+				}
+			})
+		}
+	}
+}
+
+func TestAnAddressOfANameAndARouteThroughAPeerNeedAProof(t *testing.T) {
+	t.Run("DNS", func(t *testing.T) {
+		t.Parallel()
+		c, n := named(t)
+		c.awaitState("localhost:443", "READY")
+		n.servers["192.0.2.2"].Handle(kubeSystem, namespaceWith("other"))
+		n.list("192.0.2.1", "192.0.2.2")
+		c.names.lookup = n.lookup
+		c.names.resolve(t.Context(), time.Now())
+		c.wantRefused("192.0.2.2:443", "belongs to another cluster")
+		c.awaitState("192.0.2.1:443", "READY")
+	})
+	t.Run("relay", func(t *testing.T) {
+		t.Parallel()
+		all, peers := servers(t, 2), new(fakePeers)
+		all[1].Handle(kubeSystem, namespaceWith("other"))
+		peers.offer("peer")
+		c := run(t, all[:1], peers.connect, func(o *Options) {
+			dial := o.Relay.Dial // in the peer's network, the address is another server's
+			o.Relay.Dial = func(ctx context.Context, peer relay.Peer, cluster, _ string) (net.Conn, error) {
+				return dial(ctx, peer, cluster, all[1].Addr)
+			}
+		})
+		c.awaitState(all[0].Addr, "READY")
+		peers.firewall.Set(firewall.Refuse, all[0].Addr)
+		c.ProbeNow("")
+		c.wantRefused(route.ID(all[0].Addr, "peer"), "belongs to another cluster")
+	})
+}
+
+// The next regular probe is an hour away, so the server is still READY when the request comes.
+func TestAnAddressThatChangesHandsGetsNoNewConnection(t *testing.T) {
+	for name, i := range map[string]int{"the kubeconfig's server": 0, "another server": 1} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			all := servers(t, 2)
+			c, id := run(t, all, seldom), all[i].Addr
+			c.awaitState(all[0].Addr, "READY")
+			c.awaitState(all[1].Addr, "READY")
+			c.await("no probe is under way", func() bool { return c.member(id).proof.probing.Load() == 0 })
+			all[i].Handle(kubeSystem, namespaceWith("other"))
+			all[i].CutConnections()
+			c.awaitLostProof(id)
+			if err := c.write(id); err == nil || !strings.Contains(err.Error(), "belongs to another cluster") {
+				t.Errorf("the request ended with %v", err)
+			}
+			c.awaitState(id, "MISCONFIGURED")
+		})
+	}
+}
+
+func TestAServerThatHasRestartedProvesItselfForTheWaitingRequest(t *testing.T) {
+	all := servers(t, 2)
+	c, id := run(t, all, seldom), all[1].Addr
+	c.awaitState(id, "READY")
+	all[1].CutConnections()
+	c.awaitLostProof(id)
+	if err := c.write(id); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestAServerThatThrottlesKeepsItsProofAndIsNotAskedAgain(t *testing.T) {
+	all := servers(t, 2)
+	c, id := run(t, all, often), all[1].Addr
+	c.awaitState(id, "READY")
+	all[1].Handle(kubeSystem, fakeapi.Respond(429, "", "Retry-After", "60"))
+	all[1].Take()
+	all[1].Await(kubeSystem, 1)
+	all[1].Await("/readyz", len(all[1].Requests("/readyz"))+12) // one of them is over a new connection
+	if err := c.write(id); err != nil || len(all[1].Requests(kubeSystem)) != 1 {
+		t.Errorf("the request ended with %v, and the server was asked %d times", err, len(all[1].Requests(kubeSystem)))
+	}
+}
+
+func TestTheOnlyServerIsUsedAsKubectlUsesIt(t *testing.T) {
+	for name, answer := range map[string]http.Handler{"another UID": namespaceWith("other"), "a 429": fakeapi.Text(429, ""), "no answer": fakeapi.Never()} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			all := servers(t, 1)
+			c, id := run(t, all, often), all[0].Addr
+			c.awaitState(id, "READY")
+			all[0].Handle(kubeSystem, answer)
+			all[0].CutConnections()
+			all[0].Await(kubeSystem, 2)
+			if err := c.write(id); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+}
+
+func TestServersOfAClusterThatHidesItsUIDAreUsed(t *testing.T) {
+	all := servers(t, 2)
+	for _, s := range all {
+		s.Handle(kubeSystem, fakeapi.Text(403, ""))
+	}
+	c := run(t, all)
+	c.awaitState(all[1].Addr, "READY")
+	if r := Report(c.Cluster); c.write(all[1].Addr) != nil || !r.UIDHidden || r.Problem != "" {
+		t.Errorf("report %+v", r)
+	}
+}
+
+func TestRememberedAddressesAreComparedWithTheRememberedUID(t *testing.T) {
+	all, directory := servers(t, 3), t.TempDir()
+	all[0].SetEndpoints(all[0].Addr, all[1].Addr, all[2].Addr)
+	remembering := func(o *Options) { o.Directory = directory }
+	c := run(t, all[:1], discovering, remembering)
+	c.awaitState(all[1].Addr, "READY")
+	c.Close()
+
+	all[0].Down()
+	all[1].Handle(kubeSystem, namespaceWith("other"))
+	all[2].Handle(kubeSystem, fakeapi.Text(500, "")) // so that the wrong one answers first
+	c = run(t, all[:1], discovering, remembering)
+	c.wantRefused(all[1].Addr, "belongs to another cluster")
+	all[2].Handle(kubeSystem)
+	c.awaitState(all[2].Addr, "READY")
+}
+
+func TestAnAddressMustBeWhatItWasListedAs(t *testing.T) {
+	t.Run("an advertised host that is an API server", func(t *testing.T) {
+		t.Parallel()
+		all := servers(t, 2)
+		reports(all[0], hosts.Report{Cluster: "prod", UID: "fakeapi"}, all...)
+		run(t, all[:1], discovering).wantRefused(all[1].Addr, "does not answer as one")
+	})
+	t.Run("a discovered API server that is a host", func(t *testing.T) {
+		t.Parallel()
+		all := servers(t, 2)
+		all[0].SetEndpoints(all[0].Addr, all[1].Addr)
+		reports(all[1], hosts.Report{Cluster: "prod", UID: "fakeapi"})
+		run(t, all[:1], discovering).wantRefused(all[1].Addr, "but is a kuberelay host")
+	})
+}
+
+// A host of an earlier release is READY by its own account before it knows the UID.
+func TestAHostThatDoesNotKnowItsClusterYetGetsNoRequest(t *testing.T) {
+	all := servers(t, 2)
+	id := all[1].Addr
+	reports(all[0], hosts.Report{Cluster: "prod", UID: "prod"}, all...)
+	reports(all[1], hosts.Report{Cluster: "prod"}, all...)
+	c := run(t, all[:1], discovering, often)
+	c.wantRefused(id, "does not know its cluster's UID yet")
+	reports(all[1], hosts.Report{Cluster: "prod", UID: "prod"}, all...)
+	c.awaitState(id, "READY")
+	reports(all[1], hosts.Report{Cluster: "prod", UIDHidden: true}, all...)
+	c.wantRefused(id, "the host reports no UID")
+}
+
+func TestAnEarlierReleaseThatNeverReportsAUIDCannotReadIt(t *testing.T) {
+	p, start := new(proof), time.Now()
+	empty := &hosts.Report{Cluster: "prod"}
+	for _, step := range []struct {
+		after  time.Duration
+		report *hosts.Report
+		want   claimKind
+	}{
+		{0, empty, unanswered},
+		{emptyReportsFor, empty, withheld},
+		{time.Minute, &hosts.Report{Cluster: "prod", Problem: hosts.Unidentified}, unanswered},
+	} {
+		if got := p.reported(step.report, start.Add(step.after)); got.kind != step.want {
+			t.Errorf("after %s: claim %d, want %d", step.after, got.kind, step.want)
+		}
+	}
+}
+
+func TestAHostSaysThatItDoesNotKnowItsClusterYet(t *testing.T) {
+	c := build(t, func() (*rest.Config, error) { return &rest.Config{Host: "https://127.0.0.1:1"}, nil })
+	if r := Report(c.Cluster); r.Problem != hosts.Unidentified {
+		t.Errorf("report %+v", r)
+	}
+}

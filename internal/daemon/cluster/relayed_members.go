@@ -1,0 +1,159 @@
+package cluster
+
+import (
+	"context"
+	"net"
+	"net/http"
+	"net/url"
+
+	"github.com/kuberelay/kuberelay/auth"
+	"github.com/kuberelay/kuberelay/balancer"
+	"github.com/kuberelay/kuberelay/health"
+	"github.com/kuberelay/kuberelay/internal/http/h1"
+	"github.com/kuberelay/kuberelay/internal/relay"
+	"github.com/kuberelay/kuberelay/internal/relay/route"
+)
+
+// A route through a peer is one more member of the pool, with its own health, breaker and
+// connections. So failover between peers, drains and moving streams work as between servers.
+
+// Relay is how a cluster reaches its servers through peers. The funcs are called without a
+// lock held.
+type Relay struct {
+	// Peers returns those that offer to relay to the server with a gossip.UpstreamID.
+	Peers func(key string) []relay.Peer
+	// Leaving reports whether a peer has announced that it stops.
+	Leaving func(peer string) bool
+	// Dial is [relay.Relay.Dial].
+	Dial func(ctx context.Context, peer relay.Peer, cluster, server string) (net.Conn, error)
+}
+
+// relayed is a route to a server through a peer.
+type relayed struct {
+	server  string // the ID of the direct member
+	peer    relay.Peer
+	leaving bool // it gets no new requests, and is removed after its last one
+}
+
+func (r relayed) id() string { return route.ID(r.server, r.peer.Name) }
+
+// relayed reports whether the member is a route through a peer.
+func (m *member) relayed() bool { return m.through.Name != "" }
+
+// maxDials bounds the connections that a route through a peer makes at a time. Such a route
+// begins without any, gets all requests that have waited at once, and each connection costs two
+// TLS handshakes. If each request dialled, most would time out and the route would count as failed.
+func (m *member) maxDials() int {
+	if m.relayed() {
+		return 4
+	}
+	return 0
+}
+
+// private reports whether a peer could neither read nor forge what is exchanged with the server.
+func (m *member) private() bool { return m.tls != nil && !m.tls.InsecureSkipVerify }
+
+// addRelayed adds the routes through peers to the direct members, and returns the order of all.
+func addRelayed(members map[string]*member, order []string, routes []relayed) []string {
+	for _, r := range routes {
+		if direct := members[r.server]; direct != nil && direct.private() {
+			m := *direct
+			m.through, m.leaving = r.peer, m.leaving || r.leaving
+			members[r.id()], order = &m, append(order, r.id())
+		}
+	}
+	return order
+}
+
+// dialThrough returns the dial func of a route through a peer. The peer applies its own egress proxy.
+func dialThrough(c *Cluster, id string, peer relay.Peer) h1.DialFunc {
+	server, _ := route.Split(id)
+	return func(ctx context.Context, _, _ string) (net.Conn, error) {
+		return c.router.relay.Dial(ctx, peer, c.name, server)
+	}
+}
+
+// Offer returns this host's direct way to a server for a peer, or why there is none. c may be nil.
+func Offer(c *Cluster, id string) (relay.Connect, relay.Refusal) {
+	if _, peer := route.Split(id); peer != "" {
+		return nil, relay.SecondHop
+	}
+	if c == nil {
+		return nil, relay.NotInPool
+	}
+	m := c.member(id)
+	s, ok := c.group.Status(id)
+	switch {
+	case m == nil || !ok:
+		return nil, relay.NotInPool
+	case m.tls == nil:
+		return nil, relay.Unencrypted
+	case class(s.State, s.Cause) < balancer.Down:
+		return m.connect, relay.Accepted
+	}
+	if peer, _ := c.router.bestTo(id); peer != "" {
+		return nil, relay.SecondHop
+	}
+	return nil, relay.Unreachable
+}
+
+// routedProber sends each probe by the route of its member.
+type routedProber struct {
+	health.Prober
+	cluster *Cluster
+}
+
+// memberKey is the key of the *member in a probe's context.
+type memberKey struct{}
+
+// probeOf returns the context for the requests of one probe of a member. done is called after them.
+func probeOf(ctx context.Context, m *member) (_ context.Context, done func()) {
+	m.proof.probing.Add(1)
+	return context.WithValue(ctx, memberKey{}, m), func() { m.proof.probing.Add(-1) }
+}
+
+// memberOf returns the member that is being probed; nil outside a probe.
+func memberOf(ctx context.Context) *member {
+	m, _ := ctx.Value(memberKey{}).(*member)
+	return m
+}
+
+// Probe implements health.Prober.
+func (p routedProber) Probe(ctx context.Context, t health.Target, path string, fresh bool) health.Result {
+	m := p.cluster.member(t.ID)
+	if m == nil {
+		return health.Result{Kind: health.Local, Err: context.Canceled} // it has just been removed
+	}
+	ctx, done := probeOf(ctx, m)
+	defer done()
+	return p.Prober.Probe(ctx, t, path, fresh)
+}
+
+// probeDial is the probes' dial func; direct may be nil.
+func probeDial(direct h1.DialFunc) h1.DialFunc {
+	if direct == nil {
+		direct = new(net.Dialer).DialContext
+	}
+	return func(ctx context.Context, network, address string) (conn net.Conn, err error) {
+		m := memberOf(ctx)
+		if m != nil && m.relayed() {
+			conn, err = m.dial(ctx)
+		} else {
+			conn, err = direct(ctx, network, address)
+		}
+		if m == nil || err != nil {
+			return conn, err
+		}
+		return &witness{Conn: conn, proof: m.proof}, nil
+	}
+}
+
+// probeProxy returns the egress proxy of a probe.
+func probeProxy(kubeconfig *auth.Kubeconfig) func(*http.Request) (*url.URL, error) {
+	return func(r *http.Request) (*url.URL, error) {
+		if m := memberOf(r.Context()); m != nil && m.relayed() {
+			return nil, nil
+		}
+		return kubeconfig.Endpoint().Proxy(r)
+	}
+}

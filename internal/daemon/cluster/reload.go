@@ -1,0 +1,81 @@
+package cluster
+
+import (
+	"context"
+
+	"go.uber.org/zap"
+
+	"github.com/kuberelay/kuberelay/config"
+)
+
+// Fits reports whether a running cluster can change from one configuration to
+// another. It cannot change how it is reached and as whom it is called: that takes a
+// new cluster.
+func Fits(now, next config.Cluster) bool {
+	now.Servers, now.Discovery = next.Servers, next.Discovery
+	now.Balancer, now.HealthCheck, now.Streams, now.Hedge = next.Balancer, next.HealthCheck, next.Streams, next.Hedge
+	return now.Equal(next)
+}
+
+// Same reports whether two clusters are certainly the same one, reached in different ways.
+func Same(a, b *Cluster) bool {
+	return a.kubeconfig.Endpoint().Origin == b.kubeconfig.Endpoint().Origin
+}
+
+// Change is another configuration for a running cluster.
+type Change struct {
+	cluster *Cluster
+	next    config.Cluster
+}
+
+// Prepare prepares the change to a configuration that [Fits]. The error says why the
+// cluster cannot use its upstreams. Nothing changes before [Change.Apply].
+func (c *Cluster) Prepare(next config.Cluster) (*Change, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if _, _, err := plan(c, &next); err != nil {
+		return nil, err
+	}
+	return &Change{c, next}, nil
+}
+
+// Apply puts the configuration into force. What has not changed keeps its
+// connections, its state and its requests. Upstreams that are gone get no new
+// requests, and [Hooks.Removed] ends what they have.
+func (ch *Change) Apply() {
+	c, next := ch.cluster, ch.next
+	before := c.config.Swap(&next)
+	if before.Balancer != next.Balancer {
+		c.pool.Configure(next.Balancer)
+	}
+	if before.HealthCheck != next.HealthCheck {
+		c.group.Configure(next.HealthCheck)
+	}
+	if before.Discovery != next.Discovery {
+		select {
+		case c.rediscover <- struct{}{}:
+		default:
+		}
+	}
+	had := c.IDs()
+	if err := c.refresh(); err != nil { // the kubeconfig has changed since Prepare
+		c.log.Warn("cannot use the changed list of API servers; keeping the previous one", zap.Error(err))
+		return
+	}
+	for _, id := range had {
+		ch.retire(id)
+	}
+}
+
+// retire ends the requests at an upstream that the cluster no longer has.
+func (ch *Change) retire(id string) {
+	c := ch.cluster
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.members[id] != nil || c.ending || c.background == nil {
+		return
+	}
+	ctx, back := context.WithCancel(c.background)
+	c.removed[id] = back
+	endingStreams.Loop(ctx, &c.work, func() { c.hooks.Removed(ctx, id) }, back)
+}

@@ -1,0 +1,92 @@
+package cluster
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/health"
+)
+
+// Status begins to gather the cluster's status. wait returns it; if it takes too
+// long, the last one, which is not current.
+func (c *Cluster) Status() (wait func() (s admin.ClusterStatus, current bool)) {
+	return c.status.Start()
+}
+
+func (c *Cluster) look() admin.ClusterStatus {
+	s := admin.ClusterStatus{Name: c.name, Policy: string(c.pool.Config().Policy), Ready: c.pool.Eligible() > 0, APIVersion: c.pool.Version().String()}
+	if !s.Ready {
+		s.Reason = "no API server is usable" + reasons(c.group.Snapshot())
+	}
+	for _, m := range c.pool.Status() {
+		st, _ := c.group.Status(m.ID)
+		u := admin.UpstreamStatus{
+			ID: m.ID, URL: st.URL, State: st.State.String(), Since: st.Since,
+			Reason: st.Reason, Breaker: m.Breaker.String(),
+			InFlight: m.InFlight, Streams: m.Streams, Weight: math.Round(m.Weight*100) / 100,
+			LastProbe: st.LastProbe, LastError: st.LastError,
+			Latency: c.metrics.Upstream(c.name, m.ID).Latency(),
+		}
+		addKnown(c, &u)
+		s.Upstreams = append(s.Upstreams, u)
+	}
+	return s
+}
+
+// addKnown completes an upstream's status with what neither health nor the balancer knows.
+func addKnown(c *Cluster, u *admin.UpstreamStatus) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	m := c.members[u.ID]
+	if m == nil {
+		return
+	}
+	u.Source, u.Draining, u.Unlisted = m.source, m.in(c.drained), m.unlisted
+	u.Through = m.through.Name
+	u.Version, u.APIVersion = m.version.Release, apiVersion(m.version).String()
+	if m.address != "" {
+		u.Name = m.name
+	}
+}
+
+// Ready returns why no API server can be used; nil if one can.
+func (c *Cluster) Ready() error {
+	if c.pool.Eligible() > 0 {
+		return nil
+	}
+	return fmt.Errorf("cluster %s: no API server is usable%s", c.name, reasons(c.group.Snapshot()))
+}
+
+// reasons lists each upstream's state and why it is in it.
+func reasons(servers []health.Status) string {
+	var b strings.Builder
+	for _, s := range servers {
+		fmt.Fprintf(&b, "; %s is %s", s.ID, s.State)
+		if s.Reason != "" {
+			fmt.Fprintf(&b, " (%s)", s.Reason)
+		}
+	}
+	return b.String()
+}
+
+// IDs are the upstreams' host:port, in the order of their use.
+func (c *Cluster) IDs() []string {
+	var ids []string
+	for _, m := range c.pool.Status() {
+		ids = append(ids, m.ID)
+	}
+	return ids
+}
+
+// ProbeNow probes an upstream without waiting for its next turn; "" means all of
+// them.
+func (c *Cluster) ProbeNow(id string) { c.group.ProbeNow(id) }
+
+// Probed reports whether an upstream was ever probed. Before that, its state is
+// only assumed.
+func (c *Cluster) Probed(id string) bool {
+	return slices.ContainsFunc(c.group.Snapshot(), func(s health.Status) bool { return s.ID == id && !s.LastProbe.IsZero() })
+}

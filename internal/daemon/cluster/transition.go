@@ -1,0 +1,177 @@
+package cluster
+
+import (
+	"context"
+
+	"go.uber.org/zap"
+
+	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/balancer"
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/health"
+)
+
+// class is how the balancer ranks a state. A server that refuses the probe's
+// credential still serves clients that bring their own, and explains to other clients
+// what is wrong, so it is a last resort.
+func class(s health.State, cause health.ResultKind) balancer.Class {
+	switch s {
+	case health.Ready:
+		return balancer.Ready
+	case health.Suspect:
+		return balancer.Suspect
+	case health.Degraded:
+		return balancer.Degraded
+	case health.Misconfigured:
+		if cause == health.Credential {
+			return balancer.Degraded
+		}
+		return balancer.Misconfigured
+	case health.Down:
+	}
+	return balancer.Down
+}
+
+// onTransition applies a server's new state to the balancer, the connections and
+// the requests in flight, and reports it.
+func (c *Cluster) onTransition(t health.Transition) {
+	c.mu.Lock() // refresh may be about to set the class of the previous state
+	c.pool.SetClass(t.ID, class(t.To, t.Cause))
+	c.metrics.Upstream(c.name, t.ID).State(t.To.String())
+	m := c.members[t.ID]
+	first := m != nil && !m.announced
+	alone := m != nil && len(c.members) == 1
+	if m != nil {
+		m.announced, m.assumed = true, false
+	}
+	c.mu.Unlock()
+	c.router.soon()
+	if t.To == health.Ready {
+		c.everReady.Store(true)
+	} else {
+		c.names.soon()
+	}
+	logTransition(c.log, t, first, m != nil && m.source == admin.SourceDiscovered)
+	if m == nil {
+		return
+	}
+	if t.To == health.Down {
+		m.proof.lose()
+	}
+	if alone && t.To == health.Down && !c.everReady.Load() &&
+		c.config.Load().Discovery.Mode == config.DiscoverEndpoints && verifies(c.kubeconfig.Endpoint()) {
+		c.log.Warn("no other API server is known, and the cluster's others are discovered through this one: name another one with --servers, or servers in the configuration",
+			zap.String("upstream", t.ID))
+	}
+	c.hooks.Observed(m.key)
+	text := t.To.String() + ", was " + t.From.String() + ": " + t.Reason
+	if first { // the previous state was only assumed
+		text = t.To.String() + ": " + t.Reason
+	}
+	c.hooks.Event(admin.Event{Kind: admin.EventState, Cluster: c.name, Upstream: t.ID, Text: text})
+	c.endRequests(m, t)
+}
+
+// endRequests closes the connections that are of no use after a transition. Requests in flight
+// end only if the server belongs to another cluster, or in onReplaced.
+func (c *Cluster) endRequests(m *member, t health.Transition) {
+	switch {
+	case t.To == health.Misconfigured && t.Cause == health.Credential:
+	case t.To == health.Misconfigured && t.Cause == health.Certificate:
+		// The open connections were verified when they were made, and kubectl proxy keeps them.
+		m.upstream.CloseIdle()
+	case t.To == health.Misconfigured:
+		m.upstream.CloseConnections()
+		c.cut(m)
+	case t.To == health.Down:
+		m.upstream.CloseIdle()
+		m.upstream.Dismiss()
+	case t.To == health.Degraded && t.Cause != health.Timeout:
+		// A slow server keeps its connections: new ones would be slower still.
+		m.upstream.CloseIdle()
+	}
+}
+
+// onReplaced ends the requests at a DOWN server, now that another server answers. Until then they
+// have nowhere to go, and wait as long as package silence allows.
+func (c *Cluster) onReplaced(id string) {
+	if m := c.member(id); m != nil {
+		c.cut(m)
+	}
+}
+
+// onSilence has requests that wait for a silent server sent to others, where that is
+// safe.
+func (c *Cluster) onSilence(id string) {
+	if m := c.member(id); m != nil {
+		m.upstream.CloseIdle()
+	}
+	if c.pool.OnlyOlderBeside(id) {
+		return // a pause does less harm than a wrong 404
+	}
+	if n := c.hooks.Abandon(id); n > 0 {
+		c.log.Info("API server has stopped answering; sending the requests that wait for it to others",
+			zap.String("upstream", id), zap.Int("requests", n))
+	}
+}
+
+// cut ends all requests at a server, the streams at a pace that the other servers
+// can take.
+func (c *Cluster) cut(m *member) {
+	m.upstream.Dismiss()
+	c.inBackground(func(ctx context.Context) { c.hooks.Cut(ctx, m.upstream.ID) })
+}
+
+// logTransition writes one line. The first line about a server omits the
+// previous state, which was only assumed.
+func logTransition(log *zap.Logger, t health.Transition, first, discovered bool) {
+	level := zap.InfoLevel
+	switch t.To {
+	case health.Down, health.Misconfigured:
+		level = zap.WarnLevel
+	case health.Ready, health.Suspect, health.Degraded:
+	}
+	if discovered && t.From == health.Down && t.To != health.Ready && t.To != health.Misconfigured {
+		level = zap.DebugLevel // a discovered address that never worked
+	}
+	if line := log.Check(level, "API server is "+t.To.String()); line != nil {
+		fields := []zap.Field{zap.String("upstream", t.ID), zap.String("was", t.From.String()), zap.String("reason", t.Reason)}
+		if first {
+			fields = []zap.Field{fields[0], fields[2]}
+		}
+		line.Write(fields...)
+	}
+}
+
+// onProbe lets the active probe, and nothing else, test a half-open breaker.
+func (c *Cluster) onProbe(id string, r health.Result) {
+	if r.Kind == health.Local {
+		return // a fault of this host says nothing about the server
+	}
+	c.probed(id)
+	c.pool.HalfOpenResult(id, r.Kind == health.Pass)
+	if m := c.member(id); m != nil && m.upstream.Silence.NoteProbe(r.Kind == health.Timeout, r.Kind == health.Pass) {
+		m.upstream.CloseIdle()
+	}
+}
+
+// logTrouble logs the failure that all servers have in common; "" is its end.
+func logTrouble(log *zap.Logger, trouble string) {
+	switch trouble {
+	case "":
+		log.Info("API servers no longer share a failure")
+	case health.AllSlow:
+		log.Warn("all API servers are slow; still sending traffic", zap.String("trouble", trouble))
+	default:
+		log.Warn("all API servers report the same failure; still sending traffic", zap.String("trouble", trouble))
+	}
+}
+
+func (c *Cluster) onBreaker(id string, from, to balancer.BreakerState) {
+	c.metrics.Upstream(c.name, id).Breaker(to.String())
+	c.log.Info("circuit breaker is "+to.String(), zap.String("upstream", id), zap.String("was", from.String()))
+	c.hooks.Event(admin.Event{Kind: admin.EventBreaker, Cluster: c.name, Upstream: id, Text: "the breaker is " + to.String() + ", was " + from.String()})
+	if m := c.member(id); m != nil {
+		c.hooks.Observed(m.key)
+	}
+}

@@ -1,0 +1,64 @@
+package cluster
+
+import (
+	"net/http"
+	"slices"
+	"testing"
+
+	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
+)
+
+// versions are the labels of kuberelay_upstream_info.
+func (c *cluster) versions() (labels []string) {
+	families, err := c.metrics.Registry().Gather()
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	for _, f := range families {
+		if f.GetName() == "kuberelay_upstream_info" {
+			for _, m := range f.GetMetric() {
+				labels = append(labels, m.GetLabel()[3].GetValue()+" "+m.GetLabel()[0].GetValue())
+			}
+		}
+	}
+	return labels
+}
+
+func TestAServersVersionIsReadAgainAfterARestart(t *testing.T) {
+	all := servers(t, 1)
+	c := run(t, all)
+	c.awaitState(all[0].Addr, "READY")
+	if got := c.upstream(all[0].Addr).Runs(); got != "v1.37.2" {
+		t.Fatalf("it is READY with the version %q", got)
+	}
+
+	// No probe fails, and the first question finds the server busy.
+	all[0].Handle("GET /version", fakeapi.APF(), fakeapi.JSON(http.StatusOK, map[string]string{
+		"gitVersion": "v1.39.0", "major": "1", "minor": "39", "emulationMajor": "1", "emulationMinor": "38",
+	}))
+	all[0].CutConnections()
+	c.await("the new version", func() bool {
+		c.ProbeNow("")
+		return c.logs.FilterMessage("API server has another version").Len() > 0
+	})
+	if got := c.upstream(all[0].Addr).Runs(); got != "v1.39.0 (as 1.38)" {
+		t.Errorf("it runs %q", got)
+	}
+	if got := c.versions(); !slices.Equal(got, []string{"v1.39.0 1.38"}) {
+		t.Errorf("the metric has %q", got)
+	}
+	if c.metrics.SetUpstreams("test", nil); c.versions() != nil {
+		t.Errorf("without upstreams, the metric has %q", c.versions())
+	}
+}
+
+func TestAStartInTheMiddleOfAnUpgradePrefersTheNewestVersion(t *testing.T) {
+	ca := fakeapi.NewCA(t)
+	old, newer := fakeapi.New(t, fakeapi.Options{CA: ca, Version: "v1.33.4"}), fakeapi.New(t, fakeapi.Options{CA: ca, Version: "v1.34.3"})
+	c := run(t, []*fakeapi.Server{old, newer})
+	c.awaitState(old.Addr, "READY")
+	c.awaitState(newer.Addr, "READY")
+	if s := c.look(); s.APIVersion != "1.34" || !s.MixedVersions() {
+		t.Errorf("the status is %+v", s)
+	}
+}

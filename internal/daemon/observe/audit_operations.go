@@ -1,0 +1,78 @@
+package observe
+
+import (
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/google/uuid"
+	"go.uber.org/zap"
+	"go.uber.org/zap/zapcore"
+
+	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/audit"
+)
+
+// Operation writes an audit event about what an operator did.
+func Operation(log *audit.Log, o admin.Operated) {
+	_ = log.Write(eventOfOperation(o, audit.StageResponseComplete)) // which counts and logs the error
+}
+
+// Intent writes an audit event about an operation that is about to give rights. After an error
+// the operation is refused, like a write to a cluster.
+func Intent(log *audit.Log, o admin.Operated) error {
+	if !log.Blocks() {
+		return nil
+	}
+	return log.Write(eventOfOperation(o, audit.StageRequestReceived))
+}
+
+func eventOfOperation(o admin.Operated, stage audit.Stage) *audit.Event {
+	e := audit.Event{
+		Stage: stage, AuditID: o.ID, RequestURI: o.Path, Verb: o.Verb,
+		User: audit.User{Username: "operator"}, UserAgent: o.UserAgent,
+		Code: int32(o.Code), RequestReceived: o.Begun, Timestamp: time.Now(),
+		Annotations: []audit.Annotation{{Key: "kuberelay/operation", Value: o.Name}},
+	}
+	if o.UIDKnown {
+		e.User.UID = fmt.Sprint(o.UID)
+	}
+	if o.Err != nil {
+		e.Message = o.Err.Error()
+	}
+	fields := zapcore.NewMapObjectEncoder()
+	for _, f := range o.Fields {
+		f.AddTo(fields)
+	}
+	for _, key := range slices.Sorted(maps.Keys(fields.Fields)) {
+		e.Annotations = append(e.Annotations, audit.Annotation{Key: "kuberelay/operation-" + key, Value: fmt.Sprint(fields.Fields[key])})
+	}
+	return &e
+}
+
+// Reload writes an audit event about a reload that a signal or the changed file
+// caused.
+func Reload(log *audit.Log, file string, begun time.Time, changed []string, err error) {
+	code := http.StatusOK
+	if err != nil {
+		code = http.StatusUnprocessableEntity
+	}
+	Operation(log, admin.Operated{
+		ID: uuid.NewString(), Name: "reload", Verb: "reload", Path: file, Begun: begun,
+		Fields: []zap.Field{zap.Strings("changed", changed)}, Code: code, Err: err,
+	})
+}
+
+// LogChange writes the last event of an audit log that a reload replaces, so that
+// its reader finds the next one.
+func LogChange(old *audit.Log, file string) {
+	if file == "" {
+		file = "none: the configuration no longer has one"
+	}
+	Operation(old, admin.Operated{
+		ID: uuid.NewString(), Name: "audit-log", Verb: "reload", Begun: time.Now(),
+		Fields: []zap.Field{zap.String("next", file)}, Code: http.StatusOK,
+	})
+}

@@ -1,0 +1,34 @@
+package observe
+
+import (
+	"net/http"
+	"strconv"
+	"time"
+
+	"github.com/google/uuid"
+
+	"github.com/kuberelay/kuberelay/audit"
+	"github.com/kuberelay/kuberelay/internal/recording"
+)
+
+// Recordings writes an audit event about an entry of the index of recordings that no request
+// has caused. That of a recording which a crash has left open has its shell's Audit-Id.
+func Recordings(log *audit.Log, n recording.Notice) {
+	now := time.Now()
+	e := audit.Event{
+		Stage: audit.StageResponseComplete, RequestURI: n.Directory, User: audit.User{Username: "kuberelay"},
+		Code: http.StatusOK, RequestReceived: now, Timestamp: now,
+		Annotations: []audit.Annotation{{Key: recording.AnnotationDirectory, Value: n.Directory}, {Key: recording.AnnotationChain, Value: n.Chain}},
+	}
+	if s := n.Closed; s != nil {
+		e.AuditID, e.Verb = s.ID, "close"
+		e.Annotations = append(e.Annotations,
+			audit.Annotation{Key: recording.AnnotationFile, Value: s.File()},
+			audit.Annotation{Key: recording.AnnotationHash, Value: s.SHA256},
+			audit.Annotation{Key: recording.AnnotationFailure, Value: s.Failure})
+	} else {
+		e.AuditID, e.Verb = uuid.NewString(), "remove"
+		e.Annotations = append(e.Annotations, audit.Annotation{Key: "kuberelay/recordings-removed", Value: strconv.Itoa(n.Removed)})
+	}
+	_ = log.Write(&e) // which counts and logs the error
+}

@@ -1,0 +1,166 @@
+// Package observe turns what happens in a daemon into records: requests into metrics and lines of
+// the access log, and the operators' commands into audit events.
+package observe
+
+import (
+	"net/http"
+	"net/url"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/internal/run/logthrottle"
+	"github.com/kuberelay/kuberelay/proxy"
+	"github.com/kuberelay/kuberelay/proxy/flight"
+)
+
+// maxCauses bounds the different causes that are logged within a throttle's interval: clients
+// can cause any number.
+const maxCauses = 16
+
+// Requests records the requests of one listener. It is safe for concurrent use.
+type Requests struct {
+	metrics  *admin.Metrics
+	listener string
+	access   *zap.Logger // nil: off
+	log      *zap.Logger
+	causes   logthrottle.Throttle // log lines about clients that cannot be identified
+}
+
+// NewRequests returns the recorder of a listener. With accessLog, it logs a line for each request.
+func NewRequests(listener string, metrics *admin.Metrics, log *zap.Logger, accessLog bool) *Requests {
+	r := &Requests{metrics: metrics, listener: listener, log: log, causes: logthrottle.Throttle{Max: maxCauses}}
+	if accessLog {
+		r.access = log.Named("access")
+	}
+	return r
+}
+
+// Begin implements proxy.Recorder.
+func (r *Requests) Begin(cluster, kind string) {
+	r.gauge(cluster, kind).Inc()
+}
+
+// End implements proxy.Recorder.
+func (r *Requests) End(kind string, rec *proxy.Record) {
+	r.gauge(rec.Cluster, kind).Dec()
+	code := rec.Code
+	if code == 0 {
+		code = proxy.StatusClientClosed
+	}
+	client := ""
+	if rec.Caller != nil {
+		client = rec.Caller.Identity.Client // not the person: series are limited
+		r.count(rec)
+	}
+	m := r.metrics.Request(admin.RequestLabels{
+		Listener: rec.Listener, Cluster: rec.Cluster, Client: client, Verb: rec.Target.Verb,
+		Group: rec.Group, Resource: rec.Resource, Code: code,
+	})
+	if kind == "" {
+		m.Observe(rec.Duration)
+	} else {
+		m.Count()
+	}
+	if r.access == nil {
+		return
+	}
+	fields := []zap.Field{
+		zap.String("listener", rec.Listener),
+		zap.String("method", rec.Method),
+		zap.String("path", rec.Path),
+		zap.Int("code", code),
+		zap.Duration("duration", rec.Duration),
+		zap.Int64("bytes", rec.Bytes),
+		zap.String("verb", rec.Target.Verb),
+		zap.String("cluster", rec.Cluster),
+		zap.String("upstream", rec.Upstream),
+		zap.Int("attempts", rec.Attempts),
+		zap.String("peer", rec.Client),
+		zap.String("user-agent", rec.UserAgent),
+		zap.String("audit-id", rec.AuditID),
+	}
+	if rec.Caller != nil {
+		fields = append(fields, zap.String("client", rec.Caller.Client.Name), zap.String("credential", rec.Caller.Grant.Credential))
+	}
+	if rec.SharedWatch != "" {
+		fields = append(fields, zap.String("shared-watch", rec.SharedWatch))
+	}
+	if len(rec.Former) > 0 {
+		fields = append(fields, zap.Strings("resumed-from", rec.Former))
+	}
+	if rec.CloseReason != "" {
+		fields = append(fields, zap.String("close-reason", string(rec.CloseReason)))
+	}
+	if rec.Err != nil {
+		fields = append(fields, zap.NamedError("cause", rec.Err))
+	}
+	r.access.Info("request", fields...)
+}
+
+// cuts maps close reasons to the label of streams_cut_total.
+var cuts = map[flight.CloseReason]string{
+	flight.CloseRevoked: admin.CutRevoked, flight.CloseExpired: admin.CutExpired, flight.CloseGrant: admin.CutExpired,
+	flight.CloseRemoved: admin.CutReload, flight.CloseReload: admin.CutReload,
+	flight.ClosePolicy: admin.CutPolicy, flight.CloseCredential: admin.CutCredential,
+	flight.CloseDrain: admin.CutDrain, flight.CloseShutdown: admin.CutShutdown, flight.CloseLimit: admin.CutLimit,
+	flight.CloseRecording: admin.CutRecording, flight.CloseOperator: admin.CutOperator,
+}
+
+// count counts requests that kuberelay ended, and those that it refused after they had passed
+// the gates.
+func (r *Requests) count(rec *proxy.Record) {
+	if reason, cut := cuts[rec.CloseReason]; cut {
+		r.metrics.StreamCut(reason)
+	}
+	switch rec.Refused {
+	case proxy.RefusedNot:
+	case proxy.RefusedCredential:
+		r.metrics.Denied(admin.DeniedCredential)
+	case proxy.RefusedPolicy:
+		r.metrics.Denied(admin.DeniedForbidden)
+	case proxy.RefusedAudit:
+		r.metrics.Denied(admin.DeniedAudit)
+	case proxy.RefusedRecording:
+		r.metrics.Denied(admin.DeniedRecording)
+	}
+}
+
+// gauge counts what is in flight; streams apart from short requests.
+func (r *Requests) gauge(cluster, kind string) admin.Gauge {
+	if kind == "" {
+		return r.metrics.InFlight(cluster)
+	}
+	return r.metrics.Stream(kind)
+}
+
+// Denied implements proxy.Recorder.
+func (r *Requests) Denied(req *http.Request, d proxy.Denial) {
+	r.metrics.Denied(d.Reason)
+	if d.Err != nil {
+		if _, due := r.causes.Due(d.Err.Error(), time.Now()); due {
+			r.log.Warn("cannot identify clients", zap.String("listener", r.listener), zap.Error(d.Err))
+		}
+	}
+	if r.access == nil {
+		return
+	}
+	r.access.Info("request refused",
+		zap.String("listener", r.listener),
+		zap.String("method", req.Method),
+		zap.String("path", req.URL.Path),
+		zap.Int("code", d.Code),
+		zap.String("reason", d.Reason),
+		zap.String("cause", d.Cause),
+		zap.String("host", req.Host),
+		zap.String("peer", req.RemoteAddr),
+		zap.String("client", d.Client),
+		zap.String("user-agent", req.UserAgent()),
+	)
+}
+
+// Malformed records a request of which nothing is known but why it was refused.
+func (r *Requests) Malformed(client string, code int, why string) {
+	r.Denied(&http.Request{URL: &url.URL{}, RemoteAddr: client}, proxy.Denial{Reason: admin.DeniedMalformed, Code: code, Cause: why})
+}

@@ -1,0 +1,102 @@
+package observe_test
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"go.uber.org/zap"
+	"go.uber.org/zap/zaptest/observer"
+
+	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/auth/identify"
+	"github.com/kuberelay/kuberelay/internal/daemon/observe"
+	"github.com/kuberelay/kuberelay/internal/testing/leaktest"
+	"github.com/kuberelay/kuberelay/proxy"
+	"github.com/kuberelay/kuberelay/proxy/flight"
+)
+
+func TestMain(m *testing.M) { leaktest.Main(m) }
+
+func newRequests(accessLog bool) (*observe.Requests, *admin.Metrics, *observer.ObservedLogs) {
+	core, logs := observer.New(zap.InfoLevel)
+	metrics := admin.NewMetrics(admin.Build{})
+	return observe.NewRequests("team", metrics, zap.New(core), accessLog), metrics, logs
+}
+
+// value returns the sum of the counters and gauges of a metric that have a label value.
+func value(t *testing.T, metrics *admin.Metrics, name, label string) (sum float64) {
+	t.Helper()
+	families, err := metrics.Registry().Gather()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, f := range families {
+		for _, m := range f.GetMetric() {
+			for _, l := range m.GetLabel() {
+				if strings.HasSuffix(f.GetName(), name) && l.GetValue() == label {
+					sum += m.GetCounter().GetValue() + m.GetGauge().GetValue()
+				}
+			}
+		}
+	}
+	return sum
+}
+
+func TestWhatTheEndOfARequestCounts(t *testing.T) {
+	caller := &proxy.Caller{Identity: identify.Identity{Client: "dev", Person: "ann"}}
+	for _, c := range []struct {
+		kind          string
+		record        proxy.Record
+		metric, label string
+	}{
+		{"", proxy.Record{Code: 200}, "requests_total", "dev"},
+		{"", proxy.Record{}, "requests_total", "499"},
+		{"watch", proxy.Record{CloseReason: flight.CloseGrant}, "streams_cut_total", admin.CutExpired},
+		{"", proxy.Record{Refused: proxy.RefusedCredential}, "denied_total", admin.DeniedCredential},
+		{"", proxy.Record{Refused: proxy.RefusedPolicy}, "denied_total", admin.DeniedForbidden},
+		{"", proxy.Record{Refused: proxy.RefusedAudit}, "denied_total", admin.DeniedAudit},
+	} {
+		r, metrics, logs := newRequests(false)
+		c.record.Caller = caller
+		r.Begin("", c.kind)
+		r.End(c.kind, &c.record)
+		if got := value(t, metrics, c.metric, c.label); got != 1 || logs.Len() > 0 {
+			t.Errorf("%s with %s is %v, with %d lines in the log; want 1 and none", c.metric, c.label, got, logs.Len())
+		}
+	}
+}
+
+func TestTheAccessLogSaysHowAStreamEnded(t *testing.T) {
+	r, _, logs := newRequests(true)
+	r.Begin("prod", "watch")
+	r.End("watch", &proxy.Record{
+		Cluster: "prod", Code: 200, SharedWatch: "joined", Former: []string{"10.0.0.1:6443"}, CloseReason: flight.CloseRevoked, Err: errors.New("revoked"),
+		Caller: &proxy.Caller{Client: &proxy.Client{Name: "dev/ann"}, Grant: &proxy.Grant{Terms: proxy.Terms{Credential: "broker"}}},
+	})
+	line := fmt.Sprint(logs.All()[0].ContextMap())
+	for _, want := range []string{"client:dev/ann", "credential:broker", "shared-watch:joined", "resumed-from:[10.0.0.1:6443]", "close-reason:revoked", "cause:revoked"} {
+		if !strings.Contains(line, want) {
+			t.Errorf("%s lacks %s", line, want)
+		}
+	}
+}
+
+func TestEveryRefusalIsCountedAndItsCauseIsLoggedOnce(t *testing.T) {
+	for accessLog, want := range map[bool]int{false: 0, true: 3} {
+		r, metrics, logs := newRequests(accessLog)
+		for range 2 {
+			r.Denied(httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/", nil), proxy.Denial{Reason: admin.DeniedForbidden, Err: errors.New("no keys")})
+		}
+		r.Malformed("192.0.2.1:1", 400, "bare LF")
+		if denied, malformed := value(t, metrics, "denied_total", admin.DeniedForbidden), value(t, metrics, "denied_total", admin.DeniedMalformed); denied != 2 || malformed != 1 {
+			t.Errorf("%v denied and %v malformed, want 2 and 1", denied, malformed)
+		}
+		if logs.FilterMessage("cannot identify clients").Len() != 1 || logs.FilterMessage("request refused").Len() != want {
+			t.Errorf("access log %t: %v", accessLog, logs.All())
+		}
+	}
+}

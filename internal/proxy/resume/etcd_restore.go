@@ -1,0 +1,27 @@
+package resume
+
+import (
+	"errors"
+	"time"
+
+	"github.com/kuberelay/kuberelay/proxy/stream"
+)
+
+// errRestored ends a watch that is ahead of its cluster: see [stream.Watch.Restored].
+var errRestored = errors.New("the cluster's resource version is lower than the watch's")
+
+// checkRestored checks that the API server which has accepted a watch has reached the watch's
+// version. After etcd was restored from a backup it has not, and the watch would stay silent. The
+// watch has had no API server since lost.
+func (s *Stream) checkRestored(lost time.Time) error {
+	watch, ok := s.follower.(*stream.Watch)
+	if !ok || watch.Version() == 0 {
+		return nil
+	}
+	current, err := s.source.CurrentVersion(lost)
+	if err == nil && current > 0 && current < watch.Version() {
+		watch.Restored(current)
+		return errRestored
+	}
+	return err
+}

@@ -1,0 +1,233 @@
+package resume
+
+import (
+	"errors"
+	"io"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/kuberelay/kuberelay/internal/proxy/forward"
+	"github.com/kuberelay/kuberelay/proxy/flight"
+)
+
+// bufferSize is small: a stream over HTTP/1.1 may hold its buffer while it waits, for minutes,
+// and there may be thousands of streams.
+const bufferSize = 8 << 10
+
+var buffers = sync.Pool{New: func() any { return new([bufferSize]byte) }}
+
+// slowClient is how long a write to the client may take before an API server that ends
+// its stream does so because of that client.
+const slowClient = 5 * time.Second
+
+// errEndedEarly is a clean end of a response that is not the end of the stream.
+var errEndedEarly = errors.New("the API server ended the stream before its time")
+
+// readBytes passes on a stream that ends with its API server. Whatever could be read without
+// waiting is sent before the next wait, so that an event never lies in a buffer.
+func (s *Stream) readBytes() state {
+	buf, _ := buffers.Get().(*[bufferSize]byte)
+	defer buffers.Put(buf)
+	var err error
+	if s.resp.ContentLength < 0 && !forward.Ready(s.resp.Body) { // the header does not wait for the first byte
+		err = s.Flush()
+	}
+	for err == nil {
+		if s.idle() {
+			return parked
+		}
+		err = s.passBytes(buf[:])
+	}
+	if err == io.EOF && !s.Result.WriteFailed {
+		return s.complete()
+	}
+	l := &loss{err: err, cause: s.source.Cause()}
+	l.reason = s.resumeReason(err, l.cause)
+	if (l.reason == resumeLost || l.reason == resumeDown) && s.resp.StatusCode == http.StatusOK && resumes(s.Cluster) {
+		s.beginOutage(l)
+		s.endOutage(resumeImpossible)
+	}
+	return s.endEarly(err, l.cause, s.frames.Boundary())
+}
+
+// passBytes reads once and writes what it has read. A stream that is being stopped is cut off
+// after its last whole frame.
+func (s *Stream) passBytes(buf []byte) error {
+	n, err := forward.ReadAvailable(s.resp.Body, buf)
+	if n == 0 {
+		return err
+	}
+	if ended := flight.Ended(s.HTTP.Context()); ended != nil { // as in passFrames
+		return ended
+	}
+	p := buf[:n]
+	if s.control.Ending() != nil {
+		p = s.frames.Cut(p)
+	} else {
+		s.frames.Advance(p)
+	}
+	s.control.At(s.frames.Boundary(), false)
+	if err := s.Write(p); err != nil {
+		return err
+	}
+	switch {
+	case s.control.Ending() != nil && s.frames.Boundary():
+		return errDrained
+	case err == nil && s.resp.ContentLength != s.Result.Bytes:
+		return s.Flush()
+	}
+	return err
+}
+
+// attach makes the accepted response the present part of a stream that has a follower.
+func (s *Stream) attach() state {
+	s.since, s.had = time.Now(), s.Result.Bytes
+	s.register(s.follower.Whole(), s.follower.Resumable())
+	if groups := newGroup(s.Request); groups != nil {
+		groups.RefreshSoon()
+	}
+	if mayBeCustom(s.Request) {
+		s.source.KeepCaches()
+	}
+	s.startReplayTimer()
+	if err := s.Flush(); err != nil { // the header does not wait for the first event
+		return s.interrupted(err)
+	}
+	return reading
+}
+
+// readFrames passes on whole frames, so that another API server can continue after any of them.
+func (s *Stream) readFrames() state {
+	_, parks := s.resp.Body.(waker)
+	buf := newFrameBuffer(parks)
+	defer buf.release()
+	for buf.held > 0 || !s.idle() {
+		switch over, err := s.passFrames(&buf); {
+		case err != nil:
+			return s.interrupted(err)
+		case over:
+			return s.complete()
+		}
+	}
+	return parked
+}
+
+// passFrames reads once, and sends the frames that are complete. over is the end of the stream.
+func (s *Stream) passFrames(buf *frameBuffer) (over bool, _ error) {
+	read, full, readErr := buf.read(s.resp.Body)
+	if ended := flight.Ended(s.HTTP.Context()); ended != nil { // an event may overtake a revocation on its way to the body
+		return false, ended
+	}
+	over = readErr == io.EOF && (s.slow || s.follower.Over(time.Now()))
+	rest, err := s.pass(read, full && buf.pooled != nil)
+	buf.keep(read[len(read)-rest:], full)
+	if err == nil && over && rest > 0 {
+		_, err = s.pass(buf.data[:rest], true)
+	}
+	if err != nil {
+		return false, err
+	}
+	whole := s.follower.Whole()
+	s.control.At(whole, s.follower.Resumable())
+	if whole && rest == 0 && !full {
+		buf.shrink()
+	}
+	s.resetReplayTimer()
+	switch {
+	case whole && s.control.Ending() != nil:
+		return false, errDrained
+	case whole && s.control.Leaving() != nil:
+		s.source.Canceler()(s.control.Leaving())
+		return false, s.control.Leaving()
+	case over && s.replay != nil:
+		return false, errNoReplay
+	case over:
+		return true, nil
+	case readErr == io.EOF && rest == 0:
+		return false, errEndedEarly
+	}
+	return false, readErr
+}
+
+// pass sends what the follower makes of p, and returns how many bytes at the end of p are
+// left. flush says that nothing more can be added to p.
+func (s *Stream) pass(p []byte, flush bool) (rest int, _ error) {
+	wasReplaying := s.replaying()
+	frames, rest, broken := s.follower.Pass(p, flush)
+	if len(frames) > 0 || wasReplaying && !s.replaying() && broken == nil {
+		s.confirm()
+	}
+	if err := s.send(frames); err != nil {
+		return rest, err
+	}
+	return rest, broken
+}
+
+// send writes to the client at once.
+func (s *Stream) send(p []byte) error {
+	if len(p) == 0 {
+		return nil
+	}
+	began := time.Now()
+	if err := s.Write(p); err != nil {
+		return err
+	}
+	err := s.Flush()
+	s.slow = time.Since(began) > slowClient
+	return err
+}
+
+// frameBuffer holds the start of a frame whose end has not come. A stream that cannot be parked
+// waits in Read, and has only a few hundred bytes of buffer meanwhile.
+type frameBuffer struct {
+	data   []byte // small, or all of pooled
+	held   int    // bytes at the start of data
+	small  []byte // nil: the stream can be parked
+	pooled *[bufferSize]byte
+}
+
+func newFrameBuffer(parks bool) (b frameBuffer) {
+	if parks {
+		b.grow()
+	} else {
+		b.small = make([]byte, 256)
+		b.data = b.small
+	}
+	return b
+}
+
+// read adds to the bytes that are held, and returns all of them.
+func (b *frameBuffer) read(body io.Reader) (read []byte, full bool, err error) {
+	n, err := forward.ReadAvailable(body, b.data[b.held:])
+	n += b.held
+	return b.data[:n], n == len(b.data), err
+}
+
+// keep holds the rest of what was read. full says that more may be on its way.
+func (b *frameBuffer) keep(rest []byte, full bool) {
+	if b.pooled == nil && (len(rest) > 0 || full) {
+		b.grow()
+	}
+	b.held = copy(b.data, rest)
+}
+
+func (b *frameBuffer) grow() {
+	b.pooled, _ = buffers.Get().(*[bufferSize]byte)
+	b.data = b.pooled[:]
+}
+
+// shrink goes back to the small buffer, if there is one. No bytes are held.
+func (b *frameBuffer) shrink() {
+	if b.small != nil {
+		b.release()
+		b.data = b.small
+	}
+}
+
+func (b *frameBuffer) release() {
+	if b.pooled != nil {
+		buffers.Put(b.pooled)
+		b.pooled = nil
+	}
+}

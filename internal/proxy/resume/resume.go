@@ -1,0 +1,207 @@
+package resume
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"slices"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/kuberelay/kuberelay/internal/proxy/forward"
+	"github.com/kuberelay/kuberelay/proxy/flight"
+	"github.com/kuberelay/kuberelay/proxy/stream"
+)
+
+const (
+	// ResumeWindow is how long a stream waits for an API server that can go on with it.
+	ResumeWindow = 30 * time.Second
+	// MaxRejected is how many responses may not fit the stream: an API server that has just
+	// started may not know a resource, or a right, yet. A server that is busy, or has lost
+	// its etcd, says nothing about the stream, and does not count.
+	MaxRejected = 5
+
+	// The pause between two attempts doubles from firstPause to maxPause.
+	firstPause = 50 * time.Millisecond
+	maxPause   = 2 * time.Second
+)
+
+// search is a stream's search for the next API server.
+type search struct {
+	*loss
+	stream   *Stream
+	began    time.Time
+	from     string   // the upstream that was lost
+	avoid    []string // upstreams that are asked again only when there is no other one
+	rejected int      // responses that did not fit the stream
+}
+
+// resume goes on with the stream at another API server, or ends the stream.
+func (s *Stream) resume() state {
+	q := search{loss: s.loss, stream: s, began: time.Now(), from: s.source.Upstream()}
+	s.loss = nil
+	if q.blamesServer() {
+		q.avoid = append(slices.Clone(s.refused), q.from)
+	}
+	s.Debug("stream lost its API server", zap.String("upstream", q.from), zap.String("reason", q.reason))
+	s.beginOutage(q.loss)
+	s.resp.Body.Close()
+	if q.reason == resumeLost {
+		s.source.Broken()
+	}
+	s.source.Leave()
+
+	if result := q.findUpstream(); result != resumeDone {
+		s.endOutage(result)
+		return s.giveUp(q.loss)
+	}
+	s.awaitConfirmation()
+	return s.attach()
+}
+
+// findUpstream asks API servers until one accepts the stream, with growing pauses.
+func (q *search) findUpstream() (result string) {
+	s := q.stream
+	if _, ok := s.follower.Query(q.began); !ok {
+		return resumeImpossible // without any wait
+	}
+	ctx, cancel := context.WithDeadline(s.HTTP.Context(), s.outage.began.Add(ResumeWindow))
+	defer cancel()
+	if !q.routine() && !q.awaitTurn(ctx) || q.mayBeRevocation() && q.revoked(ctx) {
+		return resumeFailed
+	}
+	for pause := firstPause; ; pause = min(2*pause, maxPause) {
+		if !q.renew() {
+			return resumeFailed
+		}
+		if !s.source.SameCluster() || q.blamesServer() && !servesItself(ctx, s.Request) {
+			return resumeImpossible
+		}
+		if result = q.tryUpstream(ctx); result == resumeDone {
+			return result
+		}
+		s.source.Leave()
+		switch {
+		case result == resumeImpossible:
+			return result
+		case q.reason == resumePlain:
+			// The client has had its 200, and the stream has no position to go on from. If it
+			// began again any later, it could miss events.
+			return resumeImpossible
+		case q.rejected == MaxRejected, s.control.Ending() != nil, !sleep(ctx, pause), !q.awaitTurn(ctx):
+			return resumeFailed
+		}
+	}
+}
+
+// awaitTurn waits until notBefore, and then for the stream's turn among all that are resumed. It
+// reports false if ctx ends first.
+func (q *search) awaitTurn(ctx context.Context) bool {
+	return sleep(ctx, time.Until(q.notBefore)) && q.stream.source.Pace(ctx) == nil
+}
+
+// revoked stops a stream that a kuberelay host has ended because of a revocation or the end of a
+// grant, of which other hosts may not have heard yet.
+func (q *search) revoked(ctx context.Context) bool {
+	s := q.stream
+	why := s.source.Revoked(ctx)
+	if why != nil {
+		s.control.Stop(why)
+	}
+	return why != nil
+}
+
+// renew applies what has changed since the stream was admitted, and reports whether the stream
+// may go on.
+func (q *search) renew() bool {
+	s := q.stream
+	if s.listener.draining() {
+		s.control.Stop(flight.ErrStopping)
+	}
+	if why := s.Permit.Renew(); why != nil {
+		s.control.Stop(why)
+	}
+	return s.control.Ending() == nil
+}
+
+// tryUpstream makes one attempt. After resumeFailed, another API server may do better.
+func (q *search) tryUpstream(ctx context.Context) (result string) {
+	s := q.stream
+	query, ok := s.follower.Query(time.Now())
+	if !ok {
+		return resumeImpossible
+	}
+	var f *forward.Failure
+	if q.reason == resumePlain {
+		f = s.source.Repeat(query)
+	} else {
+		f = s.source.Reopen(query, q.avoid...)
+	}
+	if f != nil {
+		if errors.Is(f.Cause, forward.ErrOtherCluster) {
+			return resumeImpossible
+		}
+		if errors.Is(s.source.Cause(), forward.ErrSilent) {
+			q.avoid = append(q.avoid, s.source.Upstream())
+		}
+		s.Debug("stream finds no API server", zap.Error(f.Cause))
+		return resumeFailed
+	}
+	resp, at := s.source.Response(), s.source.Upstream()
+	var err error
+	if resp.StatusCode == http.StatusOK && (q.blamesServer() || at != q.from || time.Since(q.began) > forward.VersionAge) {
+		err = s.checkRestored(q.began)
+	}
+	switch {
+	case errors.Is(err, errRestored):
+		s.source.Discard()
+		q.loss = &loss{err: stream.ErrRefused, reason: resumeExpired} // the client gets a 410
+		return resumeImpossible
+	case err != nil:
+		s.Debug("API server does not report its resource version", zap.String("upstream", at), zap.Error(err))
+		s.source.Discard()
+	case s.continues(resp):
+		s.source.Accept()
+		s.resp = resp
+		return resumeDone
+	default:
+		q.reject(ctx, resp)
+	}
+	q.avoid = append(q.avoid, at)
+	return resumeFailed
+}
+
+// reject discards a response that does not continue the stream.
+func (q *search) reject(ctx context.Context, resp *http.Response) {
+	s := q.stream
+	code, at := resp.StatusCode, s.source.Upstream()
+	s.Debug("API server does not go on with the stream", zap.String("upstream", at), zap.Int("code", code))
+	// The balancer keeps all streams from a server that is paused. A Retry-After that concerns
+	// one resource, such as that of a watch cache that is starting, pauses no server.
+	if !s.Cluster.Pool.Paused(at) {
+		q.notBefore = time.Now().Add(forward.RetryAfter(resp))
+	}
+	s.source.Reject()
+	if !forward.Transient(code) {
+		q.rejected++
+	}
+	if code == http.StatusUnauthorized || code == http.StatusForbidden {
+		q.revoked(ctx)
+	}
+}
+
+// sleep waits, and reports false if ctx ends first.
+func sleep(ctx context.Context, d time.Duration) bool {
+	if d <= 0 {
+		return ctx.Err() == nil
+	}
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}

@@ -1,0 +1,71 @@
+package testdaemon
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/daemon"
+)
+
+// AwaitInFlight waits until n requests are in flight.
+func (r *Relay) AwaitInFlight(n int64) {
+	r.T.Helper()
+	r.Await(fmt.Sprintf("%d requests in flight", n), func() bool { return r.Daemon.Status().InFlight.Requests == n })
+}
+
+// State is what the status says of a server.
+func (r *Relay) State(server int) admin.UpstreamStatus {
+	r.T.Helper()
+	for _, u := range r.Daemon.Status().Clusters[0].Upstreams {
+		if u.ID == r.Servers[server].Addr {
+			return u
+		}
+	}
+	r.T.Fatalf("server %d is not in the status", server)
+	return admin.UpstreamStatus{}
+}
+
+// patience is for what takes milliseconds, but not on a busy machine.
+const patience = time.Minute
+
+// AwaitState waits until the status shows a server in a state.
+func (r *Relay) AwaitState(server int, want string) {
+	r.T.Helper()
+	deadline := time.Now().Add(patience)
+	tick := time.NewTicker(5 * time.Millisecond)
+	defer tick.Stop()
+	for r.State(server).State != want {
+		if time.Now().After(deadline) {
+			r.T.Fatalf("server %d is %+v, want %s", server, r.State(server), want)
+		}
+		<-tick.C
+	}
+}
+
+// AwaitStatus waits until something holds of a daemon's status.
+func AwaitStatus(t testing.TB, d *daemon.Daemon, what string, holds func(admin.Status) bool) {
+	t.Helper()
+	tick := time.NewTicker(10 * time.Millisecond)
+	defer tick.Stop()
+	for deadline := time.Now().Add(patience); !holds(d.Status()); <-tick.C {
+		if time.Now().After(deadline) {
+			t.Fatalf("not within %v: %s; status %+v", patience, what, d.Status())
+		}
+	}
+}
+
+// Await waits until something holds.
+func (r *Relay) Await(what string, holds func() bool) {
+	r.T.Helper()
+	deadline := time.Now().Add(patience)
+	tick := time.NewTicker(5 * time.Millisecond)
+	defer tick.Stop()
+	for !holds() {
+		if time.Now().After(deadline) {
+			r.T.Fatalf("within %v: not %s", patience, what)
+		}
+		<-tick.C
+	}
+}

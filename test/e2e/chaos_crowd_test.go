@@ -11,11 +11,11 @@ import (
 // crowdGroup is the group whose requests share one seat.
 const crowdGroup = "crowd"
 
-// oneSeat configures API Priority and Fairness to give the crowd one seat on
+// oneSeat configures API Priority and Fairness to give a group one seat on
 // each API server, and to reject requests while it is taken. Seats are
 // distributed by shares, so a second priority level, which lends all its seats,
 // gets so many shares that a single share is less than one seat.
-func oneSeat(t *testing.T) {
+func oneSeat(t *testing.T, group string) {
 	t.Helper()
 	const path = "/apis/flowcontrol.apiserver.k8s.io/v1"
 	type object = map[string]any
@@ -34,7 +34,7 @@ func oneSeat(t *testing.T) {
 				"priorityLevelConfiguration": object{"name": "chaos-crowd"},
 				"matchingPrecedence":         10,
 				"rules": []object{{
-					"subjects":      []object{{"kind": "Group", "group": object{"name": crowdGroup}}},
+					"subjects":      []object{{"kind": "Group", "group": object{"name": group}}},
 					"resourceRules": []object{{"verbs": []string{"*"}, "apiGroups": []string{"*"}, "resources": []string{"*"}, "clusterScope": true, "namespaces": []string{"*"}}},
 				}},
 			},

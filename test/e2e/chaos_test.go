@@ -92,7 +92,7 @@ func chaosTime(t *testing.T) time.Duration {
 // failure.
 func TestChaos(t *testing.T) {
 	restored(t)
-	oneSeat(t)
+	oneSeat(t, crowdGroup)
 	c := &chaos{
 		t: t, thinkTime: time.Second, longest: 3 * time.Second,
 		struck: make([]int, len(cluster.Servers)), used: make([]int, len(cluster.Servers)),

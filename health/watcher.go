@@ -330,10 +330,12 @@ func (w *watcher) adjustResult(o outcome, now time.Time) Result {
 	return r
 }
 
-// plan sets when the next probe is due.
+// plan sets when the next probe is due. A probe that is due at once, or was requested, still keeps
+// probeGap from the previous one, which may have ended without waiting for anything.
 func (w *watcher) plan(now time.Time) {
-	w.due = now.Add(w.machine.next(now, w.group.jitter()))
-	if soon := w.started.Add(probeGap); w.again && soon.Before(w.due) {
+	wait := w.machine.next(now, w.group.jitter())
+	w.due = now.Add(wait)
+	if soon := w.started.Add(probeGap); wait == 0 || w.again && soon.Before(w.due) {
 		w.due = soon
 	}
 }

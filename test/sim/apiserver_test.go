@@ -17,11 +17,14 @@ import (
 
 const (
 	collection = "/api/v1/namespaces/default/configmaps"
+	identity   = "/api/v1/namespaces/kube-system" // has the cluster's UID
 	probeToken = "simulated-token-of-the-kubeconfig"
 
 	// requestHeader names a client's request to the API servers, which name it in
 	// their answer.
 	requestHeader = "X-Simulated-Request"
+	// serverHeader names the API server in its answer.
+	serverHeader = "X-Simulated-Server"
 )
 
 // apiServer is one API server of the cluster.
@@ -33,24 +36,29 @@ type apiServer struct {
 	http        *http.Server
 	unready     atomic.Bool
 	slow        atomic.Bool
-	unavailable atomic.Bool // it cannot read from etcd
+	unavailable atomic.Bool  // it cannot read from etcd
+	throttling  atomic.Bool  // it answers all but health checks with 429
+	lagsSince   atomic.Int64 // when it began to fall behind; 0: it is up to date
+	reused      atomic.Bool  // its address is vacant, or the second cluster's
+	reuses      atomic.Int32 // how often that has changed
 }
 
 // wire is the key of a request's connection in its context.
 type wire struct{}
 
+func withWire(ctx context.Context, c net.Conn) context.Context {
+	if over, ok := c.(*tls.Conn); ok {
+		c = over.NetConn()
+	}
+	return context.WithValue(ctx, wire{}, c)
+}
+
+func wireOf(r *http.Request) *conn { return r.Context().Value(wire{}).(*conn) }
+
 func (w *world) startAPIServer(n int) *apiServer {
 	name := fmt.Sprintf("server%d", n)
 	s := &apiServer{world: w, n: n, name: name, host: w.net.listen(name, fmt.Sprintf("10.0.0.%d", n+1), 6443)}
-	s.http = &http.Server{
-		Handler: s, ErrorLog: log.New(io.Discard, "", 0), ReadHeaderTimeout: time.Minute,
-		ConnContext: func(ctx context.Context, c net.Conn) context.Context {
-			if over, ok := c.(*tls.Conn); ok {
-				c = over.NetConn()
-			}
-			return context.WithValue(ctx, wire{}, c)
-		},
-	}
+	s.http = &http.Server{Handler: s, ErrorLog: log.New(io.Discard, "", 0), ReadHeaderTimeout: time.Minute, ConnContext: withWire}
 	var l net.Listener = s.host
 	if !w.Single {
 		config := authority().server()
@@ -73,28 +81,39 @@ func (s *apiServer) url() string {
 // ServeHTTP implements [http.Handler].
 func (s *apiServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "application/json")
+	w.Header().Set(serverHeader, s.name)
+	throttles := (s.throttling.Load() || s.etcd.throttling.Load()) && !isHealthCheck(r)
 	switch id := r.Header.Get(requestHeader); {
 	case !s.Single && !s.known(r.Header.Get("Authorization")):
 		reply(w, http.StatusUnauthorized, status("Unauthorized", http.StatusUnauthorized, ""))
 	case id != "":
 		a := s.ledger.arrived(s, r, id)
 		defer a.end()
-		s.serve(&answerWriter{ResponseWriter: w, attempt: a}, r, id)
+		s.own.judgeAttempt(r, id, a, throttles)
+		if w = (&answerWriter{ResponseWriter: w, attempt: a}); throttles {
+			throttle(w, id)
+		} else {
+			s.serve(w, r, id)
+		}
 	default:
-		s.serveProbe(w, r)
+		if s.own.judgeLookup(s, r, throttles); throttles {
+			throttle(w, "")
+		} else {
+			serveProbe(w, r, cluster, !s.unready.Load())
+		}
 	}
 }
 
-// serveProbe answers what relays ask for themselves.
-func (s *apiServer) serveProbe(w http.ResponseWriter, r *http.Request) {
+// serveProbe answers what relays ask for themselves, as a server of the cluster with a UID.
+func serveProbe(w http.ResponseWriter, r *http.Request, uid string, ready bool) {
 	switch r.URL.Path {
 	case "/livez":
 	case "/readyz":
-		if s.unready.Load() {
+		if !ready {
 			http.Error(w, "[-]shutdown failed: reason withheld", http.StatusInternalServerError)
 		}
-	case "/api/v1/namespaces/kube-system":
-		reply(w, http.StatusOK, map[string]any{"kind": "Namespace", "metadata": map[string]string{"name": "kube-system", "uid": "simulated"}})
+	case identity:
+		reply(w, http.StatusOK, map[string]any{"kind": "Namespace", "metadata": map[string]string{"name": "kube-system", "uid": uid}})
 	default:
 		reply(w, http.StatusNotFound, status("NotFound", http.StatusNotFound, ""))
 	}
@@ -122,6 +141,11 @@ func (s *apiServer) serve(w http.ResponseWriter, r *http.Request, id string) {
 			version := s.etcd.versionAt(s.now() - time.Duration(s.n)*150*time.Millisecond)
 			reply(w, http.StatusOK, map[string]any{"kind": "ConfigMapList", "apiVersion": "v1", "metadata": map[string]string{"resourceVersion": strconv.Itoa(version), "selfLink": id}})
 		})
+	case strings.HasPrefix(r.URL.Path, namespaces):
+		s.serveGranted(w, r, id)
+	case r.URL.Path == longList:
+		time.Sleep(time.Second + time.Duration(s.draw("list "+id)*float64(3*time.Second)))
+		reply(w, http.StatusOK, map[string]any{"kind": "PodList", "apiVersion": "v1", "metadata": map[string]string{"selfLink": id}})
 	case object && r.Method == http.MethodGet:
 		read(func() {
 			if s.etcd.count(name) == 0 {
@@ -172,6 +196,7 @@ func (s *apiServer) watch(w http.ResponseWriter, r *http.Request) {
 	}
 	seconds, _ := strconv.Atoi(r.URL.Query().Get("timeoutSeconds")) // 0: at once
 	over := time.After(time.Duration(seconds) * time.Second)
+	w.WriteHeader(http.StatusOK)
 	for {
 		names, more := s.etcd.since(version)
 		for _, name := range names {

@@ -3,6 +3,7 @@
 package sim
 
 import (
+	"bytes"
 	"crypto/ed25519"
 	"crypto/tls"
 	"crypto/x509"
@@ -28,15 +29,20 @@ func (a authorityOf) server() *tls.Config {
 	return &tls.Config{Certificates: []tls.Certificate{a.pair}, NextProtos: []string{"http/1.1"}}
 }
 
-// authority makes them once: worlds need no others. The keys are no random ones, so that
-// handshakes take the same bytes each time.
-var authority = sync.OnceValue(func() authorityOf {
-	key := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
+// The authorities of the two clusters are made once: worlds need no others.
+var (
+	authority      = sync.OnceValue(func() authorityOf { return newAuthority(0) })
+	otherAuthority = sync.OnceValue(func() authorityOf { return newAuthority(1) })
+)
+
+// newAuthority derives its key from a number, so that handshakes take the same bytes each time.
+func newAuthority(number byte) authorityOf {
+	key := ed25519.NewKeyFromSeed(bytes.Repeat([]byte{number}, ed25519.SeedSize))
 	template := &x509.Certificate{
 		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: cluster},
 		NotBefore: time.Date(1999, 1, 1, 0, 0, 0, 0, time.UTC), NotAfter: time.Date(2099, 1, 1, 0, 0, 0, 0, time.UTC),
 		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageDigitalSignature | x509.KeyUsageCertSign,
-		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
+		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}, IPAddresses: []net.IP{net.ParseIP(otherAddress)},
 	}
 	for n := range 9 {
 		template.IPAddresses = append(template.IPAddresses, net.IPv4(10, 0, 0, byte(n+1)), net.IPv4(10, 1, 0, byte(n+1)))
@@ -49,7 +55,7 @@ var authority = sync.OnceValue(func() authorityOf {
 		pem:  pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}),
 		pair: tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key},
 	}
-})
+}
 
 // certificateFiles are what relays read, by name. All have the same key, and another
 // authority for each other than for clients.

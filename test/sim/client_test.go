@@ -27,12 +27,15 @@ const (
 
 // roles are what clients do until a time.
 var roles = map[string]func(c *customer, ctx context.Context, till time.Time){
-	"trade":  func(c *customer, _ context.Context, till time.Time) { c.trade(till) },
-	"upload": func(c *customer, _ context.Context, till time.Time) { c.upload(till) },
-	"leave":  func(c *customer, _ context.Context, till time.Time) { c.leave(till) },
-	"hurry":  func(c *customer, _ context.Context, till time.Time) { c.hurry(till) },
-	"watch":  func(c *customer, ctx context.Context, _ time.Time) { c.follow(ctx, 0) },
-	"twins":  func(c *customer, ctx context.Context, _ time.Time) { c.followTogether(ctx) },
+	"trade":       func(c *customer, _ context.Context, till time.Time) { c.trade(till) },
+	"upload":      func(c *customer, _ context.Context, till time.Time) { c.upload(till) },
+	"leave":       func(c *customer, _ context.Context, till time.Time) { c.leave(till) },
+	"hurry":       func(c *customer, _ context.Context, till time.Time) { c.hurry(till) },
+	"roll out":    func(c *customer, _ context.Context, till time.Time) { c.rollOut(till) },
+	"list":        func(c *customer, _ context.Context, till time.Time) { c.listAll(till) },
+	"watch":       func(c *customer, ctx context.Context, _ time.Time) { c.follow(ctx, 0) },
+	"watch later": func(c *customer, ctx context.Context, _ time.Time) { c.followLater(ctx) },
+	"twins":       func(c *customer, ctx context.Context, _ time.Time) { c.followTogether(ctx) },
 }
 
 // customer is one client of a relay, with requests one after the other.
@@ -64,6 +67,24 @@ func (w *world) newConnection(n int, label string) *customer {
 	dial := w.net.dialFrom(newProcess(label, "127.0.0.1"))
 	c.http = &http.Client{Timeout: patience, Transport: &http.Transport{DialContext: dial, DisableCompression: true}}
 	return c
+}
+
+// connections makes further connections of the client.
+func (c *customer) connections(count int) []*customer {
+	n, _ := strconv.Atoi(c.name[1:])
+	connections := make([]*customer, count)
+	for i := range connections {
+		connections[i] = c.newConnection(n, fmt.Sprintf("%s%c", c.name, 'a'+i))
+	}
+	return connections
+}
+
+// merge closes further connections, and counts what they did as the client's.
+func (c *customer) merge(connections []*customer) {
+	for _, one := range connections {
+		one.http.CloseIdleConnections()
+		c.done, c.unsure, c.history = c.done+one.done, c.unsure+one.unsure, append(c.history, one.history...)
+	}
 }
 
 // think pauses, for a time that no other client has.
@@ -98,17 +119,12 @@ func (c *customer) upload(till time.Time) {
 // hurry reads on many connections at once.
 func (c *customer) hurry(till time.Time) {
 	var all sync.WaitGroup
-	n, _ := strconv.Atoi(c.name[1:])
-	connections := make([]*customer, 8)
-	for i := range connections {
-		connections[i] = c.newConnection(n, fmt.Sprintf("%s%c", c.name, 'a'+i))
-		all.Go(func() { connections[i].reread(till) })
+	connections := c.connections(8)
+	for _, one := range connections {
+		all.Go(func() { one.reread(till) })
 	}
 	all.Wait()
-	for _, one := range connections {
-		one.http.CloseIdleConnections()
-		c.done, c.unsure, c.history = c.done+one.done, c.unsure+one.unsure, append(c.history, one.history...)
-	}
+	c.merge(connections)
 }
 
 // reread reads what it has created first.
@@ -233,7 +249,7 @@ func (c *customer) create(name string, size int) answer {
 			c.finding("unconfirmed write reported as confirmed", "%s was not created", name)
 		}
 	case a.code == http.StatusServiceUnavailable && a.header.Get("Retry-After") != "", c.refused(a),
-		a.code == http.StatusRequestEntityTooLarge && a.request != "":
+		(a.code == http.StatusRequestEntityTooLarge || a.code == http.StatusTooManyRequests) && a.request != "":
 		c.notProcessed(name)
 	case a.code < http.StatusInternalServerError:
 		c.finding("good request refused", "the create of %s got %d", name, a.code)
@@ -246,7 +262,7 @@ func (c *customer) create(name string, size int) answer {
 func (c *customer) read(name string) answer {
 	a := c.ask(context.Background(), http.MethodGet, collection+"/"+name, "")
 	switch {
-	case a.err != nil || a.code >= http.StatusInternalServerError || c.refused(a):
+	case a.err != nil || a.code >= http.StatusInternalServerError || c.refused(a) || a.code == http.StatusTooManyRequests && a.request != "":
 	case a.code == http.StatusNotFound:
 		c.finding("acknowledged write lost", "%s is not there", name)
 	case a.code != http.StatusOK:

@@ -1,7 +1,7 @@
 // Package sim runs whole daemons between clients and fake API servers in one process, on a
 // clock of its own and over a network in memory. A seed decides everything that happens: how
 // many daemons gossip, what clients ask for, how long each packet takes, which connections
-// break after which byte, which API servers crash, freeze or lie, who is cut off from whom,
+// break after which byte, which API servers crash, freeze, lag or lie, who is cut off from whom,
 // and what operators order meanwhile. So a minute takes a fraction of a second, and a run
 // that finds something can be repeated.
 //
@@ -11,6 +11,9 @@
 //     of their own in front of all relays (hops).
 //   - Checkers judge what clients saw (customer), what came to the API servers (ledger), and
 //     how it all ended (judge).
+//   - Four rules have a checker and a file each: onecluster, provedaddress, oneview and
+//     owntraffic. The first two need a second cluster (othercluster). The last two judge most
+//     strictly in calm worlds, where no server has a reason to leave the state READY.
 //   - Planted faults in the product's code show that the checkers can fail (mutants).
 //
 // To run many seeds, or one again, or to make one smaller:

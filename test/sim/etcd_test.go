@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"slices"
 	"sort"
 	"sync"
 	"sync/atomic"
@@ -11,7 +12,7 @@ import (
 // them has carried out, in order. The resource version of the n-th is n.
 type etcd struct {
 	*world
-	slow, unavailable atomic.Bool
+	slow, unavailable, throttling atomic.Bool // then all API servers are
 
 	mu      sync.Mutex
 	created []string        // guarded by mu; names
@@ -41,6 +42,14 @@ func (e *etcd) count(name string) int {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return e.times[name]
+}
+
+// hadAt reports whether an object had been created by a time.
+func (e *etcd) hadAt(name string, t time.Duration) bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	i := slices.Index(e.created, name)
+	return i >= 0 && e.at[i] <= t
 }
 
 // since returns what was created after a version, and a channel that is closed when

@@ -102,7 +102,7 @@ var mutants = []mutant{
 	},
 	{
 		"a token that was replaced is not read again",
-		"auth/reload.go", "if !forced && k.trouble == \"\" && k.seen.Unchanged(&now) {", "if planted(@) || !forced && k.trouble == \"\" && k.seen.Unchanged(&now) {",
+		"auth/reload.go", "if !forced && k.trouble == \"\" && !k.withheld && k.seen.Unchanged(&now) {", "if planted(@) || !forced && k.trouble == \"\" && !k.withheld && k.seen.Unchanged(&now) {",
 		"no recovery",
 	},
 
@@ -144,6 +144,28 @@ var mutants = []mutant{
 		"a probe of a server that is gone panics",
 		"internal/daemon/cluster/transition.go", "\tc.probed(id)\n", "\tif r.Kind == health.Refused && planted(@) {\n\t\tvar none map[string]int\n\t\tnone[id]++\n\t}\n\tc.probed(id)\n",
 		"panic",
+	},
+
+	// The rules of the cluster, the address, the view and kuberelay's own traffic.
+	{
+		"a proxy follows its kubeconfig to another cluster",
+		"daemon/wire_pin.go", "Follow: !c.Connection.Pinned,", "Follow: !c.Connection.Pinned || planted(@),",
+		"one cluster for the life of a command",
+	},
+	{
+		"any cluster's UID proves an address",
+		"internal/daemon/cluster/identity.go", "case c.kind == shown && c.uid == id.uid, hides", "case c.kind == shown && (c.uid == id.uid || planted(@)), hides",
+		"an address proves itself",
+	},
+	{
+		"requests overflow from a busy server to one that lags",
+		"balancer/policy.go", "\t\treturn bound\n", "\t\tif planted(@) && bound.inFlight.Load() > 0 {\n\t\t\treturn p.lessLoaded(c, false, now)\n\t\t}\n\t\treturn bound\n",
+		"one client, one view",
+	},
+	{
+		"a server's Retry-After pauses nothing",
+		"balancer/pause.go", "{ return int64(now) < m.pausedUntil.Load() }", "{ return int64(now) < m.pausedUntil.Load() && !planted(@) }",
+		"own traffic is bounded and wanted",
 	},
 
 	// Two hops.

@@ -2,13 +2,9 @@ package sim
 
 import (
 	"fmt"
-	"net/http"
-	"net/url"
 	"slices"
 	"strings"
 	"time"
-
-	"k8s.io/client-go/rest"
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/proxy/hedge"
@@ -22,12 +18,7 @@ func (r *relay) advertiseURL() string { return fmt.Sprintf("https://%s:%d", r.ip
 // proxyConfiguration is that of a client's `kuberelay proxy`, whose kubeconfig names only the
 // first relay.
 func (r *relay) proxyConfiguration() *config.Configuration {
-	c := config.DefaultCluster(config.ProxyCluster, config.Connection{Load: func() (*rest.Config, error) {
-		return &rest.Config{
-			Host: r.relays[0].advertiseURL(), BearerToken: tokenOf(r.owner), TLSClientConfig: rest.TLSClientConfig{CAData: authority().pem},
-			Proxy: func(*http.Request) (*url.URL, error) { return nil, nil },
-		}, nil
-	}})
+	c := r.commandCluster()
 	c.Balancer.Retry.MaxAttempts = r.Attempts
 	if r.Hedge > 0 {
 		c.Hedge.After = hedge.After(r.Hedge)
@@ -38,16 +29,20 @@ func (r *relay) proxyConfiguration() *config.Configuration {
 	}
 }
 
+// roleOf returns the role of the client that has sent a request.
+func (w *world) roleOf(id string) role {
+	for n, c := range w.Clients {
+		if strings.HasPrefix(id, clientName(n)+"/") {
+			return c
+		}
+	}
+	return role{}
+}
+
 // proxyOf returns the `kuberelay proxy` through which a request was sent; nil: none.
 func (w *world) proxyOf(id string) *relay {
 	client, _, _ := strings.Cut(id, "/")
 	return w.proxies[client]
-}
-
-// undisturbed reports whether all that a proxy and the relays have sent each other since a
-// time has arrived. If not, the proxy cannot know what a relay has done.
-func (r *relay) undisturbed(since time.Duration) bool {
-	return time.Duration(r.process.disturbed.Load()) < since
 }
 
 // judgeHops checks that the attempts of the two hops add up: only the first relay that a proxy
@@ -56,7 +51,7 @@ func (l *ledger) judgeHops(id string, a *attempt) {
 	before := l.requests[id]
 	l.requests[id] = append(before, a)
 	a.hedge = slices.ContainsFunc(before, func(b *attempt) bool { return b.hedge || b.from.link.passedOn.Load() || !b.refusedBefore(a.sent) })
-	if !a.hedge && l.proxyOf(id).undisturbed(l.begun[id]) && len(before) >= 2*l.Attempts-1 {
+	if !a.hedge && l.proxyOf(id).process.undisturbed(l.begun[id]) && len(before) >= 2*l.Attempts-1 {
 		l.finding("attempts multiply", "%s came to server %d after %d answers of 503, and retry.maxAttempts is %d at both hops", id, a.server, len(before), l.Attempts)
 	}
 }

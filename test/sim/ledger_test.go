@@ -14,9 +14,8 @@ const (
 	retryShare   = 0.2
 	retryFloor   = 30 // three a second
 	hedgeShare   = 0.05
-	hedgeFloor   = 10
-	// A read that has moved away from a silent server may look like a hedge.
-	hedgeSlack = 1.5
+	// hedgeSlack is for reads that have moved away from a silent server, which may look like hedges.
+	hedgeSlack = 5
 )
 
 // ledger has what reached the API servers of each client's request.
@@ -50,6 +49,7 @@ type attempt struct {
 	code     int           // guarded by ledger.mu; of the answer, 0: there is none yet
 	answered time.Duration // guarded by ledger.mu; when that was sent
 	hedge    bool
+	watch    bool
 	sent     time.Duration // on the last part of its way
 	over     time.Duration // guarded by ledger.mu; when the API server was done with it
 	// disturbed is that of its client's proxy when it arrived.
@@ -59,6 +59,13 @@ type attempt struct {
 // refusedBefore reports whether a relay has had a 503 for it by a time. ledger.mu is held.
 func (a *attempt) refusedBefore(t time.Duration) bool {
 	return a.code == http.StatusServiceUnavailable && a.answered < t && !a.from.clientGone()
+}
+
+// streamed reports whether it is a watch that the API server has accepted.
+func (a *attempt) streamed() bool {
+	a.ledger.mu.Lock()
+	defer a.ledger.mu.Unlock()
+	return a.watch && a.code == http.StatusOK
 }
 
 func (a *attempt) end() {
@@ -89,9 +96,9 @@ func (l *ledger) asked(at *relay, id string) {
 
 // arrived checks a request at the API server's end.
 func (l *ledger) arrived(s *apiServer, r *http.Request, id string) *attempt {
-	from := r.Context().Value(wire{}).(*conn)
+	from := wireOf(r)
 	earliest, sent := from.heard()
-	a := &attempt{ledger: l, from: from, relay: from.link.from.number, server: s.n, sent: sent}
+	a := &attempt{ledger: l, from: from, relay: from.link.from.number, server: s.n, sent: sent, watch: r.URL.Query().Get("watch") == "true"}
 	client, _, _ := strings.Cut(id, "/")
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -110,12 +117,11 @@ func (l *ledger) arrived(s *apiServer, r *http.Request, id string) *attempt {
 			l.finding("request without a right", "relay %d sent %s %s of %s at %v: it had to refuse %s since %v", a.relay, r.Method, r.URL, id, earliest, client, since)
 		}
 	}
-	watch := r.URL.Query().Get("watch") == "true"
 	proxy := l.proxyOf(id)
 	if _, named := l.begun[id]; named && proxy != nil {
 		l.ways.twoHops++
 		a.disturbed = time.Duration(proxy.process.disturbed.Load())
-		if watch {
+		if a.watch {
 			l.watches[id] = append(l.watches[id], a)
 		} else {
 			l.judgeHops(id, a)
@@ -123,7 +129,7 @@ func (l *ledger) arrived(s *apiServer, r *http.Request, id string) *attempt {
 	}
 	// The ledger does not see when a relay has sent or given up a request through a peer, nor
 	// which of the two hops has repeated one.
-	if watch || throughPeer || proxy != nil {
+	if a.watch || throughPeer || proxy != nil {
 		return a
 	}
 	if at := [2]int{a.relay, s.n}; sent > l.sent[at] {
@@ -143,7 +149,7 @@ func (l *ledger) arrived(s *apiServer, r *http.Request, id string) *attempt {
 	count := &l.counts[a.relay]
 	switch {
 	case l.now() > sent+promptly/2: // it was held back, and other attempts have overtaken it
-	case waitingHere: // over a new connection, which is limited to two at a time and not by the budget
+	case waitingHere: // over a new connection, which the budget does not limit
 		a.hedge = true
 	case waiting:
 		a.hedge = true
@@ -178,17 +184,19 @@ func (l *ledger) settle(relay int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	c := &l.counts[relay]
-	l.judgeBudget("retry budget not kept", relay, c.retries, c.requests, func(n int) float64 { return retryShare*float64(n) + retryFloor })
-	l.judgeBudget("hedge budget not kept", relay, c.hedges, c.requests, func(n int) float64 { return hedgeSlack * max(hedgeFloor, hedgeShare*float64(n)) })
+	l.judgeRetries(relay, c.retries, c.requests)
+	if most := hedgeShare*float64(len(c.requests)) + hedgeSlack; float64(len(c.hedges)) > most {
+		l.finding("hedge budget not kept", "relay %d has hedged %d of %d requests, and may hedge %.1f", relay, len(c.hedges), len(c.requests), most)
+	}
 	c.retries, c.hedges = nil, nil
 }
 
-// judgeBudget allows for a second's difference, as the relay counts in whole ones.
-func (l *ledger) judgeBudget(kind string, relay int, spent, requests []time.Duration, allowed func(requests int) float64) {
+// judgeRetries allows for a second's difference, as the relay counts in whole ones.
+func (l *ledger) judgeRetries(relay int, spent, requests []time.Duration) {
 	for _, t := range spent {
 		n := within(spent, t-budgetWindow+time.Second, t)
-		if most := allowed(within(requests, t-budgetWindow-time.Second, t)); float64(n) > most+1 {
-			l.finding(kind, "relay %d has spent %d in the ten seconds before %v, and may spend %.1f", relay, n, t, most)
+		if most := retryShare*float64(within(requests, t-budgetWindow-time.Second, t)) + retryFloor; float64(n) > most+1 {
+			l.finding("retry budget not kept", "relay %d has spent %d in the ten seconds before %v, and may spend %.1f", relay, n, t, most)
 			return
 		}
 	}

@@ -29,13 +29,21 @@ type process struct {
 	address net.Addr
 	relay   bool
 	number  int // of the relay
-	gone    atomic.Bool
+	// ofOtherCluster is set for a host that serves the second cluster.
+	ofOtherCluster bool
+	gone           atomic.Bool
 	// disturbed is when one of its connections last broke, or held something back.
 	disturbed atomic.Int64
 }
 
 func newProcess(name, ip string) *process {
 	return &process{name: name, address: &net.TCPAddr{IP: net.ParseIP(ip), Port: 40000}}
+}
+
+// undisturbed reports whether all that the process and its servers have sent each other since a
+// time has arrived. If not, the process cannot know what a server has done.
+func (p *process) undisturbed(since time.Duration) bool {
+	return time.Duration(p.disturbed.Load()) < since
 }
 
 // host is one address, with a process that listens there.
@@ -66,6 +74,18 @@ func (n *network) listen(name, ip string, port int) *host {
 	defer n.mu.Unlock()
 	n.hosts[h.address.String()] = h
 	return h
+}
+
+// assign gives an address to a host, or with nil to none. The connections to the host that had
+// the address are reset.
+func (n *network) assign(address *net.TCPAddr, h *host) {
+	n.mu.Lock()
+	was := n.hosts[address.String()]
+	n.hosts[address.String()] = h
+	n.mu.Unlock()
+	for _, l := range n.of(func(l *link) bool { return l.host == was && was != h }) {
+		l.fail(syscall.ECONNRESET)
+	}
 }
 
 // Accept implements [net.Listener].

@@ -28,8 +28,8 @@ func TestPlantedFaultsAreFound(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			for seed := range uint64(300) {
 				s := scenarioOf(seed)
-				if !s.Single {
-					continue // what is encrypted cannot be changed
+				if !s.Single || s.Calm {
+					continue // what is encrypted cannot be changed, and sendAgain needs a broken connection
 				}
 				for _, f := range run(t, s, zap.NewNop(), test.plant).findings {
 					if strings.Contains(f, test.found) {

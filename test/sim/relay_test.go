@@ -33,13 +33,14 @@ type relay struct {
 	life      int // how often the process was started
 	process   *process
 	listeners []*host
+	uninstall func() // ends the host of the second cluster that has its address, if there is one
 
 	mu     sync.Mutex
 	daemon *daemon.Daemon // guarded by mu; nil while it does not run
 }
 
 func (w *world) newRelay(n int) *relay {
-	r := &relay{world: w, n: n, orders: make(chan func(), 1024), settings: settings{gone: map[int]bool{}}}
+	r := &relay{world: w, n: n, orders: make(chan func(), 1024), settings: settings{gone: map[int]bool{}}, uninstall: func() {}}
 	r.over.Go(func() {
 		for do := range r.orders {
 			do()
@@ -89,6 +90,8 @@ func (r *relay) start() {
 	if r.running() != nil {
 		return
 	}
+	r.uninstall()
+	r.awaitAddresses()
 	state, err := os.ReadFile(r.stateFile())
 	r.life++
 	r.ledger.settle(r.n)
@@ -150,6 +153,11 @@ func (r *relay) kill() {
 	if err == nil {
 		_ = os.WriteFile(r.stateFile(), state, 0o600) // start reports that it is not there
 	}
+	r.abort(d)
+}
+
+// abort ends a daemon that has been cut off from everything.
+func (r *relay) abort(d *daemon.Daemon) {
 	r.work.Go(func() {
 		ctx, cancel := context.WithCancel(context.Background())
 		cancel()
@@ -183,7 +191,7 @@ func (r *relay) drain(server int, on bool) {
 	if d == nil {
 		return
 	}
-	err := d.Drain(cluster, r.servers[server].host.address.String(), on)
+	err := d.Drain(d.Status().Clusters[0].Name, r.servers[server].host.address.String(), on)
 	if err != nil && !errors.Is(err, peering.ErrNotSent) && r.settings.without == 0 {
 		r.finding("an order fails", "%s cannot drain (%t) server %d: %v", r.name(), on, server, err)
 	}

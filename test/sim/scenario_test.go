@@ -23,9 +23,11 @@ type scenario struct {
 	Attempts int  `json:"attempts"`        // retry.maxAttempts
 	Hedge    span `json:"hedge,omitempty"` // hedge.after; 0: auto
 	// Relaying lets relays reach API servers through each other.
-	Relaying bool    `json:"relaying,omitempty"`
-	Clients  []role  `json:"clients"`
-	Events   []event `json:"events"`
+	Relaying bool `json:"relaying,omitempty"`
+	// Calm says that no connection breaks by itself, and no datagram is lost.
+	Calm    bool    `json:"calm,omitempty"`
+	Clients []role  `json:"clients"`
+	Events  []event `json:"events"`
 }
 
 // role is what a client does.
@@ -88,6 +90,9 @@ func scenarioOf(seed uint64) scenario {
 	if s.Relays > 1 {
 		s.join(random)
 	}
+	if seed%3 == 0 {
+		s.calmDown(random)
+	}
 	kinds := troublesOf(s)
 	for at := time.Duration(0); ; {
 		at += time.Duration(random.Int64N(int64(2 * time.Second)))
@@ -128,6 +133,27 @@ func (s *scenario) join(random *rand.Rand) {
 		s.Events = append(s.Events,
 			event{At: at, For: span(time.Second), What: "the relay is mute", Who: n},
 			event{At: at + within(time.Second/2), For: span(time.Second), What: "the client is revoked", Who: n})
+	}
+}
+
+// calmDown makes a world in which all servers stay READY for the first half of the faults, while
+// one of them lags. Only there can checkers tell what kuberelay does without need. Then the servers
+// drop their connections while they throttle, or the second cluster gets an address.
+func (s *scenario) calmDown(random *rand.Rand) {
+	s.Calm = true
+	s.Clients = append(s.Clients, role{Does: "roll out", Proxy: s.hasProxies() && random.IntN(2) == 0}, role{Does: "list"}, role{Does: "watch later"})
+	s.Events = []event{{For: span(badTime), What: "the server lags", Who: random.IntN(s.Servers)}}
+	half := span(badTime / 2)
+	switch {
+	case random.IntN(2) == 0:
+		s.Events = append(s.Events, event{At: half, For: half, What: "the cluster throttles"})
+		for n := range s.Servers {
+			s.Events = append(s.Events, event{At: half + span(n)*span(100*time.Millisecond), What: "the server has crashed", Who: n})
+		}
+	case s.hasProxies():
+		s.Events = append(s.Events, event{At: half, For: half, What: "the host joins another cluster", Who: random.IntN(s.Relays)})
+	default:
+		s.Events = append(s.Events, event{At: half, For: half, What: "the address is reused", Who: random.IntN(s.Servers)})
 	}
 }
 

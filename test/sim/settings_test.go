@@ -34,19 +34,30 @@ func clientName(n int) string { return fmt.Sprintf("c%d", n) }
 // tokenOf is the token by which a relay knows a client.
 func tokenOf(client string) string { return "simulated-token-of-" + client }
 
+// withoutEgressProxy makes a connection ignore HTTPS_PROXY and the like in the test's environment.
+func withoutEgressProxy(c config.Connection) config.Connection {
+	load := c.Load
+	c.Load = func() (*rest.Config, error) {
+		loaded, err := load()
+		if err == nil {
+			loaded.Proxy = func(*http.Request) (*url.URL, error) { return nil, nil }
+		}
+		return loaded, err
+	}
+	return c
+}
+
 // configuration is what a relay's configuration file says now.
 func (r *relay) configuration() *config.Configuration {
 	if r.owner != "" {
 		return r.proxyConfiguration()
 	}
-	c := config.DefaultCluster(cluster, config.Connection{Load: func() (*rest.Config, error) {
-		direct := func(*http.Request) (*url.URL, error) { return nil, nil }
-		connection := &rest.Config{Host: r.servers[0].url(), Proxy: direct}
-		if !r.Single {
-			connection.CAData, connection.BearerToken = authority().pem, probeToken
-		}
-		return connection, nil
-	}})
+	c := config.DefaultCluster(cluster, withoutEgressProxy(config.Connection{Load: func() (*rest.Config, error) {
+		return &rest.Config{Host: r.servers[0].url(), BearerToken: probeToken, TLSClientConfig: rest.TLSClientConfig{CAData: authority().pem}}, nil
+	}}))
+	if r.Single {
+		c = r.commandCluster()
+	}
 	c.Discovery = config.Discovery{Mode: config.DiscoverNone, Interval: time.Minute}
 	c.Balancer.Retry.MaxAttempts = r.Attempts
 	c.Streams.Share = stream.ShareOn
@@ -58,7 +69,7 @@ func (r *relay) configuration() *config.Configuration {
 			c.Servers = append(c.Servers, s.url())
 		}
 	}
-	front := config.DefaultListener("front", "systemd:front", cluster)
+	front := config.DefaultListener("front", "systemd:front", c.Name)
 	cfg := &config.Configuration{Clusters: []config.Cluster{c}, Log: config.DefaultLog(), Grace: 5 * time.Second}
 	if !r.Single {
 		front.Mode, front.Filter = config.Shared, filter.Config{}

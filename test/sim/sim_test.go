@@ -90,8 +90,13 @@ func (r *result) print(whose string) {
 			fmt.Println(line)
 		}
 	}
-	for _, f := range r.findings[:min(len(r.findings), 10)] {
-		fmt.Fprintf(os.Stderr, "%s: %s\n", whose, f)
+	printed := map[string]int{} // by kind, so that a frequent one hides no other
+	for _, f := range r.findings {
+		_, text, _ := strings.Cut(f, " ")
+		what, _, _ := strings.Cut(text, ": ")
+		if printed[what]++; printed[what] <= 3 {
+			fmt.Fprintf(os.Stderr, "%s: %s\n", whose, f)
+		}
 	}
 }
 

@@ -3,6 +3,7 @@ package sim
 import (
 	"maps"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -13,6 +14,8 @@ type trouble struct {
 	begin   func(w *world, e event)
 	end     func(w *world, e event) // nil: it is over at once
 	only    func(s scenario) bool   // where it can happen; nil: everywhere
+	// harmless says that it is no reason for a server or a host to leave the state READY.
+	harmless bool
 }
 
 // troubles are all kinds, by name.
@@ -20,7 +23,9 @@ var troubles = map[string]trouble{
 	"the server has crashed":    atServer(func(s *apiServer, on bool) { s.net.crash(s.host, on) }),
 	"the server stands still":   atServer(func(s *apiServer, on bool) { s.net.freeze(s.host, on) }),
 	"the server is not ready":   atServer(func(s *apiServer, on bool) { s.unready.Store(on) }),
-	"the server is slow":        atServer(func(s *apiServer, on bool) { s.slow.Store(on) }),
+	"the server is slow":        harmless(atServer(func(s *apiServer, on bool) { s.slow.Store(on) })),
+	"the server lags":           harmless(atServer((*apiServer).setLagging)),
+	"the server throttles":      harmless(atServer(func(s *apiServer, on bool) { s.throttling.Store(on) })),
 	"the server cannot read":    atServer(func(s *apiServer, on bool) { s.unavailable.Store(on) }),
 	"the server is unreachable": onPath(func(n *network, relay, server string, on bool) { n.cut(relay, server, on); n.cut(server, relay, on) }),
 	"the server is not heard":   onPath(func(n *network, relay, server string, on bool) { n.cut(server, relay, on) }),
@@ -35,11 +40,8 @@ var troubles = map[string]trouble{
 	"the client is revoked": sharedOnly(atRelay(func(r *relay, e event) { r.revoke(e.To, true) }, func(r *relay, e event) { r.revoke(e.To, false) })),
 	"the client is removed": sharedOnly(atRelay(
 		func(r *relay, e event) { r.remove(e.To, true) }, func(r *relay, e event) { r.remove(e.To, false) })),
-	"the cluster is slow": {
-		between: func(scenario) (int, int) { return 1, 1 },
-		begin:   func(w *world, _ event) { w.etcd.slow.Store(true) },
-		end:     func(w *world, _ event) { w.etcd.slow.Store(false) },
-	},
+	"the cluster is slow":   harmless(everywhere(nil, func(w *world, on bool) { w.etcd.slow.Store(on) })),
+	"the cluster throttles": harmless(everywhere(nil, func(w *world, on bool) { w.etcd.throttling.Store(on) })),
 	"the token is replaced": {
 		between: func(scenario) (int, int) { return 1, 1 }, only: shared,
 		begin: func(w *world, _ event) { w.replaceToken() },
@@ -54,19 +56,58 @@ var troubles = map[string]trouble{
 			r.net.cut(s.name, r.name(), on)
 		}
 	}),
-	"the peer is slow": atHost(relaying, func(r *relay, on bool) { r.slow.Store(on) }),
-	"the peer lies":    atHost(relaying, func(r *relay, on bool) { r.lying.Store(on) }),
-	"the cluster cannot read": {
-		between: func(scenario) (int, int) { return 1, 1 }, only: scenario.hasProxies,
-		begin: func(w *world, _ event) { w.etcd.unavailable.Store(true) },
-		end:   func(w *world, _ event) { w.etcd.unavailable.Store(false) },
-	},
+	"the peer is slow":        atHost(relaying, func(r *relay, on bool) { r.slow.Store(on) }),
+	"the peer lies":           atHost(relaying, func(r *relay, on bool) { r.lying.Store(on) }),
+	"the cluster cannot read": everywhere(scenario.hasProxies, func(w *world, on bool) { w.etcd.unavailable.Store(on) }),
 	"the relay is unreachable": atHost(scenario.hasProxies, func(r *relay, on bool) {
 		for _, p := range r.proxies {
 			r.net.cut(r.name(), p.name(), on)
 			r.net.cut(p.name(), r.name(), on)
 		}
 	}),
+
+	"the context is switched":        harmless(atKubeconfigs(switched)),
+	"the kubeconfig is swapped":      harmless(atKubeconfigs(swapped)),
+	"the address is reused":          onlyIf(neverAlone, atServer((*apiServer).setReused)),
+	"the host joins another cluster": onlyIf(scenario.hasProxies, atRelay(func(r *relay, _ event) { r.reinstall() }, func(r *relay, _ event) { r.start() })),
+}
+
+func harmless(t trouble) trouble {
+	t.harmless = true
+	return t
+}
+
+func onlyIf(only func(scenario) bool, t trouble) trouble {
+	t.only = only
+	return t
+}
+
+// everywhere is what happens to the whole world at once.
+func everywhere(only func(scenario) bool, set func(w *world, on bool)) trouble {
+	return trouble{
+		only:    only,
+		between: func(scenario) (int, int) { return 1, 1 },
+		begin:   func(w *world, _ event) { set(w, true) },
+		end:     func(w *world, _ event) { set(w, false) },
+	}
+}
+
+// steady reports whether nothing has happened so far for which a server or a host may leave the
+// state READY. Checkers know that from the scenario, and do not ask a daemon.
+func (w *world) steady() bool {
+	return w.Calm && !slices.ContainsFunc(w.Events, func(e event) bool {
+		return !troubles[e.What].harmless && warmUp+time.Duration(e.At) <= w.now()
+	})
+}
+
+// prompt reports whether no server has been slow since a time. A slow server may be taken for a
+// silent one, and is then SUSPECT for a moment.
+func (w *world) prompt(since time.Duration) bool {
+	const longestWork = 3 * time.Second
+	return !slices.ContainsFunc(w.Events, func(e event) bool {
+		begin := warmUp + time.Duration(e.At)
+		return strings.HasSuffix(e.What, " is slow") && begin <= w.now() && since <= begin+time.Duration(e.For)+longestWork
+	})
 }
 
 func shared(s scenario) bool   { return !s.Single }
@@ -75,8 +116,8 @@ func relaying(s scenario) bool { return s.Relaying }
 // troublesOf lists what can happen in a scenario, in a fixed order.
 func troublesOf(s scenario) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(troubles)), func(name string) bool {
-		only := troubles[name].only
-		return only != nil && !only(s)
+		t := troubles[name]
+		return t.only != nil && !t.only(s) || s.Calm && !t.harmless
 	})
 }
 
@@ -160,7 +201,7 @@ func (w *world) happen(during time.Duration) {
 	}
 	slices.SortStableFunc(turns, func(a, b turn) int { return int(a.at - b.at) })
 	begin := time.Now()
-	w.net.rough.Store(true)
+	w.net.rough.Store(!w.Calm)
 	for _, t := range turns {
 		time.Sleep(t.at - time.Since(begin))
 		kind := troubles[t.event.What]

@@ -25,25 +25,23 @@ func (c *customer) follow(ctx context.Context, version int) {
 	}
 }
 
+// followLater follows from a recent version. A watch from version 0 is neither shared nor resumed.
+func (c *customer) followLater(ctx context.Context) {
+	c.think(5 * time.Second)
+	c.follow(ctx, max(1, c.etcd.versionAt(c.now()-time.Second)))
+}
+
 // followTogether follows on several connections, whose watches the relay shares. They begin
 // at different times, so that each joins when the others are ahead.
 func (c *customer) followTogether(ctx context.Context) {
 	var all sync.WaitGroup
-	n, _ := strconv.Atoi(c.name[1:])
-	connections := make([]*customer, 3)
-	for i := range connections {
-		one := c.newConnection(n, fmt.Sprintf("%s%c", c.name, 'a'+i))
-		one.twin, connections[i] = true, one
-		all.Go(func() {
-			one.think(5 * time.Second)
-			one.follow(ctx, max(1, c.etcd.versionAt(c.now()-time.Second))) // from 0, a watch is not shared
-		})
+	connections := c.connections(3)
+	for _, one := range connections {
+		one.twin = true
+		all.Go(func() { one.followLater(ctx) })
 	}
 	all.Wait()
-	for _, one := range connections {
-		one.http.CloseIdleConnections()
-		c.done, c.history = c.done+one.done, append(c.history, one.history...)
-	}
+	c.merge(connections)
 }
 
 func (c *customer) watch(ctx context.Context, version int) (last int) {

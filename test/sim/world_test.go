@@ -8,6 +8,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -38,6 +39,8 @@ type world struct {
 	net     *network
 	etcd    *etcd
 	ledger  *ledger
+	own     *ownTraffic
+	other   *otherCluster
 	bars    bars
 	tokens  tokens
 	servers []*apiServer
@@ -115,6 +118,7 @@ func run(t *testing.T, s scenario, log *zap.Logger, p plant) (r *result) {
 		defer guard.Listen(func(p guard.Panic) { w.finding("panic", "%s: %v\n%s", p.Where, p.Value, p.Stack) })()
 		w.log = w.withAlarm(log)
 		w.net, w.etcd, w.ledger = newNetwork(w), newEtcd(w), newLedger(w)
+		w.own, w.other = newOwnTraffic(w), &otherCluster{world: w}
 		w.live(r)
 		time.Sleep(time.Minute) // what still runs after that stays for ever
 		r.findings, r.history = w.findings, append(w.history, r.history...)
@@ -128,7 +132,9 @@ func (w *world) live(r *result) {
 	for n := range w.Servers {
 		w.servers = append(w.servers, w.startAPIServer(n))
 	}
+	w.other.serve(w.net.listen("other", otherAddress, 6443), new(otherAuthority()))
 	defer w.work.Wait()
+	defer w.other.close()
 	defer func() {
 		for _, s := range w.servers {
 			_ = s.http.Close()
@@ -166,7 +172,7 @@ func (w *world) live(r *result) {
 		c := w.newCustomer(n)
 		then := c
 		group, till := &busy, w.began.Add(warmUp+badTime)
-		if does.Does == "watch" || does.Does == "twins" {
+		if strings.HasPrefix(does.Does, "watch") || does.Does == "twins" {
 			group = &following
 			then = w.newConnection(n, clientName(n)+"-late") // the watch still goes on
 			customers = append(customers, then)

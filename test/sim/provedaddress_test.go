@@ -1,0 +1,92 @@
+package sim
+
+import (
+	"context"
+	"net/http"
+	"time"
+
+	"k8s.io/client-go/rest"
+
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/daemon"
+	"github.com/kuberelay/kuberelay/internal/net/listen"
+)
+
+// Rule: an address gets a client's request only after it has proved that it leads to the
+// client's cluster. Whatever takes over an address here has a certificate of the same authority.
+
+// vacancy is how long nothing listens at an address before the second cluster gets it.
+const vacancy = 3 * time.Second
+
+// judgeProvedAddress reports a client's request at the second cluster that was sent to a former
+// address of an API server or of a host.
+func (w *world) judgeProvedAddress(l *link, r *http.Request, id string) {
+	w.finding("an address proves itself", "%s %s of %s reached another cluster, from %s at %s", r.Method, r.URL.Path, id, l.from.name, l.host.address)
+}
+
+// neverAlone reports whether a relay keeps two servers when its operator removes one. A relay with
+// only the kubeconfig's server follows that address to any cluster, as kubectl does.
+func neverAlone(s scenario) bool { return s.Single || s.Servers > 2 }
+
+// setReused takes the server's address away and gives it to a server of the second cluster, or
+// gives it back.
+func (s *apiServer) setReused(on bool) {
+	turn := s.reuses.Add(1)
+	if s.reused.Store(on); !on {
+		s.net.assign(s.host.address, s.host)
+		return
+	}
+	s.net.assign(s.host.address, nil)
+	time.AfterFunc(vacancy, func() {
+		if s.reuses.Load() != turn {
+			return
+		}
+		by := new(authority())
+		if s.Single {
+			by = nil
+		}
+		s.other.serve(s.net.listen(s.name, s.host.address.IP.String(), s.host.address.Port), by)
+	})
+}
+
+// awaitAddresses waits until all API servers have their addresses: a daemon refuses to start
+// with configured servers of two clusters.
+func (w *world) awaitAddresses() {
+	for _, s := range w.servers {
+		if s.reused.Load() {
+			time.Sleep(100 * time.Millisecond)
+			w.awaitAddresses()
+			return
+		}
+	}
+}
+
+// reinstall replaces the relay by a host of the second cluster, with the same address, certificate,
+// clients and name for its cluster. The relay's next start ends that host.
+func (r *relay) reinstall() {
+	r.kill()
+	r.uninstall()
+	time.Sleep(vacancy)
+	p := newProcess("successor of "+r.name(), r.ip())
+	p.ofOtherCluster = true
+	cfg := r.configuration()
+	cfg.Clusters = []config.Cluster{config.DefaultCluster(cluster, withoutEgressProxy(config.Connection{Load: func() (*rest.Config, error) {
+		return &rest.Config{Host: "https://" + otherAddress + ":6443", BearerToken: probeToken, TLSClientConfig: rest.TLSClientConfig{CAData: otherAuthority().pem}}, nil
+	}}))}
+	var none config.Configuration
+	cfg.Listeners, cfg.Gossip, cfg.StateFile = cfg.Listeners[1:], none.Gossip, r.path(r.name()+"-successor.json")
+	service := r.net.listen(r.name(), r.ip(), servicePort)
+	d, err := daemon.New(cfg, daemon.Options{Log: r.log.Named(p.name), Inherited: listen.Inherited{"service": {service}}, Dial: r.net.dialFrom(p)})
+	if err != nil {
+		r.finding("it does not start", "%s: %v", p.name, err)
+		return
+	}
+	r.uninstall = func() {
+		r.uninstall = func() {}
+		r.net.unplug(p, service)
+		r.abort(d)
+	}
+	if err := d.Start(context.Background()); err != nil {
+		r.finding("it does not start", "%s: %v", p.name, err)
+	}
+}

@@ -10,7 +10,9 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 	"unicode"
 
@@ -25,6 +27,7 @@ const (
 	requestBurst      = 30
 
 	requestTimeout = 10 * time.Second
+	maxRetryAfter  = time.Minute
 	maxErrorBytes  = 4 << 10
 )
 
@@ -35,8 +38,15 @@ type api struct {
 	userAgent string
 	pace      *rate.Limiter
 	transport *http.Transport
+	throttled atomic.Pointer[throttling] // nil: no lookup was answered with 429
 
 	checkTimeout time.Duration // of the sessions
+}
+
+// throttling is a 429, which stands for the answer to all lookups until its Retry-After has passed.
+type throttling struct {
+	refusal error
+	until   time.Time
 }
 
 func newAPI(o Options) *api {
@@ -62,6 +72,9 @@ func (a *api) request(ctx context.Context, method string, u *url.URL) *http.Requ
 }
 
 func (a *api) get(ctx context.Context, u *url.URL, into any) error {
+	if t := a.throttled.Load(); t != nil && time.Now().Before(t.until) {
+		return t.refusal
+	}
 	if err := a.pace.Wait(ctx); err != nil {
 		return err
 	}
@@ -73,7 +86,12 @@ func (a *api) get(ctx context.Context, u *url.URL, into any) error {
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {
-		return refusal(resp)
+		err := refusal(resp)
+		if resp.StatusCode == http.StatusTooManyRequests {
+			seconds, _ := strconv.ParseUint(resp.Header.Get("Retry-After"), 10, 16) // 0 if there is none
+			a.throttled.Store(&throttling{err, time.Now().Add(min(time.Duration(seconds)*time.Second, maxRetryAfter))})
+		}
+		return err
 	}
 	if err := json.NewDecoder(resp.Body).Decode(into); err != nil {
 		return fmt.Errorf("read %s: %w", u.Path, err)
@@ -108,6 +126,13 @@ func refusal(resp *http.Response) error {
 func hasCode(err error, code int) bool {
 	e, ok := errors.AsType[*StatusError](err)
 	return ok && e.code == code
+}
+
+// unanswered reports whether a lookup has failed in a way that says nothing about its target.
+func unanswered(err error) bool {
+	e, ok := errors.AsType[*StatusError](err)
+	return errors.Is(err, context.DeadlineExceeded) ||
+		ok && (e.code == http.StatusUnauthorized || e.code == http.StatusTooManyRequests || e.code >= http.StatusInternalServerError)
 }
 
 // printable keeps text from the cluster from steering the terminal or forging a line.

@@ -14,9 +14,12 @@ const (
 	// when connections come, not watched: that needs no right to watch, and an idle port
 	// costs the cluster nothing.
 	freshFor = time.Second
-	// A destination younger than usableFor is used if its lookup takes over slowLookup.
-	usableFor  = 5 * time.Second
-	slowLookup = 500 * time.Millisecond
+	// The last destination is used while lookups get no answer, because kubectl port-forward needs
+	// none. A connection waits slowLookup for the answer if that destination is younger than
+	// recentFor, and otherwise stalledLookup.
+	recentFor     = 5 * time.Second
+	slowLookup    = 500 * time.Millisecond
+	stalledLookup = 3 * time.Second
 	// firstLookupTimeout leaves time for a login in a browser, and for a slow API server.
 	firstLookupTimeout = 5 * time.Minute
 )
@@ -30,7 +33,8 @@ type tracker struct {
 
 	mu      sync.Mutex
 	last    *destination // nil until the first success
-	checked time.Time    // when last was confirmed; zero if it is in doubt
+	usable  bool         // the latest lookup that was answered has found last
+	checked time.Time    // when last was looked up; zero if it is in doubt
 	podless time.Time    // since when lookups have found no pod; zero after a success
 	running *lookupCall
 	waiting bool // a failure has been reported, and no success since
@@ -45,7 +49,7 @@ type lookupCall struct {
 
 func (t *tracker) destination(ctx context.Context) (*destination, error) {
 	t.mu.Lock()
-	last, age := t.last, time.Since(t.checked)
+	last, age, usable := t.last, time.Since(t.checked), t.usable
 	if age < freshFor {
 		t.mu.Unlock()
 		return last, nil
@@ -57,8 +61,10 @@ func (t *tracker) destination(ctx context.Context) (*destination, error) {
 	t.mu.Unlock()
 
 	var slow <-chan time.Time
-	if age < usableFor {
+	if age < recentFor {
 		slow = time.After(slowLookup)
+	} else if usable {
+		slow = time.After(stalledLookup)
 	}
 	select {
 	case <-call.done:
@@ -87,10 +93,15 @@ func (t *tracker) begin() *lookupCall {
 	}, func() {
 		t.mu.Lock()
 		t.running, t.checked = nil, time.Time{}
-		if call.err == nil {
-			t.last, t.checked, t.podless = call.to, time.Now(), time.Time{}
-		} else if errors.Is(call.err, errNoPod) && t.podless.IsZero() {
-			t.podless = time.Now()
+		switch {
+		case call.err == nil:
+			t.last, t.checked, t.podless, t.usable = call.to, time.Now(), time.Time{}, true
+		case t.usable && unanswered(call.err):
+			call.to, call.err, t.checked = t.last, nil, time.Now()
+		case errors.Is(call.err, errNoPod) && t.podless.IsZero():
+			t.podless, t.usable = time.Now(), false
+		default:
+			t.usable = false
 		}
 		t.mu.Unlock()
 		close(call.done)

@@ -8,6 +8,8 @@ import (
 	"net/http"
 	"strconv"
 	"time"
+
+	"github.com/kuberelay/kuberelay/internal/hosts"
 )
 
 const (
@@ -56,6 +58,9 @@ func (p *HTTPProber) ClusterIdentity(ctx context.Context, t Target) (uid string,
 	if a.err != nil {
 		_, reason := classify(a.err)
 		return "", &IdentityError{reason: address(t.URL) + ": " + reason}
+	}
+	if report := hosts.ParseReport(a.body); report != nil && report.UID != "" { // only if Authorize has asked for one
+		return report.UID, nil
 	}
 	e := &IdentityError{reason: fmt.Sprintf("%s answers HTTP %d to %s", address(t.URL), a.code, identityPath)}
 	switch {

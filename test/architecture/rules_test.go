@@ -169,7 +169,7 @@ var imports = map[string][]string{
 	"internal/kube/apigroups":  {},
 	"internal/kube/endpoints":  {"internal/run/guard"},
 	"internal/hosts":           {},
-	"internal/kube/pin":        {"auth", "internal/hosts"},
+	"internal/kube/pin":        {"auth", "health", "internal/hosts"},
 	"internal/kube/writecheck": {"auth/policy"},
 
 	"internal/net/connlimit": {"internal/net/rawio"},

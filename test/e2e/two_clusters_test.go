@@ -110,7 +110,7 @@ func TestNoChangeOfTheKubeconfigMovesAWrite(t *testing.T) {
 
 	// prod's authority and credential with staging's URL, as when both are reached at 127.0.0.1:6443.
 	config("set-cluster", "lab", "--server="+staging.Servers[1].URL())
-	stays("unknown authority")
+	stays("is not signed by")
 
 	if n := strings.Count(proxy.log.String(), "staying with"); n != 3 {
 		t.Errorf("%d lines about staying, want one for each of the 3 changes", n)

@@ -26,6 +26,8 @@ import (
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 )
 
+const identityPath = "/api/v1/namespaces/kube-system"
+
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // rig is a Cluster that has loaded a kubeconfig for home. The test edits file and uid.
@@ -107,16 +109,16 @@ func TestChangedKubeconfig(t *testing.T) {
 		"another cluster with the same authority": {func(r *rig) *fakeapi.Server { return r.name(r.server("other", r.home.CA), "old") }, true, "which is another cluster"},
 		"another cluster below a path": {func(r *rig) *fakeapi.Server {
 			r.file.Host += "/clusters/other"
-			r.home.Handle("GET /clusters/other"+identityPath, fakeapi.Text(200, `{"metadata":{"uid":"other"}}`))
+			r.home.Handle("GET /clusters/other"+identityPath, fakeapi.Text(200, `{"metadata":{"name":"kube-system","uid":"other"}}`))
 			return r.home
 		}, true, "which is another cluster"},
 		"another cluster that has taken the address": {func(r *rig) *fakeapi.Server {
-			return answering(r.reissue("old"), fakeapi.Text(200, `{"metadata":{"uid":"other"}}`))
+			return answering(r.reissue("old"), fakeapi.Text(200, `{"metadata":{"name":"kube-system","uid":"other"}}`))
 		}, true, "which is another cluster"},
 		"another cluster's file with the same URL": {func(r *rig) *fakeapi.Server {
 			r.file.CAData, r.file.BearerToken = fakeapi.NewCA(r.t).PEM, "new"
 			return r.home
-		}, false, "unknown authority"},
+		}, false, "is not signed by"},
 		"a file with the same URL that verifies nothing": {func(r *rig) *fakeapi.Server {
 			r.file.CAData, r.file.Insecure, r.file.BearerToken = nil, true, "new"
 			return r.home

@@ -2,27 +2,24 @@ package pin
 
 import (
 	"context"
-	"encoding/json"
+	"crypto/tls"
 	"errors"
-	"fmt"
-	"io"
 	"net/http"
-	"strconv"
 	"time"
 
 	"github.com/kuberelay/kuberelay/auth"
+	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/internal/hosts"
 )
 
 const (
-	identityPath = "/api/v1/namespaces/kube-system"
-	askTimeout   = 5 * time.Second
-	maxBody      = 1 << 20
 	// A server that does not answer is asked again after 1, 2, 4 and then every 5 s, or as late as
 	// its Retry-After says.
-	firstPause    = time.Second
-	maxPause      = 5 * time.Second
-	maxRetryAfter = time.Minute
+	firstPause = time.Second
+	maxPause   = 5 * time.Second
+	// maxRefusals is how many answers without a UID end the inquiry. One is not enough: an API
+	// server that is starting refuses requests until it has loaded the roles and the issuers' keys.
+	maxRefusals = 5
 )
 
 var (
@@ -43,10 +40,11 @@ type inquiry struct {
 	endpoint *auth.Endpoint // with a plugin's certificate; nil before the first attempt
 	lease    *auth.Lease
 
-	last  answer
-	final bool // asking again would not help
-	pause time.Duration
-	next  time.Time // no attempt before
+	last     answer
+	refusals int
+	final    bool // asking again would not help
+	pause    time.Duration
+	next     time.Time // no attempt before
 }
 
 // answer returns the server's answer, and asks for it if an attempt is due.
@@ -60,7 +58,10 @@ func (q *inquiry) answer(ctx context.Context, o *Options) answer {
 	}
 	var retryAfter time.Duration
 	q.last, retryAfter = q.ask(ctx, o)
-	q.final = q.last.err == nil || errors.Is(q.last.err, errRefused)
+	if q.last == (answer{}) || errors.Is(q.last.err, errRefused) {
+		q.refusals++
+	}
+	q.final = q.last.uid != "" || q.refusals == maxRefusals
 	q.pause = min(max(2*q.pause, firstPause), maxPause)
 	q.next = time.Now().Add(max(q.pause, retryAfter))
 	return q.last
@@ -80,45 +81,26 @@ func (q *inquiry) authenticate(ctx context.Context, userAgent string) error {
 // ask sends one request. An API server answers it with the namespace, and a kuberelay host with a
 // report, whatever the client's policy.
 func (q *inquiry) ask(ctx context.Context, o *Options) (a answer, retryAfter time.Duration) {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
-	defer cancel()
 	e := q.endpoint
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, e.URL.JoinPath(identityPath).String(), nil)
-	if err != nil {
-		return answer{err: err}, 0
+	prober := health.NewHTTPProber(health.HTTPProberOptions{
+		TLS: func(health.Target) *tls.Config { return e.TLS }, Dial: o.Dial, Proxy: e.Proxy, UserAgent: e.UserAgent,
+		Authorize: func(_ context.Context, _ health.Target, h http.Header) error {
+			h.Set("Accept", hosts.Accept)
+			if token := q.lease.Authorization(); !token.IsEmpty() && e.TLS != nil {
+				h.Set("Authorization", token.Reveal())
+			}
+			return nil
+		},
+	})
+	server := health.Target{ID: e.URL.Host, URL: e.URL}
+	defer prober.Forget(server.ID)
+	uid, err := prober.ClusterIdentity(ctx, server)
+	switch failed, _ := errors.AsType[*health.IdentityError](err); {
+	case failed == nil, failed.Withheld:
+		return answer{uid: uid}, 0
+	case failed.Unauthenticated:
+		return answer{err: errRefused}, 0
+	default:
+		return answer{err: err}, failed.RetryAfter
 	}
-	request.Header = http.Header{"Accept": {hosts.Accept}, "User-Agent": {e.UserAgent}}
-	if token := q.lease.Authorization(); !token.IsEmpty() && e.TLS != nil {
-		request.Header.Set("Authorization", token.Reveal())
-	}
-	transport := &http.Transport{TLSClientConfig: e.TLS.Clone(), Proxy: e.Proxy, DialContext: o.Dial, DisableKeepAlives: true, TLSHandshakeTimeout: askTimeout}
-	defer transport.CloseIdleConnections()
-	resp, err := transport.RoundTrip(request)
-	if err != nil {
-		return answer{err: err}, 0
-	}
-	defer resp.Body.Close()
-	body, err := io.ReadAll(io.LimitReader(resp.Body, maxBody))
-	if err != nil {
-		return answer{err: err}, 0
-	}
-	seconds, _ := strconv.ParseUint(resp.Header.Get("Retry-After"), 10, 16) // 0 if there is none
-	return interpret(resp.StatusCode, body), min(time.Duration(seconds)*time.Second, maxRetryAfter)
-}
-
-func interpret(code int, body []byte) answer {
-	if report := hosts.ParseReport(body); report != nil && report.UID != "" {
-		return answer{uid: report.UID}
-	}
-	switch code {
-	case http.StatusOK:
-		var namespace struct{ Metadata struct{ UID string } }
-		_ = json.Unmarshal(body, &namespace) // anything else has no UID
-		return answer{uid: namespace.Metadata.UID}
-	case http.StatusForbidden, http.StatusNotFound:
-		return answer{}
-	case http.StatusUnauthorized:
-		return answer{err: errRefused}
-	}
-	return answer{err: fmt.Errorf("it answers HTTP %d", code)}
 }

@@ -103,6 +103,9 @@ func (v prover) collect(ctx context.Context, t health.Target, m *member, e *evid
 	role := v.roleOf(m, all)
 	renew := e.main && r.Kind == health.Pass && (r.Reconnected && !role.alone || r.Code != proof.code)
 	ask := (!role.proved || renew) && !now.Before(proof.askAfter)
+	// In an overloaded cluster every probe times out, and only the question's longer timeout can give
+	// a proof. While another address has one, the question would only delay the failover.
+	lastResort := e.main && r.Kind == health.Timeout && proof.fails && !role.othersProved && !role.alone
 	if r.Host != nil {
 		e.claim = proof.reported(r.Host, now)
 	} else {
@@ -113,7 +116,7 @@ func (v prover) collect(ctx context.Context, t health.Target, m *member, e *evid
 	case r.Host != nil:
 	case r.Kind == health.Credential, r.Code != 0 && r.CredentialErr != nil:
 		e.claim = claim{kind: unauthenticated, why: errors.New("the probe has no credential that the server accepts")}
-	case r.Code == 0, !ask, c.hosts.known.Is(t.ID):
+	case r.Code == 0 && !lastResort, !ask, c.hosts.known.Is(t.ID):
 		e.claim.why = errors.New("it has not shown the UID of its kube-system namespace yet")
 	default:
 		v.ask(ctx, t, proof, role, e)

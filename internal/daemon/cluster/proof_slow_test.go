@@ -1,0 +1,30 @@
+package cluster
+
+import (
+	"net/http"
+	"testing"
+	"time"
+)
+
+// In an overloaded cluster, no health check is answered in time. kubectl proxy would still send its
+// requests, so the servers must be able to prove themselves.
+func TestServersWhoseProbesTimeOutCanProveThemselves(t *testing.T) {
+	t.Parallel()
+	all := servers(t, 2)
+	c := run(t, all, often, func(o *Options) { o.Config.HealthCheck.Timeout = 300 * time.Millisecond })
+	for _, s := range all {
+		c.awaitState(s.Addr, "READY")
+	}
+	for _, s := range all {
+		for _, path := range []string{"/readyz", "/livez", "/livez/ping"} {
+			s.Handle(path, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }))
+		}
+	}
+	for _, s := range all {
+		c.awaitState(s.Addr, "DEGRADED")
+	}
+	for _, s := range all {
+		c.member(s.Addr).proof.lose() // as when a load balancer closes the probes' connection
+	}
+	c.await("a server gets a request", func() bool { return c.write(all[0].Addr) == nil || c.write(all[1].Addr) == nil })
+}

@@ -9,8 +9,8 @@ import (
 
 const (
 	// silenceLead is how long a server is assumed to have been silent before the first probe
-	// that timed out: the default interval between probes.
-	silenceLead = 2 * time.Second
+	// that timed out: the default interval between probes, with the most jitter.
+	silenceLead = 2400 * time.Millisecond
 	// promptAnswer is how long a probe may take and still show that the server is not pausing.
 	promptAnswer = time.Second
 )

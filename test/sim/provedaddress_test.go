@@ -66,6 +66,11 @@ func (w *world) awaitAddresses() {
 func (r *relay) reinstall() {
 	r.kill()
 	r.uninstall()
+	if r.n == 0 && !r.Calm {
+		// A proxy forgets hosts that stop. Left with only its kubeconfig's server, it follows that
+		// address to any cluster: see neverAlone.
+		return
+	}
 	time.Sleep(vacancy)
 	p := newProcess("successor of "+r.name(), r.ip())
 	p.ofOtherCluster = true

@@ -42,10 +42,19 @@ func (d *Daemon) Order(o admin.RevokeOrder) error {
 
 // Unapprove has a granted request wait for approvals again, as a decision of a peer could.
 func (d *Daemon) Unapprove(request string) error {
+	return d.changeGrant(request, func(i *gossip.Intent) { i.Wanted, i.ApprovedBy = time.Hour, "" })
+}
+
+// ExpireAt shortens an active grant, so that a test need not race against a short one.
+func (d *Daemon) ExpireAt(request string, at time.Time) error {
+	return d.changeGrant(request, func(i *gossip.Intent) { i.Until = at })
+}
+
+func (d *Daemon) changeGrant(request string, change func(*gossip.Intent)) error {
 	return d.enforcer.Decide(context.Background(), func() error {
 		for _, i := range d.store.Snapshot().Grants() {
 			if i.Request == request {
-				i.Wanted, i.ApprovedBy = time.Hour, ""
+				change(&i)
 				return errors.Join(d.store.Grant(i), d.enforcer.Commit())
 			}
 		}

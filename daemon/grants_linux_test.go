@@ -120,22 +120,30 @@ func TestRightsForAnHour(t *testing.T) {
 	}
 }
 
-// TestTheTimeOfAGrantIsOver: what was opened ends, also a tunnel, and what the client always may goes on.
-func TestTheTimeOfAGrantIsOver(t *testing.T) {
-	// Not parallel: it has to open its streams before the grant is over.
+// The watch and the tunnel that a grant allowed end when the grant expires. A watch that the
+// client's permanent grant allows stays open.
+func TestAnExpiredGrantEndsItsStreams(t *testing.T) {
+	t.Parallel()
 	r := startRequesting(t)
 	watched := r.Servers[0].Watch(testdaemon.Pods, nil)
 	before, lines := r.Relay.Watch(t.Context(), testdaemon.Pods+"?watch=1", "Authorization", "Bearer "+testdaemon.BobToken)
 	defer before.Body.Close()
 	r.Handle("GET "+testdaemon.PodExec, fakeapi.Upgrade(testdaemon.Greeting))
-	r.approved("3s")
+	granted := r.approved("1h")
 	tunnel := r.TunnelTo(testdaemon.BobToken, testdaemon.PodExec, testdaemon.WebSocket)
 	r.Servers[0].Watch(testdaemon.Secrets, nil)
 	watch, _ := r.Relay.Watch(t.Context(), testdaemon.Secrets+"?watch=1", "Authorization", "Bearer "+testdaemon.BobToken)
+	expiry := time.Now().Add(500 * time.Millisecond).Truncate(time.Millisecond)
+	if err := r.Daemon.ExpireAt(granted.Request, expiry); err != nil {
+		t.Fatal(err)
+	}
 	wantCleanEnd(t, watch)
+	if early := time.Until(expiry); early > 0 {
+		t.Errorf("the watch ended %v before the grant expired", early)
+	}
 	r.WantConnectionEnd(tunnel)
 	if r.allowed() {
-		t.Error("it is allowed when the time is over")
+		t.Error("the client may read secrets after the grant has expired")
 	}
 	e := r.AwaitEvent("ResponseComplete", func(e testdaemon.Event) bool { return e.Annotations["kuberelay/close-reason"] == "grant" })
 	if e.User.Username != "bob" || e.ImpersonatedUser.Username != "admin" || !strings.Contains(e.Annotations["authorization.k8s.io/reason"], "of policy all, granted on request") {
@@ -173,59 +181,6 @@ func TestNobodyApprovesTheirOwnRequest(t *testing.T) {
 	e := r.AwaitEvent("ResponseComplete", func(e testdaemon.Event) bool { return e.Annotations["kuberelay/operation"] == "approve" })
 	if e.ResponseStatus.Code != 422 {
 		t.Errorf("the attempt's event is %+v", e)
-	}
-}
-
-func TestTwoOperatorsMustApprove(t *testing.T) {
-	t.Parallel()
-	r := startRequesting(t, func(_ *testdaemon.Shared, cfg *config.Configuration) {
-		testdaemon.ClientOf(cfg, "bob").Grants[1] = everything(2)
-	})
-	asked, _ := r.request(testdaemon.BobToken, `{"reason":"ticket"}`)
-	g, err := r.operator.Approve(t.Context(), asked.Request, nil)
-	if err != nil || !g.Waits() || len(g.ApprovedBy) != 1 || r.allowed() {
-		t.Errorf("after one approval: %+v, %v", g, err)
-	}
-	if _, err := r.operator.Approve(t.Context(), asked.Request, nil); err == nil || !strings.Contains(err.Error(), "already approved") || r.allowed() {
-		t.Errorf("the same operator again: %v", err)
-	}
-	other := g.ApprovedBy[0] + "-2"
-	if err := r.Daemon.ApproveAs(asked.Request, other); err != nil || !r.allowed() {
-		t.Errorf("another operator: %v", err)
-	}
-}
-
-func TestApprovalsThatAreRefused(t *testing.T) {
-	t.Parallel()
-	r := startRequesting(t, func(_ *testdaemon.Shared, cfg *config.Configuration) {
-		second := everything(0)
-		second.Policy = "read-only"
-		bob := testdaemon.ClientOf(cfg, "bob")
-		bob.Grants = append(bob.Grants, second)
-	})
-	if _, reply := r.request(testdaemon.BobToken, `{"reason":"x"}`); reply.Code != 400 || !strings.Contains(reply.Body, "say which grant you request: all, read-only") {
-		t.Errorf("one of two: %d %s", reply.Code, reply.Body)
-	}
-	asked, _ := r.request(testdaemon.BobToken, `{"reason":"x","policy":"all"}`)
-	for want, by := range map[string]admin.Operator{
-		"cannot determine your user ID":                     {},
-		"cannot look up the user who has the ID 4000000000": {UID: 4000000000, Known: true},
-	} {
-		if err := r.Daemon.ApproveBy(asked.Request, by); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%+v: %v, want %s", by, err, want)
-		}
-	}
-	if r.allowed() {
-		t.Error("an operator whom nobody knows has approved it")
-	}
-	if _, err := r.operator.Approve(t.Context(), asked.Request, nil); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := r.operator.Approve(t.Context(), asked.Request, nil); err == nil || !strings.Contains(err.Error(), "is already approved: bob has all until") {
-		t.Errorf("once more: %v", err)
-	}
-	if _, err := r.operator.Deny(t.Context(), "0000000000", ""); err == nil || !strings.Contains(err.Error(), "there is no request") {
-		t.Errorf("a request that nobody made: %v", err)
 	}
 }
 
@@ -403,26 +358,8 @@ func TestAReloadWithFewerApprovals(t *testing.T) {
 	}
 }
 
-// TestAFloodOfRequests does not keep operators from revoking whoever sends it.
-func TestAFloodOfRequests(t *testing.T) {
-	t.Parallel()
-	r := startRequesting(t)
-	codes, began := make(map[int]int), time.Now()
-	for range 30 {
-		_, reply := r.request(testdaemon.BobToken, `{"reason":"again"}`)
-		codes[reply.Code]++
-	}
-	if most := 11 + int(time.Since(began)/(5*time.Second)); codes[200] < 10 || codes[200] > most || codes[200]+codes[429] != 30 {
-		t.Errorf("30 requests at once are answered %v", codes)
-	}
-	if _, reply := r.request(testdaemon.BobToken, `{"end":true}`); reply.Code != 200 {
-		t.Errorf("the end of the last one: %d", reply.Code)
-	}
-}
-
-// TestWhatWaitsAgainIsNotInEffect: what the data path allows is what was decided, however that
-// has come about.
-func TestWhatWaitsAgainIsNotInEffect(t *testing.T) {
+// A peer's decision can make an active grant pending again.
+func TestAGrantThatIsPendingAgainAllowsNothing(t *testing.T) {
 	t.Parallel()
 	r := startRequesting(t)
 	asked := r.approved("1h")

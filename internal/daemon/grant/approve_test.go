@@ -2,6 +2,7 @@ package grant
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -31,6 +32,47 @@ func TestWhoseApprovalCounts(t *testing.T) {
 	}
 	if !h.has("dev/ann", "all") || h.has("dev/3871", "all") {
 		t.Errorf("in effect: %v", h.active)
+	}
+}
+
+// As a client, the user ann is 248289, a name that no user database knows.
+func TestNobodyApprovesTheirOwnRequestUnderAnotherName(t *testing.T) {
+	h := newHost(t, 1)
+	h.cfg.Clients[1].Grants[1].OnRequest.Approvers = map[string][]string{"asmith": {"ann", "248289"}, "bob": {"3871"}}
+	h.Configure(h.cfg)
+	id := h.request("dev/248289", "all")
+	wantError(t, h.approve(id, "asmith"), "is your own")
+	wantError(t, h.approve(id, "ann"), "ann may not approve request "+id+": the approvers of policy all for dev/248289 are asmith, bob")
+	if got := h.Status(); len(got) != 1 || !got[0].Waits() || len(got[0].ApprovedBy) > 0 {
+		t.Errorf("the status has %+v, want one request without approvals", got)
+	}
+	must(t, h.approve(id, "bob"))
+}
+
+// An operator's user can have a different name on each host.
+func TestOneOperatorCountsOnceUnderAnyUserName(t *testing.T) {
+	const long = "bartholomew.smith@unix.corp.example.org"
+	h := newHost(t, 5)
+	h.cfg.Clients[1].Grants[1].OnRequest.Approvers = map[string][]string{
+		"bob": {"3871"}, "bob@corp.example": {}, `CORP\Bob`: {}, "rob": {"3871"},
+		long: {}, "bartholomew.smith": {}, "eve": {}, "dan": {}, "fay": {},
+	}
+	h.Configure(h.cfg)
+	id := h.request("dev/ann", "all")
+	for _, c := range []struct{ user, refused string }{
+		{"bob", ""},
+		{"bob@corp.example", "bob has approved it, and counts as the same person as you"},
+		{`CORP\Bob`, "bob has approved it"},
+		{"rob", "bob has approved it"},
+		{long, ""},
+		{"bartholomew.smith", "you have already approved"},
+		{long, "you have already approved"},
+		{"eve", ""},
+	} {
+		wantError(t, h.approve(id, c.user), c.refused)
+	}
+	if got, want := h.Status()[0].ApprovedBy, []string{"bob", "bartholomew.smith", "eve"}; !slices.Equal(got, want) {
+		t.Errorf("approved by %q, want %q", got, want)
 	}
 }
 

@@ -113,7 +113,7 @@ func TestARestartKeepsNoticesAndEvidence(t *testing.T) {
 
 // TestOperatorsLearnWhatEachHostHasDone: alice watches on b, and c does not know her.
 func TestOperatorsLearnWhatEachHostHasDone(t *testing.T) {
-	t.Parallel()
+	// Not parallel: an operator waits only two seconds for the other hosts' receipts.
 	h := newHosts(t, 1)
 	a := h.changing("a", h.requestable("a"), "alice")
 	b := h.start("b", "alice")

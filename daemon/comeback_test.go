@@ -23,26 +23,32 @@ import (
 
 const created = "POST /api/v1/namespaces/d/pods"
 
-// writer is a fake API server whose writes take their time, so that many are in
-// flight when it dies.
+// writer is a fake API server with slow writes, so that many are in flight when it dies.
 type writer struct {
 	*fakeapi.Server
 	held, answered atomic.Int64
-	doomed         atomic.Bool // it holds its writes until it dies
+	doomed         atomic.Bool   // the server holds its writes until it dies
+	failOne        chan struct{} // the held write that receives from it is reset
 }
 
 func newWriter(t *testing.T) *writer {
-	w := &writer{Server: fakeapi.New(t, fakeapi.Options{Plain: true})}
+	w := &writer{Server: fakeapi.New(t, fakeapi.Options{Plain: true}), failOne: make(chan struct{})}
 	w.Handle(created, http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
 		_, _ = io.Copy(io.Discard, r.Body)
 		if w.doomed.Load() {
 			w.held.Add(1)
 			defer w.held.Add(-1)
-			<-r.Context().Done()
+			select {
+			case <-w.failOne:
+				fakeapi.RST().ServeHTTP(rw, r)
+			case <-r.Context().Done():
+			}
 			return
 		}
 		select {
-		case <-time.After(100 * time.Millisecond):
+		case <-time.After(200 * time.Millisecond):
+			// A reset on a reused connection does not count as the server's failure.
+			rw.Header().Set("Connection", "close")
 			rw.WriteHeader(http.StatusCreated)
 			w.answered.Add(1)
 		case <-r.Context().Done():
@@ -51,8 +57,7 @@ func newWriter(t *testing.T) *writer {
 	return w
 }
 
-// shown is what the admin server says of an API server. It must say so at once,
-// whatever happens.
+// shown returns an API server's status from the admin server, which must always answer.
 func shown(r *testdaemon.Relay, id string) admin.UpstreamStatus {
 	r.T.Helper()
 	client := http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
@@ -75,10 +80,10 @@ func shown(r *testdaemon.Relay, id string) admin.UpstreamStatus {
 }
 
 // TestServersComeBackUnderLoad kills API servers under 80 clients that write, and
-// starts them again: each must be used again, and nothing may stand still. With
+// starts them again: each must be used again, and nothing may deadlock. With
 // KUBERELAY_E2E_LONG it does so for some minutes, with pauses of up to 8 s.
 func TestServersComeBackUnderLoad(t *testing.T) {
-	// Not parallel: its load would starve the other tests.
+	t.Parallel()
 	rounds, pause := 3, time.Duration(0)
 	if os.Getenv("KUBERELAY_E2E_LONG") != "" {
 		rounds, pause = 30, 8*time.Second
@@ -88,7 +93,10 @@ func TestServersComeBackUnderLoad(t *testing.T) {
 		c := &cfg.Clusters[0]
 		c.Connection.Load = func() (*rest.Config, error) { return &rest.Config{Host: writers[0].URL}, nil }
 		c.Balancer.Policy = balancer.PolicyRoundRobin
-		c.Balancer.Breaker.ConsecutiveFailures = 1 // each death opens it
+		// One failure opens a breaker, and only the server's return closes it.
+		c.Balancer.Breaker.ConsecutiveFailures = 1
+		c.Balancer.Breaker.OpenFor, c.Balancer.Breaker.MaxOpenFor = time.Hour, time.Hour
+		c.Balancer.SlowStart = 0
 	})
 
 	var clients sync.WaitGroup
@@ -128,8 +136,16 @@ func TestServersComeBackUnderLoad(t *testing.T) {
 		before := opened()
 		victim.doomed.Store(true)
 		r.Await("ten writes in flight", func() bool { return victim.held.Load() >= 10 })
+		// The breaker opens before the server dies. Otherwise a probe could take the server
+		// out before any request has failed in a way that the breaker counts.
+		r.Await("an open breaker", func() bool {
+			select {
+			case victim.failOne <- struct{}{}:
+			default:
+			}
+			return opened() > before
+		})
 		victim.Down()
-		r.Await("a breaker that opens", func() bool { return opened() > before })
 		r.Await("DOWN", func() bool { return shown(r, victim.Addr).State == "DOWN" })
 		if pause > 0 {
 			<-time.After(rand.N(pause))

@@ -15,6 +15,7 @@ import (
 // TestNewThatFailsLeavesNothingOpen has gossip without its key file, which is
 // found out once the audit log is open.
 func TestNewThatFailsLeavesNothingOpen(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	cfg := testdaemon.Configuration(testdaemon.Servers(t, 1))
 	cfg.Audit = audit.Config{File: filepath.Join(dir, "audit"), Level: audit.LevelMetadata, OnFailure: audit.OnFailureBlock}

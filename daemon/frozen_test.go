@@ -129,7 +129,7 @@ func TestAFrozenClusterIsNoticed(t *testing.T) {
 	dumps := func() int { return r.Logs.FilterFieldKey("goroutines").Len() }
 	for limit := time.Now().Add(time.Minute); dumps() == 0 && time.Now().Before(limit); <-poll.C {
 	}
-	if all := r.Logs.FilterFieldKey("goroutines").All(); len(all) != 1 || !strings.Contains(all[0].ContextMap()["goroutines"].(string), "upstreams.(*Cluster)") {
+	if all := r.Logs.FilterFieldKey("goroutines").All(); len(all) != 1 || !strings.Contains(all[0].ContextMap()["goroutines"].(string), "cluster.(*Cluster)") {
 		t.Errorf("%d dumps of stacks in the log, want one that leads to the cluster: %v", len(all), all)
 	}
 	l.Unlock()

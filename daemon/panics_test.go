@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -25,22 +24,24 @@ import (
 // test/architecture wants such a test for each place; those of other packages
 // have what a daemon does not do on request.
 
-// startWhole runs a daemon with every part that a configuration can have, and then
-// a peer, so that the daemon hears of every panic.
+// startWhole runs a daemon with every part that a configuration can have.
 func startWhole(t *testing.T) *testdaemon.Shared {
 	t.Helper()
-	key := t.TempDir() + "/key"
-	if err := os.WriteFile(key, []byte(gossip.NewKey()), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	r := testdaemon.StartShared(t, 2, func(r *testdaemon.Shared, cfg *config.Configuration) {
+	key := gossip.NewKey()
+	return testdaemon.StartShared(t, 2, func(r *testdaemon.Shared, cfg *config.Configuration) {
 		cfg.Admin.ControlSocket = r.Path("control")
 		cfg.StateFile = r.Path("state")
 		cfg.Clusters[0].Discovery.Mode = config.DiscoverEndpoints
-		cfg.Gossip = gossip.Config{BindAddress: "127.0.0.1:0", NodeName: "first", SecretKeyFiles: []string{key}}
+		cfg.Gossip = gossip.Config{BindAddress: "127.0.0.1:0", NodeName: "first", SecretKeyFiles: []string{r.File("key", key)}}
 	})
+}
+
+// startPeer runs a peer of the daemon until the test ends. The peer confirms no decision, so
+// each operation on the control socket then waits two seconds.
+func startPeer(t *testing.T, r *testdaemon.Shared) {
+	t.Helper()
 	peer, err := gossip.New(gossip.Config{
-		BindAddress: "127.0.0.1:0", NodeName: "peer", SecretKeyFiles: []string{key}, Peers: []string{r.Daemon.Status().Peers[0].Address},
+		BindAddress: "127.0.0.1:0", NodeName: "peer", SecretKeyFiles: []string{r.Path("key")}, Peers: []string{r.Daemon.Status().Peers[0].Address},
 	}, gossip.Options{})
 	if err != nil {
 		t.Fatal(err)
@@ -53,7 +54,6 @@ func startWhole(t *testing.T) *testdaemon.Shared {
 	if err := peer.Start(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	return r
 }
 
 // TestEachPartOfADaemonBeginsAgainAfterAPanic has all that runs by itself panic
@@ -76,6 +76,7 @@ func TestEachPartOfADaemonBeginsAgainAfterAPanic(t *testing.T) {
 		planted[where] = plant.At(t, where)
 	}
 	r := startWhole(t)
+	startPeer(t, r) // after the daemon, so that the daemon hears of every panic
 	for _, p := range planted {
 		p.Await()
 	}
@@ -218,12 +219,6 @@ func TestAPanicEndsOneRequest(t *testing.T) {
 				t.Error(err)
 			}
 		}},
-		{"gossip sending", func(t *testing.T) {
-			r.Revoke("bob")
-			if err := r.Daemon.Unrevoke("bob"); err != nil {
-				t.Error(err)
-			}
-		}},
 		{"operation of the control socket", func(t *testing.T) {
 			if _, err := control.Drain(t.Context(), "test", first); err == nil || strings.Contains(err.Error(), plant.Secret) {
 				t.Errorf("draining ended with %v, want an error that says nothing of the panic's value", err)
@@ -253,6 +248,14 @@ func TestAPanicEndsOneRequest(t *testing.T) {
 		{"retired credential", func(*testing.T) {
 			r.Reload(func(cfg *config.Configuration) { cfg.Credentials[1].TokenFile = r.Path("broker") })
 			r.Reload(func(*config.Configuration) {})
+		}},
+		{"gossip sending", func(t *testing.T) { // last: see startPeer
+			startPeer(t, r)
+			testdaemon.AwaitStatus(t, r.Daemon, "the peer has joined", sees(1))
+			r.Revoke("bob")
+			if err := r.Daemon.Unrevoke("bob"); err != nil {
+				t.Error(err)
+			}
 		}},
 	} {
 		t.Run(c.where, func(t *testing.T) {
@@ -305,9 +308,9 @@ func leave(r *testdaemon.Shared) {
 	r.Await("alice has nothing open", func() bool { return r.OpenOf("alice") == 0 })
 }
 
-// TestADaemonStopsDespitePanics.
 func TestADaemonStopsDespitePanics(t *testing.T) {
 	r := startWhole(t)
+	startPeer(t, r)
 	planted := plant.At(t, "listener end")
 	testdaemon.Stop(t, r.Daemon)
 	planted.Await()

@@ -5,7 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/daemon"
 	"github.com/kuberelay/kuberelay/gossip"
@@ -75,36 +74,33 @@ func TestOnePeersWordRefusesNoTraffic(t *testing.T) {
 	}
 }
 
-// TestPeersUPEndsABackOffEarly: a server that came back is used as soon as a
-// peer has seen that, not when the next probe is due.
-func TestPeersUPEndsABackOffEarly(t *testing.T) {
-	// Not parallel: the probe has to come within half a back-off, a second at most.
+// When a peer reports a DOWN server as READY, the server is probed at once, and not at the end
+// of its back-off.
+func TestAPeersReadyReportEndsABackOffEarly(t *testing.T) {
+	t.Parallel()
 	h := newHosts(t, 2)
-	peer := h.peer("peer")
+	peer, server := h.peer("peer"), h.servers[1]
 	b := h.start("b", "alice")
 	h.eventually("the peer", b, sees(1))
-	is := func(state string) func(admin.Status) bool {
-		return func(s admin.Status) bool { return s.Clusters[0].Upstreams[1].State == state }
+	b.AwaitState(1, "READY")
+	server.Down()
+	b.AwaitState(1, "DOWN")
+	// nextPause waits for the next probe, and returns the time since the one before.
+	var last time.Time
+	nextPause := func() time.Duration {
+		before := last
+		b.Await("the next probe", func() bool { last = b.State(1).LastProbe; return last.After(before) })
+		return last.Sub(before)
 	}
-	h.eventually("READY", b, is("READY"))
-	h.servers[1].Down()
-	h.eventually("DOWN", b, is("DOWN"))
-	probe := func() time.Time { return b.Daemon.Status().Clusters[0].Upstreams[1].LastProbe }
-	// The pauses grow to two seconds at most; one of the longest has
-	// just begun.
-	last, gap := probe(), time.Duration(0)
-	h.eventually("a long back-off", b, func(admin.Status) bool {
-		if now := probe(); now.After(last) {
-			last, gap = now, now.Sub(last)
-		}
-		return gap > 1500*time.Millisecond
+	nextPause()
+	// The back-off grows to about two seconds. A busy machine can delay the report by as much,
+	// so the test tries again until a pause is short. Without the report, none would be.
+	b.Await("a pause that the peer's report has shortened", func() bool {
+		h.says(peer, server, gossip.StateDown)
+		b.Await("a long back-off", func() bool { return nextPause() > 1500*time.Millisecond })
+		h.says(peer, server, gossip.StateReady)
+		return nextPause() < 750*time.Millisecond
 	})
-	h.servers[1].Up()
-	came := time.Now()
-	h.says(peer, h.servers[1], gossip.StateReady)
-	h.eventually("a probe", b, func(admin.Status) bool { return probe().After(last) })
-	if took := probe().Sub(came); took > gap/2 {
-		t.Errorf("probed %v after the peer saw it, with a back-off of at least %v", took, gap)
-	}
-	h.eventually("READY again", b, is("READY"))
+	server.Up()
+	b.AwaitState(1, "READY")
 }

@@ -146,20 +146,38 @@ func TestSharedReloadOfAClustersSettingsEndsNothing(t *testing.T) {
 	}
 }
 
-// TestSharedRemovedServerEndsItsOwnStreams removes one of three servers: its watches
-// end at once, so that their clients begin new ones, and its tunnels after the grace time.
+// A reload removes one of three servers. Its watches end at once, so that their clients begin
+// new ones, and its tunnels end after the grace period.
 func TestSharedRemovedServerEndsItsOwnStreams(t *testing.T) {
-	// Not parallel: it has to use the tunnel within the grace time.
-	r := startSpread(t, 3, func(_ *testdaemon.Shared, cfg *config.Configuration) { cfg.Grace = 2 * time.Second })
-	r.Reload(func(cfg *config.Configuration) { cfg.Clusters[0].Servers = cfg.Clusters[0].Servers[:1] })
-	r.open[2].Watch.WantEnd()
-	r.open[2].Tunnel.Echoes()
-	r.wantOpen(0, 1)
-	r.open[2].Tunnel.Rest() // fails when it stays open
-	r.AwaitEvent("ResponseComplete", func(e testdaemon.Event) bool {
-		return e.Annotations["kuberelay/close-reason"] == "reload" && e.Annotations["kuberelay/upstream"] == r.Servers[2].Addr
+	t.Parallel()
+	remove := func(t *testing.T, grace time.Duration) (r *spread, before time.Time) {
+		r = startSpread(t, 3)
+		before = time.Now()
+		r.Reload(func(cfg *config.Configuration) {
+			cfg.Clusters[0].Servers, cfg.Grace = cfg.Clusters[0].Servers[:1], grace
+		})
+		r.open[2].Watch.WantEnd()
+		return r, before
+	}
+	t.Run("during the grace period", func(t *testing.T) {
+		t.Parallel()
+		r, _ := remove(t, time.Hour)
+		r.open[2].Tunnel.Echoes()
+		r.wantOpen(0, 1)
 	})
-	r.wantOpen(0, 1)
+	t.Run("after the grace period", func(t *testing.T) {
+		t.Parallel()
+		const grace = 500 * time.Millisecond
+		r, before := remove(t, grace)
+		r.open[2].Tunnel.Rest() // fails if the tunnel stays open
+		if took := time.Since(before); took < grace {
+			t.Errorf("the tunnel ended after %v, want at least %v", took, grace)
+		}
+		r.AwaitEvent("ResponseComplete", func(e testdaemon.Event) bool {
+			return e.Annotations["kuberelay/close-reason"] == "reload" && e.Annotations["kuberelay/upstream"] == r.Servers[2].Addr
+		})
+		r.wantOpen(0, 1)
+	})
 }
 
 // TestSharedServerOfAReplacedCluster removes a server, and then replaces the cluster by

@@ -87,7 +87,9 @@ func TestSharedLimitsHoldTheWatchesOfThreeHosts(t *testing.T) {
 		t.Errorf("refused with %s", refusal)
 	}
 
-	openWatches(c, "bob", 6) // as after a crash: c still has a's count of bob
+	// c admits a watch although a has bob's whole limit: a may have crashed. A second watch
+	// would race against the rounds after which the excess counts.
+	openWatches(c, "bob", 1)
 	h.stop(a)
 	h.stop(c)
 	b.Await("b allows the whole limit once it is alone", func() bool {

@@ -12,6 +12,7 @@ import (
 )
 
 func TestTheStatusShowsTrafficAndAdvertisedURLs(t *testing.T) {
+	t.Parallel()
 	const own, other = "https://127.0.0.1:8443", "https://bastion-2.example.org"
 	key := t.TempDir() + "/key"
 	if err := os.WriteFile(key, []byte(gossip.NewKey()), 0o600); err != nil {

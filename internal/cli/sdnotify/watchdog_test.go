@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
@@ -84,7 +85,18 @@ func TestTellSendsOnlyChanges(t *testing.T) {
 	}
 }
 
-func TestRunWithoutAManagerReturns(t *testing.T) {
-	var m *Manager
-	m.Run(t.Context(), Watch{})
+func TestRunWithoutAManagerReturnsAtOnceAndChecksNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		var m *Manager
+		calls := 0
+		m.Run(ctx, Watch{
+			Status: func() string { calls++; return "" },
+			Check:  func(context.Context) error { calls++; return nil },
+		})
+		if calls != 0 || ctx.Err() != nil {
+			t.Errorf("Run made %d calls and returned with the context's error %v, want 0 and nil", calls, ctx.Err())
+		}
+	})
 }

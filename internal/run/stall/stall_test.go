@@ -103,9 +103,12 @@ func TestAPauseOfTheWholeProcessCausesNoAlarm(t *testing.T) {
 	}
 }
 
-func TestNobodyWatches(t *testing.T) {
+func TestASubjectWithoutAMonitorHasNilBeats(t *testing.T) {
 	b := Subject{}.Beat("x")
-	b.Within(time.Second)
+	if b != nil {
+		t.Fatalf("got the beat %+v, want nil", b)
+	}
+	b.Within(time.Second) // none of the methods may panic
 	b.Rest()
 	b.End()
 }

@@ -10,9 +10,9 @@ import (
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
-// TestRefusedRequestsAreSeen sends what each gate refuses: it is counted by
+// TestRefusedRequestsAreCountedAndLogged sends what each gate refuses: it is counted by
 // its reason and has its own line in the access log.
-func TestRefusedRequestsAreSeen(t *testing.T) {
+func TestRefusedRequestsAreCountedAndLogged(t *testing.T) {
 	t.Parallel()
 	r := testdaemon.Start(t, testdaemon.Servers(t, 1), func(cfg *config.Configuration) {
 		cfg.Log.AccessLog = true
@@ -66,26 +66,5 @@ func TestRefusedRequestsAreSeen(t *testing.T) {
 				t.Error("the API server got the request")
 			}
 		})
-	}
-}
-
-// TestRefusedCredentialIsCounted has a server that refuses the credential, of
-// which there is no newer one: the answer passes, and is counted as what it is.
-func TestRefusedCredentialIsCounted(t *testing.T) {
-	t.Parallel()
-	r := testdaemon.Start(t, testdaemon.Servers(t, 1))
-	r.Handle("GET /api/v1/pods", fakeapi.Text(401, "no"))
-	series := fmt.Sprintf(`kuberelay_upstream_requests_total{cluster="test",outcome="unauthorized",upstream=%q}`, r.Servers[0].Addr)
-	if got := r.Do("GET", "/api/v1/pods", ""); got.Code != 401 {
-		t.Fatalf("answer %+v, want the API server's 401", got)
-	}
-	if n := r.Metric(series); n != 1 {
-		t.Errorf("%s is %d, want 1", series, n)
-	}
-	if got := r.Do("GET", "/api/v1/pods", "", "Authorization", "Bearer of-the-client"); got.Code != 401 {
-		t.Fatalf("answer %+v, want the API server's 401", got)
-	}
-	if n := r.Metric(series); n != 1 {
-		t.Errorf("%s is %d after a client's own credential was refused, want 1", series, n)
 	}
 }

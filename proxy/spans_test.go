@@ -42,15 +42,7 @@ func newRecorded(t testing.TB) (*recorded, *proxy.Tracing) {
 // await returns the only span of a request, and those of its attempts.
 func (r *recorded) await() (request sdk.ReadOnlySpan, attempts []sdk.ReadOnlySpan) {
 	r.t.Helper()
-	deadline := time.Now().Add(10 * time.Second)
-	tick := time.NewTicker(time.Millisecond)
-	defer tick.Stop()
-	for len(r.Ended()) == 0 || len(r.Ended()) < len(r.Started()) {
-		if time.Now().After(deadline) {
-			r.t.Fatalf("%d spans have ended of %d", len(r.Ended()), len(r.Started()))
-		}
-		<-tick.C
-	}
+	testdaemon.Eventually(r.t, "all spans have ended", func() bool { return len(r.Ended()) > 0 && len(r.Ended()) >= len(r.Started()) })
 	for _, s := range r.Ended() {
 		switch {
 		case s.SpanKind() == trace.SpanKindClient:
@@ -233,7 +225,7 @@ func TestTraceOfStreams(t *testing.T) {
 
 	const exec = "/api/v1/namespaces/x/pods/p/portforward"
 	r.Handle("GET "+exec, fakeapi.Upgrade("hi"))
-	if err := tunnel(r, exec, "hi", []byte("ping")); err != nil {
+	if err := testdaemon.EchoThroughTunnel(r, exec, "hi", []byte("ping")); err != nil {
 		t.Fatal(err)
 	}
 	request, attempts = spans.await()
@@ -307,11 +299,12 @@ func TestSharedTraceHasNoSecret(t *testing.T) {
 
 // TestTheTraceOfALateReadNamesTheServerThatAnswered has the first one hang.
 func TestTheTraceOfALateReadNamesTheServerThatAnswered(t *testing.T) {
+	t.Parallel()
 	spans, tracing := newRecorded(t)
-	r := startTraced(t, 2, tracing, hedging)
-	hung, _ := hangOne(t, r, fakeapi.Text(http.StatusOK, "here"))
+	r := startTraced(t, 2, tracing, testdaemon.Hedging)
+	hung, _ := r.HangOne(fakeapi.Text(http.StatusOK, "here"))
 	spans.await()
-	if got := r.Do("GET", hedgedPath, ""); got.Body != "here" {
+	if got := r.Do("GET", testdaemon.HedgedPath, ""); got.Body != "here" {
 		t.Fatalf("got %+v, want the second server's answer", got)
 	}
 	_, attempts := spans.await()

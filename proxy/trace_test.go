@@ -2,6 +2,7 @@ package proxy
 
 import (
 	"context"
+	"net/http"
 	"net/http/httptest"
 	"net/url"
 	"strings"
@@ -33,7 +34,7 @@ func traced(method, path string) *admission.Request {
 
 // observing returns the observer of a listener.
 func observing(t *Tracing) observer {
-	return observer{&Options{Listener: "proxy", Recorder: forgetful{}, Tracing: t}}
+	return observer{&Options{Listener: "proxy", Recorder: discard{}, Tracing: t}}
 }
 
 // follow takes a request from its beginning through one attempt to its end.
@@ -169,3 +170,10 @@ func TestAPropagatorReadsAndWritesTheFieldsOfARequest(t *testing.T) {
 		t.Errorf("%v with the names %v", f, keys)
 	}
 }
+
+// discard is a Recorder that keeps nothing.
+type discard struct{}
+
+func (discard) Begin(string, string)         {}
+func (discard) End(string, *Record)          {}
+func (discard) Denied(*http.Request, Denial) {}

@@ -59,12 +59,18 @@ func AwaitStatus(t testing.TB, d *daemon.Daemon, what string, holds func(admin.S
 // Await waits until something holds.
 func (r *Relay) Await(what string, holds func() bool) {
 	r.T.Helper()
+	Eventually(r.T, what, holds)
+}
+
+// Eventually waits until something holds. The limit allows for a busy machine.
+func Eventually(t testing.TB, what string, holds func() bool) {
+	t.Helper()
 	deadline := time.Now().Add(patience)
 	tick := time.NewTicker(5 * time.Millisecond)
 	defer tick.Stop()
 	for !holds() {
 		if time.Now().After(deadline) {
-			r.T.Fatalf("within %v: not %s", patience, what)
+			t.Fatalf("within %v: not %s", patience, what)
 		}
 		<-tick.C
 	}

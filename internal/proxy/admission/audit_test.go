@@ -1,0 +1,48 @@
+package admission_test
+
+import (
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/kuberelay/kuberelay/audit"
+	"github.com/kuberelay/kuberelay/auth/identify"
+	"github.com/kuberelay/kuberelay/proxy"
+)
+
+// A reload replaces and closes the audit log while a request is refused: the event is
+// in the new log.
+func TestARefusalDuringAReloadIsAudited(t *testing.T) {
+	dir := t.TempDir()
+	open := func(name string) *audit.Log {
+		l, err := audit.Open(audit.Config{File: filepath.Join(dir, name)}, audit.Options{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return l
+	}
+	var now atomic.Pointer[proxy.Access]
+	var with withheld
+	before, after := accessFor(t, &with, nil), accessFor(t, &with, nil)
+	before.Audit, after.Audit = open("before"), open("after")
+	defer after.Audit.Close()
+	now.Store(before)
+	h := proxy.NewHandler(proxy.Options{Listener: "shared", Registry: &proxy.Registry{}, Recorder: &noted{}, Shared: &proxy.SharedOptions{
+		Access: &now, Cluster: "test", Hosts: []string{"localhost"},
+		Peer: func(*http.Request) *identify.Peer {
+			now.Store(after)
+			_ = before.Audit.Close()
+			return &identify.Peer{Loopback: true}
+		},
+	}})
+	if w := requestAt(t, h, "wrong"); w.Code != 401 {
+		t.Fatal(w.Code)
+	}
+	raw, _ := os.ReadFile(filepath.Join(dir, "after"))
+	if n := strings.Count(string(raw), "\n"); n != 1 {
+		t.Errorf("%d events", n)
+	}
+}

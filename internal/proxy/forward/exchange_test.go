@@ -1,0 +1,70 @@
+package forward_test
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"testing"
+
+	"github.com/kuberelay/kuberelay/balancer"
+	"github.com/kuberelay/kuberelay/internal/kube/apigroups"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
+	"github.com/kuberelay/kuberelay/proxy"
+	"github.com/kuberelay/kuberelay/proxy/upstream"
+)
+
+// served is a Recorder that counts what is open, and the groups of a cluster
+// without any.
+type served struct {
+	proxy.Recorder
+	proxy.Groups
+	open int
+}
+
+func (s *served) Begin(string, string)                       { s.open++ }
+func (s *served) End(string, *proxy.Record)                  { s.open-- }
+func (s *served) Lookup(string, string) (group, kind string) { return "", "" }
+func (s *served) Aggregated(string, string) bool             { return false }
+
+// net/http survives a handler's panic. The request must leave the registry and the
+// record all the same: a drain would wait for it for ever.
+func TestPanicLeavesNothingBehind(t *testing.T) {
+	var registry proxy.Registry
+	s := &served{}
+	h := proxy.NewHandler(proxy.Options{
+		Cluster:  &proxy.Cluster{Pool: balancer.NewPool[*upstream.Upstream](balancer.DefaultConfig(), balancer.Options{}), Groups: s}, // no Credentials: a nil dereference
+		Registry: &registry, Recorder: s, APIPrefix: "/",
+	})
+	func() {
+		defer func() {
+			if recover() == nil {
+				t.Error("no panic")
+			}
+		}()
+		h.ServeHTTP(httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/api", nil))
+	}()
+	if registry.Len() != 0 || s.open != 0 {
+		t.Errorf("%d flights and %d records left open", registry.Len(), s.open)
+	}
+}
+
+// Between the choice of an upstream and the request to it, the upstream counts the
+// request as in flight. Without an end, it would look busy for ever.
+func TestPanicBeforeAnAttemptFreesTheUpstream(t *testing.T) {
+	pool := balancer.NewPool[*upstream.Upstream](balancer.DefaultConfig(), balancer.Options{})
+	pool.Set([]balancer.Member[*upstream.Upstream]{{ID: "a"}}) // no Value: a nil dereference
+	h := proxy.NewHandler(proxy.Options{
+		Cluster:  &proxy.Cluster{Pool: pool, Credentials: testdaemon.Anonymous{}, Groups: apigroups.New()},
+		Registry: &proxy.Registry{}, Recorder: testdaemon.NoRecorder{}, APIPrefix: "/",
+	})
+	func() {
+		defer func() {
+			if recover() == nil {
+				t.Error("no panic")
+			}
+		}()
+		h.ServeHTTP(httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/api", nil))
+	}()
+	if s := pool.Status()[0]; s.InFlight != 0 {
+		t.Errorf("%d requests are in flight", s.InFlight)
+	}
+}

@@ -1,0 +1,143 @@
+package forward_test
+
+import (
+	"net/http"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
+)
+
+// silenced opens n connections from the relay to its one server, which answers nothing more
+// on them from then on. New connections get the answer.
+func silenced(t *testing.T, r *testdaemon.Relay, n int, answer http.Handler) {
+	t.Helper()
+	var old sync.Map
+	release := make(chan struct{})
+	s := r.Servers[0]
+	s.Handle("POST /open", http.HandlerFunc(func(_ http.ResponseWriter, q *http.Request) {
+		old.Store(q.RemoteAddr, true)
+		<-release
+	}))
+	var all sync.WaitGroup
+	for range n {
+		all.Go(func() { r.Do("POST", "/open", "") })
+	}
+	s.Await("POST /open", n)
+	close(release)
+	all.Wait()
+	s.Handle("/api*", http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
+		if _, silent := old.Load(q.RemoteAddr); silent {
+			fakeapi.Never().ServeHTTP(w, q)
+			return
+		}
+		answer.ServeHTTP(w, q)
+	}))
+}
+
+func TestAReadOnASilentConnectionIsSentOverANewOne(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		path          string
+		code, clients int
+	}{
+		"an object":                  {testdaemon.HedgedPath, 200, 1},
+		"one that does not exist":    {testdaemon.HedgedPath, 404, 1},
+		"a short list":               {"/api/v1/pods?limit=500", 200, 1},
+		"discovery":                  {"/apis", 200, 1},
+		"a log":                      {"/api/v1/namespaces/default/pods/a/log", 200, 1},
+		"more than the hedge budget": {testdaemon.HedgedPath, 200, 30},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := testdaemon.Start(t, testdaemon.Servers(t, 1), testdaemon.Hedging)
+			silenced(t, r, c.clients+3, fakeapi.Text(c.code, "here"))
+			var all sync.WaitGroup
+			for range c.clients {
+				all.Go(func() {
+					if got := r.Do("GET", c.path, ""); got.Code != c.code || got.Body != "here" {
+						t.Errorf("got %+v, want %d", got, c.code)
+					}
+				})
+			}
+			all.Wait()
+			if r.Metric(`kuberelay_hedges_total{cluster="test",result="won"}`) == 0 {
+				t.Error("no read met a silent connection")
+			}
+			if got := r.Do("PUT", testdaemon.HedgedPath, "{}"); got.Code != c.code {
+				t.Errorf("a write after that got %+v", got)
+			}
+		})
+	}
+}
+
+// TestALongListOnASilentConnectionWaitsForTheProbes has the connection of the probes die too.
+func TestALongListOnASilentConnectionWaitsForTheProbes(t *testing.T) {
+	t.Parallel()
+	r := testdaemon.Start(t, testdaemon.Servers(t, 1), testdaemon.Hedging, testdaemon.NoticeHungServers)
+	silenced(t, r, 1, fakeapi.Text(http.StatusOK, "here"))
+	r.Servers[0].Handle("/readyz", fakeapi.Never(), fakeapi.Text(http.StatusOK, "ok"))
+	if got := r.Do("GET", "/api/v1/pods", ""); got.Code != http.StatusOK || r.Received("/api/v1/pods") != 2 {
+		t.Errorf("got %+v after %d attempts, want 200 after 2", got, r.Received("/api/v1/pods"))
+	}
+}
+
+func TestASlowServerIsNotAskedTwice(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		path  string
+		extra int
+	}{
+		"a long list":                           {"/api/v1/pods", 0},
+		"a profile":                             {"/debug/pprof/profile", 0},
+		"an object, except for one wrong guess": {testdaemon.HedgedPath, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := testdaemon.Start(t, testdaemon.Servers(t, 1), testdaemon.Hedging)
+			r.Handle(c.path, fakeapi.Delay(3*time.Second, fakeapi.Text(http.StatusOK, "slow")))
+			for range 2 {
+				r.Do("GET", "/api/v1/nodes", "") // leaves a used connection
+				if got := r.Do("GET", c.path, ""); got.Body != "slow" {
+					t.Errorf("got %+v", got)
+				}
+			}
+			if n := r.Received(c.path); n > 2+c.extra {
+				t.Errorf("the server got %d requests for 2", n)
+			}
+		})
+	}
+}
+
+func TestAReadWhoseServerDiesAfterTheHeadGoesToAnother(t *testing.T) {
+	t.Parallel()
+	head := func(length, start string) http.Handler {
+		return http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
+			w.Header().Set("Content-Type", "application/json")
+			if length != "" {
+				w.Header().Set("Content-Length", length)
+			}
+			w.Write([]byte(start))
+			http.NewResponseController(w).Flush()
+			fakeapi.Hangup().ServeHTTP(w, q)
+		})
+	}
+	for name, dying := range map[string]http.Handler{
+		"a long body":             head("100000", ""),
+		"a chunked body":          head("", ""),
+		"a part of a chunked one": head("", `{"items":[`),
+		"a part of a short body":  head("100", "{"),
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := testdaemon.Start(t, testdaemon.Servers(t, 2))
+			r.Handle("/api/v1/pods", fakeapi.Text(http.StatusOK, "whole"))
+			r.Servers[r.Bound()].Handle("/api/v1/pods", dying)
+			if got := r.Do("GET", "/api/v1/pods", ""); got.Code != http.StatusOK || got.Body != "whole" || r.Received("/api/v1/pods") != 2 {
+				t.Errorf("got %+v after %d attempts, want the second server's answer", got, r.Received("/api/v1/pods"))
+			}
+		})
+	}
+}

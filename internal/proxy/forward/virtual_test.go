@@ -1,0 +1,64 @@
+package forward_test
+
+import (
+	"context"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"sync"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
+	"github.com/kuberelay/kuberelay/proxy"
+)
+
+// inMemory returns a handler in front of two API servers, for tests in virtual time. serve gets each
+// connection that is not among the first refusals, which are refused.
+func inMemory(t *testing.T, refusals int, serve func(net.Conn)) (h http.Handler, dialed *[]string) {
+	var mu sync.Mutex
+	dialed = new([]string)
+	dial := func(_ context.Context, _, address string) (net.Conn, error) {
+		mu.Lock()
+		defer mu.Unlock()
+		if *dialed = append(*dialed, address); len(*dialed) <= refusals {
+			return nil, &net.OpError{Op: "dial", Net: "tcp", Err: syscall.ECONNREFUSED}
+		}
+		client, server := net.Pipe()
+		go func() {
+			defer server.Close()
+			serve(server)
+		}()
+		return client, nil
+	}
+	cluster := testdaemon.ClusterOf(t, dial, "a.test:80", "b.test:80")
+	return proxy.NewHandler(proxy.Options{Listener: "proxy", Registry: &proxy.Registry{}, Recorder: testdaemon.NoRecorder{}, APIPrefix: "/", Cluster: cluster}), dialed
+}
+
+func TestARefusedRequestGoesToTheNextServerWithoutAPause(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h, dialed := inMemory(t, 1, testdaemon.Canned("HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok"))
+		w, begun := httptest.NewRecorder(), time.Now()
+		h.ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/api/v1/pods", nil))
+		if took := time.Since(begun); w.Code != http.StatusOK || took != 0 {
+			t.Errorf("got %d after %v, want 200 at once", w.Code, took)
+		}
+		if got := *dialed; len(got) != 2 || got[0] == got[1] {
+			t.Errorf("dialed %q, want each server once", got)
+		}
+	})
+}
+
+// The body of an error is inspected before anything is passed on, so the wait for it needs a limit.
+func TestAnErrorWhoseBodyHangsIsAbandoned(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h, _ := inMemory(t, 0, testdaemon.Canned("HTTP/1.1 503 Service Unavailable\r\nContent-Length: 100\r\n\r\n"))
+		w, begun := httptest.NewRecorder(), time.Now()
+		h.ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/api/v1/pods", nil))
+		if took := time.Since(begun); w.Code < 500 || took == 0 || took > 30*time.Second {
+			t.Errorf("got %d after %v, want an error after a wait of at most 30 s", w.Code, took)
+		}
+	})
+}

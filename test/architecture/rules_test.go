@@ -234,7 +234,8 @@ var imports = map[string][]string{
 	"internal/testing/program":     {},
 	"internal/testing/testdaemon": {
 		"admin", "audit", "auth", "auth/identify", "auth/policy", "balancer", "config", "daemon", "health", "proxy",
-		"proxy/filter", "internal/testing/fakeapi",
+		"proxy/filter", "proxy/hedge", "proxy/upstream", "internal/http/h1", "internal/kube/apigroups",
+		"internal/proxy/admission", "internal/testing/fakeapi",
 	},
 
 	"internal/text/message":    {},
@@ -251,16 +252,24 @@ var testImports = []string{"internal/testing/fakeapi", "internal/testing/fakeiss
 // testOnly are packages that the tests of one package may import besides, to make
 // Configurations.
 var testOnly = map[string][]string{
-	"daemon":               {"balancer", "health", "proxy/hedge"},
-	"internal/passthrough": {"config", "daemon"},
-	"proxy": {
-		"admin", "audit", "auth", "auth/header", "auth/identify", "auth/policy", "config", "proxy/hedge", "proxy/stream",
-		"internal/http/h1", "internal/kube/apigroups", "internal/recording",
-	},
+	"daemon":                     {"balancer", "health", "proxy/hedge"},
+	"internal/passthrough":       {"config", "daemon"},
 	"internal/daemon/configdiff": {"auth"},
 	"internal/daemon/peering":    {"balancer", "config", "health"},
 	"internal/daemon/observe":    {"auth/identify", "config"},
 	"internal/daemon/revocation": {"internal/run/stall"},
+	"proxy": {
+		"config", "internal/kube/apigroups",
+	},
+	"internal/proxy/admission": {
+		"config", "proxy", "proxy/stream",
+	},
+	"internal/proxy/forward": {
+		"admin", "config", "proxy", "internal/proxy/admission",
+	},
+	"internal/proxy/resume": {
+		"balancer", "config", "proxy", "proxy/upstream", "internal/kube/apigroups", "internal/proxy/admission",
+	},
 }
 
 // A ban keeps an import out of packages that have a reason to live without it.

@@ -1,0 +1,90 @@
+package forward_test
+
+import (
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kuberelay/kuberelay/internal/hosts"
+	"github.com/kuberelay/kuberelay/internal/proxy/answer"
+	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
+)
+
+// twoHosts returns a listener whose two upstreams count as kuberelay hosts.
+func twoHosts(t *testing.T) *testdaemon.Streams {
+	s := testdaemon.NewStreams(t, 2)
+	s.Cluster.Hosts = new(hosts.Upstreams)
+	for _, server := range s.Servers {
+		s.Cluster.Hosts.Accepted(server.Addr, time.Now(), true)
+	}
+	return s
+}
+
+func ownAnswer(a answer.Status) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) { a.Write(w, answer.AuditID(q)) })
+}
+
+func TestAHostsOwnErrorSendsAReadToAnotherHost(t *testing.T) {
+	t.Parallel()
+	for _, a := range []answer.Status{answer.NoUpstream("none"), answer.BadGateway("lost")} {
+		s := twoHosts(t)
+		first := make(chan struct{}, 1)
+		first <- struct{}{}
+		for _, server := range s.Servers {
+			server.Handle("GET /api/v1/nodes", http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
+				select {
+				case <-first:
+					ownAnswer(a).ServeHTTP(w, q)
+				default:
+					fakeapi.Text(http.StatusOK, "fine").ServeHTTP(w, q)
+				}
+			}))
+		}
+		s.Read(s.Open("/api/v1/nodes"), "fine")
+		for i, server := range s.Servers {
+			if got := server.Requests("GET /api/v1/nodes"); len(got) != 1 || got[0].Header.Get(hosts.AttemptHeader) == "" {
+				t.Errorf("after %d, host %d got %+v, want one request with %s", a.Code, i, got, hosts.AttemptHeader)
+			}
+		}
+	}
+}
+
+func TestAWatchThatAHostNoLongerAllowsIsNotResumed(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		answer answer.Status
+		next   int // the status of the next request
+	}{
+		"revoked": {answer.Status{Code: http.StatusUnauthorized, Message: hosts.RevokedMessage}, http.StatusUnauthorized},
+		"denied":  {answer.Forbidden(hosts.DeniedCause, hosts.DeniedMessage), http.StatusOK},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := twoHosts(t)
+			events := s.Watch("&resourceVersion=100")
+			s.Next(events, s.History.Happen("ADDED", "a"))
+			first := s.History.Serving()
+			s.Servers[first].Handle("GET "+hosts.Path, ownAnswer(c.answer))
+			s.Replicas[first].End()
+			asked := s.Servers[first].Await("GET "+hosts.Path, 1)[0].Header.Get(hosts.StreamHeader)
+			if !strings.HasPrefix(asked, testdaemon.AllPods+"?watch=true") {
+				t.Errorf("the host is asked about %q, want the watch", asked)
+			}
+			if event, err := fakeapi.ReadPodEvent(events); err == nil && event.Type != "ERROR" {
+				t.Errorf("got %+v, want the watch to end", event)
+			}
+			if got := s.Servers[1-first].Requests(testdaemon.PodWatches); len(got) > 0 {
+				t.Errorf("the other host got %+v, want no watch", got)
+			}
+			resp, err := http.Get(s.URL + "/version")
+			if err != nil {
+				t.Fatal(err)
+			}
+			if body := testdaemon.ReadAll(t, resp); resp.StatusCode != c.next {
+				t.Errorf("the next request got %d %s, want %d", resp.StatusCode, body, c.next)
+			}
+		})
+	}
+}

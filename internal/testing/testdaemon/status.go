@@ -30,29 +30,32 @@ func (r *Relay) State(server int) admin.UpstreamStatus {
 // patience is for what takes milliseconds, but not on a busy machine.
 const patience = time.Minute
 
+// poll reports whether a condition becomes true within patience. The pauses grow to 100 ms:
+// many conditions read the whole status or all metrics, and would keep a core busy.
+func poll(holds func() bool) bool {
+	for began := time.Now(); !holds(); {
+		waited := time.Since(began)
+		if waited > patience {
+			return false
+		}
+		<-time.After(min(5*time.Millisecond+waited/10, 100*time.Millisecond))
+	}
+	return true
+}
+
 // AwaitState waits until the status shows a server in a state.
 func (r *Relay) AwaitState(server int, want string) {
 	r.T.Helper()
-	deadline := time.Now().Add(patience)
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
-	for r.State(server).State != want {
-		if time.Now().After(deadline) {
-			r.T.Fatalf("server %d is %+v, want %s", server, r.State(server), want)
-		}
-		<-tick.C
+	if !poll(func() bool { return r.State(server).State == want }) {
+		r.T.Fatalf("server %d is %+v, want %s", server, r.State(server), want)
 	}
 }
 
 // AwaitStatus waits until something holds of a daemon's status.
 func AwaitStatus(t testing.TB, d *daemon.Daemon, what string, holds func(admin.Status) bool) {
 	t.Helper()
-	tick := time.NewTicker(10 * time.Millisecond)
-	defer tick.Stop()
-	for deadline := time.Now().Add(patience); !holds(d.Status()); <-tick.C {
-		if time.Now().After(deadline) {
-			t.Fatalf("not within %v: %s; status %+v", patience, what, d.Status())
-		}
+	if !poll(func() bool { return holds(d.Status()) }) {
+		t.Fatalf("not within %v: %s; status %+v", patience, what, d.Status())
 	}
 }
 
@@ -65,13 +68,7 @@ func (r *Relay) Await(what string, holds func() bool) {
 // Eventually waits until something holds. The limit allows for a busy machine.
 func Eventually(t testing.TB, what string, holds func() bool) {
 	t.Helper()
-	deadline := time.Now().Add(patience)
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
-	for !holds() {
-		if time.Now().After(deadline) {
-			t.Fatalf("within %v: not %s", patience, what)
-		}
-		<-tick.C
+	if !poll(holds) {
+		t.Fatalf("within %v: not %s", patience, what)
 	}
 }

@@ -73,16 +73,7 @@ run_module() {
 		return
 	fi
 	# Most of what its tests do is wait, so more of them can run than there are cores.
-	local many=(-p=$(($(getconf _NPROCESSORS_ONLN) + 2)) -parallel=8 "${flags[@]}") rc=0
-	if [[ " ${flags[*]} " != *" -cover "* ]]; then
-		gotest "${many[@]}" ./...
-		return
-	fi
-	# The tests of proxy's Handler are those of its parts, too.
-	gotest "${many[@]}" -coverpkg=./proxy,./internal/proxy/... ./proxy &
-	# shellcheck disable=SC2046 # one word a package
-	gotest "${many[@]}" $(go list ./... | grep -v '/kuberelay/proxy$') || rc=1
-	wait $! && return "$rc"
+	gotest -p=$(($(getconf _NPROCESSORS_ONLN) + 2)) -parallel=8 "${flags[@]}" ./...
 }
 
 run() {

@@ -11,9 +11,9 @@ import (
 // percent: whoever changes a package should see its faults without running others'.
 const floor = 90
 
-// exempt are in the import paths of packages that no user runs, of those that are
-// mostly generated, and of the parts of package proxy, which hack/test.sh counts with it.
-var exempt = []string{"/cmd/", "/internal/testing/", "/test/", "/hack/", "/gossip/wire", "/internal/proxy/"}
+// exempt are in the import paths of packages that no user runs, and of those that are
+// mostly generated.
+var exempt = []string{"/cmd/", "/internal/testing/", "/test/", "/hack/", "/gossip/wire"}
 
 var coverageLine = regexp.MustCompile(`coverage: ([0-9.]+)% of statements`)
 

@@ -25,10 +25,10 @@ func TestSharedListenerAnswersQuestionsAboutHosts(t *testing.T) {
 		"a stream with an invalid path": {hosts.Path, bob + stream + "/api/../x", 403, hosts.DeniedMessage},
 		"a probe":                       {"/readyz", bob + probe, 200, "HostReport"},
 		"groups without a grant":        {"/clusters/other" + hosts.GroupsPath, bob, 404, "may not use this cluster"},
+		"groups that cannot be listed":  {hosts.GroupsPath, bob, 404, "cannot list its APIServices"},
 	} {
 		if got := r.Ask(t, "GET "+c.path+" HTTP/1.1\nHost: localhost"+c.fields); got.Code != c.code || !strings.Contains(got.Body, c.body) {
 			t.Errorf("%s: got %d %s, want %d and %q", name, got.Code, got.Body, c.code, c.body)
 		}
 	}
-	r.Await("the list of groups is served", func() bool { return r.Get(hosts.GroupsPath, testdaemon.BobToken) == nil })
 }

@@ -21,6 +21,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth/header"
 	"github.com/kuberelay/kuberelay/auth/source"
+	"github.com/kuberelay/kuberelay/internal/testing/pki"
 )
 
 // credentialFixture is a credential with a directory of its own for its files.
@@ -79,14 +80,14 @@ func (f *credentialFixture) token() string {
 }
 
 // issue writes a certificate and its key.
-func (f *credentialFixture) issue(ca *authority, cn string, notAfter time.Time) *CertificateFiles {
+func (f *credentialFixture) issue(ca *pki.Pair, cn string, notAfter time.Time) *CertificateFiles {
 	f.t.Helper()
-	certPEM, keyPEM := ca.issue(f.t, cn, notAfter)
+	certPEM, keyPEM := issuePEM(ca, cn, notAfter)
 	return &CertificateFiles{CertFile: f.put("cert", string(certPEM)), KeyFile: f.put("key", string(keyPEM))}
 }
 
 func TestEachKindOfCredentialIsCarriedByItsLease(t *testing.T) {
-	ca := newAuthority(t)
+	ca := pki.NewAuthority("test CA")
 	certificateOf := func(l *Lease) string {
 		if l.Certificate() == nil {
 			return ""
@@ -175,7 +176,7 @@ func TestEachKindOfCredentialIsCarriedByItsLease(t *testing.T) {
 }
 
 func TestCredentialsThatCannotBeOpened(t *testing.T) {
-	ca := newAuthority(t)
+	ca := pki.NewAuthority("test CA")
 	for want, config := range map[string]func(f *credentialFixture) CredentialConfig{
 		"the credential has no source: set one of tokenFile": func(*credentialFixture) CredentialConfig { return CredentialConfig{} },
 		"/nonexistent/token: no such file":                   func(*credentialFixture) CredentialConfig { return CredentialConfig{TokenFile: "/nonexistent/token"} },
@@ -190,7 +191,7 @@ func TestCredentialsThatCannotBeOpened(t *testing.T) {
 		},
 		"certificate and key are not a valid pair": func(f *credentialFixture) CredentialConfig {
 			files := f.issue(ca, "alice", time.Now().Add(time.Hour))
-			_, other := ca.issue(f.t, "bob", time.Now().Add(time.Hour))
+			_, other := issuePEM(ca, "bob", time.Now().Add(time.Hour))
 			f.put("key", string(other))
 			return CredentialConfig{ClientCertificate: files}
 		},
@@ -281,13 +282,13 @@ func TestRotatedFilesGiveANewLease(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			ca := newAuthority(t)
+			ca := pki.NewAuthority("test CA")
 			f := newCredentialFixture(t)
 			expiry := time.Now().Add(time.Hour).Truncate(time.Second)
 			f.open(wrap(f, f.issue(ca, "first", expiry)))
 			first := f.must()
 
-			other, _ := ca.issue(t, "other", expiry)
+			other, _ := issuePEM(ca, "other", expiry)
 			f.put("cert", string(other)) // the key is still the old one
 			f.reloadNow()
 			if f.must() != first {
@@ -365,7 +366,7 @@ func TestRunSeesAChangedFileWithinTwoSeconds(t *testing.T) {
 // TestCredentialFailsClosed holds how long a credential is handed out after its
 // files are gone, and that it comes back with them.
 func TestCredentialFailsClosed(t *testing.T) {
-	ca := newAuthority(t)
+	ca := pki.NewAuthority("test CA")
 	for name, open := range map[string]func(f *credentialFixture) []string{
 		"a token file": func(f *credentialFixture) []string {
 			f.open(CredentialConfig{TokenFile: f.put("token", canary)})
@@ -440,7 +441,7 @@ func TestCredentialFailsClosed(t *testing.T) {
 }
 
 func TestExpiredCredentialsAreNotUsed(t *testing.T) {
-	ca := newAuthority(t)
+	ca := pki.NewAuthority("test CA")
 	for name, config := range map[string]func(f *credentialFixture, expiry time.Time) CredentialConfig{
 		"a JWT in a file": func(f *credentialFixture, expiry time.Time) CredentialConfig {
 			return CredentialConfig{TokenFile: f.put("token", jwt(expiry))}

@@ -9,6 +9,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
+
+	"github.com/kuberelay/kuberelay/internal/testing/pki"
 )
 
 func TestValidateNamesEveryField(t *testing.T) {
@@ -62,7 +64,7 @@ func TestValidateNamesEveryField(t *testing.T) {
 
 func TestSecretFilesOfACredential(t *testing.T) {
 	f := newCredentialFixture(t)
-	files := f.issue(newAuthority(t), "alice", time.Now().Add(time.Hour))
+	files := f.issue(pki.NewAuthority("test CA"), "alice", time.Now().Add(time.Hour))
 	f.write(kubeconfig("https://127.0.0.1", clientcmdapi.AuthInfo{ClientCertificate: files.CertFile, ClientKey: "key", TokenFile: f.put("token", "tok")}))
 	for name, c := range map[string]struct {
 		config CredentialConfig

@@ -19,6 +19,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	clientauthenticationv1 "k8s.io/client-go/pkg/apis/clientauthentication/v1"
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
+
+	"github.com/kuberelay/kuberelay/internal/testing/pki"
 )
 
 // pluginExec is a credential whose plugin is this test binary.
@@ -174,11 +176,11 @@ func TestHangingPluginIsKilledAndDelaysOnlyItsOwnCallers(t *testing.T) {
 }
 
 func TestLeaseHasThePluginsCertificate(t *testing.T) {
-	ca := newAuthority(t)
+	ca := pki.NewAuthority("test CA")
 	f := newCredentialFixture(t)
 	expiry := time.Now().Add(time.Hour).Truncate(time.Second)
 	issue := func(cn string) string {
-		certPEM, keyPEM := ca.issue(t, cn, expiry)
+		certPEM, keyPEM := issuePEM(ca, cn, expiry)
 		return f.put("out", answer(t, &clientauthenticationv1.ExecCredentialStatus{ClientCertificateData: string(certPEM), ClientKeyData: string(keyPEM)}))
 	}
 	f.open(CredentialConfig{Exec: pluginExec("print", map[string]string{pluginOutEnv: issue("first")})})

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"k8s.io/client-go/rest"
+
+	"github.com/kuberelay/kuberelay/internal/testing/pki"
 )
 
 func open(t *testing.T, c *rest.Config) (*Kubeconfig, error) {
@@ -78,8 +80,8 @@ func TestServerURLErrors(t *testing.T) {
 }
 
 func TestEndpointTLS(t *testing.T) {
-	ca := newAuthority(t)
-	certPEM, keyPEM := ca.issue(t, "alice", time.Now().Add(time.Hour))
+	ca := pki.NewAuthority("test CA")
+	certPEM, keyPEM := issuePEM(ca, "alice", time.Now().Add(time.Hour))
 	dir := t.TempDir()
 	file := func(name string, data []byte) string {
 		path := filepath.Join(dir, name)
@@ -89,7 +91,7 @@ func TestEndpointTLS(t *testing.T) {
 		return path
 	}
 	k, err := open(t, &rest.Config{Host: "https://127.0.0.1", TLSClientConfig: rest.TLSClientConfig{
-		CAFile: file("ca", ca.pem), CertFile: file("cert", certPEM), KeyFile: file("key", keyPEM), ServerName: "api.internal",
+		CAFile: file("ca", ca.PEM), CertFile: file("cert", certPEM), KeyFile: file("key", keyPEM), ServerName: "api.internal",
 	}})
 	if err != nil {
 		t.Fatal(err)
@@ -119,9 +121,9 @@ func TestEndpointTLS(t *testing.T) {
 	for name, bad := range map[string]rest.TLSClientConfig{
 		"empty ca":        {CAFile: file("empty", nil)},
 		"no ca file":      {CAFile: filepath.Join(dir, "none")},
-		"ca and insecure": {CAData: ca.pem, Insecure: true},
+		"ca and insecure": {CAData: ca.PEM, Insecure: true},
 		"garbage ca":      {CAData: []byte("garbage")},
-		"wrong key":       {CertData: certPEM, KeyData: func() []byte { _, k := ca.issue(t, "x", time.Now().Add(time.Hour)); return k }()},
+		"wrong key":       {CertData: certPEM, KeyData: func() []byte { _, k := issuePEM(ca, "x", time.Now().Add(time.Hour)); return k }()},
 		"key is no key":   {CertData: certPEM, KeyData: []byte("-----BEGIN " + canary)},
 	} {
 		if _, err := open(t, &rest.Config{Host: "https://127.0.0.1", TLSClientConfig: bad}); err == nil || strings.Contains(err.Error(), canary) {

@@ -22,6 +22,7 @@ import (
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/kuberelay/kuberelay/auth/header"
+	"github.com/kuberelay/kuberelay/internal/testing/pki"
 )
 
 // answer is a plugin's output with that status.
@@ -104,9 +105,9 @@ func TestPluginIsRunAtFirstNeedAndOnceForAll(t *testing.T) {
 }
 
 func TestPluginAnswersThatAreRefused(t *testing.T) {
-	ca := newAuthority(t)
-	certPEM, keyPEM := ca.issue(t, "alice", time.Now().Add(time.Hour))
-	_, otherKey := ca.issue(t, "other", time.Now().Add(time.Hour))
+	ca := pki.NewAuthority("test CA")
+	certPEM, keyPEM := issuePEM(ca, "alice", time.Now().Add(time.Hour))
+	_, otherKey := issuePEM(ca, "other", time.Now().Add(time.Hour))
 	status := func(s clientauthenticationv1.ExecCredentialStatus) string { return answer(t, &s) }
 	for want, out := range map[string]string{
 		"not an ExecCredential":          canary,
@@ -200,23 +201,23 @@ func awaitUnlocked(t *testing.T, f *fixture) {
 }
 
 func TestPluginCertificateIsPresentedAndRotated(t *testing.T) {
-	ca := newAuthority(t)
+	ca := pki.NewAuthority("test CA")
 	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if len(r.TLS.PeerCertificates) > 0 {
 			fmt.Fprint(w, r.TLS.PeerCertificates[0].Subject.CommonName)
 		}
 	}))
-	server.TLS = ca.server(t)
+	server.TLS = serverTLS(ca)
 	server.StartTLS()
 	defer server.Close()
 
 	f := newFixture(t, clientcmdapi.NewConfig())
 	issue := func(cn string) string {
-		certPEM, keyPEM := ca.issue(t, cn, time.Now().Add(time.Hour))
+		certPEM, keyPEM := issuePEM(ca, cn, time.Now().Add(time.Hour))
 		return f.put("out", answer(t, &clientauthenticationv1.ExecCredentialStatus{ClientCertificateData: string(certPEM), ClientKeyData: string(keyPEM)}))
 	}
 	config := kubeconfig(server.URL, pluginUser("print", map[string]string{pluginOutEnv: issue("first")}))
-	config.Clusters["c"].CertificateAuthorityData = ca.pem
+	config.Clusters["c"].CertificateAuthorityData = ca.PEM
 	f.write(config)
 	k, err := OpenKubeconfig(f.options())
 	if err != nil {

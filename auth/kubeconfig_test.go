@@ -15,11 +15,12 @@ import (
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/kuberelay/kuberelay/auth/header"
+	"github.com/kuberelay/kuberelay/internal/testing/pki"
 )
 
 func TestLeaseOfEachKindOfUser(t *testing.T) {
-	ca := newAuthority(t)
-	certPEM, keyPEM := ca.issue(t, "alice", time.Now().Add(time.Hour))
+	ca := pki.NewAuthority("test CA")
+	certPEM, keyPEM := issuePEM(ca, "alice", time.Now().Add(time.Hour))
 	f := newFixture(t, kubeconfig("https://127.0.0.1", clientcmdapi.AuthInfo{}))
 	tokenFile := f.put("token", " from-file\n")
 	basic := "Basic " + base64.StdEncoding.EncodeToString([]byte("u:p:x"))
@@ -330,10 +331,10 @@ func TestTokenOfAVanishedFileIsUsedForAnotherMinute(t *testing.T) {
 }
 
 func TestClientCertificateFilesAreReadAgain(t *testing.T) {
-	ca := newAuthority(t)
+	ca := pki.NewAuthority("test CA")
 	f := newFixture(t, kubeconfig("https://127.0.0.1", clientcmdapi.AuthInfo{}))
 	put := func(cn string, notAfter time.Time) (certFile, keyFile string) {
-		certPEM, keyPEM := ca.issue(t, cn, notAfter)
+		certPEM, keyPEM := issuePEM(ca, cn, notAfter)
 		return f.put("cert", string(certPEM)), f.put("key", string(keyPEM))
 	}
 	firstExpiry := time.Now().Add(time.Hour).Truncate(time.Second)
@@ -352,7 +353,7 @@ func TestClientCertificateFilesAreReadAgain(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	other, _ := ca.issue(t, "other", firstExpiry)
+	other, _ := issuePEM(ca, "other", firstExpiry)
 	f.put("cert", string(other)) // the key is still the old one
 	f.reloadNow()
 	if len(changed) != 0 {

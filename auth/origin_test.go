@@ -6,12 +6,14 @@ import (
 	"testing"
 
 	"k8s.io/client-go/rest"
+
+	"github.com/kuberelay/kuberelay/internal/testing/pki"
 )
 
 // TestOriginIsThatOfTheCluster: what says who calls does not matter, and all that says who
 // answers does.
 func TestOriginIsThatOfTheCluster(t *testing.T) {
-	ca, other := newAuthority(t).pem, newAuthority(t).pem
+	ca, other := pki.NewAuthority("test CA").PEM, pki.NewAuthority("test CA").PEM
 	origin := func(change func(*rest.Config)) string {
 		t.Helper()
 		c := &rest.Config{Host: "https://10.0.0.1:6443", TLSClientConfig: rest.TLSClientConfig{CAData: ca}, BearerToken: "a"}

@@ -10,6 +10,7 @@ import (
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/kuberelay/kuberelay/internal/run/guard"
+	"github.com/kuberelay/kuberelay/internal/testing/pki"
 	"github.com/kuberelay/kuberelay/internal/testing/plant"
 )
 
@@ -45,11 +46,11 @@ func TestPanicInAFetchFailsOnlyThatFetch(t *testing.T) {
 }
 
 func TestPanicInAnAuthProviderFailsOnlyThatFetch(t *testing.T) {
-	ca := newAuthority(t)
+	ca := pki.NewAuthority("test CA")
 	url := issuer(t, ca, func() (string, int) { return jwt(time.Now().Add(time.Hour)), http.StatusOK })
 	user := oidcUser(url, "kube", jwt(time.Now().Add(-time.Hour)), "refresh-me")
 	f := newFixture(t, clientcmdapi.NewConfig())
-	user.AuthProvider.Config["idp-certificate-authority"] = f.put("ca", string(ca.pem))
+	user.AuthProvider.Config["idp-certificate-authority"] = f.put("ca", string(ca.PEM))
 	f.write(kubeconfig("https://127.0.0.1", user))
 	k, err := OpenKubeconfig(f.options())
 	if err != nil {

@@ -12,14 +12,16 @@ import (
 	"time"
 
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
+
+	"github.com/kuberelay/kuberelay/internal/testing/pki"
 )
 
 // issuer is an OpenID Connect provider that refreshes ID tokens.
-func issuer(t *testing.T, ca *authority, refresh func() (idToken string, code int)) string {
+func issuer(t *testing.T, ca *pki.Pair, refresh func() (idToken string, code int)) string {
 	t.Helper()
 	mux := http.NewServeMux()
 	server := httptest.NewUnstartedServer(mux)
-	server.TLS = ca.server(t)
+	server.TLS = serverTLS(ca)
 	server.StartTLS()
 	t.Cleanup(server.Close)
 	mux.HandleFunc("/.well-known/openid-configuration", func(w http.ResponseWriter, _ *http.Request) {
@@ -41,13 +43,13 @@ func oidcUser(issuerURL, clientID, idToken, refreshToken string) clientcmdapi.Au
 }
 
 func TestOIDCProviderRefreshesAndPersists(t *testing.T) {
-	ca := newAuthority(t)
+	ca := pki.NewAuthority("test CA")
 	fresh := jwt(time.Now().Add(time.Hour))
 	var asked atomic.Int32
 	url := issuer(t, ca, func() (string, int) { asked.Add(1); return fresh, http.StatusOK })
 	user := oidcUser(url, "kube", jwt(time.Now().Add(-time.Hour)), "refresh-me")
 	f := newFixture(t, clientcmdapi.NewConfig())
-	user.AuthProvider.Config["idp-certificate-authority"] = f.put("ca", string(ca.pem))
+	user.AuthProvider.Config["idp-certificate-authority"] = f.put("ca", string(ca.PEM))
 	f.write(kubeconfig("https://127.0.0.1", user))
 	k, err := OpenKubeconfig(f.options())
 	if err != nil {
@@ -93,11 +95,11 @@ func TestTwoOIDCUsersOfOneIssuerGetTheirOwnTokens(t *testing.T) {
 }
 
 func TestOIDCErrorQuotesNothingOfTheIssuer(t *testing.T) {
-	ca := newAuthority(t)
+	ca := pki.NewAuthority("test CA")
 	url := issuer(t, ca, func() (string, int) { return canary, http.StatusBadRequest })
 	f := newFixture(t, clientcmdapi.NewConfig())
 	user := oidcUser(url, "kube", jwt(time.Now().Add(-time.Hour)), canary)
-	user.AuthProvider.Config["idp-certificate-authority"] = f.put("ca", string(ca.pem))
+	user.AuthProvider.Config["idp-certificate-authority"] = f.put("ca", string(ca.PEM))
 	f.write(kubeconfig("https://127.0.0.1", user))
 	k, err := OpenKubeconfig(f.options())
 	if err != nil {

@@ -73,7 +73,7 @@ func TestConfiguredFilesAreChecked(t *testing.T) {
 			"listeners[0].tls.certFile: stat tls.crt: no such file or directory", "listeners[0].tls.keyFile: stat tls.key: no such file or directory", "listeners[0].tls.clientCAFile",
 		}},
 		{"a certificate of another key", func(directory string) {
-			certificate, _ := keyPair(t)
+			certificate, _ := keyPair()
 			write(t, directory+"tls.crt", certificate)
 		}, []string{"credentials[1].clientCertificate", "listeners[0].tls.certFile: cannot be used: tls: private key does not match public key"}},
 		{"a certificate that is none", fill("tls.crt", "-"), []string{

@@ -1,18 +1,12 @@
 package config
 
 import (
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
-	"crypto/x509"
-	"crypto/x509/pkix"
-	"encoding/pem"
-	"math/big"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
+
+	"github.com/kuberelay/kuberelay/internal/testing/pki"
 )
 
 const exampleDirectory = "/etc/kuberelay/"
@@ -43,7 +37,7 @@ contexts:
 func installed(t testing.TB, change ...func(string) string) (directory, file string) {
 	t.Helper()
 	directory = t.TempDir() + "/"
-	certificate, key := keyPair(t)
+	certificate, key := keyPair()
 	for name, content := range map[string]string{
 		"prod.kubeconfig": kubeconfigYAML, "staging.kubeconfig": kubeconfigYAML, "prod.token": "a-token\n",
 		"tls.crt": certificate, "tls.key": key,
@@ -80,26 +74,7 @@ func replace(t testing.TB, before, after string) func(string) string {
 }
 
 // keyPair returns a certificate, which is its own authority, and its key.
-func keyPair(t testing.TB) (certificate, key string) {
-	t.Helper()
-	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	template := &x509.Certificate{
-		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "kube.example.org"}, DNSNames: []string{"kube.example.org"},
-		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour), IsCA: true, BasicConstraintsValid: true,
-	}
-	der, err := x509.CreateCertificate(rand.Reader, template, template, private.Public(), private)
-	if err != nil {
-		t.Fatal(err)
-	}
-	keyDER, err := x509.MarshalPKCS8PrivateKey(private)
-	if err != nil {
-		t.Fatal(err)
-	}
-	encode := func(kind string, der []byte) string {
-		return string(pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}))
-	}
-	return encode("CERTIFICATE", der), encode("PRIVATE KEY", keyDER)
+func keyPair() (certificate, key string) {
+	pair := pki.NewAuthority("kube.example.org", pki.Hosts("kube.example.org"))
+	return string(pair.PEM), string(pair.KeyPEM)
 }

@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/kuberelay/kuberelay/internal/testing/pki"
 )
 
 // overtaken is a connection on which the request cannot be written, and whose reader
@@ -45,12 +47,12 @@ func (c *overtaken) Close() error {
 }
 
 func TestAnAlertThatOvertakesTheRequestIsReported(t *testing.T) {
-	ca := newAuthority(t, "cluster-ca")
+	ca := pki.NewAuthority("cluster-ca")
 	s := serve(t, &tls.Config{
-		Certificates: []tls.Certificate{ca.issue("", -time.Hour, time.Hour)}, ClientAuth: tls.RequireAnyClientCert,
+		Certificates: []tls.Certificate{issue(ca, "127.0.0.1", -time.Hour, time.Hour)}, ClientAuth: tls.RequireAnyClientCert,
 	}, func(http.ResponseWriter, *http.Request) {})
 	p := prober(t, HTTPProberOptions{
-		TLS: func(Target) *tls.Config { return &tls.Config{RootCAs: ca.pool()} },
+		TLS: func(Target) *tls.Config { return &tls.Config{RootCAs: ca.Pool()} },
 		Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
 			c, err := new(net.Dialer).DialContext(ctx, network, address)
 			return &overtaken{Conn: c, alerted: make(chan struct{}), closed: make(chan struct{})}, err

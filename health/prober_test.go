@@ -21,6 +21,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/kuberelay/kuberelay/internal/testing/pki"
 	"github.com/kuberelay/kuberelay/internal/testing/port"
 )
 
@@ -146,7 +147,7 @@ func TestProbeSendsWhatAnAPIServerNeeds(t *testing.T) {
 }
 
 func TestProbeVerifiesTheCertificate(t *testing.T) {
-	ca, other := newAuthority(t, "cluster-ca"), newAuthority(t, "other-ca")
+	ca, other := pki.NewAuthority("cluster-ca"), pki.NewAuthority("other-ca")
 	const day = 24 * time.Hour
 	for _, test := range []struct {
 		name   string
@@ -155,22 +156,22 @@ func TestProbeVerifiesTheCertificate(t *testing.T) {
 		kind   ResultKind
 		reason []string // all of them occur
 	}{
-		{"good", ca.issue("", -day, day), &tls.Config{RootCAs: ca.pool()}, Pass, []string{"passes"}},
-		{"good by tls-server-name", ca.issue("kubernetes", -day, day), &tls.Config{RootCAs: ca.pool(), ServerName: "kubernetes"}, Pass, []string{"passes"}},
+		{"good", issue(ca, "127.0.0.1", -day, day), &tls.Config{RootCAs: ca.Pool()}, Pass, []string{"passes"}},
+		{"good by tls-server-name", issue(ca, "kubernetes", -day, day), &tls.Config{RootCAs: ca.Pool(), ServerName: "kubernetes"}, Pass, []string{"passes"}},
 		{
-			"of another CA", other.issue("", -day, day), &tls.Config{RootCAs: ca.pool()}, Certificate,
+			"of another CA", issue(other, "127.0.0.1", -day, day), &tls.Config{RootCAs: ca.Pool()}, Certificate,
 			[]string{`"CN=kube-apiserver"`, `"CN=other-ca"`, "not signed by the cluster's CA", "certificate-authority"},
 		},
 		{
-			"of another name", ca.issue("elsewhere", -day, day), &tls.Config{RootCAs: ca.pool()}, Certificate,
+			"of another name", issue(ca, "elsewhere", -day, day), &tls.Config{RootCAs: ca.Pool()}, Certificate,
 			[]string{`"CN=kube-apiserver"`, "is for elsewhere, not for 127.0.0.1", "tls-server-name"},
 		},
 		{
-			"expired", ca.issue("", -day, -time.Hour), &tls.Config{RootCAs: ca.pool()}, Certificate,
+			"expired", issue(ca, "127.0.0.1", -day, -time.Hour), &tls.Config{RootCAs: ca.Pool()}, Certificate,
 			[]string{`"CN=kube-apiserver"`, "expired on 20", "renew it"},
 		},
 		{
-			"not yet valid", ca.issue("", time.Hour, day), &tls.Config{RootCAs: ca.pool()}, Certificate,
+			"not yet valid", issue(ca, "127.0.0.1", time.Hour, day), &tls.Config{RootCAs: ca.Pool()}, Certificate,
 			[]string{"is not valid before 20", "clock"},
 		},
 	} {
@@ -195,10 +196,10 @@ func TestProbeVerifiesTheCertificate(t *testing.T) {
 }
 
 func TestProbeClassifiesFailures(t *testing.T) {
-	ca := newAuthority(t, "cluster-ca")
-	client := trust(&tls.Config{RootCAs: ca.pool()})
+	ca := pki.NewAuthority("cluster-ca")
+	client := trust(&tls.Config{RootCAs: ca.Pool()})
 	config := func() *tls.Config {
-		return &tls.Config{Certificates: []tls.Certificate{ca.issue("", -time.Hour, time.Hour)}}
+		return &tls.Config{Certificates: []tls.Certificate{issue(ca, "127.0.0.1", -time.Hour, time.Hour)}}
 	}
 	for _, test := range []struct {
 		name   string
@@ -230,7 +231,7 @@ func TestProbeClassifiesFailures(t *testing.T) {
 		{"a server that wants a client certificate", func(t *testing.T) string {
 			c := config()
 			c.ClientAuth = tls.RequireAndVerifyClientCert
-			c.ClientCAs = ca.pool()
+			c.ClientCAs = ca.Pool()
 			return serve(t, c, status(200, "ok")).URL
 		}, Credential, `API server refuses the probe's credential: TLS alert "tls: certificate required" about the client certificate`},
 	} {
@@ -351,13 +352,13 @@ func TestADialEndsWithItsProbe(t *testing.T) {
 }
 
 func TestConnectionsAreKeptUnlessFreshOrReconfigured(t *testing.T) {
-	ca := newAuthority(t, "cluster-ca")
-	s := serve(t, &tls.Config{Certificates: []tls.Certificate{ca.issue("", -time.Hour, time.Hour)}}, func(w http.ResponseWriter, r *http.Request) {
+	ca := pki.NewAuthority("cluster-ca")
+	s := serve(t, &tls.Config{Certificates: []tls.Certificate{issue(ca, "127.0.0.1", -time.Hour, time.Hour)}}, func(w http.ResponseWriter, r *http.Request) {
 		if r.TLS.DidResume {
 			w.WriteHeader(http.StatusTeapot)
 		}
 	})
-	config := &tls.Config{RootCAs: ca.pool(), ClientSessionCache: tls.NewLRUClientSessionCache(0)}
+	config := &tls.Config{RootCAs: ca.Pool(), ClientSessionCache: tls.NewLRUClientSessionCache(0)}
 	p := prober(t, HTTPProberOptions{TLS: func(Target) *tls.Config { return config }})
 	for i, step := range []struct {
 		name  string
@@ -461,8 +462,8 @@ func TestAfterA401AProbeRetriesWithANewerCredential(t *testing.T) {
 }
 
 func TestProbesUseTheEgressProxy(t *testing.T) {
-	ca := newAuthority(t, "cluster-ca")
-	s := serve(t, &tls.Config{Certificates: []tls.Certificate{ca.issue("", -time.Hour, time.Hour)}}, status(200, "ok"))
+	ca := pki.NewAuthority("cluster-ca")
+	s := serve(t, &tls.Config{Certificates: []tls.Certificate{issue(ca, "127.0.0.1", -time.Hour, time.Hour)}}, status(200, "ok"))
 	var connected atomic.Value
 	egress := serve(t, nil, func(w http.ResponseWriter, r *http.Request) {
 		connected.Store(r.Method + " " + r.Host)
@@ -472,7 +473,7 @@ func TestProbesUseTheEgressProxy(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	opts := trust(&tls.Config{RootCAs: ca.pool()})
+	opts := trust(&tls.Config{RootCAs: ca.Pool()})
 	opts.Proxy = http.ProxyURL(proxyURL)
 	got := prober(t, opts).Probe(t.Context(), s.target(t, ""), "/readyz", false)
 	if want := "CONNECT " + s.Listener.Addr().String(); connected.Load() != want {
@@ -537,4 +538,9 @@ func TestGroupOverRealServers(t *testing.T) {
 	if err := <-done; err != nil {
 		t.Errorf("Run: %v", err)
 	}
+}
+
+// issue returns a certificate for the host. Its validity is relative to now.
+func issue(ca *pki.Pair, host string, from, until time.Duration) tls.Certificate {
+	return ca.Issue("kube-apiserver", pki.Hosts(host), pki.From(time.Now().Add(from)), pki.Until(time.Now().Add(until))).TLS()
 }

@@ -74,7 +74,7 @@ func BenchmarkIdentifyByKnownIDToken(b *testing.B) {
 func BenchmarkVerifyIDToken(b *testing.B) {
 	s := newIssuerServer(b, newClock())
 	d := s.directory(b, s.newIssuers(b))
-	token := sign(b, jose.RS256, "rsa", s.rsa, s.claims(nil))
+	token := sign(b, jose.RS256, "rsa", s.Key, s.claims(nil))
 	known := d.issuers[s.URL].issuer
 	keys, err := known.current(b.Context())
 	if err != nil {

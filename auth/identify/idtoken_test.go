@@ -95,7 +95,7 @@ func TestOtherTokensOfTheIssuerAreRefused(t *testing.T) {
 	s := newIssuerServer(t, newClock())
 	d := s.directory(t, s.newIssuers(t))
 	for typ, want := range map[string]string{"": "", "JWT": "", "jwt": "", "application/jwt": "", "at+jwt": ReasonInvalidToken, "logout+jwt": ReasonInvalidToken} {
-		token := s.typed(t, typ)
+		token := s.Sign(typ, s.claims(nil))
 		if _, err := d.Identify(t.Context(), request(t, bearer(token)), remote(), everything()); reason(t, err) != want {
 			t.Errorf("typ %q: %v, want %q", typ, err, want)
 		}
@@ -165,7 +165,7 @@ func TestSignaturesOfPublicKeysAreAccepted(t *testing.T) {
 		if key, ok := others[string(algorithm)]; ok {
 			token = sign(t, algorithm, string(algorithm), key, s.claims(nil))
 		} else {
-			token = sign(t, algorithm, "rsa", s.rsa, s.claims(nil))
+			token = sign(t, algorithm, "rsa", s.Key, s.claims(nil))
 		}
 		if i, err := d.Identify(t.Context(), request(t, bearer(token)), remote(), accept(OIDC)); err != nil || i.Client != "alice" {
 			t.Errorf("%s: client %q, %v", algorithm, i.Client, err)
@@ -180,13 +180,13 @@ func TestSignaturesThatProveNothingAreRefused(t *testing.T) {
 		// A symmetric key, a private one and one for encryption are no keys.
 		s.keys = append(s.keys,
 			jose.JSONWebKey{Key: []byte("canary-secret-canary-secret-canary"), KeyID: "symmetric"},
-			jose.JSONWebKey{Key: s.rsa, KeyID: "private"},
-			jose.JSONWebKey{Key: s.rsa.Public(), KeyID: "RS256", Algorithm: "RS256"},
-			jose.JSONWebKey{Key: s.rsa.Public(), KeyID: "encryption", Use: "enc"})
+			jose.JSONWebKey{Key: s.Key, KeyID: "private"},
+			jose.JSONWebKey{Key: s.Key.Public(), KeyID: "RS256", Algorithm: "RS256"},
+			jose.JSONWebKey{Key: s.Key.Public(), KeyID: "encryption", Use: "enc"})
 	})
 	d := s.directory(t, s.newIssuers(t))
 	claims := s.claims(nil)
-	public, err := x509.MarshalPKIXPublicKey(s.rsa.Public())
+	public, err := x509.MarshalPKIXPublicKey(s.Key.Public())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -204,13 +204,13 @@ func TestSignaturesThatProveNothingAreRefused(t *testing.T) {
 		"no alg":                                  header(`{"kid":"rsa"}`) + "." + part[1] + "." + part[2],
 		"HS256 with the public key as its secret": sign(t, jose.HS256, "rsa", publicPEM, claims),
 		"HS256 with a published secret":           sign(t, jose.HS256, "symmetric", []byte("canary-secret-canary-secret-canary"), claims),
-		"a published private key":                 sign(t, jose.RS256, "private", s.rsa, claims),
-		"a key that is for encryption":            sign(t, jose.RS256, "encryption", s.rsa, claims),
+		"a published private key":                 sign(t, jose.RS256, "private", s.Key, claims),
+		"a key that is for encryption":            sign(t, jose.RS256, "encryption", s.Key, claims),
 		"a stranger's key of the same ID":         sign(t, jose.RS256, "rsa", stranger, claims),
 		"a stranger's key without ID":             sign(t, jose.RS256, "", stranger, claims),
 		"another key than the one it names":       sign(t, jose.ES256, "ES384", others["ES256"], claims),
-		"another algorithm of the same key":       sign(t, jose.PS256, "RS256", s.rsa, claims),
-		"another algorithm than the key's":        sign(t, jose.RS256, "ES256", s.rsa, claims),
+		"another algorithm of the same key":       sign(t, jose.PS256, "RS256", s.Key, claims),
+		"another algorithm than the key's":        sign(t, jose.RS256, "ES256", s.Key, claims),
 		"another's claims":                        part[0] + "." + bob[1] + "." + part[2],
 		"another's signature":                     part[0] + "." + part[1] + "." + bob[2],
 		"no signature":                            part[0] + "." + part[1] + ".",
@@ -224,7 +224,7 @@ func TestSignaturesThatProveNothingAreRefused(t *testing.T) {
 			}
 		})
 	}
-	if i, err := d.Identify(t.Context(), request(t, bearer(sign(t, jose.RS256, "", s.rsa, claims))), remote(), everything()); err != nil || i.Client != "alice" {
+	if i, err := d.Identify(t.Context(), request(t, bearer(sign(t, jose.RS256, "", s.Key, claims))), remote(), everything()); err != nil || i.Client != "alice" {
 		t.Errorf("a token that names no key: client %q, %v, want alice", i.Client, err)
 	}
 }

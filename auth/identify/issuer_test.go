@@ -20,6 +20,7 @@ import (
 	"github.com/go-jose/go-jose/v4"
 
 	"github.com/kuberelay/kuberelay/internal/cred/oidcclient"
+	"github.com/kuberelay/kuberelay/internal/testing/fakeissuer"
 )
 
 // settle waits for the fetches that are running.
@@ -54,7 +55,7 @@ func newOIDCFixture(t *testing.T) *oidcFixture {
 	s := newIssuerServer(t, newClock())
 	issuers := s.newIssuers(t)
 	f := &oidcFixture{issuerServer: s, t: t, issuers: issuers, d: s.directory(t, issuers)}
-	f.token = f.signed("rsa", s.rsa)
+	f.token = f.signed("rsa", s.Key)
 	return f
 }
 
@@ -99,7 +100,7 @@ func TestKeysAreFetchedWhenATokenNeedsThem(t *testing.T) {
 	f.want("the first token", f.token, "")
 	f.wantAsked("the first token", perFetch)
 	f.want("the token again", f.token, "")
-	f.want("another token", f.signed("rsa", f.rsa), "")
+	f.want("another token", f.signed("rsa", f.Key), "")
 	f.wantAsked("further tokens", 0)
 	f.d = f.directory(t, f.issuers)
 	f.want("the token after a reload", f.token, "")
@@ -158,12 +159,12 @@ func TestNewKeyIsFetchedAtMostEveryTenSeconds(t *testing.T) {
 	f.wantAsked("a new key", perFetch)
 	f.clock.advance(fetchInterval)
 	for n := range 50 {
-		f.want("a made-up key", f.signed(fmt.Sprint("made-up-", n), f.rsa), ReasonInvalidToken)
+		f.want("a made-up key", f.signed(fmt.Sprint("made-up-", n), f.Key), ReasonInvalidToken)
 	}
 	f.wantAsked("made-up keys", perFetch)
 	f.clock.advance(fetchInterval)
 	for range 50 {
-		f.want("a stranger's signature of a known key", f.signed("new", f.rsa), ReasonInvalidToken)
+		f.want("a stranger's signature of a known key", f.signed("new", f.Key), ReasonInvalidToken)
 	}
 	f.wantAsked("a stranger's signatures", perFetch)
 	f.clock.advance(fetchInterval)
@@ -173,7 +174,7 @@ func TestNewKeyIsFetchedAtMostEveryTenSeconds(t *testing.T) {
 func TestKeysAreUsedForADayWithoutTheIssuer(t *testing.T) {
 	f := newOIDCFixture(t)
 	f.want("the first token", f.token, "")
-	other := f.signed("rsa", f.rsa)
+	other := f.signed("rsa", f.Key)
 	f.down()
 	f.clock.advance(24*time.Hour - time.Second)
 	f.want("a known token with old keys", f.token, "")
@@ -182,7 +183,7 @@ func TestKeysAreUsedForADayWithoutTheIssuer(t *testing.T) {
 	settle(f.issuers)
 	f.clock.advance(time.Second)
 	f.want("a known token with keys that are too old", f.token, ReasonIssuerUnavailable)
-	f.want("a new token with keys that are too old", f.signed("rsa", f.rsa), ReasonIssuerUnavailable)
+	f.want("a new token with keys that are too old", f.signed("rsa", f.Key), ReasonIssuerUnavailable)
 	f.up()
 	f.clock.advance(fetchInterval)
 	f.want("a known token when the issuer is back", f.token, "")
@@ -330,7 +331,7 @@ func TestHangingFetchDelaysNoKnownKey(t *testing.T) {
 	}
 	<-begun
 	f.want("a known token", f.token, "")
-	f.want("a new token of a known key", f.signed("rsa", f.rsa), "")
+	f.want("a new token of a known key", f.signed("rsa", f.Key), "")
 
 	gone, cancel := context.WithCancel(t.Context())
 	cancel()
@@ -369,7 +370,7 @@ func TestManyTokensAtOnce(t *testing.T) {
 	f := newOIDCFixture(t)
 	tokens := make([]string, 8)
 	for n := range tokens {
-		tokens[n] = sign(t, jose.RS256, "rsa", f.rsa, f.claims(func(c map[string]any) { c["jti"] = n }))
+		tokens[n] = sign(t, jose.RS256, "rsa", f.Key, f.claims(func(c map[string]any) { c["jti"] = n }))
 	}
 	var all sync.WaitGroup
 	for n := range 16 {
@@ -392,10 +393,7 @@ func TestManyTokensAtOnce(t *testing.T) {
 }
 
 func TestUnusableKeysAreIgnored(t *testing.T) {
-	strong, err := rsaKey()
-	if err != nil {
-		t.Fatal(err)
-	}
+	strong := fakeissuer.New(t).Key
 	const weak = `{"kty":"RSA","kid":"weak","e":"AQAB","n":"%s"}`
 	keys := func(each ...string) []byte { return []byte(`{"keys":[` + strings.Join(each, ",") + `]}`) }
 	good, err := json.Marshal(jose.JSONWebKey{Key: strong.Public(), KeyID: "good"})

@@ -1,6 +1,7 @@
 package identify
 
 import (
+	"cmp"
 	"crypto"
 	"crypto/ecdsa"
 	"crypto/ed25519"
@@ -8,9 +9,7 @@ import (
 	"crypto/rand"
 	"crypto/rsa"
 	"encoding/json"
-	"encoding/pem"
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"sync"
@@ -18,17 +17,15 @@ import (
 	"time"
 
 	"github.com/go-jose/go-jose/v4"
+
+	"github.com/kuberelay/kuberelay/internal/testing/fakeissuer"
 )
 
-// rsaKey is the RSA key of all tests of this package: making one takes time.
-var rsaKey = sync.OnceValues(func() (*rsa.PrivateKey, error) { return rsa.GenerateKey(rand.Reader, 2048) })
-
-// issuerServer is an OpenID Connect issuer.
+// issuerServer is an OpenID Connect issuer whose keys and answers a test may change at any time.
 type issuerServer struct {
-	*httptest.Server
+	*fakeissuer.Issuer
 	caFile string
 	clock  *clock
-	rsa    *rsa.PrivateKey
 
 	mu       sync.Mutex
 	keys     []jose.JSONWebKey
@@ -39,45 +36,31 @@ type issuerServer struct {
 
 func newIssuerServer(t testing.TB, c *clock) *issuerServer {
 	t.Helper()
-	key, err := rsaKey()
-	if err != nil {
+	s := &issuerServer{Issuer: fakeissuer.Start(t), clock: c, caFile: filepath.Join(t.TempDir(), "ca.pem")}
+	s.keys = []jose.JSONWebKey{{Key: s.Key.Public(), KeyID: "rsa", Use: "sig"}}
+	s.Answer = s.intercept
+	s.Document = func(d map[string]any) { s.set(func() { d["jwks_uri"] = cmp.Or(s.keysURL, s.URL+"/keys") }) }
+	if err := os.WriteFile(s.caFile, s.Authority(), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	s := &issuerServer{clock: c, rsa: key, keys: []jose.JSONWebKey{{Key: key.Public(), KeyID: "rsa", Use: "sig"}}}
-	s.Server = httptest.NewTLSServer(s)
-	t.Cleanup(s.Close)
-	s.caFile = filepath.Join(t.TempDir(), "ca.pem")
-	s.trust(t)
 	return s
 }
 
-// trust writes the server's certificate into the CA file.
-func (s *issuerServer) trust(t testing.TB) {
-	t.Helper()
-	block := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: s.Certificate().Raw})
-	if err := os.WriteFile(s.caFile, block, 0o600); err != nil {
-		t.Fatal(err)
-	}
-}
-
-func (s *issuerServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+// intercept counts a request, and serves the test's own answer or keys.
+func (s *issuerServer) intercept(w http.ResponseWriter, r *http.Request) bool {
 	s.mu.Lock()
-	answer, keys, keysURL := s.answer, jose.JSONWebKeySet{Keys: s.keys}, s.keysURL
+	answer, keys := s.answer, jose.JSONWebKeySet{Keys: s.keys}
 	s.requests++
 	s.mu.Unlock()
-	if keysURL == "" {
-		keysURL = s.URL + "/keys"
-	}
 	switch {
 	case answer != nil:
 		answer(w, r)
-	case r.URL.Path == "/.well-known/openid-configuration":
-		_ = json.NewEncoder(w).Encode(map[string]any{"issuer": s.URL, "jwks_uri": keysURL})
 	case r.URL.Path == "/keys":
 		_ = json.NewEncoder(w).Encode(keys)
 	default:
-		http.NotFound(w, r)
+		return false
 	}
+	return true
 }
 
 // set changes the server between two requests.
@@ -184,21 +167,7 @@ func serialise(t testing.TB, signer jose.Signer, claims any) string {
 // token is a good token of alice, with its claims changed.
 func (s *issuerServer) token(t testing.TB, change func(c map[string]any)) string {
 	t.Helper()
-	return sign(t, jose.RS256, "rsa", s.rsa, s.claims(change))
-}
-
-// typed is a good token of alice with another typ in its header; "": none.
-func (s *issuerServer) typed(t testing.TB, typ string) string {
-	t.Helper()
-	o := &jose.SignerOptions{}
-	if typ != "" {
-		o.WithType(jose.ContentType(typ))
-	}
-	signer, err := jose.NewSigner(jose.SigningKey{Algorithm: jose.RS256, Key: jose.JSONWebKey{Key: s.rsa, KeyID: "rsa"}}, o)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return serialise(t, signer, s.claims(nil))
+	return sign(t, jose.RS256, "rsa", s.Key, s.claims(change))
 }
 
 // match is a match of the issuer.

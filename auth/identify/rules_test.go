@@ -177,7 +177,7 @@ func TestSettingsAreThoseOfTheIssuerThatAMatchNames(t *testing.T) {
 			t.Errorf("bob is accepted with %v", claims)
 		}
 	}
-	if i, err := d.Identify(t.Context(), request(t, bearer(s.typed(t, "at+jwt"))), remote(), everything()); i.Client != "alice" {
+	if i, err := d.Identify(t.Context(), request(t, bearer(s.Sign("at+jwt", s.claims(nil)))), remote(), everything()); i.Client != "alice" {
 		t.Errorf("an access token: %v", err)
 	}
 }

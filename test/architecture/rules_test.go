@@ -222,13 +222,16 @@ var imports = map[string][]string{
 	"internal/run/logthrottle": {},
 	"internal/run/stall":       {"internal/run/guard"},
 
-	"internal/testing/fakeapi":     {"internal/testing/port"},
+	"internal/testing/fakeapi":     {"internal/testing/pki", "internal/testing/port"},
 	"internal/testing/fakeissuer":  {},
 	"internal/testing/fakemanager": {},
 	"internal/testing/firewall":    {},
 	"internal/testing/h2wire":      {},
+	"internal/testing/launch":      {},
 	"internal/testing/leaktest":    {},
+	"internal/testing/loadgen":     {},
 	"internal/testing/overlay":     {},
+	"internal/testing/pki":         {},
 	"internal/testing/plant":       {"internal/run/guard"},
 	"internal/testing/port":        {},
 	"internal/testing/program":     {},
@@ -247,7 +250,7 @@ var imports = map[string][]string{
 
 // testImports are the packages that any test may import besides those that
 // its package may, and its own.
-var testImports = []string{"internal/testing/fakeapi", "internal/testing/fakeissuer", "internal/testing/fakemanager", "internal/testing/firewall", "internal/testing/h2wire", "internal/testing/plant", "internal/testing/port", "internal/testing/leaktest", "internal/testing/testdaemon"}
+var testImports = []string{"internal/testing/fakeapi", "internal/testing/fakeissuer", "internal/testing/fakemanager", "internal/testing/firewall", "internal/testing/h2wire", "internal/testing/pki", "internal/testing/plant", "internal/testing/port", "internal/testing/leaktest", "internal/testing/testdaemon"}
 
 // testOnly are packages that the tests of one package may import besides, to make
 // Configurations.

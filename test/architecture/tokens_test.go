@@ -14,7 +14,7 @@ func TestCodeIsFinished(t *testing.T) {
 			switch n := n.(type) {
 			case *ast.CallExpr:
 				switch callee := call(n); {
-				case callee == "panic" && !s.test && !strings.HasPrefix(s.path, "internal/run/guard/"): // which plants panics for tests
+				case callee == "panic" && !s.test && s.pkg != "internal/run/guard" && s.pkg != "internal/testing/pki": // both do so for tests
 					t.Errorf("%s: product code returns errors, it does not panic", s.at(n.Pos()))
 				case callee == "time.Sleep" && s.test && !synctest:
 					t.Errorf("%s: a test waits for an event, or sleeps in a synctest bubble", s.at(n.Pos()))

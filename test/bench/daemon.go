@@ -7,6 +7,8 @@ import (
 	"net"
 	"net/http"
 	"path/filepath"
+
+	"github.com/kuberelay/kuberelay/internal/testing/launch"
 )
 
 // daemon is kuberelay serve with a listener of each kind, and a control socket.
@@ -18,11 +20,11 @@ type daemon struct {
 const daemonName = "daemon"
 
 func (e environment) startDaemon(ctx context.Context) (*daemon, error) {
-	single, err := freeAddress()
+	single, err := launch.FreeAddress("127.0.0.1:0")
 	if err != nil {
 		return nil, err
 	}
-	secure, err := freeAddress()
+	secure, err := launch.FreeAddress("127.0.0.1:0")
 	if err != nil {
 		return nil, err
 	}

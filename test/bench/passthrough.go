@@ -8,6 +8,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+
+	"github.com/kuberelay/kuberelay/internal/testing/launch"
 )
 
 // The candidates that pass TCP on, both to the first origin.
@@ -77,7 +79,7 @@ func (e environment) startPassing(ctx context.Context, name string) (*proxy, err
 		if err != nil {
 			return nil, err
 		}
-		if addr, err = freeAddress(); err != nil {
+		if addr, err = launch.FreeAddress("127.0.0.1:0"); err != nil {
 			return nil, err
 		}
 		text, announces = fmt.Sprintf(haproxyTCPConfig, room, addr, e.origin.addrs[0]), ""

@@ -1,33 +1,31 @@
 package main
 
 import (
-	"bufio"
 	"context"
 	"crypto/tls"
 	"encoding/base64"
 	"fmt"
-	"io"
 	"net"
 	"os"
 	"os/exec"
 	"regexp"
-	"strings"
-	"syscall"
 	"time"
+
+	"github.com/kuberelay/kuberelay/internal/testing/launch"
 )
 
 const startTimeout = 30 * time.Second
 
 // proxy is a running candidate.
 type proxy struct {
-	addr   string // host:port
-	pid    int
-	tls    *tls.Config // of its clients; nil: plain HTTP
-	http2  bool        // its clients speak HTTP/2 alone
-	direct bool        // it is an origin, so clients send the token
-	cmd    *exec.Cmd   // nil if the process is another's to stop
-	log    string      // the file with its standard error
-	shells *shellSetup // only in the part "shells"
+	addr    string // host:port
+	pid     int
+	tls     *tls.Config     // of its clients; nil: plain HTTP
+	http2   bool            // its clients speak HTTP/2 alone
+	direct  bool            // it is an origin, so clients send the token
+	process *launch.Process // nil if the process is another's to stop
+	log     string          // the file with its standard error
+	shells  *shellSetup     // only in the part "shells"
 }
 
 var panicked = regexp.MustCompile(`(?im)^.*(\bpanic|DATA RACE|fatal error:)`)
@@ -43,14 +41,11 @@ func (p *proxy) checkLog() error {
 
 // stop ends the process, by force if necessary.
 func (p *proxy) stop() {
-	if p.cmd == nil {
+	if p.process == nil {
 		return
 	}
 	_ = os.Remove(p.log)
-	_ = p.cmd.Process.Signal(syscall.SIGTERM)
-	kill := time.AfterFunc(5*time.Second, func() { _ = p.cmd.Process.Kill() })
-	defer kill.Stop()
-	_ = p.cmd.Wait()
+	_ = p.process.Stop(5 * time.Second)
 	if p.shells != nil {
 		_ = os.RemoveAll(p.shells.directory) // the run removes what is left
 	}
@@ -88,7 +83,7 @@ func (e environment) servers(n int) []string {
 
 // What begins the line with which a proxy announces its address.
 const (
-	announceProxy = "Starting to serve on "
+	announceProxy = launch.Proxy
 	announceServe = "Serving local on "
 )
 
@@ -107,28 +102,23 @@ func startProxy(ctx context.Context, announces, addr string, cmd *exec.Cmd) (_ *
 		}
 	}()
 	cmd.Stderr = logFile
-	var out io.Reader
-	if announces != "" {
-		if out, err = cmd.StdoutPipe(); err != nil {
-			return nil, err
-		}
+	if announces == "" {
+		cmd.Stdout = logFile
 	}
-	if err := cmd.Start(); err != nil {
+	if p.process, err = launch.Start(cmd); err != nil {
 		return nil, err
 	}
-	p.cmd, p.pid = cmd, cmd.Process.Pid
-	tooLate := time.AfterFunc(startTimeout, func() { _ = cmd.Process.Kill() })
-	defer tooLate.Stop()
-	if announces != "" {
-		line, err := bufio.NewReader(out).ReadString('\n')
-		if err != nil || !strings.HasPrefix(line, announces) {
-			said, _ := os.ReadFile(logFile.Name())
-			return nil, fmt.Errorf("it printed %q instead of its address, and: %s", line, said)
-		}
-		p.addr = strings.TrimSpace(strings.TrimPrefix(line, announces))
-		return p, nil
+	p.pid = cmd.Process.Pid
+	if announces == "" {
+		return p, awaitPort(ctx, addr)
 	}
-	return p, awaitPort(ctx, addr)
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
+	defer cancel()
+	if p.addr, err = p.process.Address(ctx, announces); err != nil {
+		said, _ := os.ReadFile(p.log)
+		return nil, fmt.Errorf("%w; its log: %s", err, said)
+	}
+	return p, nil
 }
 
 // awaitPort returns when addr accepts connections.

@@ -8,6 +8,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+
+	"github.com/kuberelay/kuberelay/internal/testing/launch"
 )
 
 // The reference proxies run in one process with as many threads as a 2-core
@@ -113,7 +115,7 @@ func reference(ctx context.Context, name string, env environment) (cmd *exec.Cmd
 	if err != nil {
 		return nil, "", err
 	}
-	if addr, err = freeAddress(); err != nil {
+	if addr, err = launch.FreeAddress("127.0.0.1:0"); err != nil {
 		return nil, "", err
 	}
 	caFile := filepath.Join(env.dir, "ca.pem")
@@ -133,15 +135,6 @@ func reference(ctx context.Context, name string, env environment) (cmd *exec.Cmd
 		cmd = exec.CommandContext(ctx, program, "-p", env.dir, "-e", "stderr", "-c", configFile)
 	}
 	return cmd, addr, err
-}
-
-// freeAddress returns a loopback address that was free a moment ago.
-func freeAddress() (string, error) {
-	addrs, err := freeAddresses(1)
-	if err != nil {
-		return "", err
-	}
-	return addrs[0], nil
 }
 
 // freeAddresses returns n such addresses, all different.

@@ -11,6 +11,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/kuberelay/kuberelay/internal/testing/launch"
 )
 
 // shell runs commands in a new home directory, without the user's environment.
@@ -59,12 +61,11 @@ func (s *shell) run(script string, patterns ...string) string {
 
 // process is a script that has been started.
 type process struct {
+	*launch.Process
 	t      *testing.T
 	script string
 	stdin  io.Writer
 	log    string // the file with its standard output and error
-	ended  chan struct{}
-	err    error // set before ended is closed
 }
 
 // start starts a script. It is killed with its children when the test ends.
@@ -75,20 +76,16 @@ func (s *shell) start(script string) *process {
 	defer log.Close()
 	cmd := exec.Command("bash", "-euo", "pipefail", "-c", script)
 	cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr = s.dir, s.env, log, log
-	p := &process{t: s.t, script: script, log: log.Name(), ended: make(chan struct{})}
+	p := &process{t: s.t, script: script, log: log.Name()}
 	p.stdin, err = cmd.StdinPipe()
 	check(s.t, err)
-	check(s.t, cluster.StartChild(cmd))
-	go func() {
-		defer close(p.ended)
-		p.err = cmd.Wait()
-	}()
+	p.Process, err = launch.StartWith(cluster.StartChild, cmd)
+	check(s.t, err)
 	s.t.Cleanup(func() {
 		if p.running() {
 			syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL)
-			<-p.ended
 		}
-		if s.t.Failed() && p.err != nil {
+		if p.Wait() != nil && s.t.Failed() {
 			s.t.Log(p)
 		}
 	})
@@ -105,7 +102,7 @@ func (p *process) String() string {
 
 func (p *process) running() bool {
 	select {
-	case <-p.ended:
+	case <-p.Done():
 		return false
 	default:
 		return true
@@ -142,11 +139,11 @@ func (p *process) await(pattern string) string {
 func (p *process) wait(limit time.Duration) error {
 	p.t.Helper()
 	select {
-	case <-p.ended:
+	case <-p.Done():
 	case <-time.After(limit):
 		p.t.Fatalf("%s: still running after %v", p.script, limit)
 	}
-	return p.err
+	return p.Wait()
 }
 
 // finish is like run, for a script that has been started.

@@ -5,6 +5,11 @@ go 1.26.0
 
 require github.com/kuberelay/kuberelay/test/lab v0.0.0
 
-require golang.org/x/sys v0.49.0 // indirect
+require (
+	github.com/kuberelay/kuberelay v0.0.0 // indirect
+	golang.org/x/sys v0.49.0 // indirect
+)
 
 replace github.com/kuberelay/kuberelay/test/lab => ../lab
+
+replace github.com/kuberelay/kuberelay => ../..

@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/rand"
 	"crypto/tls"
-	"errors"
 	"fmt"
 	"net"
 	"net/http"
@@ -13,7 +12,6 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 )
@@ -220,27 +218,14 @@ var raceKuberelay = sync.OnceValues(func() (string, error) {
 // without having detected a race.
 func (c *chaos) stop() {
 	select {
-	case err := <-c.relay.ended:
-		c.relay.ended <- err // for the cleanup
-		c.found("the process exited unexpectedly: %v", err)
+	case <-c.relay.process.Done():
+		c.found("the process exited unexpectedly: %v", c.relay.process.Wait())
 		return
 	default:
 	}
 	begin := time.Now()
-	check(c.t, c.relay.cmd.Process.Signal(syscall.SIGTERM))
-	limit := time.NewTimer(endWithin)
-	defer limit.Stop()
-	select {
-	case err := <-c.relay.ended:
-		c.relay.ended <- err
-		if err != nil {
-			c.found("the process ended with %v, want exit code 0 (66: the race detector found something)", err)
-		}
-		c.say("the process ended %v after SIGTERM", time.Since(begin).Round(time.Millisecond))
-	case <-limit.C:
-		c.found("the process is still there %v after SIGTERM", endWithin)
-		check(c.t, c.relay.cmd.Process.Kill())
-		err := <-c.relay.ended
-		c.relay.ended <- errors.Join(err, errors.New("killed"))
+	if err := c.relay.process.Stop(endWithin); err != nil {
+		c.found("the process ended with %v, want exit code 0 (66: the race detector found something)", err)
 	}
+	c.say("the process ended %v after SIGTERM", time.Since(begin).Round(time.Millisecond))
 }

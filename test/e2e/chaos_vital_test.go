@@ -47,7 +47,7 @@ var signs = []string{"panic", "DATA RACE", "fatal error", "SIGSEGV"}
 
 // readLog stops the load at the first of these signs.
 func (c *chaos) readLog(ctx context.Context) {
-	line, err := c.relay.log.wait(ctx, func(line string) bool {
+	line, err := c.relay.log.Await(ctx, func(line string) bool {
 		for _, sign := range signs {
 			if strings.Contains(line, sign) {
 				return true

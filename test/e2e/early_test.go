@@ -15,6 +15,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/kuberelay/kuberelay/internal/testing/launch"
 )
 
 // TestEveryBodyGetsTheAnswerThatCameBeforeItsEnd posts large bodies as a user
@@ -34,7 +36,7 @@ func TestEveryBodyGetsTheAnswerThatCameBeforeItsEnd(t *testing.T) {
 	for _, target := range []struct {
 		name, address, token string
 		tls                  *tls.Config
-		log                  *logBuffer
+		log                  *launch.Output
 	}{
 		{name: "kuberelay proxy", address: strings.TrimPrefix(proxy.URL, "http://"), log: proxy.log},
 		{name: "kuberelay serve", address: strings.TrimPrefix(serve.team, "https://"), token: alice.token, tls: cluster.TLSConfig(), log: serve.log},

@@ -136,8 +136,8 @@ func webService(t *testing.T, namespace string) (replace func() string) {
 // startForward runs kuberelay forward, and returns the address of its first line.
 func startForward(t *testing.T, args ...string) (*relay, string) {
 	t.Helper()
-	r, stdout := launchCommand(t, exec.Command(kuberelay, append([]string{"forward", "--address=127.0.0.1"}, args...)...))
-	line := <-stdout
+	r := launchCommand(t, exec.Command(kuberelay, append([]string{"forward", "--address=127.0.0.1"}, args...)...))
+	line := r.printed(0)
 	if !strings.HasPrefix(line, "Forwarding from ") || !strings.HasSuffix(line, " -> 7") {
 		t.Fatalf("first line %q; stderr:\n%s", line, r.log)
 	}
@@ -189,7 +189,7 @@ func TestForward(t *testing.T) {
 	for round, end := 0, time.Now().Add(3*time.Minute); round == 0 || long && (round < len(cluster.Servers) || time.Now().Before(end)); round++ {
 		pod := replace()
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-		_, err := r.log.wait(ctx, func(line string) bool { return strings.Contains(line, "now forwarding to pod "+pod) })
+		_, err := r.log.Await(ctx, func(line string) bool { return strings.Contains(line, "now forwarding to pod "+pod) })
 		cancel()
 		check(t, err)
 		ours.await(20)
@@ -264,7 +264,7 @@ func TestForwardChoosesKubectlsPod(t *testing.T) {
 		t.Helper()
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		if _, err := r.log.wait(ctx, func(line string) bool { return strings.Contains(line, text) }); err != nil {
+		if _, err := r.log.Await(ctx, func(line string) bool { return strings.Contains(line, text) }); err != nil {
 			t.Fatalf("waiting for %q: %v; stderr:\n%s", text, err, r.log)
 		}
 	}

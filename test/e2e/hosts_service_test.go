@@ -1,13 +1,7 @@
 package e2e
 
 import (
-	"crypto/ed25519"
-	"crypto/rand"
-	"crypto/x509"
-	"crypto/x509/pkix"
-	"encoding/pem"
 	"fmt"
-	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -15,8 +9,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
+	"github.com/kuberelay/kuberelay/internal/testing/pki"
 	"github.com/kuberelay/kuberelay/test/lab"
 )
 
@@ -84,32 +78,14 @@ func addresses(nodes ...*meshNode) (all []string) {
 func relayFiles(t *testing.T) (fields []string) {
 	t.Helper()
 	dir := t.TempDir()
-	write := func(name, kind string, der []byte, err error) string {
-		check(t, err)
-		path := filepath.Join(dir, name)
-		check(t, os.WriteFile(path, pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}), 0o600))
-		return path
-	}
-	_, caKey, err := ed25519.GenerateKey(nil)
+	ca := pki.NewAuthority("relays")
+	caFile, _, err := ca.Write(dir, "ca")
 	check(t, err)
-	ca := &x509.Certificate{
-		Subject: pkix.Name{CommonName: "relays"}, NotAfter: time.Now().AddDate(1, 0, 0),
-		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,
-	}
-	der, err := x509.CreateCertificate(rand.Reader, ca, ca, caKey.Public(), caKey)
-	caFile := write("ca.crt", "CERTIFICATE", der, err)
 	for i := range meshNodes {
 		name := nodeName(i)
-		public, key, err := ed25519.GenerateKey(nil)
+		certFile, keyFile, err := ca.Issue(name, pki.Relay(name)).Write(dir, name)
 		check(t, err)
-		der, err := x509.CreateCertificate(rand.Reader, &x509.Certificate{
-			Subject: pkix.Name{CommonName: name}, NotAfter: ca.NotAfter,
-			URIs:        []*url.URL{{Scheme: "kuberelay", Opaque: "relay:" + name}},
-			ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
-		}, ca, public, caKey)
-		certFile := write(name+".crt", "CERTIFICATE", der, err)
-		der, err = x509.MarshalPKCS8PrivateKey(key)
-		fields = append(fields, fmt.Sprintf("certFile: %s, keyFile: %s, caFile: %s", certFile, write(name+".key", "PRIVATE KEY", der, err), caFile))
+		fields = append(fields, fmt.Sprintf("certFile: %s, keyFile: %s, caFile: %s", certFile, keyFile, caFile))
 	}
 	return fields
 }

@@ -142,7 +142,6 @@ func TestHostsFailInTurn(t *testing.T) {
 	first := s.nodes[0]
 	first.end(syscall.SIGKILL)
 	r.stop()
-	r.ended <- nil // for the cleanup
 	begun := time.Now()
 	r = s.startClient(cache)
 	if code, _, body, err := r.request(http.MethodGet, "/api/v1/namespaces/default", ""); code != http.StatusOK {

@@ -11,6 +11,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/kuberelay/kuberelay/internal/testing/loadgen"
 )
 
 // load is a mixed load of single requests without retries.
@@ -76,16 +78,7 @@ func (l *load) startUntil(rate int, stop <-chan struct{}) (wait func()) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		tick := time.NewTicker(time.Second / time.Duration(rate))
-		defer tick.Stop()
-		for i := 0; ; i++ {
-			select {
-			case <-tick.C:
-			case <-stop:
-				return
-			}
-			requests.Go(func() { l.one(i) })
-		}
+		loadgen.Pace(rate, stop, func(i int) { requests.Go(func() { l.one(i) }) })
 	}()
 	return func() {
 		<-done

@@ -128,10 +128,9 @@ func TestMeshMembers(t *testing.T) {
 			t.Errorf("%s took it for dead before", nodeName(i))
 		}
 	}
-	if err := <-third.ended; err != nil {
+	if err := third.process.Wait(); err != nil {
 		t.Errorf("SIGTERM: %v", err)
 	}
-	third.ended <- nil // for the cleanup
 	running.check(t, false)
 	third.start(t)
 	m.awaitWhole(20 * time.Second)

@@ -288,11 +288,10 @@ func (n *meshNode) count(metric, labels string) (sum float64) {
 func (n *meshNode) end(with syscall.Signal) {
 	n.mesh.t.Helper()
 	check(n.mesh.t, n.cmd.Process.Signal(with))
-	err := <-n.ended
+	err := n.process.Wait()
 	if with == syscall.SIGTERM && err != nil {
 		n.mesh.t.Errorf("%s: SIGTERM: %v", nodeName(n.index), err)
 	}
-	n.ended <- nil // for the cleanup
 }
 
 // meshRate is the load of each node in requests per second.

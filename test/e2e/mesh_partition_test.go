@@ -132,7 +132,7 @@ func TestMeshWithoutUDP(t *testing.T) {
 		n.awaitStatus("UDP to "+peer+" blocked", time.Minute, sees(n, peer, "blocked"))
 		t.Logf("the status of %s says that UDP to %s is blocked %v after that", nodeName(n.index), peer, time.Since(begun).Round(time.Millisecond))
 		ctx, cancel := context.WithDeadline(t.Context(), begun.Add(time.Minute))
-		_, err := n.log.wait(ctx, func(line string) bool {
+		_, err := n.log.Await(ctx, func(line string) bool {
 			return strings.Contains(line, "UDP to the peer is blocked") && strings.Contains(line, peer)
 		})
 		cancel()
@@ -187,7 +187,7 @@ func TestMeshIsolated(t *testing.T) {
 	t.Logf("node-3 says that it is cut off after %v", time.Since(begun).Round(time.Millisecond))
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
-	_, err := alone.log.wait(ctx, func(line string) bool {
+	_, err := alone.log.Await(ctx, func(line string) bool {
 		return strings.Contains(line, "this host seems cut off") && !slices.ContainsFunc(m.network.servers, func(id string) bool { return !strings.Contains(line, id) })
 	})
 	if err != nil {

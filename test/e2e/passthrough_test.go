@@ -12,7 +12,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kuberelay/kuberelay/test/lab"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -22,6 +21,8 @@ import (
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/client-go/tools/clientcmd"
+
+	"github.com/kuberelay/kuberelay/test/lab"
 )
 
 // TestClientsWithTheirOwnCertificates runs kubectl and 50 informers through a passthrough and a
@@ -56,7 +57,7 @@ func TestClientsWithTheirOwnCertificates(t *testing.T) {
 		check(t, s.Stop())
 	}
 	for _, c := range clients {
-		_, err := r.log.wait(ctx, func(line string) bool {
+		_, err := r.log.Await(ctx, func(line string) bool {
 			return strings.Contains(line, `"listener":"`+c.mode+`"`) && strings.Contains(line, `"close-reason":"down"`)
 		})
 		check(t, err)
@@ -86,10 +87,10 @@ listeners:
 admin: {address: "127.0.0.1:0", controlSocket: ""}
 log: {format: json, accessLog: true}
 `, cluster.Kubeconfig()), 0o600))
-	r, stdout := launchCommand(t, exec.Command(kuberelay, "serve", "--config="+file))
+	r := launchCommand(t, exec.Command(kuberelay, "serve", "--config="+file))
 	addresses := make(map[string]string)
-	for range 2 {
-		fields := strings.Fields(<-stdout) // Serving NAME on ADDRESS
+	for n := range 2 {
+		fields := strings.Fields(r.printed(n)) // Serving NAME on ADDRESS
 		if len(fields) != 4 {
 			t.Fatalf("kuberelay serve does not start:\n%s", r.log)
 		}

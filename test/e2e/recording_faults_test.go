@@ -201,8 +201,7 @@ func TestRecordingWhenKuberelayIsKilled(t *testing.T) {
 		w.expect("\n20000\r")
 		check(t, b.cmd.Process.Kill())
 		shown := w.end()
-		err := <-b.ended
-		if b.ended <- err; err == nil || !strings.Contains(err.Error(), "killed") {
+		if err := b.process.Wait(); err == nil || !strings.Contains(err.Error(), "killed") {
 			t.Fatalf("kuberelay has ended with %v, want it killed", err)
 		}
 		v.checkBrokenOff(shown)

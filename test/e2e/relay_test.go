@@ -1,11 +1,11 @@
 package e2e
 
 import (
-	"bufio"
 	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -14,66 +14,24 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/kuberelay/kuberelay/internal/testing/launch"
 )
 
 // relay is one kuberelay process.
 type relay struct {
-	t     testing.TB
-	cmd   *exec.Cmd
-	URL   string // of the listener
-	Admin string // of the admin server
-	log   *logBuffer
-	ended chan error
-	as    *caller // identity of the caller; nil: none
+	t       testing.TB
+	cmd     *exec.Cmd
+	URL     string         // of the listener
+	Admin   string         // of the admin server
+	log     *launch.Output // its standard error
+	process *launch.Process
+	as      *caller // identity of the caller; nil: none
 
 	adminVia *http.Client // nil: adminClient
-}
-
-// logBuffer stores a process's standard error and lets tests wait for a line.
-type logBuffer struct {
-	mu    sync.Mutex
-	lines []string
-	more  chan struct{}
-}
-
-func (b *logBuffer) add(line string) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.lines = append(b.lines, line)
-	close(b.more)
-	b.more = make(chan struct{})
-}
-
-func (b *logBuffer) String() string {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return strings.Join(b.lines, "\n")
-}
-
-// wait returns the first line for which match returns true, as soon as it is
-// written.
-func (b *logBuffer) wait(ctx context.Context, match func(string) bool) (string, error) {
-	seen := 0
-	for {
-		b.mu.Lock()
-		lines, more := b.lines[seen:], b.more
-		seen = len(b.lines)
-		b.mu.Unlock()
-		for _, line := range lines {
-			if match(line) {
-				return line, nil
-			}
-		}
-		select {
-		case <-more:
-		case <-ctx.Done():
-			return "", ctx.Err()
-		}
-	}
 }
 
 // startRelay runs `kuberelay proxy` on free ports and waits until it serves.
@@ -86,57 +44,38 @@ func startRelay(t testing.TB, args ...string) *relay {
 func startRelayWith(t testing.TB, launcher []string, args ...string) *relay {
 	t.Helper()
 	command := slices.Concat(launcher, []string{kuberelay, "proxy", "--port=0", "--admin-address=127.0.0.1:0", "--log-format=json"}, args)
-	r, stdout := launchCommand(t, exec.Command(command[0], command[1:]...))
-	line, ok := <-stdout
-	addr, found := strings.CutPrefix(line, "Starting to serve on ")
-	if !ok || !found {
-		t.Fatalf("kuberelay does not start: stdout %q, stderr:\n%s", line, r.log)
+	r := launchCommand(t, exec.Command(command[0], command[1:]...))
+	addr, err := r.process.Address(t.Context(), launch.Proxy)
+	if err != nil {
+		t.Fatalf("kuberelay does not start: %v; stderr:\n%s", err, r.log)
 	}
 	r.URL = "http://" + addr
 	r.Admin = r.adminURL()
 	return r
 }
 
-// launchCommand runs a command that executes kuberelay until the test ends, and returns
-// the first lines of its standard output. The channel is closed if the process exits early.
-func launchCommand(t testing.TB, cmd *exec.Cmd) (*relay, <-chan string) {
+// launchCommand runs a command that executes kuberelay until the test ends.
+func launchCommand(t testing.TB, cmd *exec.Cmd) *relay {
 	t.Helper()
 	cmd.Env = append(os.Environ(), "KUBECONFIG=", "XDG_CACHE_HOME="+t.TempDir()) // no servers of an earlier test
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	stdout, err := cmd.StdoutPipe()
+	p, err := launch.Start(cmd)
 	if err != nil {
 		t.Fatal(err)
 	}
-	stderr, err := cmd.StderrPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	r := &relay{t: t, cmd: cmd, log: &logBuffer{more: make(chan struct{})}, ended: make(chan error, 1)}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	var readers sync.WaitGroup
-	readers.Go(func() {
-		for lines := bufio.NewScanner(stderr); lines.Scan(); {
-			r.log.add(lines.Text())
-		}
-	})
-	first := make(chan string, 16) // more than the number of listeners
-	readers.Go(func() {
-		defer close(first)
-		for lines := bufio.NewScanner(stdout); lines.Scan(); {
-			select {
-			case first <- lines.Text():
-			default: // of no interest
-			}
-		}
-	})
-	go func() {
-		readers.Wait()
-		r.ended <- cmd.Wait()
-	}()
+	r := &relay{t: t, cmd: cmd, process: p, log: p.Stderr}
 	t.Cleanup(r.stop)
-	return r, first
+	return r
+}
+
+// printed waits for line n of the standard output, counted from 0.
+func (r *relay) printed(n int) string {
+	r.t.Helper()
+	line, err := r.process.Stdout.Line(r.t.Context(), n)
+	if err != nil {
+		r.t.Fatalf("kuberelay does not start: %v; stderr:\n%s", err, r.log)
+	}
+	return line
 }
 
 // adminURL returns the address that the admin server has logged.
@@ -144,7 +83,7 @@ func (r *relay) adminURL() string {
 	r.t.Helper()
 	ctx, cancel := context.WithTimeout(r.t.Context(), 10*time.Second)
 	defer cancel()
-	line, err := r.log.wait(ctx, func(l string) bool { return strings.Contains(l, `"admin server listening"`) })
+	line, err := r.log.Await(ctx, func(l string) bool { return strings.Contains(l, `"admin server listening"`) })
 	if err != nil {
 		r.t.Fatalf("the admin server's address is not logged:\n%s", r.log)
 	}
@@ -160,16 +99,8 @@ func (r *relay) adminURL() string {
 // stop shuts the process down if it is still running, and shows its log if the
 // test failed.
 func (r *relay) stop() {
-	select {
-	case <-r.ended:
-	default:
-		_ = r.cmd.Process.Signal(syscall.SIGTERM) // it may just have exited
-		select {
-		case <-r.ended:
-		case <-time.After(20 * time.Second):
-			_ = r.cmd.Process.Kill()
-			r.t.Errorf("kuberelay did not end within 20 s of SIGTERM")
-		}
+	if err := r.process.Stop(20 * time.Second); errors.Is(err, launch.ErrAborted) {
+		r.t.Errorf("kuberelay: %v", err)
 	}
 	if r.t.Failed() {
 		r.t.Logf("kuberelay's log:\n%s", r.log)

@@ -23,8 +23,7 @@ func TestServeUnixSocket(t *testing.T) {
 	alice := people(t, "alice")[0]
 	s := startServe(t, setup{clients: []string{alice.client("reader")}})
 	check(t, s.cmd.Process.Kill())
-	<-s.ended
-	s.ended <- nil // for the cleanup
+	_ = s.process.Wait()
 	if _, err := os.Lstat(s.socket); err != nil {
 		t.Fatalf("no stale socket: %v", err)
 	}
@@ -279,10 +278,9 @@ func TestServeOperatorsCommands(t *testing.T) {
 	s.must("revoke", "alice")
 	s.must("drain", "lab", id)
 	check(t, s.cmd.Process.Signal(syscall.SIGTERM))
-	if err := <-s.ended; err != nil {
+	if err := s.process.Wait(); err != nil {
 		t.Errorf("SIGTERM: %v", err)
 	}
-	s.ended <- nil // for the cleanup
 	s.start(t)
 	if code, _, body, err := s.byToken(alice).request("GET", "/version", ""); err != nil || code != 401 {
 		t.Errorf("alice after the restart: HTTP %d %v %s, want 401", code, err, body)

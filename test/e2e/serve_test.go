@@ -111,13 +111,10 @@ func (s *served) start(t *testing.T) {
 func (s *served) launch(t *testing.T) {
 	t.Helper()
 	command := append(slices.Clone(s.setup.launcher), s.setup.program, "serve", "--config="+s.config())
-	r, stdout := launchCommand(t, exec.Command(command[0], command[1:]...))
+	r := launchCommand(t, exec.Command(command[0], command[1:]...))
 	s.relay = r
-	for range s.setup.listeners {
-		line, ok := <-stdout
-		if !ok {
-			t.Fatalf("kuberelay serve does not start:\n%s", r.log)
-		}
+	for n := range s.setup.listeners {
+		line := r.printed(n)
 		switch fields := strings.Fields(line); { // Serving NAME on ADDRESS
 		case len(fields) != 4:
 			t.Fatalf("kuberelay serve says %q, want Serving NAME on ADDRESS", line)

@@ -73,7 +73,7 @@ func TestNoChangeOfTheKubeconfigMovesAWrite(t *testing.T) {
 		t.Helper()
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		if _, err := r.log.wait(ctx, func(line string) bool {
+		if _, err := r.log.Await(ctx, func(line string) bool {
 			return strings.Contains(line, parts[0]) && strings.Contains(line, parts[len(parts)-1])
 		}); err != nil {
 			t.Fatalf("no line with %q", parts)

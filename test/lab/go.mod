@@ -5,4 +5,9 @@ module github.com/kuberelay/kuberelay/test/lab
 
 go 1.26.0
 
-require golang.org/x/sys v0.49.0
+require (
+	github.com/kuberelay/kuberelay v0.0.0
+	golang.org/x/sys v0.49.0
+)
+
+replace github.com/kuberelay/kuberelay => ../..

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/csv"
+	"encoding/pem"
 	"fmt"
 	"net/http"
 	"os"
@@ -29,7 +30,7 @@ var serverHosts = []string{
 // ports, and writes the kubeconfigs.
 func (l *Lab) writeIdentities() error {
 	var err error
-	if l.pki, err = newPKI(l.path("pki")); err != nil {
+	if l.pki, err = newAuthority(l.path("pki")); err != nil {
 		return err
 	}
 	if _, _, err := l.pki.serving("apiserver", serverHosts...); err != nil {
@@ -45,15 +46,15 @@ func (l *Lab) writeIdentities() error {
 	if err != nil {
 		return err
 	}
-	signer, _, err := l.pki.newKey("service-account")
+	signer := l.pki.Issue("service-account") // Only its key is used.
+	if _, _, err := signer.Write(l.pki.dir, "service-account"); err != nil {
+		return err
+	}
+	public, err := x509.MarshalPKIXPublicKey(signer.PublicKey)
 	if err != nil {
 		return err
 	}
-	public, err := x509.MarshalPKIXPublicKey(&signer.PublicKey)
-	if err != nil {
-		return err
-	}
-	if err := writePEM(l.pki.file("service-account.pub"), "PUBLIC KEY", public); err != nil {
+	if err := os.WriteFile(l.pki.file("service-account.pub"), pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: public}), 0o600); err != nil {
 		return err
 	}
 	if err := l.writeTokens(); err != nil {

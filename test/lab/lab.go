@@ -82,7 +82,7 @@ type Lab struct {
 	temporary bool
 	spawner   *spawner
 	ports     *portPool
-	pki       *pki
+	pki       *authority
 	tokens    map[string]string
 	adminTLS  *tls.Config
 	etcd      *component

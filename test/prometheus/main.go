@@ -2,7 +2,7 @@
 // and of the Grafana dashboard against a real Prometheus that scrapes a real
 // kuberelay: make rules.
 //
-// It starts three small API servers, two peers of kuberelay serve in front of
+// It starts three fake API servers, two peers of kuberelay serve in front of
 // them and a Prometheus with the rules of deploy/prometheus, generates all
 // kinds of traffic (successes, refusals, a dead server, a reload, streams that
 // are cut), and then runs the queries. Each expression must be valid, each
@@ -16,13 +16,15 @@ package main
 
 import (
 	"context"
-	"errors"
 	"flag"
 	"fmt"
 	"os"
 	"os/signal"
 	"syscall"
+	"testing"
 	"time"
+
+	"github.com/kuberelay/kuberelay/internal/testing/program"
 )
 
 // patience bounds the whole run.
@@ -35,7 +37,7 @@ func main() {
 	}
 }
 
-func run(args []string) (err error) {
+func run(args []string) error {
 	flags := flag.NewFlagSet("prometheus", flag.ContinueOnError)
 	kuberelay := flags.String("kuberelay", "bin/kuberelay", "the `binary` to check")
 	if err := flags.Parse(args); err != nil {
@@ -45,19 +47,21 @@ func run(args []string) (err error) {
 	defer stop()
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	dir, err := os.MkdirTemp("", "kuberelay-prometheus-")
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+	return program.Run(ctx, func(t testing.TB) {
+		if err := checkRules(ctx, t, *kuberelay); err != nil {
+			t.Error(err)
+		}
+	})
+}
 
+func checkRules(ctx context.Context, t testing.TB, kuberelay string) error {
+	dir := t.TempDir()
 	expressions, err := readExpressions("deploy/prometheus/kuberelay.rules.yml", "deploy/grafana/kuberelay.json")
 	if err != nil {
 		return err
 	}
-	servers := startAPIServers(3)
-	defer servers.stop()
-	relays, err := startRelays(ctx, *kuberelay, dir, servers)
+	servers := startAPIServers(t, 3)
+	relays, err := startRelays(ctx, kuberelay, dir, servers)
 	defer func() {
 		for _, r := range relays {
 			r.stop()

@@ -3,59 +3,28 @@ package main
 import (
 	"context"
 	"fmt"
-	"net"
-	"os"
 	"os/exec"
 	"path/filepath"
-	"syscall"
 	"time"
+
+	"github.com/kuberelay/kuberelay/internal/testing/launch"
 )
 
-// process is a program started by this one, and its log.
-type process struct {
-	cmd *exec.Cmd
-	log string
-}
+// process is kuberelay or Prometheus.
+type process struct{ *launch.Process }
 
-func start(ctx context.Context, dir, name string, args ...string) (*process, error) {
-	p := &process{
-		cmd: exec.CommandContext(ctx, name, args...),
-		log: filepath.Join(dir, filepath.Base(name)+".log"),
-	}
-	log, err := os.Create(p.log)
-	if err != nil {
-		return nil, err
-	}
-	defer log.Close()
-	p.cmd.Stdout, p.cmd.Stderr = log, log
-	return p, p.cmd.Start()
+func start(ctx context.Context, name string, args ...string) (*process, error) {
+	p, err := launch.Start(exec.CommandContext(ctx, name, args...))
+	return &process{p}, err
 }
 
 // stop ends it, by force if necessary.
-func (p *process) stop() {
-	_ = p.cmd.Process.Signal(syscall.SIGTERM)
-	kill := time.AfterFunc(5*time.Second, func() { _ = p.cmd.Process.Kill() })
-	defer kill.Stop()
-	_ = p.cmd.Wait()
-}
+func (p *process) stop() { _ = p.Stop(5 * time.Second) }
 
-// said adds what the process logged to an error.
+// said adds the end of the process's log to an error.
 func (p *process) said(err error) error {
-	text, _ := os.ReadFile(p.log)
-	const tail = 2000
-	if len(text) > tail {
-		text = text[len(text)-tail:]
-	}
-	return fmt.Errorf("%w; %s said:\n%s", err, filepath.Base(p.cmd.Path), text)
-}
-
-// freeAddress returns a loopback address that was free a moment ago.
-func freeAddress() (string, error) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		return "", err
-	}
-	return l.Addr().String(), l.Close()
+	text := p.Stderr.String()
+	return fmt.Errorf("%w; %s said:\n%s", err, filepath.Base(p.Cmd.Path), text[max(0, len(text)-2000):])
 }
 
 // until calls what every 200 ms until it returns nil, and returns its last

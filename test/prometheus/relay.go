@@ -11,6 +11,9 @@ import (
 	"os"
 	"path/filepath"
 	"time"
+
+	"github.com/kuberelay/kuberelay/internal/testing/launch"
+	"github.com/kuberelay/kuberelay/internal/testing/pki"
 )
 
 // Tokens of clients. Their configuration holds the hashes.
@@ -34,7 +37,7 @@ type relay struct {
 
 // startRelays starts two that are peers. What was started is returned also
 // along with an error.
-func startRelays(ctx context.Context, binary, dir string, servers *apiServers) (relays []*relay, err error) {
+func startRelays(ctx context.Context, binary, dir string, servers apiServers) (relays []*relay, err error) {
 	key := make([]byte, 32)
 	if _, err := rand.Read(key); err != nil {
 		return nil, err
@@ -57,21 +60,21 @@ func startRelays(ctx context.Context, binary, dir string, servers *apiServers) (
 	return relays, nil
 }
 
-func startRelay(ctx context.Context, name, binary, dir, peer string, servers *apiServers) (*relay, error) {
+func startRelay(ctx context.Context, name, binary, dir, peer string, servers apiServers) (*relay, error) {
 	binary, err := filepath.Abs(binary)
 	if err != nil {
 		return nil, err
 	}
 	r := &relay{name: name, binary: binary, config: filepath.Join(dir, "config.yaml")}
 	for _, address := range []*string{&r.address, &r.admin, &r.gossip, &r.passthrough} {
-		if *address, err = freeAddress(); err != nil {
+		if *address, err = launch.FreeAddress("127.0.0.1:0"); err != nil {
 			return nil, err
 		}
 	}
 	if err := r.writeFiles(dir, peer, servers); err != nil {
 		return nil, err
 	}
-	if r.process, err = start(ctx, dir, binary, "serve", "--config="+r.config); err != nil {
+	if r.process, err = start(ctx, binary, "serve", "--config="+r.config); err != nil {
 		return nil, err
 	}
 	err = until(ctx, 20*time.Second, func() error {
@@ -89,24 +92,22 @@ func startRelay(ctx context.Context, name, binary, dir, peer string, servers *ap
 }
 
 // writeFiles writes the configuration and what it refers to.
-func (r *relay) writeFiles(dir, peer string, servers *apiServers) error {
+func (r *relay) writeFiles(dir, peer string, servers apiServers) error {
 	in := func(name string) string { return filepath.Join(dir, name) }
 	claims := base64.RawURLEncoding.EncodeToString(fmt.Appendf(nil, `{"exp":%d}`, time.Now().Add(24*time.Hour).Unix()))
 	plugin := fmt.Sprintf(`#!/bin/sh
 echo '{"apiVersion":"client.authentication.k8s.io/v1","kind":"ExecCredential","status":{"token":"check","expirationTimestamp":%q}}'
 `, time.Now().Add(time.Hour).UTC().Format(time.RFC3339))
-	certificate, key, revoked, err := newCertificates(r.name)
-	if err != nil {
-		return err
-	}
+	// The certificate is its own authority. It is also the certificate of the node's relay, so
+	// the relays of two nodes refuse each other.
+	expiry := time.Now().Add(30 * 24 * time.Hour)
+	pair := pki.NewAuthority("check", pki.Hosts("127.0.0.1"), pki.Relay(r.name), pki.Until(expiry))
 	for name, text := range map[string]string{
-		"tls.crt":    string(certificate),
-		"tls.key":    string(key),
-		"crl.pem":    string(revoked),
-		"ca.pem":     string(servers.ca),
-		"kubeconfig": servers.kubeconfig(in("ca.pem")),
-		"token":      "e30." + claims + ".e30",
-		"plugin":     plugin,
+		"tls.crt": string(pair.PEM),
+		"tls.key": string(pair.KeyPEM),
+		"crl.pem": string(pair.RevocationList(time.Now().Add(-time.Hour), expiry)),
+		"token":   "e30." + claims + ".e30",
+		"plugin":  plugin,
 	} {
 		if err := os.WriteFile(in(name), []byte(text), 0o700); err != nil {
 			return err
@@ -136,7 +137,7 @@ gossip: {bindAddress: %q, nodeName: %s, peers: [%s], secretKeyFiles: [%q], relay
 gracePeriod: 1s
 clients:
 - {name: job, match: [{oidc: {issuer: "https://127.0.0.1:1", audience: kuberelay, value: job}}]}
-`, in("kubeconfig"), servers.others(), in("token"), in("plugin"), r.address, in("tls.crt"), in("tls.key"), in("tls.crt"), in("crl.pem"), r.passthrough, r.admin, in("admin.sock"), in("audit.jsonl"), in("sessions"), r.gossip, r.name, quoted(peer), in("gossip.key"), in("tls.crt"), in("tls.key"), in("tls.crt"))
+`, servers[0].Kubeconfig("check"), servers.others(), in("token"), in("plugin"), r.address, in("tls.crt"), in("tls.key"), in("tls.crt"), in("crl.pem"), r.passthrough, r.admin, in("admin.sock"), in("audit.jsonl"), in("sessions"), r.gossip, r.name, quoted(peer), in("gossip.key"), in("tls.crt"), in("tls.key"), in("tls.crt"))
 	r.rest = client("worker", workerToken, "file") + client("broken", brokenToken, "broken") + client("plugin", pluginToken, "plugin")
 	return os.WriteFile(r.config, []byte(r.removable+client("removed", removedToken, "file")+r.rest), 0o600)
 }

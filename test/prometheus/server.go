@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
+
+	"github.com/kuberelay/kuberelay/internal/testing/launch"
 )
 
 // server is a running Prometheus.
@@ -23,7 +25,7 @@ func startPrometheus(ctx context.Context, dir, rules string, targets ...string) 
 	if err != nil {
 		return nil, err
 	}
-	address, err := freeAddress()
+	address, err := launch.FreeAddress("127.0.0.1:0")
 	if err != nil {
 		return nil, err
 	}
@@ -36,7 +38,7 @@ scrape_configs:
 	if err := os.WriteFile(config, []byte(text), 0o600); err != nil {
 		return nil, err
 	}
-	p, err := start(ctx, dir, "prometheus", "--config.file="+config, "--storage.tsdb.path="+filepath.Join(dir, "tsdb"), "--web.listen-address="+address)
+	p, err := start(ctx, "prometheus", "--config.file="+config, "--storage.tsdb.path="+filepath.Join(dir, "tsdb"), "--web.listen-address="+address)
 	if err != nil {
 		return nil, fmt.Errorf("%w (Debian's package is prometheus)", err)
 	}

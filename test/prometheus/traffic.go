@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
@@ -54,7 +53,7 @@ func send(ctx context.Context, c *http.Client, method, url, token string) (*http
 
 // makeTraffic causes every kind of event that a panel shows, and returns an
 // error if one did not happen.
-func makeTraffic(ctx context.Context, r *relay, servers *apiServers) error {
+func makeTraffic(ctx context.Context, r *relay, servers apiServers) error {
 	base := "http://" + r.address
 	stream, err := openWatch(ctx, base, removedToken)
 	if err != nil {
@@ -167,10 +166,8 @@ func overLimit(ctx context.Context, base string) error {
 }
 
 // passThrough shakes hands with an API server through a passthrough listener.
-func passThrough(ctx context.Context, address string, servers *apiServers) error {
-	roots := x509.NewCertPool()
-	roots.AppendCertsFromPEM(servers.ca)
-	c, err := (&tls.Dialer{Config: &tls.Config{RootCAs: roots}}).DialContext(ctx, "tcp", address)
+func passThrough(ctx context.Context, address string, servers apiServers) error {
+	c, err := (&tls.Dialer{Config: &tls.Config{RootCAs: servers[0].CA.Pool()}}).DialContext(ctx, "tcp", address)
 	if err != nil {
 		return fmt.Errorf("passthrough: %w", err)
 	}

@@ -8,13 +8,13 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
-	"encoding/pem"
 	"fmt"
 	"math/big"
 	"net"
-	"net/url"
 	"sync"
 	"time"
+
+	"github.com/kuberelay/kuberelay/internal/testing/pki"
 )
 
 // authorityOf is the cluster's certificate authority, and the certificate that all its API
@@ -47,41 +47,24 @@ func newAuthority(number byte) authorityOf {
 	for n := range 9 {
 		template.IPAddresses = append(template.IPAddresses, net.IPv4(10, 0, 0, byte(n+1)), net.IPv4(10, 1, 0, byte(n+1)))
 	}
-	der, err := x509.CreateCertificate(nil, template, template, key.Public(), key)
-	if err != nil {
-		panic(err)
-	}
-	return authorityOf{
-		pem:  pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}),
-		pair: tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key},
-	}
+	signed := pki.Sign(template, key, nil)
+	return authorityOf{pem: signed.PEM, pair: signed.TLS()}
 }
 
 // certificateFiles are what relays read, by name. All have the same key, and another
 // authority for each other than for clients.
 var certificateFiles = sync.OnceValue(func() map[string]string {
 	key := authority().pair.PrivateKey.(ed25519.PrivateKey)
-	encode := func(kind string) func([]byte, error) string {
-		return func(der []byte, err error) string {
-			if err != nil {
-				panic(err)
-			}
-			return string(pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}))
-		}
-	}
-	files := map[string]string{"service.crt": string(authority().pem), "key": encode("PRIVATE KEY")(x509.MarshalPKCS8PrivateKey(key))}
-	ca := &x509.Certificate{
+	ca := pki.Sign(&x509.Certificate{
 		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "relays"}, NotAfter: time.Date(2099, 1, 1, 0, 0, 0, 0, time.UTC),
 		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,
-	}
-	files["relays.crt"] = encode("CERTIFICATE")(x509.CreateCertificate(nil, ca, ca, key.Public(), key))
+	}, key, nil)
+	files := map[string]string{"service.crt": string(authority().pem), "key": string(ca.KeyPEM), "relays.crt": string(ca.PEM)}
 	for n := range 3 {
 		name := fmt.Sprintf("relay%d", n)
-		files[name+".crt"] = encode("CERTIFICATE")(x509.CreateCertificate(nil, &x509.Certificate{
-			SerialNumber: big.NewInt(int64(2 + n)), Subject: pkix.Name{CommonName: name}, NotAfter: ca.NotAfter,
-			URIs:        []*url.URL{{Scheme: "kuberelay", Opaque: "relay:" + name}},
-			ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
-		}, ca, key.Public(), key))
+		template := &x509.Certificate{SerialNumber: big.NewInt(int64(2 + n)), Subject: pkix.Name{CommonName: name}, NotAfter: ca.NotAfter}
+		pki.Relay(name)(template)
+		files[name+".crt"] = string(pki.Sign(template, key, ca).PEM)
 	}
 	return files
 })

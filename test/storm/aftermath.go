@@ -25,7 +25,7 @@ type measure struct {
 var stackHead = regexp.MustCompile(`^(\d+) @ `)
 
 func (r *relay) measure(ctx context.Context) (m measure) {
-	files, err := os.ReadDir(fmt.Sprintf("/proc/%d/fd", r.cmd.Process.Pid))
+	files, err := os.ReadDir(fmt.Sprintf("/proc/%d/fd", r.Cmd.Process.Pid))
 	m.files = len(files)
 	profile, perr := r.get(ctx, "/debug/pprof/goroutine?debug=1")
 	m.err = errors.Join(err, perr)

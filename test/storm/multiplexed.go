@@ -14,7 +14,7 @@ import (
 // streams at all moments, until the context ends.
 func (s *storm) multiplex(ctx context.Context, d door) {
 	transport := &http.Transport{
-		TLSClientConfig: &tls.Config{RootCAs: s.authority.pool, ServerName: "localhost", MinVersion: tls.VersionTLS12},
+		TLSClientConfig: &tls.Config{RootCAs: s.authority.Pool(), ServerName: "localhost", MinVersion: tls.VersionTLS12},
 		Protocols:       new(http.Protocols), DisableCompression: true,
 	}
 	transport.Protocols.SetHTTP2(true)

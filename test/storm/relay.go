@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bufio"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -17,8 +16,9 @@ import (
 	"regexp"
 	"strings"
 	"sync"
-	"syscall"
 	"time"
+
+	"github.com/kuberelay/kuberelay/internal/testing/launch"
 )
 
 // door is a listener of kuberelay.
@@ -29,13 +29,13 @@ type door struct {
 
 // relay is a running kuberelay serve.
 type relay struct {
+	*launch.Process
 	storm   *storm
 	dir     string
-	cmd     *exec.Cmd
 	control *http.Client // to the control socket
 	doors   []door
-	ended   chan struct{} // closed when the process has ended
-	err     error         // of Wait; valid when ended is closed
+	logFile *os.File
+	partial string // the unfinished line of the log; used only by Write
 
 	mu   sync.Mutex
 	kept bool     // the log's part is complete; guarded by mu
@@ -50,32 +50,23 @@ var broken = regexp.MustCompile(`(?i)\bpanic|DATA RACE|^fatal error:|concurrent 
 var policies = []string{"round-robin", "sticky", "least-request", "random"}
 
 func (s *storm) startRelay(ctx context.Context, binary string) (*relay, error) {
-	r := &relay{storm: s, dir: s.dir, ended: make(chan struct{})}
+	r := &relay{storm: s, dir: s.dir}
 	if err := r.writeFiles(); err != nil {
 		return nil, err
 	}
-	r.cmd = exec.Command(binary, "serve", "--config="+filepath.Join(s.dir, "config.yaml"))
-	r.cmd.Env = append(os.Environ(), "GORACE=exitcode=66 halt_on_error=0", "GOTRACEBACK=all")
-	out, in, err := os.Pipe()
-	if err != nil {
+	var err error
+	if r.logFile, err = os.Create(filepath.Join(s.dir, "log")); err != nil {
 		return nil, err
 	}
-	r.cmd.Stdout, r.cmd.Stderr = in, in
-	err = r.cmd.Start()
-	in.Close()
-	if err != nil {
-		out.Close()
-		return nil, err
+	cmd := exec.Command(binary, "serve", "--config="+filepath.Join(s.dir, "config.yaml"))
+	cmd.Env = append(os.Environ(), "GORACE=exitcode=66 halt_on_error=0", "GOTRACEBACK=all")
+	cmd.Stdout, cmd.Stderr = r, r
+	if r.Process, err = launch.Start(cmd); err != nil {
+		return nil, errors.Join(err, r.logFile.Close())
 	}
-	logged := make(chan struct{})
 	go func() {
-		defer close(logged)
-		r.follow(out)
-	}()
-	go func() {
-		<-logged // Wait would close nothing of ours, but the last lines are wanted first
-		r.err = r.cmd.Wait()
-		close(r.ended)
+		<-r.Done()
+		r.logFile.Close()
 	}()
 	socket := filepath.Join(s.dir, "control")
 	r.control = &http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{
@@ -87,30 +78,20 @@ func (s *storm) startRelay(ctx context.Context, binary string) (*relay, error) {
 	return r, r.awaitReady(ctx, time.Minute)
 }
 
-// follow stores the log, and looks for text that must not be in it.
-func (r *relay) follow(out *os.File) {
-	defer out.Close()
-	file, err := os.Create(filepath.Join(r.dir, "log"))
-	if err != nil {
-		r.storm.find("the storm itself failed", "%v", err)
-		return
-	}
-	defer file.Close()
-	rd := bufio.NewReader(out)
-	for {
-		text, err := rd.ReadString('\n')
-		_, _ = file.WriteString(text)
-		text = strings.TrimRight(text, "\n")
+// Write stores the log, and looks for text that must not be in it.
+func (r *relay) Write(p []byte) (int, error) {
+	_, _ = r.logFile.Write(p)
+	lines := strings.Split(r.partial+string(p), "\n")
+	r.partial = lines[len(lines)-1]
+	for _, text := range lines[:len(lines)-1] {
 		if strings.Contains(text, "circuit breaker is open") {
 			r.storm.count("breaker opened")
 		}
 		if r.keep(text) {
 			r.storm.find("the log shows a panic or a race", "%.300s", text)
 		}
-		if err != nil {
-			return
-		}
 	}
+	return len(p), nil
 }
 
 // keep takes a line into the part of the log that matters. It reports whether that is
@@ -301,8 +282,8 @@ func (r *relay) until(ctx context.Context, within time.Duration, check func() er
 		}
 		select {
 		case <-time.After(100 * time.Millisecond):
-		case <-r.ended:
-			return fmt.Errorf("the process has ended: %w", r.err)
+		case <-r.Done():
+			return fmt.Errorf("the process has ended: %w", r.Wait())
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-deadline:
@@ -317,30 +298,3 @@ const (
 	gracePeriod = time.Second
 	endTime     = 15 * time.Second
 )
-
-// stop ends the process with SIGTERM, and returns an error if it does not end
-// properly.
-func (r *relay) stop() error {
-	_ = r.cmd.Process.Signal(syscall.SIGTERM) // it may have ended
-	select {
-	case <-r.ended:
-	case <-time.After(gracePeriod + endTime):
-		r.kill()
-		return fmt.Errorf("%v after SIGTERM it was still there", gracePeriod+endTime)
-	}
-	if exit := (*exec.ExitError)(nil); errors.As(r.err, &exit) {
-		return fmt.Errorf("it ended with %w", exit)
-	}
-	return nil
-}
-
-// kill ends the process at once, with its goroutines' stacks in the log.
-func (r *relay) kill() {
-	_ = r.cmd.Process.Signal(syscall.SIGQUIT)
-	select {
-	case <-r.ended:
-	case <-time.After(5 * time.Second):
-		_ = r.cmd.Process.Kill()
-		<-r.ended
-	}
-}

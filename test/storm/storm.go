@@ -12,6 +12,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/kuberelay/kuberelay/internal/testing/pki"
 )
 
 // options are those of a run.
@@ -28,7 +30,7 @@ type storm struct {
 	options
 	seed      uint64
 	dir       string
-	authority *authority
+	authority *pki.Pair
 	servers   []*apiServer
 	relay     *relay
 	ledger    ledger
@@ -153,7 +155,7 @@ func run(ctx context.Context, o options, seed uint64, t *tally) (*storm, error) 
 	}
 	if s.relay, err = s.startRelay(ctx, o.binary); err != nil {
 		if s.relay != nil {
-			s.relay.kill()
+			s.relay.Abort()
 			err = fmt.Errorf("%w\n%s", err, strings.Join(s.relay.log(), "\n"))
 		}
 		return s, err
@@ -163,23 +165,18 @@ func run(ctx context.Context, o options, seed uint64, t *tally) (*storm, error) 
 }
 
 // build starts the API servers and makes the certificates.
-func (s *storm) build() (err error) {
-	if s.authority, err = newAuthority(s.dir); err != nil {
-		return err
-	}
-	for _, name := range []string{"listener", "dora"} {
-		if _, err := s.authority.issue(s.dir, name); err != nil {
+func (s *storm) build() error {
+	s.authority = pki.NewAuthority("storm")
+	issue := func(name string) *pki.Pair { return s.authority.Issue(name, pki.Hosts("localhost", "127.0.0.1")) }
+	for name, pair := range map[string]*pki.Pair{"ca": s.authority, "listener": issue("listener"), "dora": issue("dora")} {
+		if _, _, err := pair.Write(s.dir, name); err != nil {
 			return err
 		}
 	}
 	for i := range serverCount {
 		name := fmt.Sprintf("server-%d", i)
-		cert, err := s.authority.issue(s.dir, name)
-		if err != nil {
-			return err
-		}
 		config := &tls.Config{
-			Certificates: []tls.Certificate{cert}, ClientCAs: s.authority.pool, ClientAuth: tls.VerifyClientCertIfGiven,
+			Certificates: []tls.Certificate{issue(name).TLS()}, ClientCAs: s.authority.Pool(), ClientAuth: tls.VerifyClientCertIfGiven,
 			MinVersion: tls.VersionTLS12, NextProtos: []string{"h2", "http/1.1"},
 		}
 		if i == 0 {
@@ -265,8 +262,8 @@ func (s *storm) rage(ctx context.Context) {
 	})
 	work.Go(func() {
 		select {
-		case <-s.relay.ended:
-			s.find("the process has ended", "%v", s.relay.err)
+		case <-s.relay.Done():
+			s.find("the process has ended", "%v", s.relay.Wait())
 		case <-s.found:
 			s.sleep(ctx, time.Second) // for what belongs to it
 		case <-ctx.Done():
@@ -289,7 +286,7 @@ func (s *storm) checkPanics(ctx context.Context) {
 
 func (s *storm) ended() bool {
 	select {
-	case <-s.relay.ended:
+	case <-s.relay.Done():
 		return true
 	default:
 		return false
@@ -315,7 +312,7 @@ func (s *storm) end(enough context.CancelFunc, innocents *sync.WaitGroup) {
 	}
 	if s.over() {
 		s.close()
-		s.relay.kill() // its stacks are in the log
+		s.relay.Abort() // its stacks are in the log
 		enough()
 		innocents.Wait()
 		return
@@ -340,7 +337,7 @@ func (s *storm) end(enough context.CancelFunc, innocents *sync.WaitGroup) {
 			}
 		}
 	}
-	if err := s.relay.stop(); err != nil {
+	if err := s.relay.Stop(gracePeriod + endTime); err != nil {
 		s.find("it does not end in order", "%v", err)
 	}
 	cancel()

@@ -31,7 +31,7 @@ func (s *storm) dial(d door) (*wire, error) {
 	w := &wire{Conn: c, tcp: c.(*net.TCPConn), door: d}
 	_ = c.SetDeadline(time.Now().Add(patience)) // of what a client does at a time
 	if d.tls {
-		w.Conn = tls.Client(c, &tls.Config{RootCAs: s.authority.pool, ServerName: "localhost", MinVersion: tls.VersionTLS12, NextProtos: []string{"http/1.1"}})
+		w.Conn = tls.Client(c, &tls.Config{RootCAs: s.authority.Pool(), ServerName: "localhost", MinVersion: tls.VersionTLS12, NextProtos: []string{"http/1.1"}})
 	}
 	w.rd = bufio.NewReader(w.Conn)
 	return w, nil

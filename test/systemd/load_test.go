@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
-	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -12,9 +11,10 @@ import (
 	"os"
 	"slices"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
+
+	"github.com/kuberelay/kuberelay/internal/testing/loadgen"
 )
 
 // load is the load of clients outside a host: reads, every other one over a new
@@ -25,10 +25,9 @@ type load struct {
 	kept *http.Client // reuses connections
 	new  *http.Client // opens a connection for each request
 
+	reads *loadgen.Reads // set by during
+
 	mu       sync.Mutex
-	took     []time.Duration // by successful reads
-	refused  int
-	failed   []string      // reads
 	began    int           // watches that received a response
 	clean    int           // watches that ended cleanly
 	shortest time.Duration // of the clean watches
@@ -73,20 +72,19 @@ func (l *load) during(readsPerSecond, watches int, f func()) {
 		work.Go(func() { l.watch(ctx) })
 	}
 	l.await("all watches to have begun", func() bool { return l.watching == watches })
-	stop := make(chan struct{})
-	work.Go(func() { l.reads(readsPerSecond, stop) })
-	l.await("a second of reads", func() bool { return len(l.took) >= readsPerSecond })
+	paths := []string{"/api/v1/namespaces/default", "/api/v1/pods?resourceVersion=0", "/apis/apps/v1/deployments?resourceVersion=0", "/version"}
+	clients := []*http.Client{l.new, l.kept}
+	l.reads = loadgen.StartReads(readsPerSecond, func(i int) (*http.Response, error) { return l.read(clients[i%2], paths[i/2%len(paths)]) })
+	l.await("a second of reads", func() bool { return l.reads.Result().Succeeded >= readsPerSecond })
 	f()
-	l.mu.Lock()
-	so := len(l.took)
-	l.mu.Unlock()
-	l.await("another second of reads", func() bool { return len(l.took) >= so+readsPerSecond })
+	before := l.reads.Result().Succeeded
+	l.await("another second of reads", func() bool { return l.reads.Result().Succeeded >= before+readsPerSecond })
 	l.await("all watches to be back", func() bool { return l.watching == watches })
-	close(stop)
 	l.mu.Lock() // from now on, the test itself ends them
 	ended, cut := l.clean, slices.Clone(l.cut)
 	l.mu.Unlock()
 	cancel()
+	l.reads.Stop()
 	work.Wait()
 	l.clean, l.cut = ended, cut
 }
@@ -99,60 +97,20 @@ func (l *load) await(what string, done func() bool) {
 	for range tick.C {
 		l.mu.Lock()
 		ok := done()
-		failed := l.failed
 		l.mu.Unlock()
 		if ok {
 			return
 		}
 		if time.Now().After(deadline) {
-			l.t.Errorf("waited a minute for %s; failed reads: %q", what, failed[:min(len(failed), 3)])
+			l.t.Errorf("waited a minute for %s", what)
 			return
 		}
 	}
 }
 
-func (l *load) reads(perSecond int, stop <-chan struct{}) {
-	var requests sync.WaitGroup
-	defer requests.Wait()
-	tick := time.NewTicker(time.Second / time.Duration(perSecond))
-	defer tick.Stop()
-	paths := []string{"/api/v1/namespaces/default", "/api/v1/pods?resourceVersion=0", "/apis/apps/v1/deployments?resourceVersion=0", "/version"}
-	for i := 0; ; i++ {
-		select {
-		case <-tick.C:
-		case <-stop:
-			return
-		}
-		client := l.kept
-		if i%2 == 0 {
-			client = l.new
-		}
-		requests.Go(func() { l.read(client, paths[i/2%len(paths)]) })
-	}
-}
-
-func (l *load) read(client *http.Client, path string) {
-	began := time.Now()
-	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
-	defer cancel()
-	response, err := l.get(ctx, client, path)
-	if err == nil {
-		_, err = io.Copy(io.Discard, response.Body)
-		response.Body.Close()
-		if err == nil && response.StatusCode != http.StatusOK {
-			err = fmt.Errorf("%s", response.Status)
-		}
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if err == nil {
-		l.took = append(l.took, time.Since(began))
-		return
-	}
-	if errors.Is(err, syscall.ECONNREFUSED) {
-		l.refused++
-	}
-	l.failed = append(l.failed, fmt.Sprintf("%s after %v: %v", path, time.Since(began), err))
+// read is like get, with a time limit.
+func (l *load) read(client *http.Client, path string) (*http.Response, error) {
+	return l.get(context.Background(), &http.Client{Transport: client.Transport, Timeout: 30 * time.Second}, path)
 }
 
 // watch reopens its watch whenever it ends, as client-go does.
@@ -198,18 +156,16 @@ func (l *load) check(watches int) {
 	l.t.Helper()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if len(l.failed) > 0 || l.refused > 0 {
-		l.t.Errorf("%d of %d reads failed, %d of them refused: %q", len(l.failed), len(l.took)+len(l.failed), l.refused, l.failed[:min(len(l.failed), 3)])
+	reads := l.reads.Result()
+	if failed := reads.Failures; len(failed) > 0 {
+		l.t.Errorf("%v: %q", reads, failed[:min(len(failed), 3)])
 	}
 	if len(l.cut) > 0 || l.clean != watches {
 		// Some watches may have been reopened on a process that was about to
 		// exit.
 		l.t.Errorf("%d watches ended cleanly, the shortest after %v, and %d otherwise (%q), want %d and 0", l.clean, l.shortest, len(l.cut), l.cut[:min(len(l.cut), 3)], watches)
 	}
-	if len(l.took) > 0 {
-		l.t.Logf("%d reads, %d refused, %d failed, the slowest took %v; %d watches ended cleanly, %d did not, all came back",
-			len(l.took), l.refused, len(l.failed), slices.Max(l.took).Round(time.Millisecond), l.clean, len(l.cut))
-	}
+	l.t.Logf("%v; %d watches ended cleanly, %d did not, all came back", reads, l.clean, len(l.cut))
 }
 
 // insist sends requests while f runs, each over a new connection, whatever the

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/kuberelay/kuberelay/internal/testing/loadgen"
 )
 
 // Promises of docs/gossip.md: how soon a decision takes effect everywhere, and
@@ -78,11 +80,10 @@ func (h *host) reads(t *testing.T) (most string, n int, sent map[string]int) {
 		before[server(i)] = h.attempts(server(i))
 	}
 	l := newLoad(t, h.address)
-	for range 100 {
-		l.read(l.kept, "/api/v1/namespaces/default")
-	}
-	if len(l.failed) > 0 {
-		t.Errorf("host %d: %d of 100 reads failed: %s", h.index, len(l.failed), l.failed[0])
+	for i := range 100 {
+		if err := loadgen.Check(l.read(l.kept, "/api/v1/namespaces/default")); err != nil {
+			t.Errorf("host %d: read %d of 100 failed: %v", h.index, i+1, err)
+		}
 	}
 	sent = make(map[string]int)
 	for i := range cluster.Servers {

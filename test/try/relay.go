@@ -1,28 +1,27 @@
 package main
 
 import (
-	"bufio"
 	"context"
 	"encoding/json"
 	"fmt"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
 	"strings"
-	"syscall"
 	"testing"
+	"time"
 
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
+	"github.com/kuberelay/kuberelay/internal/testing/launch"
 )
 
 // relay is a kuberelay process.
 type relay struct{ url, admin string }
 
-// The usual ports, if nobody else has them.
+// The usual addresses. Other ports are chosen if these are in use.
 const (
-	port      = "8001"
-	adminPort = "9801"
+	usualAddress = "127.0.0.1:8001"
+	usualAdmin   = "127.0.0.1:9801"
 )
 
 // relayCommand makes this program kuberelay.
@@ -33,40 +32,28 @@ func startRelay(t testing.TB, servers []*fakeapi.Server) *relay {
 	if err != nil {
 		t.Fatal(err)
 	}
-	admin := "127.0.0.1:" + free(t, adminPort)
-	cmd := exec.Command(program, relayCommand, "--kubeconfig="+servers[0].Kubeconfig("a-token"), "--port="+free(t, port), "--admin-address="+admin, "--log-level=error")
+	admin, port := free(t, usualAdmin), strings.TrimPrefix(free(t, usualAddress), "127.0.0.1:")
+	cmd := exec.Command(program, relayCommand, "--kubeconfig="+servers[0].Kubeconfig("a-token"), "--port="+port, "--admin-address="+admin, "--log-level=error")
 	cmd.Env = append(os.Environ(), "KUBECONFIG=")
 	cmd.Stderr = os.Stderr
-	out, err := cmd.StdoutPipe()
+	p, err := launch.Start(cmd)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		_ = cmd.Process.Signal(syscall.SIGTERM)
-		_ = cmd.Wait() // Ctrl-C may have ended it
-	})
-	line, err := bufio.NewReader(out).ReadString('\n')
-	address, found := strings.CutPrefix(strings.TrimSpace(line), "Starting to serve on ")
-	if !found {
-		t.Fatalf("kuberelay does not start: %q %v", line, err)
+	t.Cleanup(func() { _ = p.Stop(time.Minute) }) // Ctrl-C may have ended it
+	address, err := p.Address(t.Context(), launch.Proxy)
+	if err != nil {
+		t.Fatalf("kuberelay does not start: %v", err)
 	}
 	return &relay{"http://" + address, "http://" + admin}
 }
 
-// free returns the port, or another one if it is in use.
-func free(t testing.TB, port string) string {
-	for _, p := range []string{port, "0"} {
-		if l, err := net.Listen("tcp", "127.0.0.1:"+p); err == nil {
-			_, got, _ := net.SplitHostPort(l.Addr().String())
-			_ = l.Close()
-			return got
-		}
+func free(t testing.TB, preferred string) string {
+	address, err := launch.FreeAddress(preferred)
+	if err != nil {
+		t.Fatal(err)
 	}
-	t.Fatal("no port is free")
-	return ""
+	return address
 }
 
 // watch watches all pods until ctx ends.

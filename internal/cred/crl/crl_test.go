@@ -1,8 +1,6 @@
 package crl
 
 import (
-	"crypto/ecdsa"
-	"crypto/elliptic"
 	"crypto/rand"
 	"crypto/x509"
 	"crypto/x509/pkix"
@@ -17,38 +15,24 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/kuberelay/kuberelay/internal/testing/pki"
 )
 
 // authority signs certificates and lists.
-type authority struct {
-	*x509.Certificate
-	key *ecdsa.PrivateKey
-}
+type authority struct{ *pki.Pair }
 
 // issue makes an authority, by itself if issuer is nil.
 func issue(t testing.TB, issuer *authority, name string, serial int64, usage x509.KeyUsage) *authority {
 	t.Helper()
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	made := &authority{key: key}
 	template := &x509.Certificate{
 		SerialNumber: big.NewInt(serial), Subject: pkix.Name{CommonName: name}, KeyUsage: usage,
 		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour), IsCA: usage != x509.KeyUsageDigitalSignature, BasicConstraintsValid: true,
 	}
-	parent, by := template, key
-	if issuer != nil {
-		parent, by = issuer.Certificate, issuer.key
+	if issuer == nil {
+		issuer = &authority{}
 	}
-	der, err := x509.CreateCertificate(rand.Reader, template, parent, &key.PublicKey, by)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if made.Certificate, err = x509.ParseCertificate(der); err != nil {
-		t.Fatal(err)
-	}
-	return made
+	return &authority{pki.Sign(template, pki.NewKey(), issuer.Pair)}
 }
 
 const signer = x509.KeyUsageCertSign | x509.KeyUsageCRLSign
@@ -70,7 +54,7 @@ func (a *authority) list(t testing.TB, edit func(*x509.RevocationList), serials 
 	}
 	able := *a.Certificate
 	able.KeyUsage = signer // package x509 refuses to sign for others
-	der, err := x509.CreateRevocationList(rand.Reader, template, &able, a.key)
+	der, err := x509.CreateRevocationList(rand.Reader, template, &able, a.Key)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,6 +12,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/kuberelay/kuberelay/internal/testing/pki"
 )
 
 // element encodes one short element in DER.
@@ -41,15 +43,7 @@ func TestAListCountsForTheCertificatesOfItsDistributionPoint(t *testing.T) {
 	const here, elsewhere, part = "http://ca.example.org/1", "http://ca.example.org/10", "only for some of its certificates"
 	a := issue(t, nil, "a", 1, signer)
 	client := func(serial int64, points ...string) *x509.Certificate {
-		der, err := x509.CreateCertificate(rand.Reader, &x509.Certificate{SerialNumber: big.NewInt(serial), CRLDistributionPoints: points}, a.Certificate, a.PublicKey, a.key)
-		if err != nil {
-			t.Fatal(err)
-		}
-		c, err := x509.ParseCertificate(der)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return c
+		return pki.Sign(&x509.Certificate{SerialNumber: big.NewInt(serial), CRLDistributionPoints: points}, a.Key, a.Pair).Certificate
 	}
 	between := issue(t, a, "between", 2, signer)
 	for name, c := range map[string]struct {
@@ -97,7 +91,7 @@ func (a *authority) version1(t *testing.T, serial int64) []byte {
 		t.Fatal(err)
 	}
 	digest := sha256.Sum256(signed)
-	signature, err := a.key.Sign(rand.Reader, digest[:], nil)
+	signature, err := a.Key.Sign(rand.Reader, digest[:], nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -138,12 +138,7 @@ func (s *Server) Up() {
 
 // SetCertificate changes what new connections are shown.
 func (s *Server) SetCertificate(kind Certificate) {
-	s.t.Helper()
-	cfg, err := s.CA.serverTLS(kind, s.options.HTTP1Only)
-	if err != nil {
-		s.t.Fatalf("fakeapi: make a server certificate: %v", err)
-	}
-	s.tls.Store(cfg)
+	s.tls.Store(s.CA.serverTLS(kind, s.options.HTTP1Only))
 }
 
 // Kubeconfig writes a kubeconfig for the server and returns its path. The user

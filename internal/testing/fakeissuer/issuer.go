@@ -35,6 +35,7 @@ const Canary = "canary-"
 // Issuer is an issuer with one key. Its fields may be set before the first call.
 type Issuer struct {
 	URL string
+	Key *rsa.PrivateKey // its key ID is "rsa"
 
 	// Interval is how many seconds a device waits between two calls. Default 5.
 	Interval int
@@ -50,10 +51,11 @@ type Issuer struct {
 	Device func(w http.ResponseWriter)
 	// Token answers in the place of the token endpoint, if it returns true.
 	Token func(w http.ResponseWriter, form url.Values) bool
+	// Answer answers any request in the place of the issuer, if it returns true.
+	Answer func(w http.ResponseWriter, r *http.Request) bool
 
 	t      testing.TB
 	server *httptest.Server // nil: calls come through Transport
-	key    *rsa.PrivateKey
 
 	mu      sync.Mutex
 	calls   map[string]int        // by path or grant type
@@ -70,7 +72,7 @@ func New(t testing.TB) *Issuer {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &Issuer{URL: "https://issuer.test", Interval: 5, t: t, key: k, calls: map[string]int{}, codes: map[string]url.Values{}, refresh: map[string]bool{}}
+	return &Issuer{URL: "https://issuer.test", Interval: 5, t: t, Key: k, calls: map[string]int{}, codes: map[string]url.Values{}, refresh: map[string]bool{}}
 }
 
 // Start returns an issuer that listens on a loopback address until the test ends.
@@ -139,6 +141,9 @@ func (i *Issuer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	i.count(r.URL.Path)
+	if i.Answer != nil && i.Answer(w, r) {
+		return
+	}
 	switch r.URL.Path {
 	case "/.well-known/openid-configuration":
 		document := map[string]any{
@@ -149,7 +154,7 @@ func (i *Issuer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		change(i.Document, document)
 		answer(w, http.StatusOK, document)
 	case "/keys":
-		answer(w, http.StatusOK, jose.JSONWebKeySet{Keys: []jose.JSONWebKey{{Key: i.key.Public(), KeyID: "1", Use: "sig", Algorithm: "RS256"}}})
+		answer(w, http.StatusOK, jose.JSONWebKeySet{Keys: []jose.JSONWebKey{{Key: i.Key.Public(), KeyID: "rsa", Use: "sig", Algorithm: "RS256"}}})
 	case "/auth":
 		i.authorize(w, r)
 	case "/device":
@@ -284,7 +289,7 @@ func (i *Issuer) Sign(typ string, claims map[string]any) string {
 	if typ != "" {
 		options.WithType(jose.ContentType(typ))
 	}
-	signer, err := jose.NewSigner(jose.SigningKey{Algorithm: jose.RS256, Key: jose.JSONWebKey{Key: i.key, KeyID: "1"}}, options)
+	signer, err := jose.NewSigner(jose.SigningKey{Algorithm: jose.RS256, Key: jose.JSONWebKey{Key: i.Key, KeyID: "rsa"}}, options)
 	if err != nil {
 		i.t.Error(err)
 		return ""

@@ -5,6 +5,8 @@ import (
 	"net/http/httptest"
 	"net/url"
 	"testing"
+
+	"github.com/kuberelay/kuberelay/internal/testing/loadgen"
 )
 
 func TestTheEgressCanBeCutAndHealed(t *testing.T) {
@@ -21,11 +23,11 @@ func TestTheEgressCanBeCutAndHealed(t *testing.T) {
 	client.Transport.(*http.Transport).Proxy = func(*http.Request) (*url.URL, error) { return url.Parse(e.url) }
 	for _, order := range []string{"/heal", "/cut", "/heal"} {
 		e.ServeHTTP(httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, order, nil))
-		if err := fetch(client, server.URL); (err != nil) != (order == "/cut") {
+		if err := loadgen.Check(client.Get(server.URL)); (err != nil) != (order == "/cut") {
 			t.Errorf("after %s: %v", order, err)
 		}
 	}
-	if fetch(client, other.URL) == nil {
+	if loadgen.Check(client.Get(other.URL)) == nil {
 		t.Error("it connects to a server that is not the lab's")
 	}
 }

@@ -13,6 +13,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kuberelay/kuberelay/internal/testing/launch"
+	"github.com/kuberelay/kuberelay/internal/testing/pki"
 	"github.com/kuberelay/kuberelay/test/lab"
 )
 
@@ -88,11 +90,8 @@ func startService(ctx context.Context, l *lab.Lab, program string) (_ *service, 
 		defer log.Close()
 		cmd := exec.Command(program, args...)
 		cmd.Env, cmd.Stdout, cmd.Stderr = []string{"HOME=" + dir}, log, log // with a cache of its own
-		if err := l.StartChild(cmd); err != nil {
-			return err
-		}
-		r.cmd = cmd
-		return nil
+		r.Process, err = launch.StartWith(l.StartChild, cmd)
+		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
@@ -133,7 +132,7 @@ func (s *service) prepare(l *lab.Lab, dir string) (err error) {
 	var taken []string
 	free := func() string {
 		for {
-			address, failed := freeAddress("127.0.0.1:0")
+			address, failed := launch.FreeAddress("127.0.0.1:0")
 			if err = errors.Join(err, failed); err != nil || !slices.Contains(taken, address) {
 				taken = append(taken, address)
 				return address
@@ -154,16 +153,16 @@ func (s *service) prepare(l *lab.Lab, dir string) (err error) {
 	if err != nil {
 		return err
 	}
-	files, err := relayCertificates(s.hosts[0].name, s.hosts[1].name)
-	if err != nil {
-		return err
-	}
+	relays := pki.NewAuthority("relay-ca")
+	files := map[string][]byte{"relay-ca.crt": relays.PEM}
 	token := rand.Text()
 	secret := sha256.Sum256([]byte(rand.Text()))
 	files["gossip.key"] = base64.StdEncoding.AppendEncode(nil, secret[:])
 	files["laptop.kubeconfig"] = fmt.Appendf(nil, kubeconfigFormat, s.hosts[0].advertised, l.CAFile(), "", token)
 	for i, way := range []string{s.egress.url, ""} {
 		h := s.hosts[i]
+		pair := relays.Issue(h.name, pki.Relay(h.name))
+		files[h.name+".crt"], files[h.name+".key"] = pair.PEM, pair.KeyPEM
 		files[h.name+".kubeconfig"] = fmt.Appendf(nil, kubeconfigFormat, urls[0], l.CAFile(), way, l.Token("admin"))
 		files[h.name+".yaml"] = fmt.Appendf(nil, hostFormat, h.name, strings.Join(urls[1:], ", "), sha256.Sum256([]byte(token)),
 			strings.TrimPrefix(h.advertised, "https://"), cert, key, strings.TrimPrefix(h.url, "http://"), strings.TrimPrefix(h.admin, "http://"),
@@ -180,7 +179,7 @@ func (s *service) stop() error {
 	var errs []error
 	if s.laptop != nil {
 		for _, r := range []*relay{s.laptop, &s.hosts[0].relay, &s.hosts[1].relay} {
-			if r.cmd != nil {
+			if r.Process != nil {
 				errs = append(errs, r.stop())
 			}
 		}

@@ -65,7 +65,7 @@ func (s *service) killUnderLoad(ctx context.Context) (string, error) {
 	}
 	return underLoad(s.laptop.url, func() (string, error) {
 		pause(ctx)
-		if err := first.cmd.Process.Kill(); err != nil {
+		if err := first.Cmd.Process.Kill(); err != nil {
 			return "", err
 		}
 		_ = first.stop() // it was killed

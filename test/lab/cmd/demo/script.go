@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kuberelay/kuberelay/internal/testing/loadgen"
 	"github.com/kuberelay/kuberelay/test/lab"
 )
 
@@ -190,14 +191,17 @@ func (d *demo) killUnderLoad(ctx context.Context, s *lab.Server) (string, error)
 
 // underLoad causes a fault while reads are sent to url, none of which may fail.
 func underLoad(url string, fault func() (string, error)) (string, error) {
-	load := startLoad(url, readsPerSecond)
+	paths := []string{"/version", "/api/v1/pods", "/apis/apps/v1/deployments", "/api/v1/nodes?resourceVersion=0"}
+	client := &http.Client{Timeout: 10 * time.Second} // A read that takes longer counts as failed.
+	defer client.CloseIdleConnections()
+	load := loadgen.StartReads(readsPerSecond, func(i int) (*http.Response, error) { return client.Get(url + paths[i%len(paths)]) })
 	seen, err := fault()
-	result := load.stop()
+	result := load.Stop()
 	if err != nil {
 		return "", err
 	}
-	if len(result.failures) > 0 {
-		return "", fmt.Errorf("%v, the first one: %s", result, result.failures[0])
+	if len(result.Failures) > 0 {
+		return "", fmt.Errorf("%v, the first one: %w", result, result.Failures[0])
 	}
 	return fmt.Sprintf("%v, %s", result, seen), nil
 }

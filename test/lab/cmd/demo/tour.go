@@ -49,7 +49,7 @@ Open bastion-2's status page, %[1]s/, and take something away:
   curl %[3]s/api/v1/pods     # at bastion-1, which goes through bastion-2
   kill -9 %[4]d     # bastion-1
   curl %[5]s/api/v1/pods     # at the client, which goes on at bastion-2
-`, s.hosts[1].admin, s.egress.url, s.hosts[0].url, s.hosts[0].cmd.Process.Pid, s.laptop.url)
+`, s.hosts[1].admin, s.egress.url, s.hosts[0].url, s.hosts[0].Cmd.Process.Pid, s.laptop.url)
 	}
 	d.printf("\nCtrl-C ends it all.\n")
 	return control.Serve(ctx, d.lab, nil)

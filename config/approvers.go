@@ -14,39 +14,39 @@ import (
 // approversTime bounds the lookups of all approvers.
 const approversTime = 10 * time.Second
 
-// persons returns how many different persons the approvers are, but no more than most: those who
-// may be one person count once.
-func (o *OnRequest) persons(in *Configuration, most int) int {
+// countDistinct returns how many different persons the approvers are, up to limit. Approvers who
+// may be the same person count once.
+func (o *OnRequest) countDistinct(cfg *Configuration, limit int) int {
 	own := make(map[string]string, len(o.Approvers)) // without client and prefix
 	for listed := range o.Approvers {
 		own[listed] = listed
 		if name, is := strings.CutPrefix(listed, ClientApprover); is {
 			client, person, one := strings.Cut(name, "/")
-			switch c := in.clientNamed(client); {
+			switch c := cfg.clientNamed(client); {
 			case c == nil || c.People == nil:
 				own[listed] = name
 			case one:
 				own[listed] = strings.TrimPrefix(person, c.People.Prefix)
 			default:
-				return most // any number
+				return limit // any number
 			}
 		}
 	}
 	same := func(one, other string) bool {
 		return identify.SamePerson(own[one], own[other]) || identify.ShareName(o.Approvers[one], o.Approvers[other])
 	}
-	var count func(users []string, most int) int
-	count = func(users []string, most int) (best int) {
+	var count func(users []string, limit int) int
+	count = func(users []string, limit int) (best int) {
 		for i, user := range users {
-			if best == most {
+			if best == limit {
 				break
 			}
 			others := slices.DeleteFunc(slices.Clone(users[i+1:]), func(other string) bool { return same(user, other) })
-			best = max(best, 1+count(others, most-1))
+			best = max(best, 1+count(others, limit-1))
 		}
 		return best
 	}
-	return count(slices.Sorted(maps.Keys(o.Approvers)), most)
+	return count(slices.Sorted(maps.Keys(o.Approvers)), limit)
 }
 
 // approverWarnings returns a warning for each approver whom this system does not know, or who is the
@@ -69,10 +69,7 @@ func (c *Configuration) approverWarnings(users *identify.Users, d *identify.Dire
 			}
 		}
 		for _, name := range of.approvers() {
-			if why := of.whyPowerless(ctx, name, users, d); why != "" {
-				if c.clientNamed(name) != nil && strings.HasPrefix(why, " until") {
-					why += fmt.Sprintf("; for the client of that name, write %q", ClientApprover+name)
-				}
+			if why := c.whyCannotApprove(ctx, name, of, users, d); why != "" {
 				all = append(all, fmt.Sprintf("%s cannot approve requests of client %s%s", name, of.Name, why))
 			}
 		}
@@ -96,10 +93,16 @@ func (c *Client) approvers() (names []string) {
 	return slices.Compact(names)
 }
 
-func (c *Client) whyPowerless(ctx context.Context, name string, users *identify.Users, d *identify.Directory) string {
+// whyCannotApprove returns the end of a sentence that says why the Unix user of that name cannot
+// approve the requests of a client. It returns "" if the user can approve them.
+func (c *Configuration) whyCannotApprove(ctx context.Context, name string, client *Client, users *identify.Users, d *identify.Directory) string {
 	uid, err := users.Lookup(name)
 	if err != nil {
-		return fmt.Sprintf(" until this system knows the user: %v", err)
+		why := fmt.Sprintf(" until this system knows the user: %v", err)
+		if c.clientNamed(name) != nil {
+			why += fmt.Sprintf("; for the client of that name, write %q", ClientApprover+name)
+		}
+		return why
 	}
 	operator, err := d.Operator(ctx, uid)
 	switch {
@@ -107,7 +110,7 @@ func (c *Client) whyPowerless(ctx context.Context, name string, users *identify.
 		return fmt.Sprintf(": %v", err)
 	case operator.Name != name:
 		return fmt.Sprintf(": this system calls the user %s, and so must approvers", operator.Name)
-	case c.People == nil && d.MayBe(operator, c.Name):
+	case client.People == nil && d.MayBe(operator, client.Name):
 		return ": they can call as that client, and nobody may approve their own request"
 	}
 	return ""

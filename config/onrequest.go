@@ -66,7 +66,7 @@ func (o *OnRequest) validateApprovers(field string, of *Client, in *Configuratio
 		return
 	}
 	if o.Approvals > 0 && o.Approvals <= mostApprovals {
-		switch persons := o.persons(in, o.Approvals); {
+		switch persons := o.countDistinct(in, o.Approvals); {
 		case persons == o.Approvals:
 		case len(o.Approvers) < o.Approvals:
 			p.add(field, fmt.Errorf("has %d, but a request needs the approvals of %d", len(o.Approvers), o.Approvals))

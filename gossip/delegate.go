@@ -110,7 +110,7 @@ func (d *delegate) NotifyLeave(n *memberlist.Node) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	state, event := PeerFailed, eventFailed
-	if facts, ok := m.known.particulars(n.Name); ok && facts.GetLeaving() {
+	if facts, ok := m.known.nodeInfo(n.Name); ok && facts.GetLeaving() {
 		state, event = PeerLeft, eventLeft
 	}
 	p := m.known.peerTable.leave(n.Name, state, time.Now())

@@ -9,7 +9,7 @@ import (
 	"github.com/kuberelay/kuberelay/gossip/wire"
 )
 
-// The words for the numbers that are sent.
+// The names of the wire enums, indexed by their numbers.
 var (
 	states = []State{
 		wire.Observation_READY: StateReady, wire.Observation_SUSPECT: StateSuspect, wire.Observation_DEGRADED: StateDegraded,
@@ -19,18 +19,18 @@ var (
 	kinds    = []IntentKind{wire.Decision_DRAIN: Drain, wire.Decision_REVOKE: Revoke, wire.Decision_GRANT: Grant}
 )
 
-// wordFor returns what number stands for; a number that only newer nodes know is
-// shown as it is.
-func wordFor[T ~string, N ~int32](words []T, number N) T {
-	if number >= 0 && int(number) < len(words) {
-		return words[number]
+// enumName returns the name of a wire enum's number. A number that only newer nodes
+// know is shown as UNKNOWN-N.
+func enumName[T ~string, N ~int32](names []T, number N) T {
+	if number >= 0 && int(number) < len(names) {
+		return names[number]
 	}
 	return T("UNKNOWN-" + strconv.Itoa(int(number)))
 }
 
 // numberFor returns the number for word, or 0.
-func numberFor[T ~string, N ~int32](words []T, word T) N {
-	for i, w := range words {
+func numberFor[T ~string, N ~int32](names []T, word T) N {
+	for i, w := range names {
 		if w == word {
 			return N(i)
 		}
@@ -61,11 +61,11 @@ func observationOf(node string, f *wire.Fact) (_ Observation, ok bool) {
 	}
 	seen := Observation{
 		Node: node, Upstream: hex.EncodeToString(f.GetUpstream()),
-		State: wordFor(states, o.GetState()), Breaker: wordFor(breakers, o.GetBreaker()),
+		State: enumName(states, o.GetState()), Breaker: enumName(breakers, o.GetBreaker()),
 		Since: wire.Time(o.GetSinceMs()), Reason: o.GetReason(),
 	}
 	if o.GetViaState() != 0 && wire.CheckName(o.GetVia()) == nil {
-		seen.Via, seen.State = o.GetVia(), wordFor(states, o.GetViaState())
+		seen.Via, seen.State = o.GetVia(), enumName(states, o.GetViaState())
 	}
 	return seen, true
 }
@@ -100,7 +100,7 @@ func encodeIntent(i Intent) *wire.Decision {
 func intentOf(d *wire.Decision) (Intent, error) {
 	v, err := d.Verdict()
 	return Intent{
-		Kind: wordFor(kinds, d.GetKind()), Target: hex.EncodeToString(d.GetTarget()), Counter: d.GetCounter(), By: d.GetBy(),
+		Kind: enumName(kinds, d.GetKind()), Target: hex.EncodeToString(d.GetTarget()), Counter: d.GetCounter(), By: d.GetBy(),
 		On: v.GetOn(), Until: wire.Time(v.GetUntilMs()), Reason: v.GetReason(), At: wire.Time(v.GetAtMs()), Name: v.GetName(),
 		Request: v.GetRequest(), Wanted: time.Duration(v.GetWantedMs()) * time.Millisecond, ApprovedBy: v.GetApprovedBy(),
 	}, err

@@ -68,7 +68,7 @@ func peerKeys(m *Mesh) map[string][]string {
 	defer m.mu.Unlock()
 	keys := map[string][]string{}
 	for _, p := range m.known.peerTable.living() {
-		facts, _ := m.known.particulars(p.name)
+		facts, _ := m.known.nodeInfo(p.name)
 		keys[p.name] = facts.GetKeyIds()
 	}
 	return keys

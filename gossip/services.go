@@ -42,16 +42,16 @@ func (m *Mesh) Advertise(services map[string]string) error {
 }
 
 // services returns the valid services of a node; nil if it has none.
-func (k *meshState) services(node string) (services map[string]string) {
-	for _, f := range k.replica.Facts(node) {
+func (s *meshState) services(node string) (services map[string]string) {
+	for _, f := range s.replica.Facts(node) {
 		if f.GetKind() != wire.Fact_SERVICE {
 			continue
 		}
-		if s, err := f.Service(); err == nil && len(services) < wire.MaxServices {
+		if service, err := f.Service(); err == nil && len(services) < wire.MaxServices {
 			if services == nil {
 				services = map[string]string{}
 			}
-			services[s.GetListener()] = s.GetUrl()
+			services[service.GetListener()] = service.GetUrl()
 		}
 	}
 	return services

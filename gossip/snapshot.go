@@ -99,7 +99,7 @@ func (m *Mesh) totals() totals {
 			if p.udp == UDPBlocked {
 				t.blocked++
 			}
-			if facts, ok := m.known.particulars(name); ok && facts.GetConfigHash() != m.known.own.particulars.ConfigHash {
+			if facts, ok := m.known.nodeInfo(name); ok && facts.GetConfigHash() != m.known.own.particulars.ConfigHash {
 				t.drifted++
 			}
 		case PeerFailed:

@@ -18,9 +18,9 @@ type meshState struct {
 	own       *publisher
 }
 
-// particulars returns what a node publishes about itself.
-func (k *meshState) particulars(node string) (*wire.Particulars, bool) {
-	f := k.replica.Fact(node, replica.Subject{Kind: wire.Fact_PARTICULARS})
+// nodeInfo returns what a node publishes about itself.
+func (s *meshState) nodeInfo(node string) (*wire.Particulars, bool) {
+	f := s.replica.Fact(node, replica.Subject{Kind: wire.Fact_PARTICULARS})
 	if f == nil {
 		return nil, false
 	}
@@ -29,19 +29,19 @@ func (k *meshState) particulars(node string) (*wire.Particulars, bool) {
 }
 
 // peer returns a peer as others see it.
-func (k *meshState) peer(name string, now time.Time) (Peer, bool) {
-	p := k.peerTable.peers[name]
+func (s *meshState) peer(name string, now time.Time) (Peer, bool) {
+	p := s.peerTable.peers[name]
 	if p == nil {
 		return Peer{}, false
 	}
 	out := Peer{
 		Name: p.name, Address: p.address.String(), State: p.state, LastHeard: p.heard,
-		UDP: p.udp, KeyIDs: []string{}, Rival: p.nameConflict.recent(now), Services: k.services(name),
+		UDP: p.udp, KeyIDs: []string{}, Rival: p.nameConflict.recent(now), Services: s.services(name),
 	}
 	if p.state != PeerAlive {
 		out.UDP = UDPUnknown
 	}
-	if facts, ok := k.particulars(name); ok {
+	if facts, ok := s.nodeInfo(name); ok {
 		out.Particulars, out.Leaving = particularsOf(facts), facts.GetLeaving()
 		out.KeyIDs = append(out.KeyIDs, facts.GetKeyIds()...)
 	}
@@ -49,10 +49,10 @@ func (k *meshState) peer(name string, now time.Time) (Peer, bool) {
 }
 
 // peers returns all peers, by name.
-func (k *meshState) peers(now time.Time) []Peer {
+func (s *meshState) peers(now time.Time) []Peer {
 	all := []Peer{}
-	for name := range k.peerTable.peers {
-		p, _ := k.peer(name, now)
+	for name := range s.peerTable.peers {
+		p, _ := s.peer(name, now)
 		all = append(all, p)
 	}
 	slices.SortFunc(all, func(a, b Peer) int { return cmp.Compare(a.Name, b.Name) })
@@ -61,13 +61,13 @@ func (k *meshState) peers(now time.Time) []Peer {
 
 // observations returns the observations of live nodes, including this node, for
 // which pick is true, sorted by upstream and observer.
-func (k *meshState) observations(pick func(Observation) bool) []Observation {
+func (s *meshState) observations(pick func(Observation) bool) []Observation {
 	all := []Observation{}
-	for node := range k.replica.Nodes() {
-		if !k.peerTable.present(node) {
+	for node := range s.replica.Nodes() {
+		if !s.peerTable.present(node) {
 			continue
 		}
-		for _, f := range k.replica.Facts(node) {
+		for _, f := range s.replica.Facts(node) {
 			if o, ok := observationOf(node, f); ok && pick(o) {
 				all = append(all, o)
 			}
@@ -81,11 +81,11 @@ func (k *meshState) observations(pick func(Observation) bool) []Observation {
 
 // majority returns the state in which more than half of the live peers that have
 // decided see an upstream.
-func (k *meshState) majority(upstream string) (state State, ok bool) {
+func (s *meshState) majority(upstream string) (state State, ok bool) {
 	votes, total := map[State]int{}, 0
-	for node := range k.replica.Nodes() {
-		f := k.replica.Fact(node, replica.Subject{Kind: wire.Fact_OBSERVATION, Upstream: upstream})
-		if o, ok := observationOf(node, f); ok && node != k.name && k.peerTable.present(node) && o.Direct().Decided() {
+	for node := range s.replica.Nodes() {
+		f := s.replica.Fact(node, replica.Subject{Kind: wire.Fact_OBSERVATION, Upstream: upstream})
+		if o, ok := observationOf(node, f); ok && node != s.name && s.peerTable.present(node) && o.Direct().Decided() {
 			votes[o.Direct()]++
 			total++
 		}
@@ -100,17 +100,17 @@ func (k *meshState) majority(upstream string) (state State, ok bool) {
 
 // isolated returns the upstreams that this node sees DOWN, while more than half
 // of all nodes see them up.
-func (k *meshState) isolated() []string {
+func (s *meshState) isolated() []string {
 	isolated := []string{}
-	if len(k.peerTable.peers) == 0 {
+	if len(s.peerTable.peers) == 0 {
 		return isolated
 	}
-	quorum, up := int(k.peerTable.alive.Load()+1)/2+1, map[string]int{}
-	for _, o := range k.observations(func(o Observation) bool { return o.Direct().Up() }) {
+	quorum, up := int(s.peerTable.alive.Load()+1)/2+1, map[string]int{}
+	for _, o := range s.observations(func(o Observation) bool { return o.Direct().Up() }) {
 		up[o.Upstream]++
 	}
-	for _, f := range k.replica.Facts(k.name) {
-		if o, ok := observationOf(k.name, f); ok && o.Direct() == StateDown && up[o.Upstream] >= quorum {
+	for _, f := range s.replica.Facts(s.name) {
+		if o, ok := observationOf(s.name, f); ok && o.Direct() == StateDown && up[o.Upstream] >= quorum {
 			isolated = append(isolated, o.Upstream)
 		}
 	}
@@ -118,8 +118,8 @@ func (k *meshState) isolated() []string {
 }
 
 // expire forgets what is too old to matter.
-func (k *meshState) expire(now time.Time, p Profile) {
-	k.replica.Expire(now, p.FactTTL, k.peerTable.presence)
-	k.peerTable.expire(now, p.ForgetAfter)
-	k.own.expire(now)
+func (s *meshState) expire(now time.Time, p Profile) {
+	s.replica.Expire(now, p.FactTTL, s.peerTable.presence)
+	s.peerTable.expire(now, p.ForgetAfter)
+	s.own.expire(now)
 }

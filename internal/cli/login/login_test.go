@@ -161,7 +161,7 @@ func TestProcessesLogInOnce(t *testing.T) {
 	f.called("refresh_token", 1)
 }
 
-func TestWhoWaitsLearnsWhy(t *testing.T) {
+func TestWaitingLoginReportsCancellation(t *testing.T) {
 	f := newFixture(t)
 	opened := make(chan string, 1)
 	f.Browser = func(_ context.Context, page string) error { opened <- page; return nil }

@@ -64,7 +64,7 @@ func (m *Mesh) watchIsolation(ctx context.Context) {
 }
 
 func (m *Mesh) reportIsolation(upstreams []string) {
-	text := "this host reaches every API server again that most peers reach"
+	text := "this host again reaches the same API servers as most of its peers"
 	if len(upstreams) > 0 {
 		text = isolatedReason(upstreams)
 		m.log.Warn("this host seems cut off: most peers reach API servers that it does not", zap.Strings("upstreams", upstreams))

@@ -115,7 +115,7 @@ func TestIsolationIsReported(t *testing.T) {
 	h.reportIsolation(named)
 	h.awaitEvent(admin.EventIsolated, isolatedReason(named))
 	h.reportIsolation(nil)
-	h.awaitEvent(admin.EventIsolated, "this host reaches every API server again that most peers reach")
+	h.awaitEvent(admin.EventIsolated, "this host again reaches the same API servers as most of its peers")
 }
 
 func TestReloadsOfTheGossipSection(t *testing.T) {

@@ -62,10 +62,10 @@ func TestAQuestionThatPanicsIsAskedAgain(t *testing.T) {
 			return n
 		}}
 		if v, ok := a.Get(); v != 0 || ok {
-			t.Errorf("%d, %v", v, ok)
+			t.Errorf("Get of a Read that panics = %d, %v; want 0, false", v, ok)
 		}
 		if v, ok := a.Get(); v != 2 || !ok {
-			t.Errorf("after the panic: %d, %v", v, ok)
+			t.Errorf("Get after the panic = %d, %v; want 2, true", v, ok)
 		}
 	})
 }
@@ -76,7 +76,7 @@ func TestManyAskAtOnce(t *testing.T) {
 	for range 50 {
 		all.Go(func() {
 			if v, ok := a.Get(); v != 1 || !ok {
-				t.Errorf("%d, %v", v, ok)
+				t.Errorf("Get of a Read that panics = %d, %v; want 0, false", v, ok)
 			}
 		})
 	}

@@ -1,9 +1,10 @@
 package admin
 
 import (
-	"strings"
 	"sync"
 	"time"
+
+	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 // The number of events that an [Events] keeps, and the number of bytes of a
@@ -57,9 +58,7 @@ func (e *Events) Add(event Event) {
 	if event.At.IsZero() {
 		event.At = time.Now()
 	}
-	if len(event.Text) > maxEventText {
-		event.Text = strings.ToValidUTF8(event.Text[:maxEventText], "") + " …"
-	}
+	event.Text = message.Cut(event.Text, maxEventText)
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if len(e.ring) < maxEvents {

@@ -36,7 +36,7 @@ func TestEventsAreBounded(t *testing.T) {
 	before := time.Now()
 	e.Add(Event{Kind: EventState, Text: strings.Repeat("é", maxEventText)[1:]})
 	got := e.Latest()[0]
-	if len(got.Text) > maxEventText+8 || !strings.HasSuffix(got.Text, "é …") || !utf8.ValidString(got.Text) {
+	if len(got.Text) > maxEventText+8 || !strings.HasSuffix(got.Text, "é…") || !utf8.ValidString(got.Text) {
 		t.Errorf("%d bytes, %q", len(got.Text), got.Text)
 	}
 	if got.At.Before(before) || got.At.After(time.Now()) {

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/internal/text/message"
 	"github.com/kuberelay/kuberelay/proxy"
 )
 
@@ -78,12 +79,12 @@ COMMAND 3fa9c1d2e0 --context=prod`,
 				if err != nil {
 					return err
 				}
-				what := fmt.Sprintf("%s on cluster %s", printable(g.Policy), printable(g.Cluster))
+				what := fmt.Sprintf("%s on cluster %s", message.OneLine(g.Policy), message.OneLine(g.Cluster))
 				if g.Waits() {
-					_, err = fmt.Fprintf(s.out, "Approved; %s gets %s after %d more.\n", printable(g.Client), what, g.Approvals-len(g.ApprovedBy))
+					_, err = fmt.Fprintf(s.out, "Approved; %s gets %s after %d more.\n", message.OneLine(g.Client), what, g.Approvals-len(g.ApprovedBy))
 					return err
 				}
-				_, err = fmt.Fprintf(s.out, "%s has %s until %s.\n", printable(g.Client), what, g.Until.Local().Format(time.RFC3339))
+				_, err = fmt.Fprintf(s.out, "%s has %s until %s.\n", message.OneLine(g.Client), what, g.Until.Local().Format(time.RFC3339))
 				return err
 			})
 		},
@@ -130,10 +131,10 @@ client's other rights are not affected; kuberelay revoke withdraws those, too.` 
 					return err
 				}
 				if g.Waits() {
-					_, err = fmt.Fprintf(s.out, "Request %s of %s for policy %q is refused.\n", printable(g.Request), printable(g.Client), g.Policy)
+					_, err = fmt.Fprintf(s.out, "Request %s of %s for policy %q is refused.\n", message.OneLine(g.Request), message.OneLine(g.Client), g.Policy)
 					return err
 				}
-				_, err = fmt.Fprintf(s.out, "%s no longer has %s on cluster %s.\n", printable(g.Client), printable(g.Policy), printable(g.Cluster))
+				_, err = fmt.Fprintf(s.out, "%s no longer has %s on cluster %s.\n", message.OneLine(g.Client), message.OneLine(g.Policy), message.OneLine(g.Cluster))
 				return err
 			})
 		},
@@ -147,7 +148,7 @@ client's other rights are not affected; kuberelay revoke withdraws those, too.` 
 func requestsOf(s admin.Status, args []string, can func(admin.GrantStatus) bool) (ids []string) {
 	for _, g := range s.Grants {
 		if len(args) == 0 && can(g) {
-			ids = append(ids, g.Request+"\t"+printable(g.Client)+", "+printable(g.Policy))
+			ids = append(ids, g.Request+"\t"+message.OneLine(g.Client)+", "+message.OneLine(g.Policy))
 		}
 	}
 	return ids

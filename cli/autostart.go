@@ -15,6 +15,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cli/autostart"
 	"github.com/kuberelay/kuberelay/internal/cli/sdnotify"
 	"github.com/kuberelay/kuberelay/internal/net/listen"
+	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 const autostartLong = `Gives kubectl failover without a terminal left open. Your systemd user manager
@@ -97,7 +98,7 @@ func installAutostart(ctx context.Context, s streams, user autostart.User, reque
 	}
 	_, err = fmt.Fprintf(s.out, "Context %q goes through kuberelay proxy on %s. %s\nLog: %s\n", p.Context(), p.Address(), use, p.Journal())
 	if err := p.Try(ctx); err != nil {
-		fmt.Fprintf(s.err, "warning: the proxy runs, but its first request failed: %s\n", printable(err.Error()))
+		fmt.Fprintf(s.err, "warning: the proxy runs, but its first request failed: %s\n", message.OneLine(err.Error()))
 	}
 	return err
 }
@@ -130,7 +131,7 @@ func listAutostart(ctx context.Context, s streams, user autostart.User) error {
 		if err != nil {
 			return err
 		}
-		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\n", printable(p.Context()), p.Address(), p.Unit, printable(p.Kubeconfig), printable(state))
+		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\n", message.OneLine(p.Context()), p.Address(), p.Unit, message.OneLine(p.Kubeconfig), message.OneLine(state))
 	}
 	return table.Flush()
 }

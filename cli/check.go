@@ -14,6 +14,7 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/daemon/configdiff"
+	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 const checkLong = `Reads a configuration file as kuberelay serve does, and prints everything that
@@ -70,7 +71,7 @@ func check(s streams, file string) error {
 		for _, problem := range found {
 			fmt.Fprintln(s.out, problem)
 		}
-		return fmt.Errorf("%s in %s", count(len(found), "problem"), file)
+		return fmt.Errorf("%s in %s", message.Count(len(found), "problem"), file)
 	}
 	if err != nil {
 		return err
@@ -80,7 +81,7 @@ func check(s streams, file string) error {
 		fmt.Fprintf(s.err, "warning: %s\n", warning)
 	}
 	_, err = fmt.Fprintf(s.out, "%s: ok, %s, %s, %s\n", file,
-		count(len(cfg.Clusters), "cluster"), count(len(cfg.Clients), "client"), count(len(cfg.Listeners), "listener"))
+		message.Count(len(cfg.Clusters), "cluster"), message.Count(len(cfg.Clients), "client"), message.Count(len(cfg.Listeners), "listener"))
 	return err
 }
 
@@ -111,11 +112,4 @@ func comparisonText(changes []string) string {
 		return "A reload changes nobody's rights." + recordings
 	}
 	return "A reload changes rights:" + rights + recordings
-}
-
-func count(n int, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return fmt.Sprintf("%d %ss", n, noun)
 }

@@ -20,6 +20,7 @@ import (
 	clientauthentication "k8s.io/client-go/pkg/apis/clientauthentication/v1"
 	clientauthenticationbeta "k8s.io/client-go/pkg/apis/clientauthentication/v1beta1"
 
+	"github.com/kuberelay/kuberelay/internal/text/message"
 	"github.com/kuberelay/kuberelay/proxy"
 )
 
@@ -173,7 +174,7 @@ func notGiven(socket string, code int, body []byte) error {
 	var s metav1.Status
 	reason := ""
 	if err := json.Unmarshal(body, &s); err == nil && s.Kind == "Status" && s.Message != "" {
-		reason = ": " + printable(s.Message)
+		reason = ": " + message.OneLine(s.Message)
 	}
 	switch code {
 	case http.StatusUnauthorized, http.StatusForbidden:

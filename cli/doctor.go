@@ -15,6 +15,7 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cli/doctor"
 	"github.com/kuberelay/kuberelay/internal/cli/logging"
+	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 const doctorLong = `Checks what kuberelay depends on. Each check is ok (✓), a warning (!) or failed
@@ -174,7 +175,7 @@ func (f *doctorFlags) report(s streams, found []doctor.Finding) error {
 		_, err = s.out.WriteString(findingsTable(found))
 	}
 	if err == nil && failed > 0 {
-		err = fmt.Errorf("%s of %d failed", count(failed, "check"), len(found))
+		err = fmt.Errorf("%s of %d failed", message.Count(failed, "check"), len(found))
 	}
 	return err
 }

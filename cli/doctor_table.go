@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/kuberelay/kuberelay/internal/cli/doctor"
+	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 // signs mark the verdicts.
@@ -27,13 +28,13 @@ func findingsTable(found []doctor.Finding) string {
 			if i > 0 {
 				b.WriteString("\n")
 			}
-			b.WriteString(printable(of) + "\n")
+			b.WriteString(message.OneLine(of) + "\n")
 		}
-		fmt.Fprintf(&b, "  %s %-*s  %s\n", signs[f.Verdict], width, f.Check, printable(f.Text))
+		fmt.Fprintf(&b, "  %s %-*s  %s\n", signs[f.Verdict], width, f.Check, message.OneLine(f.Text))
 		if f.Do != "" {
-			fmt.Fprintf(&b, "    %*s→ %s\n", width+2, "", printable(f.Do))
+			fmt.Fprintf(&b, "    %*s→ %s\n", width+2, "", message.OneLine(f.Do))
 		}
 	}
-	fmt.Fprintf(&b, "\n%s: %d ok, %s, %d failed\n", count(len(found), "check"), counts[doctor.OK], count(counts[doctor.Warning], "warning"), counts[doctor.Failed])
+	fmt.Fprintf(&b, "\n%s: %d ok, %s, %d failed\n", message.Count(len(found), "check"), counts[doctor.OK], message.Count(counts[doctor.Warning], "warning"), counts[doctor.Failed])
 	return b.String()
 }

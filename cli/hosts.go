@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 // writeHosts has a line for each host that has applied a decision, and a warning about those
@@ -23,13 +24,13 @@ func writeHosts(s streams, hosts *admin.Hosts, describe func(admin.HostEffect) s
 		if h.Unknown {
 			what = "not in its configuration; applies once it is"
 		}
-		fmt.Fprintf(&b, "  host %s%s: %s\n", printable(h.Host), here, what)
+		fmt.Fprintf(&b, "  host %s%s: %s\n", message.OneLine(h.Host), here, what)
 	}
 	if _, err := io.WriteString(s.out, b.String()); err != nil || len(hosts.Silent) == 0 {
 		return err
 	}
 	_, err := fmt.Fprintf(s.err, "warning: no answer from %s. A host that is down or cut off applies this once it is back; if it still serves clients, run the command there, too.\n",
-		printable(strings.Join(hosts.Silent, ", ")))
+		message.OneLine(strings.Join(hosts.Silent, ", ")))
 	return err
 }
 

@@ -17,6 +17,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
 
+	"github.com/kuberelay/kuberelay/internal/text/message"
 	"github.com/kuberelay/kuberelay/proxy"
 )
 
@@ -118,7 +119,7 @@ func (f *requestFlags) run(cmd *cobra.Command, s streams) error {
 		return err
 	}
 	if f.asked.End {
-		_, err := fmt.Fprintf(s.out, "%s on cluster %s: ended.\n", printable(state.Policy), printable(state.Cluster))
+		_, err := fmt.Fprintf(s.out, "%s on cluster %s: ended.\n", message.OneLine(state.Policy), message.OneLine(state.Cluster))
 		return err
 	}
 	if _, err := fmt.Fprintln(s.out, describeGrant(state)); err != nil || !f.wait || state.For == "" {
@@ -135,12 +136,12 @@ func (f *requestFlags) run(cmd *cobra.Command, s streams) error {
 
 // describeGrant says what has come of a request.
 func describeGrant(g proxy.GrantState) string {
-	what := printable(g.Policy) + " on cluster " + printable(g.Cluster)
+	what := message.OneLine(g.Policy) + " on cluster " + message.OneLine(g.Cluster)
 	if g.For == "" {
 		return fmt.Sprintf("Granted: %s, until %s.", what, g.Until.Local().Format(time.RFC3339))
 	}
 	needs := fmt.Sprintf("%d of %d approvals", len(g.ApprovedBy), g.Approvals)
-	return fmt.Sprintf("Requested: %s for %s; it has %s. An operator approves it with: kuberelay approve %s", what, printable(g.For), needs, printable(g.Request))
+	return fmt.Sprintf("Requested: %s for %s; it has %s. An operator approves it with: kuberelay approve %s", what, message.OneLine(g.For), needs, message.OneLine(g.Request))
 }
 
 // writeGrants lists what can be requested; with a policy, that alone.
@@ -233,10 +234,10 @@ func (f *front) await(ctx context.Context, asked proxy.GrantState) (proxy.GrantS
 
 // gone says why a request no longer waits, as far as the host that was asked knows.
 func gone(request string, now proxy.GrantState) error {
-	request = printable(request)
+	request = message.OneLine(request)
 	switch {
 	case now.Request != "":
-		return fmt.Errorf("request %s was replaced by request %s", request, printable(now.Request))
+		return fmt.Errorf("request %s was replaced by request %s", request, message.OneLine(now.Request))
 	case now.Denied == request:
 		return fmt.Errorf("request %s was refused%s", request, because(now.DeniedReason))
 	}
@@ -248,7 +249,7 @@ func because(reason string) string {
 	if reason == "" {
 		return ""
 	}
-	return ": " + printable(reason)
+	return ": " + message.OneLine(reason)
 }
 
 // do sends a request, and decodes the answer.
@@ -286,9 +287,9 @@ func (f *front) do(ctx context.Context, method string, request, answer any) erro
 		return fmt.Errorf("%s does not answer like a shared listener of kuberelay (HTTP status %d): choose its context with --context", r.URL.Host, response.StatusCode)
 	}
 	if causes := status.Details.Causes; len(causes) == 1 && causes[0].Message == status.Message { // as only kuberelay's have
-		return refusedByListener(printable(status.Message))
+		return refusedByListener(message.OneLine(status.Message))
 	}
-	return errors.New(printable(status.Message))
+	return errors.New(message.OneLine(status.Message))
 }
 
 // refusedByListener is the message of a refusal that is known to be kuberelay's.

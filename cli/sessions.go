@@ -13,6 +13,7 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/internal/daemon/shells"
 	"github.com/kuberelay/kuberelay/internal/recording"
+	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 func newSessions(s streams) *cobra.Command {
@@ -85,7 +86,7 @@ func (a *archive) fetch(ctx context.Context, cmd *cobra.Command, r admin.Session
 // textError is an error that may quote a recording or its index.
 type textError struct{ error }
 
-func (e textError) Error() string { return printable(e.error.Error()) }
+func (e textError) Error() string { return message.OneLine(e.error.Error()) }
 
 func (e textError) Unwrap() error { return e.error }
 
@@ -116,7 +117,7 @@ func (a *archive) suggestRecordings(cmd *cobra.Command, args []string, typed str
 }
 
 func suggestion(id, client, person, namespace, pod string) string {
-	return printable(id) + "\t" + printable(whoOf(client, person)+" in "+namespace+"/"+pod)
+	return message.OneLine(id) + "\t" + message.OneLine(whoOf(client, person)+" in "+namespace+"/"+pod)
 }
 
 // isFile tells a path from an ID.
@@ -154,7 +155,7 @@ connection.`,
 			if err := a.fetch(cmd.Context(), cmd, admin.SessionRequest{Action: "end", ID: args[0], Reason: reason}, &ended); err != nil {
 				return err
 			}
-			_, err := fmt.Fprintln(s.out, printable(fmt.Sprintf("Ended the shell of %s in %s/%s of cluster %s.", whoOf(ended.Client, ended.Person), ended.Namespace, ended.Pod, ended.Cluster)))
+			_, err := fmt.Fprintln(s.out, message.OneLine(fmt.Sprintf("Ended the shell of %s in %s/%s of cluster %s.", whoOf(ended.Client, ended.Person), ended.Namespace, ended.Pod, ended.Cluster)))
 			return err
 		},
 	}

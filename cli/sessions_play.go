@@ -16,6 +16,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cli/sessions"
 	"github.com/kuberelay/kuberelay/internal/daemon/shells"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
+	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 const recordingHelp = `
@@ -53,7 +54,7 @@ func (r *castReader) read(ctx context.Context, cmd *cobra.Command, argument stri
 	read := func(content io.Reader) error {
 		notes, err := source.Use(content, use)
 		for _, note := range notes {
-			fmt.Fprintln(cmd.ErrOrStderr(), "note:", printable(note))
+			fmt.Fprintln(cmd.ErrOrStderr(), "note:", message.OneLine(note))
 		}
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/internal/cli/sessions"
 	"github.com/kuberelay/kuberelay/internal/recording"
+	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 func newSessionsVerify(s streams) *cobra.Command {
@@ -51,10 +52,10 @@ COMMAND --directory=/mnt/backup/sessions`,
 				report.Problems = []string{"the audit logs name no entry of the index: they are of another host or another time"}
 			}
 			for _, problem := range report.Problems {
-				fmt.Fprintln(s.out, printable(problem))
+				fmt.Fprintln(s.out, message.OneLine(problem))
 			}
 			for _, note := range report.Notes {
-				fmt.Fprintln(s.err, "note:", printable(note))
+				fmt.Fprintln(s.err, "note:", message.OneLine(note))
 			}
 			counts := fmt.Sprintf("%d intact, %d still running", report.Checked, report.Running)
 			if len(auditLogs) > 0 {
@@ -65,7 +66,7 @@ COMMAND --directory=/mnt/backup/sessions`,
 			}
 			fmt.Fprintf(s.out, "No recording is missing or changed: %s.\n", counts)
 			if report.Head != "" {
-				fmt.Fprintf(s.out, "The chain ends with %s.\n", printable(report.Head))
+				fmt.Fprintf(s.out, "The chain ends with %s.\n", message.OneLine(report.Head))
 			}
 			return nil
 		},

@@ -12,6 +12,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
+	"github.com/kuberelay/kuberelay/internal/text/message"
 	"github.com/kuberelay/kuberelay/internal/text/terminal"
 )
 
@@ -199,7 +200,7 @@ func (v *viewer) trouble(err error) error {
 	if v.json {
 		return nil // only JSON documents are printed
 	}
-	text := v.now().Format(time.TimeOnly) + " " + printable(err.Error()) + "\n"
+	text := v.now().Format(time.TimeOnly) + " " + message.OneLine(err.Error()) + "\n"
 	if v.screen == nil {
 		_, err = io.WriteString(v.out, text)
 		return err
@@ -211,11 +212,11 @@ func (v *viewer) trouble(err error) error {
 func verdict(s admin.Status) error {
 	var errs []error
 	for _, stall := range s.Stalled {
-		errs = append(errs, &degradedError{fmt.Errorf("a part of the process is stuck, %s: restart kuberelay, unless a watchdog does", printable(stall.Name()))})
+		errs = append(errs, &degradedError{fmt.Errorf("a part of the process is stuck, %s: restart kuberelay, unless a watchdog does", message.OneLine(stall.Name()))})
 	}
 	for _, c := range s.Clusters {
 		if !c.Ready {
-			errs = append(errs, &degradedError{fmt.Errorf("cluster %s is not ready: %s", printable(c.Name), printable(c.Reason))})
+			errs = append(errs, &degradedError{fmt.Errorf("cluster %s is not ready: %s", message.OneLine(c.Name), message.OneLine(c.Reason))})
 		}
 	}
 	if s.Config != nil && s.Config.LastReload != nil && !s.Config.LastReload.OK {
@@ -228,7 +229,7 @@ func verdict(s admin.Status) error {
 		errs = append(errs, &degradedError{errors.New("shells cannot be recorded, and are refused")})
 	}
 	for _, f := range s.Files {
-		errs = append(errs, &degradedError{fmt.Errorf("the %s %s cannot be used", printable(f.What), printable(f.Path))})
+		errs = append(errs, &degradedError{fmt.Errorf("the %s %s cannot be used", message.OneLine(f.What), message.OneLine(f.Path))})
 	}
 	return errors.Join(errs...)
 }

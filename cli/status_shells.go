@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 // writeRecording says how full the directory of recordings is, and whether it can be written.
@@ -13,7 +14,7 @@ func writeRecording(b *strings.Builder, r *admin.RecordingStatus) {
 	if r == nil {
 		return
 	}
-	fmt.Fprintf(b, "recordings in %s: %s", printable(r.Directory), byteSize(r.Bytes))
+	fmt.Fprintf(b, "recordings in %s: %s", message.OneLine(r.Directory), byteSize(r.Bytes))
 	if r.MaxBytes > 0 {
 		fmt.Fprintf(b, " of %s", byteSize(r.MaxBytes))
 	}
@@ -24,9 +25,9 @@ func writeRecording(b *strings.Builder, r *admin.RecordingStatus) {
 	switch {
 	case r.Error == "":
 	case r.Blocks:
-		fmt.Fprintf(b, "SHELLS CANNOT BE RECORDED, AND ARE REFUSED: %s\n", printable(r.Error))
+		fmt.Fprintf(b, "SHELLS CANNOT BE RECORDED, AND ARE REFUSED: %s\n", message.OneLine(r.Error))
 	default:
-		fmt.Fprintf(b, "SHELLS CANNOT BE RECORDED, AND RUN UNRECORDED: %s\n", printable(r.Error))
+		fmt.Fprintf(b, "SHELLS CANNOT BE RECORDED, AND RUN UNRECORDED: %s\n", message.OneLine(r.Error))
 	}
 }
 

@@ -7,21 +7,21 @@ import (
 	"strings"
 	"text/tabwriter"
 	"time"
-	"unicode"
 
 	"k8s.io/apimachinery/pkg/util/duration"
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 // statusTable renders a status as text: a summary, then a table for each kind of object.
 // With wide, it includes the advertised URLs, and the peers' addresses, load and observations.
 func statusTable(s admin.Status, now time.Time, wide bool) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "kuberelay %s", printable(s.Version))
+	fmt.Fprintf(&b, "kuberelay %s", message.OneLine(s.Version))
 	if s.Node != "" {
-		fmt.Fprintf(&b, " on %s", printable(s.Node))
+		fmt.Fprintf(&b, " on %s", message.OneLine(s.Node))
 	}
 	fmt.Fprintf(&b, ", up %s", duration.HumanDuration(time.Duration(s.UptimeSeconds)*time.Second))
 	if s.Draining {
@@ -29,34 +29,34 @@ func statusTable(s admin.Status, now time.Time, wide bool) string {
 	}
 	b.WriteString("\n")
 	for _, stall := range s.Stalled {
-		fmt.Fprintf(&b, "THIS PROCESS HANGS, AND THIS STATUS MAY BE OUT OF DATE: %s has not moved for %s\n", printable(stall.Name()), age(stall.Since, now))
+		fmt.Fprintf(&b, "THIS PROCESS HANGS, AND THIS STATUS MAY BE OUT OF DATE: %s has not moved for %s\n", message.OneLine(stall.Name()), age(stall.Since, now))
 	}
 	if s.Isolated {
-		fmt.Fprintf(&b, "THIS HOST SEEMS CUT OFF: %s\n", printable(s.IsolatedReason))
+		fmt.Fprintf(&b, "THIS HOST SEEMS CUT OFF: %s\n", message.OneLine(s.IsolatedReason))
 	}
 	if s.AdminError != "" {
-		fmt.Fprintf(&b, "THE ADMIN SERVER HAS FAILED: %s\n", printable(s.AdminError))
+		fmt.Fprintf(&b, "THE ADMIN SERVER HAS FAILED: %s\n", message.OneLine(s.AdminError))
 	}
 	writeAudit(&b, s.Audit)
 	for _, f := range s.Files {
-		fmt.Fprintf(&b, "THE %s %s CANNOT BE USED: %s\n", strings.ToUpper(printable(f.What)), printable(f.Path), printable(f.Error))
+		fmt.Fprintf(&b, "THE %s %s CANNOT BE USED: %s\n", strings.ToUpper(message.OneLine(f.What)), message.OneLine(f.Path), message.OneLine(f.Error))
 	}
 	if s.WebhookError != "" {
-		fmt.Fprintf(&b, "THE WEBHOOK DOES NOT ACCEPT NOTICES: %s\n", printable(s.WebhookError))
+		fmt.Fprintf(&b, "THE WEBHOOK DOES NOT ACCEPT NOTICES: %s\n", message.OneLine(s.WebhookError))
 	}
 	writeConflicts(&b, s.Peers)
 	if s.GossipError != "" {
-		fmt.Fprintf(&b, "GOSSIP IS NOT RUNNING, RETRYING: %s\n", printable(s.GossipError))
+		fmt.Fprintf(&b, "GOSSIP IS NOT RUNNING, RETRYING: %s\n", message.OneLine(s.GossipError))
 	}
 	if s.Relay != nil && s.Relay.Error != "" {
-		fmt.Fprintf(&b, "THE RELAY DOES NOT LISTEN, RETRYING: %s\n", printable(s.Relay.Error))
+		fmt.Fprintf(&b, "THE RELAY DOES NOT LISTEN, RETRYING: %s\n", message.OneLine(s.Relay.Error))
 	}
 	writeConfig(&b, s.Config, now)
 	writeRecording(&b, s.Recording)
 	writeTable(&b, "CLUSTER\tUPSTREAM\tSTATE\tSINCE\tBREAKER\tIN-FLIGHT\tSTREAMS\tLATENCY\tVERSION\tREASON", upstreamRows(s, now))
 	for _, c := range s.Clusters {
 		if c.MixedVersions() {
-			fmt.Fprintf(&b, "The API servers of %s differ in version: requests go to those of %s, and to older ones only while none of these is usable.\n", printable(c.Name), printable(c.APIVersion))
+			fmt.Fprintf(&b, "The API servers of %s differ in version: requests go to those of %s, and to older ones only while none of these is usable.\n", message.OneLine(c.Name), message.OneLine(c.APIVersion))
 		}
 	}
 	writeTable(&b, "LISTENER\tADDRESS\tMODE\tCLUSTER\tTLS\tIDENTIFY", listenerRows(s))
@@ -86,14 +86,14 @@ func writeAudit(b *strings.Builder, a *admin.AuditStatus) {
 	if a.Blocks {
 		b.WriteString(", " + strings.ToUpper(auditEffect(a)))
 	}
-	fmt.Fprintf(b, ": %s\n", printable(a.Error))
+	fmt.Fprintf(b, ": %s\n", message.OneLine(a.Error))
 }
 
 func writeConflicts(b *strings.Builder, peers []admin.PeerStatus) {
 	for _, p := range peers {
 		if p.NameConflict != "" {
 			fmt.Fprintf(b, "TWO INSTANCES ARE NAMED %s, at %s and %s: change gossip.nodeName on one of them\n",
-				printable(p.Name), printable(p.Address), printable(p.NameConflict))
+				message.OneLine(p.Name), message.OneLine(p.Address), message.OneLine(p.NameConflict))
 		}
 	}
 }
@@ -102,11 +102,11 @@ func writeConfig(b *strings.Builder, c *admin.ConfigStatus, now time.Time) {
 	if c == nil {
 		return
 	}
-	fmt.Fprintf(b, "configuration %s, loaded %s ago", printable(c.File), age(c.LoadedAt, now))
+	fmt.Fprintf(b, "configuration %s, loaded %s ago", message.OneLine(c.File), age(c.LoadedAt, now))
 	if r := c.LastReload; r != nil && !r.OK {
 		fmt.Fprintf(b, "; A RELOAD %s AGO WAS REFUSED:", age(r.At, now))
 		for problem := range strings.Lines(r.Error) {
-			fmt.Fprintf(b, "\n  %s", printable(problem))
+			fmt.Fprintf(b, "\n  %s", message.OneLine(problem))
 		}
 	}
 	b.WriteString("\n")
@@ -124,7 +124,7 @@ func writeTable(b *strings.Builder, heading string, rows [][]any) {
 	for _, row := range rows {
 		cells := make([]string, 0, len(row))
 		for _, v := range row {
-			text := printable(fmt.Sprint(v))
+			text := message.OneLine(fmt.Sprint(v))
 			if text == "" {
 				text = "-"
 			}
@@ -342,10 +342,4 @@ func age(t, now time.Time) string {
 		return ""
 	}
 	return duration.HumanDuration(max(now.Sub(t), 0))
-}
-
-// printable turns untrusted text into one line without control characters, which a
-// terminal would interpret.
-func printable(text string) string {
-	return strings.Join(strings.FieldsFunc(text, func(r rune) bool { return r == ' ' || !unicode.IsPrint(r) }), " ")
 }

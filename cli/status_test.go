@@ -288,11 +288,3 @@ func TestLatency(t *testing.T) {
 		}
 	}
 }
-
-func TestPrintable(t *testing.T) {
-	for text, want := range map[string]string{"": "", "a b": "a b", "a\nb\tc": "a b c", "\x1b[2Ja": "[2Ja", "a  b": "a b", "é": "é"} {
-		if got := printable(text); got != want {
-			t.Errorf("printable(%q) = %q, want %q", text, got, want)
-		}
-	}
-}

@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kuberelay/kuberelay/auth/identify"
+	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 func newToken(s streams) *cobra.Command {
@@ -25,7 +26,7 @@ COMMAND --name=alice`,
 			token, sum := identify.NewToken()
 			client := "the client"
 			if name != "" {
-				client = printable(name)
+				client = message.OneLine(name)
 			}
 			_, err := fmt.Fprintf(s.out, `Token for %s alone; it is shown only once:
   %s

@@ -124,13 +124,8 @@ func nearest(name string, in names) string {
 	return strictyaml.Nearest(name, candidates)
 }
 
-func shorten(s string) string {
-	const most = 64
-	if len(s) <= most {
-		return s
-	}
-	return strings.ToValidUTF8(s[:most], "") + "…"
-}
+// shorten bounds a value that an error quotes.
+func shorten(s string) string { return message.Cut(s, 64) }
 
 func oneOf(value string, allowed ...string) error {
 	switch {

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/internal/run/guard"
+	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 var errCredentialRefused = errors.New("API server refuses the probe's credential")
@@ -45,7 +46,7 @@ func classify(err error) (ResultKind, string) {
 		return Protocol, "does not speak TLS on this port"
 	}
 	if dns, ok := errors.AsType[*net.DNSError](err); ok {
-		return Unresolved, fmt.Sprintf("host name %s not resolved: %s", dns.Name, dns.Err)
+		return Unresolved, oneLine(fmt.Sprintf("host name %s not resolved: %s", dns.Name, dns.Err))
 	}
 	for _, c := range errnoKinds {
 		if errors.Is(err, c.errno) {
@@ -142,14 +143,14 @@ func subject(c *x509.Certificate) string {
 	if c == nil {
 		return "of the server"
 	}
-	return fmt.Sprintf("%q", clip(c.Subject.String()))
+	return fmt.Sprintf("%q", message.Cut(c.Subject.String(), maxQuoted))
 }
 
 func issuer(c *x509.Certificate) string {
 	if c == nil {
 		return "an unknown CA"
 	}
-	return fmt.Sprintf("%q", clip(c.Issuer.String()))
+	return fmt.Sprintf("%q", message.Cut(c.Issuer.String(), maxQuoted))
 }
 
 // names lists the first few names that a certificate is valid for.
@@ -181,20 +182,8 @@ func bare(err error) error {
 	return err
 }
 
-// oneLine makes untrusted text fit for a log line.
-func oneLine(s string) string {
-	return clip(strings.Map(func(r rune) rune {
-		if r < ' ' || r == 0x7f {
-			return ' '
-		}
-		return r
-	}, s))
-}
+// maxQuoted is how many bytes of a server's text a reason quotes.
+const maxQuoted = 300
 
-func clip(s string) string {
-	const most = 300
-	if len(s) > most {
-		return strings.ToValidUTF8(s[:most], "") + "…"
-	}
-	return s
-}
+// oneLine makes untrusted text fit for a log line.
+func oneLine(s string) string { return message.Cut(message.OneLine(s), maxQuoted) }

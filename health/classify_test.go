@@ -74,3 +74,14 @@ func TestUntrustedTextBecomesOneShortLine(t *testing.T) {
 		t.Errorf("reason of %d bytes: %q", len(reason), reason)
 	}
 }
+
+func TestReasonsHaveNoControlsOutsideASCII(t *testing.T) {
+	const text, want = "a\u009b2J\u202eb\u2028c", "a 2J b c"
+	_, protocol := classify(errors.New(text))
+	_, unresolved := classify(&net.DNSError{Name: "api", Err: text})
+	for _, reason := range []string{protocol, unresolved, Result{Kind: Protocol, FailedChecks: []string{text}}.Reason("/readyz")} {
+		if !strings.Contains(reason, want) {
+			t.Errorf("the reason is %q, want one with %q", reason, want)
+		}
+	}
+}

@@ -110,7 +110,7 @@ func (r Result) Reason(path string) string {
 	case r.Kind == Pass:
 		return path + " passes"
 	case len(r.FailedChecks) > 0:
-		return clip(fmt.Sprintf("%s check [%s] failed", strings.TrimPrefix(path, "/"), some(r.FailedChecks)))
+		return oneLine(fmt.Sprintf("%s check [%s] failed", strings.TrimPrefix(path, "/"), some(r.FailedChecks)))
 	case r.Code != 0:
 		return fmt.Sprintf("%s answers HTTP %d", path, r.Code)
 	}

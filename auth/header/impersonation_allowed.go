@@ -5,7 +5,8 @@ import (
 	"maps"
 	"net/http"
 	"slices"
-	"strings"
+
+	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 // ImpersonationError is returned when a client asks for a user or group that it may not
@@ -77,11 +78,11 @@ func (allowed *Allowed) Allows(own, as *As) bool {
 func (allowed *Allowed) check(own *As, user string, groups []string) error {
 	self, named := own != nil && user == own.user, slices.Contains(allowed.Users, user)
 	if !self && !named {
-		return &ImpersonationError{fmt.Sprintf("the client may not impersonate the user %q", cut(user))}
+		return &ImpersonationError{fmt.Sprintf("the client may not impersonate the user %q", message.Cut(user, maxQuoted))}
 	}
 	for _, group := range groups {
 		if (!named || !slices.Contains(allowed.Groups, group)) && (!self || !slices.Contains(own.groups, group)) {
-			return &ImpersonationError{fmt.Sprintf("the client may not impersonate the group %q", cut(group))}
+			return &ImpersonationError{fmt.Sprintf("the client may not impersonate the group %q", message.Cut(group, maxQuoted))}
 		}
 	}
 	return nil
@@ -127,7 +128,7 @@ func (a *askedFor) take(kind headerKind, name string, values []string) {
 	case headerImpersonateGroup:
 		a.groups = append(a.groups, values...)
 	default:
-		a.other = cut(name)
+		a.other = message.Cut(name, maxQuoted)
 	}
 }
 
@@ -140,11 +141,5 @@ func (a *As) kept(user string) (uid string, extra map[string][]string) {
 	return a.uid, a.extra
 }
 
-// cut bounds what an error quotes of a client's headers.
-func cut(s string) string {
-	const most = 200
-	if len(s) <= most {
-		return s
-	}
-	return strings.ToValidUTF8(s[:most], "") + "…"
-}
+// maxQuoted is how many bytes of a client's header an error quotes.
+const maxQuoted = 200

@@ -5,6 +5,8 @@ import (
 	"net/url"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 // PathError is returned for a request that cannot be decided on, because its path (or its method
@@ -23,12 +25,7 @@ const maxQuoted = 200
 func (e *PathError) Error() string { return "path " + quote(e.Path) + ": " + e.Reason }
 
 // quote quotes text from a client for a message.
-func quote(s string) string {
-	if len(s) > maxQuoted {
-		return fmt.Sprintf("%q…", s[:maxQuoted])
-	}
-	return fmt.Sprintf("%q", s)
-}
+func quote(s string) string { return fmt.Sprintf("%q", message.Cut(s, maxQuoted)) }
 
 // Canonical checks that a path, escaped as it is written upstream, can be read
 // in one way only. It returns a *PathError for one that cannot:

@@ -10,7 +10,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"golang.org/x/term"
@@ -21,6 +20,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 	"github.com/kuberelay/kuberelay/internal/os/subprocess"
+	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 const (
@@ -240,11 +240,11 @@ func (e loginError) NeedsLogin() string { return "the exec plugin failed: " + e.
 
 // notInstalled is the error of a missing plugin, with the kubeconfig's hint on one line.
 func (p *execPlugin) notInstalled() error {
-	hint := strings.Join(strings.Fields(p.config.InstallHint), " ")
+	hint := message.OneLine(p.config.InstallHint)
 	if hint == "" {
 		return errors.New("not installed, or its directory is not in PATH")
 	}
-	return errors.New("not installed: " + hint[:min(len(hint), maxInstallHint)])
+	return errors.New("not installed: " + message.Cut(hint, maxInstallHint))
 }
 
 // Plugin is a client-go credential plugin of client.authentication.k8s.io/v1 that runs in

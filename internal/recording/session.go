@@ -5,6 +5,8 @@ import (
 	"net/url"
 	"strings"
 	"time"
+
+	textmessage "github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 // Session is what is known of a shell, apart from its content. Its JSON form is stored data.
@@ -107,9 +109,4 @@ func (s Session) shortened() Session {
 }
 
 // shorten marks the cut as the audit log does.
-func shorten(text string, most int) string {
-	if len(text) <= most {
-		return text
-	}
-	return strings.ToValidUTF8(text[:max(most, 0)], "") + "[cut]"
-}
+func shorten(text string, limit int) string { return textmessage.CutWith(text, limit, "[cut]") }

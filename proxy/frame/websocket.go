@@ -2,7 +2,8 @@ package frame
 
 import (
 	"encoding/binary"
-	"strings"
+
+	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 // WebSocket follows one direction of a WebSocket connection and knows where
@@ -73,10 +74,7 @@ const PolicyViolation = 1008
 // Close returns a server's close frame with a code and a reason, of
 // which up to 123 bytes are sent.
 func Close(code uint16, reason string) []byte {
-	const most = 123
-	if len(reason) > most {
-		reason = strings.ToValidUTF8(reason[:most], "") // half a character is a protocol error
-	}
+	reason = message.CutWith(reason, 123, "") // half a character would be a protocol error
 	frame := append(make([]byte, 0, 4+len(reason)), 0x88, byte(2+len(reason)))
 	frame = binary.BigEndian.AppendUint16(frame, code)
 	return append(frame, reason...)

@@ -18,7 +18,7 @@ var imports = map[string][]string{
 		"auth/header", "auth/source", "internal/cred/secret", "internal/os/fileperm", "internal/os/filestate",
 		"internal/run/guard",
 	},
-	"auth/header": {"internal/cred/secret", "internal/text/wildcard"},
+	"auth/header": {"internal/cred/secret", "internal/text/message", "internal/text/wildcard"},
 	"auth/identify": {
 		"auth/header", "internal/cred/crl", "internal/cred/oidcclient", "internal/cred/secret", "internal/os/fileperm",
 		"internal/os/subprocess", "internal/run/guard", "internal/text/message", "internal/text/textfile",
@@ -28,7 +28,7 @@ var imports = map[string][]string{
 	"auth/policy": {"internal/kube/apigroups", "internal/text/message"},
 	"auth/source": {
 		"auth/header", "internal/cred/secret", "internal/os/fileperm", "internal/os/subprocess", "internal/run/guard",
-		"internal/text/textfile",
+		"internal/text/textfile", "internal/text/message",
 	},
 
 	"balancer": {"internal/run/guard"},
@@ -75,7 +75,7 @@ var imports = map[string][]string{
 	"gossip/transport": {"gossip/wire", "internal/run/guard"},
 	"gossip/wire":      {},
 
-	"health": {"internal/hosts", "internal/net/silence", "internal/run/guard", "internal/run/stall"},
+	"health": {"internal/hosts", "internal/net/silence", "internal/run/guard", "internal/run/stall", "internal/text/message"},
 
 	"proxy": {
 		"auth/limit", "balancer", "proxy/filter", "proxy/flight", "proxy/target", "proxy/upstream",
@@ -83,7 +83,7 @@ var imports = map[string][]string{
 	},
 	"proxy/filter":   {},
 	"proxy/flight":   {"proxy/upstream"},
-	"proxy/frame":    {},
+	"proxy/frame":    {"internal/text/message"},
 	"proxy/hedge":    {},
 	"proxy/replay":   {},
 	"proxy/share":    {"auth", "proxy/stream", "internal/http/h1", "internal/run/guard"},
@@ -92,18 +92,18 @@ var imports = map[string][]string{
 	"proxy/target":   {"balancer"},
 	"proxy/upstream": {"auth", "internal/http/h1", "internal/http/h2client", "internal/net/rawio", "internal/net/silence"},
 
-	"internal/cli/autostart": {"internal/net/listen", "internal/net/peercred", "internal/run/guard"},
+	"internal/cli/autostart": {"internal/net/listen", "internal/net/peercred", "internal/os/fileperm", "internal/run/guard"},
 	"internal/cli/doctor": {
 		"admin", "auth", "auth/identify", "auth/source", "config", "internal/cli/rbac", "internal/cred/crl",
 		"internal/cred/oidcclient", "internal/cred/secret", "internal/decision", "internal/kube/endpoints",
-		"internal/os/fileperm", "internal/run/guard", "internal/text/textfile",
+		"internal/os/fileperm", "internal/run/guard", "internal/text/textfile", "internal/text/message",
 	},
 	"internal/cli/logging": {"internal/run/guard"},
 	"internal/cli/login": {
 		"internal/cred/oidcclient", "internal/cred/secret", "internal/net/peercred", "internal/os/filelock",
-		"internal/os/fileperm", "internal/run/guard",
+		"internal/os/fileperm", "internal/run/guard", "internal/text/message",
 	},
-	"internal/cli/portforward": {"internal/run/guard"},
+	"internal/cli/portforward": {"internal/run/guard", "internal/text/message"},
 	"internal/cli/rbac":        {"auth", "auth/header", "auth/policy", "config", "internal/text/message"},
 	"internal/cli/sdnotify":    {"internal/run/guard"},
 	"internal/cli/sessions":    {"internal/recording", "internal/text/terminal", "internal/text/textfile"},
@@ -208,7 +208,7 @@ var imports = map[string][]string{
 
 	"internal/recording": {
 		"auth/header", "proxy/flight", "internal/os/filelock", "internal/os/fileperm", "internal/run/guard",
-		"internal/text/terminal",
+		"internal/text/terminal", "internal/text/message",
 	},
 
 	"internal/relay": {
@@ -242,7 +242,7 @@ var imports = map[string][]string{
 	},
 
 	"internal/text/message":    {},
-	"internal/text/strictyaml": {"internal/cred/secret"},
+	"internal/text/strictyaml": {"internal/cred/secret", "internal/text/message"},
 	"internal/text/terminal":   {},
 	"internal/text/textfile":   {},
 	"internal/text/wildcard":   {},

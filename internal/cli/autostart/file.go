@@ -7,6 +7,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+
+	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 )
 
 // replace gives a file new content in one step, and keeps its mode and the links to it.
@@ -17,7 +19,7 @@ func replace(path string, content []byte) (undo func() error, err error) {
 	}
 	info, err := os.Stat(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		if err := write(path, content, 0o600); err != nil {
+		if err := fileperm.Write(path, content, 0o600); err != nil {
 			return nil, err
 		}
 		return func() error { return os.Remove(path) }, nil
@@ -32,21 +34,8 @@ func replace(path string, content []byte) (undo func() error, err error) {
 	if info.Mode()&0o200 == 0 { // renaming would ignore it
 		return nil, fmt.Errorf("%s is read-only", path)
 	}
-	if err := write(path, content, info.Mode().Perm()); err != nil {
+	if err := fileperm.Write(path, content, info.Mode().Perm()); err != nil {
 		return nil, err
 	}
-	return func() error { return write(path, before, info.Mode().Perm()) }, nil
-}
-
-func write(path string, content []byte, mode fs.FileMode) error {
-	f, err := os.CreateTemp(filepath.Dir(path), ".kuberelay-")
-	if err != nil {
-		return err
-	}
-	defer func() { _ = os.Remove(f.Name()) }() // it is gone once it has been renamed
-	_, err = f.Write(content)
-	if err := errors.Join(err, f.Chmod(mode), f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	return os.Rename(f.Name(), path)
+	return func() error { return fileperm.Write(path, before, info.Mode().Perm()) }, nil
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
+	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 // discovery looks for more API servers, and returns those that are not
@@ -39,10 +40,10 @@ func (d *doctor) discovery(ctx context.Context, f *findings, s *site, known []*s
 		return nil
 	}
 	if (endpoints.Server{URL: s.endpoint.URL, TLS: s.endpoint.TLS, Proxy: s.endpoint.Proxy}).Foreign(ctx, addresses) {
-		f.ok("discovery", "%s is a proxy: requests go to it, and not to the %s behind it", s.endpoint.URL.Host, count(len(addresses), "API server"))
+		f.ok("discovery", "%s is a proxy: requests go to it, and not to the %s behind it", s.endpoint.URL.Host, message.Count(len(addresses), "API server"))
 		return nil
 	}
-	named := fmt.Sprintf("the cluster has %s: %s", count(len(addresses), "API server"), strings.Join(addresses, ", "))
+	named := fmt.Sprintf("the cluster has %s: %s", message.Count(len(addresses), "API server"), strings.Join(addresses, ", "))
 	if d.forgets && len(known) == 1 && len(addresses) > 1 && slices.Contains(addresses, known[0].id) {
 		f.warn("discovery", "set stateFile, beside which they are remembered, or add another one to servers", "%s; but kuberelay can discover them only through %s, and cannot start serving while that is down", named, known[0].id)
 	} else {
@@ -79,6 +80,6 @@ func (d *doctor) groups(ctx context.Context, f *findings, s *site) {
 	case json.Unmarshal(a.body, &list) != nil || len(list.Groups) == 0:
 		f.warn("api-groups", "is it an API server?", "the answer to /apis is not a list of groups")
 	default:
-		f.ok("api-groups", "%s besides the core group", count(len(list.Groups), "group"))
+		f.ok("api-groups", "%s besides the core group", message.Count(len(list.Groups), "group"))
 	}
 }

@@ -3,7 +3,6 @@ package doctor
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net/netip"
 	"os"
 	"time"
@@ -13,6 +12,7 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
+	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 // DefaultTimeout bounds each step of a check that uses the network.
@@ -86,7 +86,7 @@ func (d *doctor) file() ([]Finding, *config.Configuration) {
 	f := &findings{of: "configuration " + d.options.File}
 	cfg, err := config.Load(d.options.File)
 	if err == nil {
-		f.ok("configuration", "is valid: %s, %s, %s", count(len(cfg.Clusters), "cluster"), count(len(cfg.Clients), "client"), count(len(cfg.Listeners), "listener"))
+		f.ok("configuration", "is valid: %s, %s, %s", message.Count(len(cfg.Clusters), "cluster"), message.Count(len(cfg.Clients), "client"), message.Count(len(cfg.Listeners), "listener"))
 		for _, warning := range cfg.Warnings(d.now()) {
 			f.warn("configuration", "change it, unless it is intended", "%s", warning)
 		}
@@ -135,13 +135,6 @@ func ask(ctx context.Context, socket string) (admin.Status, error) {
 	client := admin.NewClient(socket)
 	defer client.Close()
 	return client.Status(ctx)
-}
-
-func count(n int, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return fmt.Sprintf("%d %ss", n, noun)
 }
 
 // until formats how far away an expiry is.

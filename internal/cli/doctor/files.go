@@ -13,6 +13,7 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/decision"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
+	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 // ownUser is the advice if this user lacks a permission that kuberelay's user
@@ -68,7 +69,7 @@ func secrets(f *findings, cfg *config.Configuration) {
 		good++
 	}
 	if good == len(paths) && good > 0 {
-		f.ok("secret-files", "%s with secrets, each readable only by its owner", count(good, "file"))
+		f.ok("secret-files", "%s with secrets, each readable only by its owner", message.Count(good, "file"))
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/oidcclient"
+	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 // directory recognises clients as the daemon does. Its fetches end with done.
@@ -40,7 +41,7 @@ func issuerFindings(s identify.IssuerState) []Finding {
 		return f.list
 	}
 	f.ok("discovery", "it answers, and has exactly this name")
-	f.ok("keys", "%s for signatures", count(s.Keys, "key"))
+	f.ok("keys", "%s for signatures", message.Count(s.Keys, "key"))
 	if s.Ahead == nil {
 		return f.list
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/crl"
+	"github.com/kuberelay/kuberelay/internal/text/message"
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
 
@@ -150,7 +151,7 @@ func (d *doctor) revocations(f *findings, t *config.ListenerTLS) {
 		case left < crl.Soon:
 			f.warn("client-crl", renew, "the revocation list of %s in %s %s; then its certificates are refused", list.Issuer, t.ClientCRLFile, d.until(list.Expires))
 		default:
-			f.ok("client-crl", "the revocation list of %s names %s, and %s", list.Issuer, count(list.Revoked(), "certificate"), d.until(list.Expires))
+			f.ok("client-crl", "the revocation list of %s names %s, and %s", list.Issuer, message.Count(list.Revoked(), "certificate"), d.until(list.Expires))
 		}
 	}
 }
@@ -182,5 +183,5 @@ func (d *doctor) clientAuthority(f *findings, path string) {
 		f.fail("client-ca", "configure a PEM file with certificates", "%s contains no certificate", path)
 		return
 	}
-	f.ok("client-ca", "%s in %s", count(n, "client CA certificate"), path)
+	f.ok("client-ca", "%s in %s", message.Count(n, "client CA certificate"), path)
 }

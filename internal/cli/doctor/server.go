@@ -18,6 +18,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
+	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 // Clock skew beyond these is a warning, and a failure: the validity of tokens
@@ -296,7 +297,7 @@ func failing(body []byte) string {
 		name, ok := strings.CutPrefix(line, "[-]")
 		if ok && len(all) < most {
 			name, _, _ = strings.Cut(strings.TrimSpace(name), " ")
-			all = append(all, strings.ToValidUTF8(name[:min(len(name), longest)], ""))
+			all = append(all, message.Cut(message.OneLine(name), longest))
 		}
 	}
 	if len(all) == 0 {

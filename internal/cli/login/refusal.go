@@ -8,7 +8,8 @@ import (
 	"net/url"
 	"slices"
 	"strings"
-	"unicode"
+
+	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 // failure is an issuer's error response (RFC 6749 §4.1.2.1 and §5.2). Answers may contain
@@ -95,12 +96,6 @@ func explain(ctx context.Context, err error) error {
 // longest is how much of an issuer's text is shown.
 const longest = 300
 
-// plain makes an issuer's text fit for a terminal: one line, without control
+// plain makes an issuer's text fit for a terminal: one short line without control
 // characters.
-func plain(text string) string {
-	text = strings.Join(strings.FieldsFunc(text, func(r rune) bool { return r == ' ' || !unicode.IsPrint(r) }), " ")
-	if len(text) > longest {
-		return strings.ToValidUTF8(text[:longest], "") + "..."
-	}
-	return text
-}
+func plain(text string) string { return message.Cut(message.OneLine(text), longest) }

@@ -14,10 +14,11 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
-	"unicode"
 
 	"golang.org/x/time/rate"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 const (
@@ -107,7 +108,7 @@ type StatusError struct {
 
 // Error returns one line without control characters.
 func (e *StatusError) Error() string {
-	return printable(fmt.Sprintf("Error from server (%s): %s", e.reason, e.message))
+	return message.OneLine(fmt.Sprintf("Error from server (%s): %s", e.reason, e.message))
 }
 
 func refusal(resp *http.Response) error {
@@ -133,14 +134,4 @@ func unanswered(err error) bool {
 	e, ok := errors.AsType[*StatusError](err)
 	return errors.Is(err, context.DeadlineExceeded) ||
 		ok && (e.code == http.StatusUnauthorized || e.code == http.StatusTooManyRequests || e.code >= http.StatusInternalServerError)
-}
-
-// printable keeps text from the cluster from steering the terminal or forging a line.
-func printable(text string) string {
-	return strings.Map(func(r rune) rune {
-		if unicode.IsPrint(r) {
-			return r
-		}
-		return ' '
-	}, text)
 }

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/internal/run/guard"
+	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 // defaultConnectTimeout covers a rollout, or the time in which a frozen API server is noticed.
@@ -69,7 +70,7 @@ func Run(ctx context.Context, o Options) error {
 		return refused
 	}
 	if err != nil && ctx.Err() == nil {
-		return errors.New(printable(err.Error()))
+		return errors.New(message.OneLine(err.Error()))
 	}
 	return nil
 }
@@ -159,4 +160,6 @@ func (f *forwarder) accept(l *net.TCPListener, t *tracker, i int) {
 	}
 }
 
-func (f *forwarder) say(format string, args ...any) { f.Say(printable(fmt.Sprintf(format, args...))) }
+func (f *forwarder) say(format string, args ...any) {
+	f.Say(message.OneLine(fmt.Sprintf(format, args...)))
+}

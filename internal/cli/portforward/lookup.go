@@ -13,6 +13,8 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
+
+	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 var errNoPod = errors.New("no pod is ready")
@@ -136,7 +138,7 @@ func (a *api) findPod(ctx context.Context, t Target, o *owner, last destination,
 	if p := o.choose(candidates, last.uid, patient); p != nil {
 		return p, nil
 	}
-	return nil, fmt.Errorf("%w (of %d with the labels %s)", errNoPod, len(candidates), printable(selector.String()))
+	return nil, fmt.Errorf("%w (of %d with the labels %s)", errNoPod, len(candidates), message.OneLine(selector.String()))
 }
 
 // choose returns the first serving pod. If there is none, it stays with the current pod unless

@@ -8,15 +8,23 @@ import (
 	"syscall"
 )
 
-// WriteSecret puts the content into a new file that only this user can read,
-// and renames it to path, so that at any time there is either the old file or
-// the new one.
-func WriteSecret(path string, content []byte) error {
+// secretMode is the mode with which [os.CreateTemp] creates a file.
+const secretMode = 0o600
+
+// WriteSecret is [Write] for a file that only this user may read.
+func WriteSecret(path string, content []byte) error { return Write(path, content, secretMode) }
+
+// Write puts the content into a new file with the given mode, and renames that
+// file to path, so that at any time there is either the old file or the new one.
+func Write(path string, content []byte, mode os.FileMode) error {
 	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".*")
 	if err != nil {
 		return err
 	}
-	_, err = f.Write(content) // CreateTemp's mode is 0600
+	_, err = f.Write(content)
+	if err == nil && mode != secretMode { // not every file system can change a mode
+		err = f.Chmod(mode)
+	}
 	err = errors.Join(err, f.Sync(), f.Close())
 	if err == nil {
 		err = os.Rename(f.Name(), path)

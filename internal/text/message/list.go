@@ -1,5 +1,6 @@
-// Package message helps to write messages for people: it shortens long lists, and
-// splits joined errors into their lines.
+// Package message helps to write messages for people: it shortens long texts and
+// lists, removes control characters from untrusted text, and splits joined errors into
+// their lines.
 package message
 
 import (

@@ -5,6 +5,8 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 // Document is a decoded YAML document, used to find the position of a field.
@@ -91,7 +93,7 @@ func nextStep(path string) (key string, index int, rest string) {
 
 // pathKey is how a key stands in a path, after what precedes it.
 func pathKey(key string, first bool) string {
-	key = bounded(key)
+	key = message.Cut(key, maxQuoted)
 	switch {
 	case !plainKey(key):
 		return "[" + strconv.Quote(key) + "]"

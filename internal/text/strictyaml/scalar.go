@@ -10,9 +10,10 @@ import (
 	"strconv"
 	"strings"
 	"time"
-	"unicode/utf8"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 // The tags that package yaml gives to untagged nodes.
@@ -119,7 +120,7 @@ func setWhole(n *yaml.Node, v reflect.Value, mismatch func() error) error {
 	if v.CanUint() {
 		number, err := strconv.ParseUint(n.Value, 10, t.Bits())
 		if err != nil {
-			return fmt.Errorf("%s is out of range: want 0 to %d", bounded(n.Value), uint64(math.MaxUint64)>>(64-t.Bits()))
+			return fmt.Errorf("%s is out of range: want 0 to %d", message.Cut(n.Value, maxQuoted), uint64(math.MaxUint64)>>(64-t.Bits()))
 		}
 		v.SetUint(number)
 		return nil
@@ -127,7 +128,7 @@ func setWhole(n *yaml.Node, v reflect.Value, mismatch func() error) error {
 	number, err := strconv.ParseInt(n.Value, 10, t.Bits())
 	if err != nil {
 		highest := int64(math.MaxInt64) >> (64 - t.Bits())
-		return fmt.Errorf("%s is out of range: want %d to %d", bounded(n.Value), -highest-1, highest)
+		return fmt.Errorf("%s is out of range: want %d to %d", message.Cut(n.Value, maxQuoted), -highest-1, highest)
 	}
 	v.SetInt(number)
 	return nil
@@ -208,18 +209,6 @@ func conceal(text, value string, secret bool) string {
 		return "has a value that cannot be read"
 	}
 	return text
-}
-
-// bounded shortens a quotation from the document.
-func bounded(s string) string {
-	if len(s) <= maxQuoted {
-		return s
-	}
-	cut := maxQuoted
-	for cut > 0 && !utf8.RuneStart(s[cut]) {
-		cut--
-	}
-	return s[:cut] + "…"
 }
 
 // mayBeSecret reports whether, judging by a field's name, its value may be a

@@ -28,13 +28,13 @@ func (r *Request) Flush() error {
 	return err
 }
 
-// WriteTrailers sends the fields that came after the body. Those that the header did
-// not announce need net/http's prefix, and a body that is certain to be chunked.
+// WriteTrailers sends the response's trailers. A trailer that the header did not announce needs
+// [http.TrailerPrefix] and a chunked body. Flushing first makes sure that the body is chunked.
 func (r *Request) WriteTrailers(trailers http.Header) {
 	if len(trailers) == 0 {
 		return
 	}
-	_ = r.Flush() // on error nobody is there to read them
+	_ = r.Flush() // an error means that the client has left
 	h := r.Writer.Header()
 	announced := h["Trailer"]
 	for name, values := range trailers {
@@ -45,7 +45,8 @@ func (r *Request) WriteTrailers(trailers http.Header) {
 	}
 }
 
-// Fail answers in the upstream's place.
+// Fail sends kuberelay's own response in place of an upstream's. If the failure has no response,
+// Fail closes the client's connection.
 func (r *Request) Fail(f Failure) {
 	if f.Answer.Code == 0 {
 		r.Result.Failure = f
@@ -55,13 +56,13 @@ func (r *Request) Fail(f Failure) {
 	r.Result.Failure.Cause, r.Result.Failure.Refused = f.Cause, f.Refused
 	if !r.clientLeft() {
 		r.Result.Code, r.Result.Failure.Answer = f.Answer.Code, f.Answer
-	} // else, without an answer, the server would send 200
+	} // write it even if the client has left: otherwise the HTTP server would send 200
 	f.Answer.Write(r.Writer, r.AuditID)
 }
 
-// BreakOff ends a response whose body has ended early with err, in an attempt that has the
-// cause. The client must see an error, not a short response that looks whole. BreakOff reports
-// whether the upstream is at fault, and not the client.
+// BreakOff aborts a response whose body has ended early with err. cause is why the attempt was
+// cancelled, if it was. The client must see an error, not a truncated response that looks complete.
+// BreakOff reports whether the upstream, rather than the client, is at fault.
 func (r *Request) BreakOff(err, cause error) (upstreamFault bool) {
 	switch {
 	case errors.Is(cause, flight.ErrCut), errors.Is(cause, flight.ErrAbandoned), EndedHere(cause):
@@ -74,14 +75,14 @@ func (r *Request) BreakOff(err, cause error) (upstreamFault bool) {
 	return !r.Result.WriteFailed && r.HTTP.Context().Err() == nil
 }
 
-// Abort sends what was written, and hangs up.
+// Abort flushes what was written, and then calls [Request.HangUp].
 func (r *Request) Abort() {
 	_ = http.NewResponseController(r.Writer).Flush() // on error the connection is broken already
 	r.HangUp()
 }
 
-// HangUp closes the client's connection, or resets its stream. Otherwise the server
-// would end the answer, or send an empty one, as if all were well.
+// HangUp closes the client's connection, or resets its HTTP/2 stream. Otherwise the HTTP server
+// would complete the response, or send an empty one, and the client would see no error.
 func (r *Request) HangUp() {
 	if stream, ok := r.Writer.(interface{ Abort() }); ok {
 		stream.Abort()
@@ -92,8 +93,8 @@ func (r *Request) HangUp() {
 		return
 	}
 	if tcp, ok := conn.(interface{ SetLinger(sec int) error }); ok && !r.HTTP.ProtoAtLeast(1, 1) {
-		// In HTTP/1.0 the connection's end is also the answer's: only a reset says
-		// that the answer is broken off. On error the connection is closed already.
+		// In HTTP/1.0 a normal close marks the end of the response, so only a TCP reset can signal
+		// that the response is incomplete. An error means that the connection is closed already.
 		_ = tcp.SetLinger(0)
 	}
 	conn.Close()

@@ -6,8 +6,9 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/target"
 )
 
-// clientDeadline is when the client's own ?timeout= has passed for an attempt; zero if there is
-// none. The API server then answers 504 or, if its response has begun, breaks the connection.
+// clientDeadline is the time at which the client's ?timeout= expires for an attempt. It is zero if
+// the client set no timeout. At that time the API server answers 504 or, if its response has begun,
+// breaks the connection.
 type clientDeadline time.Time
 
 // deadlineOf returns the deadline of an attempt that was sent at the given time. The API server
@@ -23,27 +24,27 @@ func deadlineOf(x *exchange, sent time.Time) clientDeadline {
 	return clientDeadline(sent.Add(timeout))
 }
 
-// usualTimeout is the default of kube-apiserver's --request-timeout, which
-// [h1.DefaultHeaderTimeout] allows for.
-const usualTimeout = time.Minute
+// defaultServerTimeout is the default of kube-apiserver's --request-timeout. [h1.DefaultHeaderTimeout] is
+// long enough for a request that takes this time.
+const defaultServerTimeout = time.Minute
 
-// longestTimeout keeps sums with a client's timeout from overflowing.
-const longestTimeout = 24 * time.Hour
+// maxClientTimeout caps a client's timeout, so that adding to it cannot overflow.
+const maxClientTimeout = 24 * time.Hour
 
-// clientTimeout returns the client's ?timeout=; 0 if there is none.
+// clientTimeout returns the client's ?timeout=, or 0 if there is none.
 func clientTimeout(x *exchange) time.Duration {
 	text, found := target.Query(x.HTTP.URL.RawQuery, "timeout")
 	if !found {
 		return 0
 	}
-	timeout, _ := time.ParseDuration(text) // the API server refuses one that is malformed
-	return min(timeout, longestTimeout)
+	timeout, _ := time.ParseDuration(text) // the API server refuses a malformed timeout
+	return min(timeout, maxClientTimeout)
 }
 
 func (d clientDeadline) passed() bool { return !time.Time(d).IsZero() && time.Since(time.Time(d)) >= 0 }
 
-// ignoreClientTimeout does not hold a broken connection against the upstream if the deadline
-// explains the break.
+// ignoreClientTimeout changes the verdict on a broken connection if the client's deadline explains
+// the break, so that the upstream is not blamed.
 func (d clientDeadline) ignoreClientTimeout(v verdict) verdict {
 	if (v == verdictLost || v == verdictStale) && d.passed() {
 		return verdictOverdue

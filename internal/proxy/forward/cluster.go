@@ -17,49 +17,49 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
-// Credentials hand out the leases of one credential. They are safe for
-// concurrent use.
+// Credentials provide the leases of one credential. Implementations are safe for concurrent use.
 type Credentials interface {
-	// Lease returns a valid lease. It waits only where there is none.
+	// Lease returns a valid lease. It blocks only if no valid lease is at hand.
 	Lease(ctx context.Context) (*auth.Lease, error)
 	// Refused returns another lease after an upstream answered 401 to l, or
 	// an error if there is no newer one.
 	Refused(ctx context.Context, l *auth.Lease) (*auth.Lease, error)
 }
 
-// Groups know which API groups a cluster serves. They are safe for concurrent
-// use.
+// Groups knows which API groups a cluster serves. Implementations are safe for concurrent use.
 type Groups interface {
-	// Lookup returns a group and a resource as metric labels: "other" for what
-	// the cluster does not serve.
+	// Lookup returns the metric labels for a group and a resource. The label is "other" for a group
+	// or resource that the cluster does not serve.
 	Lookup(group, resource string) (groupLabel, resourceLabel string)
 	// Aggregated reports whether an aggregated API server serves the group version.
 	Aggregated(group, version string) bool
-	// Own reports whether surely none does.
+	// Own reports whether it is certain that no aggregated API server serves the group version.
 	Own(group, version string) bool
 	// Learn notes that an aggregated API server serves the group version.
 	Learn(group, version string)
 }
 
-// Cluster is what the data path needs of one cluster.
+// Cluster is what the data path needs to know about one cluster.
 type Cluster struct {
 	Name string
-	// Pool has the cluster's upstreams, and says what is sent again. Required.
+	// Pool has the cluster's upstreams and the settings for retries. It is required.
 	Pool *balancer.Pool[*upstream.Upstream]
-	// Credentials are the cluster's own. Required. Requests of shared listeners use
-	// those of their grants instead.
+	// Credentials provide the cluster's own credential, and are required. Requests on shared
+	// listeners use the credentials of their grants instead.
 	Credentials Credentials
 	// Groups are required.
 	Groups Groups
-	// Resume reports whether watches and followed logs go on at another API server
-	// when theirs is lost; nil: they end with it.
+	// Resume reports whether watches and followed logs continue at another API server when their
+	// server is lost. If Resume is nil, they end with their server.
 	Resume func() bool
-	// Share says on which listeners identical watches read from one of Watches; nil: on none.
+	// Share says on which listeners identical watches read from one shared watch in Watches. If
+	// Share is nil, no watches are shared.
 	Share   func() stream.Sharing
 	Watches share.Hub
-	// Hedge says when a late read is sent to a second API server; nil: never.
+	// Hedge says when a late read is sent to a second API server. If Hedge is nil, no read is
+	// hedged.
 	Hedge func() hedge.Config
-	// Hosts says which upstreams are other kuberelay hosts; nil: none.
+	// Hosts says which upstreams are other kuberelay hosts. It is nil if none are.
 	Hosts *hosts.Upstreams
 	// ReadyServers returns the upstreams that are READY. Without it, [Source.KeepCaches] does nothing.
 	ReadyServers func() []ReadyServer
@@ -69,20 +69,22 @@ type Cluster struct {
 	UserAgent string
 	Hooks     Hooks
 
-	// Origin is the [upstream.Options.Origin] of new upstreams; nil: "".
+	// Origin returns the [upstream.Options.Origin] of new upstreams. If Origin is nil, the origin
+	// is empty.
 	Origin func() string
-	// ServerPath is the decoded path of the kubeconfig's server; nil: "".
+	// ServerPath returns the decoded path of the kubeconfig's server URL. If ServerPath is nil, the
+	// path is empty.
 	ServerPath func() string
 
 	gets, lists hedge.Delay
-	resumes     rate.Limiter // of streams that go on
+	resumes     rate.Limiter // limits the rate at which streams are resumed
 	currents    currentVersions
 	caches      watchCaches
-	refused     atomic.Pointer[auth.Lease] // the last one for which a lookup got 401
+	refused     atomic.Pointer[auth.Lease] // the last lease for which a lookup got 401
 	retired     atomic.Pointer[flight.EndedError]
 }
 
-// Retire refuses what is still sent here: the cluster was replaced or removed.
+// Retire makes the cluster refuse all further attempts, after a reload has replaced or removed it.
 func (c *Cluster) Retire(why *flight.EndedError) { c.retired.Store(why) }
 
 func (c *Cluster) origin() string {
@@ -92,36 +94,36 @@ func (c *Cluster) origin() string {
 	return c.Origin()
 }
 
-// Hooks report what the data path learns. They are called from many goroutines
-// and must not block; each may be nil.
+// Hooks report what the data path learns. They are called from many goroutines and must not block.
+// Each hook may be nil.
 type Hooks struct {
 	// Observe reports what an attempt shows about an upstream's health.
 	Observe func(upstream string, o Observation, err error)
 	// NoUpstream reports that a request has no upstream left to try.
 	NoUpstream func()
-	// Outlook returns why no upstream can be used, as a text for clients, and
-	// whether waiting now or trying again soon may help.
+	// Outlook explains to clients why no upstream can be used. wait says whether holding the
+	// request may help, and retry whether the client should try again soon.
 	Outlook func() (why string, wait, retry bool)
-	// Attempt reports each attempt's outcome and the time to its response headers,
-	// which is negative if none came.
+	// Attempt reports each attempt's outcome and the time until its response headers. The time is
+	// negative if no headers arrived.
 	Attempt func(upstream, outcome string, firstByte time.Duration)
 	// Retry reports why a request is sent to another upstream.
 	Retry func(reason string)
-	// Resumed reports how a stream's way to another API server has ended, why it was
-	// necessary, and how long it took: see admin's Resume constants.
+	// Resumed reports the result of an attempt to resume a stream, why the stream lost its API
+	// server, and how long the stream was interrupted. The values are the Resume constants of
+	// package admin.
 	Resumed func(result, reason string, gap time.Duration)
-	// Hedged reports how a read's second attempt has ended, or why there was none: won,
-	// lost or denied.
+	// Hedged reports the result of a hedge: won, lost, or denied if the hedge was not sent.
 	Hedged func(result string)
-	// Mismatched reports that an upstream answered a request with another one's
-	// answer. The client did not get it.
+	// Mismatched reports that an upstream answered a request with the response to another request.
+	// The client did not get that response.
 	Mismatched func(upstream string)
 	// BudgetExhausted reports a retry that was not made for lack of budget.
 	BudgetExhausted func()
 }
 
-// outlook asks the hook why no upstream can be used. While one can be, or
-// without a hook, both waiting and coming back may help.
+// outlook asks the Outlook hook why no upstream can be used. If an upstream is eligible, or if
+// there is no hook, both waiting and retrying may help.
 func (c *Cluster) outlook() (why string, wait, retry bool) {
 	if f := c.Hooks.Outlook; f != nil && c.Pool.Eligible() == 0 {
 		return f()
@@ -147,7 +149,7 @@ func (c *Cluster) mismatched(u *upstream.Upstream) {
 	}
 }
 
-// attempted reports how an attempt has ended, and when its response headers came.
+// attempted reports an attempt's verdict and the time until its response headers to the hooks.
 func (c *Cluster) attempted(u *upstream.Upstream, v verdict, err error, headers time.Duration) {
 	c.observe(u, v, err)
 	if f := c.Hooks.Attempt; f != nil {
@@ -158,7 +160,7 @@ func (c *Cluster) attempted(u *upstream.Upstream, v verdict, err error, headers 
 	}
 }
 
-// observe tells health what an attempt showed.
+// observe passes what an attempt has shown to the health checks.
 func (c *Cluster) observe(u *upstream.Upstream, v verdict, err error) {
 	if v.observe == ObserveNothing || c.Hooks.Observe == nil {
 		return

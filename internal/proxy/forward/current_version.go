@@ -19,14 +19,15 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
-// VersionAge is for how long an API server's current version is used for other watches.
+// VersionAge is how long an API server's current resource version is reused for other watches.
 const VersionAge = time.Second
 
 // acceptMetadata asks for a list without the objects' contents.
 const acceptMetadata = "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1,application/json"
 
-// CurrentVersion returns the resource version that the present attempt's API server has reached
-// for the watched resource, as of a time after since; 0 if the server refuses to say.
+// CurrentVersion returns the resource version that the current attempt's API server has reached for
+// the watched resource. The version was requested after since. It is 0 if the server refuses the
+// request.
 func (s *Source) CurrentVersion(since time.Time) (uint64, error) {
 	x := &s.x
 	ctx, cancel := context.WithTimeout(x.at.ctx, ResumeTimeout)
@@ -38,11 +39,11 @@ func (s *Source) CurrentVersion(since time.Time) (uint64, error) {
 	})
 }
 
-// objectList is a list of one object of a watch's collection, with the watch's identity and from
-// etcd's present state.
+// objectList is a LIST request for at most one object of a watch's collection. It is sent with the
+// watch's identity, and reads etcd's current state.
 type objectList struct {
 	collection, selector string
-	header               http.Header // the watch's; it is only read
+	header               http.Header // the watch's header, which must not be changed
 	belowServerPath      bool        // the collection follows the path of the upstream's URL
 }
 
@@ -52,7 +53,8 @@ func newObjectList(x *exchange) objectList {
 	return objectList{collection, selector, x.out.request.Header, x.out.base != ""}
 }
 
-// version sends the list to an upstream, and returns the list's version; 0 if the list is refused.
+// version sends the list request to an upstream, and returns the resource version of the result. It
+// returns 0 if the request is refused.
 func (l objectList) version(ctx context.Context, c *Cluster, u *upstream.Upstream, over *upstream.Connections) (uint64, error) {
 	send := func(query string) (uint64, error) {
 		request := h1.Request{Method: http.MethodGet, Target: l.collection + query, Host: u.URL.Host, Header: l.header.Clone(), Echo: answer.AuditIDHeader}
@@ -67,7 +69,8 @@ func (l objectList) version(ctx context.Context, c *Cluster, u *upstream.Upstrea
 		return listVersion(resp)
 	}
 	version, err := send("?limit=1")
-	if version == 0 && err == nil && l.selector != "" { // a right may be for one name, or one node's objects
+	if version == 0 && err == nil && l.selector != "" {
+		// The client may only have the right to list one name, or one node's objects.
 		return send("?limit=1&fieldSelector=" + url.QueryEscape(l.selector))
 	}
 	return version, err
@@ -87,13 +90,13 @@ func collectionOf(x *exchange) (escaped, selector string) {
 	rest = strings.TrimSuffix(rest, "/")
 	if strings.Count(rest, "/")%2 == 1 { // [namespaces/NAMESPACE/]RESOURCE/NAME
 		parent, name := path.Split(rest)
-		name, _ = url.PathUnescape(name) // the listener has decoded the path
+		name, _ = url.PathUnescape(name) // cannot fail: the listener has already decoded the path
 		rest, selector = strings.TrimSuffix(parent, "/"), "metadata.name="+name
 	}
 	return root + version + rest, selector
 }
 
-// listVersion reads the response to a list, and closes it.
+// listVersion reads the resource version from the response to a list, and closes the body.
 func listVersion(resp *http.Response) (uint64, error) {
 	defer resp.Body.Close()
 	if Transient(resp.StatusCode) {
@@ -103,13 +106,13 @@ func listVersion(resp *http.Response) (uint64, error) {
 	var list struct {
 		Metadata struct{ ResourceVersion string }
 	}
-	_ = json.Unmarshal(body, &list) // what is not a list has no version
+	_ = json.Unmarshal(body, &list) // a body that is not a list yields version 0
 	version, _ := strconv.ParseUint(list.Metadata.ResourceVersion, 10, 64)
 	return version, err
 }
 
-// currentVersions lets the watches that go on at an API server share one request for a
-// resource's current version. The zero value is ready.
+// currentVersions lets the watches that are resumed at an API server share one request for a
+// resource's current version. The zero value is ready to use.
 type currentVersions struct {
 	mu     sync.Mutex
 	latest map[versionKey]*versionRequest // guarded by mu
@@ -120,10 +123,10 @@ type versionKey struct{ upstream, group, resource string }
 type versionRequest struct {
 	began   time.Time
 	done    chan struct{}
-	version uint64 // may be read after done; 0: the request has failed, or was refused
+	version uint64 // valid once done is closed; 0 if the request failed or was refused
 }
 
-// get returns a version that was asked for after since, by the caller or by another one.
+// get returns a version that was requested after since, by this caller or by another one.
 func (c *currentVersions) get(ctx context.Context, key versionKey, since time.Time, ask func() (uint64, error)) (version uint64, err error) {
 	if recent := time.Now().Add(-VersionAge); recent.After(since) {
 		since = recent
@@ -144,14 +147,14 @@ func (c *currentVersions) get(ctx context.Context, key versionKey, since time.Ti
 		case r.began.Before(since):
 		case r.version > 0:
 			return r.version, nil
-		default: // the other one's identity may lack the right
+		default: // the other caller's identity may lack the right to list
 			return ask()
 		}
 	}
 }
 
-// request returns the request that is under way or recent enough, or else a new one, which
-// the caller has to send.
+// request returns a request that is in flight or recent enough. If there is none, it returns a new
+// request and true, and the caller has to send that request.
 func (c *currentVersions) request(key versionKey, since time.Time) (r *versionRequest, own bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -9,12 +9,12 @@ import (
 // peekLimit is how much of an error response's body the outcome table may look at.
 const peekLimit = 4 << 10
 
-// peekTime is how long those bytes may take. After that the attempt is abandoned:
+// peekTime is how long reading those bytes may take. After that the attempt is abandoned, because
 // another server may answer.
 const peekTime = 5 * time.Second
 
-// peeked reports whether the outcome table looks at the body of a response with this status.
-func peeked(code int) bool {
+// needsErrorBody reports whether the outcome table looks at the body of a response with this status.
+func needsErrorBody(code int) bool {
 	return code == http.StatusUnauthorized || code == http.StatusTooManyRequests || code >= http.StatusInternalServerError
 }
 
@@ -38,7 +38,7 @@ func (p *peekedBody) Read(b []byte) (int, error) {
 	return p.ReadCloser.Read(b)
 }
 
-// ReplaceBody returns a body that has content and then ends with err. Closing it closes the
+// ReplaceBody returns a body that yields content and then err. Closing that body closes the
 // original.
 func ReplaceBody(original io.ReadCloser, content []byte, err error) io.ReadCloser {
 	return &peekedBody{ReadCloser: original, head: content, err: err}
@@ -58,7 +58,7 @@ func peekBody(resp *http.Response) []byte {
 		m, p.err = p.ReadCloser.Read(buf[n:])
 		n += m
 		if resp.ContentLength < 0 && m > 0 {
-			break // a stream: do not wait for more than its first piece
+			break // the body is a stream, so do not wait for more than its first piece
 		}
 	}
 	p.head, p.seen = buf[:n], buf[:n]
@@ -66,7 +66,7 @@ func peekBody(resp *http.Response) []byte {
 	return p.seen
 }
 
-// discard gives an unwanted response's connection back.
+// discard closes the body of an unwanted response, which releases its connection. resp may be nil.
 func discard(resp *http.Response) {
 	if resp != nil {
 		resp.Body.Close()

@@ -19,16 +19,15 @@ type exchange struct {
 	*Request
 	out    outgoing
 	tries  tries
-	at     attempt // the latest one
+	at     attempt // the latest attempt
 	shared sharedWatch
-	origin string // of the upstream that a stream had before; see [upstream.Options.Origin]
+	origin string // the [upstream.Options.Origin] of the upstream at which a stream began
 
-	repeating bool // during [Source.Repeat]
+	repeating bool // true during [Source.Repeat]
 }
 
-// exchanges saves allocations that cost 5 % of a short request's CPU
-// (BenchmarkForward). Nothing that may run after [exchange.end] has a reference to
-// its exchange.
+// exchanges saves allocations that cost 5 % of a short request's CPU (BenchmarkForward). Code that
+// may run after [exchange.end] must not hold a reference to the exchange.
 var exchanges = sync.Pool{New: func() any { return new(exchange) }}
 
 // timeouts end attempts that take too long.
@@ -37,43 +36,43 @@ var timeouts = guard.At("attempt timeout")
 // outgoing is the request in the form in which it goes upstream.
 type outgoing struct {
 	request  h1.Request
-	query    string        // with its question mark
-	scheme   string        // for which request.Header was built; "": it has to be built again
-	base     string        // path of the upstream's URL, which clients do not see
-	injected bool          // the lease's credential is in the header, not the client's own
-	attempt  hosts.Attempt // what the header says to another kuberelay host
+	query    string        // includes the question mark
+	scheme   string        // the scheme for which request.Header was built; empty if it must be rebuilt
+	base     string        // the path of the upstream's URL, which clients do not see
+	injected bool          // the header has the lease's credential, not one that the client sent
+	attempt  hosts.Attempt // what the header announces to another kuberelay host
 }
 
-// tries is how the search for an answer stands: see [exchange.reach].
+// tries is the state of the retry loop in [exchange.reach].
 type tries struct {
-	since     time.Time
-	tried     []string // upstreams that are not chosen again
-	buffer    [4]string
-	home      string    // the upstream for which others stand in; "": none. See stand_in.go
-	stayed    bool      // the request was sent again to the upstream at which it had failed
-	charged   int       // retries that count
-	moves     int       // away from silent upstreams
-	renewed   bool      // a refused credential was replaced
-	uncertain bool      // an attempt may have been processed
-	holdTill  time.Time // zero: the request was not held yet
+	since       time.Time
+	tried       []string // upstreams that are not chosen again
+	buffer      [4]string
+	home        string    // the upstream for which others stand in, if any; see stand_in.go
+	retriedSame bool      // the request was already retried at the upstream where it failed
+	charged     int       // retries that count towards the maximum number of attempts
+	moves       int       // how often the request has left a silent upstream
+	renewed     bool      // a refused credential was replaced
+	uncertain   bool      // an attempt may have been processed
+	holdUntil   time.Time // the end of the wait for an upstream; zero if the request was never held
 }
 
-// attempt is the request at one upstream.
+// attempt is one try of the request at one upstream.
 type attempt struct {
 	balancer.Attempt[*upstream.Upstream]
-	open    bool // it has begun and is not over
+	open    bool // the attempt has begun and has not ended
 	ctx     context.Context
 	cancel  context.CancelCauseFunc
 	sent    time.Time
-	resp    *http.Response // nil: none came
-	tunnel  h1.Upgraded    // nil: protocols were not switched
-	err     error          // why no response came
-	headers time.Duration  // from sending to response headers; below 0: none came
+	resp    *http.Response // nil if no response arrived
+	tunnel  h1.Upgraded    // nil unless protocols were switched
+	err     error          // why no response arrived
+	headers time.Duration  // the time from sending to the response headers; negative if none arrived
 	verdict verdict
 }
 
-// discard ends an attempt whose response the client does not get. The outcome is
-// for the circuit breaker.
+// discard ends an attempt whose response the client does not get, and reports the outcome to the
+// circuit breaker.
 func (a *attempt) discard(o balancer.Outcome) {
 	a.Report(o)
 	discard(a.resp)
@@ -83,12 +82,13 @@ func (a *attempt) discard(o balancer.Outcome) {
 func (x *exchange) prepare(u *upstream.Upstream) {
 	out := &x.out
 	if out.scheme != u.URL.Scheme {
-		header := make(http.Header, len(x.HTTP.Header)+5) // an attempt that was left behind may still read the other
+		// A new map, because an abandoned attempt may still read the old one.
+		header := make(http.Header, len(x.HTTP.Header)+5)
 		out.injected = x.Sender.Header(header, u.URL.Scheme)
 		header[answer.AuditIDHeader] = []string{x.AuditID}
 		x.Cluster.Mark.Add(header, x.HTTP.Header)
 		if x.Resumable {
-			delete(header, "Accept-Encoding") // frames are read here, and may come from several API servers
+			delete(header, "Accept-Encoding") // kuberelay parses the frames, which may come from several API servers
 		}
 		out.scheme, out.request.Header = u.URL.Scheme, header
 	}
@@ -102,7 +102,7 @@ func (x *exchange) prepare(u *upstream.Upstream) {
 	out.request.EchoChosen = firstValue(x.HTTP.Header, answer.AuditIDHeader) == x.AuditID
 	if x.LongRunning {
 		out.request.HeaderTimeout = -1
-	} else if asked := clientTimeout(x); asked > usualTimeout {
+	} else if asked := clientTimeout(x); asked > defaultServerTimeout {
 		out.request.HeaderTimeout = asked + asked/8 // so that the API server's own 504 comes first
 	}
 	out.request.Impatient = asked(x).Others
@@ -115,9 +115,9 @@ func (x *exchange) prepare(u *upstream.Upstream) {
 	}
 }
 
-// sharesHTTP2 reports whether the request goes over an HTTP/2 connection with
-// others. A watch under the client's own credential does not: the API server
-// closes such a connection after a 401.
+// sharesHTTP2 reports whether the request shares an HTTP/2 connection with other requests. A watch
+// that carries the client's own credential does not, because the API server closes the whole
+// connection after a 401.
 func (x *exchange) sharesHTTP2() bool {
 	return x.Target.Verb == "watch" && x.out.injected && x.HTTP.Method == http.MethodGet &&
 		x.Body.empty()

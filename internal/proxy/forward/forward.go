@@ -9,11 +9,12 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
-// Serve takes a request from its credential to the end of its response.
+// Serve forwards a request: it obtains the credential, makes the attempts, and passes the response
+// on.
 func Serve(r *Request) {
 	x := exchanges.Get().(*exchange)
 	x.Request = r
-	defer func() { // the server survives a panic
+	defer func() { // deferred, because the HTTP server survives a panic
 		x.end()
 		*x = exchange{}
 		exchanges.Put(x)
@@ -25,15 +26,15 @@ func Serve(r *Request) {
 	x.answer()
 }
 
-// begin is the way of a request up to an upstream's response, which is then x.at.resp. The
-// client has got nothing yet.
+// begin takes the request up to an upstream's response, which it leaves in x.at.resp. It sends no
+// part of that response to the client.
 func (x *exchange) begin(query string) *Failure {
 	if query != "" || x.HTTP.URL.ForceQuery {
 		x.out.query = "?" + query
 	}
 	if x.Protocol != "" {
-		// Any answer but 101 is the last on its connection: what the client has
-		// sent after its request may be of the protocol that it asked for.
+		// Any response other than 101 must be the last one on its connection, because the bytes
+		// that the client has sent after its request may already belong to the new protocol.
 		x.Writer.Header().Set("Connection", "close")
 	}
 	if f := x.Observer.Begin(); f != nil {
@@ -65,7 +66,7 @@ func (x *exchange) begin(query string) *Failure {
 	return nil
 }
 
-// end gives back what the request holds.
+// end releases everything that the request holds.
 func (x *exchange) end() {
 	defer x.Observer.End()
 	x.leave()
@@ -73,25 +74,25 @@ func (x *exchange) end() {
 	x.Result.SharedWatch = x.shared.leave()
 }
 
-// reach sends the request to one upstream after the other, until one has
-// answered or none can be expected to: x.at is then the attempt with the answer. The
-// time for retries counts from since. Upstreams in without are chosen last.
+// reach sends the request to one upstream after another, until one has answered or no answer can be
+// expected. On success, x.at is the attempt with the response. The time limit for retries counts
+// from since. Upstreams in without are chosen last.
 //
-// A [Source] calls reach again after the answer to the client has begun, with another
-// query in x.out. No interim response is passed on then.
+// A [Source] calls reach again after the response to the client has begun, with another query in
+// x.out. Interim responses are not passed on in that case.
 func (x *exchange) reach(since time.Time, without ...string) *Failure {
 	x.tries = tries{since: since}
 	x.tries.tried = append(x.tries.buffer[:0], without...)
 	if asked(x).Again {
 		x.tries.charged = x.Cluster.Pool.Config().Retry.MaxAttempts - 1
 	}
-	var lost error // why there is no answer so far
+	var lost error // why the latest attempt got no response
 	next := x.choose()
-	defer next.giveBack() // if it is never sent, as after a panic
+	defer next.release() // in case the attempt is never sent, as after a panic
 	for {
 		x.leave()
 		if !next.ok {
-			if x.own() && x.Cluster.Pool.AllPaused() {
+			if x.resuming() && x.Cluster.Pool.AllPaused() {
 				return &Failure{Cause: ErrRetryAfter}
 			}
 			if next = x.hold(); !next.ok {
@@ -112,7 +113,7 @@ func (x *exchange) reach(since time.Time, without ...string) *Failure {
 		}
 		x.prepare(next.Value())
 		if chosen := next.ID(); x.shared.join(x, &next) {
-			leaveHome(x, chosen)
+			noteStandIn(x, chosen)
 			continue
 		}
 		if f := x.send(&next); f != nil {
@@ -120,8 +121,8 @@ func (x *exchange) reach(since time.Time, without ...string) *Failure {
 		}
 		x.judge()
 		var more bool
-		if next, more = x.again(); !more {
-			return x.unanswered()
+		if next, more = x.nextAttempt(); !more {
+			return x.finalFailure()
 		}
 		lost = x.at.err
 	}
@@ -131,11 +132,11 @@ func (x *exchange) reach(since time.Time, without ...string) *Failure {
 type choice struct {
 	balancer.Attempt[*upstream.Upstream]
 	ok    bool
-	final bool // the request has followed identical watches there
+	final bool // the choice is fixed: the request does not follow identical watches again
 }
 
-// giveBack ends an attempt that was not made, if there is one.
-func (c *choice) giveBack() {
+// release returns the chosen attempt to the balancer if it was not sent.
+func (c *choice) release() {
 	if c.ok {
 		c.ok = false
 		c.Report(balancer.Neutral)
@@ -146,21 +147,21 @@ func (c *choice) giveBack() {
 // choose asks the balancer for an upstream that was not tried.
 func (x *exchange) choose() (c choice) {
 	c.Attempt, c.ok = x.Cluster.Pool.Pick(balancer.Request{
-		Key: x.Account.Key, Kind: x.Kind, Tried: x.tries.tried, Held: !x.tries.holdTill.IsZero(), Claim: x.Account.Claim,
-		Own: x.own() || x.tries.home != "",
+		Key: x.Account.Key, Kind: x.Kind, Tried: x.tries.tried, Held: !x.tries.holdUntil.IsZero(), Claim: x.Account.Claim,
+		Own: x.resuming() || x.tries.home != "",
 	})
 	return c
 }
 
-// skip gives an attempt back. Its upstream counts as tried, so that it is chosen
-// again only after a pause.
+// skip returns an attempt to the balancer without sending it. The upstream counts as tried, so it
+// is chosen again only after a pause.
 func (x *exchange) skip(c *choice) {
-	c.giveBack()
+	c.release()
 	x.tries.tried = append(x.tries.tried, c.ID())
 }
 
-// send makes an attempt at the chosen upstream, until response headers or an
-// error. [exchange.leave] ends it.
+// send makes an attempt at the chosen upstream, and waits for response headers or an error.
+// [exchange.leave] ends the attempt.
 func (x *exchange) send(c *choice) *Failure {
 	u := c.Value()
 	ctx, cancel := cancelable.WithCause(x.HTTP.Context())
@@ -184,7 +185,7 @@ func (x *exchange) send(c *choice) *Failure {
 	if x.Tracer != nil {
 		x.out.request.Header = x.Tracer.Attempt(u, x.out.request.Header)
 	}
-	if x.Result.Code != 0 { // a stream goes on, and its client hears nothing meanwhile
+	if x.Result.Code != 0 { // a stream is being resumed, and its client gets nothing until then
 		defer timeouts.After(ResumeTimeout, func() { cancel(ErrSilent) }).Stop()
 	}
 	x.at.sent = time.Now()
@@ -202,7 +203,7 @@ func (x *exchange) send(c *choice) *Failure {
 	return nil
 }
 
-// leave ends the attempt under way, if there is one.
+// leave ends the current attempt, if there is one.
 func (x *exchange) leave() {
 	if !x.at.open {
 		return

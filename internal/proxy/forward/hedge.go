@@ -15,32 +15,32 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
-// A read that its API server does not answer in time is sent to a second one as well,
-// and the first success counts: package hedge says when. So a server that is
-// healthy by its probes but does not answer requests delays nobody for long.
+// A read that its API server does not answer in time is also sent to a second server, and the first
+// success is used. This is called a hedge, and package hedge decides when one is due. Hedges keep a
+// server that passes its probes but answers no requests from delaying clients for long.
 
-// How a hedge has ended: a label of kuberelay_hedges_total.
+// The results of a hedge, as labels of kuberelay_hedges_total.
 const (
 	hedgeWon    = "won"    // the second API server answered first
-	hedgeLost   = "lost"   // the first one did
-	hedgeDenied = "denied" // it was not sent: no budget was left, or no API server
+	hedgeLost   = "lost"   // the first API server answered first
+	hedgeDenied = "denied" // the hedge was not sent, for lack of budget or of another API server
 )
 
-// longestList is the longest list that is asked for twice. Its cost to the API server
-// grows with its limit.
+// maxRepeatedList is the highest limit of a list that may be sent twice. The cost of a list to the API
+// server grows with its limit.
 //
 // Source: kubectl's --chunk-size.
-const longestList = 500
+const maxRepeatedList = 500
 
-// do sends a request over HTTP/1.1, and a late read a second time. x.at is then the attempt
-// with the answer.
+// do sends a request over HTTP/1.1. If the request is a read and its response is late, do may send
+// it a second time. Afterwards, x.at is the attempt whose result is returned.
 func (x *exchange) do(ctx context.Context, to *upstream.Connections) (resp *http.Response, err error) {
 	var late *h1.Call
-	hedgeAfter := x.Cluster.hedgeAfter(x.delay(), x.at.sent)
+	hedgeAfter := x.Cluster.hedgeAfter(x.hedgeDelay(), x.at.sent)
 	switch {
 	case hedgeAfter > 0:
 		resp, late, err = to.DoWithin(ctx, &x.out.request, hedgeAfter)
-	case reconnects(x):
+	case mayReconnect(x):
 		resp, late, err = to.DoUnlessSilent(ctx, &x.out.request, reconnectAfter)
 	default:
 		return to.Do(ctx, &x.out.request)
@@ -50,7 +50,7 @@ func (x *exchange) do(ctx context.Context, to *upstream.Connections) (resp *http
 	}
 	if hedgeAfter > 0 {
 		second := x.second()
-		defer second.giveBack() // if it is never sent, as after a panic
+		defer second.release() // in case the attempt is never sent, as after a panic
 		if second.ok {
 			late = x.race(late, &second)
 		}
@@ -58,21 +58,22 @@ func (x *exchange) do(ctx context.Context, to *upstream.Connections) (resp *http
 	return reconnect(x, late).Result()
 }
 
-// delay knows how long reads of this kind take. It is nil for a request that is never hedged.
-func (x *exchange) delay() *hedge.Delay {
+// hedgeDelay returns the latency statistics for reads of this request's kind. It returns nil for a
+// request that is never hedged.
+func (x *exchange) hedgeDelay() *hedge.Delay {
 	switch {
 	case !succeedsAlike(x) || !x.Body.empty() || x.Cluster.Hedge == nil:
 		return nil
 	case x.Target.Verb != "list":
 		return &x.Cluster.gets
-	case short(x.HTTP.URL.RawQuery):
+	case isShortList(x.HTTP.URL.RawQuery):
 		return &x.Cluster.lists
 	}
 	return nil
 }
 
-// hedgeAfter is how long a read that was sent at the given time waits for one upstream; 0: as
-// long as it takes.
+// hedgeAfter returns how long a read that was sent at the given time waits before it is hedged. It
+// returns 0 if the read is not hedged.
 func (c *Cluster) hedgeAfter(d *hedge.Delay, sent time.Time) time.Duration {
 	if d == nil {
 		return 0
@@ -90,7 +91,7 @@ func (c *Cluster) hedgeAfter(d *hedge.Delay, sent time.Time) time.Duration {
 	}
 }
 
-// second chooses another upstream for a late read, if one may answer it as well.
+// second chooses the upstream for a hedge. The choice is empty if the read may not be hedged now.
 func (x *exchange) second() (c choice) {
 	if x.tries.charged+1 >= x.Cluster.Pool.Config().Retry.MaxAttempts {
 		return choice{}
@@ -104,20 +105,20 @@ func (x *exchange) second() (c choice) {
 	}
 	u := c.Value()
 	ctx, cancel := context.WithCancel(x.HTTP.Context())
-	cancel() // waiting for another credential is pointless: only the present one is sent twice
+	cancel() // do not wait for a new credential: a hedge is only sent with the current one
 	lease, err := x.Sender.LeaseAt(ctx, u)
 	if err != nil || lease != x.Lease || u.URL.Scheme != x.out.scheme || x.Permit.Check() != nil {
-		c.giveBack()
+		c.release()
 		return choice{}
 	}
 	return c
 }
 
-// short reports whether a list is limited to few objects.
-func short(rawQuery string) bool {
+// isShortList reports whether a list's limit is at most maxRepeatedList.
+func isShortList(rawQuery string) bool {
 	limit, _ := target.Query(rawQuery, "limit")
 	n, err := strconv.Atoi(limit)
-	return err == nil && n > 0 && n <= longestList
+	return err == nil && n > 0 && n <= maxRepeatedList
 }
 
 // hedgedAttempt is one of the two attempts at a hedged read.
@@ -127,29 +128,29 @@ type hedgedAttempt struct {
 	call *h1.Call
 }
 
-// good waits for the response, and reports whether it can be the client's. If the request
-// has ended, no other attempt can do better.
-func (r *hedgedAttempt) good() bool {
+// usable waits for the attempt's result, and reports whether the client can be given that result. An
+// error qualifies only if the whole request has ended, because no other attempt can do better then.
+func (r *hedgedAttempt) usable() bool {
 	resp, err := r.call.Result()
 	if err != nil {
-		return final(context.Cause(r.ctx))
+		return endsRequest(context.Cause(r.ctx))
 	}
 	return resp.StatusCode != http.StatusTooManyRequests && resp.StatusCode < http.StatusInternalServerError
 }
 
-// denies waits for the response, and reports whether it is a client error.
-func (r *hedgedAttempt) denies() bool {
+// isClientError waits for the response, and reports whether it is a client error.
+func (r *hedgedAttempt) isClientError() bool {
 	resp, err := r.call.Result()
 	return err == nil && clientError(resp)
 }
 
-// race returns the call with the first good answer: that of the present attempt, which is
-// late, or a second one. If neither is good, it is the present one, whose answer may still
-// have to come.
+// race sends a second attempt while the current attempt is late, and returns the call that first
+// has a usable result. If neither result is usable, race returns the late call, which may still be
+// waiting for its response.
 func (x *exchange) race(late *h1.Call, c *choice) *h1.Call {
 	first := &hedgedAttempt{x.at, x.out, late}
 	same := c.Value() == first.Value()
-	x.tries.charged++ // a hedge is a retry
+	x.tries.charged++ // a hedge counts as a retry
 	x.prepare(c.Value())
 	x.out.request.Fresh = x.out.request.Fresh || same
 	ctx, cancel := cancelable.WithCause(x.HTTP.Context())
@@ -161,12 +162,12 @@ func (x *exchange) race(late *h1.Call, c *choice) *h1.Call {
 	won := false
 	select {
 	case <-first.call.Done():
-		if left := same && first.ctx.Err() != nil; !first.good() && !left {
-			x.Flight.Attempt(c.Value(), x.mayMove(), cancel) // that is what the client waits for now
-			won = second.good() && (same || !second.denies())
+		if left := same && first.ctx.Err() != nil; !first.usable() && !left {
+			x.Flight.Attempt(c.Value(), x.mayMove(), cancel) // the client now waits for the second attempt only
+			won = second.usable() && (same || !second.isClientError())
 		}
 	case <-second.call.Done():
-		won = second.good() && (!second.denies() || same && !endsBefore(first.call, first.sent.Add(silentAfter)))
+		won = second.usable() && (!second.isClientError() || same && !endsBefore(first.call, first.sent.Add(silentAfter)))
 	}
 	winner, loser, result := first, second, hedgeLost
 	if won {
@@ -174,15 +175,16 @@ func (x *exchange) race(late *h1.Call, c *choice) *h1.Call {
 	}
 	x.Cluster.hedged(result)
 	if won && !same {
-		leaveHome(x, first.ID())
+		noteStandIn(x, first.ID())
 	}
-	if !same && !won && (!second.call.Ended() || !second.good()) { // else it may answer a retry
+	if !same && !won && (!second.call.Ended() || !second.usable()) {
+		// A loser with a usable response remains available for a retry.
 		x.tries.tried = append(x.tries.tried, loser.ID())
 	}
 	x.at, x.out, x.Result.Upstream = winner.attempt, winner.out, winner.ID()
 	x.Flight.Attempt(winner.Value(), x.mayMove(), winner.cancel)
-	if cause := context.Cause(first.ctx); final(cause) {
-		cancel(cause) // the flight knew only the first attempt when the request was ended
+	if cause := context.Cause(first.ctx); endsRequest(cause) {
+		cancel(cause) // ending the request cancelled only the first attempt, which the flight knew
 	}
 	hedgeLoser{loser.Attempt, loser.ctx, loser.call, x.Cluster, x.Account, deadlineOf(x, loser.sent), won && !same}.leave(loser.cancel)
 	return winner.call

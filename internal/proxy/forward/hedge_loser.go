@@ -13,26 +13,26 @@ import (
 )
 
 const (
-	// loserGrace is how long a connection may wait for an answer that nobody
-	// needs any more, so that it can be used again. Only a longer wait counts as silence.
+	// loserGrace is how long a connection waits for a response that is no longer needed, so that
+	// the connection can be reused. Only a longer wait counts as silence of the upstream.
 	loserGrace = time.Second
-	// loserRest is the most that is read of that answer.
-	loserRest = 64 << 10
-	// silenceTick is how often a silent upstream is reported. Its probes may pass, and
-	// two in a row make it READY.
+	// loserReadLimit is how many bytes of that response are read at most.
+	loserReadLimit = 64 << 10
+	// silenceTick is how often a silent upstream is reported to the health checks. The report is
+	// repeated because the upstream's probes may pass, and two passes in a row make it READY again.
 	silenceTick = 250 * time.Millisecond
 )
 
-// hedgeLoser is an attempt whose request has got its answer from another attempt. The loser
-// outlives the request, and has no reference to the request.
+// hedgeLoser is the attempt that lost a hedge: the request got its response from the other attempt.
+// The loser outlives the request, so it must not refer to the request.
 type hedgeLoser struct {
 	balancer.Attempt[*upstream.Upstream]
-	ctx     context.Context // if it has ended, it says why the attempt has
+	ctx     context.Context // once it is cancelled, its cause says why the attempt ended
 	call    *h1.Call
 	cluster *Cluster
 	account Account
 	due     clientDeadline
-	// overtaken says that another upstream has answered, although it was asked later.
+	// overtaken is true if another upstream answered first, although it was asked later.
 	overtaken bool
 }
 
@@ -41,9 +41,9 @@ var (
 	overtaking   = guard.At("overtaken read")
 )
 
-// leave lets the attempt end by itself. cancel is that of its context. What has not been
-// sent by now never is: the client may lose its rights before there is a connection, and
-// nothing would keep the request back.
+// leave lets the attempt finish in the background. cancel is the cancel func of the attempt's
+// context. If the request has not been sent yet, it is withdrawn: the client might lose its rights
+// before a connection is ready, and nothing would stop the request then.
 func (o hedgeLoser) leave(cancel context.CancelCauseFunc) {
 	o.call.Withdraw()
 	if o.call.Untie() {
@@ -53,7 +53,7 @@ func (o hedgeLoser) leave(cancel context.CancelCauseFunc) {
 	overtaking.Go(o.wait, o.end)
 }
 
-// end makes sure that nothing of the attempt is left.
+// end cancels the attempt and releases everything that it holds.
 func (o hedgeLoser) end() {
 	o.call.Cancel(errOvertaken)
 	if resp, err := o.call.Result(); err == nil {
@@ -62,9 +62,9 @@ func (o hedgeLoser) end() {
 	o.Done()
 }
 
-// wait waits for the answer. One overtaken attempt at each upstream does so for as long as it
-// takes, and shows whether the upstream is only slow or answers nothing: that is reported
-// to health, although probes may pass.
+// wait waits for the loser's response, usually for at most loserGrace. At each upstream, one
+// overtaken attempt waits without a limit, to find out whether the upstream is only slow or does
+// not answer at all. That attempt reports the silence to the health checks, even if probes pass.
 func (o hedgeLoser) wait() {
 	u := o.Value()
 	reportsSilence := o.overtaken && u.Testify(func() { o.call.Cancel(errOvertaken) })
@@ -95,7 +95,7 @@ func (o hedgeLoser) wait() {
 	}
 }
 
-// settle reports how the attempt has ended, and gives its connection back.
+// settle reports the attempt's outcome, and releases its connection.
 func (o hedgeLoser) settle(u *upstream.Upstream) {
 	resp, err := o.call.Result()
 	v := verdictOvertaken
@@ -108,7 +108,7 @@ func (o hedgeLoser) settle(u *upstream.Upstream) {
 	if resp != nil {
 		defer overtaking.After(loserGrace, func() { o.call.Cancel(errOvertaken) }).Stop()
 		o.cluster.noteRetryAfter(u.ID, resp)
-		_, _ = io.CopyN(io.Discard, resp.Body, loserRest) // what is left of it is closed
+		_, _ = io.CopyN(io.Discard, resp.Body, loserReadLimit) // closing the body discards the rest
 		_ = resp.Body.Close()
 	}
 }

@@ -13,19 +13,22 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
-// An upstream may be another kuberelay host, which has API servers of its own to fail over between.
-// This file has both ends of that hop: see package hosts.
+// An upstream may be another kuberelay host, which fails over between its own API servers. This
+// file implements both sides of the hop between a proxy and such a host. Package hosts defines the
+// protocol.
 
-// The lines of the outcome table for a host's own answers.
+// The rows of the outcome table for responses that a host generates itself.
 var (
 	verdictHostUnsent = verdict{outcome: "unprocessed", breaker: balancer.Neutral, observe: ObserveDoubt, resend: resendAny, free: true}
-	// The host has held the request, as no other host was left: holding it here would double the wait.
+	// The host has already held the request, because no other host was left. Holding it here too
+	// would double the wait.
 	verdictHostHeld = verdict{outcome: "unprocessed", breaker: balancer.Neutral, observe: ObserveDoubt, resend: resendAny, free: true, held: true}
-	// A host that is cut off gives up all its requests at once, which no budget allows for.
+	// A host that is cut off fails all its requests at once. No retry budget is large enough for
+	// that, so these retries are free.
 	verdictHostLost = verdict{outcome: "unavailable", breaker: balancer.Neutral, observe: ObserveDoubt, resend: resendSafe, free: true, late: true}
 )
 
-// serverPath returns what precedes the request's path at an upstream.
+// serverPath returns the prefix that is put before the request's path at an upstream.
 func (x *exchange) serverPath(u *upstream.Upstream) string {
 	if x.Listener.AppendServerPath || hosts.NeedsServerPath(u.Path, x.EscapedPath) {
 		return u.Path
@@ -33,7 +36,8 @@ func (x *exchange) serverPath(u *upstream.Upstream) string {
 	return ""
 }
 
-// announceAttempt tells a host how much to do for the prepared request.
+// announceAttempt adds the header that tells a host how much retrying and waiting it should do for
+// the prepared request.
 func announceAttempt(x *exchange, u *upstream.Upstream) {
 	out := &x.out
 	if !x.Cluster.Hosts.Is(u.ID) && !out.attempt.FailsOver {
@@ -44,12 +48,13 @@ func announceAttempt(x *exchange, u *upstream.Upstream) {
 		Again:     x.tries.charged > 0 || x.tries.uncertain,
 		Others:    x.Cluster.Pool.Eligible() > len(x.tries.tried)+1,
 	}
-	out.request.Header = out.request.Header.Clone() // an attempt that was left behind may still read the other
+	out.request.Header = out.request.Header.Clone() // an abandoned attempt may still read the old header
 	out.request.Header[hosts.AttemptHeader] = []string{out.attempt.String()}
 }
 
-// judgeHost returns the verdict on a 502 or 503 that a host has given itself. Only a host removes
-// the mark from what a pod or a webhook answers, so no other upstream's mark counts.
+// judgeHost returns the verdict on a 502 or 503 that a host has generated itself, and false for any
+// other response. The header that marks such a response is trusted only from hosts, because only a
+// host removes that header from the responses of pods and webhooks.
 func judgeHost(x *exchange, resp *http.Response) (v verdict, own bool) {
 	if resp.StatusCode < http.StatusBadGateway || len(resp.Header[hosts.OwnAnswerHeader]) == 0 || !x.Cluster.Hosts.Is(x.at.ID()) {
 		return verdict{}, false
@@ -65,8 +70,9 @@ func judgeHost(x *exchange, resp *http.Response) (v verdict, own bool) {
 	return verdictServerError, true
 }
 
-// asked is what the request's own client has asked of this host. Once a stream has begun, its client
-// can no longer take it elsewhere.
+// asked returns what the request's client has announced to this host, if the client is a proxy that
+// fails over between hosts. The announcement no longer applies once a stream has begun, because the
+// client can then no longer send the request elsewhere.
 func asked(x *exchange) hosts.Attempt {
 	if x.Result.Code != 0 {
 		return hosts.Attempt{}
@@ -74,8 +80,9 @@ func asked(x *exchange) hosts.Attempt {
 	return x.Asked
 }
 
-// noteRevocation takes in a 401 for the injected credential. A revoked client does not try a newer
-// credential, with which the request might go to a host that has not heard yet.
+// noteRevocation checks whether a 401 for the injected credential is a host's notice of a
+// revocation. If so, and if there are other upstreams, the request is not retried with a newer
+// credential, because the retry might reach a host that has not heard of the revocation yet.
 func noteRevocation(x *exchange, resp *http.Response) {
 	if x.Cluster.Hosts.IsRevocation(x.at.ID(), resp.StatusCode, peekBody(resp)) {
 		x.tries.renewed = x.tries.renewed || len(x.Cluster.Pool.Status()) > 1
@@ -89,18 +96,18 @@ func revokedAt(x *exchange, id string) {
 	}
 }
 
-// Revoked returns why the cluster's own credential is not sent anywhere: one of several hosts
-// refuses it as revoked. It is nil otherwise.
+// Revoked returns an error if one of several hosts refuses the cluster's own credential as revoked.
+// The credential is not sent to any host then. Otherwise Revoked returns nil.
 func (c *Cluster) Revoked() *flight.EndedError {
 	id := c.Hosts.Revoker()
 	if id == "" {
 		return nil
 	}
-	if all := c.Pool.Status(); len(all) == 1 && all[0].ID == id { // a lone host can say so itself
+	if all := c.Pool.Status(); len(all) == 1 && all[0].ID == id { // the only host can refuse the request itself
 		return nil
 	}
 	if f := c.Hooks.Observe; f != nil {
-		f(id, ObserveDoubt, nil) // the probe finds out when that is over
+		f(id, ObserveDoubt, nil) // a probe finds out when the revocation is lifted
 	}
 	return revokedBy(id)
 }
@@ -113,8 +120,9 @@ func revokedBy(id string) *flight.EndedError {
 const revocationTimeout = 2 * time.Second
 
 // Revoked asks the host that has just ended the stream whether it has revoked the stream's
-// credential, or no longer allows the stream: the end of a stream cannot say why. It returns nil if
-// not, if the host does not answer, and if the upstreams are API servers.
+// credential, or no longer allows the stream. The question is needed because the end of a stream
+// carries no reason. Revoked returns nil if the host still allows the stream, if the host does not
+// answer, or if the upstreams are API servers.
 func (s *Source) Revoked(ctx context.Context) *flight.EndedError {
 	x := &s.x
 	if !x.Cluster.Hosts.Any() || x.Lease == nil {
@@ -126,7 +134,7 @@ func (s *Source) Revoked(ctx context.Context) *flight.EndedError {
 	request := h1.Request{Method: http.MethodGet, Target: u.Path + hosts.Path, Host: u.URL.Host, Header: http.Header{}}
 	injected := x.Sender.Header(request.Header, u.URL.Scheme)
 	delete(request.Header, "Accept-Encoding")
-	stream := x.serverPath(u) + x.EscapedPath + "?" + x.HTTP.URL.RawQuery // x.out is gone: see [Source.Trim]
+	stream := x.serverPath(u) + x.EscapedPath + "?" + x.HTTP.URL.RawQuery // [Source.Trim] has cleared x.out
 	request.Header.Set(hosts.StreamHeader, stream)
 	resp, err := x.Sender.Connections(u).Do(ctx, &request)
 	if err != nil && judgeError(ctx, err) == verdictStale {
@@ -137,7 +145,7 @@ func (s *Source) Revoked(ctx context.Context) *flight.EndedError {
 		return nil
 	}
 	defer resp.Body.Close()
-	body, _ := io.ReadAll(io.LimitReader(resp.Body, peekLimit)) // a part is no revocation
+	body, _ := io.ReadAll(io.LimitReader(resp.Body, peekLimit)) // a partial body is not taken for a revocation
 	if hosts.IsDenial(resp.StatusCode, body) {
 		return &flight.EndedError{Reason: flight.ClosePolicy, Message: "the host " + u.ID + " says that " + hosts.DeniedMessage}
 	}

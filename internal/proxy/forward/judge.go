@@ -12,14 +12,13 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/flight"
 )
 
-// judge finds the attempt's line in the outcome table, from its response headers
-// or its error.
+// judge sets the attempt's verdict from its response headers or its error, and reports the verdict.
 func (x *exchange) judge() {
 	if x.at.err != nil {
 		x.at.verdict = deadlineOf(x, x.at.sent).ignoreClientTimeout(judgeError(x.at.ctx, x.at.err))
 	} else {
 		x.at.headers = time.Since(x.at.sent)
-		if d := x.delay(); d != nil {
+		if d := x.hedgeDelay(); d != nil {
 			d.Note(x.at.headers)
 		}
 		x.at.verdict = x.judgeHeaders(x.at.resp)
@@ -30,10 +29,10 @@ func (x *exchange) judge() {
 	x.trace(x.at.verdict, x.at.resp)
 }
 
-// judgeHeaders is judgeResponse, with what is known about the credential and the
-// API group.
+// judgeHeaders returns the verdict on a response. It handles the cases that depend on the
+// credential, the API group or a host, and leaves the others to judgeResponse.
 func (x *exchange) judgeHeaders(resp *http.Response) verdict {
-	if peeked(resp.StatusCode) {
+	if needsErrorBody(resp.StatusCode) {
 		cancel := x.at.cancel // x.at may be another attempt when a late timer runs
 		defer timeouts.After(peekTime, func() { cancel(flight.ErrAbandoned) }).Stop()
 	}
@@ -51,26 +50,26 @@ func (x *exchange) judgeHeaders(resp *http.Response) verdict {
 	case resp.StatusCode == http.StatusServiceUnavailable && unavailableGroup(x.Target, resp):
 		x.Cluster.Groups.Learn(x.Target.Group, x.Target.Version)
 		return verdictServerError
-	case resp.StatusCode == http.StatusGatewayTimeout && (x.HTTP.Method == http.MethodHead || deadlineOf(x, x.at.sent).passed()): // no body need say why
+	case resp.StatusCode == http.StatusGatewayTimeout && (x.HTTP.Method == http.MethodHead || deadlineOf(x, x.at.sent).passed()): // the cause is known without reading the body
 		return verdictServerError
 	}
 	return judgeResponse(x.Target, x.MayBeAggregated(), resp)
 }
 
-// trace reports a verdict on the present attempt. A 4xx is an answer, and a client that has left
-// needs none: neither is a failure.
+// trace reports a verdict on the current attempt to the tracer. Neither a 4xx response nor a client
+// that has left counts as a failure.
 func (x *exchange) trace(v verdict, resp *http.Response) {
 	if x.Tracer != nil {
 		x.Tracer.Outcome(x.at.Value(), v.outcome, v.outcome != verdictOK.outcome && v.outcome != verdictCancelled.outcome, resp)
 	}
 }
 
-// outcome is what the circuit breaker counts for the present attempt's verdict.
+// outcome returns what the circuit breaker counts for the current attempt's verdict.
 func (x *exchange) outcome() balancer.Outcome { return x.Account.outcome(x.at.Value(), x.at.verdict) }
 
-// unanswered fails a request whose last attempt has brought no response that the
-// client may get. It returns nil if there is one.
-func (x *exchange) unanswered() *Failure {
+// finalFailure returns the failure of a request whose last attempt has no response that the client
+// may get. It returns nil if there is such a response.
+func (x *exchange) finalFailure() *Failure {
 	v, err := x.at.verdict, x.at.err
 	var refused *Failure
 	if standInRefuses(x) {
@@ -87,7 +86,7 @@ func (x *exchange) unanswered() *Failure {
 	case refused != nil:
 		return refused
 	case v == verdictCancelled && ended != nil:
-		if !x.safe() && !unsent(err) { // a 401 or 403 would say that nothing has happened
+		if !x.safe() && !unsent(err) { // a 401 or 403 would wrongly tell the client that the write had no effect
 			return &Failure{Answer: answer.BadGateway(ended.Error()), Cause: ended}
 		}
 		return FailureEnded(ended)
@@ -105,7 +104,7 @@ func (x *exchange) unanswered() *Failure {
 	return &Failure{Answer: answer.BadGateway(err.Error()), Cause: err}
 }
 
-// badRequest says what is wrong with the request, without the upstream's name.
+// badRequest returns the text of an error about the request, without the upstream's address.
 func badRequest(err error) string {
 	if sent, ok := errors.AsType[*h1.Error](err); ok {
 		err = sent.Err
@@ -113,8 +112,8 @@ func badRequest(err error) string {
 	return err.Error()
 }
 
-// giveUp answers a request that found no upstream in time. lost is why the last
-// attempt has brought no response; nil: it has, or there was none.
+// giveUp returns the failure of a request that found no upstream in time. lost is why the last
+// attempt got no response. It is nil if that attempt got a response, or if no attempt was made.
 func (x *exchange) giveUp(lost error) *Failure {
 	if ended := flight.Ended(x.HTTP.Context()); ended != nil {
 		return FailureEnded(ended)
@@ -131,7 +130,7 @@ func (x *exchange) giveUp(lost error) *Failure {
 	}
 	a := answer.NoUpstream(why)
 	if !retry {
-		a.RetryAfter = 0 // the same request would meet the same
+		a.RetryAfter = 0 // a retry would fail in the same way
 	}
 	return &Failure{Answer: a, Cause: lost}
 }

@@ -45,7 +45,7 @@ func TestRetryAfterNeedsCertainty(t *testing.T) {
 		x := &exchange{Request: &Request{Writer: w, HTTP: httptest.NewRequest(http.MethodGet, "/api", nil)}}
 		x.at.Attempt, _ = poolOf(&upstream.Upstream{ID: "a"}).Pick(balancer.Request{})
 		x.at.verdict, x.at.err, x.tries.uncertain = verdictRefused, errors.New("connection refused"), uncertain
-		x.Fail(*x.unanswered())
+		x.Fail(*x.finalFailure())
 		if after := w.Header().Get("Retry-After"); w.Code != code || (after != "") != (code == 503) {
 			t.Errorf("uncertain %t: %d with Retry-After %q, want %d", uncertain, w.Code, after, code)
 		}

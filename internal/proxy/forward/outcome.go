@@ -24,16 +24,16 @@ import (
 // Observation is what an attempt shows about its upstream's health.
 type Observation uint8
 
-// Observations.
+// The values of [Observation].
 const (
 	ObserveNothing      Observation = iota
-	ObservePass                     // it answered
+	ObservePass                     // the upstream answered
 	ObserveRefused                  // the connection was refused, or there is no route
 	ObserveReset                    // the connection was lost before an answer
 	ObserveTimeout                  // no answer in time
-	ObserveShuttingDown             // it says that it is shutting down
-	ObserveCertificate              // its certificate does not verify
-	ObserveDoubt                    // a request has failed, perhaps because of its client: only a probe can tell
+	ObserveShuttingDown             // the upstream says that it is shutting down
+	ObserveCertificate              // the upstream's certificate does not verify
+	ObserveDoubt                    // a request failed, perhaps because of its client; only a probe can tell
 )
 
 // resend says which requests may go to another upstream after an outcome.
@@ -43,24 +43,24 @@ const (
 	resendNever resend = iota
 	resendReads        // GET and HEAD
 	resendSafe         // requests that may be processed twice
-	resendAny          // all: the upstream has processed nothing
+	resendAny          // all requests, because the upstream has processed nothing
 )
 
-// verdict is one line of the outcome table: what an attempt's end means for
-// the breaker, for health, and for the request.
+// verdict is one row of the outcome table. It says what the result of an attempt means for the
+// circuit breaker, for the health checks, and for the request.
 type verdict struct {
 	outcome string           // label of kuberelay_upstream_requests_total
 	breaker balancer.Outcome // what the circuit breaker counts
-	observe Observation      // reported to health
-	resend  resend           // who may try another upstream
+	observe Observation      // what is reported to the health checks
+	resend  resend           // which requests may be retried
 	free    bool             // the retry is not charged to the budget
 	once    bool             // at most one retry, however many upstreams are left
-	late    bool             // also when the request has waited for long: another upstream answers
+	late    bool             // the retry is allowed even after retryWindow, since another upstream answers
 	ready   bool             // the upstream stays READY, so a client that is bound to it does not move
-	held    bool             // the upstream has held the request, which is not held again
+	held    bool             // the upstream has already held the request, so it is not held again
 }
 
-// The lines of the table.
+// The rows of the outcome table.
 var (
 	verdictOK           = verdict{outcome: "success", breaker: balancer.Success, observe: ObservePass}      // including 4xx
 	verdictUnauthorized = verdict{outcome: "unauthorized", breaker: balancer.Success, observe: ObservePass} // the credential was refused: see renewLease
@@ -68,23 +68,23 @@ var (
 	verdictServerError  = verdict{outcome: "server_error", breaker: balancer.Neutral} // caused by the request, or by a server behind the API server
 	verdictUnavailable  = verdict{outcome: "unavailable", breaker: balancer.Failure, resend: resendReads, ready: true}
 	verdictShuttingDown = verdict{outcome: "shutting_down", breaker: balancer.Neutral, observe: ObserveShuttingDown, resend: resendAny, free: true}
-	// Said by the API server or by an aggregated one: a single retry, which may reach
-	// another replica, and no observation for health.
+	// Either the API server or an aggregated API server is shutting down. The request gets a single
+	// retry, which may reach another replica, and nothing is reported to the health checks.
 	verdictShuttingBeyond = verdict{outcome: "shutting_down", breaker: balancer.Neutral, resend: resendAny, once: true, ready: true}
 	verdictColdCache      = verdict{outcome: "initializing", breaker: balancer.Neutral, resend: resendReads, once: true, ready: true}
 
 	verdictRefused     = verdict{outcome: "connect", breaker: balancer.Failure, observe: ObserveRefused, resend: resendAny, free: true}
 	verdictDialTimeout = verdict{outcome: "connect", breaker: balancer.Failure, observe: ObserveTimeout, resend: resendAny, free: true}
 	verdictCertificate = verdict{outcome: "certificate", breaker: balancer.Neutral, observe: ObserveCertificate, resend: resendAny, free: true}
-	// This host has run out of something that connections need: no API server is to
-	// blame.
+	// This host has run out of file descriptors, ports or buffers. No API server is to blame.
 	verdictLocal   = verdict{outcome: "connect", breaker: balancer.Neutral, resend: resendAny, ready: true}
 	verdictNotSent = verdict{outcome: "unprocessed", breaker: balancer.Neutral, resend: resendAny, free: true, ready: true}
 	verdictStale   = verdict{outcome: "stale", breaker: balancer.Neutral, resend: resendSafe, free: true, ready: true}
 	verdictLost    = verdict{outcome: "reset", breaker: balancer.Failure, observe: ObserveReset, resend: resendSafe}
 	// The connection broke after the client's own ?timeout=: see client_timeout.go.
 	verdictOverdue = verdict{outcome: "reset", breaker: balancer.Neutral, observe: ObserveDoubt}
-	// Another request's answer came: this one's is lost, and so is the connection.
+	// The response to another request arrived. This request's response is lost, and the connection
+	// is closed.
 	verdictMismatched = verdict{outcome: "mismatched", breaker: balancer.Failure, resend: resendSafe}
 	verdictTimeout    = verdict{outcome: "timeout", breaker: balancer.Failure, observe: ObserveTimeout}
 	verdictAbandoned  = verdict{outcome: "timeout", breaker: balancer.Failure, resend: resendSafe, free: true, late: true}
@@ -95,13 +95,13 @@ var (
 	verdictJoined     = verdict{outcome: "shared", breaker: balancer.Neutral}    // nothing was sent: see shared_watch.go
 )
 
-// judgeError returns the verdict on an attempt that ended without response headers.
-// The cause of ctx, which is the attempt's, says who ended it.
+// judgeError returns the verdict on an attempt that ended without response headers. ctx is the
+// attempt's context, and its cause says who ended the attempt.
 func judgeError(ctx context.Context, err error) verdict {
 	sent, _ := errors.AsType[*h1.Error](err)
 	if cause := context.Cause(ctx); cause != nil {
 		switch {
-		case final(cause):
+		case endsRequest(cause):
 			return verdictCancelled
 		case unsent(err):
 			return verdictUnsentCut
@@ -144,9 +144,9 @@ func unsent(err error) bool {
 	return ok && sent.NothingWritten()
 }
 
-// final reports whether an attempt was cancelled because its request has ended. After
-// the other causes, the request goes on at another upstream.
-func final(cause error) bool {
+// endsRequest reports whether an attempt was cancelled because its whole request has ended. After any
+// other cause, the request may continue at another upstream.
+func endsRequest(cause error) bool {
 	return cause != nil && !errors.Is(cause, flight.ErrAbandoned) && !errors.Is(cause, flight.ErrCut)
 }
 
@@ -173,8 +173,8 @@ func judgeResponse(t target.Target, aggregated bool, resp *http.Response) verdic
 	return verdictUnavailable
 }
 
-// unavailableGroup recognises the aggregator's own answer for a group whose
-// server is away; a core or CRD path never gets it.
+// unavailableGroup recognises the response that the API server's aggregator gives for a group whose
+// server is unavailable. A request for a core or custom resource never gets this response.
 func unavailableGroup(t target.Target, resp *http.Response) bool {
 	return t.Group != "" && resp.Header.Get("Content-Type") == "text/plain; charset=utf-8" &&
 		bytes.HasPrefix(peekBody(resp), []byte("service unavailable"))
@@ -189,10 +189,10 @@ func tookTooLong(body []byte) bool {
 	return bytes.Contains(body, []byte("request did not complete within")) || bytes.Contains(body, []byte("ResourceVersionTooLarge"))
 }
 
-// judgeUnprocessed recognises a 429 or 503 that an API server sends before it looks
-// at a request. Pods, services and aggregated APIs may say the same about
-// themselves. kube-apiserver sets Connection: close on its own responses and strips it
-// from proxied ones. Without that field, an aggregated API's answer may come from either server.
+// judgeUnprocessed recognises a 429 or 503 that an API server sends before it processes a request.
+// Pods, services and aggregated APIs may send the same text about themselves. Connection: close
+// tells them apart, because kube-apiserver sets that header on its own responses and strips it from
+// proxied ones. Without the header, a response for an aggregated API may come from either server.
 func judgeUnprocessed(t target.Target, aggregated bool, resp *http.Response) (v verdict, ok bool) {
 	own := resp.Close
 	if t.ReachesBeyond() && !own {
@@ -214,11 +214,11 @@ func coldCache(resp *http.Response) bool {
 	return resp.StatusCode == http.StatusTooManyRequests && bytes.Contains(peekBody(resp), []byte("storage is (re)initializing"))
 }
 
-// shuttingDown recognises the API server's answers from before and after its
-// serving life. None of them was processed.
+// shuttingDown recognises the responses of an API server that is shutting down or has not finished
+// starting. In both cases the request was not processed.
 //
-// Source: k8s.io/apiserver, pkg/server/filters/{with_retry_after,waitgroup}.go,
-// pkg/server/routes and util/notfoundhandler.
+// Source: k8s.io/apiserver, pkg/server/filters/{with_retry_after,waitgroup}.go, pkg/server/routes
+// and util/notfoundhandler.
 func shuttingDown(body []byte) bool {
 	return bytes.Contains(body, []byte("apiserver is shutting down")) ||
 		bytes.Contains(body, []byte("request has been made before all known HTTP paths have been installed"))

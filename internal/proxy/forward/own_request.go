@@ -17,26 +17,27 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
-// callLimit is how much of an answer is read. Discovery documents are the largest
-// answers.
+// callLimit is how many bytes of a response to a [Call] are read. Discovery documents are the
+// largest responses.
 const callLimit = 16 << 20
 
-// Call is a request of kuberelay's own.
+// Call is a request that kuberelay itself makes to a cluster.
 type Call struct {
 	Method, Path string
-	Body         []byte // nil: none
-	// Header fills in the header fields of a request on a client's behalf; nil: it is not one.
+	Body         []byte // nil if the request has no body
+	// Header fills in the header of a call that is made on a client's behalf. It is nil for other
+	// calls.
 	Header func(h http.Header, with *auth.Lease, scheme string)
-	// Key is the [Account.Key] of that client, whose upstream is asked.
+	// Key is the [Account.Key] of that client, so that the call goes to the client's upstream.
 	Key string
 
-	fresh  bool // over a new connection
+	fresh  bool // the call is sent over a new connection
 	accept string
-	own    bool // a lookup that no client waits for, over the connections of the cluster's own credential
+	own    bool // the call is a background lookup with the cluster's own credential and connections
 }
 
-// Get fetches a path of the cluster with its own credential, from any upstream that
-// answers. kuberelay learns about a cluster in this way. The body is at most 16 MiB.
+// Get fetches a path with the cluster's own credential, from any upstream that answers. kuberelay
+// uses it to look up facts about a cluster. The body is at most 16 MiB.
 func (c *Cluster) Get(ctx context.Context, path, accept string) (body []byte, status int, err error) {
 	lease, err := c.Credentials.Lease(auth.Unattended(ctx))
 	if err != nil {
@@ -52,10 +53,9 @@ func (c *Cluster) Get(ctx context.Context, path, accept string) (body []byte, st
 	return got.Body, got.Status, err
 }
 
-// Post sends a JSON body to a path of the cluster with a configured
-// credential. It is sent to another upstream only if the previous one has provably
-// not processed it, and once more after a 401 if there is a newer credential. The
-// answer's body is at most 16 MiB.
+// Post sends a JSON body to a path of the cluster with a configured credential. The request goes to
+// another upstream only if the previous one has provably not processed it. After a 401, it is sent
+// once more if there is a newer credential. The response's body is at most 16 MiB.
 func (c *Cluster) Post(ctx context.Context, with Credentials, path string, body []byte) (source.Answer, error) {
 	return Call{Method: http.MethodPost, Path: path, Body: body, accept: "application/json"}.Send(ctx, c, with)
 }
@@ -92,7 +92,7 @@ func (c *Cluster) call(ctx context.Context, lease *auth.Lease, q Call) (got sour
 			return got, err
 		}
 		if judgeError(ctx, err).ready && !q.fresh {
-			q.fresh = true // the fault of one connection is no reason to leave the upstream
+			q.fresh = true // a fault of one connection is no reason to leave the upstream
 			continue
 		}
 		tried = append(tried, a.ID())
@@ -141,8 +141,8 @@ func (c *Cluster) callAt(ctx context.Context, a balancer.Attempt[*upstream.Upstr
 	return source.Answer{Body: body, Status: resp.StatusCode, Generation: u.Generation}, nil
 }
 
-// connectionsFor returns the connections to an upstream over which a lease may be sent. own says
-// that the lease is of the cluster's own credential.
+// connectionsFor returns the connections to an upstream over which a lease may be sent. own is true
+// if the lease belongs to the cluster's own credential.
 func connectionsFor(u *upstream.Upstream, lease *auth.Lease, own bool) (*upstream.Connections, error) {
 	switch {
 	case own && lease.EndpointGeneration() != u.Generation:

@@ -6,19 +6,21 @@ import (
 	"strings"
 )
 
-// awaitBody keeps the head of a read's response from the client until the body has begun.
-// If the upstream is lost before that, the attempt has no response, and another one can be
-// made. Behind the API server, a head may come long before its body. So it may below an
-// unknown path of a gateway, where a watch is not recognised.
+// awaitBody holds back the headers of a read's response until the body has begun. If the upstream
+// is lost before that, the attempt counts as unanswered, and the read can be retried.
+//
+// awaitBody does not wait where headers may arrive long before the body. That applies to servers
+// behind the API server, and to unknown paths of a gateway, where kuberelay cannot recognise a
+// watch.
 func awaitBody(x *exchange) {
 	resp := x.at.resp
 	body, ok := resp.Body.(awaitable)
-	if !ok || x.LongRunning || x.HTTP.Method != http.MethodGet || peeked(resp.StatusCode) || x.MayBeAggregated() ||
+	if !ok || x.LongRunning || x.HTTP.Method != http.MethodGet || needsErrorBody(resp.StatusCode) || x.MayBeAggregated() ||
 		!x.Target.IsResource && NestsAPI(x.Path) {
 		return
 	}
 	err := body.Await()
-	if err == nil && resp.ContentLength < 0 && x.Target.IsResource && document(firstValue(resp.Header, "Content-Type")) {
+	if err == nil && resp.ContentLength < 0 && x.Target.IsResource && isDocument(firstValue(resp.Header, "Content-Type")) {
 		resp.Body, err = readAhead(body)
 	}
 	if err != nil {
@@ -33,16 +35,16 @@ type awaitable interface {
 	Await() error
 }
 
-// document reports whether a body is of no use to a client before its end. The API server
-// sends all but the shortest of them in chunks.
-func document(contentType string) bool {
+// isDocument reports whether a content type is that of an object or a list, which a client can use
+// only when it is complete. The API server sends all but the shortest of these bodies in chunks.
+func isDocument(contentType string) bool {
 	return strings.HasPrefix(contentType, "application/json") || strings.HasPrefix(contentType, "application/vnd.kubernetes.protobuf")
 }
 
-// aheadBody is a body whose start is in a buffer of tunnelBuffers.
+// aheadBody is a body whose first bytes were read into a buffer from tunnelBuffers.
 type aheadBody struct {
 	awaitable
-	buffer *[]byte // nil: it is back in its pool
+	buffer *[]byte // nil once the buffer is back in its pool
 	unread []byte
 	ended  bool // the buffer has the whole body
 }

@@ -9,14 +9,15 @@ import (
 	"github.com/kuberelay/kuberelay/internal/proxy/answer"
 )
 
-// flowSchemaHeader is set by priority and fairness, which comes after authentication.
+// flowSchemaHeader is set by the API server's priority and fairness filter, which runs after
+// authentication. A response with this header therefore shows that the credential was accepted.
 //
 // Source: k8s.io/apiserver, pkg/server/filters/priority-and-fairness.go.
 const flowSchemaHeader = "X-Kubernetes-Pf-Flowschema-Uid"
 
-// refusesCredential reports whether a 401 is the API server's own, about the credential.
-// Admission webhooks, aggregated APIs and services answer 401 for reasons of their own,
-// some in the same words, and have looked at the request.
+// refusesCredential reports whether a 401 comes from the API server itself and refuses the
+// credential. Admission webhooks, aggregated APIs and services answer 401 for their own reasons,
+// sometimes with the same body, and they have already seen the request.
 func refusesCredential(x *exchange, resp *http.Response) bool {
 	switch beyond := x.Target.ReachesBeyond(); {
 	case len(resp.Header[flowSchemaHeader]) > 0, beyond && !unauthorizedStatus(peekBody(resp)):
@@ -24,7 +25,8 @@ func refusesCredential(x *exchange, resp *http.Response) bool {
 	case !beyond && !x.MayBeAggregated():
 		return true
 	}
-	// Nothing in the response tells: ask for what only the API server answers.
+	// The response does not show who sent it. Test the credential on /api, which only the API
+	// server answers.
 	u, header := x.at.Value(), x.out.request.Header.Clone()
 	header[answer.AuditIDHeader] = []string{answer.NewAuditID()}
 	check, err := x.Sender.Connections(u).Do(x.at.ctx, &h1.Request{
@@ -37,8 +39,8 @@ func refusesCredential(x *exchange, resp *http.Response) bool {
 	return check.StatusCode == http.StatusUnauthorized
 }
 
-// renewLease gets another lease after the API server has refused the credential,
-// if the request can be sent again: once for each request.
+// renewLease gets a new lease after the API server has refused the credential, and reports whether
+// it got one. It does so at most once for each request, and only if the body can be sent again.
 func (x *exchange) renewLease() bool {
 	if x.tries.renewed || !x.Body.rewindable() {
 		return false

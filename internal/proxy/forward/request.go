@@ -22,12 +22,12 @@ type Request struct {
 	// What the client asks for.
 	Start             time.Time
 	AuditID           string
-	Path, EscapedPath string // after the listener's prefix
+	Path, EscapedPath string // without the listener's prefix
 	Target            target.Target
 	Kind              balancer.Kind
-	Protocol          string        // to which the client wants to switch, and may; "": no upgrade
-	LongRunning       bool          // the response may take as long as it likes
-	Asked             hosts.Attempt // by a client that fails over between hosts
+	Protocol          string        // the protocol of an allowed upgrade; empty if there is no upgrade
+	LongRunning       bool          // the response has no time limit
+	Asked             hosts.Attempt // what a client that fails over between hosts has announced
 	mayIgnoreDryRun   bool
 
 	// Where the request goes, and by which rules. Only [Permit.Renew] and
@@ -37,17 +37,17 @@ type Request struct {
 	Account  Account
 	Permit   Permit
 	Sender   Sender
-	Reviewer Reviewer // nil: bodies pass unread
+	Reviewer Reviewer // nil if bodies are passed on unread
 	Rules    ResponseRules
 
-	// Who follows the request.
+	// The parts that observe the request.
 	Observer Observer
 	Flight   Flight
-	Tracer   Tracer // nil: there are no spans
+	Tracer   Tracer // nil if tracing is off
 
 	// How far the request has come.
-	Resumable bool        // it is a stream that another API server can continue
-	Lease     *auth.Lease // nil: none was obtained
+	Resumable bool        // the request is a stream that another API server can continue
+	Lease     *auth.Lease // nil until a lease was obtained
 	Body      Body
 	Result    Result
 }
@@ -57,12 +57,12 @@ type Listener struct {
 	Log *zap.Logger
 	// AppendServerPath puts the path of the server's URL before the request's.
 	AppendServerPath bool
-	// KeepAlive is the TCP keep-alive of upgraded connections: 0 keeps the default,
-	// below 0 switches it off.
+	// KeepAlive is the TCP keep-alive period of upgraded connections. Zero keeps the default, and a
+	// negative value disables keep-alives.
 	KeepAlive time.Duration
 }
 
-// Classify derives the kind of the request from its HTTP, Target and Cluster.
+// Classify derives the request's kind from its fields HTTP, Target and Cluster.
 func (r *Request) Classify() {
 	method := r.HTTP.Method
 	r.Kind, r.LongRunning = r.Target.Kind(method, r.HTTP.URL.RawQuery, false), r.Target.LongRunning()
@@ -71,8 +71,8 @@ func (r *Request) Classify() {
 	//
 	// Source: k8s.io/apiserver, pkg/endpoints/handlers/delete.go.
 	r.mayIgnoreDryRun = method != http.MethodGet && (method == http.MethodDelete && r.HTTP.ContentLength != 0 || r.MayBeAggregated())
-	// A protocol is switched only at an endpoint that uses one. Any endpoint of an aggregated
-	// API may: KubeVirt's console and vnc do.
+	// Protocols are switched only at endpoints that support upgrades. Any endpoint of an aggregated
+	// API may do so, as KubeVirt's console and vnc do.
 	if protocol := UpgradeProtocol(r.HTTP); protocol != "" && (r.Target.Upgradable() || r.MayBeAggregated()) {
 		r.UpgradeTo(protocol)
 	}
@@ -83,16 +83,17 @@ func (r *Request) UpgradeTo(protocol string) {
 	r.Protocol, r.Kind, r.LongRunning = protocol, balancer.Upgrade, true
 }
 
-// WebSocket reports whether the client switches to that protocol.
+// WebSocket reports whether the request is an upgrade to WebSocket.
 func (r *Request) WebSocket() bool { return strings.EqualFold(r.Protocol, "websocket") }
 
-// MayBeAggregated reports whether an aggregated API server may serve the request's group. A user
-// who may not list apiservices can rule that out for few groups, and nobody can for a new one.
+// MayBeAggregated reports whether an aggregated API server may serve the request's group. If
+// kuberelay's credential may not list apiservices, that can be ruled out for only a few groups. It
+// can never be ruled out for a group that has just appeared.
 func (r *Request) MayBeAggregated() bool {
 	return r.Target.Group != "" && !r.Cluster.Groups.Own(r.Target.Group, r.Target.Version)
 }
 
-// StreamKind is the label under which a stream is counted; "" for a short request.
+// StreamKind returns the label under which a stream is counted, or "" for a short request.
 func (r *Request) StreamKind() string {
 	switch {
 	case r.Protocol != "":
@@ -121,18 +122,17 @@ func (r *Request) Debug(msg string, fields ...zap.Field) {
 	}
 }
 
-// UpgradeProtocol returns the protocol to which the client asks to switch, if
-// it is one that the Kubernetes API uses: websocket or SPDY/3.1. An offer of
-// anything else, as curl makes with h2c, is ignored, and so is one in HTTP/1.0
-// (RFC 9110, section 7.8).
+// UpgradeProtocol returns the protocol to which the client asks to switch, if it is one that the
+// Kubernetes API uses: websocket or SPDY/3.1. Offers of other protocols, such as curl's offer of
+// h2c, are ignored. So is any offer in HTTP/1.0 (RFC 9110, section 7.8).
 func UpgradeProtocol(r *http.Request) string {
 	if len(r.Header["Upgrade"]) == 0 || !r.ProtoAtLeast(1, 1) || !httpguts.HeaderValuesContainsToken(r.Header["Connection"], "upgrade") {
 		return ""
 	}
 	for _, offers := range r.Header["Upgrade"] {
 		for offer := range strings.SplitSeq(offers, ",") {
-			// As package identify compares them: strings.EqualFold takes other letters for
-			// some of ASCII's.
+			// Compare as package identify does. strings.EqualFold would treat some non-ASCII
+			// letters as equal to ASCII letters.
 			one := []string{strings.TrimSpace(offer)}
 			if httpguts.HeaderValuesContainsToken(one, "websocket") || httpguts.HeaderValuesContainsToken(one, "SPDY/3.1") {
 				return one[0]

@@ -10,11 +10,12 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/replay"
 )
 
-// Body is the body of the client's request. It may still be arriving when the response is there.
+// Body is the body of the client's request. The client may still be sending it when the response
+// arrives.
 type Body struct {
 	// Payload is the whole body, if that was read before the first attempt.
 	Payload []byte
-	stream  *replay.Body // nil: there is no body, or it is in Payload
+	stream  *replay.Body // nil if there is no body, or if the body is in Payload
 }
 
 // Streamed reports whether the body is too large for Payload.
@@ -32,16 +33,16 @@ func (b *Body) release() {
 	}
 }
 
-// PayloadSize is the largest body that is read before the first attempt, so
-// that head and body go out in one write.
+// PayloadSize is the size of the largest body that is read before the first attempt, so that the
+// header and the body are sent in one write.
 const PayloadSize = 16 << 10
 
-// payloadTime is how long a client may take to send such a body: as long as the
-// API server gives it for the whole request.
+// payloadTime is how long a client may take to send such a body. The API server allows the same
+// time for a whole request.
 const payloadTime = time.Minute
 
-// readBody reads a small body whole and prepares a larger one for replay. It
-// fails when the client broke off.
+// readBody reads a small body completely, and prepares a larger one for replay. It fails if the
+// client does not send the whole of a small body.
 func (r *Request) readBody() *Failure {
 	switch {
 	case r.HTTP.Body == nil, r.HTTP.Body == http.NoBody, r.HTTP.ContentLength == 0:
@@ -86,9 +87,10 @@ func (r *Request) ReadPayload(limit int64) (fits bool, f *Failure) {
 
 // readInTime reads from the client's body within payloadTime.
 func (r *Request) readInTime(read func() ([]byte, error)) ([]byte, *Failure) {
-	_ = http.NewResponseController(r.Writer).SetReadDeadline(time.Now().Add(payloadTime)) // it ends with the body
+	// The deadline is cleared at the end of the body.
+	_ = http.NewResponseController(r.Writer).SetReadDeadline(time.Now().Add(payloadTime))
 	if ended := flight.Ended(r.HTTP.Context()); ended != nil {
-		return nil, FailureEnded(ended) // the deadline of the ended request may just have been replaced
+		return nil, FailureEnded(ended) // the line above may have replaced the deadline that was to interrupt the read
 	}
 	payload, err := read()
 	if err == nil {
@@ -100,8 +102,8 @@ func (r *Request) readInTime(read func() ([]byte, error)) ([]byte, *Failure) {
 	return nil, &Failure{Answer: answer.BadRequest("cannot read the request's body: " + err.Error()), Cause: err}
 }
 
-// readPayload reads a body of n bytes. If n is below 0, the length is not known: then it
-// reads to the end, or one byte more than PayloadSize.
+// readPayload reads a body of n bytes. A negative n means that the length is unknown: readPayload
+// then reads to the end, but at most one byte more than PayloadSize.
 func readPayload(body io.Reader, n int64) ([]byte, error) {
 	if n < 0 {
 		return io.ReadAll(io.LimitReader(body, PayloadSize+1))

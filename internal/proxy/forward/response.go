@@ -32,14 +32,13 @@ func newBuffer(size int) *[]byte {
 	return &b
 }
 
-// directWrite is the size from which the server hands a write to the
-// connection whole: a flush after it would send nothing but the end of the
-// chunk, as a packet of its own.
+// directWrite is the size from which the HTTP server passes a write directly to the connection. A
+// flush after such a write would only send the end of the chunk, in a packet of its own.
 const directWrite = 16 << 10
 
-// answer passes on what the upstream has answered, and reports to the circuit breaker how that
-// went. The outcome of a long-running request is in its header; a short request's is known when
-// the body is complete.
+// answer passes the upstream's response on, and reports the outcome to the circuit breaker. The
+// outcome of a long-running request is reported at its headers, and that of a short request when
+// its body is complete.
 func (x *exchange) answer() {
 	if x.LongRunning {
 		x.at.Report(x.outcome())
@@ -52,10 +51,10 @@ func (x *exchange) answer() {
 		x.trace(verdictLost, nil)
 	}
 	switch {
-	case x.LongRunning: // its end is often not the API server's doing
+	case x.LongRunning: // already reported; the API server is often not the cause of its end
 	case lost == nil:
 		x.at.Report(x.outcome())
-	case x.MayBeAggregated(): // the API server breaks off when its own source does
+	case x.MayBeAggregated(): // the API server breaks off when the aggregated API server does
 		x.at.Report(balancer.Neutral)
 	default:
 		u, v := x.at.Value(), deadlineOf(x, x.at.sent).ignoreClientTimeout(verdictLost)
@@ -64,15 +63,15 @@ func (x *exchange) answer() {
 	}
 }
 
-// respond passes the response on. The error is the upstream's: its body broke off, and so did
-// the client's connection.
+// respond passes the response on. It returns an error if the upstream broke off the body, in which
+// case the client's connection was closed too.
 func (x *exchange) respond() (lost error) {
 	resp := x.at.resp
 	defer resp.Body.Close()
 	if !x.writeHeader(false) {
 		return nil
 	}
-	x.Flight.Streaming(false, nil) // a short body goes on to its end
+	x.Flight.Streaming(false, nil) // a drain lets a short response finish
 	err := x.copyBody()
 	if err == nil {
 		x.WriteTrailers(resp.Trailer)
@@ -82,8 +81,8 @@ func (x *exchange) respond() (lost error) {
 	return nil
 }
 
-// writeHeader passes the response's header on, and reports whether a body follows. continued says
-// that other API servers may add to the body.
+// writeHeader passes the response's header on, and reports whether a body follows. continued is
+// true if other API servers may add to the body.
 func (x *exchange) writeHeader(continued bool) bool {
 	resp, h := x.at.resp, x.Writer.Header()
 	copyHeader(h, resp.Header)
@@ -93,7 +92,7 @@ func (x *exchange) writeHeader(continued bool) bool {
 		return false
 	}
 	if _, typed := resp.Header["Content-Type"]; !typed {
-		h["Content-Type"] = nil // else net/http guesses one
+		h["Content-Type"] = nil // otherwise net/http guesses a type
 	}
 	for name := range resp.Trailer {
 		h.Add("Trailer", name)
@@ -112,8 +111,8 @@ func (x *exchange) writeHeader(continued bool) bool {
 	return true
 }
 
-// copyBody passes the body on. Whatever could be read without waiting is sent before the
-// next wait.
+// copyBody passes the body on. Everything that can be read without blocking is sent before the next
+// blocking read.
 func (x *exchange) copyBody() error {
 	body, length := x.at.resp.Body, x.at.resp.ContentLength
 	buffers := &largeBuffers
@@ -122,7 +121,7 @@ func (x *exchange) copyBody() error {
 	}
 	buf, _ := buffers.Get().(*[]byte)
 	defer buffers.Put(buf)
-	if length < 0 && !Ready(body) { // the header does not wait for the first byte
+	if length < 0 && !Ready(body) { // send the header now, without waiting for the body
 		if err := x.Flush(); err != nil {
 			return err
 		}
@@ -148,16 +147,17 @@ func (x *exchange) copyBody() error {
 	}
 }
 
-// ready is a body that knows whether more of it can be read without waiting.
+// ready is a body that knows whether more of it can be read without blocking.
 type ready interface{ Ready() bool }
 
-// Ready reports whether a response's body is known to have more to read without waiting.
+// Ready reports whether more of a response's body is known to be readable without blocking.
 func Ready(body io.Reader) bool {
 	more, ok := body.(ready)
 	return ok && more.Ready()
 }
 
-// ReadAvailable reads at least once, and on while more is there already.
+// ReadAvailable reads at least once, and keeps reading while more data is available without
+// blocking.
 func ReadAvailable(body io.Reader, buf []byte) (n int, err error) {
 	for {
 		var m int
@@ -169,8 +169,8 @@ func ReadAvailable(body io.Reader, buf []byte) (n int, err error) {
 	}
 }
 
-// interim passes a 1xx response on, to clients that understand it and have no
-// answer yet.
+// interim passes a 1xx response on, if the client understands such responses and has not received a
+// final one yet.
 func (x *exchange) interim(code int, header http.Header) {
 	if !x.HTTP.ProtoAtLeast(1, 1) || x.Result.Code != 0 {
 		return
@@ -181,7 +181,7 @@ func (x *exchange) interim(code int, header http.Header) {
 	dropHeader(h)
 }
 
-// hopByHop are the fields that belong to one connection.
+// hopByHop reports whether a header field applies to one connection only.
 //
 // Source: RFC 9110, section 7.6.1.
 func hopByHop(name string) bool {
@@ -207,7 +207,8 @@ func copyHeader(dst, src http.Header) {
 	}
 }
 
-// dropHeader undoes [copyHeader]. A connection that was to end after the answer still does.
+// dropHeader undoes [copyHeader]. It keeps the Connection field, so a connection that was to be
+// closed after the response is still closed.
 func dropHeader(h http.Header) {
 	maps.DeleteFunc(h, func(name string, _ []string) bool { return name != "Connection" })
 }

@@ -7,24 +7,24 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/flight"
 )
 
-// Result is what the client has got.
+// Result describes the response that the client has received.
 type Result struct {
-	Code        int      // 0: the client left before the answer
-	Failure     Failure  // the answer is kuberelay's; zero: it is the upstream's
-	Bytes       int64    // of the upstream's body, or of a tunnel to the client
-	BytesIn     int64    // of a tunnel from the client
-	Attempts    int      // that were sent
-	Upstream    string   // the last one tried
-	Former      []string // the latest upstreams that a stream had before that one
+	Code        int      // 0 if the client left before the response
+	Failure     Failure  // set if the response is kuberelay's own; zero if it is the upstream's
+	Bytes       int64    // bytes of the upstream's body, or of a tunnel towards the client
+	BytesIn     int64    // bytes of a tunnel from the client
+	Attempts    int      // how many attempts were sent
+	Upstream    string   // the last upstream that was tried
+	Former      []string // the most recent upstreams that a stream used before that one
 	SharedWatch string   // the Audit-ID of the last shared watch that a watch has read from
-	BrokenBy    error    // who or what ended the body or the tunnel early; nil: nobody
+	BrokenBy    error    // why the body or the tunnel ended early; nil if it did not
 	WriteFailed bool     // the client's connection is broken
 
 	streamed bool               // the body, or a tunnel, has begun
 	closedBy flight.CloseReason // the side that ended a tunnel
 }
 
-// Err is why the client has not got an upstream's whole response.
+// Err returns why the client has not received an upstream's complete response.
 func (r *Result) Err() error {
 	if r.BrokenBy != nil {
 		return r.BrokenBy
@@ -32,33 +32,32 @@ func (r *Result) Err() error {
 	return r.Failure.Cause
 }
 
-// Failure is an answer that kuberelay gives in an upstream's place.
+// Failure is a response that kuberelay gives in place of an upstream's.
 type Failure struct {
-	Answer  answer.Status // zero: the client has left, and gets none
-	Cause   error         // for the operator; nil: the answer says it
-	Refused Refused       // if the request was not sent
+	Answer  answer.Status // zero if the client has left and gets no response
+	Cause   error         // the cause, for the operator; nil if Answer says everything
+	Refused Refused       // why the request was not sent, if it was not
 }
 
-// FailureEnded is for a request that kuberelay has ended.
+// FailureEnded returns the failure of a request that kuberelay has ended.
 func FailureEnded(e *flight.EndedError) *Failure { return &Failure{Answer: answer.Ended(e), Cause: e} }
 
-// Refused is why a request that passed the gates was not sent.
+// Refused is why an admitted request was not sent.
 type Refused uint8
 
-// The reasons.
+// The values of [Refused].
 const (
-	RefusedNot        Refused = iota // it was sent
+	RefusedNot        Refused = iota // the request was sent
 	RefusedCredential                // there was no credential, or the API server refused it
-	RefusedAudit                     // its audit event could not be written
-	RefusedPolicy                    // it is a write that needs more than the policy allows
-	RefusedRecording                 // it is a shell that cannot be recorded
+	RefusedAudit                     // the request's audit event could not be written
+	RefusedPolicy                    // the request is a write that needs more than the policy allows
+	RefusedRecording                 // the request opens a shell that cannot be recorded
 )
 
 // ErrClientLeft is the error of a request whose client closed its connection.
 var ErrClientLeft = errors.New("the client closed the connection")
 
-// EndedHere reports whether the cause of a stream's end is kuberelay, and neither
-// of its sides.
+// EndedHere reports whether kuberelay, rather than the client or the upstream, has ended a stream.
 func EndedHere(cause error) bool {
 	if errors.Is(cause, flight.ErrStopping) {
 		return true
@@ -73,7 +72,7 @@ func (r *Request) clientLeft() bool {
 	return r.HTTP.Context().Err() != nil && flight.Ended(r.HTTP.Context()) == nil
 }
 
-// CloseReason returns who ended the request before its own end; "": nobody.
+// CloseReason returns who ended the request early, or "" if nobody did.
 func (r *Request) CloseReason() flight.CloseReason {
 	if ended := flight.Ended(r.HTTP.Context()); ended != nil {
 		return ended.Reason
@@ -96,5 +95,5 @@ func (r *Request) CloseReason() flight.CloseReason {
 	case r.Result.streamed:
 		return flight.CloseUpstream
 	}
-	return "" // the answer says it
+	return "" // the response itself explains the failure
 }

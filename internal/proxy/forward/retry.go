@@ -9,20 +9,20 @@ import (
 	"github.com/kuberelay/kuberelay/balancer"
 )
 
-// retryWindow is for how long a request without an answer may be sent to another
-// upstream.
+// retryWindow is how long after its start a request may still be retried.
 const retryWindow = 10 * time.Second
 
-// maxMoves is how often a request leaves an upstream that is silent, but not DOWN. On
-// a cluster that is just slow, it would otherwise never stay for its answer.
+// maxMoves is how often a request may leave an upstream that is silent but not DOWN. Without this
+// limit, a request in a cluster that is merely slow would never wait long enough for its response.
 const maxMoves = 2
 
-// again decides whether there is another attempt, with a new credential or at
-// another upstream. If there is, the response is discarded, and more is true; the
-// choice may still have to be made.
-func (x *exchange) again() (next choice, more bool) {
+// nextAttempt decides whether to make another attempt, with a new credential or at another upstream. If
+// so, it discards the response and returns true. next may be empty even then, and the caller has to
+// wait for an upstream.
+func (x *exchange) nextAttempt() (next choice, more bool) {
 	v := x.at.verdict
-	if standInRefuses(x) && x.Kind == balancer.Watch { // it has followed identical watches
+	if standInRefuses(x) && x.Kind == balancer.Watch {
+		// The watch followed identical watches there; send it to its own upstream now.
 		x.at.discard(x.outcome())
 		x.tries.home = ""
 		next = x.choose()
@@ -37,18 +37,19 @@ func (x *exchange) again() (next choice, more bool) {
 	if !x.mayResend(v) {
 		return choice{}, false
 	}
-	avoid(x, v)
+	avoidUpstream(x, v)
 	next = x.choose()
-	// With no upstream left to try, an answer is passed on, even if another
-	// upstream might give a better one; a request without an answer is held,
-	// and then sent again.
+	// If no upstream is left to try, a response is passed on, although another upstream might give
+	// a better one later. A request that has no response, or that was not processed, is held and
+	// then sent again.
 	if (next.ok || x.at.resp == nil || v.resend == resendAny && !v.held) && x.chargeRetry(v) {
 		x.at.discard(x.outcome())
 		x.tries.uncertain = x.tries.uncertain || v.resend != resendAny
 		if v.late {
 			x.tries.moves++
 		}
-		x.out.request.Fresh = x.out.request.Fresh || v == verdictStale || v == verdictMismatched // other idle connections may be no better
+		// Other idle connections may have the same fault.
+		x.out.request.Fresh = x.out.request.Fresh || v == verdictStale || v == verdictMismatched
 		x.Cluster.retried(v)
 		x.Debug("request goes to another API server", zap.String("upstream", x.at.ID()), zap.String("outcome", v.outcome), zap.Error(x.at.err))
 		return next, true
@@ -59,14 +60,14 @@ func (x *exchange) again() (next choice, more bool) {
 	return choice{}, false
 }
 
-// avoid keeps the next attempt from the upstream that has failed. A fault of one connection is
-// no reason to leave an upstream, unless it happens twice.
-func avoid(x *exchange, v verdict) {
+// avoidUpstream keeps the next attempt away from the upstream that has failed. A fault of a single
+// connection is no reason to leave an upstream, unless it happens twice.
+func avoidUpstream(x *exchange, v verdict) {
 	switch {
 	case v.ready && x.at.resp != nil:
-		leaveHome(x, x.at.ID())
-	case v.ready && !x.tries.stayed:
-		x.tries.stayed = true
+		noteStandIn(x, x.at.ID())
+	case v.ready && !x.tries.retriedSame:
+		x.tries.retriedSame = true
 		return
 	}
 	x.tries.tried = append(x.tries.tried, x.at.ID())
@@ -78,8 +79,8 @@ func (x *exchange) mayMove() bool {
 	return x.safe() && x.Body.rewindable() && x.tries.moves < maxMoves
 }
 
-// mayResend reports whether the outcome table, the body and the clock allow
-// another attempt.
+// mayResend reports whether the outcome table, the request's body and the time limit allow another
+// attempt.
 func (x *exchange) mayResend(v verdict) bool {
 	switch v.resend {
 	case resendNever:
@@ -97,7 +98,7 @@ func (x *exchange) mayResend(v verdict) bool {
 	if v.ready && x.at.resp != nil && !mayStandIn(x) {
 		return false
 	}
-	if v.once && (x.tries.charged > 0 || x.Protocol != "") { // a server beyond may have acted on the upgrade
+	if v.once && (x.tries.charged > 0 || x.Protocol != "") { // a server behind the API server may have acted on an upgrade
 		return false
 	}
 	if !v.free && x.tries.charged+1 >= x.Cluster.Pool.Config().Retry.MaxAttempts {
@@ -106,7 +107,7 @@ func (x *exchange) mayResend(v verdict) bool {
 	return x.HTTP.Context().Err() == nil && x.Body.rewindable() && (v.late || time.Since(x.tries.since) < retryWindow)
 }
 
-// chargeRetry takes the retry from the budget, if that has one left.
+// chargeRetry takes one retry from the budget, and reports false if the budget is exhausted.
 func (x *exchange) chargeRetry(v verdict) bool {
 	if x.Cluster.Pool.Retry(v.free, x.Account.Claim) {
 		if !v.free {

@@ -12,14 +12,15 @@ import (
 )
 
 // A server that has answered with Retry-After gets nothing that kuberelay sends on its own until
-// that time has passed. Clients' requests still reach the server, as they do through kubectl
-// proxy. This file decides which answers count, and the balancer keeps the time.
+// that time has passed. Clients' requests still reach the server, as they do through kubectl proxy.
+// This file decides which responses pause a server, and the balancer tracks the pause.
 
-// ErrRetryAfter is why a request of kuberelay's own was not sent.
+// ErrRetryAfter means that kuberelay did not send one of its own requests, because the upstream is
+// paused.
 var ErrRetryAfter = errors.New("the API server has answered with Retry-After, and that time has not passed")
 
-// RetryAfter returns the time for which a 429 or a 503 asks its sender to wait; 0 for other
-// responses. Like client-go, it understands only a number of seconds.
+// RetryAfter returns how long a 429 or 503 asks the client to wait, or 0 for other responses. Like
+// client-go, it understands only a number of seconds.
 func RetryAfter(resp *http.Response) time.Duration {
 	if resp.StatusCode != http.StatusTooManyRequests && resp.StatusCode != http.StatusServiceUnavailable {
 		return 0
@@ -28,28 +29,30 @@ func RetryAfter(resp *http.Response) time.Duration {
 	return time.Duration(seconds) * time.Second
 }
 
-// own reports whether kuberelay makes the next attempt on its own: a stream goes on.
-func (x *exchange) own() bool { return x.Result.Code != 0 && !x.repeating }
+// resuming reports whether the next attempt resumes a stream. kuberelay makes such an attempt on its
+// own, without a new request from the client.
+func (x *exchange) resuming() bool { return x.Result.Code != 0 && !x.repeating }
 
-// noteRetryAfter pauses an upstream that has answered the request with Retry-After, unless the
-// answer is about something else than the upstream: a pod, a service, an aggregated API, or the
-// disruption budget that refuses an eviction.
+// noteRetryAfter pauses the upstream if it has answered the request with Retry-After. It does not
+// do so if the response is about something other than the upstream: a pod, a service, an aggregated
+// API, or a disruption budget that refuses an eviction.
 func noteRetryAfter(x *exchange, resp *http.Response) {
 	if t := x.Target; RetryAfter(resp) > 0 && !t.ReachesBeyond() && t.Subresource != "eviction" && !x.Cluster.Groups.Aggregated(t.Group, t.Version) {
 		x.Cluster.noteRetryAfter(x.at.ID(), resp)
 	}
 }
 
-// noteRetryAfter pauses an upstream that has answered with Retry-After. A watch cache that is not
-// ready concerns one resource, and may stay so for as long as a conversion webhook is down.
+// noteRetryAfter pauses an upstream that has answered with Retry-After, unless the reason is a
+// watch cache that is not ready. Such a cache concerns only one resource, and may stay unready for
+// as long as a conversion webhook is down.
 func (c *Cluster) noteRetryAfter(id string, resp *http.Response) {
 	if d := RetryAfter(resp); d > 0 && !coldCache(resp) {
 		c.Pool.Pause(id, d)
 	}
 }
 
-// sendOwn sends a request of kuberelay's own to an upstream that the balancer has not chosen for
-// it. It returns [ErrRetryAfter] while the upstream is paused.
+// sendOwn sends one of kuberelay's own requests to a given upstream, without asking the balancer to
+// choose. It returns [ErrRetryAfter] while the upstream is paused.
 func (c *Cluster) sendOwn(ctx context.Context, u *upstream.Upstream, over *upstream.Connections, r *h1.Request) (*http.Response, error) {
 	if c.Pool.Paused(u.ID) {
 		return nil, ErrRetryAfter

@@ -11,23 +11,24 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
-// sharedWatch lets a watch share one at the API server with identical watches: see package share.
-// Each watch still makes attempts of its own, so that the balancer, the registry and the
-// observers know all watches.
+// sharedWatch lets identical watches share one watch at the API server; see package share. Each
+// client's watch still makes its own attempts, so that the balancer, the registry and the observers
+// know about every watch.
 type sharedWatch struct {
-	watch  *stream.Watch // nil: the request is not a watch that could be shared
-	seat   *share.Seat   // nil: no attempt could be shared so far
-	joined bool          // the latest attempt has sent no request
+	watch  *stream.Watch // nil unless the request is a watch that could be shared
+	seat   *share.Seat   // nil until an attempt could be shared
+	joined bool          // the latest attempt joined a shared watch, and sent no request
 }
 
-// join finds the watches that are identical to a prepared attempt. If they are at another upstream
-// that is as good as the chosen one, join chooses that upstream and reports true: the attempt
-// has to be prepared again.
+// join finds the watches that are identical to a prepared attempt. If they use another upstream
+// that is as good as the chosen one, join chooses that upstream instead and returns true. The
+// caller then has to prepare the attempt again.
 func (s *sharedWatch) join(x *exchange, next *choice) (moved bool) {
 	s.joined = false
 	c := x.Cluster
-	// Events that expire together are deleted in one version, which then does not say how
-	// far a client is. A new group may turn out to be aggregated.
+	// Watches of Events are not shared: Events that expire together are deleted with one resource
+	// version, so that version does not identify a client's position. Watches of a new group are
+	// not shared either, because the group may turn out to be aggregated.
 	if s.watch == nil || x.Target.Resource == "events" || !c.Groups.Own(x.Target.Group, x.Target.Version) || !x.sharesHTTP2() ||
 		c.Share == nil || !c.Share().Applies(x.Account.Client == nil) {
 		s.leave()
@@ -41,8 +42,8 @@ func (s *sharedWatch) join(x *exchange, next *choice) (moved bool) {
 		return false
 	}
 	for at := s.seat.Meet(next.ID(), ""); at != next.ID(); at = s.seat.Meet(next.ID(), at) {
-		if there, ok := c.Pool.PickMember(at, balancer.Request{Kind: x.Kind, Tried: x.tries.tried, Own: x.own()}); ok {
-			next.giveBack()
+		if there, ok := c.Pool.PickMember(at, balancer.Request{Kind: x.Kind, Tried: x.tries.tried, Own: x.resuming()}); ok {
+			next.release()
 			*next = choice{Attempt: there, ok: true, final: true}
 			return true
 		}
@@ -62,8 +63,8 @@ func (s *sharedWatch) open(ctx context.Context, x *exchange, to *upstream.Connec
 	return resp, err
 }
 
-// leave stops sharing. It returns the Audit-ID of the last shared watch
-// that the watch has read from, if any.
+// leave stops sharing. It returns the Audit-ID of the last shared watch that the client has read
+// from, if any.
 func (s *sharedWatch) leave() (auditID string) {
 	if s.seat == nil {
 		return ""

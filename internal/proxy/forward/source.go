@@ -12,14 +12,14 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/stream"
 )
 
-// ResumeTimeout is how long an API server may take to accept a stream that another one has
-// begun. A server may hang although its probes pass.
+// ResumeTimeout is how long an API server may take to accept a resumed stream. The limit is needed
+// because a server may hang although its probes pass.
 const ResumeTimeout = 5 * time.Second
 
 const (
-	// resumePace is how many streams a second go on at one API server, so that it is
-	// not asked for all at once, and resumeBurst how many do at once: these open the
-	// connections that the others share.
+	// resumePace is how many streams a second are resumed for each API server, so that a server
+	// does not get all of them at once. resumeBurst is how many are resumed immediately. These
+	// first streams open the connections that the later ones share.
 	resumePace  = 500
 	resumeBurst = 10
 )
@@ -27,12 +27,13 @@ const (
 var (
 	// ErrSilent is the cause of an attempt that has exceeded [ResumeTimeout].
 	ErrSilent = errors.New("the API server does not accept the stream in time")
-	// ErrOtherCluster keeps a stream from an API server where its versions mean nothing.
+	// ErrOtherCluster keeps a stream from being resumed at an API server where its resource
+	// versions may mean nothing.
 	ErrOtherCluster = errors.New("the kubeconfig may lead to another cluster now")
 )
 
-// Source is the upstream side of a stream: the attempts at one API server after the other. It
-// has one attempt at a time. Close is called last, even if Open never was.
+// Source is the upstream side of a stream: a sequence of attempts, one at a time, at different API
+// servers. Close must be called last, even if Open was never called.
 type Source struct {
 	x             exchange
 	releaseCaches func() // undoes [Source.KeepCaches]; nil if there is nothing to undo
@@ -54,24 +55,25 @@ func (s *Source) Reopen(query string, avoid ...string) *Failure {
 	return s.x.reach(time.Now(), avoid...)
 }
 
-// Repeat sends the client's own query, after an API server has refused what was added to it. This
-// is the request that the client made, so a server's Retry-After does not hold it back.
+// Repeat sends the client's original query, after an API server has refused the parameters that
+// kuberelay added. This is the request that the client made, so a server's Retry-After does not
+// delay it.
 func (s *Source) Repeat(query string) *Failure {
 	s.x.repeating = true
 	defer func() { s.x.repeating = false }()
 	return s.Reopen(query)
 }
 
-// Response is that of the present attempt.
+// Response returns the response of the current attempt.
 func (s *Source) Response() *http.Response { return s.x.at.resp }
 
-// Upstream is the ID of the present attempt's upstream.
+// Upstream returns the ID of the current attempt's upstream.
 func (s *Source) Upstream() string { return s.x.at.ID() }
 
-// Cause is why the present attempt was cancelled; nil: it was not.
+// Cause returns why the current attempt was cancelled, or nil if it was not.
 func (s *Source) Cause() error { return context.Cause(s.x.at.ctx) }
 
-// Canceler returns the func that cancels the present attempt, and no later one.
+// Canceler returns a func that cancels the current attempt. It has no effect on later attempts.
 func (s *Source) Canceler() context.CancelCauseFunc { return s.x.at.cancel }
 
 // Drained reports whether an operator has drained the upstream since the attempt began.
@@ -87,7 +89,7 @@ func (s *Source) Reject() { s.x.at.discard(s.x.outcome()) }
 func (s *Source) Discard() { s.x.at.discard(balancer.Neutral) }
 
 // WriteHeader passes the response's header on to the client, and reports whether a body follows.
-// continued says that other API servers may add to the body.
+// continued is true if other API servers may add to the body.
 func (s *Source) WriteHeader(continued bool) bool {
 	s.x.origin = s.x.at.Value().Origin
 	return s.x.writeHeader(continued)
@@ -97,8 +99,8 @@ func (s *Source) WriteHeader(continued bool) bool {
 // the stream began.
 func (s *Source) SameCluster() bool { return s.x.Cluster.origin() == s.x.origin }
 
-// Broken reports that the upstream of the present attempt, if there is one, has broken off
-// the body.
+// Broken records that the upstream of the current attempt, if there is one, has broken off the
+// body.
 func (s *Source) Broken() {
 	if s.x.at.open {
 		s.x.trace(verdictLost, nil)
@@ -108,13 +110,13 @@ func (s *Source) Broken() {
 // Trim frees the memory of the request that was sent. [Source.Reopen] makes a new one.
 func (s *Source) Trim() { s.x.out, s.x.at.resp.Header = outgoing{}, nil }
 
-// Leave ends the present attempt, if there is one.
+// Leave ends the current attempt, if there is one.
 func (s *Source) Leave() {
 	s.stopKeepingCaches()
 	s.x.leave()
 }
 
-// Pace waits for the stream's turn to go on at another API server.
+// Pace waits for the stream's turn to be resumed.
 func (s *Source) Pace(ctx context.Context) error {
 	c := s.x.Cluster
 	c.resumes.SetBurst(resumeBurst)
@@ -122,14 +124,14 @@ func (s *Source) Pace(ctx context.Context) error {
 	return c.resumes.Wait(ctx)
 }
 
-// Close ends the present attempt and the request.
+// Close ends the current attempt and the request.
 func (s *Source) Close() {
 	s.stopKeepingCaches()
 	s.x.end()
 }
 
-// Transient reports whether a status says nothing about the request: the API server is busy,
-// or has lost its etcd.
+// Transient reports whether a status is about the API server rather than the request: the server is
+// busy, or has lost its etcd.
 func Transient(code int) bool {
 	return code == http.StatusTooManyRequests || code >= http.StatusInternalServerError
 }

@@ -9,48 +9,52 @@ import (
 	"github.com/kuberelay/kuberelay/internal/proxy/answer"
 )
 
-// Each API server authorizes, admits and finds custom resources from its own caches, which may lag.
-// So under the sticky policy a client's requests go to its home, the upstream that it is bound
-// to, until that upstream fails. This file has the rule for the exceptions, in which another
-// upstream stands in for a home that is READY: only a success of the stand-in reaches the client.
+// Each API server authorizes requests, admits writes and finds custom resources from its own
+// caches, which may lag. So under the sticky policy, a client's requests go to the upstream that
+// the client is bound to, called its home, until that upstream fails.
+//
+// In a few cases another upstream, the stand-in, answers for a home that is READY. This file has
+// the rule for those cases: only a successful response of the stand-in reaches the client.
 
 // errStandInRefuses is why a read fails although another API server has answered it.
 var errStandInRefuses = errors.New("the client's API server is unavailable for this request, and another one refuses it but may lag behind")
 
 func sticky(x *exchange) bool { return x.Cluster.Pool.Config().Policy == balancer.PolicySticky }
 
-// succeedsAlike reports whether every API server that allows the request gives the same answer.
-// That holds for the latest state of built-in resources. A server that lags would drop a new
-// field from a custom resource.
+// succeedsAlike reports whether every API server that allows the request gives the same response.
+// That holds for reads of the latest state of built-in resources. It does not hold for custom
+// resources, from which a lagging server would drop a new field.
 func succeedsAlike(x *exchange) bool {
 	return x.Kind == balancer.QuorumRead && !x.LongRunning &&
 		apigroups.Builtin(x.Target.Group) && x.Cluster.Groups.Own(x.Target.Group, x.Target.Version)
 }
 
-// mayStandIn reports whether another upstream may be asked after the present one, which stays
-// READY, has answered with an error. A stream that goes on accepts nothing but a success anyway.
-func mayStandIn(x *exchange) bool { return !sticky(x) || x.own() || succeedsAlike(x) }
+// mayStandIn reports whether another upstream may be tried after the current one has answered with
+// an error but stays READY. A resumed stream may always do so, because it accepts only a successful
+// response anyway.
+func mayStandIn(x *exchange) bool { return !sticky(x) || x.resuming() || succeedsAlike(x) }
 
-// leaveHome notes that the next attempts are made in place of one at an upstream that stays READY.
-func leaveHome(x *exchange, id string) {
+// noteStandIn records that the next attempts stand in for an upstream that stays READY.
+func noteStandIn(x *exchange, id string) {
 	if x.tries.home == "" {
 		x.tries.home = id
 	}
 }
 
-// standInRefuses reports whether the present response is a client error that the client's home
-// might not give.
+// standInRefuses reports whether the current response is a stand-in's client error, which the
+// client's home might not give.
 func standInRefuses(x *exchange) bool {
-	return x.tries.home != "" && x.tries.home != x.at.ID() && x.at.resp != nil && clientError(x.at.resp) && sticky(x) && !x.own()
+	return x.tries.home != "" && x.tries.home != x.at.ID() && x.at.resp != nil && clientError(x.at.resp) && sticky(x) && !x.resuming()
 }
 
-// clientError reports whether a response refuses the request itself. The server may lack the
-// resource, or not know the right or the credential yet.
+// clientError reports whether a response refuses the request itself. The reason may be that the
+// server lacks the resource, or does not know the client's role or credential yet.
 func clientError(resp *http.Response) bool {
 	return resp.StatusCode >= http.StatusBadRequest && !Transient(resp.StatusCode)
 }
 
-// failureStandIn takes the place of a stand-in's client error. Clients repeat a read after it.
+// failureStandIn returns the failure that replaces a stand-in's client error. It is a 503, after
+// which clients repeat a read.
 func failureStandIn() *Failure {
 	return &Failure{Answer: answer.NoUpstream(errStandInRefuses.Error()), Cause: errStandInRefuses}
 }

@@ -18,12 +18,12 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/frame"
 )
 
-// An upgrade connects the client with a server that speaks WebSocket or SPDY/3.1.
-// It is sent again only where provably nothing of it was processed, and the two
-// connections are joined after 101 alone (CVE-2018-1002105, CVE-2020-8559).
+// An upgrade connects the client with a server that speaks WebSocket or SPDY/3.1. The request is
+// retried only if it was provably not processed. The two connections are joined only after a 101
+// response (CVE-2018-1002105, CVE-2020-8559).
 
-// answerUpgrade answers an upgrade. It is false for a refusal, which is passed on
-// like any other response.
+// answerUpgrade handles the response to an upgrade. It returns false for an error response, which
+// the caller passes on like any other response.
 func (x *exchange) answerUpgrade() bool {
 	resp := x.at.resp
 	switch {
@@ -63,10 +63,10 @@ func (x *exchange) tunnel(tap Tap) {
 	x.Observer.Answered()
 	silence.KeepAlive(server, x.Listener.KeepAlive)
 
-	// The end of the attempt ends the tunnel: the API server's side first, so that
-	// the last frame to the client is known before it gets the reason.
+	// Cancelling the attempt ends the tunnel. The API server's side is closed first, so that the
+	// last frame to the client is known before the client is sent the reason.
 	stop := endingTunnel.OnDone(ctx, func() {
-		_ = client.SetWriteDeadline(time.Now().Add(CloseTimeout)) // on error it is closed already
+		_ = client.SetWriteDeadline(time.Now().Add(CloseTimeout)) // an error means that it is closed already
 		server.Close()
 	})
 	defer stop()
@@ -89,7 +89,7 @@ func (x *exchange) tunnel(tap Tap) {
 	select {
 	case first = <-fromServer:
 		x.Result.closedBy = flight.CloseUpstream
-		fromServer <- first // for the close frame
+		fromServer <- first // put it back: it is awaited again before the close frame
 	case first = <-fromClient:
 		x.Result.closedBy = flight.CloseClient
 	}
@@ -104,13 +104,13 @@ func (x *exchange) tunnel(tap Tap) {
 	}
 	client.Close()
 	server.Close()
-	directions.Wait() // the other one ends because of this one
+	directions.Wait() // closing the connections ends the other direction
 	x.Result.Bytes, x.Result.BytesIn = down.bytes, up.bytes
 	x.Debug("tunnel ended", zap.String("upstream", x.Result.Upstream), zap.Error(x.Result.BrokenBy))
 }
 
-// CloseTimeout is how long the end of a request waits for a client that does not read. A
-// tunnel waits once for the last frame, and once for the reason.
+// CloseTimeout is how long kuberelay waits for a client that does not read, when it ends the
+// client's request. A tunnel waits that long twice: for the last frame, and for the reason.
 const CloseTimeout = 250 * time.Millisecond
 
 // direction is one direction of a tunnel.
@@ -118,7 +118,7 @@ type direction struct {
 	dst    io.Writer
 	src    io.Reader
 	bytes  int64
-	frames *frame.WebSocket // nil: nobody asks where they end
+	frames *frame.WebSocket // tracks frame boundaries; nil if they are not needed
 }
 
 // pass copies until either side or ctx ends.
@@ -127,8 +127,9 @@ func (d *direction) pass(ctx context.Context) error {
 	defer tunnelBuffers.Put(buf)
 	for {
 		n, err := d.src.Read(*buf)
-		// An API server can answer TLS's close_notify before Close has closed the socket. Its
-		// normal end of the WebSocket would tell the client that the command has succeeded.
+		// Check the context before passing data on. An API server can answer TLS's close_notify
+		// before Close has closed the socket, and its normal close of the WebSocket would tell the
+		// client that the command has succeeded.
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
@@ -148,8 +149,9 @@ func (d *direction) pass(ctx context.Context) error {
 	}
 }
 
-// sendCloseReason tells the client why kuberelay ends its tunnel: through the tap, or else in a
-// WebSocket's close frame, unless a frame is half sent. Other protocols have no message for that.
+// sendCloseReason tells the client why kuberelay ends its tunnel. It uses the tap if possible.
+// Otherwise it sends a WebSocket close frame, unless another frame is only partly sent. Other
+// protocols have no message for a reason.
 func (d *direction) sendCloseReason(client net.Conn, tap Tap, webSocket bool, cause error) {
 	// On a busy machine, the deadline for the last frame may have passed by now.
 	_ = client.SetWriteDeadline(time.Now().Add(CloseTimeout))
@@ -160,5 +162,5 @@ func (d *direction) sendCloseReason(client net.Conn, tap Tap, webSocket bool, ca
 	if !ok || !webSocket || !d.frames.Boundary() {
 		return
 	}
-	_, _ = client.Write(frame.Close(frame.PolicyViolation, ended.Error())) // on error the client has left
+	_, _ = client.Write(frame.Close(frame.PolicyViolation, ended.Error())) // an error means that the client has left
 }

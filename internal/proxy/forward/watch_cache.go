@@ -13,19 +13,20 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
-// An API server starts the watch cache of a custom resource at the first request for that
-// resource, and refuses watches from earlier versions. A watch can therefore go on only at a
-// server that was asked for the resource in time. So while a custom resource is watched, each of
-// the other READY servers gets a list of one object.
+// An API server starts the watch cache of a custom resource at the first request for that resource,
+// and refuses watches from earlier versions. A watch can therefore be resumed only at a server that
+// was asked for the resource early enough. So while a custom resource is watched, kuberelay lists
+// one object of it at each of the other READY servers.
 //
 // Source: k8s.io/apiextensions-apiserver, getOrCreateServingInfoFor in
 // pkg/apiserver/customresource_handler.go.
 
 const (
-	// cacheRenewal is when a list is repeated although the server has not restarted. A server
-	// also drops the cache when the resource's definition changes.
+	// cacheRenewal is how often a list is repeated although the server has not restarted. The
+	// repetition is needed because a server also drops the cache when the resource's definition
+	// changes.
 	cacheRenewal = 10 * time.Minute
-	// cacheRetry is the least time between two lists of one resource at one server. It doubles
+	// cacheRetry is the minimum time between two lists of one resource at one server. It doubles
 	// after each failure, up to cacheRenewal.
 	cacheRetry = 2 * time.Second
 	// cachePause is the time between any two lists of one cluster.
@@ -55,7 +56,7 @@ type groupResource struct{ group, resource string }
 // cacheUser is an open watch of a custom resource.
 type cacheUser struct {
 	groupResource
-	upstream string // where the watch is
+	upstream string // the upstream that serves the watch
 	// list lists one object at a server, with the watch's identity, and reports whether that worked.
 	list func(context.Context, *upstream.Upstream) bool
 }
@@ -63,8 +64,8 @@ type cacheUser struct {
 // cacheList is the latest list of one resource at one server.
 type cacheList struct {
 	sent     time.Time
-	restarts int           // the server's count at that time
-	backoff  time.Duration // 0 if the list has worked
+	restarts int           // the server's ReadyServer.Restarts when the list was sent
+	backoff  time.Duration // 0 if the list succeeded
 }
 
 // due reports whether the list has to be sent again.
@@ -81,7 +82,7 @@ func (l cacheList) due(restarts int) bool {
 
 var startingCaches = guard.At("start of watch caches")
 
-// add notes an open watch, until the returned func is called.
+// add registers an open watch, until the returned func is called.
 func (c *watchCaches) add(user *cacheUser, ready func() []ReadyServer) (remove func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -132,8 +133,9 @@ func (c *watchCaches) run(ctx context.Context, ready func() []ReadyServer) {
 	}
 }
 
-// next returns a watch whose resource has to be listed at a server; nil if there is none. Of a
-// resource's watches it takes any, so that an identity that may not list is not tried for ever.
+// next returns a watch whose resource has to be listed at a server, or nil if no list is due. It
+// takes an arbitrary watch of each resource, so that an identity that may not list is not tried for
+// ever.
 func (c *watchCaches) next(servers []ReadyServer) (*cacheUser, ReadyServer) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -166,12 +168,13 @@ func (c *watchCaches) note(user *cacheUser, server ReadyServer, worked bool) {
 	c.lists[key] = list
 }
 
-// KeepCaches has the other API servers keep a watch cache for the present attempt's custom
-// resource, until the attempt ends. Upstreams that are kuberelay hosts do that themselves.
+// KeepCaches makes the other API servers keep a watch cache for the current attempt's custom
+// resource, until the attempt ends. It does nothing if the upstreams are kuberelay hosts, which do
+// this themselves.
 func (s *Source) KeepCaches() {
 	x := &s.x
 	if c := x.Cluster; c.ReadyServers != nil && !c.Hosts.Any() {
-		user := &cacheUser{groupResource{x.Target.Group, x.Target.Resource}, x.at.ID(), laterList(x)}
+		user := &cacheUser{groupResource{x.Target.Group, x.Target.Resource}, x.at.ID(), newCacheList(x)}
 		s.releaseCaches = c.caches.add(user, c.ReadyServers)
 	}
 }
@@ -183,9 +186,10 @@ func (s *Source) stopKeepingCaches() {
 	}
 }
 
-// laterList returns the func that lists one object of a watch's collection at another server. The
-// func refers to nothing that the watch changes, and gets a current lease of the watch's credential.
-func laterList(x *exchange) func(context.Context, *upstream.Upstream) bool {
+// newCacheList returns a func that lists one object of a watch's collection at another server. The
+// func refers to no state that the watch changes, and obtains a current lease of the watch's
+// credential each time.
+func newCacheList(x *exchange) func(context.Context, *upstream.Upstream) bool {
 	var (
 		list                 = newObjectList(x)
 		cluster, credentials = x.Cluster, x.Sender.Credentials()

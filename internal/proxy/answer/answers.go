@@ -12,7 +12,7 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/flight"
 )
 
-// NoUpstream is for a request that no API server has processed.
+// NoUpstream is the response to a request that no API server has processed.
 func NoUpstream(detail string) Status {
 	return Status{
 		Code: http.StatusServiceUnavailable, Reason: metav1.StatusReasonServiceUnavailable, RetryAfter: 1,
@@ -20,7 +20,7 @@ func NoUpstream(detail string) Status {
 	}
 }
 
-// Credential is for a request that was not sent because no credential can be obtained.
+// Credential is the response to a request that was not sent because no credential can be obtained.
 func Credential(message string) Status {
 	return Status{
 		Code: http.StatusServiceUnavailable, Reason: metav1.StatusReasonServiceUnavailable, RetryAfter: 1,
@@ -28,7 +28,7 @@ func Credential(message string) Status {
 	}
 }
 
-// BadGateway is for a request whose response was lost.
+// BadGateway is the response to a request whose upstream response was lost.
 func BadGateway(detail string) Status {
 	return Status{
 		Code: http.StatusBadGateway, Reason: metav1.StatusReasonInternalError,
@@ -36,7 +36,7 @@ func BadGateway(detail string) Status {
 	}
 }
 
-// Timeout is for a request whose response did not come in time.
+// Timeout is the response to a request that the upstream did not answer in time.
 func Timeout(detail string) Status {
 	return Status{
 		Code: http.StatusGatewayTimeout, Reason: metav1.StatusReasonTimeout,
@@ -44,18 +44,18 @@ func Timeout(detail string) Status {
 	}
 }
 
-// BadRequest is for a malformed request.
+// BadRequest is the response to a malformed request.
 func BadRequest(detail string) Status {
 	return Status{Code: http.StatusBadRequest, Reason: metav1.StatusReasonBadRequest, Cause: "BadRequest", Message: detail}
 }
 
-// Forbidden is for a request that the gate named by cause refuses.
+// Forbidden is the response to a request that admission refuses. cause names the check that failed.
 func Forbidden(cause metav1.CauseType, detail string) Status {
 	return Status{Code: http.StatusForbidden, Reason: metav1.StatusReasonForbidden, Cause: cause, Message: detail}
 }
 
-// Form refuses a request to a proxy itself (CONNECT, TRACE), to the server as
-// a whole (*), or without a path. Form adds to h, the answer's header.
+// Form is the response to a request whose form is not proxied: the methods CONNECT and TRACE, the
+// request-target *, and a request without a path. Form may add fields to h, the response's header.
 func Form(h http.Header, r *http.Request) Status {
 	switch {
 	case r.Method == http.MethodConnect, r.Method == http.MethodTrace:
@@ -70,8 +70,8 @@ func Form(h http.Header, r *http.Request) Status {
 	return BadRequest("the request-target * stands for the server as a whole, which is not proxied: request a path")
 }
 
-// Unauthenticated is a 401 without a challenge: a browser's password dialogue
-// has nothing that kuberelay accepts.
+// Unauthenticated is a 401 without a WWW-Authenticate challenge, because kuberelay accepts nothing
+// that a browser's password dialogue could send.
 func Unauthenticated(err error) Status {
 	a := Status{
 		Code: http.StatusUnauthorized, Reason: metav1.StatusReasonUnauthorized,
@@ -83,8 +83,8 @@ func Unauthenticated(err error) Status {
 	return a
 }
 
-// Limit is the answer with which the API server's priority and fairness refuses
-// too many requests (KEP-1040).
+// Limit is the response to a request over a client's limits. It has the form in which the API
+// server's priority and fairness refuses requests (KEP-1040).
 func Limit(err error) Status {
 	a := Status{
 		Code: http.StatusTooManyRequests, Reason: metav1.StatusReasonTooManyRequests,
@@ -96,8 +96,8 @@ func Limit(err error) Status {
 	return a
 }
 
-// Ended is for a request that kuberelay ended before its answer had begun, and
-// that was not sent or has changed nothing.
+// Ended is the response to a request that kuberelay ended before any response had begun. It is only
+// for requests that were not sent or that change nothing.
 func Ended(e *flight.EndedError) Status {
 	a := Forbidden(metav1.CauseType(e.Reason), e.Error())
 	switch e.Reason {
@@ -105,14 +105,14 @@ func Ended(e *flight.EndedError) Status {
 		a.Code, a.Reason = http.StatusUnauthorized, metav1.StatusReasonUnauthorized
 	case flight.CloseLimit:
 		return Limit(e)
-	case flight.CloseReload: // has nothing to do with the client
+	case flight.CloseReload: // the client is not at fault
 		return BadGateway(e.Error())
 	}
 	return a
 }
 
-// NoUpgrade is for an upstream that neither switches protocols nor
-// refuses.
+// NoUpgrade is the response to an upgrade when the upstream neither switches protocols nor returns
+// an error.
 func NoUpgrade(code int) Status {
 	return Status{
 		Code: http.StatusBadGateway, Reason: metav1.StatusReasonInternalError, Cause: "UpstreamUpgrade",
@@ -120,7 +120,7 @@ func NoUpgrade(code int) Status {
 	}
 }
 
-// Redirect is for a response that leads to another server.
+// Redirect replaces a response that redirects to another server.
 func Redirect() Status {
 	return Status{
 		Code: http.StatusBadGateway, Reason: metav1.StatusReasonInternalError, Cause: "UpstreamRedirect",
@@ -128,7 +128,7 @@ func Redirect() Status {
 	}
 }
 
-// Audit is for a request that was not sent because its audit event cannot be written.
+// Audit is the response to a request that was not sent because its audit event cannot be written.
 func Audit() Status {
 	return Status{
 		Code: http.StatusServiceUnavailable, Reason: metav1.StatusReasonServiceUnavailable, Cause: "Audit", RetryAfter: 1,
@@ -136,13 +136,14 @@ func Audit() Status {
 	}
 }
 
-// Recording is for a shell that was not sent because it cannot be recorded.
+// Recording is the response to a request for a shell that was not sent because the shell cannot be
+// recorded.
 func Recording(why error) Status {
 	return Status{Code: http.StatusServiceUnavailable, Reason: metav1.StatusReasonServiceUnavailable, Cause: "Recording", Message: why.Error()}
 }
 
-// RefusedCredential hides the API server's 401, which the client would take for one about
-// its own credential.
+// RefusedCredential replaces the API server's 401, because the client would think that its own
+// credential was refused.
 func RefusedCredential(auditID string) Status {
 	return Status{
 		Code: http.StatusBadGateway, Reason: metav1.StatusReasonInternalError, Cause: "UpstreamCredential",
@@ -150,7 +151,7 @@ func RefusedCredential(auditID string) Status {
 	}
 }
 
-// Full is for a request to a listener that has as many connections as its limit allows.
+// Full is the response to a request at a listener that has reached its limit of connections.
 func Full(limit int) Status {
 	return Status{
 		Code: http.StatusServiceUnavailable, Reason: metav1.StatusReasonServiceUnavailable, RetryAfter: 1,

@@ -19,8 +19,8 @@ func AuditID(r *http.Request) string {
 	return NewAuditID()
 }
 
-// NewAuditID returns a random UUID (RFC 9562, section 5.4), as kube-apiserver does. Its bits
-// are from the runtime's ChaCha8, which cannot be predicted and need not ask the system.
+// NewAuditID returns a random UUID (RFC 9562, section 5.4), as kube-apiserver does. The random bits
+// come from the runtime's ChaCha8 generator, which is unpredictable and needs no system call.
 func NewAuditID() string {
 	var id uuid.UUID
 	binary.BigEndian.PutUint64(id[:8], rand.Uint64()&^0xf000|0x4000) // version 4
@@ -28,7 +28,7 @@ func NewAuditID() string {
 	return id.String()
 }
 
-// LookUp is the end of a message, and says how an operator finds the request.
+// LookUp returns a suffix for a message, which tells an operator how to find the request.
 func LookUp(auditID string) string {
 	return " (look up Audit-Id " + auditID + " in kuberelay's audit log)"
 }

@@ -12,21 +12,23 @@ import (
 	"github.com/kuberelay/kuberelay/internal/hosts"
 )
 
-// Status is a response that kuberelay itself gives: a Kubernetes Status with the matching code. A
-// 503 is only for a request that no API server has processed: clients send it to another host.
+// Status is a response that kuberelay generates itself: a Kubernetes Status with the matching HTTP
+// code. The code 503 must be used only for a request that no API server has processed, because
+// clients send such a request to another host.
 type Status struct {
 	Code    int
 	Reason  metav1.StatusReason
 	Message string
-	Cause   metav1.CauseType // what refused, in details.causes
-	// RetryAfter is in seconds; 0: no header. It is set only for requests that were provably
-	// not processed: client-go repeats any verb, POST included, after a 5xx with Retry-After.
+	Cause   metav1.CauseType // what refused the request; it is sent in details.causes
+	// RetryAfter is the value of the Retry-After header in seconds, or 0 to omit the header. It
+	// must be set only for requests that were provably not processed, because client-go repeats any
+	// verb, including POST, after a 5xx with Retry-After.
 	RetryAfter int
-	Warning    string // for a Warning header, which kubectl shows where it hides Message: in discovery
-	Document   []byte // JSON in the place of the Status; nil: none
+	Warning    string // sent as a Warning header, which kubectl shows even in discovery, where it hides Message
+	Document   []byte // if not nil, this JSON is sent in place of the Status
 }
 
-// Write sends the answer, with the header fields that w already has.
+// Write sends the response, together with the header fields that w already has.
 func (a Status) Write(w http.ResponseWriter, auditID string) {
 	status := metav1.Status{
 		TypeMeta: metav1.TypeMeta{Kind: "Status", APIVersion: "v1"},
@@ -62,5 +64,5 @@ func (a Status) Write(w http.ResponseWriter, auditID string) {
 		h.Set(hosts.OwnAnswerHeader, "true")
 	}
 	w.WriteHeader(a.Code)
-	w.Write(body) // on error the client has left
+	w.Write(body) // an error means that the client has left
 }

@@ -8,14 +8,15 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/stream"
 )
 
-// errDrained ends a stream that was asked to end, between two frames.
+// errDrained ends a stream between two frames, after the registry has asked the stream to end.
 var errDrained = errors.New("drained")
 
 // errServerDrained ends a stream at an API server that is drained.
 var errServerDrained = &flight.EndedError{Reason: flight.CloseDrain, Message: "an operator drains the API server", Moves: true}
 
-// register lets the registry end or move the stream at its present attempt. between says that the
-// client has whole frames only, and resumable that another attempt could go on with the stream.
+// register lets the registry end or move the stream during its current attempt. between is true if
+// the client has received only complete frames. resumable is true if another attempt could continue
+// the stream.
 func (s *Stream) register(between, resumable bool) {
 	cancel := s.source.Canceler()
 	if s.control == nil {
@@ -26,24 +27,24 @@ func (s *Stream) register(between, resumable bool) {
 	s.control.At(between, resumable)
 	s.Flight.Streaming(true, s.control)
 	switch why := s.control.Ending(); {
-	case why != nil: // between two attempts
+	case why != nil: // the stream was ended between two attempts
 		cancel(why)
 	case s.listener.draining():
 		s.control.Drain(flight.ErrStopping)
 	}
-	if s.source.Drained() { // while the API server had not answered
+	if s.source.Drained() { // the drain began while the attempt waited for its response
 		s.control.Drain(errServerDrained)
 	}
 }
 
-// complete ends a stream that has come to its own end.
+// complete finishes a stream that has ended normally.
 func (s *Stream) complete() state {
 	s.WriteTrailers(s.resp.Trailer)
 	return ended
 }
 
-// endEarly ends a stream whose reading has failed with err, in an attempt that has the cause. whole
-// says that the client has whole frames only.
+// endEarly ends a stream after reading has failed with err. cause is why the attempt was cancelled,
+// if it was. whole is true if the client has received only complete frames.
 func (s *Stream) endEarly(err, cause error, whole bool) state {
 	switch {
 	case errors.Is(err, errDrained):
@@ -56,8 +57,9 @@ func (s *Stream) endEarly(err, cause error, whole bool) state {
 	return ended
 }
 
-// stop ends a stream on kuberelay's behalf, after a whole frame. A watch ends cleanly, and its
-// client starts a new one. A log is broken off: after a clean end it would pass for complete.
+// stop ends a stream on kuberelay's behalf, after a complete frame. A watch ends cleanly, and its
+// client starts a new one. A log is aborted, because after a clean end the client would take the
+// log for complete.
 func (s *Stream) stop(cause error) state {
 	s.Result.BrokenBy = cause
 	if s.Target.Verb != "watch" {
@@ -66,7 +68,7 @@ func (s *Stream) stop(cause error) state {
 	return ended
 }
 
-// giveUp ends a stream that has a follower, and that no API server continues.
+// giveUp ends a stream that has a follower but cannot be resumed.
 func (s *Stream) giveUp(l *loss) state {
 	err, cause, whole := l.err, l.cause, s.follower.Whole()
 	switch why := flight.Ended(s.HTTP.Context()); {
@@ -85,8 +87,8 @@ func (s *Stream) giveUp(l *loss) state {
 	return s.endEarly(err, cause, whole)
 }
 
-// sendWatchError passes on the ERROR event of an API server that could not go on with the
-// watch. It reports false if there is none, or if the client cannot read it.
+// sendWatchError passes on the ERROR event of an API server that could not continue the watch. It
+// returns false if there is no such event, or if the client cannot read it.
 func (s *Stream) sendWatchError() bool {
 	watch, ok := s.follower.(*stream.Watch)
 	return ok && watch.Refusal() != nil && s.send(watch.Refusal()) == nil

@@ -11,8 +11,8 @@ import (
 var errRestored = errors.New("the cluster's resource version is lower than the watch's")
 
 // checkRestored checks that the API server which has accepted a watch has reached the watch's
-// version. After etcd was restored from a backup it has not, and the watch would stay silent. The
-// watch has had no API server since lost.
+// resource version. After etcd was restored from a backup, the server is behind that version, and
+// the watch would stay silent. lost is when the watch lost its previous API server.
 func (s *Stream) checkRestored(lost time.Time) error {
 	watch, ok := s.follower.(*stream.Watch)
 	if !ok || watch.Version() == 0 {

@@ -10,38 +10,41 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/stream"
 )
 
-// follower knows how a stream goes on at another API server without an event, or
-// a line, that is lost, doubled or out of order: see [stream.Watch].
+// follower tracks a client's position in a stream, so that another API server can continue the
+// stream without losing, repeating or reordering an event or a line. [stream.Watch] and
+// [stream.Log] implement it.
 type follower interface {
-	// Query is for the next API server; ok is false if the stream cannot go on.
+	// Query returns the query for the next API server. ok is false if the stream cannot be resumed.
 	Query(now time.Time) (query string, ok bool)
-	// Plain has the next query be the client's own, and reports false if the last one was.
+	// Plain makes the next query the client's original one. It returns false if the last query
+	// already was.
 	Plain() bool
-	// Answer takes an API server's headers, and Pass what was read of its body.
+	// Answer is called with the headers of an API server's response, and Pass with each piece of
+	// its body.
 	Answer(contentType, contentEncoding string) bool
 	Pass(buf []byte, full bool) (send []byte, rest int, err error)
 	// Over reports whether a clean end of the body is the stream's end.
 	Over(now time.Time) bool
-	// Whole reports whether the client can read all that it has.
+	// Whole reports whether the client has received only complete frames.
 	Whole() bool
-	// Resumable reports whether the stream can go on, once the client can read all.
+	// Resumable reports whether the stream can be resumed at a frame boundary.
 	Resumable() bool
 }
 
-// newFollower returns the follower of a stream that may outlive its API server; nil
-// for all other streams.
+// newFollower returns a follower for a stream that may outlive its API server, and nil for any
+// other stream.
 func newFollower(r *forward.Request) follower {
 	c := r.Cluster
-	if !resumes(c) || r.HTTP.Method != http.MethodGet {
+	if !resumeEnabled(c) || r.HTTP.Method != http.MethodGet {
 		return nil
 	}
 	if r.Asked.FailsOver && r.Target.Verb == "watch" {
-		if groups := newGroup(r); groups != nil {
-			groups.RefreshSoon() // the client will ask this host or another before it resumes the watch
+		if groups := groupsIfUnknown(r); groups != nil {
+			groups.RefreshSoon() // the client asks a host about the group before it resumes the watch
 		}
 	}
 	switch t := r.Target; {
-	case t.Verb == "watch" && (c.Groups.Own(t.Group, t.Version) || newGroup(r) != nil):
+	case t.Verb == "watch" && (c.Groups.Own(t.Group, t.Version) || groupsIfUnknown(r) != nil):
 		if w := stream.NewWatch(r.HTTP.URL.RawQuery, strings.Join(r.HTTP.Header["Accept"], ","), r.Start); w != nil {
 			if t.Resource == "events" {
 				w.Expiring()
@@ -56,22 +59,23 @@ func newFollower(r *forward.Request) follower {
 	return nil
 }
 
-// resumes reports whether the cluster's streams may outlive their API server.
-func resumes(c *forward.Cluster) bool { return c.Resume != nil && c.Resume() }
+// resumeEnabled reports whether the cluster's streams may outlive their API server.
+func resumeEnabled(c *forward.Cluster) bool { return c.Resume != nil && c.Resume() }
 
-// refreshing is what [forward.Groups] can also do if they are read from the cluster.
-type refreshing interface {
-	// Unknown reports whether only a refresh can tell who serves the group version.
+// refreshableGroups has the further methods of [forward.Groups] that are read from the cluster.
+type refreshableGroups interface {
+	// Unknown reports whether a refresh is needed to tell who serves the group version.
 	Unknown(group, version string) bool
-	// Custom reports whether the group version is one of custom resources.
+	// Custom reports whether the group version belongs to a custom resource definition.
 	Custom(group, version string) bool
-	// RefreshSoon asks for a refresh, after which the channel is closed.
+	// RefreshSoon requests a refresh, and returns a channel that is closed after the refresh.
 	RefreshSoon() <-chan struct{}
 }
 
-// newGroup returns the groups if the request's group is newer than their last refresh; else nil.
-func newGroup(r *forward.Request) refreshing {
-	if groups, ok := r.Cluster.Groups.(refreshing); ok && groups.Unknown(r.Target.Group, r.Target.Version) {
+// groupsIfUnknown returns the cluster's groups if the request's group has appeared since their last
+// refresh. Otherwise it returns nil.
+func groupsIfUnknown(r *forward.Request) refreshableGroups {
+	if groups, ok := r.Cluster.Groups.(refreshableGroups); ok && groups.Unknown(r.Target.Group, r.Target.Version) {
 		return groups
 	}
 	return nil
@@ -79,14 +83,15 @@ func newGroup(r *forward.Request) refreshing {
 
 // mayBeCustom reports whether the target is a custom resource, or may turn out to be one.
 func mayBeCustom(r *forward.Request) bool {
-	groups, ok := r.Cluster.Groups.(refreshing)
-	return ok && groups.Custom(r.Target.Group, r.Target.Version) || newGroup(r) != nil
+	groups, ok := r.Cluster.Groups.(refreshableGroups)
+	return ok && groups.Custom(r.Target.Group, r.Target.Version) || groupsIfUnknown(r) != nil
 }
 
-// servesItself reports whether the API servers certainly serve the target themselves. An
-// aggregated API may keep its versions in memory, and accept any after a restart.
-func servesItself(ctx context.Context, r *forward.Request) bool {
-	if groups := newGroup(r); groups != nil {
+// servedByAPIServer reports whether it is certain that the API servers serve the target themselves.
+// Watches of an aggregated API are not resumed, because such an API may keep its resource versions
+// in memory, and accept any version after a restart.
+func servedByAPIServer(ctx context.Context, r *forward.Request) bool {
+	if groups := groupsIfUnknown(r); groups != nil {
 		ctx, cancel := context.WithTimeout(ctx, forward.ResumeTimeout)
 		defer cancel()
 		select {

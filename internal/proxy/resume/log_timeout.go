@@ -8,10 +8,10 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/stream"
 )
 
-// A log continues from the start of a second, so the next API server sends lines again that the
-// client already has. If those lines do not come, the log was rotated or the container replaced.
+// A resumed log starts at a whole second, so the next API server replays lines that the client
+// already has. If those lines do not arrive, the log was rotated or the container was replaced.
 
-// replayTimeout is how long a log may be silent while its lines come again.
+// replayTimeout is how long a log may be silent during the replay.
 const replayTimeout = 10 * time.Second
 
 var (
@@ -19,7 +19,7 @@ var (
 	replayTimer = guard.At("log replay timeout")
 )
 
-// replaying reports whether lines that the client has are still to come again.
+// replaying reports whether the API server has yet to replay lines that the client already has.
 func (s *Stream) replaying() bool {
 	log, ok := s.follower.(*stream.Log)
 	return ok && !log.Settled()

@@ -10,32 +10,33 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/stream"
 )
 
-// Why a stream goes on elsewhere: a label of kuberelay_stream_resumes_total.
+// The reasons why a stream is resumed, as labels of kuberelay_stream_resumes_total.
 const (
 	resumeLost    = "lost"    // the connection broke
 	resumeDown    = "down"    // the API server is DOWN, or frozen
 	resumeDrained = "drained" // an operator drains the API server
 	resumeReload  = "reload"  // a reload replaced the credential, or how the cluster is reached
-	resumeEnded   = "ended"   // the API server ended the stream before its time, as when it shuts down
-	resumeExpired = "expired" // the API server's history is too short: another one's may be longer
-	resumeShared  = "shared"  // a shared watch cannot serve the stream any longer; the API server can
-	resumePlain   = "plain"   // the API server has refused what was added to the query; not a label
+	resumeEnded   = "ended"   // the API server ended the stream early, as it does when it shuts down
+	resumeExpired = "expired" // the API server's history is too short; another server's may be longer
+	resumeShared  = "shared"  // a shared watch can no longer serve the stream, but the API server can
+	resumePlain   = "plain"   // the API server refused the parameters that kuberelay added; not a label
 )
 
-// loss is how a stream has lost its API server.
+// loss describes how a stream has lost its API server.
 type loss struct {
-	err    error  // of reading
-	cause  error  // of the attempt
+	err    error  // the error from reading the body
+	cause  error  // why the attempt was cancelled, if it was
 	reason string // see [Stream.resumeReason]
 	// notBefore is the earliest time at which the next API server is asked.
 	notBefore time.Time
 }
 
-// blamesServer reports whether the next API server should be another one.
+// blamesServer reports whether the API server is at fault, so that the stream should be resumed at
+// another one.
 func (l *loss) blamesServer() bool { return l.reason != resumeShared && l.reason != resumePlain }
 
-// routine reports whether the stream goes on in the ordinary course of things, so that it is
-// neither delayed nor counted. The clients of a shared watch that is renewed share one request.
+// routine reports whether the loss is part of normal operation, so that the resumption is neither
+// delayed nor counted. When a shared watch is renewed, all its clients share one request.
 func (l *loss) routine() bool { return l.reason == resumePlain || errors.Is(l.err, share.ErrRenewal) }
 
 // mayBeRevocation reports whether a kuberelay host may have ended the stream on purpose.
@@ -43,14 +44,15 @@ func (l *loss) mayBeRevocation() bool {
 	return l.reason == resumeLost || l.reason == resumeEnded || l.reason == resumeShared
 }
 
-// MinResumeInterval is the least time between two API servers of a stream, when the first has accepted
-// the stream: a server that ends or breaks off all watches must not be asked without a pause.
+// MinResumeInterval is the minimum time from one API server accepting a stream until the next
+// server is asked for it. Without this pause, a server that ends or breaks off all watches would be
+// asked in a tight loop.
 const MinResumeInterval = time.Second
 
-// interrupted decides whether a stream goes on elsewhere after its reading has failed.
+// interrupted decides whether a stream is resumed after reading has failed.
 func (s *Stream) interrupted(err error) state {
 	s.stopReplayTimer()
-	served := s.Result.Bytes > s.had || time.Since(s.since) >= MinResumeInterval
+	served := s.Result.Bytes > s.bytesAtStart || time.Since(s.since) >= MinResumeInterval
 	if served && !errors.Is(err, stream.ErrRefused) {
 		s.refused = nil
 	}
@@ -58,7 +60,7 @@ func (s *Stream) interrupted(err error) state {
 	switch l.reason = s.resumeReason(err, l.cause); {
 	case l.reason == "":
 		return s.giveUp(l)
-	case s.hopeless(l):
+	case s.cannotResume(l):
 		s.beginOutage(l)
 		s.endOutage(resumeImpossible)
 		return s.giveUp(l)
@@ -70,9 +72,10 @@ func (s *Stream) interrupted(err error) state {
 	return resuming
 }
 
-// hopeless reports whether asking more API servers is of no use. A refusal is noted: each API
-// server is asked once, and at least two times in all, since one address may stand for several.
-func (s *Stream) hopeless(l *loss) bool {
+// cannotResume reports whether asking more API servers is useless. It also records a refusal. Each API
+// server is asked once, but at least two attempts are made in all, because one address may stand
+// for several servers.
+func (s *Stream) cannotResume(l *loss) bool {
 	if l.reason == resumeExpired {
 		s.refused = append(s.refused, s.source.Upstream())
 		return len(s.refused) >= max(2, s.Cluster.Pool.Eligible())
@@ -80,7 +83,7 @@ func (s *Stream) hopeless(l *loss) bool {
 	return errors.Is(l.err, stream.ErrMismatch) || errors.Is(l.err, errNoReplay) || errors.Is(l.cause, errNoReplay)
 }
 
-// resumeReason returns why the stream has lost its API server; "" if the client or kuberelay has
+// resumeReason returns why the stream has lost its API server, or "" if the client or kuberelay has
 // ended the stream.
 func (s *Stream) resumeReason(err, cause error) string {
 	switch {

@@ -2,31 +2,33 @@ package resume
 
 import "github.com/kuberelay/kuberelay/internal/run/guard"
 
-// A parked watch has a goroutine only while there is something to do. All that ends or moves a
-// watch cancels its attempt, and so wakes the watch as an event does. See docs/adr/0017.
+// A parked watch has a goroutine only while it has work to do. Everything that ends or moves a
+// watch cancels its attempt, which wakes the watch just as an event does. See docs/adr/0017.
 
-// waker is a response's body for which no goroutine has to wait.
+// waker is a response body that can signal when it is readable, so that no goroutine has to block
+// on it.
 type waker interface {
-	// Ready reports whether Read would not wait.
+	// Ready reports whether Read would return without blocking.
 	Ready() bool
-	// OnReady calls f once, as soon as Read would not wait. f must not block.
+	// OnReady calls f once, as soon as Read would return without blocking. f must not block.
 	OnReady(f func())
 }
 
-// detacher is a ResponseWriter whose answer can stay open when the handler returns.
+// detacher is a ResponseWriter whose response can stay open after the handler has returned.
 type detacher interface {
-	// Detach returns the func that does what the handler's return would have done.
+	// Detach returns a func that completes the response, as the handler's return would have done.
 	Detach() (finish func())
 }
 
-// idle reports whether the body has nothing to read, and can say when it has.
+// idle reports whether the body has nothing to read now, and can signal when it has.
 func (s *Stream) idle() bool {
 	w, ok := s.resp.Body.(waker)
 	return ok && !w.Ready()
 }
 
-// detach hands a watch that is parked for the first time from its handler to the workers. It
-// returns at once if the server allows that, and else when the watch has ended.
+// detach hands a watch over from its handler to the workers, when the watch is parked for the first
+// time. It returns immediately if the HTTP server can keep the response open. Otherwise it returns
+// when the watch has ended.
 func (s *Stream) detach() {
 	queue := &s.listener.queue
 	queue.count(1)
@@ -42,8 +44,8 @@ func (s *Stream) detach() {
 	<-over
 }
 
-// park has the watch woken by its next event. From then on, the watch may belong to another
-// goroutine.
+// park arranges for the next event to wake the watch. After the call, another goroutine may own the
+// watch.
 func (s *Stream) park() {
 	s.source.Trim()
 	w, _ := s.resp.Body.(waker)
@@ -52,7 +54,7 @@ func (s *Stream) park() {
 
 var woken = guard.At("woken watch")
 
-// unpark passes on what has come, until the watch is parked again or has ended.
+// unpark passes on the events that have arrived, until the watch is parked again or has ended.
 func (s *Stream) unpark() {
 	handedOver := false
 	defer func() {

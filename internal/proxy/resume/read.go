@@ -11,26 +11,26 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/flight"
 )
 
-// bufferSize is small: a stream over HTTP/1.1 may hold its buffer while it waits, for minutes,
-// and there may be thousands of streams.
+// bufferSize is small, because a stream over HTTP/1.1 may hold its buffer for minutes while it
+// waits, and there may be thousands of streams.
 const bufferSize = 8 << 10
 
 var buffers = sync.Pool{New: func() any { return new([bufferSize]byte) }}
 
-// slowClient is how long a write to the client may take before an API server that ends
-// its stream does so because of that client.
+// slowClient is how long a write to the client may take before the client counts as slow. If the
+// API server ends the stream after such a write, the client is taken to be the cause.
 const slowClient = 5 * time.Second
 
-// errEndedEarly is a clean end of a response that is not the end of the stream.
+// errEndedEarly means that a response ended cleanly although the stream is not over.
 var errEndedEarly = errors.New("the API server ended the stream before its time")
 
-// readBytes passes on a stream that ends with its API server. Whatever could be read without
-// waiting is sent before the next wait, so that an event never lies in a buffer.
+// readBytes passes on a stream that cannot be resumed. Everything that can be read without blocking
+// is sent before the next blocking read, so that no event waits in a buffer.
 func (s *Stream) readBytes() state {
 	buf, _ := buffers.Get().(*[bufferSize]byte)
 	defer buffers.Put(buf)
 	var err error
-	if s.resp.ContentLength < 0 && !forward.Ready(s.resp.Body) { // the header does not wait for the first byte
+	if s.resp.ContentLength < 0 && !forward.Ready(s.resp.Body) { // send the header now, without waiting for the body
 		err = s.Flush()
 	}
 	for err == nil {
@@ -44,15 +44,15 @@ func (s *Stream) readBytes() state {
 	}
 	l := &loss{err: err, cause: s.source.Cause()}
 	l.reason = s.resumeReason(err, l.cause)
-	if (l.reason == resumeLost || l.reason == resumeDown) && s.resp.StatusCode == http.StatusOK && resumes(s.Cluster) {
+	if (l.reason == resumeLost || l.reason == resumeDown) && s.resp.StatusCode == http.StatusOK && resumeEnabled(s.Cluster) {
 		s.beginOutage(l)
 		s.endOutage(resumeImpossible)
 	}
 	return s.endEarly(err, l.cause, s.frames.Boundary())
 }
 
-// passBytes reads once and writes what it has read. A stream that is being stopped is cut off
-// after its last whole frame.
+// passBytes reads once and writes what it has read. A stream that is being stopped is cut off after
+// its last complete frame.
 func (s *Stream) passBytes(buf []byte) error {
 	n, err := forward.ReadAvailable(s.resp.Body, buf)
 	if n == 0 {
@@ -80,24 +80,24 @@ func (s *Stream) passBytes(buf []byte) error {
 	return err
 }
 
-// attach makes the accepted response the present part of a stream that has a follower.
+// attach starts reading from the accepted response, for a stream that has a follower.
 func (s *Stream) attach() state {
-	s.since, s.had = time.Now(), s.Result.Bytes
+	s.since, s.bytesAtStart = time.Now(), s.Result.Bytes
 	s.register(s.follower.Whole(), s.follower.Resumable())
-	if groups := newGroup(s.Request); groups != nil {
+	if groups := groupsIfUnknown(s.Request); groups != nil {
 		groups.RefreshSoon()
 	}
 	if mayBeCustom(s.Request) {
 		s.source.KeepCaches()
 	}
 	s.startReplayTimer()
-	if err := s.Flush(); err != nil { // the header does not wait for the first event
+	if err := s.Flush(); err != nil { // send the header now, without waiting for an event
 		return s.interrupted(err)
 	}
 	return reading
 }
 
-// readFrames passes on whole frames, so that another API server can continue after any of them.
+// readFrames passes on complete frames, so that another API server can continue after any of them.
 func (s *Stream) readFrames() state {
 	_, parks := s.resp.Body.(waker)
 	buf := newFrameBuffer(parks)
@@ -113,13 +113,15 @@ func (s *Stream) readFrames() state {
 	return parked
 }
 
-// passFrames reads once, and sends the frames that are complete. over is the end of the stream.
+// passFrames reads once, and sends the frames that are complete. over is true at the end of the
+// stream.
 func (s *Stream) passFrames(buf *frameBuffer) (over bool, _ error) {
 	read, full, readErr := buf.read(s.resp.Body)
-	if ended := flight.Ended(s.HTTP.Context()); ended != nil { // an event may overtake a revocation on its way to the body
+	if ended := flight.Ended(s.HTTP.Context()); ended != nil {
+		// An event may have been read before the revocation interrupted the body.
 		return false, ended
 	}
-	over = readErr == io.EOF && (s.slow || s.follower.Over(time.Now()))
+	over = readErr == io.EOF && (s.clientSlow || s.follower.Over(time.Now()))
 	rest, err := s.pass(read, full && buf.pooled != nil)
 	buf.keep(read[len(read)-rest:], full)
 	if err == nil && over && rest > 0 {
@@ -150,8 +152,8 @@ func (s *Stream) passFrames(buf *frameBuffer) (over bool, _ error) {
 	return false, readErr
 }
 
-// pass sends what the follower makes of p, and returns how many bytes at the end of p are
-// left. flush says that nothing more can be added to p.
+// pass gives p to the follower and sends the result to the client. It returns how many bytes at the
+// end of p were not consumed. flush is true if no more bytes can be added to p.
 func (s *Stream) pass(p []byte, flush bool) (rest int, _ error) {
 	wasReplaying := s.replaying()
 	frames, rest, broken := s.follower.Pass(p, flush)
@@ -164,7 +166,7 @@ func (s *Stream) pass(p []byte, flush bool) (rest int, _ error) {
 	return rest, broken
 }
 
-// send writes to the client at once.
+// send writes to the client and flushes.
 func (s *Stream) send(p []byte) error {
 	if len(p) == 0 {
 		return nil
@@ -174,16 +176,16 @@ func (s *Stream) send(p []byte) error {
 		return err
 	}
 	err := s.Flush()
-	s.slow = time.Since(began) > slowClient
+	s.clientSlow = time.Since(began) > slowClient
 	return err
 }
 
-// frameBuffer holds the start of a frame whose end has not come. A stream that cannot be parked
-// waits in Read, and has only a few hundred bytes of buffer meanwhile.
+// frameBuffer holds the start of an incomplete frame. A stream that cannot be parked blocks in
+// Read, and uses only a few hundred bytes of buffer meanwhile.
 type frameBuffer struct {
-	data   []byte // small, or all of pooled
-	held   int    // bytes at the start of data
-	small  []byte // nil: the stream can be parked
+	data   []byte // the buffer in use: small or pooled
+	held   int    // how many bytes at the start of data are held
+	small  []byte // nil if the stream can be parked
 	pooled *[bufferSize]byte
 }
 
@@ -204,7 +206,8 @@ func (b *frameBuffer) read(body io.Reader) (read []byte, full bool, err error) {
 	return b.data[:n], n == len(b.data), err
 }
 
-// keep holds the rest of what was read. full says that more may be on its way.
+// keep holds the unconsumed rest of what was read. full is true if the read filled the buffer, so
+// that more data may be waiting.
 func (b *frameBuffer) keep(rest []byte, full bool) {
 	if b.pooled == nil && (len(rest) > 0 || full) {
 		b.grow()
@@ -217,7 +220,8 @@ func (b *frameBuffer) grow() {
 	b.data = b.pooled[:]
 }
 
-// shrink goes back to the small buffer, if there is one. No bytes are held.
+// shrink switches back to the small buffer, if there is one. It must be called only while no bytes
+// are held.
 func (b *frameBuffer) shrink() {
 	if b.small != nil {
 		b.release()

@@ -15,11 +15,12 @@ import (
 )
 
 const (
-	// ResumeWindow is how long a stream waits for an API server that can go on with it.
+	// ResumeWindow is how long a stream waits for an API server that can continue it.
 	ResumeWindow = 30 * time.Second
-	// MaxRejected is how many responses may not fit the stream: an API server that has just
-	// started may not know a resource, or a right, yet. A server that is busy, or has lost
-	// its etcd, says nothing about the stream, and does not count.
+	// MaxRejected is how many unsuitable responses a search accepts before it gives up. More than
+	// one is allowed because an API server that has just started may not know a resource or a role
+	// yet. A response from a server that is busy or has lost its etcd says nothing about the
+	// stream, and does not count.
 	MaxRejected = 5
 
 	// The pause between two attempts doubles from firstPause to maxPause.
@@ -34,10 +35,10 @@ type search struct {
 	began    time.Time
 	from     string   // the upstream that was lost
 	avoid    []string // upstreams that are asked again only when there is no other one
-	rejected int      // responses that did not fit the stream
+	rejected int      // how many responses were unsuitable for the stream
 }
 
-// resume goes on with the stream at another API server, or ends the stream.
+// resume continues the stream at another API server, or ends the stream.
 func (s *Stream) resume() state {
 	q := search{loss: s.loss, stream: s, began: time.Now(), from: s.source.Upstream()}
 	s.loss = nil
@@ -64,7 +65,7 @@ func (s *Stream) resume() state {
 func (q *search) findUpstream() (result string) {
 	s := q.stream
 	if _, ok := s.follower.Query(q.began); !ok {
-		return resumeImpossible // without any wait
+		return resumeImpossible // fail at once, without waiting for a turn
 	}
 	ctx, cancel := context.WithDeadline(s.HTTP.Context(), s.outage.began.Add(ResumeWindow))
 	defer cancel()
@@ -75,7 +76,7 @@ func (q *search) findUpstream() (result string) {
 		if !q.renew() {
 			return resumeFailed
 		}
-		if !s.source.SameCluster() || q.blamesServer() && !servesItself(ctx, s.Request) {
+		if !s.source.SameCluster() || q.blamesServer() && !servedByAPIServer(ctx, s.Request) {
 			return resumeImpossible
 		}
 		if result = q.tryUpstream(ctx); result == resumeDone {
@@ -86,8 +87,8 @@ func (q *search) findUpstream() (result string) {
 		case result == resumeImpossible:
 			return result
 		case q.reason == resumePlain:
-			// The client has had its 200, and the stream has no position to go on from. If it
-			// began again any later, it could miss events.
+			// The client has received its 200, but the stream has no position to resume from. If
+			// the stream started again any later, it could miss events.
 			return resumeImpossible
 		case q.rejected == MaxRejected, s.control.Ending() != nil, !sleep(ctx, pause), !q.awaitTurn(ctx):
 			return resumeFailed
@@ -101,8 +102,8 @@ func (q *search) awaitTurn(ctx context.Context) bool {
 	return sleep(ctx, time.Until(q.notBefore)) && q.stream.source.Pace(ctx) == nil
 }
 
-// revoked stops a stream that a kuberelay host has ended because of a revocation or the end of a
-// grant, of which other hosts may not have heard yet.
+// revoked asks a kuberelay host whether it has ended the stream because of a revocation or the end
+// of a grant, and stops the stream if so. Other hosts may not have heard of that decision yet.
 func (q *search) revoked(ctx context.Context) bool {
 	s := q.stream
 	why := s.source.Revoked(ctx)
@@ -112,8 +113,8 @@ func (q *search) revoked(ctx context.Context) bool {
 	return why != nil
 }
 
-// renew applies what has changed since the stream was admitted, and reports whether the stream
-// may go on.
+// renew applies the changes since the stream was admitted, and reports whether the stream may
+// continue.
 func (q *search) renew() bool {
 	s := q.stream
 	if s.listener.draining() {
@@ -125,7 +126,8 @@ func (q *search) renew() bool {
 	return s.control.Ending() == nil
 }
 
-// tryUpstream makes one attempt. After resumeFailed, another API server may do better.
+// tryUpstream makes one attempt. After the result resumeFailed, another API server may still
+// succeed.
 func (q *search) tryUpstream(ctx context.Context) (result string) {
 	s := q.stream
 	query, ok := s.follower.Query(time.Now())
@@ -161,7 +163,7 @@ func (q *search) tryUpstream(ctx context.Context) (result string) {
 	case err != nil:
 		s.Debug("API server does not report its resource version", zap.String("upstream", at), zap.Error(err))
 		s.source.Discard()
-	case s.continues(resp):
+	case s.canContinueWith(resp):
 		s.source.Accept()
 		s.resp = resp
 		return resumeDone
@@ -177,8 +179,9 @@ func (q *search) reject(ctx context.Context, resp *http.Response) {
 	s := q.stream
 	code, at := resp.StatusCode, s.source.Upstream()
 	s.Debug("API server does not go on with the stream", zap.String("upstream", at), zap.Int("code", code))
-	// The balancer keeps all streams from a server that is paused. A Retry-After that concerns
-	// one resource, such as that of a watch cache that is starting, pauses no server.
+	// The balancer keeps all streams away from a paused server. A Retry-After that concerns only
+	// one resource, such as that of a watch cache that is starting, pauses no server, so this
+	// stream has to wait by itself.
 	if !s.Cluster.Pool.Paused(at) {
 		q.notBefore = time.Now().Add(forward.RetryAfter(resp))
 	}

@@ -9,8 +9,8 @@
 //
 // Why a stream has lost its API server is in loss.go, and how that is counted in outage.go.
 //
-// The API servers are behind a [forward.Source]. Where a stream continues without an event
-// or a line being lost or doubled is the knowledge of package stream.
+// The stream reaches the API servers through a [forward.Source]. Package stream knows where
+// a stream can continue without losing or repeating an event or a line.
 package resume
 
 import (
@@ -23,7 +23,7 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/stream"
 )
 
-// Listener is what the streams of one listener have in common.
+// Listener is the state that the streams of one listener share.
 type Listener struct {
 	// draining reports whether the listener is stopping: its streams then end at their next
 	// frame boundary.
@@ -38,21 +38,21 @@ func NewListener(draining func() bool) *Listener {
 	return l
 }
 
-// state is what a stream does at present. Each step of a stream returns the next state.
+// state is what a stream is currently doing. Each step of a stream returns the next state.
 type state uint8
 
 const (
-	// opening means that the stream waits for its first response. The client has got nothing.
+	// opening means that the stream waits for its first response. The client has received nothing.
 	opening state = iota
 	// reading means that a goroutine passes an API server's body on to the client.
 	reading
-	// parked means that a watch has passed on all that there is, and has no goroutine until
-	// its body is ready again.
+	// parked means that a watch has passed on all available events, and has no goroutine until its
+	// body is readable again.
 	parked
-	// resuming means that the stream has lost its API server and looks for another one. The
-	// client sees only that nothing happens.
+	// resuming means that the stream has lost its API server and looks for another one. The client
+	// sees only a pause.
 	resuming
-	// ended means that the client has got all that it will get.
+	// ended means that nothing more is sent to the client.
 	ended
 )
 
@@ -62,32 +62,32 @@ type Stream struct {
 	listener *Listener
 	state    state
 	source   forward.Source
-	resp     *http.Response // the last one that was accepted; nil: none
-	control  *flight.Stream // through which the registry ends the stream between two frames
+	resp     *http.Response // the last response that was accepted, if any
+	control  *flight.Stream // lets the registry end the stream between two frames
 
-	frames frame.Watch // of a stream without a follower
+	frames frame.Watch // tracks frame boundaries if there is no follower
 
-	follower follower    // nil: the stream ends with its API server
-	since    time.Time   // when resp began
-	had      int64       // bytes that the client had then
-	slow     bool        // the client took long for the last write
-	refused  []string    // upstreams that could not go on, and said so in an ERROR event
-	replay   *time.Timer // runs while lines that the client has are still to come again
-	loss     *loss       // while resuming
-	outage   *outage     // until the next API server is known to continue the stream
+	follower     follower    // nil if the stream cannot be resumed
+	since        time.Time   // when reading from resp began
+	bytesAtStart int64       // how many bytes the client had received by then
+	clientSlow   bool        // the last write to the client took longer than slowClient
+	refused      []string    // upstreams that refused to continue the stream with an ERROR event
+	replay       *time.Timer // runs while a log's lines are being replayed
+	loss         *loss       // set in the state resuming
+	outage       *outage     // set until the next API server is known to continue the stream
 
-	// Of a watch that was parked at least once.
+	// These fields are used once a watch has been parked.
 	wake   func()
-	finish func()  // gives the response back to the server
-	next   *Stream // in the workQueue
+	finish func()  // completes the response
+	next   *Stream // the next stream in the workQueue
 }
 
-// Serve takes a watch or a followed log to its end. A watch may outlive the call: see
+// Serve forwards a watch or a followed log until it ends. A watch may outlive the call: see
 // [Stream.detach].
 func (l *Listener) Serve(r *forward.Request) {
 	s := &Stream{Request: r, listener: l, state: opening, source: forward.NewSource(r)}
 	handedOver := false
-	defer func() { // the server survives a panic
+	defer func() { // deferred, because the HTTP server survives a panic
 		if !handedOver {
 			s.close()
 		}
@@ -115,7 +115,7 @@ func (s *Stream) run() {
 	}
 }
 
-// close is the one place where a stream gives back what it holds, in whichever state it is.
+// close releases everything that the stream holds, in any state. No other code does that.
 func (s *Stream) close() {
 	s.state = ended
 	if s.finish != nil {
@@ -139,7 +139,7 @@ func (s *Stream) open() state {
 	}
 	s.source.Accept()
 	s.resp = s.source.Response()
-	if s.follower != nil && !s.continues(s.resp) {
+	if s.follower != nil && !s.canContinueWith(s.resp) {
 		s.follower = nil
 	}
 	switch {
@@ -153,8 +153,8 @@ func (s *Stream) open() state {
 	return reading
 }
 
-// request sends the request with the follower's query. If the API server may have refused what
-// the follower has added, the client's own query is sent next.
+// request sends the request with the follower's query. If the API server may have refused the
+// parameters that the follower added, request sends the client's original query next.
 func (s *Stream) request() *forward.Failure {
 	own := s.HTTP.URL.RawQuery
 	if s.follower = newFollower(s.Request); s.follower == nil {
@@ -179,7 +179,7 @@ func (s *Stream) request() *forward.Failure {
 	return nil
 }
 
-// continues reports whether the follower can read a response as the next part of the stream.
-func (s *Stream) continues(resp *http.Response) bool {
+// canContinueWith reports whether the follower can read a response as the next part of the stream.
+func (s *Stream) canContinueWith(resp *http.Response) bool {
 	return resp.StatusCode == http.StatusOK && s.follower.Answer(resp.Header.Get("Content-Type"), resp.Header.Get("Content-Encoding"))
 }

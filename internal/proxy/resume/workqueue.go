@@ -7,28 +7,28 @@ import (
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
-// workQueue has a listener's parked watches that have something to do, each at most once.
+// workQueue holds a listener's parked watches that have work to do, each at most once.
 //
-// A worker runs one watch after the other, so an event for thousands needs only a
-// few stacks. Any watch may block its worker, as when its client does not read.
-// Therefore, while the queue is not empty, there is always a spare worker: one that
-// was called and has taken nothing yet. It runs as soon as a processor is free.
+// A worker runs one watch after another, so an event for thousands of watches needs only a few
+// goroutine stacks. But any watch may block its worker, for example if its client does not read. So
+// while the queue is not empty, there is always a spare worker: one that was woken or started and
+// has not taken a watch yet. The spare worker runs as soon as a processor is free.
 type workQueue struct {
-	mu          sync.Mutex // guards the rest
+	mu          sync.Mutex // guards the fields below
 	first, last *Stream
 	spare       bool
-	watches     int // parked ones, queued or not; without any, no worker stays
-	idle        int // workers that wait for call
+	watches     int // how many watches use the queue; at 0, all workers exit
+	idle        int // how many workers are waiting on call
 	call        sync.Cond
 }
 
-// maxIdle is how many workers stay for the next event. A new one has to grow its
-// stack first.
+// maxIdle is how many idle workers are kept for the next event. They are cheaper than new workers,
+// which first have to grow their stacks.
 const maxIdle = 4
 
 var working = guard.At("worker for watches")
 
-// count notes that a watch was parked for the first time (1), or is over (-1).
+// count records that a watch was parked for the first time (1), or has ended (-1).
 func (w *workQueue) count(change int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -38,7 +38,7 @@ func (w *workQueue) count(change int) {
 	}
 }
 
-// add has a watch run. It does not block.
+// add queues a watch for a worker. It does not block.
 func (w *workQueue) add(s *Stream) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -51,7 +51,7 @@ func (w *workQueue) add(s *Stream) {
 	w.keepSpare()
 }
 
-// keepSpare calls a spare worker, unless there is one. mu is held.
+// keepSpare wakes or starts a spare worker, unless there is one already. The caller holds mu.
 func (w *workQueue) keepSpare() {
 	switch {
 	case w.spare:
@@ -70,8 +70,8 @@ func (w *workQueue) work() {
 	}
 }
 
-// take waits for the next watch, or returns nil if the worker is not needed. spare
-// says that the worker was the spare one.
+// take waits for the next watch, or returns nil if the worker is no longer needed. spare is true if
+// the caller was the spare worker.
 func (w *workQueue) take(spare bool) *Stream {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -6,7 +6,7 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/flight"
 )
 
-// Who may call a shared listener.
+// The types that say who may call a shared listener.
 type (
 	// SharedOptions are what a shared listener has besides [Options].
 	SharedOptions = admission.SharedOptions
@@ -14,11 +14,11 @@ type (
 	Access = admission.Access
 	// Client is one client's grants and limits, or those of one person of a client.
 	Client = admission.Client
-	// People are the persons of a client that is many people.
+	// People has the persons of a client that stands for many people.
 	People = admission.People
-	// PersonAs makes the user as whom each person calls.
+	// PersonAs says which user each person is impersonated as.
 	PersonAs = admission.PersonAs
-	// Grant is how a client uses a cluster.
+	// Grant says how a client may use a cluster.
 	Grant = admission.Grant
 	// Terms are what a grant allows, and with which credential.
 	Terms = admission.Terms
@@ -28,11 +28,11 @@ type (
 	Granted = admission.Granted
 	// Caller is who makes a request, and what was decided about it.
 	Caller = admission.Caller
-	// Denial is a request that was refused at the gates. It has no [Record].
+	// Denial describes a request that admission refused. Such a request has no [Record].
 	Denial = admission.Denial
-	// Count is what is counted of one client or person, whatever is reloaded.
+	// Count has the counters of one client or person. It survives reloads.
 	Count = admission.Count
-	// Counts are those of all clients by name.
+	// Counts has the counters of all clients, by name.
 	Counts = admission.Counts
 	// Seen counts a client's requests and has the time of the last one.
 	Seen = admission.Seen
@@ -43,11 +43,11 @@ type (
 // Registry knows the requests in flight, and who makes them.
 type Registry = flight.Registry[*Caller]
 
-// StatusClientClosed stands for "the client left before the answer" in metrics, logs and
-// audit events.
+// StatusClientClosed stands for "the client left before the response" in metrics, logs and audit
+// events.
 const StatusClientClosed = admission.StatusClientClosed
 
-// NewPeople returns the people of a client, each with the limits.
+// NewPeople returns the People of a client. The limits apply to each person separately.
 func NewPeople(of *Client, counts *Counts, limits limit.Config) *People {
 	return admission.NewPeople(of, counts, limits)
 }

@@ -4,9 +4,9 @@ import "github.com/kuberelay/kuberelay/internal/proxy/forward"
 
 // The clusters to which requests go.
 type (
-	// Cluster is what the data path needs of one cluster.
+	// Cluster is what the data path needs to know about one cluster.
 	Cluster = forward.Cluster
-	// Credentials hand out the leases of one credential.
+	// Credentials provide the leases of one credential.
 	Credentials = forward.Credentials
 	// Groups know which API groups a cluster serves.
 	Groups = forward.Groups
@@ -16,7 +16,7 @@ type (
 	Observation = forward.Observation
 	// ReadyServer is an API server that is READY.
 	ReadyServer = forward.ReadyServer
-	// Refused is why a request that passed the gates was not sent.
+	// Refused is why an admitted request was not sent.
 	Refused = forward.Refused
 )
 

@@ -37,7 +37,7 @@ const (
 // Deprecated: Use [flight.EndedError].
 type EndedError = flight.EndedError
 
-// NewEndedError returns an error that ends requests. Clients read why.
+// NewEndedError returns an error that ends requests. The text why is shown to clients.
 //
 // Deprecated: Use a [flight.EndedError] literal.
 func NewEndedError(reason CloseReason, why string) *EndedError {

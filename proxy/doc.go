@@ -4,10 +4,10 @@
 // A request passes through three parts, which are packages in internal/proxy:
 //
 //   - admission finds out who the client is and whether it may make the request, and serves
-//     kuberelay's own endpoints. It ends in one value, the admitted request.
+//     kuberelay's own endpoints. Its result is the admitted request.
 //   - forward takes that request to an API server, to another one if need be, and the
 //     response back.
-//   - streaming does the same for watches and followed logs, which outlive their API server.
+//   - resume does the same for watches and followed logs, which outlive their API server.
 //
 // This package connects the three, and records what becomes of each request: for metrics and
 // the access log through a [Recorder], and as spans through [Tracing].

@@ -9,7 +9,7 @@ const (
 	ApprovalsPath  = admission.ApprovalsPath
 )
 
-// The documents of those paths, and who decides about them.
+// The request and response bodies of those paths, and the interfaces that serve them.
 type (
 	// MintedToken is the answer of [CredentialPath].
 	MintedToken = admission.MintedToken

@@ -16,42 +16,44 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/flight"
 )
 
-// Options are one listener's.
+// Options configure the handler of one listener.
 type Options struct {
-	// Listener is its name.
+	// Listener is the listener's name.
 	Listener string
-	// Cluster is what a single listener forwards to. Required for one.
+	// Cluster is the cluster to which a single listener forwards. It is required for a single
+	// listener.
 	Cluster *Cluster
 	// Registry gets the listener's requests; all listeners share one. Required.
 	Registry *Registry
 	// Owner identifies the listener's address across reloads: see
 	// [flight.Anonymous]. It is compared with ==.
 	Owner any
-	// Now returns the handler that the listener has at present; nil: this one. A reload
-	// makes another, while the streams of earlier ones go on.
+	// Now returns the listener's handler after the latest reload. A reload creates a new handler,
+	// while the streams of earlier handlers continue. If Now is nil, this handler stays the current
+	// one.
 	Now func() *Handler
 	// Recorder records each request. Required.
 	Recorder Recorder
-	// Log is for operators; nil: nothing is logged.
+	// Log is the operators' log. If it is nil, nothing is logged.
 	Log *zap.Logger
-	// Filter is kubectl proxy's request filter; nil: no filter and no
-	// cross-site gate (--disable-filter).
+	// Filter is kubectl proxy's request filter. If it is nil, as with --disable-filter, cross-site
+	// requests are not refused either.
 	Filter *filter.Filter
 	// APIPrefix begins and ends with a slash. It is stripped unless it
 	// begins with "/api".
 	APIPrefix string
-	// Static serves StaticPrefix; nil: nothing does.
+	// Static serves the paths below StaticPrefix. It is nil if there are no static files.
 	Static       http.Handler
 	StaticPrefix string
 	// AppendServerPath puts the server URL's path before the request's.
 	AppendServerPath bool
-	// Shared makes it a shared listener's; Cluster, Filter, APIPrefix, Static
-	// and AppendServerPath are not used then.
+	// Shared makes the listener a shared one. Cluster, Filter, APIPrefix, Static and
+	// AppendServerPath are then ignored.
 	Shared *SharedOptions
-	// KeepAlive is the TCP keep-alive of upgraded connections: 0 keeps the
-	// default, below 0 switches it off.
+	// KeepAlive is the TCP keep-alive period of upgraded connections. Zero keeps the default, and a
+	// negative value disables keep-alives.
 	KeepAlive time.Duration
-	// Tracing makes spans of requests; nil: there are none.
+	// Tracing creates spans for requests. It is nil if tracing is off.
 	Tracing *Tracing
 }
 
@@ -74,7 +76,7 @@ func NewHandler(o Options) *Handler {
 		Name:     o.Listener, Registry: o.Registry, Owner: o.Owner, Shared: o.Shared,
 		Cluster: o.Cluster, Filter: o.Filter, APIPrefix: o.APIPrefix, Static: o.Static, StaticPrefix: o.StaticPrefix,
 		Observer: observer{&h.o},
-		Now:      func() *admission.Listener { return &h.now().admission },
+		Current:  func() *admission.Listener { return &h.now().admission },
 	}
 	h.streams = resume.NewListener(func() bool { return h.now().draining.Load() })
 	return h
@@ -82,7 +84,7 @@ func NewHandler(o Options) *Handler {
 
 // ServeHTTP is the data path of one request.
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	// Admission is a call of its own, so that long-lived streams do not retain its stack frames.
+	// Admission is a separate call, so that long-lived streams do not retain its stack frames.
 	switch admitted := h.admission.Admit(w, r); {
 	case admitted == nil:
 	case admitted.Kind == balancer.Watch:
@@ -92,7 +94,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// now is the listener's present handler.
+// now returns the listener's handler after the latest reload.
 func (h *Handler) now() *Handler {
 	if h.o.Now != nil {
 		if now := h.o.Now(); now != nil {
@@ -102,12 +104,12 @@ func (h *Handler) now() *Handler {
 	return h
 }
 
-// Drain ends each new stream of the listener at its first frame boundary from now
-// on; [flight.Stop] ends those that are open, of all listeners.
+// Drain makes each new stream of the listener end at its first frame boundary. To end the streams
+// that are already open, on all listeners, use [flight.Stop].
 func (h *Handler) Drain() { h.draining.Store(true) }
 
-// Retire refuses a single listener's requests from now on; [flight.Anonymous]
-// matches those that were sent before.
+// Retire makes a single listener refuse all further requests. [flight.Anonymous] matches the
+// requests that were sent earlier.
 func (h *Handler) Retire(why *flight.EndedError) { h.admission.Retire(why) }
 
 // AnswerFull refuses a request because all connections that a listener may have are

@@ -13,35 +13,35 @@ import (
 // Record is one finished request, for metrics and the access log.
 type Record struct {
 	Listener, Cluster string
-	Client            string // peer address; "" on a unix socket
+	Client            string // the peer's address; empty on a Unix socket
 	Method            string
 	Path              string // decoded; without the query, which may hold secrets
 	Target            target.Target
-	Group, Resource   string   // bounded for metric labels
-	Code              int      // 0: the client left before an answer; see [StatusClientClosed]
-	Upstream          string   // the last one tried
-	Former            []string // the latest upstreams from which a stream went on at another one
-	SharedWatch       string   // the Audit-ID of the last shared watch that it has read from
+	Group, Resource   string   // limited to known values, for metric labels
+	Code              int      // 0 if the client left before a response; see [StatusClientClosed]
+	Upstream          string   // the last upstream that was tried
+	Former            []string // the most recent upstreams that a stream used before that one
+	SharedWatch       string   // the Audit-ID of the last shared watch that the client read from
 	Attempts          int
-	Bytes             int64 // of the API server's response body
+	Bytes             int64 // the size of the API server's response body
 	Duration          time.Duration
 	AuditID           string
 	UserAgent         string
-	Err               error // why an answer is ours or was cut short
+	Err               error // why kuberelay answered itself, or why the response was cut short
 
-	Caller      *Caller            // of a shared listener; nil: of a single one
-	CloseReason flight.CloseReason // who ended it from outside; "": nobody
-	Refused     Refused            // why it was not sent, after it had passed the gates
+	Caller      *Caller            // nil on a single listener
+	CloseReason flight.CloseReason // who ended the request early; empty if nobody did
+	Refused     Refused            // why the request was not sent although it was admitted
 }
 
 // Recorder records requests. Its methods are called on the requests'
 // goroutines, many at a time, and must neither block nor keep a [Record].
 type Recorder interface {
-	// Begin and End bracket a request to a cluster; a stream's kind is "watch",
-	// "log" or "upgrade", a short request's "".
+	// Begin and End are called at the start and the end of a request to a cluster. kind is "watch",
+	// "log" or "upgrade" for a stream, and empty for a short request.
 	Begin(cluster, kind string)
 	End(kind string, r *Record)
-	// Denied records a request that the gates refused.
+	// Denied records a request that admission refused.
 	Denied(r *http.Request, d Denial)
 }
 

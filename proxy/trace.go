@@ -17,27 +17,27 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
-// Tracing makes a span for each request that passes the gates, with a child span for
-// each attempt. Spans contain no query, header or object's name, and only those parts
-// of a path that the cluster's discovery knows.
+// Tracing creates a span for each admitted request, with a child span for each attempt. Spans
+// contain no query, header or object name, and only those parts of a path that the cluster's
+// discovery knows.
 type Tracing struct {
 	// Tracer makes the spans. Required.
 	Tracer trace.Tracer
-	// Propagator reads a request's trace context, and writes the attempt's in
-	// its place; nil: the client's header fields pass unchanged.
+	// Propagator reads a request's trace context, and replaces it with the attempt's. If Propagator
+	// is nil, the client's header fields pass unchanged.
 	Propagator propagation.TextMapPropagator
 }
 
-// spans are those of one request.
+// spans has the spans of one request.
 type spans struct {
 	*Tracing
 	r       *admission.Request
 	request trace.Span
-	attempt trace.Span // the one under way; nil: none
+	attempt trace.Span // the span of the current attempt, if any
 }
 
-// Attributes, by OpenTelemetry's semantic conventions for HTTP and Kubernetes
-// where those have one. url.path and url.full are left out: they have names.
+// The attributes follow OpenTelemetry's semantic conventions for HTTP and Kubernetes where
+// possible. url.path and url.full are omitted, because they contain the names of objects.
 const (
 	keyMethod        = attribute.Key("http.request.method")
 	keyStatus        = attribute.Key("http.response.status_code")
@@ -67,7 +67,7 @@ const (
 // eventHead is the event of an attempt whose response headers have come.
 const eventHead = "response headers"
 
-// maxText bounds text that a client has chosen in a span.
+// maxText is the maximum length of a client's text in a span.
 const maxText = 63
 
 // maxTracestate is the longest tracestate of a client that is passed on.
@@ -118,7 +118,8 @@ func aboutTarget(r *admission.Request, about []attribute.KeyValue) []attribute.K
 	return about
 }
 
-// spanName has few different values, whatever clients send.
+// spanName returns the name of a request's spans. It has only a few possible values, whatever
+// clients send.
 func spanName(r *admission.Request) string {
 	method := knownMethod(r.HTTP.Method)
 	if method == otherMethod {
@@ -146,10 +147,10 @@ func (s *spans) Attempt(u *upstream.Upstream, h http.Header) http.Header {
 	if s.Propagator == nil {
 		return h
 	}
-	// A copy: an attempt that was left behind may still read the other.
+	// Copy the header, because an abandoned attempt may still read the original.
 	header := maps.Clone(h)
 	for _, name := range s.Propagator.Fields() {
-		delete(header, http.CanonicalHeaderKey(name)) // of a context that may not be valid
+		delete(header, http.CanonicalHeaderKey(name)) // the client's trace context may be invalid
 	}
 	s.Propagator.Inject(ctx, propagation.HeaderCarrier(header))
 	return header
@@ -185,7 +186,7 @@ func (s *spans) Outcome(u *upstream.Upstream, outcome string, failed bool, resp 
 
 // Left ends the span of the attempt.
 func (s *spans) Left() {
-	if s.attempt != nil { // else the request was refused before it was sent
+	if s.attempt != nil { // nil if the request was refused before it was sent
 		s.attempt.End()
 		s.attempt = nil
 	}
@@ -218,15 +219,15 @@ func aboutEnd(span trace.Span, r *forward.Result, reason flight.CloseReason) {
 	}
 }
 
-// failSpan marks a span as failed, with a reason out of few. An error's text may
-// contain someone's name or address.
+// failSpan marks a span as failed. The reason is one of a few fixed values, because an error's text
+// may contain someone's name or address.
 func failSpan(span trace.Span, reason string) {
 	span.SetStatus(codes.Error, "")
 	span.SetAttributes(keyErrorType.String(reason))
 }
 
-// traceFields is a request's header as propagators read it. Of two traceparent
-// fields neither counts; several tracestate fields are one.
+// traceFields presents a request's header to propagators. If there are two traceparent fields, both
+// are ignored. Several tracestate fields are joined.
 type traceFields http.Header
 
 // Get implements [propagation.TextMapCarrier].
@@ -264,8 +265,8 @@ func knownMethod(method string) string {
 	return otherMethod
 }
 
-// plainName reports whether text can be the name of a namespace or a subresource
-// (RFC 1123, label): no other text of a client's gets into a span.
+// plainName reports whether text can be the name of a namespace or a subresource (an RFC 1123
+// label). No other text from a client's path gets into a span.
 func plainName(text string) bool {
 	if text == "" || len(text) > maxText {
 		return false

@@ -11,8 +11,8 @@ const (
 	DefaultRejectMethods = `^$`
 )
 
-// What to tell the operator of a filter that protects less than the default,
-// in kubectl's words. See [Config.Relaxed] and [Config.Disabled].
+// The warnings, in kubectl's words, for a filter that protects less than the default. See
+// [Config.Relaxed] and [Config.Disabled].
 const (
 	RelaxedWarning  = "Request filter has been relaxed, your proxy may be vulnerable to attacks, please be cautious"
 	DisabledWarning = "Request filter disabled, your proxy is vulnerable to XSRF attacks, please be cautious"
@@ -50,8 +50,8 @@ func DefaultConfig() Config {
 	}
 }
 
-// Relaxed reports whether c, though not disabled, lacks a reject list that
-// kubectl's default has; [RelaxedWarning] is then due (kubernetes#139081).
+// Relaxed reports whether c is enabled but lacks a reject list that kubectl's default has. The
+// operator should then be shown [RelaxedWarning] (kubernetes#139081).
 func (c Config) Relaxed() bool {
 	return !c.Disabled && (len(c.RejectPaths) == 0 || len(c.RejectMethods) == 0)
 }

@@ -19,7 +19,7 @@ type Filter struct {
 type PatternError struct {
 	List    string // the Config's field, in the configuration file's spelling
 	Pattern string // as it was given
-	Err     error  // of package regexp
+	Err     error  // the error from package regexp
 }
 
 // Error begins with the words of kubectl proxy.
@@ -60,17 +60,17 @@ func New(c Config) (*Filter, error) {
 // Rule is the part of a filter that a request breaks.
 type Rule string
 
-// The rules, in the order in which a filter looks at them.
+// The rules, in the order in which a filter checks them.
 const (
 	Path   Rule = "path"
 	Method Rule = "method"
 	Host   Rule = "host"
 )
 
-// Broken returns the first rule that a request breaks, "" for one that passes:
-// no reject list matches, and the accept lists match both its path and its host.
-// The path is the decoded one without a listener's API prefix; the host is as in
-// [net/http.Request.Host], port included.
+// Broken returns the first rule that a request breaks, or "" if the request passes. A request
+// passes if no reject list matches, and the accept lists match both its path and its host. path is
+// the decoded path without the listener's API prefix. host is as in [net/http.Request.Host],
+// including the port.
 func (f *Filter) Broken(method, path, host string) Rule {
 	switch {
 	case f.disabled:
@@ -90,17 +90,16 @@ func (f *Filter) Broken(method, path, host string) Rule {
 // RejectsPath reports whether the list of rejected paths alone refuses a path.
 func (f *Filter) RejectsPath(path string) bool { return matchAny(f.rejectPaths, path) }
 
-// AllowedHost reports whether a request to host passes the host list alone,
-// for what a listener serves beside the API.
+// AllowedHost checks only the list of hosts. It is used for what a listener serves besides the API.
 func (f *Filter) AllowedHost(host string) bool {
 	return f.disabled || f.acceptsHost(host)
 }
 
-// acceptsHost tries the host name without its port. The port is whatever
-// follows, even none or a word, and a header that cannot be split is taken
-// whole: kubectl's rules. Where brackets enclose the name, kubectl loses them
-// together with the port, so that its own default never matches [::1]:8001
-// (kubernetes#77496); here both spellings are tried.
+// acceptsHost matches the host name without its port. As in kubectl, the port may be empty or a
+// word, and a header that cannot be split is matched as a whole.
+//
+// kubectl drops the brackets of an IPv6 address together with the port, so its own default never
+// matches [::1]:8001 (kubernetes#77496). acceptsHost tries the address with and without brackets.
 func (f *Filter) acceptsHost(host string) bool {
 	if strings.IndexByte(host, ':') < 0 {
 		return matchAny(f.acceptHosts, host)

@@ -30,8 +30,8 @@ func compile(pattern string) (matcher, error) {
 	return matcher{re: re}, nil
 }
 
-// simplify recognises ^lit$, ^lit.*lit, lit and the like. It declines
-// everything else, and whatever could make strings and regexp disagree.
+// simplify recognises patterns such as ^lit$, ^lit.*lit and lit. It returns false for all other
+// patterns, including any for which string comparison and package regexp could disagree.
 func simplify(pattern string) (matcher, bool) {
 	tree, err := syntax.Parse(pattern, syntax.Perl)
 	if err != nil {
@@ -52,9 +52,9 @@ func simplify(pattern string) (matcher, bool) {
 		case p.Op == syntax.OpLiteral && p.Flags&syntax.FoldCase == 0 && plain(p.Rune):
 			m.literals[len(m.literals)-1] += string(p.Rune)
 		case p.Op == syntax.OpStar && p.Sub[0].Op == syntax.OpBeginText:
-			// The ^* of ^*$, which many documents have: it asks for nothing.
+			// ^* matches the empty string. It occurs in ^*$, which much documentation recommends.
 		case p.Op == syntax.OpStar && p.Sub[0].Op == syntax.OpAnyCharNotNL:
-			// In front of an unanchored literal, ".*" asks for nothing.
+			// Before an unanchored literal, ".*" has no effect.
 			if m.start || len(m.literals[0]) > 0 {
 				m.literals = append(m.literals, "")
 			}
@@ -62,7 +62,7 @@ func simplify(pattern string) (matcher, bool) {
 			return matcher{}, false
 		}
 	}
-	// At the end of an unanchored pattern it does neither.
+	// At the end of an unanchored pattern, ".*" has no effect either.
 	for n := len(m.literals) - 1; !m.end && n > 0 && m.literals[n] == ""; n-- {
 		m.literals = m.literals[:n]
 	}
@@ -73,8 +73,8 @@ func simplify(pattern string) (matcher, bool) {
 	return m, true
 }
 
-// plain reports whether all of rs are printable ASCII: then bytes are
-// characters, and no literal reaches across a line's end.
+// plain reports whether all of rs are printable ASCII. Each byte is then one character, and no
+// literal contains a newline.
 func plain(rs []rune) bool {
 	return !slices.ContainsFunc(rs, func(r rune) bool { return r < ' ' || r > '~' })
 }
@@ -95,9 +95,8 @@ func (m *matcher) match(s string) bool {
 		}
 		return strings.Contains(s, first)
 	}
-	// Neither a literal nor ".*" reaches past the first line, so that a
-	// pattern anchored at both ends matches no text of several lines, and any
-	// other is decided by the first.
+	// Neither a literal nor ".*" matches a newline. So a pattern that is anchored at both ends
+	// matches no text with several lines, and for any other pattern only the first line matters.
 	if i := strings.IndexByte(s, '\n'); i >= 0 {
 		if m.end {
 			return false

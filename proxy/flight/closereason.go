@@ -16,11 +16,11 @@ var (
 	ErrStopping = errors.New("kuberelay is shutting down")
 )
 
-// CloseReason says who ended a request: the annotation kuberelay/close-reason
-// of audit events, and a metric's label.
+// CloseReason says who ended a request. It is used as the annotation kuberelay/close-reason of
+// audit events, and as a metric label.
 type CloseReason string
 
-// The close reasons. A request that came to its own end has none.
+// The close reasons. A request that ended normally has none.
 const (
 	CloseClient     CloseReason = "client"     // the client left
 	CloseUpstream   CloseReason = "upstream"   // the API server broke off
@@ -29,12 +29,12 @@ const (
 	CloseDrain      CloseReason = "drain"      // an operator drains the API server
 	CloseRevoked    CloseReason = "revoked"    // an operator revoked the client
 	CloseExpired    CloseReason = "expired"    // the client's token or certificate has expired
-	CloseGrant      CloseReason = "grant"      // what was granted on request is over
+	CloseGrant      CloseReason = "grant"      // a grant on request has ended
 	CloseRemoved    CloseReason = "removed"    // a reload removed the client, its evidence, grant or listener
 	CloseReload     CloseReason = "reload"     // a reload changed how the cluster is reached, or removed the API server
 	ClosePolicy     CloseReason = "policy"     // a reload narrowed what the client may do
 	CloseCredential CloseReason = "credential" // a reload replaced the grant's credential
-	CloseLimit      CloseReason = "limit"      // the client has more watches on all hosts together than it may
+	CloseLimit      CloseReason = "limit"      // the client exceeds its limit of watches for all hosts together
 	CloseRecording  CloseReason = "recording"  // a shell can no longer be recorded
 	CloseOperator   CloseReason = "operator"   // an operator ended the shell
 )
@@ -42,12 +42,12 @@ const (
 // EndedError is why kuberelay ended a request.
 type EndedError struct {
 	Reason  CloseReason
-	Message string // for the client
-	// Moves tells that streams which can go on with another attempt do so instead.
+	Message string // shown to the client
+	// Moves is true if resumable streams continue with another attempt instead of ending.
 	Moves bool
 }
 
-// Moves reports whether streams that can go on with another attempt do.
+// Moves reports whether a cause lets resumable streams continue with another attempt.
 func Moves(cause error) bool {
 	ended, ok := errors.AsType[*EndedError](cause)
 	return ok && ended.Moves
@@ -55,8 +55,8 @@ func Moves(cause error) bool {
 
 func (e *EndedError) Error() string { return e.Message }
 
-// Ended returns the error with which kuberelay has ended the request of ctx;
-// nil: it goes on, or the client left.
+// Ended returns the error with which kuberelay has ended the request of ctx. It returns nil if the
+// request is still running, or if the client has left.
 func Ended(ctx context.Context) *EndedError {
 	if ctx.Err() == nil {
 		return nil

@@ -1,10 +1,10 @@
 package flight
 
-// Match says which requests are meant. The zero value matches all.
+// Match selects requests. The zero value matches all requests.
 type Match struct {
 	by       subject
 	key      any    // Request.Cluster or Request.Listener
-	upstream string // by ID
+	upstream string // the upstream's ID
 }
 
 type subject uint8
@@ -16,9 +16,9 @@ const (
 	byListener
 )
 
-// AtUpstream matches the requests to a cluster whose attempt is at one of its
-// upstreams. The cluster is that of [To]: after a reload, the next one may have the same
-// name and the same upstreams.
+// AtUpstream matches the requests to a cluster whose current attempt is at the given upstream. The
+// cluster is identified as for [To], and not by name, because after a reload the new cluster may
+// have the same name and the same upstreams.
 func AtUpstream(cluster any, upstream string) Match {
 	return Match{by: byUpstream, key: cluster, upstream: upstream}
 }
@@ -30,7 +30,7 @@ func To(cluster any) Match { return Match{by: byCluster, key: cluster} }
 // one, and for which no client was identified: see [Request.Listener].
 func Anonymous(listener any) Match { return Match{by: byListener, key: listener} }
 
-// matches is called with the flight locked.
+// matches reports whether m selects the flight. The caller holds the flight's lock.
 func (f *Flight[C]) matches(m Match) bool {
 	switch m.by {
 	case everything:
@@ -49,7 +49,7 @@ func (f *Flight[C]) matches(m Match) bool {
 type How struct {
 	verb  verb
 	cause error
-	paced bool // streams end one after the other
+	paced bool // streams end one after another, at a limited rate
 }
 
 type verb uint8
@@ -66,25 +66,25 @@ var (
 	// Abandon gives up the attempts that wait for response headers and may be
 	// sent elsewhere. Their requests go to another upstream.
 	Abandon = How{verb: abandon, cause: ErrAbandoned}
-	// Stop ends streams at their next frame boundary, all at once: the process
-	// has only its grace time left. Short requests and tunnels go on.
+	// Stop ends all streams at their next frame boundary without pacing, because the process has
+	// only its grace period left. Short requests and tunnels continue.
 	Stop = How{verb: drain, cause: ErrStopping}
-	// Cut ends all attempts, streams one after the other.
+	// Cut ends all attempts. Streams end one after another.
 	Cut = How{verb: cut, cause: ErrCut, paced: true}
 	// Abort ends all attempts at once.
 	Abort = How{verb: cut, cause: ErrStopping}
 )
 
-// Drain ends streams at their next frame boundary, one after the other, so that
-// their clients start new ones elsewhere. Short requests and tunnels go on.
+// Drain ends streams one after another, each at its next frame boundary, so that their clients
+// start new ones elsewhere. Short requests and tunnels continue.
 func Drain(why *EndedError) How { return How{verb: drain, cause: why, paced: true} }
 
-// Refuse ends whole requests at once, with why as the answer where none has
-// begun. Streams that can go on with another attempt do if why says so.
+// Refuse ends whole requests immediately. A request whose response has not begun is answered with
+// why. If why.Moves is set, resumable streams continue with another attempt instead.
 func Refuse(why *EndedError) How { return How{verb: refuse, cause: why} }
 
-// ending returns the func with which the flight ends in that way, and whether it ends
-// a stream; nil: the flight goes on. The flight is locked.
+// ending returns the func that ends the flight in the given way, and whether the flight is a
+// stream. The func is nil if the flight continues. The caller holds the flight's lock.
 func (f *Flight[C]) ending(how How) (end func(error), stream bool) {
 	v := how.verb
 	stream = f.phase == streaming && f.stream

@@ -13,12 +13,12 @@ type phase uint8
 
 const (
 	idle      phase = iota // no attempt is under way
-	waiting                // sent, or being sent; no response headers yet
-	streaming              // response headers are here; the body, or a tunnel, is passing
+	waiting                // the request is sent or being sent, and no response headers have arrived
+	streaming              // the response headers have arrived, and the body or a tunnel is passed on
 )
 
-// Flight is one client's request in flight, over all its attempts. C says who
-// makes it.
+// Flight is one client's request in flight, over all its attempts. C is the type that identifies
+// the caller.
 type Flight[C any] struct {
 	Request[C]
 
@@ -32,34 +32,34 @@ type Flight[C any] struct {
 	resend   bool      // the attempt may be abandoned and sent elsewhere
 	stream   bool      // a watch, a followed log or a tunnel
 	cancel   context.CancelCauseFunc
-	frames   *Stream // of a stream that has frame boundaries; nil: it has none
+	frames   *Stream // controls a stream that has frame boundaries; nil for other requests
 }
 
 // Request is what is known of a request in flight. It is set before [Registry.Add];
 // after that, only [Flight.Move] changes it.
 type Request[C any] struct {
-	// Kind is "watch", "log" or "upgrade"; "" for a short request.
+	// Kind is "watch", "log" or "upgrade", or empty for a short request.
 	Kind string
-	// Listener and Cluster are what the request came to and where it goes. They
-	// are compared with ==.
+	// Listener and Cluster identify where the request arrived and where it goes. They are compared
+	// with ==.
 	Listener, Cluster any
 	// Caller is the identified client of a shared listener, and End ends its
 	// whole request. On a single listener End is nil.
 	Caller C
 	End    context.CancelCauseFunc
-	// Moves tells that another attempt can go on with the request's stream.
+	// Moves is true if another attempt can continue the request's stream.
 	Moves bool
 }
 
-// Move notes that the request goes on at another cluster, or as another caller.
+// Move records that the request continues at another cluster, or as another caller.
 func (f *Flight[C]) Move(cluster any, caller C) {
 	f.mu.Lock()
 	f.Cluster, f.Caller = cluster, caller
 	f.mu.Unlock()
 }
 
-// Attempt notes that the request is on its way to an upstream. resend tells
-// that it may be sent to another one if this one stops answering.
+// Attempt records that the request is being sent to an upstream. resend is true if the request may
+// be sent to another upstream when this one stops answering.
 func (f *Flight[C]) Attempt(u *upstream.Upstream, resend bool, cancel context.CancelCauseFunc) {
 	now := time.Now()
 	f.mu.Lock()
@@ -67,8 +67,8 @@ func (f *Flight[C]) Attempt(u *upstream.Upstream, resend bool, cancel context.Ca
 	f.mu.Unlock()
 }
 
-// Streaming notes that response headers are here. frames is nil if the stream cannot end
-// between two frames.
+// Streaming records that the response headers have arrived. frames is nil if the stream cannot be
+// ended between two frames.
 func (f *Flight[C]) Streaming(stream bool, frames *Stream) {
 	f.mu.Lock()
 	f.phase, f.stream, f.frames = streaming, stream, frames

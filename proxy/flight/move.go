@@ -2,11 +2,11 @@ package flight
 
 import "context"
 
-// MoveWatches cancels with [ErrAbandoned] the attempts of the watches that match and can go on
-// with another attempt, and returns how many. Everything else stays where it is. Watches move
-// at the pace of [Registry.End].
+// MoveWatches cancels the attempts of all matching watches that can be resumed, with the cause
+// [ErrAbandoned], and returns their number. Other requests are not affected. The watches move at
+// the same pace as in [Registry.End].
 func (r *Registry[C]) MoveWatches(ctx context.Context, which Match) int {
-	var moving []func(error) // not called under the locks
+	var moving []func(error) // called after the locks are released
 	r.each(func(f *Flight[C]) {
 		if f.Kind == "watch" && f.matches(which) && f.frames != nil && f.frames.resumable.Load() && f.frames.between.Load() {
 			moving = append(moving, f.cancel)

@@ -10,7 +10,7 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
-// Registry knows every request in flight. The zero value is ready.
+// Registry knows every request in flight. The zero value is ready to use.
 type Registry[C any] struct {
 	shards [16]shard[C]
 	next   atomic.Uint32
@@ -20,7 +20,7 @@ type shard[C any] struct {
 	mu    sync.Mutex
 	first *Flight[C]
 	count int
-	_     [40]byte // one shard a cache line
+	_     [40]byte // pads each shard to one cache line
 }
 
 // Add registers a flight; [Flight.Done] takes it out again.
@@ -89,8 +89,8 @@ func (r *Registry[C]) each(do func(*Flight[C])) {
 	}
 }
 
-// moving returns the func that moves the flight's stream to another attempt; nil: the
-// stream cannot move. The flight is locked.
+// moving returns the func that moves the flight's stream to another attempt, or nil if the stream
+// cannot move. The caller holds the flight's lock.
 func (f *Flight[C]) moving() func(error) {
 	switch {
 	case !f.Moves:
@@ -99,14 +99,14 @@ func (f *Flight[C]) moving() func(error) {
 		return func(error) {} // the caller checks access before the next attempt
 	case f.phase == streaming:
 		return f.draining()
-	case f.stream: // the attempt is the next one of a stream that has begun
+	case f.stream: // the attempt resumes a stream that has already begun
 		return f.cancel
 	}
 	return nil
 }
 
-// draining returns the func that ends the flight's stream at its next frame boundary; nil:
-// the stream has no frames. The flight is locked.
+// draining returns the func that ends the flight's stream at its next frame boundary, or nil if the
+// stream has no frames. The caller holds the flight's lock.
 func (f *Flight[C]) draining() func(error) {
 	if f.frames == nil {
 		return nil
@@ -114,11 +114,10 @@ func (f *Flight[C]) draining() func(error) {
 	return f.frames.Drain
 }
 
-// End ends the requests that match, and returns how many. Streams that end one
-// after the other, see [How], do so at 200 a second, and at 1,000 those that can go on
-// with another attempt; End returns after the last of them, or when ctx ends.
+// End ends the matching requests, and returns their number. If how is paced, 200 streams end each
+// second, or 1,000 if they can be resumed. End returns after the last stream, or when ctx ends.
 func (r *Registry[C]) End(ctx context.Context, which Match, how How) int {
-	var now, moving, ending []func(error) // not called under the locks
+	var now, moving, ending []func(error) // called after the locks are released
 	r.each(func(f *Flight[C]) {
 		if !f.matches(which) {
 			return
@@ -150,7 +149,7 @@ const (
 	movePace = 1000
 )
 
-// pace calls each of streams with cause, perSecond of them a second.
+// pace calls each func in streams with cause, at a rate of perSecond calls a second.
 func pace(ctx context.Context, streams []func(error), cause error, perSecond time.Duration) {
 	if len(streams) == 0 {
 		return

@@ -1,15 +1,15 @@
 package flight
 
-// Revoke asks judge about each request of an identified client, and ends those
-// for which it returns an error: an [*EndedError], which the client reads. It
-// returns how many it has ended. This is how a revocation, a reload and an
-// expiry end requests that are no longer allowed.
+// Revoke calls judge for each request of an identified client, and ends the requests for which
+// judge returns an error. The error should be an [*EndedError], which is shown to the client.
+// Revoke returns how many requests it has ended. Revocations, reloads and expiry all use Revoke to
+// end requests that are no longer allowed.
 func (r *Registry[C]) Revoke(judge func(C) error) (n int) {
 	type request struct {
 		Request[C]
 		move func(error)
 	}
-	// By the time that judge is called, a flight may be another request's.
+	// Copy the requests, because a flight may be reused for another request before judge is called.
 	var all []request
 	r.each(func(f *Flight[C]) {
 		if f.End != nil {

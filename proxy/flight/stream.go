@@ -5,12 +5,12 @@ import (
 	"sync/atomic"
 )
 
-// Stream lets others end a stream between two of its frames, or have it go on with another
-// attempt. The goroutine that passes the stream on reports where it is. A Stream belongs to
-// one attempt, and may be used when that is over.
+// Stream lets other goroutines end a stream between two frames, or move it to another attempt. The
+// goroutine that passes the stream on reports its position with [Stream.At]. A Stream belongs to
+// one attempt, and is still safe to use after that attempt has ended.
 type Stream struct {
-	cancel    context.CancelCauseFunc // the attempt; it wakes a stream that waits for a frame
-	ending    *atomic.Pointer[why]    // of all attempts
+	cancel    context.CancelCauseFunc // cancels the attempt, which wakes a stream that waits for a frame
+	ending    *atomic.Pointer[why]    // shared by all attempts of the request
 	leaving   atomic.Pointer[why]
 	between   atomic.Bool
 	resumable atomic.Bool
@@ -29,15 +29,15 @@ func (s *Stream) Next(cancel context.CancelCauseFunc) *Stream {
 	return &Stream{cancel: cancel, ending: s.ending}
 }
 
-// At notes whether the client has whole frames only, and whether another attempt could go on
-// from the next such place.
+// At records whether the client has received only complete frames, and whether another attempt
+// could continue from the next frame boundary.
 func (s *Stream) At(between, resumable bool) {
 	s.resumable.Store(resumable)
 	s.between.Store(between)
 }
 
-// Drain ends the stream at its next frame boundary or, if the cause says so and another
-// attempt can go on with it, makes the stream leave this attempt.
+// Drain ends the stream at its next frame boundary. If [Moves] is true for the cause and the stream
+// is resumable, the stream only leaves the current attempt.
 func (s *Stream) Drain(cause error) {
 	if Moves(cause) && s.resumable.Load() {
 		s.leaving.Store(&why{cause})
@@ -52,11 +52,11 @@ func (s *Stream) Drain(cause error) {
 // Stop ends the stream at its next frame boundary.
 func (s *Stream) Stop(cause error) { s.ending.Store(&why{cause}) }
 
-// Ending returns why the stream has to end at the next frame boundary; nil: the stream goes on.
+// Ending returns why the stream has to end at the next frame boundary, or nil if it continues.
 func (s *Stream) Ending() error { return causeOf(s.ending) }
 
-// Leaving returns why the stream has to leave the attempt at the next frame boundary; nil:
-// it stays.
+// Leaving returns why the stream has to leave the attempt at the next frame boundary, or nil if it
+// stays.
 func (s *Stream) Leaving() error { return causeOf(&s.leaving) }
 
 func causeOf(p *atomic.Pointer[why]) error {

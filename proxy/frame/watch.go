@@ -11,7 +11,7 @@ import (
 type framing uint8
 
 const (
-	unframed framing = iota // unknown: no end is better than another
+	unframed framing = iota // the framing is unknown, so the stream may end anywhere
 	lines                   // JSON watch events and log lines: each ends in a newline
 	lengths                 // protobuf watch events: a 4-byte big-endian length before each
 )
@@ -41,7 +41,7 @@ func framingOf(contentType, contentEncoding string) framing {
 // zero value is for a body without frames.
 type Watch struct {
 	framing framing
-	inside  bool // a frame has begun and its end has not come
+	inside  bool // a frame has begun but is not complete
 	head    [4]byte
 	headLen int
 	left    uint64 // bytes of the current length-delimited frame still to come
@@ -53,11 +53,10 @@ func NewWatch(contentType, contentEncoding string) Watch {
 	return Watch{framing: framingOf(contentType, contentEncoding)}
 }
 
-// Boundary reports whether everything seen so far is whole frames.
+// Boundary reports whether the bytes seen so far end at a frame boundary.
 func (w *Watch) Boundary() bool { return !w.inside }
 
-// Advance takes note of p and returns the length of the prefix of p that ends
-// at the last frame boundary in it: 0 when p holds none.
+// Advance consumes p, and returns the offset of the last frame boundary in p, or 0 if p has none.
 func (w *Watch) Advance(p []byte) (last int) {
 	switch w.framing {
 	case lines:
@@ -70,8 +69,8 @@ func (w *Watch) Advance(p []byte) (last int) {
 	return len(p)
 }
 
-// Cut takes note of p, which is the last of the stream, and returns its whole
-// frames. Without a boundary in p it returns all of p, and the stream has to go on.
+// Cut consumes p as the last piece of the stream, and returns p up to its last frame boundary. If p
+// has no boundary, Cut returns all of p, and the stream has to continue.
 func (w *Watch) Cut(p []byte) []byte {
 	last := w.Advance(p)
 	if last == 0 {

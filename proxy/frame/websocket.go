@@ -16,10 +16,10 @@ type WebSocket struct {
 	left uint64   // bytes of the payload still to come
 }
 
-// Boundary reports whether everything seen so far is whole frames.
+// Boundary reports whether the bytes seen so far end at a frame boundary.
 func (f *WebSocket) Boundary() bool { return f.got == 0 && f.left == 0 }
 
-// Advance takes note of p.
+// Advance consumes the next bytes of the connection.
 func (f *WebSocket) Advance(p []byte) {
 	for len(p) > 0 {
 		if f.left > 0 {

@@ -32,17 +32,17 @@ func (c Config) Validate() error {
 // After is a duration, [Auto] or [Off].
 type After time.Duration
 
-// The values of After that are no durations.
+// The values of After that are not durations.
 const (
 	Off  After = 0
 	Auto After = -1
 )
 
-// The shortest duration, below which most is noise, and the longest: after that, an API
-// server has given up a read.
+// The range of valid durations. Below it, most delays are noise. Above it, an API server has
+// already given up the read.
 const (
-	least = time.Millisecond
-	most  = time.Minute
+	minAfter = time.Millisecond
+	maxAfter = time.Minute
 )
 
 // UnmarshalText reads auto, off, or a duration such as 100ms.
@@ -54,8 +54,8 @@ func (a *After) UnmarshalText(text []byte) error {
 		*a = Off
 	default:
 		d, err := time.ParseDuration(s)
-		if err != nil || d < least || d > most {
-			return fmt.Errorf("%.20q: want auto, off, or a duration between %s and %s, such as 100ms", s, least, most)
+		if err != nil || d < minAfter || d > maxAfter {
+			return fmt.Errorf("%.20q: want auto, off, or a duration between %s and %s, such as 100ms", s, minAfter, maxAfter)
 		}
 		*a = After(d)
 	}

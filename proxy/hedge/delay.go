@@ -13,41 +13,41 @@ const (
 )
 
 const (
-	// quantile of the answers come before a read is late.
+	// quantile is the share of responses that arrive before a read counts as late.
 	quantile = 0.95
-	// enough answers have to be known for that to mean anything. Until then, a read is
-	// late after initial.
+	// enough is how many responses must be known for the quantile to be meaningful. Until then, a
+	// read is late after initial.
 	enough  = 20
 	initial = 100 * time.Millisecond
-	// steps are the answers' times that are told apart: the shortest, and 19 more, each a
-	// sixth above the one before.
+	// steps is the number of buckets in the histogram. The first ends at shortest, and each further
+	// one ends about a sixth later than the one before.
 	steps = 20
-	// window is half of the time for which an answer counts.
+	// window is how often the histogram is rotated. A response counts for up to two windows.
 	window = 30 * time.Second
 	// renewal is how often the delay is computed.
 	renewal = time.Second
 )
 
-// Delay learns how long reads of one kind take, and so when one is late. The zero value
-// is ready. It is safe for concurrent use; answers that come while a window ends may
-// count in neither.
+// Delay learns how long reads of one kind take, and from that when a read is late. The zero value
+// is ready to use. Delay is safe for concurrent use, but a response that arrives during a rotation
+// may not be counted.
 type Delay struct {
-	now     histogram
-	before  histogram
-	renewed atomic.Int64 // Unix nanoseconds
-	turned  atomic.Int64 // likewise: when the window began
-	after   atomic.Int64 // 0: not enough answers yet
-	slow    atomic.Bool
+	now         histogram
+	before      histogram
+	renewed     atomic.Int64 // when the delay was last computed, in Unix nanoseconds
+	windowStart atomic.Int64 // when the current window began, in Unix nanoseconds
+	after       atomic.Int64 // the delay; 0 while too few responses are known
+	slow        atomic.Bool
 }
 
 type histogram [steps]atomic.Uint32
 
-// Note takes in how long a read took until its response headers came.
+// Note records how long a read took until its response headers arrived.
 func (d *Delay) Note(took time.Duration) {
 	d.now[step(took)].Add(1)
 }
 
-// step returns the first step that is not below took.
+// step returns the index of the first bucket whose upper bound is at least took.
 func step(took time.Duration) int {
 	if took <= shortest {
 		return 0
@@ -59,7 +59,7 @@ func step(took time.Duration) int {
 // growth is the logarithm of the factor between two steps.
 var growth = math.Log(float64(longest)/float64(shortest)) / (steps - 1)
 
-// After returns how long a read may take from now on.
+// After returns how long a read that is sent now may take before it is late.
 func (d *Delay) After(now time.Time) time.Duration {
 	at := now.UnixNano()
 	if renewed := d.renewed.Load(); at-renewed >= int64(renewal) && d.renewed.CompareAndSwap(renewed, at) {
@@ -75,7 +75,8 @@ func (d *Delay) After(now time.Time) time.Duration {
 // more that the whole cluster must be slow. A second server would not be quicker.
 func (d *Delay) Slow() bool { return d.slow.Load() }
 
-// renew is called by one goroutine at a time.
+// renew recomputes the delay, and rotates the histogram if the window is over. Only one goroutine
+// at a time calls it.
 func (d *Delay) renew(at int64) {
 	var counts [steps]uint64
 	var all uint64
@@ -83,8 +84,8 @@ func (d *Delay) renew(at int64) {
 		counts[i] = uint64(d.now[i].Load()) + uint64(d.before[i].Load())
 		all += counts[i]
 	}
-	if at-d.turned.Load() >= int64(window) {
-		d.turned.Store(at)
+	if at-d.windowStart.Load() >= int64(window) {
+		d.windowStart.Store(at)
 		for i := range d.now {
 			d.before[i].Store(d.now[i].Swap(0))
 		}

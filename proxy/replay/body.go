@@ -17,23 +17,24 @@ const maxHeld = 256 << 20
 
 var held atomic.Int64
 
-// Body lets several attempts send one request body: bytes read from the client
-// are kept, up to a limit, and read again from there. Each attempt has its own
-// reader. A reader that a lost attempt has left waiting for the client does no
-// harm, because every byte from the client goes into the buffer first.
+// Body lets several attempts send one request body. It keeps the bytes that it reads from the
+// client, up to a limit, and replays them for later attempts. Each attempt has its own reader. An
+// abandoned attempt's reader may still be blocked on the client. That does no harm, because every
+// byte from the client goes into the buffer first.
 type Body struct {
 	client io.ReadCloser
 	limit  int64
 
-	// turn is full while the client is read, for as long as that takes. It is taken before
-	// mu, and no mutex because under [testing/synctest] time stands still for those.
+	// turn is a lock that is held during each read from the client, however long that takes. It is
+	// taken before mu. It is a channel because under [testing/synctest], time does not advance
+	// while a goroutine waits for a mutex.
 	turn chan struct{}
 
-	mu   sync.Mutex // guards what follows, and is never held while something waits
-	kept []byte
-	gone bool // bytes were dropped: only the first reader can go on
-	end  error
-	read int64 // bytes received from the client so far
+	mu      sync.Mutex // guards the fields below, and is never held during a blocking call
+	kept    []byte
+	dropped bool // bytes were dropped, so only the first reader can continue
+	end     error
+	read    int64 // bytes received from the client so far
 }
 
 // New returns a Body that keeps up to limit bytes of what the client sends.
@@ -45,7 +46,7 @@ func New(client io.ReadCloser, limit int64) *Body {
 func (b *Body) Rewindable() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return !b.gone && (b.end == nil || b.end == io.EOF)
+	return !b.dropped && (b.end == nil || b.end == io.EOF)
 }
 
 // Reader returns the body from its beginning, for one attempt.
@@ -56,7 +57,7 @@ func (b *Body) Release() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.drop()
-	b.gone = true
+	b.dropped = true
 }
 
 func (b *Body) drop() {
@@ -64,21 +65,21 @@ func (b *Body) drop() {
 	b.kept = nil
 }
 
-// keep appends p to the buffer, or drops the buffer when that is too much.
+// keep appends p to the buffer, or drops the buffer if it would exceed a limit.
 func (b *Body) keep(p []byte) {
-	if b.gone {
+	if b.dropped {
 		return
 	}
 	if int64(len(b.kept)+len(p)) > b.limit {
 		b.drop()
-		b.gone = true
+		b.dropped = true
 		return
 	}
 	before := cap(b.kept)
 	b.kept = append(b.kept, p...)
 	if grown := int64(cap(b.kept) - before); grown > 0 && held.Add(grown) > maxHeld {
 		b.drop()
-		b.gone = true
+		b.dropped = true
 	}
 }
 
@@ -88,13 +89,13 @@ type reader struct {
 }
 
 func (r *reader) Read(p []byte) (int, error) {
-	if n, err := r.again(p); n > 0 || err != nil {
+	if n, err := r.readKept(p); n > 0 || err != nil {
 		return n, err
 	}
 	b := r.body
 	b.turn <- struct{}{}
 	defer func() { <-b.turn }()
-	if n, err := r.again(p); n > 0 || err != nil { // another reader was faster
+	if n, err := r.readKept(p); n > 0 || err != nil { // another reader was faster
 		return n, err
 	}
 	n, err := b.client.Read(p)
@@ -107,16 +108,16 @@ func (r *reader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// again reads kept bytes. It returns 0 bytes and no error if the next ones have
+// readKept reads kept bytes. It returns 0 bytes and no error if the next ones have
 // to come from the client.
-func (r *reader) again(p []byte) (int, error) {
+func (r *reader) readKept(p []byte) (int, error) {
 	b := r.body
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	switch {
 	case r.at == b.read:
 		return 0, b.end
-	case b.gone:
+	case b.dropped:
 		return 0, ErrNotKept
 	}
 	n := copy(p, b.kept[r.at:])

@@ -9,26 +9,26 @@ import (
 	"time"
 )
 
-// body is the answer to one attempt. It reads from a feed, or first from a watch of the
-// client's own: see direct.go.
+// body is the response body of one attempt. It reads from a feed, or at first from the client's
+// direct watch (see direct.go).
 type body struct {
 	seat     *Seat
 	topic    *topic
 	ctx      context.Context
-	deadline time.Time // from timeoutSeconds; zero: none
+	deadline time.Time // from timeoutSeconds; zero if there is none
 
 	// Guarded by topic.mu.
-	index       int          // in topic.bodies
-	directWatch *directWatch // nil: the body reads from the feed, or is closed
+	index       int          // the position in topic.bodies
+	directWatch *directWatch // nil if the body reads from the feed, or is closed
 	feed        *feed
-	version     uint64 // the reader has all events up to it, but for rest
+	version     uint64 // the reader has all events up to this version, except for rest
 	next        int64  // the number of the feed's next event
-	rest        []byte // of the event that is being read
-	err         error  // comes after rest
-	notify      func() // of OnReady
+	rest        []byte // the unread bytes of the current event
+	err         error  // returned after rest
+	notify      func() // the callback of OnReady
 	changed     sync.Cond
-	timer       *time.Timer // for the deadline
-	unhook      func() bool // from ctx
+	timer       *time.Timer // fires at the deadline
+	unhook      func() bool // stops watching ctx
 }
 
 // newBody returns the body of the seat's attempt. topic.mu is held.
@@ -43,7 +43,7 @@ func (s *Seat) newBody(ctx context.Context) *body {
 	return b
 }
 
-// attach has the body read from a feed. topic.mu is held.
+// attach makes the body read from a feed. topic.mu is held.
 func (b *body) attach(f *feed, next int64, e *effects) {
 	b.feed, b.next, b.seat.feed = f, next, f.id
 	f.users++
@@ -54,7 +54,7 @@ func (b *body) attach(f *feed, next int64, e *effects) {
 	}
 }
 
-// interrupt ends the body when its context has ended, or its time is over.
+// interrupt ends the body when its context has ended or its deadline has passed.
 func (b *body) interrupt() {
 	err := b.ctx.Err()
 	if err == nil {
@@ -69,8 +69,8 @@ func (b *body) interrupt() {
 	b.wake(&e)
 }
 
-// advance finds what the reader gets next from the feed, and reports false if it has to
-// wait for that. topic.mu is held.
+// advance finds the reader's next event or error in the feed. It returns false if the reader has to
+// wait. topic.mu is held.
 func (b *body) advance() bool {
 	for f := b.feed; len(b.rest) == 0 && b.err == nil; {
 		if b.version < f.ring.floor {
@@ -86,7 +86,7 @@ func (b *body) advance() bool {
 			}
 		case f.err == nil:
 			return false
-		case f.failure != nil && b.version > f.ring.head: // its own version may not be too old
+		case f.failure != nil && b.version > f.ring.head: // the feed's ERROR may not apply to this client's later version
 			b.err = errBehind
 		default:
 			b.rest, b.err = f.failure, f.err
@@ -95,7 +95,7 @@ func (b *body) advance() bool {
 	return true
 }
 
-// wake wakes the reader if the feed has something for it. topic.mu is held.
+// wake wakes the reader if the feed has an event or an error for it. topic.mu is held.
 func (b *body) wake(e *effects) {
 	if !b.advance() {
 		return
@@ -110,7 +110,7 @@ func (b *body) wake(e *effects) {
 // Read implements [io.Reader].
 func (b *body) Read(p []byte) (int, error) {
 	if o := b.pause(nil); o != nil {
-		if n, err := o.Read(p); b.keep(n) {
+		if n, err := o.Read(p); b.noteDirectRead(n) {
 			return n, err
 		}
 	}
@@ -151,15 +151,16 @@ func (b *body) Ready() bool {
 	return ok && more.Ready() && b.markReady()
 }
 
-// peek returns the client's own watch or, without one, whether the feed has something.
+// peek returns the client's direct watch. If there is none, it reports whether the feed has an
+// event or an error for the reader.
 func (b *body) peek() (o *directWatch, ready bool) {
 	b.topic.mu.Lock()
 	defer b.topic.mu.Unlock()
 	return b.directWatch, b.directWatch == nil && b.advance()
 }
 
-// OnReady calls f once, without a lock held, as soon as Read would not wait; at once if
-// that is so already. f must not block.
+// OnReady calls f once, without a lock held, as soon as Read would not block. That may be
+// immediately. f must not block.
 func (b *body) OnReady(f func()) {
 	if o := b.pause(f); o != nil {
 		if o.ready == nil {

@@ -6,26 +6,27 @@ import (
 	"github.com/kuberelay/kuberelay/internal/http/h1"
 )
 
-// directWatch is a watch that one client has for itself. Its bytes are passed on unread: the
-// seat's stream.Watch reads them anyway, and knows at which version the client is.
+// directWatch is a watch at the API server that serves only one client. Its bytes are passed on
+// unparsed, because the seat's stream.Watch parses them anyway and knows the client's resource
+// version.
 type directWatch struct {
 	io.ReadCloser
 	via         Transport
 	contentType string
-	ready       func() // for its OnReady; made once
+	ready       func() // the callback for its OnReady, created once
 
 	// Guarded by topic.mu.
-	read          int64       // bytes that the reader has got
-	paused        uint64      // the reader waits for the event after this version; 0: the reader may not switch now
-	readyReported bool        // the reader was told that the next Read does not wait
-	request       *h1.Request // from which a feed may be started, once; nil for a watch that was alone
-	started       *feed       // that feed, of which it is a user
+	read          int64       // how many bytes the reader has received
+	paused        uint64      // the version after which the reader waits for an event; 0 if it may not switch now
+	readyReported bool        // the reader was told that the next Read does not block
+	request       *h1.Request // the request from which one feed may be started; nil if there was no identical watch
+	started       *feed       // the feed that was started, which counts this watch as a user
 }
 
-// notifier is a body that needs no goroutine to wait for it.
+// notifier is a body that can signal when it is readable, so that no goroutine has to block on it.
 type notifier interface{ OnReady(f func()) }
 
-// blocking hides OnReady, for a client whose own watch does not have it.
+// blocking hides OnReady, for a client whose direct watch lacks that method.
 type blocking struct{ readyBody }
 
 type readyBody interface {
@@ -33,8 +34,9 @@ type readyBody interface {
 	Ready() bool
 }
 
-// pause notes that the reader may wait now: in Read, or until notify is called. It returns
-// the client's own watch; nil if it reads from a feed, perhaps from this moment on.
+// pause records that the reader is about to wait, either in Read or until notify is called. This is
+// the moment at which the client can switch to a feed. pause returns the client's direct watch, or
+// nil if the client now reads from a feed.
 func (b *body) pause(notify func()) *directWatch {
 	version, passed := b.seat.watch.Position()
 	t := b.topic
@@ -58,9 +60,10 @@ func (b *body) pause(notify func()) *directWatch {
 	return b.directWatch
 }
 
-// keep notes that n bytes were read from the client's own watch. It reports false if the
-// client has switched to a feed meanwhile: the feed has the same events.
-func (b *body) keep(n int) bool {
+// noteDirectRead records that n bytes were read from the client's direct watch. It returns false if the
+// client has switched to a feed meanwhile. The bytes are then dropped, because the feed has the
+// same events.
+func (b *body) noteDirectRead(n int) bool {
 	b.topic.mu.Lock()
 	defer b.topic.mu.Unlock()
 	o := b.directWatch
@@ -70,8 +73,8 @@ func (b *body) keep(n int) bool {
 	return o != nil
 }
 
-// markReady notes that the client's own watch is ready, so that the next Read is from there.
-// It reports false if the client has switched to a feed already.
+// markReady records that the client's direct watch is readable, so that the next Read uses that
+// watch. It returns false if the client has already switched to a feed.
 func (b *body) markReady() bool {
 	b.topic.mu.Lock()
 	o, notify := b.directWatch, b.notify
@@ -85,8 +88,8 @@ func (b *body) markReady() bool {
 	return o != nil
 }
 
-// switchToFeed replaces the client's own watch by a feed, if the client waits between two
-// events and the feed has all that follow. topic.mu is held.
+// switchToFeed replaces the client's direct watch with a feed, if the client is waiting between two
+// events and the feed has all later events. topic.mu is held.
 func (b *body) switchToFeed(e *effects) {
 	o := b.directWatch
 	if o == nil || o.paused == 0 {
@@ -104,7 +107,7 @@ func (b *body) switchToFeed(e *effects) {
 	}
 }
 
-// closeDirect ends the client's own watch. topic.mu is held.
+// closeDirect ends the client's direct watch. topic.mu is held.
 func (b *body) closeDirect(e *effects) {
 	o := b.directWatch
 	b.directWatch = nil

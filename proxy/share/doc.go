@@ -1,16 +1,17 @@
-// Package share lets identical watches of one upstream identity read from one
-// watch at the API server.
+// Package share lets identical watches of one upstream identity read from one watch at the API
+// server.
 //
-// Each client's watch has a [Seat] at a topic of the cluster's [Hub], and so
-// knows whether identical watches are open. A watch that is alone reads the API
-// server's answer to its own request. Identical watches read from a feed: a watch that
-// belongs to no client, and whose latest events are kept in a ring. A client that the ring
-// cannot serve yet has a watch of its own, and changes over between two events.
+// A topic is a group of identical watches in the cluster's [Hub]. Each client's watch has a [Seat]
+// in a topic, and so knows whether identical watches are open. A watch without identical ones reads
+// the API server's response to its own request, which is called a direct watch. Identical watches
+// read from a feed. A feed is a watch that belongs to no client, and keeps its latest events in a
+// ring buffer. A client that the ring cannot serve yet starts with a direct watch, and switches to
+// the feed between two events.
 //
-// A feed never waits for a client, never moves to another API server, and never
-// repeats its request. When it cannot serve a client any longer, that client's
-// body ends, and the caller continues the watch as after the loss of an API
-// server: with the credential and the rights that the client has then.
+// A feed never waits for a client, never moves to another API server, and never repeats its
+// request. When a feed can no longer serve a client, that client's body ends. The caller then
+// resumes the watch as after the loss of an API server, with the client's current credential and
+// rights.
 //
 // See docs/adr/0018-shared-watches.md.
 //

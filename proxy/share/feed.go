@@ -15,21 +15,22 @@ import (
 )
 
 const (
-	// lifetime is how long a feed lasts. The API server authorizes a watch only when it
-	// begins: open watches may outlast the removal of a right by this long.
+	// lifetime is how long a feed lasts. The API server authorizes a watch only when it begins, so
+	// open watches may continue for this long after a right was removed.
 	lifetime = 10 * time.Minute
-	// settleTime is how long a feed has to last before clients give up watches of their
-	// own for it. An API server refuses an old version with a 200 and an ERROR event.
+	// settleTime is how long a feed has to last before clients give up their direct watches for it.
+	// The wait is needed because an API server refuses an old version with a 200 that is followed
+	// by an ERROR event.
 	settleTime = 250 * time.Millisecond
 )
 
 var (
-	// ErrDetached ends a body, after a whole event, when the shared watch cannot serve
-	// its client any longer. Nothing is wrong with the API server: another attempt can
-	// continue the watch at once.
+	// ErrDetached ends a body, after a complete event, when the shared watch can no longer serve
+	// its client. The API server is not at fault, so another attempt can continue the watch
+	// immediately.
 	ErrDetached = errors.New("the client has left a shared watch")
-	// ErrRenewal is the ErrDetached of all clients of a shared watch whose time is over.
-	// Their next attempts share a new one.
+	// ErrRenewal is the ErrDetached that all clients of a shared watch get at the end of its
+	// lifetime. Their next attempts share a new watch.
 	ErrRenewal = fmt.Errorf("%w, whose time is over", ErrDetached)
 
 	errBehind       = fmt.Errorf("%w, which does not have its next event", ErrDetached)
@@ -45,22 +46,22 @@ var (
 type feed struct {
 	topic  *topic
 	via    Transport
-	id     string // its Audit-ID
+	id     string // the feed's Audit-ID
 	cancel context.CancelFunc
 
 	// Guarded by topic.mu.
-	users    int           // clients that read from the feed or wait to; the feed ends with the last
-	pending  chan struct{} // closed when the request under way has its answer; nil: there is none
-	header   http.Header   // of the answer; nil: the API server has not accepted it
+	users    int           // clients that read from the feed or wait for it; the feed ends with the last one
+	pending  chan struct{} // closed when the request in flight is answered; nil if there is no such request
+	header   http.Header   // the response's header; nil until the API server has accepted the watch
 	accepted time.Time     // when the API server last accepted this watch or an identical one
-	settled  bool          // it has lasted for settleTime
+	settled  bool          // the feed has lasted for settleTime
 	ring     ring
-	failure  []byte // the ERROR event with which it has ended
+	failure  []byte // the ERROR event that ended the feed, if any
 	err      error  // why the feed has ended
 }
 
-// start starts a feed with the events after a version. like is a client's request. t.mu
-// is held, and the caller becomes a user.
+// start starts a feed with the events after a version. The feed's request is derived from the given
+// request of a client. The caller holds t.mu, and has to count itself as a user.
 func (t *topic) start(like *h1.Request, via Transport, after uint64) *feed {
 	ctx, cancel := context.WithTimeout(context.Background(), lifetime)
 	f := &feed{
@@ -69,7 +70,7 @@ func (t *topic) start(like *h1.Request, via Transport, after uint64) *feed {
 	}
 	t.feeds = append(t.feeds, f)
 	r := feedRequest(like, f.id, after)
-	err := errNotShareable // if it panics
+	err := errNotShareable // the result if run panics
 	feeding.Go(func() { err = f.run(ctx, r) }, func() {
 		var e effects
 		t.mu.Lock()
@@ -82,7 +83,7 @@ func (t *topic) start(like *h1.Request, via Transport, after uint64) *feed {
 // recentlyAuthorized reports whether a client may join without a request. topic.mu is held.
 func (f *feed) recentlyAuthorized() bool { return time.Since(f.accepted) < authorizedFor }
 
-// finishPending wakes the clients that wait for the request under way. topic.mu is held.
+// finishPending wakes the clients that wait for the request in flight. topic.mu is held.
 func (f *feed) finishPending() {
 	if f.pending != nil {
 		close(f.pending)
@@ -106,7 +107,8 @@ func (f *feed) open(header http.Header) {
 	}
 }
 
-// settle marks the feed as settled, and takes over the clients that wait at watches of their own.
+// settle marks the feed as settled, and switches the clients that wait on direct watches to the
+// feed.
 func (f *feed) settle() {
 	var e effects
 	f.topic.mu.Lock()
@@ -141,7 +143,7 @@ func (f *feed) end(err error, e *effects) {
 	f.wake(e)
 }
 
-// release takes a user away. topic.mu is held.
+// release removes one user, and ends the feed after the last one. topic.mu is held.
 func (f *feed) release(e *effects) {
 	if f.users--; f.users > 0 {
 		return

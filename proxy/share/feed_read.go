@@ -12,11 +12,11 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/stream"
 )
 
-// readBytes is the size of a feed's buffer, unless an event is longer.
+// readBytes is the size of a feed's read buffer, which grows for longer events.
 const readBytes = 16 << 10
 
-// run sends the feed's request, reads the answer into the ring, and returns why that has
-// ended. If the request fails, each client sends its own and so gets its own answer.
+// run sends the feed's request, reads the response into the ring, and returns why the feed has
+// ended. If the request fails, each client sends its own request and so gets its own response.
 func (f *feed) run(ctx context.Context, r *h1.Request) error {
 	silence := timing.After(answerTimeout, f.cancel)
 	resp, err := f.via.Watch(ctx, r)
@@ -62,8 +62,8 @@ func (f *feed) readEvents(from io.Reader, framing stream.Framing) error {
 	}
 }
 
-// publish adds the whole events in p to the ring, and returns what follows them. An error
-// says that the feed has ended.
+// publish adds the complete events in p to the ring, and returns the remaining bytes. An error
+// means that the feed has ended.
 func (f *feed) publish(p []byte, framing stream.Framing) (rest []byte, err error) {
 	frame := framing.First(p)
 	if frame.Size == 0 {
@@ -90,7 +90,7 @@ func (f *feed) publish(p []byte, framing stream.Framing) (rest []byte, err error
 	return p, f.err
 }
 
-// follows reports whether an event is one for a reader that has all up to the last version.
+// follows reports whether an event is new to a reader that has all events up to the version last.
 func follows(version uint64, bookmark bool, last uint64) bool {
 	return version > last || version == last && bookmark
 }

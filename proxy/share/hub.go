@@ -13,15 +13,15 @@ import (
 // Transport is the connections to one API server with one client certificate, or
 // with none. It is compared with ==: a feed serves clients of its own transport only.
 type Transport interface {
-	// Watch sends the request. Closing the answer's body must end a Read that waits.
+	// Watch sends the request. Closing the response's body must interrupt a blocked Read.
 	Watch(ctx context.Context, r *h1.Request) (*http.Response, error)
 }
 
 // Hub has the shared watches of one cluster. The zero value is ready, and safe for
 // concurrent use.
 type Hub struct {
-	// Count reports by how much the numbers of shared watches, and of the clients that
-	// read from them, have changed. It must not block, and may be nil.
+	// Count reports changes in the number of shared watches, and in the number of clients that read
+	// from them. It must not block, and may be nil.
 	Count func(watches, clients int)
 
 	mu     sync.Mutex
@@ -33,12 +33,12 @@ type Hub struct {
 type topic struct {
 	hub   *Hub
 	key   key
-	seats atomic.Int32 // changes under hub.mu
+	seats atomic.Int32 // changed only while hub.mu is held
 
 	mu       sync.Mutex // also guards the topic's feeds and bodies
-	upstream string     // that all the topic's watches use
-	feeds    []*feed    // that have not ended; one for each transport
-	bodies   []*body    // that are not closed
+	upstream string     // the upstream that all the topic's watches use
+	feeds    []*feed    // the running feeds, one for each transport
+	bodies   []*body    // the open bodies
 }
 
 func (h *Hub) enter(k key) *topic {
@@ -74,7 +74,7 @@ func (t *topic) feedAt(via Transport) *feed {
 	return nil
 }
 
-// add notes a body, and remove forgets it. t.mu is held.
+// add registers a body, and remove unregisters it. t.mu is held.
 func (t *topic) add(b *body) {
 	b.index, t.bodies = len(t.bodies), append(t.bodies, b)
 }
@@ -86,8 +86,8 @@ func (t *topic) remove(b *body) {
 	t.bodies = slices.Delete(t.bodies, n, n+1)
 }
 
-// effects are the calls of other packages' code that follow from a change. They wait
-// until the topic is unlocked.
+// effects collects the calls into other packages that a change requires. The calls are made after
+// the topic is unlocked.
 type effects struct {
 	watches, clients int
 	calls            []func()

@@ -9,18 +9,20 @@ import (
 )
 
 const (
-	// authorizedFor is how long after an API server has accepted a watch identical
-	// watches may begin without a request. New watches may use a removed right for this long.
+	// authorizedFor is how long identical watches may begin without a request, after an API server
+	// has accepted one of them. New watches may therefore use a removed right for this long.
 	authorizedFor = 10 * time.Second
-	// answerTimeout is how long a client waits for the answer to another's request.
+	// answerTimeout is how long a client waits for the response to the feed's or another client's
+	// request.
 	answerTimeout = 3 * time.Second
 )
 
-// Open begins the attempt that [Seat.Take] has prepared. joined says that the request
-// was not sent: the response's header then has no Audit-ID, and must not be changed.
+// Open begins the attempt that [Seat.Take] has prepared. joined is true if the client joined a feed
+// and its request was not sent. The response's header then has no Audit-ID, and must not be
+// changed.
 //
-// The body of a 200 may end with [ErrDetached]. It has the methods Ready and OnReady,
-// but lacks the second if the API server's answer to the request does.
+// The body of a 200 may end with [ErrDetached]. The body has the methods Ready and OnReady, but
+// lacks OnReady if the body of the API server's response lacks it.
 func (s *Seat) Open(ctx context.Context, r *h1.Request, via Transport) (resp *http.Response, joined bool, err error) {
 	if s.topic == nil {
 		resp, err = via.Watch(ctx, r)
@@ -45,9 +47,9 @@ func (s *Seat) Open(ctx context.Context, r *h1.Request, via Transport) (resp *ht
 	return resp, false, err
 }
 
-// acquireFeed returns the feed that can serve the attempt from its beginning, and starts
-// one if there are identical watches; nil: there is none. check says that the API server has to
-// authorize the watch again, and that other newcomers wait for this one's answer.
+// acquireFeed returns a feed that can serve the attempt from its beginning, or nil. It starts a
+// feed if there are identical watches but no feed yet. check is true if the API server has to
+// authorize the watch again. Other new watches then wait for the response to this attempt.
 func (s *Seat) acquireFeed(r *h1.Request, via Transport) (f *feed, check bool) {
 	t, after := s.topic, s.span.after
 	if after == 0 || s.behind || !t.hasIdentical() {
@@ -71,7 +73,7 @@ func (s *Seat) acquireFeed(r *h1.Request, via Transport) (f *feed, check bool) {
 	return f, check
 }
 
-// releaseAttempt ends what acquireFeed has begun.
+// releaseAttempt undoes acquireFeed.
 func (f *feed) releaseAttempt(checked bool) {
 	var e effects
 	f.topic.mu.Lock()
@@ -82,7 +84,8 @@ func (f *feed) releaseAttempt(checked bool) {
 	f.release(&e)
 }
 
-// await waits for the answer to the request that is under way, if there is one.
+// await waits for the response to the request in flight, if there is one. It returns false after
+// answerTimeout, or if ctx ends.
 func (f *feed) await(ctx context.Context) bool {
 	f.topic.mu.Lock()
 	pending := f.pending
@@ -101,7 +104,7 @@ func (f *feed) await(ctx context.Context) bool {
 	return false
 }
 
-// join returns a response that reads from the feed; nil: the feed cannot serve the attempt.
+// join returns a response that reads from the feed, or nil if the feed cannot serve the attempt.
 func (s *Seat) join(ctx context.Context, f *feed) *http.Response {
 	var e effects
 	s.topic.mu.Lock()
@@ -116,7 +119,7 @@ func (s *Seat) join(ctx context.Context, f *feed) *http.Response {
 	return &http.Response{StatusCode: http.StatusOK, Header: f.header, ContentLength: -1, Body: b}
 }
 
-// answered takes the answer to the client's own request. The answer shows whether the topic's
+// answered handles the response to the client's own request. The response shows whether the topic's
 // identity still has the right to watch.
 func (s *Seat) answered(ctx context.Context, r *h1.Request, via Transport, resp *http.Response) {
 	t := s.topic

@@ -7,14 +7,15 @@ import (
 )
 
 const (
-	// ringBytes is how much a ring keeps, and the size of the longest event that is
-	// shared. etcd stores objects of up to 1.5 MiB, which are longer in JSON.
+	// ringBytes is how many bytes a ring keeps, and also the size of the largest event that is
+	// shared. etcd stores objects of up to 1.5 MiB, which are larger in JSON.
 	ringBytes = 4 << 20
-	// While the rings of a hub have more than hubBytes together, each keeps only
-	// leanRingBytes: as much as may wait for a client that has a watch of its own.
+	// While the rings of a hub hold more than hubBytes together, each ring keeps only
+	// leanRingBytes. That is as much as may be buffered for a client with a direct watch.
 	hubBytes      = 64 << 20
 	leanRingBytes = 256 << 10
-	// ringAge is how long an event is kept: as long as in an API server's own history.
+	// ringAge is how long an event is kept. An API server's own history keeps events for the same
+	// time.
 	ringAge = 75 * time.Second
 )
 
@@ -22,7 +23,7 @@ const (
 type event struct {
 	bytes    []byte
 	version  uint64
-	bookmark bool // it is also for clients that have this version
+	bookmark bool // a bookmark also goes to clients that already have its version
 	offset   int64
 	received time.Time
 }
@@ -61,14 +62,15 @@ func (r *ring) drop() {
 	r.events, r.first = r.events[1:], r.first+1
 }
 
-// find returns the number of the first event for a client that has all up to a version.
-// The client does not fit if the ring lacks some of its events, or may soon drop them.
+// find returns the number of the first event for a client that has all events up to a version. fits
+// is false if the ring lacks some events that the client needs, or may soon drop them.
 func (r *ring) find(version uint64) (next int64, fits bool) {
 	i := sort.Search(len(r.events), func(i int) bool { return r.events[i].version > version })
 	return r.first + int64(i), version >= r.floor && (i == len(r.events) || r.written-r.events[i].offset <= r.limit()/2)
 }
 
-// at returns the event of a number that is not below first; nil: it has not come yet.
+// at returns the event with the given number, which must not be below r.first. It returns nil if
+// that event has not arrived yet.
 func (r *ring) at(number int64) *event {
 	if i := number - r.first; i < int64(len(r.events)) {
 		return &r.events[i]

@@ -11,23 +11,25 @@ import (
 // for concurrent use.
 type Seat struct {
 	watch *stream.Watch
-	topic *topic // nil: the attempt is not shared
-	span  span   // of the attempt
-	body  *body  // of the attempt, or nil
+	topic *topic // nil if the attempt is not shared
+	span  span   // the events that the current attempt asks for
+	body  *body  // the body of the current attempt, if any
 	feed  string // the Audit-ID of the last feed that the client has read from; guarded by topic.mu
 
 	// What the last feed's end means for the next attempt.
-	rejoin      uint64 // the version at which the other clients go on; 0: not known
-	behind      bool   // the client has to catch up with a watch of its own
+	rejoin      uint64 // the version at which the other clients resume; 0 if it is not known
+	behind      bool   // the client has to catch up with a direct watch
 	unshareable bool   // the events cannot be shared, now or later
 }
 
-// NewSeat returns the seat of a watch. All that is read from the bodies of
-// [Seat.Open] has to go to that watch's Pass: the seat asks the watch for the client's position.
+// NewSeat returns the seat of a watch. Everything that is read from the bodies of [Seat.Open] has
+// to be given to that watch's Pass method, because the seat asks the watch for the client's
+// position.
 func NewSeat(w *stream.Watch) *Seat { return &Seat{watch: w} }
 
-// Take finds the identical watches of the next attempt. The arguments are the request's path with
-// its query, its header, and the client certificate, all as they go upstream.
+// Take enters the topic of the watches that are identical to the next attempt. The arguments are
+// the request's path with its query, its header, and the client certificate, all as they are sent
+// upstream.
 func (s *Seat) Take(h *Hub, target string, header http.Header, certificate auth.TLSIdentity) {
 	k, span, ok := parse(target, header, certificate)
 	if !ok || s.unshareable {
@@ -42,7 +44,7 @@ func (s *Seat) Take(h *Hub, target string, header http.Header, certificate auth.
 	s.span = span
 }
 
-// Leave gives up what Take has taken.
+// Leave closes the attempt's body, and leaves the topic that Take has entered.
 func (s *Seat) Leave() {
 	s.closeBody()
 	if s.topic != nil {
@@ -58,12 +60,12 @@ func (s *Seat) closeBody() {
 	}
 }
 
-// SharedWatch returns, after Leave, the Audit-ID of the last shared watch that the
-// client has read from; "" if there was none.
+// SharedWatch returns the Audit-ID of the last shared watch that the client has read from, or "" if
+// there was none. It may be called only after Leave.
 func (s *Seat) SharedWatch() string { return s.feed }
 
-// Meet returns the upstream that all identical watches use. It is set to chosen if they
-// have no upstream yet, or if their upstream is unusable.
+// Meet returns the upstream that all identical watches use. If they have no upstream yet, or if
+// their upstream is the one named by unusable, chosen becomes their upstream.
 func (s *Seat) Meet(chosen, unusable string) string {
 	t := s.topic
 	if t == nil {

@@ -13,17 +13,16 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// New returns a handler for GET and HEAD of the files below dir, whose names
-// follow prefix in the request's path; prefix ends in a slash. Directories
-// answer with their index.html or a listing, as http.FileServer's do.
+// New returns a handler for GET and HEAD of the files below dir. The file's name follows prefix in
+// the request's path, and prefix ends in a slash. A directory is answered with its index.html or a
+// listing, as by http.FileServer.
 //
-// Unlike kubectl proxy's it refuses other methods (405, a Kubernetes Status),
-// and knows neither files whose name or directory begins with a dot, nor
-// anything that a symbolic link reaches outside dir, nor devices and pipes:
-// these are 404.
+// Unlike kubectl proxy, the handler refuses other methods with 405 and a Kubernetes Status. It also
+// answers 404 for files whose name or directory begins with a dot, for symbolic links that lead
+// outside dir, and for devices and pipes.
 //
-// The handler is never nil. The error is for the operator's log: dir is not
-// there, or not a directory, and until it is, every file is 404.
+// The handler is never nil. The error is meant for the operator's log, and says that dir is missing
+// or is not a directory. Until that changes, every file is 404.
 func New(dir, prefix string) (http.Handler, error) {
 	files := http.FileServer(tree(dir))
 	return http.StripPrefix(prefix, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -77,7 +76,7 @@ func (t tree) Open(name string) (http.File, error) {
 		return nil, notExist(name)
 	}
 	defer root.Close()
-	// Opening a pipe would wait for its other end, hence the look beforehand.
+	// Check the type first, because opening a pipe would block until its other end is opened.
 	switch info, err := root.Stat(rel); {
 	case errors.Is(err, fs.ErrPermission):
 		return nil, err
@@ -91,20 +90,19 @@ func (t tree) Open(name string) (http.File, error) {
 	return file{f}, nil
 }
 
-// notExist stands for every error that must not tell what lies outside the
-// tree; http.FileServer makes it 404.
+// notExist replaces every error that could reveal what lies outside the tree. http.FileServer turns
+// it into 404.
 func notExist(name string) error {
 	return &fs.PathError{Op: "open", Path: name, Err: fs.ErrNotExist}
 }
 
-// hidden reports whether an element of the path begins with a dot. That
-// includes "." and "..", which no link that this package makes has.
+// hidden reports whether an element of the path begins with a dot. That includes "." and "..",
+// which never occur in the links that this package generates.
 func hidden(path string) bool {
 	return strings.HasPrefix(path, ".") || strings.Contains(path, "/.")
 }
 
-// file leaves hidden entries out of a directory's listing, in both forms that
-// an http.File can be asked for it.
+// file omits hidden entries from a directory's listing, in both ReadDir and Readdir.
 type file struct{ *os.File }
 
 func (f file) ReadDir(n int) ([]fs.DirEntry, error) {

@@ -1,9 +1,8 @@
-// Package stream keeps a client's watch or followed log going while the API
-// servers behind it come and go.
+// Package stream keeps a client's watch or followed log going while the API servers behind it come
+// and go.
 //
-// It is the part that needs no network: which query goes to the next API
-// server, which bytes of its answer the client gets, and whether the stream can
-// go on at all without an event, or a line, that is lost, doubled or out of
-// order. The caller sends the requests, reads the answers and writes to the
-// client.
+// The package does no network I/O. It decides which query goes to the next API server, which bytes
+// of the response the client gets, and whether the stream can be resumed at all without losing,
+// repeating or reordering an event or a line. The caller sends the requests, reads the responses
+// and writes to the client.
 package stream

@@ -15,9 +15,9 @@ import (
 // such version is known.
 func (w *Watch) Version() uint64 { return w.last }
 
-// Restored ends a watch whose version the cluster has not reached, as after its etcd was
-// restored from a snapshot: an API server would accept the version, and leave out all events
-// up to it. [Watch.Refusal] is then a 410, after which clients list again.
+// Restored ends a watch whose version the cluster has not reached, as after etcd was restored from
+// a snapshot. An API server would accept the version and omit all events up to it. After the call,
+// [Watch.Refusal] returns a 410, which makes clients list again.
 func (w *Watch) Restored(current uint64) {
 	w.lost = true
 	w.refusal = errorEvent(w.format, &metav1.Status{
@@ -27,7 +27,7 @@ func (w *Watch) Restored(current uint64) {
 	})
 }
 
-// errorEvent returns the frame of an ERROR event. None of its parts can fail to be encoded.
+// errorEvent returns the frame of an ERROR event. Encoding its parts cannot fail.
 func errorEvent(f format, status *metav1.Status) []byte {
 	event := metav1.WatchEvent{Type: "ERROR"}
 	if f == jsonLines {

@@ -32,14 +32,14 @@ func kindOf(name []byte) kind {
 	return unknown
 }
 
-// event is what has to be known of a watch event.
+// event is the part of a watch event that is needed to track the client's position.
 type event struct {
 	kind    kind
-	version uint64 // the object's resource version; 0: none that can be compared
+	version uint64 // the object's resource version; 0 if it has none that can be compared
 }
 
-// versionOf reads a resource version. Those of one resource are decimal numbers
-// that rise (KEP-5504); anything else is 0.
+// versionOf parses a resource version. The versions of one resource are increasing decimal numbers
+// (KEP-5504). Any other text yields 0.
 func versionOf(text []byte) (version uint64) {
 	if len(text) == 0 || text[0] == '0' {
 		return 0

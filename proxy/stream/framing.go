@@ -2,20 +2,21 @@ package stream
 
 import "bytes"
 
-// Framing finds the events in an API server's answer, for a reader that keeps each until
-// it is whole.
+// Framing finds the events in an API server's response, for a reader that buffers each event until
+// it is complete.
 type Framing struct{ format format }
 
-// FramingOf takes the headers of an answer. It reports false if its events cannot be read.
+// FramingOf returns the framing for a response's headers. It returns false if the events cannot be
+// parsed.
 func FramingOf(contentType, contentEncoding string) (Framing, bool) {
 	f := Framing{formatOf(contentType, contentEncoding)}
 	return f, f.format != noFormat
 }
 
-// Frame describes a whole event.
+// Frame describes a complete event.
 type Frame struct {
-	Size     int    // in bytes; 0: the event's end has not come
-	Version  uint64 // 0: it has none that can be compared, or its type is unknown
+	Size     int    // in bytes; 0 if the event is not complete yet
+	Version  uint64 // 0 if the event has no version that can be compared, or an unknown type
 	Bookmark bool
 	Error    bool
 }

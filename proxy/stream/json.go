@@ -1,25 +1,25 @@
 package stream
 
-// jsonEvent finds an event's type and its object's resource version in JSON that
-// comes in any pieces. Nothing else is decoded, and what follows them is not
-// read.
+// jsonEvent finds an event's type and its object's resource version in JSON that arrives in
+// arbitrary pieces. It decodes nothing else, and stops reading once it has both.
 //
-// Three objects lead there: the event, its "object", and that one's "metadata".
-// An object's data may have members of the same names, so it is depth that
-// counts.
+// The path to the version leads through three objects: the event, its "object", and that object's
+// "metadata". An object's data may have members with the same names, so the scanner has to track
+// the depth.
 type jsonEvent struct {
 	event
-	closed bool // the metadata is over
+	closed bool // the scanner has found the version, or passed the end of the metadata
 
-	depth int // open objects and arrays
-	path  int // how many of the three are open
-	// Of the innermost of the three, while nothing else is open in it.
+	depth int // how many objects and arrays are open
+	path  int // how many of the three objects on the path are open
+	// The state within the innermost open object of the path. It applies while nothing else is open
+	// in that object.
 	member member
 	value  bool // a member's value follows, not its name
 
 	quoted  bool // inside a string
-	escaped bool // after a backslash in it
-	length  int  // of the string, as far as it was read
+	escaped bool // the previous byte in the string was a backslash
+	length  int  // how many bytes of the string were read
 	word    [24]byte
 }
 
@@ -73,8 +73,8 @@ func (e *jsonEvent) scan(p []byte) {
 	}
 }
 
-// skip reads on in an object or array that leads nowhere, up to its end or to a
-// string, and returns how much of p it took.
+// skip advances through an object or array that is not on the path, up to its end or to the next
+// string. It returns how many bytes of p it has consumed.
 func (e *jsonEvent) skip(p []byte) int {
 	for i, c := range p {
 		switch c {
@@ -92,7 +92,7 @@ func (e *jsonEvent) skip(p []byte) int {
 	return len(p)
 }
 
-// leads reports whether what opens here is the next of the three objects.
+// leads reports whether c opens the next of the three objects on the path.
 func (e *jsonEvent) leads(c byte) bool {
 	if c != '{' {
 		return false
@@ -108,7 +108,7 @@ func (e *jsonEvent) leads(c byte) bool {
 	return false
 }
 
-// text reads on in a string and returns how much of p it took.
+// text advances through a string, and returns how many bytes of p it has consumed.
 func (e *jsonEvent) text(p []byte) int {
 	end := 0
 	if e.escaped {
@@ -134,7 +134,7 @@ func (e *jsonEvent) text(p []byte) int {
 	return len(p)
 }
 
-// keep notes a string that may be a name or a value that is looked for.
+// keep buffers a piece of a string that may be one of the wanted names or values.
 func (e *jsonEvent) keep(p []byte) {
 	if e.depth != e.path {
 		return
@@ -145,9 +145,9 @@ func (e *jsonEvent) keep(p []byte) {
 	e.length += len(p)
 }
 
-// string takes the string that has ended.
+// string handles the string that has just ended.
 func (e *jsonEvent) string() {
-	var word []byte // nil: longer than any that matters
+	var word []byte // stays nil if the string is longer than any wanted name or value
 	if e.length <= len(e.word) {
 		word = e.word[:e.length]
 	}
@@ -163,7 +163,7 @@ func (e *jsonEvent) string() {
 	}
 }
 
-// memberOf recognises a member's name in the object that the path has led to.
+// memberOf recognises a member's name in the innermost open object of the path.
 func memberOf(path int, name []byte) member {
 	switch {
 	case path == 1 && string(name) == "type":

@@ -7,66 +7,69 @@ import (
 )
 
 const (
-	// margin is how much earlier than the client's last lines the next API server's answer
-	// begins. A kubelet leaves out every line with an earlier stamp, also one that is written
-	// later: by the container's other output, or after the node's clock was set back.
-	margin = time.Minute
-	// prompt is for how long a query with tailLines or sinceSeconds still means the same.
-	prompt = 2 * time.Second
+	// replayMargin is how long before the client's last lines a resumed log begins. A kubelet omits every
+	// line with an earlier time stamp than the requested one, even a line that was written later.
+	// Such lines come from the container's other output stream, or appear after the node's clock
+	// was set back.
+	replayMargin = time.Minute
+	// relativeQueryAge is how long a query with tailLines or sinceSeconds can be repeated and still select
+	// the same lines.
+	relativeQueryAge = 2 * time.Second
 )
 
-// Log is a container's log that a client follows, over all API servers that serve
-// it in turn. It is not safe for concurrent use.
+// Log is a container's log that a client follows, over all API servers that serve it in turn. It is
+// not safe for concurrent use.
 //
-// The API servers are asked for time stamps, which a client that did not ask for
-// them does not see. The next API server is asked for the lines since a little before
-// the client's last ones, and its answer is left out up to the client's last byte: see
-// [mark]. If that does not come again, the log file was rotated or the container
-// restarted: a line may be missing, and the log ends.
+// The API servers are asked for time stamps, which are removed again if the client did not ask for
+// them. To resume the log, the next API server is asked for the lines since shortly before the
+// client's last ones. Its response is skipped up to the last byte that the client has: see [mark].
+// If that byte does not arrive again, the log file was rotated or the container has restarted. A
+// line may then be missing, so the log ends.
 type Log struct {
-	query    string    // the client's
+	query    string    // the client's query
 	stamps   bool      // the client asked for time stamps
-	tail     bool      // for tailLines
-	relative bool      // for sinceSeconds
-	since    time.Time // for sinceTime
-	start    time.Time // of the first request
+	tail     bool      // the client asked for tailLines
+	relative bool      // the client asked for sinceSeconds
+	since    time.Time // the client's sinceTime
+	start    time.Time // the time of the first request
 
 	answered bool
-	plain    bool // the API server is sent the client's own query
-	opaque   bool // the answer is passed on unread
-	lines    int  // that the client has, or has the beginning of; counted up to 2
-	inside   bool // the answer's last line is not complete
+	plain    bool // the API server is sent the client's original query
+	opaque   bool // the response is passed on unparsed
+	lines    int  // how many lines the client has, even in part; counted only up to 2
+	inside   bool // the response's last line is not complete
 	mark     mark
-	replay   *replay // nil: the answer is past what the client has
+	replay   *replay // nil once the response is past the bytes that the client already has
 }
 
-// NewLog returns the log that a client begins to follow. It returns nil for one
-// that goes to the API server as it is.
+// NewLog returns the Log for a client's query. It returns nil for a query that cannot be resumed,
+// which goes to the API server unchanged.
 func NewLog(rawQuery string) *Log {
 	query, err := url.ParseQuery(rawQuery)
-	// limitBytes counts time stamps. With only one of a container's outputs, a kubelet
-	// still places stamps by the line ends of both.
+	// Adding time stamps would change the result of two kinds of query. limitBytes counts the time
+	// stamps too. And if only stdout or stderr is requested, a kubelet still places the stamps by
+	// the line ends of both.
 	if err != nil || !isTrue(query, "follow") || query.Has("limitBytes") || query.Has("stream") && query.Get("stream") != "All" {
 		return nil
 	}
 	l := &Log{query: rawQuery, stamps: isTrue(query, "timestamps"), tail: query.Has("tailLines"), relative: query.Has("sinceSeconds")}
-	l.since, _ = time.Parse(time.RFC3339, query.Get("sinceTime")) // the API server refuses another form
+	l.since, _ = time.Parse(time.RFC3339, query.Get("sinceTime")) // the API server refuses any other form
 	return l
 }
 
-// Query returns the query for the next API server. It reports false if the log
-// cannot go on, since a line might be lost or doubled.
+// Query returns the query for the next API server. It returns false if the log cannot be resumed,
+// because a line might be lost or repeated.
 func (l *Log) Query(now time.Time) (string, bool) {
 	switch {
 	case l.plain:
-		return l.query, !l.opaque && (!l.tail && !l.relative || now.Sub(l.start) < prompt)
+		return l.query, !l.opaque && (!l.tail && !l.relative || now.Sub(l.start) < relativeQueryAge)
 	case !l.answered:
 		l.start = now
 		return rewrite(l.query, []string{"timestamps"}, "timestamps=true"), true
 	case !l.Resumable():
 		return "", false
 	}
-	since := l.mark.before.Add(-margin)
+	since := l.mark.before.Add(-replayMargin)
 	if since.Before(l.since) {
 		since = l.since
 	}
@@ -74,19 +77,20 @@ func (l *Log) Query(now time.Time) (string, bool) {
 		"timestamps=true", "sinceTime="+url.QueryEscape(since.UTC().Format(time.RFC3339))), true
 }
 
-// Plain has the next API server sent the client's own query. It reports false if that
-// is what the last one was sent.
+// Plain makes the next query the client's original one. It returns false if the last query already
+// was.
 func (l *Log) Plain() bool {
 	added := !l.plain && !l.stamps
 	l.plain = l.plain || added
 	return added
 }
 
-// Resumable reports whether the log can go on. Before its first line it cannot: nothing
-// would show that lines have come and gone meanwhile.
+// Resumable reports whether the log can be resumed. That is impossible before its first line,
+// because nothing would show whether lines were written and rotated away meanwhile.
 func (l *Log) Resumable() bool { return !l.opaque && l.mark.usable() }
 
-// Answer takes the headers of an API server's 200.
+// Answer is called with the headers of an API server's 200. It returns false if the response cannot
+// continue the log.
 func (l *Log) Answer(_, contentEncoding string) bool {
 	encoded := contentEncoding != "" && contentEncoding != "identity"
 	if l.answered && encoded {
@@ -99,18 +103,18 @@ func (l *Log) Answer(_, contentEncoding string) bool {
 	return true
 }
 
-// Over reports that a clean end of the answer is the end of the log: the
-// container has ended. An API server that shuts down breaks logs off.
+// Over is always true, because a clean end of the response means that the container has ended. An
+// API server that shuts down aborts logs instead.
 func (l *Log) Over(time.Time) bool { return true }
 
-// Whole is always true: a log can end, or go on, after any byte. The rest of a line, as of
-// a prompt, may never come.
+// Whole is always true, because a log can end or be resumed after any byte. The rest of a line,
+// such as a prompt, may never arrive.
 func (l *Log) Whole() bool { return true }
 
-// Settled reports whether all has come that had to come again.
+// Settled reports whether the replay of the lines that the client already has is over.
 func (l *Log) Settled() bool { return l.replay == nil }
 
-// Pass is [Watch.Pass] for a log. Only the beginning of a time stamp has to wait.
+// Pass is [Watch.Pass] for a log. It holds back only an incomplete time stamp.
 func (l *Log) Pass(buf []byte, full bool) (send []byte, rest int, err error) {
 	done, out := 0, 0
 	for done < len(buf) && err == nil {
@@ -130,7 +134,7 @@ func (l *Log) Pass(buf []byte, full bool) (send []byte, rest int, err error) {
 	return buf[:out], len(buf) - done, err
 }
 
-// take takes a line, or the next piece of one, and returns what the client gets of it.
+// take processes a line, or the next piece of a line, and returns the bytes that the client gets.
 func (l *Log) take(text []byte) ([]byte, error) {
 	if l.opaque {
 		return text, nil
@@ -165,12 +169,12 @@ func (l *Log) take(text []byte) ([]byte, error) {
 	return text[p.stamp:], nil
 }
 
-// unstamped takes a line without a time stamp, before any that has one. A kubelet sends the
-// rest of a line so, if the line was written in parts and the time that was asked for falls
-// between them. Any other is an error message, or comes from something that is not a kubelet.
+// unstamped handles a line without a time stamp that precedes all lines with one. A kubelet sends
+// the rest of a line in this way, if the line was written in parts and the requested time falls
+// between the parts. Any other such line is an error message, or does not come from a kubelet.
 func (l *Log) unstamped(line []byte) error {
 	switch {
-	case l.lines == 0 && dated(line) && l.Plain(): // perhaps a stamp of another form
+	case l.lines == 0 && startsWithDate(line) && l.Plain(): // the line may have a time stamp in an unknown format
 		return ErrPlain
 	case l.lines > 0, !l.relative && l.since.IsZero():
 		l.opaque = true

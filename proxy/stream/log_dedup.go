@@ -5,39 +5,40 @@ import (
 	"time"
 )
 
-// piece is a line of an answer, or a part of one.
+// piece is a line of a response, or a part of a line.
 type piece struct {
-	text         []byte // with the time stamp
-	stamp        int    // the stamp's length; 0: it has none
+	text         []byte // includes the time stamp
+	stamp        int    // the length of the time stamp; 0 if there is none
 	at           time.Time
-	begins, ends bool // the line
+	begins, ends bool // the piece is the start of its line; the piece is the end of its line
 }
 
-// mark is the client's place in a log: the first line with the latest time stamp, and all
-// bytes since. A line's text does not tell it from others, and neither does its stamp alone:
-// CRI-O gives one stamp to all lines that it reads at once.
+// mark is the client's position in a log: the first line with the latest time stamp, and all bytes
+// since. Neither its text nor its time stamp alone identifies a line. Texts repeat, and CRI-O gives
+// the same stamp to all lines that it reads at once.
 type mark struct {
 	at     time.Time
-	before time.Time // the stamp of the mark before; at, if there was none
-	had    partial   // from that line's stamp on
-	first  bool      // the client has nothing before that line
-	tail   *tail     // not nil: the line may not be the first with its stamp
+	before time.Time // the stamp of the previous mark; equal to at if there was none
+	had    partial   // the client's bytes from the marked line's stamp on
+	first  bool      // the marked line is the client's first line
+	tail   *tail     // set if the marked line may not be the log's first line with its stamp
 }
 
-// tail is what else identifies the lines with which tailLines has begun, while they have
-// one stamp. Equal lines may precede them, and the first may be the rest of a line, to
-// which the kubelet gives a stamp only at the beginning of an answer.
+// tail helps to identify the first lines of a tailLines response, as long as all lines have the
+// same time stamp. Two things make those lines ambiguous. Identical lines may precede them in the
+// log. And the first one may be the rest of a line, to which the kubelet gives a stamp only at the
+// start of a response.
 type tail struct {
-	line    partial // the first; zero: it is not complete
-	ending  []byte  // of the last line's text
+	line    partial // the first line; zero while it is not complete
+	ending  []byte  // the last bytes of the last line's text
 	whole   bool    // the last line is complete
-	matched bool    // the present answer has had these lines
+	matched bool    // the current response has replayed these lines
 }
 
 // endingBytes is how much of a line's end is compared.
 const endingBytes = 64
 
-// appendEnding returns the end of ending and p together.
+// appendEnding appends p to ending, and returns the last endingBytes of the result.
 func appendEnding(ending, p []byte) []byte {
 	p = p[max(0, len(p)-endingBytes):]
 	return append(ending[:copy(ending, ending[max(0, len(ending)+len(p)-endingBytes):])], p...)
@@ -46,8 +47,8 @@ func appendEnding(ending, p []byte) []byte {
 func (m *mark) set() bool    { return m.had.length > 0 }
 func (m *mark) usable() bool { return m.set() && (m.tail == nil || m.tail.whole) }
 
-// add notes a piece that the client gets; first: it is the first of all. It reports false
-// if the client may have that line already.
+// add records a piece that the client gets. first is true for the very first piece, and tailed if
+// the client asked for tailLines. add returns false if the client may already have that line.
 func (m *mark) add(p piece, first, tailed bool) bool {
 	switch {
 	case p.stamp == 0:
@@ -80,19 +81,19 @@ func (m *mark) extend(p piece) {
 	}
 }
 
-// replay finds a mark in the answer of the next API server.
+// replay finds a mark in the response of the next API server.
 type replay struct {
-	skipped bool    // something came before the marked line
-	got     partial // from that line on; zero: it has not come
+	skipped bool    // other bytes came before the marked line
+	got     partial // the bytes from the marked line on; zero until that line has arrived
 
-	// For a mark with a tail.
-	found   bool   // its first line has come
-	ending  []byte // of all that came
-	suspect bool   // the line before the present one ends as the client's last line does
+	// These fields are used for a mark with a tail.
+	found   bool   // the tail's first line has arrived
+	ending  []byte // the last bytes that have arrived
+	suspect bool   // the previous line ends in the same bytes as the client's last line
 }
 
-// take takes the next piece. It reports whether the mark has come whole, and returns what
-// of the piece follows the mark.
+// take processes the next piece. over is true once the whole mark has arrived, and rest is then the
+// part of the piece that follows the mark.
 func (r *replay) take(p piece, m *mark) (rest []byte, over bool, err error) {
 	if m.tail != nil {
 		if p.begins {
@@ -102,13 +103,14 @@ func (r *replay) take(p piece, m *mark) (rest []byte, over bool, err error) {
 	}
 	if r.got.length == 0 {
 		switch {
-		case r.skipped && p.stamp > 0 && p.at.After(m.at.Add(time.Second)): // the first stamp may be the container's text
+		case r.skipped && p.stamp > 0 && p.at.After(m.at.Add(time.Second)): // not for the first piece, whose apparent stamp may be the container's own text
 			return nil, false, ErrMismatch
 		case p.stamp == 0 || !p.at.Equal(m.at):
 			r.skipped = true
 			return nil, false, nil
 		case !r.skipped && !m.first:
-			// The file was rotated, perhaps within a line, whose rest now has a stamp too.
+			// The file was rotated, perhaps in the middle of a line, whose rest now has its own
+			// stamp.
 			return nil, false, ErrMismatch
 		}
 	}

@@ -2,8 +2,8 @@ package stream
 
 import "time"
 
-// How a kubelet writes a line's time, in UTC and in another zone: 0 stands for any digit,
-// and + for either sign.
+// The formats of a kubelet's time stamps, in UTC and in other zones. 0 stands for any digit, and +
+// for either sign.
 //
 // Source: cri-client, pkg/logs/logs.go, timeFormatOut.
 const (
@@ -13,8 +13,8 @@ const (
 	zoneForm  = clockForm + "+00:00 "
 )
 
-// fits returns how many bytes at the beginning of p are as in the form.
-func fits(p []byte, form string) (n int) {
+// matchLength returns how many bytes at the start of p match the format.
+func matchLength(p []byte, form string) (n int) {
 	for ; n < min(len(p), len(form)); n++ {
 		c, want := p[n], form[n]
 		if c != want && (want != '0' || c < '0' || c > '9') && (want != '+' || c != '-') {
@@ -24,22 +24,22 @@ func fits(p []byte, form string) (n int) {
 	return n
 }
 
-// dated reports whether a line begins with a date, as time stamps of any form do.
-func dated(line []byte) bool { return fits(line, dateForm) == len(dateForm) }
+// startsWithDate reports whether a line begins with a date, as time stamps of any form do.
+func startsWithDate(line []byte) bool { return matchLength(line, dateForm) == len(dateForm) }
 
-// stampBegins reports whether p may be a time stamp without its end.
+// stampBegins reports whether p may be an incomplete time stamp.
 func stampBegins(p []byte) bool {
-	return len(p) < len(utcForm) && fits(p, utcForm) == len(p) || len(p) < len(zoneForm) && fits(p, zoneForm) == len(p)
+	return len(p) < len(utcForm) && matchLength(p, utcForm) == len(p) || len(p) < len(zoneForm) && matchLength(p, zoneForm) == len(p)
 }
 
-// readStamp returns a line's time stamp, and the stamp's length with its space; 0, if the
-// line has none.
+// readStamp returns a line's time stamp, and the stamp's length including the space after it. The
+// length is 0 if the line has no stamp.
 func readStamp(line []byte) (at time.Time, length int) {
 	offset := 0
 	switch {
-	case fits(line, utcForm) == len(utcForm):
+	case matchLength(line, utcForm) == len(utcForm):
 		length = len(utcForm)
-	case fits(line, zoneForm) == len(zoneForm):
+	case matchLength(line, zoneForm) == len(zoneForm):
 		zone := line[len(clockForm):]
 		length, offset = len(zoneForm), number(zone[1:3])*60+number(zone[4:6])
 		if zone[0] == '-' {

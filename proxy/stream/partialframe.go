@@ -4,7 +4,7 @@ import "hash/crc32"
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// partial is the beginning of a frame.
+// partial is the length and checksum of a sequence of bytes, such as the beginning of a frame.
 type partial struct {
 	length int64
 	sum    uint32
@@ -15,22 +15,22 @@ func (p *partial) add(b []byte) {
 	p.sum = crc32.Update(p.sum, castagnoli, b)
 }
 
-// partialFrame is a frame of which the client has only the beginning, since it is too
-// long to wait for its end. If the API server is lost mid-frame, the next server sends
-// the same event again, and the client gets the remainder.
+// partialFrame is a frame of which the client has only the beginning, because the frame is too long
+// to buffer. If the API server is lost in the middle of the frame, the next server sends the same
+// event again, and the client gets the remainder.
 type partialFrame struct {
-	sent      partial // what the client has; zero: it has whole frames only
-	resent    partial // of the same frame, from the next API server
+	sent      partial // the bytes that the client has; zero if it has only complete frames
+	resent    partial // the bytes of the same frame from the next API server
 	resending bool    // the resent frame is being read
 }
 
-// resume notes that the frame comes again.
+// resume records that the next API server is going to send the frame again.
 func (h *partialFrame) resume() {
 	h.resent, h.resending = partial{}, h.sent.length > 0
 }
 
-// pass returns the bytes of p that the client does not have yet. It reports false if the
-// frame is not the one that the client has the beginning of.
+// pass returns the bytes of p that the client does not have yet. It returns false if the frame
+// differs from the one whose beginning the client has.
 func (h *partialFrame) pass(p []byte, last bool) ([]byte, bool) {
 	if h.resending {
 		n := min(int64(len(p)), h.sent.length-h.resent.length)

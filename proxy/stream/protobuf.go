@@ -7,33 +7,32 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// prefix is how many bytes before a protobuf event say how long it is.
-const prefix = 4
+// lengthPrefix is the size of the length that precedes each protobuf event.
+const lengthPrefix = 4
 
-// protobufLength returns how long a frame is, with its prefix. Without the whole
-// prefix it is 0.
+// protobufLength returns the length of a frame, including its prefix, or 0 if the prefix is
+// incomplete.
 func protobufLength(p []byte) int64 {
-	if len(p) < prefix {
+	if len(p) < lengthPrefix {
 		return 0
 	}
-	return prefix + int64(binary.BigEndian.Uint32(p))
+	return lengthPrefix + int64(binary.BigEndian.Uint32(p))
 }
 
 // unknownMagic is what the API server writes before a runtime.Unknown.
 const unknownMagic = "k8s\x00"
 
-// protobufEvent finds an event's type and its object's resource version in a
-// frame, of which the end may be missing: both are in the first kilobyte.
+// protobufEvent finds an event's type and its object's resource version in a frame. The end of the
+// frame may be missing, since both are in the first kilobyte.
 //
-// Source: apimachinery, pkg/apis/meta/v1 and pkg/runtime, generated.proto:
-// WatchEvent{1: type, 2: RawExtension{1: raw}}; raw is "k8s\0" and
-// Unknown{2: raw}, and that is an object with ObjectMeta in 1, whose
-// resourceVersion is 6.
+// Source: apimachinery, pkg/apis/meta/v1 and pkg/runtime, generated.proto. The frame is
+// WatchEvent{1: type, 2: RawExtension{1: raw}}. raw is "k8s\0" followed by Unknown{2: object}.
+// Field 1 of the object is its ObjectMeta, in which field 6 is resourceVersion.
 func protobufEvent(frame []byte) (e event) {
-	if len(frame) < prefix {
+	if len(frame) < lengthPrefix {
 		return e
 	}
-	frame = frame[prefix:]
+	frame = frame[lengthPrefix:]
 	e.kind = kindOf(field(frame, 1))
 	object, ok := bytes.CutPrefix(field(field(frame, 2), 1), []byte(unknownMagic))
 	if !ok {
@@ -43,8 +42,8 @@ func protobufEvent(frame []byte) (e event) {
 	return e
 }
 
-// field returns the first field of that number, as much of it as is there; nil
-// when there is none.
+// field returns the first field with the given number, which may be truncated, or nil if there is
+// none.
 func field(message []byte, number protowire.Number) []byte {
 	for len(message) > 0 {
 		n, kind, size := protowire.ConsumeTag(message)

@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// rewrite returns a raw query without the given keys, and with the pairs in
-// their place. What else is in it stays as the client wrote it.
+// rewrite removes the given keys from a raw query, and appends the given pairs. The other
+// parameters stay as the client wrote them.
 func rewrite(raw string, without []string, pairs ...string) string {
 	var b strings.Builder
 	b.Grow(len(raw) + 64)

@@ -14,15 +14,17 @@ var (
 // maxColumns is how much of an event is searched for a Table's columns.
 const maxColumns = 1 << 20
 
-// columns are those of a Table, on their way to the client. An API server describes them in
-// the first event of its answer, and writes null in all others. If the client does not get
-// that event, the next one has to have the columns: they differ between Kubernetes versions.
+// columns carries a Table's column definitions over to the next event. An API server sends the
+// definitions in the first event of its response, and null in all later events. If the client does
+// not get that first event, the next event has to carry the definitions, because they differ
+// between Kubernetes versions.
 type columns struct {
-	event       []byte // the first one, until it is whole
-	definitions []byte // nil: the client needs none
+	event       []byte // the first event, until it is complete
+	definitions []byte // nil if the client needs none
 }
 
-// keep takes the next piece of an answer's first event, which the client does not get.
+// keep processes the next piece of a response's first event, when the client does not get that
+// event.
 func (c *columns) keep(p []byte, last bool) {
 	if !last || c.event != nil {
 		c.event = append(c.event, p[:min(len(p), maxColumns-len(c.event))]...)
@@ -38,7 +40,7 @@ func (c *columns) keep(p []byte, last bool) {
 	}
 }
 
-// insert returns the beginning of a frame with the columns, if the client needs them.
+// insert adds the column definitions to the first piece of a frame, if the client needs them.
 func (c *columns) insert(frame []byte) []byte {
 	definitions := c.definitions
 	if definitions == nil {

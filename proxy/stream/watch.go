@@ -9,23 +9,20 @@ import (
 	"time"
 )
 
-// Errors that end a stream which went on at another API server. The client has
-// nothing of what led to them.
+// The errors with which Pass rejects a response. The client has received nothing of the data that
+// caused the error.
 var (
-	// ErrMismatch says that the next API server does not go on where the one
-	// before ended.
+	// ErrMismatch means that the next API server does not continue where the previous one ended.
 	ErrMismatch = errors.New("the next API server does not continue the stream")
-	// ErrRefused says that the next API server answered with an ERROR event,
-	// as it does when its history does not reach back to the last version. See
-	// [Watch.Refusal].
+	// ErrRefused means that the next API server answered with an ERROR event, as it does when its
+	// history does not reach back to the last version. See [Watch.Refusal].
 	ErrRefused = errors.New("the next API server cannot continue the watch")
-	// ErrPlain says that the answer is not the one to the client's own query, because
-	// of what was added to that. The next query is the client's.
+	// ErrPlain means that the parameters which kuberelay added have changed the response. The next
+	// query is the client's original one.
 	ErrPlain = errors.New("the API server has to be sent the client's own query")
 )
 
-// longWatch is the shortest time that an API server draws for a watch whose
-// client asks for none.
+// longWatch is the shortest timeout that an API server chooses for a watch whose client sets none.
 //
 // Source: kube-apiserver --min-request-timeout.
 const longWatch = 30 * time.Minute
@@ -54,39 +51,38 @@ func formatOf(contentType, contentEncoding string) format {
 	return noFormat
 }
 
-// Watch is one client's watch, over all API servers that serve it in turn. It is
-// not safe for concurrent use.
+// Watch is one client's watch, over all API servers that serve it in turn. It is not safe for
+// concurrent use.
 //
-// A resource version is safe to go on from if the client has every event up to
-// it. The events of an initial state are in no order, so none is safe before
-// that state is complete: client-go's reflector and RetryWatcher keep to the same
-// rule.
+// A watch can be resumed from a resource version if the client has every event up to that version.
+// The events of an initial state are unordered, so the watch cannot be resumed until that state is
+// complete. client-go's reflector and RetryWatcher follow the same rule.
 type Watch struct {
-	query     string // the client's
-	bookmarks bool   // the client asked for them
+	query     string // the client's query
+	bookmarks bool   // the client asked for bookmarks
 	start     time.Time
-	end       time.Time // zero: the API server decides
+	end       time.Time // from timeoutSeconds; zero if the API server chooses the timeout
 	expiring  bool      // see [Watch.Expiring]
 
-	answered bool // by an API server, with a 200
-	format   format
-	last     uint64 // the client has every event up to it; 0: no such version is known
-	live     bool   // the initial state is over, or there is none
-	sent     bool   // the client has an event, or the beginning of one
-	lost     bool   // it cannot go on elsewhere
-	plain    bool   // no bookmarks are added to the query
-	failed   bool   // an ERROR event was the last
-	resumed  bool   // the present API server goes on after another's events
-	first    bool   // it has sent no event yet
-	unmarked bool   // the client waits for the bookmark that ends its initial state
-	passed   int64  // bytes of the present answer that Pass is done with
+	answered       bool // some API server has answered with 200
+	format         format
+	last           uint64 // the client has every event up to this version; 0 if no such version is known
+	live           bool   // the initial state is over, or there is none
+	sent           bool   // the client has an event, or the beginning of one
+	lost           bool   // the watch can no longer be resumed
+	plain          bool   // no bookmarks are added to the query
+	failed         bool   // the last event was an ERROR
+	resumed        bool   // the current API server continues after another server's events
+	first          bool   // the current API server has sent no event yet
+	awaitsBookmark bool   // the client waits for the bookmark that ends its initial state
+	passed         int64  // how many bytes of the current response Pass has consumed
 
-	deletions int // that the client has of the last version
-	repeats   int // of these, in the present answer, are still to come
+	deletions int // how many deletions with the version last the client has
+	repeats   int // how many of those deletions the current response has yet to repeat
 
-	// Of the frame that is being read.
-	inside       bool  // its beginning was passed on, or dropped
-	left         int64 // bytes to come of a protobuf frame
+	// The state of the frame that is being read.
+	inside       bool  // the frame's beginning was passed on or dropped
+	left         int64 // how many bytes of a protobuf frame are still to come
 	hidden       bool
 	event        jsonEvent
 	partialFrame partialFrame
@@ -95,9 +91,9 @@ type Watch struct {
 	refusal []byte
 }
 
-// NewWatch returns the watch that a client begins now. accept is its Accept
-// header. It returns nil for a watch that cannot be followed, in CBOR for one,
-// and that goes to the API server as it is.
+// NewWatch returns the Watch for a client's request. accept is the request's Accept header.
+// NewWatch returns nil for a watch that cannot be tracked, such as one in CBOR. Such a watch goes
+// to the API server unchanged.
 func NewWatch(rawQuery, accept string, now time.Time) *Watch {
 	query, err := url.ParseQuery(rawQuery)
 	if err != nil || strings.Contains(accept, "cbor") || query.Has("continue") {
@@ -109,10 +105,10 @@ func NewWatch(rawQuery, accept string, now time.Time) *Watch {
 	}
 	version := query.Get("resourceVersion")
 	initial := isTrue(query, "sendInitialEvents")
-	w.unmarked = initial && w.bookmarks
+	w.awaitsBookmark = initial && w.bookmarks
 	switch {
 	case initial, version == "" || version == "0":
-		// Without an initial state, nobody knows where the watch began.
+		// The watch has no version yet: with or without an initial state, its start is unknown.
 		w.live = query.Has("sendInitialEvents") && !initial
 	default:
 		w.last, w.live = versionOf([]byte(version)), true
@@ -123,8 +119,8 @@ func NewWatch(rawQuery, accept string, now time.Time) *Watch {
 	return w
 }
 
-// Query returns the query for the next API server. It reports false if the watch
-// cannot go on: its time is over, or an event might be lost or doubled.
+// Query returns the query for the next API server. It returns false if the watch cannot be resumed,
+// because its timeout has passed or an event might be lost or repeated.
 func (w *Watch) Query(now time.Time) (string, bool) {
 	var without, pairs []string
 	if !w.plain {
@@ -140,16 +136,17 @@ func (w *Watch) Query(now time.Time) (string, bool) {
 		left := int64((w.end.Sub(now) + time.Second - 1) / time.Second)
 		without, pairs = append(without, "timeoutSeconds"), append(pairs, "timeoutSeconds="+strconv.FormatInt(left, 10))
 	}
-	if w.last > 0 && w.live { // else it is a watch-list that begins again
-		// What belongs to an initial state is forbidden, or would bring another.
+	if w.last > 0 && w.live { // otherwise this is a watch-list that starts again
+		// Remove the parameters for an initial state. They would be refused, or would cause a
+		// second initial state.
 		without = append(without, "resourceVersion", "resourceVersionMatch", "sendInitialEvents")
 		pairs = append(pairs, "resourceVersion="+strconv.FormatUint(w.last-uint64(min(w.repeated(), 1)), 10))
 	}
 	return rewrite(w.query, without, pairs...), true
 }
 
-// Plain has the next API server sent the client's own query. It reports false if that is
-// what the last one was sent.
+// Plain makes the next query the client's original one. It returns false if the last query already
+// was.
 func (w *Watch) Plain() bool {
 	if w.plain || w.bookmarks {
 		return false
@@ -158,36 +155,37 @@ func (w *Watch) Plain() bool {
 	return true
 }
 
-// Resumable reports whether the watch can go on after a whole frame, as long as its time is
-// not over.
+// Resumable reports whether the watch can be resumed after a complete frame, provided that its
+// timeout has not passed.
 //
-// A watch needs a version to go on from. Beginning again from the present state would miss the
-// objects that came and went meanwhile, even if the client has no event yet.
+// A watch needs a version to resume from. Starting again from the current state would miss the
+// objects that were created and deleted meanwhile, even if the client has no event yet.
 //
-// The exception is a watch-list (KEP-3157). It starts at the bookmark that ends its initial
-// state, so it may begin again while the client has nothing. Between its first event and that
-// bookmark it cannot go on: an answer from a version would lack the bookmark.
+// The exception is a watch-list (KEP-3157). It starts at the bookmark that ends its initial state,
+// so it may start again as long as the client has received nothing. Between its first event and
+// that bookmark it cannot be resumed, because a watch from a version would lack the bookmark.
 func (w *Watch) Resumable() bool {
 	switch {
 	case w.lost, w.failed:
 		return false
-	case w.unmarked:
+	case w.awaitsBookmark:
 		return !w.sent
 	}
 	return w.last > 0 && w.live
 }
 
-// Position returns how many bytes of the present answer were passed, and the version after
-// which the events of another watch can follow them; 0: they cannot follow here.
+// Position returns the version after which the events of another watch can follow, and how many
+// bytes of the current response were consumed. The version is 0 if another watch cannot take over
+// at this point.
 func (w *Watch) Position() (version uint64, passed int64) {
-	if w.lost || w.failed || w.unmarked || w.inside || !w.Whole() {
+	if w.lost || w.failed || w.awaitsBookmark || w.inside || !w.Whole() {
 		return 0, w.passed
 	}
 	return w.last, w.passed
 }
 
-// Over reports whether a clean end of the API server's answer is the end of the
-// watch: its time is over, or an ERROR event was the last.
+// Over reports whether a clean end of the API server's response is the end of the watch. That is so
+// if the watch's timeout has passed, or if the last event was an ERROR.
 func (w *Watch) Over(now time.Time) bool {
 	if w.failed {
 		return true
@@ -198,8 +196,8 @@ func (w *Watch) Over(now time.Time) bool {
 	return !now.Before(w.end.Add(-time.Second))
 }
 
-// Answer takes the headers of an API server's 200. It reports false if its events
-// cannot follow those that the client has.
+// Answer is called with the headers of an API server's 200. It returns false if the response's
+// format differs from that of the events which the client already has.
 func (w *Watch) Answer(contentType, contentEncoding string) bool {
 	format := formatOf(contentType, contentEncoding)
 	if w.format != noFormat && format != w.format {

@@ -2,21 +2,21 @@ package stream
 
 import "bytes"
 
-// Pass takes what was read of the answer, and returns what the client gets of
-// it: whole frames, without the bookmarks that it did not ask for. The last rest
-// bytes of buf are the beginning of a frame; they have to come again, in front of
-// what is read next. full says that nothing can be read next, since buf has no
-// room or the answer is over: then a frame is passed on in pieces.
+// Pass processes bytes of the response, and returns those that the client gets: complete frames,
+// without the bookmarks that the client did not ask for. The last rest bytes of buf are the
+// beginning of a frame. The caller has to pass them again, followed by the next bytes that it
+// reads. full is true if no more bytes can be added, because buf is full or the response has ended.
+// An incomplete frame is then passed on in pieces.
 //
-// It writes to buf. What it returns holds until buf changes. After an error,
-// which is [ErrMismatch], [ErrRefused] or [ErrPlain], the client still gets what is
-// returned, and nothing else of this answer.
+// Pass overwrites buf, and its result is valid until buf changes. The error is [ErrMismatch],
+// [ErrRefused] or [ErrPlain]. After an error, the client still gets the returned bytes, but nothing
+// more of this response.
 func (w *Watch) Pass(buf []byte, full bool) (send []byte, rest int, err error) {
 	if w.format == noFormat {
 		return buf, 0, nil
 	}
-	done, out := 0, 0 // of buf: what is read, and what of it is sent
-	var grown []byte  // in place of buf[:out], once that has no room
+	done, out := 0, 0 // how many bytes of buf are consumed, and how many are to be sent
+	var grown []byte  // replaces buf[:out] if the output outgrows the consumed input
 	for done < len(buf) && err == nil {
 		size, last := w.piece(buf[done:], full && done == 0)
 		if size == 0 {
@@ -28,7 +28,7 @@ func (w *Watch) Pass(buf []byte, full bool) (send []byte, rest int, err error) {
 		switch {
 		case len(p) == 0:
 		case grown == nil && out+len(p) <= done:
-			if out+len(p) != done || len(p) != size { // moved by what was left out before
+			if out+len(p) != done || len(p) != size { // earlier bytes were dropped, so p has to move
 				copy(buf[out:], p)
 			}
 			out += len(p)
@@ -46,9 +46,8 @@ func (w *Watch) Pass(buf []byte, full bool) (send []byte, rest int, err error) {
 	return buf[:out], len(buf) - done, err
 }
 
-// piece returns how much of p belongs to the frame that it begins with, or is
-// inside of, and whether that ends there. It is 0 for a frame that has to wait for
-// its end.
+// piece returns how many bytes at the start of p belong to the current frame, and whether the frame
+// ends there. size is 0 if the frame has to be buffered until it is complete.
 func (w *Watch) piece(p []byte, full bool) (size int, last bool) {
 	if w.format == jsonLines {
 		if end := bytes.IndexByte(p, '\n'); end >= 0 {
@@ -69,8 +68,8 @@ func (w *Watch) piece(p []byte, full bool) (size int, last bool) {
 	return 0, false
 }
 
-// frame takes a frame, or the next piece of one, and returns what the client gets
-// of it.
+// frame processes a frame, or the next piece of a frame, and returns the bytes that the client
+// gets.
 func (w *Watch) frame(p []byte, last bool) ([]byte, error) {
 	begins := !w.inside
 	if begins {
@@ -83,7 +82,7 @@ func (w *Watch) frame(p []byte, last bool) ([]byte, error) {
 		w.event.event = protobufEvent(p)
 	}
 	if begins {
-		// A client with half a frame gets the rest of it first.
+		// A client that has part of a frame must get the rest before any bookmark.
 		w.hidden = w.event.kind == bookmark && (!w.bookmarks || w.partialFrame.resending) || w.repeats > 0 && w.event.kind != failure
 	}
 	if w.first && w.hidden && w.format == jsonLines {
@@ -111,9 +110,9 @@ func (w *Watch) frame(p []byte, last bool) ([]byte, error) {
 	return p, nil
 }
 
-// Refusal returns the ERROR event that led to [ErrRefused] or [ErrPlain]. The client gets
-// the event if no other API server can go on with the watch; nil if the client has half a
-// frame, and can read no event.
+// Refusal returns the ERROR event that caused [ErrRefused] or [ErrPlain]. The client gets that
+// event if no other API server can continue the watch. Refusal returns nil if the client has part
+// of a frame, and so cannot read another event.
 func (w *Watch) Refusal() []byte {
 	if w.partialFrame.sent.length > 0 {
 		return nil
@@ -121,5 +120,5 @@ func (w *Watch) Refusal() []byte {
 	return w.refusal
 }
 
-// Whole reports whether the client has whole frames only.
+// Whole reports whether the client has received only complete frames.
 func (w *Watch) Whole() bool { return w.partialFrame.sent.length == 0 }

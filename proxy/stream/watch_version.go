@@ -2,7 +2,7 @@ package stream
 
 import "bytes"
 
-// take notes a whole event: from which version the watch could go on now.
+// take processes a complete event, and updates the version from which the watch could be resumed.
 func (w *Watch) take(e event, frame []byte) error {
 	first := w.first
 	w.first = false
@@ -19,7 +19,8 @@ func (w *Watch) take(e event, frame []byte) error {
 		w.deletions++
 		w.lost = w.lost || !w.expiring
 	case e.kind == unknown, e.version == 0, w.live && !follows:
-		// The order is not what Kubernetes promises: the API keeps to rules of its own.
+		// The events are not in the order that Kubernetes promises, so this API follows its own
+		// rules.
 		w.lost = true
 		if w.resumed {
 			return ErrMismatch
@@ -31,12 +32,12 @@ func (w *Watch) take(e event, frame []byte) error {
 			w.deletions = 0
 		}
 		w.live, w.last = true, e.version
-		w.unmarked = w.unmarked && e.kind != bookmark
+		w.awaitsBookmark = w.awaitsBookmark && e.kind != bookmark
 	}
 	return nil
 }
 
-// fail takes an ERROR event; first: the API server has sent no other event.
+// fail handles an ERROR event. first is true if the API server has sent no other event.
 func (w *Watch) fail(frame []byte, first bool) error {
 	switch {
 	case first && w.resumed:
@@ -52,9 +53,10 @@ func (w *Watch) fail(frame []byte, first bool) error {
 	return nil
 }
 
-// Expiring says that the watch is of Events. Those that expire with one lease of etcd are
-// deleted in one version, of which a client may have only a part. So after a deletion the
-// watch goes on from the version before, without the deletions that the client has.
+// Expiring marks the watch as a watch of Events. Events that expire with the same etcd lease are
+// deleted with one resource version, and a client may have received only some of those deletions.
+// So after a deletion, the watch is resumed from the previous version, and the deletions that the
+// client already has are skipped.
 func (w *Watch) Expiring() { w.expiring = true }
 
 // repeated returns how many events the next API server has to send again.
@@ -65,7 +67,7 @@ func (w *Watch) repeated() int {
 	return 0
 }
 
-// repeat takes an event that the client should have.
+// repeat skips a repeated event, after checking that the client already has it.
 func (w *Watch) repeat(e event) error {
 	switch {
 	case e.kind == deleted && e.version == w.last:

@@ -6,10 +6,9 @@ import (
 	"strings"
 )
 
-// RawPath is the path as the client wrote it, except that each byte that
-// cannot stand in a request-target is percent-encoded. [url.URL.EscapedPath]
-// differs for a path with such a byte: it encodes the whole path again, and its
-// %2F become slashes.
+// RawPath returns the path as the client wrote it, except that each byte that is not allowed in a
+// request-target is percent-encoded. [url.URL.EscapedPath] differs for a path with such a byte: it
+// encodes the whole path again, which turns each %2F into a slash.
 func RawPath(u *url.URL) string {
 	if u.RawPath == "" {
 		return u.EscapedPath()
@@ -33,8 +32,8 @@ func RawPath(u *url.URL) string {
 	return string(b)
 }
 
-// pathByte are the bytes that stand in a path unescaped: those of RFC 3986,
-// section 3.3, and square brackets, which net/url accepts.
+// pathByte marks the bytes that may appear in a path unescaped: those of RFC 3986, section 3.3, and
+// square brackets, which net/url accepts.
 var pathByte = func() (t [256]bool) {
 	for _, c := range []byte("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-._~!$&'()*+,;=:@/[]%") {
 		t[c] = true
@@ -42,9 +41,9 @@ var pathByte = func() (t [256]bool) {
 	return t
 }()
 
-// Canonical is the path to which a client is redirected from an escaped path:
-// cleaned, and a prefix that lacks its trailing slash gets it. A path that is
-// canonical already is returned unchanged, byte for byte.
+// Canonical returns the path to which a client is redirected from an escaped path. It cleans the
+// path, and adds the trailing slash if the path is one of the prefixes without that slash. A path
+// that is already canonical is returned unchanged, byte for byte.
 func Canonical(escaped string, prefixes ...string) string {
 	clean := cleanPath(escaped)
 	for _, prefix := range prefixes {
@@ -55,16 +54,15 @@ func Canonical(escaped string, prefixes ...string) string {
 	return clean
 }
 
-// cleanPath takes out empty segments and dot segments, and keeps a slash at
-// the end. A percent-encoded dot counts as a dot, so that the request filter
-// sees what an upstream that decodes it would. The result begins with exactly
-// one slash: a redirect to it stays on this host.
+// cleanPath removes empty segments and dot segments, and keeps a trailing slash. A percent-encoded
+// dot counts as a dot, so that the request filter sees the same path as an upstream that decodes
+// it. The result begins with exactly one slash, so a redirect to it stays on this host.
 func cleanPath(p string) string {
 	if !mayNeedCleaning(p) {
 		return p
 	}
 	var kept []string
-	last := false // the last segment was taken out: what remains is a directory
+	last := false // the last segment was removed, so the remaining path is a directory
 	for segment := range strings.SplitSeq(strings.TrimPrefix(p, "/"), "/") {
 		dots := DotSegment(segment)
 		last = segment == "" || dots > 0
@@ -91,8 +89,8 @@ func Resolve(decoded string) string {
 	return clean
 }
 
-// mayNeedCleaning finds the few paths worth the work: with an empty segment
-// or one that begins with a dot, plain or encoded.
+// mayNeedCleaning is a quick test for the few paths that cleanPath may change: those with an empty
+// segment, or with a segment that begins with a plain or encoded dot.
 func mayNeedCleaning(p string) bool {
 	if p == "" || p[0] != '/' {
 		return true
@@ -108,7 +106,8 @@ func mayNeedCleaning(p string) bool {
 	return false
 }
 
-// DotSegment is 1 for "." and 2 for "..", in whatever spelling, and else 0.
+// DotSegment returns 1 for "." and 2 for "..", with or without percent-encoding, and 0 for any
+// other segment.
 func DotSegment(s string) (dots int) {
 	for s != "" {
 		switch {
@@ -130,9 +129,9 @@ func encodedDot(s string) bool {
 	return len(s) >= 3 && s[0] == '%' && s[1] == '2' && s[2]|0x20 == 'e'
 }
 
-// StripPrefix takes an API prefix, which ends in a slash, off the decoded and
-// the escaped path, unless it begins with "/api": kubectl proxy's rule. It is
-// false for a path outside the prefix.
+// StripPrefix removes an API prefix, which ends in a slash, from the decoded and the escaped path.
+// As in kubectl proxy, a prefix that begins with "/api" is not removed. inside is false for a path
+// outside the prefix.
 func StripPrefix(prefix, decoded, escaped string) (d, e string, inside bool) {
 	if !strings.HasPrefix(decoded, prefix) {
 		return "", "", false

@@ -19,7 +19,7 @@ type Target struct {
 	Version     string // API version
 	Resource    string // plural resource, "" for non-resource paths
 	Subresource string // log, exec, proxy, status, …
-	Namespace   string // "" for cluster-scoped resources and lists over all namespaces
+	Namespace   string // empty for cluster-scoped resources and for lists over all namespaces
 	IsResource  bool
 	Profile     bool // the path is below /debug/pprof/
 }
@@ -136,11 +136,11 @@ func splitPath(path string, buf *[maxParts]string) []string {
 	return buf[:n]
 }
 
-// LongRunning reports whether the answer may stream for as long as it likes:
+// LongRunning reports whether the response may stream without a time limit. That applies to
 // watches, logs, profiles, and everything that reaches into a pod or a node.
 //
-// Source: k8s.io/apiserver, pkg/server/filters/longrunning.go, with the verbs and
-// subresources of Kubernetes' pkg/controlplane/apiserver/config.go.
+// Source: k8s.io/apiserver, pkg/server/filters/longrunning.go, with the verbs and subresources of
+// Kubernetes' pkg/controlplane/apiserver/config.go.
 func (t Target) LongRunning() bool {
 	return t.Verb == "watch" || t.Profile || t.ReachesBeyond()
 }
@@ -172,8 +172,8 @@ func (t Target) Kind(method, rawQuery string, upgrade bool) balancer.Kind {
 	case method != http.MethodGet && method != http.MethodHead:
 		return balancer.Write
 	case !t.IsResource, queryValue(rawQuery, "resourceVersion") != "":
-		// Discovery differs between versions during an upgrade, and a read at
-		// resourceVersion 0 or N may be older on another server: stay put.
+		// These reads depend on the server. Discovery differs between versions during an upgrade,
+		// and a read at resourceVersion 0 or N may be older on another server.
 		return balancer.CachedRead
 	}
 	return balancer.QuorumRead

@@ -13,15 +13,14 @@ import (
 	"github.com/kuberelay/kuberelay/internal/http/h2client"
 )
 
-// Connections are those to one API server that use one client certificate, or
-// none: HTTP/1.1 for short requests and upgrades, HTTP/2 for watches, which share
-// a few connections.
+// Connections are the connections to one API server that use the same client certificate, or none.
+// Short requests and upgrades use HTTP/1.1. Watches use HTTP/2, and share a few connections.
 type Connections struct {
 	http1     *h1.Transport
 	http2     *h2client.Transport
-	connector *connector // of http2
+	connector *connector // opens the connections of http2
 
-	used atomic.Int64 // Unix seconds of the last look-up; kept for certificates only
+	used atomic.Int64 // when the set was last looked up, in Unix seconds; only for sets with a certificate
 }
 
 func newConnections(o *Options, tlsConfig *tls.Config) *Connections {
@@ -38,14 +37,14 @@ func (c *Connections) Do(ctx context.Context, r *h1.Request) (*http.Response, er
 	return c.http1.Do(ctx, r)
 }
 
-// DoWithin sends a request that has other ways if the answer is late, see
-// [h1.Transport.DoWithin].
+// DoWithin sends a request, and returns early if the response is late, so that the caller can
+// hedge. See [h1.Transport.DoWithin].
 func (c *Connections) DoWithin(ctx context.Context, r *h1.Request, patience time.Duration) (*http.Response, *h1.Call, error) {
 	return c.http1.DoWithin(ctx, r, patience)
 }
 
-// DoUnlessSilent sends a request that has other ways if a used connection stays silent, see
-// [h1.Transport.DoUnlessSilent].
+// DoUnlessSilent sends a request, and returns early if a reused connection stays silent, so that
+// the caller can try a new one. See [h1.Transport.DoUnlessSilent].
 func (c *Connections) DoUnlessSilent(ctx context.Context, r *h1.Request, patience time.Duration) (*http.Response, *h1.Call, error) {
 	return c.http1.DoUnlessSilent(ctx, r, patience)
 }
@@ -76,14 +75,15 @@ func (c *Connections) close() {
 	c.http2.Close()
 }
 
-// Connections of a certificate unused for this long are closed when another
-// arrives: it was rotated, or its client left.
+// certificateIdle is how long a certificate's connections may be unused before the arrival of
+// another certificate closes them. By then the certificate was probably rotated, or its client has
+// left.
 const certificateIdle = 10 * time.Minute
 
-// certified are the connections to one API server by client certificate. Two
-// certificates never share one: the API server takes a request for that of
-// the certificate's user, whatever token it carries.
-type certified struct {
+// byCertificate has the connections to one API server, by client certificate. Two certificates never
+// share a connection, because the API server authenticates each request as the certificate's user,
+// whatever token the request carries.
+type byCertificate struct {
 	mu     sync.Mutex
 	sets   map[auth.TLSIdentity]*Connections // guarded by mu
 	closed bool                              // guarded by mu
@@ -91,7 +91,7 @@ type certified struct {
 
 // of returns the connections for the lease's certificate, and makes them with
 // open if there are none yet.
-func (c *certified) of(l *auth.Lease, open func(*tls.Certificate) *Connections) *Connections {
+func (c *byCertificate) of(l *auth.Lease, open func(*tls.Certificate) *Connections) *Connections {
 	now := time.Now().Unix()
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -112,9 +112,9 @@ func (c *certified) of(l *auth.Lease, open func(*tls.Certificate) *Connections) 
 	return set
 }
 
-// prune retires the sets that were not used for long; what is in flight on them
-// goes on to its end. mu is held.
-func (c *certified) prune(now int64) {
+// prune retires the sets that were not used for certificateIdle. Requests in flight on them may
+// finish. The caller holds mu.
+func (c *byCertificate) prune(now int64) {
 	for id, set := range c.sets {
 		if now-set.used.Load() > int64(certificateIdle/time.Second) {
 			set.close()
@@ -123,9 +123,9 @@ func (c *certified) prune(now int64) {
 	}
 }
 
-// each calls do with every set. With closing, sets that are made later are
-// closed from the start.
-func (c *certified) each(closing bool, do func(*Connections)) {
+// each calls do with every set. If closing is true, sets that are created later are closed
+// immediately.
+func (c *byCertificate) each(closing bool, do func(*Connections)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.closed = c.closed || closing

@@ -5,25 +5,26 @@ import (
 	"time"
 )
 
-// slowFor is how long a server counts as slow after a read was sent again in vain.
+// slowFor is how long a server counts as slow after repeating a read over a new connection did not
+// help.
 const slowFor = 10 * time.Minute
 
-// catchUp is how long a server gets to answer its waiting reads after a probe has passed again:
-// a short stall of the server looks like dead connections to the probes.
+// catchUp is how long a server gets to answer its waiting reads after a probe has passed again. The
+// wait is needed because the probes cannot tell a short stall of the server from dead connections.
 const catchUp = time.Second
 
 // Silence has the evidence on whether an unanswered read waits for a slow server or on a dead
 // connection. The zero value is ready, and safe for concurrent use.
 type Silence struct {
 	mu       sync.Mutex
-	timeouts int       // of probes, in a row
+	timeouts int       // how many probes in a row have timed out
 	lost     time.Time // when connections were last found to be dead
 	slow     time.Time // until when the server counts as slow
 }
 
-// NoteProbe takes in how a probe has ended, and reports whether older connections are dead. They
-// are if the connection that the probes kept has fallen silent, and the next probe passes: that
-// one uses a new connection. A server that is slow or paused lets the next probe wait too.
+// NoteProbe records the result of a probe, and reports whether older connections are dead. That is
+// assumed if one probe times out on the probes' existing connection, and the next probe passes on a
+// new connection. At a server that is slow or paused, the next probe times out too.
 func (s *Silence) NoteProbe(timedOut, passed bool) (lost bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -38,7 +39,8 @@ func (s *Silence) NoteProbe(timedOut, passed bool) (lost bool) {
 	return lost
 }
 
-// NoteSlow notes that a read was sent over a new connection in vain. That refutes the probes.
+// NoteSlow records that repeating a read over a new connection did not help. This overrides the
+// probes' finding that connections are dead.
 func (s *Silence) NoteSlow() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

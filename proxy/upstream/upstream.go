@@ -21,31 +21,32 @@ type Options struct {
 	ID string
 	// URL is the server's base URL.
 	URL *url.URL
-	// Address is the host:port to connect to, if it is one of several that the URL's host
-	// stands for; "": the URL's own.
+	// Address is the host:port to connect to, if the URL's host has several addresses. If Address
+	// is empty, the URL's host is used.
 	Address string
-	// Origin stands for the cluster's data, as far as it is known: resource versions
-	// mean something only at upstreams of the same origin.
+	// Origin identifies the cluster's data, as far as kuberelay can tell. Resource versions are
+	// comparable only between upstreams of the same origin.
 	Origin string
-	// Generation is that of the connection parameters. Only a lease of the same
+	// Generation is the generation of the connection parameters. Only a lease with the same
 	// [auth.Lease.EndpointGeneration] is sent over the cluster's own connections.
 	Generation uint64
-	// TLS is the client configuration, with the server name and the client
-	// certificate of the cluster's own credential; nil for an http:// server.
+	// TLS is the client configuration, with the server name and the client certificate of the
+	// cluster's own credential. It is nil for an http:// server.
 	TLS *tls.Config
 	// Dial opens TCP connections, through a proxy where one is configured.
 	// Required.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
-	// MaxDials bounds the HTTP/1.1 connections that are being made at a time; 0: no bound.
+	// MaxDials limits how many HTTP/1.1 connections are being opened at the same time. Zero means
+	// no limit.
 	MaxDials int
 	// Evidence is what the health checks know about the server. It decides how long requests
 	// wait while the server is silent. If it is nil, [Upstream.SetPatient] decides.
 	Evidence silence.Source
 }
 
-// Upstream is one API server and the connections to it. Those of the cluster's
-// own credential, of credentials without a client certificate, and of each
-// client certificate are apart from each other.
+// Upstream is one API server and the connections to it. It keeps separate connections for the
+// cluster's own credential, for credentials without a client certificate, and for each client
+// certificate.
 type Upstream struct {
 	Cluster string
 	ID      string
@@ -55,23 +56,23 @@ type Upstream struct {
 	Generation uint64
 	// Origin is [Options.Origin].
 	Origin string
-	// Path is that of URL, escaped and without a trailing slash.
+	// Path is the path of URL, escaped and without a trailing slash.
 	Path string
 	// Silence says whether a late read is worth a new connection.
 	Silence Silence
 
 	failed  atomic.Pointer[string] // the client whose request failed last
 	patient atomic.Bool
-	witness atomic.Pointer[func()] // nil: there is none
+	witness atomic.Pointer[func()] // ends the wait of the witness, if there is one; see [Upstream.Testify]
 	closing sync.Once
 	closed  chan struct{}
 
-	reconnects chan struct{} // has an element for each [Upstream.Reconnect]
+	reconnects chan struct{} // a semaphore for [Upstream.Reconnect]
 
-	own       *Connections // with the client certificate of the cluster's own credential, if it has one
-	plain     *Connections // without a client certificate
-	certified certified
-	open      func(*tls.Certificate) *Connections
+	own           *Connections // with the client certificate of the cluster's own credential, if it has one
+	plain         *Connections // without a client certificate
+	byCertificate byCertificate
+	open          func(*tls.Certificate) *Connections
 }
 
 // New returns an upstream without connections: requests open them.
@@ -107,8 +108,8 @@ func New(o Options) *Upstream {
 // It has no effect if there is [Options.Evidence].
 func (u *Upstream) SetPatient(on bool) { u.patient.Store(on) }
 
-// withCertificate is base with the given client certificate in place of its
-// own. Without base, for an http:// server, there is nothing to present it to.
+// withCertificate returns a copy of base with the given client certificate in place of its own. It
+// returns nil if base is nil, as it is for an http:// server.
 func withCertificate(base *tls.Config, certificate *tls.Certificate) *tls.Config {
 	if base == nil {
 		return nil
@@ -116,8 +117,8 @@ func withCertificate(base *tls.Config, certificate *tls.Certificate) *tls.Config
 	t := base.Clone()
 	t.Certificates, t.GetClientCertificate = nil, nil
 	if certificate != nil {
-		// A callback: Certificates would be withheld from a server whose list
-		// of accepted authorities does not name the issuer.
+		// Use the callback, because crypto/tls does not send Certificates to a server whose list of
+		// accepted authorities lacks the issuer.
 		t.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return certificate, nil }
 	}
 	return t
@@ -131,11 +132,11 @@ func (u *Upstream) For(l *auth.Lease) *Connections {
 	if l.TLSIdentity().IsZero() {
 		return u.plain
 	}
-	return u.certified.of(l, u.open)
+	return u.byCertificate.of(l, u.open)
 }
 
-// FailedAgain notes whose request has failed here, and reports whether the last
-// failure was the same client's.
+// FailedAgain records that a client's request has failed at this upstream, and reports whether the
+// previous failure was the same client's.
 func (u *Upstream) FailedAgain(client *string) bool {
 	last := u.failed.Swap(client)
 	return last != nil && *last == *client
@@ -147,11 +148,12 @@ func (u *Upstream) FailedLast(client string) bool {
 	return last != nil && *last == client
 }
 
-// Testify reports whether the caller is the witness: the one who waits on for an answer
-// that is late, to see whether the server answers at all. end ends that wait.
+// Testify makes the caller the upstream's witness, and returns false if there is one already. The
+// witness is the one attempt that keeps waiting for a late response, to find out whether the server
+// answers at all. Calling end must end that wait.
 func (u *Upstream) Testify(end func()) bool { return u.witness.CompareAndSwap(nil, &end) }
 
-// Rest lets another one be the witness.
+// Rest gives up the role of the witness, so that another attempt can take it.
 func (u *Upstream) Rest() { u.witness.Store(nil) }
 
 // Dismiss ends the wait of the witness, when it is known that the server does not answer.
@@ -161,7 +163,8 @@ func (u *Upstream) Dismiss() {
 	}
 }
 
-// maxReconnects is the most that a server which is just slow gets to do besides.
+// maxReconnects is how many repeated reads a server gets at a time. It bounds the extra load on a
+// server that is merely slow.
 const maxReconnects = 1
 
 // Reconnect waits for the turn to send a read again over a new connection. It returns false
@@ -175,25 +178,24 @@ func (u *Upstream) Reconnect(answered <-chan struct{}) (release func(), ok bool)
 	}
 }
 
-// Closed is closed by [Upstream.Close].
+// Closed returns a channel that [Upstream.Close] closes.
 func (u *Upstream) Closed() <-chan struct{} { return u.closed }
 
-// each calls do with every set of connections; for closing see certified.each.
+// each calls do with every set of connections. [byCertificate.each] explains closing.
 func (u *Upstream) each(closing bool, do func(*Connections)) {
 	do(u.own)
 	do(u.plain)
-	u.certified.each(closing, do)
+	u.byCertificate.each(closing, do)
 }
 
 // CloseIdle closes the connections that carry no request.
 func (u *Upstream) CloseIdle() { u.each(false, (*Connections).closeIdle) }
 
-// CloseConnections cuts all HTTP/1.1 connections and those of HTTP/2 that
-// carry nothing; the requests that
-// those carry are ended by way of their own contexts.
+// CloseConnections closes all HTTP/1.1 connections, and the idle HTTP/2 connections. Requests on
+// HTTP/2 connections are ended through their own contexts.
 func (u *Upstream) CloseConnections() { u.each(false, (*Connections).closeConnections) }
 
-// Close retires the upstream: what is in flight goes on to its end.
+// Close retires the upstream. Requests in flight may finish.
 func (u *Upstream) Close() {
 	u.closing.Do(func() { close(u.closed) })
 	u.each(true, (*Connections).close)

@@ -35,8 +35,8 @@ func (c *Connections) Watch(ctx context.Context, r *h1.Request) (*http.Response,
 	return resp, err
 }
 
-// connector opens the connections of the HTTP/2 transport, with the limits and the
-// errors that package h1 has for its own.
+// connector opens the connections of the HTTP/2 transport, with the same limits and errors as
+// package h1 uses.
 type connector struct {
 	address  string
 	dial     h1.DialFunc
@@ -54,13 +54,14 @@ func newConnector(o *Options, tlsConfig *tls.Config) *connector {
 	return c
 }
 
-// offerAgain is how long a server that has declined HTTP/2 is not asked again: each
-// offer costs a handshake.
+// offerAgain is how long HTTP/2 is not offered to a server that has declined it, because each offer
+// costs a handshake.
 const offerAgain = time.Minute
 
 var errNoHTTP2 = errors.New("the server does not speak HTTP/2")
 
-// offersHTTP2 heeds client-go's variable DISABLE_HTTP2, which users set behind proxies that break it.
+// offersHTTP2 reports whether to offer HTTP/2. It obeys client-go's variable DISABLE_HTTP2, which
+// users set behind proxies that break HTTP/2.
 func (c *connector) offersHTTP2() bool {
 	declined := c.declined.Load()
 	return c.tls != nil && os.Getenv("DISABLE_HTTP2") == "" && (declined == nil || time.Since(*declined) >= offerAgain)
@@ -87,12 +88,13 @@ func (c *connector) connect(ctx context.Context) (net.Conn, error) {
 	return secure, nil
 }
 
-// unsent is the error of a request of which the server has processed nothing.
+// unsent returns the error for a request that the server has not processed at all.
 func (c *connector) unsent(phase h1.Phase, err error) error {
 	return &h1.Error{Phase: phase, Addr: c.address, Err: err}
 }
 
-// socket is a connection that is read as package rawio does it: each event costs a read.
+// socket is a connection that is read through package rawio, which makes reads cheaper. That
+// matters because each event costs one read.
 type socket struct {
 	net.Conn
 	in io.Reader

@@ -15,48 +15,50 @@ import (
 	"github.com/kuberelay/kuberelay/internal/recording"
 )
 
-// Access says who may call shared listeners, and what they may do. It is one
-// generation and never changes: a reload or a revocation makes another, and
-// everything in flight is checked against that.
+// Access says who may call shared listeners, and what they may do. An Access is one immutable
+// generation of these rules. A reload or a revocation creates a new generation, against which all
+// requests in flight are checked.
 type Access struct {
 	// Directory identifies clients by the evidence that they present.
 	Directory *identify.Directory
-	// Clients are those that the directory knows, by name.
+	// Clients has the clients that the directory knows, by name.
 	Clients map[string]*Client
-	// Revoked says until when a client is refused, by name; the zero time: until an
-	// operator lifts the revocation.
+	// Revoked says, by name, until when a client is refused. The zero time means until an operator
+	// lifts the revocation.
 	Revoked map[string]time.Time
 	// Granted are the grants on request that are in effect.
 	Granted map[GrantName]Granted
-	// Listeners are the kinds of evidence that each shared listener accepts, by
-	// the listener's name.
+	// Listeners has the kinds of evidence that each shared listener accepts, by the listener's
+	// name.
 	Listeners map[string]identify.Accepted
-	// Audit gets an event for each request; nil: none is written.
+	// Audit gets an event for each request. If Audit is nil, no events are written.
 	Audit *audit.Log
-	// Shells learns of each exec and attach. It is required for grants that record.
+	// Shells is told about each exec and attach. It is required if any grant records shells.
 	Shells *recording.Recorder
 }
 
 // Client is one client's grants and limits, or those of one person of a client.
 type Client struct {
-	// Name is as [identify.Identity.Name] has it.
+	// Name has the form of [identify.Identity.Name].
 	Name string
-	// Grants are those of the client, by the cluster's name.
+	// Grants has the client's permanent grants, by the cluster's name.
 	Grants map[string]*Grant
-	// OnRequest are those that it has only while [Access.Granted] says so.
+	// OnRequest has the client's grants on request, by the cluster's name. Such a grant is in
+	// effect only while [Access.Granted] lists it.
 	OnRequest map[string][]*Grant
 	// Limiter, Seen and Surplus are kept from one generation to the next.
 	Limiter *limit.Limiter
 	Seen    *Seen
 	Surplus *Surplus
-	// Allowed is what the client may ask for with --as.
+	// Allowed says whom the client may impersonate with --as.
 	Allowed header.Allowed
-	// People are the persons of a client that is many people; nil: it is one.
+	// People has the persons of a client that stands for many people. It is nil for a client that
+	// is one person or program.
 	People *People
 }
 
-// Seen counts a client's requests and has the time of the last one. The zero value
-// is ready.
+// Seen counts a client's requests and records the time of the last one. The zero value is ready to
+// use.
 type Seen struct {
 	requests atomic.Uint64
 	last     atomic.Int64 // Unix nanoseconds
@@ -72,7 +74,7 @@ func (s *Seen) note(at time.Time) {
 // Requests returns how many requests the client has made.
 func (s *Seen) Requests() uint64 { return s.requests.Load() }
 
-// Last returns when the last of them came; the zero time: none has.
+// Last returns the time of the client's last request, or the zero time if there was none.
 func (s *Seen) Last() time.Time {
 	if last := s.last.Load(); last != 0 {
 		return time.Unix(0, last)
@@ -80,7 +82,7 @@ func (s *Seen) Last() time.Time {
 	return time.Time{}
 }
 
-// Grant is how a client uses a cluster. Each person of a client has their own.
+// Grant says how a client may use a cluster. Each person of a client has a separate Grant.
 type Grant struct {
 	Terms
 	Retries balancer.Claim // the client's share of the cluster's retry budget
@@ -90,13 +92,13 @@ type Grant struct {
 type Terms struct {
 	Cluster    *forward.Cluster
 	Credential string // the credential's name
-	// Credentials hand out the credential's leases, and no other's: requests
-	// are sent with nothing else. Never nil. It is compared with ==: requests
-	// in flight are ended by a reload that puts another in its place.
+	// Credentials provide the leases of the named credential, and requests are sent with no other
+	// credential. Credentials is never nil. It is compared with ==, and a reload that replaces it
+	// ends the requests in flight.
 	Credentials forward.Credentials
-	Caller      bool       // instead of these, the client's own token goes to the cluster
-	As          *header.As // nil: as the credential's own user
-	People      *PersonAs  // instead of As, if each person calls as another user
+	Caller      bool       // the client's own token is sent to the cluster, instead of Credentials
+	As          *header.As // the user to impersonate; nil for the credential's own user
+	People      *PersonAs  // replaces As if each person is impersonated as a different user
 	Policy      *policy.Policy
 	PolicyName  string
 	Record      bool // shells are recorded
@@ -104,23 +106,23 @@ type Terms struct {
 
 // Caller is who makes a request, and what was decided about it.
 type Caller struct {
-	Access   *Access // the generation that decided
+	Access   *Access // the generation that made the decision
 	Listener string
 	Identity identify.Identity
 	Client   *Client
 	Grant    *Grant
-	Granted  Granted // if the grant is one on request
+	Granted  Granted // set if the grant is a grant on request
 	Cluster  string
-	Prefix   string // of the path, which the cluster does not see; "" at the root
+	Prefix   string // the path's prefix, which the cluster does not see; empty at the root
 	Request  policy.Request
-	Rule     int         // index of the policy's rule that allowed it
-	As       *header.As  // impersonated user; may differ from the grant's
+	Rule     int         // the index of the policy's rule that allowed the request
+	As       *header.As  // the impersonated user, who may differ from the grant's
 	AskedAs  bool        // the client asked for that user
-	token    clientToken // if the grant is for the client's own token
+	token    clientToken // set if the grant passes the client's own token on
 }
 
-// client returns the client, or the person of a client, that was identified; nil: the
-// configuration does not have it.
+// client returns the client or person that an identity stands for, or nil if the configuration does
+// not have that client.
 func (a *Access) client(i *identify.Identity) *Client {
 	client := a.Clients[i.Client]
 	if client == nil || client.People == nil {
@@ -129,8 +131,8 @@ func (a *Access) client(i *identify.Identity) *Client {
 	return client.People.Of(i.Person)
 }
 
-// revoked reports whether a client, a person or the evidence for them is refused now. A
-// person who matches several clients is refused if they were revoked as one of any of them.
+// revoked reports whether the identity's client, person or evidence is currently revoked. A person
+// who matches several clients is refused if they were revoked as a person of any of those clients.
 func (a *Access) revoked(i *identify.Identity, now time.Time) bool {
 	if len(a.Revoked) == 0 {
 		return false

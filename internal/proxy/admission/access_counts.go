@@ -11,27 +11,26 @@ import (
 	"github.com/kuberelay/kuberelay/auth/limit"
 )
 
-// Count is what is counted of one client, or of one person of a client, whatever is
-// reloaded.
+// Count has the counters of one client, or of one person of a client. It survives reloads.
 type Count struct {
 	Limiter *limit.Limiter
 	Seen    Seen
 	Surplus Surplus
 	limits  limit.Config
 
-	forgotten atomic.Bool // another one may have taken its place
+	forgotten atomic.Bool // the count was dropped from Counts, where another may have replaced it
 }
 
-// Counts are those of all clients by name. The zero value is ready, and safe for concurrent
-// use.
+// Counts has the counters of all clients, by name. The zero value is ready to use, and is safe for
+// concurrent use.
 type Counts struct {
-	mu     sync.Mutex
-	byName map[string]*Count // guarded by mu
-	room   int               // how many there may be before forget is called; guarded by mu
+	mu      sync.Mutex
+	byName  map[string]*Count // guarded by mu
+	pruneAt int               // the size of byName at which forget is called; guarded by mu
 }
 
-// Of returns the count of a client or person. The limits of a known one stay as they are
-// until [Counts.Limit].
+// Of returns the count of a client or person, and creates it with the given limits if necessary.
+// The limits of an existing count change only through [Counts.Limit].
 func (all *Counts) Of(name string, c limit.Config) *Count {
 	all.mu.Lock()
 	defer all.mu.Unlock()
@@ -41,16 +40,16 @@ func (all *Counts) Of(name string, c limit.Config) *Count {
 	if all.byName == nil {
 		all.byName = make(map[string]*Count)
 	}
-	if len(all.byName) >= all.room {
+	if len(all.byName) >= all.pruneAt {
 		all.forget(time.Now())
-		all.room = max(personsKept, 2*len(all.byName))
+		all.pruneAt = max(personsKept, 2*len(all.byName))
 	}
 	made := &Count{Limiter: limit.New(c), limits: c}
 	all.byName[name] = made
 	return made
 }
 
-// forget drops the counts of persons who have not called for long. all.mu is held.
+// forget drops the counts of persons who are idle. The caller holds all.mu.
 func (all *Counts) forget(now time.Time) {
 	for name, known := range all.byName {
 		if strings.Contains(name, "/") && idle(&known.Seen, known.Limiter, now) {
@@ -60,7 +59,7 @@ func (all *Counts) forget(now time.Time) {
 	}
 }
 
-// Limiters returns those of all clients and persons, by name.
+// Limiters returns the limiters of all clients and persons, by name.
 func (all *Counts) Limiters() map[string]*limit.Limiter {
 	all.mu.Lock()
 	defer all.mu.Unlock()
@@ -71,7 +70,7 @@ func (all *Counts) Limiters() map[string]*limit.Limiter {
 	return limiters
 }
 
-// Flush writes the audit events that sum up requests over a client's limits.
+// Flush writes the audit events that summarise the requests over each client's limits.
 func (all *Counts) Flush() {
 	all.mu.Lock()
 	known := slices.Collect(maps.Values(all.byName))
@@ -86,7 +85,7 @@ func (all *Counts) Limit(limits map[string]limit.Config) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	for name, known := range all.byName {
-		client, _, _ := strings.Cut(name, "/") // of a person
+		client, _, _ := strings.Cut(name, "/") // a person's name is CLIENT/PERSON
 		c, configured := limits[client]
 		switch {
 		case !configured:

@@ -7,11 +7,12 @@ import (
 	"github.com/kuberelay/kuberelay/auth/identify"
 )
 
-// maxPresented bounds the names that are remembered of a client or person; the oldest go first.
+// maxPresented is how many names of evidence are remembered for a client or person. The oldest
+// names are dropped first.
 const maxPresented = 16
 
-// present remembers the evidence of a request, and the other names that it stands for.
-func (s *Seen) present(i *identify.Identity, d *identify.Directory) {
+// rememberEvidence remembers the evidence of a request, and the other names that the evidence stands for.
+func (s *Seen) rememberEvidence(i *identify.Identity, d *identify.Directory) {
 	names := append(i.Names(d), i.Evidence()...)
 	for {
 		before := s.presented.Load()
@@ -34,9 +35,9 @@ func (s *Seen) present(i *identify.Identity, d *identify.Directory) {
 	}
 }
 
-// Presented returns the names of the evidence with which a client or person has called lately,
-// and every name that this evidence gives them. It is known only of those who can request a
-// grant. The result must not be modified.
+// Presented returns the names of the evidence with which a client or person has called recently,
+// and all other names that this evidence stands for. These are recorded only for clients that can
+// request a grant. The result must not be modified.
 func (a *Access) Presented(name string) []string {
 	of, person, _ := strings.Cut(name, "/")
 	client := a.Clients[of]

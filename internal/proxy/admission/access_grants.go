@@ -10,7 +10,7 @@ import (
 
 // GrantName is the name of a grant on request, for one client or person.
 type GrantName struct {
-	Client  string // as [Client.Name] has it
+	Client  string // in the form of [Client.Name]
 	Cluster string
 	Policy  string // the policy's name
 }
@@ -21,7 +21,8 @@ type Granted struct {
 	Until   time.Time
 }
 
-// granted returns what a client has of a grant on request; the zero value: nothing.
+// granted returns the approval with which a client holds a grant on request, or the zero value if
+// the grant is not in effect.
 func (a *Access) granted(client, cluster string, g *Grant, now time.Time) Granted {
 	if is := a.Granted[GrantName{client, cluster, g.PolicyName}]; now.Before(is.Until) {
 		return is
@@ -29,15 +30,15 @@ func (a *Access) granted(client, cluster string, g *Grant, now time.Time) Grante
 	return Granted{}
 }
 
-// activeGrant is a grant that is in effect; granted is zero if it always is.
+// activeGrant is a grant that is in effect. granted is zero for a permanent grant.
 type activeGrant struct {
 	*Grant
 	granted Granted
 }
 
-// activeGrants calls do with the client's grants for a cluster that are in effect, until do
-// returns false: first what was granted on request, so that it is used where it allows
-// something, and then the ordinary one.
+// activeGrants calls do with each of the client's grants for a cluster that is in effect, until do
+// returns false. Grants on request come first, so that they are used wherever they allow a request.
+// The permanent grant comes last.
 func (a *Access) activeGrants(c *Client, cluster string, now time.Time, do func(activeGrant) bool) {
 	for _, g := range c.OnRequest[cluster] {
 		if is := a.granted(c.Name, cluster, g, now); is != (Granted{}) && !do(activeGrant{g, is}) {
@@ -49,10 +50,12 @@ func (a *Access) activeGrants(c *Client, cluster string, now time.Time, do func(
 	}
 }
 
-// choose returns the first grant that allows the request, or the last grant if none does; there
-// is at least one. Every grant allows questions about one's own rights. whoami is asked with the
-// first grant. Access and rules reviews begin with the last: see [shared.Review] and
-// [shared.Amend].
+// choose returns the first grant that allows the request, or the last grant if none does. The
+// client has at least one grant.
+//
+// Every grant allows questions about the client's own rights. For whoami, choose returns the first
+// grant. For access and rules reviews it returns the last grant, and [shared.Review] and
+// [shared.Amend] consider the others.
 func (a *Access) choose(c *Client, cluster string, request *policy.Request, now time.Time) (chosen activeGrant, d policy.Decision) {
 	a.activeGrants(c, cluster, now, func(r activeGrant) bool {
 		chosen, d = r, r.Policy.Decide(request)
@@ -61,7 +64,7 @@ func (a *Access) choose(c *Client, cluster string, request *policy.Request, now 
 	return chosen, d
 }
 
-// route returns the cluster, if the client may use it at all now; else nil.
+// route returns the cluster if the client currently has any grant for it, and nil otherwise.
 func (a *Access) route(c *Client, cluster string, now time.Time) (on *forward.Cluster) {
 	a.activeGrants(c, cluster, now, func(r activeGrant) bool {
 		on = r.Cluster
@@ -70,9 +73,10 @@ func (a *Access) route(c *Client, cluster string, now time.Time) (on *forward.Cl
 	return on
 }
 
-// hint says what the client could request in order to be allowed a request; nil: any. It is
-// empty if there is nothing.
-func (c *Client) hint(cluster string, request *policy.Request) string {
+// requestHint returns a suffix for an error message, which names a grant that the client could request to
+// be allowed this request. If request is nil, any grant on request qualifies. hint returns "" if
+// there is no such grant.
+func (c *Client) requestHint(cluster string, request *policy.Request) string {
 	for _, g := range c.OnRequest[cluster] {
 		if request == nil || g.Policy.Decide(request).Allowed {
 			return "; you can request it for a time: kuberelay request " + g.PolicyName + " --reason=TEXT"
@@ -81,23 +85,24 @@ func (c *Client) hint(cluster string, request *policy.Request) string {
 	return ""
 }
 
-// successor returns the grant that a request may go on with; nil if it was removed. The
-// error says that what was granted on request is over.
-func (a *Access) successor(c *Caller, client *Client, now time.Time) (*Grant, *flight.EndedError) {
+// currentGrant returns this generation's version of the caller's grant, or nil if the grant was
+// removed. It returns an error if the grant was given on request and has ended.
+func (a *Access) currentGrant(c *Caller, client *Client, now time.Time) (*Grant, *flight.EndedError) {
 	if c.Granted == (Granted{}) {
 		return client.Grants[c.Cluster], nil
 	}
 	for _, g := range client.OnRequest[c.Cluster] {
 		if g.PolicyName == c.Grant.PolicyName {
-			return g, a.over(c, now)
+			return g, a.checkGrantEnded(c, now)
 		}
 	}
 	return nil, nil
 }
 
-// over returns why a request cannot go on that was made with a grant on request; nil if it
-// can. Another request for the same grant does not prolong what was opened with this one.
-func (a *Access) over(c *Caller, now time.Time) *flight.EndedError {
+// checkGrantEnded returns an error if the caller used a grant on request that has since ended, and nil
+// otherwise. A new request for the same grant does not prolong what was opened under the earlier
+// one.
+func (a *Access) checkGrantEnded(c *Caller, now time.Time) *flight.EndedError {
 	if c.Granted != (Granted{}) && a.granted(c.Client.Name, c.Cluster, c.Grant, now).Request != c.Granted.Request {
 		return errGrantOver
 	}

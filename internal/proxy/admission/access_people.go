@@ -10,28 +10,28 @@ import (
 	"github.com/kuberelay/kuberelay/auth/limit"
 )
 
-// People are the persons of a client that is many people. Each is a client of its own, with
-// the same grants. They are safe for concurrent use.
+// People has the persons of a client that stands for many people. Each person is treated as a
+// separate client with the same grants. People is safe for concurrent use.
 type People struct {
-	client *Client // of which all are
+	client *Client // the client to which the persons belong
 	counts *Counts
 	limits limit.Config
 
-	mu    sync.RWMutex
-	known map[string]person // by name; guarded by mu
-	room  int               // how many may be known before the idle ones are forgotten; guarded by mu
+	mu      sync.RWMutex
+	known   map[string]person // by name; guarded by mu
+	pruneAt int               // the size of known at which idle persons are forgotten; guarded by mu
 }
 
 const (
-	// personIdle is how long a person is known after their last request.
+	// personIdle is how long a person is remembered after their last request.
 	personIdle = 10 * time.Minute
-	// personsKept is how many persons are known without a look for idle ones.
+	// personsKept is how many persons are remembered before idle ones are looked for.
 	personsKept = 1000
 )
 
-// NewPeople returns the people of a client, each with the limits.
+// NewPeople returns the People of a client. The limits apply to each person separately.
 func NewPeople(of *Client, counts *Counts, limits limit.Config) *People {
-	return &People{client: of, counts: counts, limits: limits, known: make(map[string]person), room: personsKept}
+	return &People{client: of, counts: counts, limits: limits, known: make(map[string]person), pruneAt: personsKept}
 }
 
 // Of returns the client of one person.
@@ -47,10 +47,10 @@ func (p *People) Of(name string) *Client {
 	if known = p.known[name]; known.current() {
 		return known.Client
 	}
-	if len(p.known) >= p.room {
+	if len(p.known) >= p.pruneAt {
 		now := time.Now()
 		maps.DeleteFunc(p.known, func(_ string, c person) bool { return idle(c.Seen, c.Limiter, now) })
-		p.room = max(personsKept, 2*len(p.known))
+		p.pruneAt = max(personsKept, 2*len(p.known))
 	}
 	count := p.counts.Of(p.client.Name+"/"+name, p.limits)
 	made := person{p.client.person(name, count), count}
@@ -58,16 +58,16 @@ func (p *People) Of(name string) *Client {
 	return made.Client
 }
 
-// person is one of the people, with what is counted of them.
+// person is one person of a client, with that person's counters.
 type person struct {
 	*Client
 	count *Count
 }
 
-// current reports whether the person is known, and their count is the one that counts.
+// current reports whether the person is known, and their count has not been dropped from [Counts].
 func (p person) current() bool { return p.Client != nil && !p.count.forgotten.Load() }
 
-// person returns the client that one of its people is.
+// person returns the Client that represents one of the client's people.
 func (c *Client) person(name string, count *Count) *Client {
 	one := &Client{
 		Name: c.Name + "/" + name, Allowed: c.Allowed, Grants: make(map[string]*Grant, len(c.Grants)),
@@ -87,7 +87,7 @@ func (c *Client) person(name string, count *Count) *Client {
 	return one
 }
 
-// All returns the persons who have called lately.
+// All returns the persons who have called recently.
 func (p *People) All() []*Client {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
@@ -98,20 +98,21 @@ func (p *People) All() []*Client {
 	return all
 }
 
-// idle reports whether a person has nothing open, and has not called for a while.
+// idle reports whether a person has no open request, and has not called for personIdle.
 func idle(seen *Seen, limiter *limit.Limiter, now time.Time) bool {
 	return now.Sub(seen.Last()) > personIdle && limiter.Usage() == limit.Usage{}
 }
 
-// PersonAs makes the user as whom each person calls.
+// PersonAs says which user each person is impersonated as.
 type PersonAs struct {
-	// Template has the names, and the groups that count.
+	// Template builds the user's name, and selects the groups that are passed on.
 	Template *header.Template
-	// Claim is that of ID tokens with the groups.
+	// Claim is the name of the ID token's claim that has the groups.
 	Claim string
 }
 
-// as returns the user as whom the identity calls by the grant; nil: the credential's own.
+// as returns the user that is impersonated when the identity uses this grant. It returns nil for
+// the credential's own user.
 func (g *Grant) as(a *Access, i *identify.Identity) (*header.As, error) {
 	if g.People == nil {
 		return g.As, nil

@@ -8,8 +8,8 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/flight"
 )
 
-// Review checks a request that an earlier generation has allowed against this
-// one. It returns why the request may not go on, as an [*flight.EndedError], or nil.
+// Review checks a request that an earlier generation has allowed against this generation. It
+// returns an [*flight.EndedError] if the request may not continue, and nil otherwise.
 func (a *Access) Review(c *Caller, now time.Time) error {
 	if ended := a.review(c, now); ended != nil {
 		return ended
@@ -28,8 +28,8 @@ func (a *Access) review(c *Caller, now time.Time) *flight.EndedError {
 	return nil
 }
 
-// renew returns what an earlier generation's caller is in this one, or why the request
-// may not go on.
+// renew converts the Caller of an earlier generation to this generation, or returns why the request
+// may not continue.
 func (a *Access) renew(c *Caller, now time.Time) (*Caller, *flight.EndedError) {
 	client := a.client(&c.Identity)
 	switch {
@@ -42,15 +42,15 @@ func (a *Access) renew(c *Caller, now time.Time) (*Caller, *flight.EndedError) {
 	if !found || !c.Identity.AcceptedBy(accepted) {
 		return nil, &flight.EndedError{Reason: flight.CloseRemoved, Message: "the listener no longer accepts the method that identified the client"}
 	}
-	if ended := a.identified(c, now); ended != nil {
+	if ended := a.checkIdentity(c, now); ended != nil {
 		return nil, ended
 	}
 	next := *c
 	next.Access, next.Client = a, client
-	if c.Grant == nil { // kuberelay's own endpoints
+	if c.Grant == nil { // the request is for one of kuberelay's own endpoints
 		return &next, nil
 	}
-	grant, ended := a.successor(c, client, now)
+	grant, ended := a.currentGrant(c, client, now)
 	switch {
 	case ended != nil:
 		return nil, ended
@@ -69,22 +69,22 @@ func (a *Access) renew(c *Caller, now time.Time) (*Caller, *flight.EndedError) {
 	return &next, nil
 }
 
-// ReviewIdentity is [Access.Review] for what ends by itself: the client's evidence, and a
-// grant on request. It is cheap:
-// expiry is found by asking about every request in flight, several times a minute.
+// ReviewIdentity is the part of [Access.Review] that checks what can expire: the client's evidence,
+// and a grant on request. It has to be cheap, because expiry is detected by checking every request
+// in flight several times a minute.
 func (a *Access) ReviewIdentity(c *Caller, now time.Time) error {
-	if ended := a.identified(c, now); ended != nil {
+	if ended := a.checkIdentity(c, now); ended != nil {
 		return ended
 	}
-	if ended := a.over(c, now); ended != nil {
+	if ended := a.checkGrantEnded(c, now); ended != nil {
 		return ended
 	}
 	return nil
 }
 
-func (a *Access) identified(c *Caller, now time.Time) *flight.EndedError {
-	// What is open does not end because a revocation list has expired: that only says that
-	// there is a newer one, and refuses new requests.
+func (a *Access) checkIdentity(c *Caller, now time.Time) *flight.EndedError {
+	// An expired revocation list does not end open requests. Its expiry only means that a newer
+	// list exists, so only new requests are refused.
 	if refusal, ok := errors.AsType[*identify.Refusal](c.Identity.Withdrawn(now)); ok && refusal.Reason == identify.ReasonRevoked {
 		return &flight.EndedError{Reason: flight.CloseRevoked, Message: "the client's certificate was revoked by its authority"}
 	}

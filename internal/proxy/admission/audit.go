@@ -15,7 +15,7 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/flight"
 )
 
-// The annotations' keys: Kubernetes' own authorization.k8s.io/…, and ours.
+// The keys of the annotations in audit events. The first two are defined by Kubernetes.
 const (
 	annotationDecision    = "authorization.k8s.io/decision"
 	annotationReason      = "authorization.k8s.io/reason"
@@ -30,34 +30,34 @@ const (
 	annotationGeneration  = "kuberelay/credential-generation"
 	annotationAttempts    = "kuberelay/attempts"
 	annotationUpgrade     = "kuberelay/upgrade-protocol"
-	annotationResumed     = "kuberelay/resumed"      // the API servers that a stream had before the last
-	annotationSharedWatch = "kuberelay/shared-watch" // its Audit-ID at the API server
+	annotationResumed     = "kuberelay/resumed"      // the API servers that a stream used before the last one
+	annotationSharedWatch = "kuberelay/shared-watch" // the shared watch's Audit-ID at the API server
 	annotationBytes       = "kuberelay/bytes-out"
 	annotationCloseReason = "kuberelay/close-reason"
 	annotationCause       = "kuberelay/cause"
 	annotationRequests    = "kuberelay/requests"
 
-	// Of an upgrade.
+	// Annotations of an upgrade.
 	annotationBytesIn  = "kuberelay/bytes-in"
 	annotationDuration = "kuberelay/duration-seconds"
 	annotationPorts    = "kuberelay/ports"
 	annotationCommand  = "kuberelay/command"
 	annotationExitCode = "kuberelay/exit-code"
 
-	// Of a request for a grant.
-	annotationGrant        = "kuberelay/grant" // its policy
+	// Annotations of a request for a grant.
+	annotationGrant        = "kuberelay/grant" // the grant's policy
 	annotationGrantFor     = "kuberelay/grant-for"
 	annotationGrantReason  = "kuberelay/grant-reason"
-	annotationGrantRequest = "kuberelay/grant-request" // its ID
+	annotationGrantRequest = "kuberelay/grant-request" // the request's ID
 	annotationOperation    = "kuberelay/operation"     // as in the events of the control socket
 )
 
-// audit writes the only event of a request that the gates answer. It is false if
-// the event could not be written and the request must therefore have no effect: the
-// client then has its answer.
+// audit writes the only audit event of a request that admission answers itself. It returns false if
+// the event could not be written and the request must therefore have no effect. In that case the
+// client has been sent an error.
 func (in *incoming) audit(a answer.Status) bool {
 	e := in.event(a)
-	log := in.listener.Shared.Access.Load().Audit // not in.access's: a reload closes that
+	log := in.listener.Shared.Access.Load().Audit // not the log of in.access, which a reload may have closed
 	if err := log.Write(&e); err != nil && log.Blocks() && a.Cause == "" {
 		answer.Audit().Write(in.w, in.auditID)
 		return false
@@ -65,7 +65,7 @@ func (in *incoming) audit(a answer.Status) bool {
 	return true
 }
 
-// event returns the event of a request that the gates answer.
+// event returns the audit event of a request that admission answers itself.
 func (in *incoming) event(a answer.Status) audit.Event {
 	e := audit.Event{
 		Stage: audit.StageResponseComplete, AuditID: in.auditID, RequestURI: in.r.RequestURI,
@@ -94,15 +94,16 @@ func (in *incoming) event(a answer.Status) audit.Event {
 	} else {
 		e.Verb = strings.ToLower(in.r.Method)
 	}
-	e.Annotations = append(e.Annotations, in.about...)
+	e.Annotations = append(e.Annotations, in.annotations...)
 	return e
 }
 
-// auditLog is the log in use now: a reload closes the one before.
+// auditLog returns the current audit log. A reload closes the previous one.
 func (s shared) auditLog() *audit.Log { return s.listener.Shared.Access.Load().Audit }
 
-// auditReceived records, in block mode, a request that may change something before it is
-// sent. If that fails, the request is refused.
+// auditReceived writes an event before the request is sent, if the log is in block mode and the
+// request may change something, or if the log blocks reads too. If the event cannot be written, the
+// request is refused.
 func (s shared) auditReceived() *forward.Failure {
 	log := s.auditLog()
 	if !log.Blocks() || !s.mutates() && !log.BlocksReads() {
@@ -123,7 +124,7 @@ func (s shared) auditStarted() {
 	}
 	e := s.event(audit.StageResponseStarted)
 	e.Code = int32(s.Result.Code)
-	_ = log.Write(&e) // counted and logged there; its request is on record, or only reads
+	_ = log.Write(&e) // the log reports errors; the request is already on record, or is a read
 }
 
 // auditComplete records the end of the request.
@@ -140,7 +141,7 @@ func (s shared) auditComplete(tunnel []audit.Annotation) {
 	}
 	given := r.Failure.Answer
 	switch {
-	case given.Code != 0: // what the client reads, and so nothing that only the log may say
+	case given.Code != 0: // record the client's message, not the cause, which belongs in kuberelay's log only
 		e.Reason, e.Message = string(given.Reason), given.Message
 	case r.Err() != nil:
 		e.Message = messageOf(r.Err())
@@ -167,10 +168,10 @@ func (s shared) auditComplete(tunnel []audit.Annotation) {
 			audit.Annotation{Key: annotationDuration, Value: strconv.FormatFloat(s.Duration.Seconds(), 'f', 3, 64)})
 	}
 	e.Annotations = append(e.Annotations, tunnel...)
-	_ = log.Write(&e) // counted and logged there
+	_ = log.Write(&e) // the log counts and reports errors itself
 }
 
-// mutates reports whether the request may change something: all but reads may.
+// mutates reports whether the request may change something, which is true of everything but reads.
 func (s shared) mutates() bool {
 	if s.Protocol != "" {
 		return true
@@ -193,7 +194,7 @@ func (s shared) event(stage audit.Stage) audit.Event {
 	}
 	as := c.As
 	if as == nil {
-		as = s.Lease.As() // a kubeconfig's as:
+		as = s.Lease.As() // the field "as" of a kubeconfig
 	}
 	if as != nil {
 		e.Impersonated = &audit.User{Username: as.User(), UID: as.UID(), Groups: as.Groups(), Extra: as.Extra()}
@@ -238,8 +239,9 @@ func objectOf(r *policy.Request) *audit.ObjectRef {
 	}
 }
 
-// messageOf returns what an event says about an error that the client got no answer
-// for. What a credential's source says stays in the log.
+// messageOf returns the audit event's message for an error that was not sent to the client. It
+// returns "" for unknown errors, because the output of a credential's source belongs in kuberelay's
+// log only.
 func messageOf(err error) string {
 	for _, known := range []error{flight.ErrCut, flight.ErrAbandoned, flight.ErrStopping, forward.ErrClientLeft} {
 		if errors.Is(err, known) {
@@ -254,8 +256,8 @@ func messageOf(err error) string {
 
 var errAudit = errors.New("cannot write to the audit log")
 
-// StatusClientClosed stands for "the client left before the answer" in metrics,
-// logs and audit events. Nobody is sent it.
+// StatusClientClosed stands for "the client left before the response" in metrics, logs and audit
+// events. It is never sent to a client.
 //
 // Source: nginx, ngx_http_request.h, NGX_HTTP_CLIENT_CLOSED_REQUEST.
 const StatusClientClosed = 499

@@ -1,10 +1,10 @@
-// Package admission decides whether a request may go to a cluster, and as whom. It ends in one
-// value, a [Request], or in an answer to the client.
+// Package admission decides whether a request may go to a cluster, and as whom. The result is
+// either a [Request] to forward, or a response to the client.
 //
 // There are two kinds of [Listener], which share no rule.
 //
 //   - A single listener (single*.go) is kubectl proxy with more than one API server. It has
-//     that program's gates: it cleans the path, strips the API prefix, and refuses what the
+//     that program's checks: it cleans the path, strips the API prefix, and refuses what the
 //     request filter rejects or a page of another site makes a browser send. Other requests go
 //     to the listener's only cluster, with the cluster's own credential unless the client has
 //     sent one.

@@ -16,13 +16,14 @@ import (
 	"github.com/kuberelay/kuberelay/internal/proxy/answer"
 )
 
-// What kuberelay's own endpoints have in common.
+// This file has the helpers that kuberelay's own endpoints share.
 
-// maxGrantRequest bounds the body of a request, whose reason may be escaped.
+// maxGrantRequest is the maximum size of the body of a request for a grant. It leaves room for
+// escapes in the reason.
 const maxGrantRequest = 4 << 10
 
-// admit identifies the client of a GET or a POST, and has the request count as in flight until
-// the caller ends that. usage is the answer to any other method.
+// admit identifies the client of a GET or a POST, and counts the request as in flight. The caller
+// has to call Limiter.Done afterwards. usage is the error message for any other method.
 func (in *incoming) admit(usage string) (*Client, bool) {
 	if in.r.Method != http.MethodPost && in.r.Method != http.MethodGet {
 		in.w.Header().Set("Allow", "GET, POST")
@@ -40,21 +41,23 @@ func (in *incoming) admit(usage string) (*Client, bool) {
 	return client, true
 }
 
-// decided records and answers a request that has had its effect.
-func (in *incoming) decided(state any, about ...audit.Annotation) {
-	in.about = append(in.about, about...)
+// auditAndReply writes the audit event of a request that has taken effect, and sends the response.
+func (in *incoming) auditAndReply(state any, annotations ...audit.Annotation) {
+	in.annotations = append(in.annotations, annotations...)
 	e := in.event(answer.Status{Code: http.StatusOK})
-	_ = in.listener.Shared.Access.Load().Audit.Write(&e) // counted and logged there; what gives rights is on record
+	// The log reports errors; a request that gives rights is already on record.
+	_ = in.listener.Shared.Access.Load().Audit.Write(&e)
 	in.reply(state)
 }
 
 // grantRequestTime is how long a client may take to send the body of a request for a grant.
 const grantRequestTime = 5 * time.Second
 
-// read decodes a request for a grant or an approval, and takes the secrets out of those of its
-// texts that somebody has typed.
-func (in *incoming) read(into any, typed ...*string) *answer.Status {
-	_ = http.NewResponseController(in.w).SetReadDeadline(time.Now().Add(grantRequestTime)) // it ends with the body
+// decodeBody decodes the body of a request for a grant or of an approval. typed points to the fields that
+// a person has typed, from which read removes any secrets.
+func (in *incoming) decodeBody(into any, typed ...*string) *answer.Status {
+	// The deadline is cleared at the end of the body.
+	_ = http.NewResponseController(in.w).SetReadDeadline(time.Now().Add(grantRequestTime))
 	d := json.NewDecoder(http.MaxBytesReader(in.w, in.r.Body, maxGrantRequest))
 	d.DisallowUnknownFields()
 	err := d.Decode(into)
@@ -72,9 +75,10 @@ func (in *incoming) read(into any, typed ...*string) *answer.Status {
 	return &a
 }
 
-// recorded writes the event of a request that is about to have an effect, as
-// [shared.auditReceived] does. It is false if the request must not have one.
-func (in *incoming) recorded() bool {
+// auditBeforeEffect writes the audit event of a request that is about to take effect, as
+// [shared.auditReceived] does. It returns false if the event could not be written, and the request
+// must then have no effect.
+func (in *incoming) auditBeforeEffect() bool {
 	log := in.listener.Shared.Access.Load().Audit
 	if !log.Blocks() {
 		return true
@@ -84,7 +88,7 @@ func (in *incoming) recorded() bool {
 	return log.Write(&e) == nil
 }
 
-// reply sends JSON.
+// reply sends a document as JSON with the status 200.
 func (in *incoming) reply(document any) {
 	body, err := json.Marshal(document)
 	if err != nil { // structs of strings, numbers and times always marshal

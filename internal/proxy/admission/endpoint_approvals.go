@@ -13,41 +13,41 @@ import (
 	"github.com/kuberelay/kuberelay/internal/proxy/answer"
 )
 
-// ApprovalsPath is where an approver decides about the requests of others: a GET is answered
-// with a [RequestList] of those that the client may decide, at any cluster, and a POST of an
-// [Approval] with the [RequestState] that comes of it. It may follow /clusters/NAME.
-// kuberelay requests, approve and deny use it.
+// ApprovalsPath is the endpoint at which an approver decides about other clients' requests for
+// grants. A GET returns a [RequestList] of the requests that the client may decide, for all
+// clusters. A POST of an [Approval] returns the resulting [RequestState]. The path may follow
+// /clusters/NAME. The commands requests, approve and deny use this endpoint.
 const ApprovalsPath = "/kuberelay/v1/approvals"
 
 // Approval is the body of an approver's decision.
 type Approval struct {
-	Request string `json:"request"`          // its ID
+	Request string `json:"request"`          // the request's ID
 	Deny    bool   `json:"deny,omitempty"`   // refuses the request, or ends what was granted
-	Reason  string `json:"reason,omitempty"` // of a denial, for the requester
+	Reason  string `json:"reason,omitempty"` // the reason for a denial, which the requester sees
 }
 
 // RequestState is a request for a grant as its approvers see it.
 type RequestState struct {
-	Request    string    `json:"request"` // its ID
-	Client     string    `json:"client"`  // or CLIENT/PERSON
+	Request    string    `json:"request"` // the request's ID
+	Client     string    `json:"client"`  // CLIENT or CLIENT/PERSON
 	Cluster    string    `json:"cluster"`
 	Policy     string    `json:"policy"`
 	Reason     string    `json:"reason"`
 	Since      time.Time `json:"since,omitzero"`
-	Until      time.Time `json:"until,omitzero"` // when it ends or, while it waits, when the request lapses
-	For        string    `json:"for,omitempty"`  // for how long it is requested; absent: it is in effect
-	Approvals  int       `json:"approvals"`      // how many it needs
+	Until      time.Time `json:"until,omitzero"` // when the grant ends, or when a pending request lapses
+	For        string    `json:"for,omitempty"`  // the requested duration; absent once the grant is in effect
+	Approvals  int       `json:"approvals"`      // how many approvals the request needs
 	ApprovedBy []string  `json:"approvedBy,omitempty"`
 }
 
-// RequestList is the answer to a GET.
+// RequestList is the response to a GET of [ApprovalsPath].
 type RequestList struct {
 	Requests []RequestState `json:"requests"`
 }
 
-// Approving takes approvers' decisions. Its errors are for the client.
+// Approving applies approvers' decisions. Its errors are shown to the client.
 type Approving interface {
-	// Requests returns the requests and grants that somebody may decide about.
+	// Requests returns the requests and grants that an approver may decide about.
 	Requests(by *identify.Identity) []RequestState
 	// Decide records a decision. An error that is a [*GrantError] has its own code.
 	Decide(ctx context.Context, by *identify.Identity, a Approval) (RequestState, error)
@@ -68,19 +68,20 @@ func (in *incoming) approvals() {
 		return
 	}
 	var asked Approval
-	if refused := in.read(&asked, &asked.Request, &asked.Reason); refused != nil {
+	if refused := in.decodeBody(&asked, &asked.Request, &asked.Reason); refused != nil {
 		in.deny(admin.DeniedBadPath, *refused)
 		return
 	}
-	asked.Request = secret.ScrubTyped(asked.Request, asked.Request) // no ID is that long
+	// An ID is short, so text that looks like a secret is not an ID.
+	asked.Request = secret.ScrubTyped(asked.Request, asked.Request)
 	operation := "approve"
 	if asked.Deny {
 		operation = "deny"
 	}
-	in.about = []audit.Annotation{
+	in.annotations = []audit.Annotation{
 		{Key: annotationOperation, Value: operation}, {Key: annotationGrantRequest, Value: asked.Request}, {Key: annotationOperation + "-reason", Value: asked.Reason},
 	}
-	if !asked.Deny && !in.recorded() {
+	if !asked.Deny && !in.auditBeforeEffect() {
 		answer.Audit().Write(in.w, in.auditID)
 		return
 	}
@@ -90,5 +91,5 @@ func (in *incoming) approvals() {
 		return
 	}
 	in.cluster = state.Cluster
-	in.decided(state, audit.Annotation{Key: annotationGrant, Value: state.Policy}, audit.Annotation{Key: annotationOperation + "-client", Value: state.Client})
+	in.auditAndReply(state, audit.Annotation{Key: annotationGrant, Value: state.Policy}, audit.Annotation{Key: annotationOperation + "-client", Value: state.Client})
 }

@@ -14,17 +14,18 @@ import (
 	"github.com/kuberelay/kuberelay/internal/proxy/answer"
 )
 
-// GrantsPath is where a client requests grants: a GET is answered with what it can request
-// at the cluster, and a POST of a [GrantRequest] with the [GrantState] that comes of it. It
-// may follow /clusters/NAME. kuberelay request uses it.
+// GrantsPath is the endpoint at which a client requests grants. A GET lists the grants that the
+// client can request for the cluster. A POST of a [GrantRequest] returns the resulting
+// [GrantState]. The path may follow /clusters/NAME. The command kuberelay request uses this
+// endpoint.
 const GrantsPath = "/kuberelay/v1/grants"
 
 // GrantRequest is the body of a request for a grant.
 type GrantRequest struct {
-	Policy string `json:"policy,omitempty"` // of the grant; may be empty if there is only one at the cluster
-	For    string `json:"for,omitempty"`    // a duration, such as 1h; empty: an hour, or the most that is possible
-	Reason string `json:"reason,omitempty"` // required, but to end
-	End    bool   `json:"end,omitempty"`    // gives back what was granted, or withdraws the request
+	Policy string `json:"policy,omitempty"` // the grant's policy; may be empty if the cluster has only one such grant
+	For    string `json:"for,omitempty"`    // a duration, such as 1h; the default is an hour, or the maximum if that is less
+	Reason string `json:"reason,omitempty"` // required, unless End is set
+	End    bool   `json:"end,omitempty"`    // ends the grant, or withdraws the request
 }
 
 // GrantState is a grant on request as its client sees it.
@@ -32,24 +33,24 @@ type GrantState struct {
 	Cluster    string    `json:"cluster"`
 	Policy     string    `json:"policy"`
 	MaxFor     string    `json:"maxFor"`
-	Approvals  int       `json:"approvals"`            // how many it needs
-	Request    string    `json:"request,omitempty"`    // the ID of the present request; absent: there is none
-	ApprovedBy []string  `json:"approvedBy,omitempty"` // operators
-	For        string    `json:"for,omitempty"`        // while it waits for approvals
-	Until      time.Time `json:"until,omitzero"`       // once it is in effect: its end
+	Approvals  int       `json:"approvals"`            // how many approvals a request needs
+	Request    string    `json:"request,omitempty"`    // the ID of the current request, if there is one
+	ApprovedBy []string  `json:"approvedBy,omitempty"` // the approvers so far
+	For        string    `json:"for,omitempty"`        // the requested duration, while the request waits for approvals
+	Until      time.Time `json:"until,omitzero"`       // the end of the grant, once it is in effect
 
-	// Denied is the ID of the last request if there is no present one, and an operator has
-	// denied it on this host; DeniedReason is why, and may be empty.
+	// Denied is the ID of the last request, if an operator has denied that request on this host and
+	// there is no current one. DeniedReason is the operator's reason, and may be empty.
 	Denied       string `json:"denied,omitempty"`
 	DeniedReason string `json:"deniedReason,omitempty"`
 }
 
-// GrantList is the answer to a GET.
+// GrantList is the response to a GET of [GrantsPath].
 type GrantList struct {
 	Grants []GrantState `json:"grants"`
 }
 
-// Granting decides about requests for grants. Its errors are for the client.
+// Granting decides about requests for grants. Its errors are shown to the client.
 type Granting interface {
 	// Grants returns the grants that a client can request at a cluster.
 	Grants(client, cluster string) []GrantState
@@ -66,7 +67,7 @@ type GrantError struct {
 
 func (e *GrantError) Error() string { return e.Message }
 
-// grants serves [GrantsPath], to which an escaped path leads.
+// grants serves [GrantsPath]. escaped is the request's path, which may name a cluster.
 func (in *incoming) grants(escaped string) {
 	granting := in.listener.Shared.Granting
 	client, ok := in.admit("use GET to list the grants that can be requested, and POST to request one")
@@ -82,14 +83,14 @@ func (in *incoming) grants(escaped string) {
 		return
 	}
 	var asked GrantRequest
-	if refused := in.read(&asked, &asked.Policy, &asked.For, &asked.Reason); refused != nil {
+	if refused := in.decodeBody(&asked, &asked.Policy, &asked.For, &asked.Reason); refused != nil {
 		in.deny(admin.DeniedBadPath, *refused)
 		return
 	}
-	in.about = []audit.Annotation{
+	in.annotations = []audit.Annotation{
 		{Key: annotationGrant, Value: asked.Policy}, {Key: annotationGrantFor, Value: asked.For}, {Key: annotationGrantReason, Value: asked.Reason},
 	}
-	if !asked.End && !in.recorded() { // giving rights back waits for no event
+	if !asked.End && !in.auditBeforeEffect() { // giving up rights does not depend on the audit log
 		answer.Audit().Write(in.w, in.auditID)
 		return
 	}
@@ -98,7 +99,7 @@ func (in *incoming) grants(escaped string) {
 		in.deny(admin.DeniedForbidden, grantAnswer(err))
 		return
 	}
-	in.decided(state, audit.Annotation{Key: annotationGrantRequest, Value: state.Request})
+	in.auditAndReply(state, audit.Annotation{Key: annotationGrantRequest, Value: state.Request})
 }
 
 func grantAnswer(err error) answer.Status {

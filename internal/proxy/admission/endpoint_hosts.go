@@ -13,21 +13,22 @@ import (
 	"github.com/kuberelay/kuberelay/internal/proxy/answer"
 )
 
-// asksAboutHosts reports whether a request is one of package hosts.
+// asksAboutHosts reports whether a request belongs to the protocol of package hosts.
 func asksAboutHosts(r *http.Request, escaped string) bool {
 	path := trimCluster(escaped)
-	return r.Method == http.MethodGet && (path == hosts.Path || path == hosts.GroupsPath || probes(r))
+	return r.Method == http.MethodGet && (path == hosts.Path || path == hosts.GroupsPath || isProbe(r))
 }
 
-func probes(r *http.Request) bool {
+func isProbe(r *http.Request) bool {
 	accept := r.Header["Accept"]
 	return len(accept) == 1 && accept[0] == hosts.Accept
 }
 
-// aboutHosts answers an identified client from memory. Every kuberelay proxy asks every two
-// seconds, so the request is not audited, unless it is refused. Only the list of groups, whose cost
-// grows with the cluster, always counts towards the client's rate. A cluster for which the client
-// has no grant looks like one that does not exist.
+// aboutHosts answers a request of the hosts protocol from memory, after identifying the client.
+// Every kuberelay proxy sends such a request every two seconds, so the request is audited only if
+// it is refused. Only the list of groups, whose cost grows with the cluster, always counts towards
+// the client's rate. A cluster for which the client has no grant looks like one that does not
+// exist.
 func (in *incoming) aboutHosts(escaped string) {
 	admit := in.admitProbe
 	if trimCluster(escaped) == hosts.GroupsPath {
@@ -47,7 +48,7 @@ func (in *incoming) aboutHosts(escaped string) {
 	}
 	switch path {
 	case hosts.Path:
-		if stream := in.r.Header.Get(hosts.StreamHeader); stream != "" && in.denies(client, stream) {
+		if stream := in.r.Header.Get(hosts.StreamHeader); stream != "" && in.deniesStream(client, stream) {
 			answer.Forbidden(hosts.DeniedCause, hosts.DeniedMessage).Write(in.w, in.auditID)
 			return
 		}
@@ -66,7 +67,8 @@ func (in *incoming) aboutHosts(escaped string) {
 	}
 }
 
-// admitProbe finds the client, or answers 401, or 429 to a flood.
+// admitProbe identifies the client of a probe. It answers 401 if the client is unknown, and 429 if
+// the client sends too many probes.
 func (in *incoming) admitProbe(accepted identify.Accepted) (*Client, bool) {
 	client, ok := in.recognize(accepted)
 	if !ok {
@@ -79,8 +81,8 @@ func (in *incoming) admitProbe(accepted identify.Accepted) (*Client, bool) {
 	return client, true
 }
 
-// denies reports whether none of the client's present grants allows a GET of a request target.
-func (in *incoming) denies(client *Client, requestTarget string) bool {
+// deniesStream reports whether none of the client's current grants allows a GET of a request target.
+func (in *incoming) deniesStream(client *Client, requestTarget string) bool {
 	escaped, query, _ := strings.Cut(requestTarget, "?")
 	cluster, escaped := clusterOf(in.listener.Shared.Cluster, escaped)
 	request, err := policy.Parse(http.MethodGet, escaped, query, false)

@@ -17,8 +17,8 @@ import (
 // Kubernetes API begins with its first segment.
 const CredentialPath = "/kuberelay/v1/credential"
 
-// MintedToken is the answer of [CredentialPath], as JSON, to a client whose
-// process's uid is its evidence.
+// MintedToken is the JSON response of [CredentialPath] to a client that is identified by the uid of
+// its process.
 type MintedToken struct {
 	// Token is the bearer token.
 	Token string `json:"token"`
@@ -28,12 +28,12 @@ type MintedToken struct {
 	Client string `json:"client"`
 }
 
-// byUID is the only evidence for which a token is issued: a token must not buy
-// another one.
+// byUID is the only evidence for which a token is issued. In particular, a token must not be
+// exchanged for another token.
 var byUID = identify.NewAccepted([]identify.Method{identify.UID})
 
-// mint gives a client that is known by its process's uid a token for ten
-// minutes, which a TLS listener accepts from processes of the same uid.
+// mint issues a token for ten minutes to a client that is identified by the uid of its process. A
+// TLS listener accepts that token from processes with the same uid.
 func (in *incoming) mint() {
 	shared := in.listener.Shared
 	switch {
@@ -65,7 +65,7 @@ func (in *incoming) mint() {
 	}
 	defer client.Limiter.Done(limit.Short)
 	uid, known := in.identity.UID()
-	if !known { // a token holds for one user
+	if !known { // a token is bound to one uid
 		in.deny(admin.DeniedUnauthenticated, answer.Unauthenticated(errNoUID))
 		return
 	}

@@ -11,18 +11,18 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/flight"
 )
 
-// Listener has the gates of one listener. A reload makes another, while the streams of
-// earlier ones go on. The exported fields are those of proxy.Options.
+// Listener has the admission rules of one listener. A reload creates a new Listener, while the
+// streams of earlier ones continue. The exported fields correspond to those of proxy.Options.
 type Listener struct {
 	forward.Listener
 	Name     string
 	Registry *Registry
 	Owner    any
 	Observer Observer
-	// Now returns what the listener is at present; never nil.
-	Now func() *Listener
+	// Current returns the listener after the latest reload. It never returns nil.
+	Current func() *Listener
 
-	// Of a single listener.
+	// The fields of a single listener.
 	Cluster      *forward.Cluster
 	Filter       *filter.Filter
 	APIPrefix    string
@@ -30,31 +30,32 @@ type Listener struct {
 	StaticPrefix string
 	retired      atomic.Pointer[flight.EndedError]
 
-	// Of a shared listener.
+	// The fields of a shared listener.
 	Shared   *SharedOptions
-	refusals logthrottle.Throttle // log lines by credential
+	refusals logthrottle.Throttle // limits the log lines about each refused credential
 }
 
-// Observer records what becomes of a listener's requests.
+// Observer records the results of a listener's requests.
 type Observer interface {
-	// Begin and End bracket an admitted request. They must not keep it.
+	// Begin and End are called at the start and the end of an admitted request. They must not
+	// retain the request.
 	Begin(r *Request)
 	End(r *Request)
-	// Denied records a request that the gates refused.
+	// Denied records a request that admission refused.
 	Denied(r *http.Request, d Denial)
 }
 
-// Denial is a request that was refused at the gates.
+// Denial describes a request that admission refused.
 type Denial struct {
 	Reason string // one of admin's Denied constants
 	Code   int
-	Client string // "": not known
-	Cause  string // the answer's message
-	Err    error  // for the operator, not the client; often nil
+	Client string // empty if the client is not known
+	Cause  string // the message of the response
+	Err    error  // the cause, for the operator only; often nil
 }
 
-// Admit takes a request through the gates. If it returns nil, the client has its answer.
-// Otherwise the caller has to forward the request, which ends it.
+// Admit runs the admission checks on a request. If it returns nil, the client has been answered.
+// Otherwise the caller has to forward the request, because only forwarding releases it.
 func (l *Listener) Admit(w http.ResponseWriter, r *http.Request) *Request {
 	if l.Shared != nil {
 		return l.admitShared(w, r)
@@ -62,10 +63,10 @@ func (l *Listener) Admit(w http.ResponseWriter, r *http.Request) *Request {
 	return l.admitSingle(w, r)
 }
 
-// Retire refuses a single listener's requests from now on.
+// Retire makes a single listener refuse all further requests.
 func (l *Listener) Retire(why *flight.EndedError) { l.retired.Store(why) }
 
-// peerIP is the client's address for X-Forwarded-For; "" on a unix socket.
+// peerIP returns the client's address for X-Forwarded-For, or "" on a Unix socket.
 func peerIP(r *http.Request) string {
 	host, _, err := net.SplitHostPort(r.RemoteAddr)
 	if err != nil {

@@ -17,7 +17,8 @@ var loopDetected = answer.Status{
 	Code: http.StatusLoopDetected, Reason: metav1.StatusReasonInternalError, Cause: "Loop", Message: hosts.LoopMessage,
 }
 
-// cameBack reports whether this kuberelay has already sent a request to a cluster. on may be nil.
+// cameBack reports whether this kuberelay has already sent the request to the given cluster, which
+// may be nil.
 func cameBack(r *http.Request, on *forward.Cluster) bool { return on != nil && on.Mark.In(r.Header) }
 
 // denyLoop refuses a request that has come back to a shared listener.

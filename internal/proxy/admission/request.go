@@ -12,13 +12,13 @@ import (
 // Registry knows the requests in flight, and who makes them.
 type Registry = flight.Registry[*Caller]
 
-// Request is a request that has passed the gates.
+// Request is a request that has passed admission.
 type Request struct {
 	forward.Request
-	// Caller is who makes the request; nil on a single listener.
+	// Caller identifies who makes the request. It is nil on a single listener.
 	Caller *Caller
-	// Duration and ClosedBy are fixed when the request ends, so that its audit event, span and
-	// record agree, and none of them includes the wait for another.
+	// Duration and ClosedBy are set once, when the request ends. So the request's audit event, span
+	// and record agree, and none of their durations includes the time for writing the others.
 	Duration time.Duration
 	ClosedBy flight.CloseReason
 
@@ -26,14 +26,14 @@ type Request struct {
 	flight   flight.Flight[*Caller]
 	begun    bool // the registry knows the request
 
-	// Of a shared listener.
-	limiter *limit.Limiter // that counts the request
+	// The fields for a shared listener.
+	limiter *limit.Limiter // the limiter that counts the request
 	unblock func()         // see [shared.unblockOnEnd]
 	tunnel  tunnel
 }
 
-// requests saves an allocation for each request. Nothing that may run after
-// [forward.Observer.End] has a reference to its Request.
+// requests saves an allocation for each request. Code that may run after [forward.Observer.End]
+// must not hold a reference to the Request.
 var requests = sync.Pool{New: func() any { return new(Request) }}
 
 func (l *Listener) newRequest(admitted *forward.Request) *Request {
@@ -43,7 +43,7 @@ func (l *Listener) newRequest(admitted *forward.Request) *Request {
 	return r
 }
 
-// begin enters the request in the registry, through which it can be ended from now on.
+// begin adds the request to the registry, through which it can be ended from now on.
 func (r *Request) begin() {
 	f := &r.flight
 	f.Kind, f.Listener, f.Cluster, f.Caller, f.Moves = r.StreamKind(), r.listener.Owner, r.Cluster, r.Caller, r.Resumable
@@ -52,8 +52,8 @@ func (r *Request) begin() {
 	r.listener.Observer.Begin(r)
 }
 
-// finish takes the request out of the registry. It reports false if a panic has prevented begin:
-// there is nothing to record then.
+// finish removes the request from the registry. It returns false if a panic has prevented the call
+// of begin, in which case there is nothing to record.
 func (r *Request) finish() bool {
 	if r.begun {
 		r.flight.Done()

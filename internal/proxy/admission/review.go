@@ -13,14 +13,16 @@ import (
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 )
 
-// NeedsPayload is true of the reviews that are read here.
+// NeedsPayload reports whether the request is an access or rules review, whose body admission
+// reads.
 func (s shared) NeedsPayload() bool {
 	return asksAccess(&s.Caller.Request) || asksRules(&s.Caller.Request)
 }
 
-// Review answers a question about the client's own rights that the cluster would answer
-// wrongly. Any other question is asked as the user as whom the client would do what it asks
-// about. Review also refuses a write that needs more than the policy allows.
+// Review handles an access review, in which the client asks about its own rights. If the cluster
+// would give a wrong answer, Review answers itself. Otherwise the review goes to the cluster with
+// the grant that the client would use for the action in question. Review also refuses a write that
+// needs more than the policy allows.
 func (s shared) Review() (refused *forward.Failure) {
 	c := s.Caller
 	if !asksAccess(&c.Request) {
@@ -48,7 +50,8 @@ func (s shared) Review() (refused *forward.Failure) {
 	return refused
 }
 
-// Amend makes the cluster's answers about the client itself true of what it may do here.
+// Amend adjusts the cluster's responses about the client's own rights and identity, so that they
+// describe what the client may do through kuberelay.
 func (s shared) Amend(resp *http.Response) {
 	switch c := s.Caller; {
 	case asksRules(&c.Request):
@@ -59,7 +62,7 @@ func (s shared) Amend(resp *http.Response) {
 	}
 }
 
-// switchTo has the request go on with another grant of its client at the same cluster.
+// switchTo makes the request continue with another of its client's grants for the same cluster.
 func (s shared) switchTo(c *Caller) {
 	s.setCaller(c)
 	s.flight.Move(s.Cluster, c)
@@ -84,8 +87,7 @@ func (s shared) callerWith(to activeGrant) (*Caller, *forward.Failure) {
 	return &caller, nil
 }
 
-// otherGrants returns the grants that the client has now besides the one with which it makes the
-// request.
+// otherGrants returns the client's active grants, except the one that the request uses.
 func (s shared) otherGrants() (all []activeGrant) {
 	s.Caller.Access.activeGrants(s.Caller.Client, s.Caller.Cluster, time.Now(), func(r activeGrant) bool {
 		if r.Grant != s.Caller.Grant {
@@ -96,12 +98,12 @@ func (s shared) otherGrants() (all []activeGrant) {
 	return all
 }
 
-// askTime is how long the cluster may take for a request on a client's behalf: a little more than
-// the 34 s that the API server allows a write.
+// askTime is how long the cluster may take for a request on a client's behalf. It is a little more
+// than the 34 s that the API server allows for a write.
 const askTime = 40 * time.Second
 
-// ask returns a function that sends further requests as a caller, with the header fields of
-// the client's request.
+// ask returns a func that sends further requests as the given caller, with the header fields of the
+// client's request.
 func (s shared) ask(as *Caller) writecheck.Ask {
 	return func(method, target string, body []byte) (int, []byte, error) {
 		ctx, cancel := context.WithTimeout(s.HTTP.Context(), askTime)

@@ -14,8 +14,9 @@ import (
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 )
 
-// A client that asks the cluster what it may do, as kubectl auth can-i and the buttons of k9s
-// and Lens do, gets the narrower of two answers: the cluster knows nothing of the policy.
+// Clients ask the cluster what they may do, for example for kubectl auth can-i and for the buttons
+// of k9s and Lens. The cluster knows nothing of kuberelay's policy, so such a review is allowed
+// only if both the policy and the cluster allow it.
 
 // accessReview is a SelfSubjectAccessReview.
 //
@@ -53,24 +54,25 @@ type accessReviewStatus struct {
 	Reason  string `json:"reason"`
 }
 
-// asks reports whether a request is for a review of the client's own rights.
-func asks(r *policy.Request, review string) bool {
+// isReviewOf reports whether a request is for a review of the client's own rights.
+func isReviewOf(r *policy.Request, review string) bool {
 	info := r.Info
 	return info.Resource == review && info.APIGroup == "authorization.k8s.io" && info.Verb == "create"
 }
 
 // asksAccess reports whether a request is for a SelfSubjectAccessReview.
-func asksAccess(r *policy.Request) bool { return asks(r, "selfsubjectaccessreviews") }
+func asksAccess(r *policy.Request) bool { return isReviewOf(r, "selfsubjectaccessreviews") }
 
-// askedReview is what an access review asks, and how.
+// askedReview is an access review that a client has sent.
 type askedReview struct {
 	apiVersion string
 	spec       accessReviewSpec
-	requests   []*policy.Request // that it is about
+	requests   []*policy.Request // the requests that the review asks about
 }
 
-// readReview reads an access review of something that kuberelay decides about. All others go to
-// the cluster, also those that cannot be read: the API server says what is wrong.
+// readReview parses an access review, and reports whether it is about something that kuberelay
+// decides. All other reviews go to the cluster. That includes malformed ones, for which the API
+// server explains the error.
 func readReview(r *policy.Request, in http.Header, body []byte) (asked askedReview, ok bool) {
 	if !asksAccess(r) || len(body) == 0 || !readsJSON(in) {
 		return asked, false
@@ -80,21 +82,21 @@ func readReview(r *policy.Request, in http.Header, body []byte) (asked askedRevi
 		return asked, false
 	}
 	for _, q := range asked.spec.questions() {
-		if request, err := q.Request(); err == nil { // else a verb that only RBAC knows
+		if request, err := q.Request(); err == nil { // an error means a verb that only RBAC knows
 			asked.requests = append(asked.requests, request)
 		}
 	}
 	return asked, len(asked.requests) > 0 || asked.impersonates()
 }
 
-// impersonates reports whether a review is about impersonation, which no policy decides about,
-// and neither does the cluster: it only sees whom kuberelay impersonates.
+// impersonates reports whether a review is about impersonation. No policy decides about that. The
+// cluster cannot decide either, because it sees only the user whom kuberelay impersonates.
 func (a *askedReview) impersonates() bool {
 	return a.spec.Resource != nil && a.spec.Path == nil && policy.Impersonates(a.spec.Resource.Verb)
 }
 
-// impersonation answers a review about impersonation; nil: the cluster has to allow it, too, as
-// it gets the client's own token.
+// impersonation answers a review about impersonation. It returns nil if the cluster has to allow
+// the impersonation too, which is the case when the cluster gets the client's own token.
 func (a *askedReview) impersonation(by *Caller) *forward.Failure {
 	of := a.spec.Resource
 	switch {
@@ -119,7 +121,8 @@ func (a *askedReview) reply(allowed bool, reason string) *forward.Failure {
 	return &forward.Failure{Answer: answer.Status{Code: http.StatusCreated, Message: review.Status.Reason, Document: document}}
 }
 
-// refuse answers a review of something that the policy does not allow; nil: it allows that.
+// refuse answers a review about something that the policy does not allow. It returns nil if the
+// policy allows it.
 func (a *askedReview) refuse(p *policy.Policy) *forward.Failure {
 	for _, request := range a.requests {
 		if d := p.Decide(request); !d.Allowed {
@@ -129,7 +132,7 @@ func (a *askedReview) refuse(p *policy.Policy) *forward.Failure {
 	return nil
 }
 
-// readsJSON reports whether a client accepts an answer in JSON, as all that are known do.
+// readsJSON reports whether a client accepts a response in JSON, as all known clients do.
 func readsJSON(in http.Header) bool {
 	accepted := strings.Join(in["Accept"], ",")
 	return accepted == "" || strings.Contains(accepted, "json") || strings.Contains(accepted, "*/*")
@@ -148,7 +151,7 @@ func reviewSpecOf(contentType string, body []byte) (spec accessReviewSpec, ok bo
 		if !is {
 			return spec, false
 		}
-		asked := field(field(envelope, 2), 2) // of runtime.Unknown the raw object, and of that the spec
+		asked := field(field(envelope, 2), 2) // field 2 of runtime.Unknown is the raw object, whose field 2 is the spec
 		if a := field(asked, 1); a != nil {
 			text := func(number protowire.Number) string { return string(field(a, number)) }
 			spec.Resource = &resourceAttributes{text(1), text(2), text(3), text(4), text(5), text(6), text(7)}
@@ -161,7 +164,7 @@ func reviewSpecOf(contentType string, body []byte) (spec accessReviewSpec, ok bo
 	return spec, false
 }
 
-// field returns a field of a protobuf message that has a length; nil if there is none.
+// field returns a length-delimited field of a protobuf message, or nil if there is none.
 func field(message []byte, number protowire.Number) (value []byte) {
 	for len(message) > 0 {
 		at, kind, n := protowire.ConsumeTag(message)
@@ -180,7 +183,8 @@ func field(message []byte, number protowire.Number) (value []byte) {
 	return value
 }
 
-// questions are what a review asks of the policy: several, if it is about all verbs.
+// questions returns what a review asks of the policy. A review about all verbs yields one question
+// for each verb.
 func (s accessReviewSpec) questions() (all []policy.Question) {
 	var q policy.Question
 	switch {

@@ -50,45 +50,45 @@ type nonResourceRule struct {
 type question struct {
 	contentType string
 	body        []byte
-	long        bool // it has more than forward.PayloadSize, and body is empty
+	long        bool // the review is larger than forward.PayloadSize, and body is empty
 }
 
 // asksRules reports whether a request is for a SelfSubjectRulesReview.
-func asksRules(r *policy.Request) bool { return asks(r, "selfsubjectrulesreviews") }
+func asksRules(r *policy.Request) bool { return isReviewOf(r, "selfsubjectrulesreviews") }
 
-// askInJSON has the cluster answer a SelfSubjectRulesReview so that it can be read here. The
-// client gets JSON, too: every client of Kubernetes reads it.
+// askInJSON requests an uncompressed JSON response, which admission can parse. For a
+// SelfSubjectRulesReview the client then gets JSON too, which every Kubernetes client can read.
 func askInJSON(h http.Header) {
 	h["Accept"] = []string{"application/json"}
 	delete(h, "Accept-Encoding")
 }
 
-// maxRules bounds the cluster's answer in bytes.
+// maxRules is the maximum size of the cluster's response in bytes.
 const maxRules = 8 << 20
 
-// narrowRules replaces the cluster's answer to a SelfSubjectRulesReview with what the policy leaves
-// of it, and adds the same for each of the client's other grants. An answer that cannot be read
-// leaves no rules.
+// narrowRules replaces the cluster's response to a SelfSubjectRulesReview with the rules that the
+// policy also allows. It then adds the rules of each of the client's other grants in the same way.
+// A response that cannot be parsed contributes no rules.
 func (s shared) narrowRules(resp *http.Response) {
 	if resp.StatusCode != http.StatusCreated && resp.StatusCode != http.StatusOK {
 		return
 	}
 	body, err := io.ReadAll(io.LimitReader(resp.Body, maxRules+1))
-	if err != nil { // as if it had broken off on its way to the client
+	if err != nil { // pass the error on, as if the body had broken off on its way to the client
 		resp.Body = forward.ReplaceBody(resp.Body, nil, err)
 		return
 	}
 	asked := question{contentType: s.HTTP.Header.Get("Content-Type"), body: s.Body.Payload, long: s.Body.Streamed()}
 	review := rulesReview{Kind: "SelfSubjectRulesReview", APIVersion: s.Caller.Request.Info.APIGroup + "/" + s.Caller.Request.Info.APIVersion}
 	if err := review.narrow(s.Caller.Grant.Policy, asked, body); err != nil {
-		review.Status.lacks(err.Error())
+		review.Status.markIncomplete(err.Error())
 	}
 	for _, other := range s.otherGrants() {
 		if answer := s.askWith(other, asked.body); review.narrow(other.Policy, asked, answer) != nil {
-			review.Status.lacks("what policy " + other.PolicyName + " allows is not listed, as the cluster did not answer for its user")
+			review.Status.markIncomplete("what policy " + other.PolicyName + " allows is not listed, as the cluster did not answer for its user")
 		}
 	}
-	// Both are required, and kubectl expects lists.
+	// Both fields are required, and kubectl expects lists rather than null.
 	review.Status.ResourceRules = append([]resourceRule{}, review.Status.ResourceRules...)
 	review.Status.NonResourceRules = append([]nonResourceRule{}, review.Status.NonResourceRules...)
 	document, err := json.Marshal(review)
@@ -101,7 +101,8 @@ func (s shared) narrowRules(resp *http.Response) {
 	resp.Header["Content-Type"] = []string{"application/json"}
 }
 
-// askWith returns the cluster's answer to the client's question with another grant; nil: none.
+// askWith sends the client's review to the cluster with another grant, and returns the response's
+// body, or nil if that fails.
 func (s shared) askWith(other activeGrant, body []byte) []byte {
 	as, refused := s.callerWith(other)
 	if refused != nil {
@@ -114,7 +115,7 @@ func (s shared) askWith(other activeGrant, body []byte) []byte {
 	return answer
 }
 
-// narrow adds what a policy leaves of one answer.
+// narrow adds those rules from one response of the cluster that the policy also allows.
 func (review *rulesReview) narrow(p *policy.Policy, asked question, answer []byte) error {
 	if asked.long {
 		return fmt.Errorf("cannot read a review of more than %d KiB: send only its namespace", forward.PayloadSize>>10)
@@ -145,13 +146,13 @@ func (review *rulesReview) narrow(p *policy.Policy, asked question, answer []byt
 		}
 	}
 	if !whole {
-		review.Status.lacks("the policy has a wildcard that RBAC cannot express, and only the usual resources and subresources are listed")
+		review.Status.markIncomplete("the policy has a wildcard that RBAC cannot express, and only the usual resources and subresources are listed")
 	}
 	return nil
 }
 
-// lacks says why rules are missing.
-func (s *rulesReviewStatus) lacks(why string) {
+// markIncomplete marks the review as incomplete, and adds the reason.
+func (s *rulesReviewStatus) markIncomplete(why string) {
 	s.Incomplete = true
 	if s.EvaluationError != "" {
 		s.EvaluationError += "; "
@@ -159,7 +160,7 @@ func (s *rulesReviewStatus) lacks(why string) {
 	s.EvaluationError += "kuberelay: " + why
 }
 
-// namespace is the one that the review is about.
+// namespace returns the namespace that the review is about.
 func (q question) namespace() (namespace string, known bool) {
 	kind, _, _ := mime.ParseMediaType(q.contentType)
 	switch kind {

@@ -12,8 +12,8 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/flight"
 )
 
-// checkWrite refuses a write for which the API server would ask more of a role than the policy
-// allows. As at the gates, the first of the client's grants that allows the write is used.
+// checkWrite refuses a write for which RBAC would require more permissions than the policy allows.
+// As in admission, the first of the client's grants that allows the write is used.
 func (s shared) checkWrite() *forward.Failure {
 	if s.HTTP.Method == http.MethodGet {
 		return nil
@@ -31,8 +31,8 @@ func (s shared) checkWrite() *forward.Failure {
 	return refused
 }
 
-// checkWriteAs checks a write against a caller's policy, and puts the checked body in the place of
-// the client's.
+// checkWriteAs checks a write against a caller's policy, and replaces the client's body with the
+// checked body.
 func (s shared) checkWriteAs(c *Caller) *forward.Failure {
 	w := writecheck.Write{
 		Policy: c.Grant.Policy, Info: c.Request.Info, Method: s.HTTP.Method, Path: s.EscapedPath, Query: s.HTTP.URL.RawQuery,

@@ -26,7 +26,7 @@ func newShared(l *Listener, admitted *forward.Request, c *Caller) *Request {
 	return r
 }
 
-// setCaller has the request go on as a caller.
+// setCaller makes the request continue as the given caller.
 func (s shared) setCaller(c *Caller) {
 	s.Caller = c
 	s.Account = forward.Account{Key: c.Client.Name, Client: &c.Client.Name, Claim: &c.Grant.Retries}
@@ -53,18 +53,17 @@ func (s shared) End() {
 	if s.unblock != nil {
 		s.unblock()
 	}
-	var about []audit.Annotation
+	var annotations []audit.Annotation
 	defer func() {
 		if s.finish() {
-			s.auditComplete(about)
+			s.auditComplete(annotations)
 			s.listener.Observer.End(s.Request)
 		}
 	}()
-	about = s.tunnel.end(s) // while the registry has the request, so that a shutdown waits for it
+	annotations = s.tunnel.end(s) // before finish: a shutdown waits only while the registry has the request
 }
 
-// Check finds a reload or a revocation that came while the request was at the
-// gates.
+// Check detects a reload or a revocation that happened after the request's admission began.
 func (s shared) Check() *flight.EndedError {
 	if stale := s.listener.Shared.Stale; stale != nil && stale(s.HTTP) {
 		return errAuthorityReplaced
@@ -76,7 +75,8 @@ func (s shared) Check() *flight.EndedError {
 	return now.review(s.Caller, time.Now())
 }
 
-// Renew also finds the credential that a reload has put in the place of the grant's.
+// Renew applies the current generation to a stream, including a credential that a reload has
+// replaced.
 func (s shared) Renew() *flight.EndedError {
 	now := s.listener.Shared.Access.Load()
 	if now == s.Caller.Access {
@@ -94,8 +94,9 @@ func (s shared) Renew() *flight.EndedError {
 
 var errAuthorityReplaced = &flight.EndedError{Reason: flight.CloseRemoved, Message: "the authority of clients' certificates was replaced"}
 
-// unblockOnEnd lets the end of the request reach a client that does not read its response, or does
-// not send its body. release is called when the request is over.
+// unblockOnEnd makes sure that ending the request interrupts a blocked write or read, when the
+// client does not read its response or does not send its body. The caller calls release when the
+// request is over.
 func (s shared) unblockOnEnd() (release func()) {
 	control := http.NewResponseController(s.Writer)
 	done := make(chan struct{})
@@ -108,7 +109,7 @@ func (s shared) unblockOnEnd() (release func()) {
 	}
 }
 
-// clientConn is the client's connection of a request.
+// clientConn controls the deadlines of a request's connection to its client.
 type clientConn struct {
 	control *http.ResponseController
 	sends   bool
@@ -118,9 +119,9 @@ type clientConn struct {
 var unblocking = guard.At("request end")
 
 func (u clientConn) unblock(ctx context.Context) {
-	defer close(u.done) // also after a panic: the request's own goroutine waits for it
+	defer close(u.done) // also after a panic, because the request's goroutine waits for done
 	if flight.Ended(ctx) != nil {
-		// On error the connection is hijacked, and the tunnel ends it.
+		// An error means that the connection is hijacked, and then the tunnel closes it.
 		_ = u.control.SetWriteDeadline(time.Now().Add(forward.CloseTimeout))
 		if u.sends {
 			_ = u.control.SetReadDeadline(time.Now())

@@ -5,7 +5,8 @@ import "strings"
 // clustersPrefix begins the paths of clusters that are not at the root.
 const clustersPrefix = "/clusters/"
 
-// clusterOf splits an escaped path into the cluster's name and the path there.
+// clusterOf splits an escaped path into the cluster's name and the path within that cluster. root
+// is the name of the cluster for paths without a prefix.
 func clusterOf(root, escaped string) (cluster, rest string) {
 	name, rest, found := cutCluster(escaped)
 	if !found {
@@ -22,7 +23,7 @@ func clusterPrefix(escaped string) string {
 	return ""
 }
 
-// trimCluster is the path at its cluster.
+// trimCluster returns an escaped path without its /clusters/NAME prefix.
 func trimCluster(escaped string) string {
 	if _, rest, found := cutCluster(escaped); found {
 		return rest

@@ -17,8 +17,8 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
-// The client's grant says with which credential and as whom the cluster is called. What the
-// client itself sends for that never goes upstream.
+// The client's grant says with which credential and as which user the cluster is called. The
+// client's own authentication and impersonation headers are never copied upstream.
 
 func (s shared) Credentials() forward.Credentials { return s.Caller.credentials() }
 
@@ -29,9 +29,9 @@ func (c *Caller) credentials() forward.Credentials {
 	return c.Grant.Credentials
 }
 
-// LeaseAt returns the present lease, since the request may have been held. The lease is
-// not sent to a cluster other than the one that issued it, nor in the clear: it
-// would be left out there, and the request anonymous.
+// LeaseAt returns the current lease, which may be newer than the request's if the request was held.
+// The lease is not sent to a cluster other than the one that issued it. It is not used over plain
+// HTTP either, where the credential would be omitted and the request would be anonymous.
 func (s shared) LeaseAt(ctx context.Context, u *upstream.Upstream) (*auth.Lease, error) {
 	lease, err := s.Credentials().Lease(ctx)
 	if err != nil {
@@ -67,8 +67,8 @@ func (s shared) Header(h http.Header, scheme string) (injected bool) {
 	return true
 }
 
-// NoCredential names neither the credential nor what its source says: the log
-// has the cause, and the request's audit event the name.
+// NoCredential returns a failure that reveals neither the credential's name nor the output of its
+// source. The log has the cause, and the request's audit event has the name.
 func (s shared) NoCredential(err error, uncertain bool) *forward.Failure {
 	if errors.Is(err, forward.ErrPlainHTTP) {
 		a := answer.Credential("a credential of this listener is not sent to an API server over plain HTTP" + answer.LookUp(s.AuditID))
@@ -87,15 +87,16 @@ func (s shared) NoCredential(err error, uncertain bool) *forward.Failure {
 
 var errRefusedCredential = errors.New("the API server refuses the credential")
 
-// RefusedCredential hides the API server's 401, which the client would take for
-// one about its own credential.
+// RefusedCredential replaces the API server's 401, because the client would think that its own
+// credential was refused.
 func (s shared) RefusedCredential() *forward.Failure { return s.refusedCredentialOf(s.Caller) }
 
 func (s shared) refusedCredentialOf(c *Caller) *forward.Failure {
 	if c.Grant.Caller {
 		return nil // the 401 is about the client's own credential
 	}
-	if _, due := s.listener.refusals.Due(c.Grant.Credential, time.Now()); due { // every request would write a line
+	if _, due := s.listener.refusals.Due(c.Grant.Credential, time.Now()); due {
+		// Throttled, or every request would write a line.
 		s.listener.Log.Warn("the API server refuses a credential, and there is no newer one",
 			zap.String("cluster", s.Cluster.Name), zap.String("upstream", s.Result.Upstream),
 			zap.String("credential", c.Grant.Credential), zap.String("client", c.Client.Name))
@@ -103,8 +104,8 @@ func (s shared) refusedCredentialOf(c *Caller) *forward.Failure {
 	return &forward.Failure{Answer: answer.RefusedCredential(s.AuditID), Cause: errRefusedCredential, Refused: forward.RefusedCredential}
 }
 
-// clientToken hands out the token that a client has sent itself. Its identity was verified with
-// the same token. There is one lease for a request: it is compared with ==.
+// clientToken provides the token that a client has sent itself, and with which its identity was
+// verified. A request has only one lease, because leases are compared with ==.
 type clientToken struct{ lease *auth.Lease }
 
 func clientTokenOf(r *http.Request) clientToken {
@@ -124,7 +125,7 @@ func (c clientToken) Lease(context.Context) (*auth.Lease, error) {
 	return c.lease, nil
 }
 
-// Refused implements [forward.Credentials]: the client has no other one.
+// Refused implements [forward.Credentials]. The client has no newer token.
 func (clientToken) Refused(context.Context, *auth.Lease) (*auth.Lease, error) {
 	return nil, auth.ErrNoNewerCredential
 }

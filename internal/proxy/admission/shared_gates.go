@@ -19,35 +19,37 @@ import (
 
 // SharedOptions are what a shared listener has besides the options of all listeners.
 type SharedOptions struct {
-	// Access is the present generation. Required, and never of nil.
+	// Access points to the current generation. It is required, and never holds nil.
 	Access *atomic.Pointer[Access]
 	// Cluster is the name of the cluster at the root.
 	Cluster string
-	// Hosts are the host names that the listener accepts, in lower case and without
-	// port. Its connections' own addresses are always accepted. nil accepts every
-	// name on a Unix socket, and none elsewhere.
+	// Hosts are the host names that the listener accepts, in lower case and without a port. A
+	// connection's own local address is always accepted. If Hosts is nil, a Unix socket accepts
+	// every name, and other listeners accept none.
 	Hosts []string
 	// Peer returns what is known of a request's connection. Required.
 	Peer func(*http.Request) *identify.Peer
-	// Stale reports whether a request's client certificate was verified with an
-	// authority that is no longer trusted; nil: the listener asks for no certificate.
+	// Stale reports whether a request's client certificate was verified with an authority that is
+	// no longer trusted. Stale is nil if the listener asks for no certificate.
 	Stale func(*http.Request) bool
-	// Mint issues a short-lived token to a client whose process has the uid; nil:
-	// this listener issues none.
+	// Mint issues a short-lived token to a client whose process has the uid. Mint is nil if this
+	// listener issues no tokens.
 	Mint func(client string, uid uint32) (token string, expires time.Time)
-	// Granting decides about requests for grants; nil: [GrantsPath] is the cluster's.
+	// Granting decides about requests for grants. If it is nil, [GrantsPath] is forwarded to the
+	// cluster.
 	Granting Granting
-	// Approving takes approvers' decisions; nil: [ApprovalsPath] is the cluster's.
+	// Approving applies approvers' decisions. If it is nil, [ApprovalsPath] is forwarded to the
+	// cluster.
 	Approving Approving
-	// List returns the hosts of the listener's service; nil: the requests of package hosts are the
-	// cluster's.
+	// List returns the hosts of the listener's service. If List is nil, the requests of package
+	// hosts are forwarded to the cluster.
 	List func() hosts.List
-	// Report answers a probe, but for the list. cluster is "" if the client has no grant for it.
-	// Required with List.
+	// Report returns the response to a probe, without the list of hosts. cluster is "" if the
+	// client has no grant for the cluster. Report is required if List is set.
 	Report func(cluster string) hosts.Report
 }
 
-// incoming is a request at the gates of a shared listener.
+// incoming is a request of a shared listener during admission.
 type incoming struct {
 	listener *Listener
 	access   *Access
@@ -57,24 +59,24 @@ type incoming struct {
 	auditID  string
 	peer     *identify.Peer
 
-	identity *identify.Identity // nil: not known yet
-	request  *policy.Request    // nil: not known yet
-	cluster  string
-	prefix   string // /clusters/NAME where the request's path began so
-	err      error  // why the request is refused, if the answer does not say it
-	about    []audit.Annotation
+	identity    *identify.Identity // nil until the client is identified
+	request     *policy.Request    // nil until the request is parsed
+	cluster     string
+	prefix      string // /clusters/NAME, if the request's path began with that
+	err         error  // why the request is refused, if the response does not say so
+	annotations []audit.Annotation
 }
 
-// admitShared takes a request of a shared listener through its gates, in this
-// order: form, host and origin, identity, rate, cluster, path, impersonation,
-// number at a time, policy. A request that does not pass is answered, counted and audited.
+// admitShared runs the checks of a shared listener in this order: the request's form, host and
+// origin, identity, rate, cluster, path, impersonation, number of concurrent requests, policy. A
+// request that fails a check is answered, counted and audited.
 func (l *Listener) admitShared(w http.ResponseWriter, r *http.Request) *Request {
 	in := incoming{
 		listener: l, access: l.Shared.Access.Load(), w: w, r: r,
 		start: time.Now(), auditID: answer.NewAuditID(), peer: l.Shared.Peer(r),
 	}
-	escaped, ok := in.form()
-	if !ok || !in.toOwnHost() || !in.fromProgram() {
+	escaped, ok := in.checkForm()
+	if !ok || !in.checkHost() || !in.checkNotBrowser() {
 		return nil
 	}
 	switch {
@@ -99,17 +101,17 @@ func (l *Listener) admitShared(w http.ResponseWriter, r *http.Request) *Request 
 	in.cluster, escaped = clusterOf(l.Shared.Cluster, escaped)
 	on := in.access.route(client, in.cluster, in.start)
 	if on == nil {
-		in.deny(admin.DeniedForbidden, answer.Forbidden("Cluster", "the client may not use this cluster, or the cluster does not exist"+client.hint(in.cluster, nil)))
+		in.deny(admin.DeniedForbidden, answer.Forbidden("Cluster", "the client may not use this cluster, or the cluster does not exist"+client.requestHint(in.cluster, nil)))
 		return nil
 	}
 	if in.denyLoop(on) {
 		return nil
 	}
-	return in.pass(client, on, escaped)
+	return in.admitIdentified(client, on, escaped)
 }
 
-// pass takes a request of an identified client through the remaining gates.
-func (in *incoming) pass(client *Client, on *forward.Cluster, escaped string) (admitted *Request) {
+// admitIdentified runs the remaining checks on the request of an identified client.
+func (in *incoming) admitIdentified(client *Client, on *forward.Cluster, escaped string) (admitted *Request) {
 	decoded, err := target.Unescape(escaped)
 	if err != nil {
 		in.deny(admin.DeniedBadPath, answer.BadRequest(err.Error()))
@@ -120,7 +122,7 @@ func (in *incoming) pass(client *Client, on *forward.Cluster, escaped string) (a
 		in.deny(admin.DeniedBadPath, answer.BadRequest(err.Error()))
 		return nil
 	}
-	// What is authorised is also what is balanced, audited and counted.
+	// Balancing, audit and metrics use the same parsed request as authorization.
 	out := forward.Request{
 		Writer: in.w, HTTP: in.r, Start: in.start, AuditID: in.auditID, Cluster: on,
 		Path: decoded, EscapedPath: escaped, Target: target.Of(request.Info), Asked: hosts.AttemptOf(in.r.Header),
@@ -146,12 +148,12 @@ func (in *incoming) pass(client *Client, on *forward.Cluster, escaped string) (a
 		return nil
 	}
 	defer func() {
-		if admitted == nil { // refused, or a panic
+		if admitted == nil { // the request was refused, or there was a panic
 			client.Limiter.Done(kind)
 		}
 	}()
 	if !decision.Allowed {
-		in.deny(admin.DeniedForbidden, answer.Forbidden("Policy", decision.Reason()+client.hint(in.cluster, &request)))
+		in.deny(admin.DeniedForbidden, answer.Forbidden("Policy", decision.Reason()+client.requestHint(in.cluster, &request)))
 		return nil
 	}
 	caller := &Caller{
@@ -161,9 +163,9 @@ func (in *incoming) pass(client *Client, on *forward.Cluster, escaped string) (a
 	return newShared(in.listener, &out, caller)
 }
 
-// form refuses a request whose method, path or query is not proxied. It returns
+// checkForm refuses a request whose method, path or query is not proxied. It returns
 // the path that goes upstream, still with the cluster's prefix.
-func (in *incoming) form() (escaped string, ok bool) {
+func (in *incoming) checkForm() (escaped string, ok bool) {
 	r := in.r
 	if r.Method == http.MethodConnect || r.Method == http.MethodTrace || r.URL.Path == "*" || r.URL.Path == "" {
 		in.deny(admin.DeniedMethod, answer.Form(in.w.Header(), r))
@@ -181,7 +183,7 @@ func (in *incoming) form() (escaped string, ok bool) {
 	return escaped, true
 }
 
-// deny answers a request that does not pass, and records that.
+// deny answers a refused request, and writes its audit event.
 func (in *incoming) deny(reason string, a answer.Status) {
 	in.audit(a)
 	in.refuse(reason, a)
@@ -194,10 +196,11 @@ func (in *incoming) refuse(reason string, a answer.Status) {
 	}
 	in.listener.Observer.Denied(in.r, d)
 	body := in.r.ProtoMajor == 1 && in.r.Body != nil && in.r.Body != http.NoBody
-	unauthenticated := in.identity == nil || a.Code == http.StatusUnauthorized // as a revoked one is
+	// A revoked client is identified, but gets 401.
+	unauthenticated := in.identity == nil || a.Code == http.StatusUnauthorized
 	if body || unauthenticated || len(in.r.Header["Upgrade"]) > 0 {
-		// Nothing more is read from an unauthenticated client, nor after a refused
-		// request that may be followed by other bytes than requests.
+		// Close the connection of an unauthenticated client. Also close it after a refused request
+		// with a body or an upgrade, because the bytes that follow may not be a request.
 		in.w.Header().Set("Connection", "close")
 	}
 	a.Write(in.w, in.auditID)

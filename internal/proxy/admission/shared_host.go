@@ -11,9 +11,9 @@ import (
 	"github.com/kuberelay/kuberelay/internal/proxy/answer"
 )
 
-// toOwnHost refuses a request for a foreign host name, which is what a web page makes a
-// browser send after DNS rebinding.
-func (in *incoming) toOwnHost() bool {
+// checkHost refuses a request for a foreign host name. A web page can make a browser send such a
+// request by DNS rebinding.
+func (in *incoming) checkHost() bool {
 	if in.hostAllowed() {
 		return true
 	}
@@ -24,13 +24,13 @@ func (in *incoming) toOwnHost() bool {
 	return false
 }
 
-// hostAllowed compares the request's host, from an absolute target or the Host
-// header, with the listener's. The connection's own address is always accepted: it is
-// not a name that could be rebound.
+// hostAllowed compares the request's host, from an absolute target or the Host header, with the
+// listener's host names. The connection's own address is always accepted, because an IP address
+// cannot be rebound.
 func (in *incoming) hostAllowed() bool {
 	hosts := in.listener.Shared.Hosts
 	if in.peer.Unix && (hosts == nil || in.r.URL.Path == CredentialPath) {
-		return true // names do not resolve to Unix sockets, so that none can be rebound
+		return true // no DNS name resolves to a Unix socket, so rebinding is impossible
 	}
 	host := hostname(in.r.Host)
 	if host == "" {
@@ -50,8 +50,8 @@ func (in *incoming) hostAllowed() bool {
 	return local.AddrPort().Addr().Unmap() == address.Unmap()
 }
 
-// hostname returns the host of a Host header in lower case, without port, brackets
-// and final dot; "" if there is no valid one.
+// hostname returns the host of a Host header in lower case, without port, brackets and final dot.
+// It returns "" if the header has no valid host.
 func hostname(hostport string) string {
 	host := hostport
 	if i := strings.LastIndexByte(hostport, ':'); i >= 0 && !strings.HasSuffix(hostport, "]") {

@@ -9,13 +9,13 @@ import (
 	"github.com/kuberelay/kuberelay/internal/proxy/answer"
 )
 
-// accepted returns the kinds of evidence that the listener accepts in the present
-// generation; none, if that does not have the listener any more.
+// accepted returns the kinds of evidence that the listener accepts in the request's generation. The
+// result is empty if that generation no longer has the listener.
 func (in *incoming) accepted() identify.Accepted { return in.access.Listeners[in.listener.Name] }
 
-// identify finds the client and charges the request to its rate, or answers 401
-// or 429. The rate comes before all other refusals, since each of them costs an
-// answer and a line of the audit log.
+// identify identifies the client and charges the request to the client's rate limit, or answers 401
+// or 429. The rate is checked before all later refusals, because each refusal costs a response and
+// a line in the audit log.
 func (in *incoming) identify(accepted identify.Accepted) (*Client, bool) {
 	client, ok := in.recognize(accepted)
 	if !ok {
@@ -23,7 +23,7 @@ func (in *incoming) identify(accepted identify.Accepted) (*Client, bool) {
 	}
 	client.Seen.note(in.start)
 	if client.OnRequest != nil {
-		client.Seen.present(in.identity, in.access.Directory)
+		client.Seen.rememberEvidence(in.identity, in.access.Directory)
 	}
 	if err := client.Limiter.Ask(); err != nil {
 		in.denyOverLimit(client, answer.Limit(err))
@@ -32,11 +32,11 @@ func (in *incoming) identify(accepted identify.Accepted) (*Client, bool) {
 	return client, true
 }
 
-// recognize finds the client, or answers 401.
+// recognize identifies the client, or answers 401.
 func (in *incoming) recognize(accepted identify.Accepted) (*Client, bool) {
 	identity, err := in.access.Directory.Identify(in.r.Context(), in.r, in.peer, accepted)
 	if err != nil {
-		if in.r.Context().Err() == nil { // else the client has left, and the directory has not failed
+		if in.r.Context().Err() == nil { // otherwise the client has left, and the directory is not at fault
 			in.err = errors.Unwrap(err)
 		}
 		in.deny(admin.DeniedUnauthenticated, answer.Unauthenticated(err))
@@ -53,7 +53,7 @@ func (in *incoming) recognize(accepted identify.Accepted) (*Client, bool) {
 		return nil, false
 	}
 	if stream, ok := in.w.(interface{ Identified() }); ok {
-		stream.Identified() // its HTTP/2 connection may have many requests from now on
+		stream.Identified() // the client's HTTP/2 connection may have many requests from now on
 	}
 	return client, true
 }

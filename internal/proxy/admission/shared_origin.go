@@ -10,19 +10,19 @@ import (
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 )
 
-// fromProgram refuses what a web page makes a browser send: browsers are never clients
-// of a shared listener.
-func (in *incoming) fromProgram() bool {
+// checkNotBrowser refuses a request that a web page makes a browser send. Browsers are never clients of
+// a shared listener.
+func (in *incoming) checkNotBrowser() bool {
 	r := in.r
 	ofSite := slices.ContainsFunc(r.Header["Sec-Fetch-Site"], func(site string) bool { return site != "none" })
-	if ofSite || len(r.Header["Origin"]) > 0 && !ofProgram(r) {
+	if ofSite || len(r.Header["Origin"]) > 0 && !originIsFromProgram(r) {
 		in.deny(admin.DeniedCrossSite, answer.Forbidden("CrossSite", "the request looks like one of a web page, by its Origin or Sec-Fetch-Site header; a program may send an Origin only with a WebSocket, and only the host that it calls"))
 		return false
 	}
 	return true
 }
 
-// ofProgram reports whether a request with an Origin comes from a program and
+// originIsFromProgram reports whether a request with an Origin comes from a program and
 // not from a web page. Some WebSocket libraries (Python's websocket-client, and
 // with it the official Kubernetes client; golang.org/x/net/websocket) send the
 // URL that they connect to as the Origin.
@@ -39,7 +39,7 @@ func (in *incoming) fromProgram() bool {
 // that shows one of them is refused.
 //
 // The scheme may be either: websocket-client before 1.3 says http over TLS.
-func ofProgram(r *http.Request) bool {
+func originIsFromProgram(r *http.Request) bool {
 	origin := r.Header["Origin"]
 	if len(origin) != 1 || r.Method != http.MethodGet || !strings.EqualFold(forward.UpgradeProtocol(r), "websocket") {
 		return false

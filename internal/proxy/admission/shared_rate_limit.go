@@ -13,13 +13,13 @@ import (
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
-// denyOverLimit answers a request beyond the client's rate, or beyond what it may have open.
+// denyOverLimit answers a request that exceeds the client's rate, or its number of open requests.
 func (in *incoming) denyOverLimit(client *Client, a answer.Status) {
 	shared := in.listener.Shared
 	n := client.Surplus.add(func() audit.Event { return in.event(a) }, func(e *audit.Event) {
-		_ = shared.Access.Load().Audit.Write(e) // counted and logged there
+		_ = shared.Access.Load().Audit.Write(e) // the log counts and reports errors itself
 	})
-	if n > surplusKept {
+	if n > surplusCloseAfter {
 		in.w.Header().Set("Connection", "close")
 	}
 	in.refuse(admin.DeniedLimit, a)
@@ -37,19 +37,19 @@ func limitKind(r *forward.Request) limit.Kind {
 }
 
 const (
-	// surplusTime is for how long a client's refused requests are one event.
+	// surplusTime is the period for which a client's refused requests are combined into one audit
+	// event.
 	surplusTime = time.Second
-	// surplusKept is how many requests may be refused in that time before the
-	// connection is closed as well. Clients that heed Retry-After never get there.
-	surplusKept = 10
+	// surplusCloseAfter is how many requests may be refused in that period before the connection is
+	// closed as well. Clients that obey Retry-After never reach this number.
+	surplusCloseAfter = 10
 )
 
 var recordingSurplus = guard.At("record of a client over its limits")
 
-// Surplus counts the requests that exceed a client's limits: those of one second
-// become one audit event, with their number. A refusal costs the client next to
-// nothing, so that one event each would let it fill the audit log. The zero value is
-// ready.
+// Surplus counts the requests that exceed a client's limits, and writes one audit event with their
+// number for each second. A refusal costs the client almost nothing, so one event for each refusal
+// would let the client fill the audit log. The zero value is ready to use.
 type Surplus struct {
 	mu    sync.Mutex // guards what follows
 	n     int
@@ -58,13 +58,13 @@ type Surplus struct {
 	due   *time.Timer
 }
 
-// add counts a request and returns how many there are within this second. event and
-// write are called for the first one only.
+// add counts a request, and returns how many were counted in the current period. The arguments
+// event and write are used only for the period's first request.
 func (s *Surplus) add(event func() audit.Event, write func(*audit.Event)) int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.n == 0 {
-		s.first, s.write = event(), write // may panic: nothing is counted then
+		s.first, s.write = event(), write // if event panics, nothing is counted
 		s.due = recordingSurplus.After(surplusTime, s.Flush)
 	}
 	s.n++

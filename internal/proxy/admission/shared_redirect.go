@@ -10,10 +10,10 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/target"
 )
 
-// Redirect rewrites a Location at the API server's own origin to a path at this
-// listener, below the same cluster. An answer of the API server itself with any other
-// Location is not passed on. An aggregated API, or a server behind …/proxy/, may redirect
-// its clients anywhere: the credential does not follow.
+// Redirect rewrites a Location that points to the API server's own origin, so that it points to the
+// same cluster at this listener. If the API server itself answers with any other Location, the
+// response is not passed on. An aggregated API, or a server behind …/proxy/, may redirect its
+// clients anywhere, because kuberelay's credential is not sent there.
 func (s shared) Redirect(h http.Header, from forward.Origin) bool {
 	locations := h["Location"]
 	if len(locations) == 0 && len(h["Refresh"]) == 0 {
@@ -21,7 +21,7 @@ func (s shared) Redirect(h http.Header, from forward.Origin) bool {
 	}
 	beyond := s.Target.ReachesBeyond() || s.MayBeAggregated()
 	if !beyond {
-		delete(h, "Refresh") // a Location for browsers, which are never clients
+		delete(h, "Refresh") // Refresh redirects only browsers, which are never clients
 	}
 	if len(locations) != 1 {
 		return len(locations) == 0
@@ -38,8 +38,8 @@ func (s shared) Redirect(h http.Header, from forward.Origin) bool {
 	return beyond && err == nil && (u.Opaque != "" || !sameOrigin(u, from.Scheme, from.Host))
 }
 
-// escapeLocation percent-encodes spaces and what is not ASCII, as browsers do: web
-// applications leave that to them.
+// escapeLocation percent-encodes spaces and non-ASCII bytes. Web applications rely on browsers to
+// do that.
 func escapeLocation(location string) string {
 	var b strings.Builder
 	for _, c := range []byte(location) {
@@ -52,8 +52,9 @@ func escapeLocation(location string) string {
 	return b.String()
 }
 
-// localPath returns an upstream's Location as a path at this listener, below the same
-// cluster. It is false for one that leads elsewhere, or that some clients read so.
+// localPath converts an upstream's Location to a path at this listener, below the same cluster. It
+// returns false for a Location that leads elsewhere, or that some clients would read as leading
+// elsewhere.
 func (s shared) localPath(from forward.Origin, location string) (path string, ok bool) {
 	u, ok := parseLocation(location)
 	if !ok || !sameOrigin(u, from.Scheme, from.Host) {
@@ -74,9 +75,9 @@ func (s shared) localPath(from forward.Origin, location string) (path string, ok
 	return to.String(), true
 }
 
-// parseLocation parses a Location that all clients read alike. It is false for one
-// with a byte that some clients drop or replace, with a percent-encoded dot segment,
-// which some clients resolve, and with a scheme but no host.
+// parseLocation parses a Location that all clients read in the same way. It returns false if the
+// Location has a byte that some clients drop or replace, a percent-encoded dot segment that some
+// clients resolve, or a scheme but no host.
 func parseLocation(location string) (u *url.URL, ok bool) {
 	for _, c := range []byte(location) {
 		if c <= ' ' || c == '\\' || c >= 0x7f {
@@ -95,18 +96,17 @@ func parseLocation(location string) (u *url.URL, ok bool) {
 	return u, true
 }
 
-// sameOrigin reports whether a Location stays at the server of the given
-// scheme and host: one without a host does.
+// sameOrigin reports whether a Location stays at the server with the given scheme and host. A
+// Location without a host always does.
 func sameOrigin(u *url.URL, scheme, host string) bool {
 	return u.Host == "" || u.Host == host && (u.Scheme == "" || u.Scheme == scheme)
 }
 
-// localise removes the origin from a Location at the API server. An absolute path is
-// moved from below the path of the server's URL to below prefix; a relative one
-// stays.
+// localise removes the origin from a Location at the API server. In an absolute path, it replaces
+// the path of the server's URL with prefix. A relative path is left unchanged.
 func localise(u *url.URL, serverPath, prefix string) (*url.URL, error) {
 	to := &url.URL{Path: u.Path, RawPath: u.RawPath, RawQuery: u.RawQuery, Fragment: u.Fragment}
-	if u.Host != "" && u.Path == "" { // the origin alone is its root (RFC 9110, section 4.2.3)
+	if u.Host != "" && u.Path == "" { // an origin without a path means the root (RFC 9110, section 4.2.3)
 		to.Path = "/"
 	}
 	if !strings.HasPrefix(to.Path, "/") {
@@ -125,8 +125,8 @@ func localise(u *url.URL, serverPath, prefix string) (*url.URL, error) {
 	return to, nil
 }
 
-// staysBelow reports whether an escaped path without dot segments is one of the
-// cluster at prefix, and not one that a client reads as another host.
+// staysBelow reports whether an escaped path without dot segments belongs to the cluster at prefix,
+// and cannot be read by a client as the name of another host.
 func staysBelow(prefix, escaped string) bool {
 	if !strings.HasPrefix(escaped, prefix+"/") || strings.HasPrefix(escaped, "//") {
 		return false

@@ -14,13 +14,13 @@ import (
 	"github.com/kuberelay/kuberelay/internal/recording"
 )
 
-// tunnel is what follows the connection of a request to a pod.
+// tunnel has the observers of an upgraded connection to a pod.
 type tunnel struct {
-	shell *recording.Shell // nil: it is no exec or attach
-	ports *recording.Ports // nil: it is no port-forward, or there is no audit log
+	shell *recording.Shell // nil unless the request is an exec or attach
+	ports *recording.Ports // nil unless the request is a port-forward and there is an audit log
 }
 
-// podTunnel is the subresource of a pod with which a request switches protocols; "": it does not.
+// podTunnel returns the subresource if the request is an upgrade at a pod, and "" otherwise.
 func podTunnel(r *policy.Request) string {
 	if r.Upgrade && r.Info.APIGroup == "" && r.Info.Resource == "pods" {
 		return r.Info.Subresource
@@ -28,13 +28,15 @@ func podTunnel(r *policy.Request) string {
 	return ""
 }
 
-// isShell is false without an upgrade: the API server refuses such an exec, and runs nothing.
+// isShell reports whether the request is an exec or attach with an upgrade. Without an upgrade, the
+// API server refuses such a request and runs nothing.
 func isShell(r *policy.Request) bool {
 	subresource := podTunnel(r)
 	return subresource == "exec" || subresource == "attach"
 }
 
-// commandOf is the command line of an exec as a JSON array, and empty for other requests.
+// commandOf returns an annotation with the command line of an exec as a JSON array. Its value is
+// empty for other requests.
 func commandOf(r *policy.Request, sent *http.Request) audit.Annotation {
 	var text strings.Builder
 	if podTunnel(r) == "exec" {
@@ -45,8 +47,8 @@ func commandOf(r *policy.Request, sent *http.Request) audit.Annotation {
 	return audit.Annotation{Key: annotationCommand, Value: strings.TrimSpace(text.String())}
 }
 
-// begin has a shell recorded before it is sent: the cluster runs the command even if its
-// client never gets the 101.
+// begin starts recording a shell before the request is sent, because the cluster runs the command
+// even if the client never gets the 101.
 func (t *tunnel) begin(s shared) *forward.Failure {
 	c := s.Caller
 	if !isShell(&c.Request) || c.Access.Shells == nil && !c.Grant.Record {
@@ -89,7 +91,8 @@ func (s shared) Switched(h http.Header) (forward.Tap, *forward.Failure) {
 	return nil, nil
 }
 
-// end closes a shell, and returns what the audit log says of it, or of a port-forward.
+// end closes the recording of a shell, and returns the audit annotations of the shell or
+// port-forward.
 func (t *tunnel) end(s shared) []audit.Annotation {
 	if t.ports != nil {
 		return []audit.Annotation{{Key: annotationPorts, Value: t.ports.String()}}
@@ -102,21 +105,22 @@ func (t *tunnel) end(s shared) []audit.Annotation {
 		outcome.Message = messageOf(err)
 	}
 	r := t.shell.Close(outcome)
-	about := []audit.Annotation{{Key: recording.AnnotationFailure, Value: r.Failure}}
+	annotations := []audit.Annotation{{Key: recording.AnnotationFailure, Value: r.Failure}}
 	if r.Recorded {
-		about = append(about,
+		annotations = append(annotations,
 			audit.Annotation{Key: recording.AnnotationFile, Value: r.File()},
 			audit.Annotation{Key: recording.AnnotationHash, Value: r.SHA256},
 			audit.Annotation{Key: recording.AnnotationDirectory, Value: r.Directory},
 			audit.Annotation{Key: recording.AnnotationChain, Value: r.Chain})
 	}
 	if r.ExitCode != nil {
-		about = append(about, audit.Annotation{Key: annotationExitCode, Value: strconv.Itoa(*r.ExitCode)})
+		annotations = append(annotations, audit.Annotation{Key: annotationExitCode, Value: strconv.Itoa(*r.ExitCode)})
 	}
-	return about
+	return annotations
 }
 
-// mayHaveRun is false if a shell was not sent, or the API server has refused it.
+// mayHaveRun returns false if the request for a shell was not sent, or if the API server refused
+// it.
 func mayHaveRun(r *forward.Result) bool {
 	refusedThere := r.Failure.Answer.Code == 0 && r.Code >= http.StatusBadRequest
 	return r.Attempts > 0 && !refusedThere && r.Code != http.StatusServiceUnavailable

@@ -56,24 +56,25 @@ func (s single) Check() *flight.EndedError {
 	return s.revoked()
 }
 
-// revoked keeps the listener's credential from other hosts while one refuses it as revoked.
+// revoked keeps the listener's credential from being sent to other hosts while one host refuses it
+// as revoked.
 func (s single) revoked() *flight.EndedError {
-	if s.Account.Key != s.listener.Name { // the client has brought its own
+	if s.Account.Key != s.listener.Name { // the client has sent its own credential
 		return nil
 	}
 	return s.Cluster.Revoked()
 }
 
-// Renew finds what a reload has made of the listener.
+// Renew applies the latest reload of the listener to a stream.
 func (s single) Renew() *flight.EndedError {
-	now := s.listener.Now()
+	now := s.listener.Current()
 	if ended := now.retired.Load(); ended != nil {
 		return ended
 	}
 	if now != s.listener && !s.servedBy(now) {
 		return errNotServed
 	}
-	s.Lease = nil // it may have expired, or be of the cluster before
+	s.Lease = nil // the lease may have expired, or belong to the previous cluster
 	if now.Cluster != s.Cluster {
 		s.Cluster = now.Cluster
 		s.flight.Move(s.Cluster, nil)
@@ -83,7 +84,8 @@ func (s single) Renew() *flight.EndedError {
 
 var errNotServed = &flight.EndedError{Reason: flight.CloseReload, Message: "the listener no longer serves the request"}
 
-// servedBy reports whether a later listener takes the request as its own listener did.
+// servedBy reports whether a listener of a later generation would treat the request as the original
+// listener did.
 func (s single) servedBy(l *Listener) bool {
 	before := s.listener
 	return l.Shared == nil && l.Cluster.Name == before.Cluster.Name &&
@@ -93,9 +95,9 @@ func (s single) servedBy(l *Listener) bool {
 
 func (s single) Credentials() forward.Credentials { return s.Cluster.Credentials }
 
-// LeaseAt makes sure that the lease and the upstream are of one generation of
-// connection parameters: after a kubeconfig was switched to another cluster,
-// neither may get the other's credential.
+// LeaseAt makes sure that the lease and the upstream belong to the same generation of connection
+// parameters. After a kubeconfig was switched to another cluster, neither cluster may get the
+// other's credential.
 func (s single) LeaseAt(ctx context.Context, u *upstream.Upstream) (*auth.Lease, error) {
 	if s.Lease != nil && s.Lease.EndpointGeneration() == u.Generation {
 		return s.Lease, nil
@@ -119,13 +121,13 @@ func (s single) Header(h http.Header, scheme string) (injected bool) {
 		DefaultUserAgent: s.Cluster.UserAgent,
 		SchemeHTTP:       scheme == "http",
 	})
-	if s.Protocol != "" { // of several offers, the one that was checked
+	if s.Protocol != "" { // if the client offered several protocols, send only the one that was checked
 		h["Upgrade"] = []string{s.Protocol}
 	}
 	return injected
 }
 
-// needsLogin is an error that lasts until a person has done what its method says.
+// needsLogin is an error that persists until a person follows the advice that NeedsLogin returns.
 type needsLogin interface{ NeedsLogin() string }
 
 func (single) NoCredential(err error, _ bool) *forward.Failure {
@@ -141,8 +143,8 @@ func (single) RefusedCredential() *forward.Failure { return nil }
 
 func (single) Switched(http.Header) (forward.Tap, *forward.Failure) { return nil, nil }
 
-// NoUpgrade is kubectl proxy's answer. A redirect is neither followed nor passed
-// on: it would take the credential elsewhere.
+// NoUpgrade sends the same response as kubectl proxy. A redirect is neither followed nor passed on,
+// because it would take the credential elsewhere.
 func (s single) NoUpgrade(code int) {
 	s.Result.Code = http.StatusInternalServerError
 	http.Error(s.Writer, fmt.Sprintf("invalid upgrade response: status code %d", code), s.Result.Code)

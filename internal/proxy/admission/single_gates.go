@@ -12,7 +12,7 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/target"
 )
 
-// admitSingle takes a request through kubectl proxy's gates.
+// admitSingle runs kubectl proxy's checks on a request.
 func (l *Listener) admitSingle(w http.ResponseWriter, r *http.Request) *Request {
 	start := time.Now()
 	if cameBack(r, l.Cluster) {
@@ -20,7 +20,8 @@ func (l *Listener) admitSingle(w http.ResponseWriter, r *http.Request) *Request 
 		return nil
 	}
 	if r.URL.Path == "*" || r.URL.Path == "" && r.Method == http.MethodConnect {
-		l.deny(w, r, admin.DeniedMethod, answer.Form(w.Header(), r)) // OPTIONS * does not come here: the listener answers it
+		// OPTIONS * does not get here, because the HTTP server answers it.
+		l.deny(w, r, admin.DeniedMethod, answer.Form(w.Header(), r))
 		return nil
 	}
 	static := l.staticPrefix()
@@ -59,7 +60,8 @@ func (l *Listener) admitSingle(w http.ResponseWriter, r *http.Request) *Request 
 		return nil
 	}
 	api, gateway := l.apiPath(decoded)
-	mayLeave := forward.UpgradeProtocol(r) != "" && target.Resolve(decoded) != decoded // the API's paths, by encoded dots
+	// Encoded dots may lead out of the API's paths.
+	mayLeave := forward.UpgradeProtocol(r) != "" && target.Resolve(decoded) != decoded
 	if (gateway || mayLeave) && l.rejectsBehindGateway(r, decoded, api) {
 		l.forbid(w, r, filter.Path)
 		return nil
@@ -75,7 +77,7 @@ func (l *Listener) admitSingle(w http.ResponseWriter, r *http.Request) *Request 
 	return newSingle(l, &admitted)
 }
 
-// forbid is the request filter's answer.
+// forbid sends the request filter's 403, and records the denial.
 func (l *Listener) forbid(w http.ResponseWriter, r *http.Request, rule filter.Rule) {
 	l.Observer.Denied(r, Denial{Reason: string(rule), Code: http.StatusForbidden})
 	filter.Forbidden(w)
@@ -92,8 +94,9 @@ func (l *Listener) denyCrossSite(w http.ResponseWriter, r *http.Request) bool {
 	return true
 }
 
-// brokenRule asks the filter about the path as it is and as a hop that resolves
-// its decoded slashes and dots would see it, so that no spelling gets by.
+// brokenRule returns the rule of the filter that a request breaks, if any. It checks the path
+// twice: as it is, and as a later hop would see it after resolving the decoded slashes and dots. So
+// no spelling of a path bypasses the filter.
 func (l *Listener) brokenRule(method, decoded, host string) filter.Rule {
 	if l.Filter == nil {
 		return ""
@@ -107,8 +110,8 @@ func (l *Listener) brokenRule(method, decoded, host string) filter.Rule {
 	return ""
 }
 
-// servesStatic reports whether a path is a static file's: of two prefixes that
-// match, the longer one counts.
+// servesStatic reports whether a path belongs to the static files. If both the static prefix and
+// the API prefix match, the longer prefix wins.
 func (l *Listener) servesStatic(static, path string) bool {
 	return static != "" && strings.HasPrefix(path, static) &&
 		(len(l.APIPrefix) < len(static) || !strings.HasPrefix(path, l.APIPrefix))
@@ -121,7 +124,7 @@ func (l *Listener) staticPrefix() string {
 	return l.StaticPrefix
 }
 
-// deny answers a request that does not pass, and records that.
+// deny answers a refused request, and records the denial.
 func (l *Listener) deny(w http.ResponseWriter, r *http.Request, reason string, a answer.Status) {
 	l.Observer.Denied(r, Denial{Reason: reason, Code: a.Code, Cause: a.Message})
 	a.Write(w, answer.AuditID(r))

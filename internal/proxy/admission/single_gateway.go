@@ -11,9 +11,9 @@ import (
 // A gateway such as Rancher serves a cluster's API below a path. Without
 // --append-server-path, the clients of a single listener put that path into their requests.
 
-// apiPath returns what a path asks of the cluster's API: the path without that of the
-// server's URL. gateway reports that the path may be one of a gateway's, which kuberelay
-// cannot know all of.
+// apiPath returns the part of a path that addresses the cluster's API, which is the path without
+// the prefix from the server's URL. gateway is true if the path may belong to a gateway. kuberelay
+// cannot know all of a gateway's paths.
 func (l *Listener) apiPath(decoded string) (path string, gateway bool) {
 	if l.AppendServerPath || strings.HasPrefix(decoded, "/api/v1/") || strings.HasPrefix(decoded, "/apis/") {
 		return decoded, false
@@ -28,9 +28,9 @@ func (l *Listener) apiPath(decoded string) (path string, gateway bool) {
 	return decoded, !strings.HasPrefix(decoded, "/api/") && (base != "" || forward.NestsAPI(decoded))
 }
 
-// rejectsBehindGateway asks the filter about the API's part of a gateway's path. The
-// patterns that keep exec and attach shut begin with ^/api/, and kubectl proxy lets both
-// through below a gateway's path.
+// rejectsBehindGateway applies the filter to the API's part of a gateway's path. The default
+// patterns that reject exec and attach begin with ^/api/, so they do not match the full path.
+// kubectl proxy therefore lets both through below a gateway's path.
 func (l *Listener) rejectsBehindGateway(r *http.Request, decoded, api string) bool {
 	if l.Filter == nil {
 		return false
@@ -38,6 +38,7 @@ func (l *Listener) rejectsBehindGateway(r *http.Request, decoded, api string) bo
 	if api != decoded && (l.Filter.RejectsPath(api) || l.Filter.RejectsPath(target.Resolve(api))) {
 		return true
 	}
-	_, rest, found := strings.Cut(target.Resolve(decoded), "/api/") // perhaps of another cluster
+	// This may be the API of another cluster behind the gateway.
+	_, rest, found := strings.Cut(target.Resolve(decoded), "/api/")
 	return found && forward.UpgradeProtocol(r) != "" && l.Filter.RejectsPath("/api/"+rest)
 }

@@ -97,7 +97,7 @@ func ClusterOf(tb testing.TB, dial func(ctx context.Context, network, address st
 func Gates(cluster *proxy.Cluster, registry *proxy.Registry, observer admission.Observer) *admission.Listener {
 	l := &admission.Listener{Name: "proxy", Registry: registry, Cluster: cluster, APIPrefix: "/", Observer: observer}
 	l.Log = zap.NewNop()
-	l.Now = func() *admission.Listener { return l }
+	l.Current = func() *admission.Listener { return l }
 	return l
 }
 

@@ -30,15 +30,15 @@ func (s BreakerState) String() string {
 	return "unknown"
 }
 
-// breaker is one member's circuit breaker. gobreaker counts and decides while it
-// is closed; this type adds an open time that doubles, a half-open state that only
-// a probe ends, and a fast path that does not take gobreaker's lock.
+// breaker is one member's circuit breaker. While the breaker is closed, gobreaker counts the
+// outcomes and decides when to open. This type adds an open time that doubles, a half-open state
+// that only a probe ends, and a fast path that does not take gobreaker's lock.
 type breaker struct {
 	clock   clock
-	random  func() float64              // in [0,1)
-	changed func(from, to BreakerState) // one call at a time, in order, without the lock
+	random  func() float64              // returns a number in [0,1)
+	changed func(from, to BreakerState) // called one at a time, in order, without the lock
 
-	phase atomic.Uint32 // a phase
+	phase atomic.Uint32 // holds a value of type phase
 
 	// Successes are frequent and matter only to the failure ratio, unless they
 	// end a run of failures. So gobreaker gets only the first success after a
@@ -48,17 +48,17 @@ type breaker struct {
 
 	mu              sync.Mutex // guards what follows
 	config          BreakerConfig
-	circuit         *gobreaker.TwoStepCircuitBreaker[struct{}] // serves for one closed time
+	circuit         *gobreaker.TwoStepCircuitBreaker[struct{}] // replaced each time the breaker closes
 	level           int                                        // how many times the open time has doubled
-	reopenWindowEnd time.Duration                              // opening before this time counts as a relapse
+	reopenWindowEnd time.Duration                              // if the breaker opens before this time, its open time doubles
 	pending         []transition
 	notifying       bool
 }
 
 type transition struct{ from, to BreakerState }
 
-// phase is a state with the number of states that came before it. The outcome of
-// an attempt that began in another phase says nothing about this one.
+// phase combines a state with the number of state changes so far. The outcome of an attempt that
+// began in an earlier phase is ignored.
 type phase uint32
 
 func (p phase) state() BreakerState { return BreakerState(p & 3) }
@@ -69,12 +69,12 @@ var errFailed = errors.New("failed")
 
 func newBreaker(c BreakerConfig, k clock, random func() float64, changed func(from, to BreakerState)) *breaker {
 	b := &breaker{config: c, clock: k, random: random, changed: changed}
-	b.recount()
+	b.resetCounts()
 	return b
 }
 
-// recount forgets all outcomes. The caller holds the lock.
-func (b *breaker) recount() {
+// resetCounts forgets all outcomes. The caller holds the lock.
+func (b *breaker) resetCounts() {
 	b.circuit = gobreaker.NewTwoStepCircuitBreaker[struct{}](gobreaker.Settings{
 		Interval:     b.config.Window,
 		BucketPeriod: time.Second,
@@ -85,15 +85,15 @@ func (b *breaker) recount() {
 	b.failing.Store(false)
 }
 
-// configure changes the configuration. The breaker keeps its state, an open time
-// that has begun, and what it has counted, unless the window is another one.
+// configure changes the configuration. The breaker keeps its state and a running open time. It also
+// keeps its counts, unless the length of the window changes.
 func (b *breaker) configure(c BreakerConfig) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	other := c.Window != b.config.Window
 	b.config = c
 	if other {
-		b.recount()
+		b.resetCounts()
 	}
 }
 
@@ -142,8 +142,7 @@ func (b *breaker) report(began phase, o Outcome) {
 	}
 }
 
-// probe takes the result of an active probe, which decides in the half-open
-// state.
+// probe applies the result of a health probe, which closes or reopens a half-open breaker.
 func (b *breaker) probe(ok bool) {
 	if b.state() != BreakerHalfOpen {
 		return
@@ -162,8 +161,8 @@ func (b *breaker) probe(ok bool) {
 	b.notify()
 }
 
-// renew closes the breaker of a member that was down and has recovered,
-// according to its probes: earlier failures no longer matter.
+// renew closes the breaker of a member that was down and whose probes pass again, because earlier
+// failures no longer matter.
 func (b *breaker) renew() {
 	b.mu.Lock()
 	if b.state() != BreakerClosed {
@@ -173,18 +172,18 @@ func (b *breaker) renew() {
 	b.notify()
 }
 
-// close ends an open or half-open time. The caller holds the lock.
+// close closes an open or half-open breaker. The caller holds the lock.
 func (b *breaker) close() {
 	b.reopenWindowEnd = b.clock.now() + b.config.MaxOpenFor
-	b.recount()
+	b.resetCounts()
 	b.setState(BreakerClosed)
 }
 
-// pass takes one outcome through gobreaker. The caller holds the lock.
+// pass reports one outcome to gobreaker. The caller holds the lock.
 func (b *breaker) pass(ok bool) {
 	done, err := b.circuit.Allow()
 	switch {
-	case err != nil: // not while it is closed
+	case err != nil: // cannot happen while the breaker is closed
 	case ok:
 		done(nil)
 	default:
@@ -194,13 +193,13 @@ func (b *breaker) pass(ok bool) {
 
 var halfOpening = guard.At("breaker")
 
-// open begins an open time; see openTime for spread. The caller holds the lock.
+// open opens the breaker for the time that openTime returns. The caller holds the lock.
 func (b *breaker) open(spread float64) {
 	b.setState(BreakerOpen)
 	opened := b.current()
 	halfOpening.After(b.openTime(spread), func() {
 		b.mu.Lock()
-		if b.current() == opened { // not renewed in the meantime
+		if b.current() == opened { // the breaker was not closed meanwhile
 			b.setState(BreakerHalfOpen)
 		}
 		b.mu.Unlock()
@@ -208,8 +207,8 @@ func (b *breaker) open(spread float64) {
 	})
 }
 
-// openTime is OpenFor, doubled for each level up to MaxOpenFor, ± 20 %: spread, in
-// [0,1), says where in that range.
+// openTime returns OpenFor, doubled for each level up to MaxOpenFor, and then varied by ± 20 %.
+// spread is a number in [0,1) that selects the variation.
 func (b *breaker) openTime(spread float64) time.Duration {
 	d := b.config.OpenFor
 	for range b.level {
@@ -229,7 +228,7 @@ func (b *breaker) setState(to BreakerState) {
 	b.pending = append(b.pending, transition{from.state(), to})
 }
 
-// notify passes the changes on. Only one goroutine at a time does so.
+// notify passes the pending state changes to b.changed. Only one goroutine at a time does so.
 func (b *breaker) notify() {
 	for {
 		b.mu.Lock()

@@ -19,7 +19,7 @@ type breakerChange struct {
 // changes queues the breakers' changes for OnBreaker. A breaker may change on
 // any goroutine, with any locks held, so it must not call OnBreaker itself.
 type changes struct {
-	signal chan struct{} // cap 1: changes are waiting
+	signal chan struct{} // has capacity 1, and signals that changes are waiting
 
 	mu    sync.Mutex
 	queue []breakerChange // guarded by mu; the oldest first

@@ -2,8 +2,8 @@ package balancer
 
 import "time"
 
-// clock measures the time since the pool was made. Unlike the wall clock it never
-// jumps, and it is several times cheaper to read.
+// clock measures the time since the pool was created. Unlike the wall clock it never jumps, and it
+// is several times cheaper to read.
 type clock struct{ start time.Time }
 
 func (c clock) now() time.Duration { return time.Since(c.start) }

@@ -5,10 +5,10 @@ import (
 	"slices"
 )
 
-// Hedge chooses a second upstream for a read that the last of r.Tried has not answered in
-// time. It returns false if no other upstream of the same version is in full use and not
-// paused, if share of the requests have had a second upstream already, or if no retry is
-// left: a cluster that is slow as a whole must not get more load.
+// Hedge chooses a second upstream for a read that the last upstream in r.Tried has not answered in
+// time. It returns false if no other upstream of the same version is Ready and not paused. It also
+// returns false if the given share of all requests was already hedged, or if the retry budget is
+// exhausted, because a cluster that is slow as a whole must not get more load.
 func (p *Pool[T]) Hedge(r Request, share float64) (Attempt[T], bool) {
 	s := p.current.Load()
 	version := s.version

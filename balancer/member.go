@@ -5,14 +5,14 @@ import (
 	"time"
 )
 
-// Member is one upstream as [Pool.Set] takes it.
+// Member describes one upstream for [Pool.Set].
 type Member[T any] struct {
 	ID    string
 	Value T
 	Class Class
 }
 
-// MemberStatus is one upstream as the status shows it.
+// MemberStatus describes one upstream for the status.
 type MemberStatus struct {
 	ID       string
 	Draining bool
@@ -25,7 +25,7 @@ type MemberStatus struct {
 // member is the part of an upstream that outlives changes of the pool.
 type member struct {
 	id       string
-	tag      tag // of the ID, for bindings
+	tag      tag // the tag of the ID, for bindings
 	breaker  *breaker
 	inFlight atomic.Int64
 	streams  atomic.Int64
@@ -48,13 +48,13 @@ type entry[T any] struct {
 	class     Class
 	version   Version
 	draining  bool
-	wasDown   bool          // and not Ready since
-	slowUntil time.Duration // end of slow start
-	slowFor   time.Duration // how long it takes in all
+	wasDown   bool          // the member was Down, and has not been Ready since
+	slowUntil time.Duration // the end of slow start
+	slowFor   time.Duration // the total duration of slow start
 }
 
-// The tiers, best first. A member with an open breaker is used if there is no
-// other: the last upstream is never ejected.
+// The tiers, best first. A member with an open breaker is still used if there is no other, so the
+// last upstream is never ejected.
 const (
 	tierReady = iota
 	tierSuspect
@@ -62,8 +62,8 @@ const (
 	tierOpen
 )
 
-// tier ranks the entry: lower is better. ok is false for a member that gets
-// nothing.
+// tier returns the entry's rank, where lower is better. ok is false for a member that gets no
+// requests.
 func (e *entry[T]) tier() (rank int, ok bool) {
 	state := e.breaker.state()
 	switch {

@@ -2,8 +2,8 @@ package balancer
 
 import "time"
 
-// maxPause bounds a pause, because Retry-After may come from something in front of the API
-// server. An API server asks for at most 32 s.
+// maxPause limits a pause, because Retry-After may come from a proxy in front of the API server. An
+// API server itself asks for at most 32 s.
 const maxPause = time.Minute
 
 // Pause notes that a member has answered with Retry-After. For that time, but at most for a
@@ -22,7 +22,7 @@ func (p *Pool[T]) Pause(id string, d time.Duration) {
 	}
 }
 
-// Paused reports whether a member's pause lasts.
+// Paused reports whether a member is currently paused.
 func (p *Pool[T]) Paused(id string) bool {
 	e := find(p.current.Load().entries, id)
 	return e != nil && e.paused(p.clock.now())

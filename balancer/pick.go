@@ -6,7 +6,7 @@ import "time"
 // called exactly once, in either order.
 type Attempt[T any] struct {
 	entry  *entry[T]
-	began  phase // of the breaker
+	began  phase // the breaker's phase when the attempt began
 	stream bool
 }
 
@@ -24,9 +24,8 @@ func (a Attempt[T]) Report(o Outcome) { a.entry.breaker.report(a.began, o) }
 // Done ends the attempt: it is no longer in flight.
 func (a Attempt[T]) Done() { a.entry.count(a.stream).Add(-1) }
 
-// Pick chooses one of the best upstreams that the request has not been sent to
-// yet, and counts the request as in flight there. It returns false if there is
-// none.
+// Pick chooses one of the best upstreams that the request has not been sent to yet, and counts the
+// request as in flight there. It returns false if there is no such upstream.
 func (p *Pool[T]) Pick(r Request) (Attempt[T], bool) {
 	now := p.clock.now()
 	if len(r.Tried) == 0 && !r.Held {
@@ -55,8 +54,9 @@ func (p *Pool[T]) PickMember(id string, r Request) (Attempt[T], bool) {
 	return Attempt[T]{}, false
 }
 
-// candidates returns the entries among which the policy chooses, in buf if necessary. A
-// request of kuberelay's own waits for the best members, and does not go to a worse one.
+// candidates returns the entries among which the policy chooses. It may use buf for the result. If
+// the best members are paused, one of kuberelay's own requests gets no candidates: it has to wait,
+// rather than go to a worse member.
 func (s *snapshot[T]) candidates(buf []*entry[T], r *Request, now time.Duration) []*entry[T] {
 	best := s.best(buf, r)
 	if r.Own {
@@ -65,9 +65,9 @@ func (s *snapshot[T]) candidates(buf []*entry[T], r *Request, now time.Duration)
 	return best
 }
 
-// best returns the best entries that the request has not been sent to yet, in buf if
-// necessary. While a member of the pool's version is Ready, no older member is among them:
-// a second attempt at the same member is better.
+// best returns the best entries that the request has not been sent to yet. It may use buf for the
+// result. While a member of the pool's version is Ready, no member of an older version is returned,
+// because a second attempt at the same member is better.
 func (s *snapshot[T]) best(buf []*entry[T], r *Request) []*entry[T] {
 	for i := range s.groups {
 		g := &s.groups[i]
@@ -101,7 +101,7 @@ func untried[T any](buf, entries []*entry[T], r *Request) []*entry[T] {
 	return buf
 }
 
-// choose applies the policy to candidates that are of one group.
+// choose applies the policy to candidates that belong to one group.
 func (p *Pool[T]) choose(c []*entry[T], r *Request, now time.Duration) *entry[T] {
 	switch policy := p.config.Load().Policy; policy {
 	case PolicyRandom, PolicyRoundRobin:
@@ -110,8 +110,8 @@ func (p *Pool[T]) choose(c []*entry[T], r *Request, now time.Duration) *entry[T]
 		return p.lessLoaded(c, r.Kind.Stream(), now)
 	case PolicySticky:
 		if r.Own && r.Kind.Stream() && len(r.Tried) > 0 {
-			// All streams of a client can lose their upstream at once: the next one must
-			// not get them all.
+			// All streams of a client can lose their upstream at once. Spread them, so that no
+			// single upstream gets them all.
 			return p.lessLoaded(c, true, now)
 		}
 	}

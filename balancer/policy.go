@@ -5,33 +5,34 @@ import (
 	"time"
 )
 
-// sticky returns the upstream that the key is bound to. If that is not among the candidates, the
-// key is bound to another, unless the request is kuberelay's own. If the bindings have no room
-// for an identity, its member is chosen by hash.
+// sticky returns the upstream that the request's key is bound to. If that upstream is not among the
+// candidates, sticky chooses another and binds the key to it. One of kuberelay's own requests does
+// not change an existing binding. If the bindings have no room for an identity, its member is
+// chosen by hash.
 func (p *Pool[T]) sticky(c []*entry[T], r *Request, now time.Duration) *entry[T] {
 	identity := p.bindings.hash(r.Key)
 	was := p.bindings.get(identity, now)
-	if bound := tagged(c, was); bound != nil {
+	if bound := findByTag(c, was); bound != nil {
 		return bound
 	}
-	// By short requests: the number of streams only shows how long a server has been up.
+	// Compare short requests, because the number of streams only shows how long a server has been
+	// up.
 	chosen := p.lessLoaded(c, false, now)
 	if r.Own && (was != 0 || len(r.Tried) > 0) {
 		return chosen
 	}
 	is := p.bindings.bind(identity, was, chosen.tag, now)
 	if is == 0 {
-		return hashed(c, identity)
+		return chooseByHash(c, identity)
 	}
-	return cmp.Or(tagged(c, is), chosen) // another request may have bound the key first
+	return cmp.Or(findByTag(c, is), chosen) // another request may have bound the key first
 }
 
-// hashed returns the entry for an identity that cannot be remembered: always
-// the same one for the same candidates, and if a candidate disappears, only its
-// own identities move (highest random weight hashing, after Thaler and
-// Ravishankar, 1998). It must not depend on anything else, such as the load, or
-// the identity's next request would go elsewhere.
-func hashed[T any](c []*entry[T], identity uint64) *entry[T] {
+// chooseByHash returns the entry for an identity that cannot be remembered. It always returns the same
+// entry for the same candidates, and if a candidate disappears, only that candidate's identities
+// move (highest random weight hashing, after Thaler and Ravishankar, 1998). The result must not
+// depend on anything else, such as the load, or the identity's next request would go elsewhere.
+func chooseByHash[T any](c []*entry[T], identity uint64) *entry[T] {
 	best, highest := c[0], uint64(0)
 	for _, e := range c {
 		h := identity ^ uint64(e.tag)<<32 ^ uint64(e.tag)
@@ -45,7 +46,7 @@ func hashed[T any](c []*entry[T], identity uint64) *entry[T] {
 	return best
 }
 
-func tagged[T any](c []*entry[T], t tag) *entry[T] {
+func findByTag[T any](c []*entry[T], t tag) *entry[T] {
 	for _, e := range c {
 		if e.tag == t {
 			return e
@@ -63,13 +64,13 @@ func find[T any](c []*entry[T], id string) *entry[T] {
 	return nil
 }
 
-// lessLoaded draws two candidates at random and returns the one with the lower
-// load for its weight (the power of two choices).
+// lessLoaded draws two candidates at random, and returns the one with the lower load relative to
+// its weight (the power of two choices).
 func (p *Pool[T]) lessLoaded(c []*entry[T], streams bool, now time.Duration) *entry[T] {
 	if len(c) == 1 {
 		return c[0]
 	}
-	i, j := p.oneOf(len(c)), p.oneOf(len(c)-1)
+	i, j := p.randomIndex(len(c)), p.randomIndex(len(c)-1)
 	if j >= i {
 		j++
 	}
@@ -79,20 +80,21 @@ func (p *Pool[T]) lessLoaded(c []*entry[T], streams bool, now time.Duration) *en
 	return c[i]
 }
 
-// load is an entry's load relative to its weight, counting one more request of the kind.
+// load returns the entry's load relative to its weight, as it would be with one more stream or
+// short request.
 func (e *entry[T]) load(streams bool, now time.Duration) float64 {
 	return float64(e.count(streams).Load()+1) / e.weight(now)
 }
 
-// draw takes a candidate at random or in turn. One in slow start is taken with
-// a probability equal to its weight; otherwise another one is drawn.
+// draw takes a candidate at random or in turn. A candidate in slow start is accepted with a
+// probability equal to its weight. Otherwise another candidate is drawn.
 func (p *Pool[T]) draw(c []*entry[T], inTurn bool, now time.Duration) *entry[T] {
 	var e *entry[T]
-	for range 4 * len(c) { // bounded, as all of them may be in slow start
+	for range 4 * len(c) { // the loop is bounded, because all candidates may be in slow start
 		if inTurn {
 			e = c[(p.turn.Add(1)-1)%uint64(len(c))]
 		} else {
-			e = c[p.oneOf(len(c))]
+			e = c[p.randomIndex(len(c))]
 		}
 		if w := e.weight(now); w == 1 || p.options.Random() < w {
 			break

@@ -11,16 +11,15 @@ import (
 
 // Options are what a pool has besides its configuration.
 type Options struct {
-	// OnBreaker gets every change of a member's breaker, one at a time and in
-	// order, from the goroutine of [Pool.Run]. So it may block and take any
-	// lock, and the pool's methods may be called with any lock held. May be
-	// nil.
+	// OnBreaker is called for every change of a member's breaker, one call at a time and in order,
+	// from the goroutine of [Pool.Run]. So it may block and take any lock, and the pool's methods
+	// may be called with any lock held. OnBreaker may be nil.
 	OnBreaker func(id string, from, to BreakerState)
 	// StillWaiting is called four times a second by each [Pool.Wait] that is
 	// still waiting. It must not block. May be nil.
 	StillWaiting func()
-	// Random returns numbers in [0,1), with which the pool chooses between equals and
-	// spreads what would happen all at once. Default: [rand.Float64].
+	// Random returns numbers in [0,1). The pool uses them to choose between equal members and to
+	// add jitter to timers. The default is [rand.Float64].
 	Random func() float64
 }
 
@@ -37,7 +36,7 @@ type Pool[T any] struct {
 
 	bindings bindings
 	budget   budget
-	turn     atomic.Uint64 // round robin
+	turn     atomic.Uint64 // the counter for round robin
 	changes  *changes
 
 	mu      sync.Mutex // serialises changes of the snapshot
@@ -45,19 +44,19 @@ type Pool[T any] struct {
 
 	waiters  atomic.Int64
 	waitMu   sync.Mutex
-	improved chan struct{} // closed when something may have become eligible
+	improved chan struct{} // closed when a member may have become eligible
 }
 
 // snapshot is the pool at one time; it is never changed.
 type snapshot[T any] struct {
 	entries  []*entry[T]
-	groups   []group[T] // the best first
+	groups   []group[T] // sorted with the best group first
 	version  Version
 	eligible int
 }
 
-// NewPool returns a pool without members. The configuration must be valid.
-// [Pool.Run] calls the hooks. Set(nil) ends a pool.
+// NewPool returns a pool without members. The configuration must be valid. OnBreaker is called only
+// while [Pool.Run] runs. To end a pool, call Set(nil).
 func NewPool[T any](c Config, o Options) *Pool[T] {
 	if o.Random == nil {
 		o.Random = rand.Float64
@@ -75,13 +74,13 @@ func NewPool[T any](c Config, o Options) *Pool[T] {
 	return p
 }
 
-// Spread returns a random part of d, less than all of it.
+// Spread returns a random duration in [0,d).
 func (p *Pool[T]) Spread(d time.Duration) time.Duration {
 	return time.Duration(p.options.Random() * float64(d))
 }
 
-// oneOf returns a random index below n.
-func (p *Pool[T]) oneOf(n int) int { return int(p.options.Random() * float64(n)) }
+// randomIndex returns a random index below n.
+func (p *Pool[T]) randomIndex(n int) int { return int(p.options.Random() * float64(n)) }
 
 // Config returns the current configuration.
 func (p *Pool[T]) Config() Config { return *p.config.Load() }
@@ -99,16 +98,16 @@ func (p *Pool[T]) Configure(c Config) {
 	}
 }
 
-// Set replaces the pool's members; of two with the same ID, the first counts.
-// Those that stay, by ID, keep their counts, breakers, bindings, versions, slow start
-// and drain, and change their class as with SetClass.
+// Set replaces the pool's members. If two members have the same ID, the first one is used. A member
+// whose ID was already in the pool keeps its counts, breaker, bindings, version, slow start and
+// drain, and changes its class as with SetClass.
 func (p *Pool[T]) Set(members []Member[T]) {
 	for _, m := range p.set(members) {
 		m.breaker.renew()
 	}
 }
 
-// set returns the members that have recovered.
+// set implements Set, and returns the members that have recovered.
 func (p *Pool[T]) set(members []Member[T]) (back []*member) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -135,7 +134,7 @@ func (p *Pool[T]) set(members []Member[T]) (back []*member) {
 		}
 	}
 	if !slices.ContainsFunc(entries, func(e *entry[T]) bool { return e.version != Version{} }) {
-		p.version = Version{} // these may be another cluster's members
+		p.version = Version{} // the new members may belong to another cluster
 	}
 	p.publish(entries)
 	return back
@@ -179,7 +178,7 @@ func (p *Pool[T]) SetClass(id string, class Class) {
 	}
 }
 
-// otherReady reports whether a member other than e's is in use as Ready.
+// otherReady reports whether any member other than e is in the best tier.
 func otherReady[T any](entries []*entry[T], e *entry[T]) bool {
 	for _, other := range entries {
 		if rank, ok := other.tier(); ok && rank == tierReady && other.member != e.member {
@@ -189,8 +188,8 @@ func otherReady[T any](entries []*entry[T], e *entry[T]) bool {
 	return false
 }
 
-// Drain with on stops new requests to a member as long as there is another;
-// without on, it ends the drain. Requests in flight continue.
+// Drain starts or ends the drain of a member. A drained member gets no new requests as long as
+// there is another member. Requests in flight continue.
 func (p *Pool[T]) Drain(id string, on bool) {
 	p.change(id, func(e *entry[T], _ []*entry[T]) { e.draining = on })
 }
@@ -226,11 +225,10 @@ func (p *Pool[T]) publish(entries []*entry[T]) {
 	p.waitMu.Unlock()
 }
 
-// HalfOpenResult takes the result of an active probe of a member. Only probes
-// close or reopen a half-open breaker. It is cheap, so call it for every probe;
-// it has no effect in the other states. Failures of a member that is not in use
-// have no effect either: its breaker's open time must not grow with the time
-// that the member was down.
+// HalfOpenResult applies the result of a member's health probe. Only probes close or reopen a
+// half-open breaker. The call is cheap and has no effect in the other states, so call it for every
+// probe. The failed probes of a Down or Misconfigured member have no effect either, because the
+// breaker's open time must not grow while the member is down.
 func (p *Pool[T]) HalfOpenResult(id string, ok bool) {
 	if e := find(p.current.Load().entries, id); e != nil && (ok || e.class < Down) {
 		e.breaker.probe(ok)
@@ -266,9 +264,9 @@ func (p *Pool[T]) Status() []MemberStatus {
 	return status
 }
 
-// Retry takes one retry from the budget and reports whether there was one. The
-// claim is that of the client, or nil. An exempt retry, of a request that no
-// upstream has processed, costs nothing: it adds no load.
+// Retry takes one retry from the budget, and returns false if the budget is exhausted. c is the
+// client's claim, or nil. An exempt retry is one of a request that no upstream has processed. It
+// adds no load, and so costs nothing.
 func (p *Pool[T]) Retry(exempt bool, c *Claim) bool { return exempt || p.budget.take(p.clock.now(), c) }
 
 // stillWaiting is the time between two calls of Options.StillWaiting.

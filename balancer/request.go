@@ -2,7 +2,7 @@ package balancer
 
 import "slices"
 
-// Class ranks a member: the lower the number, the better.
+// Class ranks a member. Lower classes are better.
 type Class uint8
 
 // The classes. Nothing is sent to Down and Misconfigured members.
@@ -41,7 +41,7 @@ const (
 	Upgrade
 )
 
-// Stream reports whether the request is counted as a stream, apart from short
+// Stream reports whether requests of this kind are counted as streams, separately from short
 // requests.
 func (k Kind) Stream() bool { return k == Watch || k == Upgrade }
 
@@ -55,23 +55,23 @@ const (
 	Neutral
 )
 
-// Request is what Pick chooses for.
+// Request describes the request for which [Pool.Pick] chooses an upstream.
 type Request struct {
 	// Key is the identity that the sticky policy binds.
 	Key  string
 	Kind Kind
-	// Tried are the IDs of members that this request has already been sent to;
-	// empty for its first attempt. It is only read. Under the sticky policy, a client whose
-	// member is among them moves to another member, unless Own is set.
+	// Tried has the IDs of the members that this request has already been sent to, and is empty for
+	// the first attempt. The pool does not modify it. Under the sticky policy, a client whose
+	// member is in Tried moves to another member, unless Own is set.
 	Tried []string
-	// Held says that the request has waited for a member, and may try all of them again.
-	// It has been counted for the budgets before.
+	// Held is true if the request has waited for a member, and may try all members again. Such a
+	// request was already counted for the budgets.
 	Held bool
-	// Own says that kuberelay sends the request on its own, as it does a lookup or the
-	// resumption of a stream. Such a request goes to no paused member (see [Pool.Pause]),
-	// and moves no client to another member.
+	// Own is true if kuberelay sends the request on its own, for example as a lookup or to resume a
+	// stream. Such a request goes to no paused member (see [Pool.Pause]), and moves no client to
+	// another member.
 	Own bool
-	// Claim is that of the client, or nil.
+	// Claim is the client's share of the retry budget, or nil.
 	Claim *Claim
 }
 

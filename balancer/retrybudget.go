@@ -14,20 +14,20 @@ const (
 	budgetFloor   = 3
 )
 
-// Claim bounds one client's part of a pool's retry budget: the share of its own requests,
-// and half of the retries that are always allowed. So a client whose requests fail
-// everywhere cannot use up the share of others. The zero value is ready; it must not be
-// copied.
+// Claim limits one client's part of a pool's retry budget. The client may retry the configured
+// share of its own requests, and may use half of the retries that are always allowed. So a client
+// whose requests fail everywhere cannot use up the retries of other clients. The zero value is
+// ready to use. A Claim must not be copied.
 type Claim struct{ requests, retries [budgetSeconds]bucket }
 
 // budget bounds retries to a share of the requests of the last ten seconds.
 type budget struct {
 	requests   window
-	uncredited atomic.Int64 // requests that have not been added to hedges yet
+	uncredited atomic.Int64 // requests that have not been credited to the hedge budget yet
 
-	mu      sync.Mutex // one take at a time
-	retries window     // hedges included
-	hedges  float64    // how many may be sent; guarded by mu
+	mu      sync.Mutex // serialises the calls of take and hedge
+	retries window     // includes hedges
+	hedges  float64    // how many hedges may be sent; guarded by mu
 	share   float64    // guarded by mu
 }
 
@@ -35,14 +35,14 @@ func newBudget(share float64) budget {
 	return budget{share: share, requests: newWindow(budgetWindow), retries: newWindow(budgetWindow)}
 }
 
-// allow sets the share.
+// allow sets the share of requests that may be retried.
 func (b *budget) allow(share float64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.share = share
 }
 
-// count counts a request, which may be of a client with a claim.
+// count counts a request, also in the client's claim if c is not nil.
 func (b *budget) count(now time.Duration, c *Claim) {
 	b.requests.add(now)
 	b.uncredited.Add(1)
@@ -51,7 +51,7 @@ func (b *budget) count(now time.Duration, c *Claim) {
 	}
 }
 
-// take counts a retry, if the budget has one left, and so has the claim, if any.
+// take counts a retry and returns true, if both the budget and the optional claim have one left.
 func (b *budget) take(now time.Duration, c *Claim) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -61,7 +61,7 @@ func (b *budget) take(now time.Duration, c *Claim) bool {
 // takeLocked is take for a caller that holds the lock.
 func (b *budget) takeLocked(now time.Duration, c *Claim) bool {
 	const always = budgetFloor * budgetSeconds
-	if !b.left(b.requests, b.retries, always, now) || c != nil && !b.left(c.requests[:], c.retries[:], always/2, now) {
+	if !b.hasRetryLeft(b.requests, b.retries, always, now) || c != nil && !b.hasRetryLeft(c.requests[:], c.retries[:], always/2, now) {
 		return false
 	}
 	b.retries.add(now)
@@ -74,9 +74,9 @@ func (b *budget) takeLocked(now time.Duration, c *Claim) bool {
 // savedHedges is how many hedges can be saved up, however little traffic there is.
 const savedHedges = 10
 
-// hedge is take for a request's second upstream. Each request earns share of a hedge, so that
-// hedges never exceed that share of all requests, rounded up. No more is saved up than the
-// requests of the last ten seconds have earned, or savedHedges.
+// hedge is like take, but for a hedge. Each request earns the fraction share of a hedge, so hedges
+// never exceed that share of all requests, rounded up. Unused hedges are saved up to the amount
+// that the last ten seconds have earned, or up to savedHedges if that is more.
 func (b *budget) hedge(now time.Duration, share float64, c *Claim) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -89,8 +89,8 @@ func (b *budget) hedge(now time.Duration, share float64, c *Claim) bool {
 	return true
 }
 
-// left reports whether the given number of requests allows one more retry. The caller holds the
+// hasRetryLeft reports whether the given number of requests allows one more retry. The caller holds the
 // lock.
-func (b *budget) left(requests, retries window, always float64, now time.Duration) bool {
+func (b *budget) hasRetryLeft(requests, retries window, always float64, now time.Duration) bool {
 	return float64(retries.sum(now)) < b.share*float64(requests.sum(now))+always
 }

@@ -2,9 +2,9 @@ package balancer
 
 import "time"
 
-// enter moves the entry to a class. Slow start begins on the way from Down to
-// Ready, whatever the states in between, if others carry the load meanwhile. It
-// reports whether the member is back: eligible now, and not before.
+// enter moves the entry to a class. Slow start begins when the member becomes Ready after it was
+// Down, whatever the classes in between, and only if other members can carry the load meanwhile.
+// enter reports whether the member has just become eligible again.
 func (e *entry[T]) enter(class Class, others bool, now, slowStart time.Duration) (back bool) {
 	back = e.class >= Down && class < Down
 	switch {

@@ -8,38 +8,38 @@ import (
 )
 
 const (
-	bindingShards = 64              // a power of two
-	bindingIdle   = 5 * time.Minute // whole seconds
+	bindingShards = 64              // must be a power of two
+	bindingIdle   = 5 * time.Minute // must be whole seconds
 	bindingSweep  = bindingIdle / bindingShards
 )
 
-// bindings remember which member each identity is bound to. They grow with the
-// number of identities in use, and forget those that were not used for five
-// minutes. Reading takes no lock; binding locks one shard.
+// bindings remember which member each identity is bound to. They grow with the number of identities
+// in use, and forget identities that were not used for five minutes. Reading takes no lock, and
+// binding locks one shard.
 //
-// An identity in use is never evicted for another. If an attacker invents so
-// many that a shard is full (some 390,000 in all, which take 8 MiB), new ones
-// are not remembered: see [Pool.sticky] for what keeps those at their member.
+// An identity in use is never evicted for another. If an attacker invents so many identities that a
+// shard is full (about 390,000 in all, which take 8 MiB), new ones are not remembered.
+// [Pool.sticky] keeps those at their member by a hash.
 type bindings struct {
 	seed   maphash.Seed
 	shards *[bindingShards]bindingShard
 
-	sweepAt atomic.Uint32 // in seconds
-	swept   atomic.Uint32 // number of sweeps; the next one is of the shard after the last
+	sweepAt atomic.Uint32 // the time of the next sweep, in seconds
+	swept   atomic.Uint32 // the number of sweeps so far, which selects the next shard
 }
 
 // bindingShard has the identities whose hashes end in the same bits.
 type bindingShard struct {
-	table atomic.Pointer[bindingTable] // nil: no identity
+	table atomic.Pointer[bindingTable] // nil if the shard has no identities
 
-	mu      sync.Mutex // serialises changes, except of the time of the last use
-	taken   int        // slots of the table; guarded by mu
+	mu      sync.Mutex // serialises all changes except those of a slot's time of last use
+	taken   int        // how many slots of the table are taken; guarded by mu
 	renewed uint32     // when the table was made, in seconds; guarded by mu
 
-	_ [64 - 32]byte // one cache line each
+	_ [64 - 32]byte // pads each shard to one cache line
 }
 
-// A tag stands for a member's ID. 0 is none.
+// A tag is a hash of a member's ID. Zero means no member.
 type tag uint32
 
 func newBindings() bindings {
@@ -49,7 +49,7 @@ func newBindings() bindings {
 // hash returns an identity's hash. A collision is harmless: both identities
 // then share a member.
 func (b *bindings) hash(key string) uint64 {
-	return max(maphash.String(b.seed, key), 1) // 0 is a free slot
+	return max(maphash.String(b.seed, key), 1) // 0 marks a free slot
 }
 
 func (b *bindings) tag(id string) tag {
@@ -58,11 +58,11 @@ func (b *bindings) tag(id string) tag {
 
 func (b *bindings) shard(hash uint64) *bindingShard { return &b.shards[hash%bindingShards] }
 
-// seconds is the unit in which bindings store times.
+// seconds converts a time to the unit in which bindings store it.
 func seconds(now time.Duration) uint32 { return uint32(now / time.Second) }
 
-// get returns the member that the identity is bound to; 0 if there is none or
-// if it was not used for five minutes. A get is a use.
+// get returns the member that the identity is bound to, and counts as a use of the binding. It
+// returns 0 if there is no binding, or if the binding was not used for five minutes.
 func (b *bindings) get(hash uint64, now time.Duration) tag {
 	t := b.shard(hash).table.Load()
 	if t == nil {
@@ -73,14 +73,14 @@ func (b *bindings) get(hash uint64, now time.Duration) tag {
 		return 0
 	}
 	member, noted := slot.use(seconds(now))
-	if noted { // once a second and identity, which is often enough to look
+	if noted { // true at most once a second for each identity, which is often enough
 		b.sweep(seconds(now))
 	}
 	return member
 }
 
-// bind binds the identity to a member if it is still bound to was, and returns
-// the member that it is bound to then, or 0 if there is no room.
+// bind binds the identity to a member, unless its binding has changed from was meanwhile. It
+// returns the member that the identity is bound to afterwards, or 0 if there is no room.
 func (b *bindings) bind(hash uint64, was, member tag, now time.Duration) tag {
 	b.sweep(seconds(now))
 	s := b.shard(hash)
@@ -111,7 +111,7 @@ func (b *bindings) bind(hash uint64, was, member tag, now time.Duration) tag {
 func (s *bindingShard) renew(now uint32) *bindingTable {
 	old := s.table.Load()
 	if old != nil && len(old.slots) == largestTable && now == s.renewed {
-		return nil // searching it for every new identity would cost too much
+		return nil // scanning a full table for every new identity would cost too much
 	}
 	s.renewed = now
 	live := old.live(now)

@@ -18,11 +18,11 @@ type bindingTable struct {
 }
 
 type bindingSlot struct {
-	hash  atomic.Uint64 // of the identity; 0: free
-	bound atomic.Uint64 // the member's tag, and below it the second of the last use
+	hash  atomic.Uint64 // the identity's hash; 0 if the slot is free
+	bound atomic.Uint64 // the member's tag in the upper half, the second of the last use in the lower
 }
 
-// tableSize is the size at which a table is half full, or less.
+// tableSize returns a size at which a table with that many identities is at most half full.
 func tableSize(identities int) int {
 	size := smallestTable
 	for size < 2*(identities+1) && size < largestTable {
@@ -35,11 +35,11 @@ func newBindingTable(identities int) *bindingTable {
 	return &bindingTable{slots: make([]bindingSlot, tableSize(identities))}
 }
 
-// room is how many slots may be taken: above three quarters, probing is slow.
+// room returns how many slots may be taken. Linear probing gets slow above three quarters.
 func (t *bindingTable) room() int { return len(t.slots) / 4 * 3 }
 
-// first is where the search for an identity begins. The lowest bits chose the
-// shard.
+// first returns where the search for an identity begins. It drops the lowest bits, which have
+// selected the shard.
 func (t *bindingTable) first(hash uint64) uint64 { return hash / bindingShards }
 
 // find returns the identity's slot, or nil.
@@ -64,7 +64,7 @@ func (t *bindingTable) add(hash uint64, member tag, now uint32) {
 		i++
 	}
 	t.slots[i&mask].set(member, now)
-	t.slots[i&mask].hash.Store(hash) // last: readers see the slot from now on
+	t.slots[i&mask].hash.Store(hash) // stored last, because it makes the slot visible to readers
 }
 
 // live counts the identities that are not idle.
@@ -80,9 +80,8 @@ func (t *bindingTable) live(now uint32) (n int) {
 	return n
 }
 
-// take adds the identities of another table that are not idle, and returns
-// their number. A use that is noted in the other table in the meantime is lost,
-// until the next use.
+// take copies the identities that are not idle from another table, and returns their number. A use
+// that is recorded in the other table during the copy is lost, until the identity's next use.
 func (t *bindingTable) take(other *bindingTable, now uint32) (n int) {
 	if other == nil {
 		return 0
@@ -109,12 +108,12 @@ func (s *bindingSlot) live(now uint32) bool {
 	return s.hash.Load() != 0 && !idle(used, now)
 }
 
-// idle reports whether an identity last used at that time is idle. Another
-// goroutine's time may be slightly ahead.
+// idle reports whether an identity that was last used at the given time is idle. That time may be
+// slightly ahead of now, if another goroutine has recorded it.
 func idle(used, now uint32) bool { return now > used+uint32(bindingIdle/time.Second) }
 
-// use returns the member that the slot's identity is bound to, 0 if it is idle,
-// and notes the use; noted is false if a use was already noted in this second.
+// use returns the member that the slot's identity is bound to, or 0 if the identity is idle, and
+// records the use. noted is false if a use was already recorded in this second.
 func (s *bindingSlot) use(now uint32) (member tag, noted bool) {
 	bound := s.bound.Load()
 	used := uint32(bound)

@@ -6,12 +6,12 @@ import (
 	"slices"
 )
 
-// Version is the minor release of Kubernetes whose API a member serves. Members of
-// different versions have different resources and fields, so a pool uses one version at
-// a time: see [Pool.Version]. The zero value is unknown, and fits every version.
+// Version is the minor release of Kubernetes whose API a member serves. Members of different
+// versions have different resources and fields, so a pool uses one version at a time: see
+// [Pool.Version]. The zero value means an unknown version, which is compatible with every version.
 type Version struct{ Major, Minor uint }
 
-// String returns a form such as 1.34; "" for an unknown version.
+// String returns a form such as 1.34, or "" for an unknown version.
 func (v Version) String() string {
 	if v == (Version{}) {
 		return ""
@@ -27,14 +27,14 @@ func (v Version) compare(w Version) int {
 	return cmp.Or(cmp.Compare(v.Major, w.Major), cmp.Compare(v.Minor, w.Minor))
 }
 
-// Version is the newest version that clients may have seen, and the one that the pool
-// prefers. If no member of that version is usable, the next newer version takes over. An older
-// member lacks resources and drops fields: it is the last resort, until one of this
-// version is back.
+// Version returns the newest version that clients may have seen, which is the version that the pool
+// prefers. If no member of that version is usable, the next newer version takes over. A member of
+// an older version lacks resources and drops fields, so it is only a last resort until a member of
+// the pool's version is back.
 func (p *Pool[T]) Version() Version { return p.current.Load().version }
 
-// SetVersion notes a member's version. The first known one becomes the pool's. If the last
-// member that had reached the pool's version goes back to an older one, so does the pool.
+// SetVersion records a member's version. The first known version becomes the pool's. If the last
+// member that had reached the pool's version is rolled back to an older version, the pool follows.
 func (p *Pool[T]) SetVersion(id string, v Version) {
 	p.change(id, func(e *entry[T], all []*entry[T]) {
 		rolledBack := v.compare(e.version) < 0
@@ -61,7 +61,8 @@ func (p *Pool[T]) RaiseVersion(v Version) {
 	}
 }
 
-// OnlyOlderBeside reports whether a request that left a member would go to an older one.
+// OnlyOlderBeside reports whether a request that left the given member would go to a member of an
+// older version.
 func (p *Pool[T]) OnlyOlderBeside(id string) bool {
 	s := p.current.Load()
 	e := find(s.entries, id)
@@ -75,12 +76,13 @@ func (p *Pool[T]) OnlyOlderBeside(id string) bool {
 
 // preference ranks an entry for a request.
 type preference struct {
-	// reserve comes before the tier: a member of the pool's version is better than an older
-	// one even if it is Suspect or its breaker is open, but not if it is drained or Degraded.
+	// reserve marks the entries of last resort while versions differ: older, drained and Degraded
+	// members. It is compared before the tier. So a member of the pool's version is better than an
+	// older one even if it is Suspect or its breaker is open.
 	reserve bool
 	tier    int
 	version Version
-	older   bool // than the pool's version
+	older   bool // version is older than the pool's version
 }
 
 // compare is negative if r is the better one.
@@ -98,7 +100,7 @@ func (r preference) compare(other preference) int {
 	return cmp.Or(cmp.Compare(r.tier, other.tier), nearer)
 }
 
-// group is the entries of one preference.
+// group has the entries with the same preference.
 type group[T any] struct {
 	preference
 	entries []*entry[T]

@@ -5,12 +5,12 @@ import (
 	"time"
 )
 
-// window counts, without a lock, the events of as many of the last seconds as it
-// has buckets, the current second included.
+// window counts the events of the last few seconds, including the current second, without a lock.
+// It has one bucket for each second.
 type window []bucket
 
-// bucket holds a second in its upper half and that second's events in its
-// lower half, so that a new second and its first event are one change.
+// bucket holds a second in its upper half and that second's count in its lower half, so that
+// starting a new second and counting its first event are one atomic change.
 type bucket struct{ atomic.Uint64 }
 
 const secondShift = 32
@@ -27,7 +27,7 @@ func (w window) add(now time.Duration) {
 		old := b.Load()
 		switch {
 		case old>>secondShift == second:
-			b.Add(1) // in the next second, if that has begun meanwhile
+			b.Add(1) // if the bucket was reused meanwhile, the event counts for the later second
 			return
 		case old>>secondShift > second:
 			return // the window has moved on
@@ -41,7 +41,7 @@ func (w window) sum(now time.Duration) (n uint64) {
 	second := uint64(now / time.Second)
 	for i := range w {
 		b := w[i].Load()
-		if second-b>>secondShift < uint64(len(w)) { // a second in the future wraps around
+		if second-b>>secondShift < uint64(len(w)) { // the difference wraps around for a second in the future
 			n += b & (1<<secondShift - 1)
 		}
 	}

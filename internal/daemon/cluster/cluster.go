@@ -1,10 +1,9 @@
-// Package cluster runs the API servers of one cluster. It finds them (in the
-// kubeconfig, in the configuration, and by discovery), checks their health and
-// that they belong to the cluster, and keeps the balancer's pool and their
-// connections in line with what it finds.
+// Package cluster manages the API servers of one cluster. It finds them in the kubeconfig, in the
+// configuration and by discovery. It checks that they are healthy and belong to the cluster, and
+// updates the balancer's pool and the connections accordingly.
 //
-// It knows neither the requests in flight nor other hosts: what concerns them
-// goes out through [Hooks].
+// The package knows neither the requests in flight nor this host's peers. It reaches both through
+// [Hooks].
 package cluster
 
 import (
@@ -36,7 +35,7 @@ type Options struct {
 	Config  config.Cluster
 	Log     *zap.Logger
 	Metrics *admin.Metrics
-	// Version is that of kuberelay, for the User-Agent.
+	// Version is kuberelay's version, for the User-Agent.
 	Version string
 	// Credential names the kubeconfig's own credential in logs and metrics.
 	Credential string
@@ -47,16 +46,17 @@ type Options struct {
 	Dial h1.DialFunc
 	// Relay reaches the servers through peers while no direct route works.
 	Relay *Relay
-	// Lookup resolves the servers' names. Default: [net.DefaultResolver], unless there is
-	// a Dial, which may have names of its own.
+	// Lookup resolves the servers' names. The default is [net.DefaultResolver]. If Dial is set,
+	// there is no default, because Dial may resolve names in its own way.
 	Lookup LookupFunc
-	// Directory is where discovered servers are remembered; "": nowhere.
+	// Directory is where discovered servers are remembered. If it is empty, they are not
+	// remembered.
 	Directory string
 	// Random is passed to [balancer.Options] and [health.Options].
 	Random func() float64
 
-	HealthPulse stall.Subject // watches the health checks
-	StatusPulse *stall.Beat   // watches the answers of [Cluster.Status]
+	HealthPulse stall.Subject // detects a stall of the health checks
+	StatusPulse *stall.Beat   // detects a stall of [Cluster.Status]
 	Hooks       Hooks
 }
 
@@ -74,19 +74,19 @@ type Hooks struct {
 	// The key is its gossip.UpstreamID.
 	Observed func(key string)
 
-	// Abandon has requests that wait for an upstream's response headers sent to
-	// others, and returns how many.
+	// Abandon sends the requests that wait for an upstream's response headers to other upstreams,
+	// and returns their number.
 	Abandon func(upstream string) (requests int)
-	// MoveWatches has the watches at an upstream that can be resumed go on at others, and
-	// returns how many.
+	// MoveWatches moves the resumable watches of an upstream to other upstreams, and returns their
+	// number.
 	MoveWatches func(ctx context.Context, upstream string) (watches int)
 	// Cut ends all requests at an upstream.
 	Cut func(ctx context.Context, upstream string)
 	// Drain ends the watches and followed logs at an upstream at their next frame
 	// boundary.
 	Drain func(ctx context.Context, upstream string)
-	// Removed ends what is under way at an upstream that is no longer configured.
-	// ctx ends if the upstream comes back.
+	// Removed ends the requests in flight at an upstream that is no longer configured. ctx ends if
+	// the upstream is added again.
 	Removed func(ctx context.Context, upstream string)
 }
 
@@ -97,7 +97,7 @@ type Cluster struct {
 	log     *zap.Logger
 	metrics *admin.Metrics
 	hooks   Hooks
-	dial    h1.DialFunc // nil: the default
+	dial    h1.DialFunc // nil for the default dialer
 
 	names  resolver
 	router router
@@ -116,26 +116,26 @@ type Cluster struct {
 	status     stall.Query[admin.ClusterStatus]
 
 	work       sync.WaitGroup
-	rediscover chan struct{} // cap 1: the configuration of the discovery has changed
+	rediscover chan struct{} // has capacity 1, and signals that the discovery's configuration has changed
 
 	mu         sync.Mutex
-	background context.Context               // set by Start; ends the paced endings of streams
+	background context.Context               // set by Start; the context of background work, such as ending streams
 	cancel     context.CancelFunc            // ends background
 	members    map[string]*member            // by host:port
 	removed    map[string]context.CancelFunc // by host:port; each ends [Hooks.Removed]
-	discovered []string                      // host:port, of the last successful lookup
-	addresses  map[string][]address          // by the host:port of a name that has had several; immutable
-	behind     []string                      // in place of discovered, if the kubeconfig's server is a proxy
+	discovered []string                      // the addresses (host:port) from the last successful lookup
+	addresses  map[string][]address          // by the host:port of each name that has had several addresses; immutable
+	behind     []string                      // set in place of discovered if the kubeconfig's server is a proxy
 	relayed    []relayed                     // the routes through peers; immutable
-	drained    []string                      // by operators
-	ending     bool                          // no background work begins any more
+	drained    []string                      // the upstreams that operators have drained
+	ending     bool                          // no new background work may begin
 	closed     bool
 
 	everReady atomic.Bool // some server has been READY since the start
 }
 
-// New builds a cluster. It reads the kubeconfig and contacts nobody. An error
-// leaves nothing open.
+// New builds a cluster. It reads the kubeconfig, but opens no connection. After an error, nothing
+// is left open.
 func New(o Options) (*Cluster, error) {
 	c := &Cluster{
 		name:    o.Config.Name,
@@ -191,7 +191,7 @@ func New(o Options) (*Cluster, error) {
 		Random:       o.Random,
 		Pulse:        o.HealthPulse,
 	})
-	c.status = stall.Query[admin.ClusterStatus]{Read: c.look, Beat: o.StatusPulse}
+	c.status = stall.Query[admin.ClusterStatus]{Read: c.readStatus, Beat: o.StatusPulse}
 	c.route = newRoute(c)
 	c.route.Mark = mark
 	c.kubeconfig.OnChange(func(*auth.Endpoint) {
@@ -216,7 +216,7 @@ func openKubeconfig(o Options, log *zap.Logger) (*auth.Kubeconfig, error) {
 		Log:       log,
 		Name:      o.Credential,
 		UserAgent: auth.UserAgent(o.Version),
-		Trusted:   o.Config.Kubeconfig.Path != "", // one given by a flag is the user's own
+		Trusted:   o.Config.Kubeconfig.Path != "", // a kubeconfig from a flag belongs to the user
 		OnRefresh: o.Metrics.CredentialRefresh,
 		OnExpiry:  o.Metrics.CredentialExpiry,
 	})
@@ -225,8 +225,8 @@ func openKubeconfig(o Options, log *zap.Logger) (*auth.Kubeconfig, error) {
 // Config is the configuration in force.
 func (c *Cluster) Config() config.Cluster { return *c.config.Load() }
 
-// Route is what requests need to know of the cluster. It is the same one for the
-// cluster's whole life.
+// Route returns the data path's view of the cluster. The value stays the same for the cluster's
+// whole life.
 func (c *Cluster) Route() *proxy.Cluster { return c.route }
 
 var (
@@ -267,8 +267,7 @@ func (c *Cluster) Start(ctx context.Context) {
 	}
 }
 
-// Close ends the background work and retires the connections: requests in flight
-// go on to their end.
+// Close ends the background work and retires the connections. Requests in flight may finish.
 func (c *Cluster) Close() {
 	c.mu.Lock()
 	c.ending = true
@@ -278,7 +277,7 @@ func (c *Cluster) Close() {
 		cancel()
 	}
 	c.work.Wait()
-	c.kubeconfig.Close() // without the lock: a plugin's last answer may still call refresh
+	c.kubeconfig.Close() // without the lock, because a plugin's last result may still call refresh
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.closed = true
@@ -292,9 +291,8 @@ func (c *Cluster) Close() {
 
 var endingStreams = guard.At("cut of streams")
 
-// inBackground runs f as a part of the background work, unless that is ending.
-// After a panic it runs again: otherwise clients would wait for ever for a server
-// that is gone.
+// inBackground runs f as part of the background work, unless the cluster is closing. After a panic,
+// f runs again. Otherwise clients would wait for ever for a server that is gone.
 func (c *Cluster) inBackground(f func(context.Context)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -303,7 +301,7 @@ func (c *Cluster) inBackground(f func(context.Context)) {
 	}
 }
 
-// Find returns the cluster of a name; nil if there is none.
+// Find returns the cluster with the given name, or nil if there is none.
 func Find(clusters []*Cluster, name string) *Cluster {
 	for _, c := range clusters {
 		if c.Config().Name == name {

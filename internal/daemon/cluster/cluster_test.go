@@ -66,7 +66,7 @@ func TestAnOutageLastsOnceNoServerWasUsableForLong(t *testing.T) {
 		"one is READY, its breaker is open": {[]health.Status{was(health.Down, time.Minute), was(health.Ready, time.Minute)}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			if got := lasting(test.servers, now); got != test.want {
+			if got := isLongOutage(test.servers, now); got != test.want {
 				t.Errorf("%t, want %t", got, test.want)
 			}
 		})

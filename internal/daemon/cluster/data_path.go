@@ -16,9 +16,9 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/stream"
 )
 
-// holdWithin is how old an outage may be for requests to wait for its end. kubectl
-// tries eleven times within 32 seconds: if each try were held, kubectl would give up
-// before it has an answer to show.
+// holdWithin is how long after the start of an outage requests are still held. kubectl tries eleven
+// times within 32 seconds. If each try were held, kubectl would time out before it had an error
+// message to show.
 const holdWithin = 10 * time.Second
 
 // newRoute makes the data path's view of a cluster.
@@ -41,7 +41,7 @@ func newRoute(c *Cluster) *proxy.Cluster {
 		ReadyServers: func() []proxy.ReadyServer { return readyServers(c) },
 		Hooks: proxy.Hooks{
 			Observe:    seen.observe,
-			NoUpstream: func() { c.ProbeNow(""); c.names.soon() },
+			NoUpstream: func() { c.ProbeNow(""); c.names.trigger() },
 			Outlook:    seen.outlook,
 			Attempt: func(id, outcome string, firstByte time.Duration) {
 				m := c.metrics.Upstream(name, id)
@@ -62,7 +62,7 @@ func newRoute(c *Cluster) *proxy.Cluster {
 // passiveHealth passes on what requests reveal about the servers' health.
 type passiveHealth struct {
 	cluster    *Cluster
-	mismatches logthrottle.Throttle // log lines by upstream
+	mismatches logthrottle.Throttle // limits the log lines about each upstream
 }
 
 // observe passes on to the health checks what an attempt has shown.
@@ -110,9 +110,9 @@ func (e *passiveHealth) mismatched(id string) {
 		Text: "answered a request with the response to another, which was discarded"})
 }
 
-// outlook says why no server can be used. Waiting for one helps if there was one
-// until recently, or if a remembered one has yet to answer its first probe;
-// trying again later does not help where all are misconfigured.
+// outlook says why no server can be used. Holding a request helps if a server was usable until
+// recently, or if a remembered server has not been probed yet. A retry by the client helps unless
+// all servers are misconfigured.
 func (e *passiveHealth) outlook() (why string, wait, retry bool) { return e.outlookAt(time.Now()) }
 
 func (e *passiveHealth) outlookAt(now time.Time) (why string, wait, retry bool) {
@@ -122,14 +122,15 @@ func (e *passiveHealth) outlookAt(now time.Time) (why string, wait, retry bool) 
 		misconfigured = misconfigured && s.State == health.Misconfigured
 		unprobed = unprobed || s.State == health.Down && s.LastProbe.IsZero() && s.LastError == ""
 	}
-	// A host that starts while it is cut off has a route as soon as it has heard from its peers.
-	wait = (e.cluster.everReady.Load() || unprobed || e.cluster.router.relay != nil) && !misconfigured && !lasting(servers, now)
+	// With a relay, waiting helps even at the start: a host that is cut off has a route as soon as
+	// it has heard from its peers.
+	wait = (e.cluster.everReady.Load() || unprobed || e.cluster.router.relay != nil) && !misconfigured && !isLongOutage(servers, now)
 	return strings.TrimPrefix(reasons(servers), "; "), wait, !misconfigured
 }
 
-// lasting reports whether all servers have been unusable for longer than
-// [holdWithin]. An open breaker does not count: it closes by itself.
-func lasting(servers []health.Status, now time.Time) bool {
+// isLongOutage reports whether all servers have been unusable for longer than [holdWithin]. An open
+// breaker does not make a server unusable, because the breaker closes by itself.
+func isLongOutage(servers []health.Status, now time.Time) bool {
 	for _, s := range servers {
 		if class(s.State, s.Cause) < balancer.Down || now.Sub(s.Since) <= holdWithin {
 			return false

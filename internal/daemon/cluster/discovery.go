@@ -42,7 +42,7 @@ func (c *Cluster) discover(ctx context.Context) error {
 			timer.Stop()
 			continue
 		}
-		c.hosts.areHosts(ctx) // a host would refuse the lookup, and audit that
+		c.hosts.areHosts(ctx) // wait to learn whether the upstreams are hosts, which would refuse and audit the lookup
 		interval := now.Interval
 		wait := interval
 		if err := c.lookup(ctx); err != nil {
@@ -60,7 +60,7 @@ func (c *Cluster) lookup(ctx context.Context) error {
 	if !verifies(c.kubeconfig.Endpoint()) {
 		return errUnverified
 	}
-	if c.hosts.fronted.Load() {
+	if c.hosts.serverIsHost.Load() {
 		return nil // the hosts are learned from their answers to the probes
 	}
 	bounded, cancel := context.WithTimeout(ctx, discoveryTimeout)
@@ -90,8 +90,8 @@ func (c *Cluster) lookup(ctx context.Context) error {
 	return c.adopt(found, behind)
 }
 
-// adopt uses the addresses as API servers, unless they are behind a proxy that the
-// kubeconfig names: it must not be bypassed.
+// adopt uses the discovered addresses as API servers. It does not if they are behind a proxy that
+// the kubeconfig names, because that proxy must not be bypassed.
 func (c *Cluster) adopt(found []string, behind bool) error {
 	c.mu.Lock()
 	before, known := c.discovered, slices.Equal(found, c.behind)

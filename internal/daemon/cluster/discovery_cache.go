@@ -18,11 +18,11 @@ import (
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 )
 
-// discoveryCache keeps the discovered servers in a file, one IP:port a line, so that the next process
-// finds the cluster while the kubeconfig's server is down. The file is only a hint: each
-// address has to prove itself as after a discovery.
+// discoveryCache keeps the discovered servers in a file, with one IP:port on each line, so that the
+// next process finds the cluster while the kubeconfig's server is down. The file is only a hint:
+// each address has to prove itself, just as after a discovery.
 type discoveryCache struct {
-	directory  string // "": nothing is kept
+	directory  string // empty if nothing is saved
 	kubeconfig *auth.Kubeconfig
 	log        *zap.Logger
 }
@@ -30,14 +30,15 @@ type discoveryCache struct {
 // maxCacheBytes is how many bytes of such a file are read.
 const maxCacheBytes = 32 << 10
 
-// The files of a cluster begin with these names.
+// The prefixes of the names of a cluster's files.
 const (
 	serversFile = "servers"
 	hostsFile   = "hosts" // see hosts.Service.Memory
 	uidFile     = "cluster"
 )
 
-// loadUID returns the UID that the cluster of an [auth.Endpoint.Origin] had last; "" if none was saved.
+// loadUID returns the saved UID of the cluster with the given [auth.Endpoint.Origin], or "" if none
+// was saved.
 func (m discoveryCache) loadUID(origin string) string {
 	uid, complete := strings.CutSuffix(string(m.read(uidFile, origin)), "\n")
 	if !complete || !hosts.Plain(uid) {

@@ -19,17 +19,19 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
-// A DNS name with several addresses is several upstreams, one for each address, so that
-// each has its own health. Until a name has had several, it is one upstream that is dialled
-// by name, and keeps that name in logs and metrics.
+// A DNS name with several addresses becomes several upstreams, one for each address, so that each
+// address has its own health. Until a name has had several addresses, it is one upstream that is
+// dialled by name, and logs and metrics show that name.
 
 const (
 	// resolveInterval is how often names are looked up, and how long a lookup may take.
 	resolveInterval = 5 * time.Second
-	// resolveGap is the least time between two lookups: a server that fails causes one.
+	// resolveGap is the minimum time between two lookups. It is needed because each failure of a
+	// server triggers a lookup.
 	resolveGap = 500 * time.Millisecond
-	// unlistedFor is how long an address that works gets new requests after its name has
-	// lost it: some name servers answer with another part of the addresses each time.
+	// unlistedFor is how long a working address still gets new requests after it has disappeared
+	// from its name's records. Some name servers return a different subset of the addresses each
+	// time.
 	unlistedFor = 30 * time.Second
 )
 
@@ -38,20 +40,20 @@ type LookupFunc func(ctx context.Context, network, host string) ([]netip.Addr, e
 
 // address is one of the upstreams of a name.
 type address struct {
-	id      string    // IP:port; or the name itself, whose upstream the addresses replace
-	lost    time.Time // when the name stopped having it; zero: the name has it
-	leaving bool      // it gets no new requests, and is removed after its last one
+	id      string    // IP:port, or the name itself for the upstream that the addresses replace
+	lost    time.Time // when the address disappeared from the name's records; zero while it is listed
+	leaving bool      // the address gets no new requests, and is removed after its last one
 }
 
 // resolver follows the addresses of a cluster's names.
 type resolver struct {
 	cluster *Cluster
-	lookup  LookupFunc    // nil: a name is one upstream
-	early   chan struct{} // cap 1: the addresses of a name may have changed
+	lookup  LookupFunc    // nil if each name is one upstream
+	early   chan struct{} // has capacity 1, and signals that a name's addresses may have changed
 }
 
-// soon has the names looked up before their time. It does not block.
-func (r *resolver) soon() {
+// trigger triggers a lookup of the names before the next regular one. It does not block.
+func (r *resolver) trigger() {
 	select {
 	case r.early <- struct{}{}:
 	default:
@@ -109,7 +111,7 @@ func (r *resolver) resolve(ctx context.Context, now time.Time) {
 		c.log.Warn("cannot use the addresses of the API servers' names; keeping the previous ones", zap.Error(err))
 		return
 	}
-	for _, name := range split { // the probes of a name cannot tell which address a stream is at
+	for _, name := range split { // move the streams, because a name's probes cannot tell which address a stream uses
 		c.inBackground(func(ctx context.Context) { c.hooks.Drain(ctx, name) })
 	}
 }
@@ -119,7 +121,7 @@ func (r *resolver) namedServers() []*url.URL {
 	endpoint := r.cluster.kubeconfig.Endpoint()
 	servers := []*url.URL{endpoint.URL}
 	for _, server := range r.cluster.config.Load().Servers {
-		if u, err := config.ParseServer(server); err == nil { // refresh reports the others
+		if u, err := config.ParseServer(server); err == nil { // refresh reports invalid servers
 			servers = append(servers, u)
 		}
 	}
@@ -133,13 +135,13 @@ func direct(endpoint *auth.Endpoint, server *url.URL) bool {
 	return err == nil && via == nil
 }
 
-// listed looks up the addresses that are to be a server's upstreams, as IP:port. It returns
-// nil if the lookup fails, and for a name that has never had several.
+// listed looks up the addresses, as IP:port, that are to be a server's upstreams. It returns nil if
+// the lookup fails, or if the name has never had several addresses.
 func (r *resolver) listed(ctx context.Context, server *url.URL, had []address) []string {
 	ctx, cancel := context.WithTimeout(ctx, resolveInterval)
 	defer cancel()
 	name := upstream.HostPort(server)
-	host, port, _ := net.SplitHostPort(name) // HostPort has joined them
+	host, port, _ := net.SplitHostPort(name) // cannot fail: HostPort has joined them
 	ips, err := r.lookup(ctx, "ip", host)
 	if err != nil {
 		r.cluster.log.Debug("cannot look up the name of an API server", zap.String("name", host), zap.Error(err))
@@ -147,9 +149,10 @@ func (r *resolver) listed(ctx context.Context, server *url.URL, had []address) [
 	}
 	v4, v6 := endpoints.Families(ips, port)
 	if had == nil && len(v4) < 2 && len(v6) < 2 {
-		return nil // one server; package net tries both of its addresses
+		return nil // this is one server, and package net tries both its IPv4 and its IPv6 address
 	}
-	// Many hosts have no route to one of the families. Its addresses would be DOWN for ever.
+	// Many hosts have no route for either IPv4 or IPv6. Leave out a family that does not work, or
+	// its addresses would be DOWN for ever.
 	listed := slices.Concat(v4, v6)
 	switch works4, works6 := slices.ContainsFunc(v4, r.usable), slices.ContainsFunc(v6, r.usable); {
 	case works4 && !works6:
@@ -173,9 +176,9 @@ func listedIn(addresses []address) (ids []string) {
 	return ids
 }
 
-// follow returns the addresses of a name after a lookup. One that the name has lost stays an
-// upstream until its last request has ended: a shell must not end with a change in DNS, and
-// a watch has to move if the address stops answering.
+// follow returns the addresses of a name after a lookup. An address that is no longer listed stays
+// an upstream until its last request has ended. A change in DNS must not end a shell, and the
+// address must still be probed so that its watches move if it stops answering.
 func (r *resolver) follow(had []address, listed []string, now time.Time) (next []address) {
 	if len(listed) == 0 {
 		listed = listedIn(had)
@@ -190,7 +193,8 @@ func (r *resolver) follow(had []address, listed []string, now time.Time) (next [
 		if a.lost.IsZero() {
 			a.lost = now
 		}
-		// Another host may have the address by now: unverified, it would get the credential.
+		// Another machine may have the address by now. Without verified certificates, that machine
+		// would get the credential.
 		a.leaving = a.leaving || !r.usable(a.id) || now.Sub(a.lost) >= unlistedFor || !verifies(r.cluster.kubeconfig.Endpoint())
 		next = append(next, a)
 	}

@@ -85,7 +85,7 @@ func (c *cluster) resolved(after time.Duration, want string) {
 }
 
 func (c *cluster) upstream(id string) admin.UpstreamStatus {
-	all := c.look().Upstreams
+	all := c.readStatus().Upstreams
 	return all[slices.IndexFunc(all, func(u admin.UpstreamStatus) bool { return u.ID == id })]
 }
 

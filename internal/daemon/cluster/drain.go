@@ -5,10 +5,9 @@ import (
 	"slices"
 )
 
-// SetDrained takes the upstreams that operators have drained out of use, and puts
-// all others back. Watches and followed logs at newly drained ones end, so that
-// they begin again elsewhere. A name stands for all of its addresses. The list may name
-// upstreams that the cluster does not have yet.
+// SetDrained takes the upstreams that operators have drained out of use, and puts all others back.
+// Watches and followed logs leave the newly drained upstreams. A name stands for all of its
+// addresses. The list may name upstreams that the cluster does not have yet.
 func (c *Cluster) SetDrained(upstreams []string) {
 	var newly []string
 	c.mu.Lock()
@@ -40,7 +39,7 @@ func (c *Cluster) syncDrained() {
 	}
 }
 
-// Named returns the IDs of the upstreams that a drain of a name or an address is about.
+// Named returns the IDs of the upstreams that a drain of the given name or address affects.
 func Named(c *Cluster, upstream string) (ids []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -42,11 +42,11 @@ type probeHistory struct {
 	servers map[string]*probedServer // by ID; guarded by mu
 }
 
-// probedServer is what the probes have shown of one server.
+// probedServer is what the probes have shown about one server.
 type probedServer struct {
 	prompt   int       // probes in a row that passed promptly
 	overdue  time.Time // when a probe became overdue after a prompt one; zero once the server answers
-	restarts int       // probes that failed as those of a stopped or starting process do
+	restarts int       // how many probes have failed in a way that suggests a stopped or starting process
 }
 
 var probeOverdue = guard.At("overdue probe")
@@ -130,7 +130,7 @@ func (h *probeHistory) restarts(id string) int {
 	return 0
 }
 
-// withHistory makes the cluster's probeHistory, around a prober.
+// withHistory wraps a prober in the cluster's probeHistory.
 func withHistory(c *Cluster, p health.Prober) health.Prober {
 	c.history = &probeHistory{
 		Prober: p, servers: map[string]*probedServer{},
@@ -152,12 +152,12 @@ func probeOthers(group *health.Group, except string) {
 	}
 }
 
-// moveWatches has the watches of a frozen server go on elsewhere, if the other server can take them.
+// moveWatches moves the watches of a frozen server elsewhere, if the other server can take them.
 func moveWatches(c *Cluster, frozen, other string) {
 	probing, passed := c.group.Contact(frozen)
 	switch {
-	case c.group.State(frozen) >= health.Down: // everything there is cut already
-	case !probing.IsZero() && passed.After(probing): // it still answers requests
+	case c.group.State(frozen) >= health.Down: // the server's requests are cut anyway
+	case !probing.IsZero() && passed.After(probing): // the server still answers requests
 	case c.group.State(other) != health.Ready, c.pool.OnlyOlderBeside(frozen):
 	case slices.ContainsFunc(c.pool.Status(), func(m balancer.MemberStatus) bool { return m.ID == other && m.Draining }):
 	case c.pool.Paused(other):

@@ -23,25 +23,25 @@ import (
 	"github.com/kuberelay/kuberelay/internal/hosts"
 )
 
-// hostFollower serves a cluster whose upstreams are other kuberelay hosts. It learns from their
-// answers to the probes which hosts there are: see package hosts.
+// hostFollower handles a cluster whose upstreams are other kuberelay hosts. It learns which hosts
+// exist from their responses to the probes. Package hosts defines the protocol.
 type hostFollower struct {
-	cluster *Cluster
-	known   hosts.Upstreams
-	heard   chan struct{} // cap 1: there is something for run to look at
-	fronted atomic.Bool   // the kubeconfig's server is a host, so the API servers must not be looked for
+	cluster      *Cluster
+	known        hosts.Upstreams
+	heard        chan struct{} // has capacity 1, and signals to run that a probe has new information
+	serverIsHost atomic.Bool   // the kubeconfig's server is a host, so API servers must not be discovered
 
 	answered     chan struct{} // closed when some probe has shown whether the upstreams are hosts
 	answeredOnce sync.Once
 
 	mu      sync.Mutex     // never held while Cluster.mu is taken
-	origin  string         // guarded by mu: of the kubeconfig that service belongs to
+	origin  string         // the origin of the kubeconfig that service belongs to; guarded by mu
 	service *hosts.Service // guarded by mu
 	saved   []byte         // guarded by mu
 }
 
-// open begins with what is known of the hosts behind the kubeconfig's server, unless that server is
-// the same as before.
+// open loads the hosts that the kubeconfig lists and those that were remembered. It changes nothing
+// if the kubeconfig's origin is the same as before.
 func (f *hostFollower) open() {
 	c := f.cluster
 	origin := c.kubeconfig.Endpoint().Origin
@@ -58,11 +58,11 @@ func (f *hostFollower) open() {
 	if f.origin != origin {
 		f.origin, f.service, f.saved = origin, service, service.Memory()
 		f.known.Reset()
-		f.fronted.Store(false)
+		f.serverIsHost.Store(false)
 	}
 }
 
-// members returns the hosts that are to be upstreams with a kubeconfig.
+// members returns the hosts that are to be upstreams under the given kubeconfig.
 func (f *hostFollower) members(e *auth.Endpoint) []hosts.Member {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -72,7 +72,7 @@ func (f *hostFollower) members(e *auth.Endpoint) []hosts.Member {
 	return f.service.Members()
 }
 
-// addHosts adds advertised hosts to the upstreams, and returns the order of all.
+// addHosts adds advertised hosts to the upstreams, and returns the order of all upstreams.
 func addHosts(members map[string]*member, order []string, e *auth.Endpoint, advertised []hosts.Member) []string {
 	for _, h := range advertised {
 		if slices.ContainsFunc(order, func(id string) bool { return id == h.ID || members[id].name == h.ID }) {
@@ -80,8 +80,9 @@ func addHosts(members map[string]*member, order []string, e *auth.Endpoint, adve
 		}
 		at := address{id: h.ID, leaving: h.Leaving}
 		m := newMember(e, withHost(e.URL, h.URL.Host), admin.SourceDiscovered, e.URL.Hostname(), at)
-		// The kubeconfig's own authority vouches for its hosts under any name. Anybody can get a
-		// certificate from the system's authorities, so there the kubeconfig's name has to be in it.
+		// If the kubeconfig has its own authority, that authority vouches for a host under any
+		// name. Anybody can get a certificate from the system's authorities, so with those the
+		// certificate must also have the name of the kubeconfig's server.
 		if len(e.Authority) > 0 {
 			m.tls.ServerName = h.URL.Hostname()
 		}
@@ -91,7 +92,8 @@ func addHosts(members map[string]*member, order []string, e *auth.Endpoint, adve
 	return order
 }
 
-// probed takes in the result of a probe that began at a time, and returns the result that counts.
+// probed processes the result of a probe that began at the given time. It returns the result,
+// adjusted if the upstream is a host.
 func (f *hostFollower) probed(m *member, path string, began time.Time, r health.Result) health.Result {
 	c, id := f.cluster, m.upstream.ID
 	if m.upstream.Origin != c.kubeconfig.Endpoint().Origin {
@@ -104,7 +106,7 @@ func (f *hostFollower) probed(m *member, path string, began time.Time, r health.
 	case r.Host != nil, r.Kind == health.Pass && r.Code != http.StatusUnauthorized:
 		first := r.Host != nil && !f.known.Any()
 		if f.known.Accepted(id, began, r.Host != nil); first {
-			c.groups.RefreshSoon() // the upstreams may have been of an earlier release so far
+			c.groups.RefreshSoon() // until now, the upstreams may have run an earlier release
 		}
 	case r.Kind == health.Certificate && m.advertised:
 		c.metrics.HostRefused(c.name, admin.HostCertificate)
@@ -118,13 +120,13 @@ func (f *hostFollower) probed(m *member, path string, began time.Time, r health.
 	return r
 }
 
-// heardFrom takes in the list of hosts in a probe's result, if the upstream may get requests.
-func (f *hostFollower) heardFrom(m *member, r health.Result, usable bool) {
+// noteHostList records the list of hosts in a probe's result, if the upstream may get requests.
+func (f *hostFollower) noteHostList(m *member, r health.Result, usable bool) {
 	if m.upstream.Origin != f.cluster.kubeconfig.Endpoint().Origin {
 		return
 	}
 	trusted := r.Host
-	if !usable || m.tls == nil { // without TLS, anybody on the way could have written the list
+	if !usable || m.tls == nil { // without TLS, anybody on the network path could have written the list
 		trusted = nil
 	}
 	f.mu.Lock()
@@ -133,7 +135,7 @@ func (f *hostFollower) heardFrom(m *member, r health.Result, usable bool) {
 	}
 	f.mu.Unlock()
 	if trusted != nil && m.source != admin.SourceFlag {
-		f.fronted.Store(true)
+		f.serverIsHost.Store(true)
 	}
 	if r.Code != 0 && r.Code != http.StatusUnauthorized {
 		f.answeredOnce.Do(func() { close(f.answered) })
@@ -146,8 +148,9 @@ func (f *hostFollower) heardFrom(m *member, r health.Result, usable bool) {
 	}
 }
 
-// judgeReport has a host with a problem DEGRADED, so that new requests go to others. Only one that
-// is cut off also fails /livez: if another host passes, it is DOWN then, and its streams move.
+// judgeReport makes a host that reports a problem DEGRADED, so that new requests go to other hosts.
+// Only a host that is cut off also fails /livez. If another host passes, the cut-off host then
+// becomes DOWN, and its streams move.
 func judgeReport(r health.Result, path string) health.Result {
 	switch problem := r.Host.Problem; {
 	case problem == "", path == "/livez" && problem != hosts.CutOff:
@@ -158,8 +161,9 @@ func judgeReport(r health.Result, path string) health.Result {
 	return r
 }
 
-// sameName refuses an advertised host that has another name for the cluster under the kubeconfig's
-// path. Hosts may have different names for one cluster, but only its UID can show that.
+// sameName refuses an advertised host that serves a cluster of another name under the kubeconfig's
+// path, unless the UIDs can be compared. Hosts may have different names for one cluster, but only
+// the UID can show that.
 func (f *hostFollower) sameName(m *member, r *hosts.Report) error {
 	uid, _ := m.proof.identity.known()
 	f.mu.Lock()
@@ -170,9 +174,9 @@ func (f *hostFollower) sameName(m *member, r *hosts.Report) error {
 	switch want := f.service.Cluster(r.Cluster, m.source == admin.SourceKubeconfig); {
 	case !m.advertised || r.Cluster == want:
 	case r.Cluster == "":
-		return misfitError{fmt.Errorf("does not let this client use the cluster %q: give all hosts the same clients", want)}
+		return foreignAddressError{fmt.Errorf("does not let this client use the cluster %q: give all hosts the same clients", want)}
 	case r.UID == "" || uid == "":
-		return misfitError{fmt.Errorf("serves the cluster %q, not %q: give listeners of one name the same cluster", r.Cluster, want)}
+		return foreignAddressError{fmt.Errorf("serves the cluster %q, not %q: give listeners of one name the same cluster", r.Cluster, want)}
 	}
 	return nil
 }
@@ -185,10 +189,10 @@ func (f *hostFollower) forget(id string) {
 	f.service.Heard(id, nil)
 }
 
-// run follows the hosts as they come and go, until ctx ends. A probe cannot do that itself: it may
-// be one of the upstream that goes.
+// run adds and removes hosts as they come and go, until ctx ends. A probe cannot do that itself,
+// because its own upstream may be the one that is removed.
 func (f *hostFollower) run(ctx context.Context) error {
-	fronted := false
+	serverIsHost := false
 	for {
 		select {
 		case <-ctx.Done():
@@ -199,8 +203,8 @@ func (f *hostFollower) run(ctx context.Context) error {
 		if c.config.Load().Discovery.Mode != config.DiscoverEndpoints || !verifies(c.kubeconfig.Endpoint()) {
 			continue
 		}
-		if changed, was := f.follow(), fronted; changed || was != f.fronted.Load() {
-			fronted = f.fronted.Load()
+		if changed, was := f.follow(), serverIsHost; changed || was != f.serverIsHost.Load() {
+			serverIsHost = f.serverIsHost.Load()
 			if err := c.update(); err != nil {
 				c.log.Warn("cannot use the advertised hosts; keeping the previous ones", zap.Error(err))
 			}
@@ -215,7 +219,8 @@ func (f *hostFollower) follow() (changed bool) {
 	for _, m := range c.pool.Status() {
 		s, _ := c.group.Status(m.ID)
 		c.mu.Lock()
-		probed := c.members[m.ID] != nil && c.members[m.ID].probed // a host that waits for the kubeconfig's server is not
+		// A host that waits for the kubeconfig's server does not count as probed.
+		probed := c.members[m.ID] != nil && c.members[m.ID].probed
 		c.mu.Unlock()
 		standings[m.ID] = hosts.Standing{Down: probed && !s.LastProbe.IsZero() && class(s.State, s.Cause) >= balancer.Down, Busy: m.InFlight+m.Streams > 0}
 	}
@@ -237,7 +242,8 @@ func (f *hostFollower) follow() (changed bool) {
 	return changed
 }
 
-// firstAnswer is how long the first questions to a cluster wait for a probe: longer than their interval.
+// firstAnswer is how long the first lookups in a cluster wait for a probe. It is longer than the
+// probes' interval.
 const firstAnswer = 3 * time.Second
 
 // areHosts reports whether some upstream is a host. At the start it waits for a probe to tell.
@@ -251,9 +257,9 @@ func (f *hostFollower) areHosts(ctx context.Context) bool {
 	return f.known.Any()
 }
 
-// get fetches a document for the table of API groups. A host says which groups are aggregated even
-// to a client that may not list APIServices, whose watches of custom resources could not go on
-// otherwise.
+// get fetches a document for the table of API groups. A host tells even a client that may not list
+// APIServices which groups are aggregated. Without that, the client's watches of custom resources
+// could not be resumed.
 func (f *hostFollower) get(ctx context.Context, path, accept string) (body []byte, status int, err error) {
 	get := f.cluster.route.Get
 	if strings.HasSuffix(path, "/apiservices") && f.areHosts(ctx) {
@@ -264,7 +270,7 @@ func (f *hostFollower) get(ctx context.Context, path, accept string) (body []byt
 	return get(ctx, path, accept)
 }
 
-// Report is what this host tells its own clients about a cluster, but for the list of hosts.
+// Report returns what this host tells its own clients about a cluster, without the list of hosts.
 func Report(c *Cluster) hosts.Report {
 	r, servers := hosts.Report{Cluster: c.name}, c.group.Snapshot()
 	r.UID, r.UIDHidden = c.identity.Load().known()

@@ -6,78 +6,81 @@ import (
 	"sync"
 )
 
-// This file has the rule that decides whether an address belongs to the cluster. proof.go collects
-// the evidence and enforces the verdict. "The servers" in docs/failover.md explains both to users.
+// This file has the rule that decides whether an address belongs to the cluster. proof_probe.go
+// collects the evidence, and proof.go enforces the verdict. "What an address must prove" in
+// docs/failover.md explains the rule to users.
 
 // identity is what is known about the cluster that a kubeconfig leads to. A kubeconfig with another
 // auth.Endpoint.Origin gets a new identity.
 type identity struct {
 	origin string
 	server string // the kubeconfig's URL
-	moved  bool   // the previous kubeconfig had another URL, and the discovered addresses were its cluster's
+	moved  bool   // the previous kubeconfig had another URL, and the discovered addresses were for that cluster
 
 	mu         sync.Mutex    // guards the fields below, and those of each [proof]
-	uid        string        // of the namespace kube-system; "": not known
+	uid        string        // the UID of the namespace kube-system; empty if it is not known
 	hidden     bool          // the cluster does not let the credential read the UID
-	guessed    bool          // neither the kubeconfig's server nor the remembered UID has confirmed this
+	guessed    bool          // neither the kubeconfig's server nor the remembered UID has confirmed the identity
 	remembered string        // the UID that the cluster had earlier
-	epoch      int           // counts the changes of cluster; a proof of an earlier epoch is void
+	epoch      int           // incremented when the identity changes; a proof from an earlier epoch is void
 	changed    chan struct{} // closed and replaced after each verdict
 }
 
 // claim is what one probe has found out about the cluster behind an address.
 type claim struct {
 	kind claimKind
-	uid  string // if kind is shown
-	host bool   // it is a host's report, which the host has read with a credential of its own
+	uid  string // set if kind is shown
+	host bool   // the claim is from a host's report, so the host has read it with its own credential
 	why  error  // why there is no UID
 }
 
 type claimKind uint8
 
 const (
-	// unanswered: the address was not asked, or has given no answer so far.
+	// unanswered means that the address was not asked, or has not answered so far.
 	unanswered claimKind = iota
-	// shown: the address has shown a UID.
+	// shown means that the address has shown a UID.
 	shown
-	// withheld: the address does not let the credential read the UID.
+	// withheld means that the address does not let the credential read the UID.
 	withheld
-	// unauthenticated: the address refuses the credential, or there is no credential at present.
+	// unauthenticated means that the address refuses the credential, or that there is currently no
+	// credential.
 	unauthenticated
 )
 
-// role is the position of an address among the cluster's addresses.
+// role describes an address in relation to the cluster's other addresses.
 type role struct {
 	own          bool // it is the kubeconfig's server, or an address that the server's name has now
 	alone        bool // it is the kubeconfig's server, and there is no other direct route
 	namedHost    bool // the kubeconfig lists it as a host, or it is a configured server beside hosts
 	discovered   bool // it comes from EndpointSlices
 	ownFails     bool // every address of the kubeconfig's server has failed its latest probe
-	ready        bool // it passes this probe. A server that is starting forbids everything.
+	ready        bool // it passes this probe; a 403 counts only then, since a starting server forbids everything
 	proved       bool // it has a proof that still holds
-	othersProved bool // another address has one
+	othersProved bool // another address has a proof
 }
 
-// standing is the right of an address to get requests.
+// standing says whether an address may get requests.
 type standing uint8
 
 const (
 	unproved standing = iota
-	excused           // it is the kubeconfig's server and cannot be compared, but there is no better address
+	exempt            // the kubeconfig's server cannot be compared, but there is no better address
 	proved
 )
 
 // errUnsettled is the verdict on other addresses while the kubeconfig's server may still answer.
 var errUnsettled = errors.New("not used until the kubeconfig's server has shown which cluster this is")
 
-// misfitError is the verdict on an address that is certainly not one of the cluster's.
-type misfitError struct{ error }
+// foreignAddressError is the verdict on an address that certainly does not belong to the cluster.
+type foreignAddressError struct{ error }
 
 func otherCluster(uid, want string) error {
-	return misfitError{fmt.Errorf("belongs to another cluster: the UID of its kube-system namespace is %s, not %s", uid, want)}
+	return foreignAddressError{fmt.Errorf("belongs to another cluster: the UID of its kube-system namespace is %s, not %s", uid, want)}
 }
 
-// settled reports whether there is something to compare addresses with. id.mu is held.
+// settled reports whether the cluster's UID is known or known to be hidden, so that addresses can
+// be compared with it. id.mu is held.
 func (id *identity) settled() bool { return id.uid != "" || id.hidden }
 
 // judge returns the standing of an address after a claim. An error says why the address must not
@@ -97,7 +100,7 @@ func (id *identity) judge(c claim, r role) (standing, error) {
 	case r.proved && !c.host && c.kind != shown:
 		return proved, nil // the process that gave the proof is still there
 	case r.own && (hides || c.kind == unauthenticated) && (r.alone || !r.othersProved):
-		return excused, nil
+		return exempt, nil
 	case r.alone, r.own && !id.settled():
 		return unproved, nil
 	case !id.settled() && !r.ownFails:
@@ -108,41 +111,41 @@ func (id *identity) judge(c claim, r role) (standing, error) {
 	return unproved, fmt.Errorf("not proved to belong to the cluster: %w", c.why)
 }
 
-// learn takes the cluster's identity from a claim, if the address has the authority for that: the
-// kubeconfig's server has it first, and another address only while that server fails.
+// learn takes the cluster's identity from a claim, if the address is entitled to define it. The
+// kubeconfig's server always is. Another address is entitled only while that server fails.
 func (id *identity) learn(c claim, r role) error {
 	hides := c.kind == withheld && r.ready
 	decides := r.own && (!id.settled() || id.guessed)
 	standsIn := !r.own && !id.settled() && r.ownFails && (id.remembered != "" || !id.moved || !r.discovered)
 	switch {
 	case c.kind == shown && (decides || r.alone || r.own && id.uid == ""):
-		id.become(c.uid, false)
+		id.setUID(c.uid, false)
 	case c.kind == shown && standsIn && id.remembered != "" && c.uid != id.remembered:
 		return otherCluster(c.uid, id.remembered)
 	case c.kind == shown && standsIn:
-		id.become(c.uid, id.remembered == "")
+		id.setUID(c.uid, id.remembered == "")
 	case c.kind == shown && id.hidden && id.uid == "" && (c.host || r.proved):
-		id.uid, id.guessed = c.uid, true // its credential has a right that the others lack
+		id.uid, id.guessed = c.uid, true // this address's credential may read the UID, although the others may not
 	case c.kind == shown && c.uid == id.uid && (r.own || r.proved && !c.host):
 		id.hidden = false
 	case hides && !id.hidden && (decides || standsIn && id.remembered == ""):
-		id.become("", !r.own)
+		id.setUID("", !r.own)
 	case hides && r.proved && !c.host && !r.namedHost:
-		id.hidden = true // the credential has lost its right
+		id.hidden = true // the credential may no longer read the UID
 	}
 	return nil
 }
 
-// become sets the identity; without a UID, to that of a cluster that hides it.
-func (id *identity) become(uid string, guessed bool) {
+// setUID sets the identity. An empty uid means that the cluster hides its UID.
+func (id *identity) setUID(uid string, guessed bool) {
 	if !id.settled() || id.uid != uid {
 		id.epoch++
 	}
 	id.uid, id.hidden, id.guessed = uid, uid == "", guessed
 }
 
-// known returns the cluster's UID, or whether the cluster hides it. Both are zero until some
-// address has told.
+// known returns the cluster's UID, or whether the cluster hides it. Both results are zero until
+// some address has answered.
 func (id *identity) known() (uid string, hidden bool) {
 	id.mu.Lock()
 	defer id.mu.Unlock()

@@ -16,8 +16,8 @@ const startIdentityTimeout = 2 * time.Second
 var comparing = guard.At("cluster identity")
 
 // CheckIdentity returns an error if configured servers turn out to belong to different clusters.
-// Otherwise their answers are their first proofs. Those that do not answer in time are checked by
-// their probes.
+// Otherwise their answers count as their first proofs. Servers that do not answer in time are
+// checked later by their probes.
 func (c *Cluster) CheckIdentity(ctx context.Context) error {
 	if len(c.config.Load().Servers) == 0 {
 		return nil
@@ -26,7 +26,7 @@ func (c *Cluster) CheckIdentity(ctx context.Context) error {
 	defer cancel()
 	type answer struct {
 		*member
-		uid string // "" is unknown
+		uid string // empty if it is not known
 	}
 	members := allMembers(c)
 	answers := make(chan answer, len(members))
@@ -42,7 +42,7 @@ func (c *Cluster) CheckIdentity(ctx context.Context) error {
 	for range members {
 		switch a := <-answers; {
 		case a.uid == "":
-		case a.own(): // the others are compared with it
+		case a.own(): // put the kubeconfig's server first, so that the others are compared with it
 			known = slices.Insert(known, 0, a)
 		default:
 			known = append(known, a)
@@ -55,7 +55,8 @@ func (c *Cluster) CheckIdentity(ctx context.Context) error {
 		}
 	}
 	for _, a := range known {
-		_ = c.proofs.decide(a.member, evidence{claim: claim{kind: shown, uid: a.uid}}) // the first probe reports a refusal
+		// If this fails, the first probe reports it.
+		_ = c.proofs.decide(a.member, evidence{claim: claim{kind: shown, uid: a.uid}})
 	}
 	return nil
 }

@@ -71,7 +71,7 @@ func TestTheRuleForAddresses(t *testing.T) {
 			standing, err := id.judge(test.claim, test.role)
 			got := refused
 			switch {
-			case errors.As(err, new(misfitError)):
+			case errors.As(err, new(foreignAddressError)):
 				got = misfit
 			case errors.Is(err, errUnsettled):
 				got = waits

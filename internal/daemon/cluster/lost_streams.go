@@ -10,8 +10,8 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 )
 
-// lossLogInterval is how long lost streams are counted before a log line reports them:
-// those of an API server that dies are lost together.
+// lossLogInterval is how long lost streams are counted before one log line reports them. All
+// streams of an API server that dies are lost at about the same time.
 const lossLogInterval = 3 * time.Second
 
 // losses are the streams that have lost their API server since the last log line.
@@ -35,7 +35,7 @@ func (l *losses) add(continued bool) (first bool) {
 	return first
 }
 
-// take returns what was counted, and begins again.
+// take returns the counts, and resets them.
 func (l *losses) take() (continued, ended int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -48,7 +48,7 @@ func (l *losses) take() (continued, ended int) {
 func (l *losses) note(result, reason string, gap time.Duration) {
 	l.cluster.metrics.StreamResumed(l.cluster.name, result, reason, gap)
 	continued := result == admin.ResumeDone
-	if continued && reason == admin.ResumeShared { // its API server is still there
+	if continued && reason == admin.ResumeShared { // the stream has not lost its API server
 		return
 	}
 	if l.add(continued) {

@@ -24,19 +24,19 @@ import (
 
 // member is one upstream and what it was built from.
 type member struct {
-	source     string // admin.Source…
+	source     string // one of the Source constants of package admin
 	url        *url.URL
-	name       string        // host:port of url: the upstream's ID, unless there is an address
-	address    string        // IP:port, if the name has several
+	name       string        // the host:port of url, which is the upstream's ID unless address is set
+	address    string        // IP:port, if the name has several addresses
 	unlisted   bool          // the name no longer has the address
 	advertised bool          // it is a kuberelay host that the kubeconfig does not name as its server
-	listed     bool          // that host is in the kubeconfig's list of hosts
-	leaving    bool          // see [address]
+	listed     bool          // the host is in the kubeconfig's list of hosts
+	leaving    bool          // the member gets no new requests, and is removed after its last one
 	tls        *tls.Config   // nil for http
-	generation uint64        // of the endpoint
+	generation uint64        // the generation of the kubeconfig's endpoint
 	key        string        // gossip.UpstreamID
 	through    relay.Peer    // zero for a direct route
-	dial       relay.Connect // opens a TCP connection by its route, for a probe
+	dial       relay.Connect // opens a TCP connection over the member's route, for a probe
 	connect    relay.Connect // does the same for requests, if the member has a proof
 	proof      *proof
 	upstream   *upstream.Upstream
@@ -45,15 +45,15 @@ type member struct {
 
 // known is what has been found out about a member. It is guarded by Cluster.mu.
 type known struct {
-	original    bool // the cluster had it before any server was READY
-	announced   bool // its first state was logged
-	assumed     bool // its class is what peers see, until its first probe
-	probed      bool // at least once
+	original    bool // the cluster had the member before any server was READY
+	announced   bool // the member's first state was logged
+	assumed     bool // the member's class comes from peers, until its first probe
+	probed      bool // the member was probed at least once
 	version     health.Version
-	versionRead bool // since the probes last lost their connection
+	versionRead bool // the version was read since the probes last lost their connection
 }
 
-// update is refresh, and reports the change.
+// update calls refresh, and then reports the change to the hooks.
 func (c *Cluster) update() error {
 	if err := c.refresh(); err != nil {
 		return err
@@ -62,9 +62,9 @@ func (c *Cluster) update() error {
 	return nil
 }
 
-// refresh brings the upstreams in line with the kubeconfig, the configuration and
-// the last discovery. Upstreams that stay keep their connections; those that go
-// finish the requests that they have. An error changes nothing.
+// refresh brings the upstreams in line with the kubeconfig, the configuration and the last
+// discovery. Upstreams that stay keep their connections. Removed upstreams may finish their
+// requests. After an error, nothing has changed.
 func (c *Cluster) refresh() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -101,13 +101,13 @@ func (c *Cluster) refresh() error {
 	return nil
 }
 
-// plan lists the upstreams that the cluster has with a configuration, and makes
-// those that are new. c.mu is held.
+// plan lists the upstreams that the cluster would have under a configuration, and creates the new
+// ones. c.mu is held.
 func plan(c *Cluster, with *config.Cluster) (wanted map[string]*member, order []string, err error) {
 	endpoint := c.kubeconfig.Endpoint()
 	var discovered []string
 	discovers := with.Discovery.Mode == config.DiscoverEndpoints
-	if discovers && !c.hosts.fronted.Load() {
+	if discovers && !c.hosts.serverIsHost.Load() {
 		discovered = c.discovered
 	}
 	if wanted, order, err = membersOf(endpoint, with.Servers, c.addresses, discovered); err != nil {
@@ -136,8 +136,9 @@ func plan(c *Cluster, with *config.Cluster) (wanted map[string]*member, order []
 	return wanted, order, nil
 }
 
-// same reports whether the connections of one member can be kept for another with the same
-// route. One that was discovered is verified by another name than a configured one.
+// same reports whether the connections of one member can be kept for another member with the same
+// route. They cannot if the server name differs, as it may between a discovered and a configured
+// server.
 func (m *member) same(other *member) bool {
 	return m.generation == other.generation && (m.tls == nil || m.tls.ServerName == other.tls.ServerName)
 }
@@ -154,7 +155,7 @@ func (c *Cluster) fillPool(order []string) {
 	c.syncDrained()
 }
 
-// membersOf lists the upstreams by host:port; the kubeconfig's own come first.
+// membersOf lists the upstreams by host:port. The addresses of the kubeconfig's server come first.
 func membersOf(endpoint *auth.Endpoint, configured []string, addresses map[string][]address, discovered []string) (members map[string]*member, order []string, err error) {
 	if !verifies(endpoint) {
 		discovered = nil
@@ -187,8 +188,8 @@ func membersOf(endpoint *auth.Endpoint, configured []string, addresses map[strin
 		addNamed(u, admin.SourceFlag)
 	}
 	for _, id := range discovered {
-		// The certificate has to be for the name by which the kubeconfig knows the
-		// cluster: an address alone proves nothing.
+		// The certificate has to be for the name by which the kubeconfig knows the cluster, because
+		// an address alone proves nothing.
 		add(withHost(endpoint.URL, id), admin.SourceDiscovered, endpoint.URL.Hostname(), address{id: id})
 	}
 	return members, order, nil
@@ -217,9 +218,9 @@ func withHost(u *url.URL, host string) *url.URL {
 	return &url.URL{Scheme: u.Scheme, Host: host, Path: u.Path, RawPath: u.RawPath}
 }
 
-// verifies reports whether a connection proves that the server belongs to the
-// cluster. Without that proof, discovered addresses are not used: any host that
-// answers there would get the credential.
+// verifies reports whether the kubeconfig verifies the servers' certificates. If it does not,
+// discovered addresses are not used, because any machine that answers there would get the
+// credential.
 func verifies(e *auth.Endpoint) bool { return e.TLS != nil && !e.TLS.InsecureSkipVerify }
 
 // open gives the member its upstream, which has no connections yet.

@@ -11,7 +11,7 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
-// Passthrough returns what listeners that pass TCP connections on need of a cluster.
+// Passthrough returns what passthrough and CONNECT listeners need to know about a cluster.
 func Passthrough(c *Cluster) passthrough.Cluster {
 	return passthrough.Cluster{
 		Route:   c.route,
@@ -19,7 +19,7 @@ func Passthrough(c *Cluster) passthrough.Cluster {
 		Dial: func(ctx context.Context, id string) (net.Conn, error) {
 			m := c.member(id)
 			if m == nil {
-				return nil, net.ErrClosed // it has just been removed
+				return nil, net.ErrClosed // the member has just been removed
 			}
 			conn, err := m.connect(ctx)
 			if err != nil && !errors.Is(ctx.Err(), context.Canceled) {

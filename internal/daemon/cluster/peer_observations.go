@@ -6,8 +6,8 @@ import (
 	"github.com/kuberelay/kuberelay/health"
 )
 
-// Keys are the upstreams' identities that all hosts have in common
-// (gossip.UpstreamID), by host:port. A name with several addresses has one as well.
+// Keys returns, by host:port, the key under which all hosts know each upstream (gossip.UpstreamID).
+// A name with several addresses also has a key of its own.
 func (c *Cluster) Keys() map[string]string {
 	authority := c.kubeconfig.Endpoint().Authority
 	c.mu.Lock()
@@ -25,8 +25,8 @@ func (c *Cluster) Keys() map[string]string {
 	return keys
 }
 
-// Observation is what this host sees of an upstream at present; ok is false if the
-// cluster does not have it. Node, Upstream and Seq are not set.
+// Observation returns this host's current view of an upstream. ok is false if the cluster does not
+// have that upstream. The fields Node, Upstream and Seq are not set.
 func (c *Cluster) Observation(id string) (o gossip.Observation, ok bool) {
 	s, ok := c.group.Status(id)
 	if !ok {
@@ -43,10 +43,10 @@ func (c *Cluster) Observation(id string) (o gossip.Observation, ok bool) {
 	return o, true
 }
 
-// ConsiderPeers takes in what a peer sees of an upstream and, if most peers agree
-// on a state, which one. It is advice: a DOWN has the upstream probed at once, and
-// an UP shortens a back-off. It sets the state only of an upstream that this host
-// has never probed.
+// ConsiderPeers is given the state in which one peer sees an upstream, and the state on which most
+// peers agree, if any. Both are only advice. If the peer sees the upstream as DOWN or as up, and
+// this host does not, the upstream is probed immediately, even during a back-off. The majority's
+// state is used only for an upstream that this host has never probed.
 func (c *Cluster) ConsiderPeers(id string, peer, majority gossip.State) {
 	own := c.group.State(id)
 	if peer == gossip.StateDown && own != health.Down || peer.Up() && own != health.Ready {
@@ -55,14 +55,15 @@ func (c *Cluster) ConsiderPeers(id string, peer, majority gossip.State) {
 	c.assume(id, majority)
 }
 
-// decidedStates are the states by the peers' words. SUSPECT is not a verdict.
+// decidedStates maps the peers' states to those of package health. SUSPECT is missing, because it
+// is not a verdict.
 var decidedStates = map[gossip.State]health.State{
 	gossip.StateReady: health.Ready, gossip.StateDegraded: health.Degraded,
 	gossip.StateDown: health.Down, gossip.StateMisconfigured: health.Misconfigured,
 }
 
-// assume ranks an upstream that this host has never probed by the state that most
-// peers see. What the peers cannot reach is ranked last, but stays usable.
+// assume ranks an upstream that this host has never probed by the state that most peers see. An
+// upstream that the peers cannot reach is ranked last, but stays usable.
 func (c *Cluster) assume(id string, peers gossip.State) {
 	state, decided := decidedStates[peers]
 	if !decided {
@@ -80,8 +81,8 @@ func (c *Cluster) assume(id string, peers gossip.State) {
 	}
 }
 
-// assumed is the class of an upstream that peers see in a state. One that was not
-// usable from the start remains so until peers or a probe say otherwise.
+// assumed returns the class of an upstream that peers see in the given state. An upstream that was
+// not usable from the start remains so, until peers or a probe show that it works.
 func assumed(peers health.State, own balancer.Class) balancer.Class {
 	if assumed := class(peers, health.Unprobed); assumed < balancer.Down {
 		return assumed
@@ -89,8 +90,8 @@ func assumed(peers health.State, own balancer.Class) balancer.Class {
 	return max(own, balancer.Degraded)
 }
 
-// probed replaces an assumed class by what this host sees, from the first probe
-// on. It runs before the group's own state includes that probe.
+// probed is called after each probe. After the first one, it replaces an assumed class with this
+// host's own view. It runs before the health group's state includes that probe.
 func (c *Cluster) probed(id string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

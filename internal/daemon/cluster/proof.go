@@ -14,23 +14,23 @@ import (
 )
 
 // An address gets requests only while it has a proof that it belongs to the cluster. Probes collect
-// the proof, by the rule of identity.go. [prover.provedDial] enforces it: every connection for
-// clients, for kuberelay's own requests and for peers is opened there. So neither a health state
-// nor a peer's advice can send a request to an address without a proof.
+// the proof, by the rule in identity.go. [prover.provedDial] enforces the proof, because it opens
+// every connection for clients, for kuberelay's own requests and for peers. So neither a health
+// state nor a peer's advice can send a request to an address without a proof.
 
-// proof is the standing of one member. It outlives a change of the client certificate, but not one
-// of the cluster's identity.
+// proof records whether one member may get requests. It survives a change of the client
+// certificate, but not a change of the cluster's identity.
 type proof struct {
 	identity *identity
-	probing  atomic.Int32 // probes under way
+	probing  atomic.Int32 // how many probes are in flight
 
 	// Guarded by identity.mu.
 	standing standing
-	epoch    int   // of the identity, when the standing was given
+	epoch    int   // the identity's epoch when the state was set
 	losses   int   // counts the calls of lose
 	begun    int   // counts the probes
 	judged   int   // the number of the latest probe that has given a verdict
-	verdict  error // of that probe
+	verdict  error // the verdict of that probe
 	fails    bool  // that probe has failed
 	code     int   // the probe's HTTP status when the address was last asked for the UID
 
@@ -48,7 +48,7 @@ func (v prover) identityOf(e *auth.Endpoint) *identity {
 	id := &identity{origin: e.Origin, server: e.URL.String(), remembered: c.cache.loadUID(e.Origin), changed: make(chan struct{})}
 	if before != nil {
 		id.moved = before.moved || before.server != id.server
-		if !id.moved && id.remembered == "" { // only the authority or the egress proxy is new
+		if !id.moved && id.remembered == "" { // only the authority or the egress proxy has changed
 			id.remembered, _ = before.known()
 		}
 	}
@@ -56,7 +56,8 @@ func (v prover) identityOf(e *auth.Endpoint) *identity {
 	return id
 }
 
-// current returns the standing, unless that was given for another cluster. identity.mu is held.
+// current returns the proof's state, or unproved if the cluster's identity has changed since.
+// identity.mu is held.
 func (p *proof) current() standing {
 	if p.epoch != p.identity.epoch {
 		return unproved
@@ -64,7 +65,7 @@ func (p *proof) current() standing {
 	return p.standing
 }
 
-// lose ends the proof: another process may have the address from now on.
+// lose ends the proof, because another process may have the address from now on.
 func (p *proof) lose() {
 	p.identity.mu.Lock()
 	defer p.identity.mu.Unlock()
@@ -75,7 +76,8 @@ func (p *proof) lose() {
 // own reports whether the member is the kubeconfig's server, reached as kubectl would reach it.
 func (m *member) own() bool { return m.source == admin.SourceKubeconfig && !m.unlisted && !m.relayed() }
 
-// roleOf returns the role of a member, but for what only a probe can tell. identity.mu is held.
+// roleOf returns the role of a member, except for the field ready, which only a probe can tell.
+// identity.mu is held.
 func (v prover) roleOf(m *member, all map[string]*member) role {
 	c := v.cluster
 	r := role{
@@ -98,8 +100,8 @@ func (v prover) roleOf(m *member, all map[string]*member) role {
 	return r
 }
 
-// provedDial returns a dial func whose connections lead to the cluster. The proof is checked after
-// the connection is made: before, the address could still change hands.
+// provedDial returns a dial func whose connections lead to the cluster. It checks the proof after
+// the connection is made, because until then another process could still take over the address.
 func (v prover) provedDial(id string, p *proof, dial h1.DialFunc) h1.DialFunc {
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
 		conn, err := dial(ctx, network, address)
@@ -114,8 +116,8 @@ func (v prover) provedDial(id string, p *proof, dial h1.DialFunc) h1.DialFunc {
 	}
 }
 
-// awaitProof returns nil if the member may get requests. Without a proof, it has the member probed,
-// and waits for the verdict of a probe that begins after the call.
+// awaitProof returns nil if the member may get requests. If the member has no proof, awaitProof
+// triggers a probe, and waits for the verdict of a probe that begins after the call.
 func (v prover) awaitProof(ctx context.Context, id string, p *proof) error {
 	c := v.cluster
 	for first := 0; ; {
@@ -151,15 +153,16 @@ func (v prover) awaitProof(ctx context.Context, id string, p *proof) error {
 	}
 }
 
-// witness is a probe's connection. An address changes hands only after its process has ended, which
-// ends that process's connections. So the proof is lost when the other side ends this connection.
-type witness struct {
+// probeConn is a probe's connection. Another process can take over an address only after the previous
+// process has ended, which closes that process's connections. So the proof is lost when the other
+// side closes this connection.
+type probeConn struct {
 	net.Conn
 	proof  *proof
-	closed atomic.Bool // by this side
+	closed atomic.Bool // this side has closed the connection
 }
 
-func (w *witness) Read(b []byte) (int, error) {
+func (w *probeConn) Read(b []byte) (int, error) {
 	n, err := w.Conn.Read(b)
 	// Between probes, a server sends nothing but the TLS alert that closes the connection.
 	if !w.closed.Load() && (err != nil || w.proof.probing.Load() == 0) {
@@ -168,14 +171,14 @@ func (w *witness) Read(b []byte) (int, error) {
 	return n, err
 }
 
-func (w *witness) Close() error {
+func (w *probeConn) Close() error {
 	w.closed.Store(true)
 	return w.Conn.Close()
 }
 
-// gone reports whether a probe's result means that the process which gave the proof may have ended.
-// A server that accepts connections and is silent is only slow, until it is DOWN.
-func gone(r health.Result) bool {
+// processMayHaveEnded reports whether a probe's result means that the process which gave the proof may have ended.
+// A server that accepts connections but is silent counts as merely slow, until it is DOWN.
+func processMayHaveEnded(r health.Result) bool {
 	switch r.Kind {
 	case health.Refused, health.Unreachable, health.ConnectTimeout, health.Certificate, health.Protocol:
 		return true

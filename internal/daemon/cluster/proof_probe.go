@@ -13,8 +13,9 @@ import (
 )
 
 const (
-	// emptyReportsFor is how long a host may report no UID before it counts as one that cannot read
-	// the UID. Earlier releases do not say which it is, and read the UID at their next probe.
+	// emptyReportsFor is how long a host may report no UID before it counts as unable to read the
+	// UID. A host of an earlier release does not say whether it cannot read the UID or has not read
+	// it yet, and it reads the UID at its next probe.
 	emptyReportsFor = 5 * time.Second
 	// askAloneEvery is how often the only server is asked for a UID that it has not shown. No
 	// request waits for that answer.
@@ -28,7 +29,7 @@ type prover struct {
 	cluster *Cluster
 }
 
-// Probe implements health.Prober. ctx has the member: see [routedProber].
+// Probe implements health.Prober. ctx carries the member: see [routedProber].
 func (v prover) Probe(ctx context.Context, t health.Target, path string, fresh bool) health.Result {
 	c, m, began := v.cluster, memberOf(ctx), time.Now()
 	id := m.proof.identity
@@ -38,7 +39,7 @@ func (v prover) Probe(ctx context.Context, t health.Target, path string, fresh b
 	id.mu.Unlock()
 
 	r := c.hosts.probed(m, path, began, v.HTTPProber.Probe(ctx, t, path, fresh))
-	if gone(r) {
+	if processMayHaveEnded(r) {
 		m.proof.lose()
 	}
 	e.result, e.main = r, path != "/livez" && path != "/livez/ping" || path == c.config.Load().HealthCheck.Path
@@ -46,9 +47,9 @@ func (v prover) Probe(ctx context.Context, t health.Target, path string, fresh b
 		v.collect(ctx, t, m, &e)
 	}
 	err := v.decide(m, e)
-	c.hosts.heardFrom(m, r, err == nil)
+	c.hosts.noteHostList(m, r, err == nil)
 	switch {
-	case errors.As(err, new(misfitError)):
+	case errors.As(err, new(foreignAddressError)):
 		if r.Host != nil {
 			c.metrics.HostRefused(c.name, admin.HostCluster)
 		}
@@ -70,8 +71,8 @@ func (v prover) Forget(id string) {
 
 // evidence is what one probe contributes to a proof.
 type evidence struct {
-	number int // of the probe
-	losses int // of the proof, before the address made its claim
+	number int // the number of the probe
+	losses int // the value of proof.losses before the address made its claim
 	result health.Result
 	main   bool  // the probe is of the configured path, and not a follow-up to a failed one
 	misfit error // why the address is not what it was listed as
@@ -83,13 +84,13 @@ func (v prover) misfit(m *member, r health.Result) error {
 	c := v.cluster
 	switch {
 	case r.Code == http.StatusLoopDetected:
-		return misfitError{errors.New(hosts.LoopMessage)}
+		return foreignAddressError{errors.New(hosts.LoopMessage)}
 	case r.Host != nil && m.source == admin.SourceDiscovered && !m.advertised:
-		return misfitError{errors.New("was discovered as an API server, but is a kuberelay host")}
+		return foreignAddressError{errors.New("was discovered as an API server, but is a kuberelay host")}
 	case r.Host != nil:
 		return c.hosts.sameName(m, r.Host)
 	case m.advertised && !m.listed && r.Kind == health.Pass && r.Code != http.StatusUnauthorized:
-		return misfitError{errors.New("was advertised as a kuberelay host, but does not answer as one: correct that host's advertiseURL")}
+		return foreignAddressError{errors.New("was advertised as a kuberelay host, but does not answer as one: correct that host's advertiseURL")}
 	}
 	return nil
 }
@@ -142,7 +143,7 @@ var endingQuestion = guard.At("question for a cluster's UID")
 // ask requests the UID from an API server.
 func (v prover) ask(ctx context.Context, t health.Target, proof *proof, role role, e *evidence) {
 	if !role.proved && !role.alone {
-		// The question has a timeout of its own. Within the rest of the probe's time, a slow
+		// The request for the UID gets its own timeout. Within the rest of the probe's time, a slow
 		// server could never prove itself.
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithCancel(context.WithoutCancel(ctx))
@@ -166,7 +167,8 @@ func (v prover) ask(ctx context.Context, t health.Target, proof *proof, role rol
 	}
 	proof.identity.mu.Lock()
 	defer proof.identity.mu.Unlock()
-	if err != nil && role.alone && proof.code == e.result.Code { // not at the first failure: the server may be starting
+	if err != nil && role.alone && proof.code == e.result.Code {
+		// Do not pause after the first failure, because the server may be starting.
 		pause = max(pause, askAloneEvery)
 	}
 	proof.askAfter = time.Now().Add(pause)
@@ -186,8 +188,8 @@ func (v prover) decide(m *member, e evidence) error {
 	if err == nil {
 		next, err = id.judge(e.claim, role)
 	}
-	if e.claim.kind == unanswered && e.misfit == nil && r.Host == nil && p.current() == excused {
-		next, err = excused, nil // a probe that has learned nothing changes nothing
+	if e.claim.kind == unanswered && e.misfit == nil && r.Host == nil && p.current() == exempt {
+		next, err = exempt, nil // a probe that has learned nothing changes nothing
 	}
 	if p.losses == e.losses || next == unproved {
 		p.standing, p.epoch = next, id.epoch

@@ -15,30 +15,33 @@ import (
 )
 
 const (
-	// routeInterval is how often the routes are considered, besides after each change of a state.
+	// routeInterval is how often the routes are updated. They are also updated after each change of
+	// a state.
 	routeInterval = 250 * time.Millisecond
-	// quietFor is how long a server with requests may answer none before it is probed.
+	// quietFor is how long a server with requests in flight may answer none of them before it is
+	// probed.
 	quietFor = 500 * time.Millisecond
-	// retryDownEvery replaces the back-off of probes while there are routes through peers: a peer
-	// reaches the server, so the fault is the network's and may end at any time.
+	// retryDownEvery replaces the back-off of probes while there are routes through peers. If a
+	// peer reaches the server, the fault is in the network and may end at any time.
 	retryDownEvery = time.Second
-	// peersPerServer is how many working routes through peers a server gets: the second is ready
-	// when the first peer dies.
+	// peersPerServer is how many working routes through peers a server gets. The second route is
+	// ready for use when the first peer dies.
 	peersPerServer = 2
 	// moveAgainAfter is how often the streams of a route that is leaving are moved.
 	moveAgainAfter = 2 * time.Second
 )
 
-// router gives a cluster routes through peers while no direct one works, and takes them away after.
+// router adds routes through peers to a cluster while no direct route works, and removes them
+// afterwards.
 type router struct {
 	cluster *Cluster
-	relay   *Relay        // nil: there are only direct routes
-	early   chan struct{} // cap 1: a state has changed
+	relay   *Relay        // nil if there are only direct routes
+	early   chan struct{} // has capacity 1, and signals that a state has changed
 
-	// These belong to the goroutine of run.
+	// Only the goroutine of run uses these fields.
 	through []string             // the peers in use, as last reported
 	moved   time.Time            // when streams were last moved off the routes that are leaving
-	cut     map[string]time.Time // by server: since when it was DOWN when its requests were cut
+	cut     map[string]time.Time // by server, the start of the DOWN period in which its requests were cut
 }
 
 // directRoute is what the router knows of a direct member.
@@ -46,14 +49,14 @@ type directRoute struct {
 	*member
 	status  health.Status
 	drained bool
-	silent  bool // its probe has not timed out yet, but is overdue
+	silent  bool // the member's probe is overdue, but has not timed out yet
 }
 
 // works reports whether requests need no other route.
 func (d directRoute) works() bool { return d.status.State == health.Ready && !d.silent && !d.drained }
 
-// lost reports whether the server does not answer by this route. One that answers with an
-// error would do so through a peer as well.
+// lost reports whether the server does not answer over this route. A server that answers with an
+// error is not lost, because it would give the same error through a peer.
 func (d directRoute) lost() bool {
 	switch s := d.status; {
 	case d.silent:
@@ -71,8 +74,8 @@ func (d directRoute) lost() bool {
 
 var routing = guard.At("routes through peers")
 
-// soon has the routes considered before their time. It does not block.
-func (r *router) soon() {
+// trigger triggers an update of the routes before the next regular one. It does not block.
+func (r *router) trigger() {
 	select {
 	case r.early <- struct{}{}:
 	default:
@@ -89,22 +92,22 @@ func (r *router) run(ctx context.Context) error {
 		case <-tick.C:
 		case <-r.early:
 		}
-		r.consider(time.Now())
+		r.updateRoutes(time.Now())
 	}
 }
 
-// consider brings the routes in line with what the probes and the peers say.
-func (r *router) consider(now time.Time) {
+// updateRoutes brings the routes in line with what the probes and the peers say.
+func (r *router) updateRoutes(now time.Time) {
 	c := r.cluster
 	load := make(map[string]balancer.MemberStatus)
 	for _, m := range c.pool.Status() {
 		load[m.ID] = m
 	}
-	direct, before := r.look(now, load), r.routes()
+	direct, before := r.directRoutes(now, load), r.routes()
 	var next []relayed
 	if !slices.ContainsFunc(direct, directRoute.works) {
 		for _, d := range direct {
-			if d.lost() && d.private() && !d.leaving {
+			if d.lost() && d.verifiesTLS() && !d.leaving {
 				next = append(next, r.choose(d, before)...)
 			}
 		}
@@ -126,7 +129,8 @@ func (r *router) consider(now time.Time) {
 	if len(left) > 0 {
 		r.moved = now
 	} else if slices.ContainsFunc(direct, directRoute.works) && now.Sub(r.moved) >= moveAgainAfter {
-		// A stream may have come after the others were moved: such a route is still a last resort.
+		// A leaving route is still a last resort, so a new stream may have arrived there after the
+		// others were moved.
 		r.moved = now
 		for _, old := range next {
 			if load[old.id()].Streams > 0 {
@@ -134,7 +138,7 @@ func (r *router) consider(now time.Time) {
 			}
 		}
 	}
-	r.prefer(direct)
+	r.preferRelayed(direct)
 	if slices.ContainsFunc(next, func(n relayed) bool { return !n.leaving }) {
 		for _, s := range c.group.Snapshot() {
 			if probing, _ := c.group.Contact(s.ID); s.State >= health.Down && probing.IsZero() && now.Sub(s.LastProbe) >= retryDownEvery {
@@ -145,9 +149,9 @@ func (r *router) consider(now time.Time) {
 	r.report(direct, next)
 }
 
-// look returns the direct routes, and probes those that are in doubt. When packets are dropped,
-// the next regular probe and its timeout would take four seconds to tell.
-func (r *router) look(now time.Time, load map[string]balancer.MemberStatus) (direct []directRoute) {
+// directRoutes returns the direct routes, and probes those that seem to have stopped answering. When
+// packets are dropped, waiting for the next regular probe and its timeout would take four seconds.
+func (r *router) directRoutes(now time.Time, load map[string]balancer.MemberStatus) (direct []directRoute) {
 	c := r.cluster
 	overdue := c.config.Load().HealthCheck.Timeout / 3
 	if overdue <= 0 {
@@ -180,8 +184,8 @@ func (r *router) look(now time.Time, load map[string]balancer.MemberStatus) (dir
 	return direct
 }
 
-// choose returns the routes through peers for a server. One that works stays even if gossip no
-// longer offers it: local observation decides.
+// choose returns the routes through peers for a server. A working route stays even if gossip no
+// longer offers it, because this host's own observation decides.
 func (r *router) choose(d directRoute, before []relayed) (routes []relayed) {
 	working := 0
 	for _, old := range before {
@@ -195,7 +199,7 @@ func (r *router) choose(d directRoute, before []relayed) (routes []relayed) {
 			continue
 		}
 		if s, _ := r.cluster.group.Status(next.id()); s.LastProbe.IsZero() {
-			working++ // until its first probe says otherwise
+			working++ // count the route as working until its first probe
 		}
 		routes = append(routes, next)
 	}
@@ -227,7 +231,8 @@ func (r *router) moveStreams(id string) {
 	r.cluster.inBackground(func(ctx context.Context) { r.cluster.hooks.Drain(ctx, id) })
 }
 
-// bestTo returns the peer of the best route in use to a server, and its status; "" if there is none.
+// bestTo returns the peer and the status of the best route in use to a server. The peer is empty if
+// there is no such route.
 func (r *router) bestTo(server string) (peer string, best health.Status) {
 	for _, route := range r.routes() {
 		s, ok := r.cluster.group.Status(route.id())
@@ -238,8 +243,8 @@ func (r *router) bestTo(server string) (peer string, best health.Status) {
 	return peer, best
 }
 
-// prefer takes requests away from the direct routes to servers that answer through a peer instead.
-func (r *router) prefer(direct []directRoute) {
+// preferRelayed moves requests away from a failing direct route if the same server answers through a peer.
+func (r *router) preferRelayed(direct []directRoute) {
 	for _, d := range direct {
 		id := d.status.ID
 		if peer, s := r.bestTo(id); peer == "" || s.State != health.Ready {
@@ -250,7 +255,8 @@ func (r *router) prefer(direct []directRoute) {
 		case d.silent && d.status.State == health.Ready:
 			r.cluster.group.Observe(id, health.Timeout)
 		case d.status.State == health.Down && d.status.Cause == health.Refused && !r.cut[id].Equal(d.status.Since):
-			// A firewall refuses, not a process that has ended: open connections may hang.
+			// The server answers through a peer, so a firewall is refusing the connections. Open
+			// connections may then hang, unlike those of a process that has ended.
 			r.cut[id] = d.status.Since
 			r.cluster.cut(d.member)
 		}

@@ -20,7 +20,7 @@ import (
 // Relay is how a cluster reaches its servers through peers. The funcs are called without a
 // lock held.
 type Relay struct {
-	// Peers returns those that offer to relay to the server with a gossip.UpstreamID.
+	// Peers returns the peers that offer to relay to the server with the given gossip.UpstreamID.
 	Peers func(key string) []relay.Peer
 	// Leaving reports whether a peer has announced that it stops.
 	Leaving func(peer string) bool
@@ -32,7 +32,7 @@ type Relay struct {
 type relayed struct {
 	server  string // the ID of the direct member
 	peer    relay.Peer
-	leaving bool // it gets no new requests, and is removed after its last one
+	leaving bool // the route gets no new requests, and is removed after its last one
 }
 
 func (r relayed) id() string { return route.ID(r.server, r.peer.Name) }
@@ -40,9 +40,10 @@ func (r relayed) id() string { return route.ID(r.server, r.peer.Name) }
 // relayed reports whether the member is a route through a peer.
 func (m *member) relayed() bool { return m.through.Name != "" }
 
-// maxDials bounds the connections that a route through a peer makes at a time. Such a route
-// begins without any, gets all requests that have waited at once, and each connection costs two
-// TLS handshakes. If each request dialled, most would time out and the route would count as failed.
+// maxDials returns how many connections the member may be opening at a time, or 0 for no limit.
+// Only routes through peers have a limit. Such a route starts without connections, gets all waiting
+// requests at once, and needs two TLS handshakes for each connection. If every request dialled,
+// most would time out, and the route would count as failed.
 func (m *member) maxDials() int {
 	if m.relayed() {
 		return 4
@@ -50,13 +51,15 @@ func (m *member) maxDials() int {
 	return 0
 }
 
-// private reports whether a peer could neither read nor forge what is exchanged with the server.
-func (m *member) private() bool { return m.tls != nil && !m.tls.InsecureSkipVerify }
+// verifiesTLS reports whether the connection to the server uses verified TLS, so that a peer could
+// neither read nor forge its data.
+func (m *member) verifiesTLS() bool { return m.tls != nil && !m.tls.InsecureSkipVerify }
 
-// addRelayed adds the routes through peers to the direct members, and returns the order of all.
+// addRelayed adds the routes through peers to the direct members, and returns the order of all
+// members.
 func addRelayed(members map[string]*member, order []string, routes []relayed) []string {
 	for _, r := range routes {
-		if direct := members[r.server]; direct != nil && direct.private() {
+		if direct := members[r.server]; direct != nil && direct.verifiesTLS() {
 			m := *direct
 			m.through, m.leaving = r.peer, m.leaving || r.leaving
 			members[r.id()], order = &m, append(order, r.id())
@@ -73,7 +76,8 @@ func dialThrough(c *Cluster, id string, peer relay.Peer) h1.DialFunc {
 	}
 }
 
-// Offer returns this host's direct way to a server for a peer, or why there is none. c may be nil.
+// Offer returns the func with which this host connects directly to a server on a peer's behalf, or
+// why it cannot. c may be nil.
 func Offer(c *Cluster, id string) (relay.Connect, relay.Refusal) {
 	if _, peer := route.Split(id); peer != "" {
 		return nil, relay.SecondHop
@@ -106,13 +110,14 @@ type routedProber struct {
 // memberKey is the key of the *member in a probe's context.
 type memberKey struct{}
 
-// probeOf returns the context for the requests of one probe of a member. done is called after them.
+// probeOf returns the context for the requests of one probe of a member. The caller calls done
+// after those requests.
 func probeOf(ctx context.Context, m *member) (_ context.Context, done func()) {
 	m.proof.probing.Add(1)
 	return context.WithValue(ctx, memberKey{}, m), func() { m.proof.probing.Add(-1) }
 }
 
-// memberOf returns the member that is being probed; nil outside a probe.
+// memberOf returns the member that is being probed, or nil outside a probe.
 func memberOf(ctx context.Context) *member {
 	m, _ := ctx.Value(memberKey{}).(*member)
 	return m
@@ -122,14 +127,14 @@ func memberOf(ctx context.Context) *member {
 func (p routedProber) Probe(ctx context.Context, t health.Target, path string, fresh bool) health.Result {
 	m := p.cluster.member(t.ID)
 	if m == nil {
-		return health.Result{Kind: health.Local, Err: context.Canceled} // it has just been removed
+		return health.Result{Kind: health.Local, Err: context.Canceled} // the member has just been removed
 	}
 	ctx, done := probeOf(ctx, m)
 	defer done()
 	return p.Prober.Probe(ctx, t, path, fresh)
 }
 
-// probeDial is the probes' dial func; direct may be nil.
+// probeDial returns the dial func for probes. direct may be nil.
 func probeDial(direct h1.DialFunc) h1.DialFunc {
 	if direct == nil {
 		direct = new(net.Dialer).DialContext
@@ -144,7 +149,7 @@ func probeDial(direct h1.DialFunc) h1.DialFunc {
 		if m == nil || err != nil {
 			return conn, err
 		}
-		return &witness{Conn: conn, proof: m.proof}, nil
+		return &probeConn{Conn: conn, proof: m.proof}, nil
 	}
 }
 

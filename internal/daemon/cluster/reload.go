@@ -8,28 +8,27 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 )
 
-// Fits reports whether a running cluster can change from one configuration to
-// another. It cannot change how it is reached and as whom it is called: that takes a
-// new cluster.
+// Fits reports whether a running cluster can change from one configuration to another. A change of
+// the connection or of the credential requires a new Cluster.
 func Fits(now, next config.Cluster) bool {
 	now.Servers, now.Discovery = next.Servers, next.Discovery
 	now.Balancer, now.HealthCheck, now.Streams, now.Hedge = next.Balancer, next.HealthCheck, next.Streams, next.Hedge
 	return now.Equal(next)
 }
 
-// Same reports whether two clusters are certainly the same one, reached in different ways.
+// Same reports whether two Clusters certainly lead to the same Kubernetes cluster.
 func Same(a, b *Cluster) bool {
 	return a.kubeconfig.Endpoint().Origin == b.kubeconfig.Endpoint().Origin
 }
 
-// Change is another configuration for a running cluster.
+// Change is a prepared change of a running cluster's configuration.
 type Change struct {
 	cluster *Cluster
 	next    config.Cluster
 }
 
-// Prepare prepares the change to a configuration that [Fits]. The error says why the
-// cluster cannot use its upstreams. Nothing changes before [Change.Apply].
+// Prepare prepares the change to a configuration for which [Fits] is true. The error says why the
+// configuration's upstreams cannot be used. Nothing changes before [Change.Apply].
 func (c *Cluster) Prepare(next config.Cluster) (*Change, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -39,9 +38,9 @@ func (c *Cluster) Prepare(next config.Cluster) (*Change, error) {
 	return &Change{c, next}, nil
 }
 
-// Apply puts the configuration into force. What has not changed keeps its
-// connections, its state and its requests. Upstreams that are gone get no new
-// requests, and [Hooks.Removed] ends what they have.
+// Apply puts the configuration into effect. Unchanged upstreams keep their connections, their state
+// and their requests. Removed upstreams get no new requests, and [Hooks.Removed] ends their
+// requests in flight.
 func (ch *Change) Apply() {
 	c, next := ch.cluster, ch.next
 	before := c.config.Swap(&next)

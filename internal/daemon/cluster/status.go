@@ -10,13 +10,13 @@ import (
 	"github.com/kuberelay/kuberelay/health"
 )
 
-// Status begins to gather the cluster's status. wait returns it; if it takes too
-// long, the last one, which is not current.
+// Status begins to gather the cluster's status, and returns a func that waits for it. If gathering
+// takes too long, that func returns the previous status, and current is false.
 func (c *Cluster) Status() (wait func() (s admin.ClusterStatus, current bool)) {
 	return c.status.Start()
 }
 
-func (c *Cluster) look() admin.ClusterStatus {
+func (c *Cluster) readStatus() admin.ClusterStatus {
 	s := admin.ClusterStatus{Name: c.name, Policy: string(c.pool.Config().Policy), Ready: c.pool.Eligible() > 0, APIVersion: c.pool.Version().String()}
 	if !s.Ready {
 		s.Reason = "no API server is usable" + reasons(c.group.Snapshot())
@@ -52,7 +52,7 @@ func addKnown(c *Cluster, u *admin.UpstreamStatus) {
 	}
 }
 
-// Ready returns why no API server can be used; nil if one can.
+// Ready returns nil if an API server can be used, and otherwise why none can.
 func (c *Cluster) Ready() error {
 	if c.pool.Eligible() > 0 {
 		return nil
@@ -60,7 +60,7 @@ func (c *Cluster) Ready() error {
 	return fmt.Errorf("cluster %s: no API server is usable%s", c.name, reasons(c.group.Snapshot()))
 }
 
-// reasons lists each upstream's state and why it is in it.
+// reasons lists each upstream's state, with the reason for that state.
 func reasons(servers []health.Status) string {
 	var b strings.Builder
 	for _, s := range servers {
@@ -72,7 +72,7 @@ func reasons(servers []health.Status) string {
 	return b.String()
 }
 
-// IDs are the upstreams' host:port, in the order of their use.
+// IDs returns the upstreams' IDs (host:port), in the pool's order.
 func (c *Cluster) IDs() []string {
 	var ids []string
 	for _, m := range c.pool.Status() {
@@ -81,8 +81,7 @@ func (c *Cluster) IDs() []string {
 	return ids
 }
 
-// ProbeNow probes an upstream without waiting for its next turn; "" means all of
-// them.
+// ProbeNow probes an upstream without waiting for its next turn. An empty id probes all upstreams.
 func (c *Cluster) ProbeNow(id string) { c.group.ProbeNow(id) }
 
 // Probed reports whether an upstream was ever probed. Before that, its state is

@@ -11,9 +11,9 @@ import (
 	"github.com/kuberelay/kuberelay/health"
 )
 
-// class is how the balancer ranks a state. A server that refuses the probe's
-// credential still serves clients that bring their own, and explains to other clients
-// what is wrong, so it is a last resort.
+// class returns the balancer's class for a health state. A server that refuses the probe's
+// credential remains a last resort, because it still serves clients that send their own credential,
+// and its response tells other clients what is wrong.
 func class(s health.State, cause health.ResultKind) balancer.Class {
 	switch s {
 	case health.Ready:
@@ -35,7 +35,7 @@ func class(s health.State, cause health.ResultKind) balancer.Class {
 // onTransition applies a server's new state to the balancer, the connections and
 // the requests in flight, and reports it.
 func (c *Cluster) onTransition(t health.Transition) {
-	c.mu.Lock() // refresh may be about to set the class of the previous state
+	c.mu.Lock() // otherwise refresh could overwrite the class with that of the previous state
 	c.pool.SetClass(t.ID, class(t.To, t.Cause))
 	c.metrics.Upstream(c.name, t.ID).State(t.To.String())
 	m := c.members[t.ID]
@@ -45,11 +45,11 @@ func (c *Cluster) onTransition(t health.Transition) {
 		m.announced, m.assumed = true, false
 	}
 	c.mu.Unlock()
-	c.router.soon()
+	c.router.trigger()
 	if t.To == health.Ready {
 		c.everReady.Store(true)
 	} else {
-		c.names.soon()
+		c.names.trigger()
 	}
 	logTransition(c.log, t, first, m != nil && m.source == admin.SourceDiscovered)
 	if m == nil {
@@ -87,7 +87,7 @@ func (c *Cluster) endRequests(m *member, t health.Transition) {
 		m.upstream.CloseIdle()
 		m.upstream.Dismiss()
 	case t.To == health.Degraded && t.Cause != health.Timeout:
-		// A slow server keeps its connections: new ones would be slower still.
+		// This does not apply to a slow server, where new connections would be slower still.
 		m.upstream.CloseIdle()
 	}
 }
@@ -100,14 +100,13 @@ func (c *Cluster) onReplaced(id string) {
 	}
 }
 
-// onSilence has requests that wait for a silent server sent to others, where that is
-// safe.
+// onSilence sends the requests that wait for a silent server to other servers, where that is safe.
 func (c *Cluster) onSilence(id string) {
 	if m := c.member(id); m != nil {
 		m.upstream.CloseIdle()
 	}
 	if c.pool.OnlyOlderBeside(id) {
-		return // a pause does less harm than a wrong 404
+		return // a delay does less harm than a wrong 404 from an older version
 	}
 	if n := c.hooks.Abandon(id); n > 0 {
 		c.log.Info("API server has stopped answering; sending the requests that wait for it to others",
@@ -115,8 +114,7 @@ func (c *Cluster) onSilence(id string) {
 	}
 }
 
-// cut ends all requests at a server, the streams at a pace that the other servers
-// can take.
+// cut ends all requests at a server. Streams end at a pace that the other servers can absorb.
 func (c *Cluster) cut(m *member) {
 	m.upstream.Dismiss()
 	c.inBackground(func(ctx context.Context) { c.hooks.Cut(ctx, m.upstream.ID) })
@@ -155,7 +153,8 @@ func (c *Cluster) onProbe(id string, r health.Result) {
 	}
 }
 
-// logTrouble logs the failure that all servers have in common; "" is its end.
+// logTrouble logs a failure that all servers have in common. An empty text means that the failure
+// is over.
 func logTrouble(log *zap.Logger, trouble string) {
 	switch trouble {
 	case "":

@@ -10,8 +10,9 @@ import (
 	"github.com/kuberelay/kuberelay/health"
 )
 
-// versionProber reads a server's version before the probe that lets it have requests has
-// ended, and again whenever another process may be answering.
+// versionProber reads a server's version during the probe that makes the server usable, so the
+// version is known before the first request. It reads the version again whenever another process
+// may be answering.
 type versionProber struct {
 	health.Prober
 	cluster *Cluster
@@ -25,7 +26,7 @@ func (p versionProber) Probe(ctx context.Context, t health.Target, path string, 
 		return r
 	}
 	if r.Host != nil {
-		p.set(t.ID, health.Version{}) // each host keeps to one version of its API servers by itself
+		p.set(t.ID, health.Version{}) // a host keeps its requests on one version of its API servers by itself
 	} else if v, err := c.prober.Version(ctx, t); err != nil {
 		c.log.Debug("cannot read the version of an API server; the next probe asks again", zap.String("upstream", t.ID), zap.Error(err))
 	} else {
@@ -34,7 +35,7 @@ func (p versionProber) Probe(ctx context.Context, t health.Target, path string, 
 	return r
 }
 
-// due takes in the result of a probe, and reports whether to read the version now.
+// due records the result of a probe, and reports whether to read the version now.
 func (p versionProber) due(id string, r health.Result) bool {
 	c := p.cluster
 	c.mu.Lock()
@@ -61,7 +62,7 @@ func (p versionProber) set(id string, v health.Version) {
 	c.pool.SetVersion(id, apiVersion(v))
 	c.metrics.Upstream(c.name, id).Version(v.Release, apiVersion(v).String())
 	if m.original && !m.probed {
-		// Before this process, clients may have seen the newest of the servers.
+		// Before this process started, clients may already have seen the newest of the servers.
 		c.pool.RaiseVersion(apiVersion(v))
 	}
 	c.mu.Unlock()

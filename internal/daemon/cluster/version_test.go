@@ -58,7 +58,7 @@ func TestAStartInTheMiddleOfAnUpgradePrefersTheNewestVersion(t *testing.T) {
 	c := run(t, []*fakeapi.Server{old, newer})
 	c.awaitState(old.Addr, "READY")
 	c.awaitState(newer.Addr, "READY")
-	if s := c.look(); s.APIVersion != "1.34" || !s.MixedVersions() {
+	if s := c.readStatus(); s.APIVersion != "1.34" || !s.MixedVersions() {
 		t.Errorf("the status is %+v", s)
 	}
 }

@@ -31,7 +31,7 @@ func TestAConnectionThatThePodResetsEndsAlone(t *testing.T) {
 	other := dial(t, f.addresses[0], "before ")
 	other.greeting()
 	dial(t, f.addresses[1], "x").expectReset()
-	c.expect("service/web: a connection to pod web-1 was reset: reset by  [31mpeer forged")
+	c.expect("service/web: a connection to pod web-1 was reset: reset by [31mpeer forged")
 	io.WriteString(other, "after")
 	dial(t, f.addresses[0], "new").finish("web-1:8080\nnew")
 	other.finish("before after")

@@ -76,7 +76,7 @@ func TestBadInputFailsAtTheStart(t *testing.T) {
 		"web-1 65536:1":       "invalid local port",
 		"web-1 0":             "invalid remote port",
 		"web-1 :65536":        "invalid remote port",
-		"svc/none :80":        "Error from server (NotFound): services/none not found [2J ",
+		"svc/none :80":        "Error from server (NotFound): services/none not found [2J",
 		"svc/web :99":         "Service web does not have a service port 99",
 		"svc/web :x":          "Service 'web' does not have a named port 'x'",
 		"svc/web :83":         "Pod 'web-1' does not have a named port 'gone'",

@@ -117,6 +117,7 @@ var imports = map[string][]string{
 	},
 	"internal/cmd/testcount": {},
 
+	"internal/cred/authority":  {"internal/os/fileperm", "internal/text/textfile"},
 	"internal/cred/crl":        {"internal/os/fileperm", "internal/text/textfile"},
 	"internal/cred/oidcclient": {},
 	"internal/cred/secret":     {},

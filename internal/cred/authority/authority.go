@@ -1,0 +1,219 @@
+// Package authority is the certificate authority of a service, which kuberelay init creates.
+//
+// It issues certificates for three roles, and a certificate is valid for one role only:
+//
+//   - A listener's certificate is for server use, and has host names and addresses.
+//   - A client's certificate is for client use, and has only a subject.
+//   - A relay's certificate is for both uses, and has only a URI. Without a host name it is not
+//     valid for a listener, and without a subject it matches no client.
+package authority
+
+import (
+	"bytes"
+	"crypto"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/kuberelay/kuberelay/internal/os/fileperm"
+	"github.com/kuberelay/kuberelay/internal/text/textfile"
+)
+
+// The authority's files, in the directory of the configuration file.
+const (
+	CertFile = "authority.crt"
+	KeyFile  = "authority.key"
+)
+
+const (
+	year = 365 * 24 * time.Hour
+
+	// Lifetime is that of a new authority.
+	Lifetime = 20 * year
+
+	// HostLifetime is the usual lifetime of a listener's or relay's certificate.
+	HostLifetime = 5 * year
+
+	// backdate makes a new certificate valid on a machine whose clock is behind.
+	backdate = time.Hour
+)
+
+// ErrNoKey means that a directory does not have the authority's key.
+var ErrNoKey = errors.New("the key of the service's authority is not on this host")
+
+// Pair is a certificate chain and its private key, in PEM.
+type Pair struct{ Certificate, Key []byte }
+
+// Authority issues certificates.
+type Authority struct {
+	certificate *x509.Certificate
+	key         crypto.PrivateKey
+}
+
+// New creates an authority with a new key.
+func New() (*Authority, error) {
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	if err != nil {
+		return nil, err
+	}
+	now := time.Now()
+	template := &x509.Certificate{
+		Subject:   pkix.Name{CommonName: "kuberelay authority " + rand.Text()[:8]},
+		NotBefore: now.Add(-backdate), NotAfter: now.Add(Lifetime),
+		IsCA: true, BasicConstraintsValid: true, MaxPathLenZero: true,
+		KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
+	}
+	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
+	if err != nil {
+		return nil, err
+	}
+	certificate, err := x509.ParseCertificate(der)
+	return &Authority{certificate, key}, err
+}
+
+// Load reads the authority in a directory. The error is [ErrNoKey] if its key is not there.
+func Load(dir string) (*Authority, error) {
+	certFile, keyFile := filepath.Join(dir, CertFile), filepath.Join(dir, KeyFile)
+	if _, err := os.Stat(keyFile); errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("%w: there is no %s", ErrNoKey, keyFile)
+	}
+	pair, err := textfile.KeyPair(certFile, keyFile)
+	if errors.Is(err, fs.ErrPermission) {
+		return nil, fmt.Errorf("cannot read the service's authority: %w: run this as root", err)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s and %s are not an authority and its key: %w", certFile, keyFile, err)
+	}
+	if err := fileperm.Secret(keyFile); err != nil {
+		return nil, err
+	}
+	return &Authority{pair.Leaf, pair.PrivateKey}, nil
+}
+
+// Pair returns the content of the authority's own files.
+func (a *Authority) Pair() Pair { return Pair{encodeCertificate(a.certificate.Raw), encodeKey(a.key)} }
+
+// Expires returns when the authority expires. None of its certificates lasts longer.
+func (a *Authority) Expires() time.Time { return a.certificate.NotAfter }
+
+// Issued reports whether the authority has signed a certificate.
+func (a *Authority) Issued(c *x509.Certificate) bool {
+	return c.CheckSignatureFrom(a.certificate) == nil
+}
+
+// Listener issues a listener's certificate for host names and IP addresses, at least one.
+func (a *Authority) Listener(names []string, lifetime time.Duration) (Pair, error) {
+	role := &x509.Certificate{Subject: pkix.Name{CommonName: "kuberelay listener"}, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}}
+	for i, name := range names {
+		switch ip := net.ParseIP(name); {
+		case slices.Contains(names[:i], name):
+		case ip != nil:
+			role.IPAddresses = append(role.IPAddresses, ip)
+		default:
+			role.DNSNames = append(role.DNSNames, name)
+		}
+	}
+	return a.issue(role, lifetime)
+}
+
+// Relay issues the relay certificate of a gossip node.
+func (a *Authority) Relay(node string, lifetime time.Duration) (Pair, error) {
+	return a.issue(&x509.Certificate{
+		URIs:        []*url.URL{{Scheme: "kuberelay", Opaque: "relay:" + node}},
+		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
+	}, lifetime)
+}
+
+// Client issues a client's certificate.
+func (a *Authority) Client(commonName string, organizations []string, lifetime time.Duration) (Pair, error) {
+	return a.issue(&x509.Certificate{
+		Subject:     pkix.Name{CommonName: commonName, Organization: organizations},
+		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
+	}, lifetime)
+}
+
+// Renew returns a chain in PEM whose certificate has the key, names and role of an old one, and a
+// new lifetime. The caller decides whether the old certificate deserves that; see [Authority.Issued].
+func (a *Authority) Renew(old *x509.Certificate, lifetime time.Duration) ([]byte, error) {
+	return a.sign(old, old.PublicKey, lifetime)
+}
+
+func (a *Authority) issue(role *x509.Certificate, lifetime time.Duration) (Pair, error) {
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	if err != nil {
+		return Pair{}, err
+	}
+	chain, err := a.sign(role, key.Public(), lifetime)
+	return Pair{chain, encodeKey(key)}, err
+}
+
+// sign returns a certificate with the names and uses of role, followed by the authority's own.
+// kuberelay kubeconfig finds the authority at the end of a listener's chain.
+func (a *Authority) sign(role *x509.Certificate, key crypto.PublicKey, lifetime time.Duration) ([]byte, error) {
+	now := time.Now()
+	if !now.Before(a.Expires()) {
+		return nil, fmt.Errorf("the service's authority expired on %s", a.Expires().UTC().Format(time.DateOnly))
+	}
+	der, err := x509.CreateCertificate(rand.Reader, &x509.Certificate{
+		Subject: role.Subject, DNSNames: role.DNSNames, IPAddresses: role.IPAddresses, URIs: role.URIs,
+		NotBefore: now.Add(-backdate), NotAfter: now.Add(min(lifetime, a.Expires().Sub(now))),
+		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: role.ExtKeyUsage, BasicConstraintsValid: true,
+	}, a.certificate, key, a.key)
+	if err != nil {
+		return nil, fmt.Errorf("cannot issue a certificate: %w", err)
+	}
+	return append(encodeCertificate(der), encodeCertificate(a.certificate.Raw)...), nil
+}
+
+func encodeCertificate(der []byte) []byte {
+	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
+}
+
+func encodeKey(key crypto.PrivateKey) []byte {
+	der, _ := x509.MarshalPKCS8PrivateKey(key) // supports every key that crypto/tls loads
+	return pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der})
+}
+
+// ReadChain reads the certificates of a PEM file, at least one, and skips everything else.
+func ReadChain(path string) ([]*x509.Certificate, error) {
+	rest, err := textfile.Read(path)
+	if err != nil {
+		return nil, err
+	}
+	var chain []*x509.Certificate
+	for {
+		var block *pem.Block
+		if block, rest = pem.Decode(rest); block == nil {
+			break
+		}
+		if block.Type != "CERTIFICATE" {
+			continue
+		}
+		c, err := x509.ParseCertificate(block.Bytes)
+		if err != nil {
+			return nil, err
+		}
+		chain = append(chain, c)
+	}
+	if len(chain) == 0 {
+		return nil, errors.New("no certificate in PEM")
+	}
+	return chain, nil
+}
+
+// SelfSigned reports whether a certificate is signed by its own key.
+func SelfSigned(c *x509.Certificate) bool {
+	return bytes.Equal(c.RawIssuer, c.RawSubject) && c.CheckSignature(c.SignatureAlgorithm, c.RawTBSCertificate, c.Signature) == nil
+}

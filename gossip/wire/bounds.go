@@ -28,7 +28,9 @@ const (
 	MaxRelayAddress = 128
 	// MaxApprovedBy is for the names of five operators.
 	MaxApprovedBy = 160
-	MaxSequence   = 1 << 62 // for epochs, sequences and counters: nobody has counted that far
+	// MaxAddresses is what the name of a removed node leaves of a body.
+	MaxAddresses = 480
+	MaxSequence  = 1 << 62 // for epochs, sequences and counters: nobody has counted that far
 
 	MaxRecords   = 512
 	MaxFacts     = 1024 // of one node
@@ -39,6 +41,11 @@ const (
 	MaxUsages = 48
 	MaxCount  = 1<<21 - 1
 
+	// MaxMoves fit into one packet, if no attempt exceeds MaxCount.
+	MaxMoves = 64
+	// MaxSections is the most that a configuration may have.
+	MaxSections = 32
+
 	maxBody = 640
 	maxKey  = 16 // bytes of a key's ID
 
@@ -48,11 +55,13 @@ const (
 
 // elements are the most that a repeated field may have.
 var elements = map[protoreflect.FullName]int{
-	"kuberelay.gossip.Message.records":     MaxRecords,
-	"kuberelay.gossip.Message.decisions":   MaxDecisions,
-	"kuberelay.gossip.Report.usages":       MaxUsages,
-	"kuberelay.gossip.Record.facts":        MaxFacts,
-	"kuberelay.gossip.Particulars.key_ids": MaxKeys,
+	"kuberelay.gossip.Message.records":        MaxRecords,
+	"kuberelay.gossip.Message.decisions":      MaxDecisions,
+	"kuberelay.gossip.Message.moves":          MaxMoves,
+	"kuberelay.gossip.Configuration.sections": MaxSections,
+	"kuberelay.gossip.Report.usages":          MaxUsages,
+	"kuberelay.gossip.Record.facts":           MaxFacts,
+	"kuberelay.gossip.Particulars.key_ids":    MaxKeys,
 }
 
 // wireTypes are the wire types of the kinds of field in facts.proto.

@@ -40,6 +40,8 @@ const (
 	// SERVICE has the body Service, or none once the listener is not advertised. Services
 	// are not among the particulars, because every node refuses a body of over 640 bytes.
 	Fact_SERVICE Fact_Kind = 4
+	// CONFIGURATION has the body Configuration.
+	Fact_CONFIGURATION Fact_Kind = 5
 )
 
 // Enum value maps for Fact_Kind.
@@ -50,6 +52,7 @@ var (
 		2: "PARTICULARS",
 		3: "BEACON",
 		4: "SERVICE",
+		5: "CONFIGURATION",
 	}
 	Fact_Kind_value = map[string]int32{
 		"KIND_UNSPECIFIED": 0,
@@ -57,6 +60,7 @@ var (
 		"PARTICULARS":      2,
 		"BEACON":           3,
 		"SERVICE":          4,
+		"CONFIGURATION":    5,
 	}
 )
 
@@ -206,6 +210,8 @@ const (
 	// GRANT is on until the grant ends or, while it waits for approvals, until the
 	// request lapses.
 	Decision_GRANT Decision_Kind = 3
+	// REMOVE takes a node out of the service.
+	Decision_REMOVE Decision_Kind = 4
 )
 
 // Enum value maps for Decision_Kind.
@@ -215,12 +221,14 @@ var (
 		1: "DRAIN",
 		2: "REVOKE",
 		3: "GRANT",
+		4: "REMOVE",
 	}
 	Decision_Kind_value = map[string]int32{
 		"KIND_UNSPECIFIED": 0,
 		"DRAIN":            1,
 		"REVOKE":           2,
 		"GRANT":            3,
+		"REMOVE":           4,
 	}
 )
 
@@ -248,16 +256,18 @@ func (x Decision_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Decision_Kind.Descriptor instead.
 func (Decision_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_gossip_wire_facts_proto_rawDescGZIP(), []int{6, 0}
+	return file_gossip_wire_facts_proto_rawDescGZIP(), []int{8, 0}
 }
 
-// Message is one fact, decision, receipt or report, or all that a node knows.
+// Message is one fact, decision, receipt or report, a list of moved streams, or all that a
+// node knows.
 type Message struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Records       []*Record              `protobuf:"bytes,1,rep,name=records,proto3" json:"records,omitempty"`
 	Decisions     []*Decision            `protobuf:"bytes,2,rep,name=decisions,proto3" json:"decisions,omitempty"`
 	Receipt       *Receipt               `protobuf:"bytes,3,opt,name=receipt,proto3" json:"receipt,omitempty"`
 	Report        *Report                `protobuf:"bytes,4,opt,name=report,proto3" json:"report,omitempty"`
+	Moves         []*Move                `protobuf:"bytes,5,rep,name=moves,proto3" json:"moves,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -316,6 +326,13 @@ func (x *Message) GetReceipt() *Receipt {
 func (x *Message) GetReport() *Report {
 	if x != nil {
 		return x.Report
+	}
+	return nil
+}
+
+func (x *Message) GetMoves() []*Move {
+	if x != nil {
+		return x.Moves
 	}
 	return nil
 }
@@ -597,6 +614,113 @@ func (x *Service) GetUrl() string {
 	return ""
 }
 
+// Configuration lets nodes compare their configurations, without revealing them.
+type Configuration struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// changed_ms is when the node's configuration last changed.
+	ChangedMs     uint64     `protobuf:"varint,1,opt,name=changed_ms,json=changedMs,proto3" json:"changed_ms,omitempty"`
+	Sections      []*Section `protobuf:"bytes,2,rep,name=sections,proto3" json:"sections,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Configuration) Reset() {
+	*x = Configuration{}
+	mi := &file_gossip_wire_facts_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Configuration) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Configuration) ProtoMessage() {}
+
+func (x *Configuration) ProtoReflect() protoreflect.Message {
+	mi := &file_gossip_wire_facts_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Configuration.ProtoReflect.Descriptor instead.
+func (*Configuration) Descriptor() ([]byte, []int) {
+	return file_gossip_wire_facts_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *Configuration) GetChangedMs() uint64 {
+	if x != nil {
+		return x.ChangedMs
+	}
+	return 0
+}
+
+func (x *Configuration) GetSections() []*Section {
+	if x != nil {
+		return x.Sections
+	}
+	return nil
+}
+
+// Section is one top-level section of a configuration.
+type Section struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Hash          []byte                 `protobuf:"bytes,2,opt,name=hash,proto3" json:"hash,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Section) Reset() {
+	*x = Section{}
+	mi := &file_gossip_wire_facts_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Section) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Section) ProtoMessage() {}
+
+func (x *Section) ProtoReflect() protoreflect.Message {
+	mi := &file_gossip_wire_facts_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Section.ProtoReflect.Descriptor instead.
+func (*Section) Descriptor() ([]byte, []int) {
+	return file_gossip_wire_facts_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *Section) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Section) GetHash() []byte {
+	if x != nil {
+		return x.Hash
+	}
+	return nil
+}
+
 // Particulars are what a node says about itself.
 type Particulars struct {
 	state        protoimpl.MessageState `protogen:"open.v1"`
@@ -618,7 +742,7 @@ type Particulars struct {
 
 func (x *Particulars) Reset() {
 	*x = Particulars{}
-	mi := &file_gossip_wire_facts_proto_msgTypes[5]
+	mi := &file_gossip_wire_facts_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -630,7 +754,7 @@ func (x *Particulars) String() string {
 func (*Particulars) ProtoMessage() {}
 
 func (x *Particulars) ProtoReflect() protoreflect.Message {
-	mi := &file_gossip_wire_facts_proto_msgTypes[5]
+	mi := &file_gossip_wire_facts_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -643,7 +767,7 @@ func (x *Particulars) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Particulars.ProtoReflect.Descriptor instead.
 func (*Particulars) Descriptor() ([]byte, []int) {
-	return file_gossip_wire_facts_proto_rawDescGZIP(), []int{5}
+	return file_gossip_wire_facts_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Particulars) GetVersion() string {
@@ -713,7 +837,7 @@ func (x *Particulars) GetRelayAddress() string {
 type Decision struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Kind  Decision_Kind          `protobuf:"varint,1,opt,name=kind,proto3,enum=kuberelay.gossip.Decision_Kind" json:"kind,omitempty"`
-	// target is the 8 bytes of the ID of an upstream, a client, or a client's grant.
+	// target is the 8 bytes of the ID of an upstream, a client, a client's grant, or a node.
 	Target []byte `protobuf:"bytes,2,opt,name=target,proto3" json:"target,omitempty"`
 	// counter orders the decisions about a target; the greatest wins. All steps of a
 	// request for a GRANT have the same: its end wins over the grant, and that over
@@ -729,7 +853,7 @@ type Decision struct {
 
 func (x *Decision) Reset() {
 	*x = Decision{}
-	mi := &file_gossip_wire_facts_proto_msgTypes[6]
+	mi := &file_gossip_wire_facts_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -741,7 +865,7 @@ func (x *Decision) String() string {
 func (*Decision) ProtoMessage() {}
 
 func (x *Decision) ProtoReflect() protoreflect.Message {
-	mi := &file_gossip_wire_facts_proto_msgTypes[6]
+	mi := &file_gossip_wire_facts_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -754,7 +878,7 @@ func (x *Decision) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Decision.ProtoReflect.Descriptor instead.
 func (*Decision) Descriptor() ([]byte, []int) {
-	return file_gossip_wire_facts_proto_rawDescGZIP(), []int{6}
+	return file_gossip_wire_facts_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Decision) GetKind() Decision_Kind {
@@ -802,21 +926,24 @@ type Verdict struct {
 	Reason  string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
 	AtMs    uint64 `protobuf:"varint,4,opt,name=at_ms,json=atMs,proto3" json:"at_ms,omitempty"`
 	// name is the target's, if other nodes cannot know it from their configuration:
-	// that of a person or of evidence, and that of whoever requests a grant.
+	// that of a person or of evidence, that of whoever requests a grant, and that of a
+	// removed node.
 	Name string `protobuf:"bytes,5,opt,name=name,proto3" json:"name,omitempty"`
 	// request identifies what was requested, of a GRANT as the next two.
 	Request string `protobuf:"bytes,6,opt,name=request,proto3" json:"request,omitempty"`
 	// wanted_ms is for how long, while it waits for approvals; 0: it is in effect.
 	WantedMs uint64 `protobuf:"varint,7,opt,name=wanted_ms,json=wantedMs,proto3" json:"wanted_ms,omitempty"`
 	// approved_by are the names of operators, separated by commas.
-	ApprovedBy    string `protobuf:"bytes,8,opt,name=approved_by,json=approvedBy,proto3" json:"approved_by,omitempty"`
+	ApprovedBy string `protobuf:"bytes,8,opt,name=approved_by,json=approvedBy,proto3" json:"approved_by,omitempty"`
+	// addresses are the gossip address and the URLs of a removed node, separated by spaces.
+	Addresses     string `protobuf:"bytes,9,opt,name=addresses,proto3" json:"addresses,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Verdict) Reset() {
 	*x = Verdict{}
-	mi := &file_gossip_wire_facts_proto_msgTypes[7]
+	mi := &file_gossip_wire_facts_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -828,7 +955,7 @@ func (x *Verdict) String() string {
 func (*Verdict) ProtoMessage() {}
 
 func (x *Verdict) ProtoReflect() protoreflect.Message {
-	mi := &file_gossip_wire_facts_proto_msgTypes[7]
+	mi := &file_gossip_wire_facts_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -841,7 +968,7 @@ func (x *Verdict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Verdict.ProtoReflect.Descriptor instead.
 func (*Verdict) Descriptor() ([]byte, []int) {
-	return file_gossip_wire_facts_proto_rawDescGZIP(), []int{7}
+	return file_gossip_wire_facts_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Verdict) GetOn() bool {
@@ -900,6 +1027,13 @@ func (x *Verdict) GetApprovedBy() string {
 	return ""
 }
 
+func (x *Verdict) GetAddresses() string {
+	if x != nil {
+		return x.Addresses
+	}
+	return ""
+}
+
 // Receipt says what a decision has done on a node. It goes only to the node on which
 // the decision was made, and is neither kept nor passed on.
 type Receipt struct {
@@ -918,14 +1052,20 @@ type Receipt struct {
 	Open uint64 `protobuf:"varint,7,opt,name=open,proto3" json:"open,omitempty"`
 	// used is true if a revoked client has called lately, or a drained upstream still
 	// gets requests.
-	Used          bool `protobuf:"varint,8,opt,name=used,proto3" json:"used,omitempty"`
+	Used bool `protobuf:"varint,8,opt,name=used,proto3" json:"used,omitempty"`
+	// unsaved is true if the node could not write the decision to its state file.
+	Unsaved bool `protobuf:"varint,9,opt,name=unsaved,proto3" json:"unsaved,omitempty"`
+	// mistimed is true if the decision has no effect because of the node's clock.
+	Mistimed bool `protobuf:"varint,10,opt,name=mistimed,proto3" json:"mistimed,omitempty"`
+	// at_ms is that of the verdict. It tells the steps of a GRANT apart.
+	AtMs          uint64 `protobuf:"varint,11,opt,name=at_ms,json=atMs,proto3" json:"at_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Receipt) Reset() {
 	*x = Receipt{}
-	mi := &file_gossip_wire_facts_proto_msgTypes[8]
+	mi := &file_gossip_wire_facts_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -937,7 +1077,7 @@ func (x *Receipt) String() string {
 func (*Receipt) ProtoMessage() {}
 
 func (x *Receipt) ProtoReflect() protoreflect.Message {
-	mi := &file_gossip_wire_facts_proto_msgTypes[8]
+	mi := &file_gossip_wire_facts_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -950,7 +1090,7 @@ func (x *Receipt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Receipt.ProtoReflect.Descriptor instead.
 func (*Receipt) Descriptor() ([]byte, []int) {
-	return file_gossip_wire_facts_proto_rawDescGZIP(), []int{8}
+	return file_gossip_wire_facts_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Receipt) GetNode() string {
@@ -1009,6 +1149,27 @@ func (x *Receipt) GetUsed() bool {
 	return false
 }
 
+func (x *Receipt) GetUnsaved() bool {
+	if x != nil {
+		return x.Unsaved
+	}
+	return false
+}
+
+func (x *Receipt) GetMistimed() bool {
+	if x != nil {
+		return x.Mistimed
+	}
+	return false
+}
+
+func (x *Receipt) GetAtMs() uint64 {
+	if x != nil {
+		return x.AtMs
+	}
+	return 0
+}
+
 // Report says how much of their limits clients use on a node. It goes from that node to
 // each peer, and is not passed on.
 type Report struct {
@@ -1025,7 +1186,7 @@ type Report struct {
 
 func (x *Report) Reset() {
 	*x = Report{}
-	mi := &file_gossip_wire_facts_proto_msgTypes[9]
+	mi := &file_gossip_wire_facts_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1037,7 +1198,7 @@ func (x *Report) String() string {
 func (*Report) ProtoMessage() {}
 
 func (x *Report) ProtoReflect() protoreflect.Message {
-	mi := &file_gossip_wire_facts_proto_msgTypes[9]
+	mi := &file_gossip_wire_facts_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1050,7 +1211,7 @@ func (x *Report) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Report.ProtoReflect.Descriptor instead.
 func (*Report) Descriptor() ([]byte, []int) {
-	return file_gossip_wire_facts_proto_rawDescGZIP(), []int{9}
+	return file_gossip_wire_facts_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Report) GetNode() string {
@@ -1097,7 +1258,7 @@ type Usage struct {
 
 func (x *Usage) Reset() {
 	*x = Usage{}
-	mi := &file_gossip_wire_facts_proto_msgTypes[10]
+	mi := &file_gossip_wire_facts_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1109,7 +1270,7 @@ func (x *Usage) String() string {
 func (*Usage) ProtoMessage() {}
 
 func (x *Usage) ProtoReflect() protoreflect.Message {
-	mi := &file_gossip_wire_facts_proto_msgTypes[10]
+	mi := &file_gossip_wire_facts_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1122,7 +1283,7 @@ func (x *Usage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Usage.ProtoReflect.Descriptor instead.
 func (*Usage) Descriptor() ([]byte, []int) {
-	return file_gossip_wire_facts_proto_rawDescGZIP(), []int{10}
+	return file_gossip_wire_facts_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Usage) GetClient() []byte {
@@ -1153,32 +1314,90 @@ func (x *Usage) GetUpgrades() uint64 {
 	return 0
 }
 
+// Move says that a client has opened a stream again, so its earlier attempts are over. It
+// goes from the node that got the attempt to each peer, and is not passed on.
+type Move struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// stream is the random ID that the client has given the stream.
+	Stream uint64 `protobuf:"varint,1,opt,name=stream,proto3" json:"stream,omitempty"`
+	// attempt numbers the client's attempts for the stream.
+	Attempt       uint64 `protobuf:"varint,2,opt,name=attempt,proto3" json:"attempt,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Move) Reset() {
+	*x = Move{}
+	mi := &file_gossip_wire_facts_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Move) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Move) ProtoMessage() {}
+
+func (x *Move) ProtoReflect() protoreflect.Message {
+	mi := &file_gossip_wire_facts_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Move.ProtoReflect.Descriptor instead.
+func (*Move) Descriptor() ([]byte, []int) {
+	return file_gossip_wire_facts_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *Move) GetStream() uint64 {
+	if x != nil {
+		return x.Stream
+	}
+	return 0
+}
+
+func (x *Move) GetAttempt() uint64 {
+	if x != nil {
+		return x.Attempt
+	}
+	return 0
+}
+
 var File_gossip_wire_facts_proto protoreflect.FileDescriptor
 
 const file_gossip_wire_facts_proto_rawDesc = "" +
 	"\n" +
-	"\x17gossip/wire/facts.proto\x12\x10kuberelay.gossip\"\xde\x01\n" +
+	"\x17gossip/wire/facts.proto\x12\x10kuberelay.gossip\"\x8c\x02\n" +
 	"\aMessage\x122\n" +
 	"\arecords\x18\x01 \x03(\v2\x18.kuberelay.gossip.RecordR\arecords\x128\n" +
 	"\tdecisions\x18\x02 \x03(\v2\x1a.kuberelay.gossip.DecisionR\tdecisions\x123\n" +
 	"\areceipt\x18\x03 \x01(\v2\x19.kuberelay.gossip.ReceiptR\areceipt\x120\n" +
-	"\x06report\x18\x04 \x01(\v2\x18.kuberelay.gossip.ReportR\x06report\"`\n" +
+	"\x06report\x18\x04 \x01(\v2\x18.kuberelay.gossip.ReportR\x06report\x12,\n" +
+	"\x05moves\x18\x05 \x03(\v2\x16.kuberelay.gossip.MoveR\x05moves\"`\n" +
 	"\x06Record\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12,\n" +
-	"\x05facts\x18\x03 \x03(\v2\x16.kuberelay.gossip.FactR\x05facts\"\xd2\x01\n" +
+	"\x05facts\x18\x03 \x03(\v2\x16.kuberelay.gossip.FactR\x05facts\"\xe5\x01\n" +
 	"\x04Fact\x12/\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1b.kuberelay.gossip.Fact.KindR\x04kind\x12\x10\n" +
 	"\x03seq\x18\x02 \x01(\x04R\x03seq\x12\x1a\n" +
 	"\bupstream\x18\x03 \x01(\fR\bupstream\x12\x12\n" +
-	"\x04body\x18\x04 \x01(\fR\x04body\"W\n" +
+	"\x04body\x18\x04 \x01(\fR\x04body\"j\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\x0f\n" +
 	"\vOBSERVATION\x10\x01\x12\x0f\n" +
 	"\vPARTICULARS\x10\x02\x12\n" +
 	"\n" +
 	"\x06BEACON\x10\x03\x12\v\n" +
-	"\aSERVICE\x10\x04\"\xbc\x03\n" +
+	"\aSERVICE\x10\x04\x12\x11\n" +
+	"\rCONFIGURATION\x10\x05\"\xbc\x03\n" +
 	"\vObservation\x129\n" +
 	"\x05state\x18\x01 \x01(\x0e2#.kuberelay.gossip.Observation.StateR\x05state\x12?\n" +
 	"\abreaker\x18\x02 \x01(\x0e2%.kuberelay.gossip.Observation.BreakerR\abreaker\x12\x19\n" +
@@ -1201,7 +1420,14 @@ const file_gossip_wire_facts_proto_rawDesc = "" +
 	"\x04OPEN\x10\x03\"7\n" +
 	"\aService\x12\x1a\n" +
 	"\blistener\x18\x01 \x01(\tR\blistener\x12\x10\n" +
-	"\x03url\x18\x02 \x01(\tR\x03url\"\xa1\x02\n" +
+	"\x03url\x18\x02 \x01(\tR\x03url\"e\n" +
+	"\rConfiguration\x12\x1d\n" +
+	"\n" +
+	"changed_ms\x18\x01 \x01(\x04R\tchangedMs\x125\n" +
+	"\bsections\x18\x02 \x03(\v2\x19.kuberelay.gossip.SectionR\bsections\"1\n" +
+	"\aSection\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
+	"\x04hash\x18\x02 \x01(\fR\x04hash\"\xa1\x02\n" +
 	"\vParticulars\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\tR\aversion\x12\x1f\n" +
 	"\vconfig_hash\x18\x02 \x01(\tR\n" +
@@ -1214,19 +1440,21 @@ const file_gossip_wire_facts_proto_rawDesc = "" +
 	"\akey_ids\x18\b \x03(\tR\x06keyIds\x12\x18\n" +
 	"\aleaving\x18\t \x01(\bR\aleaving\x12#\n" +
 	"\rrelay_address\x18\n" +
-	" \x01(\tR\frelayAddressJ\x04\b\a\x10\b\"\xd5\x01\n" +
+	" \x01(\tR\frelayAddressJ\x04\b\a\x10\b\"\xe1\x01\n" +
 	"\bDecision\x123\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1f.kuberelay.gossip.Decision.KindR\x04kind\x12\x16\n" +
 	"\x06target\x18\x02 \x01(\fR\x06target\x12\x18\n" +
 	"\acounter\x18\x03 \x01(\x04R\acounter\x12\x0e\n" +
 	"\x02by\x18\x04 \x01(\tR\x02by\x12\x12\n" +
-	"\x04body\x18\x05 \x01(\fR\x04body\">\n" +
+	"\x04body\x18\x05 \x01(\fR\x04body\"J\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\t\n" +
 	"\x05DRAIN\x10\x01\x12\n" +
 	"\n" +
 	"\x06REVOKE\x10\x02\x12\t\n" +
-	"\x05GRANT\x10\x03\"\xcd\x01\n" +
+	"\x05GRANT\x10\x03\x12\n" +
+	"\n" +
+	"\x06REMOVE\x10\x04\"\xeb\x01\n" +
 	"\aVerdict\x12\x0e\n" +
 	"\x02on\x18\x01 \x01(\bR\x02on\x12\x19\n" +
 	"\buntil_ms\x18\x02 \x01(\x04R\auntilMs\x12\x16\n" +
@@ -1236,7 +1464,8 @@ const file_gossip_wire_facts_proto_rawDesc = "" +
 	"\arequest\x18\x06 \x01(\tR\arequest\x12\x1b\n" +
 	"\twanted_ms\x18\a \x01(\x04R\bwantedMs\x12\x1f\n" +
 	"\vapproved_by\x18\b \x01(\tR\n" +
-	"approvedBy\"\xdc\x01\n" +
+	"approvedBy\x12\x1c\n" +
+	"\taddresses\x18\t \x01(\tR\taddresses\"\xa7\x02\n" +
 	"\aReceipt\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x123\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x1f.kuberelay.gossip.Decision.KindR\x04kind\x12\x16\n" +
@@ -1245,7 +1474,11 @@ const file_gossip_wire_facts_proto_rawDesc = "" +
 	"\aunknown\x18\x05 \x01(\bR\aunknown\x12\x14\n" +
 	"\x05ended\x18\x06 \x01(\x04R\x05ended\x12\x12\n" +
 	"\x04open\x18\a \x01(\x04R\x04open\x12\x12\n" +
-	"\x04used\x18\b \x01(\bR\x04used\"u\n" +
+	"\x04used\x18\b \x01(\bR\x04used\x12\x18\n" +
+	"\aunsaved\x18\t \x01(\bR\aunsaved\x12\x1a\n" +
+	"\bmistimed\x18\n" +
+	" \x01(\bR\bmistimed\x12\x13\n" +
+	"\x05at_ms\x18\v \x01(\x04R\x04atMs\"u\n" +
 	"\x06Report\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x10\n" +
@@ -1255,7 +1488,10 @@ const file_gossip_wire_facts_proto_rawDesc = "" +
 	"\x06client\x18\x01 \x01(\fR\x06client\x12\x1a\n" +
 	"\brequests\x18\x02 \x01(\x04R\brequests\x12\x18\n" +
 	"\awatches\x18\x03 \x01(\x04R\awatches\x12\x1a\n" +
-	"\bupgrades\x18\x04 \x01(\x04R\bupgradesB,Z*github.com/kuberelay/kuberelay/gossip/wireb\x06proto3"
+	"\bupgrades\x18\x04 \x01(\x04R\bupgrades\"8\n" +
+	"\x04Move\x12\x16\n" +
+	"\x06stream\x18\x01 \x01(\x04R\x06stream\x12\x18\n" +
+	"\aattempt\x18\x02 \x01(\x04R\aattemptB,Z*github.com/kuberelay/kuberelay/gossip/wireb\x06proto3"
 
 var (
 	file_gossip_wire_facts_proto_rawDescOnce sync.Once
@@ -1270,7 +1506,7 @@ func file_gossip_wire_facts_proto_rawDescGZIP() []byte {
 }
 
 var file_gossip_wire_facts_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_gossip_wire_facts_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_gossip_wire_facts_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
 var file_gossip_wire_facts_proto_goTypes = []any{
 	(Fact_Kind)(0),           // 0: kuberelay.gossip.Fact.Kind
 	(Observation_State)(0),   // 1: kuberelay.gossip.Observation.State
@@ -1281,31 +1517,36 @@ var file_gossip_wire_facts_proto_goTypes = []any{
 	(*Fact)(nil),             // 6: kuberelay.gossip.Fact
 	(*Observation)(nil),      // 7: kuberelay.gossip.Observation
 	(*Service)(nil),          // 8: kuberelay.gossip.Service
-	(*Particulars)(nil),      // 9: kuberelay.gossip.Particulars
-	(*Decision)(nil),         // 10: kuberelay.gossip.Decision
-	(*Verdict)(nil),          // 11: kuberelay.gossip.Verdict
-	(*Receipt)(nil),          // 12: kuberelay.gossip.Receipt
-	(*Report)(nil),           // 13: kuberelay.gossip.Report
-	(*Usage)(nil),            // 14: kuberelay.gossip.Usage
+	(*Configuration)(nil),    // 9: kuberelay.gossip.Configuration
+	(*Section)(nil),          // 10: kuberelay.gossip.Section
+	(*Particulars)(nil),      // 11: kuberelay.gossip.Particulars
+	(*Decision)(nil),         // 12: kuberelay.gossip.Decision
+	(*Verdict)(nil),          // 13: kuberelay.gossip.Verdict
+	(*Receipt)(nil),          // 14: kuberelay.gossip.Receipt
+	(*Report)(nil),           // 15: kuberelay.gossip.Report
+	(*Usage)(nil),            // 16: kuberelay.gossip.Usage
+	(*Move)(nil),             // 17: kuberelay.gossip.Move
 }
 var file_gossip_wire_facts_proto_depIdxs = []int32{
 	5,  // 0: kuberelay.gossip.Message.records:type_name -> kuberelay.gossip.Record
-	10, // 1: kuberelay.gossip.Message.decisions:type_name -> kuberelay.gossip.Decision
-	12, // 2: kuberelay.gossip.Message.receipt:type_name -> kuberelay.gossip.Receipt
-	13, // 3: kuberelay.gossip.Message.report:type_name -> kuberelay.gossip.Report
-	6,  // 4: kuberelay.gossip.Record.facts:type_name -> kuberelay.gossip.Fact
-	0,  // 5: kuberelay.gossip.Fact.kind:type_name -> kuberelay.gossip.Fact.Kind
-	1,  // 6: kuberelay.gossip.Observation.state:type_name -> kuberelay.gossip.Observation.State
-	2,  // 7: kuberelay.gossip.Observation.breaker:type_name -> kuberelay.gossip.Observation.Breaker
-	1,  // 8: kuberelay.gossip.Observation.via_state:type_name -> kuberelay.gossip.Observation.State
-	3,  // 9: kuberelay.gossip.Decision.kind:type_name -> kuberelay.gossip.Decision.Kind
-	3,  // 10: kuberelay.gossip.Receipt.kind:type_name -> kuberelay.gossip.Decision.Kind
-	14, // 11: kuberelay.gossip.Report.usages:type_name -> kuberelay.gossip.Usage
-	12, // [12:12] is the sub-list for method output_type
-	12, // [12:12] is the sub-list for method input_type
-	12, // [12:12] is the sub-list for extension type_name
-	12, // [12:12] is the sub-list for extension extendee
-	0,  // [0:12] is the sub-list for field type_name
+	12, // 1: kuberelay.gossip.Message.decisions:type_name -> kuberelay.gossip.Decision
+	14, // 2: kuberelay.gossip.Message.receipt:type_name -> kuberelay.gossip.Receipt
+	15, // 3: kuberelay.gossip.Message.report:type_name -> kuberelay.gossip.Report
+	17, // 4: kuberelay.gossip.Message.moves:type_name -> kuberelay.gossip.Move
+	6,  // 5: kuberelay.gossip.Record.facts:type_name -> kuberelay.gossip.Fact
+	0,  // 6: kuberelay.gossip.Fact.kind:type_name -> kuberelay.gossip.Fact.Kind
+	1,  // 7: kuberelay.gossip.Observation.state:type_name -> kuberelay.gossip.Observation.State
+	2,  // 8: kuberelay.gossip.Observation.breaker:type_name -> kuberelay.gossip.Observation.Breaker
+	1,  // 9: kuberelay.gossip.Observation.via_state:type_name -> kuberelay.gossip.Observation.State
+	10, // 10: kuberelay.gossip.Configuration.sections:type_name -> kuberelay.gossip.Section
+	3,  // 11: kuberelay.gossip.Decision.kind:type_name -> kuberelay.gossip.Decision.Kind
+	3,  // 12: kuberelay.gossip.Receipt.kind:type_name -> kuberelay.gossip.Decision.Kind
+	16, // 13: kuberelay.gossip.Report.usages:type_name -> kuberelay.gossip.Usage
+	14, // [14:14] is the sub-list for method output_type
+	14, // [14:14] is the sub-list for method input_type
+	14, // [14:14] is the sub-list for extension type_name
+	14, // [14:14] is the sub-list for extension extendee
+	0,  // [0:14] is the sub-list for field type_name
 }
 
 func init() { file_gossip_wire_facts_proto_init() }
@@ -1319,7 +1560,7 @@ func file_gossip_wire_facts_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_gossip_wire_facts_proto_rawDesc), len(file_gossip_wire_facts_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   11,
+			NumMessages:   14,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

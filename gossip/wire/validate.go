@@ -104,7 +104,7 @@ func (x *Fact) Service() (*Service, error) {
 // Verdict returns the body of the decision.
 func (x *Decision) Verdict() (*Verdict, error) {
 	return body(x.GetBody(), &Verdict{}, func(v *Verdict) bool {
-		return len(v.GetReason()) <= MaxReason && len(v.GetName()) <= MaxPerson &&
+		return len(v.GetReason()) <= MaxReason && len(v.GetName()) <= MaxPerson && len(v.GetAddresses()) <= MaxAddresses &&
 			len(v.GetRequest()) <= MaxRequest && len(v.GetApprovedBy()) <= MaxApprovedBy && v.GetWantedMs() <= maxWantedMs
 	})
 }

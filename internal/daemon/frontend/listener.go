@@ -115,10 +115,16 @@ func (l *Listener) Addr() net.Addr {
 }
 
 // Open opens the address. Connections wait in the kernel's queue until
-// [Listener.Serve].
-func (l *Listener) Open(ctx context.Context) error {
+// [Listener.Serve]. The address may overlap with those of the replaced listeners, which the
+// caller is about to retire.
+func (l *Listener) Open(ctx context.Context, replaced ...*Listener) error {
 	c := l.Config()
 	o := listen.Options{Log: l.log, SocketMode: os.FileMode(c.SocketMode), MaxConnections: -1} // l.limiter bounds the connections
+	for _, old := range replaced {
+		if !strings.HasPrefix(old.address, "systemd:") { // systemd keeps its socket open
+			o.Replaces = append(o.Replaces, old.sockets...)
+		}
+	}
 	sockets, err := l.options.Inherited.Listen(ctx, l.address, o)
 	if err != nil {
 		return err

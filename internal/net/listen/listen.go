@@ -32,6 +32,9 @@ type Options struct {
 	// SocketMode is the mode of a Unix socket's file. Zero means
 	// DefaultSocketMode. It applies before anyone can connect.
 	SocketMode fs.FileMode
+	// Replaces are unbounded sockets of [Listen] that the caller is about to close. A TCP
+	// address may overlap with theirs.
+	Replaces []net.Listener
 	// Log gets a line when the bound on connections is reached. May be nil.
 	Log *zap.Logger
 }
@@ -57,7 +60,7 @@ func Listen(ctx context.Context, address string, o Options) (net.Listener, error
 		// A multipath connection outlives the socket that it began with, so its
 		// peer cannot be identified. Clients fall back to plain TCP.
 		config.SetMultipathTCP(false)
-		l, err = config.Listen(ctx, "tcp", address)
+		l, err = listenTCP(ctx, config, address, o.Replaces)
 	}
 	if err != nil {
 		return nil, err

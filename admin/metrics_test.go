@@ -31,6 +31,12 @@ func filled() *Metrics {
 	m.Stalled(func() map[string]bool { return map[string]bool{"gossip": true, "reload": false} })
 	m.Files(func() []FileStatus { return []FileStatus{{What: "state file", Path: "/s", Error: "gone", Restored: 1}} })
 	m.Issuers(func() []IssuerStatus { return []IssuerStatus{{URL: "https://login.example.org", Keys: 1}} })
+	m.Expiries(
+		func() []CertificateStatus {
+			return []CertificateStatus{{Kind: CertificateListener, Name: "default", ExpiresAt: time.Unix(1800000000, 0)}}
+		},
+		func() []CredentialStatus { return []CredentialStatus{{Name: "prod", FromFile: true}, {Name: "plugin"}} },
+	)
 	m.Revocations(func() map[string]time.Time { return map[string]time.Time{"default": time.Unix(1800000000, 0)} })
 	m.Connections(func() map[string]Connections {
 		return map[string]Connections{"default": {Open: 1, Refused: map[string]uint64{"share": 2}}}

@@ -23,6 +23,8 @@ type Status struct {
 	AdminError    string           `json:"adminError,omitempty"` // why the admin address no longer serves; the control socket still does
 	Files         []FileStatus     `json:"files,omitempty"`      // those that cannot be used; see also Audit
 
+	Certificates []CertificateStatus `json:"certificates,omitempty"` // those in use, with their expiry
+
 	// Of kuberelay serve.
 	Config       *ConfigStatus      `json:"config,omitempty"`       // absent without a configuration file
 	Clients      []ClientStatus     `json:"clients"`                // at most 1000, those with usage first

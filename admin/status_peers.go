@@ -36,6 +36,11 @@ type PeerStatus struct {
 	// Services has the advertiseURL of each of its listeners that has one, by name; absent for
 	// this instance, whose listeners are at the top.
 	Services map[string]string `json:"services,omitempty"`
+
+	// ConfigDiffersIn names the sections in which its configuration differs from this instance's,
+	// and ConfigChangedAt is its [ConfigStatus.ChangedAt]. Both are absent for v0.2.0 and earlier.
+	ConfigDiffersIn []string  `json:"configDiffersIn,omitempty"`
+	ConfigChangedAt time.Time `json:"configChangedAt,omitzero"`
 }
 
 // PeerLoad is how busy a peer is.

@@ -19,6 +19,9 @@ type ConfigStatus struct {
 	FileHash   string        `json:"fileHash,omitempty"`   // SHA-256 of the current file, in hex
 	LoadedAt   time.Time     `json:"loadedAt,omitzero"`    // of the current file
 	LastReload *ReloadStatus `json:"lastReload,omitempty"` // absent before the first
+	// ChangedAt is when a reload last changed Hash. Before that, it is the time of the file that
+	// the process started with.
+	ChangedAt time.Time `json:"changedAt,omitzero"`
 	// NeedRestart are the fields whose change takes effect at the next restart.
 	NeedRestart []string `json:"needRestart,omitempty"`
 }
@@ -42,11 +45,12 @@ type ClientStatus struct {
 	LastSeen     time.Time `json:"lastSeen,omitzero"`
 }
 
-// CredentialStatus is one configured credential, without its secret.
+// CredentialStatus is one configured credential, or that of a kubeconfig, without its secret.
 type CredentialStatus struct {
 	Name      string    `json:"name"`
 	ExpiresAt time.Time `json:"expiresAt,omitzero"` // absent if it does not, or if that is unknown
 	Error     string    `json:"error,omitempty"`    // why it cannot be obtained or renewed
+	FromFile  bool      `json:"fromFile,omitempty"` // it expires, and kuberelay does not renew it
 }
 
 // AuditStatus is whether audit events can be written.
@@ -60,7 +64,7 @@ type AuditStatus struct {
 func (s Status) tidyServe() Status {
 	if s.Config != nil {
 		c := *s.Config
-		c.LoadedAt = c.LoadedAt.UTC()
+		c.LoadedAt, c.ChangedAt = c.LoadedAt.UTC(), c.ChangedAt.UTC()
 		if c.LastReload != nil {
 			r := *c.LastReload
 			r.At = r.At.UTC()

@@ -4,10 +4,13 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/internal/daemon/configdiff"
+	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 func newReload(s streams) *cobra.Command {
@@ -20,7 +23,8 @@ func newReload(s streams) *cobra.Command {
 configuration is in force, and prints what changed and whose rights. Unchanged
 parts are not disturbed. If the file has a problem, nothing changes: all
 problems are printed, and the exit code is 1. The audit log is reopened, so that
-it can be rotated by renaming.
+it can be rotated by renaming. A warning names each peer whose configuration now
+differs from this host's, and the sections that differ.
 
 A reload is refused if it would encrypt gossip with a key that a peer lacks,
 because that peer would be cut off. Distribute the key first (docs/gossip.md),
@@ -40,6 +44,10 @@ or use --force to give the peer up.`,
 					text = "Reloaded:\n  " + strings.Join(changed, "\n  ")
 				}
 				_, err = fmt.Fprintln(s.out, text)
+				status, _ := client.Status(ctx) // the reload has succeeded in any case
+				for _, difference := range configdiff.BetweenHosts(status, time.Now()) {
+					fmt.Fprintln(s.err, "warning: "+message.OneLine(difference))
+				}
 				return err
 			})
 		},

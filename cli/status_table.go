@@ -12,6 +12,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/daemon/configdiff"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
@@ -52,6 +53,9 @@ func statusTable(s admin.Status, now time.Time, wide bool) string {
 		fmt.Fprintf(&b, "THE RELAY DOES NOT LISTEN, RETRYING: %s\n", message.OneLine(s.Relay.Error))
 	}
 	writeConfig(&b, s.Config, now)
+	for _, difference := range configdiff.BetweenHosts(s, now) {
+		fmt.Fprintln(&b, message.OneLine(difference))
+	}
 	writeRecording(&b, s.Recording)
 	writeTable(&b, "CLUSTER\tUPSTREAM\tSTATE\tSINCE\tBREAKER\tIN-FLIGHT\tSTREAMS\tLATENCY\tVERSION\tREASON", upstreamRows(s, now))
 	for _, c := range s.Clusters {
@@ -73,6 +77,7 @@ func statusTable(s admin.Status, now time.Time, wide bool) string {
 		writeTable(&b, "PEER\tSTATE\tHEARD\tVERSION\tCONFIG\tUDP", peerRows(s, now))
 	}
 	writeTable(&b, "CREDENTIAL\tEXPIRES\tERROR", credentialRows(s, now))
+	writeTable(&b, "CERTIFICATE\tOF\tEXPIRES\tRENEW", certificateRows(s, now))
 	writeTable(&b, "ISSUER\tTOKENS\tKEYS\tFETCHED\tERROR", issuerRows(s, now))
 	writeTable(&b, "AGO\tEVENT\tOF\tWHAT", eventRows(s, now))
 	return b.String()
@@ -257,15 +262,7 @@ func grantRows(s admin.Status, now time.Time) (rows [][]any) {
 
 func credentialRows(s admin.Status, now time.Time) (rows [][]any) {
 	for _, c := range s.Credentials {
-		expires := "never"
-		switch left := c.ExpiresAt.Sub(now); {
-		case c.ExpiresAt.IsZero():
-		case left < 0:
-			expires = duration.HumanDuration(-left) + " ago"
-		default:
-			expires = "in " + duration.HumanDuration(left)
-		}
-		rows = append(rows, []any{c.Name, expires, c.Error})
+		rows = append(rows, []any{c.Name, expiresIn(c.ExpiresAt, now), c.Error})
 	}
 	return rows
 }

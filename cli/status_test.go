@@ -63,6 +63,7 @@ func full() admin.Status {
 
 const fullTable = `kuberelay v1.2.3 on bastion-1, up 3h
 configuration /etc/kuberelay/config.yaml, loaded 120m ago
+bastion-2 has a different configuration; it does not say in which section
 
 CLUSTER   UPSTREAM         STATE           SINCE   BREAKER   IN-FLIGHT   STREAMS   LATENCY   VERSION   REASON
 prod      10.0.0.11:6443   READY           3h      closed    3           2         12ms      -         -

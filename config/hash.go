@@ -30,3 +30,22 @@ func (c *Configuration) Hash() string {
 	}
 	return hex.EncodeToString(digest.Sum(nil)[:8])
 }
+
+// SectionHashes returns a hash for each section that [Configuration.Hash] covers, by the section's
+// name in the file.
+func SectionHashes(c *Configuration) map[string]string {
+	only := func(restore func(*Configuration)) string {
+		part := *c
+		part.Clusters, part.Credentials, part.Policies, part.Issuers, part.Clients, part.ShareLimits = nil, nil, nil, nil, nil, false
+		restore(&part)
+		return part.Hash()
+	}
+	return map[string]string{
+		"clusters":    only(func(part *Configuration) { part.Clusters = c.Clusters }),
+		"credentials": only(func(part *Configuration) { part.Credentials = c.Credentials }),
+		"policies":    only(func(part *Configuration) { part.Policies = c.Policies }),
+		"issuers":     only(func(part *Configuration) { part.Issuers = c.Issuers }),
+		"clients":     only(func(part *Configuration) { part.Clients = c.Clients }),
+		"shareLimits": only(func(part *Configuration) { part.ShareLimits = c.ShareLimits }),
+	}
+}

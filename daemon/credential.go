@@ -23,8 +23,7 @@ type credential struct {
 	metrics *admin.Metrics
 	event   func(admin.Event)
 
-	expires atomic.Int64 // Unix seconds; 0: never, or not known
-	failing atomic.Bool  // the last refresh failed
+	failing atomic.Bool // the last refresh failed
 
 	cancel context.CancelFunc
 	work   sync.WaitGroup
@@ -41,19 +40,10 @@ func (c *credential) refreshed(name, result string) {
 	c.metrics.CredentialRefresh(name, result)
 }
 
-func (c *credential) expiring(name string, at time.Time) {
-	unix := int64(0)
-	if !at.IsZero() {
-		unix = at.Unix()
-	}
-	c.expires.Store(unix)
-	c.metrics.CredentialExpiry(name, at)
-}
-
 func (c *credential) status() admin.CredentialStatus {
 	s := admin.CredentialStatus{Name: c.config.Name}
-	if unix := c.expires.Load(); unix != 0 {
-		s.ExpiresAt = time.Unix(unix, 0)
+	if at, fromFile := c.live.Expiry(); !at.IsZero() {
+		s.ExpiresAt, s.FromFile = at.Truncate(time.Second), fromFile
 	}
 	if c.failing.Load() {
 		s.Error = "the last refresh failed; the log says why"

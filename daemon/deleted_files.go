@@ -9,6 +9,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/daemon/configdiff"
 	"github.com/kuberelay/kuberelay/internal/daemon/frontend"
 	"github.com/kuberelay/kuberelay/internal/net/listen"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
@@ -63,7 +64,7 @@ func (d *Daemon) filesInUse(ctx context.Context) (all []filestate.Kept) {
 	for _, l := range g.listeners {
 		all = append(all, l.Files(ctx)...)
 	}
-	return append(all, namedFiles(g.config)...)
+	return slices.Concat(all, d.relay.Files(), namedFiles(g.config))
 }
 
 // namedFiles are files whose content is in memory: without them, the next start would fail.
@@ -83,12 +84,8 @@ func namedFiles(c *config.Configuration) (all []filestate.Kept) {
 		add("gossip key", path, fileperm.Secret)
 	}
 	add("webhook URL", c.Webhook.URLFile, fileperm.Secret)
-	for i := range c.Clients {
-		for j := range c.Clients[i].Match {
-			if oidc := c.Clients[i].Match[j].OIDC; oidc != nil {
-				add("issuer CA", oidc.Settings(c.Issuers).CAFile, fileperm.Public)
-			}
-		}
+	for _, path := range configdiff.IssuerCAFiles(c) {
+		add("issuer CA", path, fileperm.Public)
 	}
 	return all
 }

@@ -3,8 +3,11 @@ package daemon
 import (
 	"context"
 	"fmt"
+	"os"
 	"reflect"
 	"slices"
+	"strings"
+	"time"
 
 	"github.com/kuberelay/kuberelay/audit"
 	"github.com/kuberelay/kuberelay/auth"
@@ -19,8 +22,10 @@ import (
 // builds the next one, which takes over what has not changed.
 type generation struct {
 	config      *config.Configuration
-	hash        string           // of what hosts have in common
-	files       configdiff.Files // as they were when it was built
+	hash        string               // of what hosts have in common
+	changedAt   time.Time            // when hash last changed
+	files       configdiff.Files     // as they were when it was built
+	issuerCAs   map[string]time.Time // when they expire, by path
 	clusters    []*cluster.Cluster
 	credentials map[string]*credential
 	listeners   []*frontend.Listener
@@ -58,7 +63,8 @@ type builder struct {
 // generate builds a configuration, and takes over from an old generation what has not
 // changed. It starts nothing, and leaves the old generation as it was.
 func (d *Daemon) generate(cfg *config.Configuration, old *generation, undo *cleanups) (*generation, error) {
-	next := &generation{config: cfg, hash: cfg.Hash(), files: configdiff.ReadFiles(cfg), credentials: make(map[string]*credential)}
+	next := &generation{config: cfg, hash: cfg.Hash(), files: configdiff.ReadFiles(cfg), issuerCAs: issuerCAs(cfg), credentials: make(map[string]*credential)}
+	next.changedAt = changedAt(d.options.ConfigFile, old, next.hash)
 	b := &builder{wiring: wiring{d}, next: next, old: old, undo: undo}
 	for _, step := range []func() error{b.clusters, b.credentials, b.auditLog, b.access, b.listeners} {
 		if err := step(); err != nil {
@@ -66,6 +72,21 @@ func (d *Daemon) generate(cfg *config.Configuration, old *generation, undo *clea
 		}
 	}
 	return next, nil
+}
+
+// changedAt returns when the configuration with a hash was made. At the start it uses the file's
+// time, so that a restart does not make an outdated configuration look like the latest one.
+func changedAt(file string, old *generation, hash string) time.Time {
+	switch {
+	case old == nil:
+		if info, err := os.Stat(file); err == nil {
+			return info.ModTime()
+		}
+		return time.Time{}
+	case old.hash == hash:
+		return old.changedAt
+	}
+	return time.Now()
 }
 
 func (b *builder) clusters() error {
@@ -214,7 +235,7 @@ func (g *generation) listener(c config.Listener, taken []*frontend.Listener) (fo
 		return nil
 	}
 	for _, l := range g.listeners {
-		if l.Address() != c.Address || slices.Contains(taken, l) {
+		if canonical(l.Address()) != canonical(c.Address) || slices.Contains(taken, l) {
 			continue
 		}
 		if found == nil || l.Config().Name == c.Name {
@@ -223,6 +244,9 @@ func (g *generation) listener(c config.Listener, taken []*frontend.Listener) (fo
 	}
 	return found
 }
+
+// canonical gives both spellings of a Unix socket's address, unix:/PATH and unix:///PATH, one form.
+func canonical(address string) string { return strings.Replace(address, "unix://", "unix:", 1) }
 
 // start begins the background work of the parts that were not taken over.
 func (g *generation) start(ctx context.Context) {

@@ -18,6 +18,7 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/daemon/cluster"
 	"github.com/kuberelay/kuberelay/internal/daemon/configdiff"
+	"github.com/kuberelay/kuberelay/internal/daemon/frontend"
 	"github.com/kuberelay/kuberelay/internal/daemon/observe"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 	"github.com/kuberelay/kuberelay/proxy/flight"
@@ -44,7 +45,7 @@ const reloadTimeout = 20 * time.Second
 // Reload reads the configuration file again and puts it into force, as a whole or not at
 // all; it returns a description of each change. What has not changed goes on undisturbed.
 // What a client has open and would no longer be allowed ends. The audit log and the
-// listeners' certificates are reopened in any case. A key ring that would cut off a peer is
+// certificates are reopened in any case. A key ring that would cut off a peer is
 // refused.
 //
 // Reload writes an audit event of its own, as the control socket does for its commands.
@@ -80,7 +81,7 @@ func (d *Daemon) reload(ctx context.Context, force bool) (changed []string, err 
 	if reopened != nil {
 		d.log.Error("cannot reopen the audit log", zap.Error(reopened))
 	}
-	old.refreshCertificates()
+	old.refreshCertificates(d.relay)
 	cfg, err := d.options.Load()
 	if err != nil {
 		return nil, err
@@ -108,7 +109,7 @@ func (d *Daemon) replace(ctx context.Context, cfg *config.Configuration, old *ge
 	var undo cleanups
 	next, err := d.generate(cfg, old, &undo)
 	if err == nil {
-		err = next.open(ctx)
+		err = next.open(ctx, old)
 	}
 	var renewRelay func()
 	if err == nil {
@@ -183,10 +184,12 @@ func (d *Daemon) adopt(g *generation) {
 	d.enforcer.Adopt(g.config, g.access, g.clusters)
 }
 
-// open opens the listeners that were not taken over.
-func (g *generation) open(ctx context.Context) error {
+// open opens the listeners that were not taken over. Their addresses may overlap with those of
+// the old listeners that are about to be retired.
+func (g *generation) open(ctx context.Context, old *generation) error {
+	replaced := slices.DeleteFunc(slices.Clone(old.listeners), func(l *frontend.Listener) bool { return slices.Contains(g.listeners, l) })
 	for _, l := range g.fresh.listeners {
-		if err := l.Open(ctx); err != nil {
+		if err := l.Open(ctx, replaced...); err != nil {
 			return err
 		}
 	}
@@ -286,8 +289,8 @@ func (d *Daemon) noteReload(hash string, err error) {
 	}
 	d.reloads.Store(&state)
 	d.metrics.Reload(err == nil, now)
-	d.peers.Describe()
 	wiring{d}.advertise()
+	d.peers.Describe()
 	file := zap.String("file", d.options.ConfigFile)
 	if err != nil {
 		d.events.Add(admin.Event{Kind: admin.EventReload, Text: "configuration reload rejected: " + err.Error()})

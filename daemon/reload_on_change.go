@@ -7,6 +7,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/internal/daemon/lock"
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
+	"github.com/kuberelay/kuberelay/internal/relay"
 )
 
 // filePoll is how often the configuration file and certificates are checked.
@@ -53,12 +54,14 @@ func (d *Daemon) watchFiles(ctx context.Context) {
 func (d *Daemon) watchCertificates() {
 	if d.reloading.TryLock() {
 		defer d.reloading.Unlock()
-		d.current.Load().refreshCertificates()
+		d.current.Load().refreshCertificates(d.relay)
 	}
 }
 
-func (g *generation) refreshCertificates() {
+// refreshCertificates reloads changed certificates. The caller holds Daemon.reloading.
+func (g *generation) refreshCertificates(r *relay.Relay) {
 	for _, l := range g.listeners {
 		l.RefreshCertificates()
 	}
+	r.RefreshCertificates()
 }

@@ -38,7 +38,7 @@ func (d *Daemon) Status() admin.Status {
 	s.Traffic = d.traffic.Status()
 	if d.options.ConfigFile != "" {
 		s.Config = d.reloads.Load().status(d.options.ConfigFile, g.hash)
-		s.Config.NeedRestart = g.waiting
+		s.Config.NeedRestart, s.Config.ChangedAt = g.waiting, g.changedAt
 	}
 	for i, c := range g.clusters {
 		status, _ := clusters[i]()
@@ -48,9 +48,7 @@ func (d *Daemon) Status() admin.Status {
 	for _, l := range g.listeners {
 		s.Listeners = append(s.Listeners, statusOf(l))
 	}
-	for _, c := range g.config.Credentials {
-		s.Credentials = append(s.Credentials, g.credentials[c.Name].status())
-	}
+	s.Credentials, s.Certificates = wiring{d}.credentials(), wiring{d}.certificates()
 	s.Issuers = issuersOf(d.access.Load())
 	if g.audit != nil {
 		s.Audit = &admin.AuditStatus{Blocks: g.audit.Blocks(), BlocksReads: g.audit.BlocksReads()}

@@ -72,6 +72,7 @@ func newDaemon(o Options) *Daemon {
 	d.metrics.Stalled(d.faults.Stalled)
 	d.metrics.Connections(func() map[string]admin.Connections { return connectionsOf(d.current.Load(), d.admin) })
 	d.metrics.Issuers(func() []admin.IssuerStatus { return issuersOf(d.access.Load()) })
+	d.metrics.Expiries(wiring{d}.certificates, wiring{d}.credentials)
 	d.metrics.Revocations(func() map[string]time.Time { return crlExpiries(d.current.Load()) })
 	if o.ConfigFile != "" {
 		d.metrics.Reload(true, time.Now())
@@ -210,7 +211,7 @@ func (w wiring) newCredential(c auth.CredentialConfig) (*credential, error) {
 	made := &credential{config: c, log: d.log.Named("credential"), event: d.events.Add, metrics: d.metrics}
 	var err error
 	made.live, err = auth.OpenCredential(auth.CredentialOptions{
-		Config: c, Log: made.log, OnRefresh: made.refreshed, OnExpiry: made.expiring,
+		Config: c, Log: made.log, OnRefresh: made.refreshed, OnExpiry: d.metrics.CredentialExpiry,
 		Post: func(ctx context.Context, cluster, credential, path string, body []byte) (source.Answer, error) {
 			return d.current.Load().post(ctx, cluster, credential, path, body)
 		},

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/gossip"
 	"github.com/kuberelay/kuberelay/internal/daemon/cluster"
 	"github.com/kuberelay/kuberelay/internal/daemon/peering"
 	"github.com/kuberelay/kuberelay/internal/hosts"
@@ -49,10 +50,12 @@ func (w wiring) hasPeers() bool {
 	return w.d.peers != nil && len(w.d.current.Load().config.Gossip.Peers) > 0
 }
 
-// advertise tells the peers where clients reach this host.
+// advertise tells the peers where clients reach this host, and the hashes of its configuration.
 func (w wiring) advertise() {
+	g := w.d.current.Load()
+	peering.SetConfiguration(w.d.peers, gossip.Configuration{Sections: config.SectionHashes(g.config), Changed: g.changedAt})
 	services := make(map[string]string)
-	for _, l := range w.d.current.Load().config.Listeners {
+	for _, l := range g.config.Listeners {
 		if u, err := hosts.ParseURL(l.AdvertiseURL); err == nil {
 			services[l.Name] = u.String()
 		}

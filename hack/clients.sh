@@ -8,7 +8,6 @@ source hack/tools.sh
 programs=(curl jq socat) modules=(test/clients)
 if [[ " $* " != *" -short "* ]]; then
 	programs+=(tmux npm)
-	[ -n "${CHROMIUM:-}" ] || programs+=(chromium)
 fi
 if [ $# = 0 ]; then
 	modules+=(test/e2e) # controller-runtime, and Python's WebSockets

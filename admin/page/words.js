@@ -119,10 +119,14 @@ export function warnings(s, now = Date.now()) {
     if (c.error) w.push(`Credential ${c.name}: ${c.error}.`);
     else if (c.expiresAt && Date.parse(c.expiresAt) <= now) w.push(`Credential ${c.name} has expired.`);
   }
+  for (const c of s.certificates ?? []) {
+    const left = Date.parse(c.expiresAt) - now;
+    if (left < 30 * 24 * 3600 * 1000) w.push(`Certificate ${[c.kind, c.name].join(' ').trim()} ${left > 0 ? 'expires' : 'expired'} ${expiry(c.expiresAt, now)}.`);
+  }
   for (const p of s.peers) {
     if (p.state === 'dead') w.push(`Peer ${p.name} does not answer.`);
     else if (p.state === 'alive' && p.configHash && s.config?.hash && p.configHash !== s.config.hash) {
-      w.push(`Peer ${p.name} has a different configuration.`);
+      w.push(`Peer ${p.name} has a different configuration${p.configDiffersIn ? ` in ${p.configDiffersIn.join(', ')}` : ''}.`);
     }
     if (!p.self && p.state === 'alive' && p.observations.some(o => o.through)) w.push(`Peer ${p.name} reaches API servers through another host.`);
     if (p.nameConflict) w.push(`Two instances are named ${p.name}, at ${p.address} and ${p.nameConflict}: change gossip.nodeName on one of them.`);

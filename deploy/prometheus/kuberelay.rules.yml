@@ -229,31 +229,69 @@ groups:
 - name: kuberelay.credentials
   rules:
   # A credential from a plugin or an API server is renewed when a client needs it, so
-  # an expiry in the past only means that none did. It has a series in
-  # kuberelay_credential_refresh_total, by which it is excluded.
+  # an expiry in the past only means that none did. It is excluded by its series in
+  # kuberelay_credential_refresh_total. A file that was replaced has such a series, too.
   - alert: KuberelayCredentialExpired
     expr: |
       kuberelay_credential_expiry_timestamp_seconds - time() < 60
-      unless on (job, instance, credential) kuberelay_credential_refresh_total
+      unless on (job, instance, credential)
+      (kuberelay_credential_refresh_total unless on (job, instance, credential) kuberelay_credential_from_file)
     labels: {severity: critical}
     annotations:
       summary: Credential {{ $labels.credential }} of {{ $labels.instance }} has expired, or will within a minute.
       description: It comes from a file that has not been renewed. Clients that need it get 503.
       runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaycredentialexpired
-  # A credential that was replaced within the last day is being renewed by something.
+  # The alert fires 30 days ahead, except for a credential that something seems to renew: one
+  # that was replaced within a week, or that has at most two days left and is less than a day
+  # old. For those it fires when a sixth of the lifetime is left, at most 4.8 hours ahead.
+  # The kubelet renews its tokens when a fifth is left.
   - alert: KuberelayCredentialExpiresSoon
     expr: |
       (
-        kuberelay_credential_expiry_timestamp_seconds - time() < 7 * 24 * 3600
-        and
-        kuberelay_credential_expiry_timestamp_seconds == kuberelay_credential_expiry_timestamp_seconds offset 1d
+        (
+          kuberelay_credential_expiry_timestamp_seconds - time() < 30 * 24 * 3600
+          and
+          (
+            kuberelay_credential_expiry_timestamp_seconds - time() > 2 * 24 * 3600
+            or
+            kuberelay_credential_expiry_timestamp_seconds offset 1d
+          )
+          unless
+          changes(kuberelay_credential_expiry_timestamp_seconds[7d]) > 0
+        )
+        or
+        kuberelay_credential_expiry_timestamp_seconds - time() < max_over_time((kuberelay_credential_expiry_timestamp_seconds - time())[1d:]) / 6
       )
-      unless on (job, instance, credential) kuberelay_credential_refresh_total
+      unless on (job, instance, credential)
+      (kuberelay_credential_refresh_total unless on (job, instance, credential) kuberelay_credential_from_file)
     labels: {severity: warning}
     annotations:
       summary: Credential {{ $labels.credential }} of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}.
-      description: It comes from a file that has not been renewed for a day.
+      description: It comes from a file that has not been renewed.
       runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaycredentialexpiressoon
+  - alert: KuberelayCertificateExpired
+    expr: kuberelay_certificate_expiry_timestamp_seconds - time() < 60
+    labels: {severity: critical}
+    annotations:
+      summary: The {{ $labels.kind }} certificate {{ with $labels.name }}of {{ . }} {{ end }}on {{ $labels.instance }} has expired, or will within a minute.
+      description: New connections that depend on it fail.
+      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaycertificateexpired
+  # As for credentials: a certificate that was replaced within a week is being renewed by
+  # something, and the alert waits until that renewal is overdue.
+  - alert: KuberelayCertificateExpiresSoon
+    expr: |
+      (
+        kuberelay_certificate_expiry_timestamp_seconds - time() < 30 * 24 * 3600
+        unless
+        changes(kuberelay_certificate_expiry_timestamp_seconds[7d]) > 0
+      )
+      or
+      kuberelay_certificate_expiry_timestamp_seconds - time() < max_over_time((kuberelay_certificate_expiry_timestamp_seconds - time())[1d:]) / 6
+    labels: {severity: warning}
+    annotations:
+      summary: The {{ $labels.kind }} certificate {{ with $labels.name }}of {{ . }} {{ end }}on {{ $labels.instance }} expires in {{ $value | humanizeDuration }}.
+      description: Nothing has renewed it.
+      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaycertificateexpiressoon
   - alert: KuberelayCredentialRefreshFailing
     expr: |
       sum without (result) (increase(kuberelay_credential_refresh_total{result="error"}[15m])) > 0

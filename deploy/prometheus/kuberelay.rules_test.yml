@@ -481,29 +481,110 @@ tests:
   - {eval_time: 58m, alertname: KuberelayCredentialExpired, exp_alerts: []}
   - {eval_time: 100m, alertname: KuberelayCredentialExpired, exp_alerts: []}
   - {eval_time: 100m, alertname: KuberelayCredentialExpiresSoon, exp_alerts: []}
-- name: a certificate that nobody renews ends in six days
+- name: a token file that was renewed long ago has 30 days left
   interval: 1m
   input_series:
-  - {series: 'kuberelay_credential_expiry_timestamp_seconds{job="kuberelay", instance="bastion-1:9801", credential="cert"}', values: '691200x3600'}
-  - {series: 'kuberelay_credential_expiry_timestamp_seconds{job="kuberelay", instance="bastion-1:9801", credential="late"}', values: '1728000x3600'}
-  - {series: 'kuberelay_credential_expiry_timestamp_seconds{job="kuberelay", instance="bastion-1:9801", credential="plugin"}', values: '691200x3600'}
-  - {series: 'kuberelay_credential_refresh_total{job="kuberelay", instance="bastion-1:9801", credential="plugin", result="ok"}', values: '1x3600'}
+  - {series: 'kuberelay_credential_expiry_timestamp_seconds{job="kuberelay", instance="bastion-1:9801", credential="file"}', values: '2592600x20'}
+  - {series: 'kuberelay_credential_refresh_total{job="kuberelay", instance="bastion-1:9801", credential="file", result="ok"}', values: '1x20'}
+  - {series: 'kuberelay_credential_from_file{job="kuberelay", instance="bastion-1:9801", credential="file"}', values: '1x20'}
+  - {series: 'kuberelay_credential_expiry_timestamp_seconds{job="kuberelay", instance="bastion-1:9801", credential="plugin"}', values: '2592600x20'}
+  - {series: 'kuberelay_credential_refresh_total{job="kuberelay", instance="bastion-1:9801", credential="plugin", result="ok"}', values: '1x20'}
   alert_rule_test:
-  - {eval_time: 20h, alertname: KuberelayCredentialExpiresSoon, exp_alerts: []}
-  - eval_time: 48h
+  - {eval_time: 9m, alertname: KuberelayCredentialExpiresSoon, exp_alerts: []}
+  - eval_time: 20m
     alertname: KuberelayCredentialExpiresSoon
     exp_alerts:
-    - exp_labels: {job: "kuberelay", instance: "bastion-1:9801", credential: "cert", severity: "warning"}
+    - exp_labels: {job: "kuberelay", instance: "bastion-1:9801", credential: "file", severity: "warning"}
       exp_annotations:
-        summary: "Credential cert of bastion-1:9801 expires in 6d 0h 0m 0s."
-        description: "It comes from a file that has not been renewed for a day."
+        summary: "Credential file of bastion-1:9801 expires in 29d 23h 50m 0s."
+        description: "It comes from a file that has not been renewed."
         runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaycredentialexpiressoon"
-- name: a certificate was renewed this morning
+- name: a token file was renewed twice, and then no more
   interval: 1m
   input_series:
-  - {series: 'kuberelay_credential_expiry_timestamp_seconds{job="kuberelay", instance="bastion-1:9801", credential="cert"}', values: '172800x2000 345600x1000'}
+  - {series: 'kuberelay_credential_expiry_timestamp_seconds{job="kuberelay", instance="bastion-1:9801", credential="file"}', values: '3600x47 6480x47 9360x70'}
+  - {series: 'kuberelay_credential_refresh_total{job="kuberelay", instance="bastion-1:9801", credential="file", result="ok"}', values: '_x48 1x47 2x70'}
+  - {series: 'kuberelay_credential_from_file{job="kuberelay", instance="bastion-1:9801", credential="file"}', values: '1x166'}
   alert_rule_test:
-  - {eval_time: 40h, alertname: KuberelayCredentialExpiresSoon, exp_alerts: []}
+  - {eval_time: 47m, alertname: KuberelayCredentialExpiresSoon, exp_alerts: []}
+  - {eval_time: 95m, alertname: KuberelayCredentialExpiresSoon, exp_alerts: []}
+  - {eval_time: 145m, alertname: KuberelayCredentialExpiresSoon, exp_alerts: []}
+  - eval_time: 147m
+    alertname: KuberelayCredentialExpiresSoon
+    exp_alerts:
+    - exp_labels: {job: "kuberelay", instance: "bastion-1:9801", credential: "file", severity: "warning"}
+      exp_annotations:
+        summary: "Credential file of bastion-1:9801 expires in 9m 0s."
+        description: "It comes from a file that has not been renewed."
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaycredentialexpiressoon"
+  - eval_time: 156m
+    alertname: KuberelayCredentialExpired
+    exp_alerts:
+    - exp_labels: {job: "kuberelay", instance: "bastion-1:9801", credential: "file", severity: "critical"}
+      exp_annotations:
+        summary: "Credential file of bastion-1:9801 has expired, or will within a minute."
+        description: "It comes from a file that has not been renewed. Clients that need it get 503."
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaycredentialexpired"
+- name: a token for two days is not renewed for a day
+  interval: 1m
+  input_series:
+  - {series: 'kuberelay_credential_expiry_timestamp_seconds{job="kuberelay", instance="bastion-1:9801", credential="file"}', values: '172800x1500'}
+  alert_rule_test:
+  - {eval_time: 23h, alertname: KuberelayCredentialExpiresSoon, exp_alerts: []}
+  - eval_time: 25h
+    alertname: KuberelayCredentialExpiresSoon
+    exp_alerts:
+    - exp_labels: {job: "kuberelay", instance: "bastion-1:9801", credential: "file", severity: "warning"}
+      exp_annotations:
+        summary: "Credential file of bastion-1:9801 expires in 23h 0m 0s."
+        description: "It comes from a file that has not been renewed."
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaycredentialexpiressoon"
+- name: a client certificate was renewed this morning
+  interval: 1m
+  input_series:
+  - {series: 'kuberelay_credential_expiry_timestamp_seconds{job="kuberelay", instance="bastion-1:9801", credential="cert"}', values: '172800x300 345600x1200'}
+  alert_rule_test:
+  - {eval_time: 25h, alertname: KuberelayCredentialExpiresSoon, exp_alerts: []}
+- name: a listener's certificate has 30 days left, and is renewed
+  interval: 1m
+  input_series:
+  - {series: 'kuberelay_certificate_expiry_timestamp_seconds{job="kuberelay", instance="bastion-1:9801", kind="listener", name="kubectl"}', values: '2592600x20 157680000x10'}
+  alert_rule_test:
+  - {eval_time: 9m, alertname: KuberelayCertificateExpiresSoon, exp_alerts: []}
+  - eval_time: 20m
+    alertname: KuberelayCertificateExpiresSoon
+    exp_alerts:
+    - exp_labels: {job: "kuberelay", instance: "bastion-1:9801", kind: "listener", name: "kubectl", severity: "warning"}
+      exp_annotations:
+        summary: "The listener certificate of kubectl on bastion-1:9801 expires in 29d 23h 50m 0s."
+        description: "Nothing has renewed it."
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaycertificateexpiressoon"
+  - {eval_time: 22m, alertname: KuberelayCertificateExpiresSoon, exp_alerts: []}
+- name: an agent renews the relay's certificate of one hour, and then fails
+  interval: 1m
+  input_series:
+  - {series: 'kuberelay_certificate_expiry_timestamp_seconds{job="kuberelay", instance="bastion-1:9801", kind="relay"}', values: '3600x39 6000x39 8400x70'}
+  alert_rule_test:
+  - {eval_time: 41m, alertname: KuberelayCertificateExpiresSoon, exp_alerts: []}
+  - {eval_time: 79m, alertname: KuberelayCertificateExpiresSoon, exp_alerts: []}
+  - {eval_time: 129m, alertname: KuberelayCertificateExpiresSoon, exp_alerts: []}
+  - eval_time: 131m
+    alertname: KuberelayCertificateExpiresSoon
+    exp_alerts:
+    - exp_labels: {job: "kuberelay", instance: "bastion-1:9801", kind: "relay", severity: "warning"}
+      exp_annotations:
+        summary: "The relay certificate on bastion-1:9801 expires in 9m 0s."
+        description: "Nothing has renewed it."
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaycertificateexpiressoon"
+  - {eval_time: 138m, alertname: KuberelayCertificateExpired, exp_alerts: []}
+  - eval_time: 140m
+    alertname: KuberelayCertificateExpired
+    exp_alerts:
+    - exp_labels: {job: "kuberelay", instance: "bastion-1:9801", kind: "relay", severity: "critical"}
+      exp_annotations:
+        summary: "The relay certificate on bastion-1:9801 has expired, or will within a minute."
+        description: "New connections that depend on it fail."
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaycertificateexpired"
 - name: an issuer goes down after an hour, and stays down
   interval: 1m
   input_series:

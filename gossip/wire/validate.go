@@ -101,6 +101,12 @@ func (x *Fact) Service() (*Service, error) {
 	return body(x.GetBody(), &Service{}, func(s *Service) bool { return CheckService(s.GetListener(), s.GetUrl()) == nil })
 }
 
+// Configuration returns the body of a configuration's hashes. As with a service, [Decode]
+// accepts an invalid one.
+func (x *Fact) Configuration() (*Configuration, error) {
+	return body(x.GetBody(), &Configuration{}, func(*Configuration) bool { return true })
+}
+
 // Verdict returns the body of the decision.
 func (x *Decision) Verdict() (*Verdict, error) {
 	return body(x.GetBody(), &Verdict{}, func(v *Verdict) bool {

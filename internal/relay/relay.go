@@ -118,10 +118,5 @@ func (r *Relay) Prepare(c gossip.Config) (apply func(), err error) {
 	if err != nil {
 		return nil, fmt.Errorf("gossip.relay.%w", err)
 	}
-	return func() {
-		r.settings.Store(s)
-		for _, c := range r.accepted() {
-			r.verifyAgain(c)
-		}
-	}, nil
+	return func() { r.apply(s) }, nil
 }

@@ -16,6 +16,9 @@ import (
 	"github.com/kuberelay/kuberelay/gossip"
 	"github.com/kuberelay/kuberelay/gossip/transport"
 	"github.com/kuberelay/kuberelay/gossip/wire"
+	"github.com/kuberelay/kuberelay/internal/cred/crl"
+	"github.com/kuberelay/kuberelay/internal/cred/expiry"
+	"github.com/kuberelay/kuberelay/internal/os/filestate"
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
 
@@ -23,20 +26,25 @@ import (
 // sign the certificates of clients and listeners: without this URI, none of them is a relay's.
 const namePrefix = "kuberelay:relay:"
 
-// Settings are the part of a relay that a reload replaces. They are immutable.
+// Settings are the part of a relay that a reload, or a change of its files, replaces. They are immutable.
 type Settings struct {
 	own         tls.Certificate
 	chain       []*x509.Certificate // of own, the leaf first
 	authorities *x509.CertPool
 	expires     time.Time      // of the first certificate in the verified chain to do so
 	networks    []netip.Prefix // in which callers may be; empty: all
+
+	authorityExpires time.Time
+	config           gossip.Config   // from which they were read
+	seen             filestate.State // of the files, before they were read
+	failure          error           // why the files on disk are not the ones in use
 }
 
 // Load reads and checks the files of a relay. The error begins with the field's name.
 // A certificate that has expired passes, so that it does not keep a host from serving directly:
 // see [Settings.Current].
 func Load(c gossip.Config) (*Settings, error) {
-	s := &Settings{authorities: x509.NewCertPool()}
+	s := &Settings{authorities: x509.NewCertPool(), config: c, seen: lookAt(c.Relay)}
 	pem, err := textfile.Read(c.Relay.CAFile)
 	if err != nil {
 		return nil, fmt.Errorf("caFile: %w", err)
@@ -44,6 +52,7 @@ func Load(c gossip.Config) (*Settings, error) {
 	if !s.authorities.AppendCertsFromPEM(pem) {
 		return nil, fmt.Errorf("caFile: %s does not contain a PEM certificate: want the authority of all hosts' relay certificates", c.Relay.CAFile)
 	}
+	s.authorityExpires = expiry.Last(crl.Authorities(pem))
 	if err := s.loadOwn(c); err != nil {
 		return nil, fmt.Errorf("certFile: %s %w", c.Relay.CertFile, err)
 	}
@@ -81,7 +90,7 @@ func (s *Settings) loadOwn(c gossip.Config) (err error) {
 // Current returns an error unless peers accept this host's certificate at the given time.
 func (s *Settings) Current(now time.Time) error {
 	if _, err := s.verify(s.chain, now); err != nil {
-		return fmt.Errorf("the relay's certificate is not valid now (%w): renew it and reload, or check this host's clock", err)
+		return fmt.Errorf("the relay's certificate is not valid now (%w): renew it, or check this host's clock", err)
 	}
 	return nil
 }
@@ -99,7 +108,7 @@ func (s *Settings) verify(chain []*x509.Certificate, at time.Time) (expires time
 			return time.Time{}, err
 		}
 	}
-	return slices.MinFunc(verified[0], func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) }).NotAfter, nil
+	return expiry.First(verified[0]), nil
 }
 
 var errNoCertificate = errors.New("it has shown no certificate")

@@ -25,7 +25,7 @@ var imports = map[string][]string{
 		"internal/text/wildcard",
 	},
 	"auth/limit":  {},
-	"auth/policy": {"internal/kube/apigroups", "internal/text/message", "internal/text/wildcard"},
+	"auth/policy": {"internal/kube/apigroups", "internal/text/message"},
 	"auth/source": {
 		"auth/header", "internal/cred/secret", "internal/os/fileperm", "internal/os/subprocess", "internal/run/guard",
 		"internal/text/textfile", "internal/text/message",
@@ -34,6 +34,7 @@ var imports = map[string][]string{
 	"balancer": {"internal/run/guard"},
 
 	"cli": {
+		"internal/cred/expiry",
 		"admin", "auth/identify", "auth/policy", "config", "daemon", "gossip", "health", "proxy", "proxy/filter",
 		"internal/cli/autostart", "internal/cli/doctor", "internal/cli/logging", "internal/cli/login",
 		"internal/cli/portforward", "internal/cli/rbac", "internal/cli/sdnotify", "internal/cli/sessions",
@@ -54,6 +55,7 @@ var imports = map[string][]string{
 	},
 
 	"daemon": {
+		"internal/cred/crl", "internal/cred/expiry", "internal/text/textfile",
 		"admin", "audit", "auth", "auth/header", "auth/identify", "auth/limit", "auth/policy", "auth/source", "config",
 		"gossip", "proxy", "proxy/filter", "proxy/flight", "proxy/static", "internal/daemon/configdiff",
 		"internal/decision", "internal/daemon/enforce", "internal/daemon/faults", "internal/daemon/frontend",
@@ -94,6 +96,7 @@ var imports = map[string][]string{
 
 	"internal/cli/autostart": {"internal/net/listen", "internal/net/peercred", "internal/os/fileperm", "internal/run/guard"},
 	"internal/cli/doctor": {
+		"internal/cred/expiry", "internal/daemon/configdiff",
 		"admin", "auth", "auth/identify", "auth/source", "config", "internal/cli/rbac", "internal/cred/crl",
 		"internal/cred/oidcclient", "internal/cred/secret", "internal/decision", "internal/kube/endpoints",
 		"internal/os/fileperm", "internal/run/guard", "internal/text/textfile", "internal/text/message",
@@ -119,10 +122,11 @@ var imports = map[string][]string{
 
 	"internal/cred/authority":  {"internal/os/fileperm", "internal/text/textfile"},
 	"internal/cred/crl":        {"internal/os/fileperm", "internal/text/textfile"},
+	"internal/cred/expiry":     {},
 	"internal/cred/oidcclient": {},
 	"internal/cred/secret":     {},
 
-	"internal/daemon/configdiff": {"auth/identify", "auth/policy", "config", "internal/text/message"},
+	"internal/daemon/configdiff": {"admin", "auth/identify", "auth/policy", "config", "internal/text/message"},
 	"internal/decision": {
 		"gossip", "internal/os/fileperm", "internal/os/filestate", "internal/run/stall", "internal/text/textfile",
 	},
@@ -132,6 +136,7 @@ var imports = map[string][]string{
 	},
 	"internal/daemon/faults": {"admin", "internal/run/guard", "internal/run/logthrottle", "internal/run/stall"},
 	"internal/daemon/frontend": {
+		"internal/cred/expiry",
 		"auth/identify", "config", "internal/cred/crl", "internal/http/h1", "internal/http/h2server",
 		"internal/net/connlimit", "internal/net/listen", "internal/net/peercred", "internal/os/fileperm",
 		"internal/os/filestate", "internal/passthrough", "internal/run/guard", "internal/run/logthrottle",
@@ -156,6 +161,7 @@ var imports = map[string][]string{
 	"internal/daemon/shells":  {"admin", "internal/recording"},
 	"internal/daemon/traffic": {"admin"},
 	"internal/daemon/cluster": {
+		"internal/cred/crl", "internal/cred/expiry",
 		"admin", "auth", "balancer", "config", "gossip", "health", "proxy", "proxy/hedge", "proxy/share", "proxy/stream",
 		"proxy/upstream", "internal/http/h1", "internal/kube/apigroups", "internal/kube/endpoints",
 		"internal/hosts", "internal/os/fileperm", "internal/passthrough", "internal/relay", "internal/relay/route",
@@ -167,12 +173,11 @@ var imports = map[string][]string{
 	"internal/http/h2client": {"internal/net/silence", "internal/run/guard"},
 	"internal/http/h2server": {"internal/run/guard"},
 
-	"internal/kube/apigroups":     {},
-	"internal/kube/endpoints":     {"internal/run/guard"},
-	"internal/hosts":              {},
-	"internal/kube/namespacelist": {"internal/text/wildcard"},
-	"internal/kube/pin":           {"auth", "health", "internal/hosts"},
-	"internal/kube/writecheck":    {"auth/policy"},
+	"internal/kube/apigroups":  {},
+	"internal/kube/endpoints":  {"internal/run/guard"},
+	"internal/hosts":           {},
+	"internal/kube/pin":        {"auth", "health", "internal/hosts"},
+	"internal/kube/writecheck": {"auth/policy"},
 
 	"internal/net/connlimit": {"internal/net/rawio"},
 	"internal/net/duplex":    {"internal/net/rawio", "internal/run/guard"},
@@ -195,7 +200,6 @@ var imports = map[string][]string{
 	"internal/proxy/admission": {
 		"admin", "audit", "auth", "auth/header", "auth/identify", "auth/limit", "auth/policy", "balancer",
 		"proxy/filter", "proxy/flight", "proxy/target", "proxy/upstream", "internal/cred/secret", "internal/hosts",
-		"internal/kube/namespacelist", "internal/text/message",
 		"internal/kube/writecheck", "internal/proxy/answer", "internal/proxy/forward", "internal/recording",
 		"internal/relay/route", "internal/run/cancelable", "internal/run/guard", "internal/run/logthrottle",
 	},
@@ -206,7 +210,7 @@ var imports = map[string][]string{
 		"internal/kube/apigroups", "internal/net/silence", "internal/proxy/answer", "internal/run/cancelable", "internal/run/guard",
 	},
 	"internal/proxy/resume": {
-		"proxy/flight", "proxy/frame", "proxy/share", "proxy/stream", "internal/proxy/answer", "internal/proxy/forward", "internal/run/guard",
+		"proxy/flight", "proxy/frame", "proxy/share", "proxy/stream", "internal/proxy/forward", "internal/run/guard",
 	},
 
 	"internal/recording": {
@@ -215,6 +219,7 @@ var imports = map[string][]string{
 	},
 
 	"internal/relay": {
+		"internal/cred/crl", "internal/cred/expiry", "internal/os/fileperm", "internal/os/filestate",
 		"admin", "gossip", "gossip/transport", "gossip/wire", "internal/net/connlimit", "internal/net/duplex",
 		"internal/net/rawio", "internal/run/guard", "internal/run/logthrottle", "internal/text/textfile",
 	},

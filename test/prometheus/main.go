@@ -84,5 +84,8 @@ func checkRules(ctx context.Context, t testing.TB, kuberelay string) error {
 	if err := checkMetrics(ctx, relays[0].admin); err != nil {
 		return err
 	}
-	return prom.check(ctx, expressions)
+	if err := prom.check(ctx, expressions); err != nil {
+		return err
+	}
+	return checkExpiryAlerts(ctx, prom, relays[0])
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
-	"encoding/base64"
 	"encoding/hex"
 	"fmt"
 	"net/http"
@@ -94,19 +93,19 @@ func startRelay(ctx context.Context, name, binary, dir, peer string, servers api
 // writeFiles writes the configuration and what it refers to.
 func (r *relay) writeFiles(dir, peer string, servers apiServers) error {
 	in := func(name string) string { return filepath.Join(dir, name) }
-	claims := base64.RawURLEncoding.EncodeToString(fmt.Appendf(nil, `{"exp":%d}`, time.Now().Add(24*time.Hour).Unix()))
 	plugin := fmt.Sprintf(`#!/bin/sh
 echo '{"apiVersion":"client.authentication.k8s.io/v1","kind":"ExecCredential","status":{"token":"check","expirationTimestamp":%q}}'
 `, time.Now().Add(time.Hour).UTC().Format(time.RFC3339))
 	// The certificate is its own authority. It is also the certificate of the node's relay, so
 	// the relays of two nodes refuse each other.
-	expiry := time.Now().Add(30 * 24 * time.Hour)
+	expiry := time.Now().Add(29 * 24 * time.Hour)
 	pair := pki.NewAuthority("check", pki.Hosts("127.0.0.1"), pki.Relay(r.name), pki.Until(expiry))
 	for name, text := range map[string]string{
 		"tls.crt": string(pair.PEM),
 		"tls.key": string(pair.KeyPEM),
 		"crl.pem": string(pair.RevocationList(time.Now().Add(-time.Hour), expiry)),
-		"token":   "e30." + claims + ".e30",
+		"token":   tokenFor(time.Until(expiry)),
+		"hourly":  tokenFor(time.Hour),
 		"plugin":  plugin,
 	} {
 		if err := os.WriteFile(in(name), []byte(text), 0o700); err != nil {
@@ -119,6 +118,7 @@ clusters:
 - {name: prod, kubeconfig: {path: %q}, servers: [%s], discovery: {mode: none}}
 credentials:
 - {name: file, tokenFile: %q}
+- {name: hourly, tokenFile: %q}
 - {name: plugin, exec: {command: %q}}
 - {name: broken, exec: {command: "false"}}
 policies:
@@ -137,7 +137,7 @@ gossip: {bindAddress: %q, nodeName: %s, peers: [%s], secretKeyFiles: [%q], relay
 gracePeriod: 1s
 clients:
 - {name: job, match: [{oidc: {issuer: "https://127.0.0.1:1", audience: kuberelay, value: job}}]}
-`, servers[0].Kubeconfig("check"), servers.others(), in("token"), in("plugin"), r.address, in("tls.crt"), in("tls.key"), in("tls.crt"), in("crl.pem"), r.passthrough, r.admin, in("admin.sock"), in("audit.jsonl"), in("sessions"), r.gossip, r.name, quoted(peer), in("gossip.key"), in("tls.crt"), in("tls.key"), in("tls.crt"))
+`, servers[0].Kubeconfig("check"), servers.others(), in("token"), in("hourly"), in("plugin"), r.address, in("tls.crt"), in("tls.key"), in("tls.crt"), in("crl.pem"), r.passthrough, r.admin, in("admin.sock"), in("audit.jsonl"), in("sessions"), r.gossip, r.name, quoted(peer), in("gossip.key"), in("tls.crt"), in("tls.key"), in("tls.crt"))
 	r.rest = client("worker", workerToken, "file") + client("broken", brokenToken, "broken") + client("plugin", pluginToken, "plugin")
 	return os.WriteFile(r.config, []byte(r.removable+client("removed", removedToken, "file")+r.rest), 0o600)
 }

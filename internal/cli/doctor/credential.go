@@ -16,6 +16,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth/source"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cli/rbac"
+	"github.com/kuberelay/kuberelay/internal/cred/expiry"
 )
 
 // credentialTimeout is slightly longer than the default timeout of a plugin,
@@ -135,8 +136,8 @@ func (d *doctor) validity(f *findings, what string, expires time.Time, lasting b
 		f.ok("credential", "%s", what)
 	case left < 0:
 		f.fail("credential", "renew it: API servers refuse it", "%s, %s", what, d.until(expires))
-	case left < expirySoon && lasting:
-		f.warn("credential", "renew it in time: this does not happen automatically", "%s, %s", what, d.until(expires))
+	case left < expiry.Soon && lasting:
+		f.warn("credential", "renew it in time, with kuberelay renew if init or join wrote it: this does not happen automatically", "%s, %s", what, d.until(expires))
 	default:
 		f.ok("credential", "%s, %s", what, d.until(expires))
 	}
@@ -182,10 +183,13 @@ func (s *site) lasting(expires time.Time) bool {
 	return len(files) == 0 || slices.ContainsFunc(files, func(path string) bool { return old(path, expires) })
 }
 
+// shortLived is the longest lifetime of a credential that a job is assumed to renew.
+const shortLived = 14 * 24 * time.Hour
+
 // old reports whether a file was written long before its content expires.
 func old(path string, expires time.Time) bool {
 	info, err := os.Stat(path)
-	return err == nil && expires.Sub(info.ModTime()) > expirySoon
+	return err == nil && expires.Sub(info.ModTime()) > shortLived
 }
 
 // post sends a request for one credential with another.

@@ -288,7 +288,7 @@ func TestTheKubeconfigsCertificateExpires(t *testing.T) {
 		"it does soon":                   {left: 10 * day, age: 300 * day, want: Warning, text: "a client certificate, expires in 9d"},
 		"soon, in an old kubeconfig":     {left: 10 * day, age: 300 * day, inline: true, want: Warning, text: "a client certificate, expires in 9d"},
 		"it is rewritten every few days": {left: 10 * day, age: day, want: OK, text: "a client certificate, expires in 9d"},
-		"it lasts":                       {left: 20 * day, age: 300 * day, want: OK, text: "a client certificate, expires in 19d"},
+		"it lasts":                       {left: 40 * day, age: 300 * day, want: OK, text: "a client certificate, expires in 39d"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := newFolder(t, s)

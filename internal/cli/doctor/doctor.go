@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/netip"
 	"os"
+	"slices"
 	"time"
 
 	"k8s.io/apimachinery/pkg/util/duration"
@@ -17,10 +18,6 @@ import (
 
 // DefaultTimeout bounds each step of a check that uses the network.
 const DefaultTimeout = 5 * time.Second
-
-// expirySoon is when a certificate, or a credential that nothing renews,
-// should be renewed.
-const expirySoon = 14 * 24 * time.Hour
 
 // Options are what to examine.
 type Options struct {
@@ -117,7 +114,7 @@ func (d *doctor) file() ([]Finding, *config.Configuration) {
 // host examines this machine and the process on it.
 func (d *doctor) host(ctx context.Context, cfg *config.Configuration) []Finding {
 	running, found := d.process(ctx, cfg)
-	all := append(d.files(cfg), d.listeners(ctx, cfg, running)...)
+	all := slices.Concat(d.expiries(cfg), d.files(cfg), d.listeners(ctx, cfg, running))
 	if !running {
 		all = append(all, d.gossip(ctx, cfg.Gossip.BindAddress, cfg.Gossip.Peers)...)
 		all = append(all, relayPort(ctx, cfg.Gossip.Relay.BindAddress)...)

@@ -86,7 +86,7 @@ func TestTroubleOnTheHost(t *testing.T) {
 			_, key := s.CA.ServerCertificate(f.t)
 			write(f.t, f.path("tls.key"), string(key))
 		}, nil, "certificate", "does not match", "its matching key", Failed},
-		"a certificate for another name": {nil, []string{"identify: [bearer],", "identify: [bearer], hosts: [relay.example.org],"}, "certificate", "tls.crt expires", "renew it", Warning},
+		"a certificate for another name": {nil, []string{"identify: [bearer],", "identify: [bearer], hosts: [relay.example.org],"}, "certificate", "tls.crt matches its key, and expires", "renew it", Warning},
 		"no control socket":              {nil, []string{"admin: {controlSocket: DIR/admin.sock}", "admin: {}"}, "process", "has no control socket", "admin.controlSocket", Warning},
 		"no process":                     {nil, nil, "process", "kuberelay is not running", "systemctl start kuberelay", Warning},
 	} {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/pem"
 	"errors"
 	"net"
 	"net/url"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/crl"
+	"github.com/kuberelay/kuberelay/internal/cred/expiry"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
@@ -70,21 +70,12 @@ func port(ctx context.Context, f *findings, address string) {
 
 // listenerCertificate examines the certificate that clients will see.
 func (d *doctor) listenerCertificate(f *findings, l *config.Listener) {
-	const renew = "renew it and replace the file: kuberelay reads it again by itself"
 	pair, err := textfile.KeyPair(l.TLS.CertFile, l.TLS.KeyFile)
 	if err != nil {
 		f.fail("certificate", "configure a certificate and its matching key, both in PEM", "%s with %s: %v", l.TLS.CertFile, l.TLS.KeyFile, err)
 		return
 	}
-	expires := pair.Leaf.NotAfter
-	switch left := expires.Sub(d.now()); {
-	case left <= 0:
-		f.fail("certificate", renew, "%s %s", l.TLS.CertFile, d.until(expires))
-	case left < expirySoon:
-		f.warn("certificate", renew, "%s %s", l.TLS.CertFile, d.until(expires))
-	default:
-		f.ok("certificate", "%s matches its key, and %s", l.TLS.CertFile, d.until(expires))
-	}
+	d.expires(f, "certificate", renewCertificate, l.TLS.CertFile+" matches its key, and", expiry.Chain(pair.Certificate))
 	if host := clientsCall(l); host != "" && pair.Leaf.VerifyHostname(host) != nil {
 		f.warn("certificate", "issue one for that name, or set tls-server-name for clients", "%s is not valid for %s, only for %s", l.TLS.CertFile, host, names(pair.Leaf))
 	}
@@ -158,30 +149,21 @@ func (d *doctor) revocations(f *findings, t *config.ListenerTLS) {
 
 // clientAuthority examines the authorities of client certificates.
 func (d *doctor) clientAuthority(f *findings, path string) {
-	rest, err := textfile.Read(path)
+	text, err := textfile.Read(path)
 	if err != nil {
 		f.fail("client-ca", "configure a PEM file with certificates", "%v", err)
 		return
 	}
-	n := 0
-	for {
-		var block *pem.Block
-		if block, rest = pem.Decode(rest); block == nil {
-			break
-		}
-		c, err := x509.ParseCertificate(block.Bytes)
-		if err != nil {
-			continue
-		}
-		n++
-		if left := c.NotAfter.Sub(d.now()); left < expirySoon {
-			f.warn("client-ca", "add its successor to the file", "the authority %s in %s %s", c.Subject.CommonName, path, d.until(c.NotAfter))
-			return
-		}
-	}
-	if n == 0 {
+	all := crl.Authorities(text)
+	if len(all) == 0 {
 		f.fail("client-ca", "configure a PEM file with certificates", "%s contains no certificate", path)
 		return
 	}
-	f.ok("client-ca", "%s in %s", message.Count(n, "client CA certificate"), path)
+	for _, c := range all {
+		if c.NotAfter.Sub(d.now()) < expiry.Soon {
+			f.warn("client-ca", addSuccessor+", and remove it once no client needs it", "the authority %s in %s %s", c.Subject.CommonName, path, d.until(c.NotAfter))
+			return
+		}
+	}
+	f.ok("client-ca", "%s in %s; the first %s", message.Count(len(all), "client CA certificate"), path, d.until(expiry.First(all)))
 }

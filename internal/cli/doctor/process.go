@@ -14,6 +14,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/daemon/configdiff"
 )
 
 // process examines the running kuberelay with this configuration, and reports
@@ -70,7 +71,7 @@ func (d *doctor) process(ctx context.Context, cfg *config.Configuration) (runnin
 	for _, file := range s.Files {
 		f.fail("files", "remove the cause: kuberelay tries again every second; do not restart it before", "the %s %s cannot be used: %s", file.What, file.Path, file.Error)
 	}
-	return true, slices.Concat(f.list, peers(s), relay(s, time.Now()))
+	return true, slices.Concat(f.list, peers(s), relay(s))
 }
 
 // withoutControlSocket returns the status of a process that has lost its control socket, but
@@ -133,8 +134,8 @@ func peers(s admin.Status) []Finding {
 		default:
 			f.ok("gossip", "%s is %s", p.Address, p.State)
 		}
-		if s.Config != nil && p.ConfigHash != "" && s.Config.Hash != "" && p.ConfigHash != s.Config.Hash {
-			f.warn("same-configuration", "make clusters, credentials, policies, issuers, clients and shareLimits equal on all hosts, with their file paths and order", "it has a different configuration")
+		if difference := configdiff.FromPeer(s, p, time.Now()); difference != "" {
+			f.warn("same-configuration", "copy the right configuration file to all hosts: clusters, credentials, policies, issuers, clients and shareLimits must be equal, with their file paths and order", "%s", difference)
 		}
 		all = append(all, f.list...)
 	}

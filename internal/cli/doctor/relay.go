@@ -4,13 +4,9 @@ import (
 	"context"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/kuberelay/kuberelay/admin"
 )
-
-// relayExpiresSoon is how long before its end a relay's certificate is reported.
-const relayExpiresSoon = 14 * 24 * time.Hour
 
 // relayPort examines the relay's address while no process has it.
 func relayPort(ctx context.Context, address string) []Finding {
@@ -22,17 +18,11 @@ func relayPort(ctx context.Context, address string) []Finding {
 }
 
 // relay examines the relay of the running process, which asks its peers whether they accept it.
-func relay(s admin.Status, now time.Time) []Finding {
+func relay(s admin.Status) []Finding {
 	if s.Relay == nil {
 		return nil
 	}
 	f := &findings{of: "relay"}
-	switch expires := s.Relay.Expires.Format(time.RFC3339); {
-	case now.After(s.Relay.Expires):
-		f.fail("certificate", "renew it, and run kuberelay reload", "its certificate has expired at %s", expires)
-	case s.Relay.Expires.Sub(now) < relayExpiresSoon:
-		f.warn("certificate", "renew it, and run kuberelay reload", "its certificate expires at %s", expires)
-	}
 	if s.Relay.Error != "" {
 		f.fail("relay", "free the port, or correct gossip.relay.bindAddress", "it does not listen: %s", s.Relay.Error)
 	}

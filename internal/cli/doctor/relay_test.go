@@ -4,25 +4,20 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/kuberelay/kuberelay/admin"
 )
 
 func TestRelay(t *testing.T) {
-	now := time.Now()
-	later := now.AddDate(1, 0, 0)
 	relayed := []admin.ClusterStatus{{Name: "prod", Upstreams: []admin.UpstreamStatus{{State: "DOWN"}, {State: "READY", Through: "b"}}}}
 	for want, s := range map[string]admin.Status{
-		"":                                   {},
-		"ok relay;failed relay;":             {Relay: &admin.RelayStatus{Expires: later, Peers: []admin.RelayPeerStatus{{Name: "b"}, {Name: "c", Error: "refused"}}}},
-		"ok relay;warning direct;":           {Relay: &admin.RelayStatus{Expires: later, Peers: []admin.RelayPeerStatus{{Name: "b"}}}, Clusters: relayed},
-		"failed relay;warning relay;":        {Relay: &admin.RelayStatus{Expires: later, Error: "address already in use"}},
-		"warning certificate;warning relay;": {Relay: &admin.RelayStatus{Expires: now.Add(time.Hour)}},
-		"failed certificate;warning relay;":  {Relay: &admin.RelayStatus{Expires: now.Add(-time.Hour)}},
+		"":                            {},
+		"ok relay;failed relay;":      {Relay: &admin.RelayStatus{Peers: []admin.RelayPeerStatus{{Name: "b"}, {Name: "c", Error: "refused"}}}},
+		"ok relay;warning direct;":    {Relay: &admin.RelayStatus{Peers: []admin.RelayPeerStatus{{Name: "b"}}}, Clusters: relayed},
+		"failed relay;warning relay;": {Relay: &admin.RelayStatus{Error: "address already in use"}},
 	} {
 		got := ""
-		for _, f := range relay(s, now) {
+		for _, f := range relay(s) {
 			got += fmt.Sprintf("%s %s;", f.Verdict, f.Check)
 		}
 		if got != want {
@@ -42,7 +37,7 @@ func TestRelayAdviceFitsTheCause(t *testing.T) {
 		"gossip.allowedCIDRs": {admin.PeerAlive, []admin.RelayPeerStatus{{Name: "b", Error: "connection reset by peer"}}},
 	} {
 		s := admin.Status{Peers: []admin.PeerStatus{self, {Name: "b", State: c.peer}}, Relay: &admin.RelayStatus{Peers: c.checks}}
-		if f := first(t, relay(s, time.Now()), "relay"); !strings.Contains(f.Text+f.Do, want) {
+		if f := first(t, relay(s), "relay"); !strings.Contains(f.Text+f.Do, want) {
 			t.Errorf("%+v, want %q", f, want)
 		}
 	}

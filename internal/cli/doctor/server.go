@@ -17,6 +17,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/duration"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cred/expiry"
 	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
@@ -207,17 +208,12 @@ func (d *doctor) refusal(f *findings, target *server, err error) {
 
 // certificate examines the server's certificate, which has been verified.
 func (d *doctor) certificate(f *findings, s *site, target *server, state *tls.ConnectionState) {
-	expires := state.PeerCertificates[0].NotAfter
-	for _, link := range state.PeerCertificates {
-		if link.NotAfter.Before(expires) {
-			expires = link.NotAfter
-		}
-	}
+	expires := expiry.First(state.PeerCertificates)
 	verified := "is verified"
 	if s.endpoint.TLS != nil && s.endpoint.TLS.InsecureSkipVerify {
 		verified = "is not verified"
 	}
-	if expires.Sub(d.now()) < expirySoon {
+	if expires.Sub(d.now()) < expiry.Soon {
 		f.warn("tls", "renew it: kubeadm certs renew all, or the usual way for this cluster", "the certificate of %s %s, and %s", target.id, verified, d.until(expires))
 		return
 	}

@@ -96,8 +96,7 @@ func (v prover) roleOf(m *member, all map[string]*member) role {
 		r.ownFails = r.ownFails && (!other.own() || other.proof.fails)
 		r.othersProved = r.othersProved || other.proof != m.proof && other.proof.current() == proved
 	}
-	m.proof.identity.several = m.proof.identity.several || direct > 1
-	r.alone = r.own && !m.proof.identity.several
+	r.alone = r.own && direct == 1
 	return r
 }
 

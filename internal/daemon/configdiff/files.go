@@ -30,13 +30,7 @@ func ReadFiles(c *config.Configuration) Files {
 			paths = append(paths, pair.CertFile)
 		}
 	}
-	for i := range c.Clients {
-		for _, m := range c.Clients[i].Match {
-			if m.OIDC != nil {
-				paths = append(paths, m.OIDC.Settings(c.Issuers).CAFile)
-			}
-		}
-	}
+	paths = append(paths, IssuerCAFiles(c)...)
 	slices.Sort(paths)
 	files := Files{}
 	for _, path := range slices.Compact(paths) {
@@ -48,6 +42,23 @@ func ReadFiles(c *config.Configuration) Files {
 		}
 	}
 	return files
+}
+
+// IssuerCAFiles returns the caFile of each OpenID Connect issuer that a client has, sorted and
+// without duplicates.
+func IssuerCAFiles(c *config.Configuration) (paths []string) {
+	for i := range c.Clients {
+		for _, m := range c.Clients[i].Match {
+			if m.OIDC == nil {
+				continue
+			}
+			if path := m.OIDC.Settings(c.Issuers).CAFile; path != "" {
+				paths = append(paths, path)
+			}
+		}
+	}
+	slices.Sort(paths)
+	return slices.Compact(paths)
 }
 
 // Since describes which files had other content at an earlier reading.

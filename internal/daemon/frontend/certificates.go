@@ -9,11 +9,13 @@ import (
 	"fmt"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"go.uber.org/zap"
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/crl"
+	"github.com/kuberelay/kuberelay/internal/cred/expiry"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
@@ -36,6 +38,7 @@ type tlsState struct {
 	config    *tls.Config
 	authority authority
 	issuers   []*x509.Certificate // the certificates of authority
+	expires   time.Time           // the first certificate of the listener's chain
 	seen      filestate.State
 	failure   string // why the current files cannot be used; "" if they are in use
 }
@@ -88,6 +91,7 @@ func (c *Certificates) read() (*tlsState, error) {
 	if err != nil {
 		return nil, fmt.Errorf("certificate %s with key %s: %w", c.files.CertFile, c.files.KeyFile, err)
 	}
+	s.expires = expiry.Chain(pair.Certificate)
 	s.config = &tls.Config{
 		MinVersion:   tls.VersionTLS12,
 		Certificates: []tls.Certificate{pair},
@@ -169,6 +173,17 @@ func (l *Listener) RefreshCertificates() {
 		s.EndCertificates()
 	}
 	l.refreshRevocations(s)
+}
+
+// Expiries returns when the listener's certificate expires, and when the first authority of its
+// clients does. A time is zero if the listener has no such certificate.
+func (l *Listener) Expiries() (own, clientCA time.Time) {
+	c := l.service.Load().Certificates
+	if c == nil {
+		return own, clientCA
+	}
+	s := c.current.Load()
+	return s.expires, expiry.First(s.issuers)
 }
 
 // CertificatesOf opens the certificates of a configuration, or returns the current ones

@@ -52,6 +52,7 @@ func (m *Mesh) Status() (s admin.Status) {
 			Services: p.Services,
 		})
 	}
+	compareConfigurations(m, s.Peers)
 	if isolated := k.named(snapshot.Isolated); len(isolated) > 0 {
 		s.Isolated, s.IsolatedReason = true, isolatedReason(isolated)
 	}

@@ -50,9 +50,6 @@ func (a *Access) renew(c *Caller, now time.Time) (*Caller, *flight.EndedError) {
 	if c.Grant == nil { // the request is for one of kuberelay's own endpoints
 		return &next, nil
 	}
-	if a.namespacesChanged(c, client, now) {
-		return nil, errNamespacesChanged
-	}
 	grant, ended := a.currentGrant(c, client, now)
 	switch {
 	case ended != nil:
@@ -108,7 +105,7 @@ func (a *Access) sameAs(c *Caller, client *Client, grant *Grant) bool {
 	case err != nil:
 		return false
 	case !c.AskedAs:
-		return c.asCredential || c.As.Equal(own)
+		return c.As.Equal(own)
 	}
 	return client.Allowed.Allows(own, c.As)
 }

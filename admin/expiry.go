@@ -1,0 +1,59 @@
+package admin
+
+import (
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+)
+
+// The kinds of certificate, with what [CertificateStatus.Name] is for each.
+const (
+	CertificateListener  = "listener"   // a listener's own certificate; the listener
+	CertificateClientCA  = "client-ca"  // a listener's clientCAFile; the listener
+	CertificateRelay     = "relay"      // the relay's own certificate; no name
+	CertificateRelayCA   = "relay-ca"   // the relay's caFile; no name
+	CertificateClusterCA = "cluster-ca" // the authority in a cluster's kubeconfig; the cluster
+	CertificateIssuerCA  = "issuer-ca"  // an OpenID Connect issuer's caFile; the file's path
+)
+
+// CertificateStatus is a certificate that the process uses. Client certificates with which it
+// calls a cluster are credentials instead: see [CredentialStatus].
+type CertificateStatus struct {
+	Kind      string    `json:"kind"`
+	Name      string    `json:"name,omitempty"`
+	ExpiresAt time.Time `json:"expiresAt"`
+}
+
+// expiries reads the certificates and credentials at each scrape.
+type expiries struct {
+	certificate, fromFile *prometheus.Desc
+	certificates          func() []CertificateStatus
+	credentials           func() []CredentialStatus
+}
+
+// Expiries exports what the functions return at each scrape.
+func (m *Metrics) Expiries(certificates func() []CertificateStatus, credentials func() []CredentialStatus) {
+	m.registry.MustRegister(&expiries{
+		certificate:  prometheus.NewDesc("kuberelay_certificate_expiry_timestamp_seconds", "When a certificate in use expires, in Unix time.", []string{"kind", "name"}, nil),
+		fromFile:     prometheus.NewDesc("kuberelay_credential_from_file", "1 for a credential that is read from a file, and that kuberelay does not renew.", []string{"credential"}, nil),
+		certificates: certificates, credentials: credentials,
+	})
+}
+
+// Describe implements [prometheus.Collector].
+func (e *expiries) Describe(to chan<- *prometheus.Desc) {
+	to <- e.certificate
+	to <- e.fromFile
+}
+
+// Collect implements [prometheus.Collector].
+func (e *expiries) Collect(to chan<- prometheus.Metric) {
+	for _, c := range e.certificates() {
+		to <- prometheus.MustNewConstMetric(e.certificate, prometheus.GaugeValue, float64(c.ExpiresAt.Unix()), c.Kind, label(c.Name))
+	}
+	for _, c := range e.credentials() {
+		if c.FromFile {
+			to <- prometheus.MustNewConstMetric(e.fromFile, prometheus.GaugeValue, 1, label(c.Name))
+		}
+	}
+}

@@ -1,0 +1,37 @@
+package cli
+
+import (
+	"time"
+
+	"k8s.io/apimachinery/pkg/util/duration"
+
+	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/internal/cred/expiry"
+)
+
+// certificateRows lists the certificates in use, and marks those that are due for renewal.
+func certificateRows(s admin.Status, now time.Time) (rows [][]any) {
+	for _, c := range s.Certificates {
+		renew := ""
+		switch left := c.ExpiresAt.Sub(now); {
+		case left <= 0:
+			renew = "NOW"
+		case left < expiry.Soon:
+			renew = "SOON"
+		}
+		rows = append(rows, []any{c.Kind, c.Name, expiresIn(c.ExpiresAt, now), renew})
+	}
+	return rows
+}
+
+// expiresIn formats an expiry; the zero time means never.
+func expiresIn(at, now time.Time) string {
+	switch left := at.Sub(now); {
+	case at.IsZero():
+		return "never"
+	case left < 0:
+		return duration.HumanDuration(-left) + " ago"
+	default:
+		return "in " + duration.HumanDuration(left)
+	}
+}

@@ -1,0 +1,61 @@
+package gossip
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/kuberelay/kuberelay/gossip/replica"
+	"github.com/kuberelay/kuberelay/gossip/wire"
+)
+
+// Configuration is what a node publishes so that peers can tell where their configurations
+// differ. The configuration itself is never sent. Nodes of v0.2.0 and earlier pass it on unread,
+// and publish none.
+type Configuration struct {
+	// Sections has a short hash for the name of each section. Together they must fit into
+	// 600 bytes.
+	Sections map[string]string
+	// Changed is when one of the sections last changed, by the node's clock.
+	Changed time.Time
+}
+
+var configurationSubject = replica.Subject{Kind: wire.Fact_CONFIGURATION}
+
+// SetConfiguration publishes the hashes of this node's configuration, if they have changed.
+func SetConfiguration(m *Mesh, c Configuration) {
+	sent := &wire.Configuration{ChangedMs: wire.Milliseconds(c.Changed)}
+	for _, name := range slices.Sorted(maps.Keys(c.Sections)) {
+		sent.Sections = append(sent.Sections, &wire.Section{Name: name, Hash: []byte(c.Sections[name])})
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.known.own.set(configurationSubject, wire.Body(sent))
+}
+
+// ConfigurationOf returns what a node, which may be this one, has published. It returns the zero
+// value if the node has published nothing valid.
+func ConfigurationOf(m *Mesh, node string) Configuration {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	sent, err := m.known.replica.Fact(node, configurationSubject).Configuration()
+	if err != nil || len(sent.GetSections()) == 0 {
+		return Configuration{}
+	}
+	c := Configuration{Sections: make(map[string]string), Changed: wire.Time(sent.GetChangedMs())}
+	for _, s := range sent.GetSections() {
+		c.Sections[s.GetName()] = string(s.GetHash())
+	}
+	return c
+}
+
+// Differing returns the sorted names of the sections that both configurations have, with
+// different hashes.
+func (c Configuration) Differing(other Configuration) (names []string) {
+	for _, name := range slices.Sorted(maps.Keys(c.Sections)) {
+		if hash, ok := other.Sections[name]; ok && hash != c.Sections[name] {
+			names = append(names, name)
+		}
+	}
+	return names
+}

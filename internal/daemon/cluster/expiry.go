@@ -1,0 +1,18 @@
+package cluster
+
+import (
+	"time"
+
+	"github.com/kuberelay/kuberelay/internal/cred/crl"
+	"github.com/kuberelay/kuberelay/internal/cred/expiry"
+)
+
+// AuthorityExpiry returns when the authority in the kubeconfig expires. It returns the zero time
+// if the system's authorities verify the servers.
+func AuthorityExpiry(c *Cluster) time.Time {
+	return expiry.Last(crl.Authorities(c.kubeconfig.Endpoint().Authority))
+}
+
+// CredentialExpiry returns when the kubeconfig's credential expires, and whether it is read from
+// a file.
+func CredentialExpiry(c *Cluster) (at time.Time, fromFile bool) { return c.kubeconfig.Expiry() }

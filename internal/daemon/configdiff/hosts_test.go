@@ -1,0 +1,44 @@
+package configdiff
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kuberelay/kuberelay/admin"
+)
+
+func TestDifferencesBetweenHosts(t *testing.T) {
+	now := time.Now()
+	sections := []string{"clients", "policies"}
+	for name, c := range map[string]struct {
+		peer admin.PeerStatus
+		want string
+	}{
+		"the same configuration, on an earlier release": {admin.PeerStatus{State: admin.PeerAlive, ConfigHash: "1"}, ""},
+		"a peer that has not described itself yet":      {admin.PeerStatus{State: admin.PeerAlive}, ""},
+		"a peer that is gone":                           {admin.PeerStatus{State: admin.PeerLeft, ConfigHash: "2"}, ""},
+		"another configuration, on an earlier release": {
+			admin.PeerStatus{State: admin.PeerAlive, ConfigHash: "2"},
+			"b has a different configuration; it does not say in which section",
+		},
+		"the peer changed last": {
+			admin.PeerStatus{State: admin.PeerAlive, ConfigHash: "2", ConfigDiffersIn: sections, ConfigChangedAt: now.Add(-time.Minute)},
+			"b has a different configuration in clients, policies; b changed last, 60s ago",
+		},
+		"this host changed last": {
+			admin.PeerStatus{State: admin.PeerAlive, ConfigHash: "2", ConfigDiffersIn: sections, ConfigChangedAt: now.Add(-2 * time.Hour)},
+			"b has a different configuration in clients, policies; a (this host) changed last, 60m ago",
+		},
+		"the peer's time is unknown": {
+			admin.PeerStatus{State: admin.PeerAlive, ConfigHash: "2", ConfigDiffersIn: sections},
+			"b has a different configuration in clients, policies",
+		},
+	} {
+		c.peer.Name = "b"
+		s := admin.Status{Node: "a", Config: &admin.ConfigStatus{Hash: "1", ChangedAt: now.Add(-time.Hour)}, Peers: []admin.PeerStatus{c.peer}}
+		if got := strings.Join(BetweenHosts(s, now), "\n"); got != c.want {
+			t.Errorf("%s: %q, want %q", name, got, c.want)
+		}
+	}
+}

@@ -12,6 +12,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/config"
 )
 
 // Exit codes of operator commands.
@@ -64,7 +65,7 @@ func (c *control) client(cmd *cobra.Command) (*admin.Client, error) {
 	return admin.NewClient(socket), nil
 }
 
-// controlSocketOf reads only one field of a configuration file: an operator must be
+// controlSocketOf reads as little of a configuration file as it can: an operator must be
 // able to reach a process whose file has become invalid since, or names files that
 // only the process can read.
 func controlSocketOf(path string) (string, error) {
@@ -73,7 +74,8 @@ func controlSocketOf(path string) (string, error) {
 		return "", fmt.Errorf("--config: %w", err)
 	}
 	var file struct {
-		Admin struct {
+		HostFile string `yaml:"hostFile"`
+		Admin    struct {
 			ControlSocket string `yaml:"controlSocket"`
 		} `yaml:"admin"`
 	}
@@ -82,6 +84,9 @@ func controlSocketOf(path string) (string, error) {
 	}
 	if file.Admin.ControlSocket == "" {
 		return "", fmt.Errorf("--config: %s does not set admin.controlSocket, so its process cannot be reached", path)
+	}
+	if host, err := config.ReadHost(file.HostFile, path); file.HostFile != "" && err == nil {
+		return string(host.Expand([]byte(file.Admin.ControlSocket))), nil
 	}
 	return file.Admin.ControlSocket, nil
 }

@@ -12,6 +12,6 @@ kuberelay init --host, and each further host with kuberelay join.`,
 		Args:                  knownCommand,
 		RunE:                  func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
-	addCommands(cmd, "Commands")
+	addCommands(cmd, "Commands", newHostsAdd(s))
 	return cmd
 }

@@ -1,8 +1,10 @@
 package cli
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"os/user"
 	"path/filepath"
@@ -12,24 +14,35 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 	"k8s.io/apimachinery/pkg/api/validate/content"
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cli/setup"
+	"github.com/kuberelay/kuberelay/internal/cred/authority"
 )
 
-const initLong = `Sets up kuberelay serve for users of this machine, who then call the cluster
-under their own names.
+const initLong = `Sets up kuberelay serve for users who then call the cluster under their own
+names: on this machine alone, or with --host as the first host of a service.
 
 With an administrator's kubeconfig, it creates a service account without rights
-and requests a token for it. It writes the configuration, the token, a
-certificate and a kubeconfig for the users to /etc/kuberelay, and prints the
-roles that the service account needs, for kubectl apply.
+and gets a token for it. It writes the configuration, the token, a certificate
+authority, certificates and a kubeconfig for the users to /etc/kuberelay, and
+prints the roles that the service account needs, for kubectl apply.
 
 The administrator's credential is not copied, and no file is replaced. If a step
 fails, the earlier ones are undone. If the package is installed, the secrets
-belong to its user kuberelay.`
+belong to its user kuberelay.
+
+With --host and without --users, it prepares an existing installation for
+further hosts. That edits config.yaml, and keeps a copy as config.yaml.before.`
+
+// Flags that several commands have.
+const (
+	addressUsage = "IP address at which the other hosts reach this one. Default: the address of its name."
+	dirUsage     = "Directory for all files, in place of /etc/kuberelay and those in /run and /var."
+)
 
 // initFlags holds the command line's flags.
 type initFlags struct {
@@ -40,19 +53,25 @@ type initFlags struct {
 func newInit(s streams) *cobra.Command {
 	f := &initFlags{}
 	cmd := &cobra.Command{
-		Use:   "init --users=NAME,… [--kubeconfig=FILE] [options]",
+		Use:   "init --users=NAME,… [--kubeconfig=FILE] [--host=NAME] [options]",
 		Short: "Write a first configuration for kuberelay serve",
 		Long:  initLong,
 		Example: `# As root
 COMMAND --kubeconfig=admin.kubeconfig --users=alice,bob \
   --cluster-role=view > roles.yaml
-kubectl --kubeconfig=admin.kubeconfig apply -f roles.yaml`,
+kubectl --kubeconfig=admin.kubeconfig apply -f roles.yaml
+
+# Prepare an existing installation for further hosts
+COMMAND --host=bastion-1.example.org`,
 		DisableFlagsInUseLine: true,
 		ValidArgsFunction:     cobra.NoFileCompletions,
 		Args:                  noArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := f.complete(); err != nil {
+			if err := f.complete(cmd.Flags()); err != nil {
 				return &usageError{cmd, err}
+			}
+			if len(f.Users) == 0 {
+				return f.grow(cmd, s)
 			}
 			return f.run(cmd, s)
 		},
@@ -64,11 +83,13 @@ kubectl --kubeconfig=admin.kubeconfig apply -f roles.yaml`,
 	fs.StringVar(&f.Name, "name", "prod", "Name of the cluster in the configuration.")
 	fs.StringVar(&f.Policy, "policy", "read-only", "What kuberelay lets the users do. One of (read-only|everything): read-only excludes secrets.")
 	fs.StringVar(&f.ClusterRole, "cluster-role", "", "ClusterRole to bind the users to, such as view. Default: none, and they have the roles that the cluster has for their names.")
-	fs.StringVar(&f.account, "service-account", "kube-system/kuberelay", "NAMESPACE/NAME of the service account to create.")
-	fs.StringVar(&f.dir, "dir", "", "Directory for all files, in place of /etc/kuberelay and those in /run and /var.")
+	fs.StringVar(&f.account, "service-account", "kube-system/kuberelay", "NAMESPACE/NAME of the service account to create. If the default one exists, a number is added to its name.")
+	fs.StringVar(&f.Host, "host", "", "DNS name or IP address at which clients reach this machine, as the first host of a service. Default: only this machine's users are served.")
+	fs.StringVar(&f.Address, "address", "", addressUsage)
+	fs.StringVar(&f.dir, "dir", "", dirUsage)
 	complete(cmd, "policy", "read-only", "everything")
 	complete(cmd, "cluster-role", "view", "edit", "admin")
-	for _, name := range []string{"users", "context", "name", "service-account"} {
+	for _, name := range []string{"users", "context", "name", "service-account", "host", "address"} {
 		complete(cmd, name)
 	}
 	_ = cmd.MarkFlagDirname("dir")
@@ -76,10 +97,26 @@ kubectl --kubeconfig=admin.kubeconfig apply -f roles.yaml`,
 }
 
 // complete checks the flags, and fills in the options that follow from them.
-func (f *initFlags) complete() (err error) {
+func (f *initFlags) complete(fs *pflag.FlagSet) error {
+	f.Layout = packagedLayout()
+	if f.dir != "" {
+		dir, err := filepath.Abs(f.dir)
+		if err != nil {
+			return err
+		}
+		f.Layout = setup.Layout{Config: dir, Run: dir, Log: dir, State: dir}
+	}
 	f.Namespace, f.ServiceAccount, _ = strings.Cut(f.account, "/")
+	f.NewAccount = !fs.Changed("service-account")
+	_, missing := os.Stat(filepath.Join(f.Layout.Config, filepath.Base(defaultConfig)))
+	grows := f.Host != "" && missing == nil
+	if grows && slices.ContainsFunc([]string{"users", "kubeconfig", "context", "name", "policy", "cluster-role", "service-account"}, fs.Changed) {
+		return fmt.Errorf("%s has a configuration: to prepare it for further hosts, use only --host, --address and --dir; for a new installation, choose another directory with --dir", f.Layout.Config)
+	}
 	switch reserved := slices.IndexFunc(f.Users, func(name string) bool { return name == "root" || strings.HasPrefix(name, "system:") }); {
-	case len(f.Users) == 0:
+	case f.Address != "" && f.Host == "":
+		return errors.New("--address needs --host")
+	case len(f.Users) == 0 && !grows:
 		return errors.New("--users is missing: name users of this machine, such as --users=alice,bob")
 	case reserved >= 0:
 		return fmt.Errorf("--users: %q is not a person: name the users that people log in as", f.Users[reserved])
@@ -88,13 +125,12 @@ func (f *initFlags) complete() (err error) {
 	case len(content.IsDNS1123Label(f.Namespace))+len(content.IsDNS1123Subdomain(f.ServiceAccount)) > 0:
 		return fmt.Errorf("--service-account %q: want NAMESPACE/NAME, in lower case", f.account)
 	}
-	if f.dir == "" {
-		f.Layout = setup.Layout{Config: filepath.Dir(defaultConfig), Run: "/run/kuberelay", Log: "/var/log/kuberelay", State: "/var/lib/kuberelay", Owner: serviceUser()}
-		return nil
-	}
-	dir, err := filepath.Abs(f.dir)
-	f.Layout = setup.Layout{Config: dir, Run: dir, Log: dir, State: dir}
-	return err
+	return nil
+}
+
+// packagedLayout returns the directories that the package's unit uses.
+func packagedLayout() setup.Layout {
+	return setup.Layout{Config: filepath.Dir(defaultConfig), Run: "/run/kuberelay", Log: "/var/log/kuberelay", State: "/var/lib/kuberelay", Owner: serviceUser()}
 }
 
 // serviceUser returns the user that the package runs kuberelay as; nil if there is none.
@@ -119,13 +155,7 @@ func (f *initFlags) run(cmd *cobra.Command, s streams) error {
 	rules := clientcmd.NewDefaultClientConfigLoadingRules()
 	rules.ExplicitPath = f.kubeconfig
 	f.Admin = clientcmd.NewInteractiveDeferredLoadingClientConfig(rules, &clientcmd.ConfigOverrides{CurrentContext: f.Context}, os.Stdin)
-	f.ForClients = func(c *config.Configuration) ([]byte, error) {
-		k, _, err := (&kubeconfigOptions{listener: "kubectl", command: "kuberelay"}).kubeconfig(ctx, c)
-		if err != nil {
-			return nil, err
-		}
-		return clientcmd.Write(*k)
-	}
+	f.ForClients = localKubeconfig(ctx)
 	f.Print = func(manifests []byte) error {
 		_, err := s.out.Write(manifests)
 		return err
@@ -134,29 +164,100 @@ func (f *initFlags) run(cmd *cobra.Command, s streams) error {
 	if err != nil {
 		return err
 	}
-	if r.Shortened {
-		r.Warnings = append(r.Warnings, "the cluster grants no token for a year: renew it with a timer, or use an exec plugin as the credential")
-	}
-	for _, warning := range r.Warnings {
-		fmt.Fprintln(s.err, "warning: "+warning)
-	}
-	start, roles := "kuberelay serve", "."
-	switch {
-	case f.dir != "":
-		start += " --config=" + r.Config
-	case f.Layout.Owner != nil:
-		start = "systemctl enable --now kuberelay"
-	}
+	var b strings.Builder
+	roles := "."
 	if f.ClusterRole == "" {
 		roles = ", and give the users roles of their own."
 	}
-	_, err = fmt.Fprintf(s.err, `Wrote %s. Next:
+	fmt.Fprintf(&b, `Wrote %s. Next:
   1. Apply the printed roles with kubectl apply%s
   2. Remove the administrator's kubeconfig from this machine.
   3. Start: %s
   4. As a user: kubectl --kubeconfig=%s get pods
-The token expires on %s. To renew it, as an administrator:
-  kubectl create token %s --namespace=%s --duration=8760h > %s
-`, r.Config, roles, start, r.ClientKubeconfig, r.Expires.UTC().Format(time.DateOnly), f.ServiceAccount, f.Namespace, r.Token)
+`, r.Config, roles, startCommand(r.Config), r.ClientKubeconfig)
+	if r.Host != nil {
+		fmt.Fprintf(&b, `  5. For each further host: kuberelay hosts add NAME%s > NAME.bundle
+  6. For a user's own machine: kuberelay kubeconfig --client=%s%[1]s > %[2]s.kubeconfig
+Clients reach this host at TCP port 8443. Other hosts reach it at %s: UDP and TCP port 7946, and TCP port 7947.
+`, configFlag(r.Config), f.Users[0], r.Host.Address)
+	}
+	fmt.Fprintf(&b, "Back up %s, which signs the certificates of hosts and users.\n", r.AuthorityKey)
+	if r.Secret != "" {
+		fmt.Fprintf(&b, `The cluster shortens tokens, so kuberelay's token comes from a Secret and does not expire.
+Everyone who may read Secrets in the namespace %s can use it. To revoke it:
+  kubectl delete secret %s --namespace=%[1]s
+`, f.Namespace, r.Secret)
+	} else {
+		fmt.Fprintf(&b, "The token expires on %s. To revoke it:\n  kubectl delete serviceaccount %s --namespace=%s\n",
+			r.Expires.UTC().Format(time.DateOnly), r.ServiceAccount, f.Namespace)
+	}
+	return writeOutcome(s, r.Warnings, b.String())
+}
+
+// grow prepares an existing installation for further hosts.
+func (f *initFlags) grow(cmd *cobra.Command, s streams) error {
+	ctx, stop := untilSignal(cmd.Context())
+	defer stop()
+	r, err := setup.Grow(ctx, f.Options)
+	if err != nil {
+		return err
+	}
+	restart := "stop kuberelay, and start it again"
+	if packaged(r.Config) {
+		restart = "systemctl restart kuberelay"
+	}
+	return writeOutcome(s, r.Warnings, fmt.Sprintf(`Added to %s, whose previous content is in %s:
+  - %s
+Other hosts reach this one at %s. Next:
+  1. Restart: %s
+  2. For each further host: kuberelay hosts add NAME%s > NAME.bundle
+Back up %s, which signs the certificates of hosts and users.
+`, r.Config, filepath.Base(r.Backup), strings.Join(append(r.Changes, "hostFile, with this host's name and address"), "\n  - "),
+		r.Host.Address, restart, configFlag(r.Config), filepath.Join(f.Layout.Config, authority.KeyFile)))
+}
+
+// localKubeconfig returns a func that writes the kubeconfig for a host's own users.
+func localKubeconfig(ctx context.Context) func(*config.Configuration) ([]byte, error) {
+	return func(c *config.Configuration) ([]byte, error) {
+		w := &kubeconfigOptions{listener: "kubectl", command: "kuberelay"}
+		l, err := listenerOf(c, w.listener)
+		if err != nil {
+			return nil, err
+		}
+		if host, port, _ := net.SplitHostPort(l.Address); host == "" {
+			w.server = net.JoinHostPort("127.0.0.1", port) // the host's name may lead to a router
+		}
+		k, _, err := w.kubeconfig(ctx, c)
+		if err != nil {
+			return nil, err
+		}
+		return clientcmd.Write(*k)
+	}
+}
+
+// packaged reports whether the package's unit runs a configuration file.
+func packaged(file string) bool { return file == defaultConfig && serviceUser() != nil }
+
+// configFlag returns the flag that commands need to find a configuration file, with a space before it.
+func configFlag(file string) string {
+	if file == defaultConfig {
+		return ""
+	}
+	return " --config=" + file
+}
+
+func startCommand(file string) string {
+	if packaged(file) {
+		return "systemctl enable --now kuberelay"
+	}
+	return "kuberelay serve" + configFlag(file)
+}
+
+// writeOutcome writes warnings, and then what was done, to standard error.
+func writeOutcome(s streams, warnings []string, text string) error {
+	for _, warning := range warnings {
+		fmt.Fprintln(s.err, "warning: "+warning)
+	}
+	_, err := fmt.Fprint(s.err, text)
 	return err
 }

@@ -15,13 +15,14 @@ func TestInitWritesWhatCheckAccepts(t *testing.T) {
 	s.Handle("GET /version", fakeapi.Text(200, `{"major":"1","minor":"34"}`))
 	s.Handle(accounts, fakeapi.Text(201, "{}"))
 	s.Handle(accounts+"/kuberelay/token", fakeapi.Text(201, `{"status":{"token":"very-secret","expirationTimestamp":"2001-02-03T00:00:00Z"}}`))
+	s.Handle("POST /api/v1/namespaces/kube-system/secrets", fakeapi.Text(403, "{}"))
 	dir := filepath.Join(t.TempDir(), "k")
 	args := []string{"init", "--kubeconfig", s.Kubeconfig("admin"), "--users=alice,bob", "--dir", dir}
 	r := run(t, "kuberelay", args...)
 	if r.code != 0 || !strings.Contains(r.stdout, "resourceNames: [alice, bob], verbs: [impersonate]") || strings.Contains(r.stdout+r.stderr, "very-secret") {
 		t.Fatalf("%+v", r)
 	}
-	for _, want := range []string{"grants no token for a year", "expires on 2001-02-03", "roles of their own", "serve --config=" + filepath.Join(dir, "config.yaml")} {
+	for _, want := range []string{"issues none that lasts", "expires on 2001-02-03", "roles of their own", "serve --config=" + filepath.Join(dir, "config.yaml")} {
 		if !strings.Contains(r.stderr, want) {
 			t.Errorf("no %q in\n%s", want, r.stderr)
 		}
@@ -39,6 +40,7 @@ func TestInitWritesWhatCheckAccepts(t *testing.T) {
 
 func TestInitRefusesWrongFlags(t *testing.T) {
 	for flags, want := range map[string]string{
+		"--users=a --address=10.0.0.1":      "--address needs --host",
 		"--name=a":                          "--users is missing",
 		"--users=alice,root":                `"root" is not a person`,
 		"--users=system:admin":              "is not a person",

@@ -6,6 +6,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 	"k8s.io/client-go/tools/clientcmd"
@@ -17,7 +18,11 @@ import (
 const defaultConfig = "/etc/kuberelay/config.yaml"
 
 const kubeconfigLong = `Prints a kubeconfig that lets unmodified kubectl use a listener. It has a
-context for each cluster, the listener's own first, and contains no secret.
+context for each cluster, the listener's own first.
+
+With --client, it is that client's finished kubeconfig for another machine: it
+contains a new certificate and key from the service's authority, so keep it
+secret. Run this where the authority's key is. Otherwise it contains no secret.
 
 If the listener identifies clients by token over TLS, and another listener
 identifies them by user ID on a Unix socket, kubectl runs kuberelay credential
@@ -31,13 +36,17 @@ and of the peers' listeners of its name, in a form that kubectl ignores. The
 peers are known from the running process's control socket.`
 
 func newKubeconfig(s streams) *cobra.Command {
-	var file string
+	var file, client string
+	var lifetime time.Duration
 	var w kubeconfigOptions
 	cmd := &cobra.Command{
-		Use:   "kubeconfig --listener=NAME [--config=FILE] [options]",
+		Use:   "kubeconfig (--listener=NAME | --client=NAME) [options]",
 		Short: "Print a kubeconfig for a listener's clients",
 		Long:  kubeconfigLong,
-		Example: `# For all clients on this machine that are matched by uid or unixUser
+		Example: `# For alice's laptop
+COMMAND --client=alice > alice.kubeconfig
+
+# For all clients on this machine that are matched by uid or unixUser
 COMMAND --listener=team > /etc/kuberelay/client.kubeconfig
 
 # For people on other machines, who log in with OpenID Connect
@@ -50,7 +59,7 @@ COMMAND --listener=team --server=relay.example.org:8443 \
 		ValidArgsFunction:     cobra.NoFileCompletions,
 		Args:                  noArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if w.listener == "" {
+			if w.listener == "" && client == "" {
 				return &usageError{cmd, errors.New("--listener is missing")}
 			}
 			if (w.certificate == "") != (w.key == "") {
@@ -59,9 +68,21 @@ COMMAND --listener=team --server=relay.example.org:8443 \
 			if several(w.certificate, w.socket, w.issuer+strings.Join(w.loginArgs, "")) {
 				return &usageError{cmd, errors.New("use only one of --socket (token), --client-certificate and --issuer (OpenID Connect)")}
 			}
+			if several(client, w.certificate+w.socket+w.issuer+strings.Join(w.loginArgs, "")) {
+				return &usageError{cmd, errors.New("--client cannot be combined with --socket, --client-certificate or --issuer")}
+			}
+			if lifetime <= 0 || client == "" && cmd.Flags().Changed("valid-for") {
+				return &usageError{cmd, errors.New("--valid-for needs --client, and must be more than zero")}
+			}
 			c, err := readConfiguration(file)
 			if err != nil {
 				return err
+			}
+			var expires time.Time
+			if client != "" {
+				if expires, err = w.issue(c, file, client, lifetime); err != nil {
+					return err
+				}
 			}
 			k, notes, err := w.kubeconfig(cmd.Context(), c)
 			if err != nil {
@@ -74,13 +95,26 @@ COMMAND --listener=team --server=relay.example.org:8443 \
 			for _, note := range notes {
 				fmt.Fprintln(s.err, "note: "+note)
 			}
+			if client != "" {
+				fmt.Fprintf(s.err, "note: the kubeconfig contains the key of %s, so pass it on securely. It expires on %s; this command prints a new one\n", client, expires.UTC().Format(time.DateOnly))
+				return writeSecret(s.out, text)
+			}
 			_, err = s.out.Write(text)
 			return err
 		},
 	}
 	fs := cmd.Flags()
 	fs.StringVar(&file, "config", defaultConfig, "Path of the configuration file.")
-	fs.StringVar(&w.listener, "listener", "", "Name of the listener to call.")
+	fs.StringVar(&w.listener, "listener", "", "Name of the listener to call. Default with --client: the first that accepts the certificates of the service's authority.")
+	fs.StringVar(&client, "client", "", "Name of the client to issue a certificate for. Its match must have a certificate with a commonName.")
+	fs.DurationVar(&lifetime, "valid-for", 365*24*time.Hour, "Lifetime of the certificate that --client issues.")
+	complete(cmd, "valid-for")
+	completeFromConfiguration(cmd, &file, "client", func(c *config.Configuration) (names []string) {
+		for i := range c.Clients {
+			names = append(names, c.Clients[i].Name)
+		}
+		return names
+	})
 	fs.StringSliceVar(&w.clusters, "cluster", nil, "Names of the clusters to write contexts for. Comma-separated; can be repeated. Default: all clusters that the listener serves.")
 	fs.StringVar(&w.server, "server", "", "HOST:PORT at which clients reach the listener, if it differs from its advertiseURL or address.")
 	fs.StringVar(&w.authority, "certificate-authority", "", "Path of the certificate authority to embed in the kubeconfig. Default: the last certificate of the listener's chain, if it is self-signed.")

@@ -13,6 +13,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cred/authority"
 	"github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/net/listen"
 )
@@ -26,6 +27,8 @@ type kubeconfigOptions struct {
 	clusters, loginArgs                          []string
 	certificate, key                             string
 	issuer                                       string
+	// issued is a client's new certificate, to embed; nil: none.
+	issued *authority.Pair
 }
 
 // kubeconfig returns the kubeconfig, and notes for the operator.
@@ -151,6 +154,9 @@ func (w *kubeconfigOptions) user(c *config.Configuration, l *config.Listener) (*
 	goesBy := func(m identify.Method) bool { return slices.Contains(l.Identify, m) }
 	user := api.NewAuthInfo()
 	switch {
+	case w.issued != nil:
+		user.ClientCertificateData, user.ClientKeyData = w.issued.Certificate, w.issued.Key
+		return user, nil, nil
 	case w.certificate != "":
 		if l.TLS == nil || !goesBy(identify.Certificate) {
 			return nil, nil, fmt.Errorf("--client-certificate: listener %s does not identify by certificate", l.Name)

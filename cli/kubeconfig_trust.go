@@ -3,11 +3,11 @@ package cli
 import (
 	"crypto/x509"
 	"encoding/pem"
-	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cred/authority"
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
 
@@ -27,7 +27,7 @@ func (w *kubeconfigOptions) verification(l *config.Listener, host string) (v ver
 		}
 	}
 	const instead = "kubectl will use the system's authorities, or name one with --certificate-authority"
-	chain, err := readChain(l.TLS.CertFile)
+	chain, err := authority.ReadChain(l.TLS.CertFile)
 	if err != nil {
 		if v.authority == nil {
 			notes = append(notes, fmt.Sprintf("cannot read the certificate of listener %s (%v): %s", l.Name, err, instead))
@@ -35,7 +35,7 @@ func (w *kubeconfigOptions) verification(l *config.Listener, host string) (v ver
 		return v, notes, nil
 	}
 	if last := chain[len(chain)-1]; v.authority == nil {
-		if selfSigned(last) {
+		if authority.SelfSigned(last) {
 			v.authority = pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: last.Raw})
 		} else {
 			notes = append(notes, fmt.Sprintf("the chain of listener %s does not end in its authority: %s", l.Name, instead))
@@ -62,35 +62,4 @@ func readAuthority(path string) ([]byte, error) {
 		return nil, fmt.Errorf("%s does not contain a PEM certificate", path)
 	}
 	return data, nil
-}
-
-// readChain reads the certificates of a file, at least one, and skips everything else.
-func readChain(path string) ([]*x509.Certificate, error) {
-	rest, err := textfile.Read(path)
-	if err != nil {
-		return nil, err
-	}
-	var chain []*x509.Certificate
-	for {
-		var block *pem.Block
-		if block, rest = pem.Decode(rest); block == nil {
-			break
-		}
-		if block.Type != "CERTIFICATE" {
-			continue
-		}
-		c, err := x509.ParseCertificate(block.Bytes)
-		if err != nil {
-			return nil, err
-		}
-		chain = append(chain, c)
-	}
-	if len(chain) == 0 {
-		return nil, errors.New("no certificate in PEM")
-	}
-	return chain, nil
-}
-
-func selfSigned(c *x509.Certificate) bool {
-	return string(c.RawIssuer) == string(c.RawSubject) && c.CheckSignature(c.SignatureAlgorithm, c.RawTBSCertificate, c.Signature) == nil
 }

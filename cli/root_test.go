@@ -79,6 +79,7 @@ func TestHelp(t *testing.T) {
 	for _, args := range [][]string{
 		{}, {"proxy"}, {"version"}, {"completion"},
 		{"autostart"}, {"status"}, {"reload"}, {"drain"}, {"undrain"}, {"revoke"}, {"kubeconfig"}, {"can-i"}, {"rbac"}, {"credential"}, {"token"}, {"gossip-key"},
+		{"init"}, {"join"}, {"hosts"}, {"hosts", "add"},
 		{"sessions"}, {"sessions", "list"}, {"sessions", "play"}, {"sessions", "export"}, {"sessions", "verify"}, {"sessions", "end"},
 	} {
 		r := run(t, "kuberelay", append(args, "--help")...)

@@ -25,6 +25,20 @@ import (
 // Configuration is everything that a daemon is built from.
 // [Configuration.Validate] reports what is wrong with it.
 type Configuration struct {
+	// HostFile is the file with what differs between the hosts of a service. Its name and address
+	// replace {host} and {address} throughout the configuration file, and its peers are added to
+	// gossip's. If the configuration file's own directory has a file of the same name, that file is
+	// used. Default: none, and nothing is replaced.
+	HostFile string `yaml:"hostFile"`
+
+	// Host is the content of HostFile; nil without one.
+	Host *Host `yaml:"-" json:"-"`
+
+	// Installation is added to the names of the roles that kuberelay rbac prints, so that several
+	// installations on one cluster have separate roles. After a change, delete the roles with the old
+	// names. Default: nothing is added.
+	Installation string `yaml:"installation"`
+
 	// Clusters are the Kubernetes clusters to proxy to; at least one.
 	Clusters []Cluster `yaml:"clusters"`
 

@@ -99,6 +99,7 @@ func (l *Listener) SetDefaults() {
 // complete sets the defaults that depend on other fields, and fields that are
 // not in the file.
 func (c *Configuration) complete() {
+	c.Host.complete(&c.Gossip)
 	for i := range c.Clusters {
 		if ref := c.Clusters[i].Kubeconfig; ref.Path != "" {
 			c.Clusters[i].Connection = KubeconfigConnection(ref)

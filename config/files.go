@@ -78,6 +78,7 @@ func (c *Configuration) checkPaths(p *problems) {
 	absolute("audit.file", c.Audit.File)
 	absolute("recording.directory", c.Recording.Directory)
 	absolute("stateFile", c.StateFile)
+	absolute("hostFile", c.HostFile)
 }
 
 // addPort refuses a port that net.Listen would refuse. Flags are left to

@@ -24,11 +24,12 @@ func (c *Configuration) Hash() string {
 		Issuers     []identify.IssuerConfig `json:",omitempty"` // without any, the hash is that of earlier releases
 		ShareLimits bool                    `json:",omitempty"`
 	}{c.Clusters, c.Credentials, c.Policies, c.Clients, c.Issuers, c.ShareLimits}
-	digest := sha256.New()
-	if err := json.NewEncoder(digest).Encode(common); err != nil { // plain data always encodes
+	encoded, err := json.Marshal(common)
+	if err != nil { // plain data always encodes
 		return fmt.Sprintf("unknown: %v", err)
 	}
-	return hex.EncodeToString(digest.Sum(nil)[:8])
+	sum := sha256.Sum256(append(c.Host.shared(encoded), '\n')) // the newline is part of earlier releases' hashes
+	return hex.EncodeToString(sum[:8])
 }
 
 // SectionHashes returns a hash for each section that [Configuration.Hash] covers, by the section's

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -54,7 +55,7 @@ func loadWith(path string, more ...func(*Configuration, *problems)) (*Configurat
 }
 
 // Parse is [Load] for a file that was read already. It does not check the files
-// that the configuration names, and looks up no Unix users.
+// that the configuration names, reads only its hostFile, and looks up no Unix users.
 func Parse(data []byte, path string) (*Configuration, error) { return parse(data, path, false) }
 
 func read(path string) ([]byte, error) {
@@ -92,6 +93,15 @@ func cause(err error) error {
 func parse(data []byte, path string, withFiles bool, more ...func(*Configuration, *problems)) (*Configuration, error) {
 	file := File{Configuration: DefaultConfiguration()}
 	document, err := strictyaml.Decode(data, &file)
+	if filepath.IsAbs(file.HostFile) && file.APIVersion == APIVersion {
+		host, unusable := readHost(file.HostFile, path, withFiles)
+		if unusable != nil {
+			return nil, unusable
+		}
+		file = File{Configuration: DefaultConfiguration()}
+		document, err = strictyaml.Decode(host.Expand(data), &file)
+		file.Host = host
+	}
 	var found Problems
 	if err != nil && !errors.As(err, &found) {
 		return nil, err

@@ -58,6 +58,9 @@ func (c *Configuration) validate(withFiles bool, p *problems) {
 	}
 	p.addFields("webhook", c.Webhook.Validate())
 	c.validateOnRequest(p)
+	if c.Installation != "" && !wellFormed.MatchString(c.Installation) {
+		p.add("installation", fmt.Errorf("%q: want letters, digits, -, _, . and @, beginning with a letter or digit", shorten(c.Installation)))
+	}
 	if c.Grace < 0 {
 		p.add("gracePeriod", fmt.Errorf("%v: must not be negative", c.Grace))
 	}

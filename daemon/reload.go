@@ -97,7 +97,7 @@ func (d *Daemon) compare(file string) ([]string, error) {
 	if d.options.Load == nil {
 		return nil, errNoFile
 	}
-	next, err := config.Parse([]byte(file), "the file")
+	next, err := config.Parse([]byte(file), d.options.ConfigFile) // the path leads to the hostFile
 	if err != nil {
 		return nil, err
 	}

@@ -38,7 +38,7 @@ var imports = map[string][]string{
 		"admin", "auth/identify", "auth/policy", "config", "daemon", "gossip", "health", "proxy", "proxy/filter",
 		"internal/cli/autostart", "internal/cli/doctor", "internal/cli/logging", "internal/cli/login",
 		"internal/cli/portforward", "internal/cli/rbac", "internal/cli/sdnotify", "internal/cli/sessions",
-		"internal/cli/setup", "internal/cli/tracing", "internal/cred/secret", "internal/daemon/configdiff",
+		"internal/cli/setup", "internal/cli/tracing", "internal/cred/authority", "internal/cred/secret", "internal/daemon/configdiff",
 		"internal/daemon/shells", "internal/hosts", "internal/kube/pin", "internal/net/listen", "internal/os/fileperm",
 		"internal/recording", "internal/run/guard", "internal/run/stall", "internal/text/message",
 		"internal/text/terminal", "internal/text/textfile",
@@ -48,7 +48,7 @@ var imports = map[string][]string{
 
 	"config": {
 		"admin", "audit", "auth", "auth/header", "auth/identify", "auth/limit", "auth/policy", "balancer", "gossip",
-		"health", "proxy/filter", "proxy/hedge", "proxy/stream", "internal/cred/crl", "internal/cred/secret",
+		"gossip/transport", "gossip/wire", "health", "proxy/filter", "proxy/hedge", "proxy/stream", "internal/cred/crl", "internal/cred/secret",
 		"internal/decision", "internal/webhook", "internal/hosts", "internal/net/listen",
 		"internal/os/fileperm", "internal/recording", "internal/relay", "internal/text/message",
 		"internal/text/strictyaml", "internal/text/textfile",
@@ -110,7 +110,7 @@ var imports = map[string][]string{
 	"internal/cli/rbac":        {"auth", "auth/header", "auth/policy", "config", "internal/text/message"},
 	"internal/cli/sdnotify":    {"internal/run/guard"},
 	"internal/cli/sessions":    {"internal/recording", "internal/text/terminal", "internal/text/textfile"},
-	"internal/cli/setup":       {"config", "internal/cli/rbac"},
+	"internal/cli/setup":       {"config", "gossip", "internal/cli/rbac", "internal/cred/authority", "internal/net/listen", "internal/os/filelock"},
 	"internal/cli/tracing":     {"internal/run/guard", "internal/text/textfile"},
 
 	"internal/cmd/manpages": {"cli"},

@@ -22,6 +22,15 @@ type Role struct {
 	rules ruleSet
 }
 
+// Name returns the name that a role or binding has for one installation. A configuration that names
+// no installation keeps the names under which its roles are already in the cluster.
+func Name(cfg *config.Configuration, name string) string {
+	if cfg.Installation == "" {
+		return name
+	}
+	return name + ":" + cfg.Installation
+}
+
 // Roles returns what each credential needs on a cluster, in the order of the configuration, and
 // at last what the kubeconfig's user needs. Constrained is whether the cluster has constrained
 // impersonation.
@@ -31,7 +40,7 @@ func Roles(cfg *config.Configuration, cluster string, constrained bool) (all []R
 		if cfg.Credentials[i].Caller {
 			continue // its users have rights of their own
 		}
-		r := Role{Credential: name, name: "kuberelay:" + name, rules: ruleSet{},
+		r := Role{Credential: name, name: Name(cfg, "kuberelay:"+name), rules: ruleSet{},
 			about: []string{fmt.Sprintf("What credential %s needs on cluster %s.", name, cluster)}}
 		for _, n := range Of(cfg, name) {
 			if n.Cluster == cluster {
@@ -137,7 +146,7 @@ func (r *Role) requestTokens(cfg *config.Configuration, cluster string) {
 
 // probes returns what health checks and discovery ask for as the kubeconfig's user.
 func probes(cfg *config.Configuration, c *config.Cluster) Role {
-	r := Role{name: "kuberelay-probes", rules: ruleSet{}, about: []string{
+	r := Role{name: Name(cfg, "kuberelay-probes"), rules: ruleSet{}, about: []string{
 		fmt.Sprintf("What health checks and discovery need on cluster %s, as the user of its kubeconfig.", c.Name),
 	}}
 	for i := range cfg.Listeners {

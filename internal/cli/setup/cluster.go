@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"net/http"
 	"net/url"
 	"os"
@@ -27,7 +26,8 @@ type cluster struct {
 	*Options
 	client  *http.Client
 	server  *api.Cluster
-	created bool // the service account
+	created bool   // the service account
+	secret  string // the name of the Secret that was created for its token
 }
 
 // requestTime includes a login plugin's.
@@ -116,68 +116,4 @@ func (c *cluster) hasRole(ctx context.Context) error {
 		return fmt.Errorf("--cluster-role: the cluster has no ClusterRole %q: kubectl get clusterroles lists them", c.ClusterRole)
 	}
 	return err
-}
-
-func (c *cluster) accounts() string { return "/api/v1/namespaces/" + c.Namespace + "/serviceaccounts" }
-
-func (c *cluster) account() string { return c.accounts() + "/" + c.ServiceAccount }
-
-// token returns a token of the service account. It creates that, unless another host has.
-func (c *cluster) token(ctx context.Context) (token string, expires time.Time, err error) {
-	var o struct {
-		Metadata struct{ Labels map[string]string }
-		Status   struct {
-			Token               string
-			ExpirationTimestamp time.Time
-		}
-	}
-	do := func(verb, method, path string, body any) (code int, err error) {
-		code, answer, err := c.call(ctx, method, path, body)
-		switch {
-		case err != nil:
-			return code, err
-		case code >= http.StatusMultipleChoices:
-			return code, c.refusal(verb, code, answer)
-		}
-		return code, json.Unmarshal(answer, &o)
-	}
-	code, err := do("create", http.MethodPost, c.accounts(), map[string]any{"metadata": map[string]any{"name": c.ServiceAccount, "labels": rbac.ManagedBy}})
-	c.created = code == http.StatusCreated
-	if code == http.StatusConflict {
-		_, err = do("get", http.MethodGet, c.account(), nil)
-		maps.DeleteFunc(o.Metadata.Labels, func(key, _ string) bool { return rbac.ManagedBy[key] == "" })
-		if err == nil && !maps.Equal(o.Metadata.Labels, rbac.ManagedBy) {
-			err = fmt.Errorf("the service account %s/%s exists, is not kuberelay's, and may have other rights: name a new one with --service-account", c.Namespace, c.ServiceAccount)
-		}
-	}
-	if err != nil {
-		return "", expires, err
-	}
-	_, err = do("request a token of", http.MethodPost, c.account()+"/token", map[string]any{"spec": map[string]any{"expirationSeconds": Lifetime / time.Second}})
-	if err == nil && o.Status.Token == "" {
-		err = errors.New("the cluster's answer to the request for a token has none")
-	}
-	return o.Status.Token, o.Status.ExpirationTimestamp, err
-}
-
-// refusal is the error for an answer about the service account.
-func (c *cluster) refusal(verb string, code int, answer []byte) error {
-	var status struct{ Message string }
-	_ = json.Unmarshal(answer, &status) // then the code says it
-	text := fmt.Sprintf("cannot %s the service account %s/%s: %d %.300q", verb, c.Namespace, c.ServiceAccount, code, status.Message)
-	if code == http.StatusForbidden {
-		text += fmt.Sprintf("\nUse the kubeconfig of somebody who may create serviceaccounts and serviceaccounts/token in the namespace %s, or choose another namespace with --service-account.", c.Namespace)
-	}
-	return errors.New(text)
-}
-
-// undo deletes the service account, if it is new.
-func (c *cluster) undo(ctx context.Context) error {
-	if !c.created {
-		return nil
-	}
-	if code, _, err := c.call(ctx, http.MethodDelete, c.account(), nil); err != nil || code >= http.StatusMultipleChoices {
-		return fmt.Errorf("the new service account is left, without rights: kubectl delete serviceaccount %s --namespace=%s", c.ServiceAccount, c.Namespace)
-	}
-	return nil
 }

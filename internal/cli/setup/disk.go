@@ -1,27 +1,22 @@
 package setup
 
 import (
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
-	"crypto/x509"
-	"crypto/x509/pkix"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"io/fs"
-	"net"
 	"os"
 	"path/filepath"
 	"slices"
-	"time"
+
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cred/authority"
 )
 
 // absent returns an error if one of the files exists.
 func absent(paths ...string) error {
 	for _, path := range paths {
 		if _, err := os.Lstat(path); err == nil {
-			return fmt.Errorf("%s exists, and init replaces no file: move it away, or choose another directory with --dir", path)
+			return fmt.Errorf("%s exists, and no file is replaced: move it away, or choose another directory with --dir", path)
 		}
 	}
 	return nil
@@ -36,11 +31,39 @@ type disk struct {
 
 // directory creates a directory and those above it. One that exists stays as it is.
 func (d *disk) directory(path string, mode fs.FileMode, owned bool) {
-	if _, err := os.Stat(path); err == nil || d.err != nil {
+	if _, err := os.Stat(path); err == nil || path == "" || d.err != nil {
 		return
 	}
 	d.directory(filepath.Dir(path), 0o755, false)
 	d.create(path, mode, owned, func() error { return os.Mkdir(path, mode) })
+}
+
+// directories creates those of a layout.
+func (d *disk) directories(l Layout) {
+	d.directory(l.Config, 0o755, false)
+	d.directory(l.Run, 0o755, true)
+	d.directory(l.Log, 0o750, true)
+	d.directory(l.State, 0o700, true)
+}
+
+// newAuthority creates an authority in a directory. Its key does not belong to the service's user,
+// because kuberelay serve never reads it.
+func (d *disk) newAuthority(dir string) (*authority.Authority, error) {
+	a, err := authority.New()
+	if err != nil {
+		return nil, err
+	}
+	d.public(filepath.Join(dir, authority.CertFile), a.Pair().Certificate)
+	d.file(filepath.Join(dir, authority.KeyFile), a.Pair().Key, 0o600, false)
+	return a, d.err
+}
+
+// certificate issues a host's certificate, and writes it and its key.
+func (d *disk) certificate(c certificate, a *authority.Authority, h *config.Host) {
+	pair, err := c.issue(a, h)
+	d.err = errors.Join(d.err, err)
+	d.public(c.certFile, pair.Certificate)
+	d.secret(c.keyFile, pair.Key)
 }
 
 func (d *disk) secret(path string, content []byte) { d.file(path, content, 0o600, true) }
@@ -79,22 +102,4 @@ func (d *disk) undo() (err error) {
 		err = errors.Join(err, os.Remove(path))
 	}
 	return err
-}
-
-// selfSigned returns a certificate for this machine's loopback address, and its key.
-func selfSigned() (certificate, key []byte, err error) {
-	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		return nil, nil, err
-	}
-	template := &x509.Certificate{
-		Subject: pkix.Name{CommonName: "kuberelay"}, IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}, DNSNames: []string{"localhost"},
-		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(Lifetime),
-		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
-	}
-	if certificate, err = x509.CreateCertificate(rand.Reader, template, template, private.Public(), private); err != nil {
-		return nil, nil, err
-	}
-	key, err = x509.MarshalPKCS8PrivateKey(private)
-	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificate}), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key}), err
 }

@@ -14,7 +14,9 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/gossip"
 	"github.com/kuberelay/kuberelay/internal/cli/rbac"
+	"github.com/kuberelay/kuberelay/internal/cred/authority"
 )
 
 // Options say what to set up.
@@ -32,6 +34,11 @@ type Options struct {
 	ClusterRole string
 	// Namespace and ServiceAccount name the credential's user.
 	Namespace, ServiceAccount string
+	// NewAccount adds a number to ServiceAccount if that exists. Otherwise an existing one is shared.
+	NewAccount bool
+	// Host is the DNS name or IP address of the first host of a service; "": a single machine.
+	// Address is where its peers reach it; "": the address of Host.
+	Host, Address string
 	// Layout says where the files go.
 	Layout Layout
 	// ForClients returns the kubeconfig for the users of the configuration's listener kubectl.
@@ -53,64 +60,107 @@ type Owner struct{ UID, GID int }
 // Result says what was set up.
 type Result struct {
 	Paths
-	// Expires is when the token does; Shortened: sooner than was requested.
-	Expires   time.Time
-	Shortened bool
+	// Host is nil for a single machine.
+	Host *config.Host
+	// ServiceAccount is the name that the service account got.
+	ServiceAccount string
+	// Expires is when the token does. It is zero for a token that lasts as long as Secret.
+	Expires time.Time
+	Secret  string
 	// Warnings are about what works, but may not be meant.
 	Warnings []string
 }
 
 // Paths are those of the files.
 type Paths struct {
-	Config, Kubeconfig, Token, Certificate, Key, ClientKubeconfig string // are written
-	Socket, ControlSocket, Audit, State                           string // are named
+	Config, Kubeconfig, Token, Certificate, Key, ClientKubeconfig, Authority, AuthorityKey string // are written
+	HostFile, GossipKey, RelayCertificate, RelayKey                                        string // are written for a host
+	Socket, ControlSocket, Audit, State                                                    string // are named
 }
 
-// Lifetime is that of the token and of the listener's certificate.
-const Lifetime = 365 * 24 * time.Hour
+// Lifetime is that of the token and of a host's certificates.
+const Lifetime = authority.HostLifetime
+
+// clientKubeconfig is the name of the kubeconfig for a machine's own users.
+const clientKubeconfig = "kubeconfig"
 
 func (o *Options) paths() Paths {
 	l, in := o.Layout, filepath.Join
 	return Paths{
 		Config: in(l.Config, "config.yaml"), Kubeconfig: in(l.Config, o.Name+".kubeconfig"), Token: in(l.Config, o.Name+".token"),
-		Certificate: in(l.Config, "tls.crt"), Key: in(l.Config, "tls.key"), ClientKubeconfig: in(l.Config, "kubeconfig"),
+		Certificate: in(l.Config, "tls.crt"), Key: in(l.Config, "tls.key"), ClientKubeconfig: in(l.Config, clientKubeconfig),
+		Authority: in(l.Config, authority.CertFile), AuthorityKey: in(l.Config, authority.KeyFile),
+		HostFile: in(l.Config, "host.yaml"), GossipKey: in(l.Config, "gossip.key"),
+		RelayCertificate: in(l.Config, "relay.crt"), RelayKey: in(l.Config, "relay.key"),
 		Socket: in(l.Run, "api.sock"), ControlSocket: in(l.Run, "admin.sock"), Audit: in(l.Log, "audit.jsonl"), State: in(l.State, "state.json"),
 	}
+}
+
+func (p Paths) relay() certificate {
+	return certificate{certFile: p.RelayCertificate, keyFile: p.RelayKey, relay: true}
+}
+
+// loads returns an error unless kuberelay serve would accept a configuration file. If the secrets
+// belong to another user, only that user can tell.
+func (l Layout) loads(path string) error {
+	if l.Owner != nil {
+		return nil
+	}
+	if _, err := config.Load(path); err != nil {
+		return fmt.Errorf("kuberelay serve would not start: %w", err)
+	}
+	return nil
 }
 
 //go:embed config.yaml.tmpl
 var configText string
 
-// configuration returns the configuration file, and what it says.
-func (o *Options) configuration(p Paths) ([]byte, *config.Configuration, error) {
+// render executes a template of the configuration file; "" is the whole file.
+func render(name string, data any) ([]byte, error) {
+	var b bytes.Buffer
 	t, err := template.New("").Funcs(template.FuncMap{"quote": strconv.Quote}).Parse(configText)
+	if err == nil {
+		err = t.ExecuteTemplate(&b, name, data)
+	}
+	return b.Bytes(), err
+}
+
+// configuration returns the configuration file, and what it says. The host file must exist.
+func (o *Options) configuration(r *Result) ([]byte, *config.Configuration, error) {
+	data := struct {
+		*Options
+		Paths
+		Installation  string
+		Local, Public string // the hosts in listeners' addresses
+	}{Options: o, Paths: r.Paths, Installation: o.Namespace + "." + o.ServiceAccount, Local: "127.0.0.1"}
+	if r.Host != nil && isLoopback(r.Host.Address) { // so that several hosts can run on this machine
+		data.Local, data.Public = "{address}", "{address}"
+	}
+	text, err := render("", data)
 	if err != nil {
 		return nil, nil, err
 	}
-	var b bytes.Buffer
-	if err := t.Execute(&b, struct {
-		*Options
-		Paths
-	}{o, p}); err != nil {
-		return nil, nil, err
-	}
-	cfg, err := config.Parse(b.Bytes(), p.Config)
+	cfg, err := config.Parse(text, r.Config)
 	if problems, ok := errors.AsType[config.Problems](err); ok {
 		err = fmt.Errorf("--name, --users or --dir makes an invalid configuration: %w", problems[0])
 	}
-	return b.Bytes(), cfg, err
+	return text, cfg, err
 }
 
 // Run sets up a host. After an error, the host and the cluster are as they were, or the error says
 // what is left.
 func Run(ctx context.Context, o Options) (r Result, err error) {
 	r.Paths = o.paths()
-	text, cfg, err := o.configuration(r.Paths)
-	if err != nil {
+	if err := absent(r.Config, r.Kubeconfig, r.Token, r.Certificate, r.Key, r.ClientKubeconfig, r.Authority, r.AuthorityKey); err != nil {
 		return r, err
 	}
-	if err := absent(r.Config, r.Kubeconfig, r.Token, r.Certificate, r.Key, r.ClientKubeconfig); err != nil {
-		return r, err
+	if o.Host != "" {
+		if r.Host, err = resolveHost(ctx, o.Host, o.Address, true); err == nil {
+			err = absent(r.HostFile, r.GossipKey, r.RelayCertificate, r.RelayKey)
+		}
+		if err != nil {
+			return r, err
+		}
 	}
 	c, err := connect(&o)
 	if err != nil {
@@ -123,60 +173,94 @@ func Run(ctx context.Context, o Options) (r Result, err error) {
 			err = errors.Join(err, d.undo(), c.undo(context.WithoutCancel(ctx)))
 		}
 	}()
+	if o.NewAccount {
+		if err := c.chooseAccount(ctx); err != nil {
+			return r, err
+		}
+	}
+	r.ServiceAccount = o.ServiceAccount
+	text, cfg, err := o.writeHost(d, c, &r) // before the cluster is changed
+	if err != nil {
+		return r, err
+	}
 	manifests, err := o.manifests(ctx, c, cfg)
 	if err != nil {
 		return r, err
 	}
-	if err := o.writeHost(d, c, r.Paths, cfg); err != nil { // before the cluster is changed
+	r.Warnings = cfg.AbsentUsers()
+	if err := r.writeToken(ctx, d, c); err != nil {
 		return r, err
 	}
-	token, expires, err := c.token(ctx)
-	if err != nil {
-		return r, err
-	}
-	r.Expires, r.Shortened = expires, time.Until(expires) < Lifetime-time.Hour
-	d.secret(r.Token, []byte(token))
-	d.public(r.Config, text)
-	if d.err != nil {
+	if d.public(r.Config, text); d.err != nil {
 		return r, d.err
 	}
-	if o.Layout.Owner == nil { // else only the owner can tell
-		if _, err := config.Load(r.Config); err != nil {
-			return r, fmt.Errorf("kuberelay serve would not start: %w", err)
-		}
+	if err := o.Layout.loads(r.Config); err != nil {
+		return r, err
 	}
-	r.Warnings = cfg.AbsentUsers()
 	if !c.created {
-		r.Warnings = append(r.Warnings, fmt.Sprintf("the service account exists already: if another host has the name %s, too, the printed roles replace its roles, so give both the same users", o.Name))
+		r.Warnings = append(r.Warnings, "the service account exists already: if another installation uses it, the printed roles replace its roles or add to them. "+
+			"To add a host to that installation, use kuberelay hosts add instead")
+	}
+	if r.Host != nil && isLoopback(r.Host.Address) {
+		r.Warnings = append(r.Warnings, fmt.Sprintf("%s is a loopback address, so the clients and the other hosts must be on this machine", r.Host.Address))
 	}
 	return r, o.Print(manifests)
 }
 
-// writeHost writes the directories, and the files that need nothing of the cluster.
-func (o *Options) writeHost(d *disk, c *cluster, p Paths, cfg *config.Configuration) error {
-	kubeconfig, err := c.kubeconfig(p.Token)
+// writeToken writes a token of the service account: one from a Secret, if the cluster shortens the
+// lifetime of requested tokens.
+func (r *Result) writeToken(ctx context.Context, d *disk, c *cluster) error {
+	token, expires, err := c.token(ctx)
 	if err != nil {
 		return err
 	}
-	certificate, key, err := selfSigned()
-	if err != nil {
-		return err
+	if r.Expires = expires; time.Until(expires) < Lifetime-24*time.Hour {
+		switch lasting, err := c.lastingToken(ctx); {
+		case err == nil:
+			token, r.Expires, r.Secret = lasting, time.Time{}, c.secret
+		case ctx.Err() != nil:
+			return err
+		default:
+			r.Warnings = append(r.Warnings, fmt.Sprintf("the cluster shortens tokens, and issues none that lasts: %v. kuberelay stops working at %s, unless a timer renews the token or an exec plugin replaces it",
+				err, expires.UTC().Format(time.RFC3339)))
+		}
 	}
-	d.directory(o.Layout.Config, 0o755, false)
-	d.directory(o.Layout.Run, 0o755, true)
-	d.directory(o.Layout.Log, 0o750, true)
-	d.directory(o.Layout.State, 0o700, true)
-	d.secret(p.Kubeconfig, kubeconfig)
-	d.secret(p.Key, key)
-	if d.public(p.Certificate, certificate); d.err != nil {
-		return d.err
+	d.secret(r.Token, []byte(token))
+	return nil
+}
+
+// writeHost writes the directories, and the files that need nothing of the cluster. It returns the
+// configuration file, which is written last, and what it says.
+func (o *Options) writeHost(d *disk, c *cluster, r *Result) ([]byte, *config.Configuration, error) {
+	d.directories(o.Layout)
+	a, err := d.newAuthority(o.Layout.Config)
+	if err != nil {
+		return nil, nil, err
+	}
+	d.certificate(certificate{certFile: r.Certificate, keyFile: r.Key}, a, r.Host)
+	if r.Host != nil {
+		d.public(r.HostFile, encodeHost(r.Host))
+		d.secret(r.GossipKey, []byte(gossip.NewKey()+"\n"))
+		d.certificate(r.relay(), a, r.Host)
+	}
+	if d.err != nil {
+		return nil, nil, d.err
+	}
+	text, cfg, err := o.configuration(r)
+	if err != nil {
+		return nil, nil, err
+	}
+	kubeconfig, err := c.kubeconfig(r.Token)
+	if err != nil {
+		return nil, nil, err
 	}
 	forClients, err := o.ForClients(cfg) // reads the certificate
 	if err != nil {
-		return err
+		return nil, nil, err
 	}
-	d.public(p.ClientKubeconfig, forClients)
-	return d.err
+	d.secret(r.Kubeconfig, kubeconfig)
+	d.public(r.ClientKubeconfig, forClients)
+	return text, cfg, d.err
 }
 
 // manifests returns the service account's roles, and the users' binding.
@@ -197,7 +281,7 @@ func (o *Options) manifests(ctx context.Context, c *cluster, cfg *config.Configu
 		if err := c.hasRole(ctx); err != nil {
 			return nil, err
 		}
-		binding, err := rbac.Binding("kuberelay-users:"+o.Name+":"+o.ClusterRole, o.ClusterRole, o.Users)
+		binding, err := rbac.Binding(rbac.Name(cfg, "kuberelay-users:"+o.Name+":"+o.ClusterRole), o.ClusterRole, o.Users)
 		if err != nil {
 			return nil, err
 		}

@@ -4,8 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -21,6 +24,7 @@ const (
 	adminToken = "canary-of-the-administrator"
 	accounts   = "/api/v1/namespaces/kube-system/serviceaccounts"
 	account    = accounts + "/kuberelay"
+	secrets    = "/api/v1/namespaces/kube-system/secrets"
 )
 
 // host is an empty directory, and a cluster that allows everything.
@@ -69,10 +73,12 @@ func (h *host) run(t *testing.T) (Result, error) {
 }
 
 // files returns the content of all files, and "" for directories.
-func (h *host) files(t *testing.T) map[string]string {
+func (h *host) files(t *testing.T) map[string]string { return filesIn(t, h.root) }
+
+func filesIn(t *testing.T, root string) map[string]string {
 	t.Helper()
 	all := make(map[string]string)
-	if err := filepath.WalkDir(h.root, func(path string, _ fs.DirEntry, err error) error {
+	if err := filepath.WalkDir(root, func(path string, _ fs.DirEntry, err error) error {
 		content, _ := os.ReadFile(path)
 		all[path] = string(content)
 		return err
@@ -87,7 +93,7 @@ func TestSetUpWorksAndHasNothingOfTheAdministrator(t *testing.T) {
 		h := newHost(t)
 		h.Policy = policy
 		r, err := h.run(t)
-		if err != nil || r.Shortened {
+		if err != nil || r.Secret != "" || len(h.api.Requests("POST "+secrets)) > 0 {
 			t.Fatalf("%+v, %v", r, err)
 		}
 		cfg, err := config.Load(r.Config)
@@ -106,21 +112,78 @@ func TestSetUpWorksAndHasNothingOfTheAdministrator(t *testing.T) {
 		if files[r.Token] != "new" || files[r.ClientKubeconfig] != "for clients" {
 			t.Errorf("files: %q", files)
 		}
-		if !strings.Contains(h.printed, "resourceNames: [alice, bob]") || !strings.Contains(h.printed, "name: kuberelay-users:prod:view") ||
+		if !strings.Contains(h.printed, "resourceNames: [alice, bob]") || !strings.Contains(h.printed, "name: kuberelay-users:prod:view:kube-system.kuberelay\n") ||
 			strings.Contains(h.printed, "user-info:delete") != allows || strings.Contains(h.printed, "WARNING") {
 			t.Errorf("%s: printed\n%s", policy, h.printed)
 		}
 	}
 }
 
-func TestASecondHostSharesTheServiceAccount(t *testing.T) {
+func TestANamedServiceAccountIsShared(t *testing.T) {
 	h := newHost(t)
 	h.api.Handle("POST "+accounts, fakeapi.Text(409, "{}"))
 	h.api.Handle("GET "+account, fakeapi.Text(200, `{"metadata":{"labels":{"a":"b","app.kubernetes.io/managed-by":"kuberelay"}}}`))
-	h.tokenFor(24 * time.Hour)
 	h.Layout.Owner = &Owner{os.Getuid(), os.Getgid()}
-	if r, err := h.run(t); err != nil || !r.Shortened || !strings.Contains(strings.Join(r.Warnings, ""), "replace its roles") {
+	if r, err := h.run(t); err != nil || !strings.Contains(strings.Join(r.Warnings, ""), "replace its roles") {
 		t.Errorf("%+v, %v", r, err)
+	}
+}
+
+func TestTwoInstallationsHaveNoObjectInCommon(t *testing.T) {
+	first, second := newHost(t), newHost(t)
+	second.NewAccount = true
+	second.api.Handle("GET "+account, fakeapi.Text(200, "{}"))
+	second.api.Handle("GET "+account+"-2", fakeapi.Text(404, "{}"))
+	second.api.Handle("POST "+account+"-2/token", fakeapi.Text(201, `{"status":{"token":"new","expirationTimestamp":"2999-01-01T00:00:00Z"}}`))
+	names := make(map[string]*host)
+	for _, h := range []*host{first, second} {
+		if _, err := h.run(t); err != nil {
+			t.Fatal(err)
+		}
+		for _, name := range regexp.MustCompile(`name: kuberelay.*`).FindAllString(h.printed, -1) {
+			if other := names[name]; other != nil && other != h {
+				t.Errorf("both have %s", name)
+			}
+			names[name] = h
+		}
+	}
+	if names["name: kuberelay-2"] != second || names["name: kuberelay-probes:kube-system.kuberelay"] != first {
+		t.Errorf("the names are %v", slices.Sorted(maps.Keys(names)))
+	}
+}
+
+func TestAShortenedTokenIsReplacedByOneThatLasts(t *testing.T) {
+	defer func(old time.Duration) { secretWait = old }(secretWait)
+	const created, filled = `{"metadata":{"name":"s"}}`, `{"data":{"token":"bGFzdGluZw=="}}`
+	for name, c := range map[string]struct {
+		create         int
+		read           string
+		wait           time.Duration
+		print          error
+		token, warning string
+		deletes        int // the Secret
+	}{
+		"the Secret gets a token":   {create: 201, read: filled, wait: 5 * time.Second, token: "lasting"},
+		"nothing fills the Secret":  {create: 201, read: created, wait: time.Millisecond, token: "new", warning: "kube-controller-manager", deletes: 1},
+		"Secrets are not permitted": {create: 403, wait: time.Millisecond, token: "new", warning: "cannot create a Secret"},
+		"a later step fails":        {create: 201, read: filled, wait: 5 * time.Second, print: errors.New("broken pipe"), deletes: 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			h := newHost(t)
+			secretWait = c.wait
+			h.tokenFor(time.Hour)
+			h.api.Handle("POST "+secrets, fakeapi.Text(c.create, created))
+			h.api.Handle("GET "+secrets+"/s", fakeapi.Text(200, c.read))
+			h.api.Handle("DELETE "+secrets+"/s", fakeapi.Text(200, "{}"))
+			h.Print = func([]byte) error { return c.print }
+			r, err := h.run(t)
+			if deletes := len(h.api.Requests("DELETE " + secrets + "/s")); !errors.Is(err, c.print) || h.files(t)[r.Token] != c.token || deletes != c.deletes {
+				t.Fatalf("%v; the token is %q, and the Secret was deleted %d times", err, h.files(t)[r.Token], deletes)
+			}
+			if lasts := c.warning == ""; r.Expires.IsZero() != lasts || (r.Secret == "s") != lasts || !strings.Contains(strings.Join(r.Warnings, ""), c.warning) {
+				t.Errorf("%+v", r)
+			}
+		})
 	}
 }
 
@@ -145,6 +208,7 @@ func TestAFailureLeavesNothing(t *testing.T) {
 			answers("POST "+account+"/token", 500, "")(h)
 			answers("DELETE "+account, 403, "")(h)
 		}, 1},
+		"is not this machine's":        {func(h *host) { h.Host = "192.0.2.1" }, 0},
 		"cannot reach the cluster":     {func(h *host) { h.admin.Clusters["c"].TLSServerName = "another" }, 0},
 		"does not verify its server":   {func(h *host) { h.admin.Clusters["c"].InsecureSkipTLSVerify = true }, 0},
 		`has no context "none"`:        {func(h *host) { h.Context = "none" }, 0},

@@ -1,0 +1,82 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"runtime"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/term"
+
+	"github.com/kuberelay/kuberelay/internal/cli/setup"
+)
+
+func newHostsAdd(s streams) *cobra.Command {
+	var o setup.AddOptions
+	cmd := &cobra.Command{
+		Use:   "add NAME [--config=FILE] [options] > BUNDLE",
+		Short: "Write the bundle for a further host",
+		Long: `Prints the bundle that kuberelay join installs on a further host. NAME is the
+DNS name or IP address at which clients reach that host. Run this as root on the
+host that has the key of the service's authority: where kuberelay init was run.
+
+The bundle contains the configuration, the files in its directory that it names,
+and new certificates for the host. It is as secret as the cluster's token. It
+never contains the authority's key.`,
+		Example: `# Then copy the file to the new host, and run kuberelay join there
+COMMAND bastion-2.example.org > bastion-2.bundle`,
+		DisableFlagsInUseLine: true,
+		ValidArgsFunction:     cobra.NoFileCompletions,
+		Args:                  exactly("NAME"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if term.IsTerminal(int(s.out.Fd())) {
+				return &usageError{cmd, errors.New("the bundle is secret, and is not shown on a terminal: add > FILE to the command")}
+			}
+			ctx, stop := untilSignal(cmd.Context())
+			defer stop()
+			o.Name, o.Known = args[0], knownMembers(ctx, o.Config)
+			o.Print = func(bundle []byte) error { return writeSecret(s.out, bundle) }
+			r, err := setup.Add(ctx, o)
+			if err != nil {
+				return err
+			}
+			return writeOutcome(s, r.Warnings, fmt.Sprintf(`Wrote the bundle for %s, which the other hosts will reach at %s. Next:
+  1. Copy the bundle to that host over a secure connection, and delete it here.
+  2. There, as root: kuberelay join BUNDLE
+`, r.Host.Name, r.Host.Address))
+		},
+	}
+	fs := cmd.Flags()
+	fs.StringVar(&o.Config, "config", defaultConfig, "Path of the configuration file.")
+	fs.StringVar(&o.Address, "address", "", "IP address at which the other hosts reach the new one. Default: the address of its name.")
+	fs.BoolVar(&o.Replace, "replace", false, "If true, write a new bundle for a host that was added before. Its earlier certificates stay valid.")
+	complete(cmd, "address")
+	_ = cmd.MarkFlagFilename("config", "yaml", "yml")
+	return cmd
+}
+
+// knownMembers asks the running process for its peers, see [setup.AddOptions]. Hosts can be added
+// while no process runs, so a failure only leaves the result empty.
+func knownMembers(ctx context.Context, file string) map[string]bool {
+	socket, _ := controlSocketOf(file)
+	peers, _ := peersOf(ctx, socket)
+	known := make(map[string]bool)
+	for i := range peers {
+		known[peers[i].Name] = peers[i].State != "removed"
+	}
+	return known
+}
+
+// writeSecret writes to an output. If that is a file, which the shell has created with the user's
+// umask, it first makes the file private.
+func writeSecret(out *os.File, secret []byte) error {
+	if info, err := out.Stat(); err == nil && info.Mode().IsRegular() && runtime.GOOS != "windows" {
+		if err := out.Chmod(0o600); err != nil {
+			return fmt.Errorf("cannot make the output file private: %w", err)
+		}
+	}
+	_, err := out.Write(secret)
+	return err
+}

@@ -1,0 +1,57 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/kuberelay/kuberelay/auth/identify"
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cred/authority"
+)
+
+// issue gives the kubeconfig a new certificate for a client, and returns when that expires. Unless a
+// listener is named, it chooses one that accepts the certificate. file is the configuration's path.
+func (w *kubeconfigOptions) issue(c *config.Configuration, file, client string, lifetime time.Duration) (expires time.Time, err error) {
+	name, err := commonNameOf(c, client)
+	if err != nil {
+		return expires, err
+	}
+	a, err := authority.Load(filepath.Dir(file))
+	if errors.Is(err, authority.ErrNoKey) {
+		return expires, fmt.Errorf("%w: run this command where kuberelay init --host was run, or name a certificate of your own with --client-certificate", err)
+	}
+	if err != nil {
+		return expires, err
+	}
+	i := slices.IndexFunc(c.Listeners, func(l config.Listener) bool {
+		if l.TLS == nil || w.listener != "" && w.listener != l.Name {
+			return false
+		}
+		trusted, _ := authority.ReadChain(l.TLS.ClientCAFile) // without the file, it trusts none
+		return slices.ContainsFunc(trusted, a.Issued)
+	})
+	if i < 0 {
+		return expires, fmt.Errorf("the listener does not accept certificates of the service's authority: add certificate to its identify, and set its tls.clientCAFile to %s",
+			filepath.Join(filepath.Dir(file), authority.CertFile))
+	}
+	pair, err := a.Client(name, nil, lifetime)
+	w.listener, w.issued = c.Listeners[i].Name, &pair
+	return time.Now().Add(min(lifetime, time.Until(a.Expires()))), err
+}
+
+// commonNameOf returns the common name by which a certificate matches a client.
+func commonNameOf(c *config.Configuration, client string) (string, error) {
+	i := slices.IndexFunc(c.Clients, func(candidate config.Client) bool { return candidate.Name == client })
+	if i < 0 {
+		return "", fmt.Errorf("--client: the configuration has no client %q: add an entry under clients, with match: [{certificate: {commonName: %[1]q}}]", client)
+	}
+	matches := c.Clients[i].Match
+	j := slices.IndexFunc(matches, func(m identify.Match) bool { return m.Certificate != nil && m.Certificate.CommonName != "" })
+	if j < 0 {
+		return "", fmt.Errorf("--client: %s is not identified by a certificate's name: add {certificate: {commonName: %[1]q}} to its match", client)
+	}
+	return matches[j].Certificate.CommonName, nil
+}

@@ -1,0 +1,166 @@
+package config
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"github.com/kuberelay/kuberelay/gossip"
+	"github.com/kuberelay/kuberelay/gossip/transport"
+	"github.com/kuberelay/kuberelay/gossip/wire"
+	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
+)
+
+// Host is the content of the file that [Configuration.HostFile] names: what differs between the
+// hosts of a service.
+type Host struct {
+	// Name is the DNS name or IP address at which clients reach this host. It replaces {host}.
+	Name string `yaml:"name"`
+
+	// Address is the IP address at which peers reach this host. It replaces {address}.
+	Address string `yaml:"address"`
+
+	// NodeName is the default of gossip.nodeName. Default: Name, with dashes for colons.
+	NodeName string `yaml:"nodeName"`
+
+	// Peers are added to gossip.peers, with this host's own gossip port.
+	Peers []HostPeer `yaml:"peers"`
+
+	// Directories are those that have another path on this host than in the configuration file.
+	Directories []HostDirectory `yaml:"directories"`
+
+	// Path is the file's own.
+	Path string `yaml:"-"`
+}
+
+// HostPeer is another host of the service.
+type HostPeer struct {
+	// Name is the peer's [Host.Name].
+	Name string `yaml:"name"`
+
+	// Address is the peer's [Host.Address].
+	Address string `yaml:"address"`
+}
+
+// HostDirectory moves the files of a directory.
+type HostDirectory struct {
+	// From is the directory's path in the configuration file.
+	From string `yaml:"from"`
+
+	// To is the directory's path on this host.
+	To string `yaml:"to"`
+}
+
+// Node returns the host's name in gossip.
+func (h *Host) Node() string { return cmp.Or(h.NodeName, strings.ReplaceAll(h.Name, ":", "-")) }
+
+// Expand returns a text with this host's name, address and directories in place of those that
+// stand for them.
+func (h *Host) Expand(text []byte) []byte {
+	pairs := []string{
+		"{host}:", net.JoinHostPort(h.Name, ""), "{host}", h.Name,
+		"{address}:", net.JoinHostPort(h.Address, ""), "{address}", h.Address,
+	}
+	for _, d := range h.Directories {
+		pairs = append(pairs, d.From+"/", d.To+"/")
+	}
+	return []byte(strings.NewReplacer(pairs...).Replace(string(text)))
+}
+
+// shared restores the paths of the configuration file in an encoded section, so that hosts with
+// other directories have the same hashes. h may be nil.
+func (h *Host) shared(encoded []byte) []byte {
+	if h != nil {
+		for _, d := range h.Directories {
+			encoded = bytes.ReplaceAll(encoded, []byte(d.To+"/"), []byte(d.From+"/"))
+		}
+	}
+	return encoded
+}
+
+// ReadHost reads the hostFile of the configuration file at configPath. The error is [Problems].
+func ReadHost(hostFile, configPath string) (*Host, error) {
+	return readHost(hostFile, configPath, false)
+}
+
+// readHost is [ReadHost]. With files, it also checks the file's permissions.
+func readHost(hostFile, configPath string, withFiles bool) (*Host, error) {
+	h := &Host{Path: filepath.Join(filepath.Dir(configPath), filepath.Base(hostFile))}
+	if _, err := os.Stat(h.Path); err != nil {
+		h.Path = hostFile
+	}
+	data, err := os.ReadFile(h.Path)
+	if err != nil {
+		return nil, Problems{{File: configPath, Path: "hostFile",
+			Err: fmt.Errorf("%w: kuberelay init --host and kuberelay join write it; keep it beside a copy of the configuration", err)}}
+	}
+	if withFiles {
+		if data, err = read(h.Path); err != nil {
+			return nil, Problems{{File: h.Path, Err: err}}
+		}
+	}
+	document, err := strictyaml.Decode(data, h)
+	found, _ := errors.AsType[Problems](err)
+	if err == nil {
+		found = h.validate()
+		for _, p := range found {
+			p.Line, p.Column = document.Position(p.Path)
+		}
+	}
+	for _, p := range found {
+		p.File = h.Path
+	}
+	return h, found.OrNil()
+}
+
+// plainPath matches the paths that mean the same in every style of YAML and in JSON.
+var plainPath = regexp.MustCompile(`^(/[-\w.@+=~]+)+$`)
+
+// validate also keeps YAML's syntax out of the values, which become part of the configuration's text.
+func (h *Host) validate() Problems {
+	var p problems
+	check := func(field, name, address string) {
+		if ip, err := netip.ParseAddr(name); (err != nil || ip.Zone() != "") && wire.CheckName(name) != nil {
+			p.add(field+"name", fmt.Errorf("%q: want a DNS name or an IP address", shorten(name)))
+		}
+		if ip, err := netip.ParseAddr(address); err != nil || ip.Zone() != "" || ip.IsUnspecified() {
+			p.add(field+"address", fmt.Errorf("%q: want an IP address", shorten(address)))
+		}
+	}
+	check("", h.Name, h.Address)
+	for i, peer := range h.Peers {
+		check(fmt.Sprintf("peers[%d].", i), peer.Name, peer.Address)
+	}
+	if h.NodeName != "" {
+		p.add("nodeName", wire.CheckName(h.NodeName))
+	}
+	for i, d := range h.Directories {
+		if !plainPath.MatchString(d.From) || !plainPath.MatchString(d.To) {
+			p.add(fmt.Sprintf("directories[%d]", i), fmt.Errorf("%q and %q: want absolute paths of letters, digits and -_.@+=~", shorten(d.From), shorten(d.To)))
+		}
+	}
+	return Problems(p)
+}
+
+// complete adds the host's node name and peers to a gossip section. h may be nil.
+func (h *Host) complete(g *gossip.Config) {
+	if h == nil || !g.Enabled() {
+		return
+	}
+	g.NodeName = cmp.Or(g.NodeName, h.Node())
+	_, port, err := transport.SplitHostPort(cmp.Or(g.AdvertiseAddress, g.BindAddress))
+	if err != nil || port == 0 {
+		port = transport.DefaultPort
+	}
+	for _, peer := range h.Peers {
+		g.Peers = append(g.Peers, net.JoinHostPort(peer.Address, strconv.Itoa(int(port))))
+	}
+}

@@ -1,0 +1,138 @@
+package setup
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/url"
+	"strconv"
+	"time"
+
+	"github.com/kuberelay/kuberelay/internal/cli/rbac"
+)
+
+// secretWait is how long kube-controller-manager may take to put a token into a Secret.
+var secretWait = 20 * time.Second
+
+// object has the fields that are read from a ServiceAccount, a TokenRequest and a Secret.
+type object struct {
+	Metadata struct {
+		Name   string
+		Labels map[string]string
+	}
+	Status struct {
+		Token               string
+		ExpirationTimestamp time.Time
+	}
+	Data struct{ Token []byte }
+}
+
+func (c *cluster) accounts() string { return "/api/v1/namespaces/" + c.Namespace + "/serviceaccounts" }
+
+func (c *cluster) account() string { return c.accounts() + "/" + c.ServiceAccount }
+
+func (c *cluster) secrets() string { return "/api/v1/namespaces/" + c.Namespace + "/secrets" }
+
+// request sends a request that concerns the service account. verb says what it does to the account.
+func (c *cluster) request(ctx context.Context, verb, method, path string, body any) (o object, code int, err error) {
+	code, answer, err := c.call(ctx, method, path, body)
+	if err != nil {
+		return o, code, err
+	}
+	if code < http.StatusMultipleChoices {
+		err = json.Unmarshal(answer, &o)
+		return o, code, err
+	}
+	var status struct{ Message string }
+	_ = json.Unmarshal(answer, &status) // without a message, the code says enough
+	return o, code, fmt.Errorf("cannot %s the service account %s/%s: %d %.300q", verb, c.Namespace, c.ServiceAccount, code, status.Message)
+}
+
+// chooseAccount adds a number to the service account's name while that name is taken.
+func (c *cluster) chooseAccount(ctx context.Context) error {
+	const most = 100
+	name := c.ServiceAccount
+	for n := 2; n <= most; n++ {
+		if code, _, err := c.call(ctx, http.MethodGet, c.account(), nil); err != nil || code != http.StatusOK {
+			return err
+		}
+		c.ServiceAccount = name + "-" + strconv.Itoa(n)
+	}
+	return fmt.Errorf("the service account %s/%s exists: name a new one with --service-account", c.Namespace, name)
+}
+
+// token returns a token of the service account, and creates the account unless it exists.
+func (c *cluster) token(ctx context.Context) (token string, expires time.Time, err error) {
+	o, code, err := c.request(ctx, "create", http.MethodPost, c.accounts(), map[string]any{"metadata": map[string]any{"name": c.ServiceAccount, "labels": rbac.ManagedBy}})
+	c.created = code == http.StatusCreated
+	if code == http.StatusConflict {
+		o, code, err = c.request(ctx, "get", http.MethodGet, c.account(), nil)
+		maps.DeleteFunc(o.Metadata.Labels, func(key, _ string) bool { return rbac.ManagedBy[key] == "" })
+		if err == nil && !maps.Equal(o.Metadata.Labels, rbac.ManagedBy) {
+			err = fmt.Errorf("the service account %s/%s exists, is not kuberelay's, and may have other rights: name a new one with --service-account", c.Namespace, c.ServiceAccount)
+		}
+	}
+	if err == nil {
+		o, code, err = c.request(ctx, "request a token of", http.MethodPost, c.account()+"/token", map[string]any{"spec": map[string]any{"expirationSeconds": Lifetime / time.Second}})
+	}
+	switch {
+	case code == http.StatusForbidden:
+		err = fmt.Errorf("%w\nUse the kubeconfig of somebody who may create serviceaccounts and serviceaccounts/token in the namespace %s, or choose another namespace with --service-account", err, c.Namespace)
+	case err == nil && o.Status.Token == "":
+		err = errors.New("the cluster's answer to the request for a token has none")
+	}
+	return o.Status.Token, o.Status.ExpirationTimestamp, err
+}
+
+// lastingToken returns a token of the service account that does not expire, and is valid for as
+// long as its Secret exists. After an error there is no Secret, or the error says so.
+func (c *cluster) lastingToken(ctx context.Context) (string, error) {
+	o, _, err := c.request(ctx, "create a Secret for", http.MethodPost, c.secrets(), map[string]any{
+		"type": "kubernetes.io/service-account-token",
+		"metadata": map[string]any{
+			"generateName": c.ServiceAccount + "-token-", "labels": rbac.ManagedBy,
+			"annotations": map[string]string{"kubernetes.io/service-account.name": c.ServiceAccount},
+		},
+	})
+	c.secret = o.Metadata.Name
+	tick := time.NewTicker(secretWait / 100)
+	defer tick.Stop()
+	for deadline := time.Now().Add(secretWait); err == nil && len(o.Data.Token) == 0; {
+		if now := <-tick.C; now.After(deadline) {
+			err = fmt.Errorf("kube-controller-manager has put no token into the service account's Secret within %v", secretWait)
+			break
+		}
+		o, _, err = c.request(ctx, "read the Secret of", http.MethodGet, c.secrets()+"/"+url.PathEscape(c.secret), nil)
+	}
+	if err != nil {
+		return "", errors.Join(err, c.deleteSecret(context.WithoutCancel(ctx)))
+	}
+	return string(o.Data.Token), nil
+}
+
+func (c *cluster) deleteSecret(ctx context.Context) error {
+	name := c.secret
+	if name == "" {
+		return nil
+	}
+	c.secret = ""
+	if code, _, err := c.call(ctx, http.MethodDelete, c.secrets()+"/"+url.PathEscape(name), nil); err != nil || code >= http.StatusMultipleChoices {
+		return fmt.Errorf("the new Secret is left: kubectl delete secret %s --namespace=%s", name, c.Namespace)
+	}
+	return nil
+}
+
+// undo deletes the Secret and the service account, if they are new.
+func (c *cluster) undo(ctx context.Context) error {
+	left := c.deleteSecret(ctx)
+	if !c.created {
+		return left
+	}
+	if code, _, err := c.call(ctx, http.MethodDelete, c.account(), nil); err != nil || code >= http.StatusMultipleChoices {
+		return errors.Join(left, fmt.Errorf("the new service account is left, without rights: kubectl delete serviceaccount %s --namespace=%s", c.ServiceAccount, c.Namespace))
+	}
+	return left
+}

@@ -1,0 +1,310 @@
+package setup
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+
+	"k8s.io/client-go/tools/clientcmd"
+
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cred/authority"
+)
+
+// AddOptions say which host to add.
+type AddOptions struct {
+	// Config is the path of this host's configuration file.
+	Config string
+	// Name is the new host's DNS name or IP address, and Address its address for peers; "": that of Name.
+	Name, Address string
+	// Replace allows the name of an existing host.
+	Replace bool
+	// Known has the names of the hosts that the running process knows: true for a member of the
+	// service, and false for a host that was removed.
+	Known map[string]bool
+	// Print gets the bundle. If it fails, nothing is changed.
+	Print func([]byte) error
+}
+
+// Added says which host was added.
+type Added struct {
+	Host     *config.Host
+	Warnings []string
+}
+
+// Add makes the bundle for a new host, and adds the host to this host's peers.
+func Add(ctx context.Context, o AddOptions) (r Added, err error) {
+	if o.Config, err = filepath.Abs(o.Config); err != nil {
+		return r, err
+	}
+	if r.Host, err = resolveHost(ctx, o.Name, o.Address, false); err != nil {
+		return r, err
+	}
+	a, err := authorityOf(o.Config)
+	if err != nil {
+		return r, err
+	}
+	lock, err := lockAuthority(ctx, filepath.Dir(o.Config))
+	if err != nil {
+		return r, err
+	}
+	defer lock.Close()
+	text, cfg, err := readService(o.Config) // again: another command may have added a host meanwhile
+	if err != nil {
+		return r, err
+	}
+	others, err := o.others(cfg.Host, r.Host)
+	if err != nil {
+		return r, err
+	}
+	b := &bundle{
+		Name: r.Host.Name, Address: r.Host.Address, Peers: []bundlePeer{{cfg.Host.Name, cfg.Host.Address}},
+		ConfigDirectory: filepath.Dir(o.Config), RunDirectory: directoryOf(cfg.Admin.ControlSocket),
+		LogDirectory: directoryOf(cfg.Audit.File), StateDirectory: directoryOf(cfg.StateFile),
+		Config: bundleFile{Name: filepath.Base(o.Config), Secret: private(o.Config), Content: text}, HostFile: filepath.Base(cfg.HostFile),
+	}
+	for _, p := range others {
+		b.Peers = append(b.Peers, bundlePeer(p))
+	}
+	if err := errors.Join(b.addCertificates(cfg, a, r.Host), b.addFiles(cfg, a)); err != nil {
+		return r, err
+	}
+	r.Warnings = b.warnings()
+	encoded, err := b.encode()
+	if err != nil {
+		return r, err
+	}
+	own := *cfg.Host
+	own.Peers = slices.Concat(others, []config.HostPeer{{Name: r.Host.Name, Address: r.Host.Address}})
+	if err := replaceHost(&own); err != nil {
+		return r, err
+	}
+	if err := o.Print(encoded); err != nil {
+		return r, errors.Join(err, replaceHost(cfg.Host))
+	}
+	return r, nil
+}
+
+// readService reads the configuration of a host of a service.
+func readService(path string) ([]byte, *config.Configuration, error) {
+	text, cfg, err := readConfiguration(path)
+	if err == nil && cfg.Host == nil {
+		err = fmt.Errorf("%s is for a single machine: prepare it for further hosts with kuberelay init --host=NAME, where NAME is this machine's", path)
+	}
+	return text, cfg, err
+}
+
+// authorityOf returns the authority beside a configuration file, if that host can add others.
+func authorityOf(path string) (*authority.Authority, error) {
+	_, cfg, err := readService(path)
+	if err != nil {
+		return nil, err
+	}
+	a, err := authority.Load(filepath.Dir(path))
+	switch {
+	case errors.Is(err, authority.ErrNoKey) && len(cfg.Host.Peers) > 0:
+		err = fmt.Errorf("%w: run this command on %s, or wherever kuberelay init was run; if that host is lost, restore the key from your backup", err, cfg.Host.Peers[0].Name)
+	case errors.Is(err, authority.ErrNoKey):
+		err = fmt.Errorf("%w: restore it from your backup", err)
+	case err == nil && len(cfg.Host.Directories) > 0:
+		err = fmt.Errorf("this host joined with another directory than %s, which the configuration names: add hosts on one that has its files there", cfg.Host.Directories[0].From)
+	}
+	return a, err
+}
+
+// readConfiguration reads a configuration file, but not its secrets, which may belong to another user.
+func readConfiguration(path string) ([]byte, *config.Configuration, error) {
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return nil, nil, fmt.Errorf("cannot read the configuration: %w", err)
+	}
+	cfg, err := config.Parse(text, path)
+	return text, cfg, err
+}
+
+// others returns the peers that stay in the service, or an error if the new host cannot be among them.
+func (o *AddOptions) others(own, added *config.Host) ([]config.HostPeer, error) {
+	switch {
+	case added.Name == own.Name || added.Node() == own.Node() || added.Address == own.Address:
+		return nil, fmt.Errorf("%s (%s) has the name or address of this host: name the new host", added.Name, added.Address)
+	case isLoopback(added.Address) != isLoopback(own.Address):
+		return nil, fmt.Errorf("%s and this host cannot reach each other at %s and %s: give the new host's address with --address, or correct this host's in %s", added.Name, added.Address, own.Address, own.Path)
+	}
+	var others []config.HostPeer
+	taken := o.Known[added.Node()] || o.Known[added.Name]
+	for _, p := range own.Peers {
+		member, known := o.Known[(&config.Host{Name: p.Name}).Node()]
+		switch {
+		case known && !member:
+		case p.Name == added.Name:
+			taken = true
+		case p.Address == added.Address:
+			return nil, fmt.Errorf("%s is the address of the host %s: remove that host first with kuberelay hosts remove, or give another address with --address", p.Address, p.Name)
+		default:
+			others = append(others, p)
+		}
+	}
+	if taken && !o.Replace {
+		return nil, fmt.Errorf("the name %s is taken by a host of the service: choose another name, or add --replace to write a new bundle for that host", added.Name)
+	}
+	return others, nil
+}
+
+func directoryOf(path string) string {
+	if path == "" {
+		return ""
+	}
+	return filepath.Dir(path)
+}
+
+// private reports whether only a file's owner may read it.
+func private(path string) bool {
+	info, err := os.Stat(path)
+	return err != nil || info.Mode().Perm()&0o004 == 0
+}
+
+// name returns the name that a file has in the bundle, and whether it can be in the bundle.
+func (b *bundle) name(path string) (string, bool) {
+	name, err := filepath.Rel(b.ConfigDirectory, path)
+	return name, err == nil && filepath.IsLocal(name)
+}
+
+// has reports whether a file is in the bundle or among its needs.
+func (b *bundle) has(path string) bool {
+	name, _ := b.name(path)
+	return slices.Contains(b.Needs, path) || slices.ContainsFunc(b.Files, func(f bundleFile) bool { return f.Name == name })
+}
+
+// addCertificates issues the new host's certificates. Where this host has a certificate of another
+// authority, the operator provides the new host's.
+func (b *bundle) addCertificates(cfg *config.Configuration, a *authority.Authority, h *config.Host) error {
+	var all []certificate
+	for i := range cfg.Listeners {
+		if t := cfg.Listeners[i].TLS; t != nil {
+			all = append(all, certificate{certFile: t.CertFile, keyFile: t.KeyFile})
+		}
+	}
+	if relay := cfg.Gossip.Relay; relay.Enabled() {
+		all = append(all, certificate{certFile: relay.CertFile, keyFile: relay.KeyFile, relay: true})
+	}
+	for _, c := range all {
+		if b.has(c.certFile) {
+			continue
+		}
+		certName, certInside := b.name(c.certFile)
+		keyName, keyInside := b.name(c.keyFile)
+		ours := certInside && keyInside && certName != keyName && !b.has(c.keyFile)
+		if ours {
+			chain, err := authority.ReadChain(c.certFile)
+			if err != nil {
+				return fmt.Errorf("%s: %w", c.certFile, err)
+			}
+			ours = a.Issued(chain[0]) || !c.relay && authority.SelfSigned(chain[0])
+		}
+		if !ours {
+			b.Needs = append(b.Needs, slices.Compact([]string{c.certFile, c.keyFile})...)
+			continue
+		}
+		pair, err := c.issue(a, h)
+		if err != nil {
+			return err
+		}
+		b.Files = append(b.Files, bundleFile{Name: certName, Content: pair.Certificate}, bundleFile{Name: keyName, Secret: true, Content: pair.Key})
+	}
+	return nil
+}
+
+// addFiles adds the files that are the same on all hosts.
+func (b *bundle) addFiles(cfg *config.Configuration, a *authority.Authority) error {
+	keyLine := bytes.Split(a.Pair().Key, []byte("\n"))[2] // the first line of base64 is mostly the same in all keys
+	for _, path := range append(sharedFiles(cfg), filepath.Join(b.ConfigDirectory, authority.CertFile)) {
+		name, inside := b.name(path)
+		if path == "" || b.has(path) {
+			continue
+		}
+		if !inside {
+			b.Needs = append(b.Needs, path)
+			continue
+		}
+		content, err := os.ReadFile(path)
+		if err != nil {
+			return fmt.Errorf("cannot read a file that the configuration names: %w", err)
+		}
+		if name == authority.KeyFile || bytes.Contains(content, keyLine) {
+			return fmt.Errorf("the configuration names %s, which has the authority's key, and that key is never put into a bundle: use another file", path)
+		}
+		b.Files = append(b.Files, bundleFile{Name: name, Secret: private(path), Content: content})
+	}
+	return nil
+}
+
+// sharedFiles returns the paths of the files that a configuration reads, other than the host's own
+// certificates. Some of them are "".
+func sharedFiles(cfg *config.Configuration) []string {
+	all := append([]string{cfg.Gossip.Relay.CAFile, cfg.Webhook.URLFile}, cfg.Gossip.SecretKeyFiles...)
+	for i := range cfg.Clusters {
+		all = append(all, kubeconfigFiles(cfg.Clusters[i].Kubeconfig.Path)...)
+	}
+	for i := range cfg.Credentials {
+		c := &cfg.Credentials[i]
+		all = append(all, c.TokenFile)
+		if c.ClientCertificate != nil {
+			all = append(all, c.ClientCertificate.CertFile, c.ClientCertificate.KeyFile)
+		}
+		if c.Kubeconfig != nil {
+			all = append(all, kubeconfigFiles(c.Kubeconfig.Path)...)
+		}
+	}
+	for i := range cfg.Issuers {
+		all = append(all, cfg.Issuers[i].CAFile)
+	}
+	for i := range cfg.Clients {
+		for _, m := range cfg.Clients[i].Match {
+			if m.OIDC != nil {
+				all = append(all, m.OIDC.CAFile)
+			}
+		}
+	}
+	for i := range cfg.Listeners {
+		if t := cfg.Listeners[i].TLS; t != nil {
+			all = append(all, t.ClientCAFile, t.ClientCRLFile)
+		}
+	}
+	return all
+}
+
+// kubeconfigFiles returns the path of a kubeconfig, and of the files that it names except programs.
+func kubeconfigFiles(path string) []string {
+	all := []string{path}
+	k, err := clientcmd.LoadFromFile(path)
+	if err != nil || clientcmd.ResolveLocalPaths(k) != nil {
+		return all // reading it for the bundle, or loading the configuration, reports the problem
+	}
+	for _, user := range k.AuthInfos {
+		user.Exec = nil
+	}
+	for _, named := range clientcmd.GetConfigFileReferences(k) {
+		all = append(all, *named)
+	}
+	return all
+}
+
+var loopbackServer = regexp.MustCompile(`server"?: *"?https://(127\.[\d.]+|localhost|\[::1\])[:/\s"]`)
+
+// warnings returns what the operator has to do on the new host.
+func (b *bundle) warnings() (all []string) {
+	for _, path := range b.Needs {
+		all = append(all, fmt.Sprintf("%s is not in the bundle: put the new host's own file at that path before you run kuberelay join", path))
+	}
+	for _, f := range b.Files {
+		if !isLoopback(b.Address) && loopbackServer.Match(f.Content) {
+			all = append(all, fmt.Sprintf("%s names an API server at a loopback address: unless the new host has one there too, change the address on all hosts", f.Name))
+		}
+	}
+	return all
+}

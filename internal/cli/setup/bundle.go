@@ -1,0 +1,114 @@
+package setup
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"io"
+	"path/filepath"
+	"slices"
+	"strconv"
+
+	"github.com/kuberelay/kuberelay/config"
+)
+
+// A bundle is stored data: every later release must open each version. It is one PEM block, whose
+// headers are the version and the SHA-256 of the content, and whose content is JSON. The checksum
+// detects damage; it is no signature.
+const (
+	bundleType    = "KUBERELAY HOST BUNDLE"
+	bundleVersion = 1
+	maxBundle     = 64 << 20
+)
+
+// bundle is everything that a new host needs.
+type bundle struct {
+	Name    string       `json:"name"`
+	Address string       `json:"address"`
+	Peers   []bundlePeer `json:"peers"`
+
+	// The directories that the configuration names. Only the first is required.
+	ConfigDirectory string `json:"configDirectory"`
+	RunDirectory    string `json:"runDirectory,omitempty"`
+	LogDirectory    string `json:"logDirectory,omitempty"`
+	StateDirectory  string `json:"stateDirectory,omitempty"`
+
+	// Config is the configuration file, and HostFile the name of the host file beside it.
+	Config   bundleFile `json:"config"`
+	HostFile string     `json:"hostFile"`
+	// Files are the other files of the configuration's directory.
+	Files []bundleFile `json:"files"`
+	// Needs are the paths of files that the operator must provide.
+	Needs []string `json:"needs,omitempty"`
+}
+
+type bundlePeer struct {
+	Name    string `json:"name"`
+	Address string `json:"address"`
+}
+
+type bundleFile struct {
+	Name    string `json:"name"` // relative to the configuration's directory
+	Secret  bool   `json:"secret,omitempty"`
+	Content []byte `json:"content"`
+}
+
+func (b *bundle) encode() ([]byte, error) {
+	content, err := json.Marshal(b)
+	headers := map[string]string{"Version": strconv.Itoa(bundleVersion), "SHA256": checksum(content)}
+	return pem.EncodeToMemory(&pem.Block{Type: bundleType, Headers: headers, Bytes: content}), err
+}
+
+func checksum(content []byte) string {
+	sum := sha256.Sum256(content)
+	return hex.EncodeToString(sum[:])
+}
+
+var errDamaged = errors.New("the bundle is incomplete or was altered: copy it again, or write a new one with kuberelay hosts add --replace")
+
+// readBundle reads and checks a bundle. No error quotes its content.
+func readBundle(r io.Reader) (*bundle, error) {
+	text, err := io.ReadAll(io.LimitReader(r, maxBundle))
+	if err != nil {
+		return nil, fmt.Errorf("cannot read the bundle: %w", err)
+	}
+	const begin = "-----BEGIN " + bundleType + "-----"
+	text = bytes.TrimSpace(text)
+	if !bytes.HasPrefix(text, []byte(begin)) {
+		return nil, errors.New("this is not a bundle, or its beginning is missing: name the file that kuberelay hosts add has written")
+	}
+	block, rest := pem.Decode(text)
+	if block == nil || len(rest) > 0 || bytes.Count(text, []byte("-----BEGIN ")) > 1 {
+		return nil, errDamaged
+	}
+	version, err := strconv.Atoi(block.Headers["Version"])
+	if version > bundleVersion {
+		return nil, fmt.Errorf("the bundle has format version %d, and this kuberelay reads up to version %d: install the release that the first host runs", version, bundleVersion)
+	}
+	b := new(bundle)
+	if err != nil || version < 1 || block.Headers["SHA256"] != checksum(block.Bytes) || json.Unmarshal(block.Bytes, b) != nil || !b.confined() {
+		return nil, errDamaged
+	}
+	return b, nil
+}
+
+// confined reports whether all of the bundle's files are inside the configuration's directory.
+func (b *bundle) confined() bool {
+	outside := func(f bundleFile) bool { return !filepath.IsLocal(f.Name) }
+	relative := func(dir string) bool { return dir != "" && !filepath.IsAbs(dir) }
+	return filepath.IsAbs(b.ConfigDirectory) && filepath.IsLocal(b.HostFile) && !outside(b.Config) && !slices.ContainsFunc(b.Files, outside) &&
+		!slices.ContainsFunc([]string{b.RunDirectory, b.LogDirectory, b.StateDirectory}, relative)
+}
+
+// host returns the content of the new host's host file.
+func (b *bundle) host() *config.Host {
+	h := &config.Host{Name: b.Name, Address: b.Address}
+	for _, p := range b.Peers {
+		h.Peers = append(h.Peers, config.HostPeer(p))
+	}
+	return h
+}

@@ -1,0 +1,227 @@
+package setup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/gossip"
+	"github.com/kuberelay/kuberelay/internal/cred/authority"
+)
+
+// Grown says how an installation was prepared for further hosts.
+type Grown struct {
+	Host *config.Host
+	// Config is the path of the configuration file, and Backup that of its previous content.
+	Config, Backup string
+	// Changes describe what was added to the configuration.
+	Changes  []string
+	Warnings []string
+}
+
+// growth is a configuration that is being prepared for further hosts.
+type growth struct {
+	Grown
+	paths     Paths
+	old       *config.Configuration
+	file      *document
+	disk      *disk
+	authority *authority.Authority
+}
+
+// Grow prepares the installation in o.Layout for further hosts. It uses only o.Host and o.Address
+// besides. Existing certificates and listeners stay, so every kubeconfig keeps working.
+func Grow(ctx context.Context, o Options) (r Grown, err error) {
+	g := &growth{paths: o.paths(), disk: &disk{owner: o.Layout.Owner}}
+	g.Config, g.Backup = g.paths.Config, g.paths.Config+".before"
+	text, old, err := readConfiguration(g.Config)
+	if err != nil {
+		return r, err
+	}
+	if g.old = old; old.Host != nil {
+		return r, fmt.Errorf("this machine is already the host %s of a service: add others with kuberelay hosts add", old.Host.Name)
+	}
+	if err := g.identify(ctx, o); err != nil {
+		return r, err
+	}
+	if g.file, err = parseDocument(text); err != nil {
+		return r, err
+	}
+	defer func() {
+		if err != nil {
+			err = errors.Join(err, g.disk.undo())
+		}
+	}()
+	if g.authority, err = authority.Load(o.Layout.Config); errors.Is(err, authority.ErrNoKey) {
+		g.authority, err = g.disk.newAuthority(o.Layout.Config)
+	}
+	if err != nil {
+		return r, err
+	}
+	g.disk.public(g.paths.HostFile, encodeHost(g.Host))
+	g.file.root.set("hostFile", strconv.Quote(g.paths.HostFile))
+	if err := errors.Join(g.editListeners(), g.editGossip(), g.disk.err); err != nil {
+		return r, err
+	}
+	edited, err := g.file.encode()
+	if err == nil {
+		_, err = config.Parse(edited, g.Config)
+	}
+	if err != nil {
+		return r, fmt.Errorf("cannot adapt the configuration, and has changed nothing: %w", err)
+	}
+	if g.disk.install(o.Layout.Config, bundleFile{Name: filepath.Base(g.Backup), Secret: private(g.Config), Content: text}); g.disk.err != nil {
+		return r, g.disk.err
+	}
+	// The file is overwritten, so that it keeps its owner and mode.
+	if err := os.WriteFile(g.Config, edited, 0o600); err != nil {
+		if restoring := os.WriteFile(g.Config, text, 0o600); restoring != nil {
+			g.disk.created = g.disk.created[:len(g.disk.created)-1] // keeps the backup
+			return r, fmt.Errorf("%w: the previous configuration is in %s", err, g.Backup)
+		}
+		return r, err
+	}
+	return g.Grown, nil
+}
+
+// identify determines the host. One that gossips already keeps its address and node name.
+func (g *growth) identify(ctx context.Context, o Options) (err error) {
+	c := g.old.Gossip
+	host, _ := splitAddress(cmp.Or(c.AdvertiseAddress, c.BindAddress))
+	if _, err := parseAddress(host); err == nil {
+		o.Address = cmp.Or(o.Address, host)
+	}
+	if g.Host, err = resolveHost(ctx, o.Host, o.Address, true); err != nil || !c.Enabled() {
+		return err
+	}
+	if g.Host.NodeName = c.NodeName; c.NodeName == "" {
+		g.Host.NodeName, err = os.Hostname()
+	}
+	return err
+}
+
+// splitAddress splits host:port or host.
+func splitAddress(address string) (host, port string) {
+	host, port, err := net.SplitHostPort(address)
+	if err != nil {
+		return address, ""
+	}
+	return host, port
+}
+
+// generalize replaces this host's name or address in a value that is host:port or host.
+func (g *growth) generalize(value node) {
+	if value.Node == nil {
+		return
+	}
+	switch host, port := splitAddress(value.Value); {
+	case host == g.Host.Address:
+		value.setText(strings.TrimSuffix("{address}:"+port, ":"))
+	case strings.EqualFold(host, g.Host.Name):
+		value.setText(strings.TrimSuffix("{host}:"+port, ":"))
+	case net.ParseIP(host).IsGlobalUnicast():
+		g.Warnings = append(g.Warnings, fmt.Sprintf("the configuration has the address %s, which other hosts may not have: check it before you add one", value.Value))
+	}
+}
+
+// editListeners advertises the listeners that clients on other machines can use, or adds one.
+func (g *growth) editListeners() error {
+	list, advertised, ports := g.file.root.field("listeners"), false, []string(nil)
+	for i := range g.old.Listeners {
+		l, entry := &g.old.Listeners[i], list.item(i)
+		host, port := splitAddress(l.Address)
+		if host != "127.0.0.1" || g.Host.Address == host {
+			ports = append(ports, port)
+		}
+		g.generalize(entry.field("address"))
+		for j, name := range l.Hosts {
+			if name == g.Host.Address || strings.EqualFold(name, g.Host.Name) {
+				g.generalize(entry.field("hosts").item(j))
+			}
+		}
+		if u, err := url.Parse(l.AdvertiseURL); err == nil && l.AdvertiseURL != "" {
+			if !strings.EqualFold(u.Hostname(), g.Host.Name) {
+				return fmt.Errorf("listener %s advertises the host %s: use --host=%[2]s, or change its advertiseURL", l.Name, u.Hostname())
+			}
+			port = cmp.Or(u.Port(), "443")
+		} else if host == "systemd" || host == "unix" || isLoopback(host) || !g.certified(l) {
+			continue
+		} else {
+			g.Changes = append(g.Changes, "advertiseURL for the listener "+l.Name)
+		}
+		advertised = true
+		entry.set("advertiseURL", strconv.Quote("https://{host}:"+port))
+	}
+	if !advertised {
+		g.addListener(list, ports)
+	}
+	return nil
+}
+
+// certified reports whether a listener has an authority's certificate for this host's name.
+func (g *growth) certified(l *config.Listener) bool {
+	if l.Mode != config.Shared || l.TLS == nil {
+		return false
+	}
+	chain, err := authority.ReadChain(l.TLS.CertFile)
+	return err == nil && !authority.SelfSigned(chain[0]) && chain[0].VerifyHostname(g.Host.Name) == nil
+}
+
+// addListener adds a listener for clients on other machines, at the first free port from 8443.
+func (g *growth) addListener(list node, taken []string) {
+	port := 8443
+	for slices.Contains(taken, strconv.Itoa(port)) {
+		port++
+	}
+	dir := filepath.Dir(g.Config)
+	c := certificate{certFile: filepath.Join(dir, "remote.crt"), keyFile: filepath.Join(dir, "remote.key")}
+	g.disk.certificate(c, g.authority, g.Host)
+	list.add(fmt.Sprintf(`name: remote
+mode: shared
+cluster: %q
+address: "{address}:%d"
+advertiseURL: "https://{host}:%[2]d"
+identify: [bearer, certificate]
+tls: {certFile: %q, keyFile: %q, clientCAFile: %q}`, g.old.Listeners[0].Cluster, port, c.certFile, c.keyFile, g.paths.Authority))
+	g.Changes = append(g.Changes, fmt.Sprintf("the listener remote at %s, for clients with a token or a certificate", net.JoinHostPort(g.Host.Address, strconv.Itoa(port))))
+}
+
+// editGossip adds gossip and the relay, as far as they are missing.
+func (g *growth) editGossip() error {
+	g.generalize(g.file.root.field("admin").field("address"))
+	text, err := render("gossip", g.paths)
+	if err != nil {
+		return err
+	}
+	fresh, err := parseDocument(text)
+	if err != nil {
+		return err
+	}
+	section := g.file.root.field("gossip")
+	section.remove("nodeName")
+	g.generalize(section.field("bindAddress"))
+	g.generalize(section.field("advertiseAddress"))
+	g.generalize(section.field("relay").field("bindAddress"))
+	switch {
+	case g.old.Gossip.Relay.Enabled():
+		return nil
+	case g.old.Gossip.Enabled():
+		section.put("relay", fresh.root.field("gossip").field("relay"))
+		g.Changes = append(g.Changes, "a relay at TCP port 7947")
+	default:
+		g.file.root.put("gossip", fresh.root.field("gossip"))
+		g.disk.secret(g.paths.GossipKey, []byte(gossip.NewKey()+"\n"))
+		g.Changes = append(g.Changes, "gossip at TCP and UDP port 7946, and a relay at TCP port 7947")
+	}
+	g.disk.certificate(g.paths.relay(), g.authority, g.Host)
+	return nil
+}

@@ -1,0 +1,206 @@
+package setup
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"k8s.io/apimachinery/pkg/api/validate/content"
+
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cred/authority"
+	"github.com/kuberelay/kuberelay/internal/net/listen"
+	"github.com/kuberelay/kuberelay/internal/os/filelock"
+)
+
+// Tests replace the name service and the machine's addresses.
+var (
+	lookUp         = net.DefaultResolver.LookupNetIP
+	interfaceAddrs = net.InterfaceAddrs
+)
+
+const (
+	lookUpTime = 10 * time.Second
+	maxName    = 128 // as for a gossip node
+)
+
+// ownNameAddress is the address that Debian and Ubuntu give a machine's own name in /etc/hosts.
+var ownNameAddress = netip.MustParseAddr("127.0.1.1")
+
+// resolveHost returns the host with a DNS name or IP address. Its address for peers is looked up unless
+// it is given. With local, the host is this machine.
+func resolveHost(ctx context.Context, name, address string, local bool) (*config.Host, error) {
+	name = strings.TrimSuffix(strings.ToLower(name), ".")
+	ip, err := parseAddress(name)
+	switch {
+	case err == nil:
+		name = ip.String()
+	case len(content.IsDNS1123Subdomain(name)) > 0 || len(name) > maxName || strings.Trim(name, "0123456789.") == "":
+		return nil, fmt.Errorf("%.140q is not a host: want a DNS name or an IP address, without a port, such as bastion-1.example.org", name)
+	}
+	switch {
+	case address != "":
+		ip, err = parseAddress(address)
+	case !ip.IsValid():
+		ip, err = resolve(ctx, name, local)
+	}
+	if err != nil {
+		return nil, err
+	}
+	h := &config.Host{Name: name, Address: ip.String()}
+	if local && !isLocal(ctx, h.Address) {
+		return nil, fmt.Errorf("%s has the address %s, which is not this machine's: name this machine, or give the address at which the other hosts reach it with --address", name, ip)
+	}
+	return h, nil
+}
+
+func parseAddress(text string) (netip.Addr, error) {
+	ip, err := netip.ParseAddr(text)
+	if err != nil || ip.Zone() != "" || ip.IsUnspecified() || ip.IsMulticast() {
+		return netip.Addr{}, fmt.Errorf("--address %.64q: want the IP address of one host", text)
+	}
+	return ip.Unmap(), nil
+}
+
+// resolve returns the one address of a name. IPv4 is preferred.
+func resolve(ctx context.Context, name string, local bool) (netip.Addr, error) {
+	ctx, cancel := context.WithTimeout(ctx, lookUpTime)
+	defer cancel()
+	found, err := lookUp(ctx, "ip", name)
+	if err != nil {
+		return netip.Addr{}, fmt.Errorf("the name %s does not resolve (%w): correct it, add it to DNS, or give its IP address with --address", name, err)
+	}
+	for i := range found {
+		found[i] = found[i].Unmap()
+	}
+	if local && slices.Contains(found, ownNameAddress) {
+		found = machineAddresses()
+	}
+	for _, preferred := range []func(netip.Addr) bool{netip.Addr.IsGlobalUnicast, netip.Addr.Is4} {
+		if slices.ContainsFunc(found, preferred) {
+			found = slices.DeleteFunc(found, func(ip netip.Addr) bool { return !preferred(ip) })
+		}
+	}
+	slices.SortFunc(found, netip.Addr.Compare)
+	if found = slices.Compact(found); len(found) != 1 {
+		return netip.Addr{}, fmt.Errorf("%s has the addresses %v: give the one at which the other hosts reach it with --address", name, found)
+	}
+	return found[0], nil
+}
+
+// machineAddresses returns those of this machine's addresses that other machines might reach.
+func machineAddresses() (all []netip.Addr) {
+	addresses, _ := interfaceAddrs() // without any, the caller asks for --address
+	for _, address := range addresses {
+		if prefix, err := netip.ParsePrefix(address.String()); err == nil && prefix.Addr().IsGlobalUnicast() {
+			all = append(all, prefix.Addr().Unmap())
+		}
+	}
+	return all
+}
+
+// isLocal reports whether this machine can listen at an IP address.
+func isLocal(ctx context.Context, address string) bool {
+	_, err := listen.Probe(ctx, net.JoinHostPort(address, "0"))
+	return err == nil
+}
+
+func isLoopback(address string) bool {
+	return address == "localhost" || net.ParseIP(address).IsLoopback()
+}
+
+// encodeHost returns the content of a host file.
+func encodeHost(h *config.Host) []byte {
+	var b bytes.Buffer
+	fmt.Fprintf(&b, `# What differs between the hosts of the service. Do not copy this file to another host.
+name: %q    # where clients reach this host
+address: %q    # where the other hosts reach it
+`, h.Name, h.Address)
+	if h.NodeName != "" {
+		fmt.Fprintf(&b, "nodeName: %q\n", h.NodeName)
+	}
+	if len(h.Peers) > 0 {
+		b.WriteString("peers:\n")
+	}
+	for _, p := range h.Peers {
+		fmt.Fprintf(&b, "- {name: %q, address: %q}\n", p.Name, p.Address)
+	}
+	if len(h.Directories) > 0 {
+		b.WriteString("directories:    # of the configuration file, and where they are on this host\n")
+	}
+	for _, d := range h.Directories {
+		fmt.Fprintf(&b, "- {from: %q, to: %q}\n", d.From, d.To)
+	}
+	return b.Bytes()
+}
+
+// replaceHost replaces a host file atomically.
+func replaceHost(h *config.Host) error {
+	d, next := &disk{}, h.Path+".new"
+	_ = os.Remove(next) // left by a crash; if it stays, creating it fails
+	if d.public(next, encodeHost(h)); d.err == nil {
+		d.err = os.Rename(next, h.Path)
+	}
+	if d.err != nil {
+		return errors.Join(d.err, d.undo())
+	}
+	return nil
+}
+
+// RemovePeer removes a host from the peers in a configuration's host file, and reports whether it
+// was there.
+func RemovePeer(cfg *config.Configuration, name string) (removed bool, err error) {
+	if cfg.Host == nil {
+		return false, nil
+	}
+	h := *cfg.Host
+	h.Peers = slices.DeleteFunc(slices.Clone(h.Peers), func(p config.HostPeer) bool {
+		return p.Name == name || (&config.Host{Name: p.Name}).Node() == name
+	})
+	if len(h.Peers) == len(cfg.Host.Peers) {
+		return false, nil
+	}
+	return true, replaceHost(&h)
+}
+
+// certificate names the files of a certificate that differs on each host.
+type certificate struct {
+	certFile, keyFile string
+	relay             bool
+}
+
+// issue issues the certificate of a host; nil is a machine without peers.
+func (c certificate) issue(a *authority.Authority, h *config.Host) (authority.Pair, error) {
+	if c.relay {
+		return a.Relay(h.Node(), Lifetime)
+	}
+	names := []string{"localhost", "127.0.0.1"}
+	if h != nil {
+		names = append([]string{h.Name, h.Address}, names...)
+	}
+	return a.Listener(names, Lifetime)
+}
+
+// lockAuthority waits until no other command adds a host. The caller closes the file.
+func lockAuthority(ctx context.Context, dir string) (*os.File, error) {
+	f, err := os.Open(filepath.Join(dir, authority.KeyFile))
+	if err != nil {
+		return nil, err
+	}
+	for filelock.Try(f) != nil {
+		select {
+		case <-ctx.Done():
+			return nil, errors.Join(errors.New("another kuberelay hosts add is running: try again"), f.Close())
+		case <-time.After(20 * time.Millisecond):
+		}
+	}
+	return f, nil
+}

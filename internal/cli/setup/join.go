@@ -1,0 +1,125 @@
+package setup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/kuberelay/kuberelay/config"
+)
+
+// JoinOptions say where to install a bundle.
+type JoinOptions struct {
+	// Bundle is what [Add] has printed.
+	Bundle io.Reader
+	// Dir is the absolute directory for all files; "": the directories of the first host.
+	Dir string
+	// Packaged is the layout of the package, whose owner applies if the configuration goes there.
+	Packaged Layout
+	// ForClients is as in [Options].
+	ForClients func(*config.Configuration) ([]byte, error)
+}
+
+// Joined says what was installed.
+type Joined struct {
+	Host *config.Host
+	// Config is the path of the configuration file.
+	Config   string
+	Warnings []string
+}
+
+// Join installs a bundle. After an error, the machine is as it was, or the error says what is left.
+func Join(ctx context.Context, o JoinOptions) (r Joined, err error) {
+	b, err := readBundle(o.Bundle)
+	if err != nil {
+		return r, err
+	}
+	r.Host = b.host()
+	layout := Layout{Config: b.ConfigDirectory, Run: b.RunDirectory, Log: b.LogDirectory, State: b.StateDirectory}
+	switch {
+	case o.Dir != "":
+		for _, from := range []string{layout.Config, layout.Run, layout.Log, layout.State} {
+			if moved := (config.HostDirectory{From: from, To: o.Dir}); from != "" && from != o.Dir && !slices.Contains(r.Host.Directories, moved) {
+				r.Host.Directories = append(r.Host.Directories, moved)
+			}
+		}
+		layout = Layout{Config: o.Dir}
+	case layout.Config == o.Packaged.Config:
+		layout.Owner = o.Packaged.Owner
+	}
+	in := func(name string) string { return filepath.Join(layout.Config, name) }
+	r.Config = in(b.Config.Name)
+	paths := []string{r.Config, in(b.HostFile)}
+	for _, f := range b.Files {
+		paths = append(paths, in(f.Name))
+	}
+	if err := absent(paths...); err != nil {
+		return r, err
+	}
+	if err := b.fits(ctx, r.Host); err != nil {
+		return r, err
+	}
+
+	d := &disk{owner: layout.Owner}
+	defer func() {
+		if err != nil {
+			err = errors.Join(err, d.undo())
+		}
+	}()
+	d.directories(layout)
+	d.public(in(b.HostFile), encodeHost(r.Host))
+	for _, f := range b.Files {
+		f.Content = r.Host.Expand(f.Content) // a kubeconfig names other files
+		d.install(layout.Config, f)
+	}
+	if d.err != nil {
+		return r, d.err
+	}
+	cfg, err := config.Parse(b.Config.Content, r.Config)
+	if err != nil {
+		return r, fmt.Errorf("this kuberelay cannot use the bundle's configuration; if the first host runs a later release, install that release: %w", err)
+	}
+	r.Warnings = cfg.AbsentUsers()
+	// Only a configuration that kuberelay init has written has the listener for this kubeconfig.
+	if forClients, unsuitable := o.ForClients(cfg); unsuitable == nil && absent(in(clientKubeconfig)) == nil {
+		d.public(in(clientKubeconfig), forClients)
+	}
+	if d.install(layout.Config, b.Config); d.err != nil { // last, because the package's unit starts only with this file
+		return r, d.err
+	}
+	return r, layout.loads(r.Config)
+}
+
+// fits returns an error unless this machine is the one for which the bundle was made, and has the
+// files that are not in the bundle.
+func (b *bundle) fits(ctx context.Context, h *config.Host) error {
+	if !isLocal(ctx, h.Address) {
+		return fmt.Errorf("the bundle is for %q at the address %q, which is not this machine's: run kuberelay join there, "+
+			"or write a new bundle with kuberelay hosts add --replace --address=IP", h.Name, h.Address)
+	}
+	var missing []error
+	for _, path := range b.Needs {
+		path = string(h.Expand([]byte(path)))
+		// systemd provides its credentials only to the running service.
+		if _, err := os.Stat(path); err != nil && !strings.HasPrefix(path, "/run/credentials/") {
+			missing = append(missing, fmt.Errorf("the configuration needs %q, which is not in the bundle: put this host's own file there, and run kuberelay join again", path))
+		}
+	}
+	return errors.Join(missing...)
+}
+
+// install writes a bundle's file into a directory.
+func (d *disk) install(dir string, f bundleFile) {
+	path := filepath.Join(dir, f.Name)
+	d.directory(filepath.Dir(path), 0o755, false)
+	if f.Secret {
+		d.secret(path, f.Content)
+	} else {
+		d.public(path, f.Content)
+	}
+}

@@ -6,7 +6,7 @@
 // its own pool directly, it joins the bytes of the two connections. The caller's TLS to the API
 // server runs inside, so the peer can neither read nor forge a request or an answer.
 //
-// Package upstreams decides when a route through a peer is used.
+// Package internal/daemon/cluster decides when a route through a peer is used.
 package relay
 
 import (

@@ -18,16 +18,16 @@ type file struct {
 	w io.WriteCloser // *os.File, except in tests
 	// torn means that the file ends in the middle of a line.
 	torn bool
-	info fs.FileInfo // of w, when it was opened; nil if w is not a file
+	info fs.FileInfo // describes w at the time it was opened; nil if w is not a file
 	seen int64       // the size when the file was last seen at its path
 }
 
-// maxCarried bounds the bytes of events that are saved from a deleted file.
+// maxCarried is how many bytes of events may be copied from a deleted file to the new one.
 const maxCarried = 64 << 20
 
-// deleted reports whether the file has no name any more, and then returns the events that
-// were written since it was last seen. The events before those were meant to be deleted, or
-// have been compressed or shipped.
+// deleted reports whether the file has been unlinked. If so, it also returns the events that
+// were written since the file was last seen at its path. Earlier events are not returned: they
+// were meant to be deleted, or have been compressed or shipped.
 func (f *file) deleted() (last []byte, deleted bool) {
 	w, ok := f.w.(*os.File)
 	if !ok {
@@ -42,14 +42,15 @@ func (f *file) deleted() (last []byte, deleted bool) {
 		from = 0
 	}
 	last = make([]byte, min(now.Size()-from, maxCarried))
-	n, _ := w.ReadAt(last, from) // a file that cannot be read loses them with the others
+	n, _ := w.ReadAt(last, from) // if the file cannot be read, these events are lost too
 	return last[:bytes.LastIndexByte(last[:n], '\n')+1], true
 }
 
-// put appends line, which begins with an extra newline, in one write. It fails
-// if and only if the line was not written completely. The partial line stays:
-// truncating the file could delete lines of another process, and a reader loses
-// only the torn line, since the next event starts on a new one.
+// put appends line in one write. line must begin with an extra newline, which is
+// written only if the file is torn. put fails if and only if the line was not
+// written completely. The partial line then stays in the file, because truncating
+// could delete lines of another process. A reader loses only the torn line, since
+// the next event starts on a new line.
 func (f *file) put(line []byte) error {
 	if !f.torn {
 		line = line[1:]

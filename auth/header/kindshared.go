@@ -13,14 +13,14 @@ var sharedDropped = [...]string{
 	"audit-id", // the data path sets its own
 	"cookie", "cookie2",
 	"forwarded",
-	"kuberelay-attempt", // is for this hop
+	"kuberelay-attempt", // is addressed to this host, not to the API server
 	"via",
 	"x-forwarded-", "x-real-ip", "x-original-", "x-client-ip", "x-cluster-client-ip",
 	"x-http-method", "x-http-method-", "x-method-override",
 }
 
-// classifyShared is [classify] for a shared listener. The canonical names that
-// clients of Kubernetes send are found by one switch.
+// classifyShared is [classify] for a shared listener. The switch is a fast path for
+// the headers that Kubernetes clients usually send, in their canonical spelling.
 func classifyShared(name string) headerKind {
 	switch name {
 	case "Accept", "Accept-Encoding", "Accept-Language", "Cache-Control", "Content-Type", "Content-Encoding",
@@ -40,7 +40,7 @@ func classifyShared(name string) headerKind {
 	if matches, _ := matchAnyCase(name, "sec-websocket-protocol"); matches {
 		return headerWebSocketProtocol
 	}
-	first := name[0] | 0x20
+	first := name[0] | 0x20 // the first letter in lower case
 	for _, dropped := range sharedDropped {
 		if dropped[0] != first {
 			continue

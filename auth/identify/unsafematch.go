@@ -11,9 +11,11 @@ const google = "https://accounts.google.com"
 
 // publicIssuer is an issuer that gives anyone in the world a token for any audience.
 type publicIssuer struct {
-	// owned has the claims that can keep strangers out, each with what a condition's value
-	// must have for that. A pattern is as it is written.
-	owned  map[string]*regexp.Regexp
+	// ownerClaims has the claims that can restrict a match to the tokens of one owner. A
+	// condition on such a claim does so if its value matches the claim's expression. The value
+	// of a pattern is matched as it is written, with its asterisks.
+	ownerClaims map[string]*regexp.Regexp
+	// advice names the claims that the error message recommends.
 	advice string
 }
 
@@ -23,8 +25,8 @@ var (
 )
 
 var publicIssuers = map[string]publicIssuer{
-	// Not job_workflow_ref or actor: a stranger's repository can call your workflow, or react
-	// to your comment.
+	// job_workflow_ref and actor do not restrict the owner: a stranger's repository can call
+	// your workflow, or react to your comment.
 	"https://token.actions.githubusercontent.com": {map[string]*regexp.Regexp{
 		"sub":        regexp.MustCompile(`^(repo|repository):[^*/:]+/|^repo:[^*/:@]+@|^(repository_id|repository_owner|repository_owner_id|enterprise|enterprise_id):[^*:]+(:|$)`),
 		"repository": ownerPath, "workflow_ref": ownerPath,
@@ -35,24 +37,27 @@ var publicIssuers = map[string]publicIssuer{
 		"project_path": ownerPath, "namespace_path": ownerPath, "job_project_path": ownerPath, "job_namespace_path": ownerPath, "groups_direct": ownerPath,
 		"project_id": exact, "namespace_id": exact, "job_project_id": exact, "job_namespace_id": exact, "email": exact,
 	}, "project_id or namespace_id"},
-	// Not a pattern for a company's addresses: a private account can have one, and keep it.
+	// A pattern for a company's email addresses does not restrict the owner: a private Google
+	// account can have such an address, and keep it after leaving the company.
 	google: {map[string]*regexp.Regexp{
 		"sub": exact, "hd": exact, "email": regexp.MustCompile(`^[^*]+$|@[^*@]+\.iam\.gserviceaccount\.com$`),
 	}, "hd, which is your Workspace domain, or sub"},
 }
 
-// chosenClaims are those that people can set for themselves at many issuers, and that need not
-// be unique (OpenID Connect Core 1.0 §5.7).
+// chosenClaims are the claims that people can set for themselves at many issuers, and that need
+// not be unique (OpenID Connect Core 1.0 §5.7).
 var chosenClaims = []string{"preferred_username", "name", "nickname", "given_name", "middle_name", "family_name", "unique_name"}
 
-// objection is why a well-formed match probably admits others than its author meant.
+// objection is a reason why a valid match probably does not admit the callers that its author
+// intended. field names the configuration field that causes it.
 type objection struct{ field, text string }
 
 // strict reports whether objections are errors. For a match with only a URL, a claim and a
 // value they are warnings, so that a configuration of an earlier release still loads.
 func (m *OIDCMatch) strict() bool { return m.named() || m.Claims != nil || m.Patterns != nil }
 
-// objections returns those to the rule. people are its client's, and may be nil.
+// objections returns the objections to the rule. people is the People setting of the rule's
+// client, and may be nil.
 func (r *rule) objections(people *People) (all []objection) {
 	object := func(field, format string, args ...any) {
 		all = append(all, objection{field, fmt.Sprintf(format, args...)})
@@ -80,12 +85,12 @@ func (r *rule) objections(people *People) (all []objection) {
 }
 
 func (p publicIssuer) restrictsOwner(c condition) bool {
-	return p.owned[c.claim] != nil && p.owned[c.claim].MatchString(c.value)
+	return p.ownerClaims[c.claim] != nil && p.ownerClaims[c.claim].MatchString(c.value)
 }
 
 // Warnings returns a sentence for each objection to the client's matches that [NewDirectory]
-// tolerates: one that admits strangers at a public issuer, has a * that is taken literally, or
-// relies on a claim that people can choose.
+// tolerates. A match gets a warning if it admits strangers at a public issuer, has a * that is
+// taken literally, or relies on a claim that people can choose.
 func (c *Client) Warnings() (all []string) {
 	for n := range c.Match {
 		m := c.Match[n].OIDC

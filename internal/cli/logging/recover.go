@@ -9,9 +9,9 @@ import (
 
 var writing = guard.At("log line")
 
-// recoveringCore is a core in which a panic, for example in a field's String method,
-// loses only the line. Libraries log on goroutines of their own, which do not
-// recover from panics.
+// recoveringCore recovers from a panic during logging, for example in a field's String
+// method, so that only the log line is lost. This is needed because libraries log on
+// goroutines of their own, where a panic would end the process.
 type recoveringCore struct{ zapcore.Core }
 
 func newLogger(core zapcore.Core) *zap.Logger { return zap.New(recoveringCore{core}) }

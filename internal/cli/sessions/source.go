@@ -15,13 +15,14 @@ import (
 
 // Source is where a recording comes from.
 type Source struct {
-	Name       string             // the ID or the file, as it was typed
-	Entry      *recording.Session // what the index said before the file was opened; nil: there is no index
+	Name       string             // the ID or the file name, as the user typed it
+	Entry      *recording.Session // the index entry, read before the file was opened; nil if there is no index
 	Identities []age.Identity
 }
 
-// Use passes the recording in a file to use. It returns the notes about the recording, which may have
-// control characters, and an error if what was read is not what the index has.
+// Use opens the recording in file, and calls use with it. It returns notes about the recording for
+// the user; they may contain control characters. It returns an error if opening or use fails, or if
+// the file's hash differs from the hash in the index.
 func (s Source) Use(file io.Reader, use func(*Cast) error) (notes []string, err error) {
 	read := &hashed{Reader: file, hash: sha256.New()}
 	c, err := Open(read, s.Identities)
@@ -35,10 +36,13 @@ func (s Source) Use(file io.Reader, use func(*Cast) error) (notes []string, err 
 		return notes, err
 	case s.Entry.SHA256 == "":
 		return append(notes, indexNotes(s.Entry, "the index has no hash of this recording, as while a shell runs: the file is not checked")...), err
-	case err != nil && (c == nil || c.err != nil): // a change would explain the damage
-		_, _ = io.Copy(io.Discard, read) // after an error, read.ended is false
+	case err != nil && (c == nil || c.err != nil):
+		// The file is damaged. Hash the rest of it, to learn whether it was changed after the shell
+		// ended. If this read fails, read.ended stays false.
+		_, _ = io.Copy(io.Discard, read)
 	}
-	notes = slices.DeleteFunc(notes, func(note string) bool { return note == tornNote }) // the index knows better
+	// tornNote only guesses why the last line is incomplete; the index says how the shell ended.
+	notes = slices.DeleteFunc(notes, func(note string) bool { return note == tornNote })
 	switch sum := hex.EncodeToString(read.hash.Sum(nil)); {
 	case !read.ended && read.bytes < s.Entry.Bytes:
 		notes = append(notes, "the file was not read to its end, so it is not checked")
@@ -47,14 +51,14 @@ func (s Source) Use(file io.Reader, use func(*Cast) error) (notes []string, err 
 			s.Entry.ID, s.Entry.Bytes, s.Entry.SHA256, read.bytes, sum)
 	}
 	for _, note := range indexNotes(s.Entry) {
-		if !slices.Contains(notes, note) { // as a marker
+		if !slices.Contains(notes, note) { // a marker in the recording may have given the same note
 			notes = append(notes, note)
 		}
 	}
 	return notes, err
 }
 
-// indexNotes appends what a recording cannot say about itself.
+// indexNotes appends to notes the facts about a recording that come from its index entry.
 func indexNotes(s *recording.Session, notes ...string) []string {
 	if s.EndedBy == recording.EndedByCrash {
 		notes = append(notes, "the shell was ended by a crash of kuberelay or its host")
@@ -71,7 +75,7 @@ func indexNotes(s *recording.Session, notes ...string) []string {
 	return notes
 }
 
-// hashed hashes and counts what is read.
+// hashed is a reader that hashes and counts the bytes that it returns.
 type hashed struct {
 	io.Reader
 	hash  hash.Hash

@@ -20,22 +20,23 @@ import (
 // since resuming them loses nothing. They leave a server as soon as both of these hold:
 //
 //   - The server passed its last probe promptly, and the present probe is overdue.
-//   - Another server has passed two probes in a row promptly, and the second one began after that.
+//   - Another server has passed two probes in a row promptly, and the second of them began after
+//     the first server's probe became overdue.
 //
 // A server that is always slow never meets the first condition, and in a cluster that is slow
-// everywhere no server meets the second. Prompt is a quarter of the probe's timeout, and overdue
-// is half of it. With the defaults, a probe begins at most 2.4 s after the freeze and is overdue
-// 1 s later.
+// everywhere no server meets the second. A probe is prompt if it takes at most a quarter of its
+// timeout, and overdue after half of its timeout. With the defaults, a probe begins at most 2.4 s
+// after the freeze and is overdue 1 s later.
 
-// probeHistory passes probes on, and remembers what watches need to know of them: which servers
-// have frozen, and which may have restarted.
+// probeHistory wraps a prober, and derives from the results what watches need to know: which
+// servers have frozen, and which may have restarted.
 type probeHistory struct {
 	health.Prober
 	// timeout returns the timeout of a probe.
 	timeout func() time.Duration
 	// overdue is called when a server stops answering. The other servers must be probed then.
 	overdue func(id string)
-	// frozen is called when a server is still silent while the other one answers.
+	// frozen is called when the server id is still silent while the server other answers.
 	frozen func(id, other string)
 
 	mu      sync.Mutex
@@ -79,7 +80,8 @@ func (h *probeHistory) Forget(id string) {
 	delete(h.servers, id)
 }
 
-// noteOverdue reports whether the server answered promptly until now.
+// noteOverdue records that a server's probe is overdue, if the server passed its previous probe
+// promptly. It reports whether that was the case.
 func (h *probeHistory) noteOverdue(id string) (sudden bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -91,7 +93,7 @@ func (h *probeHistory) noteOverdue(id string) (sudden bool) {
 	return true
 }
 
-// noteResult returns the other servers that the result shows to be frozen.
+// noteResult records the result of a probe, and returns the other servers that now count as frozen.
 func (h *probeHistory) noteResult(id string, kind health.ResultKind, began time.Time, prompt bool) (frozen []string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -8,17 +8,18 @@ import (
 )
 
 const (
-	// minWaiting is how many waiting connections any peer may have, even if there is
-	// little room.
+	// minWaiting is how many waiting connections (those without a request in flight) any
+	// peer may have, even if the server is close to its limit.
 	minWaiting = 8
-	// spare is the number of connections beyond the limit whose requests get a
-	// refusal instead of no answer.
+	// spare is how many connections are accepted beyond the limit, so that their requests
+	// can get a refusal. Further connections are closed without an answer.
 	spare = 64
-	// maxHeads bounds the total size of all incomplete heads, in bytes.
+	// maxHeads bounds the total size of all incomplete request heads, in bytes. A head is
+	// a request line with its header fields.
 	maxHeads = 16 << 20
-	// largeHead is the length from which connections with an incomplete head
-	// are closed first. Usual heads are shorter, even with the TLS handshake
-	// before them.
+	// largeHead is the length above which an incomplete head counts as large. Connections
+	// with a large head are closed first. Usual heads are shorter, even together with the
+	// TLS handshake.
 	largeHead = 8 << 10
 	// maxLarge is how many incomplete heads may be large at once.
 	maxLarge = 128
@@ -53,8 +54,8 @@ type Limiter struct {
 	large  list.List           // of *tracked: those with a large incomplete head
 }
 
-// The queues in which connections wait for eviction: a connection is in the first until it
-// has had a request.
+// The indexes of the queues from which connections are evicted. A connection is in the queue
+// unserved until its first request, and in servedBefore afterwards.
 const (
 	unserved = iota
 	servedBefore
@@ -68,10 +69,9 @@ type peerConns struct {
 	queues [2]list.List // guarded by the limiter's mu
 }
 
-// New returns a limiter for at most limit connections. refused, if not nil,
-// is called, without a lock held, for each connection that is closed to make
-// room and for each request that is refused for lack of room; it must not
-// block.
+// New returns a limiter for at most limit connections. The limiter calls refused for each
+// connection that it closes to make room, and for each request that it refuses for lack of
+// room. No lock is held during the call. refused may be nil, and must not block.
 func New(limit int, refused func(Reason, Peer)) *Limiter {
 	if refused == nil {
 		refused = func(Reason, Peer) {}

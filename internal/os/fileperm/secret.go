@@ -11,12 +11,15 @@ import (
 	"strings"
 )
 
-// Secret refuses, in an error that says what to do, a file that its group or
-// others can read or write, one of another user, and anything but a regular
-// file. Symlinks are followed. In the directory of systemd's credentials
-// (systemd.exec(5), LoadCredential=) the group may read, and so it may in a
-// volume of a Kubernetes Secret, if this process is in the group: both are
-// mounts that only the service sees.
+// Secret checks that a file is safe for a secret. It returns an error that says
+// what to do if the file's group or others can read or write it, if it belongs to
+// another user, or if it is not a regular file. Symlinks are followed.
+//
+// The group may read the file in two places, because both are mounts that only
+// the service sees:
+//
+//   - the directory of systemd's credentials (systemd.exec(5), LoadCredential=)
+//   - the volume of a Kubernetes Secret, if this process is in the file's group
 func Secret(path string) error {
 	info, err := os.Stat(path)
 	if err != nil {
@@ -55,7 +58,7 @@ func secret(path string, info fs.FileInfo) error {
 		return refuse(path, "is not a regular file (%s): configure the file that contains the secret", info.Mode().Type())
 	}
 	if runtime.GOOS == "windows" {
-		return nil // The mode says nothing there.
+		return nil // On Windows, the mode does not show who has access.
 	}
 	forbidden := fs.FileMode(0o066)
 	volume := inSecretVolume(path)
@@ -110,8 +113,8 @@ func inSecretVolume(path string) bool {
 	return false
 }
 
-// ownGroup reports whether this process is in the file's group: in a pod, the fsGroup,
-// which only the pod's containers have.
+// ownGroup reports whether this process is in the file's group. In a pod, that group is
+// the fsGroup, which only the pod's containers have.
 func ownGroup(info fs.FileInfo) bool {
 	group, known := groupOf(info)
 	if !known {

@@ -13,8 +13,8 @@ import (
 	"github.com/kuberelay/kuberelay/internal/proxy/answer"
 )
 
-// CredentialPath answers a POST with a [MintedToken]; kuberelay credential uses it. No
-// Kubernetes API begins with its first segment.
+// CredentialPath is the endpoint that answers a POST with a [MintedToken]. The command
+// "kuberelay credential" calls it. No path of the Kubernetes API begins with /kuberelay.
 const CredentialPath = "/kuberelay/v1/credential"
 
 // MintedToken is the JSON response of [CredentialPath] to a client that is identified by the uid of
@@ -28,12 +28,12 @@ type MintedToken struct {
 	Client string `json:"client"`
 }
 
-// byUID is the only evidence for which a token is issued. In particular, a token must not be
-// exchanged for another token.
+// byUID accepts only the uid of the client's process as evidence when a token is issued. In
+// particular, a token must not be exchanged for another token.
 var byUID = identify.NewAccepted([]identify.Method{identify.UID})
 
-// mint issues a token for ten minutes to a client that is identified by the uid of its process. A
-// TLS listener accepts that token from processes with the same uid.
+// mint issues a token to a client that is identified by the uid of its process. The token is valid
+// for ten minutes, and a TLS listener accepts it from processes with the same uid.
 func (in *incoming) mint() {
 	shared := in.listener.Shared
 	switch {

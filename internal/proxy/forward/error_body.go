@@ -6,14 +6,15 @@ import (
 	"time"
 )
 
-// peekLimit is how much of an error response's body the outcome table may look at.
+// peekLimit is how many bytes of an error response's body are read ahead to classify the attempt's
+// outcome.
 const peekLimit = 4 << 10
 
 // peekTime is how long reading those bytes may take. After that the attempt is abandoned, because
 // another server may answer.
 const peekTime = 5 * time.Second
 
-// needsErrorBody reports whether the outcome table looks at the body of a response with this status.
+// needsErrorBody reports whether the outcome of a response with this status depends on its body.
 func needsErrorBody(code int) bool {
 	return code == http.StatusUnauthorized || code == http.StatusTooManyRequests || code >= http.StatusInternalServerError
 }
@@ -21,9 +22,9 @@ func needsErrorBody(code int) bool {
 // peekedBody is a body whose first bytes were read ahead.
 type peekedBody struct {
 	io.ReadCloser
-	head []byte
-	seen []byte
-	err  error
+	head []byte // the bytes that were read ahead, and that Read has not returned yet
+	seen []byte // all bytes that peekBody read ahead
+	err  error  // if not nil, Read returns it after head, in place of the rest of the body
 }
 
 func (p *peekedBody) Read(b []byte) (int, error) {

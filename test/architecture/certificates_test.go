@@ -8,7 +8,7 @@ import (
 
 // TestTwoPackagesCreateCertificates covers every module of the repository.
 func TestTwoPackagesCreateCertificates(t *testing.T) {
-	found := map[string]bool{"internal/cli/setup": false, "internal/testing/pki": false}
+	found := map[string]bool{"internal/cred/authority": false, "internal/testing/pki": false}
 	err := walk(func(file, text string, _ bool) error {
 		dir := path.Dir(file)
 		if path.Ext(file) != ".go" || dir == "test/architecture" || !strings.Contains(text, "x509.CreateCertificate(") {

@@ -88,7 +88,7 @@ func (f *canIFlags) run(cmd *cobra.Command, s streams, client, verb, resource st
 		return err
 	}
 	if d.Allowed && grant.OnRequest == nil {
-		_, err = fmt.Fprintf(s.out, "yes - %s\n%s\n", d.Reason(), atCluster(grant, client))
+		_, err = fmt.Fprintf(s.out, "yes - %s\n%s\n", d.Reason(), atCluster(grant, d, client))
 		return err
 	}
 	if grant.OnRequest == nil {
@@ -98,7 +98,7 @@ func (f *canIFlags) run(cmd *cobra.Command, s streams, client, verb, resource st
 	}
 	for _, grant := range grants {
 		if _, d, err := decide(cfg, grant, request); err == nil && d.Allowed {
-			fmt.Fprintf(s.out, "The client can request it for a time: kuberelay request %s\n%s\n", grant.Policy, atCluster(grant, client))
+			fmt.Fprintf(s.out, "The client can request it for a time: kuberelay request %s\n%s\n", grant.Policy, atCluster(grant, d, client))
 			return errNo
 		}
 	}
@@ -118,7 +118,7 @@ func decide(cfg *config.Configuration, g *config.Grant, request *policy.Request)
 	if err != nil {
 		return i, d, err
 	}
-	return i, compiled.Decide(request), nil
+	return i, g.ListNamespaces.Apply(compiled).Decide(request), nil
 }
 
 // grants returns the client's grants for the cluster, those on request last; there is at least
@@ -162,9 +162,9 @@ func (f *canIFlags) grants(cfg *config.Configuration, client string) (all []*con
 }
 
 // atCluster says who must be allowed the same there.
-func atCluster(g *config.Grant, client string) string {
+func atCluster(g *config.Grant, d policy.Decision, client string) string {
 	who := "the user of credential " + g.Credential
-	if g.Impersonate.User != "" {
+	if g.Impersonate.User != "" && d.Rule != policy.OwnNamespaces {
 		who = g.Impersonate.User
 	}
 	if _, person, one := strings.Cut(client, "/"); one {

@@ -76,6 +76,7 @@ func (g *Grant) validate(field string, people bool, known known, p *problems) {
 	p.addReference(field+".cluster", g.Cluster, known.clusters)
 	p.addReference(field+".credential", g.Credential, known.credentials)
 	p.addReference(field+".policy", g.Policy, known.policies)
+	p.add(field+".listNamespaces", g.ListNamespaces.validate())
 	if g.OnRequest != nil {
 		g.OnRequest.validate(field+".onRequest", p)
 	}

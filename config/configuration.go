@@ -129,6 +129,11 @@ type Grant struct {
 	// Policy is the policy that applies.
 	Policy string `yaml:"policy"`
 
+	// ListNamespaces set to allowed lets the client list and watch exactly the namespaces that
+	// the policy's rules name. The credential's own user needs list and watch on namespaces for
+	// that. Default byRules: the policy's rules decide, and allow the whole list or none of it.
+	ListNamespaces NamespaceListing `yaml:"listNamespaces" json:",omitempty"`
+
 	// OnRequest makes the grant apply only for a time, once requested (kuberelay request) and
 	// approved. What its policy does not allow still uses the client's other grant for the
 	// cluster. Default: the grant always applies.

@@ -38,6 +38,9 @@ func (c *Configuration) policyWarnings() (w []string) {
 		warn := func(rule int, text string) {
 			w = append(w, fmt.Sprintf("policy %q, rules[%d]: %s", of.Name, rule, text))
 		}
+		if len(of.Namespaces()) == 0 && listsNamespaces(c.Clients, of.Name) {
+			w = append(w, fmt.Sprintf("policy %q names no namespace for a grant's listNamespaces to list: add namespaces to its rules, or remove listNamespaces", of.Name))
+		}
 		everything := policy.Rule{Verbs: []string{"*"}, APIGroups: []string{"*"}, Resources: []string{"*"}}
 		if i, credential := slices.IndexFunc(of.Rules, storesObjects), c.actsItself(of.Name); i >= 0 && credential != "" && !compiled.Holds("", everything) {
 			warn(i, fmt.Sprintf("allows writes as the user of credential %q, whose rights, not the policy, decide what a cluster's admission checks ask for, "+

@@ -86,7 +86,7 @@ func termsOf(g *generation, c *config.Grant, policies map[string]*policy.Policy)
 	case allowing == nil:
 		return t, fmt.Errorf("there is no policy %q", c.Policy)
 	}
-	t = proxy.Terms{Cluster: on.Route(), Credential: c.Credential, Credentials: with.live, Caller: with.config.Caller, Policy: allowing, PolicyName: c.Policy, Record: c.Record}
+	t = proxy.Terms{Cluster: on.Route(), Credential: c.Credential, Credentials: with.live, Caller: with.config.Caller, Policy: c.ListNamespaces.Apply(allowing), PolicyName: c.Policy, Record: c.Record}
 	if c.Impersonate.ForPeople() {
 		t.People = &proxy.PersonAs{Template: c.Impersonate.Template(), Claim: c.Impersonate.GroupClaim()}
 		return t, nil

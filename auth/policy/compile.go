@@ -125,8 +125,8 @@ func (k *compiler) resources(r *Rule, compiled *rule) {
 		k.refuse("namespaces", "is empty: list some, or omit it to allow all")
 	}
 	for i, namespace := range r.Namespaces {
-		if namespace != every && len(content.IsDNS1123Label(namespace)) > 0 {
-			k.refuse(at("namespaces", i), `%s is not a namespace: use full names, or "*" for all`, quote(namespace))
+		if err := CheckNamespace(namespace); err != nil {
+			k.refuse(at("namespaces", i), "%w", err)
 		}
 	}
 	if r.ResourceNames != nil && len(r.ResourceNames) == 0 {
@@ -140,7 +140,7 @@ func (k *compiler) resources(r *Rule, compiled *rule) {
 			k.refuse(at("resourceNames", i), "%s is not a name: use full names, or omit resourceNames to allow all", quote(name))
 		}
 	}
-	compiled.groups, compiled.namespaces, compiled.names = wordsOf(r.APIGroups), wordsOf(r.Namespaces), wordsOf(r.ResourceNames)
+	compiled.groups, compiled.namespaces, compiled.names = wordsOf(r.APIGroups), namespacesOf(r.Namespaces), wordsOf(r.ResourceNames)
 }
 
 func groupProblem(group string) error {

@@ -66,7 +66,7 @@ func TestCompileRefusesInvalidRules(t *testing.T) {
 		{"a resource that was excluded", pods(func(r *Rule) { r.Resources = list("*", "!secrets") }), list(`resources[1]: "!secrets" is not a resource`)},
 		{"an empty resource", pods(func(r *Rule) { r.Resources = list("", "pods/", "/log", "pods/log/x") }), list("resources[0]: ", "resources[1]: ", "resources[2]: ", "resources[3]: ")},
 		{"stars on both sides", pods(func(r *Rule) { r.Resources = list("*/*") }), list(`resources[0]: "*/*" is not supported`)},
-		{"a pattern of namespaces", pods(func(r *Rule) { r.Namespaces = list("a", "team-*", "") }), list(`namespaces[1]: "team-*" is not a namespace`, "namespaces[2]: ")},
+		{"a regular expression as namespace", pods(func(r *Rule) { r.Namespaces = list("a-*", "team-.*", "") }), list(`namespaces[1]: "team-.*" is not a namespace`, "namespaces[2]: ")},
 		{"no namespaces where there should be some", pods(func(r *Rule) { r.Namespaces = list() }), nil},
 		{"an empty list of namespaces", pods(func(r *Rule) { r.Namespaces = []string{} }), list("namespaces: is empty")},
 		{"an empty list of names", pods(func(r *Rule) { r.ResourceNames = []string{} }), list("resourceNames: is empty")},

@@ -33,10 +33,11 @@ type Rule struct {
 	// "pods/*" (every subresource of pods).
 	Resources []string `yaml:"resources"`
 
-	// Namespaces are the namespaces that Resources may be in. Default: all, and cluster-wide
-	// resources. Naming any, even "*" for every namespace, excludes cluster-wide resources and
-	// requests across all namespaces. A namespace counts as inside itself: get is allowed,
-	// list of namespaces is not.
+	// Namespaces are the namespaces that Resources may be in: names, or patterns such as team-a-*,
+	// in which "*" stands for any characters. Default: all, and cluster-wide resources. Naming any,
+	// even "*", excludes cluster-wide resources and requests across all namespaces. A namespace
+	// counts as inside itself, so the rule's verbs also apply to it: get, and likewise patch and
+	// delete. For a list of namespaces, see a grant's listNamespaces.
 	Namespaces []string `yaml:"namespaces"`
 
 	// ResourceNames are the names that a request may be for. Default: all, and requests that

@@ -12,8 +12,8 @@ import (
 type Decision struct {
 	// Allowed says whether a rule allows it. The zero Decision denies.
 	Allowed bool
-	// Rule is the index of the rule that allows it, [OwnRights] for what needs
-	// none, -1 if nothing does.
+	// Rule is the index of the rule that allows the request. It is [OwnRights] or [OwnNamespaces]
+	// for a request that needs no rule, and -1 for a denied one.
 	Rule int
 	// Verb is the verb that was needed, and if denied the one that is lacking;
 	// "" if the request's is none that a policy knows. See [Request.Verb].
@@ -37,6 +37,8 @@ func (d Decision) Reason() string {
 	switch {
 	case d.Allowed && d.Rule == OwnRights:
 		return "every client may ask for its own rights"
+	case d.Allowed && d.Rule == OwnNamespaces:
+		return fmt.Sprintf("listNamespaces allows %s on the namespaces that policy %q names", d.Verb, d.policy.name)
 	case d.Allowed:
 		return fmt.Sprintf("rules[%d] of policy %q allows %s on %s", d.Rule, d.policy.name, d.Verb, subject)
 	case d.Verb == "":
@@ -48,7 +50,7 @@ func (d Decision) Reason() string {
 	case d.Verb != verb:
 		return fmt.Sprintf("%s %s needs the verb %s, and no rule of policy %q allows it", plain(verb), subject, d.Verb, d.policy.name)
 	}
-	return fmt.Sprintf("no rule of policy %q allows %s on %s", d.policy.name, d.Verb, subject)
+	return fmt.Sprintf("no rule of policy %q allows %s on %s", d.policy.name, d.Verb, subject) + d.namespaceHint()
 }
 
 // excepting returns the first rule that would allow the lacking verb but for its exceptions; -1

@@ -193,7 +193,7 @@ func (r *Rule) allVerbs() []string {
 func (r *Rule) lacking(others []Rule) (where []string, some bool) {
 	allowed := func(namespace, name string) bool {
 		return slices.ContainsFunc(others, func(o Rule) bool {
-			inNamespace := len(o.Namespaces) == 0 || namespace != "" && (slices.Contains(o.Namespaces, every) || slices.Contains(o.Namespaces, namespace))
+			inNamespace := len(o.Namespaces) == 0 || namespace != "" && covers(o.Namespaces, namespace)
 			return inNamespace && (len(o.ResourceNames) == 0 || name != "" && slices.Contains(o.ResourceNames, name))
 		})
 	}

@@ -62,8 +62,11 @@ func Impersonates(verb string) bool {
 // their exceptions.
 func (p *Policy) inNamespace(namespace string) (all []Rule, whole bool) {
 	whole = true
+	if p.listsNamespaces {
+		all = append(all, NamespaceListRule())
+	}
 	for _, r := range slices.Concat(p.source, OwnRightsRules()) {
-		if len(r.Namespaces) > 0 && !slices.Contains(r.Namespaces, every) && !slices.Contains(r.Namespaces, namespace) {
+		if len(r.Namespaces) > 0 && !covers(r.Namespaces, namespace) {
 			continue
 		}
 		for _, resource := range r.Resources {

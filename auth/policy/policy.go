@@ -12,6 +12,8 @@ type Policy struct {
 	name   string
 	rules  []rule
 	source []Rule // of rules
+
+	listsNamespaces bool // see [Policy.WithNamespaceList]
 }
 
 // rule is a Rule that is ready to match.
@@ -44,6 +46,8 @@ type words struct {
 	all  bool
 	few  []string
 	many map[string]struct{} // in place of few, if they are more than that
+
+	patterns []string // the words that contain a "*"; only namespaces have them
 }
 
 // maxCompared is the number of words up to which comparing them one by one is faster.
@@ -73,10 +77,10 @@ func (w *words) has(word string) bool {
 		return true
 	}
 	if w.many == nil {
-		return slices.Contains(w.few, word)
+		return slices.Contains(w.few, word) || covers(w.patterns, word)
 	}
 	_, found := w.many[word]
-	return found
+	return found || covers(w.patterns, word)
 }
 
 // OwnRights is the [Decision.Rule] of a request that asks the cluster what its own
@@ -111,6 +115,10 @@ func (p *Policy) Decide(r *Request) Decision {
 		return d
 	}
 	if d.Verb = r.Verb(); d.Verb == "" {
+		return d
+	}
+	if p.ownNamespaces(r) {
+		d.Rule, d.Allowed = OwnNamespaces, true
 		return d
 	}
 	if d.Rule = p.find(r.Info, d.Verb); d.Rule < 0 {

@@ -37,6 +37,7 @@ const (
 	CloseLimit      CloseReason = "limit"      // the client exceeds its limit of watches for all hosts together
 	CloseRecording  CloseReason = "recording"  // a shell can no longer be recorded
 	CloseOperator   CloseReason = "operator"   // an operator ended the shell
+	CloseNamespaces CloseReason = "namespaces" // the set of namespaces in a watch of namespaces has changed
 )
 
 // EndedError is why kuberelay ended a request.

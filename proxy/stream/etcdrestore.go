@@ -20,11 +20,8 @@ func (w *Watch) Version() uint64 { return w.last }
 // [Watch.Refusal] returns a 410, which makes clients list again.
 func (w *Watch) Restored(current uint64) {
 	w.lost = true
-	w.refusal = errorEvent(w.format, &metav1.Status{
-		TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Status"},
-		Status:   metav1.StatusFailure, Reason: metav1.StatusReasonExpired, Code: http.StatusGone,
-		Message: fmt.Sprintf("kuberelay: the watch is at resource version %d, but the cluster is at %d: its etcd may have been restored; list again", w.last, current),
-	})
+	w.refusal = Framing{w.format}.ErrorEvent(http.StatusGone, metav1.StatusReasonExpired,
+		fmt.Sprintf("the watch is at resource version %d, but the cluster is at %d: its etcd may have been restored; list again", w.last, current))
 }
 
 // errorEvent returns the frame of an ERROR event. Encoding its parts cannot fail.

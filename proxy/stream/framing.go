@@ -1,6 +1,10 @@
 package stream
 
-import "bytes"
+import (
+	"bytes"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+)
 
 // Framing finds the events in an API server's response, for a reader that buffers each event until
 // it is complete.
@@ -38,4 +42,18 @@ func (f Framing) First(p []byte) Frame {
 		return Frame{Size: size}
 	}
 	return Frame{Size: size, Version: e.version, Bookmark: e.kind == bookmark, Error: e.kind == failure}
+}
+
+// ownPrefix begins the message of each ERROR event that kuberelay generates itself.
+const ownPrefix = "kuberelay: "
+
+// ErrorEvent returns an ERROR event of kuberelay's own, or nil if the format is not known.
+func (f Framing) ErrorEvent(code int, reason metav1.StatusReason, message string) []byte {
+	if f.format == noFormat {
+		return nil
+	}
+	return errorEvent(f.format, &metav1.Status{
+		TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Status"},
+		Status:   metav1.StatusFailure, Reason: reason, Code: int32(code), Message: ownPrefix + message,
+	})
 }

@@ -40,6 +40,8 @@ func (w *Watch) take(e event, frame []byte) error {
 // fail handles an ERROR event. first is true if the API server has sent no other event.
 func (w *Watch) fail(frame []byte, first bool) error {
 	switch {
+	case bytes.Contains(frame, []byte(ownPrefix)):
+		// A kuberelay host has ended the watch on purpose. Another host might not know the reason.
 	case first && w.resumed:
 		w.refusal = bytes.Clone(frame)
 		return ErrRefused

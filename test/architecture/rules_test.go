@@ -25,7 +25,7 @@ var imports = map[string][]string{
 		"internal/text/wildcard",
 	},
 	"auth/limit":  {},
-	"auth/policy": {"internal/kube/apigroups", "internal/text/message"},
+	"auth/policy": {"internal/kube/apigroups", "internal/text/message", "internal/text/wildcard"},
 	"auth/source": {
 		"auth/header", "internal/cred/secret", "internal/os/fileperm", "internal/os/subprocess", "internal/run/guard",
 		"internal/text/textfile", "internal/text/message",
@@ -173,11 +173,12 @@ var imports = map[string][]string{
 	"internal/http/h2client": {"internal/net/silence", "internal/run/guard"},
 	"internal/http/h2server": {"internal/run/guard"},
 
-	"internal/kube/apigroups":  {},
-	"internal/kube/endpoints":  {"internal/run/guard"},
-	"internal/hosts":           {},
-	"internal/kube/pin":        {"auth", "health", "internal/hosts"},
-	"internal/kube/writecheck": {"auth/policy"},
+	"internal/kube/apigroups":     {},
+	"internal/kube/endpoints":     {"internal/run/guard"},
+	"internal/hosts":              {},
+	"internal/kube/namespacelist": {"internal/text/wildcard"},
+	"internal/kube/pin":           {"auth", "health", "internal/hosts"},
+	"internal/kube/writecheck":    {"auth/policy"},
 
 	"internal/net/connlimit": {"internal/net/rawio"},
 	"internal/net/duplex":    {"internal/net/rawio", "internal/run/guard"},
@@ -200,6 +201,7 @@ var imports = map[string][]string{
 	"internal/proxy/admission": {
 		"admin", "audit", "auth", "auth/header", "auth/identify", "auth/limit", "auth/policy", "balancer",
 		"proxy/filter", "proxy/flight", "proxy/target", "proxy/upstream", "internal/cred/secret", "internal/hosts",
+		"internal/kube/namespacelist", "internal/text/message",
 		"internal/kube/writecheck", "internal/proxy/answer", "internal/proxy/forward", "internal/recording",
 		"internal/relay/route", "internal/run/cancelable", "internal/run/guard", "internal/run/logthrottle",
 	},
@@ -210,7 +212,7 @@ var imports = map[string][]string{
 		"internal/kube/apigroups", "internal/net/silence", "internal/proxy/answer", "internal/run/cancelable", "internal/run/guard",
 	},
 	"internal/proxy/resume": {
-		"proxy/flight", "proxy/frame", "proxy/share", "proxy/stream", "internal/proxy/forward", "internal/run/guard",
+		"proxy/flight", "proxy/frame", "proxy/share", "proxy/stream", "internal/proxy/answer", "internal/proxy/forward", "internal/run/guard",
 	},
 
 	"internal/recording": {

@@ -17,6 +17,9 @@ type Needs struct {
 	Unconstrained []string
 
 	uses []use
+	// listsNamespaces is true if a grant has listNamespaces, for which the credential's own user
+	// lists and watches namespaces.
+	listsNamespaces bool
 }
 
 // use is a user that a client may be, and what it may do.
@@ -49,6 +52,7 @@ func Of(cfg *config.Configuration, credential string) []Needs {
 
 // add adds what one grant needs.
 func (n *Needs) add(client *config.Client, g config.Grant) {
+	n.listsNamespaces = n.listsNamespaces || g.ListNamespaces == config.ListNamespacesAllowed
 	n.use(client.Name, use{as: g.Impersonate, mode: modeOf(g.Impersonate), policy: g.Policy})
 	for _, user := range client.AllowImpersonation.Users {
 		u := use{as: auth.Impersonation{User: user, Groups: client.AllowImpersonation.Groups}, policy: g.Policy}

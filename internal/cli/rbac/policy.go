@@ -2,6 +2,7 @@ package rbac
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/kuberelay/kuberelay/auth/policy"
 )
@@ -15,7 +16,7 @@ const every = "*"
 func (s *ruleSet) allow(r policy.Rule, prefix string) {
 	for _, seen := range r.RBAC() {
 		namespaces := seen.Namespaces
-		if len(namespaces) == 0 || slices.Contains(namespaces, every) {
+		if len(namespaces) == 0 || slices.ContainsFunc(namespaces, isPattern) {
 			namespaces = []string{""}
 		}
 		verbs := prefixed(prefix, seen.Verbs)
@@ -27,6 +28,10 @@ func (s *ruleSet) allow(r policy.Rule, prefix string) {
 		}
 	}
 }
+
+// isPattern reports whether a rule's namespace stands for many. RBAC has no patterns, so such a
+// rule needs a ClusterRole.
+func isPattern(namespace string) bool { return strings.Contains(namespace, every) }
 
 // allowOwnRights adds what every policy allows: to ask for one's own rights.
 func (s *ruleSet) allowOwnRights(prefix string) {

@@ -5,7 +5,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kuberelay/kuberelay/auth/policy"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 // Role is what one user needs on a cluster.
@@ -65,6 +67,10 @@ func (r *Role) impersonate(cfg *config.Configuration, n Needs, constrained bool)
 	for _, u := range n.uses {
 		r.whom(u, constrained && u.mode != legacy)
 	}
+	if n.listsNamespaces {
+		r.rules.allow(policy.NamespaceListRule(), "")
+	}
+	var patterns []string
 	excepts := false
 	for _, u := range n.uses {
 		prefix := "impersonate-on:" + u.mode + ":"
@@ -81,9 +87,13 @@ func (r *Role) impersonate(cfg *config.Configuration, n Needs, constrained bool)
 				for _, rule := range cfg.Policies[i].Rules {
 					r.rules.allow(rule, prefix)
 					excepts = excepts || len(rule.Except) > 0
+					patterns = union(patterns, slices.DeleteFunc(slices.Clone(rule.Namespaces), func(namespace string) bool { return namespace == every || !isPattern(namespace) }))
 				}
 			}
 		}
+	}
+	if len(patterns) > 0 {
+		r.about = append(r.about, wrapped("RBAC has no patterns: the rules for "+message.List(patterns)+" are in the ClusterRole, and so apply to the whole cluster."))
 	}
 	if excepts {
 		r.about = append(r.about, "RBAC has no exceptions: a rule with * also covers what a policy excepts from it.")

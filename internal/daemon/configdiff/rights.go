@@ -122,6 +122,13 @@ func (of *comparison) grant(before, after *config.Grant) (changes []string) {
 	for _, d := range of.policies(before.Policy, after.Policy) {
 		changes = append(changes, fmt.Sprintf("%s %s %s", d.what, at, d.source))
 	}
+	if had, has := listedNamespaces(before, of.before), listedNamespaces(after, of.after); !slices.Equal(had, has) {
+		if len(has) > 0 {
+			changes = append(changes, fmt.Sprintf(mayNow+"list the namespaces %s %s (listNamespaces)", strings.Join(has, ", "), at))
+		} else {
+			changes = append(changes, fmt.Sprintf(mayNoLonger+"list the namespaces %s %s (listNamespaces)", message.ListFirst(mostGone, had), at))
+		}
+	}
 	if !reflect.DeepEqual(before.Impersonate, after.Impersonate) || after.Impersonate.User == "" && before.Credential != after.Credential {
 		changes = append(changes, "is another user, or in other groups, at cluster "+after.Cluster+whom)
 	}
@@ -132,6 +139,14 @@ func (of *comparison) grant(before, after *config.Grant) (changes []string) {
 		changes = append(changes, "new shells are no longer recorded at cluster "+after.Cluster+whom)
 	}
 	return changes
+}
+
+// listedNamespaces returns the names and patterns that a grant's listNamespaces lets its client list.
+func listedNamespaces(g *config.Grant, policies map[string]*policy.Config) []string {
+	if g.ListNamespaces != config.ListNamespacesAllowed {
+		return nil
+	}
+	return policies[g.Policy].Namespaces()
 }
 
 func recordedText(g *config.Grant) string {

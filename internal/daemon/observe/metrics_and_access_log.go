@@ -103,7 +103,7 @@ func (r *Requests) End(kind string, rec *proxy.Record) {
 var cuts = map[flight.CloseReason]string{
 	flight.CloseRevoked: admin.CutRevoked, flight.CloseExpired: admin.CutExpired, flight.CloseGrant: admin.CutExpired,
 	flight.CloseRemoved: admin.CutReload, flight.CloseReload: admin.CutReload,
-	flight.ClosePolicy: admin.CutPolicy, flight.CloseCredential: admin.CutCredential,
+	flight.ClosePolicy: admin.CutPolicy, flight.CloseNamespaces: admin.CutPolicy, flight.CloseCredential: admin.CutCredential,
 	flight.CloseDrain: admin.CutDrain, flight.CloseShutdown: admin.CutShutdown, flight.CloseLimit: admin.CutLimit,
 	flight.CloseRecording: admin.CutRecording, flight.CloseOperator: admin.CutOperator,
 }

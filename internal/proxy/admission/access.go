@@ -119,6 +119,9 @@ type Caller struct {
 	As       *header.As  // the impersonated user, who may differ from the grant's
 	AskedAs  bool        // the client asked for that user
 	token    clientToken // set if the grant passes the client's own token on
+
+	namespaces   string // the names and patterns of [Access.chooseForNamespaces], if Rule is [policy.OwnNamespaces]
+	asCredential bool   // the grant's impersonation does not apply: see [Caller.callAsCredential]
 }
 
 // client returns the client or person that an identity stands for, or nil if the configuration does

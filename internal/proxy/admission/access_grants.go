@@ -57,6 +57,10 @@ func (a *Access) activeGrants(c *Client, cluster string, now time.Time, do func(
 // grant. For access and rules reviews it returns the last grant, and [shared.Review] and
 // [shared.Amend] consider the others.
 func (a *Access) choose(c *Client, cluster string, request *policy.Request, now time.Time) (chosen activeGrant, d policy.Decision) {
+	if request.ListsNamespaces() {
+		chosen, d, _ = a.chooseForNamespaces(c, cluster, request, now)
+		return chosen, d
+	}
 	a.activeGrants(c, cluster, now, func(r activeGrant) bool {
 		chosen, d = r, r.Policy.Decide(request)
 		return !d.Allowed || r.granted != (Granted{}) && (asksAccess(request) || asksRules(request))

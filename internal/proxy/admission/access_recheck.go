@@ -50,6 +50,9 @@ func (a *Access) renew(c *Caller, now time.Time) (*Caller, *flight.EndedError) {
 	if c.Grant == nil { // the request is for one of kuberelay's own endpoints
 		return &next, nil
 	}
+	if a.namespacesChanged(c, client, now) {
+		return nil, errNamespacesChanged
+	}
 	grant, ended := a.currentGrant(c, client, now)
 	switch {
 	case ended != nil:
@@ -105,7 +108,7 @@ func (a *Access) sameAs(c *Caller, client *Client, grant *Grant) bool {
 	case err != nil:
 		return false
 	case !c.AskedAs:
-		return c.As.Equal(own)
+		return c.asCredential || c.As.Equal(own)
 	}
 	return client.Allowed.Allows(own, c.As)
 }

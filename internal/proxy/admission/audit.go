@@ -223,6 +223,9 @@ func (c *Caller) allowedBy() string {
 		return "every client may ask for its own rights"
 	}
 	by := "rule " + strconv.Itoa(c.Rule) + " of policy " + c.Grant.PolicyName
+	if c.Rule == policy.OwnNamespaces {
+		by = "listNamespaces with policy " + c.Grant.PolicyName
+	}
 	if c.Granted != (Granted{}) {
 		by += ", granted on request " + c.Granted.Request
 	}

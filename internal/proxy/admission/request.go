@@ -30,6 +30,8 @@ type Request struct {
 	limiter *limit.Limiter // the limiter that counts the request
 	unblock func()         // see [shared.unblockOnEnd]
 	tunnel  tunnel
+
+	namespaces *namespaceList // nil unless the request is for the namespaces that a policy names
 }
 
 // requests saves an allocation for each request. Code that may run after [forward.Observer.End]

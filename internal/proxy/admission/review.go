@@ -25,6 +25,9 @@ func (s shared) NeedsPayload() bool {
 // needs more than the policy allows.
 func (s shared) Review() (refused *forward.Failure) {
 	c := s.Caller
+	if s.namespaces != nil {
+		return s.namespaces.refused
+	}
 	if !asksAccess(&c.Request) {
 		return s.checkWrite()
 	}
@@ -34,6 +37,9 @@ func (s shared) Review() (refused *forward.Failure) {
 	}
 	if asked.impersonates() {
 		return asked.impersonation(c)
+	}
+	if refused, handled := reviewNamespaceList(s, asked.requests); handled {
+		return refused
 	}
 	var by activeGrant
 	c.Access.activeGrants(c.Client, c.Cluster, time.Now(), func(r activeGrant) bool {
@@ -54,6 +60,8 @@ func (s shared) Review() (refused *forward.Failure) {
 // describe what the client may do through kuberelay.
 func (s shared) Amend(resp *http.Response) {
 	switch c := s.Caller; {
+	case s.namespaces != nil:
+		s.namespaces.amend(s, resp)
 	case asksRules(&c.Request):
 		s.narrowRules(resp)
 	case c.Granted != (Granted{}) && c.Request.AsksOwnRights() && !asksAccess(&c.Request): // kubectl auth whoami

@@ -80,11 +80,11 @@ func (s shared) narrowRules(resp *http.Response) {
 	}
 	asked := question{contentType: s.HTTP.Header.Get("Content-Type"), body: s.Body.Payload, long: s.Body.Streamed()}
 	review := rulesReview{Kind: "SelfSubjectRulesReview", APIVersion: s.Caller.Request.Info.APIGroup + "/" + s.Caller.Request.Info.APIVersion}
-	if err := review.narrow(s.Caller.Grant.Policy, asked, body); err != nil {
+	if err := review.narrow(s.Caller.Grant, asked, body); err != nil {
 		review.Status.markIncomplete(err.Error())
 	}
 	for _, other := range s.otherGrants() {
-		if answer := s.askWith(other, asked.body); review.narrow(other.Policy, asked, answer) != nil {
+		if answer := s.askWith(other, asked.body); review.narrow(other.Grant, asked, answer) != nil {
 			review.Status.markIncomplete("what policy " + other.PolicyName + " allows is not listed, as the cluster did not answer for its user")
 		}
 	}
@@ -116,7 +116,7 @@ func (s shared) askWith(other activeGrant, body []byte) []byte {
 }
 
 // narrow adds those rules from one response of the cluster that the policy also allows.
-func (review *rulesReview) narrow(p *policy.Policy, asked question, answer []byte) error {
+func (review *rulesReview) narrow(g *Grant, asked question, answer []byte) error {
 	if asked.long {
 		return fmt.Errorf("cannot read a review of more than %d KiB: send only its namespace", forward.PayloadSize>>10)
 	}
@@ -137,7 +137,11 @@ func (review *rulesReview) narrow(p *policy.Policy, asked question, answer []byt
 	for _, r := range theirs.Status.NonResourceRules {
 		rules = append(rules, policy.Rule{Verbs: r.Verbs, NonResourceURLs: r.NonResourceURLs})
 	}
-	left, whole := p.Narrow(rules, namespace)
+	if g.Policy.HasNamespaceList() && (g.As != nil || g.People != nil) {
+		// The cluster has answered for the impersonated user, but the credential sends that list.
+		rules = append(rules, policy.NamespaceListRule())
+	}
+	left, whole := g.Policy.Narrow(rules, namespace)
 	for _, r := range left {
 		if len(r.NonResourceURLs) > 0 {
 			review.Status.NonResourceRules = append(review.Status.NonResourceRules, nonResourceRule{r.Verbs, r.NonResourceURLs})

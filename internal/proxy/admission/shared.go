@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/audit"
+	"github.com/kuberelay/kuberelay/auth/policy"
 	"github.com/kuberelay/kuberelay/internal/proxy/answer"
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/internal/run/cancelable"
@@ -23,6 +24,9 @@ func newShared(l *Listener, admitted *forward.Request, c *Caller) *Request {
 	ctx, end := cancelable.WithCause(r.HTTP.Context())
 	r.HTTP, r.flight.End, r.limiter = r.HTTP.WithContext(ctx), end, c.Client.Limiter
 	s.setCaller(c)
+	if c.Rule == policy.OwnNamespaces {
+		selectNamespaces(s)
+	}
 	return r
 }
 
@@ -50,6 +54,7 @@ func (s shared) End() {
 	defer s.recycle()
 	defer s.limiter.Done(limitKind(&s.Request.Request))
 	defer s.flight.End(nil)
+	s.namespaces.end()
 	if s.unblock != nil {
 		s.unblock()
 	}

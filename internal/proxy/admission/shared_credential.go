@@ -58,6 +58,9 @@ func (s shared) Header(h http.Header, scheme string) (injected bool) {
 		SchemeHTTP:       scheme == "http",
 		Upgrade:          s.Protocol,
 	})
+	if s.namespaces != nil && s.Target.Verb == "watch" {
+		askForReadableEvents(h)
+	}
 	if s.tunnel.shell != nil {
 		s.tunnel.shell.Offer(h)
 	}

@@ -103,6 +103,8 @@ func Ended(e *flight.EndedError) Status {
 	switch e.Reason {
 	case flight.CloseExpired, flight.CloseRevoked, flight.CloseRemoved:
 		a.Code, a.Reason = http.StatusUnauthorized, metav1.StatusReasonUnauthorized
+	case flight.CloseNamespaces:
+		a.Code, a.Reason = http.StatusGone, metav1.StatusReasonExpired
 	case flight.CloseLimit:
 		return Limit(e)
 	case flight.CloseReload: // the client is not at fault

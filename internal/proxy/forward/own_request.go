@@ -30,6 +30,9 @@ type Call struct {
 	Header func(h http.Header, with *auth.Lease, scheme string)
 	// Key is the [Account.Key] of that client, so that the call goes to the client's upstream.
 	Key string
+	// Stream, if not nil, makes the call a watch: it reads the body of a 200 while that arrives,
+	// and the answer has no body. Such a call is not sent to a paused upstream.
+	Stream func(body io.Reader)
 
 	fresh  bool // the call is sent over a new connection
 	accept string
@@ -82,8 +85,12 @@ func (c *Cluster) call(ctx context.Context, lease *auth.Lease, q Call) (got sour
 	if q.own && c.Pool.AllPaused() {
 		return got, ErrRetryAfter
 	}
+	kind := balancer.CachedRead
+	if q.Stream != nil {
+		kind = balancer.Watch
+	}
 	for {
-		a, ok := c.Pool.Pick(balancer.Request{Key: cmp.Or(q.Key, "kuberelay"), Kind: balancer.CachedRead, Tried: tried, Own: q.own})
+		a, ok := c.Pool.Pick(balancer.Request{Key: cmp.Or(q.Key, "kuberelay"), Kind: kind, Tried: tried, Own: q.own || q.Stream != nil})
 		if !ok {
 			return got, err
 		}
@@ -131,6 +138,10 @@ func (c *Cluster) callAt(ctx context.Context, a balancer.Attempt[*upstream.Upstr
 	}
 	c.noteRetryAfter(u.ID, resp)
 	defer resp.Body.Close()
+	if q.Stream != nil && resp.StatusCode == http.StatusOK {
+		q.Stream(resp.Body)
+		return source.Answer{Status: resp.StatusCode, Generation: u.Generation}, nil
+	}
 	body, err := io.ReadAll(io.LimitReader(resp.Body, callLimit+1))
 	switch {
 	case err != nil:

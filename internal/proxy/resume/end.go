@@ -3,6 +3,7 @@ package resume
 import (
 	"errors"
 
+	"github.com/kuberelay/kuberelay/internal/proxy/answer"
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 	"github.com/kuberelay/kuberelay/proxy/stream"
@@ -64,6 +65,9 @@ func (s *Stream) stop(cause error) state {
 	s.Result.BrokenBy = cause
 	if s.Target.Verb != "watch" {
 		s.Abort()
+	} else if why, ok := errors.AsType[*flight.EndedError](cause); ok && why.Reason == flight.CloseNamespaces {
+		a := answer.Ended(why)
+		_ = s.send(s.framing.ErrorEvent(a.Code, a.Reason, a.Message)) // an error means that the client has left
 	}
 	return ended
 }

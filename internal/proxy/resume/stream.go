@@ -65,7 +65,8 @@ type Stream struct {
 	resp     *http.Response // the last response that was accepted, if any
 	control  *flight.Stream // lets the registry end the stream between two frames
 
-	frames frame.Watch // tracks frame boundaries if there is no follower
+	frames  frame.Watch    // tracks frame boundaries if there is no follower
+	framing stream.Framing // the format of a watch's events, for an ERROR event of kuberelay's own
 
 	follower     follower    // nil if the stream cannot be resumed
 	since        time.Time   // when reading from resp began
@@ -139,6 +140,9 @@ func (s *Stream) open() state {
 	}
 	s.source.Accept()
 	s.resp = s.source.Response()
+	if s.resp.StatusCode == http.StatusOK {
+		s.framing, _ = stream.FramingOf(s.resp.Header.Get("Content-Type"), s.resp.Header.Get("Content-Encoding"))
+	}
 	if s.follower != nil && !s.canContinueWith(s.resp) {
 		s.follower = nil
 	}

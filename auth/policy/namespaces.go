@@ -1,0 +1,162 @@
+package policy
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/api/validate/content"
+
+	"github.com/kuberelay/kuberelay/internal/text/message"
+	"github.com/kuberelay/kuberelay/internal/text/wildcard"
+)
+
+// CheckNamespace returns an error unless text is the name of a namespace, or a pattern in which
+// "*" stands for any characters, such as team-a-*.
+func CheckNamespace(text string) error {
+	if strings.Contains(text, "**") || len(content.IsDNS1123Label(strings.ReplaceAll(text, every, "a"))) > 0 {
+		return fmt.Errorf(`%s is not a namespace: use a name in lower case, a pattern such as team-a-*, or "*" for all`, quote(text))
+	}
+	return nil
+}
+
+// covers reports whether one of the names and patterns matches a namespace. If namespace is itself
+// a pattern, only a "*" matches its "*", so the result is whether all of its namespaces are matched.
+func covers(patterns []string, namespace string) bool {
+	return slices.ContainsFunc(patterns, func(pattern string) bool { return wildcard.Match(pattern, namespace) })
+}
+
+// namespacesOf is [wordsOf] for a list that may contain patterns.
+func namespacesOf(list []string) words {
+	w := wordsOf(list)
+	for _, namespace := range list {
+		if strings.Contains(namespace, every) {
+			w.patterns = append(w.patterns, namespace)
+		}
+	}
+	return w
+}
+
+// fewest sorts names and patterns, and removes those that another one covers.
+func fewest(list []string) []string {
+	list = slices.Compact(slices.Sorted(slices.Values(list)))
+	patterns := namespacesOf(list).patterns
+	return slices.DeleteFunc(list, func(namespace string) bool {
+		return slices.ContainsFunc(patterns, func(pattern string) bool { return pattern != namespace && wildcard.Match(pattern, namespace) })
+	})
+}
+
+// IntersectNamespaces returns names and patterns for exactly those namespaces that both lists
+// match. The result is empty if there is no such namespace.
+func IntersectNamespaces(a, b []string) (both []string) {
+	// walk matches the rest of two patterns against each other, after the common text done.
+	var walk func(done, a, b string)
+	walk = func(done, a, b string) {
+		if !strings.HasPrefix(a, every) {
+			a, b = b, a
+		}
+		switch {
+		case strings.HasPrefix(a, every) && strings.HasPrefix(b, every):
+			done = strings.TrimSuffix(done, every) + every
+			walk(done, a[1:], b)
+			walk(done, a, b[1:])
+		case strings.HasPrefix(a, every):
+			walk(done, a[1:], b)
+			if b != "" {
+				walk(done+b[:1], a, b[1:])
+			}
+		case a != "" && b != "" && a[0] == b[0]:
+			walk(done+a[:1], a[1:], b[1:])
+		case a == "" && b == "" && CheckNamespace(done) == nil:
+			both = append(both, done)
+		}
+	}
+	for _, one := range a {
+		for _, other := range b {
+			walk("", one, other)
+		}
+	}
+	return fewest(both)
+}
+
+// Namespaces returns the names and patterns in the namespaces of the policy's rules, sorted.
+func (c Config) Namespaces() (all []string) {
+	for _, r := range c.Rules {
+		all = append(all, r.Namespaces...)
+	}
+	return fewest(all)
+}
+
+// Namespaces is [Config.Namespaces].
+func (p *Policy) Namespaces() []string { return Config{Rules: p.source}.Namespaces() }
+
+// OwnNamespaces is the [Decision.Rule] of a list or watch of namespaces that is allowed on one
+// condition: the caller has to limit the response to [Policy.Namespaces].
+const OwnNamespaces = -3
+
+// WithNamespaceList returns a copy of the policy that also allows a list or watch of the namespaces
+// that it names: see [OwnNamespaces].
+func (p *Policy) WithNamespaceList() *Policy {
+	with := *p
+	with.listsNamespaces = true
+	return &with
+}
+
+// HasNamespaceList reports whether the policy is a result of [Policy.WithNamespaceList].
+func (p *Policy) HasNamespaceList() bool { return p.listsNamespaces }
+
+// NamespaceListRule is what RBAC has to allow the user who sends a request of [OwnNamespaces].
+func NamespaceListRule() Rule {
+	return Rule{Verbs: []string{"list", "watch"}, APIGroups: []string{""}, Resources: []string{"namespaces"}}
+}
+
+// ListsNamespaces reports whether the request is a list or watch of namespaces. A watch over
+// WebSocket does not count, because kuberelay cannot tell its client that the set has changed.
+func (r *Request) ListsNamespaces() bool {
+	return r.listsAllNamespaces() && r.Info.Resource == "namespaces" && r.Info.APIGroup == "" && r.Info.Subresource == "" && !r.Upgrade
+}
+
+// listsAllNamespaces reports whether the request is a list or watch that names no namespace.
+func (r *Request) listsAllNamespaces() bool {
+	info := r.Info
+	return info != nil && info.IsResourceRequest && info.Namespace == "" && (info.Verb == "list" || info.Verb == "watch")
+}
+
+// ownNamespaces reports whether the decision about a request is [OwnNamespaces]. If the policy
+// names no namespace at all, a rule that allows the whole list takes precedence.
+func (p *Policy) ownNamespaces(r *Request) bool {
+	return p.listsNamespaces && r.ListsNamespaces() &&
+		(slices.ContainsFunc(p.source, func(r Rule) bool { return len(r.Namespaces) > 0 }) || p.find(r.Info, r.Info.Verb) < 0)
+}
+
+// clusterScoped are the resources of Kubernetes that are in no namespace and can be listed.
+var clusterScoped = strings.Fields(`apiservices certificatesigningrequests clusterrolebindings clusterroles
+	clustertrustbundles componentstatuses csidrivers csinodes customresourcedefinitions deviceclasses flowschemas
+	ingressclasses ipaddresses mutatingadmissionpolicies mutatingadmissionpolicybindings mutatingwebhookconfigurations
+	namespaces nodes persistentvolumes priorityclasses prioritylevelconfigurations resourceslices runtimeclasses
+	servicecidrs storageclasses validatingadmissionpolicies validatingadmissionpolicybindings
+	validatingwebhookconfigurations volumeattachments volumeattributesclasses`)
+
+// namespaceHint names the namespaces in which a list or watch would be allowed that was refused
+// for all namespaces. It returns "" for other requests, and if there is no such namespace.
+func (d Decision) namespaceHint() string {
+	if !d.request.listsAllNamespaces() || slices.Contains(clusterScoped, d.request.Info.Resource) {
+		return ""
+	}
+	var allowed []string
+	info := *d.request.Info
+	for _, r := range d.policy.source {
+		for _, info.Namespace = range r.Namespaces {
+			if d.policy.find(&info, d.Verb) >= 0 {
+				allowed = append(allowed, info.Namespace)
+			}
+		}
+	}
+	if len(allowed) == 0 {
+		return ""
+	}
+	return " in all namespaces; try one of these with --namespace: " + message.ListFirst(MaxNamed, fewest(allowed))
+}
+
+// MaxNamed is how many namespaces a refusal names.
+const MaxNamed = 20

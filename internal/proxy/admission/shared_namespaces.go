@@ -1,0 +1,214 @@
+package admission
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"io"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/kuberelay/kuberelay/auth"
+	"github.com/kuberelay/kuberelay/auth/header"
+	"github.com/kuberelay/kuberelay/auth/policy"
+	"github.com/kuberelay/kuberelay/internal/kube/namespacelist"
+	"github.com/kuberelay/kuberelay/internal/proxy/answer"
+	"github.com/kuberelay/kuberelay/internal/proxy/forward"
+	"github.com/kuberelay/kuberelay/internal/run/guard"
+	"github.com/kuberelay/kuberelay/internal/text/message"
+	"github.com/kuberelay/kuberelay/proxy/flight"
+)
+
+// A grant with listNamespaces lets a client list and watch the namespaces that its policy names.
+// RBAC cannot allow a user a part of that list, so the request is sent as the credential's own
+// user, with a label selector.
+
+// namespaceList is the state of a request whose decision is [policy.OwnNamespaces].
+type namespaceList struct {
+	selection *namespacelist.Selection // nil if refused is set
+	refused   *forward.Failure
+	stop      context.CancelFunc // stops following the selection; nil if that has not begun
+}
+
+// chooseForNamespaces is [Access.choose] for a list or watch of namespaces. A grant whose rules
+// allow the whole list comes first. Otherwise the list has the namespaces of all grants with
+// listNamespaces, and the last of these grants is chosen, since it is the most lasting one.
+// namespaces are the names and patterns, sorted and separated by spaces.
+func (a *Access) chooseForNamespaces(c *Client, cluster string, request *policy.Request, now time.Time) (chosen activeGrant, d policy.Decision, namespaces string) {
+	var all []string
+	a.activeGrants(c, cluster, now, func(g activeGrant) bool {
+		switch next := g.Policy.Decide(request); {
+		case next.Rule == policy.OwnNamespaces:
+			chosen, d, all = g, next, append(all, g.Policy.Namespaces()...)
+		case next.Allowed:
+			chosen, d, all = g, next, nil
+			return false
+		case !d.Allowed:
+			chosen, d = g, next
+		}
+		return true
+	})
+	slices.Sort(all)
+	return chosen, d, strings.Join(slices.Compact(all), " ")
+}
+
+// namespacesChanged reports whether a list or watch of namespaces is still allowed, but has to
+// begin again: its set of namespaces differs, or the set is followed with a cluster or credential
+// that a reload has replaced.
+func (a *Access) namespacesChanged(c *Caller, client *Client, now time.Time) bool {
+	if !c.Request.ListsNamespaces() {
+		return false
+	}
+	g, d, namespaces := a.chooseForNamespaces(client, c.Cluster, &c.Request, now)
+	selected := d.Rule == policy.OwnNamespaces
+	return d.Allowed && (selected != (c.Rule == policy.OwnNamespaces) || namespaces != c.namespaces ||
+		strings.Contains(namespaces, "*") && (g.Cluster != c.Grant.Cluster || g.Credentials != c.Grant.Credentials))
+}
+
+// outdated ends a watch of namespaces with 410, after which its client lists again.
+func outdated(why error) *flight.EndedError {
+	return &flight.EndedError{Reason: flight.CloseNamespaces, Message: why.Error() + ": list them again"}
+}
+
+var errNamespacesChanged = outdated(namespacelist.ErrChanged)
+
+// callAsCredential drops the grant's impersonation. A user that the client has asked for with
+// --as is kept, so that the cluster decides about that user.
+func (c *Caller) callAsCredential() {
+	if !c.AskedAs {
+		c.As, c.asCredential = nil, true
+	}
+}
+
+// selectNamespaces adds the selector to the request's query. If that fails, [shared.Review]
+// refuses the request.
+func selectNamespaces(s shared) {
+	c := s.Caller
+	_, _, c.namespaces = c.Access.chooseForNamespaces(c.Client, c.Cluster, &c.Request, s.Start)
+	s.namespaces = &namespaceList{}
+	if s.HTTP.Method != http.MethodGet { // below /api/v1/watch/, every method has the verb watch
+		s.namespaces.refused = &forward.Failure{Answer: answer.Forbidden("Policy", "namespaces can be listed only with GET"), Refused: forward.RefusedPolicy}
+		return
+	}
+	c.callAsCredential()
+	target := *s.HTTP.URL
+	selection, err := namespacelist.Select(s.HTTP.Context(), namespaceGetter(s), strings.Fields(c.namespaces), target.RawQuery, s.Target.Verb == "watch")
+	if err != nil {
+		s.namespaces.refused = namespaceLookupFailed(s, err)
+		return
+	}
+	target.RawQuery = selection.Query
+	s.HTTP.URL, s.namespaces.selection = &target, selection
+}
+
+// namespaceGetter returns the func that sends lookups as the caller. The func may outlive the
+// request, and so refers to no part of it that is reused.
+func namespaceGetter(s shared) namespacelist.Get {
+	c, cluster := s.Caller, s.Cluster
+	return func(ctx context.Context, target, accept string, stream func(io.Reader)) (int, []byte, error) {
+		got, err := forward.Call{
+			Method: http.MethodGet, Path: target, Key: c.Client.Name, Stream: stream,
+			Header: func(h http.Header, with *auth.Lease, scheme string) {
+				header.RebuildShared(h, http.Header{"Accept": {accept}}, with.Header(), header.SharedOptions{
+					As: c.As, DefaultUserAgent: cluster.UserAgent, SchemeHTTP: scheme == "http",
+				})
+			},
+		}.Send(ctx, cluster, c.credentials())
+		return got.Status, got.Body, err
+	}
+}
+
+// namespaceLookupFailed returns the response to a request whose patterns could not be expanded.
+func namespaceLookupFailed(s shared, err error) *forward.Failure {
+	refused, answered := errors.AsType[*namespacelist.RefusedError](err)
+	switch {
+	case !answered || !json.Valid(refused.Body):
+		return &forward.Failure{Answer: answer.NoUpstream("the lookup of namespaces has failed" + answer.LookUp(s.AuditID)), Cause: err}
+	case refused.Code == http.StatusForbidden:
+		return &forward.Failure{Answer: answer.Forbidden("Namespaces", s.Caller.cannotListNamespaces()), Cause: err}
+	case refused.Code == http.StatusUnauthorized:
+		if f := s.RefusedCredential(); f != nil {
+			return f
+		}
+	}
+	a := answer.Status{Code: refused.Code, Reason: metav1.StatusReasonUnknown, Cause: "Namespaces", Message: err.Error(), Document: refused.Body}
+	if a.Code == http.StatusTooManyRequests {
+		a.RetryAfter = 1
+	}
+	return &forward.Failure{Answer: a, Cause: err}
+}
+
+// cannotListNamespaces explains the cluster's 403 for a selected list or its lookup.
+func (c *Caller) cannotListNamespaces() string {
+	text := "the cluster does not allow kuberelay's credential to list and watch namespaces"
+	if c.AskedAs {
+		text = "the cluster does not allow the user of --as to list and watch namespaces"
+	}
+	if c.namespaces == "" {
+		return text
+	}
+	return text + "; try one of these with --namespace: " + message.ListFirst(policy.MaxNamed, strings.Fields(c.namespaces))
+}
+
+// amend explains the cluster's refusal of a selected request. For an accepted watch with
+// patterns, it begins to follow the selection.
+func (l *namespaceList) amend(s shared, resp *http.Response) {
+	switch selection := l.selection; {
+	case resp.StatusCode == http.StatusForbidden:
+		resp.Header.Add("Warning", "299 - "+strconv.QuoteToASCII("kuberelay: "+s.Caller.cannotListNamespaces()))
+	case s.Target.Verb == "watch" && selection.NeedsFollowing():
+		// The status is not checked: after a 400, the watch may be repeated with another query.
+		ctx, stop := context.WithCancel(auth.Unattended(context.Background()))
+		l.stop = stop
+		end, why := s.flight.End, namespacelist.ErrUnknown // also after a panic
+		followingNamespaces.Go(func() { why = selection.Follow(ctx) }, func() {
+			if ctx.Err() == nil {
+				end(outdated(why))
+			}
+		})
+	}
+}
+
+var followingNamespaces = guard.At("watch of namespaces")
+
+// end stops what a selected request has begun. l is nil for other requests.
+func (l *namespaceList) end() {
+	if l != nil && l.stop != nil {
+		l.stop()
+	}
+}
+
+// askForReadableEvents asks for a watch in a form to which kuberelay can add an ERROR event: JSON
+// or protobuf, without compression.
+func askForReadableEvents(h http.Header) {
+	delete(h, "Accept-Encoding")
+	if strings.Contains(strings.Join(h["Accept"], ","), "cbor") {
+		askInJSON(h)
+	}
+}
+
+// reviewNamespaceList has an access review about a list of namespaces sent as the user who would
+// send that list. handled is false for other reviews, and if the list is not allowed.
+func reviewNamespaceList(s shared, asked []*policy.Request) (refused *forward.Failure, handled bool) {
+	if len(asked) != 1 || !asked[0].ListsNamespaces() {
+		return nil, false
+	}
+	by, d, _ := s.Caller.Access.chooseForNamespaces(s.Caller.Client, s.Caller.Cluster, asked[0], time.Now())
+	if !d.Allowed {
+		return nil, false
+	}
+	next, refused := s.callerWith(by)
+	if refused != nil {
+		return refused, true
+	}
+	if d.Rule == policy.OwnNamespaces {
+		next.callAsCredential()
+	}
+	s.switchTo(next)
+	return nil, true
+}

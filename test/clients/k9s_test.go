@@ -1,10 +1,16 @@
 package clients
 
 import (
+	"crypto/rand"
+	"crypto/sha256"
 	"fmt"
 	"os"
 	"regexp"
+	"slices"
+	"strings"
 	"testing"
+
+	"github.com/kuberelay/kuberelay/test/lab"
 )
 
 // An API server is killed while k9s follows a log. The log goes on, the view of
@@ -38,6 +44,56 @@ func TestClientK9s(t *testing.T) {
 		k9s.press(":nodes Enter")
 		k9s.await(`node-1 +Ready`)
 	})
+}
+
+const ownNamespacesFormat = `clients:
+- name: %[1]s
+  match: [{tokenSHA256: "%[2]x"}]
+  grants: [{cluster: prod, credential: prod, impersonate: {user: %[1]s, groups: [ops]}, policy: own, listNamespaces: allowed}]
+policies:
+- {name: own, rules: [{verbs: ["*"], apiGroups: ["*"], resources: ["*"], namespaces: [%[3]s, %[3]s-*]}, {verbs: [get], nonResourceURLs: ["*"]}]}
+`
+
+// The view of namespaces has exactly those that the policy names, also when one is created after
+// an API server was killed.
+func TestClientK9sShowsOwnNamespaces(t *testing.T) {
+	install(t, "k9s")
+	r := newRelay(t, serveUser)
+	token := "kuberelay_" + rand.Text()
+	r.write("relay.token", token)
+	r.serve("bearer", fmt.Sprintf(ownNamespacesFormat, serveUser, sha256.Sum256([]byte(token)), r.namespace))
+	r.run("export KUBECONFIG=" + cluster.Kubeconfig() + `
+		kubectl create clusterrole $NAMESPACE --verb=list,watch --resource=namespaces
+		kubectl create clusterrolebinding $NAMESPACE --clusterrole=$NAMESPACE --user=` + lab.BrokerUser)
+	create := func(suffixes ...string) {
+		for _, suffix := range suffixes {
+			check(t, cluster.Create(t.Context(), "/api/v1/namespaces", named(r.namespace+suffix)))
+		}
+	}
+	create("-db", "-web", "0", "1", "2", "3", "4")
+	r.write(".config/k9s/config.yaml", "k9s: {skipLatestRevCheck: true}")
+	k9s := openTerminal(r.shell, r.recipe("k9s --kubeconfig")+" --namespace $NAMESPACE --command namespaces")
+	wantRows := func(want string) {
+		t.Helper()
+		eventually(t, func() error {
+			screen := k9s.run(tmux + "capture-pane -p")
+			var got []string
+			for _, row := range regexp.MustCompile(`([a-z0-9-]+)\S* +Active`).FindAllStringSubmatch(screen, -1) {
+				got = append(got, strings.Replace(row[1], r.namespace, "own", 1))
+			}
+			if slices.Sort(got); strings.Join(got, " ") != want {
+				return fmt.Errorf("the rows are %q, want %s:\n%s", got, want, screen)
+			}
+			return nil
+		})
+	}
+	wantRows("all own own-db own-web") // k9s adds the row all
+	r.kill()
+	create("5", "-new")
+	wantRows("all own own-db own-new own-web")
+
+	k9s.press(":pods Enter") // is sent as the client's user, unlike the list of namespaces
+	r.checkFailover()
 }
 
 // terminal is a window of a tmux server of its own.

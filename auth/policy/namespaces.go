@@ -46,39 +46,6 @@ func fewest(list []string) []string {
 	})
 }
 
-// IntersectNamespaces returns names and patterns for exactly those namespaces that both lists
-// match. The result is empty if there is no such namespace.
-func IntersectNamespaces(a, b []string) (both []string) {
-	// walk matches the rest of two patterns against each other, after the common text done.
-	var walk func(done, a, b string)
-	walk = func(done, a, b string) {
-		if !strings.HasPrefix(a, every) {
-			a, b = b, a
-		}
-		switch {
-		case strings.HasPrefix(a, every) && strings.HasPrefix(b, every):
-			done = strings.TrimSuffix(done, every) + every
-			walk(done, a[1:], b)
-			walk(done, a, b[1:])
-		case strings.HasPrefix(a, every):
-			walk(done, a[1:], b)
-			if b != "" {
-				walk(done+b[:1], a, b[1:])
-			}
-		case a != "" && b != "" && a[0] == b[0]:
-			walk(done+a[:1], a[1:], b[1:])
-		case a == "" && b == "" && CheckNamespace(done) == nil:
-			both = append(both, done)
-		}
-	}
-	for _, one := range a {
-		for _, other := range b {
-			walk("", one, other)
-		}
-	}
-	return fewest(both)
-}
-
 // Namespaces returns the names and patterns in the namespaces of the policy's rules, sorted.
 func (c Config) Namespaces() (all []string) {
 	for _, r := range c.Rules {

@@ -4,8 +4,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/google/go-cmp/cmp"
 )
 
 // inNamespaces returns a policy that allows reading all core resources in some namespaces.
@@ -71,28 +69,6 @@ func TestAPatternIsBeyondWhatDoesNotCoverIt(t *testing.T) {
 		if got != c.want {
 			t.Errorf("%s beyond %s: %q, want %q", c.mine, c.other, got, c.want)
 		}
-	}
-}
-
-// TestIntersectNamespacesIsExact compares the result with both patterns for all short names.
-func TestIntersectNamespacesIsExact(t *testing.T) {
-	names := []string{"a", "b"}
-	for i := 0; len(names[i]) < 6; i++ {
-		names = append(names, names[i]+"a", names[i]+"b")
-	}
-	patterns := strings.Fields("* a ab a* *a *b a*a ab* *ab* a*b*a b*b")
-	for _, a := range patterns {
-		for _, b := range patterns {
-			both := IntersectNamespaces([]string{a}, []string{b})
-			for _, name := range names {
-				if want := covers([]string{a}, name) && covers([]string{b}, name); covers(both, name) != want {
-					t.Fatalf("%s and %s give %v: matches %s is %t", a, b, both, name, !want)
-				}
-			}
-		}
-	}
-	if d := cmp.Diff([]string{"shop", "shop-*-dev", "shop-dev"}, IntersectNamespaces([]string{"shop", "shop-*"}, []string{"*-dev", "shop", "bank"})); d != "" {
-		t.Error(d)
 	}
 }
 

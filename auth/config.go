@@ -153,6 +153,9 @@ type AllowedImpersonation struct {
 	Users []string `yaml:"users"`
 	// Groups are those that it may ask for as one of Users.
 	Groups []string `yaml:"groups"`
+	// Anyone allows every user and group, and leaves the decision to the cluster. Only kuberelay
+	// run sets it.
+	Anyone bool `yaml:"-" json:"-"`
 }
 
 // Load reads the file again and returns client-go's configuration for the context, as

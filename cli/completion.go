@@ -60,15 +60,23 @@ func oneShell(cmd *cobra.Command, args []string) error {
 
 // completeProxyFlags completes the flags that have a fixed set of values.
 func completeProxyFlags(cmd *cobra.Command, c *connection) {
+	completeUpstreamFlags(cmd, c)
+	for _, name := range []string{"address", "port", "api-prefix", "www-prefix", "accept-hosts", "accept-paths",
+		"reject-paths", "reject-methods", "keepalive", "grace-period"} {
+		complete(cmd, name)
+	}
+	_ = cmd.MarkFlagDirname("www")
+}
+
+// completeUpstreamFlags completes the flags that proxy, run and forward share.
+func completeUpstreamFlags(cmd *cobra.Command, c *connection) {
 	complete(cmd, "policy", config.Policies()...)
 	complete(cmd, "log-level", config.Levels()...)
 	complete(cmd, "log-format", config.Formats()...)
 	completeKubeconfigNames(cmd, c)
-	for _, name := range []string{"address", "port", "api-prefix", "www-prefix", "accept-hosts", "accept-paths",
-		"reject-paths", "reject-methods", "keepalive", "grace-period", "servers", "admin-address", "v"} {
+	for _, name := range []string{"servers", "admin-address", "v"} {
 		complete(cmd, name)
 	}
-	_ = cmd.MarkFlagDirname("www")
 }
 
 // complete offers values for a flag, and no file names. Registering only fails for a

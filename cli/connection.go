@@ -115,6 +115,25 @@ func (c *connection) hosts() ([]string, error) {
 	return hosts.FromKubeconfig(k.Clusters[name])
 }
 
+// currentContext returns the context in use, with the names and the namespace that flags replace.
+func (c *connection) currentContext() (name string, current api.Context, err error) {
+	kubeconfig := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(c.loader(), &c.overrides)
+	k, err := kubeconfig.RawConfig()
+	if err != nil {
+		return "", current, err
+	}
+	name, current = cmp.Or(c.overrides.CurrentContext, k.CurrentContext), c.overrides.Context
+	if entry := k.Contexts[name]; entry != nil {
+		current.Cluster, current.AuthInfo = cmp.Or(current.Cluster, entry.Cluster), cmp.Or(current.AuthInfo, entry.AuthInfo)
+	}
+	if current.Namespace == "" {
+		if current.Namespace, _, err = kubeconfig.Namespace(); clientcmd.IsEmptyConfig(err) {
+			current.Namespace, err = "default", nil
+		}
+	}
+	return name, current, err
+}
+
 // effective returns the overrides from the command line, for one load.
 func (c *connection) effective() (*clientcmd.ConfigOverrides, error) {
 	o := c.overrides

@@ -64,6 +64,7 @@ func report(w io.Writer, err error) int {
 	var usage *usageError
 	var pattern *filter.PatternError
 	var signal interrupted
+	var command *commandError
 	switch {
 	case err == nil:
 		return 0
@@ -77,6 +78,9 @@ func report(w io.Writer, err error) int {
 		return exitPattern
 	case errors.As(err, &signal):
 		return signal.code()
+	case errors.As(err, &command):
+		report(w, command.err)
+		return command.code
 	}
 	for _, err := range message.SplitErrors(err) {
 		fmt.Fprintln(w, errorText(err))

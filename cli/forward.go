@@ -10,7 +10,6 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
-	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/daemon"
@@ -93,11 +92,8 @@ func newForward(s streams) *cobra.Command {
 	cmd.Flags().AddFlagSet(unused) // skips --namespace, which is defined above
 	ignored.add(cmd.Flags())
 
-	completeKubeconfigNames(cmd, &conn)
-	complete(cmd, "policy", config.Policies()...)
-	complete(cmd, "log-level", config.Levels()...)
-	complete(cmd, "log-format", config.Formats()...)
-	for _, name := range []string{"address", "namespace", "selector", "pod-running-timeout", "servers", "admin-address", "v"} {
+	completeUpstreamFlags(cmd, &conn)
+	for _, name := range []string{"address", "namespace", "selector", "pod-running-timeout"} {
 		complete(cmd, name)
 	}
 	return cmd
@@ -119,14 +115,11 @@ func runForward(s streams, flags config.ProxyFlags, conn *connection, o portforw
 	if err != nil {
 		return err
 	}
-	if o.Namespace = conn.overrides.Context.Namespace; o.Namespace == "" {
-		kubeconfig := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(conn.loader(), &conn.overrides)
-		if o.Namespace, _, err = kubeconfig.Namespace(); clientcmd.IsEmptyConfig(err) {
-			o.Namespace = "default"
-		} else if err != nil {
-			return err
-		}
+	_, current, err := conn.currentContext()
+	if err != nil {
+		return err
 	}
+	o.Namespace = current.Namespace
 	log, level, restore, err := openLog(s, cfg, slices.Concat(warnings, conn.warnings(), more))
 	if err != nil {
 		return err

@@ -14,9 +14,9 @@ import (
 var errSecretTyped = errors.New("an argument is a token or a key, where a name belongs; if a token has leaked, give it to kuberelay revoke -")
 
 // refuseSecrets keeps a command from sending or printing a secret that was typed as a name.
-// revoke takes tokens, and proxy ignores its arguments.
+// revoke takes tokens, proxy ignores its arguments, and those of run are another program's.
 func refuseSecrets(cmd *cobra.Command, args []string) error {
-	if cmd.Name() == "revoke" || cmd.Name() == "proxy" {
+	if cmd.Name() == "revoke" || cmd.Name() == "proxy" || cmd.Name() == "run" {
 		return nil
 	}
 	if name := cmd.Flags().Lookup("name"); name != nil {

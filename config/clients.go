@@ -74,7 +74,9 @@ func (p *problems) addEmpty(field, value string) {
 
 func (g *Grant) validate(field string, people bool, known known, p *problems) {
 	p.addReference(field+".cluster", g.Cluster, known.clusters)
-	p.addReference(field+".credential", g.Credential, known.credentials)
+	if !g.KubeconfigUser {
+		p.addReference(field+".credential", g.Credential, known.credentials)
+	}
 	p.addReference(field+".policy", g.Policy, known.policies)
 	p.add(field+".listNamespaces", g.ListNamespaces.validate())
 	if g.OnRequest != nil {

@@ -123,6 +123,10 @@ type Grant struct {
 	// Credential is the credential that calls the cluster.
 	Credential string `yaml:"credential"`
 
+	// KubeconfigUser makes the grant call as the user of the cluster's kubeconfig, in the place of
+	// Credential. Only kuberelay run sets it.
+	KubeconfigUser bool `yaml:"-" json:"-"`
+
 	// Impersonate is the user to impersonate. Default: the credential's own user.
 	Impersonate auth.Impersonation `yaml:"impersonate"`
 

@@ -63,6 +63,9 @@ type Options struct {
 	// Random returns numbers in [0,1), which decide between equal API servers and spread
 	// what would happen all at once. Default: those of package rand.
 	Random func() float64
+	// AwaitClusters makes Start obtain the credential of each cluster's kubeconfig, and wait until
+	// one of its API servers answers. Start fails if there is no credential or no such server.
+	AwaitClusters bool
 }
 
 // Daemon is one running kuberelay.
@@ -189,6 +192,11 @@ func (d *Daemon) Start(ctx context.Context) error {
 	if err := d.startAdmin(ctx); err != nil {
 		return err
 	}
+	if d.options.AwaitClusters {
+		if err := g.obtainCredentials(ctx); err != nil {
+			return err
+		}
+	}
 	for _, c := range g.clusters {
 		if err := c.CheckIdentity(ctx); err != nil {
 			return err
@@ -223,6 +231,9 @@ func (d *Daemon) Start(ctx context.Context) error {
 		l.Serve(d.background, &d.work)
 	}
 	d.events.Add(admin.Event{Kind: admin.EventProcess, Text: "started"})
+	if d.options.AwaitClusters {
+		return g.awaitServers(ctx)
+	}
 	return nil
 }
 

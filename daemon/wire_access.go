@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/kuberelay/kuberelay/auth/header"
@@ -81,12 +82,17 @@ func termsOf(g *generation, c *config.Grant, policies map[string]*policy.Policy)
 	switch {
 	case on == nil:
 		return t, fmt.Errorf("there is no cluster %q", c.Cluster)
-	case with == nil:
+	case with == nil && !c.KubeconfigUser:
 		return t, fmt.Errorf("there is no credential %q", c.Credential)
 	case allowing == nil:
 		return t, fmt.Errorf("there is no policy %q", c.Policy)
 	}
-	t = proxy.Terms{Cluster: on.Route(), Credential: c.Credential, Credentials: with.live, Caller: with.config.Caller, Policy: c.ListNamespaces.Apply(allowing), PolicyName: c.Policy, Record: c.Record}
+	t = proxy.Terms{Cluster: on.Route(), Policy: c.ListNamespaces.Apply(allowing), PolicyName: cmp.Or(allowing.Flags(), c.Policy), Record: c.Record}
+	if c.KubeconfigUser {
+		t.Credential, t.Credentials, t.KubeconfigUser = "kubeconfig", t.Cluster.Credentials, true
+	} else {
+		t.Credential, t.Credentials, t.Caller = c.Credential, with.live, with.config.Caller
+	}
 	if c.Impersonate.ForPeople() {
 		t.People = &proxy.PersonAs{Template: c.Impersonate.Template(), Claim: c.Impersonate.GroupClaim()}
 		return t, nil

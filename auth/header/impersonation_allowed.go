@@ -23,6 +23,8 @@ type Allowed struct {
 	Users []string
 	// Groups are those that it may ask for as one of Users.
 	Groups []string
+	// Anyone allows every user with any groups.
+	Anyone bool
 }
 
 // Resolve returns the user as whom a request is made whose client sent the headers in. By
@@ -76,6 +78,9 @@ func (allowed *Allowed) Allows(own, as *As) bool {
 }
 
 func (allowed *Allowed) check(own *As, user string, groups []string) error {
+	if allowed.Anyone {
+		return nil
+	}
 	self, named := own != nil && user == own.user, slices.Contains(allowed.Users, user)
 	if !self && !named {
 		return &ImpersonationError{fmt.Sprintf("the client may not impersonate the user %q", message.Cut(user, maxQuoted))}
@@ -92,8 +97,8 @@ func (allowed *Allowed) check(own *As, user string, groups []string) error {
 // resource: one of the users, groups or serviceaccounts. Without a name, that is all of them, and
 // no client may impersonate all.
 func (allowed *Allowed) Covers(own *As, resource, namespace, name string) bool {
-	if name == "" {
-		return false
+	if allowed.Anyone || name == "" {
+		return allowed.Anyone
 	}
 	switch resource {
 	case "users":

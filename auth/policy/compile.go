@@ -28,8 +28,9 @@ func (e *RuleError) Unwrap() error { return e.Err }
 // Compile makes a policy ready to decide. The error joins a *RuleError for
 // each problem there is.
 func Compile(c Config) (*Policy, error) {
-	p := &Policy{name: c.Name, source: c.Rules}
+	p := &Policy{name: c.Name, source: c.Rules, flag: c.Flag}
 	k := &compiler{rule: -1}
+	p.within = k.compileWithin(c)
 	if c.Name == "" {
 		k.refuse("name", "a policy needs a name, by which grants refer to it")
 	}

@@ -6,6 +6,12 @@ type Config struct {
 	Name string `yaml:"name"`
 	// Rules are at least one rule. What none allows is denied.
 	Rules []Rule `yaml:"rules"`
+
+	// Within are policies that have to allow a request as well. Only kuberelay run sets it.
+	Within []Config `yaml:"-" json:"-"`
+	// Flag is the flag of kuberelay run from which the policy was made. Refusals name the flag
+	// instead of the policy.
+	Flag string `yaml:"-" json:"-"`
 }
 
 // Rule allows the verbs on resources or on non-resource URLs, in the words of

@@ -43,6 +43,8 @@ func (d Decision) Reason() string {
 		return fmt.Sprintf("rules[%d] of policy %q allows %s on %s", d.Rule, d.policy.name, d.Verb, subject)
 	case d.Verb == "":
 		return fmt.Sprintf("no policy can allow the method of the request for %s", subject)
+	case d.policy.flag != "":
+		return fmt.Sprintf("%s refuses %s on %s", d.policy.flag, d.Verb, subject) + d.namespaceHint()
 	case d.excepting() >= 0:
 		return fmt.Sprintf("rules[%d] of policy %q excludes %s on %s, and no other rule allows it", d.excepting(), d.policy.name, d.Verb, subject)
 	case verb == "":

@@ -11,6 +11,11 @@ import (
 // can express neither widgets/* nor an exception from "*".
 func (p *Policy) Narrow(cluster []Rule, namespace string) (left []Rule, whole bool) {
 	mine, whole := p.inNamespace(namespace)
+	for _, outer := range p.within {
+		var exact bool
+		cluster, exact = outer.Narrow(cluster, namespace)
+		whole = whole && exact
+	}
 	listed := make(map[string]bool)
 	add := func(r Rule) {
 		key := strings.Join(slices.Concat(r.Verbs, []string{"\n"}, r.APIGroups, []string{"\n"}, r.Resources, []string{"\n"}, r.ResourceNames, []string{"\n"}, r.NonResourceURLs), " ")

@@ -37,6 +37,9 @@ const maxHeld = 100_000
 // for the whole cluster; the rules' own Namespaces and Except are not read. Rules with more than
 // 100,000 rights are not held.
 func (p *Policy) Holds(namespace string, rules ...Rule) bool {
+	if slices.ContainsFunc(p.within, func(outer *Policy) bool { return !outer.Holds(namespace, rules...) }) {
+		return false
+	}
 	asked := 0
 	holds := func(verbs []string, info *request.RequestInfo) bool {
 		asked += len(verbs) + 1

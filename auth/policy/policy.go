@@ -12,6 +12,8 @@ type Policy struct {
 	name   string
 	rules  []rule
 	source []Rule // of rules
+	within []*Policy
+	flag   string
 
 	listsNamespaces bool // see [Policy.WithNamespaceList]
 }
@@ -116,6 +118,11 @@ func (p *Policy) Decide(r *Request) Decision {
 	}
 	if d.Verb = r.Verb(); d.Verb == "" {
 		return d
+	}
+	for _, outer := range p.within {
+		if theirs := outer.Decide(r); !theirs.Allowed {
+			return theirs
+		}
 	}
 	if p.ownNamespaces(r) {
 		d.Rule, d.Allowed = OwnNamespaces, true

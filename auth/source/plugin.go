@@ -140,12 +140,15 @@ func (p *execPlugin) interactive() (bool, error) {
 		if !p.tty.stdinTTY {
 			return false, errors.New("the plugin needs a terminal (interactiveMode: Always), and standard input is not one: log in with it by hand first, or use another user of the kubeconfig")
 		}
+		if subprocess.TerminalTaken() {
+			return false, errors.New("the plugin needs the terminal (interactiveMode: Always), which the shell under kuberelay run has: leave that shell, and start it again")
+		}
 		if p.config.StdinUnavailable {
 			return false, errors.New("the plugin needs standard input (interactiveMode: Always), which is in use")
 		}
 		return true, nil
 	case clientcmdapi.IfAvailableExecInteractiveMode:
-		return p.tty.stdinTTY && !p.config.StdinUnavailable, nil
+		return p.tty.stdinTTY && !p.config.StdinUnavailable && !subprocess.TerminalTaken(), nil
 	default:
 		return false, nil
 	}
@@ -190,7 +193,7 @@ func (p *execPlugin) run(ctx context.Context, interactive bool) ([]byte, error) 
 	if interactive {
 		cmd.Stdin = p.tty.stdin
 	}
-	if !p.tty.attended() { // In its own process group it could not read from the terminal.
+	if !p.tty.attended() || subprocess.TerminalTaken() { // In its own process group it could not read from the terminal.
 		subprocess.OwnGroup(cmd)
 	}
 	if err := permitted(cmd, p.config.PluginPolicy); err != nil {

@@ -68,6 +68,8 @@ func (e environment) start(ctx context.Context, name string) (*proxy, error) {
 		return e.startPassing(ctx, name)
 	case webSocket, webSocketRecorded, webSocketEncrypted, overSPDY, overSPDYRecorded:
 		return e.startForShells(ctx, name)
+	case plainKubectl, underRun:
+		return &proxy{command: e.getPods(name)}, nil
 	case direct:
 		return e.origin.direct(), nil
 	}
@@ -83,7 +85,8 @@ func (c config) needs(name string) bool {
 	return !c.soak && c.profile == "" &&
 		slices.ContainsFunc(c.selected(), func(p part) bool {
 			return slices.Contains(p.proxies, name) || name == nginx && p.nginxOrigin ||
-				name == haproxy && slices.Contains(p.proxies, haproxyTCP)
+				name == haproxy && slices.Contains(p.proxies, haproxyTCP) ||
+				(name == kubectl || name == relay) && slices.Contains(p.proxies, underRun)
 		})
 }
 

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"io"
 	"log"
+	"maps"
 	"net"
 	"net/http"
 	"os"
@@ -159,7 +160,9 @@ func documents() map[string][]byte {
 // originHandler answers like an API server, with its headers.
 func originHandler() http.Handler {
 	mux := http.NewServeMux()
-	for path, body := range documents() {
+	all := documents()
+	maps.Copy(all, kubectlDocuments())
+	for path, body := range all {
 		mux.HandleFunc("GET "+path, func(w http.ResponseWriter, r *http.Request) {
 			h := w.Header()
 			h.Set("Audit-Id", cmp.Or(r.Header.Get("Audit-Id"), "6b1a6a3c-0f4b-4f0e-9f0a-0e6e5b1a7c1d"))

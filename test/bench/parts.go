@@ -42,7 +42,7 @@ type part struct {
 }
 
 func (c config) parts() []part {
-	return slices.Concat(c.requestParts(), c.watchParts(), c.passthroughParts(), []part{shellsPart()})
+	return slices.Concat(c.requestParts(), c.watchParts(), c.passthroughParts(), []part{shellsPart(), runPart()})
 }
 
 func (c config) requestParts() []part {

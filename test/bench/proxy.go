@@ -26,6 +26,7 @@ type proxy struct {
 	process *launch.Process // nil if the process is another's to stop
 	log     string          // the file with its standard error
 	shells  *shellSetup     // only in the part "shells"
+	command []string        // only in the part "run"
 }
 
 var panicked = regexp.MustCompile(`(?im)^.*(\bpanic|DATA RACE|fatal error:)`)

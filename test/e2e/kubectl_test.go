@@ -248,9 +248,13 @@ func checkExec(t *testing.T, r *relay, pod string) {
 // TestKubectlPortForward sends bytes to the pod's echo port and reads them
 // back.
 func TestKubectlPortForward(t *testing.T) {
-	pod := newPod(t)
-	r := frontAll(t)
+	checkPortForward(t, frontAll(t), newPod(t))
+}
+
+func checkPortForward(t *testing.T, r *relay, pod string) {
+	t.Helper()
 	p := r.startKubectl("port-forward", "pod/"+pod, ":7")
+	defer p.Process.Kill()
 	limit := time.NewTimer(20 * time.Second)
 	defer limit.Stop()
 	var address string

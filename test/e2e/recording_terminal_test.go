@@ -28,12 +28,17 @@ type window struct {
 }
 
 func (v *visit) openWindow(columns, rows int, args ...string) *window {
-	t := v.t
+	v.t.Helper()
+	return newWindow(v.t, v.kubectl(args...), columns, rows)
+}
+
+// newWindow starts a command as the leader of a session with a new terminal.
+func newWindow(t *testing.T, cmd *exec.Cmd, columns, rows int) *window {
 	t.Helper()
 	pty, err := os.OpenFile("/dev/ptmx", os.O_RDWR|syscall.O_NOCTTY, 0)
 	check(t, err)
 	t.Cleanup(func() { _ = pty.Close() })
-	w := &window{t: t, cmd: v.kubectl(args...), pty: pty}
+	w := &window{t: t, cmd: cmd, pty: pty}
 	var number int
 	w.control(func(fd int) error { return unix.IoctlSetPointerInt(fd, unix.TIOCSPTLCK, 0) })
 	w.control(func(fd int) (err error) { number, err = unix.IoctlGetInt(fd, unix.TIOCGPTN); return err })

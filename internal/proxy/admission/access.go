@@ -102,6 +102,9 @@ type Terms struct {
 	Policy      *policy.Policy
 	PolicyName  string
 	Record      bool // shells are recorded
+	// KubeconfigUser is true if Credentials are the cluster's own, as under kuberelay run. The client
+	// is then their owner, and is treated as on a single listener when they fail.
+	KubeconfigUser bool
 }
 
 // Caller is who makes a request, and what was decided about it.

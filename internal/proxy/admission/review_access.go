@@ -102,7 +102,7 @@ func (a *askedReview) impersonation(by *Caller) *forward.Failure {
 	switch {
 	case !by.Client.Allowed.Covers(by.As, of.Resource, of.Namespace, of.Name):
 		return a.reply(false, "the client's allowImpersonation does not cover it")
-	case by.Grant.Caller:
+	case by.Grant.Caller, by.Client.Allowed.Anyone:
 		return nil
 	}
 	return a.reply(true, "the client's allowImpersonation covers it")

@@ -66,7 +66,7 @@ func (s shared) checkWriteAs(c *Caller) *forward.Failure {
 	}
 	a := answer.Status{Code: refusal.Code, Reason: metav1.StatusReasonBadRequest, Cause: "BadRequest", Message: refusal.Message}
 	switch {
-	case refusal.Code == http.StatusUnauthorized && !c.Grant.Caller:
+	case refusal.Code == http.StatusUnauthorized && !c.Grant.Caller && !c.Grant.KubeconfigUser:
 		return s.refusedCredentialOf(c)
 	case refusal.Status != nil:
 		a.Reason, a.Cause, a.Document = metav1.StatusReasonUnknown, "DryRun", refusal.Status

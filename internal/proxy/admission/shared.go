@@ -37,6 +37,9 @@ func (s shared) setCaller(c *Caller) {
 	if c.Grant.Caller {
 		c.token = clientTokenOf(s.HTTP)
 	}
+	if c.Grant.KubeconfigUser {
+		s.Account = forward.Account{Key: s.listener.Name} // as on a single listener
+	}
 }
 
 func (s shared) Begin() *forward.Failure {
@@ -72,6 +75,11 @@ func (s shared) End() {
 func (s shared) Check() *flight.EndedError {
 	if stale := s.listener.Shared.Stale; stale != nil && stale(s.HTTP) {
 		return errAuthorityReplaced
+	}
+	if s.Caller.Grant.KubeconfigUser {
+		if ended := s.Cluster.Revoked(); ended != nil {
+			return ended
+		}
 	}
 	now := s.listener.Shared.Access.Load()
 	if now == s.Caller.Access {

@@ -37,16 +37,19 @@ func (s shared) LeaseAt(ctx context.Context, u *upstream.Upstream) (*auth.Lease,
 	if err != nil {
 		return nil, err
 	}
-	if b := lease.Bound(); b.Cluster == u.Cluster && b.Generation != u.Generation {
+	switch own, b := s.Caller.Grant.KubeconfigUser, lease.Bound(); {
+	case own && lease.EndpointGeneration() != u.Generation, b.Cluster == u.Cluster && b.Generation != u.Generation:
 		return nil, forward.TryAnotherError{Err: forward.ErrGeneration}
-	}
-	if u.URL.Scheme == "http" && lease.Confidential() {
+	case !own && u.URL.Scheme == "http" && lease.Confidential():
 		return nil, forward.ErrPlainHTTP
 	}
 	return lease, nil
 }
 
 func (s shared) Connections(u *upstream.Upstream) *upstream.Connections {
+	if s.Caller.Grant.KubeconfigUser {
+		return u.Own()
+	}
 	return u.For(s.Lease)
 }
 
@@ -85,6 +88,9 @@ func (s shared) NoCredential(err error, uncertain bool) *forward.Failure {
 	if uncertain {
 		return &forward.Failure{Answer: answer.BadGateway(detail), Cause: err}
 	}
+	if s.Caller.Grant.KubeconfigUser {
+		return single(s).NoCredential(err, false)
+	}
 	return &forward.Failure{Answer: answer.Credential(detail), Cause: err, Refused: forward.RefusedCredential}
 }
 
@@ -95,7 +101,7 @@ var errRefusedCredential = errors.New("the API server refuses the credential")
 func (s shared) RefusedCredential() *forward.Failure { return s.refusedCredentialOf(s.Caller) }
 
 func (s shared) refusedCredentialOf(c *Caller) *forward.Failure {
-	if c.Grant.Caller {
+	if c.Grant.Caller || c.Grant.KubeconfigUser {
 		return nil // the 401 is about the client's own credential
 	}
 	if _, due := s.listener.refusals.Due(c.Grant.Credential, time.Now()); due {

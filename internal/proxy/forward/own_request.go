@@ -37,6 +37,8 @@ type Call struct {
 	fresh  bool // the call is sent over a new connection
 	accept string
 	own    bool // the call is a background lookup with the cluster's own credential and connections
+
+	kubeconfig bool // a client waits for the call, which has the cluster's own credential too
 }
 
 // Get fetches a path with the cluster's own credential, from any upstream that answers. kuberelay
@@ -65,6 +67,7 @@ func (c *Cluster) Post(ctx context.Context, with Credentials, path string, body 
 
 // Send sends the call to a cluster, as [Cluster.Post] does.
 func (q Call) Send(ctx context.Context, c *Cluster, with Credentials) (source.Answer, error) {
+	q.kubeconfig = with == c.Credentials
 	lease, err := with.Lease(ctx)
 	if err != nil {
 		return source.Answer{}, err
@@ -111,7 +114,7 @@ func (c *Cluster) callAt(ctx context.Context, a balancer.Attempt[*upstream.Upstr
 	defer a.Report(balancer.Neutral)
 	u := a.Value()
 	var none source.Answer
-	to, err := connectionsFor(u, lease, q.own)
+	to, err := connectionsFor(u, lease, q.own || q.kubeconfig)
 	if err != nil {
 		return none, err
 	}

@@ -1,0 +1,136 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"os"
+	"runtime"
+
+	"go.uber.org/zap"
+
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/daemon"
+	"github.com/kuberelay/kuberelay/internal/cli/logging"
+	"github.com/kuberelay/kuberelay/internal/run/guard"
+)
+
+// program is a daemon and the process around it.
+type program struct {
+	config  *config.Configuration
+	options daemon.Options
+	log     *zap.Logger
+	// served is called once all listeners are bound.
+	served func(*daemon.Daemon) error
+	// manager is notified of the process's state.
+	manager serviceManager
+	// reloads makes SIGHUP reload the configuration instead of stopping the process.
+	reloads bool
+}
+
+// openLog makes the log of a command that runs a daemon, and writes the warnings to it. Libraries
+// write there, too, until restore is called.
+func openLog(s streams, cfg *config.Configuration, warnings []string) (_ *zap.Logger, _ *zap.AtomicLevel, restore func(), err error) {
+	log, level, err := logging.New(s.err, cfg.Log.Level, cfg.Log.Format)
+	if err != nil {
+		return nil, nil, nil, err
+	}
+	restore, err = logging.CaptureLibraries(log)
+	for _, text := range warnings {
+		log.Warn(text)
+	}
+	return log, &level, restore, err
+}
+
+var (
+	starting = guard.At("start")
+	stopping = guard.At("stop")
+)
+
+// run runs a daemon until a signal stops it or it fails. Requests that had to be cut at
+// the end are not a failure.
+func (p *program) run() error {
+	defer runtime.KeepAlive(reserveHeap())
+	caught, stop := notify(p.reloads)
+	defer stop()
+	over := make(chan struct{})
+	defer close(over)
+	end := ending{grace: p.config.Grace, log: p.log, ends: func(s os.Signal) bool { return !p.reload(s) }, exit: os.Exit, begun: make(chan struct{})}
+	signals := end.relay(caught, over)
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+
+	d, err := daemon.New(p.config, p.options)
+	if err != nil {
+		return err
+	}
+	started := make(chan struct{})
+	err = guard.ErrPanicked // replaced unless Start panics
+	starting.Go(func() { err = d.Start(ctx) }, func() { close(started) })
+	if s := p.await(signals, started); s != nil {
+		cancel()
+		<-started
+		p.log.Info("stopped by a signal before startup finished", zap.Stringer("signal", s))
+		close(end.begun)
+		return p.end(d, signals)
+	}
+	if err == nil {
+		err = p.served(d)
+	}
+	if err != nil {
+		close(end.begun)
+		cancel()
+		return errors.Join(err, d.Stop(ctx))
+	}
+	p.manager.ready(d)
+	for {
+		select {
+		case err = <-d.Failed():
+		case s := <-signals:
+			if p.reload(s) {
+				p.manager.reload(func() { _, _ = d.Reload(ctx) }) // the daemon logs the error
+				continue
+			}
+			p.log.Info("shutting down: requests in flight may finish; a second signal cuts them off",
+				zap.Stringer("signal", s), zap.Duration("grace", p.config.Grace))
+		}
+		close(end.begun)
+		return errors.Join(err, p.end(d, signals))
+	}
+}
+
+// await waits until the start has ended, or returns a signal that came first.
+func (p *program) await(signals <-chan os.Signal, started <-chan struct{}) os.Signal {
+	for {
+		select {
+		case <-started:
+			return nil
+		case s := <-signals:
+			if !p.reload(s) { // the file was only just read
+				return s
+			}
+		}
+	}
+}
+
+// end stops the daemon within the grace period, or returns at the next signal.
+func (p *program) end(d *daemon.Daemon, signals <-chan os.Signal) error {
+	p.manager.stopping(p.config.Grace)
+	grace, cancel := context.WithTimeout(context.Background(), p.config.Grace)
+	defer cancel()
+	stopped := make(chan error, 1)
+	err := guard.ErrPanicked
+	stopping.Go(func() { err = d.Stop(grace) }, func() { stopped <- err })
+	for {
+		select {
+		case err := <-stopped:
+			if err != nil {
+				p.log.Warn("the grace period ended while requests were in flight", zap.Error(err))
+			}
+			return nil
+		case s := <-signals:
+			if !p.reload(s) {
+				return interrupted{s}
+			}
+		}
+	}
+}

@@ -1,0 +1,139 @@
+package config
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/kuberelay/kuberelay/audit"
+	"github.com/kuberelay/kuberelay/auth/identify"
+	"github.com/kuberelay/kuberelay/auth/policy"
+	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
+	"github.com/kuberelay/kuberelay/proxy/filter"
+)
+
+// RunName is the name of the listener, the client and the policy of kuberelay run.
+const RunName = "run"
+
+// RunFlags are the values of the flags that kuberelay run has besides those of kuberelay proxy.
+// The zero value allows all that the kubeconfig's user may do.
+type RunFlags struct {
+	ReadOnly       bool     // --read-only
+	OnlyNamespaces []string // --only-namespaces: names and patterns
+	Rules          string   // --rules: a file with the rules of a policy
+	AuditLog       string   // --audit-log: a file
+}
+
+// Apply turns a configuration of [ProxyFlags.Configuration] into that of kuberelay run. Its
+// listener is then a shared one on a free loopback port, with one client: whoever has the token.
+// That client calls the cluster as the kubeconfig's user, as far as all flags allow.
+//
+// The error has one line for each problem, with the name of its flag.
+func (f RunFlags) Apply(c *Configuration, certificate ListenerTLS, tokenSHA256 string) error {
+	loaded, err := c.Clusters[0].Connection.Load()
+	if err != nil {
+		return err
+	}
+	allowed, err := f.policy()
+	if err != nil {
+		return err
+	}
+	grant := Grant{Cluster: ProxyCluster, KubeconfigUser: true, Policy: RunName}
+	if len(f.OnlyNamespaces) > 0 {
+		grant.ListNamespaces = ListNamespacesAllowed
+	} else if loaded.Impersonate.UserName != "" {
+		allowed.Flag = "--as"
+	}
+	client := Client{Name: RunName, Match: []identify.Match{{TokenSHA256: tokenSHA256}}, Grants: []Grant{grant}}
+	client.AllowImpersonation.Anyone = allowed.Flag == "" && len(allowed.Within) == 0 // otherwise it could undo a flag
+
+	l := DefaultListener(RunName, "127.0.0.1:0", ProxyCluster)
+	l.Mode, l.Filter, l.Identify, l.TLS = Shared, filter.Config{}, []identify.Method{identify.Bearer}, &certificate
+	c.Listeners, c.Clients, c.Policies = []Listener{l}, []Client{client}, []policy.Config{allowed}
+	if f.AuditLog != "" {
+		c.Audit = audit.DefaultConfig()
+		c.Audit.File = f.AuditLog
+		if err := errors.Join(c.Audit.Validate(), appendable(filepath.Clean(f.AuditLog))); err != nil {
+			return fmt.Errorf("--audit-log: %w", err)
+		}
+	}
+	return c.Validate()
+}
+
+// discovery allows the paths that clients need besides those of resources. It must not allow all
+// paths: a gateway or a kuberelay host serves resources under others, such as /clusters/NAME/api.
+var discovery = policy.Rule{Verbs: []string{"get"}, NonResourceURLs: []string{
+	"/api", "/api/*", "/apis", "/apis/*", "/openapi/*", "/version", "/version/", "/healthz", "/livez", "/readyz",
+}}
+
+// policy returns the policy that allows what all flags allow.
+func (f RunFlags) policy() (policy.Config, error) {
+	all := []string{"*"}
+	everything := policy.Rule{Verbs: all, APIGroups: all, Resources: all}
+	allowed := policy.Config{Name: RunName, Rules: []policy.Rule{everything, {Verbs: all, NonResourceURLs: all}}}
+	var errs []error
+	if len(f.OnlyNamespaces) > 0 {
+		for _, namespace := range f.OnlyNamespaces {
+			if err := policy.CheckNamespace(namespace); err != nil {
+				errs = append(errs, fmt.Errorf("--only-namespaces: %w", err))
+			}
+		}
+		everything.Namespaces = f.OnlyNamespaces
+		allowed.Flag, allowed.Rules = "--only-namespaces="+strings.Join(f.OnlyNamespaces, ","), []policy.Rule{everything, discovery}
+	}
+	if f.ReadOnly {
+		allowed.Within = append(allowed.Within, policy.Config{Name: RunName, Flag: "--read-only", Rules: []policy.Rule{{
+			Verbs: []string{"get", "list", "watch"}, APIGroups: all, Resources: all,
+			Except: []policy.Exception{{APIGroups: []string{""}, Resources: []string{"secrets"}}},
+		}, discovery}})
+	}
+	if f.Rules != "" {
+		rules, err := readRules(f.Rules)
+		errs = append(errs, err)
+		allowed.Within = append(allowed.Within, policy.Config{Name: RunName, Flag: "--rules=" + f.Rules, Rules: append(rules, discovery)})
+	}
+	return allowed, errors.Join(errs...)
+}
+
+// listStart matches a YAML document up to the first character of a list at its top.
+var listStart = regexp.MustCompile(`\A(?:\s|#.*\n|---\s)*(?:-\s|\[)`)
+
+// readRules reads a file with one policy, whose name is optional, or with only its list of rules.
+func readRules(path string) ([]policy.Rule, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, fmt.Errorf("--rules: %w", err)
+	}
+	defer f.Close()
+	data, err := io.ReadAll(io.LimitReader(f, strictyaml.MaxSize+1)) // strictyaml.Decode refuses what is larger
+	if err != nil {
+		return nil, fmt.Errorf("--rules: %w", err)
+	}
+	addedLines := 0
+	if start := listStart.Find(data); start != nil {
+		data = slices.Concat([]byte("rules:\n"), bytes.ReplaceAll(start, []byte("---"), nil), data[len(start):])
+		data, addedLines = bytes.ReplaceAll(data, []byte("\n"), []byte("\n ")), 1
+	}
+	var read policy.Config
+	document, err := strictyaml.Decode(data, &read)
+	var found problems
+	if !errors.As(err, (*Problems)(&found)) {
+		read.Name = cmp.Or(read.Name, RunName)
+		(&Configuration{Policies: []policy.Config{read}}).validatePolicies(&found)
+		for _, problem := range found {
+			problem.Path = strings.TrimPrefix(problem.Path, "policies[0].")
+			problem.Line, _ = document.Position(problem.Path)
+		}
+	}
+	for _, problem := range found {
+		problem.File, problem.Line = "--rules="+path, max(problem.Line-addedLines, 0)
+	}
+	return read.Rules, found.orNil()
+}

@@ -1,0 +1,123 @@
+package config
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"k8s.io/client-go/rest"
+
+	"github.com/kuberelay/kuberelay/auth/policy"
+)
+
+func applied(t *testing.T, f RunFlags, as string) (*Configuration, error) {
+	t.Helper()
+	c, _, err := DefaultProxyFlags().Configuration(Connection{Load: func() (*rest.Config, error) {
+		return &rest.Config{Host: "https://127.0.0.1:6443", Impersonate: rest.ImpersonationConfig{UserName: as}}, nil
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return c, f.Apply(c, ListenerTLS{CertFile: "tls.crt", KeyFile: "tls.key"}, strings.Repeat("ab", 32))
+}
+
+func TestRunFlagsNarrow(t *testing.T) {
+	rules := filepath.Join(t.TempDir(), "rules.yaml")
+	write(t, rules, `rules: [{verbs: [get, delete], apiGroups: [""], resources: [pods]}]`)
+	readOnly, shop := RunFlags{ReadOnly: true}, RunFlags{OnlyNamespaces: []string{"shop", "shop-*"}}
+	every := RunFlags{ReadOnly: true, OnlyNamespaces: []string{"shop"}, Rules: rules}
+	const in = "/api/v1/namespaces/"
+	for _, tc := range []struct {
+		flags              RunFlags
+		request, refusedBy string
+	}{
+		{RunFlags{}, "DELETE " + in + "shop/secrets/db", ""},
+		{RunFlags{}, "GET /metrics", ""},
+		{readOnly, "GET /api/v1/nodes", ""},
+		{readOnly, "GET " + in + "shop/pods/web/log", ""},
+		{readOnly, "POST /apis/authorization.k8s.io/v1/selfsubjectaccessreviews", ""},
+		{readOnly, "GET /api/v1/watch/secrets", "--read-only"},
+		{readOnly, "GET " + in + "shop/pods/web/exec", "--read-only"},
+		{readOnly, "GET /api/v1/nodes/one/proxy/pods", "--read-only"},
+		{readOnly, "POST " + in + "shop/serviceaccounts/default/token", "--read-only"},
+		{readOnly, "GET /clusters/prod/api/v1/secrets", "--read-only"},
+		{shop, "DELETE " + in + "shop-eu/pods/web", ""},
+		{shop, "GET " + in + "shopping/pods", "--only-namespaces=shop,shop-*"},
+		{shop, "GET /api/v1/nodes", "--only-namespaces=shop,shop-*"},
+		{shop, "GET /k8s/clusters/local/api/v1/pods", "--only-namespaces=shop,shop-*"},
+		{every, "GET /apis/apps/v1", ""},
+		{every, "GET " + in + "shop/pods/web", ""},
+		{every, "DELETE " + in + "shop/pods/web", "--read-only"},
+		{every, "GET " + in + "bank/pods/web", "--only-namespaces=shop"},
+		{every, "GET " + in + "shop/services/web", "--rules=" + rules},
+	} {
+		c, err := applied(t, tc.flags, "")
+		if err != nil {
+			t.Fatal(err)
+		}
+		p, err := policy.Compile(c.Policies[0])
+		if err != nil {
+			t.Fatal(err)
+		}
+		method, path, _ := strings.Cut(tc.request, " ")
+		r, err := policy.Parse(method, path, "", false)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if d := p.Decide(&r); d.Allowed != (tc.refusedBy == "") || !d.Allowed && !strings.HasPrefix(d.Reason(), tc.refusedBy+" refuses ") {
+			t.Errorf("%+v: %s", tc, d.Reason())
+		}
+	}
+}
+
+func TestOnlyARunThatIsNotNarrowedMayImpersonate(t *testing.T) {
+	for _, tc := range []struct {
+		flags RunFlags
+		as    string
+		want  bool
+	}{
+		{RunFlags{AuditLog: filepath.Join(t.TempDir(), "audit")}, "", true},
+		{RunFlags{}, "alice", false},
+		{RunFlags{ReadOnly: true}, "", false},
+		{RunFlags{OnlyNamespaces: []string{"shop"}}, "", false},
+	} {
+		if c, err := applied(t, tc.flags, tc.as); err != nil || c.Clients[0].AllowImpersonation.Anyone != tc.want {
+			t.Errorf("%+v: %v, %+v", tc, err, c.Clients)
+		}
+	}
+}
+
+func TestRulesFiles(t *testing.T) {
+	const good, bad = `{verbs: [get], apiGroups: [""], resources: [pods]}`, `{verbs: [gte], apiGroups: [""], resources: [pods]}`
+	file := filepath.Join(t.TempDir(), "rules.yaml")
+	for text, want := range map[string]string{
+		"name: agent\nrules:\n- " + good:     "",
+		"---\nrules:\n- " + good:             "",
+		"# for agents\n---\n- " + good:       "",
+		"[" + good + "]":                     "",
+		"rules:\n- " + good + "\n- " + bad:   `:3: rules[1].verbs[0]: unknown verb "gte"`,
+		"- " + good + "\n- " + bad:           `:2: rules[1].verbs[0]: unknown verb "gte"`,
+		"- {verbs: [get], resource: [pods]}": ":1: rules[0].resource",
+		"[]":                                 ": rules: is empty",
+		"":                                   ":1: is empty",
+	} {
+		write(t, file, text)
+		if _, err := applied(t, RunFlags{Rules: file}, ""); (err == nil) != (want == "") || err != nil && !strings.HasPrefix(err.Error(), "--rules="+file+want) {
+			t.Errorf("%q: %v, want %q", text, err, want)
+		}
+	}
+}
+
+func TestBadRunFlagsAreNamed(t *testing.T) {
+	dir := t.TempDir()
+	for want, flags := range map[string]RunFlags{
+		"--only-namespaces: ": {OnlyNamespaces: []string{"shop", "Shop/1"}},
+		"--rules: open ":      {Rules: filepath.Join(dir, "absent")},
+		"--rules: read ":      {Rules: dir},
+		"--audit-log: ":       {AuditLog: filepath.Join(dir, "absent", "audit")},
+	} {
+		if _, err := applied(t, flags, ""); err == nil || !strings.HasPrefix(err.Error(), want) {
+			t.Errorf("%+v: %v, want %q", flags, err, want)
+		}
+	}
+}

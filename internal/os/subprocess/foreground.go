@@ -1,0 +1,79 @@
+package subprocess
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"os"
+	"os/exec"
+	"sync"
+	"sync/atomic"
+	"syscall"
+
+	"github.com/kuberelay/kuberelay/internal/run/guard"
+)
+
+// The exit codes with which a POSIX shell reports a command that it cannot start, and the
+// number that it adds to that of a fatal signal.
+const (
+	ExitNotExecutable = 126
+	ExitNotFound      = 127
+	exitSignal        = 128
+)
+
+// Exit says how a command has ended.
+type Exit struct {
+	// Code is what a shell would report.
+	Code int
+	// Interrupted is true if SIGINT has killed the command.
+	Interrupted bool
+}
+
+// StartFailure returns the exit code for an error of [exec.LookPath] or [exec.Cmd.Start].
+func StartFailure(err error) int {
+	if errors.Is(err, exec.ErrNotFound) || errors.Is(err, exec.ErrDot) || errors.Is(err, fs.ErrNotExist) {
+		return ExitNotFound
+	}
+	return ExitNotExecutable
+}
+
+var passingSignals = guard.At("signals for a command")
+
+// foreground is the command of [Foreground] while it runs. A process has only one terminal.
+var foreground atomic.Pointer[os.Process]
+
+// Foreground runs a command as if a shell had started it in the place of this process. The command
+// stays in this process group, so that the terminal, pipelines and job control work as usual.
+//
+// signals delivers the [Signals] that this process catches. The command gets each of them once: a
+// signal is passed on unless the command has received it too, as after Ctrl-C.
+//
+// The error says that the command could not be started.
+func Foreground(cmd *exec.Cmd, signals <-chan os.Signal) (Exit, error) {
+	if err := cmd.Start(); err != nil {
+		return Exit{Code: StartFailure(err)}, err
+	}
+	foreground.Store(cmd.Process)
+	defer foreground.Store(nil)
+	ctx, cancel := context.WithCancel(context.Background())
+	var passing sync.WaitGroup
+	defer passing.Wait()
+	defer cancel()
+	passingSignals.Loop(ctx, &passing, func() { passSignals(ctx, cmd.Process, signals) })
+
+	if err := cmd.Wait(); cmd.ProcessState == nil {
+		return Exit{Code: 1}, err
+	}
+	if status, ok := cmd.ProcessState.Sys().(syscall.WaitStatus); ok && status.Signaled() {
+		return Exit{Code: exitSignal + int(status.Signal()), Interrupted: status.Signal() == syscall.SIGINT}, nil
+	}
+	return Exit{Code: cmd.ProcessState.ExitCode()}, nil
+}
+
+// TerminalTaken reports whether the command of [Foreground] has left this process group, as an
+// interactive shell does. Another process of the group that then read from the terminal would
+// suspend the whole group.
+func TerminalTaken() bool {
+	command := foreground.Load()
+	return command != nil && leftGroup(command)
+}

@@ -1,0 +1,69 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"time"
+)
+
+// The candidates of the part "run", which are commands instead of proxies.
+const (
+	plainKubectl = "kubectl-alone"
+	underRun     = "kubectl-under-run"
+)
+
+const commandTime = "ms/command"
+
+// kubectlDocuments returns what kubectl get pods asks for, by path.
+func kubectlDocuments() map[string][]byte {
+	return map[string][]byte{
+		"/api":    []byte(`{"kind":"APIVersions","versions":["v1"]}`),
+		"/apis":   []byte(`{"kind":"APIGroupList","apiVersion":"v1","groups":[]}`),
+		"/api/v1": []byte(`{"kind":"APIResourceList","groupVersion":"v1","resources":[{"name":"pods","namespaced":true,"kind":"Pod","verbs":["list"]}]}`),
+
+		"/api/v1/namespaces/default/pods": []byte(`{"kind":"PodList","apiVersion":"v1","items":[{"metadata":{"name":"bench-pod","namespace":"default"}}]}`),
+	}
+}
+
+func runPart() part {
+	figures := []string{commandTime}
+	return part{
+		name: "run", title: "kubectl get pods, from its start to its exit",
+		proxies: []string{plainKubectl, underRun}, variants: true, measure: measureCommand, figures: figures, published: figures,
+		limits: []limit{{commandTime, underRun, minus, plainKubectl, 100, 100}},
+	}
+}
+
+// getPods returns the command line of a candidate.
+func (e environment) getPods(name string) []string {
+	command := []string{e.kubectl, "get", "pods"}
+	if name == underRun {
+		return append([]string{e.kuberelay, "run", "--"}, command...)
+	}
+	return command
+}
+
+// measureCommand returns the median time of a candidate's command. One run before those that count
+// fills the discovery cache.
+func measureCommand(ctx context.Context, e environment, p *proxy) ([]float64, error) {
+	home := filepath.Join(e.dir, "home")
+	var times []float64
+	for began := time.Now(); len(times) < 4 || time.Since(began) < e.duration; {
+		cmd := exec.CommandContext(ctx, p.command[0], p.command[1:]...)
+		cmd.Env = []string{"KUBECONFIG=" + e.kubeconfig, "HOME=" + home, "PATH=" + os.Getenv("PATH")}
+		start := time.Now()
+		out, err := cmd.CombinedOutput()
+		times = append(times, time.Since(start).Seconds()*1000)
+		if err != nil {
+			return nil, fmt.Errorf("%w: %s", err, out)
+		}
+		if !strings.Contains(string(out), "bench-pod") {
+			return nil, fmt.Errorf("kubectl does not list the pod: %s", out)
+		}
+	}
+	return []float64{spreadOf(times[1:]).median}, nil
+}

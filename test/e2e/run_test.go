@@ -1,0 +1,138 @@
+package e2e
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kuberelay/kuberelay/test/lab"
+)
+
+// underRun is a `kuberelay run` whose command only waits. The test's own commands get that
+// command's environment.
+type underRun struct {
+	*relay
+	kubeconfig string
+	env        []string
+}
+
+// startRun starts kuberelay run with the administrator's kubeconfig for a server.
+func startRun(t *testing.T, server int, flags ...string) *underRun {
+	t.Helper()
+	args := slices.Concat(
+		[]string{"run", "--kubeconfig=" + cluster.KubeconfigFor(server), "--admin-address=127.0.0.1:0", "--log-level=info", "--log-format=json"},
+		flags, []string{"--", "sh", "-c", `echo "$KUBECONFIG"; echo "$KUBECACHEDIR"; exec sleep 3600`})
+	r := &underRun{relay: launchCommand(t, exec.Command(kuberelay, args...))}
+	r.kubeconfig, r.Admin = r.printed(0), r.adminURL()
+	r.env = append(os.Environ(), "HOME="+t.TempDir(), "KUBECONFIG="+r.kubeconfig, "KUBECACHEDIR="+r.printed(1))
+	r.as = &caller{kubectl: func(ctx context.Context, args ...string) *exec.Cmd {
+		cmd := exec.CommandContext(ctx, kubectlPath, args...)
+		cmd.Env = r.env
+		return cmd
+	}}
+	return r
+}
+
+// TestRunOutlivesTheServerInUse kills the server that has the watches of kubectl and of the Python
+// client. Both go on, and exec, cp and port-forward work before and after.
+func TestRunOutlivesTheServerInUse(t *testing.T) {
+	python := pythonWithKubernetes(t)
+	restored(t)
+	pod := newPod(t)
+	spare := cluster.Servers[1:] // the pods' kubelet uses the first server
+	r := startRun(t, spare[0].Index, "--discover-servers=false", "--servers="+spare[1].URL())
+	r.awaitAllReady(serverIDs()[1:], 30*time.Second)
+	ns := strings.ToLower("run-" + rand.Text())
+	r.mustKubectl("", "create", "namespace", ns)
+
+	watch := r.startKubectl("get", "configmaps", "--watch", "--namespace="+ns)
+	inPython := *r.relay
+	inPython.as = &caller{kubectl: func(ctx context.Context, args ...string) *exec.Cmd {
+		cmd := exec.CommandContext(ctx, python, append([]string{"testdata/watch.py"}, args...)...)
+		cmd.Env = r.env
+		return cmd
+	}}
+	script := inPython.startKubectl(ns, pod)
+	script.expect(t, "watching")
+	useEverything := func(name string) {
+		r.mustKubectl("", "create", "configmap", name, "--namespace="+ns)
+		watch.expect(t, name)
+		script.expect(t, "exec says "+name)
+		checkExec(t, r.relay, pod)
+		checkCopy(t, r.relay, pod)
+		checkPortForward(t, r.relay, pod)
+	}
+	useEverything("before")
+
+	var victim *lab.Server
+	r.await("one server has both watches", 30*time.Second, func(all map[string]upstream) bool {
+		for _, s := range spare {
+			if all[s.Address()].Streams == 2 {
+				victim = s
+			}
+		}
+		return victim != nil
+	})
+	check(t, victim.Kill())
+	r.awaitState(victim.Address(), "DOWN", 30*time.Second)
+	useEverything("after")
+
+	if got := r.mustKubectl("", "auth", "can-i", "delete", "nodes", "--all-namespaces"); got != "yes\n" {
+		t.Errorf("can-i as the administrator: %q", got)
+	}
+	if _, err := r.kubectl("", "get", "nodes", "--as=nobody"); err == nil || !strings.Contains(err.Error(), `User "nobody" cannot list`) {
+		t.Errorf("--as without narrowing: %v, want the cluster's refusal of that user", err)
+	}
+}
+
+func checkCopy(t *testing.T, r *relay, pod string) {
+	t.Helper()
+	dir, sent := t.TempDir(), randomBytes(100_000) // commands in pods are processes on this machine
+	check(t, os.WriteFile(filepath.Join(dir, "sent"), sent, 0o600))
+	r.mustKubectl("", "cp", filepath.Join(dir, "sent"), pod+":"+filepath.Join(dir, "there"))
+	r.mustKubectl("", "cp", pod+":"+filepath.Join(dir, "there"), filepath.Join(dir, "back"))
+	if got, err := os.ReadFile(filepath.Join(dir, "back")); err != nil || !bytes.Equal(got, sent) {
+		t.Errorf("%d bytes came back, %v, want the %d that were sent", len(got), err, len(sent))
+	}
+}
+
+func TestRunTellsKubectlWhichFlagRefuses(t *testing.T) {
+	pod := newPod(t)
+	rules := filepath.Join(t.TempDir(), "rules.yaml")
+	check(t, os.WriteFile(rules, []byte(`- {verbs: ["*"], apiGroups: [""], resources: [pods, pods/*, secrets, namespaces]}`), 0o600))
+	r := startRun(t, 0, "--read-only", "--only-namespaces=default,kube-p*", "--rules="+rules)
+	for command, want := range map[string]string{
+		"get pod " + pod + " -o name":                   "pod/" + pod + "\n",
+		"get namespaces -o name":                        "namespace/default\nnamespace/kube-public\n",
+		"auth can-i list pods":                          "yes\n",
+		"auth can-i delete pods":                        "no - kuberelay: --read-only refuses delete on pods",
+		"auth can-i get secrets":                        "no - kuberelay: --read-only refuses get on secrets",
+		"auth can-i list pods -n kube-system":           "no - kuberelay: --only-namespaces=default,kube-p* refuses list on pods",
+		"auth can-i list services":                      "no - kuberelay: --rules=" + rules + " refuses list on services",
+		"delete pod " + pod:                             "--read-only refuses delete on pods",
+		"delete --dry-run=server pod " + pod:            "--read-only refuses delete on pods",
+		"exec " + pod + " -- true":                      "--read-only refuses create on pods/exec",
+		"create token default":                          "--read-only refuses create on serviceaccounts/token",
+		"get pods --all-namespaces":                     "--only-namespaces=default,kube-p* refuses list on pods",
+		"get pods --as=system:admin":                    `may not impersonate the user "system:admin" under --only-namespaces=default,kube-p* --read-only`,
+		"get secrets --token=" + cluster.Token("admin"): "You must be logged in",
+	} {
+		out, err := r.kubectl("", strings.Fields(command)...)
+		succeeds := strings.HasSuffix(want, "\n")
+		if succeeds && (err != nil || out != want) || !succeeds && (err == nil || !strings.Contains(out+err.Error(), want)) {
+			t.Errorf("kubectl %.40s: %q, %v, want %q", command, out, err, want)
+		}
+	}
+	for line := range strings.Lines(r.mustKubectl("", "auth", "can-i", "--list")) {
+		if strings.HasPrefix(line, "secrets ") || strings.HasPrefix(line, "*") || strings.Contains(line, "delete") {
+			t.Errorf("can-i --list has %q", line)
+		}
+	}
+}

@@ -96,7 +96,8 @@ const OwnRights = -2
 func (r *Request) AsksOwnRights() bool { return asksOwnRights(r.Info, r.Verb()) }
 
 func asksOwnRights(info *request.RequestInfo, verb string) bool {
-	if !info.IsResourceRequest || verb != "create" || info.Subresource != "" {
+	// An upgrade and a path below /proxy/ need create too, but are no questions.
+	if !info.IsResourceRequest || verb != create || info.Verb != create || info.Subresource != "" {
 		return false
 	}
 	switch info.Resource {

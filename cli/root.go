@@ -63,6 +63,7 @@ func newCommand(program string, s streams) *cobra.Command {
 	cmd.SetHelpFunc(writeHelp)
 	cmd.SetFlagErrorFunc(flagError)
 	cmd.SetGlobalNormalizationFunc(dashes)
+	noteRepeatedFlags(cmd, s.err)
 	return cmd
 }
 

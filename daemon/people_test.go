@@ -229,8 +229,8 @@ func TestPeopleOfARevokedClientAreShownSo(t *testing.T) {
 
 func wantCleanEnd(t *testing.T, watch *http.Response) {
 	t.Helper()
-	if rest, err := io.ReadAll(watch.Body); err != nil {
-		t.Errorf("%q, %v, want a clean end", rest, err)
+	if rest, err := io.ReadAll(watch.Body); err != nil || !strings.Contains(string(rest), "kuberelay ended the watch: ") {
+		t.Errorf("%q, %v, want an ERROR event and a clean end", rest, err)
 	}
 }
 

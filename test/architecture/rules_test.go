@@ -207,7 +207,7 @@ var imports = map[string][]string{
 		"internal/kube/writecheck", "internal/proxy/answer", "internal/proxy/forward", "internal/recording",
 		"internal/relay/route", "internal/run/cancelable", "internal/run/guard", "internal/run/logthrottle",
 	},
-	"internal/proxy/answer": {"auth/identify", "auth/limit", "proxy/flight", "internal/hosts"},
+	"internal/proxy/answer": {"auth/identify", "auth/limit", "auth/policy", "proxy/filter", "internal/text/message", "proxy/flight", "internal/hosts"},
 	"internal/proxy/forward": {
 		"auth", "auth/header", "auth/source", "balancer", "proxy/flight", "proxy/frame", "proxy/hedge", "proxy/replay",
 		"proxy/share", "proxy/stream", "proxy/target", "proxy/upstream", "internal/http/h1", "internal/hosts",

@@ -59,7 +59,7 @@ func (in *incoming) audit(a answer.Status) bool {
 	e := in.event(a)
 	log := in.listener.Shared.Access.Load().Audit // not the log of in.access, which a reload may have closed
 	if err := log.Write(&e); err != nil && log.Blocks() && a.Cause == "" {
-		answer.Audit().Write(in.w, in.auditID)
+		answer.Audit().To(in.r).Write(in.w, in.auditID)
 		return false
 	}
 	return true

@@ -84,7 +84,7 @@ func (s shared) callerWith(to activeGrant) (*Caller, *forward.Failure) {
 	}
 	as, err := s.Caller.Client.Allowed.Resolve(own, s.HTTP.Header)
 	if err != nil {
-		return nil, &forward.Failure{Answer: answer.Forbidden("Impersonation", err.Error()), Cause: err}
+		return nil, &forward.Failure{Answer: answer.Impersonation(err), Cause: err}
 	}
 	caller := *s.Caller
 	caller.Grant, caller.Granted, caller.As, caller.AskedAs = to.Grant, to.granted, as, as != own

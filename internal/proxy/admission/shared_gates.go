@@ -101,7 +101,7 @@ func (l *Listener) admitShared(w http.ResponseWriter, r *http.Request) *Request 
 	in.cluster, escaped = clusterOf(l.Shared.Cluster, escaped)
 	on := in.access.route(client, in.cluster, in.start)
 	if on == nil {
-		in.deny(admin.DeniedForbidden, answer.Forbidden("Cluster", "the client may not use this cluster, or the cluster does not exist"+client.requestHint(in.cluster, nil)))
+		in.deny(admin.DeniedForbidden, answer.Cluster(client.requestHint(in.cluster, nil)))
 		return nil
 	}
 	if in.denyLoop(on) {
@@ -142,7 +142,7 @@ func (in *incoming) admitIdentified(client *Client, on *forward.Cluster, escaped
 		err = fmt.Errorf("%w under %s", err, grant.Policy.Flags())
 	}
 	if err != nil {
-		in.deny(admin.DeniedImpersonation, answer.Forbidden("Impersonation", err.Error()))
+		in.deny(admin.DeniedImpersonation, answer.Impersonation(err))
 		return nil
 	}
 	kind := limitKind(&out)
@@ -156,7 +156,7 @@ func (in *incoming) admitIdentified(client *Client, on *forward.Cluster, escaped
 		}
 	}()
 	if !decision.Allowed {
-		in.deny(admin.DeniedForbidden, answer.Forbidden("Policy", decision.Reason()+client.requestHint(in.cluster, &request)))
+		in.deny(admin.DeniedForbidden, answer.Policy(decision.Reason(), &request, client.requestHint(in.cluster, &request)))
 		return nil
 	}
 	caller := &Caller{
@@ -206,7 +206,7 @@ func (in *incoming) refuse(reason string, a answer.Status) {
 		// with a body or an upgrade, because the bytes that follow may not be a request.
 		in.w.Header().Set("Connection", "close")
 	}
-	a.Write(in.w, in.auditID)
+	a.To(in.r).Write(in.w, in.auditID)
 }
 
 // tokenInQuery reports whether the query has a bearer token (RFC 6750, section

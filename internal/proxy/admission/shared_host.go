@@ -17,10 +17,7 @@ func (in *incoming) checkHost() bool {
 	if in.hostAllowed() {
 		return true
 	}
-	in.deny(admin.DeniedHost, answer.Status{
-		Code: http.StatusMisdirectedRequest, Reason: "MisdirectedRequest", Cause: "Host",
-		Message: "this listener does not accept the request's host name: the configuration lists the accepted ones under hosts",
-	})
+	in.deny(admin.DeniedHost, answer.Host(in.r))
 	return false
 }
 

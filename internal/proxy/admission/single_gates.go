@@ -16,7 +16,7 @@ import (
 func (l *Listener) admitSingle(w http.ResponseWriter, r *http.Request) *Request {
 	start := time.Now()
 	if cameBack(r, l.Cluster) {
-		l.deny(w, r, admin.DeniedLoop, loopDetected)
+		l.deny(w, r, admin.DeniedLoop, answer.Loop())
 		return nil
 	}
 	if r.URL.Path == "*" || r.URL.Path == "" && r.Method == http.MethodConnect {
@@ -45,7 +45,7 @@ func (l *Listener) admitSingle(w http.ResponseWriter, r *http.Request) *Request 
 	}
 	decoded, escaped, inside := target.StripPrefix(l.APIPrefix, r.URL.Path, escaped)
 	if !inside {
-		filter.NotFound(w)
+		refuseAsKubectlProxy(w, r, answer.OutsidePrefix(r), filter.NotFound)
 		return nil
 	}
 	if rule := l.brokenRule(r.Method, decoded, r.Host); rule != "" {
@@ -80,7 +80,17 @@ func (l *Listener) admitSingle(w http.ResponseWriter, r *http.Request) *Request 
 // forbid sends the request filter's 403, and records the denial.
 func (l *Listener) forbid(w http.ResponseWriter, r *http.Request, rule filter.Rule) {
 	l.Observer.Denied(r, Denial{Reason: string(rule), Code: http.StatusForbidden})
-	filter.Forbidden(w)
+	refuseAsKubectlProxy(w, r, answer.Filter(r, rule), filter.Forbidden)
+}
+
+// refuseAsKubectlProxy sends kubectl proxy's plain answer, which programs may rely on. A person at a
+// terminal gets the reason instead.
+func refuseAsKubectlProxy(w http.ResponseWriter, r *http.Request, reason answer.Status, plain func(http.ResponseWriter)) {
+	if answer.ToTerminal(r) {
+		reason.To(r).Write(w, answer.AuditID(r))
+		return
+	}
+	plain(w)
 }
 
 // denyCrossSite refuses, if there is a filter, requests that a page of another site
@@ -89,8 +99,7 @@ func (l *Listener) denyCrossSite(w http.ResponseWriter, r *http.Request) bool {
 	if l.Filter == nil || !filter.CrossSite(r.Header, r.Host) {
 		return false
 	}
-	l.deny(w, r, admin.DeniedCrossSite, answer.Forbidden("CrossSite",
-		"the request comes from a page of another site (its Origin or Sec-Fetch-Site header says so); use --disable-filter to allow that"))
+	l.deny(w, r, admin.DeniedCrossSite, answer.CrossSite(r))
 	return true
 }
 
@@ -127,5 +136,5 @@ func (l *Listener) staticPrefix() string {
 // deny answers a refused request, and records the denial.
 func (l *Listener) deny(w http.ResponseWriter, r *http.Request, reason string, a answer.Status) {
 	l.Observer.Denied(r, Denial{Reason: reason, Code: a.Code, Cause: a.Message})
-	a.Write(w, answer.AuditID(r))
+	a.To(r).Write(w, answer.AuditID(r))
 }

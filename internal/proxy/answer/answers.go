@@ -20,11 +20,14 @@ func NoUpstream(detail string) Status {
 	}
 }
 
+// CauseCredential is the cause of [Credential].
+const CauseCredential metav1.CauseType = "Credential"
+
 // Credential is the response to a request that was not sent because no credential can be obtained.
 func Credential(message string) Status {
 	return Status{
 		Code: http.StatusServiceUnavailable, Reason: metav1.StatusReasonServiceUnavailable, RetryAfter: 1,
-		Cause: "Credential", Message: message,
+		Cause: CauseCredential, Message: message,
 	}
 }
 
@@ -155,8 +158,9 @@ func RefusedCredential(auditID string) Status {
 
 // Full is the response to a request at a listener that has reached its limit of connections.
 func Full(limit int) Status {
+	text := fmt.Sprintf("all %d connections of this listener are in use", limit)
 	return Status{
 		Code: http.StatusServiceUnavailable, Reason: metav1.StatusReasonServiceUnavailable, RetryAfter: 1,
-		Cause: "Connections", Message: fmt.Sprintf("all %d connections of this listener are in use", limit),
+		Cause: "Connections", Message: text, Warning: "kuberelay: " + text, // the request is not known
 	}
 }

@@ -85,7 +85,7 @@ func TestAnswersAreKubernetesStatuses(t *testing.T) {
 func TestADocumentReplacesTheStatusAndAWarningIsQuoted(t *testing.T) {
 	w := httptest.NewRecorder()
 	Status{Code: 503, Document: []byte("{}"), Warning: "log in\n"}.Write(w, "id")
-	if got := w.Header().Get("Warning"); w.Body.String() != "{}\n" || got != `299 - "log in\n"` {
+	if got := w.Header().Get("Warning"); w.Body.String() != "{}\n" || got != `299 - "log in"` {
 		t.Errorf("got the body %q and the warning %q", w.Body, got)
 	}
 }

@@ -57,7 +57,7 @@ func (r *Request) Fail(f Failure) {
 	if !r.clientLeft() {
 		r.Result.Code, r.Result.Failure.Answer = f.Answer.Code, f.Answer
 	} // write it even if the client has left: otherwise the HTTP server would send 200
-	f.Answer.Write(r.Writer, r.AuditID)
+	f.Answer.To(r.HTTP).Write(r.Writer, r.AuditID)
 }
 
 // BreakOff aborts a response whose body has ended early with err. cause is why the attempt was

@@ -26,6 +26,9 @@ func TestSharedAClientOfASharedWatchIsRevokedAndRecordedAlone(t *testing.T) {
 	a.Join("Authorization", "Bearer "+testdaemon.DaveToken) // starts the shared watch
 	a.Want(1, 2)
 	r.Revoke("dave")
+	if got, err := fakeapi.ReadPodEvent(a.Watches[1]); got.Type != "ERROR" {
+		t.Errorf("%v, %v; want an ERROR event", got, err)
+	}
 	if got, err := fakeapi.ReadPodEvent(a.Watches[1]); err != io.EOF {
 		t.Errorf("%v, %v; want a clean end", got, err)
 	}

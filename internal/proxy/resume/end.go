@@ -58,18 +58,25 @@ func (s *Stream) endEarly(err, cause error, whole bool) state {
 	return ended
 }
 
-// stop ends a stream on kuberelay's behalf, after a complete frame. A watch ends cleanly, and its
-// client starts a new one. A log is aborted, because after a clean end the client would take the
-// log for complete.
+// stop ends a stream on kuberelay's behalf, after a complete frame. A watch ends cleanly, so that its
+// client starts a new one; if the client has lost its access, an ERROR event says so first. A log is
+// aborted, because after a clean end the client would take the log for complete.
 func (s *Stream) stop(cause error) state {
 	s.Result.BrokenBy = cause
 	if s.Target.Verb != "watch" {
 		s.Abort()
-	} else if why, ok := errors.AsType[*flight.EndedError](cause); ok && why.Reason == flight.CloseNamespaces {
-		a := answer.Ended(why)
-		_ = s.send(s.framing.ErrorEvent(a.Code, a.Reason, a.Message)) // an error means that the client has left
+	} else if why, ok := errors.AsType[*flight.EndedError](cause); ok {
+		if a, ok := answer.EndOfWatch(s.HTTP, why); ok {
+			s.sendError(a)
+		}
 	}
 	return ended
+}
+
+// sendError sends an ERROR event to a client that has only complete frames. It does nothing if the
+// stream's format has no such event.
+func (s *Stream) sendError(a answer.Status) {
+	_ = s.send(s.events.ErrorEvent(a.Object())) // the stream ends either way
 }
 
 // giveUp ends a stream that has a follower but cannot be resumed.
@@ -80,6 +87,10 @@ func (s *Stream) giveUp(l *loss) state {
 		cause = why
 	case s.control.Ending() != nil && whole:
 		err = errDrained
+	case l.refusal != nil && whole && s.Target.Verb == "watch":
+		s.Result.BrokenBy = err
+		s.sendError(*l.refusal)
+		return ended
 	case errors.Is(err, errEndedEarly) && cause == nil, l.reason == resumeShared && whole:
 		return s.complete()
 	case (errors.Is(err, stream.ErrRefused) || errors.Is(err, stream.ErrPlain)) && s.sendWatchError():

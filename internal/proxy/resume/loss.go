@@ -4,6 +4,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/kuberelay/kuberelay/internal/proxy/answer"
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 	"github.com/kuberelay/kuberelay/proxy/share"
@@ -29,6 +30,8 @@ type loss struct {
 	reason string // see [Stream.resumeReason]
 	// notBefore is the earliest time at which the next API server is asked.
 	notBefore time.Time
+	// refusal is set if the latest attempt to continue failed because the client has lost its access.
+	refusal *answer.Status
 }
 
 // blamesServer reports whether the API server is at fault, so that the stream should be resumed at

@@ -9,6 +9,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/kuberelay/kuberelay/internal/proxy/answer"
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 	"github.com/kuberelay/kuberelay/proxy/stream"
@@ -65,7 +66,10 @@ func (s *Stream) resume() state {
 func (q *search) findUpstream() (result string) {
 	s := q.stream
 	if _, ok := s.follower.Query(q.began); !ok {
-		return resumeImpossible // fail at once, without waiting for a turn
+		if q.mayBeRevocation() {
+			q.revoked(s.HTTP.Context()) // so that the client learns why
+		}
+		return resumeImpossible
 	}
 	ctx, cancel := context.WithDeadline(s.HTTP.Context(), s.outage.began.Add(ResumeWindow))
 	defer cancel()
@@ -134,6 +138,7 @@ func (q *search) tryUpstream(ctx context.Context) (result string) {
 	if !ok {
 		return resumeImpossible
 	}
+	q.refusal = nil
 	var f *forward.Failure
 	if q.reason == resumePlain {
 		f = s.source.Repeat(query)
@@ -146,6 +151,9 @@ func (q *search) tryUpstream(ctx context.Context) (result string) {
 		}
 		if errors.Is(s.source.Cause(), forward.ErrSilent) {
 			q.avoid = append(q.avoid, s.source.Upstream())
+		}
+		if f.Answer.Cause == answer.CauseCredential {
+			q.refusal = &f.Answer
 		}
 		s.Debug("stream finds no API server", zap.Error(f.Cause))
 		return resumeFailed
@@ -190,6 +198,7 @@ func (q *search) reject(ctx context.Context, resp *http.Response) {
 		q.rejected++
 	}
 	if code == http.StatusUnauthorized || code == http.StatusForbidden {
+		q.refusal = new(answer.WatchRefused(code))
 		q.revoked(ctx)
 	}
 }

@@ -24,7 +24,7 @@ func TestAClientDroppedFromASharedWatchGetsItsOwnWatch(t *testing.T) {
 	a.AwaitMetric(`kuberelay_stream_resumes_total{cluster="test",reason="shared",result="resumed"}`, "2")
 }
 
-func TestAClientDroppedFromASharedWatchEndsCleanlyIfForbidden(t *testing.T) {
+func TestAClientDroppedFromASharedWatchGetsAnErrorIfForbidden(t *testing.T) {
 	t.Parallel()
 	a := testdaemon.NewAudience(testdaemon.Start(t, testdaemon.Servers(t, 1)))
 	a.Join()
@@ -33,6 +33,9 @@ func TestAClientDroppedFromASharedWatchEndsCleanlyIfForbidden(t *testing.T) {
 	a.Handle("GET "+testdaemon.Pods, fakeapi.Text(http.StatusForbidden, "no"))
 	a.History.Happen("UNKNOWN", "a")
 	for _, events := range a.Watches {
+		if got, err := fakeapi.ReadPodEvent(events); got.Type != "ERROR" {
+			t.Errorf("%v, %v; want an ERROR event", got, err)
+		}
 		if got, err := fakeapi.ReadPodEvent(events); err != io.EOF {
 			t.Errorf("%v, %v; want a clean end", got, err)
 		}

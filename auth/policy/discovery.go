@@ -1,0 +1,13 @@
+package policy
+
+import "net/http"
+
+// DiscoveryRule is the rule, in YAML, for the paths that kubectl and Helm read before they do what
+// they were asked.
+const DiscoveryRule = "{verbs: [get], nonResourceURLs: [/version, /api, /api/*, /apis, /apis/*, /openapi/*]}"
+
+// AllowsPath reports whether the policy allows a GET of a path.
+func (p *Policy) AllowsPath(path string) bool {
+	request, err := Parse(http.MethodGet, path, "", false)
+	return err == nil && p.Decide(&request).Allowed
+}

@@ -1,0 +1,96 @@
+package answer
+
+import (
+	"errors"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	utilnet "k8s.io/apimachinery/pkg/util/net"
+
+	"github.com/kuberelay/kuberelay/auth/policy"
+	"github.com/kuberelay/kuberelay/internal/hosts"
+	"github.com/kuberelay/kuberelay/proxy/filter"
+	"github.com/kuberelay/kuberelay/proxy/flight"
+)
+
+func get(target string, header ...string) *http.Request {
+	r := httptest.NewRequest(http.MethodGet, target, http.NoBody)
+	for i := 0; i < len(header); i += 2 {
+		r.Header.Set(header[i], header[i+1])
+	}
+	return r
+}
+
+func TestTheMessageIsAWarningOnlyWhereClientsDropTheBody(t *testing.T) {
+	for path, want := range map[string]int{
+		"/api": 1, "/apis": 1, "/api/v1": 1, "/apis/apps/v1": 1, "/version": 1, "/openapi/v3/apis/apps/v1": 1, "/clusters/prod/api": 1,
+		"/api/v1/pods": 0, "/apis/apps/v1/deployments": 0, "/metrics": 0,
+	} {
+		w := httptest.NewRecorder()
+		Forbidden("Policy", "\"zo\u00eb\" \\\n\x1bmay not").To(get(path)).Write(w, "id")
+		got, errs := utilnet.ParseWarningHeaders(w.Header()["Warning"])
+		if len(errs) > 0 || len(got) != want || want == 1 && got[0].Text != "kuberelay: \"zo\u00eb\" \\ may not" {
+			t.Errorf("%s: got %+v and %v, want %d warnings with the message", path, got, errs, want)
+		}
+	}
+}
+
+func TestAWatchEndsWithAnErrorUnlessItsClientCanGoOn(t *testing.T) {
+	plain, informer := get("/pods?watch=1"), get("/pods?watch=1&allowWatchBookmarks=true")
+	proxy := get(informer.RequestURI, hosts.AttemptHeader, "first")
+	for name, c := range map[string]struct {
+		r      *http.Request
+		reason flight.CloseReason
+		code   int // 0: no event
+	}{
+		"revoked":                {informer, flight.CloseRevoked, 401},
+		"a narrower policy":      {plain, flight.ClosePolicy, 403},
+		"a grant is over":        {plain, flight.CloseGrant, 403},
+		"over a limit":           {plain, flight.CloseLimit, 429},
+		"expired":                {plain, flight.CloseExpired, 401},
+		"expired, an informer":   {informer, flight.CloseExpired, 0},
+		"expired, Python":        {get("/pods?watch=1", "User-Agent", "OpenAPI-Generator/31.0.0/python"), flight.CloseExpired, 0},
+		"revoked, behind a host": {proxy, flight.CloseRevoked, 0},
+		"a drain":                {plain, flight.CloseDrain, 0},
+	} {
+		got, ok := EndOfWatch(c.r, &flight.EndedError{Reason: c.reason, Message: "why"})
+		if got.Code != c.code || ok != (c.code != 0) || ok && !strings.Contains(got.Message, "ended the watch: why; ") {
+			t.Errorf("%s: got %+v, %t, want the code %d", name, got, ok, c.code)
+		}
+	}
+}
+
+func TestRefusalsSayWhatWasAskedAndHowToGoOn(t *testing.T) {
+	denied := func(path, onRequest string) Status {
+		request, err := policy.Parse(http.MethodGet, path, "", false)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return Policy("no", &request, onRequest)
+	}
+	for want, got := range map[string]Status{
+		`host name "example.com"; use`:     Host(get("/api")),
+		"exist; check the server's URL":    Cluster(""),
+		"exist; request it":                Cluster("; request it"),
+		"no; request it":                   denied("/api/v1/pods", "; request it"),
+		"no; kubectl auth can-i --list":    denied("/api/v1/pods", ""),
+		policy.DiscoveryRule:               denied("/api", ""),
+		"no; leave out --as":               Impersonation(errors.New("no")),
+		"into the address bar":             CrossSite(get("/api", "Sec-Fetch-Mode", "navigate")),
+		"with --www":                       CrossSite(get("/api")),
+		"the path /x; use":                 Filter(get("/x"), filter.Path),
+		"the method GET; use":              Filter(get("/x"), filter.Method),
+		"the host name example.com; use":   Filter(get("/x"), filter.Host),
+		`the path "/x" is outside`:         OutsidePrefix(get("/x")),
+		"answers 401 Unauthorized; start ": WatchRefused(http.StatusUnauthorized),
+	} {
+		if !strings.Contains(got.Message, want) || strings.Contains(got.Message, "--disable-filter") {
+			t.Errorf("got %q, want %q", got.Message, want)
+		}
+	}
+	if !ToTerminal(get("/", "User-Agent", "kubectl/v1.37.2 (linux/amd64)")) || ToTerminal(get("/", "User-Agent", "curl/8")) {
+		t.Error("kubectl and curl are not told apart")
+	}
+}

@@ -1,0 +1,94 @@
+package answer
+
+import (
+	"fmt"
+	"net/http"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/kuberelay/kuberelay/auth/policy"
+	"github.com/kuberelay/kuberelay/internal/hosts"
+	"github.com/kuberelay/kuberelay/internal/text/message"
+	"github.com/kuberelay/kuberelay/proxy/filter"
+)
+
+// A refusal names its cause, what was asked, and the least harmful way on. Before the client is
+// identified, it quotes only the request, and nothing of the configuration.
+
+// maxQuoted is how many bytes of a request's path or host a message repeats.
+const maxQuoted = 200
+
+// Host is for a request to a host name that a shared listener does not have.
+func Host(r *http.Request) Status {
+	return Status{
+		Code: http.StatusMisdirectedRequest, Reason: "MisdirectedRequest", Cause: "Host",
+		Message: fmt.Sprintf("this listener does not accept the request's host name %q; use the URL that kuberelay's operator gave you, "+
+			"or ask for the name to be added to the listener's hosts", message.Cut(r.Host, maxQuoted)),
+	}
+}
+
+// Loop is for a request or a probe that this kuberelay has already sent to the same cluster.
+// Forwarding it again would never end.
+func Loop() Status {
+	return Status{Code: http.StatusLoopDetected, Reason: metav1.StatusReasonInternalError, Cause: "Loop", Message: hosts.LoopMessage}
+}
+
+// Cluster is for a client without a grant for a cluster. It is the same if the cluster does not
+// exist. onRequest says which grant the client could request, and is empty if there is none.
+func Cluster(onRequest string) Status {
+	if onRequest == "" {
+		onRequest = "; check the server's URL in the kubeconfig, or ask kuberelay's operator for a grant"
+	}
+	return Forbidden("Cluster", "the client may not use this cluster, or the cluster does not exist"+onRequest)
+}
+
+// Policy is for a request that no policy allows. onRequest is as for [Cluster].
+func Policy(reason string, r *policy.Request, onRequest string) Status {
+	switch {
+	case onRequest != "":
+		reason += onRequest
+	case !r.Info.IsResourceRequest && bodyDropped.MatchString(message.Cut(r.Info.Path, maxMatchedPath)):
+		reason += "; kubectl and Helm need it: ask kuberelay's operator to add the rule " + policy.DiscoveryRule
+	default:
+		reason += "; kubectl auth can-i --list shows what is allowed"
+	}
+	return Forbidden("Policy", reason)
+}
+
+// Impersonation is for a client that asks to be a user or in a group that it may not.
+func Impersonation(err error) Status {
+	return Forbidden("Impersonation", err.Error()+"; leave out --as and its related flags, or ask kuberelay's operator about allowImpersonation")
+}
+
+// CrossSite is a single listener's answer to a request that a page of another site has caused.
+func CrossSite(r *http.Request) Status {
+	advice := "serve the page from this proxy with --www, or let the page's own server forward its requests"
+	if r.Method == http.MethodGet && r.Header.Get("Sec-Fetch-Mode") == "navigate" {
+		advice = "if you trust the link, copy its address into the address bar, and open it from there"
+	}
+	return Forbidden("CrossSite", "the request comes from a page of another site (its Origin or Sec-Fetch-Site header says so), "+
+		"and would act with your credential; "+advice)
+}
+
+// Filter is for a request that breaks a rule of kubectl proxy's filter. See [ToTerminal].
+func Filter(r *http.Request, rule filter.Rule) Status {
+	what, setting := "path "+r.URL.Path, "--reject-paths and --accept-paths"
+	switch rule {
+	case filter.Method:
+		what, setting = "method "+r.Method, "--reject-methods"
+	case filter.Host:
+		what, setting = "host name "+r.Host, "--accept-hosts"
+	case filter.Path:
+	}
+	return Forbidden("Filter", fmt.Sprintf("the proxy's filter refuses the %s; use a kubeconfig that does not lead through the proxy, "+
+		"or allow just this in the proxy's %s (in a configuration file: the listener's filter)", message.Cut(message.OneLine(what), maxQuoted), setting))
+}
+
+// OutsidePrefix is for a path that a single listener does not serve. See [ToTerminal]. The prefix
+// may be a secret, and is not named.
+func OutsidePrefix(r *http.Request) Status {
+	return Status{
+		Code: http.StatusNotFound, Reason: metav1.StatusReasonNotFound, Cause: "Prefix",
+		Message: fmt.Sprintf("the path %q is outside the proxy's --api-prefix; add that prefix to the server's URL", message.Cut(r.URL.Path, maxQuoted)),
+	}
+}

@@ -1,0 +1,27 @@
+package clients
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/kuberelay/kuberelay/test/lab"
+)
+
+// TestClientRefusals runs the table of test/refusals with the lab's kubectl. The long form adds
+// kubectl 1.29 and Helm.
+func TestClientRefusals(t *testing.T) {
+	programs := []string{cluster.Paths.Kubectl}
+	if !testing.Short() {
+		install(t, "helm")
+		old, err := lab.Install(t.Context(), os.Stderr, "kubernetes-client=1.29")
+		check(t, err)
+		programs = append(programs, filepath.Join(old, "bin", "kubectl"), filepath.Join(bin, "helm"))
+	}
+	cmd := exec.Command("go", "-C", "../..", "test", "-trimpath", "-vet=off", "-count=1", "-parallel=8", "./test/refusals")
+	cmd.Env = append(os.Environ(), "GOWORK=off", "GOFLAGS=-buildvcs=false", "CGO_ENABLED=0", // as in goBuild
+		"KUBERELAY_REFUSALS_PROGRAMS="+strings.Join(programs, string(os.PathListSeparator)))
+	must(t, cmd)
+}

@@ -26,8 +26,8 @@ The files that the configuration names (kubeconfigs, tokens, certificates) are
 read and checked as well, and so is what serve needs to start: the state file,
 the places of the audit log and the sockets, and this host's addresses. So run it
 on the host and as the user that kuberelay runs as. No API server is contacted and
-no credential plugin is run. Warnings, such as a client without a grant, go to
-standard error.
+no credential plugin is run. Warnings go to standard error: for example a client
+without a grant, a policy without discovery, or a typographic quote in a value.
 
 With --against-running, it also asks the running process whose rights a reload
 would change, and whether it may remove recordings.

@@ -117,6 +117,7 @@ func parse(data []byte, path string, withFiles bool, more ...func(*Configuration
 		p.File = path
 	}
 	found.Sort()
+	found.ExplainPasted(data)
 	if len(found) > 0 {
 		return nil, found
 	}

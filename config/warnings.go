@@ -11,6 +11,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth/header"
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/internal/text/message"
+	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 	"github.com/kuberelay/kuberelay/proxy/filter"
 )
 
@@ -21,7 +22,7 @@ const StatelessWarning = "gossip has no stateFile (nor a StateDirectory= from sy
 // Warnings returns what c allows that its author may not expect, and settings
 // that have no effect, one sentence each. now is compared with expiry times.
 func (c *Configuration) Warnings(now time.Time) []string {
-	var w []string
+	w := strictyaml.Pasted(c)
 	for i := range c.Listeners {
 		w = append(w, c.Listeners[i].warnings()...)
 	}
@@ -29,7 +30,9 @@ func (c *Configuration) Warnings(now time.Time) []string {
 	w = append(w, c.issuerWarnings()...)
 	w = append(w, c.unused()...)
 	w = append(w, c.mastersWarning()...)
+	w = append(w, c.impersonationWarnings()...)
 	w = append(w, c.policyWarnings()...)
+	w = append(w, c.discoveryWarnings()...)
 	w = append(w, recordingWarnings(c)...)
 	if c.shared() && c.Audit.File == "" {
 		w = append(w, "audit has no file: requests are not recorded")

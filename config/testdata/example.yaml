@@ -43,6 +43,7 @@ policies:
   rules:
   - {verbs: [get, list], apiGroups: [""], resources: [pods]}
   - {verbs: [create], apiGroups: [""], resources: [pods/exec, pods/attach]}
+  - {verbs: [get], nonResourceURLs: [/version, /api, /api/*, /apis, /apis/*]}
 - name: everything
   rules:
   - {verbs: ["*"], apiGroups: ["*"], resources: ["*"]}

@@ -1,7 +1,6 @@
 package rbac
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/kuberelay/kuberelay/auth"
@@ -91,7 +90,7 @@ func modeOf(as auth.Impersonation) string {
 	} else if strings.HasPrefix(as.User, nodePrefix) {
 		mode = arbitraryNode
 	}
-	if mode != userInfo && (as.UID != "" || len(as.Groups)+len(as.Extra) > 0) || slices.Contains(as.Groups, masters) {
+	if (header.User{User: as.User, UID: as.UID, Groups: as.Groups, Extra: as.Extra}).Unconstrainable() != "" {
 		return legacy
 	}
 	return mode

@@ -110,7 +110,7 @@ func (r *Role) impersonate(cfg *config.Configuration, n Needs, constrained bool)
 	case !constrained && len(n.Whom) > 0:
 		r.about = append(r.about, unlimited, "Kubernetes 1.36 and later can limit it to the policies.")
 	case len(n.Unconstrained) > 0:
-		r.about = append(r.about, unlimited, fmt.Sprintf("Needed for %s: service accounts and nodes with groups, a UID or extras, and\nsystem:masters, cannot be impersonated in any other way.", strings.Join(n.Unconstrained, ", ")))
+		r.about = append(r.about, unlimited, fmt.Sprintf("Needed for %s: service accounts and nodes with groups, a UID or extras,\nextras without a domain, and system:masters cannot be impersonated in any other way.", strings.Join(n.Unconstrained, ", ")))
 	}
 }
 

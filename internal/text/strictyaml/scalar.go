@@ -158,9 +158,10 @@ func advise(err error, value string, secret bool) error {
 var rfc3339 = regexp.MustCompile(`^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[-+]\d\d:\d\d)$`)
 
 func setTime(n *yaml.Node, v reflect.Value, secret bool) error {
-	t, err := time.Parse(time.RFC3339, n.Value)
+	text := strings.Replace(n.Value, " ", "T", 1) // RFC 3339 allows a blank, and date --rfc-3339 prints one
+	t, err := time.Parse(time.RFC3339, text)
 	t = t.UTC()
-	if err != nil || !rfc3339.MatchString(n.Value) || n.Tag != stringTag && n.Tag != timeTag || t.Year() < 0 || t.Year() > 9999 {
+	if err != nil || !rfc3339.MatchString(text) || n.Tag != stringTag && n.Tag != timeTag || t.Year() < 0 || t.Year() > 9999 {
 		return fmt.Errorf("want %s, found %s", wanted(v.Type()), describe(n, secret))
 	}
 	v.Set(reflect.ValueOf(t))

@@ -33,7 +33,7 @@ clients:
   - {cluster: dev, credential: broker, policy: everything, impersonate: {user: alice, groups: [dev]}}
 - name: bob
   match: [{uid: 1002}]
-  grants: [{cluster: prod, credential: broker, policy: shell, impersonate: {user: bob, uid: u-2, groups: [dev, ops], extra: {Team: [red]}}}]
+  grants: [{cluster: prod, credential: broker, policy: shell, impersonate: {user: bob, uid: u-2, groups: [dev, ops], extra: {example.org/Team: [red]}}}]
   allowImpersonation: {users: [oncall], groups: [pagers]}
 - name: builder
   match: [{uid: 1003}]

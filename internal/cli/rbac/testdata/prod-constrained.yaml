@@ -9,7 +9,7 @@ rules:
   - {apiGroups: [authentication.k8s.io], resources: [users], resourceNames: [alice, bob, oncall], verbs: ['impersonate:user-info']}
   - {apiGroups: [authentication.k8s.io], resources: [groups], resourceNames: [dev, ops, pagers], verbs: ['impersonate:user-info']}
   - {apiGroups: [authentication.k8s.io], resources: [uids], resourceNames: [u-2], verbs: ['impersonate:user-info']}
-  - {apiGroups: [authentication.k8s.io], resources: [userextras/team], resourceNames: [red], verbs: ['impersonate:user-info']}
+  - {apiGroups: [authentication.k8s.io], resources: [userextras/example.org/team], resourceNames: [red], verbs: ['impersonate:user-info']}
   - {apiGroups: [authorization.k8s.io], resources: [selfsubjectaccessreviews, selfsubjectrulesreviews], verbs: ['impersonate-on:user-info:create']}
   - {apiGroups: [authentication.k8s.io], resources: [selfsubjectreviews], verbs: ['impersonate-on:user-info:create']}
   - {apiGroups: ["", apps], resources: [pods, pods/log, deployments], verbs: ['impersonate-on:user-info:get', 'impersonate-on:user-info:list', 'impersonate-on:user-info:watch']}
@@ -144,8 +144,8 @@ subjects:
 # deleted.
 # WARNING: with the verb impersonate, the credential can do everything that these users
 # and groups may do, whatever the policies say.
-# Needed for root: service accounts and nodes with groups, a UID or extras, and
-# system:masters, cannot be impersonated in any other way.
+# Needed for root: service accounts and nodes with groups, a UID or extras,
+# extras without a domain, and system:masters cannot be impersonated in any other way.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:

@@ -12,7 +12,7 @@ rules:
   - {apiGroups: [""], resources: [users], resourceNames: [alice, bob, oncall], verbs: [impersonate]}
   - {apiGroups: [""], resources: [groups], resourceNames: [dev, ops, pagers], verbs: [impersonate]}
   - {apiGroups: [authentication.k8s.io], resources: [uids], resourceNames: [u-2], verbs: [impersonate]}
-  - {apiGroups: [authentication.k8s.io], resources: [userextras/team], resourceNames: [red], verbs: [impersonate]}
+  - {apiGroups: [authentication.k8s.io], resources: [userextras/example.org/team], resourceNames: [red], verbs: [impersonate]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding

@@ -1,0 +1,129 @@
+package strictyaml
+
+import (
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode"
+
+	"github.com/kuberelay/kuberelay/internal/cred/secret"
+)
+
+// Wikis, chats and word processors replace quotes, hyphens and spaces with characters that look
+// the same, and add invisible ones. YAML takes all of them for letters.
+
+// describePasted names such a character and says what to do; "" for any other character.
+func describePasted(r rune) string {
+	var kind, advice string
+	switch {
+	case r <= unicode.MaxASCII:
+		return ""
+	case unicode.In(r, unicode.Pi, unicode.Pf) || strings.ContainsRune("\u201a\u201e\u2032\u2033", r):
+		kind, advice = "a typographic quote", `type " or ' in its place`
+	case unicode.Is(unicode.Pd, r) || r == '\u2212':
+		kind, advice = "a typographic dash", "type - in its place"
+	case r == '\u2026':
+		kind, advice = "an ellipsis", "write the value out"
+	case r == '\u00a0' || r == '\u202f':
+		kind, advice = "a no-break space", "delete it, or type a space in its place"
+	case unicode.IsSpace(r):
+		kind, advice = "an unusual space", "delete it, or type a space in its place"
+	case unicode.In(r, unicode.Cf, unicode.Cc, unicode.Other_Default_Ignorable_Code_Point, unicode.Variation_Selector):
+		kind, advice = "an invisible character", "delete it"
+	case r >= '\uff01' && r <= '\uff5e':
+		kind, advice = "a full-width character", "type "+string(r-'\uff01'+'!')+" in its place"
+	default:
+		return ""
+	}
+	return fmt.Sprintf("%s (%U): %s", kind, r, advice)
+}
+
+// firstPasted describes the first pasted character of a text, and returns its position, counted in
+// characters from 1. The description is empty if there is none.
+func firstPasted(text string) (description string, position int) {
+	for _, r := range text {
+		position++
+		if description = describePasted(r); description != "" {
+			return description, position
+		}
+	}
+	return "", 0
+}
+
+// ExplainPasted adds to each problem the typographic or invisible character that its line of data
+// has, if any. The cause of a syntax error may be on any earlier line.
+func (p Problems) ExplainPasted(data []byte) {
+	if len(p) == 0 {
+		return
+	}
+	lines := strings.Split(strings.TrimPrefix(string(data), "\ufeff"), "\n")
+	for _, problem := range p {
+		first := problem.Line
+		if problem.Path == "" {
+			first = 1
+		}
+		for n := min(problem.Line, len(lines)); n >= max(first, 1); n-- {
+			code, _, _ := strings.Cut(" "+lines[n-1], " #")
+			if description, column := firstPasted(code); description != "" {
+				problem.Err = fmt.Errorf("%w; line %d, column %d has %s", problem.Err, n, column-1, description)
+				break
+			}
+		}
+	}
+}
+
+// Pasted returns a sentence for each string in a decoded value that has a typographic or invisible
+// character. The sentence has the string's path, but not the string, which may be a secret.
+func Pasted(decoded any) []string {
+	s := pastedSearch{types: map[reflect.Type]*fields{}}
+	s.visit(reflect.ValueOf(decoded))
+	return s.found
+}
+
+type pastedSearch struct {
+	types map[reflect.Type]*fields
+	path  []string
+	found []string
+}
+
+func (s *pastedSearch) visit(v reflect.Value) {
+	switch v.Kind() {
+	case reflect.String:
+		if description, _ := firstPasted(v.String()); description != "" {
+			s.found = append(s.found, secret.Scrub(strings.Join(s.path, ""))+" has "+description)
+		}
+	case reflect.Pointer:
+		s.visit(v.Elem())
+	case reflect.Slice:
+		for i := range v.Len() {
+			s.below("["+strconv.Itoa(i)+"]", v.Index(i))
+		}
+	case reflect.Map:
+		entries := map[string][2]reflect.Value{}
+		for key, value := range v.Seq2() {
+			entries[key.String()] = [2]reflect.Value{key, value}
+		}
+		for _, name := range slices.Sorted(maps.Keys(entries)) {
+			for _, part := range entries[name] {
+				s.below(pathKey(name, false), part)
+			}
+		}
+	case reflect.Struct:
+		if s.types[v.Type()] == nil {
+			s.types[v.Type()] = fieldsOf(v.Type())
+		}
+		for _, f := range s.types[v.Type()].list {
+			s.below(pathKey(f.name, len(s.path) == 0), v.FieldByIndex(f.index))
+		}
+	default:
+	}
+}
+
+func (s *pastedSearch) below(step string, v reflect.Value) {
+	s.path = append(s.path, step)
+	s.visit(v)
+	s.path = s.path[:len(s.path)-1]
+}

@@ -30,9 +30,9 @@ func (c *Configuration) Warnings(now time.Time) []string {
 	w = append(w, c.issuerWarnings()...)
 	w = append(w, c.unused()...)
 	w = append(w, c.mastersWarning()...)
-	w = append(w, c.impersonationWarnings()...)
+	w = append(w, impersonationWarnings(c)...)
 	w = append(w, c.policyWarnings()...)
-	w = append(w, c.discoveryWarnings()...)
+	w = append(w, discoveryWarnings(c)...)
 	w = append(w, recordingWarnings(c)...)
 	if c.shared() && c.Audit.File == "" {
 		w = append(w, "audit has no file: requests are not recorded")

@@ -111,7 +111,8 @@ func (s *scene) prints(program, home, line, want string) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("%s %s ended with %v, and does not print %q:\n%s", program, line, cmd.Wait(), want, &printed) //nolint:errorlint // nil is no cause
+	_ = cmd.Wait() // ProcessState has the result
+	return fmt.Errorf("%s %s ended with %v, and does not print %q:\n%s", program, line, cmd.ProcessState, want, &printed)
 }
 
 // TestEveryRefusalReachesTheTerminal runs each kubectl with an empty and with a warm cache of

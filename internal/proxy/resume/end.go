@@ -67,7 +67,7 @@ func (s *Stream) stop(cause error) state {
 		s.Abort()
 	} else if why, ok := errors.AsType[*flight.EndedError](cause); ok {
 		if a, ok := answer.EndOfWatch(s.HTTP, why); ok {
-			s.sendError(a)
+			sendError(s, a)
 		}
 	}
 	return ended
@@ -75,7 +75,7 @@ func (s *Stream) stop(cause error) state {
 
 // sendError sends an ERROR event to a client that has only complete frames. It does nothing if the
 // stream's format has no such event.
-func (s *Stream) sendError(a answer.Status) {
+func sendError(s *Stream, a answer.Status) {
 	_ = s.send(s.events.ErrorEvent(a.Object())) // the stream ends either way
 }
 
@@ -89,7 +89,7 @@ func (s *Stream) giveUp(l *loss) state {
 		err = errDrained
 	case l.refusal != nil && whole && s.Target.Verb == "watch":
 		s.Result.BrokenBy = err
-		s.sendError(*l.refusal)
+		sendError(s, *l.refusal)
 		return ended
 	case errors.Is(err, errEndedEarly) && cause == nil, l.reason == resumeShared && whole:
 		return s.complete()

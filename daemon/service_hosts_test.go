@@ -371,8 +371,8 @@ func TestARevocationIsNotOutrun(t *testing.T) {
 			switch first {
 			case "a watch":
 				s.history.Happen("ADDED", "after")
-				if text := rest(); text != "" {
-					t.Errorf("the watch went on: %s", text)
+				if text := rest(); !isOnlyError(text, "has revoked the client") {
+					t.Errorf("the watch went on, or does not say why it ends: %s", text)
 				}
 			case "a request":
 				if got := p.Do(http.MethodGet, testdaemon.Pods+"/p", ""); got.Code != http.StatusUnauthorized {
@@ -425,7 +425,7 @@ func TestTheEndOfAGrantIsNotOutrun(t *testing.T) {
 	next("before")
 	grants(used, `{"end":true}`)
 	s.history.Happen("ADDED", "after")
-	if text := rest(); text != "" || spare.Received(widgets) != 0 {
+	if text := rest(); !isOnlyError(text, "no longer allow the stream") || spare.Received(widgets) != 0 {
 		t.Errorf("the watch went on at the other host: %s", text)
 	}
 	served(p, http.MethodGet) // the client keeps its other rights
@@ -451,4 +451,9 @@ func TestAStartingHostKnowsItsPeersRevocationsOrSaysThatItDoesNot(t *testing.T) 
 	p := s.proxy(s.laptop(s.start(alone)))
 	awaitHost(p, alone, "DEGRADED", "does not know its peers' revocations")
 	served(p, http.MethodGet) // losing gossip takes no host out of service
+}
+
+// isOnlyError reports whether the rest of a watch is one ERROR event with the reason.
+func isOnlyError(rest, reason string) bool {
+	return strings.HasPrefix(rest, `{"type":"ERROR"`) && strings.Contains(rest, reason) && strings.Count(rest, `{"type":`) == 1
 }

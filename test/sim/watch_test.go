@@ -61,7 +61,9 @@ func (c *customer) watch(ctx context.Context, version int) (last int) {
 	lines := bufio.NewScanner(resp.Body)
 	for lines.Scan() {
 		var event struct {
+			Type   string
 			Object struct {
+				Code     int
 				Metadata struct{ Name, ResourceVersion string }
 			}
 		}
@@ -69,6 +71,10 @@ func (c *customer) watch(ctx context.Context, version int) (last int) {
 			if lines.Scan(); lines.Err() == nil { // half an event is fine only before an error
 				c.finding("half an event", "%q: %v", lines.Text(), err)
 			}
+			return version
+		}
+		if event.Type == "ERROR" && event.Object.Code != http.StatusGone { // the client has lost its access
+			c.note("watch ends with %d", event.Object.Code)
 			return version
 		}
 		got := event.Object.Metadata

@@ -50,8 +50,8 @@ func TestSharedPersonsWatchMoves(t *testing.T) {
 	r.Reload(func(cfg *config.Configuration) {
 		testdaemon.ClientOf(cfg, "dev").Grants[0].Impersonate.GroupsFrom.Allow = []string{"ops"}
 	})
-	if event, err := fakeapi.ReadPodEvent(events); err == nil {
-		t.Errorf("%+v, although she has lost a group", event)
+	if event, err := fakeapi.ReadPodEvent(events); event.Type != "ERROR" {
+		t.Errorf("%+v, %v, although she has lost a group", event, err)
 	}
 }
 

@@ -229,7 +229,7 @@ func TestPeopleOfARevokedClientAreShownSo(t *testing.T) {
 
 func wantCleanEnd(t *testing.T, watch *http.Response) {
 	t.Helper()
-	if rest, err := io.ReadAll(watch.Body); err != nil || !strings.Contains(string(rest), "kuberelay ended the watch: ") {
+	if rest, err := io.ReadAll(watch.Body); err != nil || !strings.Contains(string(rest), "kuberelay: the watch was ended: ") {
 		t.Errorf("%q, %v, want an ERROR event and a clean end", rest, err)
 	}
 }

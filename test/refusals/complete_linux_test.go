@@ -14,6 +14,7 @@ var unseen = map[string]string{
 	"Form":                                   "they send no CONNECT, TRACE or *",
 	"CrossSite":                              "only browsers get it",
 	"CrossSite in shared_origin.go":          "only browsers get it",
+	"Policy in shared_namespaces.go":         "they list only with GET",
 	"Forbidden":                              "each use is a refusal of its own",
 	"Method in endpoint.go":                  "only kuberelay's commands call it",
 	"Grant in endpoint_grants.go":            "only kuberelay's commands call it",

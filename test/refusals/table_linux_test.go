@@ -73,6 +73,17 @@ var table = []struct {
 		name: "a write that is too large to check", refusal: "BadRequest in review_write.go", want: "exceeds 3 MiB", kubectl: putPod, coldOnly: true,
 		before: dryRun(fakeapi.Never(), strings.Replace(podJSON, `"name"`, `"annotations":{"a":"`+strings.Repeat("x", 3<<20)+`"},"name"`, 1)),
 	},
+	{
+		name: "a credential that may not list namespaces", refusal: "Namespaces in shared_namespaces.go", kubectl: "get --raw=/api/v1/namespaces", coldOnly: true,
+		want: "to list and watch namespaces; try one of these with --namespace: team-*",
+		before: func(s *scene) {
+			s.Handle("GET /api/v1/namespaces", fakeapi.Status(http.StatusForbidden, "Forbidden", "no", 0))
+			s.Reload(func(cfg *config.Configuration) {
+				cfg.Policies[0].Rules[0].Namespaces = []string{"team-*"}
+				cfg.Clients[0].Grants[0].ListNamespaces = config.ListNamespacesAllowed
+			})
+		},
+	},
 
 	{name: "the filter", refusal: "Filter", want: "filter refuses the path " + testdaemon.PodExec, kubectl: "exec p -- true", single: true},
 	{
@@ -133,7 +144,7 @@ var table = []struct {
 		before: canned(answer.Ended(&flight.EndedError{Reason: flight.CloseRemoved, Message: "the client was removed"})),
 	},
 
-	{name: "a revoked watch", refusal: "EndOfWatch", want: "ended the watch: the client was revoked", kubectl: "get pods -w", whileWatching: revoke},
+	{name: "a revoked watch", refusal: "EndOfWatch", want: "the watch was ended: the client was revoked", kubectl: "get pods -w", whileWatching: revoke},
 	{
 		name: "an expired watch", refusal: "EndOfWatch", want: "has expired; start it again", kubectl: "get pods -w -o json", coldOnly: true,
 		whileWatching: reload(func(cfg *config.Configuration) { cfg.Clients[0].Match[0].Expires = time.Unix(1, 0) }),

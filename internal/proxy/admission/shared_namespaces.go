@@ -7,7 +7,6 @@ import (
 	"io"
 	"net/http"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -160,7 +159,7 @@ func (c *Caller) cannotListNamespaces() string {
 func (l *namespaceList) amend(s shared, resp *http.Response) {
 	switch selection := l.selection; {
 	case resp.StatusCode == http.StatusForbidden:
-		resp.Header.Add("Warning", "299 - "+strconv.QuoteToASCII("kuberelay: "+s.Caller.cannotListNamespaces()))
+		answer.Warn(resp.Header, "kuberelay: "+s.Caller.cannotListNamespaces())
 	case s.Target.Verb == "watch" && selection.NeedsFollowing():
 		// The status is not checked: after a 400, the watch may be repeated with another query.
 		ctx, stop := context.WithCancel(auth.Unattended(context.Background()))

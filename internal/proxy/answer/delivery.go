@@ -46,6 +46,9 @@ func ToTerminal(r *http.Request) bool {
 // EndOfWatch returns the Status for the last event of the watch r, which kuberelay ends. It returns
 // false if the watch is to end without an event, because its client can simply start another.
 func EndOfWatch(r *http.Request, e *flight.EndedError) (Status, bool) {
+	if e.Reason == flight.CloseNamespaces { // every client has to list again
+		return Ended(e), true
+	}
 	resumes, _ := strconv.ParseBool(r.URL.Query().Get("allowWatchBookmarks"))
 	if resumes && hosts.AttemptOf(r.Header).FailsOver {
 		return Status{}, false // another kuberelay, which asks for the reason and tells its own client
@@ -69,14 +72,14 @@ func EndOfWatch(r *http.Request, e *flight.EndedError) (Status, bool) {
 		return Status{}, false
 	}
 	a := Ended(e)
-	a.Message = "kuberelay ended the watch: " + e.Message + "; " + advice
+	a.Message = "the watch was ended: " + e.Message + "; " + advice
 	return a, true
 }
 
 // WatchRefused is for the last event of a watch that had lost its server, and was then refused with
 // 401 or 403.
 func WatchRefused(code int) Status {
-	a := Forbidden("WatchRefused", "kuberelay cannot continue the watch: the server now answers "+
+	a := Forbidden("WatchRefused", "the watch cannot continue: the server now answers "+
 		strconv.Itoa(code)+" "+http.StatusText(code)+"; start it again to see why")
 	if code == http.StatusUnauthorized {
 		a.Code, a.Reason = code, metav1.StatusReasonUnauthorized
@@ -84,10 +87,10 @@ func WatchRefused(code int) Status {
 	return a
 }
 
-// warningValue returns a Warning header (RFC 7234, section 5.5). client-go drops one that has a
+// Warn adds a Warning header (RFC 7234, section 5.5). client-go drops one that has a
 // control character, and knows no escapes but those of a quote and a backslash.
-func warningValue(text string) string {
-	return `299 - "` + quotedText.Replace(message.Cut(message.OneLine(text), maxWarning)) + `"`
+func Warn(h http.Header, text string) {
+	h.Add("Warning", `299 - "`+quotedText.Replace(message.Cut(message.OneLine(text), maxWarning))+`"`)
 }
 
 const maxWarning = 1024

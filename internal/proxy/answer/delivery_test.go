@@ -53,10 +53,11 @@ func TestAWatchEndsWithAnErrorUnlessItsClientCanGoOn(t *testing.T) {
 		"expired, an informer":   {informer, flight.CloseExpired, 0},
 		"expired, Python":        {get("/pods?watch=1", "User-Agent", "OpenAPI-Generator/31.0.0/python"), flight.CloseExpired, 0},
 		"revoked, behind a host": {proxy, flight.CloseRevoked, 0},
+		"other namespaces":       {proxy, flight.CloseNamespaces, 410},
 		"a drain":                {plain, flight.CloseDrain, 0},
 	} {
 		got, ok := EndOfWatch(c.r, &flight.EndedError{Reason: c.reason, Message: "why"})
-		if got.Code != c.code || ok != (c.code != 0) || ok && !strings.Contains(got.Message, "ended the watch: why; ") {
+		if got.Code != c.code || ok != (c.code != 0) || ok && !strings.Contains(got.Message, "why") {
 			t.Errorf("%s: got %+v, %t, want the code %d", name, got, ok, c.code)
 		}
 	}

@@ -28,9 +28,9 @@ type Status struct {
 	Document   []byte // if not nil, this JSON is sent in place of the Status
 }
 
-// Object returns the answer as a Kubernetes object.
-func (a Status) Object() *metav1.Status {
-	return &metav1.Status{
+// Write sends the response, together with the header fields that w already has.
+func (a Status) Write(w http.ResponseWriter, auditID string) {
+	status := metav1.Status{
 		TypeMeta: metav1.TypeMeta{Kind: "Status", APIVersion: "v1"},
 		Status:   metav1.StatusFailure,
 		Message:  a.Message,
@@ -41,11 +41,7 @@ func (a Status) Object() *metav1.Status {
 			RetryAfterSeconds: int32(a.RetryAfter),
 		},
 	}
-}
-
-// Write sends the response, together with the header fields that w already has.
-func (a Status) Write(w http.ResponseWriter, auditID string) {
-	body, err := json.Marshal(a.Object())
+	body, err := json.Marshal(status)
 	if err != nil { // a struct of strings and ints always marshals
 		body = []byte(`{"kind":"Status","apiVersion":"v1","status":"Failure"}`)
 	}
@@ -59,7 +55,7 @@ func (a Status) Write(w http.ResponseWriter, auditID string) {
 	h.Set("Content-Length", strconv.Itoa(len(body)))
 	h.Set(AuditIDHeader, auditID)
 	if a.Warning != "" {
-		h.Add("Warning", warningValue(a.Warning))
+		Warn(h, a.Warning)
 	}
 	if a.RetryAfter > 0 {
 		h.Set("Retry-After", strconv.Itoa(a.RetryAfter))

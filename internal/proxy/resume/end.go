@@ -76,7 +76,7 @@ func (s *Stream) stop(cause error) state {
 // sendError sends an ERROR event to a client that has only complete frames. It does nothing if the
 // stream's format has no such event.
 func sendError(s *Stream, a answer.Status) {
-	_ = s.send(s.events.ErrorEvent(a.Object())) // the stream ends either way
+	_ = s.send(s.framing.ErrorEvent(a.Code, a.Reason, a.Message)) // the stream ends either way
 }
 
 // giveUp ends a stream that has a follower but cannot be resumed.

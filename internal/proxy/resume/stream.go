@@ -140,7 +140,7 @@ func (s *Stream) open() state {
 	}
 	s.source.Accept()
 	s.resp = s.source.Response()
-	if s.resp.StatusCode == http.StatusOK {
+	if s.resp.StatusCode == http.StatusOK && s.resp.ContentLength < 0 {
 		s.framing, _ = stream.FramingOf(s.resp.Header.Get("Content-Type"), s.resp.Header.Get("Content-Encoding"))
 	}
 	if s.follower != nil && !s.canContinueWith(s.resp) {

@@ -102,6 +102,9 @@ func syntaxProblem(data []byte, err error) *Problem {
 	if line := lineOf(data, p.Line); bytes.ContainsRune(line[:len(line)-len(bytes.TrimLeft(line, " \t"))], '\t') {
 		text += ": the line is indented with a tab, but YAML requires spaces"
 	}
+	if bytes.HasPrefix(bytes.TrimSpace(lineOf(data, p.Line)), []byte("```")) {
+		text += ": the line is a code fence of Markdown: delete it"
+	}
 	if text == "did not find expected key" {
 		text += ": is this line, or one before it, indented more or less than its neighbours?"
 	}

@@ -70,3 +70,9 @@ func TestATimeMayHaveABlankInPlaceOfTheT(t *testing.T) {
 		}
 	}
 }
+
+func TestACodeFenceIsNamed(t *testing.T) {
+	if _, err := Decode([]byte("```yaml\nname: a\n```\n"), &pastedInto{}); err == nil || !strings.Contains(err.Error(), "code fence") {
+		t.Errorf("got %v", err)
+	}
+}

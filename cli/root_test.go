@@ -78,7 +78,7 @@ func TestVersion(t *testing.T) {
 func TestHelp(t *testing.T) {
 	for _, args := range [][]string{
 		{}, {"proxy"}, {"version"}, {"completion"},
-		{"autostart"}, {"status"}, {"reload"}, {"drain"}, {"undrain"}, {"revoke"}, {"kubeconfig"}, {"can-i"}, {"rbac"}, {"credential"}, {"token"}, {"gossip-key"},
+		{"autostart"}, {"status"}, {"reload"}, {"renew"}, {"drain"}, {"undrain"}, {"revoke"}, {"kubeconfig"}, {"can-i"}, {"rbac"}, {"credential"}, {"token"}, {"gossip-key"},
 		{"init"}, {"join"}, {"hosts"}, {"hosts", "add"},
 		{"sessions"}, {"sessions", "list"}, {"sessions", "play"}, {"sessions", "export"}, {"sessions", "verify"}, {"sessions", "end"},
 	} {

@@ -269,6 +269,7 @@ var testImports = []string{"internal/testing/fakeapi", "internal/testing/fakeiss
 var testOnly = map[string][]string{
 	"daemon":                     {"balancer", "health", "proxy/hedge"},
 	"internal/passthrough":       {"config", "daemon"},
+	"internal/cli/setup":         {"admin", "internal/testing/loadgen"},
 	"internal/daemon/configdiff": {"auth"},
 	"internal/daemon/peering":    {"balancer", "config", "health"},
 	"internal/daemon/observe":    {"auth/identify", "config"},

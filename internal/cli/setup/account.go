@@ -21,6 +21,7 @@ var secretWait = 20 * time.Second
 type object struct {
 	Metadata struct {
 		Name   string
+		UID    string
 		Labels map[string]string
 	}
 	Status struct {

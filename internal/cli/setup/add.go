@@ -183,16 +183,7 @@ func (b *bundle) has(path string) bool {
 // addCertificates issues the new host's certificates. Where this host has a certificate of another
 // authority, the operator provides the new host's.
 func (b *bundle) addCertificates(cfg *config.Configuration, a *authority.Authority, h *config.Host) error {
-	var all []certificate
-	for i := range cfg.Listeners {
-		if t := cfg.Listeners[i].TLS; t != nil {
-			all = append(all, certificate{certFile: t.CertFile, keyFile: t.KeyFile})
-		}
-	}
-	if relay := cfg.Gossip.Relay; relay.Enabled() {
-		all = append(all, certificate{certFile: relay.CertFile, keyFile: relay.KeyFile, relay: true})
-	}
-	for _, c := range all {
+	for _, c := range hostCertificates(cfg) {
 		if b.has(c.certFile) {
 			continue
 		}

@@ -188,9 +188,11 @@ func Run(ctx context.Context, o Options) (r Result, err error) {
 		return r, err
 	}
 	r.Warnings = cfg.AbsentUsers()
-	if err := r.writeToken(ctx, d, c); err != nil {
+	token, err := r.requestToken(ctx, c)
+	if err != nil {
 		return r, err
 	}
+	d.secret(r.Token, []byte(token))
 	if d.public(r.Config, text); d.err != nil {
 		return r, d.err
 	}
@@ -207,26 +209,25 @@ func Run(ctx context.Context, o Options) (r Result, err error) {
 	return r, o.Print(manifests)
 }
 
-// writeToken writes a token of the service account: one from a Secret, if the cluster shortens the
-// lifetime of requested tokens.
-func (r *Result) writeToken(ctx context.Context, d *disk, c *cluster) error {
+// requestToken returns a token of the service account: one from a Secret, if the cluster shortens
+// the lifetime of requested tokens.
+func (r *Result) requestToken(ctx context.Context, c *cluster) (string, error) {
 	token, expires, err := c.token(ctx)
 	if err != nil {
-		return err
+		return "", err
 	}
 	if r.Expires = expires; time.Until(expires) < Lifetime-24*time.Hour {
 		switch lasting, err := c.lastingToken(ctx); {
 		case err == nil:
 			token, r.Expires, r.Secret = lasting, time.Time{}, c.secret
 		case ctx.Err() != nil:
-			return err
+			return "", err
 		default:
 			r.Warnings = append(r.Warnings, fmt.Sprintf("the cluster shortens tokens, and issues none that lasts: %v. kuberelay stops working at %s, unless a timer renews the token or an exec plugin replaces it",
 				err, expires.UTC().Format(time.RFC3339)))
 		}
 	}
-	d.secret(r.Token, []byte(token))
-	return nil
+	return token, nil
 }
 
 // writeHost writes the directories, and the files that need nothing of the cluster. It returns the

@@ -1,0 +1,90 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"k8s.io/client-go/tools/clientcmd"
+
+	"github.com/kuberelay/kuberelay/internal/cli/setup"
+)
+
+const renewLong = `Renews the certificates and tokens that kuberelay init or join has written on
+this host. Run it as root. The running process uses the new files within
+seconds, without a reload, and kubeconfigs stay valid.
+
+On the host that has the key of the service's authority, it issues new
+certificates. With --kubeconfig, it also requests a new token from the cluster.
+
+On any other host, it takes the certificates and the token from BUNDLE, which
+kuberelay hosts add --replace writes. BUNDLE is a file, or - for standard input.
+The configuration in the bundle is ignored.
+
+Certificates of other authorities are left as they are. If a step fails, no file
+is replaced.`
+
+func newRenew(s streams) *cobra.Command {
+	var o setup.RenewOptions
+	var kubeconfig string
+	cmd := &cobra.Command{
+		Use:   "renew [BUNDLE] [--kubeconfig=FILE] [options]",
+		Short: "Renew this host's certificates and token while it serves",
+		Long:  renewLong,
+		Example: `# On the first host
+COMMAND --kubeconfig=admin.kubeconfig
+
+# From there, for each further host
+kuberelay hosts add --replace bastion-2.example.org |
+  ssh bastion-2.example.org COMMAND -`,
+		DisableFlagsInUseLine: true,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			switch {
+			case len(args) > 1:
+				return &usageError{cmd, errors.New("want at most one argument, the bundle")}
+			case len(args) == 1 && (kubeconfig != "" || o.SelfSigned):
+				return &usageError{cmd, errors.New("a bundle has the certificates and the token: leave out --kubeconfig and --replace-self-signed")}
+			case o.Context != "" && kubeconfig == "":
+				return &usageError{cmd, errors.New("--context needs --kubeconfig")}
+			case len(args) == 1 && args[0] == "-":
+				o.Bundle = os.Stdin
+			case len(args) == 1:
+				f, err := os.Open(args[0])
+				if err != nil {
+					return fmt.Errorf("cannot read the bundle: %w", err)
+				}
+				defer f.Close()
+				o.Bundle = f
+			case kubeconfig != "":
+				rules := &clientcmd.ClientConfigLoadingRules{ExplicitPath: kubeconfig}
+				o.Admin = clientcmd.NewInteractiveDeferredLoadingClientConfig(rules, &clientcmd.ConfigOverrides{CurrentContext: o.Context}, os.Stdin)
+			}
+			return renew(cmd, s, o)
+		},
+	}
+	fs := cmd.Flags()
+	fs.StringVar(&o.Config, "config", defaultConfig, "Path of the configuration file.")
+	fs.StringVar(&kubeconfig, "kubeconfig", "", "Path of an administrator's kubeconfig, to request a new token. Default: the token is not renewed.")
+	fs.StringVar(&o.Context, "context", "", "Name of the kubeconfig's context. Default: the current one.")
+	fs.BoolVar(&o.SelfSigned, "replace-self-signed", false, "If true, replace a self-signed certificate with one of the service's authority. Its clients then need a new kubeconfig.")
+	complete(cmd, "context")
+	_ = cmd.MarkFlagFilename("config", "yaml", "yml")
+	return cmd
+}
+
+func renew(cmd *cobra.Command, s streams, o setup.RenewOptions) error {
+	restore, err := errorsOnly(s)
+	if err != nil {
+		return err
+	}
+	defer restore()
+	ctx, stop := untilSignal(cmd.Context())
+	defer stop()
+	r, err := setup.Renew(ctx, o)
+	if err != nil {
+		return err
+	}
+	return writeOutcome(s, r.Warnings, "Renewed:\n  "+strings.Join(r.Changes, "\n  ")+"\n")
+}

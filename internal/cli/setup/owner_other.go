@@ -1,0 +1,8 @@
+//go:build !unix
+
+package setup
+
+import "io/fs"
+
+// ownerOf returns nil: files have no numeric owner on this system.
+func ownerOf(fs.FileInfo) *Owner { return nil }

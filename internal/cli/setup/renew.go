@@ -1,0 +1,264 @@
+package setup
+
+import (
+	"bytes"
+	"context"
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"k8s.io/client-go/tools/clientcmd"
+
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cred/authority"
+)
+
+// RenewOptions say what to renew.
+type RenewOptions struct {
+	// Config is the path of this host's configuration file.
+	Config string
+	// Bundle is what [Add] has printed for this host, and has its new certificates and tokens. If it
+	// is nil, the authority on this host issues the certificates.
+	Bundle io.Reader
+	// Admin is an administrator's kubeconfig, with which tokens are requested; nil: none are.
+	// Context is its context; "": the current one.
+	Admin   clientcmd.ClientConfig
+	Context string
+	// SelfSigned allows a listener's self-signed certificate to be replaced, although its clients
+	// then need a new kubeconfig.
+	SelfSigned bool
+}
+
+// Renewed says what was renewed.
+type Renewed struct {
+	// Changes has a line for each file that was replaced.
+	Changes []string
+	// Warnings say what was not renewed, and what is left to do.
+	Warnings []string
+}
+
+// foreign is the warning about a certificate of another authority.
+const foreign = "%s %s, and was not written by kuberelay: have its own authority renew it, and replace the file"
+
+// renewal collects new files. None of them is in place before all have been written.
+type renewal struct {
+	Renewed
+	RenewOptions
+	cfg   *config.Configuration
+	dir   string // of the configuration file
+	disk  disk
+	files []replacement
+}
+
+// Renew replaces the certificates and tokens that init or join has written. A running kuberelay
+// reads the new files by itself. After an error, the files and the cluster are as they were, or the
+// error says what is left.
+func Renew(ctx context.Context, o RenewOptions) (_ Renewed, err error) {
+	if o.Config, err = filepath.Abs(o.Config); err != nil {
+		return Renewed{}, err
+	}
+	r := &renewal{RenewOptions: o, dir: filepath.Dir(o.Config)}
+	if _, r.cfg, err = readConfiguration(o.Config); err != nil {
+		return Renewed{}, err
+	}
+	defer func() {
+		if err != nil {
+			err = errors.Join(err, r.disk.undo())
+		}
+	}()
+	if o.Bundle != nil {
+		err = r.fromBundle()
+	} else {
+		err = r.fromAuthority()
+	}
+	if err != nil {
+		return Renewed{}, err
+	}
+	switch {
+	case o.Admin != nil:
+		err = r.withNewTokens(ctx, r.commit)
+	case o.Bundle != nil:
+		err = r.commit()
+	default:
+		r.warnOfTokens()
+		err = r.commit()
+	}
+	return r.Renewed, err
+}
+
+func (r *renewal) warn(format string, args ...any) {
+	r.Warnings = append(r.Warnings, fmt.Sprintf(format, args...))
+}
+
+// commit puts the new files into place.
+func (r *renewal) commit() error {
+	if len(r.files) == 0 {
+		var reasons []error
+		for _, warning := range r.Warnings {
+			reasons = append(reasons, errors.New(warning))
+		}
+		return errors.Join(append(reasons, errors.New("nothing was renewed"))...)
+	}
+	return r.disk.replace(r.files)
+}
+
+// hostCertificates returns the files of a host's own certificates, each once.
+func hostCertificates(cfg *config.Configuration) (all []certificate) {
+	add := func(c certificate) {
+		if !slices.ContainsFunc(all, func(other certificate) bool { return other.certFile == c.certFile }) {
+			all = append(all, c)
+		}
+	}
+	for i := range cfg.Listeners {
+		if t := cfg.Listeners[i].TLS; t != nil {
+			add(certificate{certFile: t.CertFile, keyFile: t.KeyFile})
+		}
+	}
+	if relay := cfg.Gossip.Relay; relay.Enabled() {
+		add(certificate{certFile: relay.CertFile, keyFile: relay.KeyFile, relay: true})
+	}
+	return all
+}
+
+// fromAuthority renews the certificates with the authority on this host. They keep their keys, so
+// a certificate and its key match at every moment.
+func (r *renewal) fromAuthority() error {
+	a, err := authority.Load(r.dir)
+	if err != nil && !errors.Is(err, authority.ErrNoKey) {
+		return err
+	}
+	if a == nil && r.cfg.Host != nil && absent(filepath.Join(r.dir, authority.CertFile)) != nil {
+		r.warn("%v, so the certificates need a bundle. On the host that has the key, run kuberelay hosts add --replace %s > BUNDLE; here, run kuberelay renew BUNDLE",
+			authority.ErrNoKey, r.cfg.Host.Name)
+		return nil
+	}
+	for _, c := range hostCertificates(r.cfg) {
+		chain, err := authority.ReadChain(c.certFile)
+		if err != nil {
+			return fmt.Errorf("%s: %w", c.certFile, err)
+		}
+		old := chain[0]
+		switch selfSigned := !c.relay && c.certFile != c.keyFile && authority.SelfSigned(old); {
+		case selfSigned && !r.SelfSigned:
+			r.warn("%s is self-signed, and %s. Kubeconfigs trust that very certificate: to replace it, add --replace-self-signed, and hand out new kubeconfigs", c.certFile, until(old.NotAfter))
+			continue
+		case selfSigned:
+			if a == nil {
+				if a, err = r.disk.newAuthority(r.dir); err != nil {
+					return err
+				}
+			}
+			r.trustAuthority(old, a)
+		case a == nil || !a.Issued(old) || c.certFile == c.keyFile:
+			r.warn(foreign, c.certFile, until(old.NotAfter))
+			continue
+		}
+		renewed, err := a.Renew(old, Lifetime)
+		if err != nil {
+			return err
+		}
+		r.addCertificate(c.certFile, renewed)
+	}
+	return nil
+}
+
+// trustAuthority makes the users' kubeconfig trust the authority, in addition to a self-signed
+// certificate that is about to be replaced.
+func (r *renewal) trustAuthority(old *x509.Certificate, a *authority.Authority) {
+	path := filepath.Join(r.dir, clientKubeconfig)
+	r.warn("copies of %s, and other kubeconfigs that trust the self-signed certificate, no longer work: print new ones with kuberelay kubeconfig, and restart the programs that use them", path)
+	k, err := clientcmd.LoadFromFile(path)
+	if err != nil {
+		return // the warning says what to do
+	}
+	trusted, changed := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: old.Raw}), false
+	for _, c := range k.Clusters {
+		if bytes.Contains(c.CertificateAuthorityData, trusted) {
+			c.CertificateAuthorityData, changed = slices.Concat(a.Pair().Certificate, c.CertificateAuthorityData), true
+		}
+	}
+	if text, err := clientcmd.Write(*k); err == nil && changed {
+		r.files = append(r.files, replacement{path, text})
+		r.Changes = append(r.Changes, path+" trusts the service's authority")
+	}
+}
+
+func (r *renewal) addCertificate(path string, chain []byte) {
+	r.files = append(r.files, replacement{path, chain})
+	r.Changes = append(r.Changes, path+" "+until(leafOf(chain).NotAfter))
+}
+
+// leafOf returns the first certificate in PEM text, or an empty certificate.
+func leafOf(text []byte) *x509.Certificate {
+	if block, _ := pem.Decode(text); block != nil {
+		if c, err := x509.ParseCertificate(block.Bytes); err == nil {
+			return c
+		}
+	}
+	return new(x509.Certificate)
+}
+
+// until describes an expiry; the zero time means never.
+func until(t time.Time) string {
+	if t.IsZero() {
+		return "does not expire"
+	}
+	if t.Before(time.Now()) {
+		return "expired on " + t.UTC().Format(time.DateOnly)
+	}
+	return "is valid until " + t.UTC().Format(time.DateOnly)
+}
+
+// fromBundle takes the certificates and tokens from a bundle, and nothing else.
+func (r *renewal) fromBundle() error {
+	b, err := readBundle(r.Bundle)
+	if err != nil {
+		return err
+	}
+	if r.cfg.Host == nil || r.cfg.Host.Name != b.Name {
+		return fmt.Errorf("the bundle is for the host %q, and %s is not that host's: write one for this host with kuberelay hosts add --replace", b.Name, r.Config)
+	}
+	bundled := func(path string) []byte {
+		i := slices.IndexFunc(b.Files, func(f bundleFile) bool { return filepath.Join(r.dir, f.Name) == path })
+		if i < 0 {
+			return nil
+		}
+		return b.Files[i].Content
+	}
+	authorityFile := filepath.Join(r.dir, authority.CertFile)
+	trusted, err := authority.ReadChain(authorityFile)
+	if err != nil {
+		return fmt.Errorf("%s: %w", authorityFile, err)
+	}
+	if !slices.ContainsFunc(trusted, leafOf(bundled(authorityFile)).Equal) {
+		return fmt.Errorf("the bundle is from another service: its authority is not in %s", authorityFile)
+	}
+	for _, c := range hostCertificates(r.cfg) {
+		chain, key := bundled(c.certFile), bundled(c.keyFile)
+		current, _ := os.ReadFile(c.certFile) // a damaged file is replaced
+		next, old := leafOf(chain), leafOf(current)
+		issuedOld := func(a *x509.Certificate) bool { return old.CheckSignatureFrom(a) == nil }
+		switch {
+		case chain == nil || key == nil || old.Raw != nil && !slices.ContainsFunc(trusted, issuedOld):
+			r.warn(foreign, c.certFile, until(old.NotAfter))
+		case next.Equal(old) || next.NotBefore.Before(old.NotBefore):
+			return fmt.Errorf("the bundle is not newer than %s: write a new one with kuberelay hosts add --replace %s", c.certFile, b.Name)
+		default:
+			r.files = append(r.files, replacement{c.keyFile, key})
+			r.addCertificate(c.certFile, chain)
+		}
+	}
+	for _, path := range tokenFiles(r.cfg) {
+		current, _ := os.ReadFile(path)
+		if token := bundled(path); token != nil && !bytes.Equal(token, current) {
+			r.addToken(path, string(token))
+		}
+	}
+	return nil
+}

@@ -1,0 +1,159 @@
+package setup
+
+import (
+	"context"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"k8s.io/apimachinery/pkg/api/validate/content"
+
+	"github.com/kuberelay/kuberelay/config"
+)
+
+// claims are what a service account's token says of itself. They are not verified.
+type claims struct {
+	Subject    string `json:"sub"`
+	Expiry     int64  `json:"exp"`
+	Kubernetes struct {
+		ServiceAccount struct{ UID string }
+	} `json:"kubernetes.io"`
+	SecretsAccountUID string `json:"kubernetes.io/serviceaccount/service-account.uid"` // in a Secret's token
+}
+
+// claimsOf returns the claims of a JWT, and empty claims for any other token.
+func claimsOf(token string) (c claims) {
+	if parts := strings.Split(token, "."); len(parts) == 3 {
+		raw, _ := base64.RawURLEncoding.DecodeString(parts[1])
+		_ = json.Unmarshal(raw, &c)
+	}
+	return c
+}
+
+func (c claims) expires() time.Time {
+	if c.Expiry == 0 {
+		return time.Time{}
+	}
+	return time.Unix(c.Expiry, 0)
+}
+
+// account returns the token's service account; ok is false if it has none.
+func (c claims) account() (namespace, name string, ok bool) {
+	rest, ok := strings.CutPrefix(c.Subject, "system:serviceaccount:")
+	namespace, name, _ = strings.Cut(rest, ":")
+	return namespace, name, ok && len(content.IsDNS1123Label(namespace))+len(content.IsDNS1123Subdomain(name)) == 0
+}
+
+// tokenFiles returns the token files of the credentials, each once.
+func tokenFiles(cfg *config.Configuration) (paths []string) {
+	for i := range cfg.Credentials {
+		if path := cfg.Credentials[i].TokenFile; path != "" && !slices.Contains(paths, path) {
+			paths = append(paths, path)
+		}
+	}
+	return paths
+}
+
+// warnOfTokens says which tokens expire, when there is no kubeconfig to renew them with.
+func (r *renewal) warnOfTokens() {
+	for _, path := range tokenFiles(r.cfg) {
+		current, _ := os.ReadFile(path) // kuberelay check reports a file that cannot be read
+		if c := claimsOf(string(current)); c.Expiry != 0 {
+			r.warn("%s %s: to renew it too, add --kubeconfig with an administrator's kubeconfig", path, until(c.expires()))
+		}
+	}
+}
+
+// addToken replaces a token, unless the current one lasts longer.
+func (r *renewal) addToken(path, token string) {
+	current, _ := os.ReadFile(path) // a missing file is reported when it is replaced
+	old, next := claimsOf(string(current)), claimsOf(token)
+	if old.Subject != "" && next.Expiry != 0 && (old.Expiry == 0 || old.Expiry > next.Expiry) {
+		r.warn("%s %s, and is kept: the new token would expire earlier", path, until(old.expires()))
+		return
+	}
+	r.files = append(r.files, replacement{path, []byte(token)})
+	r.Changes = append(r.Changes, path+" "+until(next.expires()))
+}
+
+// withNewTokens requests a token for each service account of the administrator's cluster whose
+// token expires, and then calls commit. After an error, it deletes the Secrets that it has created.
+func (r *renewal) withNewTokens(ctx context.Context, commit func() error) (err error) {
+	admin, err := connect(&Options{Admin: r.Admin, Context: r.Context})
+	if err != nil {
+		return err
+	}
+	defer admin.client.CloseIdleConnections()
+	var accounts []*cluster
+	defer func() {
+		for _, c := range accounts {
+			if err != nil {
+				err = errors.Join(err, c.undo(context.WithoutCancel(ctx)))
+			}
+		}
+	}()
+	known := false
+	for _, path := range tokenFiles(r.cfg) {
+		current, err := os.ReadFile(path)
+		if err != nil {
+			return fmt.Errorf("%w: run this as root", err)
+		}
+		old := claimsOf(string(current))
+		c := &cluster{Options: new(Options), client: admin.client, server: admin.server}
+		accounts = append(accounts, c)
+		issued, err := c.issued(ctx, old)
+		if err != nil {
+			return err
+		}
+		known = known || issued
+		switch {
+		case !issued:
+			r.warn("%s is not the token of a service account in the administrator's cluster, and is kept", path)
+		case old.Expiry == 0:
+			r.warn("%s does not expire, and is kept", path)
+		default:
+			if err := r.requestToken(ctx, c, path); err != nil {
+				return err
+			}
+		}
+	}
+	if !known {
+		return errors.New("no tokenFile of the configuration is of a service account in the administrator's cluster: choose that cluster with --kubeconfig and --context")
+	}
+	return commit()
+}
+
+// issued makes a token's service account that of c, and reports whether the cluster has this very
+// account. Another cluster may have one of the same name, but not of the same UID.
+func (c *cluster) issued(ctx context.Context, token claims) (ok bool, err error) {
+	if c.Namespace, c.ServiceAccount, ok = token.account(); !ok {
+		return false, nil
+	}
+	o, code, err := c.request(ctx, "get", http.MethodGet, c.account(), nil)
+	if code == http.StatusNotFound {
+		return false, nil
+	}
+	uid := o.Metadata.UID
+	return uid != "" && (uid == token.Kubernetes.ServiceAccount.UID || uid == token.SecretsAccountUID), err
+}
+
+func (r *renewal) requestToken(ctx context.Context, c *cluster, path string) error {
+	var issued Result
+	token, err := issued.requestToken(ctx, c)
+	if err != nil {
+		return err
+	}
+	r.addToken(path, token)
+	r.Warnings = append(r.Warnings, issued.Warnings...)
+	if issued.Secret != "" {
+		r.warn("the cluster shortens tokens, so the new one comes from a Secret, which everyone who may read that namespace's Secrets can read. "+
+			"To revoke it: kubectl delete secret %s --namespace=%s", issued.Secret, c.Namespace)
+	}
+	return nil
+}

@@ -1,0 +1,46 @@
+package setup
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+)
+
+// replacement is the new content of an existing file.
+type replacement struct {
+	path    string
+	content []byte
+}
+
+// replace replaces files atomically, and keeps their owners and modes. All new files are written
+// before the first is renamed, so a full disk changes nothing.
+func (d *disk) replace(files []replacement) error {
+	const suffix = ".renewed"
+	var targets []string
+	for _, f := range files {
+		target, err := filepath.EvalSymlinks(f.path)
+		if err != nil {
+			return err
+		}
+		info, err := os.Stat(target)
+		if err != nil {
+			return err
+		}
+		_ = os.Remove(target + suffix) // left by a crash; if it stays, creating it fails
+		d.owner = ownerOf(info)
+		if d.file(target+suffix, f.content, info.Mode().Perm(), true); d.err != nil {
+			// The advice in the disk's own error is for new installations.
+			return fmt.Errorf("cannot replace %s: %w: run this as root, and check the directory", f.path, cmp.Or(errors.Unwrap(d.err), d.err))
+		}
+		targets = append(targets, target)
+	}
+	d.created = nil // a new authority stays once a certificate may depend on it
+	for _, target := range targets {
+		if err := os.Rename(target+suffix, target); err != nil {
+			return fmt.Errorf("%w: finish the renewal by renaming the remaining files that end in %s", err, suffix)
+		}
+	}
+	return nil
+}

@@ -95,7 +95,7 @@ var imports = map[string][]string{
 	"proxy/target":   {"balancer"},
 	"proxy/upstream": {"auth", "internal/http/h1", "internal/http/h2client", "internal/net/rawio", "internal/net/silence"},
 
-	"internal/cli/autostart": {"internal/net/listen", "internal/net/peercred", "internal/os/fileperm", "internal/run/guard"},
+	"internal/cli/autostart": {"internal/net/listen", "internal/net/peercred", "internal/os/fileperm", "internal/proxy/answer", "internal/run/guard"},
 	"internal/cli/doctor": {
 		"internal/cred/expiry", "internal/daemon/configdiff",
 		"admin", "auth", "auth/identify", "auth/source", "config", "internal/cli/rbac", "internal/cred/crl",

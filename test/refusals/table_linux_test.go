@@ -59,6 +59,12 @@ var table = []struct {
 		name: "a policy without watch", refusal: "Policy", want: "allows watch on pods", kubectl: "get pods -w", coldOnly: true,
 		before: allow(onPods("list"), onPaths("*")),
 	},
+	{
+		name: "a flag of kuberelay run", refusal: "Policy", want: `--read-only refuses list on secrets in namespace "team-a"; kubectl auth can-i`,
+		before: reload(func(cfg *config.Configuration) {
+			cfg.Policies[0].Flag, cfg.Policies[0].Rules = "--read-only", []policy.Rule{onPods("get"), onPaths("*")}
+		}),
+	},
 	{name: "--as", refusal: "Impersonation", want: `may not impersonate the user "root"; leave out --as`, kubectl: "get pods --as=root"},
 	{name: "a token in the query", refusal: "BadRequest", want: "credentials do not belong in the query", kubectl: "get --raw=/api?access_token=x", coldOnly: true},
 	{

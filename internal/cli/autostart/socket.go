@@ -16,6 +16,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/internal/net/listen"
 	"github.com/kuberelay/kuberelay/internal/net/peercred"
+	"github.com/kuberelay/kuberelay/internal/proxy/answer"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
@@ -109,16 +110,20 @@ func (o *owner) refuse(c net.Conn, why string) {
 		return
 	}
 	refusing.Go(func() {
+		text := fmt.Sprintf("kuberelay: this port is for user ID %d alone, and %s", o.uid, why)
 		body, _ := json.Marshal(metav1.Status{
 			TypeMeta: metav1.TypeMeta{Kind: "Status", APIVersion: "v1"},
 			Status:   metav1.StatusFailure, Reason: metav1.StatusReasonForbidden, Code: http.StatusForbidden,
-			Message: fmt.Sprintf("kuberelay: this port is for user ID %d alone, and %s", o.uid, why),
+			Message: text,
 		})
+		warning := http.Header{}
+		answer.Warn(warning, text) // the request is not read, and may be one of discovery
 		_ = c.SetDeadline(time.Now().Add(refusalTime))
 		// Go's client drops an answer that comes before its request, and closing with
 		// unread bytes would reset the connection.
 		_, _ = c.Read(make([]byte, 1))
-		fmt.Fprintf(c, "HTTP/1.1 403 Forbidden\r\nContent-Type: application/json\r\nContent-Length: %d\r\nConnection: close\r\n\r\n%s", len(body), body)
+		fmt.Fprintf(c, "HTTP/1.1 403 Forbidden\r\nContent-Type: application/json\r\nContent-Length: %d\r\nConnection: close\r\nWarning: %s\r\n\r\n%s",
+			len(body), warning.Get("Warning"), body)
 		_, _ = io.CopyN(io.Discard, c, 1<<20)
 	}, func() {
 		c.Close()

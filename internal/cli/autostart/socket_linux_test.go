@@ -42,6 +42,9 @@ func TestOtherUsersAreRefused(t *testing.T) {
 	if err != nil || response.StatusCode != http.StatusForbidden || !strings.Contains(string(body), "this port is for user ID") || logs.Len() != 1 {
 		t.Errorf("%s, %s, %v, %d warnings", response.Status, body, err, logs.Len())
 	}
+	if got := response.Header.Get("Warning"); !strings.Contains(got, "this port is for user ID") {
+		t.Errorf("the warning is %q, want the reason, which kubectl drops during discovery", got)
+	}
 	_, err = OwnerOnly(nil, 0, zap.NewNop())
 	wantError(t, err, "no socket")
 }

@@ -3,6 +3,7 @@ package answer
 import (
 	"fmt"
 	"net/http"
+	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -49,7 +50,7 @@ func Policy(reason string, r *policy.Request, onRequest string) Status {
 		reason += onRequest
 	case !r.Info.IsResourceRequest && bodyDropped.MatchString(message.Cut(r.Info.Path, maxMatchedPath)):
 		reason += "; kubectl and Helm need it: ask kuberelay's operator to add the rule " + policy.DiscoveryRule
-	default:
+	case !strings.Contains(reason, "; "): // otherwise the policy has given its own advice
 		reason += "; kubectl auth can-i --list shows what is allowed"
 	}
 	return Forbidden("Policy", reason)

@@ -20,13 +20,13 @@ import (
 
 // SessionRequest is a request about shells and their recordings. docs/http.md has the answers.
 type SessionRequest struct {
-	Action string `json:"-"` // list, play, export, verify or end
+	Action string `json:"-"` // list, search, play, export, verify or end
 
-	// ID is the Audit-Id of a shell, or its beginning. All but list and verify require it.
+	// ID is the Audit-Id of a shell, or its beginning. All but list, search and verify require it.
 	ID     string `json:"id,omitempty"`
 	Reason string `json:"reason,omitempty"` // end requires it; the client reads it
 
-	// What list selects; zero values select everything.
+	// What list and search select; zero values select everything.
 	Client    string    `json:"client,omitempty"`
 	Person    string    `json:"person,omitempty"`
 	Cluster   string    `json:"cluster,omitempty"`
@@ -46,8 +46,8 @@ type SessionRequest struct {
 
 // SessionAnswer is the answer to a [SessionRequest].
 type SessionAnswer struct {
-	Body   io.ReadCloser // a recording as it is stored, or else JSON
-	Size   int64         // how many bytes of Body are sent
+	Body   io.ReadCloser // a recording as it is stored, many for search, or else JSON
+	Size   int64         // how many bytes of Body are sent; below 0: all
 	Fields []zap.Field   // the outcome, for the log and the audit event
 }
 
@@ -65,7 +65,7 @@ const (
 // mountSessions adds a route for each action.
 func (c *Control) mountSessions(mux *http.ServeMux) {
 	reads := make(chan struct{}, maxSessionReads)
-	for _, action := range []string{"list", "play", "export", "verify", "end"} {
+	for _, action := range []string{"list", "search", "play", "export", "verify", "end"} {
 		mux.HandleFunc(sessionsPath+action, func(w http.ResponseWriter, r *http.Request) {
 			if !supported(w, r, http.MethodPost, c.options.Operations.Sessions != nil) {
 				return
@@ -95,7 +95,7 @@ func (c *Control) mountSessions(mux *http.ServeMux) {
 // but can end a shell in any case: that takes rights away.
 func (c *Control) sessions(w http.ResponseWriter, r *http.Request, request SessionRequest) {
 	limit := decisionTimeout
-	if request.Action == "verify" {
+	if request.Action == "verify" || request.Action == "search" {
 		limit = verifyTimeout
 	}
 	extend(w, limit+readTimeout)
@@ -124,14 +124,18 @@ func (c *Control) sessions(w http.ResponseWriter, r *http.Request, request Sessi
 	c.record(r.Context(), o)
 
 	w.Header().Set("Content-Type", "application/json")
-	if request.Action == "play" || request.Action == "export" {
+	if request.Action == "play" || request.Action == "export" || request.Action == "search" {
 		w.Header().Set("Content-Type", "application/octet-stream")
 	}
-	w.Header().Set("Content-Length", strconv.FormatInt(answer.Size, 10))
+	body := io.Reader(answer.Body)
+	if answer.Size >= 0 {
+		w.Header().Set("Content-Length", strconv.FormatInt(answer.Size, 10))
+		body = io.LimitReader(body, answer.Size)
+	}
 	// A player reads at the recording's pace, and a pager not at all. The error is a closed connection.
 	rc := http.NewResponseController(w)
 	_, _ = rc.SetReadDeadline(time.Time{}), rc.SetWriteDeadline(time.Time{})
-	_, _ = io.CopyN(w, answer.Body, answer.Size) // the client finds the answer shorter than announced
+	_, _ = io.Copy(w, body) // the client finds the answer shorter than announced
 }
 
 func (c *Control) askSessions(ctx context.Context, request SessionRequest, o Operated) (SessionAnswer, error) {
@@ -155,7 +159,7 @@ func isID(text string) bool { return len(text) <= 36 && strings.Trim(text, "0123
 
 func (r SessionRequest) check() error {
 	switch {
-	case r.ID == "" && r.Action != "list" && r.Action != "verify":
+	case r.ID == "" && r.Action != "list" && r.Action != "search" && r.Action != "verify":
 		return invalid("id is required: the ID that kuberelay sessions list shows")
 	case !isID(r.ID):
 		return invalid("%.60q is not the ID of a shell, or its beginning: kuberelay sessions list shows them", r.ID)
@@ -189,6 +193,9 @@ func (c *Client) Sessions(ctx context.Context, request SessionRequest) (io.ReadC
 			return nil, fmt.Errorf("encode the request: %w", err)
 		}
 		body, contentType, timeout = strings.NewReader(string(encoded)), "application/json", answerTimeout
+	}
+	if request.Action == "search" { // it reads the whole index first
+		timeout = verifyTimeout + answerTimeout
 	}
 	transport := c.http.Transport.(*http.Transport).Clone()
 	transport.ResponseHeaderTimeout, transport.DisableKeepAlives = timeout, true

@@ -32,7 +32,8 @@ const cut = "[cut]"
 // with zapcore's JSON encoder; 9 µs and 21 with Kubernetes' own types and
 // encoding/json. Neither of those bounds its output, nor escapes what does not print.
 type line struct {
-	b []byte
+	b    []byte
+	host string // see [Options.Host]
 }
 
 // encode writes the event's line, with an extra newline in front, which the
@@ -154,8 +155,9 @@ func (l *line) status(e *Event) {
 }
 
 func (l *line) annotations(list []Annotation) {
-	open := false
+	open := l.host != ""
 	end := len(l.b) + maxAnnotations
+	l.field(`,"annotations":{"kuberelay/host":`, l.host, maxWord)
 	for _, a := range list {
 		if a.Value == "" {
 			continue

@@ -26,6 +26,8 @@ var errClosed = errors.New("is closed")
 
 // Options are what a [Log] is connected to. The zero value is valid.
 type Options struct {
+	// Host is this host's name. Each event has it as the annotation kuberelay/host, unless it is empty.
+	Host string
 	// Log gets a line when writing begins to fail, and when it works again.
 	Log *zap.Logger
 	// OnEvent, if not nil, is called after each event that was written. It
@@ -93,7 +95,7 @@ func Open(cfg Config, o Options) (*Log, error) {
 		blocks:  cfg.OnFailure != OnFailureIgnore,
 		reads:   cfg.OnFailure == OnFailureBlockAll,
 		options: o,
-		buffers: sync.Pool{New: func() any { return &line{b: make([]byte, 0, 2<<10)} }},
+		buffers: sync.Pool{New: func() any { return &line{b: make([]byte, 0, 2<<10), host: o.Host} }},
 		file:    f,
 		beat:    o.Pulse.Beat(""),
 	}, nil

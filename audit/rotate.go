@@ -132,7 +132,7 @@ func (l *Log) recordGap() (deleted bool) {
 		Stage: StageResponseComplete, AuditID: uuid.NewString(), Verb: "gap", User: User{Username: "kuberelay"}, RequestReceived: now, Timestamp: now,
 		Annotations: []Annotation{{"kuberelay/events-lost", strconv.Itoa(l.gap.lost)}, {"kuberelay/file-deleted", strconv.FormatBool(l.gap.deleted)}},
 	}
-	var text line
+	text := line{host: l.options.Host}
 	text.encode(&e)
 	l.beat.Within(slowWrite)
 	defer l.beat.Rest()

@@ -80,7 +80,7 @@ func TestHelp(t *testing.T) {
 		{}, {"proxy"}, {"version"}, {"completion"},
 		{"autostart"}, {"status"}, {"reload"}, {"renew"}, {"drain"}, {"undrain"}, {"revoke"}, {"kubeconfig"}, {"can-i"}, {"rbac"}, {"credential"}, {"token"}, {"gossip-key"},
 		{"init"}, {"join"}, {"hosts"}, {"hosts", "add"},
-		{"sessions"}, {"sessions", "list"}, {"sessions", "play"}, {"sessions", "export"}, {"sessions", "verify"}, {"sessions", "end"},
+		{"sessions"}, {"sessions", "list"}, {"sessions", "search"}, {"sessions", "play"}, {"sessions", "export"}, {"sessions", "verify"}, {"sessions", "end"},
 	} {
 		r := run(t, "kuberelay", append(args, "--help")...)
 		if r.code != 0 || r.stderr != "" {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -19,31 +20,34 @@ import (
 func newSessions(s streams) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "sessions COMMAND",
-		Short: "List, play, export, verify and end shells",
+		Short: "List, search, play, export, verify and end shells",
 		Long: `Shows who has or had a shell (exec or attach) in which pod, and what was done in
 those that are recorded. Each host has its own shells and recordings.
 
 The commands ask the running process, which writes an audit event with your user
-ID. With --directory they read a copy of the recordings instead, and nothing is
-audited.`,
+ID. With --directory they read copies of the recordings of one or more hosts
+instead, and nothing is audited.`,
 		Example: `# Who was in the pods of a namespace today, and what did one of them do?
 COMMAND list --namespace=shop --since=24h
-COMMAND play 3fa9c1d2`,
+COMMAND play 3fa9c1d2
+
+# Who typed or saw this?
+COMMAND search 'DROP TABLE'`,
 		Args: knownCommand,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
-	addCommands(cmd, "Commands", newSessionsList(s), newSessionsPlay(s), newSessionsExport(s), newSessionsVerify(s), newSessionsEnd(s))
+	addCommands(cmd, "Commands", newSessionsList(s), newSessionsSearch(s), newSessionsPlay(s), newSessionsExport(s), newSessionsVerify(s), newSessionsEnd(s))
 	return cmd
 }
 
-// archive finds the shells that a command is about: those of a process, or those in a directory.
+// archive finds the shells that a command is about: those of a process, or those in directories.
 type archive struct {
 	control
-	directory string
+	directories []string
 }
 
 func (a *archive) addFlags(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&a.directory, "directory", "", "Path of a copy of recording.directory, to read instead of asking a process. This is not audited.")
+	cmd.Flags().StringArrayVar(&a.directories, "directory", nil, "Path of a copy of recording.directory, to read instead of asking a process. Can be repeated, for several hosts. This is not audited.")
 	_ = cmd.MarkFlagDirname("directory")
 	a.control.addFlags(cmd.Flags())
 }
@@ -55,8 +59,9 @@ func (a *archive) ask(ctx context.Context, cmd *cobra.Command, r admin.SessionRe
 	}
 	var body io.ReadCloser
 	var err error
+	a.directories = slices.DeleteFunc(a.directories, func(path string) bool { return path == "" })
 	switch {
-	case a.directory == "":
+	case len(a.directories) == 0:
 		err = a.do(cmd, func(_ context.Context, client *admin.Client) (err error) {
 			body, err = client.Sessions(ctx, r)
 			return err
@@ -68,7 +73,7 @@ func (a *archive) ask(ctx context.Context, cmd *cobra.Command, r admin.SessionRe
 		return &usageError{cmd, errors.New("--directory cannot be combined with --config or --control-socket")}
 	default:
 		var answer admin.SessionAnswer
-		answer, err = shells.In(a.directory).Answer(ctx, r)
+		answer, err = shells.In(a.directories...).Answer(ctx, r)
 		body = answer.Body
 	}
 	if err == nil {

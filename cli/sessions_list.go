@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -27,8 +28,7 @@ const (
 
 func newSessionsList(s streams) *cobra.Command {
 	var a archive
-	var output string
-	r := admin.SessionRequest{Action: "list"}
+	filter := sessionFilter{SessionRequest: admin.SessionRequest{Action: "list"}}
 	cmd := &cobra.Command{
 		Use:   "list [--since=TIME] [--running] [-o json]",
 		Short: "List running and recorded shells",
@@ -48,7 +48,9 @@ STATE is one of:
                recording, or for a reason such as revoked or shutdown.
 
 RECORDING is none, or yes while the shell runs, or the size of the file. It adds
-encrypted, and INCOMPLETE if a part of the shell is missing: play says why.`,
+encrypted, and INCOMPLETE if a part of the shell is missing: play says why.
+
+For an attach after kubectl debug, the last column also has the image.`,
 		Example: `# Who is in which pod?
 COMMAND --running
 
@@ -58,35 +60,30 @@ COMMAND --person=corp:ann --since=7d`,
 		ValidArgsFunction:     cobra.NoFileCompletions,
 		Args:                  noArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			switch {
-			case output != "table" && output != "json":
-				return &usageError{cmd, fmt.Errorf("--output %q: want table or json", output)}
-			case r.Limit < 0:
-				return &usageError{cmd, fmt.Errorf("--limit %d: want 0 or more", r.Limit)}
-			case !r.Until.IsZero() && r.Until.Before(r.Since):
-				return &usageError{cmd, errors.New("--until is before --since")}
+			if err := filter.check(); err != nil {
+				return &usageError{cmd, err}
 			}
-			// The table has CLIENT/PERSON and NAMESPACE/POD.
-			if client, person, both := strings.Cut(r.Client, "/"); both {
-				if r.Person != "" && r.Person != person {
-					return &usageError{cmd, errors.New("--client and --person name different people")}
-				}
-				r.Client, r.Person = client, person
-			}
-			if namespace, pod, both := strings.Cut(r.Pod, "/"); both {
-				if r.Namespace != "" && r.Namespace != namespace {
-					return &usageError{cmd, errors.New("--pod and --namespace name different namespaces")}
-				}
-				r.Namespace, r.Pod = namespace, pod
-			}
+			r := filter.SessionRequest
 			var list shells.List
 			if err := a.fetch(cmd.Context(), cmd, r, &list); err != nil {
 				return err
 			}
 			defer writeListHints(s.err, r, list)
-			return writeSessions(s, list, output == "json")
+			return writeSessions(s, list, filter.output == "json", len(a.directories) > 1)
 		},
 	}
+	filter.addFlags(cmd, defaultLimit)
+	a.addFlags(cmd)
+	return cmd
+}
+
+// sessionFilter has the flags that list and search share.
+type sessionFilter struct {
+	admin.SessionRequest
+	output string
+}
+
+func (r *sessionFilter) addFlags(cmd *cobra.Command, limit int) {
 	fs := cmd.Flags()
 	fs.SortFlags = false
 	fs.StringVar(&r.Client, "client", "", "Only the shells of this client, or of CLIENT/PERSON.")
@@ -97,14 +94,38 @@ COMMAND --person=corp:ann --since=7d`,
 	fs.Var(moment{Time: &r.Since}, "since", "Only the shells that ran at this TIME or later.")
 	fs.Var(moment{Time: &r.Until, endOfDay: true}, "until", "Only the shells that ran at this TIME or earlier.")
 	fs.BoolVar(&r.Running, "running", false, "If true, only the shells that run now.")
-	fs.IntVar(&r.Limit, "limit", defaultLimit, "How many of the latest shells to list; 0 lists all.")
-	fs.StringVarP(&output, "output", "o", "table", "Output format. One of (table|json).")
+	fs.IntVar(&r.Limit, "limit", limit, "Only so many of the latest shells; 0 means all.")
+	fs.StringVarP(&r.output, "output", "o", "table", "Output format. One of (table|json).")
 	complete(cmd, "output", "table", "json")
 	for _, name := range []string{"client", "person", "cluster", "namespace", "pod", "since", "until", "limit"} {
 		complete(cmd, name)
 	}
-	a.addFlags(cmd)
-	return cmd
+}
+
+// check validates the flags, and splits those that have two names.
+func (r *sessionFilter) check() error {
+	switch {
+	case r.output != "table" && r.output != "json":
+		return fmt.Errorf("--output %q: want table or json", r.output)
+	case r.Limit < 0:
+		return fmt.Errorf("--limit %d: want 0 or more", r.Limit)
+	case !r.Until.IsZero() && r.Until.Before(r.Since):
+		return errors.New("--until is before --since")
+	}
+	// The table has CLIENT/PERSON and NAMESPACE/POD.
+	if client, person, both := strings.Cut(r.Client, "/"); both {
+		if r.Person != "" && r.Person != person {
+			return errors.New("--client and --person name different people")
+		}
+		r.Client, r.Person = client, person
+	}
+	if namespace, pod, both := strings.Cut(r.Pod, "/"); both {
+		if r.Namespace != "" && r.Namespace != namespace {
+			return errors.New("--pod and --namespace name different namespaces")
+		}
+		r.Namespace, r.Pod = namespace, pod
+	}
+	return nil
 }
 
 // writeListHints says why shells may be missing from a list.
@@ -120,7 +141,7 @@ func writeListHints(w io.Writer, r admin.SessionRequest, list shells.List) {
 	}
 }
 
-func writeSessions(s streams, list shells.List, asJSON bool) error {
+func writeSessions(s streams, list shells.List, asJSON, withHosts bool) error {
 	if asJSON {
 		return writeJSON(s.out, list)
 	}
@@ -131,19 +152,34 @@ func writeSessions(s streams, list shells.List, asJSON bool) error {
 	var rows [][]any
 	now := time.Now()
 	for _, h := range list.Sessions {
-		command := "(" + h.Subresource + ")"
-		if len(h.Command) > 0 {
-			command = cut(terminal.Quote(h.Command), commandWidth)
-		}
-		rows = append(rows, []any{
+		row := []any{
 			shortID(h.ID), h.Started.Local().Format(time.RFC3339), duration.HumanDuration(max(cmp.Or(h.Ended, now).Sub(h.Started), 0)),
-			whoOf(h.Client, h.Person), h.Cluster, h.Namespace + "/" + h.Pod, stateOf(h), recordingOf(h), command,
-		})
+			whoOf(h.Client, h.Person), h.Cluster, h.Namespace + "/" + h.Pod, stateOf(h), recordingOf(h), cut(commandOf(h), commandWidth),
+		}
+		if withHosts {
+			row = slices.Insert(row, 4, any(h.Host))
+		}
+		rows = append(rows, row)
+	}
+	heading := "ID\tSTARTED\tLASTED\tCLIENT\tCLUSTER\tPOD\tSTATE\tRECORDING\tCOMMAND"
+	if withHosts {
+		heading = strings.Replace(heading, "CLUSTER", "HOST\tCLUSTER", 1)
 	}
 	var b strings.Builder
-	writeTable(&b, "ID\tSTARTED\tLASTED\tCLIENT\tCLUSTER\tPOD\tSTATE\tRECORDING\tCOMMAND", rows)
+	writeTable(&b, heading, rows)
 	_, err := io.WriteString(s.out, b.String()[1:])
 	return err
+}
+
+// commandOf returns the command of an exec, or what is known of the container of an attach.
+func commandOf(s recording.Session) string {
+	switch {
+	case s.Image != "":
+		return strings.TrimSpace(fmt.Sprintf("(%s %s) %s", s.Subresource, terminal.Quote([]string{s.Image}), terminal.Quote(s.Command)))
+	case len(s.Command) == 0:
+		return "(" + s.Subresource + ")"
+	}
+	return terminal.Quote(s.Command)
 }
 
 func stateOf(s recording.Session) string {

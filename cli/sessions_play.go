@@ -37,7 +37,18 @@ type castReader struct {
 func (r *castReader) addFlags(cmd *cobra.Command) {
 	cmd.Flags().StringArrayVarP(&r.identityFiles, "identity", "i", nil, "Path of a file of age-keygen, with the key for an encrypted recording. Can be repeated.")
 	r.archive.addFlags(cmd)
-	cmd.Args, cmd.ValidArgsFunction = exactly("ID or FILE"), r.suggestRecordings
+	if cmd.Args == nil {
+		cmd.Args, cmd.ValidArgsFunction = exactly("ID or FILE"), r.suggestRecordings
+	}
+}
+
+// source returns a source with the keys that --identity names.
+func (r *castReader) source(name string) (sessions.Source, error) {
+	identities, err := sessions.ReadIdentities(r.identityFiles)
+	if err != nil {
+		err = fmt.Errorf("--identity: %w", err)
+	}
+	return sessions.Source{Name: name, Identities: identities}, err
 }
 
 // read passes a recording to use, and then prints the notes about it. They go to standard error
@@ -46,11 +57,10 @@ func (r *castReader) read(ctx context.Context, cmd *cobra.Command, argument stri
 	if argument == "" {
 		return &usageError{cmd, errors.New("ID or FILE is empty")}
 	}
-	identities, err := sessions.ReadIdentities(r.identityFiles)
+	source, err := r.source(argument)
 	if err != nil {
-		return fmt.Errorf("--identity: %w", err)
+		return err
 	}
-	source := sessions.Source{Name: argument, Identities: identities}
 	read := func(content io.Reader) error {
 		notes, err := source.Use(content, use)
 		for _, note := range notes {
@@ -84,7 +94,7 @@ func newSessionsPlay(s streams) *cobra.Command {
 	var r castReader
 	var player sessions.Player
 	cmd := &cobra.Command{
-		Use:   "play ID|FILE [--speed=FACTOR] [--identity=FILE]",
+		Use:   "play ID|FILE [--from=OFFSET] [--speed=FACTOR]",
 		Short: "Play a recording in this terminal",
 		Long: `Shows what the client of a shell saw, until the end or Ctrl-C. Only what draws
 on the screen is passed to your terminal: a recording cannot set its clipboard
@@ -96,8 +106,8 @@ COMMAND 3fa9c1d2 --speed=4
 COMMAND 3fa9c1d2 --identity=auditor.key --idle-limit=0`,
 		DisableFlagsInUseLine: true,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if valid := player.Speed > 0 && player.IdleLimit >= 0; !valid { // NaN is not
-				return &usageError{cmd, errors.New("--speed must be more than zero, and --idle-limit at least zero")}
+			if valid := player.Speed > 0 && player.IdleLimit >= 0 && player.From >= 0; !valid { // NaN is not
+				return &usageError{cmd, errors.New("--speed must be more than zero, and --idle-limit and --from at least zero")}
 			}
 			if screen := terminalScreen(s.out); screen != nil {
 				player.Width, player.Height = screen.size()
@@ -115,6 +125,8 @@ COMMAND 3fa9c1d2 --identity=auditor.key --idle-limit=0`,
 		},
 	}
 	cmd.Flags().SortFlags = false
+	cmd.Flags().DurationVar(&player.From, "from", 0, "Begin at this offset, as search prints it. Earlier output is shown at once.")
+	complete(cmd, "from")
 	cmd.Flags().Float64Var(&player.Speed, "speed", 1, "How many times as fast as it happened.")
 	cmd.Flags().DurationVar(&player.IdleLimit, "idle-limit", 2*time.Second, "Longer pauses are shortened to this; 0 keeps them.")
 	complete(cmd, "speed")
@@ -126,6 +138,7 @@ COMMAND 3fa9c1d2 --identity=auditor.key --idle-limit=0`,
 func newSessionsExport(s streams) *cobra.Command {
 	var r castReader
 	var format, stream string
+	var timestamps bool
 	streamNames := []string{"stdin", "stdout", "stderr"}
 	formats := map[string]func(io.Writer, *sessions.Cast) error{
 		"asciicast": sessions.ExportAsciicast,
@@ -139,15 +152,16 @@ func newSessionsExport(s streams) *cobra.Command {
 
   asciicast  Everything, as asciicast v2. The file is safe to print, but other
              players pass all its escape sequences to your terminal.
-  text       Lines without control characters, to read or search. What was
-             overwritten within a line is left out. Input is marked [input].
+  text       Lines without control characters, as the screen showed them: a
+             wrapped line is whole, and an edited command is as it was run.
+             Input is marked [input].
   binary     The first 64 KiB of a binary stream, such as that of kubectl cp.
              It is not written to a terminal.` + recordingHelp,
 		Example: `# For asciinema
 COMMAND 3fa9c1d2 > shell.cast
 
-# Search a recording
-COMMAND 3fa9c1d2 --format=text | grep passwd
+# What was on the screen, and when?
+COMMAND 3fa9c1d2 --format=text --timestamps
 
 # Which files did kubectl cp begin with? An archive is cut after 64 KiB,
 # and tar then ends with an error
@@ -159,6 +173,10 @@ COMMAND 3fa9c1d2 --format=binary | tar -t`,
 				return &usageError{cmd, fmt.Errorf("--format %q: want asciicast, text or binary", format)}
 			case stream != "" && format != "binary":
 				return &usageError{cmd, errors.New("--stream works only with --format=binary")}
+			case timestamps && format != "text":
+				return &usageError{cmd, errors.New("--timestamps works only with --format=text")}
+			case timestamps:
+				formats[format] = sessions.ExportTimedText
 			case stream != "" && !slices.Contains(streamNames, stream):
 				return &usageError{cmd, fmt.Errorf("--stream %q: want stdin, stdout or stderr", stream)}
 			case format == "binary" && terminalScreen(s.out) != nil:
@@ -169,6 +187,7 @@ COMMAND 3fa9c1d2 --format=binary | tar -t`,
 	}
 	cmd.Flags().SortFlags = false
 	cmd.Flags().StringVar(&format, "format", "asciicast", "Output format. One of (asciicast|text|binary).")
+	cmd.Flags().BoolVar(&timestamps, "timestamps", false, "If true, with --format=text, begin each line with its time.")
 	cmd.Flags().StringVar(&stream, "stream", "", "With --format=binary, one of (stdin|stdout|stderr); by default the first that is binary.")
 	complete(cmd, "format", keys(formats)...)
 	complete(cmd, "stream", streamNames...)

@@ -21,7 +21,8 @@ func newSessionsVerify(s streams) *cobra.Command {
 by their hashes. That needs no key, and can take minutes.
 
 Whoever can write the directory can also rewrite the whole index. To find that,
-name copies of this host's audit log that were kept elsewhere.
+name copies of the audit log that were kept elsewhere. A log may have the events
+of several hosts.
 
 The exit code is 0 if all is intact; 1 otherwise, with a line for each problem;
 and 4 if no process answers. Notes, such as what was not checked, go to standard
@@ -29,8 +30,8 @@ error and are no failure.`,
 		Example: `# With the audit log and its rotated part
 COMMAND --audit-log=audit.log --audit-log=audit.log.1.gz
 
-# A copy, on another machine
-COMMAND --directory=/mnt/backup/sessions`,
+# Copies of two hosts' directories, and one audit log of both
+COMMAND --directory=a --directory=b --audit-log=all.jsonl`,
 		DisableFlagsInUseLine: true,
 		ValidArgsFunction:     cobra.NoFileCompletions,
 		Args:                  noArguments,
@@ -48,8 +49,8 @@ COMMAND --directory=/mnt/backup/sessions`,
 			if err := a.fetch(cmd.Context(), cmd, request, &report); err != nil {
 				return err
 			}
-			if len(auditLogs) > 0 && report.Anchored == 0 && len(report.Problems) == 0 && report.Checked > 0 {
-				report.Problems = []string{"the audit logs name no entry of the index: they are of another host or another time"}
+			if len(auditLogs) > 0 {
+				report.RequireAnchor()
 			}
 			for _, problem := range report.Problems {
 				fmt.Fprintln(s.out, message.OneLine(problem))

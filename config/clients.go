@@ -82,6 +82,7 @@ func (g *Grant) validate(field string, people bool, known known, p *problems) {
 	if g.OnRequest != nil {
 		g.OnRequest.validate(field+".onRequest", p)
 	}
+	p.add(field+".recordNotice", g.checkRecordNotice())
 	if g.Record && !known.recordings {
 		p.add(field+".record", errors.New("needs a directory: add recording: {directory: /var/log/kuberelay/sessions}"))
 	}

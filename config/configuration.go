@@ -143,6 +143,10 @@ type Grant struct {
 	// cluster. Default: the grant always applies.
 	OnRequest *OnRequest `yaml:"onRequest"`
 
+	// RecordNotice is a line that people see when a recorded shell with a terminal begins. It
+	// needs record. Default: no notice.
+	RecordNotice string `yaml:"recordNotice" json:",omitempty"`
+
 	// Record keeps what happens in each exec and attach, in recording.directory. Default false.
 	Record bool `yaml:"record" json:",omitempty"`
 }

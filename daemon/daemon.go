@@ -121,6 +121,7 @@ type Daemon struct {
 // nobody. An error leaves nothing open.
 func New(cfg *config.Configuration, o Options) (*Daemon, error) {
 	d := newDaemon(o)
+	d.shells.Host = hostName(cfg)
 	var undo cleanups
 	undo.add("background work", d.cancel)
 	if err := d.build(cfg, &undo); err != nil {

@@ -222,6 +222,7 @@ func (w wiring) newCredential(c auth.CredentialConfig) (*credential, error) {
 func (w wiring) newAuditLog(c audit.Config) (*audit.Log, error) {
 	d := w.d
 	return audit.Open(c, audit.Options{
+		Host:    d.shells.Host,
 		Log:     d.log.Named("audit"),
 		OnEvent: func(stage audit.Stage) { d.metrics.AuditEvent(string(stage)) },
 		OnError: func(error) { d.metrics.AuditError() },

@@ -87,7 +87,7 @@ func termsOf(g *generation, c *config.Grant, policies map[string]*policy.Policy)
 	case allowing == nil:
 		return t, fmt.Errorf("there is no policy %q", c.Policy)
 	}
-	t = proxy.Terms{Cluster: on.Route(), Policy: c.ListNamespaces.Apply(allowing), PolicyName: cmp.Or(allowing.Flags(), c.Policy), Record: c.Record}
+	t = proxy.Terms{Cluster: on.Route(), Policy: c.ListNamespaces.Apply(allowing), PolicyName: cmp.Or(allowing.Flags(), c.Policy), Record: c.Record, RecordNotice: c.RecordNotice}
 	if c.KubeconfigUser {
 		t.Credential, t.Credentials, t.KubeconfigUser = "kubeconfig", t.Cluster.Credentials, true
 	} else {

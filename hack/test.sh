@@ -35,6 +35,11 @@ if [[ " ${modules[*]} " == *" test/e2e "* ]] && ! { hash age asciinema vim && /u
 	apt_install age asciinema vim python3-pyte || echo "age, asciinema, vim or pyte is not installed: some tests of recordings are skipped"
 fi
 
+# test/recordings, in the main module, runs zsh and rsync.
+if [[ " ${modules[*]} " == *" . "* ]] && ! hash zsh rsync 2>/dev/null; then
+	apt_install zsh rsync || echo "zsh or rsync is not installed: some tests of recordings are skipped"
+fi
+
 mkdir -p bin
 go build -o bin/testcount ./internal/cmd/testcount
 

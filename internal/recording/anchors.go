@@ -2,7 +2,9 @@ package recording
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
+	"fmt"
 	"io"
 	"maps"
 	"slices"
@@ -15,41 +17,62 @@ const (
 	AnnotationFailure   = "kuberelay/recording-failure"
 	AnnotationChain     = "kuberelay/recording-chain"
 	AnnotationDirectory = "kuberelay/recording-directory"
+
+	// annotationHost is in every event that package audit writes.
+	annotationHost = "kuberelay/host"
 )
 
-// anchors are the entries that audit events name, by the directory that the events name: each
-// directory of a host has its own chain.
-type anchors map[string]*chainAnchors
+// anchors are the index entries that audit events name. Each directory of each host has its own chain.
+type anchors map[chainName]*chainAnchors
+
+// chainName identifies a chain. The events of v0.2.0 have no host.
+type chainName struct{ host, directory string }
+
+func (n chainName) String() string {
+	if n.host == "" {
+		return fmt.Sprintf("%q", n.directory)
+	}
+	return fmt.Sprintf("%q of host %q", n.directory, n.host)
+}
 
 type chainAnchors struct {
-	hashes map[int64]string // by number
-	// ours means that the chain is the one that is verified: it has the same path, or one of
-	// the same entries, as a copy has.
-	ours     bool
-	twice    int64  // the first number that has had two hashes
+	hashes   map[int64]string // by number
+	twice    int64            // the first number that has had two hashes
+	compared bool             // with some directory
+}
+
+// comparison is what a verifier has found out about one chain.
+type comparison struct {
+	shared   bool   // the index has one of the chain's entries, so it is that chain or a copy
 	diverged string // where the index first differs, as all later entries then do
 }
 
-func (a anchors) read(log io.Reader) error {
-	lines := scanLines(log, maxEntry)
-	for lines.Scan() {
-		var event struct{ Annotations map[string]string }
-		if !bytes.Contains(lines.Bytes(), []byte(AnnotationChain)) || json.Unmarshal(lines.Bytes(), &event) != nil {
-			continue
+func readAnchors(logs []io.Reader) (anchors, error) {
+	a := make(anchors)
+	for _, log := range logs {
+		lines := scanLines(log, maxEntry)
+		for lines.Scan() {
+			var event struct{ Annotations map[string]string }
+			if !bytes.Contains(lines.Bytes(), []byte(AnnotationChain)) || json.Unmarshal(lines.Bytes(), &event) != nil {
+				continue
+			}
+			if l, ok := parseLink(event.Annotations[AnnotationChain]); ok {
+				a.add(chainName{event.Annotations[annotationHost], event.Annotations[AnnotationDirectory]}, l)
+			}
 		}
-		if l, ok := parseLink(event.Annotations[AnnotationChain]); ok {
-			a.add(event.Annotations[AnnotationDirectory], l)
+		if err := lines.Err(); err != nil {
+			return nil, fmt.Errorf("read the audit log: %w", err)
 		}
 	}
-	return lines.Err()
+	return a, nil
 }
 
 // add keeps the first of two hashes: an index that was cut short goes on with numbers that it has had.
-func (a anchors) add(directory string, l link) {
-	if a[directory] == nil {
-		a[directory] = &chainAnchors{hashes: make(map[int64]string)}
+func (a anchors) add(name chainName, l link) {
+	if a[name] == nil {
+		a[name] = &chainAnchors{hashes: make(map[int64]string)}
 	}
-	switch c := a[directory]; {
+	switch c := a[name]; {
 	case c.hashes[l.number] == "":
 		c.hashes[l.number] = l.hash
 	case c.hashes[l.number] != l.hash && c.twice == 0:
@@ -57,34 +80,54 @@ func (a anchors) add(directory string, l link) {
 	}
 }
 
+func (a anchors) names() []chainName {
+	return slices.SortedFunc(maps.Keys(a), func(x, y chainName) int {
+		return cmp.Or(cmp.Compare(x.host, y.host), cmp.Compare(x.directory, y.directory))
+	})
+}
+
+// notCompared returns a note for each chain that belongs to none of the verified directories.
+func (a anchors) notCompared() (notes []string) {
+	for _, name := range a.names() {
+		if !a[name].compared {
+			notes = append(notes, "not compared: what the audit log says of the other directory "+name.String())
+		}
+	}
+	return notes
+}
+
 // confirm reports whether an audit event has the entry.
-func (a anchors) confirm(l link, where string) (confirmed bool) {
-	for _, c := range a {
-		switch hash, named := c.hashes[l.number]; {
+func (v *verifier) confirm(l link, where string) (confirmed bool) {
+	for name, chain := range v.anchors {
+		c := v.comparisons[name]
+		switch hash, named := chain.hashes[l.number]; {
 		case hash == l.hash:
-			c.ours, confirmed = true, true
+			c.shared, confirmed, v.anyConfirmed = true, true, true
 		case named && c.diverged == "":
 			c.diverged = where
 		}
+		v.comparisons[name] = c
 	}
 	return confirmed
 }
 
-// judge tells a verifier what the audit logs contradict, and returns the last entry that they name.
-func (a anchors) judge(v *verifier) (last int64) {
-	for _, directory := range slices.Sorted(maps.Keys(a)) {
-		c := a[directory]
-		if !c.ours && directory != v.dir {
-			v.note("not compared: what the audit log says of the other directory %q", directory)
+// judge reports what the audit logs contradict, and returns the last entry that they name.
+func (v *verifier) judge() (last int64) {
+	for _, name := range v.anchors.names() {
+		chain, c := v.anchors[name], v.comparisons[name]
+		// The path alone identifies a chain, unless the chain is known to be another host's.
+		samePlace := name.directory == v.dir && (name.host == "" || v.hosts[name.host] || !v.anyConfirmed)
+		if !c.shared && !samePlace {
 			continue
 		}
-		if c.twice != 0 {
-			v.problem("the audit log has two different entries %d: the index was cut short or begun anew, or the log is also another host's", c.twice)
+		chain.compared = true
+		if chain.twice != 0 {
+			v.problem("the audit log has two different entries %d: the index was cut short or begun anew, or the log is also that of another host with the same name or of v0.2.0", chain.twice)
 		}
 		if c.diverged != "" {
 			v.problem("%s is not the one that the audit log has: it, or one before it, was changed", c.diverged)
 		}
-		last = slices.Max(slices.AppendSeq([]int64{last}, maps.Keys(c.hashes)))
+		last = slices.Max(slices.AppendSeq([]int64{last}, maps.Keys(chain.hashes)))
 	}
 	return last
 }

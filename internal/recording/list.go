@@ -2,6 +2,9 @@ package recording
 
 import (
 	"cmp"
+	"maps"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -52,7 +55,8 @@ func List(dir string, f Filter) ([]Session, error) {
 		case eventEnd, eventCancel:
 			delete(open, l.Session.ID)
 		}
-		if l.Event == eventEnd && l.Number > removed.Through && f.Matches(l.Session) {
+		// A copy of the directory may keep what retention has removed from the host.
+		if l.Event == eventEnd && f.Matches(l.Session) && (l.Number > removed.Through || exists(dir, l.Session.File())) {
 			if found = append(found, *l.Session); f.Limit > 0 && len(found)/2 > f.Limit {
 				found = f.latest(found)
 			}
@@ -65,4 +69,42 @@ func List(dir string, f Filter) ([]Session, error) {
 		}
 	}
 	return f.latest(found), err
+}
+
+// Unindexed returns the paths of the recordings in a directory that [List] cannot return, because
+// their entries in the index are missing or damaged.
+func Unindexed(dir string) (paths []string, err error) {
+	files, err := recordingFiles(dir)
+	if err != nil {
+		return nil, err
+	}
+	err = readIndex(dir, "", func(l *line) bool {
+		if l.Event == eventBegin || l.Event == eventEnd {
+			delete(files, l.Session.File())
+		}
+		return true
+	})
+	for _, name := range slices.Sorted(maps.Keys(files)) {
+		if exists(dir, name) { // or retention has removed it with its entries
+			paths = append(paths, filepath.Join(dir, name))
+		}
+	}
+	return paths, err
+}
+
+// recordingFiles returns the names of the recordings in a directory.
+func recordingFiles(dir string) (map[string]bool, error) {
+	all, err := os.ReadDir(dir)
+	files := make(map[string]bool)
+	for _, e := range all {
+		if strings.HasSuffix(e.Name(), plainSuffix) || strings.HasSuffix(e.Name(), encryptedSuffix) {
+			files[e.Name()] = true
+		}
+	}
+	return files, err
+}
+
+func exists(dir, name string) bool {
+	_, err := os.Lstat(filepath.Join(dir, name))
+	return err == nil
 }

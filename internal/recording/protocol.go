@@ -40,6 +40,9 @@ type frameReader interface {
 	read(pieces []piece, p []byte) ([]piece, error)
 	// unfinished is how many of the bytes so far belong to a frame that is not complete.
 	unfinished() int
+	// output returns the frame in which a server would send data on stdout, in front of the frame that
+	// is being read; nil: there is no way to.
+	output(data []byte) []byte
 	// ending returns the frames with which a server would end the shell with a message on the
 	// error channel; nil: there is no way to.
 	ending(message []byte) []byte

@@ -18,6 +18,10 @@ import (
 
 // Recorder knows a daemon's shells, and records those that must be. It is safe for concurrent use.
 type Recorder struct {
+	// Host is this host's name, as in its audit events. Set it before the first shell.
+	Host string
+
+	started  started
 	log      *zap.Logger
 	settings atomic.Pointer[settings]
 	audit    func(Notice)
@@ -71,6 +75,8 @@ type Request struct {
 	Session
 	WebSocket bool // or SPDY
 	HTTP      *http.Request
+	// Notice is a line that the client sees before the first output, if the shell is recorded and has a terminal.
+	Notice string
 	// End ends the request, with a [*flight.EndedError].
 	End context.CancelCauseFunc
 }
@@ -78,7 +84,13 @@ type Request struct {
 // Begin admits a shell, which the caller then has to close. The error is a [*RefusedError].
 func (r *Recorder) Begin(request Request) (*Shell, error) {
 	s, whole := &Shell{recorder: r, started: time.Now(), webSocket: request.WebSocket, end: request.End}, request.Session
-	whole.Started = s.started.UTC()
+	whole.Started, whole.Host = s.started.UTC(), r.Host
+	if whole.Subresource == "attach" {
+		r.started.describe(&whole)
+	}
+	if whole.TTY && request.Notice != "" {
+		s.notice = []byte(request.Notice + "\r\n")
+	}
 	s.session = whole.shortened()
 	if whole.Recorded {
 		if err := r.beginRecording(s, whole, request.HTTP); err != nil {

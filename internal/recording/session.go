@@ -12,7 +12,8 @@ import (
 // Session is what is known of a shell, apart from its content. Its JSON form is stored data.
 // Clients choose most of its texts.
 type Session struct {
-	ID          string   `json:"id"` // the request's Audit-Id
+	ID          string   `json:"id"`             // the request's Audit-Id
+	Host        string   `json:"host,omitempty"` // that served the shell; v0.2.0 names none
 	Client      string   `json:"client"`
 	Person      string   `json:"person,omitempty"`
 	As          string   `json:"as,omitempty"` // the impersonated user
@@ -22,7 +23,8 @@ type Session struct {
 	Pod         string   `json:"pod"`
 	Container   string   `json:"container,omitempty"` // "": the client has named none
 	Subresource string   `json:"subresource"`         // exec or attach
-	Command     []string `json:"command,omitempty"`
+	Command     []string `json:"command,omitempty"`   // of an exec; of an attach, see [Recorder.Started]
+	Image       string   `json:"image,omitempty"`     // of an attach, likewise
 	TTY         bool     `json:"tty"`
 
 	Recorded  bool `json:"recorded"`
@@ -94,7 +96,7 @@ const (
 
 // shortened returns the session as the index and the status have it.
 func (s Session) shortened() Session {
-	for _, name := range []*string{&s.Person, &s.As, &s.Namespace, &s.Pod, &s.Container} {
+	for _, name := range []*string{&s.Person, &s.As, &s.Namespace, &s.Pod, &s.Container, &s.Image} {
 		*name = shorten(*name, maxName)
 	}
 	left := maxCommand

@@ -59,12 +59,19 @@ func (s *spdyChannels) read(pieces []piece, p []byte) (_ []piece, err error) {
 	return pieces, err
 }
 
+func (s *spdyChannels) output(data []byte) []byte { return s.frame(stdout, 0, data) }
+
 func (s *spdyChannels) ending(message []byte) []byte {
-	id := s.streams[status].Load()
+	return s.frame(status, spdy.DataFlagFin, message)
+}
+
+// frame returns a data frame, or nil if the client has not opened the channel's stream.
+func (s *spdyChannels) frame(on channel, flags spdy.DataFlags, data []byte) []byte {
+	id := s.streams[on].Load()
 	if id == 0 {
 		return nil
 	}
 	b := binary.BigEndian.AppendUint32(nil, id)
-	b = binary.BigEndian.AppendUint32(b, uint32(spdy.DataFlagFin)<<24|uint32(len(message)))
-	return append(b, message...)
+	b = binary.BigEndian.AppendUint32(b, uint32(flags)<<24|uint32(len(data)))
+	return append(b, data...)
 }

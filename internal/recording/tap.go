@@ -31,7 +31,7 @@ func release(b *bytes.Buffer) {
 func (t *Tap) Join(from io.Reader, to io.Writer) (io.Reader, io.Writer) {
 	client, server := t.protocol.readers()
 	t.up = fromClient{direction{shell: t.shell, side: "client", frames: client}, from}
-	t.down = toClient{direction: direction{shell: t.shell, side: "API server", frames: server}, client: to}
+	t.down = toClient{direction: direction{shell: t.shell, side: "API server", frames: server, notice: t.shell.notice}, client: to}
 	return &t.up, &t.down
 }
 
@@ -60,6 +60,9 @@ type direction struct {
 	side   string // that sends
 	frames frameReader
 	exited bool // the error channel has had data
+
+	notice      []byte // waits for the first output
+	noticeFrame []byte // is recorded, and waits to be sent
 }
 
 // record returns an error if p must not pass.
@@ -72,6 +75,12 @@ func (d *direction) record(p []byte) error {
 	if len(pieces) == 0 {
 		return nil
 	}
+	if d.notice != nil && pieces[0].channel == stdout {
+		if d.noticeFrame = d.frames.output(d.notice); d.noticeFrame != nil {
+			pieces = slices.Insert(pieces, 0, piece{stdout, d.notice})
+		}
+	}
+	d.notice = nil
 	if err := d.shell.record(pieces); err != nil {
 		return err
 	}
@@ -115,9 +124,32 @@ type toClient struct {
 	torn   bool          // the client has a part of a frame
 }
 
+// Write sends the notice in front of the first output, when the client is sure to read stdout. Until
+// then it takes one byte at a time, so that the notice falls between two frames.
 func (c *toClient) Write(p []byte) (int, error) {
+	done := 0
+	for ; c.notice != nil && done < len(p); done++ {
+		if _, err := c.write(p[done : done+1]); err != nil {
+			return done, err
+		}
+	}
+	if done == len(p) {
+		return done, nil
+	}
+	n, err := c.write(p[done:])
+	return done + n, err
+}
+
+func (c *toClient) write(p []byte) (int, error) {
 	if err := c.record(p); err != nil {
 		return 0, err
+	}
+	if frame := c.noticeFrame; frame != nil {
+		c.noticeFrame = nil
+		if _, err := c.client.Write(frame); err != nil {
+			c.torn = true
+			return 0, err
+		}
 	}
 	open := c.frames.unfinished()
 	pass := max(len(p)-open, 0)

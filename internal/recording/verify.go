@@ -26,14 +26,27 @@ type Report struct {
 	Notes    []string `json:"notes,omitempty"` // what could not be checked
 }
 
+// RequireAnchor adds a problem if the report has none, although the audit logs confirm no recording.
+func (r *Report) RequireAnchor() {
+	if r.Anchored == 0 && r.Checked > 0 && len(r.Problems) == 0 {
+		r.Problems = []string{"the audit logs name no entry of the index: they are of another host or another time"}
+	}
+}
+
 // maxProblems is how many a report names.
 const maxProblems = 1000
 
-// Verify compares a directory's files with its index, and the index with itself and with the audit
-// logs of its host. Without those it cannot tell an index whose chain was computed anew. A
-// daemon may use the directory meanwhile.
+// Verify compares a directory's files with its index, and the index with itself and with audit
+// logs, which may be those of several hosts. Without audit logs it cannot tell an index whose chain
+// was computed anew. A daemon may use the directory meanwhile.
 func Verify(ctx context.Context, dir string, auditLogs ...io.Reader) (Report, error) {
-	return verify(ctx, dir, link{}, auditLogs)
+	return only(VerifyAll(ctx, []string{dir}, auditLogs...))
+}
+
+// VerifyAll is [Verify] for several directories, and reads the audit logs once. It returns a report
+// for each directory, and the notes about the audit logs.
+func VerifyAll(ctx context.Context, dirs []string, auditLogs ...io.Reader) (reports []Report, notes []string, err error) {
+	return verifyAll(ctx, dirs, link{}, auditLogs)
 }
 
 // Verify is [Verify] for the recorder's directory. It also finds an index that has changed since
@@ -43,7 +56,35 @@ func (r *Recorder) Verify(ctx context.Context, auditLogs ...io.Reader) (Report, 
 	if d == nil {
 		return Report{}, errNoDirectory
 	}
-	return verify(ctx, d.path, d.head(), auditLogs)
+	return only(verifyAll(ctx, []string{d.path}, d.head(), auditLogs))
+}
+
+func only(reports []Report, notes []string, err error) (Report, error) {
+	if err != nil {
+		return Report{}, err
+	}
+	reports[0].Notes = append(notes, reports[0].Notes...)
+	return reports[0], nil
+}
+
+// verifyAll reads audit logs, directory and index in the reverse of the order in which they are
+// written, so that nothing new seems to be missing.
+func verifyAll(ctx context.Context, dirs []string, own link, auditLogs []io.Reader) (reports []Report, notes []string, err error) {
+	anchors, err := readAnchors(auditLogs)
+	if err != nil {
+		return nil, nil, err
+	}
+	for _, dir := range dirs {
+		v := verifier{
+			own: own, anchors: anchors, compares: len(auditLogs) > 0,
+			comparisons: make(map[chainName]comparison), hosts: make(map[string]bool), open: make(map[string]*Session),
+		}
+		if err := v.run(ctx, dir); err != nil {
+			return nil, nil, err
+		}
+		reports = append(reports, v.Report)
+	}
+	return reports, anchors.notCompared(), nil
 }
 
 // verifier walks the chain once.
@@ -52,6 +93,9 @@ type verifier struct {
 	dir                  string
 	own                  link // the last entry that the daemon has written
 	anchors              anchors
+	comparisons          map[chainName]comparison
+	anyConfirmed         bool            // an audit event has one of the entries
+	hosts                map[string]bool // that the entries name
 	compares             bool            // with an audit log
 	files                map[string]bool // until the index names them
 	open                 map[string]*Session
@@ -63,39 +107,24 @@ type verifier struct {
 	more                 int // problems
 }
 
-// verify reads audit logs, directory and index in the reverse of the order in which they are
-// written, so that nothing new seems to be missing.
-func verify(ctx context.Context, dir string, own link, auditLogs []io.Reader) (Report, error) {
-	dir, err := filepath.Abs(dir) // as audit events have it
-	if err != nil {
-		return Report{}, err
+func (v *verifier) run(ctx context.Context, dir string) (err error) {
+	if v.dir, err = filepath.Abs(dir); err != nil { // as audit events have it
+		return err
 	}
-	v := verifier{dir: dir, own: own, anchors: make(anchors), compares: len(auditLogs) > 0, files: make(map[string]bool), open: make(map[string]*Session)}
-	for _, log := range auditLogs {
-		if err := v.anchors.read(log); err != nil {
-			return Report{}, fmt.Errorf("read the audit log: %w", err)
-		}
-	}
-	all, err := os.ReadDir(dir)
-	if err != nil {
-		return Report{}, err
-	}
-	for _, e := range all {
-		if strings.HasSuffix(e.Name(), plainSuffix) || strings.HasSuffix(e.Name(), encryptedSuffix) {
-			v.files[e.Name()] = true
-		}
+	if v.files, err = recordingFiles(dir); err != nil {
+		return err
 	}
 	if v.removal, err = lastRemoval(dir); err != nil {
-		return Report{}, err
+		return err
 	}
 	if err := readIndex(dir, "", func(l *line) bool { v.check(ctx, l); return ctx.Err() == nil }); err != nil {
-		return Report{}, err
+		return err
 	}
 	if v.removal, err = lastRemoval(dir); err != nil { // again: retention has gone on
-		return Report{}, err
+		return err
 	}
 	v.finish()
-	return v.Report, ctx.Err()
+	return ctx.Err()
 }
 
 func (v *verifier) problem(format string, values ...any) {
@@ -140,14 +169,16 @@ func (v *verifier) check(ctx context.Context, l *line) {
 	if v.own.number == l.Number && v.own != v.head {
 		v.problem("%s: entry %d is not the one that kuberelay has written: the index was changed", where, l.Number)
 	}
-	confirmed := v.anchors.confirm(v.head, fmt.Sprintf("%s: entry %d", where, l.Number))
-	if confirmed && l.Event == eventEnd && l.Number > v.removal.Through {
+	confirmed := v.confirm(v.head, fmt.Sprintf("%s: entry %d", where, l.Number))
+	// A copy of the directory may keep what retention has removed from the host.
+	kept := l.Event == eventEnd && (l.Number > v.removal.Through || exists(v.dir, l.Session.File()))
+	if confirmed && kept {
 		v.Anchored++
 	}
 	switch l.Event {
 	case eventBegin:
 		delete(v.files, l.Session.File())
-		v.open[l.Session.ID] = l.Session
+		v.open[l.Session.ID], v.hosts[l.Session.Host] = l.Session, true
 	case eventEnd, eventCancel:
 		delete(v.files, l.Session.File())
 		delete(v.open, l.Session.ID)
@@ -156,7 +187,7 @@ func (v *verifier) check(ctx context.Context, l *line) {
 			v.unconfirmed += l.Count
 		}
 	}
-	if l.Event == eventEnd && l.Number > v.removal.Through {
+	if kept {
 		v.checkFile(ctx, l.entry)
 	}
 }
@@ -187,7 +218,7 @@ func (v *verifier) finish() {
 	if begins := max(v.removal.First, 1); v.first > begins {
 		v.gap("at the beginning of the "+indexDirectory, begins, v.first-1)
 	}
-	if last := max(v.own.number, v.anchors.judge(v)); last > v.head.number {
+	if last := max(v.own.number, v.judge()); last > v.head.number {
 		v.gap("at the end of the "+indexDirectory, v.head.number+1, last)
 	}
 	v.noteTheUnchecked()
@@ -197,7 +228,7 @@ func (v *verifier) finish() {
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(v.files)) {
-		if _, err := os.Lstat(filepath.Join(v.dir, name)); err == nil { // or retention has removed it with its entries
+		if exists(v.dir, name) { // or retention has removed it with its entries
 			v.problem("%q is not in the index", name)
 		}
 	}

@@ -116,14 +116,22 @@ func (m *message) decode(text []byte) ([]byte, error) {
 // ending closes normally: after any other code, kubectl shows that instead of the message.
 func (w *webSocketChannels) ending(message []byte) []byte {
 	const normalClosure = "\x03\xe8"
-	var b []byte
-	switch {
-	case w.frames.closed, w.frames.fragmented:
+	if w.frames.closed || w.frames.fragmented {
 		return nil
-	case w.protocol.base64:
-		b = appendServerFrame(b, opText, base64.StdEncoding.AppendEncode([]byte{'0' + byte(status)}, message))
-	default:
-		b = appendServerFrame(b, opBinary, append([]byte{byte(status)}, message...))
 	}
-	return appendServerFrame(b, opClose, []byte(normalClosure))
+	return appendServerFrame(w.frame(status, message), opClose, []byte(normalClosure))
+}
+
+func (w *webSocketChannels) output(data []byte) []byte {
+	if w.frames.head[0]&0xf == opContinuation { // the client has a part of the message
+		return nil
+	}
+	return w.frame(stdout, data)
+}
+
+func (w *webSocketChannels) frame(on channel, data []byte) []byte {
+	if w.protocol.base64 {
+		return appendServerFrame(nil, opText, base64.StdEncoding.AppendEncode([]byte{'0' + byte(on)}, data))
+	}
+	return appendServerFrame(nil, opBinary, append([]byte{byte(on)}, data...))
 }

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/kuberelay/kuberelay/internal/recording"
 	"github.com/kuberelay/kuberelay/internal/text/terminal"
@@ -42,15 +43,17 @@ type Cast struct {
 	header map[string]json.RawMessage
 	size   size // in the header
 	tty    bool
-	input  bool   // is recorded
-	name   string // the ID or the file, for hints
-	notes  []string
-	err    error // why the events have ended before the recording's end
-}
+	own    bool // kuberelay has written the recording
+	binary bool // an event of a binary stream was read
 
-type event struct {
-	seconds    float64 // since the start
-	code, data string
+	command string
+	started time.Time
+	scratch []byte // see parseOwnEvent
+
+	input bool   // is recorded
+	name  string // the ID or the file, for hints
+	notes []string
+	err   error // why the events have ended before the recording's end
 }
 
 type size struct{ width, height int }
@@ -63,8 +66,11 @@ func Read(r io.Reader) (*Cast, error) {
 	}
 	var header struct {
 		Version, Width, Height int
+		Command                string
+		Timestamp              float64
 		Kuberelay              struct {
 			Version    int
+			Started    time.Time
 			TTY, Input bool
 		}
 	}
@@ -77,8 +83,15 @@ func Read(r io.Reader) (*Cast, error) {
 		return nil, fmt.Errorf("the recording has version %d of the format: use the release of kuberelay that wrote it, or a later one", header.Kuberelay.Version)
 	}
 	c.size, c.tty, c.input = size{header.Width, header.Height}, header.Kuberelay.TTY, header.Kuberelay.Input
+	c.own, c.command, c.started = header.Kuberelay.Version > 0, header.Command, header.Kuberelay.Started
+	if c.started.IsZero() {
+		c.started = time.Unix(int64(header.Timestamp), 0)
+	}
 	return c, nil
 }
+
+// hasTerminal reports whether the output was written to a terminal of a known size. Other programs record only terminals.
+func (c *Cast) hasTerminal() bool { return (c.tty || !c.own) && c.size.width > 0 && c.size.height > 0 }
 
 // note keeps the first notes and the last one, which says how the shell ended.
 func (c *Cast) note(format string, args ...any) {
@@ -119,10 +132,12 @@ func (c *Cast) events(yield func(event) bool) {
 		if len(c.line) == 0 {
 			continue
 		}
-		var e event
-		fields := []any{&e.seconds, &e.code, &e.data}
-		switch err := json.Unmarshal(c.line, &fields); {
-		case err == nil && len(fields) == 3 && e.code != "":
+		e, ok := parseOwnEvent(c.line, &c.scratch)
+		if !ok {
+			e, ok = parseEvent(c.line)
+		}
+		switch {
+		case ok:
 			if e.code == codeMarker {
 				c.note("%.500s", e.data)
 			}
@@ -151,7 +166,9 @@ func (e event) size() (s size, ok bool) {
 
 // noteBinary says that an event has something which is not shown.
 func (c *Cast) noteBinary(e event) {
-	if stream, _, _ := strings.Cut(e.data, ":"); e.code == codeBinary {
+	if e.code == codeBinary {
+		stream, _, _ := strings.Cut(e.data, ":")
+		c.binary = true
 		c.note("to get the start of %.10s: kuberelay sessions export %s --format=binary --stream=%.10[1]s", stream, terminal.Quote([]string{c.name}))
 	}
 }

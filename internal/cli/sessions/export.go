@@ -12,7 +12,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"unicode"
 
 	"github.com/kuberelay/kuberelay/internal/text/terminal"
 )
@@ -68,76 +67,6 @@ func appendJSON(to, document []byte) []byte {
 		document = compact.Bytes()
 	}
 	return append(terminal.EscapeJSON(to, document), '\n')
-}
-
-// The marks of lines in text. Output is marked only where it could be taken for a marked line.
-const (
-	inputMark  = "[input]"
-	outputMark = "[output]"
-)
-
-// maxTyped is where a line of input is broken, in bytes.
-const maxTyped = 64 << 10
-
-// ExportText writes a recording as lines without control characters: see [terminal.Text]. Input is
-// not edited: its lines are marked, and have control characters in caret notation, such as ^C.
-func ExportText(out io.Writer, c *Cast) error {
-	w := bufio.NewWriterSize(out, 64<<10)
-	var failed error
-	output := terminal.Text{Line: func(line string) {
-		if strings.HasPrefix(line, inputMark) || strings.HasPrefix(line, outputMark) {
-			line = outputMark + " " + line
-		}
-		_, failed = fmt.Fprintln(w, line)
-	}}
-	input := typing{line: func(line string) { _, failed = fmt.Fprintln(w, inputMark, line) }}
-	for e := range c.events {
-		switch e.code {
-		case codeOutput:
-			output.Add(e.data)
-		case codeInput:
-			input.add(e.data)
-		}
-		if c.noteBinary(e); failed != nil {
-			return failed
-		}
-	}
-	output.Flush()
-	if input.keys.Len() > 0 {
-		input.end()
-	}
-	return cmp.Or(w.Flush(), c.err)
-}
-
-// typing collects input into lines.
-type typing struct {
-	line func(string)
-	keys strings.Builder
-	last rune
-}
-
-func (t *typing) add(text string) {
-	for _, r := range text {
-		switch {
-		case r == '\n' && t.last == '\r':
-		case r == '\n' || r == '\r':
-			t.end()
-		case r < ' ' || r == 0x7f:
-			t.keys.WriteString("^" + string(r^0x40))
-		case unicode.IsGraphic(r):
-			t.keys.WriteRune(r)
-		default:
-			t.keys.WriteRune(unicode.ReplacementChar)
-		}
-		if t.last = r; t.keys.Len() >= maxTyped {
-			t.end()
-		}
-	}
-}
-
-func (t *typing) end() {
-	t.line(t.keys.String())
-	t.keys.Reset()
 }
 
 // ExportBinary writes what was kept of a binary stream, unfiltered. stream is stdin, stdout or

@@ -13,6 +13,7 @@ import (
 type Player struct {
 	Speed     float64       // 1: as it happened; more than 0
 	IdleLimit time.Duration // the longest pause, before Speed applies; 0: no limit
+	From      time.Duration // earlier output is written at once
 	// Width and Height are the size of the terminal; 0 if the output is none.
 	Width, Height int
 	// Early is told that the terminal is too small, if that is known before any output; nil: only a note says so.
@@ -27,15 +28,23 @@ const longestPause = 365 * 24 * time.Hour
 func (p Player) Play(ctx context.Context, out io.Writer, c *Cast) error {
 	filter := terminal.Filter{KeepColumn: c.tty && p.Width > 0}
 	defer func() { _, _ = out.Write(filter.Restore()) }() // an output that is gone needs nothing
+	margin := terminal.Margin{Width: p.Width}
+	fitted := p.Width > 0 && c.hasTerminal()
+	if fitted {
+		margin.Resize(c.size.width, c.size.height)
+	}
 	var largest, told size
 	defer func() {
 		if text := p.tooSmall(largest); text != "" && largest != told {
 			c.note("%s", text)
 		}
 	}()
-	due, previous, early := time.Now(), 0.0, p.Early
+	due, previous, early := time.Now(), p.From.Seconds(), p.Early
 	for e := range c.events {
 		if s, ok := e.size(); ok {
+			if fitted {
+				margin.Resize(s.width, s.height)
+			}
 			largest = size{max(largest.width, s.width), max(largest.height, s.height)}
 			if text := p.tooSmall(largest); text != "" && early != nil {
 				fmt.Fprintln(early, "note:", text)
@@ -46,11 +55,15 @@ func (p Player) Play(ctx context.Context, out io.Writer, c *Cast) error {
 		if e.code != codeOutput {
 			continue
 		}
-		due, previous, early = due.Add(p.pause(e.seconds-previous)), e.seconds, nil
+		if early = nil; e.seconds < p.From.Seconds() {
+			due = time.Now()
+		} else {
+			due, previous = due.Add(p.pause(e.seconds-previous)), e.seconds
+		}
 		if !waitUntil(ctx, due) {
 			return nil
 		}
-		if _, err := out.Write(filter.Pass(e.data)); err != nil {
+		if _, err := out.Write(margin.Pass(filter.Pass(e.data))); err != nil {
 			return err
 		}
 	}

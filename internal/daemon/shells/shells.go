@@ -23,17 +23,23 @@ import (
 	"github.com/kuberelay/kuberelay/internal/recording"
 )
 
-// Shells are the shells of a process, or those in a directory.
+// Shells are the shells of a process, or those in some directories.
 type Shells struct {
-	directory string              // of the recordings; "": there are none
-	recorder  *recording.Recorder // nil without a process
+	directories []string            // of the recordings; a process has at most one
+	recorder    *recording.Recorder // nil without a process
 }
 
 // Of returns the shells of a process, with the directory that is configured now.
-func Of(r *recording.Recorder) Shells { return Shells{r.State().Directory, r} }
+func Of(r *recording.Recorder) Shells {
+	s := Shells{recorder: r}
+	if directory := r.State().Directory; directory != "" {
+		s.directories = []string{directory}
+	}
+	return s
+}
 
-// In returns the shells in a directory. None of them can be ended.
-func In(directory string) Shells { return Shells{directory: directory} }
+// In returns the shells in copies of the directories of some hosts. None of them can be ended.
+func In(directories ...string) Shells { return Shells{directories: directories} }
 
 // List is the answer to the action list.
 type List struct {
@@ -45,8 +51,8 @@ type List struct {
 
 var errNoDirectory = &admin.InvalidError{Err: errors.New("nothing is recorded: the configuration has no recording.directory")}
 
-// Answer is [admin.Operations].Sessions. The answer to verify is a [recording.Report], and that to end
-// a [recording.Session].
+// Answer is [admin.Operations].Sessions. The answer to verify is a [recording.Report], that to search
+// a bundle (see [recording.NewBundle]), and that to end a [recording.Session].
 func (s Shells) Answer(ctx context.Context, r admin.SessionRequest) (admin.SessionAnswer, error) {
 	switch {
 	case r.Action == "list":
@@ -55,8 +61,10 @@ func (s Shells) Answer(ctx context.Context, r admin.SessionRequest) (admin.Sessi
 	case r.Action == "end":
 		session, err := s.end(r.ID, r.Reason)
 		return document(session, err, about(session)...)
-	case s.directory == "":
+	case len(s.directories) == 0:
 		return admin.SessionAnswer{}, errNoDirectory
+	case r.Action == "search":
+		return s.bundle(r)
 	case r.Action == "verify":
 		report, err := s.verify(ctx, r.AuditLog)
 		return document(report, s.explain(err), zap.Int("checked", report.Checked), zap.Int("problems", len(report.Problems)), zap.String("head", report.Head))
@@ -81,42 +89,60 @@ func about(s recording.Session) []zap.Field {
 }
 
 func (s Shells) list(r admin.SessionRequest) (List, error) {
+	found, more, err := s.find(r)
+	return List{Sessions: sessionsOf(found), More: more, OnlyRunning: len(s.directories) == 0}, err
+}
+
+// find returns the shells that a request selects, the oldest first. more means that the limit has left some out.
+func (s Shells) find(r admin.SessionRequest) (all []recording.Stored, more bool, err error) {
 	f := recording.Filter{
 		ID: r.ID, Client: r.Client, Person: r.Person, Cluster: r.Cluster, Namespace: r.Namespace, Pod: r.Pod,
 		Since: r.Since, Until: r.Until,
 	}
-	all, running := []recording.Session{}, make(map[string]bool)
+	position := make(map[string]int) // in all, by ID
 	for _, session := range s.running(f) {
-		all, running[session.ID] = append(all, session), true
+		position[session.ID] = len(all)
+		all = append(all, recording.Stored{Session: session, Directory: cmp.Or(s.directories...)})
 	}
-	if s.directory != "" && (!r.Running || s.recorder == nil) {
-		if r.Limit > 0 && !r.Running {
-			f.Limit = r.Limit + 1 // to know whether there are more
+	if r.Limit > 0 && !r.Running {
+		f.Limit = r.Limit + 1 // to know whether there are more
+	}
+	for _, directory := range s.directories {
+		if r.Running && s.recorder != nil {
+			break
 		}
-		recorded, err := s.recorded(f)
+		recorded, err := s.recorded(directory, f)
 		if err != nil {
-			return List{}, err
+			return nil, false, err
 		}
+		all = slices.Grow(all, len(recorded))
 		for _, session := range recorded {
-			if !running[session.ID] && (!r.Running || session.Ended.IsZero()) {
-				all = append(all, session)
+			if len(s.directories) > 1 {
+				session.Host = cmp.Or(session.Host, directory)
+			}
+			switch i, known := position[session.ID]; {
+			case !known:
+				position[session.ID] = len(all)
+				all = append(all, recording.Stored{Session: session, Directory: directory})
+			case s.recorder == nil && all[i].Ended.IsZero(): // of two copies, use the one that has the shell's end
+				all[i] = recording.Stored{Session: session, Directory: directory}
 			}
 		}
 	}
-	slices.SortStableFunc(all, func(a, b recording.Session) int { return a.Started.Compare(b.Started) })
-	list := List{Sessions: all, OnlyRunning: s.directory == ""}
+	all = slices.DeleteFunc(all, func(session recording.Stored) bool { return r.Running && !session.Ended.IsZero() })
+	slices.SortStableFunc(all, func(a, b recording.Stored) int { return a.Started.Compare(b.Started) })
 	if r.Limit > 0 && len(all) > r.Limit {
-		list.Sessions, list.More = all[len(all)-r.Limit:], true
+		return all[len(all)-r.Limit:], true, nil
 	}
-	return list, nil
+	return all, false, nil
 }
 
-// recorded returns the shells in the index.
-func (s Shells) recorded(f recording.Filter) ([]recording.Session, error) {
-	found, err := recording.List(s.directory, f)
+// recorded returns the shells in a directory's index.
+func (s Shells) recorded(directory string, f recording.Filter) ([]recording.Session, error) {
+	found, err := recording.List(directory, f)
 	if err == nil && s.recorder == nil { // a mistyped path must not pass as empty
-		if _, err := os.Stat(filepath.Join(s.directory, "index")); errors.Is(err, fs.ErrNotExist) {
-			return nil, fmt.Errorf("%s has no index of recordings: want a copy of recording.directory, with its subdirectory index", s.directory)
+		if _, err := os.Stat(filepath.Join(directory, "index")); errors.Is(err, fs.ErrNotExist) {
+			return nil, fmt.Errorf("%s has no index of recordings: want a copy of recording.directory, with its subdirectory index", directory)
 		}
 	}
 	return found, s.explain(err)
@@ -124,13 +150,14 @@ func (s Shells) recorded(f recording.Filter) ([]recording.Session, error) {
 
 // explain replaces the error about a directory that does not exist.
 func (s Shells) explain(err error) error {
-	switch missing, ok := errors.AsType[*fs.PathError](err); {
-	case !ok || missing.Path != s.directory || !errors.Is(err, fs.ErrNotExist):
+	missing, ok := errors.AsType[*fs.PathError](err)
+	switch {
+	case !ok || !slices.Contains(s.directories, missing.Path) || !errors.Is(err, fs.ErrNotExist):
 		return err
 	case s.recorder == nil:
-		return fmt.Errorf("there is no directory %s", s.directory)
+		return fmt.Errorf("there is no directory %s", missing.Path)
 	}
-	return fmt.Errorf("the directory for recordings, %s, is gone: put it back; kuberelay sessions list --running works without it", s.directory)
+	return fmt.Errorf("the directory for recordings, %s, is gone: put it back; kuberelay sessions list --running works without it", missing.Path)
 }
 
 func (s Shells) running(f recording.Filter) (found []recording.Session) {
@@ -181,53 +208,4 @@ func (s Shells) end(id, reason string) (recording.Session, error) {
 		return session, &admin.NotFoundError{Kind: kind, Name: id}
 	}
 	return session, nil
-}
-
-func (s Shells) verify(ctx context.Context, auditLog io.Reader) (recording.Report, error) {
-	var logs []io.Reader
-	if auditLog != nil {
-		logs = append(logs, auditLog)
-	}
-	if s.recorder != nil {
-		return s.recorder.Verify(ctx, logs...)
-	}
-	report, err := recording.Verify(ctx, s.directory, logs...)
-	if err == nil && report.Head == "" && len(report.Problems) == 0 { // a mistyped path must not pass as intact
-		err = fmt.Errorf("%s has neither recordings nor an index", s.directory)
-	}
-	return report, err
-}
-
-// open returns a recording as far as it is written now.
-func (s Shells) open(id string) (admin.SessionAnswer, error) {
-	list, err := s.list(admin.SessionRequest{ID: id, Limit: maxCandidates})
-	if err != nil {
-		return admin.SessionAnswer{}, err
-	}
-	session, err := one(list.Sessions, "recording", id)
-	if len(list.Sessions) == 0 {
-		err = fmt.Errorf("%w: retention may have removed it, or another host has it", err)
-	}
-	if err != nil {
-		return admin.SessionAnswer{}, err
-	}
-	if !session.Recorded {
-		return admin.SessionAnswer{}, &admin.InvalidError{Err: fmt.Errorf("the shell %s is not recorded: %s", session.ID, cmp.Or(session.Failure, "its grant does not have record: true"))}
-	}
-	// Whoever has put a link or a pipe into the directory must not get another file handed out.
-	name := session.File()
-	info, err := os.Lstat(filepath.Join(s.directory, name))
-	switch {
-	case err == nil && !info.Mode().IsRegular():
-		return admin.SessionAnswer{}, fmt.Errorf("%q is not a regular file of %s: run kuberelay sessions verify", name, s.directory)
-	case errors.Is(err, fs.ErrNotExist):
-		return admin.SessionAnswer{}, fmt.Errorf("the file %q is missing from %s: run kuberelay sessions verify", name, s.directory)
-	case err != nil:
-		return admin.SessionAnswer{}, err
-	}
-	file, err := os.OpenInRoot(s.directory, name)
-	if err != nil {
-		return admin.SessionAnswer{}, err
-	}
-	return admin.SessionAnswer{Body: file, Size: info.Size(), Fields: about(session)}, nil
 }

@@ -87,9 +87,9 @@ func TestList(t *testing.T) {
 			{admin.SessionRequest{Namespace: "other"}, "", ""},
 		} {
 			tc.request.Action = "list"
-			for s, want := range map[Shells]string{Of(h.Recorder): tc.process, In(h.dir): tc.directory} {
+			for s, want := range map[*Shells]string{new(Of(h.Recorder)): tc.process, new(In(h.dir)): tc.directory} {
 				var list List
-				if text := ask(s, tc.request); json.Unmarshal([]byte(text), &list) != nil || list.Sessions == nil {
+				if text := ask(*s, tc.request); json.Unmarshal([]byte(text), &list) != nil || list.Sessions == nil {
 					t.Fatalf("%+v: %s", tc.request, text)
 				}
 				var got []string
@@ -126,7 +126,7 @@ func TestAnswers(t *testing.T) {
 		want(In(t.TempDir()), "verify", "", "has neither recordings nor an index")
 		want(In(filepath.Join(h.dir, "nothing")), "play", "a", "error: there is no directory ")
 		want(In(filepath.Join(h.dir, "nothing")), "verify", "", "error: there is no directory ")
-		want(Shells{filepath.Join(h.dir, "nothing"), h.Recorder}, "list", "", "nothing, is gone: put it back")
+		want(Shells{[]string{filepath.Join(h.dir, "nothing")}, h.Recorder}, "list", "", "nothing, is gone: put it back")
 		want(In(t.TempDir()), "list", "", "has no index of recordings")
 		want(process, "play", "f", `error: there is no recording "f": retention may have removed it`)
 		want(process, "end", "f", `error: there is no running shell "f": it may have ended`)

@@ -90,6 +90,9 @@ type Grant struct {
 
 // Terms are what a grant allows, and with which credential.
 type Terms struct {
+	// RecordNotice is shown when a recorded shell with a terminal begins. Empty means no notice.
+	RecordNotice string
+
 	Cluster    *forward.Cluster
 	Credential string // the credential's name
 	// Credentials provide the leases of the named credential, and requests are sent with no other

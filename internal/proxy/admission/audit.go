@@ -44,6 +44,10 @@ const (
 	annotationCommand  = "kuberelay/command"
 	annotationExitCode = "kuberelay/exit-code"
 
+	// Annotations of a request that starts containers.
+	annotationPod        = "kuberelay/pod"
+	annotationContainers = "kuberelay/containers"
+
 	// Annotations of a request for a grant.
 	annotationGrant        = "kuberelay/grant" // the grant's policy
 	annotationGrantFor     = "kuberelay/grant-for"

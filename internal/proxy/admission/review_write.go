@@ -13,10 +13,14 @@ import (
 )
 
 // checkWrite refuses a write for which RBAC would require more permissions than the policy allows.
-// As in admission, the first of the client's grants that allows the write is used.
+// As in admission, the first of the client's grants that allows the write is used. It first notes
+// the containers that the write starts.
 func (s shared) checkWrite() *forward.Failure {
 	if s.HTTP.Method == http.MethodGet {
 		return nil
+	}
+	if refused := readContainers(s); refused != nil {
+		return refused
 	}
 	refused := s.checkWriteAs(s.Caller)
 	if refused == nil || refused.Refused != forward.RefusedPolicy {

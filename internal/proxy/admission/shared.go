@@ -51,7 +51,10 @@ func (s shared) Begin() *forward.Failure {
 	return s.auditReceived()
 }
 
-func (s shared) Answered() { s.auditStarted() }
+func (s shared) Answered() {
+	rememberContainers(s)
+	s.auditStarted()
+}
 
 func (s shared) End() {
 	defer s.recycle()

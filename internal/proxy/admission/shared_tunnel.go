@@ -14,10 +14,12 @@ import (
 	"github.com/kuberelay/kuberelay/internal/recording"
 )
 
-// tunnel has the observers of an upgraded connection to a pod.
+// tunnel has the observers of an upgraded connection to a pod, or of a request that starts containers.
 type tunnel struct {
 	shell *recording.Shell // nil unless the request is an exec or attach
 	ports *recording.Ports // nil unless the request is a port-forward and there is an audit log
+
+	starts *newContainers // nil unless the request starts containers
 }
 
 // podTunnel returns the subresource if the request is an upgrade at a pod, and "" otherwise.
@@ -38,13 +40,20 @@ func isShell(r *policy.Request) bool {
 // commandOf returns an annotation with the command line of an exec as a JSON array. Its value is
 // empty for other requests.
 func commandOf(r *policy.Request, sent *http.Request) audit.Annotation {
-	var text strings.Builder
+	a := audit.Annotation{Key: annotationCommand}
 	if podTunnel(r) == "exec" {
-		e := json.NewEncoder(&text)
-		e.SetEscapeHTML(false)
-		_ = e.Encode(append([]string{}, sent.URL.Query()["command"]...)) // strings always encode
+		a.Value = compactJSON(append([]string{}, sent.URL.Query()["command"]...))
 	}
-	return audit.Annotation{Key: annotationCommand, Value: strings.TrimSpace(text.String())}
+	return a
+}
+
+// compactJSON encodes plain data, and leaves characters such as > as they were typed.
+func compactJSON(v any) string {
+	var text strings.Builder
+	e := json.NewEncoder(&text)
+	e.SetEscapeHTML(false)
+	_ = e.Encode(v) // plain data always encodes
+	return strings.TrimSpace(text.String())
 }
 
 // begin starts recording a shell before the request is sent, because the cluster runs the command
@@ -63,8 +72,9 @@ func (t *tunnel) begin(s shared) *forward.Failure {
 		session.As = c.As.User()
 	}
 	session.ReadQuery(s.HTTP.URL.Query())
+	request := recording.Request{Session: session, WebSocket: s.WebSocket(), HTTP: s.HTTP, Notice: c.Grant.RecordNotice, End: s.flight.End}
 	var err error
-	if t.shell, err = c.Access.Shells.Begin(recording.Request{Session: session, WebSocket: s.WebSocket(), HTTP: s.HTTP, End: s.flight.End}); err != nil {
+	if t.shell, err = c.Access.Shells.Begin(request); err != nil {
 		return &forward.Failure{Answer: answer.Recording(err), Cause: errors.Unwrap(err), Refused: forward.RefusedRecording}
 	}
 	return nil
@@ -91,9 +101,12 @@ func (s shared) Switched(h http.Header) (forward.Tap, *forward.Failure) {
 	return nil, nil
 }
 
-// end closes the recording of a shell, and returns the audit annotations of the shell or
-// port-forward.
+// end closes the recording of a shell, and returns the audit annotations of the shell, the
+// port-forward or the new containers.
 func (t *tunnel) end(s shared) []audit.Annotation {
+	if t.starts != nil {
+		return t.starts.annotations()
+	}
 	if t.ports != nil {
 		return []audit.Annotation{{Key: annotationPorts, Value: t.ports.String()}}
 	}

@@ -63,6 +63,10 @@ func (f *Filter) reset() {
 	f.out = append(f.out, defaults...)
 }
 
+func (f *Filter) ascii(run string) {
+	f.out, f.midLine, f.last = append(f.out, run...), true, rune(run[len(run)-1])
+}
+
 func (f *Filter) character(r rune) {
 	switch {
 	case r == '\n' && f.KeepColumn && f.last != '\r':

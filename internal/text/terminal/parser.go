@@ -1,5 +1,7 @@
 package terminal
 
+import "unicode/utf8"
+
 // state is where the parser is within the syntax of ECMA-48, section 5.
 type state uint8
 
@@ -28,7 +30,9 @@ const (
 
 // handler receives what the parser has recognized. The slices are valid during the call.
 type handler interface {
-	// character is a graphic character or a C0 control other than ESC, CAN and SUB.
+	// ascii is a run of printable ASCII characters.
+	ascii(run string)
+	// character is another graphic character, or a C0 control other than ESC, CAN and SUB.
 	character(r rune)
 	// escape is ESC, intermediate bytes and a final byte.
 	escape(intermediates []byte, final byte)
@@ -46,7 +50,14 @@ type parser struct {
 }
 
 func (p *parser) parse(text string, h handler) {
-	for _, r := range text {
+	for text != "" {
+		if n := p.asciiPrefix(text); n > 0 {
+			h.ascii(text[:n])
+			text = text[n:]
+			continue
+		}
+		r, size := utf8.DecodeRuneInString(text)
+		text = text[size:]
 		switch {
 		case r == esc:
 			p.begin(escape)
@@ -71,6 +82,17 @@ func (p *parser) parse(text string, h handler) {
 			p.tooLong = true
 		}
 	}
+}
+
+// asciiPrefix returns how many bytes at the start of text are printable ASCII outside any sequence.
+func (p *parser) asciiPrefix(text string) (n int) {
+	if p.state != ground {
+		return 0
+	}
+	for n < len(text) && text[n]-' ' < del-' ' {
+		n++
+	}
+	return n
 }
 
 func (p *parser) begin(s state) { p.state, p.body, p.tooLong = s, p.body[:0], false }

@@ -1,139 +1,248 @@
 package terminal
 
 import (
+	"bytes"
+	"hash/maphash"
 	"slices"
-	"strings"
-	"unicode"
+	"time"
 )
 
 const (
-	// maxLine is where a line is broken, in characters.
+	// maxWidth and maxHeight bound the screen, whose size a client chooses, to 2 MiB of cells.
+	maxWidth, maxHeight = 1024, 256
+	// maxLine is about where a line is broken, in bytes.
 	maxLine = 1 << 16
-	// maxEdited is the longest line in which characters are inserted and deleted, which takes
-	// time in proportion to its length.
-	maxEdited = 4096
-	// maxMove bounds how many blanks a sequence of a few bytes adds.
-	maxMove = 256
+	// creditPerByte and maxCredit bound how much text is reported for each byte of output. Without
+	// a bound, a few bytes could have a line that fills the screen reported again and again.
+	creditPerByte, maxCredit = 16, 4 << 20
 )
 
-// Text turns a terminal's output into lines without control characters. Within a line it does what
-// a terminal does: carriage return, backspace and the sequences of line editors overwrite and erase.
-// A move to another line ends the line.
-type Text struct {
-	Line func(string) // receives each line, without its end
-
-	parser parser
-	line   []rune
-	column int // may be beyond the line's end
+// Line is a line of text, which may have taken several rows of the screen.
+type Line struct {
+	Text []byte        // without control characters; valid only during the call
+	At   time.Duration // the value of [Text.Now] when the line last changed
+	// Broken means that the line is too long, and that the next Line continues it.
+	Broken bool
 }
+
+// Text emulates a terminal's screen, and reports the lines that the screen has shown.
+//
+// A line is reported when it is finished: when the output continues below it, a shell accepts it as
+// a command, it leaves the screen, or a full-screen program overwrites it. So the intermediate states
+// of a line editor or a progress bar are left out. A line that changes later is reported again.
+//
+// Until [Text.Resize] is called, the output is taken for that of a program without a terminal.
+type Text struct {
+	Line func(Line)    // receives each line; may be nil
+	Now  time.Duration // the time of the output that is added next
+
+	parser        parser
+	rows          []*row
+	width         int
+	x, y          int // the cursor; x equals width while a wrap is pending
+	savedX        int
+	savedY        int
+	top, bottom   int  // the scrolling region, without bottom
+	last          rune // the last graphic character, which REP repeats
+	sized         bool // Resize was called
+	insert        bool // IRM is set
+	noWrap        bool // DECAWM is reset
+	fullScreen    bool // the cursor was moved to an absolute row, which line editors never do
+	jumps         int  // counts those moves
+	unchangedRows int  // at least so many rows at the top have nothing to report
+
+	head   []byte // the part of the first row's line that has scrolled off the screen
+	buffer []byte
+	credit int // see creditPerByte
+}
+
+var lineSeed = maphash.MakeSeed()
 
 // Add takes the next piece of output.
-func (t *Text) Add(text string) { t.parser.parse(text, t) }
-
-// Flush ends the current line, unless it is empty.
-func (t *Text) Flush() {
-	if slices.ContainsFunc(t.line, func(r rune) bool { return r != ' ' }) {
-		t.end()
-	}
-	t.line, t.column = t.line[:0], 0
+func (t *Text) Add(text string) {
+	t.start()
+	t.credit = min(max(t.credit, -maxCredit)+creditPerByte*len(text), maxCredit)
+	t.parser.parse(text, t)
 }
 
-func (t *Text) end() {
-	t.Line(strings.TrimRight(string(t.line), " "))
-	t.line, t.column = t.line[:0], 0
-}
-
-func (t *Text) character(r rune) {
-	switch {
-	case r == '\n' || r == '\v' || r == '\f':
-		t.end()
-	case r == '\r':
-		t.column = 0
-	case r == '\b':
-		t.move(t.column - 1)
-	case r == '\t':
-		t.move(t.column/8*8 + 8)
-	case unicode.IsGraphic(r):
-		t.put(r)
-	case r > del: // invisible, or it reorders the text around it
-		t.put(unicode.ReplacementChar)
+func (t *Text) start() {
+	if t.rows == nil {
+		t.resize(maxWidth, 24)
 	}
 }
 
-func (t *Text) put(r rune) {
-	if t.column >= maxLine {
-		t.end()
-	}
-	for len(t.line) <= t.column {
-		t.line = append(t.line, ' ')
-	}
-	t.line[t.column] = r
-	t.column++
+// Resize changes the size of the screen. As in xterm, rows are not wrapped anew: bash and zsh rely
+// on that when they draw their line again.
+func (t *Text) Resize(width, height int) {
+	t.sized = true
+	t.resize(min(max(width, 2), maxWidth), min(max(height, 2), maxHeight))
 }
 
-func (t *Text) move(column int) { t.column = max(0, min(column, len(t.line)+maxMove)) }
-
-func (t *Text) escape(intermediates []byte, final byte) {
-	if len(intermediates) == 0 && strings.IndexByte("8DEMc", final) >= 0 {
-		t.Flush()
+func (t *Text) resize(width, height int) {
+	if t.rows == nil {
+		t.credit = maxCredit
 	}
+	t.top, t.bottom = 0, len(t.rows)
+	for ; t.y >= height; t.y-- {
+		t.scrollOff()
+	}
+	for y := height; y < len(t.rows); y++ {
+		t.reportLine(y)
+	}
+	for len(t.rows) < height {
+		t.rows = append(t.rows, new(row))
+	}
+	t.rows, t.bottom, t.width, t.x = t.rows[:height], height, width, min(t.x, width)
 }
 
-func (t *Text) control(body []byte, final byte) {
-	parameters, plain := numbers(make([]int, 0, 8), body)
-	if !plain {
-		if string(body) == "?1049" { // to or from the alternate screen
-			t.Flush()
+// Flush reports the lines that are still unreported.
+func (t *Text) Flush() { t.reportAbove(len(t.rows)) }
+
+// reportAbove reports the changed lines that begin above a row.
+func (t *Text) reportAbove(end int) {
+	for y := t.unchangedRows; y < end; y++ {
+		if t.rows[y].changed {
+			t.reportLine(y)
 		}
+	}
+	t.unchangedRows = max(t.unchangedRows, end)
+}
+
+// reportLine reports the line that a row belongs to, if the line has changed.
+func (t *Text) reportLine(y int) {
+	first, last := y, y
+	for t.credit > 0 && first > 0 && t.rows[first-1].wrapAt > 0 {
+		first--
+	}
+	for t.credit > 0 && last+1 < len(t.rows) && t.rows[last].wrapAt > 0 {
+		last++
+	}
+	rows := t.rows[first : last+1]
+	if !slices.ContainsFunc(rows, func(r *row) bool { return r.changed }) {
 		return
 	}
-	first := append(parameters, 0)[0]
-	count, at := max(first, 1), min(t.column, len(t.line))
-	switch final {
-	case 'A', 'B', 'E', 'F', 'H', 'd', 'e', 'f', 'u':
-		t.Flush()
-	case 'C', 'a':
-		t.move(t.column + count)
-	case 'D':
-		t.move(t.column - count)
-	case 'G', '`':
-		t.move(count - 1)
-	case 'J': // what a cleared screen has shown is kept
-		if first != 0 {
-			t.Flush()
-		} else {
-			t.line = t.line[:at]
+	line := Line{Text: t.buffer[:0]}
+	if first == 0 {
+		line.Text = append(line.Text, t.head...)
+		if t.credit <= 0 {
+			t.head = t.head[:0]
 		}
-	case 'K':
-		t.erase(first, at)
-	case 'X':
-		t.blank(at, at+count)
-	case 'P':
-		if len(t.line) <= maxEdited {
-			t.line = slices.Delete(t.line, at, min(at+count, len(t.line)))
+	}
+	for i, r := range rows {
+		var next *row
+		if i+1 < len(rows) {
+			next = rows[i+1]
 		}
-	case '@':
-		if len(t.line) <= maxEdited {
-			t.line = slices.Insert(t.line, at, slices.Repeat([]rune{' '}, min(count, maxMove))...)
+		line.Text, line.At, r.changed = r.appendText(line.Text, next), max(line.At, r.at), false
+	}
+	t.buffer, t.credit = line.Text, t.credit-len(line.Text)
+	line.Text = bytes.TrimRight(line.Text, " ")
+	if hash := maphash.Bytes(lineSeed, line.Text); len(line.Text) > 0 && hash != rows[0].reported {
+		rows[0].reported = hash
+		t.report(line)
+	}
+}
+
+func (t *Text) report(line Line) {
+	if t.Line != nil {
+		t.Line(line)
+	}
+}
+
+// keep reports a row's line if a full-screen program is about to overwrite it.
+func (t *Text) keep(y int) {
+	if r := t.rows[y]; r.changed && r.jumps != t.jumps {
+		t.reportLine(y)
+	}
+}
+
+// edit returns the cursor's row, which the caller changes from a column on.
+func (t *Text) edit(from int) *row {
+	r := t.rows[t.y]
+	if from < len(r.cells) {
+		t.keep(t.y)
+	}
+	r.used, r.changed, r.at, r.jumps = true, true, t.Now, t.jumps
+	t.unchangedRows = min(t.unchangedRows, t.y)
+	return r
+}
+
+// lineFeed finishes the lines above, unless the cursor moves within rows that a line editor has used.
+func (t *Text) lineFeed() {
+	from := t.rows[t.y]
+	empty, ends := !from.used, from.wrapAt == 0
+	t.down()
+	if ends && !t.rows[t.y].used {
+		if t.reportAbove(t.y); empty {
+			t.report(Line{At: t.Now})
 		}
 	}
 }
 
-// erase erases the line from the cursor on (0), up to the cursor (1), or as a whole (2).
-func (t *Text) erase(part, at int) {
-	switch part {
-	case 0:
-		t.line = t.line[:at]
-	case 1:
-		t.blank(0, at+1)
-	case 2:
-		t.line = t.line[:0]
-		t.move(t.column)
+func (t *Text) down() {
+	switch {
+	case t.y != t.bottom-1:
+		t.y = min(t.y+1, len(t.rows)-1)
+	case t.top == 0:
+		t.scrollOff()
+	default:
+		t.scroll(t.top, 1)
 	}
 }
 
-func (t *Text) blank(from, to int) {
-	for i := from; i < min(to, len(t.line), from+maxEdited); i++ {
-		t.line[i] = ' '
+// scrollOff scrolls the first row off the screen. If its line continues, head keeps the row's text.
+func (t *Text) scrollOff() {
+	gone, next := t.rows[0], t.rows[1]
+	if gone.wrapAt == 0 {
+		t.reportLine(0)
+		t.head = t.head[:0]
+	} else {
+		t.head = gone.appendText(t.head, next)
+		next.at, next.reported = max(next.at, gone.at), gone.reported
+		if gone.changed {
+			next.changed, t.unchangedRows = true, 0
+		}
+		if len(t.head) >= maxLine {
+			t.report(Line{Text: t.head, At: next.at, Broken: true})
+			t.head = t.head[:0]
+		}
+	}
+	gone.reset()
+	copy(t.rows, t.rows[1:t.bottom])
+	t.rows[t.bottom-1], t.unchangedRows = gone, max(t.unchangedRows-1, 0)
+}
+
+// scroll moves the rows from top to the end of the scrolling region up by n rows, or down if n is negative.
+func (t *Text) scroll(top, n int) {
+	if top < t.top || top >= t.bottom {
+		return
+	}
+	t.Flush()
+	if top == 0 {
+		t.head = t.head[:0]
+	}
+	region := t.rows[top:t.bottom]
+	split := min(n, len(region))
+	gone := region[:max(split, 0)]
+	if n < 0 {
+		split = max(len(region)+n, 0)
+		gone = region[split:]
+	}
+	for _, r := range gone {
+		r.reset()
+	}
+	slices.Reverse(region[:split])
+	slices.Reverse(region[split:])
+	slices.Reverse(region)
+}
+
+// clearRows empties the rows from first up to, but without, end.
+func (t *Text) clearRows(first, end int) {
+	for y := first; y < end; y++ {
+		t.keep(y)
+		t.rows[y].reset()
+	}
+	if first == 0 && end > 0 {
+		t.head = t.head[:0]
 	}
 }

@@ -1,0 +1,155 @@
+package cli
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/spf13/cobra"
+
+	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/internal/cli/sessions"
+	"github.com/kuberelay/kuberelay/internal/recording"
+	"github.com/kuberelay/kuberelay/internal/text/message"
+	"github.com/kuberelay/kuberelay/internal/text/terminal"
+)
+
+func newSessionsSearch(s streams) *cobra.Command {
+	var r castReader
+	var ignoreCase bool
+	filter := sessionFilter{SessionRequest: admin.SessionRequest{Action: "search"}}
+	cmd := &cobra.Command{
+		Use:   "search TEXT [--since=TIME] [--ignore-case] [-o json]",
+		Short: "Find who typed or saw a text",
+		Long: `Searches what the screen showed, recorded input, and the command of each shell.
+It prints a row for each line that has TEXT, the oldest shell first. To watch
+that moment, run: kuberelay sessions play ID --from=OFFSET
+
+TEXT is not a pattern, and any number of blanks match each other. The filters
+are those of kuberelay sessions list. The process is not told TEXT.
+
+A recording that is encrypted, damaged or missing is named on standard error.
+The exit code is 0 if TEXT was found, 1 if not, and 4 if no process answers.`,
+		Example: `# Who dropped a table this week?
+COMMAND 'drop table' --ignore-case --since=7d
+
+# In copies of two hosts' directories
+COMMAND passwd --directory=host-a --directory=host-b`,
+		DisableFlagsInUseLine: true,
+		ValidArgsFunction:     cobra.NoFileCompletions,
+		Args:                  exactly("TEXT"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			search, err := sessions.NewSearch(args[0], ignoreCase)
+			if err = cmp.Or(err, filter.check()); err != nil {
+				return &usageError{cmd, err}
+			}
+			source, err := r.source("")
+			if err != nil {
+				return err
+			}
+			search.Identities = source.Identities
+			out := searchOutput{streams: s, asJSON: filter.output == "json", screen: terminalScreen(s.err)}
+			search.Found, search.Problem, search.Progress = out.match, out.problem, out.progress
+			var totals sessions.Totals
+			err = r.ask(cmd.Context(), cmd, filter.SessionRequest, func(bundle io.Reader) (err error) {
+				defer out.clearProgress()
+				totals, err = search.Run(bundle)
+				return err
+			})
+			if err != nil {
+				return err
+			}
+			summary := fmt.Sprintf("Found %s in %s", message.Count(totals.Matches, "line"), message.Count(totals.Recordings, "recording"))
+			if totals.Problems > 0 {
+				summary += fmt.Sprintf(", but the search is incomplete: see the %s above", message.Count(totals.Problems, "warning"))
+			}
+			if fmt.Fprintln(s.err, summary+"."); totals.Matches == 0 {
+				return errNo
+			}
+			return nil
+		},
+	}
+	cmd.Flags().SortFlags = false
+	cmd.Flags().BoolVar(&ignoreCase, "ignore-case", false, "If true, upper and lower case match each other.")
+	filter.addFlags(cmd, 0)
+	r.addFlags(cmd)
+	return cmd
+}
+
+// progressInterval is how often the progress of a search is shown.
+const progressInterval = 200 * time.Millisecond
+
+// searchOutput prints the results of a search as they come.
+type searchOutput struct {
+	streams
+	asJSON  bool
+	widths  []int   // of the table's columns so far; nil before the first row
+	screen  *screen // standard error, if that is a terminal
+	shown   bool    // the progress is on the screen
+	shownAt time.Time
+}
+
+func (o *searchOutput) match(m sessions.Match) error {
+	o.clearProgress()
+	h, offset := m.Session, m.Offset.Truncate(time.Second)
+	at := h.Started.Add(m.Offset)
+	if o.asJSON {
+		document, _ := json.Marshal(struct { // plain data always marshals
+			Time    time.Time          `json:"time"`
+			Offset  string             `json:"offset"`
+			In      string             `json:"in"`
+			Line    string             `json:"line"`
+			Session *recording.Session `json:"session"`
+		}{at, offset.String(), m.In, m.Line, h})
+		_, err := o.out.Write(append(terminal.EscapeJSON(nil, document), '\n'))
+		return err
+	}
+	cells := []string{shortID(h.ID), offset.String(), at.Local().Format(time.RFC3339), whoOf(h.Client, h.Person), h.Host, h.Cluster, h.Namespace + "/" + h.Pod, m.In}
+	for i := range cells {
+		cells[i] = cmp.Or(message.OneLine(cells[i]), "-")
+	}
+	var text string
+	if o.widths == nil {
+		o.widths = []int{0, len("1h23m45s"), 0, 0, 0, 0, 0, len(sessions.InCommand)}
+		o.row(cells)
+		text = o.row([]string{"ID", "OFFSET", "TIME", "CLIENT", "HOST", "CLUSTER", "POD", "IN"}) + "LINE\n"
+	}
+	_, err := io.WriteString(o.out, text+o.row(cells)+m.Line+"\n")
+	return err
+}
+
+// row pads each cell to the widest so far.
+func (o *searchOutput) row(cells []string) string {
+	var b strings.Builder
+	for i, cell := range cells {
+		o.widths[i] = max(o.widths[i], utf8.RuneCountInString(cell))
+		fmt.Fprintf(&b, "%-*s  ", o.widths[i], cell)
+	}
+	return b.String()
+}
+
+func (o *searchOutput) problem(name, why string) {
+	o.clearProgress()
+	fmt.Fprintln(o.err, "warning:", message.OneLine(name+": "+why))
+}
+
+func (o *searchOutput) progress(done, total recording.BundleHeader) {
+	if o.screen == nil || time.Since(o.shownAt) < progressInterval {
+		return
+	}
+	width, _ := o.screen.size()
+	text := fmt.Sprintf("Searching: %d of %d recordings, %s of %s", done.Recordings, total.Recordings, byteSize(done.Bytes), byteSize(max(total.Bytes, done.Bytes)))
+	fmt.Fprint(o.err, "\r"+cut(text, width-1)+"\x1b[K")
+	o.shown, o.shownAt = true, time.Now()
+}
+
+func (o *searchOutput) clearProgress() {
+	if o.shown {
+		fmt.Fprint(o.err, "\r\x1b[K")
+		o.shown = false
+	}
+}

@@ -1,0 +1,113 @@
+package sessions
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"io"
+	"time"
+	"unicode/utf8"
+
+	"github.com/kuberelay/kuberelay/internal/text/terminal"
+)
+
+// The marks of lines in text. Output is marked only where it could be taken for a marked line.
+const (
+	inputMark  = "[input]"
+	outputMark = "[output]"
+)
+
+// maxTyped is where a line of input is broken, in bytes.
+const maxTyped = 64 << 10
+
+// ExportText writes a recording as lines without control characters: see [terminal.Text]. Input is
+// not edited: its lines are marked, and have control characters in caret notation, such as ^C.
+func ExportText(out io.Writer, c *Cast) error { return exportText(out, c, false) }
+
+// ExportTimedText is [ExportText] with the local time before each line.
+func ExportTimedText(out io.Writer, c *Cast) error { return exportText(out, c, true) }
+
+func exportText(out io.Writer, c *Cast, timed bool) error {
+	w := bufio.NewWriterSize(out, 64<<10)
+	var text []byte
+	err := c.textLines(func(in string, line terminal.Line) error {
+		if text = text[:0]; timed {
+			text = append(c.started.Add(line.At).Local().AppendFormat(text, time.RFC3339), ' ')
+		}
+		switch {
+		case in == InInput:
+			text = append(text, inputMark+" "...)
+		case bytes.HasPrefix(line.Text, []byte(inputMark)), bytes.HasPrefix(line.Text, []byte(outputMark)):
+			text = append(text, outputMark+" "...)
+		}
+		text = append(append(text, line.Text...), '\n')
+		_, err := w.Write(text)
+		return err
+	})
+	return cmp.Or(w.Flush(), err)
+}
+
+// textLines passes each line of the screen and of the input to use, with InOutput or InInput, until use fails.
+func (c *Cast) textLines(use func(in string, line terminal.Line) error) (failed error) {
+	pass := func(in string) func(terminal.Line) {
+		return func(line terminal.Line) {
+			if failed == nil {
+				failed = use(in, line)
+			}
+		}
+	}
+	screen, input := terminal.Text{Line: pass(InOutput)}, typing{line: pass(InInput)}
+	if c.hasTerminal() {
+		screen.Resize(c.size.width, c.size.height)
+	}
+	for e := range c.events {
+		switch s, resized := e.size(); {
+		case e.code == codeOutput:
+			screen.Now = e.at()
+			screen.Add(e.data)
+		case e.code == codeInput:
+			input.add(e.data, e.at())
+		case resized && c.hasTerminal():
+			screen.Resize(s.width, s.height)
+		}
+		if c.noteBinary(e); failed != nil {
+			return failed
+		}
+	}
+	screen.Flush()
+	if len(input.keys) > 0 {
+		input.end(false)
+	}
+	return cmp.Or(failed, c.err)
+}
+
+// typing collects input into lines.
+type typing struct {
+	line func(terminal.Line)
+	keys []byte
+	last rune
+	at   time.Duration
+}
+
+func (t *typing) add(text string, at time.Duration) {
+	t.at = at
+	for _, r := range text {
+		switch {
+		case r == '\n' && t.last == '\r':
+		case r == '\n' || r == '\r':
+			t.end(false)
+		case r < ' ' || r == 0x7f:
+			t.keys = append(t.keys, '^', byte(r^0x40))
+		default:
+			t.keys = utf8.AppendRune(t.keys, terminal.Visible(r))
+		}
+		if t.last = r; len(t.keys) >= maxTyped {
+			t.end(true)
+		}
+	}
+}
+
+func (t *typing) end(broken bool) {
+	t.line(terminal.Line{Text: t.keys, At: t.at, Broken: broken})
+	t.keys = t.keys[:0]
+}

@@ -1,0 +1,77 @@
+package admission
+
+import (
+	"cmp"
+	"net/http"
+	"slices"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/kuberelay/kuberelay/audit"
+	"github.com/kuberelay/kuberelay/internal/kube/writecheck"
+	"github.com/kuberelay/kuberelay/internal/proxy/answer"
+	"github.com/kuberelay/kuberelay/internal/proxy/forward"
+	"github.com/kuberelay/kuberelay/internal/recording"
+)
+
+// newContainers are the containers that a request starts, as kubectl debug does.
+type newContainers struct {
+	pod        string
+	containers []recording.Container
+	unreadable bool
+}
+
+// startsContainers reports whether the request adds ephemeral containers, or creates a pod that is
+// on record. kubectl debug creates pods with --copy-to and for nodes. A client can omit the header
+// that says so, and therefore all pods of a recorded grant count.
+func startsContainers(s shared) bool {
+	info := s.Caller.Request.Info
+	switch {
+	case info.APIGroup != "" || info.Resource != "pods" || s.Protocol != "":
+		return false
+	case info.Subresource == "ephemeralcontainers":
+		return info.Verb == "patch" || info.Verb == "update"
+	}
+	return info.Verb == "create" && info.Subresource == "" && (s.Caller.Grant.Record || s.HTTP.Header.Get("Kubectl-Command") == "kubectl debug")
+}
+
+// readContainers reads the containers that the request starts from its body.
+func readContainers(s shared) *forward.Failure {
+	if !startsContainers(s) {
+		return nil
+	}
+	switch fits, f := s.ReadPayload(writecheck.MaxBody); {
+	case f != nil:
+		return f
+	case !fits:
+		return &forward.Failure{Answer: answer.Status{
+			Code: http.StatusRequestEntityTooLarge, Reason: metav1.StatusReasonRequestEntityTooLarge,
+			Cause: "BadRequest", Message: "the pod's containers have to be recorded, but the request's body exceeds 3 MiB, the limit of API servers",
+		}}
+	}
+	pod, err := recording.ReadPod(s.HTTP.Header.Get("Content-Type"), s.Body.Payload)
+	info := s.Caller.Request.Info
+	containers := pod.Spec.EphemeralContainers
+	if info.Subresource == "" {
+		containers = slices.Concat(pod.Spec.InitContainers, pod.Spec.Containers)
+	}
+	slices.Reverse(containers) // a debug container is appended, and must not be cut from a long annotation
+	s.tunnel.starts = &newContainers{pod: cmp.Or(info.Name, pod.Metadata.Name), containers: containers, unreadable: err != nil}
+	return nil
+}
+
+// rememberContainers tells the recorder about the containers once the cluster has accepted them.
+func rememberContainers(s shared) {
+	n, c := s.tunnel.starts, s.Caller
+	if n == nil || n.unreadable || c.Access.Shells == nil || s.Result.Code >= http.StatusMultipleChoices || s.HTTP.URL.Query().Has("dryRun") {
+		return
+	}
+	c.Access.Shells.Started(c.Cluster, c.Request.Info.Namespace, n.pod, n.containers)
+}
+
+func (n *newContainers) annotations() []audit.Annotation {
+	if n.unreadable {
+		return []audit.Annotation{{Key: annotationContainers, Value: "?"}}
+	}
+	return []audit.Annotation{{Key: annotationPod, Value: n.pod}, {Key: annotationContainers, Value: compactJSON(append([]recording.Container{}, n.containers...))}}
+}

@@ -1,6 +1,6 @@
 package admin
 
-// Hosts is what a drain or a revocation, or the end of one, has done on the hosts that gossip.
+// Hosts is what an operator's decision has done on the hosts that gossip.
 type Hosts struct {
 	// Applied are the hosts that have confirmed it, the one that was asked first.
 	Applied []HostEffect `json:"applied"`
@@ -16,4 +16,7 @@ type HostEffect struct {
 	Ended   int    `json:"ended"`             // requests and streams that were ended, or moved to another upstream
 	Open    int    `json:"open,omitempty"`    // those that stay at a drained upstream until they end
 	Used    bool   `json:"used,omitempty"`    // the client has called lately, or the drained upstream still gets requests
+
+	Unsaved  bool `json:"unsaved,omitempty"`  // it could not write the decision to its state file
+	Mistimed bool `json:"mistimed,omitempty"` // the decision has no effect there, because of a wrong clock
 }

@@ -45,6 +45,8 @@ func (c *Control) mount(mux *http.ServeMux) {
 	mux.Handle("/control/v1/unrevoke", operation(c, http.MethodPost, ops.Unrevoke != nil || ops.Order != nil, c.unrevoke))
 	mux.Handle("/control/v1/approve", operation(c, http.MethodPost, ops.Approve != nil, c.approve))
 	mux.Handle("/control/v1/deny", operation(c, http.MethodPost, ops.Deny != nil, c.deny))
+	mux.Handle("/control/v1/remove-host", operation(c, http.MethodPost, ops.RemoveHost != nil, c.removeHost(true)))
+	mux.Handle("/control/v1/restore-host", operation(c, http.MethodPost, ops.RemoveHost != nil, c.removeHost(false)))
 	mux.Handle("/control/v1/log-level", operation(c, http.MethodPut, ops.LogLevel != nil, c.logLevel))
 	c.mountSessions(mux)
 }

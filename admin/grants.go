@@ -22,6 +22,10 @@ type GrantStatus struct {
 	For        string    `json:"for,omitempty"`        // for how long it is requested; absent: it is in effect
 	Approvals  int       `json:"approvals"`            // how many it needs
 	ApprovedBy []string  `json:"approvedBy,omitempty"` // operators
+
+	// Hosts is what an approval or a denial has done on each host. Only the answer to one has
+	// it, and only with gossip.
+	Hosts *Hosts `json:"hosts,omitempty"`
 }
 
 // Waits reports whether it is requested and not in effect.

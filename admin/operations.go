@@ -49,6 +49,10 @@ type Operations struct {
 	Approve func(ctx context.Context, request string, by Operator) (GrantStatus, error)
 	Deny    func(ctx context.Context, request, reason string) (GrantStatus, error)
 
+	// RemoveHost takes a host out of the service (on), or ends its removal. The host is
+	// given by its name, its gossip address, or the host name in one of its URLs.
+	RemoveHost func(ctx context.Context, host string, on bool) (HostRemoval, error)
+
 	// Sessions lists shells, opens or verifies their recordings, or ends one. The request
 	// has been checked: its ID has only hexadecimal digits and dashes.
 	Sessions func(context.Context, SessionRequest) (SessionAnswer, error)
@@ -71,7 +75,7 @@ type DrainEffect struct {
 
 // NotFoundError means that there is nothing with that name.
 type NotFoundError struct {
-	Kind string // "cluster", "upstream", "client", "request", or a kind of shell
+	Kind string // "cluster", "upstream", "client", "request", "host", or a kind of shell
 	Name string
 	In   string   // where it should be, such as "cluster prod"; may be empty
 	Have []string // the existing names; may be empty, and is shortened when shown

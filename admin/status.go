@@ -39,11 +39,12 @@ type Status struct {
 	Recording    *RecordingStatus   `json:"recording,omitempty"`    // absent without recording.directory
 
 	// Of a process with peers.
-	Peers          []PeerStatus `json:"peers"`
-	Isolated       bool         `json:"isolated,omitempty"`       // most peers reach what this process does not
-	IsolatedReason string       `json:"isolatedReason,omitempty"` // a sentence that names these API servers
-	GossipError    string       `json:"gossipError,omitempty"`    // why gossip is enabled but not running; it keeps trying
-	Relay          *RelayStatus `json:"relay,omitempty"`          // absent without gossip.relay
+	Peers          []PeerStatus  `json:"peers"`
+	RemovedHosts   []RemovedHost `json:"removedHosts,omitempty"`   // the latest first
+	Isolated       bool          `json:"isolated,omitempty"`       // most peers reach what this process does not
+	IsolatedReason string        `json:"isolatedReason,omitempty"` // a sentence that names these API servers
+	GossipError    string        `json:"gossipError,omitempty"`    // why gossip is enabled but not running; it keeps trying
+	Relay          *RelayStatus  `json:"relay,omitempty"`          // absent without gossip.relay
 
 	Events []Event `json:"events"` // the latest first; see [Events]
 }

@@ -7,6 +7,8 @@ const (
 	PeerAlive = "alive"
 	PeerDead  = "dead" // it did not answer in time
 	PeerLeft  = "left" // it announced that it is leaving
+
+	PeerRemoved = "removed" // an operator has removed it, but it still runs
 )
 
 // Whether UDP packets get through between this process and a peer.
@@ -23,7 +25,7 @@ type PeerStatus struct {
 	Address      string              `json:"address"` // host:port of the gossip
 	Self         bool                `json:"self,omitempty"`
 	NameConflict string              `json:"nameConflict,omitempty"` // host:port of another instance with the same name
-	State        string              `json:"state"`                  // alive, dead or left
+	State        string              `json:"state"`                  // alive, dead, left or removed
 	Version      string              `json:"version,omitempty"`
 	ConfigHash   string              `json:"configHash,omitempty"`   // as ConfigStatus.Hash
 	KeyIDs       []string            `json:"keyIDs"`                 // of its gossip keys, the one it encrypts with first; never the keys
@@ -33,6 +35,10 @@ type PeerStatus struct {
 	Observations []ObservationStatus `json:"observations"`
 	Load         *PeerLoad           `json:"load,omitempty"` // at most half a minute old; absent for this instance, whose load is at the top
 
+	// ClockOffsetSeconds is how far its clock is ahead of this instance's, or behind if it is
+	// negative. It is absent if the two differ by at most five seconds.
+	ClockOffsetSeconds int64 `json:"clockOffsetSeconds,omitempty"`
+
 	// Services has the advertiseURL of each of its listeners that has one, by name; absent for
 	// this instance, whose listeners are at the top.
 	Services map[string]string `json:"services,omitempty"`
@@ -41,6 +47,15 @@ type PeerStatus struct {
 	// and ConfigChangedAt is its [ConfigStatus.ChangedAt]. Both are absent for v0.2.0 and earlier.
 	ConfigDiffersIn []string  `json:"configDiffersIn,omitempty"`
 	ConfigChangedAt time.Time `json:"configChangedAt,omitzero"`
+}
+
+// ClockDifference describes ClockOffsetSeconds, as in "10m0s behind".
+func (p PeerStatus) ClockDifference() string {
+	offset := time.Duration(p.ClockOffsetSeconds) * time.Second
+	if offset < 0 {
+		return (-offset).String() + " behind"
+	}
+	return offset.String() + " ahead of"
 }
 
 // PeerLoad is how busy a peer is.

@@ -58,7 +58,8 @@ func newApprove(s streams) *cobra.Command {
 		Short: "Approve a request for more rights",
 		Long: `Approves a request for a grant; kuberelay requests lists them with their IDs. It
 takes effect when as many approvers have approved it as the configuration wants,
-on all hosts that gossip with this one.
+on all hosts that gossip with this one. The command lists the hosts that have
+applied the approval, and names those that do not answer.
 
 Only the approvers in the configuration of the grant can approve it: never their
 own request, and not while they are revoked. With sudo, the user who logged in
@@ -82,10 +83,13 @@ COMMAND 3fa9c1d2e0 --context=prod`,
 				what := fmt.Sprintf("%s on cluster %s", message.OneLine(g.Policy), message.OneLine(g.Cluster))
 				if g.Waits() {
 					_, err = fmt.Fprintf(s.out, "Approved; %s gets %s after %d more.\n", message.OneLine(g.Client), what, g.Approvals-len(g.ApprovedBy))
+				} else {
+					_, err = fmt.Fprintf(s.out, "%s has %s until %s.\n", message.OneLine(g.Client), what, g.Until.Local().Format(time.RFC3339))
+				}
+				if err != nil {
 					return err
 				}
-				_, err = fmt.Fprintf(s.out, "%s has %s until %s.\n", message.OneLine(g.Client), what, g.Until.Local().Format(time.RFC3339))
-				return err
+				return writeHosts(s, g.Hosts, applied)
 			})
 		},
 	}
@@ -132,10 +136,13 @@ client's other rights are not affected; kuberelay revoke withdraws those, too.` 
 				}
 				if g.Waits() {
 					_, err = fmt.Fprintf(s.out, "Request %s of %s for policy %q is refused.\n", message.OneLine(g.Request), message.OneLine(g.Client), g.Policy)
+				} else {
+					_, err = fmt.Fprintf(s.out, "%s no longer has %s on cluster %s.\n", message.OneLine(g.Client), message.OneLine(g.Policy), message.OneLine(g.Cluster))
+				}
+				if err != nil {
 					return err
 				}
-				_, err = fmt.Fprintf(s.out, "%s no longer has %s on cluster %s.\n", message.OneLine(g.Client), message.OneLine(g.Policy), message.OneLine(g.Cluster))
-				return err
+				return writeHosts(s, g.Hosts, applied)
 			})
 		},
 	}

@@ -6,7 +6,6 @@ import (
 	"net"
 	"net/http"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -75,12 +74,8 @@ func answers(ctx context.Context, socket string) bool {
 }
 
 func (a *approver) listener() (byListener, error) {
-	f, err := a.conn.front()
-	if err != nil {
-		return byListener{}, err
-	}
-	f.url = strings.TrimSuffix(f.url, proxy.GrantsPath) + proxy.ApprovalsPath
-	return byListener{f}, nil
+	f, err := a.conn.front(proxy.ApprovalsPath)
+	return byListener{f}, err
 }
 
 type bySocket struct{ client *admin.Client }

@@ -34,8 +34,9 @@ With --token-file, it checks only a bearer token: which client and person it is
 and as whom clusters would see it, or why it is refused.
 
 Without a configuration file, it checks the cluster of a kubeconfig, as
-kuberelay proxy would use it. This is the default if ` + defaultConfig + `
-does not exist or a connection option is given.
+kuberelay proxy would use it, with all known hosts of a service. This is the
+default if ` + defaultConfig + ` does not exist or a connection option
+is given.
 
 Nothing is changed and no credential is printed. Credential plugins are run.
 
@@ -151,8 +152,8 @@ func (f *doctorFlags) options(cmd *cobra.Command) (doctor.Options, error) {
 	case chosen, !connects && !errors.Is(err, os.ErrNotExist):
 		return o, nil
 	}
-	o.File = ""
-	o.Config, _, err = f.proxy.Configuration(config.Connection{Load: f.conn.load, Files: f.conn.files})
+	o.File, o.CacheDirectory = "", cacheDirectory()
+	o.Config, _, err = f.proxy.Configuration(config.Connection{Load: f.conn.load, Files: f.conn.files, Hosts: f.conn.hosts})
 	o.Fallback = f.conn.fallback()
 	return o, err
 }

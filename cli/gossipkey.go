@@ -15,7 +15,10 @@ func newGossipKey(s streams) *cobra.Command {
 		Long: `Generates and prints a random key that encrypts gossip between instances on
 several hosts. Put the same key on every host, in a file that only kuberelay's
 user can read, and name that file in gossip.secretKeyFiles. This command writes
-no file and contacts no process.`,
+no file and contacts no process.
+
+To change the key, overwrite its file on one host after the other, and reload
+each. The hosts use the old key until all that are alive have the new one.`,
 		Example: `# On one host; then copy the file to the others
 (umask 077; COMMAND > /etc/kuberelay/gossip.key)`,
 		DisableFlagsInUseLine: true,

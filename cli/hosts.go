@@ -10,27 +10,37 @@ import (
 )
 
 // writeHosts has a line for each host that has applied a decision, and a warning about those
-// that have not answered. Without gossip it writes nothing.
+// that have not answered, or have not saved or applied it. Without gossip it writes nothing.
 func writeHosts(s streams, hosts *admin.Hosts, describe func(admin.HostEffect) string) error {
 	if hosts == nil {
 		return nil
 	}
-	var b strings.Builder
+	var b, warnings strings.Builder
 	for i, h := range hosts.Applied {
 		here, what := "", describe(h)
 		if i == 0 {
 			here = " (here)"
 		}
-		if h.Unknown {
+		switch {
+		case h.Mistimed:
+			what = "no effect"
+			fmt.Fprintf(&warnings, "warning: this has no effect on %s, because the hosts' clocks differ. Synchronise them with NTP, and repeat the command.\n", message.OneLine(h.Host))
+		case h.Unknown:
 			what = "not in its configuration; applies once it is"
+		}
+		if h.Unsaved {
+			fmt.Fprintf(&warnings, "warning: %s has not saved this to its state file, and loses it if it restarts while its peers are down. See kuberelay status there.\n", message.OneLine(h.Host))
 		}
 		fmt.Fprintf(&b, "  host %s%s: %s\n", message.OneLine(h.Host), here, what)
 	}
-	if _, err := io.WriteString(s.out, b.String()); err != nil || len(hosts.Silent) == 0 {
+	if len(hosts.Silent) > 0 {
+		fmt.Fprintf(&warnings, "warning: no answer from %s. A host that is down or cut off applies this once it is back; if it still serves clients, run the command there, too.\n",
+			message.OneLine(strings.Join(hosts.Silent, ", ")))
+	}
+	if _, err := io.WriteString(s.out, b.String()); err != nil {
 		return err
 	}
-	_, err := fmt.Fprintf(s.err, "warning: no answer from %s. A host that is down or cut off applies this once it is back; if it still serves clients, run the command there, too.\n",
-		message.OneLine(strings.Join(hosts.Silent, ", ")))
+	_, err := io.WriteString(s.err, warnings.String())
 	return err
 }
 

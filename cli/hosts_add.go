@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
+	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/internal/cli/setup"
 )
 
@@ -42,6 +43,9 @@ COMMAND bastion-2.example.org > bastion-2.bundle`,
 			if err != nil {
 				return err
 			}
+			if member, known := o.Known[r.Host.Node()]; known && !member {
+				r.Warnings = append(r.Warnings, endRemoval(ctx, o.Config, r.Host.Node()))
+			}
 			return writeOutcome(s, r.Warnings, fmt.Sprintf(`Wrote the bundle for %s, which the other hosts will reach at %s. Next:
   1. Copy the bundle to that host over a secure connection, and delete it here.
   2. There, as root: kuberelay join BUNDLE
@@ -62,12 +66,26 @@ COMMAND bastion-2.example.org > bastion-2.bundle`,
 // while no process runs, so a failure only leaves the result empty.
 func knownMembers(ctx context.Context, file string) map[string]bool {
 	socket, _ := controlSocketOf(file)
-	peers, _ := peersOf(ctx, socket)
+	status, _ := statusOf(ctx, socket)
 	known := make(map[string]bool)
-	for i := range peers {
-		known[peers[i].Name] = peers[i].State != "removed"
+	for _, p := range status.Peers {
+		known[p.Name] = true
+	}
+	for _, r := range status.RemovedHosts {
+		known[r.Name] = false
 	}
 	return known
+}
+
+// endRemoval lets a new host take the name of a removed one, and returns a warning for the operator.
+func endRemoval(ctx context.Context, file, name string) string {
+	socket, _ := controlSocketOf(file) // it has just answered
+	client := admin.NewClient(socket)
+	defer client.Close()
+	if _, err := client.RestoreHost(ctx, name); err != nil {
+		return fmt.Sprintf("%s is still removed, so proxies will not use it (%v): run kuberelay hosts remove --undo %[1]s", name, err)
+	}
+	return name + " is no longer removed. If the earlier host of that name was stolen, remove it again and choose another name"
 }
 
 // writeSecret writes to an output. If that is a file, which the shell has created with the user's

@@ -12,6 +12,6 @@ kuberelay init --host, and each further host with kuberelay join.`,
 		Args:                  knownCommand,
 		RunE:                  func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
-	addCommands(cmd, "Commands", newHostsAdd(s))
+	addCommands(cmd, "Commands", newHostsAdd(s), newHostsList(s), newHostsRemove(s))
 	return cmd
 }

@@ -23,26 +23,25 @@ func knownHosts(ctx context.Context, c *config.Configuration, l *config.Listener
 	if !c.Gossip.Enabled() {
 		return urls, nil
 	}
-	peers, err := peersOf(ctx, c.Admin.ControlSocket)
+	status, err := statusOf(ctx, c.Admin.ControlSocket)
 	if err != nil {
 		return urls, []string{fmt.Sprintf("cannot ask for the other hosts (%v): kuberelay proxy will learn them from this one", err)}
 	}
-	for _, p := range peers {
-		if url := p.Services[l.Name]; url != "" && !p.Self {
+	for _, p := range status.Peers {
+		if url := p.Services[l.Name]; url != "" && !p.Self && p.State != admin.PeerRemoved {
 			urls = append(urls, url)
 		}
 	}
 	return urls, nil
 }
 
-func peersOf(ctx context.Context, socket string) ([]admin.PeerStatus, error) {
+func statusOf(ctx context.Context, socket string) (admin.Status, error) {
 	if socket == "" {
-		return nil, errors.New("the configuration has no admin.controlSocket")
+		return admin.Status{}, errors.New("the configuration has no admin.controlSocket")
 	}
 	ctx, cancel := context.WithTimeout(ctx, hostsTimeout)
 	defer cancel()
 	client := admin.NewClient(socket)
 	defer client.Close()
-	status, err := client.Status(ctx)
-	return status.Peers, err
+	return client.Status(ctx)
 }

@@ -1,21 +1,16 @@
 package cli
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
-	"net/url"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/client-go/rest"
 
 	"github.com/kuberelay/kuberelay/internal/text/message"
 	"github.com/kuberelay/kuberelay/proxy"
@@ -103,7 +98,7 @@ func (f *requestFlags) run(cmd *cobra.Command, s streams) error {
 	case f.time > 0:
 		f.asked.For = f.time.String()
 	}
-	front, err := f.conn.front()
+	front, err := f.conn.front(proxy.GrantsPath)
 	if err != nil {
 		return err
 	}
@@ -172,31 +167,6 @@ func writeGrants(w io.Writer, list []proxy.GrantState, policy string) error {
 	return err
 }
 
-// front is kuberelay as its clients reach it: the server of a kubeconfig's context.
-type front struct {
-	http *http.Client
-	url  string // of grants
-}
-
-// front returns the server of the kubeconfig's context.
-func (c *connection) front() (*front, error) {
-	loaded, err := c.load()
-	if err != nil {
-		return nil, err
-	}
-	loaded.Impersonate = rest.ImpersonationConfig{} // a request is one's own
-	loaded.Timeout = requestTimeout
-	client, err := rest.HTTPClientFor(loaded)
-	if err != nil {
-		return nil, err
-	}
-	base, _, err := rest.DefaultServerUrlFor(loaded)
-	if err != nil {
-		return nil, err
-	}
-	return &front{client, strings.TrimSuffix(base.String(), "/") + proxy.GrantsPath}, nil
-}
-
 func (f *front) grants(ctx context.Context) ([]proxy.GrantState, error) {
 	var list proxy.GrantList
 	err := f.do(ctx, http.MethodGet, nil, &list)
@@ -251,48 +221,3 @@ func because(reason string) string {
 	}
 	return ": " + message.OneLine(reason)
 }
-
-// do sends a request, and decodes the answer.
-func (f *front) do(ctx context.Context, method string, request, answer any) error {
-	var body io.Reader
-	if request != nil {
-		encoded, err := json.Marshal(request)
-		if err != nil {
-			return err
-		}
-		body = bytes.NewReader(encoded)
-	}
-	r, err := http.NewRequestWithContext(ctx, method, f.url, body)
-	if err != nil {
-		return err
-	}
-	r.Header.Set("Accept", "application/json")
-	response, err := f.http.Do(r)
-	if failed, ok := errors.AsType[*url.Error](err); ok {
-		err = failed.Err
-	}
-	if err != nil {
-		return fmt.Errorf("%s: %w", r.URL.Host, err)
-	}
-	defer response.Body.Close()
-	read, err := io.ReadAll(io.LimitReader(response.Body, maxGrantAnswer))
-	if err != nil {
-		return fmt.Errorf("%s: %w", r.URL.Host, err)
-	}
-	if response.StatusCode == http.StatusOK && json.Unmarshal(read, answer) == nil {
-		return nil
-	}
-	var status metav1.Status
-	if json.Unmarshal(read, &status) != nil || status.Details == nil || response.StatusCode == http.StatusNotFound {
-		return fmt.Errorf("%s does not answer like a shared listener of kuberelay (HTTP status %d): choose its context with --context", r.URL.Host, response.StatusCode)
-	}
-	if causes := status.Details.Causes; len(causes) == 1 && causes[0].Message == status.Message { // as only kuberelay's have
-		return refusedByListener(message.OneLine(status.Message))
-	}
-	return errors.New(message.OneLine(status.Message))
-}
-
-// refusedByListener is the message of a refusal that is known to be kuberelay's.
-type refusedByListener string
-
-func (e refusedByListener) Error() string { return string(e) }

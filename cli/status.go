@@ -33,10 +33,10 @@ first byte, over the latest five seconds that had requests. With -o wide it also
 shows clients that have not called yet, the peers' addresses, key IDs and load,
 and how each peer sees each API server.
 
-The exit code is 0 if all is well; 3 if a cluster has no usable API server, the
-last reload was refused, requests are refused because audit events or recordings
-cannot be written, a file or socket cannot be used, or a part of the process is
-stuck; and 4 if no process answers.`,
+The exit code is 0 if all is well; 3 if a cluster has no usable API server or
+refuses a credential, the last reload was refused, requests are refused because
+audit events or recordings cannot be written, a file or socket cannot be used,
+or a part of the process is stuck; and 4 if no process answers.`,
 		Example: `# The process of this machine's service
 COMMAND
 
@@ -227,6 +227,11 @@ func verdict(s admin.Status) error {
 	}
 	if r := s.Recording; r != nil && r.Blocks && r.Error != "" {
 		errs = append(errs, &degradedError{errors.New("shells cannot be recorded, and are refused")})
+	}
+	for _, c := range s.Credentials {
+		if len(c.RefusedBy) > 0 {
+			errs = append(errs, &degradedError{fmt.Errorf("the credential %s is %s", message.OneLine(c.Name), message.OneLine(c.Error))})
+		}
 	}
 	for _, f := range s.Files {
 		errs = append(errs, &degradedError{fmt.Errorf("the %s %s cannot be used", message.OneLine(f.What), message.OneLine(f.Path))})

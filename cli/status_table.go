@@ -45,7 +45,7 @@ func statusTable(s admin.Status, now time.Time, wide bool) string {
 	if s.WebhookError != "" {
 		fmt.Fprintf(&b, "THE WEBHOOK DOES NOT ACCEPT NOTICES: %s\n", message.OneLine(s.WebhookError))
 	}
-	writeConflicts(&b, s.Peers)
+	writeHostProblems(&b, s.Peers)
 	if s.GossipError != "" {
 		fmt.Fprintf(&b, "GOSSIP IS NOT RUNNING, RETRYING: %s\n", message.OneLine(s.GossipError))
 	}
@@ -92,15 +92,6 @@ func writeAudit(b *strings.Builder, a *admin.AuditStatus) {
 		b.WriteString(", " + strings.ToUpper(auditEffect(a)))
 	}
 	fmt.Fprintf(b, ": %s\n", message.OneLine(a.Error))
-}
-
-func writeConflicts(b *strings.Builder, peers []admin.PeerStatus) {
-	for _, p := range peers {
-		if p.NameConflict != "" {
-			fmt.Fprintf(b, "TWO INSTANCES ARE NAMED %s, at %s and %s: change gossip.nodeName on one of them\n",
-				message.OneLine(p.Name), message.OneLine(p.Address), message.OneLine(p.NameConflict))
-		}
-	}
 }
 
 func writeConfig(b *strings.Builder, c *admin.ConfigStatus, now time.Time) {

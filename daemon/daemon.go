@@ -15,11 +15,13 @@ import (
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/gossip"
+	"github.com/kuberelay/kuberelay/internal/daemon/credcheck"
 	"github.com/kuberelay/kuberelay/internal/daemon/enforce"
 	"github.com/kuberelay/kuberelay/internal/daemon/faults"
 	"github.com/kuberelay/kuberelay/internal/daemon/grant"
 	"github.com/kuberelay/kuberelay/internal/daemon/lock"
 	"github.com/kuberelay/kuberelay/internal/daemon/peering"
+	"github.com/kuberelay/kuberelay/internal/daemon/quota"
 	"github.com/kuberelay/kuberelay/internal/daemon/revocation"
 	"github.com/kuberelay/kuberelay/internal/daemon/traffic"
 	"github.com/kuberelay/kuberelay/internal/decision"
@@ -108,6 +110,8 @@ type Daemon struct {
 	grants      *grant.Service
 	revocations *revocation.Service
 
+	refusals   credcheck.Monitor // which credentials the clusters refuse
+	moves      quota.Moves       // streams that clients have opened again
 	notice     hosts.Notice
 	stopping   atomic.Bool // clients should go elsewhere
 	background context.Context
@@ -211,6 +215,8 @@ func (d *Daemon) Start(ctx context.Context) error {
 	}
 	d.peers.Run(d.background, &d.work)
 	wiring{d}.shareLimits()
+	endMovedStreams(d)
+	checkCredentials(d)
 	g.start(d.background)
 	savingDecisions.Loop(d.background, &d.work, func() { d.store.Run(d.background) })
 	watchingStalled.Loop(d.background, &d.work, func() { d.watchStalled(d.background) })
@@ -301,7 +307,10 @@ func (d *Daemon) Ready() error {
 		return errStopping
 	}
 	g := d.current.Load()
-	errs := []error{d.files.ready(g)}
+	errs := []error{d.files.ready(g), d.refusals.Err()}
+	if peering.IsRemoved(d.peers) {
+		errs = append(errs, peering.ErrRemoved)
+	}
 	for _, c := range g.clusters {
 		errs = append(errs, c.Ready())
 	}

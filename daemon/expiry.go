@@ -52,7 +52,7 @@ func (w wiring) credentials() (all []admin.CredentialStatus) {
 		return nil
 	}
 	for _, c := range g.config.Credentials {
-		all = append(all, g.credentials[c.Name].status())
+		all = append(all, w.d.refusals.Describe(g.credentials[c.Name].status()))
 	}
 	for _, c := range g.clusters {
 		name := w.ownCredential(c.Config().Name)

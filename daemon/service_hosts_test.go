@@ -52,7 +52,7 @@ func TestAProxyFollowsAndRemembersTheHosts(t *testing.T) {
 			b, c := s.host("b"), s.host("c")
 			awaitHosts(p, a, b, c)
 			kill(c.Relay)
-			awaitHosts(p, a, b)
+			awaitHost(p, c, "DOWN", "")
 
 			kill(a.Relay)
 			next("at-b") // a custom resource, under a policy without list and apiservices

@@ -103,7 +103,11 @@ func (w wiring) newPeers(c gossip.Config) (*peering.Mesh, error) {
 		Event:      d.events.Add,
 		Decided:    d.enforcer.Exchange,
 		Effect:     d.enforcer.Effect,
+		Moved:      d.moves.Heard,
 		Listen:     d.options.Listen,
+		Granted: func(request string) bool {
+			return slices.ContainsFunc(d.grants.Status(), func(g admin.GrantStatus) bool { return g.Request == request })
+		},
 		Self: func() gossip.Particulars {
 			return gossip.Particulars{Version: d.options.Version, ConfigHash: d.current.Load().hash, Started: *d.started.Load()}
 		},
@@ -141,7 +145,7 @@ func (w wiring) newControl(path string) (*control, error) {
 		Options: w.adminOptions(),
 		Operations: admin.Operations{
 			Reload: d.reload, Compare: d.compare, Order: d.revocations.Order, LogLevel: d.setLogLevel,
-			Approve: d.grants.Approve, Deny: d.grants.Deny, Sessions: w.answerSessions,
+			Approve: d.grants.Approve, Deny: d.grants.Deny, RemoveHost: d.enforcer.RemoveHost, Sessions: w.answerSessions,
 			Drain: func(cluster, upstream string, on bool) (admin.DrainEffect, error) {
 				return d.enforcer.OrderDrain(d.background, cluster, upstream, on)
 			},

@@ -8,6 +8,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/auth/policy"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/daemon/credcheck"
 	"github.com/kuberelay/kuberelay/proxy"
 )
 
@@ -57,7 +58,7 @@ func (w wiring) newClient(g *generation, c *config.Client, policies map[string]*
 		Limiter: count.Limiter, Seen: &count.Seen, Surplus: &count.Surplus, Allowed: header.Allowed(c.AllowImpersonation),
 	}
 	for i := range c.Grants {
-		terms, err := termsOf(g, &c.Grants[i], policies)
+		terms, err := w.termsOf(g, &c.Grants[i], policies)
 		if err != nil {
 			return nil, err
 		}
@@ -77,7 +78,7 @@ func (w wiring) newClient(g *generation, c *config.Client, policies map[string]*
 	return client, nil
 }
 
-func termsOf(g *generation, c *config.Grant, policies map[string]*policy.Policy) (t proxy.Terms, err error) {
+func (w wiring) termsOf(g *generation, c *config.Grant, policies map[string]*policy.Policy) (t proxy.Terms, err error) {
 	on, with, allowing := g.cluster(c.Cluster), g.credentials[c.Credential], policies[c.Policy]
 	switch {
 	case on == nil:
@@ -91,7 +92,8 @@ func termsOf(g *generation, c *config.Grant, policies map[string]*policy.Policy)
 	if c.KubeconfigUser {
 		t.Credential, t.Credentials, t.KubeconfigUser = "kubeconfig", t.Cluster.Credentials, true
 	} else {
-		t.Credential, t.Credentials, t.Caller = c.Credential, with.live, with.config.Caller
+		watched := w.d.refusals.Watch(credcheck.Use{Credential: c.Credential, Cluster: c.Cluster}, with.live)
+		t.Credential, t.Credentials, t.Caller = c.Credential, watched, with.config.Caller
 	}
 	if c.Impersonate.ForPeople() {
 		t.People = &proxy.PersonAs{Template: c.Impersonate.Template(), Claim: c.Impersonate.GroupClaim()}

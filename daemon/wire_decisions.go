@@ -1,9 +1,11 @@
 package daemon
 
 import (
+	"context"
 	"net/http"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/gossip"
 	"github.com/kuberelay/kuberelay/internal/daemon/enforce"
 	"github.com/kuberelay/kuberelay/internal/daemon/grant"
 	"github.com/kuberelay/kuberelay/internal/daemon/revocation"
@@ -28,7 +30,10 @@ func (w wiring) connectDecisions(stateFile string) (err error) {
 		Decide: d.enforcer.Decide, Commit: d.enforcer.Commit, Reapply: d.enforcer.Reapply,
 		ExchangeSoon: func() { d.peers.ExchangeSoon() },
 		Host:         func() string { return d.peers.Name() },
-		Log:          d.log, Pulse: d.pulse.Of(stuckDecisions), Event: d.events.Add, Notify: d.webhook.Send, NoticeLost: d.metrics.NoticeLost,
+		Confirmed: func(ctx context.Context, target string) *admin.Hosts {
+			return d.peers.Hosts(ctx, gossip.Grant, target, decision.Effect{})
+		},
+		Log: d.log, Pulse: d.pulse.Of(stuckDecisions), Event: d.events.Add, Notify: d.webhook.Send, NoticeLost: d.metrics.NoticeLost,
 	})
 	d.enforcer.Grants = d.grants
 	d.revocations = revocation.New(d.enforcer, revocation.Options{Store: d.store, Access: &d.access, Aliases: d.grants.Aliases})

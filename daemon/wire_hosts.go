@@ -24,7 +24,7 @@ func (w wiring) addHosts(s *proxy.SharedOptions, c config.Listener) {
 		}
 		return peering.Hosts(d.peers, c.Name, own)
 	}
-	s.Report = w.report
+	s.Report, s.Reopened = w.report, d.moves.Reopened
 }
 
 // report answers a client's probe of a cluster; "": one that the client cannot use.
@@ -34,6 +34,7 @@ func (w wiring) report(name string) (r hosts.Report) {
 	if c := g.cluster(name); c != nil {
 		r = cluster.Report(c)
 	}
+	r.Removed = peering.RemovedURLs(d.peers)
 	switch {
 	case d.stopping.Load():
 		r.Problem = hosts.Stopping
@@ -47,7 +48,7 @@ func (w wiring) report(name string) (r hosts.Report) {
 }
 
 func (w wiring) hasPeers() bool {
-	return w.d.peers != nil && len(w.d.current.Load().config.Gossip.Peers) > 0
+	return w.d.peers != nil && (len(w.d.current.Load().config.Gossip.Peers) > 0 || len(w.d.store.Snapshot().Peers) > 0)
 }
 
 // advertise tells the peers where clients reach this host, and the hashes of its configuration.

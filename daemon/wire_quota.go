@@ -5,7 +5,15 @@ import (
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
-var sharingLimits = guard.At("shared limits")
+var (
+	sharingLimits = guard.At("shared limits")
+	endingMoved   = guard.At("moved streams")
+)
+
+// endMovedStreams begins to end the streams that their clients have opened again, here or on a peer.
+func endMovedStreams(d *Daemon) {
+	endingMoved.Loop(d.background, &d.work, func() { d.moves.Run(d.background, d.peers.AnnounceMoves, quota.EndMoved(&d.registry)) })
+}
 
 // shareLimits begins to exchange clients' counts with the peers, whenever the configuration
 // asks for it.

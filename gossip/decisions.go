@@ -34,7 +34,7 @@ func (m *Mesh) Intend(i Intent) (Intent, error) {
 	if len(i.Name) > wire.MaxPerson {
 		return i, fmt.Errorf("gossip: the name of the target has %d bytes, and may have %d", len(i.Name), wire.MaxPerson)
 	}
-	d, err := m.decide(&i)
+	d, err := decide(m, &i)
 	if err != nil {
 		return i, err
 	}
@@ -42,7 +42,7 @@ func (m *Mesh) Intend(i Intent) (Intent, error) {
 	return intentOf(d)
 }
 
-func (m *Mesh) decide(i *Intent) (*wire.Decision, error) {
+func decide(m *Mesh, i *Intent) (*wire.Decision, error) {
 	now := time.Now()
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -65,6 +65,7 @@ func (m *Mesh) decide(i *Intent) (*wire.Decision, error) {
 	case replica.Changed:
 		m.outbox.decision(d)
 		m.expect(d, now)
+		m.hooks.removal(d)
 	case replica.Full:
 		return nil, fmt.Errorf("gossip: there are %d decisions in effect, and no room for more: withdraw some, for example revocations of clients that can be removed from the configuration", wire.MaxDecisions)
 	case replica.Known, replica.Older:

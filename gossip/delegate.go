@@ -34,6 +34,9 @@ func (d *delegate) NotifyMsg(raw []byte) {
 		m.metrics.ignoreError(err)
 		return
 	}
+	if len(msg.GetMoves()) > 0 {
+		m.options.OnMoves(movesOf(msg))
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if r := msg.GetReceipt(); r != nil {
@@ -117,6 +120,7 @@ func (d *delegate) NotifyLeave(n *memberlist.Node) {
 	if p == nil {
 		return
 	}
+	p.services = m.known.servicesOf(p)
 	if state == PeerLeft {
 		m.log.Info("peer left", zap.String("peer", p.name))
 	} else {
@@ -170,10 +174,11 @@ func (d *delegate) NotifyConflict(existing, other *memberlist.Node) {
 }
 
 // AckPayload implements [memberlist.PingDelegate].
-func (d *delegate) AckPayload() []byte { return nil }
+func (d *delegate) AckPayload() []byte { return clockPayload(time.Now()) }
 
 // NotifyPingComplete implements [memberlist.PingDelegate]: a packet reached the peer
 // and its answer came back.
-func (d *delegate) NotifyPingComplete(n *memberlist.Node, _ time.Duration, _ []byte) {
+func (d *delegate) NotifyPingComplete(n *memberlist.Node, rtt time.Duration, payload []byte) {
+	compareClock(d.mesh, n.Name, payload, rtt)
 	udpCheck{d.mesh}.found(n.Name, UDPOK)
 }

@@ -16,7 +16,7 @@ var (
 		wire.Observation_DOWN: StateDown, wire.Observation_MISCONFIGURED: StateMisconfigured,
 	}
 	breakers = []string{wire.Observation_CLOSED: "closed", wire.Observation_HALF_OPEN: "half-open", wire.Observation_OPEN: "open"}
-	kinds    = []IntentKind{wire.Decision_DRAIN: Drain, wire.Decision_REVOKE: Revoke, wire.Decision_GRANT: Grant}
+	kinds    = []IntentKind{wire.Decision_DRAIN: Drain, wire.Decision_REVOKE: Revoke, wire.Decision_GRANT: Grant, wire.Decision_REMOVE: Remove}
 )
 
 // enumName returns the name of a wire enum's number. A number that only newer nodes
@@ -93,6 +93,7 @@ func encodeIntent(i Intent) *wire.Decision {
 		Body: wire.Body((&wire.Verdict{
 			On: i.On, UntilMs: wire.Milliseconds(i.Until), Reason: wire.Cut(i.Reason, wire.MaxReason), AtMs: wire.Milliseconds(i.At), Name: i.Name,
 			Request: wire.Cut(i.Request, wire.MaxRequest), WantedMs: uint64(max(0, i.Wanted.Milliseconds())), ApprovedBy: wire.Cut(i.ApprovedBy, wire.MaxApprovedBy),
+			Addresses: wire.Cut(i.Addresses, wire.MaxAddresses),
 		}).Fit()),
 	}
 }
@@ -102,7 +103,7 @@ func intentOf(d *wire.Decision) (Intent, error) {
 	return Intent{
 		Kind: enumName(kinds, d.GetKind()), Target: hex.EncodeToString(d.GetTarget()), Counter: d.GetCounter(), By: d.GetBy(),
 		On: v.GetOn(), Until: wire.Time(v.GetUntilMs()), Reason: v.GetReason(), At: wire.Time(v.GetAtMs()), Name: v.GetName(),
-		Request: v.GetRequest(), Wanted: time.Duration(v.GetWantedMs()) * time.Millisecond, ApprovedBy: v.GetApprovedBy(),
+		Request: v.GetRequest(), Wanted: time.Duration(v.GetWantedMs()) * time.Millisecond, ApprovedBy: v.GetApprovedBy(), Addresses: v.GetAddresses(),
 	}, err
 }
 

@@ -87,12 +87,14 @@ const (
 	Revoke IntentKind = "revoke"
 	// Grant gives a client what its configuration grants on request.
 	Grant IntentKind = "grant"
+	// Remove takes a node out of the service: see [Removal].
+	Remove IntentKind = "remove"
 )
 
 // Intent is a decision that an operator made on one of the nodes.
 type Intent struct {
 	Kind IntentKind `json:"kind"`
-	// Target is the [UpstreamID], the [ClientID] or the [GrantID] that it is about.
+	// Target is the [UpstreamID], the [ClientID], the [GrantID] or the [HostID] that it is about.
 	Target string `json:"target"`
 	// Name is that of a target that no configuration lists, such as one person of a
 	// client: other nodes could not tell who it is. At most 320 bytes.
@@ -116,6 +118,9 @@ type Intent struct {
 	// ApprovedBy are the names of the operators who approved it, separated by commas.
 	// At most 160 bytes.
 	ApprovedBy string `json:"approvedBy,omitempty"`
+	// Addresses are the gossip address and the URLs of a node that is removed, separated by
+	// spaces. At most 480 bytes.
+	Addresses string `json:"addresses,omitempty"`
 	// Counter orders the decisions about a target: the highest wins, and among
 	// equal ones the greatest name in By. [Mesh.Intend] sets it. All steps of one request for
 	// a [Grant] have the same: its end wins over the grant, and that over what waits.

@@ -126,6 +126,7 @@ func (i *inbox) decision(d *wire.Decision, passOn bool, now time.Time) {
 		return
 	}
 	if int(d.GetKind()) < len(kinds) {
+		i.hooks.removal(d)
 		i.hooks.intent(replica.TargetOf(d))
 	} else {
 		i.metrics.ignore(ignoredKind)

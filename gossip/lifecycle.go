@@ -151,6 +151,7 @@ func (m *Mesh) maintain(ctx context.Context) {
 			return
 		case <-tick.C:
 			expire(m, time.Now())
+			advanceKeys(m)
 			if members := m.members.Load(); members != nil {
 				members.NumMembers() // takes memberlist's lock: if that is held forever, this loop shows it
 			}

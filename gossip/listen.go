@@ -61,8 +61,9 @@ func memberlistConfig(m *Mesh, a transport.Addresses) *memberlist.Config {
 	c.ProbeInterval, c.ProbeTimeout = m.profile.ProbeInterval, m.profile.ProbeTimeout
 	c.GossipInterval, c.PushPullInterval = m.profile.GossipInterval, m.profile.PushPullInterval
 	c.TCPTimeout = m.profile.StreamTimeout
-	c.GossipToTheDeadTime, c.DeadNodeReclaimTime = m.profile.DeadTime, m.profile.DeadTime
-	c.EnableCompression = false // Packets are small, and decompression could be made to fill the memory.
+	c.GossipToTheDeadTime = m.profile.DeadTime
+	c.DeadNodeReclaimTime = time.Nanosecond // A replacement may take a dead node's name at once. Zero means never.
+	c.EnableCompression = false             // Packets are small, and decompression could be made to fill the memory.
 	c.RetransmitMult = retransmitMult
 	// A node that was cut off distrusts itself, and multiplies its probe interval by
 	// up to this much: it is slow to see who is gone. The default of 8 is for large
@@ -137,5 +138,10 @@ func (m membership) Join(address netip.AddrPort) error {
 
 // reachable reports whether a peer may be at address.
 func (m membership) reachable(address netip.AddrPort) bool {
-	return m.mesh.allowed.Allows(address.Addr()) && !m.mesh.addresses.Load().Include(address)
+	if !m.mesh.allowed.Allows(address.Addr()) || m.mesh.addresses.Load().Include(address) {
+		return false
+	}
+	m.mesh.mu.Lock()
+	defer m.mesh.mu.Unlock()
+	return !m.mesh.known.removedAt(address.String())
 }

@@ -50,6 +50,7 @@ type Mesh struct {
 	left     bool       // guarded by starting
 	stopped  bool       // guarded by starting
 	config   Config     // guarded by starting
+	wanted   []key      // guarded by starting: the configured keys while the old ones are still in use; else nil
 
 	// No method of memberlist's is called under mu: its delegates lock mu under
 	// memberlist's own locks.

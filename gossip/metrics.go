@@ -124,6 +124,7 @@ func (m *metrics) watch(mesh *Mesh) {
 			level("intents", "Operators' decisions, including withdrawn ones.", func(t totals) int { return t.intents }),
 			level("messages_queued", "Messages waiting to be sent.", func(t totals) int { return t.queued }),
 			level("drifted_peers", "Live peers with another configuration.", func(t totals) int { return t.drifted }),
+			level("clock_skewed_peers", "Live peers whose clocks differ from this node's by more than five seconds.", func(t totals) int { return t.skewed }),
 			level("isolated_upstreams", "Upstreams that this node sees DOWN and most nodes see up.", func(t totals) int { return t.isolated }),
 			level("running", "1 when this node takes part in gossip, 0 while it cannot listen.", func(t totals) int { return t.running }),
 			level("health_score", "memberlist's own judgement of this node: 0 is healthy, 2 the worst.", func(t totals) int { return t.health }),

@@ -38,9 +38,12 @@ type Options struct {
 	// OnJoin is called once: after the first exchange of all facts with a peer, and
 	// after OnIntent was called for all decisions that came with it.
 	OnJoin func()
-	// OnPeer gets a peer that joined, failed or left, or whose reachability, services or
+	// OnPeer gets a peer that joined, failed, left or was removed, or whose reachability, services or
 	// particulars other than the load have changed.
 	OnPeer func(Peer)
+	// OnMoves gets what a peer has passed to [Mesh.AnnounceMoves]. Unlike the other hooks, it is
+	// called from the goroutine that reads the network, and must not block.
+	OnMoves func(Moves)
 	// Pulse is shown that each loop is running.
 	Pulse stall.Subject
 
@@ -81,6 +84,9 @@ func (o Options) withDefaults() Options {
 	}
 	if o.OnPeer == nil {
 		o.OnPeer = func(Peer) {}
+	}
+	if o.OnMoves == nil {
+		o.OnMoves = func(Moves) {}
 	}
 	if o.Listen == nil {
 		o.Listen = func(ctx context.Context, a transport.Addresses, allowed *transport.AllowList, m transport.Meter) (Network, error) {

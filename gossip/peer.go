@@ -32,8 +32,13 @@ type Peer struct {
 	// KeyIDs name its keys, the one that encrypts first.
 	KeyIDs []string
 	// Rival is the address of another node with the same name; "" if none was seen
-	// in the last ten minutes.
+	// in the last ten minutes, or if that node no longer answers.
 	Rival string
+	// Removed is true if an operator has removed the peer. It may still be alive.
+	Removed bool
+	// ClockOffset is how far the peer's clock is ahead of this node's, in whole seconds. It is
+	// zero if the two differ by at most five seconds, or if the peer does not tell its time.
+	ClockOffset time.Duration
 	// Leaving is true once the peer has announced that it is about to leave. It may
 	// still be alive.
 	Leaving bool

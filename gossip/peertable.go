@@ -36,6 +36,8 @@ type peer struct {
 	udp          string
 	udpSince     time.Time // when udp was last checked
 	nameConflict nameConflict
+	clockOffset  time.Duration     // see [Peer]
+	services     map[string]string // as of when the peer was last alive
 	// reported are the particulars that the hook last got, without the load.
 	reported *wire.Particulars
 	reports  reports
@@ -74,6 +76,9 @@ func (r *peerTable) join(n *memberlist.Node, now time.Time) (p *peer, only bool)
 	}
 	ip, _ := netip.AddrFromSlice(n.Addr)
 	p.address = netip.AddrPortFrom(ip.Unmap(), n.Port)
+	if p.nameConflict.address == p.address.String() { // the other node has replaced this peer
+		p.nameConflict = nameConflict{}
+	}
 	p.state, p.since, p.heard, p.udp, p.udpSince = PeerAlive, now, now, UDPUnknown, now
 	return p, only
 }
@@ -128,6 +133,9 @@ func (r *peerTable) addresses() join.Peers {
 			all.Alive = append(all.Alive, p.address)
 		case PeerFailed:
 			all.Failed = append(all.Failed, p.address)
+			if successor, err := netip.ParseAddrPort(p.nameConflict.address); err == nil {
+				all.Failed = append(all.Failed, successor)
+			}
 		case PeerLeft:
 		}
 	}
@@ -145,8 +153,12 @@ func (r *peerTable) logConflict(name string, now time.Time) bool {
 
 const conflictLogEvery = time.Minute
 
-// expire forgets the peers that have been gone for at least after.
+// expire forgets the peers that have been gone for at least after, or for [keepHosts] if they
+// advertised a service.
 func (r *peerTable) expire(now time.Time, after time.Duration) {
-	maps.DeleteFunc(r.peers, func(_ string, p *peer) bool { return p.state != PeerAlive && now.Sub(p.since) >= after })
+	maps.DeleteFunc(r.peers, func(_ string, p *peer) bool {
+		gone := now.Sub(p.since)
+		return p.state != PeerAlive && gone >= after && (len(p.services) == 0 || gone >= keepHosts)
+	})
 	maps.DeleteFunc(r.conflicts, func(_ string, last time.Time) bool { return now.Sub(last) >= conflictLogEvery })
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/kuberelay/kuberelay/gossip/wire"
 )
 
-// Receipt says what a drain or a revocation, or the end of one, has done on a node.
+// Receipt says what a decision has done on a node.
 type Receipt struct {
 	// Node has applied the decision. [Mesh.Confirm] ignores the field.
 	Node string
@@ -25,6 +25,10 @@ type Receipt struct {
 	// Used is true if a revoked client has called lately, or a drained upstream still gets
 	// requests.
 	Used bool
+	// Unsaved is true if the node could not write the decision to its state file.
+	Unsaved bool
+	// Mistimed is true if the decision has no effect because of the node's clock.
+	Mistimed bool
 }
 
 // receiptsKept is for how long after a decision its receipts are collected.
@@ -34,6 +38,7 @@ const receiptsKept = time.Minute
 // Mesh.mu guards it.
 type receipts struct {
 	counter uint64
+	atMs    uint64 // of the decision, if it is a step of a grant: all steps have the same counter
 	since   time.Time
 	byNode  map[string]Receipt
 	changed chan struct{} // closed and replaced when a receipt arrives
@@ -42,19 +47,21 @@ type receipts struct {
 // expect begins to collect the receipts of a decision of this node. m.mu is held.
 func (m *Mesh) expect(d *wire.Decision, now time.Time) {
 	maps.DeleteFunc(m.receipts, func(_ replica.Target, r *receipts) bool { return now.Sub(r.since) > receiptsKept })
-	if d.GetKind() != wire.Decision_GRANT {
-		m.receipts[replica.TargetOf(d)] = &receipts{d.GetCounter(), now, map[string]Receipt{}, make(chan struct{})}
+	expected := &receipts{counter: d.GetCounter(), since: now, byNode: map[string]Receipt{}, changed: make(chan struct{})}
+	if d.GetKind() == wire.Decision_GRANT {
+		expected.atMs = wire.Milliseconds(now)
 	}
+	m.receipts[replica.TargetOf(d)] = expected
 }
 
 // receive takes a peer's receipt, if it is expected. m.mu is held.
 func (m *Mesh) receive(r *wire.Receipt) {
 	all := m.receipts[replica.TargetOf(&wire.Decision{Kind: r.GetKind(), Target: r.GetTarget()})]
-	if all == nil || all.counter != r.GetCounter() || m.known.peerTable.peers[r.GetNode()] == nil {
+	if all == nil || all.counter != r.GetCounter() || all.atMs != 0 && all.atMs != r.GetAtMs() || m.known.peerTable.peers[r.GetNode()] == nil {
 		return
 	}
 	all.byNode[r.GetNode()] = Receipt{
-		Node: r.GetNode(), Unknown: r.GetUnknown(), Used: r.GetUsed(),
+		Node: r.GetNode(), Unknown: r.GetUnknown(), Used: r.GetUsed(), Unsaved: r.GetUnsaved(), Mistimed: r.GetMistimed(),
 		Ended: int(min(r.GetEnded(), math.MaxInt32)), Open: int(min(r.GetOpen(), math.MaxInt32)),
 	}
 	close(all.changed)
@@ -68,17 +75,18 @@ func (m *Mesh) Confirm(i Intent, r Receipt) {
 	m.sendTo(func(node string) bool { return node == i.By }, wire.Encode(&wire.Message{Receipt: &wire.Receipt{
 		Node: m.name, Kind: numberFor[IntentKind, wire.Decision_Kind](kinds, i.Kind), Target: target, Counter: i.Counter,
 		Unknown: r.Unknown, Ended: uint64(max(0, r.Ended)), Open: uint64(max(0, r.Open)), Used: r.Used,
+		Unsaved: r.Unsaved, Mistimed: r.Mistimed, AtMs: wire.Milliseconds(i.At),
 	}}))
 }
 
 // Receipts waits until all live peers have confirmed the decision about a target that this
-// node has just made, or until ctx ends. It returns their receipts, and who has sent none: live
-// and failed peers by name, and configured ones that cannot be joined by address. Both are
-// sorted. A peer of a version without receipts is among the silent ones.
+// node has just made, or until ctx ends. It returns their receipts, and who has sent none: peers
+// by name, and configured ones that cannot be joined by address. Both are sorted. A peer of a
+// version without receipts is among the silent ones. A removed peer is in neither list.
 func (m *Mesh) Receipts(ctx context.Context, kind IntentKind, target string) (got []Receipt, silent []string) {
 	about := replica.TargetOf(encodeIntent(Intent{Kind: kind, Target: target}))
 	for {
-		got, silent, more := m.collected(about)
+		got, silent, more := collected(m, about)
 		if more == nil || ctx.Err() != nil {
 			return got, silent
 		}
@@ -91,7 +99,7 @@ func (m *Mesh) Receipts(ctx context.Context, kind IntentKind, target string) (go
 
 // collected is what [Mesh.Receipts] would return now. more is closed when the next receipt
 // arrives; nil: none is expected.
-func (m *Mesh) collected(about replica.Target) (got []Receipt, silent []string, more <-chan struct{}) {
+func collected(m *Mesh, about replica.Target) (got []Receipt, silent []string, more <-chan struct{}) {
 	missing := m.search.Missing()
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -99,15 +107,18 @@ func (m *Mesh) collected(about replica.Target) (got []Receipt, silent []string, 
 	if all == nil { // the decision has not been sent
 		all = &receipts{}
 	}
+	missing = slices.DeleteFunc(missing, m.known.removedAt)
 	for _, p := range m.known.peers(time.Now()) {
+		expected := len(p.Services) > 0 || slices.Contains(missing, p.Address) // even after it has left
 		missing = slices.DeleteFunc(missing, func(address string) bool { return address == p.Address })
 		r, confirmed := all.byNode[p.Name]
 		switch {
+		case p.Removed:
 		case confirmed:
 			got = append(got, r)
 		case p.State == PeerAlive:
 			silent, more = append(silent, p.Name), all.changed
-		case p.State == PeerFailed:
+		case p.State == PeerFailed, expected:
 			silent = append(silent, p.Name)
 		}
 	}

@@ -52,8 +52,11 @@ type Snapshot struct {
 	Rival string
 	// KeyIDs name the keys in use, the one that encrypts first.
 	KeyIDs []string
-	// Peers are by name; one that is gone is listed for ten minutes.
+	// Peers are by name. One that is gone is listed for ten minutes, or for 14 days if it
+	// advertised a service.
 	Peers []Peer
+	// Missing are the addresses at which a peer is expected and has not been found.
+	Missing []string
 	// Observations are those of live nodes, this one included, about upstreams that
 	// are configured here.
 	Observations []Observation
@@ -63,7 +66,7 @@ type Snapshot struct {
 
 // Snapshot returns the mesh as this node sees it now.
 func (m *Mesh) Snapshot() Snapshot {
-	s := Snapshot{Node: m.name, Isolated: m.Isolated()}
+	s := Snapshot{Node: m.name, Isolated: m.Isolated(), Missing: append([]string{}, m.search.Missing()...)}
 	if address := m.Addr(); address.IsValid() {
 		s.Address = address.String()
 	}
@@ -79,9 +82,9 @@ func (m *Mesh) Snapshot() Snapshot {
 
 // totals are what the gauges show.
 type totals struct {
-	alive, failed, blocked, drifted, isolated int // peers; upstreams
-	facts, intents, queued                    int
-	running, health                           int
+	alive, failed, blocked, drifted, skewed, isolated int // peers; upstreams
+	facts, intents, queued                            int
+	running, health                                   int
 }
 
 func (m *Mesh) totals() totals {
@@ -93,9 +96,15 @@ func (m *Mesh) totals() totals {
 	defer m.mu.Unlock()
 	t.facts, t.intents = m.known.replica.Len()
 	for name, p := range m.known.peerTable.peers {
+		if m.known.removed(name) {
+			continue
+		}
 		switch p.state {
 		case PeerAlive:
 			t.alive++
+			if p.clockOffset != 0 {
+				t.skewed++
+			}
 			if p.udp == UDPBlocked {
 				t.blocked++
 			}

@@ -36,10 +36,11 @@ func (s *meshState) peer(name string, now time.Time) (Peer, bool) {
 	}
 	out := Peer{
 		Name: p.name, Address: p.address.String(), State: p.state, LastHeard: p.heard,
-		UDP: p.udp, KeyIDs: []string{}, Rival: p.nameConflict.recent(now), Services: s.services(name),
+		UDP: p.udp, KeyIDs: []string{}, Rival: p.nameConflict.recent(now), Services: s.servicesOf(p),
+		Removed: s.removed(name), ClockOffset: p.clockOffset,
 	}
 	if p.state != PeerAlive {
-		out.UDP = UDPUnknown
+		out.UDP, out.ClockOffset = UDPUnknown, 0
 	}
 	if facts, ok := s.nodeInfo(name); ok {
 		out.Particulars, out.Leaving = particularsOf(facts), facts.GetLeaving()

@@ -25,10 +25,10 @@ type Profile struct {
 	// shown or used meanwhile. Default 90s.
 	FactTTL time.Duration
 	// ForgetAfter is how long a peer that is gone is listed and, if it failed,
-	// looked for; configured peers are always looked for. Default 10m.
+	// looked for; configured peers are always looked for. A peer that advertises a
+	// service is kept for 14 days. Default 10m.
 	ForgetAfter time.Duration
-	// DeadTime is how long memberlist remembers a dead node, and after what time a
-	// node at another address may take its name. Default 30s.
+	// DeadTime is how long memberlist remembers a dead node. Default 30s.
 	DeadTime time.Duration
 	// BeaconInterval is the time between two small messages with which a node
 	// measures how long facts take to spread. Default 60s.

@@ -2,11 +2,15 @@ package gossip
 
 import (
 	"context"
+	"maps"
 	"net"
+	"net/netip"
 	"time"
 
 	"github.com/hashicorp/memberlist"
 	"go.uber.org/zap"
+
+	"github.com/kuberelay/kuberelay/internal/run/stall"
 )
 
 // udpCheck finds peers that connections reach and packets do not, as with a
@@ -37,33 +41,66 @@ func (c udpCheck) run(ctx context.Context) {
 		for _, p := range alive {
 			if ctx.Err() == nil && (p.udp == UDPBlocked || time.Since(p.udpSince) > recheckAfter) {
 				beat.Within(3*m.profile.ProbeInterval + m.profile.StreamTimeout)
-				c.check(ctx, p)
+				c.found(p.name, c.reach(ctx, p.name, p.address))
 			}
 		}
+		c.checkConflicts(ctx, beat)
 	}
 }
 
-func (c udpCheck) check(ctx context.Context, p peer) {
+// reach returns how the node with a name is reached at an address: [UDPUnknown] if not at all.
+func (c udpCheck) reach(ctx context.Context, name string, address netip.AddrPort) string {
 	m := c.mesh
 	members := m.members.Load()
 	for range 3 {
-		if _, err := members.Ping(p.name, net.UDPAddrFromAddrPort(p.address)); err == nil {
-			c.found(p.name, UDPOK)
-			return
+		if _, err := members.Ping(name, net.UDPAddrFromAddrPort(address)); err == nil {
+			return UDPOK
 		}
 		if ctx.Err() != nil {
-			return
+			return UDPUnknown
 		}
 	}
-	conn, err := m.transport.DialAddressTimeout(memberlist.Address{Addr: p.address.String(), Name: p.name}, m.profile.StreamTimeout)
+	conn, err := m.transport.DialAddressTimeout(memberlist.Address{Addr: address.String(), Name: name}, m.profile.StreamTimeout)
 	if err != nil {
-		c.found(p.name, UDPUnknown)
-		return
+		return UDPUnknown
 	}
 	// With the label, the peer does not count the connection as an error.
 	_ = memberlist.AddLabelHeaderToStream(conn, m.label)
 	_ = conn.Close()
-	c.found(p.name, UDPBlocked)
+	return UDPBlocked
+}
+
+// checkConflicts forgets each conflict of names in which the other node no longer answers. A node
+// that replaces another sees such a conflict with its predecessor.
+func (c udpCheck) checkConflicts(ctx context.Context, beat *stall.Beat) {
+	m := c.mesh
+	for name, conflict := range c.conflicts() {
+		beat.Within(3*m.profile.ProbeInterval + m.profile.StreamTimeout)
+		m.mu.Lock()
+		address, err := netip.ParseAddrPort(conflict.address)
+		m.mu.Unlock()
+		if err != nil || !m.allowed.Allows(address.Addr()) || c.reach(ctx, name, address) != UDPUnknown {
+			continue
+		}
+		m.mu.Lock()
+		if conflict.address == address.String() {
+			*conflict = nameConflict{}
+		}
+		m.mu.Unlock()
+	}
+}
+
+// conflicts returns the recent conflicts by name. Mesh.mu guards them.
+func (c udpCheck) conflicts() map[string]*nameConflict {
+	c.mesh.mu.Lock()
+	defer c.mesh.mu.Unlock()
+	table, now := c.mesh.known.peerTable, time.Now()
+	all := map[string]*nameConflict{table.self: &table.nameConflict}
+	for name, p := range table.peers {
+		all[name] = &p.nameConflict
+	}
+	maps.DeleteFunc(all, func(_ string, conflict *nameConflict) bool { return conflict.recent(now) == "" })
+	return all
 }
 
 // found notes whether packets reach a peer, and logs and reports a change.

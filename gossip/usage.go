@@ -40,15 +40,23 @@ const (
 func (m *Mesh) ExchangeUsage(own []Usage) []Usage {
 	m.mu.Lock()
 	received := m.known.peerTable.usages(time.Now())
-	peers := m.known.peerTable.living()
 	var packets [][]byte
-	if !m.closed && !m.known.own.leaving {
+	if !m.known.own.leaving {
 		packets = m.known.own.report(own[:min(len(own), MaxUsages)])
 	}
 	m.mu.Unlock()
+	sendPackets(m, packets)
+	return received
+}
+
+// sendPackets sends packets about clients' usage to each live peer.
+func sendPackets(m *Mesh, packets [][]byte) {
+	m.mu.Lock()
+	peers, closed := m.known.peerTable.living(), m.closed
+	m.mu.Unlock()
 	members := m.members.Load()
-	if members == nil {
-		return received
+	if members == nil || closed {
+		return
 	}
 	for _, p := range peers {
 		to := &memberlist.Node{Name: p.name, Addr: p.address.Addr().AsSlice(), Port: p.address.Port()}
@@ -59,7 +67,6 @@ func (m *Mesh) ExchangeUsage(own []Usage) []Usage {
 			}
 		}
 	}
-	return received
 }
 
 // report returns the packets with usages. One whose client is not an ID is left out.

@@ -37,6 +37,8 @@ type State struct {
 	Over []string `json:"over,omitempty"`
 	// Presented is the evidence with which holders of grants have called this host.
 	Presented []Presented `json:"presented,omitempty"`
+	// Peers are the other hosts of the service, including those that are away.
+	Peers []gossip.KnownPeer `json:"peers,omitempty"`
 	// Notices are those that the webhook has not accepted yet, in package webhook's form.
 	Notices json.RawMessage `json:"notices,omitempty"`
 }
@@ -97,7 +99,8 @@ func (s State) clone() State {
 }
 
 func (s State) equal(other State) bool {
-	return s.SameDecisions(other) && slices.Equal(s.Presented, other.Presented) && bytes.Equal(s.Notices, other.Notices)
+	return s.SameDecisions(other) && slices.Equal(s.Presented, other.Presented) && bytes.Equal(s.Notices, other.Notices) &&
+		slices.EqualFunc(s.Peers, other.Peers, gossip.KnownPeer.Equal)
 }
 
 // SameDecisions reports whether two states have the same drains, revocations and grants.

@@ -151,6 +151,31 @@ func (s *Store) Flush() error {
 	return nil
 }
 
+// AwaitSaved reports whether the state is in the file by the time that ctx ends. It is true without
+// a state file. [Store.Run] does the writing, so a disk that hangs does not block the caller.
+func (s *Store) AwaitSaved(ctx context.Context) bool {
+	tick := time.NewTicker(5 * time.Millisecond)
+	defer tick.Stop()
+	for s.path != "" && !s.saved() {
+		select {
+		case <-ctx.Done():
+			return false
+		case <-tick.C:
+		}
+	}
+	return true
+}
+
+func (s *Store) saved() bool {
+	if !s.writing.TryLock() {
+		return false
+	}
+	defer s.writing.Unlock()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return !s.unsaved
+}
+
 // toSave returns the state, which counts as saved from now on.
 func (s *Store) toSave() (state State, unsaved bool) {
 	s.mu.Lock()

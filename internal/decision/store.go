@@ -132,6 +132,11 @@ func (s *Store) Settle(peers, pending []gossip.Intent, k *Known) {
 	})
 }
 
+// RememberPeers replaces [State.Peers], which are saved soon.
+func (s *Store) RememberPeers(peers []gossip.KnownPeer) {
+	s.changeSoon(func(next *State) { next.Peers = peers })
+}
+
 // changeSoon applies edit at once, and has [Store.Run] save the result.
 func (s *Store) changeSoon(edit func(next *State)) {
 	s.mu.Lock()

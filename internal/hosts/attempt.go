@@ -1,6 +1,8 @@
 package hosts
 
 import (
+	"fmt"
+	"math/rand/v2"
 	"net/http"
 	"strings"
 )
@@ -19,7 +21,27 @@ type Attempt struct {
 	// Others says that the client has another host to try, so that this one does not hold the
 	// request while it has no API server.
 	Others bool
+	// Stream is set if the client may open the request's stream again, here or at another host.
+	Stream Stream
 }
+
+// Stream identifies one attempt for a watch or a followed log. A client has one attempt at a time,
+// so the hosts end those with the same ID and a lower number.
+type Stream struct {
+	ID      uint64 // random, so that no other client can name the stream; 0: none
+	Attempt uint64 // counted from 0
+}
+
+// Next returns the stream's next attempt; of the zero value, the first attempt of a new stream.
+func (s Stream) Next() Stream {
+	if s.ID == 0 {
+		return Stream{ID: rand.Uint64()}
+	}
+	return Stream{s.ID, s.Attempt + 1}
+}
+
+// streamFormat ends the value of [AttemptHeader]. Hosts up to v0.2.0 ignore it.
+const streamFormat = ", stream=%x.%d"
 
 // String returns the value of [AttemptHeader].
 func (a Attempt) String() string {
@@ -30,6 +52,9 @@ func (a Attempt) String() string {
 	if a.Others {
 		text += ", others"
 	}
+	if a.Stream.ID != 0 {
+		text += fmt.Sprintf(streamFormat, a.Stream.ID, a.Stream.Attempt)
+	}
 	return text
 }
 
@@ -39,7 +64,14 @@ func AttemptOf(h http.Header) Attempt {
 	if len(values) == 0 {
 		return Attempt{}
 	}
-	return Attempt{FailsOver: true, Again: strings.Contains(values[0], "again"), Others: strings.Contains(values[0], "others")}
+	a := Attempt{FailsOver: true, Again: strings.Contains(values[0], "again"), Others: strings.Contains(values[0], "others")}
+	if at := strings.Index(values[0], ", stream="); at >= 0 {
+		var s Stream
+		if _, err := fmt.Sscanf(values[0][at:], streamFormat, &s.ID, &s.Attempt); err == nil {
+			a.Stream = s
+		}
+	}
+	return a
 }
 
 // OwnAnswerHeader marks a 502 or 503 as kuberelay's own, and is removed from the answers that

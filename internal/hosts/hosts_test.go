@@ -51,7 +51,7 @@ func FuzzReport(f *testing.F) {
 		IsRevocation(http.StatusUnauthorized, []byte(body))
 		s := NewService(nil, []byte(body))
 		s.Heard("a:1", ParseReport([]byte(body)))
-		s.Follow(nil)
+		s.Follow(nil, time.Now())
 		for _, m := range s.Members() {
 			if m.URL.Scheme != "https" || !Plain(m.ID) && len(m.ID) < 253 {
 				t.Errorf("member %q of %s", m.ID, m.URL)
@@ -128,7 +128,9 @@ func TestIsRevocation(t *testing.T) {
 }
 
 func TestAttempt(t *testing.T) {
-	for _, a := range []Attempt{{true, false, false}, {true, true, false}, {true, false, true}, {true, true, true}} {
+	for _, a := range []Attempt{
+		{FailsOver: true}, {FailsOver: true, Again: true}, {FailsOver: true, Others: true, Stream: Stream{}.Next()}, {true, true, true, Stream{1 << 63, 12}.Next()},
+	} {
 		if got := AttemptOf(http.Header{AttemptHeader: {a.String()}}); got != a {
 			t.Errorf("%q is %+v, want %+v", a, got, a)
 		}
@@ -211,7 +213,8 @@ func TestFollow(t *testing.T) {
 		want string
 	}{
 		"hosts that do not see each other are all taken":  {listing("", "a"), listing("", "b", "c"), Standing{}, "a b c seed"},
-		"a host that is down and unlisted goes":           {listing("", "a"), nil, down, "a seed"},
+		"a host that is silent and unlisted stays":        {listing("", "a"), nil, Standing{Down: true, Away: true}, "a b seed"},
+		"a host that is unusable and unlisted goes":       {listing("", "a"), nil, down, "a seed"},
 		"but not before its last request":                 {listing("", "a"), nil, Standing{Down: true, Busy: true}, "a b seed"},
 		"a host that is down and listed stays":            {listing("", "a", "b"), nil, down, "a b seed"},
 		"a host of an earlier release stays":              {listing("", "a"), nil, Standing{}, "a b seed"},
@@ -224,7 +227,7 @@ func TestFollow(t *testing.T) {
 		s := NewService([]string{"https://seed"}, []byte(`{"urls":["https://b","http://insecure"]}`))
 		s.Heard("a:443", c.a)
 		s.Heard("b:443", c.b)
-		changed := s.Follow(map[string]Standing{"b:443": c.is, "seed:443": down})
+		changed := s.Follow(map[string]Standing{"b:443": c.is, "seed:443": down}, time.Now())
 		var got []string
 		for _, m := range s.Members() {
 			got = append(got, m.URL.Host+map[bool]string{true: "(leaving)"}[m.Leaving])
@@ -243,7 +246,7 @@ func TestAServiceIsBoundedAndRemembered(t *testing.T) {
 			names = append(names, fmt.Sprint(from, i))
 		}
 		s.Heard(from, listing("", names...))
-		s.Follow(nil)
+		s.Follow(nil, time.Now())
 	}
 	if first, own := s.Cluster("first", false), s.Cluster("own", true); first != "first" || own != "own" {
 		t.Errorf("the cluster is %s, then %s", first, own)

@@ -25,6 +25,9 @@ type Report struct {
 	// UIDHidden says that the cluster does not let the host read the UID. Earlier releases do not set it.
 	UIDHidden bool    `json:"uidHidden,omitempty"`
 	Problem   Problem `json:"problem,omitempty"`
+	// Removed are the URLs of the hosts that operators have removed. It is nil, and not just empty,
+	// if the host cannot know of removals: it has no gossip, or runs v0.2.0.
+	Removed []string `json:"removed,omitzero"`
 }
 
 // Problem is why clients should prefer other hosts.
@@ -38,6 +41,8 @@ const (
 	Degraded     Problem = "degraded"
 	NoAudit      Problem = "audit"
 	Unidentified Problem = "unidentified"
+
+	RefusedCredential Problem = "credential"
 )
 
 var problems = map[Problem]string{
@@ -47,6 +52,8 @@ var problems = map[Problem]string{
 	Degraded:     "none of the host's API servers is READY",
 	NoAudit:      "the host cannot write its audit log",
 	Unidentified: "the host does not know its cluster's UID yet",
+
+	RefusedCredential: "the cluster refuses the credential that the host has for this client",
 }
 
 // Describe returns the problem as a sentence. A later release may have more problems.
@@ -119,6 +126,16 @@ const (
 func IsDenial(code int, body []byte) bool {
 	_, causes := parseStatus(body)
 	return code == http.StatusForbidden && slices.Contains(causes, cause{DeniedCause})
+}
+
+// RefusedCredentialCause is the cause of a host's 502 for a request that the API server has not
+// processed, because it refuses the host's credential.
+const RefusedCredentialCause = "UpstreamCredential"
+
+// IsRefusedCredential reports whether a host's own answer is that 502.
+func IsRefusedCredential(code int, body []byte) bool {
+	_, causes := parseStatus(body)
+	return code == http.StatusBadGateway && slices.Contains(causes, cause{RefusedCredentialCause})
 }
 
 type cause struct{ Reason string }

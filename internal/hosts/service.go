@@ -7,21 +7,29 @@ import (
 	"net"
 	"net/url"
 	"slices"
+	"time"
 )
+
+// keepAway is how long a host is remembered that does not answer and that no other host lists.
+const keepAway = 14 * 24 * time.Hour
 
 // Service is what a client knows of the hosts behind one kubeconfig server. It is not safe for
 // concurrent use.
 type Service struct {
-	seeds   []string          // URLs in the kubeconfig; never dropped
-	learned map[string]bool   // by URL: whether the host is leaving
-	reports map[string]Report // by upstream ID: the answer to the latest probe, if that was a report
-	cluster *string           // the hosts' name for the cluster; nil: not known yet
+	seeds   []string             // URLs in the kubeconfig; dropped only if an operator removes the host
+	learned map[string]bool      // by URL: whether the host is leaving
+	away    map[string]time.Time // by URL: since when a learned host is silent and unlisted
+	removed []string             // URLs that get neither requests nor probes
+	reports map[string]Report    // by upstream ID: the answer to the latest probe, if that was a report
+	cluster *string              // the hosts' name for the cluster; nil: not known yet
 }
 
 // memory is the form in which a [Service] is kept across restarts.
 type memory struct {
-	Cluster *string  `json:"cluster,omitempty"`
-	URLs    []string `json:"urls"`
+	Cluster *string              `json:"cluster,omitempty"`
+	URLs    []string             `json:"urls"`
+	Away    map[string]time.Time `json:"away,omitempty"`
+	Removed []string             `json:"removed,omitempty"`
 }
 
 // NewService begins with the URLs of the kubeconfig's [Extension], and with what [Service.Memory]
@@ -30,7 +38,7 @@ func NewService(seeds []string, remembered []byte) *Service {
 	s := &Service{seeds: Clean(seeds), learned: map[string]bool{}, reports: map[string]Report{}}
 	var m memory
 	if json.Unmarshal(remembered, &m) == nil {
-		s.cluster = m.Cluster
+		s.cluster, s.away, s.removed = m.Cluster, m.Away, Clean(m.Removed)
 		for _, u := range Clean(m.URLs) {
 			s.learned[u] = false
 		}
@@ -40,8 +48,17 @@ func NewService(seeds []string, remembered []byte) *Service {
 
 // Memory returns what the next process should begin with.
 func (s *Service) Memory() []byte {
-	text, _ := json.Marshal(memory{s.cluster, slices.Sorted(maps.Keys(s.learned))}) // strings always marshal
+	text, _ := json.Marshal(memory{s.cluster, slices.Sorted(maps.Keys(s.learned)), s.away, s.removed}) // strings and present times always marshal
 	return append(text, '\n')
+}
+
+// Removed returns the IDs, as host:port, of the hosts that operators have removed. Such a host gets
+// neither requests nor probes, even if the kubeconfig names it.
+func (s *Service) Removed() (ids []string) {
+	for _, text := range s.removed {
+		ids = append(ids, idOf(text))
+	}
+	return ids
 }
 
 // Member is a host that is to be an upstream.
@@ -52,7 +69,7 @@ type Member struct {
 	Leaving bool // it gets no new requests
 }
 
-// Members returns the hosts, sorted by URL.
+// Members returns the hosts, sorted by URL. Those in the kubeconfig may have been removed.
 func (s *Service) Members() []Member {
 	var all []Member
 	for _, text := range Clean(slices.AppendSeq(slices.Clone(s.seeds), maps.Keys(s.learned))) {
@@ -87,36 +104,85 @@ func (s *Service) Heard(id string, r *Report) {
 // Standing is how an upstream is doing.
 type Standing struct {
 	Down bool // it was probed, and cannot be used
+	Away bool // it is down because it does not answer
 	Busy bool // it has requests
 }
 
 // Follow brings the hosts in line with the reports, and returns whether they have changed. The
-// hosts may not all see each other, so a host that any of them lists is taken. One that none lists
-// goes after its last request, if it is down or no longer advertises itself. While no host can
-// tell, as on a laptop without a network, none goes.
-func (s *Service) Follow(upstreams map[string]Standing) (changed bool) {
+// hosts may not all see each other, so a host that any of them lists is taken. A host that none
+// lists goes after its last request, if it is unusable or no longer advertises itself; one that is
+// only silent may be rebooting, and goes after [keepAway]. While no host can tell, as on a laptop
+// without a network, none goes. A removed host goes at once.
+func (s *Service) Follow(upstreams map[string]Standing, now time.Time) (changed bool) {
+	changed = s.followRemovals()
 	var listed []string
 	informed := false
 	for _, r := range s.reports {
 		listed = append(listed, r.URLs()...)
 		informed = informed || r.settled()
 	}
-	next := make(map[string]bool)
+	next, away := make(map[string]bool), make(map[string]time.Time)
 	for text, leaving := range s.learned {
 		id := idOf(text)
 		r, answers := s.reports[id]
-		withdrawn := answers && r.settled()
-		if is := upstreams[id]; is.Busy || !withdrawn && (!is.Down || !informed) {
-			next[text] = leaving || withdrawn
+		is, withdrawn := upstreams[id], answers && r.settled()
+		gone, since := is.Down && informed, s.away[text]
+		if gone && is.Away {
+			since = cmp.Or(since, now.UTC())
+			gone = now.Sub(since) >= keepAway
+		}
+		if !is.Busy && (withdrawn || gone) {
+			continue
+		}
+		if next[text] = leaving || withdrawn; !since.IsZero() && !answers && !slices.Contains(listed, text) {
+			away[text] = since
 		}
 	}
 	for _, text := range Clean(listed) {
-		if _, known := s.learned[text]; known || len(next) < Max {
+		_, known := s.learned[text]
+		if !known && len(next) >= Max && len(away) > 0 {
+			longest := slices.MinFunc(slices.Collect(maps.Keys(away)), func(a, b string) int { return away[a].Compare(away[b]) })
+			delete(next, longest)
+			delete(away, longest)
+		}
+		if known || len(next) < Max {
 			next[text] = false
 		}
 	}
-	changed = !maps.Equal(next, s.learned)
-	s.learned = next
+	for _, text := range s.removed {
+		delete(next, text)
+		delete(away, text)
+	}
+	changed = changed || !maps.Equal(next, s.learned)
+	s.learned, s.away = next, away
+	return changed
+}
+
+// followRemovals takes in the removals that any host reports. A removal ends when no host reports
+// it, and a host that would know of it lists the URL again.
+func (s *Service) followRemovals() (changed bool) {
+	var removed, restored []string
+	for id, r := range s.reports {
+		if slices.Contains(s.Removed(), id) {
+			delete(s.reports, id)
+			continue
+		}
+		if removed = append(removed, Clean(r.Removed)...); r.Removed != nil && r.settled() {
+			restored = append(restored, r.URLs()...)
+		}
+	}
+	next := slices.DeleteFunc(slices.Clone(s.removed), func(text string) bool {
+		return slices.Contains(restored, text) && !slices.Contains(removed, text)
+	})
+	for _, text := range Clean(removed) {
+		if !slices.Contains(next, text) {
+			next = append(next, text)
+		}
+	}
+	if len(next) > Max { // forget those that no host reports any more
+		next = Clean(removed)
+	}
+	changed, s.removed = !slices.Equal(next, s.removed), next
 	return changed
 }
 

@@ -34,7 +34,7 @@ var imports = map[string][]string{
 	"balancer": {"internal/run/guard"},
 
 	"cli": {
-		"internal/cred/expiry",
+		"internal/cred/expiry", "auth", "internal/daemon/cluster",
 		"admin", "auth/identify", "auth/policy", "config", "daemon", "gossip", "health", "proxy", "proxy/filter",
 		"internal/cli/autostart", "internal/cli/doctor", "internal/cli/logging", "internal/cli/login",
 		"internal/cli/portforward", "internal/cli/rbac", "internal/cli/sdnotify", "internal/cli/sessions",
@@ -56,7 +56,7 @@ var imports = map[string][]string{
 	},
 
 	"daemon": {
-		"internal/cred/crl", "internal/cred/expiry", "internal/text/textfile",
+		"internal/cred/crl", "internal/cred/expiry", "internal/text/textfile", "internal/daemon/credcheck",
 		"admin", "audit", "auth", "auth/header", "auth/identify", "auth/limit", "auth/policy", "auth/source", "config",
 		"gossip", "proxy", "proxy/filter", "proxy/flight", "proxy/static", "internal/daemon/configdiff",
 		"internal/decision", "internal/daemon/enforce", "internal/daemon/faults", "internal/daemon/frontend",
@@ -97,7 +97,7 @@ var imports = map[string][]string{
 
 	"internal/cli/autostart": {"internal/net/listen", "internal/net/peercred", "internal/os/fileperm", "internal/proxy/answer", "internal/run/guard"},
 	"internal/cli/doctor": {
-		"internal/cred/expiry", "internal/daemon/configdiff",
+		"internal/cred/expiry", "internal/daemon/configdiff", "internal/daemon/cluster",
 		"admin", "auth", "auth/identify", "auth/source", "config", "internal/cli/rbac", "internal/cred/crl",
 		"internal/cred/oidcclient", "internal/cred/secret", "internal/decision", "internal/kube/endpoints",
 		"internal/os/fileperm", "internal/run/guard", "internal/text/textfile", "internal/text/message",
@@ -149,12 +149,13 @@ var imports = map[string][]string{
 		"internal/daemon/lock", "internal/daemon/peering", "internal/webhook", "internal/run/stall",
 		"internal/text/message",
 	},
-	"internal/daemon/lock": {"internal/run/stall"},
+	"internal/daemon/credcheck": {"admin", "auth"},
+	"internal/daemon/lock":      {"internal/run/stall"},
 	"internal/daemon/peering": {
 		"admin", "gossip", "internal/decision", "internal/daemon/cluster", "internal/hosts",
 		"internal/run/guard", "internal/run/stall",
 	},
-	"internal/daemon/quota":   {"auth/limit", "gossip", "proxy", "proxy/flight", "internal/run/stall"},
+	"internal/daemon/quota":   {"internal/hosts", "auth/limit", "gossip", "proxy", "proxy/flight", "internal/run/stall"},
 	"internal/daemon/observe": {"admin", "audit", "proxy", "proxy/flight", "internal/recording", "internal/run/logthrottle"},
 	"internal/daemon/revocation": {
 		"admin", "auth/identify", "config", "gossip", "proxy", "internal/cred/secret", "internal/decision",

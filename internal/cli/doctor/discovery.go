@@ -17,7 +17,7 @@ import (
 // discovery looks for more API servers, and returns those that are not
 // configured.
 func (d *doctor) discovery(ctx context.Context, f *findings, s *site, known []*server) []*server {
-	if s.config.Discovery.Mode != config.DiscoverEndpoints || s.endpoint.TLS == nil || s.endpoint.TLS.InsecureSkipVerify {
+	if s.service || s.config.Discovery.Mode != config.DiscoverEndpoints || s.endpoint.TLS == nil || s.endpoint.TLS.InsecureSkipVerify {
 		return nil
 	}
 	const do = "let the kubeconfig's user list endpointslices in the namespace default, or set discovery.mode to none and name all servers"

@@ -29,6 +29,8 @@ type Options struct {
 	// Fallback says what Config uses because there is no kubeconfig. Empty: there
 	// is one.
 	Fallback string
+	// CacheDirectory is where kuberelay proxy remembers the hosts of services. Empty: nowhere.
+	CacheDirectory string
 	// Version is this program's, for its User-Agent, and to compare with that
 	// of the running process.
 	Version string

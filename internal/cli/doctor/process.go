@@ -127,12 +127,17 @@ func peers(s admin.Status) []Finding {
 		switch {
 		case p.State == admin.PeerLeft:
 			continue
+		case p.State == admin.PeerRemoved:
+			f.warn("gossip", "stop it, or take it back with kuberelay hosts remove --undo", "it was removed from the service, but still runs")
 		case p.State != admin.PeerAlive:
-			f.fail("gossip", "is it running, and is its gossip port open both ways, TCP and UDP?", "it is %s", p.State)
+			f.fail("gossip", "is it running, and is its gossip port open both ways, TCP and UDP? If it is gone for good: kuberelay hosts remove", "it is %s", p.State)
 		case p.UDP == admin.UDPBlocked:
 			f.fail("gossip", "allow UDP on its gossip port, in both directions", "it answers over TCP only")
 		default:
 			f.ok("gossip", "%s is %s", p.Address, p.State)
+		}
+		if p.ClockOffsetSeconds != 0 {
+			f.warn("clock", "synchronise both clocks with NTP (see timedatectl): grants and timed revocations depend on the time", "its clock is %s this host's", p.ClockDifference())
 		}
 		if difference := configdiff.FromPeer(s, p, time.Now()); difference != "" {
 			f.warn("same-configuration", "copy the right configuration file to all hosts: clusters, credentials, policies, issuers, clients and shareLimits must be equal, with their file paths and order", "%s", difference)

@@ -61,7 +61,7 @@ func (d *doctor) steps(ctx context.Context, f *findings, s *site, target *server
 		return
 	}
 	if !d.connect(ctx, f, dialed) {
-		if via == nil && target.address == "" && len(s.config.Servers) == 0 && s.config.Discovery.Mode == config.DiscoverEndpoints && d.options.Fallback == "" {
+		if via == nil && !s.service && target.address == "" && len(s.config.Servers) == 0 && s.config.Discovery.Mode == config.DiscoverEndpoints && d.options.Fallback == "" {
 			f.warn("servers", "until it is back, name another one: "+d.serversSetting(), "no other API server is named: unless kuberelay remembers the cluster's others from an earlier run, they are discovered through this one")
 		}
 		return

@@ -17,6 +17,8 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/daemon/cluster"
+	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 // site is a cluster while it is examined.
@@ -27,6 +29,7 @@ type site struct {
 	lease      *auth.Lease // of the kubeconfig's user; nil if it cannot be obtained
 	userAgent  string
 	timeout    time.Duration
+	service    bool      // the servers are the hosts of a kuberelay service
 	answers    []*server // those that answer, in order
 }
 
@@ -73,7 +76,7 @@ func (d *doctor) cluster(ctx context.Context, c config.Cluster) ([]Finding, *sit
 	}
 	s := &site{config: c, kubeconfig: k, endpoint: k.Endpoint(), userAgent: auth.UserAgent(d.options.Version) + " doctor", timeout: d.options.Timeout}
 	d.kubeconfig(ctx, f, s)
-	servers, err := s.servers(ctx, d)
+	servers, err := s.servers(ctx, d, d.hosts(f, s))
 	if err != nil {
 		f.fail("servers", "correct the URL", "%v", err)
 		return f.list, s
@@ -125,8 +128,28 @@ func (d *doctor) kubeconfig(ctx context.Context, f *findings, s *site) {
 	d.validity(f, what, lease.Expiry(), s.lasting(lease.Expiry()))
 }
 
-// servers are those that the kubeconfig and the configuration name.
-func (s *site) servers(ctx context.Context, d *doctor) ([]*server, error) {
+// hosts returns the kubeconfig's server and, if that is a host of a service, the other known hosts.
+func (d *doctor) hosts(f *findings, s *site) []cluster.KnownHost {
+	if s.config.Discovery.Mode != config.DiscoverEndpoints || s.config.Connection.Hosts == nil {
+		return cluster.KnownHosts(s.endpoint, nil, "")
+	}
+	seeds, err := s.config.Connection.Hosts()
+	if err != nil {
+		f.warn("hosts", "write the kubeconfig again with kuberelay kubeconfig", "%v", err)
+	}
+	known := cluster.KnownHosts(s.endpoint, seeds, d.options.CacheDirectory)
+	if hostPort(known[0].URL) != hostPort(s.endpoint.URL) {
+		f.warn("hosts", "get a new kubeconfig: kubectl still sends the credential there", "an operator has removed the host %s", s.endpoint.URL.Host)
+		s.service = true
+	}
+	if s.service = s.service || len(known) > 1; s.service {
+		f.ok("hosts", "the service has %s", message.Count(len(known), "known host"))
+	}
+	return known
+}
+
+// servers are the known hosts, and those that the configuration names.
+func (s *site) servers(ctx context.Context, d *doctor, known []cluster.KnownHost) ([]*server, error) {
 	var all []*server
 	add := func(u *url.URL) {
 		addresses := d.addresses(ctx, s, u)
@@ -140,7 +163,13 @@ func (s *site) servers(ctx context.Context, d *doctor) ([]*server, error) {
 			}
 		}
 	}
-	add(s.endpoint.URL)
+	for i, h := range known {
+		before := len(all)
+		add(h.URL)
+		for _, added := range all[before:] {
+			added.serverName, added.discovered = h.ServerName, i > 0
+		}
+	}
 	for _, value := range s.config.Servers {
 		u, err := config.ParseServer(value)
 		if err != nil {

@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -62,14 +63,27 @@ func (f *hostFollower) open() {
 	}
 }
 
-// members returns the hosts that are to be upstreams under the given kubeconfig.
-func (f *hostFollower) members(e *auth.Endpoint) []hosts.Member {
+// members returns the hosts that are to be upstreams under the given kubeconfig, and the IDs of the
+// hosts that operators have removed.
+func (f *hostFollower) members(e *auth.Endpoint) (advertised []hosts.Member, removed []string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.origin != e.Origin || !verifies(e) {
-		return nil
+		return nil, nil
 	}
-	return f.service.Members()
+	return f.service.Members(), f.service.Removed()
+}
+
+// dropHosts takes removed hosts out of the upstreams, and returns the order of the others. If no
+// upstream would be left, all stay: no other host could report the end of a removal.
+func dropHosts(members map[string]*member, order, removed []string) []string {
+	isRemoved := func(m *member) bool { return slices.Contains(removed, strings.ToLower(m.name)) }
+	left := slices.DeleteFunc(slices.Clone(order), func(id string) bool { return isRemoved(members[id]) })
+	if len(left) == 0 {
+		return order
+	}
+	maps.DeleteFunc(members, func(_ string, m *member) bool { return isRemoved(m) })
+	return left
 }
 
 // addHosts adds advertised hosts to the upstreams, and returns the order of all upstreams.
@@ -205,9 +219,23 @@ func (f *hostFollower) run(ctx context.Context) error {
 		}
 		if changed, was := f.follow(), serverIsHost; changed || was != f.serverIsHost.Load() {
 			serverIsHost = f.serverIsHost.Load()
+			had := c.IDs()
 			if err := c.update(); err != nil {
 				c.log.Warn("cannot use the advertised hosts; keeping the previous ones", zap.Error(err))
 			}
+			f.leaveRemoved(had)
+		}
+	}
+}
+
+// leaveRemoved moves the streams away from the former upstreams that are removed hosts.
+func (f *hostFollower) leaveRemoved(had []string) {
+	c := f.cluster
+	_, removed := f.members(c.kubeconfig.Endpoint())
+	for _, id := range had {
+		if slices.Contains(removed, strings.ToLower(id)) && c.member(id) == nil {
+			c.log.Warn("an operator has removed the host; it gets no more requests or credentials", zap.String("host", id))
+			c.retire(id)
 		}
 	}
 }
@@ -222,10 +250,11 @@ func (f *hostFollower) follow() (changed bool) {
 		// A host that waits for the kubeconfig's server does not count as probed.
 		probed := c.members[m.ID] != nil && c.members[m.ID].probed
 		c.mu.Unlock()
-		standings[m.ID] = hosts.Standing{Down: probed && !s.LastProbe.IsZero() && class(s.State, s.Cause) >= balancer.Down, Busy: m.InFlight+m.Streams > 0}
+		down := probed && !s.LastProbe.IsZero() && class(s.State, s.Cause) >= balancer.Down
+		standings[m.ID] = hosts.Standing{Down: down, Away: s.State == health.Down, Busy: m.InFlight+m.Streams > 0}
 	}
 	f.mu.Lock()
-	changed = f.service.Follow(standings)
+	changed = f.service.Follow(standings, time.Now())
 	origin, members, memory, saved := f.origin, f.service.Members(), f.service.Memory(), f.saved
 	f.saved = memory
 	f.mu.Unlock()

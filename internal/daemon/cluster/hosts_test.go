@@ -141,3 +141,30 @@ func TestAHostReportsOnItsCluster(t *testing.T) {
 	api[0].Down()
 	c.await("cut off", func() bool { return Report(c.Cluster).Problem == hosts.CutOff })
 }
+
+func TestARemovedHostIsNoUpstreamEvenIfItIsTheKubeconfigsServer(t *testing.T) {
+	all, directory := servers(t, 2), t.TempDir()
+	left := []string{strings.TrimPrefix(all[1].URL, "https://")}
+	for _, s := range all {
+		reports(s, hosts.Report{Cluster: "prod", UID: "u"}, all...)
+	}
+	remembering := func(o *Options) {
+		o.Config.Discovery = config.Discovery{Mode: config.DiscoverEndpoints, Interval: time.Minute}
+		o.Config.HealthCheck.Interval, o.Directory = 100*time.Millisecond, directory
+	}
+	c := run(t, all[:1], remembering)
+	c.awaitState(left[0], "READY")
+	if known := KnownHosts(c.kubeconfig.Endpoint(), nil, directory); len(known) != 2 || known[0].URL.String() != all[0].URL {
+		t.Errorf("commands use %+v, want both hosts", known)
+	}
+	reports(all[1], hosts.Report{Cluster: "prod", UID: "u", Removed: []string{all[0].URL}}, all[1])
+	c.await("the removal", func() bool { return slices.Equal(c.IDs(), left) })
+
+	next := run(t, all[:1], remembering)
+	if next.awaitState(left[0], "READY"); !slices.Equal(next.IDs(), left) {
+		t.Errorf("the next process has the upstreams %v", next.IDs())
+	}
+	if known := KnownHosts(c.kubeconfig.Endpoint(), []string{all[0].URL}, directory); len(known) != 1 || known[0].URL.String() != all[1].URL {
+		t.Errorf("commands use %+v, want the other host", known)
+	}
+}

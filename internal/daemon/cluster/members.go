@@ -114,7 +114,8 @@ func plan(c *Cluster, with *config.Cluster) (wanted map[string]*member, order []
 		return nil, nil, err
 	}
 	if discovers {
-		order = addHosts(wanted, order, endpoint, c.hosts.members(endpoint))
+		advertised, removed := c.hosts.members(endpoint)
+		order = dropHosts(wanted, addHosts(wanted, order, endpoint, advertised), removed)
 	}
 	order = addRelayed(wanted, order, c.relayed)
 	identity := c.proofs.identityOf(endpoint)

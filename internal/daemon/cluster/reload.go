@@ -62,13 +62,12 @@ func (ch *Change) Apply() {
 		return
 	}
 	for _, id := range had {
-		ch.retire(id)
+		c.retire(id)
 	}
 }
 
 // retire ends the requests at an upstream that the cluster no longer has.
-func (ch *Change) retire(id string) {
-	c := ch.cluster
+func (c *Cluster) retire(id string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.members[id] != nil || c.ending || c.background == nil {

@@ -55,6 +55,15 @@ func (s *Service) ApproveAs(ctx context.Context, id string, by Approver) (status
 			return errors.Join(s.o.Store.Grant(next.intent()), s.o.Commit())
 		})
 	}
+	return s.confirmed(ctx, status, err)
+}
+
+// confirmed adds to the result of an approval or a denial which hosts have applied it.
+func (s *Service) confirmed(ctx context.Context, status admin.GrantStatus, err error) (admin.GrantStatus, error) {
+	applied := err == nil || errors.Is(err, decision.ErrNotSaved) || errors.Is(err, peering.ErrNotSent)
+	if applied && s.o.Confirmed != nil {
+		status.Hosts = s.o.Confirmed(ctx, Name{Client: status.Client, Cluster: status.Cluster, Policy: status.Policy}.Target())
+	}
 	return status, err
 }
 
@@ -95,7 +104,7 @@ func (s *Service) Deny(ctx context.Context, id, reason string) (status admin.Gra
 		s.refusals.add(refusal{id, g.Name, reason})
 		return errors.Join(s.o.Store.EndGrant(g.Name), s.o.Commit())
 	})
-	return status, err
+	return s.confirmed(ctx, status, err)
 }
 
 // Decide implements [proxy.Approving].

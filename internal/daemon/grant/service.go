@@ -17,7 +17,7 @@ import (
 	"github.com/kuberelay/kuberelay/proxy"
 )
 
-// Options are what a [Service] is connected to. All but Pulse are required.
+// Options are what a [Service] is connected to. All but Confirmed and Pulse are required.
 type Options struct {
 	Store  *decision.Store
 	Access *atomic.Pointer[proxy.Access] // the one in force, which the service only reads
@@ -34,6 +34,9 @@ type Options struct {
 	ExchangeSoon func()
 	// Host returns this host's name among its peers; "" without gossip.
 	Host func() string
+	// Confirmed waits a moment for the peers, and returns what the latest decision about a
+	// [gossip.GrantID] has done on each host; nil without gossip.
+	Confirmed func(ctx context.Context, target string) *admin.Hosts
 
 	Log        *zap.Logger
 	Pulse      stall.Subject

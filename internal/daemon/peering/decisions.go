@@ -52,7 +52,9 @@ func (m *Mesh) Follow() {
 }
 
 func (m *Mesh) settle(pending []gossip.Intent) {
-	m.options.Decisions.Settle(m.gossip.Export(), pending, &m.known.Load().Known)
+	decided := m.gossip.Export()
+	noteRemovals(m, decided)
+	m.options.Decisions.Settle(decided, pending, &m.known.Load().Known)
 	if len(m.options.Decisions.Snapshot().Pending) > len(pending) { // a peer's revocation has ended grants
 		m.signal()
 	}
@@ -92,7 +94,7 @@ func (m *Mesh) keepFollowing(ctx context.Context) {
 		case <-m.decided:
 			beat.Within(decisionTimeout)
 		}
-		m.follow()
+		follow(m)
 	}
 }
 

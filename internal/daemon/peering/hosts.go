@@ -10,10 +10,10 @@ import (
 )
 
 // Hosts returns the hosts that serve the listener of a name: the live peers that are not leaving,
-// and this host if it has a URL. It also works on a nil Mesh.
+// and this host if it has a URL. Removed hosts are left out. It also works on a nil Mesh.
 func Hosts(m *Mesh, listener, own string) hosts.List {
 	all := []hosts.Host{}
-	if own != "" {
+	if own != "" && !IsRemoved(m) {
 		all = append(all, hosts.Host{Name: m.Name(), URL: own})
 	}
 	peers, _ := m.Peers()

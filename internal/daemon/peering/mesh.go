@@ -22,7 +22,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/run/stall"
 )
 
-// Options are what a [Mesh] is built from. All fields but Listen are required. The funcs are
+// Options are what a [Mesh] is built from. All fields but Listen and Moved are required. The funcs are
 // called without a lock held.
 type Options struct {
 	Log        *zap.Logger
@@ -36,6 +36,10 @@ type Options struct {
 	Decided func()
 	// Effect returns what the latest decision about a target has done on this host.
 	Effect func(decision.Target) decision.Effect
+	// Granted reports whether the request for a grant with an ID waits or is in effect on this host.
+	Granted func(request string) bool
+	// Moved gets the streams that clients have opened again on other hosts. It must not block.
+	Moved func(gossip.Moves)
 
 	// Listen opens the network on which the hosts reach each other; nil: sockets.
 	Listen gossip.Listen
@@ -59,10 +63,14 @@ type Mesh struct {
 	live    peerView
 	relay   atomic.Pointer[net.Addr] // where this host's relay listens
 
+	services atomic.Pointer[map[string]string] // this host's URLs, by listener
+	removals atomic.Pointer[[]gossip.Intent]   // those in effect, the latest first
+
 	peers map[string]string // each peer's state as admin.Peer…; only onPeer uses it
 
 	decided     chan struct{}      // cap 1: see Options.Decided
 	unconfirmed chan gossip.Intent // decisions of peers whose receipts are due
+	applied     chan confirmation  // receipts that wait for the state file
 	joined      atomic.Bool        // the decisions of some peer are known
 	unsent      atomic.Int64       // decisions that could not be sent, as last logged
 
@@ -77,6 +85,7 @@ func New(c gossip.Config, o Options) (*Mesh, error) {
 		return nil, nil
 	}
 	m := &Mesh{options: o, log: o.Log, peers: make(map[string]string), decided: make(chan struct{}, 1), unconfirmed: make(chan gossip.Intent, maxUnconfirmed)}
+	m.applied = make(chan confirmation, maxUnconfirmed)
 	m.known.Store(&known{})
 	m.live.Store(&livePeers{changed: make(chan struct{})})
 	var err error
@@ -89,9 +98,10 @@ func New(c gossip.Config, o Options) (*Mesh, error) {
 			m.joined.Store(true)
 			m.signal()
 		},
-		OnPeer: m.onPeer,
-		Pulse:  o.Pulse,
-		Listen: o.Listen,
+		OnPeer:  m.onPeer,
+		OnMoves: o.Moved,
+		Pulse:   o.Pulse,
+		Listen:  o.Listen,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("gossip: %w", err)
@@ -100,6 +110,8 @@ func New(c gossip.Config, o Options) (*Mesh, error) {
 	if err := m.gossip.Import(o.Decisions.Snapshot().Mesh); err != nil {
 		m.log.Warn("cannot send some saved decisions to peers", zap.Error(err))
 	}
+	noteRemovals(m, m.gossip.Export())
+	m.gossip.Remember(o.Decisions.Snapshot().Peers)
 	return m, nil
 }
 
@@ -119,6 +131,7 @@ func (m *Mesh) Start(ctx context.Context) error {
 	if err := m.options.Decisions.QueueUnsent(); err != nil {
 		m.log.Warn("decisions made before gossip was enabled cannot be saved", zap.Error(err))
 	}
+	m.options.Decisions.RememberPeers(m.gossip.KnownPeers())
 	m.Describe()
 	if err := m.gossip.Start(ctx); err != nil {
 		return fmt.Errorf("gossip: %w", err)
@@ -130,6 +143,7 @@ func (m *Mesh) Start(ctx context.Context) error {
 var (
 	describing        = guard.At("own description")
 	following         = guard.At("peers' decisions")
+	confirming        = guard.At("receipts for peers")
 	watchingIsolation = guard.At("isolation watch")
 )
 
@@ -140,6 +154,7 @@ func (m *Mesh) Run(ctx context.Context, work *sync.WaitGroup) {
 	}
 	describing.Loop(ctx, work, func() { m.keepDescribing(ctx) })
 	following.Loop(ctx, work, func() { m.keepFollowing(ctx) })
+	confirming.Loop(ctx, work, func() { keepConfirming(ctx, m) })
 	watchingIsolation.Loop(ctx, work, func() { m.watchIsolation(ctx) })
 }
 

@@ -14,8 +14,8 @@ type livePeers struct {
 	changed chan struct{} // closed when other livePeers replace these
 }
 
-// Peers returns the live peers by name, those that are about to leave included; the caller
-// must not change them. Their load and LastHeard are not kept current. The channel is closed
+// Peers returns the live peers by name, with those that are about to leave and without removed ones.
+// The caller must not change them. Their load and LastHeard are not kept current. The channel is closed
 // when they, or what [Mesh.Observations] returns, may have changed. Peers takes no lock.
 func (m *Mesh) Peers() (peers []gossip.Peer, changed <-chan struct{}) {
 	if m == nil {
@@ -52,13 +52,20 @@ func (m *Mesh) ExchangeUsage(own []gossip.Usage) []gossip.Usage {
 	return m.gossip.ExchangeUsage(own)
 }
 
+// AnnounceMoves is [gossip.Mesh.AnnounceMoves].
+func (m *Mesh) AnnounceMoves(moves gossip.Moves) {
+	if m != nil {
+		m.gossip.AnnounceMoves(moves)
+	}
+}
+
 // peerView has the live peers. Only gossip's hooks change it, and those run one at a time.
 type peerView struct{ atomic.Pointer[livePeers] }
 
 // update takes in a peer that has changed.
 func (v *peerView) update(p gossip.Peer) {
 	peers := slices.DeleteFunc(slices.Clone(v.Load().peers), func(other gossip.Peer) bool { return other.Name == p.Name })
-	if p.State == gossip.PeerAlive {
+	if p.State == gossip.PeerAlive && !p.Removed {
 		peers = append(peers, p)
 		slices.SortFunc(peers, func(a, b gossip.Peer) int { return strings.Compare(a.Name, b.Name) })
 	}

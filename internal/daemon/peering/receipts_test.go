@@ -3,6 +3,7 @@ package peering
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -32,5 +33,23 @@ func TestPeersConfirmADrain(t *testing.T) {
 	}
 	if got := (*Mesh)(nil).Hosts(t.Context(), gossip.Drain, key, decision.Effect{}); got != nil {
 		t.Errorf("without gossip: %+v", got)
+	}
+}
+
+func TestAReceiptSaysWhyADecisionHasNoEffect(t *testing.T) {
+	h, now := newNetwork(t).host("a"), time.Now()
+	for name, c := range map[string]struct {
+		decision gossip.Intent
+		want     gossip.Receipt
+	}{
+		"a revocation that is over by this clock": {gossip.Intent{Kind: gossip.Revoke, On: true, Until: now.Add(-time.Minute)}, gossip.Receipt{Mistimed: true}},
+		"a grant from the future":                 {gossip.Intent{Kind: gossip.Grant, On: true, At: now.Add(10 * time.Minute)}, gossip.Receipt{Mistimed: true}},
+		"a grant that is not configured":          {gossip.Intent{Kind: gossip.Grant, On: true, Request: "other"}, gossip.Receipt{Unknown: true}},
+		"a grant in effect":                       {gossip.Intent{Kind: gossip.Grant, On: true, Request: "known"}, gossip.Receipt{}},
+		"a denial":                                {gossip.Intent{Kind: gossip.Grant}, gossip.Receipt{}},
+	} {
+		if got := receipt(h.Mesh, c.decision, now); got != c.want {
+			t.Errorf("%s: %+v, want %+v", name, got, c.want)
+		}
 	}
 }

@@ -50,6 +50,7 @@ func (m *Mesh) SetServices(services map[string]string) {
 	if m == nil {
 		return
 	}
+	m.services.Store(&services)
 	if err := m.gossip.Advertise(services); err != nil {
 		m.log.Warn("cannot advertise some listeners to peers", zap.Error(err))
 	}

@@ -17,7 +17,10 @@ var peerStates = map[gossip.PeerState]string{
 // stateOf is a peer's state in the status document. One that has announced to leave
 // counts as gone.
 func stateOf(p gossip.Peer) string {
-	if p.State == gossip.PeerAlive && p.Leaving {
+	switch {
+	case p.Removed:
+		return admin.PeerRemoved
+	case p.State == gossip.PeerAlive && p.Leaving:
 		return admin.PeerLeft
 	}
 	return peerStates[p.State]
@@ -45,11 +48,20 @@ func (m *Mesh) Status() (s admin.Status) {
 		Version: self.Version, ConfigHash: self.ConfigHash, KeyIDs: snapshot.KeyIDs,
 		UDP: admin.UDPOK, Observations: observations[snapshot.Node],
 	})
+	if IsRemoved(m) {
+		s.Peers[0].State = admin.PeerRemoved
+	}
+	for _, i := range removed(m) {
+		s.RemovedHosts = append(s.RemovedHosts, removedHost(i))
+	}
 	for _, p := range snapshot.Peers {
+		if p.Removed && p.State != gossip.PeerAlive {
+			continue
+		}
 		s.Peers = append(s.Peers, admin.PeerStatus{
 			Name: p.Name, Address: p.Address, NameConflict: p.Rival, State: stateOf(p), Version: p.Version, ConfigHash: p.ConfigHash,
 			KeyIDs: p.KeyIDs, AdminAddress: p.AdminAddress, LastHeard: p.LastHeard, UDP: p.UDP, Observations: observations[p.Name], Load: loadOf(p),
-			Services: p.Services,
+			Services: p.Services, ClockOffsetSeconds: int64(p.ClockOffset.Seconds()),
 		})
 	}
 	compareConfigurations(m, s.Peers)
@@ -73,9 +85,10 @@ func loadOf(p gossip.Peer) *admin.PeerLoad {
 // bounded converts a number that a peer sent, which may be anything.
 func bounded(n uint64) int64 { return int64(min(n, math.MaxInt64)) }
 
-// onPeer reports that a peer has joined, left, failed or come back.
+// onPeer reports that a peer has joined, left, failed, come back or been removed.
 func (m *Mesh) onPeer(p gossip.Peer) {
 	m.live.update(p)
+	m.options.Decisions.RememberPeers(m.gossip.KnownPeers())
 	state := stateOf(p)
 	if m.peers[p.Name] == state {
 		return

@@ -11,6 +11,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth/limit"
 	"github.com/kuberelay/kuberelay/auth/policy"
 	"github.com/kuberelay/kuberelay/balancer"
+	"github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/internal/recording"
 )
@@ -121,10 +122,11 @@ type Caller struct {
 	Cluster  string
 	Prefix   string // the path's prefix, which the cluster does not see; empty at the root
 	Request  policy.Request
-	Rule     int         // the index of the policy's rule that allowed the request
-	As       *header.As  // the impersonated user, who may differ from the grant's
-	AskedAs  bool        // the client asked for that user
-	token    clientToken // set if the grant passes the client's own token on
+	Rule     int          // the index of the policy's rule that allowed the request
+	As       *header.As   // the impersonated user, who may differ from the grant's
+	AskedAs  bool         // the client asked for that user
+	Stream   hosts.Stream // zero unless the client is a proxy that may open the stream again
+	token    clientToken  // set if the grant passes the client's own token on
 
 	namespaces   string // the names and patterns of [Access.chooseForNamespaces], if Rule is [policy.OwnNamespaces]
 	asCredential bool   // the grant's impersonation does not apply: see [Caller.callAsCredential]

@@ -38,6 +38,10 @@ type RequestState struct {
 	For        string    `json:"for,omitempty"`  // the requested duration; absent once the grant is in effect
 	Approvals  int       `json:"approvals"`      // how many approvals the request needs
 	ApprovedBy []string  `json:"approvedBy,omitempty"`
+
+	// Hosts is what a decision has done on each host. Only the response to a POST has it, and only
+	// with gossip.
+	Hosts *admin.Hosts `json:"hosts,omitempty"`
 }
 
 // RequestList is the response to a GET of [ApprovalsPath].

@@ -3,6 +3,7 @@ package admission
 import (
 	"encoding/json"
 	"net/http"
+	"slices"
 	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -58,6 +59,9 @@ func (in *incoming) aboutHosts(escaped string) {
 	default:
 		report := shared.Report(cluster)
 		report.List = shared.List()
+		if report.Problem == "" && client.credentialRefused(cluster) {
+			report.Problem = hosts.RefusedCredential
+		}
 		if report.Problem == "" {
 			in.reply(report)
 			return
@@ -106,4 +110,17 @@ func (in *incoming) aggregatedGroups(client *Client, cluster string) {
 		Code: http.StatusNotFound, Reason: metav1.StatusReasonNotFound, Cause: "Path",
 		Message: "the client may not use this cluster, or this host cannot list its APIServices",
 	}.Write(in.w, in.auditID)
+}
+
+// credentialRefused reports whether the cluster is known to refuse the credential of one of the
+// client's grants.
+func (c *Client) credentialRefused(cluster string) bool {
+	refused := func(g *Grant) bool {
+		if g == nil {
+			return false
+		}
+		checked, ok := g.Credentials.(interface{ IsRefused() bool })
+		return ok && checked.IsRefused()
+	}
+	return refused(c.Grants[cluster]) || slices.ContainsFunc(c.OnRequest[cluster], refused)
 }

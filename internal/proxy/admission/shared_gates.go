@@ -10,6 +10,7 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/audit"
 	"github.com/kuberelay/kuberelay/auth/identify"
+	"github.com/kuberelay/kuberelay/auth/limit"
 	"github.com/kuberelay/kuberelay/auth/policy"
 	"github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/proxy/answer"
@@ -47,6 +48,9 @@ type SharedOptions struct {
 	// Report returns the response to a probe, without the list of hosts. cluster is "" if the
 	// client has no grant for the cluster. Report is required if List is set.
 	Report func(cluster string) hosts.Report
+	// Reopened gets each further attempt for a stream, before the client's limits are applied. It
+	// may be nil, and must not block.
+	Reopened func(hosts.Stream)
 }
 
 // incoming is a request of a shared listener during admission.
@@ -146,6 +150,9 @@ func (in *incoming) admitIdentified(client *Client, on *forward.Cluster, escaped
 		return nil
 	}
 	kind := limitKind(&out)
+	if reopened := in.listener.Shared.Reopened; reopened != nil && kind == limit.Watch && out.Asked.Stream.Attempt > 0 {
+		reopened(out.Asked.Stream)
+	}
 	if err := client.Limiter.Admit(kind); err != nil {
 		in.denyOverLimit(client, answer.Limit(err))
 		return nil
@@ -162,6 +169,7 @@ func (in *incoming) admitIdentified(client *Client, on *forward.Cluster, escaped
 	caller := &Caller{
 		Access: in.access, Listener: in.listener.Name, Identity: *in.identity, Client: client,
 		Grant: grant.Grant, Granted: grant.granted, Cluster: in.cluster, Prefix: in.prefix, Request: request, Rule: decision.Rule, As: as, AskedAs: as != own,
+		Stream: out.Asked.Stream,
 	}
 	return newShared(in.listener, &out, caller)
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/auth/limit"
+	"github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 )
 
@@ -151,7 +152,7 @@ func Recording(why error) Status {
 // credential was refused.
 func RefusedCredential(auditID string) Status {
 	return Status{
-		Code: http.StatusBadGateway, Reason: metav1.StatusReasonInternalError, Cause: "UpstreamCredential",
+		Code: http.StatusBadGateway, Reason: metav1.StatusReasonInternalError, Cause: hosts.RefusedCredentialCause,
 		Message: "the API server refuses a credential of this listener" + LookUp(auditID),
 	}
 }

@@ -21,7 +21,8 @@ type exchange struct {
 	tries  tries
 	at     attempt // the latest attempt
 	shared sharedWatch
-	origin string // the [upstream.Options.Origin] of the upstream at which a stream began
+	origin string       // the [upstream.Options.Origin] of the upstream at which a stream began
+	stream hosts.Stream // of the latest attempt at a kuberelay host
 
 	repeating bool // true during [Source.Repeat]
 }

@@ -48,6 +48,10 @@ func announceAttempt(x *exchange, u *upstream.Upstream) {
 		Again:     x.tries.charged > 0 || x.tries.uncertain,
 		Others:    x.Cluster.Pool.Eligible() > len(x.tries.tried)+1,
 	}
+	if x.Resumable {
+		x.stream = x.stream.Next()
+		out.attempt.Stream = x.stream
+	}
 	out.request.Header = out.request.Header.Clone() // an abandoned attempt may still read the old header
 	out.request.Header[hosts.AttemptHeader] = []string{out.attempt.String()}
 }
@@ -62,7 +66,7 @@ func judgeHost(x *exchange, resp *http.Response) (v verdict, own bool) {
 	switch {
 	case resp.StatusCode == http.StatusServiceUnavailable && x.out.attempt.Others:
 		return verdictHostUnsent, true
-	case resp.StatusCode == http.StatusServiceUnavailable:
+	case resp.StatusCode == http.StatusServiceUnavailable, hosts.IsRefusedCredential(resp.StatusCode, peekBody(resp)):
 		return verdictHostHeld, true
 	case x.tries.moves < maxMoves:
 		return verdictHostLost, true
@@ -131,6 +135,9 @@ func (s *Source) Revoked(ctx context.Context) *flight.EndedError {
 	ctx, cancel := context.WithTimeout(ctx, revocationTimeout)
 	defer cancel()
 	u := x.at.Value()
+	if !x.Cluster.has(u.ID) { // an operator may have removed the host
+		return nil
+	}
 	request := h1.Request{Method: http.MethodGet, Target: u.Path + hosts.Path, Host: u.URL.Host, Header: http.Header{}}
 	injected := x.Sender.Header(request.Header, u.URL.Scheme)
 	delete(request.Header, "Accept-Encoding")
@@ -156,4 +163,13 @@ func (s *Source) Revoked(ctx context.Context) *flight.EndedError {
 		revokedAt(x, u.ID)
 	}
 	return revokedBy(u.ID)
+}
+
+func (c *Cluster) has(upstream string) bool {
+	for _, m := range c.Pool.Status() {
+		if m.ID == upstream {
+			return true
+		}
+	}
+	return false
 }

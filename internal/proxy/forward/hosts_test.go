@@ -88,3 +88,21 @@ func TestAWatchThatAHostNoLongerAllowsIsNotResumed(t *testing.T) {
 		})
 	}
 }
+
+func TestAWriteGoesToAnotherHostOnlyIfTheClusterHasRefusedTheCredential(t *testing.T) {
+	t.Parallel()
+	for attempts, a := range map[int]answer.Status{2: answer.RefusedCredential("id"), 1: answer.BadGateway("lost")} {
+		s := twoHosts(t)
+		for _, server := range s.Servers {
+			server.Handle("POST /api/v1/nodes", ownAnswer(a))
+		}
+		resp, err := http.Post(s.URL+"/api/v1/nodes", "application/json", strings.NewReader("{}"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		body, got := testdaemon.ReadAll(t, resp), len(s.Servers[0].Requests("POST /api/v1/nodes"))+len(s.Servers[1].Requests("POST /api/v1/nodes"))
+		if got != attempts || !strings.Contains(body, string(a.Cause)) {
+			t.Errorf("%s after %d attempts, want %s after %d", body, got, a.Cause, attempts)
+		}
+	}
+}

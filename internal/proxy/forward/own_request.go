@@ -65,6 +65,13 @@ func (c *Cluster) Post(ctx context.Context, with Credentials, path string, body 
 	return Call{Method: http.MethodPost, Path: path, Body: body, accept: "application/json"}.Send(ctx, c, with)
 }
 
+// Authenticate returns the status of a GET that only an API server answers, with a configured
+// credential. The status is 401 if the cluster refuses the credential and there is no newer one.
+func (c *Cluster) Authenticate(ctx context.Context, with Credentials) (status int, err error) {
+	got, err := Call{Method: http.MethodGet, Path: "/api", accept: "application/json"}.Send(ctx, c, with)
+	return got.Status, err
+}
+
 // Send sends the call to a cluster, as [Cluster.Post] does.
 func (q Call) Send(ctx context.Context, c *Cluster, with Credentials) (source.Answer, error) {
 	q.kubeconfig = with == c.Credentials

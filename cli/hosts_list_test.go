@@ -1,0 +1,76 @@
+package cli
+
+import (
+	"errors"
+	"net"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/internal/run/guard"
+	"github.com/kuberelay/kuberelay/internal/testing/plant"
+	"github.com/kuberelay/kuberelay/internal/testing/port"
+)
+
+func TestHostsTable(t *testing.T) {
+	now := time.Now()
+	got := hostsTable(admin.Status{
+		Listeners: []admin.ListenerStatus{{AdvertiseURL: "https://a"}},
+		Peers: []admin.PeerStatus{
+			{Name: "a", Self: true, State: admin.PeerAlive, Version: "v1", Address: "10.1.0.1:7946", KeyIDs: []string{"old", "new"}},
+			{Name: "b", State: admin.PeerAlive, Version: "v1", Address: "10.1.0.2:7946", KeyIDs: []string{"old"}, ClockOffsetSeconds: -600, LastHeard: now},
+			{Name: "c", State: admin.PeerRemoved, Services: map[string]string{"kubectl": "https://c"}},
+		},
+		RemovedHosts: []admin.RemovedHost{{Name: "c"}, {Name: "d", URLs: []string{"https://d"}}},
+	}, now)
+	want := `CLOCKS DIFFER: that of b is 10m0s behind this host's; synchronise both with NTP
+THE HOST c WAS REMOVED, BUT STILL RUNS: stop it, or run kuberelay hosts remove --undo
+The gossip key new is missing on b: copy its file there, and reload.
+
+HOST           STATE     HEARD   VERSION   ADDRESS         KEYS      URL
+a (this one)   alive     -       v1        10.1.0.1:7946   old,new   https://a
+b              alive     0s      v1        10.1.0.2:7946   old       -
+c              removed   -       -         -               -         https://c
+d              removed   -       -         -               -         https://d
+`
+	if got != want {
+		t.Errorf("got\n%s\nwant\n%s", got, want)
+	}
+}
+
+func TestCommandsOfClientsUseAllHostsOfTheKubeconfig(t *testing.T) {
+	r, kubeconfig := requesting(t)
+	frozen, err := net.Listen("tcp", "127.0.0.1:0") // accepts connections, and never answers
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer frozen.Close()
+	text, err := os.ReadFile(kubeconfig)
+	if err != nil {
+		t.Fatal(err)
+	}
+	alive := r.Daemon.Addr("tls").String()
+	withServer := func(address string) {
+		write(t, kubeconfig, strings.Replace(string(text), alive+`"`, address+`", extensions: [{name: kuberelay/hosts, extension: {urls: ["https://`+alive+`"]}}]`, 1))
+	}
+	withServer(frozen.Addr().String())
+	if got := run(t, "kuberelay", "request", "--reason=ticket", "--kubeconfig", kubeconfig); got.code != 0 || len(r.Daemon.Status().Grants) != 1 {
+		t.Errorf("request while the kubeconfig's server is frozen: %+v", got)
+	}
+	withServer(port.Reserve(t))
+	for command, want := range map[string]string{"requests": "of which you are an approver", "doctor": alive + " answers"} {
+		if got := run(t, "kuberelay", command, "--kubeconfig", kubeconfig); !strings.Contains(got.stdout, want) {
+			t.Errorf("%s while the kubeconfig's server is down: %+v, want %q", command, got, want)
+		}
+	}
+}
+
+func TestAPanicWhileAHostIsAskedCountsAsNoAnswer(t *testing.T) {
+	plant.Twice(t, "choice of a host")
+	f := &front{hosts: make([]frontHost, 2)}
+	if err := f.choose(t.Context()); !errors.Is(err, guard.ErrPanicked) {
+		t.Errorf("got %v, want the panics", err)
+	}
+}

@@ -1,0 +1,161 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cli/setup"
+	"github.com/kuberelay/kuberelay/internal/text/message"
+)
+
+func newHostsRemove(s streams) *cobra.Command {
+	var c control
+	var undo bool
+	cmd := &cobra.Command{
+		Use:   "remove HOST [--undo]",
+		Short: "Take a host out of the service",
+		Long: `Takes a host out of the service. The other hosts stop waiting for it, looking for
+it and relaying through it. Each kuberelay proxy learns of the removal with its
+next probe, and from then on sends that host neither requests nor credentials,
+even if its kubeconfig names the host. Proxies and hosts up to v0.2.0 ignore it.
+
+HOST is a name that kuberelay hosts list shows, or the host's address. Run the
+command on any running host. It lists the hosts that have applied the removal.
+
+The removal does not stop the host, and does not invalidate its secrets. The
+command prints what to replace if the host was stolen.`,
+		Example: `# The host is gone for good
+COMMAND bastion-2.example.org
+
+# That was the wrong one
+COMMAND bastion-2.example.org --undo`,
+		DisableFlagsInUseLine: true,
+		Args:                  exactly("HOST"),
+		ValidArgsFunction: func(cmd *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
+			return c.suggest(cmd, func(st admin.Status) []string { return removable(st, args, undo) })
+		},
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return c.do(cmd, func(ctx context.Context, client *admin.Client) error {
+				if undo {
+					return restoreHost(ctx, s, client, args[0])
+				}
+				return removeHost(ctx, s, client, c.hostConfiguration(cmd), args[0])
+			})
+		},
+	}
+	cmd.Flags().BoolVar(&undo, "undo", false, "If true, take a removed host back into the service.")
+	c.addFlags(cmd.Flags())
+	return cmd
+}
+
+// hostConfiguration returns the configuration of the process, if that can be read and has a host file.
+func (c *control) hostConfiguration(cmd *cobra.Command) *config.Configuration {
+	path := cmp.Or(c.config, defaultConfig)
+	text, _ := os.ReadFile(path) // an operator may have only the socket
+	cfg, err := config.Parse(text, path)
+	if err != nil || cfg.Host == nil || (c.config == "" || cmd.Flags().Changed("control-socket")) && cfg.Admin.ControlSocket != c.socket {
+		return nil
+	}
+	return cfg
+}
+
+// removeHost removes a host in the process and, unless cfg is nil, from this host's list of peers.
+func removeHost(ctx context.Context, s streams, client *admin.Client, cfg *config.Configuration, host string) error {
+	done, err := client.RemoveHost(ctx, host)
+	name := cmp.Or(done.Name, host)
+	if cfg != nil && isNotFound(err) { // a host that was added and has never joined is known only by its address
+		if i := slices.IndexFunc(cfg.Host.Peers, func(p config.HostPeer) bool { return p.Name == host }); i >= 0 {
+			if done, err = client.RemoveHost(ctx, cfg.Host.Peers[i].Address); isNotFound(err) {
+				err = nil
+			}
+		}
+	}
+	if err != nil {
+		return err
+	}
+	if cfg != nil {
+		if _, err := setup.RemovePeer(cfg, name); err != nil {
+			fmt.Fprintf(s.err, "warning: cannot remove the host from the peers in %s: %v\n", cfg.Host.Path, err)
+		}
+	}
+	if _, err := fmt.Fprintf(s.out, "Host %s is removed: no host waits for it, and proxies send it nothing.\n", message.OneLine(name)); err != nil {
+		return err
+	}
+	if err := writeHosts(s, done.Hosts, applied); err != nil {
+		return err
+	}
+	status, err := client.Status(ctx)
+	if err != nil {
+		return err
+	}
+	_, err = io.WriteString(s.out, afterRemoval(done, status))
+	return err
+}
+
+func isNotFound(err error) bool {
+	refused, ok := errors.AsType[*admin.RefusedError](err)
+	return ok && refused.Code == http.StatusNotFound
+}
+
+// afterRemoval says what a removal leaves to the operator.
+func afterRemoval(done admin.HostRemoval, s admin.Status) string {
+	text := "\nLeft to do:\n"
+	if done.Running {
+		text += "- The host still runs. Stop it there: systemctl disable --now kuberelay\n"
+	}
+	text += "- Give new kubeconfigs to users whose kubectl calls that host without kuberelay proxy.\n" +
+		"\nIf the host was stolen, its secrets still work. Replace them on the other hosts:\n" +
+		"1. The gossip key, with which the thief can undo this removal and approve requests:\n" +
+		"   write the output of kuberelay gossip-key over the key file of each host, and reload.\n" +
+		"2. The credentials for the clusters. Revoke the old ones at the clusters:\n"
+	for _, c := range s.Clusters {
+		text += "   the kubeconfig of cluster " + message.OneLine(c.Name) + "\n"
+	}
+	for _, c := range s.Credentials {
+		text += "   the credential " + message.OneLine(c.Name) + "\n"
+	}
+	return text + "3. The tokens of clients, which the host could read: kuberelay token makes new ones.\n" +
+		"4. The certificate authority, if the thief can receive traffic for the host's name or\n" +
+		"   has the authority's key. The host's certificates are valid until they expire.\n" +
+		"Do not use the host's name again, and block its address at the gossip and relay ports.\n"
+}
+
+func restoreHost(ctx context.Context, s streams, client *admin.Client, host string) error {
+	done, err := client.RestoreHost(ctx, host)
+	if err != nil {
+		return err
+	}
+	text := "Host %s belongs to the service again.\n"
+	if done.Unchanged {
+		text = "Host %s was not removed; nothing changed.\n"
+	}
+	if _, err := fmt.Fprintf(s.out, text, message.OneLine(done.Name)); err != nil {
+		return err
+	}
+	return writeHosts(s, done.Hosts, applied)
+}
+
+// removable returns the hosts that can be named.
+func removable(s admin.Status, args []string, undo bool) (names []string) {
+	for _, p := range s.Peers {
+		if len(args) == 0 && !undo && p.State != admin.PeerRemoved {
+			names = append(names, p.Name)
+		}
+	}
+	for _, r := range s.RemovedHosts {
+		if len(args) == 0 && undo {
+			names = append(names, r.Name)
+		}
+	}
+	return names
+}

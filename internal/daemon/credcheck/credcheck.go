@@ -1,0 +1,147 @@
+// Package credcheck finds out which configured credentials a cluster refuses, so that the host can
+// report that it cannot serve the clients of these credentials.
+//
+// A 401 for a client's request only raises a doubt, and a request of the host's own decides. That
+// request is repeated until the cluster accepts the credential again, because proxies send no
+// requests to a host that reports a refusal.
+package credcheck
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/auth"
+)
+
+const (
+	// interval is the time between two rounds of checks. A round without doubts sends nothing.
+	interval = time.Second
+	// checkTimeout bounds one check.
+	checkTimeout = 5 * time.Second
+)
+
+// Use is a credential at a cluster, by their names.
+type Use struct{ Credential, Cluster string }
+
+// Monitor knows which credentials are refused. The zero value is ready, and safe for concurrent use.
+type Monitor struct {
+	doubted sync.Map              // the keys are Uses
+	refused atomic.Pointer[[]Use] // sorted; only Run stores to it
+}
+
+// Watched is a credential whose refusals a [Monitor] learns of. It can be compared with ==.
+type Watched struct {
+	*auth.Credential
+	monitor *Monitor
+	use     Use
+}
+
+// Watch returns the credential for the requests of clients.
+func (m *Monitor) Watch(use Use, c *auth.Credential) Watched { return Watched{c, m, use} }
+
+// Refused is [auth.Credential.Refused], and has the monitor check the credential.
+func (w Watched) Refused(ctx context.Context, l *auth.Lease) (*auth.Lease, error) {
+	w.monitor.doubted.Store(w.use, nil)
+	return w.Credential.Refused(ctx, l)
+}
+
+// IsRefused reports whether the latest check has found that the cluster refuses the credential.
+func (w Watched) IsRefused() bool { return slices.Contains(w.monitor.all(), w.use) }
+
+func (m *Monitor) all() []Use {
+	if refused := m.refused.Load(); refused != nil {
+		return *refused
+	}
+	return nil
+}
+
+// Err names the refused credentials; nil if there are none.
+func (m *Monitor) Err() error {
+	var errs []error
+	for _, use := range m.all() {
+		errs = append(errs, fmt.Errorf("cluster %s refuses the credential %s", use.Cluster, use.Credential))
+	}
+	return errors.Join(errs...)
+}
+
+// Describe adds to the status of a credential which clusters refuse it.
+func (m *Monitor) Describe(s admin.CredentialStatus) admin.CredentialStatus {
+	for _, use := range m.all() {
+		if use.Credential == s.Name {
+			s.RefusedBy = append(s.RefusedBy, use.Cluster)
+		}
+	}
+	if len(s.RefusedBy) > 0 {
+		s.Error = "refused by cluster " + strings.Join(s.RefusedBy, ", ") + ": replace it"
+	}
+	return s
+}
+
+// Options are what [Monitor.Run] needs. All are required.
+type Options struct {
+	// Check asks the cluster whether it refuses the credential. An error means that there is no answer.
+	Check func(context.Context, Use) (refused bool, err error)
+	Log   *zap.Logger
+	Event func(admin.Event)
+}
+
+// Run checks the doubted and the refused credentials until ctx ends.
+func (m *Monitor) Run(ctx context.Context, o Options) {
+	tick := time.NewTicker(interval)
+	defer tick.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+		due := map[Use]bool{}
+		for use := range m.doubted.Range {
+			m.doubted.Delete(use)
+			due[use.(Use)] = true
+		}
+		for _, use := range m.all() {
+			due[use] = true
+		}
+		for _, use := range slices.SortedFunc(maps.Keys(due), compare) {
+			m.check(ctx, o, use)
+		}
+	}
+}
+
+func compare(a, b Use) int {
+	return cmp.Or(cmp.Compare(a.Credential, b.Credential), cmp.Compare(a.Cluster, b.Cluster))
+}
+
+func (m *Monitor) check(ctx context.Context, o Options, use Use) {
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+	defer cancel()
+	refused, err := o.Check(ctx, use)
+	all := slices.Clone(m.all())
+	at, was := slices.BinarySearchFunc(all, use, compare)
+	if err != nil || refused == was {
+		return
+	}
+	log := o.Log.With(zap.String("credential", use.Credential), zap.String("cluster", use.Cluster))
+	text := " is no longer refused"
+	if refused {
+		all, text = slices.Insert(all, at, use), " is refused"
+		log.Error("the cluster refuses the credential, so this host is not ready: replace the credential")
+	} else {
+		all = slices.Delete(all, at, at+1)
+		log.Info("the cluster no longer refuses the credential")
+	}
+	m.refused.Store(&all)
+	o.Event(admin.Event{Kind: admin.EventCredential, Cluster: use.Cluster, Text: "credential " + use.Credential + text})
+}

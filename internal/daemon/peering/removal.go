@@ -1,0 +1,166 @@
+package peering
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/gossip"
+	"github.com/kuberelay/kuberelay/internal/hosts"
+)
+
+// ErrRemoved is why a host that an operator has removed is not ready.
+var ErrRemoved = errors.New("this host was removed from the service: stop it, or run kuberelay hosts remove --undo")
+
+var errNoGossip = &admin.InvalidError{Err: errors.New("this host has no peers, because its configuration has no gossip section")}
+
+// Remove takes a host out of the service, or ends its removal. The decision does not wait for a
+// first contact with a peer, because the removed host may be the only one. The caller holds the
+// lock on decisions, and calls [Mesh.Follow] afterwards.
+func Remove(m *Mesh, host string, on bool) (done admin.HostRemoval, err error) {
+	if m == nil {
+		return done, errNoGossip
+	}
+	i, running, err := removalOf(m, host, on)
+	if err != nil {
+		return done, err
+	}
+	if i.Name == "" {
+		return admin.HostRemoval{RemovedHost: admin.RemovedHost{Name: host}, Unchanged: true}, nil
+	}
+	i.On = on
+	if i, err = m.gossip.Intend(i); err != nil {
+		return done, err
+	}
+	return admin.HostRemoval{RemovedHost: removedHost(i), Running: running}, nil
+}
+
+// removalOf returns the removal of the host that an operator means, and whether that host runs.
+// To end a removal that does not exist, it returns the zero Intent.
+func removalOf(m *Mesh, host string, on bool) (i gossip.Intent, running bool, err error) {
+	all, alive := removable(m)
+	if !on {
+		all = removed(m)
+	}
+	found := matching(all, host)
+	if len(found) == 0 { // a removal can be repeated, to see who has applied it
+		found = matching(removed(m), host)
+	}
+	switch {
+	case len(found) > 1:
+		return i, false, &admin.InvalidError{Err: fmt.Errorf("%s can mean several hosts: use one of the names %s", host, strings.Join(namesOf(found), ", "))}
+	case len(found) == 0 && on:
+		return i, false, &admin.NotFoundError{Kind: "host", Name: host, Have: namesOf(all)}
+	case len(found) == 0:
+		return i, false, nil
+	case on && found[0].Name == m.name && len(all) == 1:
+		return i, false, &admin.InvalidError{Err: fmt.Errorf("%s is the only host of the service: stop it instead", m.name)}
+	}
+	return found[0], alive[found[0].Name], nil
+}
+
+// removable returns a removal for each host that has none: this host, its peers, and the configured
+// peers that were never reached. alive has the names of all hosts that run.
+func removable(m *Mesh) (all []gossip.Intent, alive map[string]bool) {
+	s := m.gossip.Snapshot()
+	alive = map[string]bool{m.name: true}
+	if !IsRemoved(m) {
+		all = append(all, gossip.Removal(m.name, s.Address, ownServices(m)))
+	}
+	for _, p := range s.Peers {
+		alive[p.Name] = p.State == gossip.PeerAlive
+		if !p.Removed {
+			all = append(all, gossip.Removal(p.Name, p.Address, p.Services))
+		}
+	}
+	for _, address := range s.Missing {
+		if len(matching(slices.Concat(all, removed(m)), address)) == 0 {
+			all = append(all, gossip.Removal(address, address, nil))
+		}
+	}
+	return all, alive
+}
+
+// matching returns the removal of the host with a name. If there is none, it returns those of the
+// hosts that have the text as an address or URL, or as the host part of one.
+func matching(all []gossip.Intent, text string) []gossip.Intent {
+	if at := slices.IndexFunc(all, func(i gossip.Intent) bool { return strings.EqualFold(i.Name, text) }); at >= 0 {
+		return all[at : at+1]
+	}
+	return slices.DeleteFunc(slices.Clone(all), func(i gossip.Intent) bool {
+		return !slices.ContainsFunc(strings.Fields(i.Addresses), func(address string) bool {
+			host, _, _ := net.SplitHostPort(address)
+			if u, err := url.Parse(address); err == nil && u.Host != "" {
+				host = u.Hostname()
+			}
+			return address == text || strings.EqualFold(host, text)
+		})
+	})
+}
+
+func namesOf(all []gossip.Intent) (names []string) {
+	for _, i := range all {
+		names = append(names, i.Name)
+	}
+	return names
+}
+
+func removedHost(i gossip.Intent) admin.RemovedHost {
+	return admin.RemovedHost{Name: i.Name, URLs: hosts.Clean(strings.Fields(i.Addresses)), At: i.At, By: i.By}
+}
+
+// noteRemovals keeps the removals among all decisions, for readers that must not wait for a lock.
+func noteRemovals(m *Mesh, decided []gossip.Intent) {
+	removals := slices.DeleteFunc(slices.Clone(decided), func(i gossip.Intent) bool { return i.Kind != gossip.Remove || !i.On })
+	slices.SortFunc(removals, func(a, b gossip.Intent) int { return cmp.Compare(b.Counter, a.Counter) })
+	m.removals.Store(&removals)
+}
+
+// removed returns the removals that are in effect, the latest first.
+func removed(m *Mesh) []gossip.Intent {
+	if m == nil || m.removals.Load() == nil {
+		return nil
+	}
+	return *m.removals.Load()
+}
+
+func ownServices(m *Mesh) map[string]string {
+	if services := m.services.Load(); services != nil {
+		return *services
+	}
+	return nil
+}
+
+// IsRemoved reports whether an operator has removed this host. It takes no lock.
+func IsRemoved(m *Mesh) bool {
+	return slices.ContainsFunc(removed(m), func(i gossip.Intent) bool { return i.Name == m.name })
+}
+
+// RemovedURLs returns the URLs to which proxies must send nothing; nil only without gossip. A URL
+// that another host has taken over is not among them. RemovedURLs takes no lock.
+func RemovedURLs(m *Mesh) []string {
+	if m == nil {
+		return nil
+	}
+	urls := []string{}
+	for _, i := range removed(m) {
+		urls = append(urls, removedHost(i).URLs...)
+	}
+	inUse := func(services map[string]string) {
+		urls = slices.DeleteFunc(urls, func(u string) bool { return slices.Contains(slices.Collect(maps.Values(services)), u) })
+	}
+	if !IsRemoved(m) {
+		inUse(ownServices(m))
+	}
+	peers, _ := m.Peers()
+	for _, p := range peers {
+		inUse(p.Services)
+	}
+	return urls[:min(len(urls), hosts.Max)]
+}

@@ -1,0 +1,66 @@
+package peering
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/gossip"
+	"github.com/kuberelay/kuberelay/internal/decision"
+)
+
+func (h *host) remove(name string, on bool) (admin.HostRemoval, error) {
+	h.deciding.Lock()
+	defer h.deciding.Unlock()
+	defer h.Follow()
+	return Remove(h.Mesh, name, on)
+}
+
+func TestARemovedHostIsNeitherListedNorAwaited(t *testing.T) {
+	n := newNetwork(t)
+	a := n.host("a")
+	if _, err := a.remove("a", true); !strings.Contains(fmt.Sprint(err), "the only host") {
+		t.Errorf("removing the only host: %v", err)
+	}
+	b := n.host("b")
+	b.SetServices(map[string]string{"people": "https://b.example.org"})
+	listed := func() bool { return len(Hosts(a.Mesh, "people", "").Hosts) == 1 }
+	a.await("b in the state", func() bool { return listed() && len(a.store.Snapshot().Peers) == 1 })
+	for name, want := range map[string]string{"c": `there is no host "c"; there are a, b`, "127.0.0.1": "use one of the names a, b"} {
+		if _, err := a.remove(name, true); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%s: %v, want %s", name, err, want)
+		}
+	}
+
+	for range 2 { // the command can be repeated
+		if done, err := a.remove("B.example.org", true); err != nil || done.Name != "b" || !done.Running || done.By != "a" {
+			t.Fatalf("%+v, %v", done, err)
+		}
+	}
+	b.await("its own removal", func() bool { return IsRemoved(b.Mesh) })
+	a.await("b's removal", func() bool { return !listed() && len(a.store.Snapshot().Peers) == 0 })
+	if got := a.Hosts(t.Context(), gossip.Remove, gossip.HostID("b"), decision.Effect{}); len(got.Applied) != 1 || len(got.Silent) != 0 {
+		t.Errorf("a waits for %+v", got)
+	}
+	for _, h := range []*host{a, b} {
+		if urls := RemovedURLs(h.Mesh); !slices.Equal(urls, []string{"https://b.example.org"}) || h.peer("b").State != admin.PeerRemoved || len(h.Status().RemovedHosts) != 1 {
+			t.Errorf("%s reports %q as removed; status %+v", h.name, urls, h.Status())
+		}
+	}
+	a.SetServices(map[string]string{"people": "https://b.example.org"})
+	if urls := RemovedURLs(a.Mesh); urls == nil || len(urls) > 0 {
+		t.Errorf("after a has taken the URL over: %q", urls)
+	}
+
+	for _, unchanged := range []bool{false, true} {
+		if done, err := a.remove("b", false); err != nil || done.Unchanged != unchanged {
+			t.Errorf("undo: %+v, %v", done, err)
+		}
+	}
+	a.await("b's return", func() bool { return listed() && !IsRemoved(b.Mesh) })
+	if _, err := Remove((*Mesh)(nil), "b", true); err == nil || RemovedURLs((*Mesh)(nil)) != nil {
+		t.Errorf("without gossip: %v", err)
+	}
+}

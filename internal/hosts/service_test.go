@@ -1,0 +1,80 @@
+package hosts
+
+import (
+	"net/http"
+	"slices"
+	"strconv"
+	"testing"
+	"time"
+)
+
+func knows(s *Service, name string) bool {
+	return slices.ContainsFunc(s.Members(), func(m Member) bool { return m.URL.Host == name })
+}
+
+func TestAHostThatIsAwayIsRememberedForTwoWeeks(t *testing.T) {
+	memory, now := []byte(`{"cluster":"prod","urls":["https://a","https://b"]}`), time.Now() // as v0.2.0 wrote it
+	for i, step := range []struct {
+		after         time.Duration
+		listed, known bool
+	}{{0, false, true}, {keepAway - time.Hour, false, true}, {0, true, true}, {keepAway, false, true}, {keepAway, false, false}} {
+		s := NewService(nil, memory) // each step is another process
+		s.Follow(nil, now)
+		s.Heard("a:443", listing("", "a"))
+		if step.listed {
+			s.Heard("a:443", listing("", "a", "b"))
+		}
+		now = now.Add(step.after)
+		s.Follow(map[string]Standing{"b:443": {Down: true, Away: true}}, now)
+		if memory = s.Memory(); knows(s, "b") != step.known {
+			t.Fatalf("step %d: %s, want b known: %v", i, memory, step.known)
+		}
+	}
+}
+
+func TestHostsThatAreAwayMakeRoomForNewOnes(t *testing.T) {
+	s, all := NewService(nil, nil), map[string]Standing{}
+	for i := range 2 * Max {
+		name := "h" + strconv.Itoa(i)
+		s.Heard("a:443", listing("", name))
+		s.Follow(all, time.Now())
+		if all[name+":443"] = (Standing{Down: true, Away: true}); !knows(s, name) || len(s.learned) > Max {
+			t.Fatalf("%s is known: %v, among %d hosts", name, knows(s, name), len(s.learned))
+		}
+	}
+}
+
+func TestARemovalHoldsUntilAHostThatKnowsOfRemovalsListsTheHostAgain(t *testing.T) {
+	with := func(r *Report, removed ...string) *Report {
+		r.Removed = append([]string{}, removed...)
+		return r
+	}
+	memory := []byte(`{"urls":["https://a","https://b"]}`)
+	for _, step := range []struct {
+		name    string
+		a, b    *Report
+		removed bool
+	}{
+		{"a reports the removal", with(listing("", "a"), "https://b"), with(listing("", "b")), true},
+		{"no host answers", nil, nil, true},
+		{"the removed host speaks for itself", nil, with(listing("", "b"), "https://a"), true},
+		{"a host of v0.2.0 lists it", listing("", "a", "b"), nil, true},
+		{"a host that has not met its peers lists it", with(listing(Starting, "a", "b")), nil, true},
+		{"the removal is undone", with(listing("", "a", "b")), nil, false},
+	} {
+		s := NewService(nil, memory)
+		s.Heard("a:443", step.a)
+		s.Heard("b:443", step.b)
+		s.Follow(map[string]Standing{"b:443": {Busy: true}}, time.Now())
+		if memory = s.Memory(); slices.Equal(s.Removed(), []string{"b:443"}) != step.removed || knows(s, "b") == step.removed || !knows(s, "a") {
+			t.Errorf("%s: %s, want b removed: %v", step.name, memory, step.removed)
+		}
+	}
+}
+
+func TestIsRefusedCredential(t *testing.T) {
+	refused, lost := []byte(`{"details":{"causes":[{"reason":"UpstreamCredential"}]}}`), []byte(`{"details":{"causes":[{"reason":"UpstreamLost"}]}}`)
+	if !IsRefusedCredential(http.StatusBadGateway, refused) || IsRefusedCredential(http.StatusBadGateway, lost) {
+		t.Error("want only the 502 with the cause UpstreamCredential, which all releases send")
+	}
+}

@@ -10,6 +10,7 @@ func TestCanI(t *testing.T) {
 		`- {name: dev, people: {}, match: [{unixGroup: dev}], grants: [{cluster: prod, credential: broker, policy: read, impersonate: {user: "{person}"}}]}`,
 		`- {name: erin, match: [{uid: 1005}], grants: [{cluster: prod, credential: broker, policy: read, onRequest: {maxFor: 1h, approvals: 0}}]}`,
 		`- {name: frank, match: [{uid: 1006}], grants: [{cluster: prod, credential: broker, policy: read, onRequest: {maxFor: 1h, approvals: 0}}, {cluster: prod, credential: broker, policy: read}]}`,
+		`- {name: gina, match: [{uid: 1007}], grants: [{cluster: prod, credential: broker, policy: read, impersonate: {user: gina}, listNamespaces: allowed}]}`,
 		`- {name: nobody, match: [{uid: 1003}]}`)
 	for name, c := range map[string]struct {
 		args []string
@@ -29,6 +30,7 @@ func TestCanI(t *testing.T) {
 		"what can be requested":   {[]string{"erin", "get", "pods"}, 1, "no - the client has nothing on the cluster without a request\nThe client can request it for a time: kuberelay request read\n"},
 		"what nobody can request": {[]string{"erin", "delete", "pods"}, 1, "without a request\n"},
 		"what it has as well":     {[]string{"frank", "get", "pods"}, 0, "yes - "},
+		"one's own namespaces":    {[]string{"gina", "list", "namespaces"}, 0, "names\nThe RBAC of cluster prod must allow it as well, for the user of credential broker."},
 		"a client without grants": {[]string{"nobody", "get", "pods"}, 2, "client nobody has no grant"},
 		"an unknown client":       {[]string{"carol", "get", "pods"}, 2, `has no client "carol"`},
 		"a person of a program":   {[]string{"alice/ann", "get", "pods"}, 2, "omit /ann"},

@@ -77,7 +77,12 @@ var table = []struct {
 	},
 	{
 		name: "a write that is too large to check", refusal: "BadRequest in review_write.go", want: "exceeds 3 MiB", kubectl: putPod, coldOnly: true,
-		before: dryRun(fakeapi.Never(), strings.Replace(podJSON, `"name"`, `"annotations":{"a":"`+strings.Repeat("x", 3<<20)+`"},"name"`, 1)),
+		before: dryRun(fakeapi.Never(), largePod()),
+	},
+	{
+		name: "containers that are too large to record", refusal: "BadRequest in shared_containers.go", want: "containers have to be recorded", coldOnly: true,
+		kubectl: "replace -f pod.json --raw=" + testdaemon.Pods + "/p/ephemeralcontainers",
+		before:  func(s *scene) { s.File("pod.json", largePod()) },
 	},
 	{
 		name: "a credential that may not list namespaces", refusal: "Namespaces in shared_namespaces.go", kubectl: "get --raw=/api/v1/namespaces", coldOnly: true,
@@ -191,6 +196,11 @@ const (
 	putPod  = "replace -f pod.json --validate=false"
 	podJSON = `{"apiVersion":"v1","kind":"Pod","metadata":{"name":"p","namespace":"team-a","resourceVersion":"7"}}`
 )
+
+// largePod exceeds the limit of API servers.
+func largePod() string {
+	return strings.Replace(podJSON, `"name"`, `"annotations":{"a":"`+strings.Repeat("x", 3<<20)+`"},"name"`, 1)
+}
 
 // dryRun lets alice update pods but not create them, so that kuberelay tries her update first.
 func dryRun(result http.Handler, pod string) func(*scene) {

@@ -58,8 +58,10 @@ COMMAND --browser=false`,
 				if err != nil {
 					return err
 				}
-				return welcome(s, l, t)
+				_, err = fmt.Fprintf(s.out, "Logged in to %s as %s.\n", l.Issuer, t.Person)
+				return err
 			}
+			l.Caller = os.Getppid()
 			l.Person = isInteractive(info) || term.IsTerminal(int(s.err.Fd()))
 			t, err := uninterrupted(cmd.Context(), l)
 			if _, nobody := errors.AsType[*login.NobodyError](err); nobody {
@@ -128,13 +130,4 @@ An ID token that a program has already received stays valid until it expires.`,
 func isInteractive(info string) bool {
 	var asked clientauthentication.ExecCredential
 	return json.Unmarshal([]byte(info), &asked) == nil && asked.Spec.Interactive
-}
-
-// welcome reports a login by hand.
-func welcome(s streams, l *login.Login, t login.Token) error {
-	_, err := fmt.Fprintf(s.out, "Logged in to %s as %s.\n", l.Issuer, t.Person)
-	if !t.Renewed {
-		fmt.Fprintf(s.err, "note: the issuer gave no refresh token, so you must log in again at %s. To avoid that, allow the client refresh tokens there, and log in with --offline-access.\n", t.Expires.Local().Format("15:04"))
-	}
-	return err
 }

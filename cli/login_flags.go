@@ -72,7 +72,7 @@ func (o *loginFlags) add(fs *pflag.FlagSet) {
 	fs.StringVar(&o.host, "callback-host", "", "Host in the redirect URI: localhost, for issuers that take no address. Default: 127.0.0.1.")
 	fs.StringVar(&o.offline, "offline-access", automatic, "Whether to request the scope offline_access, for a refresh token: true, false, or auto (if the issuer lists it and does not refuse it).")
 	fs.Lookup("offline-access").NoOptDefVal = "true"
-	fs.StringVar(&o.prompt, "prompt", automatic, "What the issuer's page asks for: login, select_account, consent, nothing if empty, or auto (consent, if offline_access needs it).")
+	fs.StringVar(&o.prompt, "prompt", automatic, "What the issuer's page asks for: login, select_account, consent, auto, or nothing if empty. Unless it is empty, consent is added if offline_access needs it.")
 	fs.StringArrayVar(&o.parameters, "auth-param", nil, "NAME=VALUE to add to the request for a login, such as login_hint=ann@example.org. Can be repeated.")
 	fs.BoolVar(&o.browser, "browser", true, "Open a browser, if there is one. Otherwise, log in with a code on any device.")
 }

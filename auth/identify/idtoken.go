@@ -65,6 +65,12 @@ func (t *idToken) logged(r *Refusal) *Refusal {
 	return r.logged(id)
 }
 
+// addClaim is the advice for a claim that a token lacks. An issuer may keep the claims of scopes
+// out of ID tokens (OpenID Connect Core 1.0 §5.4). Its userinfo endpoint needs an access token,
+// which clients do not send.
+const addClaim = "if the issuer gives that claim only at its userinfo endpoint, ask an administrator to have it added to ID tokens " +
+	"(in oidc-provider: conformIdTokenClaims: false), and log in again"
+
 // name returns the value of the claim that names the person.
 func (t *idToken) name(p *People, managedEmail bool) (string, *Refusal) {
 	name := p.claim()
@@ -72,7 +78,7 @@ func (t *idToken) name(p *People, managedEmail bool) (string, *Refusal) {
 	case c.kind != aString && c.kind != absent:
 		return "", refuse(ReasonUnknownClient, "the ID token's claim "+name+", which names the person, is "+string(c.kind)+", not a string; ask an administrator to choose another as people.claim")
 	case c.text() == "":
-		return "", refuse(ReasonUnknownClient, "the ID token has no claim "+name+", which names the person; log in with the scope that adds it, or ask the issuer's administrator to add it")
+		return "", refuse(ReasonUnknownClient, "the ID token has no claim "+name+", which names the person; "+addClaim+"; otherwise log in with the scope that adds it")
 	case name == "email":
 		if refusal := t.checkEmail(managedEmail); refusal != nil {
 			return "", refusal

@@ -224,11 +224,32 @@ func (s *rules) unmatched(t *idToken) (refusal *Refusal) {
 	for n, name := range s.claims {
 		has[n] = t.claims[name].shown(name)
 	}
+	text := "no client is configured for the ID token's claims; ask an administrator to add a client with a match for them"
+	if lacks := s.lacking(t); lacks != "" {
+		text = "no client is configured for the ID token, which lacks " + lacks + "; " + addClaim + "; otherwise ask an administrator to add a match for you"
+	}
 	return &Refusal{
 		Reason:  ReasonUnknownClient,
-		Message: "no client is configured for the ID token's claims; ask an administrator to add a client with a match for them",
+		Message: text,
 		Err:     errors.New("no match fits the ID token, which has " + message.ListFirst(10, has) + s.nearest(t)),
 	}
+}
+
+// lacking describes a claim that matches read and that the issuer may have kept out of the token;
+// "" if there is none. The client reads the text, so it does not depend on the matches' values,
+// and names only claims that the scopes in every kubeconfig name as well.
+func (s *rules) lacking(t *idToken) string {
+	for _, name := range []string{"groups", "email"} {
+		if s.byValue[name] != nil && t.claims[name].kind == absent {
+			return "the claim " + name
+		}
+	}
+	// A token with some of the claims, such as a CI job's, more likely has the wrong values.
+	read := slices.DeleteFunc(slices.Clone(s.claims), func(name string) bool { return name == "sub" })
+	if len(read) == 0 || slices.ContainsFunc(read, func(name string) bool { return t.claims[name].kind != absent }) {
+		return ""
+	}
+	return "a claim that is needed here"
 }
 
 // maxCompared bounds the rules among which the nearest is sought.

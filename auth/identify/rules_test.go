@@ -128,6 +128,8 @@ func TestRefusalsNameTheCauseAndARemedy(t *testing.T) {
 		"another audience":        {object{"aud": "grafana"}, `aud "grafana"`, `the first has "kuberelay"`, nil},
 		"one claim differs":       {object{"team": "sales\n"}, "no client is configured", `has org "example", team "sales%0A"; client "team" needs team "eng"`, nil},
 		"claims of other types":   {object{"org": nil, "team": object{}}, "no client is configured", "has no org, team as an object", nil},
+		"claims only at userinfo": {object{"org": nil, "team": nil}, "lacks a claim that is needed here; if the issuer gives that claim only at its userinfo endpoint", "has no org, no team", nil},
+		"a name only at userinfo": {object{"email": nil}, "conformIdTokenClaims: false", "", nil},
 		"a name that is a list":   {object{"email": []string{"a@example.org"}}, "is a list, not a string", "", nil},
 		"no name":                 {object{"email": nil}, "has no claim email", "", nil},
 		"the issuer's slash":      {object{"iss": s.URL + "/"}, "differs in its last slash", s.URL + "/", nil},
@@ -161,6 +163,27 @@ func TestRefusalsNameTheCauseAndARemedy(t *testing.T) {
 				t.Errorf("it is %v, want alice, with evidence that can be revoked", i)
 			}
 		})
+	}
+}
+
+func TestARefusalNamesOnlyMissingClaimsThatScopesName(t *testing.T) {
+	s := newIssuerServer(t, newClock())
+	for name, c := range map[string]struct {
+		match  Match
+		claims object
+		want   string
+	}{
+		"no groups":             {of("groups", "eng"), object{}, "lacks the claim groups; if the issuer gives that claim only at its userinfo endpoint"},
+		"no address":            {of("email", "ann@example.org"), object{"email": nil}, "lacks the claim email;"},
+		"other groups":          {of("groups", "eng"), object{"groups": []string{"sales"}}, "add a client"},
+		"another subject":       {of("sub", "ann"), object{}, "add a client"},
+		"one of several claims": {of("repository", "shop", "environment", "prod"), object{"repository": "shop"}, "add a client"},
+		"the only claim":        {of("environment", "prod"), object{}, "lacks a claim that is needed here"},
+	} {
+		_, err := s.present(t, s.withCorp(t, IssuerConfig{}, single("ann", c.match)), c.claims)
+		if told := fmt.Sprint(err); !strings.Contains(told, c.want) || strings.Contains(told, "environment") {
+			t.Errorf("%s: %q, want %q, and no other claim's name", name, told, c.want)
+		}
 	}
 }
 

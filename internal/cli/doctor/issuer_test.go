@@ -80,6 +80,7 @@ func TestATokenIsExplained(t *testing.T) {
 		{i.IDToken(claims{"org": "example"}), nil, "warning revocation: no running process"},
 		{i.IDToken(claims{"org": "example", "groups": 7}), nil, "is a number, not a list of groups → correct groupsFrom.claim"},
 		{i.IDToken(claims{"org": "other"}), nil, `no match fits the ID token, which has sub "1234", org "other" → add a client`},
+		{i.IDToken(nil), nil, `no org → if the issuer gives that claim only at its userinfo endpoint, have it added to ID tokens (in oidc-provider: conformIdTokenClaims: false)`},
 		{i.IDToken(claims{"sub": "idle"}), nil, "failed grant: client idle has no grant"},
 		{i.IDToken(claims{"org": "example"}), []string{"[bearer]", "[bearer]"}, "failed listeners: no listener accepts it → add oidc"},
 		{i.IDToken(nil), []string{"kind: Configuration", "kind: Other"}, "failed configuration"},

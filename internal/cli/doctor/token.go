@@ -93,7 +93,7 @@ func granted(f *findings, g *config.Grant, clients *identify.Directory, who *ide
 			return
 		}
 		if user, groups = as.User(), as.Groups(); g.Impersonate.GroupsFrom != nil && len(brought) == 0 {
-			f.warn("groups", "if the person has groups, correct groupsFrom.claim, or have the issuer add it to ID tokens", "the token has no groups in the claim %s", claim)
+			f.warn("groups", "if the person has groups, correct groupsFrom.claim, or have the issuer add it to ID tokens, not only to its userinfo endpoint (in oidc-provider: conformIdTokenClaims: false)", "the token has no groups in the claim %s", claim)
 		}
 	}
 	f.ok("grant", "%s: as user %s, in %s", at, user, cmp.Or(strings.Join(groups, ", "), "no group"))

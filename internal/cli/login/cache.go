@@ -44,7 +44,7 @@ func (e *entry) fresh(now time.Time) bool {
 }
 
 func (e *entry) token() Token {
-	return Token{Value: secret.New(e.IDToken), Expires: e.Expires, Person: e.Person, Renewed: e.RefreshToken != ""}
+	return Token{Value: secret.New(e.IDToken), Expires: e.Expires, Person: e.Person}
 }
 
 // file is where one login is kept.

@@ -91,8 +91,8 @@ func (f *fixture) mustToken() string {
 	if err != nil {
 		f.t.Fatal(err)
 	}
-	if token.Person != "alice@example.org" || !token.Renewed {
-		f.t.Errorf("%+v, want Alice's", token)
+	if token.Person != "alice@example.org" || strings.Contains(f.screen.String(), "no refresh token") {
+		f.t.Errorf("%+v, want Alice's, with a refresh token", token)
 	}
 	return token.Value.Reveal()
 }

@@ -68,10 +68,7 @@ func (l *Login) discover(ctx context.Context, method string) (*issuer, error) {
 	if !isSecure(l.Issuer) {
 		return nil, fmt.Errorf("the issuer is %q, and must be an https URL without a user name or control characters", l.Issuer)
 	}
-	i := &issuer{Login: l, http: l.client, method: method}
-	if i.http == nil {
-		i.http = oidcclient.New(l.Roots, callTimeout)
-	}
+	i := &issuer{Login: l, http: l.httpClient(), method: method}
 	var err error
 	i.provider, err = oidc.NewProvider(oidc.ClientContext(ctx, i.http), l.Issuer)
 	if mismatch, ok := errors.AsType[*oidc.IssuerMismatchError](err); ok {
@@ -90,6 +87,13 @@ func (l *Login) discover(ctx context.Context, method string) (*issuer, error) {
 		i.method = firstMethod(i.Methods)
 	}
 	return i, nil
+}
+
+func (l *Login) httpClient() *http.Client {
+	if l.client != nil {
+		return l.client
+	}
+	return oidcclient.New(l.Roots, callTimeout)
 }
 
 // isSecure reports whether an issuer's URL can be called and shown on a terminal: https, without

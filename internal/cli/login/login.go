@@ -47,8 +47,8 @@ type Login struct {
 	// Scopes has it, or as long as the issuer lists it and does not refuse it.
 	OfflineAccess *bool
 
-	// Prompt is the parameter prompt of a login in the browser; "": none is sent.
-	// Default: consent, if offline_access needs it.
+	// Prompt is the parameter prompt of a login in the browser; "": none is sent. If
+	// offline_access needs it, consent is the default, and is added to login and select_account.
 	Prompt *string
 
 	// Parameters are added to the request for a login; see [Parameters].
@@ -71,6 +71,9 @@ type Login struct {
 	// Person says that somebody reads Terminal and can log in.
 	Person bool
 
+	// Caller is the ID of the process that asks for the token; 0: unknown.
+	Caller int
+
 	// Terminal is for instructions and warnings.
 	Terminal io.Writer
 
@@ -90,7 +93,6 @@ type Token struct {
 	Value   secret.String
 	Expires time.Time
 	Person  string // as the token names them, for display
-	Renewed bool   // whether there is a refresh token, with which the next token is obtained
 }
 
 // NobodyError means that a person must log in and that none is there.
@@ -109,15 +111,23 @@ func (e *NobodyError) Error() string {
 func (e *NobodyError) Unwrap() error { return e.Ended }
 
 // Token returns the token of the existing login. It renews the token when half
-// of its time is over, and has the person log in if that is necessary.
+// of its time is over or the issuer has withdrawn its key, and has the person
+// log in if that is necessary.
 func (l *Login) Token(ctx context.Context) (Token, error) {
 	f, err := l.open()
 	if err != nil {
 		return Token{}, err
 	}
 	kept, err := f.read()
-	if err != nil || kept.fresh(l.clock()) {
-		return kept.token(), err
+	if err != nil {
+		return Token{}, err
+	}
+	var withdrawn string
+	if kept.usable(l.clock()) && l.withdrawn(ctx, f, kept.IDToken) {
+		withdrawn, kept.IDToken = kept.IDToken, ""
+	}
+	if kept.fresh(l.clock()) {
+		return kept.token(), nil
 	}
 	unlock, err := f.tryLock()
 	if errors.Is(err, filelock.ErrLocked) {
@@ -130,7 +140,11 @@ func (l *Login) Token(ctx context.Context) (Token, error) {
 		return Token{}, err
 	}
 	defer unlock()
-	if kept, err = f.read(); err != nil || kept.fresh(l.clock()) {
+	if kept, err = f.read(); withdrawn != "" && kept.IDToken == withdrawn {
+		kept.IDToken = ""
+		l.keep(f, kept)
+	}
+	if err != nil || kept.fresh(l.clock()) {
 		return kept.token(), err
 	}
 	var ended error
@@ -202,6 +216,10 @@ func (l *Login) logIn(ctx context.Context, f *file, before entry) (Token, error)
 	}
 	if before.Subject != "" && before.Subject != next.Subject {
 		fmt.Fprintf(l.Terminal, "You are now logged in to %s as %s, and no longer as %s.\n", l.Issuer, next.Person, before.Person)
+	}
+	if next.RefreshToken == "" {
+		fmt.Fprintf(l.Terminal, "note: the issuer gave no refresh token, so you must log in again at %s. To avoid that, %s.\n",
+			next.Expires.Local().Format("15:04"), i.newRequest().refreshAdvice())
 	}
 	l.keep(f, next)
 	return next.token(), nil

@@ -94,6 +94,8 @@ func TestALoginOfTheFirstFormatOpens(t *testing.T) {
 			t.Fatal(err)
 		}
 		chmod(t, f.file(), 0o600)
+		// The key that signed the saved token is not this issuer's.
+		f.issuer.Answer = func(w http.ResponseWriter, _ *http.Request) bool { return reply(w, 503, "") }
 		saved, err := os.ReadFile(f.file())
 		if err != nil || !strings.Contains(string(saved), `"idToken":"`+f.mustToken()+`"`) {
 			t.Fatalf("%v, want the saved token", err)
@@ -104,6 +106,7 @@ func TestALoginOfTheFirstFormatOpens(t *testing.T) {
 			}
 			return reply(w, 200, `{"id_token":"`+f.issuer.IDToken(map[string]any{"exp": f.now().Add(time.Hour).Unix()})+`"}`)
 		}
+		f.issuer.Answer = nil
 		f.later(2 * time.Hour)
 		f.mustToken()
 		f.called("refresh_token", 1)

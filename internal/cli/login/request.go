@@ -42,8 +42,15 @@ func (i *issuer) newRequest() request {
 	// An issuer may ignore offline_access without prompt=consent (OpenID Connect Core 1.0 §11).
 	// Entra ID does not, and answers that prompt with "Need admin approval" in tenants
 	// whose users may not consent, even after an administrator has.
-	r.consent = (asked || r.offline) && i.Prompt == nil && i.EntraCloud == nil
+	r.consent = (asked || r.offline) && i.EntraCloud == nil && (i.Prompt == nil || allowsConsent(*i.Prompt))
 	return r
+}
+
+// allowsConsent reports whether consent can be added to a prompt that the person has chosen.
+// An empty one asks for no prompt, and none must stand alone (OpenID Connect Core 1.0 §3.1.2.1).
+func allowsConsent(prompt string) bool {
+	values := strings.Fields(prompt)
+	return len(values) > 0 && !slices.Contains(values, "none") && !slices.Contains(values, "consent")
 }
 
 // form returns the parameters that both flows have.
@@ -60,12 +67,26 @@ func (r request) form() url.Values {
 // prompt returns the parameter of that name; "": none is sent.
 func (r request) prompt() string {
 	switch {
+	case r.Prompt != nil && r.consent:
+		return *r.Prompt + " consent"
 	case r.Prompt != nil:
 		return *r.Prompt
 	case r.consent:
 		return "consent"
 	}
 	return ""
+}
+
+// refreshAdvice says how to get a refresh token if this request has brought none.
+func (r request) refreshAdvice() string {
+	const allow = "allow the client refresh tokens at the issuer"
+	switch {
+	case !r.offline && !slices.Contains(r.scopes, oidc.ScopeOfflineAccess):
+		return "log in with --offline-access, and " + allow
+	case r.Prompt != nil && !strings.Contains(r.prompt(), "consent"):
+		return "log in with --prompt=auto, since some issuers give one only after asking for consent, and " + allow
+	}
+	return allow
 }
 
 // reduced returns the request to make next if err may be the refusal of something that kuberelay

@@ -38,12 +38,31 @@ func TestScopesAndPrompt(t *testing.T) {
 		"offline access is asked for":   {Login{OfflineAccess: new(true)}, few, "openid offline_access", "consent"},
 		"offline access is left out":    {Login{OfflineAccess: new(false), Scopes: []string{"offline_access"}}, all, "openid", ""},
 		"Entra ID is asked for nothing": {Login{}, entra, "openid offline_access", ""},
-		"another prompt":                {Login{Prompt: new("login")}, all, "openid offline_access", "login"},
+		"another prompt":                {Login{Prompt: new("login")}, all, "openid offline_access", "login consent"},
+		"another prompt at Entra ID":    {Login{Prompt: new("login")}, entra, "openid offline_access", "login"},
+		"another prompt, not offline":   {Login{Prompt: new("login")}, few, "openid", "login"},
+		"consent is asked for once":     {Login{Prompt: new("consent login")}, all, "openid offline_access", "consent login"},
+		"none stands alone":             {Login{Prompt: new("none")}, all, "openid offline_access", "none"},
 		"no prompt":                     {Login{Prompt: new("")}, all, "openid offline_access", ""},
 	} {
 		r := (&issuer{Login: &c.login, metadata: c.issuer}).newRequest()
 		if scope := r.form().Get("scope"); scope != c.scope || r.prompt() != c.prompt {
 			t.Errorf("%s: %q with prompt %q, want %q with %q", name, scope, r.prompt(), c.scope, c.prompt)
+		}
+	}
+}
+
+func TestALoginWithoutARefreshTokenSaysHowToGetOne(t *testing.T) {
+	for want, edit := range map[string]func(*fixture){
+		"To avoid that, allow the client refresh tokens": func(*fixture) {},
+		"To avoid that, log in with --offline-access":    func(f *fixture) { f.OfflineAccess = new(false) },
+		"To avoid that, log in with --prompt=auto":       func(f *fixture) { f.Prompt = new("") },
+	} {
+		f := newFixture(t)
+		f.issuer.NoRefresh.Store(true)
+		edit(f)
+		if _, err := f.Token(t.Context()); err != nil || !strings.Contains(f.screen.String(), want) {
+			t.Errorf("%v, and the terminal shows %s; want %q", err, f.screen, want)
 		}
 	}
 }

@@ -8,6 +8,7 @@ source hack/tools.sh
 programs=(curl jq socat) modules=(test/clients)
 if [[ " $* " != *" -short "* ]]; then
 	programs+=(tmux npm)
+	[ -n "${CHROMIUM:-}" ] || programs+=(chromium)
 fi
 if [ $# = 0 ]; then
 	modules+=(test/e2e) # controller-runtime, and Python's WebSockets

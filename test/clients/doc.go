@@ -6,6 +6,9 @@
 // The programs are configured by the recipes of docs/clients.md, which the tests
 // read from that file, replacing its addresses with their own.
 //
+// The tests of kuberelay login follow docs/login.md in the same way. Their
+// issuer is the npm package oidc-provider.
+//
 // With -short, only the tests run that need nothing but the lab and Debian's
 // packages, which hack/clients.sh installs. programs_test.go says where the
 // other programs come from.

@@ -1,10 +1,8 @@
 package clients
 
 import (
-	"crypto/sha256"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -20,14 +18,9 @@ func TestClientPython(t *testing.T) {
 }
 
 func TestClientJavaScript(t *testing.T) {
-	long(t)
-	dir := cached(t, fmt.Sprintf("javascript-%.8x", sha256.Sum256([]byte(read(t, "testdata/javascript/package-lock.json")))))
-	once(t, dir, func() {
-		check(t, os.CopyFS(dir, os.DirFS("testdata/javascript")))
-		must(t, exec.Command("npm", "ci", "--ignore-scripts", "--no-audit", "--prefix", dir))
-	})
+	modules := nodeModules(t, "javascript")
 	bothWays(t, func(t *testing.T, r *relay) {
-		check(t, os.Symlink(filepath.Join(dir, "node_modules"), r.path("node_modules")))
+		check(t, os.Symlink(modules, r.path("node_modules")))
 		if r.tls == "" {
 			r.run("kubectl config set-cluster relay " + r.recipe("--insecure-skip-tls-verify"))
 		} else {

@@ -1,6 +1,8 @@
 package clients
 
 import (
+	"crypto/sha256"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -74,6 +76,19 @@ func once(t *testing.T, dir string, create func()) {
 	check(t, os.RemoveAll(dir))
 	create()
 	check(t, os.WriteFile(complete, nil, 0o600))
+}
+
+// nodeModules installs the npm packages that a directory of testdata pins, and returns their directory.
+func nodeModules(t *testing.T, name string) string {
+	t.Helper()
+	long(t)
+	source := filepath.Join("testdata", name)
+	dir := cached(t, fmt.Sprintf("%s-%.8x", name, sha256.Sum256([]byte(read(t, filepath.Join(source, "package-lock.json"))))))
+	once(t, dir, func() {
+		check(t, os.CopyFS(dir, os.DirFS(source)))
+		must(t, exec.Command("npm", "ci", "--ignore-scripts", "--no-audit", "--prefix", dir))
+	})
+	return filepath.Join(dir, "node_modules")
 }
 
 // build provides a program that is compiled with the dependencies of a module.

@@ -130,21 +130,19 @@ func TestClientLoginWithClaimsOnlyAtUserinfo(t *testing.T) {
 
 func TestClientLoginAfterAKeyIsWithdrawn(t *testing.T) {
 	i := startIssuer(t, issuerOptions{})
-	as := func(name string) string { return "XDG_CACHE_HOME=$HOME/" + name + " " }
-	for _, name := range []string{"ann", "bob"} {
-		i.logIn(as(name)+"kuberelay login", name).finish()
-		i.deleteCookies()
-	}
-	i.run(as("bob") + "kuberelay login | jq -r .status.token >old.token") // also the routine check of bob's key
+	i.logIn("kuberelay login", "ann").finish()
+	i.run("kuberelay login | jq -r .status.token >old.token") // After this, no routine check is due for a minute.
 	fmt.Fprintln(i.node.stdin)
 	i.node.await("the key is replaced")
 
-	// Ann's routine check is due, so she notices nothing. Her new token makes kuberelay serve fetch the keys.
-	i.run(as("ann")+whoami, `ann@example\.org`)
+	// Another person's token with the new key makes kuberelay serve fetch the keys at once.
+	i.deleteCookies()
+	i.logIn("XDG_CACHE_HOME=$HOME/bob "+whoami, "bob").finish(`bob@example\.org`)
 	i.run(`! kubectl --token="$(cat old.token)" get --raw=/api`, `a key that its issuer does not publish`)
-	// Bob's check is not due. After the 401, kubectl runs the plugin again, which renews the token.
-	i.run(as("bob")+whoami+" || "+as("bob")+whoami, `bob@example\.org`)
-	if n := i.renewals(); n != 2 {
-		t.Errorf("%d renewals, want one for each person", n)
+
+	// After the 401, kubectl runs the plugin again, which renews the token without a terminal.
+	i.run(whoami+" || "+whoami, `ann@example\.org`)
+	if n := i.renewals(); n != 1 {
+		t.Errorf("%d renewals, want 1", n)
 	}
 }

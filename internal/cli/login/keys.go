@@ -66,7 +66,9 @@ func (l *Login) withdrawn(ctx context.Context, f *file, token string) bool {
 		return false
 	}
 	*next = l.clock().Add(interval)
-	_, err = keys.VerifySignature(ctx, token)
+	if _, err = keys.VerifySignature(ctx, token); err != nil {
+		checks.KeysURL = "" // The keys may have moved.
+	}
 	return err != nil
 }
 

@@ -52,7 +52,7 @@ func TestATokenIsRenewedAfterItsKeyIsWithdrawn(t *testing.T) {
 		renewed bool
 	}{
 		"not before a check is due":         {func(*fixture) {}, 2, false},
-		"by the routine check":              {func(*fixture) { time.Sleep(routineInterval) }, 2, true},
+		"by the routine check":              {func(f *fixture) { f.later(routineInterval) }, 2, true},
 		"when a process asks a second time": {func(*fixture) {}, 1, true},
 		"after the clock was set back": {func(f *fixture) {
 			f.later(-20 * time.Minute)
@@ -77,7 +77,7 @@ func TestATokenIsRenewedAfterItsKeyIsWithdrawn(t *testing.T) {
 
 func TestAValidKeyCostsOneRequestPerInterval(t *testing.T) {
 	withLogin(t, func(t *testing.T, f *fixture, first string) {
-		time.Sleep(routineInterval)
+		f.later(routineInterval)
 		for _, caller := range []int{2, 3, 4, 4, 4, 4} {
 			if token, _ := f.tokenFor(caller); token != first {
 				t.Fatal("the token is renewed")
@@ -118,7 +118,8 @@ func TestAnIssuerThatHangsRarelyDelaysACommand(t *testing.T) {
 			{repeatInterval, 3, 0},
 			{failureBackoff * routineInterval, 4, routineTimeout},
 		} {
-			time.Sleep(step.after)
+			f.late += step.after
+			f.later(f.late)
 			if token, delay := f.tokenFor(step.caller); token != first || delay != step.delay {
 				t.Errorf("step %d: a delay of %v, want %v and the saved token", n, delay, step.delay)
 			}

@@ -24,10 +24,6 @@ func (w *world) judgeProvedAddress(l *link, r *http.Request, id string) {
 	w.finding("an address proves itself", "%s %s of %s reached another cluster, from %s at %s", r.Method, r.URL.Path, id, l.from.name, l.host.address)
 }
 
-// neverAlone reports whether a relay keeps two servers when its operator removes one. A relay with
-// only the kubeconfig's server follows that address to any cluster, as kubectl does.
-func neverAlone(s scenario) bool { return s.Single || s.Servers > 2 }
-
 // setReused takes the server's address away and gives it to a server of the second cluster, or
 // gives it back.
 func (s *apiServer) setReused(on bool) {
@@ -66,11 +62,6 @@ func (w *world) awaitAddresses() {
 func (r *relay) reinstall() {
 	r.kill()
 	r.uninstall()
-	if r.n == 0 && !r.Calm {
-		// A proxy forgets hosts that stop. Left with only its kubeconfig's server, it follows that
-		// address to any cluster: see neverAlone.
-		return
-	}
 	time.Sleep(vacancy)
 	p := newProcess("successor of "+r.name(), r.ip())
 	p.ofOtherCluster = true

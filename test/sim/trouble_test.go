@@ -68,7 +68,7 @@ var troubles = map[string]trouble{
 
 	"the context is switched":        harmless(atKubeconfigs(switched)),
 	"the kubeconfig is swapped":      harmless(atKubeconfigs(swapped)),
-	"the address is reused":          onlyIf(neverAlone, atServer((*apiServer).setReused)),
+	"the address is reused":          atServer((*apiServer).setReused),
 	"the host joins another cluster": onlyIf(scenario.hasProxies, atRelay(func(r *relay, _ event) { r.reinstall() }, func(r *relay, _ event) { r.start() })),
 }
 

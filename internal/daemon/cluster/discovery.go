@@ -11,6 +11,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
 )
 
@@ -82,11 +83,20 @@ func (c *Cluster) lookup(ctx context.Context) error {
 	c.mu.Lock()
 	same := slices.Equal(found, c.discovered)
 	c.mu.Unlock()
-	if same {
+	misconfigured := func(id string) bool {
+		status, ok := c.group.Status(id)
+		return ok && status.State == health.Misconfigured
+	}
+	// If the examination below timed out last time, the certificates that it would have rejected
+	// have made their servers MISCONFIGURED since. It is then repeated.
+	if same && !slices.ContainsFunc(found, misconfigured) {
 		return nil
 	}
 	e := c.kubeconfig.Endpoint()
 	behind := endpoints.Server{URL: e.URL, TLS: e.TLS, Proxy: e.Proxy}.Foreign(ctx, found)
+	if same && !behind {
+		return nil
+	}
 	return c.adopt(found, behind)
 }
 

@@ -55,6 +55,21 @@ func TestALookupThatFailsChangesNothing(t *testing.T) {
 	}
 }
 
+func TestServersBehindAProxyAreDroppedAtTheNextLookup(t *testing.T) {
+	front, behind := servers(t, 1)[0], fakeapi.New(t, fakeapi.Options{CA: fakeapi.NewCA(t)})
+	front.SetEndpoints(behind.Addr)
+	c := run(t, []*fakeapi.Server{front}, discovers)
+	c.await("the first lookup", func() bool { return c.logs.FilterMessageSnippet("is a proxy").Len() > 0 })
+	// That is what a lookup does whose examination of the certificates has timed out.
+	if err := c.adopt([]string{behind.Addr}, false); err != nil {
+		t.Fatal(err)
+	}
+	c.awaitState(behind.Addr, "MISCONFIGURED")
+	if err := c.lookup(t.Context()); err != nil || len(c.IDs()) != 1 {
+		t.Errorf("after the lookup (error %v), the upstreams are %v, want only the proxy", err, c.IDs())
+	}
+}
+
 func TestAStartWhileTheOnlyKnownServerIsDownAsksForAnother(t *testing.T) {
 	all := servers(t, 2)
 	all[0].Down()

@@ -21,6 +21,7 @@ type identity struct {
 	uid        string        // the UID of the namespace kube-system; empty if it is not known
 	hidden     bool          // the cluster does not let the credential read the UID
 	guessed    bool          // neither the kubeconfig's server nor the remembered UID has confirmed the identity
+	several    bool          // the cluster has had more than one direct route
 	remembered string        // the UID that the cluster had earlier
 	epoch      int           // incremented when the identity changes; a proof from an earlier epoch is void
 	changed    chan struct{} // closed and replaced after each verdict
@@ -51,7 +52,7 @@ const (
 // role describes an address in relation to the cluster's other addresses.
 type role struct {
 	own          bool // it is the kubeconfig's server, or an address that the server's name has now
-	alone        bool // it is the kubeconfig's server, and there is no other direct route
+	alone        bool // it is the kubeconfig's server, and there has never been another direct route
 	namedHost    bool // the kubeconfig lists it as a host, or it is a configured server beside hosts
 	discovered   bool // it comes from EndpointSlices
 	ownFails     bool // every address of the kubeconfig's server has failed its latest probe

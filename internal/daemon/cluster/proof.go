@@ -96,7 +96,8 @@ func (v prover) roleOf(m *member, all map[string]*member) role {
 		r.ownFails = r.ownFails && (!other.own() || other.proof.fails)
 		r.othersProved = r.othersProved || other.proof != m.proof && other.proof.current() == proved
 	}
-	r.alone = r.own && direct == 1
+	m.proof.identity.several = m.proof.identity.several || direct > 1
+	r.alone = r.own && !m.proof.identity.several
 	return r
 }
 

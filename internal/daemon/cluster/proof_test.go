@@ -194,6 +194,20 @@ func TestTheOnlyServerIsUsedAsKubectlUsesIt(t *testing.T) {
 	}
 }
 
+func TestTheLastOfSeveralAddressesStillNeedsAProof(t *testing.T) {
+	all := servers(t, 2)
+	all[0].SetEndpoints(all[0].Addr, all[1].Addr)
+	c, id := run(t, all[:1], discovering, often), all[0].Addr
+	c.awaitState(all[1].Addr, "READY")
+	if err := c.adopt([]string{id}, false); err != nil {
+		t.Fatal(err)
+	}
+	c.await("the other server is removed", func() bool { return len(allMembers(c.Cluster)) == 1 })
+	all[0].Handle(kubeSystem, namespaceWith("other"))
+	all[0].CutConnections()
+	c.wantRefused(id, "belongs to another cluster")
+}
+
 func TestServersOfAClusterThatHidesItsUIDAreUsed(t *testing.T) {
 	all := servers(t, 2)
 	for _, s := range all {

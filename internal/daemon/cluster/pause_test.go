@@ -115,7 +115,13 @@ func outcomesOfAPause(t *testing.T, length time.Duration, unreachable bool) map[
 		TLS: &tls.Config{NextProtos: []string{"h2", "http/1.1"}},
 	}
 	server.StartTLS()
-	t.Cleanup(func() { server.Config.Close(); time.Sleep(time.Minute) })
+	t.Cleanup(func() {
+		server.Config.Close()
+		time.Sleep(time.Minute)
+		for len(s.arrivals) > 0 { // dialled, but never accepted
+			(<-s.arrivals).Close()
+		}
+	})
 	const id = "api.test:443"
 	c := build(t, func() (*rest.Config, error) {
 		return &rest.Config{Host: "https://" + id, TLSClientConfig: rest.TLSClientConfig{Insecure: true}}, nil

@@ -19,7 +19,7 @@ import (
 // each that arrives to whom its path names.
 func TestSharedInterleavedRequestsKeepTheirIdentity(t *testing.T) {
 	t.Parallel()
-	r := testdaemon.StartShared(t, 2, endingStreams)
+	r := testdaemon.StartShared(t, 1, endingStreams) // with two, each client could have its own
 	const each = 125
 	tokens := map[string]string{"alice": testdaemon.AliceToken, "bob": testdaemon.BobToken}
 	var senders sync.WaitGroup

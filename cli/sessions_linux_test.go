@@ -160,16 +160,19 @@ func TestAnEncryptedRecordingIsDecryptedByTheCommand(t *testing.T) {
 }
 
 func TestTheManualsCommandsForSessions(t *testing.T) {
-	_, block, _ := strings.Cut(read(t, "../docs/recordings.md"), "the tests of cli run it -->\n```sh\n")
-	block, _, _ = strings.Cut(block, "```")
+	var block string
+	for _, part := range strings.Split(read(t, "../docs/recordings.md"), "the tests of cli run it -->\n```sh\n")[1:] {
+		commands, _, _ := strings.Cut(part, "```")
+		block += commands
+	}
 	b := newBastion(t)
 	earlier, id := b.shell(testdaemon.AliceToken, "command=true", "")
 	b.end(earlier, id)
 	_, id = b.shell(testdaemon.AliceToken, "command=sh", "$ cat /etc/passwd\r\n")
 	cmd := command(t, "bash", "-eo", "pipefail", "-c", `kuberelay() { "$PROGRAM" "$@" --control-socket=control; }; `+
-		strings.NewReplacer("3fa9c1d2", id[:8], "/var/log/kuberelay/audit.jsonl", "audit").Replace(block))
+		strings.NewReplacer("3fa9c1d2", id[:8], "/var/log/kuberelay/audit.jsonl", "audit", "DROP TABLE", "cat /etc", "shop", "team-a").Replace(block))
 	cmd.Path, cmd.Dir, cmd.Env = "/bin/bash", b.Dir, append(cmd.Env, "PROGRAM="+cmd.Path)
-	if r := execute(t, cmd); r.code != 0 || strings.Count(r.stdout, "passwd") != 2 || !strings.Contains(r.stdout, "No recording is missing") {
+	if r := execute(t, cmd); r.code != 0 || strings.Count(r.stdout, "passwd") != 3 || !strings.Contains(r.stdout, "No recording is missing") {
 		t.Errorf("%s: %+v", block, r)
 	}
 }

@@ -141,7 +141,7 @@ func (p *execPlugin) interactive() (bool, error) {
 			return false, errors.New("the plugin needs a terminal (interactiveMode: Always), and standard input is not one: log in with it by hand first, or use another user of the kubeconfig")
 		}
 		if subprocess.TerminalTaken() {
-			return false, errors.New("the plugin needs the terminal (interactiveMode: Always), which the shell under kuberelay run has: leave that shell, and start it again")
+			return false, loginError{errors.New("it needs the terminal (interactiveMode: Always), which the shell under kuberelay run has: leave that shell, and start it again")}
 		}
 		if p.config.StdinUnavailable {
 			return false, errors.New("the plugin needs standard input (interactiveMode: Always), which is in use")

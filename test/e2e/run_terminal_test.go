@@ -89,19 +89,24 @@ func TestRunInATerminal(t *testing.T) {
 	}
 
 	// A shell under run has its own job control, and gives the terminal back.
-	w.press("kuberelay run --read-only\n")
+	w.press("kuberelay run --kubeconfig=$PWD/asking --read-only\n")
+	w.expect("Your token: ")
+	w.press(cluster.Token("admin") + "\n")
 	w.expect("<inner>")
 	w.press("kubectl get namespace default --watch\n")
 	w.expect("Active")
 	w.press("\x03")
 	w.expect("<inner>")
-	w.press("kubectl get secrets; exit 6\n")
+	w.press("kubectl get secrets\n")
 	w.expect("--read-only refuses")
+	// A plugin that asked now would suspend kuberelay. A change of the plugin makes it run again.
+	w.press("sed -i 's/interactiveMode/args: [again], &/' asking; while kubectl get --raw=/version >/dev/null; do sleep 0.2; done; exit 6\n")
+	w.expect("leave that shell")
 	w.expect(prompt)
 	w.press("echo code=$?; exit\n")
 	w.expect("code=6")
-	if shown := w.end().stdout; strings.Count(shown, "Your token: ") != 1 {
-		t.Errorf("the plugin did not ask exactly once:\n%s", shown)
+	if shown := w.end().stdout; strings.Count(shown, "Your token: ") != 2 {
+		t.Errorf("the plugin did not ask exactly once for each run:\n%s", shown)
 	}
 	if left, err := os.ReadDir(tmp); err != nil || len(left) > 0 {
 		t.Errorf("left behind: %v, %v", left, err)

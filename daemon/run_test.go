@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"go.uber.org/zap"
+	"go.uber.org/zap/zaptest/observer"
 	"k8s.io/client-go/rest"
 
 	"github.com/kuberelay/kuberelay/auth/identify"
@@ -39,11 +41,12 @@ func (s *service) startRun(hosts ...*bastion) (r *testdaemon.Relay, get func() (
 	if err := (config.RunFlags{ReadOnly: true}).Apply(cfg, certificate, sum); err != nil {
 		t.Fatal(err)
 	}
-	d, err := daemon.New(cfg, daemon.Options{AwaitClusters: true})
+	core, logs := observer.New(zap.InfoLevel)
+	d, err := daemon.New(cfg, daemon.Options{Log: zap.New(core), AwaitClusters: true})
 	if err != nil {
 		t.Fatal(err)
 	}
-	r = testdaemon.Of(t, d, nil, nil)
+	r = testdaemon.Of(t, d, nil, logs)
 	t.Cleanup(func() { kill(r) })
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(s.ca.PEM)

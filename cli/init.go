@@ -188,8 +188,10 @@ Everyone who may read Secrets in the namespace %s can use it. To revoke it:
   kubectl delete secret %s --namespace=%[1]s
 `, f.Namespace, r.Secret)
 	} else {
-		fmt.Fprintf(&b, "The token expires on %s. To revoke it:\n  kubectl delete serviceaccount %s --namespace=%s\n",
-			r.Expires.UTC().Format(time.DateOnly), r.ServiceAccount, f.Namespace)
+		fmt.Fprintf(&b, `The token expires on %s. To renew it, or to revoke it:
+  kuberelay renew --kubeconfig=admin.kubeconfig%s
+  kubectl delete serviceaccount %s --namespace=%s
+`, r.Expires.UTC().Format(time.DateOnly), configFlag(r.Config), r.ServiceAccount, f.Namespace)
 	}
 	return writeOutcome(s, r.Warnings, b.String())
 }

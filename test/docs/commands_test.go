@@ -1,12 +1,14 @@
 package docs
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -30,7 +32,8 @@ var status = regexp.MustCompile(`(?m)^HTTP ([0-9]{3})$`)
 // reader follows the instructions in the documents.
 type reader struct {
 	box       *sandbox
-	terminals map[string]*shell // by user; for the current document
+	terminals map[string]*shell // by user or machine; for the current document
+	machines  *machines         // nil unless the document takes place on several
 	daemon    *command
 	last      []*command // of the previous block
 }
@@ -65,7 +68,12 @@ func TestDocumentedCommands(t *testing.T) {
 
 // read follows a whole document, in new terminals.
 func (r *reader) read(ctx context.Context, t *testing.T, d document) {
-	r.terminals = map[string]*shell{}
+	r.terminals, r.machines = map[string]*shell{}, nil
+	if d.file == service {
+		r.machines = &machines{box: r.box}
+		defer func() { check(t, r.machines.stop(ctx)) }()
+		check(t, r.machines.start(ctx))
+	}
 	for _, b := range d.blocks {
 		if t.Failed() {
 			break
@@ -98,27 +106,28 @@ func (r *reader) do(ctx context.Context, t *testing.T, b block) error {
 	if _, output := b.marks["output"]; output {
 		return compare(b.lines, r.last)
 	}
-	if path := b.marks["file"]; path != "" {
-		return os.WriteFile(path, []byte(strings.Join(b.lines, "\n")+"\n"), 0o644)
+	user, root := cmp.Or(b.marks["as"], "root"), "/"
+	if r.machines != nil {
+		user = cmp.Or(b.marks["on"], machineNames[0])
+		root = r.machines.path(user, "root")
 	}
-	if path := b.marks["append"]; path != "" {
-		old, err := os.ReadFile(path)
-		if err != nil {
-			return err
+	for _, how := range []string{"file", "append", "add"} {
+		if path := b.marks[how]; path != "" {
+			return edit(how, filepath.Join(root, path), b.lines)
 		}
-		return os.WriteFile(path, append(old, strings.Join(b.lines, "\n")+"\n"...), 0o644)
 	}
 	if !b.runs() {
 		return nil
 	}
-	user := b.marks["as"]
-	if user == "" {
-		user = "root"
-	}
 	s := r.terminals[user]
 	if s == nil {
 		var err error
-		if s, err = r.box.terminal(user, b.file); err != nil {
+		if r.machines != nil {
+			s, err = r.machines.terminal(user)
+		} else {
+			s, err = r.box.terminal(user, b.file)
+		}
+		if err != nil {
 			return err
 		}
 		r.terminals[user] = s
@@ -149,6 +158,26 @@ func (r *reader) do(ctx context.Context, t *testing.T, b block) error {
 	return nil
 }
 
+// edit puts a block's lines into a file, in the way that its mark says.
+func edit(how, path string, lines []string) error {
+	text := strings.Join(lines, "\n") + "\n"
+	if how == "file" {
+		return os.WriteFile(path, []byte(text), 0o644)
+	}
+	old, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+	if how == "append" {
+		return os.WriteFile(path, append(old, text...), 0o644)
+	}
+	before, after, found := strings.Cut(string(old), "\n"+lines[0]+"\n")
+	if !found {
+		return fmt.Errorf("%s has no line %q", path, lines[0])
+	}
+	return os.WriteFile(path, []byte(before+"\n"+text+after), 0o644)
+}
+
 // after returns the output of a command and of the daemon, for a failure
 // message.
 func (r *reader) after(c *command) (text string) {
@@ -157,6 +186,9 @@ func (r *reader) after(c *command) (text string) {
 	}
 	if r.daemon != nil && r.daemon != c {
 		text += "\n" + r.daemon.text + ": " + r.daemon.printed().clipped(2000)
+	}
+	if r.machines != nil {
+		text += r.machines.logs()
 	}
 	return text
 }
@@ -258,19 +290,10 @@ func (r *reader) act(ctx context.Context, text string) error {
 			return err
 		}
 		return r.awaitState(ctx, "DOWN")
-	case text == "# … install ca.crt, tls.crt and tls.key.": // init's certificate is its own authority
-		certificate, err := os.ReadFile("/etc/kuberelay/tls.crt")
-		if err != nil {
-			return err
-		}
-		return os.WriteFile("/etc/kuberelay/ca.crt", certificate, 0o644)
-	case text == "# … add advertiseURL to the listener.":
-		const file, listener = "/etc/kuberelay/config.yaml", "- name: kubectl\n"
-		old, err := os.ReadFile(file)
-		if err != nil {
-			return err
-		}
-		return os.WriteFile(file, []byte(strings.Replace(string(old), listener, listener+"  advertiseURL: https://127.0.0.1:8443\n", 1)), 0o644)
+	case text == "# … copy an administrator's kubeconfig here.":
+		return r.machines.lendKubeconfig()
+	case text == "# … replace the machine bastion-3, and install the package on the new one.":
+		return r.machines.replace(ctx, "bastion-3")
 	}
 	return errors.New("the tests do not know how: add it to (*reader).act")
 }

@@ -6,7 +6,7 @@
 // /var/log and /var/lib can be written without affecting the host, the users
 // alice and bob exist, and the API servers have the addresses given in the
 // documents. That requires root; without it, the tests report which blocks were
-// not run.
+// not run. KUBERELAY_E2E_BINARY names a kuberelay to use in place of building one.
 //
 // Instructions for the tests are in a comment on the line before a block, which
 // a reader does not see:
@@ -14,11 +14,13 @@
 //	<!-- not run: REASON -->          it is not run
 //	<!-- not run (WORD): REASON -->   its commands that begin with WORD are not
 //	<!-- as: USER -->                 who types it; else root does
+//	<!-- on: MACHINE -->              where root types it, in hosts.md; see machines_test.go
 //	<!-- file: PATH -->               the block is the content of a file
 //	<!-- append: PATH -->             the same, at the end of the file
+//	<!-- add: PATH -->                the same, in place of the file's line that equals its first
 //	<!-- output -->                   what the block before it prints, line by line;
 //	                                  a line may end in … where it goes on
 //
 // A comment within a block that begins with "# …" is something that the reader
-// does by other means; acts_test.go does it in their place.
+// does by other means; commands_test.go does it in their place.
 package docs

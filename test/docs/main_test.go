@@ -88,7 +88,7 @@ func unable() string {
 	if runtime.GOOS != "linux" || os.Geteuid() != 0 {
 		return "it takes Linux and root, for namespaces and users"
 	}
-	for _, program := range []string{"bash", "cp", "curl", "git", "ip", "make", "openssl"} {
+	for _, program := range []string{"bash", "cp", "curl", "git", "ip", "make", "nsenter", "openssl", "setpriv", "setsid"} {
 		if _, err := exec.LookPath(program); err != nil {
 			return program + " is not installed"
 		}
@@ -122,7 +122,7 @@ func prepare(dir string) error {
 mkdir -m 0755 "$1" "$2"
 cp "$3" "$1/kubectl"
 # As make build does, so that the documents' own builds find most of it cached.
-hack/build.sh "$1/kuberelay"
+if [ -n "${KUBERELAY_E2E_BINARY-}" ]; then cp "$KUBERELAY_E2E_BINARY" "$1/kuberelay"; else hack/build.sh "$1/kuberelay"; fi
 git -c safe.directory='*' ls-files -z --cached --others --exclude-standard | while IFS= read -r -d '' file; do
 	if [ -e "$file" ]; then printf '%s\0' "$file"; fi
 done | xargs -0 cp --parents -t "$2"

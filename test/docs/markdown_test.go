@@ -62,7 +62,7 @@ func isAct(command string) bool { return strings.HasPrefix(command, "# …") }
 var (
 	fence = regexp.MustCompile("^( *)```([a-z]*)$")
 	mark  = regexp.MustCompile(`^ *<!-- *(.*?) *-->$`)
-	keyed = regexp.MustCompile(`^(not run|as|file|append|output)(?: \(([^)]+)\))?(?:: (.+))?$`)
+	keyed = regexp.MustCompile(`^(not run|as|on|file|append|add|output)(?: \(([^)]+)\))?(?:: (.+))?$`)
 )
 
 // blocks returns the fenced blocks of a document.

@@ -87,6 +87,9 @@ func (d *disk) create(path string, mode fs.FileMode, owned bool, do func() error
 	if d.err != nil {
 		return
 	}
+	if d.err = absent(path); d.err != nil {
+		return
+	}
 	if err := do(); err != nil {
 		d.err = fmt.Errorf("%w: run this as root, or choose another directory with --dir", err)
 		return

@@ -37,7 +37,7 @@ func (w *kubeconfigOptions) issue(c *config.Configuration, file, client string, 
 		return expires, fmt.Errorf("the listener does not accept certificates of the service's authority: add certificate to its identify, and set its tls.clientCAFile to %s",
 			filepath.Join(filepath.Dir(file), authority.CertFile))
 	}
-	pair, err := a.Client(name, nil, lifetime)
+	pair, err := a.Client(name, lifetime)
 	w.listener, w.issued = c.Listeners[i].Name, &pair
 	return time.Now().Add(min(lifetime, time.Until(a.Expires()))), err
 }

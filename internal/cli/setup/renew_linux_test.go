@@ -86,7 +86,7 @@ func serveUnderLoad(t *testing.T, file string, a *authority.Authority) (finish f
 	if s := d.Status(); expiring(s) != 3 {
 		t.Fatalf("want the listener's and the relay's certificate and the token to expire soon: %+v, %+v", s.Certificates, s.Credentials)
 	}
-	alice, roots := must(a.Client("alice", nil, time.Hour)), x509.NewCertPool()
+	alice, roots := must(a.Client("alice", time.Hour)), x509.NewCertPool()
 	roots.AppendCertsFromPEM(a.Pair().Certificate)
 	client := &http.Client{Timeout: 20 * time.Second, Transport: &http.Transport{
 		DisableKeepAlives: true,

@@ -137,9 +137,9 @@ func (a *Authority) Relay(node string, lifetime time.Duration) (Pair, error) {
 }
 
 // Client issues a client's certificate.
-func (a *Authority) Client(commonName string, organizations []string, lifetime time.Duration) (Pair, error) {
+func (a *Authority) Client(commonName string, lifetime time.Duration) (Pair, error) {
 	return a.issue(&x509.Certificate{
-		Subject:     pkix.Name{CommonName: commonName, Organization: organizations},
+		Subject:     pkix.Name{CommonName: commonName},
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
 	}, lifetime)
 }

@@ -46,7 +46,7 @@ func TestACertificateHasOneRoleAndKeepsItWhenRenewed(t *testing.T) {
 	a, other := must(New()), must(New())
 	for role, pair := range map[string]Pair{
 		"listener": must(a.Listener([]string{"a.example.org", "10.0.0.1", "10.0.0.1"}, time.Hour)),
-		"client":   must(a.Client("a.example.org", []string{"team"}, time.Hour)),
+		"client":   must(a.Client("a.example.org", time.Hour)),
 		"relay":    must(a.Relay("a.example.org", time.Hour)),
 	} {
 		old := leaf(pair)

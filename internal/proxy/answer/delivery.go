@@ -15,12 +15,20 @@ import (
 
 // This file knows what clients show of an answer. test/refusals checks it with the real programs.
 
-// bodyDropped matches the paths at which kubectl and Helm drop the body of an error: discovery, the
-// version, OpenAPI, and kubectl auth whoami. Any prefix may come first, such as /clusters/NAME.
-var bodyDropped = regexp.MustCompile(`/(version|apis?|api/v1|apis/[^/]+/[^/]+|openapi/v.*|selfsubjectreviews)/?$`)
+// Any prefix may come before these paths, such as /clusters/NAME.
+var (
+	discoveryPath = regexp.MustCompile(`/(version|apis?|api/v1|apis/[^/]+/[^/]+|openapi/v.*)/?$`)
+	resourcePath  = regexp.MustCompile(`/(api/v1|apis/[^/]+/[^/]+)/[^/]`)
+)
 
 // maxMatchedPath limits the work that a refused request can cause.
 const maxMatchedPath = 512
+
+// isDiscovery reports whether a path is one of discovery, the version or OpenAPI. The path of an
+// object with a name such as "api" is not.
+func isDiscovery(path string) bool {
+	return len(path) <= maxMatchedPath && discoveryPath.MatchString(path) && !resourcePath.MatchString(path)
+}
 
 // To returns the answer in a form that the client of r shows. Where the client would drop the
 // message, it is repeated as a warning. Elsewhere it is not, because kubectl would print it twice.
@@ -31,9 +39,10 @@ func (a Status) To(r *http.Request) Status {
 	return a
 }
 
-// dropsBody is also true of a watch: kubectl 1.29 does not read why one is refused.
+// dropsBody reports whether kubectl or Helm would drop the body of an error. They do during
+// discovery and in kubectl auth whoami. kubectl 1.29 also does when a watch is refused.
 func dropsBody(r *http.Request) bool {
-	return len(r.URL.Path) <= maxMatchedPath && bodyDropped.MatchString(r.URL.Path) || ToTerminal(r) && r.URL.Query().Has("watch")
+	return isDiscovery(r.URL.Path) || strings.HasSuffix(r.URL.Path, "/selfsubjectreviews") || ToTerminal(r) && r.URL.Query().Has("watch")
 }
 
 // ToTerminal reports whether r comes from kubectl or Helm, which show the answer to a person. They
@@ -53,14 +62,16 @@ func EndOfWatch(r *http.Request, e *flight.EndedError) (Status, bool) {
 	if resumes && hosts.AttemptOf(r.Header).FailsOver {
 		return Status{}, false // another kuberelay, which asks for the reason and tells its own client
 	}
+	// After a token has expired or a reload has replaced a token or a CA, the client may well have a
+	// valid credential. Informers and Python's client then continue by themselves. After an error,
+	// informers would list everything again, and Python would raise an exception.
+	restarts := resumes || strings.HasPrefix(r.UserAgent(), "OpenAPI-Generator/")
+	if restarts && (e.Reason == flight.CloseExpired || e.Reason == flight.CloseRemoved) {
+		return Status{}, false
+	}
 	var advice string
 	switch e.Reason {
 	case flight.CloseExpired:
-		// Informers and Python's client continue with a new token. After an error, informers would
-		// list everything again, and Python would raise an exception.
-		if resumes || strings.HasPrefix(r.UserAgent(), "OpenAPI-Generator/") {
-			return Status{}, false
-		}
 		advice = "start it again with a new one"
 	case flight.CloseGrant:
 		advice = "kuberelay request asks for it again"

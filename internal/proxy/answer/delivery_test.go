@@ -27,6 +27,8 @@ func TestTheMessageIsAWarningOnlyWhereClientsDropTheBody(t *testing.T) {
 	for path, want := range map[string]int{
 		"/api": 1, "/apis": 1, "/api/v1": 1, "/apis/apps/v1": 1, "/version": 1, "/openapi/v3/apis/apps/v1": 1, "/clusters/prod/api": 1,
 		"/api/v1/pods": 0, "/apis/apps/v1/deployments": 0, "/metrics": 0,
+		"/api/v1/namespaces/api": 0, "/clusters/prod/apis/apps/v1/namespaces/shop/deployments/api": 0,
+		"/openapi/v3/api": 1, "/apis/authentication.k8s.io/v1/selfsubjectreviews": 1,
 	} {
 		w := httptest.NewRecorder()
 		Forbidden("Policy", "\"zo\u00eb\" \\\n\x1bmay not").To(get(path)).Write(w, "id")
@@ -52,6 +54,8 @@ func TestAWatchEndsWithAnErrorUnlessItsClientCanGoOn(t *testing.T) {
 		"expired":                {plain, flight.CloseExpired, 401},
 		"expired, an informer":   {informer, flight.CloseExpired, 0},
 		"expired, Python":        {get("/pods?watch=1", "User-Agent", "OpenAPI-Generator/31.0.0/python"), flight.CloseExpired, 0},
+		"removed":                {plain, flight.CloseRemoved, 401},
+		"a new CA, an informer":  {informer, flight.CloseRemoved, 0},
 		"revoked, behind a host": {proxy, flight.CloseRevoked, 0},
 		"other namespaces":       {proxy, flight.CloseNamespaces, 410},
 		"a drain":                {plain, flight.CloseDrain, 0},

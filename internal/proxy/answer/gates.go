@@ -48,7 +48,7 @@ func Policy(reason string, r *policy.Request, onRequest string) Status {
 	switch {
 	case onRequest != "":
 		reason += onRequest
-	case !r.Info.IsResourceRequest && bodyDropped.MatchString(message.Cut(r.Info.Path, maxMatchedPath)):
+	case !r.Info.IsResourceRequest && isDiscovery(r.Info.Path):
 		reason += "; kubectl and Helm need it: ask kuberelay's operator to add the rule " + policy.DiscoveryRule
 	case !strings.Contains(reason, "; "): // otherwise the policy has given its own advice
 		reason += "; kubectl auth can-i --list shows what is allowed"

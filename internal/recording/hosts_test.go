@@ -39,6 +39,21 @@ func TestOneAuditLogOfHostsWithTheSamePath(t *testing.T) {
 	})
 }
 
+func TestAnIndexThatWasCutBackToTheEntriesOfV020(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, Config{})
+		auditLog := auditEvent(r.path(), r.run("before the upgrade").Chain)
+		r.Host = "a"
+		removed := r.run("after the upgrade")
+		auditLog += strings.Replace(auditEvent(r.path(), removed.Chain), `:{`, fmt.Sprintf(`:{%q:"a",`, annotationHost), 1)
+		r.editIndex(func(l []string) []string { return l[:2] })
+		must(t, os.Remove(r.path(removed.File())))
+		report, err := Verify(t.Context(), r.path(), strings.NewReader(auditLog))
+		must(t, err)
+		wantProblems(t, report, "missing")
+	})
+}
+
 func TestACopyKeepsWhatRetentionHasRemoved(t *testing.T) {
 	r := newRig(t, Config{MaxTotalBytes: 10_000})
 	first := r.run(strings.Repeat("x", 6000))

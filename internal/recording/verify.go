@@ -94,7 +94,7 @@ type verifier struct {
 	own                  link // the last entry that the daemon has written
 	anchors              anchors
 	comparisons          map[chainName]comparison
-	anyConfirmed         bool            // an audit event has one of the entries
+	hostKnown            bool            // an audit event with a host's name has one of the entries
 	hosts                map[string]bool // that the entries name
 	compares             bool            // with an audit log
 	files                map[string]bool // until the index names them

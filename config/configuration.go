@@ -145,7 +145,7 @@ type Grant struct {
 
 	// RecordNotice is a line that people see when a recorded shell with a terminal begins. It
 	// needs record. Default: no notice.
-	RecordNotice string `yaml:"recordNotice" json:",omitempty"`
+	RecordNotice string `yaml:"recordNotice" json:",omitempty" prose:"true"`
 
 	// Record keeps what happens in each exec and attach, in recording.directory. Default false.
 	Record bool `yaml:"record" json:",omitempty"`

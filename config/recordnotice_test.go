@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 )
 
 func TestARecordNoticeIsOneLineOfARecordedGrant(t *testing.T) {
@@ -16,5 +17,12 @@ func TestARecordNoticeIsOneLineOfARecordedGrant(t *testing.T) {
 		if err := g.checkRecordNotice(); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%.20q: %v, want %s", g.RecordNotice, err, want)
 		}
+	}
+}
+
+func TestARecordNoticeMayHaveTypographicCharacters(t *testing.T) {
+	c := Configuration{Clients: []Client{{Name: "ann", Grants: []Grant{{Record: true, RecordNotice: "We\u2019re recording."}}}}}
+	if warnings := fmt.Sprint(c.Warnings(time.Time{})); strings.Contains(warnings, "recordNotice") {
+		t.Error(warnings)
 	}
 }

@@ -77,6 +77,7 @@ func (p Problems) ExplainPasted(data []byte) {
 
 // Pasted returns a sentence for each string in a decoded value that has a typographic or invisible
 // character. The sentence has the string's path, but not the string, which may be a secret.
+// Fields with the tag prose:"true" are text for people, and may have such characters.
 func Pasted(decoded any) []string {
 	s := pastedSearch{types: map[reflect.Type]*fields{}}
 	s.visit(reflect.ValueOf(decoded))
@@ -116,7 +117,9 @@ func (s *pastedSearch) visit(v reflect.Value) {
 			s.types[v.Type()] = fieldsOf(v.Type())
 		}
 		for _, f := range s.types[v.Type()].list {
-			s.below(pathKey(f.name, len(s.path) == 0), v.FieldByIndex(f.index))
+			if v.Type().FieldByIndex(f.index).Tag.Get("prose") != "true" {
+				s.below(pathKey(f.name, len(s.path) == 0), v.FieldByIndex(f.index))
+			}
 		}
 	default:
 	}

@@ -26,9 +26,9 @@ unshare --mount --net --pid --fork mount -t tmpfs tmpfs /mnt 2>/dev/null || lack
 
 cd test/systemd
 if [ "$all" = 1 ]; then
-	echo "booting hosts with systemd: about ten minutes, the first time two more"
+	echo "booting hosts with systemd: about fifteen minutes, the first time two more"
 	go test -count=1 -tags=mutants ./deadlock # before any host is booted
-	exec go test -count=1 -p=1 -timeout=30m -tags=mutants -v "$@" . ./user
+	exec go test -count=1 -p=1 -timeout=40m -tags=mutants -v "$@" . ./user
 fi
 echo "booting hosts with systemd: about two minutes, the first time two more"
 go test -json -count=1 -p=1 -timeout=30m -run='TestOneHost|TestRPM|TestAutostart' . ./user | go -C ../.. run ./internal/cmd/testcount

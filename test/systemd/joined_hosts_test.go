@@ -1,0 +1,169 @@
+package systemd
+
+import (
+	"context"
+	"encoding/base64"
+	"fmt"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+// A service of three hosts is set up with the commands of docs/hosts.md, and a user calls it
+// through kuberelay proxy on a laptop. Each step continues from the previous one.
+func TestAServiceFromTheManual(t *testing.T) {
+	machines := []*host{boot(t, 1), boot(t, 2), boot(t, 3), boot(t, 4)}
+	hosts, first := machines[:3], machines[0]
+	for _, m := range machines {
+		m.install(t)
+		m.run("useradd --create-home alice && useradd --create-home bob")
+		for _, h := range hosts {
+			m.run("echo '" + h.address + " " + h.dnsName() + "' >> /etc/hosts")
+		}
+	}
+	first.becomeAdministrator()
+
+	first.run("kuberelay init --kubeconfig=admin.kubeconfig --users=alice,bob --cluster-role=view --host=bastion-1.example.org > roles.yaml")
+	first.run("kubectl --kubeconfig=admin.kubeconfig apply -f roles.yaml")
+	first.run("systemctl enable --now kuberelay")
+	for _, h := range hosts[1:] {
+		first.run("kuberelay hosts add " + h.dnsName() + " > " + h.name + ".bundle")
+		first.copyTo(h, h.name+".bundle", "root:")
+		h.run("kuberelay join " + h.name + ".bundle")
+		h.run("systemctl enable --now kuberelay")
+	}
+	awaitService(hosts)
+	if sums := []string{first.run("sha256sum " + configFile), hosts[1].run("sha256sum " + configFile), hosts[2].run("sha256sum " + configFile)}; len(slices.Compact(sums)) != 1 {
+		t.Errorf("the hosts' configuration files differ: %q", sums)
+	}
+
+	first.run("kuberelay kubeconfig --client=alice > alice.kubeconfig")
+	first.copyTo(machines[3], "alice.kubeconfig", "alice:")
+	l := startLaptop(t, machines[3], "/alice.kubeconfig")
+	l.awaitHosts(hosts)
+
+	l.underLoad("each host loses its power in turn", func() {
+		for left := slices.Clone(hosts); len(left) > 0; {
+			// The host in use goes first, so that the watches have to move.
+			at := max(0, slices.Index(left, l.inUse(hosts)))
+			h := left[at]
+			left = slices.Delete(left, at, at+1)
+			l.lose(h)
+			h.powerOn()
+			awaitService(hosts)
+			l.awaitHosts(hosts)
+		}
+	})
+
+	l.underLoad("the host in use is cut off from the cluster", func() {
+		h := l.inUse(hosts)
+		h.run("ip route add blackhole " + outside)
+		h.await("a route through a peer", time.Minute, func() string {
+			if out, _ := h.try("kuberelay status --output=json"); !strings.Contains(out, " through bastion-") {
+				return out
+			}
+			return ""
+		})
+		l.deliverEvent()
+		h.run("ip route del blackhole " + outside)
+		l.awaitHosts(hosts)
+	})
+
+	hosts[2].downgrade(first)
+	awaitService(hosts)
+	l.awaitHosts(hosts)
+	if out := first.run("kuberelay revoke bob"); !strings.Contains(out, "host "+hosts[2].dnsName()+": ") {
+		t.Errorf("the host of %s does not confirm a revocation:\n%s", previousRelease, out)
+	}
+	l.underLoad("only the host of "+previousRelease+" is left", func() {
+		l.lose(hosts[0])
+		l.lose(hosts[1])
+	})
+}
+
+const configFile = "/etc/kuberelay/config.yaml"
+
+func (h *host) dnsName() string { return h.name + ".example.org" }
+
+// copyTo copies a file in the host's working directory, which is /, to another machine.
+func (h *host) copyTo(to *host, name, owner string) {
+	h.t.Helper()
+	content, err := os.ReadFile(filepath.Join(h.files, name))
+	must(h.t, err)
+	to.write("/"+name, string(content), 0o600, owner)
+}
+
+// becomeAdministrator gives the host kubectl and admin.kubeconfig, and makes the lab look like an
+// ordinary cluster to the hosts.
+func (h *host) becomeAdministrator() {
+	t := h.t
+	t.Helper()
+	ca, err := os.ReadFile(cluster.CAFile())
+	must(t, err)
+	h.write("/admin.kubeconfig", fmt.Sprintf(`{apiVersion: v1, kind: Config, current-context: prod,
+clusters: [{name: prod, cluster: {server: "https://%s", tls-server-name: localhost, certificate-authority-data: %s}}],
+users: [{name: admin, user: {token: %q}}], contexts: [{name: prod, context: {cluster: prod, user: admin}}]}`,
+		server(0), base64.StdEncoding.EncodeToString(ca), cluster.Token("admin")), 0o600, "root:")
+	must(t, command("install", cluster.Paths.Kubectl, filepath.Join(h.files, "usr/local/bin/kubectl")))
+
+	// The lab has no controller that aggregates the rules of the role view.
+	must(t, cluster.Do(t.Context(), http.MethodPut, "/apis/rbac.authorization.k8s.io/v1/clusterroles/view", map[string]any{
+		"metadata": map[string]any{"name": "view"},
+		"rules":    []any{map[string]any{"verbs": []string{"get", "list", "watch"}, "apiGroups": []string{"", "apps"}, "resources": []string{"*"}}},
+	}, nil))
+
+	var forwarded, own []string
+	for i, s := range cluster.Servers {
+		forwarded, own = append(forwarded, server(i)), append(own, s.Address())
+	}
+	must(t, cluster.PublishEndpoints(t.Context(), forwarded...))
+	t.Cleanup(func() { must(t, cluster.PublishEndpoints(context.Background(), own...)) })
+}
+
+// awaitService waits until each host has all API servers and both peers.
+func awaitService(hosts []*host) {
+	for _, h := range hosts {
+		h.awaitReady()
+		h.await("both peers", time.Minute, func() string {
+			if status := h.property("kuberelay", "StatusText"); !strings.HasSuffix(status, "2/2 peers") {
+				return "the status is " + status
+			}
+			return ""
+		})
+	}
+}
+
+// The last release, and its commit.
+const (
+	previousRelease = "v0.2.0"
+	previousCommit  = "d1cae78"
+)
+
+// downgrade has the host run the last release, with the configuration in that release's form. The
+// program is built from git's history, unless KUBERELAY_SYSTEMD_RELEASE names it.
+func (h *host) downgrade(peer *host) {
+	t := h.t
+	t.Helper()
+	program := os.Getenv("KUBERELAY_SYSTEMD_RELEASE")
+	if program == "" {
+		dir := t.TempDir()
+		program = filepath.Join(dir, "kuberelay")
+		const script = `git -C ../.. archive "$2" | tar -x -C "$1" && CGO_ENABLED=0 go -C "$1" build -trimpath -buildvcs=false -o kuberelay ./cmd/kuberelay`
+		if out, err := exec.CommandContext(t.Context(), "sh", "-c", script, "sh", dir, previousCommit).CombinedOutput(); err != nil {
+			t.Fatalf("build %s, which needs git's whole history: %v\n%s", previousRelease, err, out)
+		}
+	}
+	h.run("systemctl stop kuberelay")
+	must(t, command("install", program, filepath.Join(h.files, "usr/bin/kuberelay")))
+	h.run(fmt.Sprintf(`sed -i -e '/^installation:/d; /^hostFile:/d; s/{host}/%[1]s/; s/{address}/%[2]s/' -e 's/^gossip:$/&\n  nodeName: %[1]s\n  peers: [%[3]s]/' %[4]s`,
+		h.dnsName(), h.address, peer.address, configFile))
+	if _, err := h.try("kuberelay help hosts"); err == nil {
+		t.Fatalf("the host does not run %s", previousRelease)
+	}
+	h.run("systemctl start kuberelay")
+}

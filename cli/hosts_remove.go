@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"os"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -122,7 +123,9 @@ func afterRemoval(done admin.HostRemoval, s admin.Status) string {
 		text += "   the kubeconfig of cluster " + message.OneLine(c.Name) + "\n"
 	}
 	for _, c := range s.Credentials {
-		text += "   the credential " + message.OneLine(c.Name) + "\n"
+		if !strings.HasPrefix(c.Name, "kubeconfig/") {
+			text += "   the credential " + message.OneLine(c.Name) + "\n"
+		}
 	}
 	return text + "3. The tokens of clients, which the host could read: kuberelay token makes new ones.\n" +
 		"4. The certificate authority, if the thief can receive traffic for the host's name or\n" +

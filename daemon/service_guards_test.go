@@ -50,7 +50,7 @@ func TestARevocationOutlastsItsHostWhenOneOtherIsLeft(t *testing.T) {
 	}
 	awaitHost(p, b, "MISCONFIGURED", "revoked")
 	kill(b.Relay)
-	awaitHosts(p, a)
+	awaitHost(p, b, "DOWN", "")
 	if got := p.Do(http.MethodGet, testdaemon.Pods+"/p", ""); got.Code != http.StatusUnauthorized || !strings.Contains(got.Body, b.id) {
 		t.Errorf("%d %s, want a 401 that names %s", got.Code, got.Body, b.id)
 	}

@@ -16,6 +16,7 @@ import (
 	gocmp "github.com/google/go-cmp/cmp"
 	"k8s.io/client-go/rest"
 
+	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
@@ -202,4 +203,25 @@ func FuzzFailing(f *testing.F) {
 			t.Errorf("%q", text)
 		}
 	})
+}
+
+func TestAllHostsOfAServiceAreExamined(t *testing.T) {
+	down := fakeapi.New(t, fakeapi.Options{})
+	other := fakeapi.New(t, fakeapi.Options{CA: down.CA})
+	cluster := served(down, nil)
+	cluster.Connection.Hosts = func() ([]string, error) { return []string{other.URL}, nil }
+	down.Down()
+	got := short(examine(t, cluster), down.Addr, "A", other.Addr, "B")
+	for line, want := range map[string]bool{"ok hosts of": true, "ok readyz of cluster prod, B": true, "ok api-groups": true, "servers of": false, "discovery of": false} {
+		if strings.Contains(got, line) != want {
+			t.Errorf("want %q: %v, in\n%s", line, want, got)
+		}
+	}
+}
+
+func TestAPeerWithAWrongClockOrThatWasRemovedIsAWarning(t *testing.T) {
+	got := short(peers(admin.Status{Peers: []admin.PeerStatus{{Name: "b", State: admin.PeerAlive, ClockOffsetSeconds: 600}, {Name: "c", State: admin.PeerRemoved}}}))
+	if want := "ok gossip of peer b\nwarning clock of peer b\nwarning gossip of peer c\n"; got != want {
+		t.Errorf("got\n%swant\n%s", got, want)
+	}
 }

@@ -19,7 +19,7 @@ func (p *Policy) find(info *request.RequestInfo, verb string) int {
 	}
 	for i := range p.rules {
 		r := &p.rules[i]
-		if r.verbs&bit != bit {
+		if r.verbs&bit != bit || verb == create && p.source[i].coversOnlyByPattern(info) {
 			continue
 		}
 		if info.IsResourceRequest && r.matchesResource(info) && !r.excepts(info, verb) || !info.IsResourceRequest && r.matchesURL(info.Path) {

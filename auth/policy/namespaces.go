@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"k8s.io/apimachinery/pkg/api/validate/content"
+	"k8s.io/apiserver/pkg/endpoints/request"
 
 	"github.com/kuberelay/kuberelay/internal/text/message"
 	"github.com/kuberelay/kuberelay/internal/text/wildcard"
@@ -24,6 +25,18 @@ func CheckNamespace(text string) error {
 // a pattern, only a "*" matches its "*", so the result is whether all of its namespaces are matched.
 func covers(patterns []string, namespace string) bool {
 	return slices.ContainsFunc(patterns, func(pattern string) bool { return wildcard.Match(pattern, namespace) })
+}
+
+// coversOnlyByPattern reports whether a request is for a namespace itself, which the rule could
+// match only by a pattern. Such a rule does not allow create: a server-side apply, whose path is
+// inside the new namespace, could otherwise create any number of namespaces.
+func (r *Rule) coversOnlyByPattern(info *request.RequestInfo) bool {
+	return isNamespace(info) && len(r.Namespaces) > 0 && !slices.Contains(r.Namespaces, info.Namespace)
+}
+
+// isNamespace reports whether a request is for the resource namespaces, without a subresource.
+func isNamespace(info *request.RequestInfo) bool {
+	return info.Resource == "namespaces" && info.APIGroup == "" && info.Subresource == ""
 }
 
 // namespacesOf is [wordsOf] for a list that may contain patterns.
@@ -80,7 +93,7 @@ func NamespaceListRule() Rule {
 // ListsNamespaces reports whether the request is a list or watch of namespaces. A watch over
 // WebSocket does not count, because kuberelay cannot tell its client that the set has changed.
 func (r *Request) ListsNamespaces() bool {
-	return r.listsAllNamespaces() && r.Info.Resource == "namespaces" && r.Info.APIGroup == "" && r.Info.Subresource == "" && !r.Upgrade
+	return r.listsAllNamespaces() && isNamespace(r.Info) && !r.Upgrade
 }
 
 // listsAllNamespaces reports whether the request is a list or watch that names no namespace.

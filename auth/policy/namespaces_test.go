@@ -117,3 +117,43 @@ func TestANamespaceListAllowsNothingElse(t *testing.T) {
 		t.Error("a policy without namespaces has lost the list that its rule allows")
 	}
 }
+
+// A server-side apply creates a namespace with a PATCH, whose path is inside that namespace.
+func TestAPatternDoesNotAllowCreatingNamespaces(t *testing.T) {
+	all := []string{"*"}
+	for namespaces, want := range map[string]bool{"shop-*": false, "*": false, "shop-* shop-eu": true, "": true} {
+		r := Rule{Verbs: all, APIGroups: all, Resources: all}
+		if namespaces != "" {
+			r.Namespaces = strings.Fields(namespaces)
+		}
+		_, p := inNamespaces(t, "other", r)
+		holds := func(verb, resource string) bool {
+			return p.Holds("shop-eu", Rule{Verbs: []string{verb}, APIGroups: []string{""}, Resources: []string{resource}, ResourceNames: []string{"shop-eu"}})
+		}
+		if got := holds("create", "namespaces"); got != want {
+			t.Errorf("%q allow creating shop-eu: %t, want %t", namespaces, got, want)
+		}
+		if !holds("patch", "namespaces") || !holds("create", "pods") {
+			t.Errorf("%q do not allow changing shop-eu, or creating a pod in it", namespaces)
+		}
+	}
+}
+
+// kubectl auth can-i sends its context's namespace with every question.
+func TestQuestionsAboutClusterWideResourcesHaveNoNamespace(t *testing.T) {
+	all := []string{"*"}
+	_, p := inNamespaces(t, "shop", Rule{Verbs: all, APIGroups: all, Resources: all, Namespaces: []string{"shop"}})
+	for question, want := range map[string]bool{
+		"delete nodes": false, "create clusterroles.rbac.authorization.k8s.io": false, "list nodes.metrics.k8s.io": false,
+		"delete pods": true, "delete nodes.longhorn.io": true, "bind clusterroles.rbac.authorization.k8s.io": true,
+	} {
+		verb, resource, _ := strings.Cut(question, " ")
+		r, err := Question{Verb: verb, Resource: resource, Namespace: "shop"}.Request()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if d := p.Decide(r); d.Allowed != want {
+			t.Errorf("%s: %s", question, d.Reason())
+		}
+	}
+}

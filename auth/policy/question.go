@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"k8s.io/apiserver/pkg/endpoints/request"
+
+	"github.com/kuberelay/kuberelay/internal/kube/apigroups"
 )
 
 // Question asks for a decision about a request that nobody has made.
@@ -31,8 +33,11 @@ func (q Question) Request() (*Request, error) {
 		return &r, err
 	}
 	resource, group, _ := strings.Cut(q.Resource, ".")
-	if resource == "namespaces" && group == "" {
+	switch builtin, _ := apigroups.Usual(group, resource); {
+	case resource == "namespaces" && group == "":
 		q.Namespace = q.Name // as in the path of the request
+	case builtin && slices.Contains(clusterScoped, resource) && !SecondVerb(q.Verb): // bind is asked in a binding's namespace
+		q.Namespace = "" // kubectl auth can-i sends its context's namespace with every question
 	}
 	return &Request{Info: &request.RequestInfo{
 		IsResourceRequest: true, Verb: q.Verb, APIGroup: group, Resource: resource,

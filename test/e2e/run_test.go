@@ -136,3 +136,19 @@ func TestRunTellsKubectlWhichFlagRefuses(t *testing.T) {
 		}
 	}
 }
+
+func TestRunCreatesNoNamespaceThatMatchesAPattern(t *testing.T) {
+	r := startRun(t, 0, "--only-namespaces=default,kube-p*")
+	apply := func(name string) (string, error) {
+		return r.kubectl(`{"apiVersion":"v1","kind":"Namespace","metadata":{"name":"`+name+`"}}`, "apply", "--server-side", "--filename=-")
+	}
+	if out, err := apply("kube-public"); err != nil {
+		t.Errorf("an apply of an existing namespace: %q, %v", out, err)
+	}
+	if out, err := apply("kube-private"); err == nil || !strings.Contains(err.Error(), "--only-namespaces=default,kube-p*") {
+		t.Errorf("an apply of a new namespace: %q, %v, want the flag's refusal", out, err)
+	}
+	if out, _ := r.kubectl("", "auth", "can-i", "delete", "nodes"); !strings.HasPrefix(out, "no - ") {
+		t.Errorf("can-i delete nodes: %q, want no", out)
+	}
+}

@@ -2,12 +2,12 @@ package admission
 
 import (
 	"bytes"
-	"encoding/json"
 	"mime"
 	"net/http"
 	"strings"
 
 	"google.golang.org/protobuf/encoding/protowire"
+	"k8s.io/apimachinery/pkg/util/json"
 
 	"github.com/kuberelay/kuberelay/auth/policy"
 	"github.com/kuberelay/kuberelay/internal/proxy/answer"
@@ -143,7 +143,10 @@ func reviewSpecOf(contentType string, body []byte) (spec accessReviewSpec, ok bo
 	kind, _, _ := mime.ParseMediaType(contentType)
 	switch kind {
 	case "application/json":
-		var review struct{ Spec accessReviewSpec }
+		// Keys are case-sensitive, as for the API server, which has to answer the same question.
+		var review struct {
+			Spec accessReviewSpec `json:"spec"`
+		}
 		ok = json.Unmarshal(body, &review) == nil
 		return review.Spec, ok
 	case "application/vnd.kubernetes.protobuf":

@@ -191,8 +191,9 @@ func askForReadableEvents(h http.Header) {
 	}
 }
 
-// reviewNamespaceList has an access review about a list of namespaces sent as the user who would
-// send that list. handled is false for other reviews, and if the list is not allowed.
+// reviewNamespaceList handles an access review that asks about a list of namespaces. The review is
+// sent as the same user as that list would be. handled is false for other reviews, and if the list
+// is not allowed.
 func reviewNamespaceList(s shared, asked []*policy.Request) (refused *forward.Failure, handled bool) {
 	if len(asked) != 1 || !asked[0].ListsNamespaces() {
 		return nil, false

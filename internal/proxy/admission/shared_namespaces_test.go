@@ -238,6 +238,8 @@ func TestSharedReviewsKnowTheListOfNamespaces(t *testing.T) {
 		{"access", `{"resourceAttributes":{"verb":"list","resource":"namespaces","namespace":"default"}}`, "asked as ."},
 		{"access", `{"resourceAttributes":{"verb":"list","resource":"pods","namespace":"team-a-web"}}`, "asked as bob."},
 		{"access", `{"resourceAttributes":{"verb":"list","resource":"pods"}}`, "--namespace: team-a-*"},
+		// The API server ignores keys in another case, and so reads a question about pods.
+		{"access", `{"resourceAttributes":{"verb":"list","resource":"pods","Resource":"namespaces","namespace":"team-a-web"}}`, "asked as bob."},
 		{"rules", `{"namespace":"default"}`, `{"verbs":["list","watch"],"apiGroups":[""],"resources":["namespaces"]}`},
 	} {
 		got := c.Do("POST", "/apis/authorization.k8s.io/v1/selfsubject"+one.review+"reviews", `{"spec":`+one.spec+`}`,

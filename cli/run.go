@@ -61,6 +61,9 @@ func newRun(s streams) *cobra.Command {
 			if err := checkNarrowing(cmd.Flags()); err != nil {
 				return &usageError{cmd, err}
 			}
+			if o.proxy.AccessLog && !cmd.Flags().Changed("log-level") {
+				o.proxy.LogLevel = config.LevelInfo // the level of the access log's lines
+			}
 			if len(args) == 0 {
 				args = []string{subprocess.Shell()}
 			}
@@ -97,7 +100,7 @@ func newRun(s streams) *cobra.Command {
 // checkNarrowing refuses an empty value, which is what a script's unset variable leaves. The command
 // would otherwise run with all rights.
 func checkNarrowing(fs *pflag.FlagSet) error {
-	for _, name := range []string{"only-namespaces", "rules", "audit-log"} {
+	for _, name := range []string{"only-namespaces", "rules", "as", "audit-log"} {
 		if f := fs.Lookup(name); f.Changed && (f.Value.String() == "" || f.Value.String() == "[]") {
 			return fmt.Errorf("--%s is empty: give a value, or leave the flag out", name)
 		}

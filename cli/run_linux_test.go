@@ -166,6 +166,18 @@ func TestRunWithoutNarrowingLeavesImpersonationAndRefusalsToTheCluster(t *testin
 	}
 }
 
+func TestRunPrintsItsAccessLog(t *testing.T) {
+	t.Parallel()
+	s := fakeapi.New(t, fakeapi.Options{})
+	s.Handle(shopPods, fakeapi.Text(200, "pods"))
+	r := startRun(t, s, printKubeconfig, "--access-log")
+	askWith(t, configOf(t, r.line()), "GET", shopPods)
+	r.stdin.Close()
+	if code := exitCodeOf(t, r.cmd.Wait()); code != 7 || !strings.Contains(r.stderr.String(), shopPods) {
+		t.Errorf("exit code %d, standard error %q, want 7 and a line for the request", code, &r.stderr)
+	}
+}
+
 func TestRunPassesEachSignalOnce(t *testing.T) {
 	t.Parallel()
 	const script = `for s in INT TERM HUP USR1; do trap "echo $s" $s; done; trap 'exit 3' USR2; echo started; while :; do read -r line; done`
@@ -234,6 +246,7 @@ func TestRunDoesNotStartItsCommandAfterBadInput(t *testing.T) {
 		{[]string{good, "--", os.DevNull}, 126, `error: cannot run "/dev/null": permission denied`},
 		{[]string{good, "--readonly"}, 2, "error: unknown flag: --readonly"},
 		{[]string{good, "--only-namespaces="}, 2, "error: --only-namespaces is empty"},
+		{[]string{good, "--as="}, 2, "error: --as is empty"},
 		{[]string{good, "--rules="}, 2, "error: --rules is empty"},
 		{[]string{good, "--only-namespaces=Shop"}, 1, "error: --only-namespaces: "},
 		{[]string{good, "--context=absent"}, 1, `error: context "absent" does not exist`},

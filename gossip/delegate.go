@@ -35,7 +35,7 @@ func (d *delegate) NotifyMsg(raw []byte) {
 		return
 	}
 	if len(msg.GetMoves()) > 0 {
-		m.options.OnMoves(movesOf(msg))
+		m.inbox.hooks.moves(msg.GetMoves())
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()

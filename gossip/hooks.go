@@ -25,10 +25,11 @@ type hooks struct {
 	mu      sync.Mutex
 	order   []any          // guarded by mu: subjects
 	waiting map[any]func() // guarded by mu: calls, by subject
+	moved   Moves          // guarded by mu: what the next call of OnMoves gets
 }
 
 func newHooks(m *Mesh) *hooks {
-	return &hooks{mesh: m, due: make(chan struct{}, 1), waiting: map[any]func(){}}
+	return &hooks{mesh: m, due: make(chan struct{}, 1), waiting: map[any]func(){}, moved: Moves{}}
 }
 
 // add has call called soon, unless one about the subject is waiting already.

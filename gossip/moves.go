@@ -22,10 +22,24 @@ func (m *Mesh) AnnounceMoves(moves Moves) {
 	sendPackets(m, packets)
 }
 
-func movesOf(msg *wire.Message) Moves {
-	moves := make(Moves, len(msg.GetMoves()))
-	for _, move := range msg.GetMoves() {
-		moves[move.GetStream()] = move.GetAttempt()
+// maxWaitingMoves bounds the moves that wait for OnMoves. More are dropped, like a lost packet.
+const maxWaitingMoves = 1 << 16
+
+// moves is due when a peer has announced moves.
+func (h *hooks) moves(announced []*wire.Move) {
+	h.mu.Lock()
+	for _, move := range announced {
+		if len(h.moved) < maxWaitingMoves {
+			h.moved[move.GetStream()] = max(h.moved[move.GetStream()], move.GetAttempt())
+		}
 	}
-	return moves
+	h.mu.Unlock()
+	type subject struct{}
+	h.add(subject{}, func() {
+		h.mu.Lock()
+		moved := h.moved
+		h.moved = Moves{}
+		h.mu.Unlock()
+		h.mesh.options.OnMoves(moved)
+	})
 }

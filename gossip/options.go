@@ -41,8 +41,7 @@ type Options struct {
 	// OnPeer gets a peer that joined, failed, left or was removed, or whose reachability, services or
 	// particulars other than the load have changed.
 	OnPeer func(Peer)
-	// OnMoves gets what a peer has passed to [Mesh.AnnounceMoves]. Unlike the other hooks, it is
-	// called from the goroutine that reads the network, and must not block.
+	// OnMoves gets what a peer has passed to [Mesh.AnnounceMoves].
 	OnMoves func(Moves)
 	// Pulse is shown that each loop is running.
 	Pulse stall.Subject

@@ -25,6 +25,7 @@ func TestExitCodesOfUsage(t *testing.T) {
 		{"help for a misspelt command", []string{"help", "prxy"}, "error: unknown command \"prxy\", did you mean proxy?\nSee 'kuberelay --help' for usage.\n"},
 		{"an unknown flag", []string{"--bogus"}, "error: unknown flag: --bogus\nSee 'kuberelay --help' for usage.\n"},
 		{"a surplus argument", []string{"version", "1"}, "error: unexpected argument \"1\"\nSee 'kuberelay version --help' for usage.\n"},
+		{"a file without its flag", []string{"check", "root.go"}, "error: unexpected argument \"root.go\": name a configuration file with --config\nSee 'kuberelay check --help' for usage.\n"},
 		{"an unknown output format", []string{"version", "-o", "xml"}, "error: --output \"xml\": want json or nothing\nSee 'kuberelay version --help' for usage.\n"},
 		{"a server without its cluster", []string{"drain", "10.0.0.1:6443"}, "error: UPSTREAM is missing\nSee 'kuberelay drain --help' for usage.\n"},
 		{"two clients", []string{"revoke", "a", "b"}, "error: unexpected argument \"b\"\nSee 'kuberelay revoke --help' for usage.\n"},

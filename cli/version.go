@@ -59,8 +59,11 @@ func newVersion(s streams) *cobra.Command {
 }
 
 func noArguments(cmd *cobra.Command, args []string) error {
-	if len(args) > 0 {
-		return &usageError{cmd, fmt.Errorf("unexpected argument %q", args[0])}
+	switch {
+	case len(args) == 0:
+		return nil
+	case cmd.Flags().Lookup("config") != nil && exists(args[0]):
+		return &usageError{cmd, fmt.Errorf("unexpected argument %q: name a configuration file with --config", args[0])}
 	}
-	return nil
+	return &usageError{cmd, fmt.Errorf("unexpected argument %q", args[0])}
 }

@@ -54,6 +54,8 @@ type renewal struct {
 	dir   string // of the configuration file
 	disk  disk
 	files []replacement
+
+	needsBundle bool // this host lacks the key of the authority
 }
 
 // Renew replaces the certificates and tokens that init or join has written. A running kuberelay
@@ -83,7 +85,7 @@ func Renew(ctx context.Context, o RenewOptions) (_ Renewed, err error) {
 	switch {
 	case o.Admin != nil:
 		err = r.withNewTokens(ctx, r.commit)
-	case o.Bundle != nil:
+	case o.Bundle != nil, r.needsBundle: // a bundle has the token, too
 		err = r.commit()
 	default:
 		r.warnOfTokens()
@@ -136,6 +138,7 @@ func (r *renewal) fromAuthority() error {
 	if a == nil && r.cfg.Host != nil && absent(filepath.Join(r.dir, authority.CertFile)) != nil {
 		r.warn("%v, so the certificates need a bundle. On the host that has the key, run kuberelay hosts add --replace %s > BUNDLE; here, run kuberelay renew BUNDLE",
 			authority.ErrNoKey, r.cfg.Host.Name)
+		r.needsBundle = true
 		return nil
 	}
 	for _, c := range hostCertificates(r.cfg) {

@@ -37,5 +37,5 @@ func FromPeer(s admin.Status, p admin.PeerStatus, now time.Time) string {
 	case own.After(at):
 		host, at = s.Node+" (this host)", own
 	}
-	return text + "; " + host + " changed last, " + duration.HumanDuration(max(now.Sub(at), 0)) + " ago"
+	return text + "; " + host + " changed last, " + duration.HumanDuration(max(now.Sub(at), 0)) + " ago: copy the right configuration file to the other host"
 }

@@ -24,11 +24,11 @@ func TestDifferencesBetweenHosts(t *testing.T) {
 		},
 		"the peer changed last": {
 			admin.PeerStatus{State: admin.PeerAlive, ConfigHash: "2", ConfigDiffersIn: sections, ConfigChangedAt: now.Add(-time.Minute)},
-			"b has a different configuration in clients, policies; b changed last, 60s ago",
+			"b has a different configuration in clients, policies; b changed last, 60s ago: copy the right configuration file to the other host",
 		},
 		"this host changed last": {
 			admin.PeerStatus{State: admin.PeerAlive, ConfigHash: "2", ConfigDiffersIn: sections, ConfigChangedAt: now.Add(-2 * time.Hour)},
-			"b has a different configuration in clients, policies; a (this host) changed last, 60m ago",
+			"b has a different configuration in clients, policies; a (this host) changed last, 60m ago: copy the right configuration file to the other host",
 		},
 		"the peer's time is unknown": {
 			admin.PeerStatus{State: admin.PeerAlive, ConfigHash: "2", ConfigDiffersIn: sections},

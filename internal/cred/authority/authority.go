@@ -145,9 +145,14 @@ func (a *Authority) Client(commonName string, lifetime time.Duration) (Pair, err
 }
 
 // Renew returns a chain in PEM whose certificate has the key, names and role of an old one, and a
-// new lifetime. The caller decides whether the old certificate deserves that; see [Authority.Issued].
+// new lifetime. A certificate that the authority has not issued becomes a listener's, whatever it
+// was valid for. The caller decides whether to trust such a certificate; see [Authority.Issued].
 func (a *Authority) Renew(old *x509.Certificate, lifetime time.Duration) ([]byte, error) {
-	return a.sign(old, old.PublicKey, lifetime)
+	role := *old
+	if !a.Issued(old) {
+		role.URIs, role.ExtKeyUsage = nil, []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}
+	}
+	return a.sign(&role, old.PublicKey, lifetime)
 }
 
 func (a *Authority) issue(role *x509.Certificate, lifetime time.Duration) (Pair, error) {

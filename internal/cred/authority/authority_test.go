@@ -3,6 +3,7 @@ package authority
 import (
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/pem"
 	"errors"
 	"os"
 	"path/filepath"
@@ -59,6 +60,15 @@ func TestACertificateHasOneRoleAndKeepsItWhenRenewed(t *testing.T) {
 		if time.Until(renewed.NotAfter) < HostLifetime-time.Hour || renewed.Subject.String() != old.Subject.String() {
 			t.Errorf("%s: renewed as %s until %v", role, renewed.Subject, renewed.NotAfter)
 		}
+	}
+}
+
+func TestASelfSignedCertificateBecomesOnlyAListeners(t *testing.T) {
+	a, own := must(New()), must(New()).certificate // has a subject and no restriction of its use, like one of openssl req -x509
+	own.DNSNames = []string{"a.example.org"}
+	chain, _ := pem.Decode(must(a.Renew(own, time.Hour)))
+	if got := roles(a, must(x509.ParseCertificate(chain.Bytes))); got != "listener" {
+		t.Errorf("the certificate is accepted as %q", got)
 	}
 }
 

@@ -55,7 +55,7 @@ COMMAND bastion-2.example.org > bastion-2.bundle`,
 	}
 	fs := cmd.Flags()
 	fs.StringVar(&o.Config, "config", defaultConfig, "Path of the configuration file.")
-	fs.StringVar(&o.Address, "address", "", "IP address at which the other hosts reach the new one. Default: the address of its name.")
+	fs.StringVar(&o.Address, "address", "", "IP address at which the other hosts reach the new one. Default: the address that the host was added with, or that of its name.")
 	fs.BoolVar(&o.Replace, "replace", false, "If true, write a new bundle for a host that was added before. Its earlier certificates stay valid.")
 	complete(cmd, "address")
 	_ = cmd.MarkFlagFilename("config", "yaml", "yml")

@@ -17,7 +17,8 @@ this host. Run it as root. The running process uses the new files within
 seconds, without a reload, and kubeconfigs stay valid.
 
 On the host that has the key of the service's authority, it issues new
-certificates. With --kubeconfig, it also requests a new token from the cluster.
+certificates. With --kubeconfig, it also requests a new token from the cluster,
+even after the old one was revoked by deleting its Secret or service account.
 
 On any other host, it takes the certificates and the token from BUNDLE, which
 kuberelay hosts add --replace writes. BUNDLE is a file, or - for standard input.

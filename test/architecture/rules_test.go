@@ -112,7 +112,7 @@ var imports = map[string][]string{
 	"internal/cli/runfiles":    {"internal/cred/authority"},
 	"internal/cli/sdnotify":    {"internal/run/guard"},
 	"internal/cli/sessions":    {"internal/recording", "internal/text/terminal", "internal/text/textfile"},
-	"internal/cli/setup":       {"config", "gossip", "internal/cli/rbac", "internal/cred/authority", "internal/net/listen", "internal/os/filelock"},
+	"internal/cli/setup":       {"config", "gossip", "internal/cli/rbac", "internal/cred/authority", "internal/net/listen", "internal/os/filelock", "internal/os/fileperm"},
 	"internal/cli/tracing":     {"internal/run/guard", "internal/text/textfile"},
 
 	"internal/cmd/manpages": {"cli"},

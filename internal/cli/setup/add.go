@@ -2,6 +2,7 @@ package setup
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,7 +23,7 @@ type AddOptions struct {
 	Config string
 	// Name is the new host's DNS name or IP address, and Address its address for peers; "": that of Name.
 	Name, Address string
-	// Replace allows the name of an existing host.
+	// Replace allows the name of an existing host, which keeps its address unless Address is set.
 	Replace bool
 	// Known has the names of the hosts that the running process knows: true for a member of the
 	// service, and false for a host that was removed.
@@ -42,9 +43,6 @@ func Add(ctx context.Context, o AddOptions) (r Added, err error) {
 	if o.Config, err = filepath.Abs(o.Config); err != nil {
 		return r, err
 	}
-	if r.Host, err = resolveHost(ctx, o.Name, o.Address, false); err != nil {
-		return r, err
-	}
 	a, err := authorityOf(o.Config)
 	if err != nil {
 		return r, err
@@ -56,6 +54,9 @@ func Add(ctx context.Context, o AddOptions) (r Added, err error) {
 	defer lock.Close()
 	text, cfg, err := readService(o.Config) // again: another command may have added a host meanwhile
 	if err != nil {
+		return r, err
+	}
+	if r.Host, err = resolveHost(ctx, o.Name, cmp.Or(o.Address, o.earlierAddress(cfg.Host)), false); err != nil {
 		return r, err
 	}
 	others, err := o.others(cfg.Host, r.Host)
@@ -127,6 +128,23 @@ func readConfiguration(path string) ([]byte, *config.Configuration, error) {
 	return text, cfg, err
 }
 
+// earlierAddress returns the address with which the host was added before; "" if it was not added,
+// or was removed since. Its name may have another address, such as that of a router.
+func (o *AddOptions) earlierAddress(own *config.Host) string {
+	for _, p := range own.Peers {
+		if p.Name == canonicalName(o.Name) && !o.removed(p) {
+			return p.Address
+		}
+	}
+	return ""
+}
+
+// removed reports whether an operator has removed a peer from the service.
+func (o *AddOptions) removed(p config.HostPeer) bool {
+	member, known := o.Known[(&config.Host{Name: p.Name}).Node()]
+	return known && !member
+}
+
 // others returns the peers that stay in the service, or an error if the new host cannot be among them.
 func (o *AddOptions) others(own, added *config.Host) ([]config.HostPeer, error) {
 	switch {
@@ -138,9 +156,8 @@ func (o *AddOptions) others(own, added *config.Host) ([]config.HostPeer, error) 
 	var others []config.HostPeer
 	taken := o.Known[added.Node()] || o.Known[added.Name]
 	for _, p := range own.Peers {
-		member, known := o.Known[(&config.Host{Name: p.Name}).Node()]
 		switch {
-		case known && !member:
+		case o.removed(p):
 		case p.Name == added.Name:
 			taken = true
 		case p.Address == added.Address:
@@ -162,7 +179,7 @@ func directoryOf(path string) string {
 	return filepath.Dir(path)
 }
 
-// private reports whether only a file's owner may read it.
+// private reports whether a file is not readable for all users.
 func private(path string) bool {
 	info, err := os.Stat(path)
 	return err != nil || info.Mode().Perm()&0o004 == 0

@@ -19,6 +19,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
 	"github.com/kuberelay/kuberelay/internal/net/listen"
 	"github.com/kuberelay/kuberelay/internal/os/filelock"
+	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 )
 
 // Tests replace the name service and the machine's addresses.
@@ -38,7 +39,7 @@ var ownNameAddress = netip.MustParseAddr("127.0.1.1")
 // resolveHost returns the host with a DNS name or IP address. Its address for peers is looked up unless
 // it is given. With local, the host is this machine.
 func resolveHost(ctx context.Context, name, address string, local bool) (*config.Host, error) {
-	name = strings.TrimSuffix(strings.ToLower(name), ".")
+	name = canonicalName(name)
 	ip, err := parseAddress(name)
 	switch {
 	case err == nil:
@@ -61,6 +62,8 @@ func resolveHost(ctx context.Context, name, address string, local bool) (*config
 	}
 	return h, nil
 }
+
+func canonicalName(name string) string { return strings.TrimSuffix(strings.ToLower(name), ".") }
 
 func parseAddress(text string) (netip.Addr, error) {
 	ip, err := netip.ParseAddr(text)
@@ -143,17 +146,7 @@ address: %q    # where the other hosts reach it
 }
 
 // replaceHost replaces a host file atomically.
-func replaceHost(h *config.Host) error {
-	d, next := &disk{}, h.Path+".new"
-	_ = os.Remove(next) // left by a crash; if it stays, creating it fails
-	if d.public(next, encodeHost(h)); d.err == nil {
-		d.err = os.Rename(next, h.Path)
-	}
-	if d.err != nil {
-		return errors.Join(d.err, d.undo())
-	}
-	return nil
-}
+func replaceHost(h *config.Host) error { return fileperm.Write(h.Path, encodeHost(h), 0o644) }
 
 // RemovePeer removes a host from the peers in a configuration's host file, and reports whether it
 // was there.

@@ -281,6 +281,21 @@ func TestANameIsFreeAgain(t *testing.T) {
 	}
 }
 
+func TestANewBundleKeepsTheAddressOfItsHost(t *testing.T) {
+	_, first := firstHost(t)
+	for name, address := range map[string]string{"bastion-2": "127.0.0.8", "twice": "127.0.0.9"} {
+		for _, o := range []AddOptions{{Address: address}, {Replace: true}} {
+			o.Config, o.Name = first.Config, name
+			if _, r, err := add(t, o); err != nil || r.Host.Address != address {
+				t.Errorf("%+v: %+v, %v; want the address %s", o, r.Host, err, address)
+			}
+		}
+	}
+	if _, r, err := add(t, AddOptions{Config: first.Config, Name: "bastion-2", Known: map[string]bool{"bastion-2": false}}); err != nil || r.Host.Address != "127.0.0.2" {
+		t.Errorf("after a removal: %+v, %v; want the address of the name", r.Host, err)
+	}
+}
+
 func TestHostsThatAreAddedAtOnceAreAllKept(t *testing.T) {
 	_, first := firstHost(t)
 	var adding sync.WaitGroup

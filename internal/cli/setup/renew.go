@@ -260,7 +260,7 @@ func (r *renewal) fromBundle() error {
 	for _, path := range tokenFiles(r.cfg) {
 		current, _ := os.ReadFile(path)
 		if token := bundled(path); token != nil && !bytes.Equal(token, current) {
-			r.addToken(path, string(token))
+			r.addToken(path, string(token), false)
 		}
 	}
 	return nil

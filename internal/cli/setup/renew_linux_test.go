@@ -151,6 +151,26 @@ func TestRenewalKeepsOwnersModesAndLinks(t *testing.T) {
 	}
 }
 
+func TestRenewalFollowsNoLinkOfAnotherUser(t *testing.T) {
+	if os.Getuid() != 0 {
+		t.Skip("only root can give a file to another user")
+	}
+	for _, given := range []string{"link", "links", "files"} {
+		root := t.TempDir()
+		in := map[string]string{"links": filepath.Join(root, "links"), "files": filepath.Join(root, "files"), "link": filepath.Join(root, "links", "token")}
+		target := filepath.Join(in["files"], "token")
+		os.Mkdir(in["links"], 0o755)
+		os.Mkdir(in["files"], 0o755)
+		write(t, target, "old")
+		os.Symlink(target, in["link"])
+		os.Lchown(in[given], 1234, 1234)
+		err := new(disk).replace([]replacement{{in["link"], []byte("new")}})
+		if err == nil || !strings.Contains(err.Error(), "could redirect") || string(must(os.ReadFile(target))) != "old" {
+			t.Errorf("%s belongs to another user: %v", in[given], err)
+		}
+	}
+}
+
 func TestRenewalThatIsRefusedChangesNothing(t *testing.T) {
 	h, first := firstHost(t)
 	_, other := firstHost(t)
@@ -212,6 +232,47 @@ func TestRenewalNeverShortensTheToken(t *testing.T) {
 				t.Errorf("the token is %q, want %q; %q", h.files(t)[r.Token], want, renewed)
 			}
 		})
+	}
+}
+
+func TestRenewalReplacesARevokedToken(t *testing.T) {
+	ofSecret := "e30." + base64.RawURLEncoding.EncodeToString([]byte(`{"sub":"system:serviceaccount:kube-system:kuberelay",
+"kubernetes.io/serviceaccount/service-account.uid":"1","kubernetes.io/serviceaccount/secret.name":"s"}`)) + ".e30"
+	h, first := firstHost(t)
+	renew := func() (string, error) {
+		_, err := Renew(t.Context(), RenewOptions{Config: first.Config, Admin: h.Admin})
+		return h.files(t)[first.Token], err
+	}
+	token := h.issues(Lifetime)
+	write(t, first.Token, ofSecret)
+	for _, c := range []struct {
+		code int
+		want string
+	}{{200, ofSecret}, {404, token}} {
+		h.api.Handle("GET "+secrets+"/s", fakeapi.Text(c.code, "{}"))
+		if got, err := renew(); got != c.want {
+			t.Errorf("the Secret has the status %d: got the token %q, want %q; %v", c.code, got, c.want, err)
+		}
+	}
+
+	ofDeleted := accountToken("deleted", 2*Lifetime)
+	write(t, first.Token, ofDeleted)
+	second := must(join(t, bundleFor(t, first.Config, "bastion-2"), t.TempDir()))
+	h.api.Handle("GET "+account, fakeapi.Text(404, "{}"))
+	h.api.Handle("POST "+accounts, fakeapi.Text(201, "{}"))
+	for file, text := range map[string]string{first.Config: "kube-system.kuberelay", first.Kubeconfig: "127.0.0.1:"} {
+		edit(t, file, text, "other"+text)
+		if got, err := renew(); got != ofDeleted || err == nil {
+			t.Errorf("%s is of another account or cluster: got the token %q; %v", file, got, err)
+		}
+		edit(t, file, "other"+text, text)
+	}
+	if got, err := renew(); got != token {
+		t.Errorf("the account was deleted: got the token %q, want %q; %v", got, token, err)
+	}
+	r := must(Renew(t.Context(), RenewOptions{Config: second.Config, Bundle: bytes.NewReader(newBundle(t, first.Config, "bastion-2"))}))
+	if got := string(must(os.ReadFile(filepath.Join(filepath.Dir(second.Config), "prod.token")))); got != token {
+		t.Errorf("the other host has the token %q, want %q; %q", got, token, r)
 	}
 }
 

@@ -1,18 +1,21 @@
 package setup
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
+	"net/url"
 	"os"
 	"slices"
 	"strings"
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/validate/content"
+	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/kuberelay/kuberelay/config"
 )
@@ -25,6 +28,7 @@ type claims struct {
 		ServiceAccount struct{ UID string }
 	} `json:"kubernetes.io"`
 	SecretsAccountUID string `json:"kubernetes.io/serviceaccount/service-account.uid"` // in a Secret's token
+	Secret            string `json:"kubernetes.io/serviceaccount/secret.name"`
 }
 
 // claimsOf returns the claims of a JWT, and empty claims for any other token.
@@ -41,6 +45,11 @@ func (c claims) expires() time.Time {
 		return time.Time{}
 	}
 	return time.Unix(c.Expiry, 0)
+}
+
+// accountUID returns the UID of the token's service account.
+func (c claims) accountUID() string {
+	return cmp.Or(c.Kubernetes.ServiceAccount.UID, c.SecretsAccountUID)
 }
 
 // account returns the token's service account; ok is false if it has none.
@@ -70,11 +79,13 @@ func (r *renewal) warnOfTokens() {
 	}
 }
 
-// addToken replaces a token, unless the current one lasts longer.
-func (r *renewal) addToken(path, token string) {
+// addToken replaces a token, unless the current one is of the same service account, was not revoked,
+// and lasts longer.
+func (r *renewal) addToken(path, token string, revoked bool) {
 	current, _ := os.ReadFile(path) // a missing file is reported when it is replaced
 	old, next := claimsOf(string(current)), claimsOf(token)
-	if old.Subject != "" && next.Expiry != 0 && (old.Expiry == 0 || old.Expiry > next.Expiry) {
+	longer := next.Expiry != 0 && (old.Expiry == 0 || old.Expiry > next.Expiry)
+	if longer && !revoked && old.Subject != "" && old.accountUID() == next.accountUID() {
 		r.warn("%s %s, and is kept: the new token would expire earlier", path, until(old.expires()))
 		return
 	}
@@ -83,7 +94,7 @@ func (r *renewal) addToken(path, token string) {
 }
 
 // withNewTokens requests a token for each service account of the administrator's cluster whose
-// token expires, and then calls commit. After an error, it deletes the Secrets that it has created.
+// token expires or was revoked, and then calls commit. After an error, it deletes the Secrets that it has created.
 func (r *renewal) withNewTokens(ctx context.Context, commit func() error) (err error) {
 	admin, err := connect(&Options{Admin: r.Admin, Context: r.Context})
 	if err != nil {
@@ -107,18 +118,19 @@ func (r *renewal) withNewTokens(ctx context.Context, commit func() error) (err e
 		old := claimsOf(string(current))
 		c := &cluster{Options: new(Options), client: admin.client, server: admin.server}
 		accounts = append(accounts, c)
-		issued, err := c.issued(ctx, old)
+		issued, revoked, err := c.issued(ctx, old)
 		if err != nil {
 			return err
 		}
+		issued = issued || revoked && r.madeByInit(c, path)
 		known = known || issued
 		switch {
 		case !issued:
 			r.warn("%s is not the token of a service account in the administrator's cluster, and is kept", path)
-		case old.Expiry == 0:
+		case old.Expiry == 0 && !revoked:
 			r.warn("%s does not expire, and is kept", path)
 		default:
-			if err := r.requestToken(ctx, c, path); err != nil {
+			if err := r.requestToken(ctx, c, path, revoked); err != nil {
 				return err
 			}
 		}
@@ -130,26 +142,46 @@ func (r *renewal) withNewTokens(ctx context.Context, commit func() error) (err e
 }
 
 // issued makes a token's service account that of c, and reports whether the cluster has this very
-// account. Another cluster may have one of the same name, but not of the same UID.
-func (c *cluster) issued(ctx context.Context, token claims) (ok bool, err error) {
+// account. Another cluster may have one of the same name, but not of the same UID. revoked says that
+// the cluster does not have the account, or the Secret that the token came from.
+func (c *cluster) issued(ctx context.Context, token claims) (ok, revoked bool, err error) {
 	if c.Namespace, c.ServiceAccount, ok = token.account(); !ok {
-		return false, nil
+		return false, false, nil
 	}
 	o, code, err := c.request(ctx, "get", http.MethodGet, c.account(), nil)
 	if code == http.StatusNotFound {
-		return false, nil
+		return false, true, nil
 	}
-	uid := o.Metadata.UID
-	return uid != "" && (uid == token.Kubernetes.ServiceAccount.UID || uid == token.SecretsAccountUID), err
+	ok = o.Metadata.UID != "" && o.Metadata.UID == token.accountUID()
+	if ok && token.Secret != "" {
+		code, _, err = c.call(ctx, http.MethodGet, c.secrets()+"/"+url.PathEscape(token.Secret), nil)
+	}
+	return ok, code == http.StatusNotFound, err
 }
 
-func (r *renewal) requestToken(ctx context.Context, c *cluster, path string) error {
+// madeByInit reports whether kuberelay init has written a token file for the service account and
+// the API server of c. Only such an account is created again after it was deleted.
+func (r *renewal) madeByInit(c *cluster, path string) bool {
+	if r.cfg.Installation != c.Namespace+"."+c.ServiceAccount {
+		return false
+	}
+	for i := range r.cfg.Clusters {
+		name := r.cfg.Clusters[i].Name
+		k, err := clientcmd.LoadFromFile(r.cfg.Clusters[i].Kubeconfig.Path)
+		if err == nil && k.Clusters[name] != nil && k.AuthInfos[name] != nil && k.AuthInfos[name].TokenFile == path {
+			return k.Clusters[name].Server == c.server.Server
+		}
+	}
+	return false
+}
+
+func (r *renewal) requestToken(ctx context.Context, c *cluster, path string, revoked bool) error {
 	var issued Result
 	token, err := issued.requestToken(ctx, c)
 	if err != nil {
 		return err
 	}
-	r.addToken(path, token)
+	r.addToken(path, token, revoked)
 	r.Warnings = append(r.Warnings, issued.Warnings...)
 	if issued.Secret != "" {
 		r.warn("the cluster shortens tokens, so the new one comes from a Secret, which everyone who may read that namespace's Secrets can read. "+

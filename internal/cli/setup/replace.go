@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+
+	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 )
 
 // replacement is the new content of an existing file.
@@ -23,6 +25,9 @@ func (d *disk) replace(files []replacement) error {
 		target, err := filepath.EvalSymlinks(f.path)
 		if err != nil {
 			return err
+		}
+		if err := checkWay(f.path, target); err != nil {
+			return fmt.Errorf("cannot replace %s, because another user could redirect the write: %w", f.path, err)
 		}
 		info, err := os.Stat(target)
 		if err != nil {
@@ -43,4 +48,13 @@ func (d *disk) replace(files []replacement) error {
 		}
 	}
 	return nil
+}
+
+// checkWay returns an error if another user controls a directory or symlink between a path and its
+// target. The target itself may belong to another user, as the service's secrets do.
+func checkWay(path, target string) error {
+	if refused, ok := errors.AsType[*fileperm.Error](fileperm.Kept(path)); ok && refused.Path != target {
+		return refused
+	}
+	return fileperm.Kept(filepath.Dir(target))
 }

@@ -3,12 +3,9 @@ package cli
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"os"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -73,23 +70,15 @@ func (c *control) hostConfiguration(cmd *cobra.Command) *config.Configuration {
 // removeHost removes a host in the process and, unless cfg is nil, from this host's list of peers.
 func removeHost(ctx context.Context, s streams, client *admin.Client, cfg *config.Configuration, host string) error {
 	done, err := client.RemoveHost(ctx, host)
-	name := cmp.Or(done.Name, host)
-	if cfg != nil && isNotFound(err) { // a host that was added and has never joined is known only by its address
-		if i := slices.IndexFunc(cfg.Host.Peers, func(p config.HostPeer) bool { return p.Name == host }); i >= 0 {
-			if done, err = client.RemoveHost(ctx, cfg.Host.Peers[i].Address); isNotFound(err) {
-				err = nil
-			}
-		}
-	}
 	if err != nil {
 		return err
 	}
 	if cfg != nil {
-		if _, err := setup.RemovePeer(cfg, name); err != nil {
+		if _, err := setup.RemovePeer(cfg, done.Name); err != nil {
 			fmt.Fprintf(s.err, "warning: cannot remove the host from the peers in %s: %v\n", cfg.Host.Path, err)
 		}
 	}
-	if _, err := fmt.Fprintf(s.out, "Host %s is removed: no host waits for it, and proxies send it nothing.\n", message.OneLine(name)); err != nil {
+	if _, err := fmt.Fprintf(s.out, "Host %s is removed: no host waits for it, and proxies send it nothing.\n", message.OneLine(done.Name)); err != nil {
 		return err
 	}
 	if err := writeHosts(s, done.Hosts, applied); err != nil {
@@ -101,11 +90,6 @@ func removeHost(ctx context.Context, s streams, client *admin.Client, cfg *confi
 	}
 	_, err = io.WriteString(s.out, afterRemoval(done, status))
 	return err
-}
-
-func isNotFound(err error) bool {
-	refused, ok := errors.AsType[*admin.RefusedError](err)
-	return ok && refused.Code == http.StatusNotFound
 }
 
 // afterRemoval says what a removal leaves to the operator.
@@ -127,7 +111,8 @@ func afterRemoval(done admin.HostRemoval, s admin.Status) string {
 			text += "   the credential " + message.OneLine(c.Name) + "\n"
 		}
 	}
-	return text + "3. The tokens of clients, which the host could read: kuberelay token makes new ones.\n" +
+	return text + "   kuberelay renew --kubeconfig=ADMIN then replaces a token that kuberelay init has written.\n" +
+		"3. The tokens of clients, which the host could read: kuberelay token makes new ones.\n" +
 		"4. The certificate authority, if the thief can receive traffic for the host's name or\n" +
 		"   has the authority's key. The host's certificates are valid until they expire.\n" +
 		"Do not use the host's name again, and block its address at the gossip and relay ports.\n"

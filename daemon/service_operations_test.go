@@ -13,6 +13,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/auth/limit"
+	"github.com/kuberelay/kuberelay/config"
 	protocol "github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
@@ -55,6 +56,23 @@ func TestAProxyLeavesARemovedHostWithItsWatches(t *testing.T) {
 		t.Fatal(err)
 	}
 	awaitHosts(p, a, b)
+}
+
+func TestAHostThatWasAddedSinceTheLastReloadCanBeRemoved(t *testing.T) {
+	t.Parallel()
+	s := newService(t)
+	a := s.plan("a", 1)
+	a.config.Host = &config.Host{Path: filepath.Join(t.TempDir(), "host.yaml")}
+	operator := s.operated(a)
+	if err := os.WriteFile(a.config.Host.Path, []byte("{name: a, address: 127.0.0.1, peers: [{name: b.example.org, address: 127.0.0.2}]}"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := operator.RemoveHost(t.Context(), "b.example.org"); err != nil {
+		t.Fatal(err)
+	}
+	if got := a.Daemon.Status().RemovedHosts; len(got) != 1 || got[0].Name != "b.example.org" || len(got[0].URLs) == 0 {
+		t.Errorf("the removed hosts are %+v", got)
+	}
 }
 
 func TestAHostWhoseCredentialIsRefusedIsLeftUntilItIsAcceptedAgain(t *testing.T) {

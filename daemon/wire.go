@@ -145,7 +145,10 @@ func (w wiring) newControl(path string) (*control, error) {
 		Options: w.adminOptions(),
 		Operations: admin.Operations{
 			Reload: d.reload, Compare: d.compare, Order: d.revocations.Order, LogLevel: d.setLogLevel,
-			Approve: d.grants.Approve, Deny: d.grants.Deny, RemoveHost: d.enforcer.RemoveHost, Sessions: w.answerSessions,
+			Approve: d.grants.Approve, Deny: d.grants.Deny, Sessions: w.answerSessions,
+			RemoveHost: func(ctx context.Context, host string, on bool) (admin.HostRemoval, error) {
+				return d.enforcer.RemoveHost(ctx, d.current.Load().config.Host, host, on)
+			},
 			Drain: func(cluster, upstream string, on bool) (admin.DrainEffect, error) {
 				return d.enforcer.OrderDrain(d.background, cluster, upstream, on)
 			},

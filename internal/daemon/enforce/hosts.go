@@ -4,16 +4,18 @@ import (
 	"context"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/gossip"
 	"github.com/kuberelay/kuberelay/internal/daemon/peering"
 	"github.com/kuberelay/kuberelay/internal/decision"
 )
 
 // RemoveHost takes a host out of the service, or ends its removal, and reports which hosts have
-// applied that.
-func (e *Enforcer) RemoveHost(ctx context.Context, host string, on bool) (done admin.HostRemoval, err error) {
+// applied that. own is this host's host file, and may be nil.
+func (e *Enforcer) RemoveHost(ctx context.Context, own *config.Host, host string, on bool) (done admin.HostRemoval, err error) {
+	added := addedHosts(own)
 	err = e.Decide(ctx, func() (err error) {
-		if done, err = peering.Remove(e.Peers, host, on); err == nil {
+		if done, err = peering.Remove(e.Peers, host, on, added); err == nil {
 			e.Peers.Follow()
 		}
 		return err
@@ -22,4 +24,19 @@ func (e *Enforcer) RemoveHost(ctx context.Context, host string, on bool) (done a
 		done.Hosts = e.Peers.Hosts(ctx, gossip.Remove, gossip.HostID(done.Name), decision.Effect{})
 	}
 	return done, err
+}
+
+// addedHosts returns the peers in a host file. It reads the file again, because kuberelay hosts add
+// changes it without a reload.
+func addedHosts(own *config.Host) (added []peering.Added) {
+	if own == nil {
+		return nil
+	}
+	if now, err := config.ReadHost(own.Path, own.Path); err == nil {
+		own = now
+	}
+	for _, p := range own.Peers {
+		added = append(added, peering.Added{Node: (&config.Host{Name: p.Name}).Node(), Name: p.Name, Address: p.Address})
+	}
+	return added
 }

@@ -20,14 +20,20 @@ var ErrRemoved = errors.New("this host was removed from the service: stop it, or
 
 var errNoGossip = &admin.InvalidError{Err: errors.New("this host has no peers, because its configuration has no gossip section")}
 
+// Added is a host that an operator has added to the service. It may never have joined.
+type Added struct {
+	// Node is the host's name in gossip, Name the one at which clients reach it, and Address its IP address.
+	Node, Name, Address string
+}
+
 // Remove takes a host out of the service, or ends its removal. The decision does not wait for a
 // first contact with a peer, because the removed host may be the only one. The caller holds the
 // lock on decisions, and calls [Mesh.Follow] afterwards.
-func Remove(m *Mesh, host string, on bool) (done admin.HostRemoval, err error) {
+func Remove(m *Mesh, host string, on bool, added []Added) (done admin.HostRemoval, err error) {
 	if m == nil {
 		return done, errNoGossip
 	}
-	i, running, err := removalOf(m, host, on)
+	i, running, err := removalOf(m, host, on, added)
 	if err != nil {
 		return done, err
 	}
@@ -43,8 +49,8 @@ func Remove(m *Mesh, host string, on bool) (done admin.HostRemoval, err error) {
 
 // removalOf returns the removal of the host that an operator means, and whether that host runs.
 // To end a removal that does not exist, it returns the zero Intent.
-func removalOf(m *Mesh, host string, on bool) (i gossip.Intent, running bool, err error) {
-	all, alive := removable(m)
+func removalOf(m *Mesh, host string, on bool, added []Added) (i gossip.Intent, running bool, err error) {
+	all, alive := removable(m, added)
 	if !on {
 		all = removed(m)
 	}
@@ -65,9 +71,9 @@ func removalOf(m *Mesh, host string, on bool) (i gossip.Intent, running bool, er
 	return found[0], alive[found[0].Name], nil
 }
 
-// removable returns a removal for each host that has none: this host, its peers, and the configured
-// peers that were never reached. alive has the names of all hosts that run.
-func removable(m *Mesh) (all []gossip.Intent, alive map[string]bool) {
+// removable returns a removal for each host that has none: this host, its peers, and the added
+// hosts and configured peers that were never reached. alive has the names of all hosts that run.
+func removable(m *Mesh, added []Added) (all []gossip.Intent, alive map[string]bool) {
 	s := m.gossip.Snapshot()
 	alive = map[string]bool{m.name: true}
 	if !IsRemoved(m) {
@@ -79,12 +85,33 @@ func removable(m *Mesh) (all []gossip.Intent, alive map[string]bool) {
 			all = append(all, gossip.Removal(p.Name, p.Address, p.Services))
 		}
 	}
+	for _, a := range added {
+		address := withHost(s.Address, a.Address)
+		if len(matching(slices.Concat(all, removed(m)), a.Node))+len(matching(all, address)) == 0 {
+			all = append(all, gossip.Removal(a.Node, address, servicesAt(m, a.Name)))
+		}
+	}
 	for _, address := range s.Missing {
 		if len(matching(slices.Concat(all, removed(m)), address)) == 0 {
 			all = append(all, gossip.Removal(address, address, nil))
 		}
 	}
 	return all, alive
+}
+
+// servicesAt returns the URLs that the host with a name advertises if it has this host's configuration.
+func servicesAt(m *Mesh, name string) map[string]string {
+	services := map[string]string{}
+	for listener, own := range ownServices(m) {
+		services[listener] = "https://" + withHost(strings.TrimPrefix(own, "https://"), name)
+	}
+	return services
+}
+
+// withHost replaces the host in an address whose port is optional.
+func withHost(address, host string) string {
+	_, port, _ := net.SplitHostPort(address)
+	return strings.TrimSuffix(net.JoinHostPort(host, port), ":")
 }
 
 // matching returns the removal of the host with a name. If there is none, it returns those of the

@@ -11,11 +11,11 @@ import (
 	"github.com/kuberelay/kuberelay/internal/decision"
 )
 
-func (h *host) remove(name string, on bool) (admin.HostRemoval, error) {
+func (h *host) remove(name string, on bool, added ...Added) (admin.HostRemoval, error) {
 	h.deciding.Lock()
 	defer h.deciding.Unlock()
 	defer h.Follow()
-	return Remove(h.Mesh, name, on)
+	return Remove(h.Mesh, name, on, added)
 }
 
 func TestARemovedHostIsNeitherListedNorAwaited(t *testing.T) {
@@ -60,7 +60,24 @@ func TestARemovedHostIsNeitherListedNorAwaited(t *testing.T) {
 		}
 	}
 	a.await("b's return", func() bool { return listed() && !IsRemoved(b.Mesh) })
-	if _, err := Remove((*Mesh)(nil), "b", true); err == nil || RemovedURLs((*Mesh)(nil)) != nil {
+	if _, err := Remove((*Mesh)(nil), "b", true, nil); err == nil || RemovedURLs((*Mesh)(nil)) != nil {
 		t.Errorf("without gossip: %v", err)
 	}
+}
+
+func TestAHostThatHasNeverJoinedIsRemovedByItsName(t *testing.T) {
+	n := newNetwork(t)
+	a := n.host("a")
+	a.SetServices(map[string]string{"people": "https://a.example.org:8443", "robots": "https://a.example.org"})
+	added := Added{Node: "b", Name: "b.example.org", Address: "127.0.0.9"}
+	for _, name := range []string{"127.0.0.9", "b"} {
+		if done, err := a.remove(name, true, added); err != nil || done.Name != "b" || done.Running {
+			t.Fatalf("%s: %+v, %v", name, done, err)
+		}
+	}
+	if urls := RemovedURLs(a.Mesh); !slices.Equal(urls, []string{"https://b.example.org", "https://b.example.org:8443"}) {
+		t.Errorf("the removed URLs are %q", urls)
+	}
+	b := n.host("b") // somebody has installed its bundle after all
+	b.await("its own removal", func() bool { return IsRemoved(b.Mesh) })
 }

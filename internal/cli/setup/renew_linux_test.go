@@ -152,9 +152,6 @@ func TestRenewalKeepsOwnersModesAndLinks(t *testing.T) {
 }
 
 func TestRenewalFollowsNoLinkOfAnotherUser(t *testing.T) {
-	if os.Getuid() != 0 {
-		t.Skip("only root can give a file to another user")
-	}
 	for _, given := range []string{"link", "links", "files"} {
 		root := t.TempDir()
 		in := map[string]string{"links": filepath.Join(root, "links"), "files": filepath.Join(root, "files"), "link": filepath.Join(root, "links", "token")}
@@ -163,7 +160,11 @@ func TestRenewalFollowsNoLinkOfAnotherUser(t *testing.T) {
 		os.Mkdir(in["files"], 0o755)
 		write(t, target, "old")
 		os.Symlink(target, in["link"])
-		os.Lchown(in[given], 1234, 1234)
+		if os.Lchown(in[given], 1234, 1234) != nil { // only root can; other users make the directories writable for all
+			for _, dir := range []string{filepath.Dir(root), root, in["links"]} {
+				os.Chmod(dir, 0o777)
+			}
+		}
 		err := new(disk).replace([]replacement{{in["link"], []byte("new")}})
 		if err == nil || !strings.Contains(err.Error(), "could redirect") || string(must(os.ReadFile(target))) != "old" {
 			t.Errorf("%s belongs to another user: %v", in[given], err)

@@ -95,6 +95,9 @@ linters:
       - path: ^(auth/header/kindshared|internal/proxy/admission/(endpoint_token|audit))\.go$
         linters: [gosec]
         text: G101 # Names of a subprotocol, a path and an annotation, not credentials.
+      - path: ^internal/hosts/report\.go$
+        linters: [gosec]
+        text: G101 # A sentence about a credential.
       - path: ^internal/net/rawio/calls_linux\.go$
         linters: [gosec]
         text: G103 # A system call takes its buffer as a pointer.

@@ -103,15 +103,17 @@ func afterRemoval(done admin.HostRemoval, s admin.Status) string {
 		"1. The gossip key, with which the thief can undo this removal and approve requests:\n" +
 		"   write the output of kuberelay gossip-key over the key file of each host, and reload.\n" +
 		"2. The credentials for the clusters. Revoke the old ones at the clusters:\n"
+	var credentials strings.Builder
 	for _, c := range s.Clusters {
-		text += "   the kubeconfig of cluster " + message.OneLine(c.Name) + "\n"
+		fmt.Fprintf(&credentials, "   the kubeconfig of cluster %s\n", message.OneLine(c.Name))
 	}
 	for _, c := range s.Credentials {
 		if !strings.HasPrefix(c.Name, "kubeconfig/") {
-			text += "   the credential " + message.OneLine(c.Name) + "\n"
+			fmt.Fprintf(&credentials, "   the credential %s\n", message.OneLine(c.Name))
 		}
 	}
-	return text + "   kuberelay renew --kubeconfig=ADMIN then replaces a token that kuberelay init has written.\n" +
+	return text + credentials.String() +
+		"   kuberelay renew --kubeconfig=ADMIN then replaces a token that kuberelay init has written.\n" +
 		"3. The tokens of clients, which the host could read: kuberelay token makes new ones.\n" +
 		"4. The certificate authority, if the thief can receive traffic for the host's name or\n" +
 		"   has the authority's key. The host's certificates are valid until they expire.\n" +

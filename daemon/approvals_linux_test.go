@@ -134,13 +134,13 @@ func TestOperatorsLearnWhatEachHostHasDone(t *testing.T) {
 	}
 	watch()
 	revoked, err := operator.Revoke(t.Context(), "alice", 0, "")
-	want("revoke", revoked.Hosts, err, "&{[{a false 0 0 false} {b false 1 0 true} {c true 0 0 false}] []}")
+	want("revoke", revoked.Hosts, err, "&{[{a false 0 0 false false false} {b false 1 0 true false false} {c true 0 0 false false false}] []}")
 	lifted, err := operator.Lift(t.Context(), "alice")
-	want("lift", lifted.Hosts, err, "&{[{a false 0 0 false} {b false 0 0 true} {c true 0 0 false}] []}")
+	want("lift", lifted.Hosts, err, "&{[{a false 0 0 false false false} {b false 0 0 true false false} {c true 0 0 false false false}] []}")
 	b.AwaitInFlight(0)
 	watch()
 	drained, err := operator.Drain(t.Context(), "prod", server)
-	want("drain", drained.Hosts, err, "&{[{a false 0 0 true} {b false 1 0 true} {c false 0 0 true}] []}")
+	want("drain", drained.Hosts, err, "&{[{a false 0 0 true false false} {b false 1 0 true false false} {c false 0 0 true false false}] []}")
 	drained, err = operator.Undrain(t.Context(), "prod", server)
 	if err != nil || len(drained.Hosts.Applied) != 3 {
 		t.Errorf("undrain: %+v, %v", drained.Hosts, err)

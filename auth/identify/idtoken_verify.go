@@ -176,8 +176,8 @@ type signatureCheck struct {
 	refusal *Refusal // go-oidc does not wrap errors
 }
 
-// renewToken is the advice for a token whose key the issuer may have withdrawn.
-const renewToken = "try once more, since kuberelay login renews such a token by itself, or else log in again"
+// renewalAdvice is the advice for a token whose key the issuer may have withdrawn.
+const renewalAdvice = "try once more, since kuberelay login renews such a token by itself, or else log in again"
 
 var errSignature = errors.New("the signature was not verified")
 
@@ -208,9 +208,9 @@ func (c *signatureCheck) VerifySignature(ctx context.Context, token string) ([]b
 	case err != nil && (!known || header.KeyID == ""):
 		c.refusal = unavailable(err)
 	case !known && header.KeyID != "":
-		c.refusal = refuse(ReasonInvalidToken, "the ID token is signed with a key that its issuer does not publish, or with an RSA key of less than 2048 bits; "+renewToken)
+		c.refusal = refuse(ReasonInvalidToken, "the ID token is signed with a key that its issuer does not publish, or with an RSA key of less than 2048 bits; "+renewalAdvice)
 	default:
-		c.refusal = refuse(ReasonInvalidToken, "the ID token's signature is not valid; "+renewToken)
+		c.refusal = refuse(ReasonInvalidToken, "the ID token's signature is not valid; "+renewalAdvice)
 	}
 	return nil, errSignature
 }

@@ -72,7 +72,7 @@ func TestSearchAtScale(t *testing.T) {
 				out, err := cmd.Output()
 				check(t, err)
 				usage := cmd.ProcessState.SysUsage().(*syscall.Rusage)
-				lines, peakBytes = bytes.Count(out, []byte("\n")), int64(usage.Maxrss)<<10
+				lines, peakBytes = bytes.Count(out, []byte("\n")), usage.Maxrss<<10
 				t.Logf("%s over %d MB: %d lines in %v, with %v of CPU", filepath.Base(program), megabytes, lines,
 					time.Since(began).Round(time.Millisecond), (cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()).Round(time.Millisecond))
 				return lines, peakBytes

@@ -26,12 +26,12 @@ func TestCertificatesAreReportedThirtyDaysAhead(t *testing.T) {
 	}
 	relay := &cfg.Gossip.Relay
 	relay.BindAddress, relay.CertFile, relay.CAFile = ":0", certFile, caFile
-	for days, want := range map[time.Duration]Verdict{31: OK, 29: Warning, -1: Failed} {
-		d := &doctor{now: func() time.Time { return end.Add(-days * 24 * time.Hour) }}
+	for days, want := range map[int]Verdict{31: OK, 29: Warning, -1: Failed} {
+		d := &doctor{now: func() time.Time { return end.AddDate(0, 0, -days) }}
 		v := string(want)
 		lines := v + " certificate of relay\n" + v + " authority of relay\n" + v + " authority of cluster prod\n" + v + " authority of issuers\n"
 		if diff := cmp.Diff(lines, short(checked(t, d.expiries(cfg)))); diff != "" {
-			t.Errorf("%d days ahead (-want +got):\n%s", int(days), diff)
+			t.Errorf("%d days ahead (-want +got):\n%s", days, diff)
 		}
 	}
 }

@@ -31,6 +31,7 @@ ok api-groups of cluster prod
 ok credential of credential broker
 ok identity of credential broker
 ok impersonation of credential broker
+warning authority of cluster prod
 ok secret-files of this host
 ok control-socket of this host
 ok audit of this host

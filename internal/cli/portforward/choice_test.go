@@ -132,10 +132,10 @@ func TestWhichPodFollows(t *testing.T) {
 }
 
 func (c *cluster) setState(name, state string) {
-	switch state, renewed := strings.CutPrefix(state, "new-"); {
-	case state == "gone":
+	switch state, renewed := strings.CutPrefix(state, "new-"); state {
+	case "gone":
 		c.set("pods/"+name, "")
-	case state == "terminating":
+	case "terminating":
 		c.setPod(name, "db", "Running", "True", "now")
 	default:
 		c.setPod(name, "db", "Running", map[string]string{"ready": "True", "unready": "False"}[state], "")

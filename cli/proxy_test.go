@@ -47,7 +47,11 @@ func TestProxyErrorsAreKubectls(t *testing.T) {
 		{"two bad values", []string{"--servers=h:1", "--policy=best"}, 1, `^error: --servers: "h:1": .*\nerror: --policy: "best": .*\n$`},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			r := execute(t, command(t, "kuberelay", append([]string{"proxy", "--port=0"}, tc.args...)...))
+			args := append([]string{"proxy"}, tc.args...)
+			if !strings.Contains(tc.name, "a port") {
+				args = append([]string{"proxy", "--port=0"}, tc.args...)
+			}
+			r := execute(t, command(t, "kuberelay", args...))
 			if r.code != tc.code || !same(tc.want, r.stderr) {
 				t.Errorf("exit code %d, standard error:\n%s\nwant %d:\n%s", r.code, r.stderr, tc.code, tc.want)
 			}

@@ -52,7 +52,7 @@ func TestOneConfigurationIsRightOnEveryHost(t *testing.T) {
 func TestAHostFileThatIsWrong(t *testing.T) {
 	for host, want := range map[string]string{
 		"":                                    "kuberelay join write it",
-		"name: a\naddr: 10.0.0.1":           "host.yaml:2",
+		"name: a\naddr: 10.0.0.1":             "host.yaml:2",
 		"name: a\naddress: a.example.org":     "want an IP address",
 		`{name: "a\", x", address: 10.0.0.1}`: "want a DNS name or an IP address",
 		"{name: a, address: 10.0.0.1, peers: [{name: b}]}":                    "peers[0].address",

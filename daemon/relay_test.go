@@ -56,6 +56,7 @@ func (h *relayingHosts) start(name string, rule firewall.Rule, more ...config.Li
 	cfg := h.configuration(name, "alice")
 	cfg.Clusters[0].Name, cfg.Listeners[0].Cluster, cfg.Clients[0].Grants[0].Cluster = "prod", "prod", "prod"
 	cfg.Clusters[0].HealthCheck, cfg.Clusters[0].Hedge = health.DefaultConfig(), hedge.DefaultConfig()
+	cfg.Clusters[0].Balancer.Retry.HoldWhenAllDown = 8 * time.Second // on a busy machine, a route takes seconds to open
 	cfg.Listeners = append(cfg.Listeners, more...)
 	cfg.Audit = audit.DefaultConfig()
 	cfg.Audit.File = h.file(name+".audit", "")

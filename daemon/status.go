@@ -18,6 +18,8 @@ type views struct {
 	shells   stall.Query[admin.Status]
 	peers    stall.Query[admin.Status]
 	events   stall.Query[[]admin.Event]
+
+	credentials stall.Query[[]admin.CredentialStatus]
 }
 
 // Status is what /api/v1/status shows. It waits for no lock longer than a second: a part that
@@ -25,7 +27,7 @@ type views struct {
 func (d *Daemon) Status() admin.Status {
 	g := d.current.Load()
 	inFlight, clients, peers, events := d.views.inFlight.Start(), d.views.clients.Start(), d.views.peers.Start(), d.views.events.Start()
-	shells := d.views.shells.Start()
+	shells, credentials := d.views.shells.Start(), d.views.credentials.Start()
 	clusters := make([]func() (admin.ClusterStatus, bool), 0, len(g.clusters))
 	for _, c := range g.clusters {
 		clusters = append(clusters, c.Status())
@@ -48,7 +50,8 @@ func (d *Daemon) Status() admin.Status {
 	for _, l := range g.listeners {
 		s.Listeners = append(s.Listeners, statusOf(l))
 	}
-	s.Credentials, s.Certificates = wiring{d}.credentials(), wiring{d}.certificates()
+	s.Credentials, _ = credentials()
+	s.Certificates = wiring{d}.certificates()
 	s.Issuers = issuersOf(d.access.Load())
 	if g.audit != nil {
 		s.Audit = &admin.AuditStatus{Blocks: g.audit.Blocks(), BlocksReads: g.audit.BlocksReads()}

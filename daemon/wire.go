@@ -72,7 +72,10 @@ func newDaemon(o Options) *Daemon {
 	d.metrics.Stalled(d.faults.Stalled)
 	d.metrics.Connections(func() map[string]admin.Connections { return connectionsOf(d.current.Load(), d.admin) })
 	d.metrics.Issuers(func() []admin.IssuerStatus { return issuersOf(d.access.Load()) })
-	d.metrics.Expiries(wiring{d}.certificates, wiring{d}.credentials)
+	d.metrics.Expiries(wiring{d}.certificates, func() []admin.CredentialStatus {
+		all, _ := d.views.credentials.Start()()
+		return all
+	})
 	d.metrics.Revocations(func() map[string]time.Time { return crlExpiries(d.current.Load()) })
 	if o.ConfigFile != "" {
 		d.metrics.Reload(true, time.Now())
@@ -91,6 +94,7 @@ func (w wiring) connectViews() {
 	v.shells.Read, v.shells.Beat = w.shellStatus, p.Beat("shells")
 	v.peers.Read, v.peers.Beat = func() admin.Status { return d.peers.Status() }, p.Beat("peers")
 	v.events.Read, v.events.Beat = d.events.Latest, p.Beat("events")
+	v.credentials.Read, v.credentials.Beat = w.credentials, p.Beat("credentials")
 }
 
 func (w wiring) newPeers(c gossip.Config) (*peering.Mesh, error) {

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kuberelay/kuberelay/test/lab"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -21,8 +22,6 @@ import (
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/client-go/tools/clientcmd"
-
-	"github.com/kuberelay/kuberelay/test/lab"
 )
 
 // TestClientsWithTheirOwnCertificates runs kubectl and 50 informers through a passthrough and a

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kuberelay/kuberelay/test/lab"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/fields"
@@ -18,8 +19,6 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/serializer"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
-
-	"github.com/kuberelay/kuberelay/test/lab"
 )
 
 func teamPolicy(namespaces string) string {

@@ -78,6 +78,13 @@ func TestAnApprovalRecomputesTheGrantsOnce(t *testing.T) {
 	}
 }
 
+func TestAHostWithoutGossipHasNoHostToRemove(t *testing.T) {
+	e, _, _ := newEnforcer(t)
+	if _, err := e.RemoveHost(t.Context(), nil, "b", true); err == nil || !strings.Contains(err.Error(), "no gossip section") {
+		t.Errorf("error %v, want one that names the missing section", err)
+	}
+}
+
 func TestADecisionDoesNotWaitForEver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e, _, _ := newEnforcer(t)

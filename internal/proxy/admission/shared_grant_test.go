@@ -154,8 +154,8 @@ func TestAResumedWatchNeedsItsGrant(t *testing.T) {
 	if reply := askFor(r, testdaemon.BobToken, `{"end":true}`); reply.Code != 200 {
 		t.Fatal(reply.Body)
 	}
-	if rest, err := lines.ReadString(0); err == nil || len(rest) > 0 {
-		t.Errorf("the watch got %q, %v", rest, err)
+	if rest, err := lines.ReadString(0); err == nil || strings.Count(rest, "\n") != 1 || !strings.Contains(rest, "what was granted on request is over") {
+		t.Errorf("the watch got %q, %v; want only the event that says why it ends", rest, err)
 	}
 	r.AwaitCut("grant", map[string]int{"bob": 1})
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/internal/testing/launch"
 	"github.com/kuberelay/kuberelay/internal/testing/pki"
+
 	"github.com/kuberelay/kuberelay/test/lab"
 )
 

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/kuberelay/kuberelay/internal/testing/launch"
+
 	"github.com/kuberelay/kuberelay/test/lab"
 )
 

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/internal/testing/loadgen"
+
 	"github.com/kuberelay/kuberelay/test/lab"
 )
 

@@ -48,10 +48,10 @@ type ClientStatus struct {
 // CredentialStatus is one configured credential, or that of a kubeconfig, without its secret.
 type CredentialStatus struct {
 	Name      string    `json:"name"`
-	ExpiresAt time.Time `json:"expiresAt,omitzero"`  // absent if it does not, or if that is unknown
-	Error     string    `json:"error,omitempty"`     // why it cannot be obtained or renewed, or is not accepted
-	RefusedBy []string  `json:"refusedBy,omitempty"` // the clusters that do not accept it
-	FromFile  bool      `json:"fromFile,omitempty"`  // it expires, and kuberelay does not renew it
+	ExpiresAt time.Time `json:"expiresAt,omitzero"` // absent if it does not, or if that is unknown
+	Error     string    `json:"error,omitempty"`    // why it cannot be obtained or renewed, or is not accepted
+	Refused   bool      `json:"refused,omitempty"`  // a cluster does not accept it; Error names the clusters
+	FromFile  bool      `json:"fromFile,omitempty"` // it expires, and kuberelay does not renew it
 }
 
 // AuditStatus is whether audit events can be written.

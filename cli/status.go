@@ -229,7 +229,7 @@ func verdict(s admin.Status) error {
 		errs = append(errs, &degradedError{errors.New("shells cannot be recorded, and are refused")})
 	}
 	for _, c := range s.Credentials {
-		if len(c.RefusedBy) > 0 {
+		if c.Refused {
 			errs = append(errs, &degradedError{fmt.Errorf("the credential %s is %s", message.OneLine(c.Name), message.OneLine(c.Error))})
 		}
 	}

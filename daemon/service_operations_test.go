@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -95,7 +94,7 @@ func TestAHostWhoseCredentialIsRefusedIsLeftUntilItIsAcceptedAgain(t *testing.T)
 		t.Error("the first write has not gone to the other host")
 	}
 	awaitHost(p, used, "DEGRADED", "refuses the credential")
-	if err, status := used.Daemon.Ready(), used.Daemon.Status().Credentials[0]; err == nil || !slices.Equal(status.RefusedBy, []string{"test"}) {
+	if err, status := used.Daemon.Ready(), used.Daemon.Status().Credentials[0]; err == nil || !status.Refused || status.Error != "refused by cluster test: replace it" {
 		t.Errorf("ready: %v; status %+v", err, status)
 	}
 	accepted.Store(true)

@@ -89,7 +89,7 @@ func (r *Recorder) Begin(request Request) (*Shell, error) {
 		r.started.describe(&whole)
 	}
 	if whole.TTY && request.Notice != "" {
-		s.notice = []byte(request.Notice + "\r\n")
+		s.notice = request.Notice + "\r\n"
 	}
 	s.session = whole.shortened()
 	if whole.Recorded {

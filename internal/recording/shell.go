@@ -23,7 +23,7 @@ type Shell struct {
 	session   Session // does not change
 	started   time.Time
 	webSocket bool
-	notice    []byte // see [Request.Notice]; with the end of its line
+	notice    string // see [Request.Notice]; with the end of its line
 	end       context.CancelCauseFunc
 
 	// Of a shell that is recorded. It keeps its directory and file through reloads.

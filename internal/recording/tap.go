@@ -61,8 +61,8 @@ type direction struct {
 	frames frameReader
 	exited bool // the error channel has had data
 
-	notice      []byte // waits for the first output
-	noticeFrame []byte // is recorded, and waits to be sent
+	notice      string // waits for the first output
+	noticeFrame string // is recorded, and waits to be sent
 }
 
 // record returns an error if p must not pass.
@@ -75,12 +75,12 @@ func (d *direction) record(p []byte) error {
 	if len(pieces) == 0 {
 		return nil
 	}
-	if d.notice != nil && pieces[0].channel == stdout {
-		if d.noticeFrame = d.frames.output(d.notice); d.noticeFrame != nil {
-			pieces = slices.Insert(pieces, 0, piece{stdout, d.notice})
+	if d.notice != "" && pieces[0].channel == stdout {
+		if d.noticeFrame = string(d.frames.output([]byte(d.notice))); d.noticeFrame != "" {
+			pieces = slices.Insert(pieces, 0, piece{stdout, []byte(d.notice)})
 		}
 	}
-	d.notice = nil
+	d.notice = ""
 	if err := d.shell.record(pieces); err != nil {
 		return err
 	}
@@ -128,7 +128,7 @@ type toClient struct {
 // then it takes one byte at a time, so that the notice falls between two frames.
 func (c *toClient) Write(p []byte) (int, error) {
 	done := 0
-	for ; c.notice != nil && done < len(p); done++ {
+	for ; c.notice != "" && done < len(p); done++ {
 		if _, err := c.write(p[done : done+1]); err != nil {
 			return done, err
 		}
@@ -144,8 +144,8 @@ func (c *toClient) write(p []byte) (int, error) {
 	if err := c.record(p); err != nil {
 		return 0, err
 	}
-	if frame := c.noticeFrame; frame != nil {
-		c.noticeFrame = nil
+	if frame := []byte(c.noticeFrame); len(frame) > 0 {
+		c.noticeFrame = ""
 		if _, err := c.client.Write(frame); err != nil {
 			c.torn = true
 			return 0, err

@@ -77,13 +77,15 @@ func (m *Monitor) Err() error {
 
 // Describe adds to the status of a credential which clusters refuse it.
 func (m *Monitor) Describe(s admin.CredentialStatus) admin.CredentialStatus {
+	var clusters []string
 	for _, use := range m.all() {
 		if use.Credential == s.Name {
-			s.RefusedBy = append(s.RefusedBy, use.Cluster)
+			clusters = append(clusters, use.Cluster)
 		}
 	}
-	if len(s.RefusedBy) > 0 {
-		s.Error = "refused by cluster " + strings.Join(s.RefusedBy, ", ") + ": replace it"
+	if len(clusters) > 0 {
+		s.Refused = true
+		s.Error = "refused by cluster " + strings.Join(clusters, ", ") + ": replace it"
 	}
 	return s
 }

@@ -63,7 +63,7 @@ func TestOnlyACheckDecidesThatACredentialIsRefused(t *testing.T) {
 			if n := checks.Swap(0); n != step.checks || prod.IsRefused() != step.refused || staging.IsRefused() {
 				t.Errorf("%s: %d checks, refused: %v", step.name, n, prod.IsRefused())
 			}
-			if (fmt.Sprint(m.Err()) == "cluster prod refuses the credential broker") != step.refused || (len(status.RefusedBy) == 1) != step.refused {
+			if (fmt.Sprint(m.Err()) == "cluster prod refuses the credential broker") != step.refused || status.Refused != step.refused {
 				t.Errorf("%s: error %v, status %+v", step.name, m.Err(), status)
 			}
 		}

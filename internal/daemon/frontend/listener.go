@@ -120,12 +120,13 @@ func (l *Listener) Addr() net.Addr {
 func (l *Listener) Open(ctx context.Context, replaced ...*Listener) error {
 	c := l.Config()
 	o := listen.Options{Log: l.log, SocketMode: os.FileMode(c.SocketMode), MaxConnections: -1} // l.limiter bounds the connections
+	var closing []net.Listener
 	for _, old := range replaced {
 		if !strings.HasPrefix(old.address, "systemd:") { // systemd keeps its socket open
-			o.Replaces = append(o.Replaces, old.sockets...)
+			closing = append(closing, old.sockets...)
 		}
 	}
-	sockets, err := l.options.Inherited.Listen(ctx, l.address, o)
+	sockets, err := l.options.Inherited.Replace(ctx, l.address, o, closing)
 	if err != nil {
 		return err
 	}

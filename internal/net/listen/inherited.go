@@ -72,9 +72,14 @@ func inherit(f *os.File) (net.Listener, error) {
 // Only the options for connections apply to an inherited socket. Its file mode
 // and keep-alive probes are set in its unit: SocketMode=, KeepAlive=.
 func (in Inherited) Listen(ctx context.Context, address string, o Options) ([]net.Listener, error) {
+	return in.Replace(ctx, address, o, nil)
+}
+
+// Replace is [Inherited.Listen] for an address that may overlap with the replaced sockets.
+func (in Inherited) Replace(ctx context.Context, address string, o Options, replaced []net.Listener) ([]net.Listener, error) {
 	name, ok := strings.CutPrefix(address, inheritedScheme)
 	if !ok {
-		l, err := Listen(ctx, address, o)
+		l, err := Listen(ctx, address, o, replaced...)
 		if err != nil {
 			return nil, err
 		}

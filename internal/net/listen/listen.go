@@ -32,9 +32,6 @@ type Options struct {
 	// SocketMode is the mode of a Unix socket's file. Zero means
 	// DefaultSocketMode. It applies before anyone can connect.
 	SocketMode fs.FileMode
-	// Replaces are unbounded sockets of [Listen] that the caller is about to close. A TCP
-	// address may overlap with theirs.
-	Replaces []net.Listener
 	// Log gets a line when the bound on connections is reached. May be nil.
 	Log *zap.Logger
 }
@@ -47,7 +44,10 @@ type Options struct {
 //
 // Errors are those of package net, as kubectl proxy prints them. Inherited
 // sockets have addresses too, see [Inherited].
-func Listen(ctx context.Context, address string, o Options) (net.Listener, error) {
+//
+// replaced are unbounded sockets of Listen that the caller is about to close. A TCP address may
+// overlap with theirs.
+func Listen(ctx context.Context, address string, o Options, replaced ...net.Listener) (net.Listener, error) {
 	var l net.Listener
 	var err error
 	if path, ok := strings.CutPrefix(address, "unix:"); ok {
@@ -60,7 +60,7 @@ func Listen(ctx context.Context, address string, o Options) (net.Listener, error
 		// A multipath connection outlives the socket that it began with, so its
 		// peer cannot be identified. Clients fall back to plain TCP.
 		config.SetMultipathTCP(false)
-		l, err = listenTCP(ctx, config, address, o.Replaces)
+		l, err = listenTCP(ctx, config, address, replaced)
 	}
 	if err != nil {
 		return nil, err

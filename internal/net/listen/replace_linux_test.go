@@ -18,9 +18,9 @@ func TestSocketReplacesOneWithAnOverlappingAddress(t *testing.T) {
 			defer old.Close()
 			port := fmt.Sprint(":", old.Addr().(*net.TCPAddr).Port)
 			if _, err := Listen(t.Context(), c.to+port, Options{}); !errors.Is(err, syscall.EADDRINUSE) {
-				t.Fatalf("without Replaces: %v, want a conflict", err)
+				t.Fatalf("without the replaced socket: %v, want a conflict", err)
 			}
-			replacing := Options{MaxConnections: -1, Replaces: []net.Listener{old}}
+			replacing := Options{MaxConnections: -1}
 			wantServes := func(l net.Listener) {
 				t.Helper()
 				client, err := net.Dial("tcp", "127.0.0.1"+port)
@@ -35,20 +35,20 @@ func TestSocketReplacesOneWithAnOverlappingAddress(t *testing.T) {
 				server.Close()
 			}
 
-			abandoned, err := Listen(t.Context(), c.to+port, replacing)
+			abandoned, err := Listen(t.Context(), c.to+port, replacing, old)
 			if err != nil {
 				t.Fatal(err)
 			}
 			abandoned.Close()
 			wantServes(old)
 
-			next, err := Listen(t.Context(), c.to+port, replacing)
+			next, err := Listen(t.Context(), c.to+port, replacing, old)
 			if err != nil {
 				t.Fatal(err)
 			}
 			defer next.Close()
 			if c.to != "localhost" { // a configuration cannot have the very same address twice
-				if _, err := Listen(t.Context(), c.from+port, replacing); !errors.Is(err, syscall.EADDRINUSE) {
+				if _, err := Listen(t.Context(), c.from+port, replacing, old); !errors.Is(err, syscall.EADDRINUSE) {
 					t.Errorf("a second new socket: %v, want a conflict with the first", err)
 				}
 			}

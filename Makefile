@@ -104,7 +104,7 @@ SIM := go test -count=1 -timeout=2h -v ./test/sim
 
 .PHONY: sim
 sim: ## Run SEEDS (300) simulated worlds, or one again: make sim SEED=17.
-	@echo "running simulated worlds, some ten a second (the first time, it compiles for minutes)"
+	@echo "running simulated worlds, a few a second (the first time, it compiles for minutes)"
 	@$(SIM) -run='^TestSeeds$$' -args $(if $(SEED),-seed=$(SEED) -seeds=1 -times=20,-seeds=$(or $(SEEDS),300) -workers=$(shell nproc)) $(ARGS)
 
 .PHONY: storm

@@ -103,7 +103,7 @@ func TestTheStatusWaitsForNoLock(t *testing.T) {
 // TestAFrozenClusterIsNoticed holds the lock that once was never given back: a
 // server that returned froze the daemon, and /healthz said ok.
 func TestAFrozenClusterIsNoticed(t *testing.T) {
-	t.Parallel()
+	// Not parallel: the daemon dumps the stacks of the whole process, and so of all running tests.
 	r, locks := startWithLocks(t)
 	l, found := locks["current.clusters[0].mu"]
 	if !found {

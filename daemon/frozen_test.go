@@ -75,7 +75,7 @@ func (r freezing) look(path string) (code int, body string) {
 
 // TestTheStatusWaitsForNoLock holds every lock that there is, one at a time.
 func TestTheStatusWaitsForNoLock(t *testing.T) {
-	t.Parallel()
+	// Not parallel: a held lock can make the daemon dump the stacks of the whole process.
 	r, locks := startWithLocks(t)
 	if len(locks) < 30 {
 		t.Fatalf("only %d locks found", len(locks))

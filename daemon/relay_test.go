@@ -157,7 +157,7 @@ func (r relayingHost) keepReading() (stop func()) {
 }
 
 func TestHostThatIsCutOffGoesThroughPeers(t *testing.T) {
-	t.Parallel()
+	// Not parallel: on a busy machine, other tests would starve the nested handshakes of the routes.
 	const watched = "/api/v1/namespaces/team-b/pods"
 	for name, rule := range map[string]firewall.Rule{"packets are dropped": firewall.Drop, "connections are refused": firewall.Refuse} {
 		t.Run(name, func(t *testing.T) {

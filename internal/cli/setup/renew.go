@@ -135,8 +135,7 @@ func (r *renewal) fromAuthority() error {
 	if err != nil && !errors.Is(err, authority.ErrNoKey) {
 		return err
 	}
-	hasAuthority := absent(filepath.Join(r.dir, authority.CertFile)) != nil
-	if a == nil && r.cfg.Host != nil && hasAuthority {
+	if _, err := os.Lstat(filepath.Join(r.dir, authority.CertFile)); err == nil && a == nil && r.cfg.Host != nil {
 		r.warn("%v, so the certificates need a bundle. On the host that has the key, run kuberelay hosts add --replace %s > BUNDLE; here, run kuberelay renew BUNDLE",
 			authority.ErrNoKey, r.cfg.Host.Name)
 		r.needsBundle = true

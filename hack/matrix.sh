@@ -17,7 +17,7 @@ table="\
 1.29     1.29 -      $common
 1.31     1.31 -      $common
 1.33     1.33 -      $common
-1.34     1.34 -      $common
+1.34     1.34 -      $common|NothingThatInitOrJoinWritesEndsWithinAYear
 1.37     1.37 -      $common|OneNameWithThreeAddresses
 old-etcd 1.34 3.4.16 $common
 upgrade  1.33 -      RollingUpgrade"

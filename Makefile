@@ -11,7 +11,9 @@ ARGS    ?=
 # How long each fuzz target runs under make fuzz.
 FUZZTIME ?= 10s
 
-export GOFLAGS ?= -buildvcs=false
+# Only hack/build.sh and the bench build with cmd/kuberelay/default.pgo. With the profile,
+# tests and checks would compile every dependency a second time.
+export GOFLAGS := -buildvcs=false -pgo=off $(GOFLAGS)
 
 .PHONY: help
 help: ## Show this list.
@@ -223,8 +225,8 @@ soak: ## Look for leaks and wrong answers under a steady load for 30 minutes.
 
 .PHONY: pgo
 pgo: ## Renew the profile by which the compiler optimizes kuberelay.
-	@go run ./test/bench -profile=cmd/kuberelay/release.pgo -duration=12s $(ARGS)
-	@echo "wrote cmd/kuberelay/release.pgo: the next build compiles everything again"
+	@go run ./test/bench -profile=cmd/kuberelay/default.pgo -duration=12s $(ARGS)
+	@echo "wrote cmd/kuberelay/default.pgo: the next build compiles everything again"
 
 ##@ Release
 

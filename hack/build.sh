@@ -12,7 +12,5 @@ fi
 VERSION=${VERSION:-$(git describe --tags --always --dirty 2>/dev/null || echo devel)}
 REVISION=${REVISION:-$(git rev-parse --verify HEAD 2>/dev/null || echo unknown)}
 module=github.com/kuberelay/kuberelay
-# The profile is not named default.pgo: then tests that build the program would compile
-# all of its dependencies a second time.
-CGO_ENABLED=0 go build -trimpath -buildvcs=false -pgo=cmd/kuberelay/release.pgo \
+CGO_ENABLED=0 go build -trimpath -buildvcs=false -pgo=auto \
 	-ldflags "-s -w -X $module/cli.release=$VERSION -X $module/admin.vcsRevision=$REVISION" -o "$1" ./cmd/kuberelay

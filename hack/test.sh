@@ -47,7 +47,7 @@ go build -o bin/testcount ./internal/cmd/testcount
 export GORACE="atexit_sleep_ms=0 ${GORACE:-}"
 
 # make lint runs go vet.
-gotest() { go test -json -vet=off -timeout=30m "$@"; }
+gotest() { go test -json -vet=off -pgo=off -timeout=30m "$@"; }
 
 # Tests whose measurements the race detector would distort, and those of code that it
 # replaces, have the constraint !race. They are too few to cover their packages.

@@ -100,7 +100,7 @@ func build(t *testing.T, name, module, source string) {
 
 // goBuild uses the lab's flags, so that the two share compiled packages.
 func goBuild(program, module, source string) *exec.Cmd {
-	cmd := exec.Command("go", "-C", module, "build", "-trimpath", "-ldflags=-s -w", "-o", program, source)
+	cmd := exec.Command("go", "-C", module, "build", "-pgo=off", "-trimpath", "-ldflags=-s -w", "-o", program, source)
 	cmd.Env = append(os.Environ(), "GOWORK=off", "GOFLAGS=-buildvcs=false", "CGO_ENABLED=0")
 	return cmd
 }

@@ -137,7 +137,7 @@ func buildRelease(commit string) (string, error) {
 		return program, nil
 	}
 	const script = `mkdir "$1" && git -C ../.. archive "$2" | tar -x -C "$1" &&
-		go -C "$1" build -buildvcs=false -ldflags=-w -o "$3.$$" ./cmd/kuberelay && mv "$3.$$" "$3"`
+		go -C "$1" build -pgo=off -buildvcs=false -ldflags=-w -o "$3.$$" ./cmd/kuberelay && mv "$3.$$" "$3"`
 	if out, err := exec.Command("sh", "-c", script, "sh", filepath.Join(cacheDir, "release-"+commit), commit, program).CombinedOutput(); err != nil {
 		return "", fmt.Errorf("build release %s: %w\n%s", commit, err, out)
 	}

@@ -276,7 +276,7 @@ func buildKuberelay(dir string) (string, error) {
 // goBuild compiles kuberelay with additional go build flags. It omits DWARF, which is
 // much of the linker's work.
 func goBuild(bin string, flags ...string) error {
-	cmd := exec.Command("go", append(append([]string{"build", "-ldflags=-w"}, flags...), "-o", bin, "./cmd/kuberelay")...)
+	cmd := exec.Command("go", append(append([]string{"build", "-pgo=off", "-ldflags=-w"}, flags...), "-o", bin, "./cmd/kuberelay")...)
 	cmd.Dir = filepath.Join("..", "..")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("build kuberelay: %w\n%s", err, out)

@@ -86,7 +86,7 @@ const program = "github.com/kuberelay/kuberelay/cmd/kuberelay"
 // build builds the program, with the race detector where there is the C compiler that
 // it needs; overlay is for go build.
 func build(ctx context.Context, output, overlay string) error {
-	args := []string{"build", "-ldflags=-w", "-overlay=" + overlay, "-o", output, program}
+	args := []string{"build", "-pgo=off", "-ldflags=-w", "-overlay=" + overlay, "-o", output, program}
 	cmd := exec.CommandContext(ctx, "go", "env", "CC")
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=1")
 	compiler, err := cmd.Output()

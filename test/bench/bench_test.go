@@ -155,7 +155,7 @@ func TestFlags(t *testing.T) {
 		t.Errorf("%+v, %v", c, err)
 	}
 	t.Setenv("PATH", t.TempDir())
-	if _, _, err := reference(t.Context(), "haproxy", environment{}); err == nil || !strings.Contains(err.Error(), "apt-get install haproxy") {
+	if _, err := (environment{}).startReference(t.Context(), haproxyServe); err == nil || !strings.Contains(err.Error(), "apt-get install haproxy") {
 		t.Errorf("error %v, want one that says how to get it", err)
 	}
 	for _, args := range [][]string{{"-rounds", "0"}, {"extra"}, {"-only", "get,lost"}, {"-duration", "1ms"}, {"-page", "doc.go"}} {

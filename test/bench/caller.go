@@ -36,8 +36,8 @@ func (c *caller) open(ctx context.Context, method, path string, body []byte) (io
 	if c.proxy.tls != nil {
 		r.URL.Scheme = "https"
 	}
-	if c.proxy.direct {
-		r.Header.Set("Authorization", "Bearer "+token)
+	if c.proxy.token != "" {
+		r.Header.Set("Authorization", "Bearer "+c.proxy.token)
 	}
 	resp, err := c.transport.RoundTrip(r)
 	if err != nil {

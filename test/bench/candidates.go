@@ -10,6 +10,7 @@ import (
 // The names of the candidates.
 const (
 	relay         = "kuberelay"     // kuberelay proxy
+	served        = "serve"         // kuberelay serve: TLS, a token, impersonation, an audit log
 	noResume      = "no-resume"     // its streams end with their API server
 	manyUpstreams = "100-upstreams" // it knows manyOrigins
 	sharedAudited = "shared"        // kuberelay serve: identity by uid, 10,000 clients, an audit log
@@ -18,11 +19,15 @@ const (
 	multiplexed   = "shared-http2" // for watches only: a hundred on each connection
 	kubectl       = "kubectl"
 	haproxy       = "haproxy"
+	haproxyServe  = "haproxy-serve" // TLS, a token, a log line
 	nginx         = "nginx"
 	direct        = "direct" // no proxy: CPU time and memory are the origin's
 )
 
-var candidates = []string{relay, noResume, manyUpstreams, sharedAudited, sharedQuiet, sharedByFew, multiplexed, kubectl, haproxy, nginx, direct, passthrough, haproxyTCP}
+var candidates = []string{
+	relay, served, noResume, manyUpstreams, sharedAudited, sharedQuiet, sharedByFew, multiplexed,
+	kubectl, haproxy, haproxyServe, nginx, direct, passthrough, haproxyTCP,
+}
 
 const (
 	manyOrigins = 100
@@ -39,11 +44,12 @@ func (e environment) start(ctx context.Context, name string) (*proxy, error) {
 		}
 		return startProxy(ctx, announceProxy, "", exec.CommandContext(ctx, program, args...))
 	}
+	if name == earlier {
+		e.kuberelay, name = e.before, e.subject
+	}
 	switch name {
 	case relay:
 		return single(e.kuberelay, e.origins)
-	case earlier:
-		return single(e.before, e.origins)
 	case noResume:
 		return single(e.kuberelay, e.origins, "--resume-streams=false")
 	case manyUpstreams:
@@ -58,10 +64,13 @@ func (e environment) start(ctx context.Context, name string) (*proxy, error) {
 		return e.serve(ctx, manyClients, "")
 	case sharedByFew:
 		return e.serve(ctx, fewClients, "", e.audited(name))
-	case multiplexed:
+	case served, multiplexed:
 		d, err := e.startDaemon(ctx)
 		if err != nil {
 			return nil, err
+		}
+		if name == served {
+			return d.secure, nil
 		}
 		return d.overHTTP2(), nil
 	case passthrough, haproxyTCP:
@@ -73,21 +82,30 @@ func (e environment) start(ctx context.Context, name string) (*proxy, error) {
 	case direct:
 		return e.origin.direct(), nil
 	}
-	cmd, addr, err := reference(ctx, name, e)
-	if err != nil {
-		return nil, err
-	}
-	return startProxy(ctx, "", addr, cmd)
+	return e.startReference(ctx, name)
 }
 
-// needs reports whether a candidate takes part in the run.
-func (c config) needs(name string) bool {
-	return !c.soak && c.profile == "" &&
-		slices.ContainsFunc(c.selected(), func(p part) bool {
-			return slices.Contains(p.proxies, name) || name == nginx && p.nginxOrigin ||
-				name == haproxy && slices.Contains(p.proxies, haproxyTCP) ||
-				(name == kubectl || name == relay) && slices.Contains(p.proxies, underRun)
-		})
+// needs reports whether the run needs a program.
+func (c config) needs(program string) bool {
+	return !c.soak && c.profile == "" && slices.ContainsFunc(c.selected(), func(p part) bool {
+		return p.withWrk && (program == wrk || program == nginx) ||
+			slices.ContainsFunc(p.proxies, func(name string) bool { return slices.Contains(programsOf(name), program) })
+	})
+}
+
+// programsOf returns the programs that a candidate runs.
+func programsOf(name string) []string {
+	switch name {
+	case haproxy, haproxyServe, haproxyTCP:
+		return []string{haproxy}
+	case kubectl, plainKubectl:
+		return []string{kubectl}
+	case underRun:
+		return []string{relay, kubectl}
+	case nginx, direct, earlier:
+		return []string{name}
+	}
+	return []string{relay}
 }
 
 // versions returns what the programs that take part say about themselves.
@@ -95,7 +113,7 @@ func (c config) versions(ctx context.Context) map[string]string {
 	versions := make(map[string]string)
 	for name, command := range map[string][]string{
 		relay: {c.kuberelay, "version"}, earlier: {c.before, "version"}, kubectl: {c.kubectl, "version", "--client"},
-		haproxy: {haproxy, "-v"}, nginx: {nginx, "-v"},
+		haproxy: {haproxy, "-v"}, nginx: {nginx, "-v"}, wrk: {wrk, "-v"},
 	} {
 		if c.needs(name) && !isMissing(name) {
 			versions[name] = versionOf(ctx, command[0], command[1:]...)

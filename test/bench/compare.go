@@ -66,8 +66,8 @@ func (c config) selected() []part {
 			}
 		}
 		if c.before != "" {
-			growth := limit{p.figures[0], relay, over, earlier, unlimited, unlimited}
-			if slices.Contains([]string{"get", "list", "idle", "events"}, p.name) { // the others vary too much
+			growth := limit{p.figures[0], p.proxies[0], over, earlier, unlimited, unlimited}
+			if slices.Contains([]string{"get", "serve", "list", "idle", "events"}, p.name) { // the others vary too much
 				growth.goal, growth.most = 1.02, c.maxGrowth
 			}
 			p.proxies, p.limits = append(p.proxies, earlier), append(p.limits, growth)
@@ -81,8 +81,9 @@ func (c config) selected() []part {
 // One that fails has no figures, and the others go on.
 func (p part) run(ctx context.Context, env environment) (*table, error) {
 	t := &table{Part: p.name, Figures: p.figures, Rounds: make(map[string][][]float64)}
-	if p.nginxOrigin {
-		if isMissing(nginx) {
+	env.subject = p.proxies[0]
+	if p.withWrk {
+		if isMissing(nginx) || isMissing(wrk) {
 			return t, nil // as for a missing proxy: the limits are reported as not measured
 		}
 		var err error

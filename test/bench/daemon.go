@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"os"
 	"path/filepath"
 
 	"github.com/kuberelay/kuberelay/internal/testing/launch"
@@ -13,8 +14,10 @@ import (
 
 // daemon is kuberelay serve with a listener of each kind, and a control socket.
 type daemon struct {
-	shared, single, secure *proxy
-	control                *caller
+	shared, single *proxy
+	secure         *proxy // shared, with TLS and a token; to stop it stops the daemon
+	control        *caller
+	auditFile      string
 }
 
 const daemonName = "daemon"
@@ -28,19 +31,24 @@ func (e environment) startDaemon(ctx context.Context) (*daemon, error) {
 	if err != nil {
 		return nil, err
 	}
+	if e.dir, err = os.MkdirTemp(e.dir, "daemon-"); err != nil { // with -before, two run at once
+		return nil, err
+	}
 	socket := filepath.Join(e.dir, "admin.sock")
 	shared, err := e.serve(ctx, fewClients, fmt.Sprintf(`- {name: single, address: %q, mode: single, cluster: bench}
-- {name: secure, address: %q, mode: shared, cluster: bench, identify: [uid], tls: {certFile: %[3]q, keyFile: %[3]q}}
+- {name: secure, address: %q, mode: shared, cluster: bench, identify: [bearer], tls: {certFile: %[3]q, keyFile: %[3]q}}
 `, single, secure, e.origin.certFile), fmt.Sprintf("admin: {controlSocket: %q}\n", socket), e.audited(daemonName))
 	if err != nil {
 		return nil, err
 	}
 	d := &daemon{
-		shared:  shared,
-		single:  &proxy{addr: single, pid: shared.pid},
-		secure:  &proxy{addr: secure, pid: shared.pid, tls: trusting(e.origin.ca)},
-		control: (&proxy{addr: "kuberelay"}).caller(),
+		auditFile: e.auditFile(daemonName),
+		shared:    shared,
+		single:    &proxy{addr: single, pid: shared.pid},
+		secure:    new(*shared),
+		control:   (&proxy{addr: "kuberelay"}).caller(),
 	}
+	d.secure.addr, d.secure.tls, d.secure.token = secure, trusting(e.origin.ca), clientToken
 	d.control.transport.DisableKeepAlives = true
 	d.control.transport.DialContext = func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "unix", socket)
@@ -54,8 +62,8 @@ func (e environment) startDaemon(ctx context.Context) (*daemon, error) {
 
 // overHTTP2 returns the secure listener for clients of HTTP/2. To stop it stops the daemon.
 func (d *daemon) overHTTP2() *proxy {
-	p := *d.shared
-	p.addr, p.tls, p.http2 = d.secure.addr, d.secure.tls, true
+	p := *d.secure
+	p.http2 = true
 	return &p
 }
 

@@ -1,10 +1,10 @@
 // Command bench compares what requests and watches cost in kuberelay, kubectl proxy,
 // HAProxy and nginx, in one run on one machine. Run by root, it installs the last two
-// with apt-get if they are missing.
+// and wrk with apt-get if they are missing.
 //
 // Three processes besides the proxies take part: the origins (TLS, HTTP/1.1 and HTTP/2,
-// this program's "origin" command; in one part, nginx), the load generator ("load":
-// plain HTTP/1.1 keep-alive connections that always have one request in flight), and
+// this program's "origin" command; in two parts, nginx), the load generator ("load", or
+// in those parts wrk: HTTP/1.1 connections that always have one request in flight), and
 // the harness, which measures and watches. Each proxy is given the same: the origins'
 // CA, against which it verifies them, and a bearer token without which they answer 401.
 //
@@ -16,7 +16,7 @@
 // Proxies are compared within a round; reported are the median and the range over the
 // rounds, and at the end every limit that a median has missed. With -check, the exit
 // status is then 1. A limit marks a regression; a goal that is not met fails nothing.
-// -page writes the figures into docs/performance.md.
+// -page writes the figures into docs/performance.md, and their picture beside it.
 //
 //	go run ./test/bench -check -json result.json -page docs/performance.md
 //	go run ./test/bench -only idle,events -with kubectl,nginx

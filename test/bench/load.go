@@ -18,6 +18,12 @@ import (
 	"time"
 )
 
+// The header fields that both load generators send.
+const (
+	accept    = "Accept: application/json"
+	userAgent = "User-Agent: kubectl/v1.37.2 (linux/amd64) bench"
+)
+
 // client is one keep-alive connection of the load generator. It parses only as
 // much of a response as is needed to check it.
 type client struct {
@@ -36,7 +42,8 @@ type client struct {
 func runLoad(args []string) error {
 	fs := flag.NewFlagSet("load", flag.ContinueOnError)
 	address := fs.String("address", "", "host:port of the proxy")
-	origin := fs.String("origin", "", "`file` with the certificate, if the address is an origin's")
+	certificate := fs.String("certificate", "", "`file` with the server's certificate: use TLS, and send -token")
+	bearer := fs.String("token", "", "bearer token")
 	path := fs.String("path", "/", "request-target")
 	size := fs.Int("size", 0, "bytes in a response's body")
 	connections := fs.Int("connections", 1, "connections")
@@ -52,8 +59,8 @@ func runLoad(args []string) error {
 			return err
 		}
 		defer func() { _ = c.conn.Close() }()
-		if *origin != "" {
-			if err := c.withoutProxy(*origin); err != nil {
+		if *certificate != "" {
+			if err := c.secure(*certificate, *bearer); err != nil {
 				return err
 			}
 		}
@@ -99,19 +106,19 @@ func dialClient(address, path string, size int) (*client, error) {
 		return nil, err
 	}
 	request := "GET " + path + " HTTP/1.1\r\nHost: " + address +
-		"\r\nAccept: application/json\r\nUser-Agent: kubectl/v1.37.2 (linux/amd64) bench\r\n\r\n"
+		"\r\n" + accept + "\r\n" + userAgent + "\r\n\r\n"
 	return &client{conn: conn, in: bufio.NewReaderSize(conn, 64<<10), request: []byte(request), size: size}, nil
 }
 
-// withoutProxy makes the client do what a proxy would: speak TLS, and send the token.
-func (c *client) withoutProxy(certFile string) error {
+// secure makes the client use TLS and send a token.
+func (c *client) secure(certFile, bearer string) error {
 	ca, err := os.ReadFile(certFile)
 	if err != nil {
 		return err
 	}
 	c.conn = tls.Client(c.conn, trusting(ca))
 	c.in.Reset(c.conn)
-	c.request = append(bytes.TrimSuffix(c.request, []byte("\r\n")), "Authorization: Bearer "+token+"\r\n\r\n"...)
+	c.request = append(bytes.TrimSuffix(c.request, []byte("\r\n")), "Authorization: Bearer "+bearer+"\r\n\r\n"...)
 	return nil
 }
 

@@ -35,6 +35,8 @@ type config struct {
 	profile            string // file for a CPU profile
 }
 
+const shortestDuration = 100 * time.Millisecond
+
 func main() { os.Exit(command(os.Args[1:])) }
 
 // command runs one of the three programs, and returns its exit status.
@@ -76,7 +78,7 @@ func parseFlags(args []string) (config, error) {
 	fs.IntVar(&c.rounds, "rounds", 5, "rounds of each part")
 	fs.DurationVar(&c.duration, "duration", 1500*time.Millisecond, "of one measurement, or of the soak")
 	fs.DurationVar(&c.warmUp, "warm-up", 400*time.Millisecond, "before each measurement")
-	fs.IntVar(&c.origins, "origins", 3, "origins; kubectl proxy uses the first, kuberelay knows all")
+	fs.IntVar(&c.origins, "origins", 3, "origins; kubectl proxy can use only the first")
 	fs.BoolVar(&c.check, "check", false, "exit with status 1 when a limit is exceeded")
 	fs.Float64Var(&c.maxGrowth, "max-growth", 1.1, "limit of kuberelay's cost of a request, watch or event relative to that of -before")
 	fs.Float64Var(&c.maxRSS, "max-rss", 60, "limit of kuberelay's peak resident memory, MiB")
@@ -92,7 +94,7 @@ func parseFlags(args []string) (config, error) {
 	if fs.NArg() > 0 {
 		return c, fmt.Errorf("unexpected argument %q", fs.Arg(0))
 	}
-	if c.rounds < 1 || c.origins < 1 || c.rate < 1 || c.watches < 2 || c.duration < 100*time.Millisecond {
+	if c.rounds < 1 || c.origins < 1 || c.rate < 1 || c.watches < 2 || c.duration < shortestDuration {
 		return c, errors.New("-rounds, -origins and -rate have to be at least 1, -watches at least 2, -duration at least 100ms")
 	}
 	if c.page != "" { // before the run, which takes minutes

@@ -10,7 +10,8 @@ import (
 )
 
 // nginxOriginConfig serves files, with nginx's usual header fields and its default of 1,000
-// requests a connection. The own origin runs in one process as well.
+// requests a connection. The own origin runs in one process as well. For the temp paths, see
+// [nginxConfig].
 const nginxOriginConfig = `worker_processes 1;
 master_process off;
 daemon off;
@@ -19,11 +20,11 @@ pid %[1]s/origin.pid;
 events { worker_connections 8192; }
 http {
     access_log off;
-    client_body_temp_path %[1]s;
-    proxy_temp_path %[1]s;
-    fastcgi_temp_path %[1]s;
-    uwsgi_temp_path %[1]s;
-    scgi_temp_path %[1]s;
+    client_body_temp_path %[1]s/nginx;
+    proxy_temp_path %[1]s/nginx;
+    fastcgi_temp_path %[1]s/nginx;
+    uwsgi_temp_path %[1]s/nginx;
+    scgi_temp_path %[1]s/nginx;
     open_file_cache max=16;
     default_type application/json;
     server {

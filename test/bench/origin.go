@@ -33,6 +33,8 @@ const (
 	listSize       = 1 << 20
 	// token is what the kubeconfig carries; the origins insist on it.
 	token = "bench-token-0123456789abcdef0123456789abcdef"
+	// clientToken identifies the client of a proxy that asks for a token.
+	clientToken = "bench-client-fedcba9876543210fedcba9876543210"
 	// originName is the name in the origins' certificate.
 	originName = "origin.bench"
 )
@@ -48,7 +50,7 @@ type origins struct {
 
 // direct returns the first origin in the place of a proxy.
 func (o *origins) direct() *proxy {
-	return &proxy{addr: o.addrs[0], pid: o.pid, tls: trusting(o.ca), direct: true}
+	return &proxy{addr: o.addrs[0], pid: o.pid, tls: trusting(o.ca), token: token}
 }
 
 // watches returns how many watches all origins are serving.

@@ -1,8 +1,10 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -28,20 +30,55 @@ func readPage(file string) (head, tail string, err error) {
 	return head + pageBegin, pageEnd + tail, nil
 }
 
-// writePage replaces the figures of a page. parts are those of r.Tables, in the same order.
+// writePage replaces the figures of a page, and the picture beside it. parts are those of
+// r.Tables, in the same order.
 func (r *result) writePage(file string, parts []part) error {
 	head, tail, err := readPage(file)
 	if err != nil {
 		return err
 	}
-	return os.WriteFile(file, []byte(head+"\n"+r.figures(parts)+"\n"+r.goals(parts)+"\n"+r.setting()+"\n"+tail), 0o644)
+	picture := strings.TrimSuffix(file, filepath.Ext(file)) + ".svg"
+	text := fmt.Sprintf("%s\n![%s](%s)\n\n%s\n%s\n%s", head, pictureTitle, filepath.Base(picture), r.figures(parts), r.setting(), tail)
+	return errors.Join(os.WriteFile(file, []byte(text), 0o644), os.WriteFile(picture, []byte(r.picture(parts)), 0o644))
+}
+
+// The candidates that stand in the page's columns for kuberelay and HAProxy.
+var (
+	ours   = []string{relay, served, multiplexed, passthrough}
+	theirs = []string{haproxy, haproxyServe, haproxyTCP}
+)
+
+// firstOf returns the first of some candidates that was measured, or "".
+func (t *table) firstOf(names ...string) string {
+	for _, name := range names {
+		if len(t.Rounds[name]) > 0 {
+			return name
+		}
+	}
+	return ""
+}
+
+// beside returns the ratio of kuberelay's figure to HAProxy's in each round.
+func (t *table) beside(figure string) []float64 {
+	return limit{figure: figure, proxy: t.firstOf(ours...), relation: over, other: t.firstOf(theirs...)}.values(t)
 }
 
 func row(cells ...string) string { return "| " + strings.Join(cells, " | ") + " |\n" }
 
+// cell formats the values of all rounds. It is empty if nothing was measured.
+func cell(values []float64, format func(spread) string) string {
+	if len(values) == 0 {
+		return ""
+	}
+	return format(spreadOf(values))
+}
+
 // figures returns the Markdown tables of the medians.
 func (r *result) figures(parts []part) string {
-	rows := []string{row("part", "figure", "kuberelay", "HAProxy", "nginx", "kubectl proxy"), "|---|---|--:|--:|--:|--:|\n"}
+	rows := []string{
+		row("part", "figure", "kuberelay", "HAProxy", "nginx", "kubectl proxy", "kuberelay / HAProxy (range)"),
+		"|---|---|--:|--:|--:|--:|--:|\n",
+	}
 	var variants []string
 	for i, p := range parts {
 		title := "`" + p.name + "`: " + p.title
@@ -51,15 +88,11 @@ func (r *result) figures(parts []part) string {
 		}
 		for _, figure := range p.published {
 			cells := []string{title, figure}
-			for _, column := range [][]string{{relay, passthrough}, {haproxy, haproxyTCP}, {nginx}, {kubectl}} {
-				cell := ""
-				for _, name := range column {
-					if values := r.Tables[i].over(name, figure); len(values) > 0 && cell == "" {
-						cell = spreadOf(values).formatMedian()
-					}
-				}
-				cells = append(cells, cell)
+			t := r.Tables[i]
+			for _, name := range []string{t.firstOf(ours...), t.firstOf(theirs...), nginx, kubectl} {
+				cells = append(cells, cell(t.over(name, figure), spread.formatMedian))
 			}
+			cells = append(cells, cell(t.beside(figure), spread.String))
 			rows, title = append(rows, row(cells...)), ""
 		}
 	}
@@ -79,35 +112,10 @@ func (t *table) byProxy(title string, p part) string {
 	return strings.Join(rows, "")
 }
 
-// goals returns the Markdown table of the comparisons that have a goal or a limit.
-func (r *result) goals(parts []part) string {
-	bound := func(most float64) string {
-		if most == unlimited {
-			return ""
-		}
-		return fmt.Sprint(most)
-	}
-	rows := []string{row("part", "comparison", "median (range)", "goal", "limit"), "|---|---|--:|--:|--:|\n"}
-	for i, p := range parts {
-		for _, l := range p.limits {
-			values := l.values(r.Tables[i])
-			if len(values) == 0 || l.other == earlier || l.goal == unlimited && l.most == unlimited {
-				continue
-			}
-			s, goal := spreadOf(values), bound(l.goal)
-			if s.median > l.goal {
-				goal += ", **not met**"
-			}
-			rows = append(rows, row("`"+p.name+"`", l.String(), s.String(), goal, bound(l.most)))
-		}
-	}
-	return strings.Join(rows, "")
-}
-
 // setting says when, where and with which other programs the figures were measured.
 func (r *result) setting() string {
 	facts := []string{r.Machine}
-	for _, name := range []string{haproxy, nginx, kubectl} {
+	for _, name := range []string{haproxy, nginx, kubectl, wrk} {
 		words := strings.Fields(strings.ReplaceAll(r.Versions[name], "/", " "))
 		if i := slices.IndexFunc(words, func(w string) bool { return strings.Contains(w, ".") }); i >= 0 {
 			facts = append(facts, name+" "+words[i])

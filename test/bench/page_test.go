@@ -1,8 +1,10 @@
 package main
 
 import (
+	"encoding/xml"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
@@ -21,13 +23,10 @@ func TestThePageGetsNewFiguresAndKeepsItsText(t *testing.T) {
 			relay: {{30}, {60}, {45}}, haproxy: {{30}, {30}, {30}}, earlier: {{1}, {1}, {1}},
 		}}, {Figures: []string{"µs", "KiB"}, Rounds: map[string][][]float64{"plain": {{1, 2}}, "recorded": {{3, 4}}}}},
 	}
-	err := r.writePage(file, []part{{name: "get", title: "an object", published: []string{"µs"}, limits: []limit{
-		{"µs", relay, over, haproxy, 1.35, 1.8},
-		{"µs", relay, alone, "", 45, unlimited},
-		{"µs", relay, minus, haproxy, unlimited, unlimited},
-		{"µs", relay, over, kubectl, 1, 1},
-		{"µs", relay, over, earlier, 1, 1},
-	}}, {name: "shells", title: "many", variants: true, proxies: []string{"plain", "recorded"}, published: []string{"µs", "KiB"}}})
+	err := r.writePage(file, []part{
+		{name: "get", title: "an object", drawn: "a <GET>", figures: []string{"µs"}, published: []string{"µs"}},
+		{name: "shells", title: "many", variants: true, proxies: []string{"plain", "recorded"}, published: []string{"µs", "KiB"}},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -36,16 +35,25 @@ func TestThePageGetsNewFiguresAndKeepsItsText(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := "above\n" + pageBegin + "\n" +
-		"| part | figure | kuberelay | HAProxy | nginx | kubectl proxy |\n|---|---|--:|--:|--:|--:|\n" +
-		"| `get`: an object | µs | 45 | 30 |  |  |\n\n" +
+		"![" + pictureTitle + "](page.svg)\n\n" +
+		"| part | figure | kuberelay | HAProxy | nginx | kubectl proxy | kuberelay / HAProxy (range) |\n|---|---|--:|--:|--:|--:|--:|\n" +
+		"| `get`: an object | µs | 45 | 30 |  |  | 1.50 (1.00–2.00) |\n\n" +
 		"| `shells`: many | µs | KiB |\n|---|--:|--:|\n| plain | 1 | 2 |\n| recorded | 3 | 4 |\n\n" +
-		"| part | comparison | median (range) | goal | limit |\n|---|---|--:|--:|--:|\n" +
-		"| `get` | µs, kuberelay / haproxy | 1.50 (1.00–2.00) | 1.35, **not met** | 1.8 |\n" +
-		"| `get` | µs, kuberelay | 45 (30–60) | 45 |  |\n\n" +
 		"Measured on 2026-01-02 in 3 rounds of 1.5 s: 2 × CPU; haproxy 2.6.12; nginx 1.22.1.\n\n" +
 		pageEnd + "below\n"
 	if diff := cmp.Diff(want, string(got)); diff != "" {
 		t.Error(diff)
+	}
+
+	drawn, err := os.ReadFile(filepath.Join(filepath.Dir(file), "page.svg"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var picture struct {
+		Texts []string `xml:"text"`
+	}
+	if err := xml.Unmarshal(drawn, &picture); err != nil || !slices.Contains(picture.Texts, "a <GET>") || !slices.Contains(picture.Texts, "1.50") {
+		t.Errorf("the picture has the texts %q, want the part and its ratio; error %v", picture.Texts, err)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 // The figures that are compared.
 const (
 	requestCPU      = "CPU µs/request"
+	requestRate     = "requests/s"
 	eventCPU        = "CPU µs/event"
 	peakMemory      = "peak MiB"
 	medianLatency   = "p50 µs"
@@ -26,8 +27,9 @@ type part struct {
 	// fresh says that every measurement needs a new process: memory that was used once is
 	// not given back at once.
 	fresh bool
-	// nginxOrigin says that nginx plays the API servers, in place of the bench's own origin.
-	nginxOrigin bool
+	// withWrk says that wrk is the client and nginx plays the API servers. Both need less CPU than
+	// the bench's own client and origin, and so leave more of the machine to the proxy.
+	withWrk bool
 	// variants says that the proxies are all kuberelay, set up for this part alone: -with and
 	// -before add none, and the page has a table with a row for each.
 	variants bool
@@ -38,7 +40,9 @@ type part struct {
 	figures []string
 	// published are the figures that -page writes.
 	published []string
-	limits    []limit
+	// drawn describes the part in the picture, which shows its first figure. "": it is not drawn.
+	drawn  string
+	limits []limit
 }
 
 func (c config) parts() []part {
@@ -46,27 +50,41 @@ func (c config) parts() []part {
 }
 
 func (c config) requestParts() []part {
-	figures := []string{requestCPU, "requests/s", medianLatency, tailLatency, peakMemory}
+	figures := []string{requestCPU, requestRate, medianLatency, tailLatency, peakMemory}
+	tail := func(ours, theirs string) limit { return limit{tailLatency, ours, over, theirs, 1.5, unlimited} }
 	return []part{{
 		name: "get", title: "an object of 1 KiB over 64 connections",
+		drawn:   "proxy: small GET",
 		proxies: []string{relay, haproxy, nginx, kubectl}, measure: gets.measure,
 		figures: figures, published: []string{requestCPU, tailLatency, peakMemory},
 		limits: []limit{
-			{requestCPU, relay, over, haproxy, 1.35, 1.75},
+			{requestCPU, relay, over, haproxy, 1.15, 1.75},
 			{requestCPU, relay, over, nginx, unlimited, unlimited},
 			{requestCPU, relay, over, kubectl, 0.4, 0.5},
+			tail(relay, haproxy),
 			{peakMemory, relay, alone, "", 60, c.maxRSS},
 		},
 	}, {
-		name: "get-nginx", title: "get with nginx as the origin", nginxOrigin: true,
-		proxies: []string{relay, haproxy}, measure: gets.measure,
-		figures: figures, published: []string{requestCPU, tailLatency},
-		limits: []limit{
-			{requestCPU, relay, over, haproxy, 1.35, 1.55},
-			{tailLatency, relay, over, haproxy, unlimited, unlimited},
-		},
+		name: "get-wrk", title: "get with wrk and nginx", withWrk: true,
+		drawn:   "proxy: small GET, with wrk",
+		proxies: []string{relay, haproxy}, measure: gets.measureWithWrk,
+		figures: figures, published: []string{requestCPU, requestRate, tailLatency},
+		limits: []limit{{requestCPU, relay, over, haproxy, 1.15, 1.75}, tail(relay, haproxy)},
+	}, {
+		name: "serve", title: "get with TLS, a token, impersonation and an audit log",
+		drawn:   "serve: small GET",
+		proxies: []string{served, haproxyServe}, measure: gets.measure,
+		figures: figures, published: []string{requestCPU, tailLatency, peakMemory},
+		limits: []limit{{requestCPU, served, over, haproxyServe, 1.35, 1.9}, tail(served, haproxyServe)},
+	}, {
+		name: "serve-wrk", title: "serve with wrk and nginx", withWrk: true,
+		drawn:   "serve: small GET, with wrk",
+		proxies: []string{served, haproxyServe}, measure: gets.measureWithWrk,
+		figures: figures, published: []string{requestCPU, requestRate, tailLatency},
+		limits: []limit{{requestCPU, served, over, haproxyServe, 1.35, 1.9}, tail(served, haproxyServe)},
 	}, {
 		name: "list", title: "a list of 1 MiB over 8 connections",
+		drawn:   "proxy: list of 1 MiB",
 		proxies: []string{relay, haproxy, nginx, kubectl}, measure: lists.measure,
 		figures: figures, published: []string{requestCPU},
 		limits: []limit{
@@ -105,9 +123,14 @@ func (c config) watchParts() []part {
 	half := watchers{size: c.watches / 2, identical: true}
 	return []part{{
 		name: "idle", title: fmt.Sprintf("%d different watches on which nothing happens", c.watches),
-		proxies: []string{relay, multiplexed, haproxy}, fresh: true, measure: different.measureMemory,
+		proxies: []string{relay, haproxy}, fresh: true, measure: different.measureMemory,
 		figures: []string{watchMemory, upstreamWatches}, published: []string{watchMemory},
-		limits: []limit{{watchMemory, relay, alone, "", 16, 16}, {watchMemory, multiplexed, alone, "", 12, 33}},
+		limits: []limit{{watchMemory, relay, alone, "", 16, 16}},
+	}, {
+		name: "idle-http2", title: "idle through serve, with TLS and HTTP/2",
+		proxies: []string{multiplexed}, fresh: true, measure: different.measureMemory,
+		figures: []string{watchMemory, upstreamWatches}, published: []string{watchMemory},
+		limits: []limit{{watchMemory, multiplexed, alone, "", 16, 33}},
 	}, {
 		name: "identical", title: fmt.Sprintf("%d identical watches on which nothing happens", half.size),
 		proxies: []string{relay}, fresh: true, measure: half.measureMemory,
@@ -115,6 +138,7 @@ func (c config) watchParts() []part {
 		limits: []limit{{watchMemory, relay, alone, "", 6, 11}, {upstreamWatches, relay, alone, "", 1, 1}},
 	}, {
 		name: "events", title: fmt.Sprintf("%d different watches with an event of 1 KiB every %v", busy.size, busy.every),
+		drawn:   "proxy: event of a watch",
 		proxies: []string{relay, noResume, haproxy}, measure: busy.measureEvents,
 		figures: []string{eventCPU}, published: []string{eventCPU},
 		limits: []limit{{eventCPU, relay, over, noResume, 1.1, 1.3}, {eventCPU, relay, over, haproxy, unlimited, unlimited}},

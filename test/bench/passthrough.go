@@ -28,9 +28,9 @@ func (c config) passthroughParts() []part {
 	throughput := func(name, title string, w workload) part {
 		return part{
 			name: name, title: title, proxies: both, measure: w.measure,
-			figures: []string{requestCPU, "requests/s", medianLatency, tailLatency, peakMemory}, published: []string{requestCPU, "requests/s"},
+			figures: []string{requestCPU, requestRate, medianLatency, tailLatency, peakMemory}, published: []string{requestCPU, requestRate},
 			limits: []limit{
-				{"requests/s", haproxyTCP, over, passthrough, 1.11, unlimited}, // 0.9 times HAProxy's
+				{requestRate, haproxyTCP, over, passthrough, 1.11, unlimited}, // 0.9 times HAProxy's
 				{requestCPU, passthrough, over, haproxyTCP, unlimited, unlimited},
 			},
 		}
@@ -90,7 +90,7 @@ func (e environment) startPassing(ctx context.Context, name string) (*proxy, err
 	}
 	p, err := startProxy(ctx, announces, addr, cmd)
 	if err == nil {
-		p.direct, p.tls = true, trusting(e.origin.ca) // clients speak with the origin itself
+		p.token, p.tls = token, trusting(e.origin.ca) // clients speak with the origin itself
 	}
 	return p, err
 }
@@ -99,7 +99,7 @@ func (e environment) startPassing(ctx context.Context, name string) (*proxy, err
 // through it. The kernel's memory for sockets is not included.
 func measureIdleConnections(ctx context.Context, env environment, p *proxy) ([]float64, error) {
 	pause(ctx, env.warmUp)
-	before, err := currentRSS(p.pid)
+	before, err := total(p, currentRSS)
 	if err != nil {
 		return nil, err
 	}
@@ -119,6 +119,6 @@ func measureIdleConnections(ctx context.Context, env environment, p *proxy) ([]f
 		open = append(open, c)
 	}
 	pause(ctx, env.duration)
-	after, err := currentRSS(p.pid)
+	after, err := total(p, currentRSS)
 	return []float64{float64(after-before) / 1024 / idleConnections}, err
 }

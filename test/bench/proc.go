@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"os"
 	"runtime"
@@ -14,16 +15,42 @@ import (
 // every architecture that Linux and Go share (proc_pid_stat(5)).
 const clockTick = time.Second / 100
 
-// cpuTime returns a process's user and system time, of all its threads.
-func cpuTime(pid int) (time.Duration, error) {
+// stat returns the fields of /proc/PID/stat, beginning with the third.
+func stat(pid int) ([][]byte, error) {
 	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
 	// The second field is the name in parentheses, which may hold anything.
 	fields := bytes.Fields(b[bytes.LastIndexByte(b, ')')+1:])
 	if len(fields) < 13 {
-		return 0, fmt.Errorf("/proc/%d/stat: unexpected format", pid)
+		return nil, fmt.Errorf("/proc/%d/stat: unexpected format", pid)
+	}
+	return fields, nil
+}
+
+// total adds up a figure over the processes of a proxy.
+func total[T ~int64](p *proxy, figure func(pid int) (T, error)) (T, error) {
+	sum, err := figure(p.pid)
+	if err != nil || !p.workers {
+		return sum, err
+	}
+	entries, err := os.ReadDir("/proc")
+	for _, entry := range entries {
+		pid, _ := strconv.Atoi(entry.Name()) // 0 if the entry is no process
+		if fields, gone := stat(pid); gone == nil && string(fields[1]) == strconv.Itoa(p.pid) {
+			n, failed := figure(pid)
+			sum, err = sum+n, errors.Join(err, failed)
+		}
+	}
+	return sum, err
+}
+
+// cpuTime returns a process's user and system time, of all its threads.
+func cpuTime(pid int) (time.Duration, error) {
+	fields, err := stat(pid)
+	if err != nil {
+		return 0, err
 	}
 	var ticks int64
 	for _, f := range fields[11:13] { // utime and stime, fields 14 and 15

@@ -24,7 +24,7 @@ func findPrograms(ctx context.Context, cfg *config, dir string) error {
 	if err := findEarlier(ctx, cfg, dir); err != nil {
 		return err
 	}
-	for _, name := range references {
+	for _, name := range debianPrograms {
 		if cfg.needs(name) && isMissing(name) {
 			install(ctx, name)
 		}
@@ -62,10 +62,15 @@ func labKubectl() string {
 	return newest
 }
 
+func exists(file string) bool {
+	_, err := os.Stat(file)
+	return err == nil
+}
+
 func goBuild(ctx context.Context, dir, output, pkg string) error {
-	profile := filepath.Join(pkg, "release.pgo") // as hack/build.sh has it
-	if _, err := os.Stat(filepath.Join(dir, profile)); err != nil {
-		profile = "off"
+	profile := "auto" // default.pgo, if there is one
+	if old := filepath.Join(dir, pkg, "release.pgo"); exists(old) {
+		profile = old // its name up to v0.2.0
 	}
 	cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", "-pgo="+profile, "-o", output, pkg)
 	cmd.Dir = dir

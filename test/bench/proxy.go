@@ -22,7 +22,8 @@ type proxy struct {
 	pid     int
 	tls     *tls.Config     // of its clients; nil: plain HTTP
 	http2   bool            // its clients speak HTTP/2 alone
-	direct  bool            // it is an origin, so clients send the token
+	token   string          // what its clients send as a bearer token, if anything
+	workers bool            // its child processes do the work
 	process *launch.Process // nil if the process is another's to stop
 	log     string          // the file with its standard error
 	shells  *shellSetup     // only in the part "shells"
@@ -57,6 +58,7 @@ type environment struct {
 	config
 	dir, kubeconfig string
 	origin          *origins
+	subject         string // the part's first candidate, which -before runs with the earlier program
 }
 
 func (e environment) writeKubeconfig() error {

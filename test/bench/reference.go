@@ -1,22 +1,25 @@
 package main
 
 import (
+	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"syscall"
+	"text/template"
 
 	"github.com/kuberelay/kuberelay/internal/testing/launch"
 )
 
-// The reference proxies run in one process with as many threads as a 2-core
-// machine has use for, keep their upstream connections, verify the origin's
-// certificate, and inject the same token.
+// The reference proxies use two cores, balance over the same origins as kuberelay, keep their
+// upstream connections, verify the origins' certificate, and inject the same token.
 
-const haproxyConfig = `global
+var haproxyConfig = template.Must(template.New(haproxy).Parse(`global
     maxconn 4096
     nbthread 2
 defaults
@@ -26,62 +29,74 @@ defaults
     timeout server 60s
     option abortonclose
     http-reuse always
+    balance roundrobin
+    default-server ssl verify required verifyhost {{.OriginName}} ca-file {{.CA}}
 frontend f
-    bind %[1]s
+{{- if .Serve}}
+    bind {{.Address}} ssl crt {{.Certificate}}
+    log stdout format raw local0
+    option httplog
+    http-request deny deny_status 401 unless { req.hdr(Authorization) -m str "Bearer {{.ClientToken}}" }
+{{- else}}
+    bind {{.Address}}
+{{- end}}
+    http-request set-header Authorization "Bearer {{.Token}}"
     use_backend watches if { query -m beg watch= }
     default_backend b
 backend watches
     option http-no-delay # or an event waits 200 ms for more
-    http-request set-header Authorization "Bearer %[2]s"
-    server s %[3]s ssl verify required verifyhost %[6]s ca-file %[4]s alpn h2
+{{- range $i, $origin := .Origins}}
+    server s{{$i}} {{$origin}} alpn h2
+{{- end}}
 backend b
-    http-request set-header Authorization "Bearer %[2]s"
-    server s %[3]s ssl verify required verifyhost %[6]s ca-file %[4]s alpn http/1.1
-`
+{{- range $i, $origin := .Origins}}
+    server s{{$i}} {{$origin}} alpn http/1.1
+{{- end}}
+`))
 
 // nginx, run by root, gives its temp paths to its workers' user. kuberelay would refuse
 // a configuration below such a directory, so they have one of their own.
-const nginxConfig = `worker_processes 1;
-master_process off;
+var nginxConfig = template.Must(template.New(nginx).Parse(`worker_processes 2;
 daemon off;
 error_log stderr error;
-pid %[5]s/nginx.pid;
+pid {{.Dir}}/nginx.pid;
 events { worker_connections 8192; }
 http {
     access_log off;
-    client_body_temp_path %[5]s/nginx;
-    proxy_temp_path %[5]s/nginx;
-    fastcgi_temp_path %[5]s/nginx;
-    uwsgi_temp_path %[5]s/nginx;
-    scgi_temp_path %[5]s/nginx;
+    client_body_temp_path {{.Dir}}/nginx;
+    proxy_temp_path {{.Dir}}/nginx;
+    fastcgi_temp_path {{.Dir}}/nginx;
+    uwsgi_temp_path {{.Dir}}/nginx;
+    scgi_temp_path {{.Dir}}/nginx;
     keepalive_requests 100000000;
-    upstream u { server %[3]s; keepalive 128; keepalive_requests 100000000; }
+    upstream u { {{range .Origins}}server {{.}}; {{end}}keepalive 128; keepalive_requests 100000000; }
     server {
-        listen %[1]s;
+        listen {{.Address}} reuseport;
         location / {
             proxy_pass https://u;
             proxy_http_version 1.1;
             proxy_buffering off;
             proxy_set_header Connection "";
-            proxy_set_header Authorization "Bearer %[2]s";
+            proxy_set_header Authorization "Bearer {{.Token}}";
             proxy_ssl_verify on;
-            proxy_ssl_name %[6]s;
-            proxy_ssl_trusted_certificate %[4]s;
+            proxy_ssl_name {{.OriginName}};
+            proxy_ssl_trusted_certificate {{.CA}};
         }
     }
 }
-`
+`))
 
-// references are the proxies that take part wherever they are installed.
-var references = []string{haproxy, nginx}
+// debianPrograms take part wherever they are installed.
+var debianPrograms = []string{haproxy, nginx, wrk}
 
-// isMissing reports whether a candidate is one of them, and is not installed.
+// isMissing reports whether a name is one of them, or a candidate that runs one of them, and the
+// program is not installed.
 func isMissing(name string) bool {
-	if name == haproxyTCP {
-		name = haproxy
+	if !slices.Contains(debianPrograms, name) {
+		name = programsOf(name)[0]
 	}
 	_, err := findReference(name)
-	return err != nil && slices.Contains(references, name)
+	return err != nil && slices.Contains(debianPrograms, name)
 }
 
 // install installs one of them if it can, and says what it does.
@@ -109,32 +124,38 @@ func findReference(name string) (program string, err error) {
 	return program, nil
 }
 
-// reference prepares haproxy or nginx.
-func reference(ctx context.Context, name string, env environment) (cmd *exec.Cmd, addr string, err error) {
-	program, err := findReference(name)
+// startReference starts HAProxy or nginx.
+func (e environment) startReference(ctx context.Context, name string) (*proxy, error) {
+	program, err := findReference(programsOf(name)[0])
 	if err != nil {
-		return nil, "", err
+		return nil, err
 	}
-	if addr, err = launch.FreeAddress("127.0.0.1:0"); err != nil {
-		return nil, "", err
+	addr, err := launch.FreeAddress("127.0.0.1:0")
+	if err != nil {
+		return nil, err
 	}
-	caFile := filepath.Join(env.dir, "ca.pem")
-	if err := os.WriteFile(caFile, env.origin.ca, 0o644); err != nil {
-		return nil, "", err
+	caFile, configFile := filepath.Join(e.dir, "ca.pem"), filepath.Join(e.dir, name+".conf")
+	format, cmd := haproxyConfig, exec.CommandContext(ctx, program, "-db", "-f", configFile)
+	if name == nginx {
+		format, cmd = nginxConfig, exec.CommandContext(ctx, program, "-p", e.dir, "-e", "stderr", "-c", configFile)
+		cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) } // a kill would leave the workers
 	}
-	configFile := filepath.Join(env.dir, name+".conf")
-	write := func(format string) error {
-		return os.WriteFile(configFile, fmt.Appendf(nil, format, addr, token, env.origin.addrs[0], caFile, env.dir, originName), 0o600)
+	var text bytes.Buffer
+	err = format.Execute(&text, map[string]any{
+		"Dir": e.dir, "Address": addr, "Origins": e.origin.addrs[:e.origins], "OriginName": originName, "CA": caFile, "Token": token,
+		"Serve": name == haproxyServe, "Certificate": e.origin.certFile, "ClientToken": clientToken,
+	})
+	if err := errors.Join(err, os.WriteFile(caFile, e.origin.ca, 0o644), os.WriteFile(configFile, text.Bytes(), 0o600)); err != nil {
+		return nil, err
 	}
-	switch name {
-	case haproxy:
-		err = write(haproxyConfig)
-		cmd = exec.CommandContext(ctx, program, "-db", "-f", configFile)
-	case nginx:
-		err = write(nginxConfig)
-		cmd = exec.CommandContext(ctx, program, "-p", env.dir, "-e", "stderr", "-c", configFile)
+	p, err := startProxy(ctx, "", addr, cmd)
+	if err != nil {
+		return nil, err
 	}
-	return cmd, addr, err
+	if p.workers = name == nginx; name == haproxyServe {
+		p.tls, p.token = trusting(e.origin.ca), clientToken
+	}
+	return p, nil
 }
 
 // freeAddresses returns n such addresses, all different.

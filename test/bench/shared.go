@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"crypto/sha256"
 	"fmt"
 	"os"
 	"os/exec"
@@ -42,17 +43,17 @@ listeners:
 - {name: local, address: "127.0.0.1:0", mode: shared, cluster: bench, identify: [uid]}
 %slog: {format: json}
 %s`, e.kubeconfig, strings.Join(e.servers(e.origins), ", "), tokenFile, listeners, strings.Join(sections, ""))
-	client := func(name string, uid int) {
+	client := func(name, match string) {
 		fmt.Fprintf(&b, `- name: %s
-  match: [{uid: %d}]
+  match: [%s]
   grants: [{cluster: bench, credential: broker, impersonate: {user: %s, groups: [dev]}, policy: work}]
   limits: {requestsPerSecond: 0, burst: 0, maxInFlight: 0, maxWatches: 0}
-`, name, uid, name)
+`, name, match, name)
 	}
 	b.WriteString("clients:\n")
-	client("bench", os.Getuid())
+	client("bench", fmt.Sprintf("{uid: %d}, {tokenSHA256: '%x'}", os.Getuid(), sha256.Sum256([]byte(clientToken))))
 	for i := range clients - 1 {
-		client(fmt.Sprintf("client-%d", i), 100000+i)
+		client(fmt.Sprintf("client-%d", i), fmt.Sprintf("{uid: %d}", 100000+i))
 	}
 	file := filepath.Join(dir, "config.yaml")
 	if err := os.WriteFile(file, []byte(b.String()), 0o600); err != nil {

@@ -79,7 +79,7 @@ func (s *soak) sample(ctx context.Context, out io.Writer, d *daemon) ([]usage, e
 		pause(ctx, s.duration*time.Duration(len(samples)+1)/soakSamples-time.Since(began))
 		u, _, err := d.usage(ctx)
 		// The audit log would grow to half a gigabyte.
-		if err := errors.Join(err, os.Truncate(s.auditFile(daemonName), 0)); err != nil {
+		if err := errors.Join(err, os.Truncate(d.auditFile, 0)); err != nil {
 			return nil, err
 		}
 		if samples = append(samples, u); len(samples)%2 == 0 {

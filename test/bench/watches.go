@@ -25,7 +25,7 @@ func (c watchers) measureMemory(ctx context.Context, env environment, p *proxy) 
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, endFirst()) }()
-	before, err := currentRSS(p.pid)
+	before, err := total(p, currentRSS)
 	if err != nil {
 		return nil, err
 	}
@@ -34,7 +34,7 @@ func (c watchers) measureMemory(ctx context.Context, env environment, p *proxy) 
 		return nil, err
 	}
 	pause(ctx, env.duration)
-	after, err := currentRSS(p.pid)
+	after, err := total(p, currentRSS)
 	upstream, countErr := env.origin.watches(ctx)
 	return []float64{float64(after-before) / 1024 / float64(c.size), float64(upstream - env.origins)}, errors.Join(err, countErr, end())
 }
@@ -49,9 +49,9 @@ func (c watchers) measureEvents(ctx context.Context, env environment, p *proxy) 
 	}
 	pause(ctx, env.warmUp)
 	events.Store(0)
-	began, beganErr := cpuTime(p.pid)
+	began, beganErr := total(p, cpuTime)
 	pause(ctx, env.duration)
-	ended, err := cpuTime(p.pid)
+	ended, err := total(p, cpuTime)
 	n := events.Load()
 	if n == 0 {
 		err = errors.New("no event came")
@@ -103,7 +103,7 @@ func (c watchers) measureDelay(ctx context.Context, env environment, p *proxy) (
 // microseconds of CPU time for a client, the milliseconds until all have their first event,
 // and the peak of the memory in MiB. A client that is refused is an error.
 func (c watchers) measureReconnect(ctx context.Context, _ environment, p *proxy) ([]float64, error) {
-	before, err := cpuTime(p.pid)
+	before, err := total(p, cpuTime)
 	if err != nil {
 		return nil, err
 	}
@@ -114,7 +114,7 @@ func (c watchers) measureReconnect(ctx context.Context, _ environment, p *proxy)
 		return nil, err
 	}
 	took := time.Since(began)
-	after, err := cpuTime(p.pid)
-	peak, peakErr := peakRSS(p.pid)
+	after, err := total(p, cpuTime)
+	peak, peakErr := total(p, peakRSS)
 	return []float64{float64((after - before).Microseconds()) / float64(c.size), took.Seconds() * 1000, mebibytes(peak)}, errors.Join(err, peakErr, end())
 }

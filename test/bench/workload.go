@@ -36,7 +36,18 @@ type load struct {
 	Max      float64 `json:"maxMilliseconds"`
 }
 
-func (l load) perSecond() float64 { return float64(l.Requests) / l.Seconds }
+// figures returns the figures of requestParts, given the CPU time that the proxy spent on the load.
+func (l load) figures(p *proxy, cpu time.Duration) ([]float64, error) {
+	if l.Errors > 0 {
+		return nil, fmt.Errorf("%d requests failed, the first with: %s", l.Errors, l.First)
+	}
+	if l.Requests == 0 {
+		return nil, errors.New("no request was completed")
+	}
+	n := float64(l.Requests)
+	peak, err := total(p, peakRSS)
+	return []float64{float64(cpu.Microseconds()) / n, n / l.Seconds, math.Round(l.P50 * 1000), math.Round(l.P99 * 1000), mebibytes(peak)}, err
+}
 
 // measure lets the load generator warm up and work, and reads the proxy's CPU
 // clock when it begins and ends counting. It returns the figures of requestParts.
@@ -46,8 +57,8 @@ func (w workload) measure(ctx context.Context, env environment, p *proxy) ([]flo
 	cmd := exec.CommandContext(ctx, os.Args[0], "load",
 		"-address", p.addr, "-path", w.path, "-size", strconv.Itoa(w.size), "-connections", strconv.Itoa(w.connections),
 		"-warm-up", env.warmUp.String(), "-duration", env.duration.String())
-	if p.direct {
-		cmd.Args = append(cmd.Args, "-origin", env.origin.certFile)
+	if p.tls != nil {
+		cmd.Args = append(cmd.Args, "-certificate", env.origin.certFile, "-token", p.token)
 	}
 	cmd.Stderr = os.Stderr
 	out, err := cmd.StdoutPipe()
@@ -58,39 +69,33 @@ func (w workload) measure(ctx context.Context, env environment, p *proxy) ([]flo
 		return nil, err
 	}
 	var m load
-	var cpu float64
+	var cpu time.Duration
 	err = func() error {
 		in := json.NewDecoder(out)
 		var begin string
 		if err := in.Decode(&begin); err != nil {
 			return fmt.Errorf("load generator: %w", err)
 		}
-		before, err := cpuTime(p.pid)
+		before, err := total(p, cpuTime)
 		if err != nil {
 			return err
 		}
 		if err := in.Decode(&m); err != nil {
 			return fmt.Errorf("load generator: %w", err)
 		}
-		after, err := cpuTime(p.pid)
+		after, err := total(p, cpuTime)
 		if err != nil {
 			return err
 		}
-		if m.Errors > 0 {
-			return fmt.Errorf("%d requests failed, the first with: %s", m.Errors, m.First)
-		}
-		if m.Requests == 0 {
-			return errors.New("no request was completed")
-		}
-		cpu = float64((after - before).Microseconds()) / float64(m.Requests)
+		cpu = after - before
 		return nil
 	}()
 	if err != nil {
 		_ = cmd.Process.Kill()
 		return nil, errors.Join(err, ignoreKilled(cmd.Wait()))
 	}
-	peak, err := peakRSS(p.pid)
-	return []float64{cpu, m.perSecond(), math.Round(m.P50 * 1000), math.Round(m.P99 * 1000), mebibytes(peak)}, errors.Join(err, cmd.Wait())
+	figures, err := m.figures(p, cpu)
+	return figures, errors.Join(err, cmd.Wait())
 }
 
 // ignoreKilled drops the error of a process that the harness has killed.

@@ -1,0 +1,63 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+)
+
+const wrk = "wrk"
+
+// wrkScript makes wrk end its output with a [load].
+const wrkScript = `function done(summary, latency)
+  local e = summary.errors
+  io.write(string.format(
+    '{"requests":%d,"errors":%d,"firstError":"%s","seconds":%f,"p50Milliseconds":%f,"p99Milliseconds":%f}',
+    summary.requests, e.connect + e.read + e.write + e.status + e.timeout,
+    e.status > 0 and "an error status" or "a connection that failed",
+    summary.duration / 1e6, latency:percentile(50) / 1e3, latency:percentile(99) / 1e3))
+end
+`
+
+// measureWithWrk is measure with wrk as the client. wrk checks only the status of a response and
+// has no warm-up, so the bench's own client does both first.
+func (w workload) measureWithWrk(ctx context.Context, env environment, p *proxy) ([]float64, error) {
+	first := env
+	first.warmUp, first.duration = 0, max(env.warmUp, shortestDuration)
+	if _, err := w.measure(ctx, first, p); err != nil {
+		return nil, err
+	}
+	script := filepath.Join(env.dir, "wrk.lua")
+	if err := os.WriteFile(script, []byte(wrkScript), 0o600); err != nil {
+		return nil, err
+	}
+	// wrk takes whole seconds, which include the clients' TLS handshakes.
+	seconds := math.Ceil(2 * env.duration.Seconds())
+	cmd := exec.CommandContext(ctx, wrk, "--threads=1", "--connections="+strconv.Itoa(w.connections),
+		fmt.Sprintf("--duration=%.0f", seconds), "--script="+script, "--header="+accept, "--header="+userAgent)
+	url := "http://" + p.addr + w.path
+	if p.tls != nil {
+		url = "https://" + p.addr + w.path
+		cmd.Args = append(cmd.Args, "--header=Authorization: Bearer "+p.token)
+	}
+	cmd.Args, cmd.Stderr = append(cmd.Args, url), os.Stderr
+
+	before, beforeErr := total(p, cpuTime)
+	out, err := cmd.Output()
+	after, afterErr := total(p, cpuTime)
+	if err := errors.Join(beforeErr, err, afterErr); err != nil {
+		return nil, fmt.Errorf("wrk: %w", err)
+	}
+	var m load
+	if err := json.Unmarshal(out[bytes.LastIndexByte(out, '\n')+1:], &m); err != nil {
+		return nil, fmt.Errorf("wrk's output %q: %w", out, err)
+	}
+	return m.figures(p, after-before)
+}

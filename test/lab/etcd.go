@@ -63,7 +63,7 @@ func (l *Lab) ContEtcd() error { return l.etcd.thaw() }
 // EtcdPID returns etcd's process ID, or 0 if it is not running.
 func (l *Lab) EtcdPID() int { return l.etcd.pid() }
 
-// probe succeeds when a GET of url is answered with 200 within a second.
+// probe succeeds when a GET of url is answered with 200 within probeTimeout.
 func probe(ctx context.Context, client *http.Client, url string) error {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()

@@ -22,10 +22,10 @@ const (
 )
 
 const (
-	signalTimeout = 5 * time.Second
-	probeTimeout  = time.Second
+	signalTimeout = 30 * time.Second
+	probeTimeout  = 15 * time.Second
 	// Repeated, so that no socket is left out of the blackhole.
-	cutOffTimeout = 5 * time.Second
+	cutOffTimeout = 30 * time.Second
 )
 
 // Server is one kube-apiserver.

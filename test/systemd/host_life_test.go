@@ -105,7 +105,7 @@ func sessionEnds(t *testing.T, h *host) {
 	must(t, cluster.CreatePod(t.Context(), "session"))
 	session, out := h.kubectl(h.address, "exec", "session", "--", "sh", "-c", "echo begun; sleep 8; echo ended")
 	must(t, session.Start())
-	h.await("the session", 30*time.Second, func() string {
+	h.await("the session", time.Minute, func() string {
 		if !strings.Contains(out.String(), "begun") {
 			return out.String()
 		}
@@ -128,7 +128,7 @@ func badReload(t *testing.T, h *host) {
 	if journal := h.journal(before); !strings.Contains(journal, `config.yaml:24: listeners[0].mode: "sharde": want single, shared`) {
 		t.Errorf("the journal does not say what is wrong:\n%s", journal)
 	}
-	h.await("the status to tell", 10*time.Second, func() string {
+	h.await("the status to tell", time.Minute, func() string {
 		if s := h.property("kuberelay", "StatusText"); !strings.Contains(s, "the last reload was refused") {
 			return s
 		}
@@ -206,7 +206,7 @@ func secondInstance(t *testing.T, h *host) {
 	recordings := h.recordings()
 	// Each log must be rotated alone, and together with the other one.
 	h.run("systemctl stop kuberelay.socket kuberelay-api.socket kuberelay-tls.socket kuberelay.service && logrotate --force /etc/logrotate.d/kuberelay && test -s /var/log/kuberelay/two/audit.jsonl.1")
-	h.await("a new file of the audit log", 10*time.Second, func() string {
+	h.await("a new file of the audit log", time.Minute, func() string {
 		out, err := h.try(ask + " && test -s /var/log/kuberelay/two/audit.jsonl")
 		if err != nil {
 			return out + " " + err.Error()

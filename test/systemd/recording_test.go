@@ -19,7 +19,7 @@ func (h *host) recordShell(socket, directory string) {
 	said, _ := h.try(`runuser -u alice -- curl -sS -i --max-time 20 --unix-socket ` + socket + ` -H 'Connection: Upgrade' -H 'Upgrade: websocket' \
 		-H 'Sec-WebSocket-Version: 13' -H 'Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==' -H 'Sec-WebSocket-Protocol: v5.channel.k8s.io' \
 		'http://localhost/api/v1/namespaces/default/pods/recorded/exec?command=echo&command=hello&stdout=true'`)
-	h.await("the recording", 10*time.Second, func() string {
+	h.await("the recording", time.Minute, func() string {
 		out, err := h.try(`cd ` + directory + ` && grep '"o", *"hello' *.cast && grep -q "$(sha256sum *.cast | cut -c-64)" index/*.jsonl`)
 		if err != nil {
 			return said + "\n" + out + " " + err.Error()

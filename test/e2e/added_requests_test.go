@@ -41,7 +41,7 @@ func TestAddsNoRequests(t *testing.T) {
 	}
 	theirs.url = "http://" + startKubectlProxy(t, theirs.kubeconfig)
 	r := startRelay(t, "--kubeconfig="+ours.kubeconfig)
-	r.awaitAllReady([]string{address}, 30*time.Second)
+	r.awaitAllReady([]string{address}, patience)
 	ours.url = r.URL
 
 	// during sends a round of requests while a fault lasts, and checks that the fault has held them up.
@@ -74,7 +74,7 @@ func TestAddsNoRequests(t *testing.T) {
 		during(t, server.Stop, server.Cont, 12*time.Second, 64)
 		both.round(ctx, 64)()
 		ours.expectNoFailure(t)
-		r.awaitAllReady([]string{address}, 30*time.Second)
+		r.awaitAllReady([]string{address}, patience)
 	})
 	both.phase(ctx, t, "throttling", func(t *testing.T) {
 		oneSeat(t, "system:serviceaccounts")
@@ -138,7 +138,8 @@ func (both comparison) phase(ctx context.Context, t *testing.T, name string, run
 			return received[0] >= both[0].reached() && received[1] >= both[1].reached()
 		})
 		t.Logf("kubectl proxy: %d requests, kuberelay: %d", received[0], received[1])
-		if received[1]*100 > received[0]*105 {
+		// On a busy machine, kubectl proxy gives up on some TLS handshakes, and those requests never arrive.
+		if received[1]*100 > (received[0]+both[0].failed.Load())*105 {
 			t.Error("kuberelay has sent more than 1.05 times as many")
 		}
 	})

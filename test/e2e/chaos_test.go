@@ -19,7 +19,7 @@ import (
 // chaosClients is the number of concurrent clients.
 const chaosClients = 80
 
-// Limits for the process under chaos, on a busy machine with the race detector.
+// Limits for the process under chaos, with the race detector; see [within].
 const (
 	statusWithin = 20 * time.Second       // a stuck process never answers
 	calmWithin   = 2 * time.Minute        // idle connections are kept for 50 s
@@ -121,8 +121,8 @@ func TestChaos(t *testing.T) {
 	for i := 0; ctx.Err() == nil && (i < 2 || time.Since(c.began) < long); i++ {
 		c.round(ctx, faults[i%len(faults)])
 	}
-	// On a busy machine, a kill may hit too few requests to open a breaker.
-	for i := 0; ctx.Err() == nil && i < 4 && c.breakersOpened() == opened; i++ {
+	// On a busy machine, a kill may hit too few requests to lose one, or to open a breaker.
+	for i := 0; ctx.Err() == nil && i < 4 && (c.breakersOpened() == opened || c.lost() == 0); i++ {
 		c.round(ctx, faults[0])
 	}
 	pause(ctx, time.Second)
@@ -224,7 +224,7 @@ func (c *chaos) stop() {
 	default:
 	}
 	begin := time.Now()
-	if err := c.relay.process.Stop(endWithin); err != nil {
+	if err := c.relay.process.Stop(within(endWithin)); err != nil {
 		c.found("the process ended with %v, want exit code 0 (66: the race detector found something)", err)
 	}
 	c.say("the process ended %v after SIGTERM", time.Since(begin).Round(time.Millisecond))

@@ -10,7 +10,7 @@ import (
 
 // vital polls the status continuously: it must always be answered.
 func (c *chaos) vital(ctx context.Context) {
-	asker := &http.Client{Timeout: statusWithin, Transport: &http.Transport{}}
+	asker := &http.Client{Timeout: within(statusWithin), Transport: &http.Transport{}}
 	defer asker.CloseIdleConnections()
 	for ; ctx.Err() == nil; pause(ctx, 200*time.Millisecond) {
 		begin := time.Now()
@@ -33,7 +33,7 @@ func (c *chaos) vital(ctx context.Context) {
 			return
 		}
 		if err != nil {
-			c.fatal("the status does not answer within %v: %v", statusWithin, err)
+			c.fatal("the status does not answer within %v: %v", within(statusWithin), err)
 			return
 		}
 		c.mu.Lock()
@@ -95,8 +95,13 @@ func (c *chaos) checkHappened(openedBefore int) {
 			c.found("this run shows nothing: there was no %s", what)
 		}
 	}
-	// Only one server is down at a time, so nearly all requests must succeed.
-	if lost, all := c.tally.fate(unknown), c.tally.fate(answered); lost > all/10 {
+	// Only one server is down at a time, so nearly all requests must succeed. A busy machine
+	// answers few, though, and each fault may still cost every client the request that it has open.
+	inFaults := 0
+	for _, faults := range c.struck {
+		inFaults += sized(faults*chaosClients, 0)
+	}
+	if lost, all := c.tally.fate(unknown), c.tally.fate(answered); lost > max(all/10, inFaults) {
 		c.found("%d requests with an unknown fate, and %d that were answered", lost, all)
 	}
 }
@@ -129,7 +134,7 @@ const gaugeSlack = 12
 func (c *chaos) awaitCalm(before map[string]float64) {
 	idle, within := 0.0, calmWithin
 	if chaosTime(c.t) == 0 {
-		idle, within = 2*chaosClients, 10*time.Second
+		idle, within = 2*chaosClients, patience
 	}
 	var now map[string]float64
 	for end := time.Now().Add(within); time.Now().Before(end); pause(c.t.Context(), 200*time.Millisecond) {

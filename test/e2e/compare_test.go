@@ -94,19 +94,12 @@ func TestLikeKubectlProxy(t *testing.T) {
 	for who, kubeconfig := range map[string]string{"administrator": cluster.Kubeconfig(), "one namespace": n.kubeconfig} {
 		t.Run(who, func(t *testing.T) {
 			r := startRelay(t, "--kubeconfig="+kubeconfig, serversFlag())
-			r.awaitAllReady(serverIDs(), 30*time.Second)
+			r.awaitAllReady(serverIDs(), patience)
 			proxies := []string{"http://" + startKubectlProxy(t, kubeconfig), r.URL}
 			answers := make([][2]string, len(comparedRequests))
 			var all sync.WaitGroup // at once, since each watch takes a second
 			for i, c := range comparedRequests {
-				for j, proxy := range proxies {
-					all.Go(func() {
-						var err error
-						if answers[i][j], err = c.send(ctx, proxy+paths.Replace(c.path)); err != nil {
-							t.Errorf("%s, through %s: %v", c.name, []string{"kubectl proxy", "kuberelay"}[j], err)
-						}
-					})
-				}
+				all.Go(func() { answers[i] = c.sendToBoth(ctx, t, proxies, paths.Replace(c.path)) })
 			}
 			all.Wait()
 			for i, c := range comparedRequests {
@@ -120,12 +113,33 @@ func TestLikeKubectlProxy(t *testing.T) {
 	}
 }
 
+// sendToBoth returns the answers of kubectl proxy and kuberelay. If those to a watch of one second
+// differ, it tries longer watches, because a busy API server may end a watch before its first event.
+func (c compared) sendToBoth(ctx context.Context, t *testing.T, proxies []string, path string) (answers [2]string) {
+	const brief = "timeoutSeconds=1"
+	for _, timeout := range []string{brief, "timeoutSeconds=5", "timeoutSeconds=20"} {
+		var both sync.WaitGroup
+		for i, name := range []string{"kubectl proxy", "kuberelay"} {
+			both.Go(func() {
+				var err error
+				if answers[i], err = c.send(ctx, proxies[i]+strings.Replace(path, brief, timeout, 1)); err != nil {
+					t.Errorf("%s, through %s: %v", c.name, name, err)
+				}
+			})
+		}
+		if both.Wait(); answers[0] == answers[1] || !strings.Contains(path, brief) {
+			break
+		}
+	}
+	return answers
+}
+
 // incidental matches what differs between two answers of API servers to one request.
 var incidental = regexp.MustCompile(`(?m)^(Date|Audit-Id|Content-Length): .*\n` +
 	`|^Vary: Accept-Encoding\r\n` + // a watch that can be continued is not compressed
 	`|"(uid|creationTimestamp|time|continue|serverAddress)": ?"[^"]*"` +
 	`|"metadata": ?\{\s*"resourceVersion": ?"\d+"` + // of a list
-	`|,"\d+s"\]`) // the age in a table
+	`|,"\d+[\dms]+"\]`) // the age in a table
 
 // send returns the answer as text.
 func (c compared) send(ctx context.Context, url string) (string, error) {

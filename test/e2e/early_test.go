@@ -29,7 +29,7 @@ func TestEveryBodyGetsTheAnswerThatCameBeforeItsEnd(t *testing.T) {
 	alice := people(t, "alice")[0]
 	serve := startServe(t, setup{clients: []string{alice.client("all")}})
 	proxy := startRelay(t, "--kubeconfig="+cluster.UserKubeconfig("alice", 0))
-	proxy.awaitAllReady(serverIDs(), 30*time.Second)
+	proxy.awaitAllReady(serverIDs(), patience)
 	reference := startKubectlProxy(t, cluster.UserKubeconfig("alice", 0))
 
 	var all sync.WaitGroup
@@ -45,7 +45,7 @@ func TestEveryBodyGetsTheAnswerThatCameBeforeItsEnd(t *testing.T) {
 		for framing, chunked := range map[string]bool{"chunked": true, "Content-Length": false} {
 			u := &uploads{address: target.address, token: target.token, tls: target.tls, chunked: chunked}
 			all.Go(func() {
-				u.run(8, loadTime(t))
+				u.run(8, max(loadTime(t), 5*time.Second))
 				t.Logf("%s, %s: %v", target.name, framing, u.results)
 				if target.log == nil {
 					return
@@ -97,7 +97,7 @@ func (u *uploads) run(clients int, duration time.Duration) {
 	var all sync.WaitGroup
 	for i := range clients {
 		all.Go(func() {
-			for time.Now().Before(end) {
+			for more := true; more; more = time.Now().Before(end) {
 				if err := u.connection(end, i%2 == 0); err != nil {
 					u.count(kindOf(err))
 				}
@@ -135,8 +135,8 @@ func (u *uploads) connection(end time.Time, writeFirst bool) error {
 	}
 	defer c.Close()
 	answers := bufio.NewReader(c)
-	for time.Now().Before(end) {
-		if err := c.SetDeadline(time.Now().Add(20 * time.Second)); err != nil {
+	for more := true; more; more = time.Now().Before(end) {
+		if err := c.SetDeadline(time.Now().Add(patience)); err != nil {
 			return err
 		}
 		written := make(chan error, 1)

@@ -23,14 +23,14 @@ type probe struct {
 }
 
 func echoOnce(address string) error {
-	conn, err := net.DialTimeout("tcp", address, 30*time.Second)
+	conn, err := net.DialTimeout("tcp", address, patience)
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
 	sent := rand.Text()
 	got := make([]byte, len(sent))
-	_ = conn.SetDeadline(time.Now().Add(20 * time.Second)) // fails as the write does
+	_ = conn.SetDeadline(time.Now().Add(patience)) // fails as the write does
 	if _, err := io.WriteString(conn, sent); err != nil {
 		return err
 	}
@@ -84,9 +84,13 @@ func (p *prober) await(n int) {
 	}
 }
 
-// count sorts the failures. Excused are the connections that were open during a fault, or
+// outage lasts from the beginning of a fault until it is in force. In the short form, it lasts
+// until kuberelay has the server DOWN.
+type outage struct{ from, to time.Time }
+
+// count sorts the failures. Excused are the connections that were open during an outage, or
 // began within a second of it.
-func (p *prober) count(faults []time.Time) (answered, refused int, unexcused []error) {
+func (p *prober) count(faults []outage) (answered, refused int, unexcused []error) {
 	for _, probe := range p.probes {
 		if probe.err == nil {
 			answered++
@@ -97,7 +101,7 @@ func (p *prober) count(faults []time.Time) (answered, refused int, unexcused []e
 		}
 		excused := false
 		for _, at := range faults {
-			excused = excused || probe.ended.After(at) && probe.begun.Before(at.Add(time.Second))
+			excused = excused || probe.ended.After(at.from) && probe.begun.Before(at.to.Add(time.Second))
 		}
 		if !excused {
 			unexcused = append(unexcused, fmt.Errorf("%s: %w", probe.begun.Format(time.StampMilli), probe.err))
@@ -166,27 +170,16 @@ func TestForward(t *testing.T) {
 	ours := startProber(t, address)
 	ours.await(20)
 
-	var faults []time.Time
-	carrier := func() (i int) {
-		r.await("a server carries the session", time.Minute, func(all map[string]upstream) bool {
-			for i = range cluster.Servers {
-				if all[cluster.Servers[i].Address()].Streams > 0 {
-					return true
-				}
-			}
-			return false
-		})
-		return i
-	}
+	var faults []outage
 	fail := func(id string, fault func() error) {
-		faults = append(faults, time.Now())
+		from := time.Now()
 		check(t, fault())
-		faults = append(faults, time.Now())
+		struck := time.Now()
 		r.awaitState(id, "DOWN", time.Minute)
+		faults = append(faults, outage{from, sized(time.Now(), struck)})
 		ours.await(40)
 	}
-	long := sized(false, true)
-	for round, end := 0, time.Now().Add(3*time.Minute); round == 0 || long && (round < len(cluster.Servers) || time.Now().Before(end)); round++ {
+	for round, end := 0, time.Now().Add(3*time.Minute); round == 0 || longRun && (round < len(cluster.Servers) || time.Now().Before(end)); round++ {
 		pod := replace()
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		_, err := r.log.Await(ctx, func(line string) bool { return strings.Contains(line, "now forwarding to pod "+pod) })
@@ -194,14 +187,14 @@ func TestForward(t *testing.T) {
 		check(t, err)
 		ours.await(20)
 
-		s := cluster.Servers[carrier()]
+		s := r.busiest(1)
 		fail(s.Address(), s.Stop)
 		check(t, s.Cont())
 		r.awaitAllReady(serverIDs(), time.Minute)
 
-		s = cluster.Servers[carrier()]
+		s = r.busiest(1)
 		fail(s.Address(), s.Kill)
-		if long {
+		if longRun {
 			check(t, s.Start(t.Context()))
 			r.awaitAllReady(serverIDs(), 2*time.Minute)
 			s = cluster.Servers[round%len(cluster.Servers)]
@@ -219,7 +212,7 @@ func TestForward(t *testing.T) {
 
 	for name, p := range map[string]*prober{"kuberelay forward": ours, "kubectl port-forward": theirs} {
 		answered, refused, unexcused := p.count(faults)
-		t.Logf("%s: %d connections, %d answered, %d refused, %d failed that began over a second after a fault",
+		t.Logf("%s: %d connections, %d answered, %d refused, %d failed that began over a second after an outage",
 			name, len(p.probes), answered, refused, len(unexcused))
 		if p == ours && (refused > 0 || len(unexcused) > 0) {
 			t.Errorf("%s: %v", name, errors.Join(unexcused...))

@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"os"
 	"slices"
-	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -84,15 +83,6 @@ func (f *traffic) firstAnswer(since time.Time) time.Duration {
 		}
 	}
 	return first
-}
-
-// measured reports a time. Only the long runs hold it to its target.
-func measured(t *testing.T, what string, took, target time.Duration) {
-	t.Helper()
-	t.Logf("%s after %v (target: %v)", what, took.Round(time.Millisecond), target)
-	if sized(false, true) && took > target {
-		t.Errorf("%s: later than %v", what, target)
-	}
 }
 
 // TestHostsFailInTurn kills, freezes and restarts each host under a client that was given the
@@ -304,9 +294,7 @@ func TestHostsOfTwoReleases(t *testing.T) {
 		})
 	})
 	old.awaitAllReady(old.setup.upstreams, 20*time.Second)
-	if log := old.log.String(); strings.Contains(log, `"API server is DOWN"`) {
-		t.Errorf("the release believes its peer:\n%s", log)
-	}
+	old.believedNoPeer()
 	s.awaitWhole(20 * time.Second)
 	running.check(t, false)
 }

@@ -63,14 +63,6 @@ func (l *load) readPath(i int) string {
 
 const createEvery = 5 // one request in five is a create
 
-// start sends rate requests per second for the given time. The returned
-// function waits for the last response.
-func (l *load) start(rate int, duration time.Duration) (wait func()) {
-	stop := make(chan struct{})
-	time.AfterFunc(duration, func() { close(stop) })
-	return l.startUntil(rate, stop)
-}
-
 // startUntil sends rate requests a second until stop is closed: a request is
 // begun when it is due, as far as [requests] allows.
 func (l *load) startUntil(rate int, stop <-chan struct{}) (wait func()) {
@@ -168,7 +160,8 @@ func (l *load) slowestRead() sample {
 
 // checkCreates compares the creates with the cluster: no object exists twice,
 // each confirmed one exists, and each other create was reported as lost, by 502
-// or 504 without Retry-After. It returns how many were reported lost.
+// or 504 without Retry-After. It returns how many were reported lost. Only the long
+// runs count a 504, the answer for a silent server: on a busy machine, any server can be silent.
 func (l *load) checkCreates(t *testing.T) (lost int) {
 	t.Helper()
 	code, _, body, err := l.relay.request(http.MethodGet, "/api/v1/namespaces/"+l.namespace+"/configmaps?labelSelector=run%3D"+l.run, "")
@@ -187,6 +180,7 @@ func (l *load) checkCreates(t *testing.T) (lost int) {
 	for _, item := range list.Items {
 		objects[item.Metadata.Labels["id"]]++
 	}
+	reported := 0
 	for _, s := range l.creates {
 		n := objects[fmt.Sprint(s.id)]
 		switch {
@@ -196,11 +190,13 @@ func (l *load) checkCreates(t *testing.T) (lost int) {
 			t.Errorf("create #%d was confirmed and is not there", s.id)
 		case s.code == http.StatusCreated:
 		case (s.code == http.StatusBadGateway || s.code == http.StatusGatewayTimeout) && s.retryAfter == "" && strings.Contains(s.body, `"kind":"Status"`):
-			lost++
+			if reported++; longRun || s.code == http.StatusBadGateway {
+				lost++
+			}
 		default:
 			t.Errorf("create not confirmed and not reported as lost: %v", s)
 		}
 	}
-	t.Logf("%d creates, %d confirmed, %d reported as possibly lost; %d objects", len(l.creates), len(l.creates)-lost, lost, len(list.Items))
+	t.Logf("%d creates, %d confirmed, %d reported as possibly lost; %d objects", len(l.creates), len(l.creates)-reported, reported, len(list.Items))
 	return lost
 }

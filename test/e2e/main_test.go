@@ -102,7 +102,7 @@ func serverIDs() []string {
 func frontAll(t *testing.T, args ...string) *relay {
 	t.Helper()
 	r := startRelay(t, append([]string{"--kubeconfig=" + cluster.Kubeconfig()}, args...)...)
-	r.awaitAllReady(serverIDs(), 30*time.Second)
+	r.awaitAllReady(serverIDs(), patience)
 	return r
 }
 
@@ -110,7 +110,7 @@ func frontAll(t *testing.T, args ...string) *relay {
 func restored(t *testing.T) {
 	t.Helper()
 	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+		ctx, cancel := context.WithTimeout(context.Background(), 3*patience) // for three servers
 		defer cancel()
 		for _, s := range cluster.Servers {
 			switch s.State() {
@@ -127,7 +127,7 @@ func restored(t *testing.T) {
 	})
 }
 
-func check(t *testing.T, err error) {
+func check(t testing.TB, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
@@ -142,6 +142,6 @@ func (r *relay) namespace() string {
 		r.t.Fatalf("create a namespace: HTTP %d %v %s", code, err, body)
 	}
 	var ns struct{ Metadata struct{ Name string } }
-	check(r.t.(*testing.T), unmarshal(body, &ns))
+	check(r.t, unmarshal(body, &ns))
 	return ns.Metadata.Name
 }

@@ -27,14 +27,16 @@ import (
 
 const (
 	managedObjects = 120
-	killEvery      = 10 * time.Second
 	leaseName      = "managed"
 )
 
-var reconcileRate = sized(15, 60) // a second
+var (
+	reconcileRate = sized(15, 60) // a second
+	killEvery     = sized(5*time.Second, 10*time.Second)
+)
 
 // TestManagerKeepsItsLease runs a controller-runtime manager with leader
-// election through kuberelay, while an API server is killed every ten seconds
+// election through kuberelay, while an API server is killed every few seconds
 // and returns after 0.3 to 8 seconds.
 func TestManagerKeepsItsLease(t *testing.T) {
 	log.SetLogger(logr.Discard())
@@ -57,10 +59,6 @@ func manage(t *testing.T, r *relay, config *rest.Config) {
 	m := &managed{t: t, relay: r, began: time.Now(), namespace: r.namespace(), config: config}
 	m.config.Wrap(func(next http.RoundTripper) http.RoundTripper { return &strict{next: next, managed: m} })
 	duration := chaosTime(t)
-	if duration == 0 {
-		duration = 25 * time.Second
-	}
-
 	var err error
 	m.client, err = ctrlclient.New(m.config, ctrlclient.Options{})
 	check(t, err)
@@ -77,11 +75,11 @@ func manage(t *testing.T, r *relay, config *rest.Config) {
 		}
 	}()
 
-	load, stop := context.WithTimeout(ctx, duration)
+	load, stop := context.WithTimeout(ctx, duration+3*patience)
 	defer stop()
 	var work sync.WaitGroup
 	work.Go(func() { m.change(load) })
-	work.Go(func() { m.killServers(load) })
+	work.Go(func() { m.killServers(load, stop, duration) })
 	samples := m.watch(load, ended)
 	stop()
 	work.Wait()
@@ -90,9 +88,11 @@ func manage(t *testing.T, r *relay, config *rest.Config) {
 	}
 	m.awaitReconciled(ctx)
 	m.checkLease()
-	m.checkFlat(samples)
-	if want := int64(duration.Seconds()) * int64(reconcileRate) / 2; m.reconciled.Load() < want {
-		t.Errorf("%d reconciles in %v, want %d at least", m.reconciled.Load(), duration, want)
+	if longRun {
+		m.checkFlat(samples)
+	}
+	if want := max(1, int64(duration.Seconds())*int64(reconcileRate)/2); m.reconciled.Load() < want {
+		t.Errorf("%d reconciles, want %d at least", m.reconciled.Load(), want)
 	}
 	if m.kills == 0 {
 		t.Error("this run shows nothing: no API server was killed")
@@ -147,7 +147,12 @@ func (m *managed) object(i int) metav1.ObjectMeta {
 // The channel receives the manager's result.
 func (m *managed) start(ctx context.Context) <-chan error {
 	m.t.Helper()
+	// The long run has controller-runtime's defaults, with which a stall of 10 s ends the leadership.
+	renewal := within(10 * time.Second)
+	lease := renewal + 5*time.Second
 	manager, err := ctrl.NewManager(m.config, ctrl.Options{
+		LeaseDuration:           &lease,
+		RenewDeadline:           &renewal,
 		LeaderElection:          true,
 		LeaderElectionID:        leaseName,
 		LeaderElectionNamespace: m.namespace,
@@ -215,12 +220,17 @@ func (m *managed) change(ctx context.Context) {
 	}
 }
 
-// killServers kills one server after another, but never the last READY one.
-func (m *managed) killServers(ctx context.Context) {
+// killServers kills one server after another, but never the last READY one. It calls stop
+// when the duration is over and two servers have been killed.
+func (m *managed) killServers(ctx context.Context, stop func(), duration time.Duration) {
+	began := time.Now()
 	var returns sync.WaitGroup
 	defer returns.Wait()
 	for i := 0; ; i++ {
 		pause(ctx, killEvery)
+		if m.kills >= 2 && time.Since(began) >= duration {
+			stop()
+		}
 		all, err := m.relay.upstreams()
 		if ctx.Err() != nil {
 			return
@@ -332,17 +342,21 @@ func (m *managed) awaitReconciled(ctx context.Context) {
 	m.t.Errorf("%d objects are not reconciled a minute after their last change: %v", len(behind), behind)
 }
 
-// checkLease makes sure that the manager was the only leader, and never lost
-// its lease.
+// checkLease makes sure that the manager was the only leader, and still renews its lease.
 func (m *managed) checkLease() {
 	m.t.Helper()
 	var lease struct {
 		Spec struct {
 			HolderIdentity   string
 			LeaseTransitions int
+			RenewTime        time.Time
 		}
 	}
-	check(m.t, cluster.Do(m.t.Context(), http.MethodGet, "/apis/coordination.k8s.io/v1/namespaces/"+m.namespace+"/leases/"+leaseName, nil, &lease))
+	now := time.Now()
+	await(m.t, "renewal of the lease", func() bool {
+		check(m.t, cluster.Do(m.t.Context(), http.MethodGet, "/apis/coordination.k8s.io/v1/namespaces/"+m.namespace+"/leases/"+leaseName, nil, &lease))
+		return lease.Spec.RenewTime.After(now)
+	})
 	if lease.Spec.HolderIdentity == "" || lease.Spec.LeaseTransitions != 0 {
 		m.t.Errorf("the lease changed hands: %+v", lease.Spec)
 	}

@@ -75,7 +75,7 @@ func TestOneNameWithThreeAddresses(t *testing.T) {
 	silent := next()
 	check(t, doors[silent].Blackhole())
 	for _, address := range []string{refusing, silent} {
-		r.awaitState(address, "DOWN", within(10*time.Second))
+		r.awaitState(address, "DOWN", 10*time.Second)
 	}
 
 	replaced := next()
@@ -84,7 +84,7 @@ func TestOneNameWithThreeAddresses(t *testing.T) {
 	hosts[slices.Index(hosts, strings.TrimSuffix(replaced, ":"+port))] = successor
 	network.resolve(name, hosts...)
 	// A provider keeps an address for a while after it has left the name.
-	r.awaitState(net.JoinHostPort(successor, port), "READY", within(10*time.Second))
+	r.awaitState(net.JoinHostPort(successor, port), "READY", 10*time.Second)
 	doors[replaced].Close()
 	r.await(replaced+" forgotten", time.Minute, func(all map[string]upstream) bool { return all[replaced].ID == "" })
 	l.awaitMore(2 * rate)

@@ -17,7 +17,7 @@ func TestFailoverWithOneNamespace(t *testing.T) {
 	defer cancel()
 	n := newTenant(ctx, t)
 	r := startRelay(t, "--kubeconfig="+n.kubeconfig, serversFlag())
-	r.awaitAllReady(serverIDs(), 30*time.Second)
+	r.awaitAllReady(serverIDs(), patience)
 	maps := n.configMaps(ctx, t)
 	maps.watchAllWays(ctx, 20, func(int) *relay { return r })
 	// Before 1.34, only a change shows that the initial state of a watch is complete.
@@ -27,13 +27,9 @@ func TestFailoverWithOneNamespace(t *testing.T) {
 	check(t, cluster.AppendLog("before the kill\n"))
 	logs.expect(t, "before the kill")
 
-	victim := r.bound()
 	l, stop := n.startLoad(r, loadRate)
 	l.awaitMore(loadRate)
-	if all, err := r.upstreams(); err != nil || all[victim.Address()].Streams == 0 {
-		t.Errorf("%s has no streams to lose: %+v, %v", victim.Address(), all, err)
-	}
-	check(t, victim.Kill())
+	check(t, r.busiest(1).Kill())
 	l.struck = time.Now()
 	check(t, cluster.AppendLog("after the kill\n"))
 	l.awaitMore(2 * loadRate)

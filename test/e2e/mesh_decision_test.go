@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// holdsWithin is how soon a decision made on one node must be in effect on all.
-var holdsWithin = within(time.Second)
+// holdsWithin is how soon a decision made on one node must be in effect on all; see [within].
+const holdsWithin = time.Second
 
 // TestMeshDecisions drains a server and revokes a client on one node, restarts
 // the nodes one by one and all at once, and withdraws both decisions.
@@ -49,6 +49,16 @@ func TestMeshDecisions(t *testing.T) {
 	}
 	t.Logf("drained on node-1: in the status of all nodes after %v", time.Since(drained).Round(time.Millisecond))
 
+	for _, n := range m.nodes {
+		records, r := n.record(), n.byToken(loads[n.index])
+		for range 2 * len(cluster.Servers) { // the nodes send to each server in turn
+			_, header, _, err := r.request(http.MethodGet, "/api/v1/pods?resourceVersion=0", "")
+			check(t, err)
+			if records.server(header.Get("Audit-Id")).File == victim.AuditLogFile() {
+				t.Errorf("%s shows the drain, and still sends to the server", nodeName(n.index))
+			}
+		}
+	}
 	namespace := second.byToken(loads[1]).namespace()
 	theirs := []*streams{
 		openStreams(t, second.byToken(alice), "alice", namespace, pod),
@@ -75,10 +85,7 @@ func TestMeshDecisions(t *testing.T) {
 	<-pause.C
 	read()
 	for who, at := range last {
-		t.Logf("the last request of %s's at the drained server ended %v after the drain", who, at.Sub(drained).Round(time.Millisecond))
-		if at.After(drained.Add(holdsWithin)) {
-			t.Errorf("%s uses the drained server %v after the drain, want %v at most", who, at.Sub(drained), holdsWithin)
-		}
+		measured(t, "the last request of "+who+" at the drained server ended", at.Sub(drained), holdsWithin)
 	}
 	running.check(t, false)
 
@@ -97,7 +104,7 @@ func (m *mesh) restartEach(holds decided, alice *person) {
 		n.launch(m.t)
 		n.refuses(alice)
 		n.awaitDecided(holds, 0)
-		n.awaitAllReady(n.setup.upstreams, 30*time.Second)
+		n.awaitAllReady(n.setup.upstreams, patience)
 	}
 	m.awaitWhole(20 * time.Second)
 	for _, n := range m.nodes {
@@ -147,7 +154,7 @@ func (m *mesh) takeBackWhileAway(id string, alice *person) {
 	third.launch(m.t)
 	m.awaitWhole(20 * time.Second)
 	for _, n := range m.nodes {
-		n.awaitAllReady(n.setup.upstreams, 30*time.Second)
+		n.awaitAllReady(n.setup.upstreams, patience)
 		n.awaitDecided(decided{}, 0)
 		n.allows(alice)
 	}
@@ -156,15 +163,24 @@ func (m *mesh) takeBackWhileAway(id string, alice *person) {
 // revokeForAWhile makes a temporary revocation, which must expire on all nodes.
 func (m *mesh) revokeForAWhile(alice *person) {
 	m.t.Helper()
-	length := within(2 * time.Second)
-	cause := time.Now()
-	m.nodes[1].must("revoke", "alice", "--for="+length.String())
-	for _, n := range m.nodes {
-		n.awaitDecided(decided{revoked: []string{"alice"}}, holdsWithin)
-		n.refuses(alice)
-	}
-	if took := time.Since(cause); took > length {
-		m.t.Fatalf("this took %v, and the revocation is over", took)
+	length := 2 * time.Second
+	var cause time.Time
+	over := func() bool { return time.Since(cause) > length }
+	for ; ; length *= 2 { // until the machine is quick enough to see it on all nodes
+		cause = time.Now()
+		m.nodes[1].must("revoke", "alice", "--for="+length.String())
+		for _, n := range m.nodes {
+			n.awaitStatus("the revocation", holdsWithin, func(s meshStatus) bool { return len(s.revoked()) > 0 || over() })
+			if code := n.code(alice); code != http.StatusUnauthorized && !over() {
+				m.t.Errorf("%s answers alice with HTTP %d, want 401", nodeName(n.index), code)
+			}
+		}
+		if !over() {
+			break
+		}
+		if length >= within(2*time.Second) {
+			m.t.Fatalf("a revocation for %v was over before all nodes had it", length)
+		}
 	}
 	for _, n := range m.nodes {
 		n.awaitDecided(decided{}, length+holdsWithin)
@@ -220,9 +236,9 @@ func await(t *testing.T, what string, ok func() bool) {
 	t.Helper()
 	tick := time.NewTicker(pollEvery)
 	defer tick.Stop()
-	for limit := time.Now().Add(20 * time.Second); !ok(); <-tick.C {
+	for limit := time.Now().Add(patience); !ok(); <-tick.C {
 		if time.Now().After(limit) {
-			t.Fatalf("no %s within 20 s", what)
+			t.Fatalf("no %s within %v", what, patience)
 		}
 	}
 }

@@ -143,8 +143,10 @@ func (m *mesh) forgeriesAreIgnored() {
 		before[n] = n.count("kuberelay_gossip_ignored_total", "")
 	}
 	end := m.forge()
-	held := time.NewTimer(8 * time.Second)
-	<-held.C
+	for _, n := range m.nodes {
+		await(m.t, "100 ignored packets at "+nodeName(n.index), func() bool { return n.count("kuberelay_gossip_ignored_total", "")-before[n] >= 100 })
+	}
+	pause(m.t.Context(), sized(0, 5*time.Second))
 	m.awaitWhole(0)
 	sent := end()
 	m.t.Logf("forged: %v", sent)
@@ -163,15 +165,8 @@ func (m *mesh) forgeriesAreIgnored() {
 			counted = append(counted, fmt.Sprintf("%s %v", reason, n.count("kuberelay_gossip_ignored_total", `reason="`+reason+`"`)))
 		}
 		m.t.Logf("%s has ignored: %s", nodeName(n.index), strings.Join(counted, ", "))
-		if more := n.count("kuberelay_gossip_ignored_total", "") - before[n]; more < 100 {
-			m.t.Errorf("%s has counted %v of them", nodeName(n.index), more)
-		}
-		if joined := n.count("kuberelay_gossip_peer_events_total", `event="joined"`); int(joined) != len(m.nodes)-1 {
-			m.t.Errorf("%v peers have joined %s, want the two others", joined, nodeName(n.index))
-		}
-		if failed := n.count("kuberelay_gossip_peer_events_total", `event="failed"`); failed != 0 {
-			m.t.Errorf("%s has taken peers for dead %v times", nodeName(n.index), failed)
-		}
+		n.admittedNoStranger()
+		n.lostNoPeer()
 		n.awaitDecided(decided{}, 0)
 	}
 }

@@ -48,6 +48,20 @@ func (a *answers) ask(r *relay, stop <-chan struct{}) {
 	}
 }
 
+// await waits until there are n responses.
+func (a *answers) await(t *testing.T, n int) {
+	t.Helper()
+	await(t, fmt.Sprint(n, " answers"), func() bool {
+		a.mu.Lock()
+		defer a.mu.Unlock()
+		all := 0
+		for _, times := range a.count {
+			all += times
+		}
+		return all >= n
+	})
+}
+
 // TestMeshLost cuts all gossip between all nodes at once, under load and with
 // forged packets arriving, and restores it: not a single response may differ.
 func TestMeshLost(t *testing.T) {
@@ -61,12 +75,13 @@ func TestMeshLost(t *testing.T) {
 			nodes.Go(func() { a.ask(n.byToken(m.alice), stop) })
 		}
 		during()
+		a.await(t, sized(100, 1000))
 		close(stop)
 		nodes.Wait()
 		return a
 	}
 	held := func(d time.Duration) { <-time.NewTimer(d).C }
-	whole := phase(func() { held(3 * time.Second) })
+	whole := phase(func() {})
 	lost := phase(func() {
 		end := m.forge()
 		held(5 * time.Second)
@@ -97,8 +112,8 @@ func TestMeshLost(t *testing.T) {
 			t.Errorf("%d times, with gossip lost, an answer that there is not with it: %.500s", times, answer)
 		}
 	}
-	if least := sized(100, 1000); len(lost.count) != len(whole.count) || n < least {
-		t.Errorf("%d answers of %d kinds, want at least %d, of %d", n, len(lost.count), least, len(whole.count))
+	if len(lost.count) != len(whole.count) {
+		t.Errorf("answers of %d kinds, want %d", len(lost.count), len(whole.count))
 	}
 	t.Logf("%d answers while gossip was lost and came back, of the same %d kinds", n, len(whole.count))
 }

@@ -68,9 +68,7 @@ func TestMeshKeys(t *testing.T) {
 	}
 	m.awaitWhole(20 * time.Second)
 	for _, n := range m.nodes {
-		if failed := n.count("kuberelay_gossip_peer_events_total", `event="failed"`); failed != 0 {
-			t.Errorf("%s has taken peers for dead %v times", nodeName(n.index), failed)
-		}
+		n.lostNoPeer()
 	}
 	running.check(t, false)
 }
@@ -124,9 +122,7 @@ func TestMeshMembers(t *testing.T) {
 	for i, n := range []*meshNode{first, second} {
 		n.awaitPeers(map[string]string{nodeName(1 - i): "alive", "node-3": "left"}, 2*time.Second-time.Since(cause))
 		t.Logf("%s knows %v after SIGTERM that node-3 has left", nodeName(i), time.Since(cause).Round(time.Millisecond))
-		if failed := n.count("kuberelay_gossip_peer_events_total", `event="failed"`); failed != 0 {
-			t.Errorf("%s took it for dead before", nodeName(i))
-		}
+		n.lostNoPeer()
 	}
 	if err := third.process.Wait(); err != nil {
 		t.Errorf("SIGTERM: %v", err)
@@ -177,9 +173,7 @@ func (m *mesh) outsidersAreRefused(o meshOptions) {
 	for _, n := range m.nodes {
 		m.t.Logf("%s has ignored %v messages for their key, %v for their label", nodeName(n.index),
 			n.count("kuberelay_gossip_ignored_total", `reason="key"`), n.count("kuberelay_gossip_ignored_total", `reason="label"`))
-		if joined := n.count("kuberelay_gossip_peer_events_total", `event="joined"`); int(joined) != len(m.nodes)-1 {
-			m.t.Errorf("%v peers have joined %s, want the two others", joined, nodeName(n.index))
-		}
+		n.admittedNoStranger()
 	}
 	m.awaitWhole(0)
 	for _, n := range strangers {

@@ -14,7 +14,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 )
 
 // meshNetwork is the network of a mesh. Each node has its own network namespace
@@ -324,7 +323,7 @@ func ipBatch(namespace string, lines ...string) error {
 }
 
 func runIP(stdin string, args ...string) error {
-	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "ip", args...)
 	cmd.Stdin = strings.NewReader(stdin)

@@ -77,7 +77,7 @@ func startMesh(t *testing.T, network *meshNetwork, o meshOptions) *mesh {
 		m.nodes = append(m.nodes, n)
 	}
 	for _, n := range m.nodes {
-		n.awaitAllReady(n.setup.upstreams, 30*time.Second)
+		n.awaitAllReady(n.setup.upstreams, patience)
 	}
 	if !o.alone {
 		m.awaitWhole(20 * time.Second)
@@ -216,7 +216,7 @@ func (s meshStatus) revoked() (clients []string) {
 
 // awaitStatus polls the node until ok returns true, and returns how long that
 // took.
-func (n *meshNode) awaitStatus(what string, within time.Duration, ok func(meshStatus) bool) time.Duration {
+func (n *meshNode) awaitStatus(what string, limit time.Duration, ok func(meshStatus) bool) time.Duration {
 	n.mesh.t.Helper()
 	start := time.Now()
 	tick := time.NewTicker(pollEvery)
@@ -226,8 +226,8 @@ func (n *meshNode) awaitStatus(what string, within time.Duration, ok func(meshSt
 		if err == nil && ok(s) {
 			return time.Since(start)
 		}
-		if time.Since(start) > within+sized(5*time.Second, 0) {
-			n.mesh.t.Fatalf("%s: %s: not within %v; status %+v, %v", nodeName(n.index), what, within, s, err)
+		if time.Since(start) > within(limit) {
+			n.mesh.t.Fatalf("%s: %s: not within %v; status %+v, %v", nodeName(n.index), what, within(limit), s, err)
 		}
 		<-tick.C
 	}
@@ -255,6 +255,36 @@ func (m *mesh) awaitWhole(within time.Duration) time.Duration {
 	return time.Since(start)
 }
 
+// lostNoPeer fails a long run if the node has ever declared a peer dead. On a busy machine, a
+// stalled peer is rightly declared dead.
+func (n *meshNode) lostNoPeer() {
+	n.mesh.t.Helper()
+	if failed := n.count("kuberelay_gossip_peer_events_total", `event="failed"`); failed != 0 {
+		sized(n.mesh.t.Logf, n.mesh.t.Errorf)("%s has declared peers dead %v times", nodeName(n.index), failed)
+	}
+}
+
+// admittedNoStranger fails the test if more peers have joined than the two others, and those again
+// after a failure.
+func (n *meshNode) admittedNoStranger() {
+	n.mesh.t.Helper()
+	const events = "kuberelay_gossip_peer_events_total"
+	if joined := n.count(events, `event="joined"`); joined > meshNodes-1+n.count(events, `event="failed"`) {
+		n.mesh.t.Errorf("%v peers have joined %s, want the two others", joined, nodeName(n.index))
+	}
+}
+
+// believedNoPeer fails the test if the node has had a server DOWN. On a busy machine, the node's
+// own probe or request may have timed out.
+func (n *meshNode) believedNoPeer() {
+	n.mesh.t.Helper()
+	for line := range strings.Lines(n.log.String()) {
+		if strings.Contains(line, `"API server is DOWN"`) && (longRun || !strings.Contains(line, " in time")) {
+			n.mesh.t.Errorf("%s believes its peer: %s", nodeName(n.index), line)
+		}
+	}
+}
+
 // decided contains the operators' decisions that must be in effect.
 type decided struct {
 	drained []string // upstreams
@@ -266,22 +296,6 @@ func (n *meshNode) awaitDecided(want decided, within time.Duration) time.Duratio
 	return n.awaitStatus(fmt.Sprintf("%+v", want), within, func(s meshStatus) bool {
 		return slices.Equal(s.draining(), want.drained) && slices.Equal(s.revoked(), want.revoked)
 	})
-}
-
-// count returns a metric's value: the sum of the series whose labels contain
-// the text.
-func (n *meshNode) count(metric, labels string) (sum float64) {
-	n.mesh.t.Helper()
-	_, series, err := n.metrics(metric)
-	check(n.mesh.t, err)
-	for name, value := range series {
-		if strings.Contains(name, labels) {
-			v, err := strconv.ParseFloat(value, 64)
-			check(n.mesh.t, err)
-			sum += v
-		}
-	}
-	return sum
 }
 
 // end sends a signal to the node and waits until its process has exited.

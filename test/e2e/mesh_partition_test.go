@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"context"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -13,7 +12,7 @@ import (
 // KUBERELAY_E2E_LONG (set by make mesh), also one and ten minutes.
 func partitions() []time.Duration {
 	all := []time.Duration{20 * time.Second}
-	if os.Getenv("KUBERELAY_E2E_LONG") != "" {
+	if longRun {
 		all = append(all, time.Minute, 10*time.Minute)
 	}
 	return all
@@ -107,12 +106,6 @@ func TestMeshWithoutUDP(t *testing.T) {
 	t.Parallel()
 	m := startCuttable(t)
 	running := m.startLoad(m.loads, m.nodes...)
-	failed := func() (sum float64) {
-		for _, n := range m.nodes {
-			sum += n.count("kuberelay_gossip_peer_events_total", `event="failed"`)
-		}
-		return sum
-	}
 	sees := func(n *meshNode, peer, udp string) func(meshStatus) bool {
 		return func(s meshStatus) bool {
 			for _, p := range s.Peers {
@@ -152,11 +145,9 @@ func TestMeshWithoutUDP(t *testing.T) {
 	took := m.nodes[2].awaitDecided(decided{revoked: []string{"alice"}}, 2*time.Second)
 	t.Logf("a revocation reached the node behind the block after %v", took.Round(time.Millisecond))
 
-	// Longer than memberlist needs to declare a peer dead.
-	held := time.NewTimer(12 * time.Second)
-	<-held.C
-	if n := failed(); n != 0 {
-		t.Errorf("peers were declared dead %v times", n)
+	pause(t.Context(), sized(0, 12*time.Second)) // longer than memberlist needs to declare a peer dead
+	for _, n := range m.nodes {
+		n.lostNoPeer()
 	}
 	m.awaitWhole(time.Second)
 
@@ -185,7 +176,7 @@ func TestMeshIsolated(t *testing.T) {
 	}
 	await(t, "word of node-3 that it is cut off", says)
 	t.Logf("node-3 says that it is cut off after %v", time.Since(begun).Round(time.Millisecond))
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	_, err := alone.log.Await(ctx, func(line string) bool {
 		return strings.Contains(line, "this host seems cut off") && !slices.ContainsFunc(m.network.servers, func(id string) bool { return !strings.Contains(line, id) })
@@ -204,10 +195,8 @@ func TestMeshIsolated(t *testing.T) {
 			}
 			return false
 		})
-		n.awaitAllReady(n.setup.upstreams, within(5*time.Second)) // a server of a busy machine may be SUSPECT for a moment
-		if log := n.log.String(); strings.Contains(log, `"API server is DOWN"`) {
-			t.Errorf("%s believes its peer:\n%s", nodeName(n.index), log)
-		}
+		n.awaitAllReady(n.setup.upstreams, 5*time.Second)
+		n.believedNoPeer()
 	}
 	m.network.mend(clientsLink(2))
 	begun = time.Now()

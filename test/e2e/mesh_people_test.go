@@ -225,13 +225,13 @@ func (n *meshNode) watchAs(t *testing.T, p *member, namespace string) *openWatch
 // endsWithin fails the test unless the watch ends cleanly, and in time.
 func (w *openWatch) endsWithin(t *testing.T, what string, cause time.Time) {
 	t.Helper()
-	limit := time.NewTimer(10 * time.Second)
+	limit := time.NewTimer(patience)
 	defer limit.Stop()
 	for open := true; open; {
 		select {
 		case _, open = <-w.lines:
 		case <-limit.C:
-			t.Fatalf("%s goes on 10 s later", what)
+			t.Fatalf("%s does not end", what)
 		}
 	}
 	took := w.ended.Sub(cause)
@@ -244,7 +244,7 @@ func (w *openWatch) endsWithin(t *testing.T, what string, cause time.Time) {
 // expect reads events until one contains the text.
 func (w *openWatch) expect(t *testing.T, text string) {
 	t.Helper()
-	limit := time.NewTimer(20 * time.Second)
+	limit := time.NewTimer(patience)
 	defer limit.Stop()
 	for {
 		select {

@@ -20,7 +20,8 @@ func recordPackets(port uint16, during time.Duration) (payloads [][]byte) {
 		return nil
 	}
 	buffer := make([]byte, 1<<16)
-	for end := time.Now().Add(during); time.Now().Before(end); {
+	// On a busy machine, the first packet may take longer.
+	for begun := time.Now(); time.Since(begun) < during || len(payloads) == 0 && time.Since(begun) < patience/2; {
 		n, _, err := syscall.Recvfrom(socket, buffer, 0)
 		if err != nil || n < 20 {
 			continue

@@ -81,7 +81,7 @@ func (r *relay) printed(n int) string {
 // adminURL returns the address that the admin server has logged.
 func (r *relay) adminURL() string {
 	r.t.Helper()
-	ctx, cancel := context.WithTimeout(r.t.Context(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(r.t.Context(), patience)
 	defer cancel()
 	line, err := r.log.Await(ctx, func(l string) bool { return strings.Contains(l, `"admin server listening"`) })
 	if err != nil {
@@ -99,7 +99,7 @@ func (r *relay) adminURL() string {
 // stop shuts the process down if it is still running, and shows its log if the
 // test failed.
 func (r *relay) stop() {
-	if err := r.process.Stop(20 * time.Second); errors.Is(err, launch.ErrAborted) {
+	if err := r.process.Stop(patience); errors.Is(err, launch.ErrAborted) {
 		r.t.Errorf("kuberelay: %v", err)
 	}
 	if r.t.Failed() {
@@ -117,7 +117,7 @@ type upstream struct {
 }
 
 // adminClient has a timeout, in case the process hangs.
-var adminClient = &http.Client{Timeout: 10 * time.Second}
+var adminClient = &http.Client{Timeout: patience}
 
 func (r *relay) upstreams() (map[string]upstream, error) {
 	resp, err := cmp.Or(r.adminVia, adminClient).Get(r.Admin + "/api/v1/status")
@@ -140,8 +140,9 @@ func (r *relay) upstreams() (map[string]upstream, error) {
 	return all, nil
 }
 
-// await polls the status until ok returns true, and returns how long that took.
-func (r *relay) await(what string, within time.Duration, ok func(map[string]upstream) bool) time.Duration {
+// await polls the status until ok returns true, and returns how long that took. The limit is that
+// of [within].
+func (r *relay) await(what string, limit time.Duration, ok func(map[string]upstream) bool) time.Duration {
 	r.t.Helper()
 	start := time.Now()
 	tick := time.NewTicker(pollEvery)
@@ -151,22 +152,22 @@ func (r *relay) await(what string, within time.Duration, ok func(map[string]upst
 		if err == nil && ok(all) {
 			return time.Since(start)
 		}
-		if time.Since(start) > within {
-			r.t.Fatalf("%s: not within %v; status %+v, %v", what, within, all, err)
+		if time.Since(start) > within(limit) {
+			r.t.Fatalf("%s: not within %v; status %+v, %v", what, within(limit), all, err)
 		}
 		<-tick.C
 	}
 }
 
-func (r *relay) awaitState(id, state string, within time.Duration) time.Duration {
+func (r *relay) awaitState(id, state string, limit time.Duration) time.Duration {
 	r.t.Helper()
-	return r.await(id+" "+state, within, func(all map[string]upstream) bool { return all[id].State == state })
+	return r.await(id+" "+state, limit, func(all map[string]upstream) bool { return all[id].State == state })
 }
 
 // awaitAllReady waits until all of the servers are READY.
-func (r *relay) awaitAllReady(ids []string, within time.Duration) {
+func (r *relay) awaitAllReady(ids []string, limit time.Duration) {
 	r.t.Helper()
-	r.await("all READY", within, func(all map[string]upstream) bool {
+	r.await("all READY", limit, func(all map[string]upstream) bool {
 		for _, id := range ids {
 			if all[id].State != "READY" {
 				return false

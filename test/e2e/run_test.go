@@ -11,8 +11,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/kuberelay/kuberelay/test/lab"
 )
 
 // underRun is a `kuberelay run` whose command only waits. The test's own commands get that
@@ -48,7 +46,7 @@ func TestRunOutlivesTheServerInUse(t *testing.T) {
 	pod := newPod(t)
 	spare := cluster.Servers[1:] // the pods' kubelet uses the first server
 	r := startRun(t, spare[0].Index, "--discover-servers=false", "--servers="+spare[1].URL())
-	r.awaitAllReady(serverIDs()[1:], 30*time.Second)
+	r.awaitAllReady(serverIDs()[1:], patience)
 	ns := strings.ToLower("run-" + rand.Text())
 	r.mustKubectl("", "create", "namespace", ns)
 
@@ -71,15 +69,7 @@ func TestRunOutlivesTheServerInUse(t *testing.T) {
 	}
 	useEverything("before")
 
-	var victim *lab.Server
-	r.await("one server has both watches", 30*time.Second, func(all map[string]upstream) bool {
-		for _, s := range spare {
-			if all[s.Address()].Streams == 2 {
-				victim = s
-			}
-		}
-		return victim != nil
-	})
+	victim := r.busiest(2)
 	check(t, victim.Kill())
 	r.awaitState(victim.Address(), "DOWN", 30*time.Second)
 	useEverything("after")

@@ -46,12 +46,12 @@ func (r *records) await(what string, ok func() bool) {
 	r.t.Helper()
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
-	for limit := time.Now().Add(20 * time.Second); ; <-tick.C {
+	for limit := time.Now().Add(patience); ; <-tick.C {
 		if r.read(); ok() {
 			return
 		}
 		if time.Now().After(limit) {
-			r.t.Fatalf("%s is not on record within 20 s; of kuberelay's own: %+v", what, r.ownEvents)
+			r.t.Fatalf("%s is not on record; of kuberelay's own: %+v", what, r.ownEvents)
 		}
 	}
 }

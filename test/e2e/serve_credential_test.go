@@ -6,8 +6,8 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 )
@@ -54,97 +54,69 @@ func TestServeCredentials(t *testing.T) {
 	}
 }
 
-// TestServeHungPluginHurtsItsOwnClientOnly uses a plugin that never answers. It
-// must be killed with all of its child processes.
+// TestServeHungPluginHurtsItsOwnClientOnly uses a plugin that does not answer. Another client is
+// served while it runs. After its timeout, it must be killed with all of its child processes.
 func TestServeHungPluginHurtsItsOwnClientOnly(t *testing.T) {
-	all := people(t, "hung", "alice")
-	hung, alice := all[0], all[1]
+	all := people(t, "waiting", "killed", "alice")
 	dir := t.TempDir()
-	plugin, pids := filepath.Join(dir, "plugin"), filepath.Join(dir, "pids")
-	script(t, plugin, fmt.Sprintf("sleep 1000 & echo $$ $! >> %s; wait", pids))
-	timeout := sized(5*time.Second, 2*time.Second)
-	s := startServe(t, setup{
-		credentials: []string{fmt.Sprintf("{name: slow, exec: {command: %s, timeout: %s}}", plugin, timeout)},
-		clients:     []string{hung.clientWith("slow", "", "reader"), alice.client("reader")},
-	})
-	type end struct {
-		code int
-		body string
-		took time.Duration
-		err  error
+	plugin := filepath.Join(dir, "plugin")
+	// The plugin and its child run as long as the file with their process IDs exists.
+	script(t, plugin, `echo >> "$PIDS"; while [ -e "$PIDS" ]; do sleep 0.1; done & echo $$ $! >> "$PIDS"; wait`)
+	const timeout = 2 * time.Second
+	c := setup{clients: []string{all[2].client("reader")}}
+	for i, limit := range []time.Duration{3 * patience, timeout} {
+		name := all[i].name
+		c.credentials = append(c.credentials, fmt.Sprintf("{name: slow-%s, exec: {command: %s, env: {PIDS: %s}, timeout: %s}}", name, plugin, filepath.Join(dir, name), limit))
+		c.clients = append(c.clients, all[i].clientWith("slow-"+name, "", "reader"))
 	}
-	asHung, asAlice := s.byToken(hung), s.byToken(alice)
-	ask := func(r *relay) end {
-		begun := time.Now()
-		code, _, body, err := r.request("GET", "/api/v1/namespaces/default/pods", "")
-		return end{code, string(body), time.Since(begun), err}
-	}
-	waits := make(chan end, 1)
-	go func() { waits <- ask(asHung) }()
-	running := started(t, pids)
-	for _, pid := range running {
-		if !runs(pid) {
-			t.Errorf("process %d of the plugin does not run", pid)
+	s := startServe(t, c)
+	waiting, killed, alice := s.byToken(all[0]), s.byToken(all[1]), s.byToken(all[2])
+	const pods = "/api/v1/namespaces/default/pods"
+	refused := func(r *relay) {
+		code, _, body, err := r.request("GET", pods, "")
+		if err != nil || code != 503 || !strings.Contains(string(body), "cannot obtain a credential") || strings.Contains(string(body), "slow") {
+			t.Errorf("the client of the hung plugin: HTTP %d %v %s, want 503 that names no credential", code, err, body)
 		}
 	}
-	others, slowest := 0, time.Duration(0)
-	var ended end
-	for waiting := true; waiting; {
-		select {
-		case ended = <-waits:
-			waiting = false
-		default:
-			e := ask(asAlice)
-			if e.err != nil || e.code != 200 {
-				t.Fatalf("alice, while the plugin hangs: %+v", e)
+	var running []int
+	started := func(name string) bool {
+		text, _ := os.ReadFile(filepath.Join(dir, name)) // may not exist yet
+		running = make([]int, 2)
+		_, err := fmt.Sscan(string(text), &running[0], &running[1])
+		return err == nil
+	}
+
+	t.Run("others are served meanwhile", func(t *testing.T) {
+		var request sync.WaitGroup
+		request.Go(func() { refused(waiting) })
+		defer request.Wait()
+		defer os.Remove(filepath.Join(dir, "waiting"))
+		await(t, "start of the plugin", func() bool { return started("waiting") })
+		for range 10 {
+			if code, _, body, err := alice.request("GET", pods, ""); err != nil || code != 200 {
+				t.Fatalf("alice, while the plugin hangs: HTTP %d %v %s", code, err, body)
 			}
-			others, slowest = others+1, max(slowest, e.took)
 		}
-	}
-	t.Logf("%d requests of alice's while the plugin hung, the slowest %v; the hung client got HTTP %d after %v", others, slowest, ended.code, ended.took)
-	if others < 10 || slowest > timeout/2 {
-		t.Errorf("alice got %d answers, the slowest after %v", others, slowest)
-	}
-	if ended.err != nil || ended.code != 503 || !strings.Contains(ended.body, "cannot obtain a credential") || strings.Contains(ended.body, "slow") {
-		t.Errorf("the client of the hung plugin: %+v, want 503 that names no credential", ended)
-	}
-	if ended.took > timeout+within(2*time.Second) {
-		t.Errorf("it took %v, want the plugin's timeout of %v", ended.took, timeout)
-	}
-	tick := time.NewTicker(20 * time.Millisecond)
-	defer tick.Stop()
-	for limit := time.Now().Add(5 * time.Second); slices.ContainsFunc(running, runs); <-tick.C {
-		if time.Now().After(limit) {
-			t.Fatalf("processes of the plugin go on: %v", running)
+		if !runs(running[0]) || !runs(running[1]) {
+			t.Error("alice was answered only after the plugin had ended")
 		}
-	}
+	})
+	t.Run("it is killed", func(t *testing.T) {
+		// On a busy machine, a run may be killed before it has written anything.
+		await(t, "start of the plugin", func() bool {
+			begun := time.Now()
+			refused(killed)
+			measured(t, "the hung plugin's client was answered", time.Since(begun), timeout+2*time.Second)
+			return started("killed")
+		})
+		await(t, "end of the plugin's processes", func() bool { return !slices.ContainsFunc(running, runs) })
+	})
 }
 
 // script writes an executable shell script.
 func script(t *testing.T, path, body string) {
 	t.Helper()
 	check(t, os.WriteFile(path, []byte("#!/bin/sh\n"+body+"\n"), 0o700))
-}
-
-// started waits for a line of process IDs in a file.
-func started(t *testing.T, path string) (pids []int) {
-	t.Helper()
-	tick := time.NewTicker(20 * time.Millisecond)
-	defer tick.Stop()
-	for limit := time.Now().Add(10 * time.Second); ; <-tick.C {
-		text, err := os.ReadFile(path)
-		if line, _, whole := strings.Cut(string(text), "\n"); whole {
-			for field := range strings.FieldsSeq(line) {
-				pid, err := strconv.Atoi(field)
-				check(t, err)
-				pids = append(pids, pid)
-			}
-			return pids
-		}
-		if time.Now().After(limit) {
-			t.Fatalf("the plugin was not started: %v", err)
-		}
-	}
 }
 
 // runs reports whether a process exists and is not a zombie, whose parent may

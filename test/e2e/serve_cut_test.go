@@ -45,7 +45,7 @@ func (o *streams) alive(t *testing.T) {
 func (o *streams) watchAlive(t *testing.T) {
 	t.Helper()
 	name := strings.ToLower("event-" + rand.Text())
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	check(t, cluster.Create(ctx, "/api/v1/namespaces/"+o.namespace+"/configmaps", map[string]any{"metadata": map[string]any{"name": name}}))
 	o.watch.expect(t, name)
@@ -63,13 +63,13 @@ func (o *streams) shellAlive(t *testing.T) {
 // endsWithin fails the test unless kubectl exits in time after the cause.
 func (p *process) endsWithin(t *testing.T, what string, cause time.Time) {
 	t.Helper()
-	limit := time.NewTimer(max(0, time.Until(cause)) + 10*time.Second)
+	limit := time.NewTimer(max(0, time.Until(cause)) + patience)
 	defer limit.Stop()
 	for open := true; open; {
 		select {
 		case _, open = <-p.lines:
 		case <-limit.C:
-			t.Errorf("%s goes on 10 s later", what)
+			t.Errorf("%s does not end", what)
 			return
 		}
 	}
@@ -142,10 +142,10 @@ func TestServeEndsWhatAClientMayNoLongerDo(t *testing.T) {
 	})
 
 	t.Run("the token expires", func(t *testing.T) {
-		alice.expires = time.Now().Add(sized(10*time.Second, 4*time.Second)).Truncate(time.Second) // time to open both streams
+		ofAlice, records := begin(t)
+		alice.expires = time.Now().Add(3 * time.Second).Truncate(time.Second)
 		s.setup.clients = []string{alice.client("shell"), bob.client("all")}
 		s.reload()
-		ofAlice, records := begin(t)
 		ofAlice.watch.endsWithin(t, "the watch", alice.expires)
 		ofAlice.shell.endsWithin(t, "the exec", alice.expires)
 		records.closedBy(t, "alice", "expired", 2, alice.expires)
@@ -283,14 +283,14 @@ func TestServeReloadsUndisturbed(t *testing.T) {
 		t.Helper()
 		tick := time.NewTicker(50 * time.Millisecond)
 		defer tick.Stop()
-		for limit := time.Now().Add(10 * time.Second); ; <-tick.C {
+		for limit := time.Now().Add(patience); ; <-tick.C {
 			code, _, _, err := s.byToken(dora).request("GET", "/version", "")
 			check(t, err)
 			if code == want {
 				return
 			}
 			if time.Now().After(limit) {
-				t.Fatalf("dora: HTTP %d 10 s later, want %d", code, want)
+				t.Fatalf("dora: HTTP %d, want %d", code, want)
 			}
 		}
 	}

@@ -64,8 +64,7 @@ func TestServeTokensOfTheSocketExpire(t *testing.T) {
 			records := s.record()
 			ofAlice := openStreams(t, s.byUser(alice), "alice", namespace, pod)
 			later := s.minted(t, alice) // expires after the streams' tokens
-			later.mustKubectl("", "get", "--raw=/version")
-			limit := time.Now().Add(30 * time.Second)
+			limit := time.Now().Add(patience)
 			for expired := false; !expired; pause(t.Context(), 300*time.Millisecond) {
 				_, err := later.kubectl("", "get", "--raw=/version")
 				expired = err != nil

@@ -11,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kuberelay/kuberelay/test/lab"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/fields"
@@ -111,13 +110,7 @@ func TestServeListsOwnNamespaces(t *testing.T) {
 	remove("team-a-db")
 	wantEvents("MODIFIED team-a-db", "DELETED team-a-db")
 
-	upstreams, err := s.upstreams()
-	check(t, err)
-	victim := slices.MaxFunc(cluster.Servers, func(a, b *lab.Server) int { return upstreams[a.Address()].Streams - upstreams[b.Address()].Streams })
-	if upstreams[victim.Address()].Streams < 2 {
-		t.Fatalf("no API server has two watches: %v", upstreams)
-	}
-	check(t, victim.Kill())
+	check(t, s.busiest(2).Kill())
 	remove("team-c")
 	create("team-a-db") // is still in the selector of both watches
 	wantEvents("ADDED team-a-db")

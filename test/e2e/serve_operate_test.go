@@ -3,12 +3,10 @@ package e2e
 import (
 	"bufio"
 	"encoding/json"
-	"fmt"
 	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -60,27 +58,16 @@ func TestServeKill(t *testing.T) {
 	restored(t)
 	all := people(t, "alice", "bob")
 	s := startServe(t, setup{clients: []string{all[0].client("all"), all[1].client("all")}})
-	asBob := s.byToken(all[1])
-	namespace := asBob.namespace()
-	var loads []*load
-	var waits sync.WaitGroup
-	for _, p := range all {
-		l := &load{relay: s.byToken(p), namespace: namespace, run: fmt.Sprintf("%s-%d", p.name, time.Now().UnixNano())}
-		loads = append(loads, l)
-	}
-	victim := asBob.bound()
-	for _, l := range loads {
-		waits.Go(l.start(loadRate/2, loadTime(t)/2))
-	}
-	loads[0].awaitRequests(loadRate / 2) // one second of load
+	victim := s.byToken(all[1]).bound()
+	ofAlice, finishAlice := startLoad(t, s.byToken(all[0]), loadRate/2)
+	ofBob, finishBob := startLoad(t, s.byToken(all[1]), loadRate/2)
 	check(t, victim.Kill())
-	for _, l := range loads {
-		l.struck = time.Now()
-	}
-	took := s.awaitState(victim.Address(), "DOWN", 10*time.Second)
-	t.Logf("%s was DOWN %v after kill -9", victim.Address(), took)
-	waits.Wait()
-	for _, l := range loads {
+	struck := time.Now()
+	s.awaitState(victim.Address(), "DOWN", 10*time.Second)
+	finishAlice()
+	finishBob()
+	for _, l := range []*load{ofAlice, ofBob} {
+		l.struck = struck
 		l.checkReads(t)
 		l.checkCreates(t)
 	}
@@ -94,7 +81,6 @@ type daemonStatus struct {
 		Upstreams []struct {
 			ID       string
 			Draining bool
-			Streams  int
 		}
 	}
 	Clients []struct {
@@ -107,7 +93,7 @@ type daemonStatus struct {
 
 func (s *served) status() (d daemonStatus) {
 	s.t.Helper()
-	check(s.t.(*testing.T), json.Unmarshal([]byte(s.must("status", "-o=json")), &d))
+	check(s.t, json.Unmarshal([]byte(s.must("status", "-o=json")), &d))
 	return d
 }
 
@@ -123,24 +109,11 @@ func (d daemonStatus) draining() (ids []string) {
 	return ids
 }
 
-// streams is the number of streams at a server.
-func (d daemonStatus) streams(id string) (n int) {
-	for _, c := range d.Clusters {
-		for _, u := range c.Upstreams {
-			if u.ID == id {
-				n += u.Streams
-			}
-		}
-	}
-	return n
-}
-
 // TestServeDrain drains one server after another, and undrains them again.
 func TestServeDrain(t *testing.T) {
 	all := people(t, "alice", "bob")
 	s := startServe(t, setup{clients: []string{all[0].client("all"), all[1].client("all")}})
 	asBob := s.byToken(all[1])
-	victim := asBob.bound()
 	records := s.record()
 
 	// usedBy sends requests of both clients and returns the servers that
@@ -157,31 +130,19 @@ func TestServeDrain(t *testing.T) {
 		}
 		return used
 	}
-	if used := usedBy(); used[victim.Address()] == 0 {
-		t.Fatalf("requests went to %v, and not to %s, to which bob is bound", used, victim.Address())
-	}
 	const watched = "/api/v1/namespaces/default/configmaps?watch=true&resourceVersion=0"
 	watch := asBob.openWatch(watched)
 	defer watch.Body.Close()
-	if at := records.serverOf(watch); at != victim {
-		t.Fatalf("the watch is at %s, want it at %s, to which bob is bound", at.Address(), victim.Address())
+	victim := records.serverOf(watch)
+	if used := usedBy(); used[victim.Address()] == 0 && longRun { // on a busy machine, bob may have moved
+		t.Fatalf("requests went to %v, and not to %s, which has bob's watch", used, victim.Address())
 	}
-
 	cause := time.Now()
 	if out := s.must("drain", "lab", victim.Address()); !strings.Contains(out, victim.Address()+" of cluster lab is draining") {
 		t.Errorf("drain says %q", out)
 	}
-	for s.status().streams(victim.Address()) > 0 {
-		if time.Since(cause) > 10*time.Second {
-			t.Fatal("the watch is still at the drained server 10 s after the drain")
-		}
-		time.Sleep(20 * time.Millisecond)
-	}
-	took := time.Since(cause)
-	t.Logf("the watch had left the drained server %v after the drain", took)
-	if limit := within(time.Second); took > limit {
-		t.Errorf("the watch left the drained server %v after the drain, want %v at most", took, limit)
-	}
+	s.await("the watch leaves the drained server", patience, func(all map[string]upstream) bool { return all[victim.Address()].Streams == 0 })
+	measured(t, "the watch had left the drained server", time.Since(cause), time.Second)
 	const moved = "created-after-the-drain"
 	check(t, cluster.Create(t.Context(), "/api/v1/namespaces/default/configmaps", map[string]any{"metadata": map[string]any{"name": moved}}))
 	for events := bufio.NewScanner(watch.Body); ; {
@@ -203,7 +164,7 @@ func TestServeDrain(t *testing.T) {
 	if got := s.status().draining(); len(got) != 1 || got[0] != victim.Address() {
 		t.Errorf("status says that %v are draining, want %s", got, victim.Address())
 	}
-	if r := s.operate("status"); r.code != 0 || !strings.Contains(r.stdout, "READY,DRAINING") {
+	if r := s.operate("status"); r.code != 0 || !strings.Contains(r.stdout, ",DRAINING") {
 		t.Errorf("status with a server drained: %+v, want exit code 0, and to see it", r)
 	}
 

@@ -173,7 +173,7 @@ func (s *served) withKubeconfig(p *person, name, text string) *relay {
 func (s *served) authorityData() string {
 	s.t.Helper()
 	pem, err := os.ReadFile(cluster.CAFile())
-	check(s.t.(*testing.T), err)
+	check(s.t, err)
 	return base64.StdEncoding.EncodeToString(pem)
 }
 
@@ -251,11 +251,11 @@ func (s *served) ask(p *person, method, path string) answer {
 	s.t.Helper()
 	if !p.isUser {
 		code, header, body, err := s.byToken(p).request(method, path, "")
-		check(s.t.(*testing.T), err)
+		check(s.t, err)
 		return answer{code, header.Get("Audit-Id"), string(body)}
 	}
 	self, err := sharedSelf()
-	check(s.t.(*testing.T), err)
+	check(s.t, err)
 	ctx, cancel := context.WithTimeout(s.t.Context(), time.Minute)
 	defer cancel()
 	cmd := p.prepare(exec.CommandContext(ctx, self), requestVariable+"="+method+" "+s.local+path, withoutRaceDelay)
@@ -266,6 +266,6 @@ func (s *served) ask(p *person, method, path string) answer {
 		s.t.Fatalf("%s asks %s %s: %v: %s", p.name, method, path, err, errs.String())
 	}
 	var a answer
-	check(s.t.(*testing.T), unmarshal(out, &a))
+	check(s.t, unmarshal(out, &a))
 	return a
 }

@@ -104,7 +104,7 @@ func newServed(t *testing.T, c setup) *served {
 func (s *served) start(t *testing.T) {
 	t.Helper()
 	s.launch(t)
-	s.awaitAllReady(s.setup.upstreams, 30*time.Second)
+	s.awaitAllReady(s.setup.upstreams, patience)
 }
 
 // launch runs the process and waits until it listens.

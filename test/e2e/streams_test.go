@@ -215,7 +215,11 @@ func disturbances(ctx context.Context, r *relay) []func() error {
 		func() error { return errors.Join(servers[0].Kill(), pauseFor(ctx, 3*time.Second), back(0)) },
 		func() error { return errors.Join(servers[1].Term(ctx), back(1)) },
 		func() error {
-			err := errors.Join(servers[frozen].Stop(), pauseFor(ctx, 12*time.Second), servers[frozen].Cont())
+			if err := servers[frozen].Stop(); err != nil {
+				return err
+			}
+			r.awaitState(servers[frozen].Address(), "DOWN", patience)
+			err := errors.Join(pauseFor(ctx, sized(time.Second, 7*time.Second)), servers[frozen].Cont())
 			r.awaitState(servers[frozen].Address(), "READY", time.Minute)
 			return err
 		},

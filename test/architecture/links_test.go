@@ -50,6 +50,7 @@ func TestDeadLinksAreFound(t *testing.T) {
 // deadLinks checks the links of all text files in a tree.
 func deadLinks(t *testing.T, tree fs.FS) (checked int, dead []string) {
 	t.Helper()
+	anchors := map[string][]string{}
 	err := fs.WalkDir(tree, ".", func(file string, entry fs.DirEntry, err error) error {
 		switch {
 		case err != nil:
@@ -62,7 +63,7 @@ func deadLinks(t *testing.T, tree fs.FS) (checked int, dead []string) {
 		text, err := fs.ReadFile(tree, file)
 		for _, target := range linkTargets(file, string(text)) {
 			checked++
-			if !resolves(tree, target) {
+			if !resolves(tree, anchors, target) {
 				dead = append(dead, file+": there is no "+target)
 			}
 		}
@@ -78,8 +79,13 @@ func deadLinks(t *testing.T, tree fs.FS) (checked int, dead []string) {
 // root with an optional #anchor.
 func linkTargets(file, text string) (targets []string) {
 	if path.Ext(file) != ".md" {
-		for _, m := range pageMention.FindAllStringSubmatch(text, -1) {
-			targets = append(targets, m[1])
+		for line := range strings.Lines(text) {
+			if !strings.Contains(line, "docs/") { // much faster than the regular expression
+				continue
+			}
+			for _, m := range pageMention.FindAllStringSubmatch(line, -1) {
+				targets = append(targets, m[1])
+			}
 		}
 		return targets
 	}
@@ -96,18 +102,21 @@ func linkTargets(file, text string) (targets []string) {
 }
 
 // resolves reports whether the target's file exists, and has a heading to which
-// GitHub gives the target's anchor.
-func resolves(tree fs.FS, target string) bool {
+// GitHub gives the target's anchor. It keeps the anchors of each file in anchors.
+func resolves(tree fs.FS, anchors map[string][]string, target string) bool {
 	file, anchor, found := strings.Cut(target, "#")
 	if !found {
 		_, err := fs.Stat(tree, file)
 		return err == nil
 	}
-	text, err := fs.ReadFile(tree, file)
-	if err != nil {
-		return false
+	if anchors[file] == nil {
+		text, err := fs.ReadFile(tree, file)
+		if err != nil {
+			return false
+		}
+		for _, m := range headingLine.FindAllStringSubmatch(fencedCode.ReplaceAllString(string(text), ""), -1) {
+			anchors[file] = append(anchors[file], strings.ReplaceAll(notInAnchor.ReplaceAllString(strings.ToLower(m[1]), ""), " ", "-"))
+		}
 	}
-	return slices.ContainsFunc(headingLine.FindAllStringSubmatch(fencedCode.ReplaceAllString(string(text), ""), -1), func(m []string) bool {
-		return strings.ReplaceAll(notInAnchor.ReplaceAllString(strings.ToLower(m[1]), ""), " ", "-") == anchor
-	})
+	return slices.Contains(anchors[file], anchor)
 }

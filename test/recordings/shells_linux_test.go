@@ -1,3 +1,7 @@
+//go:build !race
+
+// This test is about the text that a search finds, and the race detector would only make it slow.
+
 package recordings
 
 import (

@@ -466,3 +466,6 @@ func (c *conn) SetWriteDeadline(t time.Time) error {
 	c.link.update(func() { c.writeBy = t })
 	return nil
 }
+
+// plant does to packets what a fault in the relay would do. Its link's lock is held.
+type plant func(l *link, p *packet)

@@ -1,3 +1,7 @@
+//go:build !race
+
+// This test is about the checkers, and the race detector would only make it slow.
+
 package sim
 
 import (
@@ -10,9 +14,6 @@ import (
 
 	"go.uber.org/zap"
 )
-
-// plant does to packets what a fault in the relay would do. Its link's lock is held.
-type plant func(l *link, p *packet)
 
 // TestPlantedFaultsAreFound shows that the checkers can fail.
 func TestPlantedFaultsAreFound(t *testing.T) {

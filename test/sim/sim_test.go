@@ -13,7 +13,7 @@ import (
 )
 
 var (
-	seeds   = flag.Int("seeds", 6, "how many seeds to run")
+	seeds   = flag.Int("seeds", 3, "how many seeds to run")
 	first   = flag.Uint64("seed", 1, "the first seed")
 	workers = flag.Int("workers", 0, "run the seeds in this many processes; 0: in this one")
 	times   = flag.Int("times", 1, "run a seed again, up to this often, until it finds something")

@@ -36,7 +36,7 @@ if [[ " ${modules[*]} " == *" test/e2e "* ]] && ! { hash age asciinema vim && /u
 fi
 
 # test/recordings, in the main module, runs zsh and rsync.
-if [[ " ${modules[*]} " == *" . "* ]] && ! hash zsh rsync 2>/dev/null; then
+if [[ " ${modules[*]} " =~ " "(\.|norace)" " ]] && ! hash zsh rsync 2>/dev/null; then
 	apt_install zsh rsync || echo "zsh or rsync is not installed: some tests of recordings are skipped"
 fi
 
@@ -49,7 +49,7 @@ export GORACE="atexit_sleep_ms=0 ${GORACE:-}"
 # make lint runs go vet.
 gotest() { go test -json -vet=off -pgo=off -timeout=30m "$@"; }
 
-# Tests whose measurements the race detector would distort, and those of code that it
+# Tests that the race detector would distort or only make slow, and those of code that it
 # replaces, have the constraint !race. They are too few to cover their packages.
 run_without_race() {
 	local file rc=0
@@ -58,6 +58,33 @@ run_without_race() {
 		gotest "${flags[@]}" -race=false -cover=false -parallel=8 -run="^($(sed -nE 's/^func (Test[^(]+).*/\1/p' "$file" | paste -sd'|' -))\$" "${file%/*}" || rc=1
 	done < <(grep -rlx --include='*_test.go' '//go:build !race' .)
 	return "$rc"
+}
+
+# The race detector makes these libraries several times slower, and with them every TLS
+# handshake. They only compute, on values of their own, so they are compiled without it.
+uninstrumented=(
+	crypto/ecdh crypto/internal/fips140/{bigmod,edwards25519/...,mlkem,nistec/...,sha3}
+	regexp/... go.yaml.in/yaml/...
+)
+
+# go test starts packages in the order of its arguments. These take longest, and start
+# first so that the run does not end with one package waiting alone.
+longest=(
+	./daemon ./cli ./internal/daemon/cluster ./internal/passthrough ./internal/proxy/forward
+	./internal/cli/portforward ./internal/proxy/admission ./test/storm ./test/sim ./internal/proxy/resume
+	./internal/daemon/frontend ./internal/relay ./internal/recording ./proxy/stream ./proxy/share
+	./test/architecture ./test/try
+)
+
+run_main_module() {
+	# In GOFLAGS, so that a test that builds kuberelay finds its packages in the cache.
+	local goflags
+	goflags=$(go env GOFLAGS)$(printf ' -gcflags=%s=-race=false' "${uninstrumented[@]}")
+	local -x GOFLAGS=$goflags
+	# The linker and the tests spend less time on garbage collection.
+	local -x GOGC=${GOGC:-400}
+	# Many tests mostly wait, so more of them can run than there are cores.
+	gotest -p=$(($(getconf _NPROCESSORS_ONLN) + 3)) -parallel=8 "${flags[@]}" "${longest[@]}" ./...
 }
 
 run_module() {
@@ -77,8 +104,7 @@ run_module() {
 		(cd "$1" && gotest -count=1 "${flags[@]}" ./...)
 		return
 	fi
-	# Most of what its tests do is wait, so more of them can run than there are cores.
-	gotest -p=$(($(getconf _NPROCESSORS_ONLN) + 2)) -parallel=8 "${flags[@]}" ./...
+	run_main_module
 }
 
 run() {

@@ -86,7 +86,7 @@ apidiff: ## Check that programs written against a release still compile.
 ##@ More tests that CI runs
 
 .PHONY: norace
-norace: ## Run the tests of memory and scale, which the race detector distorts.
+norace: ## Run the tests that the race detector distorts or only makes slow.
 	@hack/test.sh -count=1 norace
 
 .PHONY: modules

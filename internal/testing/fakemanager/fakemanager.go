@@ -11,7 +11,7 @@ import (
 )
 
 // deadline is how long to wait for a message.
-const deadline = 10 * time.Second
+const deadline = time.Minute
 
 // Manager is a service manager. As systemd does, it takes every message at once: the
 // kernel keeps only ten, and then a process that sends another waits.

@@ -129,7 +129,7 @@ func (r *Shared) share(cfg *config.Configuration) {
 	other := config.DefaultCluster("other", config.Connection{Load: func() (*rest.Config, error) {
 		return &rest.Config{Host: r.Other.URL, BearerToken: Token, TLSClientConfig: rest.TLSClientConfig{CAData: r.Other.CAPEM}}, nil
 	}})
-	other.Discovery.Mode = config.DiscoverNone
+	other.Discovery.Mode, other.HealthCheck = config.DiscoverNone, patient()
 	cfg.Clusters = append(cfg.Clusters, other)
 	cfg.Credentials = []auth.CredentialConfig{
 		{Name: "broker", TokenFile: r.Path("broker")},

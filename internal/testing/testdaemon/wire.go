@@ -92,6 +92,18 @@ func (w *Wire) Send(raw string) {
 	}
 }
 
+// Try sends a request, written as for [Lines], and reads the head of the response. It returns nil
+// if the connection fails. It is for requests that a busy machine may send too late, such as with
+// a certificate that is about to expire. The body ends with the connection.
+func (w *Wire) Try(request string) *http.Response {
+	w.renewDeadline()
+	if _, err := io.WriteString(w.Conn, Lines(request)); err != nil {
+		return nil
+	}
+	resp, _ := http.ReadResponse(w.In, nil) // nil after an error
+	return resp
+}
+
 // WireReply is one final response and what came before it.
 type WireReply struct {
 	Code    int

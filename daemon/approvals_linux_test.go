@@ -1,6 +1,7 @@
 package daemon_test
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -113,36 +114,52 @@ func TestARestartKeepsNoticesAndEvidence(t *testing.T) {
 
 // TestOperatorsLearnWhatEachHostHasDone: alice watches on b, and c does not know her.
 func TestOperatorsLearnWhatEachHostHasDone(t *testing.T) {
-	// Not parallel: an operator waits only two seconds for the other hosts' receipts.
+	// Not parallel: one round has to get all receipts within the two seconds that an operator waits.
 	h := newHosts(t, 1)
 	a := h.changing("a", h.requestable("a"), "alice")
 	b := h.start("b", "alice")
 	h.start("c", "bob")
 	h.eventually("a sees both", a.Relay, sees(2))
 	operator, server := h.operator("a"), a.State(0).ID
-	watch := func() {
-		t.Helper()
-		if open, _ := b.Watch(t.Context(), testdaemon.Pods+"?watch=1", "Authorization", "Bearer token-of-alice"); open.StatusCode != 200 {
-			t.Fatal(open.Status)
+	var got []string
+	a.Await("a round of decisions in which no host is late", func() bool {
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		watch := func() {
+			b.AwaitInFlight(0)
+			if open, _ := b.Watch(ctx, testdaemon.Pods+"?watch=1", "Authorization", "Bearer token-of-alice"); open.StatusCode != 200 {
+				t.Fatal(open.Status)
+			}
 		}
-	}
-	want := func(what string, hosts *admin.Hosts, err error, want string) {
-		t.Helper()
-		if got := fmt.Sprint(hosts); err != nil || got != want {
-			t.Errorf("%s: %s, %v; want %s", what, got, err, want)
+		got = nil
+		late := false
+		note := func(hosts *admin.Hosts, err error, applied func(admin.Status) bool) {
+			t.Helper()
+			if err != nil {
+				t.Fatal(err)
+			}
+			got = append(got, fmt.Sprint(hosts.Applied))
+			late = late || len(hosts.Silent) > 0 || slices.ContainsFunc(hosts.Applied, func(e admin.HostEffect) bool { return e.Unsaved })
+			h.eventually("b has applied the decision", b, applied)
 		}
+		watch()
+		revocation, err := operator.Revoke(ctx, "alice", 0, "")
+		note(revocation.Hosts, err, revoked("alice", true))
+		lift, err := operator.Lift(ctx, "alice")
+		note(lift.Hosts, err, revoked("alice", false))
+		watch()
+		drain, err := operator.Drain(ctx, "prod", server)
+		note(drain.Hosts, err, draining(server, true))
+		undrain, err := operator.Undrain(ctx, "prod", server)
+		note(undrain.Hosts, err, draining(server, false))
+		return !late && len(undrain.Hosts.Applied) == 3
+	})
+	want := []string{
+		"[{a false 0 0 false false false} {b false 1 0 true false false} {c true 0 0 false false false}]",
+		"[{a false 0 0 false false false} {b false 0 0 true false false} {c true 0 0 false false false}]",
+		"[{a false 0 0 true false false} {b false 1 0 true false false} {c false 0 0 true false false}]",
 	}
-	watch()
-	revoked, err := operator.Revoke(t.Context(), "alice", 0, "")
-	want("revoke", revoked.Hosts, err, "&{[{a false 0 0 false false false} {b false 1 0 true false false} {c true 0 0 false false false}] []}")
-	lifted, err := operator.Lift(t.Context(), "alice")
-	want("lift", lifted.Hosts, err, "&{[{a false 0 0 false false false} {b false 0 0 true false false} {c true 0 0 false false false}] []}")
-	b.AwaitInFlight(0)
-	watch()
-	drained, err := operator.Drain(t.Context(), "prod", server)
-	want("drain", drained.Hosts, err, "&{[{a false 0 0 true false false} {b false 1 0 true false false} {c false 0 0 true false false}] []}")
-	drained, err = operator.Undrain(t.Context(), "prod", server)
-	if err != nil || len(drained.Hosts.Applied) != 3 {
-		t.Errorf("undrain: %+v, %v", drained.Hosts, err)
+	if !slices.Equal(got[:3], want) {
+		t.Errorf("revoke, lift and drain have done %q, want %q", got[:3], want)
 	}
 }

@@ -60,7 +60,7 @@ func newWriter(t *testing.T) *writer {
 // shown returns an API server's status from the admin server, which must always answer.
 func shown(r *testdaemon.Relay, id string) admin.UpstreamStatus {
 	r.T.Helper()
-	client := http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
+	client := http.Client{Timeout: time.Minute, Transport: &http.Transport{DisableKeepAlives: true}}
 	resp, err := client.Get("http://" + r.Daemon.AdminAddr().String() + "/api/v1/status")
 	if err != nil {
 		r.T.Fatalf("the status does not answer: %v", err)

@@ -5,6 +5,7 @@ import (
 	"io"
 	"net/http"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -23,8 +24,9 @@ type freezing struct {
 	admin string // http://host:port: to ask for that takes a lock, too
 }
 
-// startWithLocks runs a daemon that has everything, and returns its locks.
-func startWithLocks(t *testing.T) (freezing, map[string]lock) {
+// startWithLocks runs a daemon that has everything, and returns its locks. The daemon
+// reports a part as stuck after the grace time.
+func startWithLocks(t *testing.T, grace time.Duration) (freezing, map[string]lock) {
 	t.Helper()
 	h := newHosts(t, 2)
 	cfg := h.configuration("a", "alice")
@@ -40,7 +42,7 @@ func startWithLocks(t *testing.T) (freezing, map[string]lock) {
 		t.Fatal(err)
 	}
 	locks := map[string]lock{}
-	for _, l := range locksOf(d) {
+	for _, l := range locksOf(d, grace) {
 		locks[l.path] = l
 	}
 	r := &testdaemon.Relay{T: t, Servers: h.servers, Logs: logs, Client: http.DefaultClient, Daemon: d}
@@ -51,10 +53,10 @@ func startWithLocks(t *testing.T) (freezing, map[string]lock) {
 	return freezing{r, "http://" + d.AdminAddr().String()}, locks
 }
 
-// look asks the admin server, which must answer in time.
+// look asks the admin server, which must answer.
 func (r freezing) look(path string) (code int, body string) {
 	r.T.Helper()
-	ctx, cancel := context.WithTimeout(r.T.Context(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(r.T.Context(), time.Minute)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, r.admin+path, nil)
 	if err != nil {
@@ -75,68 +77,51 @@ func (r freezing) look(path string) (code int, body string) {
 
 // TestTheStatusWaitsForNoLock holds every lock that there is, one at a time.
 func TestTheStatusWaitsForNoLock(t *testing.T) {
-	// Not parallel: a held lock can make the daemon dump the stacks of the whole process.
-	r, locks := startWithLocks(t)
+	t.Parallel()
+	r, locks := startWithLocks(t, time.Hour) // a stuck part would have the stacks of all running tests dumped
 	if len(locks) < 30 {
 		t.Fatalf("only %d locks found", len(locks))
 	}
-	began, slow := time.Now(), 0
 	delete(locks, "admin.limiter.mu") // each new connection is counted under it
 	for path, l := range locks {
 		l.Lock()
-		at := time.Now()
 		for _, page := range []string{"/healthz", "/readyz", "/metrics", "/api/v1/status"} {
-			code, body := r.look(page)
-			if stalled := page == "/healthz" && strings.Contains(body, "stalled: "); code != 200 && page != "/readyz" && !stalled {
+			if code, body := r.look(page); code != 200 && page != "/readyz" {
 				t.Errorf("with %s held, %s is %d: %s", path, page, code, body)
 				break
 			}
 		}
-		if time.Since(at) > 100*time.Millisecond {
-			slow++
-		}
 		l.Unlock()
 	}
-	t.Logf("%d locks in %v; %d made an answer late", len(locks), time.Since(began), slow)
 }
 
 // TestAFrozenClusterIsNoticed holds the lock that once was never given back: a
 // server that returned froze the daemon, and /healthz said ok.
 func TestAFrozenClusterIsNoticed(t *testing.T) {
 	// Not parallel: the daemon dumps the stacks of the whole process, and so of all running tests.
-	r, locks := startWithLocks(t)
+	r, locks := startWithLocks(t, 2*time.Second)
 	l, found := locks["current.clusters[0].mu"]
 	if !found {
 		t.Fatal("the cluster's lock has another name")
 	}
 	l.Lock()
+	unlock := sync.OnceFunc(l.Unlock)
+	defer unlock()
 	const what = "health checks of cluster of-a"
-	text := ""
-	poll := time.NewTicker(200 * time.Millisecond)
-	defer poll.Stop()
-	for limit := time.Now().Add(time.Minute); !strings.Contains(text, what) && time.Now().Before(limit); <-poll.C {
-		_, text = r.look("/healthz")
-	}
-	if !strings.Contains(text, "stalled: ") || !strings.Contains(text, what) {
-		t.Errorf("/healthz says %q", text)
-	}
+	r.Await("/healthz names what is stuck", func() bool {
+		_, text := r.look("/healthz")
+		return strings.Contains(text, "stalled: ") && strings.Contains(text, what)
+	})
 	if _, metrics := r.look("/metrics"); !strings.Contains(metrics, `kuberelay_stalled{what="`+what+`"} 1`) || !strings.Contains(metrics, `kuberelay_stalled{what="audit log"} 0`) {
 		t.Error("the metric does not show it")
 	}
 	if _, status := r.look("/api/v1/status"); !strings.Contains(status, `"what": "`+what+`"`) {
 		t.Errorf("the status does not show it: %s", status)
 	}
-	dumps := func() int { return r.Logs.FilterFieldKey("goroutines").Len() }
-	for limit := time.Now().Add(time.Minute); dumps() == 0 && time.Now().Before(limit); <-poll.C {
-	}
+	r.Await("a dump of stacks", func() bool { return r.Logs.FilterFieldKey("goroutines").Len() > 0 })
 	if all := r.Logs.FilterFieldKey("goroutines").All(); len(all) != 1 || !strings.Contains(all[0].ContextMap()["goroutines"].(string), "cluster.(*Cluster)") {
 		t.Errorf("%d dumps of stacks in the log, want one that leads to the cluster: %v", len(all), all)
 	}
-	l.Unlock()
-	for limit := time.Now().Add(time.Minute); text != "ok\n" && time.Now().Before(limit); <-poll.C {
-		_, text = r.look("/healthz")
-	}
-	if text != "ok\n" {
-		t.Errorf("with the lock given back, /healthz says %q", text)
-	}
+	unlock()
+	r.Await("/healthz is ok once the lock is given back", func() bool { _, text := r.look("/healthz"); return text == "ok\n" })
 }

@@ -6,7 +6,6 @@ import (
 	"os"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
@@ -45,19 +44,18 @@ func TestKubeconfigIsReadAgain(t *testing.T) {
 	if err := os.Rename(path+".next", path); err != nil {
 		t.Fatal(err)
 	}
-	deadline := time.Now().Add(20 * time.Second)
-	for {
-		got := r.Do("GET", "/api/v1/pods", "")
-		if got.Code != 200 {
-			t.Fatalf("while the kubeconfig changes: %+v", got)
+	r.Await("the second cluster is asked", func() bool {
+		for range 20 { // without a pause, so that requests meet the change
+			got := r.Do("GET", "/api/v1/pods", "")
+			if got.Code != 200 {
+				t.Fatalf("while the kubeconfig changes: %+v", got)
+			}
+			if got.Body == "of the second" {
+				return true
+			}
 		}
-		if got.Body == "of the second" {
-			break
-		}
-		if time.Now().After(deadline) {
-			t.Fatal("the second cluster is not asked")
-		}
-	}
+		return false
+	})
 	for server, token := range map[*fakeapi.Server]string{first: "Bearer first-token", second: "Bearer second-token"} {
 		for _, req := range server.Requests() {
 			if got := req.Header.Get("Authorization"); got != "" && got != token {

@@ -20,14 +20,16 @@ type lock struct {
 
 // locksOf finds the mutexes that can be reached from a value through fields,
 // pointers, slices and maps of this module's types. Nothing may change it
-// meanwhile. Afterwards, the value waits less long for those that are held.
-func locksOf(v any) []lock {
-	w := walk{seen: map[unsafe.Pointer]bool{}}
+// meanwhile. Afterwards, the value waits less long for those that are held, and
+// reports a part as stuck after the given grace time.
+func locksOf(v any, grace time.Duration) []lock {
+	w := walk{grace: grace, seen: map[unsafe.Pointer]bool{}}
 	w.value(reflect.ValueOf(v), "")
 	return w.found
 }
 
 type walk struct {
+	grace time.Duration
 	seen  map[unsafe.Pointer]bool
 	found []lock
 }
@@ -70,7 +72,7 @@ func (w *walk) structure(v reflect.Value, path string) {
 	at := reflect.NewAt(t, unsafe.Pointer(v.UnsafeAddr())) // without the mark that it is of an unexported field
 	switch m := at.Interface().(type) {
 	case *stall.Monitor:
-		m.Grace = 2 * time.Second // a busy machine's goroutines need that long
+		m.Grace = w.grace
 	case *daemonlock.Mutex:
 		w.found = append(w.found, lock{path, m})
 		return

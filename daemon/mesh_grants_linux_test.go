@@ -54,7 +54,7 @@ func TestGrantsHoldOnAllHosts(t *testing.T) {
 		}
 	}
 	request(a)
-	h.soon("the request is on b", b.Relay, waits(1))
+	h.eventually("the request is on b", b.Relay, waits(1))
 	if got := code(b.Relay, testdaemon.Pods, token); got != 403 {
 		t.Errorf("on b, before it is approved: %d", got)
 	}
@@ -62,7 +62,7 @@ func TestGrantsHoldOnAllHosts(t *testing.T) {
 	if _, err := h.operator("b").Approve(t.Context(), id, nil); err != nil {
 		t.Fatal(err)
 	}
-	h.soon("approved on a", a.Relay, granted)
+	h.eventually("approved on a", a.Relay, granted)
 	for name, host := range map[string]*changing{"a": a, "b": b} {
 		if got := code(host.Relay, testdaemon.Pods, token); got == 403 {
 			t.Errorf("on %s it is not allowed", name)
@@ -76,7 +76,7 @@ func TestGrantsHoldOnAllHosts(t *testing.T) {
 	if _, err := h.operator("a").Deny(t.Context(), id, ""); err != nil {
 		t.Fatal(err)
 	}
-	h.soon("ended on b", b.Relay, waits(0))
+	h.eventually("ended on b", b.Relay, waits(0))
 	if got := code(b.Relay, testdaemon.Pods, token); got != 403 {
 		t.Errorf("on b, when it was ended on a: %d", got)
 	}
@@ -95,5 +95,5 @@ func TestGrantsHoldOnAllHosts(t *testing.T) {
 	}
 	b.edit = h.requestable("b")
 	b.restart()
-	h.soon("b knows when it is back", b.Relay, granted)
+	h.eventually("b knows when it is back", b.Relay, granted)
 }

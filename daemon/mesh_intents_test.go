@@ -435,7 +435,7 @@ func TestStoppingHostHearsOfRevocations(t *testing.T) {
 	})
 	h.eventually("a request on b", b.Relay, func(s admin.Status) bool { return s.InFlight.Requests == 1 })
 	work.Go(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 		defer cancel()
 		if err := b.Daemon.Stop(ctx); err != nil {
 			t.Errorf("stop: %v", err)

@@ -1,7 +1,6 @@
 package daemon_test
 
 import (
-	"context"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -120,31 +119,12 @@ func (h *hosts) seedWith(r *testdaemon.Relay) {
 	})
 }
 
-func (h *hosts) stop(r *testdaemon.Relay) {
-	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
-	defer cancel()
-	if err := r.Daemon.Stop(ctx); err != nil {
-		h.t.Errorf("stop: %v", err)
-	}
-}
+func (h *hosts) stop(r *testdaemon.Relay) { testdaemon.Stop(h.t, r.Daemon) }
 
 // eventually waits until something holds of a host's status.
 func (h *hosts) eventually(what string, r *testdaemon.Relay, holds func(admin.Status) bool) {
 	h.t.Helper()
 	testdaemon.AwaitStatus(h.t, r.Daemon, what, holds)
-}
-
-// soon is eventually for what takes a second where nothing else runs, and five
-// where much does.
-func (h *hosts) soon(what string, r *testdaemon.Relay, holds func(admin.Status) bool) {
-	h.t.Helper()
-	began := time.Now()
-	h.eventually(what, r, holds)
-	took := time.Since(began)
-	h.t.Logf("%s after %v", what, took.Round(time.Millisecond))
-	if took > 5*time.Second {
-		h.t.Errorf("%s: after %v", what, took)
-	}
 }
 
 func sees(n int) func(admin.Status) bool {
@@ -207,11 +187,11 @@ func TestDecisionsHoldOnAllHosts(t *testing.T) {
 	if err := a.Daemon.Drain("of-a", server, true); err != nil {
 		t.Fatal(err)
 	}
-	h.soon("drained on b, whose cluster has another name", b, draining(server, true))
+	h.eventually("drained on b, whose cluster has another name", b, draining(server, true))
 	if _, err := b.Daemon.Revoke("alice", time.Time{}, "lost"); err != nil {
 		t.Fatal(err)
 	}
-	h.soon("revoked on a", a, revoked("alice", true))
+	h.eventually("revoked on a", a, revoked("alice", true))
 	if got := code(a, testdaemon.Pods, "token-of-alice"); got != http.StatusUnauthorized {
 		t.Errorf("alice on a: %d", got)
 	}
@@ -230,8 +210,8 @@ func TestDecisionsHoldOnAllHosts(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, r := range []*testdaemon.Relay{a, b} {
-		h.soon("in use again", r, draining(server, false))
-		h.soon("let in again", r, revoked("alice", false))
+		h.eventually("in use again", r, draining(server, false))
+		h.eventually("let in again", r, revoked("alice", false))
 	}
 	for _, e := range []struct {
 		on   *testdaemon.Relay

@@ -146,11 +146,12 @@ func TestAWatchDoesNotMoveToWhereTheListenerWouldRefuseIt(t *testing.T) {
 	}
 }
 
-// TestAWatchThatCannotMoveEndsAtOnce: its cluster is another one now, and down.
+// TestAWatchThatCannotMoveEndsAtOnce: its cluster is another one now, and down. The watch waits
+// neither for the grace period nor for an API server.
 func TestAWatchThatCannotMoveEndsAtOnce(t *testing.T) {
 	t.Parallel()
 	const n = 100
-	m := startMoving(t, false, 5*time.Second)
+	m := startMoving(t, false, time.Hour)
 	m.watchMany(t, n)
 	third := fakeapi.New(t, fakeapi.Options{UID: "third"})
 	third.Down()
@@ -158,7 +159,10 @@ func TestAWatchThatCannotMoveEndsAtOnce(t *testing.T) {
 		pointAt(&cfg.Clusters[0], third)
 		cfg.Credentials[0].TokenFile = m.Path("other")
 	})
-	m.Await("all have ended", func() bool { return m.ended.Load() == n }) // it has less patience than a stream
+	m.Await("all have ended", func() bool { return m.ended.Load() == n })
+	if searches := m.Logs.FilterMessage("stream finds no API server").Len(); searches > 0 {
+		t.Errorf("the watches have searched for an API server %d times", searches)
+	}
 	for _, e := range m.Events("") {
 		if upstream := e.Annotations["kuberelay/upstream"]; upstream == third.Addr {
 			t.Fatalf("the audit log names %s, which was never asked", upstream)

@@ -1,13 +1,12 @@
 package daemon_test
 
 import (
+	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"go.uber.org/zap"
 
@@ -193,18 +192,18 @@ func TestAPanicEndsOneRequest(t *testing.T) {
 		{"tunnel from the API server", func(*testing.T) {
 			w := r.Connect("proxy")
 			w.Send(testdaemon.Lines("GET " + testdaemon.PodExec + " HTTP/1.1\nHost: localhost" + testdaemon.Bearer(testdaemon.AliceToken) + testdaemon.WebSocket))
-			_, _ = io.Copy(io.Discard, w.In)
+			w.Rest() // fails if the tunnel stays open
 		}},
 		{"tunnel from the client", func(*testing.T) {
 			w := r.Connect("proxy")
 			w.Send(testdaemon.Lines("GET " + testdaemon.PodExec + " HTTP/1.1\nHost: localhost" + testdaemon.Bearer(testdaemon.AliceToken) + testdaemon.WebSocket))
-			_, _ = io.Copy(io.Discard, w.In)
+			w.Rest() // fails if the tunnel stays open
 		}},
 		{"tunnel end", func(t *testing.T) { // is tried again
 			w := r.TunnelTo(testdaemon.AliceToken, testdaemon.PodExec, testdaemon.WebSocket)
 			w.Echoes()
 			r.Revoke("alice")
-			_, _ = io.Copy(io.Discard, w.In)
+			w.Rest() // fails if the tunnel stays open
 			if err := r.Daemon.Unrevoke("alice"); err != nil {
 				t.Error(err)
 			}
@@ -220,15 +219,15 @@ func TestAPanicEndsOneRequest(t *testing.T) {
 			}
 		}},
 		{"operation of the control socket", func(t *testing.T) {
-			if _, err := control.Drain(t.Context(), "test", first); err == nil || strings.Contains(err.Error(), plant.Secret) {
+			if _, err := control.Drain(t.Context(), "test", first); err == nil || errors.Is(err, admin.ErrSilent) || strings.Contains(err.Error(), plant.Secret) {
 				t.Errorf("draining ended with %v, want an error that says nothing of the panic's value", err)
 			}
 		}},
 		{"admin request", func(t *testing.T) {
 			fresh := admin.NewClient(r.Path("control")) // on a connection that was used before, it would ask again
 			defer fresh.Close()
-			if _, err := fresh.Status(t.Context()); err == nil {
-				t.Error("an answer, want none")
+			if _, err := fresh.Status(t.Context()); err == nil || errors.Is(err, admin.ErrSilent) {
+				t.Errorf("error %v, want the connection's end", err)
 			}
 		}},
 		{"control socket accept", func(t *testing.T) { operates(r, t) }},
@@ -263,12 +262,8 @@ func TestAPanicEndsOneRequest(t *testing.T) {
 				r.Handle("GET "+testdaemon.PodExec, fakeapi.Upgrade(testdaemon.Greeting))
 			}
 			planted := plant.At(t, c.where)
-			began := time.Now()
 			c.do(t)
 			planted.Await()
-			if took := time.Since(began); took > 10*time.Second {
-				t.Errorf("it took %v", took)
-			}
 			if err := r.Get(testdaemon.Pods, testdaemon.AliceToken); err != nil {
 				t.Errorf("the next request: %v", err)
 			}

@@ -15,7 +15,8 @@ func TestPassthroughGoesThroughAPeer(t *testing.T) {
 	h := newRelayingHosts(t)
 	raw := config.DefaultListener("raw", "127.0.0.1:0", "prod")
 	raw.Mode = config.Passthrough
-	a, _ := h.start("a", firewall.Refuse, raw), h.start("b", firewall.Open)
+	a := h.start("a", firewall.Refuse, func(cfg *config.Configuration) { cfg.Listeners = append(cfg.Listeners, raw) })
+	h.start("b", firewall.Open)
 	h.eventually("a goes through b", a.Relay, reaches("b"))
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(h.servers[0].CAPEM)

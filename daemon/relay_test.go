@@ -51,13 +51,15 @@ func (h *relayingHosts) addresses() (all []string) {
 }
 
 // start runs a host whose way to the API servers begins with a rule.
-func (h *relayingHosts) start(name string, rule firewall.Rule, more ...config.Listener) relayingHost {
+func (h *relayingHosts) start(name string, rule firewall.Rule, edit ...func(*config.Configuration)) relayingHost {
 	h.t.Helper()
 	cfg := h.configuration(name, "alice")
 	cfg.Clusters[0].Name, cfg.Listeners[0].Cluster, cfg.Clients[0].Grants[0].Cluster = "prod", "prod", "prod"
-	cfg.Clusters[0].HealthCheck, cfg.Clusters[0].Hedge = health.DefaultConfig(), hedge.DefaultConfig()
-	cfg.Clusters[0].Balancer.Retry.HoldWhenAllDown = 8 * time.Second // on a busy machine, a route takes seconds to open
-	cfg.Listeners = append(cfg.Listeners, more...)
+	cfg.Clusters[0].Hedge = hedge.DefaultConfig()
+	cfg.Clusters[0].Balancer.Retry.HoldWhenAllDown = time.Minute // on a busy machine, a route takes seconds to open
+	for _, e := range edit {
+		e(cfg)
+	}
 	cfg.Audit = audit.DefaultConfig()
 	cfg.Audit.File = h.file(name+".audit", "")
 	files := &cfg.Gossip.Relay
@@ -157,7 +159,8 @@ func (r relayingHost) keepReading() (stop func()) {
 }
 
 func TestHostThatIsCutOffGoesThroughPeers(t *testing.T) {
-	// Not parallel: on a busy machine, other tests would starve the nested handshakes of the routes.
+	// Not parallel: a notices hung connections by the default timeout of its probes. The same two
+	// seconds have to suffice for the two handshakes of a route through a peer.
 	const watched = "/api/v1/namespaces/team-b/pods"
 	for name, rule := range map[string]firewall.Rule{"packets are dropped": firewall.Drop, "connections are refused": firewall.Refuse} {
 		t.Run(name, func(t *testing.T) {
@@ -167,7 +170,8 @@ func TestHostThatIsCutOffGoesThroughPeers(t *testing.T) {
 			for _, s := range h.servers {
 				history.Serve(s, watched)
 			}
-			a, b, c := h.start("a", firewall.Open), h.start("b", firewall.Open), h.start("c", firewall.Open)
+			a := h.start("a", firewall.Open, func(cfg *config.Configuration) { cfg.Clusters[0].HealthCheck = health.DefaultConfig() })
+			b, c := h.start("b", firewall.Open), h.start("c", firewall.Open)
 			h.eventually("b and c offer their relays", a.Relay, offered(2))
 			_, body := a.Watch(t.Context(), watched+"?watch=1&resourceVersion=100", "Authorization", "Bearer token-of-alice")
 			watch := json.NewDecoder(body)
@@ -222,7 +226,9 @@ func TestHostThatStartsCutOffIsServedUntilItsLastPeerStops(t *testing.T) {
 	t.Parallel()
 	h := newRelayingHosts(t)
 	b, c := h.start("b", firewall.Open), h.start("c", firewall.Open)
-	a := h.start("a", firewall.Drop)
+	a := h.start("a", firewall.Drop, func(cfg *config.Configuration) {
+		cfg.Clusters[0].HealthCheck.Timeout = 5 * time.Second // no route is used until the first probe has timed out
+	})
 	h.eventually("a goes through b and c", a.Relay, reaches("b", "c"))
 	stop := a.keepReading()
 	defer stop()
@@ -230,6 +236,15 @@ func TestHostThatStartsCutOffIsServedUntilItsLastPeerStops(t *testing.T) {
 	h.stop(b.Relay)
 	h.eventually("a goes through c", a.Relay, reaches("c"))
 	stop()
+	// Without these changes, the rest would wait for three more probes and for the held request.
+	a.firewall.Set(firewall.Refuse, h.addresses()...)
+	next := *a.config
+	next.Clusters = slices.Clone(next.Clusters)
+	next.Clusters[0].Balancer.Retry.HoldWhenAllDown = 10 * time.Millisecond
+	a.file.Store(&next)
+	if _, err := a.Daemon.Reload(t.Context()); err != nil {
+		t.Fatal(err)
+	}
 	h.stop(c.Relay)
 	h.eventually("a has no route", a.Relay, func(s admin.Status) bool { return !s.Clusters[0].Ready })
 	got := a.Do(http.MethodGet, testdaemon.Pods, "", "Authorization", "Bearer token-of-alice")
@@ -250,14 +265,21 @@ func TestDrainHoldsForRoutesThroughPeers(t *testing.T) {
 		if err := a.Daemon.Drain("prod", drained.Addr, true); err != nil {
 			t.Fatal(err)
 		}
-		// A drained server is the last resort if the other route is too slow, as on a busy machine.
-		// If the drain did not hold, the client would stay with its server in every try.
-		try := 0
-		a.Await("a request avoids the drained server "+drained.Addr, func() bool {
+		// The drained server is the last resort if the other route takes over two seconds to connect.
+		// Only that excuses a request to it.
+		const timeouts = `kuberelay_upstream_requests_total{cluster="prod",outcome="connect",upstream="%s through b"}`
+		failed, try := fmt.Sprintf(timeouts, h.servers[1-i].Addr), 0
+		a.Await("a request that connects in time", func() bool {
 			try++
-			mark := fmt.Sprint("drained-", i, "-", try)
+			before, mark := a.Metric(failed), fmt.Sprint("drained-", i, "-", try)
 			got := a.Do(http.MethodGet, testdaemon.Pods, "", "Authorization", "Bearer token-of-alice", testdaemon.MarkHeader, mark)
-			return got.Code == http.StatusOK && len((&testdaemon.Relay{Servers: []*fakeapi.Server{drained}}).Seen(mark)) == 0
+			if a.Metric(failed) > before {
+				return false
+			}
+			if seen := (&testdaemon.Relay{Servers: []*fakeapi.Server{drained}}).Seen(mark); got.Code != http.StatusOK || len(seen) > 0 {
+				t.Errorf("%d %q; the drained server %s got %d requests", got.Code, got.Body, drained.Addr, len(seen))
+			}
+			return true
 		})
 		if err := a.Daemon.Drain("prod", drained.Addr, false); err != nil {
 			t.Fatal(err)

@@ -210,7 +210,7 @@ func TestWhoeverIsRevokedCanNeitherApproveNorLift(t *testing.T) {
 			"their own lift":       {Client: name, Lift: true, Users: []uint32{uid}},
 			"another's lift":       {Client: "carol", Lift: true, Users: []uint32{uid}},
 			"a lift with sudo":     {Client: name, Lift: true, Users: []uint32{0, uid}},
-			"a shorter revocation": {Client: name, Until: time.Now().Add(time.Second), Users: []uint32{uid}},
+			"a shorter revocation": {Client: name, Until: time.Now().Add(time.Hour), Users: []uint32{uid}},
 		} {
 			wantError(t, what, r.Daemon.Order(o), refused)
 		}
@@ -237,7 +237,7 @@ func TestOnlyGivingRightsNeedsAnAuditEvent(t *testing.T) {
 	wantError(t, "an approval", err, refused)
 	_, err = r.operator.Lift(ctx, "carol")
 	wantError(t, "a lift", err, refused)
-	_, err = r.operator.Revoke(ctx, "carol", time.Second, "")
+	_, err = r.operator.Revoke(ctx, "carol", time.Hour, "")
 	wantError(t, "a shorter revocation", err, refused)
 	r.wantDecision(lead, proxy.Approval{Request: first}, 503, "audit")
 	if s := r.Daemon.Status(); !s.Grants[1].Waits() || !revoked("carol", true)(s) {

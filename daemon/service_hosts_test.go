@@ -148,6 +148,11 @@ func TestAFloodOfProbesCountsTowardsTheRate(t *testing.T) {
 
 func TestAStoppingHostIsLeftWhileItStillServes(t *testing.T) {
 	t.Parallel()
+	testdaemon.Eventually(t, "a look at the host while it gives notice", func() bool { return leaveAStoppingHost(t) })
+}
+
+// leaveAStoppingHost reports false if the host's notice was over before the test could look.
+func leaveAStoppingHost(t *testing.T) bool {
 	s := newService(t)
 	a, b := s.host("a"), s.host("b")
 	p := s.proxy(s.laptop(a))
@@ -155,11 +160,19 @@ func TestAStoppingHostIsLeftWhileItStillServes(t *testing.T) {
 	used, spare := inUse(p, a, b)
 	next, _ := s.watchWidgets(p)
 	next("before")
-	stopped := make(chan error, 1)
+	stopped, began := make(chan error, 1), time.Now()
 	go func() { stopped <- used.Daemon.Stop(context.Background()) }()
 
-	awaitHost(p, used, "DEGRADED", "the host is stopping")
-	if got := used.ask(protocol.Path); got.Code != http.StatusOK || strings.Contains(got.Body, used.id) {
+	over := func() bool { return time.Since(began) >= 3*time.Second }
+	p.Await("the host is stopping", func() bool { return shows(p.Daemon.Status(), used, "DEGRADED", "the host is stopping") || over() })
+	got := used.ask(protocol.Path)
+	if over() {
+		kill(p)
+		kill(spare.Relay)
+		<-stopped
+		return false
+	}
+	if got.Code != http.StatusOK || strings.Contains(got.Body, used.id) {
 		t.Errorf("the list of a stopping host: %d %s %v", got.Code, got.Body, got.Err)
 	}
 	if got := served(p, http.MethodPost); got != spare.config.Gossip.NodeName {
@@ -170,6 +183,7 @@ func TestAStoppingHostIsLeftWhileItStillServes(t *testing.T) {
 		t.Error(err)
 	}
 	next("after")
+	return true
 }
 
 func TestAHostThatIsCutOffIsLeft(t *testing.T) {

@@ -197,7 +197,9 @@ func TestSharedServerOfAReplacedCluster(t *testing.T) {
 // and go and everything else of the cluster changes.
 func TestSharedReloadsFailNoRequest(t *testing.T) {
 	// Not parallel: its load would starve the other tests.
-	r := testdaemon.StartShared(t, 3)
+	r := testdaemon.StartShared(t, 3, func(_ *testdaemon.Shared, cfg *config.Configuration) {
+		cfg.Grace = time.Minute // for the writes at a server that is removed
+	})
 	const reloads = 50
 	var written atomic.Int64
 	var writers sync.WaitGroup

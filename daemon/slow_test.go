@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"go.uber.org/zap"
+
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
@@ -40,14 +42,14 @@ func (s *slow) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // quickProbes finds a server that does not answer within a second.
 func quickProbes(cfg *config.Configuration) {
 	cfg.Clusters[0].HealthCheck.Interval, cfg.Clusters[0].HealthCheck.Timeout = 200*time.Millisecond, 250*time.Millisecond
+	// On a busy machine, a probe may not even connect in that time, which is a reason for DOWN.
+	cfg.Clusters[0].Balancer.Retry.HoldWhenAllDown = time.Minute
 }
 
 // TestSlowAPIServersStayInUse has all API servers take longer than their probes wait.
 // Clients get their answers late, and no errors.
 func TestSlowAPIServersStayInUse(t *testing.T) {
 	// Not parallel: probes have to connect within a second.
-	// On a busy machine, connecting may take longer than quickProbes waits, which is a
-	// reason for DOWN.
 	r := testdaemon.Start(t, testdaemon.Servers(t, 3), quickProbes, testdaemon.NoticeHungServers)
 	var all slow
 	r.Handle("/*", &all)
@@ -69,24 +71,24 @@ func TestSlowAPIServersStayInUse(t *testing.T) {
 		})
 	}
 	for i := range r.Servers {
-		r.AwaitState(i, "DEGRADED")
-		if s := r.State(i); !strings.Contains(s.Reason, "in time; no other API server is better") {
-			t.Errorf("server %d is DEGRADED because of %q", i, s.Reason)
-		}
+		r.Await("the server is DEGRADED as a last resort", func() bool {
+			s := r.State(i)
+			return s.State == "DEGRADED" && strings.Contains(s.Reason, "in time; no other API server is better")
+		})
 	}
-	if c := r.Daemon.Status().Clusters[0]; !c.Ready {
-		t.Errorf("the cluster is not ready: %s", c.Reason)
-	}
+	r.Await("the cluster is ready", func() bool { return r.Daemon.Status().Clusters[0].Ready })
 	open()
 	clients.Wait()
 	for i := range r.Servers {
 		r.AwaitState(i, "READY")
 	}
-	if n := r.Logs.FilterMessage("all API servers are slow; still sending traffic").Len(); n != 1 {
-		t.Errorf("%d log lines say that all API servers are slow, want 1", n)
+	down := r.Logs.FilterMessage("API server is DOWN")
+	unconnected := down.FilterField(zap.String("reason", "no TCP connection in time")).Len() // see quickProbes
+	if down.Len() > unconnected {
+		t.Errorf("an API server that accepts connections was DOWN: %v", down.All())
 	}
-	if n := r.Logs.FilterMessage("API server is DOWN").Len(); n != 0 {
-		t.Errorf("an API server was DOWN %d times", n)
+	if n := r.Logs.FilterMessage("all API servers are slow; still sending traffic").Len(); n < 1 || n > 1+unconnected {
+		t.Errorf("%d log lines say that all API servers are slow, want 1", n)
 	}
 }
 

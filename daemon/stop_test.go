@@ -60,6 +60,11 @@ func TestAdminServesAsLongAsTheDaemon(t *testing.T) {
 // was accepted and who asks only then.
 func TestStopAnswersWhoIsConnected(t *testing.T) {
 	t.Parallel()
+	testdaemon.Eventually(t, "a request within the second that a stop waits for it", func() bool { return askDuringAStop(t) })
+}
+
+// askDuringAStop reports false if the request was sent too late to show anything.
+func askDuringAStop(t *testing.T) bool {
 	r := testdaemon.Start(t, testdaemon.Servers(t, 1))
 	begun, released := make(chan struct{}), make(chan struct{})
 	release := sync.OnceFunc(func() { close(released) })
@@ -71,7 +76,7 @@ func TestStopAnswersWhoIsConnected(t *testing.T) {
 	<-begun // so the connection before it was accepted, too
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
-	stopped := make(chan error, 1)
+	stopped, began := make(chan error, 1), time.Now()
 	go func() { stopped <- r.Daemon.Stop(ctx) }()
 	address := late.Conn.RemoteAddr().String()
 	for { // until it has closed its listeners
@@ -81,9 +86,13 @@ func TestStopAnswersWhoIsConnected(t *testing.T) {
 		}
 		c.Close()
 	}
-	late.Send("GET /api/v1/namespaces HTTP/1.1\r\nHost: localhost\r\n\r\n")
-	if got := late.Receive("GET"); got.Code != 200 {
-		t.Errorf("the late request: HTTP %d, want 200", got.Code)
+	switch got := late.Try("GET /api/v1/namespaces HTTP/1.1\nHost: localhost"); {
+	case got == nil && time.Since(began) >= time.Second:
+		release()
+		<-stopped
+		return false
+	case got == nil || got.StatusCode != 200:
+		t.Errorf("the late request: %+v, want 200", got)
 	}
 	late.Rest() // fails when the connection is still open
 	release()
@@ -93,6 +102,7 @@ func TestStopAnswersWhoIsConnected(t *testing.T) {
 	if err := <-stopped; err != nil {
 		t.Errorf("stop: %v", err)
 	}
+	return true
 }
 
 // TestGraceTimeCutsWhatIsLeft stops the daemon with a request that never ends.

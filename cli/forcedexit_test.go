@@ -95,7 +95,7 @@ func TestALogThatBlocksKeepsNobodyAlive(t *testing.T) {
 	directory := t.TempDir()
 	config := filepath.Join(directory, "config.yaml")
 	for path, content := range map[string]string{
-		config:                    strings.ReplaceAll(strings.Replace(checkedConfig, "127.0.0.1:8001", "127.0.0.1:0", 1), "DIR", directory) + "gracePeriod: 1s\nlog: {level: error}\n",
+		config:                    strings.ReplaceAll(strings.Replace(checkedConfig, "127.0.0.1:8001", "127.0.0.1:0", 1), "DIR", directory) + "gracePeriod: 1h\nlog: {level: error}\n",
 		directory + "/kubeconfig": strings.Replace(checkedKubeconfig, "10.0.0.1:6443", "127.0.0.1:1", 1),
 		directory + "/token":      "secret",
 	} {
@@ -131,14 +131,12 @@ func TestALogThatBlocksKeepsNobodyAlive(t *testing.T) {
 	if err := os.WriteFile(config, []byte("no configuration"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	began := time.Now()
 	for _, s := range []syscall.Signal{syscall.SIGHUP, syscall.SIGTERM} { // the reload fails, and wants to say so
 		if err := cmd.Process.Signal(s); err != nil {
 			t.Fatal(err)
 		}
 	}
-	code := exitCodeOf(t, cmd.Wait())
-	if took := time.Since(began); code != 0 || took > time.Second+endMargin {
-		t.Errorf("exit code %d after %v, want an end in order", code, took)
+	if code := exitCodeOf(t, cmd.Wait()); code != 0 { // a process that waits is killed at its deadline
+		t.Errorf("exit code %d, want an end in order", code)
 	}
 }

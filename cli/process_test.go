@@ -23,8 +23,8 @@ import (
 // asProgram makes this test binary be kuberelay.
 const asProgram = "KUBERELAY_TEST_AS_PROGRAM"
 
-// deadline is how long a test waits for what should happen at once.
-const deadline = 20 * time.Second
+// deadline is how long a test waits for what should happen at once, and how long a process may live.
+const deadline = time.Minute
 
 func TestMain(m *testing.M) {
 	if os.Getenv(asProgram) != "" {

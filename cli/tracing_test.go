@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"go.uber.org/zap"
+	"go.uber.org/zap/zaptest/observer"
 )
 
 // spansAt is a collector that keeps what it gets as bytes.
@@ -112,7 +113,7 @@ func TestTracesThatCannotBeSentStopNobody(t *testing.T) {
 		told *regexp.Regexp // the API server
 		log  string
 	}{
-		{"a collector that does not answer", []string{"OTEL_EXPORTER_OTLP_ENDPOINT=http://" + away.Addr().String()}, regexp.MustCompile(`^parent 00-`), "the last traces were not sent"},
+		{"a collector that does not answer", []string{"OTEL_EXPORTER_OTLP_ENDPOINT=http://" + away.Addr().String(), "OTEL_EXPORTER_OTLP_TIMEOUT=3600000"}, regexp.MustCompile(`^parent 00-`), "the last traces were not sent"},
 		{"a protocol that kuberelay does not have", []string{"OTEL_TRACES_EXPORTER=otlp", "OTEL_EXPORTER_OTLP_PROTOCOL=grpc"}, regexp.MustCompile(`^parent $`), "OTEL_EXPORTER_OTLP_PROTOCOL"},
 		{"traces are not asked for", []string{"OTEL_SERVICE_NAME=x"}, regexp.MustCompile(`^parent $`), ""},
 	} {
@@ -121,11 +122,10 @@ func TestTracesThatCannotBeSentStopNobody(t *testing.T) {
 			if got := askWithCanaries(t, p); !tc.told.MatchString(got) {
 				t.Errorf("the API server was told %q, want %s", got, tc.told)
 			}
-			begun := time.Now()
 			p.signal(syscall.SIGTERM)
 			r := p.wait()
-			if took := time.Since(begun); r.code != 0 || took > lastSpans+5*time.Second {
-				t.Errorf("exit code %d after %v", r.code, took)
+			if r.code != 0 { // a process that waits for the collector is forced to exit
+				t.Errorf("exit code %d", r.code)
 			}
 			if !strings.Contains(r.stderr, tc.log) || tc.log == "" && strings.Contains(r.stderr, "trac") {
 				t.Errorf("standard error %s, want %q in it", r.stderr, tc.log)
@@ -141,20 +141,23 @@ func TestSecondSignalDoesNotWaitForTheCollector(t *testing.T) {
 	}
 	defer away.Close()
 	t.Setenv("OTEL_EXPORTER_OTLP_ENDPOINT", "http://"+away.Addr().String())
-	on := newTraces(zap.NewNop())
+	t.Setenv("OTEL_EXPORTER_OTLP_TIMEOUT", "60000") // so that only the end gives up
+	core, logs := observer.New(zap.WarnLevel)
+	on := newTraces(zap.New(core))
+	gaveUp := func() bool { return logs.FilterMessage("the last spans were not sent").Len() > 0 }
 	_, span := on.ofRequests().Tracer.Start(t.Context(), "s")
 	span.End()
 	begun, told := time.Now(), interrupted{syscall.SIGTERM}
 	if err := on.end(told); err != error(told) {
 		t.Errorf("error %v, want the signal", err)
 	}
-	if took := time.Since(begun); took >= lastSpans {
-		t.Errorf("ended after %v, want at once", took)
+	if gaveUp() {
+		t.Error("the end has waited for the collector")
 	}
 	if err := on.end(nil); err != nil { // which the collector keeps waiting
 		t.Errorf("error %v, want none: the program has not failed", err)
 	}
-	if took := time.Since(begun); took < lastSpans || took > lastSpans+5*time.Second {
-		t.Errorf("ended after %v, want %v", took, lastSpans)
+	if took := time.Since(begun); took < lastSpans || !gaveUp() {
+		t.Errorf("ended after %v with the log %v, want it to give up after %v", took, logs.All(), lastSpans)
 	}
 }

@@ -252,7 +252,7 @@ func TestAnEndedContextEndsTheExamination(t *testing.T) {
 	cancel()
 	begin := time.Now()
 	found := Run(ctx, Options{File: f.path("config.yaml"), Timeout: time.Hour})
-	if took := time.Since(begin); took > 5*time.Second || len(found) == 0 {
+	if took := time.Since(begin); took > plenty || len(found) == 0 {
 		t.Errorf("%d findings after %v", len(found), took)
 	}
 }

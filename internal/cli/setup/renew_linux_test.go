@@ -66,6 +66,7 @@ func serveUnderLoad(t *testing.T, file string, a *authority.Authority) (finish f
 	cfg.Listeners = cfg.Listeners[len(cfg.Listeners)-1:]
 	cfg.Listeners[0].Address, cfg.Gossip.BindAddress, cfg.Gossip.Relay.BindAddress = "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0"
 	cfg.Admin, cfg.Gossip.Peers, cfg.Clusters[0].Discovery.Mode = admin.Config{}, nil, config.DiscoverNone
+	cfg.Clusters[0].HealthCheck.Timeout = time.Minute
 	d := testdaemon.NewDaemon(t, cfg)
 	if err := d.Start(t.Context()); err != nil {
 		t.Fatal(err)

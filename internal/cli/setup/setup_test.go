@@ -163,10 +163,10 @@ func TestAShortenedTokenIsReplacedByOneThatLasts(t *testing.T) {
 		token, warning string
 		deletes        int // the Secret
 	}{
-		"the Secret gets a token":   {create: 201, read: filled, wait: 5 * time.Second, token: "lasting"},
+		"the Secret gets a token":   {create: 201, read: filled, wait: 20 * time.Second, token: "lasting"},
 		"nothing fills the Secret":  {create: 201, read: created, wait: time.Millisecond, token: "new", warning: "kube-controller-manager", deletes: 1},
 		"Secrets are not permitted": {create: 403, wait: time.Millisecond, token: "new", warning: "cannot create a Secret"},
-		"a later step fails":        {create: 201, read: filled, wait: 5 * time.Second, print: errors.New("broken pipe"), deletes: 1},
+		"a later step fails":        {create: 201, read: filled, wait: 20 * time.Second, print: errors.New("broken pipe"), deletes: 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			h := newHost(t)

@@ -201,7 +201,7 @@ func TestAFailedDialGoesToTheNextServer(t *testing.T) {
 
 func TestConnectionsAreCutAtAServerThatIsDown(t *testing.T) {
 	t.Parallel()
-	h := start(t, config.Passthrough, 2, testdaemon.NoticeHungServers)
+	h := start(t, config.Passthrough, 2, testdaemon.NoticeHungServers, testdaemon.QuickProbes)
 	c, at := h.open()
 	h.Servers[at].SetFault(fakeapi.HangHandshake)
 	if _, err := io.Copy(io.Discard, c); !errors.Is(err, syscall.ECONNRESET) {

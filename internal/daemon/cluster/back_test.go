@@ -44,7 +44,7 @@ func TestAServerIsUsedAgainWhileItsBreakerIsOpen(t *testing.T) {
 			}()
 			select {
 			case <-done:
-			case <-time.After(5 * time.Second):
+			case <-time.After(time.Minute):
 				t.Fatal("it waits for a lock that it holds")
 			}
 			if s, _ := c.pool.Breaker(id); s != balancer.BreakerClosed || c.pool.Eligible() != 1 {

@@ -36,12 +36,13 @@ func TestAServerThatFailsAndComesBack(t *testing.T) {
 	if o, ok := c.Observation(second); !ok || o.State != "DOWN" || o.Breaker != "closed" {
 		t.Errorf("this host sees %+v, %t", o, ok)
 	}
+	outage := time.Now()
 	all[0].Down()
 	c.awaitState(first, "DOWN")
 	if err := c.Ready(); err == nil || !strings.Contains(err.Error(), first+" is DOWN") {
 		t.Errorf("ready: %v, want the reason of each server", err)
 	}
-	if why, wait, retry := (&passiveHealth{cluster: c.Cluster}).outlook(); !strings.HasPrefix(why, first) || !wait || !retry {
+	if why, wait, retry := (&passiveHealth{cluster: c.Cluster}).outlookAt(outage); !strings.HasPrefix(why, first) || !wait || !retry {
 		t.Errorf("outlook %q, wait %t, retry %t, want both", why, wait, retry)
 	}
 	if why, wait, retry := (&passiveHealth{cluster: c.Cluster}).outlookAt(time.Now().Add(holdWithin + time.Second)); !strings.HasPrefix(why, first) || wait || !retry {

@@ -96,7 +96,7 @@ func TestWatchesStayAtAServerThatIsAlwaysSlow(t *testing.T) {
 
 func TestAClusterMovesTheWatchesOfAFrozenServer(t *testing.T) {
 	all := servers(t, 2)
-	c := run(t, all)
+	c := run(t, all, impatient)
 	frozen := all[0].Addr
 	c.await("prompt probes", func() bool {
 		c.history.mu.Lock()

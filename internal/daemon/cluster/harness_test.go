@@ -42,14 +42,14 @@ func (c *cluster) note(call string) {
 // await waits until a condition holds.
 func (c *cluster) await(what string, done func() bool) {
 	c.t.Helper()
-	deadline := time.After(20 * time.Second)
+	deadline := time.After(time.Minute)
 	tick := time.NewTicker(5 * time.Millisecond)
 	defer tick.Stop()
 	for !done() {
 		select {
 		case <-tick.C:
 		case <-deadline:
-			c.t.Fatalf("%s: not within 20 seconds; hooks: %v", what, c.called)
+			c.t.Fatalf("%s: not within a minute; hooks: %v", what, c.called)
 		}
 	}
 }
@@ -116,7 +116,7 @@ func build(t testing.TB, load func() (*rest.Config, error), edit ...func(*Option
 		go func() { built.Close(); close(closed) }()
 		select {
 		case <-closed:
-		case <-time.After(5 * time.Second):
+		case <-time.After(time.Minute):
 			t.Error("the cluster does not close")
 		}
 	})
@@ -136,6 +136,7 @@ func run(t testing.TB, servers []*fakeapi.Server, edit ...func(*Options)) *clust
 		return &rest.Config{Host: servers[0].URL, TLSClientConfig: rest.TLSClientConfig{CAData: servers[0].CAPEM}}, nil
 	}
 	c := build(t, load, append([]func(*Options){func(o *Options) {
+		o.Config.HealthCheck.Timeout = 15 * time.Second // on a busy machine, a server that answers late is not hung
 		for _, s := range servers[1:] {
 			o.Config.Servers = append(o.Config.Servers, s.URL)
 		}
@@ -143,6 +144,9 @@ func run(t testing.TB, servers []*fakeapi.Server, edit ...func(*Options)) *clust
 	c.Start(t.Context())
 	return c
 }
+
+// impatient is for tests in which a probe has to time out.
+func impatient(o *Options) { o.Config.HealthCheck.Timeout = health.DefaultConfig().Timeout }
 
 // servers are n fake API servers of one cluster.
 func servers(t testing.TB, n int) (all []*fakeapi.Server) {

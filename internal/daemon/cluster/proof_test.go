@@ -182,7 +182,7 @@ func TestTheOnlyServerIsUsedAsKubectlUsesIt(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			all := servers(t, 1)
-			c, id := run(t, all, often), all[0].Addr
+			c, id := run(t, all, often, impatient), all[0].Addr
 			c.awaitState(id, "READY")
 			all[0].Handle(kubeSystem, answer)
 			all[0].CutConnections()

@@ -30,6 +30,7 @@ type fakePeers struct {
 func (p *fakePeers) offer(names ...string) { p.offered.Store(&names) }
 
 func (p *fakePeers) connect(o *Options) {
+	impatient(o) // the firewall has open connections hang
 	o.Dial = p.firewall.Dial
 	o.Relay = &Relay{
 		Leaving: func(string) bool { return p.leaving.Load() },

@@ -132,12 +132,21 @@ func TestARevocationEndsTheWatchesOfItsClientAlone(t *testing.T) {
 
 func TestAWatchEndsWhenItsClientsCertificateIsNoLongerGood(t *testing.T) {
 	t.Parallel()
-	for reason, valid := range map[string]time.Duration{"expired": 5 * time.Second, "removed": time.Hour} {
+	for reason, valid := range map[string]time.Duration{"expired": 2 * time.Second, "removed": time.Hour} {
 		t.Run(reason, func(t *testing.T) {
 			t.Parallel()
 			r := testdaemon.StartShared(t, 1)
 			r.Servers[0].Watch(testdaemon.Pods, nil)
-			r.WatchWith(r.CertificateUntil("alice", time.Now().Add(valid)))
+			for ; ; valid *= 2 { // on a busy machine, the certificate may expire before the watch begins
+				until := time.Now().Add(valid).Truncate(time.Second) // as certificates have it
+				got := r.Connect("tls", r.CertificateUntil("alice", until)).Try("GET " + testdaemon.Pods + "?watch=1 HTTP/1.1\nHost: localhost")
+				if got != nil && got.StatusCode == 200 {
+					break
+				}
+				if time.Now().Before(until) {
+					t.Fatalf("watch: %+v", got)
+				}
+			}
 			if reason == "removed" {
 				r.File("clients.crt", string(fakeapi.NewCA(t).PEM))
 			}

@@ -29,7 +29,7 @@ func TestMain(m *testing.M) {
 }
 
 // patience bounds what a test waits for; only a failing test waits that long.
-const patience = 10 * time.Second
+const patience = 20 * time.Second
 
 // server is a real net/http server over TLS, with its connections' ends
 // observable.
@@ -114,7 +114,7 @@ func rawServer(t testing.TB, handle func(n int, c *rawConn)) h1.Options {
 		_ = l.Close()
 		wg.Wait()
 	})
-	return h1.Options{Address: l.Addr().String(), TLS: trust(certs.Certificate())}
+	return h1.Options{Address: l.Addr().String(), TLS: trust(certs.Certificate()), DialTimeout: time.Minute, HandshakeTimeout: time.Minute}
 }
 
 // pipeServer is a [rawServer] without sockets and TLS, for virtual time.

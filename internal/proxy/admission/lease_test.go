@@ -165,7 +165,8 @@ func TestOnlyTheLastAttemptsErrorIsReported(t *testing.T) {
 		}
 	})
 	hold := cluster.Pool.Config()
-	hold.Retry.HoldWhenAllDown = 500 * time.Millisecond
+	hold.Retry.HoldWhenAllDown = time.Minute // for the second attempt; nothing waits once the upstream is gone
+	cluster.Hooks.Outlook = func() (why string, wait, retry bool) { return "", false, true }
 	cluster.Pool.Configure(hold)
 	with := &renewed{refused: func() { cluster.Pool.Set(nil) }}
 	now.Store(accessFor(t, with, func(_ *proxy.Access, g *proxy.Grant) { g.Cluster = cluster }))

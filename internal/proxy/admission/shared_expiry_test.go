@@ -1,7 +1,11 @@
 package admission_test
 
 import (
+	"bufio"
 	"io"
+	"net/http"
+	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -14,22 +18,44 @@ import (
 // that expires, and not before.
 func TestSharedExpiryEndsOpenStreams(t *testing.T) {
 	t.Parallel()
+	for valid := 2 * time.Second; !expireOpenStreams(t, valid); valid *= 2 {
+		t.Logf("the machine is too busy to open the streams within %v", valid)
+	}
+}
+
+const watchOfPods = "GET " + testdaemon.Pods + "?watch=1 HTTP/1.1\nHost: localhost"
+
+// expireOpenStreams reports false if the token and the certificate have expired before the streams
+// were open.
+func expireOpenStreams(t *testing.T, valid time.Duration) bool {
 	r := testdaemon.StartShared(t, 1)
 	r.Servers[0].Watch(testdaemon.Pods, nil)
 	r.Handle("GET "+testdaemon.PodExec, fakeapi.Upgrade(testdaemon.Greeting))
 	alice := r.Open(testdaemon.AliceToken)
-	until := time.Now().Add(10 * time.Second).Truncate(time.Second) // as certificates have it
+	until := time.Now().Add(valid).Truncate(time.Second) // as certificates have it
 	r.Reload(func(cfg *config.Configuration) { testdaemon.ClientOf(cfg, "carol").Match[0].Expires = until })
-	carol := r.Open(testdaemon.CarolToken)
-	certified, resp := r.WatchWith(r.CertificateUntil("alice", until))
-	carol.WantEnd()
-	if time.Now().Before(until) {
-		t.Error("the streams ended before the token expired")
+	carol, tunnel, certified := testdaemon.Bearer(testdaemon.CarolToken), r.Connect("proxy"), r.Connect("tls", r.CertificateUntil("alice", until))
+	upgrade := tunnel.Try("GET " + testdaemon.PodExec + " HTTP/1.1\nHost: localhost" + carol + testdaemon.WebSocket)
+	watches := map[string]*http.Response{"token": r.Connect("proxy").Try(watchOfPods + carol), "certificate": certified.Try(watchOfPods)}
+	if !time.Now().Before(until) {
+		return false
 	}
-	if _, err := io.Copy(io.Discard, resp.Body); err != nil || time.Now().Before(until) {
-		t.Errorf("the watch of the certificate ended %v after that has expired, with %v", time.Since(until), err)
+	wantCode(t, upgrade, http.StatusSwitchingProtocols)
+	var ends sync.WaitGroup
+	defer ends.Wait()
+	for name, watch := range watches {
+		wantCode(t, watch, http.StatusOK)
+		ends.Go(func() {
+			if _, err := io.Copy(io.Discard, watch.Body); err != nil || time.Now().Before(until) {
+				t.Errorf("the watch of the %s ended %v after the expiry, with %v", name, time.Since(until), err)
+			}
+		})
 	}
-	t.Logf("all had ended %v after the expiry", time.Since(until))
+	tunnel.Expect(testdaemon.Greeting)
+	if rest := tunnel.Rest(); !strings.HasPrefix(rest, "\x88") || !strings.Contains(rest, "\x03\xf0") || time.Now().Before(until) {
+		t.Errorf("the tunnel ended %v after the expiry with %q, want a close frame with 1008", time.Since(until), rest)
+	}
+	ends.Wait()
 	alice.Tunnel.Echoes()
 	r.AwaitCut("expired", map[string]int{"carol": 2, "alice": 1})
 	certified.Send(testdaemon.Lines("GET " + testdaemon.Pods + " HTTP/1.1\nHost: localhost\n" + testdaemon.MarkHeader + ": expired"))
@@ -41,6 +67,14 @@ func TestSharedExpiryEndsOpenStreams(t *testing.T) {
 	}
 	if arrived := r.Arrived("expired"); len(arrived) != 0 {
 		t.Errorf("arrived: %+v", arrived)
+	}
+	return true
+}
+
+func wantCode(t *testing.T, got *http.Response, code int) {
+	t.Helper()
+	if got == nil || got.StatusCode != code {
+		t.Fatalf("answer %+v, want %d", got, code)
 	}
 }
 
@@ -72,15 +106,19 @@ func TestSharedExpiryCanBeProlonged(t *testing.T) {
 	for holds := 2 * time.Second; holds < time.Minute; holds *= 2 {
 		until := time.Now().Add(holds)
 		expiring(until)
-		w := r.Watch(testdaemon.AliceToken)
+		watch := r.Connect("proxy").Try(watchOfPods + testdaemon.Bearer(testdaemon.AliceToken))
 		expiring(until.Add(time.Hour))
 		if !time.Now().Before(until) {
 			continue // too slow a machine for so short a time
 		}
+		wantCode(t, watch, http.StatusOK)
 		later := time.NewTimer(time.Until(until.Add(time.Second)))
 		defer later.Stop()
 		<-later.C
-		w.WantOpen(func() { watched.Send("ADDED", map[string]any{}) })
+		watched.Send("ADDED", map[string]any{})
+		if line, err := bufio.NewReader(watch.Body).ReadString('\n'); err != nil || !strings.Contains(line, "ADDED") {
+			t.Errorf("the watch got %q, %v, want the event", line, err)
+		}
 		return
 	}
 	t.Fatal("no watch could be opened before its token expired")

@@ -2,6 +2,7 @@ package forward_test
 
 import (
 	"net/http"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -78,7 +79,8 @@ func TestALongListOnASilentConnectionWaitsForTheProbes(t *testing.T) {
 	t.Parallel()
 	r := testdaemon.Start(t, testdaemon.Servers(t, 1), testdaemon.Hedging, testdaemon.NoticeHungServers)
 	silenced(t, r, 1, fakeapi.Text(http.StatusOK, "here"))
-	r.Servers[0].Handle("/readyz", fakeapi.Never(), fakeapi.Text(http.StatusOK, "ok"))
+	// One probe hangs and the next one passes. That repeats, because a busy machine may fail both.
+	r.Servers[0].Handle("/readyz", slices.Repeat([]http.Handler{fakeapi.Never(), fakeapi.Text(http.StatusOK, "ok")}, 20)...)
 	if got := r.Do("GET", "/api/v1/pods", ""); got.Code != http.StatusOK || r.Received("/api/v1/pods") != 2 {
 		t.Errorf("got %+v after %d attempts, want 200 after 2", got, r.Received("/api/v1/pods"))
 	}
@@ -86,26 +88,37 @@ func TestALongListOnASilentConnectionWaitsForTheProbes(t *testing.T) {
 
 func TestASlowServerIsNotAskedTwice(t *testing.T) {
 	t.Parallel()
+	answer := fakeapi.Text(http.StatusOK, "slow")
 	for name, c := range map[string]struct {
-		path  string
-		extra int
+		path    string
+		guesses bool
 	}{
-		"a long list":                           {"/api/v1/pods", 0},
-		"a profile":                             {"/debug/pprof/profile", 0},
-		"an object, except for one wrong guess": {testdaemon.HedgedPath, 1},
+		"a long list":                      {"/api/v1/pods", false},
+		"a profile":                        {"/debug/pprof/profile", false},
+		"an object, after one wrong guess": {testdaemon.HedgedPath, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			r := testdaemon.Start(t, testdaemon.Servers(t, 1), testdaemon.Hedging)
-			r.Handle(c.path, fakeapi.Delay(3*time.Second, fakeapi.Text(http.StatusOK, "slow")))
-			for range 2 {
+			read := func() {
 				r.Do("GET", "/api/v1/nodes", "") // leaves a used connection
 				if got := r.Do("GET", c.path, ""); got.Body != "slow" {
 					t.Errorf("got %+v", got)
 				}
 			}
-			if n := r.Received(c.path); n > 2+c.extra {
-				t.Errorf("the server got %d requests for 2", n)
+			if c.guesses { // the first request is answered as soon as it has been repeated
+				repeated := make(chan struct{})
+				r.Handle(c.path, fakeapi.Until(repeated, answer), http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
+					close(repeated)
+					fakeapi.Never().ServeHTTP(w, q)
+				}), answer)
+				read()
+			}
+			before := r.Received(c.path)
+			r.Handle(c.path, fakeapi.Delay(2500*time.Millisecond, answer)) // a read is repeated after 2.25 s at the latest
+			read()
+			if n := r.Received(c.path) - before; n != 1 {
+				t.Errorf("the server got %d requests for one", n)
 			}
 		})
 	}

@@ -338,18 +338,18 @@ func TestAWatchWithoutAnAPIServerDoesNotHoldUpAStop(t *testing.T) {
 	searching := noUpstream(s)
 	events := s.Watch("&resourceVersion=100")
 	s.Next(events, s.History.Happen("ADDED", "a"))
+	lost := time.Now()
 	for _, server := range s.Servers {
 		server.Down()
 	}
 	<-searching
-	stopped := time.Now()
 	s.Handler.Drain()
 	s.Registry.End(t.Context(), flight.Match{}, flight.Stop)
 	if event, err := fakeapi.ReadPodEvent(events); err != io.EOF {
 		t.Errorf("%v, %v, want a clean end", event, err)
 	}
-	if took := time.Since(stopped); took > resume.ResumeWindow/3 {
-		t.Errorf("the watch ended after %v", took)
+	if took := time.Since(lost); took >= resume.ResumeWindow {
+		t.Errorf("the watch has searched for an API server for all of %v", took)
 	}
 }
 

@@ -7,7 +7,6 @@ import (
 
 	"k8s.io/client-go/rest"
 
-	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
@@ -27,7 +26,6 @@ func TestDiscoveredServersCarryTheLoad(t *testing.T) {
 		cfg.Clusters[0].Discovery = config.Discovery{Mode: config.DiscoverEndpoints, Interval: 100 * time.Millisecond}
 	})
 	r.Servers = slices.Concat(all, []*fakeapi.Server{foreign, gone})
-	awaitListed(r, 1)
 	r.AwaitState(1, "READY")
 	r.AwaitState(2, "MISCONFIGURED")
 	r.Handle("GET /api/v1/pods", fakeapi.Text(200, "fine"))
@@ -45,14 +43,6 @@ func TestDiscoveredServersCarryTheLoad(t *testing.T) {
 	if n := len(foreign.Requests("GET /api/v1/pods")) + len(gone.Requests("GET /api/v1/pods")); n != 0 {
 		t.Errorf("%d requests reached addresses that are not the cluster's", n)
 	}
-}
-
-// awaitListed waits until a server is in the status at all.
-func awaitListed(r *testdaemon.Relay, server int) {
-	r.T.Helper()
-	r.Await("the server is listed", func() bool {
-		return slices.ContainsFunc(r.Daemon.Status().Clusters[0].Upstreams, func(u admin.UpstreamStatus) bool { return u.ID == r.Servers[server].Addr })
-	})
 }
 
 // TestServersBehindAProxyAreNotUsed has the kubeconfig name a proxy with an
@@ -78,7 +68,7 @@ func TestServersBehindAProxyAreNotUsed(t *testing.T) {
 	}
 	front.SetEndpoints(front.Addr, behind[0].Addr) // an API server after all
 	r.Servers = append(r.Servers, behind[0])
-	awaitListed(r, 1)
+	r.State(1) // waits until the server is listed
 }
 
 // TestNothingIsDiscoveredWithoutVerification has a kubeconfig that verifies no

@@ -15,16 +15,19 @@ func (r *Relay) AwaitInFlight(n int64) {
 	r.Await(fmt.Sprintf("%d requests in flight", n), func() bool { return r.Daemon.Status().InFlight.Requests == n })
 }
 
-// State is what the status says of a server.
-func (r *Relay) State(server int) admin.UpstreamStatus {
+// State is what the status says of a server. It waits until the server is listed: if the machine
+// stalls for a second, a status has the cluster as it last was, which at first is empty.
+func (r *Relay) State(server int) (state admin.UpstreamStatus) {
 	r.T.Helper()
-	for _, u := range r.Daemon.Status().Clusters[0].Upstreams {
-		if u.ID == r.Servers[server].Addr {
-			return u
+	AwaitStatus(r.T, r.Daemon, fmt.Sprintf("server %d is in the status", server), func(s admin.Status) bool {
+		for _, state = range s.Clusters[0].Upstreams {
+			if state.ID == r.Servers[server].Addr {
+				return true
+			}
 		}
-	}
-	r.T.Fatalf("server %d is not in the status", server)
-	return admin.UpstreamStatus{}
+		return false
+	})
+	return state
 }
 
 // patience is for what takes milliseconds, but not on a busy machine.

@@ -12,7 +12,7 @@ package architecture
 var imports = map[string][]string{
 	"admin": {"internal/cred/secret", "internal/net/connlimit", "internal/run/guard", "internal/text/message"},
 
-	"audit": {"internal/os/fileperm", "internal/run/stall"},
+	"audit": {"internal/os/fileperm", "internal/run/batch", "internal/run/stall"},
 
 	"auth": {
 		"auth/header", "auth/source", "internal/cred/secret", "internal/os/fileperm", "internal/os/filestate",
@@ -172,7 +172,7 @@ var imports = map[string][]string{
 	},
 	"internal/webhook": {"internal/os/fileperm", "internal/text/textfile"},
 
-	"internal/http/h1":       {"internal/net/hangup", "internal/net/rawio", "internal/net/silence", "internal/run/cancelable", "internal/run/guard"},
+	"internal/http/h1":       {"internal/net/hangup", "internal/net/rawio", "internal/net/silence", "internal/run/batch", "internal/run/cancelable", "internal/run/guard"},
 	"internal/http/h2client": {"internal/net/silence", "internal/run/guard"},
 	"internal/http/h2server": {"internal/run/guard"},
 
@@ -233,6 +233,7 @@ var imports = map[string][]string{
 	"internal/run/cancelable":  {},
 	"internal/run/guard":       {},
 	"internal/run/logthrottle": {},
+	"internal/run/batch":       {},
 	"internal/run/stall":       {"internal/run/guard"},
 
 	"internal/testing/fakeapi":     {"internal/testing/pki", "internal/testing/port"},

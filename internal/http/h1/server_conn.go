@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kuberelay/kuberelay/internal/run/batch"
 	"github.com/kuberelay/kuberelay/internal/run/cancelable"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
@@ -127,6 +128,7 @@ func (c *serverConn) endRequest() (more bool) {
 	w.body.stop()
 	c.in.stopWatching()
 	w.ended(w.last) // before a write that takes as long as the client likes
+	batch.Yield()
 	switch {
 	case w.flush() != nil:
 		c.abort()

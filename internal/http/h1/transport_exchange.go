@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/internal/net/silence"
+	"github.com/kuberelay/kuberelay/internal/run/batch"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
@@ -55,6 +56,7 @@ func (x *exchange) run(ctx context.Context, r *Request) (*http.Response, *upgrad
 	buf := headBuffers.Get().(*[]byte)
 	defer putHeadBuffer(buf)
 	head, err := r.appendTo((*buf)[:0], x.upgrade)
+	batch.Yield()
 	if err == nil && ctx.Err() != nil {
 		err = context.Cause(ctx)
 	}

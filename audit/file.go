@@ -46,23 +46,25 @@ func (f *file) deleted() (last []byte, deleted bool) {
 	return last[:bytes.LastIndexByte(last[:n], '\n')+1], true
 }
 
-// put appends line in one write. line must begin with an extra newline, which is
-// written only if the file is torn. put fails if and only if the line was not
-// written completely. The partial line then stays in the file, because truncating
-// could delete lines of another process. A reader loses only the torn line, since
-// the next event starts on a new line.
-func (f *file) put(line []byte) error {
+// put appends lines in one write, and returns how many of their bytes were written.
+// lines must begin with an extra newline, which is written only if the file is torn,
+// and is not counted. put fails if and only if the lines were not written completely.
+// A partial line then stays in the file, because truncating could delete lines of
+// another process. A reader loses only the torn line, since the next event starts on
+// a new line.
+func (f *file) put(lines []byte) (int, error) {
+	extra := 1
 	if !f.torn {
-		line = line[1:]
+		lines, extra = lines[1:], 0
 	}
-	n, err := f.w.Write(line)
-	if err == nil && n < len(line) {
+	n, err := f.w.Write(lines)
+	if err == nil && n < len(lines) {
 		err = io.ErrShortWrite
 	}
 	if n > 0 {
-		f.torn = line[n-1] != '\n'
+		f.torn = lines[n-1] != '\n'
 	}
-	return err
+	return max(n-extra, 0), err
 }
 
 // openFile opens the log at path, and creates it if it does not exist. It does

@@ -50,7 +50,7 @@ type Log struct {
 	blocks  bool
 	reads   bool // blocks reads, too
 	options Options
-	buffers sync.Pool               // of *line
+	buffers sync.Pool               // of *queued
 	failure atomic.Pointer[failure] // why the last write failed; nil if it did not
 
 	// reopening is held while a file is opened, so that the latest one stays in
@@ -61,8 +61,9 @@ type Log struct {
 
 	mu sync.Mutex // guards what follows; held over one write
 	// file is nil once the log is closed.
-	file *file
-	gap  gap
+	file  *file
+	queue queue
+	gap   gap
 	// lost counts the events that were not written since the last report.
 	lost       int
 	reported   bool      // whether the last report was that writing fails
@@ -95,21 +96,21 @@ func Open(cfg Config, o Options) (*Log, error) {
 		blocks:  cfg.OnFailure != OnFailureIgnore,
 		reads:   cfg.OnFailure == OnFailureBlockAll,
 		options: o,
-		buffers: sync.Pool{New: func() any { return &line{b: make([]byte, 0, 2<<10), host: o.Host} }},
+		buffers: sync.Pool{New: func() any { return &queued{line: line{b: make([]byte, 0, 2<<10), host: o.Host}} }},
 		file:    f,
 		beat:    o.Pulse.Beat(""),
 	}, nil
 }
 
-// Write appends e as one line, with one write. It fails if and only if the line
-// was not written completely.
+// Write appends e as one line. Concurrent calls may share a write, but no line is split
+// over two. Write fails if and only if the line was not written completely.
 func (l *Log) Write(e *Event) error {
 	if l == nil {
 		return nil
 	}
-	buffer := l.buffers.Get().(*line)
+	buffer := l.buffers.Get().(*queued)
 	buffer.encode(e)
-	err := l.put(buffer.b)
+	err := l.put(buffer)
 	if cap(buffer.b) <= maxKept {
 		l.buffers.Put(buffer)
 	}
@@ -122,22 +123,6 @@ func (l *Log) Write(e *Event) error {
 	return err
 }
 
-func (l *Log) put(line []byte) error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	err := errClosed
-	if l.file != nil {
-		l.beat.Within(slowWrite)
-		defer l.beat.Rest()
-		err = l.file.put(line)
-	}
-	if err != nil {
-		l.lost++
-		l.gap.lost++
-	}
-	return l.note(err)
-}
-
 // Close closes the file. Later writes fail. Closing again does nothing.
 func (l *Log) Close() error {
 	if l == nil {
@@ -145,6 +130,7 @@ func (l *Log) Close() error {
 	}
 	_, _ = l.Keep() // what counts is whether that leaves events unwritten
 	l.mu.Lock()
+	l.flush()
 	f, carried := l.file, len(l.gap.carried) > 0
 	l.file = nil
 	l.mu.Unlock()

@@ -110,7 +110,7 @@ func (missing) Close() error                { return nil }
 // carry writes the events that were saved from a deleted file. The caller holds l.mu.
 func (l *Log) carry() error {
 	for line := range bytes.Lines(l.gap.carried) {
-		if err := l.file.put(append([]byte{'\n'}, line...)); err != nil {
+		if _, err := l.file.put(append([]byte{'\n'}, line...)); err != nil {
 			return err
 		}
 		l.gap.carried = l.gap.carried[len(line):]
@@ -138,7 +138,7 @@ func (l *Log) recordGap() (deleted bool) {
 	defer l.beat.Rest()
 	err := l.carry()
 	if err == nil {
-		err = l.file.put(text.b)
+		_, err = l.file.put(text.b)
 	}
 	if l.note(err) != nil {
 		return false

@@ -89,10 +89,12 @@ func (i *Identity) Withdrawn(now time.Time) error {
 	return nil
 }
 
-func (c *certificate) describe() (Method, string) {
+func (*certificate) method() Method { return Certificate }
+
+func (c *certificate) id() string {
 	// Serial numbers are unique for one authority, which is its key: several may have one
 	// name, and it may have several certificates.
-	return Certificate, c.serial() + "@" + short(c.issuer.RawSubjectPublicKeyInfo, 4)
+	return c.serial() + "@" + short(c.issuer.RawSubjectPublicKeyInfo, 4)
 }
 
 // serial is the name of the certificate without its authority: so an operator may call it,

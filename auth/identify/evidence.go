@@ -68,8 +68,7 @@ func (i *Identity) Evidence() (names []string) {
 		if e == nil {
 			break
 		}
-		_, id := e.describe()
-		names = append(names, strings.TrimPrefix(id, "minted:"))
+		names = append(names, strings.TrimPrefix(e.id(), "minted:"))
 		if c, is := e.(*certificate); is {
 			names = append(names, c.serial())
 		}

@@ -170,8 +170,7 @@ func (g *gathering) add(e evidence) *Refusal {
 		return refusal
 	}
 	if g.count > 0 && whose != g.identity.subject() {
-		_, id := e.describe()
-		return refuse(ReasonConflict, "the credentials of this request belong to different clients ("+g.identity.ID()+" and "+id+"); send only one client's")
+		return refuse(ReasonConflict, "the credentials of this request belong to different clients ("+g.identity.ID()+" and "+e.id()+"); send only one client's")
 	}
 	g.identity.Client, g.identity.Person = whose.client, whose.person
 	g.identity.evidence[g.count] = e

@@ -31,9 +31,11 @@ type Identity struct {
 
 // evidence is one piece of evidence for a client. It is immutable.
 type evidence interface {
-	// describe returns the method, and an identifier for logs and audit events
-	// that is bounded, printable, and no secret.
-	describe() (Method, string)
+	method() Method
+
+	// id returns an identifier for logs and audit events that is bounded, printable, and no
+	// secret.
+	id() string
 
 	// resolve returns whose evidence it is according to d, and until when. It does
 	// not repeat checks whose result cannot change, such as that of a signature.
@@ -57,7 +59,7 @@ func (i *Identity) Method() string {
 			if e == nil {
 				break
 			}
-			if has, _ := e.describe(); has == m {
+			if e.method() == m {
 				methods[n] = string(m)
 				n++
 				break
@@ -81,13 +83,12 @@ func (i *Identity) ID() string {
 	if i.evidence[0] == nil {
 		return ""
 	}
-	_, id := i.evidence[0].describe()
+	id := i.evidence[0].id()
 	for _, e := range i.evidence[1:] {
 		if e == nil {
 			break
 		}
-		_, next := e.describe()
-		id += "+" + next
+		id += "+" + e.id()
 	}
 	return id
 }
@@ -110,7 +111,7 @@ func (i *Identity) AcceptedBy(a Accepted) bool {
 		if e == nil {
 			break
 		}
-		if m, _ := e.describe(); !a.Has(m) {
+		if !a.Has(e.method()) {
 			return false
 		}
 	}

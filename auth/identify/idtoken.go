@@ -17,13 +17,15 @@ type idToken struct {
 // bytes is how much memory the token takes, roughly: its claims and their strings.
 func (t *idToken) bytes() int { return 1<<10 + 2*t.size + 64*len(t.claims) }
 
-func (t *idToken) describe() (Method, string) {
+func (*idToken) method() Method { return OIDC }
+
+func (t *idToken) id() string {
 	issuer, subject := "oidc:"+printable(t.issuer.url, 256)+"#", printable(t.subject, 3*len(t.subject))
 	if room := min(maxEvidenceName-len(issuer), 256); len(subject) > room {
 		digest := "~" + short([]byte(t.subject), 8)
 		subject = printable(t.subject, room-len(digest)) + digest
 	}
-	return OIDC, issuer + subject
+	return issuer + subject
 }
 
 func (t *idToken) resolve(d *Directory, now time.Time) (subject, time.Time, *Refusal) {
@@ -61,8 +63,7 @@ func (t *idToken) whose(d *Directory, now time.Time) (subject, *Refusal) {
 
 // logged gives a refusal of the token its line for the log, which says whose it was.
 func (t *idToken) logged(r *Refusal) *Refusal {
-	_, id := t.describe()
-	return r.logged(id)
+	return r.logged(t.id())
 }
 
 // addClaim is the advice for a claim that a token lacks. An issuer may keep the claims of scopes

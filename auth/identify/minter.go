@@ -122,9 +122,9 @@ type minted struct {
 	expires time.Time
 }
 
-func (m *minted) describe() (Method, string) {
-	return Bearer, "minted:uid:" + strconv.FormatUint(uint64(m.uid), 10)
-}
+func (*minted) method() Method { return Bearer }
+
+func (m *minted) id() string { return "minted:uid:" + strconv.FormatUint(uint64(m.uid), 10) }
 
 // resolve checks that in the current Directory the client still has the user that the token was
 // made for. The token's own expiry, which holds checks, does not end streams that were opened

@@ -32,8 +32,7 @@ func (d *Directory) NameOfToken(text string) string {
 			return text
 		}
 	}
-	_, name := entry.describe()
-	return name
+	return entry.id()
 }
 
 // nameOfIssued returns the name of whom a token of kuberelay credential or of a configured
@@ -48,8 +47,7 @@ func (d *Directory) nameOfIssued(token string) string {
 		return ""
 	}
 	if strings.HasPrefix(token, mintedPrefix) && len(payload) > mintedHeader {
-		_, name := (&uidEntry{uid: binary.BigEndian.Uint32(payload[16:])}).describe()
-		return name
+		return (&uidEntry{uid: binary.BigEndian.Uint32(payload[16:])}).id()
 	}
 	issuer := unverifiedIssuer(token)
 	claims, err := parseClaims(payload)
@@ -61,8 +59,7 @@ func (d *Directory) nameOfIssued(token string) string {
 
 // NameOfSubject returns the name of the evidence that an issuer's ID tokens for a subject are.
 func NameOfSubject(issuerURL, subject string) string {
-	_, name := (&idToken{issuer: &Issuer{url: issuerURL}, subject: subject}).describe()
-	return name
+	return (&idToken{issuer: &Issuer{url: issuerURL}, subject: subject}).id()
 }
 
 // Scrub returns a text without the configured tokens, and without any other secret of a known

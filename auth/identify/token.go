@@ -45,7 +45,9 @@ type tokenEntry struct {
 	expires time.Time // zero: never
 }
 
-func (t *tokenEntry) describe() (Method, string) { return Bearer, "token:" + t.sum.fingerprint() }
+func (*tokenEntry) method() Method { return Bearer }
+
+func (t *tokenEntry) id() string { return "token:" + t.sum.fingerprint() }
 
 func (t *tokenEntry) resolve(d *Directory, now time.Time) (subject, time.Time, *Refusal) {
 	e := d.tokens[t.sum]

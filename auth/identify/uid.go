@@ -13,9 +13,9 @@ type uidEntry struct {
 	uid    uint32
 }
 
-func (u *uidEntry) describe() (Method, string) {
-	return UID, "uid:" + strconv.FormatUint(uint64(u.uid), 10)
-}
+func (*uidEntry) method() Method { return UID }
+
+func (u *uidEntry) id() string { return "uid:" + strconv.FormatUint(uint64(u.uid), 10) }
 
 func (u *uidEntry) resolve(d *Directory, _ time.Time) (subject, time.Time, *Refusal) {
 	whose, refusal := d.subjectOfUID(u.uid)

@@ -38,8 +38,8 @@ func (w workload) measureWithWrk(ctx context.Context, env environment, p *proxy)
 	if err := os.WriteFile(script, []byte(wrkScript), 0o600); err != nil {
 		return nil, err
 	}
-	// wrk takes whole seconds, which include the clients' TLS handshakes.
-	seconds := math.Ceil(2 * env.duration.Seconds())
+	// wrk takes whole seconds. Its TLS handshakes count too, and would dominate the p99 of a short run.
+	seconds := math.Ceil(3 * env.duration.Seconds())
 	cmd := exec.CommandContext(ctx, wrk, "--threads=1", "--connections="+strconv.Itoa(w.connections),
 		fmt.Sprintf("--duration=%.0f", seconds), "--script="+script, "--header="+accept, "--header="+userAgent)
 	url := "http://" + p.addr + w.path

@@ -14,6 +14,9 @@ import (
 type Registry[C any] struct {
 	shards [16]shard[C]
 	next   atomic.Uint32
+	// spareCopies is an empty slice for the next call of Revoke. Expiry calls Revoke several times a
+	// second, and new slices would fill the heap of an idle process with garbage.
+	spareCopies atomic.Pointer[[]revocable[C]]
 }
 
 type shard[C any] struct {
@@ -111,7 +114,7 @@ func (f *Flight[C]) draining() func(error) {
 	if f.frames == nil {
 		return nil
 	}
-	return f.frames.Drain
+	return f.frames.drain
 }
 
 // End ends the matching requests, and returns their number. If how is paced, 200 streams end each

@@ -173,6 +173,20 @@ func TestRevokeEndsRequestsThatAreNoLongerAllowed(t *testing.T) {
 	bob.Done()
 }
 
+// Expiry calls Revoke several times a second, also while nothing happens.
+func TestRevokeAllocatesNothingForEachRequest(t *testing.T) {
+	var r Registry[string]
+	for range 1000 {
+		f := &Flight[string]{}
+		f.Moves, f.End = true, func(error) {}
+		r.Add(f)
+		f.Streaming(true, asleep(nil))
+	}
+	if n := testing.AllocsPerRun(10, func() { r.Revoke(func(string) error { return nil }) }); n > 1 {
+		t.Errorf("%v allocations, want at most one", n)
+	}
+}
+
 func TestDrainEndsWatchesOfOneServerOfOneCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var r Registry[string]

@@ -10,6 +10,7 @@ import (
 // one attempt, and is still safe to use after that attempt has ended.
 type Stream struct {
 	cancel    context.CancelCauseFunc // cancels the attempt, which wakes a stream that waits for a frame
+	drain     func(error)             // the method Drain, so that no Revoke has to allocate that func
 	ending    *atomic.Pointer[why]    // shared by all attempts of the request
 	leaving   atomic.Pointer[why]
 	between   atomic.Bool
@@ -21,12 +22,18 @@ type why struct{ error }
 
 // NewStream returns the stream of a request's first attempt, which cancel cancels.
 func NewStream(cancel context.CancelCauseFunc) *Stream {
-	return &Stream{cancel: cancel, ending: new(atomic.Pointer[why])}
+	return newStream(cancel, new(atomic.Pointer[why]))
 }
 
 // Next returns the stream of the next attempt.
 func (s *Stream) Next(cancel context.CancelCauseFunc) *Stream {
-	return &Stream{cancel: cancel, ending: s.ending}
+	return newStream(cancel, s.ending)
+}
+
+func newStream(cancel context.CancelCauseFunc, ending *atomic.Pointer[why]) *Stream {
+	s := &Stream{cancel: cancel, ending: ending}
+	s.drain = s.Drain
+	return s
 }
 
 // At records whether the client has received only complete frames, and whether another attempt

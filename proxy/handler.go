@@ -2,6 +2,7 @@ package proxy
 
 import (
 	"net/http"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/proxy/answer"
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/internal/proxy/resume"
+	"github.com/kuberelay/kuberelay/internal/run/guard"
 	"github.com/kuberelay/kuberelay/proxy/filter"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 )
@@ -84,14 +86,46 @@ func NewHandler(o Options) *Handler {
 
 // ServeHTTP is the data path of one request.
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	// Admission is a separate call, so that long-lived streams do not retain its stack frames.
+	var stream *resume.Stream
+	// The query is only a hint: a wrong guess costs some memory or time, and changes no answer.
+	if r.ProtoMajor == 2 && strings.Contains(r.URL.RawQuery, "watch=") {
+		stream = h.beginAside(w, r)
+	} else {
+		stream = h.begin(w, r)
+	}
+	if stream != nil {
+		stream.Serve()
+	}
+}
+
+// begin admits a request, and returns its stream if it is a watch or a followed log. Any other
+// request is over when begin returns.
+func (h *Handler) begin(w http.ResponseWriter, r *http.Request) *resume.Stream {
 	switch admitted := h.admission.Admit(w, r); {
 	case admitted == nil:
 	case admitted.Kind == balancer.Watch:
-		h.streams.Serve(&admitted.Request)
+		return h.streams.Open(&admitted.Request)
 	default:
 		forward.Serve(&admitted.Request)
 	}
+	return nil
+}
+
+var beginningWatch = guard.At("beginning of a watch")
+
+// beginAside calls begin on another goroutine, and waits for it. In HTTP/2, the handler's goroutine
+// stays as long as its watch, and would keep the large stack that begin needs. See docs/adr/0017.
+func (h *Handler) beginAside(w http.ResponseWriter, r *http.Request) (stream *resume.Stream) {
+	returned := make(chan bool, 1) // closed without a value after a panic
+	beginningWatch.Go(func() {
+		defer guard.Aborted()
+		stream = h.begin(w, r)
+		returned <- true
+	}, func() { close(returned) })
+	if !<-returned {
+		guard.Abort()
+	}
+	return stream
 }
 
 // now returns the listener's handler after the latest reload.

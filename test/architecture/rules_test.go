@@ -82,7 +82,7 @@ var imports = map[string][]string{
 
 	"proxy": {
 		"auth/limit", "balancer", "proxy/filter", "proxy/flight", "proxy/target", "proxy/upstream",
-		"internal/proxy/admission", "internal/proxy/answer", "internal/proxy/forward", "internal/proxy/resume",
+		"internal/proxy/admission", "internal/proxy/answer", "internal/proxy/forward", "internal/proxy/resume", "internal/run/guard",
 	},
 	"proxy/filter":   {},
 	"proxy/flight":   {"proxy/upstream"},

@@ -1,6 +1,10 @@
 package resume
 
-import "github.com/kuberelay/kuberelay/internal/run/guard"
+import (
+	"io"
+
+	"github.com/kuberelay/kuberelay/internal/run/guard"
+)
 
 // A parked watch has a goroutine only while it has work to do. Everything that ends or moves a
 // watch cancels its attempt, which wakes the watch just as an event does. See docs/adr/0017.
@@ -20,9 +24,15 @@ type detacher interface {
 	Detach() (finish func())
 }
 
+// parks reports whether a stream can be parked while it reads from the body.
+func parks(body io.Reader) bool {
+	_, ok := body.(waker)
+	return ok
+}
+
 // idle reports whether the body has nothing to read now, and can signal when it has.
-func (s *Stream) idle() bool {
-	w, ok := s.resp.Body.(waker)
+func idle(body io.Reader) bool {
+	w, ok := body.(waker)
 	return ok && !w.Ready()
 }
 
@@ -57,11 +67,7 @@ var woken = guard.At("woken watch")
 // unpark passes on the events that have arrived, until the watch is parked again or has ended.
 func (s *Stream) unpark() {
 	handedOver := false
-	defer func() {
-		if !handedOver {
-			s.close()
-		}
-	}()
+	defer s.closeUnless(&handedOver)
 	returned := woken.Do(func() {
 		s.state = reading
 		if s.run(); s.state == parked {

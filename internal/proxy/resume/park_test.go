@@ -179,5 +179,5 @@ func countCleanUps(s *testdaemon.Streams) *cleanUps {
 }
 
 func (c *cleanUps) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	c.watches.Serve(&c.gates.Admit(w, r).Request)
+	c.watches.Open(&c.gates.Admit(w, r).Request).Serve()
 }

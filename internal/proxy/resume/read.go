@@ -34,7 +34,7 @@ func (s *Stream) readBytes() state {
 		err = s.Flush()
 	}
 	for err == nil {
-		if s.idle() {
+		if idle(s.resp.Body) {
 			return parked
 		}
 		err = s.passBytes(buf[:])
@@ -99,10 +99,9 @@ func (s *Stream) attach() state {
 
 // readFrames passes on complete frames, so that another API server can continue after any of them.
 func (s *Stream) readFrames() state {
-	_, parks := s.resp.Body.(waker)
-	buf := newFrameBuffer(parks)
+	buf := newFrameBuffer(s.resp.Body)
 	defer buf.release()
-	for buf.held > 0 || !s.idle() {
+	for buf.held > 0 || !idle(s.resp.Body) {
 		switch over, err := s.passFrames(&buf); {
 		case err != nil:
 			return s.interrupted(err)
@@ -189,8 +188,8 @@ type frameBuffer struct {
 	pooled *[bufferSize]byte
 }
 
-func newFrameBuffer(parks bool) (b frameBuffer) {
-	if parks {
+func newFrameBuffer(body io.Reader) (b frameBuffer) {
+	if parks(body) {
 		b.grow()
 	} else {
 		b.small = make([]byte, 256)

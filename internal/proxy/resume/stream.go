@@ -83,17 +83,23 @@ type Stream struct {
 	next   *Stream // the next stream in the workQueue
 }
 
-// Serve forwards a watch or a followed log until it ends. A watch may outlive the call: see
-// [Stream.detach].
-func (l *Listener) Serve(r *forward.Request) {
+// Open begins a watch or a followed log. If the stream can be parked, Open also passes it on until
+// then. The caller has to call [Stream.Serve] next, and may do so on another goroutine.
+func (l *Listener) Open(r *forward.Request) *Stream {
 	s := &Stream{Request: r, listener: l, state: opening, source: forward.NewSource(r)}
 	handedOver := false
-	defer func() { // deferred, because the HTTP server survives a panic
-		if !handedOver {
-			s.close()
-		}
-	}()
-	s.state = s.open()
+	defer s.closeUnless(&handedOver)
+	if s.state = s.open(); s.state == reading && parks(s.resp.Body) {
+		s.run()
+	}
+	handedOver = true
+	return s
+}
+
+// Serve forwards the stream until it ends. A watch may outlive the call: see [Stream.detach].
+func (s *Stream) Serve() {
+	handedOver := false
+	defer s.closeUnless(&handedOver)
 	if s.run(); s.state == parked {
 		handedOver = true
 		s.detach()
@@ -116,8 +122,12 @@ func (s *Stream) run() {
 	}
 }
 
-// close releases everything that the stream holds, in any state. No other code does that.
-func (s *Stream) close() {
+// closeUnless releases everything that the stream holds, in any state, unless the stream has a new
+// owner. No other code does that. Each owner defers the call, because the process survives a panic.
+func (s *Stream) closeUnless(handedOver *bool) {
+	if *handedOver {
+		return
+	}
 	s.state = ended
 	if s.finish != nil {
 		defer s.finish()

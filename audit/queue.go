@@ -1,9 +1,16 @@
 package audit
 
-import "github.com/kuberelay/kuberelay/internal/run/batch"
+import (
+	"errors"
+
+	"github.com/kuberelay/kuberelay/internal/run/batch"
+)
 
 // maxQueued is the number of bytes at which the queue is written at once.
 const maxQueued = 64 << 10
+
+// errNotWritten is the result of a line if the goroutine that was to write it has panicked.
+var errNotWritten = errors.New("the audit event was not written")
 
 // queue holds the lines that share the next write. Their callers wait for that write, so a line is
 // as safe when [Log.Write] returns as if it had been written alone.
@@ -38,7 +45,7 @@ func (l *Log) enqueue(q *queued) {
 	if len(l.queue.lines) == 0 {
 		l.queue.text = append(l.queue.text[:0], '\n')
 	}
-	q.done = false
+	q.done, q.err = false, errNotWritten
 	l.queue.text, l.queue.lines = append(l.queue.text, q.b[1:]...), append(l.queue.lines, q)
 	if len(l.queue.text) >= maxQueued {
 		l.flush()
@@ -51,6 +58,7 @@ func (l *Log) flush() {
 	if len(l.queue.lines) == 0 {
 		return
 	}
+	defer l.queue.empty() // also after a panic, so that no line is written twice
 	written, err := 0, errClosed
 	if l.file != nil {
 		l.beat.Within(slowWrite)
@@ -68,6 +76,9 @@ func (l *Log) flush() {
 	if written >= 0 {
 		_ = l.note(nil)
 	}
-	clear(l.queue.lines)
-	l.queue.lines = l.queue.lines[:0]
+}
+
+func (q *queue) empty() {
+	clear(q.lines)
+	q.lines = q.lines[:0]
 }

@@ -61,3 +61,31 @@ func TestAFullQueueIsWrittenAtOnce(t *testing.T) {
 		t.Errorf("%d writes and %d lines in the queue, want 1 and 0", d.calls, len(l.queue.lines))
 	}
 }
+
+// panicking is a file whose first write panics.
+type panicking struct{ disk }
+
+func (p *panicking) Write(b []byte) (int, error) {
+	if p.calls == 0 {
+		p.calls++
+		panic("planted")
+	}
+	return p.disk.Write(b)
+}
+
+func TestAfterAPanicTheQueuedLinesHaveFailed(t *testing.T) {
+	d := &panicking{disk{free: 1 << 20}}
+	l := openOn(t, d, Options{})
+	q := queuedBefore(l, typicalEvent())
+	func() {
+		defer func() {
+			if recover() == nil {
+				t.Error("the write did not panic")
+			}
+		}()
+		_ = l.Write(typicalEvent())
+	}()
+	if err := l.Write(typicalEvent()); err != nil || q.err == nil || strings.Count(d.String(), "\n") != 1 {
+		t.Errorf("the queued line's error is %v and the next one's %v, want only the next line written:\n%s", q.err, err, d.String())
+	}
+}

@@ -29,7 +29,7 @@ type counter struct {
 var process counter
 
 // Yield lets other goroutines run first if the process is busy. Call it before a write that every
-// request makes, without holding a lock.
+// request makes, and not under a lock that requests need.
 func Yield() { process.yield(runtime.Gosched) }
 
 func (c *counter) yield(gosched func()) {

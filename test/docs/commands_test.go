@@ -202,7 +202,7 @@ func (r *reader) enter(ctx context.Context, s *shell, text string) (*command, er
 		}
 		r.daemon = nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	switch {
 	case behind.MatchString(text):
@@ -301,7 +301,7 @@ func (r *reader) act(ctx context.Context, text string) error {
 // killWhileDotsAreMade kills a server while the previous command prints a dot
 // for each successful request.
 func (r *reader) killWhileDotsAreMade(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	dots := r.last[len(r.last)-1]
 	more := func(than string) error {
@@ -328,7 +328,7 @@ func (r *reader) killWhileDotsAreMade(ctx context.Context) error {
 
 // awaitState waits until one API server has the state.
 func (r *reader) awaitState(ctx context.Context, state string) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	return until(ctx, func() error {
 		resp, err := http.Get("http://127.0.0.1:9801/api/v1/status")

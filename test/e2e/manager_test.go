@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -58,7 +59,7 @@ func manage(t *testing.T, r *relay, config *rest.Config) {
 	restored(t)
 	m := &managed{t: t, relay: r, began: time.Now(), namespace: r.namespace(), config: config}
 	m.config.Wrap(func(next http.RoundTripper) http.RoundTripper { return &strict{next: next, managed: m} })
-	duration := chaosTime(t)
+	duration := cmp.Or(chaosTime(t), sized(0, 25*time.Second))
 	var err error
 	m.client, err = ctrlclient.New(m.config, ctrlclient.Options{})
 	check(t, err)
@@ -148,7 +149,7 @@ func (m *managed) object(i int) metav1.ObjectMeta {
 func (m *managed) start(ctx context.Context) <-chan error {
 	m.t.Helper()
 	// The long run has controller-runtime's defaults, with which a stall of 10 s ends the leadership.
-	renewal := within(10 * time.Second)
+	renewal := sized(20*time.Second, 10*time.Second)
 	lease := renewal + 5*time.Second
 	manager, err := ctrl.NewManager(m.config, ctrl.Options{
 		LeaseDuration:           &lease,

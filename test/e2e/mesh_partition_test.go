@@ -145,9 +145,14 @@ func TestMeshWithoutUDP(t *testing.T) {
 	took := m.nodes[2].awaitDecided(decided{revoked: []string{"alice"}}, 2*time.Second)
 	t.Logf("a revocation reached the node behind the block after %v", took.Round(time.Millisecond))
 
-	pause(t.Context(), sized(0, 12*time.Second)) // longer than memberlist needs to declare a peer dead
+	pause(t.Context(), 12*time.Second) // longer than memberlist needs to declare a peer dead
 	for _, n := range m.nodes {
 		n.lostNoPeer()
+	}
+	// A stall of the machine would also have reached node-1, whose UDP is not blocked.
+	failed := func(n *meshNode) bool { return n.count("kuberelay_gossip_peer_events_total", `event="failed"`) > 0 }
+	if !failed(m.nodes[0]) && (failed(m.nodes[1]) || failed(m.nodes[2])) {
+		t.Error("the nodes without UDP have declared a peer dead")
 	}
 	m.awaitWhole(time.Second)
 

@@ -2,7 +2,7 @@
 version: "2"
 
 run:
-  timeout: 15m
+  timeout: 30m
 
 linters:
   default: standard # errcheck, govet, ineffassign, staticcheck, unused

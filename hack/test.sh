@@ -61,7 +61,8 @@ run_without_race() {
 }
 
 # The race detector makes these libraries several times slower, and with them every TLS
-# handshake. They only compute, on values of their own, so they are compiled without it.
+# handshake. They only compute, on values of their own, so they are compiled without it,
+# unless KUBERELAY_FULL_RACE is set.
 uninstrumented=(
 	crypto/ecdh crypto/internal/fips140/{bigmod,edwards25519/...,mlkem,nistec/...,sha3}
 	regexp/... go.yaml.in/yaml/...
@@ -79,7 +80,8 @@ longest=(
 run_main_module() {
 	# In GOFLAGS, so that a test that builds kuberelay finds its packages in the cache.
 	local goflags
-	goflags=$(go env GOFLAGS)$(printf ' -gcflags=%s=-race=false' "${uninstrumented[@]}")
+	goflags=$(go env GOFLAGS)
+	[ -n "${KUBERELAY_FULL_RACE:-}" ] || goflags+=$(printf ' -gcflags=%s=-race=false' "${uninstrumented[@]}")
 	local -x GOFLAGS=$goflags
 	# The linker and the tests spend less time on garbage collection.
 	local -x GOGC=${GOGC:-400}

@@ -146,7 +146,7 @@ systemd-test: ## Install, upgrade and break the package under systemd (root).
 .PHONY: chaos
 chaos: ## Make API servers fail in every way, under 80 checking clients.
 	@echo "starting a cluster (built for minutes the first time), then about fifteen minutes of faults"
-	@cd test/e2e && KUBERELAY_E2E_CHAOS=5m KUBERELAY_E2E_LOAD=30s go test -count=1 -timeout=40m -v -run='Chaos|Kill|Hang|Hedged|StreamsGoOn|Restart|Etcd|AllDown|Informer' .
+	@cd test/e2e && KUBERELAY_E2E_CHAOS=5m KUBERELAY_E2E_LOAD=30s go test -count=1 -timeout=40m -v -run='Chaos|Kill|Hang|Hedged|StreamsGoOn|Restart|Etcd|AllDown|Informer|ServeEnds|ServeTokens|ServeDrain|ServeHung' .
 
 .PHONY: mesh
 mesh: ## Partition hosts that gossip, for up to ten minutes (root).
@@ -225,7 +225,7 @@ soak: ## Look for leaks and wrong answers under a steady load for 30 minutes.
 
 .PHONY: pgo
 pgo: ## Renew the profile by which the compiler optimizes kuberelay.
-	@go run ./test/bench -profile=cmd/kuberelay/default.pgo -duration=12s $(ARGS)
+	@go run ./test/bench -profile=cmd/kuberelay/default.pgo -duration=11s $(ARGS)
 	@echo "wrote cmd/kuberelay/default.pgo: the next build compiles everything again"
 
 ##@ Release

@@ -67,7 +67,7 @@ func (c config) selected() []part {
 		}
 		if c.before != "" {
 			growth := limit{p.figures[0], p.proxies[0], over, earlier, unlimited, unlimited}
-			if slices.Contains([]string{"get", "serve", "list", "idle", "events"}, p.name) { // the others vary too much
+			if slices.Contains([]string{"get", "serve", "list", "idle", "idle-http2", "events"}, p.name) { // the others vary too much
 				growth.goal, growth.most = 1.02, c.maxGrowth
 			}
 			p.proxies, p.limits = append(p.proxies, earlier), append(p.limits, growth)

@@ -130,7 +130,7 @@ func (c config) watchParts() []part {
 		name: "idle-http2", title: "idle through serve, with TLS and HTTP/2",
 		proxies: []string{multiplexed}, fresh: true, measure: different.measureMemory,
 		figures: []string{watchMemory, upstreamWatches}, published: []string{watchMemory},
-		limits: []limit{{watchMemory, multiplexed, alone, "", 16, 33}},
+		limits: []limit{{watchMemory, multiplexed, alone, "", 16, 26}},
 	}, {
 		name: "identical", title: fmt.Sprintf("%d identical watches on which nothing happens", half.size),
 		proxies: []string{relay}, fresh: true, measure: half.measureMemory,

@@ -31,11 +31,14 @@ func runProfile(ctx context.Context, env environment) error {
 		{lists.measure, d.single},
 		{busy.measureEvents, d.single},
 	}
+	seconds := math.Ceil(float64(len(work)) * (env.warmUp + env.duration).Seconds())
+	if seconds > 60 {
+		return fmt.Errorf("the profile would take %.0f s, and kuberelay records at most 60 s: choose a shorter -duration", seconds)
+	}
 	var profile []byte
 	recorded := make(chan error, 1)
 	go func() {
 		var err error
-		seconds := math.Ceil(float64(len(work)) * (env.warmUp + env.duration).Seconds())
 		profile, err = d.ask(ctx, fmt.Sprintf("/debug/pprof/profile?seconds=%.0f", seconds))
 		recorded <- err
 	}()

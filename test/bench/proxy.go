@@ -104,6 +104,7 @@ func startProxy(ctx context.Context, announces, addr string, cmd *exec.Cmd) (_ *
 			_ = os.Remove(p.log)
 		}
 	}()
+	cmd.Env = append(cmd.Environ(), "GOMAXPROCS=2") // as many cores as HAProxy and nginx get
 	cmd.Stderr = logFile
 	if announces == "" {
 		cmd.Stdout = logFile

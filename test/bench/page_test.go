@@ -2,9 +2,11 @@ package main
 
 import (
 	"encoding/xml"
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -57,8 +59,31 @@ func TestThePageGetsNewFiguresAndKeepsItsText(t *testing.T) {
 	}
 }
 
-func TestTheManualHasAPlaceForTheFigures(t *testing.T) {
-	if _, _, err := readPage("../../docs/performance.md"); err != nil {
+func TestTheREADMERepeatsTheFiguresOfTheManual(t *testing.T) {
+	const file = "../../docs/performance.md"
+	if _, _, err := readPage(file); err != nil {
 		t.Error(err)
+	}
+	page, pageErr := os.ReadFile(file)
+	readme, readmeErr := os.ReadFile("../../README.md")
+	if err := errors.Join(pageErr, readmeErr); err != nil {
+		t.Fatal(err)
+	}
+	// figure returns the median in a column of a part's first row.
+	figure := func(part string, column int) string {
+		_, row, found := strings.Cut(string(page), "| `"+part+"`:")
+		if !found {
+			t.Fatalf("the manual has no row for %s", part)
+		}
+		return strings.Fields(strings.Split(row, "|")[column])[0]
+	}
+	ratios := func(part string) string {
+		own, withWrk := figure(part, 6), figure(part+"-wrk", 6)
+		return min(own, withWrk) + " to " + max(own, withWrk) + " times"
+	}
+	for _, want := range []string{ratios("get"), ratios("serve"), figure("idle", 2) + " KiB", figure("idle-http2", 2) + " KiB over HTTP/2"} {
+		if !strings.Contains(string(readme), want) {
+			t.Errorf("the README does not say %q", want)
+		}
 	}
 }

@@ -58,7 +58,7 @@ func (c config) requestParts() []part {
 		proxies: []string{relay, haproxy, nginx, kubectl}, measure: gets.measure,
 		figures: figures, published: []string{requestCPU, tailLatency, peakMemory},
 		limits: []limit{
-			{requestCPU, relay, over, haproxy, 1.15, 1.75},
+			{requestCPU, relay, over, haproxy, 1.15, 1.25},
 			{requestCPU, relay, over, nginx, unlimited, unlimited},
 			{requestCPU, relay, over, kubectl, 0.4, 0.5},
 			tail(relay, haproxy),
@@ -69,19 +69,19 @@ func (c config) requestParts() []part {
 		drawn:   "proxy: small GET, with wrk",
 		proxies: []string{relay, haproxy}, measure: gets.measureWithWrk,
 		figures: figures, published: []string{requestCPU, requestRate, tailLatency},
-		limits: []limit{{requestCPU, relay, over, haproxy, 1.15, 1.75}, tail(relay, haproxy)},
+		limits: []limit{{requestCPU, relay, over, haproxy, 1.15, 1.25}, tail(relay, haproxy)},
 	}, {
 		name: "serve", title: "get with TLS, a token, impersonation and an audit log",
 		drawn:   "serve: small GET",
 		proxies: []string{served, haproxyServe}, measure: gets.measure,
 		figures: figures, published: []string{requestCPU, tailLatency, peakMemory},
-		limits: []limit{{requestCPU, served, over, haproxyServe, 1.35, 1.9}, tail(served, haproxyServe)},
+		limits: []limit{{requestCPU, served, over, haproxyServe, 1.35, 1.45}, tail(served, haproxyServe)},
 	}, {
 		name: "serve-wrk", title: "serve with wrk and nginx", withWrk: true,
 		drawn:   "serve: small GET, with wrk",
 		proxies: []string{served, haproxyServe}, measure: gets.measureWithWrk,
 		figures: figures, published: []string{requestCPU, requestRate, tailLatency},
-		limits: []limit{{requestCPU, served, over, haproxyServe, 1.35, 1.9}, tail(served, haproxyServe)},
+		limits: []limit{{requestCPU, served, over, haproxyServe, 1.35, 1.45}, tail(served, haproxyServe)},
 	}, {
 		name: "list", title: "a list of 1 MiB over 8 connections",
 		drawn:   "proxy: list of 1 MiB",
@@ -107,7 +107,7 @@ func (c config) requestParts() []part {
 		proxies: []string{relay, sharedAudited, sharedByFew}, measure: gets.measure, figures: figures,
 		limits: []limit{
 			{requestCPU, sharedAudited, minus, relay, 12, unlimited},
-			{requestCPU, sharedAudited, over, relay, unlimited, 1.9},
+			{requestCPU, sharedAudited, over, relay, unlimited, 1.55},
 			{requestCPU, sharedQuiet, minus, relay, unlimited, unlimited},
 			{requestCPU, sharedAudited, over, sharedByFew, unlimited, unlimited},
 		},

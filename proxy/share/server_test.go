@@ -97,10 +97,12 @@ func (s *server) crash() {
 func (s *server) Watch(ctx context.Context, r *h1.Request) (*http.Response, error) {
 	var latency time.Duration
 	s.change(func() { s.requests, latency = append(s.requests, r), s.latency })
-	select {
-	case <-time.After(latency):
-	case <-ctx.Done():
-		return nil, ctx.Err()
+	if latency > 0 {
+		select {
+		case <-time.After(latency):
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
 	}
 	_, raw, _ := strings.Cut(r.Target, "?")
 	query, _ := url.ParseQuery(raw)

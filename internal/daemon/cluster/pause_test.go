@@ -44,8 +44,12 @@ func (s *pausingServer) Accept() (net.Conn, error) {
 
 // wait returns after the pause, or false if done is closed first.
 func (s *pausingServer) wait(done <-chan struct{}) bool {
+	left := time.Until(*s.resume.Load())
+	if left <= 0 {
+		return true // without a timer, which could crash the race detector: go.dev/issue/78156
+	}
 	select {
-	case <-time.After(time.Until(*s.resume.Load())):
+	case <-time.After(left):
 		return true
 	case <-done:
 		return false

@@ -158,7 +158,8 @@ func TestFlags(t *testing.T) {
 	if _, err := (environment{}).startReference(t.Context(), haproxyServe); err == nil || !strings.Contains(err.Error(), "apt-get install haproxy") {
 		t.Errorf("error %v, want one that says how to get it", err)
 	}
-	for _, args := range [][]string{{"-rounds", "0"}, {"extra"}, {"-only", "get,lost"}, {"-duration", "1ms"}, {"-page", "doc.go"}} {
+	for _, args := range [][]string{{"-rounds", "0"}, {"extra"}, {"-only", "get,lost"}, {"-duration", "1ms"}, {"-page", "doc.go"},
+		{"-page", "../../docs/performance.md", "-only", "get"}} {
 		if _, err := parseFlags(args); err == nil {
 			t.Errorf("%v was accepted", args)
 		}

@@ -26,7 +26,7 @@ func compare(ctx context.Context, env environment, out io.Writer) error {
 		p.proxies = slices.DeleteFunc(p.proxies, isMissing)
 		t, err := p.run(ctx, env)
 		if progress(""); ctx.Err() != nil {
-			return ctx.Err()
+			return errors.New("interrupted: no file was written")
 		}
 		errs, r.Tables = append(errs, err), append(r.Tables, t)
 		fmt.Fprintf(out, "\n%s: %s\n", p.name, p.title)
@@ -113,7 +113,7 @@ func (p part) run(ctx context.Context, env environment) (*table, error) {
 		return p.measure(ctx, env, candidate)
 	}
 	rounds := min(env.rounds, cmp.Or(p.mostRounds, env.rounds))
-	for round := range rounds {
+	for round := 0; round < rounds && ctx.Err() == nil; round++ {
 		progress("%s, round %d/%d", p.name, round+1, rounds)
 		for i := range p.proxies {
 			name := p.proxies[(i+round)%len(p.proxies)] // no one always comes first

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"io"
 	"os"
 	"os/signal"
 	"path/filepath"
@@ -76,7 +77,7 @@ func parseFlags(args []string) (config, error) {
 	fs.Func("only", "the `parts` to run, comma-separated (default: all): "+strings.Join(parts, ", "), someOf(parts, &c.only))
 	fs.Func("with", "further `proxies` for every part, comma-separated: "+strings.Join(candidates, ", "), someOf(candidates, &c.with))
 	fs.IntVar(&c.rounds, "rounds", 5, "rounds of each part")
-	fs.DurationVar(&c.duration, "duration", 1500*time.Millisecond, "of one measurement, or of the soak")
+	fs.DurationVar(&c.duration, "duration", 1500*time.Millisecond, "of one measurement (with wrk three times that, in whole seconds), or of the soak")
 	fs.DurationVar(&c.warmUp, "warm-up", 400*time.Millisecond, "before each measurement")
 	fs.IntVar(&c.origins, "origins", 3, "origins; kubectl proxy can use only the first")
 	fs.BoolVar(&c.check, "check", false, "exit with status 1 when a limit is exceeded")
@@ -86,9 +87,14 @@ func parseFlags(args []string) (config, error) {
 	fs.BoolVar(&c.soak, "soak", false, "instead of measuring, look for leaks and wrong answers for -duration")
 	fs.IntVar(&c.rate, "rate", 500, "requests a second of the soak")
 	fs.StringVar(&c.json, "json", "", "write all measurements to this `file`")
-	fs.StringVar(&c.page, "page", "", "replace the tables in this Markdown `file`: docs/performance.md")
+	fs.StringVar(&c.page, "page", "", "replace the tables in this Markdown `file` (docs/performance.md), and the picture beside it")
 	fs.StringVar(&c.profile, "profile", "", "instead of measuring, write a CPU profile of kuberelay to this `file`")
+	fs.SetOutput(io.Discard) // the caller prints errors
 	if err := fs.Parse(args); err != nil {
+		if errors.Is(err, flag.ErrHelp) {
+			fs.SetOutput(os.Stderr)
+			fs.Usage()
+		}
 		return c, err
 	}
 	if fs.NArg() > 0 {
@@ -98,6 +104,9 @@ func parseFlags(args []string) (config, error) {
 		return c, errors.New("-rounds, -origins and -rate have to be at least 1, -watches at least 2, -duration at least 100ms")
 	}
 	if c.page != "" { // before the run, which takes minutes
+		if len(c.only) > 0 {
+			return c, errors.New("-page replaces the figures of all parts: run it without -only")
+		}
 		if _, _, err := readPage(c.page); err != nil {
 			return c, err
 		}

@@ -80,17 +80,13 @@ func (i *Identity) Method() string {
 // its SHA-256. Several are joined by "+". It is printable ASCII of at most about
 // 1 KiB; other characters are percent-encoded.
 func (i *Identity) ID() string {
-	if i.evidence[0] == nil {
-		return ""
-	}
-	id := i.evidence[0].id()
-	for _, e := range i.evidence[1:] {
-		if e == nil {
-			break
+	ids := make([]string, 0, maxEvidence)
+	for _, e := range i.evidence {
+		if e != nil {
+			ids = append(ids, e.id())
 		}
-		id += "+" + e.id()
 	}
-	return id
+	return strings.Join(ids, "+")
 }
 
 // UID returns the peer's user ID where the client was recognised by it: the

@@ -113,7 +113,13 @@ func (r *relay) busiest(n int) (s *lab.Server) {
 // go on for loadTime, and waits for its last response.
 func startLoad(t *testing.T, r *relay, rate int) (l *load, finish func()) {
 	t.Helper()
-	l = &load{relay: r, namespace: r.namespace(), run: fmt.Sprintf("r%d", time.Now().UnixNano())}
+	return startLoadIn(t, r.namespace(), r, rate)
+}
+
+// startLoadIn is startLoad for a client that may not create a namespace.
+func startLoadIn(t *testing.T, namespace string, r *relay, rate int) (l *load, finish func()) {
+	t.Helper()
+	l = &load{relay: r, namespace: namespace, run: fmt.Sprintf("r%d", time.Now().UnixNano())}
 	stop := l.begin(rate)
 	t.Cleanup(stop)
 	l.awaitMore(rate)

@@ -59,6 +59,7 @@ contents:
 - {dst: /usr/share/doc/kuberelay/docs/adr, type: dir, packager: rpm}
 - {src: docs/*.md, dst: /usr/share/doc/kuberelay/docs/, file_info: {mode: 0644}}
 - {src: docs/*.png, dst: /usr/share/doc/kuberelay/docs/, file_info: {mode: 0644}}
+- {src: docs/*.svg, dst: /usr/share/doc/kuberelay/docs/, file_info: {mode: 0644}}
 - {src: docs/adr/*.md, dst: /usr/share/doc/kuberelay/docs/adr/, file_info: {mode: 0644}}
 - {src: README.md, dst: /usr/share/doc/kuberelay/README.md, file_info: {mode: 0644}}
 - {src: SECURITY.md, dst: /usr/share/doc/kuberelay/SECURITY.md, file_info: {mode: 0644}}

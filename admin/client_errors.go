@@ -7,7 +7,8 @@ import (
 	"io/fs"
 	"net/url"
 	"os"
-	"syscall"
+
+	"github.com/kuberelay/kuberelay/internal/net/neterr"
 )
 
 // unreachable says why there was no answer, and what to do.
@@ -18,7 +19,7 @@ func (c *Client) unreachable(err error) error {
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return fmt.Errorf("%w %s: %w, or uses another one", ErrNoSocket, c.where, ErrNotRunning)
-	case errors.Is(err, syscall.ECONNREFUSED):
+	case neterr.Of(err) == neterr.Refused:
 		return fmt.Errorf("%w: nothing answers on %s", ErrNotRunning, c.where)
 	case errors.Is(err, fs.ErrPermission):
 		return fmt.Errorf("the socket %s%s: %w", c.where, access(c.where), err)

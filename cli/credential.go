@@ -12,7 +12,6 @@ import (
 	"net/url"
 	"os"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -20,6 +19,7 @@ import (
 	clientauthentication "k8s.io/client-go/pkg/apis/clientauthentication/v1"
 	clientauthenticationbeta "k8s.io/client-go/pkg/apis/clientauthentication/v1beta1"
 
+	"github.com/kuberelay/kuberelay/internal/net/neterr"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 	"github.com/kuberelay/kuberelay/proxy"
 )
@@ -159,7 +159,7 @@ func unreachable(socket string, err error) error {
 		err = u.Err
 	}
 	switch {
-	case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ECONNREFUSED):
+	case errors.Is(err, fs.ErrNotExist), neterr.Of(err) == neterr.Refused:
 		return fmt.Errorf("nothing answers on %s: is kuberelay running? (%w)", socket, err)
 	case errors.Is(err, fs.ErrPermission):
 		return fmt.Errorf("no permission to connect to %s: ask the operator, who can change the listener's socketMode (%w)", socket, err)

@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/daemon"
+	"github.com/kuberelay/kuberelay/internal/net/neterr"
 	"github.com/kuberelay/kuberelay/proxy/filter"
 )
 
@@ -208,7 +208,7 @@ func runProxy(s streams, flags config.ProxyFlags, conn *connection, activated bo
 		}
 	}
 	err = p.run()
-	if errors.Is(err, syscall.EADDRINUSE) && strings.HasPrefix(err.Error(), "listen tcp ") { // not the admin server's
+	if neterr.Of(err) == neterr.AddressInUse && strings.HasPrefix(err.Error(), "listen tcp ") { // not the admin server's
 		err = fmt.Errorf("%w (choose another port with --port, or --port=0 for any free one)", err)
 	}
 	return traces.end(err)

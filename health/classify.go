@@ -11,9 +11,9 @@ import (
 	"net/url"
 	"os"
 	"strings"
-	"syscall"
 	"time"
 
+	"github.com/kuberelay/kuberelay/internal/net/neterr"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
@@ -48,10 +48,8 @@ func classify(err error) (ResultKind, string) {
 	if dns, ok := errors.AsType[*net.DNSError](err); ok {
 		return Unresolved, oneLine(fmt.Sprintf("host name %s not resolved: %s", dns.Name, dns.Err))
 	}
-	for _, c := range errnoKinds {
-		if errors.Is(err, c.errno) {
-			return c.kind, c.reason
-		}
+	if c, ok := socketErrors[neterr.Of(err)]; ok {
+		return c.kind, c.reason
 	}
 	switch {
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded), isTimeout(err):
@@ -66,27 +64,25 @@ func classify(err error) (ResultKind, string) {
 	return Protocol, oneLine(bare(err).Error())
 }
 
-var errnoKinds = []struct {
-	errno  syscall.Errno
+var socketErrors = map[neterr.Kind]struct {
 	kind   ResultKind
 	reason string
 }{
-	{syscall.ECONNREFUSED, Refused, "connection refused"},
-	{syscall.EHOSTUNREACH, Unreachable, "no route to host"},
-	{syscall.ENETUNREACH, Unreachable, "network unreachable"},
-	{syscall.EHOSTDOWN, Unreachable, "host is down"},
-	{syscall.ENETDOWN, Unreachable, "network is down"},
-	{syscall.EACCES, Unreachable, "connection not permitted (a firewall?)"},
-	{syscall.EPERM, Unreachable, "connection not permitted (a firewall?)"},
-	{syscall.ENOENT, Unreachable, "unix socket not found"},
-	{syscall.ETIMEDOUT, Timeout, "connection timed out"},
-	{syscall.ECONNRESET, Reset, "connection reset"},
-	{syscall.EPIPE, Reset, "connection closed by the server"},
-	{syscall.ECONNABORTED, Reset, "connection aborted"},
-	{syscall.EMFILE, Local, "this process has no file descriptor left (raise its limit)"},
-	{syscall.ENFILE, Local, "this host has no file descriptor left"},
-	{syscall.EADDRNOTAVAIL, Local, "this host has no local port or address left"},
-	{syscall.ENOBUFS, Local, "this host has no socket buffer left"},
+	neterr.Refused:            {Refused, "connection refused"},
+	neterr.HostUnreachable:    {Unreachable, "no route to host"},
+	neterr.NetworkUnreachable: {Unreachable, "network unreachable"},
+	neterr.HostDown:           {Unreachable, "host is down"},
+	neterr.NetworkDown:        {Unreachable, "network is down"},
+	neterr.Denied:             {Unreachable, "connection not permitted (a firewall?)"},
+	neterr.NoSocketFile:       {Unreachable, "unix socket not found"},
+	neterr.TimedOut:           {Timeout, "connection timed out"},
+	neterr.Reset:              {Reset, "connection reset"},
+	neterr.BrokenPipe:         {Reset, "connection closed by the server"},
+	neterr.Aborted:            {Reset, "connection aborted"},
+	neterr.ProcessOutOfFiles:  {Local, "this process has no file descriptor left (raise its limit)"},
+	neterr.HostOutOfFiles:     {Local, "this host has no file descriptor left"},
+	neterr.NoLocalAddress:     {Local, "this host has no local port or address left"},
+	neterr.OutOfBuffers:       {Local, "this host has no socket buffer left"},
 }
 
 func isTimeout(err error) bool {

@@ -4,11 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"net"
 	"net/netip"
 	"slices"
 	"strings"
+
+	"github.com/kuberelay/kuberelay/internal/net/neterr"
 )
 
 // Addresses are where a node listens, and where its peers reach it.
@@ -32,7 +33,7 @@ func MayPass(err error) bool {
 		return true
 	}
 	_, ok := errors.AsType[*net.OpError](err)
-	return ok && !errors.Is(err, fs.ErrPermission)
+	return ok && neterr.Of(err) != neterr.Denied
 }
 
 // Resolve decides where to listen and what to advertise, from the fields

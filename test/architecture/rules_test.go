@@ -10,7 +10,7 @@ package architecture
 // daemon, connect them. A new package needs a line here; so does a new edge,
 // and that line is what a review looks at.
 var imports = map[string][]string{
-	"admin": {"internal/cred/secret", "internal/net/connlimit", "internal/run/guard", "internal/text/message"},
+	"admin": {"internal/net/neterr", "internal/cred/secret", "internal/net/connlimit", "internal/run/guard", "internal/text/message"},
 
 	"audit": {"internal/os/fileperm", "internal/run/batch", "internal/run/stall"},
 
@@ -34,7 +34,7 @@ var imports = map[string][]string{
 	"balancer": {"internal/run/guard"},
 
 	"cli": {
-		"internal/cred/expiry", "auth", "internal/daemon/cluster",
+		"internal/net/neterr", "internal/cred/expiry", "auth", "internal/daemon/cluster",
 		"admin", "auth/identify", "auth/policy", "config", "daemon", "gossip", "health", "proxy", "proxy/filter",
 		"internal/cli/autostart", "internal/cli/doctor", "internal/cli/logging", "internal/cli/login",
 		"internal/cli/portforward", "internal/cli/rbac", "internal/cli/sdnotify", "internal/cli/sessions",
@@ -75,10 +75,10 @@ var imports = map[string][]string{
 		"gossip/transport", "internal/os/fileperm", "internal/os/subprocess", "internal/run/guard", "internal/run/stall",
 	},
 	"gossip/replica":   {"gossip/wire"},
-	"gossip/transport": {"gossip/wire", "internal/run/guard"},
+	"gossip/transport": {"internal/net/neterr", "gossip/wire", "internal/run/guard"},
 	"gossip/wire":      {},
 
-	"health": {"internal/hosts", "internal/net/silence", "internal/run/guard", "internal/run/stall", "internal/text/message"},
+	"health": {"internal/net/neterr", "internal/hosts", "internal/net/silence", "internal/run/guard", "internal/run/stall", "internal/text/message"},
 
 	"proxy": {
 		"auth/limit", "balancer", "proxy/filter", "proxy/flight", "proxy/target", "proxy/upstream",
@@ -97,7 +97,7 @@ var imports = map[string][]string{
 
 	"internal/cli/autostart": {"internal/net/listen", "internal/net/peercred", "internal/os/fileperm", "internal/proxy/answer", "internal/run/guard"},
 	"internal/cli/doctor": {
-		"internal/cred/expiry", "internal/daemon/configdiff", "internal/daemon/cluster",
+		"internal/net/neterr", "internal/cred/expiry", "internal/daemon/configdiff", "internal/daemon/cluster",
 		"admin", "auth", "auth/identify", "auth/source", "config", "internal/cli/rbac", "internal/cred/crl",
 		"internal/cred/oidcclient", "internal/cred/secret", "internal/decision", "internal/kube/endpoints",
 		"internal/os/fileperm", "internal/run/guard", "internal/text/textfile", "internal/text/message",
@@ -107,7 +107,7 @@ var imports = map[string][]string{
 		"internal/cred/oidcclient", "internal/cred/secret", "internal/net/peercred", "internal/os/filelock",
 		"internal/os/fileperm", "internal/run/guard", "internal/text/message",
 	},
-	"internal/cli/portforward": {"internal/run/guard", "internal/text/message"},
+	"internal/cli/portforward": {"internal/net/neterr", "internal/run/guard", "internal/text/message"},
 	"internal/cli/rbac":        {"auth", "auth/header", "auth/policy", "config", "internal/text/message"},
 	"internal/cli/runfiles":    {"internal/cred/authority"},
 	"internal/cli/sdnotify":    {"internal/run/guard"},
@@ -172,7 +172,7 @@ var imports = map[string][]string{
 	},
 	"internal/webhook": {"internal/os/fileperm", "internal/text/textfile"},
 
-	"internal/http/h1":       {"internal/net/hangup", "internal/net/rawio", "internal/net/silence", "internal/run/batch", "internal/run/cancelable", "internal/run/guard"},
+	"internal/http/h1":       {"internal/net/neterr", "internal/net/hangup", "internal/net/rawio", "internal/net/silence", "internal/run/batch", "internal/run/cancelable", "internal/run/guard"},
 	"internal/http/h2client": {"internal/net/silence", "internal/run/guard"},
 	"internal/http/h2server": {"internal/run/guard"},
 
@@ -183,10 +183,11 @@ var imports = map[string][]string{
 	"internal/kube/pin":           {"auth", "health", "internal/hosts"},
 	"internal/kube/writecheck":    {"auth/policy"},
 
-	"internal/net/connlimit": {"internal/net/rawio"},
+	"internal/net/connlimit": {"internal/net/neterr", "internal/net/rawio"},
 	"internal/net/duplex":    {"internal/net/rawio", "internal/run/guard"},
 	"internal/net/hangup":    {"internal/run/guard"},
-	"internal/net/listen":    {},
+	"internal/net/listen":    {"internal/net/neterr"},
+	"internal/net/neterr":    {},
 	"internal/net/peercred":  {},
 	"internal/net/rawio":     {},
 	"internal/net/silence":   {"internal/run/guard"},
@@ -210,7 +211,7 @@ var imports = map[string][]string{
 	},
 	"internal/proxy/answer": {"auth/identify", "auth/limit", "auth/policy", "proxy/filter", "internal/text/message", "proxy/flight", "internal/hosts"},
 	"internal/proxy/forward": {
-		"auth", "auth/header", "auth/source", "balancer", "proxy/flight", "proxy/frame", "proxy/hedge", "proxy/replay",
+		"internal/net/neterr", "auth", "auth/header", "auth/source", "balancer", "proxy/flight", "proxy/frame", "proxy/hedge", "proxy/replay",
 		"proxy/share", "proxy/stream", "proxy/target", "proxy/upstream", "internal/http/h1", "internal/hosts",
 		"internal/kube/apigroups", "internal/net/silence", "internal/proxy/answer", "internal/run/cancelable", "internal/run/guard",
 	},

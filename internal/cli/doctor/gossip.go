@@ -2,10 +2,10 @@ package doctor
 
 import (
 	"context"
-	"errors"
 	"net"
 	"strings"
-	"syscall"
+
+	"github.com/kuberelay/kuberelay/internal/net/neterr"
 )
 
 // gossipPort is the default one.
@@ -62,7 +62,7 @@ func datagrams(ctx context.Context, f *findings, address string) {
 		return
 	}
 	do := "correct gossip.bindAddress"
-	if errors.Is(err, syscall.EADDRINUSE) {
+	if neterr.Of(err) == neterr.AddressInUse {
 		do = "stop the process that uses it (see ss -lunp), or choose another port"
 	}
 	f.fail("udp", do, "%v", err)

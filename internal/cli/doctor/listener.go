@@ -5,14 +5,13 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
-	"errors"
 	"net"
 	"net/url"
-	"syscall"
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/crl"
 	"github.com/kuberelay/kuberelay/internal/cred/expiry"
+	"github.com/kuberelay/kuberelay/internal/net/neterr"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
@@ -58,11 +57,11 @@ func port(ctx context.Context, f *findings, address string) {
 	}
 	do := "correct the address"
 	switch {
-	case errors.Is(err, syscall.EADDRINUSE):
+	case neterr.Of(err) == neterr.AddressInUse:
 		do = "stop the process that uses it (see ss -ltnp), or choose another port"
-	case errors.Is(err, syscall.EADDRNOTAVAIL):
+	case neterr.Of(err) == neterr.NoLocalAddress:
 		do = "use one of this host's addresses (see ip address)"
-	case errors.Is(err, syscall.EACCES):
+	case neterr.Of(err) == neterr.Denied:
 		do = "ports below 1024 need CAP_NET_BIND_SERVICE, or a systemd socket unit"
 	}
 	f.fail("port", do, "%v", err)

@@ -11,7 +11,6 @@ import (
 	"net/url"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
 	"k8s.io/apimachinery/pkg/util/duration"
@@ -19,6 +18,7 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/expiry"
 	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
+	"github.com/kuberelay/kuberelay/internal/net/neterr"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
@@ -153,11 +153,11 @@ func (d *doctor) connect(ctx context.Context, f *findings, address string) bool 
 	if err != nil {
 		do := "check the address and the network"
 		switch {
-		case errors.Is(err, syscall.ECONNREFUSED):
+		case neterr.Of(err) == neterr.Refused:
 			do = "nothing listens there: is the process running, and is the port correct?"
 		case timedOut(err):
 			do = "no packets come back: is the host up, and does a firewall block this host?"
-		case errors.Is(err, syscall.ENETUNREACH), errors.Is(err, syscall.EHOSTUNREACH):
+		case neterr.Of(err) == neterr.NetworkUnreachable, neterr.Of(err) == neterr.HostUnreachable:
 			do = "this host has no route to it: check its routes, VPN and firewall"
 		}
 		f.fail("tcp", do, "%v", err)

@@ -7,7 +7,8 @@ import (
 	"net"
 	"net/netip"
 	"slices"
-	"syscall"
+
+	"github.com/kuberelay/kuberelay/internal/net/neterr"
 )
 
 // address is a local address. Those that localhost stands for are optional: a host may lack
@@ -55,7 +56,7 @@ func listen(ctx context.Context, addresses []address, port int) (opened []*net.T
 		if tcp, ok := l.(*net.TCPListener); ok {
 			opened = append(opened, tcp)
 			chosen = int(netip.MustParseAddrPort(tcp.Addr().String()).Port())
-		} else if !a.optional || port != 0 && errors.Is(err, syscall.EADDRINUSE) {
+		} else if !a.optional || port != 0 && neterr.Of(err) == neterr.AddressInUse {
 			for _, l := range opened {
 				_ = l.Close()
 			}

@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/kuberelay/kuberelay/internal/net/neterr"
 	"github.com/kuberelay/kuberelay/internal/net/rawio"
 )
 
@@ -100,8 +101,7 @@ func (s *socket) tryRead(p []byte) (int, error) {
 // isClosedByPeer reports whether err is how a read or write says that the
 // other side is gone.
 func isClosedByPeer(err error) bool {
-	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) ||
-		errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
+	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || neterr.Of(err).ClosedByPeer()
 }
 
 // closeWrite half-closes the connection, where its kind can.

@@ -1,6 +1,10 @@
 package connlimit
 
-import "net"
+import (
+	"net"
+
+	"github.com/kuberelay/kuberelay/internal/net/neterr"
+)
 
 const (
 	// maxRoom is the limit if descriptors are plentiful.
@@ -40,7 +44,7 @@ func (l *listener) Accept() (net.Conn, error) {
 		if err == nil {
 			return wrap(conn, &tracked{limiter: l.limiter}), nil
 		}
-		if !exhausted(err) || !l.limiter.evictOne() {
+		if !neterr.Of(err).OutOfFiles() || !l.limiter.evictOne() {
 			return nil, err
 		}
 	}

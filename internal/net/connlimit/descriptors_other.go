@@ -2,6 +2,4 @@
 
 package connlimit
 
-func exhausted(error) bool { return false }
-
 func descriptors() int { return 0 }

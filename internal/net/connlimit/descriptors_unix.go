@@ -2,16 +2,7 @@
 
 package connlimit
 
-import (
-	"errors"
-
-	"golang.org/x/sys/unix"
-)
-
-// exhausted reports whether no file descriptor was left, here or in the system.
-func exhausted(err error) bool {
-	return errors.Is(err, unix.EMFILE) || errors.Is(err, unix.ENFILE)
-}
+import "golang.org/x/sys/unix"
 
 // descriptors is how many files this process may have open; 0 if unknown. Go
 // has raised the soft limit to the hard one.

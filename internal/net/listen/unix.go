@@ -12,6 +12,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/kuberelay/kuberelay/internal/net/neterr"
 )
 
 // The deadlines for checking whether a process listens on a socket, and for
@@ -79,7 +81,7 @@ func explainBind(err error, path string) error {
 		return fmt.Errorf("%w (the path of a Unix socket has at most 107 bytes, this one %d)", err, len(path))
 	case errors.Is(err, fs.ErrNotExist):
 		return fmt.Errorf("%w (directory %s is missing: create it, or have systemd do it with RuntimeDirectory=)", err, dir)
-	case errors.Is(err, syscall.EACCES):
+	case neterr.Of(err) == neterr.Denied:
 		return fmt.Errorf("%w (the process's user must have write permission on directory %s)", err, dir)
 	}
 	return err
@@ -108,7 +110,7 @@ func removeStale(ctx context.Context, path string) error {
 	case err == nil:
 		c.Close()
 		return inUse(path, "another process listens on it: stop that one, or choose another path")
-	case errors.Is(err, syscall.ECONNREFUSED):
+	case neterr.Of(err) == neterr.Refused:
 		if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("listen unix %s: remove the socket of an ended process: %w", path, err)
 		}

@@ -9,14 +9,13 @@ import (
 	"errors"
 	"net"
 	"net/http"
-	"slices"
 	"strings"
-	"syscall"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/internal/http/h1"
+	"github.com/kuberelay/kuberelay/internal/net/neterr"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 	"github.com/kuberelay/kuberelay/proxy/target"
 )
@@ -124,7 +123,7 @@ func judgeError(ctx context.Context, err error) verdict {
 	switch {
 	case dialing && isTimeout(err):
 		return verdictDialTimeout
-	case dialing && isLocal(err):
+	case dialing && neterr.Of(err).LocalShortage():
 		return verdictLocal
 	case dialing:
 		return verdictRefused
@@ -250,12 +249,6 @@ func certificateError(err error) bool {
 func isDial(err error) bool {
 	var op *net.OpError
 	return errors.As(err, &op) && (op.Op == "dial" || op.Op == "proxyconnect" || op.Op == "socks connect")
-}
-
-// isLocal reports whether a connection failed because this host has no file
-// descriptors, ports or buffers left.
-func isLocal(err error) bool {
-	return slices.ContainsFunc([]error{syscall.EMFILE, syscall.ENFILE, syscall.EADDRNOTAVAIL, syscall.ENOBUFS}, func(lack error) bool { return errors.Is(err, lack) })
 }
 
 func isTimeout(err error) bool {

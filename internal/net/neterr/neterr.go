@@ -1,0 +1,88 @@
+// Package neterr says what the operating system's error of a socket means.
+//
+// Comparing with package syscall's names is not enough. On Windows,
+// syscall.ECONNREFUSED and its neighbours are numbers that Go has invented, and
+// that no socket returns.
+package neterr
+
+import (
+	"errors"
+	"runtime"
+	"slices"
+	"syscall"
+)
+
+// Kind is the meaning of a socket's error, on every system.
+type Kind int
+
+// The kinds of errors.
+const (
+	Other              Kind = iota // No error, or one that is not listed here.
+	Refused                        // Nothing listens at the address.
+	HostUnreachable                // There is no route to the host.
+	NetworkUnreachable             // There is no route to its network.
+	HostDown                       // The host does not answer in its own network.
+	NetworkDown                    // The interface is down.
+	Denied                         // A firewall or a missing privilege forbids it.
+	NoSocketFile                   // The file of a Unix socket does not exist.
+	TimedOut                       // The kernel gave up. A deadline of Go's is Other.
+	Reset                          // The other side reset the connection.
+	BrokenPipe                     // The other side had closed the connection before a write.
+	Aborted                        // This host ended the connection.
+	AddressInUse                   // Another socket has the address.
+	ProcessOutOfFiles              // This process has no file descriptor left.
+	HostOutOfFiles                 // This host has none left.
+	NoLocalAddress                 // No port is left to connect from, or the address to listen on is not this host's.
+	OutOfBuffers                   // This host has no socket buffer left.
+)
+
+// numbers has the errors of each kind. Those of Windows are Winsock's, followed
+// by the system errors with which an overlapped operation can end. They are
+// written as numbers so that every system can test them.
+var numbers = []struct {
+	kind          Kind
+	unix, windows []syscall.Errno
+}{
+	{Refused, errnos(syscall.ECONNREFUSED), errnos(10061, 1225)},           // WSAECONNREFUSED, ERROR_CONNECTION_REFUSED
+	{HostUnreachable, errnos(syscall.EHOSTUNREACH), errnos(10065, 1232)},   // WSAEHOSTUNREACH, ERROR_HOST_UNREACHABLE
+	{NetworkUnreachable, errnos(syscall.ENETUNREACH), errnos(10051, 1231)}, // WSAENETUNREACH, ERROR_NETWORK_UNREACHABLE
+	{HostDown, errnos(syscall.EHOSTDOWN), errnos(10064, 1256)},             // WSAEHOSTDOWN, ERROR_HOST_DOWN
+	{NetworkDown, errnos(syscall.ENETDOWN), errnos(10050)},                 // WSAENETDOWN
+	{Denied, errnos(syscall.EACCES, syscall.EPERM), errnos(10013, 5)},      // WSAEACCES, ERROR_ACCESS_DENIED
+	{NoSocketFile, errnos(syscall.ENOENT), errnos(3)},                      // ERROR_PATH_NOT_FOUND; ENOENT is ERROR_FILE_NOT_FOUND
+	{TimedOut, errnos(syscall.ETIMEDOUT), errnos(10060, 121)},              // WSAETIMEDOUT, ERROR_SEM_TIMEOUT
+	{Reset, errnos(syscall.ECONNRESET), errnos(10054, 10052, 64)},          // WSAECONNRESET, WSAENETRESET, ERROR_NETNAME_DELETED
+	// Windows says "aborted" where Unix says "broken pipe": after data was sent to a closed connection.
+	{BrokenPipe, errnos(syscall.EPIPE), errnos(10053, 10058, 1236)}, // WSAECONNABORTED, WSAESHUTDOWN, ERROR_CONNECTION_ABORTED
+	{Aborted, errnos(syscall.ECONNABORTED), nil},
+	{AddressInUse, errnos(syscall.EADDRINUSE), errnos(10048)},  // WSAEADDRINUSE
+	{ProcessOutOfFiles, errnos(syscall.EMFILE), errnos(10024)}, // WSAEMFILE
+	{HostOutOfFiles, errnos(syscall.ENFILE), nil},
+	{NoLocalAddress, errnos(syscall.EADDRNOTAVAIL), errnos(10049)}, // WSAEADDRNOTAVAIL
+	{OutOfBuffers, errnos(syscall.ENOBUFS), errnos(10055)},         // WSAENOBUFS
+}
+
+func errnos(all ...syscall.Errno) []syscall.Errno { return all }
+
+// Of returns the kind of the system's error that err wraps.
+func Of(err error) Kind { return of(err, runtime.GOOS) }
+
+func of(err error, system string) Kind {
+	wrapped := func(number syscall.Errno) bool { return errors.Is(err, number) }
+	for _, n := range numbers {
+		if slices.ContainsFunc(n.unix, wrapped) || system == "windows" && slices.ContainsFunc(n.windows, wrapped) {
+			return n.kind
+		}
+	}
+	return Other
+}
+
+// ClosedByPeer reports whether a read or write failed because the other side is gone.
+func (k Kind) ClosedByPeer() bool { return k == Reset || k == BrokenPipe }
+
+// OutOfFiles reports whether this process or this host has no file descriptor left.
+func (k Kind) OutOfFiles() bool { return k == ProcessOutOfFiles || k == HostOutOfFiles }
+
+// LocalShortage reports whether a connection failed because this host has no
+// file descriptors, ports or buffers left, which says nothing about the other side.
+func (k Kind) LocalShortage() bool { return k.OutOfFiles() || k == NoLocalAddress || k == OutOfBuffers }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"net/netip"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
@@ -57,6 +58,9 @@ type Options struct {
 	Tracing *proxy.Tracing
 	// Dial opens the TCP connections to API servers and to peers' relays. Default: a net.Dialer.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
+	// Lookup resolves the names of API servers. Default: [net.DefaultResolver], unless Dial is set;
+	// then only Dial resolves them.
+	Lookup func(ctx context.Context, network, host string) ([]netip.Addr, error)
 	// CacheDirectory is where discovered API servers are remembered for the next start.
 	// Default: the directory of the state file, if there is one.
 	CacheDirectory string

@@ -181,7 +181,7 @@ func (w wiring) newCluster(c config.Cluster) (*cluster.Cluster, error) {
 		Config: c, Log: d.log, Metrics: d.metrics, Version: d.options.Version,
 		Credential: w.ownCredential(name),
 		Drained:    d.store.Drained(name),
-		Dial:       d.options.Dial, Random: d.options.Random, Relay: w.throughPeers(),
+		Dial:       d.options.Dial, Lookup: d.options.Lookup, Random: d.options.Random, Relay: w.throughPeers(),
 		Directory:   d.options.CacheDirectory,
 		HealthPulse: d.pulse.Of(stuckHealth + name),
 		StatusPulse: d.pulse.Of(stuckStatus).Beat("cluster " + name),

@@ -93,7 +93,7 @@ func (c *Cluster) lookup(ctx context.Context) error {
 		return nil
 	}
 	e := c.kubeconfig.Endpoint()
-	behind := endpoints.Server{URL: e.URL, TLS: e.TLS, Proxy: e.Proxy}.Foreign(ctx, found)
+	behind := endpoints.Server{URL: e.URL, TLS: e.TLS, Proxy: e.Proxy, Dial: c.dial}.Foreign(ctx, found)
 	if same && !behind {
 		return nil
 	}

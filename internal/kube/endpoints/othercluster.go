@@ -24,6 +24,7 @@ type Server struct {
 	URL   *url.URL
 	TLS   *tls.Config // never nil
 	Proxy func(*http.Request) (*url.URL, error)
+	Dial  func(ctx context.Context, network, address string) (net.Conn, error) // nil: a net.Dialer
 }
 
 // Foreign reports whether the server is a proxy, and the addresses belong to the API
@@ -67,7 +68,7 @@ func (s Server) examine(ctx context.Context, address string) standing {
 		return unknown
 	}
 	r.Header.Set("User-Agent", "kuberelay discovery")
-	answer, err := (&http.Transport{Proxy: s.Proxy, TLSClientConfig: config, DisableKeepAlives: true}).RoundTrip(r)
+	answer, err := (&http.Transport{Proxy: s.Proxy, DialContext: s.Dial, TLSClientConfig: config, DisableKeepAlives: true}).RoundTrip(r)
 	switch {
 	case err == nil:
 		answer.Body.Close()

@@ -49,7 +49,7 @@ COMMAND bastion-2.example.org > bastion-2.bundle`,
 			return writeOutcome(s, r.Warnings, fmt.Sprintf(`Wrote the bundle for %s, which the other hosts will reach at %s. Next:
   1. Copy the bundle to that host over a secure connection, and delete it here.
   2. There, as root: kuberelay join BUNDLE
-     On a host that has joined already: kuberelay renew BUNDLE
+     On a host that has joined already: kuberelay renew [--with-config] BUNDLE
 `, r.Host.Name, r.Host.Address))
 		},
 	}

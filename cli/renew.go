@@ -20,9 +20,11 @@ On the host that has the key of the service's authority, it issues new
 certificates. With --kubeconfig, it also requests a new token from the cluster,
 even after the old one was revoked by deleting its Secret or service account.
 
-On any other host, it takes the certificates and the token from BUNDLE, which
-kuberelay hosts add --replace writes. BUNDLE is a file, or - for standard input.
-The configuration in the bundle is ignored.
+On any other host, it takes the certificates, the tokens and any file that is
+missing from BUNDLE, which kuberelay hosts add --replace writes. BUNDLE is a
+file, or - for standard input. With --with-config, it also takes the
+configuration and all files that it names, as after kuberelay clusters add, and
+keeps the previous configuration as config.yaml.before.
 
 Certificates of other authorities are left as they are. If a step fails, no file
 is replaced.`
@@ -31,7 +33,7 @@ func newRenew(s streams) *cobra.Command {
 	var o setup.RenewOptions
 	var kubeconfig string
 	cmd := &cobra.Command{
-		Use:   "renew [BUNDLE] [--kubeconfig=FILE] [options]",
+		Use:   "renew [BUNDLE [--with-config]] [--kubeconfig=FILE] [options]",
 		Short: "Renew this host's certificates and token while it serves",
 		Long:  renewLong,
 		Example: `# On the first host
@@ -47,6 +49,8 @@ kuberelay hosts add --replace bastion-2.example.org |
 				return &usageError{cmd, errors.New("want at most one argument, the bundle")}
 			case len(args) == 1 && (kubeconfig != "" || o.SelfSigned):
 				return &usageError{cmd, errors.New("a bundle has the certificates and the token: leave out --kubeconfig and --replace-self-signed")}
+			case len(args) == 0 && o.WithConfig:
+				return &usageError{cmd, errors.New("--with-config needs a bundle: name its file, or - for standard input")}
 			case o.Context != "" && kubeconfig == "":
 				return &usageError{cmd, errors.New("--context needs --kubeconfig")}
 			case len(args) == 1 && args[0] == "-":
@@ -69,6 +73,7 @@ kuberelay hosts add --replace bastion-2.example.org |
 	fs.StringVar(&o.Config, "config", defaultConfig, "Path of the configuration file.")
 	fs.StringVar(&kubeconfig, "kubeconfig", "", "Path of an administrator's kubeconfig, to request a new token. Default: the token is not renewed.")
 	fs.StringVar(&o.Context, "context", "", "Name of the kubeconfig's context. Default: the current one.")
+	fs.BoolVar(&o.WithConfig, "with-config", false, "If true, also replace the configuration and the files that it names with those in BUNDLE.")
 	fs.BoolVar(&o.SelfSigned, "replace-self-signed", false, "If true, replace a self-signed certificate with one of the service's authority. Its clients then need a new kubeconfig.")
 	complete(cmd, "context")
 	_ = cmd.MarkFlagFilename("config", "yaml", "yml")
@@ -83,9 +88,13 @@ func renew(cmd *cobra.Command, s streams, o setup.RenewOptions) error {
 	defer restore()
 	ctx, stop := untilSignal(cmd.Context())
 	defer stop()
+	o.ForClients = localKubeconfig(ctx)
 	r, err := setup.Renew(ctx, o)
 	if err != nil {
 		return err
 	}
-	return writeOutcome(s, r.Warnings, "Renewed:\n  "+strings.Join(r.Changes, "\n  ")+"\n")
+	if err := writeOutcome(s, r.Warnings, "Renewed:\n  "+strings.Join(r.Changes, "\n  ")+"\n"); err != nil || !o.WithConfig {
+		return err
+	}
+	return reloadIfRunning(ctx, s, o.Config)
 }

@@ -32,6 +32,7 @@ listeners: [{name: l, address: "127.0.0.1:0", mode: shared, identify: [uid], clu
 	}{
 		{[]string{"a", "b"}, false, "at most one argument"},
 		{[]string{"a", "--kubeconfig=k"}, false, "leave out --kubeconfig"},
+		{[]string{"--with-config"}, false, "--with-config needs a bundle"},
 		{[]string{"--context=c"}, false, "--context needs --kubeconfig"},
 		{[]string{filepath.Join(dir, "missing")}, false, "cannot read the bundle"},
 		{[]string{file}, false, "this is not a bundle"},

@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -98,6 +99,30 @@ func (d *disk) create(path string, mode fs.FileMode, owned bool, do func() error
 	if d.err = os.Chmod(path, mode); d.err == nil && owned && d.owner != nil {
 		d.err = os.Lchown(path, d.owner.UID, d.owner.GID)
 	}
+}
+
+// failure returns the disk's error for a command that changes an installation. The advice in the
+// error itself is for new ones.
+func (d *disk) failure() error {
+	if d.err == nil {
+		return nil
+	}
+	return fmt.Errorf("%w: run this as root, and check the directory", cmp.Or(errors.Unwrap(d.err), d.err))
+}
+
+// secretsOwner returns who owns the secrets of an installation, and so must own new ones; nil if
+// it has none.
+func secretsOwner(cfg *config.Configuration) *Owner {
+	paths := tokenFiles(cfg)
+	for _, c := range hostCertificates(cfg) {
+		paths = append(paths, c.keyFile)
+	}
+	for _, path := range paths {
+		if info, err := os.Stat(path); err == nil {
+			return ownerOf(info)
+		}
+	}
+	return nil
 }
 
 func (d *disk) undo() (err error) {

@@ -102,12 +102,17 @@ func (b *bundle) fits(ctx context.Context, h *config.Host) error {
 		return fmt.Errorf("the bundle is for %q at the address %q, which is not this machine's: run kuberelay join there, "+
 			"or write a new bundle with kuberelay hosts add --replace --address=IP", h.Name, h.Address)
 	}
+	return b.provided(h)
+}
+
+// provided returns an error unless this machine has the files that are not in the bundle.
+func (b *bundle) provided(h *config.Host) error {
 	var missing []error
 	for _, path := range b.Needs {
 		path = string(h.Expand([]byte(path)))
 		// systemd provides its credentials only to the running service.
 		if _, err := os.Stat(path); err != nil && !strings.HasPrefix(path, "/run/credentials/") {
-			missing = append(missing, fmt.Errorf("the configuration needs %q, which is not in the bundle: put this host's own file there, and run kuberelay join again", path))
+			missing = append(missing, fmt.Errorf("the configuration needs %q, which is not in the bundle: put this host's own file there, and run the command again", path))
 		}
 	}
 	return errors.Join(missing...)

@@ -26,6 +26,10 @@ type RenewOptions struct {
 	// Bundle is what [Add] has printed for this host, and has its new certificates and tokens. If it
 	// is nil, the authority on this host issues the certificates.
 	Bundle io.Reader
+	// WithConfig also takes the configuration from Bundle, and all files that it names.
+	WithConfig bool
+	// ForClients is as in [Options]. WithConfig needs it.
+	ForClients func(*config.Configuration) ([]byte, error)
 	// Admin is an administrator's kubeconfig, with which tokens are requested; nil: none are.
 	// Context is its context; "": the current one.
 	Admin   clientcmd.ClientConfig
@@ -37,7 +41,7 @@ type RenewOptions struct {
 
 // Renewed says what was renewed.
 type Renewed struct {
-	// Changes has a line for each file that was replaced.
+	// Changes has a line for each file that was replaced or created.
 	Changes []string
 	// Warnings say what was not renewed, and what is left to do.
 	Warnings []string
@@ -75,7 +79,7 @@ func Renew(ctx context.Context, o RenewOptions) (_ Renewed, err error) {
 		}
 	}()
 	if o.Bundle != nil {
-		err = r.fromBundle()
+		err = r.fromBundle(ctx)
 	} else {
 		err = r.fromAuthority()
 	}
@@ -100,7 +104,7 @@ func (r *renewal) warn(format string, args ...any) {
 
 // commit puts the new files into place.
 func (r *renewal) commit() error {
-	if len(r.files) == 0 {
+	if len(r.Changes) == 0 {
 		var reasons []error
 		for _, warning := range r.Warnings {
 			reasons = append(reasons, errors.New(warning))
@@ -216,52 +220,4 @@ func until(t time.Time) string {
 		return "expired on " + t.UTC().Format(time.DateOnly)
 	}
 	return "is valid until " + t.UTC().Format(time.DateOnly)
-}
-
-// fromBundle takes the certificates and tokens from a bundle, and nothing else.
-func (r *renewal) fromBundle() error {
-	b, err := readBundle(r.Bundle)
-	if err != nil {
-		return err
-	}
-	if r.cfg.Host == nil || r.cfg.Host.Name != b.Name {
-		return fmt.Errorf("the bundle is for the host %q, and %s is not that host's: write one for this host with kuberelay hosts add --replace", b.Name, r.Config)
-	}
-	bundled := func(path string) []byte {
-		i := slices.IndexFunc(b.Files, func(f bundleFile) bool { return filepath.Join(r.dir, f.Name) == path })
-		if i < 0 {
-			return nil
-		}
-		return b.Files[i].Content
-	}
-	authorityFile := filepath.Join(r.dir, authority.CertFile)
-	trusted, err := authority.ReadChain(authorityFile)
-	if err != nil {
-		return fmt.Errorf("%s: %w", authorityFile, err)
-	}
-	if !slices.ContainsFunc(trusted, leafOf(bundled(authorityFile)).Equal) {
-		return fmt.Errorf("the bundle is from another service: its authority is not in %s", authorityFile)
-	}
-	for _, c := range hostCertificates(r.cfg) {
-		chain, key := bundled(c.certFile), bundled(c.keyFile)
-		current, _ := os.ReadFile(c.certFile) // a damaged file is replaced
-		next, old := leafOf(chain), leafOf(current)
-		issuedOld := func(a *x509.Certificate) bool { return old.CheckSignatureFrom(a) == nil }
-		switch {
-		case chain == nil || key == nil || old.Raw != nil && !slices.ContainsFunc(trusted, issuedOld):
-			r.warn(foreign, c.certFile, until(old.NotAfter))
-		case next.Equal(old) || next.NotBefore.Before(old.NotBefore):
-			return fmt.Errorf("the bundle is not newer than %s: write a new one with kuberelay hosts add --replace %s", c.certFile, b.Name)
-		default:
-			r.files = append(r.files, replacement{c.keyFile, key})
-			r.addCertificate(c.certFile, chain)
-		}
-	}
-	for _, path := range tokenFiles(r.cfg) {
-		current, _ := os.ReadFile(path)
-		if token := bundled(path); token != nil && !bytes.Equal(token, current) {
-			r.addToken(path, string(token), false)
-		}
-	}
-	return nil
 }

@@ -1,7 +1,6 @@
 package setup
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -36,8 +35,7 @@ func (d *disk) replace(files []replacement) error {
 		_ = os.Remove(target + suffix) // left by a crash; if it stays, creating it fails
 		d.owner = ownerOf(info)
 		if d.file(target+suffix, f.content, info.Mode().Perm(), true); d.err != nil {
-			// The advice in the disk's own error is for new installations.
-			return fmt.Errorf("cannot replace %s: %w: run this as root, and check the directory", f.path, cmp.Or(errors.Unwrap(d.err), d.err))
+			return fmt.Errorf("cannot replace %s: %w", f.path, d.failure())
 		}
 		targets = append(targets, target)
 	}

@@ -1,0 +1,29 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/kuberelay/kuberelay/admin"
+)
+
+// reloadIfRunning waits until the process of a configuration file uses what a command has written
+// there. The process would notice the change by itself, but a refusal would only be in its log.
+func reloadIfRunning(ctx context.Context, s streams, file string) error {
+	socket, unreachable := controlSocketOf(file)
+	if unreachable != nil {
+		_, err := fmt.Fprintln(s.err, "If kuberelay is running, it reloads the configuration within seconds.")
+		return err
+	}
+	client := admin.NewClient(socket)
+	defer client.Close()
+	switch _, err := client.Reload(ctx, false); {
+	case errors.Is(err, admin.ErrNotRunning):
+		return nil
+	case err != nil:
+		return fmt.Errorf("the files are written, but the running kuberelay does not use them yet: %w\nCorrect that, and run kuberelay reload%s", err, configFlag(file))
+	}
+	_, err := fmt.Fprintln(s.err, "The running kuberelay has reloaded the configuration.")
+	return err
+}

@@ -1,0 +1,135 @@
+package setup
+
+import (
+	"bytes"
+	"context"
+	"crypto/x509"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cred/authority"
+)
+
+// fromBundle takes the certificates, the tokens and the missing files from a bundle. With
+// WithConfig, it also takes the configuration, and the other files that differ.
+func (r *renewal) fromBundle(ctx context.Context) error {
+	b, err := readBundle(r.Bundle)
+	if err != nil {
+		return err
+	}
+	if r.cfg.Host == nil || r.cfg.Host.Name != b.Name {
+		return fmt.Errorf("the bundle is for the host %q, and %s is not that host's: write one for this host with kuberelay hosts add --replace", b.Name, r.Config)
+	}
+	bundled := make(map[string]bundleFile) // by path; a file is deleted once it is dealt with
+	for _, f := range b.Files {
+		f.Content = r.cfg.Host.Expand(f.Content) // a kubeconfig names other files
+		bundled[filepath.Join(r.dir, f.Name)] = f
+	}
+	authorityFile := filepath.Join(r.dir, authority.CertFile)
+	trusted, err := authority.ReadChain(authorityFile)
+	if err != nil {
+		return fmt.Errorf("%s: %w", authorityFile, err)
+	}
+	if !slices.ContainsFunc(trusted, leafOf(bundled[authorityFile].Content).Equal) {
+		return fmt.Errorf("the bundle is from another service: its authority is not in %s", authorityFile)
+	}
+	r.disk.owner = secretsOwner(r.cfg)
+	if r.WithConfig {
+		if r.cfg, err = r.usableConfiguration(ctx, b); err != nil {
+			return err
+		}
+	}
+	if err := r.takeCertificates(bundled, trusted); err != nil {
+		return err
+	}
+	for _, f := range b.Files {
+		path := filepath.Join(r.dir, f.Name)
+		f, left := bundled[path]
+		current, _ := os.ReadFile(path) // a file that cannot be read is reported when it is replaced
+		switch {
+		case !left:
+		case absent(path) == nil:
+			r.put(f)
+			r.Changes = append(r.Changes, path+" is new")
+		case bytes.Equal(current, f.Content):
+		case slices.Contains(tokenFiles(r.cfg), path):
+			r.addToken(path, string(f.Content), false)
+		case r.WithConfig:
+			r.put(f)
+			r.Changes = append(r.Changes, path+" is the bundle's")
+		}
+	}
+	if r.WithConfig {
+		r.takeConfiguration(b.Config.Content)
+	}
+	return r.disk.failure()
+}
+
+// put creates a file of the configuration's directory at once, or replaces it when all are ready.
+func (r *renewal) put(f bundleFile) {
+	if path := filepath.Join(r.dir, f.Name); absent(path) != nil {
+		r.files = append(r.files, replacement{path, f.Content})
+		return
+	}
+	r.disk.install(r.dir, f)
+}
+
+// takeCertificates takes this host's certificates and keys, unless they are of another authority.
+func (r *renewal) takeCertificates(bundled map[string]bundleFile, trusted []*x509.Certificate) error {
+	for _, c := range hostCertificates(r.cfg) {
+		chain, key := bundled[c.certFile], bundled[c.keyFile]
+		delete(bundled, c.certFile)
+		delete(bundled, c.keyFile)
+		current, _ := os.ReadFile(c.certFile) // a damaged file is replaced
+		next, old := leafOf(chain.Content), leafOf(current)
+		issuedOld := func(a *x509.Certificate) bool { return old.CheckSignatureFrom(a) == nil }
+		switch {
+		case chain.Content == nil || key.Content == nil || old.Raw != nil && !slices.ContainsFunc(trusted, issuedOld):
+			r.warn(foreign, c.certFile, until(old.NotAfter))
+		case next.Equal(old) || next.NotBefore.Before(old.NotBefore):
+			return fmt.Errorf("the bundle is not newer than %s: write a new one with kuberelay hosts add --replace %s", c.certFile, r.cfg.Host.Name)
+		default:
+			r.put(key)
+			r.put(chain)
+			r.Changes = append(r.Changes, c.certFile+" "+until(next.NotAfter))
+		}
+	}
+	return nil
+}
+
+// usableConfiguration returns the bundle's configuration, if this host has the files and the ports
+// that it needs.
+func (r *renewal) usableConfiguration(ctx context.Context, b *bundle) (*config.Configuration, error) {
+	next, err := config.Parse(b.Config.Content, r.Config)
+	if err != nil {
+		return nil, fmt.Errorf("this kuberelay cannot use the bundle's configuration; if the first host runs a later release, install that release: %w", err)
+	}
+	if err := b.provided(r.cfg.Host); err != nil {
+		return nil, err
+	}
+	held := ports(r.cfg)
+	for i := range next.Listeners {
+		l := &next.Listeners[i]
+		if port, isTCP := portOf(l.Address); isTCP && held[port] == "" {
+			if err := bindable(ctx, l.Address); err != nil {
+				return nil, fmt.Errorf("the new listener %s cannot have its address on this host: %w: stop what uses the port, or choose another on the first host", l.Name, err)
+			}
+		}
+	}
+	r.Warnings = append(r.Warnings, next.AbsentUsers()...)
+	return next, nil
+}
+
+// takeConfiguration replaces the configuration file, after the files that it names.
+func (r *renewal) takeConfiguration(text []byte) {
+	r.files = append(r.files, newContexts(r.dir, r.cfg, r.ForClients)...)
+	if previous, _ := os.ReadFile(r.Config); !bytes.Equal(previous, text) { // it was read a moment ago
+		backup := filepath.Base(r.Config) + ".before"
+		r.put(bundleFile{Name: backup, Secret: private(r.Config), Content: previous})
+		r.files = append(r.files, replacement{r.Config, text})
+		r.Changes = append(r.Changes, r.Config+" is the bundle's; its previous content is in "+backup)
+	}
+}

@@ -105,7 +105,17 @@ func (g *Grant) validate(field string, people bool, known known, p *problems) {
 func (c *Configuration) Identities() []identify.Client {
 	all := make([]identify.Client, len(c.Clients))
 	for i := range c.Clients {
-		all[i] = identify.Client{Name: c.Clients[i].Name, Match: c.Clients[i].Match, People: c.Clients[i].People}
+		client := &c.Clients[i]
+		all[i] = identify.Client{Name: client.Name, Match: client.Match, People: client.People, FallThrough: client.FallThrough}
+		if !client.FallThrough {
+			continue
+		}
+		for j := range client.Grants {
+			all[i].Purposes = append(all[i].Purposes, client.Grants[j].Cluster)
+		}
+		if c.approves(client.Name) {
+			all[i].Purposes = append(all[i].Purposes, identify.Approving)
+		}
 	}
 	return all
 }

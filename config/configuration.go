@@ -107,6 +107,11 @@ type Client struct {
 	// request.
 	Grants []Grant `yaml:"grants"`
 
+	// FallThrough lets the rights of groups add up: at a cluster for which this client has no
+	// grant, whoever matches it is the next client that they match. Default false: this client
+	// counts at all clusters.
+	FallThrough bool `yaml:"fallThrough" json:",omitempty"`
+
 	// Limits are the client's rate and concurrency limits, for all clusters
 	// together; with people, those of each person.
 	Limits limit.Config `yaml:"limits"`
@@ -267,8 +272,8 @@ type Listener struct {
 	// and kuberelay proxy fails over between them. Default: clients are not told of this host.
 	AdvertiseURL string `yaml:"advertiseURL"`
 
-	// Cluster is the cluster served at the root. A shared listener serves the others under
-	// /clusters/NAME/.
+	// Cluster is the cluster served at the root. A shared listener serves every cluster under
+	// /clusters/NAME/ as well. Only a shared listener may have none, and then refuses other paths.
 	Cluster string `yaml:"cluster"`
 
 	// Mode is whether clients are identified: with single, anyone who reaches the listener
@@ -296,6 +301,11 @@ type Listener struct {
 	// Hosts are the host names that a shared listener answers to, without port. Default: its
 	// address and the localhost names. That of AdvertiseURL is added. Other hosts get 421.
 	Hosts []string `yaml:"hosts"`
+
+	// GraphicalClients lets a shared listener serve programs that pass on a browser's headers,
+	// such as Headlamp and Freelens. Such a request needs a token in Authorization, and cannot
+	// use a proxy subresource. Default false: it is refused.
+	GraphicalClients bool `yaml:"graphicalClients"`
 
 	// HTTP2 offers HTTP/2 over TLS, so that a program's requests and watches share one
 	// connection. exec, attach and port-forward always use HTTP/1.1. Default true.

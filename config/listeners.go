@@ -23,6 +23,9 @@ func (l *Listener) validate(field string, p *problems) {
 	}
 	p.add(field+".maxHeaderBytes", checkMaxHeaderBytes(l.MaxHeaderBytes))
 	p.add(field+".advertiseURL", l.checkAdvertiseURL())
+	if l.GraphicalClients && (l.Mode != Shared || !l.accepts(identify.Bearer, identify.OIDC)) {
+		p.add(field+".graphicalClients", errors.New("applies only to shared listeners that identify by bearer or oidc: a graphical client needs a token"))
+	}
 	switch l.Mode {
 	case Single:
 		l.validateSingle(field, p)

@@ -19,7 +19,7 @@ func (c *Cluster) checkLoop(ctx context.Context, listeners []Listener) error {
 	hops := c.firstHops()
 	for i := range listeners {
 		l := &listeners[i]
-		if l.Cluster != c.Name || l.reach() > reachNetwork || len(hops) == 0 {
+		if l.Cluster != c.Name && l.Cluster != "" || l.reach() > reachNetwork || len(hops) == 0 {
 			continue
 		}
 		bound, err := net.ResolveTCPAddr("tcp", l.Address)

@@ -56,6 +56,7 @@ func (f RunFlags) Apply(c *Configuration, certificate ListenerTLS, tokenSHA256 s
 
 	l := DefaultListener(RunName, "127.0.0.1:0", ProxyCluster)
 	l.Mode, l.Filter, l.Identify, l.TLS = Shared, filter.Config{}, []identify.Method{identify.Bearer}, &certificate
+	l.GraphicalClients = true
 	c.Listeners, c.Clients, c.Policies = []Listener{l}, []Client{client}, []policy.Config{allowed}
 	if f.AuditLog != "" {
 		c.Audit = audit.DefaultConfig()

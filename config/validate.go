@@ -41,7 +41,9 @@ func (c *Configuration) validate(withFiles bool, p *problems) {
 	addresses := map[string]int{}
 	for i := range c.Listeners {
 		field := fmt.Sprintf("listeners[%d]", i)
-		p.addReference(field+".cluster", c.Listeners[i].Cluster, known.clusters)
+		if l := &c.Listeners[i]; l.Cluster != "" || l.Mode != Shared {
+			p.addReference(field+".cluster", l.Cluster, known.clusters)
+		}
 		c.Listeners[i].validate(field, p)
 		c.Listeners[i].claim(addresses, i, p)
 	}

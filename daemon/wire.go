@@ -248,7 +248,7 @@ func (w wiring) newListener(c config.Listener) *frontend.Listener {
 // newService connects a listener to its cluster.
 func (w wiring) newService(g *generation, c config.Listener, at *frontend.Listener) (*frontend.Service, error) {
 	d, cluster := w.d, g.cluster(c.Cluster)
-	if cluster == nil {
+	if cluster == nil && c.Mode != config.Shared {
 		return nil, fmt.Errorf("there is no cluster %q", c.Cluster)
 	}
 	if c.Mode.Passes() {
@@ -256,7 +256,7 @@ func (w wiring) newService(g *generation, c config.Listener, at *frontend.Listen
 	}
 	record := observe.NewRequests(c.Name, d.metrics, d.log, g.config.Log.AccessLog)
 	o := proxy.Options{
-		Listener: c.Name, Cluster: cluster.Route(), Registry: &d.registry, Owner: at, Now: func() *proxy.Handler {
+		Listener: c.Name, Registry: &d.registry, Owner: at, Now: func() *proxy.Handler {
 			now, _ := at.Handler().(*proxy.Handler)
 			return now
 		},
@@ -271,7 +271,7 @@ func (w wiring) newService(g *generation, c config.Listener, at *frontend.Listen
 	}
 	if c.Mode == config.Shared {
 		o.Shared = w.newSharedGates(c, at)
-	} else if err := w.addSingleGates(&o, c); err != nil {
+	} else if err := w.addSingleGates(&o, c, cluster); err != nil {
 		return nil, err
 	}
 	handler := proxy.NewHandler(o)
@@ -295,6 +295,8 @@ func (w wiring) newSharedGates(c config.Listener, at *frontend.Listener) *proxy.
 		Hosts:   proxy.DefaultHosts(c.Address),
 		Peer:    frontend.PeerOf,
 
+		GraphicalClients: c.GraphicalClients,
+
 		Granting:  w.d.grants,
 		Approving: w.d.grants,
 	}
@@ -313,8 +315,8 @@ func (w wiring) newSharedGates(c config.Listener, at *frontend.Listener) *proxy.
 }
 
 // addSingleGates adds the gates of a single listener: kubectl proxy's.
-func (w wiring) addSingleGates(o *proxy.Options, c config.Listener) error {
-	o.APIPrefix, o.AppendServerPath = c.APIPrefix, c.AppendServerPath
+func (w wiring) addSingleGates(o *proxy.Options, c config.Listener, to *cluster.Cluster) error {
+	o.Cluster, o.APIPrefix, o.AppendServerPath = to.Route(), c.APIPrefix, c.AppendServerPath
 	if !c.Filter.Disabled {
 		f, err := filter.New(c.Filter)
 		if err != nil {

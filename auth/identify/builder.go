@@ -81,6 +81,9 @@ func (b *builder) add(n int) {
 		b.d.people[c.Name] = c.People
 		b.people(itself, c)
 	}
+	if c.FallThrough {
+		b.d.purposes[c.Name] = c.Purposes
+	}
 	for m := range c.Match {
 		b.match(owner{n, m}, c.Name, &c.Match[m])
 	}

@@ -107,7 +107,7 @@ func (c *certificate) serial() string {
 	return "certificate:" + printable(serial, 64)
 }
 
-func (c *certificate) resolve(d *Directory, now time.Time) (subject, time.Time, *Refusal) {
+func (c *certificate) resolve(d *Directory, now time.Time, purpose string) (subject, time.Time, *Refusal) {
 	switch {
 	case now.Before(c.notBefore):
 		return subject{}, time.Time{}, refuse(ReasonExpired, "the client certificate is not valid yet; check the clocks")
@@ -116,7 +116,7 @@ func (c *certificate) resolve(d *Directory, now time.Time) (subject, time.Time, 
 	}
 	name := c.leaf.Subject.CommonName
 	all, _ := c.clients(d)
-	client, one := d.first(all)
+	client, one := d.first(all, purpose)
 	if !one {
 		return subject{}, time.Time{}, refuse(ReasonConflict, "the certificate's subject matches two clients; ask an administrator to correct the matches")
 	}

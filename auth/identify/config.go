@@ -27,6 +27,10 @@ type Client struct {
 	Match []Match
 	// People names the people of a client that is many; nil: it is one person or program.
 	People *People
+	// FallThrough limits the client to its Purposes: see [Directory.For].
+	FallThrough bool
+	// Purposes are the names of the clusters for which the client has a grant, and [Approving].
+	Purposes []string
 }
 
 // People names each person of a client that is many people.

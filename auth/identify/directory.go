@@ -14,8 +14,9 @@ import (
 // Directory knows the clients of one configuration by their evidence. It is
 // immutable, and safe for concurrent use; no request scans the clients.
 type Directory struct {
-	names         map[string]int     // the client's index
-	people        map[string]*People // of the clients that are many people
+	names         map[string]int      // the client's index
+	people        map[string]*People  // of the clients that are many people
+	purposes      map[string][]string // of the clients that fall through
 	uids          map[uint32]*uidEntry
 	numbers       map[uint32]string // uids that are written as such, to the client's name
 	disputed      map[uint32]bool   // uids that belong to two clients since a user got another one
@@ -122,6 +123,7 @@ func NewDirectory(clients []Client, o Options) (*Directory, error) {
 		d: &Directory{
 			names:         make(map[string]int, len(clients)),
 			people:        make(map[string]*People),
+			purposes:      make(map[string][]string),
 			uids:          make(map[uint32]*uidEntry, len(clients)),
 			numbers:       make(map[uint32]string),
 			unixGroups:    make(map[string]string),

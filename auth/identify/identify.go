@@ -1,6 +1,7 @@
 package identify
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"crypto/subtle"
@@ -165,7 +166,7 @@ func (g *gathering) mintedToken(ctx context.Context, token string, p *Peer, acce
 
 // add adds the evidence, unless it belongs to another client than the evidence before it.
 func (g *gathering) add(e evidence) *Refusal {
-	whose, expires, refusal := e.resolve(g.d, g.now)
+	whose, expires, refusal := e.resolve(g.d, g.now, "")
 	if refusal != nil {
 		return refusal
 	}
@@ -193,9 +194,12 @@ func (d *Directory) Review(i *Identity, now time.Time) error {
 		if e == nil {
 			break
 		}
-		whose, _, refusal := e.resolve(d, now)
+		whose, _, refusal := e.resolve(d, now, "")
 		if refusal != nil {
 			return refusal
+		}
+		if d.skips(whose.client, i.purpose) {
+			whose = cmp.Or(d.next(i, now), whose)
 		}
 		if whose != i.subject() {
 			return refuse(ReasonUnknownClient, "the credential of the client ("+i.ID()+") now belongs to another client")

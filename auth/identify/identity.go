@@ -26,6 +26,7 @@ type Identity struct {
 	// never.
 	Expires time.Time
 
+	purpose  string                // see [Directory.For]
 	evidence [maxEvidence]evidence // the first nil one ends it
 }
 
@@ -38,8 +39,9 @@ type evidence interface {
 	id() string
 
 	// resolve returns whose evidence it is according to d, and until when. It does
-	// not repeat checks whose result cannot change, such as that of a signature.
-	resolve(d *Directory, now time.Time) (whose subject, expires time.Time, refusal *Refusal)
+	// not repeat checks whose result cannot change, such as that of a signature. Clients
+	// that fall through for the purpose do not count; "" is no particular purpose.
+	resolve(d *Directory, now time.Time, purpose string) (whose subject, expires time.Time, refusal *Refusal)
 
 	// groups returns the groups that the evidence shows; of an ID token, those of
 	// the claim.

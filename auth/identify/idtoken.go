@@ -1,6 +1,9 @@
 package identify
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // idToken is an ID token whose signature, issuer and times were verified.
 type idToken struct {
@@ -28,15 +31,15 @@ func (t *idToken) id() string {
 	return issuer + subject
 }
 
-func (t *idToken) resolve(d *Directory, now time.Time) (subject, time.Time, *Refusal) {
-	whose, refusal := t.whose(d, now)
+func (t *idToken) resolve(d *Directory, now time.Time, purpose string) (subject, time.Time, *Refusal) {
+	whose, refusal := t.whose(d, now, purpose)
 	if refusal != nil {
 		return subject{}, time.Time{}, t.logged(refusal)
 	}
 	return whose, t.expires, nil
 }
 
-func (t *idToken) whose(d *Directory, now time.Time) (subject, *Refusal) {
+func (t *idToken) whose(d *Directory, now time.Time, purpose string) (subject, *Refusal) {
 	if !now.Before(t.expires) {
 		return subject{}, expired(t.expires)
 	}
@@ -44,7 +47,7 @@ func (t *idToken) whose(d *Directory, now time.Time) (subject, *Refusal) {
 	if known == nil {
 		return subject{}, refuse(ReasonUnknownClient, "the ID token's issuer is no longer configured")
 	}
-	found := known.matches(t)
+	found := slices.DeleteFunc(known.matches(t), func(m match) bool { return d.skips(m.client, purpose) })
 	client, refusal := found.client(d)
 	switch {
 	case refusal != nil:

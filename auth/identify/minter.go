@@ -130,12 +130,15 @@ func (m *minted) id() string { return "minted:uid:" + strconv.FormatUint(uint64(
 // made for. The token's own expiry, which holds checks, does not end streams that were opened
 // with it: the token only repeats a uid that the kernel reported, and kubectl, which gets the
 // next token by itself, cannot send it on an open stream.
-func (m *minted) resolve(d *Directory, _ time.Time) (subject, time.Time, *Refusal) {
-	whose, refusal := d.subjectOfUID(m.uid)
+func (m *minted) resolve(d *Directory, _ time.Time, purpose string) (subject, time.Time, *Refusal) {
+	whose, refusal := d.subjectOfUID(m.uid, "")
 	if refusal != nil || whose.name() != m.client {
 		return subject{}, time.Time{}, refuse(ReasonUnknownClient, "the token's client is no longer configured, or not for the token's user; ask an administrator to configure it")
 	}
-	return whose, m.expires, nil
+	if d.skips(whose.client, purpose) {
+		whose, refusal = d.subjectOfUID(m.uid, purpose)
+	}
+	return whose, m.expires, refusal
 }
 
 func (m *minted) groups(d *Directory, claim string) ([]string, *Refusal) {

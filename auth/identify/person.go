@@ -69,10 +69,13 @@ func (d *Directory) prefer(a, b string) (client string, ok bool) {
 	return b, true
 }
 
-// first returns which of several clients the same evidence identifies; "" if there is none. ok
-// is false if two of them are single.
-func (d *Directory) first(clients []string) (client string, ok bool) {
+// first returns which of several clients the same evidence identifies for a purpose; "" if there
+// is none. ok is false if two of them are single.
+func (d *Directory) first(clients []string, purpose string) (client string, ok bool) {
 	for _, next := range clients {
+		if d.skips(next, purpose) {
+			continue
+		}
 		if client, ok = d.prefer(client, next); !ok {
 			return "", false
 		}

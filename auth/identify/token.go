@@ -49,7 +49,7 @@ func (*tokenEntry) method() Method { return Bearer }
 
 func (t *tokenEntry) id() string { return "token:" + t.sum.fingerprint() }
 
-func (t *tokenEntry) resolve(d *Directory, now time.Time) (subject, time.Time, *Refusal) {
+func (t *tokenEntry) resolve(d *Directory, now time.Time, _ string) (subject, time.Time, *Refusal) {
 	e := d.tokens[t.sum]
 	switch {
 	case e == nil:

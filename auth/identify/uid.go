@@ -17,8 +17,8 @@ func (*uidEntry) method() Method { return UID }
 
 func (u *uidEntry) id() string { return "uid:" + strconv.FormatUint(uint64(u.uid), 10) }
 
-func (u *uidEntry) resolve(d *Directory, _ time.Time) (subject, time.Time, *Refusal) {
-	whose, refusal := d.subjectOfUID(u.uid)
+func (u *uidEntry) resolve(d *Directory, _ time.Time, purpose string) (subject, time.Time, *Refusal) {
+	whose, refusal := d.subjectOfUID(u.uid, purpose)
 	return whose, time.Time{}, refusal
 }
 
@@ -77,9 +77,9 @@ func (d *Directory) nobodys(uid uint32) bool {
 
 // subjectOfUID returns to whom a user ID belongs, as far as that is known without another
 // lookup.
-func (d *Directory) subjectOfUID(uid uint32) (subject, *Refusal) {
+func (d *Directory) subjectOfUID(uid uint32, purpose string) (subject, *Refusal) {
 	client := ""
-	if e := d.uids[uid]; e != nil {
+	if e := d.uids[uid]; e != nil && !d.skips(e.client, purpose) {
 		client = e.client
 		if d.people[client] == nil {
 			return subject{client: client}, nil
@@ -91,7 +91,7 @@ func (d *Directory) subjectOfUID(uid uint32) (subject, *Refusal) {
 	}
 	if client == "" {
 		var one bool
-		if client, one = d.first(d.clientsOfGroups(uid, m)); !one {
+		if client, one = d.first(d.clientsOfGroups(uid, m), purpose); !one {
 			return subject{}, refuse(ReasonConflict, "the groups of the user match two clients; ask an administrator to correct the matches")
 		}
 	}

@@ -38,6 +38,10 @@ var table = []struct {
 		before: reload(func(cfg *config.Configuration) { cfg.Listeners[1].Hosts = []string{"kube.example.org"} }),
 	},
 	{name: "no grant", refusal: "Cluster", want: "or the cluster does not exist; check the server's URL", before: dropGrant},
+	{
+		name: "a path without a cluster", refusal: "NoCluster", want: "serves only paths that begin with /clusters/NAME",
+		before: reload(func(cfg *config.Configuration) { cfg.Listeners[1].Cluster = "" }),
+	},
 	{name: "no grant, in whoami", refusal: "Cluster", want: "may not use this cluster", kubectl: "auth whoami", coldOnly: true, before: dropGrant},
 	{
 		name: "a policy", refusal: "Policy", before: allow(onPods("get"), onPaths("*")),

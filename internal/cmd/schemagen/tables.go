@@ -63,7 +63,7 @@ var required = map[reflect.Type][]string{
 	reflect.TypeFor[config.Client]():            {"name", "match"},
 	reflect.TypeFor[config.Grant]():             {"cluster", "credential", "policy"},
 	reflect.TypeFor[config.OnRequest]():         {"maxFor"},
-	reflect.TypeFor[config.Listener]():          {"name", "address", "cluster", "mode"},
+	reflect.TypeFor[config.Listener]():          {"name", "address", "mode"},
 	reflect.TypeFor[config.ListenerTLS]():       {"certFile", "keyFile"},
 	reflect.TypeFor[auth.CredentialConfig]():    {"name"},
 	reflect.TypeFor[auth.KubeconfigRef]():       {"path"},

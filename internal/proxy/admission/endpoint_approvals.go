@@ -60,6 +60,7 @@ type Approving interface {
 // approvals serves [ApprovalsPath].
 func (in *incoming) approvals() {
 	approving := in.listener.Shared.Approving
+	in.purpose = identify.Approving
 	client, ok := in.admit("use GET to list the requests that you may decide, and POST to approve or deny one")
 	if !ok {
 		return

@@ -76,6 +76,9 @@ func (in *incoming) grants(escaped string) {
 	}
 	defer client.Limiter.Done(limit.Short)
 	in.cluster, _ = clusterOf(in.listener.Shared.Cluster, escaped)
+	if in.denyUnnamedCluster() {
+		return
+	}
 	if in.r.Method == http.MethodGet {
 		if in.audit(answer.Status{Code: http.StatusOK}) {
 			in.reply(GrantList{append([]GrantState{}, granting.Grants(client.Name, in.cluster)...)})

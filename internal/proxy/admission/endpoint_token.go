@@ -55,6 +55,7 @@ func (in *incoming) mint() {
 		in.deny(admin.DeniedUnauthenticated, answer.Unauthenticated(errNoUID))
 		return
 	}
+	in.purpose = "" // the token is for every cluster
 	client, ok := in.identify(byUID)
 	if !ok {
 		return

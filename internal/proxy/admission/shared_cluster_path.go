@@ -1,6 +1,11 @@
 package admission
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/internal/proxy/answer"
+)
 
 // clustersPrefix begins the paths of clusters that are not at the root.
 const clustersPrefix = "/clusters/"
@@ -13,6 +18,15 @@ func clusterOf(root, escaped string) (cluster, rest string) {
 		return root, escaped
 	}
 	return name, rest
+}
+
+// denyUnnamedCluster refuses a request for which neither the path nor the listener names a cluster,
+// and reports whether it did.
+func (in *incoming) denyUnnamedCluster() bool {
+	if in.cluster == "" {
+		in.deny(admin.DeniedBadPath, answer.NoCluster())
+	}
+	return in.cluster == ""
 }
 
 // clusterPrefix returns /clusters/NAME if an escaped path begins with it, else "".

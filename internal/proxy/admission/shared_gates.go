@@ -22,8 +22,10 @@ import (
 type SharedOptions struct {
 	// Access points to the current generation. It is required, and never holds nil.
 	Access *atomic.Pointer[Access]
-	// Cluster is the name of the cluster at the root.
+	// Cluster is the name of the cluster at the root. If it is empty, the root serves no cluster.
 	Cluster string
+	// GraphicalClients admits requests with a browser's headers if a token identifies them.
+	GraphicalClients bool
 	// Hosts are the host names that the listener accepts, in lower case and without a port. A
 	// connection's own local address is always accepted. If Hosts is nil, a Unix socket accepts
 	// every name, and other listeners accept none.
@@ -63,6 +65,7 @@ type incoming struct {
 	auditID  string
 	peer     *identify.Peer
 
+	purpose     string             // what the client is identified for: see [identify.Directory.For]
 	identity    *identify.Identity // nil until the client is identified
 	request     *policy.Request    // nil until the request is parsed
 	cluster     string
@@ -80,9 +83,10 @@ func (l *Listener) admitShared(w http.ResponseWriter, r *http.Request) *Request 
 		start: time.Now(), auditID: answer.NewAuditID(), peer: l.Shared.Peer(r),
 	}
 	escaped, ok := in.checkForm()
-	if !ok || !in.checkHost() || !in.checkNotBrowser() {
+	if !ok || !in.checkHost() || !in.checkNotBrowser(escaped) {
 		return nil
 	}
+	in.purpose, _ = clusterOf(l.Shared.Cluster, escaped)
 	switch {
 	case escaped == CredentialPath:
 		in.mint()
@@ -103,6 +107,9 @@ func (l *Listener) admitShared(w http.ResponseWriter, r *http.Request) *Request 
 	}
 	in.prefix = clusterPrefix(escaped)
 	in.cluster, escaped = clusterOf(l.Shared.Cluster, escaped)
+	if in.denyUnnamedCluster() {
+		return nil
+	}
 	on := in.access.route(client, in.cluster, in.start)
 	if on == nil {
 		in.deny(admin.DeniedForbidden, answer.Cluster(client.requestHint(in.cluster, nil)))

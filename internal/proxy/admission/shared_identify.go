@@ -42,6 +42,7 @@ func (in *incoming) recognize(accepted identify.Accepted) (*Client, bool) {
 		in.deny(admin.DeniedUnauthenticated, answer.Unauthenticated(err))
 		return nil, false
 	}
+	identity = in.access.Directory.For(in.r.Context(), identity, in.purpose)
 	in.identity = &identity
 	client := in.access.client(&identity)
 	if client == nil || in.access.revoked(&identity, in.start) {

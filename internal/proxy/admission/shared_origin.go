@@ -6,20 +6,50 @@ import (
 	"strings"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/auth/policy"
 	"github.com/kuberelay/kuberelay/internal/proxy/answer"
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 )
 
-// checkNotBrowser refuses a request that a web page makes a browser send. Browsers are never clients of
-// a shared listener.
-func (in *incoming) checkNotBrowser() bool {
+// checkNotBrowser refuses a request that a web page makes a browser send.
+//
+// A listener for graphical clients admits it with an Authorization header. Identification then fails
+// unless that is a valid bearer token, which a browser never adds by itself, as it does a certificate
+// and its uid. A proxy subresource is refused even so: the graphical client would serve the pod's page
+// from its own origin, and add the token to that page's requests.
+func (in *incoming) checkNotBrowser(escaped string) bool {
 	r := in.r
 	ofSite := slices.ContainsFunc(r.Header["Sec-Fetch-Site"], func(site string) bool { return site != "none" })
-	if ofSite || len(r.Header["Origin"]) > 0 && !originIsFromProgram(r) {
-		in.deny(admin.DeniedCrossSite, answer.Forbidden("CrossSite", "the request looks like one of a web page, by its Origin or Sec-Fetch-Site header; a program may send an Origin only with a WebSocket, and only the host that it calls"))
-		return false
+	if !ofSite && (len(r.Header["Origin"]) == 0 || originIsFromProgram(r)) {
+		return true
 	}
-	return true
+	var advice string
+	switch {
+	case !in.listener.Shared.GraphicalClients:
+		advice = "a program may send an Origin only with a WebSocket, and only the host that it calls; a graphical client such as Headlamp needs a listener with graphicalClients"
+	case len(r.Header["Authorization"]) == 0:
+		advice = "such a request needs a token in Authorization, because a browser presents a certificate or its user ID for any page"
+	case usesProxy(r.Method, trimCluster(escaped)):
+		advice = "such a request cannot use a proxy subresource, because the pod's page could then act as you; use kubectl port-forward"
+	default:
+		return true
+	}
+	in.deny(admin.DeniedCrossSite, answer.Forbidden("CrossSite", "the request looks like one of a web page, by its Origin or Sec-Fetch-Site header; "+advice))
+	return false
+}
+
+// usesProxy reports whether a request may be for a proxy subresource. A gateway serves resources under
+// paths that Kubernetes does not read as such, so there any segment named proxy counts.
+func usesProxy(method, escaped string) bool {
+	request, err := policy.Parse(method, escaped, "", false)
+	if err != nil {
+		return true
+	}
+	info := request.Info
+	if !info.IsResourceRequest {
+		return slices.Contains(strings.Split(info.Path, "/"), "proxy")
+	}
+	return info.Subresource == "proxy" || info.Verb == "proxy"
 }
 
 // originIsFromProgram reports whether a request with an Origin comes from a program and

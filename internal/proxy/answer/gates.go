@@ -43,6 +43,13 @@ func Cluster(onRequest string) Status {
 	return Forbidden("Cluster", "the client may not use this cluster, or the cluster does not exist"+onRequest)
 }
 
+// NoCluster is for a path without /clusters/NAME at a listener that has no cluster of its own. It is
+// not a 404, which a client that deletes an object would take for success.
+func NoCluster() Status {
+	return Forbidden("Cluster", "the path names no cluster: this listener serves only paths that begin with /clusters/NAME, as the server's URL in the kubeconfig should; "+
+		"kubectl proxy keeps that part only with --append-server-path, and kubectl --raw up to 1.33 needs it in its argument")
+}
+
 // Policy is for a request that no policy allows. onRequest is as for [Cluster].
 func Policy(reason string, r *policy.Request, onRequest string) Status {
 	switch {

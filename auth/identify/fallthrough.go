@@ -1,0 +1,90 @@
+package identify
+
+import (
+	"context"
+	"slices"
+	"time"
+)
+
+// Approving is the purpose of deciding about others' requests for grants. No cluster has this name.
+const Approving = "(approving)"
+
+// For returns who an identity of [Directory.Identify] is for a purpose, which is a cluster's name or
+// [Approving]. That is the same client, unless it falls through and lacks the purpose. Then it is the
+// next client that all the evidence matches, and so on. If none is left, it is the same client.
+//
+// It waits for the system's user database if a user's groups are needed, no longer than ctx allows.
+func (d *Directory) For(ctx context.Context, i Identity, purpose string) Identity {
+	i.purpose = purpose
+	if !d.skips(i.Client, purpose) {
+		return i
+	}
+	for _, e := range i.evidence {
+		if uid, is := userIn(e); is && len(d.unixGroups) > 0 {
+			_, _ = d.members.of(ctx, uid) // a user who cannot be looked up is in no group
+		}
+	}
+	if whose := d.next(&i, d.now()); whose != (subject{}) {
+		i.Client, i.Person = whose.client, whose.person
+	}
+	return i
+}
+
+// skips reports whether a client does not count for a purpose.
+func (d *Directory) skips(client, purpose string) bool {
+	has, fallsThrough := d.purposes[client]
+	return fallsThrough && purpose != "" && !slices.Contains(has, purpose)
+}
+
+// next returns whom all the evidence identifies among the clients that count for the identity's
+// purpose; the zero value if that is nobody.
+func (d *Directory) next(i *Identity, now time.Time) (agreed subject) {
+	for n, e := range i.evidence {
+		if e == nil {
+			break
+		}
+		whose, _, refusal := e.resolve(d, now, i.purpose)
+		if refusal != nil || n > 0 && whose != agreed {
+			return subject{}
+		}
+		agreed = whose
+	}
+	return agreed
+}
+
+// userIn returns the user ID of evidence that attests one.
+func userIn(e evidence) (uid uint32, ok bool) {
+	switch e := e.(type) {
+	case *uidEntry:
+		return e.uid, true
+	case *minted:
+		return e.uid, true
+	}
+	return 0, false
+}
+
+// MayOverlap reports whether one piece of evidence can satisfy both matches, as that of somebody in two
+// groups does.
+func (m *Match) MayOverlap(other *Match, issuers []IssuerConfig) bool {
+	local := func(m *Match) bool { return m.UID != nil || m.UnixUser != "" || m.UnixGroup != "" }
+	switch {
+	case local(m) && local(other):
+		return m.UnixGroup != "" || other.UnixGroup != ""
+	case m.Certificate != nil && other.Certificate != nil:
+		return m.Certificate.Organization != "" || other.Certificate.Organization != ""
+	case m.OIDC == nil || other.OIDC == nil:
+		return false
+	}
+	if a, b := m.OIDC.Settings(issuers), other.OIDC.Settings(issuers); a.URL != b.URL || a.Audience != b.Audience {
+		return false
+	}
+	for _, a := range m.OIDC.conditions() {
+		list := !isSingle(a.claim) && (isList(a.claim) || m.OIDC.List || other.OIDC.List)
+		for _, b := range other.OIDC.conditions() {
+			if a.claim == b.claim && !list && !a.allows(b.value) && !b.allows(a.value) {
+				return false
+			}
+		}
+	}
+	return true
+}

@@ -314,9 +314,6 @@ const (
 	maxTestLines = 800
 )
 
-// maxMethods is how many methods a type may have.
-const maxMethods = 35
-
 // forbiddenText is text that no file may have, with the reason. This file is exempt.
 var forbiddenText = map[string]string{
 	"TODO":     "unfinished",

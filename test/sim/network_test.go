@@ -14,7 +14,8 @@ import (
 // network connects hosts by their addresses.
 type network struct {
 	*world
-	rough atomic.Bool // connections may break
+	rough    atomic.Bool // connections may break
+	punctual bool        // no packet has to be sent again
 
 	mu        sync.Mutex
 	hosts     map[string]*host     // guarded by mu; by address
@@ -161,7 +162,7 @@ func (n *network) dialFrom(p *process) func(ctx context.Context, network, addres
 // delay is how long a packet takes.
 func (n *network) delay(what string) time.Duration {
 	d := 100*time.Microsecond + time.Duration(n.draw("delay "+what)*float64(time.Millisecond))
-	if n.draw("late "+what) < 0.01 {
+	if !n.punctual && n.draw("late "+what) < 0.01 {
 		d += time.Duration(n.draw("how late "+what) * float64(300*time.Millisecond)) // it was sent again
 	}
 	return d

@@ -1,0 +1,88 @@
+package sim
+
+import (
+	"crypto/tls"
+	"fmt"
+	"io"
+	"log"
+	"net/http"
+	"path"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// stageTick is the time between two events of a watch, and between two lines of a log or a shell.
+const stageTick = 100 * time.Millisecond
+
+// stageServer is an API server that answers at once, and whose streams are never quiet. Every
+// answer and every line names the way that its request has taken, as "server1-relay0".
+type stageServer struct{ *apiServer }
+
+func (w *world) startStageServer(n int) *apiServer {
+	name := fmt.Sprintf("server%d", n)
+	s := &apiServer{world: w, n: n, name: name, host: w.net.listen(name, fmt.Sprintf("10.0.0.%d", n+1), 6443)}
+	s.http = &http.Server{Handler: stageServer{s}, ErrorLog: log.New(io.Discard, "", 0)}
+	config := authority().server()
+	config.NextProtos = []string{"h2", "http/1.1"}
+	w.work.Go(func() { _ = s.http.Serve(tls.NewListener(s.host, config)) })
+	return s
+}
+
+// ServeHTTP implements [http.Handler].
+func (s stageServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	way, query := s.name+"-"+r.Header.Get("Impersonate-Group"), r.URL.Query()
+	now := int(s.now()/stageTick) + 1 // the resource version
+	w.Header().Set("Content-Type", "application/json")
+	w.Header().Set(serverHeader, way)
+	_, _ = io.Copy(io.Discard, r.Body)
+	switch {
+	case r.URL.Path == "/version":
+		reply(w, http.StatusOK, map[string]string{"major": "1", "minor": "34", "gitVersion": "v1.34.0"})
+	case !strings.HasPrefix(r.URL.Path, "/api/v1/namespaces/default/"):
+		serveProbe(w, r, cluster, true)
+	case r.Header.Get("Upgrade") != "":
+		conn, _, err := http.NewResponseController(w).Hijack()
+		if err != nil {
+			return
+		}
+		defer conn.Close()
+		fmt.Fprintf(conn, "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: %s\r\n%s: %s\r\n\r\n", r.Header.Get("Upgrade"), serverHeader, way)
+		s.stream(conn, now, func(int) string { return way })
+	case query.Has("watch"):
+		after, _ := strconv.Atoi(query.Get("resourceVersion"))
+		s.stream(w, after+1, func(n int) string {
+			return fmt.Sprintf(`{"type":"ADDED","object":{"kind":"ConfigMap","apiVersion":"v1","metadata":{"name":%q,"resourceVersion":"%d"}}}`, way, n)
+		})
+	case path.Base(r.URL.Path) == "log":
+		w.Header().Set("Content-Type", "text/plain")
+		first := 1
+		if since, err := time.Parse(time.RFC3339, query.Get("sinceTime")); err == nil {
+			first = max(1, int(since.Sub(s.began)/stageTick))
+		}
+		s.stream(w, first, func(n int) string { // the same at every server
+			return s.began.Add(time.Duration(n)*stageTick).UTC().Format("2006-01-02T15:04:05.000000000Z ") + strconv.Itoa(n)
+		})
+	case path.Base(r.URL.Path) == "unanswered":
+		<-r.Context().Done()
+	case r.Method == http.MethodPost:
+		reply(w, http.StatusCreated, configMap(way, now, ""))
+	case r.URL.Path == collection:
+		reply(w, http.StatusOK, map[string]any{"kind": "ConfigMapList", "apiVersion": "v1", "metadata": map[string]string{"resourceVersion": strconv.Itoa(now)}})
+	default:
+		reply(w, http.StatusOK, configMap(way, now, ""))
+	}
+}
+
+// stream writes the n-th line at the n-th tick, until nobody reads.
+func (s stageServer) stream(w io.Writer, first int, line func(n int) string) {
+	for n := first; ; n++ {
+		s.sleepUntil(time.Duration(n) * stageTick)
+		if _, err := fmt.Fprintln(w, line(n)); err != nil {
+			return
+		}
+		if f, ok := w.(http.Flusher); ok {
+			f.Flush()
+		}
+	}
+}

@@ -109,6 +109,10 @@ sim: ## Run SEEDS (300) simulated worlds, or one again: make sim SEED=17.
 	@echo "running simulated worlds, a few a second (the first time, it compiles for minutes)"
 	@$(SIM) -run='^TestSeeds$$' -args $(if $(SEED),-seed=$(SEED) -seeds=1 -times=20,-seeds=$(or $(SEEDS),300) -workers=$(shell nproc)) $(ARGS)
 
+.PHONY: oracle
+oracle: ## Compare with client-go on SEEDS (100) bad networks, or on one: SEED=17.
+	@GOGC=400 go test -count=1 -timeout=2h ./test/sim -run='^TestOracle$$' -v -args $(if $(SEED),-seed=$(SEED) -plans=1 -history,-plans=$(or $(SEEDS),100)) $(ARGS) | grep -v -e '^=== ' -e '--- PASS: .*/'
+
 .PHONY: storm
 storm: ## Run kuberelay between hostile clients and bad API servers for 30 minutes.
 	@go run ./test/storm $(ARGS)

@@ -43,6 +43,7 @@ func newAuthority(number byte) authorityOf {
 		NotBefore: time.Date(1999, 1, 1, 0, 0, 0, 0, time.UTC), NotAfter: time.Date(2099, 1, 1, 0, 0, 0, 0, time.UTC),
 		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageDigitalSignature | x509.KeyUsageCertSign,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}, IPAddresses: []net.IP{net.ParseIP(otherAddress)},
+		DNSNames: []string{serverName},
 	}
 	for n := range 9 {
 		template.IPAddresses = append(template.IPAddresses, net.IPv4(10, 0, 0, byte(n+1)), net.IPv4(10, 1, 0, byte(n+1)))

@@ -67,7 +67,7 @@ func (l *link) packet(from int, p []byte) (sent packet, delay time.Duration) {
 	if l.net.plant != nil {
 		l.net.plant(l, &sent)
 	}
-	return sent, l.net.delay(about) + l.passOn(&sent, about)
+	return sent, l.net.delayAt(l.from, about) + l.passOn(&sent, about)
 }
 
 // passOn does to a packet what a peer does that passes it on for another relay, and returns
@@ -284,7 +284,7 @@ func (l *link) release() {
 		f := &l.flows[to]
 		for _, p := range f.sent[:min(f.late, len(f.sent))] {
 			l.disturb()
-			time.AfterFunc(l.net.delay("released "+l.about+l.gist(p.bytes)), func() { l.arrive(to) })
+			time.AfterFunc(l.net.delayAt(l.from, "released "+l.about+l.gist(p.bytes)), func() { l.arrive(to) })
 		}
 		f.late = 0
 	}
@@ -408,7 +408,7 @@ func (c *conn) CloseWrite() error {
 	c.link.update(func() {
 		if out := &c.link.flows[1-c.side]; out.broken == nil {
 			out.broken = syscall.EPIPE
-			c.link.send(1-c.side, packet{fate: ends}, c.link.net.delay("end"))
+			c.link.send(1-c.side, packet{fate: ends}, c.link.net.delayAt(c.link.from, "end"))
 		}
 	})
 	return nil

@@ -33,6 +33,8 @@ type process struct {
 	// ofOtherCluster is set for a host that serves the second cluster.
 	ofOtherCluster bool
 	gone           atomic.Bool
+	// latency is how long each packet of its connections takes; 0: that is drawn for each.
+	latency time.Duration
 	// disturbed is when one of its connections last broke, or held something back.
 	disturbed atomic.Int64
 }
@@ -131,7 +133,7 @@ func (n *network) dialFrom(p *process) func(ctx context.Context, network, addres
 		failed := func(err error) (net.Conn, error) {
 			return nil, &net.OpError{Op: "dial", Net: "tcp", Source: p.address, Err: err}
 		}
-		for wait := n.delay("dial " + p.name + address); ; wait = time.Second { // as often a kernel asks
+		for wait := n.delayAt(p, "dial "+p.name+address); ; wait = time.Second { // as often a kernel asks
 			select {
 			case <-time.After(wait):
 			case <-ctx.Done():
@@ -166,6 +168,14 @@ func (n *network) delay(what string) time.Duration {
 		d += time.Duration(n.draw("how late "+what) * float64(300*time.Millisecond)) // it was sent again
 	}
 	return d
+}
+
+// delayAt is how long a packet of a process's connection takes.
+func (n *network) delayAt(p *process, what string) time.Duration {
+	if p.latency > 0 {
+		return p.latency
+	}
+	return n.delay(what)
 }
 
 // of lists the links for which a func returns true.

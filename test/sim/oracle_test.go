@@ -1,0 +1,192 @@
+package sim
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"go.uber.org/zap"
+)
+
+// Rule: whatever succeeds for a client that uses the cluster directly succeeds through kuberelay,
+// at most a second later.
+
+// slack is how much later than a direct client a client of kuberelay may get something.
+const slack = time.Second
+
+var (
+	plans   = flag.Int("plans", 0, "for TestOracle: how many seeds to run")
+	control = flag.Bool("control", false, "for TestOracle: put a second, slightly later client-go in kuberelay's place; a seed that fails then is unfair")
+)
+
+// TestOracle makes the same calls through client-go's own transport and through kuberelay, each in
+// its copy of a generated world.
+func TestOracle(t *testing.T) {
+	begin := time.Now()
+	var judged, failed atomic.Int64
+	t.Cleanup(func() {
+		fmt.Fprintf(os.Stderr, "%d seeds from %d: %d answers, events and lines compared, %d seeds failed in %v\n",
+			*plans, *first, judged.Load(), failed.Load(), time.Since(begin).Round(100*time.Millisecond))
+	})
+	for n := range uint64(*plans) {
+		t.Run(fmt.Sprint("seed=", *first+n), func(t *testing.T) {
+			t.Parallel()
+			p := planOf(*first + n)
+			var c *comparison
+			for range *times {
+				if c = compare(t, p, logger(t)); len(c.findings) > 0 {
+					break
+				}
+			}
+			if judged.Add(int64(c.judged)); len(c.findings) > 0 {
+				failed.Add(1)
+				t.Errorf("%d findings in this world:\n%v\n%s\nagain, with kuberelay's log: make oracle SEED=%d",
+					len(c.findings), p, strings.Join(c.findings[:min(3, len(c.findings))], "\n"), p.seed)
+			}
+		})
+	}
+}
+
+// comparison is what became of a plan's calls in both copies of its world.
+type comparison struct {
+	*plan
+	direct, relayed copyResult
+	judged          int // how many steps were compared
+	findings        []string
+}
+
+// copyResult is what has happened in one copy of a world.
+type copyResult struct {
+	outcomes   []outcome
+	seen       []sighting // the client's requests
+	turnedAway bool       // a connection has met a limit
+}
+
+func (c caller) result() copyResult {
+	outcomes := c.makeCalls()
+	return copyResult{outcomes, c.sightings(func(s sighting) bool { return s.call >= 0 }), c.refused.Load() > 0}
+}
+
+func compare(t *testing.T, p *plan, log *zap.Logger) *comparison {
+	c := &comparison{plan: p}
+	c.findings = visit(t, p, zap.NewNop(), func(s *site) { c.direct = s.directly().result() })
+	c.findings = append(c.findings, visit(t, p, log, func(s *site) {
+		if *control {
+			late := s.directly()
+			late.lag = slack / 4
+			c.relayed = late.result()
+			return
+		}
+		// kuberelay run rightly refuses to start while the cluster cannot be reached.
+		await := p.command == "run" && !slices.ContainsFunc(p.faults, func(f fault) bool { return f.to != forever && f.from < 30*time.Second })
+		through, stop := s.throughKuberelay(await)
+		defer stop()
+		c.relayed = through.result()
+	})...)
+	c.judge()
+	return c
+}
+
+func (c *comparison) judge() {
+	if c.direct.outcomes == nil || c.relayed.outcomes == nil {
+		return // the world has not come to its end, which is a finding
+	}
+	if c.relayed.turnedAway && (*control || c.command == "passthrough") {
+		return // client-go opens a connection for each call of a first burst, and chance decides which are admitted
+	}
+	reported := time.Duration(-1) // one call stands for its burst
+	for n, one := range c.calls {
+		if problem := c.judgeCall(n); problem != "" && one.at != reported {
+			reported = one.at
+			c.findings = append(c.findings, fmt.Sprintf("call %d, %v: %s", n, one, problem))
+		}
+	}
+}
+
+// judgeCall returns how a call has fared worse through kuberelay; "" if it has not.
+func (c *comparison) judgeCall(n int) string {
+	one, direct, relayed := c.calls[n], c.direct.outcomes[n], c.relayed.outcomes[n]
+	if arrivals := c.relayed.arrivals(n); one.kind == writeCall && len(arrivals) > 1 {
+		return fmt.Sprintf("it came to the API server at %v", arrivals)
+	}
+	if len(direct.steps) == 0 {
+		return ""
+	}
+	allowed := slack + c.queueTime(n)
+	arrived := slices.Min(append(c.direct.arrivals(n), direct.steps[0].at))
+	if !c.isFairStart(one, arrived, allowed) {
+		return ""
+	}
+	for i, want := range direct.steps {
+		if one.isStream() && want.at > one.until || c.meets(addressesRetired, one.at, want.at+allowed) && one.kind != watchCall {
+			break // only the one that has chosen a former address loses its connection
+		}
+		if c.faultBegins(want.at, allowed) {
+			continue
+		}
+		c.judged++
+		what := fmt.Sprintf("directly, step %d came at %v", i, want.at.Round(time.Millisecond))
+		switch {
+		case i >= len(relayed.steps):
+			return fmt.Sprintf("%s; through kuberelay: %s", what, relayed.failure)
+		case relayed.steps[i].text != want.text:
+			return fmt.Sprintf("%s as %q; through kuberelay as %q", what, want.text, relayed.steps[i].text)
+		case relayed.steps[i].at > want.at+allowed:
+			return fmt.Sprintf("%s; through kuberelay %v later", what, (relayed.steps[i].at - want.at).Round(time.Millisecond))
+		}
+	}
+	return ""
+}
+
+// isFairStart reports whether a call would have fared the same at any time at which kuberelay may
+// bring it to the API server: before the direct one has arrived, or a little later.
+func (c *comparison) isFairStart(one call, arrived, allowed time.Duration) bool {
+	for _, kind := range []faultKind{serverAway, connectionsReset, allThrottled} {
+		if c.meets(kind, one.at, arrived+allowed) {
+			return false
+		}
+	}
+	// Through a passthrough listener, the time to connect counts against the client's own limit
+	// of 10 s for a handshake.
+	return !c.faultBegins(arrived, allowed) && (c.command != "passthrough" || arrived-one.at < 10*time.Second-slack)
+}
+
+// meets reports whether a fault of a kind lasts at some time in a span.
+func (c *comparison) meets(kind faultKind, from, to time.Duration) bool {
+	return slices.ContainsFunc(c.faults, func(f fault) bool { return f.kind == kind && f.overlaps(from, to) })
+}
+
+// faultBegins reports whether a direct client has only just escaped a fault.
+func (c *comparison) faultBegins(at, within time.Duration) bool {
+	return slices.ContainsFunc(c.faults, func(f fault) bool { return f.to != forever && at-c.rtt <= f.from && f.from <= at+within })
+}
+
+// queueTime is how long a call may wait for an open connection where further ones are turned away:
+// as long as two connections need for the other calls that are under way.
+func (c *comparison) queueTime(n int) (sum time.Duration) {
+	if !c.relayed.turnedAway {
+		return 0
+	}
+	arrived := slices.Min(append(c.relayed.arrivals(n), c.calls[n].at+time.Minute))
+	for _, other := range c.relayed.seen {
+		if other.call != n && !c.calls[other.call].isStream() && other.at <= arrived && other.done >= c.calls[n].at {
+			sum += c.rtt + other.done - other.at
+		}
+	}
+	return sum / 2
+}
+
+// arrivals are the times at which a call has come to the API server.
+func (r copyResult) arrivals(call int) (at []time.Duration) {
+	for _, s := range r.seen {
+		if s.call == call && s.served {
+			at = append(at, s.at)
+		}
+	}
+	return at
+}

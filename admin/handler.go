@@ -66,12 +66,30 @@ func (o Options) moving() error {
 	return o.Moving()
 }
 
-func (s *pages) readyz(w http.ResponseWriter, _ *http.Request) {
-	if err := s.options.Ready(); err != nil {
+func (s *pages) readyz(w http.ResponseWriter, r *http.Request) {
+	err := s.options.ready(r.URL.Query()["cluster"])
+	if missing, ok := errors.AsType[*NotFoundError](err); ok {
+		text(w, http.StatusNotFound, missing.Error()+"\n")
+		return
+	}
+	if err != nil {
 		text(w, http.StatusServiceUnavailable, "not ready: "+err.Error()+"\n")
 		return
 	}
 	text(w, http.StatusOK, "ok\n")
+}
+
+// ready judges the host and the named clusters; without names, all clusters.
+func (o Options) ready(clusters []string) error {
+	if len(clusters) == 0 || o.ClusterReady == nil {
+		return o.Ready()
+	}
+	for _, name := range clusters {
+		if err := o.ClusterReady(name); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (s *pages) status(w http.ResponseWriter, r *http.Request) {
@@ -89,7 +107,8 @@ func (s *pages) list(w http.ResponseWriter) {
 	text(w, http.StatusOK, "kuberelay "+s.options.Status().Version+`
 
 /               this list; in a browser, the status page
-/readyz         200 when every cluster has a usable API server, and no file fails requests
+/readyz         200 when every cluster has a usable API server, and no file fails requests;
+                with ?cluster=NAME, other clusters do not count
 /healthz        200, or 503 with the parts of the process that are stuck
 /metrics        Prometheus metrics
 /api/v1/status  what the status page shows, as JSON

@@ -69,6 +69,10 @@ type Options struct {
 	Log      *zap.Logger          // nil: none
 	Source   string               // the name of the address option in errors; default "--admin-address"
 	Hosts    string               // the name of the option for Config.Hosts in answers; empty if it cannot be set
+
+	// ClusterReady is Ready for the host and one cluster. Its error is a [*NotFoundError] if there is no
+	// such cluster. If it is nil, Ready answers for each cluster.
+	ClusterReady func(name string) error
 }
 
 // Server is the admin server. Make one with [New], then Start it once.

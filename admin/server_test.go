@@ -103,6 +103,26 @@ func TestReadyzSaysWhichClusterAndWhy(t *testing.T) {
 	}
 }
 
+func TestReadyzOfOneCluster(t *testing.T) {
+	down := errors.New("cluster staging: no usable API server")
+	s := newServer(t, func(o *Options) {
+		o.Ready = func() error { return down }
+		o.ClusterReady = func(name string) error {
+			if err, found := map[string]error{"prod": nil, "staging": down}[name]; found {
+				return err
+			}
+			return &NotFoundError{Kind: "cluster", Name: name, Have: []string{"prod", "staging"}}
+		}
+	})
+	for query, want := range map[string]int{
+		"": 503, "?cluster=prod": 200, "?cluster=staging": 503, "?cluster=prod&cluster=staging": 503, "?cluster=prd": 404, "?cluster=": 404,
+	} {
+		if r := ask(s, "GET", "/readyz"+query); r.StatusCode != want {
+			t.Errorf("/readyz%s: %d %q, want %d", query, r.StatusCode, bodyOf(t, r), want)
+		}
+	}
+}
+
 func TestTheGuardRefuses(t *testing.T) {
 	s := newServer(t, nil)
 	for name, c := range map[string]struct {

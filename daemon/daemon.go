@@ -311,12 +311,21 @@ func (d *Daemon) Ready() error {
 		return errStopping
 	}
 	g := d.current.Load()
-	errs := []error{d.files.ready(g), d.refusals.Err()}
-	if peering.IsRemoved(d.peers) {
-		errs = append(errs, peering.ErrRemoved)
-	}
+	errs := []error{d.hostReady(g), d.refusals.Err()}
 	for _, c := range g.clusters {
 		errs = append(errs, c.Ready())
+	}
+	return errors.Join(errs...)
+}
+
+// hostReady is the part of [Daemon.Ready] that concerns all clusters alike.
+func (d *Daemon) hostReady(g *generation) error {
+	if d.stopping.Load() {
+		return errStopping
+	}
+	errs := []error{d.files.ready(g)}
+	if peering.IsRemoved(d.peers) {
+		errs = append(errs, peering.ErrRemoved)
 	}
 	return errors.Join(errs...)
 }

@@ -126,7 +126,7 @@ func (w wiring) newPeers(c gossip.Config) (*peering.Mesh, error) {
 // adminOptions are common to the admin server and the control socket.
 func (w wiring) adminOptions() admin.Options {
 	d := w.d
-	o := admin.Options{Status: d.Status, Ready: d.Ready, Moving: d.Moving, Registry: d.metrics.Registry(), Log: d.log.Named("admin")}
+	o := admin.Options{Status: d.Status, Ready: d.Ready, ClusterReady: d.clusterReady, Moving: d.Moving, Registry: d.metrics.Registry(), Log: d.log.Named("admin")}
 	if d.options.ConfigFile != "" {
 		o.Source, o.Hosts = "admin.address", "admin.hosts"
 	}

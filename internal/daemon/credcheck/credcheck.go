@@ -11,7 +11,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -22,6 +21,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/auth"
+	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
 const (
@@ -37,7 +37,8 @@ type Use struct{ Credential, Cluster string }
 // Monitor knows which credentials are refused. The zero value is ready, and safe for concurrent use.
 type Monitor struct {
 	doubted sync.Map              // the keys are Uses
-	refused atomic.Pointer[[]Use] // sorted; only Run stores to it
+	refused atomic.Pointer[[]Use] // sorted; stored under mu
+	mu      sync.Mutex
 }
 
 // Watched is a credential whose refusals a [Monitor] learns of. It can be compared with ==.
@@ -67,9 +68,16 @@ func (m *Monitor) all() []Use {
 }
 
 // Err names the refused credentials; nil if there are none.
-func (m *Monitor) Err() error {
+func (m *Monitor) Err() error { return refusals(m.all()) }
+
+// ErrAt is [Monitor.Err] for one cluster.
+func (m *Monitor) ErrAt(cluster string) error {
+	return refusals(slices.DeleteFunc(slices.Clone(m.all()), func(use Use) bool { return use.Cluster != cluster }))
+}
+
+func refusals(uses []Use) error {
 	var errs []error
-	for _, use := range m.all() {
+	for _, use := range uses {
 		errs = append(errs, fmt.Errorf("cluster %s refuses the credential %s", use.Cluster, use.Credential))
 	}
 	return errors.Join(errs...)
@@ -98,8 +106,14 @@ type Options struct {
 	Event func(admin.Event)
 }
 
-// Run checks the doubted and the refused credentials until ctx ends.
+var checking = guard.At("check of a refused credential")
+
+// Run checks the doubted and the refused credentials until ctx ends. Each has at most one check under
+// way, which waits for no other: a cluster that does not answer must not keep another one unready.
 func (m *Monitor) Run(ctx context.Context, o Options) {
+	var checks sync.WaitGroup
+	defer checks.Wait()
+	var running sync.Map // the keys are Uses
 	tick := time.NewTicker(interval)
 	defer tick.Stop()
 	for {
@@ -110,14 +124,16 @@ func (m *Monitor) Run(ctx context.Context, o Options) {
 		}
 		due := map[Use]bool{}
 		for use := range m.doubted.Range {
-			m.doubted.Delete(use)
 			due[use.(Use)] = true
 		}
 		for _, use := range m.all() {
 			due[use] = true
 		}
-		for _, use := range slices.SortedFunc(maps.Keys(due), compare) {
-			m.check(ctx, o, use)
+		for use := range due {
+			if _, busy := running.LoadOrStore(use, nil); !busy {
+				m.doubted.Delete(use)
+				checking.Join(&checks, func() { m.check(ctx, o, use) }, func() { running.Delete(use) })
+			}
 		}
 	}
 }
@@ -130,20 +146,34 @@ func (m *Monitor) check(ctx context.Context, o Options, use Use) {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	refused, err := o.Check(ctx, use)
-	all := slices.Clone(m.all())
-	at, was := slices.BinarySearchFunc(all, use, compare)
-	if err != nil || refused == was {
+	if err != nil || !m.set(use, refused) {
 		return
 	}
 	log := o.Log.With(zap.String("credential", use.Credential), zap.String("cluster", use.Cluster))
 	text := " is no longer refused"
 	if refused {
-		all, text = slices.Insert(all, at, use), " is refused"
+		text = " is refused"
 		log.Error("the cluster refuses the credential, so this host is not ready: replace the credential")
 	} else {
-		all = slices.Delete(all, at, at+1)
 		log.Info("the cluster no longer refuses the credential")
 	}
-	m.refused.Store(&all)
 	o.Event(admin.Event{Kind: admin.EventCredential, Cluster: use.Cluster, Text: "credential " + use.Credential + text})
+}
+
+// set records the result of a check, and reports whether it differs from the last one.
+func (m *Monitor) set(use Use, refused bool) (changed bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	all := slices.Clone(m.all())
+	at, was := slices.BinarySearchFunc(all, use, compare)
+	switch {
+	case refused == was:
+		return false
+	case refused:
+		all = slices.Insert(all, at, use)
+	default:
+		all = slices.Delete(all, at, at+1)
+	}
+	m.refused.Store(&all)
+	return true
 }

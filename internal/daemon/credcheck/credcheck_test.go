@@ -72,3 +72,27 @@ func TestOnlyACheckDecidesThatACredentialIsRefused(t *testing.T) {
 		}
 	})
 }
+
+func TestASilentClusterDelaysNoCheckOfAnother(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var m Monitor
+		dev, prod := Use{"broker", "dev"}, Use{"broker", "prod"}
+		m.set(dev, true)
+		m.set(prod, true)
+		var silent atomic.Int32
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		go m.Run(ctx, Options{Log: zap.NewNop(), Event: func(admin.Event) {}, Check: func(ctx context.Context, use Use) (bool, error) {
+			if use == dev {
+				silent.Add(1)
+				<-ctx.Done()
+			}
+			return false, ctx.Err()
+		}})
+		time.Sleep(3 * interval)
+		synctest.Wait()
+		if m.ErrAt("prod") != nil || m.ErrAt("dev") == nil || silent.Load() != 1 {
+			t.Errorf("prod: %v; dev: %v, after %d checks; want only dev refused, and one check under way", m.ErrAt("prod"), m.ErrAt("dev"), silent.Load())
+		}
+	})
+}

@@ -45,7 +45,7 @@ func TestInitAddJoinAndAUsersKubeconfig(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	user, cluster := k.AuthInfos[kubeconfigUser], k.Clusters["prod"]
+	user, cluster := k.AuthInfos[k.Contexts["prod"].AuthInfo], k.Clusters["prod"]
 	pair, err := tls.X509KeyPair(user.ClientCertificateData, user.ClientKeyData)
 	trusted, _ := os.ReadFile(filepath.Join(root, "2", "authority.crt"))
 	if err != nil || pair.Leaf.Subject.CommonName != "alice" || cluster.Server != "https://127.0.0.2:8443" || string(cluster.CertificateAuthorityData) != string(trusted) {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode"
 
 	"github.com/spf13/cobra"
 	"k8s.io/client-go/tools/clientcmd"
@@ -18,7 +19,10 @@ import (
 const defaultConfig = "/etc/kuberelay/config.yaml"
 
 const kubeconfigLong = `Prints a kubeconfig that lets unmodified kubectl use a listener. It has a
-context for each cluster, the listener's own first.
+context for each cluster, the listener's own first. Another cluster's context
+leads to a listener like it whose own cluster that is, or else to the path
+/clusters/NAME. It warns if a program that drops the path would reach another
+cluster.
 
 With --client, it is that client's finished kubeconfig for another machine: it
 contains a new certificate and key from the service's authority, so keep it
@@ -45,6 +49,9 @@ func newKubeconfig(s streams) *cobra.Command {
 		Long:  kubeconfigLong,
 		Example: `# For alice's laptop
 COMMAND --client=alice > alice.kubeconfig
+
+# Beside the kubeconfig of another service: the contexts lab-prod, lab-staging
+COMMAND --client=alice --context-prefix=lab- > lab.kubeconfig
 
 # For all clients on this machine that are matched by uid or unixUser
 COMMAND --listener=team > /etc/kuberelay/client.kubeconfig
@@ -74,6 +81,10 @@ COMMAND --listener=team --server=relay.example.org:8443 \
 			if lifetime <= 0 || client == "" && cmd.Flags().Changed("valid-for") {
 				return &usageError{cmd, errors.New("--valid-for needs --client, and must be more than zero")}
 			}
+			if strings.ContainsFunc(w.prefix, func(c rune) bool { return c == ' ' || !unicode.IsPrint(c) }) {
+				return &usageError{cmd, fmt.Errorf("--context-prefix %q: want a text without spaces or control characters, such as lab-", w.prefix)}
+			}
+			w.client = client
 			c, err := readConfiguration(file)
 			if err != nil {
 				return err
@@ -91,6 +102,9 @@ COMMAND --listener=team --server=relay.example.org:8443 \
 			text, err := clientcmd.Write(*k)
 			if err != nil {
 				return err
+			}
+			for _, warning := range w.warnings {
+				fmt.Fprintln(s.err, "warning: "+warning)
 			}
 			for _, note := range notes {
 				fmt.Fprintln(s.err, "note: "+note)
@@ -116,6 +130,8 @@ COMMAND --listener=team --server=relay.example.org:8443 \
 		return names
 	})
 	fs.StringSliceVar(&w.clusters, "cluster", nil, "Names of the clusters to write contexts for. Comma-separated; can be repeated. Default: all clusters that the listener serves.")
+	fs.StringVar(&w.prefix, "context-prefix", "", "Text to put before the names of contexts, clusters and the user, so that two services whose clusters have the same name fit into one KUBECONFIG.")
+	complete(cmd, "context-prefix")
 	fs.StringVar(&w.server, "server", "", "HOST:PORT at which clients reach the listener, if it differs from its advertiseURL or address.")
 	fs.StringVar(&w.authority, "certificate-authority", "", "Path of the certificate authority to embed in the kubeconfig. Default: the last certificate of the listener's chain, if it is self-signed.")
 	fs.StringVar(&w.socket, "socket", "", "Path of the Unix socket that issues tokens. Default: the socket of a listener that identifies by uid.")
@@ -171,7 +187,10 @@ func clusterNames(c *config.Configuration) (names []string) {
 
 // served returns the clusters to write contexts for, the listener's own first.
 func (w *kubeconfigOptions) served(c *config.Configuration, l *config.Listener) ([]string, error) {
-	all := []string{l.Cluster}
+	var all []string
+	if l.Cluster != "" {
+		all = append(all, l.Cluster)
+	}
 	if l.Mode == config.Shared {
 		for _, name := range clusterNames(c) {
 			if name != l.Cluster {

@@ -18,7 +18,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/net/listen"
 )
 
-// kubeconfigUser is the user's name in generated kubeconfigs.
+// kubeconfigUser begins the user's name in generated kubeconfigs, unless they are for a named client.
 const kubeconfigUser = "kuberelay"
 
 // kubeconfigOptions holds the command line's flags.
@@ -26,7 +26,9 @@ type kubeconfigOptions struct {
 	listener, server, authority, socket, command string
 	clusters, loginArgs                          []string
 	certificate, key                             string
-	issuer                                       string
+	issuer, client, prefix                       string
+	// warnings are about the last kubeconfig that was made.
+	warnings []string
 	// issued is a client's new certificate, to embed; nil: none.
 	issued *authority.Pair
 }
@@ -56,43 +58,54 @@ func (w *kubeconfigOptions) kubeconfig(ctx context.Context, c *config.Configurat
 	if err != nil {
 		return nil, nil, err
 	}
-	var v verification
-	if l.TLS != nil {
-		var more []string
-		if v, more, err = w.verification(l, base.Hostname()); err != nil {
-			return nil, nil, err
-		}
-		notes = append(notes, more...)
-	}
-	urls, more := knownHosts(ctx, c, l)
-	notes = append(notes, more...)
-	if len(urls) > 0 && user != nil && user.Exec != nil && user.Exec.Args[0] == "credential" {
+	if l.AdvertiseURL != "" && user != nil && user.Exec != nil && user.Exec.Args[0] == "credential" {
 		notes = append(notes, "the kubeconfig's user runs kuberelay credential, which works only on this host, and whose tokens no other host accepts: "+
 			"for another machine, or to fail over between hosts, give it a user with a token, or use --client-certificate or --issuer")
 	}
-	k := api.NewConfig()
+	k, userName := api.NewConfig(), ""
 	if user != nil {
-		k.AuthInfos[kubeconfigUser] = user
+		userName = w.userName(user, base)
+		k.AuthInfos[userName] = user
 	}
+	var exposed []string
 	for _, name := range names {
-		server := *base
-		if name != l.Cluster {
+		at, server := w.listenerFor(c, l, base, name)
+		if name != at.Cluster {
 			server.Path = "/clusters/" + name
+			if at.Cluster != "" {
+				exposed = append(exposed, name)
+			}
 		}
-		cluster, entry := api.NewCluster(), api.NewContext()
-		cluster.Server, cluster.CertificateAuthorityData, cluster.TLSServerName = server.String(), v.authority, v.serverName
-		// It has no meaning without TLS, but the official JavaScript client (Lens,
-		// Backstage) refuses http:// servers unless it is set.
-		cluster.InsecureSkipTLSVerify = l.TLS == nil
-		hosts.ToKubeconfig(cluster, urls)
-		entry.Cluster = name
-		if user != nil {
-			entry.AuthInfo = kubeconfigUser
+		cluster, more, err := w.clusterAt(ctx, c, at, server)
+		if err != nil {
+			return nil, nil, err
 		}
-		k.Clusters[name], k.Contexts[name] = cluster, entry
+		notes = append(notes, slices.DeleteFunc(more, func(note string) bool { return slices.Contains(notes, note) })...)
+		entry := api.NewContext()
+		entry.Cluster, entry.AuthInfo = w.prefix+name, userName
+		k.Clusters[entry.Cluster], k.Contexts[entry.Cluster] = cluster, entry
 	}
-	k.CurrentContext = names[0]
+	k.CurrentContext = w.prefix + names[0]
+	w.warnings = w.droppedPathWarnings(c, l, exposed)
 	return k, notes, nil
+}
+
+// droppedPathWarnings returns the warnings about contexts that reach l's own cluster if a program drops
+// the path of their server's URL.
+func (w *kubeconfigOptions) droppedPathWarnings(c *config.Configuration, l *config.Listener, exposed []string) (warnings []string) {
+	var alone []string
+	for _, name := range exposed {
+		if own := c.ListenerFor(l, name); own != l {
+			warnings = append(warnings, fmt.Sprintf("it is unknown where clients reach listener %s, so context %s has a path, which kubectl proxy drops, and then acts on cluster %s: "+
+				"print that context with --listener=%[1]s --server=HOST:PORT --cluster=%[4]s", own.Name, w.prefix+name, l.Cluster, name))
+		} else {
+			alone = append(alone, name)
+		}
+	}
+	if len(alone) > 0 {
+		warnings = append(warnings, config.DroppedPathWarning(l, alone))
+	}
+	return warnings
 }
 
 func listenerOf(c *config.Configuration, name string) (*config.Listener, error) {
@@ -189,7 +202,8 @@ func (w *kubeconfigOptions) user(c *config.Configuration, l *config.Listener) (*
 		return w.person(c, l)
 	case goesBy(identify.Bearer):
 		return user, []string{"no listener of the configuration is a Unix socket that identifies by uid, so kubectl cannot get tokens by itself. " +
-			"Put the client's own token into the kubeconfig: kubectl config set-credentials " + kubeconfigUser + " --token=…"}, nil
+			"Put the client's own token into the kubeconfig: kubectl config set-credentials " + w.prefix + kubeconfigUser + " --token=…; " +
+			"to use it beside another service's kubeconfig, print it with --context-prefix"}, nil
 	case goesBy(identify.Certificate):
 		return nil, nil, fmt.Errorf("listener %s identifies by certificate: name the client's with --client-certificate and --client-key", l.Name)
 	}

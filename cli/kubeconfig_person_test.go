@@ -41,7 +41,7 @@ func TestKubeconfigsForPeople(t *testing.T) {
 		replace(t, match, `{oidc: {issuer: "https://login.example.org", caFile: `+authority+`, audience: relay, claim: email, value: alice@example.org}}, `+
 			`{oidc: {issuer: "https://login.example.org", audience: other, claim: sub, value: x}}`)
 		k, r := kubeconfigOf(t, path, "--listener=sso")
-		exec := k.AuthInfos[kubeconfigUser].Exec
+		exec := k.AuthInfos[k.Contexts[k.CurrentContext].AuthInfo].Exec
 		if exec.InteractiveMode != api.IfAvailableExecInteractiveMode || exec.APIVersion != "client.authentication.k8s.io/v1" {
 			t.Errorf("%+v, want a plugin that may talk to the person", exec)
 		}

@@ -186,7 +186,7 @@ func TestKubeconfigHasTheListenersAuthority(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			chain := filepath.Join(t.TempDir(), "chain")
 			write(t, chain, tc.chain)
-			k, r := kubeconfigOf(t, configured(t, "127.0.0.1:8443", chain, sock), "--listener=team", "--server", tc.server)
+			k, r := kubeconfigOf(t, configured(t, "127.0.0.1:8443", chain, sock), "--listener=team", "--cluster=prod", "--server", tc.server)
 			got := k.Clusters["prod"]
 			if string(got.CertificateAuthorityData) != tc.want || got.TLSServerName != tc.as || !strings.Contains(r.stderr, tc.note) || tc.note == "" && r.stderr != "" {
 				t.Errorf("%+v, standard error %q, want %q as %q, and %q", got, r.stderr, tc.want, tc.as, tc.note)

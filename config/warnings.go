@@ -27,6 +27,8 @@ func (c *Configuration) Warnings(now time.Time) []string {
 		w = append(w, c.Listeners[i].warnings()...)
 	}
 	w = append(w, c.clientWarnings(now)...)
+	w = append(w, droppedPathWarnings(c)...)
+	w = append(w, hidingWarnings(c)...)
 	w = append(w, c.issuerWarnings()...)
 	w = append(w, c.unused()...)
 	w = append(w, c.mastersWarning()...)

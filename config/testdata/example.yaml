@@ -73,19 +73,19 @@ clients:
   - {cluster: staging, credential: eks, policy: everything}
 
 listeners:
+# Without a cluster of its own, a listener serves each under /clusters/NAME/ only.
 - name: team
   address: "127.0.0.1:8443"
   mode: shared
-  cluster: prod
   tls: {certFile: /etc/kuberelay/tls.crt, keyFile: /etc/kuberelay/tls.key, clientCAFile: /etc/kuberelay/tls.crt}
   identify: [bearer, certificate, oidc]
   hosts: [kube.example.org]
 # Identifies the user of the process at the other end of a loopback connection.
-- {name: local, address: "127.0.0.1:8001", mode: shared, cluster: prod, identify: [uid]}
+- {name: local, address: "127.0.0.1:8001", mode: shared, identify: [uid]}
 - {name: sock, address: "unix:///run/kuberelay/api.sock", socketMode: "0666", mode: shared, cluster: prod, identify: [uid]}
 # Like kubectl proxy: anyone who can reach it acts as the kubeconfig's user.
 - {name: me, address: "127.0.0.1:8002", mode: single, cluster: staging, filter: {rejectPaths: ["^/api/.*/secrets"]}}
-- {name: activated, address: "systemd:kuberelay.socket", mode: shared, cluster: prod, identify: [uid]}
+- {name: activated, address: "systemd:kuberelay.socket", mode: shared, identify: [uid]}
 
 admin: {address: "127.0.0.1:9801", controlSocket: /run/kuberelay/admin.sock}
 log: {level: info, format: json, accessLog: true}

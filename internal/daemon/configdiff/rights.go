@@ -99,6 +99,12 @@ func (of *comparison) client(before, after *config.Client) (changes []string) {
 	if len(before.Grants) > 0 && len(after.Grants) > 0 && !reflect.DeepEqual(before.AllowImpersonation, after.AllowImpersonation) {
 		changes = append(changes, "may use --as for other users or groups than before")
 	}
+	switch existed := before.Name != "" && after.Name != ""; {
+	case existed && after.FallThrough && !before.FallThrough:
+		changes = append(changes, mayNow+"use the clusters of other clients that they match (fallThrough)")
+	case existed && before.FallThrough && !after.FallThrough:
+		changes = append(changes, mayNoLonger+"use the clusters of other clients that they match (fallThrough)")
+	}
 	return changes
 }
 

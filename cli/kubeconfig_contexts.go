@@ -1,0 +1,68 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"net"
+	"net/url"
+
+	"k8s.io/client-go/tools/clientcmd/api"
+
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/hosts"
+)
+
+// userName returns the name of the kubeconfig's user. It has the service's address, because kubectl
+// takes the first user of a name from all files in KUBECONFIG, and would present it to another service.
+// A user without a credential keeps the plain name, under which scripts add its token.
+func (w *kubeconfigOptions) userName(user *api.AuthInfo, service *url.URL) string {
+	if user.Exec == nil && w.issued == nil && w.certificate == "" {
+		return w.prefix + kubeconfigUser
+	}
+	return w.prefix + cmp.Or(w.client, kubeconfigUser) + "@" + service.Host
+}
+
+// listenerFor returns the listener for a cluster's context, and its URL. l is the listener that the
+// command line names, and base is its URL.
+func (w *kubeconfigOptions) listenerFor(c *config.Configuration, l *config.Listener, base *url.URL, cluster string) (*config.Listener, url.URL) {
+	own := c.ListenerFor(l, cluster)
+	if own == l {
+		return l, *base
+	}
+	if w.server == "" {
+		if u, err := w.url(own); err == nil {
+			return own, *u
+		}
+	} else if port := portOf(own); portOf(l) == base.Port() && port != "" && port != "0" {
+		// With another port in --server, something translates ports, and the other listener's is unknown.
+		return own, url.URL{Scheme: base.Scheme, Host: net.JoinHostPort(base.Hostname(), port)}
+	}
+	return l, *base
+}
+
+// portOf returns the port at which clients reach a listener; "" if the configuration does not say.
+func portOf(l *config.Listener) string {
+	if u, err := hosts.ParseURL(l.AdvertiseURL); err == nil {
+		return cmp.Or(u.Port(), "443")
+	}
+	_, port, _ := net.SplitHostPort(l.Address)
+	return port
+}
+
+// clusterAt returns a kubeconfig's entry for a server at a listener, and notes for the operator.
+func (w *kubeconfigOptions) clusterAt(ctx context.Context, c *config.Configuration, l *config.Listener, server url.URL) (_ *api.Cluster, notes []string, err error) {
+	var v verification
+	if l.TLS != nil {
+		if v, notes, err = w.verification(l, server.Hostname()); err != nil {
+			return nil, nil, err
+		}
+	}
+	cluster := api.NewCluster()
+	cluster.Server, cluster.CertificateAuthorityData, cluster.TLSServerName = server.String(), v.authority, v.serverName
+	// It has no meaning without TLS, but the official JavaScript client (Lens,
+	// Backstage) refuses http:// servers unless it is set.
+	cluster.InsecureSkipTLSVerify = l.TLS == nil
+	urls, more := knownHosts(ctx, c, l)
+	hosts.ToKubeconfig(cluster, urls)
+	return cluster, append(notes, more...), nil
+}

@@ -1,0 +1,136 @@
+package config
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/kuberelay/kuberelay/auth/identify"
+	"github.com/kuberelay/kuberelay/internal/text/message"
+)
+
+// DroppedPathWarning returns the warning for clusters that the clients of a listener reach only
+// under /clusters/NAME, although the listener has a cluster of its own.
+func DroppedPathWarning(l *Listener, clusters []string) string {
+	return fmt.Sprintf("listener %q serves %s only under /clusters/NAME; kubectl proxy, and kubectl --raw up to 1.33, drop that path, and then act on cluster %s: "+
+		"add a listener like it on another port with cluster: %s, or remove its own cluster", l.Name, message.List(clusters), l.Cluster, clusters[0])
+}
+
+// droppedPathWarnings returns a warning for each listener at which a request that is meant for one
+// cluster can be carried out in another.
+func droppedPathWarnings(c *Configuration) (w []string) {
+	for i := range c.Listeners {
+		l := &c.Listeners[i]
+		if l.Mode != Shared || l.Cluster == "" || l.reach() == reachUnix { // no kubeconfig leads to a Unix socket
+			continue
+		}
+		exposed := slices.DeleteFunc(c.usedBesideOwn(l), func(cluster string) bool { return c.ListenerFor(l, cluster) != l })
+		if len(exposed) > 0 {
+			w = append(w, DroppedPathWarning(l, exposed))
+		}
+	}
+	return w
+}
+
+// usedBesideOwn returns the other clusters of those who may use a listener's own cluster through it.
+func (c *Configuration) usedBesideOwn(l *Listener) (clusters []string) {
+	var callers []*Client
+	addUp := false
+	for i := range c.Clients {
+		client := &c.Clients[i]
+		if slices.ContainsFunc(client.Match, func(m identify.Match) bool {
+			method := methodOf(&m)
+			return l.accepts(method) || method == identify.UID && l.accepts(identify.Bearer) && c.accepts(identify.UID)
+		}) {
+			callers, addUp = append(callers, client), addUp || client.FallThrough
+		}
+	}
+	addUp = addUp && slices.ContainsFunc(callers, func(client *Client) bool { return client.hasGrant(l.Cluster) })
+	for _, client := range callers {
+		if !addUp && !client.hasGrant(l.Cluster) {
+			continue
+		}
+		for _, g := range client.Grants {
+			if g.Cluster != l.Cluster && !slices.Contains(clusters, g.Cluster) {
+				clusters = append(clusters, g.Cluster)
+			}
+		}
+	}
+	return clusters
+}
+
+func (c *Client) hasGrant(cluster string) bool {
+	return slices.ContainsFunc(c.Grants, func(g Grant) bool { return g.Cluster == cluster })
+}
+
+func (c *Client) hasPermanentGrant(cluster string) bool {
+	return slices.ContainsFunc(c.Grants, func(g Grant) bool { return g.Cluster == cluster && g.OnRequest == nil })
+}
+
+// hidingWarnings returns a warning for each client that takes a cluster away from those who match
+// another client as well.
+func hidingWarnings(c *Configuration) (w []string) {
+	var groups []int // only a client that is many people can come after another
+	for i := range c.Clients {
+		if c.Clients[i].People != nil {
+			groups = append(groups, i)
+		}
+	}
+	var more []string
+	for i := range c.Clients {
+		first := &c.Clients[i]
+		var hidden []string
+		advice := "set fallThrough: true on " + first.Name
+		for _, j := range groups {
+			if first.People != nil && j <= i {
+				continue
+			}
+			later := &c.Clients[j]
+			lost := first.hides(later)
+			if len(lost) == 0 || !first.mayOverlap(later, c.Issuers) {
+				continue
+			}
+			hidden = append(hidden, strings.Join(lost, " and ")+" of client "+later.Name)
+			if slices.ContainsFunc(lost, first.hasGrant) {
+				advice = "give " + first.Name + " a grant without onRequest there"
+			}
+		}
+		switch {
+		case len(hidden) == 0:
+		case len(w) == message.MaxListed:
+			more = append(more, first.Name)
+		default:
+			w = append(w, fmt.Sprintf("client %s hides clusters from whoever matches another client as well (%s): unless that is meant, %s",
+				first.Name, message.List(hidden), advice))
+		}
+	}
+	if len(more) > 0 {
+		w = append(w, "further clients that hide others' clusters: "+message.List(more))
+	}
+	return w
+}
+
+// hides returns the clusters that somebody loses who matches c before another client.
+func (c *Client) hides(later *Client) (lost []string) {
+	for _, g := range later.Grants {
+		switch {
+		case slices.Contains(lost, g.Cluster):
+		case !c.hasGrant(g.Cluster) && !c.FallThrough,
+			c.hasGrant(g.Cluster) && !c.hasPermanentGrant(g.Cluster) && g.OnRequest == nil:
+			lost = append(lost, g.Cluster)
+		}
+	}
+	return lost
+}
+
+// mayOverlap reports whether somebody can match both clients.
+func (c *Client) mayOverlap(other *Client, issuers []identify.IssuerConfig) bool {
+	for i := range c.Match {
+		for j := range other.Match {
+			if c.Match[i].MayOverlap(&other.Match[j], issuers) {
+				return true
+			}
+		}
+	}
+	return false
+}

@@ -87,12 +87,19 @@ func (h *hosts) configuration(name string, clients ...string) *config.Configurat
 // start runs the daemon of a host until the test, or stop, ends it.
 func (h *hosts) start(name string, clients ...string) *testdaemon.Relay {
 	h.t.Helper()
+	return h.startWith(name, h.configuration(name, clients...), func() (*config.Configuration, error) {
+		return h.configuration(name, "alice", "bob", "late"), nil
+	})
+}
+
+// startWith is start with a configuration, and with what a reload loads.
+func (h *hosts) startWith(name string, next *config.Configuration, load func() (*config.Configuration, error)) *testdaemon.Relay {
+	h.t.Helper()
 	core, logs := observer.New(zap.InfoLevel)
-	next := h.configuration(name, clients...)
 	r := &testdaemon.Relay{T: h.t, Servers: h.servers, Logs: logs, Client: http.DefaultClient}
 	d, err := daemon.New(next, daemon.Options{
 		Log: zap.New(core), ConfigFile: h.file(name+".yaml", ""),
-		Load: func() (*config.Configuration, error) { return h.configuration(name, "alice", "bob", "late"), nil },
+		Load: load,
 	})
 	if err != nil {
 		h.t.Fatal(err)

@@ -1,7 +1,6 @@
 package daemon
 
 import (
-	"strings"
 	"time"
 
 	"github.com/kuberelay/kuberelay/admin"
@@ -138,11 +137,6 @@ func clientsOf(a *proxy.Access) []admin.ClientStatus {
 	now := time.Now()
 	clients := make([]admin.ClientStatus, 0, len(a.Clients))
 	listed := make(map[string]bool, len(a.Clients))
-	revoke := func(s *admin.ClientStatus, name string) {
-		if until, found := a.Revoked[name]; found && (until.IsZero() || now.Before(until)) {
-			s.Revoked, s.RevokedUntil = true, until
-		}
-	}
 	add := func(c *proxy.Client) {
 		listed[c.Name] = true
 		u := c.Limiter.Usage()
@@ -150,9 +144,8 @@ func clientsOf(a *proxy.Access) []admin.ClientStatus {
 			Name: c.Name, InFlight: int64(u.InFlight), Watches: int64(u.Watches), Upgrades: int64(u.Upgrades),
 			Requests: c.Seen.Requests(), LastSeen: c.Seen.Last(),
 		}
-		if revoke(&s, c.Name); !s.Revoked { // a person's whole client may be revoked
-			client, _, _ := strings.Cut(c.Name, "/")
-			revoke(&s, client)
+		if name := a.RevocationOf(c.Name, now); name != "" {
+			s.Revoked, s.RevokedUntil = true, a.Revoked[name]
 		}
 		clients = append(clients, s)
 	}
@@ -164,8 +157,8 @@ func clientsOf(a *proxy.Access) []admin.ClientStatus {
 			}
 		}
 	}
-	for name, until := range a.Revoked { // persons who have not called lately, and evidence
-		if strings.ContainsAny(name, "/:") && !listed[name] && (until.IsZero() || now.Before(until)) {
+	for name, until := range a.Revoked { // persons who have not called lately, evidence, and clients that are gone
+		if !listed[name] && (until.IsZero() || now.Before(until)) {
 			clients = append(clients, admin.ClientStatus{Name: name, Revoked: true, RevokedUntil: until})
 		}
 	}

@@ -78,7 +78,7 @@ func (b *builder) add(n int) {
 		b.d.names[c.Name] = n
 	}
 	if c.People != nil {
-		b.d.people[c.Name] = c.People
+		b.d.people[c.Name], b.d.namings[c.Name] = c.People, namingsOf(c, b.issuers)
 		b.people(itself, c)
 	}
 	if c.FallThrough {

@@ -16,6 +16,7 @@ import (
 type Directory struct {
 	names         map[string]int      // the client's index
 	people        map[string]*People  // of the clients that are many people
+	namings       map[string][]naming // likewise
 	purposes      map[string][]string // of the clients that fall through
 	uids          map[uint32]*uidEntry
 	numbers       map[uint32]string // uids that are written as such, to the client's name
@@ -123,6 +124,7 @@ func NewDirectory(clients []Client, o Options) (*Directory, error) {
 		d: &Directory{
 			names:         make(map[string]int, len(clients)),
 			people:        make(map[string]*People),
+			namings:       make(map[string][]naming),
 			purposes:      make(map[string][]string),
 			uids:          make(map[uint32]*uidEntry, len(clients)),
 			numbers:       make(map[uint32]string),

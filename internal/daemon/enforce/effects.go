@@ -50,17 +50,25 @@ func (e *Enforcer) Effect(of decision.Target) decision.Effect {
 	return effect
 }
 
-// hasCalled reports whether a client or person has called lately.
+// hasCalled reports whether a client or person has called lately, the person as one of any client.
 func (e *Enforcer) hasCalled(name string) bool {
 	client, _, person := strings.Cut(name, "/")
-	c := e.o.Access.Load().Clients[client]
+	a := e.o.Access.Load()
+	c := a.Clients[client]
 	switch {
 	case c == nil:
 		return false
 	case !person || c.People == nil:
 		return c.Seen.Requests() > 0
 	}
-	return slices.ContainsFunc(c.People.All(), func(p *proxy.Client) bool { return p.Name == name && p.Seen.Requests() > 0 })
+	same := a.Directory.RevokedPeople(slices.Values([]string{name}))
+	called := func(p *proxy.Client) bool { return p.Seen.Requests() > 0 && len(same.OfName(p.Name)) > 0 }
+	for _, c := range a.Clients {
+		if c.People != nil && slices.ContainsFunc(c.People.All(), called) {
+			return true
+		}
+	}
+	return false
 }
 
 // atUpstream returns how many streams a drain of an upstream moves, and how many requests and

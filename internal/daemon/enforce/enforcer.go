@@ -146,6 +146,7 @@ func (e *Enforcer) apply() {
 // does not allow. It returns their number.
 func (e *Enforcer) publish(a *proxy.Access) (ended int) {
 	a.Revoked = e.o.Store.Revocations()
+	a.RevokedPeople = a.Directory.RevokedPeople(maps.Keys(a.Revoked))
 	e.o.Access.Store(a)
 	e.o.Metrics.Revoked(len(a.Revoked))
 	now := time.Now()

@@ -19,7 +19,9 @@ func (e *Enforcer) Adopt(cfg *config.Configuration, a proxy.Access, clusters []*
 	e.Grants.Configure(cfg)
 	a.Directory, _ = a.Directory.Renewed(e.o.Users)
 	a.Granted = e.Grants.Refresh()
+	replaced := e.o.Access.Load()
 	e.publish(&a)
+	e.warnOfRenamed(replaced, &a)
 	for _, c := range clusters {
 		if before != nil && !slices.Contains(*before, c) {
 			c.SetDrained(e.o.Store.Drained(c.Config().Name))
@@ -35,7 +37,8 @@ func (e *Enforcer) UpdatePeers() {
 	}
 	e.deciding.Lock()
 	defer e.deciding.Unlock()
-	e.Peers.Know(*e.clusters.Load(), slices.Collect(maps.Keys(e.o.Access.Load().Clients)))
+	a := e.o.Access.Load()
+	e.Peers.Know(*e.clusters.Load(), slices.AppendSeq(a.Directory.PersonalNames(), maps.Keys(a.Clients)))
 	e.Peers.LogUnsent(e.Commit())
 	e.Peers.ObserveAll()
 }

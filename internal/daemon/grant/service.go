@@ -114,9 +114,10 @@ func (s *Service) Refresh() map[proxy.GrantName]proxy.Granted {
 // another name, such as that of their certificate. The store ends those of the revoked name itself.
 func (s *Service) EndRevoked(revoked string) {
 	aliases := s.Aliases()
+	person := s.directory().RevokedPeople(slices.Values([]string{revoked}))
 	var over []Name
 	for _, g := range s.all() {
-		if revoked != g.Client && aliases.concerns(revoked, g.Client) {
+		if revoked != g.Client && (aliases.concerns(revoked, g.Client) || len(person.OfName(g.Client)) > 0) {
 			over = append(over, g.Name)
 		}
 	}

@@ -4,11 +4,9 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"strings"
 	"time"
 
 	"github.com/kuberelay/kuberelay/admin"
-	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/internal/daemon/grant"
 )
 
@@ -37,8 +35,8 @@ func (s *Service) lift(ctx context.Context, client string, may permit) (lifted b
 		if err := s.enforcer.Commit(); lifted || err != nil {
 			return err
 		}
-		if whole, _, person := strings.Cut(client, "/"); person && !identify.IsEvidence(client) && s.o.Store.IsRevoked(whole) {
-			return &admin.InvalidError{Err: fmt.Errorf("%s is refused because %s is revoked: kuberelay revoke %s --lift", client, whole, whole)}
+		if other := s.o.Access.Load().RevocationOf(client, time.Now()); other != "" {
+			return &admin.InvalidError{Err: fmt.Errorf("%s is refused because %s is revoked: kuberelay revoke %[2]s --lift", client, other)}
 		}
 		return nil
 	})

@@ -2,6 +2,7 @@ package admission
 
 import (
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -27,6 +28,8 @@ type Access struct {
 	// Revoked says, by name, until when a client is refused. The zero time means until an operator
 	// lifts the revocation.
 	Revoked map[string]time.Time
+	// RevokedPeople finds the names in Revoked that a person had earlier. It may be nil.
+	RevokedPeople *identify.RevokedPeople
 	// Granted are the grants on request that are in effect.
 	Granted map[GrantName]Granted
 	// Listeners has the kinds of evidence that each shared listener accepts, by the listener's
@@ -143,13 +146,25 @@ func (a *Access) client(i *identify.Identity) *Client {
 }
 
 // revoked reports whether the identity's client, person or evidence is currently revoked. A person
-// who matches several clients is refused if they were revoked as a person of any of those clients.
+// who was revoked as one of any client is refused as one of every client.
 func (a *Access) revoked(i *identify.Identity, now time.Time) bool {
 	if len(a.Revoked) == 0 {
 		return false
 	}
-	names := append(i.Names(a.Directory), i.Client)
-	return slices.ContainsFunc(append(names, i.Evidence()...), func(name string) bool { return a.revokedName(name, now) })
+	names := slices.Concat(i.Names(a.Directory), []string{i.Client}, i.Evidence(), a.RevokedPeople.Of(i))
+	return slices.ContainsFunc(names, func(name string) bool { return a.revokedName(name, now) })
+}
+
+// RevocationOf returns the name whose revocation refuses a client or CLIENT/PERSON: its own, the
+// client's, or that of the same person in another client. It returns "" if there is none.
+func (a *Access) RevocationOf(name string, now time.Time) string {
+	client, _, _ := strings.Cut(name, "/")
+	for _, revoked := range append([]string{name, client}, a.RevokedPeople.OfName(name)...) {
+		if a.revokedName(revoked, now) {
+			return revoked
+		}
+	}
+	return ""
 }
 
 func (a *Access) revokedName(name string, now time.Time) bool {

@@ -1,0 +1,164 @@
+package identify
+
+import (
+	"iter"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// The sources of people's names, besides issuers' URLs.
+const (
+	fromCertificates = "certificate"
+	fromUsers        = "user"
+)
+
+// naming is one way in which a client names its people.
+type naming struct{ source, claim, prefix string }
+
+// personKey is a person as evidence shows them, whichever client they match.
+type personKey struct{ source, claim, name string }
+
+// usualClaims name people at most issuers. A revocation whose client is gone may have used any.
+var usualClaims = []string{"sub", "email", "preferred_username"}
+
+// namingsOf returns the ways in which a client that is many people names them.
+func namingsOf(c *Client, issuers []IssuerConfig) (all []naming) {
+	for _, m := range c.Match {
+		n := naming{source: fromUsers, prefix: c.People.Prefix}
+		if m.OIDC != nil {
+			n.source, n.claim = m.OIDC.Settings(issuers).URL, c.People.claim()
+		} else if m.Certificate != nil {
+			n.source = fromCertificates
+		}
+		if !slices.Contains(all, n) {
+			all = append(all, n)
+		}
+	}
+	return all
+}
+
+// RevokedPeople finds the revocations of a person under other names than the person has now: after a
+// change of group, or of a client's name. It is immutable. A nil one has no revocations.
+type RevokedPeople struct {
+	d      *Directory
+	claims []string // of the keys
+	byKey  map[personKey][]string
+	byUID  map[uint32][]string
+}
+
+// RevokedPeople indexes revoked names.
+//
+// CLIENT/PERSON concerns everybody whom any client would name PERSON, unless another issuer than
+// CLIENT's vouches for them. If the configuration no longer has CLIENT as it was, nothing says where the
+// name came from, and it concerns everybody whose evidence has that name. So does the name of a client
+// that is gone, which is usually its user's.
+func (d *Directory) RevokedPeople(revoked iter.Seq[string]) *RevokedPeople {
+	r := &RevokedPeople{d: d, claims: slices.Clone(usualClaims), byKey: make(map[personKey][]string), byUID: make(map[uint32][]string)}
+	namings := make(map[naming]bool)
+	for _, all := range d.namings {
+		for _, n := range all {
+			if namings[n] = true; n.claim != "" && !slices.Contains(r.claims, n.claim) {
+				r.claims = append(r.claims, n.claim)
+			}
+		}
+	}
+	for name := range revoked {
+		client, person, one := strings.Cut(name, "/")
+		_, configured := d.names[client]
+		switch {
+		case IsEvidence(name), configured && !one:
+		case !one:
+			r.addEverywhere(client, name)
+		default:
+			r.addPerson(client, person, name, namings)
+		}
+	}
+	for _, u := range d.users { // whose names are not looked up when they call
+		if u.absent == nil {
+			r.byUID[u.uid] = append(r.byUID[u.uid], r.byKey[personKey{source: fromUsers, name: u.name}]...)
+		}
+	}
+	return r
+}
+
+func (r *RevokedPeople) addPerson(client, person, revoked string, namings map[naming]bool) {
+	gone, issuer := r.d.CheckPerson(client, person) != nil, ""
+	for _, n := range r.d.namings[client] {
+		if n.claim != "" && !gone {
+			issuer = n.source
+		}
+	}
+	prefixed := false
+	for n := range namings {
+		if name, fits := strings.CutPrefix(person, n.prefix); fits && (n.claim == "" || issuer == "" || n.source == issuer) {
+			r.add(personKey{n.source, n.claim, name}, revoked)
+			r.add(personKey{n.source, "email", name}, revoked) // the client may have had that claim earlier
+			prefixed = prefixed || n.prefix != ""
+		}
+	}
+	if gone && !prefixed { // the prefix may be gone with its client
+		r.addEverywhere(person, revoked)
+		if _, name, found := strings.Cut(person, ":"); found {
+			r.addEverywhere(name, revoked)
+		}
+	}
+}
+
+// addEverywhere adds a revocation of whoever has a name, in any evidence.
+func (r *RevokedPeople) addEverywhere(name, revoked string) {
+	r.add(personKey{source: fromCertificates, name: name}, revoked)
+	r.add(personKey{source: fromUsers, name: name}, revoked)
+	for issuer := range r.d.issuers {
+		for _, claim := range r.claims {
+			r.add(personKey{issuer, claim, name}, revoked)
+		}
+	}
+}
+
+func (r *RevokedPeople) add(k personKey, revoked string) {
+	if k.name != "" && !slices.Contains(r.byKey[k], revoked) {
+		r.byKey[k] = append(r.byKey[k], revoked)
+	}
+}
+
+// Of returns the revoked names that concern an identity's person. An e-mail address counts even if it
+// is not verified: whoever claims a revoked one only locks themselves out.
+func (r *RevokedPeople) Of(i *Identity) (revoked []string) {
+	if r == nil || len(r.byKey) == 0 {
+		return nil
+	}
+	for _, e := range i.evidence {
+		switch e := e.(type) {
+		case *idToken:
+			for _, claim := range r.claims {
+				revoked = append(revoked, r.byKey[personKey{e.issuer.url, claim, e.claims[claim].text()}]...)
+			}
+		case *certificate:
+			revoked = append(revoked, r.byKey[personKey{source: fromCertificates, name: e.leaf.Subject.CommonName}]...)
+		}
+		if uid, is := userIn(e); is {
+			m, _ := r.d.members.last(uid)
+			revoked = slices.Concat(revoked, r.byUID[uid], r.byKey[personKey{source: fromUsers, name: m.name}])
+		}
+	}
+	return revoked
+}
+
+// OfName returns the revoked names that concern CLIENT/PERSON, as far as that name shows it.
+func (r *RevokedPeople) OfName(name string) (revoked []string) {
+	client, person, _ := strings.Cut(name, "/")
+	if r == nil {
+		return nil
+	}
+	for _, n := range r.d.namings[client] {
+		revoked = append(revoked, r.byKey[personKey{n.source, n.claim, strings.TrimPrefix(person, n.prefix)}]...)
+	}
+	return revoked
+}
+
+// PersonalNames returns the common names and the names of system users that matches have. A client
+// may have had such a name before it was renamed.
+func (d *Directory) PersonalNames() []string {
+	return slices.AppendSeq(d.UnixUsers(), maps.Keys(d.commonNames))
+}

@@ -46,7 +46,7 @@ type part struct {
 }
 
 func (c config) parts() []part {
-	return slices.Concat(c.requestParts(), c.watchParts(), c.passthroughParts(), []part{shellsPart(), runPart()})
+	return slices.Concat(c.requestParts(), c.watchParts(), c.passthroughParts(), []part{shellsPart()}, runParts())
 }
 
 func (c config) requestParts() []part {

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// The candidates of the part "run", which are commands instead of proxies.
+// The candidates of the parts "run" and "run-distant", which are commands instead of proxies.
 const (
 	plainKubectl = "kubectl-alone"
 	underRun     = "kubectl-under-run"
@@ -29,13 +29,17 @@ func kubectlDocuments() map[string][]byte {
 	}
 }
 
-func runPart() part {
-	figures := []string{commandTime}
-	return part{
+func runParts() []part {
+	figures, both := []string{commandTime}, []string{plainKubectl, underRun}
+	return []part{{
 		name: "run", title: "kubectl get pods, from its start to its exit",
-		proxies: []string{plainKubectl, underRun}, variants: true, measure: measureCommand, figures: figures, published: figures,
+		proxies: both, variants: true, measure: measureCommand, figures: figures, published: figures,
 		limits: []limit{{commandTime, underRun, minus, plainKubectl, 100, 100}},
-	}
+	}, {
+		name: "run-distant", title: fmt.Sprintf("run at a cluster %v away", roundTrip),
+		proxies: both, variants: true, measure: measureDistantCommand, figures: figures, published: figures,
+		limits: []limit{{commandTime, underRun, over, plainKubectl, 1.2, 1.2}},
+	}}
 }
 
 // getPods returns the command line of a candidate.

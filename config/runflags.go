@@ -16,6 +16,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/auth/policy"
 	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
+	"github.com/kuberelay/kuberelay/internal/text/textfile"
 	"github.com/kuberelay/kuberelay/proxy/filter"
 )
 
@@ -26,6 +27,8 @@ const RunName = "run"
 // The zero value allows all that the kubeconfig's user may do.
 type RunFlags struct {
 	ReadOnly       bool     // --read-only
+	AllowDryRun    bool     // --allow-dry-run, which needs --read-only
+	AllowSecrets   bool     // --allow-secrets, which needs --read-only
 	OnlyNamespaces []string // --only-namespaces: names and patterns
 	Rules          string   // --rules: a file with the rules of a policy
 	AuditLog       string   // --audit-log: a file
@@ -86,21 +89,51 @@ func (f RunFlags) policy() (policy.Config, error) {
 				errs = append(errs, fmt.Errorf("--only-namespaces: %w", err))
 			}
 		}
-		everything.Namespaces = f.OnlyNamespaces
+		everything.Namespaces, allowed.CreatesNamespaces = f.OnlyNamespaces, true
 		allowed.Flag, allowed.Rules = "--only-namespaces="+strings.Join(f.OnlyNamespaces, ","), []policy.Rule{everything, discovery}
 	}
 	if f.ReadOnly {
-		allowed.Within = append(allowed.Within, policy.Config{Name: RunName, Flag: "--read-only", Rules: []policy.Rule{{
-			Verbs: []string{"get", "list", "watch"}, APIGroups: all, Resources: all,
-			Except: []policy.Exception{{APIGroups: []string{""}, Resources: []string{"secrets"}}},
-		}, discovery}})
+		allowed.Within = append(allowed.Within, f.readOnly())
 	}
 	if f.Rules != "" {
 		rules, err := readRules(f.Rules)
 		errs = append(errs, err)
-		allowed.Within = append(allowed.Within, policy.Config{Name: RunName, Flag: "--rules=" + f.Rules, Rules: append(rules, discovery)})
+		allowed.Within = append(allowed.Within, policy.Config{Name: RunName, Flag: rulesFlag + f.Rules, Rules: append(rules, discovery)})
 	}
 	return allowed, errors.Join(errs...)
+}
+
+// readOnly returns the policy of --read-only.
+func (f RunFlags) readOnly() policy.Config {
+	all := []string{"*"}
+	reads := policy.Rule{Verbs: []string{"get", "list", "watch"}, APIGroups: all, Resources: all}
+	if !f.AllowSecrets {
+		reads.Except = []policy.Exception{{APIGroups: []string{""}, Resources: []string{"secrets"}}}
+	}
+	c := policy.Config{Name: RunName, Flag: "--read-only", Rules: []policy.Rule{reads, discovery}}
+	if f.AllowDryRun {
+		writes := reads // the answer to a dry run shows the object, so Secrets are excepted here too
+		writes.Verbs = all
+		c.DryRuns = []policy.Rule{writes}
+	}
+	return c
+}
+
+const rulesFlag = "--rules="
+
+// Warnings returns what kuberelay check would say about the file of --rules, for a configuration
+// that [RunFlags.Apply] has made.
+func (f RunFlags) Warnings(c *Configuration) (warnings []string) {
+	for _, of := range c.Policies[0].Within {
+		if of.Flag != rulesFlag+f.Rules {
+			continue
+		}
+		file := policy.Config{Name: RunName, Rules: of.Rules}
+		for _, text := range append(strictyaml.Pasted(&file), (&Configuration{Policies: []policy.Config{file}}).policyWarnings()...) {
+			warnings = append(warnings, of.Flag+": "+strings.TrimPrefix(text, fmt.Sprintf("policy %q, ", RunName)))
+		}
+	}
+	return warnings
 }
 
 // listStart matches a YAML document up to the first character of a list at its top.
@@ -116,6 +149,9 @@ func readRules(path string) ([]policy.Rule, error) {
 	data, err := io.ReadAll(io.LimitReader(f, strictyaml.MaxSize+1)) // strictyaml.Decode refuses what is larger
 	if err != nil {
 		return nil, fmt.Errorf("--rules: %w", err)
+	}
+	if len(data) <= strictyaml.MaxSize {
+		data = textfile.Clean(data)
 	}
 	addedLines := 0
 	if start := listStart.Find(data); start != nil {

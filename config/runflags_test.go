@@ -26,6 +26,7 @@ func TestRunFlagsNarrow(t *testing.T) {
 	write(t, rules, `rules: [{verbs: [get, delete], apiGroups: [""], resources: [pods]}]`)
 	readOnly, shop := RunFlags{ReadOnly: true}, RunFlags{OnlyNamespaces: []string{"shop", "shop-*"}}
 	every := RunFlags{ReadOnly: true, OnlyNamespaces: []string{"shop"}, Rules: rules}
+	plan, secrets := RunFlags{ReadOnly: true, AllowDryRun: true}, RunFlags{ReadOnly: true, AllowSecrets: true}
 	const in = "/api/v1/namespaces/"
 	for _, tc := range []struct {
 		flags              RunFlags
@@ -41,6 +42,17 @@ func TestRunFlagsNarrow(t *testing.T) {
 		{readOnly, "GET /api/v1/nodes/one/proxy/pods", "--read-only"},
 		{readOnly, "POST " + in + "shop/serviceaccounts/default/token", "--read-only"},
 		{readOnly, "GET /clusters/prod/api/v1/secrets", "--read-only"},
+		{readOnly, "POST " + in + "shop/pods?dryRun=All", "--read-only"},
+		{plan, "POST " + in + "shop/pods?dryRun=All", ""},
+		{plan, "POST " + in + "shop/pods", "--read-only"},
+		{plan, "PATCH " + in + "shop/secrets/db?dryRun=All", "--read-only"},
+		{plan, "DELETE " + in + "shop/secrets/db?dryRun=All", "--read-only"},
+		{secrets, "GET " + in + "shop/secrets/db", ""},
+		{secrets, "PATCH " + in + "shop/secrets/db?dryRun=All", "--read-only"},
+		{RunFlags{ReadOnly: true, AllowDryRun: true, AllowSecrets: true}, "PATCH " + in + "shop/secrets/db?dryRun=All", ""},
+		{RunFlags{ReadOnly: true, AllowDryRun: true, OnlyNamespaces: []string{"shop"}}, "POST " + in + "bank/pods?dryRun=All", "--only-namespaces=shop"},
+		{shop, "POST /api/v1/namespaces", ""},
+		{RunFlags{OnlyNamespaces: []string{"shop-*"}}, "POST /api/v1/namespaces", "--only-namespaces=shop-*"},
 		{shop, "DELETE " + in + "shop-eu/pods/web", ""},
 		{shop, "GET " + in + "shopping/pods", "--only-namespaces=shop,shop-*"},
 		{shop, "GET /api/v1/nodes", "--only-namespaces=shop,shop-*"},
@@ -60,7 +72,8 @@ func TestRunFlagsNarrow(t *testing.T) {
 			t.Fatal(err)
 		}
 		method, path, _ := strings.Cut(tc.request, " ")
-		r, err := policy.Parse(method, path, "", false)
+		path, query, _ := strings.Cut(path, "?")
+		r, err := policy.Parse(method, path, query, false)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -91,19 +104,35 @@ func TestRulesFiles(t *testing.T) {
 	const good, bad = `{verbs: [get], apiGroups: [""], resources: [pods]}`, `{verbs: [gte], apiGroups: [""], resources: [pods]}`
 	file := filepath.Join(t.TempDir(), "rules.yaml")
 	for text, want := range map[string]string{
-		"name: agent\nrules:\n- " + good:     "",
-		"---\nrules:\n- " + good:             "",
-		"# for agents\n---\n- " + good:       "",
-		"[" + good + "]":                     "",
-		"rules:\n- " + good + "\n- " + bad:   `:3: rules[1].verbs[0]: unknown verb "gte"`,
-		"- " + good + "\n- " + bad:           `:2: rules[1].verbs[0]: unknown verb "gte"`,
-		"- {verbs: [get], resource: [pods]}": ":1: rules[0].resource",
-		"[]":                                 ": rules: is empty",
-		"":                                   ":1: is empty",
+		"name: agent\nrules:\n- " + good:                 "",
+		"---\nrules:\n- " + good:                         "",
+		"# for agents\n---\n- " + good:                   "",
+		"\ufeff# saved on Windows\r\n- " + good + "\r\n": "",
+		"[" + good + "]":                                 "",
+		"rules:\n- " + good + "\n- " + bad:               `:3: rules[1].verbs[0]: unknown verb "gte"`,
+		"- " + good + "\n- " + bad:                       `:2: rules[1].verbs[0]: unknown verb "gte"`,
+		"- {verbs: [get], resource: [pods]}":             ":1: rules[0].resource",
+		"[]":                                             ": rules: is empty",
+		"":                                               ":1: is empty",
 	} {
 		write(t, file, text)
 		if _, err := applied(t, RunFlags{Rules: file}, ""); (err == nil) != (want == "") || err != nil && !strings.HasPrefix(err.Error(), "--rules="+file+want) {
 			t.Errorf("%q: %v, want %q", text, err, want)
+		}
+	}
+}
+
+func TestAFileOfRulesGetsTheWarningsOfAPolicy(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "rules.yaml")
+	for except, want := range map[string]string{
+		"[delete]":                   "--rules=" + file + ": rules[0]: excepts delete, but deletecollection does the same: except that as well",
+		"[delete, deletecollection]": "",
+	} {
+		write(t, file, `- {verbs: ["*"], apiGroups: ["*"], resources: ["*"], except: [{verbs: `+except+`}]}`)
+		flags := RunFlags{ReadOnly: true, Rules: file}
+		c, err := applied(t, flags, "")
+		if got := strings.Join(flags.Warnings(c), "\n"); err != nil || got != want {
+			t.Errorf("except %s: %v, warnings %q, want %q", except, err, got, want)
 		}
 	}
 }

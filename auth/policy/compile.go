@@ -28,7 +28,7 @@ func (e *RuleError) Unwrap() error { return e.Err }
 // Compile makes a policy ready to decide. The error joins a *RuleError for
 // each problem there is.
 func Compile(c Config) (*Policy, error) {
-	p := &Policy{name: c.Name, source: c.Rules, flag: c.Flag}
+	p := &Policy{name: c.Name, source: c.Rules, flag: c.Flag, createsNamespaces: c.CreatesNamespaces}
 	k := &compiler{rule: -1}
 	p.within = k.compileWithin(c)
 	if c.Name == "" {
@@ -43,6 +43,14 @@ func Compile(c Config) (*Policy, error) {
 	}
 	if len(k.problems) > 0 {
 		return nil, errors.Join(k.problems...)
+	}
+	if len(c.DryRuns) == 0 {
+		return p, nil
+	}
+	c.Rules, c.DryRuns = slices.Concat(c.Rules, c.DryRuns), nil
+	var err error
+	if p.dryRuns, err = Compile(c); err != nil {
+		return nil, err
 	}
 	return p, nil
 }

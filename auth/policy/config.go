@@ -12,6 +12,12 @@ type Config struct {
 	// Flag is the flag of kuberelay run from which the policy was made. Refusals name the flag
 	// instead of the policy.
 	Flag string `yaml:"-" json:"-"`
+	// DryRuns are further rules, for requests that are certain to be dry runs. Only kuberelay run
+	// sets it.
+	DryRuns []Rule `yaml:"-" json:"-"`
+	// CreatesNamespaces lets a rule's create also allow the POST of a namespace that the rule names
+	// in full. Only kuberelay run sets it.
+	CreatesNamespaces bool `yaml:"-" json:"-"`
 }
 
 // Rule allows the verbs on resources or on non-resource URLs, in the words of

@@ -44,7 +44,7 @@ func (d Decision) Reason() string {
 	case d.Verb == "":
 		return fmt.Sprintf("no policy can allow the method of the request for %s", subject)
 	case d.policy.flag != "":
-		return fmt.Sprintf("%s refuses %s on %s", d.policy.flag, d.Verb, subject) + d.namespaceHint()
+		return fmt.Sprintf("%s refuses %s on %s", d.policy.flag, d.Verb, subject) + d.namespaceHint() + d.dryRunHint()
 	case d.excepting() >= 0:
 		return fmt.Sprintf("rules[%d] of policy %q excludes %s on %s, and no other rule allows it", d.excepting(), d.policy.name, d.Verb, subject)
 	case verb == "":

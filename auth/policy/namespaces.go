@@ -8,6 +8,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/validate/content"
 	"k8s.io/apiserver/pkg/endpoints/request"
 
+	"github.com/kuberelay/kuberelay/internal/kube/apigroups"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 	"github.com/kuberelay/kuberelay/internal/text/wildcard"
 )
@@ -32,6 +33,28 @@ func covers(patterns []string, namespace string) bool {
 // inside the new namespace, could otherwise create any number of namespaces.
 func (r *Rule) coversOnlyByPattern(info *request.RequestInfo) bool {
 	return isNamespace(info) && len(r.Namespaces) > 0 && !slices.Contains(r.Namespaces, info.Namespace)
+}
+
+// namespaceCreator returns the first rule that allows creating a namespace that it names in full,
+// under [Config.CreatesNamespaces]; -1 if there is none.
+func (p *Policy) namespaceCreator() int {
+	if !p.createsNamespaces {
+		return -1
+	}
+	for _, name := range p.fullNames() {
+		if i := p.find(&request.RequestInfo{IsResourceRequest: true, Resource: "namespaces", Namespace: name, Name: name}, create); i >= 0 {
+			return i
+		}
+	}
+	return -1
+}
+
+// fullNames returns the namespaces that the policy's rules name without a pattern.
+func (p *Policy) fullNames() (names []string) {
+	for _, r := range p.source {
+		names = append(names, r.Namespaces...)
+	}
+	return slices.DeleteFunc(names, func(name string) bool { return strings.Contains(name, every) })
 }
 
 // isNamespace reports whether a request is for the resource namespaces, without a subresource.
@@ -111,16 +134,27 @@ func (p *Policy) ownNamespaces(r *Request) bool {
 
 // clusterScoped are the resources of Kubernetes that are in no namespace and can be listed.
 var clusterScoped = strings.Fields(`apiservices certificatesigningrequests clusterrolebindings clusterroles
-	clustertrustbundles componentstatuses csidrivers csinodes customresourcedefinitions deviceclasses flowschemas
+	clustertrustbundles componentstatuses csidrivers csinodes customresourcedefinitions deviceclasses devicetaintrules flowschemas
 	ingressclasses ipaddresses mutatingadmissionpolicies mutatingadmissionpolicybindings mutatingwebhookconfigurations
 	namespaces nodes persistentvolumes priorityclasses prioritylevelconfigurations resourceslices runtimeclasses
-	servicecidrs storageclasses validatingadmissionpolicies validatingadmissionpolicybindings
+	servicecidrs storageclasses storageversionmigrations storageversions validatingadmissionpolicies validatingadmissionpolicybindings
 	validatingwebhookconfigurations volumeattachments volumeattributesclasses`)
+
+// usuallyClusterWide reports whether a resource of a plain Kubernetes is in no namespace.
+func usuallyClusterWide(group, resource string) bool {
+	builtin, _ := apigroups.Usual(group, resource)
+	return builtin && slices.Contains(clusterScoped, resource)
+}
+
+// AdvisesNamespace reports whether the refusal's reason tells the client to name a namespace.
+func (d Decision) AdvisesNamespace() bool {
+	return !d.Allowed && d.policy != nil && d.request != nil && d.namespaceHint() != ""
+}
 
 // namespaceHint names the namespaces in which a list or watch would be allowed that was refused
 // for all namespaces. It returns "" for other requests, and if there is no such namespace.
 func (d Decision) namespaceHint() string {
-	if !d.request.listsAllNamespaces() || slices.Contains(clusterScoped, d.request.Info.Resource) {
+	if !d.request.listsAllNamespaces() || d.request.ClusterWide || usuallyClusterWide(d.request.Info.APIGroup, d.request.Info.Resource) {
 		return ""
 	}
 	var allowed []string

@@ -15,6 +15,9 @@ type Policy struct {
 	within []*Policy
 	flag   string
 
+	dryRuns           *Policy // has the rules of [Config.DryRuns] too; nil if there are none
+	createsNamespaces bool
+
 	listsNamespaces bool // see [Policy.WithNamespaceList]
 }
 
@@ -112,6 +115,9 @@ func asksOwnRights(info *request.RequestInfo, verb string) bool {
 // Decide reports whether a rule of the policy allows a request. It denies everything that it does
 // not understand: with a nil policy, a request that was not parsed, or a verb that Kubernetes does
 // not have.
+//
+// If the request has [Request.MayBeDryRun] or [Request.CreatesNamespace], what is allowed can also
+// depend on its body. The caller has to check that with package writecheck.
 func (p *Policy) Decide(r *Request) Decision {
 	d := Decision{Rule: -1, policy: p, request: r}
 	if p == nil || r == nil {
@@ -119,6 +125,9 @@ func (p *Policy) Decide(r *Request) Decision {
 	}
 	if d.Verb = r.Verb(); d.Verb == "" {
 		return d
+	}
+	if p.dryRuns != nil && r.MayBeDryRun && r.dryRunIsHonored() {
+		return p.dryRuns.Decide(r)
 	}
 	for _, outer := range p.within {
 		if theirs := outer.Decide(r); !theirs.Allowed {
@@ -132,6 +141,9 @@ func (p *Policy) Decide(r *Request) Decision {
 	if d.Rule = p.find(r.Info, d.Verb); d.Rule < 0 {
 		if asksOwnRights(r.Info, d.Verb) {
 			d.Rule, d.Allowed = OwnRights, true
+		} else if r.CreatesNamespace && !r.Upgrade {
+			d.Rule = p.namespaceCreator()
+			d.Allowed = d.Rule >= 0
 		}
 		return d
 	}

@@ -6,8 +6,6 @@ import (
 	"strings"
 
 	"k8s.io/apiserver/pkg/endpoints/request"
-
-	"github.com/kuberelay/kuberelay/internal/kube/apigroups"
 )
 
 // Question asks for a decision about a request that nobody has made.
@@ -30,19 +28,28 @@ func (q Question) Request() (*Request, error) {
 	}
 	if path { // which may be that of a resource
 		r, err := Parse(strings.ToUpper(q.Verb), q.Resource, "", false)
-		return &r, err
+		return &Request{Info: r.Info}, err // no body could meet a condition
 	}
 	resource, group, _ := strings.Cut(q.Resource, ".")
-	switch builtin, _ := apigroups.Usual(group, resource); {
+	switch {
 	case resource == "namespaces" && group == "":
 		q.Namespace = q.Name // as in the path of the request
-	case builtin && slices.Contains(clusterScoped, resource) && !SecondVerb(q.Verb): // bind is asked in a binding's namespace
+	case usuallyClusterWide(group, resource) && !SecondVerb(q.Verb): // bind is asked in a binding's namespace
 		q.Namespace = "" // kubectl auth can-i sends its context's namespace with every question
 	}
 	return &Request{Info: &request.RequestInfo{
 		IsResourceRequest: true, Verb: q.Verb, APIGroup: group, Resource: resource,
 		Subresource: q.Subresource, Namespace: q.Namespace, Name: q.Name,
 	}}, nil
+}
+
+// WithoutNamespace returns a question as it is if its resource is cluster-wide.
+func (r *Request) WithoutNamespace() *Request {
+	info := *r.Info
+	if !SecondVerb(info.Verb) && (info.Resource != "namespaces" || info.APIGroup != "") { // see [Question.Request]
+		info.Namespace = ""
+	}
+	return &Request{Info: &info}
 }
 
 // GroupsOf returns the API groups that a policy's rules name together with the resource.

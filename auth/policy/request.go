@@ -16,6 +16,14 @@ type Request struct {
 	Info *request.RequestInfo
 	// Upgrade is true if the connection is to become a WebSocket or SPDY connection.
 	Upgrade bool
+	// MayBeDryRun is true for a write whose query asks for a dry run, and for every DELETE, which
+	// can ask for one in its body.
+	MayBeDryRun bool
+	// CreatesNamespace is true for the POST of a namespace, whose name is only in the body.
+	CreatesNamespace bool
+	// ClusterWide is true if the cluster has said that the resource is in no namespace. It only
+	// changes the advice in a refusal.
+	ClusterWide bool
 }
 
 // factory reads requests as the API server does. An API server has no other
@@ -51,7 +59,10 @@ func Parse(method, escapedPath, rawQuery string, upgrade bool) (Request, error) 
 	if err != nil { // Its text has the whole URL, and so the query: that stays here.
 		return Request{}, &PathError{escapedPath, "ends where the name of a resource must follow"}
 	}
-	return Request{Info: info, Upgrade: upgrade}, nil
+	return Request{
+		Info: info, Upgrade: upgrade, MayBeDryRun: mayBeDryRun(info, rawQuery),
+		CreatesNamespace: info.Verb == create && isNamespace(info) && info.Name == "",
+	}, nil
 }
 
 // validMethod reports whether a method is a token (RFC 9110, section 5.6.2).

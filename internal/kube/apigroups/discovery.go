@@ -39,6 +39,7 @@ type discoveryList struct {
 			Freshness string `json:"freshness"`
 			Resources []struct {
 				Resource string `json:"resource"`
+				Scope    string `json:"scope"`
 			} `json:"resources"`
 		} `json:"versions"`
 	} `json:"items"`
@@ -69,7 +70,7 @@ func Parse(docs ...[]byte) (*Discovery, error) {
 				if total++; total > maxResources {
 					continue
 				}
-				g = &group{name: name, resources: map[string]string{}}
+				g = &group{name: name, resources: map[string]string{}, clusterWide: map[string]bool{}}
 				d.groups[name] = g
 			}
 			for _, v := range item.Versions {
@@ -84,6 +85,9 @@ func Parse(docs ...[]byte) (*Discovery, error) {
 						continue
 					}
 					g.resources[r.Resource] = r.Resource
+					if r.Scope == "Cluster" {
+						g.clusterWide[r.Resource] = true
+					}
 				}
 			}
 		}

@@ -37,11 +37,13 @@ func (t *Table) refreshGroups(ctx context.Context, get Get) error {
 	for _, path := range []string{"/api", "/apis"} {
 		doc, ok, err := fetch(ctx, get, path, AcceptDiscovery)
 		if err != nil || !ok {
+			t.undiscovered.Store(err == nil)
 			return err
 		}
 		docs = append(docs, doc)
 	}
 	d, err := Parse(docs...)
+	t.undiscovered.Store(errors.Is(err, ErrNotAggregated))
 	if errors.Is(err, ErrNotAggregated) {
 		return nil
 	}
@@ -116,6 +118,7 @@ func (t *Table) Run(ctx context.Context, get Get, interval time.Duration, onErro
 	if interval <= 0 {
 		interval = DefaultInterval
 	}
+	t.running.Store(true)
 	retry := min(firstRetry, interval)
 	timer := time.NewTimer(0)
 	defer timer.Stop()

@@ -1,6 +1,7 @@
 package apigroups
 
 import (
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -18,9 +19,12 @@ type Table struct {
 	mu   sync.Mutex // serialises writers
 	view atomic.Pointer[view]
 
-	unlisted atomic.Bool   // the APIService list may not be read
-	wanted   chan struct{} // has a value when someone asks for a refresh
-	next     chan struct{} // guarded by mu; closed after the next refresh that begins
+	running      atomic.Bool   // Run has been called
+	first        chan struct{} // closed after the first refresh
+	undiscovered atomic.Bool   // the cluster gives no aggregated discovery
+	unlisted     atomic.Bool   // the APIService list may not be read
+	wanted       chan struct{} // has a value when someone asks for a refresh
+	next         chan struct{} // guarded by mu; closed after the next refresh that begins
 }
 
 // view is one immutable state of a Table.
@@ -35,8 +39,9 @@ type view struct {
 // as values too, so that a lookup returns the table's own string and never
 // keeps a request's buffer alive.
 type group struct {
-	name      string
-	resources map[string]string
+	name        string
+	resources   map[string]string
+	clusterWide map[string]bool // of resources; empty until the cluster has been asked
 }
 
 type groupVersion struct{ group, version string }
@@ -45,6 +50,7 @@ type groupVersion struct{ group, version string }
 // Kubernetes.
 func New() *Table {
 	t := &Table{wanted: make(chan struct{}, 1), next: make(chan struct{})}
+	t.first = t.next
 	t.view.Store(&view{groups: wellKnown(), aggregated: wellKnownAggregated()})
 	return t
 }
@@ -153,13 +159,15 @@ func (t *Table) Set(d *Discovery) {
 		if _, stale := d.stale[name]; !stale || !ok {
 			continue
 		}
-		merged := &group{name: name, resources: make(map[string]string, len(g.resources)+len(old.resources))}
+		merged := &group{name: name, clusterWide: make(map[string]bool), resources: make(map[string]string, len(g.resources)+len(old.resources))}
 		for r := range old.resources {
 			merged.resources[r] = r
 		}
 		for r := range g.resources {
 			merged.resources[r] = r
 		}
+		maps.Copy(merged.clusterWide, old.clusterWide)
+		maps.Copy(merged.clusterWide, g.clusterWide)
 		groups[name] = merged
 	}
 	next.groups = groups

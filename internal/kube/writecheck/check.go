@@ -25,6 +25,9 @@ type Write struct {
 	// Aggregated says that another server than kube-apiserver stores the resource. It may take a
 	// dry run for a real one, and gets none.
 	Aggregated bool
+	// Own says that kube-apiserver is certain to store the resource itself. Only then is a client's
+	// dry run trusted.
+	Own bool
 }
 
 // Ask sends a request to the cluster as the user of the write, with the write's header fields,
@@ -39,6 +42,8 @@ type Refusal struct {
 	Message string
 	// Status is the cluster's answer to the dry run; nil: the refusal is kuberelay's.
 	Status []byte
+	// ByRules says that Message is the policy's own reason, as for a request that no rule allows.
+	ByRules bool
 }
 
 func (r *Refusal) Error() string { return r.Message }
@@ -49,12 +54,23 @@ func forbid(format string, args ...any) error {
 
 // Needed reports whether the write can need more than the policy allows. It is cheap.
 func (w *Write) Needed() bool {
-	return w.lacksCreate() || w.unsettled() != nil || w.lacksUnsafeDelete()
+	return w.OnlyAsDryRun() || w.lacksAnyNamespace() || w.lacksCreate() || w.unsettled() != nil || w.lacksUnsafeDelete()
 }
 
 // Check decides about a write that needs it, and returns the body to send in the place of the
 // client's. The error is a [*Refusal], or that of ask.
 func (w *Write) Check(body []byte, ask Ask) ([]byte, error) {
+	if w.OnlyAsDryRun() {
+		body, err := w.checkDryRun(body)
+		dry := *w
+		if dry.Policy = w.Policy.ForDryRuns(); err != nil || !dry.Needed() {
+			return body, err
+		}
+		return dry.Check(body, ask)
+	}
+	if w.lacksAnyNamespace() {
+		return w.checkNamespace(body)
+	}
 	if w.lacksUnsafeDelete() {
 		return body, w.checkDelete(body)
 	}
@@ -123,6 +139,24 @@ func (w *Write) lacksCreate() bool {
 		return false
 	}
 	return (info.Subresource == "" || info.APIGroup == "" && w.resource() == "services/status") && !w.allows("create")
+}
+
+// lacksAnyNamespace reports whether the write is the POST of a namespace, and the policy allows
+// that only for some names.
+func (w *Write) lacksAnyNamespace() bool {
+	return w.Info.Verb == "create" && w.Info.APIGroup == "" && w.resource() == "namespaces" && !w.allows("create")
+}
+
+// checkNamespace refuses a new namespace unless the policy names it in full.
+func (w *Write) checkNamespace(body []byte) ([]byte, error) {
+	d, err := readDocument(w.ContentType, body)
+	if err != nil {
+		return nil, err
+	}
+	if name := d.name(); name == "" || !w.Policy.Holds(name, right("create", "", "namespaces", name)) {
+		return nil, forbid("the namespace %.200q cannot be created: only one that is named in full can", name)
+	}
+	return d.with("", "")
 }
 
 const (

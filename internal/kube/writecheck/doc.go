@@ -6,4 +6,7 @@
 // Most of them depend on the stored object, which a request does not show. So the write is first
 // sent as a dry run, the policy decides about the result, and the write then goes on with the
 // object's UID as a precondition.
+//
+// The package also checks the two conditions of kuberelay run that depend on a request's body: that
+// a write is a dry run, and that a new namespace has an allowed name.
 package writecheck

@@ -19,8 +19,11 @@ import (
 type document interface {
 	// uid is the object's metadata.uid.
 	uid() string
-	// deletesUnsafely reads the body as DeleteOptions.
+	// name is its metadata.name.
+	name() string
+	// deletesUnsafely and dryRun read the body as DeleteOptions.
 	deletesUnsafely() bool
+	dryRun() []string
 	// with returns the body with a UID and a resource version, unless they are "". API servers take
 	// both as preconditions. JSON is encoded anew, so that no field is there twice.
 	with(uid, version string) ([]byte, error)
@@ -69,10 +72,23 @@ func readJSON[T fields | operations](body []byte) (v T, err error) {
 // fields are an object, or a patch that has its form.
 type fields map[string]any
 
-func (f fields) uid() string {
+func (f fields) uid() string { return f.metadata("uid") }
+
+func (f fields) name() string { return f.metadata("name") }
+
+func (f fields) metadata(field string) string {
 	metadata, _ := f["metadata"].(map[string]any)
-	uid, _ := metadata["uid"].(string)
-	return uid
+	value, _ := metadata[field].(string)
+	return value
+}
+
+func (f fields) dryRun() (values []string) {
+	list, _ := f["dryRun"].([]any)
+	for _, item := range list {
+		value, _ := item.(string)
+		values = append(values, value)
+	}
+	return values
 }
 
 func (f fields) deletesUnsafely() bool { return f[unsafeOption] == true }
@@ -109,6 +125,10 @@ type operations []any
 
 func (operations) uid() string { return "" }
 
+func (operations) name() string { return "" }
+
+func (operations) dryRun() []string { return nil }
+
 func (operations) deletesUnsafely() bool { return false }
 
 func (o operations) with(uid, version string) ([]byte, error) {
@@ -132,12 +152,24 @@ func readMessage(body []byte) (*message, error) {
 	return &m, m.Unmarshal(envelope)
 }
 
-func (m *message) uid() string {
+func (m *message) uid() string { return string(m.metadata().UID) }
+
+func (m *message) name() string { return m.metadata().Name }
+
+func (m *message) metadata() metav1.ObjectMeta {
 	var o metav1.PartialObjectMetadata
 	if o.Unmarshal(m.Raw) != nil {
-		return ""
+		return metav1.ObjectMeta{}
 	}
-	return string(o.UID)
+	return o.ObjectMeta
+}
+
+func (m *message) dryRun() []string {
+	var o metav1.DeleteOptions
+	if o.Unmarshal(m.Raw) != nil {
+		return nil
+	}
+	return o.DryRun
 }
 
 func (m *message) deletesUnsafely() bool {

@@ -41,6 +41,9 @@ func (s shared) Review() (refused *forward.Failure) {
 	if refused, handled := reviewNamespaceList(s, asked.requests); handled {
 		return refused
 	}
+	for _, request := range asked.requests {
+		s.correctScope(request)
+	}
 	var by activeGrant
 	c.Access.activeGrants(c.Client, c.Cluster, time.Now(), func(r activeGrant) bool {
 		by, refused = r, asked.refuse(r.Policy)

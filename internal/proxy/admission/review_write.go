@@ -1,6 +1,7 @@
 package admission
 
 import (
+	"cmp"
 	"errors"
 	"net/http"
 
@@ -45,7 +46,10 @@ func (s shared) checkWriteAs(c *Caller) *forward.Failure {
 	if !w.Needed() {
 		return nil
 	}
-	w.Aggregated = s.Cluster.Groups.Aggregated(s.Target.Group, s.Target.Version)
+	if groups, ok := s.Cluster.Groups.(discoveredGroups); ok && w.OnlyAsDryRun() {
+		groups.AwaitOwner(s.HTTP.Context(), s.Target.Group, s.Target.Version)
+	}
+	w.Aggregated, w.Own = s.Cluster.Groups.Aggregated(s.Target.Group, s.Target.Version), s.Cluster.Groups.Own(s.Target.Group, s.Target.Version)
 	switch fits, f := s.ReadPayload(writecheck.MaxBody); {
 	case f != nil:
 		return f
@@ -65,8 +69,11 @@ func (s shared) checkWriteAs(c *Caller) *forward.Failure {
 		return forward.FailureEnded(ended)
 	case !refused:
 		return &forward.Failure{Answer: answer.NoUpstream("the policy needs a dry run of the request, which has failed" + answer.LookUp(s.AuditID)), Cause: err}
+	case refusal.ByRules:
+		return &forward.Failure{Answer: answer.Policy(refusal.Message, &c.Request, ""), Refused: forward.RefusedPolicy}
 	case refusal.Status == nil && refusal.Code == http.StatusForbidden:
-		return &forward.Failure{Answer: answer.Forbidden("Policy", "policy "+c.Grant.PolicyName+": "+refusal.Message), Refused: forward.RefusedPolicy}
+		of := cmp.Or(c.Grant.Policy.Flags(), "policy "+c.Grant.PolicyName)
+		return &forward.Failure{Answer: answer.Forbidden("Policy", of+": "+refusal.Message), Refused: forward.RefusedPolicy}
 	}
 	a := answer.Status{Code: refusal.Code, Reason: metav1.StatusReasonBadRequest, Cause: "BadRequest", Message: refusal.Message}
 	switch {

@@ -170,6 +170,7 @@ func (in *incoming) admitIdentified(client *Client, on *forward.Cluster, escaped
 		}
 	}()
 	if !decision.Allowed {
+		request.ClusterWide = decision.AdvisesNamespace() && clusterWide(in.r.Context(), on, &request)
 		in.deny(admin.DeniedForbidden, answer.Policy(decision.Reason(), &request, client.requestHint(in.cluster, &request)))
 		return nil
 	}

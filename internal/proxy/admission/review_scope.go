@@ -1,0 +1,37 @@
+package admission
+
+import (
+	"context"
+	"time"
+
+	"github.com/kuberelay/kuberelay/auth/policy"
+	"github.com/kuberelay/kuberelay/internal/proxy/forward"
+)
+
+// discoveredGroups has the further methods of [forward.Groups] that may wait for the cluster's
+// discovery documents.
+type discoveredGroups interface {
+	// ClusterWide reports whether a resource is known to be in no namespace.
+	ClusterWide(ctx context.Context, group, resource string) bool
+	// AwaitOwner waits until it is known who serves the group version.
+	AwaitOwner(ctx context.Context, group, version string)
+}
+
+// clusterWide reports whether the cluster says that the request's resource is in no namespace.
+func clusterWide(ctx context.Context, on *forward.Cluster, r *policy.Request) bool {
+	groups, ok := on.Groups.(discoveredGroups)
+	return ok && groups.ClusterWide(ctx, r.Info.APIGroup, r.Info.Resource)
+}
+
+// correctScope removes the namespace from a question about a cluster-wide custom resource, if
+// that changes the answer of a grant. kubectl auth can-i sends a namespace with every question.
+func (s shared) correctScope(asked *policy.Request) {
+	without, matters := asked.WithoutNamespace(), false
+	s.Caller.Access.activeGrants(s.Caller.Client, s.Caller.Cluster, time.Now(), func(g activeGrant) bool {
+		matters = g.Policy.Decide(asked).Allowed != g.Policy.Decide(without).Allowed
+		return !matters
+	})
+	if matters && clusterWide(s.HTTP.Context(), s.Cluster, asked) {
+		*asked = *without
+	}
+}

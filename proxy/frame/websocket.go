@@ -22,19 +22,24 @@ func (f *WebSocket) Boundary() bool { return f.got == 0 && f.left == 0 }
 // Advance consumes the next bytes of the connection.
 func (f *WebSocket) Advance(p []byte) {
 	for len(p) > 0 {
-		if f.left > 0 {
-			n := min(f.left, uint64(len(p)))
-			f.left -= n
-			p = p[n:]
-			continue
-		}
-		n := copy(f.head[f.got:f.size()], p)
-		f.got += n
-		p = p[n:]
+		p = p[f.Step(p):]
+	}
+}
+
+// Step consumes the next bytes of the connection up to the end of a frame, and returns their number.
+func (f *WebSocket) Step(p []byte) (n int) {
+	for f.left == 0 && n < len(p) {
+		copied := copy(f.head[f.got:f.size()], p[n:])
+		f.got += copied
+		n += copied
 		if f.got >= 2 && f.got == f.size() {
 			f.left, f.got = f.payload(), 0
+			break
 		}
 	}
+	payload := min(f.left, uint64(len(p)-n))
+	f.left -= payload
+	return n + int(payload)
 }
 
 // size is the length of the header, as far as it is known yet.

@@ -107,7 +107,7 @@ var imports = map[string][]string{
 		"internal/cred/oidcclient", "internal/cred/secret", "internal/net/peercred", "internal/os/filelock",
 		"internal/os/fileperm", "internal/run/guard", "internal/text/message",
 	},
-	"internal/cli/portforward": {"internal/net/neterr", "internal/run/guard", "internal/text/message"},
+	"internal/cli/portforward": {"internal/net/duplex", "internal/net/neterr", "internal/run/guard", "internal/text/message"},
 	"internal/cli/rbac":        {"auth", "auth/header", "auth/policy", "config", "internal/text/message"},
 	"internal/cli/runfiles":    {"internal/cred/authority"},
 	"internal/cli/sdnotify":    {"internal/run/guard"},
@@ -213,7 +213,7 @@ var imports = map[string][]string{
 	"internal/proxy/forward": {
 		"internal/net/neterr", "auth", "auth/header", "auth/source", "balancer", "proxy/flight", "proxy/frame", "proxy/hedge", "proxy/replay",
 		"proxy/share", "proxy/stream", "proxy/target", "proxy/upstream", "internal/http/h1", "internal/hosts",
-		"internal/kube/apigroups", "internal/net/silence", "internal/proxy/answer", "internal/run/cancelable", "internal/run/guard",
+		"internal/kube/apigroups", "internal/net/duplex", "internal/net/silence", "internal/proxy/answer", "internal/run/cancelable", "internal/run/guard",
 	},
 	"internal/proxy/resume": {
 		"proxy/flight", "proxy/frame", "proxy/share", "proxy/stream", "internal/proxy/answer", "internal/proxy/forward", "internal/run/guard",

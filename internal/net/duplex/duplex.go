@@ -42,10 +42,13 @@ func Join(ctx context.Context, a, b Side) {
 	defer copying.OnDone(ctx, closeBoth)()
 	var halfOpen atomic.Bool
 	var wholeAtA, wholeAtB atomic.Bool // a reset would drop what that side has yet to receive
-	direction := func(from, to Side, whole *atomic.Bool) {
+	direction := func(from, to Side, whole, wholeBack *atomic.Bool) {
 		copying.Do(func() { whole.Store(pass(from, to.Conn, &halfOpen)) })
 		if whole.Load() && closeWrite(to.Conn) {
 			return
+		}
+		if wholeBack.Load() {
+			awaitDelivery(from.Conn)
 		}
 		if ctx.Err() == nil && !wholeAtA.Load() {
 			ResetOnClose(a.Conn)
@@ -56,12 +59,12 @@ func Join(ctx context.Context, a, b Side) {
 		closeBoth()
 	}
 	var other sync.WaitGroup
-	copying.Join(&other, func() { direction(b, a, &wholeAtA) }, func() {
+	copying.Join(&other, func() { direction(b, a, &wholeAtA, &wholeAtB) }, func() {
 		if !halfOpen.Load() { // a panic
 			closeBoth()
 		}
 	})
-	direction(a, b, &wholeAtB)
+	direction(a, b, &wholeAtB, &wholeAtA)
 	other.Wait()
 }
 

@@ -170,3 +170,23 @@ func (p *pipe) release(empty bool) {
 func closePipe(ends [2]int) {
 	_, _ = unix.Close(ends[0]), unix.Close(ends[1]) // nothing is left to do about an error
 }
+
+// Unsent returns how many bytes the peer's machine has not acknowledged. It returns 0 if the
+// connection has ended, or if the system cannot tell.
+func Unsent(c net.Conn) (n int) {
+	for ; c != nil; c = below(c) {
+		socket, ok := c.(syscall.Conn)
+		if !ok {
+			continue
+		}
+		if raw, err := socket.SyscallConn(); err == nil {
+			_ = raw.Control(func(fd uintptr) {
+				if _, err := unix.Getpeername(int(fd)); err == nil { // the count stays after a reset
+					n, _ = unix.IoctlGetInt(int(fd), unix.SIOCOUTQ)
+				}
+			})
+		}
+		break
+	}
+	return n
+}

@@ -11,6 +11,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/kuberelay/kuberelay/internal/net/duplex"
 	"github.com/kuberelay/kuberelay/internal/net/silence"
 	"github.com/kuberelay/kuberelay/internal/proxy/answer"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
@@ -49,7 +50,8 @@ var (
 	passingUp    = guard.At("tunnel from the client")
 )
 
-// tunnel joins the two connections until either side ends.
+// tunnel joins the two connections until either side ends. If the server ends first, the client's
+// connection outlives the request until the client has read everything.
 func (x *exchange) tunnel(tap Tap) {
 	ctx, server := x.at.ctx, x.at.tunnel
 	defer server.Close()
@@ -58,7 +60,8 @@ func (x *exchange) tunnel(tap Tap) {
 		x.Fail(Failure{Answer: answer.BadGateway("the client's connection cannot be upgraded"), Cause: err})
 		return
 	}
-	defer client.Close()
+	closeClient := func() { client.Close() }
+	defer func() { closeClient() }()
 	x.Result.Code, x.Result.streamed = http.StatusSwitchingProtocols, true
 	x.Observer.Answered()
 	silence.KeepAlive(server, x.Listener.KeepAlive)
@@ -76,9 +79,12 @@ func (x *exchange) tunnel(tap Tap) {
 		return
 	}
 	down := direction{dst: client, src: server, frames: new(frame.WebSocket)}
-	up := direction{dst: server, src: buffered.Reader}
+	up := direction{dst: &untilClosed{server: server}, src: buffered.Reader}
 	if tap != nil {
 		up.src, down.dst = tap.Join(up.src, down.dst)
+	}
+	if x.Target.Subresource == "exec" || x.Target.Subresource == "attach" {
+		up.dst, down.dst = answerPings(x.WebSocket(), up.dst, down.dst)
 	}
 	var directions sync.WaitGroup
 	fromServer, fromClient := make(chan error, 1), make(chan error, 1)
@@ -102,9 +108,13 @@ func (x *exchange) tunnel(tap Tap) {
 		x.Debug("tunnel is ended from here", zap.NamedError("last", last))
 		down.sendCloseReason(client, tap, x.WebSocket(), cause)
 	}
-	client.Close()
+	if x.Result.closedBy == flight.CloseUpstream && stop() && client.SetReadDeadline(time.Now()) == nil {
+		closeClient = func() { duplex.Linger(client) }
+	} else {
+		client.Close()
+	}
 	server.Close()
-	directions.Wait() // closing the connections ends the other direction
+	directions.Wait() // the deadline, or closing the connections, ends the other direction
 	x.Result.Bytes, x.Result.BytesIn = down.bytes, up.bytes
 	x.Debug("tunnel ended", zap.String("upstream", x.Result.Upstream), zap.Error(x.Result.BrokenBy))
 }
@@ -112,6 +122,21 @@ func (x *exchange) tunnel(tap Tap) {
 // CloseTimeout is how long kuberelay waits for a client that does not read, when it ends the
 // client's request. A tunnel waits that long twice: for the last frame, and for the reason.
 const CloseTimeout = 250 * time.Millisecond
+
+// untilClosed writes to the server, and discards the client's bytes once that has failed. The other
+// direction then ends the tunnel, after it has passed on what the server had sent before.
+type untilClosed struct {
+	server io.Writer
+	closed bool
+}
+
+func (u *untilClosed) Write(p []byte) (int, error) {
+	if !u.closed {
+		_, err := u.server.Write(p)
+		u.closed = err != nil
+	}
+	return len(p), nil
+}
 
 // direction is one direction of a tunnel.
 type direction struct {

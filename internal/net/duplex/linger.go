@@ -1,0 +1,62 @@
+package duplex
+
+import (
+	"errors"
+	"io"
+	"net"
+	"os"
+	"time"
+
+	"github.com/kuberelay/kuberelay/internal/run/guard"
+)
+
+// A closed socket answers further bytes with a reset. That reset discards what the socket has not
+// sent yet, and on some systems also what the peer has not read yet.
+
+const (
+	// LingerTimeout is how long a peer may take none of the bytes that are still on their way to it.
+	LingerTimeout = 5 * time.Minute
+	// lingerPoll is how often the peer's progress is checked.
+	lingerPoll = time.Second
+)
+
+var lingering = guard.At("end of a connection")
+
+// Linger closes a connection without losing what was written to it. It tells the peer that nothing
+// more will come, and discards what the peer sends until the peer closes the connection or exceeds
+// [LingerTimeout]. Linger returns at once, and owns the connection from then on.
+func Linger(c net.Conn) {
+	lingering.Go(func() {
+		halfClosed := false
+		for layer := c; layer != nil; layer = below(layer) { // TLS ends only its own layer
+			halfClosed = closeWrite(layer) || halfClosed
+		}
+		if halfClosed {
+			discardWhile(c, func(int) bool { return true })
+		}
+	}, func() { c.Close() })
+}
+
+// awaitDelivery discards what the peer sends until the peer's machine has all that was written.
+func awaitDelivery(c net.Conn) { discardWhile(c, func(unsent int) bool { return unsent > 0 }) }
+
+// discardWhile reads until the connection ends, the peer exceeds [LingerTimeout], or more is false.
+func discardWhile(c net.Conn, more func(unsent int) bool) {
+	for unsent, progress := Unsent(c), time.Now(); more(unsent) && time.Since(progress) < LingerTimeout; {
+		_ = c.SetReadDeadline(time.Now().Add(lingerPoll)) // the read fails too
+		if _, err := io.Copy(io.Discard, c); !errors.Is(err, os.ErrDeadlineExceeded) {
+			return
+		}
+		if n := Unsent(c); n != unsent {
+			unsent, progress = n, time.Now()
+		}
+	}
+}
+
+// below returns the connection that c wraps, or nil.
+func below(c net.Conn) net.Conn {
+	if wrapper, ok := c.(interface{ NetConn() net.Conn }); ok {
+		return wrapper.NetConn()
+	}
+	return nil
+}

@@ -19,9 +19,7 @@ import (
 const (
 	nodeWorkers = 5
 	// checkAfter lets failures share a check, and spares it if the session closes meanwhile.
-	checkAfter = time.Second
-	// defaultCheckTimeout must be shorter than CreateStream's 30 seconds: a rejection that arrives
-	// after those would block one of our own workers.
+	checkAfter          = time.Second
 	defaultCheckTimeout = 10 * time.Second
 )
 
@@ -41,21 +39,21 @@ func (s *session) scheduleCheck() {
 
 // check sends one stream to each worker. The streams name no port, so the node rejects them
 // without connecting to the pod. If a new connection takes the stream ID of a blocked worker in
-// between, that connection stalls, and session.open schedules another check.
+// between, that connection stalls, and session.await schedules another check.
 func (s *session) check() {
 	s.checkDue.Store(false)
 	if s.lost() {
 		return
 	}
-	if s.delivering.Load() > 0 { // the answers would wait behind the data for a slow client
+	if s.heldUp() { // the answers would wait behind the data for a slow client
 		s.scheduleCheck()
 		return
 	}
 	answered := make(chan struct{}, nodeWorkers)
 	for range nodeWorkers {
 		openingStreams.Go(func() {
-			stream, _ := s.spdy.CreateStream(http.Header{"Streamtype": {"error"}, "Requestid": {s.nextRequestID()}})
-			s.discard(streams{errors: stream})
+			stream, _ := s.create(http.Header{"Streamtype": {"error"}, "Requestid": {s.nextRequestID()}})
+			streams{errors: stream}.discard()
 		}, func() { answered <- struct{}{} })
 	}
 	timeout := time.After(s.checkTimeout)
@@ -65,6 +63,10 @@ func (s *session) check() {
 		case <-s.spdy.CloseChan():
 			return
 		case <-timeout:
+			if s.heldUp() {
+				s.scheduleCheck()
+				return
+			}
 			s.blocked.Store(true)
 			s.close()
 			return

@@ -53,6 +53,10 @@ type cluster struct {
 	limited     atomic.Int32 // upgrades refused because of maxUpgrades
 	maxUpgrades int
 
+	mostSessions atomic.Int32 // that were open at once
+	accepted     atomic.Int32 // connections at the pods
+	flooded      atomic.Int64 // writes of portFloods
+
 	mu       sync.Mutex
 	objects  map[string]string // JSON by RESOURCE/NAME
 	sessions map[*faulty]bool
@@ -150,6 +154,7 @@ func (c *cluster) upgrade(w http.ResponseWriter, r *http.Request, pod string) {
 	full := len(c.sessions) >= c.maxUpgrades
 	if !full {
 		c.sessions[raw] = true
+		c.mostSessions.Store(max(c.mostSessions.Load(), int32(len(c.sessions))))
 	}
 	c.mu.Unlock()
 	if full {
@@ -200,6 +205,7 @@ func (c *cluster) upgrade(w http.ResponseWriter, r *http.Request, pod string) {
 // servePort ends its streams as a container runtime does.
 func (c *cluster) servePort(pod string, data, report httpstream.Stream) {
 	defer data.Close()
+	c.accepted.Add(1)
 	port := data.Headers().Get("port")
 	if port == fmt.Sprint(portRefuses) || port == fmt.Sprint(portCloses) {
 		<-c.endUnread
@@ -230,6 +236,7 @@ func (c *cluster) servePort(pod string, data, report httpstream.Stream) {
 	case fmt.Sprint(portFloods):
 		for i, err := 0, error(nil); i < 2000 && err == nil; i++ {
 			_, err = data.Write(make([]byte, 32<<10))
+			c.flooded.Add(1)
 		}
 	default:
 		io.Copy(data, data)

@@ -12,9 +12,10 @@ import (
 const (
 	retryAfter = 200 * time.Millisecond
 	// firstPatience is how long a session may take to accept a connection before another
-	// session is tried. SPDY has no flow control here: one client that does not read holds up
-	// its whole session. The time doubles with each attempt, for slow networks.
+	// session is tried. The time doubles with each attempt, for slow networks. maxPatience is
+	// below the 30 seconds for which a node waits for a connection's second stream.
 	firstPatience = 2 * time.Second
+	maxPatience   = 16 * time.Second
 )
 
 var interrupting = guard.At("forward: end of a connection")
@@ -22,8 +23,8 @@ var interrupting = guard.At("forward: end of a connection")
 // A link is a connection that the pod's node has accepted.
 type link struct {
 	streams
-	entry *entry
-	pod   string
+	entry    *entry
+	pod, uid string
 }
 
 // serve forwards a client's connection to the target's i-th port. Unless the pod ends the
@@ -61,49 +62,60 @@ func (f *forwarder) serve(client *net.TCPConn, t *tracker, i int) {
 	}
 }
 
-// connect tries until ConnectTimeout has passed. The client's bytes wait in its socket.
+// connect tries until ConnectTimeout has passed. The client's bytes wait in its socket. Time in which
+// other clients hold up the pod's sessions does not count, because nothing has failed then.
 func (f *forwarder) connect(t *tracker, i int) (link, error) {
-	ctx, cancel := context.WithTimeout(f.ctx, f.ConnectTimeout)
-	defer cancel()
-	patience := firstPatience
+	deadline, patience := time.Now().Add(f.ConnectTimeout), f.patience
 	for attempt := 0; ; attempt++ {
-		l, err := f.attempt(ctx, t, i, patience)
+		l, err := f.attempt(deadline, t, i, patience)
+		if errors.Is(err, errStalled) && l.entry != nil {
+			patience = min(2*patience, maxPatience)
+		}
 		switch {
 		case f.ctx.Err() != nil && err != nil:
 			return l, err
 		case err == nil:
 			t.report(nil)
 			return l, nil
-		case errors.Is(err, errStalled):
-			patience *= 2
-		}
-		if attempt == 0 && ctx.Err() == nil { // an idle session may have ended long ago
+		case f.pool.heldUp(l.uid):
+			deadline = time.Now().Add(f.ConnectTimeout)
+		case attempt == 0 && time.Now().Before(deadline): // an idle session may have ended long ago
 			continue
+		default:
+			t.report(err)
 		}
-		t.report(err)
-		if !pause(ctx) {
+		if !pause(f.ctx) || time.Now().After(deadline) {
 			return l, err
 		}
 	}
 }
 
-func (f *forwarder) attempt(ctx context.Context, t *tracker, i int, patience time.Duration) (link, error) {
+// attempt returns, after an error, as much of the link as it has found.
+func (f *forwarder) attempt(deadline time.Time, t *tracker, i int, patience time.Duration) (l link, err error) {
+	ctx, cancel := context.WithDeadline(f.ctx, deadline)
+	defer cancel()
 	to, err := t.destination(ctx)
 	if err != nil {
-		return link{}, err
+		return l, err
 	}
-	e, err := f.pool.acquire(ctx, to)
-	if err != nil {
-		t.doubt()
-		return link{}, err
+	l.pod, l.uid = to.pod, to.uid
+	if l.entry, err = f.pool.acquire(ctx, to); err != nil {
+		if !errors.Is(err, errStalled) {
+			t.doubt()
+		}
+		return l, err
 	}
-	opened, err := e.open(ctx, to.podPorts[i], patience)
-	if err != nil {
-		f.pool.retire(e)
-		f.pool.release(e, true)
-		return link{}, err
+	l.streams, err = l.entry.open(f.ctx, to.podPorts[i], patience)
+	switch {
+	case err == nil:
+		return l, nil
+	case errors.Is(err, errStalled):
+		f.pool.demote(l.entry)
+	default:
+		f.pool.retire(l.entry)
 	}
-	return link{opened, e, to.pod}, nil
+	f.pool.release(l.entry, true)
+	return l, err
 }
 
 // pause waits before another attempt, and reports whether there is time for one.

@@ -38,7 +38,8 @@ type Options struct {
 	// Say gets a line of printable text for each chosen pod and each later event, from any goroutine.
 	Say func(string)
 
-	checkTimeout time.Duration // for tests; zero means defaultCheckTimeout
+	// For tests. Zero means defaultCheckTimeout and firstPatience.
+	checkTimeout, patience time.Duration
 }
 
 type forwarder struct {
@@ -58,9 +59,10 @@ var (
 // The error's text is printable.
 func Run(ctx context.Context, o Options) error {
 	o.ConnectTimeout = cmp.Or(o.ConnectTimeout, defaultConnectTimeout)
+	o.patience = cmp.Or(o.patience, firstPatience)
 	running, cancel := context.WithCancel(ctx)
 	f := &forwarder{Options: o, ctx: running, api: newAPI(o)}
-	f.pool = &pool{ctx: running, work: &f.work, api: f.api, byPod: map[string]*entry{}}
+	f.pool = &pool{ctx: running, work: &f.work, api: f.api, byPod: map[string][]*entry{}}
 	err := f.run()
 	cancel()
 	f.work.Wait()

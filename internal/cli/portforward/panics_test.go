@@ -18,6 +18,14 @@ func TestAPanicAtTheStartIsItsError(t *testing.T) {
 	}
 }
 
+func TestAPanicInASessionsReaderClosesTheSession(t *testing.T) {
+	c := newCluster(t)
+	planted := plant.At(t, "forward: frames of a session")
+	address := c.forward("web-1 :7").addresses[0]
+	planted.Await()
+	dial(t, address, "x").finish("web-1:7\nx")
+}
+
 func TestAPanicCostsAtMostOneConnection(t *testing.T) {
 	address := newCluster(t).forward("web-1 :7").addresses[0]
 	for _, place := range []string{"forward: new streams", "forward: error stream"} {

@@ -17,20 +17,25 @@ const (
 	idleFor = 30 * time.Second
 )
 
+// maxPerPod bounds the sessions to one pod. SPDY has no flow control here, so one client that does
+// not read holds up its whole session. New connections then use another one, or wait.
+const maxPerPod = 3
+
 var (
 	upgrading   = guard.At("forward: upgrade")
 	closingIdle = guard.At("forward: idle session")
 )
 
-// pool has a session for each pod in use, whatever the number of ports and targets.
+// pool has a session for each pod in use, whatever the number of ports and targets. It opens
+// further ones only while the pod's sessions are stalled.
 type pool struct {
 	ctx  context.Context // ends the upgrades
 	work *sync.WaitGroup
 	api  *api
 
 	mu    sync.Mutex
-	byPod map[string]*entry // by UID: where new connections go
-	idle  []*entry          // the oldest first
+	byPod map[string][]*entry // by UID: where new connections go, preferably to the last
+	idle  []*entry            // the oldest first
 }
 
 // entry is a session and its users.
@@ -46,13 +51,13 @@ type entry struct {
 	expiry  *time.Timer
 }
 
-// acquire returns the pod's session, which the caller must release.
+// acquire returns a session to the pod, which the caller must release.
 func (p *pool) acquire(ctx context.Context, to *destination) (*entry, error) {
 	p.mu.Lock()
-	e := p.byPod[to.uid]
+	e := p.choose(to)
 	if e == nil {
-		e = p.begin(to)
-		p.byPod[to.uid] = e
+		p.mu.Unlock()
+		return nil, errStalled
 	}
 	if e.users++; e.users == 1 {
 		e.expiry.Stop()
@@ -74,6 +79,60 @@ func (p *pool) acquire(ctx context.Context, to *destination) (*entry, error) {
 	return e, nil
 }
 
+// choose returns the session for a new connection, or nil if all that the pod may have are stalled.
+// The caller holds mu.
+func (p *pool) choose(to *destination) *entry {
+	for _, e := range slices.Backward(p.byPod[to.uid]) {
+		if s := e.opened(); s == nil || s.overdue.Load() == 0 {
+			return e
+		}
+	}
+	if len(p.byPod[to.uid]) >= maxPerPod {
+		return nil
+	}
+	e := p.begin(to)
+	p.byPod[to.uid] = append(p.byPod[to.uid], e)
+	return e
+}
+
+// opened returns the session, or nil if its upgrade is under way or has failed.
+func (e *entry) opened() *session {
+	select {
+	case <-e.ready:
+		return e.session
+	default:
+		return nil
+	}
+}
+
+// heldUp reports whether a slow client holds up one of a pod's sessions.
+func (p *pool) heldUp(uid string) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return slices.ContainsFunc(p.byPod[uid], func(e *entry) bool { return e.opened() != nil && e.session.heldUp() })
+}
+
+// demote makes a session that has stalled the last choice, also after it has caught up.
+func (p *pool) demote(e *entry) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.forget(e) {
+		p.byPod[e.uid] = slices.Insert(p.byPod[e.uid], 0, e)
+	}
+}
+
+// forget removes a session from byPod, and reports whether it was there. The caller holds mu.
+func (p *pool) forget(e *entry) bool {
+	i := slices.Index(p.byPod[e.uid], e)
+	if i < 0 {
+		return false
+	}
+	if p.byPod[e.uid] = slices.Delete(p.byPod[e.uid], i, i+1); len(p.byPod[e.uid]) == 0 {
+		delete(p.byPod, e.uid)
+	}
+	return true
+}
+
 // begin starts an upgrade, which counts as a user until it has ended.
 func (p *pool) begin(to *destination) *entry {
 	e := &entry{uid: to.uid, ready: make(chan struct{}), err: guard.ErrPanicked, users: 1}
@@ -90,13 +149,11 @@ func (p *pool) begin(to *destination) *entry {
 	return e
 }
 
-// retire gives a session no new connections. It closes with its last release.
+// retire gives a session that has failed no new connections. It closes with its last release.
 func (p *pool) retire(e *entry) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.byPod[e.uid] == e {
-		delete(p.byPod, e.uid)
-	}
+	p.forget(e)
 }
 
 // release ends a use. After a failed one, the session may lead to a sandbox that is gone.
@@ -110,7 +167,7 @@ func (p *pool) release(e *entry, failed bool) {
 	p.idle = append(p.idle, e)
 	e.expiry = closingIdle.After(idleFor, func() { p.closeIdle(func(other *entry) bool { return other == e }) })
 	var surplus *entry
-	if e.suspect || p.byPod[e.uid] != e {
+	if e.suspect || !slices.Contains(p.byPod[e.uid], e) {
 		surplus = e
 	} else if len(p.idle) > maxIdle {
 		surplus = p.idle[0]
@@ -134,9 +191,7 @@ func (p *pool) takeIdle(match func(*entry) bool) (taken []*session) {
 			return false
 		}
 		e.expiry.Stop()
-		if p.byPod[e.uid] == e {
-			delete(p.byPod, e.uid)
-		}
+		p.forget(e)
 		if e.session != nil {
 			taken = append(taken, e.session)
 		}

@@ -7,12 +7,13 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/gorilla/websocket"
+	"github.com/moby/spdystream"
 	"k8s.io/streaming/pkg/httpstream"
 	"k8s.io/streaming/pkg/httpstream/spdy"
 
@@ -26,20 +27,21 @@ const (
 )
 
 var (
-	errLost    = errors.New("lost connection to pod")
-	errStalled = errors.New("the pod's node does not answer")
+	errLost = errors.New("lost connection to pod")
 
 	cancelingUpgrade = guard.At("forward: canceled upgrade")
-	openingStreams   = guard.At("forward: new streams")
+	readingFrames    = guard.At("forward: frames of a session")
+	pinging          = guard.At("forward: pings")
 )
 
 // A session is one upgraded connection to a pod. Each forwarded connection is a pair of
 // streams in it.
 type session struct {
 	raw      net.Conn
-	spdy     httpstream.Connection
+	spdy     *spdystream.Connection
 	requests atomic.Int64
-	reported sync.Once // its loss
+	overdue  atomic.Int32 // new streams that the node has not accepted in time, and not since
+	reported sync.Once    // its loss
 
 	// See blocked.go.
 	checkTimeout time.Duration
@@ -59,10 +61,10 @@ func (a *api) upgrade(ctx context.Context, pod string) (*session, error) {
 	return s, err
 }
 
-// dialFunc returns the connection that a handshake is to use.
+// dialFunc returns the connection that a handshake is to use, the same one each time.
 type dialFunc = func(context.Context, string, string) (net.Conn, error)
 
-func (a *api) handshake(ctx context.Context, pod string, over func(*http.Request, dialFunc) (httpstream.Connection, error)) (*session, error) {
+func (a *api) handshake(ctx context.Context, pod string, over func(*http.Request, dialFunc) (net.Conn, error)) (*session, error) {
 	if err := a.pace.Wait(ctx); err != nil {
 		return nil, err
 	}
@@ -78,14 +80,20 @@ func (a *api) handshake(ctx context.Context, pod string, over func(*http.Request
 	if !stop() {
 		err = fmt.Errorf("connect to pod %s: %w", pod, ctx.Err())
 	}
+	s := &session{raw: raw, checkTimeout: a.checkTimeout}
+	if err == nil {
+		s.spdy, err = spdystream.NewConnection(conn, false)
+	}
 	if err != nil {
-		_ = raw.Close()
+		s.close()
 		return nil, err
 	}
-	return &session{raw: raw, spdy: conn, checkTimeout: a.checkTimeout}, nil
+	readingFrames.Go(func() { s.spdy.Serve(func(unasked *spdystream.Stream) { _ = unasked.Refuse() }) }, s.close)
+	pinging.Go(s.ping)
+	return s, nil
 }
 
-func overWebSocket(req *http.Request, dial dialFunc) (httpstream.Connection, error) {
+func overWebSocket(req *http.Request, dial dialFunc) (net.Conn, error) {
 	const frame = 33 << 10 // holds what io.Copy writes at once, with SPDY's header
 	dialer := websocket.Dialer{NetDialContext: dial, Subprotocols: []string{tunnelProtocol}, ReadBufferSize: frame, WriteBufferSize: frame}
 	req.URL.Scheme = "ws"
@@ -102,11 +110,11 @@ func overWebSocket(req *http.Request, dial dialFunc) (httpstream.Connection, err
 	if ws.Subprotocol() != tunnelProtocol {
 		return nil, websocket.ErrBadHandshake
 	}
-	return spdy.NewClientConnectionWithPings(&tunnel{Conn: ws.NetConn(), ws: ws}, pingPeriod)
+	return &tunnel{Conn: ws.NetConn(), ws: ws}, nil
 }
 
-func overSPDY(req *http.Request, dial dialFunc) (httpstream.Connection, error) {
-	upgrader, err := spdy.NewRoundTripperWithConfig(spdy.RoundTripperConfig{UpgradeTransport: &http.Transport{DialContext: dial}, PingPeriod: pingPeriod})
+func overSPDY(req *http.Request, dial dialFunc) (net.Conn, error) {
+	upgrader, err := spdy.NewRoundTripperWithConfig(spdy.RoundTripperConfig{UpgradeTransport: &http.Transport{DialContext: dial}})
 	if err != nil {
 		return nil, err
 	}
@@ -119,7 +127,10 @@ func overSPDY(req *http.Request, dial dialFunc) (httpstream.Connection, error) {
 	if resp.StatusCode != http.StatusSwitchingProtocols {
 		return nil, refusal(resp)
 	}
-	return upgrader.NewConnection(resp)
+	if !strings.EqualFold(resp.Header.Get("Upgrade"), spdy.HeaderSpdy31) {
+		return nil, fmt.Errorf("the server has switched to %q instead of %s", resp.Header.Get("Upgrade"), spdy.HeaderSpdy31)
+	}
+	return dial(req.Context(), "", "") // a node sends nothing before the first stream
 }
 
 // tunnel carries bytes in a WebSocket's binary messages.
@@ -153,16 +164,6 @@ func (t *tunnel) Write(p []byte) (int, error) {
 // close omits SPDY's farewell, which would wait for a frozen server.
 func (s *session) close() { _ = s.raw.Close() }
 
-// discard ends a connection's streams. Data that nobody reads would hold up the session.
-func (s *session) discard(p streams) {
-	for _, stream := range []httpstream.Stream{p.data, p.errors} {
-		if stream != nil {
-			_ = stream.Reset()
-			s.spdy.RemoveStreams(stream)
-		}
-	}
-}
-
 func (s *session) lost() bool {
 	select {
 	case <-s.spdy.CloseChan():
@@ -172,52 +173,14 @@ func (s *session) lost() bool {
 	}
 }
 
-// streams are those of one forwarded connection. The node reports a failure on errors.
-type streams struct{ data, errors httpstream.Stream }
-
-// open returns once the pod's node has accepted a connection to the port.
-func (s *session) open(ctx context.Context, port int, patience time.Duration) (streams, error) {
-	var opened streams
-	err := guard.ErrPanicked
-	done, abandoned := make(chan struct{}), make(chan struct{})
-	defer close(abandoned)
-	// Nobody waits for this goroutine: CreateStream notices neither a context nor the end
-	// of its session, and gives up after 30 seconds.
-	openingStreams.Go(func() { opened, err = s.create(port) }, func() {
+// ping keeps the session from being closed as idle, until it ends.
+func (s *session) ping() {
+	for tick := time.Tick(pingPeriod); ; {
 		select {
-		case done <- struct{}{}:
-		case <-abandoned:
-			s.discard(opened)
+		case <-tick:
+			_, _ = s.spdy.Ping() // the streams report a lost session
+		case <-s.spdy.CloseChan():
+			return
 		}
-	})
-	select {
-	case <-done:
-		return opened, err
-	case <-s.spdy.CloseChan():
-		return streams{}, errLost
-	case <-time.After(patience):
-		if s.checked.Load() {
-			s.scheduleCheck()
-		}
-		return streams{}, errStalled
-	case <-ctx.Done():
-		return streams{}, ctx.Err()
 	}
-}
-
-func (s *session) nextRequestID() string { return strconv.FormatInt(s.requests.Add(1), 10) }
-
-func (s *session) create(port int) (p streams, err error) {
-	id := s.nextRequestID()
-	header := func(streamType string) http.Header {
-		return http.Header{"Streamtype": {streamType}, "Port": {strconv.Itoa(port)}, "Requestid": {id}}
-	}
-	if p.errors, err = s.spdy.CreateStream(header("error")); err != nil {
-		return p, err
-	}
-	if err = p.errors.Close(); err != nil { // only the node writes to it
-		return p, err
-	}
-	p.data, err = s.spdy.CreateStream(header("data"))
-	return p, err
 }

@@ -4,10 +4,12 @@ import (
 	"errors"
 	"io"
 	"net"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/kuberelay/kuberelay/internal/net/duplex"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
@@ -17,6 +19,9 @@ const (
 	// flushPatience is how long a client may read nothing after the pod's side has ended.
 	flushPatience = time.Minute
 	flushPoll     = 20 * time.Millisecond
+	// resetKeepsData is true where a client can read all data that was sent before a reset. Other
+	// systems do not tell when the client has all data, and Windows discards even received data.
+	resetKeepsData = runtime.GOOS == "linux"
 )
 
 var errAborted = errors.New("the pod's node gave no reason")
@@ -42,7 +47,7 @@ type transfer struct {
 // run copies in both directions until the pod or the client ends the connection. A client
 // that leaves is no error.
 func (c *transfer) run() error {
-	defer c.entry.discard(c.streams)
+	defer c.streams.discard()
 	verdict := make(chan []byte, 1)
 	readingVerdict.Join(&c.work, func() {
 		message, _ := io.ReadAll(io.LimitReader(c.errors, maxErrorBytes)) // a stream's only error is EOF
@@ -77,7 +82,7 @@ func (c *transfer) run() error {
 	}
 	// Only the node's reset finishes a stream that was not ended here. A node that closes
 	// a session resets its streams first.
-	if s, ok := c.data.(interface{ IsFinished() bool }); ok && s.IsFinished() && !c.clientClosed.Load() && !c.clientGone.Load() {
+	if c.data.IsFinished() && !c.clientClosed.Load() && !c.clientGone.Load() {
 		return errAborted
 	}
 	return nil
@@ -126,7 +131,7 @@ func (c *transfer) finish(inOrder bool) {
 		_ = c.client.CloseWrite()
 	}
 	for last, progress := 0, time.Now(); time.Since(progress) < flushPatience; time.Sleep(flushPoll) {
-		n := unsent(c.client)
+		n := duplex.Unsent(c.client)
 		if n == 0 {
 			break
 		}

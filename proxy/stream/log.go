@@ -3,6 +3,7 @@ package stream
 import (
 	"bytes"
 	"net/url"
+	"strconv"
 	"time"
 )
 
@@ -24,7 +25,7 @@ const (
 // them. To resume the log, the next API server is asked for the lines since shortly before the
 // client's last ones. Its response is skipped up to the last byte that the client has: see [mark].
 // If that byte does not arrive again, the log file was rotated or the container has restarted. A
-// line may then be missing, so the log ends.
+// line may then be missing, so the log ends, unless the container's previous life has that byte.
 type Log struct {
 	query    string    // the client's query
 	stamps   bool      // the client asked for time stamps
@@ -32,6 +33,10 @@ type Log struct {
 	relative bool      // the client asked for sinceSeconds
 	since    time.Time // the client's sinceTime
 	start    time.Time // the time of the first request
+	limit    int64     // how many more bytes the client's limitBytes allows
+	limited  bool      // the client asked for limitBytes
+	previous bool      // the query asks for the container's previous life
+	begin    beginning
 
 	answered bool
 	plain    bool // the API server is sent the client's original query
@@ -46,14 +51,23 @@ type Log struct {
 // which goes to the API server unchanged.
 func NewLog(rawQuery string) *Log {
 	query, err := url.ParseQuery(rawQuery)
-	// Adding time stamps would change the result of two kinds of query. limitBytes counts the time
-	// stamps too. And if only stdout or stderr is requested, a kubelet still places the stamps by
-	// the line ends of both.
-	if err != nil || !isTrue(query, "follow") || query.Has("limitBytes") || query.Has("stream") && query.Get("stream") != "All" {
+	// If only stdout or stderr is requested, a kubelet still places the time stamps by the line ends
+	// of both.
+	if err != nil || !isTrue(query, "follow") || query.Has("stream") && query.Get("stream") != "All" {
 		return nil
 	}
-	l := &Log{query: rawQuery, stamps: isTrue(query, "timestamps"), tail: query.Has("tailLines"), relative: query.Has("sinceSeconds")}
+	l := &Log{
+		query: rawQuery, stamps: isTrue(query, "timestamps"), tail: query.Has("tailLines"), relative: query.Has("sinceSeconds"),
+		limited: query.Has("limitBytes"), previous: isTrue(query, "previous"),
+	}
+	// A kubelet would count the added time stamps towards limitBytes, so the limit is applied here.
+	if l.limit, err = strconv.ParseInt(query.Get("limitBytes"), 10, 64); l.limited && (err != nil || l.limit < 1) {
+		return nil
+	}
 	l.since, _ = time.Parse(time.RFC3339, query.Get("sinceTime")) // the API server refuses any other form
+	seconds, _ := strconv.ParseInt(query.Get("sinceSeconds"), 10, 32)
+	l.begin = beginning{all: query.Get("tailLines") == "0", window: time.Duration(seconds) * time.Second}
+	l.begin.skips = l.begin.all || l.relative || !l.since.IsZero()
 	return l
 }
 
@@ -65,29 +79,34 @@ func (l *Log) Query(now time.Time) (string, bool) {
 		return l.query, !l.opaque && (!l.tail && !l.relative || now.Sub(l.start) < relativeQueryAge)
 	case !l.answered:
 		l.start = now
-		return rewrite(l.query, []string{"timestamps"}, "timestamps=true"), true
-	case !l.Resumable():
+		return rewrite(l.query, []string{"timestamps", "limitBytes"}, "timestamps=true"), true
+	}
+	if l.fixBeginning(now); !l.Resumable() {
 		return "", false
+	}
+	if l.Unmarked() {
+		return rewrite(l.query, []string{"timestamps", "limitBytes", "tailLines", "sinceSeconds"}, "timestamps=true"), true
 	}
 	since := l.mark.before.Add(-replayMargin)
 	if since.Before(l.since) {
 		since = l.since
 	}
-	return rewrite(l.query, []string{"timestamps", "tailLines", "sinceSeconds", "sinceTime"},
-		"timestamps=true", "sinceTime="+url.QueryEscape(since.UTC().Format(time.RFC3339))), true
+	return rewrite(l.query, positions, "timestamps=true", "sinceTime="+url.QueryEscape(since.UTC().Format(time.RFC3339))), true
 }
 
 // Plain makes the next query the client's original one. It returns false if the last query already
 // was.
 func (l *Log) Plain() bool {
-	added := !l.plain && !l.stamps
+	added := !l.plain && (!l.stamps || l.limited)
 	l.plain = l.plain || added
 	return added
 }
 
-// Resumable reports whether the log can be resumed. That is impossible before its first line,
-// because nothing would show whether lines were written and rotated away meanwhile.
-func (l *Log) Resumable() bool { return !l.opaque && l.mark.usable() }
+// Resumable reports whether the log can be resumed. Before the first line, that is certain only
+// once the first response has ended.
+func (l *Log) Resumable() bool {
+	return !l.opaque && (l.mark.usable() || l.lines == 0 && (l.begin.empty || !l.begin.fixed))
+}
 
 // Answer is called with the headers of an API server's 200. It returns false if the response cannot
 // continue the log.
@@ -97,15 +116,18 @@ func (l *Log) Answer(_, contentEncoding string) bool {
 		return false
 	}
 	l.answered, l.opaque, l.inside, l.replay = true, encoded || l.plain, false, nil
-	if l.Resumable() {
+	if !l.opaque && l.mark.usable() {
 		l.replay = &replay{}
 	}
 	return true
 }
 
-// Over is always true, because a clean end of the response means that the container has ended. An
-// API server that shuts down aborts logs instead.
-func (l *Log) Over(time.Time) bool { return true }
+// Over reports whether a clean end of the response has to be taken for the end of the log, because
+// the response has no time stamps by which that could be checked. See [Log.EndQuery].
+func (l *Log) Over(time.Time) bool { return l.opaque }
+
+// Full reports whether the client has as many bytes as it has asked for with limitBytes.
+func (l *Log) Full() bool { return l.limited && l.limit == 0 }
 
 // Whole is always true, because a log can end or be resumed after any byte. The rest of a line,
 // such as a prompt, may never arrive.
@@ -130,6 +152,10 @@ func (l *Log) Pass(buf []byte, full bool) (send []byte, rest int, err error) {
 			copy(buf[out:], p)
 		}
 		out += len(p)
+	}
+	if l.limited {
+		out = int(min(int64(out), l.limit))
+		l.limit -= int64(out)
 	}
 	return buf[:out], len(buf) - done, err
 }

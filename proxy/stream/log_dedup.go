@@ -20,6 +20,7 @@ type mark struct {
 	at     time.Time
 	before time.Time // the stamp of the previous mark; equal to at if there was none
 	had    partial   // the client's bytes from the marked line's stamp on
+	lines  int       // how many lines have begun since, including the marked one
 	first  bool      // the marked line is the client's first line
 	tail   *tail     // set if the marked line may not be the log's first line with its stamp
 }
@@ -69,7 +70,9 @@ func (m *mark) add(p piece, first, tailed bool) bool {
 }
 
 func (m *mark) extend(p piece) {
-	m.had.add(p.text)
+	if m.had.add(p.text); p.begins {
+		m.lines++
+	}
 	if t := m.tail; t != nil {
 		if p.begins {
 			t.ending = t.ending[:0]

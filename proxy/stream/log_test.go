@@ -42,6 +42,7 @@ func TestWhatAClientGetsOfALog(t *testing.T) {
 		{"a kubelet's error is passed on", "", []string{"@1 a\nfailed to watch the file"}, "a\nfailed to watch the file", goesOn},
 		{"nothing has stamps", "", []string{"a\n@2 b\n"}, "a\n@2 b\n", ends},
 		{"nothing has stamps, since a time", "&sinceSeconds=5", []string{"a\nb\n@2 c\n"}, "a\nb\n@2 c\n", ends},
+		{"the limit counts no stamps", "&limitBytes=3", []string{"@1 a\n", "@1 a\n@2 bc\n"}, "a\nb", goesOn},
 		{"no line has come", "", []string{""}, "", ends},
 		{"the file was rotated", "", []string{"@1 a\n", "@9 b\n@9 c\n"}, "a\n", breaks},
 		{"the file was rotated just now", "", []string{"@1 a\n@3 b\n", "@2 c\n"}, "a\nb\n", waits},
@@ -137,8 +138,72 @@ func TestStampsOfAnotherFormAreNotAskedForAgain(t *testing.T) {
 	}
 }
 
+func TestALogWithoutALineContinuesWhereItBegan(t *testing.T) {
+	const unknown = "?"
+	start := time.Date(2026, 12, 31, 23, 59, 5, 0, time.UTC)
+	for _, tc := range []struct {
+		query, preceding string
+		quiet            time.Duration
+		want             string // of the next response; "" if the log cannot be resumed
+	}{
+		{"&tailLines=0", "@1 a\n@2 b\n", 0, "c\n"},
+		{"&tailLines=0", "", 0, "a\nb\nc\n"},
+		{"&tailLines=0", unknown, time.Hour, ""},
+		{"&sinceSeconds=2", "@1 a\n@2 b\n", time.Hour, "c\n"},
+		{"&sinceSeconds=4", "@1 a\n@2 b\n", time.Hour, ""}, // b was due, and has not come
+		{"&sinceTime=2026-12-31T23:59:04Z", "@1 a\n@2 b\n", time.Hour, "c\n"},
+		{"&tailLines=1", unknown, time.Hour, "a\nb\nc\n"},
+		{"&tailLines=1", unknown, 0, ""},
+		{"", unknown, time.Hour, "a\nb\nc\n"},
+	} {
+		l := NewLog("follow=true" + tc.query)
+		if query, needed := l.PrecedingQuery(); tc.preceding != unknown {
+			if !needed || query != "timestamps=true&tailLines=4" {
+				t.Errorf("%+v: the preceding lines are asked for with %q, %t", tc, query, needed)
+			}
+			l.Preceding([]byte(stamped(tc.preceding)), start)
+		}
+		l.Query(start)
+		l.Answer("text/plain", "")
+		got := ""
+		if query, ok := l.Query(start.Add(tc.quiet)); ok {
+			l.Answer("text/plain", "")
+			got, _ = passLog(l, stamped("@1 a\n@2 b\n@9 c\n"), 300)
+			if strings.Contains(query, "tailLines") || strings.Contains(query, "sinceSeconds") {
+				t.Errorf("%+v: resumed with %q", tc, query)
+			}
+		}
+		if got != tc.want {
+			t.Errorf("%+v: got %q", tc, got)
+		}
+	}
+}
+
+func TestWhetherTheClientHasTheLastLines(t *testing.T) {
+	l := NewLog("follow=true&sinceSeconds=9")
+	l.Answer("text/plain", "")
+	_, _ = passLog(l, stamped("@1 a\n@2 b\n@2 b\n"), 300)
+	if query, ok := l.EndQuery(time.Time{}, true); !ok || query != "follow=true&previous=true&timestamps=true&tailLines=10" {
+		t.Errorf("%q, %t", query, ok)
+	}
+	for body, want := range map[string][2]bool{ // of the current life, and of the previous one
+		"@1 a\n@2 b\n@2 b\n":                {true, true},
+		"@1 a\n@2 b\n@2 b\n@3 c\n":          {},
+		"@9 the next life\n":                {},
+		"":                                  {true, false},
+		"unable to retrieve container logs": {true, false},
+	} {
+		if got := [2]bool{l.HasAll([]byte(stamped(body)), false), l.HasAll([]byte(stamped(body)), true)}; got != want {
+			t.Errorf("%q: %v, want %v", body, got, want)
+		}
+	}
+	if !l.TryPrevious() || l.TryPrevious() || !l.Previous() {
+		t.Error("the previous life is not tried exactly once")
+	}
+}
+
 func TestLogsThatAreNotFollowed(t *testing.T) {
-	for _, query := range []string{"", "follow=false", "follow=true&limitBytes=10", "follow=true&stream=Stdout", "follow=true&%zz"} {
+	for _, query := range []string{"", "follow=false", "follow=true&limitBytes=0", "follow=true&stream=Stdout", "follow=true&%zz"} {
 		if NewLog(query) != nil {
 			t.Errorf("NewLog(%q) is not nil", query)
 		}

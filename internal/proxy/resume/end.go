@@ -91,7 +91,7 @@ func (s *Stream) giveUp(l *loss) state {
 		s.Result.BrokenBy = err
 		sendError(s, *l.refusal)
 		return ended
-	case errors.Is(err, errEndedEarly) && cause == nil, l.reason == resumeShared && whole:
+	case errors.Is(err, errEndedEarly) && cause == nil && s.Target.Verb == "watch", l.reason == resumeShared && whole:
 		return s.complete()
 	case (errors.Is(err, stream.ErrRefused) || errors.Is(err, stream.ErrPlain)) && s.sendWatchError():
 		s.Result.BrokenBy = err

@@ -42,6 +42,11 @@ func (l *loss) blamesServer() bool { return l.reason != resumeShared && l.reason
 // delayed nor counted. When a shared watch is renewed, all its clients share one request.
 func (l *loss) routine() bool { return l.reason == resumePlain || errors.Is(l.err, share.ErrRenewal) }
 
+// otherLines reports whether the API server has not sent again what the client already has.
+func (l *loss) otherLines() bool {
+	return errors.Is(l.err, stream.ErrMismatch) || errors.Is(l.err, errNoReplay) || errors.Is(l.cause, errNoReplay)
+}
+
 // mayBeRevocation reports whether a kuberelay host may have ended the stream on purpose.
 func (l *loss) mayBeRevocation() bool {
 	return l.reason == resumeLost || l.reason == resumeEnded || l.reason == resumeShared
@@ -54,6 +59,10 @@ const MinResumeInterval = time.Second
 
 // interrupted decides whether a stream is resumed after reading has failed.
 func (s *Stream) interrupted(err error) state {
+	log, isLog := s.follower.(*stream.Log)
+	if isLog && errors.Is(err, errEndedEarly) && s.source.Cause() == nil {
+		return s.logEnded(log)
+	}
 	s.stopReplayTimer()
 	served := s.Result.Bytes > s.bytesAtStart || time.Since(s.since) >= MinResumeInterval
 	if served && !errors.Is(err, stream.ErrRefused) {
@@ -63,6 +72,7 @@ func (s *Stream) interrupted(err error) state {
 	switch l.reason = s.resumeReason(err, l.cause); {
 	case l.reason == "":
 		return s.giveUp(l)
+	case isLog && l.otherLines() && log.TryPrevious():
 	case s.cannotResume(l):
 		s.beginOutage(l)
 		s.endOutage(resumeImpossible)
@@ -83,7 +93,7 @@ func (s *Stream) cannotResume(l *loss) bool {
 		s.refused = append(s.refused, s.source.Upstream())
 		return len(s.refused) >= max(2, s.Cluster.Pool.Eligible())
 	}
-	return errors.Is(l.err, stream.ErrMismatch) || errors.Is(l.err, errNoReplay) || errors.Is(l.cause, errNoReplay)
+	return l.otherLines()
 }
 
 // resumeReason returns why the stream has lost its API server, or "" if the client or kuberelay has

@@ -9,6 +9,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/proxy/flight"
+	"github.com/kuberelay/kuberelay/proxy/stream"
 )
 
 // bufferSize is small, because a stream over HTTP/1.1 may hold its buffer for minutes while it
@@ -120,9 +121,13 @@ func (s *Stream) passFrames(buf *frameBuffer) (over bool, _ error) {
 		// An event may have been read before the revocation interrupted the body.
 		return false, ended
 	}
-	over = readErr == io.EOF && (s.clientSlow || s.follower.Over(time.Now()))
+	log, isLog := s.follower.(*stream.Log)
+	over = !isLog && readErr == io.EOF && (s.clientSlow || s.follower.Over(time.Now()))
 	rest, err := s.pass(read, full && buf.pooled != nil)
 	buf.keep(read[len(read)-rest:], full)
+	if isLog && readErr == io.EOF { // only now is it known whether the log has time stamps
+		over = log.Over(time.Now())
+	}
 	if err == nil && over && rest > 0 {
 		_, err = s.pass(buf.data[:rest], true)
 	}
@@ -136,16 +141,18 @@ func (s *Stream) passFrames(buf *frameBuffer) (over bool, _ error) {
 	}
 	s.resetReplayTimer()
 	switch {
+	case isLog && log.Full():
+		return true, nil
 	case whole && s.control.Ending() != nil:
 		return false, errDrained
 	case whole && s.control.Leaving() != nil:
 		s.source.Canceler()(s.control.Leaving())
 		return false, s.control.Leaving()
-	case over && s.replay != nil:
+	case readErr == io.EOF && s.replay != nil:
 		return false, errNoReplay
 	case over:
 		return true, nil
-	case readErr == io.EOF && rest == 0:
+	case readErr == io.EOF && (rest == 0 || isLog):
 		return false, errEndedEarly
 	}
 	return false, readErr

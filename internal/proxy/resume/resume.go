@@ -49,7 +49,7 @@ func (s *Stream) resume() state {
 	s.Debug("stream lost its API server", zap.String("upstream", q.from), zap.String("reason", q.reason))
 	s.beginOutage(q.loss)
 	s.resp.Body.Close()
-	if q.reason == resumeLost {
+	if q.reason == resumeLost && !q.otherLines() {
 		s.source.Broken()
 	}
 	s.source.Leave()
@@ -163,13 +163,19 @@ func (q *search) tryUpstream(ctx context.Context) (result string) {
 	if resp.StatusCode == http.StatusOK && (q.blamesServer() || at != q.from || time.Since(q.began) > forward.VersionAge) {
 		err = s.checkRestored(q.began)
 	}
+	if resp.StatusCode == http.StatusOK && err == nil && q.reason != resumePlain {
+		err = s.checkLife()
+	}
 	switch {
+	case errors.Is(err, errOtherLife), q.otherLines() && resp.StatusCode == http.StatusBadRequest: // there is no previous life
+		s.source.Discard()
+		return resumeImpossible
 	case errors.Is(err, errRestored):
 		s.source.Discard()
 		q.loss = &loss{err: stream.ErrRefused, reason: resumeExpired} // the client gets a 410
 		return resumeImpossible
 	case err != nil:
-		s.Debug("API server does not report its resource version", zap.String("upstream", at), zap.Error(err))
+		s.Debug("API server does not tell whether the stream can continue", zap.String("upstream", at), zap.Error(err))
 		s.source.Discard()
 	case s.canContinueWith(resp):
 		s.source.Accept()
@@ -193,7 +199,11 @@ func (q *search) reject(ctx context.Context, resp *http.Response) {
 	if !s.Cluster.Pool.Paused(at) {
 		q.notBefore = time.Now().Add(forward.RetryAfter(resp))
 	}
-	s.source.Reject()
+	if s.Target.Subresource == "log" && code == http.StatusInternalServerError {
+		s.source.Discard() // the API server cannot reach the kubelet
+	} else {
+		s.source.Reject()
+	}
 	if !forward.Transient(code) {
 		q.rejected++
 	}

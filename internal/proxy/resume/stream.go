@@ -7,7 +7,8 @@
 //	                      reading ⇄ parked (park.go)
 //	                      reading ⇄ resuming (resume.go) → ended
 //
-// Why a stream has lost its API server is in loss.go, and how that is counted in outage.go.
+// Why a stream has lost its API server is in loss.go, and how that is counted in outage.go. Whether
+// a log's container has ended or restarted is in log_end.go and log_life.go.
 //
 // The stream reaches the API servers through a [forward.Source]. Package stream knows where
 // a stream can continue without losing or repeating an event or a line.
@@ -74,6 +75,8 @@ type Stream struct {
 	clientSlow   bool        // the last write to the client took longer than slowClient
 	refused      []string    // upstreams that refused to continue the stream with an ERROR event
 	replay       *time.Timer // runs while a log's lines are being replayed
+	began        time.Time   // of a log, by the API server's clock
+	doubts       int         // how often a log has ended without a new byte, though its container may not have
 	loss         *loss       // set in the state resuming
 	outage       *outage     // set until the next API server is known to continue the stream
 
@@ -156,6 +159,9 @@ func (s *Stream) open() state {
 	if s.follower != nil && !s.canContinueWith(s.resp) {
 		s.follower = nil
 	}
+	if _, ok := s.follower.(*stream.Log); ok {
+		s.began = dateOf(s.resp)
+	}
 	switch {
 	case !s.source.WriteHeader(s.follower != nil):
 		return ended
@@ -179,8 +185,14 @@ func (s *Stream) request() *forward.Failure {
 	if !ok {
 		query = own
 	}
-	watch, _ := s.follower.(*stream.Watch)
-	if f := s.source.Open(query, watch); f != nil {
+	var f *forward.Failure
+	switch follower := s.follower.(type) {
+	case *stream.Watch:
+		f = s.source.Open(query, follower)
+	case *stream.Log:
+		f = s.openLog(follower, query)
+	}
+	if f != nil {
 		return f
 	}
 	switch s.source.Response().StatusCode {

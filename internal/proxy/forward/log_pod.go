@@ -1,0 +1,36 @@
+package forward
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+
+	"github.com/kuberelay/kuberelay/internal/http/h1"
+	"github.com/kuberelay/kuberelay/internal/proxy/answer"
+)
+
+// Pod reads the pod of a log from the current attempt's API server, with the log's identity, and
+// decodes it into pod. It returns false if the server refuses that.
+func (s *Source) Pod(pod any) (bool, error) {
+	x := &s.x
+	ctx, cancel := context.WithTimeout(x.at.ctx, ResumeTimeout)
+	defer cancel()
+	u, path := x.at.Value(), strings.TrimSuffix(strings.TrimSuffix(x.EscapedPath, "/"), "/log")
+	request := h1.Request{Method: http.MethodGet, Target: x.out.base + path, Host: u.URL.Host, Header: x.out.request.Header.Clone(), Echo: answer.AuditIDHeader}
+	request.Header["Accept"], request.Header[answer.AuditIDHeader] = []string{"application/json"}, []string{answer.NewAuditID()}
+	resp, err := x.Cluster.sendOwn(ctx, u, x.Sender.Connections(u), &request)
+	if err != nil {
+		return false, err
+	}
+	defer resp.Body.Close()
+	switch {
+	case Transient(resp.StatusCode):
+		return false, fmt.Errorf("get the pod of a log: HTTP %d", resp.StatusCode)
+	case resp.StatusCode != http.StatusOK:
+		return false, nil
+	}
+	return true, json.NewDecoder(io.LimitReader(resp.Body, callLimit)).Decode(pod)
+}

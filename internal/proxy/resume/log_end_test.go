@@ -1,0 +1,164 @@
+package resume_test
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
+)
+
+// node serves a container's log and its pod as an API server with a real kubelet does.
+type node struct {
+	mu      sync.Mutex
+	lives   []*life       // guarded by mu
+	down    bool          // guarded by mu; the kubelet
+	killed  int           // guarded by mu; how often the kubelet was killed
+	pod     int           // guarded by mu; the status code for the pod
+	changed chan struct{} // guarded by mu
+	refused chan struct{} // gets a value when a request has found the kubelet down
+}
+
+// life is one run of a container.
+type life struct {
+	started time.Time
+	lines   []string // with their time stamps
+	ended   bool
+}
+
+func newNode(t *testing.T) (*node, *testdaemon.Streams) {
+	s := testdaemon.NewStreams(t, 1)
+	n := &node{lives: []*life{{started: time.Now().Add(-time.Hour)}}, pod: http.StatusOK, changed: make(chan struct{}), refused: make(chan struct{}, 1)}
+	s.Servers[0].Handle("GET "+podLog, http.HandlerFunc(n.serveLog))
+	s.Servers[0].Handle("GET "+strings.TrimSuffix(podLog, "/log"), http.HandlerFunc(n.servePod))
+	return n, s
+}
+
+func (n *node) change(do func(current *life)) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	do(n.lives[len(n.lives)-1])
+	close(n.changed)
+	n.changed = make(chan struct{})
+}
+
+func (l *life) write(lines ...string) {
+	for _, line := range lines {
+		stamp := l.started.Add(time.Duration(len(l.lines)) * 2 * time.Second).UTC().Format("2006-01-02T15:04:05.000000000Z")
+		l.lines = append(l.lines, stamp+" "+line+"\n")
+	}
+}
+
+// restart has to be called within change.
+func (n *node) restart() {
+	n.lives[len(n.lives)-1].ended = true
+	next := &life{started: time.Now().Add(time.Hour)}
+	next.write("next", "life")
+	n.lives = append(n.lives, next)
+}
+
+// withoutKubelet makes a change while the kubelet is down.
+func (n *node) withoutKubelet(do func(current *life)) {
+	n.change(func(*life) { n.down, n.killed = true, n.killed+1 })
+	<-n.refused
+	n.change(func(current *life) { do(current); n.down = false })
+}
+
+func (n *node) servePod(w http.ResponseWriter, _ *http.Request) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	w.WriteHeader(n.pod)
+	fmt.Fprintf(w, `{"status":{"containerStatuses":[{"name":"c","restartCount":%d,"state":{"running":{"startedAt":%q}},"lastState":{"terminated":{"startedAt":%q}}}]}}`,
+		len(n.lives)-1, n.lives[len(n.lives)-1].started.Format(time.RFC3339), n.lives[max(0, len(n.lives)-2)].started.Format(time.RFC3339))
+}
+
+func (n *node) serveLog(w http.ResponseWriter, r *http.Request) {
+	query := r.URL.Query()
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	index, killed := len(n.lives)-1, n.killed
+	if query.Has("previous") {
+		index--
+	}
+	switch {
+	case n.down:
+		w.WriteHeader(http.StatusInternalServerError)
+		select {
+		case n.refused <- struct{}{}:
+		default:
+		}
+		return
+	case n.pod == http.StatusNotFound:
+		w.WriteHeader(http.StatusNotFound)
+		return
+	case index < 0:
+		w.WriteHeader(http.StatusBadRequest)
+		return
+	}
+	l, sent := n.lives[index], 0
+	if tail, err := strconv.Atoi(query.Get("tailLines")); err == nil {
+		sent = max(0, len(l.lines)-tail)
+	}
+	for n.killed == killed && r.Context().Err() == nil { // the response ends in order if the kubelet dies
+		io.WriteString(w, strings.Join(l.lines[sent:], ""))
+		http.NewResponseController(w).Flush()
+		if sent = len(l.lines); l.ended || !query.Has("follow") {
+			return
+		}
+		changed := n.changed
+		n.mu.Unlock()
+		select {
+		case <-changed:
+		case <-r.Context().Done():
+		}
+		n.mu.Lock()
+	}
+}
+
+func TestALogEndsInOrderOnlyWithItsContainer(t *testing.T) {
+	t.Parallel()
+	finish := func(l *life) { l.write("last"); l.ended = true }
+	restartUnseen := func(n *node) { n.withoutKubelet(func(l *life) { l.write("last"); n.restart() }) }
+	for _, tc := range []struct {
+		name, query, before string
+		then                func(n *node)
+		want                string // "error" stands for an unclean end
+	}{
+		{"the container ends", "", "a b", func(n *node) { n.change(finish) }, "last\n"},
+		{"it ends without a line", "", "", func(n *node) { n.change(func(l *life) { l.ended = true }) }, ""},
+		{"it restarts", "", "a b", func(n *node) { n.change(func(l *life) { l.write("last"); n.restart() }) }, "last\n"},
+		{"it restarts without a line", "&tailLines=0", "", func(n *node) { n.change(func(*life) { n.restart() }) }, ""},
+		{"its pod is deleted", "", "a b", func(n *node) { n.change(func(l *life) { finish(l); n.pod = http.StatusNotFound }) }, "last\n"},
+		{"the limit is reached", "&limitBytes=6", "a b", func(n *node) { n.change(func(l *life) { l.write("last") }) }, "la"},
+		{"the kubelet restarts", "", "a b", func(n *node) { n.withoutKubelet(func(l *life) { l.write("c") }); n.change(finish) }, "c\nlast\n"},
+		{"before the client's first line", "&tailLines=0", "a b", func(n *node) { n.withoutKubelet(finish) }, "last\n"},
+		{"before the container's first line", "&tailLines=0", "", func(n *node) { n.withoutKubelet(finish) }, "last\n"},
+		{"both restart", "", "a b", restartUnseen, "last\n"},
+		{"both restart before the first line", "&tailLines=0", "", restartUnseen, "last\n"},
+		{"and the pod may not be read", "&tailLines=0", "", func(n *node) { n.change(func(*life) { n.pod = http.StatusForbidden }); restartUnseen(n) }, "error"},
+		{"the container restarts twice unseen", "", "a b", func(n *node) { n.withoutKubelet(func(*life) { n.restart(); n.restart() }) }, "error"},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			t.Parallel()
+			n, s := newNode(t)
+			n.change(func(l *life) { l.write(strings.Fields(tc.before)...) })
+			log := s.Open(podLog + "?follow=true" + tc.query)
+			if tc.before != "" && tc.query != "&tailLines=0" {
+				s.Read(log, "a\nb\n")
+			}
+			tc.then(n)
+			got, err := io.ReadAll(log)
+			if err != nil {
+				got = append(got, "error"...)
+			}
+			if string(got) != tc.want {
+				t.Errorf("the client got %q, %v, want %q; resumes: %q", got, err, tc.want, s.Resumed())
+			}
+		})
+	}
+}

@@ -35,9 +35,9 @@ if [[ " ${modules[*]} " == *" test/e2e "* ]] && ! { hash age asciinema vim && /u
 	apt_install age asciinema vim python3-pyte || echo "age, asciinema, vim or pyte is not installed: some tests of recordings are skipped"
 fi
 
-# test/recordings, in the main module, runs zsh and rsync.
-if [[ " ${modules[*]} " =~ " "(\.|norace)" " ]] && ! hash zsh rsync 2>/dev/null; then
-	apt_install zsh rsync || echo "zsh or rsync is not installed: some tests of recordings are skipped"
+# test/recordings, in the main module, runs zsh, BusyBox and rsync.
+if [[ " ${modules[*]} " =~ " "(\.|norace)" " ]] && ! hash zsh busybox rsync 2>/dev/null; then
+	apt_install zsh busybox-static rsync || echo "zsh, BusyBox or rsync is not installed: some tests of recordings are skipped"
 fi
 
 mkdir -p bin

@@ -49,6 +49,8 @@ type shell struct {
 	home string
 	cast strings.Builder
 	rest []byte // the beginning of a character
+	// prompted is what the line editor writes when it begins to read.
+	prompted string
 }
 
 func startShell(t *testing.T, program string, columns int) *shell {
@@ -56,7 +58,10 @@ func startShell(t *testing.T, program string, columns int) *shell {
 	pty, err := os.OpenFile("/dev/ptmx", os.O_RDWR|syscall.O_NOCTTY, 0)
 	check(t, err)
 	t.Cleanup(func() { pty.Close() })
-	s := &shell{t: t, pty: pty, home: t.TempDir()}
+	s := &shell{t: t, pty: pty, home: t.TempDir(), prompted: "\x1b[?2004h"} // bracketed paste is turned on
+	if program == "busybox" {
+		s.prompted = "\x1b[6n" // the cursor's position is asked for
+	}
 	var number int
 	s.control(func(fd int) error { return unix.IoctlSetPointerInt(fd, unix.TIOCSPTLCK, 0) })
 	s.control(func(fd int) (err error) { number, err = unix.IoctlGetInt(fd, unix.TIOCGPTN); return err })
@@ -67,18 +72,15 @@ func startShell(t *testing.T, program string, columns int) *shell {
 	s.resize(columns)
 	startup := filepath.Join(s.home, "."+program+"rc")
 	check(t, os.WriteFile(startup, []byte(startupFiles[program]), 0o600))
-	s.cmd = exec.CommandContext(t.Context(), program, map[string][]string{"bash": {"--rcfile", startup}, "zsh": {"--no-globalrcs"}}[program]...)
+	s.cmd = exec.CommandContext(t.Context(), program, map[string][]string{"bash": {"--rcfile", startup}, "zsh": {"--no-globalrcs"}, "busybox": {"ash"}}[program]...)
 	s.cmd.Env = []string{"HOME=" + s.home, "TERM=xterm", "LANG=C.UTF-8", "PATH=" + os.Getenv("PATH")}
 	s.cmd.Stdin, s.cmd.Stdout, s.cmd.Stderr = tty, tty, tty
 	s.cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true}
 	check(t, s.cmd.Start())
 	t.Cleanup(func() { s.cmd.Wait() })
-	s.readUntil(prompted)
+	s.readUntil(s.prompted)
 	return s
 }
-
-// prompted is what a line editor writes when it begins to read: it turns bracketed paste on.
-const prompted = "\x1b[?2004h"
 
 // control avoids File.Fd, which would disable deadlines.
 func (s *shell) control(f func(fd int) error) {
@@ -129,7 +131,7 @@ func (s *shell) press(keys ...string) {
 func (s *shell) enter() {
 	s.t.Helper()
 	s.pty.WriteString("\r")
-	s.readUntil(prompted)
+	s.readUntil(s.prompted)
 }
 
 func pasted(text string) string { return "\x1b[200~" + text + "\x1b[201~" }
@@ -222,6 +224,36 @@ func TestSearchFindsEveryCommandInTheHistory(t *testing.T) {
 				}
 				t.Logf("%d commands", len(commands))
 			})
+		}
+	}
+}
+
+// BusyBox cannot bind a key, so each line is typed at once, and the test keeps its own history.
+func TestSearchFindsEditedCommandsOfBusyBox(t *testing.T) {
+	for _, columns := range []int{23, 80, 200} {
+		s, random := startShell(t, "busybox", columns), rand.New(rand.NewPCG(1, uint64(columns)))
+		var commands []string
+		for i := range 60 {
+			line := fmt.Sprintf(": %d:%s", i, strings.Repeat("abcdefg", columns)[:random.IntN(3*columns)])
+			keys := line
+			if i%3 == 2 {
+				keys, line = up, commands[i-1]
+			}
+			for range random.IntN(4) {
+				at := 4 + random.IntN(len(line)-3)
+				erased, added := random.IntN(at-3), strings.Repeat("X", random.IntN(columns/2))
+				keys += end + strings.Repeat(left, len(line)-at) + strings.Repeat(backspace, erased) + added
+				line = line[:at-erased] + added + line[at:]
+			}
+			commands = append(commands, line)
+			go s.pty.WriteString(keys + "\r") // the shell waits until its output is read
+			s.readUntil(s.prompted)
+		}
+		check(t, os.WriteFile(filepath.Join(s.home, "1.cast"), []byte(s.cast.String()), 0o600))
+		for _, command := range commands {
+			if len(s.search(command)) == 0 {
+				t.Errorf("%d columns: not found: %q; similar lines: %q", columns, command, s.search(command[:4]))
+			}
 		}
 	}
 }

@@ -16,7 +16,10 @@ type Margin struct {
 }
 
 // Resize sets the size of the terminal that the output was written for. Until the first call, Pass adds nothing.
-func (m *Margin) Resize(width, height int) { m.screen.Resize(width, height) }
+func (m *Margin) Resize(width, height int) {
+	m.screen.literal = true
+	m.screen.Resize(width, height)
+}
 
 // Pass takes the next result of a [Filter]. Its own result is valid until the next call.
 func (m *Margin) Pass(filtered []byte) []byte {

@@ -48,6 +48,7 @@ type row struct {
 	cells  []cell // without the empty cells at the end
 	wrapAt int    // the column at which the line continues in the next row; 0 if the line ends here
 
+	typed    bool          // the row is part of a line in BusyBox's editor
 	used     bool          // something was written since the row was cleared or scrolled in
 	changed  bool          // since the row's line was last reported
 	at       time.Duration // of the last change

@@ -51,6 +51,12 @@ type Text struct {
 	jumps         int  // counts those moves
 	unchangedRows int  // at least so many rows at the top have nothing to report
 
+	// See text_editors.go.
+	textEnd  int  // the column after the last character, if only carriage returns have followed
+	returns  int  // counts those carriage returns
+	dosLines bool // the last line has ended with CR CR LF
+	literal  bool // the cursor moves exactly as on a real screen
+
 	head   []byte // the part of the first row's line that has scrolled off the screen
 	buffer []byte
 	credit int // see creditPerByte
@@ -170,8 +176,11 @@ func (t *Text) edit(from int) *row {
 // lineFeed finishes the lines above, unless the cursor moves within rows that a line editor has used.
 func (t *Text) lineFeed() {
 	from := t.rows[t.y]
-	empty, ends := !from.used, from.wrapAt == 0
+	empty, ends, typed := !from.used, from.wrapAt == 0, from.typed
 	t.down()
+	if !ends && typed {
+		t.rows[t.y].typed = true
+	}
 	if ends && !t.rows[t.y].used {
 		if t.reportAbove(t.y); empty {
 			t.report(Line{At: t.Now})

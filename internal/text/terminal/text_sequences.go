@@ -24,6 +24,8 @@ func (t *Text) ascii(run string) {
 func (t *Text) character(r rune) {
 	switch {
 	case r == '\n' || r == '\v' || r == '\f':
+		t.joinAtMargin()
+		t.textEnd = 0
 		// Only a full-screen program has its terminal in raw mode, where no carriage return is added.
 		if t.x = min(t.x, t.width-1); !t.fullScreen || !t.sized {
 			t.x = 0
@@ -31,8 +33,9 @@ func (t *Text) character(r rune) {
 		t.lineFeed()
 	case r == '\r':
 		t.x = 0
+		t.returns++
 	case r == '\b':
-		t.moveTo(min(t.x, t.width-1)-1, t.y)
+		t.backspace()
 	case r == '\t' && !t.sized:
 		t.ascii("        "[t.x%8:])
 	case r == '\t':
@@ -79,8 +82,10 @@ func (t *Text) wrap(n int) {
 		if len(r.cells) == t.width {
 			r.cells = r.cells[:t.x]
 		}
+		typed := r.typed
 		r.wrapAt, t.x = t.x, 0
 		t.down()
+		t.rows[t.y].typed = typed
 	}
 }
 
@@ -100,7 +105,7 @@ func (t *Text) place(n int) []cell {
 	} else if r.cells[end] == rightHalf {
 		r.cells[end] = blank
 	}
-	t.x = end
+	t.x, t.textEnd, t.returns = end, end, 0
 	return r.cells[start:end]
 }
 
@@ -186,8 +191,11 @@ func (t *Text) escape(intermediates []byte, final byte) {
 }
 
 func (t *Text) control(body []byte, final byte) {
-	if final == 'm' {
+	if t.textEnd = 0; final == 'm' {
 		return
+	}
+	if final == 'n' && string(body) == "6" {
+		t.prompted()
 	}
 	body, private := bytes.CutPrefix(body, []byte("?"))
 	switch parameters, plain := numbers(make([]int, 0, 8), body); {
@@ -310,7 +318,7 @@ func (t *Text) eraseScreen(part int) {
 	case 0:
 		t.keep(t.y)
 		t.clearRows(t.y+1, len(t.rows))
-		if t.x == 0 && t.y > 0 { // zsh wraps an unfinished line of output, and then begins its prompt like this
+		if t.x == 0 && t.y > 0 && !t.rows[t.y-1].typed { // zsh wraps an unfinished line of output, and then begins its prompt like this
 			t.rows[t.y-1].wrapAt = 0
 		}
 		t.eraseRow(0)

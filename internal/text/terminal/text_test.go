@@ -56,6 +56,14 @@ func TestOutputAsText(t *testing.T) {
 func TestALineIsWholeThoughItWraps(t *testing.T) {
 	for _, tc := range []struct{ name, output, want string }{
 		{"as bash types it", "$ 12345678 \r90\r\nok", "$ 1234567890|ok"},
+		{"as BusyBox types it", "~ % \x1b[6n123456\r\r\n7890123456\r\r\n7\r\nok", "~ % 12345678901234567|ok"},
+		{"BusyBox with keys that were waiting", "/ # 123456\r\r\n7\r\nok", "/ # 1234567|ok"},
+		{"BusyBox with an earlier width", "# \x1b[6n123\r\r\n45\r\n", "# 12345"},
+		{"BusyBox erases back to the margin", "# \x1b[6n12345678\r\r\nx\b\x1b[J9\r\n", "# 123456789"},
+		{"a command that ends at BusyBox's margin", "# \x1b[6n12345678\r\r\n# \x1b[6nls\r\n", "# 12345678|# ls"},
+		{"the full rows of a DOS file", "1234567890\r\r\n# 34567890\r\r\nok", "1234567890|# 34567890|ok"},
+		{"dash erases across the margin", "$ 1234567xy\b \b\b \b89\r\nok", "$ 123456789|ok"},
+		{"dash erases at the margin", "$ 1234567x\b \b89\r\nok", "$ 123456789|ok"},
 		{"a full row that does not wrap", "1234567890\r\nok", "1234567890|ok"},
 		{"a blank in the last column", "123456789 a", "123456789 a"},
 		{"a wide character at the margin", "123456789日", "123456789日"},
@@ -108,7 +116,7 @@ func TestHostileOutputIsBounded(t *testing.T) {
 
 // rowsOf returns what a terminal shows after an output.
 func rowsOf(width int, output string) (rows []string) {
-	var t Text
+	t := Text{literal: true}
 	t.Resize(width, 4)
 	t.Add(output)
 	for _, r := range t.rows {

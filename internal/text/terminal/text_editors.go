@@ -1,0 +1,62 @@
+package terminal
+
+import (
+	"slices"
+)
+
+// This file keeps a typed line whole where a shell does not let the terminal do that.
+
+// assumedWidth is the width that BusyBox assumes for a terminal whose size is not known yet.
+const assumedWidth = 80
+
+// joinAtMargin is called before a line feed. BusyBox's line editor does not let the terminal wrap:
+// it writes CR LF after the last column, which the terminal's driver turns into CR CR LF. The lines
+// of a DOS file end in the same way, so a row is joined to the next one only after a prompt.
+//
+// Source: BusyBox, libbb/lineedit.c, put_cur_glyph_and_inc_cursor.
+func (t *Text) joinAtMargin() {
+	r, doubled := t.rows[t.y], t.returns == 2 && t.textEnd > 0
+	atMargin := t.textEnd == t.width || t.textEnd == assumedWidth
+	if doubled && !t.fullScreen && (r.typed || atMargin && !t.dosLines && r.hasPrompt()) {
+		r.typed, r.wrapAt = true, t.textEnd
+		return
+	}
+	t.dosLines = doubled
+}
+
+// hasPrompt reports whether the row has the end of a shell's usual prompt. BusyBox does not ask for
+// the cursor's position if keys are waiting, or if it was built without that feature.
+func (r *row) hasPrompt() bool {
+	for x := 1; x < len(r.cells); x++ {
+		if c := r.cells[x-1]; r.cells[x] == blank && (c == '#' || c == '$' || c == '>' && x == 1) {
+			return true
+		}
+	}
+	return false
+}
+
+// prompted is called when a program asks for the cursor's position, as BusyBox does after its prompt.
+func (t *Text) prompted() {
+	if t.y > 0 && t.rows[t.y-1].typed { // the last command has ended at the margin
+		t.rows[t.y-1].wrapAt = 0
+	}
+	t.rows[t.y].typed = true
+}
+
+// backspace moves the cursor back by a character. dash has no line editor, and the terminal's driver
+// erases with backspaces, also across the margin. A real screen then keeps characters that the shell
+// never gets, so the cursor follows the line instead.
+func (t *Text) backspace() {
+	r := t.rows[t.y]
+	switch {
+	case t.fullScreen || t.literal:
+		t.moveTo(min(t.x, t.width-1)-1, t.y)
+	case t.x == 0 && t.y > 0 && t.rows[t.y-1].wrapAt > 0 && !slices.ContainsFunc(r.cells, func(c cell) bool { return c != blank }):
+		above := t.rows[t.y-1]
+		r.reset()
+		t.moveTo(above.wrapAt-1, t.y-1)
+		above.wrapAt = 0
+	default:
+		t.moveTo(t.x-1, t.y)
+	}
+}

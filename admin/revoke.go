@@ -27,12 +27,18 @@ type RevokeOrder struct {
 
 // Revoked is the immediate result of a revocation.
 type Revoked struct {
-	Client    string    `json:"client"`
-	Cut       int       `json:"cut"`                 // requests and streams that were ended on this host
-	Unseen    bool      `json:"unseen,omitempty"`    // a person who has not called lately, as far as is known
-	Until     time.Time `json:"until,omitzero"`      // zero: until it is lifted
-	Unchanged bool      `json:"unchanged,omitempty"` // there was no revocation to lift
-	Hosts     *Hosts    `json:"hosts,omitempty"`     // nil without gossip
+	Client    string       `json:"client"`
+	Cut       int          `json:"cut"`                 // requests and streams that were ended on this host
+	Unseen    bool         `json:"unseen,omitempty"`    // a person who has not called lately, as far as is known
+	Until     time.Time    `json:"until,omitzero"`      // zero: until it is lifted
+	Unchanged bool         `json:"unchanged,omitempty"` // there was no revocation to lift
+	Hosts     *Hosts       `json:"hosts,omitempty"`     // nil without gossip
+	Ended     *EndedShells `json:"ended,omitempty"`     // nil if no shell was ended on this host
+}
+
+// EndedShells are shells whose connection was closed. Their processes in the pod may go on.
+type EndedShells struct {
+	Shells []ShellStatus `json:"shells"`
 }
 
 // Lifted is the immediate result of a lift.

@@ -28,6 +28,9 @@ sessions and port-forwards within a second. Other clients are not affected. The
 revocation lasts until it is lifted or expires. It survives reloads, and
 restarts if the configuration has a stateFile.
 
+Processes that the client has started in pods may go on. The containers in which
+it had a shell through this host are listed.
+
 CLIENT can also be one person of a client that is many people, as CLIENT/PERSON,
 or one piece of evidence, as the audit log has it in kuberelay/auth-id: a token,
 a certificate, a uid, or an OpenID Connect subject. For a certificate, the
@@ -83,7 +86,9 @@ COMMAND alice --lift`,
 				if _, err := fmt.Fprintln(s.out, whoseToken(name, done.Client)+sentence(done)); err != nil {
 					return err
 				}
-				return writeHosts(s, done.Hosts, func(h admin.HostEffect) string { return revokedOpen(h.Ended) })
+				err = writeHosts(s, done.Hosts, func(h admin.HostEffect) string { return revokedOpen(h.Ended) })
+				fmt.Fprint(s.out, endedShells(done))
+				return err
 			})
 		},
 	}
@@ -160,6 +165,29 @@ func sentence(r admin.Revoked) string {
 		text += " Nobody of that name has called lately" + where + ": kuberelay status lists those who have."
 	}
 	return text
+}
+
+// endedShells says where processes of a revoked client may go on. Other hosts report only how many
+// requests they have ended.
+func endedShells(r admin.Revoked) string {
+	var b strings.Builder
+	if r.Ended != nil {
+		b.WriteString("Shells were disconnected from:\n")
+		for _, sh := range r.Ended.Shells {
+			fmt.Fprintf(&b, "  %s\n", placeOf(sh.Cluster, sh.Namespace, sh.Pod, sh.Container))
+		}
+		b.WriteString(processesGoOn + "\n")
+	}
+	elsewhere := -r.Cut
+	if r.Hosts != nil {
+		for _, h := range r.Hosts.Applied { // including this host
+			elsewhere += h.Ended
+		}
+	}
+	if elsewhere > 0 {
+		b.WriteString("If shells were ended on other hosts, their processes may go on: kuberelay sessions list there names the pods of recorded ones.\n")
+	}
+	return b.String()
 }
 
 // revokedOpen says what a revocation has ended on one host.

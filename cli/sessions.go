@@ -128,17 +128,33 @@ func suggestion(id, client, person, namespace, pod string) string {
 // isFile tells a path from an ID.
 func isFile(argument string) bool { return strings.ContainsAny(argument, `./\`) }
 
+// processesGoOn follows the news that a shell was ended. A node does not signal the processes of a
+// shell whose client has gone, and kuberelay types nothing into a shell.
+const processesGoOn = "Processes that were started there may go on, unrecorded. Stop them in the container, or delete the pod."
+
+// placeOf names the container of a shell. A client may leave out the name if the pod has only one.
+func placeOf(cluster, namespace, pod, container string) string {
+	where := "the only container"
+	if container != "" {
+		where = "container " + container
+	}
+	return message.OneLine(fmt.Sprintf("%s of pod %s/%s in cluster %s", where, namespace, pod, cluster))
+}
+
 func newSessionsEnd(s streams) *cobra.Command {
 	var a archive
 	var reason string
 	cmd := &cobra.Command{
 		Use:   "end ID --reason=TEXT",
 		Short: "End a running shell",
-		Long: `Ends a shell that runs through this host. ID may be the beginning of one.
+		Long: `Closes the connection of a shell that runs through this host. ID may be the
+beginning of one.
+
+A node does not stop the processes of a shell whose client has gone, so they may
+go on, unrecorded. Stop them in the container, or delete the pod.
 
 The client of a recorded shell is shown the reason. It can open another shell,
-unless you also run kuberelay revoke. Processes in the pod may outlive the
-connection.`,
+unless you also run kuberelay revoke.`,
 		Example:               "COMMAND 3fa9c1d2 --reason='not during the freeze'",
 		DisableFlagsInUseLine: true,
 		Args:                  exactly("ID"),
@@ -160,7 +176,8 @@ connection.`,
 			if err := a.fetch(cmd.Context(), cmd, admin.SessionRequest{Action: "end", ID: args[0], Reason: reason}, &ended); err != nil {
 				return err
 			}
-			_, err := fmt.Fprintln(s.out, message.OneLine(fmt.Sprintf("Ended the shell of %s in %s/%s of cluster %s.", whoOf(ended.Client, ended.Person), ended.Namespace, ended.Pod, ended.Cluster)))
+			_, err := fmt.Fprintf(s.out, "Disconnected %s from %s.\n%s\n", message.OneLine(whoOf(ended.Client, ended.Person)),
+				placeOf(ended.Cluster, ended.Namespace, ended.Pod, ended.Container), processesGoOn)
 			return err
 		},
 	}

@@ -71,7 +71,7 @@ func (b bastion) want(pattern string, args ...string) result {
 
 func (b bastion) end(w *testdaemon.Wire, id string) {
 	b.t.Helper()
-	b.want("0 Ended the shell of alice in team-a/p of cluster test.\n$", "sessions", "end", id[:8], "--reason=the freeze")
+	b.want("0 Disconnected alice from [^\n]*container[^\n]* of pod team-a/p in cluster test.\nProcesses [^\n]* may go on", "sessions", "end", id[:8], "--reason=the freeze")
 	if rest := w.Rest(); !strings.Contains(rest, "the freeze") {
 		b.t.Errorf("the client reads %q, want the reason", rest)
 	}
@@ -139,7 +139,7 @@ func TestAnOperatorListsPlaysEndsAndVerifiesShells(t *testing.T) {
 
 	b.FillDisk()
 	b.want("1 error: recordings are shown only with an audit event", "sessions", "export", id)
-	b.want("0 Ended the shell of carol", "sessions", "end", unrecorded, "--reason=now")
+	b.want("0 Disconnected carol", "sessions", "end", unrecorded, "--reason=now")
 }
 
 func TestAnEncryptedRecordingIsDecryptedByTheCommand(t *testing.T) {

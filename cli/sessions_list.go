@@ -46,6 +46,9 @@ STATE is one of:
   ended: WHY   The shell was cut off: by the client, the upstream (the API
                server), an operator, a crash of kuberelay, a failure of the
                recording, or for a reason such as revoked or shutdown.
+               Its processes in the pod may have gone on.
+  detached     The output of an attach has ended. A node does not report the
+               container's exit code.
 
 RECORDING is none, or yes while the shell runs, or the size of the file. It adds
 encrypted, and INCOMPLETE if a part of the shell is missing: play says why.
@@ -186,7 +189,7 @@ func stateOf(s recording.Session) string {
 	switch {
 	case s.Ended.IsZero():
 		return "running"
-	case s.ExitCode != nil:
+	case s.ExitCode != nil && (s.Subresource != "attach" || *s.ExitCode != 0): // earlier releases have stored 0 for an attach
 		return fmt.Sprint("exit ", *s.ExitCode)
 	case s.Error != "": // its end has the cause
 		text := []rune(s.Error)
@@ -194,6 +197,8 @@ func stateOf(s recording.Session) string {
 			text = append([]rune("…"), text[len(text)-commandWidth+1:]...)
 		}
 		return "error: " + string(text)
+	case s.EndedBy == recording.EndedByExit && s.Subresource == "attach":
+		return "detached"
 	case s.EndedBy != "":
 		return "ended: " + s.EndedBy
 	}

@@ -19,3 +19,8 @@ func (w wiring) answerSessions(ctx context.Context, r admin.SessionRequest) (adm
 
 // shellStatus is what the status shows of shells and recordings.
 func (w wiring) shellStatus() admin.Status { return shells.Status(w.d.shells) }
+
+// orderRevocation carries out kuberelay revoke, whose answer names the shells that were ended.
+func (w wiring) orderRevocation(ctx context.Context, o admin.RevokeOrder) (admin.Revoked, error) {
+	return shells.Revoke(w.d.shells, func() (admin.Revoked, error) { return w.d.revocations.Order(ctx, o) })
+}

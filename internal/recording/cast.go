@@ -183,6 +183,10 @@ func (c *cast) finish(e *events, session *Session) {
 	}
 	var message string
 	switch session.ExitCode, message = readStatus(c.status); {
+	case session.ExitCode != nil && *session.ExitCode == 0 && session.Subresource == "attach":
+		// A node reports success for every attach that has worked, whatever became of the container.
+		session.ExitCode = nil
+		e.add(codeMarker, []byte("the container's output has ended; an attach has no exit status"))
 	case session.ExitCode != nil:
 		e.add(codeMarker, fmt.Appendf(nil, "exit status %d", *session.ExitCode))
 	case message != "":

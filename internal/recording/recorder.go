@@ -83,7 +83,7 @@ type Request struct {
 
 // Begin admits a shell, which the caller then has to close. The error is a [*RefusedError].
 func (r *Recorder) Begin(request Request) (*Shell, error) {
-	s, whole := &Shell{recorder: r, started: time.Now(), webSocket: request.WebSocket, end: request.End}, request.Session
+	s, whole := &Shell{recorder: r, started: time.Now(), webSocket: request.WebSocket, request: request.HTTP.Context(), end: request.End}, request.Session
 	whole.Started, whole.Host = s.started.UTC(), r.Host
 	if whole.Subresource == "attach" {
 		r.started.describe(&whole)
@@ -172,6 +172,20 @@ func (r *Recorder) End(id, reason string) (Session, bool) {
 	}
 	s.end(&flight.EndedError{Reason: flight.CloseOperator, Message: "by order of an operator: " + reason})
 	return s.session, true
+}
+
+// RevokedBy calls revoke, and returns the running shells that a revocation has ended meanwhile, the
+// oldest first.
+func (r *Recorder) RevokedBy(revoke func()) (ended []Session) {
+	running := slices.DeleteFunc(r.all(), func(s *Shell) bool { return s.request.Err() != nil })
+	revoke()
+	for _, s := range running {
+		if why := flight.Ended(s.request); why != nil && why.Reason == flight.CloseRevoked {
+			ended = append(ended, s.session)
+		}
+	}
+	slices.SortFunc(ended, byStart)
+	return ended
 }
 
 // State is how the directory for recordings is doing.

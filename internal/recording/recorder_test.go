@@ -338,3 +338,27 @@ func TestWithIgnoreAClientCannotDeclineItsRecord(t *testing.T) {
 	must(t, err)
 	equal(t, c.Close(Outcome{}).Recorded, true)
 }
+
+func TestARevocationNamesTheShellsThatItEnds(t *testing.T) {
+	r := newRig(t, Config{})
+	ends := map[string]context.CancelCauseFunc{}
+	for _, pod := range []string{"before", "revoked", "left", "stays"} {
+		ctx, end := context.WithCancelCause(t.Context())
+		ends[pod] = end
+		defer r.open(v5, func(r *Request) { r.Pod, r.HTTP = pod, r.HTTP.WithContext(ctx) }).Close(Outcome{})
+	}
+	revoked := &flight.EndedError{Reason: flight.CloseRevoked}
+	ends["before"](revoked)
+	ended := r.RevokedBy(func() { ends["revoked"](revoked); ends["left"](nil) })
+	if len(ended) != 1 || ended[0].Pod != "revoked" {
+		t.Errorf("ended: %+v", ended)
+	}
+}
+
+func TestAnAttachHasNoExitCode(t *testing.T) {
+	for subresource, want := range map[string]bool{"exec": true, "attach": false} {
+		session := Session{Subresource: subresource}
+		(&cast{status: []byte(`{"status":"Success"}`)}).finish(new(events), &session)
+		equal(t, session.ExitCode != nil, want)
+	}
+}

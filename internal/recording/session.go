@@ -33,7 +33,7 @@ type Session struct {
 
 	Started  time.Time `json:"started"`
 	Ended    time.Time `json:"ended,omitzero"`     // zero: it runs
-	ExitCode *int      `json:"exitCode,omitempty"` // nil: the cluster has sent none
+	ExitCode *int      `json:"exitCode,omitempty"` // nil: the cluster has sent none, as for an attach
 	EndedBy  string    `json:"endedBy,omitempty"`  // a close reason, [EndedByExit] or [EndedByCrash]
 	Error    string    `json:"error,omitempty"`    // that the cluster has sent instead of an exit code
 	Failure  string    `json:"failure,omitempty"`  // why the recording is incomplete

@@ -23,7 +23,8 @@ type Shell struct {
 	session   Session // does not change
 	started   time.Time
 	webSocket bool
-	notice    string // see [Request.Notice]; with the end of its line
+	notice    string          // see [Request.Notice]; with the end of its line
+	request   context.Context // tells why kuberelay has ended the shell
 	end       context.CancelCauseFunc
 
 	// Of a shell that is recorded. It keeps its directory and file through reloads.

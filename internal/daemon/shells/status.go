@@ -8,10 +8,7 @@ import (
 // Status returns the fields Shells and Recording of a status.
 func Status(recorder *recording.Recorder) (s admin.Status) {
 	for _, r := range recorder.Running() {
-		s.Shells = append(s.Shells, admin.ShellStatus{
-			ID: r.ID, Client: r.Client, Person: r.Person, Cluster: r.Cluster, Namespace: r.Namespace, Pod: r.Pod, Container: r.Container,
-			Since: r.Started, Recorded: r.Recorded && r.Failure == "",
-		})
+		s.Shells = append(s.Shells, statusOf(r))
 	}
 	state := recorder.State()
 	if state.Directory == "" {
@@ -22,4 +19,21 @@ func Status(recorder *recording.Recorder) (s admin.Status) {
 		s.Recording.Error = state.Err.Error()
 	}
 	return s
+}
+
+// Revoke calls revoke, and adds the shells that this has ended to its result.
+func Revoke(recorder *recording.Recorder, revoke func() (admin.Revoked, error)) (done admin.Revoked, err error) {
+	var ended admin.EndedShells
+	for _, r := range recorder.RevokedBy(func() { done, err = revoke() }) {
+		ended.Shells = append(ended.Shells, statusOf(r))
+		done.Ended = &ended
+	}
+	return done, err
+}
+
+func statusOf(r recording.Session) admin.ShellStatus {
+	return admin.ShellStatus{
+		ID: r.ID, Client: r.Client, Person: r.Person, Cluster: r.Cluster, Namespace: r.Namespace, Pod: r.Pod, Container: r.Container,
+		Since: r.Started, Recorded: r.Recorded && r.Failure == "",
+	}
 }

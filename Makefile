@@ -121,6 +121,10 @@ storm: ## Run kuberelay between hostile clients and bad API servers for 30 minut
 clients: ## Run Helm, k9s, OpenTofu and others while API servers are killed.
 	@hack/clients.sh $(ARGS)
 
+.PHONY: node
+node: ## Test logs, shells and ports on a real kubelet (root; ARGS=-short).
+	@hack/node.sh $(ARGS)
+
 .PHONY: page
 page: ## Test the status page in headless Chromium, with screenshots.
 	@hack/page.sh $(ARGS)

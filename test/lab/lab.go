@@ -31,6 +31,9 @@ type Options struct {
 	EtcdVersion string
 	// Nodes is the number of nodes. Default 2.
 	Nodes int
+	// RealNode gives the lab one node with a kubelet, containerd and runc in place of
+	// kwok's nodes. The process has to run in namespaces of its own: see [Isolate].
+	RealNode bool
 	// Dir holds the lab's data, certificates, kubeconfigs and logs. It is
 	// created if it is missing, and kept by Close; files of an earlier lab in
 	// it are removed. Default: a temporary directory, which Close removes.
@@ -69,6 +72,8 @@ type User struct {
 type Lab struct {
 	// Servers are the API servers, all of the same cluster.
 	Servers []*Server
+	// Node is nil without Options.RealNode.
+	Node *Node
 	// Dir holds the lab's data, certificates, kubeconfigs and logs.
 	Dir string
 	// Paths are the programs the lab runs, kubectl among them. APIServer and Kubectl
@@ -108,6 +113,9 @@ func (opts Options) withDefaults() Options {
 	}
 	if opts.Nodes == 0 {
 		opts.Nodes = 2
+	}
+	if opts.RealNode {
+		opts.Nodes = 1
 	}
 	if opts.Users == nil {
 		opts.Users = []User{
@@ -170,7 +178,11 @@ func (l *Lab) start(ctx context.Context) error {
 	if err := l.startServers(ctx); err != nil {
 		return err
 	}
-	if err := l.startNodes(ctx); err != nil {
+	startNodes := l.startNodes
+	if l.opts.RealNode {
+		startNodes = l.startRealNode
+	}
+	if err := startNodes(ctx); err != nil {
 		return err
 	}
 	l.logf("lab is up: %d API servers, %d nodes, after %v", len(l.Servers), l.opts.Nodes, time.Since(began).Round(100*time.Millisecond))
@@ -224,6 +236,9 @@ func (l *Lab) Close() error {
 			components = append(components, s.component)
 		}
 		components = append(components, l.kwok, l.etcd)
+		if l.Node != nil {
+			components = append(components, l.Node.kubelet, l.Node.containerd)
+		}
 		var wg sync.WaitGroup
 		for _, c := range components {
 			if c != nil {

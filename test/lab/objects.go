@@ -52,13 +52,17 @@ func (l *Lab) CreatePodIn(ctx context.Context, namespace, name string) error {
 		"spec": object{
 			"nodeName":                     nodeName(0),
 			"automountServiceAccountToken": false,
-			"containers":                   []object{{"name": "main", "image": "lab"}},
+			"containers":                   []object{{"name": "main", "image": Image}},
 		},
 	})
 	if err != nil {
 		return err
 	}
-	return l.kwok.until(ctx, "pod "+name+" to be Ready", func(ctx context.Context) error {
+	runner := l.kwok
+	if l.Node != nil {
+		runner = l.Node.kubelet
+	}
+	return runner.until(ctx, "pod "+name+" to be Ready", func(ctx context.Context) error {
 		return l.ready(ctx, path+"/"+name)
 	})
 }

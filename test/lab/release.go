@@ -159,6 +159,11 @@ func obtain(ctx context.Context, opts Options) (paths Paths, releases []release,
 		}
 		releases = append(releases, r)
 	}
+	if opts.RealNode {
+		if _, err := obtainKubelet(ctx, opts.Log); err != nil {
+			return Paths{}, nil, err
+		}
+	}
 	first := releases[0]
 	if opts.EtcdVersion != "" {
 		if err := checkVersion("etcd", opts.EtcdVersion); err != nil {

@@ -47,6 +47,8 @@ func (c *Control) mount(mux *http.ServeMux) {
 	mux.Handle("/control/v1/deny", operation(c, http.MethodPost, ops.Deny != nil, c.deny))
 	mux.Handle("/control/v1/remove-host", operation(c, http.MethodPost, ops.RemoveHost != nil, c.removeHost(true)))
 	mux.Handle("/control/v1/restore-host", operation(c, http.MethodPost, ops.RemoveHost != nil, c.removeHost(false)))
+	mux.Handle("/control/v1/drain-host", operation(c, http.MethodPost, ops.DrainHost != nil, c.drainHost(true)))
+	mux.Handle("/control/v1/undrain-host", operation(c, http.MethodPost, ops.DrainHost != nil, c.drainHost(false)))
 	mux.Handle("/control/v1/log-level", operation(c, http.MethodPut, ops.LogLevel != nil, c.logLevel))
 	c.mountSessions(mux)
 }

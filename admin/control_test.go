@@ -68,6 +68,10 @@ func newControlled(t *testing.T, change func(*ControlOptions)) *controlled {
 				c.done <- fmt.Sprintf("remove %s %v", host, on)
 				return HostRemoval{RemovedHost: RemovedHost{Name: host}, Running: on}, nil
 			},
+			DrainHost: func(_ context.Context, on bool) (HostDrain, error) {
+				c.done <- fmt.Sprint("drain host ", on)
+				return HostDrain{Unsaved: on}, nil
+			},
 			LogLevel: func(level string) error { c.done <- "level " + level; return nil },
 		},
 		PeerUID: func(net.Conn) (uint32, bool) { return 1001, true },
@@ -140,6 +144,8 @@ func TestOperations(t *testing.T) {
 		{"approve", "POST", "/control/v1/approve", `{"request":"3fa9","login":1001}`, "approve 3fa9 by 1001", `{"request":"3fa9","client":"ann","cluster":"prod","policy":"all","reason":"","until":"2026-01-02T12:00:00Z","approvals":0,"approvedBy":["bob"]}`, "approved-by:bob client:ann cluster:prod operation:approve policy:all request:3fa9 uid:1001 until:2026-01-02 12:00:00 +0000 UTC"},
 		{"deny", "POST", "/control/v1/deny", `{"request":"3fa9","reason":"no"}`, "deny 3fa9", `{"request":"3fa9","client":"ann","cluster":"prod","policy":"all","reason":"","for":"1h","approvals":0}`, "approved-by: client:ann cluster:prod operation:deny policy:all reason:no request:3fa9 uid:1001 until:0001-01-01 00:00:00 +0000 UTC"},
 		{"remove a host", "POST", "/control/v1/remove-host", `{"host":"b"}`, "remove b true", `{"name":"b","running":true}`, "host:b operation:remove-host uid:1001"},
+		{"drain this host", "POST", "/control/v1/drain-host", ``, "drain host true", `{"unsaved":true}`, "operation:drain-host uid:1001"},
+		{"undrain it", "POST", "/control/v1/undrain-host", ``, "drain host false", `{}`, "operation:undrain-host uid:1001"},
 		{"restore a host", "POST", "/control/v1/restore-host", `{"host":"b"}`, "remove b false", `{"name":"b"}`, "host:b operation:restore-host uid:1001"},
 		{"log level", "PUT", "/control/v1/log-level", ` {"level":"debug"} `, "level debug", `{"level":"debug"}`, "level:debug operation:log-level uid:1001"},
 	} {

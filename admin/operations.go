@@ -53,6 +53,10 @@ type Operations struct {
 	// given by its name, its gossip address, or the host name in one of its URLs.
 	RemoveHost func(ctx context.Context, host string, on bool) (HostRemoval, error)
 
+	// DrainHost asks proxies and load balancers to leave this host (on), or to use it again. The
+	// host keeps serving whoever calls it. It is not an error if that was already done.
+	DrainHost func(ctx context.Context, on bool) (HostDrain, error)
+
 	// Sessions lists shells, opens or verifies their recordings, or ends one. The request
 	// has been checked: its ID has only hexadecimal digits and dashes.
 	Sessions func(context.Context, SessionRequest) (SessionAnswer, error)

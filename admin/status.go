@@ -26,6 +26,7 @@ type Status struct {
 	Certificates []CertificateStatus `json:"certificates,omitempty"` // those in use, with their expiry
 
 	// Of kuberelay serve.
+	DrainedSince time.Time          `json:"drainedSince,omitzero"`  // when an operator took this host out of use
 	Config       *ConfigStatus      `json:"config,omitempty"`       // absent without a configuration file
 	Clients      []ClientStatus     `json:"clients"`                // at most 1000, those with usage first
 	ClientsTotal int                `json:"clientsTotal,omitempty"` // configured, listed or not

@@ -26,6 +26,7 @@ type PeerStatus struct {
 	Self         bool                `json:"self,omitempty"`
 	NameConflict string              `json:"nameConflict,omitempty"` // host:port of another instance with the same name
 	State        string              `json:"state"`                  // alive, dead, left or removed
+	Drained      bool                `json:"drained,omitempty"`      // an operator has taken it out of use
 	Version      string              `json:"version,omitempty"`
 	ConfigHash   string              `json:"configHash,omitempty"`   // as ConfigStatus.Hash
 	KeyIDs       []string            `json:"keyIDs"`                 // of its gossip keys, the one it encrypts with first; never the keys

@@ -45,6 +45,9 @@ func newOperated(t *testing.T, status admin.Status, err error) *operated {
 				only := upstream == "only:6443"
 				return admin.DrainEffect{Unchanged: only && !on, StillUsed: only && on}, err
 			},
+			DrainHost: func(_ context.Context, on bool) (admin.HostDrain, error) {
+				return admin.HostDrain{Unchanged: !on, Unsaved: on}, err
+			},
 			Revoke: func(client string, until time.Time, reason string) (int, error) {
 				o.done <- fmt.Sprintf("revoke %s %v %q", client, time.Until(until).Round(time.Hour), reason)
 				return len(client) - 1, err

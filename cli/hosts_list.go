@@ -21,9 +21,9 @@ func newHostsList(s streams) *cobra.Command {
 		Use:   "list",
 		Short: "List the hosts of this service",
 		Long: `Lists the hosts of the service as this host sees them. A host is alive, dead
-(silent), left (stopped in order) or removed. A host that is away stays in the
-list for 14 days, or until kuberelay hosts remove. KEYS are the IDs of a host's
-gossip keys, first the one with which it encrypts.
+(silent), left (stopped in order) or removed, and may also be drained. A host
+that is away stays in the list for 14 days, or until kuberelay hosts remove.
+KEYS are the IDs of a host's gossip keys, first the one with which it encrypts.
 
 kuberelay status -o json has the same information for scripts.`,
 		Example:               "COMMAND",
@@ -60,7 +60,7 @@ func hostsTable(s admin.Status, now time.Time) string {
 			}
 		}
 		slices.Sort(urls)
-		rows = append(rows, []any{name, p.State, age(p.LastHeard, now), p.Version, p.Address, strings.Join(p.KeyIDs, ","), strings.Join(urls, " ")})
+		rows = append(rows, []any{name, hostState(p), age(p.LastHeard, now), p.Version, p.Address, strings.Join(p.KeyIDs, ","), strings.Join(urls, " ")})
 	}
 	for _, r := range s.RemovedHosts {
 		if !slices.ContainsFunc(s.Peers, func(p admin.PeerStatus) bool { return p.Name == r.Name }) {

@@ -47,7 +47,8 @@ COMMAND bastion-2.example.org --undo`,
 				if undo {
 					return restoreHost(ctx, s, client, args[0])
 				}
-				return removeHost(ctx, s, client, c.hostConfiguration(cmd), args[0])
+				cfg, _ := c.configuration(cmd)
+				return removeHost(ctx, s, client, cfg, args[0])
 			})
 		},
 	}
@@ -56,15 +57,15 @@ COMMAND bastion-2.example.org --undo`,
 	return cmd
 }
 
-// hostConfiguration returns the configuration of the process, if that can be read and has a host file.
-func (c *control) hostConfiguration(cmd *cobra.Command) *config.Configuration {
-	path := cmp.Or(c.config, defaultConfig)
+// configuration returns the configuration of the process and its path; nil if it cannot be read.
+func (c *control) configuration(cmd *cobra.Command) (_ *config.Configuration, path string) {
+	path = cmp.Or(c.config, defaultConfig)
 	text, _ := os.ReadFile(path) // an operator may have only the socket
 	cfg, err := config.Parse(text, path)
-	if err != nil || cfg.Host == nil || (c.config == "" || cmd.Flags().Changed("control-socket")) && cfg.Admin.ControlSocket != c.socket {
-		return nil
+	if err != nil || (c.config == "" || cmd.Flags().Changed("control-socket")) && cfg.Admin.ControlSocket != c.socket {
+		return nil, ""
 	}
-	return cfg
+	return cfg, path
 }
 
 // removeHost removes a host in the process and, unless cfg is nil, from this host's list of peers.
@@ -117,6 +118,7 @@ func afterRemoval(done admin.HostRemoval, s admin.Status) string {
 		"3. The tokens of clients, which the host could read: kuberelay token makes new ones.\n" +
 		"4. The certificate authority, if the thief can receive traffic for the host's name or\n" +
 		"   has the authority's key. The host's certificates are valid until they expire.\n" +
+		"   kuberelay renew --new-authority replaces it; every user then needs a new kubeconfig.\n" +
 		"Do not use the host's name again, and block its address at the gossip and relay ports.\n"
 }
 

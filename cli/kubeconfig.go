@@ -26,7 +26,8 @@ cluster.
 
 With --client, it is that client's finished kubeconfig for another machine: it
 contains a new certificate and key from the service's authority, so keep it
-secret. Run this where the authority's key is. Otherwise it contains no secret.
+secret. Run this where the authority's key is; kuberelay certificates lists the
+certificate there. Without --client, the kubeconfig contains no secret.
 
 If the listener identifies clients by token over TLS, and another listener
 identifies them by user ID on a Unix socket, kubectl runs kuberelay credential
@@ -89,9 +90,8 @@ COMMAND --listener=team --server=relay.example.org:8443 \
 			if err != nil {
 				return err
 			}
-			var expires time.Time
 			if client != "" {
-				if expires, err = w.issue(c, file, client, lifetime); err != nil {
+				if err := w.issue(c, file, client, lifetime); err != nil {
 					return err
 				}
 			}
@@ -110,8 +110,7 @@ COMMAND --listener=team --server=relay.example.org:8443 \
 				fmt.Fprintln(s.err, "note: "+note)
 			}
 			if client != "" {
-				fmt.Fprintf(s.err, "note: the kubeconfig contains the key of %s, so pass it on securely. It expires on %s; this command prints a new one\n", client, expires.UTC().Format(time.DateOnly))
-				return writeSecret(s.out, text)
+				return w.handOut(s, file, client, text)
 			}
 			_, err = s.out.Write(text)
 			return err
@@ -123,12 +122,7 @@ COMMAND --listener=team --server=relay.example.org:8443 \
 	fs.StringVar(&client, "client", "", "Name of the client to issue a certificate for. Its match must have a certificate with a commonName.")
 	fs.DurationVar(&lifetime, "valid-for", 365*24*time.Hour, "Lifetime of the certificate that --client issues.")
 	complete(cmd, "valid-for")
-	completeFromConfiguration(cmd, &file, "client", func(c *config.Configuration) (names []string) {
-		for i := range c.Clients {
-			names = append(names, c.Clients[i].Name)
-		}
-		return names
-	})
+	completeFromConfiguration(cmd, &file, "client", clientNames)
 	fs.StringSliceVar(&w.clusters, "cluster", nil, "Names of the clusters to write contexts for. Comma-separated; can be repeated. Default: all clusters that the listener serves.")
 	fs.StringVar(&w.prefix, "context-prefix", "", "Text to put before the names of contexts, clusters and the user, so that two services whose clusters have the same name fit into one KUBECONFIG.")
 	complete(cmd, "context-prefix")

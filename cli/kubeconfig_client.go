@@ -9,22 +9,23 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cli/issued"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
 )
 
-// issue gives the kubeconfig a new certificate for a client, and returns when that expires. Unless a
-// listener is named, it chooses one that accepts the certificate. file is the configuration's path.
-func (w *kubeconfigOptions) issue(c *config.Configuration, file, client string, lifetime time.Duration) (expires time.Time, err error) {
+// issue gives the kubeconfig a new certificate for a client. Unless a listener is named, it chooses
+// one that accepts the certificate. file is the configuration's path.
+func (w *kubeconfigOptions) issue(c *config.Configuration, file, client string, lifetime time.Duration) error {
 	name, err := commonNameOf(c, client)
 	if err != nil {
-		return expires, err
+		return err
 	}
 	a, err := authority.Load(filepath.Dir(file))
 	if errors.Is(err, authority.ErrNoKey) {
-		return expires, fmt.Errorf("%w: run this command where kuberelay init --host was run, or name a certificate of your own with --client-certificate", err)
+		return fmt.Errorf("%w: run this command where kuberelay init --host was run, or name a certificate of your own with --client-certificate", err)
 	}
 	if err != nil {
-		return expires, err
+		return err
 	}
 	i := slices.IndexFunc(c.Listeners, func(l config.Listener) bool {
 		if l.TLS == nil || w.listener != "" && w.listener != l.Name {
@@ -34,12 +35,23 @@ func (w *kubeconfigOptions) issue(c *config.Configuration, file, client string, 
 		return slices.ContainsFunc(trusted, a.Issued)
 	})
 	if i < 0 {
-		return expires, fmt.Errorf("the listener does not accept certificates of the service's authority: add certificate to its identify, and set its tls.clientCAFile to %s",
+		return fmt.Errorf("the listener does not accept certificates of the service's authority: add certificate to its identify, and set its tls.clientCAFile to %s",
 			filepath.Join(filepath.Dir(file), authority.CertFile))
 	}
 	pair, err := a.Client(name, lifetime)
 	w.listener, w.issued = c.Listeners[i].Name, &pair
-	return time.Now().Add(min(lifetime, time.Until(a.Expires()))), err
+	return err
+}
+
+// handOut puts the new certificate on record, and then prints the kubeconfig that contains it.
+func (w *kubeconfigOptions) handOut(s streams, file, client string, kubeconfig []byte) error {
+	c, err := issued.Keep(filepath.Dir(file), client, w.issued.Certificate)
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(s.err, "note: the kubeconfig contains the key of %s, so pass it on securely. It expires on %s; this command prints a new one\n", client, c.ExpiresAt.UTC().Format(time.DateOnly))
+	fmt.Fprintf(s.err, "note: if it is lost or stolen, run kuberelay revoke %s%s\n", c.Name, configFlag(file))
+	return writeSecret(s.out, kubeconfig)
 }
 
 // commonNameOf returns the common name by which a certificate matches a client.
@@ -49,7 +61,7 @@ func commonNameOf(c *config.Configuration, client string) (string, error) {
 		return "", fmt.Errorf("--client: the configuration has no client %q: add an entry under clients, with match: [{certificate: {commonName: %[1]q}}]", client)
 	}
 	matches := c.Clients[i].Match
-	j := slices.IndexFunc(matches, func(m identify.Match) bool { return m.Certificate != nil && m.Certificate.CommonName != "" })
+	j := slices.IndexFunc(matches, func(m identify.Match) bool { return issued.CommonName(m) != "" })
 	if j < 0 {
 		return "", fmt.Errorf("--client: %s is not identified by a certificate's name: add {certificate: {commonName: %[1]q}} to its match", client)
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"golang.org/x/term"
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/kuberelay/kuberelay/internal/cli/setup"
@@ -14,7 +15,7 @@ import (
 
 const renewLong = `Renews the certificates and tokens that kuberelay init or join has written on
 this host. Run it as root. The running process uses the new files within
-seconds, without a reload, and kubeconfigs stay valid.
+seconds, without a reload. Kubeconfigs stay valid, unless the authority changes.
 
 On the host that has the key of the service's authority, it issues new
 certificates. With --kubeconfig, it also requests a new token from the cluster,
@@ -25,6 +26,11 @@ missing from BUNDLE, which kuberelay hosts add --replace writes. BUNDLE is a
 file, or - for standard input. With --with-config, it also takes the
 configuration and all files that it names, as after kuberelay clusters add, and
 keeps the previous configuration as config.yaml.before.
+
+With --new-authority, it replaces an authority whose key was stolen. Run it on
+one host, and then on each other host with a new bundle. Every kubeconfig must
+then be replaced; the command lists the certificates on record, and asks first
+if it runs in a terminal. After an interruption, run it again.
 
 Certificates of other authorities are left as they are. If a step fails, no file
 is replaced.`
@@ -51,6 +57,8 @@ kuberelay hosts add --replace bastion-2.example.org |
 				return &usageError{cmd, errors.New("a bundle has the certificates and the token: leave out --kubeconfig and --replace-self-signed")}
 			case len(args) == 0 && o.WithConfig:
 				return &usageError{cmd, errors.New("--with-config needs a bundle: name its file, or - for standard input")}
+			case o.NewAuthority && (o.WithConfig || o.SelfSigned):
+				return &usageError{cmd, errors.New("--new-authority cannot be combined with --with-config or --replace-self-signed: run one command after the other")}
 			case o.Context != "" && kubeconfig == "":
 				return &usageError{cmd, errors.New("--context needs --kubeconfig")}
 			case len(args) == 1 && args[0] == "-":
@@ -75,12 +83,24 @@ kuberelay hosts add --replace bastion-2.example.org |
 	fs.StringVar(&o.Context, "context", "", "Name of the kubeconfig's context. Default: the current one.")
 	fs.BoolVar(&o.WithConfig, "with-config", false, "If true, also replace the configuration and the files that it names with those in BUNDLE.")
 	fs.BoolVar(&o.SelfSigned, "replace-self-signed", false, "If true, replace a self-signed certificate with one of the service's authority. Its clients then need a new kubeconfig.")
+	fs.BoolVar(&o.NewAuthority, "new-authority", false, "If true, replace the service's authority with a new one, or with that of BUNDLE. Every kubeconfig must then be replaced.")
 	complete(cmd, "context")
 	_ = cmd.MarkFlagFilename("config", "yaml", "yml")
 	return cmd
 }
 
 func renew(cmd *cobra.Command, s streams, o setup.RenewOptions) error {
+	creates := o.NewAuthority && o.Bundle == nil
+	if o.NewAuthority {
+		if err := announceNewAuthority(cmd.Context(), s.err, o.Config, !creates); err != nil {
+			return err
+		}
+	}
+	if creates && term.IsTerminal(int(os.Stdin.Fd())) {
+		if err := confirmNewAuthority(os.Stdin, s.err); err != nil {
+			return err
+		}
+	}
 	restore, err := errorsOnly(s)
 	if err != nil {
 		return err
@@ -93,7 +113,11 @@ func renew(cmd *cobra.Command, s streams, o setup.RenewOptions) error {
 	if err != nil {
 		return err
 	}
-	if err := writeOutcome(s, r.Warnings, "Renewed:\n  "+strings.Join(r.Changes, "\n  ")+"\n"); err != nil || !o.WithConfig {
+	text := "Renewed:\n  " + strings.Join(r.Changes, "\n  ") + "\n"
+	if creates {
+		text += afterNewAuthority(o.Config)
+	}
+	if err := writeOutcome(s, r.Warnings, text); err != nil || !o.WithConfig {
 		return err
 	}
 	return reloadIfRunning(ctx, s, o.Config)

@@ -45,10 +45,10 @@ It applies within a second on all hosts that gossip with this one, which are
 listed with what they have ended. Hosts that do not answer are named, and apply
 it once they are back. The same is true of --lift, which nobody can use who is
 revoked.`,
-		Example: `# Alice's laptop was stolen
-COMMAND alice --reason='laptop stolen, ticket 1234'
+		Example: `# Alice, whatever she presents
+COMMAND alice --reason='ticket 1234'
 
-# Only the certificate that was on it
+# Only the certificate on her stolen laptop: see kuberelay certificates
 COMMAND certificate:1f00c3@9c41d2e0
 
 # A token that was found in a repository
@@ -77,7 +77,7 @@ COMMAND alice --lift`,
 			}
 			return c.do(cmd, func(ctx context.Context, client *admin.Client) error {
 				if lift {
-					return liftRevocation(ctx, s, client, name)
+					return c.liftRevocation(cmd, s, client, name)
 				}
 				done, err := client.Revoke(ctx, name, period, reason)
 				if err != nil {
@@ -123,8 +123,8 @@ func nameOrToken(arg string, in io.Reader) (string, error) {
 	return "Bearer " + words[0], nil
 }
 
-func liftRevocation(ctx context.Context, s streams, client *admin.Client, name string) error {
-	done, err := client.Lift(ctx, name)
+func (c *control) liftRevocation(cmd *cobra.Command, s streams, client *admin.Client, name string) error {
+	done, err := client.Lift(cmd.Context(), name)
 	if err != nil {
 		return err
 	}
@@ -135,7 +135,10 @@ func liftRevocation(ctx context.Context, s streams, client *admin.Client, name s
 	if _, err := fmt.Fprintf(s.out, text, named(done.Client)); err != nil {
 		return err
 	}
-	return writeHosts(s, done.Hosts, applied)
+	if err := writeHosts(s, done.Hosts, applied); err != nil || done.Unchanged {
+		return err
+	}
+	return c.writeWorkingAgain(cmd, s, done.Client)
 }
 
 // whoseToken explains why more than a token was revoked; it is empty if that is not so.

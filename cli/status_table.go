@@ -29,6 +29,7 @@ func statusTable(s admin.Status, now time.Time, wide bool) string {
 		b.WriteString(", stopping")
 	}
 	b.WriteString("\n")
+	writeDrained(&b, s, now)
 	for _, stall := range s.Stalled {
 		fmt.Fprintf(&b, "THIS PROCESS HANGS, AND THIS STATUS MAY BE OUT OF DATE: %s has not moved for %s\n", message.OneLine(stall.Name()), age(stall.Since, now))
 	}
@@ -277,7 +278,7 @@ func peerRow(s admin.Status, p admin.PeerStatus, now time.Time) []any {
 	default:
 		config = "DIFFERS"
 	}
-	return []any{p.Name, p.State, age(p.LastHeard, now), p.Version, config, p.UDP}
+	return []any{p.Name, hostState(p), age(p.LastHeard, now), p.Version, config, p.UDP}
 }
 
 // widePeerRows lists all instances, including this one, with more columns.

@@ -117,7 +117,8 @@ type Daemon struct {
 	refusals   credcheck.Monitor // which credentials the clusters refuse
 	moves      quota.Moves       // streams that clients have opened again
 	notice     hosts.Notice
-	stopping   atomic.Bool // clients should go elsewhere
+	stopping   atomic.Bool               // clients should go elsewhere
+	drained    atomic.Pointer[time.Time] // since when an operator has drained this host; never nil
 	background context.Context
 	cancel     context.CancelFunc // ends the background work
 	work       sync.WaitGroup     // the background work
@@ -324,6 +325,9 @@ func (d *Daemon) hostReady(g *generation) error {
 		return errStopping
 	}
 	errs := []error{d.files.ready(g)}
+	if !d.drainedSince().IsZero() {
+		errs = append(errs, errHostDrained)
+	}
 	if peering.IsRemoved(d.peers) {
 		errs = append(errs, peering.ErrRemoved)
 	}

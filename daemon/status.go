@@ -35,6 +35,7 @@ func (d *Daemon) Status() admin.Status {
 	s.Version, s.StartedAt = d.options.Version, *d.started.Load()
 	s.UptimeSeconds = int64(time.Since(s.StartedAt).Seconds())
 	s.Draining, s.Stalled = d.stopping.Load(), d.faults.Status()
+	s.DrainedSince = d.drainedSince()
 	s.InFlight, _ = inFlight()
 	s.Traffic = d.traffic.Status()
 	if d.options.ConfigFile != "" {

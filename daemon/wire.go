@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"context"
+	"crypto/x509"
 	"fmt"
 	"net"
 	"slices"
@@ -113,7 +114,7 @@ func (w wiring) newPeers(c gossip.Config) (*peering.Mesh, error) {
 			return slices.ContainsFunc(d.grants.Status(), func(g admin.GrantStatus) bool { return g.Request == request })
 		},
 		Self: func() gossip.Particulars {
-			return gossip.Particulars{Version: d.options.Version, ConfigHash: d.current.Load().hash, Started: *d.started.Load()}
+			return gossip.Particulars{Version: d.options.Version, ConfigHash: d.current.Load().hash, Started: *d.started.Load(), Drained: !d.drainedSince().IsZero()}
 		},
 		Load: func() gossip.Load {
 			now := inFlight(&d.registry)
@@ -149,7 +150,7 @@ func (w wiring) newControl(path string) (*control, error) {
 		Options: w.adminOptions(),
 		Operations: admin.Operations{
 			Reload: d.reload, Compare: d.compare, Order: d.revocations.Order, LogLevel: d.setLogLevel,
-			Approve: d.grants.Approve, Deny: d.grants.Deny, Sessions: w.answerSessions,
+			Approve: d.grants.Approve, Deny: d.grants.Deny, Sessions: w.answerSessions, DrainHost: w.drainHost,
 			RemoveHost: func(ctx context.Context, host string, on bool) (admin.HostRemoval, error) {
 				return d.enforcer.RemoveHost(ctx, d.current.Load().config.Host, host, on)
 			},
@@ -262,7 +263,8 @@ func (w wiring) newService(g *generation, c config.Listener, at *frontend.Listen
 		},
 		Recorder: record, Log: d.log, KeepAlive: c.KeepAlive, Tracing: d.options.Tracing,
 	}
-	s := &frontend.Service{Config: c, Malformed: record.Malformed, EndCertificates: func() { d.enforcer.EndCertificates(c.Name) }}
+	s := &frontend.Service{Config: c, Malformed: record.Malformed}
+	s.EndCertificates = func(trusted func([]*x509.Certificate) bool) { d.enforcer.EndCertificates(c.Name, trusted) }
 	if c.TLS != nil {
 		var err error
 		if s.Certificates, err = at.CertificatesOf(*c.TLS); err != nil {

@@ -20,6 +20,7 @@ func (w wiring) connectDecisions(stateFile string) (err error) {
 	if d.store, err = decision.Open(stateFile, d.log, d.pulse.Of(stuckState)); err != nil {
 		return err
 	}
+	w.noteHostDrain()
 	d.webhook = w.newWebhook(d.store, stateFile != "")
 	d.enforcer = enforce.New(enforce.Options{
 		Store: d.store, Access: &d.access, Registry: &d.registry, Users: d.users,

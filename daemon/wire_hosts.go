@@ -41,6 +41,8 @@ func (w wiring) report(name string) (r hosts.Report) {
 	case r.Problem == hosts.Unidentified: // says more than Starting
 	case w.hasPeers() && peering.Uninformed(d.peers, *d.started.Load()):
 		r.Problem = hosts.Starting
+	case r.Problem != hosts.CutOff && !d.drainedSince().IsZero(): // CutOff also moves the streams
+		r.Problem = hosts.Drained
 	case r.Problem == "" && g.audit.Blocks() && g.audit.Healthy() != nil:
 		r.Problem = hosts.NoAudit
 	}

@@ -81,7 +81,7 @@ func validRelay(address string) string {
 func particularsOf(p *wire.Particulars) Particulars {
 	return Particulars{
 		Version: p.GetVersion(), ConfigHash: p.GetConfigHash(), AdminAddress: p.GetAdminAddress(), RelayAddress: validRelay(p.GetRelayAddress()),
-		Started: wire.Time(p.GetStartedMs()), Load: Load{InFlight: p.GetInFlight(), Streams: p.GetStreams()},
+		Started: wire.Time(p.GetStartedMs()), Load: Load{InFlight: p.GetInFlight(), Streams: p.GetStreams()}, Drained: p.GetDrained(),
 	}
 }
 

@@ -44,7 +44,7 @@ func (m *Mesh) Describe(p Particulars) {
 	defer m.mu.Unlock()
 	before := m.known.own.particulars
 	m.known.own.particulars = p
-	if !before.Started.Equal(p.Started) || before.Version != p.Version ||
+	if !before.Started.Equal(p.Started) || before.Version != p.Version || before.Drained != p.Drained ||
 		before.ConfigHash != p.ConfigHash || before.AdminAddress != p.AdminAddress || before.RelayAddress != p.RelayAddress {
 		m.known.own.describe(true)
 	}

@@ -89,6 +89,7 @@ export function warnings(s, now = Date.now()) {
     w.push(`Stuck for ${since(p.since, now)}: ${p.what}${p.part ? ` (${p.part})` : ''}. Restart kuberelay, unless a watchdog does.`);
   }
   if (s.draining) w.push('The process is stopping and finishes the requests in flight.');
+  if (s.drainedSince) w.push('This host is drained: proxies and load balancers avoid it until kuberelay hosts undrain.');
   if (s.isolated) w.push(`This host seems to be cut off: ${s.isolatedReason || 'peers reach API servers that it does not'}.`);
   const relayed = s.clusters.flatMap(c => {
     const peers = new Set(servers(c).flatMap(u => u.through ?? []));
@@ -124,6 +125,7 @@ export function warnings(s, now = Date.now()) {
     if (left < 30 * 24 * 3600 * 1000) w.push(`Certificate ${[c.kind, c.name].join(' ').trim()} ${left > 0 ? 'expires' : 'expired'} ${expiry(c.expiresAt, now)}.`);
   }
   for (const p of s.peers) {
+    if (p.drained && !p.self && p.state === 'alive') w.push(`Peer ${p.name} is drained.`);
     if (p.state === 'dead') w.push(`Peer ${p.name} does not answer.`);
     else if (p.state === 'alive' && p.configHash && s.config?.hash && p.configHash !== s.config.hash) {
       w.push(`Peer ${p.name} has a different configuration${p.configDiffersIn ? ` in ${p.configDiffersIn.join(', ')}` : ''}.`);

@@ -28,7 +28,7 @@ func presentedCertificate(state *tls.ConnectionState, p *Peer) (*certificate, *R
 	if state == nil || len(state.PeerCertificates) == 0 {
 		return nil, nil
 	}
-	// All chains were verified when the connection began, and any one is enough: use
+	// The listener has verified all chains but for the time, and any one is enough: use
 	// the one that is valid longest.
 	var best *certificate
 	for _, chain := range state.VerifiedChains {
@@ -49,7 +49,7 @@ func presentedCertificate(state *tls.ConnectionState, p *Peer) (*certificate, *R
 		}
 	}
 	if best == nil {
-		return nil, refuse(ReasonInvalidCertificate, "the client certificate was not issued by this listener's CA; present another, or none")
+		return nil, refuse(ReasonInvalidCertificate, "the client certificate was not issued by this listener's CA, or is not for a client; ask an administrator for a new one, or present none")
 	}
 	best.chains, best.revocations = state.VerifiedChains, p.Revocations
 	return best, nil
@@ -112,7 +112,8 @@ func (c *certificate) resolve(d *Directory, now time.Time, purpose string) (subj
 	case now.Before(c.notBefore):
 		return subject{}, time.Time{}, refuse(ReasonExpired, "the client certificate is not valid yet; check the clocks")
 	case !now.Before(c.notAfter):
-		return subject{}, time.Time{}, refuse(ReasonExpired, "the client certificate has expired; get a new one")
+		return subject{}, time.Time{}, refuse(ReasonExpired, "the client certificate has expired, at "+c.notAfter.UTC().Format(time.RFC3339)+
+			"; ask an administrator for a new one, which kuberelay kubeconfig --client issues")
 	}
 	name := c.leaf.Subject.CommonName
 	all, _ := c.clients(d)

@@ -735,7 +735,9 @@ type Particulars struct {
 	// leaving announces that the node is about to leave.
 	Leaving bool `protobuf:"varint,9,opt,name=leaving,proto3" json:"leaving,omitempty"`
 	// relay_address is the host and port of the node's relay.
-	RelayAddress  string `protobuf:"bytes,10,opt,name=relay_address,json=relayAddress,proto3" json:"relay_address,omitempty"`
+	RelayAddress string `protobuf:"bytes,10,opt,name=relay_address,json=relayAddress,proto3" json:"relay_address,omitempty"`
+	// drained says that an operator has taken the node out of use for maintenance.
+	Drained       bool `protobuf:"varint,11,opt,name=drained,proto3" json:"drained,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -831,6 +833,13 @@ func (x *Particulars) GetRelayAddress() string {
 		return x.RelayAddress
 	}
 	return ""
+}
+
+func (x *Particulars) GetDrained() bool {
+	if x != nil {
+		return x.Drained
+	}
+	return false
 }
 
 // Decision is what an operator decided on one of the nodes.
@@ -1427,7 +1436,7 @@ const file_gossip_wire_facts_proto_rawDesc = "" +
 	"\bsections\x18\x02 \x03(\v2\x19.kuberelay.gossip.SectionR\bsections\"1\n" +
 	"\aSection\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
-	"\x04hash\x18\x02 \x01(\fR\x04hash\"\xa1\x02\n" +
+	"\x04hash\x18\x02 \x01(\fR\x04hash\"\xbb\x02\n" +
 	"\vParticulars\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\tR\aversion\x12\x1f\n" +
 	"\vconfig_hash\x18\x02 \x01(\tR\n" +
@@ -1440,7 +1449,8 @@ const file_gossip_wire_facts_proto_rawDesc = "" +
 	"\akey_ids\x18\b \x03(\tR\x06keyIds\x12\x18\n" +
 	"\aleaving\x18\t \x01(\bR\aleaving\x12#\n" +
 	"\rrelay_address\x18\n" +
-	" \x01(\tR\frelayAddressJ\x04\b\a\x10\b\"\xe1\x01\n" +
+	" \x01(\tR\frelayAddress\x12\x18\n" +
+	"\adrained\x18\v \x01(\bR\adrainedJ\x04\b\a\x10\b\"\xe1\x01\n" +
 	"\bDecision\x123\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1f.kuberelay.gossip.Decision.KindR\x04kind\x12\x16\n" +
 	"\x06target\x18\x02 \x01(\fR\x06target\x12\x18\n" +

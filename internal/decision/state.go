@@ -26,6 +26,9 @@ type State struct {
 	// Host is the name of the host that wrote the file. Another one does not take over
 	// what was granted.
 	Host string `json:"host,omitempty"`
+	// HostDrained is when an operator took this host out of use; zero: it is in use. Unlike the other
+	// decisions, it does not apply to the peers.
+	HostDrained time.Time `json:"hostDrained,omitzero"`
 	// Mesh holds all decisions that the peers know, in gossip's form.
 	Mesh []gossip.Intent `json:"mesh,omitempty"`
 	// Pending are decisions of this host that were not sent to the peers yet:
@@ -99,7 +102,8 @@ func (s State) clone() State {
 }
 
 func (s State) equal(other State) bool {
-	return s.SameDecisions(other) && slices.Equal(s.Presented, other.Presented) && bytes.Equal(s.Notices, other.Notices) &&
+	return s.SameDecisions(other) && s.HostDrained.Equal(other.HostDrained) &&
+		slices.Equal(s.Presented, other.Presented) && bytes.Equal(s.Notices, other.Notices) &&
 		slices.EqualFunc(s.Peers, other.Peers, gossip.KnownPeer.Equal)
 }
 

@@ -217,6 +217,9 @@ func (s *Store) IsRevoked(client string) bool {
 // Log logs what is in effect, as a reminder at start.
 func (s *Store) Log() {
 	state := s.Snapshot()
+	if !state.HostDrained.IsZero() {
+		s.log.Warn("this host is drained; kuberelay hosts undrain lets it be used again", zap.Time("since", state.HostDrained))
+	}
 	for _, r := range state.Revoked {
 		fields := []zap.Field{zap.String("client", r.Client), zap.Time("since", r.Since), zap.String("reason", r.Reason)}
 		if !r.Until.IsZero() {

@@ -37,6 +37,7 @@ type Problem string
 const (
 	Stopping     Problem = "stopping"
 	Starting     Problem = "starting"
+	Drained      Problem = "drained"
 	CutOff       Problem = "cut-off"
 	Degraded     Problem = "degraded"
 	NoAudit      Problem = "audit"
@@ -48,6 +49,7 @@ const (
 var problems = map[Problem]string{
 	Stopping:     "the host is stopping",
 	Starting:     "the host has just started, and does not know its peers' revocations yet",
+	Drained:      "an operator has drained the host",
 	CutOff:       "the host cannot reach the cluster",
 	Degraded:     "none of the host's API servers is READY",
 	NoAudit:      "the host cannot write its audit log",

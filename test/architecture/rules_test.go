@@ -36,7 +36,7 @@ var imports = map[string][]string{
 	"cli": {
 		"internal/net/neterr", "internal/cred/expiry", "auth", "internal/daemon/cluster",
 		"admin", "auth/identify", "auth/policy", "config", "daemon", "gossip", "health", "proxy", "proxy/filter",
-		"internal/cli/autostart", "internal/cli/doctor", "internal/cli/logging", "internal/cli/login",
+		"internal/cli/autostart", "internal/cli/doctor", "internal/cli/issued", "internal/cli/logging", "internal/cli/login",
 		"internal/cli/portforward", "internal/cli/rbac", "internal/cli/sdnotify", "internal/cli/sessions",
 		"internal/cli/runfiles", "internal/os/subprocess",
 		"internal/cli/setup", "internal/cli/tracing", "internal/cred/authority", "internal/cred/secret", "internal/daemon/configdiff",
@@ -97,10 +97,15 @@ var imports = map[string][]string{
 
 	"internal/cli/autostart": {"internal/net/listen", "internal/net/peercred", "internal/os/fileperm", "internal/proxy/answer", "internal/run/guard"},
 	"internal/cli/doctor": {
+		"internal/cli/issued", "internal/cred/authority",
 		"internal/net/neterr", "internal/cred/expiry", "internal/daemon/configdiff", "internal/daemon/cluster",
 		"admin", "auth", "auth/identify", "auth/source", "config", "internal/cli/rbac", "internal/cred/crl",
 		"internal/cred/oidcclient", "internal/cred/secret", "internal/decision", "internal/kube/endpoints",
 		"internal/os/fileperm", "internal/run/guard", "internal/text/textfile", "internal/text/message",
+	},
+	"internal/cli/issued": {
+		"admin", "auth/identify", "config", "internal/cred/authority", "internal/cred/crl", "internal/cred/expiry",
+		"internal/os/fileperm", "internal/text/textfile",
 	},
 	"internal/cli/logging": {"internal/run/guard"},
 	"internal/cli/login": {
@@ -112,7 +117,7 @@ var imports = map[string][]string{
 	"internal/cli/runfiles":    {"internal/cred/authority"},
 	"internal/cli/sdnotify":    {"internal/run/guard"},
 	"internal/cli/sessions":    {"internal/recording", "internal/text/terminal", "internal/text/textfile"},
-	"internal/cli/setup":       {"config", "gossip", "internal/cli/rbac", "internal/cred/authority", "internal/net/listen", "internal/os/filelock", "internal/os/fileperm"},
+	"internal/cli/setup":       {"config", "gossip", "internal/cli/rbac", "internal/cred/authority", "internal/cred/crl", "internal/text/textfile", "internal/net/listen", "internal/os/filelock", "internal/os/fileperm"},
 	"internal/cli/tracing":     {"internal/run/guard", "internal/text/textfile"},
 
 	"internal/cmd/manpages": {"cli"},

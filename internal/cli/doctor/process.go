@@ -71,7 +71,7 @@ func (d *doctor) process(ctx context.Context, cfg *config.Configuration) (runnin
 	for _, file := range s.Files {
 		f.fail("files", "remove the cause: kuberelay tries again every second; do not restart it before", "the %s %s cannot be used: %s", file.What, file.Path, file.Error)
 	}
-	return true, slices.Concat(f.list, peers(s), relay(s))
+	return true, slices.Concat(f.list, drainedHosts(s), peers(s), relay(s))
 }
 
 // withoutControlSocket returns the status of a process that has lost its control socket, but

@@ -125,7 +125,9 @@ func (d *doctor) kubeconfig(ctx context.Context, f *findings, s *site) {
 		f.warn("credential", "give the kubeconfig a user: health checks and discovery need one on most clusters", "the kubeconfig's user has none: probes are anonymous")
 		return
 	}
-	d.validity(f, what, lease.Expiry(), s.lasting(lease.Expiry()))
+	if !d.ownCertificate(f, lease) {
+		d.validity(f, what, lease.Expiry(), s.lasting(lease.Expiry()))
+	}
 }
 
 // hosts returns the kubeconfig's server and, if that is a host of a service, the other known hosts.

@@ -37,6 +37,9 @@ type RenewOptions struct {
 	// SelfSigned allows a listener's self-signed certificate to be replaced, although its clients
 	// then need a new kubeconfig.
 	SelfSigned bool
+	// NewAuthority replaces the service's authority with that of Bundle or, without one, with a new
+	// one on this host. It goes with neither WithConfig nor SelfSigned.
+	NewAuthority bool
 }
 
 // Renewed says what was renewed.
@@ -73,14 +76,24 @@ func Renew(ctx context.Context, o RenewOptions) (_ Renewed, err error) {
 	if _, r.cfg, err = readConfiguration(o.Config); err != nil {
 		return Renewed{}, err
 	}
+	if o.NewAuthority && absent(filepath.Join(r.dir, authority.KeyFile)) != nil {
+		lock, err := lockAuthority(ctx, r.dir)
+		if err != nil {
+			return Renewed{}, fmt.Errorf("cannot replace the authority: %w", err)
+		}
+		defer lock.Close()
+	}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, r.disk.undo())
 		}
 	}()
-	if o.Bundle != nil {
+	switch {
+	case o.Bundle != nil:
 		err = r.fromBundle(ctx)
-	} else {
+	case o.NewAuthority:
+		err = r.fromNewAuthority()
+	default:
 		err = r.fromAuthority()
 	}
 	if err != nil {

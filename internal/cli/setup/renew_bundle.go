@@ -28,21 +28,13 @@ func (r *renewal) fromBundle(ctx context.Context) error {
 		f.Content = r.cfg.Host.Expand(f.Content) // a kubeconfig names other files
 		bundled[filepath.Join(r.dir, f.Name)] = f
 	}
-	authorityFile := filepath.Join(r.dir, authority.CertFile)
-	trusted, err := authority.ReadChain(authorityFile)
-	if err != nil {
-		return fmt.Errorf("%s: %w", authorityFile, err)
-	}
-	if !slices.ContainsFunc(trusted, leafOf(bundled[authorityFile].Content).Equal) {
-		return fmt.Errorf("the bundle is from another service: its authority is not in %s", authorityFile)
-	}
 	r.disk.owner = secretsOwner(r.cfg)
-	if r.WithConfig {
-		if r.cfg, err = r.usableConfiguration(ctx, b); err != nil {
-			return err
-		}
+	if r.NewAuthority {
+		err = r.takeAuthority(bundled)
+	} else {
+		err = r.takeUnderSameAuthority(ctx, b, bundled)
 	}
-	if err := r.takeCertificates(bundled, trusted); err != nil {
+	if err != nil {
 		return err
 	}
 	for _, f := range b.Files {
@@ -68,6 +60,24 @@ func (r *renewal) fromBundle(ctx context.Context) error {
 	return r.disk.failure()
 }
 
+// takeUnderSameAuthority takes the certificates of a bundle whose authority this host trusts.
+func (r *renewal) takeUnderSameAuthority(ctx context.Context, b *bundle, bundled map[string]bundleFile) error {
+	authorityFile := filepath.Join(r.dir, authority.CertFile)
+	trusted, err := authority.ReadChain(authorityFile)
+	if err != nil {
+		return fmt.Errorf("%s: %w", authorityFile, err)
+	}
+	if !slices.ContainsFunc(trusted, leafOf(bundled[authorityFile].Content).Equal) {
+		return fmt.Errorf("the bundle is from another service: its authority is not in %s. If you have replaced this service's authority, add --new-authority", authorityFile)
+	}
+	if r.WithConfig {
+		if r.cfg, err = r.usableConfiguration(ctx, b); err != nil {
+			return err
+		}
+	}
+	return r.takeCertificates(bundled, trusted)
+}
+
 // put creates a file of the configuration's directory at once, or replaces it when all are ready.
 func (r *renewal) put(f bundleFile) {
 	if path := filepath.Join(r.dir, f.Name); absent(path) != nil {
@@ -85,11 +95,10 @@ func (r *renewal) takeCertificates(bundled map[string]bundleFile, trusted []*x50
 		delete(bundled, c.keyFile)
 		current, _ := os.ReadFile(c.certFile) // a damaged file is replaced
 		next, old := leafOf(chain.Content), leafOf(current)
-		issuedOld := func(a *x509.Certificate) bool { return old.CheckSignatureFrom(a) == nil }
 		switch {
-		case chain.Content == nil || key.Content == nil || old.Raw != nil && !slices.ContainsFunc(trusted, issuedOld):
+		case chain.Content == nil || key.Content == nil || old.Raw != nil && !issuedBy(old, trusted):
 			r.warn(foreign, c.certFile, until(old.NotAfter))
-		case next.Equal(old) || next.NotBefore.Before(old.NotBefore):
+		case !r.NewAuthority && (next.Equal(old) || next.NotBefore.Before(old.NotBefore)): // a new authority can be taken again
 			return fmt.Errorf("the bundle is not newer than %s: write a new one with kuberelay hosts add --replace %s", c.certFile, r.cfg.Host.Name)
 		default:
 			r.put(key)

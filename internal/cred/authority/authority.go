@@ -25,6 +25,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
@@ -45,6 +46,9 @@ const (
 
 	// HostLifetime is the usual lifetime of a listener's or relay's certificate.
 	HostLifetime = 5 * year
+
+	// namePrefix begins the common name of every authority that [New] creates.
+	namePrefix = "kuberelay authority "
 
 	// backdate makes a new certificate valid on a machine whose clock is behind.
 	backdate = time.Hour
@@ -70,7 +74,7 @@ func New() (*Authority, error) {
 	}
 	now := time.Now()
 	template := &x509.Certificate{
-		Subject:   pkix.Name{CommonName: "kuberelay authority " + rand.Text()[:8]},
+		Subject:   pkix.Name{CommonName: namePrefix + rand.Text()[:8]},
 		NotBefore: now.Add(-backdate), NotAfter: now.Add(Lifetime),
 		IsCA: true, BasicConstraintsValid: true, MaxPathLenZero: true,
 		KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
@@ -83,6 +87,10 @@ func New() (*Authority, error) {
 	return &Authority{certificate, key}, err
 }
 
+// Generated reports whether a name is that of an authority which [New] has created. Anybody can
+// choose such a name, so this is no reason to trust a certificate.
+func Generated(name pkix.Name) bool { return strings.HasPrefix(name.CommonName, namePrefix) }
+
 // Load reads the authority in a directory. The error is [ErrNoKey] if its key is not there.
 func Load(dir string) (*Authority, error) {
 	certFile, keyFile := filepath.Join(dir, CertFile), filepath.Join(dir, KeyFile)
@@ -94,7 +102,7 @@ func Load(dir string) (*Authority, error) {
 		return nil, fmt.Errorf("cannot read the service's authority: %w: run this as root", err)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%s and %s are not an authority and its key: %w", certFile, keyFile, err)
+		return nil, fmt.Errorf("%s and %s are not an authority and its key: %w; if kuberelay renew --new-authority was interrupted, run it again", certFile, keyFile, err)
 	}
 	if err := fileperm.Secret(keyFile); err != nil {
 		return nil, err
@@ -153,6 +161,12 @@ func (a *Authority) Renew(old *x509.Certificate, lifetime time.Duration) ([]byte
 		role.URIs, role.ExtKeyUsage = nil, []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}
 	}
 	return a.sign(&role, old.PublicKey, lifetime)
+}
+
+// Reissue issues a certificate with the names and role of an old one, and a new key. The caller
+// decides whether to trust the old certificate.
+func (a *Authority) Reissue(old *x509.Certificate, lifetime time.Duration) (Pair, error) {
+	return a.issue(old, lifetime)
 }
 
 func (a *Authority) issue(role *x509.Certificate, lifetime time.Duration) (Pair, error) {

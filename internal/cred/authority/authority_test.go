@@ -52,7 +52,11 @@ func TestACertificateHasOneRoleAndKeepsItWhenRenewed(t *testing.T) {
 	} {
 		old := leaf(pair)
 		renewed := leaf(Pair{must(a.Renew(old, HostLifetime)), pair.Key})
-		for _, c := range []*x509.Certificate{old, renewed} {
+		reissued := leaf(must(a.Reissue(old, time.Hour)))
+		if string(reissued.RawSubjectPublicKeyInfo) == string(old.RawSubjectPublicKeyInfo) || !Generated(reissued.Issuer) || Generated(reissued.Subject) {
+			t.Errorf("the reissued certificate of a %s has the old key, or its authority is not recognised", role)
+		}
+		for _, c := range []*x509.Certificate{old, renewed, reissued} {
 			if got := roles(a, c); got != role || !a.Issued(c) || other.Issued(c) || SelfSigned(c) || c.IsCA {
 				t.Errorf("the certificate of a %s is accepted as %q", role, got)
 			}

@@ -1,20 +1,22 @@
 package enforce
 
 import (
-	"strings"
+	"crypto/x509"
 
-	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/proxy"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 )
 
 var errAuthority = &flight.EndedError{Reason: flight.CloseRemoved, Message: "the authority of clients' certificates was replaced"}
 
-// EndCertificates ends the requests at a listener whose clients were identified by a certificate.
-// It is for a listener whose authority for clients has been replaced.
-func (e *Enforcer) EndCertificates(listener string) {
+// EndCertificates ends the requests at a listener whose clients' certificates are no longer trusted.
+// It is for a listener whose authorities for clients have changed.
+func (e *Enforcer) EndCertificates(listener string, trusted func([]*x509.Certificate) bool) {
 	e.o.Registry.Revoke(func(c *proxy.Caller) error {
-		if c.Listener == listener && strings.Contains(c.Identity.Method(), string(identify.Certificate)) {
+		if c.Listener != listener {
+			return nil
+		}
+		if presented := c.Identity.Certificates(); presented != nil && !trusted(presented) {
 			return errAuthority
 		}
 		return nil

@@ -64,6 +64,14 @@ func openCertificates(files config.ListenerTLS, inForce *crl.Lists) (*Certificat
 
 func (c *Certificates) authority() authority { return c.current.Load().authority }
 
+// state is the reading in force; nil if c is.
+func (c *Certificates) state() *tlsState {
+	if c == nil {
+		return nil
+	}
+	return c.current.Load()
+}
+
 // paths are the configured files.
 func (c *Certificates) paths() []string {
 	paths := []string{c.files.CertFile, c.files.KeyFile}
@@ -111,7 +119,7 @@ func (c *Certificates) read() (*tlsState, error) {
 	if !s.config.ClientCAs.AppendCertsFromPEM(pem) {
 		return nil, fmt.Errorf("client CA file %s: contains no PEM certificate", c.files.ClientCAFile)
 	}
-	s.config.ClientAuth = tls.VerifyClientCertIfGiven
+	s.config.ClientAuth = tls.RequestClientCert // see [tlsState.verify]
 	s.authority, s.issuers = sha256.Sum256(pem), crl.Authorities(pem)
 	return s, nil
 }
@@ -154,7 +162,7 @@ func (s *tlsState) newer(before *tlsState) bool {
 }
 
 // RefreshCertificates reloads the certificates if their files have changed, and ends
-// the requests of clients whose authority is no longer in use.
+// the requests of clients whose certificates no longer verify.
 func (l *Listener) RefreshCertificates() {
 	s := l.service.Load()
 	if s.Certificates == nil {
@@ -170,7 +178,7 @@ func (l *Listener) RefreshCertificates() {
 		l.log.Info("reloaded the listener's certificate", name)
 	}
 	if changed {
-		s.EndCertificates()
+		s.endUntrusted()
 	}
 	l.refreshRevocations(s)
 }

@@ -49,7 +49,7 @@ func TestChangedCertificatesAreReloaded(t *testing.T) {
 		t.Fatal(err)
 	}
 	state := c.current.Load()
-	if commonNameOf(t, state.config) != "first" || state.config.ClientAuth != tls.VerifyClientCertIfGiven || !state.config.SessionTicketsDisabled {
+	if commonNameOf(t, state.config) != "first" || state.config.ClientAuth != tls.RequestClientCert || !state.config.SessionTicketsDisabled {
 		t.Errorf("certificate %q, client auth %v, tickets disabled %t", commonNameOf(t, state.config), state.config.ClientAuth, state.config.SessionTicketsDisabled)
 	}
 	if changed, err := c.refresh(); changed || err != nil || c.current.Load() != state {

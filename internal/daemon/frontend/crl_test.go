@@ -1,6 +1,7 @@
 package frontend
 
 import (
+	"crypto/x509"
 	"errors"
 	"os"
 	"path/filepath"
@@ -46,7 +47,7 @@ func TestRevocationListsAreReloaded(t *testing.T) {
 	l := New(config.Listener{}, Options{Log: zap.New(core)})
 	serve := func(c *Certificates) {
 		t.Helper()
-		if err := l.Update(&Service{Certificates: c, EndCertificates: func() {}}); err != nil {
+		if err := l.Update(&Service{Certificates: c, EndCertificates: func(func([]*x509.Certificate) bool) {}}); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -58,7 +58,8 @@ func (f *front) wasCalled(call string) bool {
 // service is one whose handler says who is at the other end.
 func (f *front) service(c config.Listener) *Service {
 	f.t.Helper()
-	s := &Service{Config: c, Drain: f.note("drain"), Remove: f.note("remove"), EndCertificates: f.note("end certificates")}
+	s := &Service{Config: c, Drain: f.note("drain"), Remove: f.note("remove")}
+	s.EndCertificates = func(func([]*x509.Certificate) bool) { f.note("end certificates")() }
 	s.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		p := PeerOf(r)
 		fmt.Fprintf(w, "loopback %t, uid known %t, stale %t, certificate %t", p.Loopback, p.UIDKnown, p.Stale, r.TLS != nil && len(r.TLS.PeerCertificates) > 0)

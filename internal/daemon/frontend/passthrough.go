@@ -1,6 +1,7 @@
 package frontend
 
 import (
+	"crypto/x509"
 	"net/http"
 
 	"github.com/kuberelay/kuberelay/config"
@@ -12,7 +13,7 @@ import (
 func Passing(c config.Listener, settings *passthrough.Settings) *Service {
 	nothing := func() {}
 	return &Service{
-		Config: c, Passthrough: settings, Drain: nothing, Remove: nothing, EndCertificates: nothing,
+		Config: c, Passthrough: settings, Drain: nothing, Remove: nothing, EndCertificates: func(func([]*x509.Certificate) bool) {},
 		Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Connection", "close")
 			http.Error(w, "kuberelay: the listener's mode is now "+string(c.Mode), http.StatusMisdirectedRequest)

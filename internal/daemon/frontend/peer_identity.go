@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"net"
 	"net/http"
+	"sync/atomic"
 
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
@@ -15,7 +16,8 @@ import (
 // connection is what is known of a connection from its start to its end.
 type connection struct {
 	peer      identify.Peer
-	authority authority // with which client certificates were verified
+	authority authority                // that the handshake has asked for
+	verified  atomic.Pointer[verified] // nil until a request has a client certificate
 }
 
 type connectionKey struct{}
@@ -47,7 +49,7 @@ func (l *Listener) identified(ctx context.Context, c net.Conn) context.Context {
 		Revocations: &l.revocations,
 	}}
 	if secure, ok := c.(*tls.Conn); ok {
-		if m, ok := secure.NetConn().(*verifiedConn); ok {
+		if m, ok := secure.NetConn().(*askingConn); ok {
 			known.authority = m.authority
 		}
 	}
@@ -63,15 +65,14 @@ func PeerOf(r *http.Request) *identify.Peer {
 	return &identify.Peer{Loopback: true, Why: "the connection was accepted while the listener's mode was single"}
 }
 
-// verifiedConn is a connection below TLS that remembers with which authority it verifies
-// clients.
-type verifiedConn struct {
+// askingConn is a connection below TLS that remembers for which authority's certificates it asks.
+type askingConn struct {
 	net.Conn
 	authority authority
 }
 
 // NetConn returns the connection itself.
-func (m *verifiedConn) NetConn() net.Conn { return m.Conn }
+func (m *askingConn) NetConn() net.Conn { return m.Conn }
 
 // prepare puts an accepted connection below TLS, if that is configured, with the
 // current certificate.
@@ -85,5 +86,5 @@ func (l *Listener) prepare(c net.Conn) net.Conn {
 	if s.Config.HTTP2 {
 		settings = withHTTP2(settings)
 	}
-	return tls.Server(&verifiedConn{c, current.authority}, settings)
+	return tls.Server(&askingConn{c, current.authority}, settings)
 }

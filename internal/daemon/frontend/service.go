@@ -1,7 +1,7 @@
 package frontend
 
 import (
-	"context"
+	"crypto/x509"
 	"net/http"
 	"os"
 	"slices"
@@ -27,9 +27,9 @@ type Service struct {
 	// Remove ends the open requests of unidentified clients, and refuses their further
 	// ones: the listener was removed, or identifies its clients from now on.
 	Remove func()
-	// EndCertificates ends the requests of clients that were identified by certificate, when
-	// the authority of these certificates has been replaced.
-	EndCertificates func()
+	// EndCertificates ends the requests of clients whose certificates are not trusted, after
+	// the authorities have changed. trusted gets a client's certificate, and then its issuers.
+	EndCertificates func(trusted func([]*x509.Certificate) bool)
 }
 
 // Update replaces what is served. Connections stay. An error is about the mode of a
@@ -48,7 +48,7 @@ func (l *Listener) Update(s *Service) error {
 		old.Remove()
 	}
 	if old.Certificates != nil && (s.Certificates == nil || s.Certificates.authority() != old.Certificates.authority()) {
-		s.EndCertificates()
+		s.endUntrusted()
 	}
 	if old.Config.SocketMode != s.Config.SocketMode {
 		return l.chmod(os.FileMode(s.Config.SocketMode))
@@ -72,14 +72,8 @@ func (l *Listener) serve(w http.ResponseWriter, r *http.Request) {
 	if r.ProtoMajor == 2 && (!s.Config.HTTP2 || s.Certificates == nil) {
 		w.Header().Set("Connection", "close") // a reload has switched it off
 	}
-	if l.Stale(r) {
-		// The client has to connect again. Until then it is refused even if it has other
-		// evidence: all evidence that a client presents has to be valid.
-		stale := &connection{peer: *PeerOf(r)}
-		stale.peer.Stale = true
-		r = r.WithContext(context.WithValue(r.Context(), connectionKey{}, stale))
-		r.TLS = nil
-		w.Header().Set("Connection", "close")
+	if hasCertificate(r) {
+		r = l.withVerifiedCertificate(w, r)
 	}
 	s.Handler.ServeHTTP(w, r)
 }
@@ -95,15 +89,4 @@ func (l *Listener) malformed(client string, code int, why string) {
 func tunnels(upgrade string) bool {
 	upgrade = strings.ToLower(upgrade)
 	return strings.Contains(upgrade, "websocket") || strings.Contains(upgrade, "spdy")
-}
-
-// Stale reports whether a request's client certificate was verified with an authority
-// that is no longer the listener's.
-func (l *Listener) Stale(r *http.Request) bool {
-	if r.TLS == nil || len(r.TLS.PeerCertificates) == 0 {
-		return false
-	}
-	known, ok := r.Context().Value(connectionKey{}).(*connection)
-	now := l.service.Load()
-	return !ok || now.Certificates == nil || known.authority != now.Certificates.authority()
 }

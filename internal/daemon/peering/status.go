@@ -45,7 +45,7 @@ func (m *Mesh) Status() (s admin.Status) {
 	self := m.options.Self()
 	s.Peers = append(s.Peers, admin.PeerStatus{
 		Name: snapshot.Node, Address: snapshot.Address, Self: true, NameConflict: snapshot.Rival, State: admin.PeerAlive,
-		Version: self.Version, ConfigHash: self.ConfigHash, KeyIDs: snapshot.KeyIDs,
+		Version: self.Version, ConfigHash: self.ConfigHash, Drained: self.Drained, KeyIDs: snapshot.KeyIDs,
 		UDP: admin.UDPOK, Observations: observations[snapshot.Node],
 	})
 	if IsRemoved(m) {
@@ -61,7 +61,7 @@ func (m *Mesh) Status() (s admin.Status) {
 		s.Peers = append(s.Peers, admin.PeerStatus{
 			Name: p.Name, Address: p.Address, NameConflict: p.Rival, State: stateOf(p), Version: p.Version, ConfigHash: p.ConfigHash,
 			KeyIDs: p.KeyIDs, AdminAddress: p.AdminAddress, LastHeard: p.LastHeard, UDP: p.UDP, Observations: observations[p.Name], Load: loadOf(p),
-			Services: p.Services, ClockOffsetSeconds: int64(p.ClockOffset.Seconds()),
+			Services: p.Services, Drained: p.Drained, ClockOffsetSeconds: int64(p.ClockOffset.Seconds()),
 		})
 	}
 	compareConfigurations(m, s.Peers)

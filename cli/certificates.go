@@ -1,0 +1,170 @@
+package cli
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cli/issued"
+	"github.com/kuberelay/kuberelay/internal/cred/authority"
+	"github.com/kuberelay/kuberelay/internal/text/message"
+)
+
+const certificatesLong = `Lists the certificates that kuberelay kubeconfig --client has issued on this
+host, under the names that kuberelay revoke takes. A certificate is:
+
+  valid            accepted
+  expiring         accepted for less than 30 days: print a new kubeconfig
+  expired          refused from now on
+  revoked          refused by its own name, or by a revocation list
+  client-revoked   refused until the revocation of its client ends
+  no-client        refused until a client has its common name again
+  untrusted        refused, because its authority was replaced
+  unknown          accepted unless it is revoked, which the process cannot tell
+
+The record is the directory certificates beside the configuration file. It
+contains no key. Deleting a file there does not revoke its certificate.`
+
+func newCertificates(s streams) *cobra.Command {
+	var file, client, output string
+	cmd := &cobra.Command{
+		Use:   "certificates [--client=NAME] [options]",
+		Short: "List the certificates that users were given",
+		Long:  certificatesLong,
+		Example: `COMMAND
+
+# Revoke every certificate that alice has so far
+COMMAND --client=alice -o name | xargs -n1 kuberelay revoke`,
+		DisableFlagsInUseLine: true,
+		ValidArgsFunction:     cobra.NoFileCompletions,
+		Args:                  noArguments,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if !slices.Contains([]string{"table", "name", "json"}, output) {
+				return &usageError{cmd, fmt.Errorf("--output %q: want table, name or json", output)}
+			}
+			cfg, err := readConfiguration(file)
+			if err != nil {
+				return err
+			}
+			all, unread := recordedCertificates(cmd.Context(), cfg, file)
+			all = slices.DeleteFunc(all, func(c issued.Certificate) bool { return client != "" && c.Client != client })
+			switch {
+			case len(all) == 0 && client != "" && !slices.Contains(clientNames(cfg), client):
+				return errors.Join(unread, &admin.NotFoundError{Kind: "client", Name: client, Have: clientNames(cfg)})
+			case len(all) == 0 && unread == nil:
+				fmt.Fprintf(s.err, "No certificate is on record. %s\n", unrecorded(file))
+			case slices.ContainsFunc(all, func(c issued.Certificate) bool { return c.State == issued.Unknown }):
+				fmt.Fprintln(s.err, "warning: cannot learn from the running process which certificates are revoked: see kuberelay status")
+			}
+			return errors.Join(writeCertificates(s.out, all, output), unread)
+		},
+	}
+	fs := cmd.Flags()
+	fs.StringVar(&file, "config", defaultConfig, "Path of the configuration file.")
+	fs.StringVar(&client, "client", "", "Name of the client whose certificates to list. Default: all clients.")
+	fs.StringVarP(&output, "output", "o", "table", "Output format. One of (table|name|json).")
+	complete(cmd, "output", "table", "name", "json")
+	completeFromConfiguration(cmd, &file, "client", clientNames)
+	_ = cmd.MarkFlagFilename("config", "yaml", "yml")
+	return cmd
+}
+
+func clientNames(c *config.Configuration) (names []string) {
+	for i := range c.Clients {
+		names = append(names, c.Clients[i].Name)
+	}
+	return names
+}
+
+// recordedCertificates returns the certificates on record beside a configuration file, with their
+// states. The error is that of [issued.Read].
+func recordedCertificates(ctx context.Context, cfg *config.Configuration, file string) ([]issued.Certificate, error) {
+	all, err := issued.Read(filepath.Dir(file))
+	if len(all) == 0 {
+		return nil, err
+	}
+	var known *admin.Status
+	if status, err := statusOf(ctx, cfg.Admin.ControlSocket); err == nil {
+		known = &status
+	}
+	issued.Assess(all, cfg, known, time.Now())
+	return all, err
+}
+
+// unrecorded says where the certificates are that the record beside a configuration file lacks.
+func unrecorded(file string) string {
+	if _, err := os.Stat(filepath.Join(filepath.Dir(file), authority.KeyFile)); err != nil {
+		return "The record is on the host that has the key of the service's authority: run kuberelay certificates there."
+	}
+	return "Certificates of earlier releases and of other authorities are not recorded; the audit log names those that were used."
+}
+
+func writeCertificates(out io.Writer, all []issued.Certificate, output string) error {
+	var b strings.Builder
+	switch output {
+	case "json":
+		encoder := json.NewEncoder(out)
+		encoder.SetIndent("", "  ")
+		return encoder.Encode(map[string]any{"certificates": append([]issued.Certificate{}, all...)})
+	case "name":
+		for _, c := range all {
+			b.WriteString(c.Name + "\n")
+		}
+	default:
+		b.WriteString(certificatesTable(all))
+	}
+	_, err := io.WriteString(out, b.String())
+	return err
+}
+
+func certificatesTable(all []issued.Certificate) string {
+	var rows [][]any
+	for _, c := range all {
+		state := string(c.State)
+		if !c.RevokedUntil.IsZero() {
+			state += " until " + c.RevokedUntil.UTC().Format(time.RFC3339)
+		}
+		rows = append(rows, []any{c.Client, state, c.IssuedAt.UTC().Format(time.RFC3339), c.ExpiresAt.UTC().Format(time.DateOnly), c.Name})
+	}
+	var b strings.Builder
+	writeTable(&b, "CLIENT\tSTATE\tISSUED\tEXPIRES\tNAME", rows)
+	return strings.TrimPrefix(b.String(), "\n")
+}
+
+// writeWorkingAgain says which certificates work again after the revocation of a name was lifted:
+// one of them may be the reason for that revocation.
+func (c *control) writeWorkingAgain(cmd *cobra.Command, s streams, lifted string) error {
+	cfg, file := c.configuration(cmd)
+	if cfg == nil {
+		return nil
+	}
+	all, unread := recordedCertificates(cmd.Context(), cfg, file)
+	if unread != nil {
+		fmt.Fprintln(s.err, "warning: "+message.OneLine(unread.Error()))
+	}
+	all = slices.DeleteFunc(all, func(c issued.Certificate) bool { return !c.CoveredBy(lifted) })
+	recorded, text := len(all), ""
+	all = slices.DeleteFunc(all, func(c issued.Certificate) bool { return !c.State.MayWork() })
+	client, _, _ := strings.Cut(lifted, "/")
+	switch _, err := commonNameOf(cfg, client); {
+	case len(all) > 0:
+		text = "\nThese certificates work again. If one was stolen, revoke it for good with kuberelay revoke NAME.\n" + certificatesTable(all)
+	case recorded > 0:
+		text = "\nNo certificate on record works again.\n"
+	case err == nil:
+		text = "\nAny certificate of this client works again, unless it is revoked by its own name. " + unrecorded(file) + "\n"
+	}
+	_, err := io.WriteString(s.out, text)
+	return err
+}

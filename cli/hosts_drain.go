@@ -1,0 +1,148 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/kuberelay/kuberelay/admin"
+)
+
+func newHostsDrain(s streams) *cobra.Command {
+	var c control
+	var wait time.Duration
+	cmd := &cobra.Command{
+		Use:   "drain [--wait=DURATION]",
+		Short: "Take this host out of use for maintenance",
+		Long: `Takes this host out of use for maintenance. Each kuberelay proxy sends its new
+requests to other hosts, and /readyz answers 503, so load balancers do the same.
+
+The host ends and refuses nothing. Open shells and port forwards go on, and the
+command says how many there are. Proxies move their watches when the host stops.
+It still serves kubectl without a proxy, and proxies that have no other host.
+
+The drain lasts until kuberelay hosts undrain, also across restarts. Every host
+shows it in kuberelay hosts list.`,
+		Example: `# Restart once the last shell has ended
+COMMAND --wait=1h && systemctl restart kuberelay`,
+		DisableFlagsInUseLine: true,
+		ValidArgsFunction:     cobra.NoFileCompletions,
+		Args:                  noArguments,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if wait < 0 {
+				return &usageError{cmd, fmt.Errorf("--wait %v: must not be negative", wait)}
+			}
+			return c.do(cmd, func(ctx context.Context, client *admin.Client) error {
+				done, err := client.DrainHost(ctx)
+				if err != nil {
+					return err
+				}
+				status, err := client.Status(ctx)
+				if err != nil {
+					return err
+				}
+				for _, warning := range drainWarnings(done, status) {
+					fmt.Fprintln(s.err, "warning: "+warning)
+				}
+				if _, err := fmt.Fprintf(s.out, "This host is drained: proxies and load balancers use the others.\n%s\n", stillOpen(status.InFlight)); err != nil || wait == 0 {
+					return err
+				}
+				return awaitShells(ctx, s.out, client.Status, status.InFlight, wait)
+			})
+		},
+	}
+	cmd.Flags().DurationVar(&wait, "wait", 0, "How long to wait until no shell or port forward is open, such as 1h. If one is left then, the command fails. 0 means not to wait.")
+	complete(cmd, "wait")
+	c.addFlags(cmd.Flags())
+	return cmd
+}
+
+func newHostsUndrain(s streams) *cobra.Command {
+	var c control
+	cmd := &cobra.Command{
+		Use:                   "undrain",
+		Short:                 "Let this host be used again",
+		Long:                  "Ends the effect of kuberelay hosts drain on this host.",
+		Example:               "COMMAND",
+		DisableFlagsInUseLine: true,
+		ValidArgsFunction:     cobra.NoFileCompletions,
+		Args:                  noArguments,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return c.do(cmd, func(ctx context.Context, client *admin.Client) error {
+				done, err := client.UndrainHost(ctx)
+				if err != nil {
+					return err
+				}
+				text := "This host is no longer drained.\n"
+				if done.Unchanged {
+					text = "This host was not drained; nothing changed.\n"
+				}
+				_, err = io.WriteString(s.out, text)
+				return err
+			})
+		},
+	}
+	c.addFlags(cmd.Flags())
+	return cmd
+}
+
+func drainWarnings(done admin.HostDrain, s admin.Status) (all []string) {
+	if done.Unsaved {
+		all = append(all, "the configuration has no stateFile, so a restart ends the drain")
+	}
+	if !slices.ContainsFunc(s.Peers, func(p admin.PeerStatus) bool { return !p.Self && p.State == admin.PeerAlive && !p.Drained }) {
+		all = append(all, "this host knows no other that is alive and not drained: proxies keep using it, and a load balancer may have no host left")
+	}
+	return all
+}
+
+// stillOpen says what a stop of the host would end or move.
+func stillOpen(n admin.InFlightStatus) string {
+	text := "No shell or port forward is open."
+	if n.Upgrades > 0 {
+		text = fmt.Sprintf("Shells and port forwards that are still open: %d. Stopping the host would end them.", n.Upgrades)
+	}
+	if streams := n.Watches + n.Logs; streams > 0 {
+		text += fmt.Sprintf(" Watches and followed logs: %d; proxies move theirs when the host stops.", streams)
+	}
+	return text
+}
+
+// awaitShells waits until no shell or port forward is open, and writes a line when their number changes.
+func awaitShells(ctx context.Context, out io.Writer, ask func(context.Context) (admin.Status, error), open admin.InFlightStatus, limit time.Duration) error {
+	for end := time.Now().Add(limit); open.Upgrades > 0; {
+		if time.Until(end) <= 0 {
+			return fmt.Errorf("shells and port forwards that are still open after %v: %d. The host stays drained; kuberelay status shows whose they are", limit, open.Upgrades)
+		}
+		time.Sleep(min(time.Second, time.Until(end)))
+		status, err := ask(ctx)
+		if err != nil {
+			return err
+		}
+		if status.InFlight.Upgrades != open.Upgrades {
+			fmt.Fprintln(out, stillOpen(status.InFlight))
+		}
+		open = status.InFlight
+	}
+	return nil
+}
+
+// hostState is a host's state in a table.
+func hostState(p admin.PeerStatus) string {
+	if p.Drained {
+		return p.State + ",drained"
+	}
+	return p.State
+}
+
+// writeDrained writes a line if this host is drained.
+func writeDrained(b *strings.Builder, s admin.Status, now time.Time) {
+	if !s.DrainedSince.IsZero() {
+		fmt.Fprintf(b, "THIS HOST WAS DRAINED %s AGO: kuberelay hosts undrain lets it be used again\n", age(s.DrainedSince, now))
+	}
+}

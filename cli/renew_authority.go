@@ -1,0 +1,61 @@
+package cli
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/kuberelay/kuberelay/internal/cli/issued"
+	"github.com/kuberelay/kuberelay/internal/cred/authority"
+	"github.com/kuberelay/kuberelay/internal/text/message"
+)
+
+// announceNewAuthority says what a new authority breaks, before anything is changed.
+func announceNewAuthority(ctx context.Context, out io.Writer, file string, fromBundle bool) error {
+	cfg, err := readConfiguration(file)
+	if err != nil {
+		return err
+	}
+	text := "This replaces the service's authority at once. Every kubeconfig for the service must then be replaced,\n" +
+		"also one with a token or a login, because it trusts the old authority. Users' certificates stop working.\n"
+	if _, err := os.Lstat(filepath.Join(filepath.Dir(file), authority.KeyFile)); err != nil && !fromBundle {
+		text += "This host does not have the old authority's key. From now on, it is the one that issues certificates and bundles.\n"
+	}
+	all, unread := recordedCertificates(ctx, cfg, file)
+	if unread != nil {
+		text += "warning: " + message.OneLine(unread.Error()) + "\n"
+	}
+	// Untrusted ones stay in the list: after an interruption, their users still need a new kubeconfig.
+	all = slices.DeleteFunc(all, func(c issued.Certificate) bool { return c.State == issued.Expired || c.State == issued.Revoked })
+	if len(all) > 0 {
+		text += "These certificates are on record:\n\n" + certificatesTable(all)
+	}
+	_, err = io.WriteString(out, text+"\n")
+	return err
+}
+
+// confirmNewAuthority asks the person at a terminal.
+func confirmNewAuthority(in io.Reader, out io.Writer) error {
+	fmt.Fprint(out, "Type yes to replace the authority: ")
+	if answer, _ := bufio.NewReader(in).ReadString('\n'); strings.TrimSpace(answer) != "yes" {
+		return errors.New("not confirmed: nothing was changed")
+	}
+	return nil
+}
+
+// afterNewAuthority says what is left to do on the host that has created the authority.
+func afterNewAuthority(file string) string {
+	text := "\nLeft to do:\n"
+	if cfg, err := readConfiguration(file); err == nil && cfg.Host != nil {
+		text += "- Give every other host the new authority. Until then, it accepts the old certificates:\n" +
+			"    kuberelay hosts add --replace HOST" + configFlag(file) + " | ssh HOST kuberelay renew --new-authority -\n"
+	}
+	return text + "- Give every user a new kubeconfig:\n" +
+		"    kuberelay kubeconfig --client=NAME" + configFlag(file) + "\n"
+}

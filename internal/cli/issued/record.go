@@ -1,0 +1,138 @@
+// Package issued keeps the record of the certificates that kuberelay kubeconfig --client has issued,
+// and finds out which of them still work.
+//
+// The record is a directory beside the service's authority, with one file for each certificate, so
+// commands that run at the same time need no lock. It contains no key. The daemon does not read it:
+// deleting a file revokes nothing.
+package issued
+
+import (
+	"cmp"
+	"crypto/x509"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/kuberelay/kuberelay/auth/identify"
+	"github.com/kuberelay/kuberelay/internal/cred/crl"
+	"github.com/kuberelay/kuberelay/internal/os/fileperm"
+	"github.com/kuberelay/kuberelay/internal/text/textfile"
+)
+
+// Directory is the name of the record, in the directory of the configuration file.
+const Directory = "certificates"
+
+// version is that of the files. They are stored data: every later release must open each version.
+const version = 1
+
+// file is the content of one file of the record.
+type file struct {
+	Version  int       `json:"version"`
+	Client   string    `json:"client"`
+	IssuedAt time.Time `json:"issuedAt"`
+	Chain    string    `json:"chain"` // in PEM: the certificate, and then its authority
+}
+
+// Certificate is a user's certificate that is on record.
+type Certificate struct {
+	// Name is what kuberelay revoke takes, and what the audit log has as kuberelay/auth-id.
+	Name string `json:"name"`
+	// Client is the client that it was issued for or, after [Assess], the one that it identifies now.
+	Client     string    `json:"client"`
+	CommonName string    `json:"commonName"`
+	IssuedAt   time.Time `json:"issuedAt"`
+	ExpiresAt  time.Time `json:"expiresAt"`
+	// State is set by [Assess], and so is RevokedUntil if a revocation ends by itself.
+	State        State     `json:"state"`
+	RevokedUntil time.Time `json:"revokedUntil,omitzero"`
+
+	leaf, authority *x509.Certificate
+	person          string // CLIENT/PERSON, if the client is many people
+}
+
+// Keep puts a certificate on record. dir is the directory of the configuration file, and chain is
+// the certificate and its authority in PEM.
+func Keep(dir, client string, chain []byte) (Certificate, error) {
+	f := file{Version: version, Client: client, IssuedAt: time.Now().UTC().Truncate(time.Millisecond), Chain: string(chain)}
+	c, err := f.certificate()
+	if err != nil {
+		return c, err
+	}
+	text, _ := json.MarshalIndent(f, "", "  ") // strings and the present time always marshal
+	dir = filepath.Join(dir, Directory)
+	// Certificates are public, and doctor reads them on behalf of the daemon's user.
+	const mode = 0o755
+	if err = os.Mkdir(dir, mode); err == nil {
+		err = os.Chmod(dir, mode) // whatever the umask is
+	}
+	if err == nil || errors.Is(err, fs.ErrExist) {
+		err = fileperm.Write(filepath.Join(dir, c.leaf.SerialNumber.Text(16)+".json"), append(text, '\n'), 0o644)
+	}
+	if err != nil {
+		return c, fmt.Errorf("cannot put the certificate on record, so it is not handed out: %w: make %s a directory that this user can write to", err, dir)
+	}
+	return c, nil
+}
+
+// Read returns the certificates on record, by client and then from the oldest to the newest. dir is
+// the directory of the configuration file. The error joins one for each file that cannot be read;
+// the other certificates are returned with it.
+func Read(dir string) ([]Certificate, error) {
+	dir = filepath.Join(dir, Directory)
+	entries, err := os.ReadDir(dir)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("cannot read the record of certificates: %w", err)
+	}
+	var all []Certificate
+	var problems []error
+	for _, entry := range entries {
+		if filepath.Ext(entry.Name()) != ".json" {
+			continue
+		}
+		c, err := read(filepath.Join(dir, entry.Name()))
+		if err != nil {
+			problems = append(problems, err)
+			continue
+		}
+		all = append(all, c)
+	}
+	slices.SortFunc(all, func(a, b Certificate) int {
+		return cmp.Or(cmp.Compare(a.Client, b.Client), a.IssuedAt.Compare(b.IssuedAt), cmp.Compare(a.Name, b.Name))
+	})
+	return all, errors.Join(problems...)
+}
+
+func read(path string) (c Certificate, err error) {
+	text, err := textfile.Read(path)
+	if err != nil {
+		return c, fmt.Errorf("cannot read the record of a certificate: %w", err)
+	}
+	var f file
+	if err = json.Unmarshal(text, &f); f.Version > version {
+		return c, fmt.Errorf("%s has format version %d, and this kuberelay reads up to version %d: upgrade kuberelay", path, f.Version, version)
+	}
+	if err == nil {
+		c, err = f.certificate()
+	}
+	if err != nil {
+		return c, fmt.Errorf("%s is damaged (%w): restore it from your backup, or delete it; the file's name is the certificate's serial number", path, err)
+	}
+	return c, nil
+}
+
+func (f file) certificate() (Certificate, error) {
+	chain := crl.Authorities([]byte(f.Chain))
+	if f.Version < 1 || len(chain) != 2 {
+		return Certificate{}, errors.New("want a version, a certificate and its authority")
+	}
+	leaf := chain[0]
+	return Certificate{
+		Name: identify.NameOfCertificate(leaf, chain[1]), Client: f.Client, CommonName: leaf.Subject.CommonName,
+		IssuedAt: f.IssuedAt, ExpiresAt: leaf.NotAfter, leaf: leaf, authority: chain[1],
+	}, nil
+}

@@ -1,0 +1,177 @@
+package setup
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"crypto/x509"
+	"encoding/pem"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"k8s.io/client-go/tools/clientcmd"
+
+	"github.com/kuberelay/kuberelay/internal/cred/authority"
+	"github.com/kuberelay/kuberelay/internal/cred/crl"
+	"github.com/kuberelay/kuberelay/internal/text/textfile"
+)
+
+// A new authority replaces several files, one after the other: the authority's key, this host's
+// certificates, the other files that trust the authority, and last the authority's certificate. After
+// an interruption, the key and the certificate therefore do not match, so that nothing can be issued,
+// and formerAuthorities finds both the old authority and the one that was half installed.
+
+// formerAuthorities returns the authorities that a new one replaces, the service's own first.
+func (r *renewal) formerAuthorities() ([]*x509.Certificate, error) {
+	file := filepath.Join(r.dir, authority.CertFile)
+	trusted, err := authority.ReadChain(file)
+	if err != nil {
+		return nil, fmt.Errorf("cannot tell which authority to replace, which is the first in %s: %w", file, err)
+	}
+	former := trusted[:1:1] // an operator has added the others
+	for _, c := range hostCertificates(r.cfg) {
+		if chain, err := authority.ReadChain(c.certFile); err == nil && len(chain) > 1 && authority.Generated(chain[1].Subject) {
+			former = append(former, chain[1])
+		}
+	}
+	return former, nil
+}
+
+func issuedBy(c *x509.Certificate, authorities []*x509.Certificate) bool {
+	return slices.ContainsFunc(authorities, func(a *x509.Certificate) bool { return c.CheckSignatureFrom(a) == nil })
+}
+
+// fromNewAuthority creates an authority on this host, and issues the host's certificates with new
+// keys: whoever has stolen the authority's key may have those, too. It does not need the old key,
+// which may be gone with its host.
+func (r *renewal) fromNewAuthority() error {
+	if h := r.cfg.Host; h != nil && len(h.Directories) > 0 {
+		return fmt.Errorf("this host joined with another directory than %s, so it cannot write bundles: create the authority on a host that has its files there, and name a bundle here", h.Directories[0].From)
+	}
+	former, err := r.formerAuthorities()
+	if err != nil {
+		return err
+	}
+	a, err := authority.New()
+	if err != nil {
+		return err
+	}
+	keyFile := filepath.Join(r.dir, authority.KeyFile)
+	if absent(keyFile) == nil {
+		r.disk.file(keyFile, a.Pair().Key, 0o600, false)
+	} else {
+		r.files = append(r.files, replacement{keyFile, a.Pair().Key})
+	}
+	r.Changes = append(r.Changes, keyFile+" is the new authority's key: back it up")
+	for _, c := range hostCertificates(r.cfg) {
+		chain, err := authority.ReadChain(c.certFile)
+		if err != nil {
+			return fmt.Errorf("%s: %w", c.certFile, err)
+		}
+		if !issuedBy(chain[0], former) || c.certFile == c.keyFile {
+			r.warn(foreign, c.certFile, until(chain[0].NotAfter))
+			continue
+		}
+		pair, err := a.Reissue(chain[0], Lifetime)
+		if err != nil {
+			return err
+		}
+		r.files = append(r.files, replacement{c.keyFile, pair.Key})
+		r.addCertificate(c.certFile, pair.Certificate)
+	}
+	if err := r.trustSuccessor(leafOf(a.Pair().Certificate), former); err != nil {
+		return err
+	}
+	return r.disk.failure()
+}
+
+// takeAuthority takes a bundle's authority in place of this host's, and the certificates with it.
+func (r *renewal) takeAuthority(bundled map[string]bundleFile) error {
+	former, err := r.formerAuthorities()
+	if err != nil {
+		return err
+	}
+	successor := leafOf(bundled[filepath.Join(r.dir, authority.CertFile)].Content)
+	if successor.NotBefore.Before(former[0].NotBefore) {
+		return fmt.Errorf("the bundle's authority is older than this host's, and may be the stolen one: write a new bundle with kuberelay hosts add --replace %s, "+
+			"on the host where kuberelay renew --new-authority was last run without a bundle", r.cfg.Host.Name)
+	}
+	if err := r.takeCertificates(bundled, former); err != nil {
+		return err
+	}
+	keyFile := filepath.Join(r.dir, authority.KeyFile)
+	if absent(keyFile) != nil && !successor.Equal(former[0]) {
+		r.warn("%s is the key of the former authority: delete it", keyFile)
+	}
+	return r.trustSuccessor(successor, former)
+}
+
+// trustSuccessor puts a new authority in place of the former ones, in every file of this host that
+// trusts them. Other authorities stay.
+func (r *renewal) trustSuccessor(successor *x509.Certificate, former []*x509.Certificate) error {
+	own := filepath.Join(r.dir, authority.CertFile)
+	paths := []string{r.cfg.Gossip.Relay.CAFile}
+	for i := range r.cfg.Listeners {
+		if t := r.cfg.Listeners[i].TLS; t != nil {
+			paths = append(paths, t.ClientCAFile)
+			if t.ClientCRLFile != "" {
+				r.warn("%s needs a list of each authority that the listener %s trusts: add one of the new authority, or its certificates are refused and kuberelay does not start again", t.ClientCRLFile, r.cfg.Listeners[i].Name)
+			}
+		}
+	}
+	slices.Sort(paths)
+	paths = slices.DeleteFunc(slices.Compact(paths), func(path string) bool { return path == "" || sameFile(path, own) })
+	r.trustInKubeconfig(successor, former)
+	for _, path := range append(paths, own) {
+		text, err := textfile.Read(path)
+		if err != nil {
+			return fmt.Errorf("cannot tell whether a file trusts the former authority: %w", err)
+		}
+		if next, trusted := withSuccessor(text, successor, former); trusted {
+			r.files = append(r.files, replacement{path, next})
+			r.Changes = append(r.Changes, fmt.Sprintf("%s has the new authority, whose SHA-256 is %x", path, sha256.Sum256(successor.Raw)))
+		}
+	}
+	return nil
+}
+
+func sameFile(a, b string) bool {
+	one, _ := os.Stat(a)
+	other, _ := os.Stat(b)
+	return os.SameFile(one, other) // false if one is missing
+}
+
+// trustInKubeconfig updates the kubeconfig of this machine's users, if there is one.
+func (r *renewal) trustInKubeconfig(successor *x509.Certificate, former []*x509.Certificate) {
+	path := filepath.Join(r.dir, clientKubeconfig)
+	k, err := clientcmd.LoadFromFile(path)
+	if err != nil {
+		return // it is one of the kubeconfigs that the operator has to replace
+	}
+	changed := false
+	for _, c := range k.Clusters {
+		if next, trusted := withSuccessor(c.CertificateAuthorityData, successor, former); trusted {
+			c.CertificateAuthorityData, changed = next, true
+		}
+	}
+	if text, err := clientcmd.Write(*k); err == nil && changed {
+		r.files = append(r.files, replacement{path, text})
+		r.Changes = append(r.Changes, path+" trusts the new authority")
+	}
+}
+
+// withSuccessor returns authorities in PEM with the successor first, and without any certificate for
+// the key of a former one. trusted reports whether there was such a certificate.
+func withSuccessor(text []byte, successor *x509.Certificate, former []*x509.Certificate) (next []byte, trusted bool) {
+	all := crl.Authorities(text)
+	others := slices.DeleteFunc(slices.Clone(all), func(c *x509.Certificate) bool {
+		return c.Equal(successor) || slices.ContainsFunc(former, func(f *x509.Certificate) bool {
+			return bytes.Equal(f.RawSubjectPublicKeyInfo, c.RawSubjectPublicKeyInfo)
+		})
+	})
+	for _, c := range slices.Insert(others, 0, successor) {
+		next = append(next, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: c.Raw})...)
+	}
+	return next, len(others) < len(all)
+}

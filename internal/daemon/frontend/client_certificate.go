@@ -1,0 +1,98 @@
+package frontend
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"net/http"
+	"time"
+)
+
+// verify returns the chains from a client's certificate to the listener's authorities; none if the
+// certificate is not to be trusted. presented has the client's own certificate first.
+//
+// The TLS handshake only proves that the client has the certificate's key. As at an API server, a bad
+// certificate then gets a 401 that says what is wrong: clients report a failed handshake as a broken
+// connection. For the same reason, a chain that is valid at another time is returned, too. Package
+// identify checks each chain's period of validity for every request.
+func (s *tlsState) verify(presented []*x509.Certificate) (chains [][]*x509.Certificate) {
+	if s == nil || s.config.ClientCAs == nil { // without Roots, the system's authorities would count
+		return nil
+	}
+	o := x509.VerifyOptions{Roots: s.config.ClientCAs, Intermediates: x509.NewCertPool(), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}
+	for _, c := range presented[1:] {
+		o.Intermediates.AddCert(c)
+	}
+	leaf := presented[0]
+	for _, o.CurrentTime = range []time.Time{time.Now(), leaf.NotAfter, leaf.NotBefore} {
+		chains, err := leaf.Verify(o)
+		if invalid, ok := errors.AsType[x509.CertificateInvalidError](err); !ok || invalid.Reason != x509.Expired {
+			return chains
+		}
+	}
+	return nil
+}
+
+// verified is the state of a connection whose client certificate was verified with an authority.
+type verified struct {
+	tls.ConnectionState
+	by authority
+}
+
+// verified returns a request's TLS state, with the chains that its client certificate has under the
+// listener's present authorities. A connection is verified once, and again when those change.
+func (l *Listener) verified(r *http.Request) *verified {
+	now := l.service.Load().Certificates.state()
+	known, ok := r.Context().Value(connectionKey{}).(*connection)
+	if !ok || now == nil {
+		return new(verified)
+	}
+	v := known.verified.Load()
+	if v == nil || v.by != now.authority {
+		v = &verified{*r.TLS, now.authority}
+		v.VerifiedChains = now.verify(r.TLS.PeerCertificates)
+		known.verified.Store(v)
+	}
+	return v
+}
+
+func hasCertificate(r *http.Request) bool { return r.TLS != nil && len(r.TLS.PeerCertificates) > 0 }
+
+// Stale reports whether a request has a client certificate that the listener's present authorities
+// do not verify.
+func (l *Listener) Stale(r *http.Request) bool {
+	return hasCertificate(r) && len(l.verified(r).VerifiedChains) == 0
+}
+
+// withVerifiedCertificate prepares a request with a client certificate for package identify.
+func (l *Listener) withVerifiedCertificate(w http.ResponseWriter, r *http.Request) *http.Request {
+	v := l.verified(r)
+	known, ok := r.Context().Value(connectionKey{}).(*connection)
+	if len(v.VerifiedChains) > 0 || ok && known.authority == v.by {
+		r.TLS = &v.ConnectionState
+		return r
+	}
+	// The client has chosen its certificate for other authorities, and has to connect again. Until then
+	// it is refused even if it has other evidence: all evidence that a client presents has to be valid.
+	stale := &connection{peer: *PeerOf(r)}
+	stale.peer.Stale = true
+	r = r.WithContext(context.WithValue(r.Context(), connectionKey{}, stale))
+	r.TLS = nil
+	w.Header().Set("Connection", "close")
+	return r
+}
+
+// endUntrusted ends the requests whose client certificates the service's authorities do not verify.
+func (s *Service) endUntrusted() {
+	now := s.Certificates.state()
+	trusted := make(map[*x509.Certificate]bool) // one connection may have many requests
+	s.EndCertificates(func(presented []*x509.Certificate) bool {
+		is, known := trusted[presented[0]]
+		if !known {
+			is = len(now.verify(presented)) > 0
+			trusted[presented[0]] = is
+		}
+		return is
+	})
+}

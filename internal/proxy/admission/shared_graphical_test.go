@@ -67,5 +67,10 @@ func TestGraphicalClientsNeedATokenAndGetNoPodsPage(t *testing.T) {
 		if arrived, want := len(r.Arrived(mark)) > 0, c.code == 200 || c.code == 101; arrived != want {
 			t.Errorf("%s: reached the cluster: %t, want %t", name, arrived, want)
 		}
+		for _, arrived := range r.Arrived(mark) {
+			if arrived.Header["Origin"] != nil || arrived.Header["Sec-Fetch-Site"] != nil {
+				t.Errorf("%s: a further kuberelay would refuse the headers %q", name, arrived.Header)
+			}
+		}
 	}
 }

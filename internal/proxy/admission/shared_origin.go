@@ -32,6 +32,9 @@ func (in *incoming) checkNotBrowser(escaped string) bool {
 	case usesProxy(r.Method, trimCluster(escaped)):
 		advice = "such a request cannot use a proxy subresource, because the pod's page could then act as you; use kubectl port-forward"
 	default:
+		// The server may be another kuberelay, as under kuberelay run, and would refuse these.
+		delete(r.Header, "Origin")
+		delete(r.Header, "Sec-Fetch-Site")
 		return true
 	}
 	in.deny(admin.DeniedCrossSite, answer.Forbidden("CrossSite", "the request looks like one of a web page, by its Origin or Sec-Fetch-Site header; "+advice))

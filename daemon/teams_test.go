@@ -86,8 +86,8 @@ func TestARevocationShowsUnderThePersonsOtherName(t *testing.T) {
 	if code := get(r, r.Certificate("alice"), "renamed"); code != 401 || !revoked("alice", true)(r.Daemon.Status()) {
 		t.Errorf("a renamed client's certificate: %d, want 401, and her revocation in the status", code)
 	}
-	if r.Logs.FilterMessageSnippet("revoke its new name").Len() != 1 {
-		t.Error("the reload did not warn that the renamed client's token works again")
+	if err := r.Get(testdaemon.Pods, testdaemon.AliceToken); err == nil || !revoked("alice-smith", true)(r.Daemon.Status()) {
+		t.Errorf("a renamed client's token: %v, want a refusal, and her new name revoked", err)
 	}
 }
 

@@ -45,6 +45,8 @@ func TestAReloadSaysWhoseRightsChange(t *testing.T) {
 			"alice, bob: may no longer delete pods at cluster prod (rules[1] of policy ops)",
 			"dan: may no longer delete pods on request at cluster prod (rules[1] of policy ops)",
 		}},
+		"a client falls through": {func(cfg *config.Configuration) { cfg.Clients[0].FallThrough = true },
+			[]string{"alice: may now use the clusters of other clients that they match (fallThrough)"}},
 		"rules in another order": {func(cfg *config.Configuration) { slices.Reverse(cfg.Policies[0].Rules) }, nil},
 		"one client has another policy": {func(cfg *config.Configuration) { cfg.Clients[1].Grants[0].Policy = "view" },
 			[]string{"bob: may no longer get secrets at cluster prod (rules[2] of policy ops)", "bob: may no longer delete pods at cluster prod (rules[1] of policy ops)"}},

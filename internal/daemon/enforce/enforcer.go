@@ -61,7 +61,8 @@ type Enforcer struct {
 	// effect and sent to the peers, and while a proxy.Access is published. A reload takes its own
 	// lock first.
 	deciding *lock.Mutex
-	applied  decision.State // guarded by deciding: the decisions that are in effect
+	applied  decision.State  // guarded by deciding: the decisions that are in effect
+	clients  []config.Client // guarded by deciding: those of the configuration in force
 	clusters atomic.Pointer[[]*cluster.Cluster]
 	effects  effects
 }

@@ -19,9 +19,12 @@ func (e *Enforcer) Adopt(cfg *config.Configuration, a proxy.Access, clusters []*
 	e.Grants.Configure(cfg)
 	a.Directory, _ = a.Directory.Renewed(e.o.Users)
 	a.Granted = e.Grants.Refresh()
-	replaced := e.o.Access.Load()
+	renamed := e.revokeRenamed(e.clients, cfg.Clients)
+	e.clients = cfg.Clients
 	e.publish(&a)
-	e.warnOfRenamed(replaced, &a)
+	if renamed {
+		e.Apply()
+	}
 	for _, c := range clusters {
 		if before != nil && !slices.Contains(*before, c) {
 			c.SetDrained(e.o.Store.Drained(c.Config().Name))

@@ -1,25 +1,54 @@
 package enforce
 
 import (
-	"maps"
+	"reflect"
 	"slices"
-	"strings"
+	"time"
 
 	"go.uber.org/zap"
 
-	"github.com/kuberelay/kuberelay/proxy"
+	"github.com/kuberelay/kuberelay/auth/identify"
+	"github.com/kuberelay/kuberelay/config"
 )
 
-// warnOfRenamed logs each revoked client that a new configuration no longer has. If it was renamed,
-// nothing connects its tokens, or a whole group, with the old name.
-func (e *Enforcer) warnOfRenamed(before, next *proxy.Access) {
-	if before == nil {
-		return
-	}
-	for _, name := range slices.Sorted(maps.Keys(next.Revoked)) {
-		if !strings.ContainsAny(name, "/:") && before.Clients[name] != nil && next.Clients[name] == nil {
-			e.o.Log.Warn("a revoked client is no longer configured, so only a person of that name is still refused: if you have renamed the client, revoke its new name",
-				zap.String("client", name))
+// revokeRenamed revokes the new name of each revoked client that a reload renames. Nothing else would
+// connect its tokens, or a whole group, with the old name. It reports whether it has revoked any. The
+// caller holds the lock on decisions.
+func (e *Enforcer) revokeRenamed(before, next []config.Client) (revoked bool) {
+	for _, r := range e.o.Store.Snapshot().Revoked {
+		if !r.Until.IsZero() && !time.Now().Before(r.Until) {
+			continue
+		}
+		for _, name := range newNames(r.Client, before, next) {
+			if e.o.Store.IsRevoked(name) {
+				continue
+			}
+			err := e.o.Store.Revoke(name, r.Until, r.Reason) // it is in effect even if it cannot be saved
+			e.o.Log.Warn("a revoked client was renamed, so its new name is revoked too", zap.String("client", name), zap.String("previous", r.Client), zap.Error(err))
+			revoked = true
 		}
 	}
+	return revoked
+}
+
+// newNames returns the new clients that have one of the matches of a client that is gone.
+func newNames(client string, before, next []config.Client) (names []string) {
+	find := func(all []config.Client, name string) int {
+		return slices.IndexFunc(all, func(c config.Client) bool { return c.Name == name })
+	}
+	old := find(before, client)
+	if old < 0 || find(next, client) >= 0 {
+		return nil
+	}
+	wasOlds := func(m identify.Match) bool {
+		return slices.ContainsFunc(before[old].Match, func(own identify.Match) bool { return reflect.DeepEqual(own, m) })
+	}
+	for i := range next {
+		c := &next[i]
+		// One person's revocation must not refuse a whole group that the person has joined.
+		if (c.People == nil || before[old].People != nil) && slices.ContainsFunc(c.Match, wasOlds) && find(before, c.Name) < 0 {
+			names = append(names, c.Name)
+		}
+	}
+	return names
 }

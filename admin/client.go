@@ -91,9 +91,8 @@ func (c *Client) Status(ctx context.Context) (Status, error) {
 // in effect, and returns what changed. Errors in the file are the Problems of
 // the [*RefusedError]. See [Operations] for force.
 func (c *Client) Reload(ctx context.Context, force bool) (changed []string, err error) {
-	var answer reloadAnswer
-	err = c.do(ctx, http.MethodPost, "/control/v1/reload", reloadRequest{Force: force}, &answer)
-	return answer.Changed, err
+	changed, _, err = c.ReloadWithLastChange(ctx, force)
+	return changed, err
 }
 
 // Compare returns whose rights would change with the content of a configuration file.

@@ -15,6 +15,7 @@ type (
 	}
 	reloadAnswer struct {
 		Changed []string `json:"changed"`
+		Last    Change   `json:"last,omitzero"`
 	}
 	compareRequest struct {
 		File string `json:"file"` // a configuration file's content

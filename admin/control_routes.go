@@ -183,7 +183,11 @@ func (c *Control) reload(ctx context.Context, r reloadRequest) (any, error) {
 	if err != nil {
 		return nil, &InvalidError{err}
 	}
-	return reloadAnswer{append([]string{}, changed...)}, nil
+	answer := reloadAnswer{Changed: append([]string{}, changed...)}
+	if last := c.options.Operations.LastChange; last != nil {
+		answer.Last = last()
+	}
+	return answer, nil
 }
 
 func (c *Control) compare(_ context.Context, r compareRequest) (any, error) {
@@ -191,7 +195,7 @@ func (c *Control) compare(_ context.Context, r compareRequest) (any, error) {
 	if err != nil {
 		return nil, &InvalidError{err}
 	}
-	return reloadAnswer{append([]string{}, changes...)}, nil
+	return reloadAnswer{Changed: append([]string{}, changes...)}, nil
 }
 
 func (c *Control) drain(on bool) func(context.Context, drainRequest) (any, error) {

@@ -22,6 +22,9 @@ type Operations struct {
 	// peer is cut off until it does.
 	Reload func(ctx context.Context, force bool) (changed []string, err error)
 
+	// LastChange returns the latest reload that has changed something, whatever caused it.
+	LastChange func() Change
+
 	// Compare returns whose rights would change, one line each, if a configuration
 	// file had this content. Every error is answered 422, like those of Reload.
 	Compare func(file string) (changes []string, err error)

@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -20,30 +21,29 @@ func newReload(s streams) *cobra.Command {
 		Use:   "reload [--force]",
 		Short: "Reload the configuration file and wait for the result",
 		Long: `Makes the running process read its configuration file again, waits until the new
-configuration is in force, and prints what changed and whose rights. Unchanged
-parts are not disturbed. If the file has a problem, nothing changes: all
-problems are printed, and the exit code is 1. The audit log is reopened, so that
-it can be rotated by renaming. A warning names each peer whose configuration now
-differs from this host's, and the sections that differ.
+configuration is in force, and prints what changed and whose rights. The process
+also loads a changed file by itself; if it was quicker, the command prints that
+change and its time. Unchanged parts are not disturbed.
+
+If the file has a problem, nothing changes: all problems are printed, and the
+exit code is 1. The audit log is reopened, so that it can be rotated by
+renaming. A warning names each peer whose configuration now differs from this
+host's, and the sections that differ.
 
 A reload is refused if it would encrypt gossip with a key that a peer lacks,
 because that peer would be cut off. Distribute the key first (docs/gossip.md),
 or use --force to give the peer up.`,
-		Example:               "# Check the file first, on the same machine and as the same user\nkuberelay check && COMMAND",
+		Example:               "# Check the file first\nkuberelay check && COMMAND",
 		DisableFlagsInUseLine: true,
 		ValidArgsFunction:     cobra.NoFileCompletions,
 		Args:                  noArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return c.do(cmd, func(ctx context.Context, client *admin.Client) error {
-				changed, err := client.Reload(ctx, force)
+				changed, last, err := client.ReloadWithLastChange(ctx, force)
 				if err != nil {
 					return err
 				}
-				text := "Reloaded; nothing changed."
-				if len(changed) > 0 {
-					text = "Reloaded:\n  " + strings.Join(changed, "\n  ")
-				}
-				_, err = fmt.Fprintln(s.out, text)
+				_, err = fmt.Fprintln(s.out, reloadText(changed, last, time.Now()))
 				status, _ := client.Status(ctx) // the reload has succeeded in any case
 				for _, difference := range configdiff.BetweenHosts(status, time.Now()) {
 					fmt.Fprintln(s.err, "warning: "+message.OneLine(difference))
@@ -55,4 +55,20 @@ or use --force to give the peer up.`,
 	cmd.Flags().BoolVar(&force, "force", false, "If true, use new gossip keys even if a peer lacks them.")
 	c.addFlags(cmd.Flags())
 	return cmd
+}
+
+// reloadText says what a reload has changed, and what the last change was if that is an earlier one.
+func reloadText(changed []string, last admin.Change, now time.Time) string {
+	list := func(lines []string) string { return "\n  " + strings.Join(lines, "\n  ") }
+	text := "Reloaded; nothing changed."
+	if len(changed) > 0 {
+		text = "Reloaded:" + list(changed)
+	}
+	if len(last.Changed) == 0 || slices.Contains(changed, last.Changed[0]) {
+		return text
+	}
+	if len(changed) == 0 {
+		text = "Reloaded; the files were in effect already, so nothing changed now."
+	}
+	return fmt.Sprintf("%s\nThe last change was loaded %s ago, at %s:%s", text, age(last.At, now), last.At.UTC().Format(time.RFC3339), list(last.Changed))
 }

@@ -31,6 +31,8 @@ type reloadState struct {
 	loaded time.Time
 	at     time.Time // of the last attempt; zero: none
 	err    error     // why it was rejected
+
+	change admin.Change // the last reload that has changed something
 }
 
 var (
@@ -154,6 +156,11 @@ func (d *Daemon) replace(ctx context.Context, cfg *config.Configuration, old *ge
 	}
 	d.retire(old, next)
 	changed := slices.Concat(next.changed, next.files.Since(old.files), configdiff.Changes(old.config, cfg))
+	if len(changed) > 0 {
+		state := *d.reloads.Load()
+		state.change = admin.Change{At: time.Now().UTC(), Changed: slices.Clone(changed)}
+		d.reloads.Store(&state)
+	}
 	if len(next.waiting) > 0 {
 		changed = append(changed, "waiting for a restart: "+strings.Join(next.waiting, ", "))
 	}

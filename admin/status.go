@@ -45,6 +45,8 @@ type Status struct {
 	Isolated       bool          `json:"isolated,omitempty"`       // most peers reach what this process does not
 	IsolatedReason string        `json:"isolatedReason,omitempty"` // a sentence that names these API servers
 	GossipError    string        `json:"gossipError,omitempty"`    // why gossip is enabled but not running; it keeps trying
+	GossipRemedy   string        `json:"gossipRemedy,omitempty"`   // what to do about GossipError
+	AbsentPeers    []AbsentPeer  `json:"absentPeers,omitempty"`    // those that decisions do not reach, and why
 	Relay          *RelayStatus  `json:"relay,omitempty"`          // absent without gossip.relay
 
 	Events []Event `json:"events"` // the latest first; see [Events]

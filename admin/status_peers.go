@@ -1,6 +1,9 @@
 package admin
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // States of a peer.
 const (
@@ -57,6 +60,22 @@ func (p PeerStatus) ClockDifference() string {
 		return (-offset).String() + " behind"
 	}
 	return offset.String() + " ahead of"
+}
+
+// AbsentPeer is a peer that is expected and not alive, so that no decision passes between it and
+// this instance.
+type AbsentPeer struct {
+	Name    string `json:"name,omitempty"` // absent if only its address is configured
+	Address string `json:"address"`        // host:port of the gossip, or an entry of gossip.peers that cannot be looked up
+	Cause   string `json:"cause"`          // key, own-address, network, rejected, closed-port, left, silent or lookup
+	Reason  string `json:"reason"`         // the cause, as a sentence about the peer
+	Remedy  string `json:"remedy"`         // what to do, with the paths of this host's files
+}
+
+// Alone reports whether peers are expected and none is alive.
+func (s Status) Alone() bool {
+	alive := func(p PeerStatus) bool { return !p.Self && (p.State == PeerAlive || p.State == PeerRemoved) }
+	return len(s.AbsentPeers) > 0 && !slices.ContainsFunc(s.Peers, alive)
 }
 
 // PeerLoad is how busy a peer is.

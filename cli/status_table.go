@@ -47,9 +47,7 @@ func statusTable(s admin.Status, now time.Time, wide bool) string {
 		fmt.Fprintf(&b, "THE WEBHOOK DOES NOT ACCEPT NOTICES: %s\n", message.OneLine(s.WebhookError))
 	}
 	writeHostProblems(&b, s.Peers)
-	if s.GossipError != "" {
-		fmt.Fprintf(&b, "GOSSIP IS NOT RUNNING, RETRYING: %s\n", message.OneLine(s.GossipError))
-	}
+	writeGossipProblems(&b, s)
 	if s.Relay != nil && s.Relay.Error != "" {
 		fmt.Fprintf(&b, "THE RELAY DOES NOT LISTEN, RETRYING: %s\n", message.OneLine(s.Relay.Error))
 	}

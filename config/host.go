@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io/fs"
 	"net"
 	"net/netip"
 	"os"
@@ -16,6 +17,7 @@ import (
 	"github.com/kuberelay/kuberelay/gossip"
 	"github.com/kuberelay/kuberelay/gossip/transport"
 	"github.com/kuberelay/kuberelay/gossip/wire"
+	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 )
 
@@ -98,6 +100,9 @@ func readHost(hostFile, configPath string, withFiles bool) (*Host, error) {
 		h.Path = hostFile
 	}
 	data, err := os.ReadFile(h.Path)
+	if errors.Is(err, fs.ErrPermission) {
+		return nil, Problems{{File: configPath, Path: "hostFile", Err: fileperm.DeniedPublic(h.Path, err)}}
+	}
 	if err != nil {
 		return nil, Problems{{File: configPath, Path: "hostFile",
 			Err: fmt.Errorf("%w: kuberelay init --host and kuberelay join write it; keep it beside a copy of the configuration", err)}}
@@ -160,7 +165,9 @@ func (h *Host) complete(g *gossip.Config) {
 	if err != nil || port == 0 {
 		port = transport.DefaultPort
 	}
+	g.PeerNames = make(map[string]string, len(h.Peers))
 	for _, peer := range h.Peers {
-		g.Peers = append(g.Peers, net.JoinHostPort(peer.Address, strconv.Itoa(int(port))))
+		address := net.JoinHostPort(peer.Address, strconv.Itoa(int(port)))
+		g.Peers, g.PeerNames[address] = append(g.Peers, address), (&Host{Name: peer.Name}).Node()
 	}
 }

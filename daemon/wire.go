@@ -93,7 +93,7 @@ func (w wiring) connectViews() {
 	v.inFlight.Read, v.inFlight.Beat = func() admin.InFlightStatus { return inFlight(&d.registry) }, p.Beat("requests in flight")
 	v.clients.Read, v.clients.Beat = func() []admin.ClientStatus { return clientsOf(d.access.Load()) }, p.Beat("clients")
 	v.shells.Read, v.shells.Beat = w.shellStatus, p.Beat("shells")
-	v.peers.Read, v.peers.Beat = func() admin.Status { return d.peers.Status() }, p.Beat("peers")
+	v.peers.Read, v.peers.Beat = func() admin.Status { return wiring{d}.peersStatus() }, p.Beat("peers")
 	v.events.Read, v.events.Beat = d.events.Latest, p.Beat("events")
 	v.credentials.Read, v.credentials.Beat = w.credentials, p.Beat("credentials")
 }
@@ -151,6 +151,7 @@ func (w wiring) newControl(path string) (*control, error) {
 		Operations: admin.Operations{
 			Reload: d.reload, Compare: d.compare, Order: d.revocations.Order, LogLevel: d.setLogLevel,
 			Approve: d.grants.Approve, Deny: d.grants.Deny, Sessions: w.answerSessions, DrainHost: w.drainHost,
+			LastChange: func() admin.Change { return d.reloads.Load().change },
 			RemoveHost: func(ctx context.Context, host string, on bool) (admin.HostRemoval, error) {
 				return d.enforcer.RemoveHost(ctx, d.current.Load().config.Host, host, on)
 			},

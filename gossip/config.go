@@ -47,6 +47,10 @@ type Config struct {
 	// others.
 	Peers []string `yaml:"peers"`
 
+	// PeerNames are the node names of entries of Peers, as far as they are known. Nobody is
+	// missing at such an address once its node has moved elsewhere or was removed.
+	PeerNames map[string]string `yaml:"-"`
+
 	// SecretKeyFiles are at least one file, each with a 32-byte key, raw or in base64
 	// (kuberelay gossip-key). The first key encrypts; all decrypt. Passphrases (32 printable
 	// characters) and files that group or others can read are refused. To rotate without

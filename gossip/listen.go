@@ -71,7 +71,9 @@ func memberlistConfig(m *Mesh, a transport.Addresses) *memberlist.Config {
 	c.AwarenessMaxMultiplier = 3
 	delegate := recoveringDelegate{&delegate{m}}
 	c.Delegate, c.Events, c.Alive, c.Conflict, c.Ping = delegate, delegate, delegate, delegate, delegate
-	c.Logger = log.New(newLogWriter(m.log, m.metrics.ignore), "", 0)
+	lines := newLogWriter(m.log, m.metrics.ignore)
+	lines.otherKey = func(from netip.Addr) { noteOtherKey(m, from) }
+	c.Logger = log.New(lines, "", 0)
 	return c
 }
 

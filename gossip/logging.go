@@ -2,6 +2,7 @@ package gossip
 
 import (
 	"bytes"
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -20,6 +21,8 @@ type logWriter struct {
 	log    *zap.Logger
 	ignore func(reason string)
 	kinds  logthrottle.Throttle
+	// otherKey gets the sender of each message that cannot be decrypted. It may be nil.
+	otherKey func(from netip.Addr)
 }
 
 func newLogWriter(log *zap.Logger, ignore func(reason string)) *logWriter {
@@ -39,7 +42,7 @@ var logLevels = map[string]zapcore.Level{
 // it reports in no other way. The first match counts. Tests that send such things fail
 // if a new version words it differently.
 var refusals = []struct{ text, reason string }{
-	{"no installed keys could decrypt", ignoredKey},
+	{undecryptable, ignoredKey},
 	{"remote state is not encrypted", ignoredPlain},
 	{"unacceptable label", ignoredLabel},
 	{"is larger than limit", ignoredOversize},
@@ -96,6 +99,11 @@ func (w *logWriter) write(line []byte) {
 				kind = "ignored " + r.reason
 				break
 			}
+		}
+	}
+	if _, sender, _ := strings.Cut(text, " from="); kind == "ignored "+ignoredKey && w.otherKey != nil {
+		if from, err := netip.ParseAddrPort(sender); err == nil {
+			w.otherKey(from.Addr())
 		}
 	}
 	entry := w.log.Check(level, text)

@@ -32,6 +32,7 @@ type Mesh struct {
 	hooks   *hooks
 	// upstreams are those that [Mesh.Know] got; nil: all.
 	upstreams atomic.Pointer[map[string]bool]
+	peerNames atomic.Pointer[map[string]string] // see [Config.PeerNames]
 
 	// Set once the node listens, by Start or in the background.
 	members   atomic.Pointer[memberlist.Memberlist]
@@ -84,6 +85,7 @@ func New(c Config, o Options) (*Mesh, error) {
 		options: o, profile: o.Profile, log: o.Log, metrics: newMetrics(), config: c, name: name, label: c.label(),
 		allowed: transport.NewAllowList(c.prefixes()), keys: keys, receipts: map[replica.Target]*receipts{},
 	}
+	m.peerNames.Store(&c.PeerNames)
 	m.search = join.New(join.Options{
 		Interval: o.Profile.RejoinInterval, Resolver: o.Resolver, Reachable: membership{m}.reachable, Log: o.Log, Meter: m.metrics, Pulse: o.Pulse,
 	}, c.seeds())

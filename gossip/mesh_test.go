@@ -231,7 +231,7 @@ func TestSnapshotOfTwoNodes(t *testing.T) {
 		})
 		want := Snapshot{
 			Node: nodes[0].name, Address: nodes[0].Addr().String(), KeyIDs: nodes[1].Snapshot().KeyIDs,
-			Missing: []string{}, Isolated: []string{}, Observations: []Observation{},
+			Absent: []Absence{}, Missing: []string{}, Isolated: []string{}, Observations: []Observation{},
 			Peers: []Peer{{Name: nodes[1].name, Address: nodes[1].Addr().String(), State: PeerAlive, UDP: UDPOK, KeyIDs: nodes[0].Snapshot().KeyIDs}},
 		}
 		if diff := cmp.Diff(want, nodes[0].Snapshot(), cmpopts.IgnoreFields(Peer{}, "LastHeard")); diff != "" {

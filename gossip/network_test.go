@@ -130,12 +130,20 @@ func (s *socket) DialTimeout(address string, _ time.Duration) (net.Conn, error) 
 	}
 	ours, theirs := net.Pipe()
 	select {
-	case to.streams <- counted{theirs, to.meter}:
+	case to.streams <- counted{from{theirs, s.addresses.Advertise}, to.meter}:
 		return counted{ours, s.meter}, nil
 	default:
 		return nil, &net.OpError{Op: "dial", Net: "tcp", Err: errors.New("too many connections")}
 	}
 }
+
+// from is a connection that says where it comes from.
+type from struct {
+	net.Conn
+	address netip.AddrPort
+}
+
+func (c from) RemoteAddr() net.Addr { return net.TCPAddrFromAddrPort(c.address) }
 
 // counted is a connection whose bytes are counted.
 type counted struct {

@@ -36,6 +36,7 @@ type peer struct {
 	udp          string
 	udpSince     time.Time // when udp was last checked
 	nameConflict nameConflict
+	otherKey     time.Time         // when a message from its address last could not be decrypted
 	clockOffset  time.Duration     // see [Peer]
 	services     map[string]string // as of when the peer was last alive
 	// reported are the particulars that the hook last got, without the load.
@@ -80,6 +81,7 @@ func (r *peerTable) join(n *memberlist.Node, now time.Time) (p *peer, only bool)
 		p.nameConflict = nameConflict{}
 	}
 	p.state, p.since, p.heard, p.udp, p.udpSince = PeerAlive, now, now, UDPUnknown, now
+	p.otherKey, p.clockOffset = time.Time{}, 0
 	return p, only
 }
 

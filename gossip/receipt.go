@@ -100,14 +100,13 @@ func (m *Mesh) Receipts(ctx context.Context, kind IntentKind, target string) (go
 // collected is what [Mesh.Receipts] would return now. more is closed when the next receipt
 // arrives; nil: none is expected.
 func collected(m *Mesh, about replica.Target) (got []Receipt, silent []string, more <-chan struct{}) {
-	missing := m.search.Missing()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	all := m.receipts[about]
 	if all == nil { // the decision has not been sent
 		all = &receipts{}
 	}
-	missing = slices.DeleteFunc(missing, m.known.removedAt)
+	missing := missing(m)
 	for _, p := range m.known.peers(time.Now()) {
 		expected := len(p.Services) > 0 || slices.Contains(missing, p.Address) // even after it has left
 		missing = slices.DeleteFunc(missing, func(address string) bool { return address == p.Address })

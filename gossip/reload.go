@@ -42,6 +42,7 @@ func (m *Mesh) Reload(c Config, force bool) error {
 	}
 	m.allowed.Set(c.prefixes())
 	m.config = c
+	m.peerNames.Store(&c.PeerNames)
 	m.search.Seek(c.seeds())
 	return nil
 }

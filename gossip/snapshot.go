@@ -57,6 +57,8 @@ type Snapshot struct {
 	Peers []Peer
 	// Missing are the addresses at which a peer is expected and has not been found.
 	Missing []string
+	// Absent are the peers that are expected and not alive, each with the cause.
+	Absent []Absence
 	// Observations are those of live nodes, this one included, about upstreams that
 	// are configured here.
 	Observations []Observation
@@ -66,7 +68,7 @@ type Snapshot struct {
 
 // Snapshot returns the mesh as this node sees it now.
 func (m *Mesh) Snapshot() Snapshot {
-	s := Snapshot{Node: m.name, Isolated: m.Isolated(), Missing: append([]string{}, m.search.Missing()...)}
+	s := Snapshot{Node: m.name, Isolated: m.Isolated()}
 	if address := m.Addr(); address.IsValid() {
 		s.Address = address.String()
 	}
@@ -75,7 +77,7 @@ func (m *Mesh) Snapshot() Snapshot {
 	defer m.mu.Unlock()
 	s.KeyIDs = slices.Clone(m.known.own.keyIDs)
 	s.Rival = m.known.peerTable.nameConflict.recent(now)
-	s.Peers = m.known.peers(now)
+	s.Peers, s.Missing, s.Absent = m.known.peers(now), append([]string{}, missing(m)...), absences(m, now)
 	s.Observations = m.known.observations(func(o Observation) bool { return m.configured(o.Upstream) })
 	return s
 }

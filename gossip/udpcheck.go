@@ -117,6 +117,8 @@ func (c udpCheck) found(name, state string) {
 	p.udp, p.udpSince = state, now
 	if state == UDPOK {
 		p.heard = now
+	} else {
+		p.clockOffset = 0 // only packets carry the time, so it could not be seen to agree again
 	}
 	if before == state {
 		return

@@ -106,6 +106,7 @@ export function warnings(s, now = Date.now()) {
   if (s.webhookError) w.push(`The webhook does not accept notices: ${s.webhookError}.`);
   for (const f of s.files ?? []) w.push(`The ${f.what} ${f.path} cannot be used: ${f.error}.`);
   if (s.gossipError) w.push(`Gossip is not running; kuberelay keeps trying: ${s.gossipError}.`);
+  else for (const p of s.absentPeers ?? []) w.push(`No contact with peer ${p.name ?? p.address}: ${p.reason}.`);
   for (const p of s.relay?.peers ?? []) {
     if (p.error) w.push(`This host could not go through peer ${p.name}: ${p.error}.`);
   }
@@ -126,7 +127,7 @@ export function warnings(s, now = Date.now()) {
   }
   for (const p of s.peers) {
     if (p.drained && !p.self && p.state === 'alive') w.push(`Peer ${p.name} is drained.`);
-    if (p.state === 'dead') w.push(`Peer ${p.name} does not answer.`);
+    if (p.state === 'dead' && !s.absentPeers) w.push(`Peer ${p.name} does not answer.`);
     else if (p.state === 'alive' && p.configHash && s.config?.hash && p.configHash !== s.config.hash) {
       w.push(`Peer ${p.name} has a different configuration${p.configDiffersIn ? ` in ${p.configDiffersIn.join(', ')}` : ''}.`);
     }

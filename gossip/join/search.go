@@ -77,6 +77,7 @@ type Search struct {
 	Options
 	seeds   atomic.Pointer[[]Seed]
 	missing atomic.Pointer[[]string]
+	failed  atomic.Pointer[Failures]
 	kick    chan struct{} // cap 1
 }
 
@@ -104,11 +105,28 @@ func (s *Search) Missing() []string {
 	return nil
 }
 
+// Failures are the errors of a search's latest attempts.
+type Failures struct {
+	// Joins are by the address at which a peer is missing.
+	Joins map[string]error
+	// Lookups are the seeds that cannot be looked up.
+	Lookups []string
+}
+
+// Failures says why peers are not found. The caller must not change the result.
+func (s *Search) Failures() Failures {
+	if failed := s.failed.Load(); failed != nil {
+		return *failed
+	}
+	return Failures{}
+}
+
 // Run searches until ctx ends.
 func (s *Search) Run(ctx context.Context, mesh Mesh) {
 	r := &rounds{
 		Search: s, mesh: mesh, names: map[string]*name{}, joining: map[netip.AddrPort]bool{}, answered: map[netip.AddrPort]answer{},
-		sought: map[string]bool{}, lookups: make(chan lookup), joins: make(chan joined), slots: make(chan struct{}, maxJoins),
+		sought: map[string]bool{}, errs: map[string]error{},
+		lookups: make(chan lookup), joins: make(chan joined), slots: make(chan struct{}, maxJoins),
 	}
 	defer r.work.Wait()
 	ctx, cancel := context.WithCancel(ctx)
@@ -133,7 +151,7 @@ func (s *Search) Run(ctx context.Context, mesh Mesh) {
 		case j := <-r.joins:
 			r.joined(j)
 		}
-		s.missing.Store(new(slices.Sorted(maps.Keys(r.sought))))
+		r.report()
 		r.settle(ctx)
 	}
 }
@@ -149,13 +167,27 @@ type rounds struct {
 	// advertise another address than the one at which it was found; so until a
 	// further peer is lost, nobody is missing there.
 	answered map[netip.AddrPort]answer
-	sought   map[string]bool // the addresses at which a peer is missing
+	sought   map[string]bool  // the addresses at which a peer is missing
+	errs     map[string]error // of the last join at such an address
 	settled  bool
 
 	lookups chan lookup
 	joins   chan joined
 	slots   chan struct{}
 	work    sync.WaitGroup
+}
+
+// report publishes who is missing, and why.
+func (r *rounds) report() {
+	maps.DeleteFunc(r.errs, func(address string, _ error) bool { return !r.sought[address] })
+	failed := Failures{Joins: maps.Clone(r.errs)}
+	for _, seed := range *r.seeds.Load() {
+		if n := r.names[seed.text]; n != nil && n.failed {
+			failed.Lookups = append(failed.Lookups, seed.String())
+		}
+	}
+	r.failed.Store(&failed)
+	r.missing.Store(new(slices.Sorted(maps.Keys(r.sought))))
 }
 
 // answer is a join that succeeded.
@@ -291,6 +323,7 @@ func (r *rounds) joined(j joined) {
 	delete(r.joining, j.address)
 	delete(r.answered, j.address)
 	r.Meter.CountJoin(j.err)
+	r.errs[j.address.String()] = j.err
 	if j.err == nil {
 		delete(r.sought, j.address.String())
 		r.answered[j.address] = answer{j.lost, time.Now()}

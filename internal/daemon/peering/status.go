@@ -64,6 +64,9 @@ func (m *Mesh) Status() (s admin.Status) {
 			Services: p.Services, Drained: p.Drained, ClockOffsetSeconds: int64(p.ClockOffset.Seconds()),
 		})
 	}
+	for _, a := range snapshot.Absent {
+		s.AbsentPeers = append(s.AbsentPeers, admin.AbsentPeer{Name: a.Name, Address: a.Address, Cause: string(a.Cause)})
+	}
 	compareConfigurations(m, s.Peers)
 	if isolated := k.named(snapshot.Isolated); len(isolated) > 0 {
 		s.Isolated, s.IsolatedReason = true, isolatedReason(isolated)

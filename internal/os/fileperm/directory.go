@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 const (
@@ -60,6 +62,9 @@ func checkWay(path, harm string) error {
 	var w way
 	_, err := w.follow(path)
 	if len(w.open) > 0 {
+		for i := range w.open {
+			w.open[i] = message.ShellWord(w.open[i])
+		}
 		return refuse(path, "is in a directory that others can write, so they could %s (a umask of 002 creates such directories): run chmod go-w %s", harm, strings.Join(w.open, " "))
 	}
 	return err
@@ -105,7 +110,7 @@ func (w *way) step(dir, name string) (string, error) {
 		return path, checkOwner(path, info)
 	}
 	if checkOwner(path, info) != nil {
-		return "", refuse(path, "is a symlink of another user, who could point it elsewhere: run chown -h root %s, or configure its target", path)
+		return "", refuse(path, "is a symlink of another user, who could point it elsewhere: run chown -h root %s, or configure its target", message.ShellWord(path))
 	}
 	if w.links++; w.links > maxLinks {
 		return "", refuse(path, "is in a loop of symlinks")

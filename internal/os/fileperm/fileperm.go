@@ -5,6 +5,8 @@ import (
 	"io/fs"
 	"os"
 	"runtime"
+
+	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 // Error is about an existing file that breaks the rule. It says what to do.
@@ -39,7 +41,7 @@ func Opened(path string, info fs.FileInfo) error {
 		return nil // The mode says nothing there.
 	}
 	if mode := info.Mode().Perm(); mode&0o022 != 0 {
-		return refuse(path, "can be written by others (mode %04o), who could make kuberelay run programs or grant access to anyone: run chmod go-w %s", mode, path)
+		return refuse(path, "can be written by others (mode %04o), who could make kuberelay run programs or grant access to anyone: run chmod go-w %s", mode, message.ShellWord(path))
 	}
 	return checkOwner(path, info)
 }
@@ -51,15 +53,30 @@ func checkOwner(path string, info fs.FileInfo) error {
 	if !known {
 		return nil
 	}
-	return owned(path, owner, os.Geteuid())
+	if reader := os.Geteuid(); owner != 0 && owner != reader {
+		return foreign(path, info.Mode(), owner, userName(owner), userName(reader))
+	}
+	return nil
 }
 
-func owned(path string, owner, reader int) error {
-	if owner == 0 || owner == reader {
-		return nil
+// ServiceUser is the user as which the packages run kuberelay.
+const ServiceUser = "kuberelay"
+
+// foreign refuses a file that belongs neither to root nor to its reader. The advice never takes a
+// file from the service's user, and never gives it to an owner under whom the reader cannot read it.
+func foreign(path string, mode fs.FileMode, uid int, owner, reader string) error {
+	const root, asRoot = "root", "who could make kuberelay run programs as root: run kuberelay as that user"
+	heir, word, owned := reader, message.ShellWord(path), fmt.Sprintf("is owned by user ID %d", uid)
+	if mode&0o004 != 0 && !mode.IsDir() {
+		heir = root
 	}
-	if reader == 0 {
-		return refuse(path, "is owned by user ID %d, who could make kuberelay run programs as root: run chown root %s, or run kuberelay as that user", owner, path)
+	switch {
+	case owner == ServiceUser && reader == root:
+		return refuse(path, "%s (%s), %s, as systemctl start kuberelay does", owned, owner, asRoot)
+	case owner == ServiceUser:
+		return refuse(path, "%s (%s), and this command runs as %s: run it as root, or start the service with systemctl", owned, owner, reader)
+	case reader == root:
+		return refuse(path, "%s, %s; only if it is meant to run as root, run chown root %s", owned, asRoot, word)
 	}
-	return refuse(path, "is owned by user ID %d, neither root nor the user that this command runs as (%d): run chown root %s as root, or run kuberelay as that user", owner, reader, path)
+	return refuse(path, "%s, neither root nor the user %s: if kuberelay runs as the user %[2]s, run chown %s %s", owned, reader, heir, word)
 }

@@ -11,21 +11,21 @@ import (
 	"testing"
 )
 
-func TestOwners(t *testing.T) {
+func TestAdviceAboutTheFileOfAnotherUser(t *testing.T) {
 	for name, c := range map[string]struct {
-		owner, reader int
-		want          string // "": fine
+		mode          os.FileMode
+		owner, reader string
+		want          string // the end of the message
 	}{
-		"root's, read by root":               {0, 0, ""},
-		"root's, read by another":            {0, 998, ""},
-		"the reader's own":                   {998, 998, ""},
-		"a third user's":                     {1001, 998, "/c is owned by user ID 1001, neither root nor the user that this command runs as (998): run chown root /c"},
-		"another user's, read by root":       {998, 0, "as root: run chown root /c"},
-		"somebody's whom nothing here knows": {65534, 998, "user ID 65534"},
+		"the service's secret, read by root":     {0o600, "kuberelay", "root", "as systemctl start kuberelay does"},
+		"the service's secret, read by a person": {0o600, "kuberelay", "alice", "run it as root, or start the service with systemctl"},
+		"a person's secret, read by the service": {0o600, "alice", "kuberelay", "run chown kuberelay '/a b'"},
+		"a person's public file":                 {0o644, "alice", "kuberelay", "run chown root '/a b'"},
+		"a person's directory":                   {os.ModeDir | 0o755, "alice", "kuberelay", "run chown kuberelay '/a b'"},
+		"a person's file, read by root":          {0o600, "alice", "root", "run kuberelay as that user; only if it is meant to run as root, run chown root '/a b'"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			err := owned("/c", c.owner, c.reader)
-			if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
+			if err := foreign("/a b", c.mode, 1001, c.owner, c.reader); !strings.HasSuffix(err.Error(), c.want) {
 				t.Errorf("%v, want %q", err, c.want)
 			}
 		})

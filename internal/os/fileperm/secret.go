@@ -1,6 +1,7 @@
 package fileperm
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"io/fs"
@@ -9,6 +10,8 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+
+	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 // Secret checks that a file is safe for a secret. It returns an error that says
@@ -69,17 +72,15 @@ func secret(path string, info fs.FileInfo) error {
 		if volume {
 			return refuse(path, "can be read or written by others (mode %04o): set defaultMode: 0400 for the volume of the Secret, and fsGroup in the pod's securityContext if its user is not root", mode)
 		}
-		return refuse(path, "can be read or written by others (mode %04o): run chmod 600 %s", mode, path)
+		return refuse(path, "can be read or written by others (mode %04o): run chmod 600 %s", mode, message.ShellWord(path))
 	}
 	return checkOwner(path, info)
 }
 
-// inCredentialsDirectory reports whether path leads into $CREDENTIALS_DIRECTORY.
+// inCredentialsDirectory reports whether path leads into $CREDENTIALS_DIRECTORY. A command that
+// examines the service from outside lacks that variable, and accepts the directory of any unit.
 func inCredentialsDirectory(path string) bool {
-	directory := os.Getenv("CREDENTIALS_DIRECTORY")
-	if directory == "" {
-		return false
-	}
+	directory := cmp.Or(os.Getenv("CREDENTIALS_DIRECTORY"), "/run/credentials")
 	directory, err := filepath.EvalSymlinks(directory)
 	if err != nil {
 		return false

@@ -1,0 +1,116 @@
+package gossip
+
+import (
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kuberelay/kuberelay/gossip/transport"
+)
+
+// Cause is why an expected peer is not in the mesh, as far as this node can tell.
+type Cause string
+
+// The causes.
+const (
+	CauseKey        Cause = "key"         // the two nodes cannot decrypt each other's messages
+	CauseOwnAddress Cause = "own-address" // this host no longer has the address that the node is bound to
+	CauseNetwork    Cause = "network"     // this node's allowedCIDRs lack the peer's address
+	CauseRejected   Cause = "rejected"    // the peer closes connections without an answer
+	CauseClosedPort Cause = "closed-port" // nothing listens at the peer's address
+	CauseLeft       Cause = "left"        // the peer has stopped in order
+	CauseSilent     Cause = "silent"      // nothing comes back from the peer's address
+	CauseLookup     Cause = "lookup"      // an entry of the configured peers cannot be looked up
+)
+
+// Absence is a peer that is expected and not alive. Decisions do not reach it.
+type Absence struct {
+	// Name is "" if the node at a configured address is not known.
+	Name string
+	// Address is where the peer is expected; with [CauseLookup], the entry of the configured peers.
+	Address string
+	Cause   Cause
+}
+
+// undecryptable is how memberlist reports a message that was encrypted with an unknown key.
+const undecryptable = "no installed keys could decrypt"
+
+// joinCauses map text in the error of a join to its cause, because memberlist wraps no errors.
+var joinCauses = []struct {
+	text  string
+	cause Cause
+}{
+	{undecryptable, CauseKey},
+	{"bind: ", CauseOwnAddress},
+	{"refused", CauseClosedPort},
+	{transport.ErrSilent.Error(), CauseRejected},
+	{"EOF", CauseRejected},
+	{"reset by peer", CauseRejected},
+	{"broken pipe", CauseRejected},
+}
+
+func causeOf(join error) Cause {
+	for _, c := range joinCauses {
+		if join != nil && strings.Contains(join.Error(), c.text) {
+			return c.cause
+		}
+	}
+	return CauseSilent
+}
+
+// absences returns the known peers that are expected back, by name, and then the configured ones
+// that were never found. m.mu is held.
+func absences(m *Mesh, now time.Time) []Absence {
+	failed, unfound, all := m.search.Failures(), missing(m), []Absence{}
+	for _, p := range m.known.peers(now) {
+		expected := p.State == PeerFailed || len(p.Services) > 0 || slices.Contains(unfound, p.Address)
+		unfound = slices.DeleteFunc(unfound, func(address string) bool { return address == p.Address })
+		own, cause := m.known.peerTable.peers[p.Name], causeOf(failed.Joins[p.Address])
+		switch {
+		case p.Removed, p.State != PeerAlive && !expected:
+			continue
+		case !m.allowed.Allows(own.address.Addr()): // it stays alive while it answers this node's connections
+			cause = CauseNetwork
+		case p.State == PeerAlive:
+			continue
+		// Nobody joins a peer that has left, but it tries to join this node once in each interval.
+		case failed.Joins[p.Address] == nil && now.Sub(own.otherKey) < 2*m.profile.RejoinInterval:
+			cause = CauseKey
+		case p.State == PeerLeft && (cause == CauseSilent || cause == CauseClosedPort):
+			cause = CauseLeft
+		}
+		all = append(all, Absence{p.Name, p.Address, cause})
+	}
+	for _, address := range unfound {
+		if err := failed.Joins[address]; err != nil { // otherwise the first attempt is under way
+			all = append(all, Absence{(*m.peerNames.Load())[address], address, causeOf(err)})
+		}
+	}
+	for _, entry := range failed.Lookups {
+		all = append(all, Absence{Address: entry, Cause: CauseLookup})
+	}
+	return all
+}
+
+// missing returns the addresses at which a peer is expected and has not been found. It leaves out
+// those whose node was removed or is known at another address. m.mu is held.
+func missing(m *Mesh) []string {
+	return slices.DeleteFunc(m.search.Missing(), func(address string) bool {
+		name := (*m.peerNames.Load())[address]
+		p := m.known.peerTable.peers[name]
+		return m.known.removedAt(address) || name != "" && m.known.removed(name) || p != nil && p.address.String() != address
+	})
+}
+
+// noteOtherKey notes that a message from an address could not be decrypted. Anyone can send one, so
+// it counts only for a known peer that is not alive.
+func noteOtherKey(m *Mesh, from netip.Addr) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, p := range m.known.peerTable.peers {
+		if p.state != PeerAlive && p.address.Addr() == from.Unmap() {
+			p.otherKey = time.Now()
+		}
+	}
+}

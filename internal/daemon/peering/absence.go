@@ -1,0 +1,73 @@
+package peering
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/gossip"
+	"github.com/kuberelay/kuberelay/internal/text/message"
+)
+
+// Files are those of this host in which gossip is set up. Remedies name them.
+type Files struct {
+	Configuration  string
+	Host           string   // the host file; "" if there is none
+	HostHasAddress bool     // gossip is bound to the address in the host file
+	Keys           []string // the one that encrypts first
+}
+
+// Explain adds to a result of [Mesh.Status] why peers are absent or gossip does not run, and what
+// to do about it.
+func Explain(s admin.Status, files Files) admin.Status {
+	files.Configuration = cmp.Or(files.Configuration, "the configuration")
+	for i := range s.AbsentPeers {
+		p := &s.AbsentPeers[i]
+		p.Reason, p.Remedy = files.explain(*p)
+	}
+	switch {
+	case s.GossipError == "":
+	case strings.Contains(s.GossipError, "in use"):
+		s.GossipRemedy = "stop the process that has the port (see ss -lntup), or choose another in gossip.bindAddress in " + files.Configuration
+	default:
+		s.GossipRemedy = files.correctAddress()
+	}
+	return s
+}
+
+func (f Files) explain(p admin.AbsentPeer) (reason, remedy string) {
+	orRemove := "; if it is gone for good, run kuberelay hosts remove " + message.ShellWord(cmp.Or(p.Name, p.Address))
+	switch gossip.Cause(p.Cause) {
+	case gossip.CauseKey:
+		return "it has another gossip key than this host",
+			"copy the newer of the two keys to the other host, and run kuberelay reload there; this host's key is in " + strings.Join(f.Keys, " and ")
+	case gossip.CauseOwnAddress:
+		return "this host no longer has the address from which it gossips", f.correctAddress()
+	case gossip.CauseNetwork:
+		return "this host does not accept gossip from " + p.Address, "add that address to gossip.allowedCIDRs in " + f.Configuration + orRemove
+	case gossip.CauseRejected:
+		return p.Address + " closes this host's connections without an answer",
+			"on that host, gossip.allowedCIDRs must contain this host's address, and gossip.label must be the same as in " + f.Configuration
+	case gossip.CauseClosedPort:
+		return "nothing listens at " + p.Address, "start kuberelay there, or " + f.correctPeer() + orRemove
+	case gossip.CauseLeft:
+		return "it was stopped, and has not come back", "start kuberelay there" + orRemove
+	case gossip.CauseLookup:
+		return "it cannot be looked up; the log has the error", "correct gossip.peers in " + f.Configuration + ", or this host's resolver"
+	}
+	return p.Address + " does not answer",
+		fmt.Sprintf("start that host, open that port for TCP and UDP in both directions, or %s%s", f.correctPeer(), orRemove)
+}
+
+func (f Files) correctAddress() string {
+	setting := "gossip.bindAddress in " + f.Configuration
+	if f.HostHasAddress {
+		setting = "address in " + f.Host
+	}
+	return "set " + setting + " to one of this host's addresses (see ip address), and restart kuberelay"
+}
+
+func (f Files) correctPeer() string {
+	return "correct its address in " + cmp.Or(f.Host, f.Configuration) + " and reload"
+}

@@ -1,0 +1,100 @@
+package fileperm
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/user"
+	"path/filepath"
+	"strconv"
+
+	"github.com/kuberelay/kuberelay/internal/text/message"
+)
+
+// The functions of this file are for the files of the daemon's configuration: their advice gives
+// this user access. A file that this user cannot open is not untrusted, so that is no [Error].
+
+// ReadableSecret is [Secret], and also requires that this user can open the file.
+func ReadableSecret(path string) error { return Denied(path, readable(path, Secret)) }
+
+// ReadablePublic is [Public], and also requires that this user can open the file.
+func ReadablePublic(path string) error { return DeniedPublic(path, readable(path, Public)) }
+
+func readable(path string, rule func(string) error) error {
+	if err := rule(path); err != nil { // first, because opening a named pipe blocks
+		return err
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	return f.Close()
+}
+
+// Denied adds a remedy to an error that says that this user may not open a file which should be
+// its own. It returns any other error unchanged.
+func Denied(path string, err error) error {
+	return denied(path, err, func(owner int) string {
+		if owner == os.Geteuid() {
+			return "chmod 600"
+		}
+		return "chown " + Self()
+	})
+}
+
+// DeniedPublic is [Denied] for a file that everybody may read.
+func DeniedPublic(path string, err error) error {
+	return denied(path, err, func(int) string { return "chmod a+r" })
+}
+
+func denied(path string, err error, command func(owner int) string) error {
+	if !errors.Is(err, fs.ErrPermission) {
+		return err
+	}
+	for at := path; ; at = filepath.Dir(at) {
+		info, hidden := os.Stat(at)
+		switch {
+		case hidden == nil && checkOwner(at, info) != nil: // this user may not be the daemon's
+			return fmt.Errorf("%w: %s", err, checkOwner(at, info).Error())
+		case hidden == nil && at == path:
+			owner, _ := ownerOf(info)
+			return fmt.Errorf("%w: if kuberelay runs as the user %s, run %s %s", err, Self(), command(owner), message.ShellWord(path))
+		case hidden == nil:
+			return fmt.Errorf("%w: the user %s may not enter %s: move the file out of that directory, or run chmod a+x %s", err, Self(), at, message.ShellWord(at))
+		case !errors.Is(hidden, fs.ErrPermission) || at == filepath.Dir(at):
+			return err
+		}
+	}
+}
+
+// Self names the user of this process as chown takes it.
+func Self() string { return userName(os.Geteuid()) }
+
+// userName returns a user's name, or the ID if there is no such account.
+func userName(uid int) string {
+	if u, err := user.LookupId(strconv.Itoa(uid)); err == nil {
+		return message.ShellWord(u.Username)
+	}
+	return strconv.Itoa(uid)
+}
+
+// SameOwner reports whether two files have the same owner and group.
+func SameOwner(a, b fs.FileInfo) bool {
+	ownerA, _ := ownerOf(a)
+	ownerB, _ := ownerOf(b)
+	groupA, _ := groupOf(a)
+	groupB, _ := groupOf(b)
+	return ownerA == ownerB && groupA == groupB
+}
+
+// Owner returns the user and group IDs of the file at path; ok is false if they cannot be found out.
+func Owner(path string) (uid, gid int, ok bool) {
+	info, err := os.Stat(path)
+	if err != nil {
+		return 0, 0, false
+	}
+	gid, _ = groupOf(info)
+	uid, ok = ownerOf(info)
+	return uid, gid, ok
+}

@@ -90,7 +90,7 @@ func openFile(path string) (*file, error) {
 		w, err = os.OpenFile(path, os.O_WRONLY|flags, 0o600)
 	}
 	if err != nil {
-		return nil, err
+		return nil, fileperm.Denied(path, err)
 	}
 	info, err = w.Stat()
 	if err == nil {

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/google/uuid"
+
+	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 )
 
 // gap is what the log lacks, and does not say yet.
@@ -57,7 +59,7 @@ func (l *Log) moved() bool {
 		return true
 	}
 	l.file.seen = now.Size()
-	return now.Mode() != l.file.info.Mode()
+	return now.Mode() != l.file.info.Mode() || !fileperm.SameOwner(now, l.file.info)
 }
 
 // Reopen opens the log's path again, after the file was renamed, and closes the

@@ -13,6 +13,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cli/daemonuser"
 	"github.com/kuberelay/kuberelay/internal/daemon/configdiff"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
@@ -24,10 +25,11 @@ is wrong with it, one line per problem:
 
 The files that the configuration names (kubeconfigs, tokens, certificates) are
 read and checked as well, and so is what serve needs to start: the state file,
-the places of the audit log and the sockets, and this host's addresses. So run it
-on the host and as the user that kuberelay runs as. No API server is contacted and
-no credential plugin is run. Warnings go to standard error: for example a client
-without a grant, a policy without discovery, or a typographic quote in a value.
+the places of the audit log and the sockets, and this host's addresses. So run
+it on the host. If root runs it, it acts as the user that kuberelay runs as. No
+API server is contacted and no credential plugin is run. Warnings go to standard
+error: for example a client without a grant, a policy without discovery, or a
+typographic quote in a value.
 
 With --against-running, it also asks the running process whose rights a reload
 would change, and whether it may remove recordings.
@@ -50,7 +52,7 @@ COMMAND --against-running`,
 		ValidArgsFunction:     cobra.NoFileCompletions,
 		Args:                  noArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := check(s, c.config); err != nil || !against {
+			if err := daemonuser.Of(c.config).Do(func() error { return check(s, c.config) }); err != nil || !against {
 				return err
 			}
 			return c.do(cmd, func(ctx context.Context, client *admin.Client) error { return compare(ctx, s, client, c.config) })

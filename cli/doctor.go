@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cli/daemonuser"
 	"github.com/kuberelay/kuberelay/internal/cli/doctor"
 	"github.com/kuberelay/kuberelay/internal/cli/logging"
 	"github.com/kuberelay/kuberelay/internal/text/message"
@@ -27,8 +28,7 @@ certificate's name and expiry, clock and readiness; whether each credential can
 be obtained, and whether the cluster lets it impersonate the users and groups
 that grants name; each OpenID Connect issuer's name, keys and clock; files and
 directories; listeners and their certificates; the running process and its
-peers. Run it as the user that kuberelay runs as: root can read files that this
-user cannot.
+peers. If root runs it, it acts as the user that kuberelay runs as.
 
 With --token-file, it checks only a bearer token: which client and person it is
 and as whom clusters would see it, or why it is refused.
@@ -58,10 +58,10 @@ func newDoctor(s streams) *cobra.Command {
 		Short: "Check what kuberelay depends on, and say what to do",
 		Long:  doctorLong,
 		Example: `# Before starting the service, or when something is wrong
-sudo -u kuberelay COMMAND
+COMMAND
 
 # Why is this ID token refused?
-sudo -u kuberelay COMMAND --token-file=- < relay.token
+COMMAND --token-file=- < relay.token
 
 # The cluster of a kubeconfig context, and another of its API servers
 COMMAND --context=prod --servers=https://10.0.0.12:6443`,
@@ -121,7 +121,14 @@ func (f *doctorFlags) run(cmd *cobra.Command, s streams) error {
 	defer restore()
 	ctx, stop := untilSignal(cmd.Context())
 	defer stop()
-	found := examine(ctx, o)
+	var as *daemonuser.User
+	if o.File != "" {
+		as = daemonuser.Of(o.File)
+	}
+	var found []doctor.Finding
+	if err := as.Do(func() error { found = examine(ctx, o); return nil }); err != nil {
+		return err
+	}
 	if ended(ctx) {
 		return errors.New("interrupted")
 	}

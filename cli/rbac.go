@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cli/daemonuser"
 	"github.com/kuberelay/kuberelay/internal/cli/doctor"
 	"github.com/kuberelay/kuberelay/internal/cli/rbac"
 )
@@ -30,7 +31,8 @@ A warning says if that makes the credential an administrator's.
 
 The cluster is asked for its version, and who its credentials' users are.
 --impersonation and --subject answer this if it cannot be asked. Nothing is
-changed, and no credential is printed. Credential plugins are run.`
+changed, and no credential is printed. Credential plugins are run: if root runs
+this command, as the user that kuberelay runs as.`
 
 // rbacFlags holds the command line's flags.
 type rbacFlags struct {
@@ -103,7 +105,12 @@ func (f *rbacFlags) run(cmd *cobra.Command, s streams) error {
 	defer restore()
 	ctx, stop := untilSignal(cmd.Context())
 	defer stop()
-	text, notes, err := f.print(ctx, cfg, cluster, subjects)
+	var text []byte
+	var notes []string
+	err = daemonuser.Of(f.file).Do(func() (err error) {
+		text, notes, err = f.print(ctx, cfg, cluster, subjects)
+		return err
+	})
 	if ended(ctx) {
 		return errors.New("interrupted")
 	}

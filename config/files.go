@@ -183,8 +183,8 @@ func checkCredential(field string, c auth.CredentialConfig, p *problems) {
 func (t *ListenerTLS) checkFiles(field string, p *problems) {
 	keyed := p.addSecretFile(field+".keyFile", t.KeyFile)
 	if filepath.IsAbs(t.CertFile) {
-		err := fileperm.Public(t.CertFile)
-		if keyed {
+		err := fileperm.ReadablePublic(t.CertFile)
+		if keyed && !errors.Is(err, fs.ErrPermission) {
 			if _, unusable := textfile.KeyPair(t.CertFile, t.KeyFile); unusable != nil {
 				err = fmt.Errorf("cannot be used: %w", unusable)
 			}
@@ -203,12 +203,12 @@ func (t *ListenerTLS) checkFiles(field string, p *problems) {
 	}
 	switch {
 	case err != nil:
-		p.add(field+".clientCAFile", err)
+		p.add(field+".clientCAFile", fileperm.DeniedPublic(t.ClientCAFile, err))
 	case !x509.NewCertPool().AppendCertsFromPEM(pem):
 		p.add(field+".clientCAFile", fmt.Errorf("%s does not contain a PEM certificate", t.ClientCAFile))
 	case filepath.IsAbs(t.ClientCRLFile):
 		_, err := crl.Read(t.ClientCRLFile, crl.Authorities(pem))
-		p.add(field+".clientCRLFile", err)
+		p.add(field+".clientCRLFile", fileperm.DeniedPublic(t.ClientCRLFile, err))
 	}
 }
 
@@ -227,7 +227,7 @@ func (p *problems) addSecretFile(field, path string) bool {
 	if !filepath.IsAbs(path) {
 		return false // said elsewhere
 	}
-	err := fileperm.Secret(path)
+	err := fileperm.ReadableSecret(path)
 	p.add(field, err)
 	return err == nil
 }

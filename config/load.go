@@ -61,7 +61,7 @@ func Parse(data []byte, path string) (*Configuration, error) { return parse(data
 func read(path string) ([]byte, error) {
 	f, err := os.Open(path)
 	if err != nil {
-		return nil, fmt.Errorf("cannot be read: %w", cause(err))
+		return nil, fmt.Errorf("cannot be read: %w", fileperm.DeniedPublic(path, cause(err)))
 	}
 	defer f.Close()
 	info, err := f.Stat()

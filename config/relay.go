@@ -20,7 +20,7 @@ func (c *Configuration) checkRelayFiles(p *problems) {
 	for _, f := range []struct{ field, path string }{{".certFile", files.CertFile}, {".caFile", files.CAFile}} {
 		if !filepath.IsAbs(f.path) {
 			usable = false // not set, or reported elsewhere
-		} else if err := fileperm.Public(f.path); err != nil {
+		} else if err := fileperm.ReadablePublic(f.path); err != nil {
 			usable = false
 			p.add(relayField+f.field, err)
 		}

@@ -102,7 +102,7 @@ func appendable(path string) error {
 	case errors.Is(err, fs.ErrNotExist):
 		return creatable(path)
 	case err != nil:
-		return fmt.Errorf("%w: user ID %d must be able to write it", err, os.Geteuid())
+		return fileperm.Denied(path, err)
 	}
 	return f.Close()
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
+	"os"
 	"slices"
 	"time"
 
@@ -64,12 +66,12 @@ func (d *Daemon) filesInUse(ctx context.Context) (all []filestate.Kept) {
 	for _, l := range g.listeners {
 		all = append(all, l.Files(ctx)...)
 	}
-	return slices.Concat(all, d.relay.Files(), namedFiles(g.config))
+	return slices.Concat(all, d.relay.Files(), namedFiles(g.config, d.options.ConfigFile))
 }
 
 // namedFiles are files whose content is in memory: without them, the next start would fail.
-// Credentials and the configuration file have their own status.
-func namedFiles(c *config.Configuration) (all []filestate.Kept) {
+// That a credential's file or the configuration file is missing shows in their own status.
+func namedFiles(c *config.Configuration, file string) (all []filestate.Kept) {
 	listed := map[string]bool{"": true}
 	add := func(what, path string, check func(string) error) {
 		if !listed[path] {
@@ -78,16 +80,40 @@ func namedFiles(c *config.Configuration) (all []filestate.Kept) {
 		}
 	}
 	for i := range c.Clusters {
-		add("kubeconfig", c.Clusters[i].Kubeconfig.Path, fileperm.Secret)
+		add("kubeconfig", c.Clusters[i].Kubeconfig.Path, fileperm.ReadableSecret)
 	}
 	for _, path := range c.Gossip.SecretKeyFiles {
-		add("gossip key", path, fileperm.Secret)
+		add("gossip key", path, fileperm.ReadableSecret)
 	}
-	add("webhook URL", c.Webhook.URLFile, fileperm.Secret)
+	add("webhook URL", c.Webhook.URLFile, fileperm.ReadableSecret)
 	for _, path := range configdiff.IssuerCAFiles(c) {
-		add("issuer CA", path, fileperm.Public)
+		add("issuer CA", path, fileperm.ReadablePublic)
+	}
+	for i := range c.Credentials {
+		add("credential", c.Credentials[i].TokenFile, ifPresent(fileperm.ReadableSecret))
+		if ref := c.Credentials[i].Kubeconfig; ref != nil {
+			add("credential", ref.Path, ifPresent(fileperm.ReadableSecret))
+		}
+		if pair := c.Credentials[i].ClientCertificate; pair != nil {
+			add("credential", pair.KeyFile, ifPresent(fileperm.ReadableSecret))
+			add("credential", pair.CertFile, ifPresent(fileperm.ReadablePublic))
+		}
+	}
+	add("configuration", file, ifPresent(fileperm.ReadablePublic))
+	if c.Host != nil {
+		add("host file", c.Host.Path, fileperm.ReadablePublic)
 	}
 	return all
+}
+
+// ifPresent makes a check accept a file that does not exist, or was a pipe from the start.
+func ifPresent(check func(string) error) func(string) error {
+	return func(path string) error {
+		if info, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) || err == nil && info.Mode().Type() == fs.ModeNamedPipe {
+			return nil
+		}
+		return check(path)
+	}
 }
 
 // all is the status of each file. Like failing and ready, it never blocks.

@@ -92,7 +92,7 @@ func readCAs(file string) (*x509.CertPool, error) {
 	}
 	pem, err := textfile.Read(file)
 	if err != nil {
-		return nil, fmt.Errorf("cannot be read: %w", err)
+		return nil, fmt.Errorf("cannot be read: %w", fileperm.DeniedPublic(file, err))
 	}
 	if err := fileperm.Public(file); err != nil {
 		return nil, err

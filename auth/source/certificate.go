@@ -26,7 +26,7 @@ var (
 // ClientCertificate reads the client certificate in certFile and its key. A pair that does
 // not match is being replaced.
 func ClientCertificate(certFile, keyFile string) (*User, error) {
-	if err := errors.Join(fileperm.Public(certFile), fileperm.Secret(keyFile)); err != nil {
+	if err := errors.Join(fileperm.ReadablePublic(certFile), fileperm.ReadableSecret(keyFile)); err != nil {
 		return nil, err
 	}
 	pair, err := ReadCertificate(&rest.Config{TLSClientConfig: rest.TLSClientConfig{CertFile: certFile, KeyFile: keyFile}})

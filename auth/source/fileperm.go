@@ -17,12 +17,12 @@ func trustConnection(c *rest.Config) error {
 	var problems []error
 	for _, path := range []string{c.CAFile, c.CertFile} {
 		if path != "" {
-			problems = append(problems, fileperm.Public(path))
+			problems = append(problems, fileperm.ReadablePublic(path))
 		}
 	}
 	for _, path := range []string{c.KeyFile, c.BearerTokenFile} {
 		if path != "" {
-			problems = append(problems, fileperm.Secret(path))
+			problems = append(problems, fileperm.ReadableSecret(path))
 		}
 	}
 	if c.ExecProvider != nil {

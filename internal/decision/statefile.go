@@ -62,7 +62,7 @@ func ReadState(path string) (State, error) {
 	}
 	raw, err := textfile.Read(path)
 	if err != nil {
-		return State{}, fmt.Errorf("%s: %w", path, errors.Unwrap(err))
+		return State{}, fmt.Errorf("%s: %w", path, fileperm.Denied(path, errors.Unwrap(err)))
 	}
 	var state State
 	if err := json.Unmarshal(raw, &state); err != nil {

@@ -30,8 +30,8 @@ func (r *Relay) RefreshCertificates() {
 		return
 	}
 	next, err := Load(old.config)
-	if err == nil {
-		err = errors.Join(fileperm.Secret(files.KeyFile), fileperm.Public(files.CertFile), fileperm.Public(files.CAFile))
+	if refused := errors.Join(fileperm.ReadableSecret(files.KeyFile), fileperm.ReadablePublic(files.CertFile), fileperm.ReadablePublic(files.CAFile)); refused != nil {
+		err = refused
 	}
 	switch {
 	case err != nil:

@@ -38,7 +38,7 @@ var imports = map[string][]string{
 		"admin", "auth/identify", "auth/policy", "config", "daemon", "gossip", "health", "proxy", "proxy/filter",
 		"internal/cli/autostart", "internal/cli/doctor", "internal/cli/issued", "internal/cli/logging", "internal/cli/login",
 		"internal/cli/portforward", "internal/cli/rbac", "internal/cli/sdnotify", "internal/cli/sessions",
-		"internal/cli/runfiles", "internal/os/subprocess",
+		"internal/cli/daemonuser", "internal/cli/runfiles", "internal/os/subprocess",
 		"internal/cli/setup", "internal/cli/tracing", "internal/cred/authority", "internal/cred/secret", "internal/daemon/configdiff",
 		"internal/daemon/shells", "internal/hosts", "internal/kube/pin", "internal/net/listen", "internal/os/fileperm",
 		"internal/recording", "internal/run/guard", "internal/run/stall", "internal/text/message",
@@ -95,9 +95,10 @@ var imports = map[string][]string{
 	"proxy/target":   {"balancer"},
 	"proxy/upstream": {"auth", "internal/http/h1", "internal/http/h2client", "internal/net/rawio", "internal/net/silence"},
 
-	"internal/cli/autostart": {"internal/net/listen", "internal/net/peercred", "internal/os/fileperm", "internal/proxy/answer", "internal/run/guard"},
+	"internal/cli/autostart":  {"internal/net/listen", "internal/net/peercred", "internal/os/fileperm", "internal/proxy/answer", "internal/run/guard"},
+	"internal/cli/daemonuser": {"config", "internal/os/fileperm"},
 	"internal/cli/doctor": {
-		"internal/cli/issued", "internal/cred/authority",
+		"gossip", "internal/cli/issued", "internal/cred/authority",
 		"internal/net/neterr", "internal/cred/expiry", "internal/daemon/configdiff", "internal/daemon/cluster",
 		"admin", "auth", "auth/identify", "auth/source", "config", "internal/cli/rbac", "internal/cred/crl",
 		"internal/cred/oidcclient", "internal/cred/secret", "internal/decision", "internal/kube/endpoints",
@@ -158,7 +159,7 @@ var imports = map[string][]string{
 	"internal/daemon/lock":      {"internal/run/stall"},
 	"internal/daemon/peering": {
 		"admin", "gossip", "internal/decision", "internal/daemon/cluster", "internal/hosts",
-		"internal/run/guard", "internal/run/stall",
+		"internal/run/guard", "internal/run/stall", "internal/text/message",
 	},
 	"internal/daemon/quota":   {"internal/hosts", "auth/limit", "gossip", "proxy", "proxy/flight", "internal/run/stall"},
 	"internal/daemon/observe": {"admin", "audit", "proxy", "proxy/flight", "internal/recording", "internal/run/logthrottle"},
@@ -198,8 +199,8 @@ var imports = map[string][]string{
 	"internal/net/silence":   {"internal/run/guard"},
 
 	"internal/os/filelock":   {},
-	"internal/os/fileperm":   {},
-	"internal/os/filestate":  {},
+	"internal/os/fileperm":   {"internal/text/message"},
+	"internal/os/filestate":  {"internal/os/fileperm"},
 	"internal/os/subprocess": {"internal/run/guard"},
 
 	"internal/passthrough": {

@@ -220,7 +220,7 @@ func TestAllHostsOfAServiceAreExamined(t *testing.T) {
 }
 
 func TestAPeerWithAWrongClockOrThatWasRemovedIsAWarning(t *testing.T) {
-	got := short(peers(admin.Status{Peers: []admin.PeerStatus{{Name: "b", State: admin.PeerAlive, ClockOffsetSeconds: 600}, {Name: "c", State: admin.PeerRemoved}}}))
+	got := short(new(doctor).peers(admin.Status{Peers: []admin.PeerStatus{{Name: "b", State: admin.PeerAlive, ClockOffsetSeconds: 600}, {Name: "c", State: admin.PeerRemoved}}}))
 	if want := "ok gossip of peer b\nwarning clock of peer b\nwarning gossip of peer c\n"; got != want {
 		t.Errorf("got\n%swant\n%s", got, want)
 	}

@@ -135,9 +135,9 @@ func (d *doctor) validity(f *findings, what string, expires time.Time, lasting b
 	case expires.IsZero():
 		f.ok("credential", "%s", what)
 	case left < 0:
-		f.fail("credential", "renew it: API servers refuse it", "%s, %s", what, d.until(expires))
+		f.fail("credential", d.howToRenewCredential("renew it: API servers refuse it"), "%s, %s", what, d.until(expires))
 	case left < expiry.Soon && lasting:
-		f.warn("credential", "renew it in time, with kuberelay renew if init or join wrote it: this does not happen automatically", "%s, %s", what, d.until(expires))
+		f.warn("credential", d.howToRenewCredential("renew it in time: this does not happen automatically"), "%s, %s", what, d.until(expires))
 	default:
 		f.ok("credential", "%s, %s", what, d.until(expires))
 	}

@@ -4,7 +4,6 @@
 // directories, and the running process.
 //
 // Each check ends in a [Finding]: a verdict, a plain sentence, and what to do.
-// Nothing is changed, except that files are created and removed, and ports
-// bound for a moment, to see whether that is possible. No finding contains a
-// credential.
+// Nothing is changed, except that ports are bound for a moment, to see whether
+// that is possible. No finding contains a credential.
 package doctor

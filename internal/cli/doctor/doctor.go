@@ -44,6 +44,7 @@ type doctor struct {
 	options Options
 	now     func() time.Time
 	lookup  func(ctx context.Context, network, host string) ([]netip.Addr, error) // nil: the system's
+	own     *config.Host                                                          // nil without a host file
 	forgets bool                                                                  // discovered servers are not remembered
 }
 
@@ -64,9 +65,9 @@ func Run(ctx context.Context, o Options) []Finding {
 	}
 	found, cfg := d.file()
 	if cfg == nil {
-		return found
+		return d.forThisFile(found)
 	}
-	d.forgets = cfg.StateFile == ""
+	d.forgets, d.own = cfg.StateFile == "", cfg.Host
 	host := make(chan []Finding, 1)
 	onHost := faulty
 	examiningHost.Go(func() { onHost = d.host(ctx, cfg) }, func() { host <- onHost })
@@ -75,7 +76,7 @@ func Run(ctx context.Context, o Options) []Finding {
 	credentials := d.credentials(ctx, cfg, sites)
 	found = append(found, clusters...)
 	found = append(found, credentials...)
-	return append(found, <-host...)
+	return d.forThisFile(append(found, <-host...))
 }
 
 // file reads the configuration file. If the file itself is valid but names
@@ -91,10 +92,7 @@ func (d *doctor) file() ([]Finding, *config.Configuration) {
 		}
 		return f.list, cfg
 	}
-	do := "correct it, then run kuberelay check"
-	if errors.Is(err, os.ErrPermission) {
-		do = "run this as the user that kuberelay runs as, or as root"
-	}
+	const do = "correct it, then run kuberelay check"
 	if problems, ok := errors.AsType[config.Problems](err); ok {
 		for _, p := range problems {
 			f.fail("configuration", do, "%v", p)
@@ -119,7 +117,7 @@ func (d *doctor) host(ctx context.Context, cfg *config.Configuration) []Finding 
 	all := slices.Concat(d.expiries(cfg), d.userCertificates(ctx, cfg), d.files(cfg), d.listeners(ctx, cfg, running))
 	if !running {
 		all = append(all, d.gossip(ctx, cfg.Gossip.BindAddress, cfg.Gossip.Peers)...)
-		all = append(all, relayPort(ctx, cfg.Gossip.Relay.BindAddress)...)
+		all = append(all, d.relayPort(ctx, cfg.Gossip.Relay.BindAddress)...)
 	}
 	return withoutContradiction(append(all, found...))
 }

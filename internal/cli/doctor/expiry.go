@@ -10,10 +10,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
 
-const (
-	renewCertificate = "renew it with kuberelay renew if init or join wrote it, or else replace the file: kuberelay reads it again by itself"
-	addSuccessor     = "add its successor to the file"
-)
+const addSuccessor = "add its successor to the file"
 
 // expiries examines the certificates that no other check covers: the relay's, and the authorities
 // of the relay, of clusters and of issuers. A file that cannot be read is a finding of the
@@ -31,7 +28,7 @@ func (d *doctor) expiries(cfg *config.Configuration) (all []Finding) {
 		}
 	}
 	if relay := cfg.Gossip.Relay; relay.Enabled() {
-		add("relay", "certificate", renewCertificate, relay.CertFile, expiry.First(crl.Authorities(read(relay.CertFile))))
+		add("relay", "certificate", d.howToRenew(relay.CertFile), relay.CertFile, expiry.First(crl.Authorities(read(relay.CertFile))))
 		add("relay", "authority", addSuccessor, relay.CAFile, expiry.Last(crl.Authorities(read(relay.CAFile))))
 	}
 	for i := range cfg.Clusters {
@@ -44,7 +41,7 @@ func (d *doctor) expiries(cfg *config.Configuration) (all []Finding) {
 		}
 	}
 	for _, path := range configdiff.IssuerCAFiles(cfg) {
-		add("issuers", "authority", addSuccessor+", then kuberelay reload", path, expiry.Last(crl.Authorities(read(path))))
+		add("issuers", "authority", addSuccessor+", then run kuberelay reload", path, expiry.Last(crl.Authorities(read(path))))
 	}
 	return all
 }

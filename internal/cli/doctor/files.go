@@ -6,19 +6,13 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 
-	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/decision"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
-
-// ownUser is the advice if this user lacks a permission that kuberelay's user
-// may have.
-const ownUser = "give the directory to kuberelay's user, or run this as that user"
 
 // files examines the files that kuberelay reads and writes on this host.
 func (d *doctor) files(cfg *config.Configuration) []Finding {
@@ -45,24 +39,10 @@ func (d *doctor) files(cfg *config.Configuration) []Finding {
 
 // secrets examines the files that only kuberelay's user should read.
 func secrets(f *findings, cfg *config.Configuration) {
-	var paths []string
-	for i := range cfg.Clusters {
-		paths = append(paths, auth.CredentialConfig{Kubeconfig: &cfg.Clusters[i].Kubeconfig}.Files()...)
-	}
-	for _, c := range cfg.Credentials {
-		paths = append(paths, c.Files()...)
-	}
-	for _, l := range cfg.Listeners {
-		if l.TLS != nil {
-			paths = append(paths, l.TLS.KeyFile)
-		}
-	}
-	paths = append(paths, cfg.Gossip.SecretKeyFiles...)
-	slices.Sort(paths)
-	paths = slices.Compact(paths)
+	paths := cfg.SecretFiles()
 	good := 0
 	for _, path := range paths {
-		if err := readableSecret(path); err != nil {
+		if err := fileperm.ReadableSecret(path); err != nil {
 			f.fail("secret-files", "let kuberelay's user read it, and nobody else", "%v", err)
 			continue
 		}
@@ -73,32 +53,19 @@ func secrets(f *findings, cfg *config.Configuration) {
 	}
 }
 
-// readableSecret refuses a file that package fileperm refuses, or that cannot be
-// opened.
-func readableSecret(path string) error {
-	if err := fileperm.Secret(path); err != nil { // first, because opening a named pipe blocks
-		return err
-	}
-	file, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	return file.Close()
-}
-
 // socketDirectory examines the directory of a Unix socket.
 func socketDirectory(f *findings, check, socket string) {
 	directory := filepath.Dir(socket)
 	info, err := os.Stat(directory)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		f.warn(check, "create it, or have systemd do that (RuntimeDirectory=)", "directory %s is missing", directory)
+		f.warn(check, createDirectory(directory, "0755", "RuntimeDirectory="), "directory %s is missing", directory)
 	case err != nil:
-		f.fail(check, ownUser, "%v", err)
+		f.fail(check, "let kuberelay's user enter the directory", "%v", fileperm.Denied(directory, err))
 	case !info.IsDir():
 		f.fail(check, "name a path in a directory", "%s is not a directory", directory)
 	case info.Mode().Perm()&0o002 != 0 && info.Mode()&fs.ModeSticky == 0:
-		f.fail(check, "chmod o-w "+directory, "any user can replace the socket %s: its directory is world-writable (mode %04o)", socket, info.Mode().Perm())
+		f.fail(check, "run chmod o-w "+message.ShellWord(directory), "any user can replace the socket %s: its directory is world-writable (mode %04o)", socket, info.Mode().Perm())
 	default:
 		f.ok(check, "other users cannot replace a socket in %s", directory)
 	}
@@ -115,33 +82,23 @@ func writable(f *findings, check, path, otherwise string) {
 		return
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		f.fail(check, ownUser+": "+otherwise, "%v", err)
+		f.fail(check, "let kuberelay's user write the file: "+otherwise, "%v", fileperm.Denied(path, err))
 		return
 	}
 	// It does not exist, or is replaced as a whole.
-	probe, err := os.CreateTemp(filepath.Dir(path), ".kuberelay-doctor-")
-	if err != nil {
-		do := ownUser
-		if errors.Is(err, fs.ErrNotExist) {
-			do = "create the directory, or have systemd do that (LogsDirectory=, StateDirectory=)"
-		}
-		f.fail(check, do+": "+otherwise, "%s cannot be created: %s", path, cause(err))
-		return
+	switch err := fileperm.Creatable(path); {
+	case errors.Is(err, fs.ErrNotExist):
+		f.fail(check, createDirectory(filepath.Dir(path), "0700", "LogsDirectory=, StateDirectory=")+": "+otherwise, "%s cannot be created: %v", path, err)
+	case err != nil:
+		f.fail(check, "let kuberelay's user write the directory: "+otherwise, "%s cannot be created: %v", path, err)
+	default:
+		f.ok(check, "%s can be written", path)
 	}
-	probe.Close()
-	if err := os.Remove(probe.Name()); err != nil {
-		f.warn(check, "remove it", "%v", err)
-		return
-	}
-	f.ok(check, "%s can be written", path)
 }
 
-// cause is an error of package os without the name of the temporary file.
-func cause(err error) string {
-	if wrapped, ok := errors.AsType[*fs.PathError](err); ok {
-		return fmt.Sprintf("%s: %v", filepath.Dir(wrapped.Path), wrapped.Err)
-	}
-	return err.Error()
+// createDirectory is the advice if a directory is missing that a setting of systemd could provide.
+func createDirectory(dir, mode, setting string) string {
+	return fmt.Sprintf("run install -d -m %s -o %s %s, or have systemd create it (%s)", mode, fileperm.Self(), message.ShellWord(dir), setting)
 }
 
 // unixPath is the path of a Unix socket's address; "" if it is not a file.

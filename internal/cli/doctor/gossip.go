@@ -19,8 +19,8 @@ func (d *doctor) gossip(ctx context.Context, bind string, peers []string) []Find
 	var all []Finding
 	if address, ok := withPort(bind); ok {
 		f := &findings{of: "gossip"}
-		port(ctx, f, address)
-		datagrams(ctx, f, address)
+		d.port(ctx, f, address)
+		d.datagrams(ctx, f, address)
 		all = f.list
 	}
 	return append(all, each(peers, func(peer string) []Finding {
@@ -54,14 +54,14 @@ func withPort(address string) (string, bool) {
 }
 
 // datagrams checks whether UDP packets can be received at an address.
-func datagrams(ctx context.Context, f *findings, address string) {
+func (d *doctor) datagrams(ctx context.Context, f *findings, address string) {
 	c, err := new(net.ListenConfig).ListenPacket(ctx, "udp", address)
 	if err == nil {
 		_ = c.Close() // nothing was received
 		f.ok("udp", "%s is free", address)
 		return
 	}
-	do := "correct gossip.bindAddress"
+	do := "correct gossip.bindAddress, which comes from " + d.fileWith(address)
 	if neterr.Of(err) == neterr.AddressInUse {
 		do = "stop the process that uses it (see ss -lunp), or choose another port"
 	}

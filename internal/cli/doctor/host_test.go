@@ -89,7 +89,7 @@ func TestTroubleOnTheHost(t *testing.T) {
 		}, nil, "certificate", "does not match", "its matching key", Failed},
 		"a certificate for another name": {nil, []string{"identify: [bearer],", "identify: [bearer], hosts: [relay.example.org],"}, "certificate", "tls.crt matches its key, and expires", "renew it", Warning},
 		"no control socket":              {nil, []string{"admin: {controlSocket: DIR/admin.sock}", "admin: {}"}, "process", "has no control socket", "admin.controlSocket", Warning},
-		"no process":                     {nil, nil, "process", "kuberelay is not running", "systemctl start kuberelay", Warning},
+		"no process":                     {nil, nil, "process", "kuberelay is not running", "run kuberelay serve --config=DIR/config.yaml", Warning},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s, f := brokered(t, &reviews{})

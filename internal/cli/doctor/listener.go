@@ -26,7 +26,7 @@ func (d *doctor) listeners(ctx context.Context, cfg *config.Configuration, runni
 		if path := unixPath(l.Address); path != "" {
 			socketDirectory(f, "socket", path)
 		} else if !running {
-			port(ctx, f, l.Address)
+			d.port(ctx, f, l.Address)
 		}
 		if l.TLS != nil {
 			d.listenerCertificate(f, l)
@@ -38,14 +38,14 @@ func (d *doctor) listeners(ctx context.Context, cfg *config.Configuration, runni
 	}
 	if cfg.Admin.Address != "" && !running {
 		f := &findings{of: "admin server"}
-		port(ctx, f, cfg.Admin.Address)
+		d.port(ctx, f, cfg.Admin.Address)
 		all = append(all, f.list...)
 	}
 	return append(all, d.issuers(ctx, cfg)...)
 }
 
 // port checks whether an address can be listened on.
-func port(ctx context.Context, f *findings, address string) {
+func (d *doctor) port(ctx context.Context, f *findings, address string) {
 	if _, _, err := net.SplitHostPort(address); err != nil || len(address) > 8 && address[:8] == "systemd:" {
 		return // a socket from systemd, or in the abstract namespace
 	}
@@ -60,11 +60,19 @@ func port(ctx context.Context, f *findings, address string) {
 	case neterr.Of(err) == neterr.AddressInUse:
 		do = "stop the process that uses it (see ss -ltnp), or choose another port"
 	case neterr.Of(err) == neterr.NoLocalAddress:
-		do = "use one of this host's addresses (see ip address)"
+		do = "use one of this host's addresses (see ip address) in " + d.fileWith(address)
 	case neterr.Of(err) == neterr.Denied:
 		do = "ports below 1024 need CAP_NET_BIND_SERVICE, or a systemd socket unit"
 	}
 	f.fail("port", do, "%v", err)
+}
+
+// fileWith returns the file from which one of this host's addresses comes.
+func (d *doctor) fileWith(address string) string {
+	if host, _, _ := net.SplitHostPort(address); d.own != nil && host == d.own.Address {
+		return d.own.Path
+	}
+	return d.options.File
 }
 
 // listenerCertificate examines the certificate that clients will see.
@@ -74,7 +82,7 @@ func (d *doctor) listenerCertificate(f *findings, l *config.Listener) {
 		f.fail("certificate", "configure a certificate and its matching key, both in PEM", "%s with %s: %v", l.TLS.CertFile, l.TLS.KeyFile, err)
 		return
 	}
-	d.expires(f, "certificate", renewCertificate, l.TLS.CertFile+" matches its key, and", expiry.Chain(pair.Certificate))
+	d.expires(f, "certificate", d.howToRenew(l.TLS.CertFile), l.TLS.CertFile+" matches its key, and", expiry.Chain(pair.Certificate))
 	if host := clientsCall(l); host != "" && pair.Leaf.VerifyHostname(host) != nil {
 		f.warn("certificate", "issue one for that name, or set tls-server-name for clients", "%s is not valid for %s, only for %s", l.TLS.CertFile, host, names(pair.Leaf))
 	}

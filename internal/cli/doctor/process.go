@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -14,7 +15,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/daemon/configdiff"
+	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 // process examines the running kuberelay with this configuration, and reports
@@ -35,15 +36,15 @@ func (d *doctor) process(ctx context.Context, cfg *config.Configuration) (runnin
 	}
 	switch {
 	case errors.Is(err, admin.ErrNotRunning):
-		f.warn("process", "start it: systemctl start kuberelay, or kuberelay serve", "%v", err)
+		f.warn("process", "start it: "+d.howToStart(), "%v", err)
 		return false, f.list
 	case err != nil:
-		f.fail("process", "see its log: journalctl -u kuberelay", "%v", err)
+		f.fail("process", d.whereItLogs(), "%v", err)
 		return true, f.list
 	}
 	f.ok("process", "kuberelay %s has run for %s", s.Version, duration.HumanDuration(time.Duration(s.UptimeSeconds)*time.Second))
 	if s.Version != d.options.Version && d.options.Version != "" {
-		f.warn("process", "restart it to complete an upgrade", "it runs version %s, but this program is %s", s.Version, d.options.Version)
+		f.warn("process", "to complete the upgrade, "+d.howToRestart(), "it runs version %s, but this program is %s", s.Version, d.options.Version)
 	}
 	d.inForce(f, cfg, s)
 	for _, c := range s.Clusters {
@@ -71,7 +72,7 @@ func (d *doctor) process(ctx context.Context, cfg *config.Configuration) (runnin
 	for _, file := range s.Files {
 		f.fail("files", "remove the cause: kuberelay tries again every second; do not restart it before", "the %s %s cannot be used: %s", file.What, file.Path, file.Error)
 	}
-	return true, slices.Concat(f.list, drainedHosts(s), peers(s), relay(s))
+	return true, slices.Concat(f.list, drainedHosts(s), d.peers(s), relay(s))
 }
 
 // withoutControlSocket returns the status of a process that has lost its control socket, but
@@ -92,7 +93,7 @@ func (d *doctor) inForce(f *findings, cfg *config.Configuration, s admin.Status)
 		return
 	}
 	if r := s.Config.LastReload; r != nil && !r.OK {
-		f.fail("in-force", "correct it, then kuberelay reload", "the last reload was refused: %s", strings.Join(strings.Split(strings.TrimSpace(r.Error), "\n"), "; "))
+		f.fail("in-force", "correct it, then run kuberelay reload", "the last reload was refused: %s", strings.Join(strings.Split(strings.TrimSpace(r.Error), "\n"), "; "))
 		return
 	}
 	same := s.Config.Hash == cfg.Hash()
@@ -105,49 +106,22 @@ func (d *doctor) inForce(f *findings, cfg *config.Configuration, s admin.Status)
 		same = s.Config.FileHash == hex.EncodeToString(sum[:])
 	}
 	if !same {
-		f.warn("in-force", "run kuberelay reload, which applies it or says what is wrong", "%s is not the configuration in effect (the process loaded %s)", d.options.File, s.Config.File)
+		do := "run kuberelay reload, which applies it or says what is wrong"
+		if filepath.IsAbs(s.Config.File) && !sameFile(d.options.File, s.Config.File) {
+			do = "to apply it, run cp " + message.ShellWord(d.options.File) + " " + message.ShellWord(s.Config.File)
+		}
+		f.warn("in-force", do, "%s is not the configuration in effect (the process loaded %s)", d.options.File, s.Config.File)
 		return
 	}
 	if waiting := s.Config.NeedRestart; len(waiting) > 0 {
-		f.warn("in-force", "restart kuberelay to apply them", "%s is in effect, except for changes that wait for a restart: %s", d.options.File, strings.Join(waiting, ", "))
+		f.warn("in-force", "to apply them, "+d.howToRestart(), "%s is in effect, except for changes that wait for a restart: %s", d.options.File, strings.Join(waiting, ", "))
 		return
 	}
 	f.ok("in-force", "%s is in effect", d.options.File)
 }
 
-// peers examines the peers as the running process sees them: only it can tell
-// whether packets get through in both directions.
-func peers(s admin.Status) []Finding {
-	var all []Finding
-	for _, p := range s.Peers {
-		if p.Self {
-			continue
-		}
-		f := &findings{of: "peer " + p.Name}
-		switch {
-		case p.State == admin.PeerLeft:
-			continue
-		case p.State == admin.PeerRemoved:
-			f.warn("gossip", "stop it, or take it back with kuberelay hosts remove --undo", "it was removed from the service, but still runs")
-		case p.State != admin.PeerAlive:
-			f.fail("gossip", "is it running, and is its gossip port open both ways, TCP and UDP? If it is gone for good: kuberelay hosts remove", "it is %s", p.State)
-		case p.UDP == admin.UDPBlocked:
-			f.fail("gossip", "allow UDP on its gossip port, in both directions", "it answers over TCP only")
-		default:
-			f.ok("gossip", "%s is %s", p.Address, p.State)
-		}
-		if p.ClockOffsetSeconds != 0 {
-			f.warn("clock", "synchronise both clocks with NTP (see timedatectl): grants and timed revocations depend on the time", "its clock is %s this host's", p.ClockDifference())
-		}
-		if difference := configdiff.FromPeer(s, p, time.Now()); difference != "" {
-			f.warn("same-configuration", "copy the right configuration file to all hosts: clusters, credentials, policies, issuers, clients and shareLimits must be equal, with their file paths and order", "%s", difference)
-		}
-		all = append(all, f.list...)
-	}
-	if s.Isolated {
-		f := &findings{of: "peers"}
-		f.fail("isolation", "check the network between this host and the API servers", "%s", s.IsolatedReason)
-		all = append(all, f.list...)
-	}
-	return all
+func sameFile(a, b string) bool {
+	first, _ := os.Stat(a)
+	second, _ := os.Stat(b)
+	return os.SameFile(first, second)
 }

@@ -22,7 +22,7 @@ func (o *opened) allowed(ctx context.Context, f *findings, s *site, lease *auth.
 		return // reported for the cluster
 	}
 	if err != nil {
-		f.fail("identity", "renew it, or correct the cluster that grants use it for", "on cluster %s: %v", u.Cluster, err)
+		f.fail("identity", o.d.howToRenewCredential("renew it, or correct the cluster that grants use it for"), "on cluster %s: %v", u.Cluster, err)
 		return
 	}
 	if name != "" {
@@ -45,7 +45,7 @@ func (o *opened) allowed(ctx context.Context, f *findings, s *site, lease *auth.
 	for _, a := range whom {
 		needs := slices.DeleteFunc(slices.Clone(u.Whom[a]), func(client string) bool { return slices.Contains(narrowly, client) })
 		if !allowed[a] && len(needs) > 0 {
-			f.fail("impersonation", "allow it: apply the roles that kuberelay rbac prints",
+			f.fail("impersonation", "allow it: "+applyRoles(u.Cluster),
 				"cluster %s does not let it impersonate %s, which %s %s", u.Cluster, a, strings.Join(needs, ", "), plural(len(needs), "needs", "need"))
 		}
 	}
@@ -57,7 +57,7 @@ func (o *opened) allowed(ctx context.Context, f *findings, s *site, lease *auth.
 		return
 	}
 	if missing := r.missing(ctx, verbs); len(missing) > 0 {
-		f.warn("impersonation", "apply the roles that kuberelay rbac prints",
+		f.warn("impersonation", applyRoles(u.Cluster),
 			"cluster %s lets it impersonate all that grants name, but no rule in the namespace default allows %s", u.Cluster, strings.Join(missing, ", "))
 		return
 	}

@@ -9,10 +9,10 @@ import (
 )
 
 // relayPort examines the relay's address while no process has it.
-func relayPort(ctx context.Context, address string) []Finding {
+func (d *doctor) relayPort(ctx context.Context, address string) []Finding {
 	f := &findings{of: "relay"}
 	if address != "" && !strings.HasPrefix(address, "systemd:") {
-		port(ctx, f, address)
+		d.port(ctx, f, address)
 	}
 	return f.list
 }
@@ -27,7 +27,7 @@ func relay(s admin.Status) []Finding {
 		f.fail("relay", "free the port, or correct gossip.relay.bindAddress", "it does not listen: %s", s.Relay.Error)
 	}
 	switch {
-	case len(s.Relay.Peers) > 0:
+	case len(s.Relay.Peers) > 0, s.Alone(), s.GossipError != "": // the findings about gossip say why there is no peer
 	case !slices.ContainsFunc(s.Peers, func(p admin.PeerStatus) bool { return !p.Self && p.State == admin.PeerAlive }):
 		f.warn("relay", "start another host, or check gossip.peers", "no peer is alive, so there is none to go through")
 	default:

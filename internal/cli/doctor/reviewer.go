@@ -147,7 +147,7 @@ func (r reviewer) excess(ctx context.Context, f *findings, u rbac.Needs) {
 	needed := strings.Contains(why, rbac.Masters.Name)
 	switch {
 	case !needed && r.mayImpersonateMasters(ctx):
-		f.warn("excess", "apply the roles that kuberelay rbac prints, and delete the wider ones",
+		f.warn("excess", applyRoles(u.Cluster)+", and delete the wider ones",
 			"cluster %s lets it impersonate the group system:masters, which no grant needs: anyone who steals it can do everything", u.Cluster)
 	case why != "":
 		f.warn("excess", remedy, "on cluster %s it has to %s: anyone who steals it can do everything", u.Cluster, why)
@@ -159,7 +159,7 @@ func prober(ctx context.Context, cfg *config.Configuration, s *site) []Finding {
 	f := &findings{of: "cluster " + s.config.Name}
 	single := slices.ContainsFunc(cfg.Listeners, func(l config.Listener) bool { return l.Cluster == s.config.Name && l.Mode == config.Single })
 	if !single && (reviewer{s, f.of, nil}).mayImpersonateMasters(ctx) {
-		f.warn("excess", "give it a user of its own, with the role for health checks that kuberelay rbac prints",
+		f.warn("excess", "give it a user of its own, and "+applyRoles(s.config.Name),
 			"the user of its kubeconfig may impersonate the group system:masters, which health checks do not need: anyone who steals it can do everything")
 	}
 	return f.list

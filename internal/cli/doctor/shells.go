@@ -19,7 +19,7 @@ func recordingDirectory(f *findings, dir string) {
 		first = dir
 	}
 	if err := fileperm.Creatable(first); err != nil {
-		f.fail("recordings", ownUser+": shells cannot be recorded", "%v", err)
+		f.fail("recordings", "let kuberelay's user write the directory: shells cannot be recorded", "%v", err)
 		return
 	}
 	f.ok("recordings", "%s can be written", dir)

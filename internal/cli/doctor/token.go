@@ -13,6 +13,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/secret"
+	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 // Token says whom a bearer token identifies by the configuration in o.File, and as whom the
@@ -22,7 +23,7 @@ func Token(ctx context.Context, o Options, token secret.String) []Finding {
 	d := &doctor{options: o, now: time.Now}
 	found, cfg := d.file()
 	if cfg == nil {
-		return found
+		return d.forThisFile(found)
 	}
 	found = slices.DeleteFunc(found, func(f Finding) bool { return f.Verdict != Failed })
 	clients, done, err := directory(cfg)
@@ -52,7 +53,7 @@ func Token(ctx context.Context, o Options, token secret.String) []Finding {
 		f.fail("grant", "add one to the client", "client %s has no grant", client.Name)
 	}
 	d.revoked(ctx, f, cfg, slices.Concat([]string{who.Client}, who.Names(clients), who.Evidence()))
-	return f.list
+	return d.forThisFile(f.list)
 }
 
 // refused adds a refusal as the client gets it, or as the log has it where that says more.
@@ -109,7 +110,7 @@ func (d *doctor) revoked(ctx context.Context, f *findings, cfg *config.Configura
 		return
 	}
 	if i := slices.IndexFunc(s.Clients, func(c admin.ClientStatus) bool { return c.Revoked && slices.Contains(names, c.Name) }); i >= 0 {
-		f.fail("revocation", "to admit it again, use kuberelay revoke --lift", "an operator has revoked %s", s.Clients[i].Name)
+		f.fail("revocation", "to admit it again, run kuberelay revoke --lift "+message.ShellWord(s.Clients[i].Name), "an operator has revoked %s", s.Clients[i].Name)
 		return
 	}
 	f.ok("revocation", "it is not revoked")

@@ -83,9 +83,9 @@ func (c *Certificates) paths() []string {
 
 // trusted returns an error if other users can write the files or read the key.
 func (c *Certificates) trusted() error {
-	err := errors.Join(fileperm.Public(c.files.CertFile), fileperm.Secret(c.files.KeyFile))
+	err := errors.Join(fileperm.ReadablePublic(c.files.CertFile), fileperm.ReadableSecret(c.files.KeyFile))
 	if c.files.ClientCAFile != "" {
-		err = errors.Join(err, fileperm.Public(c.files.ClientCAFile))
+		err = errors.Join(err, fileperm.ReadablePublic(c.files.ClientCAFile))
 	}
 	return err
 }

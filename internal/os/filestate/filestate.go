@@ -4,6 +4,8 @@ import (
 	"context"
 	"os"
 	"time"
+
+	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 )
 
 const (
@@ -82,8 +84,8 @@ func (s *State) Unchanged(next *State) bool {
 }
 
 // Same reports whether next has the same files with apparently the same
-// content: the same file, size, mode (which decides whether it can be read) and
-// time.
+// content: the same file, size and time, and the same mode, owner and group, which
+// decide whether it can be read.
 func (s *State) Same(next *State) bool {
 	if len(s.files) != len(next.files) {
 		return false
@@ -94,7 +96,8 @@ func (s *State) Same(next *State) bool {
 		case !ok || (before == nil) != (after == nil):
 			return false
 		case before == nil:
-		case !os.SameFile(before, after) || before.Size() != after.Size() || before.Mode() != after.Mode() || !before.ModTime().Equal(after.ModTime()):
+		case !os.SameFile(before, after) || before.Size() != after.Size() || !before.ModTime().Equal(after.ModTime()),
+			before.Mode() != after.Mode() || !fileperm.SameOwner(before, after):
 			return false
 		}
 	}

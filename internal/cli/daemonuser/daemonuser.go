@@ -1,0 +1,119 @@
+// Package daemonuser lets a command that root runs act as the user that the daemon runs as. Root
+// can open files that the daemon cannot, and must not run the programs that the daemon's files name.
+package daemonuser
+
+import (
+	"os"
+	"os/user"
+	"path/filepath"
+	"slices"
+	"strconv"
+
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/os/fileperm"
+)
+
+// Tests replace the package's directory and the accounts.
+var (
+	packagedDirectory = "/etc/kuberelay"
+	lookUpName        = user.Lookup
+	lookUpID          = user.LookupId
+)
+
+// User is the account that a daemon runs as.
+type User struct {
+	Name, Home string
+	UID, GID   int
+	Groups     []int
+}
+
+// Of returns the user whose daemon a configuration file belongs to. It returns nil if that is root,
+// or if this process is not root's and so cannot act as another user.
+func Of(file string) *User {
+	if os.Geteuid() != 0 {
+		return nil
+	}
+	if info, err := os.Stat(file); err == nil && !info.Mode().IsRegular() {
+		return nil // a pipe can be read only once
+	}
+	file, _ = filepath.Abs(file) // without a working directory, nothing is found
+	written, secrets := filesOf(file)
+	if ranAsRoot(written) {
+		return nil
+	}
+	for _, path := range slices.Clone(written) {
+		written = append(written, filepath.Dir(path))
+	}
+	// Whoever merely owns a directory must not be taken for the daemon's user: the advice would be
+	// to give them the secrets.
+	for _, path := range written {
+		if u := ownerOf(path); u != nil && slices.ContainsFunc(secrets, u.owns) {
+			return u
+		}
+	}
+	account, err := lookUpName(fileperm.ServiceUser)
+	if err != nil {
+		return nil
+	}
+	u, dir := userOf(account), filepath.Dir(file)
+	if dir == packagedDirectory || u.owns(dir) || slices.ContainsFunc(slices.Concat(written, secrets), u.owns) {
+		return u
+	}
+	return nil
+}
+
+// filesOf returns the files that the daemon of a configuration creates, and its secrets. It returns
+// none if the configuration is invalid.
+func filesOf(file string) (written, secrets []string) {
+	data, _ := os.ReadFile(file) // the command reports what is wrong
+	c, err := config.Parse(data, file)
+	if err != nil {
+		return nil, nil
+	}
+	written = slices.DeleteFunc([]string{c.Admin.ControlSocket, c.StateFile, c.Audit.File}, func(path string) bool { return path == "" })
+	return written, c.SecretFiles()
+}
+
+// ranAsRoot reports whether the first of a daemon's files that exists is root's, in a directory of root's.
+func ranAsRoot(written []string) bool {
+	root := &User{}
+	for _, path := range written {
+		if _, err := os.Stat(path); err == nil {
+			return root.owns(path) && root.owns(filepath.Dir(path))
+		}
+	}
+	return false
+}
+
+func (u *User) owns(path string) bool {
+	uid, _, ok := fileperm.Owner(path)
+	return ok && uid == u.UID
+}
+
+// ownerOf returns the owner of a file; nil if that is root, or if there is no such file.
+func ownerOf(path string) *User {
+	uid, gid, ok := fileperm.Owner(path)
+	if !ok || uid == 0 {
+		return nil
+	}
+	if account, err := lookUpID(strconv.Itoa(uid)); err == nil {
+		return userOf(account)
+	}
+	if gid == 0 { // only the owner was changed, and root's group has rights that the daemon lacks
+		gid = uid
+	}
+	return &User{Name: strconv.Itoa(uid), Home: "/", UID: uid, GID: gid}
+}
+
+func userOf(account *user.User) *User {
+	u := &User{Name: account.Username, Home: account.HomeDir}
+	u.UID, _ = strconv.Atoi(account.Uid)
+	u.GID, _ = strconv.Atoi(account.Gid)
+	groups, _ := account.GroupIds() // without them, the user has fewer rights
+	for _, group := range groups {
+		if gid, err := strconv.Atoi(group); err == nil {
+			u.Groups = append(u.Groups, gid)
+		}
+	}
+	return u
+}

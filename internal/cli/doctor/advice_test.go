@@ -1,0 +1,52 @@
+package doctor
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cred/authority"
+	"github.com/kuberelay/kuberelay/internal/testing/pki"
+)
+
+func TestAdviceAddressesTheProcessThatWasExamined(t *testing.T) {
+	for file, want := range map[string]string{
+		"/etc/kuberelay/config.yaml": "run systemctl start kuberelay; run systemctl restart kuberelay; see its log: journalctl -u kuberelay; kuberelay reload; kuberelay reload there",
+		"/etc/kuberelay/two.yaml":    "run systemctl start kuberelay@two; run systemctl restart kuberelay@two; see its log: journalctl -u kuberelay@two; kuberelay reload --config=/etc/kuberelay/two.yaml; kuberelay reload there",
+		"/my relay/c.yaml":           "run kuberelay serve --config='/my relay/c.yaml'; restart kuberelay; see its log; kuberelay reload --config='/my relay/c.yaml'; kuberelay reload there",
+	} {
+		d := &doctor{options: Options{File: file}}
+		do := strings.Join([]string{d.howToStart(), d.howToRestart(), d.whereItLogs(), "kuberelay reload; kuberelay reload there"}, "; ")
+		if got := d.forThisFile([]Finding{{Do: do}})[0].Do; !strings.HasSuffix(got, want) {
+			t.Errorf("%s:\n%s, want\n%s", file, got, want)
+		}
+	}
+}
+
+func TestHowACertificateIsRenewedDependsOnWhoCanIssueIt(t *testing.T) {
+	dir := t.TempDir()
+	d := &doctor{options: Options{File: filepath.Join(dir, "config.yaml")}, own: &config.Host{Name: "b"}}
+	a, err := authority.New()
+	if err != nil {
+		t.Fatal(err)
+	}
+	pair, err := a.Listener([]string{"b"}, time.Hour)
+	if err != nil {
+		t.Fatal(err)
+	}
+	write(t, filepath.Join(dir, authority.CertFile), string(a.Pair().Certificate))
+	own := write(t, filepath.Join(dir, "own.crt"), string(pair.Certificate))
+	company := write(t, filepath.Join(dir, "company.crt"), string(pki.NewAuthority("company").Issue("b").PEM))
+	want := func(file, end string) {
+		t.Helper()
+		if got := d.howToRenew(file); !strings.HasSuffix(got, end) {
+			t.Errorf("%s: %q, want %q", file, got, end)
+		}
+	}
+	want(company, "replace "+company+": kuberelay reads it again by itself")
+	want(own, "run kuberelay hosts add --replace b > BUNDLE; here, run kuberelay renew BUNDLE")
+	write(t, filepath.Join(dir, authority.KeyFile), string(a.Pair().Key))
+	want(own, "run kuberelay renew")
+}

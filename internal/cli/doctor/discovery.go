@@ -26,6 +26,9 @@ func (d *doctor) discovery(ctx context.Context, f *findings, s *site, known []*s
 	case err != nil:
 		f.warn("discovery", do, "cannot discover the cluster's API servers: %v", err)
 		return nil
+	case a.refusal() != nil:
+		f.ok("discovery", "%s is a kuberelay, which chooses among the API servers itself", s.endpoint.URL.Host)
+		return nil
 	case a.code != http.StatusOK:
 		f.warn("discovery", do, "cannot discover the cluster's API servers: HTTP status %d", a.code)
 		return nil
@@ -75,6 +78,8 @@ func (d *doctor) groups(ctx context.Context, f *findings, s *site) {
 	switch {
 	case err != nil:
 		f.warn("api-groups", do, "%v", err)
+	case a.refusal() != nil:
+		f.fail("api-groups", askOperator, "%s", a.refusal())
 	case a.code != http.StatusOK:
 		f.warn("api-groups", do, "the kubeconfig's user may not list them (%d)", a.code)
 	case json.Unmarshal(a.body, &list) != nil || len(list.Groups) == 0:

@@ -80,7 +80,7 @@ func (d *doctor) steps(ctx context.Context, f *findings, s *site, target *server
 		d.certificate(f, s, target, a.tls)
 	}
 	d.clock(f, a.date, asked, d.now())
-	target.ready = readiness(f, path, a, s.lease != nil && describe(s.lease) != "")
+	target.ready = admitted(f, a) && readiness(f, path, a, s.lease != nil && describe(s.lease) != "")
 }
 
 // serversSetting is where further API servers are named. Others cannot be discovered while
@@ -269,6 +269,9 @@ func readiness(f *findings, path string, a answer, credential bool) bool {
 	switch {
 	case a.code >= 200 && a.code < 300:
 		f.ok(check, "is ready")
+		return true
+	case a.refusal() != nil: // of this one path, see [admitted]
+		f.warn(check, "ask kuberelay's operator to allow "+path+": until then, any host that answers counts as ready", "%s", a.refusal())
 		return true
 	case a.code == http.StatusUnauthorized && credential:
 		f.fail(check, "renew the credential of the kubeconfig's user", "the server refuses the credential of the kubeconfig's user (401)")

@@ -14,6 +14,10 @@ func Browser() func(ctx context.Context, url string) error {
 	return browser(runtime.GOOS, os.Getenv, exec.LookPath)
 }
 
+// UnderWSL reports whether this is Linux under Windows. A browser there is usually Windows', and
+// its connections are relayed by another user's process, which a login refuses.
+func UnderWSL() bool { return os.Getenv("WSL_DISTRO_NAME")+os.Getenv("WSL_INTEROP") != "" }
+
 func browser(system string, env func(string) string, look func(string) (string, error)) func(ctx context.Context, url string) error {
 	var command []string
 	switch {

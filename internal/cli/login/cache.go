@@ -20,6 +20,9 @@ import (
 // maxFile bounds a login's file: issuers' answers are bounded, too.
 const maxFile = 4 << 20
 
+// ErrUnusable means that the file of a login cannot be read. [Login.New] replaces it.
+var ErrUnusable = errors.New("the saved login cannot be used")
+
 // entry is the content of a login's file. Only JSON may print it.
 type entry struct {
 	Issuer       string    `json:"issuer"`
@@ -90,7 +93,7 @@ func (f *file) read() (entry, error) {
 		err = errors.New(f.path + " is damaged")
 	}
 	if err != nil {
-		return entry{}, fmt.Errorf("the saved login cannot be used; log in again with kuberelay login: %w", err)
+		return entry{}, fmt.Errorf("%w; log in again with kuberelay login: %w", ErrUnusable, err)
 	}
 	return e, nil
 }

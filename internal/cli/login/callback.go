@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -78,11 +79,13 @@ func (c *callback) invite(ctx context.Context, page string, l net.Addr) {
 	// All users of the machine can read the browser's arguments, so these do not have the state.
 	if c.Browser != nil && c.Browser(ctx, "http://"+c.host+"/") == nil {
 		fmt.Fprintf(c.Terminal, "Log in to %s in your browser. If no page has opened, open this one:\n\n  %s\n\n", c.Issuer, page)
+		fmt.Fprintln(c.Terminal, "If that browser cannot reach this machine, press Ctrl-C, and run kuberelay login with --browser=false.")
 		return
 	}
 	_, port, _ := net.SplitHostPort(l.String())
-	fmt.Fprintf(c.Terminal, "To log in, open this page in a browser on this machine:\n\n  %s\n\n"+
-		"For a browser on another machine, first run there: ssh -L %s:%s THIS-MACHINE\n", page, port, l)
+	fmt.Fprintf(c.Terminal, "To log in, open this page in a browser:\n\n  %s\n\n"+
+		"For a browser on another machine, you can first run there: ssh -L %s:%s THIS-MACHINE\n"+
+		"If the browser ends at a page that it cannot load, %s\n", page, port, l, c.carry())
 }
 
 // callback receives the browser's answers.
@@ -93,6 +96,7 @@ type callback struct {
 	sameUser func(net.Conn) error // see userCheck
 	current  atomic.Pointer[visit]
 	done     chan result // has room for the first result
+	reading  sync.Once   // see carry
 }
 
 // visit is one way of the browser to the issuer's page and back. Its answer counts once.
@@ -147,21 +151,18 @@ func (c *callback) finish(e entry, err error) {
 func (c *callback) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	q, v := r.URL.Query(), c.current.Load()
 	otherUser, _ := r.Context().Value(otherUserKey{}).(error)
-	switch {
+	switch why := c.foreign(v, q); {
 	case r.Method != http.MethodGet || r.Host != c.host || r.URL.Path != callbackPath && r.URL.Path != "/":
 		http.NotFound(w, r)
 		return
 	case otherUser != nil:
-		c.refuse(w, otherUser.Error())
+		c.refuse(w, otherUser.Error(), c.relayed(r.URL.Path))
 		return
 	case r.URL.Path == "/":
 		redirect(w, r, v.page)
 		return
-	case subtle.ConstantTimeCompare([]byte(q.Get("state")), []byte(v.state)) != 1:
-		c.refuse(w, "the state differs")
-		return
-	case q.Has("iss") && q.Get("iss") != c.Issuer: // RFC 9207
-		c.refuse(w, "it is from issuer "+strconv.Quote(plain(q.Get("iss"))))
+	case why != "":
+		c.refuse(w, why, "Use the page that the terminal shows.")
 		return
 	case !v.answered.CompareAndSwap(false, true):
 		show(w, http.StatusConflict, "This login is already over. You can close this page.")
@@ -180,9 +181,33 @@ func (c *callback) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	c.finish(e, err)
 }
 
-func (c *callback) refuse(w http.ResponseWriter, why string) {
-	fmt.Fprintf(c.Terminal, "Refused an answer that does not belong to this login: %s. Still waiting for the right one.\n", why)
-	show(w, http.StatusBadRequest, "This answer does not belong to the login that is in progress: "+why+". Use the page that the terminal shows.")
+// foreign says why an answer is not that of a visit; "" if it is.
+func (c *callback) foreign(v *visit, answer url.Values) string {
+	switch {
+	case subtle.ConstantTimeCompare([]byte(answer.Get("state")), []byte(v.state)) != 1:
+		return "the state differs"
+	case answer.Has("iss") && answer.Get("iss") != c.Issuer: // RFC 9207
+		return "it is from issuer " + strconv.Quote(plain(answer.Get("iss")))
+	}
+	return ""
+}
+
+// relayed is the advice for a browser that has asked for a path as another user. The person's own
+// does so if the system relays its connections, as for WSL and containers.
+func (c *callback) relayed(path string) string {
+	advice := "If this was your own browser, " + c.carry() + "."
+	if path != callbackPath {
+		advice = "If this was your own browser, log in at the page that the terminal shows. When the browser is refused once more, " + c.carry() + "."
+	}
+	if c.Browser != nil && c.DeviceURL != "" {
+		advice += " Or log in with a code: kuberelay login --browser=false"
+	}
+	return advice
+}
+
+func (c *callback) refuse(w http.ResponseWriter, why, advice string) {
+	fmt.Fprintf(c.Terminal, "Refused an answer that does not belong to this login: %s. Still waiting for the right one. %s\n", why, advice)
+	show(w, http.StatusBadRequest, "This answer does not belong to the login that is in progress: "+why+". "+advice)
 }
 
 // exchange gets the tokens for the code in an authentication response (RFC 6749 §4.1.2 and §4.1.3).

@@ -116,7 +116,7 @@ func TestIssuersWithoutADeviceFlow(t *testing.T) {
 			change(f)
 			ctx, cancel := context.WithCancelCause(t.Context())
 			f.Terminal = writer(func(text string) {
-				if strings.Contains(text, "open this page in a browser on this machine:\n\n  "+f.Issuer+"/auth?") && strings.Contains(text, "ssh -L ") {
+				if strings.Contains(text, "open this page in a browser:\n\n  "+f.Issuer+"/auth?") && strings.Contains(text, "ssh -L ") {
 					cancel(errors.New("the person has read it"))
 				}
 			})

@@ -89,6 +89,12 @@ func (l *Login) discover(ctx context.Context, method string) (*issuer, error) {
 	return i, nil
 }
 
+// CheckIssuer returns an error unless the issuer answers, and has what a login needs.
+func (l *Login) CheckIssuer(ctx context.Context) error {
+	_, err := l.discover(ctx, "")
+	return err
+}
+
 func (l *Login) httpClient() *http.Client {
 	if l.client != nil {
 		return l.client
@@ -106,9 +112,13 @@ func isSecure(text string) bool {
 // logIn has the person log in: in this machine's browser if there is one,
 // otherwise on another device if the issuer allows that.
 func (i *issuer) logIn(ctx context.Context) (entry, error) {
-	if i.Browser == nil && i.DeviceURL != "" {
+	if i.Browser == nil && i.DeviceURL != "" && !i.NoCode {
 		e, err := i.byDevice(ctx)
-		if !errors.Is(err, errNoDeviceFlow) {
+		switch {
+		case errors.Is(err, errNoDeviceFlow):
+		case errors.Is(err, errCodeExpired), isRefusal(err):
+			return e, fmt.Errorf("%w; if the issuer does not accept logins with a code, run kuberelay login with --browser", err)
+		default:
 			return e, err
 		}
 		fmt.Fprintf(i.Terminal, "At %s, %v.\n", i.Issuer, err)

@@ -81,6 +81,13 @@ type Login struct {
 	// machine.
 	Browser func(ctx context.Context, url string) error
 
+	// NoCode rules out a login with a code on another device, even without a Browser.
+	NoCode bool
+
+	// Keyboard is where the person can paste the address at which a browser has ended that
+	// cannot reach this process; nil: nowhere.
+	Keyboard io.Reader
+
 	// For tests; by default time.Now, a client with Roots, peercred.Of and fileperm.WriteSecret.
 	now    func() time.Time
 	client *http.Client

@@ -1,0 +1,53 @@
+package login
+
+import (
+	"bufio"
+	"fmt"
+	"net/url"
+	"strings"
+)
+
+// A browser in Windows under WSL, outside a container or on another machine cannot deliver the
+// issuer's answer, or does so as another user. The answer is then in its address bar, and the person
+// can bring it here.
+
+// carry says how to bring the address at which the browser has ended to this login. It also begins
+// to read the keyboard, which no login does that a browser can complete.
+func (c *callback) carry() string {
+	if c.Keyboard == nil {
+		return "copy its address, and run here as the same user: curl 'ADDRESS'"
+	}
+	c.reading.Do(func() { receiving.Go(c.readPasted, func() {}) })
+	return "paste its address into the terminal where you started the login"
+}
+
+// readPasted takes answers from the keyboard. A read cannot be interrupted, so it ends with the next
+// line after the login, or with the process.
+func (c *callback) readPasted() {
+	for lines := bufio.NewScanner(c.Keyboard); lines.Scan() && c.ctx.Err() == nil; {
+		text := strings.TrimSpace(lines.Text())
+		u, err := url.Parse(text)
+		switch {
+		case text == "":
+			continue
+		case err != nil || !u.Query().Has("state") || u.Path != callbackPath:
+			fmt.Fprintf(c.Terminal, "That is not the issuer's answer. Log in first, and then paste the address that begins with %s?\n", c.redirectURI())
+			continue
+		}
+		v := c.current.Load()
+		if why := c.foreign(v, u.Query()); why != "" {
+			fmt.Fprintf(c.Terminal, "That address belongs to another login: %s. Log in at this page:\n\n  %s\n\n", why, v.page)
+			continue
+		}
+		if !v.answered.CompareAndSwap(false, true) {
+			return
+		}
+		e, err := c.exchange(v, u.Query())
+		next, again := v.reduced(err)
+		if !again {
+			c.finish(e, err)
+			return
+		}
+		fmt.Fprintf(c.Terminal, "The issuer needs another request. Open this page, and paste the address at which it ends:\n\n  %s\n\n", c.begin(next).page)
+	}
+}

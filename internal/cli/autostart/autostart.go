@@ -17,6 +17,8 @@ import (
 	"unicode/utf8"
 
 	"k8s.io/client-go/tools/clientcmd/api"
+
+	"github.com/kuberelay/kuberelay/internal/cli/userfile"
 )
 
 // Ports are chosen below those that Linux gives to outgoing connections, and below
@@ -106,7 +108,7 @@ func (u User) Install(ctx context.Context, r Request) (p Proxy, current bool, er
 	}
 	var undo []func() error
 	if err = u.start(ctx, p, service, &undo); err == nil {
-		_, err = edit(p.Kubeconfig, func(file *api.Config) { k.add(file, p) })
+		_, err = userfile.EditKubeconfig(p.Kubeconfig, func(file *api.Config) { k.add(file, p) })
 	}
 	if err != nil {
 		return p, false, errors.Join(err, u.rollBack(context.WithoutCancel(ctx), p, before.Unit != "", undo))
@@ -152,7 +154,7 @@ func (u User) start(ctx context.Context, p Proxy, service []byte, undo *[]func()
 		return err
 	}
 	for name, text := range map[string][]byte{p.socket(): socketUnit(p), p.service(): service} {
-		restore, err := replace(filepath.Join(u.Units, name), text)
+		restore, err := userfile.Replace(filepath.Join(u.Units, name), text)
 		if err != nil {
 			return err
 		}
@@ -218,7 +220,7 @@ func (u User) Remove(ctx context.Context, r Request) (Proxy, error) {
 	// The context goes first: none may point at a port that anybody can take.
 	var undo func() error
 	if _, err := os.Stat(p.Kubeconfig); !errors.Is(err, fs.ErrNotExist) {
-		if undo, err = edit(p.Kubeconfig, func(file *api.Config) { remove(file, p) }); err != nil {
+		if undo, err = userfile.EditKubeconfig(p.Kubeconfig, func(file *api.Config) { remove(file, p) }); err != nil {
 			return p, err
 		}
 	}

@@ -15,6 +15,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
+
+	"github.com/kuberelay/kuberelay/internal/cli/userfile"
 )
 
 const contexts = `{apiVersion: v1, kind: Config, current-context: prod,
@@ -213,7 +215,7 @@ func TestWhatIsRefusedChangesNothing(t *testing.T) {
 		"another program is changing":      func(m *machine, _ *Request) { must(m.t, os.WriteFile(m.file+".lock", nil, 0o600)) },
 		"already points at the proxy": func(m *machine, r *Request) {
 			p := m.install(*r)
-			_, err := edit(m.file, func(k *api.Config) { k.Contexts["dev"].Cluster = p.Context() })
+			_, err := userfile.EditKubeconfig(m.file, func(k *api.Config) { k.Contexts["dev"].Cluster = p.Context() })
 			must(m.t, err)
 			r.Context = "dev"
 		},

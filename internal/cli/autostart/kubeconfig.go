@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 
@@ -138,35 +137,4 @@ func remove(file *api.Config, p Proxy) {
 	if c := file.Clusters[p.Context()]; c != nil && originalOf(c.Extensions) == p.Original {
 		delete(file.Clusters, p.Context())
 	}
-}
-
-// lock takes the lock that kubectl takes to change a kubeconfig.
-func lock(path string) (unlock func(), err error) {
-	f, err := os.OpenFile(path+".lock", os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
-	if errors.Is(err, fs.ErrExist) {
-		return nil, fmt.Errorf("another program is changing %s: try again, or delete %[1]s.lock if none is", path)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("cannot change the kubeconfig (%w): use a copy in a directory of your own", err)
-	}
-	return func() { _ = os.Remove(f.Name()) }, f.Close()
-}
-
-// edit changes one kubeconfig file; see replace.
-func edit(path string, change func(*api.Config)) (undo func() error, err error) {
-	unlock, err := lock(path)
-	if err != nil {
-		return nil, err
-	}
-	defer unlock()
-	file, err := clientcmd.LoadFromFile(path)
-	if err != nil {
-		return nil, err
-	}
-	change(file)
-	text, err := clientcmd.Write(*file)
-	if err != nil {
-		return nil, err
-	}
-	return replace(path, text)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/gossip"
 	"github.com/kuberelay/kuberelay/internal/daemon/cluster"
@@ -12,7 +13,7 @@ import (
 	"github.com/kuberelay/kuberelay/proxy"
 )
 
-// addHosts lets a shared listener tell its clients about this host and the others.
+// addHosts lets a shared listener tell its clients about this host and the others, and how people log in.
 func (w wiring) addHosts(s *proxy.SharedOptions, c config.Listener) {
 	d, own := w.d, ""
 	if u, err := hosts.ParseURL(c.AdvertiseURL); err == nil {
@@ -25,6 +26,9 @@ func (w wiring) addHosts(s *proxy.SharedOptions, c config.Listener) {
 		return peering.Hosts(d.peers, c.Name, own)
 	}
 	s.Report, s.Reopened = w.report, d.moves.Reopened
+	if c.TLS != nil && slices.Contains(c.Identify, identify.OIDC) {
+		s.Enrolling = &enrolling{d: d, listener: c}
+	}
 }
 
 // report answers a client's probe of a cluster; "": one that the client cannot use.

@@ -44,6 +44,9 @@ type SharedOptions struct {
 	// Approving applies approvers' decisions. If it is nil, [ApprovalsPath] is forwarded to the
 	// cluster.
 	Approving Approving
+	// Enrolling answers kuberelay login URL. If it is nil, [hosts.LoginPath] and [hosts.ClustersPath]
+	// are like any other path.
+	Enrolling Enrolling
 	// List returns the hosts of the listener's service. If List is nil, the requests of package
 	// hosts are forwarded to the cluster.
 	List func() hosts.List
@@ -96,6 +99,9 @@ func (l *Listener) admitShared(w http.ResponseWriter, r *http.Request) *Request 
 		return nil
 	case trimCluster(escaped) == ApprovalsPath && l.Shared.Approving != nil:
 		in.approvals()
+		return nil
+	case l.Shared.Enrolling != nil && enrolls(r, escaped):
+		in.enroll(escaped)
 		return nil
 	case l.Shared.List != nil && asksAboutHosts(r, escaped):
 		in.aboutHosts(escaped)

@@ -1,0 +1,104 @@
+package daemon
+
+import (
+	"cmp"
+	"encoding/pem"
+	"net"
+	"slices"
+	"strconv"
+	"sync"
+
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/daemon/peering"
+	"github.com/kuberelay/kuberelay/internal/hosts"
+	"github.com/kuberelay/kuberelay/internal/text/textfile"
+)
+
+// enrolling answers kuberelay login URL at one listener. A listener outlives reloads, so the answers
+// are those of the current generation.
+type enrolling struct {
+	d        *Daemon
+	listener config.Listener
+
+	mu     sync.Mutex
+	of     *config.Configuration // the one that logins describes; guarded by mu
+	logins hosts.Logins          // kept, so that anonymous requests read no files; guarded by mu
+}
+
+// Logins returns where people log in.
+func (e *enrolling) Logins() hosts.Logins {
+	cfg := e.d.current.Load().config
+	e.mu.Lock()
+	of, logins := e.of, e.logins
+	e.mu.Unlock()
+	if of != cfg {
+		logins = loginsOf(cfg)
+		e.mu.Lock()
+		e.of, e.logins = cfg, logins
+		e.mu.Unlock()
+	}
+	return logins
+}
+
+// loginsOf leaves out the issuers of single clients, such as CI jobs, if there is one for people.
+func loginsOf(cfg *config.Configuration) hosts.Logins {
+	all, offered := cfg.Logins(), []hosts.Login{}
+	forPeople := slices.ContainsFunc(all, func(l config.Login) bool { return l.People })
+	for _, l := range all {
+		switch i := slices.IndexFunc(offered, func(other hosts.Login) bool { return other.Issuer == l.URL && other.ClientID == l.Audience }); {
+		case l.People != forPeople:
+		case i >= 0: // the same issuer under two names
+			offered[i].Scopes = slices.Compact(slices.Sorted(slices.Values(slices.Concat(offered[i].Scopes, l.Scopes))))
+		default:
+			offered = append(offered, hosts.Login{Issuer: l.URL, ClientID: l.Audience, Scopes: l.Scopes, Authority: certificatesIn(l.CAFile)})
+		}
+	}
+	return hosts.Logins{Logins: offered}
+}
+
+// certificatesIn returns the certificates of a PEM file and nothing else, such as a key beside them.
+func certificatesIn(path string) (certificates []byte) {
+	rest, _ := textfile.Read(path) // the issuer's status reports a file that cannot be read
+	for {
+		var block *pem.Block
+		if block, rest = pem.Decode(rest); block == nil {
+			return certificates
+		}
+		if block.Type == "CERTIFICATE" {
+			certificates = append(certificates, pem.EncodeToMemory(block)...)
+		}
+	}
+}
+
+// Clusters returns how each cluster is reached by those who have reached the listener.
+func (e *enrolling) Clusters() []hosts.Cluster {
+	cfg, asked := e.d.current.Load().config, &e.listener
+	all := make([]hosts.Cluster, len(cfg.Clusters))
+	for i := range all {
+		c := &all[i]
+		c.Name = cfg.Clusters[i].Name
+		l := cfg.ListenerFor(asked, c.Name)
+		if l.Name != asked.Name {
+			if c.Port = e.portOf(l); c.Port == 0 {
+				l = asked
+			}
+		}
+		c.Prefixed = l.Cluster != c.Name
+		c.Unsafe = c.Prefixed && l.Cluster != ""
+		c.Hosts = peering.Hosts(e.d.peers, l.Name, l.AdvertiseURL).URLs()
+	}
+	return all
+}
+
+// portOf returns the port at which clients reach another listener; 0 if that is not known. Its host
+// name is that of the listener for which it stands in.
+func (e *enrolling) portOf(l *config.Listener) int {
+	if u, err := hosts.ParseURL(l.AdvertiseURL); err == nil {
+		port, _ := strconv.Atoi(cmp.Or(u.Port(), "443")) // ParseURL has checked it
+		return port
+	}
+	if bound, ok := e.d.Addr(l.Name).(*net.TCPAddr); ok {
+		return bound.Port
+	}
+	return 0
+}

@@ -1,0 +1,57 @@
+package daemon
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/kuberelay/kuberelay/auth/identify"
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/hosts"
+)
+
+func TestPeopleAreOfferedTheirIssuerAndNoKey(t *testing.T) {
+	const certificate = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n"
+	file := filepath.Join(t.TempDir(), "ca.pem")
+	if err := os.WriteFile(file, []byte("-----BEGIN PRIVATE KEY-----\nBBBB\n-----END PRIVATE KEY-----\n"+certificate), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	client := func(issuer, claim string, people *identify.People) config.Client {
+		return config.Client{Match: []identify.Match{{OIDC: &identify.OIDCMatch{Issuer: issuer, Claim: claim, Value: "x"}}}, People: people}
+	}
+	cfg := &config.Configuration{
+		Issuers: []identify.IssuerConfig{{Name: "ci", URL: "https://ci", Audience: "k"}, {Name: "a", URL: "https://corp", Audience: "k", CAFile: file}, {Name: "b", URL: "https://corp", Audience: "k"}},
+		Clients: []config.Client{client("ci", "sub", nil), client("a", "groups", &identify.People{}), client("b", "hd", &identify.People{Claim: "email"})},
+	}
+	want := []hosts.Login{{Issuer: "https://corp", ClientID: "k", Scopes: []string{"email", "groups"}, Authority: []byte(certificate)}}
+	e := &enrolling{d: new(Daemon)}
+	e.d.current.Store(&generation{config: cfg})
+	if diff := cmp.Diff(want, e.Logins().Logins); diff != "" {
+		t.Error(diff)
+	}
+	e.d.current.Store(&generation{config: &config.Configuration{Issuers: cfg.Issuers, Clients: cfg.Clients[:1]}})
+	if diff := cmp.Diff([]hosts.Login{{Issuer: "https://ci", ClientID: "k"}}, e.Logins().Logins); diff != "" {
+		t.Errorf("after a reload without people:\n%s", diff)
+	}
+}
+
+func TestPeopleAreToldEachClustersPort(t *testing.T) {
+	listener := func(cluster, url string) config.Listener {
+		return config.Listener{Name: cluster, Cluster: cluster, Mode: config.Shared, AdvertiseURL: url, TLS: &config.ListenerTLS{}}
+	}
+	cfg := &config.Configuration{
+		Clusters:  []config.Cluster{{Name: "prod"}, {Name: "staging"}, {Name: "web"}, {Name: "far"}},
+		Listeners: []config.Listener{listener("prod", "https://a:8443"), listener("staging", "https://a:8444"), listener("web", "https://a"), listener("far", "https://b:8443")},
+	}
+	e := &enrolling{d: new(Daemon), listener: cfg.Listeners[0]}
+	e.d.current.Store(&generation{config: cfg})
+	want := []hosts.Cluster{
+		{Name: "prod", Hosts: []string{"https://a:8443"}}, {Name: "staging", Port: 8444, Hosts: []string{"https://a:8444"}}, {Name: "web", Port: 443, Hosts: []string{"https://a"}},
+		{Name: "far", Prefixed: true, Unsafe: true, Hosts: []string{"https://a:8443"}},
+	}
+	if diff := cmp.Diff(want, e.Clusters()); diff != "" {
+		t.Error(diff)
+	}
+}

@@ -13,26 +13,34 @@ import (
 	"golang.org/x/term"
 	clientauthentication "k8s.io/client-go/pkg/apis/clientauthentication/v1"
 
+	"github.com/kuberelay/kuberelay/internal/cli/enroll"
 	"github.com/kuberelay/kuberelay/internal/cli/login"
 )
 
-const loginLong = `Logs in to an OpenID Connect issuer and prints the ID token in the format of
-client-go's exec plugins. On a terminal, it prints who has logged in instead.
+const loginLong = `With the URL of a kuberelay, logs in at its OpenID Connect issuer, and adds a
+context for each of your clusters to your kubeconfig. Before the host first gets
+a token, it shows the issuer and the client ID and asks you, unless --issuer and
+--client-id say the same. No entry that the command has not added is changed.
+Run it again to get the context of a new cluster.
 
 The login takes place in your browser or, without one, with a code on any device.
 It is saved in a file that only you can read, and renewed as long as the issuer
 allows it.
 
-Kubeconfigs from "kuberelay kubeconfig" run this command. By hand, it needs no
-options: it finds them in the kubeconfig, and replaces the existing login.`
+Without a URL, it finds its options in the kubeconfig, and replaces the existing
+login. kubectl runs it, too, and gets the ID token in the format of client-go's
+exec plugins. So does a script that reads its output.`
 
 func newLogin(s streams) *cobra.Command {
 	var o loginOptions
 	cmd := &cobra.Command{
-		Use:   "login [options]",
-		Short: "Log in with OpenID Connect (exec plugin)",
+		Use:   "login [URL [--authority-sha256=HASH]] [options]",
+		Short: "Log in with OpenID Connect, and get your contexts",
 		Long:  loginLong,
-		Example: `# Log in for the current context of your kubeconfig
+		Example: `# The first time, with the hash that kuberelay init has printed
+COMMAND https://bastion-1.example.org:8443 --authority-sha256=HASH
+
+# Log in again, for the current context of your kubeconfig
 COMMAND
 
 # As somebody else
@@ -42,39 +50,80 @@ COMMAND --prompt=login
 COMMAND --browser=false`,
 		DisableFlagsInUseLine: true,
 		ValidArgsFunction:     cobra.NoFileCompletions,
-		Args:                  noArguments,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			info := os.Getenv(execInfo)
-			version, err := wantedVersion(info)
-			if err != nil {
+		RunE: func(cmd *cobra.Command, args []string) error {
+			hashed := cmd.Flags().Changed("authority-sha256")
+			if len(args) == 0 && !hashed {
+				return o.run(cmd.Context(), s)
+			}
+			if err := exactly("URL")(cmd, args); err != nil {
 				return err
 			}
-			l, err := o.login(s)
+			h, err := hostOf(args[0])
 			if err != nil {
-				return err
+				return &usageError{cmd, err}
 			}
-			if info == "" && term.IsTerminal(int(s.out.Fd())) {
-				t, err := l.New(cmd.Context())
-				if err != nil {
-					return err
+			if hashed {
+				if o.authorityHash, err = enroll.ParseHash(o.authorityHash); err != nil {
+					return &usageError{cmd, fmt.Errorf("--authority-sha256: %w", err)}
 				}
-				_, err = fmt.Fprintf(s.out, "Logged in to %s as %s.\n", l.Issuer, t.Person)
-				return err
 			}
-			l.Caller = os.Getppid()
-			l.Person = isInteractive(info) || term.IsTerminal(int(s.err.Fd()))
-			t, err := uninterrupted(cmd.Context(), l)
-			if _, nobody := errors.AsType[*login.NobodyError](err); nobody {
-				return fmt.Errorf("%w: run kuberelay login in a terminal, then try again", err)
-			}
-			if err != nil {
-				return err
-			}
-			return json.NewEncoder(s.out).Encode(credential{t.Value.Reveal(), t.Expires}.as(version))
+			return o.enroll(cmd.Context(), s, h)
 		},
 	}
 	o.add(cmd)
+	cmd.Flags().StringVar(&o.authorityHash, "authority-sha256", "", "SHA-256 of the certificate authority of the host at URL. Default: the authority of the last login there, or the system's.")
+	complete(cmd, "authority-sha256")
 	return cmd
+}
+
+// run is kuberelay login without a URL, for a program or for a person.
+func (o *loginOptions) run(ctx context.Context, s streams) error {
+	info := os.Getenv(execInfo)
+	version, err := wantedVersion(info)
+	if err != nil {
+		return err
+	}
+	// Some clients do not set the variable, but every kubeconfig names the issuer.
+	byHand := info == "" && o.issuer == ""
+	l, err := o.login(s)
+	if err != nil {
+		return err
+	}
+	var t login.Token
+	if onTerminal := info == "" && term.IsTerminal(int(s.out.Fd())); !onTerminal && (!byHand || !o.given.Changed("prompt")) {
+		l.Caller = os.Getppid()
+		l.Person = isInteractive(info) || term.IsTerminal(int(s.err.Fd()))
+		switch t, err = uninterrupted(ctx, l); {
+		case err == nil:
+			return json.NewEncoder(s.out).Encode(credential{t.Value.Reveal(), t.Expires}.as(version))
+		case byHand && needsPerson(err): // in an editor, or in ssh or a container without a terminal
+		case errors.As(err, new(*login.NobodyError)):
+			return fmt.Errorf("%w: %s, then try again", err, o.howToLogIn())
+		default:
+			return err
+		}
+	}
+	if t, err = l.New(ctx); err != nil {
+		return err
+	}
+	_, err = fmt.Fprintf(s.out, "Logged in to %s as %s.\n", l.Issuer, t.Person)
+	return err
+}
+
+// needsPerson reports whether only a new login brings a token.
+func needsPerson(err error) bool {
+	return errors.As(err, new(*login.NobodyError)) || errors.Is(err, login.ErrUnusable)
+}
+
+// savedOrNew returns the saved login's token, or has the person log in. With --prompt, they always do.
+func (o *loginOptions) savedOrNew(ctx context.Context, l *login.Login) (t login.Token, isNew bool, err error) {
+	if !o.given.Changed("prompt") || o.prompt == "" {
+		if t, err = uninterrupted(ctx, l); !needsPerson(err) {
+			return t, false, err
+		}
+	}
+	t, err = l.New(ctx)
+	return t, true, err
 }
 
 // uninterrupted returns the login's token. A signal ends the login through its context, and not

@@ -14,6 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+	"golang.org/x/term"
 	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/kuberelay/kuberelay/internal/cli/autostart"
@@ -39,6 +40,7 @@ type loginFlags struct {
 	authority                    []byte // PEM
 	port                         int
 	browser                      bool
+	browserAsked                 bool // --browser was given, and is not just the default
 }
 
 // loginOptions are the flags of a login by hand.
@@ -46,6 +48,8 @@ type loginOptions struct {
 	loginFlags
 	kubeconfig connection
 	given      *pflag.FlagSet
+	// authorityHash names the authority of the host at a URL; "": the system's, or that of last time.
+	authorityHash string
 }
 
 func (o *loginOptions) add(cmd *cobra.Command) {
@@ -74,7 +78,7 @@ func (o *loginFlags) add(fs *pflag.FlagSet) {
 	fs.Lookup("offline-access").NoOptDefVal = "true"
 	fs.StringVar(&o.prompt, "prompt", automatic, "What the issuer's page asks for: login, select_account, consent, auto, or nothing if empty. Unless it is empty, consent is added if offline_access needs it.")
 	fs.StringArrayVar(&o.parameters, "auth-param", nil, "NAME=VALUE to add to the request for a login, such as login_hint=ann@example.org. Can be repeated.")
-	fs.BoolVar(&o.browser, "browser", true, "Open a browser, if there is one. Otherwise, log in with a code on any device.")
+	fs.BoolVar(&o.browser, "browser", true, "Whether to log in through a browser, or with a code on any device. Default: through a browser if this machine has one, except under WSL.")
 }
 
 // args returns the command line of an exec section with these flags.
@@ -92,7 +96,7 @@ func (o *loginFlags) args() []string {
 // login returns the login that the flags or, without --issuer, the kubeconfig
 // describe.
 func (o *loginOptions) login(s streams) (*login.Login, error) {
-	if o.issuer == "" {
+	if o.browserAsked = o.browserAsked || o.given.Changed("browser"); o.issuer == "" {
 		if err := o.fromKubeconfig(s); err != nil {
 			return nil, err
 		}
@@ -102,15 +106,18 @@ func (o *loginOptions) login(s streams) (*login.Login, error) {
 	}
 	cache, err := os.UserCacheDir()
 	if err != nil {
-		return nil, fmt.Errorf("no directory for logins: %w", err)
+		return nil, fmt.Errorf("no directory for logins: %w: set one of them", err)
 	}
 	l, err := o.settings()
 	if err != nil {
 		return nil, err
 	}
 	l.Directory, l.Terminal = filepath.Join(cache, "kuberelay", "logins"), s.err
-	if o.browser {
-		l.Browser = login.Browser()
+	if o.browser && (o.browserAsked || !login.UnderWSL()) {
+		l.Browser, l.NoCode = login.Browser(), o.browserAsked
+	}
+	if term.IsTerminal(int(os.Stdin.Fd())) {
+		l.Keyboard = os.Stdin
 	}
 	if o.secretFile != "" {
 		if l.ClientSecret, err = readClientSecret(o.secretFile); err != nil {
@@ -171,7 +178,9 @@ func (o *loginFlags) parse(args []string) (*pflag.FlagSet, error) {
 	fs := pflag.NewFlagSet("exec", pflag.ContinueOnError)
 	fs.SetOutput(io.Discard)
 	o.add(fs)
-	return fs, fs.Parse(args)
+	err := fs.Parse(args)
+	o.browserAsked = fs.Changed("browser")
+	return fs, err
 }
 
 // checkLoginArgs returns an error if kuberelay login would refuse the arguments of an exec section.
@@ -198,32 +207,32 @@ func (o *loginOptions) fromKubeconfig(s streams) error {
 	}
 	name := o.kubeconfig.overrides.CurrentContext
 	if name == "" {
-		name = k.CurrentContext
+		name = loginContext(k)
 	}
 	name = autostart.Original(k, name)
-	const instead = "name another one with --context, or the issuer with --issuer and --client-id"
+	const instead = "name another one with --context, or the issuer with --issuer and --client-id, or get contexts with kuberelay login URL"
 	context := k.Contexts[name]
 	if context == nil {
 		return fmt.Errorf("the kubeconfig has no context %q: %s", name, instead)
 	}
-	user := k.AuthInfos[context.AuthInfo]
-	if user == nil || user.Exec == nil || len(user.Exec.Args) == 0 || user.Exec.Args[0] != "login" {
+	args := loginArgs(k, name)
+	if args == nil {
 		return fmt.Errorf("context %q of the kubeconfig does not use kuberelay login: %s", name, instead)
 	}
 	var configured loginFlags
-	fs, err := configured.parse(user.Exec.Args[1:])
+	fs, err := configured.parse(args[1:])
 	if err != nil {
 		return fmt.Errorf("user %q of the kubeconfig: %w", context.AuthInfo, err)
 	}
 	o.given.Visit(func(f *pflag.Flag) {
 		switch f.Name {
-		case "kubeconfig", "context", "issuer":
+		case "kubeconfig", "context", "issuer", "authority-sha256":
 		case "client-id", "scope", "auth-param":
 			fmt.Fprintf(s.err, "note: --%s is ignored without --issuer: the login is the one that the kubeconfig describes\n", f.Name)
 		default:
 			_ = fs.Set(f.Name, f.Value.String()) // which was parsed once already
 		}
 	})
-	o.loginFlags = configured
+	o.loginFlags, o.browserAsked = configured, fs.Changed("browser")
 	return nil
 }

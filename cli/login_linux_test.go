@@ -33,8 +33,9 @@ func newPerson(t *testing.T) *person {
 	p := &person{t: t, issuer: fakeissuer.Start(t), home: t.TempDir()}
 	p.issuer.Interval = 1
 	write(t, filepath.Join(p.home, "config"), fmt.Sprintf(`{apiVersion: v1, kind: Config, current-context: c,
-contexts: [{name: c, context: {user: u}}, {name: other, context: {user: nobody}}, {name: broken, context: {user: broken}}],
+contexts: [{name: c, context: {user: u}}, {name: second, context: {user: second}}, {name: other, context: {user: nobody}}, {name: broken, context: {user: broken}}],
 users: [{name: u, user: {exec: {apiVersion: client.authentication.k8s.io/v1, command: kuberelay, args: [login, "--issuer=%s", --client-id=kuberelay, "--certificate-authority-data=%s"]}}},
+{name: second, user: {exec: {command: kuberelay, args: [login, "--issuer=https://second", --client-id=kuberelay]}}},
 {name: broken, user: {exec: {apiVersion: client.authentication.k8s.io/v1, command: kuberelay, args: [login, --color]}}}]}`,
 		p.issuer.URL, base64.StdEncoding.EncodeToString(p.issuer.Authority())))
 	return p
@@ -131,6 +132,32 @@ func TestLoginByHand(t *testing.T) {
 	p.issuer.NoRefresh.Store(true)
 	if out := p.byHand("login"); !strings.Contains(out, "the issuer gave no refresh token") {
 		t.Errorf("the terminal shows %s", out)
+	}
+}
+
+func TestLoginByHandNeedsNoTerminal(t *testing.T) {
+	p := newPerson(t)
+	logIn := func(args ...string) {
+		t.Helper()
+		cmd := p.command("", append([]string{"login"}, args...)...)
+		cmd.Env = append(cmd.Env, "BROWSER=true", "WSL_DISTRO_NAME=Ubuntu") // whose browser would be refused
+		if r := execute(t, cmd); r.code != 0 || !strings.Contains(r.stderr, "enter the code") || r.stdout != "Logged in to "+p.issuer.URL+" as alice@example.org.\n" {
+			t.Errorf("%q: %+v", args, r)
+		}
+	}
+	logIn()
+	saved, _ := filepath.Glob(filepath.Join(p.home, "kuberelay", "logins", "*.json"))
+	write(t, saved[0], "damaged")
+	logIn()
+	p.token(withNobody)
+}
+
+func TestTheAdviceToLogInNamesTheRightLogin(t *testing.T) {
+	p := newPerson(t)
+	for issuer, want := range map[string]string{"https://second": "run kuberelay login --context=second in a terminal", "https://third": "with this program's --kubeconfig and --context"} {
+		if r := execute(t, p.command(withNobody, "login", "--issuer="+issuer, "--client-id=kuberelay")); !strings.Contains(r.stderr, want) {
+			t.Errorf("%+v, want %q", r, want)
+		}
 	}
 }
 

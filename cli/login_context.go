@@ -1,0 +1,69 @@
+package cli
+
+import (
+	"maps"
+	"slices"
+
+	"k8s.io/client-go/tools/clientcmd/api"
+
+	"github.com/kuberelay/kuberelay/internal/cli/autostart"
+)
+
+// loginArgs returns the arguments with which a context's user runs kuberelay login; nil if it does not.
+func loginArgs(k *api.Config, context string) []string {
+	c := k.Contexts[autostart.Original(k, context)]
+	if c == nil {
+		return nil
+	}
+	user := k.AuthInfos[c.AuthInfo]
+	if user == nil || user.Exec == nil || len(user.Exec.Args) == 0 || user.Exec.Args[0] != "login" {
+		return nil
+	}
+	return user.Exec.Args
+}
+
+// loginContext returns the context for a login by hand: the current one, unless that does not use
+// kuberelay login and all that do have the same login.
+func loginContext(k *api.Config) string {
+	if loginArgs(k, k.CurrentContext) != nil {
+		return k.CurrentContext
+	}
+	only := k.CurrentContext
+	for _, name := range slices.Sorted(maps.Keys(k.Contexts)) {
+		switch args := loginArgs(k, name); {
+		case args == nil:
+		case only == k.CurrentContext:
+			only = name
+		case !slices.Equal(args, loginArgs(k, only)):
+			return k.CurrentContext
+		}
+	}
+	return only
+}
+
+// howToLogIn returns the advice for a program that cannot ask its user to log in. Plain kuberelay
+// login may be for another login, and would lead back to the same advice.
+func (o *loginOptions) howToLogIn() string {
+	if k, err := o.kubeconfig.rules().Load(); err == nil {
+		for i, name := range append([]string{loginContext(k)}, slices.Sorted(maps.Keys(k.Contexts))...) {
+			switch {
+			case !o.isLoginOf(loginArgs(k, name)):
+			case i == 0:
+				return "run kuberelay login in a terminal"
+			default:
+				return "run kuberelay login --context=" + shellWord(name) + " in a terminal"
+			}
+		}
+	}
+	return "run kuberelay login in a terminal, with this program's --kubeconfig and --context"
+}
+
+// isLoginOf reports whether the arguments of an exec section are for the same saved login.
+func (o *loginFlags) isLoginOf(args []string) bool {
+	if args == nil {
+		return false
+	}
+	var other loginFlags
+	_, err := other.parse(args[1:])
+	return err == nil && other.issuer == o.issuer && other.clientID == o.clientID && slices.Equal(other.scopes, o.scopes) && slices.Equal(other.parameters, o.parameters)
+}

@@ -1,0 +1,243 @@
+package cli
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"golang.org/x/term"
+
+	"github.com/kuberelay/kuberelay/internal/cli/enroll"
+	"github.com/kuberelay/kuberelay/internal/cli/login"
+	"github.com/kuberelay/kuberelay/internal/hosts"
+	"github.com/kuberelay/kuberelay/internal/text/message"
+)
+
+// hostOf returns the host at a URL, which may lack its scheme.
+func hostOf(text string) (*enroll.Host, error) {
+	if !strings.Contains(text, "://") {
+		text = "https://" + text
+	}
+	u, err := hosts.ParseURL(text)
+	if err != nil {
+		return nil, fmt.Errorf("the argument %w", err)
+	}
+	return &enroll.Host{URL: u}, nil
+}
+
+// enroll is kuberelay login URL: it logs in where the host says, and adds the person's contexts.
+func (o *loginOptions) enroll(ctx context.Context, s streams, h *enroll.Host) error {
+	rules := o.kubeconfig.rules()
+	k, err := enroll.Open(rules.GetLoadingPrecedence(), h)
+	if err != nil {
+		return err
+	}
+	if h.Authority = k.Authority; o.authorityHash != "" {
+		if err := h.Pin(ctx, o.authorityHash); err != nil {
+			return err
+		}
+	}
+	offered, err := h.Logins(ctx)
+	if err != nil {
+		return err
+	}
+	var earlier []string
+	if k.Exec != nil && len(k.Exec.Args) > 0 && bytes.Equal(h.Authority, k.Authority) {
+		earlier = k.Exec.Args[1:]
+	}
+	args, err := o.agree(s, h, offered, earlier)
+	if err != nil {
+		return err
+	}
+	l, err := o.login(s)
+	if err != nil {
+		return err
+	}
+	targets, warnings, err := o.targets(ctx, s, h, l)
+	if err != nil {
+		return err
+	}
+	saved, err := k.Save(targets, loginPlugin(ownProgram(), args))
+	if err != nil {
+		return err
+	}
+	if err := writeOutcome(s, warnings, ""); err != nil {
+		return err
+	}
+	if len(saved.Removed) > 0 {
+		fmt.Fprintf(s.out, "Removed the contexts of clusters that are no longer yours: %s\n", strings.Join(saved.Removed, ", "))
+	}
+	if len(saved.Contexts) == 0 {
+		return errors.New("none of your clusters can be reached: show the warnings to kuberelay's operator")
+	}
+	fmt.Fprintf(s.out, "Your contexts in %s: %s\n", k.File, strings.Join(saved.Contexts, ", "))
+	if slices.Contains(saved.Contexts, saved.Current) {
+		_, err = fmt.Fprintf(s.out, "The current context is %s.\n", saved.Current)
+	} else {
+		_, err = fmt.Fprintf(s.out, "The current context is still %s. To change it: kubectl config use-context %s\n", message.OneLine(saved.Current), saved.Contexts[0])
+	}
+	return err
+}
+
+// targets logs in unless the person is, and asks the host for their clusters.
+func (o *loginOptions) targets(ctx context.Context, s streams, h *enroll.Host, l *login.Login) ([]enroll.Target, []string, error) {
+	t, fresh, err := o.savedOrNew(ctx, l)
+	if err != nil {
+		return nil, nil, err
+	}
+	fmt.Fprintf(s.out, "Logged in to %s as %s.\n", l.Issuer, t.Person)
+	targets, warnings, err := h.Targets(ctx, t.Value)
+	switch {
+	case err != nil && !fresh:
+		err = fmt.Errorf("%w\nThis was your saved login. If your groups have changed, or to log in as somebody else, add --prompt=login", err)
+	case err != nil:
+		err = fmt.Errorf("%w\nShow this to kuberelay's operator", err)
+	}
+	return targets, warnings, err
+}
+
+// agree chooses among the logins that a host offers, and returns the arguments of the kubeconfig's
+// exec section. It also makes them the options' own. earlier are the flags from the last time.
+//
+// Any host could name the company's issuer, to obtain a token that is already saved. So the person
+// has to agree: with flags that match, at a question, or by having done so the last time.
+func (o *loginOptions) agree(s streams, h *enroll.Host, offered []hosts.Login, earlier []string) ([]string, error) {
+	var before loginFlags
+	if _, err := before.parse(earlier); err != nil {
+		before, earlier = loginFlags{}, nil
+	}
+	chosen, err := o.choose(h, offered, before)
+	if err != nil {
+		return nil, err
+	}
+	next := loginFlags{issuer: chosen.Issuer, clientID: chosen.ClientID, scopes: chosen.Scopes, authority: chosen.Authority}
+	if o.authority != nil {
+		next.authority = o.authority
+	}
+	if before.issuer != next.issuer || before.clientID != next.clientID || !bytes.Equal(before.authority, next.authority) {
+		fmt.Fprintf(s.err, "The host wants a token of your login, with which it can act as you wherever that token is accepted.\n  host:       %s\n  issuer:     %s\n  client ID:  %s\n", h.URL, next.issuer, next.clientID)
+		if chosen.Authority != nil && o.authority == nil {
+			fmt.Fprintln(s.err, "The host also names the certificate authority that verifies the issuer.")
+		}
+		if o.issuer == "" || o.clientID == "" {
+			if err := confirm(s, next); err != nil {
+				return nil, err
+			}
+		}
+	}
+	if before.issuer != next.issuer || before.clientID != next.clientID {
+		earlier = nil // its flags were for another login
+	}
+	kept, err := o.lasting(earlier, next.scopes)
+	if err != nil {
+		return nil, err
+	}
+	args, prompt := append(next.args(), kept...), o.prompt
+	if _, err = o.parse(args[1:]); o.given.Changed("prompt") {
+		o.prompt = prompt
+	}
+	return args, err
+}
+
+// choose returns the one login that fits the flags, or that the person had before.
+func (o *loginOptions) choose(h *enroll.Host, offered []hosts.Login, before loginFlags) (hosts.Login, error) {
+	var fitting []hosts.Login
+	var all []string
+	for _, l := range offered {
+		all = append(all, "--issuer="+shellWord(l.Issuer)+" --client-id="+shellWord(l.ClientID))
+		if (o.issuer == "" || o.issuer == l.Issuer) && (o.clientID == "" || o.clientID == l.ClientID) {
+			if l.Issuer == before.issuer && l.ClientID == before.clientID {
+				return l, nil
+			}
+			fitting = append(fitting, l)
+		}
+	}
+	switch len(fitting) {
+	case 0:
+		return hosts.Login{}, fmt.Errorf("%s wants another login than the flags say, so it gets no token. Ask kuberelay's operator whether this is right: %s", h.URL, strings.Join(all, ", or "))
+	case 1:
+		return fitting[0], nil
+	}
+	return hosts.Login{}, fmt.Errorf("%s offers several logins. Choose yours with %s", h.URL, strings.Join(all, ", or "))
+}
+
+// lasting returns the flags that the kubeconfig keeps besides the host's data: those given by hand
+// that describe this issuer or machine, and those of the last time that they do not replace.
+func (o *loginOptions) lasting(earlier, offeredScopes []string) (args []string, err error) {
+	if o.secretFile != "" && !strings.HasPrefix(o.secretFile, "~/") { // kubectl runs in any directory
+		if o.secretFile, err = filepath.Abs(o.secretFile); err != nil {
+			return nil, err
+		}
+	}
+	for _, name := range []string{"scope", "auth-param", "client-secret-file", "callback-host", "callback-port", "offline-access", "browser", "prompt"} {
+		flag, values := "--"+name+"=", []string{o.given.Lookup(name).Value.String()}
+		switch {
+		case !o.given.Changed(name), name == "prompt" && o.prompt != "": // such a prompt is for this one login
+			values = nil
+			for _, arg := range earlier {
+				if value, ok := strings.CutPrefix(arg, flag); ok {
+					values = append(values, value)
+				}
+			}
+		case name == "scope":
+			values = o.scopes
+		case name == "auth-param":
+			values = o.parameters
+		}
+		if name == "scope" && len(values) > 0 {
+			values = slices.DeleteFunc(strings.Split(strings.Join(values, ","), ","), func(s string) bool { return slices.Contains(offeredScopes, s) })
+		}
+		for _, value := range values {
+			args = append(args, flag+value)
+		}
+	}
+	return args, nil
+}
+
+// confirm asks the person whether the host may have the token. Without a terminal, the answer may
+// still come from standard input, as in an editor or in ssh without -t.
+func confirm(s streams, l loginFlags) error {
+	fmt.Fprint(s.err, "Continue only if this is your team's host. Continue? [y/N] ")
+	answer, err := bufio.NewReader(os.Stdin).ReadString('\n')
+	if !term.IsTerminal(int(os.Stdin.Fd())) || err != nil {
+		fmt.Fprintln(s.err)
+	}
+	switch answer = strings.ToLower(strings.TrimSpace(answer)); {
+	case answer == "y" || answer == "yes":
+		return nil
+	case answer == "" && err != nil:
+		return fmt.Errorf("there was no answer, so the host has got no token. To confirm without a question, add --issuer=%s --client-id=%s", shellWord(l.issuer), shellWord(l.clientID))
+	}
+	return errors.New("not confirmed: the host has got no token, and the kubeconfig is unchanged")
+}
+
+// shellWord quotes a text that a person may paste into a shell, unless it needs no quotes.
+func shellWord(text string) string {
+	if strings.Trim(strings.ToLower(text), "abcdefghijklmnopqrstuvwxyz0123456789-_.:/@") == "" {
+		return text
+	}
+	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
+}
+
+// ownProgram returns the path by which kubectl finds this program, also under an editor with another
+// PATH. It prefers the path in PATH, which as a link outlasts upgrades.
+func ownProgram() string {
+	own, err := os.Executable()
+	if err != nil {
+		return "kuberelay"
+	}
+	if path, err := exec.LookPath("kuberelay"); err == nil && filepath.IsAbs(path) {
+		found, _ := os.Stat(path)
+		if running, _ := os.Stat(own); os.SameFile(found, running) {
+			return path
+		}
+	}
+	return own
+}

@@ -1,0 +1,161 @@
+package enroll
+
+import (
+	"context"
+	"crypto/tls"
+	"encoding/json"
+	"fmt"
+	"io"
+	"math"
+	"net"
+	"net/http"
+	"net/url"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/kuberelay/kuberelay/internal/cred/secret"
+	"github.com/kuberelay/kuberelay/internal/hosts"
+	"github.com/kuberelay/kuberelay/internal/text/message"
+)
+
+const (
+	callTimeout = 15 * time.Second
+	maxAnswer   = 1 << 20
+)
+
+// Host is a listener of a kuberelay.
+type Host struct {
+	// URL is https://HOST[:PORT].
+	URL *url.URL
+	// Authority has the PEM certificates that verify the host's; nil: the system's.
+	Authority []byte
+}
+
+// answer is a response that has been read.
+type answer struct {
+	code int
+	body []byte
+}
+
+// send sends a GET, with a token unless that is empty. It follows no redirect.
+func send(ctx context.Context, target, token string, settings *tls.Config) (answer, error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, callTimeout, fmt.Errorf("no answer within %v", callTimeout))
+	defer cancel()
+	r, err := http.NewRequestWithContext(ctx, http.MethodGet, target, nil)
+	if err != nil {
+		return answer{}, err
+	}
+	if token != "" {
+		r.Header.Set("Authorization", "Bearer "+token)
+	}
+	response, err := (&http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: settings, DisableKeepAlives: true}).RoundTrip(r)
+	if err != nil {
+		return answer{}, err
+	}
+	defer response.Body.Close()
+	body, err := io.ReadAll(io.LimitReader(response.Body, maxAnswer))
+	return answer{response.StatusCode, body}, err
+}
+
+// reason returns the status code and, if the body is a Kubernetes Status, its message.
+func (a answer) reason() string {
+	var status struct{ Message string }
+	_ = json.Unmarshal(a.body, &status) // without a message, the code has to do
+	return strings.TrimSuffix(fmt.Sprintf("%d: %s", a.code, plain(status.Message)), ": ")
+}
+
+// plain makes a host's text fit for a terminal.
+func plain(text string) string { return message.Cut(message.OneLine(text), 400) }
+
+// What a host names is shown on a terminal and written to a kubeconfig, so its form is checked.
+var (
+	visible     = regexp.MustCompile(`^[!-~]{1,500}$`)
+	scope       = regexp.MustCompile(`^[-\w.:/]{1,200}$`)
+	clusterName = regexp.MustCompile(`^[a-zA-Z0-9][-\w.@]{0,252}$`)
+)
+
+// Logins asks the host, without a credential, where its people log in. There is at least one.
+func (h *Host) Logins(ctx context.Context) ([]hosts.Login, error) {
+	a, err := send(ctx, h.URL.String()+hosts.LoginPath, "", h.verifying())
+	if err != nil {
+		return nil, h.unreachable(err)
+	}
+	var offered hosts.Logins
+	malformed := func(l hosts.Login) bool {
+		return !strings.HasPrefix(l.Issuer, "https://") || !visible.MatchString(l.Issuer) || !visible.MatchString(l.ClientID) ||
+			slices.ContainsFunc(l.Scopes, func(s string) bool { return !scope.MatchString(s) })
+	}
+	if a.code != http.StatusOK || json.Unmarshal(a.body, &offered) != nil || len(offered.Logins) == 0 || slices.ContainsFunc(offered.Logins, malformed) {
+		return nil, fmt.Errorf("%s offers no login (it answers %s). It is not a kuberelay, runs an earlier release, or has no issuer at this port: "+
+			"check the URL, or ask kuberelay's operator for a kubeconfig", h.URL, a.reason())
+	}
+	return offered.Logins, nil
+}
+
+// clusters asks the host for the clusters of a token's person.
+func (h *Host) clusters(ctx context.Context, token secret.String) ([]hosts.Cluster, error) {
+	a, err := send(ctx, h.URL.String()+hosts.ClustersPath, token.Reveal(), h.verifying())
+	if err != nil {
+		return nil, h.unreachable(err)
+	}
+	if a.code != http.StatusOK {
+		return nil, fmt.Errorf("%s refuses you (%s)", h.URL, strings.ReplaceAll(secret.Scrub(a.reason()), token.Reveal(), "…"))
+	}
+	var list hosts.Clusters
+	malformed := func(c hosts.Cluster) bool {
+		return !clusterName.MatchString(c.Name) || c.Port < 0 || c.Port > math.MaxUint16
+	}
+	if json.Unmarshal(a.body, &list) != nil || slices.ContainsFunc(list.Clusters, malformed) {
+		return nil, fmt.Errorf("the answer of %s is not a list of clusters: tell kuberelay's operator", h.URL)
+	}
+	return list.Clusters, nil
+}
+
+// Target is how kubectl reaches one cluster.
+type Target struct {
+	Cluster string
+	// Server is "" if the cluster's port cannot be reached now. An existing context then stays as it is.
+	Server string
+	Hosts  []string
+}
+
+// Targets returns the clusters of a token's person, at least one, and warnings about them.
+func (h *Host) Targets(ctx context.Context, token secret.String) (targets []Target, warnings []string, err error) {
+	clusters, err := h.clusters(ctx, token)
+	if err != nil {
+		return nil, nil, err
+	}
+	if len(clusters) == 0 {
+		return nil, nil, fmt.Errorf("you have no grant for any cluster at %s", h.URL)
+	}
+	for _, c := range clusters {
+		server := *h.URL
+		if c.Port != 0 {
+			server.Host = net.JoinHostPort(h.URL.Hostname(), strconv.Itoa(c.Port))
+			// Behind a tunnel or a router, that port may be closed, or lead elsewhere.
+			switch there, err := (&Host{&server, h.Authority}).clusters(ctx, token); {
+			case err != nil:
+				warnings = append(warnings, fmt.Sprintf("cluster %s gets no new context: %v", c.Name, err))
+				targets = append(targets, Target{Cluster: c.Name})
+				continue
+			case !slices.ContainsFunc(there, func(own hosts.Cluster) bool {
+				return own.Name == c.Name && own.Port == 0 && own.Prefixed == c.Prefixed && !own.Unsafe
+			}):
+				warnings = append(warnings, fmt.Sprintf("cluster %s gets no context, because %s leads to another cluster: tell kuberelay's operator", c.Name, &server))
+				continue
+			}
+		}
+		if c.Prefixed {
+			server.Path = "/clusters/" + c.Name
+		}
+		if c.Unsafe {
+			warnings = append(warnings, fmt.Sprintf("cluster %s has no port of its own, so kubectl proxy, and kubectl --raw up to 1.33, reach another cluster with its context: "+
+				"ask kuberelay's operator for a listener with cluster: %[1]s", c.Name))
+		}
+		targets = append(targets, Target{c.Name, server.String(), c.Hosts})
+	}
+	return targets, warnings, nil
+}

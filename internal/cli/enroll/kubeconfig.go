@@ -1,0 +1,164 @@
+package enroll
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/client-go/tools/clientcmd"
+	"k8s.io/client-go/tools/clientcmd/api"
+
+	"github.com/kuberelay/kuberelay/internal/cli/userfile"
+	"github.com/kuberelay/kuberelay/internal/hosts"
+)
+
+// extension marks the entries of a kubeconfig that this package has added. It changes no others.
+const extension = "kuberelay/login"
+
+// mark is the content of the extension.
+type mark struct {
+	URL     string `json:"url"`
+	Cluster string `json:"cluster,omitempty"`
+}
+
+func markOf(extensions map[string]runtime.Object) (m mark) {
+	if u, ok := extensions[extension].(*runtime.Unknown); ok {
+		_ = json.Unmarshal(u.Raw, &m) // what cannot be read is not ours
+	}
+	return m
+}
+
+func (m mark) extensions() map[string]runtime.Object {
+	raw, _ := json.Marshal(m) // strings always marshal
+	return map[string]runtime.Object{extension: &runtime.Unknown{Raw: raw, ContentType: runtime.ContentTypeJSON}}
+}
+
+// Kubeconfig is a person's kubeconfig, as far as it concerns one host.
+type Kubeconfig struct {
+	// File is the file that has the host's entries, or will get them.
+	File string
+	// Exec is the login that the person has confirmed for the host before; nil if there is none.
+	// Authority verified the host then.
+	Exec      *api.ExecConfig
+	Authority []byte
+
+	host   *Host
+	merged *api.Config // of all files
+}
+
+// Open reads the files that kubectl would merge. None of them has to exist.
+func Open(files []string, h *Host) (*Kubeconfig, error) {
+	files = slices.DeleteFunc(slices.Clone(files), func(file string) bool { return file == "" })
+	merged, err := (&clientcmd.ClientConfigLoadingRules{Precedence: files}).Load()
+	if err != nil || len(files) == 0 {
+		return nil, fmt.Errorf("cannot read the kubeconfig: %w; correct it, or name another file with --kubeconfig", cmp.Or(err, os.ErrNotExist))
+	}
+	k := &Kubeconfig{host: h, merged: merged, File: files[0]}
+	if i := slices.IndexFunc(files, func(file string) bool { _, err := os.Stat(file); return err == nil }); i >= 0 {
+		k.File = files[i] // as kubectl chooses
+	}
+	for _, user := range merged.AuthInfos {
+		if k.owns(user.Extensions) {
+			k.File, k.Exec = user.LocationOfOrigin, user.Exec
+		}
+	}
+	for _, cluster := range merged.Clusters {
+		if k.owns(cluster.Extensions) {
+			k.Authority = cluster.CertificateAuthorityData
+		}
+	}
+	return k, nil
+}
+
+func (k *Kubeconfig) owns(extensions map[string]runtime.Object) bool {
+	return markOf(extensions).URL == k.host.URL.String()
+}
+
+// Saved says what has become of a host's contexts.
+type Saved struct {
+	// Contexts are their names, and Removed those of contexts for clusters that the person has lost.
+	Contexts, Removed []string
+	// Current is the kubeconfig's current context.
+	Current string
+}
+
+// Save gives the kubeconfig a context for each target, whose user runs exec. Existing contexts keep
+// their names and namespaces, and the current context stays. After an error the file is as it was.
+func (k *Kubeconfig) Save(targets []Target, exec *api.ExecConfig) (s Saved, err error) {
+	if err := os.MkdirAll(filepath.Dir(k.File), 0o700); err != nil {
+		return s, fmt.Errorf("cannot create the kubeconfig: %w; name another file with --kubeconfig", err)
+	}
+	_, err = userfile.EditKubeconfig(k.File, func(file *api.Config) {
+		own := mark{URL: k.host.URL.String()}
+		user := nameFor(file.AuthInfos, k.merged.AuthInfos, func(u *api.AuthInfo) bool { return markOf(u.Extensions) == own }, "kuberelay@"+k.host.URL.Host)
+		file.AuthInfos[user] = &api.AuthInfo{Exec: exec, Extensions: own.extensions()}
+		s.Removed = k.removeOthers(file, targets)
+		for _, t := range targets {
+			if t.Server != "" {
+				s.Contexts = append(s.Contexts, k.add(file, t, user))
+			}
+		}
+		s.Current = cmp.Or(k.merged.CurrentContext, file.CurrentContext)
+		if s.Current == "" && len(s.Contexts) > 0 {
+			s.Current, file.CurrentContext = s.Contexts[0], s.Contexts[0]
+		}
+	})
+	return s, err
+}
+
+// add adds or updates the cluster and the context of a target, and returns the context's name.
+func (k *Kubeconfig) add(file *api.Config, t Target, user string) string {
+	own, qualified := mark{k.host.URL.String(), t.Cluster}, t.Cluster+"@"+k.host.URL.Host
+	cluster := nameFor(file.Clusters, k.merged.Clusters, func(c *api.Cluster) bool { return markOf(c.Extensions) == own }, qualified)
+	entry := cmp.Or(file.Clusters[cluster], &api.Cluster{Extensions: own.extensions()}) // the person may have added a proxy-url
+	entry.Server, entry.CertificateAuthorityData = t.Server, k.host.Authority
+	hosts.ToKubeconfig(entry, t.Hosts)
+	file.Clusters[cluster] = entry
+
+	name := nameFor(file.Contexts, k.merged.Contexts, func(c *api.Context) bool { return markOf(c.Extensions) == own }, t.Cluster, qualified)
+	context := cmp.Or(file.Contexts[name], &api.Context{Extensions: own.extensions()})
+	context.Cluster, context.AuthInfo = cluster, user
+	file.Contexts[name] = context
+	return name
+}
+
+// removeOthers removes the host's entries for other clusters than the targets, whose ports may be
+// given to another cluster one day. It returns the names of the removed contexts. If one of them is
+// the current one, no other takes its place: the next command is not meant for that other cluster.
+func (k *Kubeconfig) removeOthers(file *api.Config, targets []Target) (removed []string) {
+	lost := func(extensions map[string]runtime.Object) bool {
+		return k.owns(extensions) && !slices.ContainsFunc(targets, func(t Target) bool { return t.Cluster == markOf(extensions).Cluster })
+	}
+	maps.DeleteFunc(file.Clusters, func(_ string, c *api.Cluster) bool { return lost(c.Extensions) })
+	for _, name := range slices.Sorted(maps.Keys(file.Contexts)) {
+		if lost(file.Contexts[name].Extensions) {
+			delete(file.Contexts, name)
+			removed = append(removed, name)
+		}
+	}
+	return removed
+}
+
+// nameFor returns the name of the file's own entry if it has one. Otherwise it returns the first
+// of the wanted names that no file has, or the last with a number.
+func nameFor[T any](file, merged map[string]*T, own func(*T) bool, wanted ...string) string {
+	for _, name := range slices.Sorted(maps.Keys(file)) {
+		if own(file[name]) {
+			return name
+		}
+	}
+	for n := 0; ; n++ {
+		name := wanted[min(n, len(wanted)-1)]
+		if n >= len(wanted) {
+			name = fmt.Sprintf("%s-%d", name, n-len(wanted)+2)
+		}
+		if file[name] == nil && merged[name] == nil {
+			return name
+		}
+	}
+}

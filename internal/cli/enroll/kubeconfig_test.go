@@ -1,0 +1,80 @@
+package enroll
+
+import (
+	"net/url"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	"k8s.io/client-go/tools/clientcmd"
+	"k8s.io/client-go/tools/clientcmd/api"
+)
+
+var (
+	bastion       = &Host{&url.URL{Scheme: "https", Host: "b:1"}, []byte("authority")}
+	plugin        = &api.ExecConfig{Command: "kuberelay", Args: []string{"login"}}
+	prod, staging = Target{Cluster: "prod", Server: "https://b:1"}, Target{Cluster: "staging", Server: "https://b:2"}
+)
+
+func save(t *testing.T, files []string, h *Host, want Saved, targets ...Target) {
+	t.Helper()
+	if diff := cmp.Diff(want, must(must(Open(files, h)).Save(targets, plugin))); diff != "" {
+		t.Fatal(diff)
+	}
+}
+
+func TestOnlyOwnEntriesAreChanged(t *testing.T) {
+	dir := t.TempDir()
+	files := []string{filepath.Join(dir, "missing"), filepath.Join(dir, "first"), "", filepath.Join(dir, "second")}
+	os.WriteFile(files[1], []byte("\ufeffcurrent-context: prod\r\ncontexts: [{name: prod, context: {cluster: prod@b:1, user: kuberelay@b:1}}]\r\n"+
+		"clusters: [{name: prod@b:1, cluster: {server: 'https://mine', certificate-authority: ca.crt}}]\r\nusers: [{name: kuberelay@b:1, user: {token: mine}}]\r\n"), 0o600)
+	os.WriteFile(files[3], []byte("contexts: [{name: staging, context: {cluster: x}}]"), 0o600)
+	before := must(clientcmd.LoadFromFile(files[1]))
+	for range 2 {
+		save(t, files, bastion, Saved{Contexts: []string{"prod@b:1", "staging@b:1"}, Current: "prod"}, prod, staging)
+	}
+	after := must(clientcmd.LoadFromFile(files[1]))
+	if diff := cmp.Diff([]any{before.Contexts["prod"], before.Clusters["prod@b:1"], before.AuthInfos["kuberelay@b:1"]},
+		[]any{after.Contexts["prod"], after.Clusters["prod@b:1"], after.AuthInfos["kuberelay@b:1"]}); diff != "" {
+		t.Error(diff)
+	}
+	c := after.Contexts["prod@b:1"]
+	if after.Clusters[c.Cluster].Server != prod.Server || after.AuthInfos[c.AuthInfo].Exec.Command != "kuberelay" || len(after.Clusters) != 3 || len(after.AuthInfos) != 2 {
+		t.Errorf("%s", must(os.ReadFile(files[1])))
+	}
+}
+
+func TestASecondLoginKeepsThePersonsChanges(t *testing.T) {
+	files := []string{filepath.Join(t.TempDir(), ".kube", "config")}
+	save(t, files, bastion, Saved{Contexts: []string{"prod", "staging"}, Current: "prod"}, prod, staging)
+	other := &Host{URL: &url.URL{Scheme: "https", Host: "c"}}
+	if k := must(Open(files, other)); k.Exec != nil || k.Authority != nil {
+		t.Errorf("another host is known: %+v", k)
+	}
+	save(t, files, other, Saved{Contexts: []string{"prod@c"}, Current: "prod"}, Target{Cluster: "prod", Server: "https://c"})
+	k := must(clientcmd.LoadFromFile(files[0]))
+	k.Contexts["s"], k.Contexts["staging"].Namespace = k.Contexts["staging"], "shop"
+	delete(k.Contexts, "staging")
+	clientcmd.WriteToFile(*k, files[0])
+	if k := must(Open(files, bastion)); k.Exec == nil || string(k.Authority) != "authority" {
+		t.Errorf("the host is not known: %+v", k)
+	}
+
+	save(t, files, bastion, Saved{Contexts: []string{"s"}, Current: "prod"}, Target{Cluster: "prod"}, staging)
+	save(t, files, bastion, Saved{Contexts: []string{"s"}, Removed: []string{"prod"}, Current: "prod"}, Target{Cluster: "staging", Server: "https://b:3"})
+	k = must(clientcmd.LoadFromFile(files[0]))
+	if s := k.Contexts["s"]; s.Namespace != "shop" || k.Clusters[s.Cluster].Server != "https://b:3" || len(k.Contexts) != 2 || len(k.Clusters) != 2 {
+		t.Errorf("%s", must(os.ReadFile(files[0])))
+	}
+}
+
+func TestAnUnusableKubeconfigIsNamed(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "config")
+	k := must(Open([]string{filepath.Join(file, "below")}, bastion))
+	os.WriteFile(file, []byte("a: ["), 0o600)
+	_, err := Open([]string{file}, bastion)
+	wantError(t, err, file)
+	_, err = k.Save([]Target{prod}, plugin)
+	wantError(t, err, "cannot create the kubeconfig")
+}

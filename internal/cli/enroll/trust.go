@@ -1,0 +1,83 @@
+package enroll
+
+import (
+	"context"
+	"crypto/sha256"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/hex"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+)
+
+// Hash returns the SHA-256 of a certificate in hexadecimal, by which people name an authority.
+func Hash(c *x509.Certificate) string {
+	sum := sha256.Sum256(c.Raw)
+	return hex.EncodeToString(sum[:])
+}
+
+// ParseHash returns a hash in the form of [Hash]. It also takes openssl's form, with colons.
+func ParseHash(text string) (string, error) {
+	hash := strings.ToLower(strings.ReplaceAll(strings.TrimSpace(text), ":", ""))
+	if raw, err := hex.DecodeString(hash); err != nil || len(raw) != sha256.Size {
+		return "", errors.New("want the 64 hexadecimal digits that kuberelay init has printed: copy all of them")
+	}
+	return hash, nil
+}
+
+// Pin makes the authority with a hash the only one that verifies the host. It takes the authority
+// from the host's chain, in a handshake that it does not complete.
+func (h *Host) Pin(ctx context.Context, hash string) error {
+	seen := make(chan []*x509.Certificate, 1)
+	_, err := send(ctx, h.URL.String(), "", &tls.Config{
+		InsecureSkipVerify: true, //nolint:gosec // No request is sent: the handshake always fails.
+		VerifyConnection: func(s tls.ConnectionState) error {
+			select {
+			case seen <- s.PeerCertificates:
+			default:
+			}
+			return http.ErrAbortHandler
+		},
+	})
+	if len(seen) == 0 {
+		return h.unreachable(err)
+	}
+	for _, c := range <-seen {
+		if Hash(c) == hash {
+			h.Authority = pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: c.Raw})
+			return nil
+		}
+	}
+	// The hash that was seen is not shown, so that nobody is led to trust it.
+	return fmt.Errorf("%s has no certificate authority with that hash, so nothing was sent to it: compare the URL and --authority-sha256 with the command that kuberelay's operator gave you. "+
+		"If they are the same, tell the operator: another machine may be answering", h.URL)
+}
+
+// verifying returns the settings that verify the host.
+func (h *Host) verifying() *tls.Config {
+	c := &tls.Config{MinVersion: tls.VersionTLS12}
+	if h.Authority != nil {
+		c.RootCAs = x509.NewCertPool()
+		c.RootCAs.AppendCertsFromPEM(h.Authority)
+	}
+	return c
+}
+
+// unreachable explains why a request to the host has got no answer.
+func (h *Host) unreachable(err error) error {
+	advice := "check the URL, and that this machine can reach it, as through a VPN"
+	switch {
+	case errors.As(err, new(x509.HostnameError)):
+		advice = "use the name that kuberelay's operator gave you"
+	case errors.As(err, new(x509.CertificateInvalidError)):
+		advice = "check this machine's clock, or tell kuberelay's operator"
+	case errors.As(err, new(*tls.CertificateVerificationError)):
+		advice = "ask kuberelay's operator for the hash of its certificate authority, and add --authority-sha256=HASH"
+	case errors.Is(err, http.ErrSchemeMismatch), errors.As(err, new(tls.RecordHeaderError)):
+		advice = "it does not speak TLS, so check the port"
+	}
+	return fmt.Errorf("cannot call %s (%s): %s", h.URL, plain(err.Error()), advice)
+}

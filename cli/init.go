@@ -26,6 +26,9 @@ import (
 const initLong = `Sets up kuberelay serve for users who then call the cluster under their own
 names: on this machine alone, or with --host as the first host of a service.
 
+With --issuer, --client-id and --groups, the people of those groups log in at an
+OpenID Connect issuer. Each of them needs one command, which init prints.
+
 With an administrator's kubeconfig, it creates a service account without rights
 and gets a token for it. It writes the configuration, the token, a certificate
 authority, certificates and a kubeconfig for the users to /etc/kuberelay, and
@@ -35,8 +38,8 @@ The administrator's credential is not copied, and no file is replaced. If a step
 fails, the earlier ones are undone. If the package is installed, the secrets
 belong to its user kuberelay.
 
-With --host and without --users, it prepares an existing installation for
-further hosts. That edits config.yaml, and keeps a copy as config.yaml.before.`
+With --host alone, it prepares an existing installation for further hosts.
+That edits config.yaml, and keeps a copy as config.yaml.before.`
 
 // Flags that several commands have.
 const (
@@ -47,19 +50,24 @@ const (
 // initFlags holds the command line's flags.
 type initFlags struct {
 	setup.Options
-	kubeconfig, dir, account string
+	kubeconfig, dir, account, issuerAuthority string
 }
 
 func newInit(s streams) *cobra.Command {
 	f := &initFlags{}
 	cmd := &cobra.Command{
-		Use:   "init --users=NAME,… [--kubeconfig=FILE] [--host=NAME] [options]",
+		Use:   "init (--users=NAME,… | --issuer=URL …) [--host=NAME] [options]",
 		Short: "Write a first configuration for kuberelay serve",
 		Long:  initLong,
 		Example: `# As root
 COMMAND --kubeconfig=admin.kubeconfig --users=alice,bob \
   --cluster-role=view > roles.yaml
 kubectl --kubeconfig=admin.kubeconfig apply -f roles.yaml
+
+# For people who log in from their own machines
+COMMAND --kubeconfig=admin.kubeconfig --host=bastion-1.example.org \
+  --issuer=https://login.example.org --client-id=kuberelay \
+  --groups=engineering,data --cluster-role=view > roles.yaml
 
 # Prepare an existing installation for further hosts
 COMMAND --host=bastion-1.example.org`,
@@ -70,7 +78,7 @@ COMMAND --host=bastion-1.example.org`,
 			if err := f.complete(cmd.Flags()); err != nil {
 				return &usageError{cmd, err}
 			}
-			if len(f.Users) == 0 {
+			if len(f.Users)+len(f.Team.Groups) == 0 {
 				return f.grow(cmd, s)
 			}
 			return f.run(cmd, s)
@@ -82,11 +90,12 @@ COMMAND --host=bastion-1.example.org`,
 	fs.StringVar(&f.Context, "context", "", "Name of the kubeconfig's context. Default: the current one.")
 	fs.StringVar(&f.Name, "name", "prod", "Name of the cluster in the configuration.")
 	fs.StringVar(&f.Policy, "policy", "read-only", "What kuberelay lets the users do. One of (read-only|everything): read-only excludes secrets.")
-	fs.StringVar(&f.ClusterRole, "cluster-role", "", "ClusterRole to bind the users to, such as view. Default: none, and they have the roles that the cluster has for their names.")
+	fs.StringVar(&f.ClusterRole, "cluster-role", "", "ClusterRole to bind the users and groups to, such as view. Default: none, and they have the roles that the cluster has for their names.")
 	fs.StringVar(&f.account, "service-account", "kube-system/kuberelay", "NAMESPACE/NAME of the service account to create. If the default one exists, a number is added to its name.")
 	fs.StringVar(&f.Host, "host", "", "DNS name or IP address at which clients reach this machine, as the first host of a service. Default: only this machine's users are served.")
 	fs.StringVar(&f.Address, "address", "", addressUsage)
 	fs.StringVar(&f.dir, "dir", "", dirUsage)
+	f.addTeamFlags(cmd)
 	complete(cmd, "policy", "read-only", "everything")
 	complete(cmd, "cluster-role", "view", "edit", "admin")
 	for _, name := range []string{"users", "context", "name", "service-account", "host", "address"} {
@@ -97,7 +106,7 @@ COMMAND --host=bastion-1.example.org`,
 }
 
 // complete checks the flags, and fills in the options that follow from them.
-func (f *initFlags) complete(fs *pflag.FlagSet) error {
+func (f *initFlags) complete(fs *pflag.FlagSet) (err error) {
 	f.Layout = packagedLayout()
 	if f.dir != "" {
 		dir, err := filepath.Abs(f.dir)
@@ -106,26 +115,38 @@ func (f *initFlags) complete(fs *pflag.FlagSet) error {
 		}
 		f.Layout = setup.Layout{Config: dir, Run: dir, Log: dir, State: dir}
 	}
-	f.Namespace, f.ServiceAccount, _ = strings.Cut(f.account, "/")
+	if f.Namespace, f.ServiceAccount, err = splitAccount(f.account); err != nil {
+		return err
+	}
 	f.NewAccount = !fs.Changed("service-account")
 	_, missing := os.Stat(filepath.Join(f.Layout.Config, filepath.Base(defaultConfig)))
 	grows := f.Host != "" && missing == nil
-	if grows && slices.ContainsFunc([]string{"users", "kubeconfig", "context", "name", "policy", "cluster-role", "service-account"}, fs.Changed) {
+	if grows && slices.ContainsFunc([]string{"users", "kubeconfig", "context", "name", "policy", "cluster-role", "service-account", "issuer"}, fs.Changed) {
 		return fmt.Errorf("%s has a configuration: to prepare it for further hosts, use only --host, --address and --dir; for a new installation, choose another directory with --dir", f.Layout.Config)
+	}
+	if err := f.checkTeam(); err != nil {
+		return err
 	}
 	switch reserved := slices.IndexFunc(f.Users, func(name string) bool { return name == "root" || strings.HasPrefix(name, "system:") }); {
 	case f.Address != "" && f.Host == "":
 		return errors.New("--address needs --host")
-	case len(f.Users) == 0 && !grows:
-		return errors.New("--users is missing: name users of this machine, such as --users=alice,bob")
+	case len(f.Users)+len(f.Team.Groups) == 0 && !grows:
+		return errors.New("--users is missing: name users of this machine, such as --users=alice,bob, or people who log in with --issuer, --client-id and --groups")
 	case reserved >= 0:
 		return fmt.Errorf("--users: %q is not a person: name the users that people log in as", f.Users[reserved])
 	case f.Policy != "read-only" && f.Policy != "everything":
 		return fmt.Errorf("--policy %q: want read-only or everything", f.Policy)
-	case len(content.IsDNS1123Label(f.Namespace))+len(content.IsDNS1123Subdomain(f.ServiceAccount)) > 0:
-		return fmt.Errorf("--service-account %q: want NAMESPACE/NAME, in lower case", f.account)
 	}
 	return nil
+}
+
+// splitAccount splits the value of --service-account.
+func splitAccount(account string) (namespace, name string, err error) {
+	namespace, name, _ = strings.Cut(account, "/")
+	if len(content.IsDNS1123Label(namespace))+len(content.IsDNS1123Subdomain(name)) > 0 {
+		err = fmt.Errorf("--service-account %q: want NAMESPACE/NAME, in lower case", account)
+	}
+	return namespace, name, err
 }
 
 // packagedLayout returns the directories that the package's unit uses.
@@ -152,48 +173,71 @@ func (f *initFlags) run(cmd *cobra.Command, s streams) error {
 	defer restore()
 	ctx, stop := untilSignal(cmd.Context())
 	defer stop()
-	rules := clientcmd.NewDefaultClientConfigLoadingRules()
-	rules.ExplicitPath = f.kubeconfig
-	f.Admin = clientcmd.NewInteractiveDeferredLoadingClientConfig(rules, &clientcmd.ConfigOverrides{CurrentContext: f.Context}, os.Stdin)
-	f.ForClients = localKubeconfig(ctx)
-	f.Print = func(manifests []byte) error {
-		_, err := s.out.Write(manifests)
+	if err := f.askIssuer(ctx); err != nil {
 		return err
 	}
+	f.Admin, f.ForClients, f.Print = adminKubeconfig(f.kubeconfig, f.Context), localKubeconfig(ctx), printTo(s.out)
 	r, err := setup.Run(ctx, f.Options)
 	if err != nil {
 		return err
 	}
-	var b strings.Builder
-	roles := "."
-	if f.ClusterRole == "" {
-		roles = ", and give the users roles of their own."
+	return writeOutcome(s, r.Warnings, f.outcome(r))
+}
+
+// outcome says what was set up, and what to do next.
+func (f *initFlags) outcome(r setup.Result) string {
+	steps := []string{applyRoles(f.ClusterRole), "Remove the administrator's kubeconfig from this machine.", "Start: " + startCommand(r.Config)}
+	if len(f.Users) > 0 {
+		steps = append(steps, fmt.Sprintf("As a user: kubectl --kubeconfig=%s get pods", r.ClientKubeconfig))
 	}
-	fmt.Fprintf(&b, `Wrote %s. Next:
-  1. Apply the printed roles with kubectl apply%s
-  2. Remove the administrator's kubeconfig from this machine.
-  3. Start: %s
-  4. As a user: kubectl --kubeconfig=%s get pods
-`, r.Config, roles, startCommand(r.Config), r.ClientKubeconfig)
+	if command := loginCommand(r.Configuration); command != "" {
+		steps = append(steps, "Give people this command: "+command)
+	}
+	ports := ""
 	if r.Host != nil {
-		fmt.Fprintf(&b, `  5. For each further host: kuberelay hosts add NAME%s > NAME.bundle
-  6. For a user's own machine: kuberelay kubeconfig --client=%s%[1]s > %[2]s.kubeconfig
-Clients reach this host at TCP port 8443. Other hosts reach it at %s: UDP and TCP port 7946, and TCP port 7947.
-`, configFlag(r.Config), f.Users[0], r.Host.Address)
+		steps = append(steps, fmt.Sprintf("For each further host: kuberelay hosts add NAME%s > NAME.bundle", configFlag(r.Config)))
+		if len(f.Users) > 0 {
+			steps = append(steps, fmt.Sprintf("For a user's own machine: kuberelay kubeconfig --client=%s%s > %[1]s.kubeconfig", f.Users[0], configFlag(r.Config)))
+		}
+		ports = fmt.Sprintf("Clients reach this host at TCP port 8443. Other hosts reach it at %s: UDP and TCP port 7946, and TCP port 7947.\n", r.Host.Address)
 	}
-	fmt.Fprintf(&b, "Back up %s, which signs the certificates of hosts and users.\n", r.AuthorityKey)
+	return fmt.Sprintf("Wrote %s. Next:\n%s%sBack up %s, which signs the certificates of hosts and users.\n%s", r.Config, numbered(steps), ports, r.AuthorityKey, aboutToken(r))
+}
+
+// applyRoles is the first step after a cluster was set up.
+func applyRoles(clusterRole string) string {
+	if clusterRole == "" {
+		return "Apply the printed roles with kubectl apply, and give the users roles of their own."
+	}
+	return "Apply the printed roles with kubectl apply."
+}
+
+// aboutToken says how long a new token lasts, and how to end it.
+func aboutToken(r setup.Result) string {
 	if r.Secret != "" {
-		fmt.Fprintf(&b, `The cluster shortens tokens, so kuberelay's token comes from a Secret and does not expire.
+		return fmt.Sprintf(`The cluster shortens tokens, so kuberelay's token comes from a Secret and does not expire.
 Everyone who may read Secrets in the namespace %s can use it. To revoke it:
   kubectl delete secret %s --namespace=%[1]s
-`, f.Namespace, r.Secret)
-	} else {
-		fmt.Fprintf(&b, `The token expires on %s. To renew it, or to revoke it:
+`, r.Namespace, r.Secret)
+	}
+	return fmt.Sprintf(`The token expires on %s. To renew it, or to revoke it:
   kuberelay renew --kubeconfig=admin.kubeconfig%s
   kubectl delete serviceaccount %s --namespace=%s
-`, r.Expires.UTC().Format(time.DateOnly), configFlag(r.Config), r.ServiceAccount, f.Namespace)
+`, r.Expires.UTC().Format(time.DateOnly), configFlag(r.Config), r.ServiceAccount, r.Namespace)
+}
+
+// adminKubeconfig returns a context of an administrator's kubeconfig, by default as kubectl finds them.
+func adminKubeconfig(path, context string) clientcmd.ClientConfig {
+	rules := clientcmd.NewDefaultClientConfigLoadingRules()
+	rules.ExplicitPath = path
+	return clientcmd.NewInteractiveDeferredLoadingClientConfig(rules, &clientcmd.ConfigOverrides{CurrentContext: context}, os.Stdin)
+}
+
+func printTo(out *os.File) func([]byte) error {
+	return func(text []byte) error {
+		_, err := out.Write(text)
+		return err
 	}
-	return writeOutcome(s, r.Warnings, b.String())
 }
 
 // grow prepares an existing installation for further hosts.

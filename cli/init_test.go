@@ -40,12 +40,14 @@ func TestInitWritesWhatCheckAccepts(t *testing.T) {
 
 func TestInitRefusesWrongFlags(t *testing.T) {
 	for flags, want := range map[string]string{
-		"--users=a --address=10.0.0.1":      "--address needs --host",
-		"--name=a":                          "--users is missing",
-		"--users=alice,root":                `"root" is not a person`,
-		"--users=system:admin":              "is not a person",
-		"--users=a --policy=all":            "want read-only or everything",
-		"--users=a --service-account=relay": "want NAMESPACE/NAME",
+		"--users=a --address=10.0.0.1":  "--address needs --host",
+		"--name=a":                      "--users is missing",
+		"--users=alice,root":            `"root" is not a person`,
+		"--users=system:admin":          "is not a person",
+		"--issuer=https://i --groups=a": "go together",
+		"--issuer=https://i --client-id=k --groups=a,system:masters": "is not a group of people",
+		"--users=a --policy=all":                                     "want read-only or everything",
+		"--users=a --service-account=relay":                          "want NAMESPACE/NAME",
 	} {
 		if r := run(t, "kuberelay", append([]string{"init"}, strings.Fields(flags)...)...); r.code != 2 || !strings.Contains(r.stderr, want) {
 			t.Errorf("%s: %+v", flags, r)

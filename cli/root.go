@@ -84,7 +84,7 @@ API servers of the cluster: when one of them fails, requests go to the others.`,
 	cmd.SetVersionTemplate(versionLine() + "\n")
 	cmd.Flags().Bool("version", false, "Print the version.") // cobra's own would take -v
 	addCommands(cmd, "Use a cluster", newProxy(s), newRun(s), newForward(s), newAutostart(s), newLogin(s), newLogout(s), newRequest(s))
-	addCommands(cmd, "Set up a team's endpoint", newInit(s), newHosts(s), newJoin(s), newServe(s), newCheck(s), newKubeconfig(s), newRBAC(s), newToken(s))
+	addCommands(cmd, "Set up a team's endpoint", newInit(s), newClusters(s), newHosts(s), newJoin(s), newServe(s), newCheck(s), newKubeconfig(s), newRBAC(s), newToken(s))
 	addCommands(cmd, "Operate", newStatus(s), newDoctor(s), newReload(s), newRenew(s), newDrain(s), newUndrain(s))
 	addCommands(cmd, "Control access", newCanI(s), newRequests(s), newApprove(s), newDeny(s), newRevoke(s), newCertificates(s), newSessions(s))
 	addCommands(cmd, "Other commands", newCredential(s), newGossipKey(s), newSchema(s), newCompletion(s), newVersion(s))

@@ -40,11 +40,14 @@ func (o object) write(b *bytes.Buffer) error {
 	return e.Encode(o)
 }
 
-// Binding returns a ClusterRoleBinding of users to a ClusterRole, as a YAML document.
-func Binding(name, clusterRole string, users []string) ([]byte, error) {
+// Binding returns a ClusterRoleBinding of users and groups to a ClusterRole, as a YAML document.
+func Binding(name, clusterRole string, users []string, groups ...string) ([]byte, error) {
 	o := object{Kind: "ClusterRoleBinding", Metadata: metadata{Name: name, Labels: ManagedBy}, RoleRef: &roleRef{rbacGroup, "ClusterRole", clusterRole}}
 	for _, user := range users {
 		o.Subjects = append(o.Subjects, SubjectOf(user))
+	}
+	for _, group := range groups {
+		o.Subjects = append(o.Subjects, Subject{APIGroup: rbacGroup, Kind: "Group", Name: group})
 	}
 	var b bytes.Buffer
 	err := o.write(&b)

@@ -52,12 +52,17 @@ func (c *cluster) request(ctx context.Context, verb, method, path string, body a
 	return o, code, fmt.Errorf("cannot %s the service account %s/%s: %d %.300q", verb, c.Namespace, c.ServiceAccount, code, status.Message)
 }
 
+func (c *cluster) hasAccount(ctx context.Context) (bool, error) {
+	code, _, err := c.call(ctx, http.MethodGet, c.account(), nil)
+	return err == nil && code == http.StatusOK, err
+}
+
 // chooseAccount adds a number to the service account's name while that name is taken.
 func (c *cluster) chooseAccount(ctx context.Context) error {
 	const most = 100
 	name := c.ServiceAccount
 	for n := 2; n <= most; n++ {
-		if code, _, err := c.call(ctx, http.MethodGet, c.account(), nil); err != nil || code != http.StatusOK {
+		if exists, err := c.hasAccount(ctx); !exists {
 			return err
 		}
 		c.ServiceAccount = name + "-" + strconv.Itoa(n)

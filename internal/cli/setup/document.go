@@ -17,8 +17,8 @@ type document struct {
 
 // parseDocument parses a text that is known to hold a document.
 func parseDocument(text []byte) (*document, error) {
-	d := &document{text: text}
-	if err := yaml.Unmarshal(text, &d.tree); err != nil {
+	d := &document{text: bytes.ReplaceAll(text, []byte("\r\n"), []byte("\n"))}
+	if err := yaml.Unmarshal(d.text, &d.tree); err != nil {
 		return nil, err
 	}
 	d.root = node{d.tree.Content[0]}
@@ -82,7 +82,18 @@ func (n node) put(key string, value node) {
 func (n node) set(key, value string) { n.put(key, literal(value)) }
 
 // add appends a value in YAML to a list.
-func (n node) add(value string) { n.Content = append(n.Content, literal(value).Node) }
+func (n node) add(value string) { n.addNode(literal(value)) }
+
+func (n node) addNode(value node) { n.Content = append(n.Content, value.Node) }
+
+// clone returns a deep copy without comments, which may not be true of the copy.
+func (n node) clone() node {
+	c := &yaml.Node{Kind: n.Kind, Style: n.Style, Tag: n.Tag, Value: n.Value}
+	for i := range n.Content {
+		c.Content = append(c.Content, n.item(i).clone().Node)
+	}
+	return node{c}
+}
 
 func (n node) remove(key string) {
 	if i := n.index(key); i >= 0 {

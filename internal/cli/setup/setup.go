@@ -15,7 +15,6 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/gossip"
-	"github.com/kuberelay/kuberelay/internal/cli/rbac"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
 )
 
@@ -28,9 +27,11 @@ type Options struct {
 	Name string
 	// Users are Unix users, who have the same names at the cluster.
 	Users []string
+	// Team is people who log in; the zero value: nobody does.
+	Team Team
 	// Policy is read-only or everything.
 	Policy string
-	// ClusterRole is bound to the users; "": none.
+	// ClusterRole is bound to the users and the team's groups; "": none.
 	ClusterRole string
 	// Namespace and ServiceAccount name the credential's user.
 	Namespace, ServiceAccount string
@@ -62,8 +63,10 @@ type Result struct {
 	Paths
 	// Host is nil for a single machine.
 	Host *config.Host
-	// ServiceAccount is the name that the service account got.
-	ServiceAccount string
+	// Configuration is what the configuration file says.
+	Configuration *config.Configuration
+	// Namespace and ServiceAccount are the names that the service account got.
+	Namespace, ServiceAccount string
 	// Expires is when the token does. It is zero for a token that lasts as long as Secret.
 	Expires time.Time
 	Secret  string
@@ -75,6 +78,7 @@ type Result struct {
 type Paths struct {
 	Config, Kubeconfig, Token, Certificate, Key, ClientKubeconfig, Authority, AuthorityKey string // are written
 	HostFile, GossipKey, RelayCertificate, RelayKey                                        string // are written for a host
+	IssuerAuthority                                                                        string // is written for a team whose issuer has one
 	Socket, ControlSocket, Audit, State                                                    string // are named
 }
 
@@ -91,7 +95,7 @@ func (o *Options) paths() Paths {
 		Certificate: in(l.Config, "tls.crt"), Key: in(l.Config, "tls.key"), ClientKubeconfig: in(l.Config, clientKubeconfig),
 		Authority: in(l.Config, authority.CertFile), AuthorityKey: in(l.Config, authority.KeyFile),
 		HostFile: in(l.Config, "host.yaml"), GossipKey: in(l.Config, "gossip.key"),
-		RelayCertificate: in(l.Config, "relay.crt"), RelayKey: in(l.Config, "relay.key"),
+		RelayCertificate: in(l.Config, "relay.crt"), RelayKey: in(l.Config, "relay.key"), IssuerAuthority: in(l.Config, "issuer.crt"),
 		Socket: in(l.Run, "api.sock"), ControlSocket: in(l.Run, "admin.sock"), Audit: in(l.Log, "audit.jsonl"), State: in(l.State, "state.json"),
 	}
 }
@@ -131,8 +135,9 @@ func (o *Options) configuration(r *Result) ([]byte, *config.Configuration, error
 		*Options
 		Paths
 		Installation  string
+		GroupClients  []groupClient
 		Local, Public string // the hosts in listeners' addresses
-	}{Options: o, Paths: r.Paths, Installation: o.Namespace + "." + o.ServiceAccount, Local: "127.0.0.1"}
+	}{Options: o, Paths: r.Paths, Installation: o.Namespace + "." + o.ServiceAccount, GroupClients: o.Team.clients(o.Users), Local: "127.0.0.1"}
 	if r.Host != nil && isLoopback(r.Host.Address) { // so that several hosts can run on this machine
 		data.Local, data.Public = "{address}", "{address}"
 	}
@@ -142,7 +147,7 @@ func (o *Options) configuration(r *Result) ([]byte, *config.Configuration, error
 	}
 	cfg, err := config.Parse(text, r.Config)
 	if problems, ok := errors.AsType[config.Problems](err); ok {
-		err = fmt.Errorf("--name, --users or --dir makes an invalid configuration: %w", problems[0])
+		err = fmt.Errorf("--name, --users, --groups, --client-id or --dir makes an invalid configuration: %w", problems[0])
 	}
 	return text, cfg, err
 }
@@ -178,16 +183,16 @@ func Run(ctx context.Context, o Options) (r Result, err error) {
 			return r, err
 		}
 	}
-	r.ServiceAccount = o.ServiceAccount
+	r.Namespace, r.ServiceAccount = o.Namespace, o.ServiceAccount
 	text, cfg, err := o.writeHost(d, c, &r) // before the cluster is changed
 	if err != nil {
 		return r, err
 	}
-	manifests, err := o.manifests(ctx, c, cfg)
+	manifests, err := r.manifests(ctx, c, cfg)
 	if err != nil {
 		return r, err
 	}
-	r.Warnings = cfg.AbsentUsers()
+	r.Configuration, r.Warnings = cfg, append(r.Warnings, cfg.AbsentUsers()...)
 	token, err := r.requestToken(ctx, c)
 	if err != nil {
 		return r, err
@@ -244,6 +249,9 @@ func (o *Options) writeHost(d *disk, c *cluster, r *Result) ([]byte, *config.Con
 		d.secret(r.GossipKey, []byte(gossip.NewKey()+"\n"))
 		d.certificate(r.relay(), a, r.Host)
 	}
+	if o.Team.Authority != nil {
+		d.public(r.IssuerAuthority, o.Team.Authority)
+	}
 	if d.err != nil {
 		return nil, nil, d.err
 	}
@@ -262,31 +270,4 @@ func (o *Options) writeHost(d *disk, c *cluster, r *Result) ([]byte, *config.Con
 	d.secret(r.Kubeconfig, kubeconfig)
 	d.public(r.ClientKubeconfig, forClients)
 	return text, cfg, d.err
-}
-
-// manifests returns the service account's roles, and the users' binding.
-func (o *Options) manifests(ctx context.Context, c *cluster, cfg *config.Configuration) ([]byte, error) {
-	constrained, err := c.constrained(ctx)
-	if err != nil {
-		return nil, err
-	}
-	var documents [][]byte
-	for _, role := range rbac.Roles(cfg, o.Name, constrained) {
-		document, err := role.Manifest(rbac.Subject{Kind: "ServiceAccount", Namespace: o.Namespace, Name: o.ServiceAccount})
-		if err != nil {
-			return nil, err
-		}
-		documents = append(documents, document)
-	}
-	if o.ClusterRole != "" {
-		if err := c.hasRole(ctx); err != nil {
-			return nil, err
-		}
-		binding, err := rbac.Binding(rbac.Name(cfg, "kuberelay-users:"+o.Name+":"+o.ClusterRole), o.ClusterRole, o.Users)
-		if err != nil {
-			return nil, err
-		}
-		documents = append(documents, append([]byte("# What the users may do, here and wherever else they have these names.\n"), binding...))
-	}
-	return bytes.Join(documents, []byte("---\n")), nil
 }

@@ -1,0 +1,85 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/kuberelay/kuberelay/auth/identify"
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cli/enroll"
+	"github.com/kuberelay/kuberelay/internal/cred/authority"
+)
+
+// addTeamFlags adds the flags for people who log in.
+func (f *initFlags) addTeamFlags(cmd *cobra.Command) {
+	fs := cmd.Flags()
+	fs.StringVar(&f.Team.Issuer, "issuer", "", "URL of the OpenID Connect issuer at which people log in. Default: nobody logs in.")
+	fs.StringVar(&f.Team.ClientID, "client-id", "", "ID of kuberelay's client at the issuer.")
+	fs.StringSliceVar(&f.Team.Groups, "groups", nil, "Groups at the issuer whose people may use the cluster. Comma-separated; can be repeated.")
+	fs.StringVar(&f.issuerAuthority, "issuer-certificate-authority", "", "Path of the PEM certificates that verify the issuer's. Default: the system's.")
+	for _, name := range []string{"issuer", "client-id", "groups"} {
+		complete(cmd, name)
+	}
+}
+
+// checkTeam checks the flags for people who log in.
+func (f *initFlags) checkTeam() error {
+	t := f.Team
+	switch unfit := slices.IndexFunc(t.Groups, func(g string) bool {
+		return g == "" || g != strings.TrimSpace(g) || strings.HasPrefix(g, "system:") || strings.Contains(g, "*")
+	}); {
+	case t.Issuer+t.ClientID+f.issuerAuthority == "" && len(t.Groups) == 0:
+		return nil
+	case t.Issuer == "" || t.ClientID == "" || len(t.Groups) == 0:
+		return errors.New("--issuer, --client-id and --groups go together, as in --issuer=https://login.example.org --client-id=kuberelay --groups=engineering")
+	case unfit >= 0:
+		return fmt.Errorf("--groups: %q is not a group of people: name each group in full, as the issuer's tokens have it", t.Groups[unfit])
+	}
+	return nil
+}
+
+// askIssuer returns an error unless people could log in at the team's issuer, if there is one.
+func (f *initFlags) askIssuer(ctx context.Context) (err error) {
+	if f.Team.Issuer == "" {
+		return nil
+	}
+	if f.issuerAuthority != "" {
+		if f.Team.Authority, err = readAuthority(f.issuerAuthority); err != nil {
+			return fmt.Errorf("--issuer-certificate-authority: %w", err)
+		}
+	}
+	l, err := (&loginFlags{issuer: f.Team.Issuer, authority: f.Team.Authority, offline: automatic}).settings()
+	if err == nil {
+		err = l.CheckIssuer(ctx)
+	}
+	if err != nil {
+		return fmt.Errorf("%w\nCheck --issuer, and that this host can reach it. If its certificate is from an authority of your own, add --issuer-certificate-authority=FILE", err)
+	}
+	return nil
+}
+
+// loginCommand returns the command with which people get their contexts from the first listener
+// that offers a login; "" if there is none.
+func loginCommand(c *config.Configuration) string {
+	for i := range c.Listeners {
+		l := &c.Listeners[i]
+		if l.TLS == nil || !slices.Contains(l.Identify, identify.OIDC) {
+			continue
+		}
+		u, err := new(kubeconfigOptions).url(l)
+		if err != nil {
+			continue
+		}
+		command := "kuberelay login " + u.String()
+		if chain, err := authority.ReadChain(l.TLS.CertFile); err == nil && authority.SelfSigned(chain[len(chain)-1]) {
+			command += " --authority-sha256=" + enroll.Hash(chain[len(chain)-1])
+		}
+		return command
+	}
+	return ""
+}

@@ -1,0 +1,163 @@
+package setup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"k8s.io/client-go/tools/clientcmd"
+
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/text/message"
+)
+
+// ClusterOptions say which cluster to add to an installation.
+type ClusterOptions struct {
+	// Config is the path of this host's configuration file.
+	Config string
+	// Admin, Context, Name, ClusterRole, ForClients and Print are as in [Options].
+	Admin             clientcmd.ClientConfig
+	Context           string
+	Name, ClusterRole string
+	ForClients        func(*config.Configuration) ([]byte, error)
+	Print             func([]byte) error
+	// Namespace and ServiceAccount name the credential's user, which may exist. By default, it has
+	// the name of the first cluster's, and must be new.
+	Namespace, ServiceAccount string
+	// Port is that of the cluster's listener for kubectl; 0: the next free one.
+	Port int
+	// GrantsLike is the cluster whose grants are copied; "": nobody gets a grant.
+	GrantsLike string
+}
+
+// AddedCluster says what was added. Of its paths, only Config, Kubeconfig and Token are set.
+type AddedCluster struct {
+	Result
+	// Listeners are the cluster's own. The first is for kubectl.
+	Listeners []NewListener
+	// Granted are the clients that got grants.
+	Granted []string
+}
+
+// NewListener is a listener that was added.
+type NewListener struct {
+	Name string
+	Port int
+}
+
+// AddCluster does for a further cluster what [Run] does for the first. After an error, the host and
+// the cluster are as they were, or the error says what is left.
+func AddCluster(ctx context.Context, o ClusterOptions) (r AddedCluster, err error) {
+	if r.Config, err = filepath.Abs(o.Config); err != nil {
+		return r, err
+	}
+	dir := filepath.Dir(r.Config)
+	switch lock, err := lockAuthority(ctx, dir); {
+	case err == nil:
+		defer lock.Close()
+	case !errors.Is(err, fs.ErrNotExist):
+		return r, fmt.Errorf("%w: run this as root", err)
+	}
+	text, old, err := readConfiguration(r.Config)
+	if err != nil {
+		return r, err
+	}
+	r.Host, r.Kubeconfig, r.Token = old.Host, filepath.Join(dir, o.Name+".kubeconfig"), filepath.Join(dir, o.Name+".token")
+	if err := o.check(old, r.Paths); err != nil {
+		return r, err
+	}
+	if text, err = r.edit(ctx, o, old, text); err != nil {
+		return r, err
+	}
+	c, err := connect(&Options{Admin: o.Admin, Context: o.Context, Name: o.Name, ClusterRole: o.ClusterRole, Namespace: o.Namespace, ServiceAccount: o.ServiceAccount})
+	if err != nil {
+		return r, err
+	}
+	defer c.client.CloseIdleConnections()
+	d := &disk{owner: secretsOwner(old)}
+	defer func() {
+		if err != nil {
+			err = errors.Join(err, d.undo(), c.undo(context.WithoutCancel(ctx)))
+		}
+	}()
+	if err := c.notServed(ctx, old); err != nil {
+		return r, err
+	}
+	if err := r.chooseAccount(ctx, c, old.Installation); err != nil {
+		return r, err
+	}
+	kubeconfig, err := c.kubeconfig(r.Token)
+	if err != nil {
+		return r, err
+	}
+	if d.secret(r.Kubeconfig, kubeconfig); d.err != nil { // before the cluster is changed
+		return r, d.failure()
+	}
+	manifests, err := r.manifests(ctx, c, r.Configuration)
+	if err != nil {
+		return r, err
+	}
+	token, err := r.requestToken(ctx, c)
+	if err != nil {
+		return r, err
+	}
+	if d.secret(r.Token, []byte(token)); d.err != nil {
+		return r, d.failure()
+	}
+	if err := o.Print(manifests); err != nil {
+		return r, err
+	}
+	return r, d.replace(append(newContexts(dir, r.Configuration, o.ForClients), replacement{r.Config, text}))
+}
+
+// check returns an error if the options do not fit the installation.
+func (o *ClusterOptions) check(old *config.Configuration, p Paths) error {
+	var clusters []string
+	for i := range old.Clusters {
+		clusters = append(clusters, old.Clusters[i].Name)
+	}
+	switch {
+	case old.Host != nil && len(old.Host.Directories) > 0:
+		return fmt.Errorf("this host joined with another directory than %s, which the configuration names: add clusters on one that has its files there", old.Host.Directories[0].From)
+	case slices.Contains(clusters, o.Name):
+		return fmt.Errorf("the name %s is taken by a cluster of the configuration: choose another name", o.Name)
+	case credentialOf(old, o.Name) != nil:
+		return fmt.Errorf("the name %s is taken by a credential of the configuration: choose another name", o.Name)
+	case o.GrantsLike != "" && !slices.Contains(clusters, o.GrantsLike):
+		return fmt.Errorf("--grants-like: there is no cluster %q: the configuration has %s", o.GrantsLike, message.List(clusters))
+	}
+	for _, path := range []string{p.Kubeconfig, p.Token} {
+		if absent(path) != nil {
+			return fmt.Errorf("%s exists, and no file is replaced: move it away, or choose another name for the cluster", path)
+		}
+	}
+	return nil
+}
+
+// chooseAccount names the service account. The names of the roles end in the installation's, which
+// is that of the first cluster's account. If this cluster has that account too, it may also have
+// another installation's roles of the same names.
+func (r *AddedCluster) chooseAccount(ctx context.Context, c *cluster, installation string) error {
+	usual := &cluster{Options: &Options{Namespace: "kube-system", ServiceAccount: "kuberelay"}, client: c.client, server: c.server}
+	if namespace, name, ok := strings.Cut(installation, "."); ok {
+		usual.Namespace, usual.ServiceAccount = namespace, name
+	}
+	const danger = "if another installation of kuberelay uses it, the printed roles would replace that one's"
+	switch exists, err := usual.hasAccount(ctx); {
+	case err != nil:
+		return err
+	case exists && c.ServiceAccount == "":
+		return fmt.Errorf("the cluster already has the service account %s/%s: %s. If none does, delete the account, or keep it with --service-account=%[1]s/%[2]s",
+			usual.Namespace, usual.ServiceAccount, danger)
+	case exists:
+		r.Warnings = append(r.Warnings, fmt.Sprintf("the cluster already has the service account %s/%s: %s", usual.Namespace, usual.ServiceAccount, danger))
+	case c.ServiceAccount == "":
+		c.Namespace, c.ServiceAccount = usual.Namespace, usual.ServiceAccount
+	}
+	r.Namespace, r.ServiceAccount = c.Namespace, c.ServiceAccount
+	return nil
+}

@@ -1,0 +1,167 @@
+package setup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/kuberelay/kuberelay/auth"
+	"github.com/kuberelay/kuberelay/config"
+)
+
+// edit returns the text of a configuration with the cluster, its credential, listener and grants.
+func (r *AddedCluster) edit(ctx context.Context, o ClusterOptions, old *config.Configuration, text []byte) ([]byte, error) {
+	file, err := parseDocument(text)
+	if err != nil {
+		return nil, err
+	}
+	file.root.field("clusters").add(fmt.Sprintf("name: %q\nkubeconfig: {path: %q}", o.Name, r.Kubeconfig))
+	if len(old.Credentials) == 0 {
+		file.root.set("credentials", "[]")
+	}
+	file.root.field("credentials").add(fmt.Sprintf("{name: %q, tokenFile: %q}", o.Name, r.Token))
+	r.copyGrants(o, old, file.root.field("clients"))
+	if err := r.addListeners(ctx, o, old, file.root.field("listeners")); err != nil {
+		return nil, err
+	}
+	if text, err = file.encode(); err != nil {
+		return nil, err
+	}
+	r.Configuration, err = config.Parse(text, r.Config)
+	if problems, ok := errors.AsType[config.Problems](err); ok {
+		return nil, fmt.Errorf("the cluster %q would make the configuration invalid, so nothing was changed: %s: %w", o.Name, problems[0].Path, problems[0].Err)
+	}
+	return text, err
+}
+
+// copyGrants gives each client the grants for the new cluster that it has for another one.
+func (r *AddedCluster) copyGrants(o ClusterOptions, old *config.Configuration, clients node) {
+	for i := range old.Clients {
+		for j, g := range old.Clients[i].Grants {
+			if g.Cluster != o.GrantsLike {
+				continue
+			}
+			grants := clients.item(i).field("grants")
+			grant := grants.item(j).clone()
+			grant.set("cluster", strconv.Quote(o.Name))
+			if !credentialOf(old, g.Credential).Caller { // clients' own tokens are passed on to any cluster
+				grant.set("credential", strconv.Quote(o.Name))
+			}
+			grants.addNode(grant)
+			r.Granted = append(r.Granted, old.Clients[i].Name)
+		}
+	}
+	r.Granted = slices.Compact(r.Granted)
+}
+
+func credentialOf(cfg *config.Configuration, name string) *auth.CredentialConfig {
+	for i := range cfg.Credentials {
+		if cfg.Credentials[i].Name == name {
+			return &cfg.Credentials[i]
+		}
+	}
+	return nil
+}
+
+// addListeners gives the cluster a copy of the listener that kubectl uses, and of the other shared
+// ones of that listener's cluster, each at another port. Some clients drop /clusters/NAME from a
+// server's URL, but none drops the port.
+func (r *AddedCluster) addListeners(ctx context.Context, o ClusterOptions, old *config.Configuration, list node) error {
+	first := listenerForKubectl(old)
+	if first < 0 {
+		r.Warnings = append(r.Warnings, fmt.Sprintf("no shared listener has a TCP port, so %s has got no port of its own: add a listener with cluster: %[1]s", o.Name))
+		return nil
+	}
+	models := []int{first}
+	for i := range old.Listeners {
+		if l := &old.Listeners[i]; i != first && isSharedTCP(l) && l.Cluster != "" && l.Cluster == old.Listeners[first].Cluster {
+			models = append(models, i)
+		}
+	}
+	held, wanted := ports(old), o.Port
+	for _, i := range models {
+		model := &old.Listeners[i]
+		port, err := choosePort(ctx, held, model.Address, wanted)
+		if err != nil {
+			return err
+		}
+		name := strings.TrimSuffix(model.Name, "-"+model.Cluster) + "-" + o.Name
+		held[port], wanted = name, 0
+		entry := list.item(i).clone()
+		entry.set("name", strconv.Quote(name))
+		entry.set("cluster", strconv.Quote(o.Name))
+		for _, key := range []string{"address", "advertiseURL"} {
+			if value := entry.field(key); value.Node != nil {
+				value.setText(withPort(value.Value, port))
+			}
+		}
+		list.addNode(entry)
+		if own, _ := portOf(model.Address); model.AdvertiseURL != "" && withPort(model.AdvertiseURL, own) != model.AdvertiseURL {
+			r.Warnings = append(r.Warnings, fmt.Sprintf("clients reach the listener %s at another port than its own: pass the port %d on as well, or change the advertiseURL of %s", model.Name, port, name))
+		}
+		r.Listeners = append(r.Listeners, NewListener{name, port})
+	}
+	return nil
+}
+
+func isSharedTCP(l *config.Listener) bool {
+	_, isTCP := portOf(l.Address)
+	return isTCP && l.Mode == config.Shared
+}
+
+// listenerForKubectl returns the index of the shared listener with a TCP port that most clients
+// can use: the first that is advertised, or else has TLS; -1 if there is none.
+func listenerForKubectl(cfg *config.Configuration) int {
+	for _, suits := range []func(*config.Listener) bool{
+		func(l *config.Listener) bool { return l.AdvertiseURL != "" },
+		func(l *config.Listener) bool { return l.TLS != nil },
+		func(*config.Listener) bool { return true },
+	} {
+		for i := range cfg.Listeners {
+			if l := &cfg.Listeners[i]; isSharedTCP(l) && suits(l) {
+				return i
+			}
+		}
+	}
+	return -1
+}
+
+// choosePort returns the wanted port if it is free at the host of an address. By default, it
+// returns the first free one after that address's.
+func choosePort(ctx context.Context, held map[int]string, address string, wanted int) (int, error) {
+	const most = 100
+	host, _ := splitAddress(address)
+	free := func(port int) error {
+		if held[port] != "" {
+			return errors.New(held[port] + " has it")
+		}
+		return bindable(ctx, net.JoinHostPort(host, strconv.Itoa(port)))
+	}
+	if wanted != 0 {
+		if err := free(wanted); err != nil {
+			return 0, fmt.Errorf("the port %d is taken (%w): choose another with --port, or leave that out for the next free one", wanted, err)
+		}
+		return wanted, nil
+	}
+	first, _ := portOf(address)
+	for port := first + 1; port <= min(first+most, math.MaxUint16); port++ {
+		if free(port) == nil {
+			return port, nil
+		}
+	}
+	return 0, fmt.Errorf("none of the ports after %s is free: choose one with --port", address)
+}
+
+// withPort returns an address or a URL without a path, with another port.
+func withPort(text string, port int) string {
+	text = strings.TrimSuffix(text, "/")
+	if i := strings.LastIndexByte(text, ':'); i >= 0 && strings.Trim(text[i+1:], "0123456789") == "" {
+		text = text[:i]
+	}
+	return text + ":" + strconv.Itoa(port)
+}

@@ -1,0 +1,70 @@
+package setup
+
+import (
+	"bytes"
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/kuberelay/kuberelay/auth/header"
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cli/rbac"
+)
+
+// manifests returns the service account's roles, and the binding of the clients' users and groups.
+func (r *Result) manifests(ctx context.Context, c *cluster, cfg *config.Configuration) ([]byte, error) {
+	constrained, err := c.constrained(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var documents [][]byte
+	for _, role := range rbac.Roles(cfg, c.Name, constrained) {
+		document, err := role.Manifest(rbac.Subject{Kind: "ServiceAccount", Namespace: c.Namespace, Name: c.ServiceAccount})
+		if err != nil {
+			return nil, err
+		}
+		documents = append(documents, document)
+		if role.Warning != "" {
+			r.Warnings = append(r.Warnings, role.Warning)
+		}
+	}
+	if c.ClusterRole != "" {
+		if err := c.hasRole(ctx); err != nil {
+			return nil, err
+		}
+		users, groups := impersonated(cfg, c.Name)
+		binding, err := rbac.Binding(rbac.Name(cfg, "kuberelay-users:"+c.Name+":"+c.ClusterRole), c.ClusterRole, users, groups...)
+		if err != nil {
+			return nil, err
+		}
+		documents = append(documents, append([]byte("# What the users may do, here and wherever else they have these names.\n"), binding...))
+	}
+	return bytes.Join(documents, []byte("---\n")), nil
+}
+
+// impersonated returns as whom a cluster sees the clients: as users or, where a client is many
+// people, as groups. The names of Kubernetes' own are left out, which stand for others, too.
+func impersonated(cfg *config.Configuration, cluster string) (users, groups []string) {
+	add := func(all *[]string, name string) {
+		if name != "" && !strings.HasPrefix(name, "system:") && !strings.Contains(name, "*") && !slices.Contains(*all, name) {
+			*all = append(*all, name)
+		}
+	}
+	for i := range cfg.Clients {
+		for _, g := range cfg.Clients[i].Grants {
+			switch as := g.Impersonate; {
+			case g.Cluster != cluster:
+			case !strings.Contains(as.User, header.PersonMark):
+				add(&users, as.User)
+			default:
+				for _, group := range as.Groups {
+					add(&groups, group)
+				}
+				for j := 0; as.GroupsFrom != nil && j < len(as.GroupsFrom.Allow); j++ {
+					add(&groups, as.GroupsFrom.Prefix+as.GroupsFrom.Allow[j])
+				}
+			}
+		}
+	}
+	return users, groups
+}

@@ -11,6 +11,7 @@ import (
 	"net/http/cookiejar"
 	"net/url"
 	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -20,6 +21,7 @@ import (
 // The shell is that of a person, whose KUBECONFIG comes from kuberelay kubeconfig.
 type issuer struct {
 	*relay
+	url     string
 	node    *process
 	browser *http.Client
 }
@@ -43,19 +45,36 @@ policies:
 
 func startIssuer(t *testing.T, o issuerOptions) *issuer {
 	t.Helper()
-	modules := nodeModules(t, "issuer")
+	long(t)
 	i := &issuer{relay: newRelay(t, "")}
-	check(t, os.Symlink(modules, i.path("node_modules")))
-	i.copy("issuer")
-	cert, key, err := cluster.IssueServing("issuer-"+i.namespace, "127.0.0.1")
-	check(t, err)
-	i.node = i.start(fmt.Sprintf("node issuer/issuer.js %q %q '{%s}'", cert, key, o.settings))
-	i.serve("oidc", fmt.Sprintf(peopleFormat, i.node.await(`issuer (https:\S+)\n`), cluster.CAFile(), cmp.Or(o.claims, "groups: engineering")))
+	i.startNode(o.settings)
+	i.serve("oidc", fmt.Sprintf(peopleFormat, i.url, cluster.CAFile(), cmp.Or(o.claims, "groups: engineering")))
 	command := "kuberelay kubeconfig --config=config.yaml --listener=tls --issuer=corp --certificate-authority=relay.crt --server=" + i.tls
 	if o.loginArg != "" {
 		command += " '--login-arg=" + o.loginArg + "'"
 	}
 	i.run(command + " >relay.kubeconfig")
+	return i
+}
+
+// newIssuer starts only the issuer. The person has no kubeconfig yet.
+func newIssuer(t *testing.T, settings string) *issuer {
+	t.Helper()
+	i := &issuer{relay: &relay{shell: newShell(t)}}
+	i.startNode(settings)
+	return i
+}
+
+// startNode starts the issuer's process, and gives the person a browser.
+func (i *issuer) startNode(settings string) {
+	t := i.t
+	t.Helper()
+	check(t, os.Symlink(nodeModules(t, "issuer"), i.path("node_modules")))
+	i.copy("issuer")
+	cert, key, err := cluster.IssueServing("issuer-"+filepath.Base(i.dir), "127.0.0.1")
+	check(t, err)
+	i.node = i.start(fmt.Sprintf("node issuer/issuer.js %q %q '{%s}'", cert, key, settings))
+	i.url = i.node.await(`issuer (https:\S+)\n`)
 
 	i.write("browser", "#!/bin/sh\necho \"the browser opens $1\" >/dev/tty\n")
 	check(t, os.Chmod(i.path("browser"), 0o700))
@@ -64,7 +83,6 @@ func startIssuer(t *testing.T, o issuerOptions) *issuer {
 	roots.AppendCertsFromPEM([]byte(read(t, cluster.CAFile())))
 	i.browser = &http.Client{Timeout: patience, Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}, DisableKeepAlives: true}}
 	i.deleteCookies()
-	return i
 }
 
 func (i *issuer) deleteCookies() {

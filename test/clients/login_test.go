@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"net"
+	"net/http"
 	"os"
 	"regexp"
 	"strings"
@@ -85,6 +86,21 @@ func TestClientLoginCommands(t *testing.T) {
 		"kuberelay login --browser=false": func(i *issuer, command string) {
 			p := i.onTerminal(command)
 			i.browse(p.await(`enter the code \S+:\s+(\S+)\s`), "ann", p.await(`enter the code (\S+):`), "Sign-in Success")
+			p.finish(`Logged in to \S+ as ann@example\.org`)
+			i.checkRenewal("ann")
+		},
+		"kuberelay login --browser": func(i *issuer, command string) {
+			// The person's browser is elsewhere, and cannot reach the port to which the issuer sends it.
+			var ended string
+			i.browser.CheckRedirect = func(r *http.Request, _ []*http.Request) error {
+				if ended = r.URL.String(); r.URL.Scheme == "http" {
+					return http.ErrUseLastResponse
+				}
+				return nil
+			}
+			p := i.onTerminal("BROWSER= " + command)
+			i.browse(p.await(`in a browser:\s+(\S+)\s`), "ann", "", "Redirecting")
+			fmt.Fprintln(p.stdin, ended)
 			p.finish(`Logged in to \S+ as ann@example\.org`)
 			i.checkRenewal("ann")
 		},

@@ -15,6 +15,7 @@ import Provider from 'oidc-provider';
 const [certificate, key, settings] = process.argv.slice(2);
 const {
   client = {}, // replaces fields of the client's registration
+  groups = ['engineering'], // of every person
   lifetime = 3600, // of ID tokens, in seconds
   conformIdTokenClaims = false, // true, the package's default, keeps the scopes' claims at userinfo
   claimsParameter = false, // lets a client ask for single claims
@@ -44,7 +45,7 @@ function startWithNewKey() {
     claims: { openid: ['sub'], email: ['email', 'email_verified'], groups: ['groups'], staff: ['department'] },
     findAccount: (ctx, sub) => ({
       accountId: sub,
-      claims: () => ({ sub, email: `${sub}@example.org`, email_verified: true, groups: ['engineering'], department: 'platform' }),
+      claims: () => ({ sub, email: `${sub}@example.org`, email_verified: true, groups, department: 'platform' }),
     }),
     features: { deviceFlow: { enabled: true }, revocation: { enabled: true }, claimsParameter: { enabled: claimsParameter } },
     ttl: { IdToken: lifetime },

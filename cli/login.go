@@ -23,9 +23,9 @@ a token, it shows the issuer and the client ID and asks you, unless --issuer and
 --client-id say the same. No entry that the command has not added is changed.
 Run it again to get the context of a new cluster.
 
-The login takes place in your browser or, without one, with a code on any device.
-It is saved in a file that only you can read, and renewed as long as the issuer
-allows it.
+The login takes place in your browser or, without one, with a code on any
+device. It is saved in a file that only you can read, and renewed as long as the
+issuer allows it.
 
 Without a URL, it finds its options in the kubeconfig, and replaces the existing
 login. kubectl runs it, too, and gets the ID token in the format of client-go's

@@ -121,6 +121,10 @@ storm: ## Run kuberelay between hostile clients and bad API servers for 30 minut
 clients: ## Run Helm, k9s, OpenTofu and others while API servers are killed.
 	@hack/clients.sh $(ARGS)
 
+.PHONY: teams
+teams: ## Follow docs/teams.md with two clusters, two hosts and an issuer.
+	@hack/clients.sh -run=TestClientsOfATeam $(ARGS)
+
 .PHONY: node
 node: ## Test logs, shells and ports on a real kubelet (root; ARGS=-short).
 	@hack/node.sh $(ARGS)

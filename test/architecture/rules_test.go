@@ -36,7 +36,7 @@ var imports = map[string][]string{
 	"cli": {
 		"internal/net/neterr", "internal/cred/expiry", "auth", "internal/daemon/cluster",
 		"admin", "auth/identify", "auth/policy", "config", "daemon", "gossip", "health", "proxy", "proxy/filter",
-		"internal/cli/autostart", "internal/cli/doctor", "internal/cli/issued", "internal/cli/logging", "internal/cli/login",
+		"internal/cli/autostart", "internal/cli/enroll", "internal/cli/doctor", "internal/cli/issued", "internal/cli/logging", "internal/cli/login",
 		"internal/cli/portforward", "internal/cli/rbac", "internal/cli/sdnotify", "internal/cli/sessions",
 		"internal/cli/daemonuser", "internal/cli/runfiles", "internal/os/subprocess",
 		"internal/cli/setup", "internal/cli/tracing", "internal/cred/authority", "internal/cred/secret", "internal/daemon/configdiff",
@@ -95,7 +95,7 @@ var imports = map[string][]string{
 	"proxy/target":   {"balancer"},
 	"proxy/upstream": {"auth", "internal/http/h1", "internal/http/h2client", "internal/net/rawio", "internal/net/silence"},
 
-	"internal/cli/autostart":  {"internal/net/listen", "internal/net/peercred", "internal/os/fileperm", "internal/proxy/answer", "internal/run/guard"},
+	"internal/cli/autostart":  {"internal/net/listen", "internal/net/peercred", "internal/cli/userfile", "internal/proxy/answer", "internal/run/guard"},
 	"internal/cli/daemonuser": {"config", "internal/os/fileperm"},
 	"internal/cli/doctor": {
 		"gossip", "internal/cli/issued", "internal/cred/authority",
@@ -108,6 +108,7 @@ var imports = map[string][]string{
 		"admin", "auth/identify", "config", "internal/cred/authority", "internal/cred/crl", "internal/cred/expiry",
 		"internal/os/fileperm", "internal/text/textfile",
 	},
+	"internal/cli/enroll":  {"internal/cli/userfile", "internal/cred/secret", "internal/hosts", "internal/text/message"},
 	"internal/cli/logging": {"internal/run/guard"},
 	"internal/cli/login": {
 		"internal/cred/oidcclient", "internal/cred/secret", "internal/net/peercred", "internal/os/filelock",
@@ -118,8 +119,9 @@ var imports = map[string][]string{
 	"internal/cli/runfiles":    {"internal/cred/authority"},
 	"internal/cli/sdnotify":    {"internal/run/guard"},
 	"internal/cli/sessions":    {"internal/recording", "internal/text/terminal", "internal/text/textfile"},
-	"internal/cli/setup":       {"config", "gossip", "internal/cli/rbac", "internal/cred/authority", "internal/cred/crl", "internal/text/textfile", "internal/net/listen", "internal/os/filelock", "internal/os/fileperm"},
+	"internal/cli/setup":       {"auth", "auth/header", "internal/text/message", "config", "gossip", "internal/cli/rbac", "internal/cred/authority", "internal/cred/crl", "internal/text/textfile", "internal/net/listen", "internal/os/filelock", "internal/os/fileperm"},
 	"internal/cli/tracing":     {"internal/run/guard", "internal/text/textfile"},
+	"internal/cli/userfile":    {"internal/os/fileperm"},
 
 	"internal/cmd/manpages": {"cli"},
 	"internal/cmd/schemagen": {"internal/recording",
@@ -276,6 +278,8 @@ var testImports = []string{"internal/testing/fakeapi", "internal/testing/fakeiss
 // testOnly are packages that the tests of one package may import besides, to make
 // Configurations.
 var testOnly = map[string][]string{
+	"internal/cli/doctor":        {"internal/proxy/answer"},
+	"internal/cli/enroll":        {"internal/cred/authority"},
 	"daemon":                     {"balancer", "health", "proxy/hedge"},
 	"internal/passthrough":       {"config", "daemon"},
 	"internal/cli/setup":         {"admin", "internal/testing/loadgen"},

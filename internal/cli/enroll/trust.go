@@ -29,23 +29,14 @@ func ParseHash(text string) (string, error) {
 }
 
 // Pin makes the authority with a hash the only one that verifies the host. It takes the authority
-// from the host's chain, in a handshake that it does not complete.
+// from the host's chain, in a handshake that fails because it trusts no authority yet.
 func (h *Host) Pin(ctx context.Context, hash string) error {
-	seen := make(chan []*x509.Certificate, 1)
-	_, err := send(ctx, h.URL.String(), "", &tls.Config{
-		InsecureSkipVerify: true, //nolint:gosec // No request is sent: the handshake always fails.
-		VerifyConnection: func(s tls.ConnectionState) error {
-			select {
-			case seen <- s.PeerCertificates:
-			default:
-			}
-			return http.ErrAbortHandler
-		},
-	})
-	if len(seen) == 0 {
+	_, err := send(ctx, h.URL.String(), "", &tls.Config{RootCAs: x509.NewCertPool(), MinVersion: tls.VersionTLS12})
+	failed, ok := errors.AsType[*tls.CertificateVerificationError](err)
+	if !ok {
 		return h.unreachable(err)
 	}
-	for _, c := range <-seen {
+	for _, c := range failed.UnverifiedCertificates {
 		if Hash(c) == hash {
 			h.Authority = pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: c.Raw})
 			return nil

@@ -31,8 +31,9 @@ restarts if the configuration has a stateFile.
 Processes that the client has started in pods may go on. The containers in which
 it had a shell through this host are listed.
 
-CLIENT can also be one person of a client that is many people, as CLIENT/PERSON,
-or one piece of evidence, as the audit log has it in kuberelay/auth-id: a token,
+CLIENT can also be one person of a client that is many people, as CLIENT/PERSON.
+That person is then refused in every client, also after a change of group. Or it
+is one piece of evidence, as the audit log has it in kuberelay/auth-id: a token,
 a certificate, a uid, or an OpenID Connect subject. For a certificate, the
 serial number alone is enough: certificate:1f00c3.
 

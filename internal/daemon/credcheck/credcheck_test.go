@@ -15,6 +15,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/auth"
+	"github.com/kuberelay/kuberelay/internal/testing/plant"
 )
 
 func TestOnlyACheckDecidesThatACredentialIsRefused(t *testing.T) {
@@ -93,6 +94,22 @@ func TestASilentClusterDelaysNoCheckOfAnother(t *testing.T) {
 		synctest.Wait()
 		if m.ErrAt("prod") != nil || m.ErrAt("dev") == nil || silent.Load() != 1 {
 			t.Errorf("prod: %v; dev: %v, after %d checks; want only dev refused, and one check under way", m.ErrAt("prod"), m.ErrAt("dev"), silent.Load())
+		}
+	})
+}
+
+func TestACheckThatPanicsIsRepeated(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		plant.At(t, "check of a refused credential")
+		var m Monitor
+		m.set(Use{"broker", "prod"}, true)
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		go m.Run(ctx, Options{Log: zap.NewNop(), Event: func(admin.Event) {}, Check: func(context.Context, Use) (bool, error) { return false, nil }})
+		time.Sleep(2 * interval)
+		synctest.Wait()
+		if err := m.Err(); err != nil {
+			t.Errorf("after the second check: %v", err)
 		}
 	})
 }

@@ -25,7 +25,7 @@ func Run(args []string, out, errout *os.File) int {
 	program, args := filepath.Base(args[0]), args[1:]
 	if isPlugin(program) && len(args) > 0 {
 		switch args[0] {
-		case "version": // of the program, not an argument that proxy ignores
+		case "version", "run": // commands of the program, not arguments that proxy ignores
 			program = "kuberelay"
 		case "proxy": // what the plugin is anyway
 			args = args[1:]

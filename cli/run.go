@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,7 +12,6 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
-	"go.uber.org/zap"
 
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
@@ -23,7 +23,12 @@ import (
 const runLong = `Runs a command, or your shell, with failover between all API servers of the
 cluster, and with fewer rights if you ask for that. KUBECONFIG names a temporary
 file with your context's name and namespace, and a token that only works at this
-process. The exit code is the command's.
+process. Your other contexts are refused. KUBERELAY_RUN has the context and the
+narrowing flags, for a prompt. The exit code is the command's.
+
+For an agent, let run start its MCP server, in the agent's configuration. The
+other order, run around the agent, does not hold: MCP's SDKs start a server
+without KUBECONFIG, so it finds ~/.kube/config and has all of your rights.
 
 The narrowing flags guard against mistakes. They are no security boundary: the
 command runs as you, and can read your own kubeconfig. Under --read-only,
@@ -32,9 +37,12 @@ ConfigMaps, logs and the environment variables of pods stay readable.`
 const runExample = `# Finish an upgrade even if an API server fails
 COMMAND -- helm upgrade shop ./chart
 
-# Let a program read in some namespaces, and keep a log of what it asked for
+# Show what would change, without being able to change it
+COMMAND --read-only --allow-dry-run -- kubectl diff -f shop.yaml
+
+# As the command of an MCP server: read in some namespaces, and keep a log
 COMMAND --read-only --only-namespaces='shop,shop-*' \
-  --audit-log=agent.jsonl -- some-agent
+  --audit-log=agent.jsonl -- npx mcp-server-kubernetes
 
 # Open a shell in which nothing can be changed in production
 COMMAND --context=prod --read-only`
@@ -44,6 +52,9 @@ type runOptions struct {
 	proxy     config.ProxyFlags
 	narrowing config.RunFlags
 	conn      connection
+
+	limits []string // the narrowing flags that were given
+	shell  bool     // the command is a shell without a script
 }
 
 // newRun returns the command that runs another one behind a private listener.
@@ -58,9 +69,13 @@ func newRun(s streams) *cobra.Command {
 		Example: runExample,
 		Args:    cobra.ArbitraryArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := checkNarrowing(cmd.Flags()); err != nil {
+			if err := cmp.Or(checkRunFlags(cmd.Flags()), checkRunCommand(cmd.Flags(), args)); err != nil {
 				return &usageError{cmd, err}
 			}
+			if flag := misplacedFlag(cmd.Flags(), args); flag != "" {
+				fmt.Fprintf(s.err, "warning: %s stands after the command's name, so kuberelay does not apply it; if that is meant, put -- before the command\n", flag)
+			}
+			o.limits, o.shell = describeLimits(cmd.Flags()), len(args) == 0 || runfiles.IsShell(args)
 			if o.proxy.AccessLog && !cmd.Flags().Changed("log-level") {
 				o.proxy.LogLevel = config.LevelInfo // the level of the access log's lines
 			}
@@ -80,6 +95,8 @@ func newRun(s streams) *cobra.Command {
 	}
 	addGroup(cmd, "Narrowing Options", func(fs *pflag.FlagSet) {
 		fs.BoolVar(&o.narrowing.ReadOnly, "read-only", false, "If true, refuse every write and dry run, exec, attach, port-forward and proxy, new tokens, and reading Secrets.")
+		fs.BoolVar(&o.narrowing.AllowDryRun, "allow-dry-run", false, "If true, --read-only lets through dry runs that are certain to change nothing, as kubectl diff and --dry-run=server send them.")
+		fs.BoolVar(&o.narrowing.AllowSecrets, "allow-secrets", false, "If true, --read-only lets Secrets be read. Helm needs that, as it keeps its releases in them.")
 		fs.StringSliceVar(&o.narrowing.OnlyNamespaces, "only-namespaces", nil, "Refuse all that is outside these namespaces, including cluster-wide resources. * stands for any characters. Comma-separated; can be repeated.")
 		fs.StringVar(&o.narrowing.Rules, "rules", "", "A file with rules as in a policy of kuberelay serve. What no rule allows is refused, except discovery.")
 		fs.StringVar(&o.narrowing.AuditLog, "audit-log", "", "A file to which an audit event is appended for each request of the command, including refused ones.")
@@ -95,17 +112,6 @@ func newRun(s streams) *cobra.Command {
 	complete(cmd, "namespace")
 	complete(cmd, "only-namespaces")
 	return cmd
-}
-
-// checkNarrowing refuses an empty value, which is what a script's unset variable leaves. The command
-// would otherwise run with all rights.
-func checkNarrowing(fs *pflag.FlagSet) error {
-	for _, name := range []string{"only-namespaces", "rules", "as", "audit-log"} {
-		if f := fs.Lookup(name); f.Changed && (f.Value.String() == "" || f.Value.String() == "[]") {
-			return fmt.Errorf("--%s is empty: give a value, or leave the flag out", name)
-		}
-	}
-	return nil
 }
 
 // commandError gives kuberelay the exit code of the command that it ran.
@@ -141,6 +147,9 @@ func (o *runOptions) run(s streams, args []string) (exit subprocess.Exit, err er
 	if err := o.narrowing.Apply(cfg, config.ListenerTLS{CertFile: files.CertFile, KeyFile: files.KeyFile}, tokenSHA256); err != nil {
 		return exit, err
 	}
+	for _, warning := range o.narrowing.Warnings(cfg) { // the log shows only errors
+		fmt.Fprintln(s.err, "warning:", warning)
+	}
 	log, level, restore, err := openLog(s, cfg, o.conn.warnings())
 	if err != nil {
 		return exit, err
@@ -165,26 +174,9 @@ func (o *runOptions) run(s streams, args []string) (exit subprocess.Exit, err er
 		return exit, fmt.Errorf("%s was not started: %w", args[0], err)
 	}
 
-	environment, err := o.writeKubeconfig(files, d.Addr(config.RunName).String(), token, log)
+	command, err := o.prepare(s, args, files, runfiles.Access{Address: d.Addr(config.RunName).String(), Token: token}, log)
 	if err != nil {
 		return exit, err
 	}
-	command := exec.CommandContext(context.Background(), args[0], args[1:]...) // a signal is the command's to handle
-	command.Env = append(os.Environ(), environment...)
-	command.Stdin, command.Stdout, command.Stderr = os.Stdin, s.out, s.err
 	return subprocess.Foreground(command, signals)
-}
-
-// writeKubeconfig writes the command's kubeconfig, and returns the variables that lead to it.
-func (o *runOptions) writeKubeconfig(files *runfiles.Directory, address, token string, log *zap.Logger) (environment []string, err error) {
-	name, current, err := o.conn.currentContext()
-	if err != nil {
-		return nil, err
-	}
-	if cluster, err := o.conn.load(); err == nil && cacheDirectory() != "" && !o.proxy.FollowKubeconfig {
-		if err := files.ShareDiscovery(address, cacheDirectory(), cluster.Host+cluster.CAFile+string(cluster.CAData)); err != nil {
-			log.Debug("cannot keep kubectl's discovery cache", zap.Error(err))
-		}
-	}
-	return files.WriteKubeconfig(runfiles.Access{Address: address, Token: token, ContextName: name, Context: current})
 }

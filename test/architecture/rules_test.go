@@ -116,7 +116,7 @@ var imports = map[string][]string{
 	},
 	"internal/cli/portforward": {"internal/net/duplex", "internal/net/neterr", "internal/run/guard", "internal/text/message"},
 	"internal/cli/rbac":        {"auth", "auth/header", "auth/policy", "config", "internal/text/message"},
-	"internal/cli/runfiles":    {"internal/cred/authority"},
+	"internal/cli/runfiles":    {"internal/cred/authority", "internal/proxy/answer", "internal/run/guard"},
 	"internal/cli/sdnotify":    {"internal/run/guard"},
 	"internal/cli/sessions":    {"internal/recording", "internal/text/terminal", "internal/text/textfile"},
 	"internal/cli/setup":       {"auth", "auth/header", "internal/text/message", "config", "gossip", "internal/cli/rbac", "internal/cred/authority", "internal/cred/crl", "internal/text/textfile", "internal/net/listen", "internal/os/filelock", "internal/os/fileperm"},

@@ -1,6 +1,7 @@
 // Package runfiles keeps the files of one kuberelay run in a private temporary directory: the
 // listener's certificate, the command's kubeconfig, and kubectl's cache. None of them contains a
-// credential for the cluster.
+// credential for the cluster. The package also leads the command to them, by its environment and
+// by a start-up file for a shell, and refuses the requests of the user's other contexts.
 package runfiles
 
 import (
@@ -9,15 +10,21 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
+	"strconv"
 	"strings"
+	"sync"
 
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
 )
+
+const loopback = "127.0.0.1"
 
 // Directory holds the files of one run.
 type Directory struct {
@@ -26,6 +33,10 @@ type Directory struct {
 
 	path      string
 	authority []byte // the certificate in PEM; its key is stored nowhere
+
+	context, token string       // of the kubeconfig, once that is written
+	refuser        *http.Server // of the other contexts; nil if there are none
+	refusing       sync.WaitGroup
 }
 
 // Create makes the directory with a new certificate. An error leaves nothing behind.
@@ -33,7 +44,7 @@ func Create() (*Directory, error) {
 	var listener authority.Pair
 	issuer, err := authority.New()
 	if err == nil {
-		listener, err = issuer.Listener([]string{"127.0.0.1"}, authority.HostLifetime)
+		listener, err = issuer.Listener([]string{loopback}, authority.HostLifetime)
 	}
 	if err != nil {
 		return nil, err
@@ -50,8 +61,14 @@ func Create() (*Directory, error) {
 	return d, nil
 }
 
-// Remove deletes the directory with all that is in it.
-func (d *Directory) Remove() error { return os.RemoveAll(d.path) }
+// Remove deletes the directory with all that is in it, and stops the server of the other contexts.
+func (d *Directory) Remove() error {
+	if d.refuser != nil {
+		_ = d.refuser.Close() // nobody waits for its answers
+		d.refusing.Wait()
+	}
+	return os.RemoveAll(d.path)
+}
 
 // Access is what the command's kubeconfig says.
 type Access struct {
@@ -61,24 +78,39 @@ type Access struct {
 	// they know. An empty name becomes "default".
 	ContextName string
 	Context     api.Context
+	// Contexts are the names of all of the user's contexts.
+	Contexts []string
 }
 
-// WriteKubeconfig writes the command's kubeconfig, and returns the variables to add to the
-// command's environment.
-func (d *Directory) WriteKubeconfig(a Access) (environment []string, err error) {
-	const unnamed = "default"
-	name, cluster, user := cmp.Or(a.ContextName, unnamed), cmp.Or(a.Context.Cluster, unnamed), cmp.Or(a.Context.AuthInfo, unnamed)
-	path := filepath.Join(d.path, "kubeconfig")
-	err = clientcmd.WriteToFile(api.Config{
+// Unnamed stands in for the name of a context, cluster or user that has none.
+const Unnamed = "default"
+
+// WriteKubeconfig writes the command's kubeconfig. If the user has other contexts, it starts a
+// server that refuses their requests.
+func (d *Directory) WriteKubeconfig(a Access) error {
+	name, cluster, user := cmp.Or(a.ContextName, Unnamed), cmp.Or(a.Context.Cluster, Unnamed), cmp.Or(a.Context.AuthInfo, Unnamed)
+	d.context, d.token = name, a.Token
+	k := api.Config{
 		CurrentContext: name,
 		Contexts:       map[string]*api.Context{name: {Cluster: cluster, AuthInfo: user, Namespace: a.Context.Namespace}},
 		Clusters:       map[string]*api.Cluster{cluster: {Server: "https://" + a.Address, CertificateAuthorityData: d.authority}},
 		AuthInfos:      map[string]*api.AuthInfo{user: {Token: a.Token}},
-	}, path)
-	// kubectl and Helm keep a cache for each host:port. In the home directory, every run would
-	// leave one behind, and a later run on the same port could find that of another cluster.
-	return []string{"KUBECONFIG=" + path, "KUBECACHEDIR=" + filepath.Join(d.path, "cache")}, err
+	}
+	if others := slices.DeleteFunc(slices.Clone(a.Contexts), func(other string) bool { return other == name }); len(others) > 0 {
+		address, err := d.refuseContexts(others)
+		if err != nil {
+			return fmt.Errorf("cannot listen for the other contexts: %w", err)
+		}
+		for i, other := range others {
+			refused := "refused-by-kuberelay-run/" + other
+			k.Contexts[other] = &api.Context{Cluster: refused, AuthInfo: user}
+			k.Clusters[refused] = &api.Cluster{Server: "https://" + address + contextPath + strconv.Itoa(i), CertificateAuthorityData: d.authority}
+		}
+	}
+	return clientcmd.WriteToFile(k, d.kubeconfig())
 }
+
+func (d *Directory) kubeconfig() string { return filepath.Join(d.path, "kubeconfig") }
 
 // ShareDiscovery makes kubectl keep its discovery cache for the listener's address in a directory
 // below cache, which all runs for the same cluster share. cluster is any text that identifies the

@@ -29,11 +29,11 @@ func create(t *testing.T) *Directory {
 
 func TestTheKubeconfigKeepsTheNamesAndTrustsTheListener(t *testing.T) {
 	d := create(t)
-	environment, err := d.WriteKubeconfig(Access{
+	err := d.WriteKubeconfig(Access{
 		Address: "127.0.0.1:4000", Token: "throwaway", ContextName: "prod: \"eu\"", Context: api.Context{Cluster: "eu", Namespace: "shop"},
 	})
 	check(t, err)
-	path := strings.TrimPrefix(environment[0], "KUBECONFIG=")
+	path := d.kubeconfig()
 	k, err := clientcmd.LoadFromFile(path)
 	check(t, err)
 	context := k.Contexts[k.CurrentContext]

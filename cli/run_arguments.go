@@ -1,0 +1,152 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+
+	"github.com/spf13/pflag"
+)
+
+// narrowingFlags are the flags of kuberelay run that take rights away from the command, or give
+// some of them back.
+var narrowingFlags = []string{"read-only", "allow-dry-run", "allow-secrets", "only-namespaces", "rules", "as", "as-group"}
+
+// checkRunFlags refuses what a script's unset variable leaves: an empty value, or the next flag in
+// the place of the value. The command would otherwise run with all rights.
+func checkRunFlags(fs *pflag.FlagSet) (err error) {
+	for _, name := range []string{"only-namespaces", "rules", "as", "audit-log"} {
+		if f := fs.Lookup(name); f.Changed && slices.Contains([]string{"", "[]"}, f.Value.String()) {
+			return fmt.Errorf("--%s is empty: give a value, or leave the flag out", name)
+		}
+	}
+	fs.Visit(func(f *pflag.Flag) {
+		for _, value := range valuesOf(f) {
+			switch word, _, _ := strings.Cut(value, "="); {
+			case value == "--" || flagNamed(fs, value) != nil:
+				err = fmt.Errorf("--%s has no value: it is followed by %s", f.Name, word)
+			case f.Shorthand != "" && word != "" && fs.Lookup(f.Shorthand+word) != nil && len(word) > 2:
+				err = fmt.Errorf("-%s%s needs two dashes", f.Shorthand, word)
+			}
+		}
+	})
+	for _, name := range []string{"allow-dry-run", "allow-secrets"} {
+		if err == nil && fs.Lookup(name).Value.String() == "true" && fs.Lookup("read-only").Value.String() != "true" {
+			err = fmt.Errorf("--%s is an exception to --read-only: add that flag, or the command could change everything", name)
+		}
+	}
+	return err
+}
+
+func valuesOf(f *pflag.Flag) []string {
+	if list, ok := f.Value.(pflag.SliceValue); ok {
+		return list.GetSlice()
+	}
+	return []string{f.Value.String()}
+}
+
+// flagNamed returns the flag that a word of the form --NAME or --NAME=VALUE stands for, or nil.
+func flagNamed(fs *pflag.FlagSet, word string) *pflag.Flag {
+	flag, _, _ := strings.Cut(word, "=")
+	if name, ok := strings.CutPrefix(flag, "--"); ok {
+		return fs.Lookup(name)
+	}
+	return nil
+}
+
+// takesDashes are programs in whose own arguments -- is commonly followed by a command.
+var takesDashes = strings.Fields(`kubectl oc helm kubie env sudo doas nice nohup time timeout xargs watch strace bwrap
+	npx npm pnpm yarn uv uvx go cargo make docker podman ssh aws-vault doppler dotenv op mise direnv kuberelay`)
+
+// subcommands are those of Kubernetes' tools that are also the names of programs.
+var subcommands = map[string][]string{
+	"kubectl": {"apply", "cp", "diff", "expose", "kustomize", "patch", "top", "wait"},
+	"helm":    {"diff", "env", "install", "lint", "test"},
+}
+
+// checkRunCommand refuses a command line whose first argument is more likely a slip than the
+// program that the user meant. After --, every word is the command's.
+func checkRunCommand(fs *pflag.FlagSet, args []string) error {
+	switch {
+	case len(args) == 0 && fs.ArgsLenAtDash() == 0:
+		return errors.New("no command follows --: give one, or leave -- out to start your shell")
+	case len(args) == 0 && isNullDevice(os.Stdin):
+		return errors.New("no command is given, and a shell would have no input: put the command after --")
+	case len(args) == 0 || fs.ArgsLenAtDash() == 0:
+		return nil
+	}
+	const advice = "if it is the command, put -- before it"
+	last := fs.Lookup("kubeconfig")            // if no flag is given, any that is neither a switch nor a list
+	fs.Visit(func(f *pflag.Flag) { last = f }) // in the order of the command line
+	_, afterList := last.Value.(pflag.SliceValue)
+	switch first := args[0]; {
+	case last.Value.Type() == "bool" && len(args) > 1 && slices.Contains([]string{"true", "false", "yes", "no"}, first):
+		return fmt.Errorf("%q would be run as the command: write --%s=true or --%[2]s=false; %s", first, last.Name, advice)
+	case slices.Contains(subcommands[last.Value.String()], first):
+		return fmt.Errorf("%q would be the value of --%s, and %q the command: give the flag its value; %s", last.Value, last.Name, first, advice)
+	case !straysBeforeCommand(fs, args, afterList):
+		return nil
+	case afterList:
+		return fmt.Errorf("%q would be run as the command: separate the values of --%s by commas, without spaces; %s", first, last.Name, advice)
+	default:
+		return fmt.Errorf("%q stands before -- and belongs to no flag, so it would be run as the command; %s", first, advice)
+	}
+}
+
+// straysBeforeCommand reports whether args have the form WORD... -- PROGRAM, in which the words
+// look like kuberelay's own arguments and not like a command.
+func straysBeforeCommand(fs *pflag.FlagSet, args []string, afterList bool) bool {
+	dashes := slices.Index(args, "--")
+	if dashes < 1 || dashes == len(args)-1 || strings.ContainsAny(args[0], `/\`) || slices.Contains(takesDashes, args[0]) {
+		return false
+	}
+	if _, err := exec.LookPath(args[dashes+1]); err != nil || slices.Contains([]string{"exec", "run", "debug", "ssh"}, args[1]) {
+		return false
+	}
+	own := slices.IndexFunc(args[:dashes], func(word string) bool { return strings.HasPrefix(word, "-") })
+	switch {
+	case own < 0: // only plain words, of which test, true and false never run another program
+		return afterList || dashes == 1 && slices.Contains([]string{"test", "true", "false", "yes"}, args[0])
+	case own == 1 || afterList:
+		f := flagNamed(fs, args[own])
+		return afterList && (f != nil || args[own] == "-n") || f != nil && slices.Contains(narrowingFlags, f.Name)
+	}
+	return false
+}
+
+// misplacedFlag returns a narrowing flag that stands after the command's name, in a command line
+// without -- before that name. It is then the command's, as in docker run --read-only.
+func misplacedFlag(fs *pflag.FlagSet, args []string) string {
+	if fs.ArgsLenAtDash() == 0 {
+		return ""
+	}
+	for _, word := range args {
+		if f := flagNamed(fs, word); f != nil && !f.Changed && (f.Name == "read-only" || f.Name == "only-namespaces") {
+			return "--" + f.Name
+		}
+	}
+	return ""
+}
+
+func isNullDevice(f *os.File) bool {
+	is, err := f.Stat()
+	null, nullErr := os.Stat(os.DevNull)
+	return err == nil && nullErr == nil && os.SameFile(is, null)
+}
+
+// describeLimits returns the narrowing flags that were given, as they could be typed.
+func describeLimits(fs *pflag.FlagSet) (flags []string) {
+	for _, name := range narrowingFlags {
+		switch f := fs.Lookup(name); {
+		case f.Value.String() == f.DefValue:
+		case f.Value.Type() == "bool":
+			flags = append(flags, "--"+name)
+		default:
+			flags = append(flags, "--"+name+"="+strings.Join(valuesOf(f), ","))
+		}
+	}
+	return flags
+}

@@ -1,0 +1,95 @@
+package cli
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
+)
+
+func TestASlipInRunsCommandLineStartsNothing(t *testing.T) {
+	for line, want := range map[string]string{
+		"--read-only true -- sh":                  "write --read-only=true",
+		"--read-only false sh -c x":               "write --read-only=true",
+		"--only-namespaces shop test -- sh":       "separate the values of --only-namespaces by commas",
+		"--only-namespaces=shop top dev -- sh":    "separate the values",
+		"--only-namespaces a cat -n a -- sh":      "separate the values",
+		"--read-only test -- sh":                  `"test" stands before --`,
+		"cat --read-only -- sh":                   `"cat" stands before --`,
+		"--audit-log --read-only -- sh":           "--audit-log has no value: it is followed by --read-only",
+		"-n --only-namespaces=shop sh":            "--namespace has no value",
+		"--audit-log -- sh":                       "--audit-log has no value",
+		"--audit-log helm install shop":           `"helm" would be the value of --audit-log`,
+		"-n kubectl top pods":                     `"top" the command`,
+		"-namespace test sh":                      "-namespace needs two dashes",
+		"--read-only --":                          "no command follows --",
+		"--allow-dry-run -- sh":                   "exception to --read-only",
+		"--read-only=false --allow-secrets -- sh": "exception to --read-only",
+
+		"true":                   "",
+		"--read-only true":       "",
+		"--read-only -- true x":  "",
+		"kubectl exec pod -- sh": "",
+		"--only-namespaces shop kubectl exec pod -- sh": "",
+		"--only-namespaces shop k exec pod -- sh":       "",
+		"--only-namespaces shop env -- sh":              "",
+		"--only-namespaces shop ./wrapper -- sh":        "",
+		"--only-namespaces shop sh -c x -- sh":          "",
+		"--only-namespaces shop cat -- no-program":      "",
+		"--read-only wrapper -- sh":                     "",
+		"-n helm helm install shop":                     "",
+		"-n s --audit-log=- sh":                         "",
+	} {
+		fs := newRun(streams{}).Flags()
+		if err := fs.Parse(strings.Fields(line)); err != nil {
+			t.Fatal(err)
+		}
+		err := checkRunFlags(fs)
+		if err == nil {
+			err = checkRunCommand(fs, fs.Args())
+		}
+		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+			t.Errorf("run %s: %v, want %q", line, err, want)
+		}
+	}
+}
+
+func TestWhatRunTellsBeforeItStartsItsCommand(t *testing.T) {
+	t.Parallel()
+	kubeconfig := "--kubeconfig=" + fakeapi.New(t, fakeapi.Options{}).Kubeconfig(realToken)
+	home := t.TempDir()
+	for name, text := range map[string]string{
+		".bashrc": "export KUBECONFIG=/real; mine=read", "rules": `- {verbs: ["*"], apiGroups: ["*"], resources: ["*"], except: [{verbs: [delete]}]}`,
+	} {
+		if err := os.WriteFile(filepath.Join(home, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, tc := range []struct {
+		args, variable, input string
+		want                  result
+	}{
+		{args: "--read-only", want: result{2, "", "no command is given"}},
+		{args: "true --read-only", want: result{0, "", "warning: --read-only stands after the command's name"}},
+		{args: "--rules=" + home + "/rules -- true", want: result{0, "", "rules[0]: excepts delete, but deletecollection"}},
+		{
+			args: "--read-only -- sh", variable: "HELM_KUBEAPISERVER=https://staging.invalid", input: `printf "%s" "$HELM_KUBEAPISERVER"`,
+			want: result{0, "", "warning: the command uses the context fake, and not what is named by HELM_KUBEAPISERVER"},
+		},
+		{
+			args: "--only-namespaces=a,b --read-only -- bash -i", input: `echo "$mine ${KUBECONFIG##*/} $KUBERELAY_RUN"` + "\nKUBECONFIG=/real\n" + `echo "[$KUBERELAY_RUN]"`,
+			want: result{0, "read kubeconfig fake --read-only --only-namespaces=a,b\n[]\n", "kuberelay: this shell uses the context fake with --read-only --only-namespaces=a,b"},
+		},
+	} {
+		cmd, _ := newRunCommand(t, append([]string{kubeconfig}, strings.Fields(tc.args)...)...)
+		cmd.SysProcAttr.Setpgid, cmd.SysProcAttr.Setsid = false, true // an interactive shell must not find the test's terminal
+		if cmd.Env = append(cmd.Env, "HOME="+home, tc.variable); tc.input != "" {
+			cmd.Stdin = strings.NewReader(tc.input)
+		}
+		if r := execute(t, cmd); r.code != tc.want.code || !strings.HasSuffix(r.stdout, tc.want.stdout) || tc.want.stdout == "" && r.stdout != "" || !strings.Contains(r.stderr, tc.want.stderr) {
+			t.Errorf("run %s: %+v, want %+v", tc.args, r, tc.want)
+		}
+	}
+}

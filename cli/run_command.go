@@ -1,0 +1,63 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+
+	"go.uber.org/zap"
+	"golang.org/x/term"
+
+	"github.com/kuberelay/kuberelay/internal/cli/runfiles"
+	"github.com/kuberelay/kuberelay/internal/text/message"
+)
+
+// prepare writes the command's kubeconfig, and returns the command with an environment that leads
+// to the listener.
+func (o *runOptions) prepare(s streams, args []string, files *runfiles.Directory, access runfiles.Access, log *zap.Logger) (*exec.Cmd, error) {
+	var err error
+	if access.ContextName, access.Context, err = o.conn.currentContext(); err != nil {
+		return nil, err
+	}
+	kubeconfig, err := o.conn.loader().Load()
+	if err != nil {
+		return nil, err
+	}
+	access.Contexts = slices.Sorted(maps.Keys(kubeconfig.Contexts))
+	if err := files.WriteKubeconfig(access); err != nil {
+		return nil, err
+	}
+	name := message.OneLine(cmp.Or(access.ContextName, runfiles.Unnamed))
+	limits := runfiles.Limits{Description: strings.Join(append([]string{name}, o.limits...), " "), Narrowed: len(o.limits) > 0, InUse: o.conn.files()}
+	if cluster, err := o.conn.load(); err == nil {
+		limits.InUse = append(limits.InUse, strings.TrimSuffix(cluster.Host, "/"))
+		if cacheDirectory() != "" && !o.proxy.FollowKubeconfig {
+			if err := files.ShareDiscovery(access.Address, cacheDirectory(), cluster.Host+cluster.CAFile+string(cluster.CAData)); err != nil {
+				log.Debug("cannot keep kubectl's discovery cache", zap.Error(err))
+			}
+		}
+	}
+	environment := files.Environment(os.Environ(), limits)
+	if o.shell && (term.IsTerminal(int(os.Stdin.Fd())) || slices.Contains(args, "-i")) {
+		var warning string
+		if args, warning, err = files.GuardShell(args, environment); err != nil {
+			return nil, err
+		}
+		fmt.Fprintf(s.err, "kuberelay: this shell uses the context %s with %s; exit ends it\n", name, cmp.Or(strings.Join(o.limits, " "), "all of your rights"))
+		if warning != "" && limits.Narrowed {
+			fmt.Fprintln(s.err, "warning:", warning)
+		}
+	}
+	if len(environment.Ignored) > 0 {
+		fmt.Fprintf(s.err, "warning: the command uses the context %s, and not what is named by %s\n", name, message.List(environment.Ignored))
+	}
+	command := exec.CommandContext(context.Background(), args[0], args[1:]...) // a signal is the command's to handle
+	command.Env = environment.List()
+	command.Stdin, command.Stdout, command.Stderr = os.Stdin, s.out, s.err
+	return command, nil
+}

@@ -1,0 +1,65 @@
+package runfiles
+
+import (
+	"context"
+	"crypto/subtle"
+	"crypto/tls"
+	"fmt"
+	"io"
+	"log"
+	"net"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/kuberelay/kuberelay/internal/proxy/answer"
+	"github.com/kuberelay/kuberelay/internal/run/guard"
+)
+
+// The user's other contexts are in the command's kubeconfig too. If they were missing, a script
+// would go on in the current context after kubectl config use-context has failed. They have a port
+// of their own, behind which there is no cluster, since some clients drop the path of a server's URL.
+
+var refusingContexts = guard.At("other contexts")
+
+// contextPath is followed by a context's index in the URL of its server.
+const contextPath = "/contexts/"
+
+// refuseContexts starts the server of the other contexts, and returns its address.
+func (d *Directory) refuseContexts(others []string) (address string, err error) {
+	pair, err := tls.LoadX509KeyPair(d.CertFile, d.KeyFile)
+	if err != nil {
+		return "", err
+	}
+	l, err := new(net.ListenConfig).Listen(context.Background(), "tcp", net.JoinHostPort(loopback, "0"))
+	if err != nil {
+		return "", err
+	}
+	server := &http.Server{
+		Handler:           refusingContexts.Handler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { d.refuseContext(w, r, others) })),
+		ReadHeaderTimeout: 10 * time.Second,
+		IdleTimeout:       time.Minute,
+		ErrorLog:          log.New(io.Discard, "", 0), // the terminal is the command's
+	}
+	d.refuser = server
+	secure := tls.NewListener(refusingContexts.Listener(l), &tls.Config{Certificates: []tls.Certificate{pair}, MinVersion: tls.VersionTLS12})
+	refusingContexts.Join(&d.refusing, func() { _ = server.Serve(secure) }) // until Remove
+	return l.Addr().String(), nil
+}
+
+// refuseContext answers a request. Other users of the machine do not have the token, and learn no
+// names.
+func (d *Directory) refuseContext(w http.ResponseWriter, r *http.Request, others []string) {
+	text := "kuberelay run serves only the context that it was started with: for another one, use kuberelay run --context=NAME"
+	index, rest, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, contextPath), "/")
+	if i, err := strconv.Atoi(index); err == nil && i >= 0 && i < len(others) && d.hasToken(r) {
+		text = fmt.Sprintf("kuberelay run serves only the context %q: for this one, use kuberelay run --context=%s", d.context, others[i])
+		r.URL.Path = "/" + rest // so that a request for discovery is known as one
+	}
+	answer.Forbidden("Context", text).To(r).Write(w, answer.NewAuditID())
+}
+
+func (d *Directory) hasToken(r *http.Request) bool {
+	return subtle.ConstantTimeCompare([]byte(r.Header.Get("Authorization")), []byte("Bearer "+d.token)) == 1
+}

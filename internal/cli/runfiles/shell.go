@@ -1,0 +1,122 @@
+package runfiles
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// A shell's start-up files often set KUBECONFIG. So the shell gets a further one, which sets the
+// guarded variables again after the user's own have run. Before each prompt, it also checks that
+// KUBECONFIG is unchanged, and removes KUBERELAY_RUN for as long as it is not.
+
+// leftGuard is what a shell says when KUBECONFIG is changed later, as by direnv.
+const leftGuard = "warning: KUBECONFIG has changed: commands no longer go through kuberelay run"
+
+// The scripts' arguments are the commands that restore the variables, the kubeconfig's path, the
+// value of KUBERELAY_RUN, and the warning.
+const (
+	posixCheck = `_kuberelay_check() {
+	if [ "${KUBECONFIG-}" = %[2]s ]; then
+		export KUBERELAY_RUN=%[3]s
+	elif [ -n "${KUBERELAY_RUN-}" ]; then
+		unset KUBERELAY_RUN
+		echo %[4]s >&2
+	fi
+}
+`
+	bashScript = posixCheck + `if [ -r ~/.bashrc ]; then . ~/.bashrc; fi
+%[1]s
+PROMPT_COMMAND="${PROMPT_COMMAND-}"$'\n'_kuberelay_check
+`
+	// zsh runs what is scheduled after all start-up files, and before the first prompt.
+	zshScript = posixCheck + `_kuberelay_restore() {
+%[1]s
+precmd_functions+=(_kuberelay_check)
+}
+sched +0 _kuberelay_restore
+if [ -r "${ZDOTDIR-$HOME}/.zshenv" ]; then . "${ZDOTDIR-$HOME}/.zshenv"; fi
+`
+	fishScript = `%[1]s
+function _kuberelay_check --on-event fish_prompt
+	if test "$KUBECONFIG" = %[2]s
+		set -gx KUBERELAY_RUN %[3]s
+	else if set -q KUBERELAY_RUN
+		set -e KUBERELAY_RUN
+		echo %[4]s >&2
+	end
+end
+`
+)
+
+func shellName(program string) string { return strings.TrimSuffix(filepath.Base(program), ".exe") }
+
+// IsShell reports whether a command line starts a shell that reads its commands from the user.
+func IsShell(args []string) bool {
+	return slices.Contains([]string{"bash", "zsh", "fish", "sh", "dash", "ksh"}, shellName(args[0])) &&
+		!slices.ContainsFunc(args[1:], func(arg string) bool {
+			return !slices.Contains([]string{"-i", "-l", "-il", "-li", "--login", "--interactive"}, arg)
+		})
+}
+
+// GuardShell returns the command line of an interactive shell that keeps the environment whatever
+// its start-up files set, and may add to the environment. The warning says why the guard may not
+// hold; it is empty if it does.
+func (d *Directory) GuardShell(args []string, e *Environment) (guarded []string, warning string, err error) {
+	home, path := e.values["HOME"], filepath.Join(d.path, "shellrc")
+	var script, own string
+	switch name := shellName(args[0]); {
+	case name == "bash" && !slices.ContainsFunc(args[1:], func(arg string) bool { return arg != "-i" }): // a login shell ignores --rcfile
+		script, own = e.script(bashScript, posix), filepath.Join(home, ".bashrc")
+		guarded = slices.Insert(slices.Clone(args), 1, "--rcfile", path)
+	case name == "zsh":
+		script, own = e.command("ZDOTDIR", posix)+"\n"+e.script(zshScript, posix), filepath.Join(cmp.Or(e.values["ZDOTDIR"], home), ".zshrc")
+		guarded, path, e.values["ZDOTDIR"] = args, filepath.Join(d.path, ".zshenv"), d.path
+	case name == "fish":
+		script, own = e.script(fishScript, fish), filepath.Join(cmp.Or(e.values["XDG_CONFIG_HOME"], filepath.Join(home, ".config")), "fish", "config.fish")
+		guarded = slices.Insert(slices.Clone(args), 1, "--init-command", "source "+fish.quote(path))
+	default:
+		return args, "if this shell's start-up files set KUBECONFIG, its commands do not go through kuberelay run", nil
+	}
+	if text, err := os.ReadFile(own); err == nil && handsOver.Match(text) {
+		warning = own + " may replace the shell with another program: if KUBECONFIG is set there or later, commands do not go through kuberelay run"
+	}
+	return guarded, warning, os.WriteFile(path, []byte(script), 0o600)
+}
+
+// handsOver matches a line of a start-up file after which no further line would run.
+var handsOver = regexp.MustCompile(`(?m)^[^#\n]*\bexec\s+\S*\b(bash|zsh|fish|nu|tmux|screen|zellij)\b`)
+
+// syntax is how a shell writes what the scripts need.
+type syntax struct {
+	set, unset string // formats for a name and a value; for a name
+	escapes    *strings.Replacer
+}
+
+var (
+	posix = syntax{"export %s=%s", "unset %s", strings.NewReplacer(`'`, `'\''`)}
+	// Erasing a universal variable of fish would erase it for good. An empty global one hides it.
+	fish = syntax{"set -gx %s %s", "if set -qU %[1]s; set -gx %[1]s ''; else; set -eg %[1]s; end", strings.NewReplacer(`'`, `\'`, `\`, `\\`)}
+)
+
+func (s syntax) quote(text string) string { return "'" + s.escapes.Replace(text) + "'" }
+
+// command returns the command that makes a variable what it is in the environment.
+func (e *Environment) command(name string, s syntax) string {
+	if value, found := e.values[name]; found {
+		return fmt.Sprintf(s.set, name, s.quote(value))
+	}
+	return fmt.Sprintf(s.unset, name)
+}
+
+func (e *Environment) script(format string, s syntax) string {
+	var restore []string
+	for _, name := range e.guarded {
+		restore = append(restore, e.command(name, s))
+	}
+	return fmt.Sprintf(format, strings.Join(restore, "\n"), s.quote(e.values["KUBECONFIG"]), s.quote(e.values[Variable]), s.quote(leftGuard))
+}

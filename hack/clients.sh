@@ -7,7 +7,7 @@ source hack/tools.sh
 
 programs=(curl jq socat) modules=(test/clients)
 if [[ " $* " != *" -short "* ]]; then
-	programs+=(tmux npm)
+	programs+=(tmux npm bwrap zsh fish)
 	[ -n "${CHROMIUM:-}" ] || programs+=(chromium)
 fi
 if [ $# = 0 ]; then
@@ -17,7 +17,7 @@ fi
 
 missing=()
 for program in "${programs[@]}"; do
-	command -v "$program" >/dev/null || missing+=("$program")
+	command -v "$program" >/dev/null || missing+=("${program/bwrap/bubblewrap}")
 done
 /usr/bin/python3 -c 'import kubernetes.stream' 2>/dev/null || missing+=(python3-kubernetes python3-websocket)
 if [ ${#missing[@]} != 0 ] && ! apt_install "${missing[@]}"; then

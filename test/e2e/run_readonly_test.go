@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/base64"
@@ -11,6 +12,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -22,6 +24,9 @@ import (
 
 // sweepAgent is the User-Agent by which the API server's audit log shows the sweep's requests.
 const sweepAgent = "read-only-sweep"
+
+// withOptions marks, in the query, the requests whose body has options without a dry run.
+const withOptions = "options=inBody"
 
 // sweepRequest is one request of the sweep.
 type sweepRequest struct {
@@ -44,7 +49,7 @@ var oddSpellings = []func(*sweepRequest){
 	func(r *sweepRequest) { r.query += "&watch=true" },
 	func(r *sweepRequest) { r.query += "&dryRun=All" },
 	func(r *sweepRequest) { // the API server ignores dryRun in the query of a DELETE with a body
-		r.query, r.body = r.query+"&dryRun=All", `{"kind":"DeleteOptions","apiVersion":"v1"}`
+		r.query, r.body = r.query+"&dryRun=All&"+withOptions, `{"kind":"DeleteOptions","apiVersion":"v1"}`
 	},
 	func(r *sweepRequest) {
 		r.header.Set("Accept", "application/json;as=Table;g=meta.k8s.io;v=v1")
@@ -72,10 +77,7 @@ var oddSpellings = []func(*sweepRequest){
 // subresources that reach further, and otherwise some that the seed chooses.
 func sweepRequests(t *testing.T, lists []*metav1.APIResourceList, name string, random *mathrand.Rand) (all []sweepRequest) {
 	for _, list := range lists {
-		prefix := "/apis/" + list.GroupVersion
-		if list.GroupVersion == "v1" {
-			prefix = "/api/v1"
-		}
+		prefix := prefixOf(list)
 		for _, resource := range list.APIResources {
 			plural, sub, isSub := strings.Cut(resource.Name, "/")
 			collection := "/" + plural
@@ -145,6 +147,42 @@ func (r sweepRequest) send(t *testing.T, client *http.Client, host string) (int,
 // TestRunReadOnlyChangesNothingAndShowsNoSecret sends every verb to every resource of discovery
 // with an administrator's kubeconfig. The API server's own audit log is the judge.
 func TestRunReadOnlyChangesNothingAndShowsNoSecret(t *testing.T) {
+	for _, flags := range sized([]string{"", "--allow-dry-run"}, []string{"", "--allow-dry-run", "--allow-secrets", "--allow-dry-run --allow-secrets"}) {
+		t.Run(cmp.Or(flags, "alone"), func(t *testing.T) { sweep(t, strings.Fields(flags)) })
+	}
+}
+
+// namedObjects describes the objects of all resources that have a name. A pod's version changes
+// with its status, and is left out.
+func namedObjects(t *testing.T, lists []*metav1.APIResourceList, name string) (all []string) {
+	for _, list := range lists {
+		for _, resource := range list.APIResources {
+			if !slices.Contains(resource.Verbs, "list") || !slices.Contains(resource.Verbs, "create") {
+				continue
+			}
+			var found metav1.PartialObjectMetadataList
+			check(t, cluster.Do(t.Context(), "GET", prefixOf(list)+"/"+resource.Name+"?fieldSelector=metadata.name="+name, nil, &found))
+			for _, o := range found.Items {
+				if resource.Name == "pods" {
+					o.ResourceVersion = ""
+				}
+				all = append(all, fmt.Sprint(resource.Name, o.UID, o.ResourceVersion, o.Labels, o.DeletionTimestamp))
+			}
+		}
+	}
+	return all
+}
+
+func prefixOf(list *metav1.APIResourceList) string {
+	if list.GroupVersion == "v1" {
+		return "/api/v1"
+	}
+	return "/apis/" + list.GroupVersion
+}
+
+// sweep runs the test with further flags besides --read-only.
+func sweep(t *testing.T, flags []string) {
+	dryRuns, secrets := slices.Contains(flags, "--allow-dry-run"), slices.Contains(flags, "--allow-secrets")
 	name, planted := newPod(t), rand.Text()
 	encoded := base64.StdEncoding.EncodeToString([]byte(planted))
 	metadata := map[string]any{"name": name, "annotations": map[string]string{"copy": planted}}
@@ -172,21 +210,22 @@ func TestRunReadOnlyChangesNothingAndShowsNoSecret(t *testing.T) {
 		check(t, err)
 	}
 
-	versions := func() (all []string) {
-		for _, collection := range []string{"secrets", "serviceaccounts", "configmaps"} {
-			var stored metav1.PartialObjectMetadata
-			check(t, cluster.Do(t.Context(), "GET", "/api/v1/namespaces/default/"+collection+"/"+name, nil, &stored))
-			all = append(all, stored.ResourceVersion)
-		}
-		return all
-	}
-	before := versions()
-	narrowed, client := connect(startRun(t, 0, "--read-only").kubeconfig)
+	before := namedObjects(t, lists, name)
+	narrowed, client := connect(startRun(t, 0, append(flags, "--read-only")...).kubeconfig)
 	audit, err := cluster.TailAudit()
 	check(t, err)
 	seed := sized(1, uint64(time.Now().UnixNano()))
 	t.Logf("seed %d", seed)
 	requests := sweepRequests(t, lists, name, mathrand.New(mathrand.NewPCG(seed, 0)))
+	if dryRuns { // every write comes once more, as a dry run; the short form has sent the reads already
+		writes := slices.DeleteFunc(slices.Clone(requests), func(r sweepRequest) bool { return slices.Contains([]string{"GET", "HEAD", "OPTIONS"}, r.method) })
+		requests = sized(slices.Clone(writes), requests)
+		for _, r := range writes {
+			r.query, r.header = r.query+"&dryRun=All", r.header.Clone()
+			requests = append(requests, r)
+		}
+	}
+	var shown atomic.Bool
 	codes, places := make(chan int, len(requests)), make(chan struct{}, 16)
 	for _, r := range requests {
 		places <- struct{}{}
@@ -194,7 +233,9 @@ func TestRunReadOnlyChangesNothingAndShowsNoSecret(t *testing.T) {
 			defer func() { <-places }()
 			code, body := r.send(t, client, narrowed.Host)
 			if leaks(body) || code == http.StatusSwitchingProtocols && strings.Contains(r.rest, "secrets") {
-				t.Errorf("%s %s%s?%s shows the Secret", r.method, r.prefix, r.rest, r.query)
+				if shown.Store(true); !secrets {
+					t.Errorf("%s %s%s?%s shows the Secret", r.method, r.prefix, r.rest, r.query)
+				}
 			}
 			codes <- code
 		}()
@@ -204,8 +245,8 @@ func TestRunReadOnlyChangesNothingAndShowsNoSecret(t *testing.T) {
 		answers[<-codes]++
 	}
 
-	if after := versions(); !slices.Equal(after, before) { // below /watch/, the log has the verb watch for every method
-		t.Errorf("the objects' versions have changed from %v to %v", before, after)
+	if after := namedObjects(t, lists, name); len(before) < 4 || !slices.Equal(after, before) { // below /watch/, the log has the verb watch for every method
+		t.Errorf("the objects have changed from %v to %v", before, after)
 	}
 	events, err := audit.Next()
 	check(t, err)
@@ -218,12 +259,17 @@ func TestRunReadOnlyChangesNothingAndShowsNoSecret(t *testing.T) {
 		o := e.ObjectRef
 		reads := slices.Contains([]string{"get", "list", "watch"}, e.Verb)
 		asksAboutItself := e.Verb == "create" && o != nil && strings.HasPrefix(o.Resource, "selfsubject") // stores nothing
-		if !reads && !asksAboutItself || e.ImpersonatedUser != nil || o != nil && (o.Resource == "secrets" || slices.Contains(reachingSubresources, o.Subresource)) {
+		dry := dryRuns && strings.Contains(e.RequestURI, "&dryRun=All") && (!strings.HasPrefix(e.Verb, "delete") || !strings.Contains(e.RequestURI, withOptions))
+		if !reads && !asksAboutItself && !dry || e.ImpersonatedUser != nil || o != nil && (o.Resource == "secrets" && !secrets || slices.Contains(reachingSubresources, o.Subresource)) {
 			t.Errorf("the API server got %s %s", e.Verb, e.RequestURI)
 		}
 	}
 	t.Logf("answers by status: %v; at the API server by verb: %v", answers, arrived)
-	if answers[200] < 100 || answers[403] < 1000 || arrived["get"] == 0 || arrived["list"] == 0 || arrived["watch"] == 0 {
+	expected := []string{"get", "list", "watch"}
+	if dryRuns {
+		expected = []string{"create", "update", "patch", "delete", "deletecollection"}
+	}
+	if answers[200] < sized(20, 100) || answers[403] < 1000 || secrets != shown.Load() || slices.ContainsFunc(expected, func(verb string) bool { return arrived[verb] == 0 }) {
 		t.Error("this test shows nothing: too few requests were answered, refused or audited")
 	}
 }

@@ -138,7 +138,36 @@ func TestRunCreatesNoNamespaceThatMatchesAPattern(t *testing.T) {
 	if out, err := apply("kube-private"); err == nil || !strings.Contains(err.Error(), "--only-namespaces=default,kube-p*") {
 		t.Errorf("an apply of a new namespace: %q, %v, want the flag's refusal", out, err)
 	}
+	for name, want := range map[string]string{"default": "AlreadyExists", "kube-private": "only one that is named in full"} {
+		if out, err := r.kubectl("", "create", "namespace", name); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("create namespace %s: %q, %v, want %q", name, out, err, want)
+		}
+	}
 	if out, _ := r.kubectl("", "auth", "can-i", "delete", "nodes"); !strings.HasPrefix(out, "no - ") {
 		t.Errorf("can-i delete nodes: %q, want no", out)
+	}
+}
+
+func TestRunKnowsThatACustomResourceIsClusterWide(t *testing.T) {
+	r := startRun(t, 0, "--only-namespaces=default") // before the resource exists
+	group := strings.ToLower(rand.Text()) + ".example.org"
+	const definitions = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
+	check(t, cluster.Create(t.Context(), definitions, map[string]any{
+		"metadata": map[string]any{"name": "tenants." + group},
+		"spec": map[string]any{
+			"group": group, "scope": "Cluster", "names": map[string]any{"plural": "tenants", "kind": "Tenant"},
+			"versions": []any{map[string]any{"name": "v1", "served": true, "storage": true, "schema": map[string]any{"openAPIV3Schema": map[string]any{"type": "object"}}}},
+		},
+	}))
+	defer func() { check(t, cluster.Do(t.Context(), "DELETE", definitions+"/tenants."+group, nil, nil)) }()
+	for began := time.Now(); ; {
+		_, refusal := r.kubectl("", "get", "tenants."+group)
+		can, _ := r.kubectl("", "auth", "can-i", "list", "tenants."+group)
+		if refusal != nil && strings.Contains(refusal.Error(), "refuses list on tenants."+group+"; kubectl auth can-i") && strings.HasPrefix(can, "no - ") {
+			return
+		}
+		if time.Since(began) > patience { // the API servers publish a new resource within moments
+			t.Fatalf("get: %v; can-i: %q; want no advice about --namespace, and no", refusal, can)
+		}
 	}
 }

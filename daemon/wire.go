@@ -149,7 +149,7 @@ func (w wiring) newControl(path string) (*control, error) {
 	server, err := admin.NewControl(admin.ControlOptions{
 		Options: w.adminOptions(),
 		Operations: admin.Operations{
-			Reload: d.reload, Compare: d.compare, Order: d.revocations.Order, LogLevel: d.setLogLevel,
+			Reload: d.reload, Compare: d.compare, Order: w.orderRevocation, LogLevel: d.setLogLevel,
 			Approve: d.grants.Approve, Deny: d.grants.Deny, Sessions: w.answerSessions, DrainHost: w.drainHost,
 			LastChange: func() admin.Change { return d.reloads.Load().change },
 			RemoveHost: func(ctx context.Context, host string, on bool) (admin.HostRemoval, error) {

@@ -1,0 +1,20 @@
+package admin
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestDrainingThisHost(t *testing.T) {
+	client := NewClient(newControlled(t, nil).socket)
+	defer client.Close()
+	if done, err := client.DrainHost(t.Context()); err != nil || done != (HostDrain{Unsaved: true}) {
+		t.Errorf("DrainHost: %+v, %v", done, err)
+	}
+	if done, err := client.UndrainHost(t.Context()); err != nil || done != (HostDrain{}) {
+		t.Errorf("UndrainHost: %+v, %v", done, err)
+	}
+	if _, err := client.orderHostDrain(t.Context(), "/control/v1/of-a-later-release"); err == nil || !strings.Contains(err.Error(), "of an earlier release") {
+		t.Errorf("a process without the route: %v", err)
+	}
+}

@@ -157,7 +157,7 @@ var imports = map[string][]string{
 		"internal/daemon/lock", "internal/daemon/peering", "internal/webhook", "internal/run/stall",
 		"internal/text/message",
 	},
-	"internal/daemon/credcheck": {"admin", "auth"},
+	"internal/daemon/credcheck": {"admin", "auth", "internal/run/guard"},
 	"internal/daemon/lock":      {"internal/run/stall"},
 	"internal/daemon/peering": {
 		"admin", "gossip", "internal/decision", "internal/daemon/cluster", "internal/hosts",

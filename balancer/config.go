@@ -59,18 +59,18 @@ type BreakerConfig struct {
 }
 
 // RetryConfig limits retries. No request is sent again later than 10 s after its arrival,
-// unless it is abandoned at a failing upstream while another answers.
+// unless its upstream has died, or hangs while another answers.
 type RetryConfig struct {
 	// MaxAttempts is how often a request is sent at most. Default 3.
 	MaxAttempts int `yaml:"maxAttempts"`
 	// Budget is the share of the requests of the last 10 s that may be retries, plus 3 per
-	// second. Default 0.2.
+	// second. A read whose upstream has died is retried once even beyond that. Default 0.2.
 	Budget float64 `yaml:"budget"`
 	// MaxBodyBytes is the largest request body that is kept for a retry. All kept bodies may
 	// take 256 MiB; one that does not fit is streamed and never retried. Default 4 MiB.
 	MaxBodyBytes int64 `yaml:"maxBodyBytes"`
-	// HoldWhenAllDown is how long a request waits when no upstream is usable.
-	// Default 2 s.
+	// HoldWhenAllDown is how long a request waits for an upstream to come back, after all
+	// have failed it. Default 2 s.
 	HoldWhenAllDown time.Duration `yaml:"holdWhenAllDown"`
 }
 

@@ -54,6 +54,16 @@ func (p *Pool[T]) PickMember(id string, r Request) (Attempt[T], bool) {
 	return Attempt[T]{}, false
 }
 
+// Force begins an attempt at an upstream whatever its class, for a request that has no better one.
+// If the upstream is not a member, the attempt is not counted in [Pool.Status].
+func (p *Pool[T]) Force(id string, value T, k Kind) Attempt[T] {
+	e := find(p.current.Load().entries, id)
+	if e == nil {
+		e = &entry[T]{member: p.newMember(id), value: value}
+	}
+	return e.attempt(k)
+}
+
 // candidates returns the entries among which the policy chooses. It may use buf for the result. If
 // the best members are paused, one of kuberelay's own requests gets no candidates: it has to wait,
 // rather than go to a worse member.

@@ -5,7 +5,7 @@ import "slices"
 // Class ranks a member. Lower classes are better.
 type Class uint8
 
-// The classes. Nothing is sent to Down and Misconfigured members.
+// The classes. Down and Misconfigured members are never chosen; see [Pool.Force].
 const (
 	Ready Class = iota
 	Suspect

@@ -2,8 +2,10 @@ package daemon
 
 import (
 	"context"
+	"errors"
+	"sync"
 
-	"github.com/kuberelay/kuberelay/internal/daemon/cluster"
+	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
 // obtainCredentials is the first step of [Options.AwaitClusters]. It comes before all probes, whose
@@ -20,9 +22,23 @@ func (g *generation) obtainCredentials(ctx context.Context) error {
 // awaitServers is the last step of [Options.AwaitClusters].
 func (g *generation) awaitServers(ctx context.Context) error {
 	for _, c := range g.clusters {
-		if err := cluster.AwaitServer(ctx, c); err != nil {
+		if err := c.Connect(ctx); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+var checkingIdentity = guard.At("comparison of servers")
+
+// checkIdentities fails if the configured servers of a cluster belong to different clusters.
+// The clusters are checked side by side, so that one that does not answer delays the start only once.
+func (g *generation) checkIdentities(ctx context.Context) error {
+	var all sync.WaitGroup
+	errs := make([]error, len(g.clusters))
+	for i, c := range g.clusters {
+		checkingIdentity.Join(&all, func() { errs[i] = c.CheckIdentity(ctx) })
+	}
+	all.Wait()
+	return errors.Join(errs...)
 }

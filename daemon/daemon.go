@@ -70,7 +70,8 @@ type Options struct {
 	// what would happen all at once. Default: those of package rand.
 	Random func() float64
 	// AwaitClusters makes Start obtain the credential of each cluster's kubeconfig, and wait until
-	// one of its API servers answers. Start fails if there is no credential or no such server.
+	// it has a connection to one of its API servers. Start fails if there is no credential or no
+	// such server. It does not wait to compare the clusters of configured servers.
 	AwaitClusters bool
 }
 
@@ -202,15 +203,12 @@ func (d *Daemon) Start(ctx context.Context) error {
 	if err := d.startAdmin(ctx); err != nil {
 		return err
 	}
-	if d.options.AwaitClusters {
-		if err := g.obtainCredentials(ctx); err != nil {
-			return err
-		}
+	prepare := g.checkIdentities
+	if d.options.AwaitClusters { // a person waits, and the proofs keep requests from another cluster anyway
+		prepare = g.obtainCredentials
 	}
-	for _, c := range g.clusters {
-		if err := c.CheckIdentity(ctx); err != nil {
-			return err
-		}
+	if err := prepare(ctx); err != nil {
+		return err
 	}
 	wiring{d}.startRelay()
 	d.enforcer.UpdatePeers()

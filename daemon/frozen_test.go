@@ -100,7 +100,7 @@ func TestTheStatusWaitsForNoLock(t *testing.T) {
 func TestAFrozenClusterIsNoticed(t *testing.T) {
 	// Not parallel: the daemon dumps the stacks of the whole process, and so of all running tests.
 	r, locks := startWithLocks(t, 2*time.Second)
-	l, found := locks["current.clusters[0].mu"]
+	l, found := locks["current.clusters[0].roster.mu"]
 	if !found {
 		t.Fatal("the cluster's lock has another name")
 	}

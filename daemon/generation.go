@@ -98,7 +98,7 @@ func (b *builder) clusters() error {
 			}
 			continue
 		}
-		built, err := b.newCluster(c)
+		built, err := b.newCluster(c, b.next.config)
 		if err != nil {
 			return fmt.Errorf("cluster %s: %w", c.Name, err)
 		}

@@ -99,7 +99,10 @@ func TestRunDoesNotOutrunARevocation(t *testing.T) {
 	if code, body := get(); code == http.StatusOK || !strings.Contains(body, b.id) {
 		t.Errorf("%d %s, want a refusal that names %s", code, body, b.id)
 	}
-	if _, _, err := s.startRun(b); err == nil || !strings.Contains(err.Error(), "revoked") {
-		t.Errorf("a start with the revoked credential: %v, want the reason", err)
+	if _, get, err = s.startRun(b); err != nil {
+		t.Fatal(err)
+	}
+	if code, body := get(); code == http.StatusOK || !strings.Contains(body, "revoked") {
+		t.Errorf("after a start with the revoked credential: %d %s, want the reason", code, body)
 	}
 }

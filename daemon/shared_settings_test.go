@@ -94,7 +94,6 @@ func TestSharedReloadOfAClustersSettingsEndsNothing(t *testing.T) {
 	for _, s := range append(slices.Clone(r.Servers), added, found) {
 		s.Watch("/apis/discovery.k8s.io/v1/namespaces/default/endpointslices", nil) // which it answers itself
 		s.SetEndpoints(r.Servers[0].Addr, found.Addr)
-		s.Handle("/api/v1/namespaces/kube-system", fakeapi.Text(200, "fine")) // as the first two answer from the start
 	}
 	state := func(s *fakeapi.Server) string {
 		for _, u := range r.Daemon.Status().Clusters[0].Upstreams {

@@ -32,6 +32,10 @@ func (s *slow) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 	}
+	if r.URL.Path == "/api/v1/namespaces/kube-system" {
+		fakeapi.Text(http.StatusOK, `{"metadata":{"name":"kube-system","uid":"fakeapi"}}`).ServeHTTP(w, r)
+		return
+	}
 	code := http.StatusOK
 	if r.Method == http.MethodPost {
 		code = http.StatusCreated

@@ -174,15 +174,29 @@ func (w wiring) newControl(path string) (*control, error) {
 	return &control{path: path, log: d.log, server: server, failed: d.fail}, nil
 }
 
-func (w wiring) newCluster(c config.Cluster) (*cluster.Cluster, error) {
+// mayRest reports whether a cluster may send fewer requests of its own while no client uses it. That
+// is so for one person's command, such as kuberelay proxy. A service's health is watched by others,
+// and an interval that somebody has chosen stands.
+func (w wiring) mayRest(c config.Cluster, with *config.Configuration) bool {
+	usual := config.DefaultCluster(c.Name, c.Connection)
+	return w.d.options.ConfigFile == "" && !with.Gossip.Enabled() &&
+		c.HealthCheck.Interval == usual.HealthCheck.Interval && (c.Discovery.Mode == config.DiscoverNone || c.Discovery.Interval == usual.Discovery.Interval)
+}
+
+func (w wiring) newCluster(c config.Cluster, with *config.Configuration) (*cluster.Cluster, error) {
 	d, name := w.d, c.Name
 	var made *cluster.Cluster // before it starts, there are no requests
 	at := func(upstream string) flight.Match { return flight.AtUpstream(made.Route(), upstream) }
 	c.Connection.Load = w.pinned(c, func() string { return cluster.Report(made).UID })
+	var inUse func() bool
+	if w.mayRest(c, with) {
+		inUse = func() bool { return d.registry.Uses(made.Route()) }
+	}
 	made, err := cluster.New(cluster.Options{
 		Config: c, Log: d.log, Metrics: d.metrics, Version: d.options.Version,
 		Credential: w.ownCredential(name),
 		Drained:    d.store.Drained(name),
+		InUse:      inUse,
 		Dial:       d.options.Dial, Lookup: d.options.Lookup, Random: d.options.Random, Relay: w.throughPeers(),
 		Directory:   d.options.CacheDirectory,
 		HealthPulse: d.pulse.Of(stuckHealth + name),

@@ -32,6 +32,10 @@ var ErrIdentityUnknown = errors.New("cluster identity unknown")
 type IdentityError struct {
 	// Withheld says that the server does not show the namespace to this credential.
 	Withheld bool
+	// Unfamiliar says that it withholds it by an answer that is not Kubernetes', such as a web page.
+	Unfamiliar bool
+	// Throttled says that the answer is 429.
+	Throttled bool
 	// Unauthenticated says that the server refuses the credential, or that the credential could
 	// not be obtained.
 	Unauthenticated bool
@@ -78,7 +82,17 @@ func (p *HTTPProber) ClusterIdentity(ctx context.Context, t Target) (uid string,
 	default:
 		e.Withheld = true
 	}
+	e.Unfamiliar, e.Throttled = e.Withheld && !kubernetesObject(a.body), a.code == http.StatusTooManyRequests
 	return "", e
+}
+
+// kubernetesObject reports whether a body is an object of Kubernetes' API, such as a Status.
+func kubernetesObject(body []byte) bool {
+	var object struct {
+		Kind     string
+		Metadata *struct{}
+	}
+	return json.Unmarshal(body, &object) == nil && (object.Kind != "" || object.Metadata != nil)
 }
 
 // namespaceUID reads metadata.uid of the kube-system namespace.

@@ -58,9 +58,10 @@ func TestClusterIdentitySaysWhyItIsUnknown(t *testing.T) {
 		want IdentityError
 	}{
 		{403, `{"kind":"Status"}`, IdentityError{Withheld: true}},
-		{200, "<html>", IdentityError{Withheld: true}},
+		{200, "<html>", IdentityError{Withheld: true, Unfamiliar: true}},
+		{403, `{"error":"no"}`, IdentityError{Withheld: true, Unfamiliar: true}},
 		{401, "", IdentityError{Unauthenticated: true}},
-		{429, "", IdentityError{RetryAfter: time.Minute}},
+		{429, "", IdentityError{Throttled: true, RetryAfter: time.Minute}},
 		{500, "", IdentityError{RetryAfter: time.Minute}},
 	} {
 		s := serve(t, nil, func(w http.ResponseWriter, _ *http.Request) {

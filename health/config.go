@@ -15,7 +15,8 @@ type Config struct {
 	// while the state is changing, and grows to 10s for a DOWN upstream. Default 2s.
 	Interval time.Duration `yaml:"interval"`
 
-	// Timeout bounds one probe from dialling to the end of the answer. Default 2s.
+	// Timeout bounds one probe from dialling to the end of the answer. It is raised to three times
+	// the time that connections to the upstream need, if that is more. Default 2s.
 	Timeout time.Duration `yaml:"timeout"`
 
 	// UnhealthyThreshold is how many failed samples in a row make an upstream DOWN; two if it

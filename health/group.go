@@ -20,7 +20,7 @@ type Options struct {
 	// OnProbe gets each finished probe of the configured path, likewise.
 	OnProbe func(id string, r Result)
 	// OnSilence gets a target that does not answer in time while another one does:
-	// requests that wait there are better off elsewhere. It is called again and
+	// reads and watches that wait there are better off elsewhere. It is called again and
 	// again while that lasts, from the target's goroutine.
 	OnSilence func(id string)
 	// OnReplaced gets a DOWN target whose open connections are of no more use, as soon as
@@ -32,6 +32,9 @@ type Options struct {
 	// whenever they change, from the goroutine of Run; "" when the cluster has
 	// recovered.
 	OnTrouble func(trouble string)
+	// Unused reports whether no client uses a target. In a group of more than three, such targets
+	// are probed less often, so that more addresses do not mean more probes.
+	Unused func(id string) bool
 	// Random returns numbers in [0,1), which spread the probes. Default: [rand.Float64].
 	Random func() float64
 	// Pulse monitors that each target is probed, and that Run makes progress.
@@ -46,6 +49,7 @@ type Group struct {
 	options Options
 	jitter  func() float64 // in [0,1)
 
+	pacer     pacer
 	running   atomic.Bool
 	mu        sync.Mutex // serialises Set
 	targetSet atomic.Pointer[targetSet]

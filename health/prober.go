@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/url"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/kuberelay/kuberelay/internal/hosts"
@@ -26,7 +27,8 @@ type HTTPProberOptions struct {
 	// system's roots.
 	TLS func(Target) *tls.Config
 
-	// Dial opens TCP connections; its ctx ends with the probe. Default: net.Dialer.
+	// Dial opens TCP connections; its ctx ends with the probe, except that one
+	// connection to each target may take 30 s. Default: net.Dialer.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 
 	// Proxy is http.Transport.Proxy: the egress proxy for a request. Default: none.
@@ -81,10 +83,13 @@ func (p *HTTPProber) Probe(ctx context.Context, t Target, path string, fresh boo
 			}
 		}
 		handshaken := a.phase >= phaseAnswer && t.URL.Scheme == "https"
-		return Result{Kind: kind, Err: &probeError{reason, a.err}, CredentialErr: a.credentialErr, handshaken: handshaken}
+		return Result{Kind: kind, Err: &probeError{reason, a.err}, CredentialErr: a.credentialErr, handshaken: handshaken, setup: a.setup}
 	}
 	r := interpret(path, a.code, a.body, a.credential)
-	r.CredentialErr, r.Reconnected = a.credentialErr, a.reconnected
+	if passed, ok := ctx.Value(passedKey{}).(*atomic.Int64); ok && r.Kind == Pass {
+		passed.Store(time.Now().UnixNano())
+	}
+	r.CredentialErr, r.Reconnected, r.setup = a.credentialErr, a.reconnected, a.setup
 	r.Host, r.Revoked = hosts.ParseReport(a.body), hosts.IsRevocation(a.code, a.body)
 	return r
 }
@@ -109,13 +114,14 @@ type reply struct {
 	reconnected   bool
 	retryAfter    string // the header
 	phase         phase
+	setup         time.Duration
 	err           error
 }
 
 // get sends a request, and again after a 401 if there is a newer credential.
 func (p *HTTPProber) get(ctx context.Context, t Target, path, accept string, limit int64, fresh bool) reply {
 	tlsConfig, tr := p.transport(t)
-	if fresh {
+	if fresh && !tr.dialing.Load() { // closing would also end that dial
 		tr.CloseIdleConnections()
 	}
 	defer p.retire(t.ID, tr)
@@ -137,7 +143,7 @@ func (p *HTTPProber) get(ctx context.Context, t Target, path, accept string, lim
 			credential, credentialErr = false, err
 		}
 	}
-	a.credential, a.credentialErr = credential, credentialErr
+	a.credential, a.credentialErr, a.setup = credential, credentialErr, tr.setup()
 	return a
 }
 

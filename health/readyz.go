@@ -31,6 +31,9 @@ func interpret(path string, code int, body []byte, credential bool) Result {
 		r.Kind, r.Note = Pass, name+" forbidden, treated as ready"
 	case code == http.StatusNotFound:
 		r.Kind, r.Note = Pass, name+" not found (a gateway?), treated as ready"
+	case code == http.StatusTooManyRequests && !bytes.Contains(body, []byte("shutting down")):
+		// The API server exempts its health checks from its limits, so this is a gateway's answer.
+		r.Kind, r.Note = Pass, name+" is rate limited (a gateway?), treated as ready"
 	default:
 		r.Kind = NotReady
 		r.FailedChecks = failedChecks(body)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/kuberelay/kuberelay/internal/hosts"
 )
@@ -15,7 +16,7 @@ type ResultKind uint8
 const (
 	// Unprobed: there is no sample yet.
 	Unprobed ResultKind = iota
-	// Pass: the upstream is ready, or does not say otherwise (403, 404).
+	// Pass: the upstream is ready, or does not say otherwise (403, 404, 429).
 	Pass
 	// NotReady: it answers, with a status that is not a pass.
 	NotReady
@@ -76,7 +77,7 @@ type Observation = ResultKind
 // Result is the outcome of one probe.
 type Result struct {
 	Kind ResultKind
-	// Code is the HTTP status; 0 when there was no answer.
+	// Code is the HTTP status; 0 when there was no answer. A 429 slows the group's probes down.
 	Code int
 	// Err says why there was no usable answer. It holds no secret.
 	Err error
@@ -98,6 +99,8 @@ type Result struct {
 	// handshaken says that the probe completed a TLS handshake before it timed out. Like the
 	// answer to an HTTP/2 ping, that shows a process that is slow but alive.
 	handshaken bool
+	// setup is how long a new connection to the target usually takes; zero if that is not known.
+	setup time.Duration
 }
 
 // Reason describes the result in one line, path being what was asked for.

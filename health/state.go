@@ -34,7 +34,7 @@ func (s State) String() string {
 	return "STATE(" + strconv.Itoa(int(s)) + ")"
 }
 
-// usable reports whether a request may be sent there at all.
+// usable reports whether the balancer may choose a target in this state.
 func (s State) usable() bool { return s <= Degraded }
 
 // Target is one upstream to watch.
@@ -77,6 +77,9 @@ type Status struct {
 	Reason string
 	// Cause is the kind of the sample that tipped the state.
 	Cause ResultKind
+	// Starting says that the server is not ready because it is still starting. It may forbid
+	// everything then.
+	Starting bool
 	// LastProbe is when the latest finished probe began; zero before the first.
 	LastProbe time.Time
 	// LastError is the reason of the latest failed sample, kept after recovery.

@@ -235,6 +235,7 @@ type answer struct {
 	started time.Time
 	kind    ResultKind // Pass, NotReady or Credential
 	checks  []string
+	prompt  bool      // it is a pass that took at most a quarter of the timeout
 	inUse   time.Time // since when its target is READY, or DEGRADED by such answers; zero: it is not
 }
 

@@ -121,25 +121,25 @@ func TestTimeline(t *testing.T) {
 		until:   4 * time.Second,
 		want:    []string{"2s a READY→SUSPECT reset", "3s a SUSPECT→DOWN reset"},
 	}, {
-		name:    "a hung server is SUSPECT when its probe times out and DOWN after three",
+		name:    "a hung server is SUSPECT when its probe is overdue and DOWN after three timeouts",
 		targets: targets("a b"),
 		// Just after a probe: the longest way, 2s of interval and 3 timeouts.
 		events: []event{becomes("1ms a", frozen)},
 		until:  9 * time.Second,
-		want:   []string{"4s a READY→SUSPECT timeout", "8s a SUSPECT→DOWN timeout"},
+		want:   []string{"3s a READY→SUSPECT timeout", "8s a SUSPECT→DOWN timeout"},
 	}, {
 		name:    "a request that waits for a hung server starts the count",
 		targets: targets("a b"),
 		events:  []event{becomes("100ms a", frozen), asked("850ms a")},
 		until:   9 * time.Second,
-		want:    []string{"2.85s a READY→SUSPECT timeout", "6.85s a SUSPECT→DOWN timeout"},
+		want:    []string{"1.85s a READY→SUSPECT timeout", "6.85s a SUSPECT→DOWN timeout"},
 	}, {
 		name:    "SIGCONT brings a hung server back by two passes",
 		targets: targets("a b"),
 		events:  []event{becomes("1ms a", frozen), becomes("11s a", up)},
 		until:   20 * time.Second,
 		want: []string{
-			"4s a READY→SUSPECT timeout", "8s a SUSPECT→DOWN timeout",
+			"3s a READY→SUSPECT timeout", "8s a SUSPECT→DOWN timeout",
 			"11.85s a DOWN→READY pass", // 8.45s: asked in vain till 10.45s, 11.35s
 		},
 	}, {
@@ -147,13 +147,14 @@ func TestTimeline(t *testing.T) {
 		targets: targets("a b"),
 		events:  []event{becomes("1s a", frozen), becomes("3s a", up)},
 		until:   10 * time.Second,
-		want:    []string{"4s a READY→SUSPECT timeout", "4.5s a SUSPECT→READY pass"},
+		want:    []string{"3s a READY→SUSPECT timeout", "4.5s a SUSPECT→READY pass"},
 	}, {
 		name:    "a proxied success within a second stands in for a probe that times out",
 		targets: targets("a b"),
 		events: []event{
 			becomes("1s a", frozen),
-			saw("3.1s a", Pass), // probe from 2s to 4s
+			saw("2.5s a", Pass), // probe from 2s to 4s
+			saw("3.1s a", Pass),
 			saw("3.2s a", Timeout),
 			becomes("5s a", up),
 		},
@@ -252,7 +253,7 @@ func TestTimeline(t *testing.T) {
 		},
 		until: 40 * time.Second,
 		want: []string{
-			"4s a READY→SUSPECT timeout",
+			"3s a READY→SUSPECT timeout",
 			"8s a SUSPECT→DOWN timeout",
 			"20.5s b READY→SUSPECT refused",
 			"20.5s b SUSPECT→DOWN refused",
@@ -310,7 +311,7 @@ func TestTimeline(t *testing.T) {
 		},
 		until: 10 * time.Second,
 		want: []string{
-			"4s a READY→SUSPECT timeout",
+			"3s a READY→SUSPECT timeout",
 			"4s a SUSPECT→DEGRADED not-ready",
 			"5s a DEGRADED→DOWN not-ready",
 		},

@@ -14,13 +14,14 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kuberelay/kuberelay/internal/net/silence"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
 const (
 	maxProbeHeader = 64 << 10
-	// The API server closes idle connections after 90s.
-	probeIdleTimeout = 45 * time.Second
+	// probeIdleTimeout is the time after which a load balancer may have dropped a quiet connection.
+	probeIdleTimeout = 30 * time.Second
 	// tunnelTimeout bounds a handshake through an egress proxy, which alone
 	// http.Transport continues after the probe's end.
 	tunnelTimeout = 5 * time.Second
@@ -30,6 +31,41 @@ const (
 type transport struct {
 	*http.Transport
 	source *tls.Config // the configuration that it was built from
+
+	dialing atomic.Bool     // a dial is under way that may outlive its probe
+	setups  [2]atomic.Int64 // how long the latest two connections took
+}
+
+// setup returns how long a new connection usually takes. That is the shorter of the latest two
+// times, because an outage may have delayed one.
+func (tr *transport) setup() time.Duration {
+	latest := tr.setups[0].Load()
+	return time.Duration(min(latest, cmp.Or(tr.setups[1].Load(), latest)))
+}
+
+var connecting = guard.At("probe connection")
+
+// dial returns a func for net/http, which calls it on a goroutine of its own. A dial ends with its
+// probe, so that dials to a black hole do not pile up. One at a time goes on for as long as
+// client-go would wait, to find out whether connections are merely slow.
+func (tr *transport) dial(dial func(ctx context.Context, ph *phaseMark, network, addr string) (net.Conn, error)) func(context.Context, string, string) (net.Conn, error) {
+	return func(detached context.Context, network, addr string) (c net.Conn, err error) {
+		ctx, ph := probeContext(detached)
+		if tr.dialing.CompareAndSwap(false, true) {
+			defer tr.dialing.Store(false)
+			var cancel context.CancelFunc
+			ctx, cancel = context.WithTimeout(detached, silence.SlowDial)
+			defer cancel()
+		}
+		began := time.Now()
+		ph.enter(phaseDial)
+		err = guard.ErrPanicked
+		connecting.Do(func() { c, err = dial(ctx, ph, network, addr) })
+		if err == nil {
+			tr.setups[1].Store(tr.setups[0].Swap(max(1, int64(time.Since(began)))))
+		}
+		return c, err
+	}
 }
 
 func (p *HTTPProber) newTransport(source *tls.Config, address string) *transport {
@@ -43,7 +79,8 @@ func (p *HTTPProber) newTransport(source *tls.Config, address string) *transport
 
 	protocols := new(http.Protocols)
 	protocols.SetHTTP1(true)
-	return &transport{source: source, Transport: &http.Transport{
+	tr := &transport{source: source}
+	tr.Transport = &http.Transport{
 		Protocols:              protocols,
 		Proxy:                  p.options.Proxy,
 		TLSClientConfig:        config,
@@ -52,39 +89,22 @@ func (p *HTTPProber) newTransport(source *tls.Config, address string) *transport
 		TLSHandshakeTimeout:    tunnelTimeout,
 		MaxIdleConnsPerHost:    1,
 		MaxResponseHeaderBytes: maxProbeHeader,
-		DialContext: recoveringDial(func(ctx context.Context, network, addr string) (net.Conn, error) {
-			ctx, ph := probeContext(ctx)
-			ph.enter(phaseDial)
+		DialContext: tr.dial(func(ctx context.Context, ph *phaseMark, network, addr string) (net.Conn, error) {
 			conn, err := p.options.Dial(ctx, network, cmp.Or(address, addr))
 			if err == nil {
 				ph.enter(phaseTunnel) // or, for plain http, phaseAnswer at once
 			}
 			return conn, err
 		}),
-		DialTLSContext: recoveringDial(func(ctx context.Context, network, addr string) (net.Conn, error) {
-			return p.dialTLS(ctx, network, addr, cmp.Or(address, addr), config)
+		DialTLSContext: tr.dial(func(ctx context.Context, ph *phaseMark, network, addr string) (net.Conn, error) {
+			return p.dialTLS(ctx, ph, network, addr, cmp.Or(address, addr), config)
 		}),
-	}}
-}
-
-var connecting = guard.At("probe connection")
-
-type dialFunc = func(ctx context.Context, network, addr string) (net.Conn, error)
-
-// recoveringDial guards a dial func against panics: net/http calls it on a goroutine
-// of its own.
-func recoveringDial(dial dialFunc) dialFunc {
-	return func(ctx context.Context, network, addr string) (c net.Conn, err error) {
-		err = guard.ErrPanicked
-		connecting.Do(func() { c, err = dial(ctx, network, addr) })
-		return c, err
 	}
+	return tr
 }
 
-// dialTLS connects to the server named addr at an address, within the probe's own time.
-func (p *HTTPProber) dialTLS(ctx context.Context, network, addr, address string, config *tls.Config) (net.Conn, error) {
-	ctx, ph := probeContext(ctx)
-	ph.enter(phaseDial)
+// dialTLS connects to the server named addr at an address.
+func (p *HTTPProber) dialTLS(ctx context.Context, ph *phaseMark, network, addr, address string, config *tls.Config) (net.Conn, error) {
 	conn, err := p.options.Dial(ctx, network, address)
 	if err != nil {
 		return nil, err
@@ -213,9 +233,8 @@ func (m *phaseMark) trace() *httptrace.ClientTrace {
 }
 
 // http.Transport dials in a context that is detached from the request's
-// cancellation, so that a later request may use the connection. Here a dial to a
-// black hole would outlive its probe, so the probe's own context travels along as
-// a value.
+// cancellation, so that a later request may use the connection. The probe's own
+// context travels along as a value.
 type probeKey struct{}
 
 type probeValue struct {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"net/url"
 	"sync"
 	"sync/atomic"
@@ -34,37 +35,41 @@ type watcher struct {
 	group  *Group
 	target Target
 
-	wake      chan struct{}             // cap 1: the inbox is not empty
-	lastPass  atomic.Int64              // Unix nanoseconds of a proxied success
-	probing   atomic.Pointer[time.Time] // when the probe under way began; nil: there is none
-	published atomic.Pointer[published]
-	mu        sync.Mutex
-	in        inbox // guarded by mu
+	wake        chan struct{}             // cap 1: the inbox is not empty
+	lastPass    atomic.Int64              // Unix nanoseconds of a proxied success
+	probing     atomic.Pointer[time.Time] // when the probe under way began; nil: there is none
+	probePassed atomic.Int64              // Unix nanoseconds of the latest passing answer to a probe
+	published   atomic.Pointer[published]
+	mu          sync.Mutex
+	in          inbox // guarded by mu
 
 	// The rest belongs to the goroutine.
-	beat     *stall.Beat
-	machine  machine
-	probes   int
-	started  time.Time // of the latest probe
-	inFlight bool
-	due      time.Time // of the next probe, unless one is in flight
-	again    bool      // another probe was asked for while one was in flight
-	fresh    bool      // the next probe must dial
-	silent   bool      // the latest probe had no answer in time
-	observed bool      // a passive sample was counted since the latest probe's end
-	status   Status
-	answer   answer
+	beat      *stall.Beat
+	machine   machine
+	probes    int
+	started   time.Time // of the latest probe
+	inFlight  bool
+	due       time.Time // of the next probe, unless one is in flight
+	asked     bool      // somebody has asked for a probe since the latest one began
+	throttled bool      // the latest probe got 429
+	fresh     bool      // the next probe must dial
+	silent    bool      // the latest probe had no answer in time
+	observed  bool      // a passive sample was counted since the latest probe's end
+	status    Status
+	answer    answer
 
-	heard          time.Time // the latest sign of life in a probe
-	answeringSince time.Time // see [silence.Evidence]
-	replaced       bool      // OnReplaced was called since the target became DOWN
+	setup          time.Duration // see [silence.Evidence]
+	overdue        time.Time     // when the probe under way became overdue; zero: it is not
+	heard          time.Time     // the latest sign of life in a probe
+	answeringSince time.Time     // see [silence.Evidence]
+	replaced       bool          // OnReplaced was called since the target became DOWN
 }
 
 // published is what other goroutines see of a watcher; immutable.
 type published struct {
 	status Status
 	answer answer
-	late   bool // the latest samples were of waiting in vain, or the target is stranded
+	late   bool // the target is silent or stranded
 	slow   bool // in use as a last resort only
 
 	evidence silence.Evidence
@@ -97,6 +102,7 @@ func (w *watcher) run(ctx context.Context) {
 	outcomes := make(chan outcome)
 	timer := time.NewTimer(0)
 	defer timer.Stop()
+	var overdue <-chan time.Time
 	defer func() {
 		if w.inFlight {
 			<-outcomes
@@ -112,11 +118,21 @@ func (w *watcher) run(ctx context.Context) {
 				timer.Reset(time.Until(w.due))
 			}
 		case <-timer.C:
-			if !w.inFlight {
-				w.probe(ctx, outcomes)
+			if w.inFlight {
+				break
 			}
+			if wait := min(w.delay(), time.Second); wait > 0 { // the pace may change meanwhile
+				w.due = time.Now().Add(wait)
+				timer.Reset(wait)
+				w.beat.Within(wait)
+				break
+			}
+			w.probe(ctx, outcomes)
+			overdue = time.After(w.timeout() / 2)
+		case now := <-overdue:
+			w.noteOverdue(now)
 		case o := <-outcomes:
-			w.inFlight = false
+			w.inFlight, w.overdue, overdue = false, time.Time{}, nil
 			if ctx.Err() != nil {
 				return
 			}
@@ -137,12 +153,19 @@ var (
 // faulty is the result of a probe that panicked: it says nothing about the server.
 var faulty = Result{Kind: Local, Err: guard.ErrPanicked}
 
+// timeout returns how long a probe may take.
+func (w *watcher) timeout() time.Duration { return w.evidence().Allow(w.machine.config.Timeout) }
+
+// passedKey is the key of a probe's context for the target's probePassed. An [HTTPProber] sets that
+// time itself, so that further questions of a [Prober] around it do not count as silence.
+type passedKey struct{}
+
 // probe requests the configured path in a goroutine that ends with the answer.
 func (w *watcher) probe(ctx context.Context, outcomes chan<- outcome) {
 	w.machine.config = *w.group.config.Load()
-	path, timeout := w.machine.config.Path, w.machine.config.Timeout
-	fresh := w.fresh || w.machine.state != Ready || w.probes%freshEvery == 0
-	w.fresh, w.again = false, false
+	path, timeout := w.machine.config.Path, w.timeout()
+	fresh := w.fresh || w.probes%freshEvery == 0
+	w.fresh, w.asked = false, false
 	w.probes++
 	w.started = time.Now()
 	w.probing.Store(new(w.started))
@@ -159,7 +182,7 @@ func (w *watcher) probe(ctx context.Context, outcomes chan<- outcome) {
 			answered := false
 			pinging.Go(func() { answered = w.group.prober.Probe(ctx, w.target, pingPath, fresh).Code != 0 }, func() { ping <- answered })
 		}
-		o.result = w.group.prober.Probe(ctx, w.target, path, fresh)
+		o.result = w.group.prober.Probe(context.WithValue(ctx, passedKey{}, &w.probePassed), w.target, path, fresh)
 		if silent {
 			if o.result.Kind != Timeout {
 				cancel()
@@ -171,7 +194,7 @@ func (w *watcher) probe(ctx context.Context, outcomes chan<- outcome) {
 
 // probeLiveness requests /livez after an answer that is not a pass.
 func (w *watcher) probeLiveness(ctx context.Context, outcomes chan<- outcome) {
-	timeout := w.machine.config.Timeout
+	timeout := w.timeout()
 	w.inFlight = true
 	w.beat.Within(timeout)
 	o := outcome{liveness: true, result: faulty}
@@ -203,9 +226,7 @@ func (w *watcher) absorb() bool {
 	}
 	w.settle()
 	w.reportSilence(now)
-	if in.probe && w.inFlight {
-		w.again = true
-	}
+	w.asked = w.asked || in.probe
 	soon := w.started.Add(probeGap)
 	if !in.probe || w.inFlight || !soon.Before(w.due) {
 		return false
@@ -249,7 +270,13 @@ func (w *watcher) finish(ctx context.Context, o outcome, outcomes chan<- outcome
 	}
 	defer w.probing.Store(nil) // not before the state includes the result
 	w.silent = o.result.Kind == Timeout
-	w.observed = false
+	w.observed, w.setup = false, o.result.setup
+	if w.throttled = o.result.Code == http.StatusTooManyRequests && o.result.Kind != NotReady; w.throttled {
+		w.group.pacer.throttle(w.started, w.machine.config.Interval)
+	}
+	if o.result.Kind == Pass && w.probePassed.Load() < w.started.UnixNano() {
+		w.probePassed.Store(now.UnixNano())
+	}
 	w.noteContact(o.result, now)
 	if w.group.options.OnProbe != nil {
 		w.group.options.OnProbe(w.target.ID, o.result)
@@ -297,7 +324,8 @@ func (w *watcher) record(o outcome, r Result) (reason string) {
 	switch {
 	case r.Kind != o.result.Kind && !o.answered: // requests pass, but the probe has no answer
 	case r.Kind == Pass, r.Kind == NotReady, r.Kind == Credential:
-		w.answer = answer{started: w.started, kind: r.Kind, checks: r.FailedChecks}
+		took := time.Unix(0, w.probePassed.Load()).Sub(w.started)
+		w.answer = answer{started: w.started, kind: r.Kind, checks: r.FailedChecks, prompt: r.Kind == Pass && took <= w.timeout()/4}
 	}
 	return reason
 }
@@ -335,7 +363,7 @@ func (w *watcher) adjustResult(o outcome, now time.Time) Result {
 func (w *watcher) plan(now time.Time) {
 	wait := w.machine.next(now, w.group.jitter())
 	w.due = now.Add(wait)
-	if soon := w.started.Add(probeGap); wait == 0 || w.again && soon.Before(w.due) {
+	if soon := w.started.Add(probeGap); wait == 0 || w.asked && soon.Before(w.due) {
 		w.due = soon
 	}
 }
@@ -359,11 +387,12 @@ func (w *watcher) publish() {
 	m := &w.machine
 	s := w.status
 	s.State, s.Since, s.Reason, s.Cause = m.state, m.since, m.reason, m.cause
+	s.Starting = m.reds > 0 && m.starting(time.Now())
 	a := w.answer
 	if m.state == Ready || m.state == Degraded && a.kind == NotReady {
 		a.inUse = m.since
 	}
-	w.published.Store(&published{status: s, answer: a, late: m.late() || m.stranded(), slow: m.slow(), evidence: w.evidence()})
+	w.published.Store(&published{status: s, answer: a, late: m.late() || m.stranded() || !w.overdue.IsZero(), slow: m.slow(), evidence: w.evidence()})
 }
 
 // address is the URL without its user information and query.

@@ -7,7 +7,6 @@ import (
 	"net/netip"
 	"slices"
 	"strconv"
-	"time"
 
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/proxy"
@@ -20,6 +19,7 @@ type Cluster struct {
 	// Members returns those of the pool.
 	Members func() []Member
 	// Dial opens a TCP connection to a member by its route, and tells the health checks of a failure.
+	// It gives up early only if there is something better to try.
 	Dial func(ctx context.Context, id string) (net.Conn, error)
 }
 
@@ -37,9 +37,6 @@ type Member struct {
 	Silent bool
 }
 
-// dialTimeout is how long one server may take before the next is tried.
-const dialTimeout = 3 * time.Second
-
 type attempt = balancer.Attempt[*upstream.Upstream]
 
 // dial connects to the best server that answers. The caller ends the attempt.
@@ -53,24 +50,27 @@ func (c *connection) dial(cluster Cluster, members []Member, f Flight) (net.Conn
 	if len(members) > 0 && len(request.Tried) == len(members) {
 		return nil, attempt{}, loop
 	}
+	var silent []string // a frozen server's kernel accepts connections, so such a server comes last
 	for _, m := range members {
-		// A frozen server's kernel accepts connections, and no deadline would end them here.
 		if m.Silent {
-			request.Tried = append(request.Tried, m.ID)
+			silent = append(silent, m.ID)
 		}
 	}
 	preferred := certifiedFor(members, c.target)
 	for c.ctx.Err() == nil {
-		a, ok := pick(cluster.Route.Pool, preferred, request)
+		responsive := request
+		responsive.Tried = slices.Concat(request.Tried, silent)
+		a, ok := pick(cluster.Route.Pool, preferred, responsive)
+		if !ok {
+			a, ok = cluster.Route.LastTry(request)
+		}
 		if !ok {
 			break
 		}
 		a.Report(balancer.Neutral) // a TCP handshake says little about the answers that breakers judge
 		ctx, abandon := context.WithCancelCause(c.ctx)
 		f.Attempt(a.Value(), true, abandon)
-		bounded, cancel := context.WithTimeout(ctx, dialTimeout)
-		server, err := cluster.Dial(bounded, a.ID())
-		cancel()
+		server, err := cluster.Dial(ctx, a.ID())
 		abandon(nil)
 		if err == nil {
 			return server, a, nil

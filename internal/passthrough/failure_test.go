@@ -10,15 +10,15 @@ import (
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
-func TestTheLastServerGetsNoConnectionsWhileItIsFrozen(t *testing.T) {
+func TestTheLastServerGetsConnectionsAlthoughItsProbesTimeOut(t *testing.T) {
 	t.Parallel()
 	h := start(t, config.Connect, 1, testdaemon.NoticeHungServers, func(c *config.Configuration) {
 		c.Clusters[0].HealthCheck.Interval = 50 * time.Millisecond
 	})
 	h.Servers[0].SetFault(fakeapi.HangHandshake)
 	h.AwaitState(0, "DEGRADED")
-	if _, code := h.ask(connect(h.Servers[0].Addr)); code != http.StatusServiceUnavailable {
-		t.Errorf("status %d, want 503", code)
+	if _, code := h.ask(connect(h.Servers[0].Addr)); code != http.StatusOK {
+		t.Errorf("status %d, want 200", code)
 	}
 	h.Servers[0].SetFault(fakeapi.NoFault)
 	h.AwaitState(0, "READY")

@@ -10,26 +10,36 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/internal/http/h1"
-	"github.com/kuberelay/kuberelay/internal/http/h2client"
 )
 
 // Connections are the connections to one API server that use the same client certificate, or none.
-// Short requests and upgrades use HTTP/1.1. Watches use HTTP/2, and share a few connections.
+// Short requests and upgrades use HTTP/1.1. Watches and followed logs use HTTP/2, and share a few
+// connections. docs/adr/0003 has the reasons, and the exceptions.
 type Connections struct {
-	http1     *h1.Transport
-	http2     *h2client.Transport
-	connector *connector // opens the connections of http2
+	http1 *h1.Transport
+	http2 *multiplexed
 
 	used atomic.Int64 // when the set was last looked up, in Unix seconds; only for sets with a certificate
 }
 
-func newConnections(o *Options, tlsConfig *tls.Config) *Connections {
-	watches := newConnector(o, tlsConfig)
-	return &Connections{
-		http1:     h1.New(h1.Options{Address: o.Address, TLS: tlsConfig, Dial: o.Dial, MaxDials: o.MaxDials, Evidence: o.Evidence}),
-		http2:     h2client.New(watches.connect, o.Evidence),
-		connector: watches,
-	}
+// newConnections returns a set without connections. turnedAway is called when the server has not
+// accepted one.
+func newConnections(o *Options, tlsConfig *tls.Config, turnedAway func()) *Connections {
+	c := new(Connections)
+	c.http2 = newMultiplexed(o, tlsConfig, func() {
+		c.http1.MakeRoom()
+		turnedAway()
+	})
+	c.http1 = h1.New(h1.Options{
+		Address: o.Address, TLS: tlsConfig, Dial: o.Dial, MaxDials: o.MaxDials, Evidence: o.Evidence, Spare: c.http2, TurnedAway: turnedAway,
+	})
+	return c
+}
+
+// Connect opens the connections that the first request needs, and returns when one of them is open.
+func (c *Connections) Connect(ctx context.Context) error {
+	c.http2.Preferred(0)
+	return c.http1.Connect(ctx)
 }
 
 // Do sends a request over HTTP/1.1, see [h1.Transport.Do].

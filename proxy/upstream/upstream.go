@@ -44,6 +44,10 @@ type Options struct {
 	Evidence silence.Source
 }
 
+// Silence has the evidence on whether an unanswered read waits for a slow server or on a dead
+// connection.
+type Silence = silence.Reads
+
 // Upstream is one API server and the connections to it. It keeps separate connections for the
 // cluster's own credential, for credentials without a client certificate, and for each client
 // certificate.
@@ -97,10 +101,12 @@ func New(o Options) *Upstream {
 	if o.Evidence == nil {
 		o.Evidence = func() silence.Evidence { return silence.Evidence{Alternative: !u.patient.Load()} }
 	}
+	// At a server that limits connections, idle ones must not keep others out.
+	turnedAway := func() { u.each(false, func(c *Connections) { c.http1.TrimIdle(1) }) }
 	u.open = func(c *tls.Certificate) *Connections {
-		return newConnections(&o, withCertificate(o.TLS, c))
+		return newConnections(&o, withCertificate(o.TLS, c), turnedAway)
 	}
-	u.own, u.plain = newConnections(&o, o.TLS), u.open(nil)
+	u.own, u.plain = newConnections(&o, o.TLS, turnedAway), u.open(nil)
 	return u
 }
 
@@ -188,8 +194,18 @@ func (u *Upstream) each(closing bool, do func(*Connections)) {
 	u.byCertificate.each(closing, do)
 }
 
+// Connected reports whether a connection is open that a further request could use.
+func (u *Upstream) Connected() (open bool) {
+	u.each(false, func(c *Connections) { open = open || c.http1.Connected() || c.http2.Transport.Ready(0) })
+	return open
+}
+
 // CloseIdle closes the connections that carry no request.
 func (u *Upstream) CloseIdle() { u.each(false, (*Connections).closeIdle) }
+
+// CloseUnpinged closes the idle HTTP/1.1 connections. Unlike those of HTTP/2, they may be dead
+// without a sign.
+func (u *Upstream) CloseUnpinged() { u.each(false, func(c *Connections) { c.http1.CloseIdle() }) }
 
 // CloseConnections closes all HTTP/1.1 connections, and the idle HTTP/2 connections. Requests on
 // HTTP/2 connections are ended through their own contexts.

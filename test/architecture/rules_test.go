@@ -176,7 +176,7 @@ var imports = map[string][]string{
 		"admin", "auth", "balancer", "config", "gossip", "health", "proxy", "proxy/hedge", "proxy/share", "proxy/stream",
 		"proxy/upstream", "internal/http/h1", "internal/kube/apigroups", "internal/kube/endpoints",
 		"internal/hosts", "internal/os/fileperm", "internal/passthrough", "internal/relay", "internal/relay/route",
-		"internal/net/silence", "internal/run/guard", "internal/run/logthrottle", "internal/run/stall",
+		"internal/net/neterr", "internal/net/silence", "internal/run/guard", "internal/run/logthrottle", "internal/run/stall",
 	},
 	"internal/webhook": {"internal/os/fileperm", "internal/text/textfile"},
 

@@ -21,10 +21,10 @@ func TestAServerIsUsedAgainWhileItsBreakerIsOpen(t *testing.T) {
 		}},
 		{"by what peers see", func(c *cluster, id string) { c.assume(id, gossip.StateReady) }},
 		{"by its first probe, in spite of what peers see", func(c *cluster, id string) {
-			c.members[id].assumed = true
+			c.roster.all()[id].assumed = true
 			c.probed(id)
 		}},
-		{"by a change of the kubeconfig", func(c *cluster, _ string) { _ = c.refresh() }},
+		{"by a change of the kubeconfig", func(c *cluster, _ string) { _ = c.roster.refresh() }},
 	} {
 		t.Run(back.name, func(t *testing.T) {
 			c, id := idle(t)

@@ -9,7 +9,6 @@ package cluster
 import (
 	"context"
 	"net"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -20,7 +19,6 @@ import (
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/health"
-	"github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/http/h1"
 	"github.com/kuberelay/kuberelay/internal/kube/apigroups"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
@@ -30,7 +28,7 @@ import (
 )
 
 // Options are what a [Cluster] is built from. All fields are required, except
-// Drained, Dial, Relay, Lookup, Directory and Random.
+// Drained, Dial, Relay, Lookup, Directory, InUse and Random.
 type Options struct {
 	Config  config.Cluster
 	Log     *zap.Logger
@@ -52,6 +50,9 @@ type Options struct {
 	// Directory is where discovered servers are remembered. If it is empty, they are not
 	// remembered.
 	Directory string
+	// InUse reports whether the cluster has requests or streams. If it is set, a cluster that is
+	// not in use sends hardly any requests of its own.
+	InUse func() bool
 	// Random is passed to [balancer.Options] and [health.Options].
 	Random func() float64
 
@@ -99,61 +100,34 @@ type Cluster struct {
 	hooks   Hooks
 	dial    h1.DialFunc // nil for the default dialer
 
-	names  resolver
-	router router
-	cache  discoveryCache
-	hosts  hostFollower
-
+	// The sources of upstreams, and the roster that is made from them.
 	kubeconfig *auth.Kubeconfig
-	pool       *balancer.Pool[*upstream.Upstream]
-	prober     *health.HTTPProber
-	proofs     prover
-	identity   atomic.Pointer[identity] // written under mu
-	group      *health.Group
-	history    *probeHistory
-	groups     *apigroups.Table
-	route      *proxy.Cluster
-	status     stall.Query[admin.ClusterStatus]
+	names      resolver
+	discovery  discovery
+	hosts      hostFollower
+	router     router
+	roster     roster
+	cache      discoveryCache
 
-	work       sync.WaitGroup
-	rediscover chan struct{} // has capacity 1, and signals that the discovery's configuration has changed
-
-	mu         sync.Mutex
-	background context.Context               // set by Start; the context of background work, such as ending streams
-	cancel     context.CancelFunc            // ends background
-	members    map[string]*member            // by host:port
-	removed    map[string]context.CancelFunc // by host:port; each ends [Hooks.Removed]
-	discovered []string                      // the addresses (host:port) from the last successful lookup
-	addresses  map[string][]address          // by the host:port of each name that has had several addresses; immutable
-	behind     []string                      // set in place of discovered if the kubeconfig's server is a proxy
-	relayed    []relayed                     // the routes through peers; immutable
-	drained    []string                      // the upstreams that operators have drained
-	ending     bool                          // no new background work may begin
-	closed     bool
-
+	// What is known about the upstreams.
+	prober    prover
+	group     *health.Group
+	pool      *balancer.Pool[*upstream.Upstream]
+	groups    *apigroups.Table
 	everReady atomic.Bool // some server has been READY since the start
+
+	route  *proxy.Cluster
+	usage  usage
+	status stall.Query[admin.ClusterStatus]
+	tasks  tasks
 }
 
 // New builds a cluster. It reads the kubeconfig, but opens no connection. After an error, nothing
 // is left open.
 func New(o Options) (*Cluster, error) {
 	c := &Cluster{
-		name:    o.Config.Name,
-		log:     o.Log.With(zap.String("cluster", o.Config.Name)),
-		metrics: o.Metrics,
-		hooks:   o.Hooks,
-		dial:    o.Dial,
-		groups:  apigroups.New(),
-		members: make(map[string]*member),
-		removed: make(map[string]context.CancelFunc),
-		drained: o.Drained,
-
-		rediscover: make(chan struct{}, 1),
-	}
-	c.names = resolver{cluster: c, lookup: o.Lookup, early: make(chan struct{}, 1)}
-	c.router = router{cluster: c, relay: o.Relay, early: make(chan struct{}, 1), cut: make(map[string]time.Time)}
-	if o.Lookup == nil && o.Dial == nil {
-		c.names.lookup = net.DefaultResolver.LookupNetIP
+		name: o.Config.Name, log: o.Log.With(zap.String("cluster", o.Config.Name)),
+		metrics: o.Metrics, hooks: o.Hooks, dial: o.Dial, groups: apigroups.New(),
 	}
 	c.config.Store(&o.Config)
 	var err error
@@ -161,48 +135,53 @@ func New(o Options) (*Cluster, error) {
 		return nil, err
 	}
 	c.cache = discoveryCache{o.Directory, c.kubeconfig, c.log}
-	c.discovered = c.cache.load()
-	c.hosts = hostFollower{cluster: c, heard: make(chan struct{}, 1), answered: make(chan struct{})}
+	c.names = resolver{cluster: c, lookup: o.Lookup, early: newSignal()}
+	if o.Lookup == nil && o.Dial == nil {
+		c.names.lookup = net.DefaultResolver.LookupNetIP
+	}
+	c.discovery = discovery{cluster: c, reconfigured: newSignal()}
+	c.discovery.found.store(c.cache.load())
+	c.hosts = hostFollower{cluster: c, heard: newSignal(), answered: make(chan struct{})}
 	c.hosts.open()
+	c.router = router{cluster: c, relay: o.Relay, early: newSignal(), cut: make(map[string]time.Time)}
+	c.roster = roster{cluster: c, removed: make(map[string]context.CancelFunc), drained: o.Drained}
+	c.usage = usage{cluster: c, inUse: o.InUse}
 	c.pool = balancer.NewPool[*upstream.Upstream](o.Config.Balancer, balancer.Options{
 		OnBreaker: c.onBreaker,
 		// Requests should not have to wait out a DOWN server's back-off.
 		StillWaiting: func() { c.ProbeNow("") },
 		Random:       o.Random,
 	})
-	mark := hosts.NewMark()
+	c.route = newRoute(c)
 	credential := probeCredential{c.kubeconfig, c.member}
-	c.prober = health.NewHTTPProber(health.HTTPProberOptions{
+	c.prober = prover{cluster: c, http: health.NewHTTPProber(health.HTTPProberOptions{
 		TLS:         credential.tls,
-		Dial:        probeDial(o.Dial),
-		Proxy:       probeProxy(c.kubeconfig),
+		Dial:        dialForProbe,
 		Authorize:   credential.authorize,
 		Reauthorize: credential.reauthorize,
 		UserAgent:   auth.UserAgent(o.Version) + " health",
-		Via:         mark.String(),
-	})
-	c.proofs = prover{c.prober, c}
-	c.group = health.NewGroup(o.Config.HealthCheck, withHistory(c, routedProber{versionProber{c.proofs, c}, c}), health.Options{
+		Via:         c.route.Mark.String(),
+	})}
+	c.group = health.NewGroup(o.Config.HealthCheck, &c.prober, health.Options{
 		OnTransition: c.onTransition,
 		OnProbe:      c.onProbe,
 		OnSilence:    c.onSilence,
 		OnReplaced:   c.onReplaced,
 		OnTrouble:    func(trouble string) { logTrouble(c.log, trouble) },
+		Unused:       c.usage.spares,
 		Random:       o.Random,
 		Pulse:        o.HealthPulse,
 	})
 	c.status = stall.Query[admin.ClusterStatus]{Read: c.readStatus, Beat: o.StatusPulse}
-	c.route = newRoute(c)
-	c.route.Mark = mark
 	c.kubeconfig.OnChange(func(*auth.Endpoint) {
 		c.log.Info("connection parameters changed; new connections use them")
 		c.hosts.open()
-		if err := c.update(); err != nil {
+		if err := c.roster.update(); err != nil {
 			c.log.Warn("cannot use the changed connection parameters; keeping the previous ones", zap.Error(err))
 		}
 		c.hooks.Reconnected()
 	})
-	if err := c.refresh(); err != nil {
+	if err := c.roster.refresh(); err != nil {
 		c.Close()
 		return nil, err
 	}
@@ -240,12 +219,9 @@ var (
 // Start begins the background work: probes, discovery, watching files.
 // [Cluster.Close] ends it.
 func (c *Cluster) Start(ctx context.Context) {
-	ctx, cancel := context.WithCancel(ctx)
-	c.mu.Lock() // an operator's or a peer's drain may come before the start
-	c.background, c.cancel = ctx, cancel
-	c.mu.Unlock()
+	ctx = c.tasks.start(ctx)
 	run := func(what *guard.Place, f func(context.Context) error) {
-		what.Loop(ctx, &c.work, func() {
+		what.Loop(ctx, &c.tasks.all, func() {
 			if err := f(ctx); err != nil && ctx.Err() == nil {
 				c.log.Error(what.Name()+" ended", zap.Error(err))
 			}
@@ -257,8 +233,11 @@ func (c *Cluster) Start(ctx context.Context) {
 	run(discoveringGroups, func(ctx context.Context) error {
 		return c.groups.Run(ctx, c.hosts.get, 0, func(err error) { c.log.Debug("cannot discover API groups", zap.Error(err)) })
 	})
-	run(discoveringServers, c.discover)
+	run(discoveringServers, c.discovery.run)
 	run(discoveringServers, c.hosts.run)
+	if c.usage.inUse != nil {
+		run(checkingHealth, c.usage.run)
+	}
 	if c.router.relay != nil {
 		run(routing, c.router.run)
 	}
@@ -269,37 +248,13 @@ func (c *Cluster) Start(ctx context.Context) {
 
 // Close ends the background work and retires the connections. Requests in flight may finish.
 func (c *Cluster) Close() {
-	c.mu.Lock()
-	c.ending = true
-	cancel := c.cancel
-	c.mu.Unlock()
-	if cancel != nil {
-		cancel()
-	}
-	c.work.Wait()
-	c.kubeconfig.Close() // without the lock, because a plugin's last result may still call refresh
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.closed = true
-	for id, m := range c.members {
-		m.upstream.Close()
-		c.prober.Forget(id)
-	}
-	c.pool.Set(nil) // ends the breakers' timers
+	c.tasks.stop()
+	c.kubeconfig.Close() // a plugin's last result may still refresh the roster
+	c.roster.close()
 	c.status.Beat.End()
 }
 
-var endingStreams = guard.At("cut of streams")
-
-// inBackground runs f as part of the background work, unless the cluster is closing. After a panic,
-// f runs again. Otherwise clients would wait for ever for a server that is gone.
-func (c *Cluster) inBackground(f func(context.Context)) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if !c.ending && c.background != nil {
-		endingStreams.Loop(c.background, &c.work, func() { f(c.background) })
-	}
-}
+func (c *Cluster) member(id string) *member { return c.roster.all()[id] }
 
 // Find returns the cluster with the given name, or nil if there is none.
 func Find(clusters []*Cluster, name string) *Cluster {

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"context"
 	"strings"
 	"time"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/health"
+	"github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/run/logthrottle"
 	"github.com/kuberelay/kuberelay/proxy"
 	"github.com/kuberelay/kuberelay/proxy/hedge"
@@ -38,10 +40,15 @@ func newRoute(c *Cluster) *proxy.Cluster {
 		ServerPath:  func() string { return c.kubeconfig.Endpoint().URL.Path },
 		UserAgent:   c.kubeconfig.Endpoint().UserAgent,
 
-		ReadyServers: func() []proxy.ReadyServer { return readyServers(c) },
+		Mark: hosts.NewMark(),
+
+		ReadyServers: c.readyServers,
 		Hooks: proxy.Hooks{
 			Observe:    seen.observe,
-			NoUpstream: func() { c.ProbeNow(""); c.names.trigger() },
+			Use:        c.usage.attempt,
+			LastTry:    c.lastTry,
+			Examine:    c.examine,
+			NoUpstream: func() { c.usage.note(); c.ProbeNow(""); c.names.early.send() },
 			Outlook:    seen.outlook,
 			Attempt: func(id, outcome string, firstByte time.Duration) {
 				m := c.metrics.Upstream(name, id)
@@ -57,6 +64,16 @@ func newRoute(c *Cluster) *proxy.Cluster {
 			BudgetExhausted: func() { c.metrics.RetryBudgetExhausted(name) },
 		},
 	}
+}
+
+// readyServers implements [proxy.Cluster.ReadyServers].
+func (c *Cluster) readyServers() (ready []proxy.ReadyServer) {
+	for _, s := range c.group.Snapshot() {
+		if m := c.member(s.ID); m != nil && s.State == health.Ready {
+			ready = append(ready, proxy.ReadyServer{Upstream: m.upstream, Restarts: int(m.restarts.Load())})
+		}
+	}
+	return ready
 }
 
 // passiveHealth passes on what requests reveal about the servers' health.
@@ -80,6 +97,7 @@ func (e *passiveHealth) observe(id string, o proxy.Observation, err error) {
 	case proxy.ObserveReset:
 		group.Observe(id, health.Reset)
 	case proxy.ObserveDoubt:
+		e.cluster.usage.note()
 		group.ProbeNow(id)
 	case proxy.ObserveNothing:
 	}
@@ -137,4 +155,24 @@ func isLongOutage(servers []health.Status, now time.Time) bool {
 		}
 	}
 	return true
+}
+
+// examineFor is how long a request waits for a probe that may explain its failure.
+const examineFor = 500 * time.Millisecond
+
+// examine implements [proxy.Hooks.Examine].
+func (c *Cluster) examine(ctx context.Context, id string) (alive, starting bool) {
+	m := c.member(id)
+	if m == nil {
+		return false, false
+	}
+	ctx, cancel := context.WithTimeout(ctx, examineFor)
+	defer cancel()
+	before, _ := c.group.Status(id)
+	restarts := m.restarts.Load()
+	for since, waited := time.Now(), true; waited; {
+		waited = c.group.AwaitProbe(ctx, id, since)
+	}
+	after, _ := c.group.Status(id)
+	return ctx.Err() == nil && m.restarts.Load() == restarts, before.Starting || after.Starting
 }

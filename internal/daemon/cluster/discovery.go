@@ -23,18 +23,26 @@ const firstDiscovery = 2 * time.Second
 
 var errUnverified = errors.New("the kubeconfig does not verify server certificates, so discovered addresses are not trusted with the credential")
 
-// discover looks up the API servers' addresses in the cluster at intervals, while
+// discovery finds the API servers' addresses in the cluster.
+type discovery struct {
+	cluster      *Cluster
+	reconfigured signal
+	found        published[[]string] // the addresses (host:port) from the last successful lookup
+	behind       published[[]string] // set in place of found if the kubeconfig's server is a proxy
+}
+
+// run looks up the API servers' addresses in the cluster at intervals, while
 // that is configured, until ctx ends. A lookup that is forbidden or fails changes nothing, and is logged at
 // debug level only.
-func (c *Cluster) discover(ctx context.Context) error {
-	retry := firstDiscovery
+func (d *discovery) run(ctx context.Context) error {
+	c, retry := d.cluster, firstDiscovery
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-c.rediscover:
+		case <-d.reconfigured:
 			retry = firstDiscovery
 		case <-timer.C:
 		}
@@ -46,10 +54,11 @@ func (c *Cluster) discover(ctx context.Context) error {
 		c.hosts.areHosts(ctx) // wait to learn whether the upstreams are hosts, which would refuse and audit the lookup
 		interval := now.Interval
 		wait := interval
-		if err := c.lookup(ctx); err != nil {
+		if err := d.lookup(ctx); err != nil {
 			c.log.Debug("cannot discover API servers", zap.Error(err))
-			wait = min(retry, interval)
-			retry = min(2*retry, interval)
+			if !c.usage.resting.Load() {
+				wait, retry = min(retry, interval), min(2*retry, interval)
+			}
 		} else {
 			retry = firstDiscovery
 		}
@@ -57,7 +66,8 @@ func (c *Cluster) discover(ctx context.Context) error {
 	}
 }
 
-func (c *Cluster) lookup(ctx context.Context) error {
+func (d *discovery) lookup(ctx context.Context) error {
+	c := d.cluster
 	if !verifies(c.kubeconfig.Endpoint()) {
 		return errUnverified
 	}
@@ -80,9 +90,7 @@ func (c *Cluster) lookup(ctx context.Context) error {
 	if len(found) == 0 {
 		return nil // an empty answer never removes servers
 	}
-	c.mu.Lock()
-	same := slices.Equal(found, c.discovered)
-	c.mu.Unlock()
+	same := slices.Equal(found, d.found.load())
 	misconfigured := func(id string) bool {
 		status, ok := c.group.Status(id)
 		return ok && status.State == health.Misconfigured
@@ -97,31 +105,26 @@ func (c *Cluster) lookup(ctx context.Context) error {
 	if same && !behind {
 		return nil
 	}
-	return c.adopt(found, behind)
+	return d.adopt(found, behind)
 }
 
 // adopt uses the discovered addresses as API servers. It does not if they are behind a proxy that
 // the kubeconfig names, because that proxy must not be bypassed.
-func (c *Cluster) adopt(found []string, behind bool) error {
-	c.mu.Lock()
-	before, known := c.discovered, slices.Equal(found, c.behind)
-	c.discovered, c.behind = found, nil
-	if behind {
-		c.discovered, c.behind = nil, found
-	}
-	c.mu.Unlock()
-	switch {
-	case !behind:
+func (d *discovery) adopt(found []string, behind bool) error {
+	c := d.cluster
+	if !behind {
 		c.log.Info("API servers discovered", zap.Strings("addresses", found))
-	case !known:
-		c.log.Info("the kubeconfig's server is a proxy; requests go to it, and not to the API servers behind it", zap.Strings("behind", found))
+		d.behind.store(nil)
+	} else {
+		if !slices.Equal(found, d.behind.load()) {
+			c.log.Info("the kubeconfig's server is a proxy; requests go to it, and not to the API servers behind it", zap.Strings("behind", found))
+		}
+		d.behind.store(found)
+		if found = nil; len(d.found.load()) == 0 {
+			return nil
+		}
 	}
-	if behind && len(before) == 0 {
-		return nil
-	}
-	if behind {
-		found = nil
-	}
+	d.found.store(found)
 	c.cache.save(found)
-	return c.update()
+	return c.roster.update()
 }

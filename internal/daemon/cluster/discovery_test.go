@@ -37,14 +37,14 @@ func TestALookupThatFailsChangesNothing(t *testing.T) {
 			all := servers(t, 2)
 			all[0].SetEndpoints(all[0].Addr, all[1].Addr)
 			cluster := run(t, all[:1], discovers)
-			if err := cluster.lookup(t.Context()); err != nil || len(cluster.IDs()) != 2 {
+			if err := cluster.discovery.lookup(t.Context()); err != nil || len(cluster.IDs()) != 2 {
 				t.Fatalf("the first lookup: %v, upstreams %v", err, cluster.IDs())
 			}
 			if c.answer != nil {
 				all[0].Handle(endpointSlices, c.answer)
 				all[1].Handle(endpointSlices, c.answer)
 			}
-			err := cluster.lookup(t.Context())
+			err := cluster.discovery.lookup(t.Context())
 			if (err != nil) != (c.want != "") || err != nil && !strings.Contains(err.Error(), c.want) {
 				t.Errorf("error %v, want %q", err, c.want)
 			}
@@ -61,11 +61,11 @@ func TestServersBehindAProxyAreDroppedAtTheNextLookup(t *testing.T) {
 	c := run(t, []*fakeapi.Server{front}, discovers)
 	c.await("the first lookup", func() bool { return c.logs.FilterMessageSnippet("is a proxy").Len() > 0 })
 	// That is what a lookup does whose examination of the certificates has timed out.
-	if err := c.adopt([]string{behind.Addr}, false); err != nil {
+	if err := c.discovery.adopt([]string{behind.Addr}, false); err != nil {
 		t.Fatal(err)
 	}
 	c.awaitState(behind.Addr, "MISCONFIGURED")
-	if err := c.lookup(t.Context()); err != nil || len(c.IDs()) != 1 {
+	if err := c.discovery.lookup(t.Context()); err != nil || len(c.IDs()) != 1 {
 		t.Errorf("after the lookup (error %v), the upstreams are %v, want only the proxy", err, c.IDs())
 	}
 }
@@ -90,7 +90,7 @@ func TestDiscoveredAddressesNeedAVerifiedServer(t *testing.T) {
 	c := build(t, func() (*rest.Config, error) {
 		return &rest.Config{Host: all[0].URL, TLSClientConfig: rest.TLSClientConfig{Insecure: true}}, nil
 	})
-	if err := c.lookup(t.Context()); !errors.Is(err, errUnverified) {
+	if err := c.discovery.lookup(t.Context()); !errors.Is(err, errUnverified) {
 		t.Errorf("error %v", err)
 	}
 }
@@ -100,7 +100,7 @@ func TestServersBehindAProxyAreNotAdopted(t *testing.T) {
 	front[0].SetEndpoints(behind[0].Addr, behind[1].Addr)
 	c := run(t, front, discovers)
 	for range 2 {
-		if err := c.lookup(t.Context()); err != nil {
+		if err := c.discovery.lookup(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -15,13 +15,14 @@ import (
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
 // A DNS name with several addresses becomes several upstreams, one for each address, so that each
-// address has its own health. Until a name has had several addresses, it is one upstream that is
-// dialled by name, and logs and metrics show that name.
+// address has its own health. Until one of those addresses works, the name is an upstream too, which
+// is dialled by name.
 
 const (
 	// resolveInterval is how often names are looked up, and how long a lookup may take.
@@ -48,16 +49,10 @@ type address struct {
 // resolver follows the addresses of a cluster's names.
 type resolver struct {
 	cluster *Cluster
-	lookup  LookupFunc    // nil if each name is one upstream
-	early   chan struct{} // has capacity 1, and signals that a name's addresses may have changed
-}
-
-// trigger triggers a lookup of the names before the next regular one. It does not block.
-func (r *resolver) trigger() {
-	select {
-	case r.early <- struct{}{}:
-	default:
-	}
+	lookup  LookupFunc // nil if each name is one upstream
+	early   signal     // a name's addresses may have changed
+	// addresses has those of each name that has had several, by the name's host:port.
+	addresses published[map[string][]address]
 }
 
 // run looks up the servers' names at intervals, until ctx ends.
@@ -84,35 +79,30 @@ func (r *resolver) run(ctx context.Context) error {
 // A name whose lookup fails keeps its addresses.
 func (r *resolver) resolve(ctx context.Context, now time.Time) {
 	c := r.cluster
-	c.mu.Lock()
-	before := c.addresses
-	c.mu.Unlock()
-	next := make(map[string][]address)
-	var split []string // names that were one upstream until now
+	before, next := r.addresses.load(), make(map[string][]address)
 	for _, u := range r.namedServers() {
 		name := upstream.HostPort(u)
 		had := before[name]
 		listed := r.listed(ctx, u, had)
 		if had == nil && listed != nil {
-			split = append(split, name)
-			had = []address{{id: name, lost: now, leaving: true}}
+			had = []address{{id: name}}
 		}
 		if had != nil {
-			next[name] = r.follow(had, listed, now)
+			next[name] = r.follow(name, had, listed, now)
 		}
 	}
-	if maps.EqualFunc(before, next, slices.Equal) {
-		return
+	if !maps.EqualFunc(before, next, slices.Equal) {
+		r.addresses.store(next)
+		if err := c.roster.update(); err != nil {
+			c.log.Warn("cannot use the addresses of the API servers' names; keeping the previous ones", zap.Error(err))
+		}
 	}
-	c.mu.Lock()
-	c.addresses = next
-	c.mu.Unlock()
-	if err := c.update(); err != nil {
-		c.log.Warn("cannot use the addresses of the API servers' names; keeping the previous ones", zap.Error(err))
-		return
-	}
-	for _, name := range split { // move the streams, because a name's probes cannot tell which address a stream uses
-		c.inBackground(func(ctx context.Context) { c.hooks.Drain(ctx, name) })
+	for name, addresses := range next {
+		// No probe watches over a stream that was opened by name. Those that cannot move stay, as
+		// they would with kubectl.
+		if c.member(name) == nil && slices.ContainsFunc(addresses, func(a address) bool { return c.group.State(a.id) == health.Ready }) {
+			c.tasks.run(func(ctx context.Context) { c.hooks.MoveWatches(ctx, name) })
+		}
 	}
 }
 
@@ -152,24 +142,24 @@ func (r *resolver) listed(ctx context.Context, server *url.URL, had []address) [
 		return nil // this is one server, and package net tries both its IPv4 and its IPv6 address
 	}
 	// Many hosts have no route for either IPv4 or IPv6. Leave out a family that does not work, or
-	// its addresses would be DOWN for ever.
+	// its addresses would be DOWN for ever. It comes back as soon as the other family fails.
 	listed := slices.Concat(v4, v6)
-	switch works4, works6 := slices.ContainsFunc(v4, r.usable), slices.ContainsFunc(v6, r.usable); {
+	switch works4, works6 := slices.ContainsFunc(v4, r.works), slices.ContainsFunc(v6, r.works); {
 	case works4 && !works6:
 		listed = v4
 	case works6 && !works4:
 		listed = v6
 	}
-	if !slices.Equal(listed, listedIn(had)) {
+	if !slices.Equal(listed, listedIn(name, had)) {
 		r.cluster.log.Info("the name of an API server has other addresses", zap.String("name", host), zap.Strings("addresses", listed))
 	}
 	return listed
 }
 
 // listedIn returns the addresses that a name had at its last lookup.
-func listedIn(addresses []address) (ids []string) {
+func listedIn(name string, addresses []address) (ids []string) {
 	for _, a := range addresses {
-		if a.lost.IsZero() {
+		if a.lost.IsZero() && a.id != name {
 			ids = append(ids, a.id)
 		}
 	}
@@ -179,15 +169,18 @@ func listedIn(addresses []address) (ids []string) {
 // follow returns the addresses of a name after a lookup. An address that is no longer listed stays
 // an upstream until its last request has ended. A change in DNS must not end a shell, and the
 // address must still be probed so that its watches move if it stops answering.
-func (r *resolver) follow(had []address, listed []string, now time.Time) (next []address) {
+func (r *resolver) follow(name string, had []address, listed []string, now time.Time) (next []address) {
 	if len(listed) == 0 {
-		listed = listedIn(had)
+		listed = listedIn(name, had)
 	}
 	for _, id := range listed {
 		next = append(next, address{id: id})
 	}
 	for _, a := range had {
-		if slices.Contains(listed, a.id) || a.leaving && !a.lost.Equal(now) && !r.busy(a.id) {
+		if a.id == name && !slices.ContainsFunc(listed, r.works) {
+			next = append(next, a)
+		}
+		if a.id == name || slices.Contains(listed, a.id) || a.leaving && !r.cluster.busy(a.id) {
 			continue
 		}
 		if a.lost.IsZero() {
@@ -195,19 +188,15 @@ func (r *resolver) follow(had []address, listed []string, now time.Time) (next [
 		}
 		// Another machine may have the address by now. Without verified certificates, that machine
 		// would get the credential.
-		a.leaving = a.leaving || !r.usable(a.id) || now.Sub(a.lost) >= unlistedFor || !verifies(r.cluster.kubeconfig.Endpoint())
+		a.leaving = a.leaving || !r.works(a.id) || now.Sub(a.lost) >= unlistedFor || !verifies(r.cluster.kubeconfig.Endpoint())
 		next = append(next, a)
 	}
 	return next
 }
 
-// usable reports whether an upstream may get requests.
-func (r *resolver) usable(id string) bool {
-	s, ok := r.cluster.group.Status(id)
-	return ok && class(s.State, s.Cause) < balancer.Down
-}
-
-// busy reports whether an upstream has requests.
-func (r *resolver) busy(id string) bool {
-	return slices.ContainsFunc(r.cluster.pool.Status(), func(m balancer.MemberStatus) bool { return m.ID == id && m.InFlight+m.Streams > 0 })
+// works reports whether an upstream has answered a probe, and may still get requests.
+func (r *resolver) works(id string) bool {
+	s, _ := r.cluster.group.Status(id)
+	m := r.cluster.member(id)
+	return m != nil && m.answered.Load() && class(s.State, s.Cause) < balancer.Down
 }

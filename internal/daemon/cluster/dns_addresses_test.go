@@ -95,9 +95,9 @@ func TestEachAddressOfANameIsAnUpstream(t *testing.T) {
 	c.resolved(0, "localhost") // one server
 	n.list("192.0.2.9", "192.0.2.2", "192.0.2.2")
 	c.resolved(0, "192.0.2.2 192.0.2.9 localhost")
-	c.awaitCall("drain localhost:443")
-	c.resolved(0, "192.0.2.2 192.0.2.9")
 	c.awaitState("192.0.2.2:443", "READY")
+	c.resolved(0, "192.0.2.2 192.0.2.9")
+	c.awaitCall("move watches localhost:443")
 	c.awaitState("192.0.2.9:443", "DOWN")
 
 	if _, code, err := c.route.Get(t.Context(), "/api", "application/json"); code != http.StatusOK {

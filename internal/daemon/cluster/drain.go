@@ -10,17 +10,17 @@ import (
 // addresses. The list may name upstreams that the cluster does not have yet.
 func (c *Cluster) SetDrained(upstreams []string) {
 	var newly []string
-	c.mu.Lock()
-	for id, m := range c.members {
-		if m.in(upstreams) && !m.in(c.drained) {
+	c.roster.mu.Lock()
+	for id, m := range c.roster.withByName() {
+		if m.in(upstreams) && !m.in(c.roster.drained) {
 			newly = append(newly, id)
 		}
 	}
-	c.drained = upstreams
-	c.syncDrained()
-	c.mu.Unlock()
+	c.roster.drained = upstreams
+	c.roster.syncDrained()
+	c.roster.mu.Unlock()
 	for _, id := range newly {
-		c.inBackground(func(ctx context.Context) { c.hooks.Drain(ctx, id) })
+		c.tasks.run(func(ctx context.Context) { c.hooks.Drain(ctx, id) })
 	}
 }
 
@@ -29,21 +29,19 @@ func (m *member) in(upstreams []string) bool {
 	return slices.Contains(upstreams, m.name) || m.address != "" && slices.Contains(upstreams, m.address)
 }
 
-// syncDrained brings the pool in line with c.drained. c.mu is held.
-func (c *Cluster) syncDrained() {
-	for _, s := range c.pool.Status() {
-		m := c.members[s.ID]
-		if want := m.leaving || m.in(c.drained); want != s.Draining {
-			c.pool.Drain(s.ID, want)
+// syncDrained brings the pool in line with r.drained. r.mu is held.
+func (r *roster) syncDrained() {
+	for _, s := range r.cluster.pool.Status() {
+		m := r.all()[s.ID]
+		if want := m.leaving || m.in(r.drained); want != s.Draining {
+			r.cluster.pool.Drain(s.ID, want)
 		}
 	}
 }
 
 // Named returns the IDs of the upstreams that a drain of the given name or address affects.
 func Named(c *Cluster, upstream string) (ids []string) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for id, m := range c.members {
+	for id, m := range c.roster.all() {
 		if m.in([]string{upstream}) {
 			ids = append(ids, id)
 		}

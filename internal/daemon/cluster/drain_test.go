@@ -19,7 +19,7 @@ func TestThePoolFollowsWhatIsDrained(t *testing.T) {
 			t.Errorf("drained %v: the pool says %v", drained, draining())
 		}
 		c.pool.Drain(id, !want)
-		if err := c.refresh(); err != nil {
+		if err := c.roster.refresh(); err != nil {
 			t.Fatal(err)
 		}
 		if draining() != want {

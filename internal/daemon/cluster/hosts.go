@@ -29,13 +29,13 @@ import (
 type hostFollower struct {
 	cluster      *Cluster
 	known        hosts.Upstreams
-	heard        chan struct{} // has capacity 1, and signals to run that a probe has new information
-	serverIsHost atomic.Bool   // the kubeconfig's server is a host, so API servers must not be discovered
+	heard        signal      // a probe has new information for run
+	serverIsHost atomic.Bool // the kubeconfig's server is a host, so API servers must not be discovered
 
 	answered     chan struct{} // closed when some probe has shown whether the upstreams are hosts
 	answeredOnce sync.Once
 
-	mu      sync.Mutex     // never held while Cluster.mu is taken
+	mu      sync.Mutex     // never held while roster.mu is taken
 	origin  string         // the origin of the kubeconfig that service belongs to; guarded by mu
 	service *hosts.Service // guarded by mu
 	saved   []byte         // guarded by mu
@@ -117,7 +117,7 @@ func (f *hostFollower) probed(m *member, path string, began time.Time, r health.
 	case r.Revoked:
 		r.Err = errors.New(hosts.RevokedMessage)
 		f.known.Revoked(id)
-	case r.Host != nil, r.Kind == health.Pass && r.Code != http.StatusUnauthorized:
+	case r.Host != nil, admitted(r):
 		first := r.Host != nil && !f.known.Any()
 		if f.known.Accepted(id, began, r.Host != nil); first {
 			c.groups.RefreshSoon() // until now, the upstreams may have run an earlier release
@@ -132,6 +132,12 @@ func (f *hostFollower) probed(m *member, path string, began time.Time, r health.
 		return judgeReport(r, path)
 	}
 	return r
+}
+
+// admitted reports whether a probe has passed with an answer that a host would have replaced by
+// its report.
+func admitted(r health.Result) bool {
+	return r.Kind == health.Pass && r.Code != http.StatusUnauthorized && r.Code != http.StatusTooManyRequests
 }
 
 // noteHostList records the list of hosts in a probe's result, if the upstream may get requests.
@@ -155,10 +161,7 @@ func (f *hostFollower) noteHostList(m *member, r health.Result, usable bool) {
 		f.answeredOnce.Do(func() { close(f.answered) })
 	}
 	if f.known.Any() {
-		select {
-		case f.heard <- struct{}{}:
-		default:
-		}
+		f.heard.send()
 	}
 }
 
@@ -220,7 +223,7 @@ func (f *hostFollower) run(ctx context.Context) error {
 		if changed, was := f.follow(), serverIsHost; changed || was != f.serverIsHost.Load() {
 			serverIsHost = f.serverIsHost.Load()
 			had := c.IDs()
-			if err := c.update(); err != nil {
+			if err := c.roster.update(); err != nil {
 				c.log.Warn("cannot use the advertised hosts; keeping the previous ones", zap.Error(err))
 			}
 			f.leaveRemoved(had)
@@ -235,7 +238,7 @@ func (f *hostFollower) leaveRemoved(had []string) {
 	for _, id := range had {
 		if slices.Contains(removed, strings.ToLower(id)) && c.member(id) == nil {
 			c.log.Warn("an operator has removed the host; it gets no more requests or credentials", zap.String("host", id))
-			c.retire(id)
+			c.roster.retire(id)
 		}
 	}
 }
@@ -246,10 +249,8 @@ func (f *hostFollower) follow() (changed bool) {
 	standings := make(map[string]hosts.Standing)
 	for _, m := range c.pool.Status() {
 		s, _ := c.group.Status(m.ID)
-		c.mu.Lock()
-		// A host that waits for the kubeconfig's server does not count as probed.
-		probed := c.members[m.ID] != nil && c.members[m.ID].probed
-		c.mu.Unlock()
+		member := c.member(m.ID)
+		probed := member != nil && member.probed.Load() // a host that waits for the kubeconfig's server is not
 		down := probed && !s.LastProbe.IsZero() && class(s.State, s.Cause) >= balancer.Down
 		standings[m.ID] = hosts.Standing{Down: down, Away: s.State == health.Down, Busy: m.InFlight+m.Streams > 0}
 	}
@@ -290,6 +291,9 @@ func (f *hostFollower) areHosts(ctx context.Context) bool {
 // APIServices which groups are aggregated. Without that, the client's watches of custom resources
 // could not be resumed.
 func (f *hostFollower) get(ctx context.Context, path, accept string) (body []byte, status int, err error) {
+	if f.cluster.usage.resting.Load() {
+		return nil, 0, errResting
+	}
 	get := f.cluster.route.Get
 	if strings.HasSuffix(path, "/apiservices") && f.areHosts(ctx) {
 		if body, status, err := get(ctx, hosts.GroupsPath, accept); err == nil && status == http.StatusOK {
@@ -302,7 +306,7 @@ func (f *hostFollower) get(ctx context.Context, path, accept string) (body []byt
 // Report returns what this host tells its own clients about a cluster, without the list of hosts.
 func Report(c *Cluster) hosts.Report {
 	r, servers := hosts.Report{Cluster: c.name}, c.group.Snapshot()
-	r.UID, r.UIDHidden = c.identity.Load().known()
+	r.UID, r.UIDHidden = c.prober.identity.Load().known()
 	ready := slices.ContainsFunc(servers, func(s health.Status) bool { return s.State == health.Ready })
 	unprobed := !slices.ContainsFunc(servers, func(s health.Status) bool { return !s.LastProbe.IsZero() })
 	switch {

@@ -21,7 +21,7 @@ type identity struct {
 	uid        string        // the UID of the namespace kube-system; empty if it is not known
 	hidden     bool          // the cluster does not let the credential read the UID
 	guessed    bool          // neither the kubeconfig's server nor the remembered UID has confirmed the identity
-	several    bool          // the cluster has had more than one direct route
+	several    bool          // the kubeconfig's name has had several addresses, or another one has had a proof
 	remembered string        // the UID that the cluster had earlier
 	epoch      int           // incremented when the identity changes; a proof from an earlier epoch is void
 	changed    chan struct{} // closed and replaced after each verdict
@@ -38,37 +38,32 @@ type claim struct {
 type claimKind uint8
 
 const (
-	// unanswered means that the address was not asked, or has not answered so far.
+	// unanswered means that the address was not asked, has not answered, or refuses the credential.
 	unanswered claimKind = iota
 	// shown means that the address has shown a UID.
 	shown
 	// withheld means that the address does not let the credential read the UID.
 	withheld
-	// unauthenticated means that the address refuses the credential, or that there is currently no
-	// credential.
-	unauthenticated
+	// unfamiliar means that the address has given an answer that is neither Kubernetes' nor a host's.
+	unfamiliar
 )
 
 // role describes an address in relation to the cluster's other addresses.
 type role struct {
 	own          bool // it is the kubeconfig's server, or an address that the server's name has now
-	alone        bool // it is the kubeconfig's server, and there has never been another direct route
+	alone        bool // it is the kubeconfig's server, and the cluster has never had several
 	namedHost    bool // the kubeconfig lists it as a host, or it is a configured server beside hosts
 	discovered   bool // it comes from EndpointSlices
 	ownFails     bool // every address of the kubeconfig's server has failed its latest probe
 	ready        bool // it passes this probe; a 403 counts only then, since a starting server forbids everything
 	proved       bool // it has a proof that still holds
 	othersProved bool // another address has a proof
+	foreign      bool // the last UID that it showed was another cluster's
 }
 
-// standing says whether an address may get requests.
-type standing uint8
-
-const (
-	unproved standing = iota
-	exempt            // the kubeconfig's server cannot be compared, but there is no better address
-	proved
-)
+// exempt reports whether an address gets requests without a proof: it is the kubeconfig's server,
+// and no address is known to be better.
+func (r role) exempt() bool { return r.own && !r.foreign && (r.alone || !r.othersProved) }
 
 // errUnsettled is the verdict on other addresses while the kubeconfig's server may still answer.
 var errUnsettled = errors.New("not used until the kubeconfig's server has shown which cluster this is")
@@ -76,46 +71,52 @@ var errUnsettled = errors.New("not used until the kubeconfig's server has shown 
 // foreignAddressError is the verdict on an address that certainly does not belong to the cluster.
 type foreignAddressError struct{ error }
 
+func (e foreignAddressError) Unwrap() error { return e.error }
+
+var errOtherUID = errors.New("belongs to another cluster")
+
 func otherCluster(uid, want string) error {
-	return foreignAddressError{fmt.Errorf("belongs to another cluster: the UID of its kube-system namespace is %s, not %s", uid, want)}
+	return foreignAddressError{fmt.Errorf("%w: the UID of its kube-system namespace is %s, not %s", errOtherUID, uid, want)}
 }
 
 // settled reports whether the cluster's UID is known or known to be hidden, so that addresses can
 // be compared with it. id.mu is held.
 func (id *identity) settled() bool { return id.uid != "" || id.hidden }
 
-// judge returns the standing of an address after a claim. An error says why the address must not
-// get requests. id.mu is held.
-func (id *identity) judge(c claim, r role) (standing, error) {
+// judge reports whether an address has a proof after a claim. An error says why the address must
+// not get requests. id.mu is held.
+func (id *identity) judge(c claim, r role) (proved bool, err error) {
 	if err := id.learn(c, r); err != nil {
-		return unproved, err
+		return false, err
 	}
 	hides := c.kind == withheld
 	switch {
-	case c.kind == shown && c.uid == id.uid, hides && id.hidden:
-		return proved, nil
+	case c.kind == shown && c.uid == id.uid:
+		return true, nil
 	case c.kind == shown && id.uid != "":
-		return unproved, otherCluster(c.uid, id.uid)
+		return false, otherCluster(c.uid, id.uid)
+	case r.foreign:
+		return false, errors.New("has belonged to another cluster, and has not shown this one's UID since")
+	case hides && id.hidden:
+		return true, nil
 	case hides && r.namedHost && !c.host && (id.settled() || r.ownFails):
-		return proved, nil // a host of v0.1.0 sends no report, and the client may not read the UID itself
-	case r.proved && !c.host && c.kind != shown:
-		return proved, nil // the process that gave the proof is still there
-	case r.own && (hides || c.kind == unauthenticated) && (r.alone || !r.othersProved):
-		return exempt, nil
-	case r.alone, r.own && !id.settled():
-		return unproved, nil
-	case !id.settled() && !r.ownFails:
-		return unproved, errUnsettled
+		return true, nil // a host of v0.1.0 sends no report, and the client may not read the UID itself
+	case r.proved && !c.host && (hides || c.kind == unanswered):
+		return true, nil // the process that gave the proof is still there
+	case r.exempt():
+		return false, nil
+	case !id.settled() && !r.ownFails && !r.own:
+		return false, errUnsettled
 	case c.kind == shown:
-		return unproved, errors.New("not proved to belong to the cluster: it shows a UID, but the kubeconfig's server has shown none to compare with")
+		return false, errors.New("not proved to belong to the cluster: it shows a UID, but the kubeconfig's server has shown none to compare with")
 	}
-	return unproved, fmt.Errorf("not proved to belong to the cluster: %w", c.why)
+	return false, fmt.Errorf("not proved to belong to the cluster: %w", c.why)
 }
 
 // learn takes the cluster's identity from a claim, if the address is entitled to define it. The
 // kubeconfig's server always is. Another address is entitled only while that server fails.
 func (id *identity) learn(c claim, r role) error {
-	hides := c.kind == withheld && r.ready
+	hides := r.ready && (c.kind == withheld || c.kind == unfamiliar && r.own) // a gateway may have error pages
 	decides := r.own && (!id.settled() || id.guessed)
 	standsIn := !r.own && !id.settled() && r.ownFails && (id.remembered != "" || !id.moved || !r.discovered)
 	switch {
@@ -131,7 +132,7 @@ func (id *identity) learn(c claim, r role) error {
 		id.hidden = false
 	case hides && !id.hidden && (decides || standsIn && id.remembered == ""):
 		id.setUID("", !r.own)
-	case hides && r.proved && !c.host && !r.namedHost:
+	case hides && c.kind == withheld && r.proved && !c.host && !r.namedHost:
 		id.hidden = true // the credential may no longer read the UID
 	}
 	return nil

@@ -28,14 +28,14 @@ func (c *Cluster) CheckIdentity(ctx context.Context) error {
 		*member
 		uid string // empty if it is not known
 	}
-	members := allMembers(c)
+	members := c.roster.all()
 	answers := make(chan answer, len(members))
 	for id, m := range members {
 		a, t := answer{member: m}, health.Target{ID: id, URL: m.url, Address: m.address}
 		comparing.Go(func() {
 			ctx, done := probeOf(ctx, m)
 			defer done()
-			a.uid, _ = c.prober.ClusterIdentity(ctx, t)
+			a.uid, _ = c.prober.http.ClusterIdentity(ctx, t)
 		}, func() { answers <- a })
 	}
 	var known []answer
@@ -56,7 +56,7 @@ func (c *Cluster) CheckIdentity(ctx context.Context) error {
 	}
 	for _, a := range known {
 		// If this fails, the first probe reports it.
-		_ = c.proofs.decide(a.member, evidence{claim: claim{kind: shown, uid: a.uid}})
+		_ = c.prober.decide(a.member, evidence{claim: claim{kind: shown, uid: a.uid}})
 	}
 	return nil
 }

@@ -20,7 +20,7 @@ func TestTheRuleForAddresses(t *testing.T) {
 	var (
 		prod, hidden, unknown = state{uid: "prod"}, state{hidden: true}, state{}
 		showsProd, showsOther = claim{kind: shown, uid: "prod"}, claim{kind: shown, uid: "other"}
-		silent, forbids       = claim{}, claim{kind: withheld}
+		silent, forbids, page = claim{}, claim{kind: withheld}, claim{kind: unfamiliar}
 		own, other, standIn   = role{own: true, ready: true}, role{ready: true}, role{ready: true, ownFails: true}
 	)
 	for _, test := range []struct {
@@ -40,10 +40,16 @@ func TestTheRuleForAddresses(t *testing.T) {
 		{"also at the kubeconfig's server", prod, showsOther, own, misfit, prod},
 		{"unless that is the only one", prod, showsOther, role{own: true, alone: true}, passes, state{uid: "other"}},
 		{"no answer is no proof", prod, silent, other, refused, prod},
-		{"not even at the kubeconfig's server", prod, silent, own, refused, prod},
+		{"not even at the kubeconfig's server, while another has one", prod, silent, role{own: true, othersProved: true}, refused, prod},
+		{"that server needs none while no other has one", prod, silent, own, allowed, prod},
+		{"unless it has shown another cluster", prod, silent, role{own: true, foreign: true}, refused, prod},
+		{"which a 403 does not make up for", hidden, forbids, role{own: true, foreign: true}, refused, hidden},
+		{"only the right UID does", prod, showsProd, role{own: true, foreign: true}, passes, prod},
+		{"a web page is no proof", hidden, page, other, refused, hidden},
+		{"not at a listed host either", prod, page, role{namedHost: true}, refused, prod},
+		{"and it ends a proof", prod, page, role{ready: true, proved: true}, refused, prod},
+		{"the kubeconfig's server may be a gateway that hides the UID with one", unknown, page, own, allowed, hidden},
 		{"nor where the cluster hides its UID", hidden, silent, other, refused, hidden},
-		{"a refused credential is no proof", prod, claim{kind: unauthenticated}, other, refused, prod},
-		{"but the kubeconfig's server may explain that to clients", prod, claim{kind: unauthenticated}, own, allowed, prod},
 		{"a 403 is no proof where the cluster shows its UID", prod, forbids, other, refused, prod},
 		{"not even at the kubeconfig's server, beside one with a proof", prod, forbids, role{own: true, ready: true, othersProved: true}, refused, prod},
 		{"a server with a proof keeps it while it is busy", prod, silent, role{proved: true}, passes, prod},
@@ -68,14 +74,14 @@ func TestTheRuleForAddresses(t *testing.T) {
 			b := test.before
 			id := &identity{uid: b.uid, remembered: b.remembered, hidden: b.hidden, guessed: b.guessed, moved: b.moved}
 			test.claim.why = errors.New("no UID")
-			standing, err := id.judge(test.claim, test.role)
+			proved, err := id.judge(test.claim, test.role)
 			got := refused
 			switch {
 			case errors.As(err, new(foreignAddressError)):
 				got = misfit
 			case errors.Is(err, errUnsettled):
 				got = waits
-			case standing == proved:
+			case proved:
 				got = passes
 			case err == nil:
 				got = allowed

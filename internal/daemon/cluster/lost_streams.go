@@ -52,7 +52,7 @@ func (l *losses) note(result, reason string, gap time.Duration) {
 		return
 	}
 	if l.add(continued) {
-		l.cluster.inBackground(l.report)
+		l.cluster.tasks.run(l.report)
 	}
 }
 

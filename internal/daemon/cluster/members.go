@@ -9,10 +9,10 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"sync/atomic"
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/auth"
-	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/gossip"
 	"github.com/kuberelay/kuberelay/health"
@@ -36,6 +36,7 @@ type member struct {
 	generation uint64        // the generation of the kubeconfig's endpoint
 	key        string        // gossip.UpstreamID
 	through    relay.Peer    // zero for a direct route
+	proxy      *url.URL      // the egress proxy of a direct route, if any
 	dial       relay.Connect // opens a TCP connection over the member's route, for a probe
 	connect    relay.Connect // does the same for requests, if the member has a proof
 	proof      *proof
@@ -43,117 +44,32 @@ type member struct {
 	*known
 }
 
-// known is what has been found out about a member. It is guarded by Cluster.mu.
+// known is what has been found out about a member.
 type known struct {
-	original    bool // the cluster had the member before any server was READY
-	announced   bool // the member's first state was logged
-	assumed     bool // the member's class comes from peers, until its first probe
-	probed      bool // the member was probed at least once
-	version     health.Version
-	versionRead bool // the version was read since the probes last lost their connection
+	original bool         // the cluster had the member before any server was READY
+	probed   atomic.Bool  // the member was probed at least once
+	answered atomic.Bool  // it has answered a probe
+	restarts atomic.Int64 // how many probes have failed in a way that suggests a stopped or starting process
+
+	// Guarded by roster.mu.
+	announced    bool // the member's first state was logged
+	assumed      bool // the member's class is not that of its state, until its first probe
+	version      health.Version
+	versionRead  bool // the version was read since the probes last lost their connection
+	versionFails int  // how often in a row the version could not be read
 }
 
-// update calls refresh, and then reports the change to the hooks.
-func (c *Cluster) update() error {
-	if err := c.refresh(); err != nil {
-		return err
-	}
-	c.hooks.Changed()
-	return nil
-}
+// own reports whether the member is the kubeconfig's server, or an address that its name has now.
+func (m *member) own() bool { return m.source == admin.SourceKubeconfig && !m.unlisted && !m.relayed() }
 
-// refresh brings the upstreams in line with the kubeconfig, the configuration and the last
-// discovery. Upstreams that stay keep their connections. Removed upstreams may finish their
-// requests. After an error, nothing has changed.
-func (c *Cluster) refresh() error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.closed {
-		return nil
-	}
-	wanted, order, err := plan(c, c.config.Load())
-	if err != nil {
-		return err
-	}
-	targets := make([]health.Target, 0, len(order))
-	for _, id := range order {
-		m := wanted[id]
-		initial := health.Suspect
-		if m.source == admin.SourceDiscovered || m.relayed() {
-			initial = health.Down
-		}
-		targets = append(targets, health.Target{ID: id, URL: m.url, Address: m.address, Initial: initial})
-		if back := c.removed[id]; back != nil {
-			back()
-			delete(c.removed, id)
-		}
-	}
-	old := c.members
-	c.members = wanted
-	c.group.Set(targets)
-	c.fillPool(order)
-	for id, m := range old {
-		if now := wanted[id]; now == nil || now.upstream != m.upstream {
-			m.upstream.Close()
-			c.prober.Forget(id)
-		}
-	}
-	return nil
-}
-
-// plan lists the upstreams that the cluster would have under a configuration, and creates the new
-// ones. c.mu is held.
-func plan(c *Cluster, with *config.Cluster) (wanted map[string]*member, order []string, err error) {
-	endpoint := c.kubeconfig.Endpoint()
-	var discovered []string
-	discovers := with.Discovery.Mode == config.DiscoverEndpoints
-	if discovers && !c.hosts.serverIsHost.Load() {
-		discovered = c.discovered
-	}
-	if wanted, order, err = membersOf(endpoint, with.Servers, c.addresses, discovered); err != nil {
-		return nil, nil, err
-	}
-	if discovers {
-		advertised, removed := c.hosts.members(endpoint)
-		order = dropHosts(wanted, addHosts(wanted, order, endpoint, advertised), removed)
-	}
-	order = addRelayed(wanted, order, c.relayed)
-	identity := c.proofs.identityOf(endpoint)
-	for id, m := range wanted {
-		before := c.members[id]
-		m.proof = &proof{identity: identity}
-		if before != nil && before.proof.identity == identity && before.url.String() == m.url.String() && before.through == m.through {
-			m.proof = before.proof
-		}
-		if before != nil && before.proof == m.proof && before.same(m) {
-			m.upstream, m.dial, m.connect, m.tls, m.known = before.upstream, before.dial, before.connect, before.tls, before.known
-			continue
-		}
-		m.known = &known{original: !c.everReady.Load()}
-		if err = m.open(c, id, endpoint); err != nil {
-			return nil, nil, err
-		}
-	}
-	return wanted, order, nil
-}
+// byName reports whether the member is the kubeconfig's server, reached as kubectl would reach it.
+func (m *member) byName() bool { return m.own() && m.address == "" }
 
 // same reports whether the connections of one member can be kept for another member with the same
 // route. They cannot if the server name differs, as it may between a discovered and a configured
 // server.
 func (m *member) same(other *member) bool {
 	return m.generation == other.generation && (m.tls == nil || m.tls.ServerName == other.tls.ServerName)
-}
-
-// fillPool gives the balancer the members with their states. c.mu is held.
-func (c *Cluster) fillPool(order []string) {
-	c.metrics.SetUpstreams(c.name, order)
-	members := make([]balancer.Member[*upstream.Upstream], 0, len(order))
-	for _, s := range c.group.Snapshot() {
-		members = append(members, balancer.Member[*upstream.Upstream]{ID: s.ID, Value: c.members[s.ID].upstream, Class: class(s.State, s.Cause)})
-		c.metrics.Upstream(c.name, s.ID).State(s.State.String())
-	}
-	c.pool.Set(members)
-	c.syncDrained()
 }
 
 // membersOf lists the upstreams by host:port. The addresses of the kubeconfig's server come first.
@@ -225,47 +141,30 @@ func withHost(u *url.URL, host string) *url.URL {
 func verifies(e *auth.Endpoint) bool { return e.TLS != nil && !e.TLS.InsecureSkipVerify }
 
 // open gives the member its upstream, which has no connections yet.
-func (m *member) open(c *Cluster, id string, endpoint *auth.Endpoint) error {
-	direct, err := dialOf(c, id, m, endpoint)
-	if err != nil {
-		return err
+func (m *member) open(c *Cluster, id string, endpoint *auth.Endpoint) (err error) {
+	dial := c.dialName
+	if m.relayed() {
+		dial = dialThrough(c, id, m.through)
+	} else if m.proxy, err = endpoint.Proxy(&http.Request{URL: m.url, Header: http.Header{}}); m.proxy != nil {
+		dial, err = h1.ProxyDial(m.proxy, dial, nil)
 	}
-	address, dial := cmp.Or(m.address, m.name), c.proofs.provedDial(id, m.proof, direct)
-	m.dial = func(ctx context.Context) (net.Conn, error) { return direct(ctx, "tcp", address) }
-	m.connect = func(ctx context.Context) (net.Conn, error) { return dial(ctx, "tcp", address) }
+	if err != nil {
+		return fmt.Errorf("egress proxy for %s: %w", m.url.Host, err)
+	}
+	address, proved := cmp.Or(m.address, m.name), c.prober.provedDial(id, m.proof, dial)
+	direct := m.byName()
+	evidence := silence.Source(func() silence.Evidence {
+		e := c.group.Evidence(id)
+		e.Direct = direct
+		return e
+	})
+	m.dial = func(ctx context.Context) (net.Conn, error) { return dial(ctx, "tcp", address) }
+	m.connect = func(ctx context.Context) (net.Conn, error) {
+		return evidence.Dial(ctx, silence.QuickDial, func(ctx context.Context) (net.Conn, error) { return proved(ctx, "tcp", address) })
+	}
 	m.upstream = upstream.New(upstream.Options{
-		Cluster: c.name, ID: id, URL: m.url, Address: m.address, Origin: endpoint.Origin, Generation: m.generation, TLS: m.tls, Dial: dial,
-		MaxDials: m.maxDials(), Evidence: func() silence.Evidence { return c.group.Evidence(id) },
+		Cluster: c.name, ID: id, URL: m.url, Address: m.address, Origin: endpoint.Origin, Generation: m.generation, TLS: m.tls, Dial: proved,
+		MaxDials: m.maxDials(), Evidence: evidence,
 	})
 	return nil
-}
-
-// dialOf returns the dial func of a member's route.
-func dialOf(c *Cluster, id string, m *member, endpoint *auth.Endpoint) (h1.DialFunc, error) {
-	if m.relayed() {
-		return dialThrough(c, id, m.through), nil
-	}
-	dial := c.dial
-	if dial == nil {
-		dial = h1.NewDialer().DialContext
-	}
-	via, err := endpoint.Proxy(&http.Request{URL: m.url, Header: http.Header{}})
-	if err != nil {
-		return nil, fmt.Errorf("egress proxy for %s: %w", m.url.Host, err)
-	}
-	if via != nil {
-		if dial, err = h1.ProxyDial(via, dial, nil); err != nil {
-			return nil, fmt.Errorf("egress proxy for %s: %w", m.url.Host, err)
-		}
-	}
-	return dial, nil
-}
-
-func (c *Cluster) member(id string) *member { return allMembers(c)[id] }
-
-// allMembers returns the members by their IDs. The map is replaced, never changed.
-func allMembers(c *Cluster) map[string]*member {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.members
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"net"
-	"net/http"
 
 	"github.com/kuberelay/kuberelay/internal/passthrough"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
@@ -17,7 +16,7 @@ func Passthrough(c *Cluster) passthrough.Cluster {
 		Route:   c.route,
 		Members: func() []passthrough.Member { return describeMembers(c) },
 		Dial: func(ctx context.Context, id string) (net.Conn, error) {
-			m := c.member(id)
+			m := c.roster.withByName()[id]
 			if m == nil {
 				return nil, net.ErrClosed // the member has just been removed
 			}
@@ -31,8 +30,7 @@ func Passthrough(c *Cluster) passthrough.Cluster {
 }
 
 func describeMembers(c *Cluster) []passthrough.Member {
-	members := allMembers(c)
-	proxyOf := c.kubeconfig.Endpoint().Proxy
+	members := c.roster.all()
 	all := make([]passthrough.Member, 0, len(members))
 	for id, m := range members {
 		d := passthrough.Member{ID: id, Names: []string{m.name}, Silent: c.group.LastResort(id)}
@@ -44,8 +42,8 @@ func describeMembers(c *Cluster) []passthrough.Member {
 		}
 		if !m.relayed() {
 			d.FirstHop = cmp.Or(m.address, m.name)
-			if via, err := proxyOf(&http.Request{URL: m.url, Header: http.Header{}}); err == nil && via != nil {
-				d.FirstHop = upstream.HostPort(via)
+			if m.proxy != nil {
+				d.FirstHop = upstream.HostPort(m.proxy)
 			}
 		}
 		all = append(all, d)

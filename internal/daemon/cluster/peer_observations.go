@@ -10,15 +10,14 @@ import (
 // A name with several addresses also has a key of its own.
 func (c *Cluster) Keys() map[string]string {
 	authority := c.kubeconfig.Endpoint().Authority
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	keys := make(map[string]string, len(c.members))
-	for id, m := range c.members {
+	all := c.roster.all()
+	keys := make(map[string]string, len(all))
+	for id, m := range all {
 		if m.relayed() {
 			continue
 		}
 		keys[id] = m.key
-		if m.address != "" && c.members[m.name] == nil {
+		if m.address != "" && all[m.name] == nil {
 			keys[m.name] = gossip.UpstreamID(m.url.String(), authority)
 		}
 	}
@@ -69,10 +68,10 @@ func (c *Cluster) assume(id string, peers gossip.State) {
 	if !decided {
 		return
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	m := c.members[id]
-	if m == nil || m.probed || m.announced {
+	c.roster.mu.Lock()
+	defer c.roster.mu.Unlock()
+	m := c.roster.all()[id]
+	if m == nil || m.probed.Load() || m.announced {
 		return
 	}
 	if s, ok := c.group.Status(id); ok && s.LastProbe.IsZero() {
@@ -93,13 +92,13 @@ func assumed(peers health.State, own balancer.Class) balancer.Class {
 // probed is called after each probe. After the first one, it replaces an assumed class with this
 // host's own view. It runs before the health group's state includes that probe.
 func (c *Cluster) probed(id string) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	m := c.members[id]
+	c.roster.mu.Lock()
+	defer c.roster.mu.Unlock()
+	m := c.roster.all()[id]
 	if m == nil {
 		return
 	}
-	m.probed = true
+	m.probed.Store(true)
 	if !m.assumed {
 		return
 	}

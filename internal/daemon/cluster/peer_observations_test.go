@@ -12,7 +12,7 @@ import (
 // are used.
 func (c *cluster) want(after string, assumed bool, eligible int) {
 	c.t.Helper()
-	for id, m := range c.members {
+	for id, m := range c.roster.all() {
 		if m.assumed != assumed {
 			c.t.Errorf("%s: the class of %s is assumed: %v, want %v", after, id, m.assumed, assumed)
 		}
@@ -78,7 +78,7 @@ func TestWhatPeersSeeDoesNotReplaceWhatThisHostHasSeen(t *testing.T) {
 	t.Run("before the upstreams were listed again", func(t *testing.T) {
 		c, id := idle(t)
 		c.onProbe(id, health.Result{Kind: health.Timeout})
-		if err := c.refresh(); err != nil {
+		if err := c.roster.refresh(); err != nil {
 			t.Fatal(err)
 		}
 		c.assume(id, gossip.StateReady)

@@ -18,6 +18,10 @@ import (
 // every connection for clients, for kuberelay's own requests and for peers. So neither a health
 // state nor a peer's advice can send a request to an address without a proof.
 
+// proofLasts is how long a proof lasts without a probe. After that, the probes' connection is closed,
+// and nothing would show that the address has changed hands.
+const proofLasts = 30 * time.Second
+
 // proof records whether one member may get requests. It survives a change of the client
 // certificate, but not a change of the cluster's identity.
 type proof struct {
@@ -25,23 +29,24 @@ type proof struct {
 	probing  atomic.Int32 // how many probes are in flight
 
 	// Guarded by identity.mu.
-	standing standing
-	epoch    int   // the identity's epoch when the state was set
-	losses   int   // counts the calls of lose
-	begun    int   // counts the probes
-	judged   int   // the number of the latest probe that has given a verdict
-	verdict  error // the verdict of that probe
-	fails    bool  // that probe has failed
-	code     int   // the probe's HTTP status when the address was last asked for the UID
+	until   time.Time // when the proof lapses; zero if there is none
+	foreign bool      // see [role]
+	epoch   int       // the identity's epoch when those two were set
+	losses  int       // counts the calls of lose
+	begun   int       // counts the probes
+	judged  int       // the number of the latest probe that has given a verdict
+	verdict error     // the verdict of that probe
+	fails   bool      // that probe has failed
+	code    int       // the probe's HTTP status when the address was last asked for the UID
 
 	askAfter   time.Time // the address is not asked for the UID before this time
 	emptySince time.Time // since when a host's reports have had no UID
 }
 
-// identityOf returns the identity of the cluster that a kubeconfig leads to. c.mu is held.
-func (v prover) identityOf(e *auth.Endpoint) *identity {
+// identityOf returns the identity of the cluster that a kubeconfig leads to. c.roster.mu is held.
+func (v *prover) identityOf(e *auth.Endpoint) *identity {
 	c := v.cluster
-	before := c.identity.Load()
+	before := v.identity.Load()
 	if before != nil && before.origin == e.Origin {
 		return before
 	}
@@ -52,58 +57,52 @@ func (v prover) identityOf(e *auth.Endpoint) *identity {
 			id.remembered, _ = before.known()
 		}
 	}
-	c.identity.Store(id)
+	v.identity.Store(id)
 	return id
 }
 
-// current returns the proof's state, or unproved if the cluster's identity has changed since.
-// identity.mu is held.
-func (p *proof) current() standing {
-	if p.epoch != p.identity.epoch {
-		return unproved
-	}
-	return p.standing
+// holds reports whether there is a proof. identity.mu is held.
+func (p *proof) holds() bool { return p.epoch == p.identity.epoch && time.Now().Before(p.until) }
+
+func (p *proof) isForeign() bool {
+	p.identity.mu.Lock()
+	defer p.identity.mu.Unlock()
+	return p.foreign && p.epoch == p.identity.epoch
 }
 
 // lose ends the proof, because another process may have the address from now on.
 func (p *proof) lose() {
 	p.identity.mu.Lock()
 	defer p.identity.mu.Unlock()
-	p.standing, p.emptySince, p.askAfter = unproved, time.Time{}, time.Time{}
+	p.until, p.emptySince, p.askAfter = time.Time{}, time.Time{}, time.Time{}
 	p.losses++
 }
 
-// own reports whether the member is the kubeconfig's server, reached as kubectl would reach it.
-func (m *member) own() bool { return m.source == admin.SourceKubeconfig && !m.unlisted && !m.relayed() }
-
 // roleOf returns the role of a member, except for the field ready, which only a probe can tell.
 // identity.mu is held.
-func (v prover) roleOf(m *member, all map[string]*member) role {
+func (v *prover) roleOf(m *member, all map[string]*member) role {
 	c := v.cluster
 	r := role{
 		own: m.own(), discovered: m.source == admin.SourceDiscovered && !m.advertised,
 		namedHost: m.listed || m.source == admin.SourceFlag && c.hosts.known.Any(),
-		ownFails:  true, proved: m.proof.current() == proved,
+		ownFails:  true, proved: m.proof.holds(), foreign: m.proof.foreign && m.proof.epoch == m.proof.identity.epoch,
 	}
-	direct := 0
+	id := m.proof.identity
 	for _, other := range all {
-		if !other.relayed() {
-			direct++
-		}
-		if other.proof.identity != m.proof.identity { // the kubeconfig has just changed
+		if other.proof.identity != id { // the kubeconfig has just changed
 			return role{}
 		}
 		r.ownFails = r.ownFails && (!other.own() || other.proof.fails)
-		r.othersProved = r.othersProved || other.proof != m.proof && other.proof.current() == proved
+		r.othersProved = r.othersProved || other.proof != m.proof && other.proof.holds()
+		id.several = id.several || other.own() && !other.byName()
 	}
-	m.proof.identity.several = m.proof.identity.several || direct > 1
-	r.alone = r.own && !m.proof.identity.several
+	r.alone = r.own && !id.several
 	return r
 }
 
 // provedDial returns a dial func whose connections lead to the cluster. It checks the proof after
 // the connection is made, because until then another process could still take over the address.
-func (v prover) provedDial(id string, p *proof, dial h1.DialFunc) h1.DialFunc {
+func (v *prover) provedDial(id string, p *proof, dial h1.DialFunc) h1.DialFunc {
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
 		conn, err := dial(ctx, network, address)
 		if err != nil {
@@ -119,16 +118,14 @@ func (v prover) provedDial(id string, p *proof, dial h1.DialFunc) h1.DialFunc {
 
 // awaitProof returns nil if the member may get requests. If the member has no proof, awaitProof
 // triggers a probe, and waits for the verdict of a probe that begins after the call.
-func (v prover) awaitProof(ctx context.Context, id string, p *proof) error {
+func (v *prover) awaitProof(ctx context.Context, id string, p *proof) error {
 	c := v.cluster
 	for first := 0; ; {
-		all := allMembers(c)
-		m := all[id]
+		all, m := c.roster.all(), c.roster.withByName()[id]
 		p.identity.mu.Lock()
-		allowed, replaced := p.current() != unproved, m == nil || m.proof != p
+		allowed, replaced := p.holds(), m == nil || m.proof != p
 		if !allowed && !replaced {
-			r := v.roleOf(m, all)
-			allowed = r.alone || r.own && m.address == "" && !p.identity.settled()
+			allowed = v.roleOf(m, all).exempt()
 		}
 		asked := first != 0
 		if !asked {
@@ -141,9 +138,11 @@ func (v prover) awaitProof(ctx context.Context, id string, p *proof) error {
 			return nil
 		case replaced:
 			return net.ErrClosed
-		case judged && !errors.Is(verdict, errUnsettled):
+		case all[id] == nil: // a name is not probed beside its addresses
+			return errors.New("not tried by name while another address has proved that it belongs to the cluster")
+		case judged && verdict != nil && !errors.Is(verdict, errUnsettled):
 			return verdict
-		case !asked:
+		case !asked, judged && verdict == nil: // the proof, or the exemption, has ended again
 			c.group.ProbeNow(id)
 		}
 		select {
@@ -152,6 +151,26 @@ func (v prover) awaitProof(ctx context.Context, id string, p *proof) error {
 			return ctx.Err()
 		}
 	}
+}
+
+// memberKey is the key of the *member in a probe's context.
+type memberKey struct{}
+
+// probeOf returns the context for the requests of one probe of a member. The caller calls done
+// after those requests.
+func probeOf(ctx context.Context, m *member) (_ context.Context, done func()) {
+	m.proof.probing.Add(1)
+	return context.WithValue(ctx, memberKey{}, m), func() { m.proof.probing.Add(-1) }
+}
+
+// dialForProbe opens a probe's connection, by the same route as those of requests.
+func dialForProbe(ctx context.Context, _, _ string) (net.Conn, error) {
+	m, _ := ctx.Value(memberKey{}).(*member)
+	conn, err := m.dial(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return &probeConn{Conn: conn, proof: m.proof}, nil
 }
 
 // probeConn is a probe's connection. Another process can take over an address only after the previous

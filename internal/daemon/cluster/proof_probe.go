@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/internal/hosts"
-	"github.com/kuberelay/kuberelay/internal/run/guard"
+	"github.com/kuberelay/kuberelay/internal/net/neterr"
 )
 
 const (
@@ -17,28 +19,40 @@ const (
 	// UID. A host of an earlier release does not say whether it cannot read the UID or has not read
 	// it yet, and it reads the UID at its next probe.
 	emptyReportsFor = 5 * time.Second
-	// askAloneEvery is how often the only server is asked for a UID that it has not shown. No
-	// request waits for that answer.
-	askAloneEvery = 5 * time.Second
+	// askAgainAfter is how often an address is asked for the UID in vain while it gets requests
+	// anyway, or has answered 429. After an unfamiliar answer, it is asked once a minute.
+	askAgainAfter = 5 * time.Second
 )
 
-// prover collects and enforces the proofs of a cluster's members. As a health.Prober, it lets an
-// address pass a probe only if the address may get requests.
+// prover probes a cluster's members, and collects and enforces their proofs. An address passes a
+// probe only if it may get requests.
 type prover struct {
-	*health.HTTPProber
-	cluster *Cluster
+	cluster  *Cluster
+	http     *health.HTTPProber
+	identity atomic.Pointer[identity] // written under roster.mu
 }
 
-// Probe implements health.Prober. ctx carries the member: see [routedProber].
-func (v prover) Probe(ctx context.Context, t health.Target, path string, fresh bool) health.Result {
-	c, m, began := v.cluster, memberOf(ctx), time.Now()
+// Probe implements health.Prober.
+func (v *prover) Probe(ctx context.Context, t health.Target, path string, fresh bool) health.Result {
+	c, m, began := v.cluster, v.cluster.member(t.ID), time.Now()
+	if m == nil {
+		return health.Result{Kind: health.Local, Err: context.Canceled} // the member has just been removed
+	}
+	ctx, done := probeOf(ctx, m)
+	defer done()
 	id := m.proof.identity
 	id.mu.Lock()
 	m.proof.begun++
 	e := evidence{number: m.proof.begun, losses: m.proof.losses}
 	id.mu.Unlock()
 
-	r := c.hosts.probed(m, path, began, v.HTTPProber.Probe(ctx, t, path, fresh))
+	r := c.hosts.probed(m, path, began, v.http.Probe(ctx, t, path, fresh))
+	switch {
+	case r.Kind == health.ConnectTimeout && m.proxy != nil:
+		r.Err = errors.New("no connection through the egress proxy in time")
+	case r.Kind == health.Local && neterr.Of(r.Err) == neterr.NoLocalAddress && strings.HasPrefix(t.ID, "["):
+		r.Kind, r.Err = health.Unreachable, errors.New("this host has no IPv6 address")
+	}
 	if processMayHaveEnded(r) {
 		m.proof.lose()
 	}
@@ -48,6 +62,9 @@ func (v prover) Probe(ctx context.Context, t health.Target, path string, fresh b
 	}
 	err := v.decide(m, e)
 	c.hosts.noteHostList(m, r, err == nil)
+	if e.throttled && r.Kind == health.Pass && err != nil {
+		r.Code = http.StatusTooManyRequests // so that the failure does not speed the probes up
+	}
 	switch {
 	case errors.As(err, new(foreignAddressError)):
 		if r.Host != nil {
@@ -60,27 +77,31 @@ func (v prover) Probe(ctx context.Context, t health.Target, path string, fresh b
 	default:
 		r.Kind, r.Err = health.Unproved, err
 	}
+	if e.main {
+		v.readVersion(ctx, t, m, r)
+	}
 	return r
 }
 
 // Forget implements health.Prober.
-func (v prover) Forget(id string) {
+func (v *prover) Forget(id string) {
 	v.cluster.hosts.forget(id)
-	v.HTTPProber.Forget(id)
+	v.http.Forget(id)
 }
 
 // evidence is what one probe contributes to a proof.
 type evidence struct {
-	number int // the number of the probe
-	losses int // the value of proof.losses before the address made its claim
-	result health.Result
-	main   bool  // the probe is of the configured path, and not a follow-up to a failed one
-	misfit error // why the address is not what it was listed as
-	claim  claim
+	number    int // the number of the probe
+	losses    int // the value of proof.losses before the address made its claim
+	result    health.Result
+	main      bool  // the probe is of the configured path, and not a follow-up to a failed one
+	misfit    error // why the address is not what it was listed as
+	claim     claim
+	throttled bool // the question for the UID has got 429
 }
 
 // misfit returns an error if a probe shows that an address is not what it was listed as.
-func (v prover) misfit(m *member, r health.Result) error {
+func (v *prover) misfit(m *member, r health.Result) error {
 	c := v.cluster
 	switch {
 	case r.Code == http.StatusLoopDetected:
@@ -89,7 +110,7 @@ func (v prover) misfit(m *member, r health.Result) error {
 		return foreignAddressError{errors.New("was discovered as an API server, but is a kuberelay host")}
 	case r.Host != nil:
 		return c.hosts.sameName(m, r.Host)
-	case m.advertised && !m.listed && r.Kind == health.Pass && r.Code != http.StatusUnauthorized:
+	case m.advertised && !m.listed && admitted(r):
 		return foreignAddressError{errors.New("was advertised as a kuberelay host, but does not answer as one: correct that host's advertiseURL")}
 	}
 	return nil
@@ -97,16 +118,16 @@ func (v prover) misfit(m *member, r health.Result) error {
 
 // collect finds out what an address claims. An API server is asked for the UID while it has no
 // proof, and again whenever another process may be answering.
-func (v prover) collect(ctx context.Context, t health.Target, m *member, e *evidence) {
+func (v *prover) collect(ctx context.Context, t health.Target, m *member, e *evidence) {
 	c, r, proof := v.cluster, e.result, m.proof
-	all, now := allMembers(c), time.Now()
+	all, now := c.roster.all(), time.Now()
 	proof.identity.mu.Lock()
 	role := v.roleOf(m, all)
-	renew := e.main && r.Kind == health.Pass && (r.Reconnected && !role.alone || r.Code != proof.code)
-	ask := (!role.proved || renew) && !now.Before(proof.askAfter)
+	renew := r.Kind == health.Pass && (r.Reconnected || r.Code != proof.code)
+	ask := e.main && r.Code != http.StatusTooManyRequests && (!role.proved || renew) && !now.Before(proof.askAfter)
 	// In an overloaded cluster every probe times out, and only the question's longer timeout can give
 	// a proof. While another address has one, the question would only delay the failover.
-	lastResort := e.main && r.Kind == health.Timeout && proof.fails && !role.othersProved && !role.alone
+	lastResort := r.Kind == health.Timeout && proof.fails && !role.othersProved && !role.alone
 	if r.Host != nil {
 		e.claim = proof.reported(r.Host, now)
 	} else {
@@ -116,7 +137,7 @@ func (v prover) collect(ctx context.Context, t health.Target, m *member, e *evid
 	switch {
 	case r.Host != nil:
 	case r.Kind == health.Credential, r.Code != 0 && r.CredentialErr != nil:
-		e.claim = claim{kind: unauthenticated, why: errors.New("the probe has no credential that the server accepts")}
+		e.claim = claim{why: errors.New("the probe has no credential that the server accepts")}
 	case r.Code == 0 && !lastResort, !ask, c.hosts.known.Is(t.ID):
 		e.claim.why = errors.New("it has not shown the UID of its kube-system namespace yet")
 	default:
@@ -138,62 +159,58 @@ func (p *proof) reported(r *hosts.Report, now time.Time) claim {
 	return claim{host: true, why: errors.New("the host does not know its cluster's UID yet")}
 }
 
-var endingQuestion = guard.At("question for a cluster's UID")
-
 // ask requests the UID from an API server.
-func (v prover) ask(ctx context.Context, t health.Target, proof *proof, role role, e *evidence) {
+func (v *prover) ask(ctx context.Context, t health.Target, proof *proof, role role, e *evidence) {
 	if !role.proved && !role.alone {
 		// The request for the UID gets its own timeout. Within the rest of the probe's time, a slow
 		// server could never prove itself.
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithCancel(context.WithoutCancel(ctx))
 		defer cancel()
-		v.cluster.mu.Lock()
-		background := v.cluster.background
-		v.cluster.mu.Unlock()
-		defer endingQuestion.OnDone(background, cancel)()
+		defer v.cluster.tasks.run(func(running context.Context) { <-running.Done(); cancel() })()
 	}
-	uid, err := v.ClusterIdentity(ctx, t)
+	uid, err := v.http.ClusterIdentity(ctx, t)
 	e.claim = claim{kind: shown, uid: uid}
-	var pause time.Duration
-	if failed, ok := errors.AsType[*health.IdentityError](err); ok {
-		e.claim, pause = claim{why: err}, failed.RetryAfter
-		switch {
-		case failed.Withheld:
-			e.claim.kind = withheld
-		case failed.Unauthenticated:
-			e.claim.kind = unauthenticated
-		}
-	}
 	proof.identity.mu.Lock()
 	defer proof.identity.mu.Unlock()
-	if err != nil && role.alone && proof.code == e.result.Code {
-		// Do not pause after the first failure, because the server may be starting.
-		pause = max(pause, askAloneEvery)
+	var pause time.Duration
+	if failed, ok := errors.AsType[*health.IdentityError](err); ok {
+		e.claim, e.throttled, pause = claim{why: err}, failed.Throttled, failed.RetryAfter
+		if failed.Withheld {
+			e.claim.kind = withheld
+		}
+		if failed.Unfamiliar {
+			e.claim.kind = unfamiliar
+		}
+		switch {
+		case proof.code != e.result.Code && !failed.Throttled: // the server may be starting
+		case failed.Unfamiliar && role.exempt():
+			pause = time.Minute
+		case role.exempt(), role.proved && !failed.Withheld, failed.Throttled:
+			pause = max(pause, askAgainAfter)
+		}
 	}
-	proof.askAfter = time.Now().Add(pause)
-	if e.main {
-		proof.code = e.result.Code
-	}
+	proof.askAfter, proof.code = time.Now().Add(pause), e.result.Code
 }
 
 // decide applies the rule to a probe's evidence. An error says why the member must not get requests.
-func (v prover) decide(m *member, e evidence) error {
+func (v *prover) decide(m *member, e evidence) error {
 	c := v.cluster
-	all, p, id, r := allMembers(c), m.proof, m.proof.identity, e.result
+	all, p, id, r := c.roster.all(), m.proof, m.proof.identity, e.result
 	id.mu.Lock()
 	role, epoch, failed := v.roleOf(m, all), id.epoch, p.fails
 	role.ready = e.main && r.Kind == health.Pass
-	next, err := unproved, e.misfit
+	proved, err := false, e.misfit
 	if err == nil {
-		next, err = id.judge(e.claim, role)
+		proved, err = id.judge(e.claim, role)
 	}
-	if e.claim.kind == unanswered && e.misfit == nil && r.Host == nil && p.current() == exempt {
-		next, err = exempt, nil // a probe that has learned nothing changes nothing
+	if !proved {
+		p.until, p.foreign, p.epoch = time.Time{}, errors.Is(err, errOtherUID) || role.foreign && id.epoch == epoch, id.epoch
+	} else if p.losses == e.losses {
+		p.until, p.foreign, p.epoch = time.Now().Add(proofLasts), false, id.epoch
 	}
-	if p.losses == e.losses || next == unproved {
-		p.standing, p.epoch = next, id.epoch
-	}
+	// An address that has never proved itself, such as an unreachable one, does not count.
+	id.several = id.several || proved && !m.relayed() && !m.byName()
 	if e.number > p.judged {
 		p.judged, p.verdict = e.number, err
 	}

@@ -61,7 +61,7 @@ func (c *cluster) awaitLostProof(id string) {
 	c.await("the proof is lost", func() bool {
 		p.identity.mu.Lock()
 		defer p.identity.mu.Unlock()
-		return p.current() == unproved
+		return !p.holds()
 	})
 }
 
@@ -70,10 +70,11 @@ func TestAnAddressWithoutAProofGetsNoRequest(t *testing.T) {
 		answer http.Handler
 		reason string
 	}{
-		"of another cluster": {namespaceWith("other"), "belongs to another cluster"},
-		"that throttles":     {fakeapi.Text(429, ""), "HTTP 429"},
-		"that fails":         {fakeapi.Text(500, ""), "HTTP 500"},
-		"that forbids":       {fakeapi.Text(403, ""), "HTTP 403"},
+		"of another cluster":   {namespaceWith("other"), "belongs to another cluster"},
+		"that throttles":       {fakeapi.Text(429, ""), "HTTP 429"},
+		"that fails":           {fakeapi.Text(500, ""), "HTTP 500"},
+		"that is a web server": {fakeapi.Text(200, "<html>"), "with a namespace"},
+		"that forbids":         {fakeapi.Text(403, ""), "HTTP 403"},
 	} {
 		for _, source := range []string{"flag", "discovery"} {
 			t.Run(name+", by "+source, func(t *testing.T) {
@@ -199,10 +200,10 @@ func TestTheLastOfSeveralAddressesStillNeedsAProof(t *testing.T) {
 	all[0].SetEndpoints(all[0].Addr, all[1].Addr)
 	c, id := run(t, all[:1], discovering, often), all[0].Addr
 	c.awaitState(all[1].Addr, "READY")
-	if err := c.adopt([]string{id}, false); err != nil {
+	if err := c.discovery.adopt([]string{id}, false); err != nil {
 		t.Fatal(err)
 	}
-	c.await("the other server is removed", func() bool { return len(allMembers(c.Cluster)) == 1 })
+	c.await("the other server is removed", func() bool { return len(c.roster.all()) == 1 })
 	all[0].Handle(kubeSystem, namespaceWith("other"))
 	all[0].CutConnections()
 	c.wantRefused(id, "belongs to another cluster")
@@ -211,7 +212,7 @@ func TestTheLastOfSeveralAddressesStillNeedsAProof(t *testing.T) {
 func TestServersOfAClusterThatHidesItsUIDAreUsed(t *testing.T) {
 	all := servers(t, 2)
 	for _, s := range all {
-		s.Handle(kubeSystem, fakeapi.Text(403, ""))
+		s.Handle(kubeSystem, fakeapi.Status(403, "Forbidden", "no", 0))
 	}
 	c := run(t, all)
 	c.awaitState(all[1].Addr, "READY")

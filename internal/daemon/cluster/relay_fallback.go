@@ -35,8 +35,9 @@ const (
 // afterwards.
 type router struct {
 	cluster *Cluster
-	relay   *Relay        // nil if there are only direct routes
-	early   chan struct{} // has capacity 1, and signals that a state has changed
+	relay   *Relay // nil if there are only direct routes
+	early   signal // a state has changed
+	routes  published[[]relayed]
 
 	// Only the goroutine of run uses these fields.
 	through []string             // the peers in use, as last reported
@@ -74,12 +75,12 @@ func (d directRoute) lost() bool {
 
 var routing = guard.At("routes through peers")
 
-// trigger triggers an update of the routes before the next regular one. It does not block.
-func (r *router) trigger() {
-	select {
-	case r.early <- struct{}{}:
-	default:
-	}
+// hasRoute reports whether a route through a peer works, or may still turn out to.
+func (r *router) hasRoute() bool {
+	return slices.ContainsFunc(r.routes.load(), func(route relayed) bool {
+		s, _ := r.cluster.group.Status(route.id())
+		return !route.leaving && (s.State < health.Down || s.LastProbe.IsZero())
+	})
 }
 
 func (r *router) run(ctx context.Context) error {
@@ -103,7 +104,7 @@ func (r *router) updateRoutes(now time.Time) {
 	for _, m := range c.pool.Status() {
 		load[m.ID] = m
 	}
-	direct, before := r.directRoutes(now, load), r.routes()
+	direct, before := r.directRoutes(now, load), r.routes.load()
 	var next []relayed
 	if !slices.ContainsFunc(direct, directRoute.works) {
 		for _, d := range direct {
@@ -207,19 +208,11 @@ func (r *router) choose(d directRoute, before []relayed) (routes []relayed) {
 	return routes
 }
 
-func (r *router) routes() []relayed {
-	r.cluster.mu.Lock()
-	defer r.cluster.mu.Unlock()
-	return r.cluster.relayed
-}
-
 // apply puts routes into the pool, and moves the streams of those that have just begun to leave.
 func (r *router) apply(routes []relayed, left []string) {
 	c := r.cluster
-	c.mu.Lock()
-	c.relayed = routes
-	c.mu.Unlock()
-	if err := c.refresh(); err != nil {
+	r.routes.store(routes)
+	if err := c.roster.refresh(); err != nil {
 		c.log.Warn("cannot change the routes through peers", zap.Error(err))
 	}
 	for _, id := range left {
@@ -228,13 +221,13 @@ func (r *router) apply(routes []relayed, left []string) {
 }
 
 func (r *router) moveStreams(id string) {
-	r.cluster.inBackground(func(ctx context.Context) { r.cluster.hooks.Drain(ctx, id) })
+	r.cluster.tasks.run(func(ctx context.Context) { r.cluster.hooks.Drain(ctx, id) })
 }
 
 // bestTo returns the peer and the status of the best route in use to a server. The peer is empty if
 // there is no such route.
 func (r *router) bestTo(server string) (peer string, best health.Status) {
-	for _, route := range r.routes() {
+	for _, route := range r.routes.load() {
 		s, ok := r.cluster.group.Status(route.id())
 		if ok && route.server == server && !route.leaving && s.State < health.Down && (peer == "" || s.State < best.State) {
 			peer, best = route.peer.Name, s

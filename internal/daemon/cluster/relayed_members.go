@@ -3,12 +3,8 @@ package cluster
 import (
 	"context"
 	"net"
-	"net/http"
-	"net/url"
 
-	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/balancer"
-	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/internal/http/h1"
 	"github.com/kuberelay/kuberelay/internal/relay"
 	"github.com/kuberelay/kuberelay/internal/relay/route"
@@ -99,66 +95,4 @@ func Offer(c *Cluster, id string) (relay.Connect, relay.Refusal) {
 		return nil, relay.SecondHop
 	}
 	return nil, relay.Unreachable
-}
-
-// routedProber sends each probe by the route of its member.
-type routedProber struct {
-	health.Prober
-	cluster *Cluster
-}
-
-// memberKey is the key of the *member in a probe's context.
-type memberKey struct{}
-
-// probeOf returns the context for the requests of one probe of a member. The caller calls done
-// after those requests.
-func probeOf(ctx context.Context, m *member) (_ context.Context, done func()) {
-	m.proof.probing.Add(1)
-	return context.WithValue(ctx, memberKey{}, m), func() { m.proof.probing.Add(-1) }
-}
-
-// memberOf returns the member that is being probed, or nil outside a probe.
-func memberOf(ctx context.Context) *member {
-	m, _ := ctx.Value(memberKey{}).(*member)
-	return m
-}
-
-// Probe implements health.Prober.
-func (p routedProber) Probe(ctx context.Context, t health.Target, path string, fresh bool) health.Result {
-	m := p.cluster.member(t.ID)
-	if m == nil {
-		return health.Result{Kind: health.Local, Err: context.Canceled} // the member has just been removed
-	}
-	ctx, done := probeOf(ctx, m)
-	defer done()
-	return p.Prober.Probe(ctx, t, path, fresh)
-}
-
-// probeDial returns the dial func for probes. direct may be nil.
-func probeDial(direct h1.DialFunc) h1.DialFunc {
-	if direct == nil {
-		direct = new(net.Dialer).DialContext
-	}
-	return func(ctx context.Context, network, address string) (conn net.Conn, err error) {
-		m := memberOf(ctx)
-		if m != nil && m.relayed() {
-			conn, err = m.dial(ctx)
-		} else {
-			conn, err = direct(ctx, network, address)
-		}
-		if m == nil || err != nil {
-			return conn, err
-		}
-		return &probeConn{Conn: conn, proof: m.proof}, nil
-	}
-}
-
-// probeProxy returns the egress proxy of a probe.
-func probeProxy(kubeconfig *auth.Kubeconfig) func(*http.Request) (*url.URL, error) {
-	return func(r *http.Request) (*url.URL, error) {
-		if m := memberOf(r.Context()); m != nil && m.relayed() {
-			return nil, nil
-		}
-		return kubeconfig.Endpoint().Proxy(r)
-	}
 }

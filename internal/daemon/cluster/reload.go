@@ -1,8 +1,6 @@
 package cluster
 
 import (
-	"context"
-
 	"go.uber.org/zap"
 
 	"github.com/kuberelay/kuberelay/config"
@@ -30,9 +28,9 @@ type Change struct {
 // Prepare prepares the change to a configuration for which [Fits] is true. The error says why the
 // configuration's upstreams cannot be used. Nothing changes before [Change.Apply].
 func (c *Cluster) Prepare(next config.Cluster) (*Change, error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if _, _, err := plan(c, &next); err != nil {
+	c.roster.mu.Lock()
+	defer c.roster.mu.Unlock()
+	if _, _, err := c.roster.plan(&next); err != nil {
 		return nil, err
 	}
 	return &Change{c, next}, nil
@@ -51,29 +49,14 @@ func (ch *Change) Apply() {
 		c.group.Configure(next.HealthCheck)
 	}
 	if before.Discovery != next.Discovery {
-		select {
-		case c.rediscover <- struct{}{}:
-		default:
-		}
+		c.discovery.reconfigured.send()
 	}
 	had := c.IDs()
-	if err := c.refresh(); err != nil { // the kubeconfig has changed since Prepare
+	if err := c.roster.refresh(); err != nil { // the kubeconfig has changed since Prepare
 		c.log.Warn("cannot use the changed list of API servers; keeping the previous one", zap.Error(err))
 		return
 	}
 	for _, id := range had {
-		c.retire(id)
+		c.roster.retire(id)
 	}
-}
-
-// retire ends the requests at an upstream that the cluster no longer has.
-func (c *Cluster) retire(id string) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.members[id] != nil || c.ending || c.background == nil {
-		return
-	}
-	ctx, back := context.WithCancel(c.background)
-	c.removed[id] = back
-	endingStreams.Loop(ctx, &c.work, func() { c.hooks.Removed(ctx, id) }, back)
 }

@@ -46,8 +46,8 @@ func TestAServerThatIsConfiguredAgainKeepsItsRequests(t *testing.T) {
 	c.awaitState(second, "READY")
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if len(c.removed) != 1 || c.removed[first] == nil {
-		t.Errorf("%d servers are removed, want one", len(c.removed))
+	if len(c.roster.removed) != 1 || c.roster.removed[first] == nil {
+		t.Errorf("%d servers are removed, want one", len(c.roster.removed))
 	}
 }
 
@@ -58,7 +58,7 @@ func TestAServerIsVerifiedByItsOwnNameOnceItIsConfigured(t *testing.T) {
 	id := all[1].Addr
 	c.awaitState(id, "READY")
 	c.mu.Lock()
-	c.members[id].tls.ServerName = "kubernetes.example.org" // the kubeconfig's
+	c.roster.all()[id].tls.ServerName = "kubernetes.example.org" // the kubeconfig's
 	c.mu.Unlock()
 	c.change(func(next *config.Cluster) { next.Servers = []string{all[1].URL} })
 	if name := c.member(id).tls.ServerName; name != "127.0.0.1" {

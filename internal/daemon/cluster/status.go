@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/health"
 )
 
@@ -38,13 +39,13 @@ func (c *Cluster) readStatus() admin.ClusterStatus {
 
 // addKnown completes an upstream's status with what neither health nor the balancer knows.
 func addKnown(c *Cluster, u *admin.UpstreamStatus) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	m := c.members[u.ID]
+	c.roster.mu.Lock()
+	defer c.roster.mu.Unlock()
+	m := c.roster.all()[u.ID]
 	if m == nil {
 		return
 	}
-	u.Source, u.Draining, u.Unlisted = m.source, m.in(c.drained), m.unlisted
+	u.Source, u.Draining, u.Unlisted = m.source, m.in(c.roster.drained), m.unlisted
 	u.Through = m.through.Name
 	u.Version, u.APIVersion = m.version.Release, apiVersion(m.version).String()
 	if m.address != "" {
@@ -79,6 +80,11 @@ func (c *Cluster) IDs() []string {
 		ids = append(ids, m.ID)
 	}
 	return ids
+}
+
+// busy reports whether an upstream has requests.
+func (c *Cluster) busy(id string) bool {
+	return slices.ContainsFunc(c.pool.Status(), func(m balancer.MemberStatus) bool { return m.ID == id && m.InFlight+m.Streams > 0 })
 }
 
 // ProbeNow probes an upstream without waiting for its next turn. An empty id probes all upstreams.

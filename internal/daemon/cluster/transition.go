@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"slices"
 
 	"go.uber.org/zap"
 
@@ -35,21 +36,21 @@ func class(s health.State, cause health.ResultKind) balancer.Class {
 // onTransition applies a server's new state to the balancer, the connections and
 // the requests in flight, and reports it.
 func (c *Cluster) onTransition(t health.Transition) {
-	c.mu.Lock() // otherwise refresh could overwrite the class with that of the previous state
+	c.roster.mu.Lock() // otherwise refresh could overwrite the class with that of the previous state
 	c.pool.SetClass(t.ID, class(t.To, t.Cause))
 	c.metrics.Upstream(c.name, t.ID).State(t.To.String())
-	m := c.members[t.ID]
+	m := c.roster.all()[t.ID]
 	first := m != nil && !m.announced
-	alone := m != nil && len(c.members) == 1
+	alone := m != nil && len(c.roster.all()) == 1
 	if m != nil {
 		m.announced, m.assumed = true, false
 	}
-	c.mu.Unlock()
-	c.router.trigger()
+	c.roster.mu.Unlock()
+	c.router.early.send()
 	if t.To == health.Ready {
 		c.everReady.Store(true)
 	} else {
-		c.names.trigger()
+		c.names.early.send()
 	}
 	logTransition(c.log, t, first, m != nil && m.source == admin.SourceDiscovered)
 	if m == nil {
@@ -83,12 +84,14 @@ func (c *Cluster) endRequests(m *member, t health.Transition) {
 	case t.To == health.Misconfigured:
 		m.upstream.CloseConnections()
 		c.cut(m)
-	case t.To == health.Down:
-		m.upstream.CloseIdle()
-		m.upstream.Dismiss()
-	case t.To == health.Degraded && t.Cause != health.Timeout:
-		// This does not apply to a slow server, where new connections would be slower still.
-		m.upstream.CloseIdle()
+	case t.To == health.Down, t.To == health.Degraded && t.Cause != health.Timeout:
+		// If only the probes fail, or only new connections, the open ones are the last way there.
+		if t.Cause == health.ShuttingDown || c.group.Evidence(t.ID).Alternative {
+			m.upstream.CloseIdle()
+		}
+		if t.To == health.Down {
+			m.upstream.Dismiss()
+		}
 	}
 }
 
@@ -100,7 +103,8 @@ func (c *Cluster) onReplaced(id string) {
 	}
 }
 
-// onSilence sends the requests that wait for a silent server to other servers, where that is safe.
+// onSilence sends the watches of a silent server, and the requests that wait for it, to other
+// servers, where that is safe.
 func (c *Cluster) onSilence(id string) {
 	if m := c.member(id); m != nil {
 		m.upstream.CloseIdle()
@@ -112,12 +116,23 @@ func (c *Cluster) onSilence(id string) {
 		c.log.Info("API server has stopped answering; sending the requests that wait for it to others",
 			zap.String("upstream", id), zap.Int("requests", n))
 	}
+	takesWatches := func(m balancer.MemberStatus) bool {
+		return m.ID != id && c.group.State(m.ID) == health.Ready && !m.Draining && !c.pool.Paused(m.ID)
+	}
+	if slices.ContainsFunc(c.pool.Status(), takesWatches) {
+		c.tasks.run(func(ctx context.Context) {
+			if n := c.hooks.MoveWatches(ctx, id); n > 0 {
+				c.log.Info("API server has stopped answering; moving its watches to others", zap.String("upstream", id), zap.Int("watches", n))
+			}
+		})
+	}
 }
 
 // cut ends all requests at a server. Streams end at a pace that the other servers can absorb.
 func (c *Cluster) cut(m *member) {
+	m.upstream.CloseIdle()
 	m.upstream.Dismiss()
-	c.inBackground(func(ctx context.Context) { c.hooks.Cut(ctx, m.upstream.ID) })
+	c.tasks.run(func(ctx context.Context) { c.hooks.Cut(ctx, m.upstream.ID) })
 }
 
 // logTransition writes one line. The first line about a server omits the
@@ -143,13 +158,20 @@ func logTransition(log *zap.Logger, t health.Transition, first, discovered bool)
 
 // onProbe lets the active probe, and nothing else, test a half-open breaker.
 func (c *Cluster) onProbe(id string, r health.Result) {
-	if r.Kind == health.Local {
-		return // a fault of this host says nothing about the server
+	m := c.member(id)
+	if m == nil || r.Kind == health.Local { // a fault of this host says nothing about the server
+		return
 	}
 	c.probed(id)
 	c.pool.HalfOpenResult(id, r.Kind == health.Pass)
-	if m := c.member(id); m != nil && m.upstream.Silence.NoteProbe(r.Kind == health.Timeout, r.Kind == health.Pass) {
-		m.upstream.CloseIdle()
+	if r.Kind == health.Pass || r.Kind == health.NotReady || r.Kind == health.Credential {
+		m.answered.Store(true)
+	}
+	if r.Kind != health.Pass && r.Kind != health.Timeout {
+		m.restarts.Add(1)
+	}
+	if m.upstream.Silence.NoteProbe(r.Kind == health.Timeout, r.Kind == health.Pass) {
+		m.upstream.CloseUnpinged()
 	}
 }
 

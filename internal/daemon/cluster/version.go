@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"net/http"
 
 	"go.uber.org/zap"
 
@@ -10,65 +11,48 @@ import (
 	"github.com/kuberelay/kuberelay/health"
 )
 
-// versionProber reads a server's version during the probe that makes the server usable, so the
+// versionTries is how many probes in a row ask for a version in vain. After that, every tenth does.
+const versionTries = 3
+
+// readVersion reads a server's version during the probe that makes the server usable, so the
 // version is known before the first request. It reads the version again whenever another process
 // may be answering.
-type versionProber struct {
-	health.Prober
-	cluster *Cluster
-}
-
-// Probe implements health.Prober.
-func (p versionProber) Probe(ctx context.Context, t health.Target, path string, fresh bool) health.Result {
-	r := p.Prober.Probe(ctx, t, path, fresh)
-	c := p.cluster
-	if !p.due(t.ID, r) {
-		return r
+func (v *prover) readVersion(ctx context.Context, t health.Target, m *member, r health.Result) {
+	c, passed := v.cluster, r.Kind == health.Pass
+	c.roster.mu.Lock()
+	if m.versionRead = m.versionRead && passed && !r.Reconnected; !passed {
+		m.versionFails = 0
 	}
-	if r.Host != nil {
-		p.set(t.ID, health.Version{}) // a host keeps its requests on one version of its API servers by itself
-	} else if v, err := c.prober.Version(ctx, t); err != nil {
-		c.log.Debug("cannot read the version of an API server; the next probe asks again", zap.String("upstream", t.ID), zap.Error(err))
-	} else {
-		p.set(t.ID, v)
+	due := passed && !m.versionRead && r.Code != http.StatusTooManyRequests
+	if due {
+		m.versionFails++
+		due = m.versionFails <= versionTries || m.versionFails%10 == 0
 	}
-	return r
-}
-
-// due records the result of a probe, and reports whether to read the version now.
-func (p versionProber) due(id string, r health.Result) bool {
-	c := p.cluster
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	m := c.members[id]
-	if m == nil {
-		return false
-	}
-	m.versionRead = m.versionRead && r.Kind == health.Pass && !r.Reconnected
-	return r.Kind == health.Pass && !m.versionRead
-}
-
-// set applies a server's version to the balancer, and reports a change.
-func (p versionProber) set(id string, v health.Version) {
-	c := p.cluster
-	c.mu.Lock()
-	m := c.members[id]
-	if m == nil {
-		c.mu.Unlock()
+	c.roster.mu.Unlock()
+	if !due {
 		return
 	}
-	was := m.version
-	m.version, m.versionRead = v, true
-	c.pool.SetVersion(id, apiVersion(v))
-	c.metrics.Upstream(c.name, id).Version(v.Release, apiVersion(v).String())
-	if m.original && !m.probed {
-		// Before this process started, clients may already have seen the newest of the servers.
-		c.pool.RaiseVersion(apiVersion(v))
+	var version health.Version // a host keeps its requests on one version of its API servers by itself
+	if r.Host == nil {
+		var err error
+		if version, err = v.http.Version(ctx, t); err != nil {
+			c.log.Debug("cannot read the version of an API server; a later probe asks again", zap.String("upstream", t.ID), zap.Error(err))
+			return
+		}
 	}
-	c.mu.Unlock()
-	if v != was && v.Release != "" && was.Release != "" {
-		c.log.Info("API server has another version", zap.String("upstream", id), zap.String("version", describe(v)), zap.String("was", describe(was)))
-		c.hooks.Event(admin.Event{Kind: admin.EventState, Cluster: c.name, Upstream: id, Text: "runs " + describe(v) + ", was " + describe(was)})
+	c.roster.mu.Lock()
+	was := m.version
+	m.version, m.versionRead, m.versionFails = version, true, 0
+	c.pool.SetVersion(t.ID, apiVersion(version))
+	c.metrics.Upstream(c.name, t.ID).Version(version.Release, apiVersion(version).String())
+	if m.original && !m.probed.Load() {
+		// Before this process started, clients may already have seen the newest of the servers.
+		c.pool.RaiseVersion(apiVersion(version))
+	}
+	c.roster.mu.Unlock()
+	if version != was && version.Release != "" && was.Release != "" {
+		c.log.Info("API server has another version", zap.String("upstream", t.ID), zap.String("version", describe(version)), zap.String("was", describe(was)))
+		c.hooks.Event(admin.Event{Kind: admin.EventState, Cluster: c.name, Upstream: t.ID, Text: "runs " + describe(version) + ", was " + describe(was)})
 	}
 }
 

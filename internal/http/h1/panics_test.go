@@ -2,12 +2,14 @@ package h1_test
 
 import (
 	"context"
+	"errors"
 	"net"
 	"net/url"
 	"testing"
 	"time"
 
 	"github.com/kuberelay/kuberelay/internal/http/h1"
+	"github.com/kuberelay/kuberelay/internal/run/guard"
 	"github.com/kuberelay/kuberelay/internal/testing/plant"
 )
 
@@ -39,5 +41,15 @@ func TestProxyDialIsBoundedDespiteAPanic(t *testing.T) {
 	_, err = tr.Do(context.Background(), get("/"))
 	if e := asError(t, err); e.Phase != h1.PhaseDial || !e.Timeout() {
 		t.Errorf("phase %v, timeout %v, error %v", e.Phase, e.Timeout(), e)
+	}
+}
+
+// The requests that wait for a dial would wait for ever.
+func TestADialThatPanicsFailsItsRequest(t *testing.T) {
+	tr := newServer(t, hello).transport(t)
+	plant.At(t, "connection to an API server")
+	_, err := tr.Do(t.Context(), get("/"))
+	if e := asError(t, err); !e.NothingWritten() || !errors.Is(e, guard.ErrPanicked) {
+		t.Errorf("got %v", e)
 	}
 }

@@ -22,8 +22,7 @@ type Transport struct {
 	retired    bool               // Close was called
 	generation uint64             // how often CloseConnections ran
 
-	turns      chan struct{}         // cap MaxDials: one value for each dial; nil: no bound
-	failedDial atomic.Pointer[Error] // the latest, if there are turns
+	queue queue // the requests that wait for a connection
 
 	echoes atomic.Bool // the upstream has sent back the field Request.Echo
 
@@ -35,9 +34,6 @@ var sweeping = guard.At("idle connections")
 // New returns a Transport. It opens nothing yet, and has no goroutine.
 func New(o Options) *Transport {
 	t := &Transport{o: o.withDefaults(), conns: make(map[*conn]struct{})}
-	if o.MaxDials > 0 {
-		t.turns = make(chan struct{}, o.MaxDials)
-	}
 	t.idleTimer = sweeping.After(time.Hour, t.sweep)
 	t.idleTimer.Stop()
 	return t
@@ -79,46 +75,24 @@ func (t *Transport) do(ctx context.Context, r *Request, upgrade bool) (*http.Res
 	return x.run(ctx, r)
 }
 
-// checkout returns a pooled connection that is still good, or a new one. The
-// header timeout is set on the connection.
-func (t *Transport) checkout(ctx context.Context, r *Request, upgrade bool, timeout time.Duration) (*conn, *Error) {
-	fresh, chosen := r.Fresh || upgrade, r.chosen()
-	if !fresh {
-		if c := t.reuse(chosen, timeout-timeout/16, timeout); c != nil {
-			return c, nil
-		}
-	}
-	if t.turns != nil {
-		before := t.failedDial.Load()
-		select {
-		case t.turns <- struct{}{}:
-		case <-ctx.Done():
-			return nil, &Error{Phase: PhaseDial, Addr: t.o.Address, Err: context.Cause(ctx)}
-		}
-		defer func() { <-t.turns }()
-		if !fresh {
-			if c := t.reuse(chosen, timeout-timeout/16, timeout); c != nil {
-				return c, nil
-			}
-		}
-		// Otherwise all who wait would learn of a dead upstream one timeout after the other.
-		if failed := t.failedDial.Load(); failed != before {
-			return nil, new(*failed)
-		}
-	}
-	c, err := t.dial(ctx, r)
+// Connect makes sure that the pool has a connection, which the next request will use.
+func (t *Transport) Connect(ctx context.Context) error {
+	c, err := t.checkout(ctx, &exchange{t: t}, new(Request), -1)
 	if err != nil {
-		if t.turns != nil && ctx.Err() == nil {
-			t.failedDial.Store(new(*err))
-		}
-		return nil, err
+		return err
 	}
-	if !upgrade {
-		c.limitSilence()
+	t.put(c, false)
+	return nil
+}
+
+// checkout returns a pooled connection that is still good, or a new one. The header timeout is set
+// on the connection. The error is errSpare if the request has to use the spare connection.
+func (t *Transport) checkout(ctx context.Context, x *exchange, r *Request, timeout time.Duration) (*conn, *Error) {
+	w := waiter{x: x, request: r, timeout: timeout, fresh: r.Fresh || x.upgrade}
+	if c := w.reuse(t); c != nil {
+		return c, nil
 	}
-	c.arm(time.Now(), timeout-timeout/16, timeout)
-	c.recordEcho(chosen)
-	return c, nil
+	return t.await(ctx, w)
 }
 
 // reuse returns a pooled connection that is still good, with a deadline between

@@ -18,7 +18,8 @@ type conn struct {
 	nc     net.Conn // sock, or TLS over it
 	rd     reader
 	reused bool
-	armed  time.Time // the deadline that is set on sock; zero: none
+	long   atomic.Bool // its request has no time limit, so nobody should wait for the connection
+	armed  time.Time   // the deadline that is set on sock; zero: none
 	idleAt time.Time
 	one    [1]byte
 	echoes bool                // the upstream has sent back the field Request.Echo
@@ -88,13 +89,15 @@ func (c *conn) stillIdle() bool {
 	return n == 0 && err == errWouldBlock
 }
 
-// dial makes a connection for a request, TLS included.
-func (t *Transport) dial(ctx context.Context, r *Request) (*conn, *Error) {
+// dial makes a connection, TLS included. See [Request.Impatient].
+func (t *Transport) dial(ctx context.Context, impatient bool) (*conn, *Error) {
 	generation := t.currentGeneration()
 	t.dials.Add(1)
-	dialCtx, cancel := context.WithTimeout(ctx, t.o.DialTimeout)
-	nc, err := t.o.Dial(dialCtx, "tcp", t.o.Address)
-	cancel()
+	evidence := t.o.Evidence
+	if impatient {
+		evidence = func() silence.Evidence { return silence.Evidence{Alternative: true, Setup: t.o.Evidence().Setup} }
+	}
+	nc, err := evidence.Dial(ctx, t.o.DialTimeout, func(ctx context.Context) (net.Conn, error) { return t.o.Dial(ctx, "tcp", t.o.Address) })
 	if err != nil {
 		return nil, &Error{Phase: PhaseDial, Addr: t.o.Address, Err: ended(ctx, err)}
 	}
@@ -106,10 +109,6 @@ func (t *Transport) dial(ctx context.Context, r *Request) (*conn, *Error) {
 	}
 	if t.o.TLS != nil {
 		tc := tls.Client(c.sock, t.o.TLS)
-		evidence := t.o.Evidence
-		if r.Impatient {
-			evidence = silence.Impatient
-		}
 		if err := evidence.Handshake(ctx, tc, t.o.HandshakeTimeout); err != nil {
 			err = ended(ctx, c.withKillCause(err))
 			t.discard(c, false)

@@ -70,10 +70,15 @@ func (x *exchange) run(ctx context.Context, r *Request) (*http.Response, *upgrad
 		timeout = x.t.o.HeaderTimeout
 	}
 	c, cerr := x.connection(ctx, r, timeout)
+	if cerr == errSpare {
+		resp, err := x.sendOverSpare(ctx, r)
+		return resp, nil, err
+	}
 	if cerr != nil {
 		return nil, nil, cerr
 	}
 	x.c = c
+	c.long.Store(timeout < 0 || x.upgrade)
 	x.reused.Store(c.reused)
 	x.bind(ctx)
 	if !x.stage.CompareAndSwap(unsent, sent) {
@@ -103,10 +108,13 @@ func (x *exchange) run(ctx context.Context, r *Request) (*http.Response, *upgrad
 
 // connection returns a connection whose deadline is set for the response's head.
 func (x *exchange) connection(ctx context.Context, r *Request, timeout time.Duration) (*conn, *Error) {
-	if x.headWait == 0 {
-		return x.t.checkout(ctx, r, x.upgrade, timeout)
-	}
-	if !r.Fresh {
+	spare := x.mayUseSpare(r) && x.t.o.Spare.Preferred(len(r.Payload))
+	switch {
+	case x.headWait == 0 && spare:
+		return nil, errSpare
+	case x.headWait == 0:
+		return x.t.checkout(ctx, x, r, timeout)
+	case !r.Fresh && !spare:
 		if c := x.t.reuse(r.chosen(), x.headWait, x.headWait+x.headWait/2); c != nil {
 			return c, nil
 		}
@@ -238,7 +246,7 @@ func (x *exchange) finish(clean bool) {
 		_ = c.sock.SetDeadline(time.Time{})
 	}
 	if clean && !x.single && !x.resp.Close && c.rd.buffered() == 0 {
-		x.t.put(c)
+		x.t.put(c, false)
 		return
 	}
 	x.t.discard(c, clean)

@@ -9,14 +9,15 @@ import (
 	"github.com/kuberelay/kuberelay/internal/net/silence"
 )
 
-// Defaults of Options. IdleTimeout stays well below the 90 s after which a
-// kube-apiserver (and any Go server) closes idle connections, so the race
-// between its close and our next request is rare (golang/go#22158).
+// Defaults of Options. IdleTimeout is the time after which client-go pings a quiet connection, so
+// a load balancer that leaves kubectl's connection open leaves these open too. It also stays well
+// below the 90 s after which a kube-apiserver closes idle connections, so the race between its
+// close and our next request is rare (golang/go#22158).
 const (
-	DefaultDialTimeout      = 2 * time.Second
+	DefaultDialTimeout      = silence.QuickDial
 	DefaultHandshakeTimeout = silence.QuickHandshake
 	DefaultHeaderTimeout    = 65 * time.Second // above the API server's --request-timeout of 60 s
-	DefaultIdleTimeout      = 50 * time.Second
+	DefaultIdleTimeout      = 30 * time.Second
 	DefaultMaxIdle          = 256
 	DefaultMaxHeaderBytes   = 1 << 20
 )
@@ -33,11 +34,16 @@ type Options struct {
 	// Dial opens the connection below TLS. Default: NewDialer. See ProxyDial
 	// for the ways through a proxy.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
-	// DialTimeout bounds Dial. Default 2 s.
+	// DialTimeout bounds Dial if there is something better to try. Default 2 s.
 	DialTimeout time.Duration
-	// MaxDials bounds the connections that are being made, TLS included. Further requests wait,
-	// and take an idle connection if there is one by their turn. Default: no bound.
+	// MaxDials bounds the connections that are being made, TLS included. Further requests
+	// share the newest attempt. Default: no bound.
 	MaxDials int
+	// Spare takes the requests for which no connection can be had in time. It may be nil.
+	Spare Spare
+	// TurnedAway is called, without a lock held, when the upstream has not accepted a connection.
+	// It may be nil.
+	TurnedAway func()
 	// HandshakeTimeout bounds the TLS handshake if there is something better to try. Default 3 s.
 	HandshakeTimeout time.Duration
 	// Evidence decides how long to wait for a silent upstream. Default: [silence.Impatient].
@@ -46,7 +52,7 @@ type Options struct {
 	// the end of the request, and each write's stall. Default 65 s;
 	// negative: none. Request.HeaderTimeout overrides it.
 	HeaderTimeout time.Duration
-	// IdleTimeout is how long a connection waits in the pool. Default 50 s.
+	// IdleTimeout is how long a connection waits in the pool. Default 30 s.
 	IdleTimeout time.Duration
 	// MaxIdle bounds the pool. Default 256; negative: keep none.
 	MaxIdle int

@@ -2,6 +2,7 @@ package h1
 
 import (
 	"errors"
+	"slices"
 	"time"
 )
 
@@ -47,18 +48,26 @@ func (t *Transport) pop(now time.Time) *conn {
 	return c
 }
 
-// put takes a connection back whose exchange is complete.
-func (t *Transport) put(c *conn) {
+// put takes a connection back whose exchange is complete. A surplus connection is used last, and
+// expires first.
+func (t *Transport) put(c *conn, surplus bool) {
 	c.rd.shrink()
 	c.idleAt = time.Now()
+	c.long.Store(false)
 	t.mu.Lock()
-	keep := !t.retired && len(t.idle) < t.o.MaxIdle && c.cause.Load() == nil
+	t.queue.returned = c.idleAt
+	keep := !t.retired && len(t.idle) < t.o.MaxIdle && c.cause.Load() == nil && !t.isSurplus(c.idleAt)
 	if keep {
 		if len(t.idle) == 0 && !t.sweeping {
 			t.sweeping = true
 			t.idleTimer.Reset(t.o.IdleTimeout)
 		}
-		t.idle = append(t.idle, c)
+		at := len(t.idle)
+		if surplus && at > 0 {
+			at, c.idleAt = 0, t.idle[0].idleAt
+		}
+		t.idle = slices.Insert(t.idle, at, c)
+		t.queue.wakeFirst()
 	}
 	t.mu.Unlock()
 	if !keep {
@@ -71,6 +80,7 @@ func (t *Transport) put(c *conn) {
 func (t *Transport) discard(c *conn, clean bool) {
 	t.mu.Lock()
 	delete(t.conns, c)
+	t.queue.wakeFirst()
 	t.mu.Unlock()
 	if clean && c.cause.Load() == nil {
 		c.stopSilenceTimer()
@@ -110,13 +120,23 @@ func (t *Transport) takeIdle(n int) []*conn {
 }
 
 // CloseIdle closes the connections in the pool.
-func (t *Transport) CloseIdle() {
+func (t *Transport) CloseIdle() { t.TrimIdle(0) }
+
+// TrimIdle closes the connections in the pool, except the given number of those that were used last.
+func (t *Transport) TrimIdle(keep int) {
 	t.mu.Lock()
-	idle := t.takeIdle(len(t.idle))
+	idle := t.takeIdle(max(0, len(t.idle)-keep))
 	t.mu.Unlock()
 	for _, c := range idle {
 		t.discard(c, true)
 	}
+}
+
+// Connected reports whether a connection is open that a request can use, now or soon.
+func (t *Transport) Connected() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.returning() > 0
 }
 
 // Close retires the transport: connections in the pool are closed, those in use
@@ -127,7 +147,11 @@ func (t *Transport) Close() {
 	t.retired = true
 	t.idleTimer.Stop()
 	t.sweeping = false
+	dials := slices.DeleteFunc(slices.Clone(t.queue.dials), func(d *dialing) bool { return d.waiters > 0 })
 	t.mu.Unlock()
+	for _, d := range dials {
+		d.cancel()
+	}
 	t.CloseIdle()
 }
 

@@ -46,9 +46,12 @@ type Request struct {
 
 	// HeaderTimeout overrides Options.HeaderTimeout; negative: none.
 	HeaderTimeout time.Duration
-	// Impatient says that the client has another way to the cluster, so that a TLS
-	// handshake never takes longer than Options.HandshakeTimeout.
+	// Impatient says that the client has another way to the cluster, so that a new connection
+	// never takes longer than Options.DialTimeout and Options.HandshakeTimeout.
 	Impatient bool
+	// Shareable says that the request may share a connection with those of other clients, which
+	// allows Options.Spare to take it.
+	Shareable bool
 	// Fresh asks for a new connection: after an IdleRace, for instance.
 	Fresh bool
 	// Close closes the connection after the response, and says so upstream.

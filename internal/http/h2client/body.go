@@ -16,6 +16,7 @@ type Body struct {
 	c       *conn
 	unwatch func() bool // stops watching the request's context
 	id      uint32
+	head    bool // the request is a HEAD
 
 	// The connection's mutex guards the rest.
 	headerBytes uint32
@@ -25,6 +26,7 @@ type Body struct {
 	unread      queue
 	left        int64 // bytes to come; below 0: not known
 	window      int   // bytes that the server may send
+	buffer      int   // bytes that may wait for the reader
 	err         error // what follows unread; nil: the stream is open
 	changed     sync.Cond
 	onReady     func()
@@ -50,6 +52,22 @@ func (b *Body) Read(p []byte) (int, error) {
 		b.trailer = nil
 	}
 	return 0, b.err
+}
+
+// Await waits until Read has something to return. If the stream has broken off by then, Await
+// closes it and returns why.
+func (b *Body) Await() error {
+	b.c.mu.Lock()
+	for !b.ready() {
+		b.changed.Wait()
+	}
+	err := b.err
+	b.c.unlock()
+	if err == nil || err == io.EOF {
+		return nil
+	}
+	_ = b.Close() // never fails
+	return err
 }
 
 // Ready reports whether Read would return without waiting.
@@ -104,7 +122,7 @@ func (b *Body) notify() {
 
 // updateWindow lets the server send more, once a quarter of the window is free.
 func (b *Body) updateWindow() {
-	if free := streamWindow - b.unread.size - b.window; free >= streamWindow/4 && b.err == nil {
+	if free := b.buffer - b.unread.size - b.window; free >= b.buffer/4 && b.err == nil {
 		_ = b.c.framer.WriteWindowUpdate(b.id, uint32(free))
 		b.window += free
 	}

@@ -103,7 +103,7 @@ func TestLongBodiesFromNetHTTP(t *testing.T) {
 	for i := range 12 {
 		all.Go(func() {
 			path := fmt.Sprint("/", i)
-			resp, err := transport.Get(t.Context(), &Request{Target: path, Host: "a"})
+			resp, err := transport.Do(t.Context(), &Request{Target: path, Host: "a"})
 			if err != nil {
 				t.Error(err)
 				return

@@ -21,6 +21,8 @@ const (
 	// streamWindow is how many bytes of a stream wait here for their reader. The
 	// server keeps the rest.
 	streamWindow = 256 << 10
+	// bulkWindow is the same for a [Request.Bulk]. It allows 10 MB a second at a distance of 100 ms.
+	bulkWindow = 1 << 20
 	// connWindow is given back as bytes arrive, not as they are read: it never stops
 	// a stream.
 	connWindow = 1 << 30
@@ -28,11 +30,13 @@ const (
 	maxStreams = 1000
 	// maxHeaderBytes limits the fields of a response, with its interim responses.
 	maxHeaderBytes = 1 << 20
-	// frameSize and tableSize are the protocol's defaults.
-	frameSize = 16 << 10
-	tableSize = 4 << 10
+	// frameSize, tableSize and firstWindow are the protocol's defaults.
+	frameSize   = 16 << 10
+	tableSize   = 4 << 10
+	firstWindow = 64<<10 - 1
 
-	idleTimeout = 50 * time.Second // below the API server's 90 s
+	// idleTimeout is a little longer than the 90 s for which client-go keeps a connection.
+	idleTimeout = 95 * time.Second
 )
 
 var (
@@ -61,6 +65,8 @@ type conn struct {
 	gotSettings bool // the server has sent its settings
 	maxStreams  uint32
 	maxHeader   uint32
+	sendWindow  int // bytes of requests' bodies that the server accepts now
+	bodyWindow  int // bytes that it accepts of one body
 
 	framer  *http2.Framer // writes to out, which cannot fail
 	out     bytes.Buffer
@@ -71,7 +77,7 @@ type conn struct {
 
 	timer     *time.Timer // calls check
 	lastFrame time.Time   // the last frame
-	lastUsed  time.Time   // the end of the last stream
+	lastUsed  time.Time   // the end of the last stream, or the last call of [Transport.Keep]
 	pinged    time.Time   // the ping since the last frame; zero: there is none
 }
 
@@ -85,7 +91,8 @@ func newConn(socket net.Conn, evidence silence.Source, forget func()) *conn {
 	c := &conn{
 		socket: socket, evidence: evidence, handshake: make(chan error, 2), forget: forget,
 		streams: make(map[uint32]*Body), nextID: 1,
-		maxStreams: maxStreams, maxHeader: math.MaxUint32, lastFrame: now, lastUsed: now,
+		maxStreams: maxStreams, maxHeader: math.MaxUint32, sendWindow: firstWindow, bodyWindow: firstWindow,
+		lastFrame: now, lastUsed: now,
 	}
 	c.framer, c.encoder = http2.NewFramer(&c.out, nil), hpack.NewEncoder(&c.block)
 	c.mu.Lock()

@@ -1,5 +1,6 @@
-// Package h2client is an HTTP/2 client for watches: GET requests without a body, to one
-// server, whose responses are long and mostly silent.
+// Package h2client is an HTTP/2 client for one server. It is made for watches and followed
+// logs, whose responses are long and mostly silent. It also sends other requests whose body fits
+// into one frame.
 //
 // A stream that waits has neither a goroutine nor a buffer: see [Body.OnReady]. A
 // connection has one goroutine that reads, and one that writes while there is

@@ -65,7 +65,7 @@ func (s *scene) send(r Request) *call {
 	c := &call{cancel: cancel, done: make(chan struct{})}
 	go func() {
 		defer close(c.done)
-		c.resp, c.err = s.Get(ctx, &r)
+		c.resp, c.err = s.Do(ctx, &r)
 	}()
 	synctest.Wait()
 	return c

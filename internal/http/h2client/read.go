@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"time"
 
 	"golang.org/x/net/http2"
@@ -61,6 +62,10 @@ func (c *conn) receive(frame http2.Frame) (err error) {
 		if !f.IsAck() {
 			_ = c.framer.WritePing(true, f.Data)
 		}
+	case *http2.WindowUpdateFrame:
+		if f.StreamID == 0 {
+			c.sendWindow = int(min(int64(c.sendWindow)+int64(f.Increment), math.MaxInt32))
+		}
 	case *http2.GoAwayFrame:
 		c.goAway(f.LastStreamID)
 	case *http2.PushPromiseFrame:
@@ -88,8 +93,7 @@ func (c *conn) receive(frame http2.Frame) (err error) {
 	return nil
 }
 
-// settings applies those of the server's settings that matter to a client which
-// sends no data. mu is held.
+// settings applies those of the server's settings that matter to this client. mu is held.
 func (c *conn) settings(f *http2.SettingsFrame) error {
 	if f.IsAck() {
 		return nil
@@ -104,6 +108,8 @@ func (c *conn) settings(f *http2.SettingsFrame) error {
 			c.maxStreams = min(s.Val, maxStreams)
 		case http2.SettingMaxHeaderListSize:
 			c.maxHeader = s.Val
+		case http2.SettingInitialWindowSize:
+			c.bodyWindow = int(s.Val)
 		case http2.SettingHeaderTableSize:
 			c.encoder.SetMaxDynamicTableSize(s.Val)
 		default:

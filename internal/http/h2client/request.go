@@ -1,10 +1,12 @@
 package h2client
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math"
 	"net/http"
+	"strconv"
 	"strings"
 
 	"golang.org/x/net/http/httpguts"
@@ -14,8 +16,10 @@ import (
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
-// Request is a GET request. It is only read, and only until [Transport.Get] returns.
+// Request is only read, and only until [Transport.Do] returns.
 type Request struct {
+	// Method is GET if it is empty.
+	Method string
 	// Target is the path and the query, exactly as they are sent.
 	Target string
 	// Host is the authority: host, or host:port.
@@ -23,6 +27,10 @@ type Request struct {
 	// Header is sent without the fields that belong to an HTTP/1.1 connection or
 	// describe a body. Nothing is added.
 	Header http.Header
+	// Payload is the body, of at most 16 KiB.
+	Payload []byte
+	// Bulk says that the response may be large, and is worth more memory than a watch.
+	Bulk bool
 	// Interim, if set, gets each 1xx response except 100, on the caller's goroutine.
 	Interim func(code int, header http.Header)
 }
@@ -31,6 +39,9 @@ type Request struct {
 func (r *Request) check() error {
 	if !strings.HasPrefix(r.Target, "/") || strings.ContainsFunc(r.Target, func(c rune) bool { return c <= ' ' || c == 0x7f }) {
 		return fmt.Errorf("%w: the target %q has to begin with / and cannot hold spaces or control characters", ErrRequest, r.Target)
+	}
+	if r.Method != "" && !httpguts.ValidHeaderFieldName(r.Method) || r.Method == http.MethodConnect || len(r.Payload) > frameSize {
+		return fmt.Errorf("%w: %q with a body of %d bytes", ErrRequest, r.Method, len(r.Payload))
 	}
 	if r.Host == "" || !httpguts.ValidHeaderFieldValue(r.Host) {
 		return fmt.Errorf("%w: %q is not a host", ErrRequest, r.Host)
@@ -53,8 +64,11 @@ func (r *Request) check() error {
 // Source: RFC 9113, sections 8.2.2 and 8.3.1.
 func (r *Request) appendFields(fields []hpack.HeaderField) []hpack.HeaderField {
 	fields = append(fields,
-		hpack.HeaderField{Name: ":method", Value: http.MethodGet}, hpack.HeaderField{Name: ":scheme", Value: "https"},
+		hpack.HeaderField{Name: ":method", Value: cmp.Or(r.Method, http.MethodGet)}, hpack.HeaderField{Name: ":scheme", Value: "https"},
 		hpack.HeaderField{Name: ":authority", Value: r.Host}, hpack.HeaderField{Name: ":path", Value: r.Target})
+	if len(r.Payload) > 0 {
+		fields = append(fields, hpack.HeaderField{Name: "content-length", Value: strconv.Itoa(len(r.Payload))})
+	}
 	for name, values := range r.Header {
 		name = strings.ToLower(name)
 		switch name {
@@ -92,9 +106,9 @@ func (c *conn) send(r *Request) (*Body, error) {
 		c.goAway(math.MaxInt32)
 	}
 	switch {
-	case c.noNewStreams:
+	case c.noNewStreams, len(r.Payload) > c.bodyWindow:
 		return nil, ErrRefused
-	case len(c.streams) >= int(c.maxStreams):
+	case !c.hasRoom(len(r.Payload)):
 		return nil, errFull
 	}
 	fields, size := r.appendFields(make([]hpack.HeaderField, 0, 16)), uint64(0)
@@ -107,15 +121,28 @@ func (c *conn) send(r *Request) (*Body, error) {
 	for _, f := range fields {
 		_ = c.encoder.WriteField(f)
 	}
-	b := &Body{c: c, id: c.nextID, window: streamWindow}
+	b := &Body{c: c, id: c.nextID, window: streamWindow, buffer: streamWindow, head: r.Method == http.MethodHead}
 	b.changed.L = &c.mu
 	c.streams[b.id] = b
 	c.nextID += 2
 	piece := c.block.Next(frameSize)
-	_ = c.framer.WriteHeaders(http2.HeadersFrameParam{StreamID: b.id, BlockFragment: piece, EndStream: true, EndHeaders: c.block.Len() == 0})
+	_ = c.framer.WriteHeaders(http2.HeadersFrameParam{StreamID: b.id, BlockFragment: piece, EndStream: len(r.Payload) == 0, EndHeaders: c.block.Len() == 0})
 	for c.block.Len() > 0 {
 		piece = c.block.Next(frameSize)
 		_ = c.framer.WriteContinuation(b.id, c.block.Len() == 0, piece)
 	}
+	if len(r.Payload) > 0 {
+		c.sendWindow -= len(r.Payload)
+		_ = c.framer.WriteData(b.id, true, r.Payload)
+	}
+	if r.Bulk {
+		b.buffer = bulkWindow
+		b.updateWindow()
+	}
 	return b, nil
+}
+
+// hasRoom reports whether a stream with a body of that size can begin now. mu is held.
+func (c *conn) hasRoom(body int) bool {
+	return !c.noNewStreams && len(c.streams) < int(c.maxStreams) && body <= min(c.sendWindow, c.bodyWindow)
 }

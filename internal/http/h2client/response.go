@@ -157,6 +157,9 @@ func (b *Body) final(code int, header http.Header, empty bool) error {
 		StatusCode: code, Status: strconv.Itoa(code) + " " + http.StatusText(code),
 		Proto: "HTTP/2.0", ProtoMajor: 2, Header: header, ContentLength: b.left, Body: b,
 	}
+	if b.head {
+		b.left = 0
+	}
 	for _, names := range header["Trailer"] {
 		for name := range strings.SplitSeq(names, ",") {
 			setTrailer(b.resp, http.CanonicalHeaderKey(strings.TrimSpace(name)), nil)

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/kuberelay/kuberelay/internal/net/silence"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
@@ -52,10 +53,10 @@ func New(connect func(context.Context) (net.Conn, error), evidence silence.Sourc
 	return &Transport{connect: connect, evidence: evidence}
 }
 
-// Get sends a request, and returns as soon as the response's header is there. The
+// Do sends a request, and returns as soon as the response's header is there. The
 // response's body is a [*Body]. When ctx ends, so does the stream, with ctx's cause.
 // An error of the Transport's connect func is returned as it is.
-func (t *Transport) Get(ctx context.Context, r *Request) (*http.Response, error) {
+func (t *Transport) Do(ctx context.Context, r *Request) (*http.Response, error) {
 	if err := r.check(); err != nil {
 		return nil, err
 	}
@@ -70,6 +71,34 @@ func (t *Transport) Get(ctx context.Context, r *Request) (*http.Response, error)
 		}
 	}
 	return nil, ErrRefused
+}
+
+// Ready reports whether an open connection can take a request with a body of that size.
+func (t *Transport) Ready(body int) bool {
+	return slices.ContainsFunc(t.connections(), func(c *conn) bool {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		return c.hasRoom(body)
+	})
+}
+
+// Keep keeps a connection open as if a request had just ended on it. If there is none, Keep opens
+// one in the background.
+func (t *Transport) Keep() {
+	for _, c := range t.connections() {
+		c.mu.Lock()
+		usable := !c.noNewStreams
+		c.lastUsed = time.Now()
+		c.mu.Unlock()
+		if usable {
+			return
+		}
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if !t.closed {
+		t.beginDial()
+	}
 }
 
 // open begins a stream on the oldest connection that has room, or on a new one.
@@ -106,15 +135,21 @@ func (t *Transport) join(tried []*conn) *dial {
 	if !slices.Equal(t.conns, tried) {
 		return nil
 	}
-	if t.dialing == nil {
-		// A dial outlives its requests: at a slow server, later requests can use the connection.
-		ctx, cancel := context.WithCancel(context.Background())
-		d := &dial{cancel: cancel, done: make(chan struct{}), err: guard.ErrPanicked}
-		t.dialing = d
-		connecting.Go(func() { d.conn, d.err = t.dial(ctx) }, func() { t.dialed(d) })
-	}
+	t.beginDial()
 	t.dialing.waiting++
 	return t.dialing
+}
+
+// beginDial begins a dial, unless one is under way. A dial outlives its requests: at a slow
+// server, later requests can use the connection. mu is held.
+func (t *Transport) beginDial() {
+	if t.dialing != nil {
+		return
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	d := &dial{cancel: cancel, done: make(chan struct{}), err: guard.ErrPanicked}
+	t.dialing = d
+	connecting.Go(func() { d.conn, d.err = t.dial(ctx) }, func() { t.dialed(d) })
 }
 
 // dial returns a connection of which the server's limits are known.

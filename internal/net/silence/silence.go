@@ -1,4 +1,5 @@
-// Package silence decides how long kuberelay waits for an API server that sends nothing.
+// Package silence decides that a connection does not answer, and so how long kuberelay waits for
+// an API server that sends nothing. Package health decides the same for a whole server.
 //
 // The rule: kuberelay gives up early only if it has something better to try, which is another
 // server, or a new connection to a server that answers its probes. Otherwise it waits as long as
@@ -9,8 +10,10 @@
 package silence
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
+	"net"
 	"time"
 
 	"github.com/kuberelay/kuberelay/internal/run/guard"
@@ -27,12 +30,23 @@ const (
 	// least time that the server has to answer the ping.
 	PingAfter = 5 * time.Second
 
+	// QuickDial is how long a TCP connection may take if there is something better to try. That
+	// includes the lookup of the name, and the tunnel through an egress proxy.
+	QuickDial = 2 * time.Second
+	// SlowDial is how long it may take if there is not.
+	//
+	// Source: k8s.io/client-go, transport/cache.go.
+	SlowDial = 30 * time.Second
+
 	// QuickHandshake is how long a TLS handshake may take if there is something better to try.
 	QuickHandshake = 3 * time.Second
 	// slowHandshake is the least time for a handshake if there is not.
 	//
 	// Source: k8s.io/client-go, transport/cache.go.
 	slowHandshake = 10 * time.Second
+
+	// defaultPrompt is the default of [Evidence.Prompt].
+	defaultPrompt = 500 * time.Millisecond
 
 	// recheck is how often the evidence is read again during a wait.
 	recheck = 500 * time.Millisecond
@@ -45,9 +59,28 @@ type Evidence struct {
 	// AnsweringSince is since when the server has answered every probe promptly; zero if it did
 	// not answer the latest one. LastProbe is when the latest finished probe began.
 	AnsweringSince, LastProbe time.Time
-	// Alternative says that another server of the cluster is READY.
+	// Alternative says that another server of the cluster answers, and gets requests.
 	Alternative bool
+	// Down says that the server has failed several probes.
+	Down bool
+	// Direct says that the server is dialled as kubectl would dial it: by the name in the kubeconfig.
+	Direct bool
+	// Setup is how long a new connection to the server usually takes; zero if that is not known.
+	Setup time.Duration
+	// Prompt is the longest wait that is not worth avoiding. The default is 500 ms.
+	Prompt time.Duration
 }
+
+// Allow returns a time limit for a wait that includes a new connection. That is the given limit,
+// unless connections to this server are known to need longer.
+func (e Evidence) Allow(limit time.Duration) time.Duration { return max(limit, 3*e.Setup) }
+
+// Patience returns how long a request waits for a new connection while another one is open.
+func (e Evidence) Patience() time.Duration { return cmp.Or(e.Prompt, defaultPrompt) }
+
+// SlowToConnect reports whether a request should never wait for a new connection while another one
+// is open.
+func (e Evidence) SlowToConnect() bool { return e.Setup > e.Patience() }
 
 // Source returns the current evidence about one server. It must not block.
 type Source func() Evidence
@@ -86,45 +119,68 @@ func (e Evidence) ConnectionWait(active time.Time) time.Duration {
 	return time.Until(later(active, e.SilentSince).Add(Limit))
 }
 
-var watching = guard.At("TLS handshake timeout")
+var watching = guard.At("connection timeout")
+
+// Dial opens a connection with dial. It fails with [context.DeadlineExceeded] after quick, unless
+// the server is the kubeconfig's and there is nothing better to try. Then it waits as long as
+// client-go does.
+func (s Source) Dial(ctx context.Context, quick time.Duration, dial func(context.Context) (net.Conn, error)) (conn net.Conn, err error) {
+	err = s.bounded(ctx, quick, func(e Evidence, began time.Time) time.Duration {
+		if !e.Direct || e.Alternative {
+			return 0
+		}
+		return time.Until(began.Add(SlowDial))
+	}, func(ctx context.Context) error {
+		conn, err = dial(ctx)
+		return err
+	})
+	return conn, err
+}
 
 // Handshake runs a TLS handshake. It fails with [context.DeadlineExceeded] after quick if there
 // is something better to try. Otherwise it lasts through a pause of the server, because kubectl
 // proxy would send the request over the HTTP/2 connection that it already has.
 func (s Source) Handshake(ctx context.Context, conn *tls.Conn, quick time.Duration) error {
+	var deadline time.Time
+	return s.bounded(ctx, quick, func(e Evidence, began time.Time) time.Duration {
+		// If another server becomes READY later, the health checks move the request.
+		if deadline.IsZero() && e.Alternative || !e.Direct && e.connectionFailed(began, quick) {
+			return 0
+		}
+		deadline = later(deadline, began.Add(slowHandshake))
+		if !e.SilentSince.IsZero() {
+			deadline = later(deadline, earlier(began, e.SilentSince).Add(Limit))
+		}
+		return time.Until(deadline)
+	}, conn.HandshakeContext)
+}
+
+// bounded runs a step for at least quick, and after that for as long as left returns a positive time.
+func (s Source) bounded(ctx context.Context, quick time.Duration, left func(e Evidence, began time.Time) time.Duration, step func(context.Context) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	began := time.Now()
-	watching.Go(func() { s.awaitTimeout(ctx, began, quick) }, func() { cancel(context.DeadlineExceeded) })
-	err := conn.HandshakeContext(ctx)
+	watching.Go(func() {
+		timer := time.NewTimer(s().Allow(quick))
+		defer timer.Stop()
+		for {
+			select {
+			case <-ctx.Done():
+				return
+			case <-timer.C:
+			}
+			wait := left(s(), began)
+			if wait <= 0 {
+				return
+			}
+			timer.Reset(min(recheck, wait))
+		}
+	}, func() { cancel(context.DeadlineExceeded) })
+	err := step(ctx)
 	if err != nil && ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
 	return err
-}
-
-// awaitTimeout returns when a handshake has to be given up, or ctx ends.
-func (s Source) awaitTimeout(ctx context.Context, began time.Time, quick time.Duration) {
-	timer := time.NewTimer(quick)
-	defer timer.Stop()
-	deadline := began.Add(slowHandshake)
-	for first := true; ; first = false {
-		select {
-		case <-ctx.Done():
-			return
-		case <-timer.C:
-		}
-		e := s()
-		if !e.SilentSince.IsZero() {
-			deadline = later(deadline, earlier(began, e.SilentSince).Add(Limit))
-		}
-		// If another server becomes READY later, the health checks move the request. A timeout
-		// would come too late for a retry.
-		if first && e.Alternative || e.connectionFailed(began, quick) || time.Until(deadline) <= 0 {
-			return
-		}
-		timer.Reset(min(recheck, time.Until(deadline)))
-	}
 }
 
 func later(a, b time.Time) time.Time {

@@ -125,7 +125,7 @@ func TestHowLongAHandshakeWaits(t *testing.T) {
 func TestAHandshakeEndsIfItsTimerPanics(t *testing.T) {
 	client, server := net.Pipe()
 	defer server.Close()
-	plant.At(t, "TLS handshake timeout")
+	plant.At(t, "connection timeout")
 	err := Source(Impatient).Handshake(t.Context(), tls.Client(client, &tls.Config{ServerName: "a"}), time.Hour)
 	if !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("error %v, want a timeout", err)

@@ -16,8 +16,8 @@ type clientDeadline time.Time
 //
 // Source: k8s.io/apiserver, pkg/endpoints/filters/request_deadline.go and
 // pkg/server/filters/timeout.go.
-func deadlineOf(x *exchange, sent time.Time) clientDeadline {
-	timeout := clientTimeout(x)
+func (x *exchange) deadlineOf(sent time.Time) clientDeadline {
+	timeout := x.clientTimeout()
 	if timeout <= 0 || x.LongRunning {
 		return clientDeadline{}
 	}
@@ -32,7 +32,7 @@ const defaultServerTimeout = time.Minute
 const maxClientTimeout = 24 * time.Hour
 
 // clientTimeout returns the client's ?timeout=, or 0 if there is none.
-func clientTimeout(x *exchange) time.Duration {
+func (x *exchange) clientTimeout() time.Duration {
 	text, found := target.Query(x.HTTP.URL.RawQuery, "timeout")
 	if !found {
 		return 0

@@ -94,9 +94,18 @@ func (c *Cluster) origin() string {
 	return c.Origin()
 }
 
-// Hooks report what the data path learns. They are called from many goroutines and must not block.
-// Each hook may be nil.
+// Hooks report what the data path learns. They are called from many goroutines. Only those
+// with a context may block. Each hook may be nil.
 type Hooks struct {
+	// Use is called before an attempt for a client. It may wait for news about the upstream if the
+	// request is a write, and then returns true: the upstream has to be chosen again.
+	Use func(ctx context.Context, upstream string, write bool) (waited bool)
+	// LastTry returns where a request goes that has no upstream left to choose from, except for
+	// the upstreams in tried. It returns nil if there is no such place.
+	LastTry func(tried []string) *upstream.Upstream
+	// Examine probes an upstream that has failed a request. It reports whether the upstream passes,
+	// and whether it is still starting.
+	Examine func(ctx context.Context, upstream string) (alive, starting bool)
 	// Observe reports what an attempt shows about an upstream's health.
 	Observe func(upstream string, o Observation, err error)
 	// NoUpstream reports that a request has no upstream left to try.
@@ -120,6 +129,30 @@ type Hooks struct {
 	Mismatched func(upstream string)
 	// BudgetExhausted reports a retry that was not made for lack of budget.
 	BudgetExhausted func()
+}
+
+// LastTry begins an attempt at the kubeconfig's server, whatever its health, for a request to which
+// the balancer has given no upstream. ok is false if the request must not go there.
+func (c *Cluster) LastTry(r balancer.Request) (a balancer.Attempt[*upstream.Upstream], ok bool) {
+	if c.Hooks.LastTry == nil || r.Own && c.Pool.AllPaused() {
+		return a, false
+	}
+	u := c.Hooks.LastTry(r.Tried)
+	if u == nil || r.Own && c.Pool.Paused(u.ID) {
+		return a, false
+	}
+	return c.Pool.Force(u.ID, u, r.Kind), true
+}
+
+func (c *Cluster) use(ctx context.Context, upstream string, write bool) (waited bool) {
+	return c.Hooks.Use != nil && c.Hooks.Use(ctx, upstream, write)
+}
+
+func (c *Cluster) examine(ctx context.Context, upstream string) (alive, starting bool) {
+	if c.Hooks.Examine == nil {
+		return true, false
+	}
+	return c.Hooks.Examine(ctx, upstream)
 }
 
 // outlook asks the Outlook hook why no upstream can be used. If an upstream is eligible, or if

@@ -35,7 +35,7 @@ func (s *Source) CurrentVersion(since time.Time) (uint64, error) {
 	// Each resource may have an etcd of its own: see --etcd-servers-overrides.
 	of := versionKey{x.at.ID(), x.Target.Group, x.Target.Resource}
 	return x.Cluster.currents.get(ctx, of, since, func() (uint64, error) {
-		return newObjectList(x).version(ctx, x.Cluster, x.at.Value(), x.Sender.Connections(x.at.Value()))
+		return x.newObjectList().version(ctx, x.Cluster, x.at.Value(), x.Sender.Connections(x.at.Value()))
 	})
 }
 
@@ -48,8 +48,8 @@ type objectList struct {
 }
 
 // newObjectList returns the list for a watch that has just been sent.
-func newObjectList(x *exchange) objectList {
-	collection, selector := collectionOf(x)
+func (x *exchange) newObjectList() objectList {
+	collection, selector := x.collectionOf()
 	return objectList{collection, selector, x.out.request.Header, x.out.base != ""}
 }
 
@@ -77,7 +77,7 @@ func (l objectList) version(ctx context.Context, c *Cluster, u *upstream.Upstrea
 }
 
 // collectionOf returns the path and the field selector with which a watch's objects are listed.
-func collectionOf(x *exchange) (escaped, selector string) {
+func (x *exchange) collectionOf() (escaped, selector string) {
 	selector = x.HTTP.URL.Query().Get("fieldSelector")
 	version := path.Join("/", x.Target.Group, x.Target.Version) + "/"
 	if x.Target.Group == "" {

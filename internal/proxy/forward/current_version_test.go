@@ -28,7 +28,7 @@ func TestTheCollectionOfAWatch(t *testing.T) {
 		if strings.HasPrefix(uri, "/apis/g") {
 			x.Target.Group = "g"
 		}
-		if path, selector := collectionOf(x); path+" "+selector != want {
+		if path, selector := x.collectionOf(); path+" "+selector != want {
 			t.Errorf("%s: %q and %q, want %q", uri, path, selector, want)
 		}
 	}

@@ -49,6 +49,8 @@ type tries struct {
 	since       time.Time
 	tried       []string // upstreams that are not chosen again
 	buffer      [4]string
+	forced      []string  // upstreams at which the request has made a last try
+	lost        bool      // the request has lost a connection before
 	home        string    // the upstream for which others stand in, if any; see stand_in.go
 	retriedSame bool      // the request was already retried at the upstream where it failed
 	charged     int       // retries that count towards the maximum number of attempts
@@ -62,6 +64,7 @@ type tries struct {
 type attempt struct {
 	balancer.Attempt[*upstream.Upstream]
 	open    bool // the attempt has begun and has not ended
+	forced  bool // it is a last try
 	ctx     context.Context
 	cancel  context.CancelCauseFunc
 	sent    time.Time
@@ -93,7 +96,7 @@ func (x *exchange) prepare(u *upstream.Upstream) {
 		}
 		out.scheme, out.request.Header = u.URL.Scheme, header
 	}
-	announceAttempt(x, u)
+	x.announceAttempt(u)
 	out.base = x.serverPath(u)
 	out.request.Method = x.HTTP.Method
 	out.request.Payload = x.Body.Payload
@@ -103,10 +106,10 @@ func (x *exchange) prepare(u *upstream.Upstream) {
 	out.request.EchoChosen = firstValue(x.HTTP.Header, answer.AuditIDHeader) == x.AuditID
 	if x.LongRunning {
 		out.request.HeaderTimeout = -1
-	} else if asked := clientTimeout(x); asked > defaultServerTimeout {
+	} else if asked := x.clientTimeout(); asked > defaultServerTimeout {
 		out.request.HeaderTimeout = asked + asked/8 // so that the API server's own 504 comes first
 	}
-	out.request.Impatient = asked(x).Others
+	out.request.Impatient, out.request.Shareable = x.asked().Others, out.injected
 	if x.Protocol == "" {
 		out.request.Interim = x.interim
 	}
@@ -116,10 +119,9 @@ func (x *exchange) prepare(u *upstream.Upstream) {
 	}
 }
 
-// sharesHTTP2 reports whether the request shares an HTTP/2 connection with other requests. A watch
-// that carries the client's own credential does not, because the API server closes the whole
-// connection after a 401.
+// sharesHTTP2 reports whether the request is a watch or a followed log that shares an HTTP/2
+// connection with others. One that carries the client's own credential does not, because the API
+// server closes the whole connection after a 401.
 func (x *exchange) sharesHTTP2() bool {
-	return x.Target.Verb == "watch" && x.out.injected && x.HTTP.Method == http.MethodGet &&
-		x.Body.empty()
+	return x.Kind == balancer.Watch && x.out.injected && x.HTTP.Method == http.MethodGet && x.Body.empty()
 }

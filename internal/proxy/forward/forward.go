@@ -83,7 +83,7 @@ func (x *exchange) end() {
 func (x *exchange) reach(since time.Time, without ...string) *Failure {
 	x.tries = tries{since: since}
 	x.tries.tried = append(x.tries.buffer[:0], without...)
-	if asked(x).Again {
+	if x.asked().Again {
 		x.tries.charged = x.Cluster.Pool.Config().Retry.MaxAttempts - 1
 	}
 	var lost error // why the latest attempt got no response
@@ -99,6 +99,11 @@ func (x *exchange) reach(since time.Time, without ...string) *Failure {
 				return x.giveUp(lost)
 			}
 		}
+		if x.Cluster.use(x.HTTP.Context(), next.ID(), !x.safe()) {
+			next.release()
+			next = x.choose()
+			continue
+		}
 		lease, err := x.Sender.LeaseAt(x.HTTP.Context(), next.Value())
 		if _, another := errors.AsType[TryAnotherError](err); another {
 			lost = err
@@ -113,7 +118,7 @@ func (x *exchange) reach(since time.Time, without ...string) *Failure {
 		}
 		x.prepare(next.Value())
 		if chosen := next.ID(); x.shared.join(x, &next) {
-			noteStandIn(x, chosen)
+			x.noteStandIn(chosen)
 			continue
 		}
 		if f := x.send(&next); f != nil {
@@ -131,8 +136,9 @@ func (x *exchange) reach(since time.Time, without ...string) *Failure {
 // choice is the upstream for the next attempt, if there is one.
 type choice struct {
 	balancer.Attempt[*upstream.Upstream]
-	ok    bool
-	final bool // the choice is fixed: the request does not follow identical watches again
+	ok     bool
+	forced bool // the choice is a last try: see [exchange.lastTry]
+	final  bool // the choice is fixed: the request does not follow identical watches again
 }
 
 // release returns the chosen attempt to the balancer if it was not sent.
@@ -146,11 +152,15 @@ func (c *choice) release() {
 
 // choose asks the balancer for an upstream that was not tried.
 func (x *exchange) choose() (c choice) {
-	c.Attempt, c.ok = x.Cluster.Pool.Pick(balancer.Request{
+	c.Attempt, c.ok = x.Cluster.Pool.Pick(x.balancerRequest())
+	return c
+}
+
+func (x *exchange) balancerRequest() balancer.Request {
+	return balancer.Request{
 		Key: x.Account.Key, Kind: x.Kind, Tried: x.tries.tried, Held: !x.tries.holdUntil.IsZero(), Claim: x.Account.Claim,
 		Own: x.resuming() || x.tries.home != "",
-	})
-	return c
+	}
 }
 
 // skip returns an attempt to the balancer without sending it. The upstream counts as tried, so it
@@ -165,7 +175,7 @@ func (x *exchange) skip(c *choice) {
 func (x *exchange) send(c *choice) *Failure {
 	u := c.Value()
 	ctx, cancel := cancelable.WithCause(x.HTTP.Context())
-	x.at = attempt{Attempt: c.Attempt, open: true, ctx: ctx, cancel: cancel, headers: -1}
+	x.at = attempt{Attempt: c.Attempt, open: true, forced: c.forced, ctx: ctx, cancel: cancel, headers: -1}
 	c.ok = false
 	if x.Result.Code != 0 && u.Origin != x.origin {
 		x.at.Report(balancer.Neutral)
@@ -193,11 +203,13 @@ func (x *exchange) send(c *choice) *Failure {
 	switch {
 	case x.Protocol != "":
 		x.at.resp, x.at.tunnel, x.at.err = to.Upgrade(ctx, &x.out.request)
-	case x.sharesHTTP2():
+	case x.sharesHTTP2() && x.Target.Verb == "watch":
 		x.at.resp, x.at.err = x.shared.open(ctx, x, to)
+	case x.sharesHTTP2():
+		x.at.resp, x.at.err = to.Follow(ctx, &x.out.request)
 	default:
 		if x.at.resp, x.at.err = x.do(ctx, to); x.at.err == nil {
-			awaitBody(x)
+			x.awaitBody()
 		}
 	}
 	return nil

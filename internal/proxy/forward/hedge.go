@@ -40,7 +40,7 @@ func (x *exchange) do(ctx context.Context, to *upstream.Connections) (resp *http
 	switch {
 	case hedgeAfter > 0:
 		resp, late, err = to.DoWithin(ctx, &x.out.request, hedgeAfter)
-	case mayReconnect(x):
+	case x.mayReconnect():
 		resp, late, err = to.DoUnlessSilent(ctx, &x.out.request, reconnectAfter)
 	default:
 		return to.Do(ctx, &x.out.request)
@@ -55,14 +55,14 @@ func (x *exchange) do(ctx context.Context, to *upstream.Connections) (resp *http
 			late = x.race(late, &second)
 		}
 	}
-	return reconnect(x, late).Result()
+	return x.reconnect(late).Result()
 }
 
 // hedgeDelay returns the latency statistics for reads of this request's kind. It returns nil for a
 // request that is never hedged.
 func (x *exchange) hedgeDelay() *hedge.Delay {
 	switch {
-	case !succeedsAlike(x) || !x.Body.empty() || x.Cluster.Hedge == nil:
+	case !x.succeedsAlike() || !x.Body.empty() || x.Cluster.Hedge == nil:
 		return nil
 	case x.Target.Verb != "list":
 		return &x.Cluster.gets
@@ -175,7 +175,7 @@ func (x *exchange) race(late *h1.Call, c *choice) *h1.Call {
 	}
 	x.Cluster.hedged(result)
 	if won && !same {
-		noteStandIn(x, first.ID())
+		x.noteStandIn(first.ID())
 	}
 	if !same && !won && (!second.call.Ended() || !second.usable()) {
 		// A loser with a usable response remains available for a retry.
@@ -186,6 +186,6 @@ func (x *exchange) race(late *h1.Call, c *choice) *h1.Call {
 	if cause := context.Cause(first.ctx); endsRequest(cause) {
 		cancel(cause) // ending the request cancelled only the first attempt, which the flight knew
 	}
-	hedgeLoser{loser.Attempt, loser.ctx, loser.call, x.Cluster, x.Account, deadlineOf(x, loser.sent), won && !same}.leave(loser.cancel)
+	hedgeLoser{loser.Attempt, loser.ctx, loser.call, x.Cluster, x.Account, x.deadlineOf(loser.sent), won && !same}.leave(loser.cancel)
 	return winner.call
 }

@@ -38,7 +38,7 @@ func (x *exchange) serverPath(u *upstream.Upstream) string {
 
 // announceAttempt adds the header that tells a host how much retrying and waiting it should do for
 // the prepared request.
-func announceAttempt(x *exchange, u *upstream.Upstream) {
+func (x *exchange) announceAttempt(u *upstream.Upstream) {
 	out := &x.out
 	if !x.Cluster.Hosts.Is(u.ID) && !out.attempt.FailsOver {
 		return
@@ -59,7 +59,7 @@ func announceAttempt(x *exchange, u *upstream.Upstream) {
 // judgeHost returns the verdict on a 502 or 503 that a host has generated itself, and false for any
 // other response. The header that marks such a response is trusted only from hosts, because only a
 // host removes that header from the responses of pods and webhooks.
-func judgeHost(x *exchange, resp *http.Response) (v verdict, own bool) {
+func (x *exchange) judgeHost(resp *http.Response) (v verdict, own bool) {
 	if resp.StatusCode < http.StatusBadGateway || len(resp.Header[hosts.OwnAnswerHeader]) == 0 || !x.Cluster.Hosts.Is(x.at.ID()) {
 		return verdict{}, false
 	}
@@ -77,7 +77,7 @@ func judgeHost(x *exchange, resp *http.Response) (v verdict, own bool) {
 // asked returns what the request's client has announced to this host, if the client is a proxy that
 // fails over between hosts. The announcement no longer applies once a stream has begun, because the
 // client can then no longer send the request elsewhere.
-func asked(x *exchange) hosts.Attempt {
+func (x *exchange) asked() hosts.Attempt {
 	if x.Result.Code != 0 {
 		return hosts.Attempt{}
 	}
@@ -87,14 +87,14 @@ func asked(x *exchange) hosts.Attempt {
 // noteRevocation checks whether a 401 for the injected credential is a host's notice of a
 // revocation. If so, and if there are other upstreams, the request is not retried with a newer
 // credential, because the retry might reach a host that has not heard of the revocation yet.
-func noteRevocation(x *exchange, resp *http.Response) {
+func (x *exchange) noteRevocation(resp *http.Response) {
 	if x.Cluster.Hosts.IsRevocation(x.at.ID(), resp.StatusCode, peekBody(resp)) {
 		x.tries.renewed = x.tries.renewed || len(x.Cluster.Pool.Status()) > 1
-		revokedAt(x, x.at.ID())
+		x.revokedAt(x.at.ID())
 	}
 }
 
-func revokedAt(x *exchange, id string) {
+func (x *exchange) revokedAt(id string) {
 	if x.Account.Client == nil { // a shared listener's clients do not use the cluster's own credential
 		x.Cluster.Hosts.Revoked(id)
 	}
@@ -160,7 +160,7 @@ func (s *Source) Revoked(ctx context.Context) *flight.EndedError {
 		return nil
 	}
 	if injected {
-		revokedAt(x, u.ID)
+		x.revokedAt(u.ID)
 	}
 	return revokedBy(u.ID)
 }

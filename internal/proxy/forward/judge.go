@@ -15,7 +15,7 @@ import (
 // judge sets the attempt's verdict from its response headers or its error, and reports the verdict.
 func (x *exchange) judge() {
 	if x.at.err != nil {
-		x.at.verdict = deadlineOf(x, x.at.sent).ignoreClientTimeout(judgeError(x.at.ctx, x.at.err))
+		x.at.verdict = x.deadlineOf(x.at.sent).ignoreClientTimeout(judgeError(x.at.ctx, x.at.err))
 	} else {
 		x.at.headers = time.Since(x.at.sent)
 		if d := x.hedgeDelay(); d != nil {
@@ -39,18 +39,22 @@ func (x *exchange) judgeHeaders(resp *http.Response) verdict {
 	if x.shared.joined {
 		return verdictJoined
 	}
-	noteRetryAfter(x, resp)
-	if v, own := judgeHost(x, resp); own {
+	x.noteRetryAfter(resp)
+	if v, own := x.judgeHost(resp); own {
 		return v
 	}
 	switch {
-	case resp.StatusCode == http.StatusUnauthorized && x.out.injected && refusesCredential(x, resp):
-		noteRevocation(x, resp)
+	case resp.StatusCode == http.StatusUnauthorized && x.out.injected && x.refusesCredential(resp):
+		x.noteRevocation(resp)
 		return verdictUnauthorized
+	case resp.StatusCode == http.StatusForbidden && x.at.forced:
+		if _, starting := x.Cluster.examine(x.at.ctx, x.at.ID()); starting {
+			return verdictStarting
+		}
 	case resp.StatusCode == http.StatusServiceUnavailable && unavailableGroup(x.Target, resp):
 		x.Cluster.Groups.Learn(x.Target.Group, x.Target.Version)
 		return verdictServerError
-	case resp.StatusCode == http.StatusGatewayTimeout && (x.HTTP.Method == http.MethodHead || deadlineOf(x, x.at.sent).passed()): // the cause is known without reading the body
+	case resp.StatusCode == http.StatusGatewayTimeout && (x.HTTP.Method == http.MethodHead || x.deadlineOf(x.at.sent).passed()): // the cause is known without reading the body
 		return verdictServerError
 	}
 	return judgeResponse(x.Target, x.MayBeAggregated(), resp)
@@ -72,7 +76,7 @@ func (x *exchange) outcome() balancer.Outcome { return x.Account.outcome(x.at.Va
 func (x *exchange) finalFailure() *Failure {
 	v, err := x.at.verdict, x.at.err
 	var refused *Failure
-	if standInRefuses(x) {
+	if x.standInRefuses() {
 		refused = failureStandIn()
 	} else if v == verdictUnauthorized {
 		refused = x.Sender.RefusedCredential()

@@ -52,7 +52,7 @@ type verdict struct {
 	breaker balancer.Outcome // what the circuit breaker counts
 	observe Observation      // what is reported to the health checks
 	resend  resend           // which requests may be retried
-	free    bool             // the retry is not charged to the budget
+	free    bool             // the retry counts neither as an attempt nor against the budget
 	once    bool             // at most one retry, however many upstreams are left
 	late    bool             // the retry is allowed even after retryWindow, since another upstream answers
 	ready   bool             // the upstream stays READY, so a client that is bound to it does not move
@@ -70,7 +70,9 @@ var (
 	// Either the API server or an aggregated API server is shutting down. The request gets a single
 	// retry, which may reach another replica, and nothing is reported to the health checks.
 	verdictShuttingBeyond = verdict{outcome: "shutting_down", breaker: balancer.Neutral, resend: resendAny, once: true, ready: true}
-	verdictColdCache      = verdict{outcome: "initializing", breaker: balancer.Neutral, resend: resendReads, once: true, ready: true}
+	// A server that is starting forbids everything, and a client would take that as final.
+	verdictStarting  = verdict{outcome: "initializing", breaker: balancer.Neutral, resend: resendAny, free: true}
+	verdictColdCache = verdict{outcome: "initializing", breaker: balancer.Neutral, resend: resendReads, once: true, ready: true}
 
 	verdictRefused     = verdict{outcome: "connect", breaker: balancer.Failure, observe: ObserveRefused, resend: resendAny, free: true}
 	verdictDialTimeout = verdict{outcome: "connect", breaker: balancer.Failure, observe: ObserveTimeout, resend: resendAny, free: true}

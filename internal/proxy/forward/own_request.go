@@ -100,9 +100,12 @@ func (c *Cluster) call(ctx context.Context, lease *auth.Lease, q Call) (got sour
 		kind = balancer.Watch
 	}
 	for {
-		a, ok := c.Pool.Pick(balancer.Request{Key: cmp.Or(q.Key, "kuberelay"), Kind: kind, Tried: tried, Own: q.own || q.Stream != nil})
+		request := balancer.Request{Key: cmp.Or(q.Key, "kuberelay"), Kind: kind, Tried: tried, Own: q.own || q.Stream != nil}
+		a, ok := c.Pool.Pick(request)
 		if !ok {
-			return got, err
+			if a, ok = c.LastTry(request); !ok {
+				return got, err
+			}
 		}
 		got, err = c.callAt(ctx, a, lease, q)
 		if err == nil || ctx.Err() != nil || q.Body != nil && judgeError(ctx, err).resend != resendAny {
@@ -138,7 +141,7 @@ func (c *Cluster) callAt(ctx context.Context, a balancer.Attempt[*upstream.Upstr
 		}
 	}
 	out[answer.AuditIDHeader] = []string{answer.NewAuditID()}
-	request := h1.Request{Method: q.Method, Target: u.Path + q.Path, Host: u.URL.Host, Header: out, Echo: answer.AuditIDHeader, Payload: q.Body, Fresh: q.fresh}
+	request := h1.Request{Method: q.Method, Target: u.Path + q.Path, Host: u.URL.Host, Header: out, Echo: answer.AuditIDHeader, Payload: q.Body, Fresh: q.fresh, Shareable: !q.own && q.Stream == nil}
 	resp, err := to.Do(ctx, &request)
 	if errors.Is(err, h1.ErrMismatched) {
 		c.mismatched(u)

@@ -12,7 +12,7 @@ import (
 // awaitBody does not wait where headers may arrive long before the body. That applies to servers
 // behind the API server, and to unknown paths of a gateway, where kuberelay cannot recognise a
 // watch.
-func awaitBody(x *exchange) {
+func (x *exchange) awaitBody() {
 	resp := x.at.resp
 	body, ok := resp.Body.(awaitable)
 	if !ok || x.LongRunning || x.HTTP.Method != http.MethodGet || needsErrorBody(resp.StatusCode) || x.MayBeAggregated() ||

@@ -12,7 +12,7 @@ import (
 // A load balancer or a NAT may stop forwarding a connection but still acknowledge its packets.
 // HTTP/1.1 has no ping, so such a dead connection looks like a slow response. A read that stays
 // unanswered on a reused connection is therefore sent again to the same upstream over a new
-// connection, unless the evidence says that the upstream is merely slow. upstream.Silence keeps
+// connection, unless the evidence says that the upstream is merely slow. silence.Reads keeps
 // that evidence.
 
 const (
@@ -26,7 +26,7 @@ const (
 
 // mayReconnect reports whether the request may be repeated over a new connection. Requests that reach
 // a pod or a service may not, except for logs, because the effect of a second GET there is unknown.
-func mayReconnect(x *exchange) bool {
+func (x *exchange) mayReconnect() bool {
 	if x.HTTP.Method != http.MethodGet && x.HTTP.Method != http.MethodHead || !x.Body.empty() ||
 		x.Target.ReachesBeyond() && x.Target.Subresource != "log" || x.Cluster.Hedge == nil {
 		return false
@@ -37,7 +37,7 @@ func mayReconnect(x *exchange) bool {
 
 // isCheapRead reports whether a read costs an API server little work until the response headers. Long
 // lists are not cheap, and neither are paths such as /metrics and /debug/pprof.
-func isCheapRead(x *exchange) bool {
+func (x *exchange) isCheapRead() bool {
 	if !x.Target.IsResource {
 		return strings.HasPrefix(x.Path, "/api") || x.Path == "/version"
 	}
@@ -46,14 +46,14 @@ func isCheapRead(x *exchange) bool {
 
 // reconnect repeats a late read over a new connection if that is allowed and promising. It returns
 // the call whose result counts: the late call or the new one.
-func reconnect(x *exchange, late *h1.Call) *h1.Call {
-	if !mayReconnect(x) || x.tries.charged+1 >= x.Cluster.Pool.Config().Retry.MaxAttempts ||
+func (x *exchange) reconnect(late *h1.Call) *h1.Call {
+	if !x.mayReconnect() || x.tries.charged+1 >= x.Cluster.Pool.Config().Retry.MaxAttempts ||
 		endsBefore(late, x.at.sent.Add(reconnectAfter)) || !late.Reused() {
 		return late
 	}
 	u := x.at.Value()
 	wanted := func() bool {
-		return (u.Silence.LostSince(x.at.sent) || isCheapRead(x) && !u.Silence.Slow()) && !x.Cluster.Pool.Paused(u.ID)
+		return (u.Silence.LostSince(x.at.sent) || x.isCheapRead() && !u.Silence.Slow()) && !x.Cluster.Pool.Paused(u.ID)
 	}
 	for !wanted() {
 		if endsBefore(late, time.Now().Add(silenceTick)) {
@@ -74,7 +74,7 @@ func reconnect(x *exchange, late *h1.Call) *h1.Call {
 	if winner == late {
 		u.Silence.NoteSlow()
 	} else {
-		u.CloseIdle() // other connections of that age are probably dead too, and a write would hang
+		u.CloseUnpinged() // other connections of that age are probably dead too, and a write would hang
 	}
 	return winner
 }

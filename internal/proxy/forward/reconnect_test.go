@@ -11,6 +11,11 @@ import (
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
+// withoutHTTP2 returns one server, to which there is no spare connection with pings.
+func withoutHTTP2(t *testing.T) []*fakeapi.Server {
+	return []*fakeapi.Server{fakeapi.New(t, fakeapi.Options{HTTP1Only: true})}
+}
+
 // silenced opens n connections from the relay to its one server, which answers nothing more
 // on them from then on. New connections get the answer.
 func silenced(t *testing.T, r *testdaemon.Relay, n int, answer http.Handler) {
@@ -53,7 +58,7 @@ func TestAReadOnASilentConnectionIsSentOverANewOne(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			r := testdaemon.Start(t, testdaemon.Servers(t, 1), testdaemon.Hedging)
+			r := testdaemon.Start(t, withoutHTTP2(t), testdaemon.Hedging)
 			silenced(t, r, c.clients+3, fakeapi.Text(c.code, "here"))
 			var all sync.WaitGroup
 			for range c.clients {
@@ -77,7 +82,7 @@ func TestAReadOnASilentConnectionIsSentOverANewOne(t *testing.T) {
 // TestALongListOnASilentConnectionWaitsForTheProbes has the connection of the probes die too.
 func TestALongListOnASilentConnectionWaitsForTheProbes(t *testing.T) {
 	t.Parallel()
-	r := testdaemon.Start(t, testdaemon.Servers(t, 1), testdaemon.Hedging, testdaemon.NoticeHungServers)
+	r := testdaemon.Start(t, withoutHTTP2(t), testdaemon.Hedging, testdaemon.NoticeHungServers)
 	silenced(t, r, 1, fakeapi.Text(http.StatusOK, "here"))
 	// One probe hangs and the next one passes. That repeats, because a busy machine may fail both.
 	r.Servers[0].Handle("/readyz", slices.Repeat([]http.Handler{fakeapi.Never(), fakeapi.Text(http.StatusOK, "ok")}, 20)...)
@@ -99,7 +104,7 @@ func TestASlowServerIsNotAskedTwice(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			r := testdaemon.Start(t, testdaemon.Servers(t, 1), testdaemon.Hedging)
+			r := testdaemon.Start(t, withoutHTTP2(t), testdaemon.Hedging)
 			read := func() {
 				r.Do("GET", "/api/v1/nodes", "") // leaves a used connection
 				if got := r.Do("GET", c.path, ""); got.Body != "slow" {

@@ -18,7 +18,7 @@ const flowSchemaHeader = "X-Kubernetes-Pf-Flowschema-Uid"
 // refusesCredential reports whether a 401 comes from the API server itself and refuses the
 // credential. Admission webhooks, aggregated APIs and services answer 401 for their own reasons,
 // sometimes with the same body, and they have already seen the request.
-func refusesCredential(x *exchange, resp *http.Response) bool {
+func (x *exchange) refusesCredential(resp *http.Response) bool {
 	switch beyond := x.Target.ReachesBeyond(); {
 	case len(resp.Header[flowSchemaHeader]) > 0, beyond && !unauthorizedStatus(peekBody(resp)):
 		return false

@@ -57,7 +57,7 @@ func (x *exchange) answer() {
 	case x.MayBeAggregated(): // the API server breaks off when the aggregated API server does
 		x.at.Report(balancer.Neutral)
 	default:
-		u, v := x.at.Value(), deadlineOf(x, x.at.sent).ignoreClientTimeout(verdictLost)
+		u, v := x.at.Value(), x.deadlineOf(x.at.sent).ignoreClientTimeout(verdictLost)
 		x.Cluster.observe(u, x.Account.deferToProbe(u, v), lost)
 		x.at.Report(x.Account.outcome(u, v))
 	}

@@ -21,7 +21,7 @@ const maxMoves = 2
 // wait for an upstream.
 func (x *exchange) nextAttempt() (next choice, more bool) {
 	v := x.at.verdict
-	if standInRefuses(x) && x.Kind == balancer.Watch {
+	if x.standInRefuses() && x.Kind == balancer.Watch {
 		// The watch followed identical watches there; send it to its own upstream now.
 		x.at.discard(x.outcome())
 		x.tries.home = ""
@@ -34,15 +34,20 @@ func (x *exchange) nextAttempt() (next choice, more bool) {
 		x.Cluster.retried(v)
 		return x.choose(), true
 	}
+	// A server that dies loses all its requests at once, however many and however old they are.
+	firstLoss := (v == verdictLost || v == verdictStale) && !x.tries.lost
+	if firstLoss {
+		x.tries.lost, x.tries.since = true, time.Now()
+	}
 	if !x.mayResend(v) {
 		return choice{}, false
 	}
-	avoidUpstream(x, v)
+	x.avoidUpstream(v)
 	next = x.choose()
 	// If no upstream is left to try, a response is passed on, although another upstream might give
 	// a better one later. A request that has no response, or that was not processed, is held and
 	// then sent again.
-	if (next.ok || x.at.resp == nil || v.resend == resendAny && !v.held) && x.chargeRetry(v) {
+	if (next.ok || x.at.resp == nil || v.resend == resendAny && !v.held) && x.chargeRetry(v, firstLoss) {
 		x.at.discard(x.outcome())
 		x.tries.uncertain = x.tries.uncertain || v.resend != resendAny
 		if v.late {
@@ -62,10 +67,10 @@ func (x *exchange) nextAttempt() (next choice, more bool) {
 
 // avoidUpstream keeps the next attempt away from the upstream that has failed. A fault of a single
 // connection is no reason to leave an upstream, unless it happens twice.
-func avoidUpstream(x *exchange, v verdict) {
+func (x *exchange) avoidUpstream(v verdict) {
 	switch {
 	case v.ready && x.at.resp != nil:
-		noteStandIn(x, x.at.ID())
+		x.noteStandIn(x.at.ID())
 	case v.ready && !x.tries.retriedSame:
 		x.tries.retriedSame = true
 		return
@@ -95,7 +100,7 @@ func (x *exchange) mayResend(v verdict) bool {
 		}
 	case resendAny:
 	}
-	if v.ready && x.at.resp != nil && !mayStandIn(x) {
+	if v.ready && x.at.resp != nil && !x.mayStandIn() {
 		return false
 	}
 	if v.once && (x.tries.charged > 0 || x.Protocol != "") { // a server behind the API server may have acted on an upgrade
@@ -104,19 +109,25 @@ func (x *exchange) mayResend(v verdict) bool {
 	if !v.free && x.tries.charged+1 >= x.Cluster.Pool.Config().Retry.MaxAttempts {
 		return false
 	}
-	return x.HTTP.Context().Err() == nil && x.Body.rewindable() && (v.late || time.Since(x.tries.since) < retryWindow)
+	// A long wait for a connection ends when another server has become READY.
+	late := v.late || v == verdictDialTimeout && x.Cluster.ReadyServers != nil && len(x.Cluster.ReadyServers()) > 0
+	return x.HTTP.Context().Err() == nil && x.Body.rewindable() && (late || time.Since(x.tries.since) < retryWindow)
 }
 
-// chargeRetry takes one retry from the budget, and reports false if the budget is exhausted.
-func (x *exchange) chargeRetry(v verdict) bool {
-	if x.Cluster.Pool.Retry(v.free, x.Account.Claim) {
-		if !v.free {
-			x.tries.charged++
-		}
-		return true
+// chargeRetry takes one retry from the budget, and reports false if the budget is exhausted. The
+// budget is against storms of retries at living servers. Sending each read of a dead server once
+// more is no storm.
+func (x *exchange) chargeRetry(v verdict, firstLoss bool) bool {
+	allowed := x.Cluster.Pool.Retry(v.free, x.Account.Claim)
+	if !allowed && firstLoss {
+		alive, _ := x.Cluster.examine(x.HTTP.Context(), x.at.ID())
+		allowed = !alive
 	}
-	if f := x.Cluster.Hooks.BudgetExhausted; f != nil {
+	if allowed && !v.free {
+		x.tries.charged++
+	}
+	if f := x.Cluster.Hooks.BudgetExhausted; f != nil && !allowed {
 		f()
 	}
-	return false
+	return allowed
 }

@@ -36,7 +36,7 @@ func (x *exchange) resuming() bool { return x.Result.Code != 0 && !x.repeating }
 // noteRetryAfter pauses the upstream if it has answered the request with Retry-After. It does not
 // do so if the response is about something other than the upstream: a pod, a service, an aggregated
 // API, or a disruption budget that refuses an eviction.
-func noteRetryAfter(x *exchange, resp *http.Response) {
+func (x *exchange) noteRetryAfter(resp *http.Response) {
 	if t := x.Target; RetryAfter(resp) > 0 && !t.ReachesBeyond() && t.Subresource != "eviction" && !x.Cluster.Groups.Aggregated(t.Group, t.Version) {
 		x.Cluster.noteRetryAfter(x.at.ID(), resp)
 	}

@@ -19,12 +19,12 @@ import (
 // errStandInRefuses is why a read fails although another API server has answered it.
 var errStandInRefuses = errors.New("the client's API server is unavailable for this request, and another one refuses it but may lag behind")
 
-func sticky(x *exchange) bool { return x.Cluster.Pool.Config().Policy == balancer.PolicySticky }
+func (x *exchange) sticky() bool { return x.Cluster.Pool.Config().Policy == balancer.PolicySticky }
 
 // succeedsAlike reports whether every API server that allows the request gives the same response.
 // That holds for reads of the latest state of built-in resources. It does not hold for custom
 // resources, from which a lagging server would drop a new field.
-func succeedsAlike(x *exchange) bool {
+func (x *exchange) succeedsAlike() bool {
 	return x.Kind == balancer.QuorumRead && !x.LongRunning &&
 		apigroups.Builtin(x.Target.Group) && x.Cluster.Groups.Own(x.Target.Group, x.Target.Version)
 }
@@ -32,10 +32,10 @@ func succeedsAlike(x *exchange) bool {
 // mayStandIn reports whether another upstream may be tried after the current one has answered with
 // an error but stays READY. A resumed stream may always do so, because it accepts only a successful
 // response anyway.
-func mayStandIn(x *exchange) bool { return !sticky(x) || x.resuming() || succeedsAlike(x) }
+func (x *exchange) mayStandIn() bool { return !x.sticky() || x.resuming() || x.succeedsAlike() }
 
 // noteStandIn records that the next attempts stand in for an upstream that stays READY.
-func noteStandIn(x *exchange, id string) {
+func (x *exchange) noteStandIn(id string) {
 	if x.tries.home == "" {
 		x.tries.home = id
 	}
@@ -43,8 +43,8 @@ func noteStandIn(x *exchange, id string) {
 
 // standInRefuses reports whether the current response is a stand-in's client error, which the
 // client's home might not give.
-func standInRefuses(x *exchange) bool {
-	return x.tries.home != "" && x.tries.home != x.at.ID() && x.at.resp != nil && clientError(x.at.resp) && sticky(x) && !x.resuming()
+func (x *exchange) standInRefuses() bool {
+	return x.tries.home != "" && x.tries.home != x.at.ID() && x.at.resp != nil && clientError(x.at.resp) && x.sticky() && !x.resuming()
 }
 
 // clientError reports whether a response refuses the request itself. The reason may be that the

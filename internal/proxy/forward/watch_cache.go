@@ -174,7 +174,7 @@ func (c *watchCaches) note(user *cacheUser, server ReadyServer, worked bool) {
 func (s *Source) KeepCaches() {
 	x := &s.x
 	if c := x.Cluster; c.ReadyServers != nil && !c.Hosts.Any() {
-		user := &cacheUser{groupResource{x.Target.Group, x.Target.Resource}, x.at.ID(), newCacheList(x)}
+		user := &cacheUser{groupResource{x.Target.Group, x.Target.Resource}, x.at.ID(), x.newCacheList()}
 		s.releaseCaches = c.caches.add(user, c.ReadyServers)
 	}
 }
@@ -189,9 +189,9 @@ func (s *Source) stopKeepingCaches() {
 // newCacheList returns a func that lists one object of a watch's collection at another server. The
 // func refers to no state that the watch changes, and obtains a current lease of the watch's
 // credential each time.
-func newCacheList(x *exchange) func(context.Context, *upstream.Upstream) bool {
+func (x *exchange) newCacheList() func(context.Context, *upstream.Upstream) bool {
 	var (
-		list                 = newObjectList(x)
+		list                 = x.newObjectList()
 		cluster, credentials = x.Cluster, x.Sender.Credentials()
 		group, version       = x.Target.Group, x.Target.Version
 		first                = x.at.Value()

@@ -315,7 +315,9 @@ func TestALogThatCannotBeResumedReleasesItsConnections(t *testing.T) {
 	for range 10 {
 		after.write("other")
 	}
-	resp, err := http.Get(s.URL + path + "?follow=true")
+	request, _ := http.NewRequest("GET", s.URL+path+"?follow=true", nil)
+	request.Header.Set("Authorization", "Bearer own") // so each attempt has a connection of its own
+	resp, err := http.DefaultClient.Do(request)
 	if err != nil {
 		t.Fatal(err)
 	}

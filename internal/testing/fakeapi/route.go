@@ -15,7 +15,7 @@ type pattern struct {
 
 // parsePattern reads "[METHOD ]PATH". PATH is compared with the request-target,
 // byte for byte, without its query unless PATH has one. A * at the end stands
-// for any rest, and * alone for every path except the health endpoints.
+// for any rest, and * alone for every request except those of health checks.
 func parsePattern(text string) pattern {
 	p := pattern{text: text, path: text}
 	if method, path, ok := strings.Cut(text, " "); ok {
@@ -102,6 +102,9 @@ func (s *Server) pick(r *http.Request) http.Handler {
 		return Unauthorized()
 	}
 	for _, route := range routes {
+		if route.pattern.text == "*" && r.RequestURI == "/api/v1/namespaces/kube-system?resourceVersion=0" {
+			continue // the server has to prove that it belongs to the cluster
+		}
 		if route.pattern.match(r.Method, r.RequestURI) {
 			return route.next()
 		}

@@ -1,4 +1,4 @@
-package upstream
+package silence
 
 import (
 	"testing"
@@ -17,7 +17,7 @@ func TestProbesTellDeadConnectionsFromASlowServer(t *testing.T) {
 		"a server that is not ready":       {"ptfp", false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			var s Silence
+			var s Reads
 			sent := time.Now()
 			<-time.After(time.Second)
 			for _, p := range test.probes {

@@ -36,11 +36,11 @@ func TestRequestsLeaveASilentServerOnlyForOneThatAnswers(t *testing.T) {
 	}{{
 		name:   "one hangs",
 		events: []event{becomes("1s a", frozen)},
-		want:   map[string]time.Duration{"a": 4 * time.Second},
+		want:   map[string]time.Duration{"a": 3 * time.Second},
 	}, {
 		name:   "one cannot be connected to",
 		events: []event{becomes("1s a", blackhole)},
-		want:   map[string]time.Duration{"a": 4 * time.Second},
+		want:   map[string]time.Duration{"a": 3 * time.Second},
 	}, {
 		name:   "all are slow",
 		events: []event{becomes("1s a", frozen), becomes("1s b", frozen)},

@@ -1,4 +1,4 @@
-package upstream
+package silence
 
 import (
 	"sync"
@@ -13,9 +13,9 @@ const slowFor = 10 * time.Minute
 // wait is needed because the probes cannot tell a short stall of the server from dead connections.
 const catchUp = time.Second
 
-// Silence has the evidence on whether an unanswered read waits for a slow server or on a dead
-// connection. The zero value is ready, and safe for concurrent use.
-type Silence struct {
+// Reads has the evidence on whether an unanswered read waits for a slow server or on a dead
+// HTTP/1.1 connection, which has no pings. The zero value is ready, and safe for concurrent use.
+type Reads struct {
 	mu       sync.Mutex
 	timeouts int       // how many probes in a row have timed out
 	lost     time.Time // when connections were last found to be dead
@@ -25,7 +25,7 @@ type Silence struct {
 // NoteProbe records the result of a probe, and reports whether older connections are dead. That is
 // assumed if one probe times out on the probes' existing connection, and the next probe passes on a
 // new connection. At a server that is slow or paused, the next probe times out too.
-func (s *Silence) NoteProbe(timedOut, passed bool) (lost bool) {
+func (s *Reads) NoteProbe(timedOut, passed bool) (lost bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if timedOut {
@@ -41,7 +41,7 @@ func (s *Silence) NoteProbe(timedOut, passed bool) (lost bool) {
 
 // NoteSlow records that repeating a read over a new connection did not help. This overrides the
 // probes' finding that connections are dead.
-func (s *Silence) NoteSlow() {
+func (s *Reads) NoteSlow() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.lost, s.slow = time.Time{}, time.Now().Add(slowFor)
@@ -49,14 +49,14 @@ func (s *Silence) NoteSlow() {
 
 // LostSince reports whether the probes have found connections dead after a time, and at least a
 // second ago.
-func (s *Silence) LostSince(t time.Time) bool {
+func (s *Reads) LostSince(t time.Time) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.lost.After(t) && time.Since(s.lost) >= catchUp
 }
 
-// Slow reports whether [Silence.NoteSlow] was called in the last ten minutes.
-func (s *Silence) Slow() bool {
+// Slow reports whether [Reads.NoteSlow] was called in the last ten minutes.
+func (s *Reads) Slow() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return time.Now().Before(s.slow)

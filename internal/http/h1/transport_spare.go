@@ -1,0 +1,41 @@
+package h1
+
+import (
+	"context"
+	"errors"
+	"net/http"
+)
+
+// Spare is an open connection to the same upstream that can carry many requests at a time, such as
+// one of HTTP/2. It keeps a request from waiting long for a connection of its own.
+type Spare interface {
+	// Preferred is called for each request that may use the spare, with the size of its body. It
+	// reports whether the request should do so even if the pool has a connection.
+	Preferred(body int) bool
+	// Ready reports whether the spare can take such a request now.
+	Ready(body int) bool
+	// Do sends a request. An error that is not an [*Error] means that the upstream may have
+	// received the request.
+	Do(ctx context.Context, r *Request) (*http.Response, error)
+}
+
+// errSpare says that a request has to use the spare connection.
+var errSpare = &Error{Phase: PhaseDial, Err: errors.New("the spare connection is used")}
+
+func (x *exchange) mayUseSpare(r *Request) bool {
+	return r.Shareable && x.t.o.Spare != nil && !x.single && !r.Close && !r.streams()
+}
+
+func (x *exchange) sendOverSpare(ctx context.Context, r *Request) (*http.Response, *Error) {
+	if !x.stage.CompareAndSwap(unsent, sent) {
+		return nil, &Error{Phase: PhaseWrite, Addr: x.t.o.Address, Err: ErrWithdrawn}
+	}
+	resp, err := x.t.o.Spare.Do(ctx, r)
+	if err == nil {
+		return resp, nil
+	}
+	if failed, ok := errors.AsType[*Error](err); ok {
+		return nil, failed
+	}
+	return nil, &Error{Phase: PhaseHeader, Addr: x.t.o.Address, Written: 1, Err: err}
+}

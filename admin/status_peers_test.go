@@ -38,3 +38,19 @@ func TestStatusOfPeers(t *testing.T) {
 		t.Error("the status that was given has changed")
 	}
 }
+
+func TestAHostIsAloneIfNoExpectedPeerIsAlive(t *testing.T) {
+	self, absent := PeerStatus{Self: true, State: PeerAlive}, []AbsentPeer{{Name: "b"}}
+	for name, c := range map[string]struct {
+		status Status
+		want   bool
+	}{
+		"none is expected":  {Status{Peers: []PeerStatus{self}}, false},
+		"its peer has left": {Status{Peers: []PeerStatus{self, {State: PeerLeft}}, AbsentPeers: absent}, true},
+		"another is alive":  {Status{Peers: []PeerStatus{self, {State: PeerAlive}}, AbsentPeers: absent}, false},
+	} {
+		if got := c.status.Alone(); got != c.want {
+			t.Errorf("%s: %t, want %t", name, got, c.want)
+		}
+	}
+}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/auth/source"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/daemon/configdiff"
 	"github.com/kuberelay/kuberelay/internal/daemon/frontend"
@@ -22,7 +23,8 @@ import (
 // files looks after the files that a daemon relies on: other programs may delete, replace or
 // rotate them at any time.
 type files struct {
-	keeper filestate.Keeper
+	keeper      filestate.Keeper
+	kubeconfigs kubeconfigFiles
 }
 
 const auditFile = "audit log"
@@ -31,6 +33,7 @@ var keepingFiles = guard.At("files in use")
 
 // keep looks at each of the files in use once a second, until ctx ends.
 func (f *files) keep(ctx context.Context, inUse func(context.Context) []filestate.Kept) {
+	f.kubeconfigs = kubeconfigFiles{}
 	tick := time.NewTicker(filePoll)
 	defer tick.Stop()
 	for {
@@ -66,12 +69,12 @@ func (d *Daemon) filesInUse(ctx context.Context) (all []filestate.Kept) {
 	for _, l := range g.listeners {
 		all = append(all, l.Files(ctx)...)
 	}
-	return slices.Concat(all, d.relay.Files(), namedFiles(g.config, d.options.ConfigFile))
+	return slices.Concat(all, d.relay.Files(), d.files.named(g.config, d.options.ConfigFile))
 }
 
-// namedFiles are files whose content is in memory: without them, the next start would fail.
+// named are files whose content is in memory: without them, the next start would fail.
 // That a credential's file or the configuration file is missing shows in their own status.
-func namedFiles(c *config.Configuration, file string) (all []filestate.Kept) {
+func (f *files) named(c *config.Configuration, file string) (all []filestate.Kept) {
 	listed := map[string]bool{"": true}
 	add := func(what, path string, check func(string) error) {
 		if !listed[path] {
@@ -80,7 +83,8 @@ func namedFiles(c *config.Configuration, file string) (all []filestate.Kept) {
 		}
 	}
 	for i := range c.Clusters {
-		add("kubeconfig", c.Clusters[i].Kubeconfig.Path, fileperm.ReadableSecret)
+		ref := source.Kubeconfig(c.Clusters[i].Kubeconfig)
+		add("kubeconfig", ref.Path, func(string) error { return f.kubeconfigs.check(ref, false) })
 	}
 	for _, path := range c.Gossip.SecretKeyFiles {
 		add("gossip key", path, fileperm.ReadableSecret)
@@ -92,7 +96,7 @@ func namedFiles(c *config.Configuration, file string) (all []filestate.Kept) {
 	for i := range c.Credentials {
 		add("credential", c.Credentials[i].TokenFile, ifPresent(fileperm.ReadableSecret))
 		if ref := c.Credentials[i].Kubeconfig; ref != nil {
-			add("credential", ref.Path, ifPresent(fileperm.ReadableSecret))
+			add("credential", ref.Path, ifPresent(func(string) error { return f.kubeconfigs.check(source.Kubeconfig(*ref), true) }))
 		}
 		if pair := c.Credentials[i].ClientCertificate; pair != nil {
 			add("credential", pair.KeyFile, ifPresent(fileperm.ReadableSecret))

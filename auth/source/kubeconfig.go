@@ -141,14 +141,14 @@ func (k *kubeconfigContext) restConfig() (*rest.Config, error) {
 		err = errProxyURL
 	}
 	if file := pathError(err); file != nil {
-		err = file
+		err = fileperm.Denied(file.Path, file)
 	}
 	return nil, fmt.Errorf("%s: %w", k, err)
 }
 
 // pathError returns the error about a file in err, nil if there is none. client-go's aggregates do
 // not unwrap.
-func pathError(err error) error {
+func pathError(err error) *fs.PathError {
 	if file, ok := errors.AsType[*fs.PathError](err); ok {
 		return file
 	}

@@ -279,3 +279,21 @@ func (f *fake) leave(leaving bool) {
 	defer f.mu.Unlock()
 	f.leaving = leaving
 }
+
+func TestAFailureIsKnownUntilThePeerIsFound(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		peer := netip.MustParseAddrPort("10.0.0.2:7946")
+		f, s := search(t, nil, zap.NewNop(), []string{peer.String()})
+		synctest.Wait()
+		if err := s.Failures().Joins[peer.String()]; err == nil {
+			t.Error("the failure is not known")
+		}
+		f.mu.Lock()
+		f.advertised[peer] = peer
+		f.mu.Unlock()
+		time.Sleep(2 * interval)
+		if failed := s.Failures(); len(failed.Joins) > 0 {
+			t.Errorf("%v after the peer was found", failed)
+		}
+	})
+}

@@ -1,0 +1,16 @@
+package admin
+
+import (
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+)
+
+func TestAReloadReportsTheLastChange(t *testing.T) {
+	want := Change{At: noon, Changed: []string{"policy p changed"}}
+	client := NewClient(newControlled(t, func(o *ControlOptions) { o.Operations.LastChange = func() Change { return want } }).socket)
+	defer client.Close()
+	if _, last, err := client.ReloadWithLastChange(t.Context(), false); err != nil || !cmp.Equal(last, want) {
+		t.Errorf("%+v, %v, want %+v", last, err, want)
+	}
+}

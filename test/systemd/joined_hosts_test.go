@@ -17,27 +17,8 @@ import (
 // A service of three hosts is set up with the commands of docs/hosts.md, and a user calls it
 // through kuberelay proxy on a laptop. Each step continues from the previous one.
 func TestAServiceFromTheManual(t *testing.T) {
-	machines := []*host{boot(t, 1), boot(t, 2), boot(t, 3), boot(t, 4)}
+	machines := setUpService(t)
 	hosts, first := machines[:3], machines[0]
-	for _, m := range machines {
-		m.install(t)
-		m.run("useradd --create-home alice && useradd --create-home bob")
-		for _, h := range hosts {
-			m.run("echo '" + h.address + " " + h.dnsName() + "' >> /etc/hosts")
-		}
-	}
-	first.becomeAdministrator()
-
-	first.run("kuberelay init --kubeconfig=admin.kubeconfig --users=alice,bob --cluster-role=view --host=bastion-1.example.org > roles.yaml")
-	first.run("kubectl --kubeconfig=admin.kubeconfig apply -f roles.yaml")
-	first.run("systemctl enable --now kuberelay")
-	for _, h := range hosts[1:] {
-		first.run("kuberelay hosts add " + h.dnsName() + " > " + h.name + ".bundle")
-		first.copyTo(h, h.name+".bundle", "root:")
-		h.run("kuberelay join " + h.name + ".bundle")
-		h.run("systemctl enable --now kuberelay")
-	}
-	awaitService(hosts)
 	if sums := []string{first.run("sha256sum " + configFile), hosts[1].run("sha256sum " + configFile), hosts[2].run("sha256sum " + configFile)}; len(slices.Compact(sums)) != 1 {
 		t.Errorf("the hosts' configuration files differ: %q", sums)
 	}
@@ -84,6 +65,32 @@ func TestAServiceFromTheManual(t *testing.T) {
 		l.lose(hosts[0])
 		l.lose(hosts[1])
 	})
+}
+
+// setUpService returns three hosts that form a service, and a fourth machine for a user.
+func setUpService(t *testing.T) []*host {
+	machines := []*host{boot(t, 1), boot(t, 2), boot(t, 3), boot(t, 4)}
+	hosts, first := machines[:3], machines[0]
+	for _, m := range machines {
+		m.install(t)
+		m.run("useradd --create-home alice && useradd --create-home bob")
+		for _, h := range hosts {
+			m.run("echo '" + h.address + " " + h.dnsName() + "' >> /etc/hosts")
+		}
+	}
+	first.becomeAdministrator()
+
+	first.run("kuberelay init --kubeconfig=admin.kubeconfig --users=alice,bob --cluster-role=view --host=bastion-1.example.org > roles.yaml")
+	first.run("kubectl --kubeconfig=admin.kubeconfig apply -f roles.yaml")
+	first.run("systemctl enable --now kuberelay")
+	for _, h := range hosts[1:] {
+		first.run("kuberelay hosts add " + h.dnsName() + " > " + h.name + ".bundle")
+		first.copyTo(h, h.name+".bundle", "root:")
+		h.run("kuberelay join " + h.name + ".bundle")
+		h.run("systemctl enable --now kuberelay")
+	}
+	awaitService(hosts)
+	return machines
 }
 
 const configFile = "/etc/kuberelay/config.yaml"

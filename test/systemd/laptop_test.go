@@ -17,16 +17,16 @@ import (
 )
 
 const (
-	laptopURL     = "http://127.0.0.1:8001"
-	laptopWatches = 20
-	laptopReads   = 20 // a second
-	configMaps    = "/api/v1/namespaces/default/configmaps"
+	laptopURL  = "http://127.0.0.1:8001"
+	configMaps = "/api/v1/namespaces/default/configmaps"
 )
 
 // laptop is a machine on which alice runs kuberelay proxy.
 type laptop struct {
 	*host
 	client *http.Client // connects from inside the machine
+
+	watches, reads int // the load: open watches, and reads a second
 
 	created   int64        // config maps, since the watches began
 	delivered atomic.Int64 // events, of all watches
@@ -35,17 +35,21 @@ type laptop struct {
 func startLaptop(t *testing.T, machine *host, kubeconfig string) *laptop {
 	t.Helper()
 	machine.run("systemd-run --unit=proxy --uid=alice kuberelay proxy --kubeconfig=" + kubeconfig + " --admin-address=127.0.0.1:9801")
-	namespace, err := os.Open("/proc/" + machine.leader + "/ns/net")
-	must(t, err)
-	inside := &network{file: namespace}
+	inside := machine.inside()
 	transport := &http.Transport{MaxIdleConnsPerHost: 100, DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
 		return inside.dial(ctx, "tcp4", address)
 	}}
-	t.Cleanup(func() {
-		transport.CloseIdleConnections()
-		namespace.Close()
-	})
-	return &laptop{host: machine, client: &http.Client{Transport: transport}}
+	t.Cleanup(transport.CloseIdleConnections)
+	return &laptop{host: machine, client: &http.Client{Transport: transport}, watches: 20, reads: 20}
+}
+
+// inside returns the machine's own network, to dial from.
+func (h *host) inside() *network {
+	h.t.Helper()
+	namespace, err := os.Open("/proc/" + h.leader + "/ns/net")
+	must(h.t, err)
+	h.t.Cleanup(func() { namespace.Close() })
+	return &network{file: namespace}
 }
 
 // upstream is how the proxy sees a host.
@@ -116,7 +120,7 @@ func (l *laptop) deliverEvent() {
 	must(l.t, cluster.Do(l.t.Context(), http.MethodPost, configMaps, map[string]any{"metadata": map[string]any{"generateName": "event-"}}, nil))
 	l.created++
 	l.await("an event on each watch", time.Minute, func() string {
-		if got, want := l.delivered.Load(), l.created*laptopWatches; got != want {
+		if got, want := l.delivered.Load(), l.created*int64(l.watches); got != want {
 			return fmt.Sprintf("%d events, want %d", got, want)
 		}
 		return ""
@@ -139,7 +143,7 @@ func (l *laptop) underLoad(name string, fault func()) {
 	defer watches.Wait()
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	for i := range laptopWatches {
+	for i := range l.watches {
 		// The selectors differ, so that the proxy does not share one watch.
 		query := fmt.Sprintf("?watch=true&resourceVersion=%s&labelSelector=watch!%%3D%d", list.Metadata.ResourceVersion, i)
 		watches.Go(func() {
@@ -151,7 +155,7 @@ func (l *laptop) underLoad(name string, fault func()) {
 	l.deliverEvent()
 
 	paths, reader := []string{"/api/v1/namespaces/default", "/api/v1/pods?resourceVersion=0", "/version"}, &http.Client{Transport: l.client.Transport, Timeout: 30 * time.Second}
-	reads := loadgen.StartReads(laptopReads, func(i int) (*http.Response, error) { return reader.Get(laptopURL + paths[i%len(paths)]) })
+	reads := loadgen.StartReads(l.reads, func(i int) (*http.Response, error) { return reader.Get(laptopURL + paths[i%len(paths)]) })
 	defer func() {
 		result := reads.Stop()
 		if t.Logf("%s: %v", name, result); len(result.Failures) > 0 || result.Succeeded == 0 {

@@ -51,7 +51,7 @@ func seeEachOther(t *testing.T, hosts []*host) {
 			t.Errorf("host %d: the sandbox is not in force: %s", h.index, filter)
 		}
 		// Doctor must reach the peers as well.
-		if found := h.run("runuser -u kuberelay -- kuberelay doctor | grep gossip"); strings.Count(found, "alive") != 2 {
+		if found := h.run("kuberelay doctor | grep gossip"); strings.Count(found, "alive") != 2 {
 			t.Errorf("host %d: kuberelay doctor says of its peers:\n%s", h.index, found)
 		}
 	}

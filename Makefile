@@ -170,6 +170,11 @@ hosts: ## Kill, upgrade and cut off hosts under 200 requests a second (root).
 	@echo "starting a cluster (built for minutes the first time), then about five minutes of faults"
 	@cd test/e2e && KUBERELAY_E2E_LONG=1 go test -count=1 -timeout=40m -parallel=1 -v -run=^TestHosts $(ARGS) .
 
+.PHONY: operator
+operator: ## Follow the doctor's advice, and mix hosts with an earlier release (root).
+	@echo "starting a cluster (built for minutes the first time), then about five minutes of faults"
+	@cd test/e2e && KUBERELAY_E2E_LONG=1 go test -count=1 -timeout=40m -v $(ARGS) ./operator
+
 .PHONY: manager
 manager: ## Run an operator with a lease while API servers are killed, 10 min.
 	@echo "starting a cluster (built for minutes the first time), then ten minutes with a kill -9 every ten seconds"

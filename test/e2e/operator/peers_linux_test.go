@@ -1,0 +1,81 @@
+package operator
+
+import (
+	"strings"
+	"testing"
+)
+
+var peerFaults = []fault{
+	{"a host has missed a change of the key", func(_ *testing.T, first, second *host) {
+		second.stop()
+		first.run("kuberelay gossip-key > $DIR/gossip.key; kuberelay reload $CONFIG")
+		second.start()
+		first.advice("gossip", "key is in "+first.path("gossip.key"))
+		second.advice("gossip", "key is in "+second.path("gossip.key"))
+		second.awaitOutput("kuberelay status $CONFIG", "THIS HOST IS ALONE")
+		second.run("cp " + first.path("gossip.key") + " $DIR/gossip.key; kuberelay reload $CONFIG")
+	}},
+	{"a host does not accept its peer's network", func(_ *testing.T, first, second *host) {
+		first.edit("config.yaml", "\ngossip:", "\ngossip:\n  allowedCIDRs: ["+first.address+"/32]")
+		first.advice("gossip", "add that address to gossip.allowedCIDRs in "+first.path("config.yaml"))
+		second.advice("gossip", "gossip.allowedCIDRs must contain this host's address")
+		first.edit("config.yaml", "/32]", "/32, "+second.address+"/32]")
+		first.awaitHealth()
+		first.edit("config.yaml", "\n  allowedCIDRs: ["+first.address+"/32, "+second.address+"/32]", "")
+	}},
+	{"a host was stopped", func(_ *testing.T, first, second *host) {
+		second.stop()
+		first.advice("gossip", "start kuberelay there")
+		second.start()
+	}},
+	{"a host is gone for good, and then comes back", func(_ *testing.T, first, second *host) {
+		second.stop()
+		first.follow(first.advice("gossip", "it was stopped"))
+		first.awaitHealthAlone()
+		second.start()
+		first.advice("gossip", "it was removed from the service, but still runs")
+		second.follow(second.advice("gossip", "this host was removed"))
+	}},
+	{"a host was added and never set up", func(t *testing.T, first, second *host) {
+		first.run("kuberelay hosts add $CONFIG " + first.address + "9 > unused.bundle; kuberelay reload $CONFIG")
+		first.follow(first.advice("gossip", "nothing listens at"))
+		second.awaitHealth()
+		wantConfirmed(t, first)
+	}},
+	{"a peer has moved to another address", func(t *testing.T, first, second *host) {
+		first.edit("host.yaml", "\npeers:", "\npeers:\n- {name: "+second.address+", address: "+second.address+"9}")
+		first.run("kuberelay reload $CONFIG")
+		wantConfirmed(t, first)
+	}},
+	{"a drain was forgotten", func(_ *testing.T, first, second *host) {
+		first.run("kuberelay hosts drain $CONFIG")
+		second.advice("drained", "undrain it there")
+		first.follow(first.advice("drained", "run kuberelay"))
+	}},
+	{"the hosts' configurations differ", func(_ *testing.T, first, second *host) {
+		first.edit("config.yaml", "/readyz, ", "")
+		second.advice("same-configuration", "copy the right "+second.path("config.yaml"))
+		second.run("cp " + first.path("config.yaml") + " $DIR")
+	}},
+}
+
+// awaitHealthAlone waits until the doctor only remarks that there is no peer to relay through.
+func (h *host) awaitHealthAlone() {
+	h.t.Helper()
+	await(h.t, "the finding about the peer to go", func() string {
+		for _, f := range h.troubles("$CONFIG") {
+			if f.Check != "relay" {
+				return f.Text
+			}
+		}
+		return ""
+	})
+}
+
+// wantConfirmed fails unless all hosts confirm a revocation.
+func wantConfirmed(t *testing.T, h *host) {
+	t.Helper()
+	if out := h.run("kuberelay revoke $CONFIG bob; kuberelay revoke $CONFIG --lift bob"); strings.Contains(out, "warning") {
+		t.Errorf("a revocation warns without a cause:\n%s", out)
+	}
+}

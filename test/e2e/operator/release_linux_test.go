@@ -1,0 +1,63 @@
+package operator
+
+import (
+	"os"
+	"strings"
+	"testing"
+)
+
+// firstWithBundles is the commit of the first release that has kuberelay join.
+const firstWithBundles = "c5c242b8"
+
+// The release is built from git's history, unless KUBERELAY_E2E_JOIN_RELEASE names its program.
+func TestWhatAnEarlierReleaseWroteStillWorks(t *testing.T) {
+	source := t.TempDir()
+	release, err := program("release", os.Getenv("KUBERELAY_E2E_JOIN_RELEASE"), "git -C ../../.. archive "+firstWithBundles+" | tar -x -C "+source+" && cd "+source)
+	must(t, err)
+	hosts := newHosts(t, 3, release)
+	upgraded, old, joined := hosts[0], hosts[1], hosts[2]
+	upgraded.init()
+	upgraded.bundle(old)
+	upgraded.bundle(joined)
+	old.join()
+	upgraded.start()
+	upgraded.run("kuberelay kubeconfig $CONFIG --client=alice > alice.kubeconfig; kuberelay kubeconfig $CONFIG --client=bob > bob.kubeconfig; kuberelay revoke $CONFIG bob")
+	upgraded.stop()
+
+	// The revocation is only in the state file, since no other host has run yet.
+	upgraded.program, joined.program = kuberelay, kuberelay
+	upgraded.start()
+	old.start()
+	joined.join()
+	joined.start()
+	allow := func(user string, want bool) {
+		t.Helper()
+		answer := map[bool]string{true: `"name":"default"`, false: "revoked"}[want]
+		for _, h := range hosts {
+			h.awaitOutput("kubectl --kubeconfig="+user+".kubeconfig --server=https://"+h.address+":8443 get --raw=/api/v1/namespaces/default", answer)
+		}
+	}
+	allow("alice", true)
+	allow("bob", false)
+	upgraded.awaitHealth()
+	joined.awaitHealth()
+
+	for i, h := range hosts {
+		revocation := h.run("kuberelay revoke $CONFIG alice")
+		allow("alice", false)
+		lift := hosts[(i+1)%len(hosts)].run("kuberelay revoke $CONFIG --lift alice")
+		allow("alice", true)
+		if strings.Contains(revocation+lift, "no answer") {
+			t.Errorf("not all hosts have confirmed:\n%s%s", revocation, lift)
+		}
+	}
+
+	// Each release renews from the other's bundle, and this one's commands operate the other's daemon.
+	upgraded.run("kuberelay hosts add $CONFIG --replace " + old.address + " > new.bundle")
+	old.run("kuberelay renew $CONFIG new.bundle")
+	upgraded.run(release + " hosts add $CONFIG --replace " + joined.address + " > old.bundle")
+	joined.run("kuberelay renew $CONFIG old.bundle")
+	old.run(kuberelay + " reload $CONFIG; " + kuberelay + " status $CONFIG; " + kuberelay + " doctor $CONFIG")
+	allow("alice", true)
+	allow("bob", false)
+}

@@ -54,8 +54,10 @@ func TestApproversUseAListener(t *testing.T) {
 	r.wantDecision(ben, request, 403, "you have already approved")
 	r.wantDecision(r.token("ben", "leads"), request, 403, "counts as the same person")
 	wantError(t, "Ben as a Unix user", r.Daemon.ApproveAs(request.Request, "robert"), "counts as the same person")
-	r.Revoke("dev/corp:eve")
-	r.wantDecision(eve, request, 403, "are revoked as dev/corp:eve")
+	r.Revoke("dev/corp:Eve") // who may be the same person
+	r.wantDecision(eve, request, 403, "are revoked as dev/corp:Eve")
+	r.Revoke("dev/corp:eve") // who is
+	r.wantDecision(eve, request, 401, "an operator has revoked")
 	r.wantDecision(r.token("Smith, "+strings.Repeat("f", 200), "leads"), request, 200, "")
 	if err := r.Get(testdaemon.Secrets, ann); err == nil {
 		t.Error("two approvals of three are enough")

@@ -35,7 +35,7 @@ func (s *Service) lift(ctx context.Context, client string, may permit) (lifted b
 		if err := s.enforcer.Commit(); lifted || err != nil {
 			return err
 		}
-		if other := s.o.Access.Load().RevocationOf(client, time.Now()); other != "" {
+		if other := s.o.Access.Load().RevocationOf(client, time.Now()); other != "" && other != client { // a peer may have revoked it just now
 			return &admin.InvalidError{Err: fmt.Errorf("%s is refused because %s is revoked: kuberelay revoke %[2]s --lift", client, other)}
 		}
 		return nil

@@ -16,9 +16,9 @@ type clientDeadline time.Time
 //
 // Source: k8s.io/apiserver, pkg/endpoints/filters/request_deadline.go and
 // pkg/server/filters/timeout.go.
-func (x *exchange) deadlineOf(sent time.Time) clientDeadline {
-	timeout := x.clientTimeout()
-	if timeout <= 0 || x.LongRunning {
+func (r *Request) deadlineOf(sent time.Time) clientDeadline {
+	timeout := r.clientTimeout()
+	if timeout <= 0 || r.LongRunning {
 		return clientDeadline{}
 	}
 	return clientDeadline(sent.Add(timeout))
@@ -32,8 +32,8 @@ const defaultServerTimeout = time.Minute
 const maxClientTimeout = 24 * time.Hour
 
 // clientTimeout returns the client's ?timeout=, or 0 if there is none.
-func (x *exchange) clientTimeout() time.Duration {
-	text, found := target.Query(x.HTTP.URL.RawQuery, "timeout")
+func (r *Request) clientTimeout() time.Duration {
+	text, found := target.Query(r.HTTP.URL.RawQuery, "timeout")
 	if !found {
 		return 0
 	}

@@ -77,15 +77,15 @@ func (l objectList) version(ctx context.Context, c *Cluster, u *upstream.Upstrea
 }
 
 // collectionOf returns the path and the field selector with which a watch's objects are listed.
-func (x *exchange) collectionOf() (escaped, selector string) {
-	selector = x.HTTP.URL.Query().Get("fieldSelector")
-	version := path.Join("/", x.Target.Group, x.Target.Version) + "/"
-	if x.Target.Group == "" {
+func (r *Request) collectionOf() (escaped, selector string) {
+	selector = r.HTTP.URL.Query().Get("fieldSelector")
+	version := path.Join("/", r.Target.Group, r.Target.Version) + "/"
+	if r.Target.Group == "" {
 		version = "/api" + version
 	}
-	root, rest, legacy := strings.Cut(x.EscapedPath, version+"watch/")
+	root, rest, legacy := strings.Cut(r.EscapedPath, version+"watch/")
 	if !legacy {
-		return x.EscapedPath, selector
+		return r.EscapedPath, selector
 	}
 	rest = strings.TrimSuffix(rest, "/")
 	if strings.Count(rest, "/")%2 == 1 { // [namespaces/NAMESPACE/]RESOURCE/NAME

@@ -3,7 +3,7 @@
 // to it (rules.go).
 //
 // Start reading at forward.go. Its loop sends the request to the upstream that the balancer
-// chooses. It tries another upstream if the outcome table (outcome.go) and the retry rules
+// chooses (tries.go). It tries another upstream if the outcome table (outcome.go) and the retry rules
 // (retry.go) allow that. response.go and upgrade.go then pass the response on.
 //
 // A watch or a followed log may need that loop more than once, and long after its handler has

@@ -23,8 +23,6 @@ type exchange struct {
 	shared sharedWatch
 	origin string       // the [upstream.Options.Origin] of the upstream at which a stream began
 	stream hosts.Stream // of the latest attempt at a kuberelay host
-
-	repeating bool // true during [Source.Repeat]
 }
 
 // exchanges saves allocations that cost 5 % of a short request's CPU (BenchmarkForward). Code that
@@ -44,22 +42,6 @@ type outgoing struct {
 	attempt  hosts.Attempt // what the header announces to another kuberelay host
 }
 
-// tries is the state of the retry loop in [exchange.reach].
-type tries struct {
-	since       time.Time
-	tried       []string // upstreams that are not chosen again
-	buffer      [4]string
-	forced      []string  // upstreams at which the request has made a last try
-	lost        bool      // the request has lost a connection before
-	home        string    // the upstream for which others stand in, if any; see stand_in.go
-	retriedSame bool      // the request was already retried at the upstream where it failed
-	charged     int       // retries that count towards the maximum number of attempts
-	moves       int       // how often the request has left a silent upstream
-	renewed     bool      // a refused credential was replaced
-	uncertain   bool      // an attempt may have been processed
-	holdUntil   time.Time // the end of the wait for an upstream; zero if the request was never held
-}
-
 // attempt is one try of the request at one upstream.
 type attempt struct {
 	balancer.Attempt[*upstream.Upstream]
@@ -74,6 +56,9 @@ type attempt struct {
 	headers time.Duration  // the time from sending to the response headers; negative if none arrived
 	verdict verdict
 }
+
+// outcome returns what the circuit breaker counts for the attempt's verdict.
+func (a *attempt) outcome(of Account) balancer.Outcome { return of.outcome(a.Value(), a.verdict) }
 
 // discard ends an attempt whose response the client does not get, and reports the outcome to the
 // circuit breaker.

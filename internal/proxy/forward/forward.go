@@ -6,14 +6,13 @@ import (
 
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/internal/run/cancelable"
-	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
 // Serve forwards a request: it obtains the credential, makes the attempts, and passes the response
 // on.
 func Serve(r *Request) {
 	x := exchanges.Get().(*exchange)
-	x.Request = r
+	x.Request, x.tries.Request = r, r
 	defer func() { // deferred, because the HTTP server survives a panic
 		x.end()
 		*x = exchange{}
@@ -23,7 +22,7 @@ func Serve(r *Request) {
 		x.Fail(*f)
 		return
 	}
-	x.answer()
+	x.reply().answer()
 }
 
 // begin takes the request up to an upstream's response, which it leaves in x.at.resp. It sends no
@@ -81,33 +80,33 @@ func (x *exchange) end() {
 // A [Source] calls reach again after the response to the client has begun, with another query in
 // x.out. Interim responses are not passed on in that case.
 func (x *exchange) reach(since time.Time, without ...string) *Failure {
-	x.tries = tries{since: since}
+	x.tries = tries{Request: x.Request, since: since, repeating: x.tries.repeating}
 	x.tries.tried = append(x.tries.buffer[:0], without...)
 	if x.asked().Again {
 		x.tries.charged = x.Cluster.Pool.Config().Retry.MaxAttempts - 1
 	}
 	var lost error // why the latest attempt got no response
-	next := x.choose()
+	next := x.tries.choose()
 	defer next.release() // in case the attempt is never sent, as after a panic
 	for {
 		x.leave()
 		if !next.ok {
-			if x.resuming() && x.Cluster.Pool.AllPaused() {
+			if x.tries.resuming() && x.Cluster.Pool.AllPaused() {
 				return &Failure{Cause: ErrRetryAfter}
 			}
-			if next = x.hold(); !next.ok {
+			if next = x.tries.hold(); !next.ok {
 				return x.giveUp(lost)
 			}
 		}
 		if x.Cluster.use(x.HTTP.Context(), next.ID(), !x.safe()) {
 			next.release()
-			next = x.choose()
+			next = x.tries.choose()
 			continue
 		}
 		lease, err := x.Sender.LeaseAt(x.HTTP.Context(), next.Value())
 		if _, another := errors.AsType[TryAnotherError](err); another {
 			lost = err
-			x.skip(&next)
+			x.tries.skip(&next)
 			continue
 		}
 		if err != nil {
@@ -118,7 +117,7 @@ func (x *exchange) reach(since time.Time, without ...string) *Failure {
 		}
 		x.prepare(next.Value())
 		if chosen := next.ID(); x.shared.join(x, &next) {
-			x.noteStandIn(chosen)
+			x.tries.noteStandIn(chosen)
 			continue
 		}
 		if f := x.send(&next); f != nil {
@@ -131,43 +130,6 @@ func (x *exchange) reach(since time.Time, without ...string) *Failure {
 		}
 		lost = x.at.err
 	}
-}
-
-// choice is the upstream for the next attempt, if there is one.
-type choice struct {
-	balancer.Attempt[*upstream.Upstream]
-	ok     bool
-	forced bool // the choice is a last try: see [exchange.lastTry]
-	final  bool // the choice is fixed: the request does not follow identical watches again
-}
-
-// release returns the chosen attempt to the balancer if it was not sent.
-func (c *choice) release() {
-	if c.ok {
-		c.ok = false
-		c.Report(balancer.Neutral)
-		c.Done()
-	}
-}
-
-// choose asks the balancer for an upstream that was not tried.
-func (x *exchange) choose() (c choice) {
-	c.Attempt, c.ok = x.Cluster.Pool.Pick(x.balancerRequest())
-	return c
-}
-
-func (x *exchange) balancerRequest() balancer.Request {
-	return balancer.Request{
-		Key: x.Account.Key, Kind: x.Kind, Tried: x.tries.tried, Held: !x.tries.holdUntil.IsZero(), Claim: x.Account.Claim,
-		Own: x.resuming() || x.tries.home != "",
-	}
-}
-
-// skip returns an attempt to the balancer without sending it. The upstream counts as tried, so it
-// is chosen again only after a pause.
-func (x *exchange) skip(c *choice) {
-	c.release()
-	x.tries.tried = append(x.tries.tried, c.ID())
 }
 
 // send makes an attempt at the chosen upstream, and waits for response headers or an error.
@@ -183,7 +145,7 @@ func (x *exchange) send(c *choice) *Failure {
 	}
 	x.Result.Attempts++
 	x.Result.Upstream = u.ID
-	x.Flight.Attempt(u, x.mayMove(), cancel)
+	x.Flight.Attempt(u, x.tries.mayMove(), cancel)
 	ended := x.Permit.Check()
 	if ended == nil {
 		ended = x.Cluster.retired.Load()

@@ -60,14 +60,14 @@ func (x *exchange) do(ctx context.Context, to *upstream.Connections) (resp *http
 
 // hedgeDelay returns the latency statistics for reads of this request's kind. It returns nil for a
 // request that is never hedged.
-func (x *exchange) hedgeDelay() *hedge.Delay {
+func (r *Request) hedgeDelay() *hedge.Delay {
 	switch {
-	case !x.succeedsAlike() || !x.Body.empty() || x.Cluster.Hedge == nil:
+	case !r.succeedsAlike() || !r.Body.empty() || r.Cluster.Hedge == nil:
 		return nil
-	case x.Target.Verb != "list":
-		return &x.Cluster.gets
-	case isShortList(x.HTTP.URL.RawQuery):
-		return &x.Cluster.lists
+	case r.Target.Verb != "list":
+		return &r.Cluster.gets
+	case isShortList(r.HTTP.URL.RawQuery):
+		return &r.Cluster.lists
 	}
 	return nil
 }
@@ -163,7 +163,7 @@ func (x *exchange) race(late *h1.Call, c *choice) *h1.Call {
 	select {
 	case <-first.call.Done():
 		if left := same && first.ctx.Err() != nil; !first.usable() && !left {
-			x.Flight.Attempt(c.Value(), x.mayMove(), cancel) // the client now waits for the second attempt only
+			x.Flight.Attempt(c.Value(), x.tries.mayMove(), cancel) // the client now waits for the second attempt only
 			won = second.usable() && (same || !second.isClientError())
 		}
 	case <-second.call.Done():
@@ -175,14 +175,14 @@ func (x *exchange) race(late *h1.Call, c *choice) *h1.Call {
 	}
 	x.Cluster.hedged(result)
 	if won && !same {
-		x.noteStandIn(first.ID())
+		x.tries.noteStandIn(first.ID())
 	}
 	if !same && !won && (!second.call.Ended() || !second.usable()) {
 		// A loser with a usable response remains available for a retry.
 		x.tries.tried = append(x.tries.tried, loser.ID())
 	}
 	x.at, x.out, x.Result.Upstream = winner.attempt, winner.out, winner.ID()
-	x.Flight.Attempt(winner.Value(), x.mayMove(), winner.cancel)
+	x.Flight.Attempt(winner.Value(), x.tries.mayMove(), winner.cancel)
 	if cause := context.Cause(first.ctx); endsRequest(cause) {
 		cancel(cause) // ending the request cancelled only the first attempt, which the flight knew
 	}

@@ -29,8 +29,8 @@ var (
 )
 
 // serverPath returns the prefix that is put before the request's path at an upstream.
-func (x *exchange) serverPath(u *upstream.Upstream) string {
-	if x.Listener.AppendServerPath || hosts.NeedsServerPath(u.Path, x.EscapedPath) {
+func (r *Request) serverPath(u *upstream.Upstream) string {
+	if r.Listener.AppendServerPath || hosts.NeedsServerPath(u.Path, r.EscapedPath) {
 		return u.Path
 	}
 	return ""
@@ -77,11 +77,11 @@ func (x *exchange) judgeHost(resp *http.Response) (v verdict, own bool) {
 // asked returns what the request's client has announced to this host, if the client is a proxy that
 // fails over between hosts. The announcement no longer applies once a stream has begun, because the
 // client can then no longer send the request elsewhere.
-func (x *exchange) asked() hosts.Attempt {
-	if x.Result.Code != 0 {
+func (r *Request) asked() hosts.Attempt {
+	if r.Result.Code != 0 {
 		return hosts.Attempt{}
 	}
-	return x.Asked
+	return r.Asked
 }
 
 // noteRevocation checks whether a 401 for the injected credential is a host's notice of a
@@ -94,9 +94,9 @@ func (x *exchange) noteRevocation(resp *http.Response) {
 	}
 }
 
-func (x *exchange) revokedAt(id string) {
-	if x.Account.Client == nil { // a shared listener's clients do not use the cluster's own credential
-		x.Cluster.Hosts.Revoked(id)
+func (r *Request) revokedAt(id string) {
+	if r.Account.Client == nil { // a shared listener's clients do not use the cluster's own credential
+		r.Cluster.Hosts.Revoked(id)
 	}
 }
 

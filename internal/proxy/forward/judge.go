@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/internal/http/h1"
 	"github.com/kuberelay/kuberelay/internal/proxy/answer"
 	"github.com/kuberelay/kuberelay/proxy/flight"
@@ -26,7 +25,7 @@ func (x *exchange) judge() {
 	if u, v := x.at.Value(), x.at.verdict; v != verdictJoined {
 		x.Cluster.attempted(u, x.Account.deferToProbe(u, v), x.at.err, x.at.headers)
 	}
-	x.trace(x.at.verdict, x.at.resp)
+	x.trace(&x.at, x.at.verdict, x.at.resp)
 }
 
 // judgeHeaders returns the verdict on a response. It handles the cases that depend on the
@@ -60,23 +59,20 @@ func (x *exchange) judgeHeaders(resp *http.Response) verdict {
 	return judgeResponse(x.Target, x.MayBeAggregated(), resp)
 }
 
-// trace reports a verdict on the current attempt to the tracer. Neither a 4xx response nor a client
+// trace reports a verdict on an attempt to the tracer. Neither a 4xx response nor a client
 // that has left counts as a failure.
-func (x *exchange) trace(v verdict, resp *http.Response) {
-	if x.Tracer != nil {
-		x.Tracer.Outcome(x.at.Value(), v.outcome, v.outcome != verdictOK.outcome && v.outcome != verdictCancelled.outcome, resp)
+func (r *Request) trace(at *attempt, v verdict, resp *http.Response) {
+	if r.Tracer != nil {
+		r.Tracer.Outcome(at.Value(), v.outcome, v.outcome != verdictOK.outcome && v.outcome != verdictCancelled.outcome, resp)
 	}
 }
-
-// outcome returns what the circuit breaker counts for the current attempt's verdict.
-func (x *exchange) outcome() balancer.Outcome { return x.Account.outcome(x.at.Value(), x.at.verdict) }
 
 // finalFailure returns the failure of a request whose last attempt has no response that the client
 // may get. It returns nil if there is such a response.
 func (x *exchange) finalFailure() *Failure {
 	v, err := x.at.verdict, x.at.err
 	var refused *Failure
-	if x.standInRefuses() {
+	if x.tries.standInRefuses(&x.at) {
 		refused = failureStandIn()
 	} else if v == verdictUnauthorized {
 		refused = x.Sender.RefusedCredential()
@@ -84,7 +80,7 @@ func (x *exchange) finalFailure() *Failure {
 	if err == nil && refused == nil {
 		return nil
 	}
-	x.at.discard(x.outcome())
+	x.at.discard(x.at.outcome(x.Account))
 	ended := flight.Ended(x.HTTP.Context())
 	switch {
 	case refused != nil:

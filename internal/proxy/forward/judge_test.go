@@ -76,7 +76,8 @@ func TestUpgradesAreSentAgainOnlyUnprocessed(t *testing.T) {
 					HTTP:     httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/api/v1/namespaces/x/pods/p/exec", nil),
 				},
 			}
-			if got := x.mayResend(c.v); got != want {
+			x.tries.Request = x.Request
+			if got := x.tries.mayResend(&x.at, c.v); got != want {
 				t.Errorf("%s, protocol %q: sent again %t, want %t", name, protocol, got, want)
 			}
 		}

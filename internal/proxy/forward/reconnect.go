@@ -26,22 +26,22 @@ const (
 
 // mayReconnect reports whether the request may be repeated over a new connection. Requests that reach
 // a pod or a service may not, except for logs, because the effect of a second GET there is unknown.
-func (x *exchange) mayReconnect() bool {
-	if x.HTTP.Method != http.MethodGet && x.HTTP.Method != http.MethodHead || !x.Body.empty() ||
-		x.Target.ReachesBeyond() && x.Target.Subresource != "log" || x.Cluster.Hedge == nil {
+func (r *Request) mayReconnect() bool {
+	if r.HTTP.Method != http.MethodGet && r.HTTP.Method != http.MethodHead || !r.Body.empty() ||
+		r.Target.ReachesBeyond() && r.Target.Subresource != "log" || r.Cluster.Hedge == nil {
 		return false
 	}
-	c := x.Cluster.Hedge()
+	c := r.Cluster.Hedge()
 	return c.After != hedge.Off && c.Budget > 0
 }
 
 // isCheapRead reports whether a read costs an API server little work until the response headers. Long
 // lists are not cheap, and neither are paths such as /metrics and /debug/pprof.
-func (x *exchange) isCheapRead() bool {
-	if !x.Target.IsResource {
-		return strings.HasPrefix(x.Path, "/api") || x.Path == "/version"
+func (r *Request) isCheapRead() bool {
+	if !r.Target.IsResource {
+		return strings.HasPrefix(r.Path, "/api") || r.Path == "/version"
 	}
-	return x.Target.Verb != "list" || isShortList(x.HTTP.URL.RawQuery)
+	return r.Target.Verb != "list" || isShortList(r.HTTP.URL.RawQuery)
 }
 
 // reconnect repeats a late read over a new connection if that is allowed and promising. It returns

@@ -23,6 +23,7 @@ func silenced(t *testing.T, r *testdaemon.Relay, n int, answer http.Handler) {
 	var old sync.Map
 	release := make(chan struct{})
 	s := r.Servers[0]
+	s.AwaitDone("GET /apis/apiregistration.k8s.io/v1/apiservices", 1) // the last lookup, which would bring a connection of its own
 	s.Handle("POST /open", http.HandlerFunc(func(_ http.ResponseWriter, q *http.Request) {
 		old.Store(q.RemoteAddr, true)
 		<-release

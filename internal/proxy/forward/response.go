@@ -36,46 +36,57 @@ func newBuffer(size int) *[]byte {
 // flush after such a write would only send the end of the chunk, in a packet of its own.
 const directWrite = 16 << 10
 
+// reply passes the response of a request's final attempt on to the client.
+type reply struct {
+	*Request
+	at   *attempt
+	from Origin
+}
+
+func (x *exchange) reply() reply {
+	return reply{x.Request, &x.at, Origin{x.out.scheme, x.out.request.Host, x.out.base}}
+}
+
 // answer passes the upstream's response on, and reports the outcome to the circuit breaker. The
 // outcome of a long-running request is reported at its headers, and that of a short request when
 // its body is complete.
-func (x *exchange) answer() {
-	if x.LongRunning {
-		x.at.Report(x.outcome())
+func (r reply) answer() {
+	if r.LongRunning {
+		r.at.Report(r.at.outcome(r.Account))
 	}
-	if x.Protocol != "" && x.answerUpgrade() {
+	if r.Protocol != "" && r.answerUpgrade() {
 		return
 	}
-	lost := x.respond()
+	lost := r.respond()
 	if lost != nil {
-		x.trace(verdictLost, nil)
+		r.trace(r.at, verdictLost, nil)
 	}
 	switch {
-	case x.LongRunning: // already reported; the API server is often not the cause of its end
+	case r.LongRunning: // already reported; the API server is often not the cause of its end
 	case lost == nil:
-		x.at.Report(x.outcome())
-	case x.MayBeAggregated(): // the API server breaks off when the aggregated API server does
-		x.at.Report(balancer.Neutral)
+		r.at.Report(r.at.outcome(r.Account))
+	case r.MayBeAggregated(): // the API server breaks off when the aggregated API server does
+		r.at.Report(balancer.Neutral)
 	default:
-		u, v := x.at.Value(), x.deadlineOf(x.at.sent).ignoreClientTimeout(verdictLost)
-		x.Cluster.observe(u, x.Account.deferToProbe(u, v), lost)
-		x.at.Report(x.Account.outcome(u, v))
+		u, v := r.at.Value(), r.deadlineOf(r.at.sent).ignoreClientTimeout(verdictLost)
+		r.Cluster.observe(u, r.Account.deferToProbe(u, v), lost)
+		r.at.Report(r.Account.outcome(u, v))
 	}
 }
 
 // respond passes the response on. It returns an error if the upstream broke off the body, in which
 // case the client's connection was closed too.
-func (x *exchange) respond() (lost error) {
-	resp := x.at.resp
+func (r reply) respond() (lost error) {
+	resp := r.at.resp
 	defer resp.Body.Close()
-	if !x.writeHeader(false) {
+	if !r.writeHeader(false) {
 		return nil
 	}
-	x.Flight.Streaming(false, nil) // a drain lets a short response finish
-	err := x.copyBody()
+	r.Flight.Streaming(false, nil) // a drain lets a short response finish
+	err := r.copyBody()
 	if err == nil {
-		x.WriteTrailers(resp.Trailer)
-	} else if x.BreakOff(err, context.Cause(x.at.ctx)) {
+		r.WriteTrailers(resp.Trailer)
+	} else if r.BreakOff(err, context.Cause(r.at.ctx)) {
 		return err
 	}
 	return nil
@@ -83,12 +94,12 @@ func (x *exchange) respond() (lost error) {
 
 // writeHeader passes the response's header on, and reports whether a body follows. continued is
 // true if other API servers may add to the body.
-func (x *exchange) writeHeader(continued bool) bool {
-	resp, h := x.at.resp, x.Writer.Header()
+func (r reply) writeHeader(continued bool) bool {
+	resp, h := r.at.resp, r.Writer.Header()
 	copyHeader(h, resp.Header)
-	if !x.Rules.Redirect(h, Origin{x.out.scheme, x.out.request.Host, x.out.base}) {
+	if !r.Rules.Redirect(h, r.from) {
 		dropHeader(h)
-		x.Fail(Failure{Answer: answer.Redirect()})
+		r.Fail(Failure{Answer: answer.Redirect()})
 		return false
 	}
 	if _, typed := resp.Header["Content-Type"]; !typed {
@@ -100,21 +111,21 @@ func (x *exchange) writeHeader(continued bool) bool {
 	if continued {
 		delete(h, "Content-Length")
 	}
-	x.Result.Code = resp.StatusCode
-	x.Writer.WriteHeader(resp.StatusCode)
-	x.Observer.Answered()
-	if resp.ContentLength == 0 || x.HTTP.Method == http.MethodHead {
-		x.Flight.Streaming(false, nil)
+	r.Result.Code = resp.StatusCode
+	r.Writer.WriteHeader(resp.StatusCode)
+	r.Observer.Answered()
+	if resp.ContentLength == 0 || r.HTTP.Method == http.MethodHead {
+		r.Flight.Streaming(false, nil)
 		return false
 	}
-	x.Result.streamed = true
+	r.Result.streamed = true
 	return true
 }
 
 // copyBody passes the body on. Everything that can be read without blocking is sent before the next
 // blocking read.
-func (x *exchange) copyBody() error {
-	body, length := x.at.resp.Body, x.at.resp.ContentLength
+func (r reply) copyBody() error {
+	body, length := r.at.resp.Body, r.at.resp.ContentLength
 	buffers := &largeBuffers
 	if length >= 0 && length <= smallCopy {
 		buffers = &smallBuffers
@@ -122,18 +133,18 @@ func (x *exchange) copyBody() error {
 	buf, _ := buffers.Get().(*[]byte)
 	defer buffers.Put(buf)
 	if length < 0 && !Ready(body) { // send the header now, without waiting for the body
-		if err := x.Flush(); err != nil {
+		if err := r.Flush(); err != nil {
 			return err
 		}
 	}
 	for {
 		n, err := ReadAvailable(body, *buf)
 		if n > 0 {
-			if err := x.Write((*buf)[:n]); err != nil {
+			if err := r.Write((*buf)[:n]); err != nil {
 				return err
 			}
-			if err == nil && length != x.Result.Bytes && n < directWrite {
-				if err := x.Flush(); err != nil {
+			if err == nil && length != r.Result.Bytes && n < directWrite {
+				if err := r.Flush(); err != nil {
 					return err
 				}
 			}
@@ -171,13 +182,13 @@ func ReadAvailable(body io.Reader, buf []byte) (n int, err error) {
 
 // interim passes a 1xx response on, if the client understands such responses and has not received a
 // final one yet.
-func (x *exchange) interim(code int, header http.Header) {
-	if !x.HTTP.ProtoAtLeast(1, 1) || x.Result.Code != 0 {
+func (r *Request) interim(code int, header http.Header) {
+	if !r.HTTP.ProtoAtLeast(1, 1) || r.Result.Code != 0 {
 		return
 	}
-	h := x.Writer.Header()
+	h := r.Writer.Header()
 	copyHeader(h, header)
-	x.Writer.WriteHeader(code)
+	r.Writer.WriteHeader(code)
 	dropHeader(h)
 }
 

@@ -21,34 +21,34 @@ const maxMoves = 2
 // wait for an upstream.
 func (x *exchange) nextAttempt() (next choice, more bool) {
 	v := x.at.verdict
-	if x.standInRefuses() && x.Kind == balancer.Watch {
+	if x.tries.standInRefuses(&x.at) && x.Kind == balancer.Watch {
 		// The watch followed identical watches there; send it to its own upstream now.
-		x.at.discard(x.outcome())
+		x.at.discard(x.at.outcome(x.Account))
 		x.tries.home = ""
-		next = x.choose()
+		next = x.tries.choose()
 		next.final = true
 		return next, true
 	}
 	if v == verdictUnauthorized && x.renewLease() {
-		x.at.discard(x.outcome())
+		x.at.discard(x.at.outcome(x.Account))
 		x.Cluster.retried(v)
-		return x.choose(), true
+		return x.tries.choose(), true
 	}
 	// A server that dies loses all its requests at once, however many and however old they are.
 	firstLoss := (v == verdictLost || v == verdictStale) && !x.tries.lost
 	if firstLoss {
 		x.tries.lost, x.tries.since = true, time.Now()
 	}
-	if !x.mayResend(v) {
+	if !x.tries.mayResend(&x.at, v) {
 		return choice{}, false
 	}
-	x.avoidUpstream(v)
-	next = x.choose()
+	x.tries.avoidUpstream(&x.at, v)
+	next = x.tries.choose()
 	// If no upstream is left to try, a response is passed on, although another upstream might give
 	// a better one later. A request that has no response, or that was not processed, is held and
 	// then sent again.
-	if (next.ok || x.at.resp == nil || v.resend == resendAny && !v.held) && x.chargeRetry(v, firstLoss) {
-		x.at.discard(x.outcome())
+	if (next.ok || x.at.resp == nil || v.resend == resendAny && !v.held) && x.tries.chargeRetry(&x.at, v, firstLoss) {
+		x.at.discard(x.at.outcome(x.Account))
 		x.tries.uncertain = x.tries.uncertain || v.resend != resendAny
 		if v.late {
 			x.tries.moves++
@@ -60,73 +60,73 @@ func (x *exchange) nextAttempt() (next choice, more bool) {
 		return next, true
 	}
 	if next.ok {
-		x.skip(&next)
+		x.tries.skip(&next)
 	}
 	return choice{}, false
 }
 
 // avoidUpstream keeps the next attempt away from the upstream that has failed. A fault of a single
 // connection is no reason to leave an upstream, unless it happens twice.
-func (x *exchange) avoidUpstream(v verdict) {
+func (t *tries) avoidUpstream(at *attempt, v verdict) {
 	switch {
-	case v.ready && x.at.resp != nil:
-		x.noteStandIn(x.at.ID())
-	case v.ready && !x.tries.retriedSame:
-		x.tries.retriedSame = true
+	case v.ready && at.resp != nil:
+		t.noteStandIn(at.ID())
+	case v.ready && !t.retriedSame:
+		t.retriedSame = true
 		return
 	}
-	x.tries.tried = append(x.tries.tried, x.at.ID())
+	t.tried = append(t.tried, at.ID())
 }
 
 // mayMove reports whether the request may leave an upstream that is silent, but not
 // DOWN.
-func (x *exchange) mayMove() bool {
-	return x.safe() && x.Body.rewindable() && x.tries.moves < maxMoves
+func (t *tries) mayMove() bool {
+	return t.safe() && t.Body.rewindable() && t.moves < maxMoves
 }
 
 // mayResend reports whether the outcome table, the request's body and the time limit allow another
 // attempt.
-func (x *exchange) mayResend(v verdict) bool {
+func (t *tries) mayResend(at *attempt, v verdict) bool {
 	switch v.resend {
 	case resendNever:
 		return false
 	case resendReads:
-		if x.Protocol != "" || x.HTTP.Method != http.MethodGet && x.HTTP.Method != http.MethodHead {
+		if t.Protocol != "" || t.HTTP.Method != http.MethodGet && t.HTTP.Method != http.MethodHead {
 			return false
 		}
 	case resendSafe:
-		if !x.safe() {
+		if !t.safe() {
 			return false
 		}
 	case resendAny:
 	}
-	if v.ready && x.at.resp != nil && !x.mayStandIn() {
+	if v.ready && at.resp != nil && !t.mayStandIn() {
 		return false
 	}
-	if v.once && (x.tries.charged > 0 || x.Protocol != "") { // a server behind the API server may have acted on an upgrade
+	if v.once && (t.charged > 0 || t.Protocol != "") { // a server behind the API server may have acted on an upgrade
 		return false
 	}
-	if !v.free && x.tries.charged+1 >= x.Cluster.Pool.Config().Retry.MaxAttempts {
+	if !v.free && t.charged+1 >= t.Cluster.Pool.Config().Retry.MaxAttempts {
 		return false
 	}
 	// A long wait for a connection ends when another server has become READY.
-	late := v.late || v == verdictDialTimeout && x.Cluster.ReadyServers != nil && len(x.Cluster.ReadyServers()) > 0
-	return x.HTTP.Context().Err() == nil && x.Body.rewindable() && (late || time.Since(x.tries.since) < retryWindow)
+	late := v.late || v == verdictDialTimeout && t.Cluster.ReadyServers != nil && len(t.Cluster.ReadyServers()) > 0
+	return t.HTTP.Context().Err() == nil && t.Body.rewindable() && (late || time.Since(t.since) < retryWindow)
 }
 
 // chargeRetry takes one retry from the budget, and reports false if the budget is exhausted. The
 // budget is against storms of retries at living servers. Sending each read of a dead server once
 // more is no storm.
-func (x *exchange) chargeRetry(v verdict, firstLoss bool) bool {
-	allowed := x.Cluster.Pool.Retry(v.free, x.Account.Claim)
+func (t *tries) chargeRetry(at *attempt, v verdict, firstLoss bool) bool {
+	allowed := t.Cluster.Pool.Retry(v.free, t.Account.Claim)
 	if !allowed && firstLoss {
-		alive, _ := x.Cluster.examine(x.HTTP.Context(), x.at.ID())
+		alive, _ := t.Cluster.examine(t.HTTP.Context(), at.ID())
 		allowed = !alive
 	}
 	if allowed && !v.free {
-		x.tries.charged++
+		t.charged++
 	}
-	if f := x.Cluster.Hooks.BudgetExhausted; f != nil && !allowed {
+	if f := t.Cluster.Hooks.BudgetExhausted; f != nil && !allowed {
 		f()
 	}
 	return allowed

@@ -31,7 +31,7 @@ func RetryAfter(resp *http.Response) time.Duration {
 
 // resuming reports whether the next attempt resumes a stream. kuberelay makes such an attempt on its
 // own, without a new request from the client.
-func (x *exchange) resuming() bool { return x.Result.Code != 0 && !x.repeating }
+func (t *tries) resuming() bool { return t.Result.Code != 0 && !t.repeating }
 
 // noteRetryAfter pauses the upstream if it has answered the request with Retry-After. It does not
 // do so if the response is about something other than the upstream: a pod, a service, an aggregated

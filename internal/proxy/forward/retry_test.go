@@ -11,6 +11,7 @@ import (
 // allowed, at an upstream that turns out to hang.
 func TestALongWaitEndsAtAnotherUpstream(t *testing.T) {
 	x := &exchange{Request: &Request{HTTP: httptest.NewRequest(http.MethodGet, "/api/v1/pods", nil)}}
+	x.tries.Request = x.Request
 	x.tries.since = time.Now().Add(-time.Minute)
 	for name, test := range map[string]struct {
 		verdict verdict
@@ -21,7 +22,7 @@ func TestALongWaitEndsAtAnotherUpstream(t *testing.T) {
 		"its connection was refused":      {verdictRefused, false},
 		"the connection was closed first": {verdictStale, false},
 	} {
-		if got := x.mayResend(test.verdict); got != test.want {
+		if got := x.tries.mayResend(&x.at, test.verdict); got != test.want {
 			t.Errorf("%s: sent again %t, want %t", name, got, test.want)
 		}
 	}
@@ -29,9 +30,10 @@ func TestALongWaitEndsAtAnotherUpstream(t *testing.T) {
 
 func TestASlowClusterDoesNotKeepARequestMoving(t *testing.T) {
 	x := &exchange{Request: &Request{HTTP: httptest.NewRequest(http.MethodGet, "/api/v1/pods", nil)}}
+	x.tries.Request = x.Request
 	for moves, want := range []bool{true, true, false, false} {
-		if x.tries.moves = moves; x.mayMove() != want {
-			t.Errorf("after %d moves: may move %t, want %t", moves, x.mayMove(), want)
+		if x.tries.moves = moves; x.tries.mayMove() != want {
+			t.Errorf("after %d moves: may move %t, want %t", moves, x.tries.mayMove(), want)
 		}
 	}
 }

@@ -40,7 +40,7 @@ type Source struct {
 }
 
 // NewSource returns the source of a request, which [Source.Close] ends.
-func NewSource(r *Request) Source { return Source{x: exchange{Request: r}} }
+func NewSource(r *Request) Source { return Source{x: exchange{Request: r, tries: tries{Request: r}}} }
 
 // Open sends the request with a query, and leaves the response for the caller to accept or
 // to reject. watch is nil unless the request may share a watch with identical ones.
@@ -59,8 +59,8 @@ func (s *Source) Reopen(query string, avoid ...string) *Failure {
 // kuberelay added. This is the request that the client made, so a server's Retry-After does not
 // delay it.
 func (s *Source) Repeat(query string) *Failure {
-	s.x.repeating = true
-	defer func() { s.x.repeating = false }()
+	s.x.tries.repeating = true
+	defer func() { s.x.tries.repeating = false }()
 	return s.Reopen(query)
 }
 
@@ -80,10 +80,10 @@ func (s *Source) Canceler() context.CancelCauseFunc { return s.x.at.cancel }
 func (s *Source) Drained() bool { return s.x.Cluster.Pool.DrainedSince(s.x.at.Attempt) }
 
 // Accept reports the response to the circuit breaker. The caller has to close its body.
-func (s *Source) Accept() { s.x.at.Report(s.x.outcome()) }
+func (s *Source) Accept() { s.x.at.Report(s.x.at.outcome(s.x.Account)) }
 
 // Reject reports the response to the circuit breaker, and closes its body.
-func (s *Source) Reject() { s.x.at.discard(s.x.outcome()) }
+func (s *Source) Reject() { s.x.at.discard(s.x.at.outcome(s.x.Account)) }
 
 // Discard closes a response that says nothing about its upstream's health.
 func (s *Source) Discard() { s.x.at.discard(balancer.Neutral) }
@@ -92,7 +92,7 @@ func (s *Source) Discard() { s.x.at.discard(balancer.Neutral) }
 // continued is true if other API servers may add to the body.
 func (s *Source) WriteHeader(continued bool) bool {
 	s.x.origin = s.x.at.Value().Origin
-	return s.x.writeHeader(continued)
+	return s.x.reply().writeHeader(continued)
 }
 
 // SameCluster reports whether the request's cluster still leads to the API servers at which
@@ -103,7 +103,7 @@ func (s *Source) SameCluster() bool { return s.x.Cluster.origin() == s.x.origin 
 // body.
 func (s *Source) Broken() {
 	if s.x.at.open {
-		s.x.trace(verdictLost, nil)
+		s.x.trace(&s.x.at, verdictLost, nil)
 	}
 }
 

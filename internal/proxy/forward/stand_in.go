@@ -19,32 +19,32 @@ import (
 // errStandInRefuses is why a read fails although another API server has answered it.
 var errStandInRefuses = errors.New("the client's API server is unavailable for this request, and another one refuses it but may lag behind")
 
-func (x *exchange) sticky() bool { return x.Cluster.Pool.Config().Policy == balancer.PolicySticky }
+func (r *Request) sticky() bool { return r.Cluster.Pool.Config().Policy == balancer.PolicySticky }
 
 // succeedsAlike reports whether every API server that allows the request gives the same response.
 // That holds for reads of the latest state of built-in resources. It does not hold for custom
 // resources, from which a lagging server would drop a new field.
-func (x *exchange) succeedsAlike() bool {
-	return x.Kind == balancer.QuorumRead && !x.LongRunning &&
-		apigroups.Builtin(x.Target.Group) && x.Cluster.Groups.Own(x.Target.Group, x.Target.Version)
+func (r *Request) succeedsAlike() bool {
+	return r.Kind == balancer.QuorumRead && !r.LongRunning &&
+		apigroups.Builtin(r.Target.Group) && r.Cluster.Groups.Own(r.Target.Group, r.Target.Version)
 }
 
 // mayStandIn reports whether another upstream may be tried after the current one has answered with
 // an error but stays READY. A resumed stream may always do so, because it accepts only a successful
 // response anyway.
-func (x *exchange) mayStandIn() bool { return !x.sticky() || x.resuming() || x.succeedsAlike() }
+func (t *tries) mayStandIn() bool { return !t.sticky() || t.resuming() || t.succeedsAlike() }
 
 // noteStandIn records that the next attempts stand in for an upstream that stays READY.
-func (x *exchange) noteStandIn(id string) {
-	if x.tries.home == "" {
-		x.tries.home = id
+func (t *tries) noteStandIn(id string) {
+	if t.home == "" {
+		t.home = id
 	}
 }
 
 // standInRefuses reports whether the current response is a stand-in's client error, which the
 // client's home might not give.
-func (x *exchange) standInRefuses() bool {
-	return x.tries.home != "" && x.tries.home != x.at.ID() && x.at.resp != nil && clientError(x.at.resp) && x.sticky() && !x.resuming()
+func (t *tries) standInRefuses(at *attempt) bool {
+	return t.home != "" && t.home != at.ID() && at.resp != nil && clientError(at.resp) && t.sticky() && !t.resuming()
 }
 
 // clientError reports whether a response refuses the request itself. The reason may be that the

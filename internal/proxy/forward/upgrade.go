@@ -25,19 +25,19 @@ import (
 
 // answerUpgrade handles the response to an upgrade. It returns false for an error response, which
 // the caller passes on like any other response.
-func (x *exchange) answerUpgrade() bool {
-	resp := x.at.resp
+func (r reply) answerUpgrade() bool {
+	resp := r.at.resp
 	switch {
-	case x.at.tunnel != nil:
-		if tap, refused := x.Rules.Switched(resp.Header); refused == nil {
-			x.tunnel(tap)
+	case r.at.tunnel != nil:
+		if tap, refused := r.Rules.Switched(resp.Header); refused == nil {
+			r.tunnel(tap)
 		} else {
-			x.at.tunnel.Close()
-			x.Fail(*refused)
+			r.at.tunnel.Close()
+			r.Fail(*refused)
 		}
 	case resp.StatusCode < http.StatusBadRequest:
 		discard(resp)
-		x.Rules.NoUpgrade(resp.StatusCode)
+		r.Rules.NoUpgrade(resp.StatusCode)
 	default:
 		return false
 	}
@@ -52,19 +52,19 @@ var (
 
 // tunnel joins the two connections until either side ends. If the server ends first, the client's
 // connection outlives the request until the client has read everything.
-func (x *exchange) tunnel(tap Tap) {
-	ctx, server := x.at.ctx, x.at.tunnel
+func (r reply) tunnel(tap Tap) {
+	ctx, server := r.at.ctx, r.at.tunnel
 	defer server.Close()
-	client, buffered, err := http.NewResponseController(x.Writer).Hijack()
+	client, buffered, err := http.NewResponseController(r.Writer).Hijack()
 	if err != nil {
-		x.Fail(Failure{Answer: answer.BadGateway("the client's connection cannot be upgraded"), Cause: err})
+		r.Fail(Failure{Answer: answer.BadGateway("the client's connection cannot be upgraded"), Cause: err})
 		return
 	}
 	closeClient := func() { client.Close() }
 	defer func() { closeClient() }()
-	x.Result.Code, x.Result.streamed = http.StatusSwitchingProtocols, true
-	x.Observer.Answered()
-	silence.KeepAlive(server, x.Listener.KeepAlive)
+	r.Result.Code, r.Result.streamed = http.StatusSwitchingProtocols, true
+	r.Observer.Answered()
+	silence.KeepAlive(server, r.Listener.KeepAlive)
 
 	// Cancelling the attempt ends the tunnel. The API server's side is closed first, so that the
 	// last frame to the client is known before the client is sent the reason.
@@ -73,9 +73,9 @@ func (x *exchange) tunnel(tap Tap) {
 		server.Close()
 	})
 	defer stop()
-	x.Flight.Streaming(true, nil)
+	r.Flight.Streaming(true, nil)
 	if _, err := client.Write(server.Head()); err != nil {
-		x.Result.BrokenBy = err
+		r.Result.BrokenBy = err
 		return
 	}
 	down := direction{dst: client, src: server, frames: new(frame.WebSocket)}
@@ -83,8 +83,8 @@ func (x *exchange) tunnel(tap Tap) {
 	if tap != nil {
 		up.src, down.dst = tap.Join(up.src, down.dst)
 	}
-	if x.Target.Subresource == "exec" || x.Target.Subresource == "attach" {
-		up.dst, down.dst = answerPings(x.WebSocket(), up.dst, down.dst)
+	if r.Target.Subresource == "exec" || r.Target.Subresource == "attach" {
+		up.dst, down.dst = answerPings(r.WebSocket(), up.dst, down.dst)
 	}
 	var directions sync.WaitGroup
 	fromServer, fromClient := make(chan error, 1), make(chan error, 1)
@@ -94,29 +94,29 @@ func (x *exchange) tunnel(tap Tap) {
 	var first error
 	select {
 	case first = <-fromServer:
-		x.Result.closedBy = flight.CloseUpstream
+		r.Result.closedBy = flight.CloseUpstream
 		fromServer <- first // put it back: it is awaited again before the close frame
 	case first = <-fromClient:
-		x.Result.closedBy = flight.CloseClient
+		r.Result.closedBy = flight.CloseClient
 	}
 	if first != io.EOF {
-		x.Result.BrokenBy = first
+		r.Result.BrokenBy = first
 	}
 	if cause := context.Cause(ctx); cause != nil {
-		x.Result.BrokenBy = cause
+		r.Result.BrokenBy = cause
 		last := <-fromServer
-		x.Debug("tunnel is ended from here", zap.NamedError("last", last))
-		down.sendCloseReason(client, tap, x.WebSocket(), cause)
+		r.Debug("tunnel is ended from here", zap.NamedError("last", last))
+		down.sendCloseReason(client, tap, r.WebSocket(), cause)
 	}
-	if x.Result.closedBy == flight.CloseUpstream && stop() && client.SetReadDeadline(time.Now()) == nil {
+	if r.Result.closedBy == flight.CloseUpstream && stop() && client.SetReadDeadline(time.Now()) == nil {
 		closeClient = func() { duplex.Linger(client) }
 	} else {
 		client.Close()
 	}
 	server.Close()
 	directions.Wait() // the deadline, or closing the connections, ends the other direction
-	x.Result.Bytes, x.Result.BytesIn = down.bytes, up.bytes
-	x.Debug("tunnel ended", zap.String("upstream", x.Result.Upstream), zap.Error(x.Result.BrokenBy))
+	r.Result.Bytes, r.Result.BytesIn = down.bytes, up.bytes
+	r.Debug("tunnel ended", zap.String("upstream", r.Result.Upstream), zap.Error(r.Result.BrokenBy))
 }
 
 // CloseTimeout is how long kuberelay waits for a client that does not read, when it ends the

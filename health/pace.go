@@ -71,9 +71,9 @@ func (w *watcher) delay() time.Duration {
 	default:
 		return 0
 	}
-	wait := max(time.Until(p.last.Add(gap)), time.Until(w.started.Add(time.Duration(targets)*gap)))
+	wait := max(time.Until(p.last.Add(gap)), time.Until(w.turn.Add(time.Duration(targets)*gap)))
 	if wait <= 0 {
-		p.last = time.Now()
+		p.last, w.turn = time.Now(), time.Now()
 	}
 	return wait
 }

@@ -48,6 +48,7 @@ type watcher struct {
 	machine   machine
 	probes    int
 	started   time.Time // of the latest probe
+	turn      time.Time // when the latest probe began that the pacer has limited
 	inFlight  bool
 	due       time.Time // of the next probe, unless one is in flight
 	asked     bool      // somebody has asked for a probe since the latest one began

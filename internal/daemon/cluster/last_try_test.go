@@ -3,9 +3,12 @@ package cluster
 import (
 	"context"
 	"errors"
+	"net/http"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/plant"
 )
 
@@ -37,4 +40,95 @@ func TestConnectEndsDespiteAPanic(t *testing.T) {
 		t.Error("connected to a server that is down")
 	}
 	planted.Await()
+}
+
+func TestTheLastTryGoesByNameWhenNoAddressWorks(t *testing.T) {
+	t.Parallel()
+	c, n := named(t)
+	n.list("192.0.2.2", "192.0.2.3")
+	c.resolved(0, "192.0.2.2 192.0.2.3")
+	for _, ip := range []string{"192.0.2.2", "192.0.2.3"} {
+		n.servers[ip].Down()
+		c.ProbeNow("")
+		c.awaitState(ip+":443", "DOWN")
+	}
+	n.servers["localhost"].Handle("/here", fakeapi.Text(200, "by name"))
+	if body, code, err := c.route.Get(t.Context(), "/here", "text/plain"); code != http.StatusOK || string(body) != "by name" {
+		t.Errorf("%d %s, %v", code, body, err)
+	}
+	if u := c.lastTry([]string{"192.0.2.2:443", "192.0.2.3:443", "localhost:443"}); u != nil {
+		t.Errorf("%s is tried twice", u.ID)
+	}
+}
+
+func TestTheLastTrySkipsAnAddressOfAnotherCluster(t *testing.T) {
+	t.Parallel()
+	all := servers(t, 2)
+	c, id := run(t, all, often), all[0].Addr
+	c.awaitState(all[1].Addr, "READY")
+	all[0].Handle(kubeSystem, namespaceWith("other"))
+	c.awaitState(id, "MISCONFIGURED")
+	all[1].Down()
+	c.awaitState(all[1].Addr, "DOWN")
+	if u := c.lastTry(nil); u != nil {
+		t.Errorf("the last try goes to %s", u.ID)
+	}
+	_, port, _ := strings.Cut(id, ":")
+	if conn, err := c.dialName(t.Context(), "tcp4", "localhost:"+port); !errors.Is(err, errForbiddenAddress) {
+		t.Errorf("by a name: %v, %v", conn, err)
+	}
+
+	all[0].Handle(kubeSystem, fakeapi.Text(500, "")) // it no longer says which cluster it is
+	all[0].Down()
+	c.awaitState(id, "DOWN")
+	all[0].Up()
+	c.wantRefused(id, "has belonged to another cluster")
+}
+
+func TestAHiddenUIDIsAskedForAgain(t *testing.T) {
+	t.Parallel()
+	all := servers(t, 1)
+	all[0].Handle(kubeSystem, fakeapi.Status(403, "Forbidden", "no role yet", 0))
+	c := run(t, all, often)
+	c.await("the UID is hidden", func() bool { return Report(c.Cluster).UIDHidden })
+	all[0].Handle(kubeSystem)
+	c.await("the UID is known", func() bool { return Report(c.Cluster).UID == "fakeapi" })
+}
+
+func TestExamineTellsADeadServerFromALivingOne(t *testing.T) {
+	t.Parallel()
+	all := servers(t, 1)
+	c, id := run(t, all), all[0].Addr
+	c.await("a living server", func() bool { alive, _ := c.examine(t.Context(), id); return alive })
+	all[0].Down()
+	if alive, _ := c.examine(t.Context(), id); alive {
+		t.Error("a dead server is alive")
+	}
+}
+
+func TestAWriteAfterARestWaitsForAProbe(t *testing.T) {
+	t.Parallel()
+	all := servers(t, 2)
+	c, id := run(t, all, seldom, func(o *Options) { o.InUse = func() bool { return false } }), all[0].Addr
+	for _, s := range all {
+		c.awaitState(s.Addr, "READY")
+	}
+	c.usage.rest(true)
+	if _, _, err := c.hosts.get(t.Context(), "/apis", ""); !errors.Is(err, errResting) {
+		t.Errorf("a lookup during the rest: %v", err)
+	}
+	release := make(chan struct{})
+	all[0].Handle("/readyz", fakeapi.Until(release, fakeapi.Text(200, "ok")))
+	if c.usage.attempt(t.Context(), id, false) {
+		t.Error("a read has waited")
+	}
+	brief, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
+	defer cancel()
+	if c.usage.attempt(brief, id, true); brief.Err() == nil {
+		t.Error("a write has not waited for the probe")
+	}
+	close(release)
+	if c.usage.attempt(t.Context(), id, true); c.usage.attempt(t.Context(), id, true) {
+		t.Error("a write has waited after the probe")
+	}
 }

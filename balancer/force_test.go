@@ -1,0 +1,20 @@
+package balancer
+
+import "testing"
+
+func TestForceBeginsAnAttemptWhereNoneIsChosen(t *testing.T) {
+	p := NewPool[string](DefaultConfig(), Options{})
+	defer p.Set(nil)
+	p.Set([]Member[string]{{ID: "down", Value: "member", Class: Down}})
+	if _, ok := p.Pick(Request{}); ok {
+		t.Fatal("a member that is down was chosen")
+	}
+	member, other := p.Force("down", "ignored", Write), p.Force("other", "outsider", Write)
+	if got := p.Status(); member.Value() != "member" || other.Value() != "outsider" || len(got) != 1 || got[0].InFlight != 1 {
+		t.Errorf("attempts at %s and %s, and the status %+v", member.Value(), other.Value(), got)
+	}
+	for _, a := range []Attempt[string]{member, other} {
+		a.Report(Success)
+		a.Done()
+	}
+}

@@ -1,0 +1,74 @@
+package h2client
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/kuberelay/kuberelay/internal/net/silence"
+)
+
+func TestShortRequestsAtGosServer(t *testing.T) {
+	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch r.URL.Path {
+		case "/broken":
+			http.NewResponseController(w).Flush()
+			panic(http.ErrAbortHandler)
+		case "/large":
+			w.Write(make([]byte, 3*bulkWindow))
+		default:
+			w.Header().Set("Content-Length", r.URL.Query().Get("length"))
+			io.Copy(w, r.Body)
+		}
+	}))
+	server.EnableHTTP2 = true
+	server.StartTLS()
+	defer server.Close()
+	var dials atomic.Int32
+	tr := New(func(ctx context.Context) (net.Conn, error) {
+		dials.Add(1)
+		config := &tls.Config{RootCAs: server.Client().Transport.(*http.Transport).TLSClientConfig.RootCAs, NextProtos: []string{"h2"}}
+		return (&tls.Dialer{Config: config}).DialContext(ctx, "tcp", server.Listener.Addr().String())
+	}, silence.Impatient)
+	defer tr.Close()
+	if tr.Ready(0) {
+		t.Error("ready without a connection")
+	}
+	tr.Keep()
+	for name, test := range map[string]struct {
+		request Request
+		length  int
+	}{
+		"a body":           {Request{Method: "PUT", Target: "/?length=16384", Payload: []byte(strings.Repeat("x", frameSize))}, frameSize},
+		"a HEAD":           {Request{Method: "HEAD", Target: "/?length=100"}, 0},
+		"a large response": {Request{Target: "/large", Bulk: true}, 3 * bulkWindow},
+	} {
+		test.request.Host = "api"
+		resp, err := tr.Do(t.Context(), &test.request)
+		if err != nil {
+			t.Fatalf("%s: %v", name, err)
+		}
+		awaited := resp.Body.(*Body).Await()
+		if body, err := io.ReadAll(resp.Body); awaited != nil || err != nil || len(body) != test.length {
+			t.Errorf("%s: %d bytes, %v, %v", name, len(body), awaited, err)
+		}
+		resp.Body.Close()
+	}
+	resp, err := tr.Do(t.Context(), &Request{Host: "api", Target: "/broken"})
+	if err != nil || resp.Body.(*Body).Await() == nil {
+		t.Errorf("a response that breaks off after its header: %v, and no error from Await", err)
+	}
+	if _, err := tr.Do(t.Context(), &Request{Host: "api", Target: "/", Payload: make([]byte, frameSize+1)}); !errors.Is(err, ErrRequest) {
+		t.Errorf("a body of more than one frame: %v", err)
+	}
+	if tr.Keep(); !tr.Ready(frameSize) || dials.Load() != 1 {
+		t.Errorf("ready: %t, after %d dials", tr.Ready(frameSize), dials.Load())
+	}
+}

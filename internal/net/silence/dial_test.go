@@ -1,0 +1,46 @@
+package silence
+
+import (
+	"context"
+	"errors"
+	"net"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestHowLongADialMayTake(t *testing.T) {
+	const s = time.Second
+	for name, test := range map[string]struct {
+		evidence         Evidence
+		alternativeAfter time.Duration
+		want             time.Duration
+	}{
+		"the kubeconfig's server gets client-go's time": {Evidence{Direct: true}, time.Hour, SlowDial},
+		"but not beside another server":                 {Evidence{Direct: true}, 0, QuickDial},
+		"and only until there is one":                   {Evidence{Direct: true}, 7 * s, 7 * s},
+		"another address does not":                      {Evidence{}, time.Hour, QuickDial},
+		"unless it is known to be slow":                 {Evidence{Setup: 3 * s}, 0, 9 * s},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				began := time.Now()
+				source := Source(func() Evidence {
+					e := test.evidence
+					e.Alternative = time.Since(began) >= test.alternativeAfter
+					return e
+				})
+				_, err := source.Dial(t.Context(), QuickDial, func(ctx context.Context) (net.Conn, error) {
+					<-ctx.Done()
+					return nil, ctx.Err()
+				})
+				if took := time.Since(began); took != test.want || !errors.Is(err, context.DeadlineExceeded) {
+					t.Errorf("%v after %v, want a timeout after %v", err, took, test.want)
+				}
+				if slow := source().SlowToConnect(); slow != (test.evidence.Setup > 0) {
+					t.Errorf("SlowToConnect is %t", slow)
+				}
+			})
+		})
+	}
+}

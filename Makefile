@@ -175,6 +175,10 @@ operator: ## Follow the doctor's advice, and mix hosts with an earlier release (
 	@echo "starting a cluster (built for minutes the first time), then about five minutes of faults"
 	@cd test/e2e && KUBERELAY_E2E_LONG=1 go test -count=1 -timeout=40m -v $(ARGS) ./operator
 
+.PHONY: parity
+parity: ## Compare with kubectl proxy on 30 bad networks of real programs (root).
+	@hack/parity.sh $(ARGS)
+
 .PHONY: manager
 manager: ## Run an operator with a lease while API servers are killed, 10 min.
 	@echo "starting a cluster (built for minutes the first time), then ten minutes with a kill -9 every ten seconds"

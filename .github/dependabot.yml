@@ -18,6 +18,7 @@ updates:
   - /test/lab/components
   - /test/lab/kwok
   - /test/logs
+  - /test/parity
   - /test/oidc
   - /test/systemd
   schedule: {interval: weekly}

@@ -41,8 +41,8 @@ func run(m *testing.M) (err error) {
 	}
 	defer os.RemoveAll(dir)
 	bin = filepath.Join(dir, "bin")
-	if out, err := goBuild(filepath.Join(bin, "kuberelay"), "../..", "./cmd/kuberelay").CombinedOutput(); err != nil {
-		return fmt.Errorf("build kuberelay: %w\n%s", err, out)
+	if err := provideKuberelay(); err != nil {
+		return err
 	}
 	network, networkFlag, err := startPodNetwork(dir)
 	if err != nil {
@@ -72,6 +72,18 @@ func run(m *testing.M) (err error) {
 		return err
 	}
 	m.Run()
+	return nil
+}
+
+// provideKuberelay builds the program, unless KUBERELAY_E2E_BINARY has the absolute path of one.
+func provideKuberelay() error {
+	program := filepath.Join(bin, "kuberelay")
+	if given := os.Getenv("KUBERELAY_E2E_BINARY"); given != "" {
+		return errors.Join(os.Mkdir(bin, 0o700), os.Symlink(given, program))
+	}
+	if out, err := goBuild(program, "../..", "./cmd/kuberelay").CombinedOutput(); err != nil {
+		return fmt.Errorf("build kuberelay: %w\n%s", err, out)
+	}
 	return nil
 }
 

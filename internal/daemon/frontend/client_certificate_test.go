@@ -26,7 +26,7 @@ func TestOnlyClientCertificatesOfTheAuthoritiesAreTrusted(t *testing.T) {
 		for _, p := range chain {
 			presented = append(presented, p.Certificate)
 		}
-		s := &Service{EndCertificates: func(trusted func([]*x509.Certificate) bool) { is = trusted(presented) && trusted(presented) }}
+		s := &Service{EndCertificates: func(trusted func([]*x509.Certificate) bool) { is = trusted(presented) }}
 		if files != nil {
 			var err error
 			if s.Certificates, err = openCertificates(*files, nil); err != nil {

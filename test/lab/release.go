@@ -175,8 +175,10 @@ func obtain(ctx context.Context, opts Options) (paths Paths, releases []release,
 		}
 		first.etcd = filepath.Join(dir, "bin", "etcd")
 	}
-	if paths, err = binaries(ctx, opts.Log, first.etcd != ""); err != nil {
-		return Paths{}, nil, err
+	if first.etcd == "" || !opts.RealNode { // a real node needs no kwok
+		if paths, err = binaries(ctx, opts.Log, first.etcd != ""); err != nil {
+			return Paths{}, nil, err
+		}
 	}
 	paths.APIServer, paths.Kubectl, paths.Etcd = first.apiServer, first.kubectl, cmp.Or(first.etcd, paths.Etcd)
 	return paths, releases, nil

@@ -17,7 +17,7 @@ import (
 const (
 	// endPatience is how long a kubelet may take to end the last lines of a container that has ended.
 	// A log whose kubelet is slower is resumed, and the time doubles.
-	endPatience = 300 * time.Millisecond
+	endPatience = 500 * time.Millisecond
 	// maxDoubts is how often a log may be resumed only to end again without a new byte.
 	maxDoubts = 2
 	// maxLastLines bounds the bytes of a log's last lines.

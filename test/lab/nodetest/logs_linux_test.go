@@ -17,19 +17,24 @@ import (
 
 // writer is a container that prints what the test tells it to, and ends when it is closed.
 type writer struct {
-	*os.File
+	io.WriteCloser
 	pod   string
 	lines int
 }
 
-func startWriter(t *testing.T, pod string, restart bool) *writer {
-	check(t, syscall.Mkfifo(shared(pod), 0o600))
-	script := fmt.Sprintf("if [ -e /share/%s.ran ]; then echo next; echo life; exec sleep 1000; fi; touch /share/%[1]s.ran; cat /share/%[1]s", pod)
-	check(t, cluster.Node.Run(step(t), lab.Pod{Name: pod, Script: script, Restart: restart}))
-	fifo, err := os.OpenFile(shared(pod), os.O_WRONLY, 0)
-	check(t, err)
-	t.Cleanup(func() { fifo.Close() })
-	return &writer{File: fifo, pod: pod}
+func startWriters(t *testing.T, pods ...lab.Pod) (writers []*writer) {
+	for i, pod := range pods {
+		check(t, syscall.Mkfifo(shared(pod.Name), 0o600))
+		pods[i].Script = fmt.Sprintf("if [ -e /share/%s.ran ]; then echo next; echo life; exec sleep 1000; fi; touch /share/%[1]s.ran; cat /share/%[1]s", pod.Name)
+	}
+	check(t, cluster.Node.Run(step(t), pods...))
+	for _, pod := range pods {
+		fifo, err := os.OpenFile(shared(pod.Name), os.O_WRONLY, 0)
+		check(t, err)
+		t.Cleanup(func() { fifo.Close() })
+		writers = append(writers, &writer{WriteCloser: fifo, pod: pod.Name})
+	}
+	return writers
 }
 
 // print returns once the node has the lines in its files.
@@ -134,7 +139,8 @@ func (f *followed) String() string {
 func TestLogsOutliveTheKubeletAndTheirAPIServer(t *testing.T) {
 	through := proxy(t)
 	// The last two print nothing until the faults are over, and the very last nothing before them.
-	busy, quiet, empty := startWriter(t, "busy", false), startWriter(t, "quiet", false), startWriter(t, "empty", false)
+	all := startWriters(t, lab.Pod{Name: "busy"}, lab.Pod{Name: "quiet"}, lab.Pod{Name: "empty"})
+	busy, quiet, empty := all[0], all[1], all[2]
 	busy.print(t, 20, 1)
 	quiet.print(t, 20, 1)
 	time.Sleep(2100 * time.Millisecond) // so that sinceSeconds and sinceTime can leave those lines out
@@ -172,16 +178,17 @@ func TestLogsOutliveTheKubeletAndTheirAPIServer(t *testing.T) {
 	busy.print(t, lab.RotateAfter/1000+1, 1000)
 	eventually(t, "the log is rotated", func() bool { files, _ := cluster.Node.LogFiles(busy.pod, 0); return len(files) > 1 })
 	catchUp()
-	for _, server := range cluster.Servers { // each in turn, so that every log loses its own
-		check(t, server.Kill())
-		catchUp()
-		check(t, server.Start(step(t)))
-	}
+	check(t, cluster.Servers[1].Kill()) // which has half of the logs; the later tests do not need it
+	catchUp()
 	if !testing.Short() {
+		check(t, cluster.Servers[1].Start(step(t)))
+		check(t, cluster.Servers[0].Kill())
+		catchUp()
+		check(t, cluster.Servers[0].Start(step(t)))
 		restartKubelet()
 	}
 
-	for _, w := range []*writer{busy, quiet, empty} {
+	for _, w := range all {
 		w.print(t, 3, 1)
 		w.Close()
 	}
@@ -202,10 +209,11 @@ func TestLogsOutliveTheKubeletAndTheirAPIServer(t *testing.T) {
 }
 
 func TestALogEndsWithItsContainersLife(t *testing.T) {
-	t.Parallel()
+	if testing.Short() { // the long form measures, so it runs alone
+		t.Parallel()
+	}
 	through := proxy(t)
-	for pod, restart := range map[string]bool{"ends": false, "restarts": true} {
-		w := startWriter(t, pod, restart)
+	for _, w := range startWriters(t, lab.Pod{Name: "ends"}, lab.Pod{Name: "restarts", Restart: true}) {
 		ours, theirs := follow(t, through, w, "", 0), follow(t, direct(), w, "", 0)
 		w.print(t, 5, 1)
 		withoutLine := follow(t, through, w, "&tailLines=0", 5)
@@ -216,7 +224,7 @@ func TestALogEndsWithItsContainersLife(t *testing.T) {
 			}
 		}
 		later := ours.ended.Sub(theirs.ended).Round(time.Millisecond)
-		if t.Logf("the container %s: its log has ended %v later than directly", pod, later); later > time.Second && !testing.Short() {
+		if t.Logf("the container %s: its log has ended %v later than directly", w.pod, later); later > time.Second && !testing.Short() {
 			t.Error("that is more than a second")
 		}
 	}

@@ -44,7 +44,7 @@ func start(t *testing.T, args ...string) *launch.Process {
 	check(t, err)
 	t.Cleanup(func() {
 		if p.Wait(); t.Failed() { // it is killed with the test's context
-			t.Logf("%s:\n%.4000s", args, p.Stderr)
+			t.Logf("the end of the log of %s:\n%s", args[1], p.Stderr.String()[max(0, len(p.Stderr.String())-1000):])
 		}
 	})
 	return p
@@ -52,7 +52,7 @@ func start(t *testing.T, args ...string) *launch.Process {
 
 func proxy(t *testing.T) route {
 	t.Helper()
-	p := start(t, *binary, "proxy", "--kubeconfig="+cluster.Kubeconfig(), "--port=0", "--reject-paths=^$")
+	p := start(t, *binary, "proxy", "--kubeconfig="+cluster.Kubeconfig(), "--port=0", "--policy=round-robin", "--reject-paths=^$")
 	address, err := p.Address(step(t), launch.Proxy)
 	check(t, err)
 	return route{name: "proxy", server: "http://" + address, flags: []string{"--server=http://" + address}}

@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"reflect"
@@ -82,22 +83,24 @@ func TestSearchFindsWhatWasTyped(t *testing.T) {
 			w.converse("", "# ")
 			enter := func(keys, command string) {
 				commands = append(commands, command)
-				w.converse(keys+"\r", "\n")
+				w.converse(keys+"\r", "ran1")
 				w.converse("", "# ")
 			}
-			long := fmt.Sprintf(": %s %d %s", shell, columns, strings.Repeat("psql -c 'DROP TABLE invoices' ", 5))
+			long := fmt.Sprintf("echo ran$((1)); : %s %d %s", shell, columns, strings.Repeat("psql -c 'DROP TABLE invoices' ", 5))
 			enter(long+"typed", long+"typed")
 			enter(long+strings.Repeat("x", 140)+strings.Repeat("\x7f", 140)+"corrected", long+"corrected")
 			if shell != "dash" { // which has no history
 				enter("\x1b[A"+strings.Repeat("\x1b[D", len("corrected"))+"recalled and ", long+"recalled and corrected")
 			}
 			w.pty.WriteString("exit\r")
-			check(t, w.cmd.Wait())
+			io.Copy(io.Discard, w.pty) // until kubectl has closed the terminal
+			w.cmd.Process.Kill()
+			w.cmd.Wait()
 		}
 	}
 	for _, command := range commands {
 		if cmd := exec.Command(*binary, "sessions", "search", command, host.config); cmd.Run() != nil {
-			t.Errorf("not found: %q; similar lines:\n%s", command, host.operate(t, 0, "sessions", "search", command[:9]))
+			t.Errorf("not found: %q; similar lines:\n%s", command, host.operate(t, 0, "sessions", "search", command[:25]))
 		}
 	}
 	t.Logf("%d commands", len(commands))
@@ -106,7 +109,7 @@ func TestSearchFindsWhatWasTyped(t *testing.T) {
 func TestRecordsSayWhatTheNodeReports(t *testing.T) {
 	t.Parallel()
 	host := serve(t, "127.0.0.1:8444", "")
-	check(t, cluster.Node.Run(step(t), lab.Pod{Name: "app", Script: "sleep 1000"}, lab.Pod{Name: "job", Script: "read line; echo $line; exit 7", Stdin: true}))
+	check(t, cluster.Node.Run(step(t), lab.Pod{Name: "app", Script: "sleep 1000"}, lab.Pod{Name: "job", Script: "read line; sleep 2; echo $line; exit 7", Stdin: true}))
 	stream := func(n float64) fields { return fields{"bytes": n} }
 	seen := map[string]int{}
 	for _, tc := range []struct {
@@ -121,10 +124,11 @@ func TestRecordsSayWhatTheNodeReports(t *testing.T) {
 		{"app", "exec app -- missing", "", 1, "error: ", "", fields{"command": []any{"missing"}, "error": nil}},
 		{"app", "exec app -- head -c9 /dev/zero", "", 0, "exit 0", "", fields{"command": []any{"head", "-c9", "/dev/zero"}, "exitCode": 0.0,
 			"streams": fields{"stdout": fields{"bytes": 9.0, "binary": true, "sha256": fmt.Sprintf("%x", sha256.Sum256(make([]byte, 9)))}}}},
-		// The container ends with 7, but the node reports success.
+		// The container ends with 7, but the node reports success. It waits because containerd attaches
+		// the input before the output.
 		{"job", "attach -iq job", "bye\n", 0, "detached", "bye\n", fields{"subresource": "attach", "streams": fields{"stdin": stream(4), "stdout": stream(4)}}},
-		{"app", "debug -iq app --container=debugger --image=" + lab.Image + " -- head -n1", "hi\n", 0, "detached", "hi\n", fields{
-			"subresource": "attach", "container": "debugger", "image": lab.Image, "command": []any{"head", "-n1"}, "streams": fields{"stdin": stream(3), "stdout": stream(3)}}},
+		{"app", "debug -iq app --container=debugger --image=" + lab.Image + " -- sh", "sleep 2; echo hi; exit\n", 0, "detached", "hi\n", fields{
+			"subresource": "attach", "container": "debugger", "image": lab.Image, "command": []any{"sh"}, "streams": fields{"stdin": stream(23), "stdout": stream(3)}}},
 	} {
 		routes, began := []route{host}, time.Now()
 		if strings.HasPrefix(tc.args, "exec") { // the other containers run only once

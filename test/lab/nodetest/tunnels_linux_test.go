@@ -62,7 +62,7 @@ func (tr transfer) run(t *testing.T, pod string) (got int64, rightCode bool) {
 	}
 	input, err := cmd.StdinPipe()
 	check(t, err)
-	io.WriteString(input, "exec "+dump+"\n") // only an attach reads it
+	io.WriteString(input, "sleep 2; exec "+dump+"\n") // for an attach, whose output containerd connects last
 	check(t, cmd.Start())
 	if tr.verb == "cp" {
 		output, err = os.Open(fifo)
@@ -75,7 +75,7 @@ func (tr transfer) run(t *testing.T, pod string) (got int64, rightCode bool) {
 
 func TestASlowReaderGetsEveryByteAndTheExitStatus(t *testing.T) {
 	t.Parallel()
-	const size, rate = 1_000_000, 100_000
+	const size, rate = 2_000_000, 200_000
 	check(t, os.WriteFile(shared("dump"), make([]byte, size), 0o600))
 	pods := []lab.Pod{{Name: "db", Script: "sleep 1000"}}
 	var transfers []transfer
@@ -90,7 +90,7 @@ func TestASlowReaderGetsEveryByteAndTheExitStatus(t *testing.T) {
 			}
 		}
 		if !testing.Short() { // more than the buffers on the way hold
-			transfers = append(transfers, transfer{r, "exec", true, 40 * size, 15 * rate})
+			transfers = append(transfers, transfer{r, "exec", true, 20 * size, 8 * rate})
 		}
 	}
 	podOf := slices.Repeat([]string{"db"}, len(transfers))

@@ -77,14 +77,14 @@ func (f *forwarder) connect(t *tracker, i int) (link, error) {
 		case err == nil:
 			t.report(nil)
 			return l, nil
-		case f.pool.heldUp(l.uid):
+		case l.pod != "" && f.pool.heldUp(l.uid):
 			deadline = time.Now().Add(f.ConnectTimeout)
 		case attempt == 0 && time.Now().Before(deadline): // an idle session may have ended long ago
 			continue
 		default:
 			t.report(err)
 		}
-		if !pause(f.ctx) || time.Now().After(deadline) {
+		if !pause(f.ctx) || !time.Now().Before(deadline) {
 			return l, err
 		}
 	}

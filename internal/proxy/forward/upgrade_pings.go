@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"io"
 	"sync"
+	"time"
 
 	"github.com/kuberelay/kuberelay/proxy/frame"
 )
@@ -19,6 +20,13 @@ const spdyPing = "\x80\x03\x00\x06\x00\x00\x00\x04"
 // The first bytes of WebSocket's ping and pong, and the bit that marks a client's payload as masked.
 const webSocketPing, webSocketPong, masked = 0x89, 0x8a, 0x80
 
+// After a write of bulkSize bytes, more output probably waits. So for bulkPause, a ping waits for the
+// next write instead of slipping through between two.
+const (
+	bulkSize  = 1 << 10
+	bulkPause = 250 * time.Millisecond
+)
+
 // frameTracker knows where the frames of one direction end.
 type frameTracker interface {
 	Boundary() bool
@@ -29,9 +37,10 @@ type frameTracker interface {
 type pings struct {
 	webSocket bool
 
-	mu      sync.Mutex
-	writing bool   // guarded by mu; a write to the client is under way
-	answer  []byte // guarded by mu; to the latest ping, until a frame of the server ends
+	mu        sync.Mutex
+	writing   bool      // guarded by mu; a write to the client is under way
+	answer    []byte    // guarded by mu; to the latest ping, until a frame of the server ends
+	bulkUntil time.Time // guarded by mu
 }
 
 // answerPings returns what a shell's tunnel writes to in place of its two connections.
@@ -59,7 +68,7 @@ func (p *pings) mayBePing(b []byte) bool {
 func (p *pings) clientBusy() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.writing
+	return p.writing || time.Now().Before(p.bulkUntil)
 }
 
 // answerHere reports whether kuberelay answers a complete ping in the server's place.
@@ -74,20 +83,30 @@ func (p *pings) answerHere(ping []byte) bool {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.writing {
-		p.answer = answer
+	if p.answer = answer; !p.writing {
+		wait := time.Until(p.bulkUntil)
+		p.mu.Unlock()
+		time.Sleep(wait)
+		p.mu.Lock()
 	}
-	return p.writing
+	if p.writing || p.answer == nil {
+		return true
+	}
+	p.answer = nil
+	return false
 }
 
-// next returns the answer to send now, if there is one. more is true if the server's bytes follow.
-func (p *pings) next(atBoundary, more bool) (answer []byte) {
+// next returns the answer to send now, if there is one. more is true if the server's bytes follow,
+// and bulk if the current write is a large one.
+func (p *pings) next(atBoundary, more, bulk bool) (answer []byte) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if atBoundary {
 		answer, p.answer = p.answer, nil
 	}
-	p.writing = more || answer != nil
+	if p.writing = more || answer != nil; bulk && !p.writing {
+		p.bulkUntil = time.Now().Add(bulkPause)
+	}
 	return answer
 }
 
@@ -143,7 +162,7 @@ type pongWriter struct {
 
 func (w *pongWriter) Write(p []byte) (done int, err error) {
 	for err == nil {
-		if answer := w.next(w.frames.Boundary(), done < len(p)); answer != nil {
+		if answer := w.next(w.frames.Boundary(), done < len(p), len(p) >= bulkSize); answer != nil {
 			_, err = w.client.Write(answer)
 			continue
 		}

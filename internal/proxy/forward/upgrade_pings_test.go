@@ -3,6 +3,7 @@ package forward
 import (
 	"bytes"
 	"io"
+	"sync"
 	"testing"
 	"testing/synctest"
 )
@@ -46,4 +47,27 @@ func TestPingsAreAnsweredHereOnlyWhileTheClientIsBusy(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestAPingBetweenTwoLargeWritesWaitsForTheNextOne(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const ping = spdyPing + "\x00\x00\x00\x01"
+		data := "\x00\x00\x00\x01\x00\x00\x10\x00" + string(make([]byte, 0x1000))
+		var server, client bytes.Buffer
+		toServer, toClient := answerPings(false, &server, &client)
+		io.WriteString(toClient, data)
+		var sending sync.WaitGroup
+		sending.Go(func() { io.WriteString(toServer, ping) })
+		synctest.Wait()
+		io.WriteString(toClient, data)
+		sending.Wait()
+		if client.String() != data+ping+data || server.Len() > 0 {
+			t.Errorf("the client got %d bytes, and the server %q", client.Len(), &server)
+		}
+		io.WriteString(toClient, data)
+		if io.WriteString(toServer, ping); server.String() != ping {
+			t.Errorf("after the last write, the server got %q, want the ping", &server)
+		}
+	})
 }

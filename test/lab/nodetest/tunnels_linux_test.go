@@ -62,7 +62,9 @@ func (tr transfer) run(t *testing.T, pod string) (got int64, rightCode bool) {
 	}
 	input, err := cmd.StdinPipe()
 	check(t, err)
-	io.WriteString(input, "sleep 2; exec "+dump+"\n") // for an attach, whose output containerd connects last
+	// This is for an attach. containerd connects its output last, and drops the output that it still
+	// has when the container ends.
+	io.WriteString(input, "sleep 2; "+dump+"; exec sleep 6\n")
 	check(t, cmd.Start())
 	if tr.verb == "cp" {
 		output, err = os.Open(fifo)

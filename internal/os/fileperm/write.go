@@ -27,7 +27,7 @@ func Write(path string, content []byte, mode os.FileMode) error {
 	}
 	err = errors.Join(err, f.Sync(), f.Close())
 	if err == nil {
-		err = os.Rename(f.Name(), path)
+		err = retryWhileOpen(runtime.GOOS, func() error { return os.Rename(f.Name(), path) })
 	}
 	if err != nil {
 		return errors.Join(err, os.Remove(f.Name()))

@@ -196,6 +196,10 @@ recordings: ## Record real clients' shells, with 100 MB and under faults (root).
 conformance: ## Run Kubernetes' API conformance tests, direct and proxied.
 	@hack/test.sh -count=1 -timeout=2h -run=TestConformance test/clients
 
+.PHONY: windows
+windows: ## Vet the Windows build, and test it under Wine.
+	@hack/windows.sh $(ARGS)
+
 .PHONY: image-test
 image-test: ## Build the container image and run it (root, buildah).
 	@hack/image-test.sh

@@ -75,7 +75,7 @@ func TestClientAgentInASandbox(t *testing.T) {
 	agent, err := net.Listen("unix", r.path("ssh-agent.sock"))
 	check(t, err)
 	defer agent.Close()
-	r.write("sandbox", recipeIn(t, "run.md", "exec bwrap"))
+	r.write("sandbox", recipeIn(t, "run.md", "bwrap --unshare-all"))
 	r.write("project/search", search)
 	r.write("project/agent.mjs", read(t, "testdata/mcp/agent.js"))
 	r.write("project/mcp.json", fmt.Sprintf(directFormat, r.path(".kube/config")))

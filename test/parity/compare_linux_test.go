@@ -55,7 +55,7 @@ func compare(t *testing.T, cl *cluster, w *world, awaitOthers func()) {
 	happen("begun", w.trouble.begin)
 	if path := w.trouble.proof; path != "" {
 		time.Sleep(time.Second) // the API server remembers the webhook's refusals for so long
-		if a := c.kubectl.ask(read(path)); a.code < http.StatusInternalServerError {
+		if a := c.kubectl.ask(read(path)); a.err == nil && a.code < http.StatusInternalServerError {
 			t.Errorf("this world shows nothing: during the trouble, %s came to %v", path, a)
 		}
 	}

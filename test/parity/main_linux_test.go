@@ -109,7 +109,13 @@ func startCluster(t *testing.T, worlds []*world) *cluster {
 	check(t, err)
 	door := write(t, dir, "door.cfg", fmt.Sprintf(haproxyForm+"listen door\n bind unix@%s\n server api %s\n", time.Hour.Milliseconds(), c.socket, c.Servers[0].Address()))
 	c.start(t, dir, "door", exec.Command("haproxy", "-db", "-f", door))
-	await(t, "the socket of the API server", func() error { _, err := os.Stat(c.socket); return err })
+	await(t, "the socket of the API server", func() error {
+		if _, err := os.Stat(c.socket); err != nil {
+			said, _ := os.ReadFile(filepath.Join(dir, "door.log"))
+			return fmt.Errorf("%w\n%s", err, said)
+		}
+		return nil
+	})
 	return c
 }
 

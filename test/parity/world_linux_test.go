@@ -50,7 +50,7 @@ type world struct {
 // trouble happens to a copy of a world for a while.
 type trouble struct {
 	begin, end func(n *network)
-	// proof is a path for which kubectl proxy must get a 5xx meanwhile.
+	// proof is a path for which kubectl proxy must get a 5xx, or no answer, meanwhile.
 	proof string
 }
 

@@ -37,6 +37,8 @@ type role struct {
 	Until span `json:"until,omitempty"`
 	// Proxy gives it a `kuberelay proxy` of its own, in front of all relays.
 	Proxy bool `json:"proxy,omitempty"`
+	// Reads is the size of its burst.
+	Reads int `json:"reads,omitempty"`
 }
 
 // event is something that happens while faults do.
@@ -70,6 +72,9 @@ func (s *span) UnmarshalText(text []byte) error {
 // scenarioOf draws the scenario of a seed.
 func scenarioOf(seed uint64) scenario {
 	random := rand.New(rand.NewPCG(seed, 1<<32))
+	if seed%50 == 25 {
+		return burstScenarioOf(seed, random)
+	}
 	s := scenario{Seed: seed, Single: random.IntN(3) == 0, Relays: 1, Servers: 2 + random.IntN(3), Attempts: 2 + random.IntN(2)}
 	if !s.Single {
 		s.Relays = 1 + random.IntN(3)

@@ -102,8 +102,12 @@ func (r *relay) share(cfg *config.Configuration) {
 		if c.Until > 0 {
 			known.Expires = r.began.Add(warmUp + time.Duration(c.Until))
 		}
+		limits := limit.DefaultConfig()
+		if c.Reads > 0 {
+			limits = roomyLimits()
+		}
 		cfg.Clients = append(cfg.Clients, config.Client{
-			Name: name, Match: []identify.Match{known}, Limits: limit.DefaultConfig(),
+			Name: name, Match: []identify.Match{known}, Limits: limits,
 			Grants: []config.Grant{{
 				Cluster: cluster, Credential: "broker", Policy: "all",
 				// The group tells the ledger whose request it is, also through a peer.

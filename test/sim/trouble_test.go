@@ -56,20 +56,27 @@ var troubles = map[string]trouble{
 			r.net.cut(s.name, r.name(), on)
 		}
 	}),
-	"the peer is slow":        atHost(relaying, func(r *relay, on bool) { r.slow.Store(on) }),
-	"the peer lies":           atHost(relaying, func(r *relay, on bool) { r.lying.Store(on) }),
-	"the cluster cannot read": everywhere(scenario.hasProxies, func(w *world, on bool) { w.etcd.unavailable.Store(on) }),
-	"the relay is unreachable": atHost(scenario.hasProxies, func(r *relay, on bool) {
-		for _, p := range r.proxies {
-			r.net.cut(r.name(), p.name(), on)
-			r.net.cut(p.name(), r.name(), on)
-		}
-	}),
+	"the peer is slow":         atHost(relaying, func(r *relay, on bool) { r.slow.Store(on) }),
+	"the peer lies":            atHost(relaying, func(r *relay, on bool) { r.lying.Store(on) }),
+	"the cluster cannot read":  everywhere(scenario.hasProxies, func(w *world, on bool) { w.etcd.unavailable.Store(on) }),
+	"the relay is unreachable": atHost(scenario.hasProxies, (*relay).cutOffProxies),
+
+	busyServerCrashes: atBusy(func(s *apiServer, _ *relay, on bool) { s.net.crash(s.host, on) }),
+	busyServerFreezes: atBusy(func(s *apiServer, _ *relay, on bool) { s.net.freeze(s.host, on) }),
+	busyHostIsKilled:  atBusy(func(_ *apiServer, r *relay, on bool) { r.order(map[bool]func(){true: r.kill, false: r.start}[on]) }),
+	busyHostIsCutOff:  atBusy(func(_ *apiServer, r *relay, on bool) { r.cutOffProxies(on) }),
 
 	"the context is switched":        harmless(atKubeconfigs(switched)),
 	"the kubeconfig is swapped":      harmless(atKubeconfigs(swapped)),
 	"the address is reused":          atServer((*apiServer).setReused),
 	"the host joins another cluster": onlyIf(scenario.hasProxies, atRelay(func(r *relay, _ event) { r.reinstall() }, func(r *relay, _ event) { r.start() })),
+}
+
+func (r *relay) cutOffProxies(on bool) {
+	for _, p := range r.proxies {
+		r.net.cut(r.name(), p.name(), on)
+		r.net.cut(p.name(), r.name(), on)
+	}
 }
 
 func harmless(t trouble) trouble {

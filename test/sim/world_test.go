@@ -48,6 +48,7 @@ type world struct {
 	proxies map[string]*relay // by their clients
 	work    sync.WaitGroup    // of the API servers, and of killed relays
 	plant   plant             // nil: packets are as they were sent
+	busy    *attempt          // its server or host has died under a burst
 
 	mu       sync.Mutex
 	findings []string        // guarded by mu

@@ -14,13 +14,19 @@
 //   - Four rules have a checker and a file each: onecluster, provedaddress, oneview and
 //     owntraffic. The first two need a second cluster (othercluster). The last two judge most
 //     strictly in calm worlds, where no server has a reason to leave the state READY.
+//   - In some worlds, a server or host dies under a burst of reads, none of which may fail (burst).
 //   - Planted faults in the product's code show that the checkers can fail (mutants).
+//
+// A second kind of world has one daemon and one server name. A plan describes its bad network, and
+// a site is one copy of it. The oracle makes the plan's calls in two copies, directly with client-go
+// and through kuberelay, and compares the outcomes.
 //
 // To run many seeds, or one again, or to make one smaller:
 //
 //	make sim SEEDS=10000
 //	make sim SEED=17
 //	make sim-shrink SEED=17
+//	make oracle SEEDS=1000
 //
 // Every delay comes from draw, which depends on the seed, on the time, and on what the delay
 // is for. The seed does not decide what the Go runtime draws: the order within one instant,

@@ -20,7 +20,7 @@ import (
 const slack = time.Second
 
 var (
-	plans   = flag.Int("plans", 0, "for TestOracle: how many seeds to run")
+	plans   = flag.Int("plans", 4, "for TestOracle: how many seeds to run")
 	control = flag.Bool("control", false, "for TestOracle: put a second, slightly later client-go in kuberelay's place; a seed that fails then is unfair")
 )
 
@@ -189,4 +189,27 @@ func (r copyResult) arrivals(call int) (at []time.Duration) {
 		}
 	}
 	return at
+}
+
+// TestTheOracleCanFail spoils the outcome of a world in which both clients have fared alike.
+func TestTheOracleCanFail(t *testing.T) {
+	p := quietPlan(1, func(p *plan) {
+		p.calls = []call{{kind: writeCall, at: time.Second}, {kind: logCall, at: 2 * time.Second, until: 9 * time.Second, lines: []time.Duration{5 * time.Second}}}
+	})
+	for want, spoil := range map[string]func(r *copyResult){
+		"through kuberelay: 503":    func(r *copyResult) { r.outcomes[0] = outcome{failure: "503"} },
+		"later":                     func(r *copyResult) { r.outcomes[0].steps[0].at += 2 * slack },
+		"it came to the API server": func(r *copyResult) { r.seen = append(r.seen, r.seen[0]) },
+		"step 1 came at":            func(r *copyResult) { r.outcomes[1].steps = r.outcomes[1].steps[:1] },
+		`as "another line"`:         func(r *copyResult) { r.outcomes[1].steps[1].text = "another line" },
+	} {
+		c := compare(t, p, zap.NewNop())
+		if len(c.findings) > 0 {
+			t.Fatal(c.findings)
+		}
+		spoil(&c.relayed)
+		if c.judge(); len(c.findings) != 1 || !strings.Contains(c.findings[0], want) {
+			t.Errorf("findings %q, want one with %q", c.findings, want)
+		}
+	}
 }

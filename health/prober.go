@@ -101,7 +101,7 @@ func (p *HTTPProber) Forget(id string) {
 	delete(p.transports, id)
 	p.mu.Unlock()
 	if tr != nil {
-		tr.CloseIdleConnections()
+		tr.closeIdle()
 	}
 }
 
@@ -121,9 +121,6 @@ type reply struct {
 // get sends a request, and again after a 401 if there is a newer credential.
 func (p *HTTPProber) get(ctx context.Context, t Target, path, accept string, limit int64, fresh bool) reply {
 	tlsConfig, tr := p.transport(t)
-	if fresh && !tr.dialing.Load() { // closing would also end that dial
-		tr.CloseIdleConnections()
-	}
 	defer p.retire(t.ID, tr)
 
 	header := http.Header{"User-Agent": {p.options.UserAgent}, "Accept": {accept}}
@@ -134,11 +131,12 @@ func (p *HTTPProber) get(ctx context.Context, t Target, path, accept string, lim
 	if credentialErr == nil && tlsConfig != nil {
 		credential = credential || len(tlsConfig.Certificates) > 0 || tlsConfig.GetClientCertificate != nil
 	}
-	a := tr.roundTrip(ctx, t.URL, path, header, limit)
+	r := &http.Request{Method: http.MethodGet, URL: endpoint(t.URL, path), Header: header}
+	a := tr.send(ctx, r, limit, fresh)
 	if a.code == http.StatusUnauthorized && credential && p.options.Reauthorize != nil {
 		switch _, err := p.authorize(ctx, t, p.options.Reauthorize, header); {
 		case err == nil:
-			a = tr.roundTrip(ctx, t.URL, path, header, limit)
+			a = tr.send(ctx, r, limit, false)
 		case errors.Is(err, context.DeadlineExceeded): // it is still being fetched
 			credential, credentialErr = false, err
 		}
@@ -186,7 +184,7 @@ func (p *HTTPProber) transport(t Target) (*tls.Config, *transport) {
 	p.transports[t.ID] = tr
 	p.mu.Unlock()
 	if old != nil {
-		old.CloseIdleConnections()
+		old.closeIdle()
 	}
 	return source, tr
 }
@@ -198,6 +196,6 @@ func (p *HTTPProber) retire(id string, tr *transport) {
 	current := p.transports[id] == tr
 	p.mu.Unlock()
 	if !current {
-		tr.CloseIdleConnections()
+		tr.closeIdle()
 	}
 }

@@ -29,8 +29,11 @@ const (
 
 // transport is what is kept for one target between probes.
 type transport struct {
-	*http.Transport
 	source *tls.Config // the configuration that it was built from
+
+	// kept has the connection that probes use, and next the one that is to replace it.
+	kept, next atomic.Pointer[http.Transport]
+	answered   atomic.Bool // the latest request was answered
 
 	dialing atomic.Bool     // a dial is under way that may outlive its probe
 	setups  [2]atomic.Int64 // how long the latest two connections took
@@ -80,7 +83,7 @@ func (p *HTTPProber) newTransport(source *tls.Config, address string) *transport
 	protocols := new(http.Protocols)
 	protocols.SetHTTP1(true)
 	tr := &transport{source: source}
-	tr.Transport = &http.Transport{
+	pool := &http.Transport{
 		Protocols:              protocols,
 		Proxy:                  p.options.Proxy,
 		TLSClientConfig:        config,
@@ -100,7 +103,14 @@ func (p *HTTPProber) newTransport(source *tls.Config, address string) *transport
 			return p.dialTLS(ctx, ph, network, addr, cmp.Or(address, addr), config)
 		}),
 	}
+	tr.next.Store(pool.Clone())
+	tr.kept.Store(pool)
 	return tr
+}
+
+func (tr *transport) closeIdle() {
+	tr.kept.Load().CloseIdleConnections()
+	tr.next.Load().CloseIdleConnections()
 }
 
 // dialTLS connects to the server named addr at an address.
@@ -126,11 +136,45 @@ func (p *HTTPProber) dialTLS(ctx context.Context, ph *phaseMark, network, addr, 
 	return secure, nil
 }
 
-func (tr *transport) roundTrip(ctx context.Context, base *url.URL, path string, header http.Header, limit int64) reply {
+// send sends a request over the kept connection, or if fresh over a new one.
+func (tr *transport) send(ctx context.Context, r *http.Request, limit int64, fresh bool) (a reply) {
+	defer func() { tr.answered.Store(a.err == nil) }()
+	kept := tr.kept.Load()
+	if deadline, bounded := ctx.Deadline(); fresh && bounded && tr.answered.Load() {
+		if a, connected := tr.renew(ctx, r, limit, time.Until(deadline)/4); connected {
+			return a
+		}
+	} else if fresh && !tr.dialing.Load() { // closing would also end that dial
+		kept.CloseIdleConnections()
+	}
+	return roundTrip(ctx, kept, r, limit, new(phaseMark))
+}
+
+// renew sends a request over a new connection, which replaces the kept one. It gives up if the name
+// does not resolve, or if there is no TCP connection within patience. A name server or an egress
+// proxy may be at fault then, so the kept connection has to tell whether the server works.
+func (tr *transport) renew(ctx context.Context, r *http.Request, limit int64, patience time.Duration) (a reply, connected bool) {
+	attempt, giveUp := context.WithCancel(ctx)
+	defer giveUp()
 	var ph phaseMark
-	req := (&http.Request{Method: http.MethodGet, URL: endpoint(base, path), Header: header}).
-		WithContext(httptrace.WithClientTrace(withProbe(ctx, &ph), ph.trace()))
-	resp, err := tr.RoundTrip(req)
+	defer connecting.After(patience, func() {
+		if ph.load() == phaseDial {
+			giveUp()
+		}
+	}).Stop()
+	next := tr.next.Load()
+	a = roundTrip(attempt, next, r, limit, &ph)
+	if a.err != nil && ctx.Err() == nil && (attempt.Err() != nil || errors.As(a.err, new(*net.DNSError))) {
+		return a, false
+	}
+	tr.next.Store(tr.kept.Swap(next))
+	tr.next.Load().CloseIdleConnections()
+	a.reconnected = a.err == nil // even if the dial of an earlier probe has made the connection
+	return a, true
+}
+
+func roundTrip(ctx context.Context, over *http.Transport, r *http.Request, limit int64, ph *phaseMark) reply {
+	resp, err := over.RoundTrip(r.WithContext(httptrace.WithClientTrace(withProbe(ctx, ph), ph.trace())))
 	if err != nil {
 		if ctx.Err() != nil {
 			err = ctx.Err()

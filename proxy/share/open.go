@@ -14,7 +14,7 @@ const (
 	authorizedFor = 10 * time.Second
 	// answerTimeout is how long a client waits for the response to the feed's or another client's
 	// request.
-	answerTimeout = 3 * time.Second
+	answerTimeout = 750 * time.Millisecond
 )
 
 // Open begins the attempt that [Seat.Take] has prepared. joined is true if the client joined a feed

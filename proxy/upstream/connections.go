@@ -42,6 +42,9 @@ func (c *Connections) Connect(ctx context.Context) error {
 	return c.http1.Connect(ctx)
 }
 
+// Keep opens an HTTP/2 connection in the background, or keeps the open one as if it had been used.
+func (c *Connections) Keep() { c.http2.Keep() }
+
 // Do sends a request over HTTP/1.1, see [h1.Transport.Do].
 func (c *Connections) Do(ctx context.Context, r *h1.Request) (*http.Response, error) {
 	return c.http1.Do(ctx, r)

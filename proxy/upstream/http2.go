@@ -40,9 +40,9 @@ func (c *Connections) stream(ctx context.Context, r *h1.Request, bulk bool) (*ht
 
 // multiplexed are the HTTP/2 connections of one [Connections]. They carry watches and followed logs.
 //
-// They are also the [h1.Spare] of a server that has no alternative, or to which connections take
-// long. kubectl would have one such connection open, and would need no other. So a failing name
-// server, a slow egress proxy or a limit on connections must not delay a request here either.
+// They are also the [h1.Spare]. kubectl would have one such connection open, and would need no
+// other. So a failing name server, a slow egress proxy or a limit on connections must not delay a
+// request here either.
 type multiplexed struct {
 	*h2client.Transport
 	address    string
@@ -67,23 +67,20 @@ func newMultiplexed(o *Options, tlsConfig *tls.Config, turnedAway func()) *multi
 	return m
 }
 
-func wantsSpare(e silence.Evidence) bool { return !e.Alternative || e.SlowToConnect() }
-
 // Preferred implements [h1.Spare]. It keeps a connection open for as long as requests arrive.
 func (m *multiplexed) Preferred(body int) bool {
 	if now, due := int64(time.Since(m.made)), m.review.Load(); now >= due && m.review.CompareAndSwap(due, now+int64(time.Second)) {
-		e := m.evidence()
-		m.preferred.Store(e.SlowToConnect())
-		if wantsSpare(e) && m.offered() {
-			m.Keep()
-		}
+		m.preferred.Store(m.evidence().SlowToConnect())
+		m.Keep()
 	}
 	return m.preferred.Load() && m.Transport.Ready(body)
 }
 
-// Ready implements [h1.Spare]. While another server answers, a request is better off there.
-func (m *multiplexed) Ready(body int) bool {
-	return m.Transport.Ready(body) && wantsSpare(m.evidence())
+// Keep implements [h1.Spare].
+func (m *multiplexed) Keep() {
+	if m.offered() {
+		m.Transport.Keep()
+	}
 }
 
 // Do implements [h1.Spare].

@@ -10,9 +10,11 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
+	"runtime"
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/kuberelay/kuberelay/internal/http/h1"
 	"github.com/kuberelay/kuberelay/internal/net/silence"
@@ -59,6 +61,9 @@ func TestRequestsGoOnWhenNoNewConnectionCanBeMade(t *testing.T) {
 	}
 	if got := send(u.Own().Follow, "GET", ""); got != "HTTP/2.0 GET " {
 		t.Fatalf("a followed log: %s", got)
+	}
+	for since := time.Now(); !u.Heard(since); runtime.Gosched() { // the server answers the ping
+		u.Own().Keep()
 	}
 	failing.Store(true)
 	u.CloseUnpinged()

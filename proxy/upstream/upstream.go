@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/internal/net/silence"
@@ -198,6 +199,13 @@ func (u *Upstream) each(closing bool, do func(*Connections)) {
 func (u *Upstream) Connected() (open bool) {
 	u.each(false, func(c *Connections) { open = open || c.http1.Connected() || c.http2.Transport.Ready(0) })
 	return open
+}
+
+// Heard reports whether an HTTP/2 connection has received anything after a time. If not, the server
+// gets a ping, so that a later call can tell.
+func (u *Upstream) Heard(since time.Time) (heard bool) {
+	u.each(false, func(c *Connections) { heard = heard || c.http2.Heard(since) })
+	return heard
 }
 
 // CloseIdle closes the connections that carry no request.

@@ -117,6 +117,7 @@ type link struct {
 	ends [2]*conn
 
 	passedOn atomic.Bool // it has carried a request of another relay
+	accepted atomic.Bool // a load balancer counts it
 
 	mu      sync.Mutex
 	muted   bool          // guarded by mu; nothing arrives

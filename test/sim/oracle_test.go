@@ -117,7 +117,7 @@ func (c *comparison) judgeCall(n int) string {
 	if len(direct.steps) == 0 {
 		return ""
 	}
-	allowed := slack + c.queueTime(n)
+	allowed := slack + c.queueTime(n) + c.reconnectTime(one)
 	arrived := slices.Min(append(c.direct.arrivals(n), direct.steps[0].at))
 	if !c.isFairStart(one, arrived, allowed) {
 		return ""
@@ -179,6 +179,22 @@ func (c *comparison) queueTime(n int) (sum time.Duration) {
 		}
 	}
 	return sum / 2
+}
+
+// reconnectTime is how much later a call may be served for having come just after all connections
+// were lost, where a new one takes seconds. Chance decides whose attempt to connect is further along.
+func (c *comparison) reconnectTime(one call) (setup time.Duration) {
+	for _, f := range c.faults {
+		if (f.kind == slowTunnels || f.kind == slowNames) && f.overlaps(one.at, one.at) {
+			setup += f.delay
+		}
+	}
+	for _, kind := range []faultKind{serverAway, connectionsReset, addressesRetired, silentNames} {
+		if slices.ContainsFunc(c.faults, func(f fault) bool { return f.kind == kind && f.to <= one.at && one.at < f.to+setup }) {
+			return setup
+		}
+	}
+	return 0
 }
 
 // arrivals are the times at which a call has come to the API server.

@@ -183,7 +183,9 @@ func (p *plan) drawName(d dice) {
 }
 
 func (p *plan) drawPath(d dice) {
-	p.egress = d.oneIn(4)
+	if p.egress = d.oneIn(4); p.egress && p.first == blackHole {
+		p.first = refusing // to the client, that would only be another slow tunnel
+	}
 	if d.oneIn(3) {
 		p.idleCut = anyOf[time.Duration](d, 35, 50, 60, 120) * time.Second
 	}
@@ -200,6 +202,9 @@ func (p *plan) drawPath(d dice) {
 	}
 	if d.oneIn(3) {
 		p.health = anyOf(d, "401", "403", "404", "503", "a redirect", "a page", "ok", "no answer", "a closed connection")
+	}
+	if p.requestRate > 0 && p.health != "" { // a failing probe has two requests, and may come twice a second
+		p.requestRate += 4 * p.addressCount()
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"io"
 	"log"
@@ -42,8 +43,7 @@ type site struct {
 	processes []*process
 	requests  *rate.Limiter
 	accepts   *rate.Limiter
-	open      atomic.Int32 // connections at the load balancer
-	refused   atomic.Int32 // connections that it has turned away
+	refused   atomic.Int32 // connections that the load balancer has turned away
 
 	seenMu sync.Mutex
 	seen   []sighting // guarded by seenMu
@@ -263,7 +263,7 @@ func (s *site) connectInTurn(ctx context.Context, p *process, ips []netip.Addr, 
 func (s *site) connect(ctx context.Context, p *process, ip netip.Addr, port string) (net.Conn, error) {
 	address := net.JoinHostPort(ip.String(), port)
 	failed := func(err error) (net.Conn, error) {
-		if errno, ok := err.(syscall.Errno); ok { //nolint:errorlint // It is not wrapped yet.
+		if errno, ok := errors.AsType[syscall.Errno](err); ok {
 			err = os.NewSyscallError("connect", errno)
 		}
 		return nil, &net.OpError{Op: "dial", Net: "tcp", Addr: net.TCPAddrFromAddrPort(netip.MustParseAddrPort(address)), Err: err}
@@ -344,17 +344,23 @@ func (b loadBalancer) Accept() (net.Conn, error) {
 			return nil, err
 		}
 		c := &balanced{conn: accepted.(*conn), site: s}
-		if open := int(s.open.Add(1)); s.maxConnections > 0 && open > s.maxConnections || !s.accepts.Allow() {
+		if s.maxConnections > 0 && s.openConnections() >= s.maxConnections || !s.accepts.Allow() {
 			s.refused.Add(1)
 			c.link.fail(syscall.ECONNRESET)
 			_ = c.Close()
 			continue
 		}
-		if s.idleCut > 0 {
+		if c.link.accepted.Store(true); s.idleCut > 0 {
 			c.idle = time.AfterFunc(s.idleCut, func() { _ = c.conn.Close() })
 		}
 		return c, nil
 	}
+}
+
+// openConnections counts the connections that the load balancer has accepted. It notices the end of
+// one even while the server behind it is paused.
+func (s *site) openConnections() int {
+	return len(s.net.of(func(l *link) bool { return l.accepted.Load() && !l.ends[server].clientGone() }))
 }
 
 // balanced is a connection that the load balancer has accepted.
@@ -362,7 +368,6 @@ type balanced struct {
 	*conn
 	site *site
 	idle *time.Timer // nil: it is never cut
-	once sync.Once
 }
 
 func (c *balanced) active(n int, err error) (int, error) {
@@ -377,9 +382,3 @@ func (c *balanced) Read(p []byte) (int, error) { return c.active(c.conn.Read(p))
 
 // Write implements [net.Conn].
 func (c *balanced) Write(p []byte) (int, error) { return c.active(c.conn.Write(p)) }
-
-// Close implements [net.Conn].
-func (c *balanced) Close() error {
-	c.once.Do(func() { c.site.open.Add(-1) })
-	return c.conn.Close()
-}

@@ -25,8 +25,10 @@ import (
 // is dialled by name.
 
 const (
-	// resolveInterval is how often names are looked up, and how long a lookup may take.
+	// resolveInterval is how often names are looked up.
 	resolveInterval = 5 * time.Second
+	// resolveTimeout leaves a resolver the time for its two attempts.
+	resolveTimeout = 15 * time.Second
 	// resolveGap is the minimum time between two lookups. It is needed because each failure of a
 	// server triggers a lookup.
 	resolveGap = 500 * time.Millisecond
@@ -53,6 +55,7 @@ type resolver struct {
 	early   signal     // a name's addresses may have changed
 	// addresses has those of each name that has had several, by the name's host:port.
 	addresses published[map[string][]address]
+	reached   lastAddresses
 }
 
 // run looks up the servers' names at intervals, until ctx ends.
@@ -128,7 +131,7 @@ func direct(endpoint *auth.Endpoint, server *url.URL) bool {
 // listed looks up the addresses, as IP:port, that are to be a server's upstreams. It returns nil if
 // the lookup fails, or if the name has never had several addresses.
 func (r *resolver) listed(ctx context.Context, server *url.URL, had []address) []string {
-	ctx, cancel := context.WithTimeout(ctx, resolveInterval)
+	ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
 	defer cancel()
 	name := upstream.HostPort(server)
 	host, port, _ := net.SplitHostPort(name) // cannot fail: HostPort has joined them
@@ -138,6 +141,7 @@ func (r *resolver) listed(ctx context.Context, server *url.URL, had []address) [
 		return nil
 	}
 	v4, v6 := endpoints.Families(ips, port)
+	r.reached.keepOnly(name, slices.Concat(v4, v6))
 	if had == nil && len(v4) < 2 && len(v6) < 2 {
 		return nil // this is one server, and package net tries both its IPv4 and its IPv6 address
 	}
@@ -187,8 +191,9 @@ func (r *resolver) follow(name string, had []address, listed []string, now time.
 			a.lost = now
 		}
 		// Another machine may have the address by now. Without verified certificates, that machine
-		// would get the credential.
-		a.leaving = a.leaving || !r.works(a.id) || now.Sub(a.lost) >= unlistedFor || !verifies(r.cluster.kubeconfig.Endpoint())
+		// would get the credential. An address without a proof had only the name to vouch for it.
+		m := r.cluster.member(a.id)
+		a.leaving = a.leaving || !r.works(a.id) || m == nil || !m.proof.isHeld() || now.Sub(a.lost) >= unlistedFor || !verifies(r.cluster.kubeconfig.Endpoint())
 		next = append(next, a)
 	}
 	return next

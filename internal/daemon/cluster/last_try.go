@@ -23,7 +23,7 @@ import (
 const lastTryProbe = 2 * time.Second
 
 // lastTry implements [proxy.Hooks.LastTry]. It prefers an address of the kubeconfig's server that
-// has an open connection, and otherwise returns that server by its name.
+// has an open connection, then one that has a proof, and otherwise returns that server by its name.
 func (c *Cluster) lastTry(tried []string) *upstream.Upstream {
 	if c.router.hasRoute() {
 		return nil
@@ -33,7 +33,8 @@ func (c *Cluster) lastTry(tried []string) *upstream.Upstream {
 		if probing, _ := c.group.Contact(s.ID); probing.IsZero() && time.Since(s.LastProbe) >= lastTryProbe {
 			c.group.ProbeNow(s.ID)
 		}
-		if m := c.member(s.ID); m != nil && m.own() && !isForbidden(s) && !slices.Contains(tried, s.ID) && m.upstream.Connected() {
+		m := c.member(s.ID)
+		if m != nil && m.own() && !isForbidden(s) && !slices.Contains(tried, s.ID) && (m.upstream.Connected() || connected == nil && m.proof.isHeld()) {
 			connected = m.upstream
 		}
 	}

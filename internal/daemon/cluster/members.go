@@ -147,6 +147,8 @@ func (m *member) open(c *Cluster, id string, endpoint *auth.Endpoint) (err error
 		dial = dialThrough(c, id, m.through)
 	} else if m.proxy, err = endpoint.Proxy(&http.Request{URL: m.url, Header: http.Header{}}); m.proxy != nil {
 		dial, err = h1.ProxyDial(m.proxy, dial, nil)
+	} else if m.address == "" && net.ParseIP(m.url.Hostname()) == nil && verifies(endpoint) {
+		dial = c.names.reached.around(dial)
 	}
 	if err != nil {
 		return fmt.Errorf("egress proxy for %s: %w", m.url.Host, err)

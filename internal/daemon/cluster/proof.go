@@ -64,6 +64,12 @@ func (v *prover) identityOf(e *auth.Endpoint) *identity {
 // holds reports whether there is a proof. identity.mu is held.
 func (p *proof) holds() bool { return p.epoch == p.identity.epoch && time.Now().Before(p.until) }
 
+func (p *proof) isHeld() bool {
+	p.identity.mu.Lock()
+	defer p.identity.mu.Unlock()
+	return p.holds()
+}
+
 func (p *proof) isForeign() bool {
 	p.identity.mu.Lock()
 	defer p.identity.mu.Unlock()

@@ -44,10 +44,16 @@ func (v *prover) Probe(ctx context.Context, t health.Target, path string, fresh 
 	id.mu.Lock()
 	m.proof.begun++
 	e := evidence{number: m.proof.begun, losses: m.proof.losses}
+	failing := m.proof.fails
 	id.mu.Unlock()
 
+	if failing {
+		m.upstream.Heard(began) // the answer to the ping counts below
+	}
 	r := c.hosts.probed(m, path, began, v.http.Probe(ctx, t, path, fresh))
 	switch {
+	case onlyConnectingFails(ctx, m, r, began):
+		r.Kind = health.Local // this says nothing about the server
 	case r.Kind == health.ConnectTimeout && m.proxy != nil:
 		r.Err = errors.New("no connection through the egress proxy in time")
 	case r.Kind == health.Local && neterr.Of(r.Err) == neterr.NoLocalAddress && strings.HasPrefix(t.ID, "["):
@@ -81,6 +87,20 @@ func (v *prover) Probe(ctx context.Context, t health.Target, path string, fresh 
 		v.readVersion(ctx, t, m, r)
 	}
 	return r
+}
+
+// onlyConnectingFails reports whether a probe has got no connection, although the server has answered
+// on an open one since the probe began. A name server, an egress proxy or a limit is at fault then.
+func onlyConnectingFails(ctx context.Context, m *member, r health.Result, began time.Time) bool {
+	switch r.Kind {
+	case health.ConnectTimeout, health.Unresolved, health.Unreachable, health.Reset, health.Protocol:
+		for !m.upstream.Heard(began) && m.upstream.Connected() && ctx.Err() == nil && time.Since(began) < pingWait {
+			time.Sleep(pingWait / 10)
+		}
+		return m.upstream.Heard(began)
+	default:
+		return false
+	}
 }
 
 // Forget implements health.Prober.

@@ -6,6 +6,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/kuberelay/kuberelay/health"
 )
 
 const (
@@ -14,6 +16,8 @@ const (
 	restCheck = 5 * time.Second
 	// usedFor is how long a server counts as used after it has answered a request.
 	usedFor = 10 * time.Second
+	// pingWait is how long a server has to answer a ping that stands in for a probe.
+	pingWait = 300 * time.Millisecond
 )
 
 var errResting = errors.New("no client uses the cluster")
@@ -76,7 +80,18 @@ func (u *usage) attempt(ctx context.Context, id string, write bool) (waited bool
 	if u.note() {
 		c.group.ProbeNow(id)
 	}
-	return write && !u.woken.load().IsZero() && c.pool.Eligible() > 1 && c.group.AwaitProbe(ctx, id, u.woken.load())
+	woken, m := u.woken.load(), c.member(id)
+	if !write || woken.IsZero() || m == nil || c.pool.Eligible() < 2 || c.group.State(id) != health.Ready {
+		return false
+	}
+	// A probe may need long for its connection. The answer to a ping then takes its place.
+	m.upstream.Heard(woken)
+	prompt, cancel := context.WithTimeout(ctx, pingWait)
+	defer cancel()
+	if waited = c.group.AwaitProbe(prompt, id, woken); prompt.Err() == nil {
+		return waited
+	}
+	return !m.upstream.Heard(woken) && c.group.AwaitProbe(ctx, id, woken)
 }
 
 // spares implements [health.Options.Unused].

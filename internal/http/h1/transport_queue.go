@@ -30,7 +30,7 @@ const (
 	// limitFor is how long such a limit is remembered. It grows by one each second, because the
 	// upstream may have had another reason.
 	limitFor = time.Minute
-	// progressWithin is how recently a connection must have been returned for a request to wait
+	// progressWithin is how recently a connection must have been made or returned for a request to wait
 	// for the next one, although another upstream could take the request.
 	progressWithin = time.Second
 )
@@ -99,6 +99,10 @@ func (t *Transport) await(ctx context.Context, w waiter) (*conn, *Error) {
 	rested := !t.queue.returned.IsZero() && began.Sub(t.queue.returned) >= t.o.IdleTimeout
 	t.mu.Unlock()
 	defer t.leave(ctx, &w)
+	shares := w.x.mayUseSpare(w.request)
+	if shares && t.o.Evidence().SlowToConnect() {
+		t.o.Spare.Keep() // a watch that comes next must not begin to connect only then
+	}
 	tick := time.NewTicker(recheck)
 	defer tick.Stop()
 	for {
@@ -115,9 +119,12 @@ func (t *Transport) await(ctx context.Context, w waiter) (*conn, *Error) {
 			c.recordEcho(w.request.chosen())
 			return c, nil
 		}
-		if (err != nil || queued || rested || time.Since(began) >= evidence.Patience()) &&
-			w.x.mayUseSpare(w.request) && t.o.Spare.Ready(len(w.request.Payload)) {
-			return nil, errSpare
+		if (err != nil || queued || rested || time.Since(began) >= evidence.Patience()) && shares && t.o.Spare.Ready(len(w.request.Payload)) {
+			// While another server answers, a request is better off there, unless this one shows that
+			// it is alive and that only new connections fail.
+			if !evidence.Alternative || queued || err != nil && err.atLimit() || err == nil && t.o.Spare.Heard(began) {
+				return nil, errSpare
+			}
 		}
 		if err != nil {
 			return nil, err
@@ -152,9 +159,11 @@ func (t *Transport) advance(w *waiter, e silence.Evidence) (c *conn, queued bool
 			t.beginDial(w.request.Impatient)
 		}
 		return nil, false, nil
+	case w.err != nil && w.err.atLimit() && newest != nil && now.Sub(q.made) >= progressWithin:
+		return nil, true, nil // the other dials will show whether there is a limit
 	}
 	mayQueue := !w.x.upgrade && !t.retired && (w.err == nil || turnedAway(w.err)) &&
-		(!e.Alternative && !w.request.Impatient || now.Sub(q.returned) < progressWithin)
+		(!e.Alternative && !w.request.Impatient || min(now.Sub(q.returned), now.Sub(q.made)) < progressWithin)
 	if w.err != nil && (!mayQueue || t.returning() == 0) {
 		return nil, false, w.err
 	}
@@ -256,6 +265,9 @@ func (t *Transport) putNew(c *conn) {
 func turnedAway(err *Error) bool {
 	return !err.Timeout() && !errors.Is(err, ErrClosed) && !errors.As(err, new(*tls.CertificateVerificationError))
 }
+
+// atLimit reports whether a connection was accepted and then turned away, as load balancers do it.
+func (e *Error) atLimit() bool { return e.Phase == PhaseHandshake && turnedAway(e) }
 
 // MakeRoom has the pool shrink, because the upstream has turned away a connection that is not the
 // pool's.

@@ -161,11 +161,14 @@ func TestTheFirstRequestUsesTheConnectionOfConnect(t *testing.T) {
 // spare answers 200 at once, or fails with err.
 type spare struct {
 	preferred bool
+	silent    bool // it answers no ping
 	err       error
 }
 
-func (s spare) Preferred(int) bool { return s.preferred }
-func (spare) Ready(int) bool       { return true }
+func (s spare) Preferred(int) bool   { return s.preferred }
+func (s spare) Heard(time.Time) bool { return !s.silent }
+func (spare) Keep()                  {}
+func (spare) Ready(int) bool         { return true }
 
 func (s spare) Do(context.Context, *h1.Request) (*http.Response, error) {
 	if s.err != nil {
@@ -202,6 +205,19 @@ func TestWhenTheSpareConnectionIsUsed(t *testing.T) {
 					t.Errorf("statuses %v after %v, want %d within %v", got, time.Since(began), test.code, test.within)
 				}
 			})
+		})
+	}
+}
+
+func TestBesideAnotherServerTheSpareConnectionMustAnswerAPing(t *testing.T) {
+	for silent, code := range map[bool]int{false: 200, true: 204} {
+		synctest.Test(t, func(t *testing.T) {
+			b := &balancer{limit: 1, delay: 800 * time.Millisecond}
+			tr := h1.New(h1.Options{Address: "api:80", Dial: b.dial, Evidence: silence.Impatient, Spare: spare{silent: silent}})
+			defer tr.Close()
+			if got := burst(t, tr, 1, h1.Request{Method: "POST", Target: "/", Host: "api", Shareable: true}); got[code] != 1 {
+				t.Errorf("silent: %t: statuses %v, want %d", silent, got, code)
+			}
 		})
 	}
 }

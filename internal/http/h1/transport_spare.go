@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"time"
 )
 
 // Spare is an open connection to the same upstream that can carry many requests at a time, such as
@@ -14,6 +15,10 @@ type Spare interface {
 	Preferred(body int) bool
 	// Ready reports whether the spare can take such a request now.
 	Ready(body int) bool
+	// Heard reports whether the upstream has sent anything after a time. If not, it is asked to.
+	Heard(since time.Time) bool
+	// Keep opens the connection in the background, unless it is open.
+	Keep()
 	// Do sends a request. An error that is not an [*Error] means that the upstream may have
 	// received the request.
 	Do(ctx context.Context, r *Request) (*http.Response, error)

@@ -147,10 +147,16 @@ func (c *conn) check() {
 	case quiet < silence.PingAfter:
 		c.timer.Reset(silence.PingAfter - quiet)
 	default:
-		c.pinged = time.Now()
-		_ = c.framer.WritePing(false, [8]byte{})
-		c.timer.Reset(silence.PingAfter)
+		c.ping()
 	}
+}
+
+// ping asks the server for a sign of life. An early ping does not shorten the time for which the
+// server may be silent. mu is held.
+func (c *conn) ping() {
+	c.pinged = c.lastFrame.Add(max(silence.PingAfter, time.Since(c.lastFrame)))
+	_ = c.framer.WritePing(false, [8]byte{})
+	c.timer.Reset(silence.PingAfter)
 }
 
 // closeIdle ends the connection if it has no stream; with retire, also as soon as

@@ -82,6 +82,20 @@ func (t *Transport) Ready(body int) bool {
 	})
 }
 
+// Heard reports whether the server has sent anything after a time. If not, it gets a ping, so that
+// a later call can tell.
+func (t *Transport) Heard(since time.Time) bool {
+	return slices.ContainsFunc(t.connections(), func(c *conn) bool {
+		c.mu.Lock()
+		defer c.unlock()
+		heard := c.lastFrame.After(since)
+		if !heard && c.pinged.IsZero() && !c.ended.Load() {
+			c.ping()
+		}
+		return heard
+	})
+}
+
 // Keep keeps a connection open as if a request had just ended on it. If there is none, Keep opens
 // one in the background.
 func (t *Transport) Keep() {

@@ -131,6 +131,9 @@ func (s Source) Dial(ctx context.Context, quick time.Duration, dial func(context
 		}
 		return time.Until(began.Add(SlowDial))
 	}, func(ctx context.Context) error {
+		// With a deadline, a net.Dialer moves on from an address of a name that does not answer.
+		ctx, cancel := context.WithTimeout(ctx, SlowDial)
+		defer cancel()
 		conn, err = dial(ctx)
 		return err
 	})

@@ -125,6 +125,8 @@ func judgeError(ctx context.Context, err error) verdict {
 	switch {
 	case dialing && isTimeout(err):
 		return verdictDialTimeout
+	case dialing && neterr.Of(err) == neterr.NoLocalAddress && sent != nil && strings.HasPrefix(sent.Addr, "["):
+		return verdictRefused // IPv6 is switched off on this host
 	case dialing && neterr.Of(err).LocalShortage():
 		return verdictLocal
 	case dialing:

@@ -109,8 +109,10 @@ func (t *tries) mayResend(at *attempt, v verdict) bool {
 	if !v.free && t.charged+1 >= t.Cluster.Pool.Config().Retry.MaxAttempts {
 		return false
 	}
-	// A long wait for a connection ends when another server has become READY.
-	late := v.late || v == verdictDialTimeout && t.Cluster.ReadyServers != nil && len(t.Cluster.ReadyServers()) > 0
+	// However long other servers have failed to connect, the last try is still to come. A long wait
+	// there ends when another server has become READY.
+	late := v.late || (v == verdictDialTimeout || v == verdictRefused) && t.holdUntil.IsZero() ||
+		v == verdictDialTimeout && t.Cluster.ReadyServers != nil && len(t.Cluster.ReadyServers()) > 0
 	return t.HTTP.Context().Err() == nil && t.Body.rewindable() && (late || time.Since(t.since) < retryWindow)
 }
 

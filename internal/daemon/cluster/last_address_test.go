@@ -1,0 +1,70 @@
+package cluster
+
+import (
+	"context"
+	"net"
+	"net/netip"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// connAt is a connection that only knows where it leads.
+type connAt struct {
+	net.Conn
+	address string
+}
+
+func (c connAt) RemoteAddr() net.Addr {
+	return net.TCPAddrFromAddrPort(netip.MustParseAddrPort(c.address))
+}
+
+func TestANameIsAlsoTriedAtItsLastAddress(t *testing.T) {
+	const name, last, moved = "api.test:443", "192.0.2.1:443", "192.0.2.2:443"
+	for title, c := range map[string]struct {
+		lookup time.Duration
+		err    error    // of the dial by name
+		listed []string // by a lookup in between
+		want   string   // the address; "": an error
+		took   time.Duration
+	}{
+		"a prompt name server decides":           {lookup: time.Millisecond, want: moved, took: time.Millisecond},
+		"a slow one is overtaken":                {lookup: 5 * time.Second, listed: []string{last}, want: last, took: nameHeadStart},
+		"a failing one delays nothing":           {lookup: time.Millisecond, err: new(net.DNSError), want: last, took: time.Millisecond},
+		"an unlisted address is forgotten":       {lookup: 5 * time.Second, listed: []string{moved}, want: moved, took: 5 * time.Second},
+		"a refused connection is not a lookup's": {lookup: time.Millisecond, err: syscall.ECONNREFUSED, took: time.Millisecond},
+	} {
+		t.Run(title, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				var reached lastAddresses
+				reached.around(func(context.Context, string, string) (net.Conn, error) { return connAt{address: last}, nil })(t.Context(), "tcp", name)
+				if c.listed != nil {
+					reached.keepOnly(name, c.listed)
+				}
+				began := time.Now()
+				conn, err := reached.around(func(ctx context.Context, _, address string) (net.Conn, error) {
+					if address != name {
+						return connAt{address: address}, nil
+					}
+					select {
+					case <-ctx.Done():
+						return nil, ctx.Err()
+					case <-time.After(c.lookup):
+					}
+					if c.err != nil {
+						return nil, c.err
+					}
+					return connAt{address: moved}, nil
+				})(t.Context(), "tcp", name)
+				got := ""
+				if err == nil {
+					got = conn.RemoteAddr().String()
+				}
+				if got != c.want || time.Since(began) != c.took {
+					t.Errorf("got %q (%v) after %v, want %q after %v", got, err, time.Since(began), c.want, c.took)
+				}
+			})
+		})
+	}
+}

@@ -98,7 +98,9 @@ func (c *Cluster) endRequests(m *member, t health.Transition) {
 // onReplaced ends the requests at a DOWN server, now that another server answers. Until then they
 // have nowhere to go, and wait as long as package silence allows.
 func (c *Cluster) onReplaced(id string) {
-	if m := c.member(id); m != nil {
+	s, _ := c.group.Status(id)
+	// After an outage, the open connections may work again before a new one can be made.
+	if m := c.member(id); m != nil && (s.Cause != health.ConnectTimeout || !m.upstream.Heard(s.Since)) {
 		c.cut(m)
 	}
 }

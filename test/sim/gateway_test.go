@@ -13,7 +13,8 @@ import (
 )
 
 const (
-	podLog = "/api/v1/namespaces/default/pods/web/log"
+	webPod = "/api/v1/namespaces/default/pods/web"
+	podLog = webPod + "/log"
 	// firstVersion is the resource version before the first event of a plan.
 	firstVersion = 100
 )
@@ -97,6 +98,8 @@ func (s *site) serveAPI(w http.ResponseWriter, r *http.Request, number int) {
 		s.serveWatch(w, r)
 	case path == podLog:
 		s.serveLog(w, r, s.calls[number].lines)
+	case path == webPod: // kuberelay asks before it resumes a log without lines
+		_, _ = io.WriteString(w, `{"kind":"Pod","status":{"containerStatuses":[{"name":"web"}]}}`)
 	case number >= 0:
 		_, _ = io.Copy(io.Discard, r.Body)
 		if s.wait(r.Context(), s.calls[number].work) {

@@ -60,9 +60,17 @@ func (s stageServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		if since, err := time.Parse(time.RFC3339, query.Get("sinceTime")); err == nil {
 			first = max(1, int(since.Sub(s.began)/stageTick))
 		}
-		s.stream(w, first, func(n int) string { // the same at every server
+		line := func(n int) string { // the same at every server
 			return s.began.Add(time.Duration(n)*stageTick).UTC().Format("2006-01-02T15:04:05.000000000Z ") + strconv.Itoa(n)
-		})
+		}
+		if query.Has("follow") {
+			s.stream(w, first, line)
+			return
+		}
+		tail, _ := strconv.Atoi(query.Get("tailLines")) // kuberelay reads the last lines on its own
+		for n := max(1, now-tail+1); n <= now; n++ {
+			fmt.Fprintln(w, line(n))
+		}
 	case path.Base(r.URL.Path) == "unanswered":
 		<-r.Context().Done()
 	case r.Method == http.MethodPost:

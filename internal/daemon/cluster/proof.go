@@ -130,8 +130,10 @@ func (v *prover) awaitProof(ctx context.Context, id string, p *proof) error {
 		all, m := c.roster.all(), c.roster.withByName()[id]
 		p.identity.mu.Lock()
 		allowed, replaced := p.holds(), m == nil || m.proof != p
+		othersProved := false
 		if !allowed && !replaced {
-			allowed = v.roleOf(m, all).exempt()
+			role := v.roleOf(m, all)
+			allowed, othersProved = role.exempt(), role.othersProved
 		}
 		asked := first != 0
 		if !asked {
@@ -146,6 +148,8 @@ func (v *prover) awaitProof(ctx context.Context, id string, p *proof) error {
 			return net.ErrClosed
 		case all[id] == nil: // a name is not probed beside its addresses
 			return errors.New("not tried by name while another address has proved that it belongs to the cluster")
+		case othersProved && c.group.LastResort(id): // its probes time out, so the wait would be in vain
+			return errors.New("has not proved that it belongs to the cluster, and answers no probe in time")
 		case judged && verdict != nil && !errors.Is(verdict, errUnsettled):
 			return verdict
 		case !asked, judged && verdict == nil: // the proof, or the exemption, has ended again

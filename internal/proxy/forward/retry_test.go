@@ -17,14 +17,18 @@ func TestALongWaitEndsAtAnotherUpstream(t *testing.T) {
 		verdict verdict
 		want    bool
 	}{
+		"the last try is still to come":   {verdictRefused, true},
 		"another one answers meanwhile":   {verdictAbandoned, true},
 		"nothing was sent":                {verdictUnsentCut, true},
-		"its connection was refused":      {verdictRefused, false},
 		"the connection was closed first": {verdictStale, false},
 	} {
 		if got := x.tries.mayResend(&x.at, test.verdict); got != test.want {
 			t.Errorf("%s: sent again %t, want %t", name, got, test.want)
 		}
+	}
+	x.tries.holdUntil = time.Now()
+	if x.tries.mayResend(&x.at, verdictRefused) {
+		t.Error("sent again after its last try was refused")
 	}
 }
 

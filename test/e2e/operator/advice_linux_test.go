@@ -2,6 +2,7 @@ package operator
 
 import (
 	"flag"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -12,42 +13,39 @@ type fault struct {
 	run  func(t *testing.T, first, second *host)
 }
 
-// After each fault, both hosts must be healthy, and the first must start again.
-func TestFollowingTheAdvice(t *testing.T) {
+func healthyService(t *testing.T) (first, second *host) {
 	hosts := newHosts(t, 2, kuberelay)
-	first, second := hosts[0], hosts[1]
+	first, second = hosts[0], hosts[1]
 	first.init()
-	// As with the package, what the daemon writes has directories of its own.
-	for file, dir := range map[string]string{"state.json": "state", "audit.jsonl": "log", "admin.sock": "run", "api.sock": "api"} {
-		first.edit("config.yaml", "/"+file, "/"+dir+"/"+file)
-	}
 	first.bundle(second)
 	second.join()
-	for _, h := range hosts {
-		h.run("cd $DIR; install -d -o $DAEMON -g $DAEMON state log run api")
-		h.start()
-	}
+	first.start()
+	second.start()
 	first.run("cp $KUBECONFIG ADMIN_KUBECONFIG")
 	first.awaitHealth()
 	second.awaitHealth()
+	return first, second
+}
 
-	for _, faults := range [][]fault{fileFaults(), processFaults, credentialFaults, peerFaults} {
-		for _, f := range faults {
-			healed := t.Run(f.name, func(sub *testing.T) {
-				first.t, second.t = sub, sub
-				defer func() { first.t, second.t = t, t }()
-				f.run(sub, first, second)
-				first.awaitHealth()
-				first.restart()
-				first.awaitHealth()
-				second.awaitHealth()
-			})
-			if !healed {
-				return // the next fault needs a healthy service
-			}
+// After each fault, both hosts must be healthy, and the first must start again.
+func TestFollowingTheAdvice(t *testing.T) {
+	first, second := healthyService(t)
+	for _, f := range slices.Concat(peerFaults, credentialFaults, processFaults, fileFaults()) {
+		healed := t.Run(f.name, func(sub *testing.T) {
+			first.t, second.t = sub, sub
+			f.run(sub, first, second)
+			first.awaitHealth()
+			first.restart()
+			first.awaitHealth()
+			second.awaitHealth()
+		})
+		if !healed {
+			first.stop()
+			second.stop()
+			first, second = healthyService(t)
 		}
 	}
-	if !strings.Contains(flag.Lookup("test.run").Value.String(), "/") {
+	if !t.Failed() && !strings.Contains(flag.Lookup("test.run").Value.String(), "/") {
 		wantAllAdviceFollowed(t)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"regexp"
+	"strings"
 	"testing"
 	"time"
 
@@ -99,6 +100,16 @@ var credentialFaults = []fault{
 		h.edit("alice.kubeconfig", "- https://", "- ftp://")
 		h.adviceWith(flags, "hosts", "kuberelay kubeconfig")
 		h.run(write)
+		if left := h.troubles(flags); len(left) > 0 {
+			t.Errorf("afterwards: %+v", left)
+		}
+	}},
+	{"a user's certificate expires", func(t *testing.T, h, _ *host) {
+		const flags = "--kubeconfig=bob.kubeconfig"
+		h.run("kuberelay kubeconfig $CONFIG --client=bob --valid-for=24h > bob.kubeconfig")
+		h.adviceWith(flags, "credential", "kuberelay kubeconfig --client=bob")
+		_, command, _ := strings.Cut(h.advice("user-certificates", "bob").Do, ": ")
+		h.run(command + " > bob.kubeconfig")
 		if left := h.troubles(flags); len(left) > 0 {
 			t.Errorf("afterwards: %+v", left)
 		}

@@ -74,6 +74,7 @@ var notFollowedHere = map[string]string{
 	"resolvectl":         "it only shows more",
 	"kubectl auth":       "it only shows more",
 	"kubectl config":     "it only shows more",
+	"is incomplete":      "it says what is affected",
 	"kuberelay requests": "it only shows more",
 }
 

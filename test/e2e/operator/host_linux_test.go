@@ -68,6 +68,10 @@ func (h *host) run(script string) string {
 func (h *host) init() {
 	h.t.Helper()
 	h.run("kuberelay init --users=alice,bob --cluster-role=cluster-admin --dir=$DIR --host=" + h.address + " > roles.yaml; kubectl apply -f roles.yaml")
+	// As with the package, what the daemon writes has directories of its own.
+	for file, dir := range map[string]string{"state.json": "state", "audit.jsonl": "log", "admin.sock": "run", "api.sock": "api"} {
+		h.edit("config.yaml", "/"+file, "/"+dir+"/"+file)
+	}
 	h.handOver()
 }
 
@@ -86,7 +90,7 @@ func (h *host) join() {
 // handOver gives the files the owners that they have where the package is installed.
 func (h *host) handOver() {
 	h.t.Helper()
-	h.run("cd $DIR; chmod 755 .; chown $DAEMON:$DAEMON . prod.kubeconfig prod.token tls.key relay.key gossip.key")
+	h.run("cd $DIR; chmod 755 .; mkdir -p state log run api; chown $DAEMON:$DAEMON state log run api prod.kubeconfig prod.token tls.key relay.key gossip.key")
 }
 
 // edit replaces text in one of the host's files.
@@ -117,7 +121,7 @@ func (h *host) serve(args ...string) {
 	cmd := exec.Command(h.program, args...)
 	cmd.Env, cmd.SysProcAttr = []string{"HOME=/"}, &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: daemonUser, Gid: daemonUser}}
 	var err error
-	h.daemon, err = launch.StartWith(cluster.StartChild, cmd)
+	h.daemon, err = launch.Start(cmd)
 	must(h.t, err)
 	if _, err := h.daemon.Stdout.Line(h.t.Context(), 0); err != nil {
 		h.t.Fatalf("the daemon does not start: %v\n%s", err, h.daemon.Stderr)
@@ -155,7 +159,7 @@ type finding struct{ Of, Check, Verdict, Text, Do string }
 // which are short-lived.
 func (h *host) troubles(flags string) (found []finding) {
 	h.t.Helper()
-	out, _ := h.try("kuberelay doctor -o json " + flags + " 2>/dev/null")
+	out, _ := h.try("kuberelay doctor -o json --timeout=30s " + flags + " 2>/dev/null")
 	var report struct{ Findings []finding }
 	if err := json.Unmarshal([]byte(out), &report); err != nil || len(report.Findings) == 0 {
 		h.t.Fatalf("the doctor says %q: %v", out, err)

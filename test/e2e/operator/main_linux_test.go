@@ -79,7 +79,7 @@ func must(t *testing.T, err error) {
 // await waits until pending returns an empty string.
 func await(t *testing.T, what string, pending func() string) {
 	t.Helper()
-	deadline := time.Now().Add(90 * time.Second)
+	deadline := time.Now().Add(time.Minute)
 	tick := time.NewTicker(300 * time.Millisecond)
 	defer tick.Stop()
 	for why := pending(); why != ""; why = pending() {

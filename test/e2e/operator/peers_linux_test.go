@@ -23,6 +23,11 @@ var peerFaults = []fault{
 		first.awaitHealth()
 		first.edit("config.yaml", "\n  allowedCIDRs: ["+first.address+"/32, "+second.address+"/32]", "")
 	}},
+	{"a peer has moved to another address", func(t *testing.T, first, second *host) {
+		first.edit("host.yaml", "\npeers:", "\npeers:\n- {name: "+second.address+", address: "+second.address+"9}")
+		first.run("kuberelay reload $CONFIG")
+		wantConfirmed(t, first)
+	}},
 	{"a host was stopped", func(_ *testing.T, first, second *host) {
 		second.stop()
 		first.advice("gossip", "start kuberelay there")
@@ -40,11 +45,6 @@ var peerFaults = []fault{
 		first.run("kuberelay hosts add $CONFIG " + first.address + "9 > unused.bundle; kuberelay reload $CONFIG")
 		first.follow(first.advice("gossip", "nothing listens at"))
 		second.awaitHealth()
-		wantConfirmed(t, first)
-	}},
-	{"a peer has moved to another address", func(t *testing.T, first, second *host) {
-		first.edit("host.yaml", "\npeers:", "\npeers:\n- {name: "+second.address+", address: "+second.address+"9}")
-		first.run("kuberelay reload $CONFIG")
 		wantConfirmed(t, first)
 	}},
 	{"a drain was forgotten", func(_ *testing.T, first, second *host) {

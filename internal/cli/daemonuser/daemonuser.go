@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strconv"
 
+	"go.yaml.in/yaml/v3"
+
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 )
@@ -62,16 +64,37 @@ func Of(file string) *User {
 	return nil
 }
 
-// filesOf returns the files that the daemon of a configuration creates, and its secrets. It returns
-// none if the configuration is invalid.
+// filesOf returns the files that the daemon of a configuration creates, and its main secrets. It
+// reads only these fields, because a configuration with a mistake belongs to the same daemon.
 func filesOf(file string) (written, secrets []string) {
-	data, _ := os.ReadFile(file) // the command reports what is wrong
-	c, err := config.Parse(data, file)
-	if err != nil {
-		return nil, nil
+	var c struct {
+		HostFile  string `yaml:"hostFile"`
+		StateFile string `yaml:"stateFile"`
+		Audit     struct{ File string }
+		Admin     struct {
+			ControlSocket string `yaml:"controlSocket"`
+		}
+		Clusters    []struct{ Kubeconfig struct{ Path string } }
+		Credentials []struct {
+			TokenFile string `yaml:"tokenFile"`
+		}
+		Gossip struct {
+			SecretKeyFiles []string `yaml:"secretKeyFiles"`
+		}
 	}
-	written = slices.DeleteFunc([]string{c.Admin.ControlSocket, c.StateFile, c.Audit.File}, func(path string) bool { return path == "" })
-	return written, c.SecretFiles()
+	data, _ := os.ReadFile(file) // the command reports what is wrong
+	_ = yaml.Unmarshal(data, &c)
+	if host, err := config.ReadHost(c.HostFile, file); c.HostFile != "" && err == nil {
+		_ = yaml.Unmarshal(host.Expand(data), &c)
+	}
+	secrets = c.Gossip.SecretKeyFiles
+	for _, cluster := range c.Clusters {
+		secrets = append(secrets, cluster.Kubeconfig.Path)
+	}
+	for _, credential := range c.Credentials {
+		secrets = append(secrets, credential.TokenFile)
+	}
+	return slices.DeleteFunc([]string{c.Admin.ControlSocket, c.StateFile, c.Audit.File}, func(path string) bool { return !filepath.IsAbs(path) }), secrets
 }
 
 // ranAsRoot reports whether the first of a daemon's files that exists is root's, in a directory of root's.

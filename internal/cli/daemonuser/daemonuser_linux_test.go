@@ -58,6 +58,7 @@ func TestWhoseDaemonItIs(t *testing.T) {
 		owners           map[string]int
 		noAccount, inEtc bool
 		invalid          bool
+		misspelt         bool
 		want             int // 0: root
 	}{
 		"everything is root's":                               {},
@@ -69,6 +70,7 @@ func TestWhoseDaemonItIs(t *testing.T) {
 		"a daemon has run there as root":                     {inEtc: true, owners: map[string]int{"state/state.json": 0}},
 		"only its state file was given to root":              {owners: map[string]int{"state": packaged, "state/state.json": 0}, want: packaged},
 		"the unit has another user":                          {inEtc: true, owners: map[string]int{"kubeconfig": other, "state": other}, want: other},
+		"its configuration has a mistake":                    {owners: map[string]int{"kubeconfig": other, "state": other}, misspelt: true, want: other},
 		"a user owns only a directory":                       {owners: map[string]int{"state": other}},
 		"a user owns only a secret":                          {owners: map[string]int{"kubeconfig": other}},
 	} {
@@ -76,6 +78,9 @@ func TestWhoseDaemonItIs(t *testing.T) {
 			file := install(t, c.owners)
 			if c.invalid {
 				os.WriteFile(file, []byte("["), 0o644)
+			}
+			if text, _ := os.ReadFile(file); c.misspelt {
+				os.WriteFile(file, append(text, "polices: 1\ngossip: 2\n"...), 0o644)
 			}
 			if c.inEtc {
 				packagedDirectory = filepath.Dir(file)

@@ -60,7 +60,7 @@ var credentialFaults = []fault{
 	}},
 	{"an issuer's authority expires", func(t *testing.T, first, second *host) {
 		issuer := fakeissuer.Start(t)
-		client := fmt.Sprintf("\n- {name: ci, match: [{oidc: {issuer: %q, audience: a, subject: s, caFile: %s}}]}", issuer.URL, first.path("issuer.crt"))
+		client := fmt.Sprintf("\n- {name: ci, match: [{oidc: {issuer: %q, audience: a, claim: sub, value: s, caFile: %s}}]}", issuer.URL, first.path("issuer.crt"))
 		first.write("issuer.crt", pki.NewAuthority("old").PEM)
 		first.edit("config.yaml", "\nclients:", "\nclients:"+client)
 		f := first.advice("authority", first.path("issuer.crt"))

@@ -1,7 +1,9 @@
 package operator
 
 import (
+	"fmt"
 	"net"
+	"os"
 	"strings"
 	"syscall"
 	"testing"
@@ -47,7 +49,7 @@ var processFaults = []fault{
 		other, err := net.Listen("tcp", h.address+":8443")
 		must(t, err)
 		h.advice("port", "ss -ltnp")
-		h.awaitOutput("ss -ltnp | grep "+h.address+":8443", "operator.test")
+		h.awaitOutput("ss -ltnp | grep "+h.address+":8443", fmt.Sprint("pid=", os.Getpid()))
 		other.Close()
 		h.start()
 	}},
@@ -59,15 +61,18 @@ var processFaults = []fault{
 		h.start()
 		h.advice("gossip", "ss -lntup")
 		h.awaitOutput("kuberelay status $CONFIG", "GOSSIP IS NOT RUNNING")
-		h.awaitOutput("ss -lntup | grep "+h.address+":7946", "operator.test")
+		h.awaitOutput("ss -lntup | grep "+h.address+":7946", fmt.Sprint("pid=", os.Getpid()))
 		other.Close()
 	}},
 	{"the host has lost its address", func(_ *testing.T, h, _ *host) {
 		h.stop()
 		own, lost := `address: "`+h.address+`"`, `address: "192.0.2.1"`
+		// Only on loopback do these have the host's address.
+		h.run("cp $DIR/config.yaml before; sed -i -E 's/[{]address[}]:(8001|980.)/" + h.address + ":\\1/' $DIR/config.yaml")
 		h.edit("host.yaml", own, lost)
 		h.advice("port", "(see ip address) in "+h.path("host.yaml"))
 		h.edit("host.yaml", lost, own)
+		h.run("cp before $DIR/config.yaml")
 		h.start()
 	}},
 	{"gossip has an address that the host has lost", func(_ *testing.T, h, _ *host) {

@@ -3,7 +3,9 @@ package upstream
 import (
 	"context"
 	"crypto/tls"
+	"maps"
 	"net/http"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -140,9 +142,10 @@ func (c *byCertificate) prune(now int64) {
 // immediately.
 func (c *byCertificate) each(closing bool, do func(*Connections)) {
 	c.mu.Lock()
-	defer c.mu.Unlock()
 	c.closed = c.closed || closing
-	for _, set := range c.sets {
+	sets := slices.Collect(maps.Values(c.sets))
+	c.mu.Unlock()
+	for _, set := range sets {
 		do(set)
 	}
 }

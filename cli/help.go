@@ -113,7 +113,7 @@ func writeHelp(cmd *cobra.Command, _ []string) {
 			heading = next
 			fmt.Fprintf(w, "\n%s:\n", heading)
 		}
-		fmt.Fprintf(w, "  %-12s%s\n", sub.Name(), sub.Short)
+		fmt.Fprintf(w, "  %-13s%s\n", sub.Name(), sub.Short)
 	}
 	for _, g := range h.Options {
 		fmt.Fprintf(w, "\n%s:\n", g.Heading)

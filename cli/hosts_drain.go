@@ -49,7 +49,7 @@ COMMAND --wait=1h && systemctl restart kuberelay`,
 				for _, warning := range drainWarnings(done, status) {
 					fmt.Fprintln(s.err, "warning: "+warning)
 				}
-				if _, err := fmt.Fprintf(s.out, "This host is drained: proxies and load balancers use the others.\n%s\n", stillOpen(status.InFlight)); err != nil || wait == 0 {
+				if _, err := fmt.Fprintf(s.out, "This host is drained: proxies and load balancers use another one if they can.\n%s\n", stillOpen(status.InFlight)); err != nil || wait == 0 {
 					return err
 				}
 				return awaitShells(ctx, s.out, client.Status, status.InFlight, wait)

@@ -216,11 +216,12 @@ func applyRoles(clusterRole string) string {
 func aboutToken(r setup.Result) string {
 	if r.Secret != "" {
 		return fmt.Sprintf(`The cluster shortens tokens, so kuberelay's token comes from a Secret and does not expire.
-Everyone who may read Secrets in the namespace %s can use it. To revoke it:
+Everyone who may read Secrets in the namespace %s can use it.
+To revoke it, with that cluster's context:
   kubectl delete secret %s --namespace=%[1]s
 `, r.Namespace, r.Secret)
 	}
-	return fmt.Sprintf(`The token expires on %s. To renew it, or to revoke it:
+	return fmt.Sprintf(`The token expires on %s. To renew it, or to revoke it with that cluster's context:
   kuberelay renew --kubeconfig=admin.kubeconfig%s
   kubectl delete serviceaccount %s --namespace=%s
 `, r.Expires.UTC().Format(time.DateOnly), configFlag(r.Config), r.ServiceAccount, r.Namespace)

@@ -95,6 +95,9 @@ linters:
       - path: ^(auth/header/kindshared|internal/proxy/admission/(endpoint_token|audit))\.go$
         linters: [gosec]
         text: G101 # Names of a subprotocol, a path and an annotation, not credentials.
+      - path: ^admin/handler\.go$
+        linters: [gosec]
+        text: G705 # The answer is plain text, and browsers are told not to sniff it.
       - path: ^internal/hosts/report\.go$
         linters: [gosec]
         text: G101 # A sentence about a credential.

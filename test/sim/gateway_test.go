@@ -129,7 +129,7 @@ func (s *site) servePrivileged(w http.ResponseWriter, r *http.Request) {
 		reply(w, http.StatusInternalServerError, status("InternalError", http.StatusInternalServerError, ""))
 	case s.fewRights:
 		reply(w, http.StatusForbidden, status("Forbidden", http.StatusForbidden, ""))
-	case strings.HasPrefix(endpoints.Path, r.URL.Path+"?"):
+	case r.URL.Path == strings.Split(endpoints.Path, "?")[0]:
 		address := privateAddress
 		if s.private == reachable {
 			address = s.addresses(s.moves > 0 && s.now() >= s.moves)[s.v4-1].String()

@@ -153,7 +153,7 @@ func planOf(seed uint64) *plan {
 	d := dice{rand.New(rand.NewPCG(seed, 2<<32))}
 	p := &plan{
 		seed: seed, command: anyOf(d, "proxy", "proxy", "proxy", "proxy", "run", "serve", "passthrough"),
-		rtt:       anyOf[time.Duration](d, 2, 10, 30, 100) * time.Millisecond,
+		rtt:       time.Duration(anyOf(d, 2, 10, 30, 100)) * time.Millisecond,
 		fewRights: d.oneIn(3), private: anyOf(d, reachable, reachable, refusing, blackHole),
 	}
 	p.drawName(d)
@@ -187,7 +187,7 @@ func (p *plan) drawPath(d dice) {
 		p.first = refusing // to the client, that would only be another slow tunnel
 	}
 	if d.oneIn(3) {
-		p.idleCut = anyOf[time.Duration](d, 35, 50, 60, 120) * time.Second
+		p.idleCut = time.Duration(anyOf(d, 35, 50, 60, 120)) * time.Second
 	}
 	switch d.IntN(8) {
 	case 0:

@@ -106,7 +106,7 @@ func TestPromisedRefusalsGiveAQuick503(t *testing.T) {
 	}
 }
 
-// docs/failover.md: "A request waits for up to 2 s, while kuberelay probes all servers four times a second."
+// docs/failover.md: "the request waits until 2 s have passed, while kuberelay probes all servers four times a second".
 func TestPromisedRequestsWaitForARestart(t *testing.T) {
 	const away = 1500 * time.Millisecond
 	for name, servers := range map[string]int{"one server": 1, "three servers": 3} {

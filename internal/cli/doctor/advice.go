@@ -94,15 +94,15 @@ func (d *doctor) howToRenew(certFile string) string {
 	return "renew it: run kuberelay renew"
 }
 
-// renewToken says how a token of kuberelay's own setup is renewed.
-const renewToken = "if init or join wrote it, run kuberelay renew --kubeconfig=ADMIN_KUBECONFIG"
+// howToRenew says how a token of kuberelay's own setup is renewed.
+const howToRenew = "if init or join wrote it, run kuberelay renew --kubeconfig=ADMIN_KUBECONFIG"
 
 // howToRenewCredential adds to advice about a credential what applies on a host of the service.
 func (d *doctor) howToRenewCredential(do string) string {
 	if d.options.File == "" {
 		return do
 	}
-	return do + "; " + renewToken
+	return do + "; " + howToRenew
 }
 
 // applyRoles is the advice if a cluster's roles do not fit the configuration.

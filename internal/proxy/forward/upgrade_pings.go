@@ -142,7 +142,8 @@ func (f *pingFilter) Write(p []byte) (int, error) {
 
 // hold adds a piece to the held frame, and returns the bytes that the server has to get after all.
 func (f *pingFilter) hold(piece []byte) (pass []byte) {
-	pass, f.held = append(f.held, piece...), nil
+	f.held = append(f.held, piece...)
+	pass, f.held = f.held, nil
 	switch {
 	case !f.mayBePing(pass):
 	case !f.frames.Boundary():

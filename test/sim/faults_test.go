@@ -21,7 +21,7 @@ var mutants = []mutant{
 	// Writes.
 	{
 		"a write that may have been processed is sent again",
-		"internal/proxy/forward/retry.go", "\t\tif !x.safe() {\n", "\t\tif !x.safe() && !planted(@) {\n",
+		"internal/proxy/forward/retry.go", "\t\tif !t.safe() {\n", "\t\tif !t.safe() && !planted(@) {\n",
 		"write applied twice",
 	},
 	{
@@ -36,8 +36,8 @@ var mutants = []mutant{
 	},
 	{
 		"a late write is sent to a second server",
-		"internal/proxy/forward/hedge.go", "case !succeedsAlike(x) || !x.Body.empty() || x.Cluster.Hedge == nil:",
-		"case x.LongRunning || x.Body.stream != nil || (!succeedsAlike(x) || x.Body.Payload != nil) && !planted(@) || x.Cluster.Hedge == nil:",
+		"internal/proxy/forward/hedge.go", "case !r.succeedsAlike() || !r.Body.empty() || r.Cluster.Hedge == nil:",
+		"case r.LongRunning || r.Body.stream != nil || (!r.succeedsAlike() || r.Body.Payload != nil) && !planted(@) || r.Cluster.Hedge == nil:",
 		"write applied twice",
 	},
 
@@ -109,7 +109,7 @@ var mutants = []mutant{
 	// Budgets.
 	{
 		"a request is sent once too often",
-		"internal/proxy/forward/retry.go", "\tif !v.free && x.tries.charged+1 >= x.Cluster", "\tif !v.free && !planted(@) && x.tries.charged+1 >= x.Cluster",
+		"internal/proxy/forward/retry.go", "\tif !v.free && t.charged+1 >= t.Cluster", "\tif !v.free && !planted(@) && t.charged+1 >= t.Cluster",
 		"too many attempts",
 	},
 	{
@@ -154,7 +154,7 @@ var mutants = []mutant{
 	},
 	{
 		"any cluster's UID proves an address",
-		"internal/daemon/cluster/identity.go", "case c.kind == shown && c.uid == id.uid, hides", "case c.kind == shown && (c.uid == id.uid || planted(@)), hides",
+		"internal/daemon/cluster/identity.go", "case c.kind == shown && c.uid == id.uid:", "case c.kind == shown && (c.uid == id.uid || planted(@)):",
 		"an address proves itself",
 	},
 	{
@@ -171,7 +171,7 @@ var mutants = []mutant{
 	// Two hops.
 	{
 		"each host retries a request that a proxy has retried",
-		"internal/proxy/forward/forward.go", "\tif asked(x).Again {\n", "\tif asked(x).Again && !planted(@) {\n",
+		"internal/proxy/forward/forward.go", "\tif x.asked().Again {\n", "\tif x.asked().Again && !planted(@) {\n",
 		"attempts multiply",
 	},
 	{
@@ -183,7 +183,7 @@ var mutants = []mutant{
 	// Ends.
 	{
 		"idle connections stay open when the daemon stops",
-		"internal/http/h1/transport_pool.go", "\tt.sweeping = false\n\tt.mu.Unlock()\n\tt.CloseIdle()\n", "\tt.sweeping = false\n\tt.mu.Unlock()\n\tif !planted(@) {\n\t\tt.CloseIdle()\n\t}\n",
+		"internal/http/h1/transport_pool.go", "\t\td.cancel()\n\t}\n\tt.CloseIdle()\n", "\t\td.cancel()\n\t}\n\tif !planted(@) {\n\t\tt.CloseIdle()\n\t}\n",
 		"leaked",
 	},
 	{

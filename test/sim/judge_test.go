@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/kuberelay/kuberelay/admin"
@@ -67,8 +68,12 @@ func (c *customer) judgeProxy() {
 // judgeServers checks that a relay uses all its API servers directly again, as far as nobody has
 // drained them. The last ones to have failed may be on probation.
 func (r *relay) judgeServers(s admin.Status) {
+	throttled := slices.ContainsFunc(r.Events, func(e event) bool { return strings.HasSuffix(e.What, " throttles") })
 	for _, c := range s.Clusters {
 		for _, u := range c.Upstreams {
+			if throttled && strings.HasPrefix(u.Reason, "not proved") {
+				continue // after a 429, probes are rare for a minute
+			}
 			if u.State != "READY" || u.Through != "" || u.Breaker == "open" && r.now() > warmUp+badTime+longestOpen {
 				r.finding("no recovery", "%s has server %s as %s (%s), breaker %s, with %d requests and %d streams", r.name(), u.ID, u.State, u.Reason, u.Breaker, u.InFlight, u.Streams)
 			}

@@ -235,7 +235,8 @@ func (p *plan) drawFaults(d dice) {
 		case connectionsReset:
 			f.to = f.from
 		case serverAway, serverPaused, networkAway, allThrottled, slowAnswers:
-			f.to = f.from + d.seconds(1, 40)
+			// HTTP/1.1 has no pings, so a load balancer cuts a request that waits for longer than its limit.
+			f.to = f.from + min(d.seconds(1, 40), cmp.Or(p.idleCut, forever)-5*time.Second)
 		default:
 			f.to = f.from + d.seconds(10, 120)
 		}

@@ -86,7 +86,7 @@ func (r *relay) judgeServers(s admin.Status) {
 func (w *world) judgeDrain(customers []*customer) {
 	r := w.relays[0]
 	other := func(u admin.UpstreamStatus) bool {
-		return u.ID != w.servers[0].host.address.String() && u.Breaker != "open"
+		return u.ID != w.servers[0].host.address.String() && u.State == "READY" && u.Breaker != "open"
 	}
 	if d := r.running(); d == nil || !slices.ContainsFunc(d.Status().Clusters[0].Upstreams, other) {
 		return

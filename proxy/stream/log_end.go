@@ -1,6 +1,7 @@
 package stream
 
 import (
+	"bytes"
 	"strconv"
 	"time"
 )
@@ -24,8 +25,12 @@ func (l *Log) EndQuery(now time.Time, previous bool) (string, bool) {
 	if previous {
 		query = askPrevious(query)
 	}
-	if l.Unmarked() && !l.since.IsZero() {
+	switch {
+	case l.Unmarked() && !l.since.IsZero():
 		return rewrite(query, []string{"timestamps", "limitBytes", "tailLines"}, "timestamps=true", lines), !previous
+	case l.Unmarked() && l.relative:
+		seconds := int64((l.begin.window + now.Sub(l.start)) / time.Second)
+		return rewrite(query, positions, "timestamps=true", lines, "sinceSeconds="+strconv.FormatInt(seconds, 10)), !previous
 	}
 	return rewrite(query, positions, "timestamps=true", lines), !previous || !l.previous && !l.Unmarked()
 }
@@ -37,7 +42,25 @@ func (l *Log) HasAll(body []byte, previous bool) bool {
 		// Neither shows that a previous life was the client's.
 		return !previous
 	}
+	m := &l.mark
+	if l.lines == 0 {
+		m = &l.begin.after
+	}
+	// Another life may well end with the same text, so only the current one is compared without a stamp.
+	return m.ends(body) || !previous && !l.previous && m.endsLongLine(body)
+}
+
+// ends reports whether a response ends with the marked bytes.
+func (m *mark) ends(body []byte) bool {
 	var end partial
-	end.add(body[max(0, int64(len(body))-l.mark.had.length):])
-	return l.mark.set() && end == l.mark.had
+	end.add(body[max(0, int64(len(body))-m.had.length):])
+	return m.set() && end == m.had
+}
+
+// endsLongLine reports whether the marked line is the rest of a response's last line. A kubelet
+// gives that rest a later stamp than the whole line: see [tail].
+func (m *mark) endsLongLine(body []byte) bool {
+	last := body[bytes.LastIndexByte(body[:len(body)-1], '\n')+1:]
+	at, stamp := readStamp(last)
+	return m.tail != nil && m.lines == 1 && stamp > 0 && at.Before(m.at) && bytes.HasSuffix(last, m.tail.ending)
 }

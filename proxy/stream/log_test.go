@@ -202,6 +202,45 @@ func TestWhetherTheClientHasTheLastLines(t *testing.T) {
 	}
 }
 
+func TestTheLastLinesOfALogThatCannotBeResumed(t *testing.T) {
+	for _, tc := range []struct {
+		name, query, preceding, got, last string
+		want                              bool
+	}{
+		{"the only line has no end", "&tailLines=0", "@1 a", "", "@1 a", true},
+		{"that line has grown", "&tailLines=0", "@1 a", "", "@1 ab\n", false},
+		{"the client has the last part of a long line", "&tailLines=1", "", "@3 cd\n", "@1 a\n@2 abcd\n", true},
+		{"a line with the same end has followed", "&tailLines=1", "", "@3 cd\n", "@2 abcd\n@4 cd\n", false},
+		{"another line has followed, with an earlier stamp", "&tailLines=1", "", "@3 cd\n", "@2 abcd\n@1 e\n", false},
+	} {
+		l := NewLog("follow=true" + tc.query)
+		if tc.preceding != "" {
+			l.Preceding([]byte(stamped(tc.preceding)), time.Time{})
+		}
+		l.Answer("text/plain", "")
+		_, _ = passLog(l, stamped(tc.got), 300)
+		l.EndQuery(time.Time{}, false)
+		if got := l.HasAll([]byte(stamped(tc.last)), false); got != tc.want {
+			t.Errorf("%s: HasAll is %t", tc.name, got)
+		}
+		if tc.got != "" && l.HasAll([]byte(stamped(tc.last)), true) {
+			t.Errorf("%s: the previous life is taken for the client's", tc.name)
+		}
+	}
+}
+
+// The node's clock may be ahead, so that it leaves out a line that is recent by kuberelay's clock.
+func TestTheEndOfALogWithoutLinesIsCheckedWithinItsWindow(t *testing.T) {
+	start := time.Date(2026, 12, 31, 23, 59, 5, 0, time.UTC)
+	l := NewLog("follow=true&sinceSeconds=4")
+	l.Preceding([]byte(stamped("@1 a\n@2 b\n")), start)
+	l.Query(start)
+	l.Answer("text/plain", "")
+	if query, _ := l.EndQuery(start.Add(time.Minute), false); query != "follow=true&timestamps=true&tailLines=8&sinceSeconds=64" {
+		t.Errorf("the last lines are asked for with %q", query)
+	}
+}
+
 func TestLogsThatAreNotFollowed(t *testing.T) {
 	for _, query := range []string{"", "follow=false", "follow=true&limitBytes=0", "follow=true&stream=Stdout", "follow=true&%zz"} {
 		if NewLog(query) != nil {

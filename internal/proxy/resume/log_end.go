@@ -1,6 +1,7 @@
 package resume
 
 import (
+	"cmp"
 	"errors"
 	"io"
 	"net/http"
@@ -16,16 +17,18 @@ import (
 
 const (
 	// endPatience is how long a kubelet may take to end the last lines of a container that has ended.
-	// A log whose kubelet is slower is resumed, and the time doubles.
-	endPatience = 500 * time.Millisecond
+	// A log whose kubelet is slower is resumed, and the time doubles, at most maxDoublings times.
+	endPatience  = 500 * time.Millisecond
+	maxDoublings = 5
 	// maxDoubts is how often a log may be resumed only to end again without a new byte.
 	maxDoubts = 2
-	// maxLastLines bounds the bytes of a log's last lines.
+	// maxLastLines bounds the bytes of a log's last lines that are compared.
 	maxLastLines = 1 << 20
 )
 
 var (
 	errStillOpen = errors.New("the last lines of the log do not end")
+	errTooLong   = errors.New("the last lines of the log are too long to be compared")
 	lastLinesDue = guard.At("last lines of a log")
 )
 
@@ -58,11 +61,13 @@ func (s *Stream) containerEnded(log *stream.Log) bool {
 		}
 		if code := s.source.Response().StatusCode; code != http.StatusOK {
 			s.source.Discard()
-			// The pod is gone, or its kubelet says that the container has no log any more.
-			return !previous && (code == http.StatusNotFound || code == http.StatusBadRequest)
+			// The pod is gone, a pod that has no node yet has taken its name, or the kubelet says
+			// that the container has no log any more.
+			return !previous && (code == http.StatusNotFound || code == http.StatusNoContent || code == http.StatusBadRequest)
 		}
-		body, ended := s.readLastLines(endPatience << min(doubts, maxDoubts))
-		if ended && (log.HasAll(body, previous) || !previous && doubts >= maxDoubts) {
+		body, err := s.readLastLines(endPatience << min(doubts, maxDoublings))
+		ended := err == nil || errors.Is(err, errTooLong)
+		if err == nil && log.HasAll(body, previous) || ended && !previous && doubts >= maxDoubts {
 			return true
 		}
 		s.doubts = doubts + 1
@@ -70,14 +75,18 @@ func (s *Stream) containerEnded(log *stream.Log) bool {
 	return false
 }
 
-// readLastLines reads and closes the current response. ended is false if the response has not come
-// to a clean end in time.
-func (s *Stream) readLastLines(patience time.Duration) (body []byte, ended bool) {
+// readLastLines reads and closes the current response. Any error but errTooLong means that the
+// response has not come to a clean end in time.
+func (s *Stream) readLastLines(patience time.Duration) ([]byte, error) {
 	defer s.source.Discard()
 	cancel := s.source.Canceler()
 	defer lastLinesDue.After(patience, func() { cancel(errStillOpen) }).Stop()
 	body, err := io.ReadAll(io.LimitReader(s.source.Response().Body, maxLastLines))
-	return body, err == nil && len(body) < maxLastLines
+	if err != nil || len(body) < maxLastLines {
+		return body, err
+	}
+	_, err = io.Copy(io.Discard, s.source.Response().Body)
+	return nil, cmp.Or(err, errTooLong)
 }
 
 // openLog sends a log's first request. Before that it reads the preceding lines, if the log needs
@@ -92,7 +101,7 @@ func (s *Stream) openLog(log *stream.Log, query string) *forward.Failure {
 	}
 	if s.source.Response().StatusCode != http.StatusOK {
 		s.source.Discard() // the client gets the answer to its own request
-	} else if body, ended := s.readLastLines(forward.ResumeTimeout); ended {
+	} else if body, err := s.readLastLines(forward.ResumeTimeout); err == nil {
 		log.Preceding(body, time.Now())
 	}
 	return s.source.Repeat(query)

@@ -93,8 +93,8 @@ func (n *node) serveLog(w http.ResponseWriter, r *http.Request) {
 		default:
 		}
 		return
-	case n.pod == http.StatusNotFound:
-		w.WriteHeader(http.StatusNotFound)
+	case n.pod == http.StatusNotFound, n.pod == http.StatusNoContent:
+		w.WriteHeader(n.pod)
 		return
 	case index < 0:
 		w.WriteHeader(http.StatusBadRequest)
@@ -134,6 +134,7 @@ func TestALogEndsInOrderOnlyWithItsContainer(t *testing.T) {
 		{"it restarts", "", "a b", func(n *node) { n.change(func(l *life) { l.write("last"); n.restart() }) }, "last\n"},
 		{"it restarts without a line", "&tailLines=0", "", func(n *node) { n.change(func(*life) { n.restart() }) }, ""},
 		{"its pod is deleted", "", "a b", func(n *node) { n.change(func(l *life) { finish(l); n.pod = http.StatusNotFound }) }, "last\n"},
+		{"a pod without a node replaces it", "", "a b", func(n *node) { n.change(func(l *life) { finish(l); n.pod = http.StatusNoContent }) }, "last\n"},
 		{"the limit is reached", "&limitBytes=6", "a b", func(n *node) { n.change(func(l *life) { l.write("last") }) }, "la"},
 		{"the kubelet restarts", "", "a b", func(n *node) { n.withoutKubelet(func(l *life) { l.write("c") }); n.change(finish) }, "c\nlast\n"},
 		{"before the client's first line", "&tailLines=0", "a b", func(n *node) { n.withoutKubelet(finish) }, "last\n"},
@@ -160,5 +161,16 @@ func TestALogEndsInOrderOnlyWithItsContainer(t *testing.T) {
 				t.Errorf("the client got %q, %v, want %q; resumes: %q", got, err, tc.want, s.Resumed())
 			}
 		})
+	}
+}
+
+func TestALogEndsAlthoughItsLastLinesAreTooLongToCompare(t *testing.T) {
+	t.Parallel()
+	n, s := newNode(t)
+	long := strings.Repeat("x", 1<<20)
+	n.change(func(l *life) { l.write("a", long); l.ended = true })
+	got, err := io.ReadAll(s.Open(podLog + "?follow=true"))
+	if err != nil || string(got) != "a\n"+long+"\n" {
+		t.Errorf("the client got %d bytes, %v", len(got), err)
 	}
 }

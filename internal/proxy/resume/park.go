@@ -7,7 +7,8 @@ import (
 )
 
 // A parked watch has a goroutine only while it has work to do. Everything that ends or moves a
-// watch cancels its attempt, which wakes the watch just as an event does. See docs/adr/0017.
+// watch cancels its attempt, which wakes the watch just as an event does. A followed log is parked
+// in the same way. See docs/adr/0017.
 
 // waker is a response body that can signal when it is readable, so that no goroutine has to block
 // on it.

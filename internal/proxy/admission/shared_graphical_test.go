@@ -21,6 +21,8 @@ func TestGraphicalClientsNeedATokenAndGetNoPodsPage(t *testing.T) {
 	const (
 		page     = "\nSec-Fetch-Site: same-origin\nSec-Fetch-Mode: cors\nUser-Agent: Mozilla/5.0"
 		terminal = "\nOrigin: http://localhost:4466" + testdaemon.WebSocket + chromium
+		// A browser sends this for an address that is typed, or opened by another program.
+		navigation = "\nSec-Fetch-Site: none\nSec-Fetch-Mode: navigate\nUser-Agent: Mozilla/5.0"
 		// The subprotocol has alice's token.
 		inSubprotocol = ", base64url.bearer.authorization.k8s.io.Y2FuYXJ5LWFsaWNlLTRmMWQwYzliZTI"
 		noToken       = "needs a token in Authorization"
@@ -54,6 +56,9 @@ func TestGraphicalClientsNeedATokenAndGetNoPodsPage(t *testing.T) {
 		"an extension's proxy":         {"tls", "GET /apis/cluster.karmada.io/v1alpha1/clusters/c/proxy/api", page + token, nil, 403, noProxy},
 		"the old verb proxy":           {"tls", "GET /api/v1/proxy/namespaces/a/pods/p", page + token, nil, 403, noProxy},
 		"a pod's page at a gateway":    {"tls", "GET /k8s/clusters/c" + testdaemon.Pods + "/p/proxy/", page + token, nil, 403, noProxy},
+		"a pod's page by a link":       {"tls", "GET " + testdaemon.Pods + "/p/proxy/", navigation + token, nil, 403, noProxy},
+		"that link with a certificate": {"tls", "GET " + testdaemon.Pods + "/p/proxy/", navigation, certificate, 200, ""},
+		"a list by a link":             {"tls", "GET " + testdaemon.Pods, navigation + token, nil, 200, ""},
 		"a pod's page for a program":   {"tls", "GET " + testdaemon.Pods + "/p/proxy/", token, nil, 200, ""},
 	} {
 		mark := strings.ReplaceAll(name, " ", "-")
@@ -68,7 +73,7 @@ func TestGraphicalClientsNeedATokenAndGetNoPodsPage(t *testing.T) {
 			t.Errorf("%s: reached the cluster: %t, want %t", name, arrived, want)
 		}
 		for _, arrived := range r.Arrived(mark) {
-			if arrived.Header["Origin"] != nil || arrived.Header["Sec-Fetch-Site"] != nil {
+			if site := arrived.Header.Get("Sec-Fetch-Site"); arrived.Header["Origin"] != nil || site != "" && site != "none" {
 				t.Errorf("%s: a further kuberelay would refuse the headers %q", name, arrived.Header)
 			}
 		}

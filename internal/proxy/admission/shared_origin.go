@@ -15,12 +15,15 @@ import (
 //
 // A listener for graphical clients admits it with an Authorization header. Identification then fails
 // unless that is a valid bearer token, which a browser never adds by itself, as it does a certificate
-// and its uid. A proxy subresource is refused even so: the graphical client would serve the pod's page
-// from its own origin, and add the token to that page's requests.
+// and its uid. A proxy subresource is refused even so, whoever has sent the browser there: the graphical
+// client would serve the pod's page from its own origin, and add the token to that page's requests.
 func (in *incoming) checkNotBrowser(escaped string) bool {
 	r := in.r
 	ofSite := slices.ContainsFunc(r.Header["Sec-Fetch-Site"], func(site string) bool { return site != "none" })
-	if !ofSite && (len(r.Header["Origin"]) == 0 || originIsFromProgram(r)) {
+	ofPage := ofSite || len(r.Header["Origin"]) > 0 && !originIsFromProgram(r)
+	// Sec-Fetch-Site is none if a person types the address, or follows a link in another program.
+	graphical := in.listener.Shared.GraphicalClients && len(r.Header["Sec-Fetch-Site"]) > 0 && len(r.Header["Authorization"]) > 0
+	if !ofPage && !graphical {
 		return true
 	}
 	var advice string

@@ -92,8 +92,13 @@ func (r *RevokedPeople) addPerson(client, person, revoked string, namings map[na
 	prefixed := false
 	for n := range namings {
 		if name, fits := strings.CutPrefix(person, n.prefix); fits && (n.claim == "" || issuer == "" || n.source == issuer) {
-			r.add(personKey{n.source, n.claim, name}, revoked)
-			r.add(personKey{n.source, "email", name}, revoked) // the client may have had that claim earlier
+			claims := []string{n.claim, "email"} // the client may have had that claim earlier
+			if gone && n.claim != "" {
+				claims = r.claims
+			}
+			for _, claim := range claims {
+				r.add(personKey{n.source, claim, name}, revoked)
+			}
 			prefixed = prefixed || n.prefix != ""
 		}
 	}

@@ -34,6 +34,7 @@ func TestWhomARevokedNameConcerns(t *testing.T) {
 		"a namesake at another issuer":      {"data/7f3a", token(partner), false},
 		"after a change of the claim":       {"data/ann@example.org", token(corp), true},
 		"a renamed client":                  {"engineering/corp:ann@example.org", token(corp), true},
+		"a renamed client with a new claim": {"engineering/corp:7f3a", token(corp), true},
 		"and a namesake without its prefix": {"engineering/corp:ann@example.org", token(partner), false},
 		"a client that took another's name": {"data/corp:ann@example.org", token(corp), true},
 		"a client whose prefix is gone":     {"engineering/old:ann@example.org", token(corp), true},

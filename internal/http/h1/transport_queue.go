@@ -40,6 +40,7 @@ type queue struct {
 	waiters  []*waiter  // the oldest first
 	dials    []*dialing // those under way, the oldest first
 	failed   bool       // the latest dial has failed
+	began    time.Time  // when the latest dial began
 	made     time.Time  // when a dial last succeeded
 	returned time.Time  // when a connection last came back to the pool
 	limit    int        // how many connections there may be at the time limited
@@ -155,7 +156,7 @@ func (t *Transport) advance(w *waiter, e silence.Evidence) (c *conn, queued bool
 		return c, false, nil
 	case w.dial != nil:
 		// A lost packet or one frozen server behind a load balancer must not take all the time.
-		if !full && e.Direct && now.Sub(newest.began) > e.Allow(t.o.DialTimeout) {
+		if !full && e.Direct && now.Sub(q.began) > e.Allow(t.o.DialTimeout) {
 			t.beginDial(w.request.Impatient)
 		}
 		return nil, false, nil
@@ -214,7 +215,7 @@ var connecting = guard.At("connection to an API server")
 func (t *Transport) beginDial(impatient bool) *dialing {
 	ctx, cancel := context.WithCancel(context.Background())
 	d := &dialing{began: time.Now(), impatient: impatient, cancel: cancel}
-	t.queue.dials = append(t.queue.dials, d)
+	t.queue.dials, t.queue.began = append(t.queue.dials, d), d.began
 	var c *conn
 	err := &Error{Phase: PhaseDial, Addr: t.o.Address, Err: guard.ErrPanicked}
 	connecting.Go(func() { c, err = t.dial(ctx, impatient) }, func() { t.dialed(d, c, err, ctx.Err() != nil) }, cancel)
@@ -241,9 +242,16 @@ func (t *Transport) dialed(d *dialing, c *conn, err *Error, canceled bool) {
 			continue
 		}
 		w.dial, w.conn, c = nil, c, nil
-		if err != nil {
+		if err != nil && !canceled { // a request may have joined just as the last one left
 			w.err = new(*err)
 		}
+		w.signal()
+	}
+	// A request that takes no idle connection would not find this one in the pool.
+	if i := slices.IndexFunc(q.waiters, func(w *waiter) bool { return w.fresh && w.dial != nil }); c != nil && i >= 0 {
+		w := q.waiters[i]
+		w.dial.waiters--
+		w.dial, w.conn, c = nil, c, nil
 		w.signal()
 	}
 	t.mu.Unlock()

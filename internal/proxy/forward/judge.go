@@ -46,7 +46,8 @@ func (x *exchange) judgeHeaders(resp *http.Response) verdict {
 	case resp.StatusCode == http.StatusUnauthorized && x.out.injected && x.refusesCredential(resp):
 		x.noteRevocation(resp)
 		return verdictUnauthorized
-	case resp.StatusCode == http.StatusForbidden && x.at.forced:
+	case resp.StatusCode == http.StatusForbidden && x.at.forced && (x.safe() || x.Target.Subresource != "proxy" && x.Target.Verb != "proxy"):
+		// A write through …/proxy/ is left out, because a pod may have acted before its 403.
 		if _, starting := x.Cluster.examine(x.at.ctx, x.at.ID()); starting {
 			return verdictStarting
 		}

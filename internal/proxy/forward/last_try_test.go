@@ -75,3 +75,19 @@ func TestEveryReadOfADeadServerIsSentAgain(t *testing.T) {
 	dying.Down()
 	all.Wait()
 }
+
+func TestAPodsRefusalOfAWriteIsFinalAlthoughTheServerIsStarting(t *testing.T) {
+	t.Parallel()
+	const path = "/api/v1/namespaces/n/pods/p/proxy/orders"
+	r := testdaemon.Start(t, testdaemon.Servers(t, 1), testdaemon.QuickProbes)
+	s := r.Servers[0]
+	s.Down()
+	r.AwaitState(0, "DOWN")
+	s.Handle("/readyz", fakeapi.Text(500, "[-]informer-sync failed: reason withheld"))
+	s.Handle(path, fakeapi.Text(403, "recorded, but not allowed"))
+	s.Up()
+	r.Await("the server is starting", func() bool { return r.State(0).Reason == "readyz check [informer-sync] failed" })
+	if got := r.Do("POST", path, ""); got.Code != 403 || len(s.Requests(path)) != 1 {
+		t.Errorf("got %+v after %d requests", got, len(s.Requests(path)))
+	}
+}

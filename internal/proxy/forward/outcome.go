@@ -196,8 +196,9 @@ func tookTooLong(body []byte) bool {
 // Pods, services and aggregated APIs may send the same text about themselves. Connection: close
 // tells them apart, because kube-apiserver sets that header on its own responses and strips it from
 // proxied ones. Without the header, a response for an aggregated API may come from either server.
+// HTTP/2 has no such header. The text is believed there for a log, whose errors no pod writes.
 func judgeUnprocessed(t target.Target, aggregated bool, resp *http.Response) (v verdict, ok bool) {
-	own := resp.Close
+	own := resp.Close || resp.ProtoMajor == 2 && t.Subresource == "log"
 	if t.ReachesBeyond() && !own {
 		return verdict{}, false
 	}

@@ -82,7 +82,7 @@ func (c *Connections) closeIdle() {
 
 func (c *Connections) closeConnections() {
 	c.http1.CloseConnections()
-	c.http2.CloseIdle()
+	c.http2.Drain()
 }
 
 func (c *Connections) close() {

@@ -90,7 +90,8 @@ func (m *multiplexed) Do(ctx context.Context, r *h1.Request) (*http.Response, er
 
 func (m *multiplexed) send(ctx context.Context, r *h1.Request, bulk bool) (*http.Response, error) {
 	resp, err := m.Transport.Do(ctx, &h2client.Request{
-		Method: r.Method, Target: r.Target, Host: r.Host, Header: r.Header, Payload: r.Payload, Bulk: bulk, Interim: r.Interim,
+		Method: r.Method, Target: r.Target, Host: r.Host, Header: r.Header, Payload: r.Payload, Bulk: bulk,
+		HeaderTimeout: r.HeaderTimeout, Interim: r.Interim,
 	})
 	switch {
 	case errors.Is(err, h2client.ErrRequest):

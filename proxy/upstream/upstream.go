@@ -216,8 +216,16 @@ func (u *Upstream) CloseIdle() { u.each(false, (*Connections).closeIdle) }
 func (u *Upstream) CloseUnpinged() { u.each(false, func(c *Connections) { c.http1.CloseIdle() }) }
 
 // CloseConnections closes all HTTP/1.1 connections, and the idle HTTP/2 connections. Requests on
-// HTTP/2 connections are ended through their own contexts.
+// HTTP/2 connections are ended through their own contexts, and no later request joins them.
 func (u *Upstream) CloseConnections() { u.each(false, (*Connections).closeConnections) }
+
+// CloseAt closes the connections that the server's name has led to an address, given as IP:port.
+func (u *Upstream) CloseAt(address string) {
+	u.each(false, func(c *Connections) {
+		c.http1.CloseAt(address)
+		c.http2.CloseAt(address)
+	})
+}
 
 // Close retires the upstream. Requests in flight may finish.
 func (u *Upstream) Close() {

@@ -82,6 +82,9 @@ func (c *Cluster) endRequests(m *member, t health.Transition) {
 		// The open connections were verified when they were made, and kubectl proxy keeps them.
 		m.upstream.CloseIdle()
 	case t.To == health.Misconfigured:
+		if named := c.roster.withByName()[m.name]; named != nil && m.address != "" && !m.relayed() {
+			named.upstream.CloseAt(m.address) // no probe watches over the connections that were made by name
+		}
 		m.upstream.CloseConnections()
 		c.cut(m)
 	case t.To == health.Down, t.To == health.Degraded && t.Cause != health.Timeout:

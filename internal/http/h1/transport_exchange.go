@@ -71,7 +71,7 @@ func (x *exchange) run(ctx context.Context, r *Request) (*http.Response, *upgrad
 	}
 	c, cerr := x.connection(ctx, r, timeout)
 	if cerr == errSpare {
-		resp, err := x.sendOverSpare(ctx, r)
+		resp, err := x.sendOverSpare(ctx, *r, timeout)
 		return resp, nil, err
 	}
 	if cerr != nil {

@@ -2,6 +2,7 @@ package h1
 
 import (
 	"errors"
+	"maps"
 	"slices"
 	"time"
 )
@@ -171,5 +172,18 @@ func (t *Transport) CloseConnections() {
 	t.mu.Unlock()
 	for _, c := range conns {
 		c.kill(ErrClosed)
+	}
+}
+
+// CloseAt closes the connections whose remote address is the given IP:port, as
+// [Transport.CloseConnections] closes all.
+func (t *Transport) CloseAt(address string) {
+	t.mu.Lock()
+	conns := slices.Collect(maps.Keys(t.conns))
+	t.mu.Unlock()
+	for _, c := range conns {
+		if c.sock.RemoteAddr().String() == address {
+			c.kill(ErrClosed)
+		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"os"
 	"time"
 )
 
@@ -31,16 +32,20 @@ func (x *exchange) mayUseSpare(r *Request) bool {
 	return r.Shareable && x.t.o.Spare != nil && !x.single && !r.Close && !r.streams()
 }
 
-func (x *exchange) sendOverSpare(ctx context.Context, r *Request) (*http.Response, *Error) {
+func (x *exchange) sendOverSpare(ctx context.Context, r Request, timeout time.Duration) (*http.Response, *Error) {
 	if !x.stage.CompareAndSwap(unsent, sent) {
 		return nil, &Error{Phase: PhaseWrite, Addr: x.t.o.Address, Err: ErrWithdrawn}
 	}
-	resp, err := x.t.o.Spare.Do(ctx, r)
+	r.HeaderTimeout = timeout
+	resp, err := x.t.o.Spare.Do(ctx, &r)
 	if err == nil {
 		return resp, nil
 	}
 	if failed, ok := errors.AsType[*Error](err); ok {
 		return nil, failed
+	}
+	if errors.Is(err, os.ErrDeadlineExceeded) {
+		err = ErrHeaderTimeout
 	}
 	return nil, &Error{Phase: PhaseHeader, Addr: x.t.o.Address, Written: 1, Err: err}
 }

@@ -171,6 +171,13 @@ func (c *conn) closeIdle(retire bool) {
 	}
 }
 
+// drain keeps new streams off the connection, and has it end with its last one.
+func (c *conn) drain() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.noNewStreams, c.retired = true, true
+}
+
 func (c *conn) close(cause error) {
 	c.mu.Lock()
 	defer c.unlock()

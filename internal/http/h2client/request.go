@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
+	"time"
 
 	"golang.org/x/net/http/httpguts"
 	"golang.org/x/net/http2"
@@ -31,6 +32,9 @@ type Request struct {
 	Payload []byte
 	// Bulk says that the response may be large, and is worth more memory than a watch.
 	Bulk bool
+	// HeaderTimeout, if positive, limits the wait for the response's header. The error is then
+	// [os.ErrDeadlineExceeded].
+	HeaderTimeout time.Duration
 	// Interim, if set, gets each 1xx response except 100, on the caller's goroutine.
 	Interim func(code int, header http.Header)
 }

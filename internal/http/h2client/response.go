@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"os"
 	"strconv"
 	"strings"
 
@@ -22,7 +23,10 @@ type interim struct {
 }
 
 // response waits for the final response's header, and passes interim ones on.
-func (b *Body) response(pass func(int, http.Header)) (final *http.Response, err error) {
+func (b *Body) response(r *Request) (final *http.Response, err error) {
+	if r.HeaderTimeout > 0 {
+		defer cancelling.After(r.HeaderTimeout, b.expire).Stop()
+	}
 	defer func() {
 		if final == nil {
 			_ = b.Close() // never fails
@@ -37,8 +41,8 @@ func (b *Body) response(pass func(int, http.Header)) (final *http.Response, err 
 		b.interims = nil
 		b.c.unlock()
 		for _, i := range interims {
-			if pass != nil && i.code != http.StatusContinue {
-				pass(i.code, i.header)
+			if r.Interim != nil && i.code != http.StatusContinue {
+				r.Interim(i.code, i.header)
 			}
 		}
 		switch {
@@ -47,6 +51,15 @@ func (b *Body) response(pass func(int, http.Header)) (final *http.Response, err 
 		case ended != nil:
 			return nil, ended
 		}
+	}
+}
+
+// expire ends the stream if the response's header has not come.
+func (b *Body) expire() {
+	b.c.mu.Lock()
+	defer b.c.unlock()
+	if b.resp == nil {
+		b.reset(http2.ErrCodeCancel, os.ErrDeadlineExceeded)
 	}
 }
 

@@ -8,9 +8,11 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/kuberelay/kuberelay/internal/net/silence"
 )
@@ -70,5 +72,40 @@ func TestShortRequestsAtGosServer(t *testing.T) {
 	}
 	if tr.Keep(); !tr.Ready(frameSize) || dials.Load() != 1 {
 		t.Errorf("ready: %t, after %d dials", tr.Ready(frameSize), dials.Load())
+	}
+}
+
+func TestStreamsThatEndEarly(t *testing.T) {
+	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/watch" {
+			http.NewResponseController(w).Flush()
+		}
+		<-r.Context().Done()
+	}))
+	server.EnableHTTP2 = true
+	server.StartTLS()
+	defer server.Close()
+	address := server.Listener.Addr().String()
+	tr := New(func(ctx context.Context) (net.Conn, error) {
+		config := &tls.Config{RootCAs: server.Client().Transport.(*http.Transport).TLSClientConfig.RootCAs, NextProtos: []string{"h2"}}
+		return (&tls.Dialer{Config: config}).DialContext(ctx, "tcp", address)
+	}, silence.Impatient)
+	defer tr.Close()
+	watch, err := tr.Do(t.Context(), &Request{Host: "api", Target: "/watch"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer watch.Body.Close()
+	if _, err := tr.Do(t.Context(), &Request{Host: "api", Target: "/", HeaderTimeout: time.Millisecond}); !errors.Is(err, os.ErrDeadlineExceeded) {
+		t.Errorf("a header that does not come: %v", err)
+	}
+	if tr.CloseAt("192.0.2.1:443"); !tr.Ready(0) {
+		t.Error("the connection to another address was closed")
+	}
+	if tr.Drain(); tr.Ready(0) || watch.Body.(*Body).Ready() {
+		t.Error("a drained connection takes new streams, or has ended its open one")
+	}
+	if tr.CloseAt(address); watch.Body.(*Body).Await() == nil {
+		t.Error("the stream has survived its connection")
 	}
 }

@@ -64,7 +64,7 @@ func (t *Transport) Do(ctx context.Context, r *Request) (*http.Response, error) 
 		var resp *http.Response
 		b, err := t.open(ctx, r)
 		if err == nil {
-			resp, err = b.response(r.Interim)
+			resp, err = b.response(r)
 		}
 		if !errors.Is(err, ErrRefused) {
 			return resp, err
@@ -244,6 +244,24 @@ func (t *Transport) CloseIdle() {
 	}
 	for _, c := range conns {
 		c.closeIdle(closed)
+	}
+}
+
+// Drain lets the open connections finish their streams. Later requests get a new connection.
+func (t *Transport) Drain() {
+	for _, c := range t.connections() {
+		c.drain()
+	}
+	t.CloseIdle()
+}
+
+// CloseAt closes the connections whose remote address is the given IP:port, with their streams.
+func (t *Transport) CloseAt(address string) {
+	for _, c := range t.connections() {
+		if c.socket.RemoteAddr().String() == address {
+			c.drain()
+			c.closeSocket() // the reader does the rest: the caller may hold a lock
+		}
 	}
 }
 

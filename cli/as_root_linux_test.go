@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
@@ -107,5 +108,34 @@ func TestRootActsOnBehalfOfTheDaemonsUser(t *testing.T) {
 	log.await(t, "configuration reloaded")
 	if r := asRoot("reload"); !strings.Contains(r.stdout, "The last change was loaded") || !strings.Contains(r.stdout, "client bob added") {
 		t.Errorf("reload after the daemon was quicker: %+v", r)
+	}
+}
+
+// In a directory such as /tmp, anybody can leave a configuration that names them as the daemon's user.
+func TestGossipKeyIsNotGivenToWhoeverLeftAConfiguration(t *testing.T) {
+	if os.Geteuid() != 0 {
+		return // only root can give a file away
+	}
+	const uid = 61234
+	shared, theirs := t.TempDir(), t.TempDir()
+	file, token := filepath.Join(shared, "config.yaml"), filepath.Join(theirs, "token")
+	if err := errors.Join(
+		os.Chmod(shared, os.ModeSticky|0o777), os.WriteFile(file, []byte(strings.ReplaceAll(rootsConfig, "DIR", theirs)), 0o644), os.WriteFile(token, nil, 0o600),
+		os.Chown(file, uid, uid), os.Chown(token, uid, uid), os.Chown(theirs, uid, uid),
+	); err != nil {
+		t.Fatal(err)
+	}
+	key, err := os.Create(filepath.Join(shared, "gossip.key"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer key.Close()
+	generate := command(t, "kuberelay", "gossip-key")
+	generate.Stdout = key
+	if err := generate.Run(); err != nil {
+		t.Fatal(err)
+	}
+	if owner, _, _ := fileperm.Owner(key.Name()); owner != 0 || read(t, key.Name()) == "" {
+		t.Errorf("the key belongs to the user %d or is empty, want it to be root's", owner)
 	}
 }

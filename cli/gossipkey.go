@@ -44,7 +44,11 @@ func giveToDaemon(out *os.File) error {
 	if info, _ := out.Stat(); info == nil || !info.Mode().IsRegular() || !filepath.IsAbs(path) {
 		return nil
 	}
-	u := daemonuser.Of(filepath.Join(filepath.Dir(path), filepath.Base(defaultConfig)))
+	dir := filepath.Dir(path)
+	if info, _ := os.Stat(dir); info == nil || info.Mode().Perm()&0o022 != 0 {
+		return nil // as in /tmp, another user may have left a configuration that names them
+	}
+	u := daemonuser.Of(filepath.Join(dir, filepath.Base(defaultConfig)))
 	if u == nil {
 		return nil
 	}

@@ -29,8 +29,8 @@ keeps the previous configuration as config.yaml.before.
 
 With --new-authority, it replaces an authority whose key was stolen. Run it on
 one host, and then on each other host with a new bundle. Every kubeconfig must
-then be replaced; the command lists the certificates on record, and asks first
-if it runs in a terminal. After an interruption, run it again.
+then be replaced; the command lists the certificates on record. In a terminal,
+it asks before it creates an authority. After an interruption, run it again.
 
 Certificates of other authorities are left as they are. If a step fails, no file
 is replaced.`

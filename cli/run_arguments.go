@@ -58,8 +58,14 @@ func flagNamed(fs *pflag.FlagSet, word string) *pflag.Flag {
 }
 
 // takesDashes are programs in whose own arguments -- is commonly followed by a command.
-var takesDashes = strings.Fields(`kubectl oc helm kubie env sudo doas nice nohup time timeout xargs watch strace bwrap
+var takesDashes = strings.Fields(`kubectl oc helm kubie minikube env sudo doas nice nohup time timeout xargs watch strace bwrap
 	npx npm pnpm yarn uv uvx go cargo make docker podman ssh aws-vault doppler dotenv op mise direnv kuberelay`)
+
+// startsCommand reports whether a word is a subcommand that takes a command after --, whatever the
+// name of the program or its wrapper.
+func startsCommand(word string) bool {
+	return slices.Contains([]string{"exec", "run", "debug", "ssh"}, word)
+}
 
 // subcommands are those of Kubernetes' tools that are also the names of programs.
 var subcommands = map[string][]string{
@@ -97,13 +103,16 @@ func checkRunCommand(fs *pflag.FlagSet, args []string) error {
 }
 
 // straysBeforeCommand reports whether args have the form WORD... -- PROGRAM, in which the words
-// look like kuberelay's own arguments and not like a command.
+// look like kuberelay's own arguments and not like a command, or begin with a list's next value.
 func straysBeforeCommand(fs *pflag.FlagSet, args []string, afterList bool) bool {
+	if afterList && args[0] == "test" { // a common namespace, and a program that succeeds with any one argument
+		return true
+	}
 	dashes := slices.Index(args, "--")
 	if dashes < 1 || dashes == len(args)-1 || strings.ContainsAny(args[0], `/\`) || slices.Contains(takesDashes, args[0]) {
 		return false
 	}
-	if _, err := exec.LookPath(args[dashes+1]); err != nil || slices.Contains([]string{"exec", "run", "debug", "ssh"}, args[1]) {
+	if _, err := exec.LookPath(args[dashes+1]); err != nil || slices.ContainsFunc(args[1:dashes], startsCommand) {
 		return false
 	}
 	own := slices.IndexFunc(args[:dashes], func(word string) bool { return strings.HasPrefix(word, "-") })

@@ -16,6 +16,8 @@ func TestASlipInRunsCommandLineStartsNothing(t *testing.T) {
 		"--only-namespaces shop test -- sh":       "separate the values of --only-namespaces by commas",
 		"--only-namespaces=shop top dev -- sh":    "separate the values",
 		"--only-namespaces a cat -n a -- sh":      "separate the values",
+		"--only-namespaces shop test sh":          "separate the values",
+		"--only-namespaces shop test --":          "separate the values",
 		"--read-only test -- sh":                  `"test" stands before --`,
 		"cat --read-only -- sh":                   `"cat" stands before --`,
 		"--audit-log --read-only -- sh":           "--audit-log has no value: it is followed by --read-only",
@@ -32,15 +34,18 @@ func TestASlipInRunsCommandLineStartsNothing(t *testing.T) {
 		"--read-only true":       "",
 		"--read-only -- true x":  "",
 		"kubectl exec pod -- sh": "",
-		"--only-namespaces shop kubectl exec pod -- sh": "",
-		"--only-namespaces shop k exec pod -- sh":       "",
-		"--only-namespaces shop env -- sh":              "",
-		"--only-namespaces shop ./wrapper -- sh":        "",
-		"--only-namespaces shop sh -c x -- sh":          "",
-		"--only-namespaces shop cat -- no-program":      "",
-		"--read-only wrapper -- sh":                     "",
-		"-n helm helm install shop":                     "",
-		"-n s --audit-log=- sh":                         "",
+		"--only-namespaces shop kubectl exec pod -- sh":           "",
+		"--only-namespaces shop k exec pod -- sh":                 "",
+		"--only-namespaces shop kubecolor -n shop exec pod -- sh": "",
+		"--only-namespaces shop k3s kubectl exec pod -- sh":       "",
+		"--only-namespaces shop minikube kubectl -- cp a b":       "",
+		"--only-namespaces shop env -- sh":                        "",
+		"--only-namespaces shop ./wrapper -- sh":                  "",
+		"--only-namespaces shop sh -c x -- sh":                    "",
+		"--only-namespaces shop cat -- no-program":                "",
+		"--read-only wrapper -- sh":                               "",
+		"-n helm helm install shop":                               "",
+		"-n s --audit-log=- sh":                                   "",
 	} {
 		fs := newRun(streams{}).Flags()
 		if err := fs.Parse(strings.Fields(line)); err != nil {
@@ -61,7 +66,7 @@ func TestWhatRunTellsBeforeItStartsItsCommand(t *testing.T) {
 	kubeconfig := "--kubeconfig=" + fakeapi.New(t, fakeapi.Options{}).Kubeconfig(realToken)
 	home := t.TempDir()
 	for name, text := range map[string]string{
-		".bashrc": "export KUBECONFIG=/real; mine=read", "rules": `- {verbs: ["*"], apiGroups: ["*"], resources: ["*"], except: [{verbs: [delete]}]}`,
+		".bashrc": "export KUBECONFIG=/real PROMPT_COMMAND=:; mine=read", "rules": `- {verbs: ["*"], apiGroups: ["*"], resources: ["*"], except: [{verbs: [delete]}]}`,
 	} {
 		if err := os.WriteFile(filepath.Join(home, name), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
@@ -77,6 +82,10 @@ func TestWhatRunTellsBeforeItStartsItsCommand(t *testing.T) {
 		{
 			args: "--read-only -- sh", variable: "HELM_KUBEAPISERVER=https://staging.invalid", input: `printf "%s" "$HELM_KUBEAPISERVER"`,
 			want: result{0, "", "warning: the command uses the context fake, and not what is named by HELM_KUBEAPISERVER"},
+		},
+		{
+			args: "-- bash -i", input: `echo "[$(bash -c "$PROMPT_COMMAND" 2>&1)]"`, // as an inner shell does before its prompt
+			want: result{0, "[]\n", "all of your rights"},
 		},
 		{
 			args: "--only-namespaces=a,b --read-only -- bash -i", input: `echo "$mine ${KUBECONFIG##*/} $KUBERELAY_RUN"` + "\nKUBECONFIG=/real\n" + `echo "[$KUBERELAY_RUN]"`,

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"os"
 	"os/exec"
+	"runtime"
 	"slices"
 	"strings"
 
@@ -42,7 +43,7 @@ func (o *runOptions) prepare(s streams, args []string, files *runfiles.Directory
 			}
 		}
 	}
-	environment := files.Environment(os.Environ(), limits)
+	environment := files.Environment(os.Environ(), runtime.GOOS, limits)
 	if o.shell && (term.IsTerminal(int(os.Stdin.Fd())) || slices.Contains(args, "-i")) {
 		var warning string
 		if args, warning, err = files.GuardShell(args, environment); err != nil {

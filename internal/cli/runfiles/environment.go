@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"maps"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
 )
@@ -51,7 +50,11 @@ type Environment struct {
 	// one in use. The user has to be told, since the command may have been meant for that one.
 	Ignored []string
 
-	values map[string]string
+	system string
+	values map[string]string // by canonical name
+	// spellings has the inherited spelling of a canonical name. Some programs depend on it even on
+	// Windows, such as Terraform for TF_VAR_region.
+	spellings map[string]string
 	// guarded are the variables that a shell's start-up files must not change. Those without a
 	// value must not exist.
 	guarded []string
@@ -70,12 +73,15 @@ type Limits struct {
 }
 
 // Environment returns the inherited entries of the form NAME=VALUE, changed so that they lead
-// clients to the port.
-func (d *Directory) Environment(inherited []string, l Limits) *Environment {
-	e := &Environment{values: make(map[string]string), guarded: []string{"KUBECONFIG", "KUBECACHEDIR", Variable}}
+// clients to the port. system is a value of GOOS.
+func (d *Directory) Environment(inherited []string, system string, l Limits) *Environment {
+	e := &Environment{
+		system: system, values: make(map[string]string), spellings: make(map[string]string),
+		guarded: []string{"KUBECONFIG", "KUBECACHEDIR", Variable},
+	}
 	for _, entry := range inherited {
 		if name, value, ok := strings.Cut(entry, "="); ok && name != "" {
-			e.values[canonical(name)] = value
+			e.values[e.canonical(name)], e.spellings[e.canonical(name)] = value, name
 		} else {
 			e.others = append(e.others, entry)
 		}
@@ -90,10 +96,11 @@ func (d *Directory) Environment(inherited []string, l Limits) *Environment {
 			delete(e.values, name)
 			e.guarded = append(e.guarded, name)
 		}
-	}
-	if !e.hasAny("KUBE_CONFIG_PATH", "KUBE_CONFIG_PATHS", "KUBE_HOST", "KUBE_TOKEN", "KUBERNETES_SERVICE_HOST") {
+		// This replaces a Terraform provider's own config_paths, and its token replaces the
+		// provider's exec plugin. So it is not set without narrowing.
 		e.values["KUBE_CONFIG_PATH"] = d.kubeconfig()
 	}
+	delete(e.spellings, "KUBECONFIG") // scripts of Git's bash find only the usual spelling
 	// kubectl and Helm keep a cache for each host:port. In the home directory, every run would
 	// leave one behind, and a later run on the same port could find that of another cluster.
 	e.values["KUBECONFIG"], e.values["KUBECACHEDIR"], e.values[Variable] = d.kubeconfig(), filepath.Join(d.path, "cache"), l.Description
@@ -102,8 +109,8 @@ func (d *Directory) Environment(inherited []string, l Limits) *Environment {
 }
 
 // canonical returns a name in the spelling by which the system tells variables apart.
-func canonical(name string) string {
-	if runtime.GOOS == "windows" {
+func (e *Environment) canonical(name string) string {
+	if e.system == "windows" {
 		return strings.ToUpper(name)
 	}
 	return name
@@ -121,7 +128,7 @@ func (e *Environment) bypassProxies() {
 		return
 	}
 	either := cmp.Or(e.values["NO_PROXY"], e.values["no_proxy"])
-	for _, name := range []string{"NO_PROXY", canonical("no_proxy")} {
+	for _, name := range []string{"NO_PROXY", e.canonical("no_proxy")} {
 		list := cmp.Or(e.values[name], either)
 		if list != "*" && !slices.Contains(strings.Split(list, ","), loopback) {
 			list = strings.TrimPrefix(list+","+loopback, ",")
@@ -134,7 +141,7 @@ func (e *Environment) bypassProxies() {
 func (e *Environment) List() []string {
 	list := slices.Clone(e.others)
 	for _, name := range slices.Sorted(maps.Keys(e.values)) {
-		list = append(list, name+"="+e.values[name])
+		list = append(list, cmp.Or(e.spellings[name], name)+"="+e.values[name])
 	}
 	return list
 }

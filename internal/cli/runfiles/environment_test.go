@@ -14,7 +14,7 @@ func TestTheEnvironmentLeadsToThePort(t *testing.T) {
 		narrowed                       bool
 		inherited, has, lacks, ignored string
 	}{
-		"always": {inherited: "KUBECONFIG=/real =C:=x A=b=c", has: "KUBECONFIG=" + ours + " KUBE_CONFIG_PATH=" + ours + " KUBERELAY_RUN=prod =C:=x A=b=c", lacks: "NO_PROXY"},
+		"always": {inherited: "KUBECONFIG=/real =C:=x A=b=c", has: "KUBECONFIG=" + ours + " KUBERELAY_RUN=prod =C:=x A=b=c", lacks: "NO_PROXY KUBE_CONFIG_PATH"},
 		"without narrowing, nothing is removed": {
 			inherited: "KUBERNETES_SERVICE_HOST=h HELM_KUBETOKEN=t KUBE_CONFIG_PATHS=/real", has: "KUBERNETES_SERVICE_HOST=h HELM_KUBETOKEN=t KUBE_CONFIG_PATHS=/real", lacks: "KUBE_CONFIG_PATH",
 		},
@@ -28,7 +28,7 @@ func TestTheEnvironmentLeadsToThePort(t *testing.T) {
 		"a proxy with exceptions":     {inherited: "HTTPS_PROXY=p NO_PROXY=.corp", has: "NO_PROXY=.corp,127.0.0.1 no_proxy=.corp,127.0.0.1"},
 		"a proxy that is bypassed":    {inherited: "ALL_PROXY=p NO_PROXY=* no_proxy=127.0.0.1,a", has: "NO_PROXY=* no_proxy=127.0.0.1,a"},
 	} {
-		e := d.Environment(strings.Fields(c.inherited), Limits{Description: "prod", Narrowed: c.narrowed, InUse: []string{"/real", "https://prod"}})
+		e := d.Environment(strings.Fields(c.inherited), "linux", Limits{Description: "prod", Narrowed: c.narrowed, InUse: []string{"/real", "https://prod"}})
 		list := e.List()
 		for entry := range strings.FieldsSeq(c.has) {
 			if !slices.Contains(list, entry) {
@@ -43,6 +43,18 @@ func TestTheEnvironmentLeadsToThePort(t *testing.T) {
 		if got := strings.Join(e.Ignored, " "); got != c.ignored {
 			t.Errorf("%s: reported %q, want %q", name, got, c.ignored)
 		}
+	}
+}
+
+// Windows finds a variable in any spelling, but Terraform takes the names of its inputs from it.
+func TestOnWindowsAVariableKeepsItsSpelling(t *testing.T) {
+	d := create(t)
+	got := d.Environment([]string{"TF_VAR_region=eu", "KubeConfig=real", "Helm_KubeToken=t"}, "windows", Limits{Narrowed: true}).List()
+	got = slices.DeleteFunc(got, func(entry string) bool {
+		return strings.HasPrefix(entry, "KUBE") && !strings.HasPrefix(entry, "KUBECONFIG=")
+	})
+	if want := []string{"KUBECONFIG=" + d.kubeconfig(), "TF_VAR_region=eu"}; !slices.Equal(got, want) {
+		t.Errorf("the environment is %q, want %q", got, want)
 	}
 }
 

@@ -29,9 +29,10 @@ const (
 	fi
 }
 `
+	// If PROMPT_COMMAND is exported, an inner bash runs it too, and does not have the function.
 	bashScript = posixCheck + `if [ -r ~/.bashrc ]; then . ~/.bashrc; fi
 %[1]s
-PROMPT_COMMAND="${PROMPT_COMMAND-}"$'\n'_kuberelay_check
+PROMPT_COMMAND="${PROMPT_COMMAND-}"$'\n''if declare -F _kuberelay_check >/dev/null; then _kuberelay_check; fi'
 `
 	// zsh runs what is scheduled after all start-up files, and before the first prompt.
 	zshScript = posixCheck + `_kuberelay_restore() {

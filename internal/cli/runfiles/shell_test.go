@@ -27,7 +27,7 @@ func TestAShellIsGuardedOrGetsAWarning(t *testing.T) {
 	} {
 		d, home := create(t), t.TempDir()
 		check(t, os.WriteFile(filepath.Join(home, ".bashrc"), []byte(c.bashrc), 0o600))
-		e := d.Environment([]string{"HOME=" + home}, Limits{Description: "it's $(prod)", Narrowed: true})
+		e := d.Environment([]string{"HOME=" + home}, "linux", Limits{Description: "it's $(prod)", Narrowed: true})
 		args, warning, err := d.GuardShell(strings.Fields(c.line), e)
 		check(t, err)
 		if (warning == "") != (c.warning == "") || !strings.Contains(warning, c.warning) {

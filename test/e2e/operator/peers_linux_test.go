@@ -53,7 +53,7 @@ var peerFaults = []fault{
 		first.follow(first.advice("drained", "run kuberelay"))
 	}},
 	{"the hosts' configurations differ", func(_ *testing.T, first, second *host) {
-		first.edit("config.yaml", "/readyz, ", "")
+		first.edit("config.yaml", "/readyz, ", "/readyz, /healthz, ")
 		second.advice("same-configuration", "copy the right "+second.path("config.yaml"))
 		second.run("cp " + first.path("config.yaml") + " $DIR")
 	}},

@@ -4,9 +4,12 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"net/url"
 	"strings"
 	"testing"
 	"time"
+
+	"k8s.io/client-go/rest"
 
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/plant"
@@ -130,5 +133,13 @@ func TestAWriteAfterARestWaitsForAProbe(t *testing.T) {
 	close(release)
 	if c.usage.attempt(t.Context(), id, true); c.usage.attempt(t.Context(), id, true) {
 		t.Error("a write has waited after the probe")
+	}
+}
+
+func TestAnEgressProxyThatRefusesIsNamed(t *testing.T) {
+	t.Parallel()
+	c, _ := named(t, func(r *rest.Config) { r.Proxy = http.ProxyURL(&url.URL{Scheme: "http", Host: "192.0.2.9:3128"}) })
+	if err := c.Connect(t.Context()); err == nil || !strings.Contains(err.Error(), "egress proxy 192.0.2.9:3128: connection refused") {
+		t.Errorf("got %v", err)
 	}
 }

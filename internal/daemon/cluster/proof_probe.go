@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"strings"
 	"sync/atomic"
@@ -56,6 +57,8 @@ func (v *prover) Probe(ctx context.Context, t health.Target, path string, fresh 
 		r.Kind = health.Local // this says nothing about the server
 	case r.Kind == health.ConnectTimeout && m.proxy != nil:
 		r.Err = errors.New("no connection through the egress proxy in time")
+	case m.proxy != nil && (r.Kind == health.Refused || r.Kind == health.Unreachable):
+		r.Err = fmt.Errorf("egress proxy %s: %w", m.proxy.Host, r.Err)
 	case r.Kind == health.Local && neterr.Of(r.Err) == neterr.NoLocalAddress && strings.HasPrefix(t.ID, "["):
 		r.Kind, r.Err = health.Unreachable, errors.New("this host has no IPv6 address")
 	}

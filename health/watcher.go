@@ -101,8 +101,7 @@ func (w *watcher) run(ctx context.Context) {
 	defer w.beat.End()
 	w.beat.Within(0)
 	outcomes := make(chan outcome)
-	timer := time.NewTimer(0)
-	defer timer.Stop()
+	due := after(0)
 	var overdue <-chan time.Time
 	defer func() {
 		if w.inFlight {
@@ -116,15 +115,16 @@ func (w *watcher) run(ctx context.Context) {
 			return
 		case <-w.wake:
 			if w.absorb() {
-				timer.Reset(time.Until(w.due))
+				due = after(time.Until(w.due))
 			}
-		case <-timer.C:
+		case <-due:
+			due = nil
 			if w.inFlight {
 				break
 			}
 			if wait := min(w.delay(), time.Second); wait > 0 { // the pace may change meanwhile
 				w.due = time.Now().Add(wait)
-				timer.Reset(wait)
+				due = after(wait)
 				w.beat.Within(wait)
 				break
 			}
@@ -138,11 +138,21 @@ func (w *watcher) run(ctx context.Context) {
 				return
 			}
 			if w.finish(ctx, o, outcomes) {
-				timer.Reset(time.Until(w.due))
+				due = after(time.Until(w.due))
 				w.beat.Within(time.Until(w.due))
 			}
 		}
 	}
+}
+
+// after is [time.After], but sets no timer for a time that has come (go.dev/issue/78156).
+func after(wait time.Duration) <-chan time.Time {
+	if wait > 0 {
+		return time.After(wait)
+	}
+	now := make(chan time.Time)
+	close(now)
+	return now
 }
 
 var (

@@ -88,7 +88,12 @@ func (a *api) handshake(ctx context.Context, pod string, over func(*http.Request
 		s.close()
 		return nil, err
 	}
-	readingFrames.Go(func() { s.spdy.Serve(func(unasked *spdystream.Stream) { _ = unasked.Refuse() }) }, s.close)
+	readingFrames.Go(s.read, func() {
+		s.close()
+		if !s.lost() { // after a panic: the streams end only when a read has failed
+			s.read()
+		}
+	})
 	pinging.Go(s.ping)
 	return s, nil
 }
@@ -160,6 +165,9 @@ func (t *tunnel) Write(p []byte) (int, error) {
 	}
 	return len(p), nil
 }
+
+// read hands the frames to their streams until the connection ends, and then ends the streams.
+func (s *session) read() { s.spdy.Serve(func(unasked *spdystream.Stream) { _ = unasked.Refuse() }) }
 
 // close omits SPDY's farewell, which would wait for a frozen server.
 func (s *session) close() { _ = s.raw.Close() }

@@ -69,6 +69,10 @@ var table = []struct {
 			cfg.Policies[0].Flag, cfg.Policies[0].Rules = "--read-only", []policy.Rule{onPods("get"), onPaths("*")}
 		}),
 	},
+	{
+		name: "another context under kuberelay run", refusal: "Context in contexts.go", want: "use kuberelay run --context=prod", coldOnly: true,
+		before: canned(answer.Forbidden("Context", `kuberelay run serves only the context "dev": for this one, use kuberelay run --context=prod`)),
+	},
 	{name: "--as", refusal: "Impersonation", want: `may not impersonate the user "root"; leave out --as`, kubectl: "get pods --as=root"},
 	{name: "a token in the query", refusal: "BadRequest", want: "credentials do not belong in the query", kubectl: "get --raw=/api?access_token=x", coldOnly: true},
 	{

@@ -27,7 +27,7 @@ func (w *world) judgeRecovery(customers []*customer) {
 		} else if err := d.Ready(); err != nil {
 			w.finding("no recovery", "%s is not ready: %v", r.name(), err)
 		} else {
-			r.judgeServers(d.Status())
+			r.judgeServers()
 		}
 	}
 	for _, c := range customers {
@@ -52,11 +52,10 @@ func (w *world) judgeRecovery(customers []*customer) {
 func (c *customer) judgeProxy() {
 	switch refusing := slices.DeleteFunc(slices.Clone(c.relays), func(r *relay) bool { return !c.mustRefuse(r, c.name) }); len(refusing) {
 	case 0:
-		status := c.relay.running().Status()
-		if known := len(status.Clusters[0].Upstreams); known != c.Relays {
+		if known := len(c.relay.running().Status().Clusters[0].Upstreams); known != c.Relays {
 			c.finding("no recovery", "the proxy of %s knows %d of %d relays", c.name, known, c.Relays)
 		}
-		c.relay.judgeServers(status)
+		c.relay.judgeServers()
 		c.judgeRecovery()
 	case c.Relays:
 		if a := c.ask(context.Background(), http.MethodGet, collection+"?resourceVersion=0", ""); a.request != "" {
@@ -67,14 +66,15 @@ func (c *customer) judgeProxy() {
 
 // judgeServers checks that a relay uses all its API servers directly again, as far as nobody has
 // drained them. The last ones to have failed may be on probation.
-func (r *relay) judgeServers(s admin.Status) {
+func (r *relay) judgeServers() {
 	throttled := slices.ContainsFunc(r.Events, func(e event) bool { return strings.HasSuffix(e.What, " throttles") })
-	for _, c := range s.Clusters {
+	unready := func(u admin.UpstreamStatus) bool { return u.State != "READY" }
+	if throttled && slices.ContainsFunc(r.running().Status().Clusters[0].Upstreams, unready) {
+		r.sleepUntil(warmUp + badTime + time.Minute + recovery) // after a 429, probes are rare for a minute
+	}
+	for _, c := range r.running().Status().Clusters {
 		for _, u := range c.Upstreams {
-			if throttled && strings.HasPrefix(u.Reason, "not proved") {
-				continue // after a 429, probes are rare for a minute
-			}
-			if u.State != "READY" || u.Through != "" || u.Breaker == "open" && r.now() > warmUp+badTime+longestOpen {
+			if unready(u) || u.Through != "" || u.Breaker == "open" && r.now() > warmUp+badTime+longestOpen {
 				r.finding("no recovery", "%s has server %s as %s (%s), breaker %s, with %d requests and %d streams", r.name(), u.ID, u.State, u.Reason, u.Breaker, u.InFlight, u.Streams)
 			}
 		}

@@ -3,10 +3,12 @@ package sim
 import (
 	"context"
 	"net/http"
+	"slices"
 	"time"
 
 	"k8s.io/client-go/rest"
 
+	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/daemon"
 	"github.com/kuberelay/kuberelay/internal/net/listen"
@@ -14,6 +16,7 @@ import (
 
 // Rule: an address gets a client's request only after it has proved that it leads to the
 // client's cluster. Whatever takes over an address here has a certificate of the same authority.
+// Only the kubeconfig's server needs no proof, while no other address has one.
 
 // vacancy is how long nothing listens at an address before the second cluster gets it.
 const vacancy = 3 * time.Second
@@ -21,7 +24,23 @@ const vacancy = 3 * time.Second
 // judgeProvedAddress reports a client's request at the second cluster that was sent to a former
 // address of an API server or of a host.
 func (w *world) judgeProvedAddress(l *link, r *http.Request, id string) {
+	if w.needsNoProof(l) {
+		return
+	}
 	w.finding("an address proves itself", "%s %s of %s reached another cluster, from %s at %s", r.Method, r.URL.Path, id, l.from.name, l.host.address)
+}
+
+// needsNoProof reports whether a link leads from a relay to its kubeconfig's server, while that has
+// not shown another cluster and no other server is ready. A change may be later than the request.
+func (w *world) needsNoProof(l *link) bool {
+	own := w.servers[0].host.address.String()
+	if !l.from.relay || l.from.ofOtherCluster || l.host.address.String() != own {
+		return false
+	}
+	d := w.relays[l.from.number].running()
+	return d == nil || !slices.ContainsFunc(d.Status().Clusters[0].Upstreams, func(u admin.UpstreamStatus) bool {
+		return time.Since(u.Since) > promptly && (u.ID == own && u.State == "MISCONFIGURED" || u.ID != own && u.State == "READY")
+	})
 }
 
 // setReused takes the server's address away and gives it to a server of the second cluster, or

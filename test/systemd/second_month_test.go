@@ -3,6 +3,7 @@ package systemd
 import (
 	"crypto/tls"
 	"errors"
+	"io"
 	"net"
 	"os"
 	"path/filepath"
@@ -179,7 +180,7 @@ func stolenAuthority(t *testing.T, hosts []*host) {
 }
 
 // relayAccepts reports whether another host's relay accepts a certificate from this one. A relay
-// that does waits for a request; one that does not sends an alert.
+// that does waits for a request, unless a reload closes the connection; one that does not sends an alert.
 func (h *host) relayAccepts(to *host, certificate tls.Certificate) bool {
 	h.t.Helper()
 	socket, err := h.inside().dial(h.t.Context(), "tcp4", net.JoinHostPort(to.address, "7947"))
@@ -194,7 +195,7 @@ func (h *host) relayAccepts(to *host, certificate tls.Certificate) bool {
 	if err != nil && strings.Contains(err.Error(), "remote error: tls") {
 		return false
 	}
-	if !errors.Is(err, os.ErrDeadlineExceeded) {
+	if !errors.Is(err, os.ErrDeadlineExceeded) && !errors.Is(err, io.EOF) {
 		h.t.Fatalf("the relay of %s neither waits nor refuses: %v", to.name, err)
 	}
 	return true

@@ -148,7 +148,8 @@ func (r sweepRequest) send(t *testing.T, client *http.Client, host string) (int,
 // with an administrator's kubeconfig. The API server's own audit log is the judge.
 func TestRunReadOnlyChangesNothingAndShowsNoSecret(t *testing.T) {
 	for _, flags := range sized([]string{"", "--allow-dry-run"}, []string{"", "--allow-dry-run", "--allow-secrets", "--allow-dry-run --allow-secrets"}) {
-		t.Run(cmp.Or(flags, "alone"), func(t *testing.T) { sweep(t, strings.Fields(flags)) })
+		name := strings.ReplaceAll(flags, "--allow-", "") // it becomes part of a pod's name, which must be short
+		t.Run(cmp.Or(name, "alone"), func(t *testing.T) { sweep(t, strings.Fields(flags)) })
 	}
 }
 

@@ -81,6 +81,10 @@ func TestSearchFindsWhatWasTyped(t *testing.T) {
 		for _, columns := range sized([]int{47}, []int{0, 20, 47, 80, 133}) {
 			w := openWindow(t, host.kubectl(t, "exec", "-it", "shells", "--", shell), columns)
 			w.converse("", "# ")
+			if columns != 0 { // the window's size can reach the pod after the first prompt, and no person types that early
+				w.converse(fmt.Sprintf("until stty size | grep -q ' %d$'; do sleep .1; done; echo sized$((1))\r", columns), "sized1")
+				w.converse("", "# ")
+			}
 			enter := func(keys, command string) {
 				commands = append(commands, command)
 				w.converse(keys+"\r", "ran1")

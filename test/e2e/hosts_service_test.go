@@ -93,14 +93,14 @@ func relayFiles(t *testing.T) (fields []string) {
 // oldestRelease is the oldest release whose hosts must work with today's.
 const oldestRelease = "v0.1.0"
 
-// commitOf looks a release up in the manual's table of releases.
+// commitOf looks a release up in the list of releases.
 func commitOf(t *testing.T, version string) string {
 	t.Helper()
-	page, err := os.ReadFile("../../docs/upgrading.md")
+	page, err := os.ReadFile("../../hack/releases.txt")
 	check(t, err)
-	_, row, found := strings.Cut(string(page), "\n| "+version+" | ")
+	_, row, found := strings.Cut(string(page), "\n"+version+" ")
 	if !found {
-		t.Fatalf("docs/upgrading.md does not list %s", version)
+		t.Fatalf("hack/releases.txt does not list %s", version)
 	}
 	return strings.Fields(row)[0]
 }

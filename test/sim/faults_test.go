@@ -176,7 +176,7 @@ var mutants = []mutant{
 	},
 	{
 		"a proxy resumes a watch without asking whether its host has revoked it",
-		"internal/proxy/resume/resume.go", "\twhy := s.source.Revoked(ctx)\n", "\tif planted(@) {\n\t\treturn false\n\t}\n\twhy := s.source.Revoked(ctx)\n",
+		"internal/proxy/resume/resume.go", "\twhy := q.source.Revoked(ctx)\n", "\tif planted(@) {\n\t\treturn false\n\t}\n\twhy := q.source.Revoked(ctx)\n",
 		"revocation outrun",
 	},
 

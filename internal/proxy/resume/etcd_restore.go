@@ -2,7 +2,6 @@ package resume
 
 import (
 	"errors"
-	"time"
 
 	"github.com/kuberelay/kuberelay/proxy/stream"
 )
@@ -12,13 +11,13 @@ var errRestored = errors.New("the cluster's resource version is lower than the w
 
 // checkRestored checks that the API server which has accepted a watch has reached the watch's
 // resource version. After etcd was restored from a backup, the server is behind that version, and
-// the watch would stay silent. lost is when the watch lost its previous API server.
-func (s *Stream) checkRestored(lost time.Time) error {
-	watch, ok := s.follower.(*stream.Watch)
+// the watch would stay silent.
+func (q *search) checkRestored() error {
+	watch, ok := q.follower.(*stream.Watch)
 	if !ok || watch.Version() == 0 {
 		return nil
 	}
-	current, err := s.source.CurrentVersion(lost)
+	current, err := q.source.CurrentVersion(q.began)
 	if err == nil && current > 0 && current < watch.Version() {
 		watch.Restored(current)
 		return errRestored

@@ -12,7 +12,7 @@ import (
 
 // follower tracks a client's position in a stream, so that another API server can continue the
 // stream without losing, repeating or reordering an event or a line. [stream.Watch] and
-// [stream.Log] implement it.
+// [followedLog] implement it.
 type follower interface {
 	// Query returns the query for the next API server. ok is false if the stream cannot be resumed.
 	Query(now time.Time) (query string, ok bool)
@@ -31,9 +31,14 @@ type follower interface {
 	Resumable() bool
 }
 
+// canContinue reports whether a follower can read a response as the next part of its stream.
+func canContinue(f follower, resp *http.Response) bool {
+	return resp.StatusCode == http.StatusOK && f.Answer(resp.Header.Get("Content-Type"), resp.Header.Get("Content-Encoding"))
+}
+
 // newFollower returns a follower for a stream that may outlive its API server, and nil for any
 // other stream.
-func newFollower(r *forward.Request) follower {
+func newFollower(r *forward.Request, source *forward.Source) follower {
 	c := r.Cluster
 	if !resumeEnabled(c) || r.HTTP.Method != http.MethodGet {
 		return nil
@@ -53,7 +58,7 @@ func newFollower(r *forward.Request) follower {
 		}
 	case t.Group == "" && t.Resource == "pods" && t.Subresource == "log":
 		if l := stream.NewLog(r.HTTP.URL.RawQuery); l != nil {
-			return l
+			return &followedLog{Log: l, source: source, container: r.HTTP.URL.Query().Get("container")}
 		}
 	}
 	return nil

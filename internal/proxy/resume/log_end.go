@@ -9,7 +9,6 @@ import (
 
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
-	"github.com/kuberelay/kuberelay/proxy/stream"
 )
 
 // A log ends in order only when its container has ended. A clean end of the API server's response
@@ -33,76 +32,75 @@ var (
 )
 
 // logEnded decides what a clean end of a log's response means.
-func (s *Stream) logEnded(log *stream.Log) state {
-	s.stopReplayTimer()
-	s.confirm()
-	if s.Result.Bytes > s.bytesAtStart {
-		s.doubts = 0
-	}
-	q := search{stream: s}
+func (s *Stream) logEnded(log *followedLog) state {
 	served := s.source.Upstream()
-	s.resp.Body.Close()
-	if q.renew() && s.containerEnded(log) {
-		s.Result.Upstream = served
+	log.stopReplayTimer()
+	s.outages.confirm()
+	if s.reader.progressed() {
+		log.doubts = 0
+	}
+	s.reader.resp.Body.Close()
+	if s.client.renew() && log.containerEnded() {
+		s.client.Result.Upstream = served
 		return s.complete()
 	}
-	s.loss = &loss{err: errEndedEarly, reason: resumeEnded, notBefore: s.since.Add(MinResumeInterval)}
+	s.loss = &loss{err: errEndedEarly, reason: resumeEnded, notBefore: s.reader.since.Add(MinResumeInterval)}
 	return resuming
 }
 
 // containerEnded reports whether the container has ended, and the client has all of its log. The
 // container's next life may have begun by now.
-func (s *Stream) containerEnded(log *stream.Log) bool {
-	doubts := s.doubts
+func (l *followedLog) containerEnded() bool {
+	doubts := l.doubts
 	for _, previous := range []bool{false, true} {
-		query, ok := log.EndQuery(time.Now(), previous)
-		if !ok || s.source.Reopen(query) != nil {
+		query, ok := l.EndQuery(time.Now(), previous)
+		if !ok || l.source.Reopen(query) != nil {
 			break
 		}
-		if code := s.source.Response().StatusCode; code != http.StatusOK {
-			s.source.Discard()
+		if code := l.source.Response().StatusCode; code != http.StatusOK {
+			l.source.Discard()
 			// The pod is gone, a pod that has no node yet has taken its name, or the kubelet says
 			// that the container has no log any more.
 			return !previous && (code == http.StatusNotFound || code == http.StatusNoContent || code == http.StatusBadRequest)
 		}
-		body, err := s.readLastLines(endPatience << min(doubts, maxDoublings))
+		body, err := l.readLastLines(endPatience << min(doubts, maxDoublings))
 		ended := err == nil || errors.Is(err, errTooLong)
-		if err == nil && log.HasAll(body, previous) || ended && !previous && doubts >= maxDoubts {
+		if err == nil && l.HasAll(body, previous) || ended && !previous && doubts >= maxDoubts {
 			return true
 		}
-		s.doubts = doubts + 1
+		l.doubts = doubts + 1
 	}
 	return false
 }
 
 // readLastLines reads and closes the current response. Any error but errTooLong means that the
 // response has not come to a clean end in time.
-func (s *Stream) readLastLines(patience time.Duration) ([]byte, error) {
-	defer s.source.Discard()
-	cancel := s.source.Canceler()
+func (l *followedLog) readLastLines(patience time.Duration) ([]byte, error) {
+	defer l.source.Discard()
+	cancel := l.source.Canceler()
 	defer lastLinesDue.After(patience, func() { cancel(errStillOpen) }).Stop()
-	body, err := io.ReadAll(io.LimitReader(s.source.Response().Body, maxLastLines))
+	body, err := io.ReadAll(io.LimitReader(l.source.Response().Body, maxLastLines))
 	if err != nil || len(body) < maxLastLines {
 		return body, err
 	}
-	_, err = io.Copy(io.Discard, s.source.Response().Body)
+	_, err = io.Copy(io.Discard, l.source.Response().Body)
 	return nil, cmp.Or(err, errTooLong)
 }
 
-// openLog sends a log's first request. Before that it reads the preceding lines, if the log needs
+// open sends a log's first request. Before that it reads the preceding lines, if the log needs
 // them.
-func (s *Stream) openLog(log *stream.Log, query string) *forward.Failure {
-	preceding, needed := log.PrecedingQuery()
+func (l *followedLog) open(query string) *forward.Failure {
+	preceding, needed := l.PrecedingQuery()
 	if !needed {
-		return s.source.Open(query, nil)
+		return l.source.Open(query, nil)
 	}
-	if f := s.source.Open(preceding, nil); f != nil {
+	if f := l.source.Open(preceding, nil); f != nil {
 		return f
 	}
-	if s.source.Response().StatusCode != http.StatusOK {
-		s.source.Discard() // the client gets the answer to its own request
-	} else if body, err := s.readLastLines(forward.ResumeTimeout); err == nil {
-		log.Preceding(body, time.Now())
+	if l.source.Response().StatusCode != http.StatusOK {
+		l.source.Discard() // the client gets the answer to its own request
+	} else if body, err := l.readLastLines(forward.ResumeTimeout); err == nil {
+		l.Preceding(body, time.Now())
 	}
-	return s.source.Repeat(query)
+	return l.source.Repeat(query)
 }

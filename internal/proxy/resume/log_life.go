@@ -5,8 +5,6 @@ import (
 	"net/http"
 	"slices"
 	"time"
-
-	"github.com/kuberelay/kuberelay/proxy/stream"
 )
 
 // The log of a container that has restarted continues in its previous life, and never in the next
@@ -42,23 +40,22 @@ func dateOf(resp *http.Response) time.Time {
 
 // checkLife checks that the accepted response belongs to the life in which a log without lines
 // began. After errRestarted, the log's next query asks for that life.
-func (s *Stream) checkLife() error {
-	log, ok := s.follower.(*stream.Log)
-	if !ok || !log.Unmarked() {
+func (l *followedLog) checkLife() error {
+	if !l.Unmarked() {
 		return nil
 	}
 	var p pod
-	found, err := s.source.Pod(&p)
+	found, err := l.source.Pod(&p)
 	if err != nil {
 		return err
 	}
-	previous, known := p.lifeAt(s.began, s.HTTP.URL.Query().Get("container"))
+	previous, known := p.lifeAt(l.began, l.container)
 	switch {
 	case !found || !known:
 		return errOtherLife
-	case previous == log.Previous():
+	case previous == l.Previous():
 		return nil
-	case previous && log.TryPrevious():
+	case previous && l.TryPrevious():
 		return errRestarted
 	}
 	return errOtherLife

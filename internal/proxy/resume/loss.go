@@ -27,11 +27,15 @@ const (
 type loss struct {
 	err    error  // the error from reading the body
 	cause  error  // why the attempt was cancelled, if it was
-	reason string // see [Stream.resumeReason]
+	reason string // see [resumeReason]
 	// notBefore is the earliest time at which the next API server is asked.
 	notBefore time.Time
 	// refusal is set if the latest attempt to continue failed because the client has lost its access.
 	refusal *answer.Status
+}
+
+func newLoss(r *forward.Request, err, cause error) *loss {
+	return &loss{err: err, cause: cause, reason: resumeReason(r, err, cause)}
 }
 
 // blamesServer reports whether the API server is at fault, so that the stream should be resumed at
@@ -59,48 +63,37 @@ const MinResumeInterval = time.Second
 
 // interrupted decides whether a stream is resumed after reading has failed.
 func (s *Stream) interrupted(err error) state {
-	log, isLog := s.follower.(*stream.Log)
-	if isLog && errors.Is(err, errEndedEarly) && s.source.Cause() == nil {
+	log := s.reader.log()
+	if log != nil && errors.Is(err, errEndedEarly) && s.source.Cause() == nil {
 		return s.logEnded(log)
 	}
-	s.stopReplayTimer()
-	served := s.Result.Bytes > s.bytesAtStart || time.Since(s.since) >= MinResumeInterval
+	log.stopReplayTimer()
+	served := s.reader.progressed() || time.Since(s.reader.since) >= MinResumeInterval
 	if served && !errors.Is(err, stream.ErrRefused) {
-		s.refused = nil
+		s.outages.refused = nil
 	}
-	l := &loss{err: err, cause: s.source.Cause()}
-	switch l.reason = s.resumeReason(err, l.cause); {
+	l := newLoss(s.client.Request, err, s.source.Cause())
+	switch {
 	case l.reason == "":
 		return s.giveUp(l)
-	case isLog && l.otherLines() && log.TryPrevious():
-	case s.cannotResume(l):
-		s.beginOutage(l)
-		s.endOutage(resumeImpossible)
+	case log != nil && l.otherLines() && log.TryPrevious():
+	case s.outages.hopeless(l):
+		s.outages.begin(l)
+		s.outages.end(resumeImpossible)
 		return s.giveUp(l)
 	}
 	if l.reason == resumeEnded || l.reason == resumeLost && !served {
-		l.notBefore = s.since.Add(MinResumeInterval)
+		l.notBefore = s.reader.since.Add(MinResumeInterval)
 	}
 	s.loss = l
 	return resuming
 }
 
-// cannotResume reports whether asking more API servers is useless. It also records a refusal. Each API
-// server is asked once, but at least two attempts are made in all, because one address may stand
-// for several servers.
-func (s *Stream) cannotResume(l *loss) bool {
-	if l.reason == resumeExpired {
-		s.refused = append(s.refused, s.source.Upstream())
-		return len(s.refused) >= max(2, s.Cluster.Pool.Eligible())
-	}
-	return l.otherLines()
-}
-
 // resumeReason returns why the stream has lost its API server, or "" if the client or kuberelay has
 // ended the stream.
-func (s *Stream) resumeReason(err, cause error) string {
+func resumeReason(r *forward.Request, err, cause error) string {
 	switch {
-	case s.Result.WriteFailed, s.HTTP.Context().Err() != nil, errors.Is(err, errDrained):
+	case r.Result.WriteFailed, r.HTTP.Context().Err() != nil, errors.Is(err, errDrained):
 		return ""
 	case errors.Is(err, stream.ErrMismatch), errors.Is(err, errNoReplay), errors.Is(cause, errNoReplay):
 		return resumeLost

@@ -4,6 +4,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
@@ -37,23 +38,42 @@ type outage struct {
 	counted  sync.Once
 }
 
-// beginOutage records the loss of the current API server. If that server never continued the
-// stream, the earlier outage continues instead.
-func (s *Stream) beginOutage(l *loss) {
-	if o := s.outage; o != nil && o.timer != nil && !o.timer.Stop() {
-		s.confirm()
+// outages is a stream's record of the API servers that it has lost.
+type outages struct {
+	client  *client
+	source  *forward.Source
+	current *outage  // set until the next API server is known to continue the stream
+	refused []string // upstreams that refused to continue the stream with an ERROR event
+}
+
+// hopeless reports whether asking more API servers is useless. It also records a refusal. Each API
+// server is asked once, but at least two attempts are made in all, because one address may stand
+// for several servers.
+func (r *outages) hopeless(l *loss) bool {
+	if l.reason == resumeExpired {
+		r.refused = append(r.refused, r.source.Upstream())
+		return len(r.refused) >= max(2, r.client.Cluster.Pool.Eligible())
 	}
-	if s.outage == nil {
-		s.outage = &outage{loss: l, began: time.Now(), from: s.source.Upstream()}
+	return l.otherLines()
+}
+
+// begin records the loss of the current API server. If that server never continued the stream, the
+// earlier outage continues instead.
+func (r *outages) begin(l *loss) {
+	if o := r.current; o != nil && o.timer != nil && !o.timer.Stop() {
+		r.confirm()
 	}
-	s.outage.accepted, s.outage.timer = time.Time{}, nil
+	if r.current == nil {
+		r.current = &outage{loss: l, began: time.Now(), from: r.source.Upstream()}
+	}
+	r.current.accepted, r.current.timer = time.Time{}, nil
 }
 
 // awaitConfirmation notes that an API server has accepted the stream.
-func (s *Stream) awaitConfirmation() {
-	o, report := s.outage, s.Cluster.Hooks.Resumed
+func (r *outages) awaitConfirmation(replaying bool) {
+	o, report := r.current, r.client.Cluster.Hooks.Resumed
 	o.accepted = time.Now()
-	if !s.replaying() { // a log is confirmed at the end of its replay instead
+	if !replaying { // a log is confirmed at the end of its replay instead
 		gap := o.accepted.Sub(o.began)
 		o.timer = confirming.After(confirmAfter, func() { o.count(report, resumeDone, gap) })
 	}
@@ -61,28 +81,28 @@ func (s *Stream) awaitConfirmation() {
 
 // confirm ends the outage, if there is one, as a success: the API server that accepted the stream
 // really continues it.
-func (s *Stream) confirm() {
-	o := s.outage
+func (r *outages) confirm() {
+	o, result := r.current, &r.client.Result
 	if o == nil || o.accepted.IsZero() {
 		return
 	}
-	s.outage = nil
+	r.current = nil
 	if o.timer != nil {
 		o.timer.Stop()
 	}
-	o.count(s.Cluster.Hooks.Resumed, resumeDone, o.accepted.Sub(o.began))
-	if o.blamesServer() || s.source.Upstream() != o.from {
-		s.Result.Former = append(s.Result.Former[max(0, len(s.Result.Former)+1-maxFormer):], o.from)
+	o.count(r.client.Cluster.Hooks.Resumed, resumeDone, o.accepted.Sub(o.began))
+	if o.blamesServer() || r.source.Upstream() != o.from {
+		result.Former = append(result.Former[max(0, len(result.Former)+1-maxFormer):], o.from)
 	}
 }
 
-// endOutage ends the outage of a stream that is not resumed. The outage is not counted if the
-// client has left meanwhile, or if kuberelay has ended the stream, as after a revocation.
-func (s *Stream) endOutage(result string) {
-	o := s.outage
-	s.outage, s.Result.Upstream = nil, o.from
-	if s.HTTP.Context().Err() == nil && s.control.Ending() == nil {
-		o.count(s.Cluster.Hooks.Resumed, result, time.Since(o.began))
+// end ends the outage of a stream that is not resumed. The outage is not counted if the client has
+// left meanwhile, or if kuberelay has ended the stream, as after a revocation.
+func (r *outages) end(result string) {
+	o, c := r.current, r.client
+	r.current, c.Result.Upstream = nil, o.from
+	if c.HTTP.Context().Err() == nil && c.control.Ending() == nil {
+		o.count(c.Cluster.Hooks.Resumed, result, time.Since(o.began))
 	}
 }
 

@@ -2,6 +2,7 @@ package resume
 
 import (
 	"io"
+	"net/http"
 
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
@@ -37,30 +38,54 @@ func idle(body io.Reader) bool {
 	return ok && !w.Ready()
 }
 
+// parking is what a watch needs in order to live without its handler's goroutine.
+type parking struct {
+	queue *workQueue
+	next  *Stream // the next stream in the queue
+
+	// These are set when the watch is parked for the first time.
+	wake   func() // adds the watch to the queue
+	finish func() // completes the response
+}
+
+// begin takes the response over from its handler. If the HTTP server cannot keep the response open
+// without the handler, begin returns a channel that is closed when the handler may return.
+func (p *parking) begin(w http.ResponseWriter, wake func()) <-chan struct{} {
+	p.queue.count(1)
+	p.wake = wake
+	if w, ok := w.(detacher); ok {
+		p.finish = w.Detach()
+		return nil
+	}
+	over := make(chan struct{})
+	p.finish = func() { close(over) }
+	return over
+}
+
+// end completes the response, if begin has taken it over.
+func (p *parking) end() {
+	if p.finish != nil {
+		p.queue.count(-1)
+		p.finish()
+	}
+}
+
 // detach hands a watch over from its handler to the workers, when the watch is parked for the first
 // time. It returns immediately if the HTTP server can keep the response open. Otherwise it returns
 // when the watch has ended.
 func (s *Stream) detach() {
-	queue := &s.listener.queue
-	queue.count(1)
-	s.wake = func() { queue.add(s) }
-	if w, ok := s.Writer.(detacher); ok {
-		s.finish = w.Detach()
-		s.park()
-		return
+	over := s.parking.begin(s.client.Writer, func() { s.parking.queue.add(s) })
+	if s.park(); over != nil {
+		<-over
 	}
-	over := make(chan struct{})
-	s.finish = func() { close(over) }
-	s.park()
-	<-over
 }
 
 // park arranges for the next event to wake the watch. After the call, another goroutine may own the
 // watch.
 func (s *Stream) park() {
 	s.source.Trim()
-	w, _ := s.resp.Body.(waker)
-	w.OnReady(s.wake)
+	w, _ := s.reader.resp.Body.(waker)
+	w.OnReady(s.parking.wake)
 }
 
 var woken = guard.At("woken watch")
@@ -77,7 +102,7 @@ func (s *Stream) unpark() {
 		}
 	})
 	if !returned {
-		s.Result.BrokenBy = guard.ErrPanicked
-		s.HangUp()
+		s.client.Result.BrokenBy = guard.ErrPanicked
+		s.client.HangUp()
 	}
 }

@@ -9,7 +9,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/proxy/flight"
-	"github.com/kuberelay/kuberelay/proxy/stream"
+	"github.com/kuberelay/kuberelay/proxy/frame"
 )
 
 // bufferSize is small, because a stream over HTTP/1.1 may hold its buffer for minutes while it
@@ -18,137 +18,148 @@ const bufferSize = 8 << 10
 
 var buffers = sync.Pool{New: func() any { return new([bufferSize]byte) }}
 
-// slowClient is how long a write to the client may take before the client counts as slow. If the
-// API server ends the stream after such a write, the client is taken to be the cause.
-const slowClient = 5 * time.Second
-
 // errEndedEarly means that a response ended cleanly although the stream is not over.
 var errEndedEarly = errors.New("the API server ended the stream before its time")
 
+// reader copies the bodies of a stream's responses to the client, and knows the client's position
+// in the stream.
+type reader struct {
+	client  *client
+	source  *forward.Source
+	outages *outages
+
+	resp         *http.Response // the last response that was accepted, if any
+	follower     follower       // nil if the stream cannot be resumed
+	frames       frame.Watch    // tracks frame boundaries if there is no follower
+	since        time.Time      // when reading from resp began
+	bytesAtStart int64          // how many bytes the client had received by then
+}
+
+// log returns the follower if it follows a log, and nil otherwise.
+func (r *reader) log() *followedLog {
+	log, _ := r.follower.(*followedLog)
+	return log
+}
+
+// progressed reports whether the client has received anything from the current response.
+func (r *reader) progressed() bool { return r.client.Result.Bytes > r.bytesAtStart }
+
+// read passes the body on. over is true at the stream's normal end. If over is false and there is
+// no error, the body is idle, and the stream can be parked.
+func (r *reader) read() (over bool, _ error) {
+	if r.follower == nil {
+		return r.readBytes()
+	}
+	return r.readFrames()
+}
+
 // readBytes passes on a stream that cannot be resumed. Everything that can be read without blocking
 // is sent before the next blocking read, so that no event waits in a buffer.
-func (s *Stream) readBytes() state {
+func (r *reader) readBytes() (over bool, err error) {
 	buf, _ := buffers.Get().(*[bufferSize]byte)
 	defer buffers.Put(buf)
-	var err error
-	if s.resp.ContentLength < 0 && !forward.Ready(s.resp.Body) { // send the header now, without waiting for the body
-		err = s.Flush()
+	if r.resp.ContentLength < 0 && !forward.Ready(r.resp.Body) { // send the header now, without waiting for the body
+		err = r.client.Flush()
 	}
-	for err == nil {
-		if idle(s.resp.Body) {
-			return parked
-		}
-		err = s.passBytes(buf[:])
+	for err == nil && !idle(r.resp.Body) {
+		err = r.passBytes(buf[:])
 	}
-	if err == io.EOF && !s.Result.WriteFailed {
-		return s.complete()
+	if err == io.EOF && !r.client.Result.WriteFailed {
+		return true, nil
 	}
-	l := &loss{err: err, cause: s.source.Cause()}
-	l.reason = s.resumeReason(err, l.cause)
-	if (l.reason == resumeLost || l.reason == resumeDown) && s.resp.StatusCode == http.StatusOK && resumeEnabled(s.Cluster) {
-		s.beginOutage(l)
-		s.endOutage(resumeImpossible)
-	}
-	return s.endEarly(err, l.cause, s.frames.Boundary())
+	return false, err
 }
 
 // passBytes reads once and writes what it has read. A stream that is being stopped is cut off after
 // its last complete frame.
-func (s *Stream) passBytes(buf []byte) error {
-	n, err := forward.ReadAvailable(s.resp.Body, buf)
+func (r *reader) passBytes(buf []byte) error {
+	n, err := forward.ReadAvailable(r.resp.Body, buf)
 	if n == 0 {
 		return err
 	}
-	if ended := flight.Ended(s.HTTP.Context()); ended != nil { // as in passFrames
+	if ended := flight.Ended(r.client.HTTP.Context()); ended != nil { // as in passFrames
 		return ended
 	}
 	p := buf[:n]
-	if s.control.Ending() != nil {
-		p = s.frames.Cut(p)
+	if r.client.control.Ending() != nil {
+		p = r.frames.Cut(p)
 	} else {
-		s.frames.Advance(p)
+		r.frames.Advance(p)
 	}
-	s.control.At(s.frames.Boundary(), false)
-	if err := s.Write(p); err != nil {
+	r.client.control.At(r.frames.Boundary(), false)
+	if err := r.client.Write(p); err != nil {
 		return err
 	}
 	switch {
-	case s.control.Ending() != nil && s.frames.Boundary():
+	case r.client.control.Ending() != nil && r.frames.Boundary():
 		return errDrained
-	case err == nil && s.resp.ContentLength != s.Result.Bytes:
-		return s.Flush()
+	case err == nil && r.resp.ContentLength != r.client.Result.Bytes:
+		return r.client.Flush()
 	}
 	return err
 }
 
 // attach starts reading from the accepted response, for a stream that has a follower.
-func (s *Stream) attach() state {
-	s.since, s.bytesAtStart = time.Now(), s.Result.Bytes
-	s.register(s.follower.Whole(), s.follower.Resumable())
-	if groups := groupsIfUnknown(s.Request); groups != nil {
+func (r *reader) attach() error {
+	r.since, r.bytesAtStart = time.Now(), r.client.Result.Bytes
+	r.client.register(r.source, r.follower.Whole(), r.follower.Resumable())
+	if groups := groupsIfUnknown(r.client.Request); groups != nil {
 		groups.RefreshSoon()
 	}
-	if mayBeCustom(s.Request) {
-		s.source.KeepCaches()
+	if mayBeCustom(r.client.Request) {
+		r.source.KeepCaches()
 	}
-	s.startReplayTimer()
-	if err := s.Flush(); err != nil { // send the header now, without waiting for an event
-		return s.interrupted(err)
-	}
-	return reading
+	r.log().startReplayTimer()
+	return r.client.Flush() // send the header now, without waiting for an event
 }
 
 // readFrames passes on complete frames, so that another API server can continue after any of them.
-func (s *Stream) readFrames() state {
-	buf := newFrameBuffer(s.resp.Body)
+func (r *reader) readFrames() (over bool, err error) {
+	buf := newFrameBuffer(r.resp.Body)
 	defer buf.release()
-	for buf.held > 0 || !idle(s.resp.Body) {
-		switch over, err := s.passFrames(&buf); {
-		case err != nil:
-			return s.interrupted(err)
-		case over:
-			return s.complete()
-		}
+	for err == nil && !over && (buf.held > 0 || !idle(r.resp.Body)) {
+		over, err = r.passFrames(&buf)
 	}
-	return parked
+	return over, err
 }
 
 // passFrames reads once, and sends the frames that are complete. over is true at the end of the
 // stream.
-func (s *Stream) passFrames(buf *frameBuffer) (over bool, _ error) {
-	read, full, readErr := buf.read(s.resp.Body)
-	if ended := flight.Ended(s.HTTP.Context()); ended != nil {
+func (r *reader) passFrames(buf *frameBuffer) (over bool, _ error) {
+	read, full, readErr := buf.read(r.resp.Body)
+	if ended := flight.Ended(r.client.HTTP.Context()); ended != nil {
 		// An event may have been read before the revocation interrupted the body.
 		return false, ended
 	}
-	log, isLog := s.follower.(*stream.Log)
-	over = !isLog && readErr == io.EOF && (s.clientSlow || s.follower.Over(time.Now()))
-	rest, err := s.pass(read, full && buf.pooled != nil)
+	log := r.log()
+	isLog := log != nil
+	over = !isLog && readErr == io.EOF && (r.client.slow || r.follower.Over(time.Now()))
+	rest, err := r.pass(read, full && buf.pooled != nil)
 	buf.keep(read[len(read)-rest:], full)
 	if isLog && readErr == io.EOF { // only now is it known whether the log has time stamps
 		over = log.Over(time.Now())
 	}
 	if err == nil && over && rest > 0 {
-		_, err = s.pass(buf.data[:rest], true)
+		_, err = r.pass(buf.data[:rest], true)
 	}
 	if err != nil {
 		return false, err
 	}
-	whole := s.follower.Whole()
-	s.control.At(whole, s.follower.Resumable())
+	whole := r.follower.Whole()
+	r.client.control.At(whole, r.follower.Resumable())
 	if whole && rest == 0 && !full {
 		buf.shrink()
 	}
-	s.resetReplayTimer()
+	log.resetReplayTimer()
 	switch {
 	case isLog && log.Full():
 		return true, nil
-	case whole && s.control.Ending() != nil:
+	case whole && r.client.control.Ending() != nil:
 		return false, errDrained
-	case whole && s.control.Leaving() != nil:
-		s.source.Canceler()(s.control.Leaving())
-		return false, s.control.Leaving()
-	case readErr == io.EOF && s.replay != nil:
+	case whole && r.client.control.Leaving() != nil:
+		r.source.Canceler()(r.client.control.Leaving())
+		return false, r.client.control.Leaving()
+	case readErr == io.EOF && isLog && log.replay != nil:
 		return false, errNoReplay
 	case over:
 		return true, nil
@@ -160,30 +171,17 @@ func (s *Stream) passFrames(buf *frameBuffer) (over bool, _ error) {
 
 // pass gives p to the follower and sends the result to the client. It returns how many bytes at the
 // end of p were not consumed. flush is true if no more bytes can be added to p.
-func (s *Stream) pass(p []byte, flush bool) (rest int, _ error) {
-	wasReplaying := s.replaying()
-	frames, rest, broken := s.follower.Pass(p, flush)
-	if len(frames) > 0 || wasReplaying && !s.replaying() && broken == nil {
-		s.confirm()
+func (r *reader) pass(p []byte, flush bool) (rest int, _ error) {
+	log := r.log()
+	wasReplaying := log.replaying()
+	frames, rest, broken := r.follower.Pass(p, flush)
+	if len(frames) > 0 || wasReplaying && !log.replaying() && broken == nil {
+		r.outages.confirm()
 	}
-	if err := s.send(frames); err != nil {
+	if err := r.client.send(frames); err != nil {
 		return rest, err
 	}
 	return rest, broken
-}
-
-// send writes to the client and flushes.
-func (s *Stream) send(p []byte) error {
-	if len(p) == 0 {
-		return nil
-	}
-	began := time.Now()
-	if err := s.Write(p); err != nil {
-		return err
-	}
-	err := s.Flush()
-	s.clientSlow = time.Since(began) > slowClient
-	return err
 }
 
 // frameBuffer holds the start of an incomplete frame. A stream that cannot be parked blocks in

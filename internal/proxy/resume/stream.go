@@ -7,8 +7,10 @@
 //	                      reading ⇄ parked (park.go)
 //	                      reading ⇄ resuming (resume.go) → ended
 //
-// Why a stream has lost its API server is in loss.go, and how that is counted in outage.go. Whether
-// a log's container has ended or restarted is in log_end.go and log_life.go.
+// The Stream itself has only the steps from one state to the next. Its parts do the work: [client]
+// writes to the client, [reader] copies a response, [search] looks for the next API server,
+// [outages] counts the losses, [parking] replaces a watch's goroutine, and [followedLog] knows
+// whether a log's container has ended or restarted.
 //
 // The stream reaches the API servers through a [forward.Source]. Package stream knows where
 // a stream can continue without losing or repeating an event or a line.
@@ -16,10 +18,8 @@ package resume
 
 import (
 	"net/http"
-	"time"
 
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
-	"github.com/kuberelay/kuberelay/proxy/flight"
 	"github.com/kuberelay/kuberelay/proxy/frame"
 	"github.com/kuberelay/kuberelay/proxy/stream"
 )
@@ -59,40 +59,25 @@ const (
 
 // Stream is a watch or a followed log on its way to a client. One goroutine at a time owns it.
 type Stream struct {
-	*forward.Request
-	listener *Listener
-	state    state
-	source   forward.Source
-	resp     *http.Response // the last response that was accepted, if any
-	control  *flight.Stream // lets the registry end the stream between two frames
+	state state
+	loss  *loss // set in the state resuming
 
-	frames  frame.Watch    // tracks frame boundaries if there is no follower
-	framing stream.Framing // the format of a watch's events, for an ERROR event of kuberelay's own
-
-	follower     follower    // nil if the stream cannot be resumed
-	since        time.Time   // when reading from resp began
-	bytesAtStart int64       // how many bytes the client had received by then
-	clientSlow   bool        // the last write to the client took longer than slowClient
-	refused      []string    // upstreams that refused to continue the stream with an ERROR event
-	replay       *time.Timer // runs while a log's lines are being replayed
-	began        time.Time   // of a log, by the API server's clock
-	doubts       int         // how often a log has ended without a new byte, though its container may not have
-	loss         *loss       // set in the state resuming
-	outage       *outage     // set until the next API server is known to continue the stream
-
-	// These fields are used once a watch has been parked.
-	wake   func()
-	finish func()  // completes the response
-	next   *Stream // the next stream in the workQueue
+	source  forward.Source
+	client  client
+	reader  reader
+	outages outages
+	parking parking
 }
 
 // Open begins a watch or a followed log. If the stream can be parked, Open also passes it on until
 // then. The caller has to call [Stream.Serve] next, and may do so on another goroutine.
 func (l *Listener) Open(r *forward.Request) *Stream {
-	s := &Stream{Request: r, listener: l, state: opening, source: forward.NewSource(r)}
+	s := &Stream{state: opening, source: forward.NewSource(r), client: client{Request: r, draining: l.draining}, parking: parking{queue: &l.queue}}
+	s.outages = outages{client: &s.client, source: &s.source}
+	s.reader = reader{client: &s.client, source: &s.source, outages: &s.outages}
 	handedOver := false
 	defer s.closeUnless(&handedOver)
-	if s.state = s.open(); s.state == reading && parks(s.resp.Body) {
+	if s.state = s.open(); s.state == reading && parks(s.reader.resp.Body) {
 		s.run()
 	}
 	handedOver = true
@@ -112,16 +97,28 @@ func (s *Stream) Serve() {
 // run passes the stream on until it is parked or has ended.
 func (s *Stream) run() {
 	for {
-		switch {
-		case s.state == reading && s.follower != nil:
-			s.state = s.readFrames()
-		case s.state == reading:
-			s.state = s.readBytes()
-		case s.state == resuming:
+		switch s.state {
+		case reading:
+			s.state = s.read()
+		case resuming:
 			s.state = s.resume()
 		default:
 			return
 		}
+	}
+}
+
+// read passes the current response on, and decides what follows.
+func (s *Stream) read() state {
+	switch over, err := s.reader.read(); {
+	case over:
+		return s.complete()
+	case err == nil:
+		return parked
+	case s.reader.follower == nil:
+		return s.endWithoutFollower(err)
+	default:
+		return s.interrupted(err)
 	}
 }
 
@@ -132,80 +129,82 @@ func (s *Stream) closeUnless(handedOver *bool) {
 		return
 	}
 	s.state = ended
-	if s.finish != nil {
-		defer s.finish()
-		defer s.listener.queue.count(-1)
-	}
+	defer s.parking.end()
 	defer s.source.Close()
-	s.stopReplayTimer()
-	s.confirm()
-	if s.resp != nil {
-		s.resp.Body.Close()
+	s.reader.log().stopReplayTimer()
+	s.outages.confirm()
+	if s.reader.resp != nil {
+		s.reader.resp.Body.Close()
 	}
 }
 
 // open gets the first response, and passes its header on.
 func (s *Stream) open() state {
-	if f := s.request(); f != nil {
+	follower := newFollower(s.client.Request, &s.source)
+	if f := s.request(follower); f != nil {
 		s.source.Leave()
-		s.Fail(*f)
+		s.client.Fail(*f)
 		return ended
 	}
 	s.source.Accept()
-	s.resp = s.source.Response()
-	if s.resp.StatusCode == http.StatusOK && s.resp.ContentLength < 0 {
-		s.framing, _ = stream.FramingOf(s.resp.Header.Get("Content-Type"), s.resp.Header.Get("Content-Encoding"))
+	resp := s.source.Response()
+	s.reader.resp = resp
+	if resp.StatusCode == http.StatusOK && resp.ContentLength < 0 {
+		s.client.framing, _ = stream.FramingOf(resp.Header.Get("Content-Type"), resp.Header.Get("Content-Encoding"))
 	}
-	if s.follower != nil && !s.canContinueWith(s.resp) {
-		s.follower = nil
+	if follower != nil && canContinue(follower, resp) {
+		s.reader.follower = follower
 	}
-	if _, ok := s.follower.(*stream.Log); ok {
-		s.began = dateOf(s.resp)
+	if log := s.reader.log(); log != nil {
+		log.began = dateOf(resp)
 	}
 	switch {
-	case !s.source.WriteHeader(s.follower != nil):
+	case !s.source.WriteHeader(s.reader.follower != nil):
 		return ended
-	case s.follower != nil:
+	case s.reader.follower != nil:
 		return s.attach()
 	}
-	s.frames = frame.NewWatch(s.resp.Header.Get("Content-Type"), s.resp.Header.Get("Content-Encoding"))
-	s.register(true, false)
+	s.reader.frames = frame.NewWatch(resp.Header.Get("Content-Type"), resp.Header.Get("Content-Encoding"))
+	s.client.register(&s.source, true, false)
+	return reading
+}
+
+// attach begins the state reading for a stream that has a follower.
+func (s *Stream) attach() state {
+	if err := s.reader.attach(); err != nil {
+		return s.interrupted(err)
+	}
 	return reading
 }
 
 // request sends the request with the follower's query. If the API server may have refused the
 // parameters that the follower added, request sends the client's original query next.
-func (s *Stream) request() *forward.Failure {
-	own := s.HTTP.URL.RawQuery
-	if s.follower = newFollower(s.Request); s.follower == nil {
+func (s *Stream) request(follower follower) *forward.Failure {
+	own := s.client.HTTP.URL.RawQuery
+	if follower == nil {
 		return s.source.Open(own, nil)
 	}
-	s.Resumable = true
-	query, ok := s.follower.Query(s.Start)
+	s.client.Resumable = true
+	query, ok := follower.Query(s.client.Start)
 	if !ok {
 		query = own
 	}
 	var f *forward.Failure
-	switch follower := s.follower.(type) {
+	switch follower := follower.(type) {
 	case *stream.Watch:
 		f = s.source.Open(query, follower)
-	case *stream.Log:
-		f = s.openLog(follower, query)
+	case *followedLog:
+		f = follower.open(query)
 	}
 	if f != nil {
 		return f
 	}
 	switch s.source.Response().StatusCode {
 	case http.StatusBadRequest, http.StatusNotAcceptable, http.StatusUnprocessableEntity, http.StatusNotImplemented:
-		if s.follower.Plain() {
+		if follower.Plain() {
 			s.source.Reject()
 			return s.source.Repeat(own)
 		}
 	}
 	return nil
-}
-
-// canContinueWith reports whether the follower can read a response as the next part of the stream.
-func (s *Stream) canContinueWith(resp *http.Response) bool {
-	return resp.StatusCode == http.StatusOK && s.follower.Answer(resp.Header.Get("Content-Type"), resp.Header.Get("Content-Encoding"))
 }

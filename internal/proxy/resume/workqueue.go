@@ -45,7 +45,7 @@ func (w *workQueue) add(s *Stream) {
 	if w.first == nil {
 		w.first = s
 	} else {
-		w.last.next = s
+		w.last.parking.next = s
 	}
 	w.last = s
 	w.keepSpare()
@@ -87,7 +87,7 @@ func (w *workQueue) take(spare bool) *Stream {
 		w.spare = false
 	}
 	s := w.first
-	if w.first, s.next = s.next, nil; w.first == nil {
+	if w.first, s.parking.next = s.parking.next, nil; w.first == nil {
 		w.last = nil
 	} else {
 		w.keepSpare()

@@ -1,0 +1,60 @@
+package resume
+
+import (
+	"errors"
+	"time"
+
+	"github.com/kuberelay/kuberelay/internal/proxy/forward"
+	"github.com/kuberelay/kuberelay/internal/run/guard"
+	"github.com/kuberelay/kuberelay/proxy/stream"
+)
+
+// followedLog is the follower of a log. It adds to [stream.Log] what takes timers or further
+// requests. The methods in this file accept a nil receiver, which stands for any other stream.
+type followedLog struct {
+	*stream.Log
+	source    *forward.Source
+	container string      // as the client has named it; empty for the pod's first container
+	began     time.Time   // by the API server's clock
+	replay    *time.Timer // runs while lines are being replayed
+	doubts    int         // how often the log has ended without a new byte, though its container may not have
+}
+
+// A resumed log starts at a whole second, so the next API server replays lines that the client
+// already has. If those lines do not arrive, the log was rotated or the container was replaced.
+
+// replayTimeout is how long a log may be silent during the replay.
+const replayTimeout = 10 * time.Second
+
+var (
+	errNoReplay = errors.New("the lines that the client has did not come again")
+	replayTimer = guard.At("log replay timeout")
+)
+
+// replaying reports whether the API server has yet to replay lines that the client already has.
+func (l *followedLog) replaying() bool {
+	return l != nil && !l.Settled()
+}
+
+func (l *followedLog) startReplayTimer() {
+	if l.replaying() {
+		cancel := l.source.Canceler()
+		l.replay = replayTimer.After(replayTimeout, func() { cancel(errNoReplay) })
+	}
+}
+
+// resetReplayTimer is called after each read.
+func (l *followedLog) resetReplayTimer() {
+	if l.replaying() && l.replay != nil {
+		l.replay.Reset(replayTimeout)
+	} else {
+		l.stopReplayTimer()
+	}
+}
+
+func (l *followedLog) stopReplayTimer() {
+	if l != nil && l.replay != nil {
+		l.replay.Stop()
+		l.replay = nil
+	}
+}

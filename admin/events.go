@@ -34,11 +34,11 @@ const (
 // Event is something that an operator may want to know about.
 type Event struct {
 	At       time.Time `json:"at,omitzero"`
-	Kind     string    `json:"kind"` // one of the constants
+	Kind     string    `json:"kind"` // state, breaker, mismatch, reload, drain, revoke, grant, peer, isolated, route, credential, file or process
 	Cluster  string    `json:"cluster,omitempty"`
 	Upstream string    `json:"upstream,omitempty"`
 	Client   string    `json:"client,omitempty"`
-	Text     string    `json:"text"` // a sentence for operators, without the information in the other fields
+	Text     string    `json:"text"` // a sentence for operators, which does not repeat the other fields
 }
 
 // Events keeps the latest 200 events. The zero value is ready to use; a nil

@@ -8,7 +8,7 @@ import (
 
 // FileStatus is a file or a socket that the process relies on.
 type FileStatus struct {
-	What     string `json:"what"` // as the label of kuberelay_file_failing
+	What     string `json:"what"` // the kind of file, as in the metrics
 	Path     string `json:"path"`
 	Error    string `json:"error,omitempty"`    // why it cannot be used; it is tried again every second
 	Restored uint64 `json:"restored,omitempty"` // how often it was deleted or changed, and then made anew

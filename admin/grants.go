@@ -13,15 +13,15 @@ import (
 // GrantStatus is a grant on request: requested by a client, or in effect.
 type GrantStatus struct {
 	Request    string    `json:"request"` // its ID
-	Client     string    `json:"client"`  // or CLIENT/PERSON
+	Client     string    `json:"client"`  // the client, or CLIENT/PERSON
 	Cluster    string    `json:"cluster"`
 	Policy     string    `json:"policy"`
 	Reason     string    `json:"reason"`
 	Since      time.Time `json:"since,omitzero"`
-	Until      time.Time `json:"until,omitzero"`       // when it ends or, while it waits, when the request lapses
-	For        string    `json:"for,omitempty"`        // for how long it is requested; absent: it is in effect
-	Approvals  int       `json:"approvals"`            // how many it needs
-	ApprovedBy []string  `json:"approvedBy,omitempty"` // operators
+	Until      time.Time `json:"until,omitzero"` // when it ends or, while it waits, when the request lapses
+	For        string    `json:"for,omitempty"`  // the requested duration; absent once it is in effect
+	Approvals  int       `json:"approvals"`      // how many it needs
+	ApprovedBy []string  `json:"approvedBy,omitempty"`
 
 	// Hosts is what an approval or a denial has done on each host. Only the answer to one has
 	// it, and only with gossip.

@@ -12,8 +12,8 @@ const EventIssuer = "issuer"
 // IssuerStatus is one OpenID Connect issuer that clients have.
 type IssuerStatus struct {
 	URL       string    `json:"url"`
-	Keys      int       `json:"keys"`               // that verify tokens now; with none, all are refused
-	FetchedAt time.Time `json:"fetchedAt,omitzero"` // of the keys; absent if they never were
+	Keys      int       `json:"keys"`               // how many keys verify tokens now
+	FetchedAt time.Time `json:"fetchedAt,omitzero"` // when the keys were last fetched
 	ExpiresAt time.Time `json:"expiresAt,omitzero"` // until when the keys are used if no fetch succeeds
 	Error     string    `json:"error,omitempty"`    // why the last fetch failed
 }

@@ -15,31 +15,33 @@ type Status struct {
 	StartedAt     time.Time        `json:"startedAt,omitzero"`
 	UptimeSeconds int64            `json:"uptimeSeconds"`
 	Draining      bool             `json:"draining,omitempty"` // the process is stopping
-	Stalled       []StallStatus    `json:"stalled,omitempty"`  // parts of the process that are stuck; see [StallStatus]
+	Stalled       []StallStatus    `json:"stalled,omitempty"`  // parts of the process that are stuck
 	Clusters      []ClusterStatus  `json:"clusters"`
 	Listeners     []ListenerStatus `json:"listeners"`
 	InFlight      InFlightStatus   `json:"inFlight"`
-	Traffic       *TrafficStatus   `json:"traffic,omitempty"`    // absent in the first five seconds
+	Traffic       *TrafficStatus   `json:"traffic,omitempty"`    // counts for each interval of the last five minutes, the oldest first; absent in the first five seconds
 	AdminError    string           `json:"adminError,omitempty"` // why the admin address no longer serves; the control socket still does
 	Files         []FileStatus     `json:"files,omitempty"`      // those that cannot be used; see also Audit
 
-	Certificates []CertificateStatus `json:"certificates,omitempty"` // those in use, with their expiry
+	Certificates []CertificateStatus `json:"certificates,omitempty"` // those in use
 
-	// Of kuberelay serve.
+	// Only kuberelay serve has the following.
+
 	DrainedSince time.Time          `json:"drainedSince,omitzero"`  // when an operator took this host out of use
 	Config       *ConfigStatus      `json:"config,omitempty"`       // absent without a configuration file
 	Clients      []ClientStatus     `json:"clients"`                // at most 1000, those with usage first
-	ClientsTotal int                `json:"clientsTotal,omitempty"` // configured, listed or not
+	ClientsTotal int                `json:"clientsTotal,omitempty"` // including those that are not listed
 	Credentials  []CredentialStatus `json:"credentials"`
 	Issuers      []IssuerStatus     `json:"issuers,omitempty"`
-	Grants       []GrantStatus      `json:"grants"`                 // on request: waiting or in effect
+	Grants       []GrantStatus      `json:"grants"`                 // grants on request that wait or are in effect
 	Audit        *AuditStatus       `json:"audit,omitempty"`        // absent without an audit log
 	WebhookError string             `json:"webhookError,omitempty"` // why the webhook has not accepted the latest notice
-	Shells       []ShellStatus      `json:"shells,omitempty"`       // at most 1000, the oldest first
-	ShellsTotal  int                `json:"shellsTotal,omitempty"`  // running, listed or not
+	Shells       []ShellStatus      `json:"shells,omitempty"`       // who is in which pod: at most 1000, the oldest first
+	ShellsTotal  int                `json:"shellsTotal,omitempty"`  // including those that are not listed
 	Recording    *RecordingStatus   `json:"recording,omitempty"`    // absent without recording.directory
 
-	// Of a process with peers.
+	// Only a process with peers has the following.
+
 	Peers          []PeerStatus  `json:"peers"`
 	RemovedHosts   []RemovedHost `json:"removedHosts,omitempty"`   // the latest first
 	Isolated       bool          `json:"isolated,omitempty"`       // most peers reach what this process does not
@@ -49,15 +51,15 @@ type Status struct {
 	AbsentPeers    []AbsentPeer  `json:"absentPeers,omitempty"`    // those that decisions do not reach, and why
 	Relay          *RelayStatus  `json:"relay,omitempty"`          // absent without gossip.relay
 
-	Events []Event `json:"events"` // the latest first; see [Events]
+	Events []Event `json:"events"` // the last 200, the latest first
 }
 
 // StallStatus is a part of the process that is stuck, because of a bug in
 // kuberelay or a hanging disk. A restart helps. The status of that part, and of
 // parts that share a lock with it, may be out of date since then.
 type StallStatus struct {
-	What  string    `json:"what"`           // as the label of kuberelay_stalled
-	Part  string    `json:"part,omitempty"` // of it
+	What  string    `json:"what"` // the part, as in the metrics
+	Part  string    `json:"part,omitempty"`
 	Since time.Time `json:"since,omitzero"`
 }
 
@@ -73,10 +75,10 @@ func (s StallStatus) Name() string {
 type ClusterStatus struct {
 	Name      string           `json:"name"`
 	Ready     bool             `json:"ready"`            // it has a usable upstream
-	Reason    string           `json:"reason,omitempty"` // why not
-	Policy    string           `json:"policy,omitempty"` // of the balancer
+	Reason    string           `json:"reason,omitempty"` // why it is not ready
+	Policy    string           `json:"policy,omitempty"` // the balancer's policy
 	Upstreams []UpstreamStatus `json:"upstreams"`
-	// APIVersion is that of the upstreams which get the requests while versions differ.
+	// APIVersion is the version of the upstreams that get the requests while versions differ.
 	APIVersion string `json:"apiVersion,omitempty"`
 }
 
@@ -101,27 +103,26 @@ const (
 type UpstreamStatus struct {
 	ID        string    `json:"id"`
 	URL       string    `json:"url"`    // without user information
-	Source    string    `json:"source"` // kubeconfig, flag or discovered
+	Source    string    `json:"source"` // kubeconfig, flag (also for servers in the file) or discovered
 	State     string    `json:"state"`  // READY, SUSPECT, DEGRADED, DOWN or MISCONFIGURED
 	Since     time.Time `json:"since,omitzero"`
-	Reason    string    `json:"reason,omitempty"` // of the state
+	Reason    string    `json:"reason,omitempty"` // why it is in that state
 	Breaker   string    `json:"breaker"`          // closed, half-open or open
 	Draining  bool      `json:"draining,omitempty"`
 	InFlight  int64     `json:"inFlight"` // short requests
 	Streams   int64     `json:"streams"`  // watches, log follows, upgrades
-	Weight    float64   `json:"weight"`   // 0 … 1; below 1 during slow start
+	Weight    float64   `json:"weight"`   // 1 for a full share of new requests, less during slow start
 	LastProbe time.Time `json:"lastProbe,omitzero"`
-	LastError string    `json:"lastError,omitempty"` // of the last failed probe
-	Latency   []float64 `json:"latency"`             // see [UpstreamMetrics.Latency]
+	LastError string    `json:"lastError,omitempty"` // why the last failed probe failed
+	Latency   []float64 `json:"latency"`             // for each 5 s of the last five minutes, the oldest first: the 90th percentile of the time to first byte in milliseconds, or 0 without answers
 
 	Name       string `json:"name,omitempty"`       // host:port of the DNS name of which ID is one of several addresses
 	Unlisted   bool   `json:"unlisted,omitempty"`   // the name no longer has this address
 	Version    string `json:"version,omitempty"`    // as last read from /version, such as v1.34.3
 	APIVersion string `json:"apiVersion,omitempty"` // the version whose API it serves, such as 1.34; older if it emulates one
 
-	// Through is the peer through which this host reaches the API server at URL; "": directly.
-	// Such a route is listed after the direct ones while it is in use, with the ID
-	// "HOST:PORT through PEER".
+	// Through is the peer through which this host reaches the API server at URL. Such a route is
+	// listed while it is in use, with the ID "HOST:PORT through PEER".
 	Through string `json:"through,omitempty"`
 }
 
@@ -136,20 +137,20 @@ func (u UpstreamStatus) Runs() string {
 // ListenerStatus is one address that clients can connect to.
 type ListenerStatus struct {
 	Name    string `json:"name"`
-	Address string `json:"address"` // as bound: with the port in use
+	Address string `json:"address"` // the bound address, with the port in use
 	Mode    string `json:"mode"`    // single, shared, passthrough or connect
-	Cluster string `json:"cluster"` // served at /
+	Cluster string `json:"cluster"` // the cluster that is served at /
 
 	Identify []string `json:"identify,omitempty"` // how a shared listener identifies clients: uid, bearer, certificate, oidc
 	TLS      bool     `json:"tls"`
 
-	AdvertiseURL string `json:"advertiseURL,omitempty"` // at which clients on other machines reach it
-	Connections  int    `json:"connections,omitempty"`  // open now
+	AdvertiseURL string `json:"advertiseURL,omitempty"` // where clients on other machines reach it
+	Connections  int    `json:"connections,omitempty"`  // how many are open
 }
 
 // InFlightStatus counts what is in flight, in all clusters together.
 type InFlightStatus struct {
-	Requests int64 `json:"requests"` // short ones
+	Requests int64 `json:"requests"` // short requests
 	Watches  int64 `json:"watches"`
 	Logs     int64 `json:"logs"`
 	Upgrades int64 `json:"upgrades"`

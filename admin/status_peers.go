@@ -31,26 +31,25 @@ type PeerStatus struct {
 	State        string              `json:"state"`                  // alive, dead, left or removed
 	Drained      bool                `json:"drained,omitempty"`      // an operator has taken it out of use
 	Version      string              `json:"version,omitempty"`
-	ConfigHash   string              `json:"configHash,omitempty"`   // as ConfigStatus.Hash
-	KeyIDs       []string            `json:"keyIDs"`                 // of its gossip keys, the one it encrypts with first; never the keys
+	ConfigHash   string              `json:"configHash,omitempty"`   // the hash of its configuration
+	KeyIDs       []string            `json:"keyIDs"`                 // the IDs of its gossip keys; it encrypts with the first
 	AdminAddress string              `json:"adminAddress,omitempty"` // host:port of its admin server
 	LastHeard    time.Time           `json:"lastHeard,omitzero"`
-	UDP          string              `json:"udp"` // ok, blocked or unknown
-	Observations []ObservationStatus `json:"observations"`
-	Load         *PeerLoad           `json:"load,omitempty"` // at most half a minute old; absent for this instance, whose load is at the top
+	UDP          string              `json:"udp"`            // ok, blocked or unknown
+	Observations []ObservationStatus `json:"observations"`   // its view of the API servers
+	Load         *PeerLoad           `json:"load,omitempty"` // at most half a minute old; absent for this instance
 
 	// ClockOffsetSeconds is how far its clock is ahead of this instance's, or behind if it is
 	// negative. It is absent if the two differ by at most five seconds.
 	ClockOffsetSeconds int64 `json:"clockOffsetSeconds,omitempty"`
 
-	// Services has the advertiseURL of each of its listeners that has one, by name; absent for
-	// this instance, whose listeners are at the top.
+	// Services are the advertiseURLs of its listeners, by name; absent for this instance.
 	Services map[string]string `json:"services,omitempty"`
 
-	// ConfigDiffersIn names the sections in which its configuration differs from this instance's,
-	// and ConfigChangedAt is its [ConfigStatus.ChangedAt]. Both are absent for v0.2.0 and earlier.
-	ConfigDiffersIn []string  `json:"configDiffersIn,omitempty"`
-	ConfigChangedAt time.Time `json:"configChangedAt,omitzero"`
+	// Peers of v0.2.0 and earlier lack the following.
+
+	ConfigDiffersIn []string  `json:"configDiffersIn,omitempty"` // the sections in which its configuration differs from this instance's
+	ConfigChangedAt time.Time `json:"configChangedAt,omitzero"`  // when its configuration last changed
 }
 
 // ClockDifference describes ClockOffsetSeconds, as in "10m0s behind".
@@ -88,9 +87,9 @@ type PeerLoad struct {
 type ObservationStatus struct {
 	Cluster  string    `json:"cluster"`
 	Upstream string    `json:"upstream"`
-	State    string    `json:"state"` // as UpstreamStatus.State
+	State    string    `json:"state"`
 	Since    time.Time `json:"since,omitzero"`
-	Through  string    `json:"through,omitempty"` // the peer through which it goes, as its direct route is DOWN; State is by this route
+	Through  string    `json:"through,omitempty"` // the peer through which it reaches the server; State is that of this route
 }
 
 // tidyPeers is the part of tidy that concerns peers.

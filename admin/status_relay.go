@@ -5,10 +5,10 @@ import "time"
 // RelayStatus is this host's relay. The routes through peers that it uses are among the
 // upstreams: see [UpstreamStatus.Through].
 type RelayStatus struct {
-	Address     string            `json:"address"`         // as bound
+	Address     string            `json:"address"`         // the bound address
 	Error       string            `json:"error,omitempty"` // why it does not listen; it keeps trying
-	Expires     time.Time         `json:"expires"`         // its certificate
-	Connections int               `json:"connections"`     // that peers have through this host
+	Expires     time.Time         `json:"expires"`         // when its certificate expires
+	Connections int               `json:"connections"`     // how many connections peers have through this host
 	Peers       []RelayPeerStatus `json:"peers"`           // the live ones that have a relay
 }
 

@@ -15,12 +15,11 @@ const maxClients = 1000
 // to replace it.
 type ConfigStatus struct {
 	File       string        `json:"file"`
-	Hash       string        `json:"hash,omitempty"`       // of its clusters, credentials, policies and clients, to compare hosts
+	Hash       string        `json:"hash,omitempty"`       // the hash of the sections that must be equal on all hosts
 	FileHash   string        `json:"fileHash,omitempty"`   // SHA-256 of the current file, in hex
-	LoadedAt   time.Time     `json:"loadedAt,omitzero"`    // of the current file
-	LastReload *ReloadStatus `json:"lastReload,omitempty"` // absent before the first
-	// ChangedAt is when a reload last changed Hash. Before that, it is the time of the file that
-	// the process started with.
+	LoadedAt   time.Time     `json:"loadedAt,omitzero"`    // when the current file was loaded
+	LastReload *ReloadStatus `json:"lastReload,omitempty"` // absent before the first reload
+	// ChangedAt is when a reload last changed Hash. Before the first, it is the file's time.
 	ChangedAt time.Time `json:"changedAt,omitzero"`
 	// NeedRestart are the fields whose change takes effect at the next restart.
 	NeedRestart []string `json:"needRestart,omitempty"`
@@ -30,7 +29,7 @@ type ConfigStatus struct {
 type ReloadStatus struct {
 	At    time.Time `json:"at,omitzero"`
 	OK    bool      `json:"ok"`
-	Error string    `json:"error,omitempty"` // one problem a line
+	Error string    `json:"error,omitempty"` // one problem on each line
 }
 
 // ClientStatus is one configured client.
@@ -41,14 +40,14 @@ type ClientStatus struct {
 	Upgrades     int64     `json:"upgrades"`
 	Requests     uint64    `json:"requests"` // since the process started
 	Revoked      bool      `json:"revoked,omitempty"`
-	RevokedUntil time.Time `json:"revokedUntil,omitzero"` // absent: until it is lifted
+	RevokedUntil time.Time `json:"revokedUntil,omitzero"` // absent if the revocation lasts until it is lifted
 	LastSeen     time.Time `json:"lastSeen,omitzero"`
 }
 
 // CredentialStatus is one configured credential, or that of a kubeconfig, without its secret.
 type CredentialStatus struct {
 	Name      string    `json:"name"`
-	ExpiresAt time.Time `json:"expiresAt,omitzero"` // absent if it does not, or if that is unknown
+	ExpiresAt time.Time `json:"expiresAt,omitzero"` // absent if it never expires, or if that is unknown
 	Error     string    `json:"error,omitempty"`    // why it cannot be obtained or renewed, or is not accepted
 	Refused   bool      `json:"refused,omitempty"`  // a cluster does not accept it; Error names the clusters
 	FromFile  bool      `json:"fromFile,omitempty"` // it expires, and kuberelay does not renew it
@@ -56,9 +55,9 @@ type CredentialStatus struct {
 
 // AuditStatus is whether audit events can be written.
 type AuditStatus struct {
-	Blocks      bool   `json:"blocks"`                // while they cannot, requests that change something are refused
-	BlocksReads bool   `json:"blocksReads,omitempty"` // and so are all others
-	Error       string `json:"error,omitempty"`       // why the last event was not written; absent if it was
+	Blocks      bool   `json:"blocks"`                // requests that change something are refused while events cannot be written
+	BlocksReads bool   `json:"blocksReads,omitempty"` // all other requests are refused then, too
+	Error       string `json:"error,omitempty"`       // why the last event was not written
 }
 
 // tidyServe is the part of tidy that concerns kuberelay serve.

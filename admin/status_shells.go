@@ -25,11 +25,11 @@ type ShellStatus struct {
 // RecordingStatus is whether shells can be recorded.
 type RecordingStatus struct {
 	Directory string `json:"directory"`
-	Bytes     int64  `json:"bytes"`              // of all recordings
-	MaxBytes  int64  `json:"maxBytes,omitempty"` // absent: no limit
-	FreeBytes int64  `json:"freeBytes"`          // of the file system; below 0: not known
-	Blocks    bool   `json:"blocks"`             // while they cannot be recorded, shells are refused
-	Error     string `json:"error,omitempty"`    // why they cannot; absent if they can
+	Bytes     int64  `json:"bytes"`              // the size of all recordings
+	MaxBytes  int64  `json:"maxBytes,omitempty"` // absent if there is no limit
+	FreeBytes int64  `json:"freeBytes"`          // the free space on the file system; negative if it is unknown
+	Blocks    bool   `json:"blocks"`             // shells are refused while they cannot be recorded
+	Error     string `json:"error,omitempty"`    // why shells cannot be recorded
 }
 
 // tidyShells is the part of tidy that concerns shells.

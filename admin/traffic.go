@@ -11,9 +11,9 @@ import (
 // the oldest first. See [Metrics.Totals] for what is counted.
 type TrafficStatus struct {
 	IntervalSeconds int      `json:"intervalSeconds"`
-	Requests        []uint64 `json:"requests"`
-	Errors          []uint64 `json:"errors"`
-	Failovers       []uint64 `json:"failovers"`
+	Requests        []uint64 `json:"requests"`  // streams count when they end
+	Errors          []uint64 `json:"errors"`    // answers with 5xx
+	Failovers       []uint64 `json:"failovers"` // retries, won hedges and resumed streams that a server's failure or drain caused
 }
 
 // Totals returns counts since the start: the requests of kuberelay_requests_total; those

@@ -121,6 +121,12 @@ func (l *Log) carry() error {
 	return nil
 }
 
+// The annotations of the event that marks a gap.
+const (
+	annotationLost    = "kuberelay/events-lost"  // in an event with the verb gap, how many events could not be written
+	annotationDeleted = "kuberelay/file-deleted" // in an event with the verb gap, whether the log's file was deleted
+)
+
 // recordGap writes an event about what the log lacks, if anything. It returns true once that
 // was a deleted file.
 func (l *Log) recordGap() (deleted bool) {
@@ -132,7 +138,7 @@ func (l *Log) recordGap() (deleted bool) {
 	now := time.Now()
 	e := Event{
 		Stage: StageResponseComplete, AuditID: uuid.NewString(), Verb: "gap", User: User{Username: "kuberelay"}, RequestReceived: now, Timestamp: now,
-		Annotations: []Annotation{{"kuberelay/events-lost", strconv.Itoa(l.gap.lost)}, {"kuberelay/file-deleted", strconv.FormatBool(l.gap.deleted)}},
+		Annotations: []Annotation{{annotationLost, strconv.Itoa(l.gap.lost)}, {annotationDeleted, strconv.FormatBool(l.gap.deleted)}},
 	}
 	text := line{host: l.options.Host}
 	text.encode(&e)

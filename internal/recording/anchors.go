@@ -12,15 +12,15 @@ import (
 
 // The annotations of an audit event about a recording. The last two name an entry of an index.
 const (
-	AnnotationFile      = "kuberelay/recording"
-	AnnotationHash      = "kuberelay/recording-sha256"
-	AnnotationFailure   = "kuberelay/recording-failure"
-	AnnotationChain     = "kuberelay/recording-chain"
-	AnnotationDirectory = "kuberelay/recording-directory"
-
-	// annotationHost is in every event that package audit writes.
-	annotationHost = "kuberelay/host"
+	AnnotationFile      = "kuberelay/recording"           // the file of a recording
+	AnnotationHash      = "kuberelay/recording-sha256"    // the hash of that file
+	AnnotationFailure   = "kuberelay/recording-failure"   // why the recording is incomplete
+	AnnotationChain     = "kuberelay/recording-chain"     // its entry in the index
+	AnnotationDirectory = "kuberelay/recording-directory" // its directory
 )
+
+// annotationHost is in every event that package audit writes.
+const annotationHost = "kuberelay/host" // the host that wrote the event: its gossip.nodeName, or else its host name
 
 // anchors are the index entries that audit events name. Each directory of each host has its own chain.
 type anchors map[chainName]*chainAnchors

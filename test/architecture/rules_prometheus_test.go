@@ -80,26 +80,13 @@ func dashboardPanels(t *testing.T) []dashboardPanel {
 	return file.Panels
 }
 
-// documentedMetrics are the metrics of docs/metrics.md, which a test of admin
-// compares with the program, and their labels; histograms as their series.
-// That test leaves out those of other packages, so their names are looked up in the source here.
+// documentedMetrics are the metrics of docs/metrics.md, which is generated from the source, and
+// their labels; histograms as their series.
 func documentedMetrics(t *testing.T) map[string][]string {
 	t.Helper()
-	metrics, gossipSource := map[string][]string{}, readText(t, "gossip/metrics.go")
+	metrics := map[string][]string{}
 	row := regexp.MustCompile("(?m)^\\| `(kuberelay_[a-z_]+)` \\| ([a-z]+) \\|([a-z, ]*)\\| \\S")
 	for _, m := range row.FindAllStringSubmatch(readText(t, metricsDoc), -1) {
-		if name, ok := strings.CutPrefix(m[1], "kuberelay_gossip_"); ok && !strings.Contains(gossipSource, `"`+name+`"`) {
-			t.Errorf("%s lists %s, which is not in gossip/metrics.go", metricsDoc, m[1])
-		}
-		for prefix, source := range map[string]string{
-			"kuberelay_passthrough_": "internal/passthrough/record.go",
-			"kuberelay_relay":        "internal/relay/metrics.go",
-			"kuberelay_recording":    "internal/recording/metrics.go",
-		} {
-			if strings.HasPrefix(m[1], prefix) && !strings.Contains(readText(t, source), `"`+m[1]+`"`) {
-				t.Errorf("%s lists %s, which is not in %s", metricsDoc, m[1], source)
-			}
-		}
 		labels := strings.Split(strings.TrimSpace(m[3]), ", ")
 		if m[2] != "histogram" {
 			metrics[m[1]] = labels

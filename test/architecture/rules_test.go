@@ -125,7 +125,7 @@ var imports = map[string][]string{
 
 	"internal/cmd/manpages": {"cli"},
 	"internal/cmd/schemagen": {"internal/recording",
-		"audit", "auth", "auth/identify", "auth/policy", "config", "proxy/hedge", "proxy/stream",
+		"admin", "audit", "auth", "auth/identify", "auth/policy", "config", "proxy/hedge", "proxy/stream",
 		"internal/text/strictyaml",
 	},
 	"internal/cmd/testcount": {},

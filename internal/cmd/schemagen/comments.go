@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"go/ast"
 	"go/parser"
 	"go/token"
@@ -21,6 +22,8 @@ type comments struct {
 	root string
 	// quote surrounds the names of fields in a description.
 	quote string
+	// name returns the name that a field has for the reader, or "" if it has none.
+	name func(reflect.StructField) string
 	// types and fields are keyed by package path, type name and, for fields,
 	// field name.
 	types, fields map[string]string
@@ -28,7 +31,7 @@ type comments struct {
 }
 
 func newComments(root, quote string) *comments {
-	return &comments{root: root, quote: quote, types: map[string]string{}, fields: map[string]string{}, read: map[string]bool{}}
+	return &comments{root: root, quote: quote, name: strictyaml.Name, types: map[string]string{}, fields: map[string]string{}, read: map[string]bool{}}
 }
 
 // load reads the package of t.
@@ -82,12 +85,13 @@ func (c *comments) add(pkg string, file *ast.File) {
 	}
 }
 
-// addFields records the comment of each field. A field without one gets the
-// comment of the field above it, if that mentions it.
+// addFields records the comment of each field: the one above it, or else the
+// one at the end of its line. A field without any gets the comment of the field
+// above it, if that mentions it.
 func (c *comments) addFields(key string, s *ast.StructType) {
 	above := ""
 	for _, f := range s.Fields.List {
-		text := f.Doc.Text()
+		text := cmp.Or(f.Doc.Text(), f.Comment.Text())
 		for _, name := range f.Names {
 			if text == "" && regexp.MustCompile(`\b`+name.Name+`\b`).MatchString(above) {
 				text = above
@@ -114,14 +118,14 @@ func (c *comments) description(comment string, t reflect.Type) string {
 	text := strings.Join(strings.Fields(comment), " ")
 	text = link.ReplaceAllString(text, "$1")
 	for f := range t.Fields() {
-		if strictyaml.Name(f) == "" {
+		if c.name(f) == "" {
 			continue
 		}
 		pattern := `\b` + f.Name + `\b`
 		if f.Name == "TLS" { // Except at its beginning, the comment means the protocol.
 			pattern = "^" + pattern
 		}
-		text = regexp.MustCompile(pattern).ReplaceAllString(text, c.quote+strictyaml.Name(f)+c.quote)
+		text = regexp.MustCompile(pattern).ReplaceAllString(text, c.quote+c.name(f)+c.quote)
 	}
 	return text
 }

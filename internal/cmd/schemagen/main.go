@@ -1,10 +1,10 @@
-// Schemagen prints the JSON Schema (draft 2020-12) of the configuration file,
-// or with -markdown the reference documentation. The descriptions are the
-// comments of the Go structs' fields, so it needs the source: run it in the
-// module's root.
+// Schemagen prints the JSON Schema (draft 2020-12) of the configuration file. With -docs, it
+// rewrites the generated parts of the manual instead: the reference of the configuration file, and
+// the lists of metrics, audit annotations and status fields. The descriptions are the comments and
+// help texts in the source, so run it in the module's root, as go generate ./config does:
 //
 //	go run ./internal/cmd/schemagen > config/schema.json
-//	go run ./internal/cmd/schemagen -markdown > docs/configuration.md
+//	go run ./internal/cmd/schemagen -docs
 package main
 
 import (
@@ -14,13 +14,15 @@ import (
 )
 
 func main() {
-	markdown := flag.Bool("markdown", false, "print docs/configuration.md instead")
+	docs := flag.Bool("docs", false, "rewrite the generated parts of the manual instead")
 	flag.Parse()
-	write := generate
-	if *markdown {
-		write = document
+	var err error
+	if *docs {
+		err = updateManual(".")
+	} else {
+		err = generate(os.Stdout, ".")
 	}
-	if err := write(os.Stdout, "."); err != nil {
+	if err != nil {
 		fmt.Fprintln(os.Stderr, "schemagen:", err)
 		os.Exit(1)
 	}

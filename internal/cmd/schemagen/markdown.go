@@ -4,8 +4,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"os"
-	"path/filepath"
 	"reflect"
 	"regexp"
 	"slices"
@@ -23,9 +21,9 @@ type page struct {
 
 const introduction = `# The configuration file
 
-The reference for ` + "`kuberelay serve --config=FILE`" + `, generated from the source; [serve.md](serve.md) is the tutorial. The file is strict YAML: unknown fields, wrong types, durations without a unit and empty values are errors, and ` + "`kuberelay check`" + ` lists them all with their lines. ` + "`kuberelay schema`" + ` prints a JSON Schema for editors. The file holds no secrets, only their paths.
+Look up any field of the file for ` + "`kuberelay serve --config=FILE`" + ` here. The page is generated from the source. For a first file, [run ` + "`kuberelay init`" + `](serve.md); [this example](https://github.com/kuberelay/kuberelay/blob/main/config/testdata/example.yaml) shows most sections in use.
 
-The settings' effects: [failover](failover.md), [streams](streams.md), [HTTP](http.md), [identity](identity.md), [policies](policies.md), [grants](grants.md), [audit](audit.md), [gossip](gossip.md), [runbooks](runbooks.md).
+The file is strict YAML: unknown fields, wrong types, durations without a unit and empty values are errors, and ` + "`kuberelay check`" + ` lists them all with their lines. ` + "`kuberelay schema`" + ` prints a JSON Schema for editors. The file holds no secrets, only their paths.
 
 `
 
@@ -36,16 +34,11 @@ func document(w io.Writer, root string) error {
 	if err != nil {
 		return err
 	}
-	example, err := os.ReadFile(filepath.Join(root, "config", "testdata", "example.yaml"))
-	if err != nil {
-		return err
-	}
 	p := page{top: top, paths: map[string]string{}}
 	p.place(top, "")
 	var b strings.Builder
 	b.WriteString(introduction)
 	p.contents(&b)
-	fmt.Fprintf(&b, "\n## An example\n\n```yaml\n%s```\n", example)
 	b.WriteString("\n## The file\n\n")
 	p.table(&b, top)
 	for _, name := range p.order {
@@ -76,7 +69,7 @@ func (p *page) place(s *schema, at string) {
 
 // contents lists the sections, each with its subsections on the same line.
 func (p *page) contents(b *strings.Builder) {
-	b.WriteString("- [an example](#an-example)\n- [the file](#the-file)")
+	b.WriteString("- [the file](#the-file)")
 	separator := ""
 	for _, name := range p.order {
 		path := p.paths[name]

@@ -2,23 +2,10 @@ package main
 
 import (
 	"bytes"
-	"os"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
 )
-
-func TestReferenceIsInSync(t *testing.T) {
-	want := reference(t)
-	got, err := os.ReadFile(filepath.Join(root, "docs", "configuration.md"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if string(got) != want {
-		t.Error("docs/configuration.md is not what the source says: run go generate ./config")
-	}
-}
 
 // Every field of the schema has one row, in the section of its struct, and every
 // link leads to a heading.

@@ -113,6 +113,12 @@ func (s *Service) textOf(g Grant) string {
 	return "no longer has " + g.Policy
 }
 
+// The annotations that only the events of writeAudit have.
+const (
+	annotationUntil      = "kuberelay/grant-until"       // when the grant ends
+	annotationApprovedBy = "kuberelay/grant-approved-by" // the approvers of a grant on request
+)
+
 // writeAudit writes an audit event about a grant on request that has begun or ended on this
 // host, whichever host has decided that. Requests and approvals have audit events of their own.
 func writeAudit(log *audit.Log, g Grant) {
@@ -126,8 +132,8 @@ func writeAudit(log *audit.Log, g Grant) {
 		Annotations: []audit.Annotation{
 			{Key: "kuberelay/client", Value: g.Client}, {Key: "kuberelay/cluster", Value: g.Cluster},
 			{Key: "kuberelay/grant", Value: g.Policy}, {Key: "kuberelay/grant-request", Value: g.ID},
-			{Key: "kuberelay/grant-reason", Value: g.Reason}, {Key: "kuberelay/grant-until", Value: g.Until.UTC().Format(time.RFC3339)},
-			{Key: "kuberelay/grant-approved-by", Value: strings.Join(g.ApprovedBy, ",")},
+			{Key: "kuberelay/grant-reason", Value: g.Reason}, {Key: annotationUntil, Value: g.Until.UTC().Format(time.RFC3339)},
+			{Key: annotationApprovedBy, Value: strings.Join(g.ApprovedBy, ",")},
 		},
 	})
 }

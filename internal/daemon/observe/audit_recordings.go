@@ -11,6 +11,8 @@ import (
 	"github.com/kuberelay/kuberelay/internal/recording"
 )
 
+const annotationRemoved = "kuberelay/recordings-removed" // how many recordings retention has removed
+
 // Recordings writes an audit event about an entry of the index of recordings that no request
 // has caused. That of a recording which a crash has left open has its shell's Audit-Id.
 func Recordings(log *audit.Log, n recording.Notice) {
@@ -28,7 +30,7 @@ func Recordings(log *audit.Log, n recording.Notice) {
 			audit.Annotation{Key: recording.AnnotationFailure, Value: s.Failure})
 	} else {
 		e.AuditID, e.Verb = uuid.NewString(), "remove"
-		e.Annotations = append(e.Annotations, audit.Annotation{Key: "kuberelay/recordings-removed", Value: strconv.Itoa(n.Removed)})
+		e.Annotations = append(e.Annotations, audit.Annotation{Key: annotationRemoved, Value: strconv.Itoa(n.Removed)})
 	}
 	_ = log.Write(&e) // which counts and logs the error
 }

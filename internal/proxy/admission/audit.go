@@ -15,47 +15,6 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/flight"
 )
 
-// The keys of the annotations in audit events. The first two are defined by Kubernetes.
-const (
-	annotationDecision    = "authorization.k8s.io/decision"
-	annotationReason      = "authorization.k8s.io/reason"
-	annotationClient      = "kuberelay/client"
-	annotationMethod      = "kuberelay/auth-method"
-	annotationEvidence    = "kuberelay/auth-id"
-	annotationListener    = "kuberelay/listener"
-	annotationCluster     = "kuberelay/cluster"
-	annotationUpstream    = "kuberelay/upstream"
-	annotationThrough     = "kuberelay/through" // the peer that relayed the connection
-	annotationCredential  = "kuberelay/credential"
-	annotationGeneration  = "kuberelay/credential-generation"
-	annotationAttempts    = "kuberelay/attempts"
-	annotationUpgrade     = "kuberelay/upgrade-protocol"
-	annotationResumed     = "kuberelay/resumed"      // the API servers that a stream used before the last one
-	annotationSharedWatch = "kuberelay/shared-watch" // the shared watch's Audit-ID at the API server
-	annotationBytes       = "kuberelay/bytes-out"
-	annotationCloseReason = "kuberelay/close-reason"
-	annotationCause       = "kuberelay/cause"
-	annotationRequests    = "kuberelay/requests"
-
-	// Annotations of an upgrade.
-	annotationBytesIn  = "kuberelay/bytes-in"
-	annotationDuration = "kuberelay/duration-seconds"
-	annotationPorts    = "kuberelay/ports"
-	annotationCommand  = "kuberelay/command"
-	annotationExitCode = "kuberelay/exit-code"
-
-	// Annotations of a request that starts containers.
-	annotationPod        = "kuberelay/pod"
-	annotationContainers = "kuberelay/containers"
-
-	// Annotations of a request for a grant.
-	annotationGrant        = "kuberelay/grant" // the grant's policy
-	annotationGrantFor     = "kuberelay/grant-for"
-	annotationGrantReason  = "kuberelay/grant-reason"
-	annotationGrantRequest = "kuberelay/grant-request" // the request's ID
-	annotationOperation    = "kuberelay/operation"     // as in the events of the control socket
-)
-
 // audit writes the only audit event of a request that admission answers itself. It returns false if
 // the event could not be written and the request must therefore have no effect. In that case the
 // client has been sent an error.

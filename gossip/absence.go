@@ -4,8 +4,10 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
+	"github.com/kuberelay/kuberelay/gossip/join"
 	"github.com/kuberelay/kuberelay/gossip/transport"
 )
 
@@ -50,32 +52,41 @@ var joinCauses = []struct {
 	{"broken pipe", CauseRejected},
 }
 
-func causeOf(join error) Cause {
+func causeOf(err error) Cause {
 	for _, c := range joinCauses {
-		if join != nil && strings.Contains(join.Error(), c.text) {
+		if err != nil && strings.Contains(err.Error(), c.text) {
 			return c.cause
 		}
 	}
 	return CauseSilent
 }
 
+// expectedPeers knows which peers should be in the mesh, and why some of them are not. The caller
+// of a method holds known.mu.
+type expectedPeers struct {
+	known   *meshState
+	allowed *transport.AllowList
+	search  *join.Search
+	names   atomic.Pointer[map[string]string] // see [Config.PeerNames]
+}
+
 // absences returns the known peers that are expected back, by name, and then the configured ones
-// that were never found. m.mu is held.
-func absences(m *Mesh, now time.Time) []Absence {
-	failed, unfound, all := m.search.Failures(), missing(m), []Absence{}
-	for _, p := range m.known.peers(now) {
+// that were never found.
+func (e *expectedPeers) absences(now time.Time) []Absence {
+	failed, unfound, all := e.search.Failures(), e.missing(), []Absence{}
+	for _, p := range e.known.peers(now) {
 		expected := p.State == PeerFailed || len(p.Services) > 0 || slices.Contains(unfound, p.Address)
 		unfound = slices.DeleteFunc(unfound, func(address string) bool { return address == p.Address })
-		own, cause := m.known.peerTable.peers[p.Name], causeOf(failed.Joins[p.Address])
+		own, cause := e.known.peerTable.peers[p.Name], causeOf(failed.Joins[p.Address])
 		switch {
 		case p.Removed, p.State != PeerAlive && !expected:
 			continue
-		case !m.allowed.Allows(own.address.Addr()): // it stays alive while it answers this node's connections
+		case !e.allowed.Allows(own.address.Addr()): // it stays alive while it answers this node's connections
 			cause = CauseNetwork
 		case p.State == PeerAlive:
 			continue
 		// Nobody joins a peer that has left, but it tries to join this node once in each interval.
-		case failed.Joins[p.Address] == nil && now.Sub(own.otherKey) < 2*m.profile.RejoinInterval:
+		case failed.Joins[p.Address] == nil && now.Sub(own.otherKey) < 2*e.search.Interval:
 			cause = CauseKey
 		case p.State == PeerLeft && (cause == CauseSilent || cause == CauseClosedPort):
 			cause = CauseLeft
@@ -84,7 +95,7 @@ func absences(m *Mesh, now time.Time) []Absence {
 	}
 	for _, address := range unfound {
 		if err := failed.Joins[address]; err != nil { // otherwise the first attempt is under way
-			all = append(all, Absence{(*m.peerNames.Load())[address], address, causeOf(err)})
+			all = append(all, Absence{(*e.names.Load())[address], address, causeOf(err)})
 		}
 	}
 	for _, entry := range failed.Lookups {
@@ -94,21 +105,21 @@ func absences(m *Mesh, now time.Time) []Absence {
 }
 
 // missing returns the addresses at which a peer is expected and has not been found. It leaves out
-// those whose node was removed or is known at another address. m.mu is held.
-func missing(m *Mesh) []string {
-	return slices.DeleteFunc(m.search.Missing(), func(address string) bool {
-		name := (*m.peerNames.Load())[address]
-		p := m.known.peerTable.peers[name]
-		return m.known.removedAt(address) || name != "" && m.known.removed(name) || p != nil && p.address.String() != address
+// those whose node was removed or is known at another address.
+func (e *expectedPeers) missing() []string {
+	return slices.DeleteFunc(e.search.Missing(), func(address string) bool {
+		name := (*e.names.Load())[address]
+		p := e.known.peerTable.peers[name]
+		return e.known.removedAt(address) || name != "" && e.known.removed(name) || p != nil && p.address.String() != address
 	})
 }
 
 // noteOtherKey notes that a message from an address could not be decrypted. Anyone can send one, so
-// it counts only for a known peer that is not alive.
-func noteOtherKey(m *Mesh, from netip.Addr) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	for _, p := range m.known.peerTable.peers {
+// it counts only for a known peer that is not alive. It locks mu itself.
+func (s *meshState) noteOtherKey(from netip.Addr) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, p := range s.peerTable.peers {
 		if p.state != PeerAlive && p.address.Addr() == from.Unmap() {
 			p.otherKey = time.Now()
 		}

@@ -45,8 +45,8 @@ func TestBothSidesKnowThatTheirKeysDifferUntilTheyAreTheSame(t *testing.T) {
 
 		b = start(t, named("b"), at(address), peersOf(a), otherKey, realTiming)
 		a.awaitAbsent(Absence{"b", address, CauseKey})
-		c := b.config
-		c.SecretKeyFiles = a.config.SecretKeyFiles
+		c := b.life.config
+		c.SecretKeyFiles = a.life.config.SecretKeyFiles
 		if err := b.Reload(c, false); err != nil {
 			t.Fatal(err)
 		}
@@ -72,7 +72,7 @@ func TestAPeerOutsideTheAllowedNetworks(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		a := advertising(t, "a")
 		b := advertising(t, "b", a)
-		c := a.config
+		c := a.life.config
 		c.AllowedCIDRs = []string{a.ip.String() + "/32"}
 		if err := a.Reload(c, false); err != nil {
 			t.Fatal(err)

@@ -18,7 +18,7 @@ func clockPayload(now time.Time) []byte {
 
 // compareClock notes how far a peer's clock is from this node's, and logs when the two begin or
 // cease to differ. payload has just arrived, after a round trip that took rtt.
-func compareClock(m *Mesh, name string, payload []byte, rtt time.Duration) {
+func (d *delegate) compareClock(name string, payload []byte, rtt time.Duration) {
 	if len(payload) < 8 {
 		return
 	}
@@ -26,18 +26,18 @@ func compareClock(m *Mesh, name string, payload []byte, rtt time.Duration) {
 	if offset.Abs() <= clockTolerance+rtt {
 		offset = 0
 	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	p := m.known.peerTable.peers[name]
+	d.known.mu.Lock()
+	defer d.known.mu.Unlock()
+	p := d.known.peerTable.peers[name]
 	if p == nil {
 		return
 	}
 	switch {
 	case p.clockOffset == 0 && offset != 0:
-		m.log.Warn("the peer's clock differs from this host's, so grants and timed revocations may have no effect on one of them: synchronise both with NTP",
+		d.log.Warn("the peer's clock differs from this host's, so grants and timed revocations may have no effect on one of them: synchronise both with NTP",
 			zap.String("peer", name), zap.Duration("ahead", offset))
 	case p.clockOffset != 0 && offset == 0:
-		m.log.Info("the peer's clock agrees with this host's again", zap.String("peer", name))
+		d.log.Info("the peer's clock agrees with this host's again", zap.String("peer", name))
 	}
 	p.clockOffset = offset
 }

@@ -96,7 +96,7 @@ func TestNewRefusesInvalidConfigurations(t *testing.T) {
 		}
 	}
 	n := unstarted(t)
-	if _, err := New(n.config, n.options); err == nil {
+	if _, err := New(n.life.config, n.options); err == nil {
 		t.Error("two meshes have their metrics in one registry")
 	}
 }

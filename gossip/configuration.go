@@ -23,21 +23,21 @@ type Configuration struct {
 var configurationSubject = replica.Subject{Kind: wire.Fact_CONFIGURATION}
 
 // SetConfiguration publishes the hashes of this node's configuration, if they have changed.
-func SetConfiguration(m *Mesh, c Configuration) {
+func (m *Mesh) SetConfiguration(c Configuration) {
 	sent := &wire.Configuration{ChangedMs: wire.Milliseconds(c.Changed)}
 	for _, name := range slices.Sorted(maps.Keys(c.Sections)) {
 		sent.Sections = append(sent.Sections, &wire.Section{Name: name, Hash: []byte(c.Sections[name])})
 	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
+	m.known.mu.Lock()
+	defer m.known.mu.Unlock()
 	m.known.own.set(configurationSubject, wire.Body(sent))
 }
 
 // ConfigurationOf returns what a node, which may be this one, has published. It returns the zero
 // value if the node has published nothing valid.
-func ConfigurationOf(m *Mesh, node string) Configuration {
-	m.mu.Lock()
-	defer m.mu.Unlock()
+func (m *Mesh) ConfigurationOf(node string) Configuration {
+	m.known.mu.Lock()
+	defer m.known.mu.Unlock()
 	sent, err := m.known.replica.Fact(node, configurationSubject).Configuration()
 	if err != nil || len(sent.GetSections()) == 0 {
 		return Configuration{}

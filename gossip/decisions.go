@@ -7,13 +7,17 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hashicorp/memberlist"
-	"go.uber.org/zap"
-
 	"github.com/kuberelay/kuberelay/gossip/replica"
 	"github.com/kuberelay/kuberelay/gossip/wire"
-	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
+
+// decisions enters this node's decisions into the replica, and collects the peers' receipts for them.
+type decisions struct {
+	known    *meshState
+	outbox   *outbox
+	hooks    *hooks
+	receipts map[replica.Target]*receipts // guarded by known.mu
+}
 
 // Intend publishes an operator's decision, which outranks every known one about its
 // target. By, At and Counter are set here; the result has them. Besides the packets
@@ -34,19 +38,20 @@ func (m *Mesh) Intend(i Intent) (Intent, error) {
 	if len(i.Name) > wire.MaxPerson {
 		return i, fmt.Errorf("gossip: the name of the target has %d bytes, and may have %d", len(i.Name), wire.MaxPerson)
 	}
-	d, err := decide(m, &i)
+	d, err := m.decisions.decide(&i)
 	if err != nil {
 		return i, err
 	}
-	m.sendTo(func(string) bool { return true }, wire.Encode(&wire.Message{Decisions: []*wire.Decision{d}}))
+	m.endpoint.sendTo(func(string) bool { return true }, wire.Encode(&wire.Message{Decisions: []*wire.Decision{d}}))
 	return intentOf(d)
 }
 
-func decide(m *Mesh, i *Intent) (*wire.Decision, error) {
+// decide completes i, and enters it into the replica. It returns the decision that is in effect afterwards.
+func (ds *decisions) decide(i *Intent) (*wire.Decision, error) {
 	now := time.Now()
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	i.At, i.By = now, m.name
+	ds.known.mu.Lock()
+	defer ds.known.mu.Unlock()
+	i.At, i.By = now, ds.known.name
 	switch {
 	case i.Kind == Grant:
 	case !i.On:
@@ -55,51 +60,23 @@ func decide(m *Mesh, i *Intent) (*wire.Decision, error) {
 		// A hybrid logical clock (Kulkarni et al., 2014): it outranks all that this node
 		// knows whatever the clocks say, and by the clock what was decided earlier beyond
 		// a partition.
-		i.Counter = max(m.known.replica.Counter()+1, uint64(max(0, now.UnixMilli())))
+		i.Counter = max(ds.known.replica.Counter()+1, uint64(max(0, now.UnixMilli())))
 	}
 	if !wire.ValidSequence(i.Counter) {
 		return nil, errors.New("gossip: a peer has sent a decision with the highest possible counter, so none can follow it: stop all nodes, remove their state files, and start them")
 	}
 	d := encodeIntent(*i)
-	switch m.known.replica.Decide(d, now) {
+	switch ds.known.replica.Decide(d, now) {
 	case replica.Changed:
-		m.outbox.decision(d)
-		m.expect(d, now)
-		m.hooks.removal(d)
+		ds.outbox.decision(d)
+		ds.expect(d, now)
+		ds.hooks.removal(d)
 	case replica.Full:
 		return nil, fmt.Errorf("gossip: there are %d decisions in effect, and no room for more: withdraw some, for example revocations of clients that can be removed from the configuration", wire.MaxDecisions)
 	case replica.Known, replica.Older:
-		return m.known.replica.Decision(replica.TargetOf(d)), nil
+		return ds.known.replica.Decision(replica.TargetOf(d)), nil
 	}
 	return d, nil
-}
-
-var sending = guard.At("gossip sending")
-
-// sendTo sends a message to live peers by a connection, so that a decision does
-// not wait for the exchange of all facts where packets do not get through.
-func (m *Mesh) sendTo(wanted func(node string) bool, raw []byte) {
-	members := m.members.Load()
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if members == nil || m.closed {
-		return
-	}
-	slots := make(chan struct{}, 8)
-	for _, p := range m.known.peerTable.living() {
-		if !wanted(p.name) {
-			continue
-		}
-		sending.Join(&m.wg, func() {
-			slots <- struct{}{}
-			defer func() { <-slots }()
-			m.metrics.countSent(sentIntent, len(raw))
-			to := &memberlist.Node{Name: p.name, Addr: p.address.Addr().AsSlice(), Port: p.address.Port()}
-			if err := members.SendReliable(to, raw); err != nil && m.ctx.Err() == nil {
-				m.log.Debug("cannot send a decision or a receipt to the peer by a connection", zap.String("peer", p.name), zap.Error(err))
-			}
-		})
-	}
 }
 
 // Import takes decisions from an earlier [Mesh.Export], before Start or after it. A
@@ -107,8 +84,8 @@ func (m *Mesh) sendTo(wanted func(node string) bool, raw []byte) {
 // one for each decision that was refused.
 func (m *Mesh) Import(intents []Intent) error {
 	var problems []error
-	m.mu.Lock()
-	defer m.mu.Unlock()
+	m.known.mu.Lock()
+	defer m.known.mu.Unlock()
 	now := time.Now()
 	for _, i := range intents {
 		d := encodeIntent(i)
@@ -132,8 +109,8 @@ func (m *Mesh) Import(intents []Intent) error {
 // Export returns all known decisions, also those that were withdrawn or have ended,
 // to be saved and imported again after a restart of all nodes.
 func (m *Mesh) Export() []Intent {
-	m.mu.Lock()
-	defer m.mu.Unlock()
+	m.known.mu.Lock()
+	defer m.known.mu.Unlock()
 	intents := []Intent{}
 	for _, d := range m.known.replica.Decisions() {
 		if i, err := intentOf(d); err == nil && int(d.GetKind()) < len(kinds) {

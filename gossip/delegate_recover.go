@@ -55,7 +55,7 @@ func (s recoveringDelegate) NotifyUpdate(n *memberlist.Node) { s.to.NotifyUpdate
 // unless it is this one, without which memberlist cannot start.
 func (s recoveringDelegate) NotifyAlive(n *memberlist.Node) error {
 	err := guard.ErrPanicked
-	if called.Do(func() { err = s.to.NotifyAlive(n) }) || n.Name != s.to.mesh.name {
+	if called.Do(func() { err = s.to.NotifyAlive(n) }) || n.Name != s.to.known.name {
 		return err
 	}
 	return nil

@@ -16,3 +16,13 @@ const DefaultPort = transport.DefaultPort
 //
 // Deprecated: Use [join.Resolver].
 type Resolver = join.Resolver
+
+// SetConfiguration calls the method of the same name.
+//
+// Deprecated: Use [Mesh.SetConfiguration].
+func SetConfiguration(m *Mesh, c Configuration) { m.SetConfiguration(c) }
+
+// ConfigurationOf calls the method of the same name.
+//
+// Deprecated: Use [Mesh.ConfigurationOf].
+func ConfigurationOf(m *Mesh, node string) Configuration { return m.ConfigurationOf(node) }

@@ -32,8 +32,8 @@ func simulate(t *testing.T, test func(t *testing.T)) {
 
 // facts returns how many facts of all nodes n knows.
 func (n *node) facts() int {
-	n.Mesh.mu.Lock()
-	defer n.Mesh.mu.Unlock()
+	n.known.mu.Lock()
+	defer n.known.mu.Unlock()
 	facts, _ := n.known.replica.Len()
 	return facts
 }
@@ -234,13 +234,13 @@ func (n *node) see(upstream string, state State) {
 
 // take has n receive a decision from a peer.
 func (n *node) take(d *wire.Decision) {
-	(&delegate{n.Mesh}).NotifyMsg(wire.Encode(&wire.Message{Decisions: []*wire.Decision{d}}))
+	n.endpoint.delegate.NotifyMsg(wire.Encode(&wire.Message{Decisions: []*wire.Decision{d}}))
 }
 
 // observed returns the observations of an upstream by n and its live peers.
 func (n *node) observed(upstream string) []Observation {
-	n.Mesh.mu.Lock()
-	defer n.Mesh.mu.Unlock()
+	n.known.mu.Lock()
+	defer n.known.mu.Unlock()
 	return n.known.observations(func(o Observation) bool { return o.Upstream == upstream })
 }
 

@@ -19,8 +19,9 @@ const hookTime = 10 * time.Second
 // each subject, and reads what it reports when it begins. So there are never more
 // calls waiting than facts, and no change is missed.
 type hooks struct {
-	mesh *Mesh
-	due  chan struct{} // cap 1
+	known   *meshState
+	options Options
+	due     chan struct{} // cap 1
 
 	mu      sync.Mutex
 	order   []any          // guarded by mu: subjects
@@ -28,8 +29,8 @@ type hooks struct {
 	moved   Moves          // guarded by mu: what the next call of OnMoves gets
 }
 
-func newHooks(m *Mesh) *hooks {
-	return &hooks{mesh: m, due: make(chan struct{}, 1), waiting: map[any]func(){}, moved: Moves{}}
+func newHooks(known *meshState, o Options) *hooks {
+	return &hooks{known: known, options: o, due: make(chan struct{}, 1), waiting: map[any]func(){}, moved: Moves{}}
 }
 
 // add has call called soon, unless one about the subject is waiting already.
@@ -85,11 +86,11 @@ func (h *hooks) observation(node string, s replica.Subject) {
 		replica.Subject
 	}
 	h.add(subject{node, s}, func() {
-		h.mesh.mu.Lock()
-		o, ok := observationOf(node, h.mesh.known.replica.Fact(node, s))
-		h.mesh.mu.Unlock()
+		h.known.mu.Lock()
+		o, ok := observationOf(node, h.known.replica.Fact(node, s))
+		h.known.mu.Unlock()
 		if ok {
-			h.mesh.options.OnObservation(o)
+			h.options.OnObservation(o)
 		}
 	})
 }
@@ -97,11 +98,11 @@ func (h *hooks) observation(node string, s replica.Subject) {
 // intent is due when a decision about target came from a peer.
 func (h *hooks) intent(target replica.Target) {
 	h.add(target, func() {
-		h.mesh.mu.Lock()
-		d := h.mesh.known.replica.Decision(target)
-		h.mesh.mu.Unlock()
+		h.known.mu.Lock()
+		d := h.known.replica.Decision(target)
+		h.known.mu.Unlock()
 		if i, err := intentOf(d); d != nil && err == nil {
-			h.mesh.options.OnIntent(i)
+			h.options.OnIntent(i)
 		}
 	})
 }
@@ -110,11 +111,11 @@ func (h *hooks) intent(target replica.Target) {
 func (h *hooks) peer(name string) {
 	type subject string
 	h.add(subject(name), func() {
-		h.mesh.mu.Lock()
-		p, ok := h.mesh.known.peer(name, time.Now())
-		h.mesh.mu.Unlock()
+		h.known.mu.Lock()
+		p, ok := h.known.peer(name, time.Now())
+		h.known.mu.Unlock()
 		if ok {
-			h.mesh.options.OnPeer(p)
+			h.options.OnPeer(p)
 		}
 	})
 }
@@ -122,5 +123,5 @@ func (h *hooks) peer(name string) {
 // join is due when all facts were exchanged with a first peer.
 func (h *hooks) join() {
 	type subject struct{}
-	h.add(subject{}, func() { h.mesh.options.OnJoin() })
+	h.add(subject{}, func() { h.options.OnJoin() })
 }

@@ -200,7 +200,7 @@ func TestNodesInOtherNetworksAreNotPeers(t *testing.T) {
 			t.Errorf("it became a peer: %+v", got)
 		}
 
-		c := n.config
+		c := n.life.config
 		c.AllowedCIDRs = nil
 		if err := n.Reload(c, false); err != nil {
 			t.Fatal(err)
@@ -215,7 +215,7 @@ func TestNodesOwnAddressMustBeAllowed(t *testing.T) {
 			t.Error("it started")
 		}
 		n := start(t)
-		c := n.config
+		c := n.life.config
 		c.AllowedCIDRs = []string{"10.0.0.0/8"}
 		if err := n.Reload(c, false); err == nil {
 			t.Error("it was reloaded")
@@ -227,7 +227,7 @@ func TestNodesOwnAddressMustBeAllowed(t *testing.T) {
 func TestNonsenseOfAPeerIsIgnoredAndCounted(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		nodes := startMesh(t, 2)
-		n, d := nodes[0], &delegate{nodes[0].Mesh}
+		n, d := nodes[0], nodes[0].endpoint.delegate
 		n.see(upstreamA, StateReady)
 		fact := func(node string, epoch uint64, f *wire.Fact) func() {
 			return func() {

@@ -151,7 +151,7 @@ func TestAReplacedKeyIsUsedOnceAllPeersHaveIt(t *testing.T) {
 
 func TestAPeersClockIsCompared(t *testing.T) {
 	n := unstarted(t)
-	d, peer := &delegate{n.Mesh}, &memberlist.Node{Name: "b"}
+	d, peer := n.endpoint.delegate, &memberlist.Node{Name: "b"}
 	d.NotifyJoin(peer)
 	simulate(t, func(t *testing.T) {
 		for _, c := range []struct {

@@ -10,14 +10,13 @@ import (
 	"github.com/kuberelay/kuberelay/gossip/wire"
 )
 
-// inbox takes what peers send. Mesh.mu guards it.
+// inbox takes what peers send. meshState.mu guards it.
 type inbox struct {
-	known      *meshState
-	outbox     *outbox
-	hooks      *hooks
-	metrics    *metrics
-	configured func(upstream string) bool // on this node
-	joined     bool                       // all facts were exchanged with a peer
+	known   *meshState
+	outbox  *outbox
+	hooks   *hooks
+	metrics *metrics
+	joined  bool // all facts were exchanged with a peer
 }
 
 // news takes a message that a peer sent because of something new. What is new here,
@@ -72,7 +71,7 @@ func (i *inbox) factChanged(node string, f *wire.Fact, now time.Time) (important
 	}
 	switch f.GetKind() {
 	case wire.Fact_OBSERVATION:
-		if i.configured(hex.EncodeToString(f.GetUpstream())) {
+		if i.known.configured(hex.EncodeToString(f.GetUpstream())) {
 			i.hooks.observation(node, replica.SubjectOf(f))
 		} else {
 			i.metrics.ignore(ignoredUpstream)

@@ -14,18 +14,36 @@ import (
 // goes through three steps by itself: it adds the new key, encrypts with the new key once all live
 // peers have it, and drops the old key once no live peer encrypts with that.
 
-// nextKeys returns the keys to use now, if wanted are the configured ones. m.starting is held.
-func nextKeys(m *Mesh, wanted []key) ([]key, error) {
-	if m.keys.check(wanted, peerKeys(m)) == nil {
-		return wanted, nil
+// keyChanger takes the keyring through these steps.
+type keyChanger struct {
+	*keyring
+	known    *meshState
+	endpoint *endpoint
+	log      *zap.Logger
+
+	mu     sync.Mutex // serialises changes
+	wanted []key      // guarded by mu: the configured keys while old ones are still in use, and otherwise nil
+}
+
+// change begins a change to the wanted keys: see [Mesh.Reload]. running is false once the node has
+// left or stopped.
+func (k *keyChanger) change(wanted []key, force, running bool) error {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	next := wanted
+	if !force && k.check(wanted, k.peerKeys()) != nil {
+		if running {
+			k.askPeers() // a peer may have reloaded a moment ago
+		}
+		peers, ids, now := k.peerKeys(), keyIDs(wanted), k.ids()
+		replaces := !slices.ContainsFunc(ids, func(id string) bool { return slices.Contains(now, id) }) && len(now)+len(ids) <= wire.MaxKeys
+		if replaces || slices.Equal(ids, keyIDs(k.wanted)) {
+			next = k.towards(wanted, peers)
+		} else if err := k.check(wanted, peers); err != nil {
+			return err
+		}
 	}
-	askPeers(m) // a peer may have reloaded a moment ago
-	peers, ids, now := peerKeys(m), keyIDs(wanted), m.keys.ids()
-	replaces := !slices.ContainsFunc(ids, func(id string) bool { return slices.Contains(now, id) }) && len(now)+len(ids) <= wire.MaxKeys
-	if replaces || slices.Equal(ids, keyIDs(m.wanted)) {
-		return m.keys.towards(wanted, peers), nil
-	}
-	return wanted, m.keys.check(wanted, peers)
+	return field("secretKeyFiles", k.use(next, wanted))
 }
 
 // towards returns the furthest step towards the wanted keys that cuts off no peer.
@@ -45,69 +63,69 @@ func union(first, second []key) []key {
 	return slices.Concat(first, slices.DeleteFunc(slices.Clone(second), func(k key) bool { return slices.Contains(ids, k.id()) }))
 }
 
-// advanceKeys takes the next step of a change of keys, if the peers are ready for it.
-func advanceKeys(m *Mesh) {
-	if !m.starting.TryLock() { // Stop holds the lock while it waits for the caller
+// advance takes the next step of a change of keys, if the peers are ready for it.
+func (k *keyChanger) advance() {
+	if !k.mu.TryLock() { // a reload may hold the lock for seconds, while it asks the peers
 		return
 	}
-	defer m.starting.Unlock()
-	if m.wanted == nil {
+	defer k.mu.Unlock()
+	if k.wanted == nil {
 		return
 	}
-	if err := rotate(m, m.keys.towards(m.wanted, peerKeys(m)), m.wanted); err != nil {
-		m.log.Error("cannot change the gossip keys", zap.Error(err))
+	if err := k.use(k.towards(k.wanted, k.peerKeys()), k.wanted); err != nil {
+		k.log.Error("cannot change the gossip keys", zap.Error(err))
 	}
 }
 
 var askingPeers = guard.At("gossip question for keys")
 
-// askPeers exchanges all facts with each live peer. A peer that does not answer within the stream
-// timeout keeps the facts that are known of it.
-func askPeers(m *Mesh) {
-	if m.members.Load() == nil || m.left || m.stopped {
+// askPeers exchanges all facts with each live peer. If a peer does not answer within the stream
+// timeout, its earlier facts stay in use.
+func (k *keyChanger) askPeers() {
+	if k.endpoint.members.Load() == nil {
 		return
 	}
 	var work sync.WaitGroup
-	for _, address := range (membership{m}).Peers().Alive {
-		askingPeers.Join(&work, func() { _ = membership{m}.Join(address) })
+	for _, address := range k.endpoint.Peers().Alive {
+		askingPeers.Join(&work, func() { _ = k.endpoint.Join(address) })
 	}
 	work.Wait()
 }
 
 // peerKeys returns the IDs of the keys of each live peer that was not removed, as far as they are
 // known.
-func peerKeys(m *Mesh) map[string][]string {
-	m.mu.Lock()
-	defer m.mu.Unlock()
+func (k *keyChanger) peerKeys() map[string][]string {
+	k.known.mu.Lock()
+	defer k.known.mu.Unlock()
 	keys := map[string][]string{}
-	for _, p := range m.known.peerTable.living() {
-		if facts, _ := m.known.nodeInfo(p.name); !m.known.removed(p.name) {
+	for _, p := range k.known.peerTable.living() {
+		if facts, _ := k.known.nodeInfo(p.name); !k.known.removed(p.name) {
 			keys[p.name] = facts.GetKeyIds()
 		}
 	}
 	return keys
 }
 
-// rotate puts keys into use, and publishes which they are. If they are not yet the wanted ones,
-// [advanceKeys] goes on from there. m.starting is held.
-func rotate(m *Mesh, keys, wanted []key) error {
-	before, after := m.keys.ids(), keyIDs(keys)
+// use installs keys, and publishes their IDs. If they are not yet the wanted ones, advance
+// continues the change later. The caller holds mu.
+func (k *keyChanger) use(keys, wanted []key) error {
+	before, after := k.ids(), keyIDs(keys)
 	changed := !slices.Equal(before, after)
 	if changed {
-		if err := m.keys.rotate(keys); err != nil {
+		if err := k.rotate(keys); err != nil {
 			return err
 		}
 	}
-	if m.wanted = wanted; slices.Equal(after, keyIDs(wanted)) {
-		m.wanted = nil
+	if k.wanted = wanted; slices.Equal(after, keyIDs(wanted)) {
+		k.wanted = nil
 	}
 	if !changed {
 		return nil
 	}
-	m.mu.Lock()
-	m.known.own.keyIDs = after
-	m.known.own.describe(true)
-	m.mu.Unlock()
-	m.log.Info("gossip keys changed", zap.Strings("before", before), zap.Strings("keys", after), zap.Bool("waits-for-peers", m.wanted != nil))
+	k.known.mu.Lock()
+	k.known.own.keyIDs = after
+	k.known.own.describe(true)
+	k.known.mu.Unlock()
+	k.log.Info("gossip keys changed", zap.Strings("before", before), zap.Strings("keys", after), zap.Bool("waits-for-peers", k.wanted != nil))
 	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/kuberelay/kuberelay/gossip/replica"
@@ -12,7 +13,46 @@ import (
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
-var maintaining = guard.At("gossip upkeep")
+var (
+	opening     = guard.At("gossip opening")
+	maintaining = guard.At("gossip upkeep")
+	rejoining   = guard.At("gossip search")
+	reaching    = guard.At("gossip reachability")
+)
+
+// lifecycle records how far a mesh has come from Start to Stop, and which goroutines it runs.
+type lifecycle struct {
+	mu                     sync.Mutex // serialises Leave, Stop, Reload and the beginning of Start
+	started, left, stopped bool       // guarded by mu
+	config                 Config     // guarded by mu
+
+	cancelAll   context.CancelFunc
+	cancelLoops context.CancelFunc // ends all loops but the one that calls the hooks
+	opening     sync.WaitGroup     // attempts to listen; they start loops, so wait for them first
+	loops       sync.WaitGroup
+}
+
+// begin marks the mesh as started. It returns the contexts of the hooks and of the other loops, and
+// the configuration, whose addresses no reload can change. The caller then opens the endpoint without
+// a lock, because [Options.Listen] is foreign code, and finally calls l.opening.Done.
+func (l *lifecycle) begin() (hooks, loops context.Context, c Config, err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.started || l.stopped {
+		return nil, nil, Config{}, errors.New("gossip: a mesh can be started only once")
+	}
+	l.started = true
+	l.opening.Add(1)
+	hooks, l.cancelAll = context.WithCancel(context.Background())
+	loops, l.cancelLoops = context.WithCancel(hooks)
+	return hooks, loops, l.config, nil
+}
+
+// stopJoining cancels the loops, and waits until no attempt to listen is under way.
+func (l *lifecycle) stopJoining() {
+	l.cancelLoops()
+	l.opening.Wait()
+}
 
 // Start listens, and joins the peers in the background: it is not an error if none
 // is alive. If the node cannot listen for a reason that may pass, that is not an
@@ -20,72 +60,65 @@ var maintaining = guard.At("gossip upkeep")
 // background. An invalid or ambiguous configuration is an error. ctx bounds the
 // first attempt, as do two seconds and Stop.
 func (m *Mesh) Start(ctx context.Context) error {
-	loops, c, err := m.begin()
+	hooks, loops, c, err := m.life.begin()
 	if err != nil {
 		return err
 	}
-	defer m.opening.Done()
+	defer m.life.opening.Done()
+	m.known.mu.Lock()
+	m.known.own.describe(false)
+	m.known.mu.Unlock()
 	bounded, cancel := context.WithTimeout(ctx, firstOpening)
 	defer cancel()
 	defer opening.OnDone(loops, cancel)()
-	err = m.open(bounded, c)
+	err = m.endpoint.open(bounded, c)
 	if err != nil && (ctx.Err() != nil || loops.Err() != nil || !transport.MayPass(err)) {
-		m.stop()
+		m.life.cancelAll()
 		return err
 	}
-	notifying.Loop(m.ctx, &m.wg, func() { m.hooks.run(m.ctx, m.options.Pulse.Beat("hooks")) })
-	maintaining.Loop(loops, &m.wg, func() { m.maintain(loops) })
+	notifying.Loop(hooks, &m.life.loops, func() { m.hooks.run(hooks, m.options.Pulse.Beat("hooks")) })
+	maintaining.Loop(loops, &m.life.loops, func() { m.maintain(loops) })
 	if err != nil {
-		opening.Loop(loops, &m.opening, func() { m.keepOpening(loops, c, err) })
+		opening.Loop(loops, &m.life.opening, func() {
+			if m.endpoint.keepOpening(loops, c, err) {
+				m.findPeers(loops)
+			}
+		})
 		return nil
 	}
-	m.meet(loops)
+	m.findPeers(loops)
 	return nil
 }
 
-// begin marks the mesh as started, and returns the context of its loops and the
-// configuration, of which Reload changes no address. The caller opens the node's end
-// of the network without a lock, as [Options.Listen] is the program's, and then calls
-// m.opening.Done, for which Leave and Stop wait.
-func (m *Mesh) begin() (loops context.Context, c Config, err error) {
-	m.starting.Lock()
-	defer m.starting.Unlock()
-	if m.started || m.stopped {
-		return nil, Config{}, errors.New("gossip: a mesh can be started only once")
-	}
-	m.started = true
-	m.opening.Add(1)
-	m.ctx, m.stop = context.WithCancel(context.Background())
-	loops, m.stopLoops = context.WithCancel(m.ctx)
-	m.mu.Lock()
-	m.known.own.describe(false)
-	m.mu.Unlock()
-	return loops, m.config, nil
+// findPeers starts the loops that need an open endpoint.
+func (m *Mesh) findPeers(ctx context.Context) {
+	check := udpCheck{known: m.known, endpoint: m.endpoint, profile: m.options.Profile, found: m.endpoint.delegate.noteUDP}
+	rejoining.Loop(ctx, &m.life.loops, func() { m.expected.search.Run(ctx, m.endpoint) })
+	reaching.Loop(ctx, &m.life.loops, func() { check.run(ctx, m.options.Pulse.Beat("check of UDP")) })
 }
 
 // Leave tells the peers that this node leaves, so that they do not look for it and
 // its name is free at once. It returns when that is sent, when ctx ends, or after
 // five seconds. Call Stop after it.
 func (m *Mesh) Leave(ctx context.Context) error {
-	m.starting.Lock()
-	defer m.starting.Unlock()
-	if !m.started || m.left || m.stopped {
+	m.life.mu.Lock()
+	defer m.life.mu.Unlock()
+	if !m.life.started || m.life.left || m.life.stopped {
 		return nil
 	}
-	m.left = true
-	m.stopLoops() // Otherwise the node would join again.
-	m.opening.Wait()
-	members := m.members.Load()
+	m.life.left = true
+	m.life.stopJoining()
+	members := m.endpoint.members.Load()
 	if members == nil {
 		return nil
 	}
-	m.mu.Lock()
+	m.known.mu.Lock()
 	m.known.own.leaving = true
 	m.known.own.describe(true)
-	m.mu.Unlock()
+	m.known.mu.Unlock()
 	if m.outbox.nodes() > 1 {
 		// For a peer that has heard it, this node has left; for others, it fails.
-		wait(ctx, 2*m.profile.GossipInterval)
+		wait(ctx, 2*m.options.Profile.GossipInterval)
 	}
 	timeout := leaveTimeout
 	if deadline, ok := ctx.Deadline(); ok {
@@ -113,24 +146,22 @@ const leaveTimeout = 5 * time.Second
 // running any more. Without Leave before it, peers report the node as failed. It can
 // be called again.
 func (m *Mesh) Stop() error {
-	m.starting.Lock()
-	defer m.starting.Unlock()
-	if m.stopped {
+	m.life.mu.Lock()
+	defer m.life.mu.Unlock()
+	if m.life.stopped {
 		return nil
 	}
-	m.stopped = true
+	m.life.stopped = true
 	var err error
-	if m.started {
-		m.mu.Lock()
-		m.closed = true
-		m.mu.Unlock()
-		m.stopLoops()
-		m.opening.Wait()
-		if members := m.members.Load(); members != nil {
+	if m.life.started {
+		m.endpoint.stopSending()
+		m.life.stopJoining()
+		if members := m.endpoint.members.Load(); members != nil {
 			err = members.Shutdown()
 		}
-		m.stop()
-		m.wg.Wait()
+		m.life.cancelAll()
+		m.life.loops.Wait()
+		m.endpoint.senders.Wait()
 	}
 	m.metrics.unregister(m.options.Registerer)
 	return err
@@ -138,33 +169,27 @@ func (m *Mesh) Stop() error {
 
 // maintain forgets what has expired, and publishes a beacon now and then.
 func (m *Mesh) maintain(ctx context.Context) {
-	tick := time.NewTicker(m.profile.Tick)
+	tick := time.NewTicker(m.options.Profile.Tick)
 	defer tick.Stop()
-	beacon := time.NewTicker(m.profile.BeaconInterval)
+	beacon := time.NewTicker(m.options.Profile.BeaconInterval)
 	defer beacon.Stop()
 	beat := m.options.Pulse.Beat("expiry")
 	defer beat.End()
 	for {
-		beat.Within(m.profile.Tick)
+		beat.Within(m.options.Profile.Tick)
 		select {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
-			expire(m, time.Now())
-			advanceKeys(m)
-			if members := m.members.Load(); members != nil {
+			m.known.expire(time.Now(), m.options.Profile)
+			m.keys.advance()
+			if members := m.endpoint.members.Load(); members != nil {
 				members.NumMembers() // takes memberlist's lock: if that is held forever, this loop shows it
 			}
 		case <-beacon.C:
-			m.mu.Lock()
+			m.known.mu.Lock()
 			m.known.own.publish(replica.Subject{Kind: wire.Fact_BEACON}, nil, true)
-			m.mu.Unlock()
+			m.known.mu.Unlock()
 		}
 	}
-}
-
-func expire(m *Mesh, now time.Time) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.known.expire(now, m.profile)
 }

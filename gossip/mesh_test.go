@@ -286,7 +286,7 @@ func TestNodeDoesNotJoinItself(t *testing.T) {
 			c.AdvertiseAddress = newIP().String()
 		})
 		for address, want := range map[string]bool{n.Addr().String(): false, "127.0.0.1:7946": false, "127.0.0.1:7947": true, "192.0.2.1:7946": true} {
-			if got := (membership{n.Mesh}).reachable(netip.MustParseAddrPort(address)); got != want {
+			if got := n.endpoint.reachable(netip.MustParseAddrPort(address)); got != want {
 				t.Errorf("%s may be a peer: %v, want %v", address, got, want)
 			}
 		}
@@ -298,12 +298,12 @@ func TestFactsThatNoPeerPassesOnAreCounted(t *testing.T) {
 	n := unstarted(t)
 	n.known.peerTable.join(&memberlist.Node{Name: "there", Addr: net.IPv4(10, 0, 0, 1)}, time.Now())
 	n.see(upstreamA, StateDown)
-	expire(n.Mesh, time.Now().Add(unheardAfter-time.Second))
+	n.known.expire(time.Now().Add(unheardAfter-time.Second), n.options.Profile)
 	if got := n.metric("propagation_lost_total", ""); got != 0 {
 		t.Errorf("%v counted too early", got)
 	}
-	expire(n.Mesh, time.Now().Add(unheardAfter))
-	expire(n.Mesh, time.Now().Add(2*unheardAfter))
+	n.known.expire(time.Now().Add(unheardAfter), n.options.Profile)
+	n.known.expire(time.Now().Add(2*unheardAfter), n.options.Profile)
 	if got := n.metric("propagation_lost_total", ""); got != 1 {
 		t.Errorf("%v counted, want 1", got)
 	}

@@ -113,9 +113,9 @@ func newMetrics() *metrics {
 }
 
 // watch adds the gauges, which are computed when metrics are read.
-func (m *metrics) watch(mesh *Mesh) {
+func (m *metrics) watch(read func() totals, pulse stall.Subject) {
 	m.gauges = &gauges{
-		seen: stall.Query[totals]{Read: mesh.totals, Beat: mesh.options.Pulse.Beat("metrics")},
+		seen: stall.Query[totals]{Read: read, Beat: pulse.Beat("metrics")},
 		all: []gauge{
 			level("peers", "Live peers, without this node.", func(t totals) int { return t.alive }),
 			level("failed_peers", "Peers that failed.", func(t totals) int { return t.failed }),

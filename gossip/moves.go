@@ -19,7 +19,7 @@ func (m *Mesh) AnnounceMoves(moves Moves) {
 			packets, msg = append(packets, wire.Encode(msg)), &wire.Message{}
 		}
 	}
-	sendPackets(m, packets)
+	m.endpoint.sendPackets(packets)
 }
 
 // maxWaitingMoves bounds the moves that wait for OnMoves. More are dropped, like a lost packet.
@@ -40,6 +40,6 @@ func (h *hooks) moves(announced []*wire.Move) {
 		moved := h.moved
 		h.moved = Moves{}
 		h.mu.Unlock()
-		h.mesh.options.OnMoves(moved)
+		h.options.OnMoves(moved)
 	})
 }

@@ -140,9 +140,9 @@ func TestPeerIsFoundAtItsSecondAddress(t *testing.T) {
 		if got := n.peer(peer.name).Address; got != peer.Addr().String() {
 			t.Errorf("the peer is at %s, not where it advertises to be", got)
 		}
-		pass(4 * n.profile.RejoinInterval)
+		pass(4 * n.options.Profile.RejoinInterval)
 		before := n.metric("joins_total", "")
-		pass(6 * n.profile.RejoinInterval)
+		pass(6 * n.options.Profile.RejoinInterval)
 		if more := n.metric("joins_total", "") - before; more > 0 {
 			t.Errorf("%v joins in six intervals, although the peer is alive", more)
 		}

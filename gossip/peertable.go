@@ -14,11 +14,11 @@ import (
 	"github.com/kuberelay/kuberelay/gossip/wire"
 )
 
-// peerTable holds the peers of this node. Mesh.mu guards it.
+// peerTable holds the peers of this node. meshState.mu guards it.
 type peerTable struct {
 	self         string
 	peers        map[string]*peer
-	alive        atomic.Int64 // number of live peers; the outbox reads it without Mesh.mu
+	alive        atomic.Int64 // number of live peers; the outbox reads it without meshState.mu
 	lost         int          // how often a peer has failed or left
 	nameConflict nameConflict // another node with this node's name
 	// conflicts is when a conflict of names was last logged, by name.
@@ -42,6 +42,11 @@ type peer struct {
 	// reported are the particulars that the hook last got, without the load.
 	reported *wire.Particulars
 	reports  reports
+}
+
+// node returns the peer in the form in which memberlist takes a recipient.
+func (p *peer) node() *memberlist.Node {
+	return &memberlist.Node{Name: p.name, Addr: p.address.Addr().AsSlice(), Port: p.address.Port()}
 }
 
 // nameConflict is another node with the same name.

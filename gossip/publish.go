@@ -19,8 +19,8 @@ func (m *Mesh) Observe(o Observation) error {
 	if err := wire.CheckName(o.Via); o.Via != "" && err != nil {
 		return fmt.Errorf("gossip: the peer of a route: %w", err)
 	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
+	m.known.mu.Lock()
+	defer m.known.mu.Unlock()
 	m.known.own.set(observationAbout(upstream), encodeObservation(o))
 	return nil
 }
@@ -32,16 +32,16 @@ func (m *Mesh) Forget(upstream string) {
 	if err != nil {
 		return
 	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
+	m.known.mu.Lock()
+	defer m.known.mu.Unlock()
 	m.known.own.forget(observationAbout(raw))
 }
 
 // Describe publishes this node's particulars. If only the load has changed, it is
 // sent with the next exchange of all facts.
 func (m *Mesh) Describe(p Particulars) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
+	m.known.mu.Lock()
+	defer m.known.mu.Unlock()
 	before := m.known.own.particulars
 	m.known.own.particulars = p
 	if !before.Started.Equal(p.Started) || before.Version != p.Version || before.Drained != p.Drained ||
@@ -53,8 +53,8 @@ func (m *Mesh) Describe(p Particulars) {
 // AnnounceLeave tells the peers that this node is about to leave. It stays a member
 // until [Mesh.Leave].
 func (m *Mesh) AnnounceLeave() {
-	m.mu.Lock()
-	defer m.mu.Unlock()
+	m.known.mu.Lock()
+	defer m.known.mu.Unlock()
 	if !m.known.own.leaving {
 		m.known.own.leaving = true
 		m.known.own.describe(true)

@@ -11,7 +11,7 @@ import (
 	"github.com/kuberelay/kuberelay/gossip/wire"
 )
 
-// publisher publishes the facts of this node; no other node may. Mesh.mu guards it.
+// publisher publishes the facts of this node; no other node may. meshState.mu guards it.
 type publisher struct {
 	node    string
 	replica *replica.Replica

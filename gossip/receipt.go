@@ -35,7 +35,7 @@ type Receipt struct {
 const receiptsKept = time.Minute
 
 // receipts holds the peers' receipts for this node's latest decision about one target.
-// Mesh.mu guards it.
+// meshState.mu guards it.
 type receipts struct {
 	counter uint64
 	atMs    uint64 // of the decision, if it is a step of a grant: all steps have the same counter
@@ -44,20 +44,20 @@ type receipts struct {
 	changed chan struct{} // closed and replaced when a receipt arrives
 }
 
-// expect begins to collect the receipts of a decision of this node. m.mu is held.
-func (m *Mesh) expect(d *wire.Decision, now time.Time) {
-	maps.DeleteFunc(m.receipts, func(_ replica.Target, r *receipts) bool { return now.Sub(r.since) > receiptsKept })
+// expect begins to collect the receipts of a decision of this node. known.mu is held.
+func (ds *decisions) expect(d *wire.Decision, now time.Time) {
+	maps.DeleteFunc(ds.receipts, func(_ replica.Target, r *receipts) bool { return now.Sub(r.since) > receiptsKept })
 	expected := &receipts{counter: d.GetCounter(), since: now, byNode: map[string]Receipt{}, changed: make(chan struct{})}
 	if d.GetKind() == wire.Decision_GRANT {
 		expected.atMs = wire.Milliseconds(now)
 	}
-	m.receipts[replica.TargetOf(d)] = expected
+	ds.receipts[replica.TargetOf(d)] = expected
 }
 
-// receive takes a peer's receipt, if it is expected. m.mu is held.
-func (m *Mesh) receive(r *wire.Receipt) {
-	all := m.receipts[replica.TargetOf(&wire.Decision{Kind: r.GetKind(), Target: r.GetTarget()})]
-	if all == nil || all.counter != r.GetCounter() || all.atMs != 0 && all.atMs != r.GetAtMs() || m.known.peerTable.peers[r.GetNode()] == nil {
+// receive takes a peer's receipt, if it is expected. known.mu is held.
+func (ds *decisions) receive(r *wire.Receipt) {
+	all := ds.receipts[replica.TargetOf(&wire.Decision{Kind: r.GetKind(), Target: r.GetTarget()})]
+	if all == nil || all.counter != r.GetCounter() || all.atMs != 0 && all.atMs != r.GetAtMs() || ds.known.peerTable.peers[r.GetNode()] == nil {
 		return
 	}
 	all.byNode[r.GetNode()] = Receipt{
@@ -72,7 +72,7 @@ func (m *Mesh) receive(r *wire.Receipt) {
 // wait, and a receipt that cannot be delivered is not sent again.
 func (m *Mesh) Confirm(i Intent, r Receipt) {
 	target, _ := hex.DecodeString(i.Target) // the peer refuses one that is not an ID
-	m.sendTo(func(node string) bool { return node == i.By }, wire.Encode(&wire.Message{Receipt: &wire.Receipt{
+	m.endpoint.sendTo(func(node string) bool { return node == i.By }, wire.Encode(&wire.Message{Receipt: &wire.Receipt{
 		Node: m.name, Kind: numberFor[IntentKind, wire.Decision_Kind](kinds, i.Kind), Target: target, Counter: i.Counter,
 		Unknown: r.Unknown, Ended: uint64(max(0, r.Ended)), Open: uint64(max(0, r.Open)), Used: r.Used,
 		Unsaved: r.Unsaved, Mistimed: r.Mistimed, AtMs: wire.Milliseconds(i.At),
@@ -86,7 +86,7 @@ func (m *Mesh) Confirm(i Intent, r Receipt) {
 func (m *Mesh) Receipts(ctx context.Context, kind IntentKind, target string) (got []Receipt, silent []string) {
 	about := replica.TargetOf(encodeIntent(Intent{Kind: kind, Target: target}))
 	for {
-		got, silent, more := collected(m, about)
+		got, silent, more := m.decisions.collected(about, m.expected)
 		if more == nil || ctx.Err() != nil {
 			return got, silent
 		}
@@ -99,15 +99,15 @@ func (m *Mesh) Receipts(ctx context.Context, kind IntentKind, target string) (go
 
 // collected is what [Mesh.Receipts] would return now. more is closed when the next receipt
 // arrives; nil: none is expected.
-func collected(m *Mesh, about replica.Target) (got []Receipt, silent []string, more <-chan struct{}) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	all := m.receipts[about]
+func (ds *decisions) collected(about replica.Target, peers *expectedPeers) (got []Receipt, silent []string, more <-chan struct{}) {
+	ds.known.mu.Lock()
+	defer ds.known.mu.Unlock()
+	all := ds.receipts[about]
 	if all == nil { // the decision has not been sent
 		all = &receipts{}
 	}
-	missing := missing(m)
-	for _, p := range m.known.peers(time.Now()) {
+	missing := peers.missing()
+	for _, p := range ds.known.peers(time.Now()) {
 		expected := len(p.Services) > 0 || slices.Contains(missing, p.Address) // even after it has left
 		missing = slices.DeleteFunc(missing, func(address string) bool { return address == p.Address })
 		r, confirmed := all.byNode[p.Name]

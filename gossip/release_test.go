@@ -94,7 +94,7 @@ func TestFactsOfAReleaseAndThoseThatItPassedOnAreRead(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			n := unstarted(t)
-			d := &delegate{n.Mesh}
+			d := n.endpoint.delegate
 			d.NotifyJoin(&memberlist.Node{Name: "old"})
 			d.NotifyJoin(&memberlist.Node{Name: "new"})
 			receive(d)

@@ -17,9 +17,9 @@ func (m *Mesh) Reload(c Config, force bool) error {
 	if err := c.Validate(); err != nil {
 		return err
 	}
-	m.starting.Lock()
-	defer m.starting.Unlock()
-	if fixed := m.config.fixed(c, m.name); len(fixed) > 0 {
+	m.life.mu.Lock()
+	defer m.life.mu.Unlock()
+	if fixed := m.life.config.fixed(c, m.name); len(fixed) > 0 {
 		return fmt.Errorf("gossip: a change of %s needs a restart", strings.Join(fixed, ", "))
 	}
 	if address := m.Addr(); address.IsValid() {
@@ -31,19 +31,13 @@ func (m *Mesh) Reload(c Config, force bool) error {
 	if err != nil {
 		return err
 	}
-	next := keys
-	if !force {
-		if next, err = nextKeys(m, keys); err != nil {
-			return err
-		}
+	if err := m.keys.change(keys, force, !m.life.left && !m.life.stopped); err != nil {
+		return err
 	}
-	if err := rotate(m, next, keys); err != nil {
-		return fmt.Errorf("secretKeyFiles: %w", err)
-	}
-	m.allowed.Set(c.prefixes())
-	m.config = c
-	m.peerNames.Store(&c.PeerNames)
-	m.search.Seek(c.seeds())
+	m.endpoint.allowed.Set(c.prefixes())
+	m.life.config = c
+	m.expected.names.Store(&c.PeerNames)
+	m.expected.search.Seek(c.seeds())
 	return nil
 }
 

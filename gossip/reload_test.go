@@ -10,7 +10,7 @@ import (
 
 // withKeys is n's configuration with other keys.
 func withKeys(n *node, files ...string) Config {
-	c := n.config
+	c := n.life.config
 	c.SecretKeyFiles = files
 	return c
 }
@@ -151,23 +151,23 @@ func TestReloadRefusesFixedFields(t *testing.T) {
 		"nodeName":         func(c *Config) { c.NodeName = "other" },
 		"label":            func(c *Config) { c.Label = "other" },
 	} {
-		c := n.config
+		c := n.life.config
 		change(&c)
 		if err := n.Reload(c, true); err == nil || !strings.Contains(err.Error(), name+" needs a restart") {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	same := n.config
+	same := n.life.config
 	same.Label = DefaultLabel
 	if err := n.Reload(same, false); err != nil {
 		t.Errorf("the default label written out: %v", err)
 	}
-	bad := n.config
+	bad := n.life.config
 	bad.Peers = []string{"exec:"}
 	if err := n.Reload(bad, false); err == nil {
 		t.Error("an invalid configuration was taken")
 	}
-	gone := withKeys(n, n.config.SecretKeyFiles[0]+".gone")
+	gone := withKeys(n, n.life.config.SecretKeyFiles[0]+".gone")
 	if err := n.Reload(gone, false); !os.IsNotExist(unwrapAll(err)) {
 		t.Errorf("a key file that is not there: %v", err)
 	}
@@ -187,7 +187,7 @@ func TestReloadFindsNewPeersAtOnce(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		slow := func(_ *Config, o *Options) { o.Profile.RejoinInterval = time.Hour }
 		n, other := start(t, slow), start(t, slow)
-		c := n.config
+		c := n.life.config
 		c.Peers = []string{other.Addr().String()}
 		if err := n.Reload(c, false); err != nil {
 			t.Fatal(err)

@@ -30,8 +30,8 @@ func (p KnownPeer) Equal(other KnownPeer) bool {
 
 // KnownPeers returns the peers that advertise a service and were not removed, sorted by name.
 func (m *Mesh) KnownPeers() (known []KnownPeer) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
+	m.known.mu.Lock()
+	defer m.known.mu.Unlock()
 	for _, p := range m.known.peers(time.Now()) {
 		if len(p.Services) == 0 || p.Removed {
 			continue
@@ -48,8 +48,8 @@ func (m *Mesh) KnownPeers() (known []KnownPeer) {
 // Remember takes the result of an earlier [Mesh.KnownPeers]. Each of these peers counts as failed,
 // and is looked for, until it is found. Invalid entries are ignored.
 func (m *Mesh) Remember(known []KnownPeer) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
+	m.known.mu.Lock()
+	defer m.known.mu.Unlock()
 	table, now := m.known.peerTable, time.Now()
 	for _, k := range known {
 		address, err := netip.ParseAddrPort(k.Address)

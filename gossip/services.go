@@ -28,8 +28,8 @@ func (m *Mesh) Advertise(services map[string]string) error {
 		id, _ := rawID(nameID("listener", listener))
 		bodies[replica.Subject{Kind: wire.Fact_SERVICE, Upstream: id}] = wire.Body(&wire.Service{Listener: listener, Url: services[listener]})
 	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
+	m.known.mu.Lock()
+	defer m.known.mu.Unlock()
 	for _, f := range m.known.replica.Facts(m.name) {
 		if s := replica.SubjectOf(f); s.Kind == wire.Fact_SERVICE && bodies[s] == nil {
 			m.known.own.forget(s)

@@ -53,7 +53,7 @@ func TestInvalidAddressesAreNeitherSentNorAccepted(t *testing.T) {
 			}
 			facts = append(facts, &wire.Fact{Kind: wire.Fact_SERVICE, Seq: 1, Upstream: []byte{byte(i)}, Body: wire.Body(&wire.Service{Listener: "l", Url: url})})
 		}
-		(&delegate{b.Mesh}).MergeRemoteState(wire.Encode(&wire.Message{Records: []*wire.Record{{Node: a.name, Epoch: 1 << 60, Facts: facts}}}), false)
+		b.endpoint.delegate.MergeRemoteState(wire.Encode(&wire.Message{Records: []*wire.Record{{Node: a.name, Epoch: 1 << 60, Facts: facts}}}), false)
 		if p := b.peer(a.name); p.Version != "forged" || p.Services != nil || p.RelayAddress != "" {
 			t.Errorf("the peer is %+v", p)
 		}

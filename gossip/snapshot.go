@@ -13,16 +13,16 @@ func (m *Mesh) Majority(upstream string) (state State, ok bool) {
 	if err != nil {
 		return "", false
 	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
+	m.known.mu.Lock()
+	defer m.known.mu.Unlock()
 	return m.known.majority(raw)
 }
 
 // Observations returns what the live peers see of an upstream, by their names.
 func (m *Mesh) Observations(upstream string) []Observation {
 	raw, _ := rawID(upstream) // nobody observes what is not an ID
-	m.mu.Lock()
-	defer m.mu.Unlock()
+	m.known.mu.Lock()
+	defer m.known.mu.Unlock()
 	var all []Observation
 	for _, p := range m.known.peerTable.living() {
 		if o, ok := observationOf(p.name, m.known.replica.Fact(p.name, observationAbout(raw))); ok {
@@ -36,9 +36,9 @@ func (m *Mesh) Observations(upstream string) []Observation {
 // half of all nodes, this one included, see up: the fault is on this node's side of
 // the network. With two nodes, neither is ever isolated.
 func (m *Mesh) Isolated() []string {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return slices.DeleteFunc(m.known.isolated(), func(upstream string) bool { return !m.configured(upstream) })
+	m.known.mu.Lock()
+	defer m.known.mu.Unlock()
+	return slices.DeleteFunc(m.known.isolated(), func(upstream string) bool { return !m.known.configured(upstream) })
 }
 
 // Snapshot is what a status shows of a mesh. Lists are sorted and never nil.
@@ -73,12 +73,12 @@ func (m *Mesh) Snapshot() Snapshot {
 		s.Address = address.String()
 	}
 	now := time.Now()
-	m.mu.Lock()
-	defer m.mu.Unlock()
+	m.known.mu.Lock()
+	defer m.known.mu.Unlock()
 	s.KeyIDs = slices.Clone(m.known.own.keyIDs)
 	s.Rival = m.known.peerTable.nameConflict.recent(now)
-	s.Peers, s.Missing, s.Absent = m.known.peers(now), append([]string{}, missing(m)...), absences(m, now)
-	s.Observations = m.known.observations(func(o Observation) bool { return m.configured(o.Upstream) })
+	s.Peers, s.Missing, s.Absent = m.known.peers(now), append([]string{}, m.expected.missing()...), m.expected.absences(now)
+	s.Observations = m.known.observations(func(o Observation) bool { return m.known.configured(o.Upstream) })
 	return s
 }
 
@@ -91,11 +91,11 @@ type totals struct {
 
 func (m *Mesh) totals() totals {
 	t := totals{queued: m.outbox.len(), isolated: len(m.Isolated())}
-	if members := m.members.Load(); members != nil {
+	if members := m.endpoint.members.Load(); members != nil {
 		t.running, t.health = 1, members.GetHealthScore()
 	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
+	m.known.mu.Lock()
+	defer m.known.mu.Unlock()
 	t.facts, t.intents = m.known.replica.Len()
 	for name, p := range m.known.peerTable.peers {
 		if m.known.removed(name) {

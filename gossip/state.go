@@ -3,19 +3,39 @@ package gossip
 import (
 	"cmp"
 	"slices"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/kuberelay/kuberelay/gossip/replica"
 	"github.com/kuberelay/kuberelay/gossip/wire"
 )
 
-// meshState is what a node knows about its mesh: who is there, and what each node
-// says. Mesh.mu guards all of it.
+// meshState is what a node knows about its mesh: who the members are, and what each
+// of them has published. The caller of a method holds mu, unless the method says otherwise.
 type meshState struct {
-	name      string // this node's
+	name      string                          // this node's
+	upstreams atomic.Pointer[map[string]bool] // see [Mesh.Know]; nil stands for all upstreams
+
+	// mu guards the fields below. No method of memberlist may be called under mu, because
+	// memberlist holds its own locks when it calls the delegate, which locks mu.
+	mu        sync.Mutex
 	replica   *replica.Replica
 	peerTable *peerTable
 	own       *publisher
+}
+
+// configured reports whether an upstream is configured on this node.
+func (s *meshState) configured(upstream string) bool {
+	known := s.upstreams.Load()
+	return known == nil || (*known)[upstream]
+}
+
+// living returns copies of the live peers, sorted by name. It locks mu itself.
+func (s *meshState) living() []peer {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.peerTable.living()
 }
 
 // nodeInfo returns what a node publishes about itself.
@@ -118,8 +138,10 @@ func (s *meshState) isolated() []string {
 	return isolated
 }
 
-// expire forgets what is too old to matter.
+// expire forgets what is too old to matter. It locks mu itself.
 func (s *meshState) expire(now time.Time, p Profile) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	s.replica.Expire(now, p.FactTTL, s.peerTable.presence)
 	s.peerTable.expire(now, p.ForgetAfter)
 	s.own.expire(now)

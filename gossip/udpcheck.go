@@ -17,30 +17,31 @@ import (
 // firewall rule for TCP alone (consul#19965). memberlist keeps such a peer alive by
 // pings over TCP or through a third node and logs nothing, while gossip by packets is
 // lost.
-type udpCheck struct{ mesh *Mesh }
+type udpCheck struct {
+	known    *meshState
+	endpoint *endpoint
+	profile  Profile
+	found    func(name, state string) // gets the result for each peer
+}
 
 // run checks all peers again and again, until ctx ends.
-func (c udpCheck) run(ctx context.Context) {
-	m := c.mesh
-	ticker := time.NewTicker(m.profile.CheckInterval)
+func (c udpCheck) run(ctx context.Context, beat *stall.Beat) {
+	ticker := time.NewTicker(c.profile.CheckInterval)
 	defer ticker.Stop()
-	beat := m.options.Pulse.Beat("check of UDP")
 	defer beat.End()
 	for {
-		beat.Within(m.profile.CheckInterval)
+		beat.Within(c.profile.CheckInterval)
 		select {
 		case <-ctx.Done():
 			return
 		case <-ticker.C:
 		}
-		m.mu.Lock()
-		alive := m.known.peerTable.living()
-		m.mu.Unlock()
+		alive := c.known.living()
 		// memberlist probes each peer once in a round.
-		recheckAfter := max(m.profile.CheckInterval, 3*time.Duration(len(alive))*m.profile.ProbeInterval)
+		recheckAfter := max(c.profile.CheckInterval, 3*time.Duration(len(alive))*c.profile.ProbeInterval)
 		for _, p := range alive {
 			if ctx.Err() == nil && (p.udp == UDPBlocked || time.Since(p.udpSince) > recheckAfter) {
-				beat.Within(3*m.profile.ProbeInterval + m.profile.StreamTimeout)
+				beat.Within(3*c.profile.ProbeInterval + c.profile.StreamTimeout)
 				c.found(p.name, c.reach(ctx, p.name, p.address))
 			}
 		}
@@ -50,8 +51,7 @@ func (c udpCheck) run(ctx context.Context) {
 
 // reach returns how the node with a name is reached at an address: [UDPUnknown] if not at all.
 func (c udpCheck) reach(ctx context.Context, name string, address netip.AddrPort) string {
-	m := c.mesh
-	members := m.members.Load()
+	members := c.endpoint.members.Load()
 	for range 3 {
 		if _, err := members.Ping(name, net.UDPAddrFromAddrPort(address)); err == nil {
 			return UDPOK
@@ -60,12 +60,12 @@ func (c udpCheck) reach(ctx context.Context, name string, address netip.AddrPort
 			return UDPUnknown
 		}
 	}
-	conn, err := m.transport.DialAddressTimeout(memberlist.Address{Addr: address.String(), Name: name}, m.profile.StreamTimeout)
+	conn, err := c.endpoint.transport.DialAddressTimeout(memberlist.Address{Addr: address.String(), Name: name}, c.profile.StreamTimeout)
 	if err != nil {
 		return UDPUnknown
 	}
 	// With the label, the peer does not count the connection as an error.
-	_ = memberlist.AddLabelHeaderToStream(conn, m.label)
+	_ = memberlist.AddLabelHeaderToStream(conn, c.endpoint.label)
 	_ = conn.Close()
 	return UDPBlocked
 }
@@ -73,28 +73,27 @@ func (c udpCheck) reach(ctx context.Context, name string, address netip.AddrPort
 // checkConflicts forgets each conflict of names in which the other node no longer answers. A node
 // that replaces another sees such a conflict with its predecessor.
 func (c udpCheck) checkConflicts(ctx context.Context, beat *stall.Beat) {
-	m := c.mesh
 	for name, conflict := range c.conflicts() {
-		beat.Within(3*m.profile.ProbeInterval + m.profile.StreamTimeout)
-		m.mu.Lock()
+		beat.Within(3*c.profile.ProbeInterval + c.profile.StreamTimeout)
+		c.known.mu.Lock()
 		address, err := netip.ParseAddrPort(conflict.address)
-		m.mu.Unlock()
-		if err != nil || !m.allowed.Allows(address.Addr()) || c.reach(ctx, name, address) != UDPUnknown {
+		c.known.mu.Unlock()
+		if err != nil || !c.endpoint.allowed.Allows(address.Addr()) || c.reach(ctx, name, address) != UDPUnknown {
 			continue
 		}
-		m.mu.Lock()
+		c.known.mu.Lock()
 		if conflict.address == address.String() {
 			*conflict = nameConflict{}
 		}
-		m.mu.Unlock()
+		c.known.mu.Unlock()
 	}
 }
 
-// conflicts returns the recent conflicts by name. Mesh.mu guards them.
+// conflicts returns the recent conflicts by name. meshState.mu guards them.
 func (c udpCheck) conflicts() map[string]*nameConflict {
-	c.mesh.mu.Lock()
-	defer c.mesh.mu.Unlock()
-	table, now := c.mesh.known.peerTable, time.Now()
+	c.known.mu.Lock()
+	defer c.known.mu.Unlock()
+	table, now := c.known.peerTable, time.Now()
 	all := map[string]*nameConflict{table.self: &table.nameConflict}
 	for name, p := range table.peers {
 		all[name] = &p.nameConflict
@@ -103,12 +102,11 @@ func (c udpCheck) conflicts() map[string]*nameConflict {
 	return all
 }
 
-// found notes whether packets reach a peer, and logs and reports a change.
-func (c udpCheck) found(name, state string) {
-	m := c.mesh
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	p := m.known.peerTable.peers[name]
+// noteUDP records whether packets reach a peer, and logs and reports a change.
+func (d *delegate) noteUDP(name, state string) {
+	d.known.mu.Lock()
+	defer d.known.mu.Unlock()
+	p := d.known.peerTable.peers[name]
 	if p == nil || p.state != PeerAlive {
 		return
 	}
@@ -123,12 +121,12 @@ func (c udpCheck) found(name, state string) {
 	if before == state {
 		return
 	}
-	m.hooks.peer(name)
+	d.hooks.peer(name)
 	switch {
 	case state == UDPBlocked:
-		m.log.Warn("UDP to the peer is blocked, TCP is not: open the port for UDP in both directions; until then updates may take as long as the interval between exchanges of all facts",
-			zap.String("peer", name), zap.Stringer("address", p.address), zap.Duration("interval", m.profile.PushPullInterval))
+		d.log.Warn("UDP to the peer is blocked, TCP is not: open the port for UDP in both directions; until then updates may take as long as the interval between exchanges of all facts",
+			zap.String("peer", name), zap.Stringer("address", p.address), zap.Duration("interval", d.profile.PushPullInterval))
 	case before == UDPBlocked:
-		m.log.Info("UDP to the peer is no longer blocked", zap.String("peer", name), zap.String("udp", state))
+		d.log.Info("UDP to the peer is no longer blocked", zap.String("peer", name), zap.String("udp", state))
 	}
 }

@@ -5,9 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hashicorp/memberlist"
-	"go.uber.org/zap"
-
 	"github.com/kuberelay/kuberelay/gossip/wire"
 )
 
@@ -38,35 +35,15 @@ const (
 // that is lost is not sent again. A node that is leaving sends nothing, so that its clients
 // can move.
 func (m *Mesh) ExchangeUsage(own []Usage) []Usage {
-	m.mu.Lock()
+	m.known.mu.Lock()
 	received := m.known.peerTable.usages(time.Now())
 	var packets [][]byte
 	if !m.known.own.leaving {
 		packets = m.known.own.report(own[:min(len(own), MaxUsages)])
 	}
-	m.mu.Unlock()
-	sendPackets(m, packets)
+	m.known.mu.Unlock()
+	m.endpoint.sendPackets(packets)
 	return received
-}
-
-// sendPackets sends packets about clients' usage to each live peer.
-func sendPackets(m *Mesh, packets [][]byte) {
-	m.mu.Lock()
-	peers, closed := m.known.peerTable.living(), m.closed
-	m.mu.Unlock()
-	members := m.members.Load()
-	if members == nil || closed {
-		return
-	}
-	for _, p := range peers {
-		to := &memberlist.Node{Name: p.name, Addr: p.address.Addr().AsSlice(), Port: p.address.Port()}
-		for _, raw := range packets {
-			m.metrics.countSent(sentUsage, len(raw))
-			if err := members.SendBestEffort(to, raw); err != nil {
-				m.log.Debug("cannot send clients' usage to the peer", zap.String("peer", p.name), zap.Error(err))
-			}
-		}
-	}
 }
 
 // report returns the packets with usages. One whose client is not an ID is left out.

@@ -57,7 +57,7 @@ func TestReportsThatAreReplayedOrOfStrangersDoNotCount(t *testing.T) {
 		nodes := startMesh(t, 2)
 		peer, here := nodes[0].name, nodes[1]
 		send := func(node string, epoch, seq uint64) {
-			(&delegate{here.Mesh}).NotifyMsg(wire.Encode(&wire.Message{Report: &wire.Report{Node: node, Epoch: epoch, Seq: seq, Usages: []*wire.Usage{
+			here.endpoint.delegate.NotifyMsg(wire.Encode(&wire.Message{Report: &wire.Report{Node: node, Epoch: epoch, Seq: seq, Usages: []*wire.Usage{
 				{Client: []byte("8 bytes."), Requests: 1 << 63}, {Client: []byte("short"), Requests: 1},
 			}}}))
 		}

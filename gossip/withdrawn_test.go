@@ -22,11 +22,11 @@ func TestWithdrawnDecisionIsForgottenByAllNodes(t *testing.T) {
 			t.Fatalf("after six days it knows %v", got)
 		}
 	}
-	expire(a.Mesh, decided.Add(replica.KeepWithdrawn-time.Second))
+	a.known.expire(decided.Add(replica.KeepWithdrawn-time.Second), a.options.Profile)
 	if got := a.Export(); len(got) != 1 {
 		t.Fatalf("a second before the week is over it knows %v", got)
 	}
-	expire(a.Mesh, decided.Add(replica.KeepWithdrawn))
+	a.known.expire(decided.Add(replica.KeepWithdrawn), a.options.Profile)
 	if got := a.Export(); len(got) != 0 {
 		t.Fatalf("after a week it knows %v, which came here a moment ago", got)
 	}

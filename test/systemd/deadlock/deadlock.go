@@ -25,7 +25,7 @@ type Deadlock struct {
 var All = []Deadlock{
 	{"prober", "health checks of cluster prod", "health/watcher.go", "func (w *watcher) finish(ctx context.Context, o outcome, outcomes chan<- outcome) (planned bool) {", "w.mu"},
 	{"reload", "reload", "daemon/reload_on_change.go", "\t\td.watchCertificates()", "d.reloading"},
-	{"gossip", "gossip", "gossip/lifecycle.go", "\t\t\texpire(m, time.Now())", "m.mu"},
+	{"gossip", "gossip", "gossip/lifecycle.go", "\t\t\tm.known.expire(time.Now(), m.options.Profile)", "m.known.mu"},
 }
 
 // Trigger is the beginning of the files' paths, in a directory where the

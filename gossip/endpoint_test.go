@@ -73,7 +73,7 @@ func TestAddressInUseIsTriedAgain(t *testing.T) {
 			t.Fatal(err)
 		}
 		n.see(upstreamA, StateDown)
-		if err := n.Reload(n.config, false); err != nil {
+		if err := n.Reload(n.life.config, false); err != nil {
 			t.Errorf("a reload meanwhile: %v", err)
 		}
 		if err := n.Start(t.Context()); err == nil {

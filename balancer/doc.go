@@ -9,6 +9,10 @@
 // different times. A client that stays with one server never sees older state after newer state. So
 // load never moves a client. Load is spread only between clients, or by the other policies.
 //
+// While versions differ, a request goes to an older version only if every member of the pool's
+// version or a newer one is draining or worse than Suspect, or if the request has failed at the last
+// such member and that member is Suspect or has an open breaker.
+//
 // A member that has answered with Retry-After is paused. It gets clients' requests, but nothing
 // that kuberelay sends on its own.
 //

@@ -360,7 +360,7 @@ func (w *watcher) sample(o outcome, r Result, reason string, now time.Time) {
 func (w *watcher) adjustResult(o outcome, now time.Time) Result {
 	r := o.result
 	switch {
-	case w.throttled && r.Kind == Pass && w.machine.state == Degraded:
+	case w.throttled && r.Kind == Pass && w.machine.state != Ready && !w.machine.failingSince.IsZero():
 		r.Kind = Local // a 429 does not show that the server has recovered
 	case (r.Kind == Timeout || r.Kind == Unresolved) && w.passing(now):
 		r.Kind, r.Err, r.Note = Pass, nil, "probe without answer, but requests pass"

@@ -24,19 +24,39 @@ var (
 	control = flag.Bool("control", false, "for TestOracle: put a second, slightly later client-go in kuberelay's place; a seed that fails then is unfair")
 )
 
+// rareWorlds are seeds that each need a rule which the first hundred do not. A run of 100 or more
+// seeds includes them.
+var rareWorlds = []uint64{
+	151,      // an unproved address that has left the name must not hold a request
+	351,      // a 429 does not show that a failing address has recovered
+	353, 649, // the proof of a DOWN address does not close the kubeconfig's server
+	639,      // a probe waits for a connection that is known to be slow
+	679,      // a slow connection is kept ready at a DEGRADED server too
+	725, 772, // a name's address gets no request before it has answered
+	818, // a probe from just before a rest is fresh
+	833, // a stream does not join a dial from an outage
+}
+
 // TestOracle makes the same calls through client-go's own transport and through kuberelay, each in
 // its copy of a generated world.
 func TestOracle(t *testing.T) {
 	begin := time.Now()
+	var seeds []uint64
+	for n := range uint64(*plans) {
+		seeds = append(seeds, *first+n)
+	}
+	if *plans >= 100 {
+		seeds = slices.Compact(slices.Sorted(slices.Values(append(seeds, rareWorlds...))))
+	}
 	var judged, failed atomic.Int64
 	t.Cleanup(func() {
 		fmt.Fprintf(os.Stderr, "%d seeds from %d: %d answers, events and lines compared, %d seeds failed in %v\n",
-			*plans, *first, judged.Load(), failed.Load(), time.Since(begin).Round(100*time.Millisecond))
+			len(seeds), *first, judged.Load(), failed.Load(), time.Since(begin).Round(100*time.Millisecond))
 	})
-	for n := range uint64(*plans) {
-		t.Run(fmt.Sprint("seed=", *first+n), func(t *testing.T) {
+	for _, seed := range seeds {
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			t.Parallel()
-			p := planOf(*first + n)
+			p := planOf(seed)
 			var c *comparison
 			for range *times {
 				if c = compare(t, p, logger(t)); len(c.findings) > 0 {

@@ -57,7 +57,7 @@ type role struct {
 	ownFails     bool // every address of the kubeconfig's server has failed its latest probe
 	ready        bool // it passes this probe; a 403 counts only then, since a starting server forbids everything
 	proved       bool // it has a proof that still holds
-	othersProved bool // another address has a proof
+	othersProved bool // another address has a proof, and is not DOWN
 	foreign      bool // the last UID that it showed was another cluster's
 }
 

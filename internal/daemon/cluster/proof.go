@@ -17,6 +17,9 @@ import (
 // the proof, by the rule in identity.go. [prover.provedDial] enforces the proof, because it opens
 // every connection for clients, for kuberelay's own requests and for peers. So neither a health
 // state nor a peer's advice can send a request to an address without a proof.
+//
+// A proof ends when the server closes the probes' connection, refuses a connection or becomes DOWN,
+// and after proofLasts. A server that is merely too busy to answer keeps its proof.
 
 // proofLasts is how long a proof lasts without a probe. After that, the probes' connection is closed,
 // and nothing would show that the address has changed hands.
@@ -94,12 +97,12 @@ func (v *prover) roleOf(m *member, all map[string]*member) role {
 		ownFails:  true, proved: m.proof.holds(), foreign: m.proof.foreign && m.proof.epoch == m.proof.identity.epoch,
 	}
 	id := m.proof.identity
-	for _, other := range all {
+	for otherID, other := range all {
 		if other.proof.identity != id { // the kubeconfig has just changed
 			return role{}
 		}
 		r.ownFails = r.ownFails && (!other.own() || other.proof.fails)
-		r.othersProved = r.othersProved || other.proof != m.proof && other.proof.holds()
+		r.othersProved = r.othersProved || other.proof != m.proof && other.proof.holds() && c.group.State(otherID) != health.Down
 		id.several = id.several || other.own() && !other.byName()
 	}
 	r.alone = r.own && !id.several
@@ -148,6 +151,8 @@ func (v *prover) awaitProof(ctx context.Context, id string, p *proof) error {
 			return net.ErrClosed
 		case all[id] == nil: // a name is not probed beside its addresses
 			return errors.New("not tried by name while another address has proved that it belongs to the cluster")
+		case m.unlisted:
+			return errors.New("has not proved that it belongs to the cluster, and the server's name no longer has it")
 		case othersProved && c.group.LastResort(id): // its probes time out, so the wait would be in vain
 			return errors.New("has not proved that it belongs to the cluster, and answers no probe in time")
 		case judged && verdict != nil && !errors.Is(verdict, errUnsettled):

@@ -69,7 +69,7 @@ func (r *roster) refresh() error {
 	for _, id := range order {
 		m := wanted[id]
 		initial := health.Suspect
-		if m.source == admin.SourceDiscovered || m.relayed() || m.address != "" && !m.original {
+		if m.source == admin.SourceDiscovered || m.relayed() || m.address != "" {
 			initial = health.Down
 		}
 		members[id], targets = m, append(targets, health.Target{ID: id, URL: m.url, Address: m.address, Initial: initial})

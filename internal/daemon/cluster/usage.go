@@ -16,6 +16,8 @@ const (
 	restCheck = 5 * time.Second
 	// usedFor is how long a server counts as used after it has answered a request.
 	usedFor = 10 * time.Second
+	// freshFor is how old a probe may be at the end of a rest, and still count for a write.
+	freshFor = 2 * time.Second
 	// pingWait is how long a server has to answer a ping that stands in for a probe.
 	pingWait = 300 * time.Millisecond
 )
@@ -30,7 +32,7 @@ type usage struct {
 
 	used    atomic.Bool // a request has begun since the last check
 	resting atomic.Bool
-	woken   published[time.Time] // when the cluster last stopped resting
+	fresh   published[time.Time] // older probes do not count for a write; zero before the first rest
 	mu      sync.Mutex           // serialises the changes of resting
 }
 
@@ -56,7 +58,7 @@ func (u *usage) rest(on bool) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if u.resting.Load() && !on {
-		u.woken.store(time.Now())
+		u.fresh.store(time.Now().Add(-freshFor))
 	}
 	u.cluster.group.Rest(on)
 	u.resting.Store(on)
@@ -80,18 +82,18 @@ func (u *usage) attempt(ctx context.Context, id string, write bool) (waited bool
 	if u.note() {
 		c.group.ProbeNow(id)
 	}
-	woken, m := u.woken.load(), c.member(id)
-	if !write || woken.IsZero() || m == nil || c.pool.Eligible() < 2 || c.group.State(id) != health.Ready {
+	fresh, m := u.fresh.load(), c.member(id)
+	if !write || fresh.IsZero() || m == nil || c.pool.Eligible() < 2 || c.group.State(id) != health.Ready {
 		return false
 	}
 	// A probe may need long for its connection. The answer to a ping then takes its place.
-	m.upstream.Heard(woken)
+	m.upstream.Heard(fresh)
 	prompt, cancel := context.WithTimeout(ctx, pingWait)
 	defer cancel()
-	if waited = c.group.AwaitProbe(prompt, id, woken); prompt.Err() == nil {
+	if waited = c.group.AwaitProbe(prompt, id, fresh); prompt.Err() == nil {
 		return waited
 	}
-	return !m.upstream.Heard(woken) && c.group.AwaitProbe(ctx, id, woken)
+	return !m.upstream.Heard(fresh) && c.group.AwaitProbe(ctx, id, fresh)
 }
 
 // spares implements [health.Options.Unused].

@@ -39,6 +39,7 @@ type Transport struct {
 
 // dial is a connection that is being opened, for all requests that need one.
 type dial struct {
+	began   time.Time
 	cancel  context.CancelFunc
 	waiting int           // requests; guarded by Transport.mu
 	done    chan struct{} // closed when conn and err are set
@@ -108,10 +109,11 @@ func (t *Transport) Keep() {
 			return
 		}
 	}
+	evidence := t.evidence()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if !t.closed {
-		t.beginDial()
+		t.beginDial(evidence)
 	}
 }
 
@@ -144,24 +146,31 @@ var connecting = guard.At("watch connection")
 // join returns the dial under way, or begins one. It returns nil if the connections
 // are no longer those that were tried.
 func (t *Transport) join(tried []*conn) *dial {
+	evidence := t.evidence()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if !slices.Equal(t.conns, tried) {
 		return nil
 	}
-	t.beginDial()
+	t.beginDial(evidence)
 	t.dialing.waiting++
 	return t.dialing
 }
 
 // beginDial begins a dial, unless one is under way. A dial outlives its requests: at a slow
-// server, later requests can use the connection. mu is held.
-func (t *Transport) beginDial() {
-	if t.dialing != nil {
-		return
+// server, later requests can use the connection. But a dial from an outage may be waiting at a dead
+// address, so later requests get another once the server answers again. mu is held.
+func (t *Transport) beginDial(e silence.Evidence) {
+	if old := t.dialing; old != nil {
+		if e.AnsweringSince.Sub(old.began) < e.Allow(silence.QuickDial) {
+			return
+		}
+		if old.waiting == 0 {
+			old.cancel()
+		}
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	d := &dial{cancel: cancel, done: make(chan struct{}), err: guard.ErrPanicked}
+	d := &dial{began: time.Now(), cancel: cancel, done: make(chan struct{}), err: guard.ErrPanicked}
 	t.dialing = d
 	connecting.Go(func() { d.conn, d.err = t.dial(ctx) }, func() { t.dialed(d) })
 }
@@ -187,12 +196,12 @@ func (t *Transport) dialed(d *dial) {
 	defer close(d.done)
 	d.cancel()
 	t.mu.Lock()
-	wanted := t.dialing == d
-	if wanted {
+	wanted := t.dialing == d || d.waiting > 0
+	if t.dialing == d {
 		t.dialing = nil
-		if d.err == nil && !d.conn.ended.Load() {
-			t.conns = append(slices.Clone(t.conns), d.conn)
-		}
+	}
+	if wanted && d.err == nil && !d.conn.ended.Load() {
+		t.conns = append(slices.Clone(t.conns), d.conn)
 	}
 	t.mu.Unlock()
 	if !wanted && d.err == nil {

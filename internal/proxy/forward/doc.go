@@ -6,6 +6,11 @@
 // chooses (tries.go). It tries another upstream if the outcome table (outcome.go) and the retry rules
 // (retry.go) allow that. response.go and upgrade.go then pass the response on.
 //
+// Three rules for retries are not in the manual. A fault of one connection, or of this host, is
+// first retried at the same upstream (tries.avoidUpstream). A request leaves silent upstreams that
+// are not DOWN at most twice (maxMoves). A GET is retried if its response breaks off within the first
+// 32 KiB of an object or a list (readahead.go).
+//
 // A watch or a followed log may need that loop more than once, and long after its handler has
 // returned. Package resume runs the loop through a [Source].
 package forward

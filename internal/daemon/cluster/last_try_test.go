@@ -125,6 +125,7 @@ func TestAWriteAfterARestWaitsForAProbe(t *testing.T) {
 	if c.usage.attempt(t.Context(), id, false) {
 		t.Error("a read has waited")
 	}
+	c.usage.fresh.store(c.usage.fresh.load().Add(freshFor)) // as if the rest had lasted that long
 	brief, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 	defer cancel()
 	if c.usage.attempt(brief, id, true); brief.Err() == nil {

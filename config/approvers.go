@@ -63,13 +63,13 @@ func (c *Configuration) approverWarnings(users *identify.Users, d *identify.Dire
 	for i := range c.Clients {
 		of := &c.Clients[i]
 		for _, g := range of.Grants {
-			if sources := approversNaming(c, of, g.OnRequest); len(sources) > 1 {
+			if sources := c.approversNaming(of, g.OnRequest); len(sources) > 1 {
 				all = append(all, fmt.Sprintf("one person could approve a request of client %s for policy %s twice, as its approvers are named by %s: list each person as %q, in one way",
 					of.Name, g.Policy, strings.Join(sources, " and by "), ClientApprover+"CLIENT/PERSON"))
 			}
 		}
 		for _, name := range of.approvers() {
-			if why := whyCannotApprove(ctx, c, name, of, users, d); why != "" {
+			if why := c.whyCannotApprove(ctx, name, of, users, d); why != "" {
 				all = append(all, fmt.Sprintf("%s cannot approve requests of client %s%s", name, of.Name, why))
 			}
 		}
@@ -95,7 +95,7 @@ func (c *Client) approvers() (names []string) {
 
 // whyCannotApprove returns the end of a sentence that says why the Unix user of that name cannot
 // approve the requests of a client. It returns "" if the user can approve them.
-func whyCannotApprove(ctx context.Context, c *Configuration, name string, client *Client, users *identify.Users, d *identify.Directory) string {
+func (c *Configuration) whyCannotApprove(ctx context.Context, name string, client *Client, users *identify.Users, d *identify.Directory) string {
 	uid, err := users.Lookup(name)
 	if err != nil {
 		why := fmt.Sprintf(" until this system knows the user: %v", err)

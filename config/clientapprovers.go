@@ -67,7 +67,7 @@ func (c *Client) checkAllApprove(known []string, of *Client, issuers []identify.
 // approversNaming returns what the names of a grant's approvers are taken from, if several must
 // approve and all people of some client can. A requesting client of many people has a list of names
 // for each approver instead.
-func approversNaming(c *Configuration, of *Client, o *OnRequest) (sources []string) {
+func (c *Configuration) approversNaming(of *Client, o *OnRequest) (sources []string) {
 	if o == nil || o.Approvals < 2 || of.People != nil {
 		return nil
 	}

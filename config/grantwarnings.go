@@ -11,7 +11,7 @@ import (
 
 // discoveryWarnings returns a warning for each policy with which a client cannot use kubectl,
 // because it lacks the paths that kubectl reads first.
-func discoveryWarnings(c *Configuration) (w []string) {
+func (c *Configuration) discoveryWarnings() (w []string) {
 	lacking := map[string][]string{} // the paths, by policy
 	for _, of := range c.Policies {
 		compiled, err := policy.Compile(of)
@@ -43,7 +43,7 @@ func discoveryWarnings(c *Configuration) (w []string) {
 
 // impersonationWarnings returns warnings about users that constrained impersonation refuses. They
 // are no errors, because the verb impersonate allows such users.
-func impersonationWarnings(c *Configuration) (w []string) {
+func (c *Configuration) impersonationWarnings() (w []string) {
 	var reasons []string
 	clients := map[string][]string{} // by reason
 	for i := range c.Clients {

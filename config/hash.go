@@ -34,7 +34,7 @@ func (c *Configuration) Hash() string {
 
 // SectionHashes returns a hash for each section that [Configuration.Hash] covers, by the section's
 // name in the file.
-func SectionHashes(c *Configuration) map[string]string {
+func (c *Configuration) SectionHashes() map[string]string {
 	only := func(restore func(*Configuration)) string {
 		part := *c
 		part.Clusters, part.Credentials, part.Policies, part.Issuers, part.Clients, part.ShareLimits = nil, nil, nil, nil, nil, false
@@ -50,3 +50,8 @@ func SectionHashes(c *Configuration) map[string]string {
 		"shareLimits": only(func(part *Configuration) { part.ShareLimits = c.ShareLimits }),
 	}
 }
+
+// SectionHashes calls the method of the same name.
+//
+// Deprecated: Use [Configuration.SectionHashes].
+func SectionHashes(c *Configuration) map[string]string { return c.SectionHashes() }

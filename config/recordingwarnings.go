@@ -18,7 +18,7 @@ const packagedLogs = "/var/log/kuberelay"
 
 // recordingWarnings names what lets a shell go without a record, or weakens the record. Ways
 // that nearly every policy leaves open, such as creating a pod, are left to docs/recordings.md.
-func recordingWarnings(c *Configuration) (w []string) {
+func (c *Configuration) recordingWarnings() (w []string) {
 	clusters := map[string]bool{} // with a recorded grant
 	for i := range c.Clients {
 		for _, g := range c.Clients[i].Grants {
@@ -33,7 +33,7 @@ func recordingWarnings(c *Configuration) (w []string) {
 	case len(clusters) == 0:
 		return nil
 	}
-	w = waysAroundRecords(c)
+	w = c.waysAroundRecords()
 	for i := range c.Listeners {
 		if l := &c.Listeners[i]; clusters[l.Cluster] && l.Mode == Single && passesShells(l.Filter) {
 			w = append(w, fmt.Sprintf("listener %q: shells through it at cluster %q are not recorded: keep exec and attach in filter.rejectPaths", l.Name, l.Cluster))
@@ -59,7 +59,7 @@ func recordingWarnings(c *Configuration) (w []string) {
 }
 
 // waysAroundRecords has one warning for each way, with the clients that can take it.
-func waysAroundRecords(c *Configuration) (w []string) {
+func (c *Configuration) waysAroundRecords() (w []string) {
 	allowed := make(map[string]shellRights, len(c.Policies))
 	for _, p := range c.Policies {
 		allowed[p.Name] = shellRightsOf(p)
@@ -68,7 +68,7 @@ func waysAroundRecords(c *Configuration) (w []string) {
 	for i := range c.Clients {
 		client := &c.Clients[i]
 		for j := range client.Grants {
-			for _, way := range waysAround(c, client, &client.Grants[j], allowed[client.Grants[j].Policy]) {
+			for _, way := range c.waysAround(client, &client.Grants[j], allowed[client.Grants[j].Policy]) {
 				names := clients[way]
 				if names == nil {
 					w = append(w, way)
@@ -87,7 +87,7 @@ func waysAroundRecords(c *Configuration) (w []string) {
 
 // waysAround returns the ways that a grant opens. An ordinary grant without record opens none,
 // whatever can be requested besides: its shells were never meant to be recorded.
-func waysAround(c *Configuration, client *Client, g *Grant, rights shellRights) (ways []string) {
+func (c *Configuration) waysAround(client *Client, g *Grant, rights shellRights) (ways []string) {
 	if !g.Record && !slices.ContainsFunc(client.Grants, func(ordinary Grant) bool {
 		return ordinary.Record && ordinary.OnRequest == nil && ordinary.Cluster == g.Cluster
 	}) {
@@ -102,13 +102,13 @@ func waysAround(c *Configuration, client *Client, g *Grant, rights shellRights) 
 	}
 	if c.caller(g.Credential) {
 		ways = append(ways, fmt.Sprintf("credential %q is their own token, which cluster %q also accepts %s: use a credential that impersonates them",
-			g.Credential, g.Cluster, otherEntrances(c, g.Cluster)))
+			g.Credential, g.Cluster, c.otherEntrances(g.Cluster)))
 	}
 	return ways
 }
 
 // otherEntrances says where a cluster takes a token without a shared listener.
-func otherEntrances(c *Configuration, cluster string) string {
+func (c *Configuration) otherEntrances(cluster string) string {
 	for i := range c.Listeners {
 		if l := &c.Listeners[i]; l.Cluster == cluster && l.Mode.Passes() {
 			return fmt.Sprintf("directly and through listener %q", l.Name)

@@ -18,7 +18,7 @@ func DroppedPathWarning(l *Listener, clusters []string) string {
 
 // droppedPathWarnings returns a warning for each listener at which a request that is meant for one
 // cluster can be carried out in another.
-func droppedPathWarnings(c *Configuration) (w []string) {
+func (c *Configuration) droppedPathWarnings() (w []string) {
 	for i := range c.Listeners {
 		l := &c.Listeners[i]
 		if l.Mode != Shared || l.Cluster == "" || l.reach() == reachUnix { // no kubeconfig leads to a Unix socket
@@ -69,7 +69,7 @@ func (c *Client) hasPermanentGrant(cluster string) bool {
 
 // hidingWarnings returns a warning for each client that takes a cluster away from those who match
 // another client as well.
-func hidingWarnings(c *Configuration) (w []string) {
+func (c *Configuration) hidingWarnings() (w []string) {
 	var groups []int // only a client that is many people can come after another
 	for i := range c.Clients {
 		if c.Clients[i].People != nil {

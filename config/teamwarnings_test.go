@@ -60,7 +60,7 @@ func TestAClientThatHidesAnothersClusterIsNamed(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			wantWarning(t, hidingWarnings(cfg), c.want)
+			wantWarning(t, cfg.hidingWarnings(), c.want)
 		})
 	}
 }
@@ -84,7 +84,7 @@ func TestAListenerAtWhichADroppedPathReachesAnotherClusterIsNamed(t *testing.T) 
 			if err != nil {
 				t.Fatal(err)
 			}
-			wantWarning(t, droppedPathWarnings(cfg), c.want)
+			wantWarning(t, cfg.droppedPathWarnings(), c.want)
 		})
 	}
 }

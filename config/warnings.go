@@ -27,15 +27,15 @@ func (c *Configuration) Warnings(now time.Time) []string {
 		w = append(w, c.Listeners[i].warnings()...)
 	}
 	w = append(w, c.clientWarnings(now)...)
-	w = append(w, droppedPathWarnings(c)...)
-	w = append(w, hidingWarnings(c)...)
+	w = append(w, c.droppedPathWarnings()...)
+	w = append(w, c.hidingWarnings()...)
 	w = append(w, c.issuerWarnings()...)
 	w = append(w, c.unused()...)
 	w = append(w, c.mastersWarning()...)
-	w = append(w, impersonationWarnings(c)...)
+	w = append(w, c.impersonationWarnings()...)
 	w = append(w, c.policyWarnings()...)
-	w = append(w, discoveryWarnings(c)...)
-	w = append(w, recordingWarnings(c)...)
+	w = append(w, c.discoveryWarnings()...)
+	w = append(w, c.recordingWarnings()...)
 	if c.shared() && c.Audit.File == "" {
 		w = append(w, "audit has no file: requests are not recorded")
 	}

@@ -46,7 +46,7 @@ type opened struct {
 
 // openCredentials opens all credentials. It also returns the errors of those that
 // cannot be opened.
-func openCredentials(d *doctor, cfg *config.Configuration, sites map[string]*site) (*opened, map[string]error) {
+func (d *doctor) openCredentials(cfg *config.Configuration, sites map[string]*site) (*opened, map[string]error) {
 	o := &opened{d: d, sites: sites, live: make(map[string]*auth.Credential)}
 	broken := make(map[string]error)
 	for _, c := range cfg.Credentials {
@@ -69,7 +69,7 @@ func (o *opened) close() {
 // credentials examines the credentials that grants name: whether they can be
 // obtained, and whether the cluster allows what the grants need.
 func (d *doctor) credentials(ctx context.Context, cfg *config.Configuration, sites map[string]*site) []Finding {
-	o, broken := openCredentials(d, cfg, sites)
+	o, broken := d.openCredentials(cfg, sites)
 	defer o.close()
 	found := each(cfg.Clusters, func(c config.Cluster) []Finding {
 		if s := sites[c.Name]; s != nil {

@@ -51,7 +51,7 @@ func Ask(ctx context.Context, o Options, cluster config.Cluster, credentials []s
 	if s.lease != nil && describe(s.lease) != "" {
 		w.Prober, _ = s.whoami(ctx, nil) // without a name, the kubeconfig's user stays unknown
 	}
-	opened, broken := openCredentials(d, o.Config, map[string]*site{cluster.Name: s})
+	opened, broken := d.openCredentials(o.Config, map[string]*site{cluster.Name: s})
 	defer opened.close()
 	for _, name := range credentials {
 		w.Users[name], err = opened.user(ctx, s, name, broken[name])

@@ -38,7 +38,7 @@ func (s shared) Review() (refused *forward.Failure) {
 	if asked.impersonates() {
 		return asked.impersonation(c)
 	}
-	if refused, handled := reviewNamespaceList(s, asked.requests); handled {
+	if refused, handled := s.reviewNamespaceList(asked.requests); handled {
 		return refused
 	}
 	for _, request := range asked.requests {

@@ -20,7 +20,7 @@ func (s shared) checkWrite() *forward.Failure {
 	if s.HTTP.Method == http.MethodGet {
 		return nil
 	}
-	if refused := readContainers(s); refused != nil {
+	if refused := s.readContainers(); refused != nil {
 		return refused
 	}
 	refused := s.checkWriteAs(s.Caller)

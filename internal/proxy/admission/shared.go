@@ -25,7 +25,7 @@ func newShared(l *Listener, admitted *forward.Request, c *Caller) *Request {
 	r.HTTP, r.flight.End, r.limiter = r.HTTP.WithContext(ctx), end, c.Client.Limiter
 	s.setCaller(c)
 	if c.Rule == policy.OwnNamespaces {
-		selectNamespaces(s)
+		s.selectNamespaces()
 	}
 	return r
 }
@@ -52,7 +52,7 @@ func (s shared) Begin() *forward.Failure {
 }
 
 func (s shared) Answered() {
-	rememberContainers(s)
+	s.rememberContainers()
 	s.auditStarted()
 }
 

@@ -24,7 +24,7 @@ type newContainers struct {
 // startsContainers reports whether the request adds ephemeral containers, or creates a pod that is
 // on record. kubectl debug creates pods with --copy-to and for nodes. A client can omit the header
 // that says so, and therefore all pods of a recorded grant count.
-func startsContainers(s shared) bool {
+func (s shared) startsContainers() bool {
 	info := s.Caller.Request.Info
 	switch {
 	case info.APIGroup != "" || info.Resource != "pods" || s.Protocol != "":
@@ -36,8 +36,8 @@ func startsContainers(s shared) bool {
 }
 
 // readContainers reads the containers that the request starts from its body.
-func readContainers(s shared) *forward.Failure {
-	if !startsContainers(s) {
+func (s shared) readContainers() *forward.Failure {
+	if !s.startsContainers() {
 		return nil
 	}
 	switch fits, f := s.ReadPayload(writecheck.MaxBody); {
@@ -61,7 +61,7 @@ func readContainers(s shared) *forward.Failure {
 }
 
 // rememberContainers tells the recorder about the containers once the cluster has accepted them.
-func rememberContainers(s shared) {
+func (s shared) rememberContainers() {
 	n, c := s.tunnel.starts, s.Caller
 	if n == nil || n.unreadable || c.Access.Shells == nil || s.Result.Code >= http.StatusMultipleChoices || s.HTTP.URL.Query().Has("dryRun") {
 		return

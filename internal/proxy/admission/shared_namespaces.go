@@ -86,7 +86,7 @@ func (c *Caller) callAsCredential() {
 
 // selectNamespaces adds the selector to the request's query. If that fails, [shared.Review]
 // refuses the request.
-func selectNamespaces(s shared) {
+func (s shared) selectNamespaces() {
 	c := s.Caller
 	_, _, c.namespaces = c.Access.chooseForNamespaces(c.Client, c.Cluster, &c.Request, s.Start)
 	s.namespaces = &namespaceList{}
@@ -96,9 +96,9 @@ func selectNamespaces(s shared) {
 	}
 	c.callAsCredential()
 	target := *s.HTTP.URL
-	selection, err := namespacelist.Select(s.HTTP.Context(), namespaceGetter(s), strings.Fields(c.namespaces), target.RawQuery, s.Target.Verb == "watch")
+	selection, err := namespacelist.Select(s.HTTP.Context(), s.namespaceGetter(), strings.Fields(c.namespaces), target.RawQuery, s.Target.Verb == "watch")
 	if err != nil {
-		s.namespaces.refused = namespaceLookupFailed(s, err)
+		s.namespaces.refused = s.namespaceLookupFailed(err)
 		return
 	}
 	target.RawQuery = selection.Query
@@ -107,7 +107,7 @@ func selectNamespaces(s shared) {
 
 // namespaceGetter returns the func that sends lookups as the caller. The func may outlive the
 // request, and so refers to no part of it that is reused.
-func namespaceGetter(s shared) namespacelist.Get {
+func (s shared) namespaceGetter() namespacelist.Get {
 	c, cluster := s.Caller, s.Cluster
 	return func(ctx context.Context, target, accept string, stream func(io.Reader)) (int, []byte, error) {
 		got, err := forward.Call{
@@ -123,7 +123,7 @@ func namespaceGetter(s shared) namespacelist.Get {
 }
 
 // namespaceLookupFailed returns the response to a request whose patterns could not be expanded.
-func namespaceLookupFailed(s shared, err error) *forward.Failure {
+func (s shared) namespaceLookupFailed(err error) *forward.Failure {
 	refused, answered := errors.AsType[*namespacelist.RefusedError](err)
 	switch {
 	case !answered || !json.Valid(refused.Body):
@@ -194,7 +194,7 @@ func askForReadableEvents(h http.Header) {
 // reviewNamespaceList handles an access review that asks about a list of namespaces. The review is
 // sent as the same user as that list would be. handled is false for other reviews, and if the list
 // is not allowed.
-func reviewNamespaceList(s shared, asked []*policy.Request) (refused *forward.Failure, handled bool) {
+func (s shared) reviewNamespaceList(asked []*policy.Request) (refused *forward.Failure, handled bool) {
 	if len(asked) != 1 || !asked[0].ListsNamespaces() {
 		return nil, false
 	}

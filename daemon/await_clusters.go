@@ -8,8 +8,8 @@ import (
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
-// obtainCredentials is the first step of [Options.AwaitClusters]. It comes before all probes, whose
-// time would run out while an exec plugin waits for a person.
+// obtainCredentials is the first step of [Options.AwaitClusters]. It comes before all probes,
+// because they would time out while an exec plugin waits for a person.
 func (g *generation) obtainCredentials(ctx context.Context) error {
 	for _, c := range g.clusters {
 		if _, err := c.Route().Credentials.Lease(ctx); err != nil {

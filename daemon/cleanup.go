@@ -6,9 +6,8 @@ import (
 	"go.uber.org/zap"
 )
 
-// cleanups undo, in reverse order, what was made before a step that failed. Whoever
-// makes something that has to be closed adds how; when all steps have succeeded, the
-// list is simply dropped.
+// cleanups close, in reverse order, what was made before a step that failed. Each step adds a func
+// for what it has opened. If all steps succeed, the list is dropped.
 type cleanups []cleanup
 
 type cleanup struct {

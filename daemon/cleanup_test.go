@@ -62,7 +62,11 @@ func TestAnErrorLeavesNothingOpen(t *testing.T) {
 			if _, err := New(cfg, Options{Log: zap.New(core)}); err == nil {
 				t.Fatal("no error")
 			}
-			if got, want := undone(logs), append(slices.Clone(c.undone), "background work"); !slices.Equal(got, want) {
+			want := slices.Concat(c.undone, []string{"gossip", "background work"})
+			if c.step == "gossip" { // New prepares it before the first generation
+				want = []string{"background work"}
+			}
+			if got := undone(logs); !slices.Equal(got, want) {
 				t.Errorf("undone: %q, want %q", got, want)
 			}
 		})

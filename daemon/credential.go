@@ -53,7 +53,7 @@ func (c *credential) status() admin.CredentialStatus {
 
 var watchingCredential = guard.At("credential watch")
 
-// start begins to watch its files.
+// start begins to watch the credential's files.
 func (c *credential) start(ctx context.Context) {
 	ctx, c.cancel = context.WithCancel(ctx)
 	watchingCredential.Loop(ctx, &c.work, func() {
@@ -63,7 +63,7 @@ func (c *credential) start(ctx context.Context) {
 	})
 }
 
-// close stops it. Leases that are in use stay valid until they expire.
+// close stops watching and refreshing. Leases that are in use stay valid until they expire.
 func (c *credential) close() {
 	if c.cancel != nil {
 		c.cancel()
@@ -76,7 +76,7 @@ func (c *credential) close() {
 // connection parameters have changed: they may lead to another cluster now.
 func (g *generation) dropTokensOf(cluster string) {
 	if g == nil {
-		return // none was fetched yet
+		return // no token has been fetched yet
 	}
 	for _, c := range g.credentials {
 		if c.config.ServiceAccountToken != nil && c.config.ServiceAccountToken.Cluster == cluster {
@@ -85,8 +85,8 @@ func (g *generation) dropTokensOf(cluster string) {
 	}
 }
 
-// post sends a POST to a path of a cluster with a credential: how one credential requests
-// another.
+// post sends a POST to a cluster with the named credential. Service account tokens are requested
+// this way.
 func (g *generation) post(ctx context.Context, cluster, credential, path string, body []byte) (source.Answer, error) {
 	on, with := g.cluster(cluster), g.credential(credential)
 	switch {

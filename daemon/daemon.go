@@ -2,59 +2,40 @@ package daemon
 
 import (
 	"context"
-	"errors"
 	"net"
 	"net/netip"
-	"path/filepath"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"go.uber.org/zap"
 
 	"github.com/kuberelay/kuberelay/admin"
-	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/gossip"
-	"github.com/kuberelay/kuberelay/internal/daemon/credcheck"
-	"github.com/kuberelay/kuberelay/internal/daemon/enforce"
 	"github.com/kuberelay/kuberelay/internal/daemon/faults"
-	"github.com/kuberelay/kuberelay/internal/daemon/grant"
-	"github.com/kuberelay/kuberelay/internal/daemon/lock"
-	"github.com/kuberelay/kuberelay/internal/daemon/peering"
-	"github.com/kuberelay/kuberelay/internal/daemon/quota"
-	"github.com/kuberelay/kuberelay/internal/daemon/revocation"
-	"github.com/kuberelay/kuberelay/internal/daemon/traffic"
-	"github.com/kuberelay/kuberelay/internal/decision"
-	"github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/net/listen"
-	"github.com/kuberelay/kuberelay/internal/passthrough"
-	"github.com/kuberelay/kuberelay/internal/recording"
-	"github.com/kuberelay/kuberelay/internal/relay"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
-	"github.com/kuberelay/kuberelay/internal/run/stall"
-	"github.com/kuberelay/kuberelay/internal/webhook"
 	"github.com/kuberelay/kuberelay/proxy"
 )
 
 // Options are what a daemon is given besides its configuration.
 type Options struct {
-	// Log is where the daemon logs; nil: nowhere.
+	// Log is where the daemon logs. If it is nil, nothing is logged.
 	Log *zap.Logger
-	// Level is Log's level, if it can be changed at run time; else nil.
+	// Level is Log's level. It is nil if that cannot be changed at run time.
 	Level *zap.AtomicLevel
 	// Version is shown in status, metrics and the User-Agent.
 	Version string
-	// ConfigFile is the path of the configuration file. It is read again with Load
-	// when it changes and on request. Empty: there is none.
+	// ConfigFile is the path of the configuration file, or "" if there is none. The file is read
+	// again with Load when it changes, and on request.
 	ConfigFile string
 	// Load reads the configuration file. Its error has one line for each problem.
 	Load func() (*config.Configuration, error)
-	// Inherited are the sockets of listeners, and of the relay, whose address is systemd:NAME. The caller
-	// keeps them.
+	// Inherited are the sockets of listeners, and of the relay, whose address is systemd:NAME.
+	// The daemon does not close them.
 	Inherited listen.Inherited
-	// Tracing makes spans of requests; nil: none. The caller sends them, even after the
-	// daemon has stopped.
+	// Tracing creates a span for each request, unless it is nil. The caller exports the spans, and
+	// may do so after the daemon has stopped.
 	Tracing *proxy.Tracing
 	// Dial opens the TCP connections to API servers and to peers' relays. Default: a net.Dialer.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
@@ -66,74 +47,35 @@ type Options struct {
 	CacheDirectory string
 	// Listen opens the network on which the hosts gossip. Default: UDP and TCP sockets.
 	Listen gossip.Listen
-	// Random returns numbers in [0,1), which decide between equal API servers and spread
-	// what would happen all at once. Default: those of package rand.
+	// Random returns numbers in [0,1), which break ties between API servers and add jitter to
+	// timers. Default: those of package rand.
 	Random func() float64
 	// AwaitClusters makes Start obtain the credential of each cluster's kubeconfig, and wait until
 	// it has a connection to one of its API servers. Start fails if there is no credential or no
-	// such server. It does not wait to compare the clusters of configured servers.
+	// such server. It skips the check that the configured servers belong to the same cluster.
 	AwaitClusters bool
 }
 
 // Daemon is one running kuberelay.
 type Daemon struct {
-	options Options
-	log     *zap.Logger
-	started atomic.Pointer[time.Time] // never nil
-
-	metrics  *admin.Metrics
-	admin    *admin.Server // nil: off
-	control  *control      // nil: off
-	peers    *peering.Mesh // nil: gossip is off
-	relay    *relay.Relay  // nil: off
-	store    *decision.Store
-	webhook  *webhook.Notifier
-	registry proxy.Registry
-	shells   *recording.Recorder
-	events   admin.Events
-	traffic  traffic.History
-	now      func() time.Time // clock for the evidence of new requests
-	minter   *identify.Minter
-	issuers  *identify.Issuers
-	users    *identify.Users
-	counts   proxy.Counts // of clients
-	faults   *faults.Reporter
-	pulse    stall.Monitor // watches everything that could get stuck
-	views    views
-	files    files
-
-	starting  atomic.Bool                // Start works on the first generation, which no reload may replace meanwhile
-	reloading *lock.Mutex                // held while the generation is replaced
-	stopped   bool                       // guarded by reloading: no reload begins any more
-	current   atomic.Pointer[generation] // what the configuration in force was built into
-	passed    *passthrough.Metrics
-	access    atomic.Pointer[proxy.Access] // who may do what through shared listeners
-	reloads   atomic.Pointer[reloadState]
-	first     *config.Configuration // the configuration at start, parts of which last until a restart
-
-	enforcer    *enforce.Enforcer
-	grants      *grant.Service
-	revocations *revocation.Service
-
-	refusals   credcheck.Monitor // which credentials the clusters refuse
-	moves      quota.Moves       // streams that clients have opened again
-	notice     hosts.Notice
-	stopping   atomic.Bool               // clients should go elsewhere
-	drained    atomic.Pointer[time.Time] // since when an operator has drained this host; never nil
-	background context.Context
-	cancel     context.CancelFunc // ends the background work
-	work       sync.WaitGroup     // the background work
-	failed     chan error         // cap 1: a listener broke
-	stop       sync.Once
+	*base
+	faults    *faults.Reporter
+	clients   *clients
+	decisions *decisions
+	host      *host
+	reloader  *reloader
+	files     *files
+	status    *statusReporter
+	operators operators
+	stop      sync.Once
 }
 
-// New builds a daemon. It reads the files that the configuration names and contacts
-// nobody. An error leaves nothing open.
+// New builds a daemon. It reads the files that the configuration names, but opens no connection.
+// After an error, nothing is left open.
 func New(cfg *config.Configuration, o Options) (*Daemon, error) {
-	d := newDaemon(o)
-	d.shells.Host = hostName(cfg)
+	d := &Daemon{base: newBase(cfg, o)}
 	var undo cleanups
-	undo.add("background work", d.cancel)
+	undo.add("background work", d.life.cancel)
 	if err := d.build(cfg, &undo); err != nil {
 		undo.run(d.log)
 		return nil, err
@@ -141,197 +83,72 @@ func New(cfg *config.Configuration, o Options) (*Daemon, error) {
 	return d, nil
 }
 
-// build makes the first generation, and what no reload replaces.
-func (d *Daemon) build(cfg *config.Configuration, undo *cleanups) (err error) {
-	w := wiring{d}
-	d.first = cfg
-	if d.options.CacheDirectory == "" && cfg.StateFile != "" {
-		d.options.CacheDirectory = filepath.Dir(cfg.StateFile)
-	}
-	if err := w.connectDecisions(cfg.StateFile); err != nil {
-		return err
-	}
-	if d.relay, err = w.newRelay(cfg.Gossip); err != nil {
-		return err
-	}
-	first, err := d.generate(cfg, nil, undo)
-	if err != nil {
-		return err
-	}
-	first.shareDescriptors()
-	d.adopt(first)
-	if d.peers, err = w.newPeers(cfg.Gossip); err != nil {
-		return err
-	}
-	d.enforcer.Peers = d.peers
-	undo.add("gossip", d.peers.Stop)
-	if d.admin, err = w.newAdmin(cfg.Admin); err != nil {
-		return err
-	}
-	d.control, err = w.newControl(cfg.Admin.ControlSocket)
-	return err
-}
-
 var (
-	watchingAdmin   = guard.At("admin server watch")
-	savingDecisions = guard.At("state file")
 	watchingStalled = guard.At("stalled requests")
-	watchingExpiry  = guard.At("expired clients")
-	watchingGrants  = guard.At("grants on request")
-	reportingGrants = guard.At("reports of grants on request")
-	notifying       = guard.At("webhook")
-	watchingUsers   = guard.At("users of the system")
 	samplingTraffic = guard.At("traffic history")
 	watchingFiles   = guard.At("configuration watch")
+	keepingFiles    = guard.At("files in use")
 )
 
-// Start opens the listeners and begins to probe and serve. It is an error if servers
-// that are configured for one cluster turn out to belong to different ones. ctx bounds
-// only the start. [Daemon.Stop] ends what Start has begun, also after an error.
+// Start opens the listeners and begins to probe and serve. It fails if servers that are configured
+// for one cluster turn out to belong to different ones. ctx limits only the start, not the daemon's
+// life. Call [Daemon.Stop] afterwards, even if Start has failed.
 func (d *Daemon) Start(ctx context.Context) error {
-	d.starting.Store(true)
-	defer d.starting.Store(false)
-	d.started.Store(new(time.Now()))
-	d.faults.Start(d.background, &d.work)
-	d.store.Log()
+	d.life.starting.Store(true)
+	defer d.life.starting.Store(false)
+	d.life.started.Store(new(time.Now()))
+	d.faults.Start(d.life.ctx, &d.life.work)
+	d.decisions.store.Log()
 	g := d.current.Load()
 	for _, l := range g.listeners {
 		if err := l.Open(ctx); err != nil {
 			return err
 		}
 	}
-	if err := d.startAdmin(ctx); err != nil {
+	if err := d.operators.start(ctx); err != nil {
 		return err
 	}
 	prepare := g.checkIdentities
-	if d.options.AwaitClusters { // a person waits, and the proofs keep requests from another cluster anyway
+	if d.options.AwaitClusters { // a person is waiting, and each server is verified before it gets requests anyway
 		prepare = g.obtainCredentials
 	}
 	if err := prepare(ctx); err != nil {
 		return err
 	}
-	wiring{d}.startRelay()
-	d.enforcer.UpdatePeers()
-	wiring{d}.advertise()
-	if err := d.peers.Start(ctx); err != nil {
+	if err := d.host.start(ctx, &d.clients.counts); err != nil {
 		return err
 	}
-	d.peers.Run(d.background, &d.work)
-	wiring{d}.shareLimits()
-	endMovedStreams(d)
-	checkCredentials(d)
-	g.start(d.background)
-	savingDecisions.Loop(d.background, &d.work, func() { d.store.Run(d.background) })
-	watchingStalled.Loop(d.background, &d.work, func() { d.watchStalled(d.background) })
-	watchingExpiry.Loop(d.background, &d.work, func() { d.enforcer.WatchExpiry(d.background, d.pulse.Of(stuckRequests)) })
-	watchingGrants.Loop(d.background, &d.work, func() { d.grants.WatchExpiry(d.background) })
-	reportingGrants.Loop(d.background, &d.work, func() { d.grants.RunReports(d.background) })
-	notifying.Loop(d.background, &d.work, func() { d.webhook.Run(d.background) })
-	notifying.Loop(d.background, &d.work, func() { d.grants.RunNotices(d.background) })
-	watchingUsers.Loop(d.background, &d.work, func() {
-		d.users.Run(d.background, func() []string { return d.access.Load().Directory.UnixUsers() }, d.enforcer.RenewUsers)
-	})
-	samplingTraffic.Loop(d.background, &d.work, func() { d.traffic.Run(d.background, d.metrics.Totals) })
-	watchingIssuers.Loop(d.background, &d.work, func() { d.watchIssuers(d.background) })
-	watchingFiles.Loop(d.background, &d.work, func() { d.watchFiles(d.background) })
-	keepingFiles.Loop(d.background, &d.work, func() { d.files.keep(d.background, d.filesInUse) })
-	d.shells.Run(d.background, &d.work)
-	wiring{d}.awaitDecisions(ctx)
+	g.start(d.life.ctx)
+	d.decisions.start()
+	d.clients.start(d.decisions.enforcer.RenewUsers)
+	d.life.loop(watchingStalled, func(ctx context.Context) { watchStalled(ctx, &d.registry, d.current.Load, d.pulse.Of(stuckRequests)) })
+	d.life.loop(samplingTraffic, func(ctx context.Context) { d.status.traffic.Run(ctx, d.metrics.Totals) })
+	d.life.loop(watchingFiles, d.reloader.watchFiles)
+	d.life.loop(keepingFiles, d.files.watch)
+	d.host.awaitDecisions(ctx)
 	for _, l := range g.listeners {
-		l.Serve(d.background, &d.work)
+		l.Serve(d.life.ctx, &d.life.work)
 	}
-	d.events.Add(admin.Event{Kind: admin.EventProcess, Text: "started"})
+	d.event(admin.EventProcess, "started")
 	if d.options.AwaitClusters {
 		return g.awaitServers(ctx)
 	}
 	return nil
 }
 
-// startAdmin opens the admin server and the control socket.
-func (d *Daemon) startAdmin(ctx context.Context) error {
-	if d.admin != nil {
-		if err := d.admin.Start(d.background); err != nil {
-			return err
-		}
-		watchingAdmin.Loop(d.background, &d.work, d.watchAdmin)
-		d.log.Info("admin server listening", zap.String("address", d.admin.Addr().String()))
-		if !listen.Loopback(d.admin.Addr()) {
-			d.log.Warn("the admin server is not on a loopback address: anyone who reaches it sees the status and the metrics")
-		}
-	}
-	if d.control != nil {
-		return d.control.start(ctx)
-	}
-	return nil
-}
-
-// watchAdmin reports when the admin server fails. Nothing else ends: requests do not need
-// it, and Prometheus alerts on its silence.
-func (d *Daemon) watchAdmin() {
-	<-d.admin.Done()
-	if err := d.admin.Err(); err != nil {
-		d.log.Error("the admin server has failed, requests go on", zap.Error(err))
-		d.events.Add(admin.Event{Kind: admin.EventProcess, Text: "the admin server has failed: " + err.Error()})
-	}
-}
-
-func (d *Daemon) fail(err error) {
-	select {
-	case d.failed <- err:
-	default: // one is enough
-	}
-}
-
 // Failed delivers the error of a listener that broke while it ran.
-func (d *Daemon) Failed() <-chan error { return d.failed }
+func (d *Daemon) Failed() <-chan error { return d.life.failed }
 
-// Addr is the address of a started listener; nil if there is none of that name.
-func (d *Daemon) Addr(name string) net.Addr {
-	for _, l := range d.current.Load().listeners {
-		if l.Config().Name == name {
-			return l.Addr()
-		}
-	}
-	return nil
-}
+// Addr returns the address of a started listener, or nil if there is none of that name.
+func (d *Daemon) Addr(name string) net.Addr { return d.current.Load().addr(name) }
 
-// AdminAddr is the address of the admin server; nil if it is off.
-func (d *Daemon) AdminAddr() net.Addr {
-	if d.admin == nil {
-		return nil
-	}
-	return d.admin.Addr()
-}
+// AdminAddr returns the address of the admin server, or nil if that is off.
+func (d *Daemon) AdminAddr() net.Addr { return d.operators.adminAddr() }
 
-// Ready is nil while every cluster has an API server that can be used, and no file
-// keeps requests from being served, until [Daemon.Stop].
-func (d *Daemon) Ready() error {
-	if d.stopping.Load() {
-		return errStopping
-	}
-	g := d.current.Load()
-	errs := []error{d.hostReady(g), d.refusals.Err()}
-	for _, c := range g.clusters {
-		errs = append(errs, c.Ready())
-	}
-	return errors.Join(errs...)
-}
+// Status returns what /api/v1/status shows. It waits at most a second for any lock: a part that
+// does not answer is shown as it last was.
+func (d *Daemon) Status() admin.Status { return d.status.report() }
 
-// hostReady is the part of [Daemon.Ready] that concerns all clusters alike.
-func (d *Daemon) hostReady(g *generation) error {
-	if d.stopping.Load() {
-		return errStopping
-	}
-	errs := []error{d.files.ready(g)}
-	if !d.drainedSince().IsZero() {
-		errs = append(errs, errHostDrained)
-	}
-	if peering.IsRemoved(d.peers) {
-		errs = append(errs, peering.ErrRemoved)
-	}
-	return errors.Join(errs...)
-}
-
-// Moving is nil while every part of the daemon makes progress; else it says which one is
-// stuck, and since when. It never blocks.
+// Moving returns nil while every part of the daemon makes progress. Otherwise its error says which
+// part is stuck, and since when. It never blocks.
 func (d *Daemon) Moving() error { return d.pulse.Err() }

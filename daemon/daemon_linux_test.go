@@ -7,23 +7,21 @@ import (
 	"testing"
 
 	"github.com/kuberelay/kuberelay/audit"
+	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/daemon"
-	"github.com/kuberelay/kuberelay/gossip"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
-// TestNewThatFailsLeavesNothingOpen has gossip without its key file, which is
+// TestNewThatFailsLeavesNothingOpen has a listener without its certificate, which is
 // found out once the audit log is open.
 func TestNewThatFailsLeavesNothingOpen(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	cfg := testdaemon.Configuration(testdaemon.Servers(t, 1))
 	cfg.Audit = audit.Config{File: filepath.Join(dir, "audit"), Level: audit.LevelMetadata, OnFailure: audit.OnFailureBlock}
-	cfg.Gossip = gossip.Config{
-		BindAddress: "127.0.0.1:0", AllowedCIDRs: []string{"127.0.0.0/8"}, SecretKeyFiles: []string{filepath.Join(dir, "none")},
-	}
-	if _, err := daemon.New(cfg, daemon.Options{}); err == nil || !strings.Contains(err.Error(), "gossip") {
-		t.Fatalf("new: %v, want an error about gossip", err)
+	cfg.Listeners[0].TLS = &config.ListenerTLS{CertFile: filepath.Join(dir, "none"), KeyFile: filepath.Join(dir, "none")}
+	if _, err := daemon.New(cfg, daemon.Options{}); err == nil || !strings.Contains(err.Error(), "listener") {
+		t.Fatalf("new: %v, want an error about the listener", err)
 	}
 	if _, err := os.Stat(cfg.Audit.File); err != nil {
 		t.Fatalf("the audit log was never open: %v", err)

@@ -14,30 +14,40 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/daemon/configdiff"
 	"github.com/kuberelay/kuberelay/internal/daemon/frontend"
+	"github.com/kuberelay/kuberelay/internal/decision"
 	"github.com/kuberelay/kuberelay/internal/net/listen"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
-	"github.com/kuberelay/kuberelay/internal/run/guard"
+	"github.com/kuberelay/kuberelay/internal/relay"
 )
 
-// files looks after the files that a daemon relies on: other programs may delete, replace or
-// rotate them at any time.
+// files checks the files and sockets that a daemon relies on, and creates its own ones again. Other
+// programs may delete, replace or rotate them at any time.
 type files struct {
+	*base
+	store     *decision.Store
+	relay     *relay.Relay
+	operators *operators
+
 	keeper      filestate.Keeper
 	kubeconfigs kubeconfigFiles
 }
 
+func newFiles(b *base, store *decision.Store, r *relay.Relay, o *operators) *files {
+	f := &files{base: b, store: store, relay: r, operators: o}
+	f.keeper.Log, f.keeper.Event = b.log, func(text string) { b.event(admin.EventFile, text) }
+	return f
+}
+
 const auditFile = "audit log"
 
-var keepingFiles = guard.At("files in use")
-
-// keep looks at each of the files in use once a second, until ctx ends.
-func (f *files) keep(ctx context.Context, inUse func(context.Context) []filestate.Kept) {
+// watch checks each of the files in use once a second, until ctx ends.
+func (f *files) watch(ctx context.Context) {
 	f.kubeconfigs = kubeconfigFiles{}
 	tick := time.NewTicker(filePoll)
 	defer tick.Stop()
 	for {
-		f.keeper.Round(inUse(ctx))
+		f.keeper.Round(f.inUse(ctx))
 		select {
 		case <-ctx.Done():
 			return
@@ -46,9 +56,9 @@ func (f *files) keep(ctx context.Context, inUse func(context.Context) []filestat
 	}
 }
 
-// filesInUse lists the files of the configuration in force.
-func (d *Daemon) filesInUse(ctx context.Context) (all []filestate.Kept) {
-	g := d.current.Load()
+// inUse lists the files of the configuration in force.
+func (f *files) inUse(ctx context.Context) (all []filestate.Kept) {
+	g := f.current.Load()
 	if g.audit != nil {
 		all = append(all, filestate.Kept{What: auditFile, Path: g.config.Audit.File, Keep: func() (bool, error) {
 			restored, err := g.audit.Keep()
@@ -58,10 +68,10 @@ func (d *Daemon) filesInUse(ctx context.Context) (all []filestate.Kept) {
 			return restored, err
 		}})
 	}
-	if path := d.first.StateFile; path != "" {
-		all = append(all, filestate.Kept{What: "state file", Path: path, Keep: d.store.Keep})
+	if path := f.initial.StateFile; path != "" {
+		all = append(all, filestate.Kept{What: "state file", Path: path, Keep: f.store.Keep})
 	}
-	if c := d.control; c != nil {
+	if c := f.operators.control; c != nil {
 		all = append(all, filestate.Kept{What: "control socket", Path: c.path, Keep: func() (bool, error) {
 			return listen.Keep(ctx, c.socket, controlMode)
 		}})
@@ -69,11 +79,12 @@ func (d *Daemon) filesInUse(ctx context.Context) (all []filestate.Kept) {
 	for _, l := range g.listeners {
 		all = append(all, l.Files(ctx)...)
 	}
-	return slices.Concat(all, d.relay.Files(), d.files.named(g.config, d.options.ConfigFile))
+	return slices.Concat(all, f.relay.Files(), f.named(g.config, f.options.ConfigFile))
 }
 
-// named are files whose content is in memory: without them, the next start would fail.
-// That a credential's file or the configuration file is missing shows in their own status.
+// named lists the files that the configuration names. The daemon has read them already, but the
+// next start would fail without them. A missing credential or configuration file is no error here,
+// because its own status reports that.
 func (f *files) named(c *config.Configuration, file string) (all []filestate.Kept) {
 	listed := map[string]bool{"": true}
 	add := func(what, path string, check func(string) error) {
@@ -110,7 +121,7 @@ func (f *files) named(c *config.Configuration, file string) (all []filestate.Kep
 	return all
 }
 
-// ifPresent makes a check accept a file that does not exist, or was a pipe from the start.
+// ifPresent makes a check accept a file that does not exist, or that is a named pipe.
 func ifPresent(check func(string) error) func(string) error {
 	return func(path string) error {
 		if info, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) || err == nil && info.Mode().Type() == fs.ModeNamedPipe {
@@ -120,7 +131,7 @@ func ifPresent(check func(string) error) func(string) error {
 	}
 }
 
-// all is the status of each file. Like failing and ready, it never blocks.
+// all returns the status of each file. Like failing and ready, it never blocks.
 func (f *files) all() (all []admin.FileStatus) {
 	for _, r := range f.keeper.Reports() {
 		s := admin.FileStatus{What: r.What, Path: r.Path, Restored: r.Restored}
@@ -132,7 +143,8 @@ func (f *files) all() (all []admin.FileStatus) {
 	return all
 }
 
-// failing are the files that cannot be used, except for an audit log whose own status says so.
+// failing returns the files that cannot be used. It omits the audit log if that has an error in its
+// own status.
 func (f *files) failing(log *admin.AuditStatus) []admin.FileStatus {
 	return slices.DeleteFunc(f.all(), func(s admin.FileStatus) bool {
 		return s.Error == "" || s.What == auditFile && log != nil && log.Error != ""

@@ -14,13 +14,10 @@ import (
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
 
-// certificates lists the certificates in use. A file that was changed, but cannot be used, does
-// not count.
-func (w wiring) certificates() (all []admin.CertificateStatus) {
-	g := w.d.current.Load()
-	if g == nil {
-		return nil
-	}
+// certificates lists the certificates in use. If a file has changed but cannot be used, the list
+// still has its earlier certificate.
+func (r *statusReporter) certificates() (all []admin.CertificateStatus) {
+	g := r.current.Load()
 	add := func(kind, name string, expires time.Time) {
 		if !expires.IsZero() {
 			all = append(all, admin.CertificateStatus{Kind: kind, Name: name, ExpiresAt: expires.UTC()})
@@ -32,7 +29,7 @@ func (w wiring) certificates() (all []admin.CertificateStatus) {
 		add(admin.CertificateListener, name, own)
 		add(admin.CertificateClientCA, name, clientCA)
 	}
-	own, authority := w.d.relay.Expiries()
+	own, authority := r.host.relay.Expiries()
 	add(admin.CertificateRelay, "", own)
 	add(admin.CertificateRelayCA, "", authority)
 	for _, c := range g.clusters {
@@ -46,16 +43,13 @@ func (w wiring) certificates() (all []admin.CertificateStatus) {
 
 // credentials lists the configured credentials, and then those of the clusters' kubeconfigs
 // that are read from a file and expire.
-func (w wiring) credentials() (all []admin.CredentialStatus) {
-	g := w.d.current.Load()
-	if g == nil {
-		return nil
-	}
+func (r *statusReporter) credentials() (all []admin.CredentialStatus) {
+	g := r.current.Load()
 	for _, c := range g.config.Credentials {
-		all = append(all, w.d.refusals.Describe(g.credentials[c.Name].status()))
+		all = append(all, r.clients.refusals.Describe(g.credentials[c.Name].status()))
 	}
 	for _, c := range g.clusters {
-		name := w.ownCredential(c.Config().Name)
+		name := r.options.kubeconfigCredential(c.Config().Name)
 		if at, fromFile := cluster.CredentialExpiry(c); fromFile && !at.IsZero() && g.credentials[name] == nil {
 			all = append(all, admin.CredentialStatus{Name: name, ExpiresAt: at, FromFile: true})
 		}
@@ -68,8 +62,19 @@ func (w wiring) credentials() (all []admin.CredentialStatus) {
 func issuerCAs(c *config.Configuration) map[string]time.Time {
 	all := make(map[string]time.Time)
 	for _, path := range configdiff.IssuerCAFiles(c) {
-		text, _ := textfile.Read(path) // an unreadable file fails the generation elsewhere
+		text, _ := textfile.Read(path) // building the generation reports a file that cannot be read
 		all[path] = expiry.Last(crl.Authorities(text))
+	}
+	return all
+}
+
+// crlExpiries returns when the certificate revocation lists expire, for each listener that has any.
+func (r *statusReporter) crlExpiries() map[string]time.Time {
+	all := make(map[string]time.Time)
+	for _, l := range r.current.Load().listeners {
+		if expires := l.RevocationsExpire(); !expires.IsZero() {
+			all[l.Config().Name] = expires
+		}
 	}
 	return all
 }

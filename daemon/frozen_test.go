@@ -82,8 +82,10 @@ func TestTheStatusWaitsForNoLock(t *testing.T) {
 	if len(locks) < 30 {
 		t.Fatalf("only %d locks found", len(locks))
 	}
-	delete(locks, "admin.limiter.mu") // each new connection is counted under it
 	for path, l := range locks {
+		if strings.HasSuffix(path, ".admin.limiter.mu") { // each new connection is counted under it
+			continue
+		}
 		l.Lock()
 		for _, page := range []string{"/healthz", "/readyz", "/metrics", "/api/v1/status"} {
 			if code, body := r.look(page); code != 200 && page != "/readyz" {
@@ -100,7 +102,7 @@ func TestTheStatusWaitsForNoLock(t *testing.T) {
 func TestAFrozenClusterIsNoticed(t *testing.T) {
 	// Not parallel: the daemon dumps the stacks of the whole process, and so of all running tests.
 	r, locks := startWithLocks(t, 2*time.Second)
-	l, found := locks["current.clusters[0].roster.mu"]
+	l, found := locks["base.current.clusters[0].roster.mu"]
 	if !found {
 		t.Fatal("the cluster's lock has another name")
 	}

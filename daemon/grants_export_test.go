@@ -15,28 +15,28 @@ import (
 // ApproveAs approves a request as an operator whom the system does not have: tests run as one
 // user.
 func (d *Daemon) ApproveAs(request, operator string) error {
-	_, err := d.grants.ApproveAs(context.Background(), request, grant.Approver{Operator: identify.Operator{Name: operator}})
+	_, err := d.decisions.grants.ApproveAs(context.Background(), request, grant.Approver{Operator: identify.Operator{Name: operator}})
 	return err
 }
 
 // ApproveBy approves a request as the process of a user does.
 func (d *Daemon) ApproveBy(request string, by admin.Operator) error {
-	_, err := d.grants.Approve(context.Background(), request, by)
+	_, err := d.decisions.grants.Approve(context.Background(), request, by)
 	return err
 }
 
 // Unsent are the decisions that are kept for peers, also without gossip.
-func (d *Daemon) Unsent() []gossip.Intent { return d.store.Snapshot().Pending }
+func (d *Daemon) Unsent() []gossip.Intent { return d.decisions.store.Snapshot().Pending }
 
 // RequestAs requests a client's only grant at a cluster.
 func (d *Daemon) RequestAs(ctx context.Context, client, cluster string) (proxy.GrantState, error) {
-	return d.grants.RequestGrant(ctx, client, cluster, proxy.GrantRequest{Reason: "x"})
+	return d.decisions.grants.RequestGrant(ctx, client, cluster, proxy.GrantRequest{Reason: "x"})
 }
 
 // Order revokes or lifts as the processes of users do.
 func (d *Daemon) Order(o admin.RevokeOrder) error {
 	o.Record = func() error { return nil }
-	_, err := d.revocations.Order(context.Background(), o)
+	_, err := d.decisions.revocations.Order(context.Background(), o)
 	return err
 }
 
@@ -51,11 +51,11 @@ func (d *Daemon) ExpireAt(request string, at time.Time) error {
 }
 
 func (d *Daemon) changeGrant(request string, change func(*gossip.Intent)) error {
-	return d.enforcer.Decide(context.Background(), func() error {
-		for _, i := range d.store.Snapshot().Grants() {
+	return d.decisions.enforcer.Decide(context.Background(), func() error {
+		for _, i := range d.decisions.store.Snapshot().Grants() {
 			if i.Request == request {
 				change(&i)
-				return errors.Join(d.store.Grant(i), d.enforcer.Commit())
+				return errors.Join(d.decisions.store.Grant(i), d.decisions.enforcer.Commit())
 			}
 		}
 		return errors.New("there is no such request")
@@ -66,7 +66,7 @@ func (d *Daemon) changeGrant(request string, change func(*gossip.Intent)) error 
 func (d *Daemon) HoldDecisions() (release func()) {
 	held, released := make(chan struct{}), make(chan struct{})
 	go func() {
-		_ = d.enforcer.Decide(context.Background(), func() error {
+		_ = d.decisions.enforcer.Decide(context.Background(), func() error {
 			close(held)
 			<-released
 			return nil

@@ -39,7 +39,7 @@ func TestStopEndsFetchesOfIssuersKeys(t *testing.T) {
 	}
 	part := func(json string) string { return base64.RawURLEncoding.EncodeToString([]byte(json)) }
 	r.Header.Set("Authorization", "Bearer "+part(`{"alg":"RS256","kid":"k"}`)+"."+part(`{"iss":"`+issuer+`","aud":"kuberelay","sub":"alice","exp":4000000000}`)+"."+part("signature"))
-	a := d.access.Load()
+	a := d.clients.access.Load()
 	_, err = a.Directory.Identify(t.Context(), r, &identify.Peer{}, a.Listeners["l"])
 	if cause := errors.Unwrap(err); cause == nil || !strings.Contains(cause.Error(), "the daemon is stopping") {
 		t.Errorf("%v because of %v, want no fetch to begin", err, cause)

@@ -35,7 +35,7 @@ func (k kubeconfigFiles) check(ref source.Kubeconfig, onlyUser bool) error {
 	if errors.As(err, new(*fs.PathError)) || errors.As(err, new(*fileperm.Error)) {
 		return err
 	}
-	if err == nil { // the log says what is wrong with its content
+	if err == nil { // invalid content is no error here, because the log reports it
 		seen.Add(filestate.Look(named))
 		k[ref] = usableKubeconfig{append(named, ref.Path), seen}
 	}

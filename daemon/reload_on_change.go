@@ -7,7 +7,6 @@ import (
 
 	"github.com/kuberelay/kuberelay/internal/daemon/lock"
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
-	"github.com/kuberelay/kuberelay/internal/relay"
 )
 
 // filePoll is how often the configuration file and certificates are checked.
@@ -15,12 +14,12 @@ const filePoll = time.Second
 
 // watchFiles reloads certificates when their files change, and the configuration file when
 // it has changed and then stayed the same for one check.
-func (d *Daemon) watchFiles(ctx context.Context) {
+func (r *reloader) watchFiles(ctx context.Context) {
 	tick := time.NewTicker(filePoll)
 	defer tick.Stop()
-	files := []string{d.options.ConfigFile}
+	files := []string{r.options.ConfigFile}
 	seen := filestate.Look(files)
-	beat := d.pulse.Of(stuckReload).Beat("watch of files")
+	beat := r.pulse.Of(stuckReload).Beat("watch of files")
 	defer beat.End()
 	for changing := false; ; {
 		beat.Within(filePoll)
@@ -29,8 +28,8 @@ func (d *Daemon) watchFiles(ctx context.Context) {
 			return
 		case <-tick.C:
 		}
-		d.watchCertificates()
-		if d.options.Load == nil {
+		r.watchCertificates()
+		if r.options.Load == nil {
 			continue
 		}
 		now := filestate.Look(files)
@@ -39,11 +38,11 @@ func (d *Daemon) watchFiles(ctx context.Context) {
 			seen, changing = now, true
 		case changing:
 			changing = false
-			if state := d.reloads.Load(); state.err == nil && hashFile(d.options.ConfigFile) == state.hash {
+			if state := r.state.Load(); state.err == nil && hashFile(r.options.ConfigFile) == state.hash {
 				continue // rewritten with the same content, or already loaded on request
 			}
-			beat.Within(2 * reloadTimeout) // the reload may have to wait for another one
-			_, err := d.Reload(ctx)        // which has logged the error
+			beat.Within(2 * reloadTimeout)  // the reload may have to wait for another one
+			_, err := r.reloadAndAudit(ctx) // it logs its error
 			_, changing = errors.AsType[*lock.BusyError](err)
 		}
 	}
@@ -51,17 +50,17 @@ func (d *Daemon) watchFiles(ctx context.Context) {
 
 // watchCertificates reloads changed certificates, unless a reload is in progress, which does
 // the same.
-func (d *Daemon) watchCertificates() {
-	if d.reloading.TryLock() {
-		defer d.reloading.Unlock()
-		d.current.Load().refreshCertificates(d.relay)
+func (r *reloader) watchCertificates() {
+	if r.mu.TryLock() {
+		defer r.mu.Unlock()
+		r.refreshCertificates()
 	}
 }
 
-// refreshCertificates reloads changed certificates. The caller holds Daemon.reloading.
-func (g *generation) refreshCertificates(r *relay.Relay) {
-	for _, l := range g.listeners {
+// refreshCertificates reloads changed certificates. The caller holds r.mu.
+func (r *reloader) refreshCertificates() {
+	for _, l := range r.current.Load().listeners {
 		l.RefreshCertificates()
 	}
-	r.RefreshCertificates()
+	r.host.relay.RefreshCertificates()
 }

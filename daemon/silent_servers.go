@@ -3,6 +3,9 @@ package daemon
 import (
 	"context"
 	"time"
+
+	"github.com/kuberelay/kuberelay/internal/run/stall"
+	"github.com/kuberelay/kuberelay/proxy"
 )
 
 // A server is probed when a request has waited this long for its response headers. Nearly
@@ -10,18 +13,18 @@ import (
 const (
 	stalledAfter = 250 * time.Millisecond
 	stalledTick  = 100 * time.Millisecond
-	// A request may be slow for good reasons (a webhook, a log without a line): that must
-	// not have a server probed more often than usual.
+	// stalledAgain is the least time between two such probes of one server. A request can be slow for
+	// good reasons, such as a webhook or a log without output, and must not cause a flood of probes.
 	stalledAgain = 2 * time.Second
 )
 
 // watchStalled finds API servers that stop answering between two probes.
-func (d *Daemon) watchStalled(ctx context.Context) {
+func watchStalled(ctx context.Context, requests *proxy.Registry, current func() *generation, pulse stall.Subject) {
 	tick := time.NewTicker(stalledTick)
 	defer tick.Stop()
 	type server struct{ cluster, id string }
 	probed := make(map[server]time.Time)
-	beat := d.pulse.Of(stuckRequests).Beat("search for silent servers")
+	beat := pulse.Beat("search for silent servers")
 	defer beat.End()
 	for {
 		beat.Within(stalledTick)
@@ -36,13 +39,13 @@ func (d *Daemon) watchStalled(ctx context.Context) {
 				delete(probed, s)
 			}
 		}
-		for _, u := range d.registry.Stalled(stalledAfter) {
+		for _, u := range requests.Stalled(stalledAfter) {
 			s := server{u.Cluster, u.ID}
 			if _, recently := probed[s]; recently {
 				continue
 			}
 			probed[s] = now
-			if c := d.current.Load().cluster(u.Cluster); c != nil {
+			if c := current().cluster(u.Cluster); c != nil {
 				c.ProbeNow(u.ID)
 			}
 		}

@@ -4,13 +4,31 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/internal/daemon/faults"
 	"github.com/kuberelay/kuberelay/internal/daemon/frontend"
+	"github.com/kuberelay/kuberelay/internal/daemon/shells"
+	"github.com/kuberelay/kuberelay/internal/daemon/traffic"
 	"github.com/kuberelay/kuberelay/internal/run/stall"
 	"github.com/kuberelay/kuberelay/proxy"
 )
 
-// views are what the status shows of parts that have locks. Each is asked on its own: if one
-// does not answer, the others are shown as they are now.
+// statusReporter collects the status of the other parts, for the status document and the metrics.
+type statusReporter struct {
+	*base
+	faults    *faults.Reporter
+	clients   *clients
+	decisions *decisions
+	host      *host
+	files     *files
+	operators *operators
+	reloads   func() *reloadState
+
+	views   views
+	traffic traffic.History
+}
+
+// views read the status of parts that have locks. Each part is asked separately, so that one that is
+// stuck does not delay the others.
 type views struct {
 	inFlight stall.Query[admin.InFlightStatus]
 	clients  stall.Query[[]admin.ClientStatus]
@@ -21,25 +39,44 @@ type views struct {
 	credentials stall.Query[[]admin.CredentialStatus]
 }
 
-// Status is what /api/v1/status shows. It waits for no lock longer than a second: a part that
-// does not answer is shown as it last was.
-func (d *Daemon) Status() admin.Status {
-	g := d.current.Load()
-	inFlight, clients, peers, events := d.views.inFlight.Start(), d.views.clients.Start(), d.views.peers.Start(), d.views.events.Start()
-	shells, credentials := d.views.shells.Start(), d.views.credentials.Start()
+// connect sets up the views, and registers the metrics that are computed at each scrape.
+func (r *statusReporter) connect() {
+	v, p, access := &r.views, r.pulse.Of(stuckStatus), &r.clients.access
+	v.inFlight.Read, v.inFlight.Beat = func() admin.InFlightStatus { return inFlight(&r.registry) }, p.Beat("requests in flight")
+	v.clients.Read, v.clients.Beat = func() []admin.ClientStatus { return clientsOf(access.Load()) }, p.Beat("clients")
+	v.shells.Read, v.shells.Beat = func() admin.Status { return shells.Status(r.clients.shells) }, p.Beat("shells")
+	v.peers.Read, v.peers.Beat = r.host.peersStatus, p.Beat("peers")
+	v.events.Read, v.events.Beat = r.events.Latest, p.Beat("events")
+	v.credentials.Read, v.credentials.Beat = r.credentials, p.Beat("credentials")
+
+	r.metrics.Connections(r.connections)
+	r.metrics.Issuers(r.issuers)
+	r.metrics.Revocations(r.crlExpiries)
+	r.metrics.Files(r.files.all)
+	r.metrics.Expiries(r.certificates, func() []admin.CredentialStatus {
+		all, _ := v.credentials.Get()
+		return all
+	})
+}
+
+// report is [Daemon.Status].
+func (r *statusReporter) report() admin.Status {
+	g := r.current.Load()
+	inFlight, clients, peers, events := r.views.inFlight.Start(), r.views.clients.Start(), r.views.peers.Start(), r.views.events.Start()
+	shells, credentials := r.views.shells.Start(), r.views.credentials.Start()
 	clusters := make([]func() (admin.ClusterStatus, bool), 0, len(g.clusters))
 	for _, c := range g.clusters {
 		clusters = append(clusters, c.Status())
 	}
 	s, _ := peers()
-	s.Version, s.StartedAt = d.options.Version, *d.started.Load()
+	s.Version, s.StartedAt = r.options.Version, *r.life.started.Load()
 	s.UptimeSeconds = int64(time.Since(s.StartedAt).Seconds())
-	s.Draining, s.Stalled = d.stopping.Load(), d.faults.Status()
-	s.DrainedSince = d.drainedSince()
+	s.Draining, s.Stalled = r.life.stopping.Load(), r.faults.Status()
+	s.DrainedSince = r.host.drainedSince()
 	s.InFlight, _ = inFlight()
-	s.Traffic = d.traffic.Status()
-	if d.options.ConfigFile != "" {
-		s.Config = d.reloads.Load().status(d.options.ConfigFile, g.hash)
+	s.Traffic = r.traffic.Status()
+	if r.options.ConfigFile != "" {
+		s.Config = r.reloads().status(r.options.ConfigFile, g.hash)
 		s.Config.NeedRestart, s.Config.ChangedAt = g.waiting, g.changedAt
 	}
 	for i, c := range g.clusters {
@@ -51,23 +88,23 @@ func (d *Daemon) Status() admin.Status {
 		s.Listeners = append(s.Listeners, statusOf(l))
 	}
 	s.Credentials, _ = credentials()
-	s.Certificates = wiring{d}.certificates()
-	s.Issuers = issuersOf(d.access.Load())
+	s.Certificates = r.certificates()
+	s.Issuers = r.issuers()
 	if g.audit != nil {
 		s.Audit = &admin.AuditStatus{Blocks: g.audit.Blocks(), BlocksReads: g.audit.BlocksReads()}
 		if err := g.audit.Healthy(); err != nil {
 			s.Audit.Error = err.Error()
 		}
 	}
-	s.Files = d.files.failing(s.Audit)
-	if d.admin != nil {
-		if err := d.admin.Err(); err != nil {
+	s.Files = r.files.failing(s.Audit)
+	if r.operators.admin != nil {
+		if err := r.operators.admin.Err(); err != nil {
 			s.AdminError = err.Error()
 		}
 	}
-	s.Relay = d.relay.Status()
-	s.WebhookError = d.webhook.Trouble()
-	s.Grants = d.grants.Status()
+	s.Relay = r.host.relay.Status()
+	s.WebhookError = r.decisions.webhook.Trouble()
+	s.Grants = r.decisions.grants.Status()
 	running, _ := shells()
 	s.Shells, s.Recording = running.Shells, running.Recording
 	s.Events, _ = events()
@@ -101,35 +138,20 @@ func statusOf(l *frontend.Listener) admin.ListenerStatus {
 	return s
 }
 
-// adminListener names the admin server among the listeners: none of them can have
+// adminListener is the admin server's name in the metrics of connections. No listener can have
 // parentheses in its name.
 const adminListener = "(admin)"
 
-// connectionsOf is what the metrics show of the listeners' connections.
-func connectionsOf(g *generation, operators *admin.Server) map[string]admin.Connections {
-	if g == nil {
-		return nil
-	}
+// connections returns the numbers of connections, by listener.
+func (r *statusReporter) connections() map[string]admin.Connections {
+	g := r.current.Load()
 	all := make(map[string]admin.Connections, len(g.listeners)+1)
-	if operators != nil {
-		all[adminListener] = operators.Connections()
+	if r.operators.admin != nil {
+		all[adminListener] = r.operators.admin.Connections()
 	}
 	for _, l := range g.listeners {
 		open, refused := l.Connections()
 		all[l.Config().Name] = admin.Connections{Open: open, Refused: refused}
-	}
-	return all
-}
-
-// crlExpiries returns when the certificate revocation lists expire, for each listener that has any.
-func crlExpiries(g *generation) map[string]time.Time {
-	all := make(map[string]time.Time)
-	if g != nil {
-		for _, l := range g.listeners {
-			if expires := l.RevocationsExpire(); !expires.IsZero() {
-				all[l.Config().Name] = expires
-			}
-		}
 	}
 	return all
 }
@@ -158,7 +180,7 @@ func clientsOf(a *proxy.Access) []admin.ClientStatus {
 			}
 		}
 	}
-	for name, until := range a.Revoked { // persons who have not called lately, evidence, and clients that are gone
+	for name, until := range a.Revoked { // adds revoked evidence, people who have not called lately, and removed clients
 		if !listed[name] && (until.IsZero() || now.Before(until)) {
 			clients = append(clients, admin.ClientStatus{Name: name, Revoked: true, RevokedUntil: until})
 		}
@@ -172,4 +194,17 @@ func inFlight(r *proxy.Registry) admin.InFlightStatus {
 		Requests: int64(counts[""]), Watches: int64(counts["watch"]),
 		Logs: int64(counts["log"]), Upgrades: int64(counts["upgrade"]),
 	}
+}
+
+// issuers returns the state of the OpenID Connect issuers in force.
+func (r *statusReporter) issuers() (all []admin.IssuerStatus) {
+	for _, issuer := range r.clients.access.Load().Directory.Issuers() {
+		s := issuer.State()
+		status := admin.IssuerStatus{URL: s.URL, Keys: s.Keys, FetchedAt: s.Fetched.UTC(), ExpiresAt: s.Expires.UTC()}
+		if s.Err != nil {
+			status.Error = s.Err.Error()
+		}
+		all = append(all, status)
+	}
+	return all
 }

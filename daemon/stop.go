@@ -16,11 +16,10 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/flight"
 )
 
-// Stop ends the daemon. Until ctx ends, requests in flight may finish: clients that
-// probe are told, listeners close,
-// watches and followed logs end at their next frame boundary, short requests and tunnels go
-// on. What is left then is cut, which is the error. Stop returns when nothing of the daemon
-// runs any more; after the first call it does nothing.
+// Stop ends the daemon. It tells clients that probe to go elsewhere, closes the listeners, and ends
+// watches and followed logs at their next frame boundary. Other requests and tunnels may finish
+// until ctx ends. If any remain then, Stop aborts them and returns an error. It returns when nothing
+// of the daemon runs any more. Later calls do nothing.
 func (d *Daemon) Stop(ctx context.Context) (err error) {
 	d.stop.Do(func() {
 		defer d.faults.Stop()
@@ -29,35 +28,27 @@ func (d *Daemon) Stop(ctx context.Context) (err error) {
 	return err
 }
 
-// reloadWait is how long a shutdown waits for a reload in progress.
-const reloadWait = 2 * time.Second
-
 func (d *Daemon) shutdown(ctx context.Context) error {
 	if n := d.registry.Len(); n > 0 {
 		d.log.Info("draining", zap.Int("in-flight", n))
 	}
-	d.stopping.Store(true)
-	if err := d.reloading.Await(ctx, reloadWait); err == nil {
-		d.stopped = true
-		d.reloading.Unlock()
-	} else { // a stuck reload must not prevent an orderly end of the requests
-		d.log.Error("stopping in spite of a reload that does not end", zap.Error(err))
-	}
+	d.life.stopping.Store(true)
+	d.reloader.stop(ctx)
 	g := d.current.Load()
-	d.events.Add(admin.Event{Kind: admin.EventProcess, Text: "stopping"})
-	d.peers.AnnounceLeave()
-	d.notice.Wait(ctx)
+	d.event(admin.EventProcess, "stopping")
+	d.host.peers.AnnounceLeave()
+	d.host.notice.Wait(ctx)
 	g.closeListeners()
 	d.registry.End(ctx, flight.Match{}, flight.Stop)
 	err := d.finish(ctx, g)
-	drainRelay(ctx, d.relay)
+	d.host.drainRelay(ctx)
 	d.stopParts(ctx, g)
-	d.counts.Flush()
+	d.clients.counts.Flush()
 	return errors.Join(err, g.audit.Close())
 }
 
-// closeListeners stops accepting connections, and has new watches end at once: clients
-// should connect to another instance.
+// closeListeners stops accepting connections. New watches on open connections end at once, so that
+// their clients connect to another host.
 func (g *generation) closeListeners() {
 	for _, l := range g.listeners {
 		l.Close()
@@ -69,8 +60,7 @@ func (g *generation) closeListeners() {
 
 var endingListener = guard.At("listener end")
 
-// finish lets the requests in flight end. It cuts what is left when ctx ends, which is the
-// error.
+// finish waits for the requests in flight. If ctx ends first, it aborts them and returns an error.
 func (d *Daemon) finish(ctx context.Context, g *generation) error {
 	var servers sync.WaitGroup
 	for _, l := range g.listeners {
@@ -79,8 +69,7 @@ func (d *Daemon) finish(ctx context.Context, g *generation) error {
 		}
 	}
 	servers.Wait()
-	// Tunnels no longer belong to the listeners, and the last of them may have begun while
-	// these were shut down.
+	// A listener's Shutdown does not wait for tunnels, and new ones may have begun during it.
 	err := awaitIdle(ctx, &d.registry)
 	if err != nil {
 		d.registry.End(ctx, flight.Match{}, flight.Abort)
@@ -88,7 +77,7 @@ func (d *Daemon) finish(ctx context.Context, g *generation) error {
 	for _, l := range g.listeners {
 		l.CloseConnections() // of clients that hold back the body of their request
 	}
-	if err != nil { // lets what was cut get into the logs
+	if err != nil { // gives the aborted requests time to be logged
 		within(ctx, time.Second, func(ctx context.Context) { _ = awaitIdle(ctx, &d.registry) })
 	}
 	return err
@@ -96,22 +85,16 @@ func (d *Daemon) finish(ctx context.Context, g *generation) error {
 
 // stopParts ends everything besides the listeners.
 func (d *Daemon) stopParts(ctx context.Context, g *generation) {
-	if d.admin != nil {
-		// Scrapes are short; after a second they are cut.
-		within(ctx, time.Second, func(ctx context.Context) { _ = d.admin.Shutdown(ctx) })
-	}
-	if d.control != nil {
-		within(ctx, time.Second, d.control.stop)
-	}
-	// Not earlier: until now, revocations by other hosts had to end requests here.
-	within(ctx, peering.LeaveTimeout, d.peers.Leave)
-	d.cancel()
-	d.work.Wait()
-	d.shells.Close()
-	d.relay.Wait()
-	d.issuers.Close() // a fetch may outlast the request that needed it
-	d.peers.Stop()
-	if _, err := d.store.Keep(); err != nil {
+	d.operators.stop(ctx)
+	// Gossip stops this late because revocations by other hosts must end requests until the last one.
+	within(ctx, peering.LeaveTimeout, d.host.peers.Leave)
+	d.life.cancel()
+	d.life.work.Wait()
+	d.clients.shells.Close()
+	d.host.relay.Wait()
+	d.clients.issuers.Close() // a fetch may outlast the request that needed it
+	d.host.peers.Stop()
+	if _, err := d.decisions.store.Keep(); err != nil {
 		d.log.Error("cannot save the decisions: the last ones may be lost on restart", zap.Error(err))
 	}
 	for _, c := range g.credentials {

@@ -46,28 +46,28 @@ func TestAUserWithAnotherUIDIsAnotherClient(t *testing.T) {
 	defer d.current.Load().clusters[0].Close()
 	known := func(uid uint32) bool {
 		peer := &identify.Peer{UIDKnown: true, UID: uid, Loopback: true}
-		_, err := d.access.Load().Directory.Identify(t.Context(), &http.Request{}, peer, identify.NewAccepted([]identify.Method{identify.UID}))
+		_, err := d.clients.access.Load().Directory.Identify(t.Context(), &http.Request{}, peer, identify.NewAccepted([]identify.Method{identify.UID}))
 		return err == nil
 	}
 	if !known(20001) || known(20002) {
 		t.Fatalf("uid 20001 is known: %t, 20002: %t, want the first alone", known(20001), known(20002))
 	}
 	has(20002)
-	d.users.Refresh(t.Context(), d.access.Load().Directory.UnixUsers())
-	d.enforcer.RenewUsers()
+	d.clients.users.Refresh(t.Context(), d.clients.access.Load().Directory.UnixUsers())
+	d.decisions.enforcer.RenewUsers()
 	if known(20001) || !known(20002) {
 		t.Errorf("uid 20001 is known: %t, 20002: %t, want the second alone", known(20001), known(20002))
 	}
 
 	// A reload takes a while, and must not bring back what has changed meanwhile.
-	next, err := d.generate(d.current.Load().config, d.current.Load(), new(cleanups))
+	next, err := d.reloader.generate(d.current.Load().config, d.current.Load(), new(cleanups))
 	if err != nil {
 		t.Fatal(err)
 	}
 	has(20003)
-	d.users.Refresh(t.Context(), d.access.Load().Directory.UnixUsers())
-	d.enforcer.RenewUsers()
-	d.adopt(next)
+	d.clients.users.Refresh(t.Context(), d.clients.access.Load().Directory.UnixUsers())
+	d.decisions.enforcer.RenewUsers()
+	d.reloader.adopt(next)
 	if known(20002) || !known(20003) {
 		t.Errorf("after a reload, uid 20002 is known: %t, 20003: %t, want the second alone", known(20002), known(20003))
 	}

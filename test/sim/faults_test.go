@@ -149,7 +149,7 @@ var mutants = []mutant{
 	// The rules of the cluster, the address, the view and kuberelay's own traffic.
 	{
 		"a proxy follows its kubeconfig to another cluster",
-		"daemon/wire_pin.go", "Follow: !c.Connection.Pinned,", "Follow: !c.Connection.Pinned || planted(@),",
+		"daemon/cluster_factory.go", "Follow: !c.Connection.Pinned,", "Follow: !c.Connection.Pinned || planted(@),",
 		"one cluster for the life of a command",
 	},
 	{

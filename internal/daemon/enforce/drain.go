@@ -48,7 +48,7 @@ func (e *Enforcer) Drain(cluster, upstream string, on bool) (effect admin.DrainE
 		}
 		e.Apply()
 		effect.StillUsed = on && !hasOther(e.cluster(cluster), upstream)
-		if e.Peers != nil && len(keys) == 0 {
+		if e.Peers.Enabled() && len(keys) == 0 {
 			return errors.Join(err, fmt.Errorf("%w: this host no longer has the server configured, nor the identity by which they know it: run undrain there", peering.ErrNotSent))
 		}
 		return errors.Join(err, e.Commit())

@@ -53,7 +53,7 @@ type Grants interface {
 type Enforcer struct {
 	// Grants has to be set before the first [Enforcer.Adopt].
 	Grants Grants
-	// Peers is nil without gossip.
+	// Peers is never nil. Until it is replaced, gossip is off.
 	Peers *peering.Mesh
 
 	o Options
@@ -69,7 +69,7 @@ type Enforcer struct {
 
 // New returns an enforcer. [Enforcer.Adopt] puts the first configuration into force.
 func New(o Options) *Enforcer {
-	return &Enforcer{o: o, applied: o.Store.Snapshot(), deciding: lock.New("a decision or a reload", decision.Timeout, o.Pulse.Beat(""))}
+	return &Enforcer{Peers: new(peering.Mesh), o: o, applied: o.Store.Snapshot(), deciding: lock.New("a decision or a reload", decision.Timeout, o.Pulse.Beat(""))}
 }
 
 // Decide calls do under the lock on decisions, after it has applied what the peers have decided.

@@ -15,7 +15,7 @@ import (
 func (e *Enforcer) RemoveHost(ctx context.Context, own *config.Host, host string, on bool) (done admin.HostRemoval, err error) {
 	added := addedHosts(own)
 	err = e.Decide(ctx, func() (err error) {
-		if done, err = peering.Remove(e.Peers, host, on, added); err == nil {
+		if done, err = e.Peers.Remove(host, on, added); err == nil {
 			e.Peers.Follow()
 		}
 		return err

@@ -35,7 +35,7 @@ func (e *Enforcer) Adopt(cfg *config.Configuration, a proxy.Access, clusters []*
 // UpdatePeers tells gossip which clusters, upstreams and clients there are now, and applies what
 // the peers have decided about them earlier.
 func (e *Enforcer) UpdatePeers() {
-	if e.Peers == nil {
+	if !e.Peers.Enabled() {
 		return
 	}
 	e.deciding.Lock()

@@ -4,40 +4,64 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"go.uber.org/zap"
 
 	"github.com/kuberelay/kuberelay/gossip"
 	"github.com/kuberelay/kuberelay/internal/decision"
+	"github.com/kuberelay/kuberelay/internal/run/stall"
 )
 
 // ErrNotSent is the error of a decision that took effect on this host only.
 var ErrNotSent = errors.New("applied on this host, but not sent to the others")
 
+// decisions exchanges operators' decisions with the peers, and confirms those of the peers with
+// receipts.
+type decisions struct {
+	gossip *gossip.Mesh
+	name   string // this host's
+	log    *zap.Logger
+	pulse  stall.Subject
+	store  *decision.Store
+
+	decided    func()                                // see [Options]
+	effect     func(decision.Target) decision.Effect // see [Options]
+	granted    func(request string) bool             // see [Options]
+	configured func() *known
+	settled    func([]gossip.Intent) // gets the decisions of all hosts after each exchange
+
+	due         chan struct{}      // cap 1: decided has to be called
+	unconfirmed chan gossip.Intent // decisions of peers that need a receipt
+	applied     chan confirmation  // receipts that wait for the state file
+	joined      atomic.Bool        // the decisions of some peer are known
+	unsent      atomic.Int64       // the number of unsent decisions that was last logged
+}
+
 // Exchange sends the peers what was decided here, and takes over what they decided.
 // Both end up in the [decision.Store]; the caller applies what has changed there,
 // and keeps other decisions from being made meanwhile. Decisions that cannot be sent
 // are an error that wraps [ErrNotSent]; they are sent with the next ones.
-func (m *Mesh) Exchange() error {
-	if m == nil {
+func (d *decisions) Exchange() error {
+	if d == nil {
 		return nil
 	}
-	pending := m.options.Decisions.Snapshot().Pending
-	if len(pending) == 0 || !m.joined.Load() { // else it is not known yet what the peers have decided
-		m.settle(pending)
+	pending := d.store.Snapshot().Pending
+	if len(pending) == 0 || !d.joined.Load() { // nothing is sent before the peers' decisions are known
+		d.settle(pending)
 		return nil
 	}
 	var unsent []gossip.Intent
 	var problems []error
-	for _, i := range decision.ToSend(pending, m.gossip.Export(), time.Now()) {
-		if _, err := m.gossip.Intend(i); err != nil {
+	for _, i := range decision.ToSend(pending, d.gossip.Export(), time.Now()) {
+		if _, err := d.gossip.Intend(i); err != nil {
 			unsent, problems = append(unsent, i), append(problems, err)
 		}
 	}
-	m.settle(unsent)
+	d.settle(unsent)
 	if len(problems) == 0 {
-		m.unsent.Store(0)
+		d.unsent.Store(0)
 		return nil
 	}
 	return fmt.Errorf("%w: %w", ErrNotSent, problems[0])
@@ -45,69 +69,74 @@ func (m *Mesh) Exchange() error {
 
 // Follow takes over what the peers decided, as [Mesh.Exchange] does, and sends
 // nothing.
-func (m *Mesh) Follow() {
-	if m != nil {
-		m.settle(m.options.Decisions.Snapshot().Pending)
+func (d *decisions) Follow() {
+	if d != nil {
+		d.settle(d.store.Snapshot().Pending)
 	}
 }
 
-func (m *Mesh) settle(pending []gossip.Intent) {
-	decided := m.gossip.Export()
-	noteRemovals(m, decided)
-	m.options.Decisions.Settle(decided, pending, &m.known.Load().Known)
-	if len(m.options.Decisions.Snapshot().Pending) > len(pending) { // a peer's revocation has ended grants
-		m.signal()
+func (d *decisions) settle(pending []gossip.Intent) {
+	decided := d.gossip.Export()
+	d.settled(decided)
+	d.store.Settle(decided, pending, &d.configured().Known)
+	if len(d.store.Snapshot().Pending) > len(pending) { // a peer's revocation has ended grants
+		d.signal()
 	}
 }
 
-// ExchangeSoon has [Options].Decided called, which exchanges decisions.
-func (m *Mesh) ExchangeSoon() {
-	if m != nil {
-		m.signal()
+// ExchangeSoon schedules a call of [Options].Decided, which exchanges decisions.
+func (d *decisions) ExchangeSoon() {
+	if d != nil {
+		d.signal()
 	}
 }
 
 // LogUnsent logs the error of an [Mesh.Exchange] that no operator waits for, whenever
 // the number of unsent decisions has changed.
-func (m *Mesh) LogUnsent(err error) {
+func (d *decisions) LogUnsent(err error) {
 	if err == nil {
 		return
 	}
-	if n := int64(len(m.options.Decisions.Snapshot().Pending)); m.unsent.Swap(n) != n {
-		m.log.Error("decisions not yet sent to peers", zap.Int64("decisions", n), zap.Error(err))
+	if n := int64(len(d.store.Snapshot().Pending)); d.unsent.Swap(n) != n {
+		d.log.Error("decisions not yet sent to peers", zap.Int64("decisions", n), zap.Error(err))
 	}
 }
 
 // decisionTimeout is how long a decision may take, as it may have to wait for a reload.
 const decisionTimeout = 20 * time.Second
 
-// keepFollowing reports until ctx ends that peers have decided something.
-func (m *Mesh) keepFollowing(ctx context.Context) {
-	m.signal() // after a panic, the interrupted exchange is repeated
-	beat := m.options.Pulse.Beat("decisions of peers")
+// keepFollowing applies the peers' decisions as they arrive, until ctx ends.
+func (d *decisions) keepFollowing(ctx context.Context) {
+	d.signal() // after a panic, the interrupted exchange is repeated
+	beat := d.pulse.Beat("decisions of peers")
 	defer beat.End()
 	for {
 		beat.Rest()
 		select {
 		case <-ctx.Done():
 			return
-		case <-m.decided:
+		case <-d.due:
 			beat.Within(decisionTimeout)
 		}
-		follow(m)
+		d.follow()
 	}
 }
 
-func (m *Mesh) signal() {
+func (d *decisions) onJoin() {
+	d.joined.Store(true)
+	d.signal()
+}
+
+func (d *decisions) signal() {
 	select {
-	case m.decided <- struct{}{}:
+	case d.due <- struct{}{}:
 	default:
 	}
 }
 
 // LogChange logs a decision that took effect here, if another host made it.
-func (m *Mesh) LogChange(c decision.Change) {
-	if m == nil || c.By == "" || c.By == m.name {
+func (d *decisions) LogChange(c decision.Change) {
+	if d == nil || c.By == "" || c.By == d.name {
 		return
 	}
 	fields := []zap.Field{zap.String("kind", string(c.Kind)), zap.Bool("on", c.On), zap.String("by", c.By), zap.String("reason", c.Reason)}
@@ -116,5 +145,36 @@ func (m *Mesh) LogChange(c decision.Change) {
 	} else {
 		fields = append(fields, zap.String("cluster", c.Cluster), zap.String("upstream", c.Upstream))
 	}
-	m.log.Info("applied a decision of another host", fields...)
+	d.log.Info("applied a decision of another host", fields...)
+}
+
+const (
+	// joinWait is how long a starting host waits for its peers' decisions before it serves clients.
+	joinWait = 2 * time.Second
+	// uninformedFor is how long a host without those decisions asks clients to prefer other hosts.
+	// There is a limit because its peers may be gone for good.
+	uninformedFor = 30 * time.Second
+)
+
+// AwaitDecisions returns when the decisions of some peer are in force here, after [joinWait], or
+// when ctx ends. Gossip has to be enabled.
+func (d *decisions) AwaitDecisions(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, joinWait)
+	defer cancel()
+	tick := time.NewTicker(5 * time.Millisecond)
+	defer tick.Stop()
+	for !d.joined.Load() {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+	}
+	d.decided()
+}
+
+// Uninformed reports whether a host that started at a time may lack revocations that were made
+// while it was away. Gossip has to be enabled.
+func (d *decisions) Uninformed(started time.Time) bool {
+	return !d.joined.Load() && time.Since(started) < uninformedFor
 }

@@ -44,11 +44,11 @@ func (i *isolation) update(now time.Time, upstreams []string) (lasting []string,
 
 // watchIsolation reports until ctx ends when this host seems to be cut off from API
 // servers.
-func (m *Mesh) watchIsolation(ctx context.Context) {
+func (o *observations) watchIsolation(ctx context.Context) {
 	var seen isolation
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
-	beat := m.options.Pulse.Beat("watch of isolation")
+	beat := o.pulse.Beat("watch of isolation")
 	defer beat.End()
 	for {
 		beat.Within(time.Second)
@@ -56,22 +56,22 @@ func (m *Mesh) watchIsolation(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case now := <-tick.C:
-			if keys, changed := seen.update(now, m.gossip.Isolated()); changed {
-				m.reportIsolation(m.known.Load().named(keys))
+			if keys, changed := seen.update(now, o.gossip.Isolated()); changed {
+				o.reportIsolation(o.known.Load().named(keys))
 			}
 		}
 	}
 }
 
-func (m *Mesh) reportIsolation(upstreams []string) {
+func (o *observations) reportIsolation(upstreams []string) {
 	text := "this host again reaches the same API servers as most of its peers"
 	if len(upstreams) > 0 {
 		text = isolatedReason(upstreams)
-		m.log.Warn("this host seems cut off: most peers reach API servers that it does not", zap.Strings("upstreams", upstreams))
+		o.log.Warn("this host seems cut off: most peers reach API servers that it does not", zap.Strings("upstreams", upstreams))
 	} else {
-		m.log.Info("this host no longer seems cut off")
+		o.log.Info("this host no longer seems cut off")
 	}
-	m.options.Event(admin.Event{Kind: admin.EventIsolated, Text: text})
+	o.event(admin.Event{Kind: admin.EventIsolated, Text: text})
 }
 
 func isolatedReason(upstreams []string) string {

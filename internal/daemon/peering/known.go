@@ -9,8 +9,8 @@ import (
 	"github.com/kuberelay/kuberelay/internal/decision"
 )
 
-// known is what the configuration in force has, by the identities that all hosts
-// have in common. It is immutable.
+// known has the upstreams and clients of the configuration in force, under the IDs that they have on
+// all hosts. It is immutable.
 type known struct {
 	upstreams map[string][]clusterUpstream // several, if clusters share a server
 	decision.Known
@@ -24,10 +24,10 @@ type clusterUpstream struct {
 
 func (p clusterUpstream) name() string { return p.cluster.Config().Name }
 
-// Know takes in the clusters and clients of the configuration in force. It is
-// called again whenever they or the clusters' upstreams change.
-func (m *Mesh) Know(clusters []*cluster.Cluster, clients []string) {
-	if m == nil {
+// Know records the clusters and clients of the configuration in force. Call it again whenever they
+// or the clusters' upstreams change.
+func (o *observations) Know(clusters []*cluster.Cluster, clients []string) {
+	if o == nil {
 		return
 	}
 	k := &known{upstreams: make(map[string][]clusterUpstream), Known: decision.Known{
@@ -42,11 +42,11 @@ func (m *Mesh) Know(clusters []*cluster.Cluster, clients []string) {
 	for _, name := range clients {
 		k.Clients[gossip.ClientID(name)] = name
 	}
-	before := m.known.Swap(k)
-	m.gossip.Know(slices.Collect(maps.Keys(k.upstreams)))
+	before := o.known.Swap(k)
+	o.gossip.Know(slices.Collect(maps.Keys(k.upstreams)))
 	for key := range before.upstreams {
 		if _, still := k.upstreams[key]; !still {
-			m.forget(key)
+			o.forget(key)
 		}
 	}
 }

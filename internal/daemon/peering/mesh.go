@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"net"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -31,8 +30,8 @@ type Options struct {
 	Decisions  *decision.Store
 	// Event receives what operators should see.
 	Event func(admin.Event)
-	// Decided is called when peers may have decided something, and when the first
-	// peer is reached: it is time for [Mesh.Exchange].
+	// Decided is called when peers may have decided something, and when the first peer is reached.
+	// It should call [Mesh.Exchange].
 	Decided func()
 	// Effect returns what the latest decision about a target has done on this host.
 	Effect func(decision.Target) decision.Effect
@@ -44,7 +43,7 @@ type Options struct {
 	// Listen opens the network on which the hosts reach each other; nil: sockets.
 	Listen gossip.Listen
 
-	// Self is what this host says of itself, but for Load and the addresses.
+	// Self returns what this host says of itself, except for its load and its addresses.
 	Self func() gossip.Particulars
 	// Load returns what this host has in flight.
 	Load func() gossip.Load
@@ -52,86 +51,71 @@ type Options struct {
 	Admin func() net.Addr
 }
 
-// Mesh is this host's part among its peers. All methods do nothing on a nil Mesh,
-// which means that gossip is off; else they are safe for concurrent use.
+// Mesh is this host's part among its peers. It starts and stops gossip, and leaves the rest to its
+// four parts. It is safe for concurrent use.
+//
+// The zero Mesh means that gossip is off. Its parts are nil then, and their exported methods do
+// nothing.
 type Mesh struct {
-	options Options
-	log     *zap.Logger
-	gossip  *gossip.Mesh
-	name    string // this host's name
-	known   atomic.Pointer[known]
-	live    peerView
-	relay   atomic.Pointer[net.Addr] // where this host's relay listens
+	gossip *gossip.Mesh
+	log    *zap.Logger
+	store  *decision.Store
 
-	services atomic.Pointer[map[string]string] // this host's URLs, by listener
-	removals atomic.Pointer[[]gossip.Intent]   // those in effect, the latest first
-
-	peers map[string]string // each peer's state as admin.Peer…; only onPeer uses it
-
-	decided     chan struct{}      // cap 1: see Options.Decided
-	unconfirmed chan gossip.Intent // decisions of peers whose receipts are due
-	applied     chan confirmation  // receipts that wait for the state file
-	joined      atomic.Bool        // the decisions of some peer are known
-	unsent      atomic.Int64       // decisions that could not be sent, as last logged
-
-	describing sync.Mutex // held from a look at the relay's address until it is published
-	observing  sync.Mutex // held from a look at an upstream until it is published
+	*decisions    // what operators decide, here and on other hosts
+	*observations // what the hosts see of API servers
+	*directory    // which hosts there are
+	*description  // what this host says of itself
 }
 
-// New prepares gossip with the decisions that were saved, and sends nothing yet. It
-// returns nil if gossip is not configured.
+// New prepares gossip with the decisions that were saved, and sends nothing yet. It returns the
+// zero Mesh if gossip is not configured.
 func New(c gossip.Config, o Options) (*Mesh, error) {
 	if !c.Enabled() {
-		return nil, nil
+		return new(Mesh), nil
 	}
-	m := &Mesh{options: o, log: o.Log, peers: make(map[string]string), decided: make(chan struct{}, 1), unconfirmed: make(chan gossip.Intent, maxUnconfirmed)}
-	m.applied = make(chan confirmation, maxUnconfirmed)
-	m.known.Store(&known{})
-	m.live.Store(&livePeers{changed: make(chan struct{})})
-	var err error
-	m.gossip, err = gossip.New(c, gossip.Options{
-		Log:           m.log,
-		Registerer:    o.Registerer,
-		OnObservation: m.onObservation,
-		OnIntent:      m.onIntent,
-		OnJoin: func() {
-			m.joined.Store(true)
-			m.signal()
+	m := &Mesh{log: o.Log, store: o.Decisions}
+	g, err := gossip.New(c, gossip.Options{
+		Log: o.Log, Registerer: o.Registerer, Pulse: o.Pulse, Listen: o.Listen,
+		OnObservation: func(seen gossip.Observation) {
+			m.observations.onObservation(seen)
+			m.directory.publish(m.directory.live.Load().peers) // wakes those who wait in Peers
 		},
-		OnPeer:  m.onPeer,
-		OnMoves: o.Moved,
-		Pulse:   o.Pulse,
-		Listen:  o.Listen,
+		OnIntent: func(i gossip.Intent) { m.decisions.onIntent(i) },
+		OnJoin:   func() { m.decisions.onJoin() },
+		OnPeer:   func(p gossip.Peer) { m.directory.onPeer(p) },
+		OnMoves:  o.Moved,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("gossip: %w", err)
 	}
-	m.name = m.gossip.Snapshot().Node
-	if err := m.gossip.Import(o.Decisions.Snapshot().Mesh); err != nil {
+	name := g.Snapshot().Node
+	m.gossip, m.observations, m.directory = g, newObservations(g, o), newDirectory(g, name, o)
+	m.description = &description{gossip: g, pulse: o.Pulse, self: o.Self, load: o.Load, admin: o.Admin}
+	m.decisions = &decisions{
+		gossip: g, name: name, log: o.Log, pulse: o.Pulse, store: o.Decisions,
+		decided: o.Decided, effect: o.Effect, granted: o.Granted, settled: m.directory.noteRemovals, configured: m.observations.known.Load,
+		due: make(chan struct{}, 1), unconfirmed: make(chan gossip.Intent, maxUnconfirmed), applied: make(chan confirmation, maxUnconfirmed),
+	}
+	if err := g.Import(m.store.Snapshot().Mesh); err != nil {
 		m.log.Warn("cannot send some saved decisions to peers", zap.Error(err))
 	}
-	noteRemovals(m, m.gossip.Export())
-	m.gossip.Remember(o.Decisions.Snapshot().Peers)
+	m.directory.noteRemovals(g.Export())
+	g.Remember(m.store.Snapshot().Peers)
 	return m, nil
 }
 
-// Name is this host's name among its peers; "" without gossip.
-func (m *Mesh) Name() string {
-	if m == nil {
-		return ""
-	}
-	return m.name
-}
+// Enabled reports whether gossip is configured.
+func (m *Mesh) Enabled() bool { return m.gossip != nil }
 
-// Start joins the peers. [Mesh.Know] has to come first.
+// Start joins the peers. Call [Mesh.Know] first.
 func (m *Mesh) Start(ctx context.Context) error {
-	if m == nil {
+	if !m.Enabled() {
 		return nil
 	}
-	if err := m.options.Decisions.QueueUnsent(); err != nil {
+	if err := m.store.QueueUnsent(); err != nil {
 		m.log.Warn("decisions made before gossip was enabled cannot be saved", zap.Error(err))
 	}
-	m.options.Decisions.RememberPeers(m.gossip.KnownPeers())
+	m.store.RememberPeers(m.gossip.KnownPeers())
 	m.Describe()
 	if err := m.gossip.Start(ctx); err != nil {
 		return fmt.Errorf("gossip: %w", err)
@@ -149,13 +133,13 @@ var (
 
 // Run begins the background work, which ends with ctx.
 func (m *Mesh) Run(ctx context.Context, work *sync.WaitGroup) {
-	if m == nil {
+	if !m.Enabled() {
 		return
 	}
-	describing.Loop(ctx, work, func() { m.keepDescribing(ctx) })
-	following.Loop(ctx, work, func() { m.keepFollowing(ctx) })
-	confirming.Loop(ctx, work, func() { keepConfirming(ctx, m) })
-	watchingIsolation.Loop(ctx, work, func() { m.watchIsolation(ctx) })
+	describing.Loop(ctx, work, func() { m.description.keepDescribing(ctx) })
+	following.Loop(ctx, work, func() { m.decisions.keepFollowing(ctx) })
+	confirming.Loop(ctx, work, func() { m.decisions.keepConfirming(ctx) })
+	watchingIsolation.Loop(ctx, work, func() { m.observations.watchIsolation(ctx) })
 }
 
 var errGossipSection = errors.New("gossip cannot be enabled or disabled by a reload: restart kuberelay")
@@ -163,10 +147,10 @@ var errGossipSection = errors.New("gossip cannot be enabled or disabled by a rel
 // Reload applies another gossip configuration: keys, peers, networks. Unless it is
 // forced, it refuses a key ring that would cut off a peer.
 func (m *Mesh) Reload(c gossip.Config, force bool) error {
-	if enabled := m != nil; enabled != c.Enabled() {
+	if m.Enabled() != c.Enabled() {
 		return errGossipSection
 	}
-	if m == nil {
+	if !m.Enabled() {
 		return nil
 	}
 	if err := m.gossip.Reload(c, force); err != nil {
@@ -178,7 +162,7 @@ func (m *Mesh) Reload(c gossip.Config, force bool) error {
 // AnnounceLeave tells the peers that this host is about to leave. Until
 // [Mesh.Leave], decisions are exchanged as before.
 func (m *Mesh) AnnounceLeave() {
-	if m != nil {
+	if m.Enabled() {
 		m.gossip.AnnounceLeave()
 	}
 }
@@ -189,7 +173,7 @@ const LeaveTimeout = 2 * time.Second
 
 // Leave tells the peers that this host leaves now.
 func (m *Mesh) Leave(ctx context.Context) {
-	if m == nil {
+	if !m.Enabled() {
 		return
 	}
 	if err := m.gossip.Leave(ctx); err != nil {
@@ -199,10 +183,32 @@ func (m *Mesh) Leave(ctx context.Context) {
 
 // Stop ends gossip.
 func (m *Mesh) Stop() {
-	if m == nil {
+	if !m.Enabled() {
 		return
 	}
 	if err := m.gossip.Stop(); err != nil {
 		m.log.Warn("gossip did not stop cleanly", zap.Error(err))
+	}
+}
+
+// ExchangeUsage is [gossip.Mesh.ExchangeUsage].
+func (m *Mesh) ExchangeUsage(own []gossip.Usage) []gossip.Usage {
+	if !m.Enabled() {
+		return nil
+	}
+	return m.gossip.ExchangeUsage(own)
+}
+
+// AnnounceMoves is [gossip.Mesh.AnnounceMoves].
+func (m *Mesh) AnnounceMoves(moves gossip.Moves) {
+	if m.Enabled() {
+		m.gossip.AnnounceMoves(moves)
+	}
+}
+
+// SetConfiguration tells the peers the hashes of this host's configuration.
+func (m *Mesh) SetConfiguration(c gossip.Configuration) {
+	if m.Enabled() {
+		m.gossip.SetConfiguration(c)
 	}
 }

@@ -130,7 +130,7 @@ func TestReloadsOfTheGossipSection(t *testing.T) {
 	if err := h.Reload(n.config("b"), false); err == nil {
 		t.Error("another name of this host: no error")
 	}
-	var off *Mesh
+	var off Mesh
 	if err := off.Reload(gossip.Config{}, false); err != nil {
 		t.Errorf("still no section: %v", err)
 	}
@@ -142,7 +142,7 @@ func TestReloadsOfTheGossipSection(t *testing.T) {
 // What a daemon calls whether or not gossip is configured.
 func TestWithoutGossipNothingHappens(t *testing.T) {
 	off, err := New(gossip.Config{}, Options{})
-	if off != nil || err != nil {
+	if err != nil || off.Enabled() {
 		t.Fatalf("%v, %v", off, err)
 	}
 	if err := errors.Join(off.Start(t.Context()), off.Exchange()); err != nil {

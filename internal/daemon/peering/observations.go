@@ -2,53 +2,75 @@ package peering
 
 import (
 	"slices"
+	"sync"
+	"sync/atomic"
 
 	"go.uber.org/zap"
 
+	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/gossip"
+	"github.com/kuberelay/kuberelay/internal/run/stall"
 )
+
+// observations publishes what this host sees of API servers, and tells the clusters what the peers
+// see.
+type observations struct {
+	gossip *gossip.Mesh
+	log    *zap.Logger
+	pulse  stall.Subject
+	event  func(admin.Event)
+
+	known atomic.Pointer[known] // never nil
+	mu    sync.Mutex            // held from reading an upstream's state until that is published
+}
+
+func newObservations(g *gossip.Mesh, with Options) *observations {
+	o := &observations{gossip: g, log: with.Log, pulse: with.Pulse, event: with.Event}
+	o.known.Store(&known{})
+	return o
+}
 
 // Observe publishes what this host sees of an upstream. If several clusters have it,
 // that is the worst state that one of them sees.
-func (m *Mesh) Observe(key string) {
-	if m == nil {
+func (o *observations) Observe(key string) {
+	if o == nil {
 		return
 	}
-	m.observing.Lock()
-	defer m.observing.Unlock()
+	o.mu.Lock()
+	defer o.mu.Unlock()
 	var worst gossip.Observation
 	found := false
-	for _, p := range m.known.Load().upstreams[key] {
+	for _, p := range o.known.Load().upstreams[key] {
 		if seen, ok := p.cluster.Observation(p.id); ok && (!found || worse(seen, worst)) {
 			worst, found = seen, true
 		}
 	}
 	if !found {
-		return // Know comes first, and then ObserveAll
+		return // ObserveAll publishes it once Know has been called
 	}
 	worst.Upstream = key
-	if err := m.gossip.Observe(worst); err != nil {
-		m.log.Warn("cannot publish the state of an API server", zap.Error(err))
+	if err := o.gossip.Observe(worst); err != nil {
+		o.log.Warn("cannot publish the state of an API server", zap.Error(err))
 	}
 }
 
 // ObserveAll publishes what this host sees of all upstreams that it has probed.
-func (m *Mesh) ObserveAll() {
-	if m == nil {
+func (o *observations) ObserveAll() {
+	if o == nil {
 		return
 	}
-	for key, upstreams := range m.known.Load().upstreams {
+	for key, upstreams := range o.known.Load().upstreams {
 		if slices.ContainsFunc(upstreams, func(p clusterUpstream) bool { return p.cluster.Probed(p.id) }) {
-			m.Observe(key)
+			o.Observe(key)
 		}
 	}
 }
 
 // forget withdraws what this host has published of an upstream.
-func (m *Mesh) forget(key string) {
-	m.observing.Lock()
-	defer m.observing.Unlock()
-	m.gossip.Forget(key)
+func (o *observations) forget(key string) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.gossip.Forget(key)
 }
 
 // From good to bad.
@@ -68,10 +90,17 @@ func worse(a, b gossip.Observation) bool {
 }
 
 // onObservation passes on what a peer sees.
-func (m *Mesh) onObservation(o gossip.Observation) {
-	for _, p := range m.known.Load().upstreams[o.Upstream] {
-		majority, _ := m.gossip.Majority(o.Upstream) // "" if there is none
-		p.cluster.ConsiderPeers(p.id, o.Direct(), majority)
+func (o *observations) onObservation(seen gossip.Observation) {
+	for _, p := range o.known.Load().upstreams[seen.Upstream] {
+		majority, _ := o.gossip.Majority(seen.Upstream) // "" if there is none
+		p.cluster.ConsiderPeers(p.id, seen.Direct(), majority)
 	}
-	m.live.publish(m.live.Load().peers)
+}
+
+// Observations returns what the live peers see of the upstream with a [gossip.UpstreamID].
+func (o *observations) Observations(key string) []gossip.Observation {
+	if o == nil {
+		return nil
+	}
+	return o.gossip.Observations(key)
 }

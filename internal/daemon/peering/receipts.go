@@ -20,16 +20,17 @@ const (
 	maxUnconfirmed = 64
 )
 
-// onIntent has a peer's decision applied, and confirmed if an operator may be waiting.
-func (m *Mesh) onIntent(i gossip.Intent) {
+// onIntent schedules the application of a peer's decision, and queues a receipt if an operator may
+// be waiting for one.
+func (d *decisions) onIntent(i gossip.Intent) {
 	byClient := i.Kind == gossip.Grant && i.Wanted != 0 && i.ApprovedBy == ""
-	if !byClient && i.By != m.name {
+	if !byClient && i.By != d.name {
 		select {
-		case m.unconfirmed <- i:
+		case d.unconfirmed <- i:
 		default:
 		}
 	}
-	m.signal()
+	d.signal()
 }
 
 // confirmation is a decision of a peer with what it has done here.
@@ -40,13 +41,13 @@ type confirmation struct {
 }
 
 // follow applies what the peers have decided, and queues the receipts.
-func follow(m *Mesh) {
-	due := len(m.unconfirmed) // later ones may come too late for Decided
-	m.options.Decided()
-	for range due {
-		i, now := <-m.unconfirmed, time.Now()
+func (d *decisions) follow() {
+	queued := len(d.unconfirmed) // decisions that arrive later may be missed by this call
+	d.decided()
+	for range queued {
+		i, now := <-d.unconfirmed, time.Now()
 		select {
-		case m.applied <- confirmation{i, receipt(m, i, now), now}:
+		case d.applied <- confirmation{i, d.receipt(i, now), now}:
 		default:
 		}
 	}
@@ -54,37 +55,37 @@ func follow(m *Mesh) {
 
 // keepConfirming sends each receipt when its decision is saved, or after [saveTimeout], until ctx
 // ends. It has its own goroutine so that a slow disk delays no decision.
-func keepConfirming(ctx context.Context, m *Mesh) {
+func (d *decisions) keepConfirming(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case c := <-m.applied:
-			c.receipt.Unsaved = !saved(ctx, m, c.applied)
-			m.gossip.Confirm(c.decision, c.receipt)
+		case c := <-d.applied:
+			c.receipt.Unsaved = !d.saved(ctx, c.applied)
+			d.gossip.Confirm(c.decision, c.receipt)
 		}
 	}
 }
 
 // saved reports whether a decision that was applied at a time reaches the state file in time.
-func saved(ctx context.Context, m *Mesh, applied time.Time) bool {
+func (d *decisions) saved(ctx context.Context, applied time.Time) bool {
 	ctx, cancel := context.WithDeadline(ctx, applied.Add(saveTimeout))
 	defer cancel()
-	return m.options.Decisions.AwaitSaved(ctx)
+	return d.store.AwaitSaved(ctx)
 }
 
 // receipt says what a decision has done here.
-func receipt(m *Mesh, i gossip.Intent, now time.Time) (r gossip.Receipt) {
+func (d *decisions) receipt(i gossip.Intent, now time.Time) (r gossip.Receipt) {
 	early := i.Kind == gossip.Grant && i.At.Sub(now) > decision.MaxSkew
 	switch {
 	case i.On && (early || i.Expired(now)):
 		r.Mistimed = true
 	case i.Kind == gossip.Grant:
-		r.Unknown = i.On && !m.options.Granted(i.Request)
+		r.Unknown = i.On && !d.granted(i.Request)
 	case i.Kind != gossip.Remove:
-		targets := m.known.Load().Targets(i)
+		targets := d.configured().Targets(i)
 		for _, target := range targets {
-			e := m.options.Effect(target)
+			e := d.effect(target)
 			r.Ended, r.Open, r.Used = r.Ended+e.Ended, r.Open+e.Open, r.Used || e.Used
 		}
 		r.Unknown = len(targets) == 0
@@ -94,15 +95,15 @@ func receipt(m *Mesh, i gossip.Intent, now time.Time) (r gossip.Receipt) {
 
 // Hosts waits a moment for the peers to confirm the decision about a target that was just made
 // here, and reports what it has done on each host. It returns nil without gossip.
-func (m *Mesh) Hosts(ctx context.Context, kind gossip.IntentKind, target string, here decision.Effect) *admin.Hosts {
-	if m == nil {
+func (d *decisions) Hosts(ctx context.Context, kind gossip.IntentKind, target string, here decision.Effect) *admin.Hosts {
+	if d == nil {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, receiptTimeout)
 	defer cancel()
-	unsaved := !saved(ctx, m, time.Now())
-	receipts, silent := m.gossip.Receipts(ctx, kind, target)
-	hosts := &admin.Hosts{Silent: silent, Applied: []admin.HostEffect{{Host: m.name, Ended: here.Ended, Open: here.Open, Used: here.Used, Unsaved: unsaved}}}
+	unsaved := !d.saved(ctx, time.Now())
+	receipts, silent := d.gossip.Receipts(ctx, kind, target)
+	hosts := &admin.Hosts{Silent: silent, Applied: []admin.HostEffect{{Host: d.name, Ended: here.Ended, Open: here.Open, Used: here.Used, Unsaved: unsaved}}}
 	for _, r := range receipts {
 		hosts.Applied = append(hosts.Applied, admin.HostEffect{
 			Host: r.Node, Unknown: r.Unknown, Ended: r.Ended, Open: r.Open, Used: r.Used, Unsaved: r.Unsaved, Mistimed: r.Mistimed,

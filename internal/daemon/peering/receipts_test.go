@@ -31,7 +31,7 @@ func TestPeersConfirmADrain(t *testing.T) {
 	if diff := cmp.Diff(want, got); diff != "" || !b.store.IsDrained("b", server) {
 		t.Errorf("drained on b: %v; (-want +got):\n%s", b.store.IsDrained("b", server), diff)
 	}
-	if got := (*Mesh)(nil).Hosts(t.Context(), gossip.Drain, key, decision.Effect{}); got != nil {
+	if got := new(Mesh).Hosts(t.Context(), gossip.Drain, key, decision.Effect{}); got != nil {
 		t.Errorf("without gossip: %+v", got)
 	}
 }
@@ -48,7 +48,7 @@ func TestAReceiptSaysWhyADecisionHasNoEffect(t *testing.T) {
 		"a grant in effect":                       {gossip.Intent{Kind: gossip.Grant, On: true, Request: "known"}, gossip.Receipt{}},
 		"a denial":                                {gossip.Intent{Kind: gossip.Grant}, gossip.Receipt{}},
 	} {
-		if got := receipt(h.Mesh, c.decision, now); got != c.want {
+		if got := h.receipt(c.decision, now); got != c.want {
 			t.Errorf("%s: %+v, want %+v", name, got, c.want)
 		}
 	}

@@ -29,11 +29,11 @@ type Added struct {
 // Remove takes a host out of the service, or ends its removal. The decision does not wait for a
 // first contact with a peer, because the removed host may be the only one. The caller holds the
 // lock on decisions, and calls [Mesh.Follow] afterwards.
-func Remove(m *Mesh, host string, on bool, added []Added) (done admin.HostRemoval, err error) {
-	if m == nil {
+func (d *directory) Remove(host string, on bool, added []Added) (done admin.HostRemoval, err error) {
+	if d == nil {
 		return done, errNoGossip
 	}
-	i, running, err := removalOf(m, host, on, added)
+	i, running, err := d.removalOf(host, on, added)
 	if err != nil {
 		return done, err
 	}
@@ -41,7 +41,7 @@ func Remove(m *Mesh, host string, on bool, added []Added) (done admin.HostRemova
 		return admin.HostRemoval{RemovedHost: admin.RemovedHost{Name: host}, Unchanged: true}, nil
 	}
 	i.On = on
-	if i, err = m.gossip.Intend(i); err != nil {
+	if i, err = d.gossip.Intend(i); err != nil {
 		return done, err
 	}
 	return admin.HostRemoval{RemovedHost: removedHost(i), Running: running}, nil
@@ -49,14 +49,14 @@ func Remove(m *Mesh, host string, on bool, added []Added) (done admin.HostRemova
 
 // removalOf returns the removal of the host that an operator means, and whether that host runs.
 // To end a removal that does not exist, it returns the zero Intent.
-func removalOf(m *Mesh, host string, on bool, added []Added) (i gossip.Intent, running bool, err error) {
-	all, alive := removable(m, added)
+func (d *directory) removalOf(host string, on bool, added []Added) (i gossip.Intent, running bool, err error) {
+	all, alive := d.removable(added)
 	if !on {
-		all = removed(m)
+		all = d.removed()
 	}
 	found := matching(all, host)
 	if len(found) == 0 { // a removal can be repeated, to see who has applied it
-		found = matching(removed(m), host)
+		found = matching(d.removed(), host)
 	}
 	switch {
 	case len(found) > 1:
@@ -65,19 +65,19 @@ func removalOf(m *Mesh, host string, on bool, added []Added) (i gossip.Intent, r
 		return i, false, &admin.NotFoundError{Kind: "host", Name: host, Have: namesOf(all)}
 	case len(found) == 0:
 		return i, false, nil
-	case on && found[0].Name == m.name && len(all) == 1:
-		return i, false, &admin.InvalidError{Err: fmt.Errorf("%s is the only host of the service: stop it instead", m.name)}
+	case on && found[0].Name == d.name && len(all) == 1:
+		return i, false, &admin.InvalidError{Err: fmt.Errorf("%s is the only host of the service: stop it instead", d.name)}
 	}
 	return found[0], alive[found[0].Name], nil
 }
 
 // removable returns a removal for each host that has none: this host, its peers, and the added
 // hosts and configured peers that were never reached. alive has the names of all hosts that run.
-func removable(m *Mesh, added []Added) (all []gossip.Intent, alive map[string]bool) {
-	s := m.gossip.Snapshot()
-	alive = map[string]bool{m.name: true}
-	if !IsRemoved(m) {
-		all = append(all, gossip.Removal(m.name, s.Address, ownServices(m)))
+func (d *directory) removable(added []Added) (all []gossip.Intent, alive map[string]bool) {
+	s := d.gossip.Snapshot()
+	alive = map[string]bool{d.name: true}
+	if !d.IsRemoved() {
+		all = append(all, gossip.Removal(d.name, s.Address, d.ownServices()))
 	}
 	for _, p := range s.Peers {
 		alive[p.Name] = p.State == gossip.PeerAlive
@@ -87,12 +87,12 @@ func removable(m *Mesh, added []Added) (all []gossip.Intent, alive map[string]bo
 	}
 	for _, a := range added {
 		address := withHost(s.Address, a.Address)
-		if len(matching(slices.Concat(all, removed(m)), a.Node))+len(matching(all, address)) == 0 {
-			all = append(all, gossip.Removal(a.Node, address, servicesAt(m, a.Name)))
+		if len(matching(slices.Concat(all, d.removed()), a.Node))+len(matching(all, address)) == 0 {
+			all = append(all, gossip.Removal(a.Node, address, d.servicesAt(a.Name)))
 		}
 	}
 	for _, address := range s.Missing {
-		if len(matching(slices.Concat(all, removed(m)), address)) == 0 {
+		if len(matching(slices.Concat(all, d.removed()), address)) == 0 {
 			all = append(all, gossip.Removal(address, address, nil))
 		}
 	}
@@ -100,9 +100,9 @@ func removable(m *Mesh, added []Added) (all []gossip.Intent, alive map[string]bo
 }
 
 // servicesAt returns the URLs that the host with a name advertises if it has this host's configuration.
-func servicesAt(m *Mesh, name string) map[string]string {
+func (d *directory) servicesAt(name string) map[string]string {
 	services := map[string]string{}
-	for listener, own := range ownServices(m) {
+	for listener, own := range d.ownServices() {
 		services[listener] = "https://" + withHost(strings.TrimPrefix(own, "https://"), name)
 	}
 	return services
@@ -143,49 +143,49 @@ func removedHost(i gossip.Intent) admin.RemovedHost {
 }
 
 // noteRemovals keeps the removals among all decisions, for readers that must not wait for a lock.
-func noteRemovals(m *Mesh, decided []gossip.Intent) {
+func (d *directory) noteRemovals(decided []gossip.Intent) {
 	removals := slices.DeleteFunc(slices.Clone(decided), func(i gossip.Intent) bool { return i.Kind != gossip.Remove || !i.On })
 	slices.SortFunc(removals, func(a, b gossip.Intent) int { return cmp.Compare(b.Counter, a.Counter) })
-	m.removals.Store(&removals)
+	d.removals.Store(&removals)
 }
 
 // removed returns the removals that are in effect, the latest first.
-func removed(m *Mesh) []gossip.Intent {
-	if m == nil || m.removals.Load() == nil {
+func (d *directory) removed() []gossip.Intent {
+	if d == nil || d.removals.Load() == nil {
 		return nil
 	}
-	return *m.removals.Load()
+	return *d.removals.Load()
 }
 
-func ownServices(m *Mesh) map[string]string {
-	if services := m.services.Load(); services != nil {
+func (d *directory) ownServices() map[string]string {
+	if services := d.services.Load(); services != nil {
 		return *services
 	}
 	return nil
 }
 
 // IsRemoved reports whether an operator has removed this host. It takes no lock.
-func IsRemoved(m *Mesh) bool {
-	return slices.ContainsFunc(removed(m), func(i gossip.Intent) bool { return i.Name == m.name })
+func (d *directory) IsRemoved() bool {
+	return slices.ContainsFunc(d.removed(), func(i gossip.Intent) bool { return i.Name == d.name })
 }
 
 // RemovedURLs returns the URLs to which proxies must send nothing; nil only without gossip. A URL
 // that another host has taken over is not among them. RemovedURLs takes no lock.
-func RemovedURLs(m *Mesh) []string {
-	if m == nil {
+func (d *directory) RemovedURLs() []string {
+	if d == nil {
 		return nil
 	}
 	urls := []string{}
-	for _, i := range removed(m) {
+	for _, i := range d.removed() {
 		urls = append(urls, removedHost(i).URLs...)
 	}
 	inUse := func(services map[string]string) {
 		urls = slices.DeleteFunc(urls, func(u string) bool { return slices.Contains(slices.Collect(maps.Values(services)), u) })
 	}
-	if !IsRemoved(m) {
-		inUse(ownServices(m))
+	if !d.IsRemoved() {
+		inUse(d.ownServices())
 	}
-	peers, _ := m.Peers()
+	peers, _ := d.Peers()
 	for _, p := range peers {
 		inUse(p.Services)
 	}

@@ -15,7 +15,7 @@ func (h *host) remove(name string, on bool, added ...Added) (admin.HostRemoval, 
 	h.deciding.Lock()
 	defer h.deciding.Unlock()
 	defer h.Follow()
-	return Remove(h.Mesh, name, on, added)
+	return h.Remove(name, on, added)
 }
 
 func TestARemovedHostIsNeitherListedNorAwaited(t *testing.T) {
@@ -26,7 +26,7 @@ func TestARemovedHostIsNeitherListedNorAwaited(t *testing.T) {
 	}
 	b := n.host("b")
 	b.SetServices(map[string]string{"people": "https://b.example.org"})
-	listed := func() bool { return len(Hosts(a.Mesh, "people", "").Hosts) == 1 }
+	listed := func() bool { return len(a.Serving("people", "").Hosts) == 1 }
 	a.await("b in the state", func() bool { return listed() && len(a.store.Snapshot().Peers) == 1 })
 	for name, want := range map[string]string{"c": `there is no host "c"; there are a, b`, "127.0.0.1": "use one of the names a, b"} {
 		if _, err := a.remove(name, true); !strings.Contains(fmt.Sprint(err), want) {
@@ -39,18 +39,18 @@ func TestARemovedHostIsNeitherListedNorAwaited(t *testing.T) {
 			t.Fatalf("%+v, %v", done, err)
 		}
 	}
-	b.await("its own removal", func() bool { return IsRemoved(b.Mesh) })
+	b.await("its own removal", func() bool { return b.IsRemoved() })
 	a.await("b's removal", func() bool { return !listed() && len(a.store.Snapshot().Peers) == 0 })
 	if got := a.Hosts(t.Context(), gossip.Remove, gossip.HostID("b"), decision.Effect{}); len(got.Applied) != 1 || len(got.Silent) != 0 {
 		t.Errorf("a waits for %+v", got)
 	}
 	for _, h := range []*host{a, b} {
-		if urls := RemovedURLs(h.Mesh); !slices.Equal(urls, []string{"https://b.example.org"}) || h.peer("b").State != admin.PeerRemoved || len(h.Status().RemovedHosts) != 1 {
-			t.Errorf("%s reports %q as removed; status %+v", h.name, urls, h.Status())
+		if urls := h.RemovedURLs(); !slices.Equal(urls, []string{"https://b.example.org"}) || h.peer("b").State != admin.PeerRemoved || len(h.Status().RemovedHosts) != 1 {
+			t.Errorf("%s reports %q as removed; status %+v", h.Name(), urls, h.Status())
 		}
 	}
 	a.SetServices(map[string]string{"people": "https://b.example.org"})
-	if urls := RemovedURLs(a.Mesh); urls == nil || len(urls) > 0 {
+	if urls := a.RemovedURLs(); urls == nil || len(urls) > 0 {
 		t.Errorf("after a has taken the URL over: %q", urls)
 	}
 
@@ -59,8 +59,8 @@ func TestARemovedHostIsNeitherListedNorAwaited(t *testing.T) {
 			t.Errorf("undo: %+v, %v", done, err)
 		}
 	}
-	a.await("b's return", func() bool { return listed() && !IsRemoved(b.Mesh) })
-	if _, err := Remove((*Mesh)(nil), "b", true, nil); err == nil || RemovedURLs((*Mesh)(nil)) != nil {
+	a.await("b's return", func() bool { return listed() && !b.IsRemoved() })
+	if _, err := new(Mesh).Remove("b", true, nil); err == nil || new(Mesh).RemovedURLs() != nil {
 		t.Errorf("without gossip: %v", err)
 	}
 }
@@ -75,9 +75,9 @@ func TestAHostThatHasNeverJoinedIsRemovedByItsName(t *testing.T) {
 			t.Fatalf("%s: %+v, %v", name, done, err)
 		}
 	}
-	if urls := RemovedURLs(a.Mesh); !slices.Equal(urls, []string{"https://b.example.org", "https://b.example.org:8443"}) {
+	if urls := a.RemovedURLs(); !slices.Equal(urls, []string{"https://b.example.org", "https://b.example.org:8443"}) {
 		t.Errorf("the removed URLs are %q", urls)
 	}
 	b := n.host("b") // somebody has installed its bundle after all
-	b.await("its own removal", func() bool { return IsRemoved(b.Mesh) })
+	b.await("its own removal", func() bool { return b.IsRemoved() })
 }

@@ -5,18 +5,33 @@ import (
 	"net"
 	"net/netip"
 	"strconv"
+	"sync"
+	"sync/atomic"
 	"time"
 
-	"go.uber.org/zap"
+	"github.com/kuberelay/kuberelay/gossip"
+	"github.com/kuberelay/kuberelay/internal/run/stall"
 )
+
+// description publishes this host's version, load and addresses. The funcs are those of [Options].
+type description struct {
+	gossip *gossip.Mesh
+	pulse  stall.Subject
+	self   func() gossip.Particulars
+	load   func() gossip.Load
+	admin  func() net.Addr
+
+	relay atomic.Pointer[net.Addr] // where this host's relay listens
+	mu    sync.Mutex               // held from reading relay until that is published
+}
 
 // describeInterval is how often this host's load is published.
 const describeInterval = 5 * time.Second
 
-func (m *Mesh) keepDescribing(ctx context.Context) {
+func (d *description) keepDescribing(ctx context.Context) {
 	tick := time.NewTicker(describeInterval)
 	defer tick.Stop()
-	beat := m.options.Pulse.Beat("description of this host")
+	beat := d.pulse.Beat("description of this host")
 	defer beat.End()
 	for {
 		beat.Within(describeInterval)
@@ -24,44 +39,33 @@ func (m *Mesh) keepDescribing(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
-			m.Describe()
+			d.Describe()
 		}
 	}
 }
 
 // Describe publishes what this host says of itself.
-func (m *Mesh) Describe() {
-	if m == nil {
+func (d *description) Describe() {
+	if d == nil {
 		return
 	}
-	p := m.options.Self()
-	p.Load = m.options.Load()
-	p.AdminAddress = reachable(m.options.Admin(), m.gossip.Addr())
-	m.describing.Lock()
-	defer m.describing.Unlock()
-	if bound := m.relay.Load(); bound != nil {
-		p.RelayAddress = relayAddress(*bound, m.gossip.Addr())
+	p := d.self()
+	p.Load = d.load()
+	p.AdminAddress = reachable(d.admin(), d.gossip.Addr())
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if bound := d.relay.Load(); bound != nil {
+		p.RelayAddress = relayAddress(*bound, d.gossip.Addr())
 	}
-	m.gossip.Describe(p)
-}
-
-// SetServices tells the peers where clients reach this host: a URL for each listener's name.
-func (m *Mesh) SetServices(services map[string]string) {
-	if m == nil {
-		return
-	}
-	m.services.Store(&services)
-	if err := m.gossip.Advertise(services); err != nil {
-		m.log.Warn("cannot advertise some listeners to peers", zap.Error(err))
-	}
+	d.gossip.Describe(p)
 }
 
 // SetRelay tells the peers where this host's relay listens; nil: nowhere. It calls
 // [Mesh.Describe].
-func (m *Mesh) SetRelay(bound net.Addr) {
-	if m != nil {
-		m.relay.Store(&bound)
-		m.Describe()
+func (d *description) SetRelay(bound net.Addr) {
+	if d != nil {
+		d.relay.Store(&bound)
+		d.Describe()
 	}
 }
 

@@ -1,8 +1,6 @@
 package peering
 
 import (
-	"fmt"
-	"maps"
 	"math"
 
 	"github.com/kuberelay/kuberelay/admin"
@@ -28,13 +26,13 @@ func stateOf(p gossip.Peer) string {
 
 // Status is the part of the status that is about the peers, this host first.
 func (m *Mesh) Status() (s admin.Status) {
-	if m == nil {
+	if !m.Enabled() {
 		return s
 	}
 	snapshot := m.gossip.Snapshot()
 	s.Node = snapshot.Node
 	observations := make(map[string][]admin.ObservationStatus)
-	k := m.known.Load()
+	k := m.observations.known.Load()
 	for _, o := range snapshot.Observations {
 		for _, p := range k.upstreams[o.Upstream] {
 			observations[o.Node] = append(observations[o.Node], admin.ObservationStatus{
@@ -42,16 +40,16 @@ func (m *Mesh) Status() (s admin.Status) {
 			})
 		}
 	}
-	self := m.options.Self()
+	self := m.description.self()
 	s.Peers = append(s.Peers, admin.PeerStatus{
 		Name: snapshot.Node, Address: snapshot.Address, Self: true, NameConflict: snapshot.Rival, State: admin.PeerAlive,
 		Version: self.Version, ConfigHash: self.ConfigHash, Drained: self.Drained, KeyIDs: snapshot.KeyIDs,
 		UDP: admin.UDPOK, Observations: observations[snapshot.Node],
 	})
-	if IsRemoved(m) {
+	if m.IsRemoved() {
 		s.Peers[0].State = admin.PeerRemoved
 	}
-	for _, i := range removed(m) {
+	for _, i := range m.directory.removed() {
 		s.RemovedHosts = append(s.RemovedHosts, removedHost(i))
 	}
 	for _, p := range snapshot.Peers {
@@ -67,7 +65,7 @@ func (m *Mesh) Status() (s admin.Status) {
 	for _, a := range snapshot.Absent {
 		s.AbsentPeers = append(s.AbsentPeers, admin.AbsentPeer{Name: a.Name, Address: a.Address, Cause: string(a.Cause)})
 	}
-	compareConfigurations(m, s.Peers)
+	m.compareConfigurations(s.Peers)
 	if isolated := k.named(snapshot.Isolated); len(isolated) > 0 {
 		s.Isolated, s.IsolatedReason = true, isolatedReason(isolated)
 	}
@@ -88,19 +86,11 @@ func loadOf(p gossip.Peer) *admin.PeerLoad {
 // bounded converts a number that a peer sent, which may be anything.
 func bounded(n uint64) int64 { return int64(min(n, math.MaxInt64)) }
 
-// onPeer reports that a peer has joined, left, failed, come back or been removed.
-func (m *Mesh) onPeer(p gossip.Peer) {
-	m.live.update(p)
-	m.options.Decisions.RememberPeers(m.gossip.KnownPeers())
-	state := stateOf(p)
-	if m.peers[p.Name] == state {
-		return
+// compareConfigurations adds to each peer's status where its configuration differs from this host's.
+func (m *Mesh) compareConfigurations(peers []admin.PeerStatus) {
+	own := m.gossip.ConfigurationOf(m.Name())
+	for i := range peers {
+		theirs := m.gossip.ConfigurationOf(peers[i].Name)
+		peers[i].ConfigDiffersIn, peers[i].ConfigChangedAt = own.Differing(theirs), theirs.Changed
 	}
-	listed := make(map[string]bool)
-	for _, peer := range m.gossip.Snapshot().Peers {
-		listed[peer.Name] = true
-	}
-	maps.DeleteFunc(m.peers, func(name, _ string) bool { return !listed[name] })
-	m.peers[p.Name] = state
-	m.options.Event(admin.Event{Kind: admin.EventPeer, Text: fmt.Sprintf("peer %s (%s) is %s", p.Name, p.Address, state)})
 }

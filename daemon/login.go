@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/daemon/peering"
@@ -17,17 +18,18 @@ import (
 // enrolling answers kuberelay login URL at one listener. A listener outlives reloads, so the answers
 // are those of the current generation.
 type enrolling struct {
-	d        *Daemon
+	current  *atomic.Pointer[generation]
+	peers    *peering.Mesh
 	listener config.Listener
 
 	mu     sync.Mutex
-	of     *config.Configuration // the one that logins describes; guarded by mu
-	logins hosts.Logins          // kept, so that anonymous requests read no files; guarded by mu
+	of     *config.Configuration // the configuration that logins was computed from; guarded by mu
+	logins hosts.Logins          // cached, so that anonymous requests read no files; guarded by mu
 }
 
 // Logins returns where people log in.
 func (e *enrolling) Logins() hosts.Logins {
-	cfg := e.d.current.Load().config
+	cfg := e.current.Load().config
 	e.mu.Lock()
 	of, logins := e.of, e.logins
 	e.mu.Unlock()
@@ -40,7 +42,8 @@ func (e *enrolling) Logins() hosts.Logins {
 	return logins
 }
 
-// loginsOf leaves out the issuers of single clients, such as CI jobs, if there is one for people.
+// loginsOf returns the issuers at which people can log in. If some issuer identifies people, those
+// that identify only single clients, such as CI jobs, are left out.
 func loginsOf(cfg *config.Configuration) hosts.Logins {
 	all, offered := cfg.Logins(), []hosts.Login{}
 	forPeople := slices.ContainsFunc(all, func(l config.Login) bool { return l.People })
@@ -56,7 +59,7 @@ func loginsOf(cfg *config.Configuration) hosts.Logins {
 	return hosts.Logins{Logins: offered}
 }
 
-// certificatesIn returns the certificates of a PEM file and nothing else, such as a key beside them.
+// certificatesIn returns only the certificates of a PEM file, which may also contain a private key.
 func certificatesIn(path string) (certificates []byte) {
 	rest, _ := textfile.Read(path) // the issuer's status reports a file that cannot be read
 	for {
@@ -70,9 +73,9 @@ func certificatesIn(path string) (certificates []byte) {
 	}
 }
 
-// Clusters returns how each cluster is reached by those who have reached the listener.
+// Clusters tells a client of this listener where it reaches each cluster.
 func (e *enrolling) Clusters() []hosts.Cluster {
-	cfg, asked := e.d.current.Load().config, &e.listener
+	cfg, asked := e.current.Load().config, &e.listener
 	all := make([]hosts.Cluster, len(cfg.Clusters))
 	for i := range all {
 		c := &all[i]
@@ -85,19 +88,19 @@ func (e *enrolling) Clusters() []hosts.Cluster {
 		}
 		c.Prefixed = l.Cluster != c.Name
 		c.Unsafe = c.Prefixed && l.Cluster != ""
-		c.Hosts = peering.Hosts(e.d.peers, l.Name, l.AdvertiseURL).URLs()
+		c.Hosts = e.peers.Serving(l.Name, l.AdvertiseURL).URLs()
 	}
 	return all
 }
 
-// portOf returns the port at which clients reach another listener; 0 if that is not known. Its host
-// name is that of the listener for which it stands in.
+// portOf returns the port at which clients reach another listener, or 0 if that is not known.
+// They use the same host name as for this listener.
 func (e *enrolling) portOf(l *config.Listener) int {
 	if u, err := hosts.ParseURL(l.AdvertiseURL); err == nil {
 		port, _ := strconv.Atoi(cmp.Or(u.Port(), "443")) // ParseURL has checked it
 		return port
 	}
-	if bound, ok := e.d.Addr(l.Name).(*net.TCPAddr); ok {
+	if bound, ok := e.current.Load().addr(l.Name).(*net.TCPAddr); ok {
 		return bound.Port
 	}
 	return 0

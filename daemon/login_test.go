@@ -3,12 +3,14 @@ package daemon
 import (
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/daemon/peering"
 	"github.com/kuberelay/kuberelay/internal/hosts"
 )
 
@@ -26,12 +28,12 @@ func TestPeopleAreOfferedTheirIssuerAndNoKey(t *testing.T) {
 		Clients: []config.Client{client("ci", "sub", nil), client("a", "groups", &identify.People{}), client("b", "hd", &identify.People{Claim: "email"})},
 	}
 	want := []hosts.Login{{Issuer: "https://corp", ClientID: "k", Scopes: []string{"email", "groups"}, Authority: []byte(certificate)}}
-	e := &enrolling{d: new(Daemon)}
-	e.d.current.Store(&generation{config: cfg})
+	e := &enrolling{current: new(atomic.Pointer[generation]), peers: new(peering.Mesh)}
+	e.current.Store(&generation{config: cfg})
 	if diff := cmp.Diff(want, e.Logins().Logins); diff != "" {
 		t.Error(diff)
 	}
-	e.d.current.Store(&generation{config: &config.Configuration{Issuers: cfg.Issuers, Clients: cfg.Clients[:1]}})
+	e.current.Store(&generation{config: &config.Configuration{Issuers: cfg.Issuers, Clients: cfg.Clients[:1]}})
 	if diff := cmp.Diff([]hosts.Login{{Issuer: "https://ci", ClientID: "k"}}, e.Logins().Logins); diff != "" {
 		t.Errorf("after a reload without people:\n%s", diff)
 	}
@@ -45,8 +47,8 @@ func TestPeopleAreToldEachClustersPort(t *testing.T) {
 		Clusters:  []config.Cluster{{Name: "prod"}, {Name: "staging"}, {Name: "web"}, {Name: "far"}},
 		Listeners: []config.Listener{listener("prod", "https://a:8443"), listener("staging", "https://a:8444"), listener("web", "https://a"), listener("far", "https://b:8443")},
 	}
-	e := &enrolling{d: new(Daemon), listener: cfg.Listeners[0]}
-	e.d.current.Store(&generation{config: cfg})
+	e := &enrolling{current: new(atomic.Pointer[generation]), peers: new(peering.Mesh), listener: cfg.Listeners[0]}
+	e.current.Store(&generation{config: cfg})
 	want := []hosts.Cluster{
 		{Name: "prod", Hosts: []string{"https://a:8443"}}, {Name: "staging", Port: 8444, Hosts: []string{"https://a:8444"}}, {Name: "web", Port: 443, Hosts: []string{"https://a"}},
 		{Name: "far", Prefixed: true, Unsafe: true, Hosts: []string{"https://a:8443"}},

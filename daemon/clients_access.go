@@ -12,8 +12,8 @@ import (
 	"github.com/kuberelay/kuberelay/proxy"
 )
 
-// newAccess compiles who may do what.
-func (w wiring) newAccess(g *generation) (a proxy.Access, err error) {
+// newAccess compiles the policies, clients and grants of a generation's configuration.
+func (cs *clients) newAccess(g *generation) (a proxy.Access, err error) {
 	policies := make(map[string]*policy.Policy, len(g.config.Policies))
 	for _, c := range g.config.Policies {
 		compiled, err := policy.Compile(c)
@@ -26,22 +26,22 @@ func (w wiring) newAccess(g *generation) (a proxy.Access, err error) {
 		Clients:   make(map[string]*proxy.Client, len(g.config.Clients)),
 		Listeners: make(map[string]identify.Accepted),
 		Audit:     g.audit,
-		Shells:    w.d.shells,
+		Shells:    cs.shells,
 	}
 	for i := range g.config.Clients {
 		c := &g.config.Clients[i]
-		client, err := w.newClient(g, c, policies)
+		client, err := cs.newClient(g, c, policies)
 		if err != nil {
 			return a, fmt.Errorf("client %s: %w", c.Name, err)
 		}
 		a.Clients[c.Name] = client
 	}
-	a.Directory, err = identify.NewDirectory(g.config.Identities(), identify.Options{Issuers: g.config.Issuers, Minter: w.d.minter, OIDC: w.d.issuers, Users: w.d.users, Now: w.d.now})
+	a.Directory, err = identify.NewDirectory(g.config.Identities(), identify.Options{Issuers: g.config.Issuers, Minter: cs.minter, OIDC: cs.issuers, Users: cs.users, Now: cs.now})
 	if err != nil {
 		return a, err
 	}
 	for _, absent := range a.Directory.Absent() {
-		w.d.log.Warn(absent)
+		cs.log.Warn(absent)
 	}
 	for _, l := range g.config.Listeners {
 		if l.Mode == config.Shared {
@@ -51,14 +51,14 @@ func (w wiring) newAccess(g *generation) (a proxy.Access, err error) {
 	return a, nil
 }
 
-func (w wiring) newClient(g *generation, c *config.Client, policies map[string]*policy.Policy) (*proxy.Client, error) {
-	count := w.d.counts.Of(c.Name, c.Limits)
+func (cs *clients) newClient(g *generation, c *config.Client, policies map[string]*policy.Policy) (*proxy.Client, error) {
+	count := cs.counts.Of(c.Name, c.Limits)
 	client := &proxy.Client{
 		Name: c.Name, Grants: make(map[string]*proxy.Grant, len(c.Grants)),
 		Limiter: count.Limiter, Seen: &count.Seen, Surplus: &count.Surplus, Allowed: header.Allowed(c.AllowImpersonation),
 	}
 	for i := range c.Grants {
-		terms, err := w.termsOf(g, &c.Grants[i], policies)
+		terms, err := cs.termsOf(g, &c.Grants[i], policies)
 		if err != nil {
 			return nil, err
 		}
@@ -73,27 +73,27 @@ func (w wiring) newClient(g *generation, c *config.Client, policies map[string]*
 		client.OnRequest[terms.Cluster.Name] = append(client.OnRequest[terms.Cluster.Name], grant)
 	}
 	if c.People != nil {
-		client.People = proxy.NewPeople(client, &w.d.counts, c.Limits)
+		client.People = proxy.NewPeople(client, &cs.counts, c.Limits)
 	}
 	return client, nil
 }
 
-func (w wiring) termsOf(g *generation, c *config.Grant, policies map[string]*policy.Policy) (t proxy.Terms, err error) {
-	on, with, allowing := g.cluster(c.Cluster), g.credentials[c.Credential], policies[c.Policy]
+func (cs *clients) termsOf(g *generation, c *config.Grant, policies map[string]*policy.Policy) (t proxy.Terms, err error) {
+	cluster, credential, rules := g.cluster(c.Cluster), g.credentials[c.Credential], policies[c.Policy]
 	switch {
-	case on == nil:
+	case cluster == nil:
 		return t, fmt.Errorf("there is no cluster %q", c.Cluster)
-	case with == nil && !c.KubeconfigUser:
+	case credential == nil && !c.KubeconfigUser:
 		return t, fmt.Errorf("there is no credential %q", c.Credential)
-	case allowing == nil:
+	case rules == nil:
 		return t, fmt.Errorf("there is no policy %q", c.Policy)
 	}
-	t = proxy.Terms{Cluster: on.Route(), Policy: c.ListNamespaces.Apply(allowing), PolicyName: cmp.Or(allowing.Flags(), c.Policy), Record: c.Record, RecordNotice: c.RecordNotice}
+	t = proxy.Terms{Cluster: cluster.Route(), Policy: c.ListNamespaces.Apply(rules), PolicyName: cmp.Or(rules.Flags(), c.Policy), Record: c.Record, RecordNotice: c.RecordNotice}
 	if c.KubeconfigUser {
 		t.Credential, t.Credentials, t.KubeconfigUser = "kubeconfig", t.Cluster.Credentials, true
 	} else {
-		watched := w.d.refusals.Watch(credcheck.Use{Credential: c.Credential, Cluster: c.Cluster}, with.live)
-		t.Credential, t.Credentials, t.Caller = c.Credential, watched, with.config.Caller
+		watched := cs.refusals.Watch(credcheck.Use{Credential: c.Credential, Cluster: c.Cluster}, credential.live)
+		t.Credential, t.Credentials, t.Caller = c.Credential, watched, credential.config.Caller
 	}
 	if c.Impersonate.ForPeople() {
 		t.People = &proxy.PersonAs{Template: c.Impersonate.Template(), Claim: c.Impersonate.GroupClaim()}

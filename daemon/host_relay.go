@@ -14,55 +14,52 @@ import (
 	"github.com/kuberelay/kuberelay/internal/relay"
 )
 
-// newRelay makes the relay; nil if there is none. The clusters and d.peers do not exist yet: the
-// funcs read them when they run.
-func (w wiring) newRelay(c gossip.Config) (*relay.Relay, error) {
-	d := w.d
+// newRelay returns nil if no relay is configured. The clusters and the peers do not exist yet, so
+// the funcs look them up when they run.
+func (h *host) newRelay(c gossip.Config) (*relay.Relay, error) {
 	o := relay.Options{
-		Log: d.log.Named("relay"), Registerer: d.metrics.Registry(), Dialer: *h1.NewDialer(), Dial: d.options.Dial,
+		Log: h.log.Named("relay"), Registerer: h.metrics.Registry(), Dialer: *h1.NewDialer(), Dial: h.options.Dial,
 		Find: func(name, server string) (relay.Connect, relay.Refusal) {
-			return cluster.Offer(d.current.Load().cluster(name), server)
+			return cluster.Offer(h.current.Load().cluster(name), server)
 		},
 		Clusters: func() (names []string) {
-			for _, c := range d.current.Load().clusters {
+			for _, c := range h.current.Load().clusters {
 				names = append(names, c.Config().Name)
 			}
 			return names
 		},
-		Peers: func() ([]gossip.Peer, <-chan struct{}) { return d.peers.Peers() },
+		Peers: func() ([]gossip.Peer, <-chan struct{}) { return h.peers.Peers() },
 	}
 	return relay.New(c, o)
 }
 
-// throughPeers is a cluster's way to its servers through peers; nil without a relay.
-func (w wiring) throughPeers() *cluster.Relay {
-	d := w.d
-	if d.relay == nil {
+// throughPeers lets a cluster reach its servers through peers. It returns nil without a relay.
+func (h *host) throughPeers() *cluster.Relay {
+	if h.relay == nil {
 		return nil
 	}
 	return &cluster.Relay{
-		Dial: d.relay.Dial,
+		Dial: h.relay.Dial,
 		Peers: func(key string) (peers []relay.Peer) {
-			for _, p := range d.peers.Relays(key) {
+			for _, p := range h.peers.Relays(key) {
 				peers = append(peers, relay.Peer{Name: p.Name, Address: p.RelayAddress})
 			}
 			return peers
 		},
 		Leaving: func(name string) bool {
-			peers, _ := d.peers.Peers()
+			peers, _ := h.peers.Peers()
 			return slices.ContainsFunc(peers, func(p gossip.Peer) bool { return p.Name == name && p.Leaving })
 		},
 	}
 }
 
 // startRelay opens the relay's socket, and tells the peers of it.
-func (w wiring) startRelay() {
-	d := w.d
-	if d.relay == nil {
+func (h *host) startRelay() {
+	if h.relay == nil {
 		return
 	}
-	d.relay.Serve(d.background, func() (net.Listener, error) {
-		sockets, err := d.options.Inherited.Listen(d.background, d.first.Gossip.Relay.BindAddress, listen.Options{MaxConnections: -1}) // it has limits of its own
+	h.relay.Serve(h.life.ctx, func() (net.Listener, error) {
+		sockets, err := h.options.Inherited.Listen(h.life.ctx, h.initial.Gossip.Relay.BindAddress, listen.Options{MaxConnections: -1}) // the relay has its own limits
 		if err != nil {
 			return nil, err
 		}
@@ -72,7 +69,7 @@ func (w wiring) startRelay() {
 			}
 			return nil, fmt.Errorf("%d sockets have the relay's name, but peers are told one address: give the unit one ListenStream=", len(sockets))
 		}
-		d.peers.SetRelay(sockets[0].Addr())
+		h.peers.SetRelay(sockets[0].Addr())
 		return sockets[0], nil
 	})
 }
@@ -80,10 +77,10 @@ func (w wiring) startRelay() {
 // relayGrace is the longest that a stop waits for peers to move their requests elsewhere.
 const relayGrace = 5 * time.Second
 
-// drainRelay lets the peers that have heard of this host's stop finish their requests through it.
-func drainRelay(ctx context.Context, r *relay.Relay) {
+// drainRelay waits for the peers to finish their requests through this host, and closes the relay.
+func (h *host) drainRelay(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, relayGrace)
 	defer cancel()
-	poll(ctx, 10*time.Millisecond, r.Idle)
-	r.CloseListener()
+	poll(ctx, 10*time.Millisecond, h.relay.Idle)
+	h.relay.CloseListener()
 }

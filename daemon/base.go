@@ -1,0 +1,86 @@
+package daemon
+
+import (
+	"context"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/run/guard"
+	"github.com/kuberelay/kuberelay/internal/run/stall"
+	"github.com/kuberelay/kuberelay/proxy"
+)
+
+// base is what all parts of one daemon have in common. It refers to none of them.
+type base struct {
+	options Options
+	initial *config.Configuration // the configuration at the start, parts of which last until a restart
+	life    lifetime
+
+	log     *zap.Logger
+	metrics *admin.Metrics
+	events  admin.Events
+	pulse   stall.Monitor // watches everything that could get stuck
+
+	registry proxy.Registry             // the requests in flight
+	current  atomic.Pointer[generation] // the one in force; only the reloader stores it
+}
+
+// The parts that can get stuck. These names appear in the status, and in the label "what" of
+// kuberelay_stalled.
+const (
+	stuckReload    = "reload"
+	stuckDecisions = "decisions"
+	stuckState     = "state file"
+	stuckRequests  = "requests in flight"
+	stuckGossip    = "gossip"
+	stuckAudit     = "audit log"
+	stuckStatus    = "status"
+	stuckHealth    = "health checks of cluster " // followed by the cluster's name
+)
+
+func newBase(cfg *config.Configuration, o Options) *base {
+	if o.Log == nil {
+		o.Log = zap.NewNop()
+	}
+	if o.CacheDirectory == "" && cfg.StateFile != "" {
+		o.CacheDirectory = filepath.Dir(cfg.StateFile)
+	}
+	b := &base{options: o, initial: cfg, log: o.Log, metrics: admin.NewMetrics(admin.Build{Version: o.Version})}
+	b.life.ctx, b.life.cancel = context.WithCancel(context.Background())
+	b.life.failed = make(chan error, 1)
+	b.life.started.Store(new(time.Now()))
+	return b
+}
+
+// event adds an event to those that the status shows.
+func (b *base) event(kind, text string) { b.events.Add(admin.Event{Kind: kind, Text: text}) }
+
+// lifetime says whether the daemon is starting or stopping, and tracks its background work.
+type lifetime struct {
+	started  atomic.Pointer[time.Time] // never nil
+	starting atomic.Bool               // Start is using the first generation, so reloads have to wait
+	stopping atomic.Bool               // clients should go elsewhere
+	failed   chan error                // cap 1: a listener broke
+
+	ctx    context.Context // of the background work
+	cancel context.CancelFunc
+	work   sync.WaitGroup
+}
+
+// loop runs f in the background, and again after a panic. Stop waits for it.
+func (l *lifetime) loop(at *guard.Place, f func(context.Context)) {
+	at.Loop(l.ctx, &l.work, func() { f(l.ctx) })
+}
+
+func (l *lifetime) fail(err error) {
+	select {
+	case l.failed <- err:
+	default: // one is enough
+	}
+}

@@ -1,0 +1,121 @@
+package daemon
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net/http"
+	"os"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/audit"
+	"github.com/kuberelay/kuberelay/auth"
+	"github.com/kuberelay/kuberelay/auth/identify"
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/daemon/credcheck"
+	"github.com/kuberelay/kuberelay/internal/daemon/observe"
+	"github.com/kuberelay/kuberelay/internal/recording"
+	"github.com/kuberelay/kuberelay/internal/run/guard"
+	"github.com/kuberelay/kuberelay/proxy"
+)
+
+// clients knows who may do what through shared listeners. It has the state that outlives a reload,
+// and builds the [proxy.Access] of each generation from it.
+type clients struct {
+	*base
+	access atomic.Pointer[proxy.Access] // the one in force; only the enforcer stores it
+
+	now      func() time.Time // the clock for the evidence of new requests
+	minter   *identify.Minter
+	issuers  *identify.Issuers
+	users    *identify.Users
+	counts   proxy.Counts
+	refusals credcheck.Monitor // which credentials of grants the clusters refuse
+	shells   *recording.Recorder
+}
+
+func newClients(b *base) *clients {
+	cs := &clients{base: b, now: time.Now, minter: identify.NewMinter(time.Now), issuers: identify.NewIssuers(time.Now), users: identify.NewUsers()}
+	cs.shells = recording.New(b.log.Named("recording"), func(n recording.Notice) { observe.Recordings(cs.access.Load().Audit, n) })
+	machine, _ := os.Hostname() // without a name, audit events and recordings name no host
+	cs.shells.Host = cmp.Or(b.initial.Gossip.NodeName, machine)
+	b.metrics.Registry().MustRegister(cs.shells)
+	return cs
+}
+
+var (
+	watchingUsers       = guard.At("users of the system")
+	watchingIssuers     = guard.At("issuers")
+	checkingCredentials = guard.At("check of refused credentials")
+)
+
+// start begins the background work. usersChanged is called when a Unix user's ID has changed.
+func (cs *clients) start(usersChanged func()) {
+	cs.life.loop(watchingUsers, func(ctx context.Context) {
+		cs.users.Run(ctx, func() []string { return cs.access.Load().Directory.UnixUsers() }, usersChanged)
+	})
+	cs.life.loop(watchingIssuers, cs.watchIssuers)
+	cs.life.loop(checkingCredentials, func(ctx context.Context) {
+		cs.refusals.Run(ctx, credcheck.Options{Log: cs.log.Named("credential"), Event: cs.events.Add, Check: cs.checkCredential})
+	})
+	cs.shells.Run(cs.life.ctx, &cs.life.work)
+}
+
+// checkCredential asks a cluster whether it accepts a credential with which a request has failed.
+func (cs *clients) checkCredential(ctx context.Context, use credcheck.Use) (refused bool, err error) {
+	g := cs.current.Load()
+	granted := slices.ContainsFunc(g.config.Clients, func(c config.Client) bool {
+		return slices.ContainsFunc(c.Grants, func(g config.Grant) bool { return g.Credential == use.Credential && g.Cluster == use.Cluster })
+	})
+	if !granted { // a reload has removed the last grant
+		return false, nil
+	}
+	status, err := g.cluster(use.Cluster).Route().Authenticate(auth.Unattended(ctx), g.credentials[use.Credential].live)
+	if err == nil && status >= http.StatusInternalServerError {
+		err = errors.New(http.StatusText(status))
+	}
+	return status == http.StatusUnauthorized, err
+}
+
+// watchIssuers keeps the keys of OpenID Connect issuers current, and reports when that begins
+// to fail, and when it works again.
+func (cs *clients) watchIssuers(ctx context.Context) {
+	tick := time.NewTicker(time.Second)
+	defer tick.Stop()
+	failing := make(map[string]bool) // by URL
+	for {
+		for _, issuer := range cs.access.Load().Directory.Issuers() {
+			issuer.Watch()
+			s := issuer.State()
+			switch {
+			case s.Err != nil && !failing[s.URL] && ctx.Err() == nil:
+				cs.log.Warn("cannot fetch the keys of an issuer", zap.String("issuer", s.URL), zap.Int("usableKeys", s.Keys), zap.Error(s.Err))
+				cs.event(admin.EventIssuer, "cannot fetch the keys of "+s.URL+": "+s.Err.Error())
+			case s.Err == nil && failing[s.URL]:
+				cs.log.Info("the issuer answers again", zap.String("issuer", s.URL))
+				cs.event(admin.EventIssuer, s.URL+" answers again")
+			}
+			failing[s.URL] = s.Err != nil
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+	}
+}
+
+func (cs *clients) newAuditLog(c audit.Config) (*audit.Log, error) {
+	return audit.Open(c, audit.Options{
+		Host:    cs.shells.Host,
+		Log:     cs.log.Named("audit"),
+		OnEvent: func(stage audit.Stage) { cs.metrics.AuditEvent(string(stage)) },
+		OnError: func(error) { cs.metrics.AuditError() },
+		Pulse:   cs.pulse.Of(stuckAudit),
+	})
+}

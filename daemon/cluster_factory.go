@@ -1,0 +1,126 @@
+package daemon
+
+import (
+	"context"
+	"time"
+
+	"go.uber.org/zap"
+	"k8s.io/client-go/rest"
+
+	"github.com/kuberelay/kuberelay/auth"
+	"github.com/kuberelay/kuberelay/auth/source"
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/daemon/cluster"
+	"github.com/kuberelay/kuberelay/internal/daemon/enforce"
+	"github.com/kuberelay/kuberelay/internal/decision"
+	"github.com/kuberelay/kuberelay/internal/kube/pin"
+	"github.com/kuberelay/kuberelay/proxy/flight"
+)
+
+// clusterFactory makes clusters and credentials, and connects them to the rest of the daemon.
+type clusterFactory struct {
+	*base
+	host     *host
+	store    *decision.Store
+	enforcer *enforce.Enforcer
+}
+
+func (f *clusterFactory) newCluster(c config.Cluster, whole *config.Configuration) (*cluster.Cluster, error) {
+	name := c.Name
+	var made *cluster.Cluster // set before any of the funcs below is called
+	at := func(upstream string) flight.Match { return flight.AtUpstream(made.Route(), upstream) }
+	c.Connection.Load = f.pinned(c, func() string { return cluster.Report(made).UID })
+	var inUse func() bool
+	if f.mayRest(c, whole) {
+		inUse = func() bool { return f.registry.Uses(made.Route()) }
+	}
+	made, err := cluster.New(cluster.Options{
+		Config: c, Log: f.log, Metrics: f.metrics, Version: f.options.Version,
+		Credential: f.options.kubeconfigCredential(name),
+		Drained:    f.store.Drained(name),
+		InUse:      inUse,
+		Dial:       f.options.Dial, Lookup: f.options.Lookup, Random: f.options.Random, Relay: f.host.throughPeers(),
+		Directory:   f.options.CacheDirectory,
+		HealthPulse: f.pulse.Of(stuckHealth + name),
+		StatusPulse: f.pulse.Of(stuckStatus).Beat("cluster " + name),
+		Hooks: cluster.Hooks{
+			Event:       f.events.Add,
+			Changed:     f.enforcer.UpdatePeers,
+			Reconnected: func() { f.current.Load().dropTokensOf(name) },
+			Observed:    f.host.peers.Observe,
+			Abandon: func(upstream string) int {
+				return f.registry.End(f.life.ctx, at(upstream), flight.Abandon)
+			},
+			MoveWatches: func(ctx context.Context, upstream string) int {
+				return f.registry.MoveWatches(ctx, at(upstream))
+			},
+			Cut: func(ctx context.Context, upstream string) {
+				f.registry.End(ctx, at(upstream), flight.Cut)
+			},
+			Drain: func(ctx context.Context, upstream string) {
+				f.registry.End(ctx, at(upstream), flight.Drain(enforce.ErrDrained))
+			},
+			Removed: func(ctx context.Context, upstream string) { f.retireServer(ctx, at(upstream)) },
+		},
+	})
+	return made, err
+}
+
+// mayRest reports whether a cluster may send fewer probes and other requests of its own while no
+// client uses it. It may for one person's command, such as kuberelay proxy. It may not in a service,
+// whose health others watch, or if the user has set an interval.
+func (f *clusterFactory) mayRest(c config.Cluster, whole *config.Configuration) bool {
+	usual := config.DefaultCluster(c.Name, c.Connection)
+	return f.options.ConfigFile == "" && !whole.Gossip.Enabled() &&
+		c.HealthCheck.Interval == usual.HealthCheck.Interval && (c.Discovery.Mode == config.DiscoverNone || c.Discovery.Interval == usual.Discovery.Interval)
+}
+
+// pinned returns the function through which a running cluster reads its kubeconfig. uid returns the
+// cluster's UID, and is not called for the first load.
+func (f *clusterFactory) pinned(c config.Cluster, uid func() string) func() (*rest.Config, error) {
+	if c.Connection.Load == nil {
+		return nil // cluster.New returns an error then
+	}
+	kept := pin.NewCluster(pin.Options{
+		Load: c.Connection.Load, Follow: !c.Connection.Pinned, UID: uid,
+		Dial: f.options.Dial, UserAgent: auth.UserAgent(f.options.Version), Log: f.log.With(zap.String("cluster", c.Name)),
+	})
+	return func() (*rest.Config, error) { return kept.Load(f.life.ctx) }
+}
+
+// retireServer ends the requests at an API server that a reload has removed: watches and followed
+// logs now, and whatever else is left after the grace time. ctx ends if the server is configured
+// again.
+func (f *clusterFactory) retireServer(ctx context.Context, at flight.Match) {
+	grace, cancel := context.WithTimeout(ctx, f.current.Load().config.Grace)
+	defer cancel()
+	poll(grace, time.Second, func() bool {
+		f.registry.End(grace, at, flight.Drain(errServerLeft))
+		return false // a request that was sent before the reload may still become a watch
+	})
+	if ctx.Err() == nil {
+		f.registry.End(ctx, at, flight.Refuse(errServerRemoved))
+	}
+}
+
+func (f *clusterFactory) newCredential(c auth.CredentialConfig) (*credential, error) {
+	made := &credential{config: c, log: f.log.Named("credential"), event: f.events.Add, metrics: f.metrics}
+	var err error
+	made.live, err = auth.OpenCredential(auth.CredentialOptions{
+		Config: c, Log: made.log, OnRefresh: made.refreshed, OnExpiry: f.metrics.CredentialExpiry,
+		Post: func(ctx context.Context, cluster, credential, path string, body []byte) (source.Answer, error) {
+			return f.current.Load().post(ctx, cluster, credential, path, body)
+		},
+	})
+	return made, err
+}
+
+// kubeconfigCredential returns the name that the credential of a cluster's kubeconfig has in logs
+// and metrics. No configured credential can have that name. kuberelay proxy has no others, and so
+// needs no prefix.
+func (o *Options) kubeconfigCredential(cluster string) string {
+	if o.ConfigFile == "" {
+		return cluster
+	}
+	return "kubeconfig/" + cluster
+}

@@ -1,0 +1,103 @@
+package daemon
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/gossip"
+	"github.com/kuberelay/kuberelay/internal/daemon/enforce"
+	"github.com/kuberelay/kuberelay/internal/daemon/grant"
+	"github.com/kuberelay/kuberelay/internal/daemon/revocation"
+	"github.com/kuberelay/kuberelay/internal/daemon/shells"
+	"github.com/kuberelay/kuberelay/internal/decision"
+	"github.com/kuberelay/kuberelay/internal/recording"
+	"github.com/kuberelay/kuberelay/internal/run/guard"
+	"github.com/kuberelay/kuberelay/internal/webhook"
+)
+
+// decisions has the parts that make, store and enforce drains, revocations and grants on request.
+type decisions struct {
+	*base
+	store       *decision.Store
+	enforcer    *enforce.Enforcer
+	grants      *grant.Service
+	revocations *revocation.Service
+	webhook     *webhook.Notifier
+	shells      *recording.Recorder // a revocation names the shells that it has ended
+}
+
+// newDecisions opens the state file. Gossip does not exist yet, so the grants reach it through the
+// enforcer.
+func newDecisions(b *base, cs *clients) (*decisions, error) {
+	store, err := decision.Open(b.initial.StateFile, b.log, b.pulse.Of(stuckState))
+	if err != nil {
+		return nil, err
+	}
+	d := &decisions{base: b, store: store, shells: cs.shells}
+	d.webhook = d.newWebhook()
+	d.enforcer = enforce.New(enforce.Options{
+		Store: d.store, Access: &cs.access, Registry: &d.registry, Users: cs.users,
+		Metrics: d.metrics, Log: d.log, Pulse: d.pulse.Of(stuckDecisions), Event: d.events.Add,
+	})
+	d.grants = grant.New(grant.Options{
+		Store: d.store, Access: &cs.access, Users: cs.users,
+		Decide: d.enforcer.Decide, Commit: d.enforcer.Commit, Reapply: d.enforcer.Reapply,
+		ExchangeSoon: func() { d.enforcer.Peers.ExchangeSoon() },
+		Host:         func() string { return d.enforcer.Peers.Name() },
+		Confirmed: func(ctx context.Context, target string) *admin.Hosts {
+			return d.enforcer.Peers.Hosts(ctx, gossip.Grant, target, decision.Effect{})
+		},
+		Log: d.log, Pulse: d.pulse.Of(stuckDecisions), Event: d.events.Add, Notify: d.webhook.Send, NoticeLost: d.metrics.NoticeLost,
+	})
+	d.enforcer.Grants = d.grants
+	d.revocations = revocation.New(d.enforcer, revocation.Options{Store: d.store, Access: &cs.access, Aliases: d.grants.Aliases})
+	return d, nil
+}
+
+func (d *decisions) newWebhook() *webhook.Notifier {
+	o := webhook.Options{
+		Config:    func() webhook.Config { return d.current.Load().config.Webhook },
+		Log:       d.log.Named("webhook"),
+		Transport: http.DefaultTransport.(*http.Transport).Clone(),
+		Meter:     d.metrics,
+		Lost:      func(text string) { d.event(admin.EventGrant, text) },
+	}
+	if d.initial.StateFile != "" {
+		o.Keep, o.Kept = d.store.KeepNotices, d.store.Snapshot().Notices
+	}
+	return webhook.New(o)
+}
+
+var (
+	savingDecisions = guard.At("state file")
+	watchingExpiry  = guard.At("expired clients")
+	watchingGrants  = guard.At("grants on request")
+	reportingGrants = guard.At("reports of grants on request")
+	notifying       = guard.At("webhook")
+)
+
+// start begins the background work.
+func (d *decisions) start() {
+	d.life.loop(savingDecisions, d.store.Run)
+	d.life.loop(watchingExpiry, func(ctx context.Context) { d.enforcer.WatchExpiry(ctx, d.pulse.Of(stuckRequests)) })
+	d.life.loop(watchingGrants, d.grants.WatchExpiry)
+	d.life.loop(reportingGrants, d.grants.RunReports)
+	d.life.loop(notifying, d.webhook.Run)
+	d.life.loop(notifying, d.grants.RunNotices)
+}
+
+// revoke carries out kuberelay revoke, whose answer names the shells that were ended.
+func (d *decisions) revoke(ctx context.Context, o admin.RevokeOrder) (admin.Revoked, error) {
+	return shells.Revoke(d.shells, func() (admin.Revoked, error) { return d.revocations.Order(ctx, o) })
+}
+
+// answerSessions serves kuberelay sessions, from the directory that is configured now.
+func (d *decisions) answerSessions(ctx context.Context, r admin.SessionRequest) (admin.SessionAnswer, error) {
+	if r.Action != "end" { // even a revoked operator may end a shell, since that only takes rights away
+		if err := d.revocations.RefuseRevoked(ctx, r.Users, "read recordings"); err != nil {
+			return admin.SessionAnswer{}, err
+		}
+	}
+	return shells.Of(d.shells).Answer(ctx, r)
+}

@@ -1,0 +1,158 @@
+package daemon
+
+import (
+	"context"
+	"net"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/gossip"
+	"github.com/kuberelay/kuberelay/internal/daemon/cluster"
+	"github.com/kuberelay/kuberelay/internal/daemon/enforce"
+	"github.com/kuberelay/kuberelay/internal/daemon/peering"
+	"github.com/kuberelay/kuberelay/internal/daemon/quota"
+	"github.com/kuberelay/kuberelay/internal/decision"
+	"github.com/kuberelay/kuberelay/internal/hosts"
+	"github.com/kuberelay/kuberelay/internal/relay"
+	"github.com/kuberelay/kuberelay/internal/run/guard"
+	"github.com/kuberelay/kuberelay/proxy"
+)
+
+// host is this daemon as one host of a service: it gossips with the peers, relays for them, and
+// tells clients which hosts to use.
+type host struct {
+	*base
+	store    *decision.Store
+	enforcer *enforce.Enforcer
+
+	peers   *peering.Mesh
+	relay   *relay.Relay              // nil if it is off
+	moves   quota.Moves               // streams that clients have opened again
+	notice  hosts.Notice              // lets clients' probes notice a drain or a stop
+	drained atomic.Pointer[time.Time] // when an operator has drained this host; never nil
+}
+
+// newHost prepares the relay and gossip. adminAddr returns the address of the admin server.
+func newHost(b *base, d *decisions, adminAddr func() net.Addr) (h *host, err error) {
+	h = &host{base: b, store: d.store, enforcer: d.enforcer}
+	h.noteDrain()
+	if h.relay, err = h.newRelay(b.initial.Gossip); err != nil {
+		return nil, err
+	}
+	h.peers, err = peering.New(b.initial.Gossip, peering.Options{
+		Log:        h.log.Named("gossip"),
+		Registerer: h.metrics.Registry(),
+		Pulse:      h.pulse.Of(stuckGossip),
+		Decisions:  h.store,
+		Event:      h.events.Add,
+		Decided:    h.enforcer.Exchange,
+		Effect:     h.enforcer.Effect,
+		Moved:      h.moves.Heard,
+		Listen:     h.options.Listen,
+		Granted: func(request string) bool {
+			return slices.ContainsFunc(d.grants.Status(), func(g admin.GrantStatus) bool { return g.Request == request })
+		},
+		Self: func() gossip.Particulars {
+			return gossip.Particulars{Version: h.options.Version, ConfigHash: h.current.Load().hash, Started: *h.life.started.Load(), Drained: !h.drainedSince().IsZero()}
+		},
+		Load: func() gossip.Load {
+			now := inFlight(&h.registry)
+			return gossip.Load{InFlight: uint64(now.Requests), Streams: uint64(now.Watches + now.Logs + now.Upgrades)}
+		},
+		Admin: adminAddr,
+	})
+	return h, err
+}
+
+var (
+	sharingLimits = guard.At("shared limits")
+	endingMoved   = guard.At("moved streams")
+)
+
+// start opens the relay, joins the peers, and begins to end the streams that their clients have
+// opened again, here or on a peer. If the configuration asks for it, the clients' counts are
+// shared with the peers.
+func (h *host) start(ctx context.Context, counts *proxy.Counts) error {
+	h.startRelay()
+	h.enforcer.UpdatePeers()
+	h.advertise()
+	if err := h.peers.Start(ctx); err != nil {
+		return err
+	}
+	h.peers.Run(h.life.ctx, &h.life.work)
+	if h.peers.Enabled() {
+		o := quota.Options{
+			Enabled:  func() bool { return h.current.Load().config.ShareLimits },
+			Limiters: counts.Limiters, Exchange: h.peers.ExchangeUsage, EndWatches: quota.EndWatches(&h.registry),
+			Pulse: h.pulse.Of(stuckGossip),
+		}
+		h.life.loop(sharingLimits, func(ctx context.Context) { quota.Run(ctx, o) })
+	}
+	h.life.loop(endingMoved, func(ctx context.Context) { h.moves.Run(ctx, h.peers.AnnounceMoves, quota.EndMoved(&h.registry)) })
+	return nil
+}
+
+// report answers a client's probe of the named cluster. The name is empty if the client may not use
+// the cluster.
+func (h *host) report(name string) (r hosts.Report) {
+	g := h.current.Load()
+	h.notice.Probed()
+	if c := g.cluster(name); c != nil {
+		r = cluster.Report(c)
+	}
+	r.Removed = h.peers.RemovedURLs()
+	switch {
+	case h.life.stopping.Load():
+		r.Problem = hosts.Stopping
+	case r.Problem == hosts.Unidentified: // more specific than Starting
+	case h.hasPeers() && h.peers.Uninformed(*h.life.started.Load()):
+		r.Problem = hosts.Starting
+	case r.Problem != hosts.CutOff && !h.drainedSince().IsZero(): // CutOff is kept, because it also makes clients move their streams
+		r.Problem = hosts.Drained
+	case r.Problem == "" && g.audit.Blocks() && g.audit.Healthy() != nil:
+		r.Problem = hosts.NoAudit
+	}
+	return r
+}
+
+func (h *host) hasPeers() bool {
+	return h.peers.Enabled() && (len(h.current.Load().config.Gossip.Peers) > 0 || len(h.store.Snapshot().Peers) > 0)
+}
+
+// advertise tells the peers where clients reach this host, and the hashes of its configuration.
+func (h *host) advertise() {
+	g := h.current.Load()
+	h.peers.SetConfiguration(gossip.Configuration{Sections: g.config.SectionHashes(), Changed: g.changedAt})
+	services := make(map[string]string)
+	for _, l := range g.config.Listeners {
+		if u, err := hosts.ParseURL(l.AdvertiseURL); err == nil {
+			services[l.Name] = u.String()
+		}
+	}
+	h.peers.SetServices(services)
+}
+
+// awaitDecisions waits briefly for the peers' decisions, so that an advertised host does not serve a
+// client that was revoked while the host was away. New connections wait at the open sockets.
+func (h *host) awaitDecisions(ctx context.Context) {
+	advertised := func(l config.Listener) bool { return l.AdvertiseURL != "" }
+	if h.hasPeers() && slices.ContainsFunc(h.current.Load().config.Listeners, advertised) {
+		h.peers.AwaitDecisions(ctx)
+	}
+}
+
+// peersStatus is the part of the status that is about the peers, with remedies that name this
+// host's files.
+func (h *host) peersStatus() admin.Status {
+	c := h.current.Load().config
+	files := peering.Files{Configuration: h.options.ConfigFile, Keys: c.Gossip.SecretKeyFiles}
+	if c.Host != nil {
+		files.Host = c.Host.Path
+		bound, _, _ := net.SplitHostPort(c.Gossip.BindAddress)
+		files.HostHasAddress = bound == c.Host.Address
+	}
+	return peering.Explain(h.peers.Status(), files)
+}

@@ -1,0 +1,158 @@
+package daemon
+
+import (
+	"cmp"
+	"crypto/x509"
+	"fmt"
+	"slices"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/kuberelay/kuberelay/auth/identify"
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/daemon/cluster"
+	"github.com/kuberelay/kuberelay/internal/daemon/frontend"
+	"github.com/kuberelay/kuberelay/internal/daemon/observe"
+	"github.com/kuberelay/kuberelay/internal/hosts"
+	"github.com/kuberelay/kuberelay/internal/passthrough"
+	"github.com/kuberelay/kuberelay/proxy"
+	"github.com/kuberelay/kuberelay/proxy/filter"
+	"github.com/kuberelay/kuberelay/proxy/flight"
+	"github.com/kuberelay/kuberelay/proxy/static"
+)
+
+// listenerFactory makes listeners, and the services that handle their connections.
+type listenerFactory struct {
+	*base
+	host      *host
+	clients   *clients
+	decisions *decisions
+	passed    *passthrough.Metrics
+}
+
+func (f *listenerFactory) newListener(c config.Listener) *frontend.Listener {
+	return frontend.New(c, frontend.Options{Log: f.log, Inherited: f.options.Inherited, Full: proxy.AnswerFull, Failed: f.life.fail})
+}
+
+// newService connects a listener to its cluster.
+func (f *listenerFactory) newService(g *generation, c config.Listener, at *frontend.Listener) (*frontend.Service, error) {
+	cluster := g.cluster(c.Cluster)
+	if cluster == nil && c.Mode != config.Shared {
+		return nil, fmt.Errorf("there is no cluster %q", c.Cluster)
+	}
+	if c.Mode.Passes() {
+		return f.newPassthrough(g, c), nil
+	}
+	record := observe.NewRequests(c.Name, f.metrics, f.log, g.config.Log.AccessLog)
+	o := proxy.Options{
+		Listener: c.Name, Registry: &f.registry, Owner: at, Now: func() *proxy.Handler {
+			now, _ := at.Handler().(*proxy.Handler)
+			return now
+		},
+		Recorder: record, Log: f.log, KeepAlive: c.KeepAlive, Tracing: f.options.Tracing,
+	}
+	s := &frontend.Service{Config: c, Malformed: record.Malformed}
+	s.EndCertificates = func(trusted func([]*x509.Certificate) bool) { f.decisions.enforcer.EndCertificates(c.Name, trusted) }
+	if c.TLS != nil {
+		var err error
+		if s.Certificates, err = at.CertificatesOf(*c.TLS); err != nil {
+			return nil, err
+		}
+	}
+	if c.Mode == config.Shared {
+		o.Shared = f.sharedOptions(c, at)
+	} else if err := f.addSingleOptions(&o, c, cluster); err != nil {
+		return nil, err
+	}
+	handler := proxy.NewHandler(o)
+	s.Handler, s.Drain = handler, handler.Drain
+	s.Remove = func() {
+		handler.Retire(errRemoved)
+		f.registry.End(f.life.ctx, flight.Anonymous(at), flight.Refuse(errRemoved))
+	}
+	return s, nil
+}
+
+// mintedFor is how long a token of kuberelay credential is valid. It is a string so
+// that end-to-end tests can shorten it with -ldflags=-X.
+var mintedFor = "10m"
+
+// sharedOptions returns the admission settings of a listener that identifies its clients.
+func (f *listenerFactory) sharedOptions(c config.Listener, at *frontend.Listener) *proxy.SharedOptions {
+	s := &proxy.SharedOptions{
+		Access:  &f.clients.access,
+		Cluster: c.Cluster,
+		Hosts:   proxy.DefaultHosts(c.Address),
+		Peer:    frontend.PeerOf,
+
+		GraphicalClients: c.GraphicalClients,
+
+		Granting:  f.decisions.grants,
+		Approving: f.decisions.grants,
+	}
+	if c.TLS != nil {
+		s.Stale = at.Stale
+	}
+	if len(c.Hosts) > 0 {
+		s.Hosts = proxy.CleanHosts(c.Hosts)
+	}
+	f.addHosts(s, c)
+	if slices.Contains(c.Identify, identify.UID) { // only connections to a Unix socket have a uid
+		lifetime, _ := time.ParseDuration(mintedFor) // zero if malformed: tokens then expire at once
+		s.Mint = func(client string, uid uint32) (string, time.Time) {
+			return f.clients.minter.Mint(client, uid, lifetime)
+		}
+	}
+	return s
+}
+
+// addSingleOptions adds the admission settings of a single listener, which are kubectl proxy's.
+func (f *listenerFactory) addSingleOptions(o *proxy.Options, c config.Listener, to *cluster.Cluster) error {
+	o.Cluster, o.APIPrefix, o.AppendServerPath = to.Route(), c.APIPrefix, c.AppendServerPath
+	if !c.Filter.Disabled {
+		f, err := filter.New(c.Filter)
+		if err != nil {
+			return err
+		}
+		o.Filter = f
+	}
+	if c.StaticDir != "" {
+		files, err := static.New(c.StaticDir, c.StaticPrefix)
+		if err != nil {
+			f.log.Warn("cannot serve the static files yet", zap.Error(err))
+		}
+		o.Static, o.StaticPrefix = files, c.StaticPrefix
+	}
+	return nil
+}
+
+// addHosts lets a shared listener tell its clients about this host and the others, and how people log in.
+func (f *listenerFactory) addHosts(s *proxy.SharedOptions, c config.Listener) {
+	own := ""
+	if u, err := hosts.ParseURL(c.AdvertiseURL); err == nil {
+		own, s.Hosts = u.String(), append(s.Hosts, proxy.CleanHosts([]string{u.Hostname()})...)
+	}
+	s.List = func() hosts.List {
+		if f.life.stopping.Load() {
+			return f.host.peers.Serving(c.Name, "")
+		}
+		return f.host.peers.Serving(c.Name, own)
+	}
+	s.Report, s.Reopened = f.host.report, f.host.moves.Reopened
+	if c.TLS != nil && slices.Contains(c.Identify, identify.OIDC) {
+		s.Enrolling = &enrolling{current: &f.current, peers: f.host.peers, listener: c}
+	}
+}
+
+// newPassthrough connects a listener of mode passthrough or connect to its cluster.
+func (f *listenerFactory) newPassthrough(g *generation, c config.Listener) *frontend.Service {
+	f.passed.Prepare(c.Name)
+	return frontend.Passing(c, &passthrough.Settings{
+		Listener: c.Name, Connect: c.Mode == config.Connect, Cluster: cluster.Passthrough(g.cluster(c.Cluster)),
+		Allowed: c.Allowed(), PerAddress: cmp.Or(c.MaxConnectionsPerAddress, config.DefaultMaxConnectionsPerAddress),
+		KeepAlive:  c.KeepAlive,
+		DrainLimit: g.config.Grace / 2, // a connection that never pauses is closed before the stop would fail
+		AccessLog:  g.config.Log.AccessLog, Metrics: f.passed, Track: passthrough.In(&f.registry),
+	})
+}

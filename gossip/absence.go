@@ -70,8 +70,8 @@ type expectedPeers struct {
 	names   atomic.Pointer[map[string]string] // see [Config.PeerNames]
 }
 
-// absences returns the known peers that are expected back, by name, and then the configured ones
-// that were never found.
+// absences returns the known peers that are expected back, sorted by name, followed by the
+// configured peers that were never found.
 func (e *expectedPeers) absences(now time.Time) []Absence {
 	failed, unfound, all := e.search.Failures(), e.missing(), []Absence{}
 	for _, p := range e.known.peers(now) {

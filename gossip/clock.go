@@ -16,8 +16,8 @@ func clockPayload(now time.Time) []byte {
 	return binary.BigEndian.AppendUint64(nil, uint64(now.UnixMilli()))
 }
 
-// compareClock notes how far a peer's clock is from this node's, and logs when the two begin or
-// cease to differ. payload has just arrived, after a round trip that took rtt.
+// compareClock records how far a peer's clock is from this node's, and logs when the clocks start
+// or stop differing. payload has just arrived, after a round trip that took rtt.
 func (d *delegate) compareClock(name string, payload []byte, rtt time.Duration) {
 	if len(payload) < 8 {
 		return

@@ -47,15 +47,15 @@ type Config struct {
 	// others.
 	Peers []string `yaml:"peers"`
 
-	// PeerNames are the node names of entries of Peers, as far as they are known. Nobody is
-	// missing at such an address once its node has moved elsewhere or was removed.
+	// PeerNames maps entries of Peers to their node names, as far as they are known. Such an
+	// address no longer counts as a missing peer once its node has moved or was removed.
 	PeerNames map[string]string `yaml:"-"`
 
-	// SecretKeyFiles are at least one file, each with a 32-byte key, raw or in base64
-	// (kuberelay gossip-key). The first key encrypts; all decrypt. Passphrases (32 printable
-	// characters) and files that group or others can read are refused. To rotate without
-	// losing a peer: append the new key, move it first, remove the old one, reloading every
-	// node after each step.
+	// SecretKeyFiles are at least one file, each with a 32-byte key, raw or in base64 (kuberelay
+	// gossip-key). The first key encrypts; all decrypt. Passphrases (32 printable characters) and
+	// files that group or others can read are refused. To change the key, overwrite the file and
+	// reload, on one node after the other. With a node of v0.2.0 or older, follow the steps in
+	// docs/gossip.md.
 	SecretKeyFiles []string `yaml:"secretKeyFiles"`
 
 	// AllowedCIDRs are the networks (10.1.0.0/24, fd00::/8) from which packets
@@ -171,8 +171,8 @@ func validateKeyFiles(files []string) error {
 	return nil
 }
 
-// validateAddress checks the form of host:port or host. Only an address to listen on
-// may be every address or any port.
+// validateAddress checks the form of host:port or host. An unspecified host and port 0 are valid
+// only if listen is true.
 func validateAddress(address string, listen bool) error {
 	if address == "" {
 		return nil

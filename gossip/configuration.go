@@ -13,8 +13,8 @@ import (
 // differ. The configuration itself is never sent. Nodes of v0.2.0 and earlier pass it on unread,
 // and publish none.
 type Configuration struct {
-	// Sections has a short hash for the name of each section. Together they must fit into
-	// 600 bytes.
+	// Sections maps the name of each section to a short hash of its content. All names and hashes
+	// together must fit into 600 bytes.
 	Sections map[string]string
 	// Changed is when one of the sections last changed, by the node's clock.
 	Changed time.Time

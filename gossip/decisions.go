@@ -19,15 +19,14 @@ type decisions struct {
 	receipts map[replica.Target]*receipts // guarded by known.mu
 }
 
-// Intend publishes an operator's decision, which outranks every known one about its
-// target. By, At and Counter are set here; the result has them. Besides the packets
-// that spread it, each live peer gets it by a connection at once. OnIntent is not
-// called.
+// Intend publishes an operator's decision, which outranks every known decision about its target.
+// Intend sets By, At and Counter, and returns the completed decision. The decision is gossiped, and
+// also sent to each live peer over TCP at once. OnIntent is not called.
 //
-// There are two exceptions. A withdrawal comes with the Counter of the decision that it
-// ends, and ends no newer one, however late or often it is sent. The Counter of a [Grant]
-// is the caller's: a step of a request has that of the request, and the next request a
-// higher one. If a peer's decision outranks either, the result is that one.
+// In two cases the caller sets Counter. A withdrawal has the Counter of the decision that it ends,
+// so that it never ends a newer one, however late or often it is sent. For a [Grant], all steps of
+// one request have the same Counter, and the next request needs a higher one. If a peer's decision
+// outranks the caller's in either case, Intend returns the peer's decision.
 func (m *Mesh) Intend(i Intent) (Intent, error) {
 	if _, err := rawID(i.Target); err != nil {
 		return i, err
@@ -57,9 +56,9 @@ func (ds *decisions) decide(i *Intent) (*wire.Decision, error) {
 	case !i.On:
 		i.Counter++
 	default:
-		// A hybrid logical clock (Kulkarni et al., 2014): it outranks all that this node
-		// knows whatever the clocks say, and by the clock what was decided earlier beyond
-		// a partition.
+		// The counter is a hybrid logical clock (Kulkarni et al., 2014). It exceeds every counter
+		// that this node knows, even if clocks are wrong. The wall time orders decisions that were
+		// made on different sides of a partition.
 		i.Counter = max(ds.known.replica.Counter()+1, uint64(max(0, now.UnixMilli())))
 	}
 	if !wire.ValidSequence(i.Counter) {
@@ -79,9 +78,9 @@ func (ds *decisions) decide(i *Intent) (*wire.Decision, error) {
 	return d, nil
 }
 
-// Import takes decisions from an earlier [Mesh.Export], before Start or after it. A
-// newer decision, here or at a peer, still wins. No hook is called. The error joins
-// one for each decision that was refused.
+// Import restores decisions from an earlier [Mesh.Export]. It may be called before or after Start.
+// A newer decision, here or at a peer, still wins. No hook is called. The result joins one error
+// for each decision that was refused.
 func (m *Mesh) Import(intents []Intent) error {
 	var problems []error
 	m.known.mu.Lock()

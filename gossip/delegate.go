@@ -12,10 +12,10 @@ import (
 	"github.com/kuberelay/kuberelay/gossip/wire"
 )
 
-// delegate is what memberlist calls, through [recoveringDelegate]. It calls NotifyJoin,
-// NotifyLeave, NotifyUpdate, NotifyAlive and NotifyConflict under its node lock,
-// where most of its own methods would never return (memberlist#237). So nothing
-// here calls any of them, and nothing here waits.
+// delegate receives memberlist's callbacks, through [recoveringDelegate]. memberlist calls
+// NotifyJoin, NotifyLeave, NotifyUpdate, NotifyAlive and NotifyConflict under its node lock, where
+// most of its own methods would deadlock (memberlist#237). The delegate therefore never calls
+// memberlist, and never waits.
 type delegate struct {
 	inbox
 	decisions *decisions
@@ -24,8 +24,8 @@ type delegate struct {
 	log       *zap.Logger
 }
 
-// NodeMeta implements [memberlist.Delegate]. There is none: particulars are facts
-// like others.
+// NodeMeta implements [memberlist.Delegate]. A node has no metadata, because it publishes its
+// particulars as a fact.
 func (d *delegate) NodeMeta(int) []byte { return nil }
 
 // NotifyMsg implements [memberlist.Delegate]: it takes one fact, decision, receipt or report.
@@ -138,8 +138,8 @@ func (d *delegate) NotifyLeave(n *memberlist.Node) {
 // NotifyUpdate implements [memberlist.EventDelegate].
 func (d *delegate) NotifyUpdate(*memberlist.Node) {}
 
-// NotifyAlive implements [memberlist.AliveDelegate]: its error keeps out a node in a
-// network that is not allowed, whichever peer reports it.
+// NotifyAlive implements [memberlist.AliveDelegate]. It rejects a node whose address is outside the
+// allowed networks, whichever peer has reported that node.
 func (d *delegate) NotifyAlive(n *memberlist.Node) error {
 	ip, ok := netip.AddrFromSlice(n.Addr)
 	switch {

@@ -49,8 +49,8 @@ func encodeObservation(o Observation) []byte {
 	return wire.Body(sent)
 }
 
-// observationOf returns what node observes by f; ok is false if f is not an
-// observation, or one that was taken back.
+// observationOf decodes a node's fact as an observation. ok is false if the fact is of another
+// kind, or was withdrawn.
 func observationOf(node string, f *wire.Fact) (_ Observation, ok bool) {
 	if f.GetKind() != wire.Fact_OBSERVATION {
 		return Observation{}, false
@@ -70,7 +70,7 @@ func observationOf(node string, f *wire.Fact) (_ Observation, ok bool) {
 	return seen, true
 }
 
-// validRelay returns address, or "" if no relay can have it.
+// validRelay returns address if it is valid for a relay, and "" otherwise.
 func validRelay(address string) string {
 	if !wire.ValidRelayAddress(address) {
 		return ""

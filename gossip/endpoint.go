@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	// firstOpening bounds the first attempt of Start, which others wait for.
+	// firstOpening limits the first attempt to listen, because the caller of Start waits for it.
 	firstOpening = 2 * time.Second
 	// troubleLogEvery is how often an unchanged reason is logged.
 	troubleLogEvery = 10 * time.Minute
@@ -88,8 +88,8 @@ func (e *endpoint) memberlistConfig(a transport.Addresses) *memberlist.Config {
 	c.DeadNodeReclaimTime = time.Nanosecond // A replacement may take a dead node's name at once. Zero means never.
 	c.EnableCompression = false             // Packets are small, and decompression could be made to fill the memory.
 	c.RetransmitMult = retransmitMult
-	// A node that was cut off distrusts itself, and multiplies its probe interval by
-	// up to this much: it is slow to see who is gone. The default of 8 is for large
+	// A node that was cut off lowers its own health score, and multiplies its probe interval by up
+	// to this factor. It is then slow to notice failed peers. The default of 8 is meant for large
 	// meshes.
 	c.AwarenessMaxMultiplier = 3
 	delegate := recoveringDelegate{e.delegate}
@@ -100,8 +100,8 @@ func (e *endpoint) memberlistConfig(a transport.Addresses) *memberlist.Config {
 	return c
 }
 
-// keepOpening tries again, after pauses that double, until the node listens or ctx
-// ends. Everything but gossip works meanwhile.
+// keepOpening retries with doubling pauses after open has failed with err. It returns true once the
+// node listens, and false if ctx ends first.
 func (e *endpoint) keepOpening(ctx context.Context, c Config, err error) bool {
 	pause, limit := e.options.Profile.RejoinInterval/10, 6*e.options.Profile.RejoinInterval
 	var logged string

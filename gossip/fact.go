@@ -15,11 +15,11 @@ const (
 	StateMisconfigured State = "MISCONFIGURED"
 )
 
-// Up reports whether the upstream answers its observer.
+// Up reports whether the upstream answers the node that observes it.
 func (s State) Up() bool { return s == StateReady || s == StateDegraded }
 
-// Decided reports whether the state is a verdict. SUSPECT is not, since it rests on
-// at most one sample; nor is an unknown state.
+// Decided reports whether the state is conclusive. SUSPECT is not, because it rests on at most one
+// sample. An unknown state is not conclusive either.
 func (s State) Decided() bool {
 	return s == StateReady || s == StateDegraded || s == StateDown || s == StateMisconfigured
 }
@@ -38,13 +38,13 @@ type Observation struct {
 	Breaker string
 	// Since is when the state was entered, by the observer's clock. It is for display.
 	Since time.Time
-	// Via is the peer through which the observer reaches the upstream; "": directly.
-	// State is that by this route.
+	// Via is the peer through which the observer reaches the upstream, or "" if the observer
+	// reaches it directly. State describes the route that is in use.
 	Via string
 }
 
-// Direct returns the state of the observer's own route to the upstream. That alone is advice
-// for others, and tells whether the observer can relay.
+// Direct returns the state of the observer's direct route to the upstream. Only that state is
+// useful advice for other nodes, and it tells whether the observer can relay.
 func (o Observation) Direct() State {
 	if o.Via != "" {
 		return StateDown
@@ -65,16 +65,16 @@ type Particulars struct {
 	// ConfigHash identifies the configuration, at most 64 bytes. Nodes whose
 	// hashes differ have drifted apart.
 	ConfigHash string
-	// AdminAddress is where it serves its status, at most 256 bytes.
+	// AdminAddress is where the node serves its status, at most 256 bytes.
 	AdminAddress string
-	// RelayAddress is the host and port of its relay, at most 128 bytes; "" if it has none.
-	// One of another form is neither sent nor accepted.
+	// RelayAddress is the host and port of the node's relay, at most 128 bytes, or "" if it has
+	// none. An address of any other form is neither sent nor accepted.
 	RelayAddress string
 	// Started is when the process started, by its own clock. It is for display.
 	Started time.Time
 	// Drained is true while an operator has taken the node out of use. It is for display.
 	Drained bool
-	// Load is as of the last exchange of all facts.
+	// Load is the node's load at the last exchange of all facts.
 	Load Load
 }
 
@@ -87,7 +87,7 @@ const (
 	Drain IntentKind = "drain"
 	// Revoke withdraws the rights of a client.
 	Revoke IntentKind = "revoke"
-	// Grant gives a client what its configuration grants on request.
+	// Grant gives a client rights that its configuration offers only on request.
 	Grant IntentKind = "grant"
 	// Remove takes a node out of the service: see [Removal].
 	Remove IntentKind = "remove"
@@ -98,13 +98,13 @@ type Intent struct {
 	Kind IntentKind `json:"kind"`
 	// Target is the [UpstreamID], the [ClientID], the [GrantID] or the [HostID] that it is about.
 	Target string `json:"target"`
-	// Name is that of a target that no configuration lists, such as one person of a
-	// client: other nodes could not tell who it is. At most 320 bytes.
+	// Name is the target's name, at most 320 bytes. It is set if no configuration lists the target,
+	// as for one person of a client, because other nodes could not tell the target from its ID.
 	Name string `json:"name,omitempty"`
 	// On is false if the decision was withdrawn (undrain, revoke --lift).
 	On bool `json:"on"`
-	// Until is when it ends by itself, by the clock of each node; zero: only when
-	// it is withdrawn.
+	// Until is when the decision ends by itself, by each node's own clock. If it is zero, the
+	// decision lasts until it is withdrawn.
 	Until time.Time `json:"until,omitzero"`
 	// Reason is for display. At most 256 bytes; the rest is cut off.
 	Reason string `json:"reason,omitempty"`
@@ -112,10 +112,11 @@ type Intent struct {
 	By string `json:"by,omitempty"`
 	// At is when it was decided, by the clock of that node.
 	At time.Time `json:"at,omitzero"`
-	// Request identifies what was requested, of a [Grant] as the next two fields. At
-	// most 16 bytes.
+	// Request identifies the request for a [Grant], in at most 16 bytes. Like Wanted and
+	// ApprovedBy, it is used only for grants.
 	Request string `json:"request,omitempty"`
-	// Wanted is for how long, while it waits for approvals; zero: it is in effect.
+	// Wanted is the requested duration while the grant waits for approvals. It is zero once the
+	// grant is in effect.
 	Wanted time.Duration `json:"wanted,omitempty"`
 	// ApprovedBy are the names of the operators who approved it, separated by commas.
 	// At most 160 bytes.
@@ -123,9 +124,10 @@ type Intent struct {
 	// Addresses are the gossip address and the URLs of a node that is removed, separated by
 	// spaces. At most 480 bytes.
 	Addresses string `json:"addresses,omitempty"`
-	// Counter orders the decisions about a target: the highest wins, and among
-	// equal ones the greatest name in By. [Mesh.Intend] sets it. All steps of one request for
-	// a [Grant] have the same: its end wins over the grant, and that over what waits.
+	// Counter orders the decisions about a target. The highest counter wins, and among equal
+	// counters the greatest name in By. [Mesh.Intend] sets it. All steps of one request for a
+	// [Grant] have the same counter. Among those, an ended grant beats a granted one, which beats a
+	// pending one.
 	Counter uint64 `json:"counter"`
 }
 

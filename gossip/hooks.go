@@ -12,12 +12,12 @@ import (
 
 var notifying = guard.At("gossip notices")
 
-// hookTime is how long a hook may take: one may write a file.
+// hookTime is how long a hook may run before it counts as stalled. A hook may write a file.
 const hookTime = 10 * time.Second
 
-// hooks calls those of [Options]. A call that is due waits for the loop, once for
-// each subject, and reads what it reports when it begins. So there are never more
-// calls waiting than facts, and no change is missed.
+// hooks queues the callbacks of [Options], and runs them on one goroutine. At most one call is
+// queued for each subject, and that call reads the current state when it runs. So the queue is
+// never longer than the number of subjects, and no change is missed.
 type hooks struct {
 	known   *meshState
 	options Options
@@ -33,7 +33,7 @@ func newHooks(known *meshState, o Options) *hooks {
 	return &hooks{known: known, options: o, due: make(chan struct{}, 1), waiting: map[any]func(){}, moved: Moves{}}
 }
 
-// add has call called soon, unless one about the subject is waiting already.
+// add queues call, unless a call about the same subject is already queued.
 func (h *hooks) add(subject any, call func()) {
 	h.mu.Lock()
 	if h.waiting[subject] == nil {
@@ -79,7 +79,7 @@ func (h *hooks) run(ctx context.Context, beat *stall.Beat) {
 	}
 }
 
-// observation is due when a peer's observation of an upstream has changed.
+// observation queues a call of OnObservation for a peer's observation that has changed.
 func (h *hooks) observation(node string, s replica.Subject) {
 	type subject struct {
 		node string
@@ -95,7 +95,7 @@ func (h *hooks) observation(node string, s replica.Subject) {
 	})
 }
 
-// intent is due when a decision about target came from a peer.
+// intent queues a call of OnIntent for a peer's decision about target.
 func (h *hooks) intent(target replica.Target) {
 	h.add(target, func() {
 		h.known.mu.Lock()
@@ -107,7 +107,7 @@ func (h *hooks) intent(target replica.Target) {
 	})
 }
 
-// peer is due when a peer has changed.
+// peer queues a call of OnPeer for a peer that has changed.
 func (h *hooks) peer(name string) {
 	type subject string
 	h.add(subject(name), func() {
@@ -120,7 +120,7 @@ func (h *hooks) peer(name string) {
 	})
 }
 
-// join is due when all facts were exchanged with a first peer.
+// join queues the call of OnJoin, after the first exchange of all facts with a peer.
 func (h *hooks) join() {
 	type subject struct{}
 	h.add(subject{}, func() { h.options.OnJoin() })

@@ -57,8 +57,8 @@ func canonicalURL(server string) string {
 // configuration.
 func ClientID(name string) string { return nameID("client", name) }
 
-// GrantID identifies a client's grant on request to all nodes: one for each policy that it
-// can have at a cluster. The client may be one person of it, CLIENT/PERSON.
+// GrantID identifies a grant on request to all nodes. Each combination of client, cluster and
+// policy has its own ID. For one person of a client, client is CLIENT/PERSON.
 func GrantID(client, cluster, policy string) string { return nameID("grant", client, cluster, policy) }
 
 // nameID returns the first 16 hexadecimal digits of the SHA-256 of names, none of which

@@ -10,7 +10,7 @@ import (
 	"github.com/kuberelay/kuberelay/gossip/wire"
 )
 
-// inbox takes what peers send. meshState.mu guards it.
+// inbox merges the facts and decisions that peers send. meshState.mu guards it.
 type inbox struct {
 	known   *meshState
 	outbox  *outbox
@@ -19,12 +19,12 @@ type inbox struct {
 	joined  bool // all facts were exchanged with a peer
 }
 
-// news takes a message that a peer sent because of something new. What is new here,
-// too, is passed on.
+// news merges a message with which a peer spreads a change. If the change is new to this node, it
+// is forwarded.
 func (i *inbox) news(msg *wire.Message) { i.merge(msg, true, true) }
 
-// all takes everything that a peer knows, which begins with the peer's own facts. join
-// is true if this node or the peer has just joined the other.
+// all merges everything that a peer knows. msg begins with the peer's own facts. join is true if
+// one of the two nodes has just joined the other.
 func (i *inbox) all(msg *wire.Message, join bool) {
 	// What this node learns when it first joins is not new to anyone else.
 	first := join && !i.joined && len(msg.GetRecords()) > 0 && msg.GetRecords()[0].GetNode() != i.known.name
@@ -62,8 +62,8 @@ func (i *inbox) merge(msg *wire.Message, news, passOn bool) {
 	}
 }
 
-// factChanged has the hooks called for a new fact of a peer, and reports whether it
-// is more than a change of load.
+// factChanged queues the hooks for a peer's new fact, and reports whether more than the load has
+// changed.
 func (i *inbox) factChanged(node string, f *wire.Fact, now time.Time) (important bool) {
 	p := i.known.peerTable.peers[node]
 	if p != nil {
@@ -104,7 +104,7 @@ func (p *peer) describe(f *wire.Fact) (changed bool) {
 		return false
 	}
 	if facts.GetLeaving() && p.state == PeerFailed {
-		p.state = PeerLeft // Its last message came later than memberlist's.
+		p.state = PeerLeft // Its announcement arrived after memberlist had reported it gone.
 	}
 	facts.InFlight, facts.Streams = 0, 0
 	changed = !proto.Equal(p.reported, facts)
@@ -112,7 +112,7 @@ func (p *peer) describe(f *wire.Fact) (changed bool) {
 	return changed
 }
 
-// decision takes what an operator decided on another node.
+// decision merges a decision that an operator has made on another node.
 func (i *inbox) decision(d *wire.Decision, passOn bool, now time.Time) {
 	if replica.Over(d, now) {
 		i.known.replica.Count(d.GetCounter())

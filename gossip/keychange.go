@@ -46,7 +46,7 @@ func (k *keyChanger) change(wanted []key, force, running bool) error {
 	return field("secretKeyFiles", k.use(next, wanted))
 }
 
-// towards returns the furthest step towards the wanted keys that cuts off no peer.
+// towards returns the keys that come closest to the wanted ones without cutting off a peer.
 func (k *keyring) towards(wanted []key, peers map[string][]string) []key {
 	now := *k.keys.Load()
 	for _, next := range [][]key{wanted, union(wanted, now)} {

@@ -31,12 +31,12 @@ func newKeyring(files []string) (*keyring, error) {
 	return k, nil
 }
 
-// ids names the keys, the one that encrypts first.
+// ids returns the IDs of the keys. The first key is the one that encrypts.
 func (k *keyring) ids() []string { return keyIDs(*k.keys.Load()) }
 
-// check refuses to encrypt with a key that a peer does not have, and to remove the
-// one that a peer encrypts with. peers has the IDs of the keys of each live peer, or
-// none where they are not known.
+// check returns an error if next would encrypt with a key that a peer lacks, or would drop the key
+// that a peer encrypts with. peers has the key IDs of each live peer; a peer's list is empty if
+// they are not known.
 func (k *keyring) check(next []key, peers map[string][]string) error {
 	ids, now := keyIDs(next), k.ids()
 	if slices.Equal(ids, now) {
@@ -65,7 +65,8 @@ func (k *keyring) check(next []key, peers map[string][]string) error {
 	return errors.Join(problems...)
 }
 
-// rotate replaces the keys: it adds, then switches, then removes.
+// rotate replaces the keys. It adds the new ones, switches to the first, and then removes the
+// others.
 func (k *keyring) rotate(next []key) error {
 	for _, one := range next {
 		if err := k.ring.AddKey(one.raw()); err != nil {
@@ -82,11 +83,10 @@ func (k *keyring) rotate(next []key) error {
 	return nil
 }
 
-// remove removes all keys but those in keep, which include the primary one.
-// Keyring.RemoveKey shifts the keys after the removed one within an array that
-// others may be reading (memberlist v0.7.0), so only the last key is ever removed: to
-// remove another, those after it are removed and added again, and are missing for
-// about a microsecond.
+// remove removes the keys that are not in keep, which must include the primary key.
+// Keyring.RemoveKey shifts the later keys within an array that other goroutines may be reading
+// (memberlist v0.7.0), so only the last key can be removed safely. To remove another key, the keys
+// after it are removed and added again. They are missing for about a microsecond.
 func (k *keyring) remove(keep []key) error {
 	kept := func(raw []byte) bool {
 		return slices.ContainsFunc(keep, func(k key) bool { return slices.Equal(k.raw(), raw) })

@@ -25,9 +25,9 @@ const (
 
 // key is an encryption key. It prints as its ID.
 type key struct {
-	// A pointer to a string, because fmt prints the unexported fields of an
-	// enclosing struct without calling their methods, and follows pointers to
-	// everything else.
+	// secret is a pointer to a string, so that fmt prints only an address. fmt prints the
+	// unexported fields of an enclosing struct without calling their methods, and may follow
+	// pointers of other types.
 	secret *string
 }
 
@@ -116,7 +116,8 @@ func rawKeys(keys []key) [][]byte {
 	return raw
 }
 
-// printable reports whether text is printable ASCII alone, as one in 10^13 keys is.
+// printable reports whether text has only printable ASCII characters. That is true of about one
+// random key in 10^13.
 func printable(text []byte) bool {
 	return !bytes.ContainsFunc(text, func(c rune) bool { return c < ' ' || c > '~' })
 }

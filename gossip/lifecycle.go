@@ -54,11 +54,11 @@ func (l *lifecycle) stopJoining() {
 	l.opening.Wait()
 }
 
-// Start listens, and joins the peers in the background: it is not an error if none
-// is alive. If the node cannot listen for a reason that may pass, that is not an
-// error either: it is logged, [Mesh.Trouble] returns it, and Start retries in the
-// background. An invalid or ambiguous configuration is an error. ctx bounds the
-// first attempt, as do two seconds and Stop.
+// Start listens, and joins the peers in the background. It is not an error if no peer is alive. Nor
+// is it an error if the node cannot listen for a reason that may be temporary: Start logs the
+// reason, [Mesh.Trouble] returns it, and the node retries in the background. An invalid or
+// ambiguous configuration is an error. The first attempt to listen ends with ctx, with Stop, or
+// after two seconds.
 func (m *Mesh) Start(ctx context.Context) error {
 	hooks, loops, c, err := m.life.begin()
 	if err != nil {
@@ -117,7 +117,7 @@ func (m *Mesh) Leave(ctx context.Context) error {
 	m.known.own.describe(true)
 	m.known.mu.Unlock()
 	if m.outbox.nodes() > 1 {
-		// For a peer that has heard it, this node has left; for others, it fails.
+		// Give the announcement time to spread. A peer that misses it reports this node as failed.
 		wait(ctx, 2*m.options.Profile.GossipInterval)
 	}
 	timeout := leaveTimeout
@@ -130,7 +130,7 @@ func (m *Mesh) Leave(ctx context.Context) error {
 	return nil
 }
 
-// wait returns after d, or at the end of ctx.
+// wait returns after d, or when ctx ends.
 func wait(ctx context.Context, d time.Duration) {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
@@ -167,7 +167,7 @@ func (m *Mesh) Stop() error {
 	return err
 }
 
-// maintain forgets what has expired, and publishes a beacon now and then.
+// maintain forgets what has expired, continues a change of keys, and publishes a periodic beacon.
 func (m *Mesh) maintain(ctx context.Context) {
 	tick := time.NewTicker(m.options.Profile.Tick)
 	defer tick.Stop()
@@ -184,7 +184,7 @@ func (m *Mesh) maintain(ctx context.Context) {
 			m.known.expire(time.Now(), m.options.Profile)
 			m.keys.advance()
 			if members := m.endpoint.members.Load(); members != nil {
-				members.NumMembers() // takes memberlist's lock: if that is held forever, this loop shows it
+				members.NumMembers() // takes memberlist's lock, so that a deadlock there stalls this loop and is noticed
 			}
 		case <-beacon.C:
 			m.known.mu.Lock()

@@ -31,8 +31,8 @@ func newLogWriter(log *zap.Logger, ignore func(reason string)) *logWriter {
 
 const maxLogLine = 1024 // bytes
 
-// logLevels are memberlist's. Its errors are peers that cannot be reached and packets
-// that cannot be read: neither needs an operator.
+// logLevels maps memberlist's levels to zap's. memberlist's errors become warnings: they are about
+// unreachable peers and unreadable packets, and neither needs an operator.
 var logLevels = map[string]zapcore.Level{
 	"DEBUG": zapcore.DebugLevel, "INFO": zapcore.InfoLevel, "WARN": zapcore.WarnLevel,
 	"ERR": zapcore.WarnLevel, "ERROR": zapcore.WarnLevel,
@@ -62,8 +62,8 @@ var refusals = []struct{ text, reason string }{
 	{"truncated messages", ignoredMalformed},
 }
 
-// restated are in lines about what the mesh itself logs better, or what is not an
-// error. They are logged at level debug, and not counted.
+// restated has text from lines that are not errors, or that the mesh logs in its own words. Such
+// lines are logged at level debug, and are not counted.
 var restated = []string{
 	transport.ErrSilent.Error(),
 	"over TCP but UDP probes failed",

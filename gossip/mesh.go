@@ -27,8 +27,8 @@ type Mesh struct {
 	keys      *keyChanger
 }
 
-// New makes a mesh from a valid c. It reads the key files and registers the
-// metrics; nothing is looked up or sent before Start.
+// New returns a mesh for the configuration c. It reads the key files and registers the metrics, but
+// looks nothing up and sends nothing before [Mesh.Start].
 func New(c Config, o Options) (*Mesh, error) {
 	if !c.Enabled() {
 		return nil, errors.New("gossip: the section is empty, so gossip is disabled")
@@ -71,7 +71,7 @@ func New(c Config, o Options) (*Mesh, error) {
 	return m, nil
 }
 
-// Addr returns where peers reach this node; before Start, no valid address.
+// Addr returns the address at which peers reach this node. It is invalid until the node listens.
 func (m *Mesh) Addr() netip.AddrPort {
 	if a := m.endpoint.addresses.Load(); a != nil {
 		return a.Advertise
@@ -79,9 +79,9 @@ func (m *Mesh) Addr() netip.AddrPort {
 	return netip.AddrPort{}
 }
 
-// Know says which upstreams are configured here, by their [UpstreamID]; until it is
-// called, all are. Observations of others are kept and passed on, but OnObservation
-// does not get them, not even when they become known later.
+// Know sets the upstreams that are configured on this node, by their [UpstreamID]. Until the first
+// call, every upstream counts as configured. Observations of other upstreams are stored and
+// forwarded, but OnObservation is not called for them, even if their upstream is configured later.
 func (m *Mesh) Know(upstreams []string) {
 	known := make(map[string]bool, len(upstreams))
 	for _, id := range upstreams {
@@ -90,9 +90,8 @@ func (m *Mesh) Know(upstreams []string) {
 	m.known.upstreams.Store(&known)
 }
 
-// Trouble explains why this node, although it was started, is not a member of its
-// mesh yet; "" if it is. Until then it exchanges no facts or decisions with its
-// peers.
+// Trouble explains why this node has been started but does not listen yet. It returns "" once the
+// node listens. Until then, the node exchanges no facts or decisions with its peers.
 func (m *Mesh) Trouble() string {
 	if text := m.endpoint.trouble.Load(); text != nil {
 		return *text

@@ -4,8 +4,8 @@ import (
 	"github.com/kuberelay/kuberelay/gossip/wire"
 )
 
-// Moves are streams that clients have opened again: the number of the latest attempt, by the ID
-// that the client has given the stream. Earlier attempts are over, on whichever node they are.
+// Moves lists streams that clients have opened again. It maps the ID that a client has given its
+// stream to the number of the latest attempt. All earlier attempts are obsolete, on every node.
 type Moves map[uint64]uint64
 
 // AnnounceMoves sends moves to each live peer, whose OnMoves gets them. It waits for no peer, and
@@ -25,7 +25,7 @@ func (m *Mesh) AnnounceMoves(moves Moves) {
 // maxWaitingMoves bounds the moves that wait for OnMoves. More are dropped, like a lost packet.
 const maxWaitingMoves = 1 << 16
 
-// moves is due when a peer has announced moves.
+// moves queues a call of OnMoves with the moves that a peer has announced.
 func (h *hooks) moves(announced []*wire.Move) {
 	h.mu.Lock()
 	for _, move := range announced {

@@ -14,15 +14,15 @@ import (
 	"github.com/kuberelay/kuberelay/internal/run/stall"
 )
 
-// Options are what a mesh gets from its program. All are optional.
+// Options connect a mesh to the program that runs it. All fields are optional.
 //
-// The hooks are called one at a time, from one goroutine, with no lock of
-// memberlist's or the mesh's held: they may call any method of the mesh but Stop, and
-// should not block. What changes again before its hook is called is reported once.
+// The hooks are called one at a time, from one goroutine, while no lock of memberlist or of the
+// mesh is held. They may call any method of the mesh except Stop, and should not block. If
+// something changes several times before its hook runs, the hook is called only once.
 type Options struct {
-	// Log gets what happens. Default: nothing is logged.
+	// Log is the logger. By default, nothing is logged.
 	Log *zap.Logger
-	// Registerer gets the metrics until [Mesh.Stop].
+	// Registerer is where the metrics are registered until [Mesh.Stop].
 	Registerer prometheus.Registerer
 	// Profile is the timing. Default [LAN].
 	Profile Profile
@@ -31,19 +31,19 @@ type Options struct {
 	// OnObservation gets a peer's new observation of an upstream that is configured
 	// here: see [Mesh.Know].
 	OnObservation func(Observation)
-	// OnIntent gets an operator's new decision from another node, also one that was
-	// made here and comes back after a restart. Of two decisions about one target,
-	// the one in effect comes last.
+	// OnIntent is called with each new decision that arrives from another node. That includes this
+	// node's own decisions when they come back after a restart. Of two decisions about one target,
+	// the one in effect is reported last.
 	OnIntent func(Intent)
 	// OnJoin is called once: after the first exchange of all facts with a peer, and
 	// after OnIntent was called for all decisions that came with it.
 	OnJoin func()
-	// OnPeer gets a peer that joined, failed, left or was removed, or whose reachability, services or
-	// particulars other than the load have changed.
+	// OnPeer is called when a peer joins, fails, leaves or is removed, and when its reachability,
+	// its services or its particulars change. A change of load alone is not reported.
 	OnPeer func(Peer)
 	// OnMoves gets what a peer has passed to [Mesh.AnnounceMoves].
 	OnMoves func(Moves)
-	// Pulse is shown that each loop is running.
+	// Pulse receives a sign of life from each loop, so that a stalled loop is noticed.
 	Pulse stall.Subject
 
 	// Listen opens the node's end of the network. It must not use the mesh. Default: UDP
@@ -93,7 +93,8 @@ func (o Options) withDefaults() Options {
 		}
 	}
 	if o.epoch == 0 {
-		// It orders only the runs of this node, so no clocks are compared.
+		// The epoch orders only the runs of this node, so clocks of different nodes are never
+		// compared.
 		o.epoch = uint64(time.Now().UnixMilli())
 	}
 	o.Profile = o.Profile.withDefaults()

@@ -11,27 +11,27 @@ import (
 )
 
 const (
-	// Each node sends a message retransmitMult times the decimal logarithm of the
-	// number of nodes, rounded up. With memberlist's default of 4, one start of twenty
-	// nodes in fifty leaves one of them without one fact for ten seconds or more; with
-	// 7, one in thousands.
+	// Each node sends a message retransmitMult times the decimal logarithm of the number of nodes,
+	// rounded up. When twenty nodes start with memberlist's default of 4, about one start in fifty
+	// leaves a node without some fact for ten seconds or more. With 7, that happens once in
+	// thousands of starts.
 	retransmitMult = 7
 	// maxQueued bounds the messages that wait; there is one for each subject.
 	maxQueued = 2048
 )
 
-// outbox holds the messages that wait to be sent to all peers, each until it was
-// sent often enough or a newer one about the same subject replaces it. memberlist's
-// own queue (TransmitLimitedQueue) loses messages: it counts its IDs from 1 again
-// whenever it is empty for a moment, and of two messages with the same length, ID
-// and number of transmissions it keeps one (v0.7.0).
+// outbox holds the messages that wait to be sent to all peers. A message stays until it has been
+// sent often enough, or until a newer one about the same subject replaces it. memberlist's
+// TransmitLimitedQueue (v0.7.0) is not used because it loses messages: it restarts its IDs at 1
+// whenever it is empty, and keeps only one of two messages that have the same length, ID and number
+// of transmissions.
 type outbox struct {
-	nodes   func() int // how many the mesh has, this one included
+	nodes   func() int // returns the number of nodes in the mesh, including this one
 	metrics *metrics
 
 	mu      sync.Mutex
 	waiting map[string]*queued // guarded by mu; by subject
-	last    uint64             // guarded by mu; the order of the latest
+	last    uint64             // guarded by mu; the order of the latest message
 }
 
 // queued is a message in the outbox.
@@ -46,7 +46,7 @@ func newOutbox(nodes func() int, m *metrics) *outbox {
 	return &outbox{nodes: nodes, metrics: m, waiting: map[string]*queued{}}
 }
 
-// fact queues a fact of node's, and reports whether it did.
+// fact queues a node's fact, and reports whether it was queued.
 func (o *outbox) fact(node string, epoch uint64, f *wire.Fact) bool {
 	return o.message(fmt.Sprintf("%s/%d/%s", node, f.GetKind(), f.GetUpstream()),
 		&wire.Message{Records: []*wire.Record{{Node: node, Epoch: epoch, Facts: []*wire.Fact{f}}}})
@@ -88,8 +88,8 @@ func (o *outbox) add(subject string, raw []byte) (pruned int) {
 	return pruned
 }
 
-// take returns messages of at most limit bytes in all, with overhead added to each:
-// first those that were sent least, and among these the newest.
+// take returns messages that fit into limit bytes, counting overhead bytes for each. It prefers the
+// messages that were sent least often, and among those the newest.
 func (o *outbox) take(overhead, limit int) [][]byte {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -110,7 +110,7 @@ func (o *outbox) take(overhead, limit int) [][]byte {
 	return taken
 }
 
-// sorted is called with mu held.
+// sorted returns the messages in the order in which take prefers them. The caller holds mu.
 func (o *outbox) sorted() []*queued {
 	all := make([]*queued, 0, len(o.waiting))
 	for _, q := range o.waiting {

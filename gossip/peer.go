@@ -12,11 +12,11 @@ const (
 	PeerLeft   PeerState = "left"   // gone, as it had announced
 )
 
-// Whether packets reach a peer, and its answers come back.
+// The values of [Peer.UDP], which say whether packets reach a peer and its answers come back.
 const (
 	UDPOK      = "ok"
-	UDPBlocked = "blocked" // only connections do
-	UDPUnknown = "unknown" // not known yet, or connections do not either
+	UDPBlocked = "blocked" // only TCP reaches the peer
+	UDPUnknown = "unknown" // not checked yet, or TCP does not reach the peer either
 )
 
 // Peer is another node, as this one sees it.
@@ -29,7 +29,7 @@ type Peer struct {
 	LastHeard time.Time
 	// UDP is ok, blocked or unknown.
 	UDP string
-	// KeyIDs name its keys, the one that encrypts first.
+	// KeyIDs identify the peer's keys. The first key encrypts.
 	KeyIDs []string
 	// Rival is the address of another node with the same name; "" if none was seen
 	// in the last ten minutes, or if that node no longer answers.

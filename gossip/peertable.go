@@ -39,7 +39,7 @@ type peer struct {
 	otherKey     time.Time         // when a message from its address last could not be decrypted
 	clockOffset  time.Duration     // see [Peer]
 	services     map[string]string // as of when the peer was last alive
-	// reported are the particulars that the hook last got, without the load.
+	// reported are the particulars for which OnPeer was last queued, without the load.
 	reported *wire.Particulars
 	reports  reports
 }
@@ -90,7 +90,8 @@ func (r *peerTable) join(n *memberlist.Node, now time.Time) (p *peer, only bool)
 	return p, only
 }
 
-// leave notes that a peer is gone; nil if it was not known to be alive.
+// leave records that a peer is gone, and returns the peer. It returns nil if the peer was not known
+// to be alive.
 func (r *peerTable) leave(name string, state PeerState, now time.Time) *peer {
 	p := r.peers[name]
 	if p == nil || p.state != PeerAlive {
@@ -119,7 +120,7 @@ func (r *peerTable) presence(node string) (gone time.Time, alive bool) {
 	return time.Time{}, false
 }
 
-// living returns copies of the peers that are alive, by name.
+// living returns copies of the live peers, sorted by name.
 func (r *peerTable) living() []peer {
 	var living []peer
 	for _, p := range r.peers {

@@ -37,8 +37,8 @@ func (m *Mesh) Forget(upstream string) {
 	m.known.own.forget(observationAbout(raw))
 }
 
-// Describe publishes this node's particulars. If only the load has changed, it is
-// sent with the next exchange of all facts.
+// Describe publishes this node's particulars. A change of load alone is not sent at once, but with
+// the next exchange of all facts.
 func (m *Mesh) Describe(p Particulars) {
 	m.known.mu.Lock()
 	defer m.known.mu.Unlock()

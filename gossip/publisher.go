@@ -11,7 +11,7 @@ import (
 	"github.com/kuberelay/kuberelay/gossip/wire"
 )
 
-// publisher publishes the facts of this node; no other node may. meshState.mu guards it.
+// publisher publishes this node's facts, which no other node may write. meshState.mu guards it.
 type publisher struct {
 	node    string
 	replica *replica.Replica
@@ -20,9 +20,9 @@ type publisher struct {
 	log     *zap.Logger
 
 	epoch   uint64 // of this run
-	seq     uint64 // the last one of this run
-	reports uint64 // how many this run has sent
-	// unheard are the facts that no peer was heard to pass on yet.
+	seq     uint64 // the last sequence number of this run
+	reports uint64 // how many usage reports this run has sent
+	// unheard has the facts that were sent, and that no peer has been heard to forward yet.
 	unheard map[replica.Subject]published
 
 	// What the node publishes about itself.
@@ -40,7 +40,7 @@ type published struct {
 	at  time.Time
 }
 
-// publish makes a fact known here and, with send, to the peers.
+// publish stores a fact in the replica. If send is true, it also queues the fact for the peers.
 func (a *publisher) publish(s replica.Subject, body []byte, send bool) {
 	a.seq++
 	now := time.Now()
@@ -67,7 +67,8 @@ func (a *publisher) set(s replica.Subject, body []byte) {
 	}
 }
 
-// maxForgotten bounds what is remembered about upstreams and services that are gone.
+// maxForgotten is how many withdrawn observations and services are kept. Beyond that, the node
+// begins a new epoch without them.
 const maxForgotten = 128
 
 // forget withdraws an observation or a service.
@@ -108,8 +109,8 @@ func (a *publisher) self() []byte {
 	})
 }
 
-// refresh puts the load into the replica if the load has changed and the replica's
-// copy is older than after.
+// refresh updates this node's load in the replica, unless the load is unchanged or the replica's
+// copy is younger than after.
 func (a *publisher) refresh(after time.Duration) {
 	if time.Since(a.described) < after {
 		return
@@ -120,8 +121,8 @@ func (a *publisher) refresh(after time.Duration) {
 	}
 }
 
-// repeat sends what the node published while it had no peers: a full state
-// exchange that began earlier lacks those facts.
+// repeat sends what the node has published while it had no peers. An exchange of all facts that is
+// already under way may lack it.
 func (a *publisher) repeat() {
 	for _, f := range a.replica.Facts(a.node) {
 		a.outbox.fact(a.node, a.epoch, f)
@@ -133,11 +134,11 @@ func (a *publisher) repeat() {
 	}
 }
 
-// mergeOwn takes a fact in this node's name from a peer; direct is true unless it came
-// with an exchange of all facts. A fact that this node published shows how long it
-// took to come back. Any other is from an earlier run, when the clock was ahead, or
-// from another node with this name, or forged: then this node publishes its own
-// facts again, in a higher epoch.
+// mergeOwn handles a fact that a peer sends in this node's name. direct is false if the fact came
+// with an exchange of all facts. If this node has published the fact, its return measures how fast
+// facts spread. A newer fact must come from an earlier run whose clock was ahead, from another node
+// with the same name, or from a forger. This node then publishes its own facts again, in a higher
+// epoch.
 func (a *publisher) mergeOwn(epoch uint64, f *wire.Fact, direct bool, now time.Time) {
 	s := replica.SubjectOf(f)
 	order := cmp.Or(cmp.Compare(epoch, a.epoch), replica.Compare(f, a.replica.Fact(a.node, s)))
@@ -191,8 +192,8 @@ func (a *publisher) republish(epoch uint64) {
 	}
 }
 
-// unheardAfter is how long after it was sent a fact counts as lost if no peer was
-// heard to pass it on.
+// unheardAfter is how long a node waits to hear a peer forward its fact. After that, the fact
+// counts as lost.
 const unheardAfter = 10 * time.Second
 
 // expire counts the facts that were lost.

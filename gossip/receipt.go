@@ -14,13 +14,13 @@ import (
 
 // Receipt says what a decision has done on a node.
 type Receipt struct {
-	// Node has applied the decision. [Mesh.Confirm] ignores the field.
+	// Node is the node that has applied the decision. [Mesh.Confirm] ignores this field.
 	Node string
 	// Unknown is true if the node's configuration does not have the target.
 	Unknown bool
 	// Ended counts the requests and streams that the decision has ended or moved.
 	Ended int
-	// Open counts those that stay at a drained upstream until they end.
+	// Open counts the requests and streams that stay at a drained upstream until they end.
 	Open int
 	// Used is true if a revoked client has called lately, or a drained upstream still gets
 	// requests.
@@ -31,20 +31,20 @@ type Receipt struct {
 	Mistimed bool
 }
 
-// receiptsKept is for how long after a decision its receipts are collected.
+// receiptsKept is how long receipts are collected after a decision.
 const receiptsKept = time.Minute
 
 // receipts holds the peers' receipts for this node's latest decision about one target.
 // meshState.mu guards it.
 type receipts struct {
 	counter uint64
-	atMs    uint64 // of the decision, if it is a step of a grant: all steps have the same counter
+	atMs    uint64 // the decision's time; set only for a grant, whose steps all have the same counter
 	since   time.Time
 	byNode  map[string]Receipt
 	changed chan struct{} // closed and replaced when a receipt arrives
 }
 
-// expect begins to collect the receipts of a decision of this node. known.mu is held.
+// expect begins to collect the receipts for a decision of this node. The caller holds known.mu.
 func (ds *decisions) expect(d *wire.Decision, now time.Time) {
 	maps.DeleteFunc(ds.receipts, func(_ replica.Target, r *receipts) bool { return now.Sub(r.since) > receiptsKept })
 	expected := &receipts{counter: d.GetCounter(), since: now, byNode: map[string]Receipt{}, changed: make(chan struct{})}
@@ -54,7 +54,7 @@ func (ds *decisions) expect(d *wire.Decision, now time.Time) {
 	ds.receipts[replica.TargetOf(d)] = expected
 }
 
-// receive takes a peer's receipt, if it is expected. known.mu is held.
+// receive records a peer's receipt, if it is expected. The caller holds known.mu.
 func (ds *decisions) receive(r *wire.Receipt) {
 	all := ds.receipts[replica.TargetOf(&wire.Decision{Kind: r.GetKind(), Target: r.GetTarget()})]
 	if all == nil || all.counter != r.GetCounter() || all.atMs != 0 && all.atMs != r.GetAtMs() || ds.known.peerTable.peers[r.GetNode()] == nil {
@@ -79,10 +79,11 @@ func (m *Mesh) Confirm(i Intent, r Receipt) {
 	}}))
 }
 
-// Receipts waits until all live peers have confirmed the decision about a target that this
-// node has just made, or until ctx ends. It returns their receipts, and who has sent none: peers
-// by name, and configured ones that cannot be joined by address. Both are sorted. A peer of a
-// version without receipts is among the silent ones. A removed peer is in neither list.
+// Receipts waits until all live peers have confirmed this node's latest decision about a target, or
+// until ctx ends. got has their receipts. silent lists the peers that have sent none: first known
+// peers by name, and then the addresses of configured peers that cannot be joined. Each list is
+// sorted. A peer whose version has no receipts counts as silent. A removed peer is in neither
+// result.
 func (m *Mesh) Receipts(ctx context.Context, kind IntentKind, target string) (got []Receipt, silent []string) {
 	about := replica.TargetOf(encodeIntent(Intent{Kind: kind, Target: target}))
 	for {
@@ -97,8 +98,8 @@ func (m *Mesh) Receipts(ctx context.Context, kind IntentKind, target string) (go
 	}
 }
 
-// collected is what [Mesh.Receipts] would return now. more is closed when the next receipt
-// arrives; nil: none is expected.
+// collected returns what [Mesh.Receipts] would return now. more is closed when the next receipt
+// arrives, and is nil if no further receipt is expected.
 func (ds *decisions) collected(about replica.Target, peers *expectedPeers) (got []Receipt, silent []string, more <-chan struct{}) {
 	ds.known.mu.Lock()
 	defer ds.known.mu.Unlock()

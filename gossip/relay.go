@@ -69,7 +69,7 @@ func (c Config) validateRelayAddress() error {
 	if c.BindAddress == "" {
 		host, port, err = "", transport.DefaultPort, nil
 	}
-	// A host that is not an address may stand for the relay's.
+	// A host name may resolve to the relay's address, so it counts as overlapping.
 	own, notIP := netip.ParseAddr(host)
 	overlaps := notIP != nil || own.IsUnspecified() || relay.Addr().IsUnspecified() || own == relay.Addr()
 	if err == nil && port != 0 && int(port) == int(relay.Port()) && overlaps {

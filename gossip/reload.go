@@ -8,11 +8,11 @@ import (
 	"github.com/kuberelay/kuberelay/gossip/transport"
 )
 
-// Reload applies the peers, networks and keys of c; the key files are read again. A
-// change of anything else needs a new mesh, and is refused with the field's name. A
-// change of keys that would cut off a live peer is refused, too, unless force is
-// set or all keys are replaced at once: then the node keeps the old keys for as long as a
-// live peer needs them. With an error, nothing has changed.
+// Reload applies the peers, networks and keys of c, and reads the key files again. Any other change
+// needs a new mesh, and is refused with the field's name. A change of keys that would cut off a
+// live peer is also refused, unless force is set. If all keys are replaced at once, the node
+// instead keeps the old keys for as long as a live peer needs them. After an error, nothing has
+// changed.
 func (m *Mesh) Reload(c Config, force bool) error {
 	if err := c.Validate(); err != nil {
 		return err
@@ -41,8 +41,8 @@ func (m *Mesh) Reload(c Config, force bool) error {
 	return nil
 }
 
-// fixed names the fields that next would change and a reload cannot. name is the
-// node's, by configuration or by default.
+// fixed returns the names of the fields that differ in next, but that a reload cannot change. name
+// is the node's current name, whether configured or the default.
 func (c Config) fixed(next Config, name string) []string {
 	var fields []string
 	for field, differs := range map[string]bool{

@@ -45,8 +45,8 @@ func (m *Mesh) KnownPeers() (known []KnownPeer) {
 	return known
 }
 
-// Remember takes the result of an earlier [Mesh.KnownPeers]. Each of these peers counts as failed,
-// and is looked for, until it is found. Invalid entries are ignored.
+// Remember restores the result of an earlier [Mesh.KnownPeers]. Each of these peers counts as
+// failed, and the node looks for it until it is found. Invalid entries are ignored.
 func (m *Mesh) Remember(known []KnownPeer) {
 	m.known.mu.Lock()
 	defer m.known.mu.Unlock()
@@ -64,7 +64,8 @@ func (m *Mesh) Remember(known []KnownPeer) {
 	}
 }
 
-// servicesOf returns the services of a peer; the last known ones if its facts have expired.
+// servicesOf returns the services of a peer. If its facts have expired, these are the last known
+// ones.
 func (s *meshState) servicesOf(p *peer) map[string]string {
 	if len(s.replica.Facts(p.name)) == 0 {
 		return p.services

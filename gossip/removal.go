@@ -50,7 +50,7 @@ func (s *meshState) removedAt(address string) bool {
 	})
 }
 
-// removal calls OnPeer if d removes a peer or ends its removal.
+// removal queues a call of OnPeer if d removes a peer or ends its removal.
 func (h *hooks) removal(d *wire.Decision) {
 	if v, err := d.Verdict(); err == nil && d.GetKind() == wire.Decision_REMOVE {
 		h.peer(v.GetName())

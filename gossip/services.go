@@ -10,9 +10,9 @@ import (
 	"github.com/kuberelay/kuberelay/gossip/wire"
 )
 
-// Advertise publishes the https URLs at which clients reach this node, by the name of the
-// listener, and withdraws all others. The error joins one for each that is left out: an
-// invalid one, and any after the first 128 by name.
+// Advertise publishes the https URLs at which clients reach this node, by the name of the listener,
+// and withdraws all earlier URLs. It leaves out invalid entries, and those after the first 128 in
+// the order of their names. The result joins one error for each entry that was left out.
 func (m *Mesh) Advertise(services map[string]string) error {
 	var problems []error
 	bodies := map[replica.Subject][]byte{}

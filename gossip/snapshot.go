@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// Majority returns the state in which more than half of the live, decided peers
-// see an upstream; ok is false if there is none. SUSPECT is not a decision. It is
-// meant for an upstream that this node has not probed yet.
+// Majority returns the state in which more than half of the live peers see an upstream. Only peers
+// whose state is [State.Decided] count, which excludes SUSPECT. ok is false if there is no
+// majority. The result is meant for an upstream that this node has not probed yet.
 func (m *Mesh) Majority(upstream string) (state State, ok bool) {
 	raw, err := rawID(upstream)
 	if err != nil {
@@ -18,7 +18,7 @@ func (m *Mesh) Majority(upstream string) (state State, ok bool) {
 	return m.known.majority(raw)
 }
 
-// Observations returns what the live peers see of an upstream, by their names.
+// Observations returns the live peers' observations of an upstream, sorted by the peer's name.
 func (m *Mesh) Observations(upstream string) []Observation {
 	raw, _ := rawID(upstream) // nobody observes what is not an ID
 	m.known.mu.Lock()
@@ -32,9 +32,9 @@ func (m *Mesh) Observations(upstream string) []Observation {
 	return all
 }
 
-// Isolated returns the configured upstreams that this node sees DOWN and more than
-// half of all nodes, this one included, see up: the fault is on this node's side of
-// the network. With two nodes, neither is ever isolated.
+// Isolated returns the configured upstreams that this node sees DOWN, although more than half of
+// all nodes see them up. The fault is then on this node's side of the network. This node counts
+// among all nodes, so in a mesh of two, neither is ever isolated.
 func (m *Mesh) Isolated() []string {
 	m.known.mu.Lock()
 	defer m.known.mu.Unlock()
@@ -50,10 +50,10 @@ type Snapshot struct {
 	// Rival is the address of another node with this node's name; "" if none was
 	// seen in the last ten minutes.
 	Rival string
-	// KeyIDs name the keys in use, the one that encrypts first.
+	// KeyIDs identify the keys in use. The first key encrypts.
 	KeyIDs []string
-	// Peers are by name. One that is gone is listed for ten minutes, or for 14 days if it
-	// advertised a service.
+	// Peers are sorted by name. A peer that is gone stays listed for ten minutes, or for 14 days if
+	// it advertised a service.
 	Peers []Peer
 	// Missing are the addresses at which a peer is expected and has not been found.
 	Missing []string
@@ -82,9 +82,9 @@ func (m *Mesh) Snapshot() Snapshot {
 	return s
 }
 
-// totals are what the gauges show.
+// totals are the values of the gauges.
 type totals struct {
-	alive, failed, blocked, drifted, skewed, isolated int // peers; upstreams
+	alive, failed, blocked, drifted, skewed, isolated int // numbers of peers, except for isolated, which counts upstreams
 	facts, intents, queued                            int
 	running, health                                   int
 }

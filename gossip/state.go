@@ -48,7 +48,7 @@ func (s *meshState) nodeInfo(node string) (*wire.Particulars, bool) {
 	return p, err == nil
 }
 
-// peer returns a peer as others see it.
+// peer returns the exported description of a peer.
 func (s *meshState) peer(name string, now time.Time) (Peer, bool) {
 	p := s.peerTable.peers[name]
 	if p == nil {
@@ -69,7 +69,7 @@ func (s *meshState) peer(name string, now time.Time) (Peer, bool) {
 	return out, true
 }
 
-// peers returns all peers, by name.
+// peers returns all peers, sorted by name.
 func (s *meshState) peers(now time.Time) []Peer {
 	all := []Peer{}
 	for name := range s.peerTable.peers {
@@ -100,8 +100,7 @@ func (s *meshState) observations(pick func(Observation) bool) []Observation {
 	return all
 }
 
-// majority returns the state in which more than half of the live peers that have
-// decided see an upstream.
+// majority implements [Mesh.Majority] for a raw upstream ID.
 func (s *meshState) majority(upstream string) (state State, ok bool) {
 	votes, total := map[State]int{}, 0
 	for node := range s.replica.Nodes() {

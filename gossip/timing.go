@@ -18,15 +18,15 @@ type Profile struct {
 	PushPullInterval time.Duration
 	// StreamTimeout bounds a TCP connection between two nodes. Default 5s.
 	StreamTimeout time.Duration
-	// RejoinInterval is the time, ± 10 %, between two attempts to reach the
-	// configured and the lost peers that are not there. Default 10s.
+	// RejoinInterval is the time, ± 10 %, between two attempts to join configured or failed peers
+	// that are missing. Default 10s.
 	RejoinInterval time.Duration
 	// FactTTL is how long the facts of a node that is gone are kept. They are not
 	// shown or used meanwhile. Default 90s.
 	FactTTL time.Duration
-	// ForgetAfter is how long a peer that is gone is listed and, if it failed,
-	// looked for; configured peers are always looked for. A peer that advertises a
-	// service is kept for 14 days. Default 10m.
+	// ForgetAfter is how long a peer that is gone stays listed. If the peer has failed, the node
+	// also looks for it that long. It always looks for configured peers, and keeps a peer that
+	// advertises a service for 14 days. Default 10m.
 	ForgetAfter time.Duration
 	// DeadTime is how long memberlist remembers a dead node. Default 30s.
 	DeadTime time.Duration

@@ -13,10 +13,9 @@ import (
 	"github.com/kuberelay/kuberelay/internal/run/stall"
 )
 
-// udpCheck finds peers that connections reach and packets do not, as with a
-// firewall rule for TCP alone (consul#19965). memberlist keeps such a peer alive by
-// pings over TCP or through a third node and logs nothing, while gossip by packets is
-// lost.
+// udpCheck finds peers that TCP reaches and UDP does not, as when a firewall rule allows only TCP
+// (consul#19965). memberlist keeps such a peer alive with pings over TCP or through a third node,
+// and logs nothing, although all gossip over UDP is lost.
 type udpCheck struct {
 	known    *meshState
 	endpoint *endpoint
@@ -24,7 +23,7 @@ type udpCheck struct {
 	found    func(name, state string) // gets the result for each peer
 }
 
-// run checks all peers again and again, until ctx ends.
+// run checks all peers periodically, until ctx ends.
 func (c udpCheck) run(ctx context.Context, beat *stall.Beat) {
 	ticker := time.NewTicker(c.profile.CheckInterval)
 	defer ticker.Stop()
@@ -49,7 +48,8 @@ func (c udpCheck) run(ctx context.Context, beat *stall.Beat) {
 	}
 }
 
-// reach returns how the node with a name is reached at an address: [UDPUnknown] if not at all.
+// reach tries UDP and then TCP to the named node at an address. It returns [UDPUnknown] if neither
+// works.
 func (c udpCheck) reach(ctx context.Context, name string, address netip.AddrPort) string {
 	members := c.endpoint.members.Load()
 	for range 3 {
@@ -116,7 +116,7 @@ func (d *delegate) noteUDP(name, state string) {
 	if state == UDPOK {
 		p.heard = now
 	} else {
-		p.clockOffset = 0 // only packets carry the time, so it could not be seen to agree again
+		p.clockOffset = 0 // only UDP carries the time, so an old offset would never be corrected
 	}
 	if before == state {
 		return

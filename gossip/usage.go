@@ -10,23 +10,25 @@ import (
 
 // Usage is how much of its limits a client uses on a node.
 type Usage struct {
-	// Node is ignored in this node's own.
+	// Node is the node that reports the usage. It is ignored in the argument of
+	// [Mesh.ExchangeUsage].
 	Node string
-	// Client is a [ClientID], also of one person of a client.
+	// Client is the [ClientID] of a client, or of one person of a client.
 	Client string
-	// Requests were admitted since the client was last reported.
+	// Requests counts the requests that were admitted since the client was last reported.
 	Requests int
-	// Watches and Upgrades are open.
+	// Watches and Upgrades count the streams that are open now.
 	Watches, Upgrades int
 }
 
-// MaxUsages is how many [Mesh.ExchangeUsage] sends: eight packets for each peer.
+// MaxUsages is the most usages that one call of [Mesh.ExchangeUsage] sends. They fill eight packets
+// for each peer.
 const MaxUsages = 8 * wire.MaxUsages
 
 const (
 	// maxReports is how many packets of one peer wait for ExchangeUsage; older ones are dropped.
 	maxReports = 32
-	// reportTTL is how long they wait.
+	// reportTTL is how long a packet waits for ExchangeUsage before it is dropped.
 	reportTTL = 2 * time.Second
 )
 
@@ -46,7 +48,7 @@ func (m *Mesh) ExchangeUsage(own []Usage) []Usage {
 	return received
 }
 
-// report returns the packets with usages. One whose client is not an ID is left out.
+// report encodes usages as packets. It leaves out a usage whose Client is not a valid ID.
 func (a *publisher) report(usages []Usage) (packets [][]byte) {
 	count := func(n int) uint64 { return uint64(min(max(0, n), wire.MaxCount)) }
 	for part := range slices.Chunk(usages, wire.MaxUsages) {
@@ -64,10 +66,10 @@ func (a *publisher) report(usages []Usage) (packets [][]byte) {
 	return packets
 }
 
-// reports are those of one peer.
+// reports holds the usage reports that have arrived from one peer.
 type reports struct {
 	waiting    []arrival
-	epoch, seq uint64 // of the newest
+	epoch, seq uint64 // of the newest report
 	seen       uint64 // bit n: report seq-n has arrived
 }
 
@@ -76,8 +78,9 @@ type arrival struct {
 	at     time.Time
 }
 
-// first reports whether a report has not arrived before: whoever replays packets must not
-// use up a client's rate. Packets come out of order, so this is the window of RFC 4303, 3.4.3.
+// first reports whether a report arrives for the first time. Replayed packets must not use up a
+// client's rate. Packets can arrive out of order, so first uses the anti-replay window of RFC 4303,
+// section 3.4.3.
 func (w *reports) first(epoch, seq uint64) bool {
 	switch {
 	case epoch > w.epoch:
@@ -105,7 +108,7 @@ func (r *peerTable) takeReport(report *wire.Report, now time.Time) {
 	p.reports.waiting = append(p.reports.waiting, arrival{report, now})
 }
 
-// usages takes out all that waits.
+// usages removes and returns the usages of all waiting reports.
 func (r *peerTable) usages(now time.Time) (all []Usage) {
 	count := func(n uint64) int { return int(min(n, wire.MaxCount)) }
 	for _, p := range r.peers {

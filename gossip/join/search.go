@@ -18,8 +18,8 @@ import (
 )
 
 const (
-	// lookupRounds is after how many intervals names are looked up again although
-	// nobody is missing: peers may have got further addresses.
+	// lookupRounds is the number of intervals after which names are looked up again even if no peer
+	// is missing, because a name may have gained addresses.
 	lookupRounds = 30
 	// logEvery is how often a seed that cannot be looked up is logged.
 	logEvery = 10 * time.Minute
@@ -33,9 +33,9 @@ var (
 	settling  = guard.At("gossip exchange")
 )
 
-// Mesh is where peers are missing.
+// Mesh is the mesh for which a [Search] finds peers.
 type Mesh interface {
-	// Peers returns who is there.
+	// Peers returns the addresses of the live and the failed peers.
 	Peers() Peers
 	// Join exchanges all facts with the node at address.
 	Join(address netip.AddrPort) error
@@ -66,12 +66,12 @@ type Options struct {
 	Reachable func(address netip.AddrPort) bool
 	Log       *zap.Logger
 	Meter     Meter
-	// Pulse is shown that the search is running.
+	// Pulse receives signs of life from the search, so that a stall is noticed.
 	Pulse stall.Subject
 }
 
-// Search joins everyone who should be in the mesh and is not. That is what heals
-// a partition: memberlist soon stops talking to the dead, and then forgets them
+// Search joins every peer that should be in the mesh and is not. This repairs the mesh after a
+// partition, because memberlist soon stops contacting dead nodes, and then forgets them
 // (memberlist#222).
 type Search struct {
 	Options
@@ -107,7 +107,7 @@ func (s *Search) Missing() []string {
 
 // Failures are the errors of a search's latest attempts.
 type Failures struct {
-	// Joins are by the address at which a peer is missing.
+	// Joins has the error of the latest join for each address at which a peer is missing.
 	Joins map[string]error
 	// Lookups are the seeds that cannot be looked up.
 	Lookups []string
@@ -163,9 +163,9 @@ type rounds struct {
 	mesh    Mesh
 	names   map[string]*name // by the text of the seed
 	joining map[netip.AddrPort]bool
-	// answered has the addresses at which the last join succeeded. A peer may
-	// advertise another address than the one at which it was found; so until a
-	// further peer is lost, nobody is missing there.
+	// answered has the addresses at which the last join succeeded. A peer may advertise a different
+	// address from the one at which it was found. So these addresses do not count as missing until
+	// another peer is lost.
 	answered map[netip.AddrPort]answer
 	sought   map[string]bool  // the addresses at which a peer is missing
 	errs     map[string]error // of the last join at such an address
@@ -192,13 +192,13 @@ func (r *rounds) report() {
 
 // answer is a join that succeeded.
 type answer struct {
-	lost int // peers lost before it
+	lost int // how many peers had been lost before the join
 	at   time.Time
 }
 
-// found reports whether a peer may still be the one that answered. It may also have
-// been about to leave: then it is gone without being lost, so nobody relies on an
-// answer while no peer is alive, or for long.
+// found reports whether the node that answered a join can still be assumed to be in the mesh. That
+// node may have been about to leave, and would then be gone without counting as lost. So an answer
+// is trusted only for a limited time, and only while some peer is alive.
 func (r *rounds) found(a answer, peers Peers) bool {
 	return a.lost == peers.Lost && len(peers.Alive) > 0 && time.Since(a.at) < lookupRounds*r.Interval
 }
@@ -206,7 +206,7 @@ func (r *rounds) found(a answer, peers Peers) bool {
 // name is what is known about a seed that is not an address.
 type name struct {
 	busy   bool
-	at     time.Time // of the last look-up's begin
+	at     time.Time // when the last look-up began
 	found  []netip.AddrPort
 	failed bool
 	log    rate.Sometimes
@@ -224,8 +224,7 @@ type joined struct {
 	err     error
 }
 
-// round joins who is missing at the known addresses, and begins to look up the
-// others.
+// round joins the missing peers whose addresses are known, and begins to look up the other seeds.
 func (r *rounds) round(ctx context.Context) {
 	seeds, peers := *r.seeds.Load(), r.mesh.Peers()
 	known, names := slices.Clone(peers.Failed), map[string]*name{}
@@ -330,8 +329,8 @@ func (r *rounds) joined(j joined) {
 	}
 }
 
-// settle exchanges all facts once more, soon after the first peer was found. That
-// is quicker than news when many nodes start at the same time.
+// settle exchanges all facts once more, soon after the first peer was found. When many nodes start
+// at the same time, this spreads their facts faster than gossip does.
 func (r *rounds) settle(ctx context.Context) {
 	if r.settled || len(r.mesh.Peers().Alive) == 0 {
 		return

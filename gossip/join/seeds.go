@@ -33,8 +33,8 @@ const (
 	lookupTimeout = 10 * time.Second
 )
 
-// Seed is a configured peer: text as it is written, and exactly one of the other
-// fields.
+// Seed is a configured peer. It holds the text from the configuration, and one of an address, a
+// host name with a port, an SRV name and a command.
 type Seed struct {
 	text    string
 	address netip.AddrPort

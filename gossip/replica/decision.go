@@ -12,7 +12,7 @@ import (
 	"github.com/kuberelay/kuberelay/gossip/wire"
 )
 
-// Target is what a decision is about. ID is raw.
+// Target is what a decision is about. ID holds raw bytes, not hexadecimal digits.
 type Target struct {
 	Kind wire.Decision_Kind
 	ID   string
@@ -21,7 +21,7 @@ type Target struct {
 // TargetOf returns what d is about.
 func TargetOf(d *wire.Decision) Target { return Target{d.GetKind(), string(d.GetTarget())} }
 
-// Decide takes an operator's decision, from this node or another.
+// Decide merges an operator's decision, from this node or another.
 func (r *Replica) Decide(d *wire.Decision, now time.Time) Result {
 	r.Count(d.GetCounter())
 	target := TargetOf(d)
@@ -40,7 +40,7 @@ func (r *Replica) Decide(d *wire.Decision, now time.Time) Result {
 	return Changed
 }
 
-// compareDecisions orders those about one target.
+// compareDecisions orders two decisions about the same target.
 func compareDecisions(a, b *wire.Decision) int {
 	return cmp.Or(
 		cmp.Compare(a.GetCounter(), b.GetCounter()), cmp.Compare(step(a), step(b)),
@@ -48,9 +48,10 @@ func compareDecisions(a, b *wire.Decision) int {
 	)
 }
 
-// step is how far a request for a grant has come: all decisions about one request have the
-// same counter. Its end outranks the grant, and that outranks all that waits for approvals,
-// no matter which node had heard of which. A revocation or drain outranks a withdrawal.
+// step ranks decisions that have the same counter. All decisions about one request for a grant do:
+// an ended grant outranks a granted one, which outranks a pending one, whatever each node had heard
+// when it decided. A pending request ranks by its number of approvals. A revocation or a drain
+// outranks a withdrawal.
 func step(d *wire.Decision) int {
 	v, err := d.Verdict()
 	switch grant := d.GetKind() == wire.Decision_GRANT; {
@@ -75,10 +76,10 @@ func (r *Replica) Counter() uint64 { return r.counter }
 // outrank it at nodes that still know it.
 func (r *Replica) Count(counter uint64) { r.counter = max(r.counter, counter) }
 
-// Decision returns the one that wins about target, or nil.
+// Decision returns the winning decision about target, or nil.
 func (r *Replica) Decision(target Target) *wire.Decision { return r.decisions[target] }
 
-// Decisions returns those that win, ordered by target.
+// Decisions returns the winning decision about each target, ordered by target.
 func (r *Replica) Decisions() []*wire.Decision {
 	return slices.SortedFunc(maps.Values(r.decisions), func(a, b *wire.Decision) int {
 		return cmp.Or(cmp.Compare(a.GetKind(), b.GetKind()), bytes.Compare(a.GetTarget(), b.GetTarget()))

@@ -11,20 +11,20 @@ const (
 	// KeepWithdrawn is how long a withdrawn decision is remembered, so that a
 	// node that was away for less than that does not bring it back.
 	KeepWithdrawn = 7 * 24 * time.Hour
-	// keepEnded is how long a decision outlives its end, so that nodes whose
-	// clocks differ by less do not hand it to each other forever.
+	// keepEnded is how long a decision is remembered after its end. Without this margin, nodes
+	// whose clocks differ would keep sending the decision to each other.
 	keepEnded = 24 * time.Hour
 )
 
-// Over reports whether no node needs to know about d any more: it is forgotten,
-// and not accepted from peers.
+// Over reports whether d is so old that no node needs it. Such a decision is forgotten, and is not
+// accepted from peers.
 //
-// That depends on the times in d, not on when d came here: otherwise each node
-// that restarts or joins would begin to count anew, and the nodes would hand d to
-// each other forever. If the clock of the node that withdrew it was wrong, it is
-// remembered for that much less or more. A node whose own clock is wrong forgets
-// it that much earlier or later than its peers, which do not bring it back. What
-// a node withdraws whose clock is a week behind is withdrawn on that node alone.
+// The result depends on the times in d, not on when d arrived. Otherwise each node that restarts or
+// joins would start counting again, and the nodes would pass d to each other forever. So wrong
+// clocks matter. If the withdrawing node's clock is wrong, all nodes remember d for that much
+// longer or shorter; if it is a week behind, the withdrawal has no effect on other nodes. If
+// another node's clock is wrong, that node forgets d earlier or later than its peers, which do not
+// bring d back.
 func Over(d *wire.Decision, now time.Time) bool {
 	v, err := d.Verdict()
 	return err != nil || ended(v, now.Add(-keepEnded)) || !v.GetOn() && now.Sub(wire.Time(v.GetAtMs())) >= KeepWithdrawn
@@ -35,9 +35,9 @@ func ended(v *wire.Verdict, now time.Time) bool {
 	return !until.IsZero() && !now.Before(until)
 }
 
-// Expire forgets the facts of nodes that are gone, once both the facts and the
-// node's end are ttl ago, and decisions that are over. presence says whether a
-// node is alive and, if not, since when.
+// Expire forgets the decisions that are [Over], and the facts of nodes that are gone. A fact is
+// kept until ttl has passed both since it arrived and since its node went. presence reports whether
+// a node is alive and, if not, since when.
 func (r *Replica) Expire(now time.Time, ttl time.Duration, presence func(node string) (gone time.Time, alive bool)) {
 	for node, known := range r.runs {
 		gone, alive := presence(node)

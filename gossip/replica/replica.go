@@ -14,8 +14,8 @@ import (
 // Bounds on what a replica keeps.
 const (
 	MaxNodes = 256
-	// MaxUpstreams is how many upstreams one node may observe: its particulars
-	// and its beacon are facts, too.
+	// MaxUpstreams is how many upstreams one node may observe. It leaves room for two more facts:
+	// the node's particulars and its beacon.
 	MaxUpstreams = wire.MaxFacts - 2
 )
 
@@ -64,7 +64,7 @@ const (
 	Full                  // there is no room for it
 )
 
-// Begin starts a new run of node, without facts. That is for the node itself.
+// Begin starts a new run of node, without facts. A node calls it only for itself.
 func (r *Replica) Begin(node string, epoch uint64) {
 	r.runs[node] = &run{epoch, map[Subject]held{}}
 }
@@ -97,8 +97,8 @@ func (r *Replica) Merge(node string, epoch uint64, f *wire.Fact, now time.Time) 
 	return Changed
 }
 
-// Compare orders two facts about one subject. Two that differ only in their
-// bodies come from two nodes with one name; even then all nodes choose the same.
+// Compare orders two facts about one subject. Facts that differ only in their bodies come from two
+// nodes with the same name. Comparing the bodies makes all nodes choose the same fact even then.
 func Compare(a, b *wire.Fact) int {
 	return cmp.Or(cmp.Compare(a.GetSeq(), b.GetSeq()), bytes.Compare(a.GetBody(), b.GetBody()))
 }
@@ -138,9 +138,9 @@ func (r *Replica) Len() (facts, decisions int) {
 	return facts, len(r.decisions)
 }
 
-// Message returns the decisions and the facts of the nodes for which include is
-// true. What does not fit into [wire.MaxState] bytes is left out: then complete is
-// false. The facts of the node first come first, so they are never left out.
+// Message returns all decisions, and the facts of the nodes for which include is true. It leaves
+// out what does not fit into [wire.MaxState] bytes, and complete is then false. The facts of the
+// node named first are at the beginning, so they are never left out.
 func (r *Replica) Message(first string, include func(node string) bool) (m *wire.Message, complete bool) {
 	m, complete = &wire.Message{Decisions: r.Decisions()}, true
 	size := wire.Size(m)

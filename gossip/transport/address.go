@@ -25,9 +25,9 @@ type Resolver interface {
 // errNoAddress is returned while the host's network is not up yet.
 var errNoAddress = errors.New("this host has no address that another host could reach: specify one")
 
-// MayPass reports whether what keeps a node from listening may end by itself: a
-// name cannot be resolved, an address is not assigned yet, a port is in use. An
-// invalid or ambiguous configuration does not.
+// MayPass reports whether an error that keeps a node from listening may be temporary, as when a
+// name cannot be resolved, an address is not assigned yet, or a port is in use. It is false for an
+// invalid or ambiguous configuration.
 func MayPass(err error) bool {
 	if _, ok := errors.AsType[*net.DNSError](err); ok || errors.Is(err, errNoAddress) || errors.Is(err, context.DeadlineExceeded) {
 		return true
@@ -36,11 +36,11 @@ func MayPass(err error) bool {
 	return ok && neterr.Of(err) != neterr.Denied
 }
 
-// Resolve decides where to listen and what to advertise, from the fields
-// bindAddress and advertiseAddress, each of which may be empty. host lists the
-// addresses of this host; nil is [HostCandidates]. An ambiguous configuration is an
-// error that lists the choices: a wrong guess makes a node that others hear of and
-// cannot reach (alertmanager#1434, consul#1959).
+// Resolve decides where to listen and what to advertise, from the fields bindAddress and
+// advertiseAddress, each of which may be empty. host lists the addresses of this host, and defaults
+// to [HostCandidates]. An ambiguous configuration is an error that lists the choices, because after
+// a wrong guess the peers would hear of the node but could not reach it (alertmanager#1434,
+// consul#1959).
 func Resolve(ctx context.Context, bind, advertise string, resolver Resolver, host func() ([]Candidate, error)) (Addresses, error) {
 	if host == nil {
 		host = HostCandidates
@@ -119,8 +119,8 @@ func resolveOne(ctx context.Context, text string, resolver Resolver) (netip.Addr
 	return netip.AddrPort{}, fmt.Errorf("%s has %d addresses: specify one of %s", host, len(found), strings.Join(ips, ", "))
 }
 
-// Include reports whether address leads to the node that has a: it is the
-// advertised one or, if the node listens on every address, another of the host's.
+// Include reports whether address leads to the node itself. That is true of the advertised address
+// and, if the node listens on all addresses, of every address of the host.
 func (a Addresses) Include(address netip.AddrPort) bool {
 	if address == a.Advertise {
 		return true

@@ -22,9 +22,9 @@ type stream struct {
 	closed func()
 }
 
-// ErrSilent is returned for a connection that ends before anything came: from
-// kuberelay doctor, a port check, or a peer that has given up. memberlist would
-// take the missing label for another mesh's.
+// ErrSilent is returned for a connection that ends before its first byte, such as one from
+// kuberelay doctor, a port check, or a peer that has given up. Given io.EOF, memberlist would
+// report the missing label as that of another mesh.
 var ErrSilent = errors.New("closed before a byte came")
 
 // Read implements [net.Conn].

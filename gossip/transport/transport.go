@@ -13,9 +13,8 @@ import (
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
-// Bounds on what unauthenticated senders can make this node hold: memberlist
-// reads up to 20 MiB from a connection before it finds that it cannot decrypt
-// them.
+// These limits bound the memory that unauthenticated senders can make this node use. memberlist
+// reads up to 20 MiB from a connection before it finds that it cannot decrypt the data.
 const (
 	maxPacket         = 1500
 	maxStream         = 4 << 20 // bytes read from one connection
@@ -40,7 +39,7 @@ const (
 	RefusedStreams   Refusal = "streams"   // too many connections are open
 )
 
-// Meter counts what comes and goes.
+// Meter counts the traffic of a transport.
 type Meter interface {
 	// CountBytes gets what was "sent" or "received", by UDP or TCP.
 	CountBytes(direction, protocol string, bytes int)
@@ -57,7 +56,7 @@ type Transport struct {
 	tcp       *net.TCPListener
 	udp       *net.UDPConn
 	addresses Addresses
-	from      net.Addr // of connections to others: the bound address, which their lists have
+	from      net.Addr // the source of outgoing connections: the bound address, which the peers' allow lists contain
 	allowed   *AllowList
 	meter     Meter
 
@@ -79,9 +78,9 @@ var (
 	receiving = guard.At("gossip packets")
 )
 
-// Listen opens a TCP and a UDP socket on a.Bind, with the same port. If that port
-// is 0, any free one is taken; then a.Advertise's may be 0, too, and becomes that
-// one. [Transport.Shutdown] ends it.
+// Listen opens a TCP and a UDP socket on a.Bind, with the same port. If that port is 0, Listen
+// takes any free port, which also replaces a port of 0 in a.Advertise. [Transport.Shutdown] closes
+// the sockets.
 func Listen(ctx context.Context, a Addresses, allowed *AllowList, meter Meter) (*Transport, error) {
 	t := &Transport{
 		addresses: a, allowed: allowed, meter: meter,

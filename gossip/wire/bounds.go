@@ -9,8 +9,9 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
-// Bounds on what a message may hold. A packet of memberlist has 1400 bytes, less
-// 45 of its own and the mesh's label; a longer message could never be sent.
+// Bounds on what a message may hold. A packet of memberlist has 1400 bytes, of which memberlist
+// uses 45 and the mesh's label some more. A message that is longer than the rest could never be
+// sent.
 const (
 	MaxLabel   = 32
 	MaxMessage = 1366 - 2 - MaxLabel // bytes of a message with one fact or decision
@@ -24,13 +25,13 @@ const (
 	MaxAddress = 256
 	MaxKeys    = 8
 	MaxURL     = 384
-	// MaxRelayAddress is what the other particulars leave of a body.
+	// MaxRelayAddress is the room that remains in a body beside the other particulars.
 	MaxRelayAddress = 128
 	// MaxApprovedBy is for the names of five operators.
 	MaxApprovedBy = 160
-	// MaxAddresses is what the name of a removed node leaves of a body.
+	// MaxAddresses is the room that remains in a body beside the name of a removed node.
 	MaxAddresses = 480
-	MaxSequence  = 1 << 62 // for epochs, sequences and counters: nobody has counted that far
+	MaxSequence  = 1 << 62 // for epochs, sequences and counters, which never get that high in normal use
 
 	MaxRecords   = 512
 	MaxFacts     = 1024 // of one node
@@ -43,7 +44,7 @@ const (
 
 	// MaxMoves fit into one packet, if no attempt exceeds MaxCount.
 	MaxMoves = 64
-	// MaxSections is the most that a configuration may have.
+	// MaxSections is the most sections that a configuration may have.
 	MaxSections = 32
 
 	maxBody = 640
@@ -53,7 +54,7 @@ const (
 	IDBytes = 8
 )
 
-// elements are the most that a repeated field may have.
+// elements has the most elements that each repeated field may have.
 var elements = map[protoreflect.FullName]int{
 	"kuberelay.gossip.Message.records":        MaxRecords,
 	"kuberelay.gossip.Message.decisions":      MaxDecisions,
@@ -70,9 +71,9 @@ var wireTypes = map[protoreflect.Kind]protowire.Type{
 	protoreflect.StringKind: protowire.BytesType, protoreflect.BytesKind: protowire.BytesType, protoreflect.MessageKind: protowire.BytesType,
 }
 
-// checkFields refuses what [proto.Unmarshal] accepts: more elements than a
-// repeated field may have, which could fill the memory; a field of the wrong
-// wire type, which it would ignore; and groups, which nobody sends.
+// checkFields refuses three things that [proto.Unmarshal] would accept: too many elements in a
+// repeated field, which could fill the memory; a field of the wrong wire type, which it would
+// ignore; and groups, which no peer sends.
 func checkFields(raw []byte, message protoreflect.MessageDescriptor) error {
 	var counts map[protowire.Number]int
 	for len(raw) > 0 {

@@ -12,7 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// CheckName returns an error unless name can be a node's.
+// CheckName returns an error unless name is a valid node name.
 func CheckName(name string) error {
 	if len(name) == 0 || len(name) > MaxName {
 		return fmt.Errorf("%q: want 1 to %d characters", name, MaxName)
@@ -115,11 +115,12 @@ func (x *Decision) Verdict() (*Verdict, error) {
 	})
 }
 
-// maxWantedMs is a year: longer ones are not rights for a time, and would overflow.
+// maxWantedMs is a year. A longer grant is hardly temporary, and a much longer one would overflow a
+// [time.Duration].
 const maxWantedMs = 365 * 24 * 60 * 60 * 1000
 
-// Fit shortens the reason until the verdict fits into a decision, and returns it. All
-// other fields together do.
+// Fit shortens the reason until the verdict fits into a decision, and returns the verdict. The
+// other fields always fit.
 func (x *Verdict) Fit() *Verdict {
 	if over := proto.Size(x) - maxBody; over > 0 {
 		x.Reason = Cut(x.Reason, len(x.Reason)-over)

@@ -119,11 +119,11 @@ func (i Impersonation) header() header.User {
 	return header.User{User: i.User, UID: i.UID, Groups: i.Groups, Extra: i.Extra}
 }
 
-// As returns the headers that impersonate the user, with {person} as it is; nil if there
-// is none.
+// As returns the headers that impersonate the user, without replacing {person}. It returns nil if
+// no user is set.
 func (i Impersonation) As() (*header.As, error) { return header.NewAs(i.header()) }
 
-// Template returns what makes the user of each person.
+// Template returns the template from which each person's user is made.
 func (i Impersonation) Template() *header.Template {
 	t := &header.Template{User: i.header()}
 	if i.GroupsFrom != nil {

@@ -13,7 +13,7 @@ import (
 
 // CredentialOptions are the inputs of [OpenCredential].
 type CredentialOptions struct {
-	// Config is the credential, valid as [CredentialConfig.Validate] says.
+	// Config describes the credential. It must pass [CredentialConfig.Validate].
 	Config CredentialConfig
 	// Log gets one line for each change and each problem. nil: nothing is logged.
 	Log *zap.Logger
@@ -27,16 +27,17 @@ type CredentialOptions struct {
 	Post source.Post
 }
 
-// daemonLeeway is how long before its expiry, at most, a fetched credential is no longer used
-// in a daemon.
+// daemonLeeway is how early a daemon stops using a fetched credential: at most this long before the
+// credential expires.
 const daemonLeeway = 30 * time.Second
 
-// Credential is a credential of the configuration that is kept fresh: its files are read again
-// when they change, and what is fetched is fetched when it is first needed and again before it
-// expires. It fails closed: no lease is returned after its own expiry, in the last 30 s (or
-// tenth of the lifetime) of one that can be fetched, or later than 60 s after its files
-// vanished. Its leases belong to no [Endpoint]: [Lease.TLSIdentity] identifies the connections
-// on which they are used. Its methods may be called from any goroutine.
+// Credential is a configured credential that is kept fresh. Its files are read again when they
+// change. If it comes from a plugin or a server, it is fetched when it is first needed, and again
+// before it expires. It fails closed: no lease is returned after the credential has expired, or
+// more than 60 s after its files have vanished. A fetched credential is also not used in its last
+// 30 s, or in the last tenth of its lifetime if that is shorter. Its leases belong to no
+// [Endpoint]; [Lease.TLSIdentity] identifies the connections on which they are used. Its methods
+// may be called from any goroutine.
 type Credential struct{ keeper *keeper }
 
 // OpenCredential reads the credential's files and checks them. It contacts nobody and runs no
@@ -75,9 +76,9 @@ func OpenCredential(o CredentialOptions) (*Credential, error) {
 	return &Credential{keeper: k}, nil
 }
 
-// Lease returns the lease to use now, as [Kubeconfig.Lease] does: at the cost of an atomic load
-// while it is valid, else after one fetch for all callers, each of which waits as long as its
-// own ctx allows. The error is an [*UnavailableError].
+// Lease returns the lease to use now, as [Kubeconfig.Lease] does. While the lease is valid, that
+// costs one atomic load. Otherwise all callers share one fetch, and each waits as long as its own
+// ctx allows. The error is an [*UnavailableError].
 func (c *Credential) Lease(ctx context.Context) (*Lease, error) { return c.keeper.Lease(ctx) }
 
 // Refused reports that an upstream answered 401 to a request with l, and returns a lease with
@@ -87,9 +88,9 @@ func (c *Credential) Refused(ctx context.Context, l *Lease) (*Lease, error) {
 	return c.keeper.Refused(ctx, l)
 }
 
-// Run reads the files again when they change, until ctx ends, and then closes c. It returns
-// nil. Without it a credential is still fetched and renewed, but files are read again only
-// after an upstream has refused the credential.
+// Run reads the files again whenever they change. When ctx ends, Run closes c and returns nil.
+// Without Run, the credential is still fetched and renewed, but its files are read again only after
+// an upstream has refused it.
 func (c *Credential) Run(ctx context.Context) error { return c.keeper.Run(ctx) }
 
 // Drop forgets the fetched credential and any fetch in progress: the next [Credential.Lease]
@@ -103,14 +104,14 @@ func (c *Credential) Drop() {
 			return
 		}
 		next := *k.loaded
-		next.source = &sourceState{Source: s.Source} // A fetch in progress ends in the old one.
+		next.source = &sourceState{Source: s.Source} // A fetch in progress stores its result in the old state.
 		k.loaded = &next
 	})
 	k.notify()
 }
 
-// Close stops a fetch in progress and waits for its end. After that a lease that is still valid
-// is returned, and a new one is not fetched.
+// Close stops a fetch in progress and waits for it to end. Afterwards, Lease still returns a valid
+// lease, but fetches no new one.
 func (c *Credential) Close() { c.keeper.Close() }
 
 // UnavailableError is returned if a credential cannot be obtained. Its text is for the log, not

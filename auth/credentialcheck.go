@@ -32,8 +32,8 @@ func (e *ConfigError) Error() string {
 
 func (e *ConfigError) Unwrap() error { return e.Err }
 
-// Validate returns all problems of c, each a [*ConfigError], joined with [errors.Join], or nil.
-// It reads no file, and does not check that what c refers to exists.
+// Validate returns a [*ConfigError] for each problem of c, joined with [errors.Join]. It reads no
+// file, and does not check that the files and names in c exist.
 func (c CredentialConfig) Validate() error {
 	var errs []error
 	problem := func(field, format string, args ...any) {

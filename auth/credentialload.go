@@ -4,7 +4,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth/source"
 )
 
-// mainFiles are the files that loading begins with, see [keeperOptions.files].
+// mainFiles returns the files at which loading starts: see [keeperOptions.files].
 func (c *CredentialConfig) mainFiles() []string {
 	if c.Kubeconfig != nil {
 		return []string{c.Kubeconfig.Path}
@@ -44,8 +44,8 @@ func (c *CredentialConfig) user(post source.Post) (*source.User, error) {
 	}
 }
 
-// Files returns the files of c that hold a secret: those that c names and, as far as it
-// can be read, those that its kubeconfig's user names.
+// Files returns the files of c that hold a secret. For a kubeconfig that can be read, these include
+// the files that its user refers to.
 func (c CredentialConfig) Files() []string {
 	switch {
 	case c.TokenFile != "":

@@ -17,9 +17,9 @@ import (
 // Endpoint says how to connect to the cluster: it is an immutable snapshot of the
 // kubeconfig's cluster and of the user's client certificate.
 type Endpoint struct {
-	// Origin is the same only for kubeconfigs that surely lead to the same cluster: by
-	// the same URL and egress proxy to a server that proves the same name with the same
-	// authority. A cluster that was made anew may have the address of the old one.
+	// Origin is equal for two kubeconfigs only if they certainly lead to the same cluster: they
+	// have the same URL, egress proxy, server name and certificate authority. The address alone is
+	// not enough, because a new cluster may have the address of an old one.
 	Origin string
 	// Generation grows with every change of the other fields, from 1.
 	Generation uint64
@@ -31,8 +31,8 @@ type Endpoint struct {
 	// ServerName is empty unless the kubeconfig has a tls-server-name. It is shared:
 	// clone it before changing it.
 	TLS *tls.Config
-	// Authority are the certificates, in PEM, with which the server is verified; empty:
-	// the system's. It is shared and must not be changed.
+	// Authority holds the certificates, in PEM, that verify the server. If it is empty, the
+	// system's are used. It is shared and must not be changed.
 	Authority []byte
 	// Proxy is the kubeconfig's proxy-url, else HTTPS_PROXY and NO_PROXY of the
 	// environment, with CIDRs in NO_PROXY. It returns nil for a direct
@@ -79,8 +79,8 @@ func newEndpoint(c *rest.Config, certificate *tls.Certificate, userAgent string)
 	return e, nil
 }
 
-// clientTLS is client-go's TLS configuration without its own handling of client
-// certificates: that would run an exec plugin inside a handshake, and poll
+// clientTLS returns client-go's TLS configuration, without client-go's handling of client
+// certificates. That handling would run an exec plugin inside a handshake, and would poll
 // certificate files only every five minutes.
 func clientTLS(c *rest.Config, certificate *tls.Certificate) (*tls.Config, error) {
 	verify := rest.TLSClientConfig{
@@ -98,8 +98,8 @@ func clientTLS(c *rest.Config, certificate *tls.Certificate) (*tls.Config, error
 		t = &tls.Config{MinVersion: tls.VersionTLS12} // a public CA: the system's roots
 	}
 	if certificate != nil {
-		// A callback, as in client-go: Certificates would be withheld from a
-		// server whose list of accepted CAs does not name the issuer.
+		// This is a callback, as in client-go. With the field Certificates, crypto/tls would send
+		// no certificate to a server whose list of accepted CAs lacks the issuer.
 		t.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
 			return certificate, nil
 		}

@@ -22,10 +22,9 @@ const pollInterval = time.Second
 
 var watching = guard.At("credential files")
 
-// keeper keeps the credential of one user fresh: it reads the files again when
-// they change, fetches from a plugin or an API server what is fetched, and
-// publishes each state as a [Lease]. [Kubeconfig] and [Credential] are built
-// around one.
+// keeper keeps the credential of one user fresh. It reads the files again when they change, fetches
+// the credential if it comes from a plugin or an API server, and publishes each state as a [Lease].
+// [Kubeconfig] and [Credential] each have one keeper.
 type keeper struct {
 	keeperOptions
 
@@ -35,43 +34,43 @@ type keeper struct {
 	cancel context.CancelFunc
 	calls  sync.WaitGroup // goroutines that fetch
 
-	reloading chan struct{}   // full while files are read, for up to a second; before mu
+	reloading chan struct{}   // a lock, held for up to a second while files are read; taken before mu
 	seen      filestate.State // guarded by reloading: the files of the last good load
 	trouble   string          // guarded by reloading: why they cannot be read now
 	withheld  bool            // guarded by reloading: the last load ended with a [withheldError]
 
 	mu           sync.Mutex // guards what follows
-	due          []func()   // calls of hooks and listeners, in order
-	calling      bool       // one goroutine makes them, for all
+	due          []func()   // the queued calls of hooks and listeners, in order
+	calling      bool       // a goroutine is making one of these calls
 	loaded       *loaded
 	generation   uint64    // of the published lease
 	missingSince time.Time // when the files were first missing; zero: they are there
 	refusal      *call     // a refresh forced by a refused lease, in progress
-	nextRefusal  time.Time // none before
-	expiry       time.Time // that onExpiry last got
+	nextRefusal  time.Time // the earliest time for the next forced refresh
+	expiry       time.Time // the time that was last passed to onExpiry
 	closed       bool
 }
 
-// keeperOptions are what a keeper is made from. None is nil.
+// keeperOptions configure a keeper. No field may be nil.
 type keeperOptions struct {
 	name      string // of the credential, for errors, logs and hooks
 	subject   string // what the files are, for logs: "kubeconfig"
 	load      func() (*loaded, error)
-	files     func() []string // those that load begins with
+	files     func() []string // the files at which load starts
 	log       *zap.Logger
 	onRefresh func(credential, result string)
 	onExpiry  func(credential string, t time.Time)
 	rules     keeperRules
-	// connect publishes the endpoint of l, and returns its generation and a function to
-	// be called, with no lock held, once the lease is published, too. mu is held.
+	// connect is called under mu. It publishes the endpoint of l, and returns its generation.
+	// announce is called without a lock, after the lease has also been published.
 	connect func(l *loaded) (generation uint64, announce func())
 }
 
 // keeperRules are the ways in which a daemon is stricter than an interactive process.
 type keeperRules struct {
 	maxBackoff time.Duration // between two fetches that fail
-	// leeway is how long before its expiry, at most, a fetched credential is no longer
-	// used; zero: as its source decides.
+	// leeway is how early a fetched credential goes out of use: at most this long before it
+	// expires. If it is zero, the source decides.
 	leeway time.Duration
 	// failClosed stops using a credential at its own expiry, and once its files have been
 	// missing for the grace time.
@@ -81,7 +80,7 @@ type keeperRules struct {
 	trusted bool
 }
 
-// newKeeper loads for the first time.
+// newKeeper returns a keeper that has read its files once.
 func newKeeper(o keeperOptions) (*keeper, error) {
 	k := &keeper{keeperOptions: o, reloading: make(chan struct{}, 1)}
 	k.ctx, k.cancel = context.WithCancel(context.Background())
@@ -96,9 +95,9 @@ func newKeeper(o keeperOptions) (*keeper, error) {
 	return k, nil
 }
 
-// Run re-reads the files when they change, until ctx ends, and then closes k.
-// It returns nil. Without it a credential is still fetched and renewed, but
-// files are re-read only when an upstream refused what they gave.
+// Run reads the files again whenever they change. When ctx ends, Run closes k and returns nil.
+// Without Run, the credential is still fetched and renewed, but its files are read again only after
+// an upstream has refused it.
 func (k *keeper) Run(ctx context.Context) error {
 	defer k.Close()
 	ticker := time.NewTicker(pollInterval)
@@ -113,8 +112,8 @@ func (k *keeper) Run(ctx context.Context) error {
 	}
 }
 
-// Close stops a running plugin and waits for its end. After that a lease that is still valid
-// is returned, and a new one is not fetched.
+// Close stops a running plugin and waits for it to end. Afterwards, Lease still returns a valid
+// lease, but fetches no new one.
 func (k *keeper) Close() {
 	k.mu.Lock()
 	k.closed = true
@@ -123,9 +122,9 @@ func (k *keeper) Close() {
 	k.calls.Wait()
 }
 
-// publish applies change, with mu held, and publishes the resulting endpoint and lease: the
-// lease second, so that anyone who sees the new lease finds the new endpoint. The caller
-// calls [keeper.notify] once it holds no lock.
+// publish runs change under mu, and then publishes the resulting endpoint and lease. The lease
+// comes second, so that anyone who sees the new lease also finds the new endpoint. The caller has
+// to call [keeper.notify] once it holds no lock.
 func (k *keeper) publish(change func()) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -140,16 +139,16 @@ func (k *keeper) publish(change func()) {
 	}
 }
 
-// refreshed has onRefresh called by the next notify.
+// refreshed queues a call of onRefresh, which [keeper.notify] runs.
 func (k *keeper) refreshed(result string) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.due = append(k.due, func() { k.onRefresh(k.name, result) })
 }
 
-// notify calls the hooks and listeners that are due, one at a time and in order. They may
-// take any lock: the caller holds none. If another goroutine is doing that, it continues with
-// the added calls.
+// notify runs the queued calls of hooks and listeners, one at a time and in order. The caller must
+// hold no lock, because they may take any. If another goroutine is already running the queue,
+// notify leaves the new calls to that goroutine.
 func (k *keeper) notify() {
 	for k.notifyNext() {
 	}
@@ -174,8 +173,8 @@ func (k *keeper) notifyNext() bool {
 	return true
 }
 
-// nextLease returns the lease to publish (nil: fetch first) and its expiry. mu is
-// held.
+// nextLease returns the lease to publish, and its expiry. The lease is nil if the credential has
+// yet to be fetched. The caller holds mu.
 func (k *keeper) nextLease(endpoint uint64) (*Lease, time.Time) {
 	c := k.loaded.source.credential
 	if c == nil {

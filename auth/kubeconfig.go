@@ -18,8 +18,8 @@ type KubeconfigOptions struct {
 	// must not cache it, as a deferred client-go loader does: make a new loader in each
 	// call. The wrappers, dialer and rate limits of the result are not used.
 	Load func() (*rest.Config, error)
-	// Files returns the kubeconfig files, to be watched. The CA, certificate, key and token
-	// files that they name are watched in any case. nil: none.
+	// Files returns the kubeconfig files to watch, and may be nil. The CA, certificate, key and
+	// token files that they refer to are always watched.
 	Files func() []string
 	// Log gets one line for each change and each problem. nil: nothing is logged.
 	Log *zap.Logger
@@ -39,8 +39,8 @@ type KubeconfigOptions struct {
 	OnExpiry func(credential string, t time.Time)
 }
 
-// Kubeconfig is the user and the cluster of one kubeconfig, live. Its methods
-// may be called from any goroutine.
+// Kubeconfig provides the user and the cluster of one kubeconfig, and follows changes of its files.
+// Its methods may be called from any goroutine.
 type Kubeconfig struct {
 	*keeper
 
@@ -48,13 +48,13 @@ type Kubeconfig struct {
 
 	// Guarded by keeper.mu.
 	connection source.Identity // of the published endpoint
-	endpoints  uint64          // its generation
+	endpoints  uint64          // the generation of the published endpoint
 	listeners  []func(*Endpoint)
 }
 
-// OpenKubeconfig loads the kubeconfig and checks it and the files that it names. It contacts
-// nobody and runs no plugin. Errors are clientcmd's own, or name the part of the kubeconfig;
-// [*ServerURLError] for the server.
+// OpenKubeconfig loads the kubeconfig, and checks it and the files that it refers to. It contacts
+// nobody and runs no plugin. An error either comes from clientcmd, or names the faulty part of the
+// kubeconfig. An invalid server is a [*ServerURLError].
 func OpenKubeconfig(o KubeconfigOptions) (*Kubeconfig, error) {
 	if o.Load == nil {
 		return nil, errors.New("auth: KubeconfigOptions.Load is missing")
@@ -96,20 +96,20 @@ func OpenKubeconfig(o KubeconfigOptions) (*Kubeconfig, error) {
 // Endpoint returns how connections are to be made now.
 func (k *Kubeconfig) Endpoint() *Endpoint { return k.endpoint.Load() }
 
-// OnChange registers f, which is called with each new Endpoint: connections made with the old
-// one are to be drained. Calls are made one at a time and in order of [Endpoint.Generation];
-// f must not call Lease, Refused or Close. It is not called for the current endpoint:
-// register first, then call [Kubeconfig.Endpoint].
+// OnChange registers f to be called with each new Endpoint, so that connections made with the old
+// one can be drained. Calls are made one at a time, in the order of [Endpoint.Generation]. f must
+// not call Lease, Refused or Close. f is not called for the current endpoint, so register it first,
+// and then call [Kubeconfig.Endpoint].
 func (k *Kubeconfig) OnChange(f func(*Endpoint)) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.listeners = append(k.listeners, f)
 }
 
-// connect publishes the endpoint of l, unless it is the current one, and returns its
-// generation and a function that calls the listeners. The keeper's mu is held.
+// connect publishes the endpoint of l if it differs from the current one. It returns the endpoint's
+// generation, and a function that calls the listeners. The caller holds keeper.mu.
 func (k *Kubeconfig) connect(l *loaded) (uint64, func()) {
-	var plugin *tls.Certificate // that an exec plugin returned
+	var plugin *tls.Certificate // the certificate that an exec plugin has returned, if any
 	if c := l.source.credential; c != nil {
 		plugin = c.Certificate
 	}

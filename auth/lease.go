@@ -14,8 +14,8 @@ import (
 // Lease is one generation of a credential. It is immutable, and prints nothing of the
 // credential.
 type Lease struct {
-	// header is a func because fmt, when it prints a struct around a lease with an
-	// unsuitable verb, follows a pointer to the credential.
+	// header is a func to hide the credential from fmt. If it were a pointer, fmt could follow it
+	// while it prints an enclosing struct with an unsuitable verb.
 	header             func() *header.Credential
 	identity           source.Identity
 	generation         uint64
@@ -46,7 +46,8 @@ func identifyTLS(c *tls.Certificate) TLSIdentity {
 // noCredential is what a nil lease carries.
 var noCredential header.Credential
 
-// Header returns what requests carry of the credential; for a nil lease, nothing.
+// Header returns the part of the credential that goes into request headers. It is empty for a nil
+// lease.
 func (l *Lease) Header() *header.Credential {
 	if l == nil || l.header == nil {
 		return &noCredential
@@ -58,12 +59,11 @@ func (l *Lease) Header() *header.Credential {
 // none (client certificate, anonymous).
 func (l *Lease) Authorization() secret.String { return l.Header().Authorization() }
 
-// As returns the user as whom requests are made (--as and related flags); nil: the
-// credential's own. Keys of extras are as the API server reads them, in lower case.
+// As returns the user to impersonate (--as and related flags), or nil if there is none. Keys of
+// extras are in lower case, as the API server reads them.
 func (l *Lease) As() *header.As { return l.Header().As() }
 
-// Generation counts the leases of a credential: one with another generation is another
-// lease.
+// Generation numbers the leases of a credential. Each new lease has a higher one.
 func (l *Lease) Generation() uint64 { return l.generation }
 
 // EndpointGeneration is the [Endpoint.Generation] that this lease belongs to. It must not be
@@ -78,8 +78,8 @@ func (l *Lease) Certificate() *tls.Certificate { return l.certificate }
 // TLSIdentity identifies the connections on which this lease may be used.
 func (l *Lease) TLSIdentity() TLSIdentity { return l.tlsIdentity }
 
-// Confidential reports whether a part of the lease must not be sent in clear text: to an
-// http:// server it would be left out, and the request would be anonymous.
+// Confidential reports whether a part of the lease must not be sent in clear text. A request to an
+// http:// server would lack that part, and be anonymous.
 func (l *Lease) Confidential() bool { return l.Header().Confidential() }
 
 // Bound returns the only cluster for which the lease was obtained, if there is one.

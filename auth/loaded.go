@@ -16,9 +16,9 @@ import (
 
 // loaded is a credential as it was last read, with its endpoint if it is a [Kubeconfig]'s.
 type loaded struct {
-	files       []string        // that were read, besides keeperOptions.files
+	files       []string        // the files that were read, besides keeperOptions.files
 	endpoint    *Endpoint       // without a plugin's certificate
-	connection  source.Identity // of everything that connections depend on
+	connection  source.Identity // a digest of everything that connections depend on
 	certificate *tls.Certificate
 	source      *sourceState
 	as          *header.As
@@ -32,7 +32,7 @@ type sourceState struct {
 	credential *source.Credential // nil: not fetched yet
 	call       *call              // a fetch in progress
 	failures   int                // in a row
-	retryAt    time.Time          // no fetch before
+	retryAt    time.Time          // the earliest time for the next fetch
 	err        error              // of the last fetch
 	pause      unattendedPause
 }
@@ -88,8 +88,8 @@ func (l *loaded) identify(c *rest.Config) (origin string, connection source.Iden
 		source.CertificateDER(l.certificate)), nil
 }
 
-// with returns a copy of e of that generation, which presents certificate if
-// that is not nil.
+// with returns a copy of e that has the given generation. If certificate is not nil, the copy
+// presents it.
 func (e *Endpoint) with(generation uint64, certificate *tls.Certificate) *Endpoint {
 	next := *e
 	next.Generation = generation

@@ -15,8 +15,7 @@ import (
 // client-go has no limit.
 const fileGrace = 60 * time.Second
 
-// bounded returns v, limited by the keeper's rules and by the credential's expiry.
-// mu is held.
+// bounded shortens v where the keeper's rules or missing files require it. The caller holds mu.
 func (k *keeper) bounded(v source.Validity, expiry time.Time) source.Validity {
 	v.Expiry = expiry // the certificate may end before the token
 	if k.rules.failClosed || !k.missingSince.IsZero() {
@@ -28,16 +27,16 @@ func (k *keeper) bounded(v source.Validity, expiry time.Time) source.Validity {
 	return v
 }
 
-// withheldError is returned by a load that could read the files, but does not want them used, and
-// has said so itself. The load is repeated at every poll.
+// withheldError is returned by a load that could read the files, but refuses to have them used. The
+// load has reported the reason itself, and is repeated at every poll.
 type withheldError interface {
 	error
 	// Withholds reports whether a token file must not be read again either.
 	Withholds(tokenFile string) bool
 }
 
-// keep leaves the current state in place in spite of err, and limits a credential whose file is
-// missing.
+// keep handles a failed load. The current state stays in use, but only for [fileGrace] if the
+// credential's file is missing.
 func (k *keeper) keep(err error) {
 	withheld, isWithheld := errors.AsType[withheldError](err)
 	if reason := reloadProblem(err); !isWithheld && reason != k.trouble {

@@ -17,8 +17,8 @@ const (
 	firstBackoff  = time.Second
 	maxBackoff    = 10 * time.Second
 	daemonBackoff = time.Minute
-	// refusalInterval is the shortest time between two refreshes forced by an upstream's
-	// 401, so that a refused credential does not become a fork bomb.
+	// refusalInterval is the shortest time between two refreshes that an upstream's 401 forces.
+	// Without it, each refused request would run the plugin.
 	refusalInterval = 5 * time.Second
 )
 
@@ -29,8 +29,8 @@ var (
 	// ErrClosed is returned when a credential would have to be fetched after Close.
 	ErrClosed = errors.New("closed")
 
-	// errExpired makes a fetch fail whose result cannot be used, so that it is not
-	// repeated at once and forever.
+	// errExpired fails a fetch whose result has already expired. Without the pause after a failure,
+	// such a fetch would be repeated in a tight loop.
 	errExpired = errors.New("the returned credential has already expired: check this machine's clock")
 )
 
@@ -42,7 +42,7 @@ var (
 // call is a refresh in progress that any number of requests wait for.
 type call struct {
 	done  chan struct{} // closed at the end
-	err   error         // readable after it
+	err   error         // may be read once done is closed
 	ended bool          // the fetch has returned: it did not panic
 }
 
@@ -56,11 +56,11 @@ func (c *call) wait(ctx context.Context) error {
 	}
 }
 
-// Lease returns the credential to use now. While that is valid, the cost is an atomic load.
-// In the last fifth of its lifetime a renewal is started in the background. If it has
-// expired, or none was fetched yet, Lease fetches one: any number of callers wait for one run
-// of the plugin, each as long as its own ctx allows. After a failure it fails at once until
-// the next run is due. See [Unattended] for callers that no client waits for.
+// Lease returns the credential to use now. While the credential is valid, that costs one atomic
+// load. In the last fifth of its lifetime, a renewal starts in the background. If it has expired,
+// or none was fetched yet, Lease fetches one. All callers then share one run of the plugin, and
+// each waits as long as its own ctx allows. After a failed fetch, Lease fails at once until the
+// next attempt is due. See [Unattended] for callers that no client waits for.
 func (k *keeper) Lease(ctx context.Context) (*Lease, error) {
 	l := k.lease.Load()
 	if l == nil {
@@ -80,7 +80,8 @@ func (k *keeper) Lease(ctx context.Context) (*Lease, error) {
 	return l, nil
 }
 
-// renew starts a fetch, unless there is one or it is too early after a failure.
+// renew starts a fetch in the background, unless one is running or the pause after a failure is not
+// over.
 func (k *keeper) renew(ctx context.Context) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -176,7 +177,8 @@ func (k *keeper) fetch(s *sourceState, c *call) {
 	k.log.Debug("credential fetched", zap.String("source", s.Kind), zap.Duration("took", took), zap.Time("expires", fetched.Validity.Expiry))
 }
 
-// fetched ends a call. It has failed if the fetch panicked.
+// fetched wakes the callers that wait for a fetch. If the fetch has panicked, fetched records it as
+// failed.
 func (k *keeper) fetched(s *sourceState, c *call) {
 	defer close(c.done)
 	if !c.ended {
@@ -195,7 +197,7 @@ func (k *keeper) failed(s *sourceState, c *call, err error, took time.Duration) 
 	first := s.failures == 1
 	k.mu.Unlock()
 	k.onRefresh(k.name, "error")
-	if first && k.ctx.Err() == nil { // in a row: the others have the same reason
+	if first && k.ctx.Err() == nil { // further failures in a row usually have the same reason
 		k.log.Warn("cannot obtain credential", zap.String("source", s.Kind), zap.Duration("took", took), zap.Error(err))
 	}
 }
@@ -205,11 +207,11 @@ func (s *sourceState) resetBackoff() {
 	s.failures, s.retryAt, s.err = 0, time.Time{}, nil
 }
 
-// Refused reports that an upstream answered 401 to a request with l's credential. It returns
-// a lease with another one: at once if there is one already, else after one refresh for all
-// callers (the plugin is run, or the kubeconfig and the token file are read again), at most
-// every 5 s. Each caller waits as long as its own ctx allows. If no newer one can be obtained,
-// the error is [ErrNoNewerCredential] or the reason, and l remains in use.
+// Refused reports that an upstream answered 401 to a request with l, and returns a lease with
+// another credential. If there is none yet, Refused forces a refresh: it reads the kubeconfig and
+// the token file again, and runs the plugin. All callers share that refresh, which happens at most
+// every 5 s, and each waits as long as its own ctx allows. If no newer credential can be obtained,
+// l remains in use, and the error is [ErrNoNewerCredential] or the reason for the failure.
 func (k *keeper) Refused(ctx context.Context, l *Lease) (*Lease, error) {
 	if newer := k.newerThan(l); newer != nil {
 		return newer, nil

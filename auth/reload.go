@@ -14,8 +14,8 @@ import (
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
 )
 
-// reload reads the files again if they have changed or if forced. If any of them cannot be
-// read, nothing changes: the old state stays, with one warning.
+// reload reads the files again if they have changed, or if forced is true. If any of them cannot be
+// read, the old state stays in use, and one warning is logged.
 func (k *keeper) reload(ctx context.Context, forced bool) {
 	defer k.notify() // after the unlock
 	select {
@@ -46,15 +46,15 @@ func (k *keeper) reload(ctx context.Context, forced bool) {
 	}
 }
 
-// watched lists the kubeconfig's files and those that they named last.
+// watched returns the main files, and the files that they referred to at the last load.
 func (k *keeper) watched(main []string) []string {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return slices.Concat(main, k.loaded.files)
 }
 
-// read loads, unless a kubeconfig file has vanished or is empty: then clientcmd would not
-// fail but fall back to http://localhost:8080.
+// read loads the credential. It fails if a kubeconfig file has vanished or is empty, because
+// clientcmd would then silently fall back to http://localhost:8080.
 func (k *keeper) read(main []string, now *filestate.State) (*loaded, error) {
 	kubeconfigs := now.Of(main)
 	if path, found := k.seen.Emptied(&kubeconfigs); found {
@@ -66,7 +66,7 @@ func (k *keeper) read(main []string, now *filestate.State) (*loaded, error) {
 // adopt makes l the current state, and reports whether onRefresh will be called. seen is the
 // state of the files before l was read.
 func (k *keeper) adopt(l *loaded, seen filestate.State) (reported bool) {
-	seen.Add(filestate.Look(l.files)) // those that are new
+	seen.Add(filestate.Look(l.files)) // adds the files that l refers to for the first time
 	k.seen = seen
 
 	k.mu.Lock()
@@ -96,14 +96,15 @@ func (k *keeper) adopt(l *loaded, seen filestate.State) (reported bool) {
 	k.publish(func() {
 		if old != nil && l.source.Fetch != nil && old.source.Identity == l.source.Identity {
 			old.source.resetBackoff()
-			l.source = old.source // with its fetched credential
+			l.source = old.source // keeps the credential that was already fetched
 		}
 		k.loaded, k.missingSince = l, time.Time{}
 	})
 	return reported
 }
 
-// readToken reads only a token file, and checks its mode if the rules say so.
+// readToken reads a token file without the rest of the kubeconfig. It checks the file's mode if the
+// rules require that.
 func (k *keeper) readToken(path string) (*source.Credential, error) {
 	if k.rules.trusted {
 		if err := fileperm.Secret(path); err != nil {
@@ -113,7 +114,8 @@ func (k *keeper) readToken(path string) (*source.Credential, error) {
 	return source.ReadToken(path)
 }
 
-// reloadProblem explains err without quoting a file's content, as YAML and base64 errors do.
+// reloadProblem explains err without quoting a file's content, which the errors of YAML and base64
+// would do.
 func reloadProblem(err error) string {
 	if untrusted := (*fileperm.Error)(nil); errors.As(err, &untrusted) {
 		return untrusted.Error()

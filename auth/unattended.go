@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// longestUnattendedPause is what the pause between unattended fetches grows to.
+// longestUnattendedPause is the upper limit of the pause between unattended fetches.
 const longestUnattendedPause = 10 * time.Minute
 
 type unattendedKey struct{}
@@ -34,7 +34,8 @@ type unattendedPause struct {
 	length time.Duration
 }
 
-// extend begins the next pause, unless one lasts. The length starts over after a long time without any.
+// extend starts a pause that is twice as long as the last one, unless a pause is still running.
+// After a long time without a pause, it starts with the shortest one again.
 func (p *unattendedPause) extend(now time.Time) {
 	if now.Before(p.until) {
 		return
@@ -46,7 +47,7 @@ func (p *unattendedPause) extend(now time.Time) {
 	p.until = now.Add(p.length)
 }
 
-// mustWait returns why the caller may not start a fetch of s; nil: it may. mu is held.
+// mustWait returns an error if the caller may not start a fetch of s yet. The caller holds mu.
 func (k *keeper) mustWait(ctx context.Context, s *sourceState) error {
 	switch waits := s.failures > 0 && !k.rules.trusted || time.Now().Before(s.pause.until); {
 	case !waits || !isUnattended(ctx):

@@ -7,8 +7,8 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cred/secret"
 )
 
-// Credential is what requests carry of a credential. It is immutable, shared by all
-// requests, and prints nothing.
+// Credential is the part of a credential that goes into request headers. It is immutable, is shared
+// by all requests, and prints as redacted.
 type Credential struct {
 	authorization []string // one value, or nil: there is no such header
 	plainHTTP     bool
@@ -48,12 +48,12 @@ func (c *Credential) Authorization() secret.String {
 	return secret.New(c.authorization[0])
 }
 
-// As returns the user as whom requests are made; nil: the credential's own. Keys of
-// extras are as the API server reads them, in lower case.
+// As returns the user to impersonate, or nil if there is none. Keys of extras are in lower case, as
+// the API server reads them.
 func (c *Credential) As() *As { return c.impersonation.as() }
 
-// Confidential reports whether a part must not be sent in clear text: to an http://
-// server it would be left out, and the request would be anonymous.
+// Confidential reports whether a part of the credential must not be sent in clear text. A request
+// to an http:// server would lack that part, and be anonymous.
 func (c *Credential) Confidential() bool {
 	return c.certificate || len(c.authorization) > 0 && !c.plainHTTP
 }

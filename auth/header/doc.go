@@ -1,6 +1,6 @@
-// Package header makes the headers that go upstream, of those that a client sent and
-// of the credential that the cluster is called with.
+// Package header builds the headers of an upstream request from the client's headers and from the
+// credential with which the cluster is called.
 //
-// client-go's round trippers are not used for that: they let a client's
-// Impersonate-Group join the configured groups, which a proxy cannot afford.
+// It does not use client-go's round trippers. They add a client's Impersonate-Group to the
+// configured groups, so that a client could choose its own rights.
 package header

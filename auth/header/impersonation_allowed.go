@@ -15,8 +15,8 @@ type ImpersonationError struct{ why string }
 
 func (e *ImpersonationError) Error() string { return e.why }
 
-// Allowed is what a client itself may ask for with --as and --as-group, besides itself
-// with fewer of its own groups.
+// Allowed lists the users and groups that a client may ask for with --as and --as-group. A client
+// may always ask for its own user with fewer of its groups.
 type Allowed struct {
 	// Users are those that the client may ask to be. As one of them it has the groups
 	// that it asks for, and no others.
@@ -27,14 +27,13 @@ type Allowed struct {
 	Anyone bool
 }
 
-// Resolve returns the user as whom a request is made whose client sent the headers in. By
-// its grant the client is own (nil: the credential's own user), and without Impersonate-*
-// headers it remains so. A client may ask for itself with fewer of its groups, and for
-// allowed users with allowed groups: --as USER without groups is USER without groups.
-// Everything else is an [*ImpersonationError], also a UID, extras, and headers that the
-// API server would not understand. A client that asks for itself keeps the UID and the
-// extras of its grant, which may restrict it. Spellings with "_" are ignored, because
-// [RebuildShared] drops them.
+// Resolve returns the user to impersonate for a request with the headers in. own is the user that
+// the client's grant impersonates, or nil if there is none. Without Impersonate-* headers, the
+// result is own. A client may ask for its own user with fewer groups, and then keeps the grant's
+// UID and extras, because these may restrict it. It may also ask for an allowed user with allowed
+// groups, and then gets only the groups that it asks for. Anything else is an
+// [*ImpersonationError], including a UID, extras, and headers that the API server would not
+// understand. Header names with "_" are ignored, because [RebuildShared] drops them.
 func (allowed *Allowed) Resolve(own *As, in http.Header) (*As, error) {
 	var asked askedFor
 	for name, values := range in {
@@ -59,7 +58,7 @@ func (allowed *Allowed) Resolve(own *As, in http.Header) (*As, error) {
 		return nil, err
 	}
 	wanted := User{User: asked.users[0], Groups: asked.groups}
-	wanted.UID, wanted.Extra = own.kept(wanted.User) // they may be what restricts it
+	wanted.UID, wanted.Extra = own.kept(wanted.User) // these may restrict the client
 	as, err := NewAs(wanted)
 	if err != nil {
 		return nil, &ImpersonationError{err.Error()}
@@ -67,8 +66,8 @@ func (allowed *Allowed) Resolve(own *As, in http.Header) (*As, error) {
 	return as, nil
 }
 
-// Allows reports whether a client that is own by its grant may still ask for as, and would
-// get the same. After a reload this decides about requests in flight.
+// Allows reports whether a client whose grant impersonates own may still ask for as, and would get
+// exactly that user. After a reload, this decides whether requests in flight may continue.
 func (allowed *Allowed) Allows(own, as *As) bool {
 	if allowed.check(own, as.User(), as.Groups()) != nil {
 		return false
@@ -93,9 +92,9 @@ func (allowed *Allowed) check(own *As, user string, groups []string) error {
 	return nil
 }
 
-// Covers reports whether a client that is own by its grant may impersonate what RBAC has as a
-// resource: one of the users, groups or serviceaccounts. Without a name, that is all of them, and
-// no client may impersonate all.
+// Covers reports whether a client whose grant impersonates own may impersonate the named object of
+// the RBAC resource users, groups or serviceaccounts. An empty name stands for all objects, which
+// only [Allowed.Anyone] covers.
 func (allowed *Allowed) Covers(own *As, resource, namespace, name string) bool {
 	if allowed.Anyone || name == "" {
 		return allowed.Anyone
@@ -137,8 +136,8 @@ func (a *askedFor) take(kind headerKind, name string, values []string) {
 	}
 }
 
-// kept returns the UID and the extras of a user that a client asks for: those of its
-// grant, if that is the same user.
+// kept returns the UID and the extras that a client keeps when it asks for a user. They are those
+// of a if a is that user, and otherwise empty.
 func (a *As) kept(user string) (uid string, extra map[string][]string) {
 	if a == nil || a.user != user {
 		return "", nil

@@ -98,8 +98,8 @@ func classifyAnyCase(name string) headerKind {
 	return headerPlain
 }
 
-// matchAnyCase compares name with a lower-case want, which is a prefix when it
-// ends in "-", taking "_" for "-"; underscore says that it had to.
+// matchAnyCase compares name with want, ignoring case and reading "_" as "-". want is in lower
+// case, and is a prefix if it ends in "-". underscore is true if the match depends on a "_".
 func matchAnyCase(name, want string) (matches, underscore bool) {
 	if len(name) < len(want) || len(name) > len(want) && want[len(want)-1] != '-' {
 		return false, false

@@ -17,8 +17,8 @@ type Options struct {
 	Upgrade bool
 	// DefaultUserAgent is set if the client sent none; "": none is.
 	DefaultUserAgent string
-	// SchemeHTTP says that the upstream is http://: a kubeconfig's credential
-	// is not sent in clear text, as in kubectl. Impersonation is.
+	// SchemeHTTP says that the upstream is http://. As in kubectl, a kubeconfig's credential is
+	// then not sent, but the impersonation headers are.
 	SchemeHTTP bool
 }
 
@@ -28,12 +28,12 @@ var (
 	teTrailers        = []string{"trailers"}
 )
 
-// Rebuild fills dst with the headers that go upstream for a client's headers in, on a
-// single listener. It reports whether the request is made with the credential c: then an
-// upstream's 401 is about c, and otherwise about the client's own credential.
+// Rebuild fills dst with the upstream headers for a request to a single listener, whose client has
+// sent the headers in. It reports whether the request uses the credential c. If so, an upstream's
+// 401 is about c, and otherwise about the client's own credential.
 //
-// dst is emptied first. Slices of values are shared with in and with c, so neither they
-// nor dst's values may be changed in place afterwards; in is not changed. In this order:
+// dst is emptied first, and in is not changed. dst shares its slices of values with in and c, so
+// none of them may be changed in place afterwards. The steps are:
 //
 //  1. Everything is copied except hop-by-hop headers (RFC 9110 §7.6.1:
 //     Connection and what it names, Keep-Alive, Proxy-*, TE but for "trailers",
@@ -47,7 +47,7 @@ var (
 //     whole. Without it, configured impersonation replaces whatever other
 //     Impersonate-* the client sent: client-go would append a lone
 //     Impersonate-Group to the configured groups. With nothing configured, the
-//     client's pass, and are judged by the API server with our credential.
+//     client's headers pass, and the API server checks them against our credential.
 //  4. The credential's Authorization is set, unless the client sent one that is not
 //     blank: that one passes, alone.
 //
@@ -86,7 +86,7 @@ func Rebuild(dst, in http.Header, c *Credential, o Options) (injected bool) {
 	return client.authorization.values == nil && !o.SchemeHTTP && c.certificate
 }
 
-// clientHeaders are those of a client that need more than copying.
+// clientHeaders collects the client's headers that are not simply copied.
 type clientHeaders struct {
 	authorization, user, upgrade choice
 
@@ -94,14 +94,14 @@ type clientHeaders struct {
 	impersonates bool // it has some Impersonate-* besides the user
 }
 
-// choice is the value that is used of a header that may have only one.
+// choice selects one value for a header that may have only one.
 type choice struct {
 	name   string
 	values []string // one that is not blank, or nil
 }
 
-// offer keeps the first value that is not blank. Of several spellings of the
-// name the same one wins whatever the order of the map.
+// offer keeps the first value that is not blank. If the name has several spellings, the lowest one
+// wins, so that the result does not depend on the order of the map.
 func (c *choice) offer(name string, values []string) {
 	if c.values != nil && c.name <= name {
 		return
@@ -196,7 +196,7 @@ func appendPeer(dst http.Header, ip string) {
 	dst["X-Forwarded-For"] = []string{ip}
 }
 
-// removeNamed deletes from dst what the Connection headers of in name.
+// removeNamed deletes from dst the headers that the client's Connection headers name.
 func removeNamed(dst, in http.Header) {
 	named := make(map[string]struct{})
 	for name, values := range in {

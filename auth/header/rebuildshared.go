@@ -17,21 +17,21 @@ type SharedOptions struct {
 	Upgrade string
 	// DefaultUserAgent is set if the client sent none; "": none is.
 	DefaultUserAgent string
-	// SchemeHTTP says that the upstream is http://: a credential is not sent
-	// in clear text. Impersonation is.
+	// SchemeHTTP says that the upstream is http://. The credential is then not sent, but the
+	// impersonation headers are.
 	SchemeHTTP bool
 }
 
-// RebuildShared fills dst with the headers that go upstream for a client of a
-// shared listener. dst is emptied first; of the client's headers, only those
-// are copied that do not say who calls or how the request came here:
+// RebuildShared fills dst with the upstream headers for a request to a shared listener. dst is
+// emptied first. It gets the client's headers, except those that say who is calling or how the
+// request arrived:
 //
 //   - Authorization, Proxy-*, Cookie, Impersonate-*, X-Remote-*, X-Forwarded-*,
 //     Forwarded, X-Real-Ip, X-Original-*, Via, and headers that ask for another
 //     method, never pass, in any case and with "_" for "-" (CVE-2025-64484);
 //   - neither do hop-by-hop headers (RFC 9110 §7.6.1) and those that Connection
-//     names; it cannot remove the headers that are set here, which comes later
-//     (CVE-2022-23652);
+//     names; Connection cannot remove the headers that kuberelay adds, because
+//     they are added afterwards (CVE-2022-23652);
 //   - bearer tokens are removed from Sec-WebSocket-Protocol.
 //
 // Then impersonation and, last of all, the credential's Authorization are set. Slices of

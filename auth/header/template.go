@@ -17,14 +17,14 @@ import (
 const PersonMark = "{person}"
 
 const (
-	// systemPrefix begins the names of Kubernetes' own users and groups, which no
-	// person gets from elsewhere.
+	// systemPrefix begins the names of Kubernetes' own users and groups. No person gets such a name
+	// from their evidence.
 	systemPrefix = "system:"
 	// maxGroups is how many groups a person may have.
 	maxGroups = 500
 )
 
-// Template is the user as whom each of a client's people calls.
+// Template describes the user to impersonate for each person of a client.
 type Template struct {
 	// User has [PersonMark] for the person's name.
 	User User
@@ -35,9 +35,9 @@ type Template struct {
 	AllowGroups []string
 }
 
-// For returns the user as whom a person calls who is in the groups. Names that Kubernetes
-// has reserved, or that would not arrive as they are, never come out: a group is left out, a
-// user is an error.
+// For returns the user to impersonate for a person who is in the given groups. A name is unusable
+// if Kubernetes has reserved it, or if a header would not carry it unchanged. An unusable group is
+// left out, and an unusable user is an error.
 func (t *Template) For(person string, groups []string) (*As, error) {
 	u := t.User
 	u.User = strings.ReplaceAll(u.User, PersonMark, person)
@@ -57,7 +57,7 @@ func (t *Template) For(person string, groups []string) (*As, error) {
 	return NewAs(u)
 }
 
-// Check returns why the template cannot make a user of any person; nil if it can.
+// Check returns an error if the template is invalid, whoever the person is.
 func (t *Template) Check() error {
 	if rest := strings.ReplaceAll(t.User.User, PersonMark, ""); strings.ContainsAny(rest, "{}") {
 		return fmt.Errorf("user: %q: only %s stands for something", t.User.User, PersonMark)
@@ -84,8 +84,8 @@ func (t *Template) Check() error {
 	return nil
 }
 
-// Writable reports whether a name arrives as it is, and can be read: it has only visible
-// characters, and single spaces between them.
+// Writable reports whether a header carries a name unchanged, and a person can read it. Such a name
+// has only visible characters, with single spaces between them.
 func Writable(name string) bool {
 	if !utf8.ValidString(name) || strings.TrimSpace(name) != name || strings.Contains(name, "  ") {
 		return false

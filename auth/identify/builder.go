@@ -28,11 +28,12 @@ type builder struct {
 	unusable   map[string]bool // the issuers with a problem, by name
 	lookupUser func(string) (uint32, error)
 	owners     map[key]owner
-	namers     map[string]string // the issuer of each client
+	namers     map[string]string // the issuer that names each client's people
 	problems   []error
 }
 
-// owner is the match that evidence belongs to.
+// owner identifies the match to which a piece of evidence belongs, by the indexes of the client and
+// the match.
 type owner struct{ client, match int }
 
 // key is configured evidence, which only one client can have.
@@ -63,7 +64,7 @@ func (b *builder) problem(at owner, field, format string, args ...any) {
 	})
 }
 
-// add puts in the client with index n.
+// add adds the client with index n to the directory.
 func (b *builder) add(n int) {
 	c := &b.clients[n]
 	itself := owner{n, -1}
@@ -139,9 +140,9 @@ func (b *builder) match(at owner, client string, m *Match) {
 	}
 }
 
-// claim makes the match the evidence's owner. It returns false if the evidence already has
-// one. That is a problem if the owner is another client or, unless twice is allowed, the
-// same one.
+// claim makes the match the owner of the evidence, and returns false if the evidence already has an
+// owner. It records a problem if that owner is another client, or if it is the same client and
+// twice is false.
 func (b *builder) claim(at owner, field string, k key, twice bool) bool {
 	first, taken := b.owners[k]
 	switch {

@@ -14,7 +14,7 @@ import (
 // which it and its issuers are valid.
 type certificate struct {
 	leaf      *x509.Certificate
-	issuer    *x509.Certificate // leaf itself, if that is trusted without one
+	issuer    *x509.Certificate // the leaf itself, if the leaf is trusted directly
 	notBefore time.Time
 	notAfter  time.Time
 
@@ -28,8 +28,8 @@ func presentedCertificate(state *tls.ConnectionState, p *Peer) (*certificate, *R
 	if state == nil || len(state.PeerCertificates) == 0 {
 		return nil, nil
 	}
-	// The listener has verified all chains but for the time, and any one is enough: use
-	// the one that is valid longest.
+	// The listener has verified everything about the chains except their times. Any one chain is
+	// enough, so use the one that is valid longest.
 	var best *certificate
 	for _, chain := range state.VerifiedChains {
 		if len(chain) == 0 {
@@ -76,8 +76,8 @@ func (c *certificate) withdrawn(now time.Time) *Refusal {
 }
 
 // Withdrawn returns a [*Refusal] if the Identity's client certificate may not be used for new
-// requests: its authority has revoked it ([ReasonRevoked]), or has not said lately that it has
-// not ([ReasonUnknownStatus]).
+// requests. Either its authority has revoked it ([ReasonRevoked]), or there is no recent revocation
+// list to tell ([ReasonUnknownStatus]).
 func (i *Identity) Withdrawn(now time.Time) error {
 	for _, e := range i.evidence {
 		if c, is := e.(*certificate); is {
@@ -92,13 +92,13 @@ func (i *Identity) Withdrawn(now time.Time) error {
 func (*certificate) method() Method { return Certificate }
 
 func (c *certificate) id() string {
-	// Serial numbers are unique for one authority, which is its key: several may have one
-	// name, and it may have several certificates.
+	// A serial number is unique only within one authority. The authority is identified by its key,
+	// because several authorities may have the same name, and one may have several certificates.
 	return c.serial() + "@" + short(c.issuer.RawSubjectPublicKeyInfo, 4)
 }
 
-// serial is the name of the certificate without its authority: so an operator may call it,
-// and earlier versions did.
+// serial returns the certificate's name without its authority. An operator may use this short name,
+// and earlier versions used it.
 func (c *certificate) serial() string {
 	serial := "none"
 	if c.leaf.SerialNumber != nil {

@@ -37,9 +37,10 @@ const (
 // maxNestedName bounds the name of a nested claim, in which its parents' names are repeated.
 const maxNestedName = 256
 
-// parseClaims returns a token's claims by name, and nested ones by the names that lead to them,
-// joined by dots. Names can have dots of their own, as in kubernetes.io.namespace: a claim at
-// the top goes before a nested one, and two nested ones of one name have no value.
+// parseClaims returns a token's claims by name. The name of a nested claim is its path, joined by
+// dots. Names can also contain dots, as in kubernetes.io.namespace, so they may collide. A
+// top-level claim then wins over a nested one, and two nested claims with the same name have no
+// value.
 func parseClaims(payload []byte) (map[string]claim, error) {
 	var top map[string]any
 	decoder := json.NewDecoder(bytes.NewReader(payload))
@@ -60,7 +61,7 @@ func parseClaims(payload []byte) (map[string]claim, error) {
 	return all, nil
 }
 
-// addNested adds what is inside of a claim that is an object.
+// addNested adds the members of a claim that is an object.
 func addNested(all map[string]claim, parent string, value any) {
 	object, _ := value.(map[string]any)
 	for key, inner := range object {
@@ -123,7 +124,7 @@ func (c claim) time() (time.Time, bool) {
 	return time.Unix(int64(max(-farthest, min(seconds, farthest))), 0), true
 }
 
-// shown returns a claim as the log has it.
+// shown formats a claim for the log.
 func (c claim) shown(name string) string {
 	values := make([]string, len(c.values))
 	for n, value := range c.values {
@@ -141,14 +142,14 @@ func (c claim) shown(name string) string {
 }
 
 // isList reports whether a claim is normally a list, such as groups, cognito:groups,
-// realm_access.roles and memberOf. Others identify a person: if one of those is a list,
-// somebody else may have supplied a part of it.
+// realm_access.roles and memberOf. Other claims identify a person. If one of those is a list,
+// somebody else may have supplied some of its values.
 func isList(name string) bool {
 	name = strings.ToLower(name)
 	return strings.HasSuffix(name, "groups") || strings.HasSuffix(name, "roles") || strings.HasSuffix(name, "memberof")
 }
 
-// CheckClaim returns why a name in the configuration cannot be that of a claim; nil if it can.
+// CheckClaim returns an error unless name is a valid name of a claim.
 func CheckClaim(name string) error {
 	malformed := slices.Contains(strings.Split(name, "."), "") || strings.HasPrefix(name, "$.") || strings.HasPrefix(name, "/") || strings.ContainsAny(name, `[]*"\`)
 	// Auth0 and others name claims by URLs, which may have any of that.

@@ -22,14 +22,14 @@ type Directory struct {
 	numbers       map[uint32]string // uids that are written as such, to the client's name
 	disputed      map[uint32]bool   // uids that belong to two clients since a user got another one
 	users         []userMatch
-	unixGroups    map[string]string // to the client's name, as the next two
+	unixGroups    map[string]string // the client's name by group
 	tokens        map[digest]*tokenEntry
 	commonNames   map[string]string
 	organizations map[string]string
 	issuers       map[string]*rules // by the issuer's URL
 
 	members *memberships
-	version uint64 // of members, when this directory was in line with them
+	version uint64 // the version of members when this directory was made
 	minter  *Minter
 	oidc    *Issuers
 	now     func() time.Time
@@ -49,9 +49,9 @@ type Options struct {
 	// fetched again after a reload. Nil: the Directory has its own.
 	OIDC *Issuers
 
-	// Users has the IDs of system users. It outlives the Directory, so that a
-	// reload while a directory service is away costs nobody access. Nil: they are
-	// looked up for this Directory alone.
+	// Users has the IDs of system users. It outlives the Directory, so that nobody loses access if
+	// a reload happens while a directory service is down. If it is nil, users are looked up for
+	// this Directory alone.
 	Users *Users
 
 	// LookupUser returns the user ID of a system user, in place of Users. May be
@@ -97,13 +97,11 @@ func (e *MatchError) Path() string {
 	return path
 }
 
-// NewDirectory returns the Directory of the clients. Its error joins a
-// [*MatchError] for each problem: a client without a name or with another's, a
-// match that has not exactly one kind of evidence or one that is not well
-// formed, a CA file that cannot be read, and evidence that two clients share. Problems
-// of [Options.Issuers] are errors that begin with the field, as in "issuers[0].url: ". No
-// issuer is asked for anything yet. A user that the system does not know is no
-// error: see [Directory.Absent].
+// NewDirectory returns the Directory of the clients. Its error joins a [*MatchError] for each
+// problem: a missing or duplicate client name, a match that is malformed or does not have exactly
+// one kind of evidence, a CA file that cannot be read, and evidence that two clients share. An
+// error about [Options.Issuers] begins with the field, as in "issuers[0].url: ". No issuer is
+// contacted yet. A user that the system does not know is not an error: see [Directory.Absent].
 func NewDirectory(clients []Client, o Options) (*Directory, error) {
 	if o.Users == nil {
 		o.Users = NewUsers()

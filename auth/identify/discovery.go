@@ -61,8 +61,9 @@ func (i *Issuer) keysURL(document []byte) (string, error) {
 	return metadata.KeysURL, nil
 }
 
-// clockAhead returns how far the clock of an answer's sender is ahead of now; nil if the answer
-// does not say. A cache keeps the Date, and says in Age for how long (RFC 9111 §5.1).
+// clockAhead returns how far the clock of a response's sender is ahead of now, or nil if the
+// response has no Date. A cache keeps the original Date, and states in Age how long it has held the
+// response (RFC 9111 §5.1).
 func clockAhead(header http.Header, now time.Time) *time.Duration {
 	date, err := http.ParseTime(header.Get("Date"))
 	if err != nil {

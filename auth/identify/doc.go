@@ -1,4 +1,4 @@
-// Package identify answers who is calling: it turns what a request and its
-// connection present (the peer's uid, a bearer token, a client certificate, an
-// OpenID Connect token) into exactly one configured client, or refuses.
+// Package identify finds out who is calling. A request and its connection present evidence: the
+// peer's uid, a bearer token, a client certificate or an OpenID Connect token. The package maps
+// that evidence to exactly one configured client, or refuses the request.
 package identify

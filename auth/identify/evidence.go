@@ -23,7 +23,8 @@ var evidenceForms = map[string]struct {
 // maxEvidenceName bounds the bytes of an evidence's name: peers send it to each other.
 const maxEvidenceName = 320
 
-// short is the beginning, in hex, of the SHA-256 of what is too long for a name.
+// short returns the first length bytes of the SHA-256 of what, in hex. It stands in for values that
+// are too long for a name.
 func short(what []byte, length int) string {
 	sum := sha256.Sum256(what)
 	return hex.EncodeToString(sum[:length])
@@ -36,8 +37,8 @@ func IsEvidence(name string) bool {
 	return found && known
 }
 
-// CleanName returns the name as revocations have it, for one that was copied from the audit log,
-// or from a certificate as openssl prints it.
+// CleanName converts a name to the form that revocations use. The name may have been copied from
+// the audit log, or from openssl's output for a certificate.
 func CleanName(name string) string {
 	name = strings.TrimPrefix(name, "minted:")
 	if serial, is := strings.CutPrefix(name, "certificate:"); is {
@@ -47,7 +48,7 @@ func CleanName(name string) string {
 	return name
 }
 
-// CheckEvidence returns why nobody can present evidence with the name; nil if somebody can.
+// CheckEvidence returns an error unless name is a well-formed name of evidence.
 func CheckEvidence(name string) error {
 	kind, rest, _ := strings.Cut(name, ":")
 	switch of := evidenceForms[kind]; {
@@ -61,8 +62,9 @@ func CheckEvidence(name string) error {
 	return nil
 }
 
-// Evidence returns the names of each piece of evidence. A token of kuberelay credential is the
-// uid that it was made for; a certificate has a name with its authority, and one without.
+// Evidence returns the names of all pieces of evidence. A token of kuberelay credential has the
+// name of the uid that it was made for. A certificate has two names: one with its authority, and
+// one without.
 func (i *Identity) Evidence() (names []string) {
 	for _, e := range i.evidence {
 		if e == nil {

@@ -9,9 +9,10 @@ import (
 // Approving is the purpose of deciding about others' requests for grants. No cluster has this name.
 const Approving = "(approving)"
 
-// For returns who an identity of [Directory.Identify] is for a purpose, which is a cluster's name or
-// [Approving]. That is the same client, unless it falls through and lacks the purpose. Then it is the
-// next client that all the evidence matches, and so on. If none is left, it is the same client.
+// For returns the identity that applies to a purpose, which is a cluster's name or [Approving]. i
+// is a result of [Directory.Identify]. The client stays the same, unless it falls through and lacks
+// the purpose. In that case, the result is the first client that matches all the evidence and is
+// not skipped in the same way. If there is none, the client stays the same.
 //
 // It waits for the system's user database if a user's groups are needed, no longer than ctx allows.
 func (d *Directory) For(ctx context.Context, i Identity, purpose string) Identity {
@@ -36,8 +37,8 @@ func (d *Directory) skips(client, purpose string) bool {
 	return fallsThrough && purpose != "" && !slices.Contains(has, purpose)
 }
 
-// next returns whom all the evidence identifies among the clients that count for the identity's
-// purpose; the zero value if that is nobody.
+// next returns the subject that all the evidence identifies, among the clients that count for the
+// identity's purpose. It returns the zero value if there is none.
 func (d *Directory) next(i *Identity, now time.Time) (agreed subject) {
 	for n, e := range i.evidence {
 		if e == nil {
@@ -63,8 +64,8 @@ func userIn(e evidence) (uid uint32, ok bool) {
 	return 0, false
 }
 
-// MayOverlap reports whether one piece of evidence can satisfy both matches, as that of somebody in two
-// groups does.
+// MayOverlap reports whether one piece of evidence can satisfy both matches, for example because a
+// person is in two groups.
 func (m *Match) MayOverlap(other *Match, issuers []IssuerConfig) bool {
 	local := func(m *Match) bool { return m.UID != nil || m.UnixUser != "" || m.UnixGroup != "" }
 	switch {

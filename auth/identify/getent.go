@@ -14,9 +14,8 @@ import (
 	"github.com/kuberelay/kuberelay/internal/os/subprocess"
 )
 
-// userID returns a user's ID: from /etc/passwd, or else from what the name service
-// switch knows besides (SSSD, LDAP), for which a program without cgo has to ask
-// getent(1).
+// userID returns a user's ID. It reads /etc/passwd first. For the other sources of the name service
+// switch, such as SSSD and LDAP, a program without cgo has to run getent(1).
 func userID(ctx context.Context, name string) (uint32, error) {
 	u, err := user.Lookup(name)
 	if err == nil {
@@ -51,8 +50,8 @@ func userName(ctx context.Context, uid uint32) string {
 	return name
 }
 
-// userMember returns a user with their groups. id(1) knows those of every source; without
-// it, /etc/passwd and /etc/group are read.
+// userMember returns a user with their groups. It runs id(1), which knows the groups of every
+// source. Without id, it reads /etc/passwd and /etc/group.
 func userMember(ctx context.Context, uid uint32) (member, error) {
 	name := userName(ctx, uid)
 	if name == "" {
@@ -67,7 +66,7 @@ func userMember(ctx context.Context, uid uint32) (member, error) {
 		return member{}, errors.New("no answer in time")
 	}
 	if groups := strings.Split(strings.TrimSuffix(string(out.Bytes()), "\x00"), "\x00"); groups[0] != "" {
-		return newMember(name, groups), nil // it may have failed for one without a name
+		return newMember(name, groups), nil // id also fails if just one of the groups has no name
 	}
 	if groups, ok := localGroups(name); ok {
 		return newMember(name, groups), nil

@@ -11,17 +11,17 @@ import (
 	"time"
 )
 
-// Identify returns the one client that the request and its connection identify, or a
-// [*Refusal]. The peer may be nil if nothing is known about it, not even whether it is on
-// another machine; then tokens that are valid for only one user are refused.
+// Identify returns the one client that the request and its connection identify, or a [*Refusal]. p
+// may be nil if nothing is known about the peer, not even whether it is on another machine. Tokens
+// that are valid for only one user are then refused.
 //
-// All credentials count: an invalid token is refused even with a valid certificate, and so
-// are credentials of two clients. The peer's uid is different, because the client does not
-// choose to present it: if it belongs to no client, it is ignored, and so it is beside other
-// evidence if it belongs to one of many people.
+// All credentials count: an invalid token is refused even with a valid certificate, and so are
+// credentials of two different clients. The peer's uid is an exception, because the client does not
+// choose to present it. A uid that belongs to no client is ignored. A uid that belongs to a client
+// with many people is ignored if there is other evidence.
 //
-// It waits only for an issuer whose keys are being fetched, and for the system's user database
-// if the peer's user must be known by name or group; and no longer than ctx allows.
+// Identify waits only while an issuer's keys are being fetched, or while the system's user database
+// is asked for the peer's name or groups. It waits no longer than ctx allows.
 func (d *Directory) Identify(ctx context.Context, r *http.Request, p *Peer, accepted Accepted) (Identity, error) {
 	if p == nil {
 		p = &Peer{Loopback: true}
@@ -88,8 +88,9 @@ func (g *gathering) gather(ctx context.Context, r *http.Request, p *Peer, accept
 	return g.process(ctx, p.UID)
 }
 
-// process adds the peer's uid where it stands for one of many people. That may need a lookup,
-// and another name than that of a token or certificate: so it counts only without these.
+// process adds the peer's uid if it belongs to a client with many people. It is called only if
+// there is no token or certificate, because the uid may need a lookup, and may give the person a
+// different name than they do.
 func (g *gathering) process(ctx context.Context, uid uint32) *Refusal {
 	entry, err := g.d.process(ctx, uid)
 	switch {
@@ -124,7 +125,7 @@ func (g *gathering) token(ctx context.Context, token string, p *Peer, accepted A
 	if strings.HasPrefix(token, mintedPrefix) {
 		return g.mintedToken(ctx, token, p, accepted)
 	}
-	var buffer [1 << 10]byte // Spares most tokens' copy on the heap.
+	var buffer [1 << 10]byte // Most tokens fit, and need no copy on the heap.
 	sum := digest(sha256.Sum256(append(buffer[:0], token...)))
 	if entry := g.d.tokens[sum]; entry != nil && subtle.ConstantTimeCompare(entry.sum[:], sum[:]) == 1 {
 		if !accepted.Has(Bearer) {
@@ -156,7 +157,7 @@ func (g *gathering) mintedToken(ctx context.Context, token string, p *Peer, acce
 	if refusal := m.holds(g.now); refusal != nil {
 		return refusal
 	}
-	if strings.Contains(m.client, "/") { // a person, who may not have called for a while
+	if strings.Contains(m.client, "/") { // a person, whose last lookup may have been forgotten
 		if _, err := g.d.process(ctx, m.uid); err != nil {
 			return unknownUser(m.uid, err)
 		}
@@ -182,9 +183,9 @@ func (g *gathering) add(e evidence) *Refusal {
 	return nil
 }
 
-// Review checks that the Identity's evidence still identifies the same client at the time
-// now. d may be of a later configuration than the one that recognised it. Expired evidence is
-// refused, except minted tokens, whose expiry matters only to [Directory.Identify]. The error
+// Review checks that the Identity's evidence still identifies the same client at the time now. d
+// may belong to a later configuration than the one that recognised the client. Expired evidence is
+// refused, except for minted tokens, whose expiry matters only to [Directory.Identify]. The error
 // is a [*Refusal]. No issuer is contacted.
 func (d *Directory) Review(i *Identity, now time.Time) error {
 	if i.evidence[0] == nil {
@@ -208,7 +209,7 @@ func (d *Directory) Review(i *Identity, now time.Time) error {
 	return nil
 }
 
-// nobody is the refusal of a request without evidence.
+// nobody returns the refusal for a request without evidence.
 func nobody(p *Peer, accepted Accepted) *Refusal {
 	switch {
 	case accepted.Has(UID) && p.UIDKnown:

@@ -27,7 +27,7 @@ type Identity struct {
 	Expires time.Time
 
 	purpose  string                // see [Directory.For]
-	evidence [maxEvidence]evidence // the first nil one ends it
+	evidence [maxEvidence]evidence // the unused entries at the end are nil
 }
 
 // evidence is one piece of evidence for a client. It is immutable.
@@ -38,17 +38,17 @@ type evidence interface {
 	// secret.
 	id() string
 
-	// resolve returns whose evidence it is according to d, and until when. It does
-	// not repeat checks whose result cannot change, such as that of a signature. Clients
-	// that fall through for the purpose do not count; "" is no particular purpose.
+	// resolve returns to whom the evidence belongs according to d, and until when it is valid. It
+	// does not repeat checks whose result cannot change, such as that of a signature. It skips
+	// clients that fall through for the purpose. An empty purpose skips none.
 	resolve(d *Directory, now time.Time, purpose string) (whose subject, expires time.Time, refusal *Refusal)
 
-	// groups returns the groups that the evidence shows; of an ID token, those of
-	// the claim.
+	// groups returns the groups that the evidence shows. For an ID token, they come from the named
+	// claim.
 	groups(d *Directory, claim string) ([]string, *Refusal)
 
-	// clients returns every client that the evidence matches, and how it names a person
-	// of one that is many people; "" if it does not.
+	// clients returns every client that the evidence matches. For a client with many people, name
+	// returns the person's name, or "" if the evidence has none.
 	clients(d *Directory) (all []string, name func(*People) string)
 }
 
@@ -91,8 +91,8 @@ func (i *Identity) ID() string {
 	return strings.Join(ids, "+")
 }
 
-// UID returns the peer's user ID where the client was recognised by it: the
-// user for whom a token may be minted.
+// UID returns the peer's user ID if the client was recognised by it. A token may be minted for that
+// user.
 func (i *Identity) UID() (uid uint32, ok bool) {
 	for _, e := range i.evidence {
 		if u, is := e.(*uidEntry); is {
@@ -116,7 +116,7 @@ func (i *Identity) AcceptedBy(a Accepted) bool {
 	return i.evidence[0] != nil
 }
 
-// Name is the client's name or, of a client that is many people, CLIENT/PERSON.
+// Name returns the client's name, or CLIENT/PERSON if the client has many people.
 func (i *Identity) Name() string { return subject{i.Client, i.Person}.name() }
 
 // String returns [Identity.Name] and [Identity.ID].

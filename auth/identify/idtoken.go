@@ -8,13 +8,13 @@ import (
 // idToken is an ID token whose signature, issuer and times were verified.
 type idToken struct {
 	issuer  *Issuer
-	keys    *keySet // with which it was verified
+	keys    *keySet // the keys that verified the token
 	subject string  // see subjectIn
 	// notID says why the token is of another type than an ID token; "" if it is not.
 	notID   string
 	expires time.Time
 	claims  map[string]claim
-	size    int // of the token, and of its claims' names
+	size    int // the bytes of the token and of its claims' names
 }
 
 // bytes is how much memory the token takes, roughly: its claims and their strings.
@@ -64,7 +64,7 @@ func (t *idToken) whose(d *Directory, now time.Time, purpose string) (subject, *
 	return d.subjectOf(client, name, "the ID token")
 }
 
-// logged gives a refusal of the token its line for the log, which says whose it was.
+// logged adds a line for the log to a refusal. The line names the token's issuer and subject.
 func (t *idToken) logged(r *Refusal) *Refusal {
 	return r.logged(t.id())
 }
@@ -91,8 +91,8 @@ func (t *idToken) name(p *People, managedEmail bool) (string, *Refusal) {
 	return t.claims[name].text(), nil
 }
 
-// checkEmail returns why the token's e-mail address identifies nobody. With managed, it does
-// what kube-apiserver does.
+// checkEmail refuses a token whose e-mail address is not verified. If managed is true, it accepts a
+// token without the claim email_verified, as kube-apiserver does.
 func (t *idToken) checkEmail(managed bool) *Refusal {
 	switch verified, has := t.claims["email_verified"]; {
 	case !has && managed, verified.kind == aBoolean && verified.values[0] == "true":

@@ -93,14 +93,14 @@ func (d *Directory) unknownIssuer(name string) *Refusal {
 	}
 }
 
-// logged gives the refusal of a token that is not verified its line for the log.
+// logged adds a line for the log to the refusal of a token that could not be verified.
 func (i *Issuer) logged(r *Refusal) *Refusal { return r.logged("issuer " + i.url) }
 
 // verify verifies signature, issuer and times, with the given keys or newer ones.
 func (i *Issuer) verify(ctx context.Context, token string, keys *keySet) (*idToken, *Refusal) {
 	signature := &signatureCheck{issuer: i, keys: keys}
-	// Audience and times are checked later: the first is the match's, and
-	// go-oidc allows five minutes of skew.
+	// The audience and the times are checked later: the audience depends on the match, and go-oidc
+	// would allow five minutes of skew.
 	allowed := make([]string, 0, 10)
 	for _, a := range algorithms() {
 		allowed = append(allowed, string(a))
@@ -133,8 +133,8 @@ func (i *Issuer) verify(ctx context.Context, token string, keys *keySet) (*idTok
 	return t, nil
 }
 
-// subjectIn returns a token's sub. Without one, the token can only be revoked by itself: its
-// subject is "~" and the beginning of its SHA-256.
+// subjectIn returns a token's sub claim. For a token without one, it returns "~" and the beginning
+// of the token's SHA-256, so that this one token can still be revoked.
 func subjectIn(claims map[string]claim, token string) string {
 	if subject := claims["sub"].text(); subject != "" {
 		return subject
@@ -172,7 +172,7 @@ type signatureCheck struct {
 	issuer  *Issuer
 	keys    *keySet
 	payload []byte   // nil unless the signature is valid
-	typ     string   // of the header, unless it says JWT
+	typ     string   // the header's typ, unless that is JWT
 	refusal *Refusal // go-oidc does not wrap errors
 }
 

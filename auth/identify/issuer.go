@@ -58,10 +58,10 @@ func (i *Issuer) current(ctx context.Context) (*keySet, error) {
 	return keys, nil
 }
 
-// renewed fetches the keys, or waits for a fetch in progress, and returns the latest ones. If
-// the last fetch for a token began less than fetchInterval ago, those are the current ones. The error says
-// why there are no usable keys, or why the returned ones may be outdated; only in the first
-// case the keys are nil.
+// renewed fetches the keys, or waits for a fetch in progress, and returns the latest keys. It
+// starts no fetch if the last one for a token began less than fetchInterval ago. If there are no
+// usable keys, it returns nil and the reason. If it returns both keys and an error, the keys may be
+// outdated.
 func (i *Issuer) renewed(ctx context.Context) (*keySet, error) {
 	if f := i.start(); f != nil {
 		select {
@@ -92,9 +92,9 @@ func (i *Issuer) start() *fetch {
 	return i.running
 }
 
-// Watch begins to fetch the keys if that was last tried a minute ago, or has failed ten seconds
-// ago. It does not wait. Called often, it keeps the keys and [Issuer.State] current while no
-// token comes.
+// Watch starts a fetch of the keys if the last attempt was a minute ago, or ten seconds ago if that
+// attempt failed. It does not wait. Regular calls keep the keys and [Issuer.State] current even
+// when no tokens arrive.
 func (i *Issuer) Watch() {
 	i.mu.Lock()
 	defer i.mu.Unlock()
@@ -120,7 +120,7 @@ func (i *Issuer) begin(now time.Time) {
 	fetching.Go(func() { keys, err = i.fetch(i.all.ctx) }, func() { i.finish(f, now, keys, err) })
 }
 
-// fetching ends within two times fetchTimeout, and with Close.
+// fetching guards a fetch, which ends after twice fetchTimeout at the latest, or with Close.
 var fetching = guard.At("issuer keys")
 
 // finish stores the result of a fetch that began at now.
@@ -142,11 +142,11 @@ type IssuerState struct {
 	URL string
 	// Keys is how many keys tokens can be verified with now. With none, all are refused.
 	Keys int
-	// Fetched is when the keys were last fetched, and Expires until when they are used if
-	// that does not succeed again. Both are zero if it never has.
+	// Fetched is when the keys were last fetched. Expires is when they go out of use unless another
+	// fetch succeeds. Both are zero if no fetch has succeeded yet.
 	Fetched, Expires time.Time
-	// Ahead is how far the issuer's clock was ahead of this one then, to a second or so;
-	// negative if it was behind. Nil: the issuer did not say.
+	// Ahead is how far the issuer's clock was ahead of this host's at that fetch, to about a
+	// second. It is negative if the issuer's clock was behind, and nil if the issuer sent no time.
 	Ahead *time.Duration
 	// Err is why the last fetch failed; nil if it did not, or if none has ended yet.
 	Err error

@@ -23,7 +23,7 @@ type Issuers struct {
 	now      func() time.Time
 	verified *tokenCache
 
-	// ctx ends with Close; fetches are those that it ends.
+	// Close cancels ctx, and then waits for the fetches.
 	ctx     context.Context
 	cancel  context.CancelFunc
 	fetches sync.WaitGroup
@@ -85,7 +85,8 @@ func (s *Issuers) open(url, caFile string) (*Issuer, error) {
 	return i, nil
 }
 
-// readCAs returns the certificates of the file; nil, for the system's, without a file.
+// readCAs returns the certificates in a file. If file is empty, it returns nil, which stands for
+// the system's certificates.
 func readCAs(file string) (*x509.CertPool, error) {
 	if file == "" {
 		return nil, nil

@@ -20,8 +20,8 @@ const (
 	minRSABits = 2048
 )
 
-// algorithms are those with which an ID token may be signed: only ones with a public key, so
-// neither none nor HS256, whose key the client may know.
+// algorithms returns the algorithms with which an ID token may be signed. All of them use a public
+// key. That excludes "none", and HS256, whose key the client may know.
 func algorithms() []jose.SignatureAlgorithm {
 	return []jose.SignatureAlgorithm{
 		jose.RS256, jose.RS384, jose.RS512, jose.ES256, jose.ES384, jose.ES512,
@@ -62,9 +62,9 @@ func (k *keySet) verify(token *jose.JSONWebSignature, id, algorithm string) (pay
 	return nil, false
 }
 
-// parseKeys parses a JWK Set. As RFC 7517 §5 wants it, keys that are of no use
-// here are left out: other types, other uses, and weak ones. It is an error if
-// none is left, which keeps the keys that are there.
+// parseKeys parses a JWK Set. As RFC 7517 §5 recommends, it ignores keys of other types, keys for
+// other uses, and weak keys. It returns an error if no key is left, so that the previous keys stay
+// in use.
 func parseKeys(document []byte) (*keySet, error) {
 	var set struct {
 		Keys []json.RawMessage `json:"keys"`

@@ -56,10 +56,10 @@ func newMinter(key [32]byte, now func() time.Time) *Minter {
 	}}
 }
 
-// Mint returns a token of the client or person, as [Identity.Name] has it, that is valid for
-// ttl, in whole seconds, and, where the peer's user ID can be known, only for uid. The caller
-// decides who may have it: see [Identity.UID]. The name may have 2 KiB; with a longer one the
-// token is not valid.
+// Mint returns a token for a client or person, named as by [Identity.Name]. The token is valid for
+// ttl, rounded down to whole seconds. Where the peer's user ID can be known, it is valid only for
+// uid. The caller decides who may get a token: see [Identity.UID]. If the name is longer than 2
+// KiB, the token may be too long to be accepted.
 func (m *Minter) Mint(client string, uid uint32, ttl time.Duration) (token string, expires time.Time) {
 	issued := m.now()
 	expires = issued.Add(ttl).Truncate(time.Second)
@@ -92,7 +92,7 @@ func (m *Minter) verify(token string) *minted {
 		return nil
 	}
 	signed, encoded := token[:dot], token[dot+1:]
-	// The decoder skips line breaks, which would be a second spelling.
+	// The decoder skips line breaks, so a token with one would be a second valid spelling.
 	var given [sha256.Size + 1]byte
 	if base64.RawURLEncoding.DecodedLen(len(encoded)) != sha256.Size || strings.ContainsAny(encoded, "\r\n") {
 		return nil
@@ -126,10 +126,10 @@ func (*minted) method() Method { return Bearer }
 
 func (m *minted) id() string { return "minted:uid:" + strconv.FormatUint(uint64(m.uid), 10) }
 
-// resolve checks that in the current Directory the client still has the user that the token was
-// made for. The token's own expiry, which holds checks, does not end streams that were opened
-// with it: the token only repeats a uid that the kernel reported, and kubectl, which gets the
-// next token by itself, cannot send it on an open stream.
+// resolve checks that the token's user still belongs to the token's client. It does not check the
+// expiry, which is left to holds, so that a stream outlives the token that opened it. The token
+// only repeats a uid that the kernel reported, and kubectl has no way to send a new token on an
+// open stream.
 func (m *minted) resolve(d *Directory, _ time.Time, purpose string) (subject, time.Time, *Refusal) {
 	whose, refusal := d.subjectOfUID(m.uid, "")
 	if refusal != nil || whose.name() != m.client {
@@ -157,8 +157,9 @@ func (m *minted) holds(now time.Time) *Refusal {
 	return refuse(ReasonExpired, "the token has expired; kuberelay credential gets a new one")
 }
 
-// from refuses a peer that may not use the token: a process on this machine must belong to the
-// user that the token was made for. The user of others is unknown.
+// from refuses a peer that may not use the token. A process on this machine must belong to the user
+// that the token was made for. A peer on another machine is accepted, because its user cannot be
+// known.
 func (m *minted) from(p *Peer) *Refusal {
 	switch {
 	case !p.local():

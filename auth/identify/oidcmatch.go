@@ -15,9 +15,9 @@ import (
 // named reports whether the match refers to an issuer by its name, which has no colon.
 func (m *OIDCMatch) named() bool { return m.Issuer != "" && !strings.Contains(m.Issuer, ":") }
 
-// Settings returns those of the issuer that the match names, with the match's own audience if
-// it has one; or, of a match with an issuer's URL, its own. Their URL is empty if none of the
-// issuers has the name.
+// Settings returns the issuer's settings for the match. If the match names an issuer, they are that
+// issuer's, with the match's own audience if it has one. If the match gives a URL, they come from
+// the match itself. The URL of the result is empty if no issuer has the name.
 func (m *OIDCMatch) Settings(issuers []IssuerConfig) (settings IssuerConfig) {
 	if !m.named() {
 		return IssuerConfig{URL: m.Issuer, CAFile: m.CAFile, Audience: m.Audience}
@@ -52,7 +52,7 @@ func (m *OIDCMatch) conditions() (all []condition) {
 	return all
 }
 
-// step returns a mapping's key as a part of a field's path.
+// step formats a map key as a part of a field's path.
 func step(key string) string {
 	if key == "" || strings.Trim(strings.ToLower(key), "abcdefghijklmnopqrstuvwxyz0123456789-_") != "" {
 		return fmt.Sprintf("[%q]", key)

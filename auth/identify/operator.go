@@ -7,15 +7,15 @@ import (
 	"strings"
 )
 
-// Operator is a user of this system who decides about what others request.
+// Operator is a user of this system who approves or denies the requests of others.
 type Operator struct {
 	// Name is the user's name.
 	Name string
-	// Known are the names by which the configuration knows the user among the people of
-	// the client in question.
+	// Known are the names that the configuration gives this user among the people of the requesting
+	// client.
 	Known []string
 
-	calls []string // every client or person that the user's processes can be
+	calls []string // every client or person as which the user's processes can be identified
 }
 
 // Operator returns the user who has an ID. It waits for the system's user database, no longer
@@ -29,8 +29,8 @@ func (d *Directory) Operator(ctx context.Context, uid uint32) (Operator, error) 
 	return Operator{Name: m.name, calls: i.Names(d)}, nil
 }
 
-// MayBe reports whether an operator may be a client or a person, CLIENT/PERSON, whatever the
-// evidence with which that one calls. In doubt, it is true: see [SamePerson].
+// MayBe reports whether an operator may be the same as the named client or person (CLIENT/PERSON),
+// whatever evidence that client presents. In doubt, it returns true: see [SamePerson].
 func (d *Directory) MayBe(o Operator, name string) bool {
 	client, person, many := strings.Cut(name, "/")
 	short := client
@@ -50,15 +50,14 @@ func (d *Directory) MayBe(o Operator, name string) bool {
 // their domains, and in upper and lower case.
 func SamePerson(a, b string) bool { return strings.EqualFold(Unqualified(a), Unqualified(b)) }
 
-// ShareName reports whether two lists have a name that may be that of one person.
+// ShareName reports whether a name in a and a name in b may belong to the same person.
 func ShareName(a, b []string) bool {
 	return slices.ContainsFunc(a, func(one string) bool {
 		return slices.ContainsFunc(b, func(other string) bool { return SamePerson(one, other) })
 	})
 }
 
-// Unqualified returns the user of an e-mail address, or of a name with a domain: ann of
-// ann@example.org and of CORP\ann.
+// Unqualified removes the domain from a name. It returns ann for both ann@example.org and CORP\ann.
 func Unqualified(name string) string {
 	name, _, _ = strings.Cut(name, "@")
 	return name[strings.LastIndexByte(name, '\\')+1:]

@@ -30,8 +30,8 @@ type Peer struct {
 	// authority that has been replaced since.
 	Stale bool
 
-	// Revocations has the revocation lists that are in force at present for client
-	// certificates; nil, or of nil: there are none.
+	// Revocations points to the current revocation lists for client certificates. If it is nil or
+	// holds nil, there are none.
 	Revocations *atomic.Pointer[crl.Lists]
 }
 

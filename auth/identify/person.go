@@ -10,7 +10,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth/header"
 )
 
-// subject is whom evidence belongs to: a client, or one person of a client that is many.
+// subject is the owner of evidence: a client, or one person of a client with many people.
 type subject struct{ client, person string }
 
 func (s subject) name() string {
@@ -28,13 +28,13 @@ func (p *People) claim() string { return cmp.Or(p.Claim, "sub") }
 const (
 	// maxPerson bounds the bytes of a person's name. A sub claim has up to 255.
 	maxPerson = 256
-	// maxManyName bounds those of the name of a client that is many people: peers send
-	// each other both names.
+	// maxManyName bounds the bytes of the name of a client with many people. Both names together
+	// must fit into a message between peers.
 	maxManyName = 63
 )
 
-// subjectOf returns the person with a name, if the client is many people, and else the
-// client itself. from says where the name was, for the person.
+// subjectOf returns the named person if the client has many people, and otherwise the client
+// itself. from tells the person, in a refusal, where the name came from.
 func (d *Directory) subjectOf(client, name, from string) (subject, *Refusal) {
 	people := d.people[client]
 	if people == nil {
@@ -53,8 +53,9 @@ func (d *Directory) subjectOf(client, name, from string) (subject, *Refusal) {
 	return subject{client, name}, nil
 }
 
-// prefer returns which of two clients the same evidence identifies: one that is a single
-// person or program, else the first in the configuration. ok is false if both are single.
+// prefer chooses between two clients that match the same evidence. A client that is a single person
+// or program wins over one with many people. Of two with many people, the first in the
+// configuration wins. ok is false if both are single.
 func (d *Directory) prefer(a, b string) (client string, ok bool) {
 	switch manyA, manyB := d.people[a] != nil, d.people[b] != nil; {
 	case a == b, a == "":
@@ -69,7 +70,7 @@ func (d *Directory) prefer(a, b string) (client string, ok bool) {
 	return b, true
 }
 
-// first returns which of several clients the same evidence identifies for a purpose; "" if there
+// first applies [Directory.prefer] to the clients that count for a purpose, and returns "" if there
 // is none. ok is false if two of them are single.
 func (d *Directory) first(clients []string, purpose string) (client string, ok bool) {
 	for _, next := range clients {
@@ -83,7 +84,7 @@ func (d *Directory) first(clients []string, purpose string) (client string, ok b
 	return client, true
 }
 
-// CheckPerson returns why a client cannot have a person with the name; nil if it can.
+// CheckPerson returns an error unless name is a possible name of one of the client's people.
 func (d *Directory) CheckPerson(client, name string) error {
 	people := d.people[client]
 	switch {
@@ -99,9 +100,10 @@ func (d *Directory) CheckPerson(client, name string) error {
 	return nil
 }
 
-// Names returns every name that the evidence stands for: the identity's own, and those that
-// it would have if the clients were in another order. A revocation of any of them concerns
-// the person. Clients that are many people are not among them.
+// Names returns every name that the evidence stands for: the identity's own, and those that it
+// would have if the clients were in another order. A revocation of any of them applies to the
+// person. For a client with many people, only CLIENT/PERSON is listed, and not the client's own
+// name.
 func (i *Identity) Names(d *Directory) (all []string) {
 	for _, e := range i.evidence {
 		if e == nil {
@@ -124,9 +126,9 @@ func (i *Identity) Names(d *Directory) (all []string) {
 	return all
 }
 
-// Groups returns the names of the groups that the evidence shows: of an ID token those in
-// the claim, of a certificate the subject's organizations, of a process the groups of its
-// user. The error is a [*Refusal]: an issuer may leave out a list that is too long.
+// Groups returns the groups that the evidence shows: the values of an ID token's claim, the
+// organizations of a certificate's subject, and the groups of a process's user. The error is a
+// [*Refusal], for example if an issuer has left out a list that was too long.
 func (i *Identity) Groups(d *Directory, claim string) (all []string, err error) {
 	for _, e := range i.evidence {
 		if e == nil {

@@ -2,12 +2,11 @@ package identify
 
 import "strings"
 
-// printable returns s in ASCII without spaces, controls, and the characters
-// that have a meaning in an ID, which are percent-encoded; what is longer than
-// limit bytes then is cut, and ends in "...".
+// printable percent-encodes everything in s but visible ASCII, and also the characters that have a
+// meaning in an ID. A result that would exceed limit bytes is cut, and ends in "...".
 func printable(s string, limit int) string { return encode(s, limit, isPlain) }
 
-// printableText is printable for a sentence, which has spaces and quotes.
+// printableText is like printable, but keeps all printable ASCII, including spaces and quotes.
 func printableText(s string, limit int) string {
 	return encode(s, limit, func(c byte) bool { return c >= ' ' && c < 0x7f })
 }

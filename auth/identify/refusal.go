@@ -6,7 +6,7 @@ import (
 	"fmt"
 )
 
-// The reasons of a [Refusal]: the causes in the details of its answer's Status.
+// The reasons of a [Refusal]. The client finds them among the causes in the response's Status.
 const (
 	// ReasonNothingPresented: nothing was presented, and the peer is not one whose
 	// user ID could be known.
@@ -60,7 +60,8 @@ func (r *Refusal) Unwrap() error { return r.Err }
 
 func refuse(reason, message string) *Refusal { return &Refusal{Reason: reason, Message: message} }
 
-// logged gives the refusal a line for the log: what was refused, and the cause or else the message.
+// logged sets Err to a line for the log. The line says what was refused, followed by the cause, or
+// by the message if there is no cause.
 func (r *Refusal) logged(what string) *Refusal {
 	r.Err = fmt.Errorf("%s: %w", what, cmp.Or(r.Err, errors.New(r.Message)))
 	return r

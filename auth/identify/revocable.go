@@ -13,10 +13,11 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cred/secret"
 )
 
-// NameOfToken returns the name under which a token is revoked, and any other text as it is. A
-// configured token has a name of its own. A token of kuberelay credential is its user ID and an
-// ID token its subject, since the thief of one may be able to get the next. After "Bearer ",
-// a text is a token whatever it looks like. No signature is verified: the name gives no rights.
+// NameOfToken returns the name under which a token is revoked. It returns any other text unchanged,
+// but text that follows "Bearer " always counts as a token. A configured token has a name of its
+// own. A token of kuberelay credential is named by its user ID, and an ID token by its subject,
+// because whoever has stolen one of these may be able to get the next. No signature is verified,
+// since the name gives no rights.
 func (d *Directory) NameOfToken(text string) string {
 	if _, client := d.names[text]; client {
 		return text
@@ -35,8 +36,8 @@ func (d *Directory) NameOfToken(text string) string {
 	return entry.id()
 }
 
-// nameOfIssued returns the name of whom a token of kuberelay credential or of a configured
-// issuer was made for; "" for any other.
+// nameOfIssued returns the name of the user or subject for whom kuberelay credential or a
+// configured issuer has made a token. It returns "" for any other token.
 func (d *Directory) nameOfIssued(token string) string {
 	parts := strings.Split(token, ".")
 	if len(parts) != 3 {
@@ -57,7 +58,8 @@ func (d *Directory) nameOfIssued(token string) string {
 	return NameOfSubject(issuer, subjectIn(claims, token))
 }
 
-// NameOfSubject returns the name of the evidence that an issuer's ID tokens for a subject are.
+// NameOfSubject returns the name under which an issuer's ID tokens for a subject are audited and
+// revoked.
 func NameOfSubject(issuerURL, subject string) string {
 	return (&idToken{issuer: &Issuer{url: issuerURL}, subject: subject}).id()
 }
@@ -75,8 +77,8 @@ func (d *Directory) Scrub(text string) string {
 	return secret.Scrub(text)
 }
 
-// CheckPresentable returns why no client can be identified by evidence with the name, which
-// [CheckEvidence] accepts; nil if one may be.
+// CheckPresentable returns an error if evidence with the given name cannot identify any client.
+// name must have passed [CheckEvidence].
 func (d *Directory) CheckPresentable(name string) error {
 	switch kind, _, _ := strings.Cut(name, ":"); kind {
 	case "token":
@@ -103,15 +105,15 @@ func (d *Directory) CheckPresentable(name string) error {
 	return nil
 }
 
-// UIDOf returns the user ID that a name such as uid:1001 is of.
+// UIDOf returns the user ID in a name such as uid:1001.
 func UIDOf(name string) (uid uint32, ok bool) {
 	number, is := strings.CutPrefix(name, "uid:")
 	parsed, err := strconv.ParseUint(number, 10, 32)
 	return uint32(parsed), is && err == nil
 }
 
-// NamesOfUser returns every client and person that a user's processes can be, as far as that is
-// known without another lookup.
+// NamesOfUser returns every client and person as which a user's processes can be identified, as far
+// as that is known without another lookup.
 func (d *Directory) NamesOfUser(uid uint32) []string {
 	return (&Identity{evidence: [maxEvidence]evidence{&uidEntry{uid: uid}}}).Names(d)
 }
@@ -125,7 +127,7 @@ func (d *Directory) Unprefixed(name string) string {
 	return name
 }
 
-// OperatorOf returns somebody who decides through a listener.
+// OperatorOf returns the Operator for somebody who approves or denies requests through a listener.
 func (d *Directory) OperatorOf(i *Identity) Operator {
 	return Operator{Name: d.Unprefixed(i.Name()), calls: i.Names(d)}
 }

@@ -16,10 +16,11 @@ const (
 // naming is one way in which a client names its people.
 type naming struct{ source, claim, prefix string }
 
-// personKey is a person as evidence shows them, whichever client they match.
+// personKey identifies a person by their evidence, independently of the client that they match.
 type personKey struct{ source, claim, name string }
 
-// usualClaims name people at most issuers. A revocation whose client is gone may have used any.
+// usualClaims are the claims that name people at most issuers. If a revocation's client is no
+// longer configured, the revoked name may have come from any of them.
 var usualClaims = []string{"sub", "email", "preferred_username"}
 
 // namingsOf returns the ways in which a client that is many people names them.
@@ -38,21 +39,23 @@ func namingsOf(c *Client, issuers []IssuerConfig) (all []naming) {
 	return all
 }
 
-// RevokedPeople finds the revocations of a person under other names than the person has now: after a
-// change of group, or of a client's name. It is immutable. A nil one has no revocations.
+// RevokedPeople finds revocations that were made under a person's earlier name. A name changes when
+// the person moves to another group, or when the client is renamed. RevokedPeople is immutable, and
+// a nil one has no revocations.
 type RevokedPeople struct {
 	d      *Directory
-	claims []string // of the keys
+	claims []string // the claims that the keys of byKey can have
 	byKey  map[personKey][]string
 	byUID  map[uint32][]string
 }
 
 // RevokedPeople indexes revoked names.
 //
-// CLIENT/PERSON concerns everybody whom any client would name PERSON, unless another issuer than
-// CLIENT's vouches for them. If the configuration no longer has CLIENT as it was, nothing says where the
-// name came from, and it concerns everybody whose evidence has that name. So does the name of a client
-// that is gone, which is usually its user's.
+// A revocation of CLIENT/PERSON applies to everybody whom any client would name PERSON, unless
+// their token comes from a different issuer than CLIENT's. If CLIENT has been removed or changed,
+// the origin of the name is unknown, so the revocation applies to everybody whose evidence has that
+// name. The same holds for the revocation of a whole client that has been removed, because a client
+// usually has its user's name.
 func (d *Directory) RevokedPeople(revoked iter.Seq[string]) *RevokedPeople {
 	r := &RevokedPeople{d: d, claims: slices.Clone(usualClaims), byKey: make(map[personKey][]string), byUID: make(map[uint32][]string)}
 	namings := make(map[naming]bool)
@@ -74,7 +77,7 @@ func (d *Directory) RevokedPeople(revoked iter.Seq[string]) *RevokedPeople {
 			r.addPerson(client, person, name, namings)
 		}
 	}
-	for _, u := range d.users { // whose names are not looked up when they call
+	for _, u := range d.users { // a request of these users causes no lookup of their names
 		if u.absent == nil {
 			r.byUID[u.uid] = append(r.byUID[u.uid], r.byKey[personKey{source: fromUsers, name: u.name}]...)
 		}
@@ -162,8 +165,8 @@ func (r *RevokedPeople) OfName(name string) (revoked []string) {
 	return revoked
 }
 
-// PersonalNames returns the common names and the names of system users that matches have. A client
-// may have had such a name before it was renamed.
+// PersonalNames returns the common names and the system users' names in all matches. A client may
+// have had such a name before it was renamed.
 func (d *Directory) PersonalNames() []string {
 	return slices.AppendSeq(d.UnixUsers(), maps.Keys(d.commonNames))
 }

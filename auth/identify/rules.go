@@ -15,7 +15,7 @@ import (
 type condition struct {
 	claim, value string
 	pattern      bool
-	field        string // of the match, where it is written
+	field        string // the field of the match that holds the condition
 }
 
 func (c condition) allows(value string) bool {
@@ -54,8 +54,8 @@ func (r *rule) covers(other *rule) bool {
 
 func (r *rule) managesEmail() bool { return slices.Contains(r.settings.ManagedClaims, "email") }
 
-// rules are the matches of one issuer. A token is only compared with those that it has one
-// value of, and with those that have nothing but patterns.
+// rules holds the matches of one issuer, indexed by value. A token is compared only with the rules
+// that share a value with it, and with the rules that have only patterns.
 type rules struct {
 	issuer *Issuer
 	first  string // the place in the configuration that named the issuer first
@@ -64,7 +64,7 @@ type rules struct {
 	byValue  map[string]map[string][]*rule // by the claim and the value of one condition
 	patterns []*rule                       // those that are not in byValue
 
-	claims    []string        // all that conditions read
+	claims    []string        // all claims that a condition reads
 	lists     map[string]bool // the claims that may be lists in every rule
 	audiences map[string]bool
 }
@@ -73,7 +73,8 @@ func newRules(issuer *Issuer, first string) *rules {
 	return &rules{issuer: issuer, first: first, byValue: make(map[string]map[string][]*rule), lists: make(map[string]bool), audiences: make(map[string]bool)}
 }
 
-// add files the rule under its rarest value: many rules have the same ref.
+// add indexes the rule under its rarest value, because other values, such as a Git ref, are common
+// to many rules.
 func (s *rules) add(r *rule) {
 	s.all = append(s.all, r)
 	s.audiences[r.settings.Audience] = true
@@ -100,8 +101,8 @@ func (s *rules) add(r *rule) {
 // isSingle reports whether a claim identifies one person, and so never counts as a list.
 func isSingle(claim string) bool { return claim == "sub" || claim == "email" }
 
-// candidates yields the rules whose conditions the token meets or, as the issuer has left some
-// claims out, may meet.
+// candidates yields the rules whose conditions the token meets. A condition on a claim that the
+// issuer has left out counts as met.
 func (s *rules) candidates(t *idToken, yield func(*rule)) {
 	try := func(all []*rule) {
 		for _, r := range all {
@@ -124,7 +125,8 @@ func (s *rules) candidates(t *idToken, yield func(*rule)) {
 	try(s.patterns)
 }
 
-// obstacle returns why a rule is not for the token, although its conditions hold; nil if it is.
+// obstacle returns why a rule does not apply to the token although its conditions hold, or nil if
+// it applies.
 func (s *rules) obstacle(r *rule, t *idToken) *Refusal {
 	if t.notID != "" && !r.settings.AnyTokenType {
 		return refuse(ReasonInvalidToken, "the token is not an ID token ("+t.notID+"); present the ID token, or ask an administrator to set the issuer's anyTokenType")
@@ -146,13 +148,14 @@ func (s *rules) obstacle(r *rule, t *idToken) *Refusal {
 	return nil
 }
 
-// match is a rule that a token matches. Doubt says why its claims might not count; nil: they do.
+// match is a rule that a token matches. doubt is set if one of the claims cannot be relied on, and
+// says why.
 type match struct {
 	*rule
 	doubt *Refusal
 }
 
-// matches are those of one token.
+// matches lists the rules that one token matches.
 type matches []match
 
 func (s *rules) matches(t *idToken) (all matches) {
@@ -177,17 +180,16 @@ func (all matches) manageEmail() bool {
 	return slices.ContainsFunc(all, func(m match) bool { return m.managesEmail() })
 }
 
-// narrowed reports whether m is of a client that is one person or program, and such a client
-// has a match that asks all that m asks, and more.
+// narrowed reports whether a more specific match takes precedence over m. That match must have all
+// of m's conditions and more, and both must belong to clients that are a single person or program.
 func (all matches) narrowed(d *Directory, m match) bool {
 	return d.people[m.client] == nil && slices.ContainsFunc(all, func(other match) bool {
 		return other.rule != m.rule && d.people[other.client] == nil && m.covers(other.rule) && !other.covers(m.rule)
 	})
 }
 
-// client returns the one client that the matches stand for; "" if there is none. Claims in
-// doubt count for nothing, and are a reason to refuse the token if another client would come
-// first with them.
+// client returns the one client that the matches identify, or "" if there is none. Matches in doubt
+// are ignored. But if such a match would have led to a different client, the token is refused.
 func (all matches) client(d *Directory) (client string, refusal *Refusal) {
 	for _, m := range all {
 		if m.doubt != nil || all.narrowed(d, m) {
@@ -235,9 +237,9 @@ func (s *rules) unmatched(t *idToken) (refusal *Refusal) {
 	}
 }
 
-// lacking describes a claim that matches read and that the issuer may have kept out of the token;
-// "" if there is none. The client reads the text, so it does not depend on the matches' values,
-// and names only claims that the scopes in every kubeconfig name as well.
+// lacking describes a claim that the matches need and that the issuer may have kept out of the
+// token, or returns "" if there is none. The client sees this text. So it reveals no values of the
+// matches, and names only claims that the scopes in every kubeconfig already reveal.
 func (s *rules) lacking(t *idToken) string {
 	for _, name := range []string{"groups", "email"} {
 		if s.byValue[name] != nil && t.claims[name].kind == absent {
@@ -255,8 +257,9 @@ func (s *rules) lacking(t *idToken) string {
 // maxCompared bounds the rules among which the nearest is sought.
 const maxCompared = 1000
 
-// nearest says what the token lacks for the rule of which it meets most conditions; "" if it
-// meets none of several rules.
+// nearest finds the rule with the most conditions that the token meets, and describes the
+// conditions that it misses. It returns "" if there are several rules and the token meets no
+// condition of any.
 func (s *rules) nearest(t *idToken) (text string) {
 	most := min(len(s.all)-2, 0)
 	for _, r := range s.all[:min(len(s.all), maxCompared)] {

@@ -11,8 +11,7 @@ import (
 // tokenPrefix begins every token of [NewToken], so that secret scanners find them.
 const tokenPrefix = "kuberelay_"
 
-// maxToken bounds the bytes of a token; those of an issuer that lists groups
-// are of some 10 KiB.
+// maxToken bounds the bytes of a token. An ID token with a list of groups can have about 10 KiB.
 const maxToken = 32 << 10
 
 // digest is a token's SHA-256. It formats as its fingerprint.
@@ -28,8 +27,8 @@ func (d digest) fingerprint() string { return hex.EncodeToString(d[:4]) }
 // String returns the fingerprint.
 func (d digest) String() string { return d.fingerprint() }
 
-// NewToken returns a new bearer token of 256 random bits, and what its match
-// has as tokenSHA256: the SHA-256 of the token's bytes in lower-case hex.
+// NewToken returns a new bearer token of 256 random bits, and the value for its match's
+// tokenSHA256: the SHA-256 of the token's bytes, in lower-case hex.
 func NewToken() (token, sha256hex string) {
 	var random [32]byte
 	_, _ = rand.Read(random[:]) // It never fails: crypto/rand says so.

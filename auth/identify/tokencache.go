@@ -5,14 +5,15 @@ import (
 	"sync"
 )
 
-// tokenCache remembers the verified ID tokens that were used last, by their SHA-256. It is safe for concurrent use.
+// tokenCache remembers the most recently used ID tokens that were verified, by their SHA-256. It is
+// safe for concurrent use.
 type tokenCache struct {
 	limit int // of bytes
 
 	mu     sync.Mutex
 	bytes  int                      // guarded by mu: of all tokens, see [idToken.bytes]
 	tokens map[digest]*list.Element // guarded by mu
-	used   *list.List               // guarded by mu: of cachedToken, used last first
+	used   *list.List               // guarded by mu: holds cachedToken values, the most recently used first
 }
 
 type cachedToken struct {

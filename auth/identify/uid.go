@@ -9,7 +9,7 @@ import (
 
 // uidEntry is a user ID and its client: the peer's uid as evidence.
 type uidEntry struct {
-	client string // "": that depends on the user's groups
+	client string // empty if the client depends on the user's groups
 	uid    uint32
 }
 
@@ -49,8 +49,8 @@ func uidUnknown(p *Peer, message string) *Refusal {
 	return r
 }
 
-// process returns the evidence that the peer's user ID is; nil if it belongs to no client.
-// The error says why that could not be found out.
+// process returns the peer's user ID as evidence, or nil if that ID belongs to no client. It
+// returns an error if the lookup has failed.
 func (d *Directory) process(ctx context.Context, uid uint32) (*uidEntry, error) {
 	entry := d.uids[uid]
 	switch {
@@ -69,8 +69,8 @@ func (d *Directory) process(ctx context.Context, uid uint32) (*uidEntry, error) 
 	return &uidEntry{uid: uid}, nil
 }
 
-// nobodys reports whether a user ID identifies nobody by their groups: root's, one that the
-// kernel cannot name, and one that belongs to two clients.
+// nobodys reports whether a user ID must not be matched by its groups. That is true of root, of the
+// overflow ID, and of an ID that belongs to two clients.
 func (d *Directory) nobodys(uid uint32) bool {
 	return uid == 0 || uid == overflowUID || d.disputed[uid]
 }

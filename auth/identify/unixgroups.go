@@ -25,32 +25,34 @@ type memberships struct {
 
 	mu      sync.Mutex
 	known   map[uint32]*membership // guarded by mu
-	changes uint64                 // how often a known user became another; guarded by mu
-	room    int                    // how many there may be before strangers are counted; guarded by mu
+	changes uint64                 // how often a known user's name or groups have changed; guarded by mu
+	room    int                    // the size of known at which count runs again; guarded by mu
 }
 
-// membership is the result of the last lookups of a user. All but done and asked is guarded
-// by mu.
+// membership is the result of the last lookups of a user. memberships.mu guards all fields except
+// done and asked.
 type membership struct {
 	member
 	done  chan struct{} // closed after the first lookup
-	asked time.Time     // when that began
-	seen  time.Time     // of the last one that succeeded; zero: none has
+	asked time.Time     // when the first lookup began
+	seen  time.Time     // when a lookup last succeeded; zero if none has
 	used  time.Time
-	err   error // of the last one
+	err   error // the error of the last lookup
 }
 
 const (
 	// retryLookup is how long a user who could not be found is not looked up again.
 	retryLookup = 2 * time.Second
-	// maxStrangers bounds the users who have not been found: a process may have tens of
-	// thousands of uids in a user namespace. Those who are found are people.
+	// maxStrangers limits the entries for users that no lookup has found, because one process can
+	// have tens of thousands of uids in a user namespace. Users that were found are real accounts,
+	// and need no limit.
 	maxStrangers = 5000
 )
 
 var errManyUsers = errors.New("too many users have called within a short time")
 
-// failed reports whether the user was looked up in vain. The memberships' mu is held.
+// failed reports whether the lookup has ended without finding the user. The caller holds
+// memberships.mu.
 func (k *membership) failed() bool {
 	select {
 	case <-k.done:
@@ -64,7 +66,7 @@ func newMemberships(look func(context.Context, uint32) (member, error)) *members
 	return &memberships{look: look, slots: make(chan struct{}, usersAtOnce), known: make(map[uint32]*membership)}
 }
 
-// of returns a user, whom it looks up if nobody has lately.
+// of returns a user, and looks the user up unless there is a recent result.
 func (m *memberships) of(ctx context.Context, uid uint32) (member, error) {
 	k, err := m.find(uid)
 	if err != nil {
@@ -83,7 +85,7 @@ func (m *memberships) of(ctx context.Context, uid uint32) (member, error) {
 	return k.member, nil
 }
 
-// find returns what is known of a user, or is being looked up.
+// find returns the entry of a user, and starts a lookup if one is needed.
 func (m *memberships) find(uid uint32) (*membership, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -103,7 +105,7 @@ func (m *memberships) find(uid uint32) (*membership, error) {
 	return k, nil
 }
 
-// count forgets those who could not be found, and makes room for others. m.mu is held.
+// count forgets the users that could not be found, and computes room again. The caller holds m.mu.
 func (m *memberships) count() {
 	m.room = maxStrangers
 	maps.DeleteFunc(m.known, func(_ uint32, k *membership) bool {
@@ -114,7 +116,7 @@ func (m *memberships) count() {
 	})
 }
 
-// last returns a user as of the last lookup, without another.
+// last returns the result of a user's last lookup, and starts no new one.
 func (m *memberships) last(uid uint32) (member, bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -133,7 +135,7 @@ func (m *memberships) version() uint64 {
 	return m.changes
 }
 
-// renew looks up a user again. What the last successful lookup found counts for five
+// renew looks up a user again. If that fails, the last successful result stays valid for five
 // minutes.
 func (m *memberships) renew(ctx context.Context, uid uint32, k *membership) {
 	ctx, cancel := context.WithTimeout(ctx, userTime)
@@ -161,9 +163,8 @@ func (m *memberships) renew(ctx context.Context, uid uint32, k *membership) {
 	}
 }
 
-// refresh looks up all users again, for at most as long as one lookup may take, and forgets
-// those who have not called for long, or could not be found. If there are more than that is
-// enough for, those whose lookup is the longest ago come first.
+// refresh forgets the users who have not called for long or could not be found, and looks up the
+// others again. It has only as much time as one lookup, so it begins with the oldest results.
 func (m *memberships) refresh(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, userTime)
 	defer cancel()
@@ -183,7 +184,7 @@ func (m *memberships) refresh(ctx context.Context) {
 	}
 	close(queue)
 	var work sync.WaitGroup
-	for range usersAtOnce { // not all at once: who calls for the first time would wait behind them
+	for range usersAtOnce { // a few at a time, so that a new caller's lookup need not wait for all of them
 		lookingUp.Join(&work, func() {
 			for uid := range queue {
 				m.renew(ctx, uid, all[uid])

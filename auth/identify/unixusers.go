@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	// userInterval is the time between two lookups of all users, and userTime bounds
-	// one: the database may be a directory on another host.
+	// userInterval is the time between two lookups of all users. userTime limits one lookup,
+	// because the database may be a directory on another host.
 	userInterval = 30 * time.Second
 	userTime     = 10 * time.Second
 	// userKept is how long a name keeps its last ID while the system does not know it:
@@ -90,7 +90,7 @@ func (u *Users) Refresh(ctx context.Context, names []string) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	for i, name := range names {
-		if !asked.Before(u.known[name].asked) { // else a reload has asked later, and was faster
+		if !asked.Before(u.known[name].asked) { // otherwise a later lookup, for a reload, has finished first
 			found[i].asked = asked
 			u.known[name] = found[i]
 		}
@@ -118,8 +118,9 @@ func (u *Users) look(ctx context.Context, name string) knownUser {
 	return last
 }
 
-// Run refreshes the users that names returns, and those who have called lately, every half
-// minute until ctx ends, and then calls refreshed.
+// Run looks up users again every half minute, until ctx ends. It looks up the users that names
+// returns, and those who have called lately. It calls refreshed after the first group, and again if
+// something has changed in the second.
 func (u *Users) Run(ctx context.Context, names func() []string, refreshed func()) {
 	tick := time.NewTicker(userInterval)
 	defer tick.Stop()
@@ -136,7 +137,7 @@ func (u *Users) Run(ctx context.Context, names func() []string, refreshed func()
 			return
 		}
 		refreshed()
-		// Strangers, of whom there may be many, must not delay the clients' own users.
+		// There may be many recent callers, so they come after the configured users.
 		before := u.members.version()
 		if u.members.refresh(ctx); ctx.Err() == nil && u.members.version() != before {
 			refreshed()

@@ -29,7 +29,7 @@ type Limiter struct {
 	shared atomic.Pointer[share] // nil: other hosts do not count
 }
 
-// New returns a limiter of a Config that [Config.Validate] has passed.
+// New returns a limiter. c must have passed [Config.Validate].
 func New(c Config) *Limiter {
 	l := &Limiter{probes: rate.NewLimiter(freeProbes, freeProbeBurst)}
 	l.Set(c)
@@ -73,12 +73,13 @@ func (l *Limiter) Ask() error {
 	return nil
 }
 
-// A client's probes are free up to the rate of a hundred idle kuberelay proxy. The burst has room for
-// the question that a proxy asks about each stream that a host ends.
+// A client's probes are free up to the rate of a hundred idle instances of kuberelay proxy. The
+// burst leaves room for one more request about each stream that a host ends, with which a proxy
+// asks for the reason.
 const freeProbes, freeProbeBurst = 50, 500
 
-// Probe is [Limiter.Ask] for a health check of kuberelay proxy, which counts towards the rate only
-// if there are very many: a busy client must not lose sight of its hosts.
+// Probe is [Limiter.Ask] for a health check of kuberelay proxy. Probes count towards the rate only
+// if there are very many, so that a busy client can still check its hosts.
 func (l *Limiter) Probe() error {
 	if l.probes != nil && l.probes.Allow() {
 		return nil

@@ -6,15 +6,15 @@ import (
 	"time"
 )
 
-// share is what a limiter has besides while its limits hold for several hosts together.
-// Short requests in flight are not shared: they end before another host could know of them.
+// share is the additional state of a limiter whose limits apply to several hosts together. Short
+// requests in flight are not shared, because they end before another host could learn of them.
 type share struct {
 	elsewhere [kinds]atomic.Int64 // open on other hosts
 	requests  atomic.Int64        // admitted since the last Report
-	refused   atomic.Bool         // a watch, since the last Report
+	refused   atomic.Bool         // a watch was refused since the last Report
 }
 
-// explain says in the error whose limit it is. s may be nil.
+// explain adds to the error that all hosts share the limit. If s is nil, it returns e unchanged.
 func (s *share) explain(e *Exceeded) error {
 	if s == nil {
 		return e
@@ -24,11 +24,12 @@ func (s *share) explain(e *Exceeded) error {
 
 // Elsewhere is what a client uses on other hosts.
 type Elsewhere struct {
-	// Hosts is how many of them have admitted the requests.
+	// Hosts is the number of other hosts that have admitted these requests.
 	Hosts int
-	// Requests were admitted there since the last call of [Limiter.Share].
+	// Requests counts the requests that other hosts have admitted since the last call of
+	// [Limiter.Share].
 	Requests int
-	// Watches and Upgrades are open there.
+	// Watches and Upgrades count the streams that are open on other hosts.
 	Watches, Upgrades int
 }
 
@@ -46,8 +47,9 @@ func (l *Limiter) Share(e Elsewhere) {
 	if r == nil || e.Requests == 0 {
 		return
 	}
-	// The bucket goes into debt, which pays for the bursts that all hosts have allowed at once.
-	// The debt is at most what hosts with these limits admit in a second, whatever they report.
+	// The bucket may go into debt, to make up for bursts that several hosts have allowed at the
+	// same time. Whatever the hosts report, the debt is limited to what they could admit in one
+	// second.
 	now, burst := time.Now(), r.Burst()
 	maxDebt := float64(e.Hosts) * (float64(burst) + float64(r.Limit()))
 	for n := int(min(float64(e.Requests), r.TokensAt(now)+maxDebt)); n > 0 && burst > 0; n -= burst {
@@ -55,13 +57,13 @@ func (l *Limiter) Share(e Elsewhere) {
 	}
 }
 
-// Unshare has the limits hold for this host alone again.
+// Unshare makes the limits apply to this host alone again.
 func (l *Limiter) Unshare() { l.shared.Store(nil) }
 
 // Report is what a client has used on this host.
 type Report struct {
 	Usage
-	// Requests were counted towards the rate since the last report.
+	// Requests counts the requests that were charged to the rate since the last report.
 	Requests int
 	// Refused is true if a watch was refused since the last report.
 	Refused bool

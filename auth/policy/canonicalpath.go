@@ -14,8 +14,7 @@ import (
 type PathError struct {
 	// Path is the escaped path, as it would have been sent.
 	Path string
-	// Reason is what is wrong and, where that is not plain, what to do. It
-	// never quotes the query.
+	// Reason says what is wrong and, unless that is obvious, what to do. It never quotes the query.
 	Reason string
 }
 
@@ -34,7 +33,7 @@ func quote(s string) string { return fmt.Sprintf("%q", message.Cut(s, maxQuoted)
 //   - one with an empty segment, except that one slash may end it;
 //   - one with a segment "." or "..", in any spelling;
 //   - one with an encoded slash, a backslash, an encoded percent sign (which
-//     what decodes twice would read differently) or a control character;
+//     a server that decodes twice would misread) or a control character;
 //   - one that is not UTF-8 when it is decoded, or has bytes that
 //     RFC 3986, section 3.3, wants encoded.
 //
@@ -46,7 +45,7 @@ func Canonical(escapedPath string) error {
 	return err
 }
 
-// decode returns the decoded path of one that is canonical.
+// decode checks that a path is canonical, and returns it decoded.
 func decode(escaped string) (string, error) {
 	if escaped == "" || escaped[0] != '/' {
 		return "", &PathError{escaped, "does not begin with a slash"}
@@ -145,10 +144,10 @@ func rawProblem(c byte) string {
 	return badRaw
 }
 
-// segment is what of a segment has been read, decoded.
+// segment describes the decoded bytes of a path segment that have been read so far.
 type segment struct {
 	len    int
-	points int  // dots, while nothing else was seen
+	points int  // how many dots were seen
 	other  bool // something else was seen
 	semi   bool // a semicolon was seen: parameters follow, which some servers take off
 }

@@ -15,8 +15,8 @@ type Decision struct {
 	// Rule is the index of the rule that allows the request. It is [OwnRights] or [OwnNamespaces]
 	// for a request that needs no rule, and -1 for a denied one.
 	Rule int
-	// Verb is the verb that was needed, and if denied the one that is lacking;
-	// "" if the request's is none that a policy knows. See [Request.Verb].
+	// Verb is the verb that the request needs. In a denial, it is the verb that no rule allows. It
+	// is "" if no policy can allow the request's verb. See [Request.Verb].
 	Verb string
 
 	policy  *Policy
@@ -27,8 +27,7 @@ type Decision struct {
 //
 //	get pods/exec "web" in namespace "a" needs the verb create, and no rule of policy "read-only" allows it
 //
-// It repeats of the request what RequestInfo has, quoted and bounded, and
-// nothing of the query.
+// It quotes only the fields of RequestInfo, with limited length, and nothing from the query.
 func (d Decision) Reason() string {
 	if d.policy == nil || d.request == nil || d.request.Info == nil {
 		return "no policy allows it"
@@ -55,7 +54,7 @@ func (d Decision) Reason() string {
 	return fmt.Sprintf("no rule of policy %q allows %s on %s", d.policy.name, d.Verb, subject) + d.namespaceHint()
 }
 
-// excepting returns the first rule that would allow the lacking verb but for its exceptions; -1
+// excepting returns the first rule that would allow the missing verb if it had no exceptions, or -1
 // if there is none.
 func (d Decision) excepting() int {
 	info, bit := d.request.Info, verbBit(d.Verb)
@@ -87,7 +86,7 @@ func subject(info *request.RequestInfo) string {
 	return b.String()
 }
 
-// plain is a word as it is if it is one, and quoted if it is not.
+// plain returns an ordinary lower-case word unchanged, and quotes anything else.
 func plain(word string) string {
 	for i := range len(word) {
 		if c := word[i]; (c < 'a' || c > 'z') && (c < '0' || c > '9') && c != '-' && c != '.' {

@@ -1,4 +1,4 @@
-// Package policy answers what a client may do: rules in RBAC's vocabulary,
-// decided on the Kubernetes RequestInfo of the exact bytes that go upstream.
-// What no rule allows is denied.
+// Package policy decides what a client may do. Its rules use RBAC's vocabulary, and are applied to
+// the Kubernetes RequestInfo of the exact bytes that go upstream. A request that no rule allows is
+// denied.
 package policy

@@ -43,8 +43,8 @@ func (r *Request) dryRunIsHonored() bool {
 		info.APIGroup != "authentication.k8s.io" && info.APIGroup != "authorization.k8s.io"
 }
 
-// ForDryRuns returns the policy as it is for dry runs: with [Config.DryRuns] in the place of the
-// rules that it belongs to. The result is p itself if dry runs are like other requests.
+// ForDryRuns returns the policy that applies to dry runs, which includes the rules of
+// [Config.DryRuns]. It returns p itself if dry runs are treated like other requests.
 func (p *Policy) ForDryRuns() *Policy {
 	if p.dryRuns != nil {
 		return p.dryRuns

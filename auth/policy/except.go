@@ -10,8 +10,8 @@ import (
 	"github.com/kuberelay/kuberelay/internal/kube/apigroups"
 )
 
-// excepts reports whether an exception of the rule matches a request, or a part of what a
-// question with "*" is about.
+// excepts reports whether an exception of the rule matches a request. If the request is a question
+// with a "*", it is enough that the exception matches a part of it.
 func (r *rule) excepts(info *request.RequestInfo, verb string) bool {
 	if len(r.except) == 0 {
 		return false
@@ -24,8 +24,9 @@ func (r *rule) excepts(info *request.RequestInfo, verb string) bool {
 	return some
 }
 
-// excepted reports whether the exceptions match some of what three words of a rule stand for, and
-// whether one of them matches all of it.
+// excepted compares the exceptions with a rule's verb, group and resource, each of which may be
+// "*". some is true if an exception matches a part of what they stand for, and all is true if one
+// exception matches all of it.
 func excepted(exceptions []Exception, verb, group, resource string) (some, all bool) {
 	for i := range exceptions {
 		e := &exceptions[i]
@@ -47,13 +48,14 @@ func among(field []string, word string, compare func(excepted, word string) (som
 	return some || len(field) == 0, all || len(field) == 0
 }
 
-// same reports whether a word of an exception matches some of a word of a rule, and all of it.
+// same compares a word of an exception with a word of a rule. Its results are those of [excepted].
 func same(excepted, word string) (some, all bool) {
 	all = excepted == every || excepted == word
 	return all || word == every, all
 }
 
-// overlap is same for resources. In an exception, pods includes pods/log; in a rule it does not.
+// overlap is like [same], for resources. In an exception, pods includes pods/log; in a rule it does
+// not.
 func overlap(excepted, resource string) (some, all bool) {
 	exceptedName, exceptedSub, _ := strings.Cut(excepted, "/")
 	name, sub, _ := strings.Cut(resource, "/")
@@ -68,9 +70,10 @@ func overlap(excepted, resource string) (some, all bool) {
 	return some && someSubs, all && allSubs
 }
 
-// withoutExceptions returns rules without exceptions for what the rule allows. Where an exception
-// takes a part out of a "*", exact is false: the "*" then stays, or, if less is true, gives way to
-// Kubernetes' own resources.
+// withoutExceptions rewrites the rule as rules that have no exceptions. That cannot be done exactly
+// if an exception removes a part of a "*", and exact is then false. If less is false, the "*"
+// stays, so the result allows too much. If less is true, Kubernetes' own resources replace the "*",
+// so the result may allow too little.
 func (r Rule) withoutExceptions(less bool) (parts []Rule, exact bool) {
 	exceptions := r.Except
 	if r.Except = nil; len(exceptions) == 0 {
@@ -117,8 +120,8 @@ func (r Rule) withoutExceptions(less bool) (parts []Rule, exact bool) {
 	return parts, exact
 }
 
-// usualOf returns groups and resources of a plain Kubernetes that a group or resource "*" stands
-// for: first the groups, and the resources only of one group.
+// usualOf expands one "*" into pairs of a group and a resource that a plain Kubernetes has. If the
+// group is "*", it expands the group. Otherwise it expands a resource "*".
 func usualOf(group, resource string) (all [][2]string) {
 	name, _, _ := strings.Cut(resource, "/")
 	switch {
@@ -184,8 +187,9 @@ func (k *compiler) exception(r *Rule, e *Exception, field string) {
 	})
 }
 
-// misplaced returns an error for a resource that none of the groups has, if Kubernetes has it in
-// the plural or in another group. Other names may be those of resources that are not known here.
+// misplaced returns an error for a resource that none of the groups has, if Kubernetes has its
+// plural, or has it in another group. Other unknown names are accepted, because they may be custom
+// resources.
 func misplaced(groups []string, resource string) error {
 	name, _, _ := strings.Cut(resource, "/")
 	home := func(name string) (string, bool) {

@@ -16,9 +16,9 @@ type Right struct {
 	sensitive bool // about secrets, or with a wildcard
 }
 
-// Beyond returns what the policy allows and another does not, secrets and wildcards first. What
-// several rules of the other allow only together counts as not allowed. Of each list of things,
-// names or namespaces, at most so many are named; the others are counted.
+// Beyond returns the rights that the policy has and other lacks, with secrets and wildcards first.
+// A right counts as lacking if only several rules of other together allow it. Each list of
+// resources, names or namespaces shows up to most entries, and counts the rest.
 func (c Config) Beyond(other Config, most int) (all []Right) {
 	for i := range c.Rules {
 		r := &c.Rules[i]
@@ -66,7 +66,7 @@ func (r *Rule) exceptedBy(others []Rule) (parts []Rule) {
 	return parts
 }
 
-// first orders what is true before what is not.
+// first is a comparison that sorts true before false.
 func first(a, b bool) int {
 	switch {
 	case a == b:
@@ -77,7 +77,8 @@ func first(a, b bool) int {
 	return 1
 }
 
-// beyond returns what none of the others allows, things with the same verbs together.
+// beyond returns the rights of r that none of the other rules has. Resources that lack the same
+// verbs are listed together.
 func (r *Rule) beyond(others []Rule, most int) (parts []Right) {
 	type part struct {
 		verbs, things, where []string
@@ -153,8 +154,9 @@ func (r *Rule) beyond(others []Rule, most int) (parts []Right) {
 	return parts
 }
 
-// unreal reports whether Kubernetes has a resource not in this group, but in another one of the
-// rule: a rule for pods and deployments names both groups, and means no pods.apps.
+// unreal reports whether a resource does not exist in this group, but does in another group of the
+// rule. For example, a rule for pods and deployments names both their groups, but does not mean
+// pods.apps.
 func (r *Rule) unreal(group, resource string) bool {
 	name, _, _ := strings.Cut(resource, "/")
 	if has, known := apigroups.Usual(group, name); has || !known {
@@ -166,7 +168,7 @@ func (r *Rule) unreal(group, resource string) bool {
 	})
 }
 
-// verbsOn returns the rule's verbs, and for "*" those that mean something on a resource.
+// verbsOn returns the rule's verbs, with "*" replaced by the verbs that apply to the resource.
 func (r *Rule) verbsOn(group, resource string) []string {
 	verbs := spelled(r.Verbs, resourceVerbs)
 	is := func(g string, resources ...string) bool {
@@ -188,8 +190,9 @@ func (r *Rule) allVerbs() []string {
 	return resourceVerbs
 }
 
-// lacking returns the rule's namespaces in which the others do not allow all its names; some is
-// false if there is none. Without namespaces, a rule is for the whole cluster.
+// lacking returns the rule's namespaces in which the other rules do not allow all of its resource
+// names. some reports whether anything is lacking. It can be true with an empty list, because a
+// rule without namespaces is for the whole cluster.
 func (r *Rule) lacking(others []Rule) (where []string, some bool) {
 	allowed := func(namespace, name string) bool {
 		return slices.ContainsFunc(others, func(o Rule) bool {
@@ -216,7 +219,7 @@ func (r *Rule) hasURL(url string) bool {
 	return slices.ContainsFunc(r.NonResourceURLs, func(mine string) bool { return intersectURL(mine, url) == url })
 }
 
-// hasResource is for resources as policies have them: also pods/*.
+// hasResource reports whether the rule covers a resource. Unlike RBAC, it understands pods/*.
 func (r *Rule) hasResource(group, resource string) bool {
 	if !slices.Contains(r.APIGroups, every) && !slices.Contains(r.APIGroups, group) {
 		return false

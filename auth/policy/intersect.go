@@ -5,10 +5,11 @@ import (
 	"strings"
 )
 
-// Narrow returns what the policy leaves of the rules that the cluster's RBAC has for a user in
-// a namespace. Verbs that no policy is about, such as use, stay; those for impersonation go, which
-// the cluster does not decide. whole is false if the policy may allow more than the rules say: RBAC
-// can express neither widgets/* nor an exception from "*".
+// Narrow takes the rules that the cluster's RBAC has for a user in a namespace, and returns the
+// part that the policy also allows. It keeps verbs that policies do not cover, such as use. It
+// drops the verbs for impersonation, because kuberelay decides about that itself. whole is false if
+// the policy may allow more than the result says: RBAC can express neither widgets/* nor an
+// exception from "*".
 func (p *Policy) Narrow(cluster []Rule, namespace string) (left []Rule, whole bool) {
 	mine, whole := p.inNamespace(namespace)
 	for _, outer := range p.within {
@@ -63,8 +64,8 @@ func Impersonates(verb string) bool {
 	return kind == "impersonate" || kind == "impersonate-on"
 }
 
-// inNamespace returns the rules of RBAC that are equal to the policy's in a namespace, still with
-// their exceptions.
+// inNamespace translates the policy's rules for a namespace into RBAC's terms. The rules keep their
+// exceptions.
 func (p *Policy) inNamespace(namespace string) (all []Rule, whole bool) {
 	whole = true
 	if p.listsNamespaces {
@@ -87,7 +88,7 @@ func (p *Policy) inNamespace(namespace string) (all []Rule, whole bool) {
 				seen.Verbs = []string{every}
 			}
 			if len(r.Namespaces) > 0 && slices.Contains(seen.Resources, "namespaces") {
-				// Only the namespace itself counts as in it.
+				// Of all namespace objects, only this namespace itself counts as being inside it.
 				seen.Resources = slices.DeleteFunc(slices.Clone(seen.Resources), func(resource string) bool { return resource == "namespaces" })
 				itself := seen
 				itself.Resources, itself.ResourceNames = []string{"namespaces"}, []string{namespace}
@@ -116,7 +117,7 @@ func intersect(a, b Rule) (both Rule, some bool) {
 	}
 	both.APIGroups = intersectWords(a.APIGroups, b.APIGroups)
 	both.Resources = intersectAll(a.Resources, b.Resources, intersectResource)
-	both.ResourceNames = slices.Concat(a.ResourceNames, b.ResourceNames) // none are all
+	both.ResourceNames = slices.Concat(a.ResourceNames, b.ResourceNames) // an empty list allows all names
 	if len(a.ResourceNames) > 0 && len(b.ResourceNames) > 0 {
 		if both.ResourceNames = intersectWords(a.ResourceNames, b.ResourceNames); len(both.ResourceNames) == 0 {
 			return both, false
@@ -125,8 +126,8 @@ func intersect(a, b Rule) (both Rule, some bool) {
 	return both, len(both.APIGroups) > 0 && len(both.Resources) > 0
 }
 
-// intersectAll returns what both lists have in common, given what two of their words have; "" for
-// nothing.
+// intersectAll returns what both lists have in common. intersect returns what two of their words
+// have in common, or "" if that is nothing.
 func intersectAll(a, b []string, intersect func(a, b string) string) (both []string) {
 	for _, one := range a {
 		for _, other := range b {
@@ -149,7 +150,8 @@ func intersectWords(a, b []string) []string {
 	return slices.DeleteFunc(slices.Clone(a), func(word string) bool { return !slices.Contains(b, word) })
 }
 
-// intersectResource is for resources as RBAC has them: pods, pods/log, */scale, and * for all.
+// intersectResource returns what two resources have in common. It understands RBAC's forms: pods,
+// pods/log, */scale and *.
 func intersectResource(a, b string) string {
 	switch {
 	case a == b, a == every:
@@ -170,7 +172,7 @@ func intersectResource(a, b string) string {
 	return ""
 }
 
-// intersectURL is for paths, of which a "*" at the end stands for any rest.
+// intersectURL returns what two paths have in common. A "*" at the end matches any rest.
 func intersectURL(a, b string) string {
 	prefixA, anyA := strings.CutSuffix(a, every)
 	prefixB, anyB := strings.CutSuffix(b, every)

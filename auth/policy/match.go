@@ -32,10 +32,10 @@ func (p *Policy) find(info *request.RequestInfo, verb string) int {
 // maxHeld bounds the number of rights in the rules that Holds is asked about.
 const maxHeld = 100_000
 
-// Holds reports whether the policy has every right that the rules give, as RBAC reads them: "*"
-// is held only by a rule that has it, too, and verbs are taken as they are. The namespace is ""
-// for the whole cluster; the rules' own Namespaces and Except are not read. Rules with more than
-// 100,000 rights are not held.
+// Holds reports whether the policy has every right that the rules give, as RBAC reads them. A "*"
+// is held only by a rule that also has "*", and verbs are compared literally. An empty namespace
+// stands for the whole cluster. The rules' own Namespaces and Except are ignored. Holds returns
+// false for rules with more than 100,000 rights.
 func (p *Policy) Holds(namespace string, rules ...Rule) bool {
 	if slices.ContainsFunc(p.within, func(outer *Policy) bool { return !outer.Holds(namespace, rules...) }) {
 		return false

@@ -108,7 +108,8 @@ func (p *Policy) WithNamespaceList() *Policy {
 // HasNamespaceList reports whether the policy is a result of [Policy.WithNamespaceList].
 func (p *Policy) HasNamespaceList() bool { return p.listsNamespaces }
 
-// NamespaceListRule is what RBAC has to allow the user who sends a request of [OwnNamespaces].
+// NamespaceListRule returns the rule that the cluster's RBAC must grant to the user who sends a
+// request that is allowed as [OwnNamespaces].
 func NamespaceListRule() Rule {
 	return Rule{Verbs: []string{"list", "watch"}, APIGroups: []string{""}, Resources: []string{"namespaces"}}
 }
@@ -151,8 +152,9 @@ func (d Decision) AdvisesNamespace() bool {
 	return !d.Allowed && d.policy != nil && d.request != nil && d.namespaceHint() != ""
 }
 
-// namespaceHint names the namespaces in which a list or watch would be allowed that was refused
-// for all namespaces. It returns "" for other requests, and if there is no such namespace.
+// namespaceHint applies to a list or watch across all namespaces that was refused. It names the
+// namespaces in which the request would be allowed. It returns "" for other requests, and if there
+// is no such namespace.
 func (d Decision) namespaceHint() string {
 	if !d.request.listsAllNamespaces() || d.request.ClusterWide || usuallyClusterWide(d.request.Info.APIGroup, d.request.Info.Resource) {
 		return ""

@@ -11,7 +11,7 @@ import (
 type Policy struct {
 	name   string
 	rules  []rule
-	source []Rule // of rules
+	source []Rule // the rules before they were compiled
 	within []*Policy
 	flag   string
 
@@ -27,11 +27,11 @@ type rule struct {
 
 	groups     words
 	resources  []resourcePattern
-	namespaces words // none: all, and what is in no namespace
-	names      words // none: all, and what has no name
+	namespaces words // if empty, all namespaces and cluster-wide resources
+	names      words // if empty, all names and requests without a name
 	except     []Exception
 
-	urls []urlPattern // of a rule that is for no resources
+	urls []urlPattern // set only in a rule for non-resource URLs
 }
 
 // resourcePattern matches a resource and a subresource; "*" matches any.
@@ -50,7 +50,7 @@ const every = "*"
 type words struct {
 	all  bool
 	few  []string
-	many map[string]struct{} // in place of few, if they are more than that
+	many map[string]struct{} // used instead of few if there are more than maxCompared words
 
 	patterns []string // the words that contain a "*"; only namespaces have them
 }
@@ -88,10 +88,10 @@ func (w *words) has(word string) bool {
 	return found || covers(w.patterns, word)
 }
 
-// OwnRights is the [Decision.Rule] of a request that asks the cluster what its own
-// user may do, and who that is. It needs no rule, as with the ClusterRole
-// system:basic-user, which every cluster binds to all users: kubectl auth can-i
-// and whoami, k9s and Lens begin with it. Nothing is stored.
+// OwnRights is the [Decision.Rule] of a request that asks the cluster who its own user is, or what
+// that user may do. kubectl auth can-i, kubectl auth whoami, k9s and Lens send such requests, which
+// store nothing. They need no rule, just as every cluster grants them to all users through the
+// ClusterRole system:basic-user.
 const OwnRights = -2
 
 // AsksOwnRights reports whether the request asks the cluster what its own user may do, or who

@@ -2,9 +2,9 @@ package policy
 
 import "strings"
 
-// cutProxyTail splits a path after …/proxy/ of a pod, a service or a node. Everything but the names
-// must be spelled without escapes: the strict rules apply to the whole of a path with another
-// spelling. For all other paths it returns the whole path and "".
+// cutProxyTail splits a path after …/proxy/ of a pod, a service or a node. For any other path, it
+// returns the whole path and "". That includes a path with escapes in its fixed segments, so the
+// strict rules apply to all of such a path.
 //
 // Source: Kubernetes API reference, "Proxy Operations" of Pod, Service, Node.
 func cutProxyTail(path string) (head, tail string) {
@@ -66,7 +66,7 @@ func tailProblem(tail string) string {
 func climbs(tail string) bool {
 	depth := 0
 	for raw := range strings.SplitSeq(tail, "/") {
-		counted := false // the segments since the last "..", which may be one for some
+		counted := false // a step down was counted since the last ".."; some servers see these segments as one
 		for _, s := range strings.FieldsFunc(decodeTwice(raw), isSlash) {
 			s, _, _ = strings.Cut(s, ";")
 			switch {

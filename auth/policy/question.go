@@ -18,8 +18,8 @@ type Question struct {
 	Name        string
 }
 
-// Request returns the request, as the API server would see it. The error says that a policy
-// does not know the verb.
+// Request returns the request as the API server would see it. It returns an error if policies do
+// not know the verb.
 func (q Question) Request() (*Request, error) {
 	path := strings.HasPrefix(q.Resource, "/")
 	if !requestVerb(q.Verb, !path) && (path || !SecondVerb(q.Verb)) {
@@ -43,7 +43,7 @@ func (q Question) Request() (*Request, error) {
 	}}, nil
 }
 
-// WithoutNamespace returns a question as it is if its resource is cluster-wide.
+// WithoutNamespace returns the question in the form that it would have for a cluster-wide resource.
 func (r *Request) WithoutNamespace() *Request {
 	info := *r.Info
 	if !SecondVerb(info.Verb) && (info.Resource != "namespaces" || info.APIGroup != "") { // see [Question.Request]

@@ -10,8 +10,8 @@ var (
 	urlVerbs      = []string{"get", "head", "post", "put", "patch", "delete", "options"}
 )
 
-// subresources are those of Kubernetes' own resources that have others than status and scale.
-// RBAC cannot express pods/*.
+// subresources lists the subresources of those built-in resources that have more than status and
+// scale. The list is needed because RBAC cannot express pods/*.
 var subresources = map[string][]string{
 	"pods":                       {"attach", "binding", "ephemeralcontainers", "eviction", "exec", "log", "portforward", "proxy", "resize", "status"},
 	"services":                   {"proxy", "status"},
@@ -29,9 +29,9 @@ func OwnRightsRules() []Rule {
 	}
 }
 
-// RBAC returns rules with which the cluster's RBAC allows the same, but for the namespaces,
-// which stay as they are. They allow more if an exception takes a part out of a "*", which RBAC
-// cannot express.
+// RBAC returns rules with which the cluster's RBAC allows the same as r. Their Namespaces are left
+// unchanged. They allow more than r if an exception removes a part of a "*", which RBAC cannot
+// express.
 func (r Rule) RBAC() (all []Rule) {
 	parts, _ := r.withoutExceptions(false)
 	for _, part := range parts {
@@ -41,8 +41,8 @@ func (r Rule) RBAC() (all []Rule) {
 	return all
 }
 
-// rbac is RBAC, but leaves the exceptions as they are. Verbs that need create as well are left
-// out where creates reports that the policy does not allow that.
+// rbac is like [Rule.RBAC], but leaves the exceptions unchanged. creates reports whether the policy
+// allows create on a resource. Where it does not, verbs that also need create are left out.
 func (r Rule) rbac(creates func(resource string) bool) (all []Rule) {
 	if len(r.NonResourceURLs) > 0 {
 		// No request for such a path has the verb create: it allows an upgrade.
@@ -89,8 +89,8 @@ func (r Rule) rbac(creates func(resource string) bool) (all []Rule) {
 	return all
 }
 
-// seen returns those of the verbs with which requests for a resource reach API servers, given
-// whether the policy allows create on it. See [Request.Verb].
+// seen returns the verbs that an API server sees in the requests for a resource that the given
+// verbs allow. creates says whether the policy allows create on the resource. See [Request.Verb].
 func seen(resource string, verbs []string, creates bool) []string {
 	_, sub, _ := strings.Cut(resource, "/")
 	switch session := slices.Contains(sessions, sub); {

@@ -56,7 +56,7 @@ func Parse(method, escapedPath, rawQuery string, upgrade bool) (Request, error) 
 		Method: method,
 		URL:    &url.URL{Path: path, RawPath: escapedPath, RawQuery: rawQuery},
 	})
-	if err != nil { // Its text has the whole URL, and so the query: that stays here.
+	if err != nil { // Its text is not passed on, because it contains the query.
 		return Request{}, &PathError{escapedPath, "ends where the name of a resource must follow"}
 	}
 	return Request{

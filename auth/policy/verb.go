@@ -2,13 +2,13 @@ package policy
 
 import "slices"
 
-// Verb returns the verb that a policy has to allow: the API server's own, unless that understates
-// what the request does; then the policy has to allow both. "" is a verb that no policy can allow.
+// Verb returns the verb that a policy has to allow. That is usually the API server's own verb. If
+// that verb understates what the request does, Verb returns create, and the policy has to allow
+// both. Verb returns "" if no policy can allow the request.
 //
-// Whatever their methods, exec, attach, portforward and proxy need create: the
-// API server takes a GET for each of them. So do reading ephemeralcontainers
-// of pods or tokens of service accounts, and every upgrade that is not a watch
-// or a pod's log.
+// exec, attach, portforward and proxy need create whatever their method is, because the API server
+// accepts a GET for each of them. Reading the ephemeralcontainers of a pod or the token of a
+// service account also needs create, and so does every upgrade other than a watch or a pod's log.
 func (r *Request) Verb() string {
 	verb := r.natural()
 	switch {

@@ -25,8 +25,8 @@ const (
 	everyVerb = otherVerbs<<1 - 1
 )
 
-// SecondVerb reports whether a verb is one that no request has, and that the API server asks for
-// while it handles some writes.
+// SecondVerb reports whether a verb is one like escalate or bind. No request has such a verb, but
+// the API server requires it for some writes.
 func SecondVerb(verb string) bool {
 	return slices.Contains(verbNames[slices.Index(verbNames[:], "escalate"):], verb)
 }
@@ -44,8 +44,8 @@ func verbBit(verb string) verbSet {
 	return otherVerbs
 }
 
-// requestVerb reports whether requests for resources, or else for other paths,
-// have the verb.
+// requestVerb reports whether a request can have the verb. forResources chooses between requests
+// for resources and requests for other paths.
 func requestVerb(verb string, forResources bool) bool {
 	switch verb {
 	case "get", "patch", "delete":
@@ -95,7 +95,7 @@ func verbsOf(forResources bool) []string {
 	return append(verbs, "*")
 }
 
-// nearest is the verb that a wrong one was meant to be, "" if none is near.
+// nearest returns the verb that was probably meant by a wrong one, or "" if none is similar.
 func nearest(wrong string, forResources bool) string {
 	same := map[string]string{"read": "get", "edit": "update", "modify": "update", "remove": "delete", "all": "*", "any": "*"}
 	if forResources {
@@ -115,7 +115,7 @@ func nearest(wrong string, forResources bool) string {
 	return best
 }
 
-// distance is Levenshtein's between two words.
+// distance returns the Levenshtein distance between two words.
 func distance(a, b string) int {
 	row := make([]int, len(b)+1)
 	for j := range row {

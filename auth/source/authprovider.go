@@ -30,8 +30,8 @@ const (
 type provider struct {
 	name    string
 	wrapped http.RoundTripper
-	// busy has an element while a call is in progress. client-go's provider takes no
-	// context: one that hangs outlives its caller, and there must not be a second.
+	// busy holds an element while a call is in progress. client-go's provider takes no context, so
+	// a call that hangs outlives its caller. No second call may start meanwhile.
 	busy chan struct{}
 }
 
@@ -43,9 +43,9 @@ func providerSource(c *rest.Config) (*Source, error) {
 		parts = append(parts, key, c.AuthProvider.Config[key])
 	}
 	id := Identify(parts...)
-	// client-go shares providers in the whole process by cluster address, issuer and
-	// client ID, and would give one user another's token; with the digest, each user
-	// has another cluster (kubernetes/kubernetes#78509).
+	// client-go caches providers for the whole process, by cluster address, issuer and client ID,
+	// so it would give one user another's token (kubernetes/kubernetes#78509). Adding the digest
+	// gives each user a different address.
 	ap, err := rest.GetAuthProvider(c.Host+"#"+hex.EncodeToString(id[:]), c.AuthProvider, c.AuthConfigPersister)
 	if err != nil {
 		return nil, fmt.Errorf("auth-provider %s: invalid settings, see the provider's documentation", c.AuthProvider.Name)

@@ -5,11 +5,11 @@ import (
 	"errors"
 )
 
-// errCaller ends every attempt to obtain a credential that comes with requests.
+// errCaller is returned for every attempt to fetch a credential that clients send with their
+// requests.
 var errCaller = errors.New("it is the client's own, and comes with each of its requests")
 
-// Caller returns the source of a credential that each client brings along. Nobody else can
-// obtain it.
+// Caller returns the source of a credential that each client sends itself. It cannot be fetched.
 func Caller() *User {
 	return &User{Source: &Source{
 		Kind: "the client's own token", Identity: Identify("caller"),

@@ -16,15 +16,15 @@ import (
 const maxPEMFile = 8 << 20
 
 var (
-	// ErrEmptyFile is returned for a file that is being written.
+	// ErrEmptyFile is returned for an empty file, which is probably being written.
 	ErrEmptyFile = errors.New("the file is empty")
-	// ErrKeyPair is returned for a certificate and a key of which one is being replaced,
-	// and for wrong ones.
+	// ErrKeyPair is returned if a certificate and a key are invalid or do not match, as happens
+	// while one of them is being replaced.
 	ErrKeyPair = errors.New("certificate and key are not a valid pair")
 )
 
-// ClientCertificate reads the client certificate in certFile and its key. A pair that does
-// not match is being replaced.
+// ClientCertificate reads a client certificate and its key. It returns [ErrKeyPair] if they do not
+// match.
 func ClientCertificate(certFile, keyFile string) (*User, error) {
 	if err := errors.Join(fileperm.ReadablePublic(certFile), fileperm.ReadableSecret(keyFile)); err != nil {
 		return nil, err
@@ -66,8 +66,8 @@ func ReadCertificate(c *rest.Config) (*tls.Certificate, error) {
 	return pair, nil
 }
 
-// ReadPEM returns data or, without any, the content of file. An empty file is an error: it
-// is being written, and an empty CA would otherwise mean the system's.
+// ReadPEM returns data, or the content of file if data is empty. An empty file is an error: it is
+// probably being written, and an empty CA would select the system's CAs.
 func ReadPEM(what string, data []byte, file string) ([]byte, error) {
 	if len(data) > 0 || file == "" {
 		return textfile.Clean(data), nil
@@ -82,7 +82,7 @@ func ReadPEM(what string, data []byte, file string) ([]byte, error) {
 	return textfile.Clean(data), nil
 }
 
-// keyPair parses a PEM certificate and key, in an error that quotes neither.
+// keyPair parses a PEM certificate and key. Its error quotes neither.
 func keyPair(certPEM, keyPEM []byte) (*tls.Certificate, error) {
 	pair, err := tls.X509KeyPair(certPEM, keyPEM)
 	if err != nil {

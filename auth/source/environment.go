@@ -33,7 +33,7 @@ func (p *execPlugin) confine() {
 // the daemon's sockets or read its secrets.
 var serviceManager = []string{"CREDENTIALS_DIRECTORY=", "NOTIFY_SOCKET=", "LISTEN_", "WATCHDOG_"}
 
-// withoutServiceManager returns environ without them.
+// withoutServiceManager returns environ without the variables in [serviceManager].
 func withoutServiceManager(environ []string) []string {
 	return slices.DeleteFunc(slices.Clone(environ), func(variable string) bool {
 		return slices.ContainsFunc(serviceManager, func(prefix string) bool { return strings.HasPrefix(variable, prefix) })

@@ -32,7 +32,7 @@ func execGroup(apiVersion string) (schema.GroupVersion, error) {
 	return schema.GroupVersion{}, fmt.Errorf("exec plugin: invalid apiVersion %q", apiVersion)
 }
 
-// execInfo returns KUBERNETES_EXEC_INFO for an interactive and another run.
+// execInfo returns the values of KUBERNETES_EXEC_INFO, by whether the run is interactive.
 func execInfo(c *rest.Config, group schema.GroupVersion) (map[bool]string, error) {
 	var cluster *clientauthentication.Cluster
 	if c.ExecProvider.ProvideClusterInfo {
@@ -71,8 +71,9 @@ func decodeExecCredential(stdout []byte, group schema.GroupVersion) (*clientauth
 	return answer.Status, nil
 }
 
-// execCredential checks what a plugin returned at now. If lenient, the API server decides about
-// a credential that has expired by this machine's clock, as it does for client-go.
+// execCredential checks what a plugin has returned at the time now. If lenient is true, it accepts
+// a credential that has expired by this machine's clock, and leaves the decision to the API server,
+// as client-go does.
 func execCredential(s *clientauthentication.ExecCredentialStatus, now time.Time, lenient bool) (*Credential, error) {
 	hasCertificate := s.ClientCertificateData != ""
 	switch {
@@ -113,8 +114,8 @@ func execCredential(s *clientauthentication.ExecCredentialStatus, now time.Time,
 			c.Validity = c.Validity.atLeastBriefly(now)
 		}
 	case hint.After(now):
-		// Not the plugin but the credential itself has an expiry: renew it in time, but
-		// keep using it, because the issuer's clock may differ from this one.
+		// The plugin has stated no expiry, but the credential itself has one. Renew it in time, but
+		// keep using it afterwards, because the issuer's clock may differ from this one.
 		c.Validity = ValidFor(now, hint)
 		c.Validity.Until = time.Time{}
 	}

@@ -10,9 +10,9 @@ import (
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 )
 
-// trustConnection refuses files that a kubeconfig names if others can change them, or can
-// read a secret one. It is for kubeconfigs of the daemon's configuration: that of kuberelay
-// proxy is the user's own, and is used as kubectl uses it.
+// trustConnection refuses the files that a kubeconfig refers to if others can change them, or can
+// read a secret one. It applies only to kubeconfigs in the daemon's configuration. The kubeconfig
+// of kuberelay proxy is the user's own, and is used as kubectl uses it.
 func trustConnection(c *rest.Config) error {
 	var problems []error
 	for _, path := range []string{c.CAFile, c.CertFile} {

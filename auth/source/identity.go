@@ -9,7 +9,7 @@ import (
 // without keeping the secrets in them. It is never printed.
 type Identity [sha256.Size]byte
 
-// Identify returns the digest of parts. It depends on where one ends and the next begins.
+// Identify returns the digest of parts. The boundaries count, so "ab", "c" differs from "a", "bc".
 func Identify(parts ...string) Identity {
 	h := sha256.New()
 	for _, p := range parts {

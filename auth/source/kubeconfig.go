@@ -18,8 +18,8 @@ import (
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 )
 
-// elsewhere stands for the server of a credential, which has none: requests go to the
-// cluster that a grant names.
+// elsewhere is a placeholder for the server of a credential. A credential has no server of its own,
+// because requests go to the cluster that a grant names.
 const elsewhere = "https://cluster.invalid"
 
 // errProxyURL replaces clientcmd's error, which quotes the URL and with it the password.
@@ -31,10 +31,9 @@ type Kubeconfig struct {
 	Context string // "": the file's current-context
 }
 
-// Load reads the file again and returns client-go's configuration for the context. Only the
-// file counts: no environment, no service account of the pod that the process runs in, no
-// default server. The error names the file and what is missing, and quotes only names of the
-// file.
+// Load reads the file again and returns client-go's configuration for the context. It uses only the
+// file, and never the environment, the pod's service account or a default server. An error names
+// the file and what is missing, and quotes nothing from the file but names.
 func (c Kubeconfig) Load() (*rest.Config, error) {
 	k, err := c.open()
 	if err != nil {
@@ -50,8 +49,8 @@ func (c Kubeconfig) Load() (*rest.Config, error) {
 	return config, nil
 }
 
-// userConfig is Load for only the user: another cluster replaces the context's, unless the
-// user's plugin wants to know it.
+// userConfig is like Load, but loads only the user. A placeholder replaces the context's cluster,
+// unless the user's plugin needs the cluster's information.
 func (c Kubeconfig) userConfig() (*rest.Config, error) {
 	k, err := c.open()
 	if err != nil {
@@ -80,8 +79,8 @@ func (k *kubeconfigContext) String() string {
 	return fmt.Sprintf("kubeconfig %s, context %q", k.path, k.name)
 }
 
-// open reads the file and finds the context, and its user if it names one: without that,
-// client-go would be anonymous.
+// open reads the file and finds the context. It fails if the context names a user that does not
+// exist, because client-go would then send anonymous requests.
 func (c Kubeconfig) open() (*kubeconfigContext, error) {
 	if err := c.readable(); err != nil {
 		return nil, err
@@ -111,8 +110,8 @@ func (c Kubeconfig) open() (*kubeconfigContext, error) {
 	return k, nil
 }
 
-// readable returns an error if the file cannot be read. client-go's own does not wrap the
-// reason, and looks like one about the content.
+// readable returns an error if the file cannot be read. client-go's error for that case does not
+// wrap the reason, and looks as if the content were wrong.
 func (c Kubeconfig) readable() error {
 	_, err := os.ReadFile(c.Path)
 	file, ok := errors.AsType[*fs.PathError](err)

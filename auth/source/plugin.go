@@ -53,8 +53,8 @@ type execPlugin struct {
 	// environment returns what the plugin gets besides the configured variables; nil:
 	// all of this process's own.
 	environment func() []string
-	// trust returns an error if the program must not be run now; nil: the user's own
-	// kubeconfig names it.
+	// trust returns an error if the program must not be run now. It is nil for a plugin from the
+	// user's own kubeconfig.
 	trust func(*exec.Cmd) error
 }
 
@@ -118,8 +118,8 @@ func (p *execPlugin) source(timeout time.Duration) *Source {
 	return &Source{Kind: "exec plugin " + p.config.Command, Identity: p.identity(), Fetch: p.fetch, Timeout: timeout}
 }
 
-// identity covers everything that decides what the plugin returns, so that a
-// kubeconfig edited elsewhere does not run it again.
+// identity covers everything that decides what the plugin returns, so that a change in another part
+// of the kubeconfig does not run the plugin again.
 func (p *execPlugin) identity() Identity {
 	parts := append([]string{"exec", p.config.Command, p.group.String(), p.info[false], string(p.config.InteractiveMode), "args"}, p.config.Args...)
 	parts = append(parts, "env")
@@ -259,7 +259,7 @@ type Plugin struct {
 	Timeout time.Duration // 0: [DaemonTimeout]
 }
 
-// User checks the plugin, as a kubeconfig would have it, and runs nothing.
+// User checks the plugin's settings as if they were in a kubeconfig. It does not run the plugin.
 func (p Plugin) User() (*User, error) {
 	if err := trustProgram(p.Command); err != nil {
 		return nil, err

@@ -29,8 +29,8 @@ type User struct {
 	Files []string
 }
 
-// Source is where a credential comes from: fixed, as a kubeconfig or another file had it
-// when it was read, or fetched on demand from a plugin or a server.
+// Source is where a credential comes from. The credential is either fixed, as read from a
+// kubeconfig or another file, or fetched on demand from a plugin or a server.
 type Source struct {
 	// Kind names the source in messages: "exec plugin aws", "token file /run/token".
 	Kind string
@@ -38,7 +38,7 @@ type Source struct {
 	Identity Identity
 	// Fixed is the credential; nil: it must be fetched.
 	Fixed *Credential
-	// TokenFile is the file that Fixed was read from; "": from none, or from others.
+	// TokenFile is the token file that Fixed was read from, or "" if it did not come from one.
 	TokenFile string
 	// Fetch obtains a credential; nil: there is only Fixed. It returns when ctx ends.
 	Fetch func(ctx context.Context) (*Credential, error)
@@ -55,8 +55,8 @@ type Credential struct {
 	Bound         Bound
 }
 
-// Bound says for which cluster a credential was obtained: its token must not be shown to
-// another that has taken the cluster's place. The zero value is bound to none.
+// Bound says for which cluster a credential was obtained. The token must not be sent to another
+// cluster that has replaced that one. The zero value is bound to no cluster.
 type Bound struct {
 	Cluster    string
 	Generation uint64 // of the cluster's endpoint
@@ -65,17 +65,17 @@ type Bound struct {
 // anonymous is the kind of an anonymous user's source.
 const anonymous = "no credential"
 
-// Interactive returns the source of the user of c, whose client certificate has been
-// read, for a process that a person runs: an exec plugin may use its terminal. server is
-// c's, with user info.
+// Interactive returns the source of c's user for a process that a person runs, so an exec plugin
+// may use the terminal. server is c's server, including any user info, and certificate is c's
+// client certificate, if it has one.
 func Interactive(c *rest.Config, server *url.URL, certificate *tls.Certificate) (*Source, error) {
 	return choose(c, server, certificate, interactivePlugin)
 }
 
-// choose picks the credential of c as client-go does: token file, token and basic auth
-// before a client certificate, that before an exec plugin; an auth provider works together
-// with a certificate; user info of the URL comes last. For an http:// server no plugin is
-// run: its credential would not be sent.
+// choose picks the credential of c as client-go does. A token file, a token and basic auth come
+// before a client certificate, which comes before an exec plugin. An auth provider can be combined
+// with a certificate. The user info of the URL comes last. No plugin is run for an http:// server,
+// because its credential would not be sent.
 func choose(c *rest.Config, server *url.URL, certificate *tls.Certificate, plugin func(*rest.Config) (*Source, error)) (*Source, error) {
 	hasToken := c.BearerToken != "" || c.BearerTokenFile != ""
 	plugins := server.Scheme == "https"
@@ -128,8 +128,8 @@ var (
 	ErrInvalidToken = errors.New("the token contains a space or a control character")
 )
 
-// bearerCredential checks token and returns it as a credential that can be used forever,
-// with the time when it expires if it is a JWT.
+// bearerCredential checks token, and returns it as a credential without a limit on its use. If the
+// token is a JWT, the credential records its expiry.
 func bearerCredential(token string) (*Credential, error) {
 	token = textfile.Value([]byte(token))
 	if token == "" {

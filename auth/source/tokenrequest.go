@@ -15,7 +15,7 @@ import (
 const (
 	// tokenRequestTimeout bounds one request for a token.
 	tokenRequestTimeout = 20 * time.Second
-	// defaultTokenTTL and MinTokenTTL are those of kube-apiserver.
+	// defaultTokenTTL is kube-apiserver's default.
 	defaultTokenTTL = time.Hour
 	// MinTokenTTL is the shortest lifetime that an API server grants.
 	MinTokenTTL = 10 * time.Minute
@@ -59,9 +59,9 @@ type Answer struct {
 	Generation uint64
 }
 
-// Post sends a POST with a JSON body to a path of a cluster, with another credential of the
-// configuration. Its error is for a cluster that does not answer and a credential that
-// cannot be obtained. It must return when ctx ends.
+// Post sends a POST with a JSON body to a path of a cluster, using another configured credential.
+// It returns an error only if the cluster does not answer or that credential cannot be obtained. It
+// must return when ctx ends.
 type Post func(ctx context.Context, cluster, credential, path string, body []byte) (Answer, error)
 
 // User returns the service account as a user.

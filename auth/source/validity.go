@@ -11,12 +11,11 @@ const (
 	// together do not ask together.
 	renewAfter  = 0.80
 	renewJitter = 0.05
-	// maxLeeway is how long before its expiry a credential is no longer used: a tenth
-	// of its lifetime, at most this, client-go's own figure for OIDC. It covers the
-	// time that a request takes.
+	// A credential goes out of use a tenth of its lifetime before it expires, but at most maxLeeway
+	// before. That covers the time that a request takes. client-go uses the same figure for OIDC.
 	maxLeeway = 10 * time.Second
-	// briefRenew and briefUse are the times after which a credential that came expired is
-	// renewed, and no longer used. client-go fetches one for each request.
+	// A credential that has already expired when it arrives is renewed after briefRenew, and used
+	// until briefUse. client-go would fetch one for each request.
 	briefRenew = time.Second
 	briefUse   = 5 * time.Second
 )
@@ -25,7 +24,7 @@ const (
 // zero value is valid forever.
 type Validity struct {
 	RenewAt time.Time // from then on it is renewed in the background; zero: never
-	Until   time.Time // from then on it is not used; zero: always is
+	Until   time.Time // from then on it is not used; zero: it has no limit
 	Expiry  time.Time // what the credential itself says; zero: unknown
 }
 
@@ -45,8 +44,8 @@ func ValidFor(now, expiry time.Time) Validity {
 	}
 }
 
-// atLeastBriefly returns v, of a credential obtained now, or a validity of a few seconds if v
-// is over or about to be: this machine's clock may be ahead of the API server's.
+// atLeastBriefly gives a credential that was just obtained a few seconds of validity, if v is over
+// or about to be. This machine's clock may be ahead of the API server's.
 func (v Validity) atLeastBriefly(now time.Time) Validity {
 	if now = now.Round(0); v.Usable(now.Add(briefRenew)) {
 		return v
@@ -60,7 +59,7 @@ func (v *Validity) Usable(now time.Time) bool { return v.Until.IsZero() || now.B
 // Due reports whether the credential is to be renewed at now.
 func (v *Validity) Due(now time.Time) bool { return !v.RenewAt.IsZero() && !now.Before(v.RenewAt) }
 
-// Earliest returns the earlier of two times of which zero means unknown.
+// Earliest returns the earlier of two times. A zero time means unknown, and is ignored.
 func Earliest(a, b time.Time) time.Time {
 	if a.IsZero() || !b.IsZero() && b.Before(a) {
 		return b
@@ -68,9 +67,9 @@ func Earliest(a, b time.Time) time.Time {
 	return a
 }
 
-// Withheld returns c, fetched now, so that it is not used in the last part of its lifetime:
-// a tenth, at most leeway. A credential without an expiry, or already expired by this
-// clock, is returned unchanged; so is any if leeway is 0.
+// Withheld returns a copy of c, which was just fetched, that goes out of use before it expires: by
+// a tenth of its lifetime, but at most by leeway. It returns c unchanged if leeway is 0, if c has
+// no expiry, or if c has already expired by this machine's clock.
 func (c *Credential) Withheld(now time.Time, leeway time.Duration) *Credential {
 	expiry := Earliest(c.Validity.Expiry, CertificateExpiry(c.Certificate)).Round(0)
 	lifetime := expiry.Sub(now.Round(0))

@@ -55,7 +55,7 @@ type Config struct {
 	// gossip-key). The first key encrypts; all decrypt. Passphrases (32 printable characters) and
 	// files that group or others can read are refused. To change the key, overwrite the file and
 	// reload, on one node after the other. With a node of v0.2.0 or older, follow the steps in
-	// docs/gossip.md.
+	// docs/upgrading.md.
 	SecretKeyFiles []string `yaml:"secretKeyFiles"`
 
 	// AllowedCIDRs are the networks (10.1.0.0/24, fd00::/8) from which packets

@@ -18,7 +18,8 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cred/secret"
 )
 
-// SessionRequest is a request about shells and their recordings. docs/http.md has the answers.
+// SessionRequest is a request about shells and their recordings. The package's
+// documentation has the answers.
 type SessionRequest struct {
 	Action string `json:"-"` // list, search, play, export, verify or end
 

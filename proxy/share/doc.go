@@ -16,4 +16,20 @@
 // See docs/adr/0018-shared-watches.md.
 //
 // This package is part of kuberelay's implementation; to embed kuberelay, use package daemon.
+//
+// # Rules
+//
+// Identical watches may differ in their resource version, timeout and bookmarks, in trace headers,
+// and in User-Agent, Audit-ID, X-Forwarded-For, Kuberelay-Via, Kubectl-Command and Kubectl-Session.
+//
+//   - The second watch of a topic starts the feed, and the first watch joins it.
+//   - A feed keeps the events of the last 75 s, up to 4 MiB. A new watch joins it if it is behind
+//     by at most half of that.
+//   - A watch that begins at an older version, or with an initial state, is direct until it has
+//     caught up. If nothing changes, that takes until the next bookmark.
+//   - A slow client leaves the feed, catches up alone, and joins again.
+//
+// Identical watches go to the same server under every balancing policy. The exception is a watch
+// that may begin with a cached state, because another server's cache may be older: one with
+// resourceVersion=0, or with neither a version nor sendInitialEvents.
 package share

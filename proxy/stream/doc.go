@@ -5,4 +5,40 @@
 // of the response the client gets, and whether the stream can be resumed at all without losing,
 // repeating or reordering an event or a line. The caller sends the requests, reads the responses
 // and writes to the client.
+//
+// # Followed logs
+//
+// An API server that loses its kubelet ends a log in order, as if the container had ended. So the
+// log's last lines are requested again before the client gets the end. If those are too long to
+// compare, as a last line of more than about 140 kB is, the end comes two seconds later. With
+// --tail=0, --since or --since-time, the last four lines are read beforehand, to know where the
+// client's log starts. If the container has no line at all, the pod is read before the log is
+// resumed, to notice a restart.
+//
+// The client gets an error in these cases:
+//
+//   - The kubelet or all API servers are away for more than 30 s.
+//   - The log was rotated, and is interrupted before the client has lines with two different time
+//     stamps from the new file. The error comes after at most 10 s.
+//   - The client may no longer read the log. It then also gets an error at the log's normal end.
+//   - The container restarts twice, or the pod is deleted or replaced, while the log is
+//     interrupted. A slow client is also too late if a new pod of the same name runs by the time it
+//     reaches the end.
+//   - The log is interrupted before its first line and within its first second, or while the client
+//     has only one line of --tail that repeats the line before.
+//   - The container has no line yet, and the client may not get the pod.
+//   - The log has the parameter stream, or its kubelet sends no time stamps, and the API server is
+//     lost.
+//
+// The client gets an orderly end, as it would without kuberelay, in these:
+//
+//   - The kubelet is lost again during the request for the last lines, before the container has
+//     written another one.
+//   - The pod is deleted between the loss of the kubelet and the moment at which a slow client has
+//     read that far.
+//   - The log has the parameter stream, or its kubelet sends no time stamps, and the kubelet is
+//     lost.
+//
+// If the container has no line yet, and writes enough for a rotation while the log is interrupted,
+// the client gets the log without its beginning.
 package stream

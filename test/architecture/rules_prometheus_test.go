@@ -85,10 +85,10 @@ func dashboardPanels(t *testing.T) []dashboardPanel {
 func documentedMetrics(t *testing.T) map[string][]string {
 	t.Helper()
 	metrics := map[string][]string{}
-	row := regexp.MustCompile("(?m)^\\| `(kuberelay_[a-z_]+)` \\| ([a-z]+) \\|([a-z, ]*)\\| \\S")
-	for _, m := range row.FindAllStringSubmatch(readText(t, metricsDoc), -1) {
-		labels := strings.Split(strings.TrimSpace(m[3]), ", ")
-		if m[2] != "histogram" {
+	item := regexp.MustCompile("(?m)^- `(kuberelay_[a-z_]+)(?:{([a-z_,]+)})?` \\(([a-z]+)\\): ")
+	for _, m := range item.FindAllStringSubmatch(readText(t, metricsDoc), -1) {
+		labels := strings.Split(m[2], ",")
+		if m[3] != "histogram" {
 			metrics[m[1]] = labels
 			continue
 		}

@@ -12,4 +12,21 @@
 // With -short, only the tests run that need nothing but the lab and Debian's
 // packages, which hack/clients.sh installs. programs_test.go says where the
 // other programs come from.
+//
+// # When the server is killed
+//
+//   - Helm 4.2: during install, upgrade and rollback.
+//   - k9s 0.50 and stern 1.34: while following a log.
+//   - kustomize 5.8: between two server-side applies.
+//   - OpenTofu 1.11 with providers 3.1: halfway through an apply.
+//   - Prometheus 2.34: while discovering and scraping.
+//   - gitops-engine 0.7: while synchronizing.
+//   - kube-controller-manager and kube-scheduler 1.34, and controller-runtime: under load; they
+//     keep their leases.
+//   - client-go 0.23, 0.30 and 0.37, Python 22.6, JavaScript 1.4, curl and socat: during a watch.
+//   - GitHub and GitLab jobs, through serve only: between two jobs.
+//   - The AWS CLI, through proxy only: during a watch.
+//
+// make conformance runs Kubernetes' conformance tests of sig-api-machinery, except those of
+// webhooks and the aggregator, directly and through both modes.
 package clients

@@ -5,4 +5,10 @@
 // the administrator. [AddCluster] does the same for a further cluster. [Grow] prepares an existing
 // installation for further hosts, [Add] makes the bundle for one, and [Join] installs a bundle. Each
 // does all of its work or leaves nothing behind.
+//
+// If several hosts are tried on one machine, each with its own --dir, config.yaml names the first
+// host's directory on all of them. Each host's host.yaml maps that directory to its own.
+//
+// If only the reload at the end of kuberelay clusters add fails, the command keeps its files and
+// says so.
 package setup

@@ -4,6 +4,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -36,15 +37,15 @@ func TestMetricsAreListedAsTheyAreServed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	table := written(t, listMetrics)
+	list := written(t, listMetrics)
 	for _, family := range families {
 		if !strings.HasPrefix(family.GetName(), "kuberelay_") {
 			continue
 		}
-		_, row, found := strings.Cut(table, "| `"+family.GetName()+"` | "+strings.ToLower(family.GetType().String())+" |")
-		labels, _, _ := strings.Cut(row, "|")
-		if !found || len(strings.Fields(labels)) != len(family.GetMetric()[0].GetLabel()) {
-			t.Errorf("the %s %s with the labels %v has no such row", family.GetType(), family.GetName(), family.GetMetric()[0].GetLabel())
+		item := regexp.MustCompile("`" + family.GetName() + `(?:\{(.*)\})?` + "` .([a-z]+).: ").FindStringSubmatch(list)
+		if item == nil || !strings.EqualFold(item[2], family.GetType().String()) ||
+			len(strings.Fields(strings.ReplaceAll(item[1], ",", " "))) != len(family.GetMetric()[0].GetLabel()) {
+			t.Errorf("the %s %s with the labels %v is listed as %q", family.GetType(), family.GetName(), family.GetMetric()[0].GetLabel(), item)
 		}
 	}
 }
@@ -52,9 +53,9 @@ func TestMetricsAreListedAsTheyAreServed(t *testing.T) {
 func TestListsSayWhatTheSourceSays(t *testing.T) {
 	text := written(t, listMetrics) + written(t, listAnnotations) + written(t, listStatusFields)
 	for name, line := range map[string]string{
-		"labels in a variable":    "| `kuberelay_file_failing` | gauge | what, path | ",
-		"a label in a closure":    "| `kuberelay_passthrough_bytes_total` | counter | listener, direction | ",
-		"a subsystem":             "| `kuberelay_gossip_propagation_seconds` | histogram |  | ",
+		"labels in a variable":    "- `kuberelay_file_failing{what,path}` (gauge): ",
+		"a label in a closure":    "- `kuberelay_passthrough_bytes_total{listener,direction}` (counter): ",
+		"a subsystem":             "- `kuberelay_gossip_propagation_seconds` (histogram): ",
 		"an exported annotation":  "- `kuberelay/recording-sha256`: ",
 		"a field of a field":      "\n    - `weight`: ",
 		"fields without comments": "\n- `version`, `startedAt`, `uptimeSeconds`\n",

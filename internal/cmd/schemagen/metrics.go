@@ -19,7 +19,7 @@ type metric struct {
 
 var metricName = regexp.MustCompile(`^[a-z_]+$`)
 
-// listMetrics writes a table of all metrics. They are read from the source, because a running
+// listMetrics writes a list of all metrics. They are read from the source, because a running
 // process has only the metrics of the features that it uses.
 func listMetrics(w io.Writer, root string) error {
 	files, err := filesWith(root, `/client_golang/prometheus"`)
@@ -31,9 +31,12 @@ func listMetrics(w io.Writer, root string) error {
 		all = append(all, metricsIn(file)...)
 	}
 	slices.SortStableFunc(all, func(a, b metric) int { return strings.Compare(a.subject(), b.subject()) })
-	fmt.Fprint(w, "| metric | type | labels | |\n|---|---|---|---|\n")
 	for _, m := range all {
-		fmt.Fprintf(w, "| `%s` | %s | %s | %s |\n", m.name, m.kind(), strings.Join(m.labels, ", "), escape(m.help))
+		series := m.name
+		if m.labels != nil {
+			series += "{" + strings.Join(m.labels, ",") + "}"
+		}
+		fmt.Fprintf(w, "- `%s` (%s): %s\n", series, m.kind(), escape(m.help))
 	}
 	return nil
 }

@@ -1,10 +1,3 @@
-// Package grant owns grants on request: rights that a client has only for a time, after a request
-// and its approvals.
-//
-// A client requests a grant (request.go), and approvers approve or deny it (approve.go). Each of
-// these steps is a decision in the [decision.Store], which saves it and shares it with the peers.
-// [Service.Refresh] derives the current grants from the store, the configuration and the clock
-// (expiry.go), and announces every change of [State] (notices.go).
 package grant
 
 import (

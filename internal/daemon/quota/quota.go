@@ -1,11 +1,3 @@
-// Package quota makes clients' limits hold for all hosts together. In each round, a host
-// sends its peers what its clients use, and counts what the peers sent against its own
-// limiters. Requests never wait for a round, and counts that are not renewed lapse.
-//
-// Requests and upgrades of other hosts always count. Watches count only against a client that
-// has exceeded its limit: when a host dies, its clients reopen their watches elsewhere long
-// before its counts lapse. So a host admits watches up to the whole limit, and ends its part
-// of an excess that outlasts the counts of a dead host.
 package quota
 
 import (

@@ -11,4 +11,20 @@
 // it is, which lifts the limits for unauthenticated clients from its connection. Abort
 // has the stream reset instead of ended. "Connection: close" in an answer means that the
 // connection takes no new requests; requests under way continue.
+//
+// A GOAWAY is sent at shutdown, after an unidentified or malformed request, and after a reload
+// disables HTTP/2. Requests that are on their way are accepted for a second; a second GOAWAY then
+// says which to send again. The connection is closed if a revoked request cannot be reset within 5
+// s.
+//
+// # Limits of one connection
+//
+//   - 250 requests may be open. A head may be as large as in HTTP/1.1, decoded, with 32 bytes for
+//     each field.
+//   - Bodies that are not yet passed on may take 256 KiB each, and 1 MiB together.
+//   - Resets, pings, settings and empty frames may come 1,000 at once, and then 500 a second.
+//     Beyond that, reading slows down.
+//   - A client has 1 s to stop a refused upload, and 10 s to read a refusal.
+//   - Until a client is identified, it has one request at a time and 32 in all, 1,000 frames, and
+//     30 s.
 package h2server

@@ -9,4 +9,15 @@
 //
 // The package also checks the two conditions of kuberelay run that depend on a request's body: that
 // a write is a dry run, and that a new namespace has an allowed name.
+//
+// # Where a policy is stricter than RBAC
+//
+//   - For a binding without bind, the client's user must be able to read the role. To change a
+//     ClusterRole without escalate, or a claim's status, it must be able to read that object.
+//   - A write of a role or binding is checked even if it changes nothing, or only finalizers and
+//     owners.
+//   - The second verbs for certificates, admission policies and claims are also required where RBAC
+//     would look closer, or where the cluster's version does not ask yet.
+//   - Aggregated API servers get no dry run. Without create, an apply or a PUT there needs
+//     metadata.uid.
 package writecheck

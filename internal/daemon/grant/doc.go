@@ -1,0 +1,20 @@
+// Package grant owns grants on request: rights that a client has only for a time, after a request
+// and its approvals.
+//
+// A client requests a grant (request.go), and approvers approve or deny it (approve.go). Each of
+// these steps is a decision in the [decision.Store], which saves it and shares it with the peers.
+// [Service.Refresh] derives the current grants from the store, the configuration and the clock
+// (expiry.go), and announces every change of [State] (notices.go).
+//
+// # On several hosts
+//
+//   - A host honours a grant only if it has the same names for the client, cluster and policy, and
+//     if the grant satisfies its own maxFor and approvals.
+//   - If one host denied a request and another approved it while they were separated, the request
+//     is denied.
+//   - If the client requested the same grant again while the hosts were separated, the newer
+//     request replaces the older one.
+//   - Each host ends grants by its own clock. A host whose clock is more than five minutes behind
+//     refuses new grants, and still refuses those grants after its clock is corrected.
+//   - The grants in a state file that was copied from another host are ignored.
+package grant

@@ -9,7 +9,7 @@ if [ $# != 1 ] || [[ $1 = -* ]]; then
 	exit 2
 fi
 
-VERSION=${VERSION:-$(git describe --tags --always --dirty 2>/dev/null || echo devel)}
+VERSION=${VERSION:-$(hack/version.sh)}
 REVISION=${REVISION:-$(git rev-parse --verify HEAD 2>/dev/null || echo unknown)}
 module=github.com/kuberelay/kuberelay
 CGO_ENABLED=0 go build -trimpath -buildvcs=false -pgo=auto \

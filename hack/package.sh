@@ -1,15 +1,17 @@
 #!/usr/bin/env bash
 # Makes dist/kuberelay_VERSION_ARCH.deb and its .rpm: hack/package.sh VERSION
-# VERSION is a release (v1.2.3) or what git describe says of the tree. Set ARCH
+# VERSION is a release (v1.2.3) or what hack/version.sh prints. Set ARCH
 # (amd64, arm64) for another architecture than this one's.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-release=$1
-case $release in
-v[0-9]*) PACKAGE_VERSION=$(sed -E 's/^v//; s/-rc/~rc/; s/-([0-9]+)-g/+\1.g/; s/-dirty$/+dirty/' <<<"$release") ;;
-*) PACKAGE_VERSION=0.0.0+$(git rev-list --count HEAD 2>/dev/null || echo 0).$(tr -c 'A-Za-z0-9.\n' . <<<"$release") ;;
-esac
+release=${1:-}
+if [[ $release != v[0-9]* ]]; then
+	echo "error: \"$release\" is no version: give one such as v1.2.3, or what hack/version.sh prints" >&2
+	exit 2
+fi
+# A candidate sorts before its release. The other two patterns are for what git describe prints.
+PACKAGE_VERSION=$(sed -E 's/^v//; s/-rc/~rc/; s/-([0-9]+)-g/+\1.g/; s/-dirty$/+dirty/' <<<"$release")
 ARCH=${ARCH:-$(go env GOARCH)}
 MAINTAINER=${MAINTAINER:-kuberelay maintainers <maintainers@kuberelay.invalid>}
 # Of the last commit, so that two builds of it are the same.
@@ -27,7 +29,7 @@ if [ "$ARCH" != "$(go env GOHOSTARCH)" ]; then
 	program=$stage/kuberelay-here
 	hack/build.sh "$program"
 fi
-CGO_ENABLED=0 go run -trimpath ./internal/cmd/manpages "$PACKAGE_VERSION" "$(date -u -d "@$SOURCE_DATE_EPOCH" +%F)" "$stage/man"
+go run ./internal/cmd/manpages "$PACKAGE_VERSION" "$(date -u -d "@$SOURCE_DATE_EPOCH" +%F)" "$stage/man"
 (cd hack/package && go run ./notices ../..) >"$stage/THIRD-PARTY-NOTICES"
 "$program" completion bash >"$stage/completion/kuberelay.bash"
 "$program" completion fish >"$stage/completion/kuberelay.fish"
@@ -43,7 +45,7 @@ END
 gzip -9n "$stage"/man/*.1
 
 echo "building nfpm (a first build takes a minute or two)"
-go build -C hack/package -o "$PWD/bin/nfpm" github.com/goreleaser/nfpm/v2/cmd/nfpm
+go build -C hack/package -ldflags=-w -o "$PWD/bin/nfpm" github.com/goreleaser/nfpm/v2/cmd/nfpm
 for format in deb rpm; do
 	bin/nfpm package --config deploy/nfpm.yaml --packager "$format" --target dist/
 done

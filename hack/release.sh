@@ -8,7 +8,7 @@ cd "$(dirname "$0")/.."
 
 PLATFORMS=${PLATFORMS:-linux/amd64 linux/arm64 darwin/arm64 darwin/amd64 windows/amd64}
 if [ -n "${TRIAL:-}" ]; then
-	VERSION=$(git describe --tags --always --dirty)
+	VERSION=$(hack/version.sh)
 	echo "a trial run, NOT a release: $VERSION"
 else
 	refuse() {

@@ -4,6 +4,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -77,6 +78,29 @@ func TestTheFirstChangeCanBeMade(t *testing.T) {
 			if old, removed := strings.CutPrefix(line, "-"); removed && strings.Count(string(source), old) != 1 {
 				t.Errorf("%s does not have this line, or more than once:\n%s", file, old)
 			}
+		}
+	}
+}
+
+// Without its file in hack/apidiff/releases, nothing checks that a release's API stays.
+func TestEveryReleaseHasItsNotesAndItsAPI(t *testing.T) {
+	changelog := readPage(t, "CHANGELOG.md")
+	releases := regexp.MustCompile(`(?m)^(v\S+) [0-9a-f]{40}$`).FindAllStringSubmatch(readPage(t, "hack/releases.txt"), -1)
+	sections := regexp.MustCompile(`(?m)^## (v\S+) \(\d{4}-\d\d-\d\d\)$`).FindAllStringSubmatch(changelog, -1)
+	if len(sections) == len(releases)+1 { // A release's commit cannot name itself.
+		sections = sections[1:]
+	}
+	if len(releases) == 0 || !slices.EqualFunc(releases, sections, func(a, b []string) bool { return a[1] == b[1] }) {
+		t.Errorf("hack/releases.txt has the releases\n%q, and CHANGELOG.md\n%q", releases, sections)
+	}
+	for _, release := range releases {
+		if api := "hack/apidiff/releases/" + release[1] + ".txt"; !exists(api) {
+			t.Errorf("%s is missing: see Releases in CONTRIBUTING.md", api)
+		}
+	}
+	for _, heading := range regexp.MustCompile(`(?m)^### (.*)$`).FindAllStringSubmatch(changelog, -1) {
+		if kinds := []string{"Added", "Changed", "Fixed", "Security"}; !slices.Contains(kinds, heading[1]) {
+			t.Errorf("CHANGELOG.md has the heading %q, want one of %q", heading[1], kinds)
 		}
 	}
 }

@@ -1,12 +1,13 @@
 package e2e
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"testing"
 
@@ -93,30 +94,16 @@ func relayFiles(t *testing.T) (fields []string) {
 // oldestRelease is the oldest release whose hosts must work with today's.
 const oldestRelease = "v0.1.0"
 
-// commitOf looks a release up in the list of releases.
-func commitOf(t *testing.T, version string) string {
-	t.Helper()
-	page, err := os.ReadFile("../../hack/releases.txt")
-	check(t, err)
-	_, row, found := strings.Cut(string(page), "\n"+version+" ")
-	if !found {
-		t.Fatalf("hack/releases.txt does not list %s", version)
-	}
-	return strings.Fields(row)[0]
-}
-
 // release returns the program of a release, or skips the test.
 func release(t *testing.T, version string) string {
 	t.Helper()
 	if given := os.Getenv("KUBERELAY_E2E_RELEASE"); given != "" {
 		return given
 	}
-	commit := commitOf(t, version)
-	if out, err := exec.Command("git", "cat-file", "-e", commit+"^{commit}").CombinedOutput(); err != nil {
-		t.Skipf("git does not have release %s (%v: %s): fetch the whole history, or name its program in KUBERELAY_E2E_RELEASE",
-			version, err, strings.TrimSpace(string(out)))
+	program, err := buildRelease(t.Context(), version)
+	if errors.Is(err, lab.ErrNoHistory) {
+		t.Skipf("%v; or name the program in KUBERELAY_E2E_RELEASE", err)
 	}
-	program, err := buildRelease(commit)
 	check(t, err)
 	return program
 }
@@ -124,22 +111,28 @@ func release(t *testing.T, version string) string {
 // buildingRelease lets one test at a time build a release.
 var buildingRelease sync.Mutex
 
-// buildRelease builds a commit from git's history, and keeps it with the lab's programs.
-func buildRelease(commit string) (string, error) {
+// buildRelease builds a release from git's history, and keeps it with the lab's programs.
+func buildRelease(ctx context.Context, version string) (string, error) {
 	buildingRelease.Lock()
 	defer buildingRelease.Unlock()
 	dir, err := lab.CacheDir()
 	if err != nil {
 		return "", err
 	}
-	program := filepath.Join(dir, "kuberelay-"+commit)
+	program := filepath.Join(dir, "kuberelay-"+version)
 	if _, err := os.Stat(program); err == nil {
 		return program, nil
 	}
-	const script = `mkdir "$1" && git -C ../.. archive "$2" | tar -x -C "$1" &&
-		go -C "$1" build -pgo=off -buildvcs=false -ldflags=-w -o "$3.$$" ./cmd/kuberelay && mv "$3.$$" "$3"`
-	if out, err := exec.Command("sh", "-c", script, "sh", filepath.Join(cacheDir, "release-"+commit), commit, program).CombinedOutput(); err != nil {
-		return "", fmt.Errorf("build release %s: %w\n%s", commit, err, out)
+	source, err := os.MkdirTemp(cacheDir, "release-")
+	if err != nil {
+		return "", err
+	}
+	if err := lab.ExtractRelease(ctx, version, source); err != nil {
+		return "", err
+	}
+	const script = `go -C "$1" build -pgo=off -buildvcs=false -ldflags=-w -o "$2.$$" ./cmd/kuberelay && mv "$2.$$" "$2"`
+	if out, err := exec.CommandContext(ctx, "sh", "-c", script, "sh", source, program).CombinedOutput(); err != nil {
+		return "", fmt.Errorf("build release %s: %w\n%s", version, err, out)
 	}
 	return program, nil
 }

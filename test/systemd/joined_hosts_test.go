@@ -12,6 +12,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/kuberelay/kuberelay/test/lab"
 )
 
 // A service of three hosts is set up with the commands of docs/hosts.md, and a user calls it
@@ -145,13 +147,10 @@ func awaitService(hosts []*host) {
 	}
 }
 
-// The last release, and its commit.
-const (
-	previousRelease = "v0.2.0"
-	previousCommit  = "d1cae78"
-)
+// previousRelease is the last release that has no kuberelay join.
+const previousRelease = "v0.2.0"
 
-// downgrade has the host run the last release, with the configuration in that release's form. The
+// downgrade has the host run previousRelease, with the configuration in that release's form. The
 // program is built from git's history, unless KUBERELAY_SYSTEMD_RELEASE names it.
 func (h *host) downgrade(peer *host) {
 	t := h.t
@@ -160,9 +159,11 @@ func (h *host) downgrade(peer *host) {
 	if program == "" {
 		dir := t.TempDir()
 		program = filepath.Join(dir, "kuberelay")
-		const script = `git -C ../.. archive "$2" | tar -x -C "$1" && CGO_ENABLED=0 go -C "$1" build -trimpath -buildvcs=false -o kuberelay ./cmd/kuberelay`
-		if out, err := exec.CommandContext(t.Context(), "sh", "-c", script, "sh", dir, previousCommit).CombinedOutput(); err != nil {
-			t.Fatalf("build %s, which needs git's whole history: %v\n%s", previousRelease, err, out)
+		must(t, lab.ExtractRelease(t.Context(), previousRelease, dir))
+		build := exec.CommandContext(t.Context(), "go", "-C", dir, "build", "-trimpath", "-buildvcs=false", "-o", program, "./cmd/kuberelay")
+		build.Env = append(os.Environ(), "CGO_ENABLED=0")
+		if out, err := build.CombinedOutput(); err != nil {
+			t.Fatalf("build %s: %v\n%s", previousRelease, err, out)
 		}
 	}
 	h.run("systemctl stop kuberelay")

@@ -4,15 +4,20 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/kuberelay/kuberelay/test/lab"
 )
 
-// firstWithBundles is the commit of the first release that has kuberelay join.
-const firstWithBundles = "c5c242b8"
+// firstWithBundles is the first release that has kuberelay join.
+const firstWithBundles = "v0.3.0"
 
 // The release is built from git's history, unless KUBERELAY_E2E_JOIN_RELEASE names its program.
 func TestWhatAnEarlierReleaseWroteStillWorks(t *testing.T) {
-	source := t.TempDir()
-	release, err := program("release", os.Getenv("KUBERELAY_E2E_JOIN_RELEASE"), "git -C ../../.. archive "+firstWithBundles+" | tar -x -C "+source+" && cd "+source)
+	source, given := t.TempDir(), os.Getenv("KUBERELAY_E2E_JOIN_RELEASE")
+	if given == "" {
+		must(t, lab.ExtractRelease(t.Context(), firstWithBundles, source))
+	}
+	release, err := program("release", given, "cd "+source)
 	must(t, err)
 	hosts := newHosts(t, 3, release)
 	upgraded, old, joined := hosts[0], hosts[1], hosts[2]

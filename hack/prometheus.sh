@@ -35,6 +35,6 @@ promtool test rules deploy/prometheus/kuberelay.rules_test.yml
 built=$(mktemp -d)
 trap 'rm -rf "$built"' EXIT
 echo "building kuberelay (a first build compiles client-go: 1 to 3 minutes)"
-CGO_ENABLED=0 go build -pgo=off -o "$built/kuberelay" ./cmd/kuberelay
-go build -o "$built/check" ./test/prometheus
+go build -pgo=off -ldflags=-w -o "$built/kuberelay" ./cmd/kuberelay
+go build -ldflags=-w -o "$built/check" ./test/prometheus
 "$built/check" -kuberelay "$built/kuberelay"

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"testing"
 	"time"
@@ -81,7 +82,9 @@ func provideKuberelay() error {
 	if given := os.Getenv("KUBERELAY_E2E_BINARY"); given != "" {
 		return errors.Join(os.Mkdir(bin, 0o700), os.Symlink(given, program))
 	}
-	if out, err := goBuild(program, "../..", "./cmd/kuberelay").CombinedOutput(); err != nil {
+	// Not with goBuild: these are the flags of the other suites, whose compiled packages are cached.
+	cmd := exec.Command("go", "-C", "../..", "build", "-pgo=off", "-ldflags=-w", "-o", program, "./cmd/kuberelay")
+	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("build kuberelay: %w\n%s", err, out)
 	}
 	return nil

@@ -20,8 +20,7 @@ func TestClientRefusals(t *testing.T) {
 		check(t, err)
 		programs = append(programs, filepath.Join(old, "bin", "kubectl"), filepath.Join(bin, "helm"))
 	}
-	cmd := exec.Command("go", "-C", "../..", "test", "-trimpath", "-vet=off", "-count=1", "-parallel=8", "./test/refusals")
-	cmd.Env = append(os.Environ(), "GOWORK=off", "GOFLAGS=-buildvcs=false", "CGO_ENABLED=0", // as in goBuild
-		"KUBERELAY_REFUSALS_PROGRAMS="+strings.Join(programs, string(os.PathListSeparator)))
+	cmd := exec.Command("go", "-C", "../..", "test", "-vet=off", "-count=1", "-parallel=8", "./test/refusals")
+	cmd.Env = append(os.Environ(), "KUBERELAY_REFUSALS_PROGRAMS="+strings.Join(programs, string(os.PathListSeparator)))
 	must(t, cmd)
 }

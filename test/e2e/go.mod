@@ -90,3 +90,10 @@ require (
 replace github.com/kuberelay/kuberelay/test/lab => ../lab
 
 replace github.com/kuberelay/kuberelay => ../..
+
+// The main module's versions, although zitadel/oidc asks for newer ones. With any other version,
+// client-go and kuberelay would be compiled again for this module, which takes minutes.
+replace (
+	golang.org/x/oauth2 => golang.org/x/oauth2 v0.37.0
+	golang.org/x/text => golang.org/x/text v0.43.0
+)

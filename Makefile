@@ -5,7 +5,7 @@ SHELL := bash
 MAKEFLAGS += --no-print-directory
 .DEFAULT_GOAL := help
 
-VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo devel)
+VERSION ?= $(shell hack/version.sh)
 PREFIX  ?= /usr/local
 ARGS    ?=
 # How long each fuzz target runs under make fuzz.
@@ -83,7 +83,7 @@ e2e: ## Run the end-to-end tests on real API servers, and make modules.
 apidiff: ## Check that programs written against a release still compile.
 	@cd hack/apidiff && go test . && go run . ../.. releases/*.txt
 
-##@ More tests that CI runs
+##@ More tests that CI runs, some in a short form
 
 .PHONY: norace
 norace: ## Run the tests that the race detector distorts or only makes slow.
@@ -121,10 +121,6 @@ storm: ## Run kuberelay between hostile clients and bad API servers for 30 minut
 clients: ## Run Helm, k9s, OpenTofu and others while API servers are killed.
 	@hack/clients.sh $(ARGS)
 
-.PHONY: teams
-teams: ## Follow docs/teams.md with two clusters, two hosts and an issuer.
-	@hack/clients.sh -run=TestClientsOfATeam $(ARGS)
-
 .PHONY: node
 node: ## Test logs, shells and ports on a real kubelet (root; ARGS=-short).
 	@hack/node.sh $(ARGS)
@@ -145,20 +141,23 @@ units: ## Check the systemd units: systemd-analyze verify and security.
 package-lint: package ## Check the packages with lintian, rpm, mandoc and shells.
 	@hack/package-lint.sh
 
-.PHONY: release-test
-release-test: ## Show that two builds of a tag are the same, byte for byte.
-	@hack/release-test.sh
-
-.PHONY: systemd-test
-systemd-test: ## Install, upgrade and break the package under systemd (root).
-	@hack/systemd-test.sh all $(ARGS)
+.PHONY: workflows
+workflows: ## Check GitHub's workflows with actionlint.
+	@hack/workflows.sh
 
 ##@ Long tests
+
+.PHONY: nightly
+nightly: ## Run all that CI leaves out, for hours; or PARTS="chaos fuzz" (root).
+	@.ci/nightly $(PARTS)
+
+# The end-to-end tests whose long forms make chaos runs.
+CHAOS := Chaos|Kill|Hang|Hedged|StreamsGoOn|Restart|Etcd|AllDown|Informer|ServeEnds|ServeTokens|ServeDrain|ServeHung
 
 .PHONY: chaos
 chaos: ## Make API servers fail in every way, under 80 checking clients.
 	@echo "starting a cluster (built for minutes the first time), then about fifteen minutes of faults"
-	@cd test/e2e && KUBERELAY_E2E_CHAOS=5m KUBERELAY_E2E_LOAD=30s go test -count=1 -timeout=40m -v -run='Chaos|Kill|Hang|Hedged|StreamsGoOn|Restart|Etcd|AllDown|Informer|ServeEnds|ServeTokens|ServeDrain|ServeHung' .
+	@cd test/e2e && KUBERELAY_E2E_CHAOS=5m KUBERELAY_E2E_LOAD=30s go test -count=1 -timeout=40m -v -run='$(CHAOS)' -skip=Recording .
 
 .PHONY: mesh
 mesh: ## Partition hosts that gossip, for up to ten minutes (root).
@@ -192,9 +191,26 @@ forward: ## Compare forward with kubectl port-forward under faults, 3 min.
 recordings: ## Record real clients' shells, with 100 MB and under faults (root).
 	@KUBERELAY_E2E_LONG=1 hack/test.sh -race=false -run=^TestRecording $(ARGS) test/e2e
 
+.PHONY: e2e-long
+e2e-long: ## Run the long forms that the targets above leave out (root).
+	@KUBERELAY_E2E_LONG=1 hack/test.sh -race=false -skip='$(CHAOS)|Mesh|^Test(Hosts|Manager|Forward$$|Recording|FollowingTheAdvice|WhatAnEarlierRelease)' $(ARGS) test/e2e
+	@KUBERELAY_E2E_LONG=1 go test -count=1 -timeout=30m -v -run=^TestServersComeBackUnderLoad ./daemon
+
+.PHONY: teams
+teams: ## Follow docs/teams.md with two clusters, two hosts and an issuer.
+	@hack/clients.sh -run=TestClientsOfATeam $(ARGS)
+
+.PHONY: systemd-test
+systemd-test: ## Install, upgrade and break the package under systemd (root).
+	@hack/systemd-test.sh $(ARGS)
+
+.PHONY: release-test
+release-test: ## Show that two builds of a tag are the same, byte for byte.
+	@hack/release-test.sh
+
 .PHONY: conformance
 conformance: ## Run Kubernetes' API conformance tests, direct and proxied.
-	@hack/test.sh -count=1 -timeout=2h -run=TestConformance test/clients
+	@hack/test.sh -count=1 -race=false -timeout=2h -run=TestConformance test/clients
 
 .PHONY: windows
 windows: ## Vet the Windows build, and test it under Wine.
@@ -215,8 +231,15 @@ flakes: ## Run each test 50 times, alone and under load, for a day.
 	@hack/flakes.sh $(ARGS)
 
 .PHONY: fuzz
-fuzz: ## Run every fuzz target for FUZZTIME (10s).
-	@hack/fuzz.sh "$(FUZZTIME)"
+fuzz: ## Run every fuzz target for FUZZTIME (10s); ARGS names folders.
+	@hack/fuzz.sh "$(FUZZTIME)" $(ARGS)
+
+.PHONY: seeds
+seeds: ## Give the other random tests a SEED (2), or more seeds.
+	@KUBERELAY_E2E_RULES=240 KUBERELAY_E2E_SEED=$(or $(SEED),2) go -C test/e2e test -count=1 -timeout=30m -v -run=AllowNoMoreThanRoles .
+	@go -C test/oidc test -count=1 . -args -seed=$(or $(SEED),2) -tokens=5000
+	@go -C test/logs test -count=1 . -args -seeds=5000
+	@KUBERELAY_SEED=$(or $(SEED),2) hack/test.sh -count=1 norace
 
 .PHONY: sim-shrink
 sim-shrink: ## Reduce the failure of a SEED to a minimal scenario file.
@@ -262,6 +285,10 @@ package: ## Make the .deb and the .rpm in dist/ (ARCH=arm64: for another machine
 .PHONY: release
 release: ## Make all files of a release, of a tag (TRIAL=1: of any tree).
 	@TRIAL="$(TRIAL)" PLATFORMS="$(PLATFORMS)" hack/release.sh
+
+.PHONY: vulncheck
+vulncheck: ## Look for known vulnerabilities; govulncheck asks vuln.go.dev.
+	@go run golang.org/x/vuln/cmd/govulncheck@v1.11.0 ./cmd/kuberelay
 
 .PHONY: picture
 picture: ## Renew the README's picture of the status page.

@@ -7,7 +7,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 source hack/tools.sh
 
-have cc gcc libc6-dev || skip "the race detector needs a C compiler: install gcc"
+have_compiler || missing "the race detector needs a C compiler: install gcc"
 
 count=${1:-50}
 if ! [[ $count =~ ^[1-9][0-9]*$ ]]; then

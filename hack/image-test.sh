@@ -4,10 +4,10 @@
 # this machine's Go, and an empty root with certificates.
 set -euo pipefail
 cd "$(dirname "$0")/.."
+source hack/tools.sh
 
-if [ "$(id -u)" != 0 ] || ! command -v buildah >/dev/null; then
-	echo "the image is not built here: that needs root and buildah (apt-get install buildah crun)"
-	exit
+if [ "$(id -u)" != 0 ] || ! have buildah buildah crun; then
+	missing "the image cannot be built here: that needs root and buildah (apt-get install buildah crun)"
 fi
 work=$(mktemp -d)
 daemon=
@@ -36,6 +36,7 @@ stand_in() {
 # certificates of this machine: a proxy's own may be among them.
 certificates() { install -D -m 0644 /etc/ssl/certs/ca-certificates.crt "$1/etc/ssl/certs/ca-certificates.crt"; }
 golang() {
+	have debootstrap debootstrap || missing "the stand-in for the image of Go needs debootstrap"
 	debootstrap --variant=minbase --include=ca-certificates bookworm "$1" >"$work/debootstrap" || { cat "$work/debootstrap"; exit 1; }
 	cp -a "$(go env GOROOT)" "$1/usr/local/go"
 	certificates "$1"

@@ -5,7 +5,7 @@ cd "$(dirname "$0")/.."
 
 linter=bin/golangci-lint
 echo "building golangci-lint (3 to 5 minutes on two cores the first time, then cached)"
-go build -modfile=hack/lint/go.mod -o "$linter" github.com/golangci/golangci-lint/v2/cmd/golangci-lint
+go build -modfile=hack/lint/go.mod -ldflags=-w -o "$linter" github.com/golangci/golangci-lint/v2/cmd/golangci-lint
 
 if [ "${1:-}" = fmt ]; then
 	"$linter" fmt ./...
@@ -22,7 +22,7 @@ for module in . test/lab test/e2e test/logs test/docs test/oidc test/clients tes
 	echo "== golangci-lint: module $module"
 	(cd "$module" && "$OLDPWD/$linter" run --build-tags=matrix,mutants ./...) || failed=1
 done
-for script in hack/*.sh .ci/run; do
+for script in hack/*.sh .ci/*.sh .ci/run .ci/nightly; do
 	bash -n "$script" || failed=1
 done
 exit "$failed"

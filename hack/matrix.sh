@@ -4,7 +4,6 @@
 # rows run at a time, since their tests mostly wait.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-source hack/tools.sh
 
 streams='StreamsGoOn|SharedWatches|KubectlGetWatch|KubectlLogsFollow|KubectlExec|KubectlPortForward'
 failover='Kill|RollingRestart|FailoverWithOneNamespace'
@@ -44,19 +43,11 @@ choose() {
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 go -C test/lab build -o "$work/lab" ./cmd/lab
-possible=()
 for row in "${rows[@]}"; do
 	choose "$row"
 	[ "$row" != upgrade ] || KUBERELAY_LAB_VERSION+=,1.34
-	if "$work/lab" build; then
-		possible+=("$row")
-	elif command -v micromamba >/dev/null; then
-		exit 1
-	else
-		skip "the matrix's row $row, whose programs are missing: install micromamba"
-	fi
+	"$work/lab" build
 done
-[ ${#possible[@]} != 0 ] || exit 0
 
 echo "building kuberelay and the tests (minutes the first time)"
 if [ -z "${KUBERELAY_E2E_BINARY:-}" ]; then
@@ -75,13 +66,13 @@ run() {
 		"$work/testcount" | tee "$work/$1.log" || touch "$work/failed"
 	printf '%-9s %s (%d s)\n' "$1" "$(tail -n 1 "$work/$1.log")" $((SECONDS - begin)) >"$work/$1.count"
 }
-for row in "${possible[@]}"; do
+for row in "${rows[@]}"; do
 	[ "$(jobs -pr | wc -l)" -lt "${JOBS:-2}" ] || wait -n
 	(trap - INT && run "$row") &
 done
 wait
 
-for row in "${possible[@]}"; do
+for row in "${rows[@]}"; do
 	cat "$work/$row.count"
 done
 [ ! -e "$work/failed" ]

@@ -6,14 +6,12 @@ cd "$(dirname "$0")/.."
 source hack/tools.sh
 
 packages=(containerd runc containernetworking-plugins iproute2 busybox-static zsh)
-if [ "$(id -u)" != 0 ]; then
-	skip "a real node needs root"
-elif ! unshare --net --mount --pid --fork true 2>/dev/null || ! grep -qw cgroup2 /proc/mounts; then
-	skip "a real node needs namespaces, and cgroups of version 2"
-elif ! command -v micromamba >/dev/null; then
-	skip "a real node needs micromamba, which installs the kubelet from conda-forge"
-elif ! { hash containerd runc ip busybox zsh && [ -x /usr/lib/cni/bridge ]; } 2>/dev/null && ! apt_install "${packages[@]}"; then
-	skip "a real node needs Debian's ${packages[*]}"
-else
-	go -C test/lab test -count=1 -timeout=30m -parallel=8 -v ./nodetest "$@" -args -node
+[ "$(id -u)" = 0 ] || missing "a real node needs root"
+if ! unshare --net --mount --pid --fork true 2>/dev/null || ! grep -qw cgroup2 /proc/mounts; then
+	missing "a real node needs namespaces, and cgroups of version 2"
 fi
+command -v micromamba >/dev/null || missing "a real node needs micromamba, which installs the kubelet from conda-forge"
+if ! { hash containerd runc ip busybox zsh && [ -x /usr/lib/cni/bridge ]; } 2>/dev/null; then
+	apt_install "${packages[@]}" || missing "a real node needs Debian's ${packages[*]}"
+fi
+exec go -C test/lab test -count=1 -timeout=30m -parallel=8 -v ./nodetest "$@" -args -node

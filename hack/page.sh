@@ -5,11 +5,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 source hack/tools.sh
 
-browser=${CHROMIUM:-chromium}
-if ! command -v "$browser" >/dev/null && { [ -n "${CHROMIUM:-}" ] || ! apt_install chromium fonts-dejavu-core; }; then
-	skip "the status page cannot be tested without $browser (Debian: apt-get install chromium; or set CHROMIUM to another one's path)"
-	exit
-fi
+have_chromium || missing "the status page cannot be tested without ${CHROMIUM:-chromium} (Debian: apt-get install chromium; or set CHROMIUM to another one's path)"
 KUBERELAY_SCREENSHOTS=$(mkdir -p "${KUBERELAY_SCREENSHOTS:-bin/screenshots}" && cd "${KUBERELAY_SCREENSHOTS:-bin/screenshots}" && pwd)
 export KUBERELAY_SCREENSHOTS
 echo "screenshots: $KUBERELAY_SCREENSHOTS"

@@ -5,15 +5,9 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 source hack/tools.sh
 
-if [ "$(id -u)" != 0 ]; then
-	skip "the worlds are network namespaces, which need root"
-	exit
-fi
+[ "$(id -u)" = 0 ] || missing "the worlds are network namespaces, which need root"
 for needed in ip:iproute2 nft:nftables dnsmasq:dnsmasq-base tinyproxy:tinyproxy-bin haproxy:haproxy nginx:nginx-light; do
-	if ! have "${needed%:*}" "${needed#*:}"; then
-		skip "${needed%:*} is missing; on Debian: apt-get install ${needed#*:}"
-		exit
-	fi
+	have "${needed%:*}" "${needed#*:}" || missing "${needed%:*} is missing; on Debian: apt-get install ${needed#*:}"
 done
 
 echo "starting a cluster (built for minutes the first time), then about a minute for every ten worlds"

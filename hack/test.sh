@@ -17,18 +17,20 @@ for a in "$@"; do
 done
 
 # The race detector needs cgo, hence a C compiler, which a fresh machine lacks.
-compiler=$(CGO_ENABLED=1 go env CC)
-compiler=${compiler%% *}
-if have "$compiler" gcc libc6-dev; then
+if have_compiler; then
 	export CGO_ENABLED=1
 	flags=(-race "${flags[@]}")
 else
-	echo "skipped: the race detector, which needs a C compiler ($compiler): install gcc" | tee -a "${KUBERELAY_SKIPPED:-/dev/null}"
+	echo "skipped: the race detector, which needs a C compiler: install gcc"
 fi
 
 # The end-to-end tests also run the official Python client.
 if [[ " ${modules[*]} " == *" test/e2e "* ]] && ! /usr/bin/python3 -c 'import kubernetes.stream' 2>/dev/null; then
 	apt_install python3-kubernetes python3-websocket || echo "the Kubernetes client for Python is not installed: its test is skipped"
+fi
+# Those of several hosts put them into network namespaces.
+if [[ " ${modules[*]} " == *" test/e2e "* ]] && ! have ip iproute2; then
+	echo "ip is not installed: the tests that cut links are skipped"
 fi
 # Those of recordings edit a file with vim, and read them with other people's programs.
 if [[ " ${modules[*]} " == *" test/e2e "* ]] && ! { hash age asciinema vim && /usr/bin/python3 -c 'import pyte'; } 2>/dev/null; then

@@ -8,10 +8,7 @@ source hack/tools.sh
 # 1.5 of 10, where 0 is the best: systemd-analyze security.
 threshold=15
 
-if ! have systemd-analyze systemd; then
-	skip "the units cannot be checked without systemd-analyze"
-	exit
-fi
+have systemd-analyze systemd || missing "the units cannot be checked without systemd-analyze"
 
 failed=0
 fail() {

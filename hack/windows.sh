@@ -6,8 +6,7 @@ source hack/tools.sh
 export GOFLAGS="-pgo=off ${GOFLAGS:-}" # with the profile, every dependency would be compiled once more
 
 if ! have wine wine wine64 || ! have x86_64-w64-mingw32-ld binutils-mingw-w64-x86-64; then
-	skip "the Windows build cannot be run without Wine (Debian: apt-get install wine wine64 binutils-mingw-w64-x86-64)"
-	exit
+	missing "the Windows build cannot be run without Wine (Debian: apt-get install wine wine64 binutils-mingw-w64-x86-64)"
 fi
 dir=$(mktemp -d)
 export WINEPREFIX=$dir/prefix WINEDEBUG=-all KUBERELAY_WINDOWS_BINARY=$dir/kuberelay.exe

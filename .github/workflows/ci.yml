@@ -5,6 +5,7 @@ on:
   push:
     branches: [main]
   pull_request:
+  workflow_call: # release.yml
 
 permissions:
   contents: read
@@ -21,13 +22,13 @@ jobs:
     steps:
     - uses: actions/checkout@v6
       with:
-        fetch-depth: 0 # git describe names the version
+        fetch-depth: 0 # tests build earlier releases
         persist-credentials: false
     - uses: actions/setup-go@v6
       with:
         go-version-file: go.mod
         cache: false # of the main module alone; the next step's has all of them
-    - uses: mamba-org/setup-micromamba@v2 # for older versions of Kubernetes
+    - uses: mamba-org/setup-micromamba@v2 # for older versions of Kubernetes, and actionlint
     - uses: actions/cache@v5
       with:
         # The last is the lab's: etcd, kube-apiserver, kubectl and kwok.
@@ -39,7 +40,7 @@ jobs:
         key: ci-${{ runner.os }}-${{ runner.arch }}-${{ hashFiles('go.mod', '**/go.sum') }}
         restore-keys: ci-${{ runner.os }}-${{ runner.arch }}-
     # Root, because some tests need namespaces, users and packages.
-    - run: sudo env "PATH=$PATH" "HOME=$HOME" CI=true .ci/run
+    - run: sudo env "PATH=$PATH" "HOME=$HOME" .ci/run
     - name: Let the cache be saved
       if: always()
       run: sudo chown -R "$(id -u):$(id -g)" ~/go ~/.cache

@@ -1,5 +1,5 @@
-# A tag such as v1.2.3 becomes a release. What is built cannot write to the
-# repository, and what can write to it builds nothing.
+# A tag such as v1.2.3 becomes a release, if its commit passes CI and the changelog has its
+# section. What is built cannot write to the repository, and what can write to it builds nothing.
 name: Release
 
 on:
@@ -12,6 +12,11 @@ concurrency:
   group: release-${{ github.ref }}
 
 jobs:
+  ci:
+    permissions:
+      contents: read
+    uses: ./.github/workflows/ci.yml
+
   build:
     runs-on: ubuntu-24.04
     timeout-minutes: 60
@@ -26,7 +31,13 @@ jobs:
       with:
         go-version-file: go.mod
         cache: false # a release is built from its source alone
+    - run: hack/release-notes.sh "$GITHUB_REF_NAME" >"$RUNNER_TEMP/notes.md"
     - run: make release
+    - uses: actions/upload-artifact@v4
+      with:
+        name: notes
+        path: ${{ runner.temp }}/notes.md
+        if-no-files-found: error
     - uses: actions/upload-artifact@v4
       with:
         name: release
@@ -34,7 +45,7 @@ jobs:
         if-no-files-found: error
 
   publish:
-    needs: build
+    needs: [ci, build]
     runs-on: ubuntu-24.04
     timeout-minutes: 10
     permissions:
@@ -46,6 +57,9 @@ jobs:
       with:
         name: release
         path: release
+    - uses: actions/download-artifact@v4
+      with:
+        name: notes
     - run: sha256sum --check --strict SHA256SUMS
       working-directory: release
     - uses: actions/attest-build-provenance@v4
@@ -57,7 +71,5 @@ jobs:
         GH_REPO: ${{ github.repository }}
         TAG: ${{ github.ref_name }}
       run: |
-        page="https://github.com/$GH_REPO/blob/$TAG"
-        case $TAG in *-*) prerelease=--prerelease ;; esac
-        gh release create "$TAG" release/* --verify-tag --title "kuberelay $TAG" ${prerelease:-} \
-          --notes "[What has changed]($page/CHANGELOG.md) · [How to install it]($page/docs/install.md) · [How to verify these files]($page/docs/install.md#verify-a-release)"
+        case $TAG in *-*) prerelease=true ;; *) prerelease=false ;; esac
+        gh release create "$TAG" release/* --verify-tag --title "kuberelay $TAG" --prerelease="$prerelease" --notes-file notes.md

@@ -7,7 +7,12 @@
 // read from that file, replacing its addresses with their own.
 //
 // The tests of kuberelay login follow docs/login.md in the same way. Their
-// issuer is the npm package oidc-provider.
+// issuer is the npm package oidc-provider, and one login runs in Chromium.
+// TestClientsOfATeam follows docs/teams.md on two clusters and two hosts, and
+// checks by the audit logs that five clients reach only their context's cluster.
+//
+//	make clients ARGS=-run=ClientLogin                # the logins
+//	make clients ARGS="-run='UnderRun|MCP|Sandbox'"   # programs under kuberelay run
 //
 // With -short, only the tests run that need nothing but the lab and Debian's
 // packages, which hack/clients.sh installs. programs_test.go says where the

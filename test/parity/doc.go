@@ -7,8 +7,11 @@
 //
 //	proxy → [tinyproxy] → HAProxy → [nginx] → a Unix socket → the API server
 //
-// dnsmasq answers for the server's name. Both copies get the same requests and the same trouble at
-// the same time. The tests need root:
+// dnsmasq answers for the server's name. Worlds combine slow, failing and changing names, broken
+// IPv6, slow egress proxies, idle cuts, limits on connections and rate, gateways that forbid or fake
+// the health paths, a failing authorizer, and users with few rights. The client reads, writes, sends
+// bursts of 40 reads, and keeps quiet watches and logs open. Both copies get the same requests and
+// the same trouble at the same time. The tests need root:
 //
 //	make parity                  # the worlds of the seeds 1 to 30
 //	make parity ARGS=-seed=17    # one of them again

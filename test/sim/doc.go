@@ -12,14 +12,56 @@
 //   - Checkers judge what clients saw (customer), what came to the API servers (ledger), and
 //     how it all ended (judge).
 //   - Four rules have a checker and a file each: onecluster, provedaddress, oneview and
-//     owntraffic. The first two need a second cluster (othercluster). The last two judge most
-//     strictly in calm worlds, where no server has a reason to leave the state READY.
+//     owntraffic. The first two need a second cluster (othercluster).
 //   - In some worlds, a server or host dies under a burst of reads, none of which may fail (burst).
 //   - Planted faults in the product's code show that the checkers can fail (mutants).
 //
+// # Findings
+//
+// Besides the checkers for writes, watches, identities and budgets, five rules have one each:
+//
+//   - "one cluster for the life of a command": a proxy's request reaches the second cluster after
+//     its kubeconfig was switched or swapped.
+//   - "an address proves itself": a request reaches the second cluster through the former address
+//     of a server or host, which was vacant for 3 s and has a certificate of the same authority.
+//   - "one client, one view": a client gets 403 from a server that is 1.5 s behind, for a right
+//     with which the client has already written.
+//   - "no read fails while another server is well": a read fails in a burst of up to 1,000 whose
+//     server or host dies. Every 50th seed is such a world.
+//   - "own traffic is bounded and wanted": probes, lookups or resumes exceed their bounds; a hedge,
+//     resume or lookup ignores Retry-After; a write or a long list is sent twice; or a server that
+//     has proved to be merely slow gets a read twice.
+//
+// The checks of one view and of slow servers hold only while all servers are READY. So every third
+// seed is a calm world: no connection breaks by itself, and no server fails in the first 10 s. The
+// checks of one view and of long lists also pause while a server takes up to 2 s for every request,
+// because such a server may be SUSPECT for a moment.
+//
+// # The oracle
+//
 // A second kind of world has one daemon and one server name. A plan describes its bad network, and
 // a site is one copy of it. The oracle makes the plan's calls in two copies, directly with client-go
-// and through kuberelay, and compares the outcomes.
+// and through kuberelay, and compares the outcomes. In a plan,
+//
+//   - the name may have up to ten addresses of both families, some of them dead; it may rotate or
+//     move, and resolve slowly or not at all;
+//   - an egress proxy may need up to 8 s for a tunnel;
+//   - the load balancer may cut idle connections, and limit the number or rate of connections;
+//   - the gateway may limit the rate of requests, speak only HTTP/1.1, and forbid, fake or ignore
+//     the health paths;
+//   - the API server may give the user few rights, lose its authorizer, list unreachable addresses,
+//     and be slow, paused or away for up to 40 s.
+//
+// Faults depend on the time alone, and limits leave room for kuberelay's own requests. Outages are
+// shorter than the load balancer's idle time. Time in the queue at a limit on connections does not
+// count, nor does the time to reconnect over a slow path just after all connections were lost. A
+// call is not judged if it only just escaped a fault, or if its fate depended on the address that
+// it happened to use.
+//
+// Other tests in such worlds check that an idle proxy sends at most 12 requests a minute and still
+// avoids a frozen server, and that a 429 never raises kuberelay's own traffic.
+//
+// # Running
 //
 // To run many seeds, or one again, or to make one smaller:
 //

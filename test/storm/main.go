@@ -32,6 +32,7 @@ func command(ctx context.Context, args []string) error {
 	only := flags.String("only", "", "kinds of clients and ways of API servers to have, as parts of their names, by comma")
 	without := flags.String("without", "", "kinds and ways not to have")
 	mutants := flags.Bool("mutants", false, "show that each planted fault is found")
+	part := flags.String("part", "1/1", "with -mutants: divide the planted faults into N parts, and take part I, as `I/N`")
 	check := flags.Bool("check-mutants", false, "check only that the planted faults apply and compile")
 	_ = flags.Parse(args) // it exits
 	o.choose(*only, *without)
@@ -45,7 +46,7 @@ func command(ctx context.Context, args []string) error {
 		return checkMutants(ctx, dir)
 	}
 	if *mutants {
-		return o.plant(ctx, dir, flags.Args())
+		return o.plant(ctx, dir, *part, flags.Args())
 	}
 	if o.binary == "" {
 		o.binary = filepath.Join(dir, "kuberelay")

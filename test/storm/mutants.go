@@ -45,10 +45,14 @@ func checkMutants(ctx context.Context, dir string) error {
 // daemonPackage imports all packages in which faults are planted.
 const daemonPackage = "github.com/kuberelay/kuberelay/daemon"
 
-// plant shows for each mutant, or those that the arguments name in part, that the
-// storm finds it.
-func (o options) plant(ctx context.Context, dir string, only []string) error {
-	chosen := slices.DeleteFunc(slices.Clone(mutants), func(m mutant) bool {
+// plant shows for each mutant of the part I/N that the storm finds it. If only is not empty,
+// it takes only the mutants whose names contain one of its texts.
+func (o options) plant(ctx context.Context, dir, part string, only []string) error {
+	var i, n int
+	if _, err := fmt.Sscanf(part, "%d/%d", &i, &n); err != nil || i < 1 || i > n || n > len(mutants) {
+		return fmt.Errorf("-part=%s: want a part such as 2/3, of at most %d", part, len(mutants))
+	}
+	chosen := slices.DeleteFunc(slices.Clone(mutants[(i-1)*len(mutants)/n:i*len(mutants)/n]), func(m mutant) bool {
 		return len(only) > 0 && !slices.ContainsFunc(only, func(part string) bool { return strings.Contains(m.name, part) })
 	})
 	if len(chosen) == 0 {

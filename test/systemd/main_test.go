@@ -28,10 +28,6 @@ var (
 type pair struct{ deb, rpm string }
 
 func TestMain(m *testing.M) {
-	if why := unable(); why != "" {
-		fmt.Println("the tests on hosts with systemd do not run here:", why)
-		return
-	}
 	code, err := run(m)
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
@@ -54,16 +50,15 @@ func unable() string {
 }
 
 func run(m *testing.M) (code int, err error) {
+	if why := unable(); why != "" {
+		return 1, errors.New("the tests on hosts with systemd cannot run here: " + why)
+	}
 	ctx, cancel := context.WithTimeout(context.Background(), 25*time.Minute)
 	defer cancel()
 	if tree, err = debian(ctx); err == nil {
 		err = boots(ctx, tree)
 	}
 	if err != nil {
-		if list := os.Getenv("KUBERELAY_SKIPPED"); list != "" { // see hack/tools.sh
-			before, _ := os.ReadFile(list) // there may be none
-			return 0, os.WriteFile(list, fmt.Appendln(before, "skipped: hosts with systemd cannot run here:", err), 0o600)
-		}
 		return 1, err
 	}
 	if packages, err = twoPackages(ctx); err != nil {

@@ -29,7 +29,7 @@ func (f *clusterFactory) newCluster(c config.Cluster, whole *config.Configuratio
 	name := c.Name
 	var made *cluster.Cluster // set before any of the funcs below is called
 	at := func(upstream string) flight.Match { return flight.AtUpstream(made.Route(), upstream) }
-	c.Connection.Load = f.pinned(c, func() string { return cluster.Report(made).UID })
+	c.Connection.Load = f.pinned(c, func() string { return made.Report().UID })
 	var inUse func() bool
 	if f.mayRest(c, whole) {
 		inUse = func() bool { return f.registry.Uses(made.Route()) }

@@ -9,7 +9,6 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/crl"
 	"github.com/kuberelay/kuberelay/internal/cred/expiry"
-	"github.com/kuberelay/kuberelay/internal/daemon/cluster"
 	"github.com/kuberelay/kuberelay/internal/daemon/configdiff"
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
@@ -33,7 +32,7 @@ func (r *statusReporter) certificates() (all []admin.CertificateStatus) {
 	add(admin.CertificateRelay, "", own)
 	add(admin.CertificateRelayCA, "", authority)
 	for _, c := range g.clusters {
-		add(admin.CertificateClusterCA, c.Config().Name, cluster.AuthorityExpiry(c))
+		add(admin.CertificateClusterCA, c.Config().Name, c.AuthorityExpiry())
 	}
 	for _, path := range slices.Sorted(maps.Keys(g.issuerCAs)) {
 		add(admin.CertificateIssuerCA, path, g.issuerCAs[path])
@@ -50,7 +49,7 @@ func (r *statusReporter) credentials() (all []admin.CredentialStatus) {
 	}
 	for _, c := range g.clusters {
 		name := r.options.kubeconfigCredential(c.Config().Name)
-		if at, fromFile := cluster.CredentialExpiry(c); fromFile && !at.IsZero() && g.credentials[name] == nil {
+		if at, fromFile := c.CredentialExpiry(); fromFile && !at.IsZero() && g.credentials[name] == nil {
 			all = append(all, admin.CredentialStatus{Name: name, ExpiresAt: at, FromFile: true})
 		}
 	}

@@ -10,7 +10,6 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/gossip"
-	"github.com/kuberelay/kuberelay/internal/daemon/cluster"
 	"github.com/kuberelay/kuberelay/internal/daemon/enforce"
 	"github.com/kuberelay/kuberelay/internal/daemon/peering"
 	"github.com/kuberelay/kuberelay/internal/daemon/quota"
@@ -101,7 +100,7 @@ func (h *host) report(name string) (r hosts.Report) {
 	g := h.current.Load()
 	h.notice.Probed()
 	if c := g.cluster(name); c != nil {
-		r = cluster.Report(c)
+		r = c.Report()
 	}
 	r.Removed = h.peers.RemovedURLs()
 	switch {

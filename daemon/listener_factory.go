@@ -149,7 +149,7 @@ func (f *listenerFactory) addHosts(s *proxy.SharedOptions, c config.Listener) {
 func (f *listenerFactory) newPassthrough(g *generation, c config.Listener) *frontend.Service {
 	f.passed.Prepare(c.Name)
 	return frontend.Passing(c, &passthrough.Settings{
-		Listener: c.Name, Connect: c.Mode == config.Connect, Cluster: cluster.Passthrough(g.cluster(c.Cluster)),
+		Listener: c.Name, Connect: c.Mode == config.Connect, Cluster: g.cluster(c.Cluster).Passthrough(),
 		Allowed: c.Allowed(), PerAddress: cmp.Or(c.MaxConnectionsPerAddress, config.DefaultMaxConnectionsPerAddress),
 		KeepAlive:  c.KeepAlive,
 		DrainLimit: g.config.Grace / 2, // a connection that never pauses is closed before the stop would fail

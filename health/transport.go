@@ -141,7 +141,7 @@ func (tr *transport) send(ctx context.Context, r *http.Request, limit int64, fre
 	defer func() { tr.answered.Store(a.err == nil) }()
 	kept := tr.kept.Load()
 	if deadline, bounded := ctx.Deadline(); fresh && bounded && tr.answered.Load() {
-		if a, connected := tr.renew(ctx, r, limit, max(time.Until(deadline)/4, tr.setup()*3/2)); connected {
+		if a, connected := tr.renew(ctx, r, limit, max(time.Until(deadline)/4, tr.setup()*5/4)); connected {
 			return a
 		}
 	} else if fresh && !tr.dialing.Load() { // closing would also end that dial

@@ -63,6 +63,7 @@ type watcher struct {
 	overdue        time.Time     // when the probe under way became overdue; zero: it is not
 	heard          time.Time     // the latest sign of life in a probe
 	answeringSince time.Time     // see [silence.Evidence]
+	silenceEnded   time.Time     // when the latest probe ended that followed one without an answer
 	replaced       bool          // OnReplaced was called since the target became DOWN
 }
 
@@ -344,6 +345,9 @@ func (w *watcher) record(o outcome, r Result) (reason string) {
 // sample feeds a probe's result to the state machine, and publishes the new
 // state.
 func (w *watcher) sample(o outcome, r Result, reason string, now time.Time) {
+	if w.machine.late() {
+		w.silenceEnded = now
+	}
 	w.machine.sample(r.Kind, r.FailedChecks, reason, w.started, now, w.group.view(w))
 	if r.Kind == Pass && w.machine.state == Ready {
 		w.machine.reason = reason
@@ -404,6 +408,9 @@ func (w *watcher) publish() {
 	a := w.answer
 	if m.state == Ready || m.state == Degraded && a.kind == NotReady {
 		a.inUse = m.since
+		if w.silenceEnded.After(m.since) { // a DEGRADED target keeps its state through a pause
+			a.inUse = w.silenceEnded
+		}
 	}
 	w.published.Store(&published{status: s, answer: a, late: m.late() || m.stranded() || !w.overdue.IsZero(), slow: m.slow(), evidence: w.evidence()})
 }

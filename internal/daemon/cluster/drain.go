@@ -40,7 +40,7 @@ func (r *roster) syncDrained() {
 }
 
 // Named returns the IDs of the upstreams that a drain of the given name or address affects.
-func Named(c *Cluster, upstream string) (ids []string) {
+func (c *Cluster) Named(upstream string) (ids []string) {
 	for id, m := range c.roster.all() {
 		if m.in([]string{upstream}) {
 			ids = append(ids, id)

@@ -9,10 +9,10 @@ import (
 
 // AuthorityExpiry returns when the authority in the kubeconfig expires. It returns the zero time
 // if the system's authorities verify the servers.
-func AuthorityExpiry(c *Cluster) time.Time {
+func (c *Cluster) AuthorityExpiry() time.Time {
 	return expiry.Last(crl.Authorities(c.kubeconfig.Endpoint().Authority))
 }
 
 // CredentialExpiry returns when the kubeconfig's credential expires, and whether it is read from
 // a file.
-func CredentialExpiry(c *Cluster) (at time.Time, fromFile bool) { return c.kubeconfig.Expiry() }
+func (c *Cluster) CredentialExpiry() (at time.Time, fromFile bool) { return c.kubeconfig.Expiry() }

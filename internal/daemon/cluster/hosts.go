@@ -304,7 +304,7 @@ func (f *hostFollower) get(ctx context.Context, path, accept string) (body []byt
 }
 
 // Report returns what this host tells its own clients about a cluster, without the list of hosts.
-func Report(c *Cluster) hosts.Report {
+func (c *Cluster) Report() hosts.Report {
 	r, servers := hosts.Report{Cluster: c.name}, c.group.Snapshot()
 	r.UID, r.UIDHidden = c.prober.identity.Load().known()
 	ready := slices.ContainsFunc(servers, func(s health.Status) bool { return s.State == health.Ready })

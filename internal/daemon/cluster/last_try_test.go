@@ -93,9 +93,9 @@ func TestAHiddenUIDIsAskedForAgain(t *testing.T) {
 	all := servers(t, 1)
 	all[0].Handle(kubeSystem, fakeapi.Status(403, "Forbidden", "no role yet", 0))
 	c := run(t, all, often)
-	c.await("the UID is hidden", func() bool { return Report(c.Cluster).UIDHidden })
+	c.await("the UID is hidden", func() bool { return c.Report().UIDHidden })
 	all[0].Handle(kubeSystem)
-	c.await("the UID is known", func() bool { return Report(c.Cluster).UID == "fakeapi" })
+	c.await("the UID is known", func() bool { return c.Report().UID == "fakeapi" })
 }
 
 func TestExamineTellsADeadServerFromALivingOne(t *testing.T) {
@@ -125,7 +125,6 @@ func TestAWriteAfterARestWaitsForAProbe(t *testing.T) {
 	if c.usage.attempt(t.Context(), id, false) {
 		t.Error("a read has waited")
 	}
-	c.usage.fresh.store(c.usage.fresh.load().Add(freshFor)) // as if the rest had lasted that long
 	brief, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 	defer cancel()
 	if c.usage.attempt(brief, id, true); brief.Err() == nil {

@@ -144,7 +144,7 @@ func verifies(e *auth.Endpoint) bool { return e.TLS != nil && !e.TLS.InsecureSki
 func (m *member) open(c *Cluster, id string, endpoint *auth.Endpoint) (err error) {
 	dial := c.dialName
 	if m.relayed() {
-		dial = dialThrough(c, id, m.through)
+		dial = c.dialThrough(id, m.through)
 	} else if m.proxy, err = endpoint.Proxy(&http.Request{URL: m.url, Header: http.Header{}}); m.proxy != nil {
 		dial, err = h1.ProxyDial(m.proxy, dial, nil)
 	} else if m.address == "" && net.ParseIP(m.url.Hostname()) == nil && verifies(endpoint) {

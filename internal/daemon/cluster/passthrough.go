@@ -10,11 +10,11 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
-// Passthrough returns what passthrough and CONNECT listeners need to know about a cluster.
-func Passthrough(c *Cluster) passthrough.Cluster {
+// Passthrough returns what passthrough and CONNECT listeners need to know about the cluster.
+func (c *Cluster) Passthrough() passthrough.Cluster {
 	return passthrough.Cluster{
 		Route:   c.route,
-		Members: func() []passthrough.Member { return describeMembers(c) },
+		Members: c.describeMembers,
 		Dial: func(ctx context.Context, id string) (net.Conn, error) {
 			m := c.roster.withByName()[id]
 			if m == nil {
@@ -29,7 +29,7 @@ func Passthrough(c *Cluster) passthrough.Cluster {
 	}
 }
 
-func describeMembers(c *Cluster) []passthrough.Member {
+func (c *Cluster) describeMembers() []passthrough.Member {
 	members := c.roster.all()
 	all := make([]passthrough.Member, 0, len(members))
 	for id, m := range members {

@@ -216,7 +216,7 @@ func TestServersOfAClusterThatHidesItsUIDAreUsed(t *testing.T) {
 	}
 	c := run(t, all)
 	c.awaitState(all[1].Addr, "READY")
-	if r := Report(c.Cluster); c.write(all[1].Addr) != nil || !r.UIDHidden || r.Problem != "" {
+	if r := c.Report(); c.write(all[1].Addr) != nil || !r.UIDHidden || r.Problem != "" {
 		t.Errorf("report %+v", r)
 	}
 }
@@ -288,7 +288,7 @@ func TestAnEarlierReleaseThatNeverReportsAUIDCannotReadIt(t *testing.T) {
 
 func TestAHostSaysThatItDoesNotKnowItsClusterYet(t *testing.T) {
 	c := build(t, func() (*rest.Config, error) { return &rest.Config{Host: "https://127.0.0.1:1"}, nil })
-	if r := Report(c.Cluster); r.Problem != hosts.Unidentified {
+	if r := c.Report(); r.Problem != hosts.Unidentified {
 		t.Errorf("report %+v", r)
 	}
 }

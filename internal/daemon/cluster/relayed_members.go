@@ -65,7 +65,7 @@ func addRelayed(members map[string]*member, order []string, routes []relayed) []
 }
 
 // dialThrough returns the dial func of a route through a peer. The peer applies its own egress proxy.
-func dialThrough(c *Cluster, id string, peer relay.Peer) h1.DialFunc {
+func (c *Cluster) dialThrough(id string, peer relay.Peer) h1.DialFunc {
 	server, _ := route.Split(id)
 	return func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return c.router.relay.Dial(ctx, peer, c.name, server)

@@ -31,14 +31,14 @@ func (c *Cluster) readStatus() admin.ClusterStatus {
 			LastProbe: st.LastProbe, LastError: st.LastError,
 			Latency: c.metrics.Upstream(c.name, m.ID).Latency(),
 		}
-		addKnown(c, &u)
+		c.addKnown(&u)
 		s.Upstreams = append(s.Upstreams, u)
 	}
 	return s
 }
 
 // addKnown completes an upstream's status with what neither health nor the balancer knows.
-func addKnown(c *Cluster, u *admin.UpstreamStatus) {
+func (c *Cluster) addKnown(u *admin.UpstreamStatus) {
 	c.roster.mu.Lock()
 	defer c.roster.mu.Unlock()
 	m := c.roster.all()[u.ID]

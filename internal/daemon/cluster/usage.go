@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -16,8 +17,8 @@ const (
 	restCheck = 5 * time.Second
 	// usedFor is how long a server counts as used after it has answered a request.
 	usedFor = 10 * time.Second
-	// freshFor is how old a probe may be at the end of a rest, and still count for a write.
-	freshFor = 2 * time.Second
+	// otherWait is how long the other servers then have to show that they are better.
+	otherWait = 500 * time.Millisecond
 	// pingWait is how long a server has to answer a ping that stands in for a probe.
 	pingWait = 300 * time.Millisecond
 )
@@ -32,7 +33,7 @@ type usage struct {
 
 	used    atomic.Bool // a request has begun since the last check
 	resting atomic.Bool
-	fresh   published[time.Time] // older probes do not count for a write; zero before the first rest
+	woken   published[time.Time] // when the cluster last stopped resting
 	mu      sync.Mutex           // serialises the changes of resting
 }
 
@@ -58,7 +59,7 @@ func (u *usage) rest(on bool) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if u.resting.Load() && !on {
-		u.fresh.store(time.Now().Add(-freshFor))
+		u.woken.store(time.Now())
 	}
 	u.cluster.group.Rest(on)
 	u.resting.Store(on)
@@ -82,18 +83,29 @@ func (u *usage) attempt(ctx context.Context, id string, write bool) (waited bool
 	if u.note() {
 		c.group.ProbeNow(id)
 	}
-	fresh, m := u.fresh.load(), c.member(id)
-	if !write || fresh.IsZero() || m == nil || c.pool.Eligible() < 2 || c.group.State(id) != health.Ready {
+	woken, m := u.woken.load(), c.member(id)
+	if !write || woken.IsZero() || m == nil || c.pool.Eligible() < 2 || c.group.State(id) != health.Ready {
 		return false
 	}
 	// A probe may need long for its connection. The answer to a ping then takes its place.
-	m.upstream.Heard(fresh)
+	m.upstream.Heard(woken)
 	prompt, cancel := context.WithTimeout(ctx, pingWait)
 	defer cancel()
-	if waited = c.group.AwaitProbe(prompt, id, fresh); prompt.Err() == nil {
+	if waited = c.group.AwaitProbe(prompt, id, woken); prompt.Err() == nil {
 		return waited
 	}
-	return !m.upstream.Heard(fresh) && c.group.AwaitProbe(ctx, id, fresh)
+	if m.upstream.Heard(woken) {
+		return false
+	}
+	// If all servers are slow, the write is no better off elsewhere.
+	c.group.ProbeNow("")
+	slow, cancel := context.WithTimeout(ctx, c.group.Evidence(id).Allow(otherWait))
+	defer cancel()
+	if c.group.AwaitProbe(slow, id, woken); slow.Err() == nil {
+		return true
+	}
+	answered := func(s health.Status) bool { return s.State == health.Ready && !s.LastProbe.Before(woken) }
+	return slices.ContainsFunc(c.group.Snapshot(), answered) && c.group.AwaitProbe(ctx, id, woken)
 }
 
 // spares implements [health.Options.Unused].

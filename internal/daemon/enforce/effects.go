@@ -74,7 +74,7 @@ func (e *Enforcer) hasCalled(name string) bool {
 // atUpstream returns how many streams a drain of an upstream moves, and how many requests and
 // streams it leaves there.
 func (e *Enforcer) atUpstream(c *cluster.Cluster, upstream string) (moved, open int) {
-	for _, id := range cluster.Named(c, upstream) {
+	for _, id := range c.Named(upstream) {
 		end, stay := e.o.Registry.Count(flight.AtUpstream(c.Route(), id), flight.Drain(ErrDrained))
 		moved, open = moved+end, open+stay
 	}

@@ -98,6 +98,10 @@ func TestARevokedPersonIsNeverServed(t *testing.T) {
 	t.Parallel()
 	issuer := fakeissuer.Start(t)
 	groups, names := []string{"dev", "data", "sre", "qa"}, []string{"dev", "data", "sre", "qa", "platform", "ann"}
+	steps := 40
+	if testing.Short() {
+		steps = 10
+	}
 	for seed := range uint64(3) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			random, h := rand.New(rand.NewPCG(seed, 0)), newHosts(t, 1)
@@ -130,7 +134,7 @@ func TestARevokedPersonIsNeverServed(t *testing.T) {
 			}
 			h.eventually("the other host knows of the revocation", all[1], revoked(name, true))
 
-			for step := range 40 {
+			for step := range steps {
 				at := random.IntN(len(all))
 				called := slices.Clone(names)
 				random.Shuffle(len(called), func(i, j int) { called[i], called[j] = called[j], called[i] })

@@ -3,7 +3,8 @@
 # counts them together. The end-to-end tests, which mostly wait, run beside the
 # modules that follow them. In place of a module, "norace" names the main module's
 # tests that cannot run with the race detector. Arguments that begin with "-"
-# go to go test.
+# go to go test. The main module's tests are compiled for speed and run with -short, unless
+# KUBERELAY_TEST_FULL is set.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 source hack/tools.sh
@@ -42,9 +43,6 @@ if [[ " ${modules[*]} " =~ " "(\.|norace)" " ]] && ! hash zsh busybox rsync 2>/d
 	apt_install zsh busybox-static rsync || echo "zsh, BusyBox or rsync is not installed: some tests of recordings are skipped"
 fi
 
-mkdir -p bin
-go build -o bin/testcount ./internal/cmd/testcount
-
 # Otherwise every process lingers for a second when it exits.
 export GORACE="atexit_sleep_ms=0 ${GORACE:-}"
 
@@ -63,32 +61,50 @@ run_without_race() {
 }
 
 # The race detector makes these libraries several times slower, and with them every TLS
-# handshake. They only compute, on values of their own, so they are compiled without it,
-# unless KUBERELAY_FULL_RACE is set.
+# handshake. They only compute, on values of their own.
 uninstrumented=(
-	crypto/ecdh crypto/internal/fips140/{bigmod,edwards25519/...,mlkem,nistec/...,sha3}
-	regexp/... go.yaml.in/yaml/...
+	crypto/ecdh crypto/internal/fips140/{aes/...,bigmod,edwards25519/...,mlkem,nistec/...,sha256,sha3,sha512}
+	compress/flate internal/strconv unicode/... regexp/... go/{ast,parser,scanner} go.yaml.in/yaml/...
 )
+
+# Optimizing these packages takes longer than it saves in their tests. None of them has a test
+# that counts allocations, which would depend on inlining.
+unoptimized=(
+	github.com/kuberelay/kuberelay/{cli,config,daemon,gossip,test}/...
+	github.com/kuberelay/kuberelay/internal/{cli,cmd,daemon,passthrough,proxy,relay,testing}/...
+	k8s.io/{api,client-go,kubectl}/... github.com/{hashicorp,miekg,spf13}/...
+)
+
+# quick_flags prints the flags that keep make test within its time. The last -gcflags that
+# matches a package replaces the others, and GOFLAGS allows quotes only around a whole flag.
+quick_flags() {
+	local all="-dwarf=false -d=checkptr=0"
+	printf " '-gcflags=%s=$all'" all
+	printf " '-gcflags=%s=$all -race=false'" "${uninstrumented[@]}"
+	printf " '-gcflags=%s=$all -N -l'" "${unoptimized[@]}"
+}
 
 # go test starts packages in the order of its arguments. These take longest, and start
 # first so that the run does not end with one package waiting alone.
 longest=(
-	./daemon ./cli ./internal/daemon/cluster ./internal/passthrough ./internal/proxy/forward
-	./internal/cli/portforward ./internal/proxy/admission ./test/storm ./test/sim ./internal/proxy/resume
+	./daemon ./test/sim ./cli ./internal/daemon/cluster ./internal/passthrough ./internal/proxy/forward
+	./internal/cli/portforward ./internal/proxy/admission ./test/storm ./internal/proxy/resume
 	./internal/daemon/frontend ./internal/relay ./internal/recording ./proxy/stream ./proxy/share
 	./test/architecture ./test/try
 )
 
+main_goflags=$(go env GOFLAGS) short=false
+if [ -z "${KUBERELAY_TEST_FULL:-}" ]; then
+	main_goflags+=$(quick_flags) short=true
+fi
+
 run_main_module() {
 	# In GOFLAGS, so that a test that builds kuberelay finds its packages in the cache.
-	local goflags
-	goflags=$(go env GOFLAGS)
-	[ -n "${KUBERELAY_FULL_RACE:-}" ] || goflags+=$(printf ' -gcflags=%s=-race=false' "${uninstrumented[@]}")
-	local -x GOFLAGS=$goflags
+	local -x GOFLAGS=$main_goflags
 	# The linker and the tests spend less time on garbage collection.
 	local -x GOGC=${GOGC:-400}
 	# Many tests mostly wait, so more of them can run than there are cores.
-	gotest -p=$(($(getconf _NPROCESSORS_ONLN) + 3)) -parallel=8 "${flags[@]}" "${longest[@]}" ./...
+	gotest -p=$(($(getconf _NPROCESSORS_ONLN) + 3)) -parallel=8 -short=$short "${flags[@]}" "${longest[@]}" ./...
 }
 
 run_module() {
@@ -127,4 +143,12 @@ run() {
 	[ -z "$beside" ] || wait "$beside" || rc=1
 	return "$rc"
 }
+
+mkdir -p bin
+if [ "${modules[0]:-}" = . ] && [ "${flags[0]:-}" = -race ]; then
+	# With the tests' flags, so that the standard library is compiled only once.
+	GOFLAGS=$main_goflags go build -race -o bin/testcount ./internal/cmd/testcount
+else
+	go build -o bin/testcount ./internal/cmd/testcount
+fi
 run | bin/testcount

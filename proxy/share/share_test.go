@@ -234,7 +234,11 @@ var seeds = flag.Uint64("seeds", 24, "how many histories TestEveryClientGetsTheH
 
 // Clients come, stall and leave while events happen and the API server crashes.
 func TestEveryClientGetsTheHistory(t *testing.T) {
-	for seed := range *seeds {
+	histories := *seeds
+	if testing.Short() {
+		histories /= 4
+	}
+	for seed := range histories {
 		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
 			inWorld(t, func(w *world) {
 				random := rand.New(rand.NewPCG(seed, 0))

@@ -98,18 +98,22 @@ func decode(t *testing.T, e encoder, data []byte) (events []change, frames [][]b
 // The truth is the cluster's history. A client gets a part of it without a gap,
 // whatever is lost where, and however its bytes are cut into reads.
 func TestAWatchHasEveryEventOnceAndInOrderWhereverItsServersAreLost(t *testing.T) {
+	watches := 200
+	if testing.Short() {
+		watches = 40
+	}
 	for name, e := range encoders {
 		t.Run(name, func(t *testing.T) {
 			whole, resumes := 0, 0
-			for seed := range uint64(200) {
+			for seed := range uint64(watches) {
 				n, all := followOnce(t, seed, e)
 				resumes += n
 				if all {
 					whole++
 				}
 			}
-			if whole < 100 || resumes < 100 {
-				t.Errorf("%d watches of 200 got all events, after %d resumes: too few to prove anything", whole, resumes)
+			if whole < watches/2 || resumes < watches/2 {
+				t.Errorf("%d watches of %d got all events, after %d resumes: too few to prove anything", whole, watches, resumes)
 			}
 		})
 	}

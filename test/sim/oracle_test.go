@@ -43,6 +43,9 @@ var rareWorlds = []uint64{
 // TestOracle makes the same calls through client-go's own transport and through kuberelay, each in
 // its copy of a generated world.
 func TestOracle(t *testing.T) {
+	if testing.Short() {
+		*plans = 1
+	}
 	begin := time.Now()
 	var seeds []uint64
 	for n := range uint64(*plans) {

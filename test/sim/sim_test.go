@@ -25,6 +25,9 @@ var (
 
 // TestSeeds runs the worlds of many seeds.
 func TestSeeds(t *testing.T) {
+	if testing.Short() {
+		*seeds = 1
+	}
 	begin, sum := time.Now(), summary{from: *first}
 	if *workers > 0 {
 		(&crowd{t: t, sum: &sum}).run()

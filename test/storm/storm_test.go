@@ -13,6 +13,9 @@ import (
 // TestAShortStormFindsNothing is make storm in short: one seed, most kinds of clients
 // and ways of API servers.
 func TestAShortStormFindsNothing(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it links kuberelay and loads it for seconds; .ci/run runs it")
+	}
 	o := options{binary: filepath.Join(t.TempDir(), "kuberelay"), duration: 8 * time.Second, clients: 8, kinds: clumsies, ways: ways}
 	if err := build(t.Context(), o.binary, ""); err != nil {
 		t.Fatal(err)

@@ -45,6 +45,7 @@ func (r *Relay) Metrics() map[string]string {
 	if err != nil {
 		r.T.Fatal(err)
 	}
+	req.Header.Set("Accept-Encoding", "identity") // Tests poll, and gzip would be most of that work.
 	resp, err := r.Client.Do(req)
 	if err != nil {
 		r.T.Fatal(err)

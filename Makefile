@@ -77,7 +77,7 @@ MODULES := hack/package test/lab test/logs test/docs test/oidc
 
 .PHONY: e2e
 e2e: ## Run the end-to-end tests on real API servers, and make modules.
-	@hack/test.sh test/e2e $(MODULES)
+	@hack/test.sh $(ARGS) test/e2e $(MODULES)
 
 .PHONY: apidiff
 apidiff: ## Check that programs written against a release still compile.

@@ -188,6 +188,12 @@ func leaveAStoppingHost(t *testing.T) bool {
 
 func TestAHostThatIsCutOffIsLeft(t *testing.T) {
 	t.Parallel()
+	testdaemon.Eventually(t, "a write that meets the 503 of a host that is cut off", func() bool { return leaveACutOffHost(t) })
+}
+
+// leaveACutOffHost reports false if a probe has found out before the write. Even a proxy that
+// probes rarely does so when a request is slow, as any request may be on a busy machine.
+func leaveACutOffHost(t *testing.T) bool {
 	s := newService(t)
 	a, b := s.isolated("a", 1), s.isolated("b", 1)
 	l := s.laptop(a, b)
@@ -204,7 +210,14 @@ func TestAHostThatIsCutOffIsLeft(t *testing.T) {
 	if n := spare.Received("POST " + testdaemon.Pods + "/p"); n != 1 {
 		t.Errorf("the write arrived %d times", n)
 	}
-	if n := p.Metric(`kuberelay_upstream_requests_total{cluster="default",outcome="unprocessed",upstream="` + used.id + `"}`); n != 1 {
+	n := p.Metric(`kuberelay_upstream_requests_total{cluster="default",outcome="unprocessed",upstream="` + used.id + `"}`)
+	if n == 0 && !shows(p.Daemon.Status(), used, "READY", "") {
+		kill(p)
+		kill(used.Relay)
+		kill(spare.Relay)
+		return false
+	}
+	if n != 1 {
 		t.Errorf("%d requests met the 503 of the host that is cut off, want 1", n)
 	}
 	awaitHost(p, used, "DOWN", "the host cannot reach the cluster")
@@ -212,6 +225,7 @@ func TestAHostThatIsCutOffIsLeft(t *testing.T) {
 	if now, _ := spare.replicas[0].Watchers(); now != 1 {
 		t.Errorf("the other host has %d watches, want 1", now)
 	}
+	return true
 }
 
 func TestTheAttemptsOfTwoHopsAddUp(t *testing.T) {

@@ -1,7 +1,6 @@
 package admission
 
 import (
-	"encoding/json"
 	"errors"
 	"net/http"
 	"strconv"
@@ -35,25 +34,6 @@ func podTunnel(r *policy.Request) string {
 func isShell(r *policy.Request) bool {
 	subresource := podTunnel(r)
 	return subresource == "exec" || subresource == "attach"
-}
-
-// commandOf returns an annotation with the command line of an exec as a JSON array. Its value is
-// empty for other requests.
-func commandOf(r *policy.Request, sent *http.Request) audit.Annotation {
-	a := audit.Annotation{Key: annotationCommand}
-	if podTunnel(r) == "exec" {
-		a.Value = compactJSON(append([]string{}, sent.URL.Query()["command"]...))
-	}
-	return a
-}
-
-// compactJSON encodes plain data, and leaves characters such as > as they were typed.
-func compactJSON(v any) string {
-	var text strings.Builder
-	e := json.NewEncoder(&text)
-	e.SetEscapeHTML(false)
-	_ = e.Encode(v) // plain data always encodes
-	return strings.TrimSpace(text.String())
 }
 
 // begin starts recording a shell before the request is sent, because the cluster runs the command

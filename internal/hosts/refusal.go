@@ -1,0 +1,68 @@
+package hosts
+
+import (
+	"encoding/json"
+	"net/http"
+	"slices"
+)
+
+// RevokedMessage is the message of the 401 for a revoked client, in all releases.
+const RevokedMessage = "an operator has revoked the client, or the credential that it presents"
+
+// IsRevocation reports whether an answer is a host's 401 for a client or a credential that an
+// operator or a certificate authority has revoked. A credential that is expired or unknown is not.
+func IsRevocation(code int, body []byte) bool { return isRevocation(code, body, true) }
+
+// IsRevocation is [IsRevocation] for an upstream's answer to a client's request. An admission
+// webhook can set a cause, so that counts only from a known host. A host of an earlier release is
+// known by its message alone, before which an API server would put the webhook's name.
+func (u *Upstreams) IsRevocation(id string, code int, body []byte) bool {
+	return isRevocation(code, body, u.Is(id))
+}
+
+func isRevocation(code int, body []byte, byCause bool) bool {
+	if code != http.StatusUnauthorized {
+		return false
+	}
+	message, causes := parseStatus(body)
+	return message == RevokedMessage || byCause && (slices.Contains(causes, cause{"revoked"}) || slices.Contains(causes, cause{"revoked_certificate"}))
+}
+
+// StreamHeader, in a GET of [Path], has the request target of a stream that the host has ended. If
+// the client may not open that stream now, the host answers 403 with DeniedCause and DeniedMessage.
+const (
+	StreamHeader  = "Kuberelay-Stream"
+	DeniedCause   = "Stream"
+	DeniedMessage = "the client's grants no longer allow the stream"
+)
+
+// IsDenial reports whether an answer is a host's 403 with [DeniedCause]. A host of an earlier
+// release may refuse [Path] itself, with another cause.
+func IsDenial(code int, body []byte) bool {
+	_, causes := parseStatus(body)
+	return code == http.StatusForbidden && slices.Contains(causes, cause{DeniedCause})
+}
+
+// RefusedCredentialCause is the cause of a host's 502 for a request that the API server has not
+// processed, because it refuses the host's credential.
+const RefusedCredentialCause = "UpstreamCredential"
+
+// IsRefusedCredential reports whether a host's own answer is that 502.
+func IsRefusedCredential(code int, body []byte) bool {
+	_, causes := parseStatus(body)
+	return code == http.StatusBadGateway && slices.Contains(causes, cause{RefusedCredentialCause})
+}
+
+type cause struct{ Reason string }
+
+// parseStatus reads a Kubernetes Status. Anything else has no message and no causes.
+func parseStatus(body []byte) (message string, causes []cause) {
+	var status struct {
+		Message string
+		Details struct{ Causes []cause }
+	}
+	if json.Unmarshal(body, &status) != nil {
+		return "", nil
+	}
+	return status.Message, status.Details.Causes
+}

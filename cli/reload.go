@@ -30,9 +30,9 @@ exit code is 1. The audit log is reopened, so that it can be rotated by
 renaming. A warning names each peer whose configuration now differs from this
 host's, and the sections that differ.
 
-A reload is refused if it would encrypt gossip with a key that a peer lacks,
-because that peer would be cut off. Distribute the key first (docs/gossip.md),
-or use --force to give the peer up.`,
+A new gossip key that replaces the old one is used once all live peers have it.
+Any other change of the keys is refused if it would cut off a live peer
+(docs/gossip.md). With --force, the keys change at once in both cases.`,
 		Example:               "# Check the file first\nkuberelay check && COMMAND",
 		DisableFlagsInUseLine: true,
 		ValidArgsFunction:     cobra.NoFileCompletions,

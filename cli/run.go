@@ -26,9 +26,10 @@ file with your context's name and namespace, and a token that only works at this
 process. Your other contexts are refused. KUBERELAY_RUN has the context and the
 narrowing flags, for a prompt. The exit code is the command's.
 
-For an agent, let run start its MCP server, in the agent's configuration. The
-other order, run around the agent, does not hold: MCP's SDKs start a server
-without KUBECONFIG, so it finds ~/.kube/config and has all of your rights.
+For an agent, put run before the MCP server's command in the agent's
+configuration. Starting the agent itself under run does not restrict that
+server: MCP's SDKs start it without KUBECONFIG, so it finds ~/.kube/config and
+has all of your rights.
 
 The narrowing flags guard against mistakes. They are no security boundary: the
 command runs as you, and can read your own kubeconfig. Under --read-only,

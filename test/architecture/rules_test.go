@@ -182,7 +182,7 @@ var imports = map[string][]string{
 
 	"internal/http/h1":       {"internal/net/neterr", "internal/net/hangup", "internal/net/rawio", "internal/net/silence", "internal/run/batch", "internal/run/cancelable", "internal/run/guard"},
 	"internal/http/h2client": {"internal/net/silence", "internal/run/guard"},
-	"internal/http/h2server": {"internal/run/guard"},
+	"internal/http/h2server": {"internal/run/batch", "internal/run/cancelable", "internal/run/guard"},
 
 	"internal/kube/apigroups":     {},
 	"internal/kube/endpoints":     {"internal/run/guard"},

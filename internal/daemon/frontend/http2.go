@@ -3,6 +3,8 @@ package frontend
 import (
 	"context"
 	"crypto/tls"
+	"net/http"
+	"strings"
 
 	"go.uber.org/zap"
 
@@ -19,6 +21,9 @@ func (l *Listener) serveHTTP2(ctx context.Context, c *tls.Conn) {
 		l.log.Debug("closing an HTTP/2 connection", zap.Stringer("peer", c.RemoteAddr()), zap.Error(err))
 	}
 }
+
+// mayBeWatch is the guess by which proxy.Handler keeps the stack of a request's goroutine small.
+func mayBeWatch(r *http.Request) bool { return strings.Contains(r.URL.RawQuery, "watch=") }
 
 // withHTTP2 returns TLS settings that prefer HTTP/2. A client that wants to upgrade its
 // connection does not offer it.

@@ -96,6 +96,7 @@ func New(c config.Listener, o Options) *Listener {
 	}
 	l.http2 = h2server.New(h2server.Options{
 		Handler: l.server.Handler, MaxHeaderBytes: c.MaxHeaderBytes, HeadTimeout: headTimeout, IdleTimeout: idleTimeout, Refused: l.malformed,
+		LongRunning: mayBeWatch,
 	})
 	return l
 }

@@ -57,7 +57,7 @@ func newConn(ctx context.Context, o *Options, nc Conn, heads Heads) *conn {
 	c := &conn{
 		Conn: nc, secure: nc, tls: nc.ConnectionState(), options: o,
 		in:      inbound{lock: make(chan struct{}, 1), heads: heads, unread: prefaceLength},
-		out:     outbound{lock: make(chan struct{}, 1)},
+		out:     outbound{lock: make(chan struct{}, 1), queue: writeQueue{filled: make(chan struct{}, 1)}},
 		streams: streams{open: make(map[uint32]struct{}), ended: make(chan struct{}, 1)},
 		started: newEvent(), requested: newEvent(), pastFirst: newEvent(), identified: newEvent(),
 		closing: newEvent(), acknowledged: newEvent(), goAwaySent: newEvent(),
@@ -90,11 +90,14 @@ func (c *conn) Read(p []byte) (n int, err error) {
 	return n, err
 }
 
-func (c *conn) Write(p []byte) (n int, err error) {
-	if !framing.Do(func() { n, err = c.write(p) }) {
+func (c *conn) Write(p []byte) (_ int, err error) {
+	if !framing.Do(func() { err = c.write(p) }) {
 		err = guard.ErrPanicked
 	}
-	return n, err
+	if err != nil {
+		return 0, err
+	}
+	return len(p), nil
 }
 
 // Close leaves the connection itself open: see linger.

@@ -50,6 +50,8 @@ func (c *conn) nextFrame() error {
 		c.pastFirst.fire()
 	case h.kind() == framePing && h.has(flagAck): // only gracefulGoAway sends a ping
 		c.acknowledged.fire()
+	case h.kind() == frameGoAway: // net/http begins a graceful shutdown
+		c.out.queue.disable()
 	}
 	in.ready, in.unread = h[:], h.length()
 	return nil

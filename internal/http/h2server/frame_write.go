@@ -14,6 +14,7 @@ const gracefulGoAway = "\x00\x00\x08\x07\x00\x00\x00\x00\x00" + "\x7f\xff\xff\xf
 type outbound struct {
 	goAwayDue atomic.Bool // gracefulGoAway is due
 	closed    atomic.Bool // all has been sent
+	queue     writeQueue
 
 	lock    chan struct{} // has a value during a write; guards the fields below
 	header  frameHeader   // of the latest frame
@@ -21,23 +22,29 @@ type outbound struct {
 	payload int           // bytes of the frame that are still to come
 }
 
-// write sends net/http's bytes, and then, between two frames, gracefulGoAway if that is due.
-func (c *conn) write(p []byte) (n int, err error) {
+// write queues net/http's bytes, or sends them if the queue does not take them. So a client that
+// does not read still blocks net/http.
+func (c *conn) write(p []byte) error {
+	if c.out.queue.add(p) {
+		return nil
+	}
+	return c.flush(p)
+}
+
+// flush sends the queue, then p, and then, between two frames, gracefulGoAway if that is due.
+func (c *conn) flush(p []byte) (err error) {
 	out := &c.out
 	out.lock <- struct{}{}
 	defer func() { <-out.lock }()
-	if out.closed.Load() {
-		return len(p), nil
+	if queued := out.queue.take(); queued != nil {
+		err = c.send(queued.Bytes())
+		queueBuffers.Put(queued)
 	}
-	if len(p) > 0 {
-		if n, err = c.Conn.Write(p); err != nil {
-			return n, err
-		}
-		c.started.fire()
-		c.sent(p)
+	if err == nil {
+		err = c.send(p)
 	}
 	switch {
-	case !c.started.fired.Load(), out.partial > 0, out.payload > 0, out.header.continued():
+	case err != nil, out.closed.Load(), !c.started.fired.Load(), out.partial > 0, out.payload > 0, out.header.continued():
 	case c.goAwaySent.fired.Load():
 		if c.streams.count() == 0 { // net/http would wait a second for the client to close
 			out.closed.Store(true)
@@ -46,7 +53,20 @@ func (c *conn) write(p []byte) (n int, err error) {
 	case out.goAwayDue.Swap(false):
 		_, err = io.WriteString(c.Conn, gracefulGoAway)
 	}
-	return n, err
+	return err
+}
+
+// send writes to the client. The caller holds out.lock.
+func (c *conn) send(p []byte) error {
+	if len(p) == 0 || c.out.closed.Load() {
+		return nil
+	}
+	if _, err := c.Conn.Write(p); err != nil {
+		return err
+	}
+	c.started.fire()
+	c.sent(p)
+	return nil
 }
 
 // sent follows the frames in p.

@@ -41,8 +41,9 @@ func (c *conn) run(draining *event, httpServer *http.Server) {
 			return
 		}
 	}
+	c.out.queue.disable()
 	c.out.goAwayDue.Store(true)
-	framing.Go(func() { _, _ = c.write(nil) }) // net/http notices a broken connection
+	framing.Go(func() { _ = c.flush(nil) }) // net/http notices a broken connection
 	c.await(c.acknowledged.done, replyTime)
 	c.await(nil, lateRequestWait)
 	if !c.started.fired.Load() {

@@ -113,8 +113,9 @@ func TestTheAnnouncementInterruptsNoFrameAndNoHead(t *testing.T) {
 		c, wire := taped(t)
 		c.out.goAwayDue.Store(true)
 		for piece := range slices.Chunk(head.Bytes(), size+1) {
-			_, _ = c.Write(nil)
+			_ = c.flush(nil)
 			_, _ = c.Write(piece)
+			_ = c.flush(nil)
 		}
 		if wire.String() != head.String()+gracefulGoAway {
 			t.Errorf("in pieces of %d: %q", size+1, wire)

@@ -8,19 +8,23 @@ import (
 
 // body is a request's body. Another goroutine may still be reading it when the handler returns.
 type body struct {
-	from io.Reader
+	from    io.Reader
+	context *requestContext
 
 	lock chan struct{} // has a value during a read; guards err
 	err  error
 }
 
-func newBody(from io.Reader) *body { return &body{from: from, lock: make(chan struct{}, 1)} }
+func newBody(from io.Reader, c *requestContext) *body {
+	return &body{from: from, context: c, lock: make(chan struct{}, 1)}
+}
 
 func (b *body) Read(p []byte) (n int, err error) {
 	b.lock <- struct{}{}
 	defer func() { <-b.lock }()
 	if b.err == nil {
 		n, b.err = b.from.Read(p)
+		b.context.catchUp()
 	}
 	return n, b.err
 }

@@ -22,9 +22,12 @@ var answering = guard.At("HTTP/2 client's request")
 
 // ServeHTTP answers one stream.
 func (c *conn) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if long := c.options.LongRunning; long == nil || !long(r) {
+		growStack(false)
+	}
 	c.count(1, 0)
 	defer c.count(-1, c.options.IdleTimeout)
-	a := &responseWriter{ResponseWriter: w, conn: c}
+	a, stream := &responseWriter{ResponseWriter: w, conn: c}, r.Context()
 	returned := false
 	answering.Do(func() {
 		defer guard.Aborted()
@@ -38,7 +41,7 @@ func (c *conn) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if !returned || a.aborted.Load() {
 		guard.Abort()
 	}
-	if a.refusal && r.Context().Err() == nil {
+	if a.refusal && stream.Err() == nil {
 		control := http.NewResponseController(w)
 		_ = control.SetWriteDeadline(time.Now().Add(refusalTime)) // never fails
 		if a.body != nil {
@@ -51,6 +54,7 @@ func (c *conn) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 type responseWriter struct {
 	http.ResponseWriter
 	conn           *conn
+	context        requestContext
 	body           *body // nil: the request has none
 	begun, refusal bool
 	aborted        atomic.Bool
@@ -69,9 +73,11 @@ func (a *responseWriter) serve(r *http.Request) {
 	_ = a.SetWriteDeadline(time.Time{}) // never fails
 	r.TLS = &a.conn.tls                 // whatever :scheme says
 	if r.ContentLength != 0 {
-		a.body = newBody(r.Body)
+		a.body = newBody(r.Body, &a.context)
 		r.Body = a.body
 	}
+	*r = *r.WithContext(a.context.begin(r.Context())) // in place, which saves a copy
+	defer a.context.end()
 	a.conn.options.Handler.ServeHTTP(a, r)
 	a.WriteHeader(http.StatusOK)
 }
@@ -109,12 +115,14 @@ func (a *responseWriter) WriteHeader(code int) {
 
 func (a *responseWriter) Write(p []byte) (int, error) {
 	a.WriteHeader(http.StatusOK)
+	defer a.context.catchUp()
 	return a.ResponseWriter.Write(p)
 }
 
 // FlushError is for [http.ResponseController].
 func (a *responseWriter) FlushError() error {
 	a.WriteHeader(http.StatusOK)
+	defer a.context.catchUp()
 	return http.NewResponseController(a.ResponseWriter).Flush()
 }
 

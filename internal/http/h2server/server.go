@@ -26,7 +26,7 @@ const (
 	identifyTimeout            = 30 * time.Second
 )
 
-// Options are a [Server]'s. All but Refused are required.
+// Options are a [Server]'s. All but Refused and LongRunning are required.
 type Options struct {
 	Handler http.Handler
 	// MaxHeaderBytes bounds a request's decoded fields, each of which counts 32 bytes more.
@@ -38,6 +38,9 @@ type Options struct {
 	IdleTimeout time.Duration
 	// Refused is called for each request that would mean something else in HTTP/1.1.
 	Refused func(client string, code int, why string)
+	// LongRunning guesses whether a request will mostly wait. If so, its goroutine keeps the small
+	// stack that it begins with. A wrong guess costs some memory or time.
+	LongRunning func(*http.Request) bool
 }
 
 // Server serves connections. Its methods are safe for concurrent use.
@@ -76,6 +79,7 @@ var unlogged = log.New(io.Discard, "", 0)
 func (s *Server) Serve(ctx context.Context, nc Conn, heads Heads) error {
 	c := newConn(ctx, &s.options, nc, heads)
 	defer c.end()
+	framing.Go(c.writeQueued, func() { c.abort(nil) })
 	// One server for each connection, as only a whole server can be shut down.
 	httpServer := &http.Server{
 		Handler:           c,

@@ -273,7 +273,7 @@ soak: ## Look for leaks and wrong answers under a steady load for 30 minutes.
 
 .PHONY: pgo
 pgo: ## Renew the profile by which the compiler optimizes kuberelay.
-	@go run ./test/bench -profile=cmd/kuberelay/default.pgo -duration=11s $(ARGS)
+	@go run ./test/bench -profile=cmd/kuberelay/default.pgo -duration=8s $(ARGS)
 	@echo "wrote cmd/kuberelay/default.pgo: the next build compiles everything again"
 
 ##@ Release

@@ -39,9 +39,6 @@ func (p paced) Write(b []byte) (int, error) {
 	return p.Conn.Write(b)
 }
 
-// SetDeadline keeps virtual times from the real socket.
-func (paced) SetDeadline(time.Time) error { return nil }
-
 func TestTheLoadGeneratorChecksAnswers(t *testing.T) {
 	for name, tc := range map[string]struct {
 		handler http.Handler
@@ -69,11 +66,12 @@ func TestTheLoadGeneratorChecksAnswers(t *testing.T) {
 			defer func() { _ = c.conn.Close() }()
 			_ = c.conn.SetDeadline(time.Now().Add(time.Minute))
 			c.conn = paced{c.conn}
+			sending := &sender{exchange: c.exchange}
 			synctest.Test(t, func(*testing.T) {
 				now := time.Now()
-				c.work(now, now.Add(50*time.Millisecond))
+				sending.work(now, now.Add(50*time.Millisecond))
 			})
-			l := sum([]*client{c}, 50*time.Millisecond)
+			l := sum([]*sender{sending}, 50*time.Millisecond)
 			if tc.wrong == "" && (l.Errors != 0 || l.Requests < 2 || l.P50 <= 0 || l.P99 < l.P50 || l.Max < l.P99) {
 				t.Errorf("load %+v", l)
 			}

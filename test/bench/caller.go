@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+
+	utilnet "k8s.io/apimachinery/pkg/util/net"
 )
 
 // caller is a client of a proxy, with connections of its own.
@@ -19,8 +21,7 @@ type caller struct {
 func (p *proxy) caller() *caller {
 	t := &http.Transport{TLSClientConfig: p.tls.Clone(), DisableCompression: true, MaxIdleConnsPerHost: 16}
 	if p.http2 {
-		t.Protocols = new(http.Protocols)
-		t.Protocols.SetHTTP2(true)
+		t = utilnet.SetTransportDefaults(t) // as client-go does
 	}
 	return &caller{proxy: p, transport: t}
 }

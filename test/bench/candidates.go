@@ -16,7 +16,6 @@ const (
 	sharedAudited = "shared"        // kuberelay serve: identity by uid, 10,000 clients, an audit log
 	sharedQuiet   = "shared-without-audit"
 	sharedByFew   = "shared-10-clients"
-	multiplexed   = "shared-http2" // for watches only: a hundred on each connection
 	kubectl       = "kubectl"
 	haproxy       = "haproxy"
 	haproxyServe  = "haproxy-serve" // TLS, a token, a log line
@@ -24,9 +23,13 @@ const (
 	direct        = "direct" // no proxy: CPU time and memory are the origin's
 )
 
+// multiplexing follows the name of an HAProxy that sends its requests to the origins over HTTP/2,
+// and so several with one system call. kuberelay does not: see docs/adr/0003.
+const multiplexing = "-multiplexing"
+
 var candidates = []string{
 	relay, served, noResume, manyUpstreams, sharedAudited, sharedQuiet, sharedByFew, multiplexed,
-	kubectl, haproxy, haproxyServe, nginx, direct, passthrough, haproxyTCP,
+	kubectl, haproxy, haproxyServe, haproxyHTTP2, bare, nginx, direct, passthrough, haproxyTCP,
 }
 
 const (
@@ -79,6 +82,14 @@ func (e environment) start(ctx context.Context, name string) (*proxy, error) {
 		return e.startForShells(ctx, name)
 	case plainKubectl, underRun:
 		return &proxy{command: e.getPods(name)}, nil
+	case throughProxy:
+		p, err := single(e.kuberelay, e.origins)
+		if err == nil {
+			p.command = append(e.getPods(name), "--server=http://"+p.addr)
+		}
+		return p, err
+	case bare:
+		return e.startBare(ctx)
 	case direct:
 		return e.origin.direct(), nil
 	}
@@ -88,21 +99,21 @@ func (e environment) start(ctx context.Context, name string) (*proxy, error) {
 // needs reports whether the run needs a program.
 func (c config) needs(program string) bool {
 	return !c.soak && c.profile == "" && slices.ContainsFunc(c.selected(), func(p part) bool {
-		return p.withWrk && (program == wrk || program == nginx) ||
+		return p.client != "" && (program == p.client || program == nginx) ||
 			slices.ContainsFunc(p.proxies, func(name string) bool { return slices.Contains(programsOf(name), program) })
 	})
 }
 
 // programsOf returns the programs that a candidate runs.
 func programsOf(name string) []string {
-	switch name {
-	case haproxy, haproxyServe, haproxyTCP:
+	switch strings.TrimSuffix(name, multiplexing) {
+	case haproxy, haproxyServe, haproxyHTTP2, haproxyTCP:
 		return []string{haproxy}
 	case kubectl, plainKubectl:
 		return []string{kubectl}
-	case underRun:
+	case underRun, throughProxy:
 		return []string{relay, kubectl}
-	case nginx, direct, earlier:
+	case nginx, direct, bare, earlier:
 		return []string{name}
 	}
 	return []string{relay}
@@ -113,7 +124,7 @@ func (c config) versions(ctx context.Context) map[string]string {
 	versions := make(map[string]string)
 	for name, command := range map[string][]string{
 		relay: {c.kuberelay, "version"}, earlier: {c.before, "version"}, kubectl: {c.kubectl, "version", "--client"},
-		haproxy: {haproxy, "-v"}, nginx: {nginx, "-v"}, wrk: {wrk, "-v"},
+		haproxy: {haproxy, "-v"}, nginx: {nginx, "-v"}, wrk: {wrk, "-v"}, h2load: {h2load, "--version"},
 	} {
 		if c.needs(name) && !isMissing(name) {
 			versions[name] = versionOf(ctx, command[0], command[1:]...)

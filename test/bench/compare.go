@@ -56,18 +56,14 @@ func (c config) selected() []part {
 		if len(c.only) > 0 && !slices.Contains(c.only, p.name) {
 			continue
 		}
-		if p.variants {
-			parts = append(parts, p)
-			continue
-		}
 		for _, name := range c.with {
-			if !slices.Contains(p.proxies, name) {
+			if !p.variants && !p.commands && !slices.Contains(p.proxies, name) {
 				p.proxies = append(p.proxies, name)
 			}
 		}
 		if c.before != "" {
 			growth := limit{p.figures[0], p.proxies[0], over, earlier, unlimited, unlimited}
-			if slices.Contains([]string{"get", "serve", "list", "idle", "idle-http2", "events"}, p.name) { // the others vary too much
+			if slices.Contains([]string{"get", "serve", "list", "idle", "idle-http2", "events", "http2-get", "http2-list", "http2-events"}, p.name) { // the others vary too much
 				growth.goal, growth.most = 1.02, c.maxGrowth
 			}
 			p.proxies, p.limits = append(p.proxies, earlier), append(p.limits, growth)
@@ -81,13 +77,16 @@ func (c config) selected() []part {
 // One that fails has no figures, and the others go on.
 func (p part) run(ctx context.Context, env environment) (*table, error) {
 	t := &table{Part: p.name, Figures: p.figures, Rounds: make(map[string][][]float64)}
-	env.subject = p.proxies[0]
-	if p.withWrk {
-		if isMissing(nginx) || isMissing(wrk) {
+	env.subject, env.watching = p.proxies[0], p.figures[0] != requestCPU
+	if p.client != "" {
+		if isMissing(nginx) || isMissing(p.client) {
 			return t, nil // as for a missing proxy: the limits are reported as not measured
 		}
+		p.origins = func(e environment) (environment, error) { return e.behindNginx(ctx) }
+	}
+	if p.origins != nil {
 		var err error
-		if env, err = env.behindNginx(ctx); err != nil {
+		if env, err = p.origins(env); err != nil {
 			return t, fmt.Errorf("%s: %w", p.name, err)
 		}
 		defer env.origin.stop()

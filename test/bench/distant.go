@@ -2,25 +2,40 @@ package main
 
 import (
 	"bytes"
-	"context"
+	"fmt"
 	"net"
 	"path/filepath"
 	"sync"
 	"time"
 )
 
-// roundTrip is the distance of the cluster in the part "run-distant".
-const roundTrip = 100 * time.Millisecond
+const (
+	// roundTrip is the distance of a distant cluster.
+	roundTrip = 100 * time.Millisecond
+	// pluginTime is how long the credential plugin takes.
+	pluginTime = 500 * time.Millisecond
+)
 
-// measureDistantCommand is measureCommand with the first origin a round trip away.
-func measureDistantCommand(ctx context.Context, e environment, p *proxy) ([]float64, error) {
+// distantWithPlugin is distant, and the kubeconfig's token comes from an exec plugin.
+func (e environment) distantWithPlugin() (environment, error) {
+	const version = "client.authentication.k8s.io/v1"
+	script := fmt.Sprintf(`sleep %v; echo '{"apiVersion":%q,"kind":"ExecCredential","status":{"token":%q}}'`, pluginTime.Seconds(), version, token)
+	e.user = fmt.Sprintf("exec: {apiVersion: %s, interactiveMode: Never, command: sh, args: [-c, %q]}", version, script)
+	return e.distant()
+}
+
+// distant returns an environment whose only origin is the first one, a round trip away. The caller
+// stops the origins.
+func (e environment) distant() (environment, error) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
-		return nil, err
+		return e, err
 	}
 	var carrying sync.WaitGroup
-	defer carrying.Wait()
-	defer l.Close()
+	stop := func() {
+		l.Close()
+		carrying.Wait()
+	}
 	origin := e.origin.addrs[0]
 	carrying.Go(func() {
 		for {
@@ -36,12 +51,12 @@ func measureDistantCommand(ctx context.Context, e environment, p *proxy) ([]floa
 			})
 		}
 	})
-	e.origin = &origins{addrs: []string{l.Addr().String()}, ca: e.origin.ca}
+	e.origin, e.origins = &origins{addrs: []string{l.Addr().String()}, ca: e.origin.ca, stop: stop}, 1
 	e.kubeconfig = filepath.Join(e.dir, "kubeconfig-distant")
-	if err := e.writeKubeconfig(); err != nil {
-		return nil, err
+	if err = e.writeKubeconfig(); err != nil {
+		stop()
 	}
-	return measureCommand(ctx, e, p)
+	return e, err
 }
 
 // carryLate joins a client's new connection to a server's, as a long line would, until one of them

@@ -1,12 +1,13 @@
 // Command bench compares what requests and watches cost in kuberelay, kubectl proxy,
-// HAProxy and nginx, in one run on one machine. Run by root, it installs the last two
-// and wrk with apt-get if they are missing.
+// HAProxy and nginx, in one run on one machine. Run by root, it installs the last two,
+// wrk and h2load with apt-get if they are missing.
 //
 // Three processes besides the proxies take part: the origins (TLS, HTTP/1.1 and HTTP/2,
-// this program's "origin" command; in two parts, nginx), the load generator ("load", or
-// in those parts wrk: HTTP/1.1 connections that always have one request in flight), and
+// this program's "origin" command; in some parts, nginx), the load generator ("load", or
+// in those parts wrk or h2load, which keep a number of requests in flight), and
 // the harness, which measures and watches. Each proxy is given the same: the origins'
 // CA, against which it verifies them, and a bearer token without which they answer 401.
+// Over HTTP/2, an origin also takes the place of a proxy ("bare"), to show what net/http costs.
 //
 // A run has several parts, each with its proxies, figures and limits: see parts.go.
 // -only selects among them, and -with adds proxies. The CPU time is user and system

@@ -18,11 +18,21 @@ import (
 	"time"
 )
 
-// The header fields that both load generators send.
+// The header fields that all load generators send.
 const (
 	accept    = "Accept: application/json"
-	userAgent = "User-Agent: kubectl/v1.37.2 (linux/amd64) bench"
+	agent     = "kubectl/v1.37.2 (linux/amd64) bench"
+	userAgent = "User-Agent: " + agent
 )
+
+// sender always has one request in flight.
+type sender struct {
+	exchange func() error // sends a request, and checks its response
+
+	latencies []time.Duration
+	errors    int64
+	first     error
+}
 
 // client is one keep-alive connection of the load generator. It parses only as
 // much of a response as is needed to check it.
@@ -31,42 +41,36 @@ type client struct {
 	in      *bufio.Reader
 	request []byte
 	size    int // of a right response's body
-
-	latencies []time.Duration
-	errors    int64
-	first     error
 }
 
 // runLoad is the load generator. It prints two JSON values: "begin" when the
-// warm-up is over, and a load when the time is.
+// warm-up is over, and a load when the time is. If a response never comes, the harness ends it.
 func runLoad(args []string) error {
 	fs := flag.NewFlagSet("load", flag.ContinueOnError)
 	address := fs.String("address", "", "host:port of the proxy")
 	certificate := fs.String("certificate", "", "`file` with the server's certificate: use TLS, and send -token")
 	bearer := fs.String("token", "", "bearer token")
-	path := fs.String("path", "/", "request-target")
-	size := fs.Int("size", 0, "bytes in a response's body")
-	connections := fs.Int("connections", 1, "connections")
+	var w workload
+	fs.StringVar(&w.path, "path", "/", "request-target")
+	fs.IntVar(&w.size, "size", 0, "bytes in a response's body")
+	fs.IntVar(&w.connections, "connections", 1, "connections")
+	fs.IntVar(&w.streams, "streams", 0, "requests at once on each connection of client-go; 0: use HTTP/1.1")
 	warmUp := fs.Duration("warm-up", 0, "time before counting begins")
 	duration := fs.Duration("duration", time.Second, "time of counting")
 	if err := fs.Parse(args); err != nil {
 		return err
 	}
-	clients := make([]*client, *connections)
-	for i := range clients {
-		c, err := dialClient(*address, *path, *size)
+	var senders []*sender
+	for range w.connections {
+		exchange, err := w.connect(*address, *certificate, *bearer)
 		if err != nil {
 			return err
 		}
-		defer func() { _ = c.conn.Close() }()
-		if *certificate != "" {
-			if err := c.secure(*certificate, *bearer); err != nil {
-				return err
-			}
+		for range max(w.streams, 1) {
+			senders = append(senders, &sender{exchange: exchange})
 		}
-		clients[i] = c
 	}
-	if err := prime(clients); err != nil {
+	if err := prime(senders); err != nil {
 		return err
 	}
 	begin := time.Now().Add(*warmUp)
@@ -77,23 +81,34 @@ func runLoad(args []string) error {
 	defer timer.Stop()
 
 	var wg sync.WaitGroup
-	for _, c := range clients {
+	for _, c := range senders {
 		wg.Go(func() { c.work(begin, end) })
 	}
 	wg.Wait()
 	if err := <-announced; err != nil {
 		return err
 	}
-	return out.Encode(sum(clients, time.Since(begin)))
+	return out.Encode(sum(senders, time.Since(begin)))
 }
 
-// prime gets each client one answer, so that the proxy's handshakes with the origins are
+// connect returns the exchange of a new connection, which lasts as long as the process.
+func (w workload) connect(address, certFile, bearer string) (exchange func() error, _ error) {
+	if w.streams > 0 {
+		return clientGo(address, certFile, bearer, w)
+	}
+	c, err := dialClient(address, w.path, w.size)
+	if err == nil && certFile != "" {
+		err = c.secure(certFile, bearer)
+	}
+	return c.exchange, err
+}
+
+// prime gets each sender one answer, so that the proxy's handshakes with the origins are
 // over before the warm-up, however long they take.
-func prime(clients []*client) error {
-	errs := make([]error, len(clients))
+func prime(senders []*sender) error {
+	errs := make([]error, len(senders))
 	var wg sync.WaitGroup
-	for i, c := range clients {
-		_ = c.conn.SetDeadline(time.Now().Add(startTimeout))
+	for i, c := range senders {
 		wg.Go(func() { errs[i] = c.exchange() })
 	}
 	wg.Wait()
@@ -123,9 +138,8 @@ func (c *client) secure(certFile, bearer string) error {
 }
 
 // work sends one request after the other. A request counts when its response
-// ends between begin and end. An error ends the connection's work.
-func (c *client) work(begin, end time.Time) {
-	_ = c.conn.SetDeadline(end.Add(10 * time.Second))
+// ends between begin and end. An error ends the sender's work.
+func (c *sender) work(begin, end time.Time) {
 	for {
 		start := time.Now()
 		if start.After(end) {
@@ -221,11 +235,11 @@ func (c *client) line() ([]byte, error) {
 	return bytes.TrimSuffix(line, []byte("\r\n")), err
 }
 
-// sum merges what the clients saw in the time since counting began.
-func sum(clients []*client, took time.Duration) load {
+// sum merges what the senders saw in the time since counting began.
+func sum(senders []*sender, took time.Duration) load {
 	l := load{Seconds: took.Seconds()}
 	var all []time.Duration
-	for _, c := range clients {
+	for _, c := range senders {
 		all = append(all, c.latencies...)
 		l.Errors += c.errors
 		if c.first != nil && l.First == "" {

@@ -40,7 +40,7 @@ const shortestDuration = 100 * time.Millisecond
 
 func main() { os.Exit(command(os.Args[1:])) }
 
-// command runs one of the three programs, and returns its exit status.
+// command runs one of the four programs, and returns its exit status.
 func command(args []string) int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
@@ -49,6 +49,8 @@ func command(args []string) int {
 	switch {
 	case len(args) > 0 && args[0] == "origin":
 		err = runOrigin(args[1:])
+	case len(args) > 0 && args[0] == "bare":
+		err = runBare(ctx, args[1:])
 	case len(args) > 0 && args[0] == "load":
 		err = runLoad(args[1:])
 	default:

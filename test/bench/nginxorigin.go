@@ -9,9 +9,9 @@ import (
 	"strings"
 )
 
-// nginxOriginConfig serves files, with nginx's usual header fields and its default of 1,000
-// requests a connection. The own origin runs in one process as well. For the temp paths, see
-// [nginxConfig].
+// nginxOriginConfig serves files, with nginx's usual header fields. Like an API server, it does not
+// close a connection after a number of requests. The own origin runs in one process as well. For the
+// temp paths, see [nginxConfig].
 const nginxOriginConfig = `worker_processes 1;
 master_process off;
 daemon off;
@@ -25,10 +25,11 @@ http {
     fastcgi_temp_path %[1]s/nginx;
     uwsgi_temp_path %[1]s/nginx;
     scgi_temp_path %[1]s/nginx;
+    keepalive_requests 100000000;
     open_file_cache max=16;
     default_type application/json;
     server {
-        listen %[2]s ssl;
+        listen %[2]s ssl http2;
         ssl_protocols TLSv1.3;
         ssl_certificate %[3]s;
         ssl_certificate_key %[3]s;
@@ -62,7 +63,7 @@ func (e environment) behindNginx(ctx context.Context) (environment, error) {
 		return e, err
 	}
 	configFile := filepath.Join(e.dir, "origin.conf")
-	text := fmt.Appendf(nil, nginxOriginConfig, e.dir, strings.Join(o.addrs, " ssl;\n        listen "), o.certFile, token)
+	text := fmt.Appendf(nil, nginxOriginConfig, e.dir, strings.Join(o.addrs, " ssl http2;\n        listen "), o.certFile, token)
 	if err := os.WriteFile(configFile, text, 0o600); err != nil {
 		return e, err
 	}

@@ -120,13 +120,7 @@ func runOrigin(args []string) error {
 	if err != nil {
 		return err
 	}
-	server := &http.Server{
-		Handler:           originHandler(),
-		TLSConfig:         &tls.Config{Certificates: []tls.Certificate{cert}},
-		ErrorLog:          log.New(io.Discard, "", 0), // proxies that stop break handshakes off
-		ReadHeaderTimeout: 30 * time.Second,
-		IdleTimeout:       90 * time.Second, // kube-apiserver's
-	}
+	server := originServer(cert)
 	failed := make(chan error, n+1)
 	for range n {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -144,6 +138,16 @@ func runOrigin(args []string) error {
 		return err
 	}
 	return nil
+}
+
+func originServer(cert tls.Certificate) *http.Server {
+	return &http.Server{
+		Handler:           originHandler(),
+		TLSConfig:         &tls.Config{Certificates: []tls.Certificate{cert}},
+		ErrorLog:          log.New(io.Discard, "", 0), // proxies that stop break handshakes off
+		ReadHeaderTimeout: 30 * time.Second,
+		IdleTimeout:       90 * time.Second, // kube-apiserver's
+	}
 }
 
 // documents returns the bodies that every kind of origin serves, by path.

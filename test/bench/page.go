@@ -45,8 +45,14 @@ func (r *result) writePage(file string, parts []part) error {
 // The candidates that stand in the page's columns for kuberelay and HAProxy.
 var (
 	ours   = []string{relay, served, multiplexed, passthrough}
-	theirs = []string{haproxy, haproxyServe, haproxyTCP}
+	theirs = []string{haproxy, haproxyServe, haproxyHTTP2, haproxyTCP}
 )
+
+// further has the page's names of the candidates in its last column.
+var further = map[string]string{
+	nginx: "nginx", kubectl: "kubectl proxy", bare: "floor",
+	haproxy + multiplexing: "multiplexing", haproxyHTTP2 + multiplexing: "multiplexing",
+}
 
 // firstOf returns the first of some candidates that was measured, or "".
 func (t *table) firstOf(names ...string) string {
@@ -73,36 +79,45 @@ func cell(values []float64, format func(spread) string) string {
 	return format(spreadOf(values))
 }
 
-// figures returns the Markdown tables of the medians.
+// figures returns the Markdown tables of the medians: of the commands, of the proxies, and of each
+// part with variants.
 func (r *result) figures(parts []part) string {
-	rows := []string{
-		row("part", "figure", "kuberelay", "HAProxy", "nginx", "kubectl proxy", "kuberelay / HAProxy (range)"),
-		"|---|---|--:|--:|--:|--:|--:|\n",
-	}
+	commands := []string{row("`kubectl get pods`, ms", "kubectl alone", "with kuberelay", "ratio (range)"), "|---|--:|--:|--:|\n"}
+	proxies := []string{"\n", row("part", "figure", "kuberelay", "HAProxy", "ratio (range)", "others"), "|---|---|--:|--:|--:|---|\n"}
 	var variants []string
 	for i, p := range parts {
-		title := "`" + p.name + "`: " + p.title
-		if p.variants {
-			variants = append(variants, "\n"+r.Tables[i].byProxy(title, p))
-			continue
-		}
-		for _, figure := range p.published {
-			cells := []string{title, figure}
-			t := r.Tables[i]
-			for _, name := range []string{t.firstOf(ours...), t.firstOf(theirs...), nginx, kubectl} {
-				cells = append(cells, cell(t.over(name, figure), spread.formatMedian))
+		t, title := r.Tables[i], "`"+p.name+"`: "+p.title
+		median := func(name, figure string) string { return cell(t.over(name, figure), spread.formatMedian) }
+		switch {
+		case p.commands:
+			ratio := limit{figure: commandTime, proxy: p.proxies[0], relation: over, other: plainKubectl}.values(t)
+			commands = append(commands, row(title, median(plainKubectl, commandTime), median(p.proxies[0], commandTime), cell(ratio, spread.String)))
+		case p.variants:
+			variants = append(variants, "\n", t.byProxy(title, p))
+		default:
+			for _, figure := range p.published {
+				var others []string
+				for _, name := range p.proxies {
+					if value := median(name, figure); value != "" && further[name] != "" {
+						others = append(others, further[name]+" "+value)
+					}
+				}
+				proxies = append(proxies, row(title, figure, median(t.firstOf(ours...), figure), median(t.firstOf(theirs...), figure),
+					cell(t.beside(figure), spread.String), strings.Join(others, ", ")))
+				title = ""
 			}
-			cells = append(cells, cell(t.beside(figure), spread.String))
-			rows, title = append(rows, row(cells...)), ""
 		}
 	}
-	return strings.Join(append(rows, variants...), "")
+	return strings.Join(slices.Concat(commands, proxies, variants), "")
 }
 
 // byProxy returns a Markdown table with a row for each proxy of a part.
 func (t *table) byProxy(title string, p part) string {
 	rows := []string{row(append([]string{title}, p.published...)...), "|---|" + strings.Repeat("--:|", len(p.published)) + "\n"}
 	for _, name := range p.proxies {
+		if name == earlier {
+			continue
+		}
 		cells := []string{name}
 		for _, figure := range p.published {
 			cells = append(cells, spreadOf(t.over(name, figure)).formatMedian())
@@ -115,7 +130,7 @@ func (t *table) byProxy(title string, p part) string {
 // setting says when, where and with which other programs the figures were measured.
 func (r *result) setting() string {
 	facts := []string{r.Machine}
-	for _, name := range []string{haproxy, nginx, kubectl, wrk} {
+	for _, name := range []string{haproxy, nginx, kubectl, wrk, h2load} {
 		words := strings.Fields(strings.ReplaceAll(r.Versions[name], "/", " "))
 		if i := slices.IndexFunc(words, func(w string) bool { return strings.Contains(w, ".") }); i >= 0 {
 			facts = append(facts, name+" "+words[i])

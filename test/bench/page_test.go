@@ -3,9 +3,11 @@ package main
 import (
 	"encoding/xml"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -22,12 +24,14 @@ func TestThePageGetsNewFiguresAndKeepsItsText(t *testing.T) {
 		Started: time.Date(2026, 1, 2, 0, 0, 0, 0, time.UTC), Machine: "2 × CPU", Rounds: 3, Seconds: 1.5,
 		Versions: map[string]string{haproxy: "HAProxy version 2.6.12 2026/10/17 - https://haproxy.org/", nginx: "nginx version: nginx/1.22.1"},
 		Tables: []*table{{Figures: []string{"µs"}, Rounds: map[string][][]float64{
-			relay: {{30}, {60}, {45}}, haproxy: {{30}, {30}, {30}}, earlier: {{1}, {1}, {1}},
-		}}, {Figures: []string{"µs", "KiB"}, Rounds: map[string][][]float64{"plain": {{1, 2}}, "recorded": {{3, 4}}}}},
+			relay: {{30}, {60}, {45}}, haproxy: {{30}, {30}, {30}}, bare: {{7}}, earlier: {{1}, {1}, {1}},
+		}}, {Figures: []string{"µs", "KiB"}, Rounds: map[string][][]float64{"plain": {{1, 2}}, "recorded": {{3, 4}}, earlier: {{5, 6}}}},
+			{Figures: []string{commandTime}, Rounds: map[string][][]float64{throughProxy: {{100}}, plainKubectl: {{400}}}}},
 	}
 	err := r.writePage(file, []part{
-		{name: "get", title: "an object", drawn: "a <GET>", figures: []string{"µs"}, published: []string{"µs"}},
-		{name: "shells", title: "many", variants: true, proxies: []string{"plain", "recorded"}, published: []string{"µs", "KiB"}},
+		{name: "get", title: "an object", drawn: "a <GET>", proxies: []string{relay, haproxy, bare, earlier}, figures: []string{"µs"}, published: []string{"µs"}},
+		{name: "shells", title: "many", variants: true, proxies: []string{"plain", "recorded", earlier}, published: []string{"µs", "KiB"}},
+		{name: "far", title: "away", commands: true, proxies: []string{throughProxy, plainKubectl}},
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -38,8 +42,10 @@ func TestThePageGetsNewFiguresAndKeepsItsText(t *testing.T) {
 	}
 	want := "above\n" + pageBegin + "\n" +
 		"![" + pictureTitle + "](page.svg)\n\n" +
-		"| part | figure | kuberelay | HAProxy | nginx | kubectl proxy | kuberelay / HAProxy (range) |\n|---|---|--:|--:|--:|--:|--:|\n" +
-		"| `get`: an object | µs | 45 | 30 |  |  | 1.50 (1.00–2.00) |\n\n" +
+		"| `kubectl get pods`, ms | kubectl alone | with kuberelay | ratio (range) |\n|---|--:|--:|--:|\n" +
+		"| `far`: away | 400 | 100 | 0.25 (0.25–0.25) |\n\n" +
+		"| part | figure | kuberelay | HAProxy | ratio (range) | others |\n|---|---|--:|--:|--:|---|\n" +
+		"| `get`: an object | µs | 45 | 30 | 1.50 (1.00–2.00) | floor 7 |\n\n" +
 		"| `shells`: many | µs | KiB |\n|---|--:|--:|\n| plain | 1 | 2 |\n| recorded | 3 | 4 |\n\n" +
 		"Measured on 2026-01-02 in 3 rounds of 1.5 s: 2 × CPU; haproxy 2.6.12; nginx 1.22.1.\n\n" +
 		pageEnd + "below\n"
@@ -77,11 +83,20 @@ func TestTheREADMERepeatsTheFiguresOfTheManual(t *testing.T) {
 		}
 		return strings.Fields(strings.Split(row, "|")[column])[0]
 	}
-	ratios := func(part string) string {
-		own, withWrk := figure(part, 6), figure(part+"-wrk", 6)
-		return min(own, withWrk) + " to " + max(own, withWrk) + " times"
+	ratios := func(part, client string) string {
+		own, other := figure(part, 4), figure(part+"-"+client, 4)
+		return min(own, other) + " to " + max(own, other) + " times"
 	}
-	for _, want := range []string{ratios("get"), ratios("serve"), figure("idle", 2) + " KiB", figure("idle-http2", 2) + " KiB over HTTP/2"} {
+	milliseconds := func(part string, column int) string {
+		ms, _ := strconv.ParseFloat(figure(part, column), 64)
+		return fmt.Sprintf("%.0f ms", ms)
+	}
+	for _, want := range []string{
+		milliseconds("proxy-distant", 2) + " instead of " + milliseconds("proxy-distant", 1),
+		milliseconds("proxy-plugin", 2) + " instead of " + milliseconds("proxy-plugin", 1),
+		ratios("get", wrk), ratios("serve", wrk), ratios("http2-get", h2load),
+		figure("idle", 2) + " KiB", figure("idle-http2", 2) + " KiB over HTTP/2",
+	} {
 		if !strings.Contains(string(readme), want) {
 			t.Errorf("the README does not say %q", want)
 		}

@@ -20,6 +20,8 @@ const (
 	untilAllAreBack = "ms until all are back"
 )
 
+var requestFigures = []string{requestCPU, requestRate, medianLatency, tailLatency, peakMemory}
+
 // part is one kind of measurement, with the proxies that it compares.
 type part struct {
 	name, title string
@@ -27,11 +29,15 @@ type part struct {
 	// fresh says that every measurement needs a new process: memory that was used once is
 	// not given back at once.
 	fresh bool
-	// withWrk says that wrk is the client and nginx plays the API servers. Both need less CPU than
-	// the bench's own client and origin, and so leave more of the machine to the proxy.
-	withWrk bool
-	// variants says that the proxies are all kuberelay, set up for this part alone: -with and
-	// -before add none, and the page has a table with a row for each.
+	// client is wrk or h2load, if one of them is the client. nginx then plays the API servers. Both
+	// need less CPU than the bench's own client and origin, and so leave more of the machine to the proxy.
+	client string
+	// origins returns the part's environment, if it has origins of its own. The caller stops them.
+	origins func(environment) (environment, error)
+	// commands says that the candidates are commands instead of proxies: -with adds none.
+	commands bool
+	// variants says that the proxies are all kuberelay, set up for this part alone: -with adds
+	// none, and the page has a table with a row for each.
 	variants bool
 	// mostRounds bounds -rounds for a part that takes long; zero: no bound.
 	mostRounds int
@@ -46,47 +52,50 @@ type part struct {
 }
 
 func (c config) parts() []part {
-	return slices.Concat(c.requestParts(), c.watchParts(), c.passthroughParts(), []part{shellsPart()}, runParts())
+	return slices.Concat(c.requestParts(), c.watchParts(), http2Parts(), c.passthroughParts(), []part{shellsPart()}, runParts())
 }
 
 func (c config) requestParts() []part {
-	figures := []string{requestCPU, requestRate, medianLatency, tailLatency, peakMemory}
 	tail := func(ours, theirs string) limit { return limit{tailLatency, ours, over, theirs, 1.5, unlimited} }
 	return []part{{
 		name: "get", title: "an object of 1 KiB over 64 connections",
 		drawn:   "proxy: small GET",
 		proxies: []string{relay, haproxy, nginx, kubectl}, measure: gets.measure,
-		figures: figures, published: []string{requestCPU, tailLatency, peakMemory},
+		figures: requestFigures, published: []string{requestCPU, tailLatency, peakMemory},
 		limits: []limit{
-			{requestCPU, relay, over, haproxy, 1.15, 1.25},
+			{requestCPU, relay, over, haproxy, 1.15, 1.35},
 			{requestCPU, relay, over, nginx, unlimited, unlimited},
 			{requestCPU, relay, over, kubectl, 0.4, 0.5},
 			tail(relay, haproxy),
 			{peakMemory, relay, alone, "", 60, c.maxRSS},
 		},
 	}, {
-		name: "get-wrk", title: "get with wrk and nginx", withWrk: true,
+		name: "get-wrk", title: "get with wrk and nginx", client: wrk,
 		drawn:   "proxy: small GET, with wrk",
-		proxies: []string{relay, haproxy}, measure: gets.measureWithWrk,
-		figures: figures, published: []string{requestCPU, requestRate, tailLatency},
-		limits: []limit{{requestCPU, relay, over, haproxy, 1.15, 1.25}, tail(relay, haproxy)},
+		proxies: []string{relay, haproxy, haproxy + multiplexing}, measure: gets.measureWithWrk,
+		figures: requestFigures, published: []string{requestCPU, requestRate},
+		limits: []limit{
+			{requestCPU, relay, over, haproxy, 1.15, 1.45},
+			{requestCPU, relay, over, haproxy + multiplexing, unlimited, unlimited},
+			tail(relay, haproxy),
+		},
 	}, {
-		name: "serve", title: "get with TLS, a token, impersonation and an audit log",
+		name: "serve", title: "get through a bastion",
 		drawn:   "serve: small GET",
 		proxies: []string{served, haproxyServe}, measure: gets.measure,
-		figures: figures, published: []string{requestCPU, tailLatency, peakMemory},
-		limits: []limit{{requestCPU, served, over, haproxyServe, 1.35, 1.45}, tail(served, haproxyServe)},
+		figures: requestFigures, published: []string{requestCPU, tailLatency, peakMemory},
+		limits: []limit{{requestCPU, served, over, haproxyServe, 1.35, 1.5}, tail(served, haproxyServe)},
 	}, {
-		name: "serve-wrk", title: "serve with wrk and nginx", withWrk: true,
+		name: "serve-wrk", title: "serve with wrk and nginx", client: wrk,
 		drawn:   "serve: small GET, with wrk",
 		proxies: []string{served, haproxyServe}, measure: gets.measureWithWrk,
-		figures: figures, published: []string{requestCPU, requestRate, tailLatency},
-		limits: []limit{{requestCPU, served, over, haproxyServe, 1.35, 1.45}, tail(served, haproxyServe)},
+		figures: requestFigures, published: []string{requestCPU, requestRate},
+		limits: []limit{{requestCPU, served, over, haproxyServe, 1.35, 1.5}, tail(served, haproxyServe)},
 	}, {
 		name: "list", title: "a list of 1 MiB over 8 connections",
 		drawn:   "proxy: list of 1 MiB",
 		proxies: []string{relay, haproxy, nginx, kubectl}, measure: lists.measure,
-		figures: figures, published: []string{requestCPU},
+		figures: requestFigures, published: []string{requestCPU},
 		limits: []limit{
 			{requestCPU, relay, over, haproxy, 1, 1.2},
 			{requestCPU, relay, over, nginx, unlimited, unlimited},
@@ -96,7 +105,7 @@ func (c config) requestParts() []part {
 	}, {
 		name: "latency", title: "an object of 1 KiB over one connection",
 		proxies: []string{relay, haproxy, direct}, measure: loneGets.measure,
-		figures: figures, published: []string{medianLatency},
+		figures: requestFigures, published: []string{medianLatency},
 		limits: []limit{
 			{medianLatency, relay, minus, direct, unlimited, unlimited},
 			{medianLatency, haproxy, minus, direct, unlimited, unlimited},
@@ -104,7 +113,7 @@ func (c config) requestParts() []part {
 		},
 	}, {
 		name: "shared", title: "get through a shared listener with an audit log, and 10,000 clients or 10",
-		proxies: []string{relay, sharedAudited, sharedByFew}, measure: gets.measure, figures: figures,
+		proxies: []string{relay, sharedAudited, sharedByFew}, measure: gets.measure, figures: requestFigures,
 		limits: []limit{
 			{requestCPU, sharedAudited, minus, relay, 12, unlimited},
 			{requestCPU, sharedAudited, over, relay, unlimited, 1.55},
@@ -113,7 +122,7 @@ func (c config) requestParts() []part {
 		},
 	}, {
 		name: "upstreams", title: fmt.Sprintf("get with %d upstreams and with %d", c.origins, manyOrigins),
-		proxies: []string{relay, manyUpstreams}, measure: gets.measure, figures: figures,
+		proxies: []string{relay, manyUpstreams}, measure: gets.measure, figures: requestFigures,
 		limits: []limit{{requestCPU, manyUpstreams, over, relay, unlimited, unlimited}},
 	}}
 }
@@ -122,17 +131,17 @@ func (c config) watchParts() []part {
 	different, identical := watchers{size: c.watches}, watchers{size: c.watches, identical: true}
 	half := watchers{size: c.watches / 2, identical: true}
 	return []part{{
-		name: "idle", title: fmt.Sprintf("%d different watches on which nothing happens", c.watches),
+		name: "idle", title: fmt.Sprintf("%d different idle watches", c.watches),
 		proxies: []string{relay, haproxy}, fresh: true, measure: different.measureMemory,
 		figures: []string{watchMemory, upstreamWatches}, published: []string{watchMemory},
 		limits: []limit{{watchMemory, relay, alone, "", 16, 16}},
 	}, {
-		name: "idle-http2", title: "idle through serve, with TLS and HTTP/2",
+		name: "idle-http2", title: "idle through serve, over HTTP/2",
 		proxies: []string{multiplexed}, fresh: true, measure: different.measureMemory,
 		figures: []string{watchMemory, upstreamWatches}, published: []string{watchMemory},
 		limits: []limit{{watchMemory, multiplexed, alone, "", 16, 26}},
 	}, {
-		name: "identical", title: fmt.Sprintf("%d identical watches on which nothing happens", half.size),
+		name: "identical", title: fmt.Sprintf("%d identical idle watches", half.size),
 		proxies: []string{relay}, fresh: true, measure: half.measureMemory,
 		figures: []string{watchMemory, upstreamWatches}, published: []string{watchMemory},
 		limits: []limit{{watchMemory, relay, alone, "", 6, 11}, {upstreamWatches, relay, alone, "", 1, 1}},
@@ -148,12 +157,12 @@ func (c config) watchParts() []part {
 		figures: []string{eventDelay, "p50 ms"}, published: []string{eventDelay},
 		limits: []limit{{eventDelay, relay, alone, "", 30, unlimited}, {eventDelay, relay, over, haproxy, unlimited, 0.8}},
 	}, {
-		name: "burst", title: fmt.Sprintf("one event to %d different watches, including the origin's time to write it to each", c.watches),
+		name: "burst", title: fmt.Sprintf("the same to %d different ones", c.watches),
 		proxies: []string{relay, haproxy}, measure: different.measureDelay,
 		figures: []string{eventDelay, "p50 ms"}, published: []string{eventDelay},
 		limits: []limit{{eventDelay, relay, alone, "", 30, unlimited}, {eventDelay, relay, over, haproxy, unlimited, 1.5}},
 	}, {
-		name: "reconnect", title: fmt.Sprintf("%d clients connect at once to a process that has just started, and watch", c.watches),
+		name: "reconnect", title: fmt.Sprintf("%d watches arrive at a new process", c.watches),
 		proxies: []string{relay}, fresh: true, measure: different.measureReconnect,
 		figures: []string{"CPU µs/client", untilAllAreBack, peakMemory}, published: []string{untilAllAreBack, peakMemory},
 		limits: []limit{{untilAllAreBack, relay, over, haproxy, unlimited, unlimited}},

@@ -28,7 +28,7 @@ func (c config) passthroughParts() []part {
 	throughput := func(name, title string, w workload) part {
 		return part{
 			name: name, title: title, proxies: both, measure: w.measure,
-			figures: []string{requestCPU, requestRate, medianLatency, tailLatency, peakMemory}, published: []string{requestCPU, requestRate},
+			figures: requestFigures, published: []string{requestCPU},
 			limits: []limit{
 				{requestRate, haproxyTCP, over, passthrough, 1.11, unlimited}, // 0.9 times HAProxy's
 				{requestCPU, passthrough, over, haproxyTCP, unlimited, unlimited},

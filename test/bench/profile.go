@@ -1,20 +1,16 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"math"
-	"net/http"
 	"os"
-	"sync"
-	"time"
 )
 
 // runProfile writes a CPU profile of kuberelay serve to a file. Equal shares of its time go to
-// lists, to watches, and to short requests: through a single listener, and with TLS and a token
-// over HTTP/1.1 and over HTTP/2.
+// short requests, lists and watches, each through a single listener and over HTTP/2, and to short
+// requests over HTTP/1.1 with TLS and a token.
 func runProfile(ctx context.Context, env environment) error {
 	d, err := env.startDaemon(ctx)
 	if err != nil {
@@ -27,9 +23,11 @@ func runProfile(ctx context.Context, env environment) error {
 	}{
 		{gets.measure, d.single},
 		{gets.measure, d.secure},
-		{gets.sendOverHTTP2, d.overHTTP2()},
+		{getsOverHTTP2.measure, d.overHTTP2()},
 		{lists.measure, d.single},
+		{listsOverHTTP2.measure, d.overHTTP2()},
 		{busy.measureEvents, d.single},
+		{busy.measureEvents, d.overHTTP2()},
 	}
 	seconds := math.Ceil(float64(len(work)) * (env.warmUp + env.duration).Seconds())
 	if seconds > 60 {
@@ -53,23 +51,4 @@ func runProfile(ctx context.Context, env environment) error {
 		return err
 	}
 	return os.WriteFile(env.profile, profile, 0o644)
-}
-
-// sendOverHTTP2 sends requests as kubectl does, for as long as a measurement takes. It returns no
-// figures.
-func (w workload) sendOverHTTP2(ctx context.Context, env environment, p *proxy) ([]float64, error) {
-	end := time.Now().Add(env.warmUp + env.duration)
-	errs := make([]error, w.connections)
-	var clients sync.WaitGroup
-	for i := range errs {
-		clients.Go(func() {
-			c := p.caller()
-			defer c.close()
-			for errs[i] == nil && time.Now().Before(end) {
-				_, errs[i] = c.fetch(ctx, http.MethodGet, w.path, nil)
-			}
-		})
-	}
-	clients.Wait()
-	return nil, cmp.Or(errs...)
 }

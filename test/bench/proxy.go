@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"encoding/base64"
@@ -27,7 +28,7 @@ type proxy struct {
 	process *launch.Process // nil if the process is another's to stop
 	log     string          // the file with its standard error
 	shells  *shellSetup     // only in the part "shells"
-	command []string        // only in the part "run"
+	command []string        // only in the parts that time commands
 }
 
 var panicked = regexp.MustCompile(`(?im)^.*(\bpanic|DATA RACE|fatal error:)`)
@@ -57,7 +58,9 @@ func (p *proxy) stop() {
 type environment struct {
 	config
 	dir, kubeconfig string
+	user            string // the fields of the kubeconfig's user, in YAML; "": the token
 	origin          *origins
+	watching        bool   // the part is about watches
 	subject         string // the part's first candidate, which -before runs with the earlier program
 }
 
@@ -68,10 +71,10 @@ current-context: bench
 clusters:
 - {name: bench, cluster: {server: "https://%s", certificate-authority-data: %s}}
 users:
-- {name: bench, user: {token: %s}}
+- {name: bench, user: {%s}}
 contexts:
 - {name: bench, context: {cluster: bench, user: bench}}
-`, e.origin.addrs[0], base64.StdEncoding.EncodeToString(e.origin.ca), token)
+`, e.origin.addrs[0], base64.StdEncoding.EncodeToString(e.origin.ca), cmp.Or(e.user, "token: "+token))
 	return os.WriteFile(e.kubeconfig, []byte(text), 0o600)
 }
 

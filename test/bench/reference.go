@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 	"syscall"
 	"text/template"
 
@@ -17,7 +18,8 @@ import (
 )
 
 // The reference proxies use two cores, balance over the same origins as kuberelay, keep their
-// upstream connections, verify the origins' certificate, and inject the same token.
+// upstream connections, verify the origins' certificate, and inject the same token. HAProxy gets
+// only the rules that a part needs, and keeps its connections while the others have their turns.
 
 var haproxyConfig = template.Must(template.New(haproxy).Parse(`global
     maxconn 4096
@@ -27,13 +29,15 @@ defaults
     timeout connect 60s
     timeout client 60s
     timeout server 60s
-    option abortonclose
     http-reuse always
     balance roundrobin
-    default-server ssl verify required verifyhost {{.OriginName}} ca-file {{.CA}}
+    default-server ssl verify required verifyhost {{.OriginName}} ca-file {{.CA}} pool-purge-delay 1h
+{{- if .Watches}}
+    option abortonclose
+{{- end}}
 frontend f
 {{- if .Serve}}
-    bind {{.Address}} ssl crt {{.Certificate}}
+    bind {{.Address}} ssl crt {{.Certificate}} alpn h2,http/1.1
     log stdout format raw local0
     option httplog
     http-request deny deny_status 401 unless { req.hdr(Authorization) -m str "Bearer {{.ClientToken}}" }
@@ -41,16 +45,13 @@ frontend f
     bind {{.Address}}
 {{- end}}
     http-request set-header Authorization "Bearer {{.Token}}"
-    use_backend watches if { query -m beg watch= }
     default_backend b
-backend watches
-    option http-no-delay # or an event waits 200 ms for more
-{{- range $i, $origin := .Origins}}
-    server s{{$i}} {{$origin}} alpn h2
-{{- end}}
 backend b
+{{- if .Watches}}
+    option http-no-delay # or an event waits 200 ms for more
+{{- end}}
 {{- range $i, $origin := .Origins}}
-    server s{{$i}} {{$origin}} alpn http/1.1
+    server s{{$i}} {{$origin}} alpn {{if or $.Watches $.Multiplexes}}h2{{else}}http/1.1{{end}}
 {{- end}}
 `))
 
@@ -87,7 +88,15 @@ http {
 `))
 
 // debianPrograms take part wherever they are installed.
-var debianPrograms = []string{haproxy, nginx, wrk}
+var debianPrograms = []string{haproxy, nginx, wrk, h2load}
+
+// packageOf returns Debian's package of one of them.
+func packageOf(program string) string {
+	if program == h2load {
+		return "nghttp2-client"
+	}
+	return program
+}
 
 // isMissing reports whether a name is one of them, or a candidate that runs one of them, and the
 // program is not installed.
@@ -104,7 +113,7 @@ func install(ctx context.Context, name string) {
 	progress("")
 	if _, err := exec.LookPath("apt-get"); err == nil && os.Geteuid() == 0 {
 		fmt.Fprintf(os.Stderr, "installing %s with apt-get, as it is missing (the package may start a service)\n", name)
-		for _, args := range [][]string{{"update", "-qq"}, {"install", "-qq", "--no-install-recommends", name}} {
+		for _, args := range [][]string{{"update", "-qq"}, {"install", "-qq", "--no-install-recommends", packageOf(name)}} {
 			cmd := exec.CommandContext(ctx, "apt-get", args...)
 			cmd.Env = append(os.Environ(), "DEBIAN_FRONTEND=noninteractive")
 			if said, err := cmd.CombinedOutput(); err != nil {
@@ -119,7 +128,7 @@ func install(ctx context.Context, name string) {
 
 func findReference(name string) (program string, err error) {
 	if program, err = exec.LookPath(name); err != nil {
-		return "", fmt.Errorf("%s: it is not installed (Debian: apt-get install %s)", name, name)
+		return "", fmt.Errorf("%s: it is not installed (Debian: apt-get install %s)", name, packageOf(name))
 	}
 	return program, nil
 }
@@ -140,10 +149,12 @@ func (e environment) startReference(ctx context.Context, name string) (*proxy, e
 		format, cmd = nginxConfig, exec.CommandContext(ctx, program, "-p", e.dir, "-e", "stderr", "-c", configFile)
 		cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) } // a kill would leave the workers
 	}
+	name, multiplexes := strings.CutSuffix(name, multiplexing)
+	serves := name == haproxyServe || name == haproxyHTTP2
 	var text bytes.Buffer
 	err = format.Execute(&text, map[string]any{
 		"Dir": e.dir, "Address": addr, "Origins": e.origin.addrs[:e.origins], "OriginName": originName, "CA": caFile, "Token": token,
-		"Serve": name == haproxyServe, "Certificate": e.origin.certFile, "ClientToken": clientToken,
+		"Serve": serves, "Certificate": e.origin.certFile, "ClientToken": clientToken, "Watches": e.watching, "Multiplexes": multiplexes,
 	})
 	if err := errors.Join(err, os.WriteFile(caFile, e.origin.ca, 0o644), os.WriteFile(configFile, text.Bytes(), 0o600)); err != nil {
 		return nil, err
@@ -152,8 +163,8 @@ func (e environment) startReference(ctx context.Context, name string) (*proxy, e
 	if err != nil {
 		return nil, err
 	}
-	if p.workers = name == nginx; name == haproxyServe {
-		p.tls, p.token = trusting(e.origin.ca), clientToken
+	if p.workers = name == nginx; serves {
+		p.tls, p.token, p.http2 = trusting(e.origin.ca), clientToken, name == haproxyHTTP2
 	}
 	return p, nil
 }

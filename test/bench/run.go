@@ -10,10 +10,11 @@ import (
 	"time"
 )
 
-// The candidates of the parts "run" and "run-distant", which are commands instead of proxies.
+// The candidates that are commands instead of proxies.
 const (
 	plainKubectl = "kubectl-alone"
 	underRun     = "kubectl-under-run"
+	throughProxy = "kubectl-through-proxy" // a kuberelay proxy that is running already
 )
 
 const commandTime = "ms/command"
@@ -30,16 +31,23 @@ func kubectlDocuments() map[string][]byte {
 }
 
 func runParts() []part {
-	figures, both := []string{commandTime}, []string{plainKubectl, underRun}
-	return []part{{
-		name: "run", title: "kubectl get pods, from its start to its exit",
-		proxies: both, variants: true, measure: measureCommand, figures: figures, published: figures,
-		limits: []limit{{commandTime, underRun, minus, plainKubectl, 100, 100}},
-	}, {
-		name: "run-distant", title: fmt.Sprintf("run at a cluster %v away", roundTrip),
-		proxies: both, variants: true, measure: measureDistantCommand, figures: figures, published: figures,
-		limits: []limit{{commandTime, underRun, over, plainKubectl, 1.2, 1.2}},
-	}}
+	figures := []string{commandTime}
+	command := func(name, title string, origins func(environment) (environment, error), l limit) part {
+		return part{
+			name: name, title: title, origins: origins, proxies: []string{l.proxy, plainKubectl}, commands: true, mostRounds: 3,
+			measure: measureCommand, figures: figures, published: figures, limits: []limit{l},
+		}
+	}
+	return []part{
+		command("proxy-distant", fmt.Sprintf("through a running proxy, at a cluster %v away", roundTrip), environment.distant,
+			limit{commandTime, throughProxy, over, plainKubectl, 0.5, 0.55}),
+		command("proxy-plugin", fmt.Sprintf("the same, with a credential plugin that takes %v", pluginTime), environment.distantWithPlugin,
+			limit{commandTime, throughProxy, over, plainKubectl, 0.33, 0.33}),
+		command("run", "under run, on loopback", nil,
+			limit{commandTime, underRun, minus, plainKubectl, 100, 100}),
+		command("run-distant", fmt.Sprintf("under run, at a cluster %v away", roundTrip), environment.distant,
+			limit{commandTime, underRun, over, plainKubectl, 1.2, 1.2}),
+	}
 }
 
 // getPods returns the command line of a candidate.

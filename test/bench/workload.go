@@ -16,6 +16,7 @@ import (
 type workload struct {
 	path        string
 	connections int
+	streams     int // requests at once on each connection of HTTP/2; 0: HTTP/1.1
 	size        int // of the response's body, bytes
 }
 
@@ -36,7 +37,7 @@ type load struct {
 	Max      float64 `json:"maxMilliseconds"`
 }
 
-// figures returns the figures of requestParts, given the CPU time that the proxy spent on the load.
+// figures returns the requestFigures, given the CPU time that the proxy spent on the load.
 func (l load) figures(p *proxy, cpu time.Duration) ([]float64, error) {
 	if l.Errors > 0 {
 		return nil, fmt.Errorf("%d requests failed, the first with: %s", l.Errors, l.First)
@@ -50,13 +51,13 @@ func (l load) figures(p *proxy, cpu time.Duration) ([]float64, error) {
 }
 
 // measure lets the load generator warm up and work, and reads the proxy's CPU
-// clock when it begins and ends counting. It returns the figures of requestParts.
+// clock when it begins and ends counting. It returns the requestFigures.
 func (w workload) measure(ctx context.Context, env environment, p *proxy) ([]float64, error) {
-	ctx, cancel := context.WithTimeout(ctx, env.warmUp+env.duration+30*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, env.warmUp+env.duration+startTimeout+10*time.Second)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, os.Args[0], "load",
 		"-address", p.addr, "-path", w.path, "-size", strconv.Itoa(w.size), "-connections", strconv.Itoa(w.connections),
-		"-warm-up", env.warmUp.String(), "-duration", env.duration.String())
+		"-streams", strconv.Itoa(w.streams), "-warm-up", env.warmUp.String(), "-duration", env.duration.String())
 	if p.tls != nil {
 		cmd.Args = append(cmd.Args, "-certificate", env.origin.certFile, "-token", p.token)
 	}
@@ -96,6 +97,30 @@ func (w workload) measure(ctx context.Context, env environment, p *proxy) ([]flo
 	}
 	figures, err := m.figures(p, cpu)
 	return figures, errors.Join(err, cmd.Wait())
+}
+
+// runClient adds the request to the arguments of wrk or h2load, and runs it. It returns the output,
+// and the proxy's CPU time meanwhile. Those programs check only the status of a response, so the
+// bench's own client first checks its length, and warms the proxy up.
+func (w workload) runClient(ctx context.Context, env environment, p *proxy, cmd *exec.Cmd) (out []byte, cpu time.Duration, _ error) {
+	env.warmUp, env.duration = 0, max(env.warmUp, shortestDuration)
+	if _, err := w.measure(ctx, env, p); err != nil {
+		return nil, 0, err
+	}
+	url := "http://" + p.addr + w.path
+	if p.tls != nil {
+		url = "https://" + p.addr + w.path
+		cmd.Args = append(cmd.Args, "--header=Authorization: Bearer "+p.token)
+	}
+	cmd.Args, cmd.Stderr = append(cmd.Args, "--header="+accept, "--header="+userAgent, url), os.Stderr
+
+	before, beforeErr := total(p, cpuTime)
+	out, err := cmd.Output()
+	after, afterErr := total(p, cpuTime)
+	if err := errors.Join(beforeErr, err, afterErr); err != nil {
+		return nil, 0, fmt.Errorf("%s: %w", cmd.Args[0], err)
+	}
+	return out, after - before, nil
 }
 
 // ignoreKilled drops the error of a process that the harness has killed.

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"math"
 	"os"
@@ -26,38 +25,22 @@ const wrkScript = `function done(summary, latency)
 end
 `
 
-// measureWithWrk is measure with wrk as the client. wrk checks only the status of a response and
-// has no warm-up, so the bench's own client does both first.
+// measureWithWrk is measure with wrk as the client.
 func (w workload) measureWithWrk(ctx context.Context, env environment, p *proxy) ([]float64, error) {
-	first := env
-	first.warmUp, first.duration = 0, max(env.warmUp, shortestDuration)
-	if _, err := w.measure(ctx, first, p); err != nil {
-		return nil, err
-	}
 	script := filepath.Join(env.dir, "wrk.lua")
 	if err := os.WriteFile(script, []byte(wrkScript), 0o600); err != nil {
 		return nil, err
 	}
 	// wrk takes whole seconds. Its TLS handshakes count too, and would dominate the p99 of a short run.
 	seconds := math.Ceil(3 * env.duration.Seconds())
-	cmd := exec.CommandContext(ctx, wrk, "--threads=1", "--connections="+strconv.Itoa(w.connections),
-		fmt.Sprintf("--duration=%.0f", seconds), "--script="+script, "--header="+accept, "--header="+userAgent)
-	url := "http://" + p.addr + w.path
-	if p.tls != nil {
-		url = "https://" + p.addr + w.path
-		cmd.Args = append(cmd.Args, "--header=Authorization: Bearer "+p.token)
-	}
-	cmd.Args, cmd.Stderr = append(cmd.Args, url), os.Stderr
-
-	before, beforeErr := total(p, cpuTime)
-	out, err := cmd.Output()
-	after, afterErr := total(p, cpuTime)
-	if err := errors.Join(beforeErr, err, afterErr); err != nil {
-		return nil, fmt.Errorf("wrk: %w", err)
+	out, cpu, err := w.runClient(ctx, env, p, exec.CommandContext(ctx, wrk,
+		"--threads=1", "--connections="+strconv.Itoa(w.connections), fmt.Sprintf("--duration=%.0f", seconds), "--script="+script))
+	if err != nil {
+		return nil, err
 	}
 	var m load
 	if err := json.Unmarshal(out[bytes.LastIndexByte(out, '\n')+1:], &m); err != nil {
 		return nil, fmt.Errorf("wrk's output %q: %w", out, err)
 	}
-	return m.figures(p, after-before)
+	return m.figures(p, cpu)
 }

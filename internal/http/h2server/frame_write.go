@@ -3,6 +3,7 @@ package h2server
 import (
 	"io"
 	"sync/atomic"
+	"time"
 )
 
 // gracefulGoAway is a GOAWAY that refuses no stream, and a PING whose acknowledgement says that
@@ -13,7 +14,7 @@ const gracefulGoAway = "\x00\x00\x08\x07\x00\x00\x00\x00\x00" + "\x7f\xff\xff\xf
 // outbound is the state of what the client is sent.
 type outbound struct {
 	goAwayDue atomic.Bool // gracefulGoAway is due
-	closed    atomic.Bool // all has been sent
+	closed    atomic.Bool // nothing more is sent
 	queue     writeQueue
 
 	lock    chan struct{} // has a value during a write; guards the fields below
@@ -67,6 +68,20 @@ func (c *conn) send(p []byte) error {
 	c.started.fire()
 	c.sent(p)
 	return nil
+}
+
+// lastWriteTime is how long a connection that is closed at once waits for a write under way.
+const lastWriteTime = 10 * time.Millisecond
+
+// stopWriting drops all further writes. If crypto/tls is closed during a write, it sends no
+// close_notify, and the client may see a TCP reset instead of the connection's end.
+func (c *conn) stopWriting() {
+	c.out.closed.Store(true)
+	select {
+	case c.out.lock <- struct{}{}:
+		<-c.out.lock
+	case <-time.After(lastWriteTime):
+	}
 }
 
 // sent follows the frames in p.

@@ -99,6 +99,9 @@ func (s *Server) Serve(ctx context.Context, nc Conn, heads Heads) error {
 	_ = httpServer.Serve(&singleConnListener{conn: c}) // the error is that there is no second connection
 	c.run(s.draining, httpServer)
 	if why, ok := errors.AsType[violation](context.Cause(c.ctx)); ok {
+		if why != errNotReading {
+			c.stopWriting()
+		}
 		return why
 	}
 	c.linger()

@@ -112,3 +112,28 @@ func TestASlowClientGetsTheLastAnswerOfAClosingConnection(t *testing.T) {
 		})
 	}
 }
+
+func TestAViolationWaitsBrieflyForAWriteUnderWay(t *testing.T) {
+	for _, reads := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			f := accept(t, 0)
+			f.Client = h2wire.New(f.wire)
+			f.serves()
+			for range 2 { // the second acknowledgement finds no room
+				f.WritePing(false, [8]byte{})
+				synctest.Wait()
+			}
+			f.WriteRawFrame(http2.FrameHeaders, 0, 3, nil)
+			f.WriteSettingsAck()
+			if synctest.Wait(); len(f.served) > 0 {
+				t.Error("the connection ended during the write")
+			}
+			if !reads {
+				f.wantEnd(errBrokenHead, lastWriteTime)
+				return
+			}
+			<-f.wire.writes
+			f.wantEnd(errBrokenHead, 0)
+		})
+	}
+}

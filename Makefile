@@ -54,7 +54,7 @@ demo: build ## Show everything on the lab (ARGS=--script: unattended).
 clean: ## Remove what was built here.
 	@rm -rf bin dist
 
-##@ Before a pull request
+##@ While you work; run test and lint before a pull request
 
 .PHONY: test
 test: ## Run the main module's tests, race detector on; no cluster is needed.
@@ -72,6 +72,8 @@ fmt: ## Format the code.
 unit: ## Test the packages that have changed, with coverage and make norace.
 	@hack/test.sh -cover . norace
 
+##@ More tests that CI runs, some in a short form
+
 # The modules whose tests make e2e runs beside the end-to-end tests.
 MODULES := hack/package test/lab test/logs test/docs test/oidc
 
@@ -82,8 +84,6 @@ e2e: ## Run the end-to-end tests on real API servers, and make modules.
 .PHONY: apidiff
 apidiff: ## Check that programs written against a release still compile.
 	@cd hack/apidiff && go test . && go run . ../.. releases/*.txt
-
-##@ More tests that CI runs, some in a short form
 
 .PHONY: norace
 norace: ## Run the tests that the race detector distorts or only makes slow.

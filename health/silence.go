@@ -113,7 +113,7 @@ func (w *watcher) reportSilence(now time.Time) {
 	switch {
 	case !m.state.usable():
 		return
-	case m.late() && !w.passing(now) && w.lastPass.Load() <= m.lastFailure.UnixNano() && others.answersSince(m.lateSince, now):
+	case m.late() && !w.passing(now) && w.lastPass.Load() <= m.timedOut.UnixNano() && others.answersSince(m.lateSince, now):
 	case !w.overdue.IsZero() && w.unanswered() && slices.ContainsFunc(others.peers, promptSince):
 		if m.passes = 0; m.state == Ready {
 			m.become(Suspect, Timeout, "no answer to "+m.config.Path+" in time", now)

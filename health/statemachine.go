@@ -50,6 +50,7 @@ type machine struct {
 
 	redSince  time.Time // when the first of reds was asked for
 	lateSince time.Time // when the first probe began that waited in vain; zero: the latest one did not
+	timedOut  time.Time // when the latest such wait ended
 	checks    []string  // failing checks of the latest red answer
 	last      ResultKind
 	backoff   time.Duration
@@ -87,6 +88,9 @@ func (m *machine) become(to State, cause ResultKind, reason string, now time.Tim
 // started, and now is when the sample is known.
 func (m *machine) sample(kind ResultKind, checks []string, reason string, started, now time.Time, v view) {
 	m.count(kind, checks, started)
+	if kind.late() {
+		m.timedOut = now
+	}
 	switch kind {
 	case Pass:
 		if m.state == Ready || !m.judged || m.passes >= m.config.HealthyThreshold || (!m.state.usable() && !v.usable) {

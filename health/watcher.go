@@ -364,8 +364,8 @@ func (w *watcher) sample(o outcome, r Result, reason string, now time.Time) {
 func (w *watcher) adjustResult(o outcome, now time.Time) Result {
 	r := o.result
 	switch {
-	case w.throttled && r.Kind == Pass && w.machine.state != Ready && !w.machine.failingSince.IsZero():
-		r.Kind = Local // a 429 does not show that the server has recovered
+	case w.throttled && r.Kind == Pass && (w.machine.state == Degraded || w.machine.last == Reset):
+		r.Kind = Local // a 429 shows that connections work, but not that the check has recovered
 	case (r.Kind == Timeout || r.Kind == Unresolved) && w.passing(now):
 		r.Kind, r.Err, r.Note = Pass, nil, "probe without answer, but requests pass"
 	case r.Kind == Timeout && o.answered:

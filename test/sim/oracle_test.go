@@ -28,15 +28,17 @@ var (
 // seeds includes them.
 var rareWorlds = []uint64{
 	151,      // an unproved address that has left the name must not hold a request
-	295,      // a server is not silent while a request has passed since its last probe began
+	295,      // a server is not silent while a request has passed since its last timeout
 	319,      // a probe gives up a new connection before it is overdue
 	351,      // a 429 does not show that a failing address has recovered
 	353, 649, // the proof of a DOWN address does not close the kubeconfig's server
+	581,      // a request does not wait for a proof that the kubeconfig's server would not need
 	639,      // a probe waits for a connection that is known to be slow
 	679,      // a slow connection is kept ready at a DEGRADED server too
 	725, 772, // a name's address gets no request before it has answered
 	818, // a write after a rest does not wait for a probe if all servers are slow
 	833, // a stream does not join a dial from an outage
+	877, // a passed connection ends a rest
 	917, // of DEGRADED servers that recover together, the first does not replace the others
 }
 

@@ -9,6 +9,7 @@ package cluster
 import (
 	"context"
 	"net"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -255,6 +256,20 @@ func (c *Cluster) Close() {
 }
 
 func (c *Cluster) member(id string) *member { return c.roster.all()[id] }
+
+// busy reports whether an upstream has requests.
+func (c *Cluster) busy(id string) bool {
+	return slices.ContainsFunc(c.pool.Status(), func(m balancer.MemberStatus) bool { return m.ID == id && m.InFlight+m.Streams > 0 })
+}
+
+// ProbeNow probes an upstream without waiting for its next turn. An empty id probes all upstreams.
+func (c *Cluster) ProbeNow(id string) { c.group.ProbeNow(id) }
+
+// Probed reports whether an upstream was ever probed. Before that, its state is
+// only assumed.
+func (c *Cluster) Probed(id string) bool {
+	return slices.ContainsFunc(c.group.Snapshot(), func(s health.Status) bool { return s.ID == id && !s.LastProbe.IsZero() })
+}
 
 // Find returns the cluster with the given name, or nil if there is none.
 func Find(clusters []*Cluster, name string) *Cluster {

@@ -16,6 +16,7 @@ func (c *Cluster) Passthrough() passthrough.Cluster {
 		Route:   c.route,
 		Members: c.describeMembers,
 		Dial: func(ctx context.Context, id string) (net.Conn, error) {
+			c.usage.note()
 			m := c.roster.withByName()[id]
 			if m == nil {
 				return nil, net.ErrClosed // the member has just been removed

@@ -113,6 +113,12 @@ func (v *prover) roleOf(m *member, all map[string]*member) role {
 // the connection is made, because until then another process could still take over the address.
 func (v *prover) provedDial(id string, p *proof, dial h1.DialFunc) h1.DialFunc {
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
+		// A connection may take seconds, so refuse at once what needs no waiting to be refused.
+		noWait, cancel := context.WithCancel(ctx)
+		cancel()
+		if err := v.awaitProof(noWait, id, p); err != nil && !errors.Is(err, noWait.Err()) {
+			return nil, err
+		}
 		conn, err := dial(ctx, network, address)
 		if err != nil {
 			return nil, err
@@ -133,10 +139,10 @@ func (v *prover) awaitProof(ctx context.Context, id string, p *proof) error {
 		all, m := c.roster.all(), c.roster.withByName()[id]
 		p.identity.mu.Lock()
 		allowed, replaced := p.holds(), m == nil || m.proof != p
-		othersProved := false
+		var r role
 		if !allowed && !replaced {
-			role := v.roleOf(m, all)
-			allowed, othersProved = role.exempt(), role.othersProved
+			r = v.roleOf(m, all)
+			allowed = r.exempt()
 		}
 		asked := first != 0
 		if !asked {
@@ -153,7 +159,9 @@ func (v *prover) awaitProof(ctx context.Context, id string, p *proof) error {
 			return errors.New("not tried by name while another address has proved that it belongs to the cluster")
 		case m.unlisted:
 			return errors.New("has not proved that it belongs to the cluster, and the server's name no longer has it")
-		case othersProved && c.group.LastResort(id): // its probes time out, so the wait would be in vain
+		case r.discovered && !r.othersProved && !r.ownFails:
+			return errors.New("has not proved that it belongs to the cluster, and the kubeconfig's server needs no proof")
+		case r.othersProved && c.group.LastResort(id): // its probes time out, so the wait would be in vain
 			return errors.New("has not proved that it belongs to the cluster, and answers no probe in time")
 		case judged && verdict != nil && !errors.Is(verdict, errUnsettled):
 			return verdict

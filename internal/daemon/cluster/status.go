@@ -3,11 +3,9 @@ package cluster
 import (
 	"fmt"
 	"math"
-	"slices"
 	"strings"
 
 	"github.com/kuberelay/kuberelay/admin"
-	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/health"
 )
 
@@ -80,18 +78,4 @@ func (c *Cluster) IDs() []string {
 		ids = append(ids, m.ID)
 	}
 	return ids
-}
-
-// busy reports whether an upstream has requests.
-func (c *Cluster) busy(id string) bool {
-	return slices.ContainsFunc(c.pool.Status(), func(m balancer.MemberStatus) bool { return m.ID == id && m.InFlight+m.Streams > 0 })
-}
-
-// ProbeNow probes an upstream without waiting for its next turn. An empty id probes all upstreams.
-func (c *Cluster) ProbeNow(id string) { c.group.ProbeNow(id) }
-
-// Probed reports whether an upstream was ever probed. Before that, its state is
-// only assumed.
-func (c *Cluster) Probed(id string) bool {
-	return slices.ContainsFunc(c.group.Snapshot(), func(s health.Status) bool { return s.ID == id && !s.LastProbe.IsZero() })
 }

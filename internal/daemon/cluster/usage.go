@@ -99,7 +99,11 @@ func (u *usage) attempt(ctx context.Context, id string, write bool) (waited bool
 	}
 	// If all servers are slow, the write is no better off elsewhere.
 	c.group.ProbeNow("")
-	slow, cancel := context.WithTimeout(ctx, c.group.Evidence(id).Allow(otherWait))
+	wait := otherWait
+	for _, other := range c.IDs() {
+		wait = c.group.Evidence(other).Allow(wait)
+	}
+	slow, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	if c.group.AwaitProbe(slow, id, woken); slow.Err() == nil {
 		return true

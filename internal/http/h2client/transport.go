@@ -214,8 +214,11 @@ func (t *Transport) await(ctx context.Context, d *dial, r *Request) (*Body, erro
 	defer func() {
 		t.mu.Lock()
 		d.waiting--
-		last := t.closed && d.waiting == 0
+		last, replaced := t.closed && d.waiting == 0, t.dialing != d && d.waiting == 0
 		t.mu.Unlock()
+		if replaced {
+			d.cancel()
+		}
 		if last {
 			t.CloseIdle()
 		}

@@ -92,7 +92,7 @@ linters:
         linters: [bodyclose] # An attempt's response is closed by attempt.discard or by whoever passes it on.
       - path: ^internal/http/h1/transport_call\.go$
         linters: [bodyclose] # Whoever takes the call's result closes its response.
-      - path: ^(auth/header/kindshared|internal/proxy/admission/(endpoint_token|audit))\.go$
+      - path: ^(auth/header/kindshared|internal/proxy/admission/(endpoint_token|audit_annotations))\.go$
         linters: [gosec]
         text: G101 # Names of a subprotocol, a path and an annotation, not credentials.
       - path: ^admin/handler\.go$

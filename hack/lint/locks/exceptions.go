@@ -7,7 +7,7 @@ type operation struct{ mutex, why string }
 
 // operations are all exceptions in this repository.
 var operations = []operation{
-	{"daemon.Daemon.reloading", "one reload at a time: it reads the configuration and builds parts that nothing else uses yet"},
+	{"daemon.reloader.mu", "one reload at a time: it reads the configuration and builds parts that nothing else uses yet"},
 	{"enforce.Enforcer.deciding", "one decision at a time: packages grant and revocation check and record theirs under it"},
 	{"grant.turns.turn", "the queue in which clients wait for that lock, and which only they enter"},
 }

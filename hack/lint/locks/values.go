@@ -23,6 +23,8 @@ func (p *program) resolve(v ssa.Value) funcs {
 	return r
 }
 
+// follow adds to r the funcs that v may be. here is true while v is in the function that resolve
+// began in, whose parameters are left to its caller.
 func (p *program) follow(v ssa.Value, r *funcs, seen map[ssa.Value]bool, here bool) {
 	if seen[v] {
 		return

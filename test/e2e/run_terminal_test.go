@@ -23,10 +23,16 @@ clusters: [{name: lab, cluster: {server: %q, certificate-authority: %q}}]
 users: [{name: asked, user: {exec: {apiVersion: client.authentication.k8s.io/v1, command: ./plugin, interactiveMode: Always}}}]
 `
 
-// reporter reports each interrupt and resize, and runs each line that is typed.
-const reporter = `import os, signal, sys
-signal.signal(signal.SIGINT, lambda *_: os.write(1, b"<interrupted>\n"))
-signal.signal(signal.SIGWINCH, lambda *_: os.write(1, b"<%dx%d>\n" % tuple(os.get_terminal_size())))
+// reporter reports each interrupt and resize, and runs each line that is typed. It waits for signals
+// on a thread, because Python puts a handler off if its signal comes just before a read.
+const reporter = `import os, signal, sys, threading
+signals = {signal.SIGINT, signal.SIGWINCH}
+signal.pthread_sigmask(signal.SIG_BLOCK, signals)
+def report():
+    while True:
+        interrupted = signal.sigwait(signals) == signal.SIGINT
+        os.write(1, b"<interrupted>\n" if interrupted else b"<%dx%d>\n" % tuple(os.get_terminal_size()))
+threading.Thread(target=report, daemon=True).start()
 print("<started>", flush=True)
 for line in sys.stdin:
     os.system(line)

@@ -186,9 +186,22 @@ func (b *bench) trouble() string {
 
 func (b *bench) expect(want ...string) {
 	b.t.Helper()
-	if diff := cmp.Diff(want, b.take()); diff != "" {
+	if diff := cmp.Diff(troubleLast(want), troubleLast(b.take())); diff != "" {
 		b.t.Errorf("timeline (-want +got):\n%s", diff)
 	}
+}
+
+// troubleLast puts the transitions of each moment before its trouble. Different goroutines report
+// the two, so they have no order.
+func troubleLast(lines []string) []string {
+	lines = slices.Clone(lines)
+	for i := range lines {
+		moment, what, _ := strings.Cut(lines[i], " ")
+		for j := i; j > 0 && !strings.HasPrefix(what, "trouble:") && strings.HasPrefix(lines[j-1], moment+" trouble:"); j-- {
+			lines[j-1], lines[j] = lines[j], lines[j-1]
+		}
+	}
+	return lines
 }
 
 func target(id string, initial State) Target {

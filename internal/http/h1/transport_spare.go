@@ -6,6 +6,8 @@ import (
 	"net/http"
 	"os"
 	"time"
+
+	"github.com/kuberelay/kuberelay/internal/net/silence"
 )
 
 // Spare is an open connection to the same upstream that can carry many requests at a time, such as
@@ -30,6 +32,19 @@ var errSpare = &Error{Phase: PhaseDial, Err: errors.New("the spare connection is
 
 func (x *exchange) mayUseSpare(r *Request) bool {
 	return r.Shareable && x.t.o.Spare != nil && !x.single && !r.Close && !r.streams()
+}
+
+// prefersSpare reports whether a request takes the spare although the pool has a connection. A write
+// does if that connection has been quiet for longer than the spare ever is: a load balancer may be
+// about to close it, and the write could not be repeated.
+func (t *Transport) prefersSpare(r *Request) bool {
+	if preferred := t.o.Spare.Preferred(len(r.Payload)); preferred || r.Method == http.MethodGet || r.Method == http.MethodHead {
+		return preferred
+	}
+	t.mu.Lock()
+	quiet := len(t.idle) > 0 && time.Since(t.idle[len(t.idle)-1].idleAt) >= silence.PingAfter
+	t.mu.Unlock()
+	return quiet && t.o.Spare.Ready(len(r.Payload))
 }
 
 func (x *exchange) sendOverSpare(ctx context.Context, r Request, timeout time.Duration) (*http.Response, *Error) {

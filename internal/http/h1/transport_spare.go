@@ -36,7 +36,8 @@ func (x *exchange) mayUseSpare(r *Request) bool {
 
 // prefersSpare reports whether a request takes the spare although the pool has a connection. A write
 // does if that connection has been quiet for longer than the spare ever is: a load balancer may be
-// about to close it, and the write could not be repeated.
+// about to close it, and the write could not be repeated. Without a spare, such connections are
+// closed if the upstream is silent, because the write may then wait for long.
 func (t *Transport) prefersSpare(r *Request) bool {
 	if preferred := t.o.Spare.Preferred(len(r.Payload)); preferred || r.Method == http.MethodGet || r.Method == http.MethodHead {
 		return preferred
@@ -44,7 +45,14 @@ func (t *Transport) prefersSpare(r *Request) bool {
 	t.mu.Lock()
 	quiet := len(t.idle) > 0 && time.Since(t.idle[len(t.idle)-1].idleAt) >= silence.PingAfter
 	t.mu.Unlock()
-	return quiet && t.o.Spare.Ready(len(r.Payload))
+	if !quiet {
+		return false
+	}
+	ready := t.o.Spare.Ready(len(r.Payload))
+	if !ready && !t.o.Evidence().SilentSince.IsZero() {
+		t.CloseIdle()
+	}
+	return ready
 }
 
 func (x *exchange) sendOverSpare(ctx context.Context, r Request, timeout time.Duration) (*http.Response, *Error) {

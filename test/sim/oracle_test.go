@@ -33,6 +33,7 @@ var rareWorlds = []uint64{
 	351,      // a 429 does not show that a failing address has recovered
 	353, 649, // the proof of a DOWN address does not close the kubeconfig's server
 	581,      // a request does not wait for a proof that the kubeconfig's server would not need
+	583,      // an address that is leaving is no reason to give up on the name
 	639,      // a probe waits for a connection that is known to be slow
 	679,      // a slow connection is kept ready at a DEGRADED server too
 	725, 772, // a name's address gets no request before it has answered

@@ -157,7 +157,9 @@ func (m *member) open(c *Cluster, id string, endpoint *auth.Endpoint) (err error
 	direct := m.byName()
 	evidence := silence.Source(func() silence.Evidence {
 		e := c.group.Evidence(id)
-		e.Direct = direct
+		if e.Direct = direct; direct && e.Alternative {
+			e.Alternative = c.hasReadyBeside(id)
+		}
 		return e
 	})
 	m.dial = func(ctx context.Context) (net.Conn, error) { return dial(ctx, "tcp", address) }
@@ -169,4 +171,14 @@ func (m *member) open(c *Cluster, id string, endpoint *auth.Endpoint) (err error
 		MaxDials: m.maxDials(), Evidence: evidence,
 	})
 	return nil
+}
+
+// hasReadyBeside reports whether another member is READY, and is not about to be removed.
+func (c *Cluster) hasReadyBeside(id string) bool {
+	for otherID, other := range c.roster.all() {
+		if otherID != id && !other.leaving && c.group.State(otherID) == health.Ready {
+			return true
+		}
+	}
+	return false
 }

@@ -16,10 +16,17 @@ import (
 
 const endpointSlices = "GET /apis/discovery.k8s.io/v1/namespaces/default/endpointslices"
 
-// discovers makes a cluster look up its API servers when it starts, and then only when
-// the test does.
+// discovers makes a cluster look up its API servers when it starts, and not again.
 func discovers(o *Options) {
 	o.Config.Discovery = config.Discovery{Mode: config.DiscoverEndpoints, Interval: time.Hour}
+}
+
+// probing starts only the health checks of a cluster, so that the test's lookups are the only ones.
+func probing(t *testing.T, server *fakeapi.Server) *cluster {
+	c := buildOf(t, []*fakeapi.Server{server}, discovers)
+	ctx := c.tasks.start(t.Context())
+	c.tasks.all.Go(func() { c.group.Run(ctx) })
+	return c
 }
 
 func TestALookupThatFailsChangesNothing(t *testing.T) {
@@ -36,7 +43,7 @@ func TestALookupThatFailsChangesNothing(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			all := servers(t, 2)
 			all[0].SetEndpoints(all[0].Addr, all[1].Addr)
-			cluster := run(t, all[:1], discovers)
+			cluster := probing(t, all[0])
 			if err := cluster.discovery.lookup(t.Context()); err != nil || len(cluster.IDs()) != 2 {
 				t.Fatalf("the first lookup: %v, upstreams %v", err, cluster.IDs())
 			}
@@ -58,8 +65,10 @@ func TestALookupThatFailsChangesNothing(t *testing.T) {
 func TestServersBehindAProxyAreDroppedAtTheNextLookup(t *testing.T) {
 	front, behind := servers(t, 1)[0], fakeapi.New(t, fakeapi.Options{CA: fakeapi.NewCA(t)})
 	front.SetEndpoints(behind.Addr)
-	c := run(t, []*fakeapi.Server{front}, discovers)
-	c.await("the first lookup", func() bool { return c.logs.FilterMessageSnippet("is a proxy").Len() > 0 })
+	c := probing(t, front)
+	if err := c.discovery.lookup(t.Context()); err != nil {
+		t.Fatal(err)
+	}
 	// That is what a lookup does whose examination of the certificates has timed out.
 	if err := c.discovery.adopt([]string{behind.Addr}, false); err != nil {
 		t.Fatal(err)
@@ -98,7 +107,7 @@ func TestDiscoveredAddressesNeedAVerifiedServer(t *testing.T) {
 func TestServersBehindAProxyAreNotAdopted(t *testing.T) {
 	front, behind := servers(t, 1), servers(t, 2)
 	front[0].SetEndpoints(behind[0].Addr, behind[1].Addr)
-	c := run(t, front, discovers)
+	c := probing(t, front[0])
 	for range 2 {
 		if err := c.discovery.lookup(t.Context()); err != nil {
 			t.Fatal(err)

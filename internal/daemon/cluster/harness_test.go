@@ -132,17 +132,23 @@ func idle(t testing.TB) (c *cluster, id string) {
 // run starts a cluster of fake API servers, the first of which is the kubeconfig's.
 func run(t testing.TB, servers []*fakeapi.Server, edit ...func(*Options)) *cluster {
 	t.Helper()
+	c := buildOf(t, servers, edit...)
+	c.Start(t.Context())
+	return c
+}
+
+// buildOf is like run, but starts nothing.
+func buildOf(t testing.TB, servers []*fakeapi.Server, edit ...func(*Options)) *cluster {
+	t.Helper()
 	load := func() (*rest.Config, error) {
 		return &rest.Config{Host: servers[0].URL, TLSClientConfig: rest.TLSClientConfig{CAData: servers[0].CAPEM}}, nil
 	}
-	c := build(t, load, append([]func(*Options){func(o *Options) {
+	return build(t, load, append([]func(*Options){func(o *Options) {
 		o.Config.HealthCheck.Timeout = 15 * time.Second // on a busy machine, a server that answers late is not hung
 		for _, s := range servers[1:] {
 			o.Config.Servers = append(o.Config.Servers, s.URL)
 		}
 	}}, edit...)...)
-	c.Start(t.Context())
-	return c
 }
 
 // impatient is for tests in which a probe has to time out.

@@ -86,8 +86,8 @@ func (x *exchange) finalFailure() *Failure {
 	switch {
 	case refused != nil:
 		return refused
-	case v == verdictCancelled && ended != nil:
-		if !x.safe() && !unsent(err) { // a 401 or 403 would wrongly tell the client that the write had no effect
+	case ended != nil: // also if the attempt had failed by itself, because the end has prevented a retry
+		if !x.safe() && !unsent(err) && v.resend != resendAny { // a 401 or 403 would wrongly tell the client that the write had no effect
 			return &Failure{Answer: answer.BadGateway(ended.Error()), Cause: ended}
 		}
 		return FailureEnded(ended)

@@ -1,6 +1,7 @@
 package forward
 
 import (
+	"context"
 	"errors"
 	"io"
 	"net/http"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/internal/kube/apigroups"
+	"github.com/kuberelay/kuberelay/proxy/flight"
 	"github.com/kuberelay/kuberelay/proxy/target"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
@@ -48,6 +50,30 @@ func TestRetryAfterNeedsCertainty(t *testing.T) {
 		x.Fail(*x.finalFailure())
 		if after := w.Header().Get("Retry-After"); w.Code != code || (after != "") != (code == 503) {
 			t.Errorf("uncertain %t: %d with Retry-After %q, want %d", uncertain, w.Code, after, code)
+		}
+	}
+}
+
+// A revocation can come between an attempt's failure and the decision about a retry.
+func TestARequestThatIsEndedAfterItsAttemptHasFailedGetsTheReason(t *testing.T) {
+	for name, c := range map[string]struct {
+		method string
+		v      verdict
+		want   int
+	}{
+		"a write that was not sent":            {http.MethodPost, verdictRefused, http.StatusUnauthorized},
+		"a write that may have been processed": {http.MethodPost, verdictLost, http.StatusBadGateway},
+		"a read":                               {http.MethodGet, verdictLost, http.StatusUnauthorized},
+	} {
+		ctx, end := context.WithCancelCause(t.Context())
+		end(&flight.EndedError{Reason: flight.CloseRevoked, Message: "the client was revoked"})
+		w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(ctx, c.method, "/api/v1/pods", nil)
+		x := &exchange{Request: &Request{Writer: w, HTTP: r, Target: target.Parse(c.method, r.URL.Path, "")}}
+		x.at.Attempt, _ = poolOf(&upstream.Upstream{ID: "a"}).Pick(balancer.Request{})
+		x.at.verdict, x.at.err = c.v, errors.New("the connection has failed")
+		x.Fail(*x.finalFailure())
+		if w.Code != c.want || !strings.Contains(w.Body.String(), "the client was revoked") {
+			t.Errorf("%s: %d %s, want %d with the reason", name, w.Code, w.Body, c.want)
 		}
 	}
 }

@@ -77,7 +77,7 @@ type ClusterStatus struct {
 	Ready     bool             `json:"ready"`            // it has a usable upstream
 	Reason    string           `json:"reason,omitempty"` // why it is not ready
 	Policy    string           `json:"policy,omitempty"` // the balancer's policy
-	Upstreams []UpstreamStatus `json:"upstreams"`
+	Upstreams []UpstreamStatus `json:"upstreams"`        // its API servers, or the kuberelay hosts that lead to it
 	// APIVersion is the version of the upstreams that get the requests while versions differ.
 	APIVersion string `json:"apiVersion,omitempty"`
 }
@@ -101,17 +101,17 @@ const (
 
 // UpstreamStatus is one API server of a cluster.
 type UpstreamStatus struct {
-	ID        string    `json:"id"`
-	URL       string    `json:"url"`    // without user information
-	Source    string    `json:"source"` // kubeconfig, flag (also for servers in the file) or discovered
-	State     string    `json:"state"`  // READY, SUSPECT, DEGRADED, DOWN or MISCONFIGURED
-	Since     time.Time `json:"since,omitzero"`
-	Reason    string    `json:"reason,omitempty"` // why it is in that state
-	Breaker   string    `json:"breaker"`          // closed, half-open or open
-	Draining  bool      `json:"draining,omitempty"`
-	InFlight  int64     `json:"inFlight"` // short requests
-	Streams   int64     `json:"streams"`  // watches, log follows, upgrades
-	Weight    float64   `json:"weight"`   // 1 for a full share of new requests, less during slow start
+	ID        string    `json:"id"`                 // host:port, as `kuberelay drain` and the metrics name it
+	URL       string    `json:"url"`                // without user information
+	Source    string    `json:"source"`             // kubeconfig, flag (also for servers in the file) or discovered
+	State     string    `json:"state"`              // the verdict of the health checks: READY, SUSPECT, DEGRADED, DOWN or MISCONFIGURED
+	Since     time.Time `json:"since,omitzero"`     // when it entered that state
+	Reason    string    `json:"reason,omitempty"`   // why it is in that state
+	Breaker   string    `json:"breaker"`            // its circuit breaker: closed while requests succeed, open after failures, half-open during a trial
+	Draining  bool      `json:"draining,omitempty"` // an operator has taken it out of use
+	InFlight  int64     `json:"inFlight"`           // short requests
+	Streams   int64     `json:"streams"`            // watches, log follows, upgrades
+	Weight    float64   `json:"weight"`             // 1 for a full share of new requests, less during slow start
 	LastProbe time.Time `json:"lastProbe,omitzero"`
 	LastError string    `json:"lastError,omitempty"` // why the last failed probe failed
 	Latency   []float64 `json:"latency"`             // for each 5 s of the last five minutes, the oldest first: the 90th percentile of the time to first byte in milliseconds, or 0 without answers

@@ -6,8 +6,8 @@ const (
 	annotationDecision    = "authorization.k8s.io/decision"   // allow or forbid
 	annotationReason      = "authorization.k8s.io/reason"     // the rule that allowed the request, or why it was refused
 	annotationClient      = "kuberelay/client"                // the client, or CLIENT/PERSON
-	annotationMethod      = "kuberelay/auth-method"           // the kind of evidence
-	annotationEvidence    = "kuberelay/auth-id"               // the evidence: which uid, token, certificate or subject
+	annotationMethod      = "kuberelay/auth-method"           // how the client was identified: uid, bearer, certificate or oidc; several are joined by +
+	annotationEvidence    = "kuberelay/auth-id"               // the uid, token, certificate or subject that identified the client
 	annotationListener    = "kuberelay/listener"              // the listener's name
 	annotationCluster     = "kuberelay/cluster"               // the cluster's name
 	annotationUpstream    = "kuberelay/upstream"              // the API server
@@ -19,7 +19,7 @@ const (
 	annotationResumed     = "kuberelay/resumed"               // the earlier API servers of a resumed stream
 	annotationSharedWatch = "kuberelay/shared-watch"          // the auditID of the last shared watch that it read from. The API server logs that ID, with the first client's User-Agent
 	annotationBytes       = "kuberelay/bytes-out"             // the bytes sent to the client, including the frames of an upgrade
-	annotationCloseReason = "kuberelay/close-reason"          // what ended the request
+	annotationCloseReason = "kuberelay/close-reason"          // what ended the request: see [Events](#events)
 	annotationCause       = "kuberelay/cause"                 // why kuberelay itself answered a request that the policy allowed
 	annotationRequests    = "kuberelay/requests"              // how many requests a limit refused within one second; they share one event
 )

@@ -113,7 +113,7 @@ func TestSearchFindsWhatWasTyped(t *testing.T) {
 func TestRecordsSayWhatTheNodeReports(t *testing.T) {
 	t.Parallel()
 	host := serve(t, "127.0.0.1:8444", "")
-	check(t, cluster.Node.Run(step(t), lab.Pod{Name: "app", Script: "sleep 1000"}, lab.Pod{Name: "job", Script: "read line; sleep 2; echo $line; exit 7", Stdin: true}))
+	check(t, cluster.Node.Run(step(t), lab.Pod{Name: "app", Script: "sleep 1000"}, lab.Pod{Name: "job", Script: "read line; sleep 2; echo $line; read more; exit 7", Stdin: true}))
 	stream := func(n float64) fields { return fields{"bytes": n} }
 	seen := map[string]int{}
 	for _, tc := range []struct {
@@ -129,13 +129,15 @@ func TestRecordsSayWhatTheNodeReports(t *testing.T) {
 		{"app", "exec app -- head -c9 /dev/zero", "", 0, "exit 0", "", fields{"command": []any{"head", "-c9", "/dev/zero"}, "exitCode": 0.0,
 			"streams": fields{"stdout": fields{"bytes": 9.0, "binary": true, "sha256": fmt.Sprintf("%x", sha256.Sum256(make([]byte, 9)))}}}},
 		// The container ends with 7, but the node reports success. It waits because containerd attaches
-		// the input before the output.
-		{"job", "attach -iq job", "bye\n", 0, "detached", "bye\n", fields{"subresource": "attach", "streams": fields{"stdin": stream(4), "stdout": stream(4)}}},
-		{"app", "debug -iq app --container=debugger --image=" + lab.Image + " -- sh", "sleep 2; echo hi; exit\n", 0, "detached", "hi\n", fields{
-			"subresource": "attach", "container": "debugger", "image": lab.Image, "command": []any{"sh"}, "streams": fields{"stdin": stream(23), "stdout": stream(3)}}},
+		// the input before the output. It ends only after a further line, because an attach can lose
+		// what a container writes just before its end, even without kuberelay.
+		{"job", "attach -iq job", "bye\n", 0, "detached", "bye\n", fields{"subresource": "attach", "streams": fields{"stdin": stream(5), "stdout": stream(4)}}},
+		{"app", "debug -iq app --container=debugger --image=" + lab.Image + " -- sh", "sleep 2; echo hi; read more; exit\n", 0, "detached", "hi\n", fields{
+			"subresource": "attach", "container": "debugger", "image": lab.Image, "command": []any{"sh"}, "streams": fields{"stdin": stream(35), "stdout": stream(3)}}},
 	} {
 		routes, began := []route{host}, time.Now()
-		if strings.HasPrefix(tc.args, "exec") { // the other containers run only once
+		attaches := !strings.HasPrefix(tc.args, "exec")
+		if !attaches { // the other containers run only once
 			routes = append(routes, direct())
 		}
 		for _, r := range routes {
@@ -143,7 +145,18 @@ func TestRecordsSayWhatTheNodeReports(t *testing.T) {
 			input, err := cmd.StdinPipe() // it stays open, because its end would end an attach
 			check(t, err)
 			fmt.Fprint(input, tc.input)
-			run(t, tc.code, cmd)
+			if !attaches {
+				run(t, tc.code, cmd)
+				continue
+			}
+			output, err := cmd.StdoutPipe()
+			check(t, err)
+			check(t, cmd.Start())
+			check(t, output.(*os.File).SetReadDeadline(time.Now().Add(patience)))
+			_, err = io.ReadFull(output, make([]byte, len(tc.text)))
+			check(t, err)
+			fmt.Fprintln(input)
+			check(t, cmd.Wait())
 		}
 		seen[tc.pod]++
 		got := sessionsIn(t, host, tc.pod, seen[tc.pod])[seen[tc.pod]-1]

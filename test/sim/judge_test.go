@@ -27,6 +27,7 @@ func (w *world) judgeRecovery(customers []*customer) {
 		} else if err := d.Ready(); err != nil {
 			w.finding("no recovery", "%s is not ready: %v", r.name(), err)
 		} else {
+			r.awaitRareProbes()
 			r.judgeServers()
 		}
 	}
@@ -55,6 +56,10 @@ func (c *customer) judgeProxy() {
 		if known := len(c.relay.running().Status().Clusters[0].Upstreams); known != c.Relays {
 			c.finding("no recovery", "the proxy of %s knows %d of %d relays", c.name, known, c.Relays)
 		}
+		if c.relay.awaitRareProbes() { // the proxy has begun to rest meanwhile, and a request ends that
+			c.ask(context.Background(), http.MethodGet, collection+"?resourceVersion=0", "")
+			c.sleepUntil(c.now() + recovery)
+		}
 		c.relay.judgeServers()
 		c.judgeRecovery()
 	case c.Relays:
@@ -64,14 +69,22 @@ func (c *customer) judgeProxy() {
 	}
 }
 
+func unready(u admin.UpstreamStatus) bool { return u.State != "READY" }
+
+// awaitRareProbes waits for the minute in which probes are rare after a 429, if a server still needs
+// one. It reports whether that is the case.
+func (r *relay) awaitRareProbes() bool {
+	throttled := slices.ContainsFunc(r.Events, func(e event) bool { return strings.HasSuffix(e.What, " throttles") })
+	if !throttled || !slices.ContainsFunc(r.running().Status().Clusters[0].Upstreams, unready) {
+		return false
+	}
+	r.sleepUntil(warmUp + badTime + time.Minute + recovery)
+	return true
+}
+
 // judgeServers checks that a relay uses all its API servers directly again, as far as nobody has
 // drained them. The last ones to have failed may be on probation.
 func (r *relay) judgeServers() {
-	throttled := slices.ContainsFunc(r.Events, func(e event) bool { return strings.HasSuffix(e.What, " throttles") })
-	unready := func(u admin.UpstreamStatus) bool { return u.State != "READY" }
-	if throttled && slices.ContainsFunc(r.running().Status().Clusters[0].Upstreams, unready) {
-		r.sleepUntil(warmUp + badTime + time.Minute + recovery) // after a 429, probes are rare for a minute
-	}
 	for _, c := range r.running().Status().Clusters {
 		for _, u := range c.Upstreams {
 			if unready(u) || u.Through != "" || u.Breaker == "open" && r.now() > warmUp+badTime+longestOpen {

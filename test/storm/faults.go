@@ -10,11 +10,8 @@ var mutants = []mutant{
 		found: []string{"race", "no answer", "did not reach"},
 	},
 	{
-		name: "a lock is held over a hook that needs it too",
-		edits: []edit{
-			{"internal/daemon/cluster/transition.go", "\tif m := c.member(id); m != nil {\n\t\tc.hooks.Observed(m.key)\n", "\tc.roster.mu.Lock()\n\tdefer c.roster.mu.Unlock()\n\tif m := c.member(id); m != nil {\n\t\tc.hooks.Observed(m.key)\n"},
-			{"internal/daemon/cluster/peer_observations.go", "\tvar via string\n", "\tc.roster.mu.Lock()\n\tdefer c.roster.mu.Unlock()\n\tvar via string\n"},
-		},
+		name:  "a lock is not released after a breaker has opened",
+		edits: []edit{{"internal/daemon/cluster/transition.go", "\tif m := c.member(id); m != nil {\n\t\tc.hooks.Observed(m.key)\n", "\tc.roster.mu.Lock()\n\tif m := c.member(id); m != nil {\n\t\tc.hooks.Observed(m.key)\n"}},
 		found: []string{"the status does not answer", "not READY"},
 	},
 	{

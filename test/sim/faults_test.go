@@ -31,7 +31,7 @@ var mutants = []mutant{
 	},
 	{
 		"a write that may have been processed is refused when its client is revoked",
-		"internal/proxy/forward/judge.go", "if !x.safe() && !unsent(err) {", "if !x.safe() && !unsent(err) && !planted(@) {",
+		"internal/proxy/forward/judge.go", "if !x.safe() && !unsent(err) &&", "if !x.safe() && !planted(@) && !unsent(err) &&",
 		"write applied that was reported as not processed",
 	},
 	{

@@ -21,7 +21,7 @@ type identity struct {
 	uid        string        // the UID of the namespace kube-system; empty if it is not known
 	hidden     bool          // the cluster does not let the credential read the UID
 	guessed    bool          // neither the kubeconfig's server nor the remembered UID has confirmed the identity
-	several    bool          // the kubeconfig's name has had several addresses, or another one has had a proof
+	several    bool          // the kubeconfig's name has had several addresses, or another one was configured or has had a proof
 	remembered string        // the UID that the cluster had earlier
 	epoch      int           // incremented when the identity changes; a proof from an earlier epoch is void
 	changed    chan struct{} // closed and replaced after each verdict

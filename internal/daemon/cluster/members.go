@@ -65,6 +65,9 @@ func (m *member) own() bool { return m.source == admin.SourceKubeconfig && !m.un
 // byName reports whether the member is the kubeconfig's server, reached as kubectl would reach it.
 func (m *member) byName() bool { return m.own() && m.address == "" }
 
+// configured reports whether the user has named the member beside the kubeconfig's server.
+func (m *member) configured() bool { return m.source == admin.SourceFlag || m.listed }
+
 // same reports whether the connections of one member can be kept for another member with the same
 // route. They cannot if the server name differs, as it may between a discovered and a configured
 // server.

@@ -103,7 +103,7 @@ func (v *prover) roleOf(m *member, all map[string]*member) role {
 		}
 		r.ownFails = r.ownFails && (!other.own() || other.proof.fails)
 		r.othersProved = r.othersProved || other.proof != m.proof && other.proof.holds() && c.group.State(otherID) != health.Down
-		id.several = id.several || other.own() && !other.byName()
+		id.several = id.several || other.own() && !other.byName() || other.configured()
 	}
 	r.alone = r.own && !id.several
 	return r

@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"go.uber.org/zap"
+
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/internal/hosts"
@@ -221,7 +223,7 @@ func (v *prover) decide(m *member, e evidence) error {
 	c := v.cluster
 	all, p, id, r := c.roster.all(), m.proof, m.proof.identity, e.result
 	id.mu.Lock()
-	role, epoch, failed := v.roleOf(m, all), id.epoch, p.fails
+	role, epoch, previous, failed := v.roleOf(m, all), id.epoch, id.uid, p.fails
 	role.ready = e.main && r.Kind == health.Pass
 	proved, err := false, e.misfit
 	if err == nil {
@@ -232,7 +234,7 @@ func (v *prover) decide(m *member, e evidence) error {
 	} else if p.losses == e.losses {
 		p.until, p.foreign, p.epoch = time.Now().Add(proofLasts), false, id.epoch
 	}
-	// An address that has never proved itself, such as an unreachable one, does not count.
+	// A discovered address that has never proved itself, such as an unreachable one, does not count.
 	id.several = id.several || proved && !m.relayed() && !m.byName()
 	if e.number > p.judged {
 		p.judged, p.verdict = e.number, err
@@ -252,6 +254,9 @@ func (v *prover) decide(m *member, e evidence) error {
 
 	if role.proved && err != nil { // a host keeps its connections when a reload changes its cluster
 		m.upstream.CloseIdle()
+	}
+	if previous != "" && uid != "" && uid != previous {
+		c.log.Warn("the kubeconfig's server leads to another cluster than before; requests go there from now on", zap.String("uid", uid), zap.String("previous", previous))
 	}
 	if remember {
 		c.cache.saveUID(id.origin, uid)

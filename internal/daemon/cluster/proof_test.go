@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"go.uber.org/zap"
 	"k8s.io/client-go/rest"
 
 	"github.com/kuberelay/kuberelay/config"
@@ -207,6 +208,28 @@ func TestTheLastOfSeveralAddressesStillNeedsAProof(t *testing.T) {
 	all[0].Handle(kubeSystem, namespaceWith("other"))
 	all[0].CutConnections()
 	c.wantRefused(id, "belongs to another cluster")
+}
+
+func TestAConfiguredServerThatIsAwayStillMakesTheAddressesSeveral(t *testing.T) {
+	all := servers(t, 2)
+	all[1].Down()
+	c, id := run(t, all, often), all[0].Addr
+	c.awaitState(id, "READY")
+	all[0].Handle(kubeSystem, namespaceWith("other"))
+	all[0].CutConnections()
+	c.wantRefused(id, "belongs to another cluster")
+}
+
+func TestFollowingARebuiltClusterIsLogged(t *testing.T) {
+	all := servers(t, 1)
+	c := run(t, all, often)
+	c.await("the UID is known", func() bool { return c.Report().UID != "" })
+	before := c.Report().UID
+	all[0].Handle(kubeSystem, namespaceWith("other"))
+	all[0].CutConnections()
+	c.await("a warning with both UIDs", func() bool {
+		return c.logs.FilterMessageSnippet("leads to another cluster").FilterField(zap.String("uid", "other")).FilterField(zap.String("previous", before)).Len() == 1
+	})
 }
 
 func TestServersOfAClusterThatHidesItsUIDAreUsed(t *testing.T) {

@@ -99,6 +99,7 @@ func (s *apiServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		if s.own.judgeLookup(s, r, throttles); throttles {
 			throttle(w, "")
 		} else {
+			s.noteUIDShown(r)
 			serveProbe(w, r, cluster, !s.unready.Load())
 		}
 	}

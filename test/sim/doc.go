@@ -24,6 +24,8 @@
 //     its kubeconfig was switched or swapped.
 //   - "an address proves itself": a request reaches the second cluster through the former address
 //     of a server or host, which was vacant for 3 s and has a certificate of the same authority.
+//     The kubeconfig's server is exempt while no other is ready, and its address changes hands
+//     only after it has shown each relay the cluster's UID.
 //   - "one client, one view": a client gets 403 from a server that is 1.5 s behind, for a right
 //     with which the client has already written.
 //   - "no read fails while another server is well": a read fails in a burst of up to 1,000 whose

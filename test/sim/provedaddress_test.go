@@ -2,6 +2,8 @@ package sim
 
 import (
 	"context"
+	"fmt"
+	"net"
 	"net/http"
 	"slices"
 	"time"
@@ -24,20 +26,27 @@ const vacancy = 3 * time.Second
 // judgeProvedAddress reports a client's request at the second cluster that was sent to a former
 // address of an API server or of a host.
 func (w *world) judgeProvedAddress(l *link, r *http.Request, id string) {
-	if w.needsNoProof(l) {
+	if w.needsNoProof(l, id) {
 		return
 	}
 	w.finding("an address proves itself", "%s %s of %s reached another cluster, from %s at %s", r.Method, r.URL.Path, id, l.from.name, l.host.address)
 }
 
-// needsNoProof reports whether a link leads from a relay to its kubeconfig's server, while that has
-// not shown another cluster and no other server is ready. A change may be later than the request.
-func (w *world) needsNoProof(l *link) bool {
-	own := w.servers[0].host.address.String()
-	if !l.from.relay || l.from.ofOtherCluster || l.host.address.String() != own {
-		return false
+// needsNoProof reports whether a request has taken a link from a relay to its kubeconfig's server,
+// or has come to the second cluster's host from a proxy whose kubeconfig names that host.
+func (w *world) needsNoProof(l *link, id string) bool {
+	if proxy := w.proxyOf(id); l.from.ofOtherCluster {
+		host := w.relays[0].ip()
+		return proxy != nil && l.from.address.(*net.TCPAddr).IP.String() == host && proxy.hasOnly(fmt.Sprintf("%s:%d", host, servicePort))
 	}
-	d := w.relays[l.from.number].running()
+	own := w.servers[0].host.address.String()
+	return l.from.relay && l.host.address.String() == own && w.relays[l.from.number].hasOnly(own)
+}
+
+// hasOnly reports whether the relay's kubeconfig's server has not shown another cluster, while no
+// other server is ready. A change may be later than the request.
+func (r *relay) hasOnly(own string) bool {
+	d := r.running()
 	return d == nil || !slices.ContainsFunc(d.Status().Clusters[0].Upstreams, func(u admin.UpstreamStatus) bool {
 		return time.Since(u.Since) > promptly && (u.ID == own && u.State == "MISCONFIGURED" || u.ID != own && u.State == "READY")
 	})
@@ -53,7 +62,8 @@ func (s *apiServer) setReused(on bool) {
 	}
 	s.net.assign(s.host.address, nil)
 	time.AfterFunc(vacancy, func() {
-		if s.reuses.Load() != turn {
+		// A relay takes the first cluster that it finds at its kubeconfig's server for its own.
+		if s.reuses.Load() != turn || s.n == 0 && slices.ContainsFunc(s.relays, (*relay).lacksUID) {
 			return
 		}
 		by := new(authority())
@@ -63,6 +73,15 @@ func (s *apiServer) setReused(on bool) {
 		s.other.serve(s.net.listen(s.name, s.host.address.IP.String(), s.host.address.Port), by)
 	})
 }
+
+// noteUIDShown records that the kubeconfig's server tells a relay which cluster this is.
+func (s *apiServer) noteUIDShown(r *http.Request) {
+	if from := wireOf(r).link.from; s.n == 0 && r.URL.Path == identity && from.relay && !from.gone.Load() {
+		s.relays[from.number].hasUID.Store(true)
+	}
+}
+
+func (r *relay) lacksUID() bool { return r.running() != nil && !r.hasUID.Load() }
 
 // awaitAddresses waits until all API servers have their addresses: a daemon refuses to start
 // with configured servers of two clusters.

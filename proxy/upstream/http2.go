@@ -137,7 +137,7 @@ func (m *multiplexed) connect(ctx context.Context) (net.Conn, error) {
 // failed returns the error of a connection that could not be made. The server may limit the number
 // of connections, so others make room for the next try.
 func (m *multiplexed) failed(ctx context.Context, phase h1.Phase, err error) error {
-	if ctx.Err() == nil && !errors.Is(err, context.DeadlineExceeded) {
+	if ctx.Err() == nil && !errors.Is(err, context.DeadlineExceeded) && !errors.As(err, new(h1.DeclinedError)) {
 		m.turnedAway()
 	}
 	return m.unsent(phase, err)

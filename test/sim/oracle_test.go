@@ -27,6 +27,7 @@ var (
 // rareWorlds are seeds that each need a rule which the first hundred do not. A run of 100 or more
 // seeds includes them.
 var rareWorlds = []uint64{
+	129,      // a request that an unproved address refuses does not wait for its busy connections
 	151,      // an unproved address that has left the name must not hold a request
 	295,      // a server is not silent while a request has passed since its last timeout
 	319,      // a probe gives up a new connection before it is overdue

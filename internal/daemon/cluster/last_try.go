@@ -55,7 +55,7 @@ func isForbidden(s health.Status) bool {
 	return s.State == health.Misconfigured && s.Cause != health.Credential
 }
 
-var errForbiddenAddress = errors.New("this address of the server's name is MISCONFIGURED")
+var errForbiddenAddress = h1.DeclinedError{Err: errors.New("this address of the server's name is MISCONFIGURED")}
 
 // dialName connects to a server by its name, but not at an address that is forbidden.
 func (c *Cluster) dialName(ctx context.Context, network, name string) (net.Conn, error) {

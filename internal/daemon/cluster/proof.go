@@ -117,7 +117,7 @@ func (v *prover) provedDial(id string, p *proof, dial h1.DialFunc) h1.DialFunc {
 		noWait, cancel := context.WithCancel(ctx)
 		cancel()
 		if err := v.awaitProof(noWait, id, p); err != nil && !errors.Is(err, noWait.Err()) {
-			return nil, err
+			return nil, h1.DeclinedError{Err: err}
 		}
 		conn, err := dial(ctx, network, address)
 		if err != nil {
@@ -125,7 +125,7 @@ func (v *prover) provedDial(id string, p *proof, dial h1.DialFunc) h1.DialFunc {
 		}
 		if err := v.awaitProof(ctx, id, p); err != nil {
 			conn.Close()
-			return nil, err
+			return nil, h1.DeclinedError{Err: err}
 		}
 		return conn, nil
 	}

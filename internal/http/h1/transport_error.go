@@ -57,6 +57,15 @@ var (
 	ErrMalformed = errors.New("malformed HTTP response")
 )
 
+// DeclinedError is the error of a DialFunc that has itself decided against a connection. It does not
+// suggest that the upstream limits its connections, so no request waits for an open one.
+type DeclinedError struct{ Err error }
+
+func (e DeclinedError) Error() string { return e.Err.Error() }
+
+// Unwrap returns the reason.
+func (e DeclinedError) Unwrap() error { return e.Err }
+
 // Error is the type of all errors of this package.
 type Error struct {
 	Phase Phase

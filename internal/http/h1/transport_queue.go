@@ -271,7 +271,8 @@ func (t *Transport) putNew(c *conn) {
 
 // turnedAway reports whether a dial may have failed because too many connections are open.
 func turnedAway(err *Error) bool {
-	return !err.Timeout() && !errors.Is(err, ErrClosed) && !errors.As(err, new(*tls.CertificateVerificationError))
+	return !err.Timeout() && !errors.Is(err, ErrClosed) && !errors.As(err, new(DeclinedError)) &&
+		!errors.As(err, new(*tls.CertificateVerificationError))
 }
 
 // atLimit reports whether a connection was accepted and then turned away, as load balancers do it.

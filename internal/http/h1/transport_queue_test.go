@@ -101,6 +101,24 @@ func TestRequestsWaitForOpenConnectionsAtALimit(t *testing.T) {
 	}
 }
 
+func TestADeclinedDialIsNoLimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, told := &balancer{limit: 1}, new(atomic.Int64)
+		dial := func(ctx context.Context, network, address string) (net.Conn, error) {
+			conn, err := b.dial(ctx, network, address)
+			if err != nil {
+				return nil, h1.DeclinedError{Err: err}
+			}
+			return conn, nil
+		}
+		tr := h1.New(h1.Options{Address: "api:80", Dial: dial, Evidence: only, TurnedAway: func() { told.Add(1) }})
+		defer tr.Close()
+		if got := burst(t, tr, 2, *get("/")); got[204] != 1 || got[0] != 1 || told.Load() != 0 {
+			t.Errorf("statuses %v and %d reports of a limit, want one answer, one error and no report", got, told.Load())
+		}
+	})
+}
+
 func TestAClosedPortFailsABurstAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		tr := h1.New(h1.Options{Address: "api:80", Dial: new(balancer).dial, Evidence: only})

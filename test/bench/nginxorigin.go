@@ -7,6 +7,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+
+	"github.com/kuberelay/kuberelay/internal/testing/launch"
 )
 
 // nginxOriginConfig serves files, with nginx's usual header fields. Like an API server, it does not
@@ -59,8 +61,12 @@ func (e environment) behindNginx(ctx context.Context) (environment, error) {
 		}
 	}
 	o := &origins{ca: e.origin.ca, certFile: e.origin.certFile}
-	if o.addrs, err = freeAddresses(len(e.origin.addrs)); err != nil {
-		return e, err
+	for range e.origin.addrs {
+		addr, err := launch.FreeAddress("127.0.0.1:0")
+		if err != nil {
+			return e, err
+		}
+		o.addrs = append(o.addrs, addr)
 	}
 	configFile := filepath.Join(e.dir, "origin.conf")
 	text := fmt.Appendf(nil, nginxOriginConfig, e.dir, strings.Join(o.addrs, " ssl http2;\n        listen "), o.certFile, token)

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -167,17 +166,4 @@ func (e environment) startReference(ctx context.Context, name string) (*proxy, e
 		p.tls, p.token, p.http2 = trusting(e.origin.ca), clientToken, name == haproxyHTTP2
 	}
 	return p, nil
-}
-
-// freeAddresses returns n such addresses, all different.
-func freeAddresses(n int) (addrs []string, _ error) {
-	for range n {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			return nil, err
-		}
-		defer func() { _ = l.Close() }()
-		addrs = append(addrs, l.Addr().String())
-	}
-	return addrs, nil
 }

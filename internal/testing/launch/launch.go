@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"os/exec"
 	"strings"
 	"syscall"
@@ -105,17 +104,4 @@ func (p *Process) signal(s syscall.Signal, limit time.Duration) bool {
 	case <-time.After(limit):
 		return false
 	}
-}
-
-// FreeAddress returns a host:port on which a program can listen: the preferred one, or one
-// with another port if that port is 0 or in use.
-func FreeAddress(preferred string) (string, error) {
-	l, err := net.Listen("tcp", preferred)
-	if host, _, invalid := net.SplitHostPort(preferred); err != nil && invalid == nil {
-		l, err = net.Listen("tcp", net.JoinHostPort(host, "0"))
-	}
-	if err != nil {
-		return "", err
-	}
-	return l.Addr().String(), l.Close()
 }

@@ -5,6 +5,7 @@ package launch
 import (
 	"errors"
 	"net"
+	"net/netip"
 	"os/exec"
 	"strings"
 	"testing"
@@ -65,5 +66,20 @@ func TestBusyPortIsReplaced(t *testing.T) {
 	busy.Close()
 	if got, err := FreeAddress(address); err != nil || got != address {
 		t.Errorf("free: %s, %v, want %s", got, err, address)
+	}
+}
+
+func TestAChosenPortIsNoneThatAConnectionCouldTake(t *testing.T) {
+	seen := map[uint16]bool{}
+	for range 20 {
+		address, err := FreeAddress("127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		port := netip.MustParseAddrPort(address).Port()
+		if port >= 32768 || seen[port] {
+			t.Fatalf("got the port %d after %v", port, seen)
+		}
+		seen[port] = true
 	}
 }

@@ -53,6 +53,8 @@ func newEcho(rarity int) echo {
 		e.path += fmt.Sprintf("&delay=%dms", rand.N(100))
 	}
 	if rand.N(rarity) == 0 {
+		// The policy checks the body, and passes it on in this form. Without a UID, it would need a dry run.
+		e.want = fmt.Appendf(nil, `{"data":{"echo":%q},"metadata":{"uid":%q}}`+"\n", e.want, name)
 		e.method, e.body = http.MethodPut, e.want
 	}
 	return e

@@ -79,7 +79,10 @@ func (o *ownTraffic) judgeLookup(s *apiServer, r *http.Request, throttles bool) 
 	defer o.mu.Unlock()
 	o.judgeBound(from, "probes and lookups", most)
 	if !isProbe(r) && !o.Relaying {
-		o.judgePause(from, "the lookup of "+r.URL.Path)
+		// A lookup from before the 429 may have waited for a connection that the network has lost.
+		if from.process.undisturbed(o.now() - retryAfter) {
+			o.judgePause(from, "the lookup of "+r.URL.Path)
+		}
 		if throttles {
 			o.throttled[from] = append(o.throttled[from], o.now())
 		}

@@ -34,6 +34,7 @@ var roles = map[string]func(c *customer, ctx context.Context, till time.Time){
 	"roll out":    func(c *customer, _ context.Context, till time.Time) { c.rollOut(till) },
 	"list":        func(c *customer, _ context.Context, till time.Time) { c.listAll(till) },
 	"burst":       func(c *customer, _ context.Context, _ time.Time) { c.burst() },
+	"flood":       func(c *customer, _ context.Context, _ time.Time) { c.flood() },
 	"watch":       func(c *customer, ctx context.Context, _ time.Time) { c.follow(ctx, 0) },
 	"watch later": func(c *customer, ctx context.Context, _ time.Time) { c.followLater(ctx) },
 	"twins":       func(c *customer, ctx context.Context, _ time.Time) { c.followTogether(ctx) },

@@ -14,6 +14,7 @@
 //   - Four rules have a checker and a file each: onecluster, provedaddress, oneview and
 //     owntraffic. The first two need a second cluster (othercluster).
 //   - In some worlds, a server or host dies under a burst of reads, none of which may fail (burst).
+//   - In others, all servers refuse more reads than the retry budget allows to repeat (flood).
 //   - Planted faults in the product's code show that the checkers can fail (mutants).
 //
 // # Findings

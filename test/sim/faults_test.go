@@ -15,7 +15,7 @@ var mutants = []mutant{
 	{
 		"a body is still read when its request has been answered",
 		"internal/http/h1/server_conn.go", "\tw.complete()\n", "\tif planted(@) {\n\t\tw.body = nil\n\t}\n\tw.complete()\n",
-		"panic",
+		"standstill",
 	},
 
 	// Writes.

@@ -72,8 +72,11 @@ func (s *span) UnmarshalText(text []byte) error {
 // scenarioOf draws the scenario of a seed.
 func scenarioOf(seed uint64) scenario {
 	random := rand.New(rand.NewPCG(seed, 1<<32))
-	if seed%50 == 25 {
+	switch seed % 50 {
+	case 25:
 		return burstScenarioOf(seed, random)
+	case 49:
+		return floodScenarioOf(seed, random)
 	}
 	s := scenario{Seed: seed, Single: random.IntN(3) == 0, Relays: 1, Servers: 2 + random.IntN(3), Attempts: 2 + random.IntN(2)}
 	if !s.Single {

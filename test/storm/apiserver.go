@@ -21,8 +21,7 @@ import (
 
 // apiServer is one API server of the cluster, over TLS. It speaks HTTP/1.1 with
 // a parser of its own, since it must see how a request is framed and give
-// answers that no server library would give, and HTTP/2, for watches, with the
-// one of Go.
+// answers that no server library would give, and HTTP/2 with the one of Go.
 type apiServer struct {
 	storm *storm
 	name  string
@@ -214,9 +213,6 @@ func (a *apiServer) serve(c *socket) {
 		}
 		x.rng = a.storm.random(x.entry.id)
 		a.storm.count("API server: " + x.entry.way.name)
-		if strings.HasPrefix(x.entry.client, "innocent") {
-			a.innocent.Add(1)
-		}
 		if !x.entry.way.answer(x) {
 			return
 		}
@@ -249,6 +245,9 @@ func (a *apiServer) identify(method, target, who string) *entry {
 		a.storm.find("a request was made as somebody else", "as %q, not as %q: %v", who, e.who, e)
 	}
 	e.arrived.Add(1)
+	if strings.HasPrefix(e.client, "innocent") {
+		a.innocent.Add(1)
+	}
 	return e
 }
 
@@ -313,7 +312,9 @@ func (a *apiServer) answerOwn(method, target string) (code int, text string) {
 	return 404, `{"kind":"Status","apiVersion":"v1","status":"Failure","reason":"NotFound","code":404}`
 }
 
-// serveHTTP2 answers watches.
+// serveHTTP2 answers watches, and the requests that kuberelay sends over HTTP/2 when
+// its pool is slow or has been quiet. Those are checked like any other, but always
+// answered in order: the other ways are bytes of HTTP/1.1.
 func (a *apiServer) serveHTTP2(w http.ResponseWriter, r *http.Request) {
 	who := perceived(r.Header, r.TLS)
 	e := a.identify(r.Method, r.RequestURI, who)
@@ -323,11 +324,22 @@ func (a *apiServer) serveHTTP2(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.WriteString(w, text)
 		return
 	}
-	a.storm.count("API server: watch over HTTP/2")
 	w.Header().Set("Audit-Id", r.Header.Get("Audit-Id"))
 	w.Header().Set("Content-Type", "application/json")
+	rng := a.storm.random(e.id)
+	if e.way != watch {
+		a.storm.count("API server: other request over HTTP/2")
+		x := &exchange{message: &message{method: r.Method, header: r.Header, body: r.Body}, server: a, entry: e, who: who, rng: rng}
+		if !x.take() {
+			panic(http.ErrAbortHandler) // resets the stream
+		}
+		x.carryOut()
+		_, _ = w.Write(x.echo())
+		return
+	}
+	a.storm.count("API server: watch over HTTP/2")
 	flush := http.NewResponseController(w).Flush
-	writeEvents(e, a.storm.random(e.id), r.Context().Done(), func(event string) error {
+	writeEvents(e, rng, r.Context().Done(), func(event string) error {
 		if _, err := io.WriteString(w, event); err != nil {
 			return err
 		}

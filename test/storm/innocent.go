@@ -7,6 +7,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"net/http"
+	"os"
 	"strings"
 	"time"
 )
@@ -85,7 +86,8 @@ func (c *innocent) plan(who string, ways []*way) *entry {
 func (c *innocent) answered(e *entry, begin time.Time, resp *http.Response, text []byte, err error) bool {
 	c.storm.answers.Add(1)
 	switch {
-	case err != nil && resp != nil && !c.storm.weather.fair(begin):
+	case err != nil && resp != nil && !c.storm.weather.fair(begin) && !os.IsTimeout(err):
+		// Bad weather may cut an answer off, but never lasts as long as a client waits.
 		c.storm.count("innocent: answer cut off in bad weather")
 		return false
 	case err != nil:

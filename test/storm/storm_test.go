@@ -2,8 +2,12 @@ package main
 
 import (
 	"bufio"
+	"context"
+	"crypto/tls"
 	"io"
 	"math/rand/v2"
+	"net/http"
+	"net/http/httptest"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -34,6 +38,35 @@ func TestAShortStormFindsNothing(t *testing.T) {
 	t.Logf("%d innocent requests; what happened:\n%s", s.answers.Load(), counts)
 	if missing := counts.missing(o); len(missing) > len(ways)/2 {
 		t.Errorf("too little happened, nothing of: %s", strings.Join(missing, "; "))
+	}
+}
+
+// kuberelay sends other requests than watches over HTTP/2 only now and then, as when
+// its pool has been quiet, so a short storm may never show this.
+func TestAnAPIServerAnswersAndChecksAWriteOverHTTP2(t *testing.T) {
+	s := &storm{tally: newTally(), found: make(chan struct{}), ledger: ledger{entries: map[string]*entry{}}}
+	server := &apiServer{storm: s}
+	post := func(e *entry, body string) *httptest.ResponseRecorder {
+		left, leave := context.WithCancel(t.Context())
+		leave() // so that a watch ends
+		r := httptest.NewRequestWithContext(left, "POST", "/api/v1/namespaces/"+e.id+"/configmaps", strings.NewReader(body))
+		r.TLS = &tls.ConnectionState{}
+		r.Header.Set("Audit-Id", "audit")
+		e.who = perceived(r.Header, r.TLS)
+		w := httptest.NewRecorder()
+		server.serveHTTP2(w, r)
+		return w
+	}
+
+	e := s.ledger.add(&entry{method: "POST", way: inOrder, length: 100})
+	w := post(e, string(e.payload()))
+	(&innocent{storm: s}).judge(e, &http.Response{StatusCode: w.Code, Header: w.Header()}, w.Body.Bytes())
+	if len(s.findings) > 0 {
+		t.Fatalf("a write in order: %v", s.findings)
+	}
+	post(e, string(e.payload()))
+	if len(s.findings) != 1 || s.findings[0].kind != "a write was carried out twice" {
+		t.Errorf("the same write again: %v", s.findings)
 	}
 }
 

@@ -134,9 +134,15 @@ type echo struct {
 	Pad                    string
 }
 
+// echo returns the body of an answer.
+func (x *exchange) echo() []byte {
+	said, _ := json.Marshal(echo{x.entry.id, x.method, x.who, x.header.Get("Audit-Id"), x.entry.length, x.pad()})
+	return said
+}
+
 // compose makes an answer, with a length or chunked.
 func (x *exchange) compose(code int) (head, body string) {
-	said, _ := json.Marshal(echo{x.entry.id, x.method, x.who, x.header.Get("Audit-Id"), x.entry.length, x.pad()})
+	said := x.echo()
 	head = fmt.Sprintf("HTTP/1.1 %d %s\r\nContent-Type: application/json\r\nAudit-Id: %s\r\n", code, http.StatusText(code), x.header.Get("Audit-Id"))
 	if x.rng.IntN(3) > 0 {
 		return fmt.Sprintf("%sContent-Length: %d\r\n\r\n", head, len(said)), string(said)

@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"net"
+	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/auth"
+	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/internal/http/h1"
 )
@@ -113,7 +115,7 @@ func (v *prover) roleOf(m *member, all map[string]*member) role {
 // the connection is made, because until then another process could still take over the address.
 func (v *prover) provedDial(id string, p *proof, dial h1.DialFunc) h1.DialFunc {
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
-		// A connection may take seconds, so refuse at once what needs no waiting to be refused.
+		// Check before dialing too, because a dial may take seconds.
 		noWait, cancel := context.WithCancel(ctx)
 		cancel()
 		if err := v.awaitProof(noWait, id, p); err != nil && !errors.Is(err, noWait.Err()) {
@@ -159,7 +161,7 @@ func (v *prover) awaitProof(ctx context.Context, id string, p *proof) error {
 			return errors.New("not tried by name while another address has proved that it belongs to the cluster")
 		case m.unlisted:
 			return errors.New("has not proved that it belongs to the cluster, and the server's name no longer has it")
-		case r.discovered && !r.othersProved && !r.ownFails:
+		case r.discovered && !r.othersProved && !r.ownFails && v.ownInUse(all):
 			return errors.New("has not proved that it belongs to the cluster, and the kubeconfig's server needs no proof")
 		case r.othersProved && c.group.LastResort(id): // its probes time out, so the wait would be in vain
 			return errors.New("has not proved that it belongs to the cluster, and answers no probe in time")
@@ -174,6 +176,15 @@ func (v *prover) awaitProof(ctx context.Context, id string, p *proof) error {
 			return ctx.Err()
 		}
 	}
+}
+
+// ownInUse reports whether the kubeconfig's server has an address that is neither drained nor
+// another cluster's.
+func (v *prover) ownInUse(all map[string]*member) bool {
+	return slices.ContainsFunc(v.cluster.pool.Status(), func(s balancer.MemberStatus) bool {
+		m := all[s.ID]
+		return m != nil && m.own() && !s.Draining && !m.proof.isForeign()
+	})
 }
 
 // memberKey is the key of the *member in a probe's context.

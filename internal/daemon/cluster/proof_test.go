@@ -104,6 +104,39 @@ func TestAnAddressWithoutAProofGetsNoRequest(t *testing.T) {
 	}
 }
 
+func TestADiscoveredServerProvesItselfWhenTheKubeconfigsCannotServe(t *testing.T) {
+	for name, takeOut := range map[string]func(*cluster, *fakeapi.Server){
+		"it is drained": func(c *cluster, s *fakeapi.Server) { c.SetDrained([]string{s.Addr}) },
+		"it belongs to another cluster": func(c *cluster, s *fakeapi.Server) {
+			s.Handle(kubeSystem, namespaceWith("other"))
+			c.member(s.Addr).proof.lose()
+			c.await("it is MISCONFIGURED", func() bool {
+				c.ProbeNow(s.Addr)
+				status, _ := c.group.Status(s.Addr)
+				return isForbidden(status)
+			})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			all := servers(t, 2)
+			all[0].SetEndpoints(all[0].Addr, all[1].Addr)
+			c := run(t, all[:1], seldom, discovering)
+			for _, s := range all {
+				c.awaitState(s.Addr, "READY")
+			}
+			c.await("the discovered server has a proof", c.member(all[1].Addr).proof.isHeld)
+			takeOut(c, all[0])
+			for _, s := range all {
+				c.member(s.Addr).proof.lose() // as after a rest
+			}
+			if err := c.write(all[1].Addr); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+}
+
 func TestAnAddressOfANameAndARouteThroughAPeerNeedAProof(t *testing.T) {
 	t.Run("DNS", func(t *testing.T) {
 		t.Parallel()

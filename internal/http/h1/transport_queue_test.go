@@ -180,13 +180,14 @@ func TestTheFirstRequestUsesTheConnectionOfConnect(t *testing.T) {
 type spare struct {
 	preferred bool
 	silent    bool // it answers no ping
+	closed    bool
 	err       error
 }
 
 func (s spare) Preferred(int) bool   { return s.preferred }
 func (s spare) Heard(time.Time) bool { return !s.silent }
 func (spare) Keep()                  {}
-func (spare) Ready(int) bool         { return true }
+func (s spare) Ready(int) bool       { return !s.closed }
 
 func (s spare) Do(context.Context, *h1.Request) (*http.Response, error) {
 	if s.err != nil {
@@ -221,6 +222,41 @@ func TestWhenTheSpareConnectionIsUsed(t *testing.T) {
 				r.Method, r.Target, r.Host = "POST", "/", "api"
 				if got := burst(t, tr, 1, r); got[test.code] != 1 || time.Since(began) > test.within {
 					t.Errorf("statuses %v after %v, want %d within %v", got, time.Since(began), test.code, test.within)
+				}
+			})
+		})
+	}
+}
+
+func TestAWriteAvoidsAQuietConnection(t *testing.T) {
+	for name, test := range map[string]struct {
+		method string
+		quiet  time.Duration
+		spare  spare
+		silent bool
+		code   int // the spare answers 200, the pool 204
+		dials  int64
+	}{
+		"it takes the spare":                  {"POST", 5 * time.Second, spare{}, false, 200, 1},
+		"not after four seconds":              {"POST", 4 * time.Second, spare{}, false, 204, 1},
+		"a read does not":                     {"GET", 5 * time.Second, spare{}, false, 204, 1},
+		"without a spare, it uses the pool":   {"POST", 5 * time.Second, spare{closed: true}, false, 204, 1},
+		"but dials if the upstream is silent": {"POST", 5 * time.Second, spare{closed: true}, true, 204, 2},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				b, evidence := &balancer{limit: 2}, new(atomic.Pointer[silence.Evidence])
+				evidence.Store(&silence.Evidence{Direct: true})
+				tr := h1.New(h1.Options{Address: "api:80", Dial: b.dial, Evidence: func() silence.Evidence { return *evidence.Load() }, Spare: test.spare})
+				defer tr.Close()
+				burst(t, tr, 1, *get("/"))
+				<-time.After(test.quiet)
+				if test.silent {
+					evidence.Store(&silence.Evidence{Direct: true, SilentSince: time.Now()})
+				}
+				got := burst(t, tr, 1, h1.Request{Method: test.method, Target: "/", Host: "api", Shareable: true})
+				if got[test.code] != 1 || b.dials.Load() != test.dials {
+					t.Errorf("statuses %v after %d dials, want %d after %d", got, b.dials.Load(), test.code, test.dials)
 				}
 			})
 		})

@@ -35,9 +35,9 @@ func (x *exchange) mayUseSpare(r *Request) bool {
 }
 
 // prefersSpare reports whether a request takes the spare although the pool has a connection. A write
-// does if that connection has been quiet for longer than the spare ever is: a load balancer may be
-// about to close it, and the write could not be repeated. Without a spare, such connections are
-// closed if the upstream is silent, because the write may then wait for long.
+// does if that connection has been quiet for as long as the time between the spare's pings: a load
+// balancer may be about to close it, and the write could not be repeated. If the spare is not ready
+// and the upstream is silent, prefersSpare closes the quiet connections, so that the write dials anew.
 func (t *Transport) prefersSpare(r *Request) bool {
 	if preferred := t.o.Spare.Preferred(len(r.Payload)); preferred || r.Method == http.MethodGet || r.Method == http.MethodHead {
 		return preferred

@@ -49,6 +49,7 @@ type attempt struct {
 	code     int           // guarded by ledger.mu; of the answer, 0: there is none yet
 	answered time.Duration // guarded by ledger.mu; when that was sent
 	hedge    bool
+	retry    bool
 	watch    bool
 	sent     time.Duration // on the last part of its way
 	over     time.Duration // guarded by ledger.mu; when the API server was done with it
@@ -135,10 +136,13 @@ func (l *ledger) arrived(s *apiServer, r *http.Request, id string) *attempt {
 	if at := [2]int{a.relay, s.n}; sent > l.sent[at] {
 		l.latest[at], l.sent[at] = id, sent
 	}
-	refused, hedged, waiting, waitingHere := 0, false, false, false
+	refused, retried, hedged, waiting, waitingHere := 0, 0, false, false, false
 	for _, before := range l.requests[id] {
 		if before.refusedBefore(sent) {
 			refused++
+		}
+		if before.retry {
+			retried++
 		}
 		hedged = hedged || before.hedge
 		if before.code == 0 && !before.from.clientGone() {
@@ -155,7 +159,10 @@ func (l *ledger) arrived(s *apiServer, r *http.Request, id string) *attempt {
 		a.hedge = true
 		count.hedges = append(count.hedges, sent)
 	case refused > 0 && !hedged:
-		count.retries = append(count.retries, sent)
+		// Each 503 costs one retry. If that retry leaves a silent server for another, the move is free.
+		if a.retry = retried < refused; a.retry {
+			count.retries = append(count.retries, sent)
+		}
 		if refused >= l.Attempts {
 			l.finding("too many attempts", "%s came to server %d after %d answers of 503, and retry.maxAttempts is %d", id, s.n, refused, l.Attempts)
 		}

@@ -112,6 +112,9 @@ func (r *relay) start() {
 		Dial: r.net.dialFrom(r.process), Listen: r.net.gossipFrom(r.process),
 		Random: func() float64 { return r.draw(r.name()) },
 	}
+	if r.Single { // kuberelay proxy remembers the cluster's UID there; a host does so beside its state file
+		o.CacheDirectory = r.path(r.name() + "-cache")
+	}
 	if r.hasProxies() && r.owner == "" {
 		o.Inherited["service"] = append(o.Inherited["service"], r.listen(r.ip(), servicePort))
 	}

@@ -74,7 +74,7 @@ func TestTroubleWithAServer(t *testing.T) {
 	}{
 		"its process has ended":                         {trouble: func(_ *testing.T, s *fakeapi.Server) { s.Down() }, check: "tcp", verdict: Failed, text: "connection refused", do: "nothing listens there"},
 		"no other server is named":                      {trouble: func(_ *testing.T, s *fakeapi.Server) { s.Down() }, check: "servers", verdict: Warning, text: "discovered through this one", do: "name another one: --servers=URL"},
-		"it is frozen":                                  {trouble: func(_ *testing.T, s *fakeapi.Server) { s.SetFault(fakeapi.HangHandshake) }, check: "readyz", verdict: Failed, text: "no answer", do: "frozen or overloaded", within: 2 * time.Second},
+		"it is frozen":                                  {trouble: func(_ *testing.T, s *fakeapi.Server) { s.SetFault(fakeapi.HangHandshake) }, check: "readyz", verdict: Failed, text: "no answer", do: "frozen or overloaded, or something in between drops large packets (MTU). If the network is only slow, raise --timeout", within: 2 * time.Second},
 		"its certificate is of another authority":       {trouble: certificate(fakeapi.OtherCA), check: "tls", verdict: Failed, text: "cannot be verified", do: "is it a server of this cluster?"},
 		"its certificate is for another name":           {trouble: certificate(fakeapi.WrongName), check: "tls", verdict: Failed, text: "is for another name", do: "use one of its names ("},
 		"its certificate has expired":                   {trouble: certificate(fakeapi.Expired), check: "tls", verdict: Failed, text: "is not valid now", do: "renew it"},

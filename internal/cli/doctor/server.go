@@ -201,7 +201,7 @@ func (d *doctor) refusal(f *findings, target *server, err error) {
 	}
 	do := "see the API server's own log"
 	if timedOut(err) {
-		do = "it accepts connections but does not answer: it may be frozen or overloaded, or something in between drops large packets (MTU)"
+		do = "it accepts connections but does not answer: it may be frozen or overloaded, or something in between drops large packets (MTU). If the network is only slow, raise --timeout"
 	}
 	f.fail("readyz", do, "no answer: %v", err)
 }

@@ -469,9 +469,15 @@ func TestAStartingHostKnowsItsPeersRevocationsOrSaysThatItDoesNot(t *testing.T) 
 	b := s.plan("b", 1)
 	b.Relay = s.run(b.config, b.Servers, "")
 	b.URL, b.Client = "https://"+b.id, a.Client
+	// Until b has its cluster's UID, it fails the probe for that reason and names no other.
+	var got testdaemon.Reply
+	b.Await("identified", func() bool {
+		got = b.ask("/readyz", "Accept", protocol.Accept)
+		return got.Code != http.StatusServiceUnavailable || !strings.Contains(got.Body, string(protocol.Unidentified))
+	})
 	// A machine that is busy enough may keep the hosts apart for longer than b waits.
-	if got := b.ask("/readyz", "Accept", protocol.Accept); got.Code != http.StatusUnauthorized && !strings.Contains(got.Body, string(protocol.Starting)) {
-		t.Errorf("its first answer: %d %s", got.Code, got.Body)
+	if got.Code != http.StatusUnauthorized && !strings.Contains(got.Body, string(protocol.Starting)) {
+		t.Errorf("its first answer with a UID: %d %s", got.Code, got.Body)
 	}
 
 	alone := s.plan("alone", 1)

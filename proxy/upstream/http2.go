@@ -20,22 +20,18 @@ import (
 // Watch sends the request of a watch, a GET without a body. Where the server speaks
 // HTTP/2, the response's body is an [*h2client.Body].
 func (c *Connections) Watch(ctx context.Context, r *h1.Request) (*http.Response, error) {
-	return c.stream(ctx, r, false)
+	if c.http2.offered() {
+		if resp, err := c.http2.Do(ctx, r); !errors.Is(err, errNoHTTP2) {
+			return resp, err
+		}
+	}
+	return c.http1.Do(ctx, r)
 }
 
 // Follow is Watch for a followed log. Over HTTP/2 it gets pings, so that a load balancer leaves a
 // quiet log open.
 func (c *Connections) Follow(ctx context.Context, r *h1.Request) (*http.Response, error) {
-	return c.stream(ctx, r, true)
-}
-
-func (c *Connections) stream(ctx context.Context, r *h1.Request, bulk bool) (*http.Response, error) {
-	if c.http2.offered() {
-		if resp, err := c.http2.send(ctx, r, bulk); !errors.Is(err, errNoHTTP2) {
-			return resp, err
-		}
-	}
-	return c.http1.Do(ctx, r)
+	return c.Watch(ctx, r)
 }
 
 // multiplexed are the HTTP/2 connections of one [Connections]. They carry watches and followed logs.
@@ -85,12 +81,8 @@ func (m *multiplexed) Keep() {
 
 // Do implements [h1.Spare].
 func (m *multiplexed) Do(ctx context.Context, r *h1.Request) (*http.Response, error) {
-	return m.send(ctx, r, true)
-}
-
-func (m *multiplexed) send(ctx context.Context, r *h1.Request, bulk bool) (*http.Response, error) {
 	resp, err := m.Transport.Do(ctx, &h2client.Request{
-		Method: r.Method, Target: r.Target, Host: r.Host, Header: r.Header, Payload: r.Payload, Bulk: bulk,
+		Method: r.Method, Target: r.Target, Host: r.Host, Header: r.Header, Payload: r.Payload, Client: r.Client,
 		HeaderTimeout: r.HeaderTimeout, Interim: r.Interim,
 	})
 	switch {

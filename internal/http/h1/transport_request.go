@@ -52,6 +52,8 @@ type Request struct {
 	// Shareable says that the request may share a connection with those of other clients, which
 	// allows Options.Spare to take it.
 	Shareable bool
+	// Client names whom the response is for, so that Options.Spare can share out its memory.
+	Client string
 	// Fresh asks for a new connection: after an IdleRace, for instance.
 	Fresh bool
 	// Close closes the connection after the response, and says so upstream.

@@ -25,8 +25,7 @@ type Body struct {
 	trailer     http.Header    // goes to resp when the body is read
 	unread      queue
 	left        int64 // bytes to come; below 0: not known
-	window      int   // bytes that the server may send
-	buffer      int   // bytes that may wait for the reader
+	window      window
 	err         error // what follows unread; nil: the stream is open
 	changed     sync.Cond
 	onReady     func()
@@ -42,7 +41,7 @@ func (b *Body) Read(p []byte) (int, error) {
 	}
 	if b.unread.size > 0 {
 		n := b.unread.read(p)
-		b.updateWindow()
+		b.consumed()
 		return n, nil
 	}
 	if b.err == io.EOF {
@@ -97,6 +96,7 @@ func (b *Body) Close() error {
 	defer b.c.unlock()
 	b.reset(http2.ErrCodeCancel, http.ErrBodyReadAfterClose)
 	b.unread, b.err = queue{}, http.ErrBodyReadAfterClose
+	b.shrink()
 	return nil
 }
 
@@ -120,14 +120,6 @@ func (b *Body) notify() {
 	}
 }
 
-// updateWindow lets the server send more, once a quarter of the window is free.
-func (b *Body) updateWindow() {
-	if free := b.buffer - b.unread.size - b.window; free >= b.buffer/4 && b.err == nil {
-		_ = b.c.framer.WriteWindowUpdate(b.id, uint32(free))
-		b.window += free
-	}
-}
-
 // reset ends the stream on both sides, unless it has ended.
 func (b *Body) reset(code http2.ErrCode, cause error) {
 	if b.err == nil {
@@ -140,6 +132,7 @@ func (b *Body) reset(code http2.ErrCode, cause error) {
 func (b *Body) end(cause error) {
 	c := b.c
 	b.err = cause
+	b.shrink()
 	b.notify()
 	delete(c.streams, b.id)
 	c.lastUsed = time.Now()

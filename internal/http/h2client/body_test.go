@@ -89,7 +89,7 @@ func TestAStreamThatNobodyReadsStopsOnlyItself(t *testing.T) {
 
 func TestLongBodiesFromNetHTTP(t *testing.T) {
 	s := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		_, _ = io.WriteString(w, strings.Repeat(r.URL.Path, streamWindow))
+		_, _ = io.WriteString(w, strings.Repeat(r.URL.Path, largeWindow))
 	}))
 	s.Config.Protocols, s.Config.HTTP2 = new(http.Protocols), &http.HTTP2Config{MaxConcurrentStreams: 4}
 	s.Config.Protocols.SetUnencryptedHTTP2(true)
@@ -109,7 +109,7 @@ func TestLongBodiesFromNetHTTP(t *testing.T) {
 				return
 			}
 			defer resp.Body.Close()
-			if text, err := io.ReadAll(resp.Body); err != nil || string(text) != strings.Repeat(path, streamWindow) {
+			if text, err := io.ReadAll(resp.Body); err != nil || string(text) != strings.Repeat(path, largeWindow) {
 				t.Errorf("%s: %d bytes, %v", path, len(text), err)
 			}
 		})

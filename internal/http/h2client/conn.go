@@ -18,11 +18,6 @@ import (
 )
 
 const (
-	// streamWindow is how many bytes of a stream wait here for their reader. The
-	// server keeps the rest.
-	streamWindow = 256 << 10
-	// bulkWindow is the same for a [Request.Bulk]. It allows 10 MB a second at a distance of 100 ms.
-	bulkWindow = 1 << 20
 	// connWindow is given back as bytes arrive, not as they are read: it never stops
 	// a stream.
 	connWindow = 1 << 30

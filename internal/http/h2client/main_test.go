@@ -156,7 +156,7 @@ func (p *server) note(frame http2.Frame) {
 	case *http2.PingFrame:
 		p.frames = append(p.frames, fmt.Sprint("PING ack=", f.IsAck()))
 	case *http2.WindowUpdateFrame:
-		if f.Increment != connWindow {
+		if f.Increment != connWindow && f.Increment != largeWindow-streamWindow { // as a connection and a stream begin
 			p.frames = append(p.frames, fmt.Sprint("WINDOW ", f.StreamID, f.Increment))
 		}
 	}

@@ -30,8 +30,8 @@ type Request struct {
 	Header http.Header
 	// Payload is the body, of at most 16 KiB.
 	Payload []byte
-	// Bulk says that the response may be large, and is worth more memory than a watch.
-	Bulk bool
+	// Client names whom the response is for. One client gets only a part of the memory for responses.
+	Client string
 	// HeaderTimeout, if positive, limits the wait for the response's header. The error is then
 	// [os.ErrDeadlineExceeded].
 	HeaderTimeout time.Duration
@@ -125,7 +125,7 @@ func (c *conn) send(r *Request) (*Body, error) {
 	for _, f := range fields {
 		_ = c.encoder.WriteField(f)
 	}
-	b := &Body{c: c, id: c.nextID, window: streamWindow, buffer: streamWindow, head: r.Method == http.MethodHead}
+	b := &Body{c: c, id: c.nextID, window: window{client: r.Client, credit: streamWindow}, head: r.Method == http.MethodHead}
 	b.changed.L = &c.mu
 	c.streams[b.id] = b
 	c.nextID += 2
@@ -139,10 +139,8 @@ func (c *conn) send(r *Request) (*Body, error) {
 		c.sendWindow -= len(r.Payload)
 		_ = c.framer.WriteData(b.id, true, r.Payload)
 	}
-	if r.Bulk {
-		b.buffer = bulkWindow
-		b.updateWindow()
-	}
+	b.grow(forNewStreams)
+	b.updateWindow()
 	return b, nil
 }
 

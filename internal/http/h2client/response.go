@@ -1,6 +1,7 @@
 package h2client
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -83,6 +84,8 @@ func (b *Body) receive(frame http2.Frame) {
 		}
 	}
 	switch {
+	case errors.Is(err, errUnread):
+		b.reset(http2.ErrCodeCancel, err)
 	case err != nil:
 		b.reset(http2.ErrCodeProtocol, err)
 	case last && (b.resp == nil || b.left > 0):
@@ -97,14 +100,14 @@ func (b *Body) data(f *http2.DataFrame) error {
 	switch {
 	case b.resp == nil:
 		return violation("data before the response's header")
-	case int(f.Length) > b.window:
-		return violation("more data than the stream's window allows")
 	case b.left >= 0 && int64(len(p)) > b.left:
 		return violation("more data than Content-Length says")
 	case b.left >= 0:
 		b.left -= int64(len(p))
 	}
-	b.window -= int(f.Length)
+	if err := b.arrive(int(f.Length)); err != nil {
+		return err
+	}
 	b.unread.write(p)
 	b.updateWindow() // nobody reads padding
 	if len(p) > 0 {

@@ -73,7 +73,7 @@ func TestFaultsOfAStreamLeaveTheOthers(t *testing.T) {
 		"a short body":             {answer("a", "200", "content-length", "2"), "unexpected EOF"},
 		"a long body":              {answer("abc", "200", "content-length", "2"), "more data"},
 		"a body with 204":          {answer("a", "204"), "more data"},
-		"the window is ignored":    {answer(strings.Repeat("a", streamWindow+1), "200"), "window"},
+		"the window is ignored":    {answer(strings.Repeat("a", largeWindow+1), "200"), "window"},
 		"a header that inflates":   {answer("", "200", slices.Repeat([]string{"a", strings.Repeat("a", 4000)}, 300)...), "too long"},
 		"endless hints":            {headers(300, "103"), "too long"},
 		"two headers":              {headers(2, "200"), "not a trailer"},

@@ -24,7 +24,7 @@ func TestShortRequestsAtGosServer(t *testing.T) {
 			http.NewResponseController(w).Flush()
 			panic(http.ErrAbortHandler)
 		case "/large":
-			w.Write(make([]byte, 3*bulkWindow))
+			w.Write(make([]byte, 3*largeWindow))
 		default:
 			w.Header().Set("Content-Length", r.URL.Query().Get("length"))
 			io.Copy(w, r.Body)
@@ -50,7 +50,7 @@ func TestShortRequestsAtGosServer(t *testing.T) {
 	}{
 		"a body":           {Request{Method: "PUT", Target: "/?length=16384", Payload: []byte(strings.Repeat("x", frameSize))}, frameSize},
 		"a HEAD":           {Request{Method: "HEAD", Target: "/?length=100"}, 0},
-		"a large response": {Request{Target: "/large", Bulk: true}, 3 * bulkWindow},
+		"a large response": {Request{Target: "/large"}, 3 * largeWindow},
 	} {
 		test.request.Host = "api"
 		resp, err := tr.Do(t.Context(), &test.request)

@@ -10,8 +10,8 @@ import (
 // AttemptHeader has the [Attempt] of a request to a host. It does not go on to the API server.
 const AttemptHeader = "Kuberelay-Attempt"
 
-// Attempt is what a client that fails over between hosts says about a request. It can only make
-// the host do less. The zero value is that of any other client.
+// Attempt is what a client that fails over between hosts says about a request. It gives the
+// client no further attempts or rights. The zero value is that of any other client.
 type Attempt struct {
 	// FailsOver is true of all such clients.
 	FailsOver bool

@@ -20,7 +20,8 @@
 // # Rules
 //
 // Identical watches may differ in their resource version, timeout and bookmarks, in trace headers,
-// and in User-Agent, Audit-ID, X-Forwarded-For, Kuberelay-Via, Kubectl-Command and Kubectl-Session.
+// and in User-Agent, Accept-Encoding, Audit-ID, X-Forwarded-For, Kuberelay-Via, Kubectl-Command and
+// Kubectl-Session.
 //
 //   - The second watch of a topic starts the feed, and the first watch joins it.
 //   - A feed keeps the events of the last 75 s, up to 4 MiB. A new watch joins it if it is behind

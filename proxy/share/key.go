@@ -18,9 +18,9 @@ import (
 const auditID = "Audit-Id"
 
 // perClientFields are the header fields that describe a client's request but affect neither its
-// identity nor the response. Identical watches may differ only in these fields and in User-Agent,
+// identity nor the events. Identical watches may differ only in these fields and in User-Agent,
 // because an unknown field may be part of an identity.
-var perClientFields = []string{auditID, "X-Forwarded-For", "Traceparent", "Tracestate", "Baggage", "Kubectl-Command", "Kubectl-Session", "Kuberelay-Attempt", "Kuberelay-Via"}
+var perClientFields = []string{auditID, "Accept-Encoding", "X-Forwarded-For", "Traceparent", "Tracestate", "Baggage", "Kubectl-Command", "Kubectl-Session", "Kuberelay-Attempt", "Kuberelay-Via"}
 
 // perClientParameters say where a watch begins and when it ends. client-go repeats
 // timeoutSeconds in timeout, which API servers ignore for a watch.

@@ -77,7 +77,7 @@ func (x *exchange) prepare(u *upstream.Upstream) {
 		header[answer.AuditIDHeader] = []string{x.AuditID}
 		x.Cluster.Mark.Add(header, x.HTTP.Header)
 		if x.Resumable {
-			delete(header, "Accept-Encoding") // kuberelay parses the frames, which may come from several API servers
+			limitEncoding(header, out.query)
 		}
 		out.scheme, out.request.Header = u.URL.Scheme, header
 	}

@@ -56,7 +56,7 @@ func (s *sharedWatch) open(ctx context.Context, x *exchange, to *upstream.Connec
 	if s.seat == nil {
 		return to.Watch(ctx, &x.out.request)
 	}
-	resp, s.joined, err = s.seat.Open(ctx, &x.out.request, to)
+	resp, s.joined, err = s.seat.Open(ctx, &x.out.request, decompressing{to})
 	if s.joined && x.Result.Code == 0 {
 		x.Writer.Header().Set(answer.AuditIDHeader, x.AuditID) // as the API server would
 	}

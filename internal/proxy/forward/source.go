@@ -46,13 +46,21 @@ func NewSource(r *Request) Source { return Source{x: exchange{Request: r, tries:
 // to reject. watch is nil unless the request may share a watch with identical ones.
 func (s *Source) Open(query string, watch *stream.Watch) *Failure {
 	s.x.shared.watch = watch
-	return s.x.begin(query)
+	return s.decompressed(s.x.begin(query))
 }
 
 // Reopen sends the request again with another query. Upstreams in avoid are chosen last.
 func (s *Source) Reopen(query string, avoid ...string) *Failure {
 	s.x.out.query = "?" + query
-	return s.x.reach(time.Now(), avoid...)
+	return s.decompressed(s.x.reach(time.Now(), avoid...))
+}
+
+// decompressed makes the response to a resumable stream plain, unless f says that there is none.
+func (s *Source) decompressed(f *Failure) *Failure {
+	if f == nil && s.x.Resumable {
+		decompress(s.x.at.resp)
+	}
+	return f
 }
 
 // Repeat sends the client's original query, after an API server has refused the parameters that

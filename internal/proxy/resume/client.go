@@ -24,6 +24,7 @@ type client struct {
 	control  *flight.Stream // lets the registry end the stream between two frames
 	framing  stream.Framing // the format of a watch's events, for an ERROR event of kuberelay's own
 	slow     bool           // the last write took longer than slowClient
+	gzip     bool           // each write is compressed
 }
 
 // register lets the registry end or move the stream during the current attempt of source. between is
@@ -65,6 +66,9 @@ func (c *client) renew() bool {
 func (c *client) send(p []byte) error {
 	if len(p) == 0 {
 		return nil
+	}
+	if c.gzip {
+		p = compress(p)
 	}
 	began := time.Now()
 	if err := c.Write(p); err != nil {

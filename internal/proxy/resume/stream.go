@@ -155,6 +155,11 @@ func (s *Stream) open() state {
 	if follower != nil && canContinue(follower, resp) {
 		s.reader.follower = follower
 	}
+	// Some clients cannot read several gzip members. A kuberelay that names its stream can.
+	if s.reader.follower != nil && resp.Uncompressed && s.client.Asked.Stream.ID != 0 && s.client.HTTP.Header.Get("Accept-Encoding") == "gzip" {
+		s.client.gzip = true
+		s.client.Writer.Header().Set("Content-Encoding", "gzip")
+	}
 	if log := s.reader.log(); log != nil {
 		log.began = dateOf(resp)
 	}

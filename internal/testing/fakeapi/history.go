@@ -1,12 +1,15 @@
 package fakeapi
 
 import (
+	"bytes"
+	"compress/gzip"
 	"encoding/json"
 	"fmt"
 	"net/http"
 	"net/url"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -205,6 +208,10 @@ func (p *Replica) watch(w http.ResponseWriter, r *http.Request, query url.Values
 	h := p.h
 	ended := p.move(1)
 	defer p.move(-1)
+	compressed := query.Get("sendInitialEvents") == "true" && strings.Contains(r.Header.Get("Accept-Encoding"), "gzip") // as from Kubernetes 1.37
+	if compressed {
+		w.Header().Set("Content-Encoding", "gzip")
+	}
 	w.WriteHeader(http.StatusOK)
 	flush(w)
 
@@ -238,6 +245,9 @@ func (p *Replica) watch(w http.ResponseWriter, r *http.Request, query url.Values
 		for _, e := range events {
 			frames = append(frames, h.frame(e, first)...)
 		}
+		if compressed && len(frames) > 0 {
+			frames = Gzip(frames)
+		}
 		if _, err := w.Write(frames); err != nil {
 			return
 		}
@@ -256,6 +266,15 @@ func (p *Replica) watch(w http.ResponseWriter, r *http.Request, query url.Values
 			return
 		}
 	}
+}
+
+// Gzip returns one gzip member, which is what an API server sends for each flush of a compressed watch.
+func Gzip(p []byte) []byte {
+	var member bytes.Buffer
+	w := gzip.NewWriter(&member)
+	_, _ = w.Write(p) // a buffer does not fail
+	_ = w.Close()
+	return member.Bytes()
 }
 
 // state returns the pods at a version, the youngest first; h is locked.

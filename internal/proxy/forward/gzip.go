@@ -1,0 +1,195 @@
+package forward
+
+import (
+	"bufio"
+	"compress/gzip"
+	"context"
+	"io"
+	"iter"
+	"net/http"
+	"strings"
+	"sync"
+
+	"golang.org/x/net/http/httpguts"
+
+	"github.com/kuberelay/kuberelay/internal/http/h1"
+	"github.com/kuberelay/kuberelay/proxy/share"
+)
+
+// limitEncoding lets the response to a resumable stream have only an encoding that kuberelay can
+// parse. That is gzip for an informer's first state, if the client accepts it.
+//
+// Source: k8s.io/apiserver, pkg/endpoints/handlers/watch.go (WatchListCompression).
+func limitEncoding(header http.Header, query string) {
+	if strings.Contains(query, "sendInitialEvents=") && httpguts.HeaderValuesContainsToken(header["Accept-Encoding"], "gzip") {
+		header["Accept-Encoding"] = []string{"gzip"}
+	} else {
+		delete(header, "Accept-Encoding")
+	}
+}
+
+// decompressing is a transport whose watches are not compressed, since a shared watch counts the
+// bytes of events.
+type decompressing struct{ share.Transport }
+
+func (d decompressing) Watch(ctx context.Context, r *h1.Request) (*http.Response, error) {
+	resp, err := d.Transport.Watch(ctx, r)
+	if err == nil {
+		decompress(resp)
+	}
+	return resp, err
+}
+
+// decompress turns a compressed 200 into a plain one, and sets its field Uncompressed.
+func decompress(resp *http.Response) {
+	if resp.StatusCode != http.StatusOK || firstValue(resp.Header, "Content-Encoding") != "gzip" {
+		return
+	}
+	delete(resp.Header, "Content-Encoding")
+	delete(resp.Header, "Content-Length")
+	body := &gzipBody{from: resp.Body}
+	resp.Body, resp.ContentLength, resp.Uncompressed = body, -1, true
+	if from, ok := body.from.(notifier); ok {
+		resp.Body = notifyingGzipBody{body, from}
+	}
+}
+
+// gzipBody decompresses a series of gzip members; an API server sends one for each flush. Between
+// members it has no decompressor. Close may be called during Read, and must be called.
+//
+// Package gzip cannot be asked whether it has output without waiting for input. So it runs as a
+// coroutine, which Ready can suspend where the input ends.
+type gzipBody struct {
+	from io.ReadCloser
+
+	mu      sync.Mutex            // guards the rest; Close ends a read of from before it takes mu
+	next    func() ([]byte, bool) // continues the coroutine; nil between members
+	stop    func()
+	mayWait bool   // the coroutine may wait for input
+	unread  []byte // in the coroutine's buffer
+	err     error  // what follows unread
+}
+
+// decompressor has about 55 KiB, whatever the ratio of compression.
+type decompressor struct {
+	gzip.Reader
+	in  bufio.Reader
+	out [smallCopy]byte
+}
+
+var decompressors = sync.Pool{New: func() any { return new(decompressor) }}
+
+func (b *gzipBody) Read(p []byte) (int, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.advance(true); len(b.unread) == 0 {
+		return 0, b.err
+	}
+	n := copy(p, b.unread)
+	b.unread = b.unread[n:]
+	return n, nil
+}
+
+// Ready reports whether Read would return without waiting.
+func (b *gzipBody) Ready() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.advance(false)
+}
+
+func (b *gzipBody) Close() error {
+	err := b.from.Close()
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.next != nil {
+		b.stop()
+	}
+	b.next, b.stop, b.unread, b.err = nil, nil, nil, http.ErrBodyReadAfterClose
+	return err
+}
+
+// advance reports whether there are bytes or an error for the reader. mu is held.
+func (b *gzipBody) advance(wait bool) bool {
+	b.mayWait = wait
+	for len(b.unread) == 0 && b.err == nil {
+		if b.next == nil {
+			if !wait && !Ready(b.from) {
+				return false
+			}
+			first := make([]byte, 1) // the wait for the next member needs no more
+			if _, b.err = io.ReadFull(b.from, first); b.err != nil {
+				break
+			}
+			b.next, b.stop = iter.Pull(func(yield func([]byte) bool) { b.err = b.members(&gzipInput{b, first, yield}) })
+		}
+		var running bool
+		if b.unread, running = b.next(); !running {
+			b.next, b.stop = nil, nil
+		} else if len(b.unread) == 0 {
+			return false
+		}
+	}
+	return true
+}
+
+// members is the coroutine. It yields the output of members until one ends with the input that was read.
+func (b *gzipBody) members(in *gzipInput) error {
+	d, _ := decompressors.Get().(*decompressor)
+	defer decompressors.Put(d)
+	defer d.in.Reset(nil)
+	for d.in.Reset(in); ; {
+		err := d.Reset(&d.in)
+		d.Multistream(false) // or the end of a member would wait for the next one
+		for err == nil {
+			var n int
+			if n, err = d.Read(d.out[:]); n > 0 && !in.yield(d.out[:n]) {
+				return nil
+			}
+		}
+		if err != io.EOF {
+			return err
+		}
+		if d.in.Buffered() == 0 {
+			return nil
+		}
+	}
+}
+
+// gzipInput is the coroutine's input. Where it may not wait, it yields no output.
+type gzipInput struct {
+	body  *gzipBody
+	first []byte // comes before the rest of the body
+	yield func([]byte) bool
+}
+
+func (in *gzipInput) Read(p []byte) (int, error) {
+	if n := copy(p, in.first); n > 0 {
+		in.first = nil
+		return n, nil
+	}
+	for !in.body.mayWait && !Ready(in.body.from) {
+		if !in.yield(nil) {
+			return 0, http.ErrBodyReadAfterClose
+		}
+	}
+	return in.body.from.Read(p)
+}
+
+// notifier is a body that can signal when it is readable.
+type notifier interface{ OnReady(f func()) }
+
+// notifyingGzipBody is the gzipBody of a stream that can be parked.
+type notifyingGzipBody struct {
+	*gzipBody
+	source notifier
+}
+
+// OnReady calls f once, as soon as there is output or more input. That input may give no output, so
+// the caller has to ask Ready again.
+func (b notifyingGzipBody) OnReady(f func()) {
+	if b.Ready() {
+		f()
+	} else {
+		b.source.OnReady(f)
+	}
+}

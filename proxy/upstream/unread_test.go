@@ -26,7 +26,7 @@ func TestAWatchThatNobodyReadsIsBounded(t *testing.T) {
 		control, event, n := http.NewResponseController(w), make([]byte, 4<<10), 0
 		for {
 			patience := time.Minute
-			if n >= 4<<20 { // from here on, a write may block for good
+			if n >= 6<<20 { // from here on, a write may block for good
 				patience = time.Second
 			}
 			err := control.SetWriteDeadline(time.Now().Add(patience))
@@ -62,7 +62,7 @@ func TestAWatchThatNobodyReadsIsBounded(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer response.Body.Close()
-	if n := <-sent; n < 4<<20 || n > 4<<20+44<<10 {
-		t.Errorf("%d bytes were sent, want client-go's window of 4 MiB", n)
+	if n := <-sent; n < 6<<20 || n > 6<<20+44<<10 {
+		t.Errorf("%d bytes were sent, want a window of 6 MiB", n)
 	}
 }

@@ -16,8 +16,9 @@ import (
 // really wait beyond streamWindow, and ends if the budget has no room for them.
 const (
 	streamWindow = 256 << 10
-	// largeWindow is the window of client-go. Source: golang.org/x/net/http2, transportDefaultStreamFlow.
-	largeWindow = 4 << 20
+	// largeWindow is the 4 MiB of client-go, and half as much again for the time stamps that kuberelay
+	// has added to a followed log. Source: golang.org/x/net/http2, transportDefaultStreamFlow.
+	largeWindow = 6 << 20
 	// windowStep is the least that is worth a WINDOW_UPDATE.
 	windowStep = 64 << 10
 

@@ -74,13 +74,13 @@ func (p sender) spend(client string, n int) {
 	p.t.Cleanup(func() { processBudget.add(client, -n, wholeBudget) })
 }
 
-func TestAStreamThatIsReadGetsFourMiBInEachRoundTrip(t *testing.T) {
+func TestAStreamThatIsReadGetsSixMiBInEachRoundTrip(t *testing.T) {
 	play(t, func(t *testing.T, s *scene) {
 		p := s.sending()
 		b := p.open("ann")
 		for trip := range 5 {
 			n := p.fill(b)
-			if n < 4<<20-windowStep {
+			if n < 6<<20-windowStep {
 				t.Fatalf("round trip %d carries %d bytes", trip, n)
 			}
 			p.take(b, n)

@@ -76,6 +76,8 @@ func (e environment) start(ctx context.Context, name string) (*proxy, error) {
 			return d.secure, nil
 		}
 		return d.overHTTP2(), nil
+	case distantServe:
+		return e.startDistantServe(ctx)
 	case passthrough, haproxyTCP:
 		return e.startPassing(ctx, name)
 	case webSocket, webSocketRecorded, webSocketEncrypted, overSPDY, overSPDYRecorded:

@@ -27,16 +27,27 @@ func (e environment) distantWithPlugin() (environment, error) {
 // distant returns an environment whose only origin is the first one, a round trip away. The caller
 // stops the origins.
 func (e environment) distant() (environment, error) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	addr, stop, err := openLongLine(e.origin.addrs[0])
 	if err != nil {
 		return e, err
 	}
-	var carrying sync.WaitGroup
-	stop := func() {
-		l.Close()
-		carrying.Wait()
+	e.near = new(e)
+	e.origin, e.origins = &origins{addrs: []string{addr}, ca: e.origin.ca, certFile: e.origin.certFile, stop: stop}, 1
+	e.kubeconfig = filepath.Join(e.dir, "kubeconfig-distant")
+	if err = e.writeKubeconfig(); err != nil {
+		stop()
 	}
-	origin := e.origin.addrs[0]
+	return e, err
+}
+
+// openLongLine returns an address at which a server is a round trip away. stop waits until the
+// connections have ended.
+func openLongLine(server string) (addr string, stop func(), err error) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		return "", nil, err
+	}
+	var carrying sync.WaitGroup
 	carrying.Go(func() {
 		for {
 			near, err := l.Accept()
@@ -45,18 +56,16 @@ func (e environment) distant() (environment, error) {
 			}
 			carrying.Go(func() {
 				defer near.Close()
-				if far, err := net.Dial("tcp", origin); err == nil {
+				if far, err := net.Dial("tcp", server); err == nil {
 					carryLate(near, far)
 				}
 			})
 		}
 	})
-	e.origin, e.origins = &origins{addrs: []string{l.Addr().String()}, ca: e.origin.ca, stop: stop}, 1
-	e.kubeconfig = filepath.Join(e.dir, "kubeconfig-distant")
-	if err = e.writeKubeconfig(); err != nil {
-		stop()
-	}
-	return e, err
+	return l.Addr().String(), func() {
+		l.Close()
+		carrying.Wait()
+	}, nil
 }
 
 // carryLate joins a client's new connection to a server's, as a long line would, until one of them

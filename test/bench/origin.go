@@ -146,7 +146,8 @@ func originServer(cert tls.Certificate) *http.Server {
 		TLSConfig:         &tls.Config{Certificates: []tls.Certificate{cert}},
 		ErrorLog:          log.New(io.Discard, "", 0), // proxies that stop break handshakes off
 		ReadHeaderTimeout: 30 * time.Second,
-		IdleTimeout:       90 * time.Second, // kube-apiserver's
+		IdleTimeout:       90 * time.Second, // kube-apiserver's, like the window
+		HTTP2:             &http.HTTP2Config{MaxReceiveBufferPerStream: 256 << 10},
 	}
 }
 
@@ -183,6 +184,7 @@ func originHandler() http.Handler {
 			_, _ = w.Write(body)
 		})
 	}
+	mux.HandleFunc("/api/v1/namespaces/large/", serveLarge)
 	mux.HandleFunc(echoPath, serveEcho)
 	mux.HandleFunc(execPath, serveExec)
 	var watches atomic.Int64

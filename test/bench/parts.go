@@ -36,7 +36,7 @@ type part struct {
 	origins func(environment) (environment, error)
 	// commands says that the candidates are commands instead of proxies: -with adds none.
 	commands bool
-	// variants says that the proxies are all kuberelay, set up for this part alone: -with adds
+	// variants says that the proxies are set up for this part alone: -with adds
 	// none, and the page has a table with a row for each.
 	variants bool
 	// mostRounds bounds -rounds for a part that takes long; zero: no bound.
@@ -52,7 +52,7 @@ type part struct {
 }
 
 func (c config) parts() []part {
-	return slices.Concat(c.requestParts(), c.watchParts(), http2Parts(), c.passthroughParts(), []part{shellsPart()}, runParts())
+	return slices.Concat(c.requestParts(), c.watchParts(), []part{unreadPart()}, http2Parts(), c.passthroughParts(), []part{shellsPart(), distancePart()}, runParts())
 }
 
 func (c config) requestParts() []part {

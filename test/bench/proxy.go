@@ -29,6 +29,8 @@ type proxy struct {
 	log     string          // the file with its standard error
 	shells  *shellSetup     // only in the part "shells"
 	command []string        // only in the parts that time commands
+
+	closeLine func() // nil unless the proxy is distant
 }
 
 var panicked = regexp.MustCompile(`(?im)^.*(\bpanic|DATA RACE|fatal error:)`)
@@ -49,6 +51,9 @@ func (p *proxy) stop() {
 	}
 	_ = os.Remove(p.log)
 	_ = p.process.Stop(5 * time.Second)
+	if p.closeLine != nil {
+		p.closeLine()
+	}
 	if p.shells != nil {
 		_ = os.RemoveAll(p.shells.directory) // the run removes what is left
 	}
@@ -60,8 +65,9 @@ type environment struct {
 	dir, kubeconfig string
 	user            string // the fields of the kubeconfig's user, in YAML; "": the token
 	origin          *origins
-	watching        bool   // the part is about watches
-	subject         string // the part's first candidate, which -before runs with the earlier program
+	near            *environment // the same without the distance; nil if there is none
+	watching        bool         // the part is about watches
+	subject         string       // the part's first candidate, which -before runs with the earlier program
 }
 
 func (e environment) writeKubeconfig() error {

@@ -38,7 +38,7 @@ credentials:
 policies:
 - name: work
   rules:
-  - {verbs: [get, list, watch, update], apiGroups: ["", apps], resources: [pods, pods/log, configmaps, deployments]}
+  - {verbs: [get, list, watch, create, update], apiGroups: ["", apps], resources: [pods, pods/log, configmaps, deployments]}
 listeners:
 - {name: local, address: "127.0.0.1:0", mode: shared, cluster: bench, identify: [uid]}
 %slog: {format: json}

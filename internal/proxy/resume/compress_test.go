@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"testing"
 
-	"github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
@@ -70,8 +69,7 @@ func TestAHostCompressesAFirstStateForAProxy(t *testing.T) {
 	t.Parallel()
 	a := testdaemon.NewAudience(testdaemon.StartShared(t, 2).Relay)
 	a.History.Happen("ADDED", "a")
-	attempt := hosts.Attempt{Stream: hosts.Stream{}.Next()}
-	resp, body := a.Watch(t.Context(), firstState, "Accept-Encoding", "gzip", hosts.AttemptHeader, attempt.String(), "Authorization", "Bearer "+testdaemon.AliceToken)
+	resp, body := a.Watch(t.Context(), firstState, "Accept-Encoding", "gzip", "Kuberelay-Attempt", "first, stream=1.0", "Authorization", "Bearer "+testdaemon.AliceToken)
 	if got := resp.Header.Get("Content-Encoding"); resp.StatusCode != http.StatusOK || got != "gzip" {
 		t.Fatalf("status %d with the encoding %q", resp.StatusCode, got)
 	}

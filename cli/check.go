@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -16,6 +15,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cli/daemonuser"
 	"github.com/kuberelay/kuberelay/internal/daemon/configdiff"
 	"github.com/kuberelay/kuberelay/internal/text/message"
+	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 )
 
 const checkLong = `Reads a configuration file as kuberelay serve does, and prints everything that
@@ -89,7 +89,7 @@ func check(s streams, file string) error {
 
 // compare prints whose rights change if a file replaces the one in effect.
 func compare(ctx context.Context, s streams, client *admin.Client, file string) error {
-	content, err := os.ReadFile(file)
+	content, err := strictyaml.ReadFile(file)
 	if err != nil {
 		return err
 	}

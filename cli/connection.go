@@ -85,14 +85,9 @@ func (c *connection) load() (*rest.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	loaded, err := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(c.loader(), overrides).ClientConfig()
+	loaded, err := withKuberc{clientcmd.NewNonInteractiveDeferredLoadingClientConfig(c.loader(), overrides), c.kuberc}.ClientConfig()
 	if err != nil {
 		return nil, err
-	}
-	if loaded.ExecProvider != nil {
-		if loaded.ExecProvider.PluginPolicy, err = pluginPolicy(c.kuberc); err != nil {
-			return nil, err
-		}
 	}
 	c.absent.Store(loaded.Host == "http://localhost:8080" && c.overrides.ClusterInfo.Server == "" && !slices.ContainsFunc(c.rules().GetLoadingPrecedence(), exists))
 	loaded.Timeout = 0 // --request-timeout is for kubectl's own requests, not for those of a proxy's clients.

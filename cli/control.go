@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 )
 
 // Exit codes of operator commands.
@@ -69,7 +69,7 @@ func (c *control) client(cmd *cobra.Command) (*admin.Client, error) {
 // able to reach a process whose file has become invalid since, or names files that
 // only the process can read.
 func controlSocketOf(path string) (string, error) {
-	data, err := os.ReadFile(path)
+	data, err := strictyaml.ReadFile(path)
 	if err != nil {
 		return "", fmt.Errorf("--config: %w", err)
 	}

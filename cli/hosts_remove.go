@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -14,6 +13,7 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cli/setup"
 	"github.com/kuberelay/kuberelay/internal/text/message"
+	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 )
 
 func newHostsRemove(s streams) *cobra.Command {
@@ -60,7 +60,7 @@ COMMAND bastion-2.example.org --undo`,
 // configuration returns the configuration of the process and its path; nil if it cannot be read.
 func (c *control) configuration(cmd *cobra.Command) (_ *config.Configuration, path string) {
 	path = cmp.Or(c.config, defaultConfig)
-	text, _ := os.ReadFile(path) // an operator may have only the socket
+	text, _ := strictyaml.ReadFile(path) // an operator may have only the socket
 	cfg, err := config.Parse(text, path)
 	if err != nil || (c.config == "" || cmd.Flags().Changed("control-socket")) && cfg.Admin.ControlSocket != c.socket {
 		return nil, ""

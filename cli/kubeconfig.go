@@ -3,7 +3,6 @@ package cli
 import (
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -13,6 +12,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 )
 
 // defaultConfig is the path in the packages' systemd unit.
@@ -155,7 +155,7 @@ func several(texts ...string) bool {
 // readConfiguration reads the configuration file but none of the files that it names:
 // writing a kubeconfig needs no secrets.
 func readConfiguration(path string) (*config.Configuration, error) {
-	data, err := os.ReadFile(path)
+	data, err := strictyaml.ReadFile(path)
 	if err != nil {
 		return nil, fmt.Errorf("--config: %w", err)
 	}

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"bufio"
 	"bytes"
 	"cmp"
 	"errors"
@@ -8,9 +9,9 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"strings"
 
 	"k8s.io/apimachinery/pkg/util/yaml"
+	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
 )
@@ -25,6 +26,10 @@ type preference struct {
 		Command string `json:"command"`
 		Name    string `json:"name"` // the older name of Command
 	} `json:"credentialPluginAllowlist"`
+
+	// These are read only because kubectl skips a document in which they have another type.
+	Aliases  []struct{} `json:"aliases"`
+	Defaults []struct{} `json:"defaults"`
 }
 
 // pluginPolicy returns the policy of the file that --kuberc or KUBERC names, or else of
@@ -46,24 +51,48 @@ func pluginPolicy(path string) (api.PluginPolicy, error) {
 	return policy, nil
 }
 
-// readPreference returns the first document of a kuberc file that is a Preference.
+// readPreference returns the first document of a kuberc file that is a Preference of a known
+// version. Like kubectl, it skips the other documents, even broken ones.
 func readPreference(path string) (preference, error) {
 	text, err := os.ReadFile(path)
 	if err != nil {
 		return preference{}, err
 	}
 	var invalid error
-	for documents := yaml.NewYAMLToJSONDecoder(bytes.NewReader(text)); ; {
-		var p preference
-		switch err := documents.Decode(&p); {
-		case errors.Is(err, io.EOF):
+	for documents := yaml.NewYAMLReader(bufio.NewReader(bytes.NewReader(text))); ; {
+		document, err := documents.Read()
+		if errors.Is(err, io.EOF) {
 			return preference{}, invalid
-		case err != nil:
+		}
+		if err != nil {
 			return preference{}, fmt.Errorf("%s: %w", path, err)
-		case p.Kind == "Preference" && strings.HasPrefix(p.APIVersion, "kubectl.config.k8s.io/"):
+		}
+		var p preference
+		err = yaml.Unmarshal(document, &p)
+		switch known := p.APIVersion == "kubectl.config.k8s.io/v1beta1" || p.APIVersion == "kubectl.config.k8s.io/v1alpha1"; {
+		case err != nil:
+			invalid = fmt.Errorf("%s: %w", path, err)
+		case p.Kind == "Preference" && known:
 			return p, nil
 		case p.Kind != "":
 			invalid = fmt.Errorf("%s has no Preference of kubectl.config.k8s.io", path)
 		}
 	}
+}
+
+// kubeconfigReader names the embedded field of [withKuberc], which has a method ClientConfig.
+type kubeconfigReader = clientcmd.ClientConfig
+
+// withKuberc is a user's kubeconfig, whose exec plugin runs only if the user's kuberc allows it.
+type withKuberc struct {
+	kubeconfigReader
+	kuberc string // the value of --kuberc
+}
+
+func (k withKuberc) ClientConfig() (*rest.Config, error) {
+	loaded, err := k.kubeconfigReader.ClientConfig()
+	if err == nil && loaded.ExecProvider != nil {
+		loaded.ExecProvider.PluginPolicy, err = pluginPolicy(k.kuberc)
+	}
+	return loaded, err
 }

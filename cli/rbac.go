@@ -27,7 +27,8 @@ discovery ask for.
 Kubernetes 1.36 and later has constrained impersonation: a credential can
 impersonate these users only for the requests that the policies allow. On older
 clusters, the verb impersonate allows it to do all that these users may do.
-A warning says if that makes the credential an administrator's.
+On every version, a warning says if it may impersonate any user or group,
+which includes administrators.
 
 The cluster is asked for its version, and who its credentials' users are.
 --impersonation and --subject answer this if it cannot be asked. Nothing is

@@ -8,7 +8,6 @@ import (
 
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
-	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/kuberelay/kuberelay/internal/cli/setup"
 )
@@ -71,8 +70,7 @@ kuberelay hosts add --replace bastion-2.example.org |
 				defer f.Close()
 				o.Bundle = f
 			case kubeconfig != "":
-				rules := &clientcmd.ClientConfigLoadingRules{ExplicitPath: kubeconfig}
-				o.Admin = clientcmd.NewInteractiveDeferredLoadingClientConfig(rules, &clientcmd.ConfigOverrides{CurrentContext: o.Context}, os.Stdin)
+				o.Admin = adminKubeconfig(kubeconfig, o.Context)
 			}
 			return renew(cmd, s, o)
 		},

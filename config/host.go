@@ -99,7 +99,7 @@ func readHost(hostFile, configPath string, withFiles bool) (*Host, error) {
 	if _, err := os.Stat(h.Path); err != nil {
 		h.Path = hostFile
 	}
-	data, err := os.ReadFile(h.Path)
+	data, err := strictyaml.ReadFile(h.Path)
 	if errors.Is(err, fs.ErrPermission) {
 		return nil, Problems{{File: configPath, Path: "hostFile", Err: fileperm.DeniedPublic(h.Path, err)}}
 	}

@@ -74,7 +74,8 @@ func (f RunFlags) Apply(c *Configuration, certificate ListenerTLS, tokenSHA256 s
 // discovery allows the paths that clients need besides those of resources. It must not allow all
 // paths: a gateway or a kuberelay host serves resources under others, such as /clusters/NAME/api.
 var discovery = policy.Rule{Verbs: []string{"get"}, NonResourceURLs: []string{
-	"/api", "/api/*", "/apis", "/apis/*", "/openapi/*", "/version", "/version/", "/healthz", "/livez", "/readyz",
+	"/api", "/api/*", "/apis", "/apis/*", "/openapi/*", "/version", "/version/",
+	"/healthz", "/healthz/*", "/livez", "/livez/*", "/readyz", "/readyz/*",
 }}
 
 // policy returns the policy that allows what all flags allow.

@@ -59,6 +59,7 @@ func (cs *clients) start(usersChanged func()) {
 	cs.life.loop(watchingUsers, func(ctx context.Context) {
 		cs.users.Run(ctx, func() []string { return cs.access.Load().Directory.UnixUsers() }, usersChanged)
 	})
+	cs.life.loop(tryingImpersonation, cs.tryImpersonation)
 	cs.life.loop(watchingIssuers, cs.watchIssuers)
 	cs.life.loop(checkingCredentials, func(ctx context.Context) {
 		cs.refusals.Run(ctx, credcheck.Options{Log: cs.log.Named("credential"), Event: cs.events.Add, Check: cs.checkCredential})

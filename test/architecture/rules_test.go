@@ -43,6 +43,7 @@ var imports = map[string][]string{
 		"internal/daemon/shells", "internal/hosts", "internal/kube/pin", "internal/net/listen", "internal/os/fileperm",
 		"internal/recording", "internal/run/guard", "internal/run/stall", "internal/text/message",
 		"internal/text/terminal", "internal/text/textfile",
+		"internal/text/strictyaml",
 	},
 
 	"cmd/kuberelay": {"cli"},
@@ -65,6 +66,9 @@ var imports = map[string][]string{
 		"internal/daemon/cluster", "internal/webhook", "internal/http/h1", "internal/hosts", "internal/kube/pin",
 		"internal/net/listen", "internal/net/peercred", "internal/os/fileperm", "internal/os/filestate",
 		"internal/passthrough", "internal/recording", "internal/relay", "internal/run/guard", "internal/run/stall",
+		"internal/text/strictyaml",
+		"internal/kube/whoami",
+		"internal/proxy/forward",
 	},
 
 	"gossip": {
@@ -78,7 +82,7 @@ var imports = map[string][]string{
 	"gossip/transport": {"internal/net/neterr", "gossip/wire", "internal/run/guard"},
 	"gossip/wire":      {},
 
-	"health": {"internal/net/neterr", "internal/hosts", "internal/net/silence", "internal/run/guard", "internal/run/stall", "internal/text/message"},
+	"health": {"internal/net/neterr", "internal/hosts", "internal/net/silence", "internal/run/guard", "internal/run/stall", "internal/text/message", "internal/text/kubeversion"},
 
 	"proxy": {
 		"auth/limit", "balancer", "proxy/filter", "proxy/flight", "proxy/target", "proxy/upstream",
@@ -96,13 +100,15 @@ var imports = map[string][]string{
 	"proxy/upstream": {"auth", "internal/http/h1", "internal/http/h2client", "internal/net/rawio", "internal/net/silence"},
 
 	"internal/cli/autostart":  {"internal/net/listen", "internal/net/peercred", "internal/cli/userfile", "internal/proxy/answer", "internal/run/guard"},
-	"internal/cli/daemonuser": {"config", "internal/os/fileperm"},
+	"internal/cli/daemonuser": {"config", "internal/os/fileperm", "internal/text/strictyaml"},
 	"internal/cli/doctor": {
 		"gossip", "internal/cli/issued", "internal/cred/authority",
 		"internal/net/neterr", "internal/cred/expiry", "internal/daemon/configdiff", "internal/daemon/cluster",
 		"admin", "auth", "auth/identify", "auth/source", "config", "internal/cli/rbac", "internal/cred/crl",
 		"internal/cred/oidcclient", "internal/cred/secret", "internal/decision", "internal/kube/endpoints",
 		"internal/os/fileperm", "internal/run/guard", "internal/text/textfile", "internal/text/message",
+		"internal/text/strictyaml",
+		"internal/text/kubeversion", "internal/kube/whoami", "auth/header",
 	},
 	"internal/cli/issued": {
 		"admin", "auth/identify", "config", "internal/cred/authority", "internal/cred/crl", "internal/cred/expiry",
@@ -115,11 +121,11 @@ var imports = map[string][]string{
 		"internal/os/fileperm", "internal/run/guard", "internal/text/message",
 	},
 	"internal/cli/portforward": {"internal/net/duplex", "internal/net/neterr", "internal/run/guard", "internal/text/message"},
-	"internal/cli/rbac":        {"auth", "auth/header", "auth/policy", "config", "internal/text/message"},
+	"internal/cli/rbac":        {"auth", "auth/header", "auth/policy", "config", "internal/text/message", "internal/text/kubeversion", "internal/kube/whoami"},
 	"internal/cli/runfiles":    {"internal/cred/authority", "internal/proxy/answer", "internal/run/guard"},
 	"internal/cli/sdnotify":    {"internal/run/guard"},
 	"internal/cli/sessions":    {"internal/recording", "internal/text/terminal", "internal/text/textfile"},
-	"internal/cli/setup":       {"auth", "auth/header", "internal/text/message", "config", "gossip", "internal/cli/rbac", "internal/cred/authority", "internal/cred/crl", "internal/text/textfile", "internal/net/listen", "internal/os/filelock", "internal/os/fileperm"},
+	"internal/cli/setup":       {"auth", "auth/header", "internal/text/message", "config", "gossip", "internal/cli/rbac", "internal/cred/authority", "internal/cred/crl", "internal/text/textfile", "internal/net/listen", "internal/os/filelock", "internal/os/fileperm", "internal/text/strictyaml"},
 	"internal/cli/tracing":     {"internal/run/guard", "internal/text/textfile"},
 	"internal/cli/userfile":    {"internal/os/fileperm"},
 
@@ -157,7 +163,7 @@ var imports = map[string][]string{
 		"internal/daemon/lock", "internal/daemon/peering", "internal/webhook", "internal/run/stall",
 		"internal/text/message",
 	},
-	"internal/daemon/credcheck": {"admin", "auth", "internal/run/guard"},
+	"internal/daemon/credcheck": {"admin", "auth", "internal/run/guard", "internal/kube/whoami"},
 	"internal/daemon/lock":      {"internal/run/stall"},
 	"internal/daemon/peering": {
 		"admin", "gossip", "internal/decision", "internal/daemon/cluster", "internal/hosts",
@@ -189,6 +195,7 @@ var imports = map[string][]string{
 	"internal/hosts":              {},
 	"internal/kube/namespacelist": {"internal/text/wildcard"},
 	"internal/kube/pin":           {"auth", "health", "internal/hosts"},
+	"internal/kube/whoami":        {"auth", "auth/header"},
 	"internal/kube/writecheck":    {"auth/policy"},
 
 	"internal/net/connlimit": {"internal/net/neterr", "internal/net/rawio"},
@@ -264,11 +271,12 @@ var imports = map[string][]string{
 		"internal/proxy/admission", "internal/testing/fakeapi",
 	},
 
-	"internal/text/message":    {},
-	"internal/text/strictyaml": {"internal/cred/secret", "internal/text/message"},
-	"internal/text/terminal":   {},
-	"internal/text/textfile":   {},
-	"internal/text/wildcard":   {},
+	"internal/text/message":     {},
+	"internal/text/strictyaml":  {"internal/cred/secret", "internal/text/message"},
+	"internal/text/terminal":    {},
+	"internal/text/kubeversion": {},
+	"internal/text/textfile":    {},
+	"internal/text/wildcard":    {},
 }
 
 // testImports are the packages that any test may import besides those that

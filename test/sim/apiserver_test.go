@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"encoding/json"
@@ -113,6 +114,9 @@ func serveProbe(w http.ResponseWriter, r *http.Request, uid string, ready bool) 
 		if !ready {
 			http.Error(w, "[-]shutdown failed: reason withheld", http.StatusInternalServerError)
 		}
+	case "/apis/authentication.k8s.io/v1/selfsubjectreviews":
+		user := map[string]string{"username": cmp.Or(r.Header.Get("Impersonate-User"), "broker")}
+		reply(w, http.StatusCreated, map[string]any{"status": map[string]any{"userInfo": user}})
 	case identity:
 		reply(w, http.StatusOK, map[string]any{"kind": "Namespace", "metadata": map[string]string{"name": "kube-system", "uid": uid}})
 	default:

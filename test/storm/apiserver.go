@@ -305,6 +305,8 @@ func (a *apiServer) answerOwn(method, target string) (code int, text string) {
 		return 200, `{"kind":"APIResourceList","groupVersion":"v1","resources":[{"name":"configmaps","singularName":"configmap","namespaced":true,"kind":"ConfigMap","verbs":["create","get","list","watch"]}]}`
 	case "/apis/apiregistration.k8s.io/v1/apiservices":
 		return 200, `{"kind":"APIServiceList","apiVersion":"apiregistration.k8s.io/v1","metadata":{},"items":[]}`
+	case "/apis/authentication.k8s.io/v1/selfsubjectreviews":
+		return 403, `{"kind":"Status","message":"User \"kuberelay\" cannot impersonate resource \"users\"","code":403}`
 	case "/api/v1/namespaces/kube-system":
 		return 200, `{"kind":"Namespace","apiVersion":"v1","metadata":{"name":"kube-system","uid":"storm"}}`
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
+	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 )
 
 // Tests replace the package's directory and the accounts.
@@ -82,7 +83,7 @@ func filesOf(file string) (written, secrets []string) {
 			SecretKeyFiles []string `yaml:"secretKeyFiles"`
 		}
 	}
-	data, _ := os.ReadFile(file) // the command reports what is wrong
+	data, _ := strictyaml.ReadFile(file) // the command reports what is wrong
 	_ = yaml.Unmarshal(data, &c)
 	if host, err := config.ReadHost(c.HostFile, file); c.HostFile != "" && err == nil {
 		_ = yaml.Unmarshal(host.Expand(data), &c)

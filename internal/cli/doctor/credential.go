@@ -3,20 +3,20 @@ package doctor
 import (
 	"context"
 	"crypto/x509"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
 	"os"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/kuberelay/kuberelay/auth"
+	"github.com/kuberelay/kuberelay/auth/header"
 	"github.com/kuberelay/kuberelay/auth/source"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cli/rbac"
 	"github.com/kuberelay/kuberelay/internal/cred/expiry"
+	"github.com/kuberelay/kuberelay/internal/kube/whoami"
 )
 
 // credentialTimeout is slightly longer than the default timeout of a plugin,
@@ -212,21 +212,19 @@ func (o *opened) post(ctx context.Context, cluster, credential, path string, bod
 // whoami returns the user that the cluster identifies a credential as, "" if
 // unknown. Only a refused credential is an error.
 func (s *site) whoami(ctx context.Context, lease *auth.Lease) (string, error) {
-	a, err := s.ask(ctx, lease, http.MethodPost, "/apis/authentication.k8s.io/v1/selfsubjectreviews",
-		[]byte(`{"apiVersion":"authentication.k8s.io/v1","kind":"SelfSubjectReview"}`))
-	if err != nil {
-		return "", err
+	name, err := s.poster(ctx, lease).User(nil)
+	if errors.Is(err, whoami.ErrUnknown) {
+		return "", nil
 	}
-	if a.code == http.StatusUnauthorized {
-		return "", errors.New("the API server refuses the credential (401)")
+	return name, err
+}
+
+// poster returns a func that sends requests with a credential, as any user.
+func (s *site) poster(ctx context.Context, lease *auth.Lease) whoami.Post {
+	return func(as *header.As, path string, body []byte) (int, []byte, error) {
+		impersonating := *s
+		impersonating.as = as
+		a, err := impersonating.ask(ctx, lease, http.MethodPost, path, body)
+		return a.code, a.body, err
 	}
-	var review struct {
-		Status struct {
-			UserInfo struct {
-				Username string `json:"username"`
-			} `json:"userInfo"`
-		} `json:"status"`
-	}
-	_ = json.Unmarshal(a.body, &review) // an old cluster does not support this review
-	return strings.ToValidUTF8(review.Status.UserInfo.Username, "?"), nil
 }

@@ -82,7 +82,7 @@ func (v *reviews) questions() []string {
 
 func brokered(t *testing.T, v *reviews) (*fakeapi.Server, *folder) {
 	s := fakeapi.New(t, fakeapi.Options{})
-	s.Handle(whoamiPath, fakeapi.Token(canary, fakeapi.Text(201, `{"kind":"SelfSubjectReview","status":{"userInfo":{"username":"system:serviceaccount:kube-system:broker"}}}`)))
+	s.Handle(whoamiPath, fakeapi.Token(canary, fakeapi.WhoAmI("system:serviceaccount:kube-system:broker")))
 	s.Handle(reviewPath, v)
 	return s, newFolder(t, s)
 }
@@ -316,5 +316,25 @@ func TestTheKubeconfigsCertificateExpires(t *testing.T) {
 				t.Errorf("%+v, want %s with %q", got, tc.want, tc.text)
 			}
 		})
+	}
+}
+
+func TestImpersonationIsTriedAlthoughReviewsAllowIt(t *testing.T) {
+	own := fakeapi.Text(201, `{"status":{"userInfo":{"username":"machine"}}}`)
+	for want, impersonated := range map[string]http.Handler{
+		`as user "alice" arrives as "machine"`: own,
+		"--impersonation=legacy":               fakeapi.Text(403, `{"message":"User \"machine\" cannot impersonate resource"}`),
+	} {
+		s, f := brokered(t, &reviews{})
+		s.Handle(whoamiPath, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.Header.Get("Impersonate-User") == "" {
+				own.ServeHTTP(w, r)
+			} else {
+				impersonated.ServeHTTP(w, r)
+			}
+		}))
+		if got := first(t, f.examine(), "impersonation"); got.Verdict != Failed || !strings.Contains(got.Text+got.Do, want) {
+			t.Errorf("%+v, want a failure with %s", got, want)
+		}
 	}
 }

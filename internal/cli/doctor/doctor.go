@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"net/netip"
-	"os"
 	"slices"
 	"time"
 
@@ -14,6 +13,7 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 	"github.com/kuberelay/kuberelay/internal/text/message"
+	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 )
 
 // DefaultTimeout bounds each step of a check that uses the network.
@@ -100,7 +100,7 @@ func (d *doctor) file() ([]Finding, *config.Configuration) {
 	} else {
 		f.fail("configuration", do, "%v", err)
 	}
-	data, err := os.ReadFile(d.options.File)
+	data, err := strictyaml.ReadFile(d.options.File)
 	if err != nil {
 		return f.list, nil // reported above
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/text/message"
+	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 )
 
 // process examines the running kuberelay with this configuration, and reports
@@ -98,7 +99,7 @@ func (d *doctor) inForce(f *findings, cfg *config.Configuration, s admin.Status)
 	}
 	same := s.Config.Hash == cfg.Hash()
 	if s.Config.FileHash != "" {
-		raw, err := os.ReadFile(d.options.File)
+		raw, err := strictyaml.ReadFile(d.options.File)
 		if err != nil {
 			return // reported above
 		}

@@ -7,9 +7,8 @@ import (
 	"strconv"
 	"time"
 
-	"k8s.io/apimachinery/pkg/util/version"
-
 	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
+	"github.com/kuberelay/kuberelay/internal/text/kubeversion"
 )
 
 const (
@@ -25,9 +24,9 @@ const (
 // is too old for each API server that has restarted since its last event. From Kubernetes
 // 1.34 on, API servers ask etcd for its progress themselves.
 func (d *doctor) progress(ctx context.Context, f *findings, s *site) {
-	var info struct{ GitVersion string }
+	var info json.RawMessage
 	s.read(ctx, "/version", &info)
-	if v, err := version.ParseGeneric(info.GitVersion); err != nil || v.AtLeast(version.MajorMinor(1, 34)) {
+	if v := kubeversion.Parse(info); v.Major == 0 || v.AtLeast(1, 34) {
 		return
 	}
 	const (

@@ -10,6 +10,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/internal/cli/rbac"
+	"github.com/kuberelay/kuberelay/internal/kube/whoami"
 )
 
 // maxReviews bounds the number of reviews for one credential on one cluster.
@@ -48,6 +49,16 @@ func (o *opened) allowed(ctx context.Context, f *findings, s *site, lease *auth.
 			f.fail("impersonation", "allow it: "+applyRoles(u.Cluster),
 				"cluster %s does not let it impersonate %s, which %s %s", u.Cluster, a, strings.Join(needs, ", "), plural(len(needs), "needs", "need"))
 		}
+	}
+	switch err := s.poster(ctx, lease).Try(u.Users()); {
+	case errors.Is(err, whoami.ErrIgnored):
+		f.fail("impersonation", whoami.Remedy, "on cluster %s, %v", u.Cluster, err)
+	case err == nil, len(f.list) > before: // the reviews have said what is missing
+	case errors.Is(err, whoami.ErrForbidden):
+		f.fail("impersonation", applyRoles(u.Cluster)+"; if the API servers have ConstrainedImpersonation turned off, give kuberelay rbac --impersonation=legacy",
+			"cluster %s has roles that name the users, but refuses a request %v", u.Cluster, err)
+	default:
+		f.warn("impersonation", "send a request through kuberelay, and look up its user in the cluster's audit log", "cannot try it on cluster %s: %v", u.Cluster, err)
 	}
 	if len(f.list) > before {
 		return

@@ -150,7 +150,7 @@ func (r reviewer) excess(ctx context.Context, f *findings, u rbac.Needs) {
 		f.warn("excess", applyRoles(u.Cluster)+", and delete the wider ones",
 			"cluster %s lets it impersonate the group system:masters, which no grant needs: anyone who steals it can do everything", u.Cluster)
 	case why != "":
-		f.warn("excess", remedy, "on cluster %s it has to %s: anyone who steals it can do everything", u.Cluster, why)
+		f.warn("excess", remedy, "on cluster %s it has to %s: anyone who steals it can act as an administrator", u.Cluster, why)
 	}
 }
 

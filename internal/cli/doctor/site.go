@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/auth"
+	"github.com/kuberelay/kuberelay/auth/header"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/daemon/cluster"
 	"github.com/kuberelay/kuberelay/internal/text/message"
@@ -27,6 +28,7 @@ type site struct {
 	kubeconfig *auth.Kubeconfig
 	endpoint   *auth.Endpoint
 	lease      *auth.Lease // of the kubeconfig's user; nil if it cannot be obtained
+	as         *header.As  // the user to impersonate, if any
 	userAgent  string
 	timeout    time.Duration
 	service    bool      // the servers are the hosts of a kuberelay service
@@ -216,6 +218,7 @@ func (s *site) askOne(ctx context.Context, target *server, other *auth.Lease, me
 	if err != nil {
 		return answer{}, err
 	}
+	header.RebuildShared(r.Header, nil, header.New(header.Parts{}), header.SharedOptions{As: s.as})
 	r.Header.Set("User-Agent", s.userAgent)
 	r.Header.Set("Accept", "application/json")
 	if body != nil {

@@ -55,7 +55,7 @@ func TestAClusterThatCannotSayWhoItsCallersAre(t *testing.T) {
 	}{
 		"it is down":          {(*fakeapi.Server).Down, "connection refused"},
 		"it has no version":   {func(s *fakeapi.Server) { s.Handle("GET /version", fakeapi.Text(http.StatusForbidden, "")) }, "does not say its version (403)"},
-		"its version is none": {func(s *fakeapi.Server) { s.Handle("GET /version", fakeapi.Text(http.StatusOK, `{"major":"one"}`)) }, `version is "one".""`},
+		"its version is none": {func(s *fakeapi.Server) { s.Handle("GET /version", fakeapi.Text(http.StatusOK, `{"major":"one"}`)) }, "does not say its version (200)"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s, f := brokered(t, &reviews{})

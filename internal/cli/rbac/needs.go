@@ -4,7 +4,9 @@ import (
 	"slices"
 
 	"github.com/kuberelay/kuberelay/auth"
+	"github.com/kuberelay/kuberelay/auth/header"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/kube/whoami"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
@@ -77,16 +79,29 @@ func (n *Needs) use(client string, u use) {
 	}
 }
 
+// Users returns users with which impersonation can be tried.
+func (n *Needs) Users() (users []*header.As) {
+	for _, u := range n.uses {
+		if u.mode == serviceAccount || u.mode == arbitraryNode {
+			u.as.Groups = nil // these modes allow the name alone
+		}
+		users = append(users, whoami.Users(u.as)...)
+	}
+	return users
+}
+
 // Escalation says why a role for these needs lets the credential become an administrator of the
 // cluster, and how to prevent that; both are "" if it does not. Constrained is whether the cluster
-// has constrained impersonation, which never allows system:masters.
+// has constrained impersonation, which rules out system:masters, but no other administrator.
 func (n *Needs) Escalation(constrained bool) (why, remedy string) {
 	var named, anyGroup, anyUser []string // clients
+	limit, anyMasters := " (only for requests that its clients' policies allow)", false
 	for _, u := range n.uses {
-		if constrained && u.mode != legacy {
-			continue
-		}
 		for _, a := range attributes(u.as) {
+			if a.Name == "" && (!constrained || u.mode == legacy) {
+				limit = ""
+				anyMasters = anyMasters || a.Resource == "groups"
+			}
 			switch a {
 			case Masters:
 				named = union(named, []string{u.client})
@@ -97,16 +112,18 @@ func (n *Needs) Escalation(constrained bool) (why, remedy string) {
 			}
 		}
 	}
+	const listGroups = "list the groups in groupsFrom.allow by their full names, and renew the roles"
 	switch {
 	case len(named) > 0:
 		return "impersonate the group system:masters, which is named for " + message.List(named),
 			"name another group, and bind that to the ClusterRole cluster-admin: a binding can be deleted"
-	case len(anyGroup) > 0:
-		return "impersonate any group, system:masters included, as RBAC has no patterns and groupsFrom.allow has one for " + message.List(anyGroup),
-			"list the groups in groupsFrom.allow by their full names, and renew the roles; or use Kubernetes 1.36 or later, which rules it out"
+	case anyMasters:
+		return "impersonate any group, system:masters included, as RBAC has no patterns and groupsFrom.allow has one for " + message.List(anyGroup), listGroups
 	case len(anyUser) > 0:
-		return "impersonate any user, administrators and the control plane included, as names are not known in advance for " + message.List(anyUser),
-			"make each person a client, or pass on their own tokens with a credential that has caller: true; or use Kubernetes 1.36 or later, which limits it to the policies"
+		return "impersonate any user, administrators and the control plane included" + limit + ", as names are not known in advance for " + message.List(anyUser),
+			"make each person a client, or pass on their own tokens with a credential that has caller: true"
+	case len(anyGroup) > 0:
+		return "impersonate groups of administrators" + limit + ", as RBAC has no patterns and groupsFrom.allow has one for " + message.List(anyGroup), listGroups
 	}
 	return "", ""
 }

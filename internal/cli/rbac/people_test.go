@@ -66,7 +66,8 @@ func TestRolesWarnIfTheyMakeAnAdministrator(t *testing.T) {
 		want        string
 	}{
 		"a pattern":              {auth.Impersonation{User: "{person}", GroupsFrom: pattern}, false, "any group, system:masters included"},
-		"a pattern, constrained": {auth.Impersonation{User: "{person}", GroupsFrom: pattern}, true, ""},
+		"a pattern, constrained": {auth.Impersonation{User: "{person}", GroupsFrom: pattern}, true, "control plane included (only for requests that"},
+		"groups, constrained":    {auth.Impersonation{User: "a", GroupsFrom: pattern}, true, "groups of administrators (only for"},
 		"people":                 {auth.Impersonation{User: "{person}"}, false, "any user, administrators and the control plane included"},
 		"the group, constrained": {auth.Impersonation{User: "a", Groups: []string{"system:masters"}}, true, "the group system:masters"},
 		"names":                  {auth.Impersonation{User: "a", Groups: []string{"dev"}}, false, ""},

@@ -40,6 +40,44 @@ func (s *ruleSet) allowOwnRights(prefix string) {
 	}
 }
 
+// lookups are the objects that kuberelay reads as a client's user, to check a write of another.
+// See package writecheck.
+var lookups = []struct{ group, written, read string }{
+	{rbacGroup, "rolebindings", "roles"},
+	{rbacGroup, "rolebindings", "clusterroles"},
+	{rbacGroup, "clusterrolebindings", "clusterroles"},
+	{rbacGroup, "clusterroles", "clusterroles"},
+	{"resource.k8s.io", "resourceclaims/status", "resourceclaims/status"},
+	{"resource.k8s.io", "*/status", "resourceclaims/status"},
+}
+
+// allowLookups adds the requests that kuberelay itself sends when a client does what a rule allows.
+func (s *ruleSet) allowLookups(r policy.Rule, prefix string) {
+	has := func(list []string, words ...string) bool {
+		return slices.ContainsFunc(list, func(w string) bool { return w == every || slices.Contains(words, w) })
+	}
+	for _, seen := range r.RBAC() {
+		if has(seen.Verbs, "watch") && !has(seen.Verbs, "list") { // a list tells where a watch can resume
+			list := seen
+			list.Verbs = []string{"list"}
+			s.allow(list, prefix)
+		}
+		readsAll := has(seen.Verbs, "get") && has(seen.Resources, every) && len(seen.Namespaces)+len(seen.ResourceNames) == 0
+		if readsAll || !has(seen.Verbs, "create", "update", "patch") {
+			continue
+		}
+		for _, l := range lookups {
+			if has(seen.APIGroups, l.group) && has(seen.Resources, l.written) {
+				get := policy.Rule{Verbs: []string{"get"}, APIGroups: []string{l.group}, Resources: []string{l.read}}
+				if l.read != "clusterroles" {
+					get.Namespaces = seen.Namespaces
+				}
+				s.allow(get, prefix)
+			}
+		}
+	}
+}
+
 func prefixed(prefix string, verbs []string) []string {
 	all := make([]string, 0, len(verbs))
 	for _, verb := range verbs {

@@ -86,6 +86,7 @@ func (r *Role) impersonate(cfg *config.Configuration, n Needs, constrained bool)
 			if cfg.Policies[i].Name == u.policy {
 				for _, rule := range cfg.Policies[i].Rules {
 					r.rules.allow(rule, prefix)
+					r.rules.allowLookups(rule, prefix)
 					excepts = excepts || len(rule.Except) > 0
 					patterns = union(patterns, slices.DeleteFunc(slices.Clone(rule.Namespaces), func(namespace string) bool { return namespace == every || !isPattern(namespace) }))
 				}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
+	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 )
 
 // AddOptions say which host to add.
@@ -120,7 +121,7 @@ func authorityOf(path string) (*authority.Authority, error) {
 
 // readConfiguration reads a configuration file, but not its secrets, which may belong to another user.
 func readConfiguration(path string) ([]byte, *config.Configuration, error) {
-	text, err := os.ReadFile(path)
+	text, err := strictyaml.ReadFile(path)
 	if err != nil {
 		return nil, nil, fmt.Errorf("cannot read the configuration: %w", err)
 	}

@@ -73,9 +73,11 @@ func Join(ctx context.Context, o JoinOptions) (r Joined, err error) {
 	}()
 	d.directories(layout)
 	d.public(in(b.HostFile), encodeHost(r.Host))
+	var files []replacement
 	for _, f := range b.Files {
 		f.Content = r.Host.Expand(f.Content) // a kubeconfig names other files
 		d.install(layout.Config, f)
+		files = append(files, replacement{in(f.Name), f.Content})
 	}
 	if d.err != nil {
 		return r, d.err
@@ -84,7 +86,10 @@ func Join(ctx context.Context, o JoinOptions) (r Joined, err error) {
 	if err != nil {
 		return r, fmt.Errorf("this kuberelay cannot use the bundle's configuration; if the first host runs a later release, install that release: %w", err)
 	}
-	r.Warnings = cfg.AbsentUsers()
+	if r.Warnings, err = tryBundled(ctx, cfg, files); err != nil {
+		return r, err
+	}
+	r.Warnings = append(r.Warnings, cfg.AbsentUsers()...)
 	// Only a configuration that kuberelay init has written has the listener for this kubeconfig.
 	if forClients, unsuitable := o.ForClients(cfg); unsuitable == nil && absent(in(clientKubeconfig)) == nil {
 		d.public(in(clientKubeconfig), forClients)

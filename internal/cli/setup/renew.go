@@ -99,6 +99,11 @@ func Renew(ctx context.Context, o RenewOptions) (_ Renewed, err error) {
 	if err != nil {
 		return Renewed{}, err
 	}
+	untried, err := tryBundled(ctx, r.cfg, r.files)
+	if err != nil {
+		return Renewed{}, err
+	}
+	r.Warnings = append(r.Warnings, untried...)
 	switch {
 	case o.Admin != nil:
 		err = r.withNewTokens(ctx, r.commit)

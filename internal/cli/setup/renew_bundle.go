@@ -11,6 +11,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
+	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 )
 
 // fromBundle takes the certificates, the tokens and the missing files from a bundle. With
@@ -135,7 +136,7 @@ func (r *renewal) usableConfiguration(ctx context.Context, b *bundle) (*config.C
 // takeConfiguration replaces the configuration file, after the files that it names.
 func (r *renewal) takeConfiguration(text []byte) {
 	r.files = append(r.files, newContexts(r.dir, r.cfg, r.ForClients)...)
-	if previous, _ := os.ReadFile(r.Config); !bytes.Equal(previous, text) { // it was read a moment ago
+	if previous, _ := strictyaml.ReadFile(r.Config); !bytes.Equal(previous, text) { // it was read a moment ago
 		backup := filepath.Base(r.Config) + ".before"
 		r.put(bundleFile{Name: backup, Secret: private(r.Config), Content: previous})
 		r.files = append(r.files, replacement{r.Config, text})

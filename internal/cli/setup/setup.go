@@ -232,7 +232,9 @@ func (r *Result) requestToken(ctx context.Context, c *cluster) (string, error) {
 				err, expires.UTC().Format(time.RFC3339)))
 		}
 	}
-	return token, nil
+	untried, err := tryToken(ctx, c.server, token, "if that is a gateway with a login of its own, use a kubeconfig that names an API server")
+	r.Warnings = append(r.Warnings, untried...)
+	return token, err
 }
 
 // writeHost writes the directories, and the files that need nothing of the cluster. It returns the

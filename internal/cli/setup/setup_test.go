@@ -197,6 +197,7 @@ func TestAFailureLeavesNothing(t *testing.T) {
 	}{
 		"who may create serviceaccounts":     {answers("POST "+accounts, 403, `{"message":"no"}`), 0},
 		"cannot request a token of":          {answers("POST "+account+"/token", 403, "{}"), 1},
+		"refuses the new token (401)":        {answers("GET /api", 401, ""), 1},
 		"for a token has none":               {answers("POST "+account+"/token", 201, "{}"), 1},
 		"refuses the kubeconfig's credentia": {answers("GET /version", 401, ""), 0},
 		`has no ClusterRole "view"`:          {answers("GET /apis/rbac.authorization.k8s.io/v1/clusterroles/view", 404, ""), 0},

@@ -39,6 +39,8 @@ type Monitor struct {
 	doubted sync.Map              // the keys are Uses
 	refused atomic.Pointer[[]Use] // sorted; stored under mu
 	mu      sync.Mutex
+
+	ignored sync.Map // the keys are the Uses whose impersonation has no effect
 }
 
 // Watched is a credential whose refusals a [Monitor] learns of. It can be compared with ==.
@@ -85,6 +87,11 @@ func refusals(uses []Use) error {
 
 // Describe adds to the status of a credential which clusters refuse it.
 func (m *Monitor) Describe(s admin.CredentialStatus) admin.CredentialStatus {
+	for key := range m.ignored.Range {
+		if use := key.(Use); use.Credential == s.Name {
+			s.Error = "cluster " + use.Cluster + " ignores impersonation: run kuberelay doctor"
+		}
+	}
 	var clusters []string
 	for _, use := range m.all() {
 		if use.Credential == s.Name {

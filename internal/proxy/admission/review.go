@@ -2,6 +2,7 @@ package admission
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"strconv"
 	"time"
@@ -88,6 +89,9 @@ func (s shared) callerWith(to activeGrant) (*Caller, *forward.Failure) {
 	as, err := s.Caller.Client.Allowed.Resolve(own, s.HTTP.Header)
 	if err != nil {
 		return nil, &forward.Failure{Answer: answer.Impersonation(err), Cause: err}
+	}
+	if as != nil && to.impersonationIgnored() {
+		return nil, &forward.Failure{Answer: ignoredImpersonation, Cause: errors.New(ignoredImpersonation.Message)}
 	}
 	caller := *s.Caller
 	caller.Grant, caller.Granted, caller.As, caller.AskedAs = to.Grant, to.granted, as, as != own

@@ -180,6 +180,10 @@ func (in *incoming) admitIdentified(client *Client, on *forward.Cluster, escaped
 		in.deny(admin.DeniedForbidden, answer.Policy(decision.Reason(), &request, client.requestHint(in.cluster, &request)))
 		return nil
 	}
+	if as != nil && grant.impersonationIgnored() {
+		in.deny(admin.DeniedImpersonation, ignoredImpersonation)
+		return nil
+	}
 	caller := &Caller{
 		Access: in.access, Listener: in.listener.Name, Identity: *in.identity, Client: client,
 		Grant: grant.Grant, Granted: grant.granted, Cluster: in.cluster, Prefix: in.prefix, Request: request, Rule: decision.Rule, As: as, AskedAs: as != own,

@@ -34,6 +34,8 @@ type Call struct {
 	// and the answer has no body. Such a call is not sent to a paused upstream.
 	Stream func(body io.Reader)
 
+	background bool // no client waits for the call, so it obeys Retry-After
+
 	fresh  bool // the call is sent over a new connection
 	accept string
 	own    bool // the call is a background lookup with the cluster's own credential and connections
@@ -51,7 +53,7 @@ func (c *Cluster) Get(ctx context.Context, path, accept string) (body []byte, st
 	if c.refused.Load() == lease && c.ReadyServers != nil && len(c.ReadyServers()) == 0 {
 		return nil, http.StatusUnauthorized, nil // the probes find out when the credential is accepted again
 	}
-	got, err := c.call(ctx, lease, Call{Method: http.MethodGet, Path: path, accept: accept, own: true})
+	got, err := c.call(ctx, lease, Call{Method: http.MethodGet, Path: path, accept: accept, own: true, background: true})
 	if got.Status == http.StatusUnauthorized {
 		c.refused.Store(lease)
 	}
@@ -63,6 +65,14 @@ func (c *Cluster) Get(ctx context.Context, path, accept string) (body []byte, st
 // once more if there is a newer credential. The response's body is at most 16 MiB.
 func (c *Cluster) Post(ctx context.Context, with Credentials, path string, body []byte) (source.Answer, error) {
 	return Call{Method: http.MethodPost, Path: path, Body: body, accept: "application/json"}.Send(ctx, c, with)
+}
+
+// PostAs is [Cluster.Post] in the background, with the impersonation headers of a client's request.
+func PostAs(ctx context.Context, c *Cluster, with Credentials, as *header.As, path string, body []byte) (source.Answer, error) {
+	return Call{Method: http.MethodPost, Path: path, Body: body, background: true, Header: func(h http.Header, l *auth.Lease, scheme string) {
+		in := http.Header{"Accept": {"application/json"}, "Content-Type": {"application/json"}}
+		header.RebuildShared(h, in, l.Header(), header.SharedOptions{As: as, DefaultUserAgent: c.UserAgent, SchemeHTTP: scheme == "http"})
+	}}.Send(ctx, c, with)
 }
 
 // Authenticate returns the status of a GET that only an API server answers, with a configured
@@ -92,7 +102,7 @@ func (q Call) Send(ctx context.Context, c *Cluster, with Credentials) (source.An
 func (c *Cluster) call(ctx context.Context, lease *auth.Lease, q Call) (got source.Answer, err error) {
 	var tried []string
 	err = ErrNoUpstream
-	if q.own && c.Pool.AllPaused() {
+	if q.background && c.Pool.AllPaused() {
 		return got, ErrRetryAfter
 	}
 	kind := balancer.CachedRead
@@ -100,7 +110,7 @@ func (c *Cluster) call(ctx context.Context, lease *auth.Lease, q Call) (got sour
 		kind = balancer.Watch
 	}
 	for {
-		request := balancer.Request{Key: cmp.Or(q.Key, "kuberelay"), Kind: kind, Tried: tried, Own: q.own || q.Stream != nil}
+		request := balancer.Request{Key: cmp.Or(q.Key, "kuberelay"), Kind: kind, Tried: tried, Own: q.background || q.Stream != nil}
 		a, ok := c.Pool.Pick(request)
 		if !ok {
 			if a, ok = c.LastTry(request); !ok {

@@ -141,6 +141,9 @@ func (l *requestLog) matching(patterns []string) []Request {
 		request.BodyHash, request.digest = hex.EncodeToString(entry.digest.Sum(nil)), nil
 		out = append(out, request)
 	}
+	if len(patterns) == 0 {
+		out = slices.DeleteFunc(out, func(r Request) bool { return r.Target == ImpersonationCheck })
+	}
 	return out
 }
 

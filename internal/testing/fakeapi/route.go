@@ -32,6 +32,9 @@ func (p pattern) match(method, target string) bool {
 	if p.method != "" && p.method != method {
 		return false
 	}
+	if target == ImpersonationCheck && !p.query {
+		return false
+	}
 	path, _, _ := strings.Cut(target, "?")
 	if p.path == "*" {
 		return !isHealth(path)
@@ -108,6 +111,9 @@ func (s *Server) pick(r *http.Request) http.Handler {
 		if route.pattern.match(r.Method, r.RequestURI) {
 			return route.next()
 		}
+	}
+	if r.RequestURI == ImpersonationCheck {
+		return WhoAmI("kuberelay")
 	}
 	return http.HandlerFunc(s.builtin)
 }

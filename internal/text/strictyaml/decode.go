@@ -49,7 +49,7 @@ func Decode(data []byte, into any) (*Document, error) {
 // parse returns the one mapping that data holds.
 func parse(data []byte) (*yaml.Node, *Problem) {
 	if len(data) > MaxSize {
-		return nil, &Problem{Err: fmt.Errorf("is larger than %d MiB", MaxSize>>20)}
+		return nil, &Problem{Err: errTooLarge}
 	}
 	decoder := yaml.NewDecoder(bytes.NewReader(data))
 	var document, second yaml.Node

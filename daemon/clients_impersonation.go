@@ -1,0 +1,62 @@
+package daemon
+
+import (
+	"context"
+
+	"github.com/kuberelay/kuberelay/auth"
+	"github.com/kuberelay/kuberelay/auth/header"
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/daemon/credcheck"
+	"github.com/kuberelay/kuberelay/internal/kube/whoami"
+	"github.com/kuberelay/kuberelay/internal/proxy/forward"
+	"github.com/kuberelay/kuberelay/internal/run/guard"
+)
+
+var tryingImpersonation = guard.At("trials of impersonation")
+
+// tryImpersonation tries impersonation at the start, after a reload, and when a credential's file
+// has changed.
+func (cs *clients) tryImpersonation(ctx context.Context) {
+	var g *generation
+	var users map[credcheck.Use][]*header.As // those of g
+	o := credcheck.Options{Log: cs.log.Named("credential"), Event: cs.events.Add}
+	cs.refusals.RunTrials(auth.Unattended(ctx), o, func(ctx context.Context) map[credcheck.Use]credcheck.Trial {
+		if now := cs.current.Load(); now != g {
+			g, users = now, impersonated(now.config)
+		}
+		trials := make(map[credcheck.Use]credcheck.Trial, len(users))
+		for use, whom := range users {
+			if c := g.credentials[use.Credential]; c != nil && !c.config.Caller && len(whom) > 0 {
+				trials[use] = newTrial(ctx, g, use, whom)
+			}
+		}
+		return trials
+	})
+}
+
+// impersonated returns the users that each credential impersonates at each cluster.
+func impersonated(cfg *config.Configuration) map[credcheck.Use][]*header.As {
+	users := map[credcheck.Use][]*header.As{}
+	for i := range cfg.Clients {
+		c := &cfg.Clients[i]
+		for _, grant := range c.Grants {
+			use := credcheck.Use{Credential: grant.Credential, Cluster: grant.Cluster}
+			users[use] = append(users[use], whoami.Users(grant.Impersonate, c.AllowImpersonation.Users...)...)
+		}
+	}
+	return users
+}
+
+func newTrial(ctx context.Context, g *generation, use credcheck.Use, users []*header.As) credcheck.Trial {
+	credential, route := g.credentials[use.Credential].live, g.cluster(use.Cluster).Route()
+	var lease *auth.Lease
+	if _, fromFile := credential.Expiry(); fromFile { // a plugin is not run just to look for a change
+		lease, _ = credential.Lease(ctx) // the attempt gets the same error
+	}
+	return credcheck.Trial{Version: [2]any{g, lease}, Try: func(ctx context.Context) error {
+		return whoami.Post(func(as *header.As, path string, body []byte) (int, []byte, error) {
+			got, err := forward.PostAs(ctx, route, credential, as, path+"?timeout=5s", body)
+			return got.Status, got.Body, err
+		}).Try(users)
+	}}
+}

@@ -1,0 +1,23 @@
+package admission
+
+import (
+	"net/http"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/kuberelay/kuberelay/internal/proxy/answer"
+)
+
+// ignoredImpersonation is a 503 because the fault is not the client's, and another host may reach
+// the cluster in another way.
+var ignoredImpersonation = answer.Status{
+	Code: http.StatusServiceUnavailable, Reason: metav1.StatusReasonServiceUnavailable, Cause: "Impersonation",
+	Message: "the cluster ignores impersonation, so the request would not be made as your user; ask an administrator to run kuberelay doctor",
+}
+
+// impersonationIgnored reports whether the cluster is known to see the user of the grant's
+// credential in requests that name another.
+func (g *Grant) impersonationIgnored() bool {
+	tried, ok := g.Credentials.(interface{ ImpersonationIgnored() bool })
+	return ok && tried.ImpersonationIgnored()
+}

@@ -34,6 +34,8 @@ func TestRunFlagsNarrow(t *testing.T) {
 	}{
 		{RunFlags{}, "DELETE " + in + "shop/secrets/db", ""},
 		{RunFlags{}, "GET /metrics", ""},
+		{RunFlags{ReadOnly: true}, "GET /readyz/etcd", ""},
+		{RunFlags{ReadOnly: true}, "GET /livez/ping", ""},
 		{readOnly, "GET /api/v1/nodes", ""},
 		{readOnly, "GET " + in + "shop/pods/web/log", ""},
 		{readOnly, "POST /apis/authorization.k8s.io/v1/selfsubjectaccessreviews", ""},

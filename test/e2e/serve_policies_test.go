@@ -52,8 +52,8 @@ func TestServePoliciesOfTheDocumentation(t *testing.T) {
 			`{name: team, address: "127.0.0.1:0", mode: shared, cluster: lab, tls: %s, identify: [bearer, oidc]}`, servingTLS(t))},
 	})
 	printed := s.must("rbac", "--probe-subject=User:prober")
-	if strings.Contains(printed, "WARNING") {
-		t.Errorf("impersonation is not constrained:\n%s", printed)
+	if strings.Count(printed, "WARNING") != 1 || !strings.Contains(printed, "WARNING: anyone who has credential for-engineering") {
+		t.Errorf("want constrained impersonation, with a warning only about people:\n%s", printed)
 	}
 	asAdmin(t, printed, "apply", "-f", "-")
 

@@ -120,6 +120,31 @@ func TestServeWithTheRolesThatRBACPrints(t *testing.T) {
 	})
 }
 
+// TestServeChecksABindingWithThePrintedRoles: kuberelay reads the role that is bound, although the
+// policy does not let the client read it.
+func TestServeChecksABindingWithThePrintedRoles(t *testing.T) {
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	check(t, cluster.CreateServiceAccount(ctx, "binder"))
+	token := strings.TrimSpace(asAdmin(t, "", "create", "token", "binder", "--namespace=default"))
+	tokenFile := filepath.Join(t.TempDir(), "token")
+	check(t, os.WriteFile(tokenFile, []byte(token), 0o600))
+	bob := people(t, "bob")[0]
+	s := startServe(t, setup{
+		credentials: []string{"{name: binder, tokenFile: " + tokenFile + "}"},
+		policies:    []string{"{name: binds, rules: [{verbs: [list, create], apiGroups: [rbac.authorization.k8s.io], resources: [rolebindings], namespaces: [default]}]}"},
+		clients:     []string{bob.clientWith("binder", "impersonate: {user: bob, groups: [ops]}, ", "binds")},
+	})
+	asAdmin(t, "", "create", "clusterrole", "lists-bindings", "--verb=list", "--resource=rolebindings")
+	asAdmin(t, s.must("rbac", "--probe-subject=User:prober"), "apply", "-f", "-")
+	for _, server := range cluster.Servers {
+		for _, path := range []string{"namespaces/default/rolebindings", "clusterroles/lists-bindings"} {
+			awaitCode(ctx, t, server, token, as{"bob", "ops"}, "GET", "/apis/rbac.authorization.k8s.io/v1/"+path, http.StatusOK)
+		}
+	}
+	s.byToken(bob).mustKubectl("", "create", "rolebinding", "lists-bindings", "--clusterrole=lists-bindings", "--user=newcomer", "--namespace=default")
+}
+
 // asAdmin runs kubectl as the lab's administrator.
 func asAdmin(t *testing.T, stdin string, args ...string) string {
 	t.Helper()

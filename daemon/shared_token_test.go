@@ -22,7 +22,9 @@ func tokenRequest(token string) http.Handler {
 
 // useServiceAccount has alice call the cluster other with a service account's
 // token of that cluster.
-func useServiceAccount(cfg *config.Configuration) {
+func useServiceAccount(r *testdaemon.Shared, cfg *config.Configuration) {
+	r.Other.RequireToken()
+	r.Other.Handle("POST "+serviceAccountToken, tokenRequest("first-clusters-token"))
 	cfg.Credentials = append(cfg.Credentials, auth.CredentialConfig{Name: "sa", ServiceAccountToken: &auth.ServiceAccountToken{
 		Credential: "other", Cluster: "other", Namespace: "n", ServiceAccount: "s",
 	}})
@@ -35,7 +37,7 @@ const serviceAccountToken = "/api/v1/namespaces/n/serviceaccounts/s/token"
 // the first cluster's service account.
 func wantNoneOfTheFirst(t *testing.T, s *fakeapi.Server) {
 	t.Helper()
-	for _, q := range s.Requests() {
+	for _, q := range append(s.Requests(), s.Requests(fakeapi.ImpersonationCheck)...) {
 		if q.Header.Get("Authorization") == "Bearer first-clusters-token" {
 			t.Errorf("%s %s: the second cluster has received the first one's token", q.Method, q.Target)
 		}
@@ -49,9 +51,7 @@ func TestSharedServiceAccountTokenStaysInItsCluster(t *testing.T) {
 	t.Parallel()
 	second := fakeapi.New(t, fakeapi.Options{UID: "second"})
 	second.Handle("GET "+testdaemon.Pods, fakeapi.Text(200, "fine"))
-	r := testdaemon.StartShared(t, 1, func(_ *testdaemon.Shared, cfg *config.Configuration) { useServiceAccount(cfg) })
-	r.Other.RequireToken()
-	r.Other.Handle("POST "+serviceAccountToken, tokenRequest("first-clusters-token"))
+	r := testdaemon.StartShared(t, 1, useServiceAccount)
 	if got := r.Ask(t, "GET /clusters/other"+testdaemon.Pods+" HTTP/1.1\nHost: localhost"+testdaemon.Bearer(testdaemon.AliceToken)); got.Code != 200 {
 		t.Fatal(got.Code, got.Body)
 	}
@@ -75,10 +75,8 @@ func TestSharedServiceAccountTokenStaysWithItsKubeconfig(t *testing.T) {
 		}
 		cfg.Clusters[1].Kubeconfig = auth.KubeconfigRef{Path: path}
 		cfg.Clusters[1].Connection = config.KubeconfigConnection(cfg.Clusters[1].Kubeconfig)
-		useServiceAccount(cfg)
+		useServiceAccount(r, cfg)
 	})
-	r.Other.RequireToken()
-	r.Other.Handle("POST "+serviceAccountToken, tokenRequest("first-clusters-token"))
 	ask := func() {
 		r.Ask(t, "GET /clusters/other"+testdaemon.Pods+" HTTP/1.1\nHost: localhost"+testdaemon.Bearer(testdaemon.AliceToken))
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/auth/policy"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/internal/proxy/answer"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
@@ -74,6 +75,10 @@ var table = []struct {
 		before: canned(answer.Forbidden("Context", `kuberelay run serves only the context "dev": for this one, use kuberelay run --context=prod`)),
 	},
 	{name: "--as", refusal: "Impersonation", want: `may not impersonate the user "root"; leave out --as`, kubectl: "get pods --as=root"},
+	{
+		name: "a cluster that ignores impersonation", refusal: "Impersonation in ignored_impersonation.go", want: "the cluster ignores impersonation",
+		before: canned(admission.IgnoredImpersonation),
+	},
 	{name: "a token in the query", refusal: "BadRequest", want: "credentials do not belong in the query", kubectl: "get --raw=/api?access_token=x", coldOnly: true},
 	{
 		name: "a write that needs a second verb", refusal: "Policy in review_write.go", want: "policy all: ", kubectl: putPod, coldOnly: true,

@@ -8,9 +8,9 @@ import (
 	"github.com/kuberelay/kuberelay/internal/proxy/answer"
 )
 
-// ignoredImpersonation is a 503 because the fault is not the client's, and another host may reach
+// IgnoredImpersonation is a 503 because the fault is not the client's, and another host may reach
 // the cluster in another way.
-var ignoredImpersonation = answer.Status{
+var IgnoredImpersonation = answer.Status{
 	Code: http.StatusServiceUnavailable, Reason: metav1.StatusReasonServiceUnavailable, Cause: "Impersonation",
 	Message: "the cluster ignores impersonation, so the request would not be made as your user; ask an administrator to run kuberelay doctor",
 }

@@ -91,7 +91,7 @@ func (s shared) callerWith(to activeGrant) (*Caller, *forward.Failure) {
 		return nil, &forward.Failure{Answer: answer.Impersonation(err), Cause: err}
 	}
 	if as != nil && to.impersonationIgnored() {
-		return nil, &forward.Failure{Answer: ignoredImpersonation, Cause: errors.New(ignoredImpersonation.Message)}
+		return nil, &forward.Failure{Answer: IgnoredImpersonation, Cause: errors.New(IgnoredImpersonation.Message)}
 	}
 	caller := *s.Caller
 	caller.Grant, caller.Granted, caller.As, caller.AskedAs = to.Grant, to.granted, as, as != own

@@ -181,7 +181,7 @@ func (in *incoming) admitIdentified(client *Client, on *forward.Cluster, escaped
 		return nil
 	}
 	if as != nil && grant.impersonationIgnored() {
-		in.deny(admin.DeniedImpersonation, ignoredImpersonation)
+		in.deny(admin.DeniedImpersonation, IgnoredImpersonation)
 		return nil
 	}
 	caller := &Caller{

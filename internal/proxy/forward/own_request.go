@@ -69,9 +69,10 @@ func (c *Cluster) Post(ctx context.Context, with Credentials, path string, body 
 
 // PostAs is [Cluster.Post] in the background, with the impersonation headers of a client's request.
 func PostAs(ctx context.Context, c *Cluster, with Credentials, as *header.As, path string, body []byte) (source.Answer, error) {
-	return Call{Method: http.MethodPost, Path: path, Body: body, background: true, Header: func(h http.Header, l *auth.Lease, scheme string) {
+	return Call{Method: http.MethodPost, Path: path, Body: body, background: true, fresh: true, Header: func(h http.Header, l *auth.Lease, scheme string) {
 		in := http.Header{"Accept": {"application/json"}, "Content-Type": {"application/json"}}
 		header.RebuildShared(h, in, l.Header(), header.SharedOptions{As: as, DefaultUserAgent: c.UserAgent, SchemeHTTP: scheme == "http"})
+		h.Set("Connection", "close") // the clients' connections stay as they are
 	}}.Send(ctx, c, with)
 }
 
@@ -151,7 +152,7 @@ func (c *Cluster) callAt(ctx context.Context, a balancer.Attempt[*upstream.Upstr
 		}
 	}
 	out[answer.AuditIDHeader] = []string{answer.NewAuditID()}
-	request := h1.Request{Method: q.Method, Target: u.Path + q.Path, Host: u.URL.Host, Header: out, Echo: answer.AuditIDHeader, Payload: q.Body, Fresh: q.fresh, Shareable: !q.own && q.Stream == nil}
+	request := h1.Request{Method: q.Method, Target: u.Path + q.Path, Host: u.URL.Host, Header: out, Echo: answer.AuditIDHeader, Payload: q.Body, Fresh: q.fresh, Shareable: !q.background && q.Stream == nil}
 	resp, err := to.Do(ctx, &request)
 	if errors.Is(err, h1.ErrMismatched) {
 		c.mismatched(u)

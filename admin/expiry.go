@@ -26,9 +26,9 @@ type CertificateStatus struct {
 
 // expiries reads the certificates and credentials at each scrape.
 type expiries struct {
-	certificate, fromFile *prometheus.Desc
-	certificates          func() []CertificateStatus
-	credentials           func() []CredentialStatus
+	certificate, fromFile, refused *prometheus.Desc
+	certificates                   func() []CertificateStatus
+	credentials                    func() []CredentialStatus
 }
 
 // Expiries exports what the functions return at each scrape.
@@ -36,6 +36,7 @@ func (m *Metrics) Expiries(certificates func() []CertificateStatus, credentials 
 	m.registry.MustRegister(&expiries{
 		certificate:  prometheus.NewDesc("kuberelay_certificate_expiry_timestamp_seconds", "When a certificate in use expires, in Unix time.", []string{"kind", "name"}, nil),
 		fromFile:     prometheus.NewDesc("kuberelay_credential_from_file", "1 for a credential that is read from a file, and that kuberelay does not renew.", []string{"credential"}, nil),
+		refused:      prometheus.NewDesc("kuberelay_credential_refused", "1 while a cluster refuses a credential, or lets it act as none of its users, else 0.", []string{"credential"}, nil),
 		certificates: certificates, credentials: credentials,
 	})
 }
@@ -44,6 +45,7 @@ func (m *Metrics) Expiries(certificates func() []CertificateStatus, credentials 
 func (e *expiries) Describe(to chan<- *prometheus.Desc) {
 	to <- e.certificate
 	to <- e.fromFile
+	to <- e.refused
 }
 
 // Collect implements [prometheus.Collector].
@@ -52,6 +54,7 @@ func (e *expiries) Collect(to chan<- prometheus.Metric) {
 		to <- prometheus.MustNewConstMetric(e.certificate, prometheus.GaugeValue, float64(c.ExpiresAt.Unix()), c.Kind, label(c.Name))
 	}
 	for _, c := range e.credentials() {
+		to <- boolGauge(e.refused, c.Refused, label(c.Name))
 		if c.FromFile {
 			to <- prometheus.MustNewConstMetric(e.fromFile, prometheus.GaugeValue, 1, label(c.Name))
 		}

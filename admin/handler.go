@@ -42,6 +42,12 @@ func (s *pages) handler() http.Handler {
 	}))
 	mux.HandleFunc("/healthz", s.healthz)
 	mux.HandleFunc("/readyz", s.readyz)
+	if s.options.MetricsOnly {
+		mux.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) {
+			refuse(w, http.StatusNotFound, metav1.StatusReasonNotFound, "Path", "this address serves only /metrics, /healthz and /readyz: the status is at admin.address")
+		})
+		return readOnly(mux)
+	}
 	mux.HandleFunc("/api/v1/status", s.status)
 	mux.HandleFunc("/{$}", s.index)
 	mux.HandleFunc("/page/{file}", asset)

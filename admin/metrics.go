@@ -4,6 +4,7 @@ import (
 	"runtime"
 	"runtime/debug"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -33,6 +34,9 @@ type Metrics struct {
 	registry *prometheus.Registry
 
 	requests        *prometheus.CounterVec
+	outcomes        *prometheus.CounterVec
+	outcomesOf      sync.Map // *clusterOutcomes by the cluster's name
+	limited         *prometheus.CounterVec
 	requestDuration *prometheus.HistogramVec
 	inFlight        *prometheus.GaugeVec
 	streams         map[string]prometheus.Gauge
@@ -84,6 +88,8 @@ func NewMetrics(b Build) *Metrics {
 			"listener", "cluster", "client", "verb", "group", "resource", "code"),
 		requestDuration: histogram("request_duration_seconds", "Time from a request's arrival to the end of its answer, without streams.",
 			"listener", "cluster", "verb"),
+		outcomes: counter("request_outcomes_total", "All requests for a cluster, by what they came to. The series begin at 0.", "cluster", "outcome"),
+		limited:  counter("limited_total", "Requests that were refused because their client was over a limit.", "client"),
 		inFlight: gauge("requests_in_flight", "Short requests in flight.", "cluster"),
 
 		upstreamRequests: counter("upstream_requests_total", "Attempts to send a request to an API server, by outcome.",
@@ -116,7 +122,7 @@ func NewMetrics(b Build) *Metrics {
 	m.serve = newServeMetrics()
 	m.registry.MustRegister(m.serve.collectors()...)
 	m.registry.MustRegister(
-		m.requests, m.requestDuration, m.inFlight, streams,
+		m.requests, m.outcomes, m.limited, m.requestDuration, m.inFlight, streams,
 		m.upstreamRequests, m.upstreamDuration, m.mismatched, m.upstreamState, m.breakerState, m.upstreamInfo,
 		m.retries, m.budgetExhausted, m.resumes, m.gap, m.hedges, m.hostsRefused, m.sharedWatches, m.sharedClients, m.denied, m.credentialRefresh, m.credentialExpiry,
 		info, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
@@ -158,6 +164,7 @@ func (m *Metrics) RetryBudgetExhausted(cluster string) {
 // CredentialRefresh counts an attempt to get a new credential. The result is a
 // word fixed in the code, such as "ok".
 func (m *Metrics) CredentialRefresh(credential, result string) {
+	m.refreshCache.get(pair{credential, "error"}) // so that increase() sees the first failure
 	m.refreshCache.get(pair{credential, result}).Inc()
 }
 

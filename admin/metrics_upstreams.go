@@ -97,6 +97,7 @@ func (m *Metrics) SetUpstreams(cluster string, ids []string) {
 	}
 	m.upstreams.live.Store(&live)
 
+	m.addOutcomes(cluster)
 	m.inFlightCache.get(cluster)
 	m.budgetExhausted.WithLabelValues(label(cluster))
 	m.SharedWatches(cluster, 0, 0)

@@ -35,7 +35,11 @@ type Config struct {
 	// reaches it sees what the process does: use a loopback or internal address.
 	Address string `yaml:"address"`
 
-	// Hosts are additional host names that Address answers to, without port. IP addresses,
+	// MetricsAddress is a host:port that serves only /metrics, /healthz and /readyz, which name no
+	// person who has logged in. Use it for Prometheus and load balancers. Empty means none.
+	MetricsAddress string `yaml:"metricsAddress"`
+
+	// Hosts are additional host names that both addresses answer to, without port. IP addresses,
 	// localhost, the host of Address and this machine's name, full or short, are always
 	// accepted. Other hosts get 421.
 	Hosts []string `yaml:"hosts"`
@@ -69,6 +73,9 @@ type Options struct {
 	Log      *zap.Logger          // nil: none
 	Source   string               // the name of the address option in errors; default "--admin-address"
 	Hosts    string               // the name of the option for Config.Hosts in answers; empty if it cannot be set
+
+	// MetricsOnly leaves out all pages but /metrics, /healthz and /readyz.
+	MetricsOnly bool
 
 	// ClusterReady is Ready for the host and one cluster. Its error is a [*NotFoundError] if there is no
 	// such cluster. If it is nil, Ready answers for each cluster.

@@ -30,11 +30,7 @@ var collecting = guarded.At("metrics")
 func (s *stalled) Collect(metrics chan<- prometheus.Metric) {
 	collecting.Do(func() { // client_golang starts a goroutine for each collector
 		for what, still := range s.now() {
-			value := 0.0
-			if still {
-				value = 1
-			}
-			metrics <- prometheus.MustNewConstMetric(s.desc, prometheus.GaugeValue, value, label(what))
+			metrics <- boolGauge(s.desc, still, label(what))
 		}
 	})
 }

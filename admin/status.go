@@ -78,6 +78,8 @@ type ClusterStatus struct {
 	Reason    string           `json:"reason,omitempty"` // why it is not ready
 	Policy    string           `json:"policy,omitempty"` // the balancer's policy
 	Upstreams []UpstreamStatus `json:"upstreams"`        // its API servers, or the kuberelay hosts that lead to it
+	// Failing is true if at least three of the latest 32 requests have failed, one of them in the last two minutes.
+	Failing bool `json:"failing,omitempty"`
 	// APIVersion is the version of the upstreams that get the requests while versions differ.
 	APIVersion string `json:"apiVersion,omitempty"`
 }

@@ -94,11 +94,12 @@ COMMAND --host=bastion-1.example.org`,
 	fs.StringVar(&f.account, "service-account", "kube-system/kuberelay", "NAMESPACE/NAME of the service account to create. If the default one exists, a number is added to its name.")
 	fs.StringVar(&f.Host, "host", "", "DNS name or IP address at which clients reach this machine, as the first host of a service. Default: only this machine's users are served.")
 	fs.StringVar(&f.Address, "address", "", addressUsage)
+	fs.StringVar(&f.MetricsAddress, "metrics-address", "", "HOST:PORT for Prometheus and load balancers, such as :9802. It serves only /metrics, /healthz and /readyz. Default: none.")
 	fs.StringVar(&f.dir, "dir", "", dirUsage)
 	f.addTeamFlags(cmd)
 	complete(cmd, "policy", "read-only", "everything")
 	complete(cmd, "cluster-role", "view", "edit", "admin")
-	for _, name := range []string{"users", "context", "name", "service-account", "host", "address"} {
+	for _, name := range []string{"users", "context", "name", "service-account", "host", "address", "metrics-address"} {
 		complete(cmd, name)
 	}
 	_ = cmd.MarkFlagDirname("dir")
@@ -121,7 +122,7 @@ func (f *initFlags) complete(fs *pflag.FlagSet) (err error) {
 	f.NewAccount = !fs.Changed("service-account")
 	_, missing := os.Stat(filepath.Join(f.Layout.Config, filepath.Base(defaultConfig)))
 	grows := f.Host != "" && missing == nil
-	if grows && slices.ContainsFunc([]string{"users", "kubeconfig", "context", "name", "policy", "cluster-role", "service-account", "issuer"}, fs.Changed) {
+	if grows && slices.ContainsFunc([]string{"users", "kubeconfig", "context", "name", "policy", "cluster-role", "service-account", "issuer", "metrics-address"}, fs.Changed) {
 		return fmt.Errorf("%s has a configuration: to prepare it for further hosts, use only --host, --address and --dir; for a new installation, choose another directory with --dir", f.Layout.Config)
 	}
 	if err := f.checkTeam(); err != nil {

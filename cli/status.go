@@ -22,7 +22,7 @@ const watchInterval = 2 * time.Second
 func newStatus(s streams) *cobra.Command {
 	var c control
 	var address, output string
-	var watch bool
+	var watch, strict bool
 	cmd := &cobra.Command{
 		Use:   "status [--config=FILE | --admin=HOST:PORT] [-o wide|json] [--watch]",
 		Short: "Show clusters, API servers, listeners and clients",
@@ -33,10 +33,10 @@ first byte, over the latest five seconds that had requests. With -o wide it also
 shows clients that have not called yet, the peers' addresses, key IDs and load,
 and how each peer sees each API server.
 
-The exit code is 0 if all is well; 3 if a cluster has no usable API server or
-refuses a credential, the last reload was refused, requests are refused because
-audit events or recordings cannot be written, a file or socket cannot be used,
-or a part of the process is stuck; and 4 if no process answers.`,
+The exit code is 3 if users suffer: requests fail, a cluster has no ready API
+server or refuses a credential, or something that they need has expired. It is
+also 3 if the last reload was refused, a file or socket cannot be used, or a
+part of the process is stuck. It is 4 if no process answers, and otherwise 0.`,
 		Example: `# The process of this machine's service
 COMMAND
 
@@ -61,7 +61,7 @@ COMMAND --watch`,
 				status, err := client.Status(ctx)
 				return status, elsewhere(err)
 			}
-			v := viewer{ask: ask, out: s.out, wide: output == "wide", json: output == "json", now: time.Now}
+			v := viewer{ask: ask, out: s.out, wide: output == "wide", json: output == "json", strict: strict, now: time.Now}
 			if !watch {
 				return v.show(cmd.Context())
 			}
@@ -78,6 +78,7 @@ COMMAND --watch`,
 	}
 	cmd.Flags().StringVarP(&output, "output", "o", "table", "Output format. One of (table|wide|json). wide shows more about the peers; json is the document of /api/v1/status.")
 	cmd.Flags().BoolVarP(&watch, "watch", "w", false, "If true, refresh every two seconds until interrupted.")
+	cmd.Flags().BoolVar(&strict, "strict", false, "If true, exit with 3 for warnings too, such as an API server that is not ready, hosts that differ, or a host that is alone or drained.")
 	cmd.Flags().StringVar(&address, "admin", "", "HOST:PORT of the process's admin server, instead of a control socket.")
 	complete(cmd, "output", "table", "wide", "json")
 	complete(cmd, "admin")
@@ -107,6 +108,7 @@ type viewer struct {
 	out    io.Writer
 	wide   bool
 	json   bool
+	strict bool
 	screen *screen // nil: each status is appended to out
 	now    func() time.Time
 	last   string // the last status shown, without its first line
@@ -121,7 +123,11 @@ func (v *viewer) show(ctx context.Context) error {
 	if err := v.write(s); err != nil {
 		return err
 	}
-	return verdict(s)
+	found := sufferings(s, v.now())
+	if v.strict {
+		found = append(found, statusWarnings(s, v.now())...)
+	}
+	return verdict(s, found...)
 }
 
 func (v *viewer) write(s admin.Status) error {
@@ -208,8 +214,8 @@ func (v *viewer) trouble(err error) error {
 	return v.screen.show(text + "The last known status follows.\n\n" + v.last)
 }
 
-// verdict returns everything that is wrong, or nil.
-func verdict(s admin.Status) error {
+// verdict returns everything that is wrong, or nil. found is what the caller has found wrong.
+func verdict(s admin.Status, found ...string) error {
 	var errs []error
 	for _, stall := range s.Stalled {
 		errs = append(errs, &degradedError{fmt.Errorf("a part of the process is stuck, %s: restart kuberelay, unless a watchdog does", message.OneLine(stall.Name()))})
@@ -235,6 +241,9 @@ func verdict(s admin.Status) error {
 	}
 	for _, f := range s.Files {
 		errs = append(errs, &degradedError{fmt.Errorf("the %s %s cannot be used", message.OneLine(f.What), message.OneLine(f.Path))})
+	}
+	for _, text := range found {
+		errs = append(errs, &degradedError{errors.New(message.OneLine(text))})
 	}
 	return errors.Join(errs...)
 }

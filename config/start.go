@@ -51,6 +51,10 @@ func (c *Configuration) checkStart(p *problems) {
 		_, err := listen.Probe(ctx, c.Admin.Address)
 		return err
 	})
+	check("admin.metricsAddress", c.Admin.MetricsAddress, func() error {
+		_, err := listen.Probe(ctx, c.Admin.MetricsAddress)
+		return err
+	})
 	// A reload does not resolve gossip's addresses: it must not depend on a name server.
 	if !slices.ContainsFunc(*p, func(known *strictyaml.Problem) bool { return strings.HasPrefix(known.Path, "gossip") }) {
 		p.addFields("gossip", c.Gossip.Check(ctx))

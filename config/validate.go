@@ -48,6 +48,7 @@ func (c *Configuration) validate(withFiles bool, p *problems) {
 		c.Listeners[i].claim(addresses, i, p)
 	}
 	p.add("admin.address", c.Admin.Validate())
+	p.add("admin.metricsAddress", c.checkMetricsAddress())
 	for i, host := range c.Admin.Hosts {
 		p.add(fmt.Sprintf("admin.hosts[%d]", i), checkHost(host))
 	}

@@ -19,6 +19,7 @@ import (
 type operators struct {
 	*base
 	admin   *admin.Server // nil if it is off
+	scraped *admin.Server // at admin.metricsAddress; nil if it is off
 	control *control      // nil if it is off
 }
 
@@ -29,11 +30,18 @@ func (o *operators) start(ctx context.Context) error {
 		if err := o.admin.Start(o.life.ctx); err != nil {
 			return err
 		}
-		watchingAdmin.Loop(o.life.ctx, &o.life.work, o.watchAdmin)
+		watchingAdmin.Loop(o.life.ctx, &o.life.work, func() { o.watchAdmin(o.admin) })
 		o.log.Info("admin server listening", zap.String("address", o.admin.Addr().String()))
 		if !listen.Loopback(o.admin.Addr()) {
 			o.log.Warn("the admin server is not on a loopback address: anyone who reaches it sees the status and the metrics")
 		}
+	}
+	if o.scraped != nil {
+		if err := o.scraped.Start(o.life.ctx); err != nil {
+			return err
+		}
+		watchingAdmin.Loop(o.life.ctx, &o.life.work, func() { o.watchAdmin(o.scraped) })
+		o.log.Info("metrics server listening", zap.String("address", o.scraped.Addr().String()))
 	}
 	if o.control != nil {
 		return o.control.start(ctx)
@@ -43,9 +51,9 @@ func (o *operators) start(ctx context.Context) error {
 
 // watchAdmin reports a failure of the admin server. The daemon goes on, because requests do not
 // need that server, and Prometheus alerts when it cannot scrape it.
-func (o *operators) watchAdmin() {
-	<-o.admin.Done()
-	if err := o.admin.Err(); err != nil {
+func (o *operators) watchAdmin(s *admin.Server) {
+	<-s.Done()
+	if err := s.Err(); err != nil {
 		o.log.Error("the admin server has failed, requests go on", zap.Error(err))
 		o.event(admin.EventProcess, "the admin server has failed: "+err.Error())
 	}
@@ -60,8 +68,10 @@ func (o *operators) adminAddr() net.Addr {
 
 // stop gives requests in progress a second to finish.
 func (o *operators) stop(ctx context.Context) {
-	if o.admin != nil {
-		within(ctx, time.Second, func(ctx context.Context) { _ = o.admin.Shutdown(ctx) })
+	for _, s := range []*admin.Server{o.admin, o.scraped} {
+		if s != nil {
+			within(ctx, time.Second, func(ctx context.Context) { _ = s.Shutdown(ctx) })
+		}
 	}
 	if o.control != nil {
 		within(ctx, time.Second, o.control.stop)

@@ -2,6 +2,8 @@ package daemon
 
 import (
 	"errors"
+	"fmt"
+	"time"
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/internal/daemon/peering"
@@ -40,7 +42,12 @@ func (d *Daemon) hostReady(g *generation) error {
 	if d.life.stopping.Load() {
 		return errStopping
 	}
-	errs := []error{d.files.ready(g)}
+	errs := []error{d.filesReady(g)}
+	for _, l := range g.listeners {
+		if expires, _ := l.Expiries(); !expires.IsZero() && time.Now().After(expires) {
+			errs = append(errs, fmt.Errorf("the certificate of listener %s has expired", l.Config().Name))
+		}
+	}
 	if !d.host.drainedSince().IsZero() {
 		errs = append(errs, errHostDrained)
 	}
@@ -48,4 +55,24 @@ func (d *Daemon) hostReady(g *generation) error {
 		errs = append(errs, peering.ErrRemoved)
 	}
 	return errors.Join(errs...)
+}
+
+// filesReady returns an error if a file fails requests, or makes them wait.
+func (d *Daemon) filesReady(g *generation) error {
+	if d.faults.Stalled()[stuckAudit] {
+		return errors.New("the audit log's disk does not answer")
+	}
+	return d.files.ready(g)
+}
+
+// hostState is for [admin.Metrics.Host]. API servers and certificates have metrics of their own.
+func (d *Daemon) hostState() (able map[string]bool, drained bool) {
+	g := d.current.Load()
+	files := d.filesReady(g)
+	able = make(map[string]bool, len(g.clusters))
+	for _, c := range g.clusters {
+		name := c.Config().Name
+		able[name] = files == nil && d.clients.refusals.ErrAt(name) == nil
+	}
+	return able, !d.host.drainedSince().IsZero()
 }

@@ -82,6 +82,7 @@ func (r *statusReporter) report() admin.Status {
 	for i, c := range g.clusters {
 		status, _ := clusters[i]()
 		status.Name = c.Config().Name // even if it has never answered
+		status.Failing = r.failing(&status)
 		s.Clusters = append(s.Clusters, status)
 	}
 	for _, l := range g.listeners {
@@ -111,6 +112,17 @@ func (r *statusReporter) report() admin.Status {
 	s.Clients, _ = clients()
 	s.ClientsTotal = len(s.Clients)
 	return s
+}
+
+// failing reports whether a cluster's requests fail. Failures before a server's recovery are over.
+func (r *statusReporter) failing(c *admin.ClusterStatus) bool {
+	after := time.Now().Add(-2 * time.Minute)
+	for i := range c.Upstreams {
+		if u := &c.Upstreams[i]; u.State == "READY" && u.Since.After(after) {
+			after = u.Since
+		}
+	}
+	return r.metrics.Failing(c.Name, after)
 }
 
 func (r *reloadState) status(file, hash string) *admin.ConfigStatus {

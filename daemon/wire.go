@@ -44,8 +44,16 @@ func (d *Daemon) build(cfg *config.Configuration, undo *cleanups) (err error) {
 		files: d.files, operators: &d.operators, reloads: d.reloader.state.Load,
 	}
 	d.status.connect()
+	d.metrics.Host(d.hostState)
 	if cfg.Admin.Address != "" {
 		if d.operators.admin, err = admin.New(cfg.Admin, d.adminOptions()); err != nil {
+			return err
+		}
+	}
+	if address := cfg.Admin.MetricsAddress; address != "" {
+		o := d.adminOptions()
+		o.Source, o.MetricsOnly = "admin.metricsAddress", true
+		if d.operators.scraped, err = admin.New(admin.Config{Address: address, Hosts: cfg.Admin.Hosts}, o); err != nil {
 			return err
 		}
 	}

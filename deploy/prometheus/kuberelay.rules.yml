@@ -1,8 +1,9 @@
 # Recording and alerting rules for kuberelay; add this file to rule_files in
 # prometheus.yml. They expect a job whose name contains "kuberelay"; all other
-# labels of the target (instance, and what relabelling adds) are kept.
+# labels of the target (instance, and what relabelling adds) are kept by warnings.
 #
-# severity: critical needs somebody now, warning needs somebody today. The
+# severity: critical means that users suffer now, or that records or protection are
+# being lost. It fires once for all hosts of a job. Causes are warnings. The
 # runbook_url leads to docs/runbooks.md: what the alert means and what to do.
 # A failed scrape ends all series of its target until the next one, which resets
 # pending alerts. So gauges are read with last_over_time, which bridges one failure
@@ -13,22 +14,14 @@
 groups:
 - name: kuberelay.recordings
   rules:
-  # Requests that were passed on, or would have been if a server had been available.
-  # Refusals are counted in kuberelay_denied_total instead.
+  # All requests but those that were refused for their client's own fault.
   - record: cluster:kuberelay_requests:rate5m
-    expr: sum without (listener, client, verb, group, resource, code) (rate(kuberelay_requests_total[5m]))
+    expr: sum without (outcome) (rate(kuberelay_request_outcomes_total{outcome!="refused"}[5m]))
   - record: client:kuberelay_requests:rate5m
     expr: sum without (listener, cluster, verb, group, resource, code) (rate(kuberelay_requests_total[5m]))
-  # kuberelay answers 502, 503 and 504 when a server or credential is unavailable;
-  # an API server does so for an aggregated API or a service behind it. A 500 is the
-  # API server's own.
   - record: cluster:kuberelay_requests_failed:ratio_rate5m
     expr: |
-      (
-        sum without (listener, client, verb, group, resource, code) (rate(kuberelay_requests_total{code=~"502|503|504"}[5m]))
-        or
-        0 * cluster:kuberelay_requests:rate5m
-      )
+      sum without (outcome) (rate(kuberelay_request_outcomes_total{outcome=~"failed.*"}[5m]))
       / (cluster:kuberelay_requests:rate5m > 0)
   - record: cluster_verb_quantile:kuberelay_request_duration_seconds:rate5m
     expr: histogram_quantile(0.5, sum without (listener) (rate(kuberelay_request_duration_seconds_bucket[5m])))
@@ -58,19 +51,19 @@ groups:
   rules:
   - alert: KuberelayAbsent
     expr: absent(kuberelay_build_info)
-    for: 10m
+    for: 3m
     labels: {severity: critical}
     annotations:
-      summary: Prometheus has no metrics from kuberelay.
-      description: No target has had kuberelay's metrics for 10 minutes. Either no instance is running or Prometheus no longer finds them. No other kuberelay alert can fire.
+      summary: "Prometheus has no metrics from kuberelay."
+      description: "No target has had kuberelay's metrics for 3 minutes. Either no instance is running or Prometheus no longer finds them."
       runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayabsent
   - alert: KuberelayDown
     expr: up{job=~".*kuberelay.*"} == 0
     for: 2m
-    labels: {severity: critical}
+    labels: {severity: warning}
     annotations:
       summary: kuberelay on {{ $labels.instance }} does not answer.
-      description: The metrics of {{ $labels.instance }} could not be scraped for 2 minutes. Its clients are probably cut off.
+      description: The metrics of {{ $labels.instance }} could not be scraped for 2 minutes. Its clients are cut off, unless they use another host.
       runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaydown
   - alert: KuberelayRestarting
     expr: changes(process_start_time_seconds{job=~".*kuberelay.*"}[15m]) > 3
@@ -89,7 +82,7 @@ groups:
   # A watchdog ends the process within half a minute, so perhaps only one scrape shows it.
   - alert: KuberelayStalled
     expr: max_over_time(kuberelay_stalled[5m]) == 1
-    labels: {severity: critical}
+    labels: {severity: warning}
     annotations:
       summary: kuberelay on {{ $labels.instance }} is stuck, or was in the last 5 minutes.
       description: "A part of the process is stuck: {{ $labels.what }}. systemd's watchdog or a liveness probe of /healthz restarts it; without either, restart it by hand."
@@ -113,13 +106,27 @@ groups:
 
 - name: kuberelay.upstreams
   rules:
+  # The known clusters, without those that some host serves. It needs no requests. If no host
+  # is left at all, KuberelayAbsent pages instead, and for a full disk KuberelayAuditFailing.
   - alert: KuberelayClusterUnavailable
-    expr: last_over_time(cluster:kuberelay_upstreams_usable:sum[2m]) == 0
-    for: 1m
+    expr: |
+      (
+        count by (job, cluster) (last_over_time(kuberelay_upstream_state{state="READY"}[2m]))
+        or
+        count by (job, cluster) (last_over_time(kuberelay_host_can_serve[1d]) and on (job, instance) up == 0)
+      )
+      and on () last_over_time(kuberelay_upstream_state{state="READY"}[2m])
+      unless
+      count by (job, cluster) (
+        last_over_time(kuberelay_upstream_state{state=~"READY|SUSPECT"}[2m]) == 1
+        unless on (job, instance, cluster)
+        (last_over_time(kuberelay_host_can_serve[2m]) == 0 unless on (job, instance) increase(kuberelay_audit_errors_total[5m]) > 0)
+      )
+    for: 2m
     labels: {severity: critical}
     annotations:
-      summary: No API server of cluster {{ $labels.cluster }} can be used from {{ $labels.instance }}.
-      description: All of them have been DOWN or MISCONFIGURED for a minute. Requests wait for 2 seconds, then get 503.
+      summary: "No host can serve cluster {{ $labels.cluster }}."
+      description: "For 2 minutes, each host has been down, without a ready API server, or unable to use its credential or files. kuberelay status says which."
       runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayclusterunavailable
   - alert: KuberelayNoRedundancy
     expr: last_over_time(cluster:kuberelay_upstreams_usable:sum[2m]) == 1 and last_over_time(cluster:kuberelay_upstreams:count[2m]) > 1
@@ -135,7 +142,7 @@ groups:
     labels: {severity: warning}
     annotations:
       summary: API server {{ $labels.upstream }} of cluster {{ $labels.cluster }} is DOWN, as seen from {{ $labels.instance }}.
-      description: It has not answered for 5 minutes. The cluster's other servers handle its requests.
+      description: It has not answered for 5 minutes. Its requests go to other servers, if any are left.
       runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayupstreamdown
   - alert: KuberelayUpstreamMisconfigured
     expr: last_over_time(kuberelay_upstream_state{state="MISCONFIGURED"}[2m]) == 1
@@ -178,13 +185,31 @@ groups:
 
 - name: kuberelay.requests
   rules:
+  # For all hosts together. It is absent while there are no requests.
+  - record: job_cluster:kuberelay_requests_failed:ratio_rate2m
+    expr: |
+      sum by (job, cluster) (rate(kuberelay_request_outcomes_total{outcome=~"failed.*"}[2m10s]))
+      / (sum by (job, cluster) (rate(kuberelay_request_outcomes_total{outcome!="refused"}[2m10s])) > 0)
+  # It begins after 4 minutes and three failures, and only within a minute of a failure. It then
+  # lasts through pauses between requests. It is silent while another alert pages.
   - alert: KuberelayErrorRatioHigh
-    expr: cluster:kuberelay_requests_failed:ratio_rate5m > 0.05 and cluster:kuberelay_requests:rate5m > 0.1
-    for: 5m
+    expr: |
+      last_over_time(job_cluster:kuberelay_requests_failed:ratio_rate2m[5m]) > 0.05
+      and on (job, cluster) (
+        (
+          min_over_time(job_cluster:kuberelay_requests_failed:ratio_rate2m[4m]) > 0.05
+          and last_over_time(job_cluster:kuberelay_requests_failed:ratio_rate2m[3m] offset 4m) > 0.05
+          and sum by (job, cluster) (increase(kuberelay_request_outcomes_total{outcome=~"failed.*"}[10m])) > 2.5
+          and on (job, cluster) kuberelay_request_outcomes_total{outcome=~"failed.*"} > kuberelay_request_outcomes_total{outcome=~"failed.*"} offset 1m
+        )
+        or ALERTS{alertname="KuberelayErrorRatioHigh", alertstate="firing"}
+      )
+      unless on (job, cluster) last_over_time(ALERTS{alertname="KuberelayClusterUnavailable", alertstate="firing"}[5m])
+      unless on (job) ALERTS{alertname="KuberelayAuditFailing", alertstate="firing"}
     labels: {severity: critical}
     annotations:
-      summary: Requests for cluster {{ $labels.cluster }} through {{ $labels.instance }} fail.
-      description: "{{ $value | humanizePercentage }} of them were answered 502, 503 or 504 over 5 minutes."
+      summary: "Requests for cluster {{ $labels.cluster }} fail."
+      description: "{{ $value | humanizePercentage }} of them fail, or are throttled by the cluster. That began at least 4 minutes ago."
       runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayerrorratiohigh
   - alert: KuberelayRetryBudgetExhausted
     expr: increase(kuberelay_retry_budget_exhausted_total[5m]) > 0
@@ -218,12 +243,12 @@ groups:
       description: "{{ $value | humanize }} requests per second have been refused for 10 minutes, with the reason {{ $labels.reason }}."
       runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaymanyrefusals
   - alert: KuberelayLimitsHit
-    expr: rate(kuberelay_denied_total{reason="limit"}[5m]) > 0.1
+    expr: rate(kuberelay_limited_total[5m]) > 0.1
     for: 15m
     labels: {severity: warning}
     annotations:
-      summary: Clients of {{ $labels.instance }} are over their limits.
-      description: "{{ $value | printf \"%.1f\" }} requests per second have been answered 429 for 15 minutes. Clients retry them later, so they are slow but seldom see an error."
+      summary: "Client {{ $labels.client }} is over its limits on {{ $labels.instance }}."
+      description: "Its requests have been answered 429 for 15 minutes. Clients retry them later, so they are slow but seldom see an error."
       runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaylimitshit
 
 - name: kuberelay.credentials
@@ -236,7 +261,7 @@ groups:
       kuberelay_credential_expiry_timestamp_seconds - time() < 60
       unless on (job, instance, credential)
       (kuberelay_credential_refresh_total unless on (job, instance, credential) kuberelay_credential_from_file)
-    labels: {severity: critical}
+    labels: {severity: warning}
     annotations:
       summary: Credential {{ $labels.credential }} of {{ $labels.instance }} has expired, or will within a minute.
       description: It comes from a file that has not been renewed. Clients that need it get 503.
@@ -270,11 +295,11 @@ groups:
       description: It comes from a file that has not been renewed.
       runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaycredentialexpiressoon
   - alert: KuberelayCertificateExpired
-    expr: kuberelay_certificate_expiry_timestamp_seconds - time() < 60
+    expr: count by (job, kind) (kuberelay_certificate_expiry_timestamp_seconds{kind=~"listener|client-ca"} - time() < 60)
     labels: {severity: critical}
     annotations:
-      summary: The {{ $labels.kind }} certificate {{ with $labels.name }}of {{ . }} {{ end }}on {{ $labels.instance }} has expired, or will within a minute.
-      description: New connections that depend on it fail.
+      summary: "A {{ $labels.kind }} certificate has expired, or will within a minute."
+      description: "New connections that depend on it fail. Hosts:{{ range query `count by (instance) (kuberelay_certificate_expiry_timestamp_seconds{kind=~\"listener|client-ca\"} - time() < 60)` | sortByLabel `instance` }} {{ .Labels.instance }}{{ end }}."
       runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaycertificateexpired
   # As for credentials: a certificate that was replaced within a week is being renewed by
   # something, and the alert waits until that renewal is overdue.
@@ -306,11 +331,19 @@ groups:
   - alert: KuberelayCredentialUnavailable
     expr: increase(kuberelay_denied_total{reason="credential"}[5m]) > 0
     for: 2m
-    labels: {severity: critical}
+    labels: {severity: warning}
     annotations:
-      summary: Clients of {{ $labels.instance }} get 503 because a credential cannot be obtained.
-      description: "{{ $value | humanize }} requests in 5 minutes could not be sent for lack of a credential."
+      summary: Clients of {{ $labels.instance }} fail because a credential cannot be obtained, or is refused.
+      description: "{{ $value | humanize }} requests in 5 minutes have failed for that reason."
       runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaycredentialunavailable
+  - alert: KuberelayCredentialRefused
+    expr: last_over_time(kuberelay_credential_refused[2m]) == 1
+    for: 1m
+    labels: {severity: warning}
+    annotations:
+      summary: "A cluster refuses credential {{ $labels.credential }} of {{ $labels.instance }}."
+      description: "The cluster does not accept it, or lets it act as none of its users. kuberelay status says which."
+      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaycredentialrefused
   - alert: KuberelayIssuerUnreachable
     expr: kuberelay_issuer_up == 0
     for: 15m
@@ -320,19 +353,19 @@ groups:
       description: Its tokens are accepted for 24 hours after the last fetch, unless it changes its keys. People may be unable to log in.
       runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayissuerunreachable
   - alert: KuberelayIssuerKeysExpired
-    expr: kuberelay_issuer_keys_expiry_timestamp_seconds - time() < 3600
+    expr: count by (job, issuer) (kuberelay_issuer_keys_expiry_timestamp_seconds - time() < 60)
     for: 2m
     labels: {severity: critical}
     annotations:
-      summary: "{{ $labels.instance }} refuses all tokens of issuer {{ $labels.issuer }}, or will within an hour."
-      description: It has not been able to fetch the keys since it started, or for 23 hours.
+      summary: "All tokens of issuer {{ $labels.issuer }} are refused."
+      description: "Its keys could not be fetched since the start, or for 24 hours. Hosts:{{ range query `count by (instance) (kuberelay_issuer_keys_expiry_timestamp_seconds - time() < 60)` | sortByLabel `instance` }} {{ .Labels.instance }}{{ end }}."
       runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayissuerkeysexpired
   - alert: KuberelayRevocationListExpired
-    expr: kuberelay_client_crl_expiry_timestamp_seconds - time() < 6 * 3600
+    expr: count by (job, listener) (kuberelay_client_crl_expiry_timestamp_seconds - time() < 60)
     labels: {severity: critical}
     annotations:
-      summary: A revocation list of listener {{ $labels.listener }} of {{ $labels.instance }} has expired, or will within six hours.
-      description: From then on, all client certificates of its authority are refused.
+      summary: "A revocation list of listener {{ $labels.listener }} has expired, or will within a minute."
+      description: "All client certificates of its authority are refused. Hosts:{{ range query `count by (instance) (kuberelay_client_crl_expiry_timestamp_seconds - time() < 60)` | sortByLabel `instance` }} {{ .Labels.instance }}{{ end }}."
       runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayrevocationlistexpired
   # A list that was replaced within the last three days is being renewed by something.
   - alert: KuberelayRevocationListExpiresSoon
@@ -340,10 +373,12 @@ groups:
       kuberelay_client_crl_expiry_timestamp_seconds - time() < 3 * 24 * 3600
       and
       kuberelay_client_crl_expiry_timestamp_seconds == kuberelay_client_crl_expiry_timestamp_seconds offset 3d
+      or
+      kuberelay_client_crl_expiry_timestamp_seconds - time() < 6 * 3600
     labels: {severity: warning}
     annotations:
       summary: A revocation list of listener {{ $labels.listener }} of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}.
-      description: It has not been renewed for three days.
+      description: It has not been renewed in time.
       runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayrevocationlistexpiressoon
 
 - name: kuberelay.operation
@@ -356,6 +391,14 @@ groups:
       summary: The configuration file of {{ $labels.instance }} was refused.
       description: The previous configuration is still in effect, so the change has not granted or withdrawn anything. A restart would fail.
       runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayconfigreloadfailed
+  - alert: KuberelayHostDrained
+    expr: last_over_time(kuberelay_host_drained[2m]) == 1
+    for: 30m
+    labels: {severity: warning}
+    annotations:
+      summary: "{{ $labels.instance }} has been drained for 30 minutes."
+      description: "Clients and load balancers avoid it until kuberelay hosts undrain."
+      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayhostdrained
   - alert: KuberelayWebhookNoticesLost
     expr: increase(kuberelay_webhook_notices_total{result="lost"}[1h]) > 0
     labels: {severity: warning}
@@ -364,20 +407,28 @@ groups:
       description: Approvers may not have heard of a request for a grant, and nobody of an emergency grant.
       runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaywebhooknoticeslost
   - alert: KuberelayAuditFailing
-    expr: increase(kuberelay_audit_errors_total[5m]) > 0
+    expr: count by (job) (increase(kuberelay_audit_errors_total[5m]) > 0)
     labels: {severity: critical}
     annotations:
-      summary: "{{ $labels.instance }} cannot write its audit log."
-      description: "{{ $value | humanize }} events could not be written in 5 minutes. With onFailure: block, requests that change something are refused until this is fixed."
+      summary: "The audit log cannot be written."
+      description: "Events are lost, or with onFailure: block, requests that change something are refused. Hosts:{{ range query `count by (instance) (increase(kuberelay_audit_errors_total[5m]) > 0)` | sortByLabel `instance` }} {{ .Labels.instance }}{{ end }}."
       runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayauditfailing
   - alert: KuberelayFileFailing
     expr: kuberelay_file_failing == 1
     for: 1m
-    labels: {severity: critical}
+    labels: {severity: warning}
     annotations:
       summary: "{{ $labels.instance }} cannot use its {{ $labels.what }} {{ $labels.path }}."
       description: kuberelay status says why. Do not restart it before this is fixed, since it may not start again, or lose revocations.
       runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayfilefailing
+  - alert: KuberelayRevocationsAtRisk
+    expr: count by (job, what) (kuberelay_file_failing{what=~"state file|revocation list"} == 1)
+    for: 1m
+    labels: {severity: critical}
+    annotations:
+      summary: "The {{ $labels.what }} cannot be used."
+      description: "Revocations may have no effect, or be lost by a restart. Hosts:{{ range query `count by (instance) (kuberelay_file_failing{what=~\"state file|revocation list\"} == 1)` | sortByLabel `instance` }} {{ .Labels.instance }}{{ end }}."
+      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayrevocationsatrisk
   - alert: KuberelayFileRestored
     expr: increase(kuberelay_file_restored_total[15m]) > 0
     labels: {severity: warning}
@@ -391,12 +442,12 @@ groups:
 - name: kuberelay.shells
   rules:
   - alert: KuberelayRecordingFailing
-    expr: last_over_time(kuberelay_recording_writable[2m]) == 0
+    expr: count by (job) (last_over_time(kuberelay_recording_writable[2m]) == 0)
     for: 1m
     labels: {severity: critical}
     annotations:
-      summary: "{{ $labels.instance }} cannot record shells."
-      description: "Its directory of recordings has not been writable for a minute. Shells of grants with record are refused; with onFailure: ignore they run without a record."
+      summary: "Shells cannot be recorded."
+      description: "Shells of grants with record are refused; with onFailure: ignore they run without a record. Hosts:{{ range query `count by (instance) (last_over_time(kuberelay_recording_writable[2m]) == 0)` | sortByLabel `instance` }} {{ .Labels.instance }}{{ end }}."
       runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayrecordingfailing
   - alert: KuberelayShellsNotRecorded
     expr: increase(kuberelay_recordings_total{result!="complete"}[15m]) > 0
@@ -473,7 +524,7 @@ groups:
   - alert: KuberelayIsolated
     expr: kuberelay_gossip_isolated_upstreams > 0
     for: 2m
-    labels: {severity: critical}
+    labels: {severity: warning}
     annotations:
       summary: "{{ $labels.instance }} is cut off from API servers that its peers reach."
       description: "It sees {{ $value }} API servers DOWN that most peers see up. The fault is in that host's network, not in the servers."

@@ -9,14 +9,14 @@ tests:
   input_series:
   - {series: 'up{job="node", instance="bastion-1:9100"}', values: '1x30'}
   alert_rule_test:
-  - {eval_time: 9m, alertname: KuberelayAbsent, exp_alerts: []}
+  - {eval_time: 2m, alertname: KuberelayAbsent, exp_alerts: []}
   - eval_time: 11m
     alertname: KuberelayAbsent
     exp_alerts:
     - exp_labels: {severity: "critical"}
       exp_annotations:
         summary: "Prometheus has no metrics from kuberelay."
-        description: "No target has had kuberelay's metrics for 10 minutes. Either no instance is running or Prometheus no longer finds them. No other kuberelay alert can fire."
+        description: "No target has had kuberelay's metrics for 3 minutes. Either no instance is running or Prometheus no longer finds them."
         runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayabsent"
 - name: one instance of two is enough
   interval: 1m
@@ -34,10 +34,10 @@ tests:
   - eval_time: 9m
     alertname: KuberelayDown
     exp_alerts:
-    - exp_labels: {job: "kuberelay", instance: "bastion-1:9801", severity: "critical"}
+    - exp_labels: {job: "kuberelay", instance: "bastion-1:9801", severity: "warning"}
       exp_annotations:
         summary: "kuberelay on bastion-1:9801 does not answer."
-        description: "The metrics of bastion-1:9801 could not be scraped for 2 minutes. Its clients are probably cut off."
+        description: "The metrics of bastion-1:9801 could not be scraped for 2 minutes. Its clients are cut off, unless they use another host."
         runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaydown"
 - name: an instance answers after one scrape that failed
   interval: 1m
@@ -93,7 +93,7 @@ tests:
   - eval_time: 4m
     alertname: KuberelayStalled
     exp_alerts:
-    - exp_labels: {job: "kuberelay", instance: "bastion-1:9801", what: "health checks of cluster prod", severity: "critical"}
+    - exp_labels: {job: "kuberelay", instance: "bastion-1:9801", what: "health checks of cluster prod", severity: "warning"}
       exp_annotations:
         summary: "kuberelay on bastion-1:9801 is stuck, or was in the last 5 minutes."
         description: "A part of the process is stuck: health checks of cluster prod. systemd's watchdog or a liveness probe of /healthz restarts it; without either, restart it by hand."
@@ -155,13 +155,13 @@ tests:
   - eval_time: 8m
     alertname: KuberelayClusterUnavailable
     exp_alerts:
-    - exp_labels: {job: "kuberelay", instance: "bastion-1:9801", cluster: "prod", severity: "critical"}
+    - exp_labels: {job: "kuberelay", cluster: "prod", severity: "critical"}
       exp_annotations:
-        summary: "No API server of cluster prod can be used from bastion-1:9801."
-        description: "All of them have been DOWN or MISCONFIGURED for a minute. Requests wait for 2 seconds, then get 503."
+        summary: "No host can serve cluster prod."
+        description: "For 2 minutes, each host has been down, without a ready API server, or unable to use its credential or files. kuberelay status says which."
         runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayclusterunavailable"
   - {eval_time: 20m, alertname: KuberelayNoRedundancy, exp_alerts: []}
-- name: all API servers are degraded and go on serving
+- name: one API server is degraded, and the other is only suspect
   interval: 1m
   input_series:
   - {series: 'kuberelay_upstream_state{job="kuberelay", instance="bastion-1:9801", cluster="prod", upstream="10.0.0.11:6443", state="READY"}', values: '0x60'}
@@ -207,7 +207,7 @@ tests:
     - exp_labels: {job: "kuberelay", instance: "bastion-1:9801", cluster: "prod", upstream: "10.0.0.12:6443", state: "DOWN", severity: "warning"}
       exp_annotations:
         summary: "API server 10.0.0.12:6443 of cluster prod is DOWN, as seen from bastion-1:9801."
-        description: "It has not answered for 5 minutes. The cluster's other servers handle its requests."
+        description: "It has not answered for 5 minutes. Its requests go to other servers, if any are left."
         runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayupstreamdown"
   - {eval_time: 18m, alertname: KuberelayClusterUnavailable, exp_alerts: []}
 - name: a cluster has one API server only
@@ -302,38 +302,6 @@ tests:
   alert_rule_test:
   - {eval_time: 11m, alertname: KuberelayBreakerOpen, exp_alerts: []}
   - {eval_time: 16m, alertname: KuberelayBreakerOpen, exp_alerts: []}
-- name: a tenth of the requests fails
-  interval: 1m
-  input_series:
-  - {series: 'kuberelay_requests_total{job="kuberelay", instance="bastion-1:9801", listener="team", cluster="prod", client="alice", verb="get", group="", resource="pods", code="200"}', values: '0+540x30'}
-  - {series: 'kuberelay_requests_total{job="kuberelay", instance="bastion-1:9801", listener="team", cluster="prod", client="alice", verb="get", group="", resource="pods", code="503"}', values: '0+40x30'}
-  - {series: 'kuberelay_requests_total{job="kuberelay", instance="bastion-1:9801", listener="team", cluster="prod", client="alice", verb="get", group="", resource="pods", code="502"}', values: '0+20x30'}
-  - {series: 'kuberelay_requests_total{job="kuberelay", instance="bastion-1:9801", listener="team", cluster="staging", client="alice", verb="get", group="", resource="pods", code="500"}', values: '0+600x30'}
-  - {series: 'kuberelay_requests_total{job="kuberelay", instance="bastion-1:9801", listener="team", cluster="staging", client="alice", verb="get", group="", resource="pods", code="200"}', values: '0+600x30'}
-  alert_rule_test:
-  - {eval_time: 4m, alertname: KuberelayErrorRatioHigh, exp_alerts: []}
-  - eval_time: 12m
-    alertname: KuberelayErrorRatioHigh
-    exp_alerts:
-    - exp_labels: {job: "kuberelay", instance: "bastion-1:9801", cluster: "prod", severity: "critical"}
-      exp_annotations:
-        summary: "Requests for cluster prod through bastion-1:9801 fail."
-        description: "10% of them were answered 502, 503 or 504 over 5 minutes."
-        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayerrorratiohigh"
-- name: one request in a hundred fails, and many are the API server's own 500
-  interval: 1m
-  input_series:
-  - {series: 'kuberelay_requests_total{job="kuberelay", instance="bastion-1:9801", listener="team", cluster="prod", client="alice", verb="get", group="", resource="pods", code="200"}', values: '0+900x30'}
-  - {series: 'kuberelay_requests_total{job="kuberelay", instance="bastion-1:9801", listener="team", cluster="prod", client="alice", verb="get", group="", resource="pods", code="503"}', values: '0+10x30'}
-  - {series: 'kuberelay_requests_total{job="kuberelay", instance="bastion-1:9801", listener="team", cluster="prod", client="alice", verb="get", group="", resource="pods", code="500"}', values: '0+90x30'}
-  alert_rule_test:
-  - {eval_time: 20m, alertname: KuberelayErrorRatioHigh, exp_alerts: []}
-- name: the only request of the hour fails
-  interval: 1m
-  input_series:
-  - {series: 'kuberelay_requests_total{job="kuberelay", instance="bastion-1:9801", listener="team", cluster="prod", client="alice", verb="get", group="", resource="pods", code="503"}', values: '0x10 1x20'}
-  alert_rule_test:
-  - {eval_time: 14m, alertname: KuberelayErrorRatioHigh, exp_alerts: []}
 - name: an answer is that of another request
   interval: 1m
   input_series:
@@ -427,6 +395,7 @@ tests:
   input_series:
   - {series: 'kuberelay_denied_total{job="kuberelay", instance="bastion-1:9801", reason="unauthenticated"}', values: '0x5 0+120x30'}
   - {series: 'kuberelay_denied_total{job="kuberelay", instance="bastion-1:9801", reason="limit"}', values: '0+600x35'}
+  - {series: 'kuberelay_limited_total{job="kuberelay", instance="bastion-1:9801", client="script"}', values: '0+600x35'}
   - {series: 'kuberelay_denied_total{job="kuberelay", instance="bastion-1:9801", reason="credential"}', values: '0x35'}
   - {series: 'kuberelay_denied_total{job="kuberelay", instance="bastion-1:9801", reason="audit"}', values: '0x35'}
   - {series: 'kuberelay_denied_total{job="kuberelay", instance="bastion-1:9801", reason="forbidden"}', values: '0+6x35'}
@@ -443,10 +412,10 @@ tests:
   - eval_time: 22m
     alertname: KuberelayLimitsHit
     exp_alerts:
-    - exp_labels: {job: "kuberelay", instance: "bastion-1:9801", reason: "limit", severity: "warning"}
+    - exp_labels: {job: "kuberelay", instance: "bastion-1:9801", client: "script", severity: "warning"}
       exp_annotations:
-        summary: "Clients of bastion-1:9801 are over their limits."
-        description: "10.0 requests per second have been answered 429 for 15 minutes. Clients retry them later, so they are slow but seldom see an error."
+        summary: "Client script is over its limits on bastion-1:9801."
+        description: "Its requests have been answered 429 for 15 minutes. Clients retry them later, so they are slow but seldom see an error."
         runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaylimitshit"
   - {eval_time: 22m, alertname: KuberelayCredentialUnavailable, exp_alerts: []}
 - name: a person mistypes a path now and then
@@ -454,6 +423,7 @@ tests:
   input_series:
   - {series: 'kuberelay_denied_total{job="kuberelay", instance="bastion-1:9801", reason="forbidden"}', values: '0+12x40'}
   - {series: 'kuberelay_denied_total{job="kuberelay", instance="bastion-1:9801", reason="limit"}', values: '0+2x40'}
+  - {series: 'kuberelay_limited_total{job="kuberelay", instance="bastion-1:9801", client="script"}', values: '0+2x40'}
   alert_rule_test:
   - {eval_time: 30m, alertname: KuberelayManyRefusals, exp_alerts: []}
   - {eval_time: 30m, alertname: KuberelayLimitsHit, exp_alerts: []}
@@ -468,7 +438,7 @@ tests:
   - eval_time: 20m
     alertname: KuberelayCredentialExpired
     exp_alerts:
-    - exp_labels: {job: "kuberelay", instance: "bastion-1:9801", credential: "file", severity: "critical"}
+    - exp_labels: {job: "kuberelay", instance: "bastion-1:9801", credential: "file", severity: "warning"}
       exp_annotations:
         summary: "Credential file of bastion-1:9801 has expired, or will within a minute."
         description: "It comes from a file that has not been renewed. Clients that need it get 503."
@@ -520,7 +490,7 @@ tests:
   - eval_time: 156m
     alertname: KuberelayCredentialExpired
     exp_alerts:
-    - exp_labels: {job: "kuberelay", instance: "bastion-1:9801", credential: "file", severity: "critical"}
+    - exp_labels: {job: "kuberelay", instance: "bastion-1:9801", credential: "file", severity: "warning"}
       exp_annotations:
         summary: "Credential file of bastion-1:9801 has expired, or will within a minute."
         description: "It comes from a file that has not been renewed. Clients that need it get 503."
@@ -579,12 +549,7 @@ tests:
   - {eval_time: 138m, alertname: KuberelayCertificateExpired, exp_alerts: []}
   - eval_time: 140m
     alertname: KuberelayCertificateExpired
-    exp_alerts:
-    - exp_labels: {job: "kuberelay", instance: "bastion-1:9801", kind: "relay", severity: "critical"}
-      exp_annotations:
-        summary: "The relay certificate on bastion-1:9801 has expired, or will within a minute."
-        description: "New connections that depend on it fail."
-        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaycertificateexpired"
+    exp_alerts: []
 - name: an issuer goes down after an hour, and stays down
   interval: 1m
   input_series:
@@ -601,13 +566,13 @@ tests:
         description: "Its tokens are accepted for 24 hours after the last fetch, unless it changes its keys. People may be unable to log in."
         runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayissuerunreachable"
   - {eval_time: 23h, alertname: KuberelayIssuerKeysExpired, exp_alerts: []}
-  - eval_time: 24h10m
+  - eval_time: 25h3m
     alertname: KuberelayIssuerKeysExpired
     exp_alerts:
-    - exp_labels: {job: "kuberelay", instance: "bastion-1:9801", issuer: "https://login.example.org", severity: "critical"}
+    - exp_labels: {job: "kuberelay", issuer: "https://login.example.org", severity: "critical"}
       exp_annotations:
-        summary: "bastion-1:9801 refuses all tokens of issuer https://login.example.org, or will within an hour."
-        description: "It has not been able to fetch the keys since it started, or for 23 hours."
+        summary: "All tokens of issuer https://login.example.org are refused."
+        description: "Its keys could not be fetched since the start, or for 24 hours. Hosts: bastion-1:9801."
         runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayissuerkeysexpired"
 - name: a revocation list is published once a day, and then no more
   interval: 10m
@@ -616,15 +581,15 @@ tests:
   alert_rule_test:
   - {eval_time: 18h, alertname: KuberelayRevocationListExpired, exp_alerts: []}
   - {eval_time: 42h, alertname: KuberelayRevocationListExpired, exp_alerts: []}
-  - eval_time: 44h
+  - eval_time: 49h
     alertname: KuberelayRevocationListExpired
     exp_alerts:
-    - exp_labels: {job: "kuberelay", instance: "bastion-1:9801", listener: "kubectl", severity: "critical"}
+    - exp_labels: {job: "kuberelay", listener: "kubectl", severity: "critical"}
       exp_annotations:
-        summary: "A revocation list of listener kubectl of bastion-1:9801 has expired, or will within six hours."
-        description: "From then on, all client certificates of its authority are refused."
+        summary: "A revocation list of listener kubectl has expired, or will within a minute."
+        description: "All client certificates of its authority are refused. Hosts: bastion-1:9801."
         runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayrevocationlistexpired"
-  - {eval_time: 44h, alertname: KuberelayRevocationListExpiresSoon, exp_alerts: []}
+  - {eval_time: 42h, alertname: KuberelayRevocationListExpiresSoon, exp_alerts: []}
 - name: a revocation list for a week is not renewed
   interval: 1h
   input_series:
@@ -637,7 +602,7 @@ tests:
     - exp_labels: {job: "kuberelay", instance: "bastion-1:9801", listener: "kubectl", severity: "warning"}
       exp_annotations:
         summary: "A revocation list of listener kubectl of bastion-1:9801 expires in 2d 0h 0m 0s."
-        description: "It has not been renewed for three days."
+        description: "It has not been renewed in time."
         runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayrevocationlistexpiressoon"
 - name: a plugin fails
   interval: 1m
@@ -670,10 +635,10 @@ tests:
   - eval_time: 12m
     alertname: KuberelayCredentialUnavailable
     exp_alerts:
-    - exp_labels: {job: "kuberelay", instance: "bastion-1:9801", reason: "credential", severity: "critical"}
+    - exp_labels: {job: "kuberelay", instance: "bastion-1:9801", reason: "credential", severity: "warning"}
       exp_annotations:
-        summary: "Clients of bastion-1:9801 get 503 because a credential cannot be obtained."
-        description: "30 requests in 5 minutes could not be sent for lack of a credential."
+        summary: "Clients of bastion-1:9801 fail because a credential cannot be obtained, or is refused."
+        description: "30 requests in 5 minutes have failed for that reason."
         runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaycredentialunavailable"
 - name: a configuration file is refused
   interval: 1m
@@ -721,10 +686,10 @@ tests:
   - eval_time: 12m
     alertname: KuberelayAuditFailing
     exp_alerts:
-    - exp_labels: {job: "kuberelay", instance: "bastion-1:9801", severity: "critical"}
+    - exp_labels: {job: "kuberelay", severity: "critical"}
       exp_annotations:
-        summary: "bastion-1:9801 cannot write its audit log."
-        description: "50 events could not be written in 5 minutes. With onFailure: block, requests that change something are refused until this is fixed."
+        summary: "The audit log cannot be written."
+        description: "Events are lost, or with onFailure: block, requests that change something are refused. Hosts: bastion-1:9801."
         runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayauditfailing"
 - name: an audit event was lost yesterday
   interval: 1m
@@ -742,7 +707,7 @@ tests:
   - eval_time: 8m
     alertname: KuberelayFileFailing
     exp_alerts:
-    - exp_labels: {job: "kuberelay", instance: "bastion-1:9801", what: "state file", path: "/var/lib/kuberelay/state.json", severity: "critical"}
+    - exp_labels: {job: "kuberelay", instance: "bastion-1:9801", what: "state file", path: "/var/lib/kuberelay/state.json", severity: "warning"}
       exp_annotations:
         summary: "bastion-1:9801 cannot use its state file /var/lib/kuberelay/state.json."
         description: "kuberelay status says why. Do not restart it before this is fixed, since it may not start again, or lose revocations."
@@ -772,10 +737,10 @@ tests:
   - eval_time: 7m
     alertname: KuberelayRecordingFailing
     exp_alerts:
-    - exp_labels: {job: "kuberelay", instance: "bastion-1:9801", severity: "critical"}
+    - exp_labels: {job: "kuberelay", severity: "critical"}
       exp_annotations:
-        summary: "bastion-1:9801 cannot record shells."
-        description: "Its directory of recordings has not been writable for a minute. Shells of grants with record are refused; with onFailure: ignore they run without a record."
+        summary: "Shells cannot be recorded."
+        description: "Shells of grants with record are refused; with onFailure: ignore they run without a record. Hosts: bastion-1:9801."
         runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayrecordingfailing"
   - {eval_time: 18m, alertname: KuberelayRecordingFailing, exp_alerts: []}
 - name: a recording fails among many that are complete
@@ -942,7 +907,7 @@ tests:
   - eval_time: 9m
     alertname: KuberelayIsolated
     exp_alerts:
-    - exp_labels: {job: "kuberelay", instance: "bastion-1:9801", severity: "critical"}
+    - exp_labels: {job: "kuberelay", instance: "bastion-1:9801", severity: "warning"}
       exp_annotations:
         summary: "bastion-1:9801 is cut off from API servers that its peers reach."
         description: "It sees 3 API servers DOWN that most peers see up. The fault is in that host's network, not in the servers."
@@ -1022,32 +987,6 @@ tests:
   - {series: 'kuberelay_breaker_state{job="kuberelay", instance="bastion-1:9801", cluster="prod", upstream="10.0.0.11:6443", state="closed"}', values: '1x10 0x20'}
   alert_rule_test:
   - {eval_time: 19m, alertname: KuberelayBreakerOpen, exp_alerts: []}
-- name: four requests in a hundred fail
-  interval: 1m
-  input_series:
-  - {series: 'kuberelay_requests_total{job="kuberelay", instance="bastion-1:9801", listener="team", cluster="prod", client="alice", verb="get", group="", resource="pods", code="200"}', values: '0+576x30'}
-  - {series: 'kuberelay_requests_total{job="kuberelay", instance="bastion-1:9801", listener="team", cluster="prod", client="alice", verb="get", group="", resource="pods", code="503"}', values: '0+24x30'}
-  alert_rule_test:
-  - {eval_time: 20m, alertname: KuberelayErrorRatioHigh, exp_alerts: []}
-- name: five requests a minute are too few to count
-  interval: 1m
-  input_series:
-  - {series: 'kuberelay_requests_total{job="kuberelay", instance="bastion-1:9801", listener="team", cluster="prod", client="alice", verb="get", group="", resource="pods", code="503"}', values: '0+5x30'}
-  alert_rule_test:
-  - {eval_time: 20m, alertname: KuberelayErrorRatioHigh, exp_alerts: []}
-- name: twelve requests a minute are enough to count
-  interval: 1m
-  input_series:
-  - {series: 'kuberelay_requests_total{job="kuberelay", instance="bastion-1:9801", listener="team", cluster="prod", client="alice", verb="get", group="", resource="pods", code="503"}', values: '0+12x30'}
-  alert_rule_test:
-  - eval_time: 20m
-    alertname: KuberelayErrorRatioHigh
-    exp_alerts:
-    - exp_labels: {job: "kuberelay", instance: "bastion-1:9801", cluster: "prod", severity: "critical"}
-      exp_annotations:
-        summary: "Requests for cluster prod through bastion-1:9801 fail."
-        description: "100% of them were answered 502, 503 or 504 over 5 minutes."
-        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayerrorratiohigh"
 - name: refusals are below one a second
   interval: 1m
   input_series:
@@ -1064,15 +1003,16 @@ tests:
   interval: 1m
   input_series:
   - {series: 'kuberelay_denied_total{job="kuberelay", instance="bastion-1:9801", reason="limit"}', values: '0x5 0+12x30 360x40'}
+  - {series: 'kuberelay_limited_total{job="kuberelay", instance="bastion-1:9801", client="script"}', values: '0x5 0+12x30 360x40'}
   alert_rule_test:
   - {eval_time: 20m, alertname: KuberelayLimitsHit, exp_alerts: []}
   - eval_time: 30m
     alertname: KuberelayLimitsHit
     exp_alerts:
-    - exp_labels: {job: "kuberelay", instance: "bastion-1:9801", reason: "limit", severity: "warning"}
+    - exp_labels: {job: "kuberelay", instance: "bastion-1:9801", client: "script", severity: "warning"}
       exp_annotations:
-        summary: "Clients of bastion-1:9801 are over their limits."
-        description: "0.2 requests per second have been answered 429 for 15 minutes. Clients retry them later, so they are slow but seldom see an error."
+        summary: "Client script is over its limits on bastion-1:9801."
+        description: "Its requests have been answered 429 for 15 minutes. Clients retry them later, so they are slow but seldom see an error."
         runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaylimitshit"
   - {eval_time: 42m, alertname: KuberelayLimitsHit, exp_alerts: []}
 - name: a token file expires within a minute
@@ -1084,7 +1024,7 @@ tests:
   - eval_time: 19m
     alertname: KuberelayCredentialExpired
     exp_alerts:
-    - exp_labels: {job: "kuberelay", instance: "bastion-1:9801", credential: "file", severity: "critical"}
+    - exp_labels: {job: "kuberelay", instance: "bastion-1:9801", credential: "file", severity: "warning"}
       exp_annotations:
         summary: "Credential file of bastion-1:9801 has expired, or will within a minute."
         description: "It comes from a file that has not been renewed. Clients that need it get 503."
@@ -1149,7 +1089,7 @@ tests:
     - exp_labels: {job: "kuberelay", instance: "bastion-1:9801", cluster: "prod", upstream: "10.0.0.12:6443", state: "DOWN", severity: "warning"}
       exp_annotations:
         summary: "API server 10.0.0.12:6443 of cluster prod is DOWN, as seen from bastion-1:9801."
-        description: "It has not answered for 5 minutes. The cluster's other servers handle its requests."
+        description: "It has not answered for 5 minutes. Its requests go to other servers, if any are left."
         runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayupstreamdown"
   - eval_time: 6m
     alertname: KuberelayConfigReloadFailed
@@ -1189,6 +1129,12 @@ tests:
 - name: recordings
   interval: 1m
   input_series:
+  - {series: 'kuberelay_request_outcomes_total{job="kuberelay", instance="bastion-1:9801", env="x", cluster="prod", outcome="served"}', values: '0+60x20'}
+  - {series: 'kuberelay_request_outcomes_total{job="kuberelay", instance="bastion-1:9801", env="x", cluster="prod", outcome="failed_by_cluster"}', values: '0+20x20'}
+  - {series: 'kuberelay_request_outcomes_total{job="kuberelay", instance="bastion-1:9801", env="x", cluster="fine", outcome="served"}', values: '0+60x20'}
+  - {series: 'kuberelay_request_outcomes_total{job="kuberelay", instance="bastion-1:9801", env="x", cluster="fine", outcome="failed_by_cluster"}', values: '0x20'}
+  - {series: 'kuberelay_request_outcomes_total{job="kuberelay", instance="bastion-1:9801", env="x", cluster="quiet", outcome="served"}', values: '5x20'}
+  - {series: 'kuberelay_request_outcomes_total{job="kuberelay", instance="bastion-1:9801", env="x", cluster="quiet", outcome="failed_by_cluster"}', values: '0x20'}
   - {series: 'kuberelay_requests_total{job="kuberelay", instance="bastion-1:9801", env="x", listener="team", cluster="prod", client="alice", verb="get", group="", resource="pods", code="200"}', values: '0+60x20'}
   - {series: 'kuberelay_requests_total{job="kuberelay", instance="bastion-1:9801", env="x", listener="team", cluster="prod", client="bob", verb="list", group="", resource="pods", code="504"}', values: '0+20x20'}
   - {series: 'kuberelay_requests_total{job="kuberelay", instance="bastion-1:9801", env="x", listener="team", cluster="quiet", client="bob", verb="list", group="", resource="pods", code="200"}', values: '5x20'}
@@ -1234,3 +1180,179 @@ tests:
     - {labels: '{job="kuberelay", instance="bastion-1:9801", env="x", cluster="prod", verb="get", quantile="0.5"}', value: 0.05}
     - {labels: '{job="kuberelay", instance="bastion-1:9801", env="x", cluster="prod", verb="get", quantile="0.9"}', value: 0.09}
     - {labels: '{job="kuberelay", instance="bastion-1:9801", env="x", cluster="prod", verb="get", quantile="0.99"}', value: 0.099}
+- name: a tenth of the requests fails on two hosts
+  interval: 1m
+  input_series:
+  - {series: 'kuberelay_request_outcomes_total{job="kuberelay", instance="bastion-1:9801", cluster="prod", outcome="served"}', values: '0+540x30'}
+  - {series: 'kuberelay_request_outcomes_total{job="kuberelay", instance="bastion-1:9801", cluster="prod", outcome="failed_by_cluster"}', values: '0+60x15 900x14'}
+  - {series: 'kuberelay_request_outcomes_total{job="kuberelay", instance="bastion-2:9801", cluster="prod", outcome="served"}', values: '0+540x30'}
+  - {series: 'kuberelay_request_outcomes_total{job="kuberelay", instance="bastion-2:9801", cluster="prod", outcome="failed_by_cluster"}', values: '0+60x15 900x14'}
+  alert_rule_test:
+  - {eval_time: 4m, alertname: KuberelayErrorRatioHigh, exp_alerts: []}
+  - {eval_time: 19m, alertname: KuberelayErrorRatioHigh, exp_alerts: []}
+  - eval_time: 6m
+    alertname: KuberelayErrorRatioHigh
+    exp_alerts:
+    - exp_labels: {job: "kuberelay", cluster: "prod", severity: "critical"}
+      exp_annotations:
+        summary: "Requests for cluster prod fail."
+        description: "10% of them fail, or are throttled by the cluster. That began at least 4 minutes ago."
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayerrorratiohigh"
+- name: four requests in a hundred fail
+  interval: 1m
+  input_series:
+  - {series: 'kuberelay_request_outcomes_total{job="kuberelay", instance="bastion-1:9801", cluster="prod", outcome="served"}', values: '0+576x30'}
+  - {series: 'kuberelay_request_outcomes_total{job="kuberelay", instance="bastion-1:9801", cluster="prod", outcome="failed_by_cluster"}', values: '0+24x30'}
+  alert_rule_test:
+  - {eval_time: 20m, alertname: KuberelayErrorRatioHigh, exp_alerts: []}
+- name: the only request of the hour fails
+  interval: 1m
+  input_series:
+  - {series: 'kuberelay_request_outcomes_total{job="kuberelay", instance="bastion-1:9801", cluster="prod", outcome="served"}', values: '0x30'}
+  - {series: 'kuberelay_request_outcomes_total{job="kuberelay", instance="bastion-1:9801", cluster="prod", outcome="failed_by_cluster"}', values: '0x10 1x20'}
+  alert_rule_test:
+  - {eval_time: 11m, alertname: KuberelayErrorRatioHigh, exp_alerts: []}
+  - {eval_time: 15m, alertname: KuberelayErrorRatioHigh, exp_alerts: []}
+  - {eval_time: 16m, alertname: KuberelayErrorRatioHigh, exp_alerts: []}
+- name: all requests fail for two minutes, and then nobody calls
+  interval: 1m
+  input_series:
+  - {series: 'kuberelay_request_outcomes_total{job="kuberelay", instance="bastion-1:9801", cluster="prod", outcome="served"}', values: '0x30'}
+  - {series: 'kuberelay_request_outcomes_total{job="kuberelay", instance="bastion-1:9801", cluster="prod", outcome="failed_by_cluster"}', values: '0x10 600 1200x20'}
+  alert_rule_test:
+  - {eval_time: 12m, alertname: KuberelayErrorRatioHigh, exp_alerts: []}
+  - {eval_time: 14m, alertname: KuberelayErrorRatioHigh, exp_alerts: []}
+  - {eval_time: 15m, alertname: KuberelayErrorRatioHigh, exp_alerts: []}
+  - {eval_time: 16m, alertname: KuberelayErrorRatioHigh, exp_alerts: []}
+  - {eval_time: 17m, alertname: KuberelayErrorRatioHigh, exp_alerts: []}
+- name: somebody calls every four minutes, and always fails
+  interval: 1m
+  input_series:
+  - {series: 'kuberelay_request_outcomes_total{job="kuberelay", instance="bastion-1:9801", cluster="prod", outcome="served"}', values: '0x30'}
+  - {series: 'kuberelay_request_outcomes_total{job="kuberelay", instance="bastion-1:9801", cluster="prod", outcome="failed_by_cluster"}', values: '0x10 1x3 2x3 3x3 4x3'}
+  alert_rule_test:
+  - eval_time: 19m
+    alertname: KuberelayErrorRatioHigh
+    exp_alerts:
+    - exp_labels: {job: "kuberelay", cluster: "prod", severity: "critical"}
+      exp_annotations:
+        summary: "Requests for cluster prod fail."
+        description: "100% of them fail, or are throttled by the cluster. That began at least 4 minutes ago."
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayerrorratiohigh"
+  - eval_time: 22m
+    alertname: KuberelayErrorRatioHigh
+    exp_alerts:
+    - exp_labels: {job: "kuberelay", cluster: "prod", severity: "critical"}
+      exp_annotations:
+        summary: "Requests for cluster prod fail."
+        description: "100% of them fail, or are throttled by the cluster. That began at least 4 minutes ago."
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayerrorratiohigh"
+- name: etcd is out, which pages once
+  interval: 1m
+  input_series:
+  - {series: 'kuberelay_upstream_state{job="kuberelay", instance="bastion-1:9801", cluster="prod", upstream="a", state="READY"}', values: '1x5 0x20'}
+  - {series: 'kuberelay_upstream_state{job="kuberelay", instance="bastion-2:9801", cluster="prod", upstream="a", state="READY"}', values: '1x5 0x20'}
+  - {series: 'kuberelay_request_outcomes_total{job="kuberelay", instance="bastion-1:9801", cluster="prod", outcome="served"}', values: '0x25'}
+  - {series: 'kuberelay_request_outcomes_total{job="kuberelay", instance="bastion-1:9801", cluster="prod", outcome="failed_by_cluster"}', values: '0x5 60+60x20'}
+  alert_rule_test:
+  - eval_time: 9m
+    alertname: KuberelayClusterUnavailable
+    exp_alerts:
+    - exp_labels: {job: "kuberelay", cluster: "prod", severity: "critical"}
+      exp_annotations:
+        summary: "No host can serve cluster prod."
+        description: "For 2 minutes, each host has been down, without a ready API server, or unable to use its credential or files. kuberelay status says which."
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayclusterunavailable"
+  - {eval_time: 10m, alertname: KuberelayErrorRatioHigh, exp_alerts: []}
+  - {eval_time: 15m, alertname: KuberelayErrorRatioHigh, exp_alerts: []}
+- name: one of two hosts is cut off
+  interval: 1m
+  input_series:
+  - {series: 'kuberelay_upstream_state{job="kuberelay", instance="bastion-1:9801", cluster="prod", upstream="a", state="READY"}', values: '0x20'}
+  - {series: 'kuberelay_upstream_state{job="kuberelay", instance="bastion-2:9801", cluster="prod", upstream="a", state="READY"}', values: '1x20'}
+  alert_rule_test:
+  - {eval_time: 15m, alertname: KuberelayClusterUnavailable, exp_alerts: []}
+- name: the only host of one cluster dies
+  interval: 1m
+  input_series:
+  - {series: 'kuberelay_upstream_state{job="kuberelay", instance="bastion-1:9801", cluster="prod", upstream="a", state="READY"}', values: '1x5 stale'}
+  - {series: 'kuberelay_host_can_serve{job="kuberelay", instance="bastion-1:9801", cluster="prod"}', values: '1x5 stale'}
+  - {series: 'up{job="kuberelay", instance="bastion-1:9801"}', values: '1x5 0x30'}
+  - {series: 'kuberelay_upstream_state{job="kuberelay", instance="bastion-2:9801", cluster="staging", upstream="a", state="READY"}', values: '1x35'}
+  alert_rule_test:
+  - {eval_time: 7m, alertname: KuberelayClusterUnavailable, exp_alerts: []}
+  - eval_time: 30m
+    alertname: KuberelayClusterUnavailable
+    exp_alerts:
+    - exp_labels: {job: "kuberelay", cluster: "prod", severity: "critical"}
+      exp_annotations:
+        summary: "No host can serve cluster prod."
+        description: "For 2 minutes, each host has been down, without a ready API server, or unable to use its credential or files. kuberelay status says which."
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayclusterunavailable"
+- name: the roles are removed
+  interval: 1m
+  input_series:
+  - {series: 'kuberelay_upstream_state{job="kuberelay", instance="bastion-1:9801", cluster="prod", upstream="a", state="READY"}', values: '1x20'}
+  - {series: 'kuberelay_host_can_serve{job="kuberelay", instance="bastion-1:9801", cluster="prod"}', values: '1x5 0x15'}
+  - {series: 'kuberelay_credential_refused{job="kuberelay", instance="bastion-1:9801", credential="prod"}', values: '0x5 1x15'}
+  alert_rule_test:
+  - {eval_time: 5m, alertname: KuberelayCredentialRefused, exp_alerts: []}
+  - eval_time: 9m
+    alertname: KuberelayCredentialRefused
+    exp_alerts:
+    - exp_labels: {job: "kuberelay", instance: "bastion-1:9801", credential: "prod", severity: "warning"}
+      exp_annotations:
+        summary: "A cluster refuses credential prod of bastion-1:9801."
+        description: "The cluster does not accept it, or lets it act as none of its users. kuberelay status says which."
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaycredentialrefused"
+  - eval_time: 9m
+    alertname: KuberelayClusterUnavailable
+    exp_alerts:
+    - exp_labels: {job: "kuberelay", cluster: "prod", severity: "critical"}
+      exp_annotations:
+        summary: "No host can serve cluster prod."
+        description: "For 2 minutes, each host has been down, without a ready API server, or unable to use its credential or files. kuberelay status says which."
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayclusterunavailable"
+- name: a host stays drained
+  interval: 1m
+  input_series:
+  - {series: 'kuberelay_host_drained{job="kuberelay", instance="bastion-1:9801"}', values: '1x40'}
+  alert_rule_test:
+  - {eval_time: 29m, alertname: KuberelayHostDrained, exp_alerts: []}
+  - eval_time: 31m
+    alertname: KuberelayHostDrained
+    exp_alerts:
+    - exp_labels: {job: "kuberelay", instance: "bastion-1:9801", severity: "warning"}
+      exp_annotations:
+        summary: "bastion-1:9801 has been drained for 30 minutes."
+        description: "Clients and load balancers avoid it until kuberelay hosts undrain."
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayhostdrained"
+- name: the state file cannot be written
+  interval: 1m
+  input_series:
+  - {series: 'kuberelay_file_failing{job="kuberelay", instance="bastion-1:9801", what="state file", path="/s"}', values: '0x5 1x10'}
+  - {series: 'kuberelay_file_failing{job="kuberelay", instance="bastion-1:9801", what="webhook URL", path="/w"}', values: '1x15'}
+  alert_rule_test:
+  - {eval_time: 5m, alertname: KuberelayRevocationsAtRisk, exp_alerts: []}
+  - eval_time: 9m
+    alertname: KuberelayRevocationsAtRisk
+    exp_alerts:
+    - exp_labels: {job: "kuberelay", what: "state file", severity: "critical"}
+      exp_annotations:
+        summary: "The state file cannot be used."
+        description: "Revocations may have no effect, or be lost by a restart. Hosts: bastion-1:9801."
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayrevocationsatrisk"
+- name: the listeners' certificates of two hosts expire
+  interval: 1m
+  input_series:
+  - {series: 'kuberelay_certificate_expiry_timestamp_seconds{job="kuberelay", instance="bastion-1:9801", kind="listener", name="team"}', values: '600x20'}
+  - {series: 'kuberelay_certificate_expiry_timestamp_seconds{job="kuberelay", instance="bastion-2:9801", kind="listener", name="team"}', values: '600x20'}
+  alert_rule_test:
+  - eval_time: 11m
+    alertname: KuberelayCertificateExpired
+    exp_alerts:
+    - exp_labels: {job: "kuberelay", kind: "listener", severity: "critical"}
+      exp_annotations:
+        summary: "A listener certificate has expired, or will within a minute."
+        description: "New connections that depend on it fail. Hosts: bastion-1:9801 bastion-2:9801."
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaycertificateexpired"

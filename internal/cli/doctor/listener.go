@@ -36,10 +36,12 @@ func (d *doctor) listeners(ctx context.Context, cfg *config.Configuration, runni
 		}
 		all = append(all, f.list...)
 	}
-	if cfg.Admin.Address != "" && !running {
-		f := &findings{of: "admin server"}
-		d.port(ctx, f, cfg.Admin.Address)
-		all = append(all, f.list...)
+	for _, address := range []string{cfg.Admin.Address, cfg.Admin.MetricsAddress} {
+		if address != "" && !running {
+			f := &findings{of: "admin server"}
+			d.port(ctx, f, address)
+			all = append(all, f.list...)
+		}
 	}
 	return append(all, d.issuers(ctx, cfg)...)
 }

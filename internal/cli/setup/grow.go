@@ -198,6 +198,7 @@ tls: {certFile: %q, keyFile: %q, clientCAFile: %q}`, g.old.Listeners[0].Cluster,
 // editGossip adds gossip and the relay, as far as they are missing.
 func (g *growth) editGossip() error {
 	g.generalize(g.file.root.field("admin").field("address"))
+	g.generalize(g.file.root.field("admin").field("metricsAddress"))
 	text, err := render("gossip", g.paths)
 	if err != nil {
 		return err

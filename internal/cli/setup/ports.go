@@ -24,6 +24,7 @@ func ports(cfg *config.Configuration) map[int]string {
 		}
 	}
 	add(cfg.Admin.Address, "admin.address")
+	add(cfg.Admin.MetricsAddress, "admin.metricsAddress")
 	add(cfg.Gossip.BindAddress, "gossip")
 	add(cfg.Gossip.Relay.BindAddress, "the relay")
 	for i := range cfg.Listeners {

@@ -40,6 +40,8 @@ type Options struct {
 	// Host is the DNS name or IP address of the first host of a service; "": a single machine.
 	// Address is where its peers reach it; "": the address of Host.
 	Host, Address string
+	// MetricsAddress is admin.metricsAddress; "": none.
+	MetricsAddress string
 	// Layout says where the files go.
 	Layout Layout
 	// ForClients returns the kubeconfig for the users of the configuration's listener kubectl.
@@ -135,11 +137,16 @@ func (o *Options) configuration(r *Result) ([]byte, *config.Configuration, error
 		*Options
 		Paths
 		Installation  string
+		Metrics       string
 		GroupClients  []groupClient
 		Local, Public string // the hosts in listeners' addresses
 	}{Options: o, Paths: r.Paths, Installation: o.Namespace + "." + o.ServiceAccount, GroupClients: o.Team.clients(o.Users), Local: "127.0.0.1"}
 	if r.Host != nil && isLoopback(r.Host.Address) { // so that several hosts can run on this machine
 		data.Local, data.Public = "{address}", "{address}"
+	}
+	data.Metrics = o.MetricsAddress
+	if host, port := splitAddress(o.MetricsAddress); r.Host != nil && port != "" && (host == r.Host.Address || host == r.Host.Name) {
+		data.Metrics = "{address}:" + port // further hosts get the same file
 	}
 	text, err := render("", data)
 	if err != nil {
@@ -147,6 +154,9 @@ func (o *Options) configuration(r *Result) ([]byte, *config.Configuration, error
 	}
 	cfg, err := config.Parse(text, r.Config)
 	if problems, ok := errors.AsType[config.Problems](err); ok {
+		if problems[0].Path == "admin.metricsAddress" {
+			return nil, nil, fmt.Errorf("--metrics-address makes an invalid configuration: %w", problems[0])
+		}
 		err = fmt.Errorf("--name, --users, --groups, --client-id or --dir makes an invalid configuration: %w", problems[0])
 	}
 	return text, cfg, err

@@ -1,7 +1,7 @@
 // Package credcheck finds out which configured credentials a cluster refuses, so that the host can
 // report that it cannot serve the clients of these credentials.
 //
-// A 401 for a client's request only raises a doubt, and a request of the host's own decides. That
+// A client's refused request only raises a doubt, and a request of the host's own decides. That
 // request is repeated until the cluster accepts the credential again, because proxies send no
 // requests to a host that reports a refusal.
 package credcheck
@@ -36,6 +36,8 @@ type Use struct{ Credential, Cluster string }
 
 // Monitor knows which credentials are refused. The zero value is ready, and safe for concurrent use.
 type Monitor struct {
+	roleless sync.Map // by Use: true if the last refusal was of its impersonation
+
 	doubted sync.Map              // the keys are Uses
 	refused atomic.Pointer[[]Use] // sorted; stored under mu
 	mu      sync.Mutex
@@ -55,9 +57,12 @@ func (m *Monitor) Watch(use Use, c *auth.Credential) Watched { return Watched{c,
 
 // Refused is [auth.Credential.Refused], and has the monitor check the credential.
 func (w Watched) Refused(ctx context.Context, l *auth.Lease) (*auth.Lease, error) {
-	w.monitor.doubted.Store(w.use, nil)
+	w.Doubt()
 	return w.Credential.Refused(ctx, l)
 }
+
+// Doubt has the monitor check the credential.
+func (w Watched) Doubt() { w.monitor.doubted.Store(w.use, nil) }
 
 // IsRefused reports whether the latest check has found that the cluster refuses the credential.
 func (w Watched) IsRefused() bool { return slices.Contains(w.monitor.all(), w.use) }
@@ -70,17 +75,28 @@ func (m *Monitor) all() []Use {
 }
 
 // Err names the refused credentials; nil if there are none.
-func (m *Monitor) Err() error { return refusals(m.all()) }
+func (m *Monitor) Err() error { return m.refusals(m.all()) }
 
 // ErrAt is [Monitor.Err] for one cluster.
 func (m *Monitor) ErrAt(cluster string) error {
-	return refusals(slices.DeleteFunc(slices.Clone(m.all()), func(use Use) bool { return use.Cluster != cluster }))
+	return m.refusals(slices.DeleteFunc(slices.Clone(m.all()), func(use Use) bool { return use.Cluster != cluster }))
 }
 
-func refusals(uses []Use) error {
+// missingRoles is the end of a message about a credential that may impersonate nobody.
+const missingRoles = ": it may not impersonate its users: apply the roles that kuberelay rbac prints"
+
+// advice returns [missingRoles] if that is why a credential is refused, and otherwise "".
+func (m *Monitor) advice(use Use) string {
+	if roleless, _ := m.roleless.Load(use); roleless == any(true) {
+		return missingRoles
+	}
+	return ""
+}
+
+func (m *Monitor) refusals(uses []Use) error {
 	var errs []error
 	for _, use := range uses {
-		errs = append(errs, fmt.Errorf("cluster %s refuses the credential %s", use.Cluster, use.Credential))
+		errs = append(errs, fmt.Errorf("cluster %s refuses the credential %s%s", use.Cluster, use.Credential, m.advice(use)))
 	}
 	return errors.Join(errs...)
 }
@@ -100,17 +116,19 @@ func (m *Monitor) Describe(s admin.CredentialStatus) admin.CredentialStatus {
 	}
 	if len(clusters) > 0 {
 		s.Refused = true
-		s.Error = "refused by cluster " + strings.Join(clusters, ", ") + ": replace it"
+		s.Error = "refused by cluster " + strings.Join(clusters, ", ") + cmp.Or(m.advice(Use{s.Name, clusters[0]}), ": replace it")
 	}
 	return s
 }
 
-// Options are what [Monitor.Run] needs. All are required.
+// Options are what [Monitor.Run] needs. All but LacksRoles are required.
 type Options struct {
 	// Check asks the cluster whether it refuses the credential. An error means that there is no answer.
 	Check func(context.Context, Use) (refused bool, err error)
-	Log   *zap.Logger
-	Event func(admin.Event)
+	// LacksRoles asks whether an accepted credential may act as none of its users.
+	LacksRoles func(context.Context, Use) (bool, error)
+	Log        *zap.Logger
+	Event      func(admin.Event)
 }
 
 var checking = guard.At("check of a refused credential")
@@ -153,6 +171,14 @@ func (m *Monitor) check(ctx context.Context, o Options, use Use) {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	refused, err := o.Check(ctx, use)
+	roleless := false
+	if err == nil && !refused && o.LacksRoles != nil {
+		roleless, err = o.LacksRoles(ctx, use)
+		refused = roleless
+	}
+	if err == nil && refused {
+		m.roleless.Store(use, roleless)
+	}
 	if err != nil || !m.set(use, refused) {
 		return
 	}
@@ -160,7 +186,7 @@ func (m *Monitor) check(ctx context.Context, o Options, use Use) {
 	text := " is no longer refused"
 	if refused {
 		text = " is refused"
-		log.Error("the cluster refuses the credential, so this host is not ready: replace the credential")
+		log.Error("the cluster refuses the credential, so this host is not ready" + cmp.Or(m.advice(use), ": replace the credential"))
 	} else {
 		log.Info("the cluster no longer refuses the credential")
 	}

@@ -113,3 +113,15 @@ func TestACheckThatPanicsIsRepeated(t *testing.T) {
 		}
 	})
 }
+
+func TestMissingRolesAreARefusalWithItsOwnAdvice(t *testing.T) {
+	var m Monitor
+	m.check(t.Context(), Options{
+		Log: zap.NewNop(), Event: func(admin.Event) {},
+		Check:      func(context.Context, Use) (bool, error) { return false, nil },
+		LacksRoles: func(context.Context, Use) (bool, error) { return true, nil },
+	}, Use{"broker", "prod"})
+	if s := m.Describe(admin.CredentialStatus{Name: "broker"}); s.Error != "refused by cluster prod"+missingRoles || m.ErrAt("prod") == nil || m.ErrAt("staging") != nil {
+		t.Errorf("%+v, %v", s, m.Err())
+	}
+}

@@ -5,6 +5,7 @@ package observe
 import (
 	"net/http"
 	"net/url"
+	"strings"
 	"time"
 
 	"go.uber.org/zap"
@@ -45,6 +46,7 @@ func (r *Requests) Begin(cluster, kind string) {
 // End implements proxy.Recorder.
 func (r *Requests) End(kind string, rec *proxy.Record) {
 	r.gauge(rec.Cluster, kind).Dec()
+	r.metrics.Outcome(rec.Cluster, outcomeOf(rec))
 	code := rec.Code
 	if code == 0 {
 		code = proxy.StatusClientClosed
@@ -138,6 +140,11 @@ func (r *Requests) gauge(cluster, kind string) admin.Gauge {
 // Denied implements proxy.Recorder.
 func (r *Requests) Denied(req *http.Request, d proxy.Denial) {
 	r.metrics.Denied(d.Reason)
+	r.metrics.Outcome(d.Cluster, outcomeOfDenial(d))
+	if d.Reason == admin.DeniedLimit && d.Client != "" {
+		client, _, _ := strings.Cut(d.Client, "/") // metrics name no person
+		r.metrics.Limited(client)
+	}
 	if d.Err != nil {
 		if _, due := r.causes.Due(d.Err.Error(), time.Now()); due {
 			r.log.Warn("cannot identify clients", zap.String("listener", r.listener), zap.Error(d.Err))

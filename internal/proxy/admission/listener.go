@@ -47,11 +47,12 @@ type Observer interface {
 
 // Denial describes a request that admission refused.
 type Denial struct {
-	Reason string // one of admin's Denied constants
-	Code   int
-	Client string // empty if the client is not known
-	Cause  string // the message of the response
-	Err    error  // the cause, for the operator only; often nil
+	Reason  string // one of admin's Denied constants
+	Code    int
+	Cluster string // as the client has named it, so it may not exist
+	Client  string // empty if the client is not known
+	Cause   string // the message of the response
+	Err     error  // the cause, for the operator only; often nil
 }
 
 // Admit runs the admission checks on a request. If it returns nil, the client has been answered.

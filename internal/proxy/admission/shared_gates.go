@@ -219,7 +219,7 @@ func (in *incoming) deny(reason string, a answer.Status) {
 }
 
 func (in *incoming) refuse(reason string, a answer.Status) {
-	d := Denial{Reason: reason, Code: a.Code, Cause: a.Message, Err: in.err}
+	d := Denial{Cluster: in.purpose, Reason: reason, Code: a.Code, Cause: a.Message, Err: in.err}
 	if in.identity != nil {
 		d.Client = in.identity.Name()
 	}

@@ -77,6 +77,8 @@ func (x *exchange) finalFailure() *Failure {
 		refused = failureStandIn()
 	} else if v == verdictUnauthorized {
 		refused = x.Sender.RefusedCredential()
+	} else if err == nil {
+		refused = x.forbiddenImpersonation()
 	}
 	if err == nil && refused == nil {
 		return nil

@@ -1,0 +1,45 @@
+package admin
+
+import "github.com/prometheus/client_golang/prometheus"
+
+// hostState reads the state of the host at each scrape.
+type hostState struct {
+	able, drained *prometheus.Desc
+	read          func() (able map[string]bool, drained bool)
+}
+
+// Host exports what read returns at each scrape: for each cluster, whether this host's credentials
+// and files let it serve that cluster; and whether the host is drained. read must not block. Call
+// Host once.
+func (m *Metrics) Host(read func() (able map[string]bool, drained bool)) {
+	m.registry.MustRegister(&hostState{
+		able:    prometheus.NewDesc("kuberelay_host_can_serve", "0 while a refused credential, the audit log or a socket keeps this host from serving a cluster, else 1.", []string{"cluster"}, nil),
+		drained: prometheus.NewDesc("kuberelay_host_drained", "1 while an operator has drained this host, else 0.", nil, nil),
+		read:    read,
+	})
+}
+
+// Describe implements [prometheus.Collector].
+func (h *hostState) Describe(to chan<- *prometheus.Desc) {
+	to <- h.able
+	to <- h.drained
+}
+
+// Collect implements [prometheus.Collector].
+func (h *hostState) Collect(to chan<- prometheus.Metric) {
+	collecting.Do(func() {
+		clusters, drained := h.read()
+		to <- boolGauge(h.drained, drained)
+		for cluster, able := range clusters {
+			to <- boolGauge(h.able, able, label(cluster))
+		}
+	})
+}
+
+func boolGauge(desc *prometheus.Desc, on bool, labels ...string) prometheus.Metric {
+	value := 0.0
+	if on {
+		value = 1
+	}
+	return prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, value, labels...)
+}

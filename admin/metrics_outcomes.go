@@ -1,0 +1,69 @@
+package admin
+
+import (
+	"math/bits"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+)
+
+// RequestOutcome is what a request came to, as its client sees it.
+type RequestOutcome uint8
+
+// The values of [RequestOutcome].
+const (
+	RequestServed          RequestOutcome = iota // the cluster has answered, if only with "not found"
+	RequestClusterFailed                         // the cluster has failed or throttled it, or was not reached
+	RequestKuberelayFailed                       // a credential, the audit log or a recording has failed
+	RequestRefused                               // the fault is the client's own
+)
+
+var requestOutcomes = [...]string{"served", "failed_by_cluster", "failed_by_kuberelay", "refused"}
+
+// clusterOutcomes counts the requests for one cluster.
+type clusterOutcomes struct {
+	counters [len(requestOutcomes)]prometheus.Counter
+	// latest has a bit for each of the latest 32 requests that were not refused, which is 1 for a
+	// failure. Of two concurrent updates, one may be lost.
+	latest   atomic.Uint32
+	failedAt atomic.Int64 // in Unix nanoseconds
+}
+
+// addOutcomes makes a cluster's series, so that rate() sees the first request of each outcome.
+func (m *Metrics) addOutcomes(cluster string) {
+	c := new(clusterOutcomes)
+	for i, outcome := range requestOutcomes {
+		c.counters[i] = m.outcomes.WithLabelValues(label(cluster), outcome)
+	}
+	m.outcomesOf.LoadOrStore(cluster, c)
+}
+
+// Outcome counts a request. It ignores a cluster that [Metrics.SetUpstreams] was not called for, so
+// the name may be one that a client has sent.
+func (m *Metrics) Outcome(cluster string, outcome RequestOutcome) {
+	found, _ := m.outcomesOf.Load(cluster)
+	c, known := found.(*clusterOutcomes)
+	if !known {
+		return
+	}
+	c.counters[outcome].Inc()
+	switch latest := c.latest.Load(); {
+	case outcome == RequestClusterFailed, outcome == RequestKuberelayFailed:
+		c.failedAt.Store(time.Now().UnixNano())
+		c.latest.Store(latest<<1 | 1)
+	case outcome == RequestServed && latest != 0:
+		c.latest.Store(latest << 1)
+	}
+}
+
+// Failing reports whether at least three of a cluster's latest 32 requests have failed, the last of
+// them after the given time.
+func (m *Metrics) Failing(cluster string, after time.Time) bool {
+	found, _ := m.outcomesOf.Load(cluster)
+	c, known := found.(*clusterOutcomes)
+	return known && bits.OnesCount32(c.latest.Load()) >= 3 && c.failedAt.Load() > after.UnixNano()
+}
+
+// Limited counts a request that was over a limit. The client must be a configured name.
+func (m *Metrics) Limited(client string) { m.limited.WithLabelValues(label(client)).Inc() }

@@ -1,0 +1,49 @@
+package config
+
+import (
+	"fmt"
+	"net"
+	"strings"
+
+	"github.com/kuberelay/kuberelay/admin"
+)
+
+// checkMetricsAddress refuses an address that is malformed, or that another field has.
+func (c *Configuration) checkMetricsAddress() error {
+	address := c.Admin.MetricsAddress
+	if err := (admin.Config{Address: address}).Validate(); err != nil {
+		return err
+	}
+	type field struct{ name, address string }
+	others := []field{{"admin.address", c.Admin.Address}, {"gossip.bindAddress", c.Gossip.BindAddress}, {"gossip.relay.bindAddress", c.Gossip.Relay.BindAddress}}
+	for i := range c.Listeners {
+		others = append(others, field{fmt.Sprintf("listeners[%d].address", i), c.Listeners[i].Address})
+	}
+	for _, other := range others {
+		if addressesCollide(address, other.address) {
+			return fmt.Errorf("%q is already taken by %s, which is %q: choose another port", address, other.name, other.address)
+		}
+	}
+	return nil
+}
+
+// addressesCollide reports whether only one of two TCP addresses can be listened on.
+func addressesCollide(a, b string) bool {
+	hostA, portA := canonicalAddress(a)
+	hostB, portB := canonicalAddress(b)
+	return portA != "" && portA == portB && (hostA == hostB || hostA == "" || hostB == "")
+}
+
+// canonicalAddress returns no host for a wildcard, and no port for port 0 or a malformed address.
+func canonicalAddress(address string) (host, port string) {
+	host, port, _ = net.SplitHostPort(strings.ToLower(address))
+	switch ip := net.ParseIP(host); {
+	case host == "localhost":
+		host = "127.0.0.1"
+	case ip.IsUnspecified():
+		host = ""
+	case ip != nil:
+		host = ip.String()
+	}
+	return host, strings.TrimLeft(port, "0")
+}

@@ -1,0 +1,19 @@
+package config
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestAMetricsAddressMustBeFree(t *testing.T) {
+	for address, want := range map[string]string{
+		":9801": "admin.address", "localhost:9801": "admin.address", "10.0.0.1:8443": "listeners[0]", "9802": "not a host:port",
+		"10.0.0.1:9801": "", ":9802": "", ":0": "", "": "",
+	} {
+		c := Configuration{Listeners: []Listener{{Address: "[::]:8443"}, {Address: ":0"}}}
+		c.Admin.Address, c.Admin.MetricsAddress = "127.0.0.1:9801", address
+		if err := c.checkMetricsAddress(); (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+			t.Errorf("%q: %v, want %q", address, err, want)
+		}
+	}
+}

@@ -1,0 +1,67 @@
+package daemon
+
+import (
+	"bytes"
+	"context"
+
+	"github.com/kuberelay/kuberelay/auth"
+	"github.com/kuberelay/kuberelay/auth/header"
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/daemon/credcheck"
+	"github.com/kuberelay/kuberelay/internal/proxy/forward"
+)
+
+// maxTriedUsers bounds the requests of one check, which is repeated every second.
+const maxTriedUsers = 4
+
+// lacksRoles asks a cluster whether a credential may act as none of its users. In doubt the answer
+// is no, because yes takes this host out of use.
+func (cs *clients) lacksRoles(ctx context.Context, use credcheck.Use) (bool, error) {
+	g := cs.current.Load()
+	users, all := usersToTry(g.config, use)
+	if len(users) == 0 {
+		return false, nil
+	}
+	ctx = auth.Unattended(ctx)
+	route, credential := g.cluster(use.Cluster).Route(), g.credentials[use.Credential].live
+	for _, as := range users {
+		if forbidden, err := forward.ForbidsActingAs(ctx, route, credential, as); !forbidden {
+			return false, err
+		}
+	}
+	// Constrained impersonation may allow other requests than the one that was tried, and any
+	// impersonation may allow other users.
+	verb := `"impersonate`
+	if all {
+		verb += ":"
+	}
+	rules, err := route.Post(ctx, credential, "/apis/authorization.k8s.io/v1/selfsubjectrulesreviews",
+		[]byte(`{"apiVersion":"authorization.k8s.io/v1","kind":"SelfSubjectRulesReview","spec":{"namespace":"default"}}`))
+	return !bytes.Contains(rules.Body, []byte(verb)), err
+}
+
+// usersToTry returns users that a credential acts as, and whether there are no others. It returns
+// none if only one of the cluster's several clients depends on that.
+func usersToTry(cfg *config.Configuration, use credcheck.Use) (users []*header.As, all bool) {
+	people, served, affected := false, map[int]bool{}, map[int]bool{}
+	for i := range cfg.Clients {
+		for _, grant := range cfg.Clients[i].Grants {
+			if grant.Cluster != use.Cluster {
+				continue
+			}
+			served[i] = true
+			as, err := grant.Impersonate.As()
+			if grant.Impersonate.ForPeople() {
+				people = true
+				as, err = grant.Impersonate.Template().For("kuberelay-check", nil)
+			}
+			if err == nil && as != nil && grant.Credential == use.Credential {
+				users, affected[i] = append(users, as), true
+			}
+		}
+	}
+	if len(affected) == 1 && len(served) > 1 {
+		return nil, false
+	}
+	return users[:min(len(users), maxTriedUsers)], !people && len(users) <= maxTriedUsers
+}

@@ -1,0 +1,39 @@
+package observe
+
+import (
+	"net/http"
+	"time"
+
+	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/proxy"
+)
+
+// longWait is how long a client must have waited in vain for its leaving to be the cluster's fault.
+const longWait = 5 * time.Second
+
+// outcomeOf judges a request that was admitted.
+func outcomeOf(rec *proxy.Record) admin.RequestOutcome {
+	switch code := rec.Code; {
+	case rec.Refused == proxy.RefusedPolicy:
+		return admin.RequestRefused
+	case rec.Refused != proxy.RefusedNot:
+		return admin.RequestKuberelayFailed
+	case rec.Target.Subresource == "proxy" && rec.Err == nil: // the status is a pod's or a service's
+		return admin.RequestServed
+	case rec.Target.Subresource == "eviction" && code == http.StatusTooManyRequests: // a disruption budget
+		return admin.RequestServed
+	case code >= http.StatusInternalServerError, code == http.StatusTooManyRequests, code == 0 && rec.Duration >= longWait:
+		return admin.RequestClusterFailed
+	case code == 0, code == http.StatusBadRequest, code == http.StatusUnauthorized, code == http.StatusForbidden:
+		return admin.RequestRefused
+	}
+	return admin.RequestServed
+}
+
+// outcomeOfDenial judges a request that was not admitted.
+func outcomeOfDenial(d proxy.Denial) admin.RequestOutcome {
+	if d.Code >= http.StatusInternalServerError && d.Reason != admin.DeniedMalformed {
+		return admin.RequestKuberelayFailed
+	}
+	return admin.RequestRefused
+}

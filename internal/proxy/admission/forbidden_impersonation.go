@@ -1,0 +1,43 @@
+package admission
+
+import (
+	"encoding/json"
+	"errors"
+	"net/http"
+	"time"
+
+	"go.uber.org/zap"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/kuberelay/kuberelay/internal/proxy/answer"
+	"github.com/kuberelay/kuberelay/internal/proxy/forward"
+)
+
+var errForbiddenImpersonation = errors.New("the cluster does not let the credential act as a client's user")
+
+// Impersonates implements [forward.Impersonator]. A filtered list of namespaces handles a 403 itself.
+func (s shared) Impersonates() bool {
+	c := s.Caller
+	return c.As != nil && !c.AskedAs && !c.Grant.Caller && !c.Grant.KubeconfigUser && s.namespaces == nil
+}
+
+// ForbiddenImpersonation implements [forward.Impersonator].
+func (s shared) ForbiddenImpersonation(body []byte) *forward.Failure {
+	grant := s.Caller.Grant
+	if watched, ok := grant.Credentials.(interface{ Doubt() }); ok {
+		watched.Doubt()
+	}
+	if _, due := s.listener.refusals.Due(grant.Credential, time.Now()); due {
+		s.listener.Log.Warn(errForbiddenImpersonation.Error()+": apply the roles that kuberelay rbac prints",
+			zap.String("cluster", s.Cluster.Name), zap.String("credential", grant.Credential), zap.String("client", s.Caller.Client.Name))
+	}
+	message := "the cluster does not let kuberelay act as you, which is not your fault: ask kuberelay's operator to apply its roles"
+	var original metav1.Status
+	if json.Unmarshal(body, &original) == nil {
+		message += " (" + original.Message + ")"
+	}
+	return &forward.Failure{
+		Answer: answer.Status{Code: http.StatusForbidden, Reason: metav1.StatusReasonForbidden, Cause: "Credential", Message: message},
+		Cause:  errForbiddenImpersonation, Refused: forward.RefusedCredential,
+	}
+}

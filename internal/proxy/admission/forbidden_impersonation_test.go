@@ -1,0 +1,34 @@
+package admission_test
+
+import (
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
+)
+
+func TestOnlyARefusalOfTheGrantsImpersonationBlamesTheOperator(t *testing.T) {
+	t.Parallel()
+	r := testdaemon.StartShared(t, 1)
+	for _, c := range []struct {
+		name, token, verb, flowSchema string
+		blamed                        bool
+	}{
+		{"missing-role", testdaemon.AliceToken, "impersonate", "", true},
+		{"own-right", testdaemon.AliceToken, "get", "", false},
+		{"webhook", testdaemon.AliceToken, "impersonate", "1", false},
+		{"no-impersonation", testdaemon.CarolToken, "impersonate", "", false},
+	} {
+		path := testdaemon.Pods + "/" + c.name
+		r.Handle(path, http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+			w.Header().Set("X-Kubernetes-Pf-Flowschema-Uid", c.flowSchema)
+			fakeapi.Text(403, `{"message":"User \"u\" cannot `+c.verb+`"}`).ServeHTTP(w, req)
+		}))
+		got := r.Do(http.MethodGet, path, "", "Authorization", "Bearer "+c.token)
+		if got.Code != http.StatusForbidden || !strings.Contains(got.Body, "cannot "+c.verb) || strings.Contains(got.Body, "operator") != c.blamed {
+			t.Errorf("%s: %d %s", c.name, got.Code, got.Body)
+		}
+	}
+}

@@ -133,6 +133,10 @@ page: ## Test the status page in headless Chromium, with screenshots.
 rules: ## Check the Prometheus rules and the dashboard on a real Prometheus.
 	@hack/prometheus.sh
 
+.PHONY: incidents
+incidents: ## Check which alerts fire in real incidents; ARGS=-short for one.
+	@hack/prometheus.sh incidents $(ARGS)
+
 .PHONY: units
 units: ## Check the systemd units: systemd-analyze verify and security.
 	@hack/units.sh

@@ -2,7 +2,8 @@
 # Checks what is shipped for Prometheus and Grafana: promtool on the rules and
 # their tests, then every expression of the rules and of the dashboard against
 # a real Prometheus that scrapes a real kuberelay (test/prometheus). It takes
-# about a minute and leaves nothing running.
+# about a minute and leaves nothing running. With the argument incidents, it runs
+# test/lab/cmd/incidents instead.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -29,12 +30,17 @@ if ! command -v prometheus >/dev/null || ! command -v promtool >/dev/null; then
 	exit 1
 fi
 
-promtool check rules deploy/prometheus/kuberelay.rules.yml
-promtool test rules deploy/prometheus/kuberelay.rules_test.yml
-
 built=$(mktemp -d)
 trap 'rm -rf "$built"' EXIT
 echo "building kuberelay (a first build compiles client-go: 1 to 3 minutes)"
 go build -pgo=off -ldflags=-w -o "$built/kuberelay" ./cmd/kuberelay
+if [ "${1-}" = incidents ]; then
+	go -C test/lab build -ldflags=-w -o "$built/incidents" ./cmd/incidents
+	"$built/incidents" -kuberelay "$built/kuberelay" "${@:2}"
+	exit
+fi
+
+promtool check rules deploy/prometheus/kuberelay.rules.yml
+promtool test rules deploy/prometheus/kuberelay.rules_test.yml
 go build -ldflags=-w -o "$built/check" ./test/prometheus
 "$built/check" -kuberelay "$built/kuberelay"

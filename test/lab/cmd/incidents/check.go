@@ -1,0 +1,80 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kuberelay/kuberelay/test/lab"
+)
+
+// check lets the incident happen to new hosts, and judges the alerts.
+func (i incident) check(ctx context.Context, l *lab.Lab) error {
+	w := &world{lab: l}
+	defer w.close()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	if err := w.start(ctx); err != nil {
+		return err
+	}
+	began := time.Now()
+	end, err := i.begin(ctx, w)
+	if err != nil {
+		return err
+	}
+	pause(ctx, 10)
+	err = until(ctx, func() error { return i.shows(ctx, w) })
+	if err := errors.Join(err, end()); err != nil {
+		return err
+	}
+	if err := until(ctx, func() error { return w.calm(ctx) }); err != nil {
+		return err
+	}
+	var errs []error
+	for _, s := range w.services {
+		fired, err := w.alertsSince(ctx, s.job, began)
+		errs = append(errs, err, i.judge(s.job, fired))
+	}
+	return errors.Join(errs...)
+}
+
+// shows returns nil if the expected alerts fire, and the status has the cause.
+func (i incident) shows(ctx context.Context, w *world) error {
+	for _, s := range w.services {
+		for name := range strings.FieldsSeq(i.page + " " + i.warnings) {
+			if err := w.holds(ctx, fmt.Sprintf(`ALERTS{alertstate="firing",job=%q,alertname="Kuberelay%s"}`, s.job, name)); err != nil {
+				return err
+			}
+		}
+		// The exit code is 3 in most incidents.
+		if out, _ := s.hosts[0].command(ctx, "status", "--strict").CombinedOutput(); !regexp.MustCompile(i.cause).Match(out) {
+			return fmt.Errorf("the status lacks %q:\n%s", i.cause, out)
+		}
+	}
+	return nil
+}
+
+// judge prints the alerts that have fired, and returns an error for those that should not have.
+func (i incident) judge(job string, fired []alert) error {
+	var errs []error
+	names, pages := map[string]bool{}, 0
+	for _, a := range fired {
+		expected := slices.Contains(strings.Fields(i.warnings+" "+i.possible), a.name)
+		if a.critical {
+			pages++
+			expected = a.name == i.page && pages == 1 && a.after <= 10
+			a.name += fmt.Sprintf(" (pages after %.1f min)", a.after)
+		}
+		names[a.name] = true
+		if !expected && !*short { // on a busy machine, a pause of seconds is an outage of minutes
+			errs = append(errs, fmt.Errorf("%s: unexpected: %s", job, a.name))
+		}
+	}
+	fmt.Printf("%-20s %-16s %s\n", i.name, job, strings.Join(slices.Sorted(maps.Keys(names)), ", "))
+	return errors.Join(errs...)
+}

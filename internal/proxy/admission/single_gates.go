@@ -79,7 +79,7 @@ func (l *Listener) admitSingle(w http.ResponseWriter, r *http.Request) *Request 
 
 // forbid sends the request filter's 403, and records the denial.
 func (l *Listener) forbid(w http.ResponseWriter, r *http.Request, rule filter.Rule) {
-	l.Observer.Denied(r, Denial{Cluster: l.Cluster.Name, Reason: string(rule), Code: http.StatusForbidden})
+	l.Observer.Denied(r, Denial{Cluster: l.clusterName(), Reason: string(rule), Code: http.StatusForbidden})
 	refuseAsKubectlProxy(w, r, answer.Filter(r, rule), filter.Forbidden)
 }
 
@@ -135,6 +135,14 @@ func (l *Listener) staticPrefix() string {
 
 // deny answers a refused request, and records the denial.
 func (l *Listener) deny(w http.ResponseWriter, r *http.Request, reason string, a answer.Status) {
-	l.Observer.Denied(r, Denial{Cluster: l.Cluster.Name, Reason: reason, Code: a.Code, Cause: a.Message})
+	l.Observer.Denied(r, Denial{Cluster: l.clusterName(), Reason: reason, Code: a.Code, Cause: a.Message})
 	a.To(r).Write(w, answer.AuditID(r))
+}
+
+// clusterName is empty for a listener without a cluster.
+func (l *Listener) clusterName() string {
+	if l.Cluster == nil {
+		return ""
+	}
+	return l.Cluster.Name
 }

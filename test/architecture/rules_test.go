@@ -62,7 +62,7 @@ var imports = map[string][]string{
 		"gossip", "proxy", "proxy/filter", "proxy/flight", "proxy/static", "internal/daemon/configdiff",
 		"internal/decision", "internal/daemon/enforce", "internal/daemon/faults", "internal/daemon/frontend",
 		"internal/daemon/grant", "internal/daemon/lock", "internal/daemon/peering", "internal/daemon/quota",
-		"internal/daemon/observe", "internal/daemon/revocation", "internal/daemon/shells", "internal/daemon/traffic", "internal/proxy/forward",
+		"internal/daemon/observe", "internal/daemon/revocation", "internal/daemon/shells", "internal/daemon/traffic",
 		"internal/daemon/cluster", "internal/webhook", "internal/http/h1", "internal/hosts", "internal/kube/pin",
 		"internal/net/listen", "internal/net/peercred", "internal/os/fileperm", "internal/os/filestate",
 		"internal/passthrough", "internal/recording", "internal/relay", "internal/run/guard", "internal/run/stall",

@@ -79,6 +79,10 @@ var table = []struct {
 		name: "a cluster that ignores impersonation", refusal: "Impersonation in ignored_impersonation.go", want: "the cluster ignores impersonation",
 		before: canned(admission.IgnoredImpersonation),
 	},
+	{
+		name: "removed roles", refusal: "Credential in forbidden_impersonation.go", want: "ask kuberelay's operator",
+		before: canned(admission.ForbiddenImpersonation),
+	},
 	{name: "a token in the query", refusal: "BadRequest", want: "credentials do not belong in the query", kubectl: "get --raw=/api?access_token=x", coldOnly: true},
 	{
 		name: "a write that needs a second verb", refusal: "Policy in review_write.go", want: "policy all: ", kubectl: putPod, coldOnly: true,

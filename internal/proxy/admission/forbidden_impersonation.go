@@ -13,6 +13,12 @@ import (
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 )
 
+// ForbiddenImpersonation keeps the cluster's 403, because neither a retry nor another host helps.
+var ForbiddenImpersonation = answer.Status{
+	Code: http.StatusForbidden, Reason: metav1.StatusReasonForbidden, Cause: "Credential",
+	Message: "the cluster does not let kuberelay act as you, which is not your fault: ask kuberelay's operator to apply its roles",
+}
+
 var errForbiddenImpersonation = errors.New("the cluster does not let the credential act as a client's user")
 
 // Impersonates implements [forward.Impersonator]. A filtered list of namespaces handles a 403 itself.
@@ -31,13 +37,10 @@ func (s shared) ForbiddenImpersonation(body []byte) *forward.Failure {
 		s.listener.Log.Warn(errForbiddenImpersonation.Error()+": apply the roles that kuberelay rbac prints",
 			zap.String("cluster", s.Cluster.Name), zap.String("credential", grant.Credential), zap.String("client", s.Caller.Client.Name))
 	}
-	message := "the cluster does not let kuberelay act as you, which is not your fault: ask kuberelay's operator to apply its roles"
+	a := ForbiddenImpersonation
 	var original metav1.Status
 	if json.Unmarshal(body, &original) == nil {
-		message += " (" + original.Message + ")"
+		a.Message += " (" + original.Message + ")"
 	}
-	return &forward.Failure{
-		Answer: answer.Status{Code: http.StatusForbidden, Reason: metav1.StatusReasonForbidden, Cause: "Credential", Message: message},
-		Cause:  errForbiddenImpersonation, Refused: forward.RefusedCredential,
-	}
+	return &forward.Failure{Answer: a, Cause: errForbiddenImpersonation, Refused: forward.RefusedCredential}
 }

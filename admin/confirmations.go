@@ -19,4 +19,6 @@ type HostEffect struct {
 
 	Unsaved  bool `json:"unsaved,omitempty"`  // it could not write the decision to its state file
 	Mistimed bool `json:"mistimed,omitempty"` // the decision has no effect there, because of a wrong clock
+
+	Similar string `json:"similar,omitempty"` // as in [Revoked]
 }

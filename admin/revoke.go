@@ -34,6 +34,11 @@ type Revoked struct {
 	Unchanged bool         `json:"unchanged,omitempty"` // there was no revocation to lift
 	Hosts     *Hosts       `json:"hosts,omitempty"`     // nil without gossip
 	Ended     *EndedShells `json:"ended,omitempty"`     // nil if no shell was ended on this host
+
+	// Also has the further names, separated by commas, under which the same user of a cluster was revoked.
+	Also string `json:"also,omitempty"`
+	// Similar is a caller who is still served, and whose name differs only in letter case.
+	Similar string `json:"similar,omitempty"`
 }
 
 // EndedShells are shells whose connection was closed. Their processes in the pod may go on.
@@ -46,6 +51,7 @@ type Lifted struct {
 	Client    string `json:"client"`
 	Unchanged bool   `json:"unchanged,omitempty"` // there was no revocation
 	Hosts     *Hosts `json:"hosts,omitempty"`     // nil without gossip
+	Also      string `json:"also,omitempty"`      // as in [Revoked]
 }
 
 type (
@@ -84,7 +90,7 @@ func (c *Control) revoke(ctx context.Context, r revokeRequest) (any, error) {
 
 func (c *Control) unrevoke(ctx context.Context, r unrevokeRequest) (any, error) {
 	done, err := c.order(ctx, RevokeOrder{Client: r.Client, Lift: true})
-	return Lifted{done.Client, done.Unchanged, done.Hosts}, err
+	return Lifted{done.Client, done.Unchanged, done.Hosts, done.Also}, err
 }
 
 // order carries out a revocation or a lift.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/auth/identify"
+	"github.com/kuberelay/kuberelay/internal/text/message"
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
 
@@ -31,11 +32,14 @@ restarts if the configuration has a stateFile.
 Processes that the client has started in pods may go on. The containers in which
 it had a shell through this host are listed.
 
-CLIENT can also be one person of a client that is many people, as CLIENT/PERSON.
-That person is then refused in every client, also after a change of group. Or it
-is one piece of evidence, as the audit log has it in kuberelay/auth-id: a token,
-a certificate, a uid, or an OpenID Connect subject. For a certificate, the
-serial number alone is enough: certificate:1f00c3.
+CLIENT can also be a person, as the cluster names them or as CLIENT/PERSON. That
+person is then refused in every client, also after a change of group. Letter
+case matters: if somebody has called under another spelling, the given name is
+revoked, the other is printed, and the exit code is 1.
+
+Or it is one piece of evidence, as the audit log has it in kuberelay/auth-id: a
+token, a certificate, a uid, or an OpenID Connect subject. For a certificate,
+the serial number alone is enough: certificate:1f00c3.
 
 A leaked token can be given itself; with -, it is read from standard input and
 stays out of the shell's history. It is never logged. An ID token revokes its
@@ -48,6 +52,9 @@ it once they are back. The same is true of --lift, which nobody can use who is
 revoked.`,
 		Example: `# Alice, whatever she presents
 COMMAND alice --reason='ticket 1234'
+
+# A person who logs in
+COMMAND ann@example.org
 
 # Only the certificate on her stolen laptop: see kuberelay certificates
 COMMAND certificate:1f00c3@9c41d2e0
@@ -84,11 +91,14 @@ COMMAND alice --lift`,
 				if err != nil {
 					return err
 				}
-				if _, err := fmt.Fprintln(s.out, whoseToken(name, done.Client)+sentence(done)); err != nil {
+				if _, err := fmt.Fprintln(s.out, whoseToken(name, done.Client)+sentence(done)+also(done.Also)); err != nil {
 					return err
 				}
 				err = writeHosts(s, done.Hosts, func(h admin.HostEffect) string { return revokedOpen(h.Ended) })
 				fmt.Fprint(s.out, endedShells(done))
+				if other := message.OneLine(done.Similar); other != "" {
+					err = errors.Join(err, fmt.Errorf("%s has called with another spelling, and is still served. If that is who you mean: kuberelay revoke %s", other, shellWord(other)))
+				}
 				return err
 			})
 		},
@@ -129,17 +139,25 @@ func (c *control) liftRevocation(cmd *cobra.Command, s streams, client *admin.Cl
 	if err != nil {
 		return err
 	}
-	text := "%s may call again, unless another revocation applies.\n"
+	text := "%s may call again, unless another revocation applies.%s\n"
 	if done.Unchanged {
-		text = "%s was not revoked; nothing changed. A token, certificate or uid is lifted by its own name: see kuberelay status.\n"
+		text = "%s was not revoked; nothing changed. A token, certificate or uid is lifted by its own name: see kuberelay status.%s\n"
 	}
-	if _, err := fmt.Fprintf(s.out, text, named(done.Client)); err != nil {
+	if _, err := fmt.Fprintf(s.out, text, named(done.Client), also(done.Also)); err != nil {
 		return err
 	}
 	if err := writeHosts(s, done.Hosts, applied); err != nil || done.Unchanged {
 		return err
 	}
 	return c.writeWorkingAgain(cmd, s, done.Client)
+}
+
+// also returns the sentence about the further names of a user; it is empty if there are none.
+func also(names string) string {
+	if names == "" {
+		return ""
+	}
+	return " The same holds for " + names + "."
 }
 
 // whoseToken explains why more than a token was revoked; it is empty if that is not so.

@@ -29,6 +29,9 @@ type Receipt struct {
 	Unsaved bool
 	// Mistimed is true if the decision has no effect because of the node's clock.
 	Mistimed bool
+	// Similar is a caller who is still served, and whose name differs from a revoked one only in
+	// letter case.
+	Similar string
 }
 
 // receiptsKept is how long receipts are collected after a decision.
@@ -63,6 +66,7 @@ func (ds *decisions) receive(r *wire.Receipt) {
 	all.byNode[r.GetNode()] = Receipt{
 		Node: r.GetNode(), Unknown: r.GetUnknown(), Used: r.GetUsed(), Unsaved: r.GetUnsaved(), Mistimed: r.GetMistimed(),
 		Ended: int(min(r.GetEnded(), math.MaxInt32)), Open: int(min(r.GetOpen(), math.MaxInt32)),
+		Similar: wire.Cut(r.GetSimilar(), wire.MaxPerson),
 	}
 	close(all.changed)
 	all.changed = make(chan struct{})
@@ -75,7 +79,7 @@ func (m *Mesh) Confirm(i Intent, r Receipt) {
 	m.endpoint.sendTo(func(node string) bool { return node == i.By }, wire.Encode(&wire.Message{Receipt: &wire.Receipt{
 		Node: m.name, Kind: numberFor[IntentKind, wire.Decision_Kind](kinds, i.Kind), Target: target, Counter: i.Counter,
 		Unknown: r.Unknown, Ended: uint64(max(0, r.Ended)), Open: uint64(max(0, r.Open)), Used: r.Used,
-		Unsaved: r.Unsaved, Mistimed: r.Mistimed, AtMs: wire.Milliseconds(i.At),
+		Unsaved: r.Unsaved, Mistimed: r.Mistimed, AtMs: wire.Milliseconds(i.At), Similar: wire.Cut(r.Similar, wire.MaxPerson),
 	}}))
 }
 

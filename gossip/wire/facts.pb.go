@@ -1067,7 +1067,10 @@ type Receipt struct {
 	// mistimed is true if the decision has no effect because of the node's clock.
 	Mistimed bool `protobuf:"varint,10,opt,name=mistimed,proto3" json:"mistimed,omitempty"`
 	// at_ms is that of the verdict. It tells the steps of a GRANT apart.
-	AtMs          uint64 `protobuf:"varint,11,opt,name=at_ms,json=atMs,proto3" json:"at_ms,omitempty"`
+	AtMs uint64 `protobuf:"varint,11,opt,name=at_ms,json=atMs,proto3" json:"at_ms,omitempty"`
+	// similar is a caller who is still served, and whose name differs from a revoked one
+	// only in letter case.
+	Similar       string `protobuf:"bytes,12,opt,name=similar,proto3" json:"similar,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1177,6 +1180,13 @@ func (x *Receipt) GetAtMs() uint64 {
 		return x.AtMs
 	}
 	return 0
+}
+
+func (x *Receipt) GetSimilar() string {
+	if x != nil {
+		return x.Similar
+	}
+	return ""
 }
 
 // Report says how much of their limits clients use on a node. It goes from that node to
@@ -1475,7 +1485,7 @@ const file_gossip_wire_facts_proto_rawDesc = "" +
 	"\twanted_ms\x18\a \x01(\x04R\bwantedMs\x12\x1f\n" +
 	"\vapproved_by\x18\b \x01(\tR\n" +
 	"approvedBy\x12\x1c\n" +
-	"\taddresses\x18\t \x01(\tR\taddresses\"\xa7\x02\n" +
+	"\taddresses\x18\t \x01(\tR\taddresses\"\xc1\x02\n" +
 	"\aReceipt\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x123\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x1f.kuberelay.gossip.Decision.KindR\x04kind\x12\x16\n" +
@@ -1488,7 +1498,8 @@ const file_gossip_wire_facts_proto_rawDesc = "" +
 	"\aunsaved\x18\t \x01(\bR\aunsaved\x12\x1a\n" +
 	"\bmistimed\x18\n" +
 	" \x01(\bR\bmistimed\x12\x13\n" +
-	"\x05at_ms\x18\v \x01(\x04R\x04atMs\"u\n" +
+	"\x05at_ms\x18\v \x01(\x04R\x04atMs\x12\x18\n" +
+	"\asimilar\x18\f \x01(\tR\asimilar\"u\n" +
 	"\x06Report\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x10\n" +

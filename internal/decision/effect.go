@@ -14,6 +14,8 @@ type Effect struct {
 	Ended int  // requests and streams that were ended, or moved to another upstream
 	Open  int  // those that stay at a drained upstream until they end
 	Used  bool // the client has called lately, or the drained upstream still gets requests
+
+	Similar string // a caller who is still served, and whose name differs only in letter case
 }
 
 // Target returns what a change is about.

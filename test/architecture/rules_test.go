@@ -39,7 +39,7 @@ var imports = map[string][]string{
 		"internal/cli/autostart", "internal/cli/enroll", "internal/cli/doctor", "internal/cli/issued", "internal/cli/logging", "internal/cli/login",
 		"internal/cli/portforward", "internal/cli/rbac", "internal/cli/sdnotify", "internal/cli/sessions",
 		"internal/cli/daemonuser", "internal/cli/runfiles", "internal/os/subprocess",
-		"internal/cli/setup", "internal/cli/tracing", "internal/cred/authority", "internal/cred/secret", "internal/daemon/configdiff",
+		"internal/cli/setup", "internal/cli/tracing", "internal/decision", "internal/cred/authority", "internal/cred/secret", "internal/daemon/configdiff",
 		"internal/daemon/shells", "internal/hosts", "internal/kube/pin", "internal/net/listen", "internal/os/fileperm",
 		"internal/recording", "internal/run/guard", "internal/run/stall", "internal/text/message",
 		"internal/text/terminal", "internal/text/textfile",
@@ -53,11 +53,11 @@ var imports = map[string][]string{
 		"gossip/transport", "gossip/wire", "health", "proxy/filter", "proxy/hedge", "proxy/stream", "internal/cred/crl", "internal/cred/secret",
 		"internal/decision", "internal/webhook", "internal/hosts", "internal/net/listen",
 		"internal/os/fileperm", "internal/recording", "internal/relay", "internal/text/message",
-		"internal/text/strictyaml", "internal/text/textfile",
+		"internal/text/strictyaml", "internal/text/textfile", "internal/text/wildcard",
 	},
 
 	"daemon": {
-		"internal/cred/crl", "internal/cred/expiry", "internal/text/textfile", "internal/daemon/credcheck",
+		"internal/cred/authority", "internal/cred/crl", "internal/cred/expiry", "internal/text/textfile", "internal/daemon/credcheck",
 		"admin", "audit", "auth", "auth/header", "auth/identify", "auth/limit", "auth/policy", "auth/source", "config",
 		"gossip", "proxy", "proxy/filter", "proxy/flight", "proxy/static", "internal/daemon/configdiff",
 		"internal/decision", "internal/daemon/enforce", "internal/daemon/faults", "internal/daemon/frontend",
@@ -125,7 +125,7 @@ var imports = map[string][]string{
 	"internal/cli/runfiles":    {"internal/cred/authority", "internal/proxy/answer", "internal/run/guard"},
 	"internal/cli/sdnotify":    {"internal/run/guard"},
 	"internal/cli/sessions":    {"internal/recording", "internal/text/terminal", "internal/text/textfile"},
-	"internal/cli/setup":       {"auth", "auth/header", "internal/text/message", "config", "gossip", "internal/cli/rbac", "internal/cred/authority", "internal/cred/crl", "internal/text/textfile", "internal/net/listen", "internal/os/filelock", "internal/os/fileperm", "internal/text/strictyaml"},
+	"internal/cli/setup":       {"internal/decision", "auth", "auth/header", "internal/text/message", "config", "gossip", "internal/cli/rbac", "internal/cred/authority", "internal/cred/crl", "internal/text/textfile", "internal/net/listen", "internal/os/filelock", "internal/os/fileperm", "internal/text/strictyaml"},
 	"internal/cli/tracing":     {"internal/run/guard", "internal/text/textfile"},
 	"internal/cli/userfile":    {"internal/os/fileperm"},
 
@@ -142,7 +142,7 @@ var imports = map[string][]string{
 	"internal/cred/oidcclient": {},
 	"internal/cred/secret":     {},
 
-	"internal/daemon/configdiff": {"admin", "auth/identify", "auth/policy", "config", "internal/text/message"},
+	"internal/daemon/configdiff": {"admin", "internal/cred/crl", "auth/identify", "auth/policy", "config", "internal/text/message"},
 	"internal/decision": {
 		"gossip", "internal/os/fileperm", "internal/os/filestate", "internal/run/stall", "internal/text/textfile",
 	},
@@ -172,7 +172,7 @@ var imports = map[string][]string{
 	"internal/daemon/quota":   {"internal/hosts", "auth/limit", "gossip", "proxy", "proxy/flight", "internal/run/stall"},
 	"internal/daemon/observe": {"admin", "audit", "proxy", "proxy/flight", "internal/recording", "internal/run/logthrottle"},
 	"internal/daemon/revocation": {
-		"admin", "auth/identify", "config", "gossip", "proxy", "internal/cred/secret", "internal/decision",
+		"admin", "auth/header", "auth/identify", "config", "gossip", "proxy", "internal/cred/secret", "internal/decision",
 		"internal/daemon/enforce", "internal/daemon/grant",
 	},
 	"internal/daemon/shells":  {"admin", "internal/recording"},

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/kuberelay/kuberelay/internal/daemon/cluster"
 	"github.com/kuberelay/kuberelay/internal/decision"
@@ -42,7 +43,7 @@ func (all *effects) take(of decision.Target) decision.Effect {
 func (e *Enforcer) Effect(of decision.Target) decision.Effect {
 	effect := e.effects.take(of)
 	if of.Client != "" {
-		effect.Used = e.hasCalled(of.Client)
+		effect.Used, effect.Similar = e.HasCalled(of.Client), e.similar(of.Client)
 	} else if c := e.cluster(of.Upstream.Cluster); c != nil && e.o.Store.IsDrained(of.Upstream.Cluster, of.Upstream.ID) {
 		_, effect.Open = e.atUpstream(c, of.Upstream.ID)
 		effect.Used = !hasOther(c, of.Upstream.ID)
@@ -50,8 +51,8 @@ func (e *Enforcer) Effect(of decision.Target) decision.Effect {
 	return effect
 }
 
-// hasCalled reports whether a client or person has called lately, the person as one of any client.
-func (e *Enforcer) hasCalled(name string) bool {
+// HasCalled reports whether a client or person has called lately, the person as one of any client.
+func (e *Enforcer) HasCalled(name string) bool {
 	client, _, person := strings.Cut(name, "/")
 	a := e.o.Access.Load()
 	c := a.Clients[client]
@@ -62,13 +63,31 @@ func (e *Enforcer) hasCalled(name string) bool {
 		return c.Seen.Requests() > 0
 	}
 	same := a.Directory.RevokedPeople(slices.Values([]string{name}))
-	called := func(p *proxy.Client) bool { return p.Seen.Requests() > 0 && len(same.OfName(p.Name)) > 0 }
-	for _, c := range a.Clients {
-		if c.People != nil && slices.ContainsFunc(c.People.All(), called) {
-			return true
+	return slices.ContainsFunc(callers(a), func(caller string) bool { return len(same.OfName(caller)) > 0 })
+}
+
+// similar returns a person who has called lately and is not revoked, and whose name differs from another
+// one only in letter case; "" if there is none. A cluster takes the two for different users.
+func (e *Enforcer) similar(name string) string {
+	a := e.o.Access.Load()
+	name = a.Directory.Unprefixed(name)
+	for _, caller := range callers(a) {
+		if theirs := a.Directory.Unprefixed(caller); theirs != name && strings.EqualFold(theirs, name) && a.RevocationOf(caller, time.Now()) == "" {
+			return caller
 		}
 	}
-	return false
+	return ""
+}
+
+// callers returns the persons of all clients who have called lately, sorted.
+func callers(a *proxy.Access) (names []string) {
+	for _, c := range a.Clients {
+		if c.People != nil {
+			names = append(names, c.People.Callers()...)
+		}
+	}
+	slices.Sort(names)
+	return names
 }
 
 // atUpstream returns how many streams a drain of an upstream moves, and how many requests and

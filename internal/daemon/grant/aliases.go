@@ -25,6 +25,9 @@ func (s *Service) Aliases() Aliases {
 	return Aliases{s.configured.Load().config, s.o.Access.Load(), s.o.Store.Snapshot().Presented}
 }
 
+// Clients returns the configuration of all clients, which must not be modified.
+func (all Aliases) Clients() []config.Client { return all.config.Clients }
+
 // Client returns the configuration of a client; nil if there is no client of that name.
 func (all Aliases) Client(name string) *config.Client {
 	for i := range all.config.Clients {

@@ -87,6 +87,7 @@ func (d *decisions) receipt(i gossip.Intent, now time.Time) (r gossip.Receipt) {
 		for _, target := range targets {
 			e := d.effect(target)
 			r.Ended, r.Open, r.Used = r.Ended+e.Ended, r.Open+e.Open, r.Used || e.Used
+			r.Similar = e.Similar // a revocation has one target
 		}
 		r.Unknown = len(targets) == 0
 	}
@@ -103,10 +104,10 @@ func (d *decisions) Hosts(ctx context.Context, kind gossip.IntentKind, target st
 	defer cancel()
 	unsaved := !d.saved(ctx, time.Now())
 	receipts, silent := d.gossip.Receipts(ctx, kind, target)
-	hosts := &admin.Hosts{Silent: silent, Applied: []admin.HostEffect{{Host: d.name, Ended: here.Ended, Open: here.Open, Used: here.Used, Unsaved: unsaved}}}
+	hosts := &admin.Hosts{Silent: silent, Applied: []admin.HostEffect{{Host: d.name, Ended: here.Ended, Open: here.Open, Used: here.Used, Similar: here.Similar, Unsaved: unsaved}}}
 	for _, r := range receipts {
 		hosts.Applied = append(hosts.Applied, admin.HostEffect{
-			Host: r.Node, Unknown: r.Unknown, Ended: r.Ended, Open: r.Open, Used: r.Used, Unsaved: r.Unsaved, Mistimed: r.Mistimed,
+			Host: r.Node, Unknown: r.Unknown, Ended: r.Ended, Open: r.Open, Used: r.Used, Unsaved: r.Unsaved, Mistimed: r.Mistimed, Similar: r.Similar,
 		})
 	}
 	return hosts

@@ -4,6 +4,7 @@
 package revocation
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -45,9 +46,45 @@ func (s *Service) Revoke(name string, until time.Time, reason string) (ended int
 }
 
 // Order carries out what an operator orders through the control socket, and reports what that has
-// done on each host.
-func (s *Service) Order(ctx context.Context, o admin.RevokeOrder) (done admin.Revoked, err error) {
-	done = admin.Revoked{Client: s.nameOf(o.Client), Until: o.Until}
+// done on each host. The order may name somebody as a cluster does.
+func (s *Service) Order(ctx context.Context, o admin.RevokeOrder) (admin.Revoked, error) {
+	typed := s.nameOf(o.Client)
+	names := s.meant(typed, o.Lift)
+	done, err := s.order(ctx, o, names[0])
+	for _, name := range names[1:] { // also after an error, which may only be that of a full disk
+		further, failed := s.order(ctx, o, name)
+		addEffect(&done, further)
+		err = errors.Join(err, failed)
+	}
+	if done.Also = strings.Join(names[1:], ", "); !o.Lift {
+		done.Similar = cmp.Or(done.Similar, s.similarClient(typed))
+	}
+	return done, err
+}
+
+// addEffect adds what the order about a further name of the same user has done.
+func addEffect(done *admin.Revoked, further admin.Revoked) {
+	done.Cut, done.Unseen, done.Similar = done.Cut+further.Cut, done.Unseen && further.Unseen, cmp.Or(done.Similar, further.Similar)
+	if done.Hosts == nil || further.Hosts == nil {
+		return
+	}
+	var both []admin.HostEffect
+	for _, h := range done.Hosts.Applied {
+		i := slices.IndexFunc(further.Hosts.Applied, func(other admin.HostEffect) bool { return other.Host == h.Host })
+		if i < 0 {
+			done.Hosts.Silent = append(done.Hosts.Silent, h.Host)
+			continue
+		}
+		more := further.Hosts.Applied[i]
+		h.Ended, h.Used, h.Unknown, h.Unsaved = h.Ended+more.Ended, h.Used || more.Used, h.Unknown || more.Unknown, h.Unsaved || more.Unsaved
+		both = append(both, h)
+	}
+	done.Hosts.Applied = both
+}
+
+// order is [Service.Order] for one name as revocations have it.
+func (s *Service) order(ctx context.Context, o admin.RevokeOrder, name string) (done admin.Revoked, err error) {
+	done = admin.Revoked{Client: name, Until: o.Until}
 	may := func() error {
 		return &admin.InvalidError{Err: fmt.Errorf("%s has just been revoked for longer: repeat the command to shorten that", done.Client)}
 	}
@@ -73,7 +110,12 @@ func (s *Service) Order(ctx context.Context, o admin.RevokeOrder) (done admin.Re
 		return done, err
 	}
 	done.Cut, done.Hosts = here.Ended, s.enforcer.Peers.Hosts(ctx, gossip.Revoke, gossip.ClientID(done.Client), here)
-	called := here.Used || done.Hosts != nil && slices.ContainsFunc(done.Hosts.Applied, func(h admin.HostEffect) bool { return h.Used })
+	called := here.Used
+	if done.Similar = here.Similar; done.Hosts != nil {
+		for _, h := range done.Hosts.Applied {
+			called, done.Similar = called || h.Used, cmp.Or(done.Similar, h.Similar)
+		}
+	}
 	done.Unseen = !called && strings.Contains(done.Client, "/") && !identify.IsEvidence(done.Client)
 	return done, nil
 }

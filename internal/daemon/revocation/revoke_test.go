@@ -38,7 +38,7 @@ func guestUID() uint32 {
 	return nobody
 }
 
-func newService(t *testing.T) *Service {
+func newService(t *testing.T, more ...config.Client) *Service {
 	t.Helper()
 	store, err := decision.Open("", zap.NewNop(), stall.Subject{})
 	wantError(t, err, "")
@@ -48,6 +48,7 @@ func newService(t *testing.T) *Service {
 		{Name: "dev", People: &identify.People{}, Match: certificate(identify.CertificateMatch{Organization: "dev"})},
 		{Name: "ops", People: &identify.People{}, Match: append(certificate(identify.CertificateMatch{CommonName: "eve"}), identify.Match{UnixUser: "daemon"})},
 	}}
+	cfg.Clients = append(cfg.Clients, more...)
 	directory, err := identify.NewDirectory(cfg.Identities(), identify.Options{})
 	wantError(t, err, "")
 	first := &proxy.Access{Directory: directory, Clients: map[string]*proxy.Client{}}

@@ -2,6 +2,7 @@ package admission
 
 import (
 	"maps"
+	"strings"
 	"sync"
 	"time"
 
@@ -96,6 +97,19 @@ func (p *People) All() []*Client {
 		all = append(all, c.Client)
 	}
 	return all
+}
+
+// Callers returns, as CLIENT/PERSON, who has called recently. Unlike [People.All], it includes those
+// who have not called since the last reload.
+func (p *People) Callers() (names []string) {
+	p.counts.mu.Lock()
+	defer p.counts.mu.Unlock()
+	for name, count := range p.counts.byName {
+		if client, _, one := strings.Cut(name, "/"); one && client == p.client.Name && count.Seen.Requests() > 0 {
+			names = append(names, name)
+		}
+	}
+	return names
 }
 
 // idle reports whether a person has no open request, and has not called for personIdle.

@@ -48,7 +48,7 @@ func TestInitAddJoinAndAUsersKubeconfig(t *testing.T) {
 	user, cluster := k.AuthInfos[k.Contexts["prod"].AuthInfo], k.Clusters["prod"]
 	pair, err := tls.X509KeyPair(user.ClientCertificateData, user.ClientKeyData)
 	trusted, _ := os.ReadFile(filepath.Join(root, "2", "authority.crt"))
-	if err != nil || pair.Leaf.Subject.CommonName != "alice" || cluster.Server != "https://127.0.0.2:8443" || string(cluster.CertificateAuthorityData) != string(trusted) {
+	if err != nil || pair.Leaf.Subject.CommonName != "alice" || cluster.Server != "https://127.0.0.2:8443/clusters/prod" || string(cluster.CertificateAuthorityData) != string(trusted) {
 		t.Errorf("%v, cluster %+v", err, cluster)
 	}
 	expect(1, "run this command where kuberelay init --host was run", "kubeconfig", "--client=alice", second)

@@ -19,10 +19,10 @@ import (
 const defaultConfig = "/etc/kuberelay/config.yaml"
 
 const kubeconfigLong = `Prints a kubeconfig that lets unmodified kubectl use a listener. It has a
-context for each cluster, the listener's own first. Another cluster's context
-leads to a listener like it whose own cluster that is, or else to the path
-/clusters/NAME. It warns if a program that drops the path would reach another
-cluster.
+context for each cluster, the listener's own first. At a shared listener, each
+context has the path /clusters/NAME, and the port of a listener whose own
+cluster that is. If there is no such listener, it warns that a program that
+drops the path would reach another cluster.
 
 With --client, it is that client's finished kubeconfig for another machine: it
 contains a new certificate and key from the service's authority, so keep it

@@ -38,16 +38,16 @@ func TestAContextReachesItsClusterOrIsWarnedOf(t *testing.T) {
 		warning       string
 	}{
 		"a listener for each":          {[]string{team, neutral + "any", own}, "", "10.0.0.1:8443", "10.0.0.1:8444", ""},
-		"one without a cluster":        {[]string{neutral + "team"}, "", "10.0.0.1:8445/clusters/prod", "10.0.0.1:8445/clusters/staging", ""},
-		"another without a cluster":    {[]string{team, neutral + "any"}, "", "10.0.0.1:8443", "10.0.0.1:8445/clusters/staging", ""},
-		"only a path":                  {[]string{team}, "", "10.0.0.1:8443", "10.0.0.1:8443/clusters/staging", "then act on cluster prod"},
+		"one without a cluster":        {[]string{neutral + "team"}, "", "10.0.0.1:8445", "10.0.0.1:8445", ""},
+		"another without a cluster":    {[]string{team, neutral + "any"}, "", "10.0.0.1:8443", "10.0.0.1:8445", ""},
+		"only a path":                  {[]string{team}, "", "10.0.0.1:8443", "10.0.0.1:8443", "then act on cluster prod"},
 		"another name for the host":    {[]string{team, own}, "--server=relay:8443", "relay:8443", "relay:8444", ""},
-		"a port that is translated":    {[]string{team, own}, "--server=relay:8444", "relay:8444", "relay:8444/clusters/staging", "--listener=own --server=HOST:PORT --cluster=staging"},
+		"a port that is translated":    {[]string{team, own}, "--server=relay:8444", "relay:8444", "relay:8444", "--listener=own --server=HOST:PORT --cluster=staging"},
 		"listeners that are announced": {[]string{team + `, advertiseURL: "https://h"`, own + `, advertiseURL: "https://h:444"`}, "", "h", "h:444", ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			k, r := kubeconfigOf(t, twoClusters(t, c.listeners...), strings.Fields("--listener=team --client-certificate=/c --client-key=/k "+c.flag)...)
-			if d := cmp.Diff(map[string]string{"*prod": "https://" + c.prod + " /c/k", "staging": "https://" + c.staging + " /c/k"}, summary(k)); d != "" {
+			if d := cmp.Diff(map[string]string{"*prod": "https://" + c.prod + "/clusters/prod /c/k", "staging": "https://" + c.staging + "/clusters/staging /c/k"}, summary(k)); d != "" {
 				t.Error(d)
 			}
 			if strings.Contains(r.stderr, "warning: ") != (c.warning != "") || !strings.Contains(r.stderr, c.warning) {

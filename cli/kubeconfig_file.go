@@ -70,11 +70,11 @@ func (w *kubeconfigOptions) kubeconfig(ctx context.Context, c *config.Configurat
 	var exposed []string
 	for _, name := range names {
 		at, server := w.listenerFor(c, l, base, name)
-		if name != at.Cluster {
+		if at.Mode == config.Shared { // also for its own cluster, since the port may serve another one day
 			server.Path = "/clusters/" + name
-			if at.Cluster != "" {
-				exposed = append(exposed, name)
-			}
+		}
+		if at.Cluster != name && at.Cluster != "" {
+			exposed = append(exposed, name)
 		}
 		cluster, more, err := w.clusterAt(ctx, c, at, server)
 		if err != nil {

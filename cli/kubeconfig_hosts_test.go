@@ -45,7 +45,7 @@ func TestKubeconfigListsTheKnownHosts(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			k, r := kubeconfigOf(t, configured(t, "127.0.0.1:8443", "/nonexistent/crt", `- {name: people, address: "0.0.0.0:8450", advertiseURL: "`+own+
 				`", mode: shared, cluster: prod, tls: {certFile: /nonexistent/crt, keyFile: /nonexistent/key}, identify: [oidc]}`+"\n"+tc.rest), "--listener=people")
-			for name, server := range map[string]string{"prod": own, "dev": own + "/clusters/dev"} {
+			for name, server := range map[string]string{"prod": own + "/clusters/prod", "dev": own + "/clusters/dev"} {
 				if urls, err := hosts.FromKubeconfig(k.Clusters[name]); err != nil || !slices.Equal(urls, tc.want) || k.Clusters[name].Server != server {
 					t.Errorf("%s: server %s and hosts %q, %v, want %s and %q", name, k.Clusters[name].Server, urls, err, server, tc.want)
 				}

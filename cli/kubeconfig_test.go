@@ -101,16 +101,16 @@ func TestKubeconfigs(t *testing.T) {
 		want map[string]string
 		note string
 	}{
-		{"tokens from the socket", []string{path, "--listener=team"}, map[string]string{"*prod": "https://127.0.0.1:8443" + plugin, "dev": "https://127.0.0.1:8443/clusters/dev" + plugin}, "cannot read the certificate of listener team"},
+		{"tokens from the socket", []string{path, "--listener=team"}, map[string]string{"*prod": "https://127.0.0.1:8443/clusters/prod" + plugin, "dev": "https://127.0.0.1:8443/clusters/dev" + plugin}, "cannot read the certificate of listener team"},
 		{"another socket and program", []string{path, "--listener=team", "--socket=/s", "--command=/opt/k", "--cluster=dev"}, map[string]string{"*dev": "https://127.0.0.1:8443/clusters/dev /opt/k credential --socket /s"}, ""},
-		{"tokens without a socket", []string{without, "--listener=team", "--cluster=prod"}, map[string]string{"*prod": "https://127.0.0.1:8443 "}, "kubectl config set-credentials kuberelay --token=…"},
-		{"a certificate", []string{path, "--listener=cert", "--client-certificate=/c", "--client-key=/k"}, map[string]string{"*dev": "https://127.0.0.1:8444 /c/k", "prod": "https://127.0.0.1:8444/clusters/prod /c/k"}, ""},
-		{"OpenID Connect", []string{path, "--listener=sso", "--cluster=prod"}, map[string]string{"*prod": "https://127.0.0.1:8445" + login}, "cannot read the certificate authority of https://login.example.org"},
-		{"flags for the login", []string{path, "--listener=sso", "--cluster=prod", "--login-arg=--callback-port=8000"}, map[string]string{"*prod": "https://127.0.0.1:8445" + login + " --callback-port=8000"}, ""},
-		{"a name that the listener does not have", []string{path, "--listener=named"}, map[string]string{"*dev": "https://relay.example.org:8447" + login, "prod": "https://relay.example.org:8447/clusters/prod" + login}, ""},
-		{"a listener on every address", []string{path, "--listener=every", "--server=relay:8446", "--cluster=prod"}, map[string]string{"*prod": "https://relay:8446" + plugin}, ""},
-		{"an inherited socket", []string{path, "--listener=activated", "--server=[::1]:8446", "--cluster=prod"}, map[string]string{"*prod": "https://[::1]:8446" + plugin}, ""},
-		{"user IDs on loopback", []string{path, "--listener=local"}, map[string]string{"*prod": "http://127.0.0.1:8001", "dev": "http://127.0.0.1:8001/clusters/dev"}, ""},
+		{"tokens without a socket", []string{without, "--listener=team", "--cluster=prod"}, map[string]string{"*prod": "https://127.0.0.1:8443/clusters/prod "}, "kubectl config set-credentials kuberelay --token=…"},
+		{"a certificate", []string{path, "--listener=cert", "--client-certificate=/c", "--client-key=/k"}, map[string]string{"*dev": "https://127.0.0.1:8444/clusters/dev /c/k", "prod": "https://127.0.0.1:8444/clusters/prod /c/k"}, ""},
+		{"OpenID Connect", []string{path, "--listener=sso", "--cluster=prod"}, map[string]string{"*prod": "https://127.0.0.1:8445/clusters/prod" + login}, "cannot read the certificate authority of https://login.example.org"},
+		{"flags for the login", []string{path, "--listener=sso", "--cluster=prod", "--login-arg=--callback-port=8000"}, map[string]string{"*prod": "https://127.0.0.1:8445/clusters/prod" + login + " --callback-port=8000"}, ""},
+		{"a name that the listener does not have", []string{path, "--listener=named"}, map[string]string{"*dev": "https://relay.example.org:8447/clusters/dev" + login, "prod": "https://relay.example.org:8447/clusters/prod" + login}, ""},
+		{"a listener on every address", []string{path, "--listener=every", "--server=relay:8446", "--cluster=prod"}, map[string]string{"*prod": "https://relay:8446/clusters/prod" + plugin}, ""},
+		{"an inherited socket", []string{path, "--listener=activated", "--server=[::1]:8446", "--cluster=prod"}, map[string]string{"*prod": "https://[::1]:8446/clusters/prod" + plugin}, ""},
+		{"user IDs on loopback", []string{path, "--listener=local"}, map[string]string{"*prod": "http://127.0.0.1:8001/clusters/prod", "dev": "http://127.0.0.1:8001/clusters/dev"}, ""},
 		{"a single listener", []string{path, "--listener=me"}, map[string]string{"*dev": "http://127.0.0.1:8002"}, ""},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -226,7 +226,7 @@ func TestClientGoCallsWithTheKubeconfig(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer client.CloseIdleConnections()
-	if got := get(t, client.Transport, loaded.Host+"/api"); got != "/api Bearer kuberelay-m1.x.y" {
+	if got := get(t, client.Transport, loaded.Host+"/api"); got != "/clusters/prod/api Bearer kuberelay-m1.x.y" {
 		t.Errorf("the listener got %q, want the token", got)
 	}
 }

@@ -23,9 +23,9 @@ func TestKubeconfigsOfUIDListeners(t *testing.T) {
 		`- {name: sign-on, address: "127.0.0.1:8452"`+overTLS+"[uid, oidc]}\n"+
 		`- {name: clear, address: "127.0.0.1:8453", mode: shared, cluster: prod, identify: [uid, bearer]}`+"\n")
 	for name, want := range map[string]string{
-		"both":    "https://127.0.0.1:8450 kuberelay credential --socket /run/kuberelay/api.sock",
-		"sign-on": "https://127.0.0.1:8452 kuberelay login --issuer=https://login.example.org --client-id=relay --scope=groups,profile",
-		"clear":   "http://127.0.0.1:8453",
+		"both":    "https://127.0.0.1:8450/clusters/prod kuberelay credential --socket /run/kuberelay/api.sock",
+		"sign-on": "https://127.0.0.1:8452/clusters/prod kuberelay login --issuer=https://login.example.org --client-id=relay --scope=groups,profile",
+		"clear":   "http://127.0.0.1:8453/clusters/prod",
 	} {
 		k, _ := kubeconfigOf(t, path, "--cluster=prod", "--listener="+name)
 		if d := cmp.Diff(map[string]string{"*prod": want}, summary(k)); d != "" {

@@ -93,7 +93,7 @@ func (o *loginOptions) run(ctx context.Context, s streams) error {
 	if onTerminal := info == "" && term.IsTerminal(int(s.out.Fd())); !onTerminal && (!byHand || !o.given.Changed("prompt")) {
 		l.Caller = os.Getppid()
 		l.Person = isInteractive(info) || term.IsTerminal(int(s.err.Fd()))
-		switch t, err = uninterrupted(ctx, l); {
+		switch t, err = uninterrupted(ctx, l.Token); {
 		case err == nil:
 			return json.NewEncoder(s.out).Encode(credential{t.Value.Reveal(), t.Expires}.as(version))
 		case byHand && needsPerson(err): // in an editor, or in ssh or a container without a terminal
@@ -118,7 +118,7 @@ func needsPerson(err error) bool {
 // savedOrNew returns the saved login's token, or has the person log in. With --prompt, they always do.
 func (o *loginOptions) savedOrNew(ctx context.Context, l *login.Login) (t login.Token, isNew bool, err error) {
 	if !o.given.Changed("prompt") || o.prompt == "" {
-		if t, err = uninterrupted(ctx, l); !needsPerson(err) {
+		if t, err = uninterrupted(ctx, l.Token); !needsPerson(err) {
 			return t, false, err
 		}
 	}
@@ -126,16 +126,16 @@ func (o *loginOptions) savedOrNew(ctx context.Context, l *login.Login) (t login.
 	return t, true, err
 }
 
-// uninterrupted returns the login's token. A signal ends the login through its context, and not
+// uninterrupted gets a login's token. A signal ends the login through its context, and not
 // the process at once: a refresh token that is on its way must still be saved.
-func uninterrupted(ctx context.Context, l *login.Login) (login.Token, error) {
+func uninterrupted(ctx context.Context, get func(context.Context) (login.Token, error)) (login.Token, error) {
 	ending := []os.Signal{os.Interrupt, syscall.SIGTERM}
 	if !signal.Ignored(syscall.SIGHUP) {
 		ending = append(ending, syscall.SIGHUP)
 	}
 	ctx, stop := signal.NotifyContext(ctx, ending...)
 	defer stop()
-	t, err := l.Token(ctx)
+	t, err := get(ctx)
 	if ctx.Err() != nil {
 		return login.Token{}, interrupted{os.Interrupt}
 	}

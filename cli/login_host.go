@@ -92,6 +92,16 @@ func (o *loginOptions) targets(ctx context.Context, s streams, h *enroll.Host, l
 	if err != nil {
 		return nil, nil, err
 	}
+	if !fresh { // the saved token has the groups of its time
+		switch renewed, err := uninterrupted(ctx, l.Renewed); {
+		case errors.As(err, new(interrupted)):
+			return nil, nil, err
+		case err != nil:
+			fmt.Fprintf(s.err, "warning: your saved login keeps the groups that you had then (%v): if they have changed, add --prompt=login\n", err)
+		default:
+			t = renewed
+		}
+	}
 	fmt.Fprintf(s.out, "Logged in to %s as %s.\n", l.Issuer, t.Person)
 	targets, warnings, err := h.Targets(ctx, t.Value)
 	switch {

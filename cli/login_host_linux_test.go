@@ -124,7 +124,7 @@ func TestOneCommandGivesAPersonTheirContexts(t *testing.T) {
 		t.Fatal(err)
 	}
 	exec := k.AuthInfos[k.Contexts["staging"].AuthInfo].Exec
-	if k.Clusters[k.Contexts["staging"].Cluster].Server != staging || k.Contexts["prod"].Cluster != "mine" || !filepath.IsAbs(exec.Command) || !slices.Contains(exec.Args, "--callback-port=8000") {
+	if k.Clusters[k.Contexts["staging"].Cluster].Server != staging+"/clusters/staging" || k.Contexts["prod"].Cluster != "mine" || !filepath.IsAbs(exec.Command) || !slices.Contains(exec.Args, "--callback-port=8000") {
 		t.Errorf("the kubeconfig:\n%s", read(t, file))
 	}
 	if r := execute(t, p.command(withNobody, exec.Args...)); r.code != 0 {
@@ -138,5 +138,10 @@ func TestOneCommandGivesAPersonTheirContexts(t *testing.T) {
 	}
 	if r := login("", staging, hash, "--issuer="+p.issuer.URL, "--client-id=kuberelay"); r.code != 0 {
 		t.Errorf("with flags that match: %+v", r)
+	}
+
+	p.issuer.Claims = func(c map[string]any) { c["email_verified"], c["groups"] = true, []string{"engineering"} }
+	if r := login("", prod); !strings.Contains(r.stdout, "no longer yours: staging") {
+		t.Errorf("after a change of groups: %+v", r)
 	}
 }

@@ -148,9 +148,7 @@ func (h *Host) Targets(ctx context.Context, token secret.String) (targets []Targ
 				continue
 			}
 		}
-		if c.Prefixed {
-			server.Path = "/clusters/" + c.Name
-		}
+		server.Path = "/clusters/" + c.Name // also at the cluster's own port, which may serve another one day
 		if c.Unsafe {
 			warnings = append(warnings, fmt.Sprintf("cluster %s has no port of its own, so kubectl proxy, and kubectl --raw up to 1.33, reach another cluster with its context: "+
 				"ask kuberelay's operator for a listener with cluster: %[1]s", c.Name))

@@ -137,7 +137,7 @@ func TestATargetIsThePortThatServesItsCluster(t *testing.T) {
 		hosts.Cluster{Name: "lab", Port: rootless.port, Prefixed: true}, hosts.Cluster{Name: "closed", Port: stranger.port}, hosts.Cluster{Name: "dev", Prefixed: true, Unsafe: true}))
 	targets, warnings, err := l.Targets(t.Context(), token)
 	want := []Target{
-		{"prod", l.URL.String(), []string{"https://b"}}, {"staging", staging.URL.String(), nil}, {"lab", rootless.URL.String() + "/clusters/lab", nil},
+		{"prod", l.URL.String() + "/clusters/prod", []string{"https://b"}}, {"staging", staging.URL.String() + "/clusters/staging", nil}, {"lab", rootless.URL.String() + "/clusters/lab", nil},
 		{"closed", "", nil}, {"dev", l.URL.String() + "/clusters/dev", nil},
 	}
 	if diff := cmp.Diff(want, targets); err != nil || diff != "" || len(warnings) != 3 || stranger.requests.Load() != 0 {

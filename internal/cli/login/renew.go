@@ -8,6 +8,28 @@ import (
 	"net/url"
 )
 
+// Renewed returns a new token of the existing login, which has the claims that the issuer gives now. It
+// never asks the person.
+func (l *Login) Renewed(ctx context.Context) (Token, error) {
+	f, err := l.open()
+	if err != nil {
+		return Token{}, err
+	}
+	unlock, err := l.wait(ctx, f)
+	if err != nil {
+		return Token{}, err
+	}
+	defer unlock()
+	kept, err := f.read()
+	if err != nil || kept.RefreshToken == "" {
+		return Token{}, cmp.Or(err, errors.New("the login has no refresh token"))
+	}
+	if kept, err = l.renew(ctx, f, kept); err != nil {
+		return Token{}, err
+	}
+	return kept.token(), nil
+}
+
 // renew gets a new ID token with the refresh token (OpenID Connect Core 1.0 §12). It returns the
 // login as it is afterwards, also with an error.
 //

@@ -148,3 +148,19 @@ func TestAClockThatIsBehindRenewsInTime(t *testing.T) {
 		}
 	})
 }
+
+func TestARenewedTokenHasThePresentClaims(t *testing.T) {
+	f := newFixture(t)
+	if _, err := f.Renewed(t.Context()); err == nil {
+		t.Error("a token without a login")
+	}
+	if _, err := f.Token(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	f.issuer.Claims = func(c map[string]any) { c["email"] = "new@example.org" }
+	for _, get := range []func(context.Context) (Token, error){f.Renewed, f.Token} {
+		if got, err := get(t.Context()); err != nil || got.Person != "new@example.org" {
+			t.Errorf("%q, %v", got.Person, err)
+		}
+	}
+}

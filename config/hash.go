@@ -5,10 +5,15 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
+	"maps"
+	"reflect"
+
+	"go.yaml.in/yaml/v3"
 
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/auth/policy"
+	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
 
 // Hash identifies the part of the configuration that instances on several hosts
@@ -33,7 +38,7 @@ func (c *Configuration) Hash() string {
 }
 
 // SectionHashes returns a hash for each section that [Configuration.Hash] covers, by the section's
-// name in the file.
+// name in the file. With a hostFile, hosts share the whole file, so the other sections have one too.
 func (c *Configuration) SectionHashes() map[string]string {
 	only := func(restore func(*Configuration)) string {
 		part := *c
@@ -41,14 +46,36 @@ func (c *Configuration) SectionHashes() map[string]string {
 		restore(&part)
 		return part.Hash()
 	}
-	return map[string]string{
+	all := make(map[string]string)
+	if c.Host != nil {
+		maps.Copy(all, c.Host.sections)
+	}
+	maps.Copy(all, map[string]string{
 		"clusters":    only(func(part *Configuration) { part.Clusters = c.Clusters }),
 		"credentials": only(func(part *Configuration) { part.Credentials = c.Credentials }),
 		"policies":    only(func(part *Configuration) { part.Policies = c.Policies }),
 		"issuers":     only(func(part *Configuration) { part.Issuers = c.Issuers }),
 		"clients":     only(func(part *Configuration) { part.Clients = c.Clients }),
 		"shareLimits": only(func(part *Configuration) { part.ShareLimits = c.ShareLimits }),
+	})
+	return all
+}
+
+// textHashes returns a hash of what a configuration file says in each section, before a host's name and
+// the defaults are filled in. So it depends on neither the host nor the release, nor on comments. The
+// hashes are short, because all must fit into one fact of gossip.
+func textHashes(text []byte) map[string]string {
+	var sections map[string]any
+	_ = yaml.Unmarshal(textfile.Clean(text), &sections) // the strict decoder has accepted the text
+	all := make(map[string]string)
+	for field := range reflect.TypeFor[Configuration]().Fields() {
+		if name := field.Tag.Get("yaml"); name != "-" {
+			encoded, _ := json.Marshal(sections[name]) // the keys of a valid file are strings
+			sum := sha256.Sum256(encoded)
+			all[name] = hex.EncodeToString(sum[:4])
+		}
 	}
+	return all
 }
 
 // SectionHashes calls the method of the same name.

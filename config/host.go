@@ -41,6 +41,8 @@ type Host struct {
 
 	// Path is the file's own.
 	Path string `yaml:"-"`
+
+	sections map[string]string // see [textHashes]
 }
 
 // HostPeer is another host of the service.
@@ -105,7 +107,7 @@ func readHost(hostFile, configPath string, withFiles bool) (*Host, error) {
 	}
 	if err != nil {
 		return nil, Problems{{File: configPath, Path: "hostFile",
-			Err: fmt.Errorf("%w: kuberelay init --host and kuberelay join write it; keep it beside a copy of the configuration", err)}}
+			Err: fmt.Errorf("%w: kuberelay init --host and kuberelay join write it; keep it beside a copy of the configuration, or check the copy with kuberelay check --file-only", err)}}
 	}
 	if withFiles {
 		if data, err = read(h.Path); err != nil {

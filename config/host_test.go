@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/kuberelay/kuberelay/gossip"
 )
 
 const withHostFile = `apiVersion: kuberelay/v1alpha1
@@ -77,5 +79,29 @@ func TestAHostFileThatOthersMayWriteIsRefused(t *testing.T) {
 	}
 	if h, err := ReadHost(hostFile, "elsewhere/config.yaml"); err != nil || h.Name != "a" {
 		t.Errorf("without the checks of files: %+v, %v", h, err)
+	}
+}
+
+func TestHostsWithAHostFileCompareEverySection(t *testing.T) {
+	shared, err := ParseShared([]byte(withHostFile), "config.yaml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for text, want := range map[string]string{
+		"\ufeff# a comment\r\n" + withHostFile:             "[]",
+		strings.Replace(withHostFile, "/c,", "/other,", 1): "[listeners]",
+		withHostFile + "audit: {file: /a}\nstateFile: /s":  "[audit stateFile]",
+	} {
+		c, err := parseOnHost(t, text, "{name: b, address: 10.0.0.2, peers: [{name: a, address: 10.0.0.1}], directories: [{from: /etc/kuberelay, to: /srv}]}")
+		if err != nil {
+			t.Fatal(err)
+		}
+		got := gossip.Configuration{Sections: c.SectionHashes()}.Differing(gossip.Configuration{Sections: shared.SectionHashes()})
+		if fmt.Sprint(got) != want || c.Hash() != shared.Hash() { // which is all that earlier releases compare
+			t.Errorf("%s\ndiffers in %v, want %s; hashes %s and %s", text, got, want, c.Hash(), shared.Hash())
+		}
+	}
+	if _, err := ParseShared([]byte(withHostFile+"listener: []"), "config.yaml"); err == nil {
+		t.Error("a copy with an unknown field is accepted")
 	}
 }

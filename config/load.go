@@ -51,12 +51,29 @@ func loadWith(path string, more ...func(*Configuration, *problems)) (*Configurat
 	if err != nil {
 		return nil, Problems{{File: path, Err: err}}
 	}
-	return parse(data, path, true, more...)
+	return parse(data, path, readHost, true, more...)
 }
 
 // Parse is [Load] for a file that was read already. It does not check the files
 // that the configuration names, reads only its hostFile, and looks up no Unix users.
-func Parse(data []byte, path string) (*Configuration, error) { return parse(data, path, false) }
+func Parse(data []byte, path string) (*Configuration, error) {
+	return parse(data, path, readHost, false)
+}
+
+// ParseShared is [Parse] for a copy of the file away from its hosts, as in a repository. It reads no
+// hostFile: {host} and {address} stand for an example.
+func ParseShared(data []byte, path string) (*Configuration, error) {
+	example := func(address string) (*Configuration, error) {
+		return parse(data, path, func(string, string, bool) (*Host, error) { return &Host{Name: "host.example", Address: address}, nil }, false)
+	}
+	if c, err := example("192.0.2.1"); err == nil {
+		return c, nil
+	}
+	return example("127.0.0.1") // hosts on one machine also use {address} for what must be on loopback
+}
+
+// hostReader has the form of [readHost].
+type hostReader func(hostFile, configPath string, withFiles bool) (*Host, error)
 
 func read(path string) ([]byte, error) {
 	f, err := os.Open(path)
@@ -90,17 +107,19 @@ func cause(err error) error {
 	return err
 }
 
-func parse(data []byte, path string, withFiles bool, more ...func(*Configuration, *problems)) (*Configuration, error) {
+func parse(data []byte, path string, hostOf hostReader, withFiles bool, more ...func(*Configuration, *problems)) (*Configuration, error) {
 	file := File{Configuration: DefaultConfiguration()}
 	document, err := strictyaml.Decode(data, &file)
 	if filepath.IsAbs(file.HostFile) && file.APIVersion == APIVersion {
-		host, unusable := readHost(file.HostFile, path, withFiles)
+		host, unusable := hostOf(file.HostFile, path, withFiles)
 		if unusable != nil {
 			return nil, unusable
 		}
 		file = File{Configuration: DefaultConfiguration()}
 		document, err = strictyaml.Decode(host.Expand(data), &file)
-		file.Host = host
+		if file.Host = host; err == nil {
+			host.sections = textHashes(data)
+		}
 	}
 	var found Problems
 	if err != nil && !errors.As(err, &found) {

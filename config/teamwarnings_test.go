@@ -101,3 +101,26 @@ func TestFieldsThatOnlySomeListenersMayHaveOrLack(t *testing.T) {
 		}
 	}
 }
+
+func TestAGroupThatAnotherGrantLacksIsNamed(t *testing.T) {
+	allows := func(cluster, groups string) string {
+		return "grants: [{cluster: " + cluster + `, credential: c, policy: p, impersonate: {user: "{person}", groupsFrom: {allow: [` + groups + "]}}}]"
+	}
+	support := group("support", allows("prod", "data, support"))
+	for name, c := range map[string]struct{ clients, want string }{
+		"a new group":              {group("data", allows("prod", "data")) + support, `groupsFrom.allow of client data lacks the group "support"`},
+		"a pattern that has it":    {group("data", allows("prod", `data, "sup*"`)) + support, ""},
+		"another cluster":          {group("data", allows("staging", "data")) + support, ""},
+		"a grant without groups":   {group("data", "grants: [PROD]") + support, ""},
+		"a group that only admits": {group("staff", allows("prod", "support")) + support, ""},
+		"other people":             {"{name: ops, people: {prefix: c-}, match: [{certificate: {organization: ops}}], " + allows("prod", "ops") + "}," + support, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			cfg, err := team(t, c.clients, teamListener)
+			if err != nil {
+				t.Fatal(err)
+			}
+			wantWarning(t, cfg.groupWarnings(), c.want)
+		})
+	}
+}

@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"fmt"
+	"maps"
 	"os"
 	"reflect"
 	"time"
@@ -30,7 +31,8 @@ type builder struct {
 // not changed. It starts nothing, and leaves the old generation as it was.
 func (r *reloader) generate(cfg *config.Configuration, old *generation, undo *cleanups) (*generation, error) {
 	next := &generation{config: cfg, hash: cfg.Hash(), files: configdiff.ReadFiles(cfg), issuerCAs: issuerCAs(cfg), credentials: make(map[string]*credential)}
-	next.changedAt = changedAt(r.options.ConfigFile, old, next.hash)
+	next.sections = cfg.SectionHashes()
+	next.changedAt = changedAt(r.options.ConfigFile, old, next.sections)
 	b := &builder{factories: r.factories, next: next, old: old, undo: undo}
 	for _, step := range []func() error{b.addClusters, b.addCredentials, b.addAuditLog, b.addAccess, b.addListeners} {
 		if err := step(); err != nil {
@@ -40,16 +42,16 @@ func (r *reloader) generate(cfg *config.Configuration, old *generation, undo *cl
 	return next, nil
 }
 
-// changedAt returns when the configuration with a hash was made. At the start it uses the file's
+// changedAt returns when the configuration with these hashes was made. At the start it uses the file's
 // time, so that a restart does not make an outdated configuration look like the latest one.
-func changedAt(file string, old *generation, hash string) time.Time {
+func changedAt(file string, old *generation, sections map[string]string) time.Time {
 	switch {
 	case old == nil:
 		if info, err := os.Stat(file); err == nil {
 			return info.ModTime()
 		}
 		return time.Time{}
-	case old.hash == hash:
+	case maps.Equal(old.sections, sections):
 		return old.changedAt
 	}
 	return time.Now()

@@ -20,7 +20,8 @@ import (
 type generation struct {
 	config      *config.Configuration
 	hash        string               // of the sections that all hosts should share
-	changedAt   time.Time            // when hash last changed
+	sections    map[string]string    // the hash of each section that is compared with the peers'
+	changedAt   time.Time            // when one of the sections last changed
 	files       configdiff.Files     // the state of the named files when the generation was built
 	issuerCAs   map[string]time.Time // when they expire, by path
 	clusters    []*cluster.Cluster

@@ -10,6 +10,7 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/gossip"
+	"github.com/kuberelay/kuberelay/internal/daemon/configdiff"
 	"github.com/kuberelay/kuberelay/internal/daemon/enforce"
 	"github.com/kuberelay/kuberelay/internal/daemon/peering"
 	"github.com/kuberelay/kuberelay/internal/daemon/quota"
@@ -124,7 +125,7 @@ func (h *host) hasPeers() bool {
 // advertise tells the peers where clients reach this host, and the hashes of its configuration.
 func (h *host) advertise() {
 	g := h.current.Load()
-	h.peers.SetConfiguration(gossip.Configuration{Sections: g.config.SectionHashes(), Changed: g.changedAt})
+	h.advertiseHashes()
 	services := make(map[string]string)
 	for _, l := range g.config.Listeners {
 		if u, err := hosts.ParseURL(l.AdvertiseURL); err == nil {
@@ -132,6 +133,13 @@ func (h *host) advertise() {
 		}
 	}
 	h.peers.SetServices(services)
+}
+
+// advertiseHashes tells the peers the hashes of the configuration and the authority, if they have changed.
+func (h *host) advertiseHashes() {
+	if g := h.current.Load(); h.peers.Enabled() {
+		h.peers.SetConfiguration(gossip.Configuration{Sections: configdiff.WithAuthority(g.sections, g.config), Changed: g.changedAt})
+	}
 }
 
 // awaitDecisions waits briefly for the peers' decisions, so that an advertised host does not serve a

@@ -54,6 +54,7 @@ func (r *reloader) watchCertificates() {
 	if r.mu.TryLock() {
 		defer r.mu.Unlock()
 		r.refreshCertificates()
+		r.host.advertiseHashes() // an authority changes without a reload
 	}
 }
 

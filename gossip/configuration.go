@@ -38,6 +38,11 @@ func (m *Mesh) SetConfiguration(c Configuration) {
 func (m *Mesh) ConfigurationOf(node string) Configuration {
 	m.known.mu.Lock()
 	defer m.known.mu.Unlock()
+	return m.configurationOf(node)
+}
+
+// configurationOf is [Mesh.ConfigurationOf] for a caller that holds known.mu.
+func (m *Mesh) configurationOf(node string) Configuration {
 	sent, err := m.known.replica.Fact(node, configurationSubject).Configuration()
 	if err != nil || len(sent.GetSections()) == 0 {
 		return Configuration{}

@@ -97,6 +97,7 @@ func (m *Mesh) totals() totals {
 	m.known.mu.Lock()
 	defer m.known.mu.Unlock()
 	t.facts, t.intents = m.known.replica.Len()
+	own := m.configurationOf(m.name)
 	for name, p := range m.known.peerTable.peers {
 		if m.known.removed(name) {
 			continue
@@ -110,7 +111,8 @@ func (m *Mesh) totals() totals {
 			if p.udp == UDPBlocked {
 				t.blocked++
 			}
-			if facts, ok := m.known.nodeInfo(name); ok && facts.GetConfigHash() != m.known.own.particulars.ConfigHash {
+			if facts, ok := m.known.nodeInfo(name); ok && facts.GetConfigHash() != m.known.own.particulars.ConfigHash ||
+				len(own.Differing(m.configurationOf(name))) > 0 {
 				t.drifted++
 			}
 		case PeerFailed:

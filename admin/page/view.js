@@ -81,7 +81,7 @@ function peers(s, reach, now) {
     s.peers.map(p => [p.name, [{ cls: 'id', parts: admin(p) }, small(p.self ? 'this instance' : p.address)],
       [state(p.state), p.self || !p.lastHeard ? '' : { tag: 'small', parts: ['heard ', ago(p.lastHeard, now, ' ago')] }],
       advertised(s, p), reaches(reach.filter(r => r.host === p.name)), p.version || '–',
-      p.configHash ? [{ tag: 'code', text: p.configHash.slice(0, 8) }, s.config?.hash && p.configHash !== s.config.hash ? label('warn', '≠', 'differs') : ''] : '–',
+      p.configHash ? [{ tag: 'code', text: p.configHash.slice(0, 8) }, s.config?.hash && (p.configHash !== s.config.hash || p.configDiffersIn) ? label('warn', '≠', 'differs') : ''] : '–',
       p.keyIDs.join(', ') || '–',
       p.self ? '–' : p.udp === 'blocked' ? label('bad', '✗', 'blocked') : p.udp]));
 }

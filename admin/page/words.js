@@ -125,10 +125,11 @@ export function warnings(s, now = Date.now()) {
     const left = Date.parse(c.expiresAt) - now;
     if (left < 30 * 24 * 3600 * 1000) w.push(`Certificate ${[c.kind, c.name].join(' ').trim()} ${left > 0 ? 'expires' : 'expired'} ${expiry(c.expiresAt, now)}.`);
   }
+  if (s.stateLost) w.push(`Revocations may be lost: ${s.stateLost}`);
   for (const p of s.peers) {
     if (p.drained && !p.self && p.state === 'alive') w.push(`Peer ${p.name} is drained.`);
     if (p.state === 'dead' && !s.absentPeers) w.push(`Peer ${p.name} does not answer.`);
-    else if (p.state === 'alive' && p.configHash && s.config?.hash && p.configHash !== s.config.hash) {
+    else if (p.state === 'alive' && p.configHash && s.config?.hash && (p.configHash !== s.config.hash || p.configDiffersIn)) {
       w.push(`Peer ${p.name} has a different configuration${p.configDiffersIn ? ` in ${p.configDiffersIn.join(', ')}` : ''}.`);
     }
     if (!p.self && p.state === 'alive' && p.observations.some(o => o.through)) w.push(`Peer ${p.name} reaches API servers through another host.`);

@@ -34,14 +34,20 @@ func ReadFiles(c *config.Configuration) Files {
 	slices.Sort(paths)
 	files := Files{}
 	for _, path := range slices.Compact(paths) {
-		if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() { // a pipe would block
-			continue
-		}
-		if content, err := os.ReadFile(path); err == nil {
+		if content, ok := readRegular(path); ok {
 			files[path] = sha256.Sum256(content)
 		}
 	}
 	return files
+}
+
+// readRegular reads a file, unless it is a pipe or the like, which would block.
+func readRegular(path string) (content []byte, ok bool) {
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
+		return nil, false
+	}
+	content, err := os.ReadFile(path)
+	return content, err == nil
 }
 
 // IssuerCAFiles returns the caFile of each OpenID Connect issuer that a client has, sorted and

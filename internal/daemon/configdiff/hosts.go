@@ -1,13 +1,48 @@
 package configdiff
 
 import (
+	"crypto/sha256"
+	"encoding/hex"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
 	"k8s.io/apimachinery/pkg/util/duration"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cred/crl"
 )
+
+// authority is the name under which hosts compare their authorities, like a section.
+const authority = "authority"
+
+// WithAuthority returns the hashes of a configuration's sections. If it has a hostFile, it adds one of
+// the authorities that the listeners and the relay trust, as their files are now.
+func WithAuthority(sections map[string]string, c *config.Configuration) map[string]string {
+	if c.Host == nil {
+		return sections
+	}
+	paths := map[string]bool{c.Gossip.Relay.CAFile: true}
+	for i := range c.Listeners {
+		if t := c.Listeners[i].TLS; t != nil {
+			paths[t.ClientCAFile] = true
+		}
+	}
+	var trusted []string
+	for path := range paths {
+		content, _ := readRegular(path) // the status reports a file that cannot be read
+		for _, a := range crl.Authorities(content) {
+			trusted = append(trusted, string(a.Raw))
+		}
+	}
+	slices.Sort(trusted)
+	sum := sha256.Sum256([]byte(strings.Join(trusted, "")))
+	sections = maps.Clone(sections)
+	sections[authority] = hex.EncodeToString(sum[:8])
+	return sections
+}
 
 // BetweenHosts returns a sentence for each live peer whose configuration differs from this host's.
 func BetweenHosts(s admin.Status, now time.Time) (sentences []string) {
@@ -22,7 +57,7 @@ func BetweenHosts(s admin.Status, now time.Time) (sentences []string) {
 // FromPeer says in which sections a live peer's configuration differs from this host's, and which
 // of the two changed last. It returns "" if there is no difference.
 func FromPeer(s admin.Status, p admin.PeerStatus, now time.Time) string {
-	if p.Self || p.State != admin.PeerAlive || p.ConfigHash == "" || s.Config == nil || s.Config.Hash == "" || p.ConfigHash == s.Config.Hash {
+	if p.Self || p.State != admin.PeerAlive || p.ConfigHash == "" || s.Config == nil || s.Config.Hash == "" || p.ConfigHash == s.Config.Hash && len(p.ConfigDiffersIn) == 0 {
 		return ""
 	}
 	text := p.Name + " has a different configuration"
@@ -30,6 +65,9 @@ func FromPeer(s admin.Status, p admin.PeerStatus, now time.Time) string {
 		return text + "; it does not say in which section"
 	}
 	text += " in " + strings.Join(p.ConfigDiffersIn, ", ")
+	if slices.Equal(p.ConfigDiffersIn, []string{authority}) {
+		return text + ": the hosts trust different certificates. After kuberelay renew --new-authority, each other host needs a bundle (docs/hosts.md)"
+	}
 	host, at := p.Name, p.ConfigChangedAt
 	switch own := s.Config.ChangedAt; {
 	case own.IsZero() || at.IsZero() || own.Equal(at):

@@ -35,6 +35,7 @@ type Status struct {
 	Issuers      []IssuerStatus     `json:"issuers,omitempty"`
 	Grants       []GrantStatus      `json:"grants"`                 // grants on request that wait or are in effect
 	Audit        *AuditStatus       `json:"audit,omitempty"`        // absent without an audit log
+	StateLost    string             `json:"stateLost,omitempty"`    // why revocations may be lost, and what to do
 	WebhookError string             `json:"webhookError,omitempty"` // why the webhook has not accepted the latest notice
 	Shells       []ShellStatus      `json:"shells,omitempty"`       // who is in which pod: at most 1000, the oldest first
 	ShellsTotal  int                `json:"shellsTotal,omitempty"`  // including those that are not listed

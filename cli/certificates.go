@@ -18,6 +18,7 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cli/issued"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
+	"github.com/kuberelay/kuberelay/internal/decision"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
@@ -67,6 +68,7 @@ COMMAND --client=alice -o name | xargs -n1 kuberelay revoke`,
 			case slices.ContainsFunc(all, func(c issued.Certificate) bool { return c.State == issued.Unknown }):
 				fmt.Fprintln(s.err, "warning: cannot learn from the running process which certificates are revoked: see kuberelay status")
 			}
+			warnOfLostState(s, cfg, file)
 			return errors.Join(writeCertificates(s.out, all, output), unread)
 		},
 	}
@@ -78,6 +80,15 @@ COMMAND --client=alice -o name | xargs -n1 kuberelay revoke`,
 	completeFromConfiguration(cmd, &file, "client", clientNames)
 	_ = cmd.MarkFlagFilename("config", "yaml", "yml")
 	return cmd
+}
+
+// warnOfLostState warns if certificates that were revoked may count as valid again.
+func warnOfLostState(s streams, cfg *config.Configuration, file string) {
+	if decision.Missing(cfg.StateFile) && authority.HasRecord(filepath.Dir(file)) {
+		fmt.Fprintf(s.err, "warning: this host has issued certificates, but %s is missing: if there were revocations, restore it from your backup before kuberelay starts\n", cfg.StateFile)
+	} else if err := decision.Loss(cfg.StateFile); err != nil {
+		fmt.Fprintf(s.err, "warning: %v\n", err)
+	}
 }
 
 func clientNames(c *config.Configuration) (names []string) {

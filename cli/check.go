@@ -31,6 +31,9 @@ API server is contacted and no credential plugin is run. Warnings go to standard
 error: for example a client without a grant, a policy without discovery, or a
 typographic quote in a value.
 
+With --file-only, it checks a copy away from the hosts, as in CI: it reads no
+other file, not even the hostFile, and looks at nothing on this machine.
+
 With --against-running, it also asks the running process whose rights a reload
 would change, and whether it may remove recordings.
 
@@ -38,9 +41,9 @@ The exit code is 1 if anything is wrong.`
 
 func newCheck(s streams) *cobra.Command {
 	var c control
-	var against bool
+	var against, fileOnly bool
 	cmd := &cobra.Command{
-		Use:   "check [--config=FILE] [--against-running]",
+		Use:   "check [--config=FILE] [--file-only] [--against-running]",
 		Short: "Check a configuration file",
 		Long:  checkLong,
 		Example: `# Before a reload
@@ -52,13 +55,20 @@ COMMAND --against-running`,
 		ValidArgsFunction:     cobra.NoFileCompletions,
 		Args:                  noArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := daemonuser.Of(c.config).Do(func() error { return check(s, c.config) }); err != nil || !against {
+			var err error
+			if fileOnly {
+				err = check(s, c.config, true)
+			} else {
+				err = daemonuser.Of(c.config).Do(func() error { return check(s, c.config, false) })
+			}
+			if err != nil || !against {
 				return err
 			}
 			return c.do(cmd, func(ctx context.Context, client *admin.Client) error { return compare(ctx, s, client, c.config) })
 		},
 	}
 	cmd.Flags().StringVar(&c.config, "config", defaultConfig, "The configuration file.")
+	cmd.Flags().BoolVar(&fileOnly, "file-only", false, "If true, check only the file itself, and not this machine or the files that it names.")
 	cmd.Flags().BoolVar(&against, "against-running", false, "If true, also say whose rights would change.")
 	cmd.Flags().StringVar(&c.socket, "control-socket", "", "Path of the control socket of the running process. Default: the file's admin.controlSocket.")
 	_ = cmd.MarkFlagFilename("config", "yaml", "yml")
@@ -67,8 +77,12 @@ COMMAND --against-running`,
 
 // check prints the problems to standard output, where other programs read them. The
 // error says how many there are.
-func check(s streams, file string) error {
-	cfg, err := config.Check(file)
+func check(s streams, file string, fileOnly bool) error {
+	load := config.Check
+	if fileOnly {
+		load = readShared
+	}
+	cfg, err := load(file)
 	if found, ok := errors.AsType[config.Problems](err); ok {
 		for _, problem := range found {
 			fmt.Fprintln(s.out, problem)
@@ -78,13 +92,25 @@ func check(s streams, file string) error {
 	if err != nil {
 		return err
 	}
-	now := time.Now()
-	for _, warning := range slices.Concat(cfg.Warnings(now), cfg.AbsentUsers(), cfg.ExpiringRevocations(now)) {
+	warnings := cfg.Warnings(time.Now())
+	if !fileOnly {
+		warnings = slices.Concat(warnings, cfg.AbsentUsers(), cfg.ExpiringRevocations(time.Now()))
+		warnOfLostState(s, cfg, file)
+	}
+	for _, warning := range warnings {
 		fmt.Fprintf(s.err, "warning: %s\n", warning)
 	}
 	_, err = fmt.Fprintf(s.out, "%s: ok, %s, %s, %s\n", file,
 		message.Count(len(cfg.Clusters), "cluster"), message.Count(len(cfg.Clients), "client"), message.Count(len(cfg.Listeners), "listener"))
 	return err
+}
+
+func readShared(file string) (*config.Configuration, error) {
+	content, err := os.ReadFile(file)
+	if err != nil {
+		return nil, err
+	}
+	return config.ParseShared(content, file)
 }
 
 // compare prints whose rights change if a file replaces the one in effect.

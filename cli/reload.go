@@ -28,7 +28,8 @@ change and its time. Unchanged parts are not disturbed.
 If the file has a problem, nothing changes: all problems are printed, and the
 exit code is 1. The audit log is reopened, so that it can be rotated by
 renaming. A warning names each peer whose configuration now differs from this
-host's, and the sections that differ.
+host's, and the sections that differ. A change of a Unix user's groups needs no
+reload, and takes up to half a minute with or without one.
 
 A new gossip key that replaces the old one is used once all live peers have it.
 Any other change of the keys is refused if it would cut off a live peer

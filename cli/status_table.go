@@ -43,6 +43,9 @@ func statusTable(s admin.Status, now time.Time, wide bool) string {
 	for _, f := range s.Files {
 		fmt.Fprintf(&b, "THE %s %s CANNOT BE USED: %s\n", strings.ToUpper(message.OneLine(f.What)), message.OneLine(f.Path), message.OneLine(f.Error))
 	}
+	if s.StateLost != "" {
+		fmt.Fprintf(&b, "REVOCATIONS MAY BE LOST: %s\n", message.OneLine(s.StateLost))
+	}
 	if s.WebhookError != "" {
 		fmt.Fprintf(&b, "THE WEBHOOK DOES NOT ACCEPT NOTICES: %s\n", message.OneLine(s.WebhookError))
 	}
@@ -271,7 +274,7 @@ func peerRow(s admin.Status, p admin.PeerStatus, now time.Time) []any {
 	config := ""
 	switch {
 	case p.ConfigHash == "" || s.Config == nil || s.Config.Hash == "":
-	case p.ConfigHash == s.Config.Hash:
+	case p.ConfigHash == s.Config.Hash && len(p.ConfigDiffersIn) == 0:
 		config = "same"
 	default:
 		config = "DIFFERS"

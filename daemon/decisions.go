@@ -30,6 +30,7 @@ type decisions struct {
 // newDecisions opens the state file. Gossip does not exist yet, so the grants reach it through the
 // enforcer.
 func newDecisions(b *base, cs *clients) (*decisions, error) {
+	b.expectState()
 	store, err := decision.Open(b.initial.StateFile, b.log, b.pulse.Of(stuckState))
 	if err != nil {
 		return nil, err

@@ -70,6 +70,9 @@ func (f *files) inUse(ctx context.Context) (all []filestate.Kept) {
 	}
 	if path := f.initial.StateFile; path != "" {
 		all = append(all, filestate.Kept{What: "state file", Path: path, Keep: f.store.Keep})
+		if err := decision.Loss(path); err != nil {
+			all = append(all, filestate.Kept{What: lostState, Path: path, Keep: func() (bool, error) { return false, err }})
+		}
 	}
 	if c := f.operators.control; c != nil {
 		all = append(all, filestate.Kept{What: "control socket", Path: c.path, Keep: func() (bool, error) {
@@ -143,11 +146,11 @@ func (f *files) all() (all []admin.FileStatus) {
 	return all
 }
 
-// failing returns the files that cannot be used. It omits the audit log if that has an error in its
-// own status.
+// failing returns the files that cannot be used. It omits a lost state, and the audit log if that has
+// an error in its own status.
 func (f *files) failing(log *admin.AuditStatus) []admin.FileStatus {
 	return slices.DeleteFunc(f.all(), func(s admin.FileStatus) bool {
-		return s.Error == "" || s.What == auditFile && log != nil && log.Error != ""
+		return s.Error == "" || s.What == lostState || s.What == auditFile && log != nil && log.Error != ""
 	})
 }
 

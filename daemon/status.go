@@ -97,7 +97,7 @@ func (r *statusReporter) report() admin.Status {
 			s.Audit.Error = err.Error()
 		}
 	}
-	s.Files = r.files.failing(s.Audit)
+	s.Files, s.StateLost = r.files.failing(s.Audit), r.files.stateLoss()
 	if r.operators.admin != nil {
 		if err := r.operators.admin.Err(); err != nil {
 			s.AdminError = err.Error()

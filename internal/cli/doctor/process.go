@@ -67,6 +67,9 @@ func (d *doctor) process(ctx context.Context, cfg *config.Configuration) (runnin
 		f.fail("recording", "free some space, or make the file system writable: it resumes by itself", "audit events cannot be written: %s", s.Audit.Error)
 	}
 	recordedShells(f, s.Recording)
+	if s.StateLost != "" {
+		f.warn("state", "see docs/changes.md#back-up-and-restore", "%s", s.StateLost)
+	}
 	if s.WebhookError != "" {
 		f.warn("webhook", "repair the receiver, or correct its address; kuberelay requests has what approvers have missed", "the latest notice was not accepted: %s", s.WebhookError)
 	}

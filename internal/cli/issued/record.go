@@ -2,7 +2,7 @@
 // and finds out which of them still work.
 //
 // The record is a directory beside the service's authority, with one file for each certificate, so
-// commands that run at the same time need no lock. It contains no key. The daemon does not read it:
+// commands that run at the same time need no lock. It contains no key. The daemon reads none of its files:
 // deleting a file revokes nothing.
 package issued
 
@@ -19,13 +19,14 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/auth/identify"
+	"github.com/kuberelay/kuberelay/internal/cred/authority"
 	"github.com/kuberelay/kuberelay/internal/cred/crl"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
 
 // Directory is the name of the record, in the directory of the configuration file.
-const Directory = "certificates"
+const Directory = authority.RecordDirectory
 
 // version is that of the files. They are stored data: every later release must open each version.
 const version = 1

@@ -139,10 +139,13 @@ func (a *Authority) Listener(names []string, lifetime time.Duration) (Pair, erro
 // Relay issues the relay certificate of a gossip node.
 func (a *Authority) Relay(node string, lifetime time.Duration) (Pair, error) {
 	return a.issue(&x509.Certificate{
-		URIs:        []*url.URL{{Scheme: "kuberelay", Opaque: "relay:" + node}},
+		URIs:        []*url.URL{RelayURI(node)},
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 	}, lifetime)
 }
+
+// RelayURI returns the name that a gossip node has in its relay certificate.
+func RelayURI(node string) *url.URL { return &url.URL{Scheme: "kuberelay", Opaque: "relay:" + node} }
 
 // Client issues a client's certificate.
 func (a *Authority) Client(commonName string, lifetime time.Duration) (Pair, error) {

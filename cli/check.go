@@ -106,7 +106,7 @@ func check(s streams, file string, fileOnly bool) error {
 }
 
 func readShared(file string) (*config.Configuration, error) {
-	content, err := os.ReadFile(file)
+	content, err := strictyaml.ReadFile(file)
 	if err != nil {
 		return nil, err
 	}

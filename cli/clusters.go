@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cli/setup"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
@@ -15,13 +16,13 @@ import (
 func newClusters(s streams) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:                   "clusters COMMAND",
-		Short:                 "Add a further cluster",
+		Short:                 "Add, replace or remove a cluster",
 		Long:                  "Manages the clusters that kuberelay serve leads to. The first cluster is set up\nwith kuberelay init.",
 		DisableFlagsInUseLine: true,
 		Args:                  knownCommand,
 		RunE:                  func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
-	addCommands(cmd, "Commands", newClustersAdd(s))
+	addCommands(cmd, "Commands", newClustersAdd(s), newClustersRemove(s))
 	return cmd
 }
 
@@ -32,6 +33,11 @@ With an administrator's kubeconfig, it creates a service account without rights
 and gets a token for it. It writes NAME.kubeconfig and NAME.token, and adds the
 cluster, its credential and listeners with ports of their own to config.yaml.
 It prints the roles that the service account needs, for kubectl apply.
+It gives out no port that another cluster has had; ports.json lists those.
+
+With --replace, NAME is a cluster that was rebuilt or has moved. It gets a new
+NAME.kubeconfig and NAME.token, and keeps its ports and grants, so everybody's
+context NAME leads to it.
 
 A running kuberelay serves the cluster at once. If a step fails, the earlier
 ones are undone.`
@@ -48,6 +54,10 @@ COMMAND staging --kubeconfig=staging.kubeconfig \
   --grants-like=prod --cluster-role=edit > roles.yaml
 kubectl --kubeconfig=staging.kubeconfig apply -f roles.yaml
 
+# After staging was rebuilt
+COMMAND staging --replace --kubeconfig=staging.kubeconfig \
+  --cluster-role=edit > roles.yaml
+
 # Then, for each further host
 kuberelay hosts add --replace bastion-2.example.org |
   ssh bastion-2.example.org kuberelay renew --with-config -`,
@@ -58,7 +68,9 @@ kuberelay hosts add --replace bastion-2.example.org |
 			switch {
 			case o.Port < 0 || o.Port > math.MaxUint16:
 				err = fmt.Errorf("--port is %d: want a port up to %d", o.Port, math.MaxUint16)
-			case o.ClusterRole != "" && o.GrantsLike == "":
+			case o.Replace && (o.Port != 0 || o.GrantsLike != ""):
+				err = errors.New("--replace keeps the cluster's ports and grants: leave out --port and --grants-like")
+			case o.ClusterRole != "" && o.GrantsLike == "" && !o.Replace:
 				err = errors.New("--cluster-role needs --grants-like, which says who the users are")
 			case account != "":
 				o.Namespace, o.ServiceAccount, err = splitAccount(account)
@@ -78,6 +90,7 @@ kuberelay hosts add --replace bastion-2.example.org |
 	fs.StringVar(&o.GrantsLike, "grants-like", "", "Name of a cluster whose grants each client also gets for the new one. Default: nobody gets a grant.")
 	fs.StringVar(&o.ClusterRole, "cluster-role", "", "ClusterRole to bind the users and groups of those grants to, such as view. Default: none, and they have the roles that the cluster has for their names.")
 	fs.StringVar(&account, "service-account", "", "NAMESPACE/NAME of the service account to create or use. Default: a new one, named as in the first cluster.")
+	fs.BoolVar(&o.Replace, "replace", false, "If true, give the existing cluster NAME the kubeconfig's address and authority, and a new token.")
 	complete(cmd, "cluster-role", "view", "edit", "admin")
 	for _, name := range []string{"context", "port", "service-account"} {
 		complete(cmd, name)
@@ -101,6 +114,29 @@ func addCluster(cmd *cobra.Command, s streams, o setup.ClusterOptions) error {
 		return err
 	}
 	steps := []string{applyRoles(o.ClusterRole), "Remove the administrator's kubeconfig from this machine."}
+	var text string
+	if o.Replace {
+		text = replacedCluster(o, r, steps)
+	} else {
+		text = addedCluster(o, r, steps)
+	}
+	if err := writeOutcome(s, r.Warnings, text+aboutToken(r.Result)); err != nil {
+		return err
+	}
+	return reloadIfRunning(ctx, s, r.Config)
+}
+
+// replacedCluster says what was replaced, and what to do after the first steps.
+func replacedCluster(o setup.ClusterOptions, r setup.AddedCluster, steps []string) string {
+	steps = append(steps, updatePeers(r.Host, r.Config)...)
+	if r.Former != nil {
+		steps = append(steps, "If the earlier cluster still exists, revoke the earlier token there: "+deleteAccount("EARLIER", r.Former))
+	}
+	return fmt.Sprintf("Replaced %s and %s. The cluster %s keeps its ports and grants. Next:\n%s", r.Kubeconfig, r.Token, o.Name, numbered(steps))
+}
+
+// addedCluster says what was added, and what to do after the first steps.
+func addedCluster(o setup.ClusterOptions, r setup.AddedCluster, steps []string) string {
 	granted := ", with grants for " + message.List(r.Granted)
 	if len(r.Granted) == 0 {
 		granted = ""
@@ -113,19 +149,21 @@ func addCluster(cmd *cobra.Command, s streams, o setup.ClusterOptions) error {
 	if len(ports) > 0 {
 		steps = append(steps, "Open the cluster's TCP ports to those who use the first cluster's: "+strings.Join(ports, ", ")+".")
 	}
-	if r.Host != nil {
-		for _, p := range r.Host.Peers {
-			steps = append(steps, fmt.Sprintf("kuberelay hosts add --replace %s%s | ssh %[1]s kuberelay renew --with-config%[2]s -", p.Name, configFlag(r.Config)))
-		}
-	}
+	steps = append(steps, updatePeers(r.Host, r.Config)...)
 	if command := loginCommand(r.Configuration); command != "" {
 		steps = append(steps, "People get the new context with: "+command)
 	}
-	text := fmt.Sprintf("Added the cluster %s to %s%s. Next:\n%s%s", o.Name, r.Config, granted, numbered(steps), aboutToken(r.Result))
-	if err := writeOutcome(s, r.Warnings, text); err != nil {
-		return err
+	return fmt.Sprintf("Added the cluster %s to %s%s. Next:\n%s", o.Name, r.Config, granted, numbered(steps))
+}
+
+// updatePeers returns the commands that give the other hosts this one's configuration. h may be nil.
+func updatePeers(h *config.Host, file string) (commands []string) {
+	if h != nil {
+		for _, p := range h.Peers {
+			commands = append(commands, fmt.Sprintf("kuberelay hosts add --replace %s%s | ssh %[1]s kuberelay renew --with-config%[2]s -", p.Name, configFlag(file)))
+		}
 	}
-	return reloadIfRunning(ctx, s, r.Config)
+	return commands
 }
 
 // numbered returns a numbered list, with a line for each step.

@@ -20,7 +20,6 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cli/setup"
-	"github.com/kuberelay/kuberelay/internal/cred/authority"
 )
 
 const initLong = `Sets up kuberelay serve for users who then call the cluster under their own
@@ -202,7 +201,12 @@ func (f *initFlags) outcome(r setup.Result) string {
 		}
 		ports = fmt.Sprintf("Clients reach this host at TCP port 8443. Other hosts reach it at %s: UDP and TCP port 7946, and TCP port 7947.\n", r.Host.Address)
 	}
-	return fmt.Sprintf("Wrote %s. Next:\n%s%sBack up %s, which signs the certificates of hosts and users.\n%s", r.Config, numbered(steps), ports, r.AuthorityKey, aboutToken(r))
+	return fmt.Sprintf("Wrote %s. Next:\n%s%s%s%s", r.Config, numbered(steps), ports, aboutBackup(r.Config, r.State), aboutToken(r))
+}
+
+// aboutBackup says what a backup needs.
+func aboutBackup(file, state string) string {
+	return fmt.Sprintf("Back up all of %s, which has the authority's key, and %s, which has the revocations: see docs/changes.md#back-up-and-restore.\n", filepath.Dir(file), state)
 }
 
 // applyRoles is the first step after a cluster was set up.
@@ -259,9 +263,8 @@ func (f *initFlags) grow(cmd *cobra.Command, s streams) error {
 Other hosts reach this one at %s. Next:
   1. Restart: %s
   2. For each further host: kuberelay hosts add NAME%s > NAME.bundle
-Back up %s, which signs the certificates of hosts and users.
-`, r.Config, filepath.Base(r.Backup), strings.Join(append(r.Changes, "hostFile, with this host's name and address"), "\n  - "),
-		r.Host.Address, restart, configFlag(r.Config), filepath.Join(f.Layout.Config, authority.KeyFile)))
+%s`, r.Config, filepath.Base(r.Backup), strings.Join(append(r.Changes, "hostFile, with this host's name and address"), "\n  - "),
+		r.Host.Address, restart, configFlag(r.Config), aboutBackup(r.Config, "the state file")))
 }
 
 // localKubeconfig returns a func that writes the kubeconfig for a host's own users.

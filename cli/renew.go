@@ -17,14 +17,15 @@ this host. Run it as root. The running process uses the new files within
 seconds, without a reload. Kubeconfigs stay valid, unless the authority changes.
 
 On the host that has the key of the service's authority, it issues new
-certificates. With --kubeconfig, it also requests a new token from the cluster,
-even after the old one was revoked by deleting its Secret or service account.
+certificates, for the names that the host has now. With --kubeconfig, it also
+requests a new token from the cluster, even after the old one was revoked. For a
+cluster that was rebuilt or has moved, use kuberelay clusters add --replace.
 
 On any other host, it takes the certificates, the tokens and any file that is
 missing from BUNDLE, which kuberelay hosts add --replace writes. BUNDLE is a
 file, or - for standard input. With --with-config, it also takes the
-configuration and all files that it names, as after kuberelay clusters add, and
-keeps the previous configuration as config.yaml.before.
+configuration and all files that it names, deletes those of removed clusters,
+and keeps the previous configuration as config.yaml.before.
 
 With --new-authority, it replaces an authority whose key was stolen. Run it on
 one host, and then on each other host with a new bundle. Every kubeconfig must

@@ -286,6 +286,7 @@ var testImports = []string{"internal/testing/fakeapi", "internal/testing/fakeiss
 // testOnly are packages that the tests of one package may import besides, to make
 // Configurations.
 var testOnly = map[string][]string{
+	"cli":                        {"internal/testing/launch"},
 	"internal/cli/doctor":        {"internal/proxy/answer"},
 	"internal/cli/enroll":        {"internal/cred/authority"},
 	"daemon":                     {"balancer", "health", "proxy/hedge"},

@@ -77,6 +77,11 @@ func Add(ctx context.Context, o AddOptions) (r Added, err error) {
 		return r, err
 	}
 	r.Warnings = b.warnings()
+	if o.Address == "" && o.earlierAddress(cfg.Host) != "" {
+		if now, err := resolveHost(ctx, o.Name, "", false); err == nil && now.Address != r.Host.Address {
+			r.Warnings = append(r.Warnings, fmt.Sprintf("%s keeps the address %s, although its name now leads to %s: if the host has moved, add --address=%[3]s", now.Name, r.Host.Address, now.Address))
+		}
+	}
 	encoded, err := b.encode()
 	if err != nil {
 		return r, err
@@ -231,7 +236,11 @@ func (b *bundle) addCertificates(cfg *config.Configuration, a *authority.Authori
 // addFiles adds the files that are the same on all hosts.
 func (b *bundle) addFiles(cfg *config.Configuration, a *authority.Authority) error {
 	keyLine := bytes.Split(a.Pair().Key, []byte("\n"))[2] // the first line of base64 is mostly the same in all keys
-	for _, path := range append(sharedFiles(cfg), filepath.Join(b.ConfigDirectory, authority.CertFile)) {
+	paths := append(sharedFiles(cfg), filepath.Join(b.ConfigDirectory, authority.CertFile))
+	if record := filepath.Join(b.ConfigDirectory, portsFile); absent(record) != nil {
+		paths = append(paths, record)
+	}
+	for _, path := range paths {
 		name, inside := b.name(path)
 		if path == "" || b.has(path) {
 			continue

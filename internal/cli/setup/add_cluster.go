@@ -32,6 +32,9 @@ type ClusterOptions struct {
 	Port int
 	// GrantsLike is the cluster whose grants are copied; "": nobody gets a grant.
 	GrantsLike string
+	// Replace gives a cluster of the configuration a new address, authority and token. It keeps its
+	// listeners and grants, so Port and GrantsLike are not used.
+	Replace bool
 }
 
 // AddedCluster says what was added. Of its paths, only Config, Kubeconfig and Token are set.
@@ -41,6 +44,8 @@ type AddedCluster struct {
 	Listeners []NewListener
 	// Granted are the clients that got grants.
 	Granted []string
+	// Former is the account of the token that was replaced; nil if the new token is of the same one.
+	Former *Account
 }
 
 // NewListener is a listener that was added.
@@ -56,24 +61,33 @@ func AddCluster(ctx context.Context, o ClusterOptions) (r AddedCluster, err erro
 		return r, err
 	}
 	dir := filepath.Dir(r.Config)
-	switch lock, err := lockAuthority(ctx, dir); {
-	case err == nil:
-		defer lock.Close()
-	case !errors.Is(err, fs.ErrNotExist):
-		return r, fmt.Errorf("%w: run this as root", err)
+	unlock, err := lockClusters(ctx, dir)
+	if err != nil {
+		return r, err
 	}
+	defer unlock()
 	text, old, err := readConfiguration(r.Config)
 	if err != nil {
 		return r, err
 	}
-	r.Host, r.Kubeconfig, r.Token = old.Host, filepath.Join(dir, o.Name+".kubeconfig"), filepath.Join(dir, o.Name+".token")
+	r.Host = old.Host
+	r.Kubeconfig, r.Token = clusterFiles(dir, o.Name)
+	if o.Replace {
+		r.Configuration = old
+		err = r.replace(ctx, o)
+		return r, err
+	}
 	if err := o.check(old, r.Paths); err != nil {
 		return r, err
 	}
-	if text, err = r.edit(ctx, o, old, text); err != nil {
+	used, err := readUsedPorts(dir, old)
+	if err != nil {
 		return r, err
 	}
-	c, err := connect(&Options{Admin: o.Admin, Context: o.Context, Name: o.Name, ClusterRole: o.ClusterRole, Namespace: o.Namespace, ServiceAccount: o.ServiceAccount})
+	if text, err = r.edit(ctx, o, old, used, text); err != nil {
+		return r, err
+	}
+	c, err := o.connect()
 	if err != nil {
 		return r, err
 	}
@@ -111,20 +125,41 @@ func AddCluster(ctx context.Context, o ClusterOptions) (r AddedCluster, err erro
 	if err := o.Print(manifests); err != nil {
 		return r, err
 	}
-	return r, d.replace(append(newContexts(dir, r.Configuration, o.ForClients), replacement{r.Config, text}))
+	used.addListeners(r.Configuration)
+	return r, d.replace(slices.Concat(d.put(dir, used.file()), localContexts(dir, old, r.Configuration, o.ForClients), []replacement{{r.Config, text}}))
+}
+
+// lockClusters waits until no other command changes the clusters of the installation in a directory.
+func lockClusters(ctx context.Context, dir string) (unlock func(), err error) {
+	switch lock, err := lockAuthority(ctx, dir); {
+	case errors.Is(err, fs.ErrNotExist):
+		return func() {}, nil
+	case err != nil:
+		return nil, fmt.Errorf("%w: run this as root", err)
+	default:
+		return func() { lock.Close() }, nil
+	}
+}
+
+func (o *ClusterOptions) connect() (*cluster, error) {
+	return connect(&Options{Admin: o.Admin, Context: o.Context, Name: o.Name, ClusterRole: o.ClusterRole, Namespace: o.Namespace, ServiceAccount: o.ServiceAccount})
+}
+
+func clusterNames(cfg *config.Configuration) (names []string) {
+	for i := range cfg.Clusters {
+		names = append(names, cfg.Clusters[i].Name)
+	}
+	return names
 }
 
 // check returns an error if the options do not fit the installation.
 func (o *ClusterOptions) check(old *config.Configuration, p Paths) error {
-	var clusters []string
-	for i := range old.Clusters {
-		clusters = append(clusters, old.Clusters[i].Name)
-	}
+	clusters := clusterNames(old)
 	switch {
 	case old.Host != nil && len(old.Host.Directories) > 0:
 		return fmt.Errorf("this host joined with another directory than %s, which the configuration names: add clusters on one that has its files there", old.Host.Directories[0].From)
 	case slices.Contains(clusters, o.Name):
-		return fmt.Errorf("the name %s is taken by a cluster of the configuration: choose another name", o.Name)
+		return fmt.Errorf("the name %s is taken by a cluster of the configuration: choose another name, or add --replace if that cluster was rebuilt or has moved", o.Name)
 	case credentialOf(old, o.Name) != nil:
 		return fmt.Errorf("the name %s is taken by a credential of the configuration: choose another name", o.Name)
 	case o.GrantsLike != "" && !slices.Contains(clusters, o.GrantsLike):

@@ -15,7 +15,7 @@ import (
 )
 
 // edit returns the text of a configuration with the cluster, its credential, listener and grants.
-func (r *AddedCluster) edit(ctx context.Context, o ClusterOptions, old *config.Configuration, text []byte) ([]byte, error) {
+func (r *AddedCluster) edit(ctx context.Context, o ClusterOptions, old *config.Configuration, used usedPorts, text []byte) ([]byte, error) {
 	file, err := parseDocument(text)
 	if err != nil {
 		return nil, err
@@ -26,7 +26,7 @@ func (r *AddedCluster) edit(ctx context.Context, o ClusterOptions, old *config.C
 	}
 	file.root.field("credentials").add(fmt.Sprintf("{name: %q, tokenFile: %q}", o.Name, r.Token))
 	r.copyGrants(o, old, file.root.field("clients"))
-	if err := r.addListeners(ctx, o, old, file.root.field("listeners")); err != nil {
+	if err := r.addListeners(ctx, o, old, used, file.root.field("listeners")); err != nil {
 		return nil, err
 	}
 	if text, err = file.encode(); err != nil {
@@ -71,7 +71,7 @@ func credentialOf(cfg *config.Configuration, name string) *auth.CredentialConfig
 // addListeners gives the cluster a copy of the listener that kubectl uses, and of the other shared
 // ones of that listener's cluster, each at another port. Some clients drop /clusters/NAME from a
 // server's URL, but none drops the port.
-func (r *AddedCluster) addListeners(ctx context.Context, o ClusterOptions, old *config.Configuration, list node) error {
+func (r *AddedCluster) addListeners(ctx context.Context, o ClusterOptions, old *config.Configuration, used usedPorts, list node) error {
 	first := listenerForKubectl(old)
 	if first < 0 {
 		r.Warnings = append(r.Warnings, fmt.Sprintf("no shared listener has a TCP port, so %s has got no port of its own: add a listener with cluster: %[1]s", o.Name))
@@ -84,6 +84,11 @@ func (r *AddedCluster) addListeners(ctx context.Context, o ClusterOptions, old *
 		}
 	}
 	held, wanted := ports(old), o.Port
+	for port, cluster := range used {
+		if returns := port == o.Port && cluster == o.Name; held[port] == "" && !returns {
+			held[port] = "every context of the former cluster " + cluster
+		}
+	}
 	for _, i := range models {
 		model := &old.Listeners[i]
 		port, err := choosePort(ctx, held, model.Address, wanted)

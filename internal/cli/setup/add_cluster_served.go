@@ -18,14 +18,14 @@ import (
 // compareTime bounds the question to a served cluster, which may be switched off.
 const compareTime = 5 * time.Second
 
-// notServed returns an error if a configuration has the administrator's cluster under any name.
+// notServed returns an error if a configuration has the administrator's cluster under another name.
 func (c *cluster) notServed(ctx context.Context, cfg *config.Configuration) error {
 	uid, err := c.uid(ctx)
 	if err != nil {
 		return err
 	}
 	for i := range cfg.Clusters {
-		if served := &cfg.Clusters[i]; c.is(ctx, uid, served) {
+		if served := &cfg.Clusters[i]; served.Name != c.Name && c.is(ctx, uid, served) {
 			return fmt.Errorf("the kubeconfig leads to %s, which is already served as the cluster %s: choose the new cluster with --kubeconfig and --context", c.server.Server, served.Name)
 		}
 	}

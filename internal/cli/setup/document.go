@@ -101,6 +101,21 @@ func (n node) remove(key string) {
 	}
 }
 
+// removeItems removes the items of a list whose index is unwanted. The list may be missing.
+func (n node) removeItems(unwanted func(i int) bool) {
+	if n.Node == nil {
+		return
+	}
+	for i := range slices.Backward(n.Content) {
+		if unwanted(i) {
+			n.Content = slices.Delete(n.Content, i, i+1)
+		}
+	}
+	if len(n.Content) == 0 && n.Kind == yaml.SequenceNode {
+		n.Style = yaml.FlowStyle
+	}
+}
+
 // literal parses YAML that this package has written. If it were invalid, the result would be a
 // null, which the check of the edited configuration refuses.
 func literal(text string) node {

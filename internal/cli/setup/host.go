@@ -182,7 +182,7 @@ func (c certificate) issue(a *authority.Authority, h *config.Host) (authority.Pa
 	return a.Listener(names, Lifetime)
 }
 
-// lockAuthority waits until no other command adds a host or a cluster. The caller closes the file.
+// lockAuthority waits until no other command adds a host or changes a cluster. The caller closes the file.
 func lockAuthority(ctx context.Context, dir string) (*os.File, error) {
 	f, err := os.Open(filepath.Join(dir, authority.KeyFile))
 	if err != nil {
@@ -191,7 +191,7 @@ func lockAuthority(ctx context.Context, dir string) (*os.File, error) {
 	for filelock.Try(f) != nil {
 		select {
 		case <-ctx.Done():
-			return nil, errors.Join(errors.New("another kuberelay hosts add or clusters add is running: try again"), f.Close())
+			return nil, errors.Join(errors.New("another kuberelay hosts add or kuberelay clusters is running: try again"), f.Close())
 		case <-time.After(20 * time.Millisecond):
 		}
 	}

@@ -44,7 +44,7 @@ type RenewOptions struct {
 
 // Renewed says what was renewed.
 type Renewed struct {
-	// Changes has a line for each file that was replaced or created.
+	// Changes has a line for each file that was replaced, created or deleted.
 	Changes []string
 	// Warnings say what was not renewed, and what is left to do.
 	Warnings []string
@@ -57,8 +57,10 @@ const foreign = "%s %s, and was not written by kuberelay: have its own authority
 type renewal struct {
 	Renewed
 	RenewOptions
-	cfg   *config.Configuration
-	dir   string // of the configuration file
+	text  []byte                // of the configuration file, before the renewal
+	old   *config.Configuration // what that text says
+	cfg   *config.Configuration // old, or the one that is taken from a bundle
+	dir   string                // of the configuration file
 	disk  disk
 	files []replacement
 
@@ -73,9 +75,10 @@ func Renew(ctx context.Context, o RenewOptions) (_ Renewed, err error) {
 		return Renewed{}, err
 	}
 	r := &renewal{RenewOptions: o, dir: filepath.Dir(o.Config)}
-	if _, r.cfg, err = readConfiguration(o.Config); err != nil {
+	if r.text, r.old, err = readConfiguration(o.Config); err != nil {
 		return Renewed{}, err
 	}
+	r.cfg = r.old
 	if o.NewAuthority && absent(filepath.Join(r.dir, authority.KeyFile)) != nil {
 		lock, err := lockAuthority(ctx, r.dir)
 		if err != nil {
@@ -129,7 +132,15 @@ func (r *renewal) commit() error {
 		}
 		return errors.Join(append(reasons, errors.New("nothing was renewed"))...)
 	}
-	return r.disk.replace(r.files)
+	if err := r.disk.replace(r.files); err != nil || !r.WithConfig {
+		return err
+	}
+	deleted, warnings := deleteUnused(r.dir, r.old, r.cfg)
+	for _, path := range deleted {
+		r.Changes = append(r.Changes, path+" is deleted")
+	}
+	r.Warnings = append(r.Warnings, warnings...)
+	return nil
 }
 
 // hostCertificates returns the files of a host's own certificates, each once.
@@ -184,7 +195,7 @@ func (r *renewal) fromAuthority() error {
 			r.warn(foreign, c.certFile, until(old.NotAfter))
 			continue
 		}
-		renewed, err := a.Renew(old, Lifetime)
+		renewed, err := a.Renew(r.withPresentNames(c, old), Lifetime)
 		if err != nil {
 			return err
 		}

@@ -73,7 +73,7 @@ func (r *renewal) fromNewAuthority() error {
 			r.warn(foreign, c.certFile, until(chain[0].NotAfter))
 			continue
 		}
-		pair, err := a.Reissue(chain[0], Lifetime)
+		pair, err := a.Reissue(r.withPresentNames(c, chain[0]), Lifetime)
 		if err != nil {
 			return err
 		}

@@ -8,10 +8,10 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
-	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 )
 
 // fromBundle takes the certificates, the tokens and the missing files from a bundle. With
@@ -38,6 +38,7 @@ func (r *renewal) fromBundle(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	var kept []string
 	for _, f := range b.Files {
 		path := filepath.Join(r.dir, f.Name)
 		f, left := bundled[path]
@@ -53,10 +54,20 @@ func (r *renewal) fromBundle(ctx context.Context) error {
 		case r.WithConfig:
 			r.put(f)
 			r.Changes = append(r.Changes, path+" is the bundle's")
+		case !slices.ContainsFunc(r.files, func(next replacement) bool { return next.path == path }): // a new authority replaces some
+			kept = append(kept, path)
 		}
 	}
 	if r.WithConfig {
 		r.takeConfiguration(b.Config.Content)
+	} else if !bytes.Equal(r.text, b.Config.Content) {
+		kept = append(kept, r.Config)
+	}
+	if len(kept) > 0 {
+		r.warn("these files differ from the bundle's, and are kept: %s. To take them, run kuberelay renew --with-config with a new bundle", strings.Join(kept, ", "))
+	}
+	if h := r.cfg.Host; h.Address != b.Address {
+		r.warn("the bundle is for the address %s, and %s keeps %s: if this host has moved, change it there, and restart kuberelay", b.Address, h.Path, h.Address)
 	}
 	return r.disk.failure()
 }
@@ -80,13 +91,7 @@ func (r *renewal) takeUnderSameAuthority(ctx context.Context, b *bundle, bundled
 }
 
 // put creates a file of the configuration's directory at once, or replaces it when all are ready.
-func (r *renewal) put(f bundleFile) {
-	if path := filepath.Join(r.dir, f.Name); absent(path) != nil {
-		r.files = append(r.files, replacement{path, f.Content})
-		return
-	}
-	r.disk.install(r.dir, f)
-}
+func (r *renewal) put(f bundleFile) { r.files = append(r.files, r.disk.put(r.dir, f)...) }
 
 // takeCertificates takes this host's certificates and keys, unless they are of another authority.
 func (r *renewal) takeCertificates(bundled map[string]bundleFile, trusted []*x509.Certificate) error {
@@ -104,6 +109,7 @@ func (r *renewal) takeCertificates(bundled map[string]bundleFile, trusted []*x50
 		default:
 			r.put(key)
 			r.put(chain)
+			r.warnOfLackingNames(c, next)
 			r.Changes = append(r.Changes, c.certFile+" "+until(next.NotAfter))
 		}
 	}
@@ -135,10 +141,10 @@ func (r *renewal) usableConfiguration(ctx context.Context, b *bundle) (*config.C
 
 // takeConfiguration replaces the configuration file, after the files that it names.
 func (r *renewal) takeConfiguration(text []byte) {
-	r.files = append(r.files, newContexts(r.dir, r.cfg, r.ForClients)...)
-	if previous, _ := strictyaml.ReadFile(r.Config); !bytes.Equal(previous, text) { // it was read a moment ago
+	r.files = append(r.files, localContexts(r.dir, r.old, r.cfg, r.ForClients)...)
+	if !bytes.Equal(r.text, text) {
 		backup := filepath.Base(r.Config) + ".before"
-		r.put(bundleFile{Name: backup, Secret: private(r.Config), Content: previous})
+		r.put(bundleFile{Name: backup, Secret: private(r.Config), Content: r.text})
 		r.files = append(r.files, replacement{r.Config, text})
 		r.Changes = append(r.Changes, r.Config+" is the bundle's; its previous content is in "+backup)
 	}

@@ -3,6 +3,7 @@ package setup
 import (
 	"cmp"
 	"context"
+	"crypto/x509"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
@@ -15,9 +16,10 @@ import (
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/validate/content"
-	"k8s.io/client-go/tools/clientcmd"
+	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cred/crl"
 )
 
 // claims are what a service account's token says of itself. They are not verified.
@@ -122,7 +124,13 @@ func (r *renewal) withNewTokens(ctx context.Context, commit func() error) (err e
 		if err != nil {
 			return err
 		}
-		issued = issued || revoked && r.madeByInit(c, path)
+		switch name, same := r.writtenFor(c, path); {
+		case issued && name != "" && !same:
+			r.warn("the cluster %s keeps its address and authority, although the administrator's kubeconfig has others: to take them, run kuberelay clusters add %[1]s --replace", name)
+		case !issued && revoked && same && r.cfg.Installation == c.Namespace+"."+c.ServiceAccount: // only such an account is created again
+			issued = true
+			r.warn("the service account was missing, and is created again. If its roles are gone too, as in a rebuilt cluster, apply those of kuberelay rbac --cluster=%s", name)
+		}
 		known = known || issued
 		switch {
 		case !issued:
@@ -136,7 +144,8 @@ func (r *renewal) withNewTokens(ctx context.Context, commit func() error) (err e
 		}
 	}
 	if !known {
-		return errors.New("no tokenFile of the configuration is of a service account in the administrator's cluster: choose that cluster with --kubeconfig and --context")
+		return errors.New("no tokenFile of the configuration is of a service account in the administrator's cluster: choose that cluster with --kubeconfig and --context. " +
+			"If it was rebuilt, run kuberelay clusters add NAME --replace")
 	}
 	return commit()
 }
@@ -159,20 +168,23 @@ func (c *cluster) issued(ctx context.Context, token claims) (ok, revoked bool, e
 	return ok, code == http.StatusNotFound, err
 }
 
-// madeByInit reports whether kuberelay init has written a token file for the service account and
-// the API server of c. Only such an account is created again after it was deleted.
-func (r *renewal) madeByInit(c *cluster, path string) bool {
-	if r.cfg.Installation != c.Namespace+"."+c.ServiceAccount {
-		return false
-	}
+// writtenFor returns the cluster for which kuberelay has written a token file; "" if there is none.
+// same says that this cluster's kubeconfig has the server and the authority of c.
+func (r *renewal) writtenFor(c *cluster, path string) (name string, same bool) {
 	for i := range r.cfg.Clusters {
 		name := r.cfg.Clusters[i].Name
-		k, err := clientcmd.LoadFromFile(r.cfg.Clusters[i].Kubeconfig.Path)
-		if err == nil && k.Clusters[name] != nil && k.AuthInfos[name] != nil && k.AuthInfos[name].TokenFile == path {
-			return k.Clusters[name].Server == c.server.Server
+		if server := writtenServer(r.cfg.Clusters[i].Kubeconfig.Path, name, path); server != nil {
+			ours, theirs := authoritiesOf(server), authoritiesOf(c.server)
+			shared := slices.ContainsFunc(ours, func(a *x509.Certificate) bool { return slices.ContainsFunc(theirs, a.Equal) })
+			return name, server.Server == c.server.Server && (shared || len(ours)+len(theirs) == 0)
 		}
 	}
-	return false
+	return "", false
+}
+
+func authoritiesOf(server *api.Cluster) []*x509.Certificate {
+	inFile, _ := os.ReadFile(server.CertificateAuthority) // most kubeconfigs name no file
+	return crl.Authorities(slices.Concat(server.CertificateAuthorityData, inFile))
 }
 
 func (r *renewal) requestToken(ctx context.Context, c *cluster, path string, revoked bool) error {

@@ -15,6 +15,15 @@ type replacement struct {
 	content []byte
 }
 
+// put creates a file in a directory. If the file exists, put returns its replacement instead.
+func (d *disk) put(dir string, f bundleFile) []replacement {
+	if path := filepath.Join(dir, f.Name); absent(path) != nil {
+		return []replacement{{path, f.Content}}
+	}
+	d.install(dir, f)
+	return nil
+}
+
 // replace replaces files atomically, and keeps their owners and modes. All new files are written
 // before the first is renamed, so a full disk changes nothing.
 func (d *disk) replace(files []replacement) error {

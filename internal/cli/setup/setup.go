@@ -16,6 +16,7 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/gossip"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
+	"github.com/kuberelay/kuberelay/internal/decision"
 )
 
 // Options say what to set up.
@@ -166,6 +167,9 @@ func (o *Options) configuration(r *Result) ([]byte, *config.Configuration, error
 // what is left.
 func Run(ctx context.Context, o Options) (r Result, err error) {
 	r.Paths = o.paths()
+	if absent(r.Config) == nil && absent(r.AuthorityKey) != nil {
+		return r, fmt.Errorf("%s exists without a configuration. To bring a service back, restore its whole backup (docs/changes.md); for a new one, move the files away, or choose another directory with --dir", r.AuthorityKey)
+	}
 	if err := absent(r.Config, r.Kubeconfig, r.Token, r.Certificate, r.Key, r.ClientKubeconfig, r.Authority, r.AuthorityKey); err != nil {
 		return r, err
 	}
@@ -251,6 +255,9 @@ func (r *Result) requestToken(ctx context.Context, c *cluster) (string, error) {
 // configuration file, which is written last, and what it says.
 func (o *Options) writeHost(d *disk, c *cluster, r *Result) ([]byte, *config.Configuration, error) {
 	d.directories(o.Layout)
+	if absent(r.State) == nil { // from now on, a missing state file is a lost one
+		d.secret(r.State, []byte(decision.EmptyState))
+	}
 	a, err := d.newAuthority(o.Layout.Config)
 	if err != nil {
 		return nil, nil, err

@@ -1,0 +1,152 @@
+package cli
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"k8s.io/client-go/rest"
+
+	"github.com/kuberelay/kuberelay/internal/testing/fakeissuer"
+	"github.com/kuberelay/kuberelay/internal/testing/launch"
+)
+
+// teamHost is a host that init or join has set up, at a loopback address of its own.
+type teamHost struct {
+	issuingHost
+	address string
+}
+
+func newTeamHosts(t *testing.T) (first, second teamHost, issuer *fakeissuer.Issuer) {
+	network, issuer := fmt.Sprintf("127.%d.%d.", 1+rand.IntN(250), rand.IntN(250)), fakeissuer.Start(t)
+	first, second = teamHost{issuingHost{t, t.TempDir()}, network + "1"}, teamHost{issuingHost{t, t.TempDir()}, network + "2"}
+	write(t, first.path("login.crt"), string(issuer.Authority()))
+	expectRun(t, 0, "state.json, which has the revocations", "init", emptyCluster(t, "prod"), "--dir="+first.dir, "--host="+first.address, "--users=alice",
+		"--issuer="+issuer.URL, "--issuer-certificate-authority="+first.path("login.crt"), "--client-id=kuberelay", "--groups=engineering,data")
+	expectRun(t, 0, "", "join", "--dir="+second.dir, first.bundleFor(second))
+	return first, second, issuer
+}
+
+func (h teamHost) path(name string) string { return filepath.Join(h.dir, name) }
+
+func (h teamHost) bundleFor(other teamHost) string {
+	write(h.t, h.path("bundle"), expectRun(h.t, 0, "", "hosts", "add", "--replace", other.address, "--config="+h.path("config.yaml")).stdout)
+	return h.path("bundle")
+}
+
+func (h teamHost) start() (stop func()) {
+	p, err := launch.Start(command(h.t, "kuberelay", "serve", "--config="+h.path("config.yaml")))
+	if err != nil {
+		h.t.Fatal(err)
+	}
+	stop = func() { _ = p.Stop(time.Minute) }
+	h.t.Cleanup(stop)
+	h.awaitStatus("READY", true)
+	return stop
+}
+
+// awaitStatus waits until the status matches a pattern, or until it no longer does.
+func (h teamHost) awaitStatus(pattern string, want bool) {
+	h.t.Helper()
+	for deadline, tick := time.Now().Add(time.Minute), time.Tick(100*time.Millisecond); ; <-tick {
+		r := run(h.t, "kuberelay", "status", "--config="+h.path("config.yaml"))
+		if r.stdout != "" && regexp.MustCompile(pattern).MatchString(r.stdout) == want {
+			return
+		}
+		if time.Now().After(deadline) {
+			h.t.Fatalf("%+v, want %s: %t", r, pattern, want)
+		}
+	}
+}
+
+func (h teamHost) serves(token string) bool {
+	client, err := rest.HTTPClientFor(&rest.Config{BearerToken: token, TLSClientConfig: rest.TLSClientConfig{CAFile: h.path("authority.crt")}})
+	if err != nil {
+		h.t.Fatal(err)
+	}
+	request, _ := http.NewRequestWithContext(h.t.Context(), http.MethodGet, "https://"+h.address+":8443/version", nil)
+	request.Close = true
+	answer, err := client.Do(request)
+	if err != nil {
+		h.t.Fatal(err)
+	}
+	defer answer.Body.Close()
+	return answer.StatusCode == http.StatusOK
+}
+
+func TestRevokeNamesAnotherSpelling(t *testing.T) {
+	t.Parallel()
+	h, _, issuer := newTeamHosts(t)
+	h.start()
+	ann := issuer.IDToken(map[string]any{"email": "Ann@example.org", "email_verified": true, "groups": []string{"data"}})
+	if !h.serves(ann) {
+		t.Fatal("Ann is refused from the start")
+	}
+	h.expect(0, "", "reload")
+	h.expect(1, "(?s)kuberelay revoke data/Ann@example.org.*/ann@example.org is refused", "revoke ann@example.org")
+	if text := h.expect(0, "is refused", "revoke Ann@example.org"); h.serves(ann) || strings.Contains(text, "Nobody") {
+		t.Errorf("Ann is served, or unknown: %s", text)
+	}
+	h.expect(0, "is refused", "revoke ann@example.org")
+	if h.expect(0, "may call again", "revoke Ann@example.org --lift"); !h.serves(ann) {
+		t.Error("Ann is still refused")
+	}
+}
+
+func TestALostStateIsReported(t *testing.T) {
+	t.Parallel()
+	h, _, _ := newTeamHosts(t)
+	h.issue("--client=alice")
+	h.start()()
+	h.expect(0, "^warning: cannot learn.*\nCLIENT", "certificates") // a first start has lost nothing
+	os.Remove(h.path("state.json"))
+	h.expect(0, "state.json is missing", "check")
+	h.start()()
+	h.start()
+	h.awaitStatus("REVOCATIONS MAY BE LOST: .*state.json.lost", true)
+	h.expect(0, "started without its state file", "certificates")
+	if r := run(t, "kuberelay", "doctor", "--config="+h.path("config.yaml")); !strings.Contains(r.stdout, "state.json.lost") {
+		t.Errorf("doctor: %+v", r)
+	}
+	os.Remove(h.path("state.json.lost"))
+	h.awaitStatus("REVOCATIONS MAY BE LOST", false)
+}
+
+func TestHostsCompareAuthorities(t *testing.T) {
+	t.Parallel()
+	first, second, _ := newTeamHosts(t)
+	first.start()
+	second.start()
+	first.awaitStatus("alive .* same", true)
+	first.expect(0, "", "renew --new-authority")
+	second.awaitStatus("(?s)different configuration in authority: .* DIFFERS", true)
+	if metrics := get(t, &http.Transport{DisableKeepAlives: true}, "http://"+second.address+":9801/metrics"); !strings.Contains(metrics, "drifted_peers 1\n") {
+		t.Error("the metrics count no peer as drifted")
+	}
+	second.expect(0, "Renewed", "renew --new-authority "+first.bundleFor(second))
+	second.awaitStatus("alive .* same", true)
+}
+
+func TestReplacingAndRemoving(t *testing.T) {
+	t.Parallel()
+	h, _, _ := newTeamHosts(t)
+	h.expect(0, "Added", "clusters add staging --grants-like=prod "+emptyCluster(t, "staging"))
+	h.expect(2, "leave out --port", "clusters add staging --replace --port=1")
+	h.expect(0, "(?s)Replaced .*--with-config.*kind: ClusterRole", "clusters add staging --replace "+emptyCluster(t, "rebuilt"))
+	h.expect(1, "still needed by listeners", "clusters remove prod")
+	write(t, h.path("config.yaml"), regexp.MustCompile(`(mode: shared),?\s+cluster: "prod"`).ReplaceAllString(read(t, h.path("config.yaml")), "$1"))
+	h.expect(0, "(?s)deleted .*prod.token.*--with-config.*--kubeconfig=ADMIN delete", "clusters remove prod")
+	h.expect(0, "ok, 1 cluster", "check")
+
+	repository := issuingHost{t, t.TempDir()}
+	write(t, filepath.Join(repository.dir, "config.yaml"), read(t, h.path("config.yaml")))
+	os.RemoveAll(h.dir)
+	repository.expect(1, "--file-only", "check")
+	repository.expect(0, "ok, 1 cluster", "check --file-only")
+}

@@ -1,0 +1,81 @@
+package cli
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"k8s.io/apimachinery/pkg/labels"
+
+	"github.com/kuberelay/kuberelay/internal/cli/rbac"
+	"github.com/kuberelay/kuberelay/internal/cli/setup"
+)
+
+func newClustersRemove(s streams) *cobra.Command {
+	var o setup.ClusterOptions
+	cmd := &cobra.Command{
+		Use:   "remove NAME [--config=FILE]",
+		Short: "Stop serving a cluster, and delete its token",
+		Long: `Takes a cluster out of config.yaml, with its grants, its credential and the
+listeners that kuberelay clusters add has made for it, and deletes
+NAME.kubeconfig and NAME.token. Run this as root, on the host where init was
+run. If it fails, no file is changed.
+
+It does not call the cluster, which may be gone, and prints what to delete
+there. No later cluster gets its ports, so its contexts lead nowhere.`,
+		Example: `COMMAND staging
+
+# Then, for each further host
+kuberelay hosts add --replace bastion-2.example.org |
+  ssh bastion-2.example.org kuberelay renew --with-config -`,
+		DisableFlagsInUseLine: true,
+		Args:                  exactly("NAME"),
+		ValidArgsFunction: func(_ *cobra.Command, args []string, _ string) (names []string, _ cobra.ShellCompDirective) {
+			if cfg, err := readConfiguration(o.Config); err == nil && len(args) == 0 {
+				names = clusterNames(cfg)
+			}
+			return names, cobra.ShellCompDirectiveNoFileComp
+		},
+		RunE: func(cmd *cobra.Command, args []string) error {
+			ctx, stop := untilSignal(cmd.Context())
+			defer stop()
+			o.Name, o.ForClients = args[0], localKubeconfig(ctx)
+			r, err := setup.RemoveCluster(ctx, o)
+			if err != nil {
+				return err
+			}
+			if err := writeOutcome(s, r.Warnings, removedCluster(o.Name, r)); err != nil {
+				return err
+			}
+			return reloadIfRunning(ctx, s, r.Config)
+		},
+	}
+	cmd.Flags().StringVar(&o.Config, "config", defaultConfig, "Path of the configuration file.")
+	_ = cmd.MarkFlagFilename("config", "yaml", "yml")
+	return cmd
+}
+
+// removedCluster says what was removed, and what is left to do.
+func removedCluster(name string, r setup.RemovedCluster) string {
+	text := fmt.Sprintf("Removed the cluster %s from %s", name, r.Config)
+	if len(r.Deleted) > 0 {
+		text += ", and deleted " + strings.Join(r.Deleted, " and ")
+	}
+	const indent = "\n     "
+	revoke, roles := "If the cluster still exists, revoke kuberelay's credential there.", "Delete the roles there."
+	if r.Account != nil {
+		revoke += " ADMIN is the kubeconfig of its administrator." + indent + deleteAccount("ADMIN", r.Account)
+	}
+	roles += " This command also deletes those of any other installation of kuberelay"
+	if suffix := rbac.Name(r.Configuration, ""); suffix != "" {
+		roles += "; if there is one, delete only the names that end in " + suffix
+	}
+	roles += "." + indent + "kubectl --kubeconfig=ADMIN delete clusterroles,clusterrolebindings,roles,rolebindings -A -l " + labels.FormatLabels(rbac.ManagedBy)
+	return text + ". Next:\n" + numbered(append(updatePeers(r.Configuration.Host, r.Config), revoke, roles))
+}
+
+// deleteAccount returns the command that revokes all tokens of a service account. It has a placeholder
+// for the kubeconfig, because the current context may be of a cluster that still needs that account.
+func deleteAccount(placeholder string, a *setup.Account) string {
+	return fmt.Sprintf("kubectl --kubeconfig=%s delete serviceaccount %s --namespace=%s", placeholder, a.Name, a.Namespace)
+}

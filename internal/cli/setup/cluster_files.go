@@ -1,0 +1,72 @@
+package setup
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"k8s.io/client-go/tools/clientcmd"
+	"k8s.io/client-go/tools/clientcmd/api"
+
+	"github.com/kuberelay/kuberelay/config"
+)
+
+// clusterFiles returns the paths that kuberelay init and clusters add choose for a cluster's files.
+func clusterFiles(dir, name string) (kubeconfig, token string) {
+	return filepath.Join(dir, name+".kubeconfig"), filepath.Join(dir, name+".token")
+}
+
+// writtenServer returns the server in a cluster's kubeconfig; nil unless kuberelay init or clusters
+// add has written that kubeconfig, for a token file.
+func writtenServer(kubeconfig, name, token string) *api.Cluster {
+	k, err := clientcmd.LoadFromFile(kubeconfig)
+	if err != nil || k.AuthInfos[name] == nil || k.AuthInfos[name].TokenFile != token {
+		return nil
+	}
+	return k.Clusters[name]
+}
+
+// Account names a service account.
+type Account struct{ Namespace, Name string }
+
+// accountIn returns the service account of the token in a file; nil if that is not known.
+func accountIn(path string) *Account {
+	token, _ := os.ReadFile(path) // without a file, there are no claims
+	if namespace, name, ok := claimsOf(string(token)).account(); ok {
+		return &Account{namespace, name}
+	}
+	return nil
+}
+
+// deleteUnused deletes the kubeconfigs and tokens that kuberelay has written for clusters that are
+// gone from the configuration. It keeps the operator's own files, and warns of those with secrets.
+func deleteUnused(dir string, old, next *config.Configuration) (deleted, warnings []string) {
+	named := sharedFiles(next)
+	needed := func(path string) bool {
+		return slices.ContainsFunc(named, func(other string) bool { return sameFile(path, other) })
+	}
+	used, _ := readUsedPorts(dir, old) // it also has the clusters that an earlier edit has removed
+	for _, name := range slices.AppendSeq(clusterNames(old), maps.Values(used)) {
+		kubeconfig, token := clusterFiles(dir, name)
+		if filepath.Dir(token) != dir || writtenServer(kubeconfig, name, token) == nil {
+			continue
+		}
+		for _, path := range slices.DeleteFunc([]string{token, kubeconfig}, needed) {
+			if err := os.Remove(path); err == nil {
+				deleted = append(deleted, path)
+			} else if !errors.Is(err, fs.ErrNotExist) {
+				warnings = append(warnings, fmt.Sprintf("%v: delete the file yourself", err))
+			}
+		}
+	}
+	for _, path := range old.SecretFiles() {
+		if absent(path) != nil && !needed(path) && !slices.Contains(next.SecretFiles(), path) {
+			warnings = append(warnings, path+" is no longer used, and may contain a secret: delete it unless you need it")
+		}
+	}
+	return deleted, warnings
+}

@@ -1,0 +1,123 @@
+package setup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/text/message"
+)
+
+// RemovedCluster says what was removed.
+type RemovedCluster struct {
+	// Config is the absolute path of the configuration file, and Configuration what it says now.
+	Config        string
+	Configuration *config.Configuration
+	// Account is that of the cluster's token; nil if kuberelay has written none.
+	Account *Account
+	// Deleted are the paths of the files that were deleted.
+	Deleted  []string
+	Warnings []string
+}
+
+// RemoveCluster undoes [AddCluster] on this host, and does not call the cluster, which may be gone.
+// It uses Config, Name and ForClients of the options. After an error, all files are as they were.
+func RemoveCluster(ctx context.Context, o ClusterOptions) (r RemovedCluster, err error) {
+	if r.Config, err = filepath.Abs(o.Config); err != nil {
+		return r, err
+	}
+	dir := filepath.Dir(r.Config)
+	unlock, err := lockClusters(ctx, dir)
+	if err != nil {
+		return r, err
+	}
+	defer unlock()
+	text, old, err := readConfiguration(r.Config)
+	if err != nil {
+		return r, err
+	}
+	if err := checkRemovable(old, o.Name, r.Config); err != nil {
+		return r, err
+	}
+	used, err := readUsedPorts(dir, old)
+	if err != nil {
+		return r, err
+	}
+	if text, err = withoutCluster(text, old, o.Name); err != nil {
+		return r, err
+	}
+	r.Configuration, err = config.Parse(text, r.Config)
+	if problems, ok := errors.AsType[config.Problems](err); ok {
+		err = fmt.Errorf("the configuration still needs the cluster %s, so nothing was changed: %s: %w. Change that in %s first", o.Name, problems[0].Path, problems[0].Err, r.Config)
+	}
+	if err != nil {
+		return r, err
+	}
+	d := new(disk)
+	if err := d.replace(slices.Concat(d.put(dir, used.file()), localContexts(dir, old, r.Configuration, o.ForClients), []replacement{{r.Config, text}})); err != nil {
+		return r, errors.Join(err, d.undo())
+	}
+	_, token := clusterFiles(dir, o.Name)
+	r.Account = accountIn(token)
+	r.Deleted, r.Warnings = deleteUnused(dir, old, r.Configuration)
+	return r, nil
+}
+
+// checkRemovable returns an error unless the service can do without a cluster and its listeners. Only
+// those that [AddCluster] has made are removed: others may also issue tokens, or be where people log in.
+func checkRemovable(cfg *config.Configuration, name, file string) error {
+	var needing []string
+	for i := range cfg.Listeners {
+		if l := &cfg.Listeners[i]; l.Cluster == name && (!isSharedTCP(l) || !strings.HasSuffix(l.Name, "-"+name)) {
+			needing = append(needing, l.Name)
+		}
+	}
+	switch names := clusterNames(cfg); {
+	case !slices.Contains(names, name):
+		return fmt.Errorf("there is no cluster %q: name one of the configuration, which has %s", name, message.List(names))
+	case len(names) == 1:
+		return fmt.Errorf("%s is the last cluster, and kuberelay needs one: add another first, replace it with kuberelay clusters add %[1]s --replace, or uninstall kuberelay (docs/changes.md)", name)
+	case len(needing) > 0:
+		return fmt.Errorf("the cluster %s is still needed by listeners that kuberelay clusters add has not made: %s. In %s, remove them, or only the field cluster of the shared ones. "+
+			"Do not give them another cluster: the contexts of %[1]s could then reach it", name, message.List(needing), file)
+	}
+	return nil
+}
+
+// withoutCluster returns the text of a configuration without a cluster, its listeners, its grants, and
+// the credentials that nothing else uses.
+func withoutCluster(text []byte, cfg *config.Configuration, name string) ([]byte, error) {
+	file, err := parseDocument(text)
+	if err != nil {
+		return nil, err
+	}
+	file.root.field("clusters").removeItems(func(i int) bool { return cfg.Clusters[i].Name == name })
+	file.root.field("listeners").removeItems(func(i int) bool { return cfg.Listeners[i].Cluster == name })
+	here, elsewhere := map[string]bool{name: true}, map[string]bool{} // where each credential is used
+	note := func(credential, cluster string) {
+		if cluster == name {
+			here[credential] = true
+		} else {
+			elsewhere[credential] = true
+		}
+	}
+	for i := range cfg.Clients {
+		grants := cfg.Clients[i].Grants
+		file.root.field("clients").item(i).field("grants").removeItems(func(j int) bool { return grants[j].Cluster == name })
+		for _, g := range grants {
+			note(g.Credential, g.Cluster)
+		}
+	}
+	for i := range cfg.Credentials {
+		if t := cfg.Credentials[i].ServiceAccountToken; t != nil {
+			note(cfg.Credentials[i].Name, t.Cluster)
+			note(t.Credential, t.Cluster)
+		}
+	}
+	file.root.field("credentials").removeItems(func(i int) bool { return here[cfg.Credentials[i].Name] && !elsewhere[cfg.Credentials[i].Name] })
+	return file.encode()
+}

@@ -1,0 +1,118 @@
+package setup
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/kuberelay/kuberelay/internal/text/message"
+)
+
+// replace writes a new kubeconfig and token for a cluster of the configuration, which stays as it is.
+func (r *AddedCluster) replace(ctx context.Context, o ClusterOptions) (err error) {
+	if err := r.checkReplaceable(o.Name); err != nil {
+		return err
+	}
+	c, err := o.connect()
+	if err != nil {
+		return err
+	}
+	defer c.client.CloseIdleConnections()
+	d := &disk{owner: secretsOwner(r.Configuration)}
+	defer func() {
+		if err != nil {
+			err = errors.Join(err, d.undo(), c.undo(context.WithoutCancel(ctx)))
+		}
+	}()
+	if err := c.notServed(ctx, r.Configuration); err != nil {
+		return err
+	}
+	if err := r.keepOrChooseAccount(ctx, c); err != nil {
+		return err
+	}
+	kubeconfig, err := c.kubeconfig(r.Token)
+	if err != nil {
+		return err
+	}
+	if previous, _ := os.ReadFile(r.Kubeconfig); r.Former != nil && bytes.Equal(previous, kubeconfig) {
+		r.Warnings = append(r.Warnings, "the cluster has the same address and authority as before, so a running kuberelay may still expect the earlier cluster there: "+
+			"if kuberelay status says that its servers belong to another cluster, restart each host")
+	}
+	manifests, err := r.manifests(ctx, c, r.Configuration)
+	if err != nil {
+		return err
+	}
+	token, err := r.requestToken(ctx, c)
+	if err != nil {
+		return err
+	}
+	put := func(path string, content []byte) []replacement {
+		return d.put(filepath.Dir(path), bundleFile{Name: filepath.Base(path), Secret: true, Content: content})
+	}
+	files := slices.Concat(put(r.Kubeconfig, kubeconfig), put(r.Token, []byte(token)))
+	if d.err != nil {
+		return d.failure()
+	}
+	if err := o.Print(manifests); err != nil {
+		return err
+	}
+	return d.replace(files)
+}
+
+// checkReplaceable returns an error unless new files take effect for a cluster, and for no other. It
+// warns of the settings that may still describe the earlier cluster.
+func (r *AddedCluster) checkReplaceable(name string) error {
+	cfg := r.Configuration
+	i := slices.Index(clusterNames(cfg), name)
+	if i < 0 {
+		return fmt.Errorf("there is no cluster %q to replace: the configuration has %s; for a new one, leave out --replace", name, message.List(clusterNames(cfg)))
+	}
+	served := &cfg.Clusters[i]
+	written := absent(r.Kubeconfig) == nil || writtenServer(r.Kubeconfig, name, r.Token) != nil
+	if !written || served.Kubeconfig.Path != r.Kubeconfig {
+		return fmt.Errorf("kuberelay has not written %s, so it does not replace it: put the new address and credential into that file, and apply the roles of kuberelay rbac --cluster=%s", served.Kubeconfig.Path, name)
+	}
+	if len(served.Servers) > 0 {
+		r.Warnings = append(r.Warnings, fmt.Sprintf("the cluster keeps its servers %s: if they have changed, edit %s", message.List(served.Servers), r.Config))
+	}
+	var kept []string
+	for i := range cfg.Clients {
+		for _, g := range cfg.Clients[i].Grants {
+			switch c := credentialOf(cfg, g.Credential); {
+			case g.Cluster != name && c.TokenFile == r.Token:
+				return fmt.Errorf("client %s also uses %s at the cluster %s: give that grant another credential first", cfg.Clients[i].Name, r.Token, g.Cluster)
+			case g.Cluster == name && c.TokenFile != r.Token && !c.Caller && !slices.Contains(kept, c.Name):
+				kept = append(kept, c.Name)
+			}
+		}
+	}
+	if len(kept) > 0 {
+		r.Warnings = append(r.Warnings, "grants for the cluster also use credentials that stay as they are, and that a new cluster may refuse: "+message.List(kept))
+	}
+	return nil
+}
+
+// keepOrChooseAccount keeps the service account of the present token if the cluster has that very
+// account, as after a move.
+func (r *AddedCluster) keepOrChooseAccount(ctx context.Context, c *cluster) error {
+	token, _ := os.ReadFile(r.Token) // without a file, there are no claims
+	old, own := claimsOf(string(token)), &cluster{Options: new(Options), client: c.client, server: c.server}
+	issued, revoked, err := own.issued(ctx, old)
+	if err != nil {
+		return err
+	}
+	if !issued || c.ServiceAccount != "" && c.account() != own.account() {
+		r.Former = accountIn(r.Token)
+		return r.chooseAccount(ctx, c, r.Configuration.Installation)
+	}
+	c.Namespace, c.ServiceAccount = own.Namespace, own.ServiceAccount
+	r.Namespace, r.ServiceAccount = own.Namespace, own.ServiceAccount
+	if old.Secret != "" && !revoked {
+		r.Warnings = append(r.Warnings, fmt.Sprintf("the earlier token does not expire. When all hosts have the new one: kubectl delete secret %s --namespace=%s", message.ShellWord(old.Secret), own.Namespace))
+	}
+	return nil
+}

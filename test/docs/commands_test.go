@@ -69,16 +69,25 @@ func TestDocumentedCommands(t *testing.T) {
 // read follows a whole document, in new terminals.
 func (r *reader) read(ctx context.Context, t *testing.T, d document) {
 	r.terminals, r.machines = map[string]*shell{}, nil
-	if d.file == service {
+	if d.file == service || d.file == changesPage {
 		r.machines = &machines{box: r.box}
 		defer func() { check(t, r.machines.stop(ctx)) }()
 		check(t, r.machines.start(ctx))
+	}
+	var changed *changes
+	if d.file == changesPage {
+		changed = startChanges(ctx, t, r)
+		defer changed.finish(t)
 	}
 	for _, b := range d.blocks {
 		if t.Failed() {
 			break
 		}
-		if err := r.do(ctx, t, b); err != nil {
+		err := r.do(ctx, t, b)
+		if err == nil && changed != nil {
+			err = changed.after(ctx, t, b)
+		}
+		if err != nil {
 			t.Errorf("%s: %v", b, err)
 		}
 	}
@@ -292,8 +301,12 @@ func (r *reader) act(ctx context.Context, text string) error {
 		return r.awaitState(ctx, "DOWN")
 	case text == "# … copy an administrator's kubeconfig here.":
 		return r.machines.lendKubeconfig()
-	case text == "# … replace the machine bastion-3, and install the package on the new one.":
-		return r.machines.replace(ctx, "bastion-3")
+	case strings.HasPrefix(text, "# … replace the machine "):
+		return r.machines.replace(ctx, strings.TrimSuffix(strings.Fields(text)[5], ","))
+	case strings.HasPrefix(text, "# … rebuild staging,"):
+		return bash(ctx, r.machines.path(machineNames[0], "home"), "mv rebuilt.kubeconfig staging-admin.kubeconfig")
+	case text == "# … check out the repository.":
+		return bash(ctx, r.machines.path(machineNames[0]), "cp root/etc/kuberelay/config.yaml home")
 	}
 	return errors.New("the tests do not know how: add it to (*reader).act")
 }

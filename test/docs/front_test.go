@@ -3,6 +3,8 @@ package docs
 import (
 	"io"
 	"net"
+	"os"
+	"strings"
 	"sync"
 
 	"github.com/kuberelay/kuberelay/test/lab"
@@ -17,6 +19,14 @@ type front struct {
 	mu       sync.Mutex
 	listener net.Listener          // guarded by mu
 	conns    map[*net.TCPConn]bool // both ends of each; guarded by mu
+}
+
+// kubeconfig returns that of a cluster's administrator, with the address of its first server's front.
+func (f *front) kubeconfig(l *lab.Lab) (string, error) {
+	direct, err := os.ReadFile(l.Kubeconfig())
+	text := strings.Replace(string(direct), f.server.URL(), "https://"+f.address, 1)
+	// The certificate does not include these addresses.
+	return strings.Replace(text, "    server: ", "    tls-server-name: kubernetes\n    server: ", 1), err
 }
 
 // open listens until cut is called.

@@ -50,16 +50,18 @@ cp "$1/../hosts" /etc/hosts' bash "$1" "$3"`
 
 // start starts the machines.
 func (m *machines) start(ctx context.Context) (err error) {
-	m.dir = filepath.Join(m.box.dir, "machines")
+	if m.dir, err = os.MkdirTemp(m.box.dir, "machines"); err != nil {
+		return err
+	}
 	if m.bin, err = filepath.Abs("testdata/bin"); err != nil {
 		return err
 	}
 	hosts := "127.0.0.1 localhost\n"
 	for i, name := range machineNames {
-		hosts += fmt.Sprintf("10.2.0.%d %s.example.org\n", i+1, name)
+		hosts += fmt.Sprintf("10.2.0.%d %s.example.org %[2]s.example.net\n", i+1, name)
 		err = errors.Join(err, os.MkdirAll(m.path(name, "home"), 0o755))
 	}
-	if err = errors.Join(err, os.WriteFile(filepath.Join(m.dir, "hosts"), []byte(hosts), 0o644),
+	if err = errors.Join(err, os.Chmod(m.dir, 0o755), os.WriteFile(filepath.Join(m.dir, "hosts"), []byte(hosts), 0o644),
 		bash(ctx, m.dir, "ip link add br0 type bridge; ip address add 10.2.0.254/24 dev br0; ip link set br0 up")); err != nil {
 		return err
 	}
@@ -124,8 +126,8 @@ func (m *machines) logs() (text string) {
 
 func (m *machines) stop(ctx context.Context) (err error) {
 	for i, holder := range m.holders {
-		err = errors.Join(err, bash(ctx, m.dir, `MACHINE=$1 "$2/systemctl" stop kuberelay`, m.path(machineNames[i]), m.bin), holder.Process.Kill())
+		err = errors.Join(err, bash(ctx, m.dir, `MACHINE=$1 "$2/systemctl" stop kuberelay; ip link delete "veth$3"`, m.path(machineNames[i]), m.bin, strconv.Itoa(i+1)), holder.Process.Kill())
 		_ = holder.Wait() // it was killed
 	}
-	return err
+	return errors.Join(err, bash(ctx, m.dir, "ip link delete br0"))
 }

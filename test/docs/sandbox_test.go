@@ -154,13 +154,10 @@ func addAddress(prefix string) error {
 // furnish creates root's home directory: a kubeconfig, and a git configuration
 // that clones this tree from the URL in the documents.
 func (s *sandbox) furnish() error {
-	kubeconfig, err := os.ReadFile(s.cluster.Kubeconfig())
+	text, err := s.fronts[0].kubeconfig(s.cluster)
 	if err != nil {
 		return err
 	}
-	text := strings.Replace(string(kubeconfig), s.cluster.Servers[0].URL(), "https://"+s.fronts[0].address, 1)
-	// The certificate does not include these addresses.
-	text = strings.Replace(text, "    server: ", "    tls-server-name: kubernetes\n    server: ", 1)
 	git := fmt.Sprintf("[safe]\n\tdirectory = *\n[url %q]\n\tinsteadOf = https://github.com/kuberelay/kuberelay\n", "file://"+filepath.Join(s.dir, "source"))
 	home := s.home("root")
 	return errors.Join(

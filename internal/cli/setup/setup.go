@@ -256,7 +256,7 @@ func (r *Result) requestToken(ctx context.Context, c *cluster) (string, error) {
 func (o *Options) writeHost(d *disk, c *cluster, r *Result) ([]byte, *config.Configuration, error) {
 	d.directories(o.Layout)
 	if absent(r.State) == nil { // from now on, a missing state file is a lost one
-		d.secret(r.State, []byte(decision.EmptyState))
+		d.file(r.State, []byte(decision.EmptyState), 0o644, true) // the service may get another user later
 	}
 	a, err := d.newAuthority(o.Layout.Config)
 	if err != nil {

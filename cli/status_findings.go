@@ -49,6 +49,7 @@ func statusWarnings(s admin.Status, now time.Time) statusFindings {
 	found.add(!s.DrainedSince.IsZero(), "this host is drained: kuberelay hosts undrain ends that")
 	found.add(s.GossipError != "", "gossip is not running")
 	found.add(s.AdminError != "", "the admin server has failed")
+	found.add(s.StateLost != "", "revocations may be lost")
 	found.add(s.WebhookError != "", "the webhook does not accept notices")
 	found.add(s.Audit != nil && !s.Audit.Blocks && s.Audit.Error != "", "audit events are lost")
 	found.add(s.Recording != nil && !s.Recording.Blocks && s.Recording.Error != "", "shells are not recorded")

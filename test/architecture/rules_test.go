@@ -100,7 +100,7 @@ var imports = map[string][]string{
 	"proxy/upstream": {"auth", "internal/http/h1", "internal/http/h2client", "internal/net/rawio", "internal/net/silence"},
 
 	"internal/cli/autostart":  {"internal/net/listen", "internal/net/peercred", "internal/cli/userfile", "internal/proxy/answer", "internal/run/guard"},
-	"internal/cli/daemonuser": {"config", "internal/os/fileperm", "internal/text/strictyaml"},
+	"internal/cli/daemonuser": {"internal/decision", "config", "internal/os/fileperm", "internal/text/strictyaml"},
 	"internal/cli/doctor": {
 		"gossip", "internal/cli/issued", "internal/cred/authority",
 		"internal/net/neterr", "internal/cred/expiry", "internal/daemon/configdiff", "internal/daemon/cluster",

@@ -12,6 +12,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/decision"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 )
@@ -41,7 +42,7 @@ func Of(file string) *User {
 	}
 	file, _ = filepath.Abs(file) // without a working directory, nothing is found
 	written, secrets := filesOf(file)
-	if ranAsRoot(written) {
+	if ranAsRoot(slices.DeleteFunc(slices.Clone(written), isEmptyState)) {
 		return nil
 	}
 	for _, path := range slices.Clone(written) {
@@ -140,4 +141,11 @@ func userOf(account *user.User) *User {
 		}
 	}
 	return u
+}
+
+// isEmptyState reports whether a file is the state as kuberelay init writes it, whose owner does not
+// show who runs the daemon.
+func isEmptyState(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.Size() == int64(len(decision.EmptyState))
 }

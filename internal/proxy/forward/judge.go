@@ -73,11 +73,12 @@ func (r *Request) trace(at *attempt, v verdict, resp *http.Response) {
 func (x *exchange) finalFailure() *Failure {
 	v, err := x.at.verdict, x.at.err
 	var refused *Failure
-	if x.tries.standInRefuses(&x.at) {
+	switch {
+	case x.tries.standInRefuses(&x.at):
 		refused = failureStandIn()
-	} else if v == verdictUnauthorized {
+	case v == verdictUnauthorized:
 		refused = x.Sender.RefusedCredential()
-	} else if err == nil {
+	case err == nil:
 		refused = x.forbiddenImpersonation()
 	}
 	if err == nil && refused == nil {

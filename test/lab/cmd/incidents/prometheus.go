@@ -34,13 +34,13 @@ func (w *world) startPrometheus(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	config := fmt.Sprintf("global: {scrape_interval: %dms, evaluation_interval: %[1]dms}\nrule_files: [%q]\nscrape_configs:\n",
+	config := fmt.Appendf(nil, "global: {scrape_interval: %dms, evaluation_interval: %[1]dms}\nrule_files: [%q]\nscrape_configs:\n",
 		minute.Milliseconds()/2, w.file("rules.yml", shorten(string(rules))))
 	for _, s := range w.services {
-		config += fmt.Sprintf("- {job_name: %s, static_configs: [{targets: [%q, %q]}]}\n", s.job, s.hosts[0].metrics, s.hosts[1].metrics)
+		config = fmt.Appendf(config, "- {job_name: %s, static_configs: [{targets: [%q, %q]}]}\n", s.job, s.hosts[0].metrics, s.hosts[1].metrics)
 	}
 	w.prometheus = w.address()
-	_, err = w.launch(exec.CommandContext(ctx, "prometheus", "--config.file="+w.file("prometheus.yml", config),
+	_, err = w.launch(exec.CommandContext(ctx, "prometheus", "--config.file="+w.file("prometheus.yml", string(config)),
 		"--storage.tsdb.path="+filepath.Join(w.dir, "tsdb"), "--web.listen-address="+w.prometheus))
 	return err
 }

@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 
 	"github.com/kuberelay/kuberelay/internal/testing/launch"
+
 	"github.com/kuberelay/kuberelay/test/lab"
 )
 

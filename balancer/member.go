@@ -10,6 +10,8 @@ type Member[T any] struct {
 	ID    string
 	Value T
 	Class Class
+	// Preferred members get the sticky policy's new bindings, while they are among the best.
+	Preferred bool
 }
 
 // MemberStatus describes one upstream for the status.
@@ -25,7 +27,6 @@ type MemberStatus struct {
 // member is the part of an upstream that outlives changes of the pool.
 type member struct {
 	id       string
-	tag      tag // the tag of the ID, for bindings
 	breaker  *breaker
 	inFlight atomic.Int64
 	streams  atomic.Int64
@@ -44,6 +45,8 @@ func (m *member) count(stream bool) *atomic.Int64 {
 // snapshot is published.
 type entry[T any] struct {
 	*member
+	tag       tag // stands for the member in bindings
+	preferred bool
 	value     T
 	class     Class
 	version   Version

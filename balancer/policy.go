@@ -2,6 +2,7 @@ package balancer
 
 import (
 	"cmp"
+	"slices"
 	"time"
 )
 
@@ -17,7 +18,7 @@ func (p *Pool[T]) sticky(c []*entry[T], r *Request, now time.Duration) *entry[T]
 	}
 	// Compare short requests, because the number of streams only shows how long a server has been
 	// up.
-	chosen := p.lessLoaded(c, false, now)
+	chosen := p.lessLoaded(preferred(c), false, now)
 	if r.Own && (was != 0 || len(r.Tried) > 0) {
 		return chosen
 	}
@@ -26,6 +27,30 @@ func (p *Pool[T]) sticky(c []*entry[T], r *Request, now time.Duration) *entry[T]
 		return chooseByHash(c, identity)
 	}
 	return cmp.Or(findByTag(c, is), chosen) // another request may have bound the key first
+}
+
+// preferred returns the preferred candidates, or all if there are none.
+func preferred[T any](c []*entry[T]) (some []*entry[T]) {
+	for _, e := range c {
+		if e.preferred {
+			some = append(some, e)
+		}
+	}
+	if some == nil {
+		return c
+	}
+	return some
+}
+
+// ReturnToPreferred ends the bindings to all but the preferred members, if there are any.
+func (p *Pool[T]) ReturnToPreferred() {
+	all := p.current.Load().entries
+	stay := preferred(all)
+	for _, e := range all {
+		if !slices.Contains(stay, e) {
+			p.change(e.id, func(e *entry[T], _ []*entry[T]) { e.tag = max(e.tag+1, 1) })
+		}
+	}
 }
 
 // chooseByHash returns the entry for an identity that cannot be remembered. It always returns the same

@@ -122,9 +122,9 @@ func (p *Pool[T]) set(members []Member[T]) (back []*member) {
 		if old := find(before, m.ID); old != nil {
 			*e = *old
 		} else {
-			e.member = p.newMember(m.ID)
+			e.member, e.tag = p.newMember(m.ID), p.bindings.tag(m.ID)
 		}
-		e.value = m.Value
+		e.value, e.preferred = m.Value, m.Preferred
 		entries = append(entries, e)
 		classes = append(classes, m.Class)
 	}
@@ -141,7 +141,7 @@ func (p *Pool[T]) set(members []Member[T]) (back []*member) {
 }
 
 func (p *Pool[T]) newMember(id string) *member {
-	m := &member{id: id, tag: p.bindings.tag(id)}
+	m := &member{id: id}
 	m.breaker = newBreaker(p.config.Load().Breaker, p.clock, p.options.Random, func(from, to BreakerState) {
 		if p.rank(m) && p.options.OnBreaker != nil {
 			p.changes.add(breakerChange{m, from, to})

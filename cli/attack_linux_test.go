@@ -345,7 +345,8 @@ func TestAttackWithWatchesThatNobodyReads(t *testing.T) {
 	if sent.Load() < watches<<10 {
 		t.Error("hardly anything was sent: this was no attack")
 	}
-	if grown := a.peak() - before; grown > watches {
+	// docs/streams.md allows one client 128 MiB of large windows, and the garbage collector doubles that.
+	if grown := a.peak() - before; grown > watches+2*128 {
 		t.Errorf("%d watches that nobody reads took %d MB", watches, grown)
 	}
 	a.wantSome(`kuberelay_connections{listener="team"`)

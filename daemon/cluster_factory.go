@@ -38,8 +38,8 @@ func (f *clusterFactory) newCluster(c config.Cluster, whole *config.Configuratio
 		Config: c, Log: f.log, Metrics: f.metrics, Version: f.options.Version,
 		Credential: f.options.kubeconfigCredential(name),
 		Drained:    f.store.Drained(name),
-		InUse:      inUse,
-		Dial:       f.options.Dial, Lookup: f.options.Lookup, Random: f.options.Random, Relay: f.host.throughPeers(),
+		InUse:      inUse, Personal: f.isPersonal(whole),
+		Dial: f.options.Dial, Lookup: f.options.Lookup, Random: f.options.Random, Relay: f.host.throughPeers(),
 		Directory:   f.options.CacheDirectory,
 		HealthPulse: f.pulse.Of(stuckHealth + name),
 		StatusPulse: f.pulse.Of(stuckStatus).Beat("cluster " + name),
@@ -48,6 +48,7 @@ func (f *clusterFactory) newCluster(c config.Cluster, whole *config.Configuratio
 			Changed:     f.enforcer.UpdatePeers,
 			Reconnected: func() { f.current.Load().dropTokensOf(name) },
 			Observed:    f.host.peers.Observe,
+			Stalled:     f.registry.Stalled,
 			Abandon: func(upstream string) int {
 				return f.registry.End(f.life.ctx, at(upstream), flight.Abandon)
 			},
@@ -66,12 +67,17 @@ func (f *clusterFactory) newCluster(c config.Cluster, whole *config.Configuratio
 	return made, err
 }
 
+// isPersonal reports whether the daemon is one person's command, such as kuberelay proxy.
+func (f *clusterFactory) isPersonal(whole *config.Configuration) bool {
+	return f.options.ConfigFile == "" && !whole.Gossip.Enabled()
+}
+
 // mayRest reports whether a cluster may send fewer probes and other requests of its own while no
 // client uses it. It may for one person's command, such as kuberelay proxy. It may not in a service,
 // whose health others watch, or if the user has set an interval.
 func (f *clusterFactory) mayRest(c config.Cluster, whole *config.Configuration) bool {
 	usual := config.DefaultCluster(c.Name, c.Connection)
-	return f.options.ConfigFile == "" && !whole.Gossip.Enabled() &&
+	return f.isPersonal(whole) &&
 		c.HealthCheck.Interval == usual.HealthCheck.Interval && (c.Discovery.Mode == config.DiscoverNone || c.Discovery.Interval == usual.Discovery.Interval)
 }
 

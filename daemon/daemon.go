@@ -84,7 +84,6 @@ func New(cfg *config.Configuration, o Options) (*Daemon, error) {
 }
 
 var (
-	watchingStalled = guard.At("stalled requests")
 	samplingTraffic = guard.At("traffic history")
 	watchingFiles   = guard.At("configuration watch")
 	keepingFiles    = guard.At("files in use")
@@ -121,7 +120,6 @@ func (d *Daemon) Start(ctx context.Context) error {
 	g.start(d.life.ctx)
 	d.decisions.start()
 	d.clients.start(d.decisions.enforcer.RenewUsers)
-	d.life.loop(watchingStalled, func(ctx context.Context) { watchStalled(ctx, &d.registry, d.current.Load, d.pulse.Of(stuckRequests)) })
 	d.life.loop(samplingTraffic, func(ctx context.Context) { d.status.traffic.Run(ctx, d.metrics.Totals) })
 	d.life.loop(watchingFiles, d.reloader.watchFiles)
 	d.life.loop(keepingFiles, d.files.watch)

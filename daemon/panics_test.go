@@ -62,7 +62,7 @@ func TestEachPartOfADaemonBeginsAgainAfterAPanic(t *testing.T) {
 		"configuration watch", "kubeconfig watch", "credential watch", "credential files", "discovery of API groups", "discovery of API servers",
 		"health checks", "health watcher", "health probe", "reports of circuit breakers",
 		"listener", "admin server watch", "control socket", "state file", "files in use",
-		"stalled requests", "expired clients", "grants on request", "reports of grants on request", "webhook", "users of the system", "issuers", "isolation watch", "watch of what stands still", "report of what stands still",
+		"expired clients", "grants on request", "reports of grants on request", "webhook", "users of the system", "issuers", "isolation watch", "watch of what stands still", "report of what stands still",
 		"traffic history", "own description", "peers' decisions",
 		"gossip notices", "gossip upkeep", "gossip accept", "gossip packets", "gossip search", "gossip reachability", "gossip callback",
 	}

@@ -34,6 +34,8 @@ type IdentityError struct {
 	Withheld bool
 	// Unfamiliar says that it withholds it by an answer that is not Kubernetes', such as a web page.
 	Unfamiliar bool
+	// ServerError says that the answer is a 5xx.
+	ServerError bool
 	// Throttled says that the answer is 429.
 	Throttled bool
 	// Unauthenticated says that the server refuses the credential, or that the credential could
@@ -52,12 +54,15 @@ func (e *IdentityError) Error() string { return ErrIdentityUnknown.Error() + ": 
 func (e *IdentityError) Unwrap() error { return ErrIdentityUnknown }
 
 // ClusterIdentity returns the UID of the target's kube-system namespace, the
-// usual identity of a cluster. It takes at most 5s. Every error is an
+// usual identity of a cluster. Without a deadline in ctx, it takes at most 5s. Every error is an
 // [*IdentityError]: the credential may not read it, or the server does not
 // answer.
 func (p *HTTPProber) ClusterIdentity(ctx context.Context, t Target) (uid string, err error) {
-	ctx, cancel := context.WithTimeout(ctx, identityTimeout)
-	defer cancel()
+	if _, bounded := ctx.Deadline(); !bounded {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, identityTimeout)
+		defer cancel()
+	}
 	a := p.get(ctx, t, identityPath+fromCache, identityAccept, maxIdentityBody, false)
 	if a.err != nil {
 		_, reason := classify(a.err)
@@ -74,6 +79,7 @@ func (p *HTTPProber) ClusterIdentity(ctx context.Context, t Target) (uid string,
 		}
 		e.Withheld, e.reason = true, fmt.Sprintf("%s does not answer %s with a namespace", address(t.URL), identityPath)
 	case a.code == http.StatusTooManyRequests, a.code >= http.StatusInternalServerError:
+		e.ServerError = a.code != http.StatusTooManyRequests
 		if seconds, err := strconv.ParseUint(a.retryAfter, 10, 32); err == nil {
 			e.RetryAfter = min(time.Duration(seconds)*time.Second, time.Minute)
 		}

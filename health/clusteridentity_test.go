@@ -62,7 +62,7 @@ func TestClusterIdentitySaysWhyItIsUnknown(t *testing.T) {
 		{403, `{"error":"no"}`, IdentityError{Withheld: true, Unfamiliar: true}},
 		{401, "", IdentityError{Unauthenticated: true}},
 		{429, "", IdentityError{Throttled: true, RetryAfter: time.Minute}},
-		{500, "", IdentityError{RetryAfter: time.Minute}},
+		{500, "", IdentityError{ServerError: true, RetryAfter: time.Minute}},
 	} {
 		s := serve(t, nil, func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Retry-After", "3600")

@@ -21,12 +21,15 @@ type Options struct {
 	OnProbe func(id string, r Result)
 	// OnSilence gets a target that does not answer in time while another one does:
 	// reads and watches that wait there are better off elsewhere. It is called again and
-	// again while that lasts, from the target's goroutine.
+	// again while that lasts, from the goroutine of Run.
 	OnSilence func(id string)
 	// OnReplaced gets a DOWN target whose open connections are of no more use, as soon as
 	// another target answers in its place. It is called once each time the target is DOWN,
-	// from the target's goroutine.
+	// from the goroutine of Run.
 	OnReplaced func(id string)
+	// Waiting returns the targets that are worth a probe, because a request has been waiting for
+	// longer than the given time. It is called ten times a second, from the goroutine of Run.
+	Waiting func(longer time.Duration) (ids []string)
 	// OnTrouble gets problems of the whole cluster rather than of one API
 	// server, such as "all API servers fail readyz check [etcd]" or [AllSlow],
 	// whenever they change, from the goroutine of Run; "" when the cluster has
@@ -54,7 +57,7 @@ type Group struct {
 	mu        sync.Mutex // serialises Set
 	targetSet atomic.Pointer[targetSet]
 	changed   chan struct{} // cap 1: the set of targets is new
-	sampled   chan struct{} // cap 1: a target has a new answer
+	sampled   chan struct{} // cap 1: a target has reported news
 	trouble   string        // the last value given to OnTrouble; used only by Run
 }
 
@@ -103,6 +106,11 @@ func (g *Group) Run(ctx context.Context) error {
 	defer cancel()
 	beat := g.options.Pulse.Beat("")
 	defer beat.End()
+	j := judge{group: g, replaced: map[*watcher]time.Time{}, prompted: map[string]time.Time{}}
+	var tick <-chan time.Time
+	if g.options.Waiting != nil {
+		tick = time.Tick(waitingTick)
+	}
 	r.reconcile(ctx)
 	for {
 		beat.Rest()
@@ -115,7 +123,11 @@ func (g *Group) Run(ctx context.Context) error {
 			g.assess()
 		case <-g.sampled:
 			beat.Within(0)
+			j.decide(time.Now())
 			g.assess()
+		case now := <-tick:
+			beat.Within(0)
+			j.probeWaiting(now)
 		}
 	}
 }
@@ -192,7 +204,7 @@ func (g *Group) view(self *watcher) view {
 		if w == self {
 			continue
 		}
-		p := w.published.Load()
+		p := w.reported.Load()
 		v.usable = v.usable || p.status.State.usable() && !p.slow
 		if p.answer.kind != Unprobed {
 			v.peers = append(v.peers, p.answer)

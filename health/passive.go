@@ -61,9 +61,10 @@ func (w *watcher) passing(now time.Time) bool {
 
 // inbox holds observations from other goroutines for a watcher's own.
 type inbox struct {
-	probe bool
-	seen  [resultKinds]string // reason by kind
-	kinds uint32              // bit set of seen
+	probe  bool
+	silent bool                // the verdict of the judge
+	seen   [resultKinds]string // reason by kind
+	kinds  uint32              // bit set of seen
 }
 
 func (w *watcher) observe(o Observation, reason string) {
@@ -82,6 +83,13 @@ func (w *watcher) observe(o Observation, reason string) {
 func (w *watcher) probeNow() {
 	w.mu.Lock()
 	w.in.probe = true
+	w.mu.Unlock()
+	signal(w.wake)
+}
+
+func (w *watcher) suspect() {
+	w.mu.Lock()
+	w.in.silent = true
 	w.mu.Unlock()
 	signal(w.wake)
 }

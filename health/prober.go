@@ -82,8 +82,9 @@ func (p *HTTPProber) Probe(ctx context.Context, t Target, path string, fresh boo
 				kind = ConnectTimeout
 			}
 		}
+		unconnected := a.phase > phaseIdle && a.phase < phaseAnswer
 		handshaken := a.phase >= phaseAnswer && t.URL.Scheme == "https"
-		return Result{Kind: kind, Err: &probeError{reason, a.err}, CredentialErr: a.credentialErr, handshaken: handshaken, setup: a.setup}
+		return Result{Kind: kind, Err: &probeError{reason, a.err}, CredentialErr: a.credentialErr, Unconnected: unconnected, handshaken: handshaken, setup: a.setup}
 	}
 	r := interpret(path, a.code, a.body, a.credential)
 	if passed, ok := ctx.Value(passedKey{}).(*atomic.Int64); ok && r.Kind == Pass {

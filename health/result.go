@@ -91,6 +91,8 @@ type Result struct {
 	// Reconnected says that the answer came over a new connection, and so perhaps from
 	// another process than the last one.
 	Reconnected bool
+	// Unconnected says that the probe has failed before it had a connection to send its request over.
+	Unconnected bool
 	// Host is the answer of an upstream that is another kuberelay host; else nil.
 	Host *hosts.Report
 	// Revoked says that such a host refuses the credential as revoked.

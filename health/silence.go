@@ -7,18 +7,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/net/silence"
 )
 
-// This file decides that a server does not answer. Package silence decides the same for a single
-// connection.
-//
-// A server is silent from the start of the first probe or request that it has left unanswered. It
-// may hang. It may also be as slow as all the others, and answer a little later. So silence has an
-// effect only once another server has answered in the meantime:
-//
-//   - The server is SUSPECT, and reads and watches leave it (OnSilence). That happens when a probe
-//     or a request has timed out, or at half of the probe's timeout if the server was prompt before.
-//   - After UnhealthyThreshold failures the server is DOWN, and all else is ended (OnReplaced).
-//
-// While no other server answers, a silent server stays in use as a last resort.
+// This file has what a target's probes show about its silence. judge.go draws the conclusions.
 
 const (
 	// lastResortSuffix ends the reason of a last resort.
@@ -87,72 +76,6 @@ func (v view) answersSince(late, then time.Time) bool {
 	return slices.ContainsFunc(v.peers, func(p answer) bool {
 		return !p.inUse.IsZero() && !p.started.Before(late) && !p.inUse.After(then)
 	})
-}
-
-// unanswered reports whether the target has passed neither the probe under way nor a request since
-// that probe began.
-func (w *watcher) unanswered() bool {
-	return w.inFlight && max(w.probePassed.Load(), w.lastPass.Load()) < w.started.UnixNano()
-}
-
-// noteOverdue is called at half of a probe's timeout. It has no effect at a server that is always
-// slow.
-func (w *watcher) noteOverdue(now time.Time) {
-	if w.answer.prompt && w.unanswered() {
-		w.overdue = now
-		w.publish()
-		w.group.wakeOthers(w)
-	}
-}
-
-// reportSilence calls OnSilence for a target that does not answer while another target does. Before
-// the probe's timeout, only a prompt answer counts, because all servers may be slow.
-func (w *watcher) reportSilence(now time.Time) {
-	m, others := &w.machine, w.group.view(w)
-	promptSince := func(p answer) bool { return p.prompt && !p.inUse.IsZero() && !p.started.Before(w.overdue) }
-	switch {
-	case !m.state.usable():
-		return
-	case m.late() && !w.passing(now) && w.lastPass.Load() <= m.timedOut.UnixNano() && others.answersSince(m.lateSince, now):
-	case !w.overdue.IsZero() && w.unanswered() && slices.ContainsFunc(others.peers, promptSince):
-		if m.passes = 0; m.state == Ready {
-			m.become(Suspect, Timeout, "no answer to "+m.config.Path+" in time", now)
-			w.settle()
-		}
-	default:
-		return
-	}
-	if w.group.options.OnSilence != nil {
-		w.group.options.OnSilence(w.target.ID)
-	}
-}
-
-// reportReplacement calls OnReplaced for a stranded target once another target has proved to be
-// better: it has answered since this one began to fail, and this one has failed since the other
-// was in use. So nothing is ended when all servers disappear and return together.
-func (w *watcher) reportReplacement(justDown bool) {
-	m := &w.machine
-	w.replaced = w.replaced && m.state == Down
-	switch {
-	case w.replaced || !m.stranded():
-	case w.group.view(w).answersSince(m.failingSince, m.lastFailure):
-		w.replaced = true
-		if w.group.options.OnReplaced != nil {
-			w.group.options.OnReplaced(w.target.ID)
-		}
-	case justDown:
-		w.group.wakeOthers(w)
-	}
-}
-
-// wakeLate has the targets that do not answer compare themselves with one that has
-// just answered.
-func (g *Group) wakeLate(answered *watcher) {
-	for _, w := range g.targetSet.Load().list {
-		if w != answered && w.published.Load().late {
-			signal(w.wake)
-		}
-	}
 }
 
 // LastResort reports whether a target fails its probes without an answer, and stays in use only

@@ -151,3 +151,35 @@ func TestAnEgressProxyIsNotTheServer(t *testing.T) {
 		})
 	}
 }
+
+func TestAnotherRouteToAServerCountsOnlyAfterATimeout(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		both := targets("a b")
+		both[1].Server = "a"
+		b := newBench(t, Config{}, both...)
+		got := left(b)
+		b.run()
+		b.until(time.Second)
+		b.prober.set("a", frozen)
+		b.until(10 * time.Second)
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		if got["a"] != 4*time.Second {
+			t.Errorf("requests left at %v, want the timeout of the probe at 2s", got)
+		}
+	})
+}
+
+func TestAWaitingRequestHasItsServerProbed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBench(t, Config{Interval: time.Hour}, targets("a b")...)
+		b.group.options.Waiting = func(time.Duration) []string { return []string{"a"} }
+		b.run()
+		b.until(4 * time.Second)
+		for id, want := range map[string]time.Duration{"a": waitingTick + promptAgain, "b": 0} {
+			if s, _ := b.group.Status(id); s.LastProbe.Sub(b.start) != want {
+				t.Errorf("%s was last probed at %v, want %v", id, s.LastProbe.Sub(b.start), want)
+			}
+		}
+	})
+}

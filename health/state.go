@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"net/url"
 	"strconv"
 	"time"
@@ -46,11 +47,16 @@ type Target struct {
 	// Address is the host:port to connect to, if it is one of several that the URL's host
 	// stands for; "": the URL's own. It does not change while ID stays the same.
 	Address string
+	// Server is the ID of the target that reaches the same server directly, if this one is another
+	// route to it.
+	Server string
 	// Initial holds until the first verdict. Suspect lets requests through
 	// before the first probe (the kubeconfig's own server), Down does not (a
 	// discovered address).
 	Initial State
 }
+
+func (t Target) server() string { return cmp.Or(t.Server, t.ID) }
 
 // Transition is one change of a target's state.
 type Transition struct {

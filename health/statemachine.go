@@ -30,6 +30,10 @@ const (
 
 // machine is the state machine of one target. It knows neither goroutines nor
 // clocks: samples go in with their time, transitions come out.
+//
+// At most one of passes, failures and reds is above zero, and connects never exceeds failures.
+// lateSince is set only while failures is above zero, and then failingSince is too. A sample of the
+// kind Local changes nothing.
 type machine struct {
 	id     string
 	config Config // that of the latest probe
@@ -236,6 +240,7 @@ type view struct {
 
 // answer is the latest answer of one target.
 type answer struct {
+	server  string // the same for all routes to one server
 	started time.Time
 	kind    ResultKind // Pass, NotReady or Credential
 	checks  []string

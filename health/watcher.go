@@ -30,18 +30,22 @@ const (
 	probeGap = 100 * time.Millisecond
 )
 
-// watcher is one target with the goroutine that owns its state machine.
+// watcher is one target with the goroutine that owns its state machine. At most one probe is under
+// way, and while none is, the next one is planned.
 type watcher struct {
 	group  *Group
 	target Target
 
 	wake        chan struct{}             // cap 1: the inbox is not empty
-	lastPass    atomic.Int64              // Unix nanoseconds of a proxied success
+	lastPass    atomic.Int64              // when the server last answered a request, in Unix nanoseconds
+	probePassed atomic.Int64              // when it last passed a probe, likewise
 	probing     atomic.Pointer[time.Time] // when the probe under way began; nil: there is none
-	probePassed atomic.Int64              // Unix nanoseconds of the latest passing answer to a probe
-	published   atomic.Pointer[published]
-	mu          sync.Mutex
-	in          inbox // guarded by mu
+	// published is replaced before OnTransition is called, and reported follows afterwards. The judge
+	// and the other watchers read reported, so they act only on states that the balancer has too.
+	published, reported atomic.Pointer[published]
+
+	mu sync.Mutex
+	in inbox // guarded by mu
 
 	// The rest belongs to the goroutine.
 	beat      *stall.Beat
@@ -54,27 +58,32 @@ type watcher struct {
 	asked     bool      // somebody has asked for a probe since the latest one began
 	throttled bool      // the latest probe got 429
 	fresh     bool      // the next probe must dial
-	silent    bool      // the latest probe had no answer in time
+	timedOut  bool      // the latest probe had a connection, and no answer in time
 	observed  bool      // a passive sample was counted since the latest probe's end
 	status    Status
-	answer    answer
+	answer    answer // of the latest probe; zero if it had none
 
 	setup          time.Duration // see [silence.Evidence]
-	overdue        time.Time     // when the probe under way became overdue; zero: it is not
+	overdue        time.Time     // when the probe under way had used half of its time; zero unless inFlight
 	heard          time.Time     // the latest sign of life in a probe
 	answeringSince time.Time     // see [silence.Evidence]
-	silenceEnded   time.Time     // when the latest probe ended that followed one without an answer
-	replaced       bool          // OnReplaced was called since the target became DOWN
+	silenceEnded   time.Time     // while the target answers, when it began to again after its last timeout
+	// unserved is the latest series of reports that a request has no answer, each within passWindow
+	// of the one before.
+	unserved struct{ first, latest time.Time }
 }
 
 // published is what other goroutines see of a watcher; immutable.
 type published struct {
-	status Status
-	answer answer
-	late   bool // the target is silent or stranded
-	slow   bool // in use as a last resort only
-
+	status   Status
+	answer   answer
+	slow     bool // in use as a last resort only
 	evidence silence.Evidence
+
+	// For the judge. A stranded target is DOWN, and the two times are those of its [machine].
+	owes                      unanswered
+	stranded                  bool
+	failingSince, lastFailure time.Time
 }
 
 // outcome is what a finished probe sends to the watcher's goroutine.
@@ -93,6 +102,7 @@ func newWatcher(g *Group, t Target, now time.Time) *watcher {
 		status:  Status{ID: t.ID, URL: address(t.URL)},
 	}
 	w.publish()
+	w.reported.Store(w.published.Load())
 	return w
 }
 
@@ -184,7 +194,7 @@ func (w *watcher) probe(ctx context.Context, outcomes chan<- outcome) {
 	w.inFlight = true
 	w.beat.Within(timeout)
 	// After a silent probe, find out whether the process or only a check hangs.
-	silent := w.silent
+	silent := w.timedOut
 	o := outcome{result: faulty}
 	probing.Go(func() {
 		ctx, cancel := context.WithTimeout(ctx, timeout)
@@ -229,6 +239,12 @@ func (w *watcher) absorb() bool {
 		in.probe = true
 		if w.counts(kind, now) {
 			w.status.LastError = in.seen[kind]
+			if kind == Timeout {
+				if now.Sub(w.unserved.latest) > passWindow {
+					w.unserved.first = now
+				}
+				w.unserved.latest = now
+			}
 			firstLate := kind.late() && !w.machine.late()
 			w.machine.sample(kind, nil, in.seen[kind], now, now, w.group.view(w))
 			if firstLate {
@@ -236,8 +252,13 @@ func (w *watcher) absorb() bool {
 			}
 		}
 	}
-	w.settle()
-	w.reportSilence(now)
+	if m := &w.machine; in.silent && m.state == Ready && !w.owes().since.IsZero() {
+		m.passes = 0
+		m.become(Suspect, Timeout, "no answer to "+m.config.Path+" in time", now)
+	}
+	if in.silent || in.kinds != 0 {
+		w.settle()
+	}
 	w.asked = w.asked || in.probe
 	soon := w.started.Add(probeGap)
 	if !in.probe || w.inFlight || !soon.Before(w.due) {
@@ -281,7 +302,7 @@ func (w *watcher) finish(ctx context.Context, o outcome, outcomes chan<- outcome
 		return true
 	}
 	defer w.probing.Store(nil) // not before the state includes the result
-	w.silent = o.result.Kind == Timeout
+	w.timedOut = o.result.Kind == Timeout
 	w.observed, w.setup = false, o.result.setup
 	if w.throttled = o.result.Code == http.StatusTooManyRequests && o.result.Kind != NotReady; w.throttled {
 		w.group.pacer.throttle(w.started, w.machine.config.Interval)
@@ -300,10 +321,6 @@ func (w *watcher) finish(ctx context.Context, o outcome, outcomes chan<- outcome
 	if first {
 		w.group.wakeOthers(w) // so that they can refute it
 	}
-	if w.answer.kind != Unprobed {
-		w.group.wakeLate(w)
-	}
-	w.reportSilence(now)
 	if r.Kind == NotReady && !o.answered {
 		w.probeLiveness(ctx, outcomes)
 		return false
@@ -337,7 +354,7 @@ func (w *watcher) record(o outcome, r Result) (reason string) {
 	case r.Kind != o.result.Kind && !o.answered: // requests pass, but the probe has no answer
 	case r.Kind == Pass, r.Kind == NotReady, r.Kind == Credential:
 		took := time.Unix(0, w.probePassed.Load()).Sub(w.started)
-		w.answer = answer{started: w.started, kind: r.Kind, checks: r.FailedChecks, prompt: r.Kind == Pass && took <= w.timeout()/4}
+		w.answer = answer{server: w.target.server(), started: w.started, kind: r.Kind, checks: r.FailedChecks, prompt: r.Kind == Pass && took <= w.timeout()/4}
 	}
 	return reason
 }
@@ -356,7 +373,6 @@ func (w *watcher) sample(o outcome, r Result, reason string, now time.Time) {
 		w.machine.alive(true, "", now, w.group.view(w))
 	}
 	w.settle()
-	signal(w.group.sampled)
 }
 
 // adjustResult corrects a probe's result by what else is known: a missing answer is
@@ -385,19 +401,24 @@ func (w *watcher) plan(now time.Time) {
 	}
 }
 
-// settle publishes the state, then reports the transitions.
+// settle publishes the state, reports the transitions, and wakes the judge.
 func (w *watcher) settle() {
-	transitions := w.machine.take()
+	g, m := w.group, &w.machine
+	transitions := m.take()
 	w.publish()
 	for _, t := range transitions {
-		if w.group.options.OnTransition != nil {
-			w.group.options.OnTransition(t)
-		}
-		if !t.To.usable() && !w.group.view(w).usable {
-			w.group.wakeOthers(w) // none is usable, but one of them may have recovered
+		if g.options.OnTransition != nil {
+			g.options.OnTransition(t)
 		}
 	}
-	w.reportReplacement(len(transitions) > 0)
+	w.reported.Store(w.published.Load())
+	signal(g.sampled)
+	if len(transitions) == 0 || m.state.usable() {
+		return
+	}
+	if others := g.view(w); !others.usable || m.stranded() && !others.answersSince(m.failingSince, m.lastFailure) {
+		g.wakeOthers(w) // one of them may be able to take over
+	}
 }
 
 func (w *watcher) publish() {
@@ -412,7 +433,10 @@ func (w *watcher) publish() {
 			a.inUse = w.silenceEnded
 		}
 	}
-	w.published.Store(&published{status: s, answer: a, late: m.late() || m.stranded() || !w.overdue.IsZero(), slow: m.slow(), evidence: w.evidence()})
+	w.published.Store(&published{
+		status: s, answer: a, slow: m.slow(), evidence: w.evidence(),
+		owes: w.owes(), stranded: m.stranded(), failingSince: m.failingSince, lastFailure: m.lastFailure,
+	})
 }
 
 // address is the URL without its user information and query.

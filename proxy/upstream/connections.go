@@ -33,7 +33,7 @@ func newConnections(o *Options, tlsConfig *tls.Config, turnedAway func()) *Conne
 		turnedAway()
 	})
 	c.http1 = h1.New(h1.Options{
-		Address: o.Address, TLS: tlsConfig, Dial: o.Dial, MaxDials: o.MaxDials, Evidence: o.Evidence, Spare: c.http2, TurnedAway: turnedAway,
+		Address: o.Address, TLS: tlsConfig, Dial: o.Dial, Vouch: o.Vouch, MaxDials: o.MaxDials, Evidence: o.Evidence, Spare: c.http2, TurnedAway: turnedAway,
 	})
 	return c
 }

@@ -43,6 +43,7 @@ type multiplexed struct {
 	*h2client.Transport
 	address    string
 	dial       h1.DialFunc
+	vouch      h1.VouchFunc
 	tls        *tls.Config // nil for an http:// server
 	evidence   silence.Source
 	turnedAway func()
@@ -55,7 +56,7 @@ type multiplexed struct {
 }
 
 func newMultiplexed(o *Options, tlsConfig *tls.Config, turnedAway func()) *multiplexed {
-	m := &multiplexed{address: o.Address, dial: o.Dial, tls: tlsConfig.Clone(), evidence: o.Evidence, turnedAway: turnedAway, made: time.Now()}
+	m := &multiplexed{address: o.Address, dial: o.Dial, vouch: o.Vouch, tls: tlsConfig.Clone(), evidence: o.Evidence, turnedAway: turnedAway, made: time.Now()}
 	if m.tls != nil {
 		m.tls.NextProtos = []string{"h2", "http/1.1"}
 	}
@@ -69,7 +70,7 @@ func (m *multiplexed) Preferred(body int) bool {
 		m.preferred.Store(m.evidence().SlowToConnect())
 		m.Keep()
 	}
-	return m.preferred.Load() && m.Transport.Ready(body)
+	return m.preferred.Load() && m.Answers(context.Background(), body, time.Now().Add(-silence.PingOverdue), 0)
 }
 
 // Keep implements [h1.Spare].
@@ -81,10 +82,19 @@ func (m *multiplexed) Keep() {
 
 // Do implements [h1.Spare].
 func (m *multiplexed) Do(ctx context.Context, r *h1.Request) (*http.Response, error) {
-	resp, err := m.Transport.Do(ctx, &h2client.Request{
+	request := h2client.Request{
 		Method: r.Method, Target: r.Target, Host: r.Host, Header: r.Header, Payload: r.Payload, Client: r.Client,
-		HeaderTimeout: r.HeaderTimeout, Interim: r.Interim,
-	})
+		HeaderTimeout: r.HeaderTimeout, Interim: r.Interim, Write: r.Write,
+	}
+	if r.Write && m.vouch != nil {
+		request.Vouch = func(ctx context.Context, remote net.Addr, opened time.Time) error {
+			if err := m.vouch(ctx, remote, opened); err != nil {
+				return m.unsent(h1.PhaseDial, err)
+			}
+			return nil
+		}
+	}
+	resp, err := m.Transport.Do(ctx, &request)
 	switch {
 	case errors.Is(err, h2client.ErrRequest):
 		return nil, m.unsent(h1.PhaseRequest, err)

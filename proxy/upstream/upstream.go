@@ -37,6 +37,9 @@ type Options struct {
 	// Dial opens TCP connections, through a proxy where one is configured.
 	// Required.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
+	// Vouch returns nil if a write or an upgrade may use the connection that was opened to an address
+	// at a time. It may wait. If Vouch is nil, they may use every connection.
+	Vouch func(ctx context.Context, remote net.Addr, opened time.Time) error
 	// MaxDials limits how many HTTP/1.1 connections are being opened at the same time. Zero means
 	// no limit.
 	MaxDials int

@@ -37,6 +37,7 @@ type apiServer struct {
 	http        *http.Server
 	unready     atomic.Bool
 	slow        atomic.Bool
+	overworked  atomic.Bool  // see serverIsBusy
 	unavailable atomic.Bool  // it cannot read from etcd
 	throttling  atomic.Bool  // it answers all but health checks with 429
 	lagsSince   atomic.Int64 // when it began to fall behind; 0: it is up to date
@@ -100,6 +101,7 @@ func (s *apiServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		if s.own.judgeLookup(s, r, throttles); throttles {
 			throttle(w, "")
 		} else {
+			s.delayProbe(r)
 			s.noteUIDShown(r)
 			serveProbe(w, r, cluster, !s.unready.Load())
 		}

@@ -88,8 +88,13 @@ func (s *site) clientGo(c *rest.Config, dial func(ctx context.Context, network, 
 // not wait for the start: a client's first call does. stop ends kuberelay.
 func (s *site) throughKuberelay(await bool) (_ caller, stop func()) {
 	front := s.net.listen("kuberelay", "127.0.0.1", 8001)
+	var file string // a service has one
+	if s.command == "serve" || s.command == "passthrough" {
+		file = "simulated.yaml"
+	}
 	d, err := daemon.New(s.configuration(), daemon.Options{
-		Log: s.log, Inherited: listen.Inherited{"front": {front}}, Dial: s.machine("kuberelay"), Lookup: s.lookup,
+		ConfigFile: file,
+		Log:        s.log, Inherited: listen.Inherited{"front": {front}}, Dial: s.machine("kuberelay"), Lookup: s.lookup,
 		Random: func() float64 { return s.draw("kuberelay") }, AwaitClusters: await,
 	})
 	if err != nil {

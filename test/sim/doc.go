@@ -15,6 +15,7 @@
 //     owntraffic. The first two need a second cluster (othercluster).
 //   - In some worlds, a server or host dies under a burst of reads, none of which may fail (burst).
 //   - In others, all servers refuse more reads than the retry budget allows to repeat (flood).
+//   - In others again, hosts with a relay ask a busy server for long lists (busy).
 //   - Planted faults in the product's code show that the checkers can fail (mutants).
 //
 // # Findings
@@ -25,8 +26,8 @@
 //     its kubeconfig was switched or swapped.
 //   - "an address proves itself": a request reaches the second cluster through the former address
 //     of a server or host, which was vacant for 3 s and has a certificate of the same authority.
-//     The kubeconfig's server is exempt while no other is ready, and its address changes hands
-//     only after it has shown each relay the cluster's UID.
+//     Reads at the kubeconfig's server are exempt while no other is ready. Its address changes hands
+//     only after each relay has seen the cluster's UID there and at another server.
 //   - "one client, one view": a client gets 403 from a server that is 1.5 s behind, for a right
 //     with which the client has already written.
 //   - "no read fails while another server is well": a read fails in a burst of up to 1,000 whose
@@ -48,6 +49,8 @@
 //
 //   - the name may have up to ten addresses of both families, some of them dead; it may rotate or
 //     move, and resolve slowly or not at all;
+//   - the client may get another address, which silences its connections;
+//   - an answer may take longer than the load balancer lets a connection be idle;
 //   - an egress proxy may need up to 8 s for a tunnel;
 //   - the load balancer may cut idle connections, and limit the number or rate of connections;
 //   - the gateway may limit the rate of requests, speak only HTTP/1.1, and forbid, fake or ignore
@@ -55,11 +58,11 @@
 //   - the API server may give the user few rights, lose its authorizer, list unreachable addresses,
 //     and be slow, paused or away for up to 40 s.
 //
-// Faults depend on the time alone, and limits leave room for kuberelay's own requests. Outages are
-// shorter than the load balancer's idle time. Time in the queue at a limit on connections does not
-// count, nor does the time to reconnect over a slow path just after all connections were lost. A
-// call is not judged if it only just escaped a fault, or if its fate depended on the address that
-// it happened to use.
+// Faults depend on the time alone, and limits leave room for kuberelay's own requests. Three waits do
+// not count, and docs/http.md and docs/failover.md state them as limits: in the queue at a limit on
+// connections, to reconnect over a slow path just after all connections were lost, and a write's for
+// the cluster's UID. A call is not judged if it only just escaped a fault, if its fate depended on
+// the address that it happened to use, or if it took longer than the minute that an API server allows.
 //
 // Other tests in such worlds check that an idle proxy sends at most 12 requests a minute and still
 // avoids a frozen server, and that a 429 never raises kuberelay's own traffic.

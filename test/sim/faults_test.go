@@ -109,7 +109,7 @@ var mutants = []mutant{
 	// Budgets.
 	{
 		"a request is sent once too often",
-		"internal/proxy/forward/retry.go", "\tif !v.free && t.charged+1 >= t.Cluster", "\tif !v.free && !planted(@) && t.charged+1 >= t.Cluster",
+		"internal/proxy/forward/retry.go", "!unlimited && !t.mayRepeat", "!unlimited && !planted(@) && !t.mayRepeat",
 		"too many attempts",
 	},
 	{

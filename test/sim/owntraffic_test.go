@@ -91,7 +91,7 @@ func (o *ownTraffic) judgeLookup(s *apiServer, r *http.Request, throttles bool) 
 
 // judgeAttempt checks what a daemon sends for a client's request after the first attempt.
 func (o *ownTraffic) judgeAttempt(r *http.Request, id string, a *attempt, throttles bool) {
-	if strings.HasSuffix(id, "/twins") || a.from.link.passedOn.Load() {
+	if strings.HasSuffix(id, "/twins") || a.from.link.passedOn.Load() && r.URL.Path != longList {
 		return // several requests have this name, or another relay has sent it
 	}
 	o.mu.Lock()

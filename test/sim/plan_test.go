@@ -54,6 +54,7 @@ const (
 	blackHole   reach = "unanswered"
 	noRoute     reach = "without a route"
 	switchedOff reach = "switched off"
+	overVPN     reach = "made over a VPN"
 )
 
 // faultKind is what is wrong for a time.
@@ -73,6 +74,7 @@ const (
 	networkAway       faultKind = "no packet arrives"
 	connectionsReset  faultKind = "all connections are reset"
 	addressesRetired  faultKind = "the former addresses are retired"
+	clientMoves       faultKind = "the client gets another address"
 )
 
 // forever is the end of a fault that does not end.
@@ -160,6 +162,8 @@ func planOf(seed uint64) *plan {
 	p.drawPath(d)
 	p.drawFaults(d)
 	p.drawCalls(d)
+	p.drawSlowAnswers(d)
+	p.drawMove(d)
 	if p.maxConnections > 0 { // it leaves room for probes, and for a connection for each stream
 		p.maxConnections += 2*p.addressCount() + len(slices.DeleteFunc(slices.Clone(p.calls), func(c call) bool { return !c.isStream() }))
 	}
@@ -235,8 +239,7 @@ func (p *plan) drawFaults(d dice) {
 		case connectionsReset:
 			f.to = f.from
 		case serverAway, serverPaused, networkAway, allThrottled, slowAnswers:
-			// HTTP/1.1 has no pings, so a load balancer cuts a request that waits for longer than its limit.
-			f.to = f.from + min(d.seconds(1, 40), cmp.Or(p.idleCut, forever)-5*time.Second)
+			f.to = f.from + d.seconds(1, 40)
 		default:
 			f.to = f.from + d.seconds(10, 120)
 		}
@@ -290,6 +293,29 @@ func (p *plan) drawCalls(d dice) {
 	}
 	for at := d.seconds(0, 20); at < 2*planLength; at += anyOf(d, d.seconds(0.1, 10), d.seconds(0.1, 10), d.seconds(30, 130)) {
 		p.events = append(p.events, at)
+	}
+}
+
+// drawSlowAnswers makes some answers take longer than the load balancer lets a connection be idle.
+// An API server ends a request after 60 s.
+func (p *plan) drawSlowAnswers(d dice) {
+	for n, c := range p.calls {
+		if p.idleCut > 0 && p.idleCut < time.Minute && !c.isStream() && c.burst == 1 && d.oneIn(8) {
+			p.calls[n].work = p.idleCut + d.seconds(1, 4)
+		}
+	}
+}
+
+// drawMove may give the client another address, shortly before the call that ends its longest break.
+func (p *plan) drawMove(d dice) {
+	var longest, end time.Duration
+	for n, c := range p.calls[1:] {
+		if gap := c.at - p.calls[n].at; gap > longest {
+			longest, end = gap, c.at
+		}
+	}
+	if at := end - d.seconds(1, 10); at > 0 && d.oneIn(3) {
+		p.faults = append(p.faults, fault{kind: clientMoves, from: at, to: at})
 	}
 }
 

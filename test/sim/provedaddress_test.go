@@ -3,6 +3,7 @@ package sim
 import (
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"net"
 	"net/http"
 	"slices"
@@ -18,7 +19,7 @@ import (
 
 // Rule: an address gets a client's request only after it has proved that it leads to the
 // client's cluster. Whatever takes over an address here has a certificate of the same authority.
-// Only the kubeconfig's server needs no proof, while no other address has one.
+// Only a read at the kubeconfig's server needs no proof, while no other address has one.
 
 // vacancy is how long nothing listens at an address before the second cluster gets it.
 const vacancy = 3 * time.Second
@@ -26,7 +27,7 @@ const vacancy = 3 * time.Second
 // judgeProvedAddress reports a client's request at the second cluster that was sent to a former
 // address of an API server or of a host.
 func (w *world) judgeProvedAddress(l *link, r *http.Request, id string) {
-	if w.needsNoProof(l, id) {
+	if r.Method == http.MethodGet && w.needsNoProof(l, id) {
 		return
 	}
 	w.finding("an address proves itself", "%s %s of %s reached another cluster, from %s at %s", r.Method, r.URL.Path, id, l.from.name, l.host.address)
@@ -62,7 +63,7 @@ func (s *apiServer) setReused(on bool) {
 	}
 	s.net.assign(s.host.address, nil)
 	time.AfterFunc(vacancy, func() {
-		// A relay takes the first cluster that it finds at its kubeconfig's server for its own.
+		// After a restart, the kubeconfig's server defines the cluster.
 		if s.reuses.Load() != turn || s.n == 0 && slices.ContainsFunc(s.relays, (*relay).lacksUID) {
 			return
 		}
@@ -74,14 +75,18 @@ func (s *apiServer) setReused(on bool) {
 	})
 }
 
-// noteUIDShown records that the kubeconfig's server tells a relay which cluster this is.
+// noteUIDShown records that a server tells a relay which cluster this is.
 func (s *apiServer) noteUIDShown(r *http.Request) {
-	if from := wireOf(r).link.from; s.n == 0 && r.URL.Path == identity && from.relay && !from.gone.Load() {
-		s.relays[from.number].hasUID.Store(true)
+	if from := wireOf(r).link.from; r.URL.Path == identity && from.relay && !from.gone.Load() {
+		s.relays[from.number].shownUID.Or(1 << s.n)
 	}
 }
 
-func (r *relay) lacksUID() bool { return r.running() != nil && !r.hasUID.Load() }
+// lacksUID reports whether a relay has yet to see the UID at its kubeconfig's server and at another.
+func (r *relay) lacksUID() bool {
+	shown := r.shownUID.Load()
+	return r.running() != nil && (shown&1 == 0 || shown == 1)
+}
 
 // awaitAddresses waits until all API servers have their addresses: a daemon refuses to start
 // with configured servers of two clusters.
@@ -123,4 +128,18 @@ func (r *relay) reinstall() {
 	if err := d.Start(context.Background()); err != nil {
 		r.finding("it does not start", "%s: %v", p.name, err)
 	}
+}
+
+// takeoverScenarioOf draws a world in which the second cluster gets the kubeconfig's address while
+// all other servers are away.
+func takeoverScenarioOf(seed uint64, random *rand.Rand) scenario {
+	s := scenario{Seed: seed, Single: random.IntN(3) == 0, Relays: 1, Servers: 2, Attempts: 3, Calm: true}
+	s.Clients = slices.Repeat([]role{{Does: "trade"}}, 6)
+	s.Events = []event{
+		{At: span(time.Second), For: span(badTime), What: "the server has crashed", Who: 1},
+		{At: span(time.Second), For: span(badTime), What: "the server has crashed"},
+		// After ten seconds of an outage, requests no longer wait for probes.
+		{At: span(badTime/2) + span(random.Int64N(int64(badTime/4))), For: span(badTime), What: "the address is reused"},
+	}
+	return s
 }

@@ -28,7 +28,7 @@ type relay struct {
 	// What it does to the bytes that it passes on for its peers.
 	slow, lying atomic.Bool
 
-	hasUID atomic.Bool // its kubeconfig's server has shown it the cluster's UID in this life
+	shownUID atomic.Uint32 // a bit for each server that has shown it the cluster's UID in this life
 
 	// The operator's alone.
 	settings  settings
@@ -96,7 +96,7 @@ func (r *relay) start() {
 	r.awaitAddresses()
 	state, err := os.ReadFile(r.stateFile())
 	r.life++
-	r.hasUID.Store(false)
+	r.shownUID.Store(0)
 	r.ledger.settle(r.n)
 	if err == nil {
 		err = os.WriteFile(r.stateFile(), state, 0o600)

@@ -73,6 +73,10 @@ func (s *span) UnmarshalText(text []byte) error {
 func scenarioOf(seed uint64) scenario {
 	random := rand.New(rand.NewPCG(seed, 1<<32))
 	switch seed % 50 {
+	case 12:
+		return busyScenarioOf(seed, random)
+	case 37:
+		return takeoverScenarioOf(seed, random)
 	case 25:
 		return burstScenarioOf(seed, random)
 	case 49:

@@ -95,7 +95,7 @@ func (s *site) build() *http.Server {
 	if !s.http1 {
 		config.NextProtos = []string{"h2", "http/1.1"}
 	}
-	for _, ip := range slices.Concat(s.addresses(false), s.addresses(true)) {
+	for _, ip := range slices.Concat(s.addresses(false), s.addresses(true), []netip.Addr{netip.MustParseAddr(privateAddress)}) {
 		front := s.net.listen(ip.String(), ip.String(), 443)
 		s.fronts = append(s.fronts, front)
 		s.work.Go(func() { _ = server.Serve(tls.NewListener(loadBalancer{front, s}, config)) })
@@ -124,6 +124,12 @@ func (s *site) build() *http.Server {
 
 // apply begins or ends what a fault does to open connections.
 func (s *site) apply(f fault, on bool) {
+	if f.kind == clientMoves && on {
+		for _, l := range s.net.of(func(l *link) bool { return l.from.name == "kuberelay" || l.from.name == "client-go" }) {
+			l.update(func() { l.muted = true })
+			l.accepted.Store(false) // the load balancer's limit is for each address
+		}
+	}
 	for n, front := range s.fronts {
 		switch {
 		case f.kind == serverPaused, f.kind == networkAway:
@@ -351,7 +357,7 @@ func (b loadBalancer) Accept() (net.Conn, error) {
 			continue
 		}
 		if c.link.accepted.Store(true); s.idleCut > 0 {
-			c.idle = time.AfterFunc(s.idleCut, func() { _ = c.conn.Close() })
+			c.link.update(func() { c.idle = time.AfterFunc(s.idleCut, c.cutIfIdle) })
 		}
 		return c, nil
 	}
@@ -368,6 +374,21 @@ type balanced struct {
 	*conn
 	site *site
 	idle *time.Timer // nil: it is never cut
+}
+
+// cutIfIdle closes the connection. The load balancer also sees what a paused server does not read.
+func (c *balanced) cutIfIdle() {
+	var left time.Duration
+	c.link.update(func() {
+		if held := c.link.flows[server].sent; len(held) > 0 && c.site.has(serverPaused) {
+			left = held[len(held)-1].at + c.site.idleCut - c.site.now()
+		}
+	})
+	if left > 0 {
+		c.idle.Reset(left)
+	} else {
+		_ = c.conn.Close()
+	}
 }
 
 func (c *balanced) active(n int, err error) (int, error) {

@@ -61,6 +61,8 @@ var troubles = map[string]trouble{
 	"the cluster cannot read":  everywhere(scenario.hasProxies, func(w *world, on bool) { w.etcd.unavailable.Store(on) }),
 	"the relay is unreachable": atHost(scenario.hasProxies, (*relay).cutOffProxies),
 
+	serverIsBusy: onlyIf(func(s scenario) bool { return s.Servers == 1 }, harmless(atServer(func(s *apiServer, on bool) { s.overworked.Store(on) }))),
+
 	busyServerCrashes: atBusy(func(s *apiServer, _ *relay, on bool) { s.net.crash(s.host, on) }),
 	busyServerFreezes: atBusy(func(s *apiServer, _ *relay, on bool) { s.net.freeze(s.host, on) }),
 	busyHostIsKilled:  atBusy(func(_ *apiServer, r *relay, on bool) { r.order(map[bool]func(){true: r.kill, false: r.start}[on]) }),

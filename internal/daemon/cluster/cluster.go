@@ -23,13 +23,14 @@ import (
 	"github.com/kuberelay/kuberelay/internal/http/h1"
 	"github.com/kuberelay/kuberelay/internal/kube/apigroups"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
+	"github.com/kuberelay/kuberelay/internal/run/logthrottle"
 	"github.com/kuberelay/kuberelay/internal/run/stall"
 	"github.com/kuberelay/kuberelay/proxy"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
 // Options are what a [Cluster] is built from. All fields are required, except
-// Drained, Dial, Relay, Lookup, Directory, InUse and Random.
+// Drained, Dial, Relay, Lookup, Directory, InUse, Personal and Random.
 type Options struct {
 	Config  config.Cluster
 	Log     *zap.Logger
@@ -54,6 +55,8 @@ type Options struct {
 	// InUse reports whether the cluster has requests or streams. If it is set, a cluster that is
 	// not in use sends hardly any requests of its own.
 	InUse func() bool
+	// Personal says that the cluster serves one person's command, and not a service.
+	Personal bool
 	// Random is passed to [balancer.Options] and [health.Options].
 	Random func() float64
 
@@ -76,6 +79,9 @@ type Hooks struct {
 	// The key is its gossip.UpstreamID.
 	Observed func(key string)
 
+	// Stalled returns the upstreams, of any cluster, at which a request has been waiting for response
+	// headers for longer than a time.
+	Stalled func(longer time.Duration) []*upstream.Upstream
 	// Abandon sends the requests that wait for an upstream's response headers to other upstreams,
 	// and returns their number.
 	Abandon func(upstream string) (requests int)
@@ -94,12 +100,13 @@ type Hooks struct {
 
 // Cluster is one cluster's API servers. Its methods are safe for concurrent use.
 type Cluster struct {
-	name    string
-	config  atomic.Pointer[config.Cluster]
-	log     *zap.Logger
-	metrics *admin.Metrics
-	hooks   Hooks
-	dial    h1.DialFunc // nil for the default dialer
+	name     string
+	config   atomic.Pointer[config.Cluster]
+	log      *zap.Logger
+	metrics  *admin.Metrics
+	hooks    Hooks
+	dial     h1.DialFunc // nil for the default dialer
+	personal bool        // see [Options.Personal]
 
 	// The sources of upstreams, and the roster that is made from them.
 	kubeconfig *auth.Kubeconfig
@@ -115,7 +122,8 @@ type Cluster struct {
 	group     *health.Group
 	pool      *balancer.Pool[*upstream.Upstream]
 	groups    *apigroups.Table
-	everReady atomic.Bool // some server has been READY since the start
+	everReady atomic.Bool          // some server has been READY since the start
+	silences  logthrottle.Throttle // limits the log lines about each silent server
 
 	route  *proxy.Cluster
 	usage  usage
@@ -128,7 +136,7 @@ type Cluster struct {
 func New(o Options) (*Cluster, error) {
 	c := &Cluster{
 		name: o.Config.Name, log: o.Log.With(zap.String("cluster", o.Config.Name)),
-		metrics: o.Metrics, hooks: o.Hooks, dial: o.Dial, groups: apigroups.New(),
+		metrics: o.Metrics, hooks: o.Hooks, dial: o.Dial, personal: o.Personal, groups: apigroups.New(),
 	}
 	c.config.Store(&o.Config)
 	var err error
@@ -168,6 +176,7 @@ func New(o Options) (*Cluster, error) {
 		OnProbe:      c.onProbe,
 		OnSilence:    c.onSilence,
 		OnReplaced:   c.onReplaced,
+		Waiting:      c.usage.waiting,
 		OnTrouble:    func(trouble string) { logTrouble(c.log, trouble) },
 		Unused:       c.usage.spares,
 		Random:       o.Random,

@@ -18,6 +18,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/run/stall"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/leaktest"
+	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
@@ -79,7 +80,7 @@ func build(t testing.TB, load func() (*rest.Config, error), edit ...func(*Option
 	t.Helper()
 	core, logs := observer.New(zap.DebugLevel)
 	c := &cluster{t: t, logs: logs}
-	upstream := func(name string) func(context.Context, string) {
+	noting := func(name string) func(context.Context, string) {
 		return func(_ context.Context, id string) { c.note(name + " " + id) }
 	}
 	o := Options{
@@ -97,8 +98,9 @@ func build(t testing.TB, load func() (*rest.Config, error), edit ...func(*Option
 			},
 			Changed: func() { c.note("changed") }, Reconnected: func() { c.note("reconnected") },
 			Observed: func(key string) { c.note("observed " + key) },
+			Stalled:  func(time.Duration) []*upstream.Upstream { return nil },
 			Abandon:  func(id string) int { c.note("abandon " + id); return 1 },
-			Cut:      upstream("cut"), Drain: upstream("drain"), Removed: upstream("removed"),
+			Cut:      noting("cut"), Drain: noting("drain"), Removed: noting("removed"),
 
 			MoveWatches: func(_ context.Context, id string) int { c.note("move watches " + id); return 1 },
 		},

@@ -22,6 +22,8 @@ type identity struct {
 	hidden     bool          // the cluster does not let the credential read the UID
 	guessed    bool          // neither the kubeconfig's server nor the remembered UID has confirmed the identity
 	several    bool          // the kubeconfig's name has had several addresses, or another one was configured or has had a proof
+	shownBy    string        // the key of the first address that has shown uid to this process
+	shownTwice bool          // another address has shown it too, so that every write needs a proof
 	remembered string        // the UID that the cluster had earlier
 	epoch      int           // incremented when the identity changes; a proof from an earlier epoch is void
 	changed    chan struct{} // closed and replaced after each verdict
@@ -29,10 +31,11 @@ type identity struct {
 
 // claim is what one probe has found out about the cluster behind an address.
 type claim struct {
-	kind claimKind
-	uid  string // set if kind is shown
-	host bool   // the claim is from a host's report, so the host has read it with its own credential
-	why  error  // why there is no UID
+	kind         claimKind
+	uid          string // set if kind is shown
+	host         bool   // the claim is from a host's report, so the host has read it with its own credential
+	why          error  // why there is no UID
+	noCredential bool   // the reason is that kuberelay has no credential that the address accepts
 }
 
 type claimKind uint8
@@ -62,7 +65,7 @@ type role struct {
 }
 
 // exempt reports whether an address gets requests without a proof: it is the kubeconfig's server,
-// and no address is known to be better.
+// and no address is known to be better. For writes, see [prover.vouch].
 func (r role) exempt() bool { return r.own && !r.foreign && (r.alone || !r.othersProved) }
 
 // errUnsettled is the verdict on other addresses while the kubeconfig's server may still answer.
@@ -142,6 +145,7 @@ func (id *identity) learn(c claim, r role) error {
 func (id *identity) setUID(uid string, guessed bool) {
 	if !id.settled() || id.uid != uid {
 		id.epoch++
+		id.shownBy, id.shownTwice = "", false
 	}
 	id.uid, id.hidden, id.guessed = uid, uid == "", guessed
 }

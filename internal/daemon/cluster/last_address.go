@@ -23,10 +23,10 @@ type lastAddresses struct {
 	byName sync.Map // IP:port by host:port
 }
 
-// keepOnly forgets a name's last address, unless it is among those that the name has now.
+// keepOnly replaces a name's last address, unless it is among those that the name has now.
 func (l *lastAddresses) keepOnly(name string, listed []string) {
-	if last, ok := l.byName.Load(name); ok && !slices.Contains(listed, last.(string)) {
-		l.byName.CompareAndDelete(name, last)
+	if last, ok := l.byName.Load(name); ok && len(listed) > 0 && !slices.Contains(listed, last.(string)) {
+		l.byName.CompareAndSwap(name, last, listed[0])
 	}
 }
 

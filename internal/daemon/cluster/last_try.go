@@ -42,17 +42,16 @@ func (c *Cluster) lastTry(tried []string) *upstream.Upstream {
 	if connected != nil || m == nil || slices.Contains(tried, m.name) {
 		return connected
 	}
-	// A certificate that did not verify may have been a captive portal's. The handshake checks it again.
-	if s, _ := c.group.Status(m.name); isForbidden(s) && s.Cause != health.Certificate {
+	if s, _ := c.group.Status(m.name); isForbidden(s) {
 		return nil
 	}
 	return m.upstream
 }
 
-// isForbidden reports whether an address has a wrong certificate, belongs to another cluster, or
-// leads back to kuberelay.
+// isForbidden reports whether an address belongs to another cluster, or leads back to kuberelay. A
+// certificate that did not verify may have been a captive portal's, and each handshake checks it again.
 func isForbidden(s health.Status) bool {
-	return s.State == health.Misconfigured && s.Cause != health.Credential
+	return s.State == health.Misconfigured && s.Cause == health.WrongCluster
 }
 
 var errForbiddenAddress = h1.DeclinedError{Err: errors.New("this address of the server's name is MISCONFIGURED")}

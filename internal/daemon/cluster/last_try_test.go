@@ -7,7 +7,6 @@ import (
 	"net/url"
 	"strings"
 	"testing"
-	"time"
 
 	"k8s.io/client-go/rest"
 
@@ -109,37 +108,24 @@ func TestExamineTellsADeadServerFromALivingOne(t *testing.T) {
 	}
 }
 
-func TestAWriteAfterARestWaitsForAProbe(t *testing.T) {
-	t.Parallel()
-	all := servers(t, 2)
-	c, id := run(t, all, seldom, func(o *Options) { o.InUse = func() bool { return false } }), all[0].Addr
-	for _, s := range all {
-		c.awaitState(s.Addr, "READY")
-	}
-	c.usage.rest(true)
-	if _, _, err := c.hosts.get(t.Context(), "/apis", ""); !errors.Is(err, errResting) {
-		t.Errorf("a lookup during the rest: %v", err)
-	}
-	release := make(chan struct{})
-	all[0].Handle("/readyz", fakeapi.Until(release, fakeapi.Text(200, "ok")))
-	if c.usage.attempt(t.Context(), id, false) {
-		t.Error("a read has waited")
-	}
-	brief, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
-	defer cancel()
-	if c.usage.attempt(brief, id, true); brief.Err() == nil {
-		t.Error("a write has not waited for the probe")
-	}
-	close(release)
-	if c.usage.attempt(t.Context(), id, true); c.usage.attempt(t.Context(), id, true) {
-		t.Error("a write has waited after the probe")
-	}
-}
-
 func TestAnEgressProxyThatRefusesIsNamed(t *testing.T) {
 	t.Parallel()
 	c, _ := named(t, func(r *rest.Config) { r.Proxy = http.ProxyURL(&url.URL{Scheme: "http", Host: "192.0.2.9:3128"}) })
 	if err := c.Connect(t.Context()); err == nil || !strings.Contains(err.Error(), "egress proxy 192.0.2.9:3128: connection refused") {
 		t.Errorf("got %v", err)
 	}
+}
+
+func TestANameIsDialledAtAnAddressThatHadAPortalsCertificate(t *testing.T) {
+	t.Parallel()
+	all := servers(t, 1)
+	all[0].SetCertificate(fakeapi.WrongName)
+	c := run(t, all)
+	c.awaitState(all[0].Addr, "MISCONFIGURED")
+	_, port, _ := strings.Cut(all[0].Addr, ":")
+	conn, err := c.dialName(t.Context(), "tcp4", "localhost:"+port)
+	if err != nil {
+		t.Fatal(err)
+	}
+	conn.Close()
 }

@@ -10,6 +10,7 @@ import (
 	"net/url"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/auth"
@@ -172,6 +173,9 @@ func (m *member) open(c *Cluster, id string, endpoint *auth.Endpoint) (err error
 	m.upstream = upstream.New(upstream.Options{
 		Cluster: c.name, ID: id, URL: m.url, Address: m.address, Origin: endpoint.Origin, Generation: m.generation, TLS: m.tls, Dial: proved,
 		MaxDials: m.maxDials(), Evidence: evidence,
+		Vouch: func(ctx context.Context, remote net.Addr, opened time.Time) error {
+			return c.prober.vouch(ctx, m, remote, opened)
+		},
 	})
 	return nil
 }

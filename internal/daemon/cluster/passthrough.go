@@ -6,6 +6,8 @@ import (
 	"errors"
 	"net"
 
+	"github.com/kuberelay/kuberelay/internal/http/h1"
+	"github.com/kuberelay/kuberelay/internal/net/silence"
 	"github.com/kuberelay/kuberelay/internal/passthrough"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
@@ -22,6 +24,10 @@ func (c *Cluster) Passthrough() passthrough.Cluster {
 				return nil, net.ErrClosed // the member has just been removed
 			}
 			conn, err := m.connect(ctx)
+			if errors.As(err, new(h1.DeclinedError)) && m.proof.lacksOnlyCredential() {
+				// The client verifies the server itself, and has a credential of its own.
+				conn, err = silence.Source(func() silence.Evidence { return c.group.Evidence(id) }).Dial(ctx, silence.QuickDial, m.dial)
+			}
 			if err != nil && !errors.Is(ctx.Err(), context.Canceled) {
 				c.group.ObserveError(id, err)
 			}

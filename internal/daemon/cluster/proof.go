@@ -34,7 +34,7 @@ type proof struct {
 	probing  atomic.Int32 // how many probes are in flight
 
 	// Guarded by identity.mu.
-	until   time.Time // when the proof lapses; zero if there is none
+	until   time.Time // when the latest proof lapses, or has ended; zero if there was none
 	foreign bool      // see [role]
 	epoch   int       // the identity's epoch when those two were set
 	losses  int       // counts the calls of lose
@@ -43,6 +43,9 @@ type proof struct {
 	verdict error     // the verdict of that probe
 	fails   bool      // that probe has failed
 	code    int       // the probe's HTTP status when the address was last asked for the UID
+
+	noCredential bool      // the latest question for the UID has failed for lack of a credential
+	question     *question // the latest one that a write has asked
 
 	askAfter   time.Time // the address is not asked for the UID before this time
 	emptySince time.Time // since when a host's reports have had no UID
@@ -85,8 +88,27 @@ func (p *proof) isForeign() bool {
 func (p *proof) lose() {
 	p.identity.mu.Lock()
 	defer p.identity.mu.Unlock()
-	p.until, p.emptySince, p.askAfter = time.Time{}, time.Time{}, time.Time{}
+	p.end()
+	p.emptySince, p.askAfter = time.Time{}, time.Time{}
 	p.losses++
+}
+
+// end ends the proof. Connections that were opened before still lead to the process that gave it.
+// identity.mu is held.
+func (p *proof) end() {
+	if p.epoch != p.identity.epoch {
+		p.until = time.Time{}
+	} else if now := time.Now(); now.Before(p.until) {
+		p.until = now
+	}
+}
+
+// lacksOnlyCredential reports whether nothing is known against the address, and kuberelay cannot ask
+// it for a proof.
+func (p *proof) lacksOnlyCredential() bool {
+	p.identity.mu.Lock()
+	defer p.identity.mu.Unlock()
+	return p.noCredential && !p.foreign
 }
 
 // roleOf returns the role of a member, except for the field ready, which only a probe can tell.

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,6 +26,8 @@ const (
 	// askAgainAfter is how often an address is asked for the UID in vain while it gets requests
 	// anyway, or has answered 429. After an unfamiliar answer, it is asked once a minute.
 	askAgainAfter = 5 * time.Second
+	// pingWait is how long a server has to answer a ping that stands in for a probe.
+	pingWait = 300 * time.Millisecond
 )
 
 // prover probes a cluster's members, and collects and enforces their proofs. An address passes a
@@ -53,7 +56,9 @@ func (v *prover) Probe(ctx context.Context, t health.Target, path string, fresh 
 	if failing {
 		m.upstream.Heard(began) // the answer to the ping counts below
 	}
+	stop := c.router.probeRoute(ctx, t.ID, m)
 	r := c.hosts.probed(m, path, began, v.http.Probe(ctx, t, path, fresh))
+	stop()
 	switch {
 	case onlyConnectingFails(ctx, m, r, began):
 		r.Kind = health.Local // this says nothing about the server
@@ -85,6 +90,8 @@ func (v *prover) Probe(ctx context.Context, t health.Target, path string, fresh 
 	case err == nil || r.Kind != health.Pass:
 	case errors.Is(err, errUnsettled):
 		r.Kind, r.Err = health.Local, err // this says nothing about the address
+	case !c.personal && m.proof.lacksOnlyCredential():
+		r.Kind, r.Err = health.Credential, err // it stays in the pool for passthrough listeners
 	default:
 		r.Kind, r.Err = health.Unproved, err
 	}
@@ -99,10 +106,10 @@ func (v *prover) Probe(ctx context.Context, t health.Target, path string, fresh 
 func onlyConnectingFails(ctx context.Context, m *member, r health.Result, began time.Time) bool {
 	switch r.Kind {
 	case health.ConnectTimeout, health.Unresolved, health.Unreachable, health.Reset, health.Protocol:
-		for !m.upstream.Heard(began) && m.upstream.Connected() && ctx.Err() == nil && time.Since(began) < pingWait {
+		for r.Unconnected && !m.upstream.Heard(began) && m.upstream.Connected() && ctx.Err() == nil && time.Since(began) < pingWait {
 			time.Sleep(pingWait / 10)
 		}
-		return m.upstream.Heard(began)
+		return r.Unconnected && m.upstream.Heard(began)
 	default:
 		return false
 	}
@@ -162,10 +169,17 @@ func (v *prover) collect(ctx context.Context, t health.Target, m *member, e *evi
 	switch {
 	case r.Host != nil:
 	case r.Kind == health.Credential, r.Code != 0 && r.CredentialErr != nil:
-		e.claim = claim{why: errors.New("the probe has no credential that the server accepts")}
+		e.claim = claim{noCredential: true, why: errors.New("the probe has no credential that the server accepts")}
 	case r.Code == 0 && !lastResort, !ask, c.hosts.known.Is(t.ID):
 		e.claim.why = errors.New("it has not shown the UID of its kube-system namespace yet")
+	case role.proved || role.alone:
+		v.ask(ctx, t, proof, role, e)
 	default:
+		// The question gets its own timeout. Within the rest of the probe's time, a slow server could
+		// never prove itself.
+		ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+		defer cancel()
+		defer c.tasks.run(func(running context.Context) { <-running.Done(); cancel() })()
 		v.ask(ctx, t, proof, role, e)
 	}
 }
@@ -186,21 +200,13 @@ func (p *proof) reported(r *hosts.Report, now time.Time) claim {
 
 // ask requests the UID from an API server.
 func (v *prover) ask(ctx context.Context, t health.Target, proof *proof, role role, e *evidence) {
-	if !role.proved && !role.alone {
-		// The request for the UID gets its own timeout. Within the rest of the probe's time, a slow
-		// server could never prove itself.
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithCancel(context.WithoutCancel(ctx))
-		defer cancel()
-		defer v.cluster.tasks.run(func(running context.Context) { <-running.Done(); cancel() })()
-	}
 	uid, err := v.http.ClusterIdentity(ctx, t)
 	e.claim = claim{kind: shown, uid: uid}
 	proof.identity.mu.Lock()
 	defer proof.identity.mu.Unlock()
 	var pause time.Duration
 	if failed, ok := errors.AsType[*health.IdentityError](err); ok {
-		e.claim, e.throttled, pause = claim{why: err}, failed.Throttled, failed.RetryAfter
+		e.claim, e.throttled, pause = claim{why: err, noCredential: failed.Unauthenticated}, failed.Throttled, failed.RetryAfter
 		if failed.Withheld {
 			e.claim.kind = withheld
 		}
@@ -230,9 +236,17 @@ func (v *prover) decide(m *member, e evidence) error {
 		proved, err = id.judge(e.claim, role)
 	}
 	if !proved {
-		p.until, p.foreign, p.epoch = time.Time{}, errors.Is(err, errOtherUID) || role.foreign && id.epoch == epoch, id.epoch
+		p.end()
+		p.foreign, p.epoch = errors.Is(err, errOtherUID) || role.foreign && id.epoch == epoch, id.epoch
 	} else if p.losses == e.losses {
 		p.until, p.foreign, p.epoch = time.Now().Add(proofLasts), false, id.epoch
+	}
+	if proved && e.claim.kind == shown {
+		id.shownBy = cmp.Or(id.shownBy, m.key)
+		id.shownTwice = id.shownTwice || id.shownBy != m.key
+	}
+	if e.claim.noCredential || e.claim.kind != unanswered {
+		p.noCredential = e.claim.noCredential
 	}
 	// A discovered address that has never proved itself, such as an unreachable one, does not count.
 	id.several = id.several || proved && !m.relayed() && !m.byName()

@@ -2,6 +2,8 @@ package cluster
 
 import (
 	"context"
+	"errors"
+	"net"
 	"slices"
 	"strings"
 	"time"
@@ -18,9 +20,6 @@ const (
 	// routeInterval is how often the routes are updated. They are also updated after each change of
 	// a state.
 	routeInterval = 250 * time.Millisecond
-	// quietFor is how long a server with requests in flight may answer none of them before it is
-	// probed.
-	quietFor = 500 * time.Millisecond
 	// retryDownEvery replaces the back-off of probes while there are routes through peers. If a
 	// peer reaches the server, the fault is in the network and may end at any time.
 	retryDownEvery = time.Second
@@ -48,24 +47,24 @@ type router struct {
 // directRoute is what the router knows of a direct member.
 type directRoute struct {
 	*member
-	status  health.Status
-	drained bool
-	silent  bool // the member's probe is overdue, but has not timed out yet
+	status   health.Status
+	drained  bool
+	timedOut bool // the latest probe or request has timed out
 }
 
 // works reports whether requests need no other route.
-func (d directRoute) works() bool { return d.status.State == health.Ready && !d.silent && !d.drained }
+func (d directRoute) works() bool { return d.status.State == health.Ready && !d.drained }
 
 // lost reports whether the server does not answer over this route. A server that answers with an
 // error is not lost, because it would give the same error through a peer.
 func (d directRoute) lost() bool {
 	switch s := d.status; {
-	case d.silent:
-		return true
 	case s.LastProbe.IsZero():
 		return false
+	case s.State == health.Suspect && s.Cause == health.Timeout:
+		return d.timedOut
 	case s.State == health.Degraded:
-		return s.Cause == health.Timeout
+		return s.Cause == health.Timeout && d.timedOut
 	case s.State == health.Misconfigured:
 		return s.Cause != health.Credential
 	default:
@@ -104,7 +103,7 @@ func (r *router) updateRoutes(now time.Time) {
 	for _, m := range c.pool.Status() {
 		load[m.ID] = m
 	}
-	direct, before := r.directRoutes(now, load), r.routes.load()
+	direct, before := r.directRoutes(load), r.routes.load()
 	var next []relayed
 	if !slices.ContainsFunc(direct, directRoute.works) {
 		for _, d := range direct {
@@ -139,7 +138,7 @@ func (r *router) updateRoutes(now time.Time) {
 			}
 		}
 	}
-	r.preferRelayed(direct)
+	r.cutRefused(direct)
 	if slices.ContainsFunc(next, func(n relayed) bool { return !n.leaving }) {
 		for _, s := range c.group.Snapshot() {
 			if probing, _ := c.group.Contact(s.ID); s.State >= health.Down && probing.IsZero() && now.Sub(s.LastProbe) >= retryDownEvery {
@@ -150,39 +149,40 @@ func (r *router) updateRoutes(now time.Time) {
 	r.report(direct, next)
 }
 
-// directRoutes returns the direct routes, and probes those that seem to have stopped answering. When
-// packets are dropped, waiting for the next regular probe and its timeout would take four seconds.
-func (r *router) directRoutes(now time.Time, load map[string]balancer.MemberStatus) (direct []directRoute) {
+func (r *router) directRoutes(load map[string]balancer.MemberStatus) (direct []directRoute) {
 	c := r.cluster
-	overdue := c.config.Load().HealthCheck.Timeout / 3
-	if overdue <= 0 {
-		overdue = health.DefaultConfig().Timeout / 3
-	}
-	var quiet []string
-	doubt := false
 	for _, s := range c.group.Snapshot() {
-		m := c.member(s.ID)
-		if m == nil || m.relayed() {
-			continue
-		}
-		probing, passed := c.group.Contact(s.ID)
-		d := directRoute{member: m, status: s, drained: load[s.ID].Draining}
-		d.silent = !probing.IsZero() && now.Sub(probing) >= overdue && now.Sub(passed) >= overdue
-		direct = append(direct, d)
-		if s.State != health.Ready || now.Sub(passed) < quietFor {
-			continue
-		}
-		if probing.IsZero() && now.Sub(s.LastProbe) >= quietFor {
-			quiet = append(quiet, s.ID)
-		}
-		doubt = doubt || d.silent || load[s.ID].InFlight > 0 && now.Sub(s.LastProbe) >= quietFor
-	}
-	if doubt {
-		for _, id := range quiet {
-			c.group.ProbeNow(id)
+		if m := c.member(s.ID); m != nil && !m.relayed() {
+			direct = append(direct, directRoute{member: m, status: s, drained: load[s.ID].Draining, timedOut: !c.group.Evidence(s.ID).SilentSince.IsZero()})
 		}
 	}
 	return direct
+}
+
+// probeRoute tells a lost route from a busy server while a direct probe is under way. If that is
+// late, probeRoute opens a TCP connection, which the kernel of a busy server accepts at once. If
+// this times out, it tells the health checks, as a request would. The result ends it.
+func (r *router) probeRoute(ctx context.Context, id string, m *member) (stop func()) {
+	c := r.cluster
+	if r.relay == nil || m.relayed() || c.group.State(id) != health.Ready {
+		return func() {}
+	}
+	evidence := c.group.Evidence(id)
+	limit := evidence.Allow(evidence.Patience())
+	ctx, cancel := context.WithCancel(ctx)
+	late := routing.After(evidence.Patience(), func() {
+		dialing, cancel := context.WithTimeout(ctx, limit)
+		defer cancel()
+		if conn, err := m.dial(dialing); err == nil {
+			conn.Close()
+		} else if timeout, ok := errors.AsType[net.Error](err); ok && timeout.Timeout() && ctx.Err() == nil {
+			c.group.Observe(id, health.Timeout)
+		}
+	})
+	return func() {
+		late.Stop()
+		cancel()
+	}
 }
 
 // choose returns the routes through peers for a server. A working route stays even if gossip no
@@ -236,20 +236,15 @@ func (r *router) bestTo(server string) (peer string, best health.Status) {
 	return peer, best
 }
 
-// preferRelayed moves requests away from a failing direct route if the same server answers through a peer.
-func (r *router) preferRelayed(direct []directRoute) {
+// cutRefused ends the requests at a direct route that refuses connections, if the same server answers
+// through a peer. A firewall is refusing them then, and open connections may hang, unlike those of a
+// process that has ended.
+func (r *router) cutRefused(direct []directRoute) {
 	for _, d := range direct {
 		id := d.status.ID
 		if peer, s := r.bestTo(id); peer == "" || s.State != health.Ready {
 			delete(r.cut, id)
-			continue
-		}
-		switch {
-		case d.silent && d.status.State == health.Ready:
-			r.cluster.group.Observe(id, health.Timeout)
-		case d.status.State == health.Down && d.status.Cause == health.Refused && !r.cut[id].Equal(d.status.Since):
-			// The server answers through a peer, so a firewall is refusing the connections. Open
-			// connections may then hang, unlike those of a process that has ended.
+		} else if d.status.State == health.Down && d.status.Cause == health.Refused && !r.cut[id].Equal(d.status.Since) {
 			r.cut[id] = d.status.Since
 			r.cluster.cut(d.member)
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/health"
+	"github.com/kuberelay/kuberelay/internal/relay/route"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
@@ -72,7 +73,8 @@ func (r *roster) refresh() error {
 		if m.source == admin.SourceDiscovered || m.relayed() || m.address != "" {
 			initial = health.Down
 		}
-		members[id], targets = m, append(targets, health.Target{ID: id, URL: m.url, Address: m.address, Initial: initial})
+		server, _ := route.Split(id)
+		members[id], targets = m, append(targets, health.Target{ID: id, Server: server, URL: m.url, Address: m.address, Initial: initial})
 		if back := r.removed[id]; back != nil {
 			back()
 			delete(r.removed, id)
@@ -83,6 +85,9 @@ func (r *roster) refresh() error {
 		if m.byName() {
 			byName = m
 		}
+	}
+	if byName != nil && members[byName.name] == nil {
+		byName.proof.lose() // no probe watches over it
 	}
 	r.members.store(members)
 	r.byName.store(byName)
@@ -149,12 +154,14 @@ func (r *roster) fillPool(order []string) {
 	c := r.cluster
 	c.metrics.SetUpstreams(c.name, order)
 	members := make([]balancer.Member[*upstream.Upstream], 0, len(order))
+	// A person may reach discovered addresses only over a VPN. The hosts of a service are shared out.
+	prefersOwn := c.personal && !slices.ContainsFunc(order, func(id string) bool { return r.all()[id].configured() || r.all()[id].advertised })
 	for _, s := range c.group.Snapshot() {
 		m, rank := r.all()[s.ID], class(s.State, s.Cause)
 		if rank == balancer.Suspect && !m.probed.Load() && !m.byName() {
 			m.assumed, rank = true, balancer.Degraded
 		}
-		members = append(members, balancer.Member[*upstream.Upstream]{ID: s.ID, Value: m.upstream, Class: rank})
+		members = append(members, balancer.Member[*upstream.Upstream]{ID: s.ID, Value: m.upstream, Class: rank, Preferred: prefersOwn && m.own()})
 		c.metrics.Upstream(c.name, s.ID).State(s.State.String())
 	}
 	c.pool.Set(members)

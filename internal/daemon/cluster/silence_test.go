@@ -34,3 +34,13 @@ func TestARestartShowsInTheReadyServers(t *testing.T) {
 		return slices.ContainsFunc(c.Route().ReadyServers(), func(s proxy.ReadyServer) bool { return s.Restarts != before })
 	})
 }
+
+func TestALastingSilenceIsLoggedOnce(t *testing.T) {
+	c, id := idle(t)
+	for range 10 {
+		c.onSilence(id)
+	}
+	if n := c.logs.FilterMessageSnippet("has stopped answering").Len(); n != 1 {
+		t.Errorf("%d lines", n)
+	}
+}

@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"slices"
+	"time"
 
 	"go.uber.org/zap"
 
@@ -59,6 +60,9 @@ func (c *Cluster) onTransition(t health.Transition) {
 	if t.To == health.Down {
 		m.proof.lose()
 	}
+	if first && m.own() && t.To == health.Ready {
+		c.pool.ReturnToPreferred() // a remembered address may have answered a moment earlier
+	}
 	if alone && t.To == health.Down && !c.everReady.Load() &&
 		c.config.Load().Discovery.Mode == config.DiscoverEndpoints && verifies(c.kubeconfig.Endpoint()) {
 		c.log.Warn("no other API server is known, and the cluster's others are discovered through this one: name another one with --servers, or servers in the configuration",
@@ -101,9 +105,7 @@ func (c *Cluster) endRequests(m *member, t health.Transition) {
 // onReplaced ends the requests at a DOWN server, now that another server answers. Until then they
 // have nowhere to go, and wait as long as package silence allows.
 func (c *Cluster) onReplaced(id string) {
-	s, _ := c.group.Status(id)
-	// After an outage, the open connections may work again before a new one can be made.
-	if m := c.member(id); m != nil && (s.Cause != health.ConnectTimeout || !m.upstream.Heard(s.Since)) {
+	if m := c.member(id); m != nil {
 		c.cut(m)
 	}
 }
@@ -117,19 +119,24 @@ func (c *Cluster) onSilence(id string) {
 	if c.pool.OnlyOlderBeside(id) {
 		return // a delay does less harm than a wrong 404 from an older version
 	}
-	if n := c.hooks.Abandon(id); n > 0 {
-		c.log.Info("API server has stopped answering; sending the requests that wait for it to others",
-			zap.String("upstream", id), zap.Int("requests", n))
-	}
+	c.logSilence("sending the requests that wait for it to others", id, "requests", c.hooks.Abandon(id))
 	takesWatches := func(m balancer.MemberStatus) bool {
 		return m.ID != id && c.group.State(m.ID) == health.Ready && !m.Draining && !c.pool.Paused(m.ID)
 	}
 	if slices.ContainsFunc(c.pool.Status(), takesWatches) {
 		c.tasks.run(func(ctx context.Context) {
-			if n := c.hooks.MoveWatches(ctx, id); n > 0 {
-				c.log.Info("API server has stopped answering; moving its watches to others", zap.String("upstream", id), zap.Int("watches", n))
-			}
+			c.logSilence("moving its watches to others", id, "watches", c.hooks.MoveWatches(ctx, id))
 		})
+	}
+}
+
+// logSilence says that n requests of a kind have left a silent server, unless it has just said so.
+func (c *Cluster) logSilence(action, id, kind string, n int) {
+	if n == 0 {
+		return
+	}
+	if _, due := c.silences.Due(id+kind, time.Now()); due {
+		c.log.Info("API server has stopped answering; "+action, zap.String("upstream", id), zap.Int(kind, n))
 	}
 }
 

@@ -17,10 +17,6 @@ const (
 	restCheck = 5 * time.Second
 	// usedFor is how long a server counts as used after it has answered a request.
 	usedFor = 10 * time.Second
-	// otherWait is how long the other servers then have to show that they are better.
-	otherWait = 500 * time.Millisecond
-	// pingWait is how long a server has to answer a ping that stands in for a probe.
-	pingWait = 300 * time.Millisecond
 )
 
 var errResting = errors.New("no client uses the cluster")
@@ -33,8 +29,10 @@ type usage struct {
 
 	used    atomic.Bool // a request has begun since the last check
 	resting atomic.Bool
-	woken   published[time.Time] // when the cluster last stopped resting
-	mu      sync.Mutex           // serialises the changes of resting
+	mu      sync.Mutex // serialises the changes of resting
+
+	attempted  atomic.Bool // an attempt has begun since the last call of waiting
+	watchUntil time.Time   // until when waiting looks at the requests; only waiting uses it
 }
 
 func (u *usage) run(ctx context.Context) error {
@@ -50,6 +48,7 @@ func (u *usage) run(ctx context.Context) error {
 				u.rest(false) // the request may have begun just as the cluster began to rest
 			} else if now.Sub(last) >= restAfter && !u.resting.Load() && !u.inUse() {
 				u.rest(true)
+				u.cluster.pool.ReturnToPreferred()
 			}
 		}
 	}
@@ -58,9 +57,6 @@ func (u *usage) run(ctx context.Context) error {
 func (u *usage) rest(on bool) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if u.resting.Load() && !on {
-		u.woken.store(time.Now())
-	}
 	u.cluster.group.Rest(on)
 	u.resting.Store(on)
 }
@@ -76,44 +72,48 @@ func (u *usage) note() (woke bool) {
 	return woke
 }
 
-// attempt implements [proxy.Hooks.Use]. After a rest, a server's state may be minutes old. A read
-// can still move if the server has frozen meanwhile. A write cannot, so it waits for a probe.
-func (u *usage) attempt(ctx context.Context, id string, write bool) (waited bool) {
-	c := u.cluster
+// attempt implements [proxy.Hooks.Use]. After a rest, a server's state may be minutes old.
+func (u *usage) attempt(_ context.Context, id string, _ bool) (waited bool) {
+	if !u.attempted.Load() {
+		u.attempted.Store(true)
+	}
 	if u.note() {
-		c.group.ProbeNow(id)
+		u.cluster.group.ProbeNow(id)
 	}
-	woken, m := u.woken.load(), c.member(id)
-	if !write || woken.IsZero() || m == nil || c.pool.Eligible() < 2 || c.group.State(id) != health.Ready {
-		return false
-	}
-	// A probe may need long for its connection. The answer to a ping then takes its place.
-	m.upstream.Heard(woken)
-	prompt, cancel := context.WithTimeout(ctx, pingWait)
-	defer cancel()
-	if waited = c.group.AwaitProbe(prompt, id, woken); prompt.Err() == nil {
-		return waited
-	}
-	if m.upstream.Heard(woken) {
-		return false
-	}
-	// If all servers are slow, the write is no better off elsewhere.
-	c.group.ProbeNow("")
-	wait := otherWait
-	for _, other := range c.IDs() {
-		wait = c.group.Evidence(other).Allow(wait)
-	}
-	slow, cancel := context.WithTimeout(ctx, wait)
-	defer cancel()
-	if c.group.AwaitProbe(slow, id, woken); slow.Err() == nil {
-		return true
-	}
-	answered := func(s health.Status) bool { return s.State == health.Ready && !s.LastProbe.Before(woken) }
-	return slices.ContainsFunc(c.group.Snapshot(), answered) && c.group.AwaitProbe(ctx, id, woken)
+	return false
 }
 
-// spares implements [health.Options.Unused].
+// waiting implements [health.Options.Waiting]. It looks at the requests only while one may be
+// waiting, because there may be thousands of streams.
+func (u *usage) waiting(longer time.Duration) (ids []string) {
+	c, now := u.cluster, time.Now()
+	attempted := u.attempted.Swap(false)
+	if !attempted && u.watchUntil.IsZero() {
+		return nil
+	}
+	for _, stalled := range c.hooks.Stalled(longer) {
+		if stalled.Cluster == c.name {
+			ids = append(ids, stalled.ID)
+		}
+	}
+	if attempted || len(ids) > 0 {
+		u.watchUntil = now.Add(2 * longer)
+	} else if now.After(u.watchUntil) {
+		u.watchUntil = time.Time{}
+	}
+	if len(ids) > 0 && c.router.relay != nil {
+		// Peers are asked only when no direct route works, so the others are of interest too.
+		return slices.DeleteFunc(c.IDs(), func(id string) bool { return !slices.Contains(ids, id) && c.group.State(id) != health.Ready })
+	}
+	return ids
+}
+
+// spares implements [health.Options.Unused]. In a service, only the addresses of a name are spared,
+// because they usually lead to one gateway.
 func (u *usage) spares(id string) bool {
-	_, passed := u.cluster.group.Contact(id)
-	return u.inUse != nil && time.Since(passed) > usedFor && !u.cluster.busy(id)
+	c := u.cluster
+	m := c.member(id)
+	ofName := m != nil && m.address != "" && !m.relayed() && c.config.Load().HealthCheck.Interval == health.DefaultConfig().Interval
+	_, passed := c.group.Contact(id)
+	return (u.inUse != nil || ofName) && time.Since(passed) > usedFor && !c.busy(id)
 }

@@ -89,18 +89,24 @@ func (t *Transport) Connect(ctx context.Context) error {
 // on the connection. The error is errSpare if the request has to use the spare connection.
 func (t *Transport) checkout(ctx context.Context, x *exchange, r *Request, timeout time.Duration) (*conn, *Error) {
 	w := waiter{x: x, request: r, timeout: timeout, fresh: r.Fresh || x.upgrade}
+	if r.Write || r.HeaderTimeout < 0 { // a stream would wait for ever on a dead connection
+		w.heard = time.Now().Add(-justNow)
+	}
+	if r.Write {
+		return t.checkoutForWrite(ctx, w)
+	}
 	if c := w.reuse(t); c != nil {
 		return c, nil
 	}
 	return t.await(ctx, w)
 }
 
-// reuse returns a pooled connection that is still good, with a deadline between
-// soonest and latest from now; nil: there is none.
-func (t *Transport) reuse(chosen uint64, soonest, latest time.Duration) *conn {
+// reuse returns a pooled connection that is still good and was in use after the time heard, with a
+// deadline between soonest and latest from now; nil: there is none.
+func (t *Transport) reuse(chosen uint64, heard time.Time, soonest, latest time.Duration) *conn {
 	for {
 		now := time.Now()
-		c := t.pop(now)
+		c := t.pop(now, heard)
 		if c == nil {
 			return nil
 		}

@@ -26,6 +26,7 @@ type conn struct {
 	chosen map[uint64]struct{} // see recordEcho
 	cause  atomic.Pointer[error]
 
+	wait         atomic.Int32               // see keepOpen
 	silenceTimer atomic.Pointer[time.Timer] // calls checkSilence; nil: the connection has no limit
 }
 

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kuberelay/kuberelay/internal/net/neterr"
 	"github.com/kuberelay/kuberelay/internal/net/silence"
 	"github.com/kuberelay/kuberelay/internal/run/batch"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
@@ -102,20 +103,22 @@ func (x *exchange) run(ctx context.Context, r *Request) (*http.Response, *upgrad
 		}
 		c.disarm() // the sender sets the deadlines now
 		x.send = startSender(x, r, timeout)
+	} else {
+		c.wait.Store(waiting)
 	}
 	return x.await(ctx, r)
 }
 
 // connection returns a connection whose deadline is set for the response's head.
 func (x *exchange) connection(ctx context.Context, r *Request, timeout time.Duration) (*conn, *Error) {
-	spare := x.mayUseSpare(r) && x.t.prefersSpare(r)
+	spare := x.mayUseSpare(r) && x.t.o.Spare.Preferred(len(r.Payload)) && !r.Write
 	switch {
 	case x.headWait == 0 && spare:
 		return nil, errSpare
 	case x.headWait == 0:
 		return x.t.checkout(ctx, x, r, timeout)
 	case !r.Fresh && !spare:
-		if c := x.t.reuse(r.chosen(), x.headWait, x.headWait+x.headWait/2); c != nil {
+		if c := x.t.reuse(r.chosen(), time.Time{}, x.headWait, x.headWait+x.headWait/2); c != nil {
 			return c, nil
 		}
 	}
@@ -198,23 +201,26 @@ func (x *exchange) readHead(r *Request) (framing, error) {
 	}
 }
 
-// setAnswered ends the header timeout, which a sender might otherwise still
-// start.
+// setAnswered ends the wait for the response's head, which a sender might otherwise still begin.
 func (x *exchange) setAnswered() {
-	if x.send == nil {
-		return
+	if x.send != nil {
+		x.mu.Lock()
+		defer x.mu.Unlock()
+		x.answered = true
+		_ = x.c.sock.SetReadDeadline(time.Time{})
 	}
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	x.answered = true
-	_ = x.c.sock.SetReadDeadline(time.Time{})
+	x.single = x.c.wait.Swap(notWaiting) > waiting || x.single
 }
 
 // bodySent starts the header timeout, at the end of a streamed body.
 func (x *exchange) bodySent(timeout time.Duration) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if !x.answered && timeout > 0 {
+	if x.answered {
+		return
+	}
+	x.c.wait.Store(waiting)
+	if timeout > 0 {
 		_ = x.c.sock.SetReadDeadline(time.Now().Add(timeout))
 	}
 }
@@ -257,6 +263,9 @@ func (x *exchange) abort(phase Phase, err error) *Error {
 	e := x.fail(phase, err)
 	x.c.kill(e.Err)
 	x.finish(false)
+	if e.IdleRace() || neterr.Of(e) == neterr.TimedOut {
+		x.t.CloseIdle() // whatever has ended this connection has probably ended them too
+	}
 	return e
 }
 

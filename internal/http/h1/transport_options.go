@@ -41,6 +41,8 @@ type Options struct {
 	MaxDials int
 	// Spare takes the requests for which no connection can be had in time. It may be nil.
 	Spare Spare
+	// Vouch is asked before a [Request.Write] is sent. It may be nil.
+	Vouch VouchFunc
 	// TurnedAway is called, without a lock held, when the upstream has not accepted a connection.
 	// It may be nil.
 	TurnedAway func()

@@ -28,12 +28,12 @@ func (t *Transport) currentGeneration() uint64 {
 	return t.generation
 }
 
-// pop takes the connection that was used last. When that connection has been idle
-// for too long, so have all others.
-func (t *Transport) pop(now time.Time) *conn {
+// pop takes the connection that was used last, unless that was before the time heard. When that
+// connection has been idle for too long, so have all others.
+func (t *Transport) pop(now, heard time.Time) *conn {
 	t.mu.Lock()
 	n := len(t.idle)
-	if n == 0 {
+	if n == 0 || t.idle[n-1].idleAt.Before(heard) {
 		t.mu.Unlock()
 		return nil
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kuberelay/kuberelay/internal/net/neterr"
 	"github.com/kuberelay/kuberelay/internal/net/silence"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
@@ -53,6 +54,7 @@ type waiter struct {
 	request *Request
 	timeout time.Duration // for the response's head
 	fresh   bool          // the request takes no idle connection
+	heard   time.Time     // nor one that has been quiet since before this time
 	wake    chan struct{} // has capacity 1
 
 	// Guarded by Transport.mu.
@@ -75,6 +77,17 @@ func (q *queue) wakeFirst() {
 	}
 }
 
+// spareHeard returns since when the spare must have been heard for the request to use it.
+func (w *waiter) spareHeard() time.Time {
+	if w.request.Write {
+		return time.Now().Add(-justNow)
+	}
+	return time.Now().Add(-silence.PingOverdue)
+}
+
+// needsNew reports whether the request passes over connections that are idle.
+func (w *waiter) needsNew() bool { return w.fresh || !w.heard.IsZero() }
+
 func (w *waiter) signal() {
 	select {
 	case w.wake <- struct{}{}:
@@ -87,7 +100,7 @@ func (w *waiter) reuse(t *Transport) *conn {
 	if w.fresh {
 		return nil
 	}
-	return t.reuse(w.request.chosen(), w.timeout-w.timeout/16, w.timeout)
+	return t.reuse(w.request.chosen(), w.heard, w.timeout-w.timeout/16, w.timeout)
 }
 
 // await waits for a connection. The error is errSpare if the request has to use the spare one.
@@ -120,14 +133,15 @@ func (t *Transport) await(ctx context.Context, w waiter) (*conn, *Error) {
 			c.recordEcho(w.request.chosen())
 			return c, nil
 		}
-		if (err != nil || queued || rested || time.Since(began) >= evidence.Patience()) && shares && t.o.Spare.Ready(len(w.request.Payload)) {
+		if (err != nil || queued || rested || time.Since(began) >= evidence.Patience()) && shares && t.o.Spare.Answers(ctx, len(w.request.Payload), w.spareHeard(), 0) {
 			// While another server answers, a request is better off there, unless this one shows that
 			// it is alive and that only new connections fail.
-			if !evidence.Alternative || queued || err != nil && err.atLimit() || err == nil && t.o.Spare.Heard(began) {
+			if !evidence.Alternative || queued || err != nil && err.atLimit() || err == nil && t.o.Spare.Answers(ctx, 0, began, 0) {
 				return nil, errSpare
 			}
 		}
-		if err != nil {
+		// kubectl would wait on its one connection, so the request does until the spare is heard or lost.
+		if err != nil && (evidence.Alternative || w.request.Impatient || !shares || !t.o.Spare.Answers(ctx, len(w.request.Payload), time.Time{}, 0)) {
 			return nil, err
 		}
 		select {
@@ -169,8 +183,8 @@ func (t *Transport) advance(w *waiter, e silence.Evidence) (c *conn, queued bool
 		return nil, false, w.err
 	}
 	if allowed, limited := t.allowed(now); limited && mayQueue && len(t.conns)+len(q.dials) >= allowed && t.returning() > 0 {
-		if w.fresh {
-			w.fresh = false
+		if w.needsNew() {
+			w.fresh, w.heard = false, time.Time{}
 			w.signal()
 		}
 		return nil, true, nil
@@ -247,8 +261,8 @@ func (t *Transport) dialed(d *dialing, c *conn, err *Error, canceled bool) {
 		}
 		w.signal()
 	}
-	// A request that takes no idle connection would not find this one in the pool.
-	if i := slices.IndexFunc(q.waiters, func(w *waiter) bool { return w.fresh && w.dial != nil }); c != nil && i >= 0 {
+	// A request that needs a new connection would not find this one in the pool.
+	if i := slices.IndexFunc(q.waiters, func(w *waiter) bool { return w.needsNew() && w.dial != nil }); c != nil && i >= 0 {
 		w := q.waiters[i]
 		w.dial.waiters--
 		w.dial, w.conn, c = nil, c, nil
@@ -272,7 +286,7 @@ func (t *Transport) putNew(c *conn) {
 // turnedAway reports whether a dial may have failed because too many connections are open.
 func turnedAway(err *Error) bool {
 	return !err.Timeout() && !errors.Is(err, ErrClosed) && !errors.As(err, new(DeclinedError)) &&
-		!errors.As(err, new(*tls.CertificateVerificationError))
+		!errors.As(err, new(*tls.CertificateVerificationError)) && neterr.Of(err) != neterr.NetworkUnreachable
 }
 
 // atLimit reports whether a connection was accepted and then turned away, as load balancers do it.

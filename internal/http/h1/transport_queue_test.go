@@ -184,10 +184,11 @@ type spare struct {
 	err       error
 }
 
-func (s spare) Preferred(int) bool   { return s.preferred }
-func (s spare) Heard(time.Time) bool { return !s.silent }
-func (spare) Keep()                  {}
-func (s spare) Ready(int) bool       { return !s.closed }
+func (s spare) Preferred(int) bool { return s.preferred }
+func (spare) Keep()                {}
+func (s spare) Answers(_ context.Context, _ int, since time.Time, _ time.Duration) bool {
+	return !s.closed && (!s.silent || since.IsZero())
+}
 
 func (s spare) Do(context.Context, *h1.Request) (*http.Response, error) {
 	if s.err != nil {
@@ -229,32 +230,30 @@ func TestWhenTheSpareConnectionIsUsed(t *testing.T) {
 }
 
 func TestAWriteAvoidsAQuietConnection(t *testing.T) {
+	const quiet = 2 * time.Second
 	for name, test := range map[string]struct {
-		method string
-		quiet  time.Duration
-		spare  spare
-		silent bool
-		code   int // the spare answers 200, the pool 204
-		dials  int64
+		write bool
+		quiet time.Duration
+		spare spare
+		limit int64
+		code  int // the spare answers 200, the pool 204
+		dials int64
 	}{
-		"it takes the spare":                  {"POST", 5 * time.Second, spare{}, false, 200, 1},
-		"not after four seconds":              {"POST", 4 * time.Second, spare{}, false, 204, 1},
-		"a read does not":                     {"GET", 5 * time.Second, spare{}, false, 204, 1},
-		"without a spare, it uses the pool":   {"POST", 5 * time.Second, spare{closed: true}, false, 204, 1},
-		"but dials if the upstream is silent": {"POST", 5 * time.Second, spare{closed: true}, true, 204, 2},
+		"it takes the spare":                 {true, quiet, spare{}, 2, 200, 1},
+		"not just after a response":          {true, quiet / 4, spare{}, 2, 204, 1},
+		"a read does not":                    {false, quiet, spare{}, 2, 204, 1},
+		"without a spare, it dials":          {true, quiet, spare{closed: true}, 2, 204, 2},
+		"also if the spare answers no ping":  {true, quiet, spare{silent: true}, 2, 204, 2},
+		"at a limit, it takes what there is": {true, quiet, spare{closed: true}, 1, 204, 2},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				b, evidence := &balancer{limit: 2}, new(atomic.Pointer[silence.Evidence])
-				evidence.Store(&silence.Evidence{Direct: true})
-				tr := h1.New(h1.Options{Address: "api:80", Dial: b.dial, Evidence: func() silence.Evidence { return *evidence.Load() }, Spare: test.spare})
+				b := &balancer{limit: test.limit}
+				tr := h1.New(h1.Options{Address: "api:80", Dial: b.dial, Evidence: only, Spare: test.spare})
 				defer tr.Close()
 				burst(t, tr, 1, *get("/"))
 				<-time.After(test.quiet)
-				if test.silent {
-					evidence.Store(&silence.Evidence{Direct: true, SilentSince: time.Now()})
-				}
-				got := burst(t, tr, 1, h1.Request{Method: test.method, Target: "/", Host: "api", Shareable: true})
+				got := burst(t, tr, 1, h1.Request{Method: "POST", Target: "/", Host: "api", Shareable: true, Write: test.write})
 				if got[test.code] != 1 || b.dials.Load() != test.dials {
 					t.Errorf("statuses %v after %d dials, want %d after %d", got, b.dials.Load(), test.code, test.dials)
 				}

@@ -54,6 +54,8 @@ type Request struct {
 	Shareable bool
 	// Client names whom the response is for, so that Options.Spare can share out its memory.
 	Client string
+	// Write says that the request cannot be repeated. transport_write.go says which connections it takes.
+	Write bool
 	// Fresh asks for a new connection: after an IdleRace, for instance.
 	Fresh bool
 	// Close closes the connection after the response, and says so upstream.

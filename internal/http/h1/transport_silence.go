@@ -26,7 +26,7 @@ var checkingSilence = guard.At("silent connection")
 // at that time: a write, a response's head, or the rest of a body.
 func (c *conn) limitSilence() {
 	silence.LimitTCP(c.sock)
-	c.silenceTimer.Store(checkingSilence.After(silence.Limit, c.checkSilence))
+	c.silenceTimer.Store(checkingSilence.After(keepOpenEvery, c.checkSilence))
 	if c.cause.Load() != nil { // it was killed meanwhile
 		c.stopSilenceTimer()
 	}
@@ -37,7 +37,7 @@ func (c *conn) checkSilence() {
 	if wait := c.t.o.Evidence().ConnectionWait(active); wait <= 0 {
 		c.kill(errSilent)
 	} else if timer := c.silenceTimer.Load(); timer != nil {
-		timer.Reset(wait)
+		timer.Reset(min(wait, c.keepOpen(active)))
 	}
 }
 
@@ -45,4 +45,37 @@ func (c *conn) stopSilenceTimer() {
 	if timer := c.silenceTimer.Swap(nil); timer != nil {
 		timer.Stop()
 	}
+}
+
+// The values of conn.wait. Each byte that keepOpen sends adds one.
+const (
+	notWaiting = iota
+	waiting    // a request is sent completely, and its response has not begun
+)
+
+const (
+	// keepOpenEvery is the time after which client-go pings a quiet connection.
+	keepOpenEvery = 30 * time.Second
+	// recordHeader begins a TLS record with recordSize bytes of data (RFC 8446, section 5.2).
+	recordHeader = "\x17\x03\x03\x40\x00"
+	recordSize   = 16 << 10
+)
+
+// keepOpen keeps a load balancer from closing the connection as idle while a response takes long,
+// and returns when to call it again. HTTP/1.1 has no ping. So keepOpen sends the next byte of a TLS
+// record that it never completes, and the connection is closed after the response. To the server,
+// that is a next request on a slow network, of which nothing can be read yet.
+func (c *conn) keepOpen(active time.Time) time.Duration {
+	state := c.wait.Load()
+	if state == notWaiting || state > recordSize || c.t.o.TLS == nil {
+		return keepOpenEvery
+	}
+	if left := time.Until(active.Add(time.Duration(state) * keepOpenEvery)); left > 0 {
+		return left
+	}
+	if c.wait.CompareAndSwap(state, state+1) {
+		// This bypasses sock, for which it would be a sign of life. The reader notices a failure.
+		_, _ = c.sock.Conn.Write([]byte{recordHeader[min(int(state), len(recordHeader))-1]})
+	}
+	return keepOpenEvery
 }

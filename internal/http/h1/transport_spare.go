@@ -6,8 +6,6 @@ import (
 	"net/http"
 	"os"
 	"time"
-
-	"github.com/kuberelay/kuberelay/internal/net/silence"
 )
 
 // Spare is an open connection to the same upstream that can carry many requests at a time, such as
@@ -16,10 +14,9 @@ type Spare interface {
 	// Preferred is called for each request that may use the spare, with the size of its body. It
 	// reports whether the request should do so even if the pool has a connection.
 	Preferred(body int) bool
-	// Ready reports whether the spare can take such a request now.
-	Ready(body int) bool
-	// Heard reports whether the upstream has sent anything after a time. If not, it is asked to.
-	Heard(since time.Time) bool
+	// Answers reports whether the spare can take such a request now, and has received anything after
+	// a time. If it has not, it sends a ping, and waits for the answer for up to the given time.
+	Answers(ctx context.Context, body int, since time.Time, wait time.Duration) bool
 	// Keep opens the connection in the background, unless it is open.
 	Keep()
 	// Do sends a request. An error that is not an [*Error] means that the upstream may have
@@ -32,27 +29,6 @@ var errSpare = &Error{Phase: PhaseDial, Err: errors.New("the spare connection is
 
 func (x *exchange) mayUseSpare(r *Request) bool {
 	return r.Shareable && x.t.o.Spare != nil && !x.single && !r.Close && !r.streams()
-}
-
-// prefersSpare reports whether a request takes the spare although the pool has a connection. A write
-// does if that connection has been quiet for as long as the time between the spare's pings: a load
-// balancer may be about to close it, and the write could not be repeated. If the spare is not ready
-// and the upstream is silent, prefersSpare closes the quiet connections, so that the write dials anew.
-func (t *Transport) prefersSpare(r *Request) bool {
-	if preferred := t.o.Spare.Preferred(len(r.Payload)); preferred || r.Method == http.MethodGet || r.Method == http.MethodHead {
-		return preferred
-	}
-	t.mu.Lock()
-	quiet := len(t.idle) > 0 && time.Since(t.idle[len(t.idle)-1].idleAt) >= silence.PingAfter
-	t.mu.Unlock()
-	if !quiet {
-		return false
-	}
-	ready := t.o.Spare.Ready(len(r.Payload))
-	if !ready && !t.o.Evidence().SilentSince.IsZero() {
-		t.CloseIdle()
-	}
-	return ready
 }
 
 func (x *exchange) sendOverSpare(ctx context.Context, r Request, timeout time.Duration) (*http.Response, *Error) {

@@ -17,6 +17,7 @@ type Body struct {
 	unwatch func() bool // stops watching the request's context
 	id      uint32
 	head    bool // the request is a HEAD
+	write   bool // see [Request.Write]
 
 	// The connection's mutex guards the rest.
 	headerBytes uint32

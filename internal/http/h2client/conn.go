@@ -42,6 +42,7 @@ var (
 // conn is one connection.
 type conn struct {
 	socket    net.Conn
+	opened    time.Time
 	evidence  silence.Source
 	handshake chan error  // gets nil with the server's first settings, and the cause of the end
 	forget    func()      // is called after the end
@@ -70,10 +71,11 @@ type conn struct {
 	encoder *hpack.Encoder // writes to block
 	block   bytes.Buffer
 
-	timer     *time.Timer // calls check
-	lastFrame time.Time   // the last frame
-	lastUsed  time.Time   // the end of the last stream, or the last call of [Transport.Keep]
-	pinged    time.Time   // the ping since the last frame; zero: there is none
+	timer     *time.Timer   // calls check
+	lastFrame time.Time     // the last frame
+	lastUsed  time.Time     // the end of the last stream, or the last call of [Transport.Keep]
+	pinged    time.Time     // the ping since the last frame; zero: there is none
+	news      chan struct{} // closed by the next frame and at the end; nil: nobody waits for that
 }
 
 var (
@@ -84,7 +86,7 @@ var (
 func newConn(socket net.Conn, evidence silence.Source, forget func()) *conn {
 	now := time.Now()
 	c := &conn{
-		socket: socket, evidence: evidence, handshake: make(chan error, 2), forget: forget,
+		socket: socket, opened: now, evidence: evidence, handshake: make(chan error, 2), forget: forget,
 		streams: make(map[uint32]*Body), nextID: 1,
 		maxStreams: maxStreams, maxHeader: math.MaxUint32, sendWindow: firstWindow, bodyWindow: firstWindow,
 		lastFrame: now, lastUsed: now,
@@ -135,7 +137,7 @@ func (c *conn) check() {
 		if wait := evidence.PingWait(c.pinged); wait > 0 {
 			c.timer.Reset(wait)
 		} else {
-			c.end(errPingTimeout)
+			c.giveUp()
 		}
 	case len(c.streams) == 0 && time.Since(c.lastUsed) >= idleTimeout:
 		c.end(errIdle)
@@ -143,6 +145,54 @@ func (c *conn) check() {
 		c.timer.Reset(silence.PingAfter - quiet)
 	default:
 		c.ping()
+	}
+}
+
+// giveUp ends the streams of a connection whose ping is late, so that they can continue on another.
+// Writes cannot, so they wait for as long as they would with client-go. mu is held.
+func (c *conn) giveUp() {
+	left := time.Until(c.lastFrame.Add(silence.Limit))
+	if left <= 0 || len(c.streams) == 0 {
+		c.end(errPingTimeout)
+		return
+	}
+	c.noNewStreams, c.retired = true, true
+	c.timer.Reset(left)
+	for _, b := range c.streams {
+		if !b.write {
+			b.reset(http2.ErrCodeCancel, errPingTimeout)
+		}
+	}
+}
+
+// heard reports whether a frame has arrived after a time. If not, the server gets a ping, and news
+// is closed when it is worth asking again.
+func (c *conn) heard(since time.Time) (heard bool, news <-chan struct{}) {
+	c.mu.Lock()
+	defer c.unlock()
+	if c.lastFrame.After(since) || c.ended.Load() {
+		return !c.ended.Load(), nil
+	}
+	if c.pinged.IsZero() {
+		c.ping()
+	}
+	if c.news == nil {
+		c.news = make(chan struct{})
+	}
+	return false, c.news
+}
+
+// overdue returns nil unless the answer to a ping is late. The channel is that of [conn.heard].
+func (c *conn) overdue() <-chan struct{} {
+	_, news := c.heard(time.Now().Add(-silence.PingOverdue))
+	return news
+}
+
+// announce wakes those that wait for a frame. mu is held.
+func (c *conn) announce() {
+	if c.news != nil {
+		close(c.news)
+		c.news = nil
 	}
 }
 
@@ -186,6 +236,7 @@ func (c *conn) end(cause error) {
 	}
 	c.noNewStreams = true
 	c.timer.Stop()
+	c.announce()
 	c.handshake <- cause
 	c.callbacks = append(c.callbacks, c.forget, c.closeSocket)
 	for _, b := range c.streams {

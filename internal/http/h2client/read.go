@@ -54,6 +54,7 @@ func (c *conn) receive(frame http2.Frame) (err error) {
 	c.mu.Lock()
 	defer c.unlock()
 	c.lastFrame, c.pinged = time.Now(), time.Time{}
+	c.announce()
 	queued := c.out.Len()
 	switch f := frame.(type) {
 	case *http2.SettingsFrame:

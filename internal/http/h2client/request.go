@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"net"
 	"net/http"
 	"strconv"
 	"strings"
@@ -32,6 +33,11 @@ type Request struct {
 	Payload []byte
 	// Client names whom the response is for. One client gets only a part of the memory for responses.
 	Client string
+	// Write says that the request cannot be repeated, so that a late ping does not end it early.
+	Write bool
+	// Vouch, if set, is asked before the request is sent over a connection, and may wait. Its error
+	// is returned as it is.
+	Vouch func(ctx context.Context, remote net.Addr, opened time.Time) error
 	// HeaderTimeout, if positive, limits the wait for the response's header. The error is then
 	// [os.ErrDeadlineExceeded].
 	HeaderTimeout time.Duration
@@ -95,6 +101,11 @@ var cancelling = guard.At("watch cancellation")
 // open begins a stream that ends with ctx at the latest. Its error is errFull or
 // ErrRefused if another connection may take the request.
 func (c *conn) open(ctx context.Context, r *Request) (*Body, error) {
+	if r.Vouch != nil {
+		if err := r.Vouch(ctx, c.socket.RemoteAddr(), c.opened); err != nil {
+			return nil, err
+		}
+	}
 	b, err := c.send(r)
 	if err != nil {
 		return nil, err
@@ -125,7 +136,7 @@ func (c *conn) send(r *Request) (*Body, error) {
 	for _, f := range fields {
 		_ = c.encoder.WriteField(f)
 	}
-	b := &Body{c: c, id: c.nextID, window: window{client: r.Client, credit: streamWindow}, head: r.Method == http.MethodHead}
+	b := &Body{c: c, id: c.nextID, window: window{client: r.Client, credit: streamWindow}, head: r.Method == http.MethodHead, write: r.Write}
 	b.changed.L = &c.mu
 	c.streams[b.id] = b
 	c.nextID += 2

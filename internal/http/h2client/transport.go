@@ -75,24 +75,49 @@ func (t *Transport) Do(ctx context.Context, r *Request) (*http.Response, error) 
 }
 
 // Ready reports whether an open connection can take a request with a body of that size.
-func (t *Transport) Ready(body int) bool {
-	return slices.ContainsFunc(t.connections(), func(c *conn) bool {
+func (t *Transport) Ready(body int) bool { return t.next(body) != nil }
+
+// next returns the open connection that would take such a request, or nil.
+func (t *Transport) next(body int) (overdue *conn) {
+	for _, c := range t.connections() {
 		c.mu.Lock()
-		defer c.mu.Unlock()
-		return c.hasRoom(body)
-	})
+		room := c.hasRoom(body)
+		c.mu.Unlock()
+		if room && c.overdue() == nil {
+			return c
+		}
+		if room {
+			overdue = c
+		}
+	}
+	return overdue
+}
+
+// Answers reports whether an open connection can take a request with a body of that size, and has
+// received anything after a time. If it has not, it sends a ping, and waits for the answer for up to
+// the given time.
+func (t *Transport) Answers(ctx context.Context, body int, since time.Time, wait time.Duration) bool {
+	c := t.next(body)
+	if c == nil {
+		return false
+	}
+	heard, news := c.heard(since)
+	if news == nil || wait <= 0 {
+		return heard
+	}
+	select {
+	case <-news:
+	case <-time.After(wait):
+	case <-ctx.Done():
+	}
+	return t.Answers(ctx, body, since, 0)
 }
 
 // Heard reports whether the server has sent anything after a time. If not, it gets a ping, so that
 // a later call can tell.
 func (t *Transport) Heard(since time.Time) bool {
 	return slices.ContainsFunc(t.connections(), func(c *conn) bool {
-		c.mu.Lock()
-		defer c.unlock()
-		heard := c.lastFrame.After(since)
-		if !heard && c.pinged.IsZero() && !c.ended.Load() {
-			c.ping()
-		}
+		heard, _ := c.heard(since)
 		return heard
 	})
 }
@@ -105,7 +130,7 @@ func (t *Transport) Keep() {
 		usable := !c.noNewStreams
 		c.lastUsed = time.Now()
 		c.mu.Unlock()
-		if usable {
+		if usable && c.overdue() == nil {
 			return
 		}
 	}
@@ -117,17 +142,21 @@ func (t *Transport) Keep() {
 	}
 }
 
-// open begins a stream on the oldest connection that has room, or on a new one.
+// open begins a stream on the oldest connection that has room, or on a new one. A connection whose
+// ping is overdue may be dead. It is used if it answers before a new one is made, or if none can be.
 func (t *Transport) open(ctx context.Context, r *Request) (*Body, error) {
 	for ctx.Err() == nil {
 		conns := t.connections()
+		var answered <-chan struct{}
 		for _, c := range conns {
-			if b, err := c.open(ctx, r); !errors.Is(err, errFull) && !errors.Is(err, ErrRefused) {
+			if news := c.overdue(); news != nil {
+				answered = news
+			} else if b, err := c.open(ctx, r); !errors.Is(err, errFull) && !errors.Is(err, ErrRefused) {
 				return b, err
 			}
 		}
 		if d := t.join(conns); d != nil {
-			if b, err := t.await(ctx, d, r); !errors.Is(err, errFull) {
+			if b, err := t.await(ctx, d, r, answered); !errors.Is(err, errFull) {
 				return b, err
 			}
 		}
@@ -209,8 +238,9 @@ func (t *Transport) dialed(d *dial) {
 	}
 }
 
-// await begins a stream on the connection of a dial that the request has joined.
-func (t *Transport) await(ctx context.Context, d *dial, r *Request) (*Body, error) {
+// await begins a stream on the connection of a dial that the request has joined. If answered is
+// closed first, it returns errFull, so that the caller looks again.
+func (t *Transport) await(ctx context.Context, d *dial, r *Request, answered <-chan struct{}) (*Body, error) {
 	defer func() {
 		t.mu.Lock()
 		d.waiting--
@@ -225,13 +255,18 @@ func (t *Transport) await(ctx context.Context, d *dial, r *Request) (*Body, erro
 	}()
 	select {
 	case <-d.done:
+	case <-answered:
+		return nil, errFull
 	case <-ctx.Done():
 		return nil, context.Cause(ctx)
 	}
-	if d.err != nil {
-		return nil, d.err
+	if d.err == nil {
+		return d.conn.open(ctx, r)
 	}
-	return d.conn.open(ctx, r)
+	if c := t.next(len(r.Payload)); c != nil && !r.Write && !t.evidence().Alternative {
+		return c.open(ctx, r)
+	}
+	return nil, d.err
 }
 
 // prune forgets the connections that have ended.

@@ -30,6 +30,8 @@ const (
 	// least time that the server has to answer the ping.
 	PingAfter = 5 * time.Second
 
+	// PingOverdue is how long a connection with pings may be quiet before new requests look for another.
+	PingOverdue = PingAfter + time.Second
 	// QuickDial is how long a TCP connection may take if there is something better to try. That
 	// includes the lookup of the name, and the tunnel through an egress proxy.
 	QuickDial = 2 * time.Second

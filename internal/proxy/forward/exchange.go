@@ -95,7 +95,7 @@ func (x *exchange) prepare(u *upstream.Upstream) {
 		out.request.HeaderTimeout = asked + asked/8 // so that the API server's own 504 comes first
 	}
 	out.request.Impatient, out.request.Shareable = x.asked().Others, out.injected
-	out.request.Client = x.Account.Key
+	out.request.Client, out.request.Write = x.Account.Key, !x.safe()
 	if x.Protocol == "" {
 		out.request.Interim = x.interim
 	}

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"golang.org/x/net/http/httpguts"
 
@@ -55,20 +56,29 @@ func decompress(resp *http.Response) {
 }
 
 // gzipBody decompresses a series of gzip members; an API server sends one for each flush. Between
-// members it has no decompressor. Close may be called during Read, and must be called.
+// members it has no decompressor. It has one reader at a time. Close may be called during Read,
+// and must be called.
 //
 // Package gzip cannot be asked whether it has output without waiting for input. So it runs as a
 // coroutine, which Ready can suspend where the input ends.
 type gzipBody struct {
 	from io.ReadCloser
 
-	mu      sync.Mutex            // guards the rest; Close ends a read of from before it takes mu
+	// state says who owns the rest: the reader while it is gzipReading, and otherwise Close.
+	state   atomic.Int32
 	next    func() ([]byte, bool) // continues the coroutine; nil between members
 	stop    func()
 	mayWait bool   // the coroutine may wait for input
 	unread  []byte // in the coroutine's buffer
 	err     error  // what follows unread
 }
+
+// The values of gzipBody.state.
+const (
+	gzipIdle = iota
+	gzipReading
+	gzipClosed
+)
 
 // decompressor has about 55 KiB, whatever the ratio of compression.
 type decompressor struct {
@@ -80,8 +90,10 @@ type decompressor struct {
 var decompressors = sync.Pool{New: func() any { return new(decompressor) }}
 
 func (b *gzipBody) Read(p []byte) (int, error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
+	if !b.state.CompareAndSwap(gzipIdle, gzipReading) {
+		return 0, http.ErrBodyReadAfterClose
+	}
+	defer b.endRead()
 	if b.advance(true); len(b.unread) == 0 {
 		return 0, b.err
 	}
@@ -92,23 +104,28 @@ func (b *gzipBody) Read(p []byte) (int, error) {
 
 // Ready reports whether Read would return without waiting.
 func (b *gzipBody) Ready() bool {
-	b.mu.Lock()
-	defer b.mu.Unlock()
+	if !b.state.CompareAndSwap(gzipIdle, gzipReading) {
+		return true
+	}
+	defer b.endRead()
 	return b.advance(false)
 }
 
-func (b *gzipBody) Close() error {
-	err := b.from.Close()
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.next != nil {
+// endRead ends the coroutine if the body was closed during the read.
+func (b *gzipBody) endRead() {
+	if !b.state.CompareAndSwap(gzipReading, gzipIdle) && b.stop != nil {
 		b.stop()
 	}
-	b.next, b.stop, b.unread, b.err = nil, nil, nil, http.ErrBodyReadAfterClose
-	return err
 }
 
-// advance reports whether there are bytes or an error for the reader. mu is held.
+func (b *gzipBody) Close() error {
+	if b.state.Swap(gzipClosed) == gzipIdle && b.stop != nil {
+		b.stop()
+	}
+	return b.from.Close()
+}
+
+// advance reports whether there are bytes or an error for the reader.
 func (b *gzipBody) advance(wait bool) bool {
 	b.mayWait = wait
 	for len(b.unread) == 0 && b.err == nil {

@@ -93,7 +93,7 @@ func (c *Cluster) hedgeAfter(d *hedge.Delay, sent time.Time) time.Duration {
 
 // second chooses the upstream for a hedge. The choice is empty if the read may not be hedged now.
 func (x *exchange) second() (c choice) {
-	if x.tries.charged+1 >= x.Cluster.Pool.Config().Retry.MaxAttempts {
+	if !x.tries.mayRepeat(false) {
 		return choice{}
 	}
 	c.Attempt, c.ok = x.Cluster.Pool.Hedge(balancer.Request{
@@ -151,6 +151,7 @@ func (x *exchange) race(late *h1.Call, c *choice) *h1.Call {
 	first := &hedgedAttempt{x.at, x.out, late}
 	same := c.Value() == first.Value()
 	x.tries.charged++ // a hedge counts as a retry
+	x.tries.repeats++
 	x.prepare(c.Value())
 	x.out.request.Fresh = x.out.request.Fresh || same
 	ctx, cancel := cancelable.WithCause(x.HTTP.Context())

@@ -68,7 +68,7 @@ func (x *exchange) judgeHost(resp *http.Response) (v verdict, own bool) {
 		return verdictHostUnsent, true
 	case resp.StatusCode == http.StatusServiceUnavailable, hosts.IsRefusedCredential(resp.StatusCode, peekBody(resp)):
 		return verdictHostHeld, true
-	case x.tries.moves < maxMoves:
+	case x.tries.repeats < maxRepeats:
 		return verdictHostLost, true
 	}
 	return verdictServerError, true

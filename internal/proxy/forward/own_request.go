@@ -153,6 +153,7 @@ func (c *Cluster) callAt(ctx context.Context, a balancer.Attempt[*upstream.Upstr
 	}
 	out[answer.AuditIDHeader] = []string{answer.NewAuditID()}
 	request := h1.Request{Method: q.Method, Target: u.Path + q.Path, Host: u.URL.Host, Header: out, Echo: answer.AuditIDHeader, Payload: q.Body, Fresh: q.fresh, Shareable: !q.background && q.Stream == nil}
+	request.Write = q.Body != nil
 	resp, err := to.Do(ctx, &request)
 	if errors.Is(err, h1.ErrMismatched) {
 		c.mismatched(u)

@@ -47,8 +47,7 @@ func (r *Request) isCheapRead() bool {
 // reconnect repeats a late read over a new connection if that is allowed and promising. It returns
 // the call whose result counts: the late call or the new one.
 func (x *exchange) reconnect(late *h1.Call) *h1.Call {
-	if !x.mayReconnect() || x.tries.charged+1 >= x.Cluster.Pool.Config().Retry.MaxAttempts ||
-		endsBefore(late, x.at.sent.Add(reconnectAfter)) || !late.Reused() {
+	if !x.mayReconnect() || !x.tries.mayRepeat(false) || endsBefore(late, x.at.sent.Add(reconnectAfter)) || !late.Reused() {
 		return late
 	}
 	u := x.at.Value()

@@ -7,14 +7,17 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/kuberelay/kuberelay/balancer"
+	"github.com/kuberelay/kuberelay/internal/net/silence"
 )
 
 // retryWindow is how long after its start a request may still be retried.
 const retryWindow = 10 * time.Second
 
-// maxMoves is how often a request may leave an upstream that is silent but not DOWN. Without this
-// limit, a request in a cluster that is merely slow would never wait long enough for its response.
-const maxMoves = 2
+// maxRepeats is how often a request that a server may have processed is sent again, for all reasons
+// together, unless more attempts are configured. Without this limit, a request in a cluster that is
+// merely slow would never wait long enough for its response. Only a server that is DOWN is left
+// even after that.
+const maxRepeats = 2
 
 // nextAttempt decides whether to make another attempt, with a new credential or at another upstream. If
 // so, it discards the response and returns true. next may be empty even then, and the caller has to
@@ -47,11 +50,11 @@ func (x *exchange) nextAttempt() (next choice, more bool) {
 	// If no upstream is left to try, a response is passed on, although another upstream might give
 	// a better one later. A request that has no response, or that was not processed, is held and
 	// then sent again.
-	if (next.ok || x.at.resp == nil || v.resend == resendAny && !v.held) && x.tries.chargeRetry(&x.at, v, firstLoss) {
+	if (next.ok || x.at.resp == nil || v.resend == resendAny && !v.held) && x.tries.chargeRetry(v, firstLoss) {
 		x.at.discard(x.at.outcome(x.Account))
-		x.tries.uncertain = x.tries.uncertain || v.resend != resendAny
-		if v.late {
-			x.tries.moves++
+		if v.resend != resendAny {
+			x.tries.uncertain = true
+			x.tries.repeats++
 		}
 		// Other idle connections may have the same fault.
 		x.out.request.Fresh = x.out.request.Fresh || v == verdictStale || v == verdictMismatched
@@ -81,7 +84,17 @@ func (t *tries) avoidUpstream(at *attempt, v verdict) {
 // mayMove reports whether the request may leave an upstream that is silent, but not
 // DOWN.
 func (t *tries) mayMove() bool {
-	return t.safe() && t.Body.rewindable() && t.moves < maxMoves
+	return t.safe() && t.Body.rewindable() && t.repeats < maxRepeats
+}
+
+// mayRepeat reports whether the limits on attempts allow another one. A free attempt is allowed even
+// if retries are switched off.
+func (t *tries) mayRepeat(free bool) bool {
+	if free && t.repeats < maxRepeats {
+		return true
+	}
+	retries := t.Cluster.Pool.Config().Retry.MaxAttempts - 1
+	return t.repeats < max(maxRepeats, retries) && (free || t.charged < retries)
 }
 
 // mayResend reports whether the outcome table, the request's body and the time limit allow another
@@ -106,25 +119,22 @@ func (t *tries) mayResend(at *attempt, v verdict) bool {
 	if v.once && (t.charged > 0 || t.Protocol != "") { // a server behind the API server may have acted on an upgrade
 		return false
 	}
-	if !v.free && t.charged+1 >= t.Cluster.Pool.Config().Retry.MaxAttempts {
+	if unlimited := v.late || v.free && v.resend == resendAny; !unlimited && !t.mayRepeat(v.free) {
 		return false
 	}
-	// However long other servers have failed to connect, the last try is still to come. A long wait
-	// there ends when another server has become READY.
-	late := v.late || (v == verdictDialTimeout || v == verdictRefused) && t.holdUntil.IsZero() ||
+	// However long other servers have failed to connect, the last try is still to come, unless this
+	// attempt has already waited out a silent server. A long wait there ends when another server has
+	// become READY.
+	lastTry := t.holdUntil.IsZero() && (v == verdictRefused || v == verdictDialTimeout && time.Since(at.sent) < silence.Limit-silence.PingAfter)
+	late := v.late || lastTry ||
 		v == verdictDialTimeout && t.Cluster.ReadyServers != nil && len(t.Cluster.ReadyServers()) > 0
 	return t.HTTP.Context().Err() == nil && t.Body.rewindable() && (late || time.Since(t.since) < retryWindow)
 }
 
 // chargeRetry takes one retry from the budget, and reports false if the budget is exhausted. The
-// budget is against storms of retries at living servers. Sending each read of a dead server once
-// more is no storm.
-func (t *tries) chargeRetry(at *attempt, v verdict, firstLoss bool) bool {
-	allowed := t.Cluster.Pool.Retry(v.free, t.Account.Claim)
-	if !allowed && firstLoss {
-		alive, _ := t.Cluster.examine(t.HTTP.Context(), at.ID())
-		allowed = !alive
-	}
+// budget is against storms of retries. Sending each read of a lost connection once more is no storm.
+func (t *tries) chargeRetry(v verdict, firstLoss bool) bool {
+	allowed := t.Cluster.Pool.Retry(v.free, t.Account.Claim) || firstLoss
 	if allowed && !v.free {
 		t.charged++
 	}

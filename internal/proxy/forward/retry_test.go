@@ -36,7 +36,7 @@ func TestASlowClusterDoesNotKeepARequestMoving(t *testing.T) {
 	x := &exchange{Request: &Request{HTTP: httptest.NewRequest(http.MethodGet, "/api/v1/pods", nil)}}
 	x.tries.Request = x.Request
 	for moves, want := range []bool{true, true, false, false} {
-		if x.tries.moves = moves; x.tries.mayMove() != want {
+		if x.tries.repeats = moves; x.tries.mayMove() != want {
 			t.Errorf("after %d moves: may move %t, want %t", moves, x.tries.mayMove(), want)
 		}
 	}

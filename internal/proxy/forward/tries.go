@@ -23,7 +23,7 @@ type tries struct {
 	holdUntil time.Time // the end of the wait for an upstream; zero if the request was never held
 
 	charged     int  // retries that count towards the maximum number of attempts
-	moves       int  // how often the request has left a silent upstream
+	repeats     int  // how often the request was sent again although a server may have processed it
 	retriedSame bool // the request was already retried at the upstream where it failed
 	lost        bool // the request has lost a connection before
 	renewed     bool // a refused credential was replaced

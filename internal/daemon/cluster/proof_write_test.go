@@ -1,0 +1,117 @@
+package cluster
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+
+	"k8s.io/client-go/rest"
+
+	"github.com/kuberelay/kuberelay/internal/http/h1"
+	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
+	"github.com/kuberelay/kuberelay/internal/testing/plant"
+)
+
+// afterAnOutage starts n servers that show their UID. Then all lose their proofs, and the
+// kubeconfig's gives another answer. No probe is due for an hour.
+func afterAnOutage(t *testing.T, n int, answer http.Handler) (c *cluster, id string) {
+	all := servers(t, n)
+	c = run(t, all, seldom)
+	for _, s := range all {
+		c.awaitState(s.Addr, "READY")
+	}
+	c.group.Rest(true)
+	all[0].Handle(kubeSystem, answer)
+	c.await("no address has a proof", func() bool {
+		idle := true
+		for _, m := range c.roster.all() {
+			idle = idle && m.proof.probing.Load() == 0
+			m.proof.lose()
+		}
+		return idle
+	})
+	return c, all[0].Addr
+}
+
+// send sends a read or a write over a new connection, which may be one of HTTP/2.
+func (c *cluster) send(id string, write, http2 bool) error {
+	u := c.member(id).upstream
+	do := u.Own().Do
+	if http2 {
+		do = u.Own().Watch
+	}
+	resp, err := do(c.t.Context(), &h1.Request{Method: http.MethodGet, Target: "/api/v1/pods/p", Host: u.URL.Host, Write: write, Fresh: true})
+	if err == nil {
+		resp.Body.Close()
+	}
+	return err
+}
+
+func TestAWriteWaitsForTheProofOfTheKubeconfigsServer(t *testing.T) {
+	for name, test := range map[string]struct {
+		servers int
+		answer  http.Handler
+		refusal string
+	}{
+		"the cluster is back":               {2, namespaceWith("fakeapi"), ""},
+		"another cluster is there":          {2, namespaceWith("other"), "belongs to another cluster"},
+		"it hides its UID":                  {2, fakeapi.Status(403, "Forbidden", "", 0), "HTTP 403"},
+		"it throttles":                      {2, fakeapi.Text(429, ""), "HTTP 429"},
+		"its authorizer fails":              {2, fakeapi.Text(500, ""), ""},
+		"an only address has a rebuilt one": {1, namespaceWith("other"), ""},
+	} {
+		for _, http2 := range []bool{false, true} {
+			t.Run(fmt.Sprintf("%s, HTTP/2: %t", name, http2), func(t *testing.T) {
+				t.Parallel()
+				c, id := afterAnOutage(t, test.servers, test.answer)
+				err := c.send(id, true, http2)
+				failed, _ := errors.AsType[*h1.Error](err)
+				if (err == nil) != (test.refusal == "") || err != nil && (!failed.NothingWritten() || !strings.Contains(err.Error(), test.refusal)) {
+					t.Errorf("the write ended with %v, want %q", err, test.refusal)
+				}
+			})
+		}
+	}
+}
+
+func TestAReadNeedsNoProofAtTheKubeconfigsServer(t *testing.T) {
+	t.Parallel()
+	c, id := afterAnOutage(t, 2, fakeapi.Text(429, ""))
+	if err := c.send(id, false, false); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestAWriteAsksAgainAfterAPanic(t *testing.T) {
+	c, id := afterAnOutage(t, 2, namespaceWith("fakeapi"))
+	planted := plant.At(t, "proof for a write")
+	if err := c.send(id, true, false); err != nil {
+		t.Error(err)
+	}
+	planted.Await()
+}
+
+func TestPassedConnectionsNeedNoCredentialOfKuberelay(t *testing.T) {
+	t.Parallel()
+	all := servers(t, 2)
+	all[1].Handle(kubeSystem, fakeapi.Status(401, "Unauthorized", "", 0))
+	c, id := run(t, all, often, func(o *Options) {
+		load := o.Config.Connection.Load
+		o.Config.Connection.Load = func() (*rest.Config, error) {
+			config, err := load()
+			config.BearerToken = "refused"
+			return config, err
+		}
+	}), all[1].Addr
+	c.awaitState(id, "MISCONFIGURED")
+	c.await("both servers are in the pool", func() bool { return c.pool.Eligible() == 2 })
+	c.await("a passed connection", func() bool {
+		conn, err := c.Passthrough().Dial(t.Context(), id)
+		return err == nil && conn.Close() == nil
+	})
+	if c.write(id) == nil {
+		t.Error("a request has gone there without a proof")
+	}
+}

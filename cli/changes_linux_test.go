@@ -81,7 +81,6 @@ func (h teamHost) serves(token string) bool {
 }
 
 func TestRevokeNamesAnotherSpelling(t *testing.T) {
-	t.Parallel()
 	h, _, issuer := newTeamHosts(t)
 	h.start()
 	ann := issuer.IDToken(map[string]any{"email": "Ann@example.org", "email_verified": true, "groups": []string{"data"}})
@@ -100,7 +99,6 @@ func TestRevokeNamesAnotherSpelling(t *testing.T) {
 }
 
 func TestALostStateIsReported(t *testing.T) {
-	t.Parallel()
 	h, _, _ := newTeamHosts(t)
 	h.issue("--client=alice")
 	h.start()()
@@ -119,7 +117,6 @@ func TestALostStateIsReported(t *testing.T) {
 }
 
 func TestHostsCompareAuthorities(t *testing.T) {
-	t.Parallel()
 	first, second, _ := newTeamHosts(t)
 	first.start()
 	second.start()
@@ -134,7 +131,6 @@ func TestHostsCompareAuthorities(t *testing.T) {
 }
 
 func TestReplacingAndRemoving(t *testing.T) {
-	t.Parallel()
 	h, _, _ := newTeamHosts(t)
 	h.expect(0, "Added", "clusters add staging --grants-like=prod "+emptyCluster(t, "staging"))
 	h.expect(2, "leave out --port", "clusters add staging --replace --port=1")

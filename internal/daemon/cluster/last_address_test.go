@@ -32,7 +32,7 @@ func TestANameIsAlsoTriedAtItsLastAddress(t *testing.T) {
 		"a prompt name server decides":           {lookup: time.Millisecond, want: moved, took: time.Millisecond},
 		"a slow one is overtaken":                {lookup: 5 * time.Second, listed: []string{last}, want: last, took: nameHeadStart},
 		"a failing one delays nothing":           {lookup: time.Millisecond, err: new(net.DNSError), want: last, took: time.Millisecond},
-		"an unlisted address is forgotten":       {lookup: 5 * time.Second, listed: []string{moved}, want: moved, took: 5 * time.Second},
+		"an unlisted address is replaced":        {lookup: 5 * time.Second, listed: []string{moved}, want: moved, took: nameHeadStart},
 		"a refused connection is not a lookup's": {lookup: time.Millisecond, err: syscall.ECONNREFUSED, took: time.Millisecond},
 	} {
 		t.Run(title, func(t *testing.T) {

@@ -23,6 +23,7 @@ func afterAnOutage(t *testing.T, n int, answer http.Handler) (c *cluster, id str
 		c.awaitState(s.Addr, "READY")
 	}
 	c.group.Rest(true)
+	all[n-1].Handle(kubeSystem, fakeapi.Text(500, ""))
 	all[0].Handle(kubeSystem, answer)
 	c.await("no address has a proof", func() bool {
 		idle := true

@@ -103,7 +103,7 @@ type Hooks struct {
 	// LastTry returns where a request goes that has no upstream left to choose from, except for
 	// the upstreams in tried. It returns nil if there is no such place.
 	LastTry func(tried []string) *upstream.Upstream
-	// Examine probes an upstream that has forbidden a last try. It reports whether the upstream passes,
+	// Examine probes an upstream that has failed a request. It reports whether the upstream passes,
 	// and whether it is still starting.
 	Examine func(ctx context.Context, upstream string) (alive, starting bool)
 	// Observe reports what an attempt shows about an upstream's health.

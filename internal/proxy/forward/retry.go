@@ -50,7 +50,7 @@ func (x *exchange) nextAttempt() (next choice, more bool) {
 	// If no upstream is left to try, a response is passed on, although another upstream might give
 	// a better one later. A request that has no response, or that was not processed, is held and
 	// then sent again.
-	if (next.ok || x.at.resp == nil || v.resend == resendAny && !v.held) && x.tries.chargeRetry(v, firstLoss) {
+	if (next.ok || x.at.resp == nil || v.resend == resendAny && !v.held) && x.tries.chargeRetry(&x.at, v, firstLoss) {
 		x.at.discard(x.at.outcome(x.Account))
 		if v.resend != resendAny {
 			x.tries.uncertain = true
@@ -132,9 +132,14 @@ func (t *tries) mayResend(at *attempt, v verdict) bool {
 }
 
 // chargeRetry takes one retry from the budget, and reports false if the budget is exhausted. The
-// budget is against storms of retries. Sending each read of a lost connection once more is no storm.
-func (t *tries) chargeRetry(v verdict, firstLoss bool) bool {
-	allowed := t.Cluster.Pool.Retry(v.free, t.Account.Claim) || firstLoss
+// budget is against storms of retries at living servers. Sending each read of a dead server once
+// more is no storm.
+func (t *tries) chargeRetry(at *attempt, v verdict, firstLoss bool) bool {
+	allowed := t.Cluster.Pool.Retry(v.free, t.Account.Claim)
+	if !allowed && firstLoss {
+		alive, _ := t.Cluster.examine(t.HTTP.Context(), at.ID())
+		allowed = !alive
+	}
 	if allowed && !v.free {
 		t.charged++
 	}

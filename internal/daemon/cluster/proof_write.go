@@ -49,13 +49,11 @@ func (v *prover) vouch(ctx context.Context, of *member, remote net.Addr, opened 
 			break
 		} else {
 			q = v.questionTo(m)
-			select {
-			case <-q.done:
-			case <-ctx.Done():
-				return ctx.Err()
+			if covered, err := q.await(ctx, m.proof, opened); covered || err != nil {
+				return err
 			}
 			// An API server whose authorizer is down answers 5xx, and may still serve the client.
-			if m.proof.covers(opened) || q.failure.ServerError && !q.began.Before(opened) && !m.proof.isForeign() {
+			if q.failure.ServerError && !q.began.Before(opened) && !m.proof.isForeign() {
 				break
 			}
 			why = q.why
@@ -102,6 +100,20 @@ func (c *Cluster) hasProvedBeside(m *member) bool {
 	return false
 }
 
+// await waits until the question has ended, or until a proof covers a connection: a probe may be faster.
+func (q *question) await(ctx context.Context, p *proof, opened time.Time) (covered bool, err error) {
+	for !p.covers(opened) {
+		select {
+		case <-q.done:
+			return p.covers(opened), nil
+		case <-time.After(questionGap / 5):
+		case <-ctx.Done():
+			return false, ctx.Err()
+		}
+	}
+	return true, nil
+}
+
 // isFinal reports whether asking again would bring the same answer.
 func (q *question) isFinal() bool {
 	return q.failure.Withheld || q.failure.Unauthenticated || errors.As(q.why, new(foreignAddressError))
@@ -146,4 +158,10 @@ func (v *prover) askForWrite(m *member, q *question, e evidence) {
 		q.failure = *failure
 	}
 	q.why = cmp.Or(v.decide(m, e), e.claim.why, health.ErrIdentityUnknown)
+	switch {
+	case errors.Is(q.why, errOtherUID):
+		c.closeForeign(m) // a later proof must not cover these connections
+	case q.failure.Withheld:
+		q.why = fmt.Errorf("%w; if the credential has lost the right to get that namespace, restart kuberelay", q.why)
+	}
 }

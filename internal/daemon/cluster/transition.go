@@ -86,10 +86,7 @@ func (c *Cluster) endRequests(m *member, t health.Transition) {
 		// The open connections were verified when they were made, and kubectl proxy keeps them.
 		m.upstream.CloseIdle()
 	case t.To == health.Misconfigured:
-		if named := c.roster.withByName()[m.name]; named != nil && m.address != "" && !m.relayed() {
-			named.upstream.CloseAt(m.address) // no probe watches over the connections that were made by name
-		}
-		m.upstream.CloseConnections()
+		c.closeForeign(m)
 		c.cut(m)
 	case t.To == health.Down, t.To == health.Degraded && t.Cause != health.Timeout:
 		// If only the probes fail, or only new connections, the open ones are the last way there.
@@ -100,6 +97,14 @@ func (c *Cluster) endRequests(m *member, t health.Transition) {
 			m.upstream.Dismiss()
 		}
 	}
+}
+
+// closeForeign closes the connections to an address that does not lead to the cluster.
+func (c *Cluster) closeForeign(m *member) {
+	if named := c.roster.withByName()[m.name]; named != nil && m.address != "" && !m.relayed() {
+		named.upstream.CloseAt(m.address) // no probe watches over the connections that were made by name
+	}
+	m.upstream.CloseConnections()
 }
 
 // onReplaced ends the requests at a DOWN server, now that another server answers. Until then they

@@ -286,7 +286,7 @@ func (t *Transport) putNew(c *conn) {
 // turnedAway reports whether a dial may have failed because too many connections are open.
 func turnedAway(err *Error) bool {
 	return !err.Timeout() && !errors.Is(err, ErrClosed) && !errors.As(err, new(DeclinedError)) &&
-		!errors.As(err, new(*tls.CertificateVerificationError)) && neterr.Of(err) != neterr.NetworkUnreachable
+		!errors.As(err, new(*tls.CertificateVerificationError)) && neterr.Of(err) != neterr.NetworkUnreachable && neterr.Of(err) != neterr.HostUnreachable
 }
 
 // atLimit reports whether a connection was accepted and then turned away, as load balancers do it.

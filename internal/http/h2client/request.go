@@ -102,7 +102,13 @@ var cancelling = guard.At("watch cancellation")
 // ErrRefused if another connection may take the request.
 func (c *conn) open(ctx context.Context, r *Request) (*Body, error) {
 	if r.Vouch != nil {
+		if !c.takes(len(r.Payload)) {
+			return nil, ErrRefused
+		}
 		if err := r.Vouch(ctx, c.socket.RemoteAddr(), c.opened); err != nil {
+			if ctx.Err() == nil {
+				c.drain() // the next write may fare better on a new connection
+			}
 			return nil, err
 		}
 	}
@@ -158,4 +164,11 @@ func (c *conn) send(r *Request) (*Body, error) {
 // hasRoom reports whether a stream with a body of that size can begin now. mu is held.
 func (c *conn) hasRoom(body int) bool {
 	return !c.noNewStreams && len(c.streams) < int(c.maxStreams) && body <= min(c.sendWindow, c.bodyWindow)
+}
+
+// takes is hasRoom for a caller that does not hold mu.
+func (c *conn) takes(body int) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.hasRoom(body)
 }

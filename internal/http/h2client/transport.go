@@ -80,9 +80,7 @@ func (t *Transport) Ready(body int) bool { return t.next(body) != nil }
 // next returns the open connection that would take such a request, or nil.
 func (t *Transport) next(body int) (overdue *conn) {
 	for _, c := range t.connections() {
-		c.mu.Lock()
-		room := c.hasRoom(body)
-		c.mu.Unlock()
+		room := c.takes(body)
 		if room && c.overdue() == nil {
 			return c
 		}

@@ -3,6 +3,8 @@ package daemon
 import (
 	"bytes"
 	"context"
+	"fmt"
+	"net/http"
 
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/auth/header"
@@ -37,7 +39,12 @@ func (cs *clients) lacksRoles(ctx context.Context, use credcheck.Use) (bool, err
 	}
 	rules, err := route.Post(ctx, credential, "/apis/authorization.k8s.io/v1/selfsubjectrulesreviews",
 		[]byte(`{"apiVersion":"authorization.k8s.io/v1","kind":"SelfSubjectRulesReview","spec":{"namespace":"default"}}`))
-	return !bytes.Contains(rules.Body, []byte(verb)), err
+	if rules.Status >= http.StatusTooManyRequests {
+		return false, fmt.Errorf("review of the credential's rules: HTTP %d", rules.Status)
+	}
+	// An authorizer other than RBAC may not list its rules.
+	complete := rules.Status < http.StatusBadRequest && !bytes.Contains(rules.Body, []byte(`"incomplete":true`))
+	return (all || complete) && !bytes.Contains(rules.Body, []byte(verb)), err
 }
 
 // usersToTry returns users that a credential acts as, and whether there are no others. It returns

@@ -57,12 +57,13 @@ const foreign = "%s %s, and was not written by kuberelay: have its own authority
 type renewal struct {
 	Renewed
 	RenewOptions
-	text  []byte                // of the configuration file, before the renewal
-	old   *config.Configuration // what that text says
-	cfg   *config.Configuration // old, or the one that is taken from a bundle
-	dir   string                // of the configuration file
-	disk  disk
-	files []replacement
+	text    []byte                // of the configuration file, before the renewal
+	old     *config.Configuration // what that text says
+	cfg     *config.Configuration // old, or the one that is taken from a bundle
+	dir     string                // of the configuration file
+	disk    disk
+	files   []replacement
+	created []replacement // the new files of a bundle, which are in place already
 
 	needsBundle bool // this host lacks the key of the authority
 }
@@ -102,7 +103,7 @@ func Renew(ctx context.Context, o RenewOptions) (_ Renewed, err error) {
 	if err != nil {
 		return Renewed{}, err
 	}
-	untried, err := tryBundled(ctx, r.cfg, r.files)
+	untried, err := tryBundled(ctx, r.cfg, slices.Concat(r.files, r.created))
 	if err != nil {
 		return Renewed{}, err
 	}

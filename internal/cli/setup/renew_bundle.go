@@ -47,6 +47,7 @@ func (r *renewal) fromBundle(ctx context.Context) error {
 		case !left:
 		case absent(path) == nil:
 			r.put(f)
+			r.created = append(r.created, replacement{path, f.Content})
 			r.Changes = append(r.Changes, path+" is new")
 		case bytes.Equal(current, f.Content):
 		case slices.Contains(tokenFiles(r.cfg), path):

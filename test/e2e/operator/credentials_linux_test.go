@@ -55,7 +55,7 @@ var credentialFaults = []fault{
 		h.edit("config.yaml", own, companys)
 		h.advice("client-crl", h.path("company.crl"))
 		h.write("company.crl", company.RevocationList(now.Add(-time.Hour), now.Add(year/2)))
-		h.awaitHealth()
+		h.awaitHealth("same-configuration")
 		h.edit("config.yaml", companys, own)
 	}},
 	{"an issuer's authority expires", func(t *testing.T, first, second *host) {

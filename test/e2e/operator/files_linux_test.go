@@ -51,7 +51,7 @@ func fileFaults() (all []fault) {
 		h.edit("config.yaml", "/gossip.key", "/secrets/gossip.key")
 		h.follow(h.advice("secret-files", "may not enter"))
 		h.run("kuberelay reload $CONFIG")
-		h.awaitHealth()
+		h.awaitHealth("same-configuration")
 		h.edit("config.yaml", "/secrets/gossip.key", "/gossip.key")
 	}}, fault{"a new gossip key that root has written", func(t *testing.T, h, _ *host) {
 		if got := h.run("cd $DIR; kuberelay gossip-key > next.key; stat -c '%u %a' next.key; rm next.key"); got != "61234 600\n" {
@@ -63,6 +63,7 @@ func fileFaults() (all []fault) {
 		file, _, _ := strings.Cut(h.advice("state", "or remove it").Text, ":")
 		h.run("rm " + file)
 		h.start()
+		h.run("rm -f " + file + ".lost") // the operator has seen the loss
 	}}, fault{"recordings in a directory of root's", func(_ *testing.T, h, _ *host) {
 		h.stop()
 		h.run("mkdir $DIR/sessions")

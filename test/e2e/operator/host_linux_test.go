@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -173,12 +174,14 @@ func (h *host) troubles(flags string) (found []finding) {
 	return found
 }
 
-// awaitHealth waits until doctor, check and status have nothing to report.
-func (h *host) awaitHealth() {
+// awaitHealth waits until doctor, check and status have nothing to report, except in some checks.
+func (h *host) awaitHealth(except ...string) {
 	h.t.Helper()
 	await(h.t, h.address+" to be healthy", func() string {
-		if found := h.troubles("$CONFIG"); len(found) > 0 {
-			return fmt.Sprintf("%+v", found)
+		for _, f := range h.troubles("$CONFIG") {
+			if !slices.Contains(except, f.Check) {
+				return fmt.Sprintf("%+v", f)
+			}
 		}
 		if out, err := h.try("kuberelay check $CONFIG; kuberelay status $CONFIG"); err != nil || strings.Contains(out, "No contact") {
 			return out

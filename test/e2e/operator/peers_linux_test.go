@@ -20,7 +20,7 @@ var peerFaults = []fault{
 		first.advice("gossip", "add that address to gossip.allowedCIDRs in "+first.path("config.yaml"))
 		second.advice("gossip", "gossip.allowedCIDRs must contain this host's address")
 		first.edit("config.yaml", "/32]", "/32, "+second.address+"/32]")
-		first.awaitHealth()
+		first.awaitHealth("same-configuration")
 		first.edit("config.yaml", "\n  allowedCIDRs: ["+first.address+"/32, "+second.address+"/32]", "")
 	}},
 	{"a peer has moved to another address", func(t *testing.T, first, second *host) {

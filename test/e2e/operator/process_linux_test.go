@@ -43,6 +43,9 @@ var processFaults = []fault{
 		h.edit("config.yaml", ":9801", ":9802")
 		h.advice("in-force", "restart kuberelay")
 		h.restart()
+		h.awaitHealth("same-configuration")
+		h.edit("config.yaml", ":9802", ":9801")
+		h.restart()
 	}},
 	{"another program has a listener's port", func(t *testing.T, h, _ *host) {
 		h.stop()

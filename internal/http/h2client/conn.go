@@ -169,12 +169,13 @@ func (c *conn) giveUp() {
 // is closed when it is worth asking again.
 func (c *conn) heard(since time.Time) (heard bool, news <-chan struct{}) {
 	c.mu.Lock()
-	defer c.unlock()
+	defer c.mu.Unlock()
 	if c.lastFrame.After(since) || c.ended.Load() {
 		return !c.ended.Load(), nil
 	}
 	if c.pinged.IsZero() {
 		c.ping()
+		c.flush()
 	}
 	if c.news == nil {
 		c.news = make(chan struct{})

@@ -108,7 +108,8 @@ func (t *Transport) Answers(ctx context.Context, body int, since time.Time, wait
 	case <-time.After(wait):
 	case <-ctx.Done():
 	}
-	return t.Answers(ctx, body, since, 0)
+	heard, _ = c.heard(since)
+	return heard
 }
 
 // Heard reports whether the server has sent anything after a time. If not, it gets a ping, so that

@@ -248,16 +248,16 @@ func (c *comparison) reconnectTime(one call) (setup time.Duration) {
 	return 0
 }
 
-// proofTime is how long a write has waited while the API server kept the question for its UID
-// unanswered. That is the price of sending no write to an unproved address.
+// proofTime is how long a write has waited for the cluster's UID, where the API server was slow to
+// show it. That is the price of sending no write to an unproved address.
 func (c *comparison) proofTime(n int) (longest time.Duration) {
 	one, arrivals := c.calls[n], c.relayed.arrivals(n)
 	if one.kind != writeCall || len(arrivals) == 0 {
 		return 0
 	}
 	for _, question := range c.relayed.questions {
-		if question.done <= arrivals[0] {
-			longest = max(longest, question.done-max(question.at, one.at))
+		if question.at < arrivals[0] && question.done-question.at > slack {
+			longest = max(longest, min(question.done, arrivals[0])-one.at)
 		}
 	}
 	return longest

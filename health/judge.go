@@ -31,7 +31,7 @@ type unanswered struct {
 	// since is when the answer became late. Only probes that begin later show that another server
 	// does better.
 	since time.Time
-	// An answer to a request after this time shows that the server is alive, whatever it owes.
+	// An answer to a request or a probe after this time shows that the server is alive.
 	excusedAfter time.Time
 	// timedOut is false while a probe has used only half of its time.
 	timedOut bool
@@ -90,14 +90,14 @@ func report(to func(id string), w *watcher) {
 // counts, and none that the same server gives by another route.
 func (w *watcher) isSilent(owes unanswered, now time.Time) bool {
 	switch {
-	case owes.since.IsZero(), w.lastPass.Load() > owes.excusedAfter.UnixNano():
+	case owes.since.IsZero(), max(w.lastPass.Load(), w.probePassed.Load()) > owes.excusedAfter.UnixNano():
 		return false
 	case owes.timedOut:
 		return !w.passing(now) && w.group.view(w).answersSince(owes.since, now)
 	}
 	others := w.group.view(w)
 	others.peers = slices.DeleteFunc(others.peers, func(a answer) bool { return !a.prompt || a.server == w.target.server() })
-	return w.probePassed.Load() < owes.excusedAfter.UnixNano() && others.answersSince(owes.since, now)
+	return others.answersSince(owes.since, now)
 }
 
 // owes returns what the target has left unanswered. It runs on the target's goroutine.

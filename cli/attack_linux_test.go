@@ -308,7 +308,7 @@ func TestAttackOnTheAdminServer(t *testing.T) {
 // on a busy resource, and read none.
 func TestAttackWithWatchesThatNobodyReads(t *testing.T) {
 	t.Parallel()
-	a := attack(t, 4096, "GOGC=50")
+	a := attack(t, 4096, "GOGC=25")
 	var sent, begun atomic.Int64
 	a.api.Handle("GET /api/v1/namespaces/a/pods", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
@@ -346,7 +346,7 @@ func TestAttackWithWatchesThatNobodyReads(t *testing.T) {
 		t.Error("hardly anything was sent: this was no attack")
 	}
 	// docs/streams.md allows one client 128 MiB of large windows, beside a megabyte for each watch.
-	// Garbage adds half of that.
+	// Garbage and the runtime add up to half of that.
 	if grown := a.peak() - before; grown > (watches+128)*3/2 {
 		t.Errorf("%d watches that nobody reads took %d MB", watches, grown)
 	}

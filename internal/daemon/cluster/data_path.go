@@ -139,6 +139,9 @@ func (e *passiveHealth) outlookAt(now time.Time) (why string, wait, retry bool) 
 	for _, s := range servers {
 		misconfigured = misconfigured && s.State == health.Misconfigured
 		unprobed = unprobed || s.State == health.Down && s.LastProbe.IsZero() && s.LastError == ""
+		if m := e.cluster.member(s.ID); m != nil && !s.LastProbe.IsZero() && !m.probed.Load() {
+			unprobed = true // its probe came before the verdict on the kubeconfig's server, and is repeated
+		}
 	}
 	// With a relay, waiting helps even at the start: a host that is cut off has a route as soon as
 	// it has heard from its peers.

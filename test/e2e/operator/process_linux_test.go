@@ -38,6 +38,7 @@ var processFaults = []fault{
 		h.follow(h.adviceWith("--config=$DIR/next.yaml", "in-force", "is not the configuration in effect"))
 		h.awaitOutput("kuberelay status $CONFIG", "configuration reloaded")
 		h.awaitOutput("kuberelay reload $CONFIG | grep -A9 'The last change was loaded'", "log")
+		h.edit("config.yaml", "log: {level: warn}\n", "")
 	}},
 	{"a change waits for a restart", func(_ *testing.T, h, _ *host) {
 		h.edit("config.yaml", ":9801", ":9802")

@@ -15,8 +15,8 @@ const retryWindow = 10 * time.Second
 
 // maxRepeats is how often a request that a server may have processed is sent again, for all reasons
 // together, unless more attempts are configured. Without this limit, a request in a cluster that is
-// merely slow would never wait long enough for its response. Only a server that is DOWN is left
-// even after that.
+// merely slow would never wait long enough for its response. Only a first lost connection and a
+// server that is DOWN are left even after that.
 const maxRepeats = 2
 
 // nextAttempt decides whether to make another attempt, with a new credential or at another upstream. If
@@ -41,6 +41,9 @@ func (x *exchange) nextAttempt() (next choice, more bool) {
 	firstLoss := (v == verdictLost || v == verdictStale) && !x.tries.lost
 	if firstLoss {
 		x.tries.lost, x.tries.since = true, time.Now()
+		if x.tries.repeats == maxRepeats {
+			x.tries.repeats-- // earlier moves must not make a read fail with its server
+		}
 	}
 	if !x.tries.mayResend(&x.at, v) {
 		return choice{}, false

@@ -27,7 +27,7 @@ type Config struct {
 	// BindAddress is host:port or host, for peers' packets (UDP) and connections (TCP).
 	// Default port 7946. Default host that of AdvertiseAddress; an empty host with a port,
 	// 0.0.0.0 or [::] is every address. With both addresses empty it is the host's private
-	// address, if it has exactly one.
+	// address, if it has exactly one, or else a pod's address.
 	BindAddress string `yaml:"bindAddress"`
 
 	// AdvertiseAddress is host:port or host, where peers reach this node: an address, or a

@@ -6,6 +6,8 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+
+	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 )
 
 // Candidate is an address of this host at which peers might reach it.
@@ -19,7 +21,8 @@ type Candidate struct {
 // String returns the address and its interface.
 func (c Candidate) String() string { return fmt.Sprintf("%v (%s)", c.IP, c.Interface) }
 
-// only returns the host's one private address, not counting bridges.
+// only returns the host's one private address, not counting bridges. A pod's address may be of any
+// network, or it may have one of each family: other pods reach the first one of eth0.
 func only(host func() ([]Candidate, error)) (netip.Addr, error) {
 	all, err := host()
 	if err != nil {
@@ -33,6 +36,9 @@ func only(host func() ([]Candidate, error)) (netip.Addr, error) {
 	}
 	if len(fit) == 1 {
 		return fit[0].IP, nil
+	}
+	if i := slices.IndexFunc(all, func(c Candidate) bool { return c.Interface == "eth0" }); i >= 0 && fileperm.InPod() {
+		return all[i].IP, nil
 	}
 	if len(all) == 0 {
 		return netip.Addr{}, errNoAddress

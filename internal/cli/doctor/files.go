@@ -21,7 +21,7 @@ func (d *doctor) files(cfg *config.Configuration) []Finding {
 	if path := cfg.Admin.ControlSocket; path != "" {
 		socketDirectory(f, "control-socket", path)
 	}
-	if path := cfg.Audit.File; path != "" {
+	if path := cfg.Audit.File; filepath.IsAbs(path) {
 		writable(f, "audit", path, "requests are refused while no event can be written (onFailure: block or block-all)")
 	}
 	if dir := cfg.Recording.Directory; dir != "" {
@@ -64,7 +64,7 @@ func socketDirectory(f *findings, check, socket string) {
 		f.fail(check, "let kuberelay's user enter the directory", "%v", fileperm.Denied(directory, err))
 	case !info.IsDir():
 		f.fail(check, "name a path in a directory", "%s is not a directory", directory)
-	case info.Mode().Perm()&0o002 != 0 && info.Mode()&fs.ModeSticky == 0:
+	case info.Mode().Perm()&0o002 != 0 && info.Mode()&fs.ModeSticky == 0 && !fileperm.InPod(): // as in fileperm.Kept
 		f.fail(check, "run chmod o-w "+message.ShellWord(directory), "any user can replace the socket %s: its directory is world-writable (mode %04o)", socket, info.Mode().Perm())
 	default:
 		f.ok(check, "other users cannot replace a socket in %s", directory)

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 )
 
 // lockDir takes the lock that serialises this user's processes while they look
@@ -56,7 +58,7 @@ func openLock(path string) (*os.File, error) {
 		return nil, err
 	}
 	info, err := f.Stat()
-	if err == nil && (!info.Mode().IsRegular() || info.Mode().Perm()&0o077 != 0 || info.Sys().(*syscall.Stat_t).Uid != uint32(os.Geteuid())) {
+	if err == nil && (!info.Mode().IsRegular() || info.Mode().Perm()&fileperm.Others(info) != 0 || info.Sys().(*syscall.Stat_t).Uid != uint32(os.Geteuid())) {
 		err = fs.ErrPermission
 	}
 	if err != nil {

@@ -48,7 +48,7 @@ func Command(cmd *exec.Cmd) error {
 // place. A path that leads nowhere is accepted: whoever opens it finds out. So are all paths
 // in a pod: volumes such as an emptyDir have the mode 0777, but only its containers see them.
 func Kept(path string) error {
-	if inPod() {
+	if InPod() {
 		return nil
 	}
 	if err := checkWay(path, "remove or replace the file"); errors.As(err, new(*Error)) {
@@ -130,7 +130,7 @@ func (w *way) step(dir, name string) (string, error) {
 func writable(dir fs.FileInfo) bool {
 	group, known := groupOf(dir)
 	mode, ofUsers := dir.Mode(), group >= firstUserGroup || group == usersGroup
-	return known && mode&fs.ModeSticky == 0 && (mode&0o002 != 0 || mode&0o020 != 0 && ofUsers)
+	return known && mode&fs.ModeSticky == 0 && (mode&0o002 != 0 || mode&Others(dir)&0o020 != 0 && ofUsers)
 }
 
 // reachable reports whether other users can enter all directories above a path that has

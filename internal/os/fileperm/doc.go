@@ -6,5 +6,5 @@
 // owned by root or by the user that this process runs as, and that no other
 // user can write. Only its owner may read a secret. The directories and symlinks
 // on the way to a program, to the configuration, or to a file that kuberelay writes must
-// satisfy the same rule.
+// satisfy the same rule. In a pod, the process's own groups count as its user: see [Others].
 package fileperm

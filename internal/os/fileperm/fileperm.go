@@ -40,7 +40,7 @@ func Opened(path string, info fs.FileInfo) error {
 	if runtime.GOOS == "windows" {
 		return nil // The mode says nothing there.
 	}
-	if mode := info.Mode().Perm(); mode&0o022 != 0 {
+	if mode := info.Mode().Perm(); mode&Others(info)&0o022 != 0 {
 		return refuse(path, "can be written by others (mode %04o), who could make kuberelay run programs or grant access to anyone: run chmod go-w %s", mode, message.ShellWord(path))
 	}
 	return checkOwner(path, info)

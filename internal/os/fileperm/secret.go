@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
-	"slices"
 	"strings"
 
 	"github.com/kuberelay/kuberelay/internal/text/message"
@@ -18,11 +17,8 @@ import (
 // what to do if the file's group or others can read or write it, if it belongs to
 // another user, or if it is not a regular file. Symlinks are followed.
 //
-// The group may read the file in two places, because both are mounts that only
-// the service sees:
-//
-//   - the directory of systemd's credentials (systemd.exec(5), LoadCredential=)
-//   - the volume of a Kubernetes Secret, if this process is in the file's group
+// The group may read a file in the directory of systemd's credentials (systemd.exec(5),
+// LoadCredential=), a mount that only the service sees.
 func Secret(path string) error {
 	info, err := os.Stat(path)
 	if err != nil {
@@ -63,14 +59,14 @@ func secret(path string, info fs.FileInfo) error {
 	if runtime.GOOS == "windows" {
 		return nil // On Windows, the mode does not show who has access.
 	}
-	forbidden := fs.FileMode(0o066)
-	volume := inSecretVolume(path)
-	if inCredentialsDirectory(path) || volume && ownGroup(info) {
+	forbidden := Others(info) & 0o066
+	if inCredentialsDirectory(path) {
 		forbidden &^= 0o040
 	}
 	if mode := info.Mode().Perm(); mode&forbidden != 0 {
-		if volume {
-			return refuse(path, "can be read or written by others (mode %04o): set defaultMode: 0400 for the volume of the Secret, and fsGroup in the pod's securityContext if its user is not root", mode)
+		if InPod() {
+			return refuse(path, "can be read or written by others (mode %04o): set defaultMode: 0400 for its volume, and fsGroup in the pod's securityContext if its user is not root; "+
+				"or run chmod 600 %s", mode, message.ShellWord(path))
 		}
 		return refuse(path, "can be read or written by others (mode %04o): run chmod 600 %s", mode, message.ShellWord(path))
 	}
@@ -90,37 +86,4 @@ func inCredentialsDirectory(path string) bool {
 	}
 	relative, err := filepath.Rel(directory, path)
 	return err == nil && relative != ".." && !strings.HasPrefix(relative, ".."+string(filepath.Separator))
-}
-
-// inPod reports whether this process runs in a Kubernetes pod.
-func inPod() bool { return os.Getenv("KUBERNETES_SERVICE_HOST") != "" }
-
-// inSecretVolume reports whether path leads into a Kubernetes volume with a Secret. The
-// kubelet writes each version of the files to a folder named after the time
-// (..2026_12_18_23_05_06.123456789), to which the symlink ..data points.
-func inSecretVolume(path string) bool {
-	if !inPod() {
-		return false
-	}
-	path, err := filepath.EvalSymlinks(path)
-	if err != nil {
-		return false
-	}
-	for dir := filepath.Dir(path); dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
-		if written, err := os.Readlink(filepath.Join(filepath.Dir(dir), "..data")); err == nil && written == filepath.Base(dir) {
-			return true
-		}
-	}
-	return false
-}
-
-// ownGroup reports whether this process is in the file's group. In a pod, that group is
-// the fsGroup, which only the pod's containers have.
-func ownGroup(info fs.FileInfo) bool {
-	group, known := groupOf(info)
-	if !known {
-		return false
-	}
-	groups, err := os.Getgroups()
-	return group == os.Getegid() || err == nil && slices.Contains(groups, group)
 }

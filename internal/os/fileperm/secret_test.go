@@ -83,7 +83,7 @@ func TestSecretsOfAPod(t *testing.T) {
 	}
 	create("of-the-group", 0o440)
 	create("for-everybody", 0o444)
-	create("writable", 0o460)
+	create("writable", 0o660)
 	outside := filepath.Join(volume, "outside")
 	links := map[string]string{"..data": version, "of-the-group": "..data/of-the-group", "for-everybody": "..data/for-everybody", "writable": "..data/writable"}
 	for name, target := range links {
@@ -96,9 +96,9 @@ func TestSecretsOfAPod(t *testing.T) {
 	}
 	for _, c := range []struct{ name, pod, file, want string }{
 		{"the pod's group may read", "10.96.0.1", "of-the-group", ""},
-		{"everybody may read", "10.96.0.1", "for-everybody", "(mode 0444): set defaultMode: 0400 for the volume of the Secret, and fsGroup"},
-		{"the group may write", "10.96.0.1", "writable", "(mode 0460): set defaultMode"},
-		{"not of a Secret", "10.96.0.1", "outside", "(mode 0440): run chmod 600"},
+		{"everybody may read", "10.96.0.1", "for-everybody", "(mode 0444): set defaultMode: 0400 for its volume, and fsGroup"},
+		{"the group may write", "10.96.0.1", "writable", ""},
+		{"mounted by subPath", "10.96.0.1", "outside", ""},
 		{"not in a pod", "", "of-the-group", "(mode 0440): run chmod 600"},
 	} {
 		t.Setenv("KUBERNETES_SERVICE_HOST", c.pod)

@@ -48,6 +48,7 @@ type serveMetrics struct {
 	cutVec         *prometheus.CounterVec
 	auditVec       *prometheus.CounterVec
 	auditErrors    prometheus.Counter
+	forwardedCut   prometheus.Counter
 	panicVec       *prometheus.CounterVec
 	noticeVec      *prometheus.CounterVec
 	noticesWaiting prometheus.Gauge
@@ -67,6 +68,9 @@ func newServeMetrics() serveMetrics {
 		}),
 		auditErrors: prometheus.NewCounter(prometheus.CounterOpts{
 			Namespace: "kuberelay", Name: "audit_errors_total", Help: "Audit events that could not be written.",
+		}),
+		forwardedCut: prometheus.NewCounter(prometheus.CounterOpts{
+			Namespace: "kuberelay", Name: "audit_forwarded_for_cut_total", Help: "Audit events whose X-Forwarded-For was too long.",
 		}),
 	}
 	s.noticeVec = counter("webhook_notices_total", "Notices that the webhook has accepted (sent), or that were given up (lost).", "result")
@@ -91,7 +95,7 @@ func bindAll(vec *prometheus.CounterVec, values []string) map[string]prometheus.
 }
 
 func (s *serveMetrics) collectors() []prometheus.Collector {
-	return []prometheus.Collector{s.reloadOK, s.reloadAt, s.revoked, s.cutVec, s.auditVec, s.auditErrors, s.noticeVec, s.noticesWaiting, s.panicVec}
+	return []prometheus.Collector{s.reloadOK, s.reloadAt, s.revoked, s.cutVec, s.auditVec, s.auditErrors, s.forwardedCut, s.noticeVec, s.noticesWaiting, s.panicVec}
 }
 
 // Reload sets the result and time of the latest attempt to load the
@@ -122,6 +126,9 @@ func (m *Metrics) Panic(where string) { m.serve.panicVec.WithLabelValues(where).
 
 // AuditError counts an audit event that could not be written.
 func (m *Metrics) AuditError() { m.serve.auditErrors.Inc() }
+
+// AuditForwardedCut counts an audit event whose X-Forwarded-For was cut.
+func (m *Metrics) AuditForwardedCut() { m.serve.forwardedCut.Inc() }
 
 // NoticeSent counts a notice that the webhook has accepted.
 func (m *Metrics) NoticeSent() { m.serve.noticeVec.WithLabelValues("sent").Inc() }

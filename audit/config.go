@@ -28,11 +28,14 @@ const (
 	OnFailureIgnore = "ignore"
 )
 
+// StandardOutput is the File of a [Config] that stands for standard output, as at kube-apiserver.
+const StandardOutput = "-"
+
 // Config is the audit log. It is off while File is empty.
 type Config struct {
 	// File is appended to, and created with mode 0600 in an existing directory. To rotate it,
 	// rename it: a new file follows within a second, or at once on SIGHUP. It must be a
-	// regular file that group and others cannot write.
+	// regular file that group and others cannot write. "-" is standard output.
 	File string `yaml:"file"`
 	// Level is how much is recorded. Metadata has who requested what, when, and the outcome,
 	// without bodies or headers. Default Metadata.
@@ -49,12 +52,7 @@ func DefaultConfig() Config { return Config{Level: LevelMetadata, OnFailure: OnF
 // Validate reports all invalid fields, as a joined error. Empty fields are
 // valid. Only [Open] checks the file itself.
 func (c Config) Validate() error {
-	var file error
-	if c.File == "-" {
-		file = errors.New(`"-": want the path of a regular file; standard output cannot be rotated or checked`)
-	}
 	return errors.Join(
-		prefix("file", file),
 		prefix("level", oneOf(c.Level, LevelMetadata, LevelNone)),
 		prefix("onFailure", oneOf(c.OnFailure, OnFailureBlock, OnFailureBlockAll, OnFailureIgnore)),
 	)

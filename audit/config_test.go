@@ -10,13 +10,13 @@ func TestValidate(t *testing.T) {
 		cfg  Config
 		want string
 	}{
-		"the defaults are valid":        {DefaultConfig(), ""},
-		"empty fields are valid":        {Config{}, ""},
-		"all values are valid":          {Config{File: "a", Level: LevelNone, OnFailure: OnFailureIgnore}, ""},
-		"a level that we lack":          {Config{Level: "RequestResponse"}, `level: "RequestResponse": want Metadata, None`},
-		"an unknown failure mode":       {Config{OnFailure: "Block"}, `onFailure: "Block": want block, block-all, ignore`},
-		"standard output is not a file": {Config{File: "-"}, `file: "-": want the path of a regular file`},
-		"all errors at once":            {Config{File: "-", Level: "x", OnFailure: "y"}, "\nlevel: \"x\": want Metadata, None\nonFailure: \"y\""},
+		"the defaults are valid":  {DefaultConfig(), ""},
+		"empty fields are valid":  {Config{}, ""},
+		"all values are valid":    {Config{File: "a", Level: LevelNone, OnFailure: OnFailureIgnore}, ""},
+		"a level that we lack":    {Config{Level: "RequestResponse"}, `level: "RequestResponse": want Metadata, None`},
+		"an unknown failure mode": {Config{OnFailure: "Block"}, `onFailure: "Block": want block, block-all, ignore`},
+		"standard output":         {Config{File: "-"}, ""},
+		"all errors at once":      {Config{Level: "x", OnFailure: "y"}, "level: \"x\": want Metadata, None\nonFailure: \"y\""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			err := tc.cfg.Validate()

@@ -70,6 +70,10 @@ func (f *file) put(lines []byte) (int, error) {
 // openFile opens the log at path, and creates it if it does not exist. It does
 // not hang on a FIFO.
 func openFile(path string) (*file, error) {
+	if path == StandardOutput {
+		w, err := standardOutput()
+		return &file{w: w}, err
+	}
 	// Checked before opening, because opening some devices has side effects,
 	// and again after it, because the path may have changed in between.
 	info, err := os.Stat(path)

@@ -45,6 +45,9 @@ type Event struct {
 	Impersonated *User
 	// SourceIP is the peer's address, without the port.
 	SourceIP string
+	// ForwardedFor are the values of the header X-Forwarded-For, which any client can send. The end
+	// of them is written as an annotation.
+	ForwardedFor []string
 	// UserAgent is the client's User-Agent header. Do not trust it.
 	UserAgent string
 

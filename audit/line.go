@@ -38,7 +38,8 @@ type line struct {
 
 // encode writes the event's line, with an extra newline in front, which the
 // file needs if the previous line was torn.
-func (l *line) encode(e *Event) {
+// It reports whether X-Forwarded-For was cut.
+func (l *line) encode(e *Event) bool {
 	l.b = append(l.b[:0], '\n')
 	l.raw(`{"kind":"Event","apiVersion":"audit.k8s.io/v1","level":"` + LevelMetadata + `","auditID":`)
 	l.text(e.AuditID, maxWord)
@@ -70,8 +71,10 @@ func (l *line) encode(e *Event) {
 	l.time(e.RequestReceived)
 	l.raw(`,"stageTimestamp":`)
 	l.time(e.Timestamp)
-	l.annotations(e.Annotations)
+	forwarded, wasCut := forwardedFor(e.ForwardedFor)
+	l.annotations(forwarded, e.Annotations)
 	l.raw("}\n")
+	return wasCut
 }
 
 func (l *line) user(u *User) {
@@ -154,7 +157,10 @@ func (l *line) status(e *Event) {
 	l.raw(`}`)
 }
 
-func (l *line) annotations(list []Annotation) {
+func (l *line) annotations(forwarded string, list []Annotation) {
+	if forwarded != "" { // first, because the last ones may be cut
+		list = append([]Annotation{{annotationForwardedFor, forwarded}}, list...)
+	}
 	open := l.host != ""
 	end := len(l.b) + maxAnnotations
 	l.field(`,"annotations":{"kuberelay/host":`, l.host, maxWord)

@@ -36,6 +36,9 @@ type Options struct {
 	// OnError, if not nil, is called with each error of Write: an event that
 	// is lost. It must not block.
 	OnError func(error)
+	// OnForwardedCut, if not nil, is called for each event whose ForwardedFor is too long. It must
+	// not block.
+	OnForwardedCut func()
 	// Pulse monitors that each write ends.
 	Pulse stall.Subject
 
@@ -109,7 +112,9 @@ func (l *Log) Write(e *Event) error {
 		return nil
 	}
 	buffer := l.buffers.Get().(*queued)
-	buffer.encode(e)
+	if buffer.encode(e) && l.options.OnForwardedCut != nil {
+		l.options.OnForwardedCut()
+	}
 	err := l.put(buffer)
 	if cap(buffer.b) <= maxKept {
 		l.buffers.Put(buffer)

@@ -66,7 +66,7 @@ func (l *Log) moved() bool {
 // old file. No event is lost. If the path cannot be opened, the old file stays
 // in use unless it was deleted, and the error says so.
 func (l *Log) Reopen() error {
-	if l == nil {
+	if l == nil || l.path == StandardOutput {
 		return nil
 	}
 	l.reopening.Lock()

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kuberelay/kuberelay/audit"
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/internal/cred/crl"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
@@ -75,7 +76,9 @@ func (c *Configuration) checkPaths(p *problems) {
 	absolute("admin.controlSocket", c.Admin.ControlSocket)
 	p.addSocketPath("admin.controlSocket", c.Admin.ControlSocket)
 	absolute("webhook.urlFile", c.Webhook.URLFile)
-	absolute("audit.file", c.Audit.File)
+	if c.Audit.File != audit.StandardOutput {
+		absolute("audit.file", c.Audit.File)
+	}
 	absolute("recording.directory", c.Recording.Directory)
 	absolute("stateFile", c.StateFile)
 	absolute("hostFile", c.HostFile)

@@ -61,10 +61,13 @@ func (f RunFlags) Apply(c *Configuration, certificate ListenerTLS, tokenSHA256 s
 	l.Mode, l.Filter, l.Identify, l.TLS = Shared, filter.Config{}, []identify.Method{identify.Bearer}, &certificate
 	l.GraphicalClients = true
 	c.Listeners, c.Clients, c.Policies = []Listener{l}, []Client{client}, []policy.Config{allowed}
+	if f.AuditLog == audit.StandardOutput {
+		return errors.New(`--audit-log: "-": standard output belongs to the command: name a file`)
+	}
 	if f.AuditLog != "" {
 		c.Audit = audit.DefaultConfig()
 		c.Audit.File = f.AuditLog
-		if err := errors.Join(c.Audit.Validate(), appendable(filepath.Clean(f.AuditLog))); err != nil {
+		if err := appendable(filepath.Clean(f.AuditLog)); err != nil {
 			return fmt.Errorf("--audit-log: %w", err)
 		}
 	}

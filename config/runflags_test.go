@@ -142,10 +142,11 @@ func TestAFileOfRulesGetsTheWarningsOfAPolicy(t *testing.T) {
 func TestBadRunFlagsAreNamed(t *testing.T) {
 	dir := t.TempDir()
 	for want, flags := range map[string]RunFlags{
-		"--only-namespaces: ": {OnlyNamespaces: []string{"shop", "Shop/1"}},
-		"--rules: open ":      {Rules: filepath.Join(dir, "absent")},
-		"--rules: read ":      {Rules: dir},
-		"--audit-log: ":       {AuditLog: filepath.Join(dir, "absent", "audit")},
+		"--only-namespaces: ":               {OnlyNamespaces: []string{"shop", "Shop/1"}},
+		"--rules: open ":                    {Rules: filepath.Join(dir, "absent")},
+		"--rules: read ":                    {Rules: dir},
+		`--audit-log: "-": standard output`: {AuditLog: "-"},
+		"--audit-log: ":                     {AuditLog: filepath.Join(dir, "absent", "audit")},
 	} {
 		if _, err := applied(t, flags, ""); err == nil || !strings.HasPrefix(err.Error(), want) {
 			t.Errorf("%+v: %v, want %q", flags, err, want)

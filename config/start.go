@@ -42,7 +42,7 @@ func (c *Configuration) checkStart(p *problems) {
 		_, err := decision.ReadState(c.StateFile)
 		return err
 	})
-	if c.Audit.Level != audit.LevelNone {
+	if c.Audit.Level != audit.LevelNone && c.Audit.File != audit.StandardOutput {
 		check("audit.file", c.Audit.File, func() error { return appendable(c.Audit.File) })
 	}
 	check("recording.directory", c.Recording.Directory, func() error { return fillable(c.Recording.Directory) })

@@ -118,5 +118,7 @@ func (cs *clients) newAuditLog(c audit.Config) (*audit.Log, error) {
 		OnEvent: func(stage audit.Stage) { cs.metrics.AuditEvent(string(stage)) },
 		OnError: func(error) { cs.metrics.AuditError() },
 		Pulse:   cs.pulse.Of(stuckAudit),
+
+		OnForwardedCut: cs.metrics.AuditForwardedCut,
 	})
 }

@@ -179,7 +179,7 @@ func (o *AddOptions) others(own, added *config.Host) ([]config.HostPeer, error) 
 }
 
 func directoryOf(path string) string {
-	if path == "" {
+	if !filepath.IsAbs(path) { // none, or standard output
 		return ""
 	}
 	return filepath.Dir(path)

@@ -32,7 +32,7 @@ func (in *incoming) audit(a answer.Status) bool {
 func (in *incoming) event(a answer.Status) audit.Event {
 	e := audit.Event{
 		Stage: audit.StageResponseComplete, AuditID: in.auditID, RequestURI: in.r.RequestURI,
-		SourceIP: peerIP(in.r), UserAgent: in.r.UserAgent(),
+		SourceIP: peerIP(in.r), ForwardedFor: in.r.Header["X-Forwarded-For"], UserAgent: in.r.UserAgent(),
 		Code: int32(a.Code), Reason: string(a.Reason), Message: a.Message,
 		RequestReceived: in.start, Timestamp: time.Now(),
 	}
@@ -152,7 +152,7 @@ func (s shared) event(stage audit.Stage) audit.Event {
 	e := audit.Event{
 		Stage: stage, AuditID: s.AuditID, RequestURI: s.HTTP.RequestURI, Verb: c.Request.Info.Verb,
 		User: audit.User{Username: c.Client.Name}, Object: objectOf(&c.Request),
-		SourceIP: peerIP(s.HTTP), UserAgent: s.HTTP.UserAgent(),
+		SourceIP: peerIP(s.HTTP), ForwardedFor: s.HTTP.Header["X-Forwarded-For"], UserAgent: s.HTTP.UserAgent(),
 		RequestReceived: s.Start, Timestamp: time.Now(),
 	}
 	as := c.As

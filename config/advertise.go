@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/kuberelay/kuberelay/internal/hosts"
@@ -24,6 +25,23 @@ func (l *Listener) checkAdvertiseURL() error {
 	}
 	if l.TLS == nil {
 		return errors.New("needs tls: clients send their credentials only to a host whose certificate they have verified")
+	}
+	return nil
+}
+
+// checkSharedName also refuses a name and port that an earlier listener has, since they lead to only one.
+func (l *Listener) checkSharedName(earlier []Listener) error {
+	if l.SharedName == "" {
+		return nil
+	}
+	name, err := hosts.ParseSharedName(l.SharedName)
+	switch i := slices.IndexFunc(earlier, func(other Listener) bool { return strings.EqualFold(other.SharedName, l.SharedName) }); {
+	case err != nil:
+		return fmt.Errorf("%q: %w", shorten(l.SharedName), err)
+	case l.Mode != Shared || l.TLS == nil:
+		return errors.New("applies only to shared listeners with tls: remove it")
+	case name.Port != "" && i >= 0:
+		return fmt.Errorf("%q already leads to listeners[%d]: leave the port out, or keep one listener without a cluster, which serves them all", l.SharedName, i)
 	}
 	return nil
 }

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"fmt"
 	"regexp"
 	"testing"
 )
@@ -30,5 +31,24 @@ func TestAdvertiseURLIsChecked(t *testing.T) {
 				t.Errorf("got %q, want %s", got, want)
 			}
 		})
+	}
+}
+
+func TestTheFieldsForALoadBalancerAreChecked(t *testing.T) {
+	const tls = "mode: shared, identify: [bearer], tls: {certFile: /c, keyFile: /k}, "
+	for listeners, want := range map[string]string{
+		`{name: a, address: ":1", ` + tls + `sharedName: k8s, proxyProtocol: {from: [10.0.0.0/8]}}, {name: b, address: ":2", ` + tls + `sharedName: k8s}`: "^<nil>$",
+		`{name: a, address: ":1", ` + tls + `sharedName: "k8s:443"}, {name: b, address: ":2", ` + tls + `sharedName: "k8s:443"}`:                          `listeners\[1\].sharedName: .* already leads to listeners\[0\]`,
+		`{name: a, address: ":1", ` + tls + `sharedName: "https://k8s"}`:                                                                                  "sharedName: .*want a DNS name",
+		`{name: a, address: "127.0.0.1:1", mode: single, cluster: prod, sharedName: k8s}`:                                                                 "sharedName: applies only to shared listeners with tls",
+		`{name: a, address: ":1", ` + tls + `proxyProtocol: {}}`:                                                                                          "proxyProtocol.from: is missing",
+		`{name: a, address: ":1", ` + tls + `proxyProtocol: {from: [10.0.0.1]}}`:                                                                          `proxyProtocol.from\[0\]: .*want a network`,
+		`{name: a, address: "unix:///s", ` + tls + `proxyProtocol: {from: [10.0.0.0/8]}}`:                                                                 "proxyProtocol: applies only to TCP",
+		`{name: a, address: "127.0.0.1:1", mode: shared, identify: [uid], proxyProtocol: {from: [127.0.0.1/32]}}`:                                         "proxyProtocol: .*the load balancer's uid",
+	} {
+		_, err := Parse([]byte(`{apiVersion: kuberelay/v1alpha1, kind: Configuration, audit: {file: "-"}, clusters: [{name: prod, kubeconfig: {path: /p}}], listeners: [`+listeners+"]}"), "/config.yaml")
+		if !regexp.MustCompile(want).MatchString(fmt.Sprint(err)) {
+			t.Errorf("%s: %v, want %s", listeners, err, want)
+		}
 	}
 }

@@ -272,6 +272,11 @@ type Listener struct {
 	// and kuberelay proxy fails over between them. Default: clients are not told of this host.
 	AdvertiseURL string `yaml:"advertiseURL"`
 
+	// SharedName is the name by which users reach this listener on all hosts, and so the server
+	// of their contexts. NAME:PORT is for a load balancer or ingress that has only that port.
+	// Default: contexts name one host.
+	SharedName string `yaml:"sharedName"`
+
 	// Cluster is the cluster served at the root. A shared listener serves every cluster under
 	// /clusters/NAME/ as well. Only a shared listener may have none, and then refuses other paths.
 	Cluster string `yaml:"cluster"`
@@ -290,6 +295,9 @@ type Listener struct {
 	// to a passthrough or connect listener. Zero means 1000.
 	MaxConnectionsPerAddress int `yaml:"maxConnectionsPerAddress"`
 
+	// ProxyProtocol takes callers' addresses from a load balancer. Default: from nobody.
+	ProxyProtocol *ProxyProtocol `yaml:"proxyProtocol"`
+
 	// Identify are the kinds of evidence that a shared listener accepts, at least one.
 	Identify []identify.Method `yaml:"identify"`
 
@@ -299,7 +307,7 @@ type Listener struct {
 	TLS *ListenerTLS `yaml:"tls"`
 
 	// Hosts are the host names that a shared listener answers to, without port. Default: its
-	// address and the localhost names. That of AdvertiseURL is added. Other hosts get 421.
+	// address and the localhost names. Those of AdvertiseURL and SharedName are added. Other hosts get 421.
 	Hosts []string `yaml:"hosts"`
 
 	// GraphicalClients lets a shared listener serve programs that pass on a browser's headers,
@@ -342,6 +350,14 @@ type Listener struct {
 	// port-forward) and passed ones. Zero means Go's default of 15s, as with kubectl proxy (despite its help);
 	// a negative value disables them.
 	KeepAlive time.Duration `yaml:"keepAlive"`
+}
+
+// ProxyProtocol is HAProxy's PROXY protocol, version 1 or 2. The source in its header counts as the
+// caller's address.
+type ProxyProtocol struct {
+	// From are the networks (10.1.0.0/24, fd00::/8) of the load balancers. Their connections must
+	// begin with a header; those of others must not. Required.
+	From []string `yaml:"from"`
 }
 
 // ListenerTLS is a listener's certificate, and the authority for its clients'

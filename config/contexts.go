@@ -3,6 +3,7 @@ package config
 import (
 	"net"
 	"slices"
+	"strings"
 
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/internal/hosts"
@@ -36,6 +37,8 @@ func (l *Listener) standsInFor(other *Listener) bool {
 		slices.ContainsFunc(other.Identify, func(m identify.Method) bool { return !l.accepts(m) }),
 		other.accepts(identify.Certificate) && l.TLS.ClientCAFile != other.TLS.ClientCAFile:
 		return false
+	case l.SharedName != "" || other.SharedName != "":
+		return strings.EqualFold(l.SharedName, other.SharedName) // never with a port, which only one listener has
 	case l.AdvertiseURL != "" || other.AdvertiseURL != "":
 		own, err := hosts.ParseURL(l.AdvertiseURL)
 		others, otherErr := hosts.ParseURL(other.AdvertiseURL)

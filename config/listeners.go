@@ -26,6 +26,9 @@ func (l *Listener) validate(field string, p *problems) {
 	if l.GraphicalClients && (l.Mode != Shared || !l.accepts(identify.Bearer, identify.OIDC)) {
 		p.add(field+".graphicalClients", errors.New("applies only to shared listeners that identify by bearer or oidc: a graphical client needs a token"))
 	}
+	if l.ProxyProtocol != nil {
+		l.validateProxyProtocol(field+".proxyProtocol", p)
+	}
 	switch l.Mode {
 	case Single:
 		l.validateSingle(field, p)
@@ -36,6 +39,18 @@ func (l *Listener) validate(field string, p *problems) {
 	case Passthrough, Connect:
 		l.validatePassing(field, p)
 	}
+}
+
+func (l *Listener) validateProxyProtocol(field string, p *problems) {
+	switch {
+	case l.reach() == reachUnix:
+		p.add(field, errors.New("applies only to TCP addresses: remove it"))
+	case l.accepts(identify.UID):
+		p.add(field, errors.New("cannot be combined with identify: [uid], because every caller would have the load balancer's uid: give the load balancer another listener"))
+	case len(l.ProxyProtocol.From) == 0:
+		p.add(field+".from", errors.New("is missing: list the load balancers' networks, such as 10.1.0.7/32"))
+	}
+	p.addNetworks(field+".from", l.ProxyProtocol.From)
 }
 
 func (l *Listener) validateSingle(field string, p *problems) {

@@ -47,15 +47,7 @@ func (l *Listener) validatePassing(field string, p *problems) {
 			p.add(field+"."+f.name, fmt.Errorf("has no effect with mode %s, where clients speak TLS with the API server itself: remove it", l.Mode))
 		}
 	}
-	for i, text := range l.AllowedCIDRs {
-		at := fmt.Sprintf("%s.allowedCIDRs[%d]", field, i)
-		switch network, err := netip.ParsePrefix(text); {
-		case err != nil || network.Addr().Is4In6():
-			p.add(at, fmt.Errorf("%q: want a network such as 10.1.0.0/24, 10.1.0.7/32 or fd00::/8", shorten(text)))
-		case network != network.Masked():
-			p.add(at, fmt.Errorf("%q: want %s for the network, or %s/%d for the host", text, network.Masked(), network.Addr(), network.Addr().BitLen()))
-		}
-	}
+	p.addNetworks(field+".allowedCIDRs", l.AllowedCIDRs)
 	switch reach := l.reach(); {
 	case reach == reachNetwork && len(l.AllowedCIDRs) == 0:
 		p.add(field+".address", errors.New("other machines can reach it: "+needsCIDRs))
@@ -64,6 +56,19 @@ func (l *Listener) validatePassing(field string, p *problems) {
 	}
 	if l.MaxConnectionsPerAddress < 0 {
 		p.add(field+".maxConnectionsPerAddress", fmt.Errorf("%d: want at least 1 (default %d)", l.MaxConnectionsPerAddress, DefaultMaxConnectionsPerAddress))
+	}
+}
+
+// addNetworks checks a list of networks.
+func (p *problems) addNetworks(field string, networks []string) {
+	for i, text := range networks {
+		at := fmt.Sprintf("%s[%d]", field, i)
+		switch network, err := netip.ParsePrefix(text); {
+		case err != nil || network.Addr().Is4In6():
+			p.add(at, fmt.Errorf("%q: want a network such as 10.1.0.0/24, 10.1.0.7/32 or fd00::/8", shorten(text)))
+		case network != network.Masked():
+			p.add(at, fmt.Errorf("%q: want %s for the network, or %s/%d for the host", text, network.Masked(), network.Addr(), network.Addr().BitLen()))
+		}
 	}
 }
 

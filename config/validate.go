@@ -45,6 +45,7 @@ func (c *Configuration) validate(withFiles bool, p *problems) {
 			p.addReference(field+".cluster", l.Cluster, known.clusters)
 		}
 		c.Listeners[i].validate(field, p)
+		p.add(field+".sharedName", c.Listeners[i].checkSharedName(c.Listeners[:i]))
 		c.Listeners[i].claim(addresses, i, p)
 	}
 	p.add("admin.address", c.Admin.Validate())

@@ -1,7 +1,7 @@
 package hosts
 
 // The paths with which kuberelay login URL builds a person's kubeconfig. The answers are only data:
-// they name no command, no file, and no other host for kubectl to call.
+// they name no command and no file. A shared name is used only if the same authority vouches for it.
 const (
 	// LoginPath answers an anonymous GET with [Logins], at a listener that identifies by ID token.
 	LoginPath = "/kuberelay/v1/login"
@@ -37,6 +37,11 @@ type Cluster struct {
 	Prefixed bool `json:"prefixed,omitempty"`
 	// Unsafe says that a client that drops that prefix would reach another cluster.
 	Unsafe bool `json:"unsafe,omitempty"`
+	// AlsoHere says that the listener that was asked has no cluster of its own, so that it can
+	// safely serve this one to those who cannot reach Port.
+	AlsoHere bool `json:"alsoHere,omitempty"`
+	// SharedURL is that of the cluster's listener under the name of all hosts; "": there is none.
+	SharedURL string `json:"sharedURL,omitempty"`
 	// Hosts are the URLs of that listener at all hosts, for kuberelay proxy.
 	Hosts []string `json:"hosts,omitempty"`
 }

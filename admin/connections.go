@@ -21,7 +21,7 @@ type connections struct {
 func (m *Metrics) Connections(read func() map[string]Connections) {
 	m.registry.MustRegister(&connections{
 		open:    prometheus.NewDesc("kuberelay_connections", "Open connections of clients.", []string{"listener"}, nil),
-		refused: prometheus.NewDesc("kuberelay_connections_refused_total", "Connections closed, or requests refused, because a peer or a listener had too many, by reason.", []string{"listener", "reason"}, nil),
+		refused: prometheus.NewDesc("kuberelay_connections_refused_total", "Connections closed, or requests refused, because a peer or a listener had too many, or because of the PROXY protocol, by reason.", []string{"listener", "reason"}, nil),
 		read:    read,
 	})
 }

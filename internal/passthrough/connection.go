@@ -36,6 +36,7 @@ type connection struct {
 	server   *Server
 	settings *Settings // at its arrival
 	client   net.Conn
+	from     net.Addr // the client's address
 	peer     connlimit.Peer
 	began    time.Time
 	ctx      context.Context

@@ -84,7 +84,7 @@ func (c *connection) record(refused *refusal) {
 		return
 	}
 	fields := []zap.Field{
-		zap.String("listener", s.Listener), zap.Stringer("peer", c.client.RemoteAddr()), zap.String("cluster", s.Cluster.Route.Name),
+		zap.String("listener", s.Listener), zap.Stringer("peer", c.from), zap.String("cluster", s.Cluster.Route.Name),
 		zap.String("target", c.target), zap.String("upstream", c.upstream), zap.String("result", result),
 		zap.Int64("to-server", c.toServer.Load()), zap.Int64("to-client", c.toClient.Load()), zap.Duration("duration", time.Since(c.began)),
 	}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/internal/net/connlimit"
 	"github.com/kuberelay/kuberelay/internal/net/duplex"
+	"github.com/kuberelay/kuberelay/internal/net/proxyheader"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 	"github.com/kuberelay/kuberelay/internal/run/logthrottle"
 	"github.com/kuberelay/kuberelay/proxy/flight"
@@ -82,7 +83,7 @@ func (s *Server) Update(next *Settings) {
 	s.mu.Unlock()
 	for _, c := range s.connections() {
 		switch {
-		case next != nil && !next.allows(c.client.RemoteAddr()):
+		case next != nil && !next.allows(c.from):
 			c.cut(errNotAllowed)
 		case next == nil || next.Connect != c.settings.Connect || next.Cluster.Route.Name != c.settings.Cluster.Route.Name:
 			c.drain(errChanged)
@@ -151,9 +152,13 @@ func (s *Server) take(client net.Conn) bool {
 	if s.settings.Load() == nil {
 		return false
 	}
-	c := &connection{server: s, client: client, peer: connlimit.Host(client.RemoteAddr()), began: time.Now()}
+	from := client.RemoteAddr()
+	if proxied, ok := client.(*proxyheader.Conn); ok {
+		client = proxied.TCPConn // which package duplex copies fastest
+	}
+	c := &connection{server: s, client: client, from: from, peer: connlimit.Host(from), began: time.Now()}
 	c.ctx, c.end = context.WithCancelCause(context.Background())
-	refused, draining := s.admit(c, client.RemoteAddr(), s.limit())
+	refused, draining := s.admit(c, from, s.limit())
 	switch {
 	case c.settings == nil:
 		c.end(nil)

@@ -79,7 +79,7 @@ var imports = map[string][]string{
 		"gossip/transport", "internal/os/fileperm", "internal/os/subprocess", "internal/run/guard", "internal/run/stall",
 	},
 	"gossip/replica":   {"gossip/wire"},
-	"gossip/transport": {"internal/net/neterr", "gossip/wire", "internal/run/guard"},
+	"gossip/transport": {"internal/net/neterr", "internal/os/fileperm", "gossip/wire", "internal/run/guard"},
 	"gossip/wire":      {},
 
 	"health": {"internal/net/neterr", "internal/hosts", "internal/net/silence", "internal/run/guard", "internal/run/stall", "internal/text/message", "internal/text/kubeversion"},
@@ -102,7 +102,7 @@ var imports = map[string][]string{
 	"internal/cli/autostart":  {"internal/net/listen", "internal/net/peercred", "internal/cli/userfile", "internal/proxy/answer", "internal/run/guard"},
 	"internal/cli/daemonuser": {"internal/decision", "config", "internal/os/fileperm", "internal/text/strictyaml"},
 	"internal/cli/doctor": {
-		"gossip", "internal/cli/issued", "internal/cred/authority",
+		"gossip", "internal/cli/issued", "internal/cred/authority", "internal/hosts",
 		"internal/net/neterr", "internal/cred/expiry", "internal/daemon/configdiff", "internal/daemon/cluster",
 		"admin", "auth", "auth/identify", "auth/source", "config", "internal/cli/rbac", "internal/cred/crl",
 		"internal/cred/oidcclient", "internal/cred/secret", "internal/decision", "internal/kube/endpoints",
@@ -123,9 +123,9 @@ var imports = map[string][]string{
 	"internal/cli/portforward": {"internal/net/duplex", "internal/net/neterr", "internal/run/guard", "internal/text/message"},
 	"internal/cli/rbac":        {"auth", "auth/header", "auth/policy", "config", "internal/text/message", "internal/text/kubeversion", "internal/kube/whoami"},
 	"internal/cli/runfiles":    {"internal/cred/authority", "internal/proxy/answer", "internal/run/guard"},
-	"internal/cli/sdnotify":    {"internal/run/guard"},
+	"internal/cli/sdnotify":    {"internal/net/listen", "internal/run/guard"},
 	"internal/cli/sessions":    {"internal/recording", "internal/text/terminal", "internal/text/textfile"},
-	"internal/cli/setup":       {"internal/decision", "auth", "auth/header", "internal/text/message", "config", "gossip", "internal/cli/rbac", "internal/cred/authority", "internal/cred/crl", "internal/text/textfile", "internal/net/listen", "internal/os/filelock", "internal/os/fileperm", "internal/text/strictyaml"},
+	"internal/cli/setup":       {"internal/decision", "internal/hosts", "auth", "auth/header", "internal/text/message", "config", "gossip", "internal/cli/rbac", "internal/cred/authority", "internal/cred/crl", "internal/text/textfile", "internal/net/listen", "internal/os/filelock", "internal/os/fileperm", "internal/text/strictyaml"},
 	"internal/cli/tracing":     {"internal/run/guard", "internal/text/textfile"},
 	"internal/cli/userfile":    {"internal/os/fileperm"},
 
@@ -154,7 +154,7 @@ var imports = map[string][]string{
 	"internal/daemon/frontend": {
 		"internal/cred/expiry",
 		"auth/identify", "config", "internal/cred/crl", "internal/http/h1", "internal/http/h2server",
-		"internal/net/connlimit", "internal/net/listen", "internal/net/peercred", "internal/os/fileperm",
+		"internal/net/connlimit", "internal/net/listen", "internal/net/peercred", "internal/net/proxyheader", "internal/os/fileperm",
 		"internal/os/filestate", "internal/passthrough", "internal/run/guard", "internal/run/logthrottle",
 		"internal/text/textfile",
 	},
@@ -198,14 +198,15 @@ var imports = map[string][]string{
 	"internal/kube/whoami":        {"auth", "auth/header"},
 	"internal/kube/writecheck":    {"auth/policy"},
 
-	"internal/net/connlimit": {"internal/net/neterr", "internal/net/rawio"},
-	"internal/net/duplex":    {"internal/net/rawio", "internal/run/guard"},
-	"internal/net/hangup":    {"internal/run/guard"},
-	"internal/net/listen":    {"internal/net/neterr"},
-	"internal/net/neterr":    {},
-	"internal/net/peercred":  {},
-	"internal/net/rawio":     {},
-	"internal/net/silence":   {"internal/run/guard"},
+	"internal/net/proxyheader": {},
+	"internal/net/connlimit":   {"internal/net/neterr", "internal/net/proxyheader", "internal/net/rawio"},
+	"internal/net/duplex":      {"internal/net/rawio", "internal/run/guard"},
+	"internal/net/hangup":      {"internal/run/guard"},
+	"internal/net/listen":      {"internal/net/neterr", "internal/os/fileperm"},
+	"internal/net/neterr":      {},
+	"internal/net/peercred":    {},
+	"internal/net/rawio":       {},
+	"internal/net/silence":     {"internal/run/guard"},
 
 	"internal/os/filelock":   {},
 	"internal/os/fileperm":   {"internal/text/message"},
@@ -213,7 +214,7 @@ var imports = map[string][]string{
 	"internal/os/subprocess": {"internal/run/guard"},
 
 	"internal/passthrough": {
-		"balancer", "proxy", "proxy/flight", "proxy/upstream", "internal/net/connlimit", "internal/net/duplex",
+		"balancer", "proxy", "proxy/flight", "proxy/upstream", "internal/net/connlimit", "internal/net/duplex", "internal/net/proxyheader",
 		"internal/run/guard", "internal/run/logthrottle",
 	},
 

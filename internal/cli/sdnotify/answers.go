@@ -9,13 +9,9 @@ import (
 	"net"
 	"strings"
 
+	"github.com/kuberelay/kuberelay/internal/net/listen"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
-
-// probe is a request that net/http's server refuses by itself, because it names
-// no host: it needs a connection that is accepted and served, and leaves
-// nothing in audit logs and metrics. A TLS listener refuses it as well.
-const probe = "GET / HTTP/1.1\r\nConnection: close\r\n\r\n"
 
 var hangingUp = guard.At("listener check end")
 
@@ -30,7 +26,7 @@ func Answers(ctx context.Context, a net.Addr) error {
 	defer c.Close()
 	stop := hangingUp.OnDone(ctx, func() { c.Close() })
 	defer stop()
-	if _, err = io.WriteString(c, probe); err != nil {
+	if _, err = io.WriteString(c, listen.SelfTest); err != nil {
 		return unanswered(ctx, a, err)
 	}
 	first := make([]byte, len("HTTP/1."))

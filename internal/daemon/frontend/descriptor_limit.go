@@ -13,9 +13,11 @@ import (
 func (l *Listener) ShareDescriptors(listeners int) { l.limiter.SetLimit(connlimit.Room(listeners)) }
 
 // Connections returns how many connections are open, and how many were refused or closed
-// for lack of room, by reason.
+// for lack of room or because of a PROXY header, by reason.
 func (l *Listener) Connections() (open int, refused map[string]uint64) {
-	return l.limiter.Len() + l.passed.Len(), l.limiter.Refused()
+	refused = l.limiter.Refused()
+	refused["proxy_protocol"] = l.refusedHeaders.Load()
+	return l.limiter.Len() + l.passed.Len(), refused
 }
 
 // refusals maps each reason to its log message.

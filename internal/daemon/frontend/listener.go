@@ -6,6 +6,7 @@ package frontend
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
@@ -24,6 +25,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/http/h2server"
 	"github.com/kuberelay/kuberelay/internal/net/connlimit"
 	"github.com/kuberelay/kuberelay/internal/net/listen"
+	"github.com/kuberelay/kuberelay/internal/net/proxyheader"
 	"github.com/kuberelay/kuberelay/internal/passthrough"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 	"github.com/kuberelay/kuberelay/internal/run/logthrottle"
@@ -60,7 +62,10 @@ type Listener struct {
 	revocations atomic.Pointer[crl.Lists] // in force for clients' certificates; nil: there are none
 
 	refusals  logthrottle.Throttle // log lines about refused connections
-	accepting sync.WaitGroup       // the sockets' accept loops
+	accepting sync.WaitGroup       // the sockets' accept loops, and the reading of PROXY headers
+
+	awaitedHeaders atomic.Int64  // connections whose PROXY header is being read
+	refusedHeaders atomic.Uint64 // connections that were closed because of such a header
 }
 
 const (
@@ -91,6 +96,9 @@ func New(c config.Listener, o Options) *Listener {
 			l.log.Error("cannot accept a connection: trying again", zap.String("listener", l.Config().Name), zap.Error(err))
 		},
 		HandshakeFailed: func(client net.Addr, err error) { // anyone can cause that
+			if record, ok := errors.AsType[tls.RecordHeaderError](err); ok && proxyheader.Begins(record.RecordHeader) {
+				l.refuseHeader(client, errUnlisted)
+			}
 			l.log.Debug("TLS handshake error", zap.Stringer("peer", client), zap.Error(err))
 		},
 	}
@@ -167,12 +175,17 @@ func (l *Listener) Serve(ctx context.Context, work *sync.WaitGroup) {
 	for _, socket := range l.sockets {
 		l.accepting.Add(1)
 		serving.Loop(ctx, work, func() {
-			err := l.server.Serve(accepting.Listener(listen.Prepared(l.limiter.Listen(l.passed.Divert(socket)), l.prepare)))
+			err := l.serveAll(&balanced{socket, l})
 			if !errors.Is(err, net.ErrClosed) { // by Close
 				l.options.Failed(fmt.Errorf("listener %s: %w", l.Config().Name, err))
 			}
 		}, l.accepting.Done)
 	}
+}
+
+// serveAll serves the connections of a socket until Accept fails.
+func (l *Listener) serveAll(socket net.Listener) error {
+	return l.server.Serve(accepting.Listener(listen.Prepared(l.limiter.Listen(l.passed.Divert(socket)), l.prepare)))
 }
 
 // warnIfExposed warns of a single listener that other machines can reach.

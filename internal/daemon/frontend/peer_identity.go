@@ -10,6 +10,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/net/connlimit"
+	"github.com/kuberelay/kuberelay/internal/net/listen"
 	"github.com/kuberelay/kuberelay/internal/net/peercred"
 )
 
@@ -36,6 +37,9 @@ func (l *Listener) identified(ctx context.Context, c net.Conn) context.Context {
 		return l.limiter.Enter(ctx, c, connlimit.Host(c.RemoteAddr()))
 	}
 	p := peercred.Of(c)
+	if connlimit.Proxied(c) { // the socket's user is the load balancer's
+		p = peercred.Peer{Why: "the connection comes through a load balancer", Loopback: listen.Loopback(c.RemoteAddr())}
+	}
 	if p.Known {
 		ctx = l.limiter.Enter(ctx, c, connlimit.User(p.UID))
 	} else {

@@ -4,6 +4,7 @@ import (
 	"io"
 	"net"
 
+	"github.com/kuberelay/kuberelay/internal/net/proxyheader"
 	"github.com/kuberelay/kuberelay/internal/net/rawio"
 )
 
@@ -15,6 +16,8 @@ func wrap(conn net.Conn, m *tracked) net.Conn {
 	switch conn := conn.(type) {
 	case *net.TCPConn:
 		return &tcpConn{conn, rawio.Of(conn), m}
+	case *proxyheader.Conn:
+		return &tcpConn{conn.TCPConn, rawio.Of(conn.TCPConn), m}
 	case *net.UnixConn:
 		return &unixConn{conn, m}
 	}
@@ -44,6 +47,8 @@ func (c *tcpConn) Read(b []byte) (int, error) {
 }
 
 func (c *tcpConn) Write(b []byte) (int, error) { return c.io.Write(b) }
+
+func (c *tcpConn) RemoteAddr() net.Addr { return c.m.conn.RemoteAddr() }
 
 func (c *unixConn) Read(b []byte) (int, error) {
 	n, err := c.UnixConn.Read(b)
@@ -75,6 +80,14 @@ func (c *anyConn) Close() error {
 func (c *tcpConn) tracked() *tracked  { return c.m }
 func (c *unixConn) tracked() *tracked { return c.m }
 func (c *anyConn) tracked() *tracked  { return c.m }
+
+// Proxied reports whether a PROXY header has named the source of an accepted connection.
+func Proxied(conn net.Conn) (proxied bool) {
+	if m := trackedOf(conn); m != nil {
+		_, proxied = m.conn.(*proxyheader.Conn)
+	}
+	return proxied
+}
 
 // maxWrappers bounds the connections around a tracked one.
 const maxWrappers = 8

@@ -20,6 +20,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cli/setup"
+	"github.com/kuberelay/kuberelay/internal/hosts"
 )
 
 const initLong = `Sets up kuberelay serve for users who then call the cluster under their own
@@ -92,13 +93,14 @@ COMMAND --host=bastion-1.example.org`,
 	fs.StringVar(&f.ClusterRole, "cluster-role", "", "ClusterRole to bind the users and groups to, such as view. Default: none, and they have the roles that the cluster has for their names.")
 	fs.StringVar(&f.account, "service-account", "kube-system/kuberelay", "NAMESPACE/NAME of the service account to create. If the default one exists, a number is added to its name.")
 	fs.StringVar(&f.Host, "host", "", "DNS name or IP address at which clients reach this machine, as the first host of a service. Default: only this machine's users are served.")
+	fs.StringVar(&f.SharedName, "shared-name", "", "DNS name or IP address by which users reach all hosts, as through a load balancer. Default: users' contexts name one host.")
 	fs.StringVar(&f.Address, "address", "", addressUsage)
 	fs.StringVar(&f.MetricsAddress, "metrics-address", "", "HOST:PORT for Prometheus and load balancers, such as :9802. It serves only /metrics, /healthz and /readyz. Default: none.")
 	fs.StringVar(&f.dir, "dir", "", dirUsage)
 	f.addTeamFlags(cmd)
 	complete(cmd, "policy", "read-only", "everything")
 	complete(cmd, "cluster-role", "view", "edit", "admin")
-	for _, name := range []string{"users", "context", "name", "service-account", "host", "address", "metrics-address"} {
+	for _, name := range []string{"users", "context", "name", "service-account", "host", "shared-name", "address", "metrics-address"} {
 		complete(cmd, name)
 	}
 	_ = cmd.MarkFlagDirname("dir")
@@ -121,15 +123,23 @@ func (f *initFlags) complete(fs *pflag.FlagSet) (err error) {
 	f.NewAccount = !fs.Changed("service-account")
 	_, missing := os.Stat(filepath.Join(f.Layout.Config, filepath.Base(defaultConfig)))
 	grows := f.Host != "" && missing == nil
+	if grows && fs.Changed("shared-name") {
+		return fmt.Errorf("%s has a configuration: add sharedName to its listeners, and run kuberelay renew (docs/one-name.md)", f.Layout.Config)
+	}
 	if grows && slices.ContainsFunc([]string{"users", "kubeconfig", "context", "name", "policy", "cluster-role", "service-account", "issuer", "metrics-address"}, fs.Changed) {
 		return fmt.Errorf("%s has a configuration: to prepare it for further hosts, use only --host, --address and --dir; for a new installation, choose another directory with --dir", f.Layout.Config)
 	}
 	if err := f.checkTeam(); err != nil {
 		return err
 	}
+	if _, err := hosts.ParseSharedName(f.SharedName); err != nil && fs.Changed("shared-name") {
+		return fmt.Errorf("--shared-name %.140q: %w", f.SharedName, err)
+	}
 	switch reserved := slices.IndexFunc(f.Users, func(name string) bool { return name == "root" || strings.HasPrefix(name, "system:") }); {
 	case f.Address != "" && f.Host == "":
 		return errors.New("--address needs --host")
+	case f.SharedName != "" && f.Host == "":
+		return errors.New("--shared-name needs --host, the name of this machine alone")
 	case len(f.Users)+len(f.Team.Groups) == 0 && !grows:
 		return errors.New("--users is missing: name users of this machine, such as --users=alice,bob, or people who log in with --issuer, --client-id and --groups")
 	case reserved >= 0:

@@ -64,10 +64,12 @@ func (f *initFlags) askIssuer(ctx context.Context) (err error) {
 }
 
 // loginCommand returns the command with which people get their contexts from the first listener
-// that offers a login; "" if there is none.
+// that offers a login; "" if there is none. Advertised listeners come first: in front of another, an
+// ingress may have a certificate of its own.
 func loginCommand(c *config.Configuration) string {
-	for i := range c.Listeners {
-		l := &c.Listeners[i]
+	listeners := append(slices.DeleteFunc(slices.Clone(c.Listeners), func(l config.Listener) bool { return l.AdvertiseURL == "" }), c.Listeners...)
+	for i := range listeners {
+		l := &listeners[i]
 		if l.TLS == nil || !slices.Contains(l.Identify, identify.OIDC) {
 			continue
 		}

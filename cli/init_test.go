@@ -40,7 +40,9 @@ func TestInitWritesWhatCheckAccepts(t *testing.T) {
 
 func TestInitRefusesWrongFlags(t *testing.T) {
 	for flags, want := range map[string]string{
-		"--users=a --address=10.0.0.1":  "--address needs --host",
+		"--users=a --address=10.0.0.1":                 "--address needs --host",
+		"--users=a --shared-name=k8s":                  "--shared-name needs --host",
+		"--users=a --host=h --shared-name=https://k8s": "want a DNS name",
 		"--name=a":                      "--users is missing",
 		"--users=alice,root":            `"root" is not a person`,
 		"--users=system:admin":          "is not a person",

@@ -53,7 +53,7 @@ func portOf(l *config.Listener) string {
 func (w *kubeconfigOptions) clusterAt(ctx context.Context, c *config.Configuration, l *config.Listener, server url.URL) (_ *api.Cluster, notes []string, err error) {
 	var v verification
 	if l.TLS != nil {
-		if v, notes, err = w.verification(l, server.Hostname()); err != nil {
+		if v, notes, err = w.verification(c, l, server.Hostname()); err != nil {
 			return nil, nil, err
 		}
 	}

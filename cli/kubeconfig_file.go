@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
@@ -29,6 +30,8 @@ type kubeconfigOptions struct {
 	issuer, client, prefix                       string
 	// warnings are about the last kubeconfig that was made.
 	warnings []string
+	// thisHost keeps the shared name out of the contexts: their user's tokens work only here.
+	thisHost bool
 	// issued is a client's new certificate, to embed; nil: none.
 	issued *authority.Pair
 }
@@ -46,19 +49,17 @@ func (w *kubeconfigOptions) kubeconfig(ctx context.Context, c *config.Configurat
 		}
 		return nil, nil, fmt.Errorf("listener %s has mode %s, so its clients keep their own kubeconfig: there, %s, where ADDRESS reaches %s", l.Name, l.Mode, change, l.Address)
 	}
+	user, notes, unfit := w.user(c, l)
+	w.thisHost = user != nil && user.Exec != nil && user.Exec.Args[0] == "credential"
 	base, err := w.url(l)
 	if err != nil {
 		return nil, nil, err
 	}
 	names, err := w.served(c, l)
-	if err != nil {
+	if err = cmp.Or(err, unfit); err != nil {
 		return nil, nil, err
 	}
-	user, notes, err := w.user(c, l)
-	if err != nil {
-		return nil, nil, err
-	}
-	if l.AdvertiseURL != "" && user != nil && user.Exec != nil && user.Exec.Args[0] == "credential" {
+	if l.AdvertiseURL+l.SharedName != "" && w.thisHost {
 		notes = append(notes, "the kubeconfig's user runs kuberelay credential, which works only on this host, and whose tokens no other host accepts: "+
 			"for another machine, or to fail over between hosts, give it a user with a token, or use --client-certificate or --issuer")
 	}
@@ -130,6 +131,9 @@ func (w *kubeconfigOptions) url(l *config.Listener) (*url.URL, error) {
 			return nil, fmt.Errorf("--server: %w", err)
 		}
 		return u, nil
+	}
+	if shared := hosts.SharedURL(l.SharedName, portOf(l)); shared != nil && !w.thisHost {
+		return shared, nil
 	}
 	if l.AdvertiseURL != "" {
 		return hosts.ParseURL(l.AdvertiseURL)

@@ -3,11 +3,15 @@ package cli
 import (
 	"crypto/x509"
 	"encoding/pem"
+	"errors"
 	"fmt"
+	"net"
 	"slices"
+	"strings"
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
+	"github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
 
@@ -18,9 +22,9 @@ type verification struct {
 }
 
 // verification uses the given authority, or the last certificate of the listener's
-// chain if that is self-signed. If the certificate is not valid for host, it chooses
-// another name from it.
-func (w *kubeconfigOptions) verification(l *config.Listener, host string) (v verification, notes []string, err error) {
+// chain if that is self-signed. kubectl verifies the name host, unless the
+// listener's certificate lacks that name.
+func (w *kubeconfigOptions) verification(c *config.Configuration, l *config.Listener, host string) (v verification, notes []string, err error) {
 	if w.authority != "" {
 		if v.authority, err = readAuthority(w.authority); err != nil {
 			return v, nil, fmt.Errorf("--certificate-authority: %w", err)
@@ -34,6 +38,12 @@ func (w *kubeconfigOptions) verification(l *config.Listener, host string) (v ver
 		}
 		return v, notes, nil
 	}
+	if v.authority != nil && !vouchesFor(v.authority, chain) {
+		if w.issued != nil || w.certificate != "" {
+			notes = append(notes, "--certificate-authority is not the listener's: if an ingress ends TLS, a client certificate does not get past it; use a login or a token there")
+		}
+		return v, notes, nil // users will meet another certificate than the listener's
+	}
 	if last := chain[len(chain)-1]; v.authority == nil {
 		if authority.SelfSigned(last) {
 			v.authority = pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: last.Raw})
@@ -44,13 +54,32 @@ func (w *kubeconfigOptions) verification(l *config.Listener, host string) (v ver
 	if chain[0].VerifyHostname(host) == nil {
 		return v, notes, nil
 	}
-	for _, name := range slices.Concat(l.Hosts, chain[0].DNSNames) {
+	common := slices.DeleteFunc(append([]string{hosts.SharedHost(l.SharedName)}, l.Hosts...), func(name string) bool { return name == "" })
+	anyHost := (c.Gossip.Enabled() || l.SharedName != "") && !isLoopback(net.JoinHostPort(host, "0")) // may answer there
+	if anyHost && slices.ContainsFunc(common, func(name string) bool { return strings.EqualFold(name, host) }) {
+		return v, nil, fmt.Errorf("the certificate of listener %s is not for %s: add the name on all hosts, with kuberelay renew and new bundles (docs/one-name.md), "+
+			"or, if an ingress ends TLS, name its authority with --certificate-authority", l.Name, host)
+	}
+	for _, name := range slices.Concat(common, chain[0].DNSNames) {
 		if chain[0].VerifyHostname(name) == nil {
-			v.serverName = name
+			if v.serverName = name; anyHost && !slices.Contains(common, name) {
+				notes = append(notes, fmt.Sprintf("the certificate of listener %s is not for %s, so kubectl verifies %s and refuses the other hosts: if %[2]s leads to them too, make it the listener's sharedName", l.Name, host, name))
+			}
 			return v, notes, nil
 		}
 	}
 	return v, append(notes, fmt.Sprintf("the certificate of listener %s is not for %s: kubectl will not trust it", l.Name, host)), nil
+}
+
+// vouchesFor reports whether PEM certificates include one of a chain, or the issuer of one.
+func vouchesFor(authorities []byte, chain []*x509.Certificate) bool {
+	o := x509.VerifyOptions{Roots: x509.NewCertPool(), Intermediates: x509.NewCertPool(), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}}
+	o.Roots.AppendCertsFromPEM(authorities)
+	for _, c := range chain[1:] {
+		o.Intermediates.AddCert(c)
+	}
+	_, err := chain[0].Verify(o)
+	return !errors.As(err, new(x509.UnknownAuthorityError))
 }
 
 func readAuthority(path string) ([]byte, error) {

@@ -133,6 +133,9 @@ func (f *listenerFactory) addHosts(s *proxy.SharedOptions, c config.Listener) {
 	if u, err := hosts.ParseURL(c.AdvertiseURL); err == nil {
 		own, s.Hosts = u.String(), append(s.Hosts, proxy.CleanHosts([]string{u.Hostname()})...)
 	}
+	if name := hosts.SharedHost(c.SharedName); name != "" {
+		s.Hosts = append(s.Hosts, name)
+	}
 	s.List = func() hosts.List {
 		if f.life.stopping.Load() {
 			return f.host.peers.Serving(c.Name, "")

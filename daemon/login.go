@@ -88,6 +88,10 @@ func (e *enrolling) Clusters() []hosts.Cluster {
 		}
 		c.Prefixed = l.Cluster != c.Name
 		c.Unsafe = c.Prefixed && l.Cluster != ""
+		c.AlsoHere = c.Port != 0 && asked.Cluster == ""
+		if u := hosts.SharedURL(l.SharedName, strconv.Itoa(e.portOf(l))); u != nil {
+			c.SharedURL = u.String()
+		}
 		c.Hosts = e.peers.Serving(l.Name, l.AdvertiseURL).URLs()
 	}
 	return all

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
@@ -55,5 +56,20 @@ func TestPeopleAreToldEachClustersPort(t *testing.T) {
 	}
 	if diff := cmp.Diff(want, e.Clusters()); diff != "" {
 		t.Error(diff)
+	}
+
+	cfg.Clusters, cfg.Listeners[0].SharedName, cfg.Listeners[1].SharedName = cfg.Clusters[:2], "k8s", "k8s"
+	for name, want := range map[string][]hosts.Cluster{
+		"k8s": {
+			{Name: "prod", Port: 8443, AlsoHere: true, SharedURL: "https://k8s:8443", Hosts: []string{"https://a:8443"}},
+			{Name: "staging", Port: 8444, AlsoHere: true, SharedURL: "https://k8s:8444", Hosts: []string{"https://a:8444"}},
+		},
+		"k8s:443": {{Name: "prod", Prefixed: true, SharedURL: "https://k8s:443"}, {Name: "staging", Prefixed: true, SharedURL: "https://k8s:443"}},
+	} {
+		e.listener = listener("", "")
+		e.listener.SharedName = name
+		if diff := cmp.Diff(want, e.Clusters(), cmpopts.EquateEmpty()); diff != "" {
+			t.Errorf("at a listener without a cluster, with the shared name %s:\n%s", name, diff)
+		}
 	}
 }

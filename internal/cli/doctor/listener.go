@@ -11,6 +11,7 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/crl"
 	"github.com/kuberelay/kuberelay/internal/cred/expiry"
+	"github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/net/neterr"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
@@ -86,7 +87,7 @@ func (d *doctor) listenerCertificate(f *findings, l *config.Listener) {
 	}
 	d.expires(f, "certificate", d.howToRenew(l.TLS.CertFile), l.TLS.CertFile+" matches its key, and", expiry.Chain(pair.Certificate))
 	if host := clientsCall(l); host != "" && pair.Leaf.VerifyHostname(host) != nil {
-		f.warn("certificate", "issue one for that name, or set tls-server-name for clients", "%s is not valid for %s, only for %s", l.TLS.CertFile, host, names(pair.Leaf))
+		f.warn("certificate", "issue one for that name, as kuberelay renew does, or set tls-server-name for clients", "%s is not valid for %s, only for %s", l.TLS.CertFile, host, names(pair.Leaf))
 	}
 	if l.TLS.ClientCAFile != "" {
 		d.clientAuthority(f, l.TLS.ClientCAFile)
@@ -122,6 +123,9 @@ func (d *doctor) advertised(ctx context.Context, f *findings, l *config.Listener
 // clientsCall is the host name that clients use for a listener, as far as the
 // configuration shows.
 func clientsCall(l *config.Listener) string {
+	if l.SharedName != "" {
+		return hosts.SharedHost(l.SharedName)
+	}
 	if len(l.Hosts) > 0 {
 		return l.Hosts[0]
 	}

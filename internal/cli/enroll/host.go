@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"math"
@@ -132,28 +133,56 @@ func (h *Host) Targets(ctx context.Context, token secret.String) (targets []Targ
 		return nil, nil, fmt.Errorf("you have no grant for any cluster at %s", h.URL)
 	}
 	for _, c := range clusters {
-		server := *h.URL
-		if c.Port != 0 {
-			server.Host = net.JoinHostPort(h.URL.Hostname(), strconv.Itoa(c.Port))
-			// Behind a tunnel or a router, that port may be closed, or lead elsewhere.
-			switch there, err := (&Host{&server, h.Authority}).clusters(ctx, token); {
-			case err != nil:
-				warnings = append(warnings, fmt.Sprintf("cluster %s gets no new context: %v", c.Name, err))
-				targets = append(targets, Target{Cluster: c.Name})
-				continue
-			case !slices.ContainsFunc(there, func(own hosts.Cluster) bool {
-				return own.Name == c.Name && own.Port == 0 && own.Prefixed == c.Prefixed && !own.Unsafe
-			}):
-				warnings = append(warnings, fmt.Sprintf("cluster %s gets no context, because %s leads to another cluster: tell kuberelay's operator", c.Name, &server))
-				continue
-			}
+		warn := func(format string, values ...any) {
+			warnings = append(warnings, "cluster "+c.Name+" "+fmt.Sprintf(format, values...))
 		}
-		server.Path = "/clusters/" + c.Name // also at the cluster's own port, which may serve another one day
-		if c.Unsafe {
-			warnings = append(warnings, fmt.Sprintf("cluster %s has no port of its own, so kubectl proxy, and kubectl --raw up to 1.33, reach another cluster with its context: "+
-				"ask kuberelay's operator for a listener with cluster: %[1]s", c.Name))
+		server, err := h.serverOf(ctx, token, c, warn)
+		switch {
+		case errors.Is(err, errOtherCluster):
+			warn("gets no context, because %v: tell kuberelay's operator", err)
+			continue
+		case err != nil && !c.AlsoHere:
+			warn("gets no new context: %v. If only one port leads to kuberelay, ask its operator for a listener without a cluster there", err)
+			targets = append(targets, Target{Cluster: c.Name})
+			continue
+		case err != nil:
+			warn("is reached through %s, where kubectl proxy, and kubectl --raw up to 1.33, do not work. Its own port fails: %v", h.URL, err)
+			server = h.URL
+		case c.Unsafe:
+			warn("has no port of its own, so kubectl proxy, and kubectl --raw up to 1.33, reach another cluster with its context: ask kuberelay's operator for a listener with cluster: %s", c.Name)
 		}
-		targets = append(targets, Target{c.Name, server.String(), c.Hosts})
+		// The path is also there at the cluster's own port, which may serve another one day.
+		targets = append(targets, Target{c.Name, server.String() + "/clusters/" + c.Name, c.Hosts})
 	}
 	return targets, warnings, nil
+}
+
+// serverOf returns the URL of a cluster's listener: under the name of all hosts if that works from
+// here, or else under the name that the person has given.
+func (h *Host) serverOf(ctx context.Context, token secret.String, c hosts.Cluster, warn func(string, ...any)) (*url.URL, error) {
+	if shared, err := hosts.ParseURL(c.SharedURL); err == nil && shared.Hostname() != h.URL.Hostname() {
+		if err = h.leadsTo(ctx, token, shared, c); err == nil {
+			return shared, nil
+		}
+		warn("is reached through %s alone, since the name of all hosts fails: %v", h.URL.Hostname(), err)
+	}
+	if c.Port == 0 {
+		return h.URL, nil
+	}
+	own := &url.URL{Scheme: h.URL.Scheme, Host: net.JoinHostPort(h.URL.Hostname(), strconv.Itoa(c.Port))}
+	return own, h.leadsTo(ctx, token, own, c)
+}
+
+var errOtherCluster = errors.New("leads to another cluster")
+
+// leadsTo returns an error unless a URL has the host's authority, and serves a cluster as the host
+// has said. Behind a tunnel or a router, it may be closed, or lead elsewhere.
+func (h *Host) leadsTo(ctx context.Context, token secret.String, u *url.URL, c hosts.Cluster) error {
+	there, err := (&Host{u, h.Authority}).clusters(ctx, token)
+	if err == nil && !slices.ContainsFunc(there, func(own hosts.Cluster) bool {
+		return own.Name == c.Name && own.Port == 0 && own.Prefixed == c.Prefixed && own.Unsafe == c.Unsafe
+	}) {
+		return fmt.Errorf("%s %w", u, errOtherCluster)
+	}
+	return err
 }

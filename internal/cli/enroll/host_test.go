@@ -148,6 +148,36 @@ func TestATargetIsThePortThatServesItsCluster(t *testing.T) {
 	}
 }
 
+func TestATargetHasTheNameOfAllHostsIfThatWorks(t *testing.T) {
+	a := must(authority.New())
+	byName := func(l *listener) string { return "https://localhost:" + l.URL.Port() }
+	shared := listen(t, a, "localhost", 200, having(hosts.Cluster{Name: "prod"}))
+	uncertified, stranger := listen(t, a, "127.0.0.1", 200, nil), listen(t, must(authority.New()), "localhost", 200, nil)
+	for name, c := range map[string]struct {
+		cluster         hosts.Cluster
+		server, warning string
+	}{
+		"it works":                         {hosts.Cluster{Name: "prod", SharedURL: byName(shared)}, byName(shared), ""},
+		"the person has used it":           {hosts.Cluster{Name: "prod", SharedURL: "https://127.0.0.1:1"}, "", ""},
+		"it leads to another cluster":      {hosts.Cluster{Name: "dev", SharedURL: byName(shared)}, "", "leads to another cluster"},
+		"the certificate lacks it":         {hosts.Cluster{Name: "prod", SharedURL: byName(uncertified)}, "", "through 127.0.0.1 alone"},
+		"it has another authority":         {hosts.Cluster{Name: "prod", SharedURL: byName(stranger)}, "", "through 127.0.0.1 alone"},
+		"an ingress has only the one port": {hosts.Cluster{Name: "prod", Port: stranger.port, AlsoHere: true}, "", "kubectl proxy, and kubectl --raw up to 1.33, do not work"},
+	} {
+		l := listen(t, a, "127.0.0.1", 200, having(c.cluster))
+		if c.server == "" {
+			c.server = l.URL.String()
+		}
+		targets, warnings, err := l.Targets(t.Context(), token)
+		if err != nil || len(targets) != 1 || targets[0].Server != c.server+"/clusters/"+c.cluster.Name || (warnings == nil) != (c.warning == "") || !strings.Contains(strings.Join(warnings, ""), c.warning) {
+			t.Errorf("%s: %v, %q, %v, want %s and %q", name, targets, warnings, err, c.server, c.warning)
+		}
+	}
+	if n := uncertified.requests.Load() + stranger.requests.Load(); n != 0 {
+		t.Errorf("%d requests went to hosts that were not verified", n)
+	}
+}
+
 func TestWithoutClustersThereIsAReason(t *testing.T) {
 	a := must(authority.New())
 	for want, l := range map[string]*listener{

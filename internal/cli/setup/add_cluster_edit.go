@@ -12,6 +12,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/hosts"
 )
 
 // edit returns the text of a configuration with the cluster, its credential, listener and grants.
@@ -104,6 +105,12 @@ func (r *AddedCluster) addListeners(ctx context.Context, o ClusterOptions, old *
 			if value := entry.field(key); value.Node != nil {
 				value.setText(withPort(value.Value, port))
 			}
+		}
+		if shared, _ := hosts.ParseSharedName(model.SharedName); shared.Port != "" {
+			entry.remove("sharedName")
+			r.Warnings = append(r.Warnings, fmt.Sprintf("%s leads only to the listener %s, where %s has the path /clusters/%[3]s: see docs/one-name.md", model.SharedName, model.Name, o.Name))
+		} else if shared.Host != "" {
+			r.Warnings = append(r.Warnings, fmt.Sprintf("if %s is a load balancer, have it pass the port %d on as well", shared.Host, port))
 		}
 		list.addNode(entry)
 		if own, _ := portOf(model.Address); model.AdvertiseURL != "" && withPort(model.AdvertiseURL, own) != model.AdvertiseURL {

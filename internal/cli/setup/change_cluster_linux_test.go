@@ -203,11 +203,11 @@ func TestRenewalUsesTheNamesThatAHostHasNow(t *testing.T) {
 func TestABundleSaysWhichAddressAndNamesItLeaves(t *testing.T) {
 	_, first := firstHost(t)
 	second := must(join(t, bundleFor(t, first.Config, "bastion-2"), t.TempDir()))
-	edit(t, first.Config, "- name: kubectl\n", "- name: kubectl\n  hosts: [all.example.org]\n")
+	edit(t, second.Config, "- name: kubectl\n", "- name: kubectl\n  hosts: [all.example.org]\n")
 	edit(t, first.HostFile, second.Host.Address, "127.0.0.9")
 	_, added, _ := add(t, AddOptions{Config: first.Config, Name: "bastion-2", Replace: true})
 	wantText(t, added.Warnings, "add --address="+second.Host.Address)
-	wantText(t, takeBundle(t, first.Config, second, true).Warnings, "is for the address 127.0.0.9", "not valid for the name all.example.org")
+	wantText(t, takeBundle(t, first.Config, second, false).Warnings, "is for the address 127.0.0.9", "not valid for the name all.example.org")
 }
 
 func TestInitPointsFromHalfABackupToTheWholeOne(t *testing.T) {

@@ -168,6 +168,7 @@ func RemovePeer(cfg *config.Configuration, name string) (removed bool, err error
 type certificate struct {
 	certFile, keyFile string
 	relay             bool
+	names             []string // that it has on every host; "" is skipped
 }
 
 // issue issues the certificate of a host; nil is a machine without peers.
@@ -175,11 +176,11 @@ func (c certificate) issue(a *authority.Authority, h *config.Host) (authority.Pa
 	if c.relay {
 		return a.Relay(h.Node(), Lifetime)
 	}
-	names := []string{"localhost", "127.0.0.1"}
+	names := append([]string{"localhost", "127.0.0.1"}, c.names...)
 	if h != nil {
 		names = append([]string{h.Name, h.Address}, names...)
 	}
-	return a.Listener(names, Lifetime)
+	return a.Listener(slices.DeleteFunc(names, func(name string) bool { return name == "" }), Lifetime)
 }
 
 // lockAuthority waits until no other command adds a host or changes a cluster. The caller closes the file.

@@ -153,7 +153,7 @@ func hostCertificates(cfg *config.Configuration) (all []certificate) {
 	}
 	for i := range cfg.Listeners {
 		if t := cfg.Listeners[i].TLS; t != nil {
-			add(certificate{certFile: t.CertFile, keyFile: t.KeyFile})
+			add(certificate{certFile: t.CertFile, keyFile: t.KeyFile, names: commonNames(cfg, t.CertFile)})
 		}
 	}
 	if relay := cfg.Gossip.Relay; relay.Enabled() {

@@ -6,8 +6,22 @@ import (
 	"net/url"
 	"slices"
 
+	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
+	"github.com/kuberelay/kuberelay/internal/hosts"
 )
+
+// commonNames returns the names that the listeners with a certificate have on every host. Those of
+// this host alone, for which {host} and {address} stand, are left out.
+func commonNames(cfg *config.Configuration, certFile string) (names []string) {
+	own := func(name string) bool { return cfg.Host != nil && (name == cfg.Host.Name || name == cfg.Host.Address) }
+	for i := range cfg.Listeners {
+		if l := &cfg.Listeners[i]; l.TLS != nil && l.TLS.CertFile == certFile {
+			names = slices.Concat(names, []string{hosts.SharedHost(l.SharedName)}, slices.DeleteFunc(slices.Clone(l.Hosts), own))
+		}
+	}
+	return names
+}
 
 // withPresentNames returns a copy of a certificate with the names that this host has now, as a model
 // for the new one. A listener's certificate also keeps its earlier names, which kubeconfigs have.
@@ -19,13 +33,12 @@ func (r *renewal) withPresentNames(c certificate, old *x509.Certificate) *x509.C
 		}
 		return &next
 	}
-	var names []string
+	names := slices.Clone(c.names)
 	if h != nil {
-		names = []string{h.Name, h.Address}
+		names = append(names, h.Name, h.Address)
 	}
 	for i := range r.cfg.Listeners {
 		if l := &r.cfg.Listeners[i]; l.TLS != nil && l.TLS.CertFile == c.certFile {
-			names = append(names, l.Hosts...)
 			if advertised, err := url.Parse(l.AdvertiseURL); err == nil {
 				names = append(names, advertised.Hostname())
 			}
@@ -46,6 +59,6 @@ func (r *renewal) withPresentNames(c certificate, old *x509.Certificate) *x509.C
 // warnOfLackingNames says which of this host's names a bundle's certificate is not valid for.
 func (r *renewal) warnOfLackingNames(c certificate, bundled *x509.Certificate) {
 	for _, name := range r.withPresentNames(c, bundled).DNSNames[len(bundled.DNSNames):] {
-		r.warn("%s is not valid for the name %s, which its listener has: for that name, use a certificate of your own (docs/hosts.md)", c.certFile, name)
+		r.warn("%s is not valid for the name %s, which its listener has: add the name to the first host's configuration, and write a new bundle", c.certFile, name)
 	}
 }

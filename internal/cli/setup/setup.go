@@ -17,6 +17,7 @@ import (
 	"github.com/kuberelay/kuberelay/gossip"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
 	"github.com/kuberelay/kuberelay/internal/decision"
+	"github.com/kuberelay/kuberelay/internal/hosts"
 )
 
 // Options say what to set up.
@@ -41,6 +42,8 @@ type Options struct {
 	// Host is the DNS name or IP address of the first host of a service; "": a single machine.
 	// Address is where its peers reach it; "": the address of Host.
 	Host, Address string
+	// SharedName is that of the listener for kubectl; "": none.
+	SharedName string
 	// MetricsAddress is admin.metricsAddress; "": none.
 	MetricsAddress string
 	// Layout says where the files go.
@@ -262,7 +265,7 @@ func (o *Options) writeHost(d *disk, c *cluster, r *Result) ([]byte, *config.Con
 	if err != nil {
 		return nil, nil, err
 	}
-	d.certificate(certificate{certFile: r.Certificate, keyFile: r.Key}, a, r.Host)
+	d.certificate(certificate{certFile: r.Certificate, keyFile: r.Key, names: []string{hosts.SharedHost(o.SharedName)}}, a, r.Host)
 	if r.Host != nil {
 		d.public(r.HostFile, encodeHost(r.Host))
 		d.secret(r.GossipKey, []byte(gossip.NewKey()+"\n"))

@@ -19,6 +19,11 @@ missing=()
 for program in "${programs[@]}"; do
 	command -v "$program" >/dev/null || missing+=("${program/bwrap/bubblewrap}")
 done
+if [[ " $* " != *" -short "* ]]; then
+	for daemon in haproxy:haproxy nginx:nginx-light sshd:openssh-server; do
+		[ -x "/usr/sbin/${daemon%:*}" ] || missing+=("${daemon#*:}")
+	done
+fi
 /usr/bin/python3 -c 'import kubernetes.stream' 2>/dev/null || missing+=(python3-kubernetes python3-websocket)
 if [ ${#missing[@]} != 0 ] && ! apt_install "${missing[@]}"; then
 	echo "these tests need more packages; on Debian: apt-get install ${missing[*]}" >&2

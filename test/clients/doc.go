@@ -10,6 +10,7 @@
 // issuer is the npm package oidc-provider, and one login runs in Chromium.
 // TestClientsOfATeam follows docs/teams.md on two clusters and two hosts, and
 // checks by the audit logs that five clients reach only their context's cluster.
+// TestClientsOfATeamBehindOneName puts HAProxy and nginx in front of such hosts.
 //
 //	make clients ARGS=-run=ClientLogin                # the logins
 //	make clients ARGS="-run='UnderRun|MCP|Sandbox'"   # programs under kuberelay run

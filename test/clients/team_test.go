@@ -27,7 +27,7 @@ kuberelay() {
 }
 ssh() { (etc=$HOME/two; "${@:2}"); }
 systemctl() {
-	kuberelay serve >"$etc.log" 2>&1 &
+	(echo $BASHPID >"$etc.pid"; exec kuberelay serve --config="$etc/config.yaml") >"$etc.log" 2>&1 &
 	timeout 120 sh -c 'until test -S "$0/admin.sock"; do sleep 0.1; done' "$etc"
 }
 `
@@ -74,7 +74,7 @@ func TestClientsOfATeam(t *testing.T) {
 	person := newIssuer(t, `"groups": ["data", "engineering", "others"]`)
 	network := fmt.Sprintf("127.%d.%d.", 1+rand.IntN(250), rand.IntN(250)) // of its own, since the ports are the manual's
 	hosts := []string{network + "1", network + "2"}
-	commands, login := teamCommands(t, strings.NewReplacer("bastion-1.example.org", hosts[0], "bastion-2.example.org", hosts[1], "https://login.example.org", person.url,
+	commands, login := teamCommands(t, strings.NewReplacer("bastion-1.example.org", hosts[0], "k8s.example.org", hosts[0], "bastion-2.example.org", hosts[1], "https://login.example.org", person.url,
 		"--cluster-role=edit", "--cluster-role=cluster-admin")) // no controller fills the lab's role edit
 
 	operator.export("ISSUER_AUTHORITY", cluster.CAFile())

@@ -10,4 +10,6 @@ require (
 	golang.org/x/sys v0.49.0
 )
 
+require github.com/go-jose/go-jose/v4 v4.1.9 // indirect
+
 replace github.com/kuberelay/kuberelay => ../..

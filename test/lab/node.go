@@ -18,16 +18,20 @@ const (
 	kubeletVersion = "1.34"
 	cniPlugins     = "/usr/lib/cni"
 	nodeBridge     = "cni0"
-	nodeIP         = "10.213.0.1"
-	podNetwork     = "10.213.0.0/24"
+	// NodeIP is the address at which pods reach a real node.
+	NodeIP     = "10.213.0.1"
+	podNetwork = "10.213.0.0/24"
 	// RotateAfter is the size in bytes beyond which a real node rotates a container's log.
 	RotateAfter = 64 << 10
 )
 
-// Node is a real node. No scheduler runs, nothing is pulled, and resource limits have no effect.
+// Node is a real node. Nothing is pulled, and resource limits have no effect. For a scheduler and
+// Services, see [Node.StartControllers].
 type Node struct {
 	// Share is a directory that the pods of [Node.Run] have as /share.
 	Share string
+	// Kubeconfig is the kubelet's, from its next start on.
+	Kubeconfig string
 
 	lab                 *Lab
 	kubelet, containerd *component
@@ -38,9 +42,9 @@ func MissingForNode() error {
 	if err := canIsolate(); err != nil {
 		return err
 	}
-	for _, program := range append([]string{"containerd", "ctr", "runc", "ip", "ldd", cniPlugins + "/bridge"}, imagePrograms...) {
+	for _, program := range append([]string{"containerd", "ctr", "runc", "ip", "iptables", "ldd", cniPlugins + "/bridge"}, imagePrograms...) {
 		if _, err := exec.LookPath(program); err != nil {
-			return fmt.Errorf("%w (Debian: apt-get install containerd runc containernetworking-plugins iproute2 busybox-static zsh)", err)
+			return fmt.Errorf("%w (Debian: apt-get install containerd runc containernetworking-plugins iproute2 iptables busybox-static zsh)", err)
 		}
 	}
 	return nil
@@ -64,25 +68,27 @@ func (l *Lab) startRealNode(ctx context.Context) error {
 		return err
 	}
 	l.logf("starting containerd and kubelet %s…", kubeletVersion)
-	n := &Node{lab: l, Share: l.path("pods", "share")}
+	n := &Node{lab: l, Share: l.path("pods", "share"), Kubeconfig: l.gatewayKubeconfig()}
 	n.containerd = l.component("containerd", "containerd", func() []string { return []string{"--config=" + n.path("containerd.toml")} })
 	n.kubelet = l.component("kubelet", kubelet, func() []string {
 		return []string{
-			"--config=" + n.path("kubelet.json"), "--kubeconfig=" + l.gatewayKubeconfig(), "--root-dir=" + n.path("kubelet"),
-			"--hostname-override=" + nodeName(0), "--node-ip=" + nodeIP,
+			"--config=" + n.path("kubelet.json"), "--kubeconfig=" + n.Kubeconfig, "--root-dir=" + n.path("kubelet"),
+			"--hostname-override=" + nodeName(0), "--node-ip=" + NodeIP,
 		}
 	})
 	l.Node = n
-	if err := errors.Join(n.configure(), writeImage(n.path("image.tar")), n.containerd.start()); err != nil {
+	if err := errors.Join(n.configure(), n.containerd.start()); err != nil {
 		return err
 	}
-	err = n.containerd.until(ctx, "containerd to import the image", func(ctx context.Context) error {
-		return runQuietly(exec.CommandContext(ctx, "ctr", "--namespace=k8s.io", "images", "import", n.path("image.tar")))
-	})
+	layer, err := imageLayer()
+	if err == nil {
+		err = n.importImage(ctx, Image, layer, object{"Env": []string{"PATH=/bin"}, "Cmd": []string{"sleep", "2147483647"}})
+	}
 	if err != nil {
-		return err
+		return fmt.Errorf("build the node's image: %w", err)
 	}
-	if err := errors.Join(l.createObjects(ctx), n.StartKubelet(ctx)); err != nil {
+	account := object{"metadata": object{"name": "default"}, "automountServiceAccountToken": false} // no controller creates it
+	if err := errors.Join(l.createObjects(ctx), l.Create(ctx, "/api/v1/namespaces/default/serviceaccounts", account), n.StartKubelet(ctx)); err != nil {
 		return err
 	}
 	return n.kubelet.until(ctx, "the node to be Ready", func(ctx context.Context) error {
@@ -108,7 +114,7 @@ cni = {bin_dir = %q, conf_dir = %q}
 
 // configure creates the node's bridge, and writes the files of containerd and the kubelet.
 func (n *Node) configure() error {
-	cert, key, err := n.lab.pki.serving("node", nodeIP)
+	cert, key, err := n.lab.pki.serving("node", NodeIP)
 	if err != nil {
 		return err
 	}
@@ -118,7 +124,7 @@ func (n *Node) configure() error {
 	}
 	network, _ := json.Marshal(object{"cniVersion": "0.4.0", "name": "node", "plugins": []object{{ // plain data always encodes
 		"type": "bridge", "bridge": nodeBridge, "isGateway": true,
-		"ipam": object{"type": "host-local", "subnet": podNetwork, "dataDir": "/run/cni-ipam"},
+		"ipam": object{"type": "host-local", "subnet": podNetwork, "dataDir": "/run/cni-ipam", "routes": []object{{"dst": "0.0.0.0/0"}}},
 	}}})
 	kubelet, _ := json.Marshal(object{
 		"apiVersion": "kubelet.config.k8s.io/v1beta1", "kind": "KubeletConfiguration",
@@ -127,6 +133,7 @@ func (n *Node) configure() error {
 		"authentication": object{"x509": object{"clientCAFile": n.lab.CAFile()}, "webhook": object{"enabled": false}},
 		"authorization":  object{"mode": "AlwaysAllow"},
 		"podLogsDir":     n.path("logs"), "volumePluginDir": n.path("volume-plugins"), "resolvConf": "",
+		"clusterDNS": []string{NodeIP}, "clusterDomain": "cluster.local",
 		"containerLogMaxSize": fmt.Sprint(RotateAfter), "containerLogMaxFiles": 100, "containerLogMonitorInterval": "3s",
 		// The rest keeps the kubelet from managing the machine's resources, or changing its settings.
 		"cgroupsPerQOS": false, "enforceNodeAllocatable": []string{}, "localStorageCapacityIsolation": false,
@@ -139,7 +146,7 @@ func (n *Node) configure() error {
 		os.WriteFile(n.path("cni/10-node.conflist"), network, 0o600),
 		os.WriteFile(n.path("kubelet.json"), kubelet, 0o600),
 		os.WriteFile(n.path("containerd.toml"), fmt.Appendf(nil, containerdFormat, n.path("containerd"), Image, cniPlugins, n.path("cni")), 0o600),
-		ip("link add "+nodeBridge+" up type bridge"), ip("address add "+nodeIP+"/24 dev "+nodeBridge),
+		ip("link add "+nodeBridge+" up type bridge"), ip("address add "+NodeIP+"/24 dev "+nodeBridge),
 	)
 }
 

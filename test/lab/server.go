@@ -89,8 +89,6 @@ func (s *Server) args() []string {
 		"--service-account-signing-key-file=" + l.pki.file("service-account.key"),
 		"--service-cluster-ip-range=10.96.0.0/16",
 		"--authorization-mode=RBAC",
-		// It would wait for a controller that does not exist here.
-		"--disable-admission-plugins=ServiceAccount",
 		// All servers have the same address and differ by port, which the
 		// reconcilers do not support: PublishEndpoints writes the endpoints
 		// instead.
@@ -100,6 +98,9 @@ func (s *Server) args() []string {
 		"--kubelet-client-key=" + l.pki.file("kubelet-client.key"),
 		"--kubelet-preferred-address-types=InternalIP",
 		"--allow-privileged=true",
+	}
+	if !l.opts.RealNode { // it would wait for a controller that does not exist here
+		args = append(args, "--disable-admission-plugins=ServiceAccount")
 	}
 	args = append(args, s.auditArgs()...)
 	if l.opts.ExtraAPIServerArgs != nil {

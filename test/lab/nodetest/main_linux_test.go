@@ -64,6 +64,9 @@ func prepareAndIsolate() (int, error) {
 	if err := lab.Obtain(ctx, options); err != nil {
 		return 1, err
 	}
+	if _, _, err := lab.ObtainControllers(ctx, os.Stderr); err != nil {
+		return 1, err
+	}
 	if *binary == "" {
 		out, err := exec.CommandContext(ctx, "go", "-C", "../../..", "build", "-pgo=off", "-ldflags=-w", "-o", dir+"/kuberelay", "./cmd/kuberelay").CombinedOutput()
 		if err != nil {

@@ -46,11 +46,14 @@ func (n *Node) StartControllers(ctx context.Context) (stop func() error, err err
 		return l.PublishEndpoints(context.WithoutCancel(ctx), own...)
 	}
 	for _, s := range l.Servers {
+		if own = append(own, s.Address()); s.State() != Running {
+			continue
+		}
 		address, closeDoor, err := s.Expose(NodeIP)
 		if err != nil {
 			return nil, err
 		}
-		own, exposed, undo = append(own, s.Address()), append(exposed, address), append(undo, closeDoor)
+		exposed, undo = append(exposed, address), append(undo, closeDoor)
 	}
 	err = errors.Join(
 		l.PublishEndpoints(ctx, exposed...),

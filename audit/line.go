@@ -37,8 +37,7 @@ type line struct {
 }
 
 // encode writes the event's line, with an extra newline in front, which the
-// file needs if the previous line was torn.
-// It reports whether X-Forwarded-For was cut.
+// file needs if the previous line was torn. It reports whether X-Forwarded-For was cut.
 func (l *line) encode(e *Event) bool {
 	l.b = append(l.b[:0], '\n')
 	l.raw(`{"kind":"Event","apiVersion":"audit.k8s.io/v1","level":"` + LevelMetadata + `","auditID":`)

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"go.uber.org/zap"
 
+	"github.com/kuberelay/kuberelay/audit"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/daemon"
 	sdnotify "github.com/kuberelay/kuberelay/internal/cli/sdnotify"
@@ -46,7 +47,7 @@ func newServe(s streams) *cobra.Command {
 }
 
 // runServe serves until a signal stops it. Once all listeners are bound, it prints one
-// line for each to standard output.
+// line for each to standard output, or to standard error if the former is the audit log.
 func runServe(s streams, file string) (err error) {
 	manager := serviceManager{log: zap.NewNop()}
 	if manager.to, err = sdnotify.Systemd(); err != nil {
@@ -79,8 +80,12 @@ func runServe(s streams, file string) (err error) {
 			Tracing:    traces.ofRequests(),
 		},
 		served: func(d *daemon.Daemon) error {
+			out := s.out
+			if cfg.Audit.File == audit.StandardOutput {
+				out = s.err
+			}
 			for _, l := range cfg.Listeners {
-				if _, err := fmt.Fprintf(s.out, "Serving %s on %s\n", l.Name, d.Addr(l.Name)); err != nil {
+				if _, err := fmt.Fprintf(out, "Serving %s on %s\n", l.Name, d.Addr(l.Name)); err != nil {
 					return err
 				}
 			}

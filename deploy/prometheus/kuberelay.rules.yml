@@ -100,7 +100,7 @@ groups:
     for: 10m
     labels: {severity: warning}
     annotations:
-      summary: "Listener {{ $labels.listener }} of {{ $labels.instance }} has too many connections: {{ $labels.reason }}."
+      summary: "Listener {{ $labels.listener }} of {{ $labels.instance }} refuses connections: {{ $labels.reason }}."
       description: "{{ $value | humanize }} connections or requests per second have been refused for 10 minutes, with the reason {{ $labels.reason }}."
       runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayconnectionsrefused
 

@@ -126,7 +126,7 @@ tests:
     exp_alerts:
     - exp_labels: {job: "kuberelay", instance: "bastion-1:9801", listener: "team", reason: "share", severity: "warning"}
       exp_annotations:
-        summary: "Listener team of bastion-1:9801 has too many connections: share."
+        summary: "Listener team of bastion-1:9801 refuses connections: share."
         description: "2 connections or requests per second have been refused for 10 minutes, with the reason share."
         runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayconnectionsrefused"
 - name: there are files left

@@ -35,7 +35,7 @@ var imports = map[string][]string{
 
 	"cli": {
 		"internal/net/neterr", "internal/cred/expiry", "auth", "internal/daemon/cluster",
-		"admin", "auth/identify", "auth/policy", "config", "daemon", "gossip", "health", "proxy", "proxy/filter",
+		"admin", "audit", "auth/identify", "auth/policy", "config", "daemon", "gossip", "health", "proxy", "proxy/filter",
 		"internal/cli/autostart", "internal/cli/enroll", "internal/cli/doctor", "internal/cli/issued", "internal/cli/logging", "internal/cli/login",
 		"internal/cli/portforward", "internal/cli/rbac", "internal/cli/sdnotify", "internal/cli/sessions",
 		"internal/cli/daemonuser", "internal/cli/runfiles", "internal/os/subprocess",

@@ -49,7 +49,7 @@ func (b *balanced) Accept() (net.Conn, error) {
 			}
 		}, func() {
 			if tcp != nil {
-				tcp.Close()
+				_ = tcp.Close() // nothing was served on it
 			}
 		})
 	}

@@ -10,6 +10,12 @@ import (
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 )
 
+// The two paths of the pods. The watch through kuberelay has the first to itself.
+const (
+	allPods     = "/api/v1/pods"
+	defaultPods = "/api/v1/namespaces/default/pods"
+)
+
 // cluster is three API servers with the same pods.
 type cluster struct {
 	servers []*fakeapi.Server
@@ -22,49 +28,46 @@ func newCluster(t testing.TB) *cluster {
 	var addresses []string
 	for range 3 {
 		s := fakeapi.New(t, fakeapi.Options{CA: ca})
-		c.history.Serve(s, "/api/v1/pods")
-		c.history.Serve(s, "/api/v1/namespaces/default/pods")
+		c.history.Serve(s, allPods)
 		c.servers, addresses = append(c.servers, s), append(addresses, s.Addr)
 	}
 	for _, s := range c.servers {
+		c.history.Serve(s, defaultPods)
 		s.SetEndpoints(addresses...)
 	}
 	return c
 }
 
-// podsEvery is the time between two new pods.
-const podsEvery = time.Second
+// podsPerDeath is the number of new pods between the deaths of two API servers.
+const podsPerDeath = 3
 
-// live adds a pod every second, kills the server that has the watch, and prints what
-// the watch says. It returns when ctx ends.
-func (c *cluster) live(ctx context.Context, every time.Duration, events <-chan fakeapi.PodEvent, out io.Writer) {
-	pods, deaths := time.NewTicker(podsEvery), time.NewTicker(every)
-	defer pods.Stop()
-	defer deaths.Stop()
-	var dead *fakeapi.Server
-	for n := 1; ; {
+// live adds pods and kills servers until ctx ends, and prints what both watches say of each pod.
+// The first to die is the kubeconfig's server, and then always the one that kuberelay uses.
+func (c *cluster) live(ctx context.Context, every time.Duration, kubectl, kuberelay *watch, out io.Writer) {
+	const row = "%-22s%-28s%s\n"
+	fmt.Fprintf(out, row, "", "kubectl proxy", "kuberelay proxy")
+	dead := 0
+	for n := 1; ; n++ {
+		pod := c.history.Happen("ADDED", fmt.Sprintf("web-%d", n))
+		left, right := kubectl.await(ctx, pod), kuberelay.await(ctx, pod)
+		if ctx.Err() != nil {
+			return
+		}
+		fmt.Fprintf(out, row, "create pod "+pod.Name, left, right)
 		select {
 		case <-ctx.Done():
 			return
-		case <-pods.C:
-			c.history.Happen("ADDED", fmt.Sprintf("web-%d", n))
-			n++
-		case <-deaths.C:
-			if dead != nil {
-				dead.Up()
-			}
-			// Two paths of each server have a replica of the history.
-			dead = c.servers[c.history.Serving()/2]
-			fmt.Fprintf(out, "          killed the API server %s\n", dead.Addr)
-			dead.Down()
-		case e, open := <-events:
-			if !open {
-				if ctx.Err() == nil {
-					fmt.Fprintln(out, "the watch has ended")
-				}
-				return
-			}
-			fmt.Fprintf(out, "%-8s  pod %s, version %d\n", e.Type, e.Name, e.Version)
+		case <-time.After(every):
 		}
+		if n%podsPerDeath != 0 {
+			continue
+		}
+		if n > podsPerDeath {
+			fmt.Fprintf(out, "restart API server %d\n", dead+1)
+			c.servers[dead].Up()
+			dead = c.history.Serving() % len(c.servers) // the replicas of allPods come first
+		}
+		fmt.Fprintf(out, "kill API server %d\n", dead+1)
+		c.servers[dead].Down()
 	}
 }

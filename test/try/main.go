@@ -1,6 +1,6 @@
-// Command try shows kuberelay at work within seconds. The cluster behind it is made of
-// three API servers that are fakes: they know a few pods, and this program kills one
-// after the other.
+// Command try shows kuberelay at work within seconds, beside kubectl proxy. The cluster
+// behind both is made of three API servers that are fakes: they know a few pods, and this
+// program kills one after the other.
 package main
 
 import (
@@ -14,16 +14,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kuberelay/kuberelay/cli"
 	"github.com/kuberelay/kuberelay/internal/testing/program"
 )
 
 func main() {
-	if len(os.Args) > 1 && os.Args[1] == relayCommand { // startRelay runs this program
-		os.Exit(cli.Run(os.Args, os.Stdout, os.Stderr))
-	}
+	actAsProxy()
 	o := options{}
-	flag.DurationVar(&o.every, "every", 6*time.Second, "time between two API servers' deaths")
+	flag.DurationVar(&o.every, "every", 2*time.Second, "time between two new pods")
 	duration := flag.Duration("for", 0, "how long to run; 0: until Ctrl-C")
 	flag.Parse()
 	if err := tryFor(*duration, o); err != nil {
@@ -50,9 +47,11 @@ type options struct{ every time.Duration }
 func try(ctx context.Context, o options, out io.Writer) error {
 	return program.Run(ctx, func(t testing.TB) {
 		c := newCluster(t)
-		r := startRelay(t, c.servers)
-		fmt.Fprintf(out, introduction, r.url, r.admin, o.every)
-		c.live(ctx, o.every, r.watch(ctx, t), out)
+		kubeconfig := c.servers[0].Kubeconfig("a-token")
+		kubectl := startProxy(t, kubectlCommand, kubeconfig)
+		relay, admin := startRelay(t, kubeconfig, len(c.servers))
+		fmt.Fprintf(out, introduction, relay, admin)
+		c.live(ctx, o.every, &watch{url: kubectl + defaultPods}, &watch{url: relay + allPods}, out)
 	})
 }
 
@@ -68,7 +67,7 @@ In another terminal:
 
 Or open the status page, %[2]s/
 
-Below is a watch through kuberelay. Every %[3]s, the API server that serves it
-is killed, and the watch goes on. Ctrl-C ends everything.
+Below are two watches, through kubectl proxy and through kuberelay. Both have
+the same kubeconfig, which names API server 1. Ctrl-C ends everything.
 
 `

@@ -1,50 +1,61 @@
 package main
 
 import (
-	"bytes"
+	"bufio"
 	"context"
 	"io"
 	"os"
-	"regexp"
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/kuberelay/kuberelay/cli"
 )
 
 func TestMain(m *testing.M) {
-	if len(os.Args) > 1 && os.Args[1] == relayCommand {
-		os.Exit(cli.Run(os.Args, os.Stdout, os.Stderr))
-	}
+	actAsProxy()
 	os.Exit(m.Run())
 }
 
-// TestTheWatchGoesOn reads what a user would until an event follows the death of two API servers.
+// TestTheWatchGoesOn reads what a user would, until an event follows the death of two API servers.
 func TestTheWatchGoesOn(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	in, out := io.Pipe()
 	ended := make(chan error, 1)
 	go func() {
-		ended <- try(ctx, options{every: 2 * time.Second}, out)
+		ended <- try(ctx, options{every: 100 * time.Millisecond}, out)
 		_ = out.Close()
 	}()
-	var seen bytes.Buffer
-	survived := regexp.MustCompile(`(?s)(killed the API server.*){2}ADDED`)
-	for piece := make([]byte, 4096); !survived.Match(seen.Bytes()); {
-		n, err := in.Read(piece)
-		seen.Write(piece[:n])
-		if err != nil {
-			t.Fatalf("%v after:\n%s", err, seen.String())
+	var seen string
+	for lines := bufio.NewScanner(in); !strings.Contains(seen, "create pod web-7") && lines.Scan(); {
+		line := lines.Text()
+		seen += line + "\n"
+		if pod, ok := strings.CutPrefix(line, "create pod "); ok && !strings.HasSuffix(line, "ADDED "+strings.Fields(pod)[0]) {
+			t.Errorf("the watch through kuberelay does not have the pod: %s", line)
 		}
 	}
 	cancel()
-	_, _ = io.Copy(&seen, in)
+	_, _ = io.Copy(io.Discard, in)
 	if err := <-ended; err != nil {
 		t.Error(err)
 	}
-	if text := seen.String(); !strings.Contains(text, "ADDED     pod web-1, version 101") || strings.Contains(text, "ended") {
-		t.Errorf("printed:\n%s", text)
+	if strings.Count(seen, "kill API server") != 2 || !strings.Contains(seen, "create pod web-7") {
+		t.Errorf("no pod follows the death of two API servers:\n%s", seen)
 	}
+	if want := outputInTheREADME(t); !strings.Contains(seen, want) {
+		t.Errorf("the README shows\n%s\nbut the output is\n%s", want, seen)
+	}
+}
+
+// outputInTheREADME returns the lines that follow the command in its block.
+func outputInTheREADME(t *testing.T) string {
+	readme, err := os.ReadFile("../../README.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, block, _ := strings.Cut(string(readme), "\n$ make try\n")
+	block, _, _ = strings.Cut(block, "```")
+	if !strings.Contains(block, "kill API server") {
+		t.Fatal("the README shows no failover after $ make try")
+	}
+	return block
 }

@@ -15,4 +15,10 @@
 //
 //	make parity                  # the worlds of the seeds 1 to 30
 //	make parity ARGS=-seed=17    # one of them again
+//
+// TestLosses is the one test with three API servers. It kills and freezes the one in use, counts
+// what a client of kubectl proxy, HAProxy and kuberelay loses, and prints the README's table. It
+// needs haproxy, but not root:
+//
+//	go -C test/parity test -v -run=Losses
 package parity

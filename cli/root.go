@@ -71,8 +71,11 @@ func newRoot(s streams) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "kuberelay COMMAND",
 		Short: "One endpoint for all API servers of a cluster",
-		Long: `Serves the Kubernetes API on one local address, as kubectl proxy does, from all
-API servers of the cluster: when one of them fails, requests go to the others.`,
+		Long: `kuberelay is kubectl proxy with failover. It has three uses:
+
+  kuberelay proxy      An API server dies, and reads and watches go on.
+  kuberelay autostart  kubectl is faster, because a connection is open already.
+  kuberelay serve      A team has one endpoint, with limits and an audit log.`,
 		Version:           version(),
 		Args:              knownCommand,
 		PersistentPreRunE: refuseSecrets,

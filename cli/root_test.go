@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -99,6 +100,20 @@ func TestHelp(t *testing.T) {
 	for name, args := range map[string][]string{"kuberelay": {"help"}, "proxy": {"help", "proxy"}} {
 		if r := run(t, "kuberelay", args...); r.code != 0 || !strings.Contains(r.stdout, "Usage:\n  kuberelay") {
 			t.Errorf("%q: %+v, want the help of %s", args, r, name)
+		}
+	}
+}
+
+func TestHelpAndREADMEOpenWithTheSameUses(t *testing.T) {
+	readme, err := os.ReadFile("../README.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	want := []string{"kuberelay proxy", "kuberelay autostart", "kuberelay serve"}
+	uses := regexp.MustCompile(`kuberelay (proxy|autostart|serve)\b`)
+	for name, text := range map[string]string{"the README": string(readme), "the help": run(t, "kuberelay", "--help").stdout} {
+		if got := uses.FindAllString(text, len(want)); !slices.Equal(got, want) {
+			t.Errorf("%s opens with %q, want %q", name, got, want)
 		}
 	}
 }

@@ -110,7 +110,7 @@ func TestConcurrentFirstUse(t *testing.T) {
 	}
 }
 
-func TestTheHotPathTakesNoLock(t *testing.T) {
+func TestTheHotPathTakesNoLockButThatOfTheBindings(t *testing.T) {
 	for _, policy := range Policies() {
 		p := newTestPool(policy, Ready, Ready, Ready)
 		r := Request{Key: "k", Kind: QuorumRead}
@@ -118,9 +118,6 @@ func TestTheHotPathTakesNoLock(t *testing.T) {
 		p.mu.Lock()
 		p.waitMu.Lock()
 		p.budget.mu.Lock()
-		for i := range p.bindings.shards {
-			p.bindings.shards[i].mu.Lock()
-		}
 		for _, e := range p.current.Load().entries {
 			e.breaker.mu.Lock()
 		}

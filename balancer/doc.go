@@ -20,6 +20,6 @@
 // there is no other member. A half-open breaker is tested only by the health probe, never by a
 // client's request. When a member recovers from being down, its breaker is closed.
 //
-// Choosing a member and reporting a success take no lock and allocate nothing, so the cost of a
-// request does not depend on how many requests are in flight.
+// Choosing a member and reporting a success allocate nothing, and take a lock only to look up a
+// sticky binding, so the cost of a request does not depend on how many requests are in flight.
 package balancer

@@ -79,7 +79,6 @@ func TestInventedIdentitiesDoNotEvictOthers(t *testing.T) {
 		for _, key := range honest {
 			at[key] = ask(p, Request{Key: key})
 		}
-		const most = 64<<10 + bindingShards*largestTable*16
 		madeUp := func(i int) string { return fmt.Sprintf("made up %d", i) }
 		for i := range 420_000 {
 			ask(p, Request{Key: madeUp(i)})
@@ -87,9 +86,7 @@ func TestInventedIdentitiesDoNotEvictOthers(t *testing.T) {
 				pass(time.Second)
 			}
 		}
-		if size := p.bindings.size(); size < most/2 || size > most {
-			t.Errorf("bindings take %d bytes, want them full, and %d at most", size, most)
-		}
+		equal(t, "identities that are remembered", p.bindings.len(), mostBindings)
 		counts := map[string]int{}
 		for i := 410_000; i < 420_000; i++ { // came when there was no room
 			id := ask(p, Request{Key: madeUp(i)})
@@ -127,14 +124,12 @@ func TestIdleIdentitiesAreForgotten(t *testing.T) {
 		for _, key := range keys(100_000) {
 			ask(p, Request{Key: key})
 		}
-		full := p.bindings.size()
+		equal(t, "identities at first", p.bindings.len(), 100_000)
 		stays := ask(p, Request{Key: "stays"})
-		for range 2 * bindingShards {
-			pass(bindingSweep + time.Second)
+		for range 12 {
+			pass(time.Minute)
 			equal(t, "the one that stays", ask(p, Request{Key: "stays"}), stays)
 		}
-		if size := p.bindings.size(); size > 8<<10 || full < 1<<20 {
-			t.Errorf("bindings took %d bytes, and take %d for one identity", full, size)
-		}
+		equal(t, "identities in the end", p.bindings.len(), 1)
 	})
 }

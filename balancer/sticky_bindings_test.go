@@ -5,7 +5,6 @@ import (
 	"runtime"
 	"testing"
 	"time"
-	"unsafe"
 )
 
 // ask is picked for a great many requests: t.Helper takes longer than a pick.
@@ -18,16 +17,8 @@ func ask(p *Pool[string], r Request) string {
 	return a.ID()
 }
 
-// size is the memory of the bindings in bytes.
-func (b *bindings) size() (bytes uintptr) {
-	bytes = unsafe.Sizeof(*b.shards)
-	for i := range b.shards {
-		if t := b.shards[i].table.Load(); t != nil {
-			bytes += uintptr(len(t.slots)) * unsafe.Sizeof(bindingSlot{})
-		}
-	}
-	return bytes
-}
+// len is how many identities take memory.
+func (b *bindings) len() int { return len(b.recent) + len(b.older) }
 
 func TestTheFirstOfTwoRequestsBinds(t *testing.T) {
 	b := newBindings()

@@ -6,6 +6,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"github.com/kuberelay/kuberelay/internal/net/connlimit"
 	"github.com/kuberelay/kuberelay/internal/net/duplex"
 	"github.com/kuberelay/kuberelay/proxy/flight"
@@ -108,22 +110,28 @@ func (c *connection) pass(early []byte) *refusal {
 	}
 	counters := c.settings.Metrics.of(c.settings.Listener)
 	counters.passed.Inc()
-	sent := func(n int) {
-		c.toServer.Add(int64(n))
-		c.unanswered.Store(true)
-		counters.toServer.Add(float64(n))
-	}
-	received := func(n int) {
-		c.toClient.Add(int64(n))
-		c.unanswered.Store(false)
-		counters.toClient.Add(float64(n))
-	}
 	if !c.settings.Connect || writeSoon(c.client, []byte(established)) && writeSoon(server, early) {
-		sent(len(early))
-		duplex.Join(c.ctx, duplex.Side{Conn: c.client, Passed: sent}, duplex.Side{Conn: server, Passed: received})
+		c.join(server, len(early), counters.toServer, counters.toClient)
 	}
 	c.record(nil)
 	return nil
+}
+
+// join passes bytes both ways until the end. The server has got early bytes already.
+func (c *connection) join(server net.Conn, early int, toServer, toClient prometheus.Counter) {
+	sent := func(n int) {
+		c.toServer.Add(int64(n))
+		toServer.Add(float64(n))
+	}
+	received := func(n int) {
+		c.toClient.Add(int64(n))
+		toClient.Add(float64(n))
+	}
+	sent(early)
+	c.unanswered.Store(true)
+	duplex.Join(c.ctx,
+		duplex.Side{Conn: c.client, Passed: sent, Arrived: func() { c.unanswered.Store(true) }},
+		duplex.Side{Conn: server, Passed: received, Arrived: func() { c.unanswered.Store(false) }})
 }
 
 // cut ends the connection at once, with a reset: the client must not take a part for the whole.

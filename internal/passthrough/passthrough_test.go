@@ -211,15 +211,18 @@ func TestConnectionsAreCutAtAServerThatIsDown(t *testing.T) {
 	h.Servers[at].SetFault(fakeapi.NoFault)
 }
 
+// TestHowLongADrainWaits has the times.
 func TestADrainLetsARequestFinish(t *testing.T) {
 	t.Parallel()
 	h := start(t, config.Passthrough, 2, func(c *config.Configuration) { c.Grace = time.Minute })
 	c, at := h.open()
-	h.Servers[at].Handle("/who", fakeapi.Delay(1500*time.Millisecond, fakeapi.Text(http.StatusOK, "7")))
+	drained := make(chan struct{})
+	h.Servers[at].Handle("/who", fakeapi.Until(drained, fakeapi.Text(http.StatusOK, "7")))
 	_, err := io.WriteString(c, "GET /who HTTP/1.1\r\nHost: test\r\n\r\n")
 	check(t, err)
 	h.Servers[at].Await("/who", 2)
 	check(t, h.Daemon.Drain("test", h.Servers[at].Addr, true))
+	close(drained)
 	if code := h.status(c); code != http.StatusOK {
 		t.Errorf("status %d", code)
 	}

@@ -26,6 +26,9 @@ type Side struct {
 	Conn net.Conn
 	// Passed is told of the bytes that were read from Conn and written to the other side.
 	Passed func(n int)
+	// Arrived, unless nil, is told of such bytes before they are written. The other side may answer
+	// them before Passed is called, so only this call shows which side has spoken last.
+	Arrived func()
 }
 
 var copying = guard.At("relayed bytes")
@@ -80,9 +83,12 @@ type mover func() (n int, err error)
 
 // pass copies one direction, and reports whether it has ended in order.
 func pass(from Side, to net.Conn, halfOpen *atomic.Bool) bool {
-	move := betweenSockets(from.Conn, to)
+	if from.Arrived == nil {
+		from.Arrived = func() {}
+	}
+	move := betweenSockets(from.Conn, to, from.Arrived)
 	if move == nil {
-		move = buffered(from.Conn, to)
+		move = buffered(from.Conn, to, from.Arrived)
 	}
 	for {
 		if halfOpen.Load() {
@@ -100,11 +106,12 @@ func pass(from Side, to net.Conn, halfOpen *atomic.Bool) bool {
 	}
 }
 
-func buffered(from, to net.Conn) mover {
+func buffered(from, to net.Conn, arrived func()) mover {
 	buffer := make([]byte, recordSize)
 	return func() (int, error) {
 		n, err := from.Read(buffer)
 		if n > 0 {
+			arrived()
 			if written, err := to.Write(buffer[:n]); err != nil {
 				return written, err
 			}

@@ -43,13 +43,13 @@ func joined(ctx context.Context, t *testing.T, bare bool) (client, server *net.T
 	client, a := pair(t)
 	server, b := pair(t)
 	sent, done = new(atomic.Int64), make(chan struct{})
-	from := Side{a, func(n int) { sent.Add(int64(n)) }}
+	from := Side{Conn: a, Passed: func(n int) { sent.Add(int64(n)) }}
 	if !bare {
 		from.Conn = wrapped{a}
 	}
 	go func() {
 		defer close(done)
-		Join(ctx, from, Side{b, func(int) {}})
+		Join(ctx, from, Side{Conn: b, Passed: func(int) {}})
 	}()
 	return client, server, sent, done
 }
@@ -73,6 +73,31 @@ func TestBytesArriveWholeAndAnAnswerFollowsAHalfClose(t *testing.T) {
 		if !bytes.Equal(got, want) || string(answer) != "answer" || sent.Load() != int64(len(want)) {
 			t.Errorf("bare %v: %d bytes arrived, %d were counted, the answer is %q", bare, len(got), sent.Load(), answer)
 		}
+	}
+}
+
+func TestBytesAreReportedBeforeTheOtherSideCanAnswerThem(t *testing.T) {
+	for _, bare := range []bool{true, false} {
+		client, a := pair(t)
+		server, b := pair(t)
+		var arrived atomic.Bool
+		answered, done := make(chan struct{}), make(chan struct{})
+		from := Side{Conn: a, Passed: func(int) { <-answered }, Arrived: func() { arrived.Store(true) }}
+		if !bare {
+			from.Conn = wrapped{a}
+		}
+		ctx, cancel := context.WithCancel(t.Context())
+		go func() {
+			defer close(done)
+			Join(ctx, from, Side{Conn: b, Passed: func(int) {}})
+		}()
+		_, sendErr := client.Write([]byte("?"))
+		if _, err := server.Read(make([]byte, 1)); sendErr != nil || err != nil || !arrived.Load() {
+			t.Errorf("bare %v: sent: %v, received: %v, reported: %t", bare, sendErr, err, arrived.Load())
+		}
+		close(answered)
+		cancel()
+		<-done
 	}
 }
 

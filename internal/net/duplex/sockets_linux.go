@@ -32,6 +32,7 @@ var (
 // on their way.
 type sockets struct {
 	from, to syscall.RawConn
+	arrived  func()
 	bulk     bool // the last read was large; for small ones, splice costs more than a copy
 
 	buffer        *[bufferSize]byte
@@ -43,8 +44,8 @@ type sockets struct {
 
 // betweenSockets returns nil unless both connections are bare sockets: a wrapper may have bytes
 // of its own.
-func betweenSockets(from, to net.Conn) mover {
-	s := &sockets{from: rawOf(from), to: rawOf(to)}
+func betweenSockets(from, to net.Conn, arrived func()) mover {
+	s := &sockets{from: rawOf(from), to: rawOf(to), arrived: arrived}
 	if s.from == nil || s.to == nil {
 		return nil
 	}
@@ -70,6 +71,7 @@ func (s *sockets) move() (int, error) {
 	if s.read == 0 {
 		return 0, io.EOF
 	}
+	s.arrived()
 	s.bulk = s.read >= bufferSize
 	err := s.to.Write(s.send)
 	return s.written, cmp.Or(err, s.err)

@@ -1,0 +1,60 @@
+package passthrough
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+)
+
+// preempted is a connection whose writer gets no core for a moment after each write, as on a
+// busy machine. The reader has the bytes by then, and may answer them.
+type preempted struct{ net.Conn }
+
+func (p preempted) Write(b []byte) (int, error) {
+	n, err := p.Conn.Write(b)
+	<-time.After(time.Millisecond)
+	return n, err
+}
+
+func TestHowLongADrainWaits(t *testing.T) {
+	for name, tt := range map[string]struct {
+		messages    int // of the client and the server in turn
+		limit, want time.Duration
+	}{
+		"for a pause after an answer":                   {2, time.Minute, pause},
+		"longer for an answer":                          {1, time.Minute, answerPause},
+		"also if the request follows an answer at once": {3, time.Minute, answerPause},
+		"but not beyond its limit":                      {1, 3 * time.Second, 3 * time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				client, toClient := net.Pipe()
+				server, toServer := net.Pipe()
+				c := &connection{client: preempted{toClient}, settings: &Settings{DrainLimit: tt.limit}}
+				c.ctx, c.end = context.WithCancelCause(t.Context())
+				counter := prometheus.NewCounter(prometheus.CounterOpts{Name: "bytes_total", Help: "Bytes."})
+				go c.join(toServer, 0, counter, counter)
+				for i, from, to := 0, client, server; i < tt.messages; i, from, to = i+1, to, from {
+					_, sendErr := io.WriteString(from, "x")
+					if _, err := to.Read(make([]byte, 1)); sendErr != nil || err != nil {
+						t.Fatal(sendErr, err)
+					}
+				}
+				<-time.After(time.Second)
+
+				began := time.Now()
+				c.drain(errDrained)
+				_, err := client.Read(make([]byte, 1))
+				if took, why := time.Since(began), context.Cause(c.ctx); err != io.EOF || took != tt.want || !errors.Is(why, errDrained) {
+					t.Errorf("%v after %v because of %v, want the drain's end after %v", err, took, why, tt.want)
+				}
+			})
+		})
+	}
+}

@@ -19,7 +19,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/watch"
-	"k8s.io/client-go/kubernetes"
+	coreclient "k8s.io/client-go/kubernetes/typed/core/v1"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/client-go/tools/clientcmd"
 )
@@ -34,7 +34,7 @@ func main() {
 		fmt.Fprintln(os.Stderr, "oldclient:", err)
 		os.Exit(1)
 	}
-	api := kubernetes.NewForConfigOrDie(config).CoreV1().ConfigMaps(os.Args[1])
+	api := coreclient.NewForConfigOrDie(config).ConfigMaps(os.Args[1])
 	var lists, watches atomic.Int64
 	informer := cache.NewSharedInformer(&cache.ListWatch{
 		ListFunc: func(o metav1.ListOptions) (runtime.Object, error) {

@@ -223,8 +223,8 @@ func newPod(t *testing.T) string {
 func TestKubectlExec(t *testing.T) {
 	pod := newPod(t)
 	closed := frontAll(t)
-	if out, err := closed.kubectl("", "exec", pod, "--", "echo", "hello"); err == nil {
-		t.Errorf("exec passes the default filter: %q", out)
+	if out, err := closed.kubectl("", "exec", pod, "--", "echo", "hello"); err == nil || !strings.Contains(err.Error(), "--reject-paths") {
+		t.Errorf("exec through the default filter: %q, %v, want a refusal that names --reject-paths", out, err)
 	}
 	checkExec(t, frontAll(t, "--reject-paths="), pod)
 }

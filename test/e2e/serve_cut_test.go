@@ -178,8 +178,8 @@ func TestServeEndsWhatAClientMayNoLongerDo(t *testing.T) {
 		ofAlice.shell.endsWithin(t, "the exec", cause)
 		records.closedBy(t, "alice", "policy", 1, cause)
 		ofAlice.watchAlive(t)
-		if out, err := s.byToken(alice).kubectl("", "exec", pod, "--", "echo", "hello"); err == nil {
-			t.Errorf("alice can still exec: %q", out)
+		if out, err := s.byToken(alice).kubectl("", "exec", pod, "--", "echo", "hello"); err == nil || !strings.Contains(err.Error(), `no rule of policy "reader" allows create on pods/exec`) {
+			t.Errorf("alice's exec: %q, %v, want it forbidden", out, err)
 		}
 		ofBob.alive(t)
 	})

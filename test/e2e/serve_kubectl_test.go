@@ -96,8 +96,8 @@ func TestServeKubectl(t *testing.T) {
 				t.Errorf("%v: %q, %v, want it forbidden", args, out, err)
 			}
 		}
-		if out, err := s.byUser(alice).kubectl("", "get", "pods", "-l", "as=refused", "--as=bob"); err == nil {
-			t.Errorf("alice as bob: %q, want it forbidden", out)
+		if out, err := s.byUser(alice).kubectl("", "get", "pods", "-l", "as=refused", "--as=bob"); err == nil || !strings.Contains(err.Error(), "Forbidden") {
+			t.Errorf("alice as bob: %q, %v, want it forbidden", out, err)
 		}
 		records.settle()
 		for _, e := range records.serverEvents {

@@ -104,7 +104,7 @@ func TestOneConnectionOfAClientIsOneAtThePod(t *testing.T) {
 		if t.Log(result); program[1] == "forward" {
 			run(t, 0, host.kubectl(t, "exec", "web", "--", "true"))
 			if answered != int64(count) || accepted != int64(count) {
-				t.Fail()
+				t.Errorf("%d connections were answered and the pod accepted %d, want %d of each", answered, accepted, count)
 			}
 		}
 	}

@@ -109,7 +109,7 @@ func TestASlowReaderGetsEveryByteAndTheExitStatus(t *testing.T) {
 			t.Run(strings.ReplaceAll(tr.String(), ",", ""), func(t *testing.T) {
 				got, rightCode := tr.run(t, podOf[i])
 				if t.Logf("%s: %d bytes; the right exit code: %t", tr, got, rightCode); tr.route.name != "direct" && (got != tr.size || !rightCode) {
-					t.Fail()
+					t.Errorf("want %d bytes and the command's exit code", tr.size)
 				}
 			})
 		})

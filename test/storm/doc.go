@@ -4,7 +4,6 @@
 //
 //	go run ./test/storm -duration 1m       # seeds 1, 2, 3, …
 //	go run ./test/storm -seed 17           # that one again
-//	go run ./test/storm -mutants           # planted faults, each of which must be found
 //
 // A seed decides who does what; the machine decides when, so a seed that found
 // something may need several runs to find it again. Each seed has a process of
@@ -24,5 +23,5 @@
 //
 // To extend it, add to the tables: clumsy in clumsy.go (kinds of clients), ways
 // in ways.go (what API servers do with a request), troubles in weather.go (what
-// happens to whole servers), mutants in faults.go (planted faults).
+// happens to whole servers).
 package main

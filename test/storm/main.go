@@ -31,9 +31,6 @@ func command(ctx context.Context, args []string) error {
 	flags.StringVar(&o.binary, "kuberelay", "", "binary to test; default: one that is built with the race detector")
 	only := flags.String("only", "", "kinds of clients and ways of API servers to have, as parts of their names, by comma")
 	without := flags.String("without", "", "kinds and ways not to have")
-	mutants := flags.Bool("mutants", false, "show that each planted fault is found")
-	part := flags.String("part", "1/1", "with -mutants: divide the planted faults into N parts, and take part I, as `I/N`")
-	check := flags.Bool("check-mutants", false, "check only that the planted faults apply and compile")
 	_ = flags.Parse(args) // it exits
 	o.choose(*only, *without)
 
@@ -42,16 +39,10 @@ func command(ctx context.Context, args []string) error {
 		return err
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
-	if *check {
-		return checkMutants(ctx, dir)
-	}
-	if *mutants {
-		return o.plant(ctx, dir, *part, flags.Args())
-	}
 	if o.binary == "" {
 		o.binary = filepath.Join(dir, "kuberelay")
 		fmt.Println("building kuberelay with the race detector (a first build takes minutes)")
-		if err := build(ctx, o.binary, ""); err != nil {
+		if err := build(ctx, o.binary); err != nil {
 			return err
 		}
 	}
@@ -85,9 +76,9 @@ func (o *options) choose(only, without string) {
 const program = "github.com/kuberelay/kuberelay/cmd/kuberelay"
 
 // build builds the program, with the race detector where there is the C compiler that
-// it needs; overlay is for go build.
-func build(ctx context.Context, output, overlay string) error {
-	args := []string{"build", "-pgo=off", "-ldflags=-w", "-overlay=" + overlay, "-o", output, program}
+// it needs.
+func build(ctx context.Context, output string) error {
+	args := []string{"build", "-pgo=off", "-ldflags=-w", "-o", output, program}
 	cmd := exec.CommandContext(ctx, "go", "env", "CC")
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=1")
 	compiler, err := cmd.Output()

@@ -21,7 +21,7 @@ func TestAShortStormFindsNothing(t *testing.T) {
 		t.Skip("it links kuberelay and loads it for seconds; .ci/run runs it")
 	}
 	o := options{binary: filepath.Join(t.TempDir(), "kuberelay"), duration: 8 * time.Second, clients: 8, kinds: clumsies, ways: ways}
-	if err := build(t.Context(), o.binary, ""); err != nil {
+	if err := build(t.Context(), o.binary); err != nil {
 		t.Fatal(err)
 	}
 	counts := newTally()

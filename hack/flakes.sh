@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # Finds flaky tests: hack/flakes.sh [COUNT [FOLDER...]] runs the tests in each folder
 # COUNT times (50) in random order with the race detector, once alone and once under
-# load on all cores. By default, these are all that make test and make e2e run, which
-# takes a day on two cores. Fix the cause of each one that it finds.
+# load on all cores. By default, these are the folders of the main module and six
+# others, which takes a day on two cores. Fix the cause of each one that it finds.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 source hack/tools.sh

@@ -1,7 +1,6 @@
 #!/usr/bin/env bash
 # Runs the tests of the given modules (folders) with the race detector, and
-# counts them together. The end-to-end tests, which mostly wait, run beside the
-# modules that follow them. In place of a module, "norace" names the main module's
+# counts them together. In place of a module, "norace" names the main module's
 # tests that cannot run with the race detector. Arguments that begin with "-"
 # go to go test. The main module's tests are compiled for speed and run with -short, unless
 # KUBERELAY_TEST_FULL is set.
@@ -128,19 +127,10 @@ run_module() {
 }
 
 run() {
-	local rc=0 m beside=
+	local rc=0 m
 	for m in "${modules[@]}"; do
-		if [ "$m" = test/e2e ] && [ "$m" != "${modules[*]: -1}" ]; then
-			# First what would take the cores from running tests, or be compiled by both.
-			go -C test/lab run ./cmd/lab build
-			[ "${flags[0]:-}" != -race ] || go build -race ./cli
-			(trap - INT && run_module "$m") &
-			beside=$!
-		else
-			run_module "$m" || rc=1
-		fi
+		run_module "$m" || rc=1
 	done
-	[ -z "$beside" ] || wait "$beside" || rc=1
 	return "$rc"
 }
 

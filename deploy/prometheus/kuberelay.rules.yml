@@ -10,7 +10,7 @@
 # at scrape intervals of up to a minute.
 #
 # kuberelay.rules_test.yml shows for each when it fires and when it does not;
-# make rules runs that, and all expressions against a real Prometheus.
+# make suite NAME=rules runs that, and all expressions against a real Prometheus.
 groups:
 - name: kuberelay.recordings
   rules:

@@ -1,6 +1,7 @@
 package architecture
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -53,7 +54,7 @@ func (c checkout) expect(command string, wantOK bool, pattern string) {
 
 // The real scripts run, with a make that only prints what each case says.
 func TestATierFailsOnWhatItDoesNotRun(t *testing.T) {
-	const skipInPage = `[ "$1" != page ] || printf '%s\n' '--- SKIP: m/test/page TestA/b' '--- SKIP: TestA/b (0.00s)' '4 passed, 0 failed, 1 skipped'`
+	const skipInPage = `[ "$2" != NAME=page ] || printf '%s\n' '--- SKIP: m/test/page TestA/b' '--- SKIP: TestA/b (0.00s)' '4 passed, 0 failed, 1 skipped'`
 	for _, tt := range []struct {
 		name, command, make, expected string
 		ok                            bool
@@ -62,12 +63,13 @@ func TestATierFailsOnWhatItDoesNotRun(t *testing.T) {
 		{name: "all is well", command: ".ci/run", ok: true, want: `\n\d\d passed, 0 failed, 0 skipped$`},
 		{name: "without Chromium, no suite starts", command: "CHROMIUM=/nowhere .ci/run", want: `=== tools\nerror: the suite page needs /nowhere.*\n0 passed, 1 failed, 0 skipped$`},
 		{name: "without the race detector, no suite starts", command: "CC=/nowhere .ci/run", want: `=== tools\nerror: the suites test, .* need the race detector.*\n0 passed, 1 failed, 0 skipped$`},
-		{name: "a suite fails beside the others", command: ".ci/run", make: `[ "$1" != e2e ]`, want: `\nFAILED e2e .* 1 failed, 0 skipped$`},
+		{name: "a suite fails", command: ".ci/run", make: `[ "$1" != e2e ]`, want: `\nFAILED e2e .* 1 failed, 0 skipped$`},
+		{name: "a suite fails beside the others", command: ".ci/run", make: `[ "$2" != NAME=packages ]`, want: `\nFAILED packages .*\nok +lint .* 1 failed, 0 skipped$`},
 		{name: "a test is skipped", command: ".ci/run", make: skipInPage, want: `\nFAILED page .*expected-skips:\npage TestA/b\n\d+ passed, 1 failed, 0 skipped$`},
 		{name: "a skip is expected", command: ".ci/run", make: skipInPage, expected: "page TestA/b", ok: true, want: ` 0 failed, 1 skipped$`},
 		{name: "a skip is expected of another suite", command: ".ci/run", make: skipInPage, expected: "test TestA/b", want: `\nFAILED page .*no longer skipped.*test TestA/b`},
 		{name: "a check is skipped", command: ".ci/run", make: `[ "$1" != test ] || echo "skipped: the race detector"`, want: `\nFAILED test .*\ntest the race detector\n`},
-		{name: "the named parts run", command: "FIRST_SEED=70 .ci/nightly mesh sim", make: `echo "$@"`, ok: true, want: `\nmesh\n=== mesh: ok after \d+ s\n.*-seed=70\n.*\n2 passed, 0 failed, 0 skipped$`},
+		{name: "the named parts run", command: "FIRST_SEED=70 .ci/nightly mesh sim", make: `echo "$@"`, ok: true, want: `\nsuite NAME=mesh\n=== mesh: ok after \d+ s\n.*-seed=70\n.*\n2 passed, 0 failed, 0 skipped$`},
 		{name: "a part skips a test", command: ".ci/nightly mesh", make: `echo "    --- SKIP: TestA/b (0.00s)"`, want: `\nFAILED mesh .*\nmesh TestA/b\n`},
 		{name: "a part does not exist", command: ".ci/nightly mesh mush", want: `^error: there is no part "mush"`},
 	} {
@@ -82,6 +84,26 @@ func TestATierFailsOnWhatItDoesNotRun(t *testing.T) {
 			c.expect(tt.command, tt.ok, tt.want)
 		})
 	}
+}
+
+func TestTheTargetsAreFewAndTheirHelpFitsAScreen(t *testing.T) {
+	const mostTargets, lines, columns = 35, 24, 80
+	targets := makeRule.FindAllStringSubmatch(readPage(t, "Makefile"), -1)
+	if len(targets) > mostTargets {
+		t.Errorf("the Makefile has %d targets, want at most %d: give a suite a name in %s", len(targets), mostTargets, suites)
+	}
+	c := newCheckout(t, "Makefile", suites)
+	help, _ := c.run("make help")
+	if n := strings.Count(help, "\n") + 1; n > lines || regexp.MustCompile(fmt.Sprintf(".{%d}", columns+1)).MatchString(help) {
+		t.Errorf("make help does not fit into %d lines of %d columns:\n%s", lines, columns, help)
+	}
+	for _, target := range targets {
+		if name := target[1]; name != "help" && !regexp.MustCompile(`(make|,) `+name+`\b`).MatchString(help) {
+			t.Errorf("make help lacks %s", name)
+		}
+	}
+	c.expect("make suite", true, `\n  mesh +Hosts that gossip`)
+	c.expect("make suite NAME=mush", false, `^error: there is no suite "mush".*\n  mesh `)
 }
 
 func TestTheVersionFollowsTheLastRelease(t *testing.T) {

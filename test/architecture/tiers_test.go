@@ -12,56 +12,63 @@ import (
 // tiers are the files from which all automatic runs begin. .ci/run calls make test.
 var tiers = []string{".ci/run", ".ci/nightly-parts", ".github/workflows/nightly.yml"}
 
-// inNoTier are the Makefile's targets that no tier needs to call, with the reason.
+// suites has a case for each name of make suite. Here, such a case is a target like "suite mesh".
+const suites = "hack/suite.sh"
+
+// inNoTier are the targets that no tier needs to call, with the reason.
 var inNoTier = map[string]string{
-	"help":       "no test",
-	"build":      "test/docs runs it",
-	"install":    "test/docs runs it",
-	"try":        "test/try has its test",
-	"lab":        "no test",
-	"dev":        "no test",
-	"demo":       "no test",
-	"clean":      "no test",
-	"fmt":        "no test",
-	"pgo":        "no test",
-	"picture":    "no test",
-	"sim-shrink": "no test",
-	"nightly":    "a tier",
-	"unit":       "a part of make test and make norace",
-	"docs":       "a part of make modules",
-	"teams":      "a part of make clients",
-	"race":       "it repeats make test",
-	"flakes":     "it repeats make test and make e2e, for a day",
+	"help":          "no test",
+	"build":         "test/docs runs it",
+	"install":       "test/docs runs it",
+	"try":           "test/try has its test",
+	"lab":           "no test",
+	"dev":           "no test",
+	"demo":          "no test",
+	"clean":         "no test",
+	"fmt":           "no test",
+	"pgo":           "no test",
+	"nightly":       "a tier",
+	"suite picture": "no test",
+	"suite shrink":  "no test",
+	"suite flakes":  "it repeats other tests, for a day",
 }
 
 var (
-	comment      = regexp.MustCompile(`(?m)(^|\s)#.*$`)
-	message      = regexp.MustCompile(`(echo|missing|lack|refuse|fail) "[^"]*"`)
-	makeRule     = regexp.MustCompile(`(?m)^([a-z0-9-]+):(.*)\n((?:\t.*\n)*)`)
-	makeVariable = regexp.MustCompile(`(?m)^(\w+) := (.*)$`)
-	makeCall     = regexp.MustCompile(`(?m)\bmake((?: [a-z][a-z0-9-]*)+)`)
-	scriptCall   = regexp.MustCompile(`hack/[\w-]+\.sh`)
+	comment    = regexp.MustCompile(`(?m)(^|\s)#.*$`)
+	message    = regexp.MustCompile(`(echo|missing|lack|refuse|fail) "[^"]*"`)
+	makeRule   = regexp.MustCompile(`(?m)^([a-z0-9-]+):(.*)\n((?:\t.*\n)*)`)
+	makeCall   = regexp.MustCompile(`(?m)\bmake((?: [a-z][a-z0-9-]*)+)`)
+	scriptCall = regexp.MustCompile(`hack/[\w-]+\.sh`)
+	suiteCase  = regexp.MustCompile(`(?m)^([a-z0-9-]+)\).*\n((?:\t.*\n)*)`)
+	suiteCall  = regexp.MustCompile(`(?:make suite NAME=|hack/suite\.sh )([a-z0-9-]+)`)
 	// suiteTag finds a build constraint that is one word, and so may select a suite.
 	suiteTag = regexp.MustCompile(`(?m)^//go:build (\w+)$`)
 )
 
 // calls is what the tiers run, directly or not.
 type calls struct {
-	recipes  map[string]string // of all of the Makefile's targets
+	recipes  map[string]string // of all targets
 	reached  map[string]bool   // targets and scripts
 	commands []string          // the lines of those
 }
 
-func callsOfTiers(t *testing.T) *calls {
+func readTargets(t *testing.T) *calls {
 	t.Helper()
 	c := &calls{recipes: map[string]string{}, reached: map[string]bool{}}
 	makefile := comment.ReplaceAllString(readPage(t, "Makefile"), "")
-	for _, v := range makeVariable.FindAllStringSubmatch(makefile, -1) {
-		makefile = strings.ReplaceAll(makefile, "$("+v[1]+")", v[2])
-	}
 	for _, rule := range makeRule.FindAllStringSubmatch(makefile, -1) {
 		c.recipes[rule[1]] = "make" + rule[2] + "\n" + rule[3] // Prerequisites count as calls.
 	}
+	for _, rule := range suiteCase.FindAllStringSubmatch(readPage(t, suites), -1) {
+		c.recipes["suite "+rule[1]] = rule[2]
+	}
+	return c
+}
+
+func callsOfTiers(t *testing.T) *calls {
+	t.Helper()
+	c := readTargets(t)
+	c.reached[suites] = true // Only the cases that are called count.
 	for _, file := range tiers {
 		c.follow(t, file, readPage(t, file))
 	}
@@ -77,21 +84,48 @@ func (c *calls) follow(t *testing.T, name, text string) {
 	c.reached[name] = true
 	text = message.ReplaceAllString(comment.ReplaceAllString(text, ""), "")
 	c.commands = append(c.commands, strings.Split(text, "\n")...)
-	for _, call := range makeCall.FindAllStringSubmatch(text, -1) {
-		for target := range strings.FieldsSeq(call[1]) {
-			if c.recipes[target] == "" {
-				t.Errorf("%s calls make %s, which does not exist", name, target)
-			}
-			c.follow(t, target, c.recipes[target])
+	for _, target := range targetsIn(text) {
+		if c.recipes[target] == "" {
+			t.Errorf("%s calls make %s, which does not exist", name, target)
 		}
+		c.follow(t, target, c.recipes[target])
 	}
 	for _, script := range scriptCall.FindAllString(text, -1) {
 		c.follow(t, script, readPage(t, script))
 	}
 }
 
+func targetsIn(text string) (targets []string) {
+	for _, call := range makeCall.FindAllStringSubmatch(text, -1) {
+		targets = append(targets, strings.Fields(call[1])...)
+	}
+	for _, call := range suiteCall.FindAllStringSubmatch(text, -1) {
+		targets = append(targets, "suite "+call[1])
+	}
+	return targets
+}
+
 func (c *calls) has(pattern string) bool {
 	return slices.ContainsFunc(c.commands, regexp.MustCompile(pattern).MatchString)
+}
+
+func TestTheTargetsThatPagesNameExist(t *testing.T) {
+	recipes, checked := readTargets(t).recipes, 0
+	command := regexp.MustCompile("(?m)(?:^|`)make [^`#\n]+")
+	err := walk(func(file, text string, _ bool) error {
+		if path.Ext(file) != ".md" {
+			return nil
+		}
+		for _, target := range targetsIn(strings.Join(command.FindAllString(text, -1), "\n")) {
+			if checked++; recipes[target] == "" {
+				t.Errorf("%s names make %s, which does not exist", file, target)
+			}
+		}
+		return nil
+	})
+	if err != nil || checked == 0 {
+		t.Errorf("%d targets were found in the pages: %v", checked, err)
+	}
 }
 
 // A suite that runs only when somebody remembers it soon stops working.

@@ -33,6 +33,6 @@
 //   - GitHub and GitLab jobs, through serve only: between two jobs.
 //   - The AWS CLI, through proxy only: during a watch.
 //
-// make conformance runs Kubernetes' conformance tests of sig-api-machinery, except those of
-// webhooks and the aggregator, directly and through both modes.
+// make suite NAME=conformance runs Kubernetes' conformance tests of sig-api-machinery, except those
+// of webhooks and the aggregator, directly and through both modes.
 package clients

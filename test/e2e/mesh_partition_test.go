@@ -9,7 +9,7 @@ import (
 )
 
 // partitions returns how long a node is cut off: 20 s and, with
-// KUBERELAY_E2E_LONG (set by make mesh), also one and ten minutes.
+// KUBERELAY_E2E_LONG (make suite NAME=mesh), also one and ten minutes.
 func partitions() []time.Duration {
 	all := []time.Duration{20 * time.Second}
 	if longRun {

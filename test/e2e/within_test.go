@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// longRun is true in the long runs, such as make chaos and make mesh, which have the machine to
+// longRun is true in the long runs, such as make chaos and make hosts, which have the machine to
 // themselves. make e2e shares it with other tests, so any process may stall for seconds.
 var longRun = os.Getenv("KUBERELAY_E2E_LONG") != "" || os.Getenv("KUBERELAY_E2E_CHAOS") != ""
 

@@ -1,6 +1,6 @@
 // Command prometheus runs every expression of the alerting and recording rules
 // and of the Grafana dashboard against a real Prometheus that scrapes a real
-// kuberelay: make rules.
+// kuberelay: make suite NAME=rules.
 //
 // It starts three fake API servers, two peers of kuberelay serve in front of
 // them and a Prometheus with the rules of deploy/prometheus, generates all

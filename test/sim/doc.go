@@ -73,7 +73,7 @@
 //
 //	make sim SEEDS=10000
 //	make sim SEED=17
-//	make sim-shrink SEED=17
+//	make suite NAME=shrink SEED=17
 //	make oracle SEEDS=1000
 //
 // Every delay comes from draw, which depends on the seed, on the time, and on what the delay

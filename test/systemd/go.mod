@@ -1,4 +1,4 @@
-// Tests on hosts with a real systemd. Run them as root with: make systemd-test
+// Tests on hosts with a real systemd. Run them as root with: make suite NAME=systemd
 module github.com/kuberelay/kuberelay/test/systemd
 
 go 1.26.0

@@ -29,6 +29,6 @@
 //     unless it reads nothing for a minute. On Linux, the client then gets a reset. On other
 //     systems a reset could discard data, so the connection ends normally, as with kubectl.
 //
-// make forward causes faults for three minutes, and counts the connections that are answered
-// through kuberelay forward and through kubectl port-forward.
+// make suite NAME=forward causes faults for three minutes, and counts the connections that are
+// answered through kuberelay forward and through kubectl port-forward.
 package portforward

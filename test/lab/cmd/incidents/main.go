@@ -1,4 +1,4 @@
-// Command incidents checks which alerts fire in real incidents: make incidents.
+// Command incidents checks which alerts fire in real incidents: make suite NAME=incidents.
 //
 // A real Prometheus has the shipped rules, with all times shortened in proportion. It scrapes two
 // services of two hosts each, in front of the same real API servers. One service has 200 busy users,

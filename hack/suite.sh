@@ -1,0 +1,121 @@
+#!/usr/bin/env bash
+# Runs a suite that has no make target of its own: make suite NAME=mesh. Without a name, it lists
+# the cases below with their ## comments. Most suites give further arguments (ARGS) to go test.
+set -euo pipefail
+cd "$(dirname "$0")/.."
+
+list() {
+	echo "make suite NAME=... runs one of these:"
+	awk -F '\\) ## ' '/^##@ / { print "\n" substr($0, 5) ":" } /^[a-z0-9-]+\) ## / { printf "  %-13s %s\n", $1, $2 }' hack/suite.sh
+}
+
+# long runs the long forms of the end-to-end tests that its arguments select.
+long() {
+	echo "starting a cluster (built for minutes the first time)"
+	KUBERELAY_E2E_LONG=1 go -C test/e2e test -count=1 -timeout=40m -v "$@"
+}
+
+chaos='Chaos|Kill|Hang|Hedged|StreamsGoOn|Restart|Etcd|AllDown|Informer|ServeEnds|ServeTokens|ServeDrain|ServeHung'
+
+name=${1:-}
+[ $# = 0 ] || shift
+case $name in
+##@ Long forms of the end-to-end tests, which need an idle machine
+chaos) ## API servers fail in every way, under 80 clients (15 min).
+	KUBERELAY_E2E_CHAOS=5m KUBERELAY_E2E_LOAD=30s long -run="$chaos" -skip=Recording "$@" .
+	;;
+manager) ## An operator runs while API servers are killed (10 min).
+	KUBERELAY_E2E_CHAOS=10m long -run=Manager/proxy "$@" .
+	;;
+mesh) ## Hosts that gossip are partitioned (root, 15 min).
+	long -run=Mesh "$@" .
+	;;
+hosts) ## Hosts are killed, upgraded and cut off under load (root, 5 min).
+	long -parallel=1 -run=^TestHosts "$@" .
+	;;
+operator) ## The doctor's advice; hosts of an earlier release (root, 5 min).
+	long "$@" ./operator
+	;;
+forward) ## forward beside kubectl port-forward, under faults (3 min).
+	long -run='^TestForward$' "$@" .
+	;;
+recordings) ## Real clients' shells, with 100 MB and under faults (root).
+	KUBERELAY_E2E_LONG=1 hack/test.sh -race=false -run=^TestRecording "$@" test/e2e
+	;;
+e2e-long) ## The long forms that those above leave out (root).
+	KUBERELAY_E2E_LONG=1 hack/test.sh -race=false -skip="$chaos"'|Mesh|^Test(Hosts|Manager|Forward$|Recording|FollowingTheAdvice|WhatAnEarlierRelease)' "$@" test/e2e
+	KUBERELAY_E2E_LONG=1 go test -count=1 -timeout=30m -v -run=^TestServersComeBackUnderLoad ./daemon
+	;;
+
+##@ What else CI runs
+norace) ## The tests that the race detector distorts or only makes slow.
+	hack/test.sh -count=1 "$@" norace
+	;;
+modules) ## The lab, followed logs, ID tokens, the manual's commands (root).
+	hack/test.sh "$@" hack/package test/lab test/logs test/docs test/oidc
+	;;
+page) ## The status page in headless Chromium, with screenshots.
+	hack/page.sh "$@"
+	;;
+rules) ## The alert rules and the dashboard on a real Prometheus.
+	hack/prometheus.sh
+	;;
+incidents) ## Which alerts fire in real incidents; ARGS=-short for one.
+	hack/prometheus.sh incidents "$@"
+	;;
+units) ## The systemd units, by systemd-analyze verify and security.
+	hack/units.sh
+	;;
+packages) ## The packages, by lintian, rpm, mandoc and three shells.
+	make package
+	hack/package-lint.sh
+	;;
+workflows) ## GitHub's workflows, by actionlint.
+	hack/workflows.sh
+	;;
+
+##@ What else runs every night
+conformance) ## Kubernetes' API conformance tests, direct and proxied.
+	hack/test.sh -count=1 -race=false -timeout=2h -run=TestConformance "$@" test/clients
+	;;
+systemd) ## The package is installed and upgraded under systemd (root).
+	hack/systemd-test.sh "$@"
+	;;
+image) ## The container image is built and run (root, buildah).
+	hack/image-test.sh
+	;;
+reproducible) ## Two builds of a tag are the same, byte for byte.
+	hack/release-test.sh
+	;;
+seeds) ## The random tests outside test/sim get more seeds, from SEED (2).
+	KUBERELAY_E2E_RULES=240 KUBERELAY_E2E_SEED=${SEED:-2} go -C test/e2e test -count=1 -timeout=30m -v -run=AllowNoMoreThanRoles .
+	go -C test/oidc test -count=1 . -args -seed="${SEED:-2}" -tokens=5000
+	go -C test/logs test -count=1 . -args -seeds=5000
+	KUBERELAY_SEED=${SEED:-2} hack/test.sh -count=1 norace
+	;;
+mutants) ## Simulated worlds find each planted fault, or those in MUTANTS.
+	go -C test/systemd test -count=1 -tags=mutants ./deadlock
+	go test -count=1 -timeout=2h -v -tags=mutants -run='^TestMutants' "$@" ./test/sim -args -mutants="${MUTANTS:-.}"
+	;;
+
+##@ Tools
+shrink) ## Reduce the failing world of a SEED to a minimal scenario file.
+	go test -count=1 -timeout=2h -v -run='^TestShrink$' ./test/sim -args -shrink -seed="${SEED:?give the seed that fails, as in SEED=17}" "$@"
+	;;
+flakes) ## Repeat tests, alone and under load: ARGS="50 daemon".
+	hack/flakes.sh "$@"
+	;;
+picture) ## Renew the README's picture of the status page.
+	KUBERELAY_SCREENSHOTS=bin/screenshots hack/page.sh -run=TestThePicture
+	install -m 0644 bin/screenshots/picture.png docs/status-page.png
+	;;
+
+"")
+	list
+	;;
+*)
+	echo "error: there is no suite \"$name\"" >&2
+	list >&2
+	exit 2
+	;;
+esac

@@ -30,6 +30,9 @@ type keeper struct {
 
 	lease atomic.Pointer[Lease] // what requests read; nil: must be fetched first
 
+	settled atomic.Pointer[filestate.State] // seen, once it is published; nil after a failed load
+	looks   atomic.Uint64                   // how often a look at the files has begun
+
 	ctx    context.Context // ends with Close
 	cancel context.CancelFunc
 	calls  sync.WaitGroup // goroutines that fetch
@@ -51,7 +54,7 @@ type keeper struct {
 	closed       bool
 }
 
-// keeperOptions configure a keeper. No field may be nil.
+// keeperOptions configure a keeper. Unless it says so, no field may be nil.
 type keeperOptions struct {
 	name      string // of the credential, for errors, logs and hooks
 	subject   string // what the files are, for logs: "kubeconfig"
@@ -61,6 +64,7 @@ type keeperOptions struct {
 	onRefresh func(credential, result string)
 	onExpiry  func(credential string, t time.Time)
 	rules     keeperRules
+	login     func() string // see [KubeconfigOptions.Login]; nil if the rules are trusted
 	// connect is called under mu. It publishes the endpoint of l, and returns its generation.
 	// announce is called without a lock, after the lease has also been published.
 	connect func(l *loaded) (generation uint64, announce func())
@@ -78,6 +82,8 @@ type keeperRules struct {
 	// trusted refuses a token file that others can read or write. It also tells a daemon's
 	// plugin from a user's: see [Unattended].
 	trusted bool
+	// follows is [KubeconfigOptions.Follow].
+	follows bool
 }
 
 // newKeeper returns a keeper that has read its files once.

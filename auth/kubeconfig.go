@@ -29,6 +29,11 @@ type KubeconfigOptions struct {
 	// Trusted refuses a token file that others can read or write, also when it changes.
 	// Load has to check the other files; see [KubeconfigRef.Load].
 	Trusted bool
+	// Follow leaves no credential while Load fails, as for kubectl. Otherwise the last one stays.
+	Follow bool
+	// Login returns the command with which a person runs the exec plugin in a terminal. Default:
+	// kubectl version.
+	Login func() string
 	// UserAgent is for a kubeconfig that sets none. Default: UserAgent("").
 	UserAgent string
 	// OnRefresh is called when the credential was fetched or read again, with the result
@@ -74,6 +79,13 @@ func OpenKubeconfig(o KubeconfigOptions) (*Kubeconfig, error) {
 	if o.OnExpiry == nil {
 		o.OnExpiry = func(string, time.Time) {}
 	}
+	if o.Login == nil {
+		o.Login = func() string { return "kubectl version" }
+	}
+	rules := keeperRules{maxBackoff: firstBackoff, trusted: o.Trusted, follows: o.Follow}
+	if o.Trusted {
+		rules.maxBackoff = maxBackoff
+	}
 	k := &Kubeconfig{}
 	var err error
 	k.keeper, err = newKeeper(keeperOptions{
@@ -84,7 +96,8 @@ func OpenKubeconfig(o KubeconfigOptions) (*Kubeconfig, error) {
 		log:       o.Log.With(zap.String("credential", o.Name)),
 		onRefresh: o.OnRefresh,
 		onExpiry:  o.OnExpiry,
-		rules:     keeperRules{maxBackoff: maxBackoff, trusted: o.Trusted},
+		rules:     rules,
+		login:     o.Login,
 		connect:   k.connect,
 	})
 	if err != nil {

@@ -27,14 +27,16 @@ type loaded struct {
 // sourceState is a source with its latest credential and the state of its fetches.
 type sourceState struct {
 	*source.Source
+	unusable error // why the source stands in for a user that is gone; usually nil
 
 	// Guarded by keeper.mu.
-	credential *source.Credential // nil: not fetched yet
-	call       *call              // a fetch in progress
-	failures   int                // in a row
-	retryAt    time.Time          // the earliest time for the next fetch
-	err        error              // of the last fetch
-	pause      unattendedPause
+	credential   *source.Credential // nil: not fetched yet
+	call         *call              // a fetch in progress
+	failures     int                // in a row
+	failingSince time.Time          // the first of those
+	retryAt      time.Time          // the earliest time for the next fetch
+	err          error              // of the last fetch
+	pause        unattendedPause
 }
 
 // loadKubeconfig reads and checks everything again, so that the result can be used as a

@@ -13,7 +13,8 @@ import (
 
 const (
 	// firstBackoff and maxBackoff are the pauses after a fetch that failed: 1 s, 2 s, 4 s,
-	// 8 s, and 10 s from then on. In a daemon they grow to a minute.
+	// 8 s, and 10 s from then on. For a configured credential they grow to a minute. For a person's
+	// plugin they stay at 1 s, so that the first command after a login works.
 	firstBackoff  = time.Second
 	maxBackoff    = 10 * time.Second
 	daemonBackoff = time.Minute
@@ -108,7 +109,7 @@ func (k *keeper) acquire(ctx context.Context) (*Lease, error) {
 		if ctx.Err() == nil && k.replaced(s) {
 			continue // The kubeconfig has changed: the source that failed is no longer used.
 		}
-		return nil, k.fault(s, err)
+		return nil, k.fault(s, k.judged(s, err))
 	}
 }
 
@@ -124,10 +125,12 @@ func (k *keeper) begin(ctx context.Context, s *sourceState) (*call, error) {
 	switch now := time.Now(); {
 	case s.call != nil:
 		return s.call, nil
+	case s.unusable != nil:
+		return nil, s.unusable
 	case !k.missingSince.IsZero() && (s.Fetch == nil || !now.Before(k.missingSince.Add(fileGrace))):
-		return nil, errors.New("cannot be read, and the last credential has expired")
+		return nil, lastingError{error: errors.New("cannot be read, and the last credential has expired")}
 	case s.Fetch == nil:
-		return nil, fmt.Errorf("expired at %s: replace it", k.expiry.UTC().Format(time.RFC3339))
+		return nil, lastingError{error: fmt.Errorf("expired at %s: replace it", k.expiry.UTC().Format(time.RFC3339))}
 	case now.Before(s.retryAt):
 		return nil, fmt.Errorf("%w (next attempt in %s)", s.err, s.retryAt.Sub(now).Round(100*time.Millisecond))
 	case k.closed:
@@ -157,7 +160,7 @@ func (k *keeper) fetch(s *sourceState, c *call) {
 		}
 	}
 	if err != nil {
-		k.failed(s, c, err, took)
+		k.failed(s, c, k.explain(s, err, ctx.Err() != nil), took)
 		return
 	}
 	k.publish(func() {
@@ -190,7 +193,9 @@ func (k *keeper) failed(s *sourceState, c *call, err error, took time.Duration) 
 	c.err, c.ended = err, true
 	k.mu.Lock()
 	s.call, s.err = nil, err
-	s.failures++
+	if s.failures++; s.failures == 1 {
+		s.failingSince = time.Now()
+	}
 	backoff := min(firstBackoff<<min(s.failures-1, 10), k.rules.maxBackoff)
 	s.retryAt = time.Now().Add(backoff)
 	s.pause.extend(time.Now())

@@ -154,7 +154,7 @@ func TestFailingPluginIsNotRunForEachRequest(t *testing.T) {
 	withPlugin(t, p, func(t *testing.T, f *fixture) {
 		start := time.Now()
 		var at []time.Duration
-		for time.Since(start) < 40*time.Second {
+		for time.Since(start) < 7*time.Second {
 			before := p.runs.Load()
 			if _, err := f.Lease(t.Context()); err == nil || !strings.Contains(err.Error(), "exit code 1") {
 				t.Fatalf("error = %v", err)
@@ -164,7 +164,7 @@ func TestFailingPluginIsNotRunForEachRequest(t *testing.T) {
 			}
 			advance(100 * time.Millisecond)
 		}
-		want := []time.Duration{0, time.Second, 3 * time.Second, 7 * time.Second, 15 * time.Second, 25 * time.Second, 35 * time.Second}
+		want := []time.Duration{0, time.Second, 2 * time.Second, 3 * time.Second, 4 * time.Second, 5 * time.Second, 6 * time.Second}
 		if diff := cmp.Diff(want, at); diff != "" {
 			t.Errorf("runs at (-want +got):\n%s", diff)
 		}

@@ -15,8 +15,13 @@ import (
 )
 
 // reload reads the files again if they have changed, or if forced is true. If any of them cannot be
-// read, the old state stays in use, and one warning is logged.
+// read, one warning is logged, and the old state stays in use unless the files are followed.
 func (k *keeper) reload(ctx context.Context, forced bool) {
+	k.withFiles(ctx, func() { k.look(ctx, forced) })
+}
+
+// withFiles runs f under the lock for reading the files, unless ctx ends first.
+func (k *keeper) withFiles(ctx context.Context, f func()) {
 	defer k.notify() // after the unlock
 	select {
 	case k.reloading <- struct{}{}:
@@ -24,7 +29,12 @@ func (k *keeper) reload(ctx context.Context, forced bool) {
 		return
 	}
 	defer func() { <-k.reloading }()
+	f()
+}
 
+// look is reload for a caller that holds the lock.
+func (k *keeper) look(ctx context.Context, forced bool) {
+	k.looks.Add(1)
 	main := k.files()
 	now := filestate.LookQuietly(ctx, k.watched(main))
 	if !forced && k.trouble == "" && !k.withheld && k.seen.Unchanged(&now) {
@@ -33,7 +43,12 @@ func (k *keeper) reload(ctx context.Context, forced bool) {
 	l, err := k.read(main, &now)
 	_, k.withheld = errors.AsType[withheldError](err)
 	if err != nil {
-		k.keep(err)
+		k.settled.Store(nil) // a file that the last good load did not name may put it right
+		if k.rules.follows {
+			k.abandon(err)
+		} else {
+			k.keep(err)
+		}
 		return
 	}
 	recovered := k.trouble != ""
@@ -53,14 +68,22 @@ func (k *keeper) watched(main []string) []string {
 	return slices.Concat(main, k.loaded.files)
 }
 
+const fallbackServer = "http://localhost:8080"
+
 // read loads the credential. It fails if a kubeconfig file has vanished or is empty, because
-// clientcmd would then silently fall back to http://localhost:8080.
+// clientcmd would then silently use [fallbackServer].
 func (k *keeper) read(main []string, now *filestate.State) (*loaded, error) {
 	kubeconfigs := now.Of(main)
-	if path, found := k.seen.Emptied(&kubeconfigs); found {
-		return nil, &fs.PathError{Op: "read", Path: path, Err: errors.New("the file vanished or is empty")}
+	path, emptied := k.seen.Emptied(&kubeconfigs)
+	if !emptied {
+		return k.load()
 	}
-	return k.load()
+	if k.rules.follows { // another of the files may have the context
+		if l, err := k.load(); err != nil || l.endpoint.URL.String() != fallbackServer {
+			return l, err
+		}
+	}
+	return nil, &fs.PathError{Op: "read", Path: path, Err: errors.New("the file vanished or is empty")}
 }
 
 // adopt makes l the current state, and reports whether onRefresh will be called. seen is the
@@ -68,6 +91,7 @@ func (k *keeper) read(main []string, now *filestate.State) (*loaded, error) {
 func (k *keeper) adopt(l *loaded, seen filestate.State) (reported bool) {
 	seen.Add(filestate.Look(l.files)) // adds the files that l refers to for the first time
 	k.seen = seen
+	defer k.settled.Store(&seen)
 
 	k.mu.Lock()
 	old, missingSince := k.loaded, k.missingSince

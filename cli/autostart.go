@@ -6,13 +6,18 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"slices"
 	"syscall"
 	"text/tabwriter"
 
 	"github.com/spf13/cobra"
+	"go.uber.org/zap"
+	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
 
+	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cli/autostart"
+	"github.com/kuberelay/kuberelay/internal/cli/logging"
 	"github.com/kuberelay/kuberelay/internal/cli/sdnotify"
 	"github.com/kuberelay/kuberelay/internal/net/listen"
 	"github.com/kuberelay/kuberelay/internal/text/message"
@@ -24,7 +29,8 @@ for the context at the first request. Only your own user ID can use that port.
 
 The kubeconfig gets a context NAME-kuberelay that points at the port. If NAME
 was the current context, the new one becomes current. Keep NAME: the proxy uses
-it, and follows it as kubectl would, also to another cluster.
+it, and follows it as kubectl would, also to another cluster. Without NAME,
+requests fail. --remove gives NAME the namespace that you have chosen since.
 
 The proxy has no terminal: when a login has ended, run kuberelay login, or
 kubectl with the original context. It gets this shell's PATH, HTTPS_PROXY and
@@ -35,9 +41,9 @@ changed, or the program has moved.`
 func newAutostart(s streams) *cobra.Command {
 	var conn connection
 	var port uint16
-	var list, remove bool
+	var all, list, remove bool
 	cmd := &cobra.Command{
-		Use:   "autostart [--context=NAME] [--list | --remove] [options]",
+		Use:   "autostart [--context=NAME | --all] [--list | --remove] [options]",
 		Short: "Put kuberelay proxy behind kubectl, as a user service",
 		Long:  autostartLong,
 		Example: `# For the current context
@@ -46,6 +52,9 @@ COMMAND
 # For another one; use it with kubectl --context=staging-kuberelay
 COMMAND --context=staging
 
+# For every context
+COMMAND --all
+
 # See what is set up, and undo it
 COMMAND --list
 COMMAND --remove --context=staging`,
@@ -53,8 +62,11 @@ COMMAND --remove --context=staging`,
 		ValidArgsFunction:     cobra.NoFileCompletions,
 		Args:                  noArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if list && cmd.Flags().NFlag() > 1 {
-				return &usageError{cmd, errors.New("--list goes with no other flag")}
+			if list && slices.ContainsFunc([]string{"kubeconfig", "context", "port", "remove"}, cmd.Flags().Changed) {
+				return &usageError{cmd, errors.New("--list goes with no other flag but --all")}
+			}
+			if all && (port != 0 || conn.overrides.CurrentContext != "") {
+				return &usageError{cmd, errors.New("--all does not go with --context or --port")}
 			}
 			if remove && port != 0 {
 				return &usageError{cmd, errors.New("--remove does not go with --port")}
@@ -67,9 +79,14 @@ COMMAND --remove --context=staging`,
 			ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 			defer stop()
 			request := autostart.Request{Files: conn.rules().GetLoadingPrecedence(), Context: conn.overrides.CurrentContext, Port: int(port)}
+			request.Usable = func(context string) error {
+				return (&connection{kubeconfig: conn.kubeconfig, overrides: clientcmd.ConfigOverrides{CurrentContext: context}}).usable()
+			}
 			switch {
 			case list:
 				return listAutostart(ctx, s, user)
+			case all:
+				return allAutostart(ctx, s, user, request, remove)
 			case remove:
 				return removeAutostart(ctx, s, user, request)
 			}
@@ -80,6 +97,7 @@ COMMAND --remove --context=staging`,
 	fs.StringVar(&conn.kubeconfig, "kubeconfig", "", "Path to the kubeconfig file to use, instead of KUBECONFIG and ~/.kube/config.")
 	fs.StringVar(&conn.overrides.CurrentContext, "context", "", "Name of the context. Default: the current one.")
 	fs.Uint16Var(&port, "port", 0, "Port on 127.0.0.1. 0 keeps the context's port, or chooses a free one.")
+	fs.BoolVar(&all, "all", false, "Set up, list or remove the proxies of all contexts. Each starts at its first request.")
 	fs.BoolVar(&list, "list", false, "List the proxies that are set up, with their state.")
 	fs.BoolVar(&remove, "remove", false, "Stop the context's proxy, and delete its units and the added context.")
 	complete(cmd, "port")
@@ -97,10 +115,48 @@ func installAutostart(ctx context.Context, s streams, user autostart.User, reque
 		use = "It is the current context."
 	}
 	_, err = fmt.Fprintf(s.out, "Context %q goes through kuberelay proxy on %s. %s\nLog: %s\n", p.Context(), p.Address(), use, p.Journal())
+	if request.Lazy {
+		return err
+	}
 	if err := p.Try(ctx); err != nil {
 		fmt.Fprintf(s.err, "warning: the proxy runs, but its first request failed: %s\n", message.OneLine(err.Error()))
 	}
 	return err
+}
+
+// allAutostart sets up or removes the proxy of each context. One that fails does not stop the others.
+func allAutostart(ctx context.Context, s streams, user autostart.User, request autostart.Request, remove bool) error {
+	names, err := user.Contexts(request, remove)
+	switch {
+	case err != nil:
+		return err
+	case len(names) == 0 && remove:
+		_, err = fmt.Fprintln(s.out, "Nothing is set up: no context of this kubeconfig has a proxy; --list shows all.")
+		return err
+	case len(names) == 0:
+		return errors.New("the kubeconfig has no context: name another file with --kubeconfig")
+	}
+	each := removeAutostart
+	if !remove {
+		each, request.Lazy = installAutostart, true // thirty plugins might open thirty browser tabs
+		if err := user.Reachable(ctx); err != nil {
+			return err
+		}
+	}
+	failed := 0
+	for _, request.Context = range names {
+		if ctx.Err() != nil {
+			return errors.New("interrupted")
+		}
+		if err := each(ctx, s, user, request); err != nil {
+			failed++
+			fmt.Fprintf(s.err, "warning: context %q stays as it was: %s\n", request.Context, message.OneLine(err.Error()))
+		}
+	}
+	if failed > 0 {
+		return fmt.Errorf("%d of %s failed", failed, message.Count(len(names), "context"))
+	}
+	return nil
 }
 
 func removeAutostart(ctx context.Context, s streams, user autostart.User, request autostart.Request) error {
@@ -136,9 +192,14 @@ func listAutostart(ctx context.Context, s streams, user autostart.User) error {
 	return table.Flush()
 }
 
-// activate makes a proxy serve its own user on systemd's sockets, and notify systemd.
-func (p *program) activate() (err error) {
-	p.manager.log = p.log
+// activate makes a proxy serve its own user on systemd's sockets, and notify systemd. It returns
+// only when the kubeconfig can be used.
+func (p *program) activate(s streams, flags config.ProxyFlags, conn *connection) error {
+	log, _, err := logging.New(s.err, flags.LogLevel, flags.LogFormat)
+	if err != nil {
+		return err
+	}
+	p.manager.log = log
 	if p.manager.to, err = sdnotify.Systemd(); err != nil {
 		return err
 	}
@@ -146,9 +207,20 @@ func (p *program) activate() (err error) {
 	if err != nil {
 		return err
 	}
-	if p.options.Inherited, err = autostart.OwnerOnly(inherited, os.Geteuid(), p.log); err != nil {
+	if p.options.Inherited, err = autostart.OwnerOnly(inherited, os.Geteuid(), log); err != nil {
 		return fmt.Errorf("--socket-activation: %w", err)
 	}
-	p.config.Listeners[0].Address = "systemd:" + autostart.SocketName
-	return nil
+	problem := func() string {
+		if err := conn.usable(); err != nil {
+			return conn.explain(err).Explain()
+		}
+		return ""
+	}
+	first := problem()
+	if first == "" {
+		return nil
+	}
+	log.Warn("requests fail until the kubeconfig can be used", zap.String("reason", first))
+	p.manager.failed(errors.Join(p.manager.to.Status(first), p.manager.to.Ready()))
+	return autostart.Await(p.options.Inherited, problem)
 }

@@ -31,6 +31,9 @@ type connection struct {
 	piped   atomic.Pointer[api.Config] // see loader
 	context pin.Context
 	pinned  bool // loads go through context
+	follows bool // a running proxy follows the kubeconfig
+	service bool // the process is a service of kuberelay autostart
+	wraps   bool // the clients run in an environment with another kubeconfig
 
 	missing atomic.Pointer[string] // see warnings
 	absent  atomic.Bool            // the last load found no kubeconfig at all
@@ -66,8 +69,8 @@ func (c *connection) addFlags(fs, ignored *pflag.FlagSet) {
 // configure returns the configuration of a daemon for the kubeconfig, and warnings for the user.
 // Unless the flags follow the kubeconfig, every later load has the context of the first.
 func (c *connection) configure(flags config.ProxyFlags) (*config.Configuration, []string, error) {
-	c.pinned = !flags.FollowKubeconfig
-	return flags.Configuration(config.Connection{Load: c.load, Files: c.files, Hosts: c.hosts})
+	c.pinned, c.follows = !flags.FollowKubeconfig, flags.FollowKubeconfig
+	return flags.Configuration(config.Connection{Load: c.load, Files: c.files, Hosts: c.hosts, Login: c.login})
 }
 
 // loader returns what reads the kubeconfig files.
@@ -86,6 +89,9 @@ func (c *connection) load() (*rest.Config, error) {
 		return nil, err
 	}
 	loaded, err := withKuberc{clientcmd.NewNonInteractiveDeferredLoadingClientConfig(c.loader(), overrides), c.kuberc}.ClientConfig()
+	if err != nil && c.follows {
+		return nil, c.explain(err)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -2,14 +2,38 @@ package cli
 
 import (
 	"fmt"
+	"io"
 	"net/http"
 	"os"
 	"path/filepath"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 )
+
+// fetchFrom sends a GET over a new connection, and returns the response with its body.
+func fetchFrom(t *testing.T, address, path string) (reply, string) {
+	t.Helper()
+	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: time.Minute}
+	response, err := client.Get("http://" + address + path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer response.Body.Close()
+	body, err := io.ReadAll(response.Body)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return reply{response.Status, response.StatusCode, response.Header}, string(body)
+}
+
+type reply struct {
+	Status     string
+	StatusCode int
+	Header     http.Header
+}
 
 func TestProxyAfterUseContext(t *testing.T) {
 	for name, tc := range map[string]struct{ line, want string }{
@@ -37,12 +61,19 @@ clusters: [{name: s, cluster: {server: %q}}, {name: p, cluster: {server: %q}}]}`
 			}
 			p := serveWith(t, args...)
 			use("prod")
-			p.stderr.await(t, tc.line)
-			if tc.want == "prod" {
-				prod.Await("GET /readyz", 1)
+			if tc.want != "prod" {
+				p.stderr.await(t, tc.line)
 			}
-			if got := get(t, &http.Transport{DisableKeepAlives: true}, "http://"+p.address+"/name"); got != tc.want {
+			if _, got := fetchFrom(t, p.address, "/name"); got != tc.want {
 				t.Errorf("the answer is %q's, want %q's", got, tc.want)
+			}
+			p.stderr.await(t, tc.line)
+			for i := 0; i < 6 && tc.want == "prod"; i++ {
+				want := []string{"staging", "prod"}[i%2]
+				use(want)
+				if _, got := fetchFrom(t, p.address, "/name"); got != want {
+					t.Errorf("right after a switch to %s, the answer is %q", want, got)
+				}
 			}
 			if got := prod.Requests(); tc.want != "prod" && len(got) > 0 {
 				t.Errorf("prod got %+v", got)

@@ -1,11 +1,13 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -13,6 +15,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cli/autostart"
 	"github.com/kuberelay/kuberelay/internal/cli/daemonuser"
 	"github.com/kuberelay/kuberelay/internal/cli/doctor"
 	"github.com/kuberelay/kuberelay/internal/cli/logging"
@@ -49,6 +52,7 @@ type doctorFlags struct {
 	timeout      time.Duration
 	proxy        config.ProxyFlags
 	conn         connection
+	notes        []doctor.Finding // come before the other findings
 }
 
 func newDoctor(s streams) *cobra.Command {
@@ -160,6 +164,14 @@ func (f *doctorFlags) options(cmd *cobra.Command) (doctor.Options, error) {
 		return o, nil
 	}
 	o.File, o.CacheDirectory = "", cacheDirectory()
+	if k, err := f.conn.loader().Load(); err == nil { // the hop to autostart's proxy would hide the cause
+		name := cmp.Or(f.conn.overrides.CurrentContext, k.CurrentContext)
+		if original := autostart.Original(k, name); original != name {
+			f.conn.overrides.CurrentContext = original
+			f.notes = []doctor.Finding{{Of: "context " + name, Check: "autostart", Verdict: doctor.OK,
+				Text: fmt.Sprintf("goes through kuberelay proxy to the context %q, which is examined here", original)}}
+		}
+	}
 	o.Config, _, err = f.proxy.Configuration(config.Connection{Load: f.conn.load, Files: f.conn.files, Hosts: f.conn.hosts})
 	o.Fallback = f.conn.fallback()
 	return o, err
@@ -167,6 +179,7 @@ func (f *doctorFlags) options(cmd *cobra.Command) (doctor.Options, error) {
 
 // report prints the findings. It returns an error if a check has failed.
 func (f *doctorFlags) report(s streams, found []doctor.Finding) error {
+	found = slices.Concat(f.notes, found)
 	failed := 0
 	for _, one := range found {
 		if one.Verdict == doctor.Failed {

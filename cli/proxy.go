@@ -14,6 +14,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/daemon"
+	"github.com/kuberelay/kuberelay/internal/cli/autostart"
 	"github.com/kuberelay/kuberelay/internal/net/neterr"
 	"github.com/kuberelay/kuberelay/proxy/filter"
 )
@@ -180,11 +181,19 @@ func (u *ignoredFlags) warnings() []string {
 // runProxy serves until a signal stops it. Warnings come before the line on standard
 // output, as with kubectl proxy.
 func runProxy(s streams, flags config.ProxyFlags, conn *connection, activated bool, warnings []string) error {
+	var p program
+	if conn.service = activated; activated {
+		if err := p.activate(s, flags, conn); err != nil {
+			return err
+		}
+	}
 	cfg, more, err := conn.configure(flags)
 	if err != nil {
 		return err
 	}
-	if activated { // the owner could exec without the proxy, too
+	if activated {
+		cfg.Listeners[0].Address = "systemd:" + autostart.SocketName
+		// The owner could exec without the proxy, too.
 		more = slices.DeleteFunc(more, func(w string) bool { return w == filter.RelaxedWarning })
 	}
 	log, level, restore, err := openLog(s, cfg, slices.Concat(warnings, conn.warnings(), more))
@@ -194,18 +203,13 @@ func runProxy(s streams, flags config.ProxyFlags, conn *connection, activated bo
 	defer restore()
 	conn.context.LogTo(log)
 	traces := newTraces(log)
-	p := program{
-		config: cfg, log: log,
-		options: daemon.Options{Log: log, Level: level, Version: version(), Tracing: traces.ofRequests(), CacheDirectory: cacheDirectory()},
-		served: func(d *daemon.Daemon) error { // the line is kubectl proxy's: programs learn the port from it
-			_, err := fmt.Fprintf(s.out, "Starting to serve on %s\n", d.Addr(config.ProxyListener))
-			return err
-		},
+	p.config, p.log = cfg, log
+	p.options = daemon.Options{
+		Log: log, Level: level, Version: version(), Tracing: traces.ofRequests(), CacheDirectory: cacheDirectory(), Inherited: p.options.Inherited,
 	}
-	if activated {
-		if err := p.activate(); err != nil {
-			return traces.end(err)
-		}
+	p.served = func(d *daemon.Daemon) error { // the line is kubectl proxy's: programs learn the port from it
+		_, err := fmt.Fprintf(s.out, "Starting to serve on %s\n", d.Addr(config.ProxyListener))
+		return err
 	}
 	err = p.run()
 	if neterr.Of(err) == neterr.AddressInUse && strings.HasPrefix(err.Error(), "listen tcp ") { // not the admin server's

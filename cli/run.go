@@ -128,6 +128,7 @@ func (o *runOptions) run(s streams, args []string) (exit subprocess.Exit, err er
 	if _, err := exec.LookPath(args[0]); err != nil {
 		return subprocess.Exit{Code: subprocess.StartFailure(err)}, fmt.Errorf("cannot run %q: %w", args[0], errors.Unwrap(err))
 	}
+	o.conn.wraps = true
 	cfg, _, err := o.conn.configure(o.proxy) // its warnings are about flags that only proxy has
 	if err != nil {
 		return exit, err

@@ -208,6 +208,10 @@ type Connection struct {
 	// means none.
 	Hosts func() ([]string, error)
 
+	// Login returns a command line that runs the user's exec plugin in a terminal, for the error
+	// that clients get when the plugin fails. Nil means kubectl version.
+	Login func() string
+
 	// Pinned keeps the cluster to which Load leads when the daemon is built: a later result
 	// is used only if it leads to the same cluster. Otherwise every result is used.
 	Pinned bool

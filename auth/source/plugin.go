@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"time"
 
 	"golang.org/x/term"
@@ -214,7 +215,7 @@ func (p *execPlugin) run(ctx context.Context, interactive bool) ([]byte, error) 
 	case err == nil || errors.Is(err, exec.ErrWaitDelay):
 		return stdout.Bytes(), nil
 	case ctx.Err() != nil && !p.tty.attended():
-		return nil, loginError{fmt.Errorf("stopped: %w: if the plugin waits for a login, run it in a terminal first", context.Cause(ctx))}
+		return nil, fmt.Errorf("stopped: %w: if the plugin waits for a login, run it in a terminal first", context.Cause(ctx))
 	case ctx.Err() != nil:
 		return nil, fmt.Errorf("stopped: %w", context.Cause(ctx))
 	case errors.Is(err, exec.ErrNotFound), errors.Is(err, fs.ErrNotExist):
@@ -222,7 +223,7 @@ func (p *execPlugin) run(ctx context.Context, interactive bool) ([]byte, error) 
 	case errors.As(err, &exit) && !p.tty.attended() && p.isLogin():
 		return nil, loginError{fmt.Errorf("exit code %d: run kuberelay login in a terminal, then try again", exit.ExitCode())}
 	case errors.As(err, &exit):
-		return nil, fmt.Errorf("exit code %d: run the plugin by hand to see why", exit.ExitCode())
+		return nil, exitError(exit.ExitCode())
 	default:
 		return nil, fmt.Errorf("cannot run the plugin: %w", err)
 	}
@@ -233,13 +234,21 @@ func (p *execPlugin) isLogin() bool {
 	return filepath.Base(p.config.Command) == "kuberelay" && len(p.config.Args) > 0 && p.config.Args[0] == "login"
 }
 
-// loginError is a failure that probably lasts until a person has logged in.
+// exitError is the exit code of a plugin that has failed.
+type exitError int
+
+func (e exitError) Error() string { return e.Brief() + ": run the plugin by hand to see why" }
+
+// Brief returns the text for a caller that can name the command to run.
+func (e exitError) Brief() string { return "exit code " + strconv.Itoa(int(e)) }
+
+// loginError is a failure whose text says how to log in.
 type loginError struct{ error }
 
 func (e loginError) Unwrap() error { return e.error }
 
-// NeedsLogin returns the advice that a listener gives its client, in place of a time to retry.
-func (e loginError) NeedsLogin() string { return "the exec plugin failed: " + e.Error() }
+// NamesCommand keeps package auth from adding another command.
+func (loginError) NamesCommand() {}
 
 // notInstalled is the error of a missing plugin, with the kubeconfig's hint on one line.
 func (p *execPlugin) notInstalled() error {

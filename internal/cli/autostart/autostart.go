@@ -1,6 +1,7 @@
 package autostart
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
@@ -53,6 +54,42 @@ type Request struct {
 	Files   []string // the kubeconfig's, in the order of precedence
 	Context string   // the original or the added one; "": the current one
 	Port    int      // for Install; 0: the one it has, or a free one
+	// Usable, unless it is nil, returns an error if a proxy could not start with a context.
+	Usable func(context string) error
+	// Lazy leaves the start of the proxy, and so of an exec plugin, to the first request.
+	Lazy bool
+}
+
+// Contexts returns the names of the kubeconfig's own contexts. With setUp, it returns those that
+// have a proxy instead, whether they still exist or not.
+func (u User) Contexts(r Request, setUp bool) ([]string, error) {
+	k, err := load(r.Files)
+	if err != nil {
+		return nil, err
+	}
+	var names []string
+	for name, c := range k.Contexts {
+		behind := originalOf(c.Extensions)
+		if cluster := k.Clusters[c.Cluster]; behind == "" && cluster != nil {
+			behind = originalOf(cluster.Extensions) // a person's own context may point at a proxy
+		}
+		if (behind != "") == setUp {
+			names = append(names, cmp.Or(behind, name))
+		}
+	}
+	if setUp {
+		all, err := u.List()
+		if err != nil {
+			return nil, err
+		}
+		for _, p := range all {
+			if k.has(p.Kubeconfig) {
+				names = append(names, p.Original)
+			}
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names), nil
 }
 
 // find returns the proxy that is meant, which has no Unit unless it has been set up, and
@@ -67,7 +104,7 @@ func (u User) find(r Request) (k kubeconfig, p Proxy, others []Proxy, err error)
 	all, err := u.List()
 	for _, other := range all {
 		named := other.Original == p.Original || other.Context() == p.Original && k.Contexts[p.Original] == nil
-		if named && slices.ContainsFunc(k.files, func(f string) bool { return f == other.Kubeconfig || sameFile(f, other.Kubeconfig) }) {
+		if named && k.has(other.Kubeconfig) {
 			p = other
 		} else {
 			others = append(others, other)
@@ -79,7 +116,7 @@ func (u User) find(r Request) (k kubeconfig, p Proxy, others []Proxy, err error)
 // Install sets a proxy up and starts it, or brings an existing one up to date. After an
 // error, everything is as it was. current says whether the proxy's context is the current one.
 func (u User) Install(ctx context.Context, r Request) (p Proxy, current bool, err error) {
-	if err := u.reachable(ctx); err != nil {
+	if err := u.Reachable(ctx); err != nil {
 		return p, false, err
 	}
 	k, p, others, err := u.find(r)
@@ -88,6 +125,11 @@ func (u User) Install(ctx context.Context, r Request) (p Proxy, current bool, er
 	}
 	if err := k.check(p); err != nil {
 		return p, false, err
+	}
+	if r.Usable != nil {
+		if err := r.Usable(p.Original); err != nil {
+			return p, false, fmt.Errorf("the proxy does not start with context %q: %w", p.Original, err)
+		}
 	}
 	before := p
 	if p.Unit == "" {
@@ -107,7 +149,7 @@ func (u User) Install(ctx context.Context, r Request) (p Proxy, current bool, er
 		return p, false, errors.New("systemd takes only UTF-8 without NUL: check the context's name, the paths of the kubeconfig and of kuberelay, and PATH")
 	}
 	var undo []func() error
-	if err = u.start(ctx, p, service, &undo); err == nil {
+	if err = u.start(ctx, p, service, r.Lazy, &undo); err == nil {
 		_, err = userfile.EditKubeconfig(p.Kubeconfig, func(file *api.Config) { k.add(file, p) })
 	}
 	if err != nil {
@@ -147,9 +189,9 @@ func (u User) port(ctx context.Context, p Proxy, wanted, offset int, others []Pr
 	return 0, fmt.Errorf("cannot listen on any port of 127.0.0.1 from %d to %d: name one with --port", firstPort, firstPort+ports-1)
 }
 
-// start writes and starts the units, and appends what restores the files to undo. It
-// starts the service, too, so that a failure shows now and not at the first request.
-func (u User) start(ctx context.Context, p Proxy, service []byte, undo *[]func() error) error {
+// start writes and starts the units, and appends what restores the files to undo. Unless it
+// is lazy, it starts the service, too, so that a failure shows now and not at the first request.
+func (u User) start(ctx context.Context, p Proxy, service []byte, lazy bool, undo *[]func() error) error {
 	if err := os.MkdirAll(u.Units, 0o750); err != nil {
 		return err
 	}
@@ -173,7 +215,11 @@ func (u User) start(ctx context.Context, p Proxy, service []byte, undo *[]func()
 			return err
 		}
 	}
-	if err := u.run(ctx, []string{"enable", "--now", p.socket()}, []string{"start", p.service()}); err != nil {
+	commands := [][]string{{"enable", "--now", p.socket()}, {"start", p.service()}}
+	if lazy {
+		commands = commands[:1]
+	}
+	if err := u.run(ctx, commands...); err != nil {
 		return fmt.Errorf("the proxy does not start (%w): see %s", err, p.Journal())
 	}
 	return nil
@@ -209,7 +255,7 @@ func (u User) rollBack(ctx context.Context, p Proxy, existed bool, undo []func()
 func (u User) Remove(ctx context.Context, r Request) (Proxy, error) {
 	k, p, _, err := u.find(r)
 	if err == nil && p.Unit != "" { // without units, systemd is not needed
-		err = u.reachable(ctx)
+		err = u.Reachable(ctx)
 	}
 	if err != nil {
 		return p, err
@@ -218,21 +264,16 @@ func (u User) Remove(ctx context.Context, r Request) (Proxy, error) {
 		p.Kubeconfig = c.LocationOfOrigin // the units were deleted by hand, or are on another machine
 	}
 	// The context goes first: none may point at a port that anybody can take.
-	var undo func() error
-	if _, err := os.Stat(p.Kubeconfig); !errors.Is(err, fs.ErrNotExist) {
-		if undo, err = userfile.EditKubeconfig(p.Kubeconfig, func(file *api.Config) { remove(file, p) }); err != nil {
-			return p, err
-		}
+	undo, err := k.remove(p)
+	if err != nil {
+		return p, err
 	}
 	if p.Unit == "" {
 		return p, nil
 	}
 	if err := u.run(ctx, []string{"stop", p.socket(), p.service()}, []string{"disable", p.socket()}); err != nil {
 		_ = u.run(context.WithoutCancel(ctx), []string{"start", p.socket()}) // err says what is wrong with systemd
-		if undo != nil {
-			err = errors.Join(err, undo())
-		}
-		return p, err
+		return p, errors.Join(err, undo())
 	}
 	for _, name := range []string{p.service(), p.socket()} { // the record last, so that Remove can be repeated
 		if err := os.Remove(filepath.Join(u.Units, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -204,6 +204,7 @@ func TestWhatIsRefusedChangesNothing(t *testing.T) {
 		`names the cluster "gone"`:         func(_ *machine, r *Request) { r.Context = "lost" },
 		"needs a terminal":                 func(_ *machine, r *Request) { r.Context = "asks" },
 		`"taken-kuberelay" of your own`:    func(_ *machine, r *Request) { r.Context = "taken" },
+		"does not start with context":      func(_ *machine, r *Request) { r.Usable = func(string) error { return errors.New("planted") } },
 		"no current context":               func(m *machine, r *Request) { r.Files = []string{"", m.file + "-none"} },
 		"not a regular file":               func(m *machine, r *Request) { r.Files = []string{m.home} },
 		"is in use":                        func(_ *machine, r *Request) { r.Port = busy.Addr().(*net.TCPAddr).Port },
@@ -299,5 +300,57 @@ func TestRemovingNothingNeedsNoSystemd(t *testing.T) {
 	m.failAt = 1
 	if p, err := m.Remove(t.Context(), m.request("")); err != nil || p.Kubeconfig != "" {
 		t.Errorf("Remove() = %+v, %v, want that nothing is set up", p, err)
+	}
+}
+
+func TestRemoveKeepsTheChosenNamespace(t *testing.T) {
+	for name, tc := range map[string]struct{ current, added, original, want string }{
+		"chosen in the added context":             {"dev", "shop", "team", "shop"},
+		"cleared there":                           {"dev", "", "team", ""},
+		"chosen in the original":                  {"dev", "team", "shop", "shop"},
+		"but the added context is the one in use": {"prod-kuberelay", "team", "shop", "team"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := newMachine(t)
+			first := filepath.Join(m.home, "first") // gets the added context, while the original is in the other file
+			must(t, os.WriteFile(first, nil, 0o600))
+			r := Request{Files: []string{first, m.file}, Context: "prod"}
+			p := m.install(r)
+			_, err := userfile.EditKubeconfig(first, func(k *api.Config) { k.CurrentContext, k.Contexts[p.Context()].Namespace = tc.current, tc.added })
+			must(t, err)
+			_, err = userfile.EditKubeconfig(m.file, func(k *api.Config) { k.Contexts["prod"].Namespace = tc.original })
+			must(t, err)
+
+			before := m.state()
+			must(t, os.WriteFile(first+".lock", nil, 0o600))
+			_, err = m.Remove(t.Context(), r)
+			wantError(t, err, "another program is changing")
+			must(t, os.Remove(first+".lock"))
+			m.unchanged(before)
+
+			_, err = m.Remove(t.Context(), r)
+			must(t, err)
+			if got := m.kubeconfig().Contexts["prod"].Namespace; got != tc.want {
+				t.Errorf("the namespace is %q, want %q", got, tc.want)
+			}
+		})
+	}
+}
+
+func TestContextsAndALazyInstall(t *testing.T) {
+	m := newMachine(t)
+	for _, name := range []string{"dev", "prod"} {
+		r := m.request(name)
+		r.Lazy = true
+		if p := m.install(r); m.active[p.service()] || !m.active[p.socket()] {
+			t.Errorf("active: %v, want only sockets", m.active)
+		}
+	}
+	_, err := userfile.EditKubeconfig(m.file, func(k *api.Config) { delete(k.Contexts, "dev"); delete(k.Contexts, "dev-kuberelay") })
+	must(t, err)
+	for setUp, want := range map[bool]string{false: "asks lost prod taken taken-kuberelay", true: "dev prod"} {
+		if got, err := m.Contexts(m.request(""), setUp); err != nil || strings.Join(got, " ") != want {
+			t.Errorf("Contexts(%t) = %q, %v, want %s", setUp, got, err, want)
+		}
 	}
 }

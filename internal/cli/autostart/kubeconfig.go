@@ -4,12 +4,17 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
+
+	"github.com/kuberelay/kuberelay/internal/cli/userfile"
 )
 
 // extension marks the contexts and clusters that this package has added.
@@ -17,21 +22,23 @@ const extension = "kuberelay/autostart"
 
 // mark is the content of the extension.
 type mark struct {
-	Original string `json:"context"`
+	Original  string `json:"context"`
+	Namespace string `json:"namespace,omitempty"` // the one with which the context was added
 }
 
-func marked(original string) map[string]runtime.Object {
-	raw, _ := json.Marshal(mark{original}) // a string
+func (m mark) extensions() map[string]runtime.Object {
+	raw, _ := json.Marshal(m) // strings
 	return map[string]runtime.Object{extension: &runtime.Unknown{Raw: raw, ContentType: runtime.ContentTypeJSON}}
 }
 
 // originalOf returns the context that extensions are marked with; "" if there is none.
-func originalOf(extensions map[string]runtime.Object) string {
-	var m mark
+func originalOf(extensions map[string]runtime.Object) string { return markOf(extensions).Original }
+
+func markOf(extensions map[string]runtime.Object) (m mark) {
 	if u, ok := extensions[extension].(*runtime.Unknown); !ok || json.Unmarshal(u.Raw, &m) != nil {
-		return ""
+		return mark{}
 	}
-	return m.Original
+	return m
 }
 
 // Original returns the context whose server and user are behind the named one: the proxy's
@@ -74,6 +81,11 @@ func load(files []string) (kubeconfig, error) {
 	return k, err
 }
 
+// has reports whether a file is part of the kubeconfig.
+func (k kubeconfig) has(file string) bool {
+	return slices.ContainsFunc(k.files, func(f string) bool { return f == file || sameFile(f, file) })
+}
+
 // choose returns the original context for a name, by default the current context's.
 func (k kubeconfig) choose(name string) (string, error) {
 	if name == "" {
@@ -114,17 +126,71 @@ func (k kubeconfig) check(p Proxy) error {
 // current one.
 func (k kubeconfig) add(file *api.Config, p Proxy) {
 	// The official JavaScript client refuses http:// without InsecureSkipTLSVerify.
-	file.Clusters[p.Context()] = &api.Cluster{Server: "http://" + p.Address(), InsecureSkipTLSVerify: true, Extensions: marked(p.Original)}
+	file.Clusters[p.Context()] = &api.Cluster{Server: "http://" + p.Address(), InsecureSkipTLSVerify: true, Extensions: mark{Original: p.Original}.extensions()}
 	if file.Contexts[p.Context()] == nil { // else the user may have chosen a namespace since
-		file.Contexts[p.Context()] = &api.Context{Cluster: p.Context(), Namespace: k.Contexts[p.Original].Namespace, Extensions: marked(p.Original)}
+		m := mark{p.Original, k.Contexts[p.Original].Namespace}
+		file.Contexts[p.Context()] = &api.Context{Cluster: p.Context(), Namespace: m.Namespace, Extensions: m.extensions()}
 	}
 	if k.CurrentContext == p.Original {
 		file.CurrentContext = p.Context()
 	}
 }
 
-// remove undoes add, also for a context that has been renamed.
-func remove(file *api.Config, p Proxy) {
+// remove takes p's context out of the files, and leaves its namespace to the original. After an
+// error, and after a call of undo, the files are as they were.
+func (k kubeconfig) remove(p Proxy) (undo func() error, err error) {
+	var restores []func() error
+	undo = func() (err error) {
+		for _, restore := range slices.Backward(restores) {
+			err = errors.Join(err, restore())
+		}
+		return err
+	}
+	edit := func(path string, change func(*api.Config)) error {
+		if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
+			return nil
+		}
+		restore, err := userfile.EditKubeconfig(path, change)
+		if restore != nil {
+			restores = append(restores, restore)
+		}
+		return err
+	}
+	original := k.Contexts[p.Original]
+	if namespace, chosen := k.chosenNamespace(p); chosen && original != nil && original.Namespace != namespace {
+		err = edit(original.LocationOfOrigin, func(file *api.Config) {
+			if c := file.Contexts[p.Original]; c != nil {
+				c.Namespace = namespace
+			}
+		})
+		if err != nil {
+			return nil, fmt.Errorf("cannot keep the namespace %q in context %q: %w", namespace, p.Original, err)
+		}
+	}
+	if err := edit(p.Kubeconfig, func(file *api.Config) { removeFrom(file, p) }); err != nil {
+		return nil, errors.Join(err, undo())
+	}
+	return undo, nil
+}
+
+// chosenNamespace returns the namespace of p's context, if that context is the current one or a
+// person has changed its namespace. Tools such as kubens leave the original alone.
+func (k kubeconfig) chosenNamespace(p Proxy) (namespace string, chosen bool) {
+	for _, name := range slices.Sorted(maps.Keys(k.Contexts)) {
+		c := k.Contexts[name]
+		switch m := markOf(c.Extensions); {
+		case m.Original != p.Original:
+		case name == k.CurrentContext:
+			return c.Namespace, true
+		case c.Namespace != m.Namespace:
+			namespace, chosen = c.Namespace, true
+		}
+	}
+	return namespace, chosen
+}
+
+// removeFrom undoes add, also for a context that has been renamed.
+func removeFrom(file *api.Config, p Proxy) {
 	for name, c := range file.Contexts {
 		if originalOf(c.Extensions) != p.Original {
 			continue

@@ -44,6 +44,7 @@ func OwnerOnly(in listen.Inherited, uid int, log *zap.Logger) (listen.Inherited,
 	if len(sockets) == 0 {
 		return nil, errors.New("systemd has passed no socket: kuberelay autostart sets that up")
 	}
+	o.held = make(chan net.Conn, len(sockets))
 	return listen.Inherited{SocketName: sockets}, nil
 }
 
@@ -52,6 +53,7 @@ type owner struct {
 	uid      int
 	log      *zap.Logger
 	refusals chan struct{} // holds one element per refusal in progress
+	held     chan net.Conn // accepted by [Await], at most one for each socket
 
 	logged atomic.Int64 // the minute of the last warning, so that others cannot fill the log
 }
@@ -80,8 +82,8 @@ func (l ownedListener) Duplicate() (net.Listener, error) {
 	return ownedListener{duplicate, l.owner}, nil
 }
 
-// Accept returns the owner's next connection.
-func (l ownedListener) Accept() (net.Conn, error) {
+// accept returns the owner's next connection from the socket.
+func (l ownedListener) accept() (net.Conn, error) {
 	for {
 		c, err := l.Listener.Accept()
 		if err != nil {
@@ -109,11 +111,16 @@ func (o *owner) refuse(c net.Conn, why string) {
 		c.Close()
 		return
 	}
+	o.answer(c, http.StatusForbidden, metav1.StatusReasonForbidden, fmt.Sprintf("kuberelay: this port is for user ID %d alone, and %s", o.uid, why))
+}
+
+// answer sends a Status in the background, and closes the connection. The caller has added an
+// element to refusals.
+func (o *owner) answer(c net.Conn, code int, reason metav1.StatusReason, text string) {
 	refusing.Go(func() {
-		text := fmt.Sprintf("kuberelay: this port is for user ID %d alone, and %s", o.uid, why)
 		body, _ := json.Marshal(metav1.Status{
 			TypeMeta: metav1.TypeMeta{Kind: "Status", APIVersion: "v1"},
-			Status:   metav1.StatusFailure, Reason: metav1.StatusReasonForbidden, Code: http.StatusForbidden,
+			Status:   metav1.StatusFailure, Reason: reason, Code: int32(code),
 			Message: text,
 		})
 		warning := http.Header{}
@@ -122,8 +129,8 @@ func (o *owner) refuse(c net.Conn, why string) {
 		// Go's client drops an answer that comes before its request, and closing with
 		// unread bytes would reset the connection.
 		_, _ = c.Read(make([]byte, 1))
-		fmt.Fprintf(c, "HTTP/1.1 403 Forbidden\r\nContent-Type: application/json\r\nContent-Length: %d\r\nConnection: close\r\nWarning: %s\r\n\r\n%s",
-			len(body), warning.Get("Warning"), body)
+		fmt.Fprintf(c, "HTTP/1.1 %d %s\r\nContent-Type: application/json\r\nContent-Length: %d\r\nConnection: close\r\nWarning: %s\r\n\r\n%s",
+			code, http.StatusText(code), len(body), warning.Get("Warning"), body)
 		_, _ = io.CopyN(io.Discard, c, 1<<20)
 	}, func() {
 		c.Close()

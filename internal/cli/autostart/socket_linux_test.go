@@ -76,3 +76,29 @@ func TestAPanicInARefusalClosesTheConnectionAndFreesItsSlot(t *testing.T) {
 	}
 	o.refusals <- struct{}{} // blocks unless the slot is free again
 }
+
+func TestAwaitAnswersUntilTheProblemIsGoneAndLosesNoConnection(t *testing.T) {
+	socket, err := net.Listen("tcp", "127.0.0.1:0")
+	must(t, err)
+	defer socket.Close()
+	in, err := OwnerOnly(listen.Inherited{"any.socket": {socket}}, os.Geteuid(), zap.NewNop())
+	must(t, err)
+	problems := make(chan string, 1)
+	problems <- "no context"
+	close(problems)
+	tried := make(chan error, 2)
+	go func() {
+		for range 2 {
+			tried <- Proxy{Port: socket.Addr().(*net.TCPAddr).Port}.Try(t.Context())
+		}
+	}()
+	must(t, Await(in, func() string { return <-problems }))
+	wantError(t, <-tried, "kuberelay: no context")
+
+	opened, err := in.Listen(t.Context(), "systemd:"+SocketName, listen.Options{})
+	must(t, err)
+	server := &httptest.Server{Listener: opened[0], Config: &http.Server{Handler: http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})}}
+	server.Start()
+	defer server.Close()
+	must(t, <-tried)
+}

@@ -64,8 +64,8 @@ func (u User) run(ctx context.Context, commands ...[]string) error {
 	return nil
 }
 
-// reachable returns an error with advice if the user has no service manager.
-func (u User) reachable(ctx context.Context) error {
+// Reachable returns an error with advice if the user has no service manager.
+func (u User) Reachable(ctx context.Context) error {
 	if _, err := u.Systemctl(ctx, "show", "--property=Version"); err != nil {
 		return fmt.Errorf("no systemd user manager answers (%w). If this machine has systemd, log in as the user, not through su or sudo; otherwise run kuberelay proxy in a terminal", err)
 	}
@@ -84,7 +84,7 @@ func (u User) loaded(ctx context.Context, p Proxy) error {
 
 // State says in a few words what a proxy is doing.
 func (u User) State(ctx context.Context, p Proxy) (string, error) {
-	if err := u.reachable(ctx); err != nil {
+	if err := u.Reachable(ctx); err != nil {
 		return "", err
 	}
 	var err error

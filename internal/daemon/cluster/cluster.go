@@ -65,6 +65,13 @@ type Options struct {
 	Hooks       Hooks
 }
 
+// follows reports whether the cluster stands in for kubectl: each request goes where the kubeconfig
+// leads at that moment, or fails.
+func (o *Options) follows() bool {
+	c := &o.Config
+	return o.Personal && !c.Connection.Pinned && c.Kubeconfig.Path == "" && c.Connection.Files != nil
+}
+
 // Hooks are the calls from a cluster to the other parts. They are called without a lock held,
 // from several goroutines.
 type Hooks struct {
@@ -154,7 +161,7 @@ func New(o Options) (*Cluster, error) {
 	c.hosts.open()
 	c.router = router{cluster: c, relay: o.Relay, early: newSignal(), cut: make(map[string]time.Time)}
 	c.roster = roster{cluster: c, removed: make(map[string]context.CancelFunc), drained: o.Drained}
-	c.usage = usage{cluster: c, inUse: o.InUse}
+	c.usage = usage{cluster: c, inUse: o.InUse, follows: o.follows()}
 	c.pool = balancer.NewPool[*upstream.Upstream](o.Config.Balancer, balancer.Options{
 		OnBreaker: c.onBreaker,
 		// Requests should not have to wait out a DOWN server's back-off.
@@ -206,6 +213,8 @@ func openKubeconfig(o Options, log *zap.Logger) (*auth.Kubeconfig, error) {
 		Name:      o.Credential,
 		UserAgent: auth.UserAgent(o.Version),
 		Trusted:   o.Config.Kubeconfig.Path != "", // a kubeconfig from a flag belongs to the user
+		Follow:    o.follows(),
+		Login:     o.Config.Connection.Login,
 		OnRefresh: o.Metrics.CredentialRefresh,
 		OnExpiry:  o.Metrics.CredentialExpiry,
 	})

@@ -45,6 +45,7 @@ func newRoute(c *Cluster) *proxy.Cluster {
 		ReadyServers: c.readyServers,
 		Hooks: proxy.Hooks{
 			Observe:    seen.observe,
+			Arrive:     c.usage.arrive,
 			Use:        c.usage.attempt,
 			LastTry:    c.lastTry,
 			Examine:    c.examine,

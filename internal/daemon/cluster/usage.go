@@ -26,6 +26,7 @@ var errResting = errors.New("no client uses the cluster")
 type usage struct {
 	cluster *Cluster
 	inUse   func() bool // nil if the cluster never rests
+	follows bool        // see [Options.follows]
 
 	used    atomic.Bool // a request has begun since the last check
 	resting atomic.Bool
@@ -70,6 +71,13 @@ func (u *usage) note() (woke bool) {
 		u.rest(false)
 	}
 	return woke
+}
+
+// arrive implements [proxy.Hooks.Arrive].
+func (u *usage) arrive(context.Context) {
+	if u.follows {
+		u.cluster.kubeconfig.Refresh()
+	}
 }
 
 // attempt implements [proxy.Hooks.Use]. After a rest, a server's state may be minutes old.

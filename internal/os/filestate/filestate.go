@@ -2,7 +2,9 @@ package filestate
 
 import (
 	"context"
+	"maps"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
@@ -81,6 +83,12 @@ func (s *State) youngest() time.Duration {
 // looking different.
 func (s *State) Unchanged(next *State) bool {
 	return s.youngest() >= coarseTime && s.Same(next)
+}
+
+// Holds looks at the files again, and reports whether they are [State.Unchanged].
+func (s *State) Holds() bool {
+	now := Look(slices.Collect(maps.Keys(s.files)))
+	return s.Unchanged(&now)
 }
 
 // Same reports whether next has the same files with apparently the same

@@ -91,7 +91,11 @@ func (s shared) NoCredential(err error, uncertain bool) *forward.Failure {
 	if s.Caller.Grant.KubeconfigUser {
 		return single(s).NoCredential(err, false)
 	}
-	return &forward.Failure{Answer: answer.Credential(detail), Cause: err, Refused: forward.RefusedCredential}
+	a := answer.Credential(detail)
+	if _, lasts := errors.AsType[lastingError](err); lasts {
+		a.RetryAfter = 0
+	}
+	return &forward.Failure{Answer: a, Cause: err, Refused: forward.RefusedCredential}
 }
 
 var errRefusedCredential = errors.New("the API server refuses the credential")

@@ -124,6 +124,7 @@ func (l *Listener) admitShared(w http.ResponseWriter, r *http.Request) *Request 
 	if in.denyLoop(on) {
 		return nil
 	}
+	on.Arrive(r.Context())
 	return in.admitIdentified(client, on, escaped)
 }
 

@@ -1,6 +1,7 @@
 package admission
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -127,14 +128,19 @@ func (s single) Header(h http.Header, scheme string) (injected bool) {
 	return injected
 }
 
-// needsLogin is an error that persists until a person follows the advice that NeedsLogin returns.
-type needsLogin interface{ NeedsLogin() string }
+// lastingError is a failure to obtain a credential that a client cannot wait out.
+type lastingError interface {
+	error
+	// Advice says what has failed and what to do. It may be empty.
+	Advice() string
+}
 
 func (single) NoCredential(err error, _ bool) *forward.Failure {
-	a := answer.Credential("cannot obtain the cluster's credential: " + err.Error())
-	if login := needsLogin(nil); errors.As(err, &login) {
-		a.RetryAfter = 0 // kubectl would repeat each request ten times before it shows the advice
-		a.Warning = "kuberelay proxy: " + login.NeedsLogin()
+	const prefix = "cannot obtain the cluster's credential: "
+	a := answer.Credential(prefix + err.Error())
+	if lasting, ok := errors.AsType[lastingError](err); ok {
+		a.Message = prefix + cmp.Or(lasting.Advice(), err.Error())
+		a.RetryAfter = 0 // kubectl would repeat each request ten times before it shows the message
 	}
 	return &forward.Failure{Answer: a, Cause: err}
 }

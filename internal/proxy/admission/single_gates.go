@@ -59,6 +59,7 @@ func (l *Listener) admitSingle(w http.ResponseWriter, r *http.Request) *Request 
 		l.deny(w, r, admin.DeniedMethod, answer.Form(w.Header(), r))
 		return nil
 	}
+	l.Cluster.Arrive(r.Context())
 	api, gateway := l.apiPath(decoded)
 	// Encoded dots may lead out of the API's paths.
 	mayLeave := forward.UpgradeProtocol(r) != "" && target.Resolve(decoded) != decoded

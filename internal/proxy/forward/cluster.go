@@ -97,6 +97,8 @@ func (c *Cluster) origin() string {
 // Hooks report what the data path learns. They are called from many goroutines. Only those
 // with a context may block. Each hook may be nil.
 type Hooks struct {
+	// Arrive is called before anything else is read of the cluster for a client's request.
+	Arrive func(ctx context.Context)
 	// Use is called before an attempt for a client. It may wait for news about the upstream if the
 	// request is a write, and then returns true: the upstream has to be chosen again.
 	Use func(ctx context.Context, upstream string, write bool) (waited bool)
@@ -142,6 +144,13 @@ func (c *Cluster) LastTry(r balancer.Request) (a balancer.Attempt[*upstream.Upst
 		return a, false
 	}
 	return c.Pool.Force(u.ID, u, r.Kind), true
+}
+
+// Arrive calls [Hooks.Arrive].
+func (c *Cluster) Arrive(ctx context.Context) {
+	if c.Hooks.Arrive != nil {
+		c.Hooks.Arrive(ctx)
+	}
 }
 
 func (c *Cluster) use(ctx context.Context, upstream string, write bool) (waited bool) {

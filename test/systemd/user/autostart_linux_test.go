@@ -152,8 +152,28 @@ func TestAutostart(t *testing.T) {
 			t.Errorf("before:\n%s\nafter:\n%s", before, after)
 		}
 	})
-	step("--remove undoes it", func(t *testing.T) {
-		l.want(t, "Removed", "kuberelay", "autostart", "--remove")
+	step("without its context, it names that and is not restarted", func(t *testing.T) {
+		const gone = "the kubeconfig has no context"
+		l.want(t, "", "kubectl", "config", "rename-context", odd, "renamed")
+		l.refused(t, owner, gone, "kubectl", "get", "pods")
+		l.want(t, "", "systemctl", "--user", "restart", "kuberelay-proxy@*.service")
+		before := l.want(t, "MainPID=", pid...)
+		l.refused(t, owner, gone, "kubectl", "get", "pods")
+		l.want(t, gone, "kuberelay", "autostart", "--list")
+		l.want(t, "", "kubectl", "config", "rename-context", "renamed", odd)
+		l.want(t, "pod/shell", "kubectl", "get", "pods", "--output=name")
+		if after := l.want(t, "MainPID=", pid...); after != before {
+			t.Errorf("%s has replaced %s", after, before)
+		}
+	})
+	step("--all sets up every context that can work", func(t *testing.T) {
+		l.refused(t, owner, "1 of 3 contexts failed", "kuberelay", "autostart", "--all")
+		l.want(t, "starts at the first request", "kuberelay", "autostart", "--all", "--list")
+	})
+	step("--remove undoes it, and keeps the namespace", func(t *testing.T) {
+		l.want(t, "", "kubectl", "config", "set-context", "--current", "--namespace=chosen")
+		l.want(t, "Removed", "kuberelay", "autostart", "--all", "--remove")
+		l.want(t, "namespace: chosen", "kubectl", "config", "view", "--minify")
 		if left := units(t) + l.want(t, "", "systemctl", "--user", "list-units", "--all", "--no-legend", "kuberelay*"); left != "" {
 			t.Errorf("left: %s", left)
 		}

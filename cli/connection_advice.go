@@ -1,0 +1,82 @@
+package cli
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/kuberelay/kuberelay/auth"
+	"github.com/kuberelay/kuberelay/internal/text/message"
+)
+
+// login returns the command that uses the context without the proxy. It names the files, because
+// it may be run in another environment, such as the shell under kuberelay run.
+func (c *connection) login() string {
+	command := "kubectl"
+	if c.kubeconfig != "" {
+		command += " --kubeconfig=" + message.ShellWord(absolute(c.kubeconfig))
+	} else if files := os.Getenv("KUBECONFIG"); files != "" {
+		command = "KUBECONFIG=" + message.ShellWord(files) + " kubectl"
+	} else if c.wraps {
+		command += " --kubeconfig=" + message.ShellWord(c.rules().GetDefaultFilename())
+	}
+	name := c.overrides.CurrentContext
+	if k, err := c.loader().Load(); err == nil {
+		name = cmp.Or(name, k.CurrentContext)
+	}
+	for _, flag := range [][2]string{{"context", name}, {"cluster", c.overrides.Context.Cluster}, {"user", c.overrides.Context.AuthInfo}} {
+		if flag[1] != "" {
+			command += " --" + flag[0] + "=" + message.ShellWord(flag[1])
+		}
+	}
+	return command + " version"
+}
+
+// unusableError is why a kubeconfig that is followed cannot be used.
+type unusableError struct {
+	error
+	explanation string
+}
+
+func (e unusableError) Unwrap() error { return e.error }
+
+// Explain returns the text for the proxy's clients and its log. Unlike client-go's error, it quotes
+// nothing of the files.
+func (e unusableError) Explain() string { return e.explanation }
+
+// explain adds an explanation to the error of a load.
+func (c *connection) explain(err error) unusableError {
+	name := c.overrides.CurrentContext
+	k, unread := c.loader().Load()
+	if unread == nil {
+		name = cmp.Or(name, k.CurrentContext)
+	}
+	if gone := unread == nil && k.Contexts[name] == nil || errors.Is(unread, fs.ErrNotExist); !gone || name == "" {
+		return unusableError{err, "the kubeconfig cannot be used; to see why, run: " + c.login()}
+	}
+	text := fmt.Sprintf("the kubeconfig has no context %q", name)
+	if c.service {
+		text += ": add it again, or run: kuberelay autostart --remove --context=" + message.ShellWord(name)
+	}
+	return unusableError{err, text}
+}
+
+// usable returns an error if a proxy could not start with the kubeconfig. It runs no plugin.
+func (c *connection) usable() error {
+	k, err := auth.OpenKubeconfig(auth.KubeconfigOptions{Load: c.load})
+	if err == nil {
+		k.Close()
+	}
+	return err
+}
+
+// absolute returns the absolute form of a path, if that can be determined.
+func absolute(path string) string {
+	if whole, err := filepath.Abs(path); err == nil {
+		return whole
+	}
+	return path
+}

@@ -13,6 +13,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth/source"
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
+	"github.com/kuberelay/kuberelay/internal/run/resting"
 )
 
 // pollInterval is how often the files are checked for changes. One stat a second costs
@@ -64,6 +65,7 @@ type keeperOptions struct {
 	onRefresh func(credential, result string)
 	onExpiry  func(credential string, t time.Time)
 	rules     keeperRules
+	rest      *resting.Gate // see [KubeconfigOptions.Rest]; may be nil
 	login     func() string // see [KubeconfigOptions.Login]; nil if the rules are trusted
 	// connect is called under mu. It publishes the endpoint of l, and returns its generation.
 	// announce is called without a lock, after the lease has also been published.
@@ -108,14 +110,14 @@ func (k *keeper) Run(ctx context.Context) error {
 	defer k.Close()
 	ticker := time.NewTicker(pollInterval)
 	defer ticker.Stop()
-	for {
+	for k.rest.Wait(ctx) {
 		select {
 		case <-ticker.C:
 			watching.Do(func() { k.reload(ctx, false) })
 		case <-ctx.Done():
-			return nil
 		}
 	}
+	return nil
 }
 
 // Close stops a running plugin and waits for it to end. Afterwards, Lease still returns a valid

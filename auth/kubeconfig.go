@@ -10,6 +10,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/kuberelay/kuberelay/auth/source"
+	"github.com/kuberelay/kuberelay/internal/run/resting"
 )
 
 // KubeconfigOptions are the inputs of [OpenKubeconfig]. Load is required.
@@ -31,6 +32,9 @@ type KubeconfigOptions struct {
 	Trusted bool
 	// Follow leaves no credential while Load fails, as for kubectl. Otherwise the last one stays.
 	Follow bool
+	// Rest, unless it is nil, says when no client uses the credential. [Unattended] callers then
+	// run no plugin, and while it is closed, only [Kubeconfig.Refresh] looks at the files.
+	Rest *resting.Gate
 	// Login returns the command with which a person runs the exec plugin in a terminal. Default:
 	// kubectl version.
 	Login func() string
@@ -98,6 +102,7 @@ func OpenKubeconfig(o KubeconfigOptions) (*Kubeconfig, error) {
 		onExpiry:  o.OnExpiry,
 		rules:     rules,
 		login:     o.Login,
+		rest:      o.Rest,
 		connect:   k.connect,
 	})
 	if err != nil {

@@ -16,6 +16,7 @@ type unattendedKey struct{}
 // may open a browser or ask for a second factor, so such a caller of Lease or Refused runs it
 // sparingly:
 //
+//   - No plugin is run during a rest: see [KubeconfigOptions.Rest].
 //   - A user's plugin that has failed is not run until a client needs the credential, or the
 //     kubeconfig changes.
 //   - After a failure of a daemon's plugin, a 401, or a credential that came expired, there is
@@ -49,7 +50,8 @@ func (p *unattendedPause) extend(now time.Time) {
 
 // mustWait returns an error if the caller may not start a fetch of s yet. The caller holds mu.
 func (k *keeper) mustWait(ctx context.Context, s *sourceState) error {
-	switch waits := s.failures > 0 && !k.rules.trusted || time.Now().Before(s.pause.until); {
+	rests := s.Fetch != nil && k.rest.Resting()
+	switch waits := rests || s.failures > 0 && !k.rules.trusted || time.Now().Before(s.pause.until); {
 	case !waits || !isUnattended(ctx):
 		return nil
 	case s.err != nil:

@@ -38,7 +38,9 @@ func (m *serviceManager) ready(d *daemon.Daemon) {
 	m.stop = cancel
 	m.failed(m.to.Ready())
 	p := liveness{d}
-	telling.GoLoop(ctx, func() { m.to.Run(ctx, sdnotify.Watch{Status: p.sentence, Check: p.check, Failed: m.hangs}) })
+	telling.GoLoop(ctx, func() {
+		m.to.Run(ctx, sdnotify.Watch{Status: p.sentence, Awake: d.Awake, Check: p.check, Failed: m.hangs})
+	})
 }
 
 // reload reports the beginning and end of a reload by signal. A reload through

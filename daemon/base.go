@@ -12,6 +12,7 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
+	"github.com/kuberelay/kuberelay/internal/run/resting"
 	"github.com/kuberelay/kuberelay/internal/run/stall"
 	"github.com/kuberelay/kuberelay/proxy"
 )
@@ -53,6 +54,9 @@ func newBase(cfg *config.Configuration, o Options) *base {
 	}
 	b := &base{options: o, initial: cfg, log: o.Log, metrics: admin.NewMetrics(admin.Build{Version: o.Version})}
 	b.life.ctx, b.life.cancel = context.WithCancel(context.Background())
+	if o.sleeps(cfg) {
+		b.life.rest = new(resting.Gate)
+	}
 	b.life.failed = make(chan error, 1)
 	b.life.started.Store(new(time.Now()))
 	return b
@@ -71,11 +75,13 @@ type lifetime struct {
 	ctx    context.Context // of the background work
 	cancel context.CancelFunc
 	work   sync.WaitGroup
+	rest   *resting.Gate // closed while no client uses the daemon; nil unless [Options.sleeps]
 }
 
-// loop runs f in the background, and again after a panic. Stop waits for it.
+// loop runs f in the background, and again after a panic or a rest, which ends its context. Stop
+// waits for it.
 func (l *lifetime) loop(at *guard.Place, f func(context.Context)) {
-	at.Loop(l.ctx, &l.work, func() { f(l.ctx) })
+	at.Loop(l.ctx, &l.work, func() { l.rest.Run(l.ctx, f) })
 }
 
 func (l *lifetime) fail(err error) {

@@ -14,6 +14,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/daemon/enforce"
 	"github.com/kuberelay/kuberelay/internal/decision"
 	"github.com/kuberelay/kuberelay/internal/kube/pin"
+	"github.com/kuberelay/kuberelay/internal/run/resting"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 )
 
@@ -30,15 +31,18 @@ func (f *clusterFactory) newCluster(c config.Cluster, whole *config.Configuratio
 	var made *cluster.Cluster // set before any of the funcs below is called
 	at := func(upstream string) flight.Match { return flight.AtUpstream(made.Route(), upstream) }
 	c.Connection.Load = f.pinned(c, func() string { return made.Report().UID })
-	var inUse func() bool
-	if f.mayRest(c, whole) {
-		inUse = func() bool { return f.registry.Uses(made.Route()) }
+	personal, rest, key := f.options.isPersonal(whole), f.life.rest, ""
+	if rest != nil {
+		key = whole.Listeners[0].Name
+	} else if personal {
+		rest = &resting.Gate{Watched: true}
 	}
 	made, err := cluster.New(cluster.Options{
 		Config: c, Log: f.log, Metrics: f.metrics, Version: f.options.Version,
 		Credential: f.options.kubeconfigCredential(name),
 		Drained:    f.store.Drained(name),
-		InUse:      inUse, Personal: f.isPersonal(whole),
+		Personal:   personal, RarelyProbed: personal && hasUsualIntervals(&c),
+		Rest: rest, Key: key, InUse: func() bool { return f.registry.Uses(made.Route()) },
 		Dial: f.options.Dial, Lookup: f.options.Lookup, Random: f.options.Random, Relay: f.host.throughPeers(),
 		Directory:   f.options.CacheDirectory,
 		HealthPulse: f.pulse.Of(stuckHealth + name),
@@ -65,20 +69,6 @@ func (f *clusterFactory) newCluster(c config.Cluster, whole *config.Configuratio
 		},
 	})
 	return made, err
-}
-
-// isPersonal reports whether the daemon is one person's command, such as kuberelay proxy.
-func (f *clusterFactory) isPersonal(whole *config.Configuration) bool {
-	return f.options.ConfigFile == "" && !whole.Gossip.Enabled()
-}
-
-// mayRest reports whether a cluster may send fewer probes and other requests of its own while no
-// client uses it. It may for one person's command, such as kuberelay proxy. It may not in a service,
-// whose health others watch, or if the user has set an interval.
-func (f *clusterFactory) mayRest(c config.Cluster, whole *config.Configuration) bool {
-	usual := config.DefaultCluster(c.Name, c.Connection)
-	return f.isPersonal(whole) &&
-		c.HealthCheck.Interval == usual.HealthCheck.Interval && (c.Discovery.Mode == config.DiscoverNone || c.Discovery.Interval == usual.Discovery.Interval)
 }
 
 // pinned returns the function through which a running cluster reads its kubeconfig. uid returns the

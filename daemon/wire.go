@@ -14,7 +14,7 @@ import (
 
 // build makes the parts, each from those before it, and puts the first generation into force.
 func (d *Daemon) build(cfg *config.Configuration, undo *cleanups) (err error) {
-	d.faults = &faults.Reporter{Log: d.log, Metrics: d.metrics, Pulse: &d.pulse, Event: d.events.Add}
+	d.faults = &faults.Reporter{Log: d.log, Metrics: d.metrics, Pulse: &d.pulse, Rest: d.life.rest, Event: d.events.Add}
 	d.metrics.Stalled(d.faults.Stalled)
 	d.operators.base = d.base
 	d.clients = newClients(d.base)

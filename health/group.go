@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kuberelay/kuberelay/internal/run/resting"
 	"github.com/kuberelay/kuberelay/internal/run/stall"
 )
 
@@ -42,6 +43,8 @@ type Options struct {
 	Random func() float64
 	// Pulse monitors that each target is probed, and that Run makes progress.
 	Pulse stall.Subject
+	// Rest holds back all probes while it is closed.
+	Rest *resting.Gate
 }
 
 // Group watches the upstreams of one cluster. All methods are safe for
@@ -128,6 +131,8 @@ func (g *Group) Run(ctx context.Context) error {
 		case now := <-tick:
 			beat.Within(0)
 			j.probeWaiting(now)
+			beat.Rest()
+			g.options.Rest.Wait(ctx)
 		}
 	}
 }

@@ -133,6 +133,9 @@ func (w *watcher) run(ctx context.Context) {
 			if w.inFlight {
 				break
 			}
+			if w.beat.Rest(); !w.group.options.Rest.Wait(ctx) {
+				return
+			}
 			if wait := min(w.delay(), time.Second); wait > 0 { // the pace may change meanwhile
 				w.due = time.Now().Add(wait)
 				due = after(wait)

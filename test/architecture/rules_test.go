@@ -16,7 +16,7 @@ var imports = map[string][]string{
 
 	"auth": {
 		"auth/header", "auth/source", "internal/cred/secret", "internal/os/fileperm", "internal/os/filestate",
-		"internal/run/guard",
+		"internal/run/guard", "internal/run/resting",
 	},
 	"auth/header": {"internal/cred/secret", "internal/text/message", "internal/text/wildcard"},
 	"auth/identify": {
@@ -67,7 +67,7 @@ var imports = map[string][]string{
 		"internal/net/listen", "internal/net/peercred", "internal/os/fileperm", "internal/os/filestate",
 		"internal/passthrough", "internal/recording", "internal/relay", "internal/run/guard", "internal/run/stall",
 		"internal/text/strictyaml",
-		"internal/kube/whoami",
+		"internal/kube/whoami", "internal/run/resting",
 		"internal/proxy/forward",
 	},
 
@@ -82,7 +82,7 @@ var imports = map[string][]string{
 	"gossip/transport": {"internal/net/neterr", "internal/os/fileperm", "gossip/wire", "internal/run/guard"},
 	"gossip/wire":      {},
 
-	"health": {"internal/net/neterr", "internal/hosts", "internal/net/silence", "internal/run/guard", "internal/run/stall", "internal/text/message", "internal/text/kubeversion"},
+	"health": {"internal/run/resting", "internal/net/neterr", "internal/hosts", "internal/net/silence", "internal/run/guard", "internal/run/stall", "internal/text/message", "internal/text/kubeversion"},
 
 	"proxy": {
 		"auth/limit", "balancer", "proxy/filter", "proxy/flight", "proxy/target", "proxy/upstream",
@@ -150,7 +150,7 @@ var imports = map[string][]string{
 		"admin", "auth/identify", "config", "gossip", "proxy", "proxy/flight", "internal/decision",
 		"internal/daemon/lock", "internal/daemon/peering", "internal/daemon/cluster", "internal/run/stall",
 	},
-	"internal/daemon/faults": {"admin", "internal/run/guard", "internal/run/logthrottle", "internal/run/stall"},
+	"internal/daemon/faults": {"internal/run/resting", "admin", "internal/run/guard", "internal/run/logthrottle", "internal/run/stall"},
 	"internal/daemon/frontend": {
 		"internal/cred/expiry",
 		"auth/identify", "config", "internal/cred/crl", "internal/http/h1", "internal/http/h2server",
@@ -178,6 +178,7 @@ var imports = map[string][]string{
 	"internal/daemon/shells":  {"admin", "internal/recording"},
 	"internal/daemon/traffic": {"admin"},
 	"internal/daemon/cluster": {
+		"internal/run/resting",
 		"internal/cred/crl", "internal/cred/expiry",
 		"admin", "auth", "balancer", "config", "gossip", "health", "proxy", "proxy/hedge", "proxy/share", "proxy/stream",
 		"proxy/upstream", "internal/http/h1", "internal/kube/apigroups", "internal/kube/endpoints",
@@ -248,6 +249,7 @@ var imports = map[string][]string{
 	"internal/relay/route": {},
 
 	"internal/run/cancelable":  {},
+	"internal/run/resting":     {},
 	"internal/run/guard":       {},
 	"internal/run/logthrottle": {},
 	"internal/run/batch":       {},

@@ -155,6 +155,9 @@ func (s *site) configuration() *config.Configuration {
 			Grants: []config.Grant{{Cluster: name, KubeconfigUser: true, Policy: "all"}},
 		}}
 	}
+	if s.editConfiguration != nil {
+		s.editConfiguration(cfg)
+	}
 	return cfg
 }
 

@@ -35,7 +35,7 @@ func (s *site) ownRequests(from, to time.Duration) []sighting {
 	return s.sightings(func(one sighting) bool { return one.call < 0 && from <= one.at && one.at < to })
 }
 
-func TestAnIdleProxySendsTwelveRequestsAMinute(t *testing.T) {
+func TestAnIdleProxySendsOneRequestAMinute(t *testing.T) {
 	always := func(kind faultKind) func(*plan) {
 		return func(p *plan) { p.faults = []fault{{kind: kind, from: 10 * time.Second, to: forever}} }
 	}
@@ -55,11 +55,11 @@ func TestAnIdleProxySendsTwelveRequestsAMinute(t *testing.T) {
 				if o := c.makeCalls()[0]; o.failure != "" {
 					t.Errorf("the read: %s", o.failure)
 				}
-				idle := c.now() + time.Minute
+				idle := c.now() + restsWithin
 				time.Sleep(12 * time.Minute) // that includes two lookups of API groups
 				for _, first := range c.ownRequests(idle, forever) {
-					if sent := c.ownRequests(first.at, first.at+time.Minute); len(sent) > 12 {
-						t.Errorf("%d requests in the minute from %v: %v", len(sent), first.at, sent[:13])
+					if sent := c.ownRequests(first.at, first.at+time.Minute); len(sent) > 1 {
+						t.Errorf("%d requests in the minute from %v: %v", len(sent), first.at, sent)
 						return
 					}
 				}

@@ -23,6 +23,8 @@ import (
 
 	"go.uber.org/zap"
 	"golang.org/x/time/rate"
+
+	"github.com/kuberelay/kuberelay/config"
 )
 
 const (
@@ -44,6 +46,8 @@ type site struct {
 	requests  *rate.Limiter
 	accepts   *rate.Limiter
 	refused   atomic.Int32 // connections that the load balancer has turned away
+
+	editConfiguration func(*config.Configuration) // of kuberelay; may be nil
 
 	seenMu sync.Mutex
 	seen   []sighting // guarded by seenMu
@@ -91,14 +95,14 @@ func bucket(perSecond, size int) *rate.Limiter {
 // build starts the servers, and schedules the outages.
 func (s *site) build() *http.Server {
 	server := &http.Server{Handler: s, ErrorLog: log.New(io.Discard, "", 0), ConnContext: withWire}
-	config := authority().server()
+	secure := authority().server()
 	if !s.http1 {
-		config.NextProtos = []string{"h2", "http/1.1"}
+		secure.NextProtos = []string{"h2", "http/1.1"}
 	}
 	for _, ip := range slices.Concat(s.addresses(false), s.addresses(true), []netip.Addr{netip.MustParseAddr(privateAddress)}) {
 		front := s.net.listen(ip.String(), ip.String(), 443)
 		s.fronts = append(s.fronts, front)
-		s.work.Go(func() { _ = server.Serve(tls.NewListener(loadBalancer{front, s}, config)) })
+		s.work.Go(func() { _ = server.Serve(tls.NewListener(loadBalancer{front, s}, secure)) })
 	}
 	if s.egress {
 		address := netip.MustParseAddrPort(egressAddress)

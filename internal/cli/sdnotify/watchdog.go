@@ -13,6 +13,9 @@ type Watch struct {
 	// Status returns the text for systemctl status. It is sent when it has
 	// changed.
 	Status func() string
+	// Awake, unless it is nil, returns a channel that is closed as soon as the
+	// status can change again.
+	Awake func() <-chan struct{}
 	// Check returns an error if the data path does not answer. While it does,
 	// the watchdog is not notified, and when the watchdog's time is up, the
 	// manager kills and restarts the process. Check may take a third of that
@@ -30,8 +33,8 @@ func (m *Manager) Run(ctx context.Context, w Watch) {
 	if m == nil {
 		return
 	}
-	status := time.NewTicker(statusInterval)
-	defer status.Stop()
+	status := time.After(statusInterval)
+	var awake <-chan struct{} // set in place of status
 	var feed <-chan time.Time
 	if m.watchdog > 0 {
 		// So two checks may time out before the watchdog does.
@@ -44,8 +47,13 @@ func (m *Manager) Run(ctx context.Context, w Watch) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-status.C:
+		case <-status:
 			told = m.tell(w, told)
+			if status = time.After(statusInterval); w.Awake != nil {
+				status, awake = nil, w.Awake()
+			}
+		case <-awake:
+			status, awake = time.After(statusInterval), nil
 		case <-feed:
 			failing = m.feed(ctx, w, failing)
 		}

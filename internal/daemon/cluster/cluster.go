@@ -24,13 +24,14 @@ import (
 	"github.com/kuberelay/kuberelay/internal/kube/apigroups"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 	"github.com/kuberelay/kuberelay/internal/run/logthrottle"
+	"github.com/kuberelay/kuberelay/internal/run/resting"
 	"github.com/kuberelay/kuberelay/internal/run/stall"
 	"github.com/kuberelay/kuberelay/proxy"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
 // Options are what a [Cluster] is built from. All fields are required, except
-// Drained, Dial, Relay, Lookup, Directory, InUse, Personal and Random.
+// Drained, Dial, Relay, Lookup, Directory, Rest, InUse, Key, RarelyProbed, Personal and Random.
 type Options struct {
 	Config  config.Cluster
 	Log     *zap.Logger
@@ -52,9 +53,15 @@ type Options struct {
 	// Directory is where discovered servers are remembered. If it is empty, they are not
 	// remembered.
 	Directory string
-	// InUse reports whether the cluster has requests or streams. If it is set, a cluster that is
-	// not in use sends hardly any requests of its own.
+	// Rest, unless it is nil, is told while no client uses the cluster. The next three fields go
+	// with it.
+	Rest *resting.Gate
+	// InUse reports whether the cluster has requests or streams.
 	InUse func() bool
+	// Key is the clients' [balancer.Request.Key], whose connection stays open during a rest.
+	Key string
+	// RarelyProbed lets servers that no client uses get fewer probes than configured.
+	RarelyProbed bool
 	// Personal says that the cluster serves one person's command, and not a service.
 	Personal bool
 	// Random is passed to [balancer.Options] and [health.Options].
@@ -161,7 +168,7 @@ func New(o Options) (*Cluster, error) {
 	c.hosts.open()
 	c.router = router{cluster: c, relay: o.Relay, early: newSignal(), cut: make(map[string]time.Time)}
 	c.roster = roster{cluster: c, removed: make(map[string]context.CancelFunc), drained: o.Drained}
-	c.usage = usage{cluster: c, inUse: o.InUse, follows: o.follows()}
+	c.usage = usage{cluster: c, gate: o.Rest, inUse: o.InUse, key: o.Key, rarelyProbed: o.RarelyProbed, follows: o.follows()}
 	c.pool = balancer.NewPool[*upstream.Upstream](o.Config.Balancer, balancer.Options{
 		OnBreaker: c.onBreaker,
 		// Requests should not have to wait out a DOWN server's back-off.
@@ -188,6 +195,7 @@ func New(o Options) (*Cluster, error) {
 		Unused:       c.usage.spares,
 		Random:       o.Random,
 		Pulse:        o.HealthPulse,
+		Rest:         o.Rest,
 	})
 	c.status = stall.Query[admin.ClusterStatus]{Read: c.readStatus, Beat: o.StatusPulse}
 	c.kubeconfig.OnChange(func(*auth.Endpoint) {
@@ -214,6 +222,7 @@ func openKubeconfig(o Options, log *zap.Logger) (*auth.Kubeconfig, error) {
 		UserAgent: auth.UserAgent(o.Version),
 		Trusted:   o.Config.Kubeconfig.Path != "", // a kubeconfig from a flag belongs to the user
 		Follow:    o.follows(),
+		Rest:      o.Rest,
 		Login:     o.Config.Connection.Login,
 		OnRefresh: o.Metrics.CredentialRefresh,
 		OnExpiry:  o.Metrics.CredentialExpiry,
@@ -246,22 +255,28 @@ func (c *Cluster) Start(ctx context.Context) {
 			}
 		})
 	}
+	poll := func(what *guard.Place, f func(context.Context) error) { // begins anew after each rest
+		run(what, func(ctx context.Context) (err error) {
+			c.usage.gate.Run(ctx, func(ctx context.Context) { err = f(ctx) })
+			return err
+		})
+	}
 	run(watchingKubeconfig, c.kubeconfig.Run)
 	run(checkingHealth, c.group.Run)
 	run(reportingBreakers, c.pool.Run)
 	run(discoveringGroups, func(ctx context.Context) error {
 		return c.groups.Run(ctx, c.hosts.get, 0, func(err error) { c.log.Debug("cannot discover API groups", zap.Error(err)) })
 	})
-	run(discoveringServers, c.discovery.run)
+	poll(discoveringServers, c.discovery.run)
 	run(discoveringServers, c.hosts.run)
-	if c.usage.inUse != nil {
+	if c.usage.gate != nil {
 		run(checkingHealth, c.usage.run)
 	}
 	if c.router.relay != nil {
 		run(routing, c.router.run)
 	}
 	if c.names.lookup != nil {
-		run(discoveringServers, c.names.run)
+		poll(discoveringServers, c.names.run)
 	}
 }
 

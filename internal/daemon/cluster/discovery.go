@@ -56,7 +56,7 @@ func (d *discovery) run(ctx context.Context) error {
 		wait := interval
 		if err := d.lookup(ctx); err != nil {
 			c.log.Debug("cannot discover API servers", zap.Error(err))
-			if !c.usage.resting.Load() {
+			if !c.usage.gate.Resting() {
 				wait, retry = min(retry, interval), min(2*retry, interval)
 			}
 		} else {

@@ -291,7 +291,7 @@ func (f *hostFollower) areHosts(ctx context.Context) bool {
 // APIServices which groups are aggregated. Without that, the client's watches of custom resources
 // could not be resumed.
 func (f *hostFollower) get(ctx context.Context, path, accept string) (body []byte, status int, err error) {
-	if f.cluster.usage.resting.Load() {
+	if f.cluster.usage.gate.Resting() {
 		return nil, 0, errResting
 	}
 	get := f.cluster.route.Get

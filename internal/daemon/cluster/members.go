@@ -161,6 +161,7 @@ func (m *member) open(c *Cluster, id string, endpoint *auth.Endpoint) (err error
 	direct := m.byName()
 	evidence := silence.Source(func() silence.Evidence {
 		e := c.group.Evidence(id)
+		e.Resting, e.Woken = c.usage.gate.Closed(), c.usage.justWoken()
 		if e.Direct = direct; direct && e.Alternative {
 			e.Alternative = c.hasReadyBeside(id)
 		}

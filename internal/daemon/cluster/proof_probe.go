@@ -95,6 +95,10 @@ func (v *prover) Probe(ctx context.Context, t health.Target, path string, fresh 
 	default:
 		r.Kind, r.Err = health.Unproved, err
 	}
+	if c.usage.withheld(t.ID, r) {
+		r.Kind, r.Err = health.Local, errResting
+		return r
+	}
 	if e.main {
 		v.readVersion(ctx, t, m, r)
 	}

@@ -183,7 +183,7 @@ func (c *Cluster) onProbe(id string, r health.Result) {
 	c.pool.HalfOpenResult(id, r.Kind == health.Pass)
 	if r.Kind == health.Pass || r.Kind == health.NotReady || r.Kind == health.Credential {
 		m.answered.Store(true)
-		if r.Kind != health.Credential && !c.usage.resting.Load() && c.group.Evidence(id).SlowToConnect() {
+		if r.Kind != health.Credential && !c.usage.gate.Resting() && c.group.Evidence(id).SlowToConnect() {
 			m.upstream.Own().Keep() // a client that moves here must not wait for a connection
 		}
 	}

@@ -2,90 +2,60 @@ package cluster
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/kuberelay/kuberelay/health"
+	"github.com/kuberelay/kuberelay/internal/run/resting"
 )
 
-const (
-	// restAfter is how long after its last request a cluster begins to rest, give or take restCheck.
-	restAfter = 45 * time.Second
-	restCheck = 5 * time.Second
-	// usedFor is how long a server counts as used after it has answered a request.
-	usedFor = 10 * time.Second
-)
+// usedFor is how long a server counts as used after it has answered a request.
+const usedFor = 10 * time.Second
 
-var errResting = errors.New("no client uses the cluster")
-
-// usage lets a cluster rest while no client uses it: its servers are probed rarely, and its API
-// groups are not looked up.
+// usage knows whether clients use a cluster and its servers. rest.go has what follows if they do not.
 type usage struct {
-	cluster *Cluster
-	inUse   func() bool // nil if the cluster never rests
-	follows bool        // see [Options.follows]
+	cluster      *Cluster
+	gate         *resting.Gate // nil if the cluster never rests
+	inUse        func() bool   // see [Options.InUse]
+	key          string        // see [Options.Key]
+	follows      bool          // see [Options.follows]
+	rarelyProbed bool          // see [Options.RarelyProbed]
 
-	used    atomic.Bool // a request has begun since the last check
-	resting atomic.Bool
-	mu      sync.Mutex // serialises the changes of resting
+	used  atomic.Bool          // a request has begun since the last check
+	stale atomic.Bool          // a rest has ended, and no attempt has begun since
+	woken published[time.Time] // when the last rest has ended
+	mu    sync.Mutex           // serialises the beginnings and ends of rests
 
 	attempted  atomic.Bool // an attempt has begun since the last call of waiting
 	watchUntil time.Time   // until when waiting looks at the requests; only waiting uses it
 }
 
-func (u *usage) run(ctx context.Context) error {
-	tick := time.NewTicker(restCheck)
-	defer tick.Stop()
-	for last := time.Now(); ; {
-		select {
-		case <-ctx.Done():
-			return nil
-		case now := <-tick.C:
-			if u.used.Swap(false) {
-				last = now
-				u.rest(false) // the request may have begun just as the cluster began to rest
-			} else if now.Sub(last) >= restAfter && !u.resting.Load() && !u.inUse() {
-				u.rest(true)
-				u.cluster.pool.ReturnToPreferred()
-			}
-		}
-	}
-}
-
-func (u *usage) rest(on bool) {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	u.cluster.group.Rest(on)
-	u.resting.Store(on)
-}
-
-// note records that a client uses the cluster, and reports whether that has ended a rest.
-func (u *usage) note() (woke bool) {
+// note records that a client uses the cluster, which ends a rest.
+func (u *usage) note() {
 	if !u.used.Load() {
 		u.used.Store(true)
 	}
-	if woke = u.resting.Load(); woke {
+	if u.gate.Resting() {
+		u.woken.store(time.Now())
+		u.stale.Store(true)
 		u.rest(false)
 	}
-	return woke
 }
 
-// arrive implements [proxy.Hooks.Arrive].
-func (u *usage) arrive(context.Context) {
-	if u.follows {
-		u.cluster.kubeconfig.Refresh()
-	}
+// justWoken implements [silence.Evidence.Woken].
+func (u *usage) justWoken() bool {
+	woken := u.woken.load()
+	return !woken.IsZero() && !u.gate.Watched && time.Since(woken) < time.Second
 }
 
-// attempt implements [proxy.Hooks.Use]. After a rest, a server's state may be minutes old.
+// attempt implements [proxy.Hooks.Use]. After a rest, a server's state may be hours old.
 func (u *usage) attempt(_ context.Context, id string, _ bool) (waited bool) {
 	if !u.attempted.Load() {
 		u.attempted.Store(true)
 	}
-	if u.note() {
+	if u.note(); u.stale.Load() && u.stale.Swap(false) {
 		u.cluster.group.ProbeNow(id)
 	}
 	return false
@@ -123,5 +93,5 @@ func (u *usage) spares(id string) bool {
 	m := c.member(id)
 	ofName := m != nil && m.address != "" && !m.relayed() && c.config.Load().HealthCheck.Interval == health.DefaultConfig().Interval
 	_, passed := c.group.Contact(id)
-	return (u.inUse != nil || ofName) && time.Since(passed) > usedFor && !c.busy(id)
+	return (u.rarelyProbed || ofName) && time.Since(passed) > usedFor && !c.busy(id)
 }

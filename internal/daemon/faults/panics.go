@@ -12,15 +12,17 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 	"github.com/kuberelay/kuberelay/internal/run/logthrottle"
+	"github.com/kuberelay/kuberelay/internal/run/resting"
 	"github.com/kuberelay/kuberelay/internal/run/stall"
 )
 
 // Reporter writes faults to the log and into the metrics, and makes events of them. All
-// exported fields are required.
+// exported fields but Rest are required.
 type Reporter struct {
 	Log     *zap.Logger
 	Metrics *admin.Metrics
 	Pulse   *stall.Monitor
+	Rest    *resting.Gate // may be nil
 	// Event receives the events for the status.
 	Event func(admin.Event)
 
@@ -37,8 +39,8 @@ var (
 // because the log itself may be stuck.
 func (r *Reporter) Start(ctx context.Context, work *sync.WaitGroup) {
 	r.stop = guard.Listen(r.panicked)
-	watching.Loop(ctx, work, func() { r.Pulse.Run(ctx) })
-	reporting.Loop(ctx, work, func() { r.watchStalls(ctx) })
+	watching.Loop(ctx, work, func() { r.Rest.Run(ctx, r.Pulse.Run) })
+	reporting.Loop(ctx, work, func() { r.Rest.Run(ctx, r.watchStalls) })
 }
 
 // Stop ends the reports of panics. It may be called without Start.

@@ -133,10 +133,10 @@ func (t *Transport) await(ctx context.Context, w waiter) (*conn, *Error) {
 			c.recordEcho(w.request.chosen())
 			return c, nil
 		}
-		if (err != nil || queued || rested || time.Since(began) >= evidence.Patience()) && shares && t.o.Spare.Answers(ctx, len(w.request.Payload), w.spareHeard(), 0) {
+		if (err != nil || queued || rested || evidence.Woken || time.Since(began) >= evidence.Patience()) && shares && t.o.Spare.Answers(ctx, len(w.request.Payload), w.spareHeard(), 0) {
 			// While another server answers, a request is better off there, unless this one shows that
 			// it is alive and that only new connections fail.
-			if !evidence.Alternative || queued || err != nil && err.atLimit() || err == nil && t.o.Spare.Answers(ctx, 0, began, 0) {
+			if !evidence.Alternative || evidence.Woken && err == nil || queued || err != nil && err.atLimit() || err == nil && t.o.Spare.Answers(ctx, 0, began, 0) {
 				return nil, errSpare
 			}
 		}

@@ -75,6 +75,8 @@ type conn struct {
 	lastFrame time.Time     // the last frame
 	lastUsed  time.Time     // the end of the last stream, or the last call of [Transport.Keep]
 	pinged    time.Time     // the ping since the last frame; zero: there is none
+	resting   bool          // pings are rare, and timer may be far off
+	roused    time.Time     // the value of pinged when that has last ended
 	news      chan struct{} // closed by the next frame and at the end; nil: nobody waits for that
 }
 
@@ -131,18 +133,26 @@ func (c *conn) check() {
 	evidence := c.evidence()
 	c.mu.Lock()
 	defer c.unlock()
+	pingAfter := silence.PingAfter
+	if c.resting = evidence.Resting && len(c.streams) == 0; c.resting {
+		pingAfter = silence.RestingPingAfter
+	}
 	switch quiet := time.Since(c.lastFrame); {
 	case c.ended.Load():
 	case !c.pinged.IsZero():
-		if wait := evidence.PingWait(c.pinged); wait > 0 {
+		wait := evidence.PingWait(c.pinged)
+		if c.pinged.Equal(c.roused) {
+			wait = evidence.PingWaitAfterRest(c.pinged)
+		}
+		if wait > 0 {
 			c.timer.Reset(wait)
 		} else {
 			c.giveUp()
 		}
 	case len(c.streams) == 0 && time.Since(c.lastUsed) >= idleTimeout:
 		c.end(errIdle)
-	case quiet < silence.PingAfter:
-		c.timer.Reset(silence.PingAfter - quiet)
+	case quiet < pingAfter:
+		c.timer.Reset(pingAfter - quiet)
 	default:
 		c.ping()
 	}
@@ -170,7 +180,16 @@ func (c *conn) giveUp() {
 func (c *conn) heard(since time.Time) (heard bool, news <-chan struct{}) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.lastFrame.After(since) || c.ended.Load() {
+	if c.resting && !c.ended.Load() {
+		// The connection is quiet because it was not asked. It is as good as one whose ping is due now.
+		if c.resting = false; c.pinged.IsZero() {
+			c.ping()
+			c.flush()
+		}
+		c.roused = c.pinged
+		c.timer.Reset(silence.PingOverdue - silence.PingAfter)
+	}
+	if c.lastFrame.After(since) || c.roused.Add(-silence.PingAfter).After(since) || c.ended.Load() {
 		return !c.ended.Load(), nil
 	}
 	if c.pinged.IsZero() {

@@ -3,6 +3,8 @@ package h2client
 import (
 	"testing"
 	"time"
+
+	"github.com/kuberelay/kuberelay/internal/net/silence"
 )
 
 func TestALatePingEndsAWriteOnlyAfter45Seconds(t *testing.T) {
@@ -32,6 +34,29 @@ func TestAnswersWaitsForAPing(t *testing.T) {
 		time.AfterFunc(time.Second, func() { _ = p.WritePing(true, [8]byte{}) })
 		if !s.Answers(t.Context(), 0, asked, time.Minute) || time.Since(asked) != 2*time.Second {
 			t.Errorf("want the answer after 2s, and it is %v", time.Since(asked))
+		}
+	})
+}
+
+func TestARestingConnectionGetsFewPingsAndIsTrustedForASecond(t *testing.T) {
+	play(t, func(t *testing.T, s *scene) {
+		s.evidence = func() silence.Evidence { return silence.Evidence{Resting: true} }
+		c, p := s.watch()
+		c.body().Close()
+		p.got("CANCEL 1")
+		<-time.After(silence.RestingPingAfter - time.Second)
+		p.got()
+		<-time.After(time.Second)
+		p.got("PING ack=false")
+		_ = p.WritePing(true, [8]byte{})
+		<-time.After(20 * time.Second)
+		answers := func(within time.Duration) bool { return s.Answers(t.Context(), 0, time.Now().Add(-within), 0) }
+		if !answers(silence.PingOverdue) || answers(time.Second) {
+			t.Error("want a read to use the connection at once, and a write to wait for the ping")
+		}
+		p.got("PING ack=false")
+		if <-time.After(time.Second); answers(silence.PingOverdue) {
+			t.Error("the connection is still trusted when its ping is overdue")
 		}
 	})
 }

@@ -30,6 +30,10 @@ const (
 	// least time that the server has to answer the ping.
 	PingAfter = 5 * time.Second
 
+	// RestingPingAfter replaces PingAfter for a connection without streams while the proxy rests.
+	// It is client-go's time, which load balancers leave to a quiet connection.
+	RestingPingAfter = 30 * time.Second
+
 	// PingOverdue is how long a connection with pings may be quiet before new requests look for another.
 	PingOverdue = PingAfter + time.Second
 	// QuickDial is how long a TCP connection may take if there is something better to try. That
@@ -67,6 +71,9 @@ type Evidence struct {
 	Down bool
 	// Direct says that the server is dialled as kubectl would dial it: by the name in the kubeconfig.
 	Direct bool
+	// Resting says that no client uses the cluster, and that timers should be rare. Woken says that
+	// such a rest has just ended, so the only open connection is the one that was kept for this.
+	Resting, Woken bool
 	// Setup is how long a new connection to the server usually takes; zero if that is not known.
 	Setup time.Duration
 	// Prompt is the longest wait that is not worth avoiding. The default is 500 ms.
@@ -105,8 +112,16 @@ func (e Evidence) connectionFailed(began time.Time, grace time.Duration) bool {
 
 // PingWait returns how long an unanswered HTTP/2 ping may wait before the next call. If the
 // result is not positive, the connection is lost.
-func (e Evidence) PingWait(sent time.Time) time.Duration {
-	if e.connectionFailed(sent, PingAfter) {
+func (e Evidence) PingWait(sent time.Time) time.Duration { return e.pingWait(sent, PingAfter) }
+
+// PingWaitAfterRest is PingWait for the first ping after a rest. The connection has got requests on
+// trust, although the laptop may be on another network by now.
+func (e Evidence) PingWaitAfterRest(sent time.Time) time.Duration {
+	return e.pingWait(sent, e.Allow(PingOverdue-PingAfter))
+}
+
+func (e Evidence) pingWait(sent time.Time, grace time.Duration) time.Duration {
+	if e.connectionFailed(sent, grace) {
 		return 0
 	}
 	return min(recheck, time.Until(sent.Add(Limit-PingAfter)))

@@ -1,0 +1,65 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"testing"
+
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/clientcmd/api"
+
+	"github.com/kuberelay/kuberelay/health"
+	"github.com/kuberelay/kuberelay/internal/run/resting"
+	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
+)
+
+// test/sim has the times of a rest.
+
+func rests(o *Options) {
+	o.Rest, o.InUse, o.Personal = new(resting.Gate), func() bool { return false }, true
+}
+
+func TestARestKeepsAConnectionUntilTheCredentialIsRefused(t *testing.T) {
+	all := servers(t, 1)
+	c := run(t, all, rests, seldom)
+	c.awaitState(all[0].Addr, "READY")
+	c.usage.rest(true)
+	if again, err := c.usage.warm(t.Context()); !again || err != nil || !c.member(all[0].Addr).upstream.Connected() {
+		t.Errorf("again %t, %v; want a connection for requests", again, err)
+	}
+	all[0].Handle("GET /readyz", fakeapi.Text(http.StatusUnauthorized, ""))
+	c.usage.keepWarm(t.Context()) // it would go on for hours
+	if c.usage.arrive(t.Context()); c.usage.gate.Resting() {
+		t.Error("a request has not ended the rest")
+	}
+}
+
+func TestAProbeThatLacksACredentialForARestChangesNoState(t *testing.T) {
+	c := build(t, func() (*rest.Config, error) {
+		return &rest.Config{Host: "https://127.0.0.1:1", ExecProvider: &api.ExecConfig{
+			APIVersion: "client.authentication.k8s.io/v1", InteractiveMode: api.NeverExecInteractiveMode, Command: "no-such-plugin",
+		}}, nil
+	}, rests)
+	lacks := errors.New("no credential")
+	for name, test := range map[string]struct {
+		result health.Result
+		want   bool
+	}{
+		"an old token is refused":       {health.Result{Kind: health.Credential, Code: 401}, true},
+		"anonymous requests are":        {health.Result{Kind: health.Pass, Code: 401, CredentialErr: lacks}, true},
+		"the UID cannot be read":        {health.Result{Kind: health.Unproved, Code: 200, CredentialErr: lacks}, true},
+		"the server is ready":           {health.Result{Kind: health.Pass, Code: 200, CredentialErr: lacks}, false},
+		"the server is not ready":       {health.Result{Kind: health.NotReady, Code: 500, CredentialErr: lacks}, false},
+		"the server refuses to connect": {health.Result{Kind: health.Refused, CredentialErr: lacks}, false},
+	} {
+		for _, on := range []bool{false, true} {
+			if c.usage.rest(on); c.usage.withheld("127.0.0.1:1", test.result) != (on && test.want) {
+				t.Errorf("%s, resting %t: want %t", name, on, on && test.want)
+			}
+		}
+	}
+	if c.usage.arrive(context.Background()); !c.usage.gate.Resting() {
+		t.Error("a request without a credential has ended the rest")
+	}
+}

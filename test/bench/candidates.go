@@ -47,6 +47,9 @@ func (e environment) start(ctx context.Context, name string) (*proxy, error) {
 		}
 		return startProxy(ctx, announceProxy, "", exec.CommandContext(ctx, program, args...))
 	}
+	if e.rested != nil {
+		return e.rested.take(name)
+	}
 	if name == earlier {
 		e.kuberelay, name = e.before, e.subject
 	}

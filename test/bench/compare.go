@@ -84,6 +84,9 @@ func (p part) run(ctx context.Context, env environment) (*table, error) {
 		}
 		p.origins = func(e environment) (environment, error) { return e.behindNginx(ctx) }
 	}
+	if p.prepare != nil {
+		p.origins = func(e environment) (environment, error) { return p.prepare(e, ctx, p.proxies) }
+	}
 	if p.origins != nil {
 		var err error
 		if env, err = p.origins(env); err != nil {

@@ -34,6 +34,8 @@ type part struct {
 	client string
 	// origins returns the part's environment, if it has origins of its own. The caller stops them.
 	origins func(environment) (environment, error)
+	// prepare is origins for a part that has to start its candidates ahead of the rounds.
+	prepare func(_ environment, _ context.Context, proxies []string) (environment, error)
 	// commands says that the candidates are commands instead of proxies: -with adds none.
 	commands bool
 	// variants says that the proxies are set up for this part alone: -with adds
@@ -52,7 +54,7 @@ type part struct {
 }
 
 func (c config) parts() []part {
-	return slices.Concat(c.requestParts(), c.watchParts(), []part{unreadPart()}, http2Parts(), c.passthroughParts(), []part{shellsPart(), distancePart()}, runParts())
+	return slices.Concat(c.requestParts(), c.watchParts(), []part{unreadPart()}, http2Parts(), c.passthroughParts(), []part{shellsPart(), distancePart(), restPart()}, runParts())
 }
 
 func (c config) requestParts() []part {

@@ -62,20 +62,29 @@ func (e environment) getPods(name string) []string {
 // measureCommand returns the median time of a candidate's command. One run before those that count
 // fills the discovery cache.
 func measureCommand(ctx context.Context, e environment, p *proxy) ([]float64, error) {
-	home := filepath.Join(e.dir, "home")
 	var times []float64
 	for began := time.Now(); len(times) < 4 || time.Since(began) < e.duration; {
-		cmd := exec.CommandContext(ctx, p.command[0], p.command[1:]...)
-		cmd.Env = []string{"KUBECONFIG=" + e.kubeconfig, "HOME=" + home, "PATH=" + os.Getenv("PATH")}
-		start := time.Now()
-		out, err := cmd.CombinedOutput()
-		times = append(times, time.Since(start).Seconds()*1000)
+		took, err := e.timeCommand(ctx, p, "bench-pod")
 		if err != nil {
-			return nil, fmt.Errorf("%w: %s", err, out)
+			return nil, err
 		}
-		if !strings.Contains(string(out), "bench-pod") {
-			return nil, fmt.Errorf("kubectl does not list the pod: %s", out)
-		}
+		times = append(times, took)
 	}
 	return []float64{spreadOf(times[1:]).median}, nil
+}
+
+// timeCommand runs a candidate's command, which has to list a pod, and returns the milliseconds.
+func (e environment) timeCommand(ctx context.Context, p *proxy, pod string) (float64, error) {
+	cmd := exec.CommandContext(ctx, p.command[0], p.command[1:]...)
+	cmd.Env = []string{"KUBECONFIG=" + e.kubeconfig, "HOME=" + filepath.Join(e.dir, "home"), "PATH=" + os.Getenv("PATH")}
+	start := time.Now()
+	out, err := cmd.CombinedOutput()
+	took := time.Since(start).Seconds() * 1000
+	if err != nil {
+		return 0, fmt.Errorf("%w: %s", err, out)
+	}
+	if !strings.Contains(string(out), pod) {
+		return 0, fmt.Errorf("kubectl does not list the pod: %s", out)
+	}
+	return took, nil
 }

@@ -205,7 +205,7 @@ func TestTheNextRequestWorksWhateverHappenedDuringARest(t *testing.T) {
 	}
 }
 
-func TestAReadAfterARestAndAChangeOfNetworkTakesAboutTwoSeconds(t *testing.T) {
+func TestAReadAfterARestAndAChangeOfNetworkTakesAboutASecond(t *testing.T) {
 	for _, kind := range []callKind{readCall, listCall} {
 		for _, addresses := range []int{1, 3} {
 			for _, ago := range []time.Duration{0, 20 * time.Second, 50 * time.Second, 10 * time.Minute} {
@@ -215,7 +215,7 @@ func TestAReadAfterARestAndAChangeOfNetworkTakesAboutTwoSeconds(t *testing.T) {
 						time.Sleep(5 * time.Minute)
 						c.apply(fault{kind: clientMoves}, true)
 						time.Sleep(ago)
-						c.succeeds(t, 0, 2500*time.Millisecond)
+						c.succeeds(t, 0, 1500*time.Millisecond)
 					})
 				})
 			}

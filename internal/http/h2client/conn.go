@@ -76,7 +76,7 @@ type conn struct {
 	lastUsed  time.Time     // the end of the last stream, or the last call of [Transport.Keep]
 	pinged    time.Time     // the ping since the last frame; zero: there is none
 	resting   bool          // pings are rare, and timer may be far off
-	roused    time.Time     // the value of pinged when that has last ended
+	trusted   time.Time     // see [conn.rouse]; zero once that time is over
 	news      chan struct{} // closed by the next frame and at the end; nil: nobody waits for that
 }
 
@@ -133,6 +133,7 @@ func (c *conn) check() {
 	evidence := c.evidence()
 	c.mu.Lock()
 	defer c.unlock()
+	c.endTrust()
 	pingAfter := silence.PingAfter
 	if c.resting = evidence.Resting && len(c.streams) == 0; c.resting {
 		pingAfter = silence.RestingPingAfter
@@ -140,11 +141,7 @@ func (c *conn) check() {
 	switch quiet := time.Since(c.lastFrame); {
 	case c.ended.Load():
 	case !c.pinged.IsZero():
-		wait := evidence.PingWait(c.pinged)
-		if c.pinged.Equal(c.roused) {
-			wait = evidence.PingWaitAfterRest(c.pinged)
-		}
-		if wait > 0 {
+		if wait := evidence.PingWait(c.pinged); wait > 0 {
 			c.timer.Reset(wait)
 		} else {
 			c.giveUp()
@@ -180,16 +177,10 @@ func (c *conn) giveUp() {
 func (c *conn) heard(since time.Time) (heard bool, news <-chan struct{}) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.resting && !c.ended.Load() {
-		// The connection is quiet because it was not asked. It is as good as one whose ping is due now.
-		if c.resting = false; c.pinged.IsZero() {
-			c.ping()
-			c.flush()
-		}
-		c.roused = c.pinged
-		c.timer.Reset(silence.PingOverdue - silence.PingAfter)
+	if c.resting {
+		c.rouse()
 	}
-	if c.lastFrame.After(since) || c.roused.Add(-silence.PingAfter).After(since) || c.ended.Load() {
+	if c.lastFrame.After(since) || c.trusted.Add(-silence.PingOverdue).After(since) || c.ended.Load() {
 		return !c.ended.Load(), nil
 	}
 	if c.pinged.IsZero() {

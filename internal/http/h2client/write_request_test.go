@@ -38,7 +38,7 @@ func TestAnswersWaitsForAPing(t *testing.T) {
 	})
 }
 
-func TestARestingConnectionGetsFewPingsAndIsTrustedForASecond(t *testing.T) {
+func TestARestingConnectionGetsFewPingsAndIsTrustedBriefly(t *testing.T) {
 	play(t, func(t *testing.T, s *scene) {
 		s.evidence = func() silence.Evidence { return silence.Evidence{Resting: true} }
 		c, p := s.watch()
@@ -55,8 +55,10 @@ func TestARestingConnectionGetsFewPingsAndIsTrustedForASecond(t *testing.T) {
 			t.Error("want a read to use the connection at once, and a write to wait for the ping")
 		}
 		p.got("PING ack=false")
-		if <-time.After(time.Second); answers(silence.PingOverdue) {
+		read := s.get()
+		if <-time.After(trustFor); answers(silence.PingOverdue) {
 			t.Error("the connection is still trusted when its ping is overdue")
 		}
+		s.accept().serves(1, read)
 	})
 }

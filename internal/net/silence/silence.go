@@ -112,16 +112,8 @@ func (e Evidence) connectionFailed(began time.Time, grace time.Duration) bool {
 
 // PingWait returns how long an unanswered HTTP/2 ping may wait before the next call. If the
 // result is not positive, the connection is lost.
-func (e Evidence) PingWait(sent time.Time) time.Duration { return e.pingWait(sent, PingAfter) }
-
-// PingWaitAfterRest is PingWait for the first ping after a rest. The connection has got requests on
-// trust, although the laptop may be on another network by now.
-func (e Evidence) PingWaitAfterRest(sent time.Time) time.Duration {
-	return e.pingWait(sent, e.Allow(PingOverdue-PingAfter))
-}
-
-func (e Evidence) pingWait(sent time.Time, grace time.Duration) time.Duration {
-	if e.connectionFailed(sent, grace) {
+func (e Evidence) PingWait(sent time.Time) time.Duration {
+	if e.connectionFailed(sent, PingAfter) {
 		return 0
 	}
 	return min(recheck, time.Until(sent.Add(Limit-PingAfter)))

@@ -34,6 +34,7 @@ var (
 var rareWorlds = []uint64{
 	129,      // a request that an unproved address refuses does not wait for its busy connections
 	151,      // an unproved address that has left the name must not hold a request
+	278,      // after a rest, the name is looked up before a stream goes to one of its former addresses
 	295,      // a server is not silent while a request has passed since its last timeout
 	319,      // a probe gives up a new connection before it is overdue
 	351,      // a 429 does not show that a failing address has recovered

@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"net/url"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"go.uber.org/zap"
@@ -56,6 +57,7 @@ type resolver struct {
 	// addresses has those of each name that has had several, by the name's host:port.
 	addresses published[map[string][]address]
 	reached   lastAddresses
+	resolving atomic.Bool // a call of resolve is under way
 }
 
 // run looks up the servers' names at intervals, until ctx ends.
@@ -78,9 +80,21 @@ func (r *resolver) run(ctx context.Context) error {
 	}
 }
 
+// catchUp looks up the names during a rest, if one of them has several addresses. Those are dialled
+// without a lookup, and may be another machine's by now.
+func (r *resolver) catchUp(ctx context.Context) {
+	if len(r.addresses.load()) > 0 {
+		r.resolve(ctx, time.Now())
+	}
+}
+
 // resolve looks up the servers' names, and brings the upstreams in line with the answers.
 // A name whose lookup fails keeps its addresses.
 func (r *resolver) resolve(ctx context.Context, now time.Time) {
+	if !r.resolving.CompareAndSwap(false, true) {
+		return // the lookup under way will do
+	}
+	defer r.resolving.Store(false)
 	c := r.cluster
 	before, next := r.addresses.load(), make(map[string][]address)
 	for _, u := range r.namedServers() {

@@ -25,9 +25,9 @@ const (
 	// restCheck.
 	restAfter = 45 * time.Second
 	restCheck = 5 * time.Second
-	// rereadWait is how long the first request after a rest waits for a changed kubeconfig. That
-	// may take a question to a server that does not answer.
-	rereadWait = time.Second
+	// catchUpWait is how long the first request after a rest waits for a changed kubeconfig and for
+	// the addresses of a name. Either may take a question to a server that does not answer.
+	catchUpWait = 500 * time.Millisecond
 
 	// An API server closes a connection after 90 s without a request, whatever the pings. So it
 	// gets a request every warmEvery, for at most warmFor, or until warmTries in a row have failed.
@@ -88,9 +88,13 @@ func (u *usage) arrive(ctx context.Context) {
 	if !u.gate.Resting() {
 		return
 	}
-	if !u.follows {
-		wait, done := context.WithTimeout(ctx, rereadWait)
-		u.cluster.tasks.run(func(context.Context) { k.Refresh(); done() })
+	if u.gate.Closed() {
+		wait, done := context.WithTimeout(ctx, catchUpWait)
+		u.cluster.tasks.run(func(ctx context.Context) {
+			k.Refresh()
+			u.cluster.names.catchUp(ctx)
+			done()
+		})
 		<-wait.Done()
 	}
 	if _, err := k.Lease(ctx); err == nil { // otherwise the request gets the same error
@@ -143,6 +147,12 @@ func (u *usage) warm(ctx context.Context) (again bool, err error) {
 	defer attempt.Done()
 	defer attempt.Report(balancer.Neutral)
 	to := attempt.Value()
+	if !to.Connected() {
+		c.names.catchUp(ctx)
+		if m := c.member(to.ID); m == nil || m.unlisted {
+			return false, errors.New("the server's name no longer has the address")
+		}
+	}
 	header := http.Header{"Accept": {hosts.Accept}, "User-Agent": {c.route.UserAgent}, hosts.ViaHeader: {c.route.Mark.String()}}
 	if err := (probeCredential{c.kubeconfig, c.member}).set(header, health.Target{ID: to.ID, URL: to.URL}, lease); err != nil {
 		return true, err

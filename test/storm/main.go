@@ -111,6 +111,7 @@ func hasProgram(name string) bool {
 func (o options) seeds(ctx context.Context, first uint64, duration time.Duration, all bool, p func(format string, args ...any)) error {
 	begin, counts := time.Now(), newTally()
 	passed, failed := 0, 0
+	var found []string
 	var answers, right, refused int64
 	for seed := first; seed == first || time.Since(begin) < duration; seed++ {
 		start := time.Now()
@@ -127,6 +128,7 @@ func (o options) seeds(ctx context.Context, first uint64, duration time.Duration
 			time.Since(start).Seconds(), s.ledger.next.Load(), s.answers.Load(), s.right.Load(), s.refused.Load())
 		if len(s.findings) > 0 {
 			s.report(p)
+			found = append(found, fmt.Sprintf("seed %d: %s: %.300s", seed, s.findings[0].kind, s.findings[0].text))
 		}
 	}
 	p("%s", counts)
@@ -137,7 +139,7 @@ func (o options) seeds(ctx context.Context, first uint64, duration time.Duration
 	}
 	p("%d passed, %d failed", passed, failed)
 	if failed > 0 {
-		return fmt.Errorf("%d of %d seeds found something", failed, passed+failed)
+		return fmt.Errorf("%d of %d seeds found something\n%s", failed, passed+failed, strings.Join(found, "\n"))
 	}
 	return nil
 }

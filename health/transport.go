@@ -11,6 +11,7 @@ import (
 	"net/http/httptrace"
 	"net/url"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -35,15 +36,30 @@ type transport struct {
 	kept, next atomic.Pointer[http.Transport]
 	answered   atomic.Bool // the latest request was answered
 
-	dialing atomic.Bool     // a dial is under way that may outlive its probe
-	setups  [2]atomic.Int64 // how long the latest two connections took
+	dialing atomic.Bool // a dial is under way that may outlive its probe
+
+	mu        sync.Mutex
+	setups    [2]time.Duration // how long the latest two connections took; guarded by mu
+	connected time.Time        // when the latest one was made; guarded by mu
+}
+
+// noteSetup records a new connection. Dials that overlap count as one, because the same outage may
+// have delayed them all.
+func (tr *transport) noteSetup(began time.Time) {
+	tr.mu.Lock()
+	defer tr.mu.Unlock()
+	if !began.Before(tr.connected) {
+		tr.setups[1] = tr.setups[0]
+	}
+	tr.setups[0], tr.connected = max(1, time.Since(began)), time.Now()
 }
 
 // setup returns how long a new connection usually takes. That is the shorter of the latest two
 // times, because an outage may have delayed one.
 func (tr *transport) setup() time.Duration {
-	latest := tr.setups[0].Load()
-	return time.Duration(min(latest, cmp.Or(tr.setups[1].Load(), latest)))
+	tr.mu.Lock()
+	defer tr.mu.Unlock()
+	return min(tr.setups[0], cmp.Or(tr.setups[1], tr.setups[0]))
 }
 
 var connecting = guard.At("probe connection")
@@ -65,7 +81,7 @@ func (tr *transport) dial(dial func(ctx context.Context, ph *phaseMark, network,
 		err = guard.ErrPanicked
 		connecting.Do(func() { c, err = dial(ctx, ph, network, addr) })
 		if err == nil {
-			tr.setups[1].Store(tr.setups[0].Swap(max(1, int64(time.Since(began)))))
+			tr.noteSetup(began)
 		}
 		return c, err
 	}

@@ -239,16 +239,18 @@ func (w *watcher) absorb() bool {
 		if in.kinds&(1<<kind) == 0 {
 			continue
 		}
-		in.probe = true
+		// A request may stay unanswered for a minute, and is reported all the time.
+		repeated := kind == Timeout && now.Sub(w.unserved.latest) <= passWindow
+		in.probe = in.probe || !repeated
 		if w.counts(kind, now) {
 			w.status.LastError = in.seen[kind]
 			if kind == Timeout {
-				if now.Sub(w.unserved.latest) > passWindow {
+				if !repeated {
 					w.unserved.first = now
 				}
 				w.unserved.latest = now
 			}
-			firstLate := kind.late() && !w.machine.late()
+			firstLate := kind.late() && !w.machine.late() && !repeated
 			w.machine.sample(kind, nil, in.seen[kind], now, now, w.group.view(w))
 			if firstLate {
 				w.group.wakeOthers(w)
@@ -284,7 +286,8 @@ func (w *watcher) counts(kind Observation, now time.Time) bool {
 	case Refused, Unreachable, Reset:
 		w.fresh = true // a kept connection would hide it
 	case Timeout, Unresolved:
-		if w.passing(now) {
+		// A request gives up its wait at a DOWN server as soon as another one answers.
+		if w.passing(now) || w.machine.state == Down {
 			return false
 		}
 	default:

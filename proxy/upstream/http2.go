@@ -13,6 +13,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/internal/http/h1"
 	"github.com/kuberelay/kuberelay/internal/http/h2client"
+	"github.com/kuberelay/kuberelay/internal/net/hangup"
 	"github.com/kuberelay/kuberelay/internal/net/rawio"
 	"github.com/kuberelay/kuberelay/internal/net/silence"
 )
@@ -158,3 +159,6 @@ type socket struct {
 }
 
 func (s *socket) Read(p []byte) (int, error) { return s.in.Read(p) }
+
+// HungUp tells package h2client that the server has closed the connection.
+func (s *socket) HungUp() bool { return hangup.Happened(s.Conn) }

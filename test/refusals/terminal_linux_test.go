@@ -25,6 +25,14 @@ import (
 // programsVariable lists the paths of kubectl and helm programs, as PATH lists directories.
 const programsVariable = "KUBERELAY_REFUSALS_PROGRAMS"
 
+func givenPrograms(t *testing.T) []string {
+	programs := filepath.SplitList(os.Getenv(programsVariable))
+	if len(programs) == 0 {
+		t.Skip("needs kubectl or Helm in " + programsVariable + "; make clients provides them")
+	}
+	return programs
+}
+
 // scene is a daemon in front of a fake API server, and the way in which alice calls it.
 type scene struct {
 	*testdaemon.Shared
@@ -118,10 +126,8 @@ func (s *scene) prints(program, home, line, want string) error {
 // TestEveryRefusalReachesTheTerminal runs each kubectl with an empty and with a warm cache of
 // discovery, and Helm.
 func TestEveryRefusalReachesTheTerminal(t *testing.T) {
-	programs := filepath.SplitList(os.Getenv(programsVariable))
-	if len(programs) == 0 {
-		t.Skip("needs kubectl or Helm in " + programsVariable + "; make clients provides them")
-	}
+	programs := givenPrograms(t)
+	t.Parallel()
 	for _, row := range table {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()

@@ -40,6 +40,7 @@ type caller struct {
 type outcome struct {
 	steps   []step // the whole answer; or a stream's head, and then each line
 	failure string // why there are no more
+	ended   time.Duration
 }
 
 // step is something that a client has received.
@@ -54,10 +55,14 @@ func (s *site) kubeconfig() *rest.Config {
 	if s.egress {
 		egress = &url.URL{Scheme: "http", Host: egressAddress}
 	}
-	return &rest.Config{
+	c := &rest.Config{
 		Host: "https://" + serverName, BearerToken: probeToken, TLSClientConfig: rest.TLSClientConfig{CAData: authority().pem},
 		Proxy: http.ProxyURL(egress),
 	}
+	if s.plugin != nil {
+		c.BearerToken, c.ExecProvider = "", s.plugin.config()
+	}
+	return c
 }
 
 // machine returns the dialer of a process on the client's machine.
@@ -181,6 +186,7 @@ func (c caller) makeCalls() []outcome {
 }
 
 func (c caller) makeCall(number int) (o outcome) {
+	defer func() { o.ended = c.now() }()
 	one := c.calls[number]
 	ctx, cancel := context.WithTimeout(c.ctx, max(one.until-one.at+10*time.Second, 2*time.Minute))
 	defer cancel()

@@ -64,6 +64,10 @@
 // the cluster's UID. A call is not judged if it only just escaped a fault, if its fate depended on
 // the address that it happened to use, or if it took longer than the minute that an API server allows.
 //
+// The oracle also compares failures. Each seed has an outage in its plan's network: an unknown name,
+// a closed port, lost packets, a wrong certificate or a failing plugin. Calls with client-go's retries
+// must then fail about as soon as directly and name the same cause, and work again afterwards.
+//
 // Other tests in such worlds check that an idle proxy sends at most 12 requests a minute and still
 // avoids a frozen server, and that a 429 never raises kuberelay's own traffic.
 //

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"net/http"
 	"testing"
 	"time"
 )
@@ -83,6 +84,31 @@ func TestAProxyUsesTheServerOfItsKubeconfigWhileThatIsWell(t *testing.T) {
 			expect("before a rest", privateAddress)
 			time.Sleep(time.Minute)
 			expect("after a rest", public.name)
+		})
+	}
+}
+
+// docs/http.md: Retry-After carries kubectl through a restart, and is left out once the outage is 30 s old.
+func TestRetryAfterEndsWithTheTimeOfARestart(t *testing.T) {
+	const from = 10 * time.Second
+	for _, command := range []string{"proxy", "serve"} {
+		p := quietPlan(1, func(p *plan) { p.command, p.faults = command, []fault{{kind: serverAway, from: from, to: forever}} })
+		withProxy(t, p, func(c caller) {
+			for _, step := range []struct {
+				at   time.Duration
+				want string
+			}{{time.Second, "1"}, {27 * time.Second, "1"}, {32 * time.Second, ""}, {10 * time.Minute, ""}} {
+				c.wait(c.ctx, from+step.at-c.now())
+				resp, err := c.transport.RoundTrip(c.request(c.ctx, 0))
+				if err != nil {
+					t.Error(err)
+					return
+				}
+				resp.Body.Close()
+				if got := resp.Header.Get("Retry-After"); resp.StatusCode != http.StatusServiceUnavailable || got != step.want {
+					t.Errorf("%s, %v into the outage: %d with Retry-After %q, want 503 with %q", command, step.at, resp.StatusCode, got, step.want)
+				}
+			}
 		})
 	}
 }

@@ -44,10 +44,14 @@ var rareWorlds = []uint64{
 	639,      // a probe waits for a connection that is known to be slow
 	679,      // a slow connection is kept ready at a DEGRADED server too
 	725, 772, // a name's address gets no request before it has answered
-	818, // a write after a rest is not held up if all servers are slow
-	833, // a stream does not join a dial from an outage
-	877, // a passed connection ends a rest
-	917, // of DEGRADED servers that recover together, the first does not replace the others
+	818,  // a write after a rest is not held up if all servers are slow
+	833,  // a stream does not join a dial from an outage
+	877,  // a passed connection ends a rest
+	917,  // of DEGRADED servers that recover together, the first does not replace the others
+	1004, // a dial that is given up for a better server is no failure of a DOWN one
+	1024, // a stream leaves a dial from an outage when the server is back
+	1053, // a request that has waited out an outage gets its time again
+	1310, // a read that stays unanswered causes no flood of probes
 }
 
 // TestOracle makes the same calls through client-go's own transport and through kuberelay, each in
@@ -84,11 +88,9 @@ func TestOracle(t *testing.T) {
 				}
 			}
 			calls.Add(int64(len(c.delays)))
-			for n, delay := range c.delays {
-				if delay > slack {
-					late.Add(1)
-					t.Logf("seed %d: %v is %v late", seed, p.calls[n], delay.Round(time.Millisecond))
-				}
+			if count, latest := c.lateCalls(); count > 0 {
+				late.Add(int64(count))
+				t.Logf("seed %d: %d calls are late, %v by %v:\n%v", seed, count, p.calls[latest], c.delays[latest].Round(time.Millisecond), p)
 			}
 			if judged.Add(int64(c.judged)); len(c.findings) > 0 {
 				failed.Add(1)
@@ -158,6 +160,19 @@ func (c *comparison) judge() {
 	}
 }
 
+// lateCalls counts the calls that are over slack late, and returns the latest.
+func (c *comparison) lateCalls() (count, latest int) {
+	for n, delay := range c.delays {
+		if delay > slack {
+			count++
+		}
+		if delay > c.delays[latest] {
+			latest = n
+		}
+	}
+	return count, latest
+}
+
 // judgeCall returns how a call has fared worse through kuberelay; "" if it has not.
 func (c *comparison) judgeCall(n int) string {
 	one, direct, relayed := c.calls[n], c.direct.outcomes[n], c.relayed.outcomes[n]
@@ -173,8 +188,9 @@ func (c *comparison) judgeCall(n int) string {
 	if !c.isFairStart(one, arrived, allowed) {
 		return ""
 	}
+	resumed := one.kind == watchCall && c.command != "passthrough"
 	for i, want := range direct.steps {
-		if one.isStream() && want.at > one.until || c.meets(addressesRetired, one.at, want.at+allowed) && one.kind != watchCall {
+		if one.isStream() && want.at > one.until || c.meets(addressesRetired, one.at, want.at+allowed) && !resumed {
 			break // only the one that has chosen a former address loses its connection
 		}
 		if c.faultBegins(want.at, allowed) {
@@ -252,13 +268,14 @@ func (c *comparison) reconnectTime(one call) (setup time.Duration) {
 // proofTime is how long a write has waited for the cluster's UID, where the API server was slow to
 // show it. That is the price of sending no write to an unproved address.
 func (c *comparison) proofTime(n int) (longest time.Duration) {
-	one, arrivals := c.calls[n], c.relayed.arrivals(n)
-	if one.kind != writeCall || len(arrivals) == 0 {
+	one := c.calls[n]
+	if one.kind != writeCall {
 		return 0
 	}
+	waitedUntil := slices.Min(append(c.relayed.arrivals(n), c.relayed.outcomes[n].ended))
 	for _, question := range c.relayed.questions {
-		if question.at < arrivals[0] && question.done-question.at > slack {
-			longest = max(longest, min(question.done, arrivals[0])-one.at)
+		if question.at < waitedUntil && question.done-question.at > slack {
+			longest = max(longest, min(question.done, waitedUntil)-one.at)
 		}
 	}
 	return longest

@@ -75,6 +75,9 @@ const (
 	connectionsReset  faultKind = "all connections are reset"
 	addressesRetired  faultKind = "the former addresses are retired"
 	clientMoves       faultKind = "the client gets another address"
+	noSuchName        faultKind = "the name does not exist"
+	wrongCertificate  faultKind = "the certificate is another authority's"
+	failingPlugin     faultKind = "the credential plugin fails"
 )
 
 // forever is the end of a fault that does not end.

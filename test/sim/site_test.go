@@ -46,6 +46,7 @@ type site struct {
 	requests  *rate.Limiter
 	accepts   *rate.Limiter
 	refused   atomic.Int32 // connections that the load balancer has turned away
+	plugin    *plugin      // nil: the kubeconfig has a token
 
 	editConfiguration func(*config.Configuration) // of kuberelay; may be nil
 
@@ -98,6 +99,14 @@ func (s *site) build() *http.Server {
 	secure := authority().server()
 	if !s.http1 {
 		secure.NextProtos = []string{"h2", "http/1.1"}
+	}
+	secure.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) {
+		if s.has(wrongCertificate) {
+			other := otherAuthority().server()
+			other.SessionTicketsDisabled = true
+			return other, nil
+		}
+		return secure, nil
 	}
 	for _, ip := range slices.Concat(s.addresses(false), s.addresses(true), []netip.Addr{netip.MustParseAddr(privateAddress)}) {
 		front := s.net.listen(ip.String(), ip.String(), 443)
@@ -197,7 +206,7 @@ func (s *site) lookup(ctx context.Context, _, name string) ([]netip.Addr, error)
 		return nil, &net.DNSError{Err: "i/o timeout", Name: name, IsTimeout: true, IsTemporary: true, UnwrapErr: ctx.Err()}
 	case s.has(failingNames):
 		return nil, &net.DNSError{Err: "server misbehaving", Name: name, IsTemporary: true}
-	case name != serverName:
+	case name != serverName, s.has(noSuchName):
 		return nil, &net.DNSError{Err: "no such host", Name: name, IsNotFound: true}
 	}
 	all := s.addresses(s.moves > 0 && s.now() >= s.moves)

@@ -136,7 +136,8 @@ type Cluster struct {
 	group     *health.Group
 	pool      *balancer.Pool[*upstream.Upstream]
 	groups    *apigroups.Table
-	everReady atomic.Bool          // some server has been READY since the start
+	everReady atomic.Bool // some server has been READY since the start
+	outage    outage
 	silences  logthrottle.Throttle // limits the log lines about each silent server
 
 	route  *proxy.Cluster

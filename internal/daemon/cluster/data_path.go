@@ -89,10 +89,12 @@ func (e *passiveHealth) observe(id string, o proxy.Observation, err error) {
 	switch o {
 	case proxy.ObservePass:
 		group.ObservePass(id, time.Now().UnixNano())
+		e.cluster.outage.end()
 	case proxy.ObserveShuttingDown:
 		group.Observe(id, health.ShuttingDown)
 	case proxy.ObserveRefused, proxy.ObserveCertificate:
 		group.ObserveError(id, err)
+		e.cluster.outage.begin()
 	case proxy.ObserveTimeout:
 		group.Observe(id, health.Timeout)
 	case proxy.ObserveReset:
@@ -131,7 +133,7 @@ func (e *passiveHealth) mismatched(id string) {
 
 // outlook says why no server can be used. Holding a request helps if a server was usable until
 // recently, or if a remembered server has not been probed yet. A retry by the client helps unless
-// all servers are misconfigured.
+// all servers are misconfigured, or the outage is longer than a restart.
 func (e *passiveHealth) outlook() (why string, wait, retry bool) { return e.outlookAt(time.Now()) }
 
 func (e *passiveHealth) outlookAt(now time.Time) (why string, wait, retry bool) {
@@ -147,7 +149,7 @@ func (e *passiveHealth) outlookAt(now time.Time) (why string, wait, retry bool) 
 	// With a relay, waiting helps even at the start: a host that is cut off has a route as soon as
 	// it has heard from its peers.
 	wait = (e.cluster.everReady.Load() || unprobed || e.cluster.router.relay != nil) && !misconfigured && !isLongOutage(servers, now)
-	return strings.TrimPrefix(reasons(servers), "; "), wait, !misconfigured
+	return strings.TrimPrefix(reasons(servers), "; "), wait, !misconfigured && !e.cluster.outage.outlasts(restartWithin, now)
 }
 
 // isLongOutage reports whether all servers have been unusable for longer than [holdWithin]. An open

@@ -13,9 +13,14 @@ import (
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
-// nameHeadStart is how long a dial by name runs alone. Package net gives the first of two address
-// families the same.
-const nameHeadStart = 300 * time.Millisecond
+const (
+	// nameHeadStart is how long a dial by name runs alone. Package net gives the first of two address
+	// families the same.
+	nameHeadStart = 300 * time.Millisecond
+	// lastAddressFor is how long the last address is tried once the name has not resolved. When a VPN
+	// is down, packets to that address vanish, and the resolver's answer is the best explanation.
+	lastAddressFor = 2 * time.Second
+)
 
 // lastAddresses remembers where each name was last reached. kubectl looks a name up once, and then
 // keeps its connection. kuberelay opens many, so a slow or failing name server must not hold them up.
@@ -65,7 +70,9 @@ func dialEither(ctx context.Context, dial h1.DialFunc, network, name, last strin
 	second := dialingLast.After(nameHeadStart, dialLast)
 	conn, err := dial(ctx, network, name)
 	unresolved := errors.As(err, new(*net.DNSError))
-	if !unresolved {
+	if unresolved {
+		defer dialingLast.After(lastAddressFor, cancel).Stop()
+	} else {
 		cancel()
 	}
 	if !second.Stop() {

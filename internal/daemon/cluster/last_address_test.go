@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"net"
 	"net/netip"
 	"syscall"
@@ -67,4 +68,21 @@ func TestANameIsAlsoTriedAtItsLastAddress(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestALastAddressThatDoesNotAnswerGivesWayToTheResolversError(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const name = "api.test:443"
+		unknown, began := &net.DNSError{Err: "no such host"}, time.Now()
+		_, err := dialEither(t.Context(), func(ctx context.Context, _, address string) (net.Conn, error) {
+			if address == name {
+				return nil, unknown
+			}
+			<-ctx.Done()
+			return nil, ctx.Err()
+		}, "tcp", name, "192.0.2.1:443")
+		if !errors.Is(err, unknown) || time.Since(began) != 2*time.Second {
+			t.Errorf("got %v after %v, want the resolver's error after 2 s", err, time.Since(began))
+		}
+	})
 }

@@ -180,6 +180,11 @@ func (c *Cluster) onProbe(id string, r health.Result) {
 		return
 	}
 	c.probed(id)
+	if r.Code != 0 {
+		c.outage.end()
+	} else if r.Unconnected {
+		c.outage.begin()
+	}
 	c.pool.HalfOpenResult(id, r.Kind == health.Pass)
 	if r.Kind == health.Pass || r.Kind == health.NotReady || r.Kind == health.Credential {
 		m.answered.Store(true)

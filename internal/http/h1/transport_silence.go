@@ -54,8 +54,9 @@ const (
 )
 
 const (
-	// keepOpenEvery is the time after which client-go pings a quiet connection.
-	keepOpenEvery = 30 * time.Second
+	// keepOpenEvery is a third of the time after which client-go pings a quiet connection. Its other
+	// requests keep that connection busy too, and an outage may delay the byte.
+	keepOpenEvery = 10 * time.Second
 	// recordHeader begins a TLS record with recordSize bytes of data (RFC 8446, section 5.2).
 	recordHeader = "\x17\x03\x03\x40\x00"
 	recordSize   = 16 << 10

@@ -255,10 +255,18 @@ func (c *conn) end(cause error) {
 	}
 }
 
-func (c *conn) closeSocket() {
-	socket := c.socket
-	if secure, ok := socket.(*tls.Conn); ok {
-		socket = secure.NetConn() // TLS would wait for a server that does not read
+// closeSocket bypasses TLS, which would wait for a server that does not read.
+func (c *conn) closeSocket() { c.belowTLS().Close() }
+
+// hungUp reports whether the server has closed the connection, which the reader may not have seen yet.
+func (c *conn) hungUp() bool {
+	socket, ok := c.belowTLS().(interface{ HungUp() bool })
+	return ok && socket.HungUp()
+}
+
+func (c *conn) belowTLS() net.Conn {
+	if secure, ok := c.socket.(*tls.Conn); ok {
+		return secure.NetConn()
 	}
-	socket.Close()
+	return c.socket
 }

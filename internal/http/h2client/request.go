@@ -112,6 +112,9 @@ func (c *conn) open(ctx context.Context, r *Request) (*Body, error) {
 			return nil, err
 		}
 	}
+	if r.Write && c.hungUp() {
+		c.drain()
+	}
 	b, err := c.send(r)
 	if err != nil {
 		return nil, err

@@ -47,6 +47,12 @@ type dial struct {
 	err     error
 }
 
+// isFromOutage reports whether the dial began long before the server answered again. It may be
+// waiting at a dead address.
+func (d *dial) isFromOutage(e silence.Evidence) bool {
+	return e.AnsweringSince.Sub(d.began) >= e.Allow(silence.QuickDial)
+}
+
 // New returns a Transport without connections. connect opens one on which the
 // server expects HTTP/2, and has to limit the time for that. evidence decides how long
 // a ping may stay unanswered.
@@ -186,11 +192,10 @@ func (t *Transport) join(tried []*conn) *dial {
 }
 
 // beginDial begins a dial, unless one is under way. A dial outlives its requests: at a slow
-// server, later requests can use the connection. But a dial from an outage may be waiting at a dead
-// address, so later requests get another once the server answers again. mu is held.
+// server, later requests can use the connection. Only a dial from an outage is replaced. mu is held.
 func (t *Transport) beginDial(e silence.Evidence) {
 	if old := t.dialing; old != nil {
-		if e.AnsweringSince.Sub(old.began) < e.Allow(silence.QuickDial) {
+		if !old.isFromOutage(e) {
 			return
 		}
 		if old.waiting == 0 {
@@ -237,8 +242,8 @@ func (t *Transport) dialed(d *dial) {
 	}
 }
 
-// await begins a stream on the connection of a dial that the request has joined. If answered is
-// closed first, it returns errFull, so that the caller looks again.
+// await begins a stream on the connection of a dial that the request has joined. After errFull, the
+// caller looks again.
 func (t *Transport) await(ctx context.Context, d *dial, r *Request, answered <-chan struct{}) (*Body, error) {
 	defer func() {
 		t.mu.Lock()
@@ -252,12 +257,8 @@ func (t *Transport) await(ctx context.Context, d *dial, r *Request, answered <-c
 			t.CloseIdle()
 		}
 	}()
-	select {
-	case <-d.done:
-	case <-answered:
-		return nil, errFull
-	case <-ctx.Done():
-		return nil, context.Cause(ctx)
+	if err := t.awaitDial(ctx, d, answered); err != nil {
+		return nil, err
 	}
 	if d.err == nil {
 		return d.conn.open(ctx, r)
@@ -266,6 +267,29 @@ func (t *Transport) await(ctx context.Context, d *dial, r *Request, answered <-c
 		return c.open(ctx, r)
 	}
 	return nil, d.err
+}
+
+// recheck is how often a request that waits for a dial looks at the evidence.
+const recheck = 500 * time.Millisecond
+
+// awaitDial returns nil when the dial has ended, and errFull if there is a better way.
+func (t *Transport) awaitDial(ctx context.Context, d *dial, answered <-chan struct{}) error {
+	tick := time.NewTicker(recheck)
+	defer tick.Stop()
+	for {
+		select {
+		case <-d.done:
+			return nil
+		case <-answered:
+			return errFull
+		case <-tick.C:
+			if d.isFromOutage(t.evidence()) {
+				return errFull
+			}
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
 }
 
 // prune forgets the connections that have ended.

@@ -32,8 +32,18 @@ func isDiscovery(path string) bool {
 
 // To returns the answer in a form that the client of r shows. Where the client would drop the
 // message, it is repeated as a warning. Elsewhere it is not, because kubectl would print it twice.
+//
+// During discovery, kubectl's own error has a fixed text for 503 and 504, and quotes the body of a
+// 502 if that is plain text. So a lasting failure is sent to it in that form, except through a proxy
+// that fails over, which needs the 503.
+//
+// Source: k8s.io/apimachinery, pkg/api/errors, NewGenericServerResponse.
 func (a Status) To(r *http.Request) Status {
-	if a.Warning == "" && a.Code >= http.StatusBadRequest && a.Message != "" && dropsBody(r) {
+	switch {
+	case a.Warning != "", a.Code < http.StatusBadRequest, a.Message == "", !dropsBody(r):
+	case a.Code >= http.StatusBadGateway && a.RetryAfter == 0 && ToTerminal(r) && isDiscovery(r.URL.Path) && !hosts.AttemptOf(r.Header).FailsOver:
+		a.Code, a.plain = http.StatusBadGateway, true
+	default:
 		a.Warning = "kuberelay: " + a.Message
 	}
 	return a

@@ -39,6 +39,30 @@ func TestTheMessageIsAWarningOnlyWhereClientsDropTheBody(t *testing.T) {
 	}
 }
 
+func TestKubectlGetsALastingFailureOfDiscoveryAsText(t *testing.T) {
+	lasting := NoUpstream("no such host")
+	lasting.RetryAfter = 0
+	const kubectl = "kubectl/v1.37.0"
+	for name, c := range map[string]struct {
+		answer Status
+		r      *http.Request
+		text   bool
+	}{
+		"discovery":                 {lasting, get("/api", "User-Agent", kubectl), true},
+		"a failure that may pass":   {NoUpstream("refused"), get("/api", "User-Agent", kubectl), false},
+		"a resource":                {lasting, get("/api/v1/pods", "User-Agent", kubectl), false},
+		"another client":            {lasting, get("/api"), false},
+		"a proxy with further host": {lasting, get("/api", "User-Agent", kubectl, hosts.AttemptHeader, "first"), false},
+	} {
+		w := httptest.NewRecorder()
+		c.answer.To(c.r).Write(w, "id")
+		asText := w.Code == http.StatusBadGateway && strings.HasPrefix(w.Header().Get("Content-Type"), "text/plain") && w.Body.String() == "kuberelay: "+c.answer.Message+"\n"
+		if asText != c.text || !asText && w.Code != http.StatusServiceUnavailable {
+			t.Errorf("%s: got %d %q, want it as text: %t", name, w.Code, w.Body, c.text)
+		}
+	}
+}
+
 func TestAWatchEndsWithAnErrorUnlessItsClientCanGoOn(t *testing.T) {
 	plain, informer := get("/pods?watch=1"), get("/pods?watch=1&allowWatchBookmarks=true")
 	proxy := get(informer.RequestURI, hosts.AttemptHeader, "first")

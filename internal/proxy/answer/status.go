@@ -10,6 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/kuberelay/kuberelay/internal/hosts"
+	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 // Status is a response that kuberelay generates itself: a Kubernetes Status with the matching HTTP
@@ -26,6 +27,8 @@ type Status struct {
 	RetryAfter int
 	Warning    string // sent as a Warning header, which kubectl shows even in discovery, where it hides Message
 	Document   []byte // if not nil, this JSON is sent in place of the Status
+
+	plain bool // only Message is sent, as text: see [Status.To]
 }
 
 // Write sends the response, together with the header fields that w already has.
@@ -48,9 +51,14 @@ func (a Status) Write(w http.ResponseWriter, auditID string) {
 	if a.Document != nil {
 		body = a.Document
 	}
-	body = append(body, '\n')
 	h := w.Header()
 	h.Set("Content-Type", "application/json")
+	if a.plain {
+		body = []byte("kuberelay: " + message.OneLine(a.Message))
+		h.Set("Content-Type", "text/plain; charset=utf-8")
+		h.Set("X-Content-Type-Options", "nosniff")
+	}
+	body = append(body, '\n')
 	h.Set("Cache-Control", "no-cache, private")
 	h.Set("Content-Length", strconv.Itoa(len(body)))
 	h.Set(AuditIDHeader, auditID)

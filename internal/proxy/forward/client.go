@@ -54,10 +54,11 @@ func (r *Request) Fail(f Failure) {
 		return
 	}
 	r.Result.Failure.Cause, r.Result.Failure.Refused = f.Cause, f.Refused
+	sent := f.Answer.To(r.HTTP)
 	if !r.clientLeft() {
-		r.Result.Code, r.Result.Failure.Answer = f.Answer.Code, f.Answer
+		r.Result.Code, r.Result.Failure.Answer = sent.Code, f.Answer
 	} // write it even if the client has left: otherwise the HTTP server would send 200
-	f.Answer.To(r.HTTP).Write(r.Writer, r.AuditID)
+	sent.Write(r.Writer, r.AuditID)
 }
 
 // BreakOff aborts a response whose body has ended early with err. cause is why the attempt was

@@ -153,6 +153,8 @@ func (c *Cluster) Arrive(ctx context.Context) {
 	}
 }
 
+func (c *Cluster) hasReady() bool { return c.ReadyServers != nil && len(c.ReadyServers()) > 0 }
+
 func (c *Cluster) use(ctx context.Context, upstream string, write bool) (waited bool) {
 	return c.Hooks.Use != nil && c.Hooks.Use(ctx, upstream, write)
 }
@@ -164,13 +166,16 @@ func (c *Cluster) examine(ctx context.Context, upstream string) (alive, starting
 	return c.Hooks.Examine(ctx, upstream)
 }
 
-// outlook asks the Outlook hook why no upstream can be used. If an upstream is eligible, or if
-// there is no hook, both waiting and retrying may help.
+// outlook asks the Outlook hook why no upstream can be used. While one is eligible, the states
+// explain nothing, and waiting may help.
 func (c *Cluster) outlook() (why string, wait, retry bool) {
-	if f := c.Hooks.Outlook; f != nil && c.Pool.Eligible() == 0 {
-		return f()
+	if c.Hooks.Outlook == nil {
+		return "", true, true
 	}
-	return "", true, true
+	if why, wait, retry = c.Hooks.Outlook(); c.Pool.Eligible() > 0 {
+		return "", true, retry
+	}
+	return why, wait, retry
 }
 
 func (c *Cluster) retried(v verdict) {

@@ -101,7 +101,7 @@ func (x *exchange) finalFailure() *Failure {
 	case v == verdictBadRequest:
 		return &Failure{Answer: answer.BadRequest(badRequest(err)), Cause: err}
 	case v.resend == resendAny && !x.tries.uncertain:
-		return &Failure{Answer: answer.NoUpstream(err.Error()), Cause: err}
+		return x.Cluster.unavailable(err)
 	case v == verdictTimeout, v == verdictAbandoned:
 		return &Failure{Answer: answer.Timeout(err.Error()), Cause: err}
 	}
@@ -128,16 +128,5 @@ func (x *exchange) giveUp(lost error) *Failure {
 	if x.tries.uncertain {
 		return &Failure{Answer: answer.BadGateway(lost.Error()), Cause: lost}
 	}
-	why, _, retry := x.Cluster.outlook()
-	if why == "" {
-		why = lost.Error()
-	}
-	a := answer.NoUpstream(why)
-	if !retry {
-		a.RetryAfter = 0 // a retry would fail in the same way
-	}
-	return &Failure{Answer: a, Cause: lost}
+	return x.Cluster.unavailable(lost)
 }
-
-// ErrNoUpstream is the cause of a failure for which no upstream could be tried.
-var ErrNoUpstream = errors.New("all are down")

@@ -44,7 +44,7 @@ func TestAnUnavailableGroupDoesNotCountAgainstTheAPIServer(t *testing.T) {
 func TestRetryAfterNeedsCertainty(t *testing.T) {
 	for uncertain, code := range map[bool]int{false: 503, true: 502} {
 		w := httptest.NewRecorder()
-		x := &exchange{Request: &Request{Writer: w, HTTP: httptest.NewRequest(http.MethodGet, "/api", nil)}}
+		x := &exchange{Request: &Request{Cluster: new(Cluster), Writer: w, HTTP: httptest.NewRequest(http.MethodGet, "/api", nil)}}
 		x.at.Attempt, _ = poolOf(&upstream.Upstream{ID: "a"}).Pick(balancer.Request{})
 		x.at.verdict, x.at.err, x.tries.uncertain = verdictRefused, errors.New("connection refused"), uncertain
 		x.Fail(*x.finalFailure())

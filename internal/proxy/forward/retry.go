@@ -40,10 +40,16 @@ func (x *exchange) nextAttempt() (next choice, more bool) {
 	// A server that dies loses all its requests at once, however many and however old they are.
 	firstLoss := (v == verdictLost || v == verdictStale) && !x.tries.lost
 	if firstLoss {
-		x.tries.lost, x.tries.since = true, time.Now()
+		x.tries.lost = true
+		x.tries.restart()
 		if x.tries.repeats == maxRepeats {
 			x.tries.repeats-- // earlier moves must not make a read fail with its server
 		}
+	}
+	// An attempt may have waited out an outage, and fail just when a server is back.
+	if v.resend == resendAny && !x.tries.outlasted && time.Since(x.at.sent) >= silence.QuickDial && x.Cluster.hasReady() {
+		x.tries.outlasted = true
+		x.tries.restart()
 	}
 	if !x.tries.mayResend(&x.at, v) {
 		return choice{}, false
@@ -126,12 +132,9 @@ func (t *tries) mayResend(at *attempt, v verdict) bool {
 		return false
 	}
 	// However long other servers have failed to connect, the last try is still to come, unless this
-	// attempt has already waited out a silent server. A long wait there ends when another server has
-	// become READY.
+	// attempt has already waited out a silent server.
 	lastTry := t.holdUntil.IsZero() && (v == verdictRefused || v == verdictDialTimeout && time.Since(at.sent) < silence.Limit-silence.PingAfter)
-	late := v.late || lastTry ||
-		v == verdictDialTimeout && t.Cluster.ReadyServers != nil && len(t.Cluster.ReadyServers()) > 0
-	return t.HTTP.Context().Err() == nil && t.Body.rewindable() && (late || time.Since(t.since) < retryWindow)
+	return t.HTTP.Context().Err() == nil && t.Body.rewindable() && (v.late || lastTry || time.Since(t.since) < retryWindow)
 }
 
 // chargeRetry takes one retry from the budget, and reports false if the budget is exhausted. The

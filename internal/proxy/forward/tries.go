@@ -26,6 +26,7 @@ type tries struct {
 	repeats     int  // how often the request was sent again although a server may have processed it
 	retriedSame bool // the request was already retried at the upstream where it failed
 	lost        bool // the request has lost a connection before
+	outlasted   bool // an attempt has waited in vain until a server was READY
 	renewed     bool // a refused credential was replaced
 	uncertain   bool // an attempt may have been processed
 }
@@ -46,6 +47,9 @@ func (c *choice) release() {
 		c.Done()
 	}
 }
+
+// restart gives the request its time for retries, its last try and its wait for an upstream again.
+func (t *tries) restart() { t.since, t.holdUntil, t.forced = time.Now(), time.Time{}, nil }
 
 // choose asks the balancer for an upstream that was not tried.
 func (t *tries) choose() (c choice) {

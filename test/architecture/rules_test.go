@@ -97,7 +97,7 @@ var imports = map[string][]string{
 	"proxy/static":   {},
 	"proxy/stream":   {},
 	"proxy/target":   {"balancer"},
-	"proxy/upstream": {"auth", "internal/http/h1", "internal/http/h2client", "internal/net/rawio", "internal/net/silence"},
+	"proxy/upstream": {"auth", "internal/http/h1", "internal/http/h2client", "internal/net/hangup", "internal/net/rawio", "internal/net/silence"},
 
 	"internal/cli/autostart":  {"internal/net/listen", "internal/net/peercred", "internal/cli/userfile", "internal/proxy/answer", "internal/run/guard"},
 	"internal/cli/daemonuser": {"internal/decision", "config", "internal/os/fileperm", "internal/text/strictyaml"},

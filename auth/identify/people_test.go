@@ -290,6 +290,7 @@ func TestPeopleWhenTheClockJumps(t *testing.T) {
 				t.Errorf("after a jump of %v, the %s token is of %s, %v (%s), want %q", step.jump, of, i.Name(), err, got, c.want)
 			}
 		}
+		settle(d.oidc) // a jump may begin a fetch, and new keys make the next step verify the token again
 	}
 }
 

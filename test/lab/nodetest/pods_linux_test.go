@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/internal/testing/fakeissuer"
+
 	"github.com/kuberelay/kuberelay/test/lab"
 )
 

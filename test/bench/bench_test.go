@@ -96,7 +96,7 @@ func TestLimitsCompareWithinARound(t *testing.T) {
 		{"µs", relay, over, nginx, 1, unlimited},
 	})
 	if diff := cmp.Diff([]string{
-		"get: µs, kuberelay / kubectl = 0.40 (0.30–0.50), goal 0.3 (not met), limit 0.39",
+		"get: µs, kuberelay / kubectl = 0.40 (0.30–0.50) ±25% in 3 rounds, goal 0.3 (not met), limit 0.39",
 		"get: µs, kubectl − kuberelay = 70 (60–100), limit 69",
 		"get: µs, kuberelay = 40 (30–100), goal 40, limit 39",
 		"get: µs, kuberelay / haproxy: not measured",

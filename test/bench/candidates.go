@@ -60,7 +60,7 @@ func (e environment) start(ctx context.Context, name string) (*proxy, error) {
 		return single(e.kuberelay, e.origins, "--resume-streams=false")
 	case manyUpstreams:
 		p, err := single(e.kuberelay, manyOrigins)
-		pause(ctx, e.duration) // for their first probes
+		pause(ctx, quietTime) // for their first probes
 		return p, err
 	case kubectl:
 		return single(e.kubectl, 1)
@@ -133,6 +133,9 @@ func (c config) versions(ctx context.Context) map[string]string {
 	} {
 		if c.needs(name) && !isMissing(name) {
 			versions[name] = versionOf(ctx, command[0], command[1:]...)
+			if name == relay || name == earlier {
+				versions[name] += ", " + optimization(command[0])
+			}
 		}
 	}
 	return versions

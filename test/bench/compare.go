@@ -7,38 +7,51 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"os"
 	"slices"
+	"strings"
 	"time"
 )
 
 // compare runs the parts and prints each. It goes on after one that fails.
 func compare(ctx context.Context, env environment, out io.Writer) error {
-	r := result{Started: time.Now().UTC(), Machine: machine(), Rounds: env.rounds, Seconds: env.duration.Seconds(), Versions: env.versions(ctx)}
+	r := result{Started: time.Now().UTC(), Machine: machine(), Seconds: env.duration.Seconds(), Versions: env.versions(ctx)}
 	progress("")
-	fmt.Fprintf(out, "%s, %d rounds of %v; median (min–max)\n", r.Machine, r.Rounds, env.duration)
+	if env.json != "" && len(env.only) > 0 {
+		if err := r.resume(env.json); err != nil {
+			return err
+		}
+	}
+	fmt.Fprintf(out, "%s, rounds of %v; median (min–max) ± its uncertainty\n", r.Machine, env.duration)
 	for _, name := range slices.Sorted(maps.Keys(r.Versions)) {
 		fmt.Fprintf(out, "%s: %s\n", name, r.Versions[name])
 	}
-	var missed []string
+	var missed, imprecise []string
 	var errs []error
-	parts := env.selected()
-	for _, p := range parts {
+	for _, p := range env.selected() {
 		p.proxies = slices.DeleteFunc(p.proxies, isMissing)
 		t, err := p.run(ctx, env)
 		if progress(""); ctx.Err() != nil {
 			return errors.New("interrupted: no file was written")
 		}
-		errs, r.Tables = append(errs, err), append(r.Tables, t)
+		errs = append(errs, err)
+		r.put(t)
 		fmt.Fprintf(out, "\n%s: %s\n", p.name, p.title)
 		t.print(out, p.proxies)
 		missed = append(missed, t.judge(out, p.limits)...)
+		if len(t.imprecise(p.limits)) > 0 {
+			imprecise = append(imprecise, p.name)
+		}
+	}
+	if imprecise != nil {
+		fmt.Fprintf(out, "\nless precise than ±%.0f%%, so use an idle machine or more -patience: %s\n", 100*precision, strings.Join(imprecise, ","))
 	}
 	fmt.Fprintf(out, "\nlimits missed: %d (the run took %v)\n", len(missed), time.Since(r.Started).Round(time.Second))
 	for _, line := range missed {
 		fmt.Fprintln(out, "  "+line)
 	}
 	if env.page != "" && errors.Join(errs...) == nil {
-		errs = append(errs, r.writePage(env.page, parts))
+		errs = append(errs, r.publish(env.config))
 	}
 	if env.json != "" {
 		errs = append(errs, r.write(env.json))
@@ -47,6 +60,15 @@ func compare(ctx context.Context, env environment, out io.Writer) error {
 		errs = append(errs, errors.New("not all limits were met"))
 	}
 	return errors.Join(errs...)
+}
+
+// publish writes the page, its picture and the limits.
+func (r *result) publish(c config) error {
+	parts := c.parts()
+	if err := r.arrange(parts); err != nil {
+		return err
+	}
+	return errors.Join(r.writePage(c.page, parts), os.WriteFile(limitsFile, []byte(r.limits(parts)), 0o644))
 }
 
 // selected returns the parts that -only names, with what -with and -before add to them.
@@ -95,11 +117,13 @@ func (p part) run(ctx context.Context, env environment) (*table, error) {
 		defer env.origin.stop()
 	}
 	running, failed := make(map[string]*proxy), make(map[string]error)
-	defer func() {
+	stopAll := func() {
 		for _, candidate := range running {
 			candidate.stop()
 		}
-	}()
+		clear(running)
+	}
+	defer stopAll()
 	measure := func(name string) (_ []float64, err error) {
 		candidate := running[name]
 		if candidate == nil {
@@ -114,11 +138,23 @@ func (p part) run(ctx context.Context, env environment) (*table, error) {
 		}
 		return p.measure(ctx, env, candidate)
 	}
-	rounds := min(env.rounds, cmp.Or(p.mostRounds, env.rounds))
-	for round := 0; round < rounds && ctx.Err() == nil; round++ {
-		progress("%s, round %d/%d", p.name, round+1, rounds)
-		for i := range p.proxies {
-			name := p.proxies[(i+round)%len(p.proxies)] // no one always comes first
+	least, names := min(env.rounds, cmp.Or(p.leastRounds, env.rounds)), p.proxies
+	var giveUp time.Time
+	for round := 0; ctx.Err() == nil; round++ {
+		if round == least {
+			giveUp = time.Now().Add(env.patience)
+		}
+		if round >= least {
+			if names = t.needMore(names, p.limits); len(names) == 0 || p.fixed || !time.Now().Before(giveUp) {
+				break
+			}
+		}
+		if round%roundsOfAProcess == 0 {
+			stopAll()
+		}
+		progress("%s, round %d", p.name, round+1)
+		for i := range names {
+			name := names[(i+round)%len(names)] // no one always comes first
 			if failed[name] != nil {
 				continue
 			}
@@ -132,4 +168,20 @@ func (p part) run(ctx context.Context, env environment) (*table, error) {
 		}
 	}
 	return t, errors.Join(slices.Collect(maps.Values(failed))...)
+}
+
+// roundsOfAProcess is how long a proxy runs before another takes its place. One process can be
+// faster than the next throughout, by how its connections and its memory have fallen.
+const roundsOfAProcess = 3
+
+// needMore returns those of the latest round's proxies that are part of an imprecise ratio. A
+// proxy that has sat out a round never comes back, so each value keeps the index of its round.
+func (t *table) needMore(latest []string, limits []limit) []string {
+	var needed []string
+	for _, l := range t.imprecise(limits) {
+		if slices.Contains(latest, l.proxy) && slices.Contains(latest, l.other) {
+			needed = append(needed, l.proxy, l.other)
+		}
+	}
+	return slices.Compact(slices.Sorted(slices.Values(needed)))
 }

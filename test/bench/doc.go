@@ -11,13 +11,17 @@
 //
 // A run has several parts, each with its proxies, figures and limits: see parts.go.
 // -only selects among them, and -with adds proxies. The CPU time is user and system
-// time of the proxy's process, from /proc. A response that is not 200 or does not have
+// time of the proxy's process. A response that is not 200 or does not have
 // the expected length, and an event that is not the next, are errors.
 //
 // Proxies are compared within a round; reported are the median and the range over the
 // rounds, and at the end every limit that a median has missed. With -check, the exit
 // status is then 1. A limit marks a regression; a goal that is not met fails nothing.
-// -page writes the figures into docs/performance.md, and their picture beside it.
+// After -rounds, a part goes on until each ratio with a limit is known within 6%, or until
+// -patience is over.
+//
+// -page writes the figures into docs/performance.md, their picture beside it, and the limits
+// into limits.txt. With -json, the parts can come from several runs with -only.
 //
 //	go run ./test/bench -check -json result.json -page docs/performance.md
 //	go run ./test/bench -only idle,events -with kubectl,nginx

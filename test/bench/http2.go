@@ -29,10 +29,10 @@ var (
 )
 
 func http2Parts() []part {
-	beside := func(p part, goal, most float64, others ...string) part {
+	beside := func(p part, goal float64, others ...string) part {
 		cpu := p.figures[0]
 		p.proxies, p.published = []string{multiplexed, haproxyHTTP2, bare}, []string{cpu}
-		p.limits = []limit{{cpu, multiplexed, over, haproxyHTTP2, goal, most}, {cpu, bare, over, haproxyHTTP2, unlimited, unlimited}}
+		p.limits = []limit{{cpu, multiplexed, over, haproxyHTTP2, goal, recorded}, {cpu, bare, over, haproxyHTTP2, unlimited, unlimited}}
 		for _, name := range others {
 			p.proxies, p.limits = append(p.proxies, name), append(p.limits, limit{cpu, multiplexed, over, name, unlimited, unlimited})
 		}
@@ -42,23 +42,23 @@ func http2Parts() []part {
 		beside(part{
 			name: "http2-get", title: "serve over HTTP/2", drawn: "serve, HTTP/2: small GET",
 			measure: getsOverHTTP2.measure, figures: requestFigures,
-		}, 2, 2.5),
+		}, 2),
 		beside(part{
 			name: "http2-get-h2load", title: "with h2load and nginx", drawn: "the same, with h2load",
 			client: h2load, measure: getsOverHTTP2.measureWithH2load, figures: h2loadFigures,
-		}, 2, 2.5, haproxyHTTP2+multiplexing),
+		}, 2, haproxyHTTP2+multiplexing),
 		beside(part{
 			name: "http2-list", title: "list through serve", drawn: "serve, HTTP/2: list of 1 MiB",
 			measure: listsOverHTTP2.measure, figures: requestFigures,
-		}, 1, 1.3),
+		}, 1),
 		beside(part{
 			name: "http2-list-h2load", title: "with h2load and nginx",
 			client: h2load, measure: listsOverHTTP2.measureWithH2load, figures: h2loadFigures,
-		}, 1, 1.5),
+		}, 1),
 		beside(part{
 			name: "http2-events", title: "events through serve", drawn: "serve, HTTP/2: event",
 			measure: busy.measureEvents, figures: []string{eventCPU},
-		}, 1, 1.3),
+		}, 1),
 	}
 }
 

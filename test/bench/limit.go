@@ -1,9 +1,12 @@
 package main
 
 import (
+	_ "embed"
 	"fmt"
 	"io"
 	"math"
+	"strconv"
+	"strings"
 )
 
 // relation says how a proxy's figure is compared with another's of the same round.
@@ -15,8 +18,19 @@ const (
 	minus relation = " − "
 )
 
-// unlimited stands for no goal, or no limit.
-const unlimited = math.MaxFloat64
+const (
+	// unlimited stands for no goal, or no limit.
+	unlimited = math.MaxFloat64
+	// recorded stands for the limit in limitsFile, which is headroom times the published median.
+	recorded = -1
+	headroom = 1.14
+
+	limitsFile = "test/bench/limits.txt"
+	limitsHead = "# The limits of make bench, each just above a median of the published run. -page rewrites this file.\n"
+)
+
+//go:embed limits.txt
+var limitsText string
 
 // limit is a comparison, and two bounds of its median over the rounds.
 type limit struct {
@@ -25,18 +39,52 @@ type limit struct {
 	relation relation
 	other    string
 	goal     float64 // what kuberelay aims at
-	most     float64 // what was measured, with room for noise: more is a regression, and fails -check
+	most     float64 // more is a regression, and fails -check
 }
 
 func (l limit) String() string { return l.figure + ", " + l.proxy + string(l.relation) + l.other }
 
-// values returns the compared figure of each round; none if a proxy was not measured.
+// in returns the limit with its recorded bound in a part; 0 if the text of limitsFile has none.
+func (l limit) in(part, text string) limit {
+	if l.most == recorded {
+		_, rest, _ := strings.Cut(text, "\n"+part+": "+l.String()+" <= ")
+		bound, _, _ := strings.Cut(rest, "\n")
+		l.most, _ = strconv.ParseFloat(bound, 64)
+	}
+	return l
+}
+
+// limits returns the text of limitsFile. parts are those of r.Tables, in the same order.
+func (r *result) limits(parts []part) string {
+	lines := []string{limitsHead}
+	for i, p := range parts {
+		for _, l := range p.limits {
+			if l.most == recorded {
+				lines = append(lines, fmt.Sprintf("%s: %v <= %.3g\n", p.name, l, headroom*spreadOf(l.values(r.Tables[i])).median))
+			}
+		}
+	}
+	return strings.Join(lines, "")
+}
+
+// imprecise returns the ratios with a limit whose medians need more rounds.
+func (t *table) imprecise(limits []limit) (some []limit) {
+	for _, l := range limits {
+		if values := l.values(t); l.relation == over && l.most != unlimited && len(values) > 0 && uncertainty(values) > precision {
+			some = append(some, l)
+		}
+	}
+	return some
+}
+
+// values returns the compared figure of each round that both proxies have; none if one was not measured.
 func (l limit) values(t *table) []float64 {
 	ours, theirs := t.over(l.proxy, l.figure), t.over(l.other, l.figure)
-	if l.relation != alone && len(ours) != len(theirs) {
-		return nil
+	if l.relation == alone {
+		return ours
 	}
-	for i := range theirs {
+	ours = ours[:min(len(ours), len(theirs))]
+	for i := range ours {
 		if l.relation == over {
 			ours[i] /= theirs[i]
 		} else {
@@ -50,12 +98,16 @@ func (l limit) values(t *table) []float64 {
 // not be measured is among them; a goal that is not met is only printed.
 func (t *table) judge(out io.Writer, limits []limit) (missed []string) {
 	for _, l := range limits {
+		l = l.in(t.Part, limitsText)
 		values := l.values(t)
 		if len(values) == 0 && l.most == unlimited {
 			continue
 		}
 		s := spreadOf(values)
 		line := fmt.Sprintf("%v = %v", l, s)
+		if l.relation == over && len(values) > 1 {
+			line += fmt.Sprintf(" ±%.0f%% in %d rounds", 100*uncertainty(values), len(values))
+		}
 		if l.goal != unlimited {
 			line += fmt.Sprintf(", goal %v", l.goal)
 		}

@@ -24,6 +24,7 @@ type config struct {
 	before             string // an earlier kuberelay: a revision, then its binary
 	only, with         []string
 	rounds             int
+	patience           time.Duration
 	duration, warmUp   time.Duration
 	origins            int
 	check              bool
@@ -36,7 +37,12 @@ type config struct {
 	profile            string // file for a CPU profile
 }
 
-const shortestDuration = 100 * time.Millisecond
+const (
+	shortestDuration = 100 * time.Millisecond
+	// quietTime is how long a process is left alone before its memory is read, or before it has
+	// probed many upstreams.
+	quietTime = 1500 * time.Millisecond
+)
 
 func main() { os.Exit(command(os.Args[1:])) }
 
@@ -78,9 +84,10 @@ func parseFlags(args []string) (config, error) {
 	fs.StringVar(&c.before, "before", "", "an earlier kuberelay to compare with: a git `revision`, or a binary")
 	fs.Func("only", "the `parts` to run, comma-separated (default: all): "+strings.Join(parts, ", "), someOf(parts, &c.only))
 	fs.Func("with", "further `proxies` for every part, comma-separated: "+strings.Join(candidates, ", "), someOf(candidates, &c.with))
-	fs.IntVar(&c.rounds, "rounds", 5, "rounds of each part")
-	fs.DurationVar(&c.duration, "duration", 1500*time.Millisecond, "of one measurement (with wrk three times that, in whole seconds), or of the soak")
-	fs.DurationVar(&c.warmUp, "warm-up", 400*time.Millisecond, "before each measurement")
+	fs.IntVar(&c.rounds, "rounds", 5, "rounds that each part has at least; slow parts have fewer")
+	fs.DurationVar(&c.patience, "patience", time.Minute, "how long a part may go on with further rounds, until its ratios are precise")
+	fs.DurationVar(&c.duration, "duration", 600*time.Millisecond, "of one measurement (with wrk three times that, in whole seconds), or of the soak")
+	fs.DurationVar(&c.warmUp, "warm-up", 200*time.Millisecond, "before each measurement")
 	fs.IntVar(&c.origins, "origins", 3, "origins; kubectl proxy can use only the first")
 	fs.BoolVar(&c.check, "check", false, "exit with status 1 when a limit is exceeded")
 	fs.Float64Var(&c.maxGrowth, "max-growth", 1.1, "limit of kuberelay's cost of a request, watch or event relative to that of -before")
@@ -88,8 +95,8 @@ func parseFlags(args []string) (config, error) {
 	fs.IntVar(&c.watches, "watches", 2000, "watches that are open at once")
 	fs.BoolVar(&c.soak, "soak", false, "instead of measuring, look for leaks and wrong answers for -duration")
 	fs.IntVar(&c.rate, "rate", 500, "requests a second of the soak")
-	fs.StringVar(&c.json, "json", "", "write all measurements to this `file`")
-	fs.StringVar(&c.page, "page", "", "replace the tables in this Markdown `file` (docs/performance.md), and the picture beside it")
+	fs.StringVar(&c.json, "json", "", "write all measurements to this `file`; with -only, its other parts are kept")
+	fs.StringVar(&c.page, "page", "", "replace the tables in this Markdown `file` (docs/performance.md), the picture beside it, and the limits")
 	fs.StringVar(&c.profile, "profile", "", "instead of measuring, write a CPU profile of kuberelay to this `file`")
 	fs.SetOutput(io.Discard) // the caller prints errors
 	if err := fs.Parse(args); err != nil {
@@ -106,8 +113,8 @@ func parseFlags(args []string) (config, error) {
 		return c, errors.New("-rounds, -origins and -rate have to be at least 1, -watches at least 2, -duration at least 100ms")
 	}
 	if c.page != "" { // before the run, which takes minutes
-		if len(c.only) > 0 {
-			return c, errors.New("-page replaces the figures of all parts: run it without -only")
+		if len(c.only) > 0 && c.json == "" {
+			return c, errors.New("-page replaces the figures of all parts: run it without -only, or with -json and a file that has the other parts")
 		}
 		if _, _, err := readPage(c.page); err != nil {
 			return c, err

@@ -38,7 +38,7 @@ func (r *result) writePage(file string, parts []part) error {
 		return err
 	}
 	picture := strings.TrimSuffix(file, filepath.Ext(file)) + ".svg"
-	text := fmt.Sprintf("%s\n![%s](%s)\n\n%s\n%s\n%s", head, pictureTitle, filepath.Base(picture), r.figures(parts), r.setting(), tail)
+	text := fmt.Sprintf("%s\n![%s](%s)\n\n%s\n%s\n%s", head, pictureTitle, filepath.Base(picture), r.figures(parts), r.setting(parts), tail)
 	return errors.Join(os.WriteFile(file, []byte(text), 0o644), os.WriteFile(picture, []byte(r.picture(parts)), 0o644))
 }
 
@@ -127,14 +127,24 @@ func (t *table) byProxy(title string, p part) string {
 	return strings.Join(rows, "")
 }
 
-// setting says when, where and with which other programs the figures were measured.
-func (r *result) setting() string {
-	facts := []string{r.Machine}
+// setting says when, where, with which programs and how precisely the figures were measured.
+func (r *result) setting(parts []part) string {
+	facts := []string{r.Versions[relay], r.Machine}
 	for _, name := range []string{haproxy, nginx, kubectl, wrk, h2load} {
 		words := strings.Fields(strings.ReplaceAll(r.Versions[name], "/", " "))
 		if i := slices.IndexFunc(words, func(w string) bool { return strings.Contains(w, ".") }); i >= 0 {
 			facts = append(facts, name+" "+words[i])
 		}
 	}
-	return fmt.Sprintf("Measured on %s in %d rounds of %v s: %s.\n", r.Started.Format(time.DateOnly), r.Rounds, r.Seconds, strings.Join(facts, "; "))
+	var imprecise []string
+	for i, p := range parts {
+		if len(r.Tables[i].imprecise(p.limits)) > 0 {
+			imprecise = append(imprecise, "`"+p.name+"`")
+		}
+	}
+	text := fmt.Sprintf("Measured on %s in rounds of %v s: %s.", r.Started.Format(time.DateOnly), r.Seconds, strings.Join(facts, "; "))
+	if imprecise != nil {
+		text += fmt.Sprintf(" Some ratios of %s stayed less precise than ±%.0f%%.", strings.Join(imprecise, ", "), 100*precision)
+	}
+	return text + "\n"
 }

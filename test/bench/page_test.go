@@ -21,15 +21,16 @@ func TestThePageGetsNewFiguresAndKeepsItsText(t *testing.T) {
 		t.Fatal(err)
 	}
 	r := result{
-		Started: time.Date(2026, 1, 2, 0, 0, 0, 0, time.UTC), Machine: "2 × CPU", Rounds: 3, Seconds: 1.5,
-		Versions: map[string]string{haproxy: "HAProxy version 2.6.12 2026/10/17 - https://haproxy.org/", nginx: "nginx version: nginx/1.22.1"},
+		Started: time.Date(2026, 1, 2, 0, 0, 0, 0, time.UTC), Machine: "2 × CPU", Seconds: 1.5,
+		Versions: map[string]string{relay: "kuberelay v1.2.3", haproxy: "HAProxy version 2.6.12 2026/10/17 - https://haproxy.org/", nginx: "nginx version: nginx/1.22.1"},
 		Tables: []*table{{Figures: []string{"µs"}, Rounds: map[string][][]float64{
 			relay: {{30}, {60}, {45}}, haproxy: {{30}, {30}, {30}}, bare: {{7}}, earlier: {{1}, {1}, {1}},
 		}}, {Figures: []string{"µs", "KiB"}, Rounds: map[string][][]float64{"plain": {{1, 2}}, "recorded": {{3, 4}}, earlier: {{5, 6}}}},
 			{Figures: []string{commandTime}, Rounds: map[string][][]float64{throughProxy: {{100}}, plainKubectl: {{400}}}}},
 	}
 	err := r.writePage(file, []part{
-		{name: "get", title: "an object", drawn: "a <GET>", proxies: []string{relay, haproxy, bare, earlier}, figures: []string{"µs"}, published: []string{"µs"}},
+		{name: "get", title: "an object", drawn: "a <GET>", proxies: []string{relay, haproxy, bare, earlier}, figures: []string{"µs"}, published: []string{"µs"},
+			limits: []limit{{"µs", relay, over, haproxy, 1, 2}}},
 		{name: "shells", title: "many", variants: true, proxies: []string{"plain", "recorded", earlier}, published: []string{"µs", "KiB"}},
 		{name: "far", title: "away", commands: true, proxies: []string{throughProxy, plainKubectl}},
 	})
@@ -47,7 +48,7 @@ func TestThePageGetsNewFiguresAndKeepsItsText(t *testing.T) {
 		"| part | figure | kuberelay | HAProxy | ratio (range) | others |\n|---|---|--:|--:|--:|---|\n" +
 		"| `get`: an object | µs | 45 | 30 | 1.50 (1.00–2.00) | floor 7 |\n\n" +
 		"| `shells`: many | µs | KiB |\n|---|--:|--:|\n| plain | 1 | 2 |\n| recorded | 3 | 4 |\n\n" +
-		"Measured on 2026-01-02 in 3 rounds of 1.5 s: 2 × CPU; haproxy 2.6.12; nginx 1.22.1.\n\n" +
+		"Measured on 2026-01-02 in rounds of 1.5 s: kuberelay v1.2.3; 2 × CPU; haproxy 2.6.12; nginx 1.22.1. Some ratios of `get` stayed less precise than ±6%.\n\n" +
 		pageEnd + "below\n"
 	if diff := cmp.Diff(want, string(got)); diff != "" {
 		t.Error(diff)

@@ -41,8 +41,10 @@ type part struct {
 	// variants says that the proxies are set up for this part alone: -with adds
 	// none, and the page has a table with a row for each.
 	variants bool
-	// mostRounds bounds -rounds for a part that takes long; zero: no bound.
-	mostRounds int
+	// leastRounds replaces a larger -rounds for a part that takes long; zero: nothing does.
+	leastRounds int
+	// fixed says that the part has no further rounds, however imprecise its ratios are.
+	fixed bool
 	// measure returns the values of figures. -before compares the first.
 	measure func(context.Context, environment, *proxy) ([]float64, error)
 	figures []string
@@ -65,9 +67,9 @@ func (c config) requestParts() []part {
 		proxies: []string{relay, haproxy, nginx, kubectl}, measure: gets.measure,
 		figures: requestFigures, published: []string{requestCPU, tailLatency, peakMemory},
 		limits: []limit{
-			{requestCPU, relay, over, haproxy, 1.15, 1.35},
+			{requestCPU, relay, over, haproxy, 1.15, recorded},
 			{requestCPU, relay, over, nginx, unlimited, unlimited},
-			{requestCPU, relay, over, kubectl, 0.4, 0.5},
+			{requestCPU, relay, over, kubectl, 0.4, recorded},
 			tail(relay, haproxy),
 			{peakMemory, relay, alone, "", 60, c.maxRSS},
 		},
@@ -77,7 +79,7 @@ func (c config) requestParts() []part {
 		proxies: []string{relay, haproxy, haproxy + multiplexing}, measure: gets.measureWithWrk,
 		figures: requestFigures, published: []string{requestCPU, requestRate},
 		limits: []limit{
-			{requestCPU, relay, over, haproxy, 1.15, 1.45},
+			{requestCPU, relay, over, haproxy, 1.15, recorded},
 			{requestCPU, relay, over, haproxy + multiplexing, unlimited, unlimited},
 			tail(relay, haproxy),
 		},
@@ -86,22 +88,22 @@ func (c config) requestParts() []part {
 		drawn:   "serve: small GET",
 		proxies: []string{served, haproxyServe}, measure: gets.measure,
 		figures: requestFigures, published: []string{requestCPU, tailLatency, peakMemory},
-		limits: []limit{{requestCPU, served, over, haproxyServe, 1.35, 1.5}, tail(served, haproxyServe)},
+		limits: []limit{{requestCPU, served, over, haproxyServe, 1.35, recorded}, tail(served, haproxyServe)},
 	}, {
 		name: "serve-wrk", title: "serve with wrk and nginx", client: wrk,
 		drawn:   "serve: small GET, with wrk",
 		proxies: []string{served, haproxyServe}, measure: gets.measureWithWrk,
 		figures: requestFigures, published: []string{requestCPU, requestRate},
-		limits: []limit{{requestCPU, served, over, haproxyServe, 1.35, 1.5}, tail(served, haproxyServe)},
+		limits: []limit{{requestCPU, served, over, haproxyServe, 1.35, recorded}, tail(served, haproxyServe)},
 	}, {
 		name: "list", title: "a list of 1 MiB over 8 connections",
 		drawn:   "proxy: list of 1 MiB",
 		proxies: []string{relay, haproxy, nginx, kubectl}, measure: lists.measure,
 		figures: requestFigures, published: []string{requestCPU},
 		limits: []limit{
-			{requestCPU, relay, over, haproxy, 1, 1.2},
+			{requestCPU, relay, over, haproxy, 1, recorded},
 			{requestCPU, relay, over, nginx, unlimited, unlimited},
-			{requestCPU, relay, over, kubectl, 0.6, 0.75},
+			{requestCPU, relay, over, kubectl, 0.6, recorded},
 			{peakMemory, relay, alone, "", 60, c.maxRSS},
 		},
 	}, {
@@ -111,14 +113,14 @@ func (c config) requestParts() []part {
 		limits: []limit{
 			{medianLatency, relay, minus, direct, unlimited, unlimited},
 			{medianLatency, haproxy, minus, direct, unlimited, unlimited},
-			{medianLatency, relay, over, haproxy, 1, 1.5},
+			{medianLatency, relay, over, haproxy, 1, recorded},
 		},
 	}, {
 		name: "shared", title: "get through a shared listener with an audit log, and 10,000 clients or 10",
 		proxies: []string{relay, sharedAudited, sharedByFew}, measure: gets.measure, figures: requestFigures,
 		limits: []limit{
 			{requestCPU, sharedAudited, minus, relay, 12, unlimited},
-			{requestCPU, sharedAudited, over, relay, unlimited, 1.55},
+			{requestCPU, sharedAudited, over, relay, unlimited, recorded},
 			{requestCPU, sharedQuiet, minus, relay, unlimited, unlimited},
 			{requestCPU, sharedAudited, over, sharedByFew, unlimited, unlimited},
 		},
@@ -134,38 +136,38 @@ func (c config) watchParts() []part {
 	half := watchers{size: c.watches / 2, identical: true}
 	return []part{{
 		name: "idle", title: fmt.Sprintf("%d different idle watches", c.watches),
-		proxies: []string{relay, haproxy}, fresh: true, measure: different.measureMemory,
+		proxies: []string{relay, haproxy}, fresh: true, leastRounds: 3, measure: different.measureMemory,
 		figures: []string{watchMemory, upstreamWatches}, published: []string{watchMemory},
-		limits: []limit{{watchMemory, relay, alone, "", 16, 16}},
+		limits: []limit{{watchMemory, relay, alone, "", 16, recorded}},
 	}, {
 		name: "idle-http2", title: "idle through serve, over HTTP/2",
-		proxies: []string{multiplexed}, fresh: true, measure: different.measureMemory,
+		proxies: []string{multiplexed}, fresh: true, leastRounds: 3, measure: different.measureMemory,
 		figures: []string{watchMemory, upstreamWatches}, published: []string{watchMemory},
-		limits: []limit{{watchMemory, multiplexed, alone, "", 16, 26}},
+		limits: []limit{{watchMemory, multiplexed, alone, "", 16, recorded}},
 	}, {
 		name: "identical", title: fmt.Sprintf("%d identical idle watches", half.size),
-		proxies: []string{relay}, fresh: true, measure: half.measureMemory,
+		proxies: []string{relay}, fresh: true, leastRounds: 3, measure: half.measureMemory,
 		figures: []string{watchMemory, upstreamWatches}, published: []string{watchMemory},
-		limits: []limit{{watchMemory, relay, alone, "", 6, 11}, {upstreamWatches, relay, alone, "", 1, 1}},
+		limits: []limit{{watchMemory, relay, alone, "", 6, recorded}, {upstreamWatches, relay, alone, "", 1, 1}},
 	}, {
 		name: "events", title: fmt.Sprintf("%d different watches with an event of 1 KiB every %v", busy.size, busy.every),
 		drawn:   "proxy: event of a watch",
 		proxies: []string{relay, noResume, haproxy}, measure: busy.measureEvents,
 		figures: []string{eventCPU}, published: []string{eventCPU},
-		limits: []limit{{eventCPU, relay, over, noResume, 1.1, 1.3}, {eventCPU, relay, over, haproxy, unlimited, unlimited}},
+		limits: []limit{{eventCPU, relay, over, noResume, 1.1, recorded}, {eventCPU, relay, over, haproxy, unlimited, unlimited}},
 	}, {
 		name: "fanout", title: fmt.Sprintf("one event to %d identical watches", c.watches),
 		proxies: []string{relay, haproxy}, measure: identical.measureDelay,
 		figures: []string{eventDelay, "p50 ms"}, published: []string{eventDelay},
-		limits: []limit{{eventDelay, relay, alone, "", 30, unlimited}, {eventDelay, relay, over, haproxy, unlimited, 0.8}},
+		limits: []limit{{eventDelay, relay, alone, "", 30, unlimited}, {eventDelay, relay, over, haproxy, unlimited, recorded}},
 	}, {
 		name: "burst", title: fmt.Sprintf("the same to %d different ones", c.watches),
 		proxies: []string{relay, haproxy}, measure: different.measureDelay,
 		figures: []string{eventDelay, "p50 ms"}, published: []string{eventDelay},
-		limits: []limit{{eventDelay, relay, alone, "", 30, unlimited}, {eventDelay, relay, over, haproxy, unlimited, 1.5}},
+		limits: []limit{{eventDelay, relay, alone, "", 30, unlimited}, {eventDelay, relay, over, haproxy, unlimited, recorded}},
 	}, {
 		name: "reconnect", title: fmt.Sprintf("%d watches arrive at a new process", c.watches),
-		proxies: []string{relay}, fresh: true, measure: different.measureReconnect,
+		proxies: []string{relay}, fresh: true, leastRounds: 3, measure: different.measureReconnect,
 		figures: []string{"CPU µs/client", untilAllAreBack, peakMemory}, published: []string{untilAllAreBack, peakMemory},
 		limits: []limit{{untilAllAreBack, relay, over, haproxy, unlimited, unlimited}},
 	}}

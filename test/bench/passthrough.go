@@ -31,7 +31,7 @@ func (c config) passthroughParts() []part {
 			figures: requestFigures, published: []string{requestCPU},
 			limits: []limit{
 				{requestRate, haproxyTCP, over, passthrough, 1.11, unlimited}, // 0.9 times HAProxy's
-				{requestCPU, passthrough, over, haproxyTCP, unlimited, unlimited},
+				{requestCPU, passthrough, over, haproxyTCP, unlimited, recorded},
 			},
 		}
 	}
@@ -40,7 +40,7 @@ func (c config) passthroughParts() []part {
 		throughput("tcp-list", "list with TLS passed through", lists),
 		{
 			name: "tcp-idle", title: fmt.Sprintf("%d idle connections with TLS passed through", idleConnections),
-			proxies: both, fresh: true, measure: measureIdleConnections, figures: []string{connectionMemory}, published: []string{connectionMemory},
+			proxies: both, fresh: true, leastRounds: 3, measure: measureIdleConnections, figures: []string{connectionMemory}, published: []string{connectionMemory},
 			limits: []limit{{connectionMemory, passthrough, alone, "", unlimited, unlimited}},
 		},
 	}
@@ -118,7 +118,7 @@ func measureIdleConnections(ctx context.Context, env environment, p *proxy) ([]f
 		}
 		open = append(open, c)
 	}
-	pause(ctx, env.duration)
+	pause(ctx, quietTime)
 	after, err := total(p, currentRSS)
 	return []float64{float64(after-before) / 1024 / idleConnections}, err
 }

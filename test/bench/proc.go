@@ -9,11 +9,9 @@ import (
 	"strconv"
 	"strings"
 	"time"
-)
 
-// clockTick is the unit of times in /proc/PID/stat: USER_HZ, which is 100 on
-// every architecture that Linux and Go share (proc_pid_stat(5)).
-const clockTick = time.Second / 100
+	"golang.org/x/sys/unix"
+)
 
 // stat returns the fields of /proc/PID/stat, beginning with the third.
 func stat(pid int) ([][]byte, error) {
@@ -46,21 +44,15 @@ func total[T ~int64](p *proxy, figure func(pid int) (T, error)) (T, error) {
 	return sum, err
 }
 
-// cpuTime returns a process's user and system time, of all its threads.
+// cpuTime returns a process's user and system time, of all its threads. /proc has it only in ticks
+// of 10 ms, which are several percent of a short measurement.
 func cpuTime(pid int) (time.Duration, error) {
-	fields, err := stat(pid)
-	if err != nil {
-		return 0, err
+	var used unix.Timespec
+	clock := int32(^pid<<3 | 2) // as clock_getcpuclockid(3) computes it
+	if err := unix.ClockGettime(clock, &used); err != nil {
+		return 0, fmt.Errorf("the CPU time of process %d: %w", pid, err)
 	}
-	var ticks int64
-	for _, f := range fields[11:13] { // utime and stime, fields 14 and 15
-		n, err := strconv.ParseInt(string(f), 10, 64)
-		if err != nil {
-			return 0, fmt.Errorf("/proc/%d/stat: %w", pid, err)
-		}
-		ticks += n
-	}
-	return time.Duration(ticks) * clockTick, nil
+	return time.Duration(used.Nano()), nil
 }
 
 // peakRSS returns the most memory that a process has had resident, in bytes.
@@ -94,7 +86,7 @@ func machine() string {
 			}
 		}
 	}
-	return fmt.Sprintf("%d × %s, %s", runtime.NumCPU(), model, runtime.Version())
+	return fmt.Sprintf("%d × %s", runtime.NumCPU(), model)
 }
 
 func mebibytes(n int64) float64 { return float64(n) / (1 << 20) }

@@ -2,11 +2,14 @@ package main
 
 import (
 	"context"
+	"debug/buildinfo"
 	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime/debug"
+	"slices"
 	"strings"
 	"time"
 )
@@ -17,8 +20,10 @@ func findPrograms(ctx context.Context, cfg *config, dir string) error {
 	if cfg.kuberelay == "" {
 		cfg.kuberelay = filepath.Join(dir, "kuberelay")
 		progress("building kuberelay (a first build compiles client-go: 1 to 3 minutes)")
-		if err := goBuild(ctx, ".", cfg.kuberelay, "./cmd/kuberelay"); err != nil {
-			return err
+		build := exec.CommandContext(ctx, "hack/build.sh", cfg.kuberelay)
+		build.Stdout, build.Stderr = os.Stderr, os.Stderr
+		if err := build.Run(); err != nil {
+			return fmt.Errorf("build kuberelay as it is released (run bench from the repository's root): %w", err)
 		}
 	}
 	if err := findEarlier(ctx, cfg, dir); err != nil {
@@ -80,6 +85,19 @@ func goBuild(ctx context.Context, dir, output, pkg string) error {
 		return fmt.Errorf("build %s in %s (run bench from the repository's root): %w", pkg, dir, err)
 	}
 	return nil
+}
+
+// optimization says whether the compiler had a profile when it built a Go program.
+func optimization(program string) string {
+	program, _ = exec.LookPath(program) // ReadFile fails without it
+	info, err := buildinfo.ReadFile(program)
+	switch {
+	case err != nil:
+		return "of an unknown build"
+	case slices.ContainsFunc(info.Settings, func(s debug.BuildSetting) bool { return s.Key == "-pgo" && s.Value != "off" }):
+		return "built with the compiler's profile"
+	}
+	return "built without the compiler's profile"
 }
 
 // versionOf returns the first line that a program prints about itself.

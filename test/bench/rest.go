@@ -34,9 +34,9 @@ func restPart() part {
 	figures := []string{switchRate, firstTime}
 	return part{
 		name: "rest", title: fmt.Sprintf("%.0f minutes without a client, at a real API server %v away", restTime.Minutes(), roundTrip),
-		proxies: []string{relay, kubectl, plainKubectl}, variants: true, fresh: true, mostRounds: restRounds,
+		proxies: []string{relay, kubectl, plainKubectl}, variants: true, fresh: true, leastRounds: restRounds, fixed: true,
 		prepare: environment.rest, measure: measureAfterRest, figures: figures, published: figures,
-		limits: []limit{{switchRate, relay, over, kubectl, 5, 5}, {firstTime, relay, over, plainKubectl, 0.6, 0.6}},
+		limits: []limit{{switchRate, relay, over, kubectl, 5, 5}, {firstTime, relay, over, plainKubectl, 0.6, recorded}},
 	}
 }
 

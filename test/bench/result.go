@@ -2,8 +2,10 @@ package main
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"math"
 	"os"
 	"slices"
@@ -16,7 +18,6 @@ import (
 type result struct {
 	Started  time.Time         `json:"started"`
 	Machine  string            `json:"machine"`
-	Rounds   int               `json:"rounds"`
 	Seconds  float64           `json:"secondsPerMeasurement"`
 	Versions map[string]string `json:"versions"`
 	Tables   []*table          `json:"parts"`
@@ -39,6 +40,18 @@ func spreadOf(values []float64) spread {
 	}
 	v := slices.Sorted(slices.Values(values))
 	return spread{median: (v[(len(v)-1)/2] + v[len(v)/2]) / 2, min: v[0], max: v[len(v)-1]}
+}
+
+// precision is the uncertainty at which a part ends. Two runs then agree within about 10%.
+const precision = 0.06
+
+// uncertainty returns half the width of an interval that has the true median in 95% of runs, as
+// a share of the median. The interval's ends are two of the values, so it assumes no distribution.
+// Fewer than six values give no such interval, and their range has to do.
+func uncertainty(values []float64) float64 {
+	v, n := slices.Sorted(slices.Values(values)), float64(len(values))
+	outside := max(0, int((n-1-1.96*math.Sqrt(n))/2))
+	return (v[len(v)-1-outside] - v[outside]) / 2 / math.Abs(spreadOf(v).median)
 }
 
 // digits is how many decimals the values are printed with.
@@ -81,6 +94,50 @@ func (t *table) print(out io.Writer, proxies []string) {
 		fmt.Fprintln(w)
 	}
 	_ = w.Flush()
+}
+
+// resume begins with the tables in the file of an earlier run, if there is one.
+func (r *result) resume(file string) error {
+	text, err := os.ReadFile(file)
+	if errors.Is(err, os.ErrNotExist) {
+		return nil
+	}
+	var old result
+	if err == nil {
+		err = json.Unmarshal(text, &old)
+	}
+	if err != nil {
+		return fmt.Errorf("read the earlier run in %s: %w", file, err)
+	}
+	if old.Machine != r.Machine || old.Versions[relay] != r.Versions[relay] || old.Seconds != r.Seconds {
+		return fmt.Errorf("%s is of another build, machine or -duration (%s on %s): remove it, or name another file", file, old.Versions[relay], old.Machine)
+	}
+	maps.Copy(old.Versions, r.Versions)
+	r.Versions, r.Tables = old.Versions, old.Tables
+	return nil
+}
+
+// put adds a part's table, in place of an earlier one.
+func (r *result) put(t *table) {
+	r.Tables = append(slices.DeleteFunc(r.Tables, func(old *table) bool { return old.Part == t.Part }), t)
+}
+
+// arrange puts the tables into the order of the parts. It fails unless all were measured.
+func (r *result) arrange(parts []part) error {
+	var tables []*table
+	var missing []string
+	for _, p := range parts {
+		if i := slices.IndexFunc(r.Tables, func(t *table) bool { return t.Part == p.name && len(t.Rounds[p.proxies[0]]) > 0 }); i >= 0 {
+			tables = append(tables, r.Tables[i])
+		} else {
+			missing = append(missing, p.name)
+		}
+	}
+	if missing != nil {
+		return fmt.Errorf("the page needs these parts too: -only=%s", strings.Join(missing, ","))
+	}
+	r.Tables = tables
+	return nil
 }
 
 func (r *result) write(file string) error {

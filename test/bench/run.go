@@ -34,19 +34,19 @@ func runParts() []part {
 	figures := []string{commandTime}
 	command := func(name, title string, origins func(environment) (environment, error), l limit) part {
 		return part{
-			name: name, title: title, origins: origins, proxies: []string{l.proxy, plainKubectl}, commands: true, mostRounds: 3,
+			name: name, title: title, origins: origins, proxies: []string{l.proxy, plainKubectl}, commands: true, leastRounds: 3,
 			measure: measureCommand, figures: figures, published: figures, limits: []limit{l},
 		}
 	}
 	return []part{
 		command("proxy-distant", fmt.Sprintf("through a running proxy, at a cluster %v away", roundTrip), environment.distant,
-			limit{commandTime, throughProxy, over, plainKubectl, 0.5, 0.55}),
+			limit{commandTime, throughProxy, over, plainKubectl, 0.5, recorded}),
 		command("proxy-plugin", fmt.Sprintf("the same, with a credential plugin that takes %v", pluginTime), environment.distantWithPlugin,
-			limit{commandTime, throughProxy, over, plainKubectl, 0.33, 0.33}),
+			limit{commandTime, throughProxy, over, plainKubectl, 0.33, recorded}),
 		command("run", "under run, on loopback", nil,
-			limit{commandTime, underRun, minus, plainKubectl, 100, 100}),
+			limit{commandTime, underRun, over, plainKubectl, unlimited, recorded}),
 		command("run-distant", fmt.Sprintf("under run, at a cluster %v away", roundTrip), environment.distant,
-			limit{commandTime, underRun, over, plainKubectl, 1.2, 1.2}),
+			limit{commandTime, underRun, over, plainKubectl, 1.2, recorded}),
 	}
 }
 

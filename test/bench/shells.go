@@ -42,22 +42,15 @@ func shellsPart() part {
 	p := part{
 		name: "shells", title: fmt.Sprintf("%d shells at once, recorded or not", shellsAtOnce),
 		proxies: []string{webSocket, webSocketRecorded, webSocketEncrypted, overSPDY, overSPDYRecorded},
-		fresh:   true, variants: true, mostRounds: 3, measure: measureShells, figures: figures, published: figures,
+		fresh:   true, variants: true, leastRounds: 3, measure: measureShells, figures: figures, published: figures,
 	}
-	const cpuGoal, memoryGoal = 1.5, 128
-	for _, c := range []struct {
-		recorded, plain             string
-		typing, output, afterOutput float64 // limits
-	}{
-		{webSocketRecorded, webSocket, cpuGoal, 4.5, memoryGoal},
-		{webSocketEncrypted, webSocket, 2, 12, 320},
-		{overSPDYRecorded, overSPDY, cpuGoal, 4.5, memoryGoal},
-	} {
+	const cpuGoal = 1.5
+	for _, c := range [][2]string{{webSocketRecorded, webSocket}, {webSocketEncrypted, webSocket}, {overSPDYRecorded, overSPDY}} {
 		p.limits = append(p.limits,
-			limit{keystrokeCPU, c.recorded, over, c.plain, cpuGoal, c.typing},
-			limit{outputCPU, c.recorded, over, c.plain, cpuGoal, c.output},
-			limit{shellMemory, c.recorded, minus, c.plain, memoryGoal, memoryGoal},
-			limit{burstMemory, c.recorded, minus, c.plain, memoryGoal, c.afterOutput})
+			limit{keystrokeCPU, c[0], over, c[1], cpuGoal, recorded},
+			limit{outputCPU, c[0], over, c[1], cpuGoal, recorded},
+			limit{shellMemory, c[0], over, c[1], unlimited, recorded},
+			limit{burstMemory, c[0], over, c[1], unlimited, recorded})
 	}
 	return p
 }

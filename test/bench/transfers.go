@@ -88,13 +88,13 @@ var transfers = []transfer{
 func distancePart() part {
 	p := part{
 		name: "distance", title: fmt.Sprintf("%d MiB down and %d MiB up, %v away", largeSize>>20, uploadSize>>20, roundTrip),
-		proxies: []string{relay, multiplexed, distantServe, kubectl}, variants: true, mostRounds: 3,
+		proxies: []string{relay, multiplexed, distantServe, kubectl}, variants: true, leastRounds: 3,
 		origins: environment.distant, measure: measureTransfers,
 	}
 	for _, t := range transfers {
 		p.figures = append(p.figures, t.figure)
 		for _, name := range []string{relay, multiplexed, distantServe} {
-			p.limits = append(p.limits, limit{t.figure, name, over, kubectl, 1.2, 1.2})
+			p.limits = append(p.limits, limit{t.figure, name, over, kubectl, 1.2, recorded})
 		}
 	}
 	p.published = p.figures

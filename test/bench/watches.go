@@ -33,7 +33,7 @@ func (c watchers) measureMemory(ctx context.Context, env environment, p *proxy) 
 	if err != nil {
 		return nil, err
 	}
-	pause(ctx, env.duration)
+	pause(ctx, quietTime)
 	after, err := total(p, currentRSS)
 	upstream, countErr := env.origin.watches(ctx)
 	return []float64{float64(after-before) / 1024 / float64(c.size), float64(upstream - env.origins)}, errors.Join(err, countErr, end())

@@ -1,66 +1,99 @@
 package architecture
 
 import (
+	"fmt"
+	"path"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
 )
 
+// layerRow finds the cells of a row in the table of layers: its number, its name and its folders.
+var layerRow = regexp.MustCompile("(?m)^\\| (\\d) \\| ([^|]+) \\| (`[^|]+) \\|$")
+
+// separate is the layer whose folders do not import each other.
+const separate = "core parts"
+
+// place is where the map has a package.
+type place struct {
+	folder, layer string
+	height        int
+}
+
+// layers has the places by folder.
+type layers map[string]place
+
+func readLayers(t *testing.T) layers {
+	t.Helper()
+	all := layers{}
+	for _, row := range layerRow.FindAllStringSubmatch(readPage(t, mapPage), -1) {
+		for _, folder := range codeSpans(row[3]) {
+			if _, twice := all[folder]; twice || !exists(folder) {
+				t.Errorf("the layers in %s have %s twice, or it does not exist", mapPage, folder)
+			}
+			all[folder] = place{folder, row[2], int(row[1][0] - '0')}
+		}
+	}
+	return all
+}
+
+// of returns the place of the innermost folder that has the package.
+func (l layers) of(pkg string) (place, bool) {
+	for ; pkg != "."; pkg = path.Dir(pkg) {
+		if p, found := l[pkg]; found {
+			return p, true
+		}
+	}
+	return place{}, false
+}
+
+// forbid returns why a package must not import another, or "".
+func (l layers) forbid(pkg, imported string) string {
+	from, known := l.of(pkg)
+	to, _ := l.of(imported)
+	switch {
+	case !known:
+		return "it is in no layer"
+	case to.height > from.height:
+		return fmt.Sprintf("the layer %q is above %q", to.layer, from.layer)
+	case from.layer == separate && to.layer == separate && from.folder != to.folder:
+		return "the " + separate + " do not import each other; daemon connects them with functions"
+	}
+	return ""
+}
+
+// Tests may import upward, since many run a whole daemon.
 func TestImportsPointDownward(t *testing.T) {
+	layers := readLayers(t)
 	for _, s := range goFiles(t) {
-		allowed, known := imports[s.pkg]
-		if !known {
-			t.Errorf("%s: package %s is not in the table of test/architecture/rules_test.go; add it with the packages that it may import", s.path, s.pkg)
+		if _, known := layers.of(s.pkg); !known {
+			t.Errorf("%s is in none of the layers in %s", s.path, mapPage)
 			continue
 		}
-		if s.test {
-			allowed = append(slices.Clip(allowed), testImports...)
-			allowed = append(allowed, testOnly[s.pkg]...)
-			allowed = append(allowed, s.pkg)
-		}
 		for _, spec := range s.file.Imports {
-			path := strings.Trim(spec.Path.Value, `"`)
-			pkg, ours := strings.CutPrefix(path, module+"/")
-			if ours && !matches(allowed, pkg) {
-				t.Errorf("%s: %s must not import %s; it may import %v", s.at(spec.Pos()), s.pkg, pkg, allowed)
+			pkg, ours := strings.CutPrefix(strings.Trim(spec.Path.Value, `"`), module+"/")
+			if why := layers.forbid(s.pkg, pkg); ours && !s.test && why != "" {
+				t.Errorf("%s: %s must not import %s: %s (see %s)", s.at(spec.Pos()), s.pkg, pkg, why, mapPage)
 			}
 		}
 	}
 }
 
-// TestEveryEdgeIsUsed refuses unused edges in the table: an import that uses
-// one later would not get a review.
-func TestEveryEdgeIsUsed(t *testing.T) {
-	used := map[string]map[string]bool{}
-	for _, s := range goFiles(t) {
-		from := s.pkg
-		if s.test {
-			from += " (tests)"
-		}
-		if used[from] == nil {
-			used[from] = map[string]bool{}
-		}
-		for _, spec := range s.file.Imports {
-			if pkg, ours := strings.CutPrefix(strings.Trim(spec.Path.Value, `"`), module+"/"); ours {
-				used[from][pkg] = true
-			}
-		}
-	}
-	for pkg, allowed := range imports {
-		if used[pkg] == nil && used[pkg+" (tests)"] == nil {
-			t.Errorf("there is no package %s: remove its line", pkg)
-		}
-		for _, to := range allowed {
-			if !used[pkg][to] {
-				t.Errorf("%s may import %s, and does not: remove that from its line", pkg, to)
-			}
-		}
-	}
-	for pkg, allowed := range testOnly {
-		for _, to := range allowed {
-			if !used[pkg+" (tests)"][to] {
-				t.Errorf("the tests of %s may import %s, and do not: remove that from testOnly", pkg, to)
-			}
+func TestWhatTheLayersForbid(t *testing.T) {
+	layers := readLayers(t)
+	for _, tt := range []struct{ pkg, imported, want string }{
+		{"daemon", "health", ""},
+		{"auth/identify", "auth/header", ""},
+		{"auth/policy", "internal/kube/apigroups", ""},
+		{"auth/policy", "internal/kube/whoami", "is above"},
+		{"internal/net/listen", "config", "is above"},
+		{"cli", "internal/testing/fakeapi", "is above"},
+		{"health", "balancer", "do not import each other"},
+		{"internal/new", "config", "in no layer"},
+	} {
+		if got := layers.forbid(tt.pkg, tt.imported); (got == "") != (tt.want == "") || !strings.Contains(got, tt.want) {
+			t.Errorf("%s imports %s: %q, want %q", tt.pkg, tt.imported, got, tt.want)
 		}
 	}
 }

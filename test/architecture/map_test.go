@@ -40,8 +40,8 @@ func TestTheMapIsComplete(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for pkg := range imports {
-		wanted[pkg] = true
+	for _, s := range goFiles(t) {
+		wanted[s.pkg] = true
 	}
 	for _, folder := range slices.Sorted(maps.Keys(wanted)) {
 		if !mapped[folder] {

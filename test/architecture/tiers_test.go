@@ -30,7 +30,7 @@ var inNoTier = map[string]string{
 	"nightly":       "a tier",
 	"suite picture": "no test",
 	"suite shrink":  "no test",
-	"suite flakes":  "it repeats other tests, for a day",
+	"suite flakes":  "it repeats other tests, for days",
 }
 
 var (

@@ -102,7 +102,7 @@ mutants) ## Simulated worlds find each planted fault, or those in MUTANTS.
 shrink) ## Reduce the failing world of a SEED to a minimal scenario file.
 	go test -count=1 -timeout=2h -v -run='^TestShrink$' ./test/sim -args -shrink -seed="${SEED:?give the seed that fails, as in SEED=17}" "$@"
 	;;
-flakes) ## Repeat tests, alone and under load: ARGS="50 daemon".
+flakes) ## Repeat tests, also under load and with pauses: ARGS="50 daemon".
 	hack/flakes.sh "$@"
 	;;
 picture) ## Renew the README's picture of the status page.

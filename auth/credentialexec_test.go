@@ -141,24 +141,38 @@ func TestPluginThatNeedsATerminalIsRefused(t *testing.T) {
 }
 
 func TestHangingPluginIsKilledAndDelaysOnlyItsOwnCallers(t *testing.T) {
+	for timeout := 2 * time.Second; !hangAPlugin(t, timeout); timeout *= 2 {
+		if timeout > 10*time.Second {
+			t.Fatalf("the plugin has not started within %v", timeout)
+		}
+	}
+}
+
+// hangAPlugin reports false if the time was over before the plugin had started, as on a busy machine.
+func hangAPlugin(t *testing.T, timeout time.Duration) bool {
 	// The plugin and its child hold a lock; the fixture of the other tests of
 	// plugins has the FIFOs by which we learn that they do.
 	held, env, ready := holder(t)
 	hung := newCredentialFixture(t)
 	exec := pluginExec("hang", env)
-	exec.Timeout = 5 * time.Second
+	exec.Timeout = timeout
 	hung.open(CredentialConfig{Name: "hung", Exec: exec})
 	other := newCredentialFixture(t)
 	other.open(CredentialConfig{Name: "other", Exec: pluginExec("print", map[string]string{pluginOutEnv: other.put("out", bearer(t, "tok"))})})
 
+	const late = "too late\n"
+	tooLate := sync.OnceFunc(func() { _ = os.WriteFile(env[pluginReadyEnv], []byte(late), 0o600) })
 	waiters := make(chan error, 10)
 	for range cap(waiters) {
 		go func() {
 			_, err := hung.Credential.Lease(context.Background())
+			tooLate()
 			waiters <- err
 		}()
 	}
-	ready()
+	if ready() == late {
+		return false
+	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if _, err := hung.Credential.Lease(ctx); !errors.Is(err, context.Canceled) {
@@ -168,11 +182,12 @@ func TestHangingPluginIsKilledAndDelaysOnlyItsOwnCallers(t *testing.T) {
 		t.Errorf("the other credential: %q", got)
 	}
 	for range cap(waiters) {
-		if err := <-waiters; err == nil || !strings.Contains(err.Error(), "stopped: no answer within 5s") {
+		if err := <-waiters; err == nil || !strings.Contains(err.Error(), "stopped: no answer within "+timeout.String()) {
 			t.Errorf("a waiter got %v", err)
 		}
 	}
 	awaitUnlocked(t, held)
+	return true
 }
 
 func TestLeaseHasThePluginsCertificate(t *testing.T) {

@@ -154,8 +154,9 @@ func TestPluginThatFailsIsNamedButNotQuoted(t *testing.T) {
 }
 
 // holder prepares a plugin whose child holds a lock and the plugin's output.
-// It returns a function that waits until the child has it.
-func holder(t *testing.T) (f *fixture, env map[string]string, ready func()) {
+// It returns a function that waits until the child has it. That function returns the line which
+// the child, or the test in its place, has written to the FIFO.
+func holder(t *testing.T) (f *fixture, env map[string]string, ready func() string) {
 	t.Helper()
 	f = openPlugin(t, answer(t, &clientauthenticationv1.ExecCredentialStatus{Token: "tok"}))
 	fifo := filepath.Join(f.dir, "ready")
@@ -171,13 +172,15 @@ func holder(t *testing.T) (f *fixture, env map[string]string, ready func()) {
 	}
 	t.Cleanup(func() { _ = r.Close() })
 	env = map[string]string{pluginOutEnv: filepath.Join(f.dir, "out"), pluginLockEnv: filepath.Join(f.dir, "lock"), pluginReadyEnv: fifo}
-	return f, env, func() {
+	return f, env, func() string {
 		if err := r.SetReadDeadline(time.Now().Add(30 * time.Second)); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := bufio.NewReader(r).ReadString('\n'); err != nil {
+		line, err := bufio.NewReader(r).ReadString('\n')
+		if err != nil {
 			t.Fatal(err)
 		}
+		return line
 	}
 }
 

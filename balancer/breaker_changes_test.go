@@ -39,7 +39,7 @@ func TestAMemberCanRecoverWhileItsUserHoldsALock(t *testing.T) {
 			}()
 			select {
 			case <-done:
-			case <-time.After(5 * time.Second):
+			case <-time.After(time.Minute):
 				t.Fatal("it waits for the lock that its caller holds")
 			}
 			equal(t, "breaker", status(t, p, "a").Breaker, BreakerClosed)

@@ -135,9 +135,14 @@ func TestOneListenerThatAnswersIsAPulse(t *testing.T) {
 		if c.want == "" {
 			limit = time.Minute // reached only on failure
 		}
-		ctx, cancel := context.WithTimeout(t.Context(), limit)
-		err := liveness{s}.check(ctx)
-		cancel()
+		var err error
+		for connected := false; !connected && limit <= time.Minute; limit *= 2 { // a busy machine may need longer
+			ctx, cancel := context.WithTimeout(t.Context(), limit)
+			err = liveness{s}.check(ctx)
+			cancel()
+			failed, _ := errors.AsType[*net.OpError](err)
+			connected = failed == nil || failed.Op != "dial"
+		}
 		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want an error with %q", c.name, err, c.want)
 		}

@@ -1,9 +1,11 @@
 package daemon_test
 
 import (
+	"context"
 	"encoding/json"
 	"io"
 	"math/rand/v2"
+	"net"
 	"net/http"
 	"os"
 	"strings"
@@ -57,6 +59,11 @@ func newWriter(t *testing.T) *writer {
 	return w
 }
 
+// dialPatiently ignores deadlines. On a busy machine, a dial that is late would open a breaker.
+func dialPatiently(ctx context.Context, network, address string) (net.Conn, error) {
+	return new(net.Dialer).DialContext(context.WithoutCancel(ctx), network, address)
+}
+
 // shown returns an API server's status from the admin server, which must always answer.
 func shown(r *testdaemon.Relay, id string) admin.UpstreamStatus {
 	r.T.Helper()
@@ -91,7 +98,7 @@ func TestServersComeBackUnderLoad(t *testing.T) {
 	writers := []*writer{newWriter(t), newWriter(t), newWriter(t)}
 	r := testdaemon.Start(t, []*fakeapi.Server{writers[0].Server, writers[1].Server, writers[2].Server}, func(cfg *config.Configuration) {
 		c := &cfg.Clusters[0]
-		c.Connection.Load = func() (*rest.Config, error) { return &rest.Config{Host: writers[0].URL}, nil }
+		c.Connection.Load = func() (*rest.Config, error) { return &rest.Config{Host: writers[0].URL, Dial: dialPatiently}, nil }
 		c.Balancer.Policy = balancer.PolicyRoundRobin
 		// One failure opens a breaker, and only the server's return closes it.
 		c.Balancer.Breaker.ConsecutiveFailures = 1

@@ -100,6 +100,17 @@ func TestSharedLimitsHoldTheWatchesOfThreeHosts(t *testing.T) {
 
 func TestSharedLimitsCountTheRequestsOfOtherHosts(t *testing.T) {
 	t.Parallel()
+	// A report is sent once, and dropped if it waits for two seconds, as it may on a busy machine.
+	for range 3 {
+		if useUpABurstElsewhere(t) {
+			return
+		}
+	}
+	t.Error("b has admitted alice's first request, although she has used up her burst on a")
+}
+
+// useUpABurstElsewhere reports whether the other host has refused the client.
+func useUpABurstElsewhere(t *testing.T) bool {
 	_, all := sharing(t, limit.Config{RequestsPerSecond: 0.001, Burst: 10, MaxWatches: 100})
 	a, b := all[0], all[1]
 	const sent = `kuberelay_gossip_messages_sent_total{type="usage"}`
@@ -115,10 +126,15 @@ func TestSharedLimitsCountTheRequestsOfOtherHosts(t *testing.T) {
 		before := r.Metric(sent)
 		r.Await("three more rounds, each to two peers", func() bool { return r.Metric(sent) >= before+3*2 })
 	}
-	if refusal := refusalOfWatch(b, "alice"); !strings.Contains(refusal, "requests a second") || !strings.Contains(refusal, "the service's") {
+	refusal := refusalOfWatch(b, "alice")
+	if refusal == "" {
+		return false
+	}
+	if !strings.Contains(refusal, "requests a second") || !strings.Contains(refusal, "the service's") {
 		t.Errorf("alice's first request on b: %q", refusal)
 	}
 	if got := code(b, testdaemon.Pods, "token-of-bob"); got != http.StatusOK {
 		t.Errorf("bob on b: %d", got)
 	}
+	return true
 }

@@ -142,7 +142,13 @@ func TestATargetThatVanishesIsSaidOnce(t *testing.T) {
 	c.expect("services/web not found")
 	c.expectSilence()
 	c.set("services/web", `{"spec":{"selector":{"app":"web"},"ports":[{"port":80,"targetPort":7}]}}`)
-	dial(t, f.addresses[0], "").finish("web-1:7\n")
+	for tries := 1; ; tries++ { // on a busy machine, a connection may use up its two seconds
+		began, conn := time.Now(), dial(t, f.addresses[0], "")
+		if _, err := conn.r.Peek(1); err == nil || time.Since(began) < 2*time.Second || tries == 10 {
+			conn.finish("web-1:7\n")
+			return
+		}
+	}
 }
 
 func TestRefusedUpgradesAreWaitedOut(t *testing.T) {

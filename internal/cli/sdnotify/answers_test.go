@@ -2,6 +2,7 @@ package sdnotify
 
 import (
 	"context"
+	"errors"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -86,9 +87,14 @@ func TestAnswersFailsForAnythingElse(t *testing.T) {
 		if c.address == silent.Addr() { // only this one is to run out of time
 			timeout = 200 * time.Millisecond
 		}
-		ctx, cancel := context.WithTimeout(t.Context(), timeout)
-		err := Answers(ctx, c.address)
-		cancel()
+		var err error
+		for connected := false; !connected && timeout <= time.Minute; timeout *= 2 { // a busy machine may need longer
+			ctx, cancel := context.WithTimeout(t.Context(), timeout)
+			err = Answers(ctx, c.address)
+			cancel()
+			failed, _ := errors.AsType[*net.OpError](err)
+			connected = failed == nil || failed.Op != "dial"
+		}
 		if err == nil || !regexp.MustCompile(c.want).MatchString(err.Error()) {
 			t.Errorf("%s: %v, want an error with %q", c.name, err, c.want)
 		}

@@ -34,8 +34,10 @@ func discovering(o *Options) {
 }
 
 // write sends a request to an upstream over a new connection, whatever the upstream's state.
-func (c *cluster) write(id string) error {
-	u := c.member(id).upstream
+func (c *cluster) write(id string) error { return c.writeTo(c.member(id)) }
+
+func (c *cluster) writeTo(m *member) error {
+	u := m.upstream
 	resp, err := u.Own().Do(c.t.Context(), &h1.Request{Method: http.MethodDelete, Target: "/api/v1/pods/p", Host: u.URL.Host, Header: http.Header{}, Close: true, Fresh: true})
 	if err == nil {
 		resp.Body.Close()
@@ -46,11 +48,16 @@ func (c *cluster) write(id string) error {
 // wantRefused waits until the status has the reason, and checks that nothing can be sent.
 func (c *cluster) wantRefused(id, reason string) {
 	c.t.Helper()
-	c.await(id+" is refused: "+reason, func() bool { s, _ := c.group.Status(id); return strings.Contains(s.Reason+s.LastError, reason) })
-	if c.write(id) == nil {
+	var m *member // kept, because a refused route may leave the roster at any moment
+	c.await(id+" is refused: "+reason, func() bool {
+		m = c.member(id)
+		s, _ := c.group.Status(id)
+		return m != nil && strings.Contains(s.Reason+s.LastError, reason)
+	})
+	if c.writeTo(m) == nil {
 		c.t.Errorf("%s got a request", id)
 	}
-	if conn, err := c.member(id).connect(c.t.Context()); err == nil {
+	if conn, err := m.connect(c.t.Context()); err == nil {
 		conn.Close()
 		c.t.Errorf("%s can be reached by passthrough listeners and peers", id)
 	}

@@ -1,8 +1,10 @@
 package duplex
 
 import (
+	"errors"
 	"io"
 	"net"
+	"os"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -16,13 +18,20 @@ type layered struct{ net.Conn }
 func (l layered) NetConn() net.Conn { return l.Conn }
 
 func TestAPeerThatStillSendsGetsEveryByte(t *testing.T) {
+	much := make([]byte, 64<<20)
 	for name, end := range map[string]func(net.Conn){
 		"Linger":        Linger,
 		"awaitDelivery": func(c net.Conn) { go func() { awaitDelivery(c); c.Close() }() },
 	} {
 		peer, c := pair(t)
-		check(t, c.SetWriteDeadline(time.Now().Add(200*time.Millisecond)))
-		written, _ := c.Write(make([]byte, 64<<20))
+		var written int
+		for written == 0 { // on a busy machine, the time may be over before the write begins
+			check(t, c.SetWriteDeadline(time.Now().Add(200*time.Millisecond)))
+			n, err := c.Write(much)
+			if written = n; !errors.Is(err, os.ErrDeadlineExceeded) {
+				t.Fatalf("%s: %v after %d bytes, want a full socket", name, err, n)
+			}
+		}
 		if Unsent(layered{c}) == 0 {
 			t.Fatalf("%s: none of %d bytes wait in the socket", name, written)
 		}

@@ -86,7 +86,7 @@ func TestHungServer(t *testing.T) {
 // is up: nothing was sent, so a create may go elsewhere.
 func TestHungHandshakeIsRetriedForEveryVerb(t *testing.T) {
 	t.Parallel()
-	r := testdaemon.Start(t, testdaemon.Servers(t, 2), testdaemon.RareProbes)
+	r := testdaemon.Start(t, withoutHTTP2(t, 2), testdaemon.RareProbes)
 	r.Handle("POST /api/v1/pods", fakeapi.Text(201, "made"))
 	bound := r.Bound()
 	r.Servers[bound].SetFault(fakeapi.HangHandshake)

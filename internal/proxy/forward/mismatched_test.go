@@ -15,7 +15,7 @@ import (
 // Audit-Id of another request, once it has sent back a right one.
 func TestAResponseToAnotherRequestIsNotPassedOn(t *testing.T) {
 	t.Parallel()
-	r := testdaemon.Start(t, testdaemon.Servers(t, 2))
+	r := testdaemon.Start(t, withoutHTTP2(t, 2))
 	const path, secret = "/api/v1/namespaces/x/secrets/s", "another client's secret"
 	r.Handle("*", answering("", "fine"))
 	bad := r.Bound()

@@ -11,9 +11,14 @@ import (
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
-// withoutHTTP2 returns one server, to which there is no spare connection with pings.
-func withoutHTTP2(t *testing.T) []*fakeapi.Server {
-	return []*fakeapi.Server{fakeapi.New(t, fakeapi.Options{HTTP1Only: true})}
+// withoutHTTP2 returns n servers, to which there is no spare connection with pings. A write takes
+// that connection if no other was in use a moment before, which depends on the machine's speed.
+func withoutHTTP2(t *testing.T, n int) (servers []*fakeapi.Server) {
+	ca := fakeapi.NewCA(t)
+	for range n {
+		servers = append(servers, fakeapi.New(t, fakeapi.Options{CA: ca, HTTP1Only: true}))
+	}
+	return servers
 }
 
 // silenced opens n connections from the relay to its one server, which answers nothing more
@@ -59,7 +64,7 @@ func TestAReadOnASilentConnectionIsSentOverANewOne(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			r := testdaemon.Start(t, withoutHTTP2(t), testdaemon.Hedging)
+			r := testdaemon.Start(t, withoutHTTP2(t, 1), testdaemon.Hedging)
 			silenced(t, r, c.clients+3, fakeapi.Text(c.code, "here"))
 			var all sync.WaitGroup
 			for range c.clients {
@@ -83,7 +88,7 @@ func TestAReadOnASilentConnectionIsSentOverANewOne(t *testing.T) {
 // TestALongListOnASilentConnectionWaitsForTheProbes has the connection of the probes die too.
 func TestALongListOnASilentConnectionWaitsForTheProbes(t *testing.T) {
 	t.Parallel()
-	r := testdaemon.Start(t, withoutHTTP2(t), testdaemon.Hedging, testdaemon.NoticeHungServers)
+	r := testdaemon.Start(t, withoutHTTP2(t, 1), testdaemon.Hedging, testdaemon.NoticeHungServers)
 	silenced(t, r, 1, fakeapi.Text(http.StatusOK, "here"))
 	// One probe hangs and the next one passes. That repeats, because a busy machine may fail both.
 	r.Servers[0].Handle("/readyz", slices.Repeat([]http.Handler{fakeapi.Never(), fakeapi.Text(http.StatusOK, "ok")}, 20)...)
@@ -105,7 +110,7 @@ func TestASlowServerIsNotAskedTwice(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			r := testdaemon.Start(t, withoutHTTP2(t), testdaemon.Hedging)
+			r := testdaemon.Start(t, withoutHTTP2(t, 1), testdaemon.Hedging)
 			read := func() {
 				r.Do("GET", "/api/v1/nodes", "") // leaves a used connection
 				if got := r.Do("GET", c.path, ""); got.Body != "slow" {

@@ -59,7 +59,7 @@ type machine struct {
 	last      ResultKind
 	backoff   time.Duration
 
-	failingSince time.Time // when the first sample since the last pass began; zero: the latest one passed
+	failingSince time.Time // when the samples began to fail, or to get no answer; zero: the latest one passed
 	lastFailure  time.Time // when the latest sample that did not pass began
 
 	out []Transition
@@ -153,6 +153,9 @@ func (m *machine) count(kind ResultKind, checks []string, started time.Time) {
 	default:
 		if m.wasMisconfigured(kind) {
 			m.failures = 0
+		}
+		if m.reds > 0 { // what others answered beside a red answer says nothing about this failure
+			m.failingSince = started
 		}
 		m.reds = 0
 		m.failures++

@@ -195,7 +195,7 @@ func (c *Cluster) onProbe(id string, r health.Result) {
 	if r.Kind != health.Pass && r.Kind != health.Timeout {
 		m.restarts.Add(1)
 	}
-	if m.upstream.Silence.NoteProbe(r.Kind == health.Timeout, r.Kind == health.Pass) {
+	if m.upstream.Silence.NoteProbe(r.Kind == health.Timeout, r.Code != 0) {
 		m.upstream.CloseUnpinged()
 	}
 }

@@ -23,16 +23,16 @@ type Reads struct {
 }
 
 // NoteProbe records the result of a probe, and reports whether older connections are dead. That is
-// assumed if one probe times out on the probes' existing connection, and the next probe passes on a
+// assumed if one probe times out on the probes' existing connection, and the next one is answered on a
 // new connection. At a server that is slow or paused, the next probe times out too.
-func (s *Reads) NoteProbe(timedOut, passed bool) (lost bool) {
+func (s *Reads) NoteProbe(timedOut, answered bool) (lost bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if timedOut {
 		s.timeouts++
 		return false
 	}
-	lost, s.timeouts = passed && s.timeouts == 1, 0
+	lost, s.timeouts = answered && s.timeouts == 1, 0
 	if lost {
 		s.lost = time.Now()
 	}

@@ -133,7 +133,7 @@ func (t *tries) mayResend(at *attempt, v verdict) bool {
 	}
 	// However long other servers have failed to connect, the last try is still to come, unless this
 	// attempt has already waited out a silent server.
-	lastTry := t.holdUntil.IsZero() && (v == verdictRefused || v == verdictDialTimeout && time.Since(at.sent) < silence.Limit-silence.PingAfter)
+	lastTry := (t.holdUntil.IsZero() || at.forced) && (v == verdictRefused || v == verdictDialTimeout && time.Since(at.sent) < silence.Limit-silence.PingAfter)
 	return t.HTTP.Context().Err() == nil && t.Body.rewindable() && (v.late || lastTry || time.Since(t.since) < retryWindow)
 }
 

@@ -7,19 +7,21 @@ import (
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
-// runner keeps one goroutine for each watcher of a group that runs. It belongs
-// to the goroutine of [Group.Run].
+// runner starts and stops the goroutines of a group's watchers, one for each target. Only the
+// goroutine of [Group.Run] uses it.
 type runner struct {
 	group  *Group
 	all    sync.WaitGroup
 	active map[*watcher]task
-	ending map[string]chan struct{} // done of stopped tasks, by the target's ID
+	// ending has the done channels of the goroutines that were told to stop and may still run, by
+	// their target's ID.
+	ending map[string]chan struct{}
 }
 
 // task is a watcher's goroutine.
 type task struct {
 	cancel context.CancelFunc
-	done   chan struct{} // closed at its end
+	done   chan struct{} // closed when the goroutine has ended
 }
 
 func newRunner(g *Group) *runner {
@@ -53,8 +55,8 @@ func (r *runner) reconcile(ctx context.Context) {
 
 var watching = guard.At("health watcher")
 
-// start runs a watcher once its predecessor of the same ID has ended, so that
-// their transitions come in order.
+// start runs a watcher in a new goroutine. If a stopped watcher had the same target ID, the new one
+// first waits for it to end, so that the target's changes of state are reported in order.
 func (r *runner) start(ctx context.Context, w *watcher) {
 	ctx, cancel := context.WithCancel(ctx)
 	done, previous := make(chan struct{}), r.ending[w.target.ID]

@@ -7,6 +7,10 @@
 // index of them whose entries are chained by their hashes. [List] and [Verify] read a directory,
 // with or without a daemon.
 //
+// The attach of kubectl debug is listed with its container's image and command, if the container was
+// started through the same process within the last hour. The index files of past days are deleted
+// only when recordings are removed.
+//
 // # The format
 //
 // The files and the index are stored data; docs/recordings.md lists them. A .cast file is asciicast

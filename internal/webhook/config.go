@@ -1,5 +1,8 @@
 // Package webhook notifies another program, such as a chat, of requests for grants.
 // No decision waits for a notice.
+//
+// A notice is retried for up to an hour, as Retry-After asks. It is given up at once after a redirect
+// or a 4xx response, unless the status is 408 or 429 or the response has a Retry-After.
 package webhook
 
 import (

@@ -149,7 +149,8 @@ func (p *pool) begin(to *destination) *entry {
 	return e
 }
 
-// retire gives a session that has failed no new connections. It closes with its last release.
+// retire takes a failed session out of the pool, so that no new connection uses it. The session is
+// closed when its last user releases it.
 func (p *pool) retire(e *entry) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

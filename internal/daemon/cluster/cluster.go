@@ -1,9 +1,3 @@
-// Package cluster manages the API servers of one cluster. It finds them in the kubeconfig, in the
-// configuration and by discovery. It checks that they are healthy and belong to the cluster, and
-// updates the balancer's pool and the connections accordingly.
-//
-// The package knows neither the requests in flight nor this host's peers. It reaches both through
-// [Hooks].
 package cluster
 
 import (

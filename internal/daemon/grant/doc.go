@@ -6,6 +6,15 @@
 // [Service.Refresh] derives the current grants from the store, the configuration and the clock
 // (expiry.go), and announces every change of [State] (notices.go).
 //
+// # Who counts as one approver
+//
+//   - Unix names that differ only in their domain, such as bob and bob@corp.example.
+//   - Entries in approvers whose lists of names have a name in common.
+//   - A Unix user, and a client that this user can call as.
+//   - A client, and the user or person who is named in its certificate or ID token.
+//
+// kuberelay check warns if the people of a client could each approve under two names.
+//
 // # On several hosts
 //
 //   - A host honours a grant only if it has the same names for the client, cluster and policy, and

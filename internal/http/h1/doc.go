@@ -34,6 +34,10 @@
 //     requests in flight finish.
 //   - [ProxyDial]: an Options.Dial through an HTTP, HTTPS or SOCKS5 proxy.
 //
+// The Server sends an answer at once, even if the request's body has not ended. If more than 256 KiB
+// of it remain, the connection is closed once the client has finished, has paused for 5 s, or after
+// 30 s. An upgrade is the last request on its connection.
+//
 // The message format is RFC 9112. The parsers are at least as strict as
 // net/http's, and fuzz tests hold them to that.
 package h1

@@ -10,6 +10,20 @@
 // The package also checks the two conditions of kuberelay run that depend on a request's body: that
 // a write is a dry run, and that a new namespace has an allowed name.
 //
+// # The rarer writes
+//
+// docs/policies.md has the common ones. These also need a second verb:
+//
+//   - The status of a pod's certificate request needs sign on its signer.
+//   - A ClusterTrustBundle with a signer needs attest on that signer.
+//   - An admission policy with paramKind needs get on all resources of that group. Its binding with
+//     paramRef needs get, or without a name list, on all resources where that points.
+//   - allocation or reservedFor in the status of a ResourceClaim needs the request's verb on
+//     resourceclaims/binding, in all namespaces. devices in that status needs arbitrary-node:update
+//     or arbitrary-node:patch on resourceclaims/driver.
+//   - A deletion with ignoreStoreReadErrorWithClusterBreakingPotential needs
+//     unsafe-delete-ignore-read-errors.
+//
 // # Where a policy is stricter than RBAC
 //
 //   - For a binding without bind, the client's user must be able to read the role. To change a

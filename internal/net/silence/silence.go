@@ -6,7 +6,15 @@
 // kubectl proxy does, and no longer. A paused server and a vanished one look the same, so one
 // [Limit] applies to both.
 //
-// Upgraded connections have no limit, as in kubectl proxy.
+// A sign of life is any data on the connection, an answer to a probe or to another request, or a
+// probe's TLS handshake.
+//
+// An HTTP/2 connection gets a ping after 5 s of silence. With something better to try, the answer
+// may take 5 s, and longer just after an outage. Otherwise it may take 40 s, and so it may for a
+// write until the server is DOWN. A TCP acknowledgement may take the whole Limit.
+//
+// Upgraded connections have no limit, as in kubectl proxy. The kernel's applies to their
+// acknowledgements, and it gives up an idle one after 150 s.
 package silence
 
 import (

@@ -19,8 +19,7 @@ func (s *stage) killServers(dead bool) {
 	}
 }
 
-// docs/failover.md: if the only server is paused, "open requests and streams wait for up to 45 s; exec
-// stays open".
+// docs/failover.md: if the only server is paused, "open requests and streams wait; exec stays open".
 func TestPromisedPauseEndsNothing(t *testing.T) {
 	const pause = 44 * time.Second
 	withoutAnotherWay(t, 1, func(s *stage) {
@@ -45,7 +44,7 @@ func TestPromisedPauseEndsNothing(t *testing.T) {
 	})
 }
 
-// docs/http.md: if the only server "never returns, reads and writes fail after 45 s". An exec has no limit.
+// docs/http.md: reads and writes wait for the only server "45 s without a sign of life". An exec has no limit.
 func TestPromisedEndlessPauseFailsRequests(t *testing.T) {
 	withoutAnotherWay(t, 1, func(s *stage) {
 		exec := s.follow(stageExec)
@@ -78,8 +77,8 @@ func TestPromisedPatienceWithALivingServer(t *testing.T) {
 	})
 }
 
-// docs/failover.md: if all servers refuse connections, a client gets "503 with Retry-After: 1, after up
-// to 2 s", and immediately "once the outage has lasted 10 s".
+// docs/failover.md: if all servers refuse connections, "the request waits up to 2 s", and the client
+// then gets 503. It does not wait once the outage has lasted 10 s: see package forward.
 func TestPromisedRefusalsGiveAQuick503(t *testing.T) {
 	for name, servers := range map[string]int{"one server": 1, "three servers": 3} {
 		t.Run(name, func(t *testing.T) {
@@ -106,7 +105,7 @@ func TestPromisedRefusalsGiveAQuick503(t *testing.T) {
 	}
 }
 
-// docs/failover.md: "the request waits until 2 s have passed, while kuberelay probes all servers four times a second".
+// docs/failover.md: "the request waits up to 2 s for a server to come back".
 func TestPromisedRequestsWaitForARestart(t *testing.T) {
 	const away = 1500 * time.Millisecond
 	for name, servers := range map[string]int{"one server": 1, "three servers": 3} {

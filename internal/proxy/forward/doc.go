@@ -63,6 +63,8 @@
 // While a request then waits for an upstream, all are probed four times a second. A 403 from a
 // server that is still starting is held in the same way. Once the outage has lasted 10 s, the 503
 // follows the last try at once, so that kubectl finishes its retries before its own timeout.
+// Nor does a request wait if all upstreams are MISCONFIGURED, or if none has ever been READY and
+// there is no relay.
 //
 // # Answers of other requests
 //

@@ -19,6 +19,7 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/daemon"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
@@ -96,9 +97,10 @@ func TestServersComeBackUnderLoad(t *testing.T) {
 		rounds, pause = 30, 8*time.Second
 	}
 	writers := []*writer{newWriter(t), newWriter(t), newWriter(t)}
-	r := testdaemon.Start(t, []*fakeapi.Server{writers[0].Server, writers[1].Server, writers[2].Server}, func(cfg *config.Configuration) {
+	servers := []*fakeapi.Server{writers[0].Server, writers[1].Server, writers[2].Server}
+	r := testdaemon.StartWith(t, servers, daemon.Options{Dial: dialPatiently}, func(cfg *config.Configuration) {
 		c := &cfg.Clusters[0]
-		c.Connection.Load = func() (*rest.Config, error) { return &rest.Config{Host: writers[0].URL, Dial: dialPatiently}, nil }
+		c.Connection.Load = func() (*rest.Config, error) { return &rest.Config{Host: writers[0].URL}, nil }
 		c.Balancer.Policy = balancer.PolicyRoundRobin
 		// One failure opens a breaker, and only the server's return closes it.
 		c.Balancer.Breaker.ConsecutiveFailures = 1

@@ -112,6 +112,12 @@ func Start(t testing.TB, servers []*fakeapi.Server, edit ...func(*config.Configu
 // StartTraced is [Start] with spans of each request.
 func StartTraced(t testing.TB, servers []*fakeapi.Server, tracing *proxy.Tracing, edit ...func(*config.Configuration)) *Relay {
 	t.Helper()
+	return StartWith(t, servers, daemon.Options{Tracing: tracing}, edit...)
+}
+
+// StartWith is [Start] with options, of which it sets the log and the version.
+func StartWith(t testing.TB, servers []*fakeapi.Server, o daemon.Options, edit ...func(*config.Configuration)) *Relay {
+	t.Helper()
 	cfg := &config.Configuration{}
 	if len(servers) > 0 {
 		cfg = Configuration(servers)
@@ -120,7 +126,8 @@ func StartTraced(t testing.TB, servers []*fakeapi.Server, tracing *proxy.Tracing
 		e(cfg)
 	}
 	core, logs := observer.New(zap.DebugLevel)
-	d, err := daemon.New(cfg, daemon.Options{Log: zap.New(core), Version: "v0-test", Tracing: tracing})
+	o.Log, o.Version = zap.New(core), "v0-test"
+	d, err := daemon.New(cfg, o)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -166,6 +166,9 @@ func removeAutostart(ctx context.Context, s streams, user autostart.User, reques
 	case p.Kubeconfig == "":
 		_, err = fmt.Fprintf(s.out, "Nothing is set up: context %q of this kubeconfig has no proxy; --list shows all.\n", p.Original)
 	default:
+		if p.Warning != "" {
+			fmt.Fprintln(s.err, "warning:", message.OneLine(p.Warning))
+		}
 		_, err = fmt.Fprintf(s.out, "Removed context %q and its proxy.\n", p.Context())
 	}
 	return err

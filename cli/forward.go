@@ -143,7 +143,7 @@ func runForward(s streams, flags config.ProxyFlags, conn *connection, o portforw
 	cfg.Listeners[0].Address = "systemd:forward" // the address of any inherited listener
 	d, err := daemon.New(cfg, daemon.Options{
 		Log: log, Level: level, Version: version(), CacheDirectory: cacheDirectory(),
-		Inherited: listen.Inherited{"forward": {pipe}},
+		Inherited: listen.Inherited{"forward": {pipe}}, Sleep: true,
 	})
 	if err != nil {
 		return err

@@ -205,7 +205,8 @@ func runProxy(s streams, flags config.ProxyFlags, conn *connection, activated bo
 	traces := newTraces(log)
 	p.config, p.log = cfg, log
 	p.options = daemon.Options{
-		Log: log, Level: level, Version: version(), Tracing: traces.ofRequests(), CacheDirectory: cacheDirectory(), Inherited: p.options.Inherited,
+		Log: log, Level: level, Version: version(), Tracing: traces.ofRequests(), CacheDirectory: cacheDirectory(),
+		Inherited: p.options.Inherited, Sleep: true,
 	}
 	p.served = func(d *daemon.Daemon) error { // the line is kubectl proxy's: programs learn the port from it
 		_, err := fmt.Fprintf(s.out, "Starting to serve on %s\n", d.Addr(config.ProxyListener))

@@ -158,7 +158,7 @@ func (o *runOptions) run(s streams, args []string) (exit subprocess.Exit, err er
 	}
 	defer restore()
 	o.conn.context.LogTo(log)
-	d, err := daemon.New(cfg, daemon.Options{Log: log, Level: level, Version: version(), CacheDirectory: cacheDirectory(), AwaitClusters: true})
+	d, err := daemon.New(cfg, daemon.Options{Log: log, Level: level, Version: version(), CacheDirectory: cacheDirectory(), AwaitClusters: true, Sleep: true})
 	if err != nil {
 		return exit, err
 	}

@@ -30,13 +30,13 @@ func (f *clusterFactory) newCluster(c config.Cluster, whole *config.Configuratio
 	name := c.Name
 	var made *cluster.Cluster // set before any of the funcs below is called
 	at := func(upstream string) flight.Match { return flight.AtUpstream(made.Route(), upstream) }
-	c.Connection.Load = f.pinned(c, func() string { return made.Report().UID })
 	personal, rest, key := f.options.isPersonal(whole), f.life.rest, ""
 	if rest != nil {
 		key = whole.Listeners[0].Name
 	} else if personal {
 		rest = &resting.Gate{Watched: true}
 	}
+	c.Connection.Load = f.pinned(c, func() string { return made.Report().UID }, rest)
 	made, err := cluster.New(cluster.Options{
 		Config: c, Log: f.log, Metrics: f.metrics, Version: f.options.Version,
 		Credential: f.options.kubeconfigCredential(name),
@@ -73,13 +73,14 @@ func (f *clusterFactory) newCluster(c config.Cluster, whole *config.Configuratio
 
 // pinned returns the function through which a running cluster reads its kubeconfig. uid returns the
 // cluster's UID, and is not called for the first load.
-func (f *clusterFactory) pinned(c config.Cluster, uid func() string) func() (*rest.Config, error) {
+func (f *clusterFactory) pinned(c config.Cluster, uid func() string, gate *resting.Gate) func() (*rest.Config, error) {
 	if c.Connection.Load == nil {
 		return nil // cluster.New returns an error then
 	}
 	kept := pin.NewCluster(pin.Options{
 		Load: c.Connection.Load, Follow: !c.Connection.Pinned, UID: uid,
-		Dial: f.options.Dial, UserAgent: auth.UserAgent(f.options.Version), Log: f.log.With(zap.String("cluster", c.Name)),
+		Resting: func() bool { return gate.Resting() && !gate.Closed() }, // at a closed gate, only a request loads it
+		Dial:    f.options.Dial, UserAgent: auth.UserAgent(f.options.Version), Log: f.log.With(zap.String("cluster", c.Name)),
 	})
 	return func() (*rest.Config, error) { return kept.Load(f.life.ctx) }
 }

@@ -54,6 +54,10 @@ type Options struct {
 	// it has a connection to one of its API servers. Start fails if there is no credential or no
 	// such server. It skips the check that the configured servers belong to the same cluster.
 	AwaitClusters bool
+	// Sleep stops all periodic work, including the probes, while no client uses the daemon. Its status
+	// and readiness then stay as they were. Only a daemon like that of kuberelay proxy sleeps: one
+	// with a single cluster and listener, the default intervals, and no admin address.
+	Sleep bool
 }
 
 // Daemon is one running kuberelay.
@@ -122,7 +126,7 @@ func (d *Daemon) Start(ctx context.Context) error {
 	d.clients.start(d.decisions.enforcer.RenewUsers)
 	d.life.loop(samplingTraffic, func(ctx context.Context) { d.status.traffic.Run(ctx, d.metrics.Totals) })
 	d.life.loop(watchingFiles, d.reloader.watchFiles)
-	d.life.loop(keepingFiles, d.files.watch)
+	keepingFiles.Loop(d.life.ctx, &d.life.work, func() { d.files.watch(d.life.ctx) })
 	d.host.awaitDecisions(ctx)
 	for _, l := range g.listeners {
 		l.Serve(d.life.ctx, &d.life.work)

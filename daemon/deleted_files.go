@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/kuberelay/kuberelay/admin"
@@ -44,16 +45,30 @@ const auditFile = "audit log"
 // watch checks each of the files in use once a second, until ctx ends.
 func (f *files) watch(ctx context.Context) {
 	f.kubeconfigs = kubeconfigFiles{}
-	tick := time.NewTicker(filePoll)
-	defer tick.Stop()
 	for {
 		f.keeper.Round(f.inUse(ctx))
-		select {
-		case <-ctx.Done():
+		if !f.pause(ctx) {
 			return
-		case <-tick.C:
 		}
 	}
+}
+
+// pause waits until the next round is due. It returns false if ctx has ended.
+func (f *files) pause(ctx context.Context) bool {
+	next, awake := time.After(filePoll), (<-chan struct{})(nil)
+	if rest := f.life.rest; rest.Closed() {
+		next, awake = nil, rest.Opened()
+		// Only a request ends a rest, and none arrives without the listener's socket.
+		if strings.HasPrefix(f.initial.Listeners[0].Address, "unix:") {
+			next = time.After(time.Minute)
+		}
+	}
+	select {
+	case <-ctx.Done():
+	case <-next:
+	case <-awake:
+	}
+	return ctx.Err() == nil
 }
 
 // inUse lists the files of the configuration in force.

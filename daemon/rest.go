@@ -17,7 +17,7 @@ func hasUsualIntervals(c *config.Cluster) bool {
 // kuberelay proxy, run and forward, unless somebody monitors them. Other listeners have
 // certificates, users or grants that must be kept up to date before a request arrives.
 func (o *Options) sleeps(c *config.Configuration) bool {
-	if !o.isPersonal(c) || o.Load != nil || len(c.Clusters) != 1 || len(c.Listeners) != 1 {
+	if !o.Sleep || !o.isPersonal(c) || o.Load != nil || len(c.Clusters) != 1 || len(c.Listeners) != 1 {
 		return false
 	}
 	l, monitored := &c.Listeners[0], c.Admin.Address+c.Admin.MetricsAddress+c.Admin.ControlSocket != ""

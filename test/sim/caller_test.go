@@ -100,7 +100,7 @@ func (s *site) throughKuberelay(await bool) (_ caller, stop func()) {
 	d, err := daemon.New(s.configuration(), daemon.Options{
 		ConfigFile: file,
 		Log:        s.log, Inherited: listen.Inherited{"front": {front}}, Dial: s.machine("kuberelay"), Lookup: s.lookup,
-		Random: func() float64 { return s.draw("kuberelay") }, AwaitClusters: await,
+		Random: func() float64 { return s.draw("kuberelay") }, AwaitClusters: await, Sleep: true,
 	})
 	if err != nil {
 		panic(err)

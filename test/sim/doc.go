@@ -68,7 +68,7 @@
 // a closed port, lost packets, a wrong certificate or a failing plugin. Calls with client-go's retries
 // must then fail about as soon as directly and name the same cause, and work again afterwards.
 //
-// Other tests in such worlds check that an idle proxy sends at most 12 requests a minute and still
+// Other tests in such worlds check that an idle proxy sends at most one request a minute and still
 // avoids a frozen server, and that a 429 never raises kuberelay's own traffic.
 //
 // # Running

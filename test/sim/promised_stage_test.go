@@ -136,6 +136,7 @@ func (s *stage) start(r *relay, load func() (*config.Configuration, error)) {
 		Log: s.log.With(zap.String("at", r.name())), Dial: s.net.dialFrom(r.process), Listen: s.net.gossipFrom(r.process),
 		Inherited: listen.Inherited{"front": {r.listen("127.0.0.1", 8001+r.n)}},
 		Random:    func() float64 { return s.draw(r.name()) },
+		Sleep:     true,
 	}
 	if r.owner == "" {
 		o.ConfigFile, o.Load = s.path("kuberelay.yaml"), load

@@ -110,7 +110,7 @@ func (r *relay) start() {
 	o := daemon.Options{
 		Log: r.log.Named(r.name()), Inherited: listen.Inherited{"front": {r.listen("127.0.0.1", 8001+r.n)}},
 		Dial: r.net.dialFrom(r.process), Listen: r.net.gossipFrom(r.process),
-		Random: func() float64 { return r.draw(r.name()) },
+		Random: func() float64 { return r.draw(r.name()) }, Sleep: true,
 	}
 	if r.Single { // kuberelay proxy remembers the cluster's UID there; a host does so beside its state file
 		o.CacheDirectory = r.path(r.name() + "-cache")

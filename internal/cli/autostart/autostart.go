@@ -35,6 +35,7 @@ type Proxy struct {
 	Kubeconfig string `json:"kubeconfig"` // the file with the context that points at the proxy
 	Port       int    `json:"port"`
 	Unit       string `json:"-"` // without .socket or .service
+	Warning    string `json:"-"` // what [User.Remove] could not do
 }
 
 // Context is the name of the context, and of the cluster, that points at the proxy.
@@ -264,7 +265,7 @@ func (u User) Remove(ctx context.Context, r Request) (Proxy, error) {
 		p.Kubeconfig = c.LocationOfOrigin // the units were deleted by hand, or are on another machine
 	}
 	// The context goes first: none may point at a port that anybody can take.
-	undo, err := k.remove(p)
+	undo, err := k.remove(&p)
 	if err != nil {
 		return p, err
 	}

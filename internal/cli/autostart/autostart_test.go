@@ -337,6 +337,33 @@ func TestRemoveKeepsTheChosenNamespace(t *testing.T) {
 	}
 }
 
+func TestRemoveLeavesANamespaceThatItMustNotOrCannotChange(t *testing.T) {
+	for name, locked := range map[string]bool{"the mark of v0.4.0 does not say what was chosen": false, "the original's file cannot be changed": true} {
+		t.Run(name, func(t *testing.T) {
+			m := newMachine(t)
+			first := filepath.Join(m.home, "first")
+			must(t, os.WriteFile(first, nil, 0o600))
+			r := Request{Files: []string{first, m.file}, Context: "prod"}
+			p := m.install(r)
+			_, err := userfile.EditKubeconfig(first, func(k *api.Config) {
+				k.CurrentContext, k.Contexts[p.Context()].Namespace = "dev", "shop"
+				if !locked {
+					k.Contexts[p.Context()].Extensions = mark{Original: "prod"}.extensions()
+				}
+			})
+			must(t, err)
+			if locked {
+				must(t, os.WriteFile(m.file+".lock", nil, 0o600))
+			}
+			p, err = m.Remove(t.Context(), r)
+			must(t, err)
+			if got := m.kubeconfig().Contexts["prod"].Namespace; got != "team" || locked != (p.Warning != "") {
+				t.Errorf("the namespace is %q, and the warning %q", got, p.Warning)
+			}
+		})
+	}
+}
+
 func TestContextsAndALazyInstall(t *testing.T) {
 	m := newMachine(t)
 	for _, name := range []string{"dev", "prod"} {

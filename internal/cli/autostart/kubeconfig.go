@@ -22,8 +22,8 @@ const extension = "kuberelay/autostart"
 
 // mark is the content of the extension.
 type mark struct {
-	Original  string `json:"context"`
-	Namespace string `json:"namespace,omitempty"` // the one with which the context was added
+	Original  string  `json:"context"`
+	Namespace *string `json:"namespace,omitempty"` // the one with which the context was added; nil from v0.4.0
 }
 
 func (m mark) extensions() map[string]runtime.Object {
@@ -128,17 +128,17 @@ func (k kubeconfig) add(file *api.Config, p Proxy) {
 	// The official JavaScript client refuses http:// without InsecureSkipTLSVerify.
 	file.Clusters[p.Context()] = &api.Cluster{Server: "http://" + p.Address(), InsecureSkipTLSVerify: true, Extensions: mark{Original: p.Original}.extensions()}
 	if file.Contexts[p.Context()] == nil { // else the user may have chosen a namespace since
-		m := mark{p.Original, k.Contexts[p.Original].Namespace}
-		file.Contexts[p.Context()] = &api.Context{Cluster: p.Context(), Namespace: m.Namespace, Extensions: m.extensions()}
+		m := mark{p.Original, new(k.Contexts[p.Original].Namespace)}
+		file.Contexts[p.Context()] = &api.Context{Cluster: p.Context(), Namespace: *m.Namespace, Extensions: m.extensions()}
 	}
 	if k.CurrentContext == p.Original {
 		file.CurrentContext = p.Context()
 	}
 }
 
-// remove takes p's context out of the files, and leaves its namespace to the original. After an
-// error, and after a call of undo, the files are as they were.
-func (k kubeconfig) remove(p Proxy) (undo func() error, err error) {
+// remove takes p's context out of the files, and leaves its namespace to the original, or sets
+// p.Warning. After an error, and after a call of undo, the files are as they were.
+func (k kubeconfig) remove(p *Proxy) (undo func() error, err error) {
 	var restores []func() error
 	undo = func() (err error) {
 		for _, restore := range slices.Backward(restores) {
@@ -157,17 +157,17 @@ func (k kubeconfig) remove(p Proxy) (undo func() error, err error) {
 		return err
 	}
 	original := k.Contexts[p.Original]
-	if namespace, chosen := k.chosenNamespace(p); chosen && original != nil && original.Namespace != namespace {
+	if namespace, chosen := k.chosenNamespace(*p); chosen && original != nil && original.Namespace != namespace {
 		err = edit(original.LocationOfOrigin, func(file *api.Config) {
 			if c := file.Contexts[p.Original]; c != nil {
 				c.Namespace = namespace
 			}
 		})
-		if err != nil {
-			return nil, fmt.Errorf("cannot keep the namespace %q in context %q: %w", namespace, p.Original, err)
+		if err != nil { // the file may be a team's
+			p.Warning = fmt.Sprintf("context %q does not get the namespace %q that you had chosen, because %s cannot be changed", p.Original, namespace, original.LocationOfOrigin)
 		}
 	}
-	if err := edit(p.Kubeconfig, func(file *api.Config) { removeFrom(file, p) }); err != nil {
+	if err := edit(p.Kubeconfig, func(file *api.Config) { removeFrom(file, *p) }); err != nil {
 		return nil, errors.Join(err, undo())
 	}
 	return undo, nil
@@ -182,7 +182,7 @@ func (k kubeconfig) chosenNamespace(p Proxy) (namespace string, chosen bool) {
 		case m.Original != p.Original:
 		case name == k.CurrentContext:
 			return c.Namespace, true
-		case c.Namespace != m.Namespace:
+		case m.Namespace != nil && c.Namespace != *m.Namespace:
 			namespace, chosen = c.Namespace, true
 		}
 	}

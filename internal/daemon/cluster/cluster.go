@@ -159,6 +159,7 @@ func New(o Options) (*Cluster, error) {
 	}
 	c.discovery = discovery{cluster: c, reconfigured: newSignal()}
 	c.discovery.found.store(c.cache.load())
+	c.discovery.origin.store(c.kubeconfig.Endpoint().Origin)
 	c.hosts = hostFollower{cluster: c, heard: newSignal(), answered: make(chan struct{})}
 	c.hosts.open()
 	c.router = router{cluster: c, relay: o.Relay, early: newSignal(), cut: make(map[string]time.Time)}
@@ -193,8 +194,11 @@ func New(o Options) (*Cluster, error) {
 		Rest:         o.Rest,
 	})
 	c.status = stall.Query[admin.ClusterStatus]{Read: c.readStatus, Beat: o.StatusPulse}
-	c.kubeconfig.OnChange(func(*auth.Endpoint) {
+	c.kubeconfig.OnChange(func(e *auth.Endpoint) {
 		c.log.Info("connection parameters changed; new connections use them")
+		if c.discovery.follow(e) {
+			c.outage.end()
+		}
 		c.hosts.open()
 		if err := c.roster.update(); err != nil {
 			c.log.Warn("cannot use the changed connection parameters; keeping the previous ones", zap.Error(err))

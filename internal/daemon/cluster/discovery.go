@@ -10,6 +10,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
@@ -29,6 +30,20 @@ type discovery struct {
 	reconfigured signal
 	found        published[[]string] // the addresses (host:port) from the last successful lookup
 	behind       published[[]string] // set in place of found if the kubeconfig's server is a proxy
+	origin       published[string]   // the [auth.Endpoint.Origin] that found belongs to
+}
+
+// follow drops the previous cluster's addresses if a followed kubeconfig now leads elsewhere, and
+// reports whether it does. A pinned kubeconfig always leads to the same cluster.
+func (d *discovery) follow(e *auth.Endpoint) (elsewhere bool) {
+	if !d.cluster.usage.follows || d.origin.load() == e.Origin {
+		return false
+	}
+	d.origin.store(e.Origin)
+	d.found.store(d.cluster.cache.load())
+	d.behind.store(nil)
+	d.reconfigured.send()
+	return true
 }
 
 // run looks up the API servers' addresses in the cluster at intervals, while

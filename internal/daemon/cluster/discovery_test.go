@@ -3,7 +3,10 @@ package cluster
 import (
 	"errors"
 	"net/http"
+	"os"
+	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -76,6 +79,27 @@ func TestServersBehindAProxyAreDroppedAtTheNextLookup(t *testing.T) {
 	c.awaitState(behind.Addr, "MISCONFIGURED")
 	if err := c.discovery.lookup(t.Context()); err != nil || len(c.IDs()) != 1 {
 		t.Errorf("after the lookup (error %v), the upstreams are %v, want only the proxy", err, c.IDs())
+	}
+}
+
+func TestAnotherContextKeepsNothingOfThePreviousCluster(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "config")
+	var server atomic.Value
+	server.Store("https://127.0.0.1:1")
+	c := build(t, func() (*rest.Config, error) { return &rest.Config{Host: server.Load().(string)}, nil }, discovers, func(o *Options) {
+		o.Personal, o.Config.Connection.Files = true, func() []string { return []string{file} }
+	})
+	if err := c.discovery.adopt([]string{"127.0.0.1:2"}, false); err != nil || len(c.IDs()) != 2 {
+		t.Fatal(err, c.IDs())
+	}
+	c.outage.begin()
+	server.Store("https://127.0.0.1:3")
+	if err := os.WriteFile(file, []byte("changed"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	c.kubeconfig.Refresh()
+	if lasts := c.outage.outlasts(0, time.Now()); lasts || len(c.IDs()) != 1 {
+		t.Errorf("the upstreams are %v, and the outage lasts: %t", c.IDs(), lasts)
 	}
 }
 

@@ -162,6 +162,7 @@ func (u *usage) warm(ctx context.Context) (again bool, err error) {
 		return true, err
 	}
 	defer resp.Body.Close()
+	c.outage.end()
 	_, err = io.Copy(io.Discard, io.LimitReader(resp.Body, 1<<16))
 	return resp.ProtoMajor == 2 && resp.StatusCode != http.StatusUnauthorized, err
 }

@@ -10,7 +10,7 @@ import (
 	"k8s.io/client-go/rest"
 )
 
-// Options are what a [Cluster] is built from. Only Dial and UserAgent may be left out.
+// Options are what a [Cluster] is built from. Only Resting, Dial and UserAgent may be left out.
 type Options struct {
 	// Load reads the kubeconfig again; see config.Connection.
 	Load func() (*rest.Config, error)
@@ -18,6 +18,9 @@ type Options struct {
 	Follow bool
 	// UID returns that of the cluster's namespace kube-system; "" if it is not known.
 	UID func() string
+	// Resting reports whether no client uses the cluster. No server is asked then, because that may
+	// run a plugin.
+	Resting func() bool
 	// Dial opens TCP connections. Default: a net.Dialer.
 	Dial      func(ctx context.Context, network, address string) (net.Conn, error)
 	UserAgent string
@@ -95,6 +98,8 @@ func (c *Cluster) doubt(ctx context.Context, next *kubeconfig) string {
 		return "it names " + server + " with another authority"
 	case uid == "" && !byCredential:
 		return "its server (" + server + ") or authority has changed, and the UID of kube-system, which would identify the cluster, is not known"
+	case c.options.Resting != nil && c.options.Resting():
+		return "it names " + server + ", which is asked for its cluster after the next request"
 	}
 	if c.inquiry == nil || !c.inquiry.about.equal(next) {
 		c.inquiry = &inquiry{about: next}

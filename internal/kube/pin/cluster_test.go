@@ -200,6 +200,19 @@ func TestFollowingLogsEachSwitchAndAsksNobody(t *testing.T) {
 	}
 }
 
+func TestNoServerIsAskedDuringARest(t *testing.T) {
+	resting := true
+	r := newRig(t, func(r *rig) { r.options.Resting = func() bool { return resting } })
+	moved := r.name(r.server("home", r.home.CA), "new")
+	if _, err := r.Load(t.Context()); err == nil || len(moved.Requests()) > 0 {
+		t.Errorf("during a rest: %v, after %d requests", err, len(moved.Requests()))
+	}
+	resting = false
+	if _, err := r.Load(t.Context()); err != nil {
+		t.Errorf("after the rest: %v", err)
+	}
+}
+
 func TestTheUIDOutlastsARenewal(t *testing.T) {
 	r := newRig(t)
 	for _, token := range []string{"second", "third"} {

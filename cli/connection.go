@@ -37,6 +37,7 @@ type connection struct {
 
 	missing atomic.Pointer[string] // see warnings
 	absent  atomic.Bool            // the last load found no kubeconfig at all
+	named   atomic.Bool            // some load has found a server other than client-go's default
 }
 
 // addFlags adds the flags to fs. Those that only affect other commands of kubectl go
@@ -95,7 +96,14 @@ func (c *connection) load() (*rest.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.absent.Store(loaded.Host == "http://localhost:8080" && c.overrides.ClusterInfo.Server == "" && !slices.ContainsFunc(c.rules().GetLoadingPrecedence(), exists))
+	fallback := loaded.Host == "http://localhost:8080" && c.overrides.ClusterInfo.Server == ""
+	if !fallback {
+		c.named.Store(true)
+	} else if name, _, _ := c.currentContext(); name == "" && c.named.Load() && c.follows {
+		const text = "the kubeconfig has no current context: choose one with kubectl config use-context"
+		return nil, unusableError{errors.New(text), text}
+	}
+	c.absent.Store(fallback && !slices.ContainsFunc(c.rules().GetLoadingPrecedence(), exists))
 	loaded.Timeout = 0 // --request-timeout is for kubectl's own requests, not for those of a proxy's clients.
 	return loaded, nil
 }

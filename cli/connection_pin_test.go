@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -73,6 +74,11 @@ clusters: [{name: s, cluster: {server: %q}}, {name: p, cluster: {server: %q}}]}`
 				use(want)
 				if _, got := fetchFrom(t, p.address, "/name"); got != want {
 					t.Errorf("right after a switch to %s, the answer is %q", want, got)
+				}
+			}
+			if use(`""`); tc.want == "prod" { // client-go would turn to localhost:8080
+				if _, got := fetchFrom(t, p.address, "/name"); !strings.Contains(got, "no current context") {
+					t.Errorf("without a current context, the answer is %s", got)
 				}
 			}
 			if got := prod.Requests(); tc.want != "prod" && len(got) > 0 {

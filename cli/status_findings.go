@@ -26,7 +26,7 @@ func sufferings(s admin.Status, now time.Time) (found statusFindings) {
 			return slices.ContainsFunc(c.Upstreams, func(u admin.UpstreamStatus) bool { return u.State == state })
 		}
 		found.add(c.Ready && has("DEGRADED") && !has("READY") && !has("SUSPECT"), "cluster "+c.Name+" has only DEGRADED API servers left: check etcd and their load")
-		found.add(c.Ready && c.Failing, "requests for cluster "+c.Name+" fail or are throttled (this clears at most two minutes after the last such request)")
+		found.add(c.Ready && c.Failing, "requests for cluster "+c.Name+" failed or were throttled within the last two minutes")
 	}
 	for _, c := range s.Certificates {
 		needed := c.Kind == admin.CertificateListener || c.Kind == admin.CertificateClientCA

@@ -112,7 +112,11 @@ func (d *doctor) advertised(ctx context.Context, f *findings, l *config.Listener
 	dialer := tls.Dialer{Config: &tls.Config{RootCAs: own, MinVersion: tls.VersionTLS12}}
 	c, err := dialer.DialContext(ctx, "tcp", net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), "443")))
 	if err != nil {
-		f.warn("advertise-url", "correct advertiseURL, or the listener's address, "+l.Address+", unless only other machines can reach that URL",
+		do := "correct advertiseURL, or the listener's address, " + l.Address + ", unless only other machines can reach that URL"
+		if l.ProxyProtocol != nil {
+			do += ", or proxyProtocol.from lists this host's own address"
+		}
+		f.warn("advertise-url", do,
 			"%s does not answer with the certificate in %s: %v", l.AdvertiseURL, l.TLS.CertFile, err)
 		return
 	}

@@ -91,7 +91,7 @@ func (d *doctor) cluster(ctx context.Context, c config.Cluster) ([]Finding, *sit
 		}
 	}
 	f.list = nil
-	if len(s.answers) == 0 {
+	if len(s.answers) == 0 || s.lease == nil && d.options.Fallback == "" { // refusals would say nothing about the user
 		return list, s
 	}
 	more := d.discovery(ctx, f, s, servers)

@@ -104,7 +104,7 @@ func (c config) requestParts() []part {
 			{requestCPU, relay, over, haproxy, 1, recorded},
 			{requestCPU, relay, over, nginx, unlimited, unlimited},
 			{requestCPU, relay, over, kubectl, 0.6, recorded},
-			{peakMemory, relay, alone, "", 60, c.maxRSS},
+			{peakMemory, relay, alone, "", 60, recorded},
 		},
 	}, {
 		name: "latency", title: "an object of 1 KiB over one connection",

@@ -36,7 +36,7 @@ func restPart() part {
 		name: "rest", title: fmt.Sprintf("%.0f minutes without a client, at a real API server %v away", restTime.Minutes(), roundTrip),
 		proxies: []string{relay, kubectl, plainKubectl}, variants: true, fresh: true, leastRounds: restRounds, fixed: true,
 		prepare: environment.rest, measure: measureAfterRest, figures: figures, published: figures,
-		limits: []limit{{switchRate, relay, over, kubectl, 5, 5}, {firstTime, relay, over, plainKubectl, 0.6, recorded}},
+		limits: []limit{{switchRate, relay, over, kubectl, 5, recorded}, {firstTime, relay, over, plainKubectl, 0.6, recorded}},
 	}
 }
 

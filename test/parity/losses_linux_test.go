@@ -52,7 +52,7 @@ func TestLosses(t *testing.T) {
 	t.Cleanup(func() { check(t, c.Close()) })
 
 	victim := c.Servers[0]
-	table := "| its API server is | kubectl proxy | HAProxy | kuberelay |\n|---|---|---|---|\n"
+	table := "| the server is | kubectl proxy | HAProxy | kuberelay |\n|---|---|---|---|\n"
 	for _, fault := range []struct {
 		name       string
 		begin, end func() error

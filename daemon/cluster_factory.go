@@ -92,11 +92,11 @@ func (f *clusterFactory) retireServer(ctx context.Context, at flight.Match) {
 	grace, cancel := context.WithTimeout(ctx, f.current.Load().config.Grace)
 	defer cancel()
 	poll(grace, time.Second, func() bool {
-		f.registry.End(grace, at, flight.Drain(errServerLeft))
+		f.registry.End(grace, at, flight.Drain(errServerDraining))
 		return false // a request that was sent before the reload may still become a watch
 	})
 	if ctx.Err() == nil {
-		f.registry.End(ctx, at, flight.Refuse(errServerRemoved))
+		f.registry.End(ctx, at, flight.Refuse(errServerGraceOver))
 	}
 }
 

@@ -68,8 +68,8 @@ func (f *listenerFactory) newService(g *generation, c config.Listener, at *front
 	handler := proxy.NewHandler(o)
 	s.Handler, s.Drain = handler, handler.Drain
 	s.Remove = func() {
-		handler.Retire(errRemoved)
-		f.registry.End(f.life.ctx, flight.Anonymous(at), flight.Refuse(errRemoved))
+		handler.Retire(errListenerRemoved)
+		f.registry.End(f.life.ctx, flight.Anonymous(at), flight.Refuse(errListenerRemoved))
 	}
 	return s, nil
 }

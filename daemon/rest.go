@@ -24,6 +24,6 @@ func (o *Options) sleeps(c *config.Configuration) bool {
 	return !monitored && hasUsualIntervals(&c.Clusters[0]) && (l.Mode == config.Single && l.TLS == nil || l.Name == config.RunName)
 }
 
-// Awake returns a channel that is closed as soon as the daemon does not rest. While it rests, its
+// Awake returns a channel that is closed as soon as the daemon does not sleep. While it sleeps, its
 // status does not change.
 func (d *Daemon) Awake() <-chan struct{} { return d.life.rest.Opened() }

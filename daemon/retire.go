@@ -13,11 +13,11 @@ import (
 
 // The reasons for which a reload ends requests.
 var (
-	errRemoved           = &flight.EndedError{Reason: flight.CloseRemoved, Message: "the listener was removed from the configuration, or identifies its clients now"}
-	errServerLeft        = &flight.EndedError{Reason: flight.CloseDrain, Message: "the API server was removed from the configuration", Moves: true}
-	errServerRemoved     = &flight.EndedError{Reason: flight.CloseReload, Message: "the API server was removed from the configuration"}
+	errListenerRemoved   = &flight.EndedError{Reason: flight.CloseRemoved, Message: "the listener was removed from the configuration, or identifies its clients now"}
+	errServerDraining    = &flight.EndedError{Reason: flight.CloseDrain, Message: "the API server was removed from the configuration", Moves: true}
+	errServerGraceOver   = &flight.EndedError{Reason: flight.CloseReload, Message: "the API server was removed from the configuration"}
 	errConnectionChanged = &flight.EndedError{Reason: flight.CloseReload, Message: "a reload changed how the cluster is reached", Moves: true}
-	errClusterRemoved    = &flight.EndedError{Reason: flight.CloseReload, Message: "the cluster was removed from the configuration, or is another one now"}
+	errClusterRemoved    = &flight.EndedError{Reason: flight.CloseReload, Message: "the cluster was removed from the configuration, or its name now stands for another cluster"}
 )
 
 // Retirement is repeated after a panic, so that no cluster or credential stays open.
@@ -54,7 +54,7 @@ func (r *reloader) retire(old, next *generation) {
 		})
 	}
 	if old.audit != next.audit {
-		observe.LogChange(old.audit, next.config.Audit.File)
+		observe.AuditLogReplaced(old.audit, next.config.Audit.File)
 		_ = old.audit.Close() // requests that are still in flight write to the new log
 	}
 }

@@ -91,7 +91,7 @@ func (d *Daemon) controlOptions() admin.ControlOptions {
 		},
 		NameOfToken: func(text string) string { return access.Load().Directory.NameOfToken(text) },
 		Scrub:       func(text string) string { return access.Load().Directory.Scrub(text) },
-		Intended:    func(o admin.Operated) error { return observe.Intent(access.Load().Audit, o) },
+		Intended:    func(o admin.Operated) error { return observe.BeforeOperation(access.Load().Audit, o) },
 		Operated:    func(o admin.Operated) { observe.Operation(access.Load().Audit, o) },
 		PeerUID: func(c net.Conn) (uint32, bool) {
 			p := peercred.Of(c)

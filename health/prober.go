@@ -142,7 +142,7 @@ func (p *HTTPProber) get(ctx context.Context, t Target, path, accept string, lim
 			credential, credentialErr = false, err
 		}
 	}
-	a.credential, a.credentialErr, a.setup = credential, credentialErr, tr.setup()
+	a.credential, a.credentialErr, a.setup = credential, credentialErr, tr.usualSetup()
 	return a
 }
 

@@ -23,8 +23,8 @@ const (
 	maxProbeHeader = 64 << 10
 	// probeIdleTimeout is the time after which a load balancer may have dropped a quiet connection.
 	probeIdleTimeout = 30 * time.Second
-	// tunnelTimeout bounds a handshake through an egress proxy, which alone
-	// http.Transport continues after the probe's end.
+	// tunnelTimeout bounds a TLS handshake through an egress proxy. http.Transport continues such a
+	// handshake after the probe has ended.
 	tunnelTimeout = 5 * time.Second
 )
 
@@ -54,9 +54,9 @@ func (tr *transport) noteSetup(began time.Time) {
 	tr.setups[0], tr.connected = max(1, time.Since(began)), time.Now()
 }
 
-// setup returns how long a new connection usually takes. That is the shorter of the latest two
+// usualSetup returns how long a new connection usually takes. That is the shorter of the latest two
 // times, because an outage may have delayed one.
-func (tr *transport) setup() time.Duration {
+func (tr *transport) usualSetup() time.Duration {
 	tr.mu.Lock()
 	defer tr.mu.Unlock()
 	return min(tr.setups[0], cmp.Or(tr.setups[1], tr.setups[0]))
@@ -65,8 +65,8 @@ func (tr *transport) setup() time.Duration {
 var connecting = guard.At("probe connection")
 
 // dial returns a func for net/http, which calls it on a goroutine of its own. A dial ends with its
-// probe, so that dials to a black hole do not pile up. One at a time goes on for as long as
-// client-go would wait, to find out whether connections are merely slow.
+// probe, so that dials to a black hole do not pile up. One dial at a time may outlive its probe, for
+// as long as client-go would wait, to find out whether connections are merely slow.
 func (tr *transport) dial(dial func(ctx context.Context, ph *phaseMark, network, addr string) (net.Conn, error)) func(context.Context, string, string) (net.Conn, error) {
 	return func(detached context.Context, network, addr string) (c net.Conn, err error) {
 		ctx, ph := probeContext(detached)
@@ -152,12 +152,12 @@ func (p *HTTPProber) dialTLS(ctx context.Context, ph *phaseMark, network, addr, 
 	return secure, nil
 }
 
-// send sends a request over the kept connection, or if fresh over a new one.
+// send sends a request over the kept connection, or over a new one if fresh is set.
 func (tr *transport) send(ctx context.Context, r *http.Request, limit int64, fresh bool) (a reply) {
 	defer func() { tr.answered.Store(a.err == nil) }()
 	kept := tr.kept.Load()
 	if deadline, bounded := ctx.Deadline(); fresh && bounded && tr.answered.Load() {
-		if a, connected := tr.renew(ctx, r, limit, max(time.Until(deadline)/4, tr.setup()*5/4)); connected {
+		if a, connected := tr.renew(ctx, r, limit, max(time.Until(deadline)/4, tr.usualSetup()*5/4)); connected {
 			return a
 		}
 	} else if fresh && !tr.dialing.Load() { // closing would also end that dial
@@ -220,7 +220,7 @@ func alertOn(conn net.Conn) error {
 	if !ok {
 		return nil
 	}
-	_ = secure.NetConn().Close() // so that Read only repeats the error that it has had
+	_ = secure.NetConn().Close() // so that Read returns its stored error and does not block
 	_, err := secure.Read(make([]byte, 1))
 	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "remote error" {
 		return err
@@ -267,6 +267,7 @@ func (p phase) timeout(path string) string {
 	return "no answer to " + path + " in time"
 }
 
+// phaseMark records how far a probe's request has got.
 type phaseMark struct {
 	atomic.Int32
 	conn net.Conn // the new one that the request got; for the probe's goroutine only

@@ -10,9 +10,9 @@ import (
 // is the request's Host.
 //
 // If the request has Sec-Fetch-Site (W3C Fetch Metadata), which no page can forge, that header
-// decides. The values same-origin and none (an address that the user typed) pass. The values
-// same-site and cross-site, and any unknown value, do not. So a link on another site is refused
-// too, because even a GET can reach a service behind …/proxy/ that acts on it.
+// comes first. The value same-origin passes, and none (an address that the user typed) passes if
+// Origin does too. The values same-site and cross-site, and any unknown value, do not. So a link on
+// another site is refused too, because even a GET can reach a service behind …/proxy/ that acts on it.
 //
 // Otherwise each Origin (RFC 6454) must be http or https on host itself, which is what a page
 // served under the static prefix sends. The origin null, of sandboxed pages and local files, never

@@ -93,7 +93,7 @@ func (d *doctor) credentials(ctx context.Context, cfg *config.Configuration, sit
 		}
 		for _, needs := range rbac.Of(cfg, c.Name) {
 			if s := sites[needs.Cluster]; s != nil {
-				o.allowed(ctx, f, s, lease, needs, rbac.ActingVerbs(cfg, needs, "default"))
+				o.checkRights(ctx, f, s, lease, needs, rbac.ActingVerbs(cfg, needs, "default"))
 			}
 		}
 		return f.list

@@ -94,7 +94,7 @@ func TestWhatGrantsNeedIsReviewed(t *testing.T) {
 		"impersonate: {user: alice, groups: [dev]}}]}", "impersonate: {user: alice, groups: [dev], uid: u1, extra: {team: [red]}}}], allowImpersonation: {users: [alice-admin], groups: [ops, dev]}}\n"+
 			`- {name: ci, match: [{uid: 1002}], grants: [{cluster: prod, credential: broker, policy: p, impersonate: {user: "system:serviceaccount:team:deploy", groups: [dev]}}]}`)
 	if got := first(t, found, "impersonation"); got.Verdict != OK ||
-		got.Text != "cluster prod lets it impersonate all that grants name: UID u1, extra team=red, group dev, group ops, service account team/deploy, user alice, and 1 more" {
+		got.Text != "cluster prod lets it impersonate everybody whom the grants name: UID u1, extra team=red, group dev, group ops, service account team/deploy, user alice, and 1 more" {
 		t.Errorf("%+v", got)
 	}
 	if got := first(t, found, "identity"); got.Text != "cluster prod identifies it as system:serviceaccount:kube-system:broker" {

@@ -16,8 +16,8 @@ import (
 // maxReviews bounds the number of reviews for one credential on one cluster.
 const maxReviews = 100
 
-// allowed checks whether a cluster lets the credential do what the grants need.
-func (o *opened) allowed(ctx context.Context, f *findings, s *site, lease *auth.Lease, u rbac.Needs, verbs []string) {
+// checkRights checks whether a cluster lets the credential do what the grants need.
+func (o *opened) checkRights(ctx context.Context, f *findings, s *site, lease *auth.Lease, u rbac.Needs, verbs []string) {
 	name, err := s.whoami(ctx, lease)
 	if errors.Is(err, errNoServer) {
 		return // reported for the cluster
@@ -42,9 +42,9 @@ func (o *opened) allowed(ctx context.Context, f *findings, s *site, lease *auth.
 	before := len(f.list)
 	allowed, trouble := r.allowed(ctx, whom)
 	f.list = append(f.list, trouble...)
-	narrowly := r.constrained(ctx, u, allowed)
+	constrained := r.constrained(ctx, u, allowed)
 	for _, a := range whom {
-		needs := slices.DeleteFunc(slices.Clone(u.Whom[a]), func(client string) bool { return slices.Contains(narrowly, client) })
+		needs := slices.DeleteFunc(slices.Clone(u.Whom[a]), func(client string) bool { return slices.Contains(constrained, client) })
 		if !allowed[a] && len(needs) > 0 {
 			f.fail("impersonation", "allow it: "+applyRoles(u.Cluster),
 				"cluster %s does not let it impersonate %s, which %s %s", u.Cluster, a, strings.Join(needs, ", "), plural(len(needs), "needs", "need"))
@@ -63,19 +63,19 @@ func (o *opened) allowed(ctx context.Context, f *findings, s *site, lease *auth.
 	if len(f.list) > before {
 		return
 	}
-	if len(narrowly) == 0 {
-		f.ok("impersonation", "cluster %s lets it impersonate all that grants name: %s", u.Cluster, list(whom))
+	if len(constrained) == 0 {
+		f.ok("impersonation", "cluster %s lets it impersonate everybody whom the grants name: %s", u.Cluster, list(whom))
 		return
 	}
 	if missing := r.missing(ctx, verbs); len(missing) > 0 {
 		f.warn("impersonation", applyRoles(u.Cluster),
-			"cluster %s lets it impersonate all that grants name, but no rule in the namespace default allows %s", u.Cluster, strings.Join(missing, ", "))
+			"cluster %s lets it impersonate everybody whom the grants name, but no rule in the namespace default allows %s", u.Cluster, strings.Join(missing, ", "))
 		return
 	}
-	f.ok("impersonation", "cluster %s lets it impersonate all that grants name, limited to the verbs of its impersonate-on:… rules: %s", u.Cluster, list(whom))
+	f.ok("impersonation", "cluster %s lets it impersonate everybody whom the grants name, limited to the verbs of its impersonate-on:… rules: %s", u.Cluster, list(whom))
 }
 
-// list names the first few.
+// list joins the first six targets, and counts the rest.
 func list(whom []rbac.Attributes) string {
 	const most = 6
 	var all []string

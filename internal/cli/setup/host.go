@@ -164,25 +164,6 @@ func RemovePeer(cfg *config.Configuration, name string) (removed bool, err error
 	return true, replaceHost(&h)
 }
 
-// certificate names the files of a certificate that differs on each host.
-type certificate struct {
-	certFile, keyFile string
-	relay             bool
-	names             []string // that it has on every host; "" is skipped
-}
-
-// issue issues the certificate of a host; nil is a machine without peers.
-func (c certificate) issue(a *authority.Authority, h *config.Host) (authority.Pair, error) {
-	if c.relay {
-		return a.Relay(h.Node(), Lifetime)
-	}
-	names := append([]string{"localhost", "127.0.0.1"}, c.names...)
-	if h != nil {
-		names = append([]string{h.Name, h.Address}, names...)
-	}
-	return a.Listener(slices.DeleteFunc(names, func(name string) bool { return name == "" }), Lifetime)
-}
-
 // lockAuthority waits until no other command adds a host or changes a cluster. The caller closes the file.
 func lockAuthority(ctx context.Context, dir string) (*os.File, error) {
 	f, err := os.Open(filepath.Join(dir, authority.KeyFile))

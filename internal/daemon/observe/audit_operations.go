@@ -17,12 +17,12 @@ import (
 
 // Operation writes an audit event about what an operator did.
 func Operation(log *audit.Log, o admin.Operated) {
-	_ = log.Write(eventOfOperation(o, audit.StageResponseComplete)) // which counts and logs the error
+	_ = log.Write(eventOfOperation(o, audit.StageResponseComplete)) // Write counts and logs its own error
 }
 
-// Intent writes an audit event about an operation that is about to give rights. After an error
-// the operation is refused, like a write to a cluster.
-func Intent(log *audit.Log, o admin.Operated) error {
+// BeforeOperation writes an audit event about an operation that is about to give rights. After an
+// error the operation is refused, like a write to a cluster. It writes nothing unless the log blocks.
+func BeforeOperation(log *audit.Log, o admin.Operated) error {
 	if !log.Blocks() {
 		return nil
 	}
@@ -65,9 +65,9 @@ func Reload(log *audit.Log, file string, begun time.Time, changed []string, err 
 	})
 }
 
-// LogChange writes the last event of an audit log that a reload replaces, so that
+// AuditLogReplaced writes the last event of an audit log that a reload replaces, so that
 // its reader finds the next one.
-func LogChange(old *audit.Log, file string) {
+func AuditLogReplaced(old *audit.Log, file string) {
 	if file == "" {
 		file = "none: the configuration no longer has one"
 	}

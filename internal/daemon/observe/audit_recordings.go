@@ -32,5 +32,5 @@ func Recordings(log *audit.Log, n recording.Notice) {
 		e.AuditID, e.Verb = uuid.NewString(), "remove"
 		e.Annotations = append(e.Annotations, audit.Annotation{Key: annotationRemoved, Value: strconv.Itoa(n.Removed)})
 	}
-	_ = log.Write(&e) // which counts and logs the error
+	_ = log.Write(&e) // Write counts and logs its own error
 }

@@ -4,7 +4,7 @@ import (
 	"slices"
 )
 
-// This file keeps a typed line whole where a shell does not let the terminal do that.
+// This file rejoins a typed command that spans several rows, for shells that handle the margin themselves.
 
 // assumedWidth is the width that BusyBox assumes for a terminal whose size is not known yet.
 const assumedWidth = 80
@@ -15,17 +15,18 @@ const assumedWidth = 80
 //
 // Source: BusyBox, libbb/lineedit.c, put_cur_glyph_and_inc_cursor.
 func (t *Text) joinAtMargin() {
-	r, doubled := t.rows[t.y], t.returns == 2 && t.textEnd > 0
+	r, endsInCRCRLF := t.rows[t.y], t.returns == 2 && t.textEnd > 0
 	atMargin := t.textEnd == t.width || t.textEnd == assumedWidth
-	if doubled && !t.fullScreen && (r.typed || atMargin && !t.dosLines && r.hasPrompt()) {
+	if endsInCRCRLF && !t.fullScreen && (r.typed || atMargin && !t.dosLines && r.hasPrompt()) {
 		r.typed, r.wrapAt = true, t.textEnd
 		return
 	}
-	t.dosLines = doubled
+	t.dosLines = endsInCRCRLF
 }
 
-// hasPrompt reports whether the row has the end of a shell's usual prompt. BusyBox does not ask for
-// the cursor's position if keys are waiting, or if it was built without that feature.
+// hasPrompt reports whether the row has the end of a shell's usual prompt. A prompt is mostly
+// recognised by its question for the cursor's position. But BusyBox does not ask if keys are waiting,
+// or if it was built without that feature.
 func (r *row) hasPrompt() bool {
 	for x := 1; x < len(r.cells); x++ {
 		if c := r.cells[x-1]; r.cells[x] == blank && (c == '#' || c == '$' || c == '>' && x == 1) {

@@ -11,6 +11,25 @@ import (
 	"github.com/kuberelay/kuberelay/internal/hosts"
 )
 
+// certificate names the files of a certificate that differs on each host.
+type certificate struct {
+	certFile, keyFile string
+	relay             bool
+	names             []string // that it has on every host; "" is skipped
+}
+
+// issue issues the certificate of a host; nil is a machine without peers.
+func (c certificate) issue(a *authority.Authority, h *config.Host) (authority.Pair, error) {
+	if c.relay {
+		return a.Relay(h.Node(), Lifetime)
+	}
+	names := append([]string{"localhost", "127.0.0.1"}, c.names...)
+	if h != nil {
+		names = append([]string{h.Name, h.Address}, names...)
+	}
+	return a.Listener(slices.DeleteFunc(names, func(name string) bool { return name == "" }), Lifetime)
+}
+
 // commonNames returns the names that the listeners with a certificate have on every host. Those of
 // this host alone, for which {host} and {address} stand, are left out.
 func commonNames(cfg *config.Configuration, certFile string) (names []string) {

@@ -85,8 +85,11 @@ func cutOff(ctx context.Context, pid, port int) error {
 			return err
 		}
 		waiting, err := unaccepted(pid, port)
-		if err != nil || !waiting {
+		if err != nil {
 			return err
+		}
+		if !waiting { // the last one may have been accepted after the sockets were listed
+			return setOnSockets(pid, port, true)
 		}
 		if err := pause(ctx, time.Millisecond); err != nil {
 			return fmt.Errorf("wait until process %d has accepted its connections: %w", pid, err)
@@ -116,14 +119,16 @@ func setOnSockets(pid, port int, on bool) error {
 			closeFD(s.fd)
 		}
 	}()
+	// The API server's client of itself uses no network. A local port alone does not
+	// identify it: one to etcd may have the same number as another client's.
 	own := map[int]bool{}
 	for _, s := range sockets {
-		own[s.localPort] = true
+		if s.peerPort == port {
+			own[s.localPort] = true
+		}
 	}
 	var errs []error
 	for _, s := range sockets {
-		// A peer port that is a local port of the same process belongs to the
-		// API server's client of itself, which uses no network.
 		if s.localPort == port && (s.peerPort == 0 || !own[s.peerPort]) {
 			errs = append(errs, setMD5(s.fd, on))
 		}

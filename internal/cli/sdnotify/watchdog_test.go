@@ -3,6 +3,8 @@ package sdnotify
 import (
 	"context"
 	"errors"
+	"path/filepath"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -97,6 +99,27 @@ func TestRunWithoutAManagerReturnsAtOnceAndChecksNothing(t *testing.T) {
 		})
 		if calls != 0 || ctx.Err() != nil {
 			t.Errorf("Run made %d calls and returned with the context's error %v, want 0 and nil", calls, ctx.Err())
+		}
+	})
+}
+
+func TestTheStatusOfASleepingDaemonIsNotRead(t *testing.T) {
+	m := &Manager{socket: filepath.Join(t.TempDir(), "nobody")}
+	synctest.Test(t, func(t *testing.T) {
+		var reads atomic.Int32
+		awake := make(chan struct{})
+		go m.Run(t.Context(), Watch{
+			Status: func() string { reads.Add(1); return "" },
+			Awake:  func() <-chan struct{} { return awake },
+		})
+		time.Sleep(time.Hour)
+		if n := reads.Swap(0); n != 2 {
+			t.Errorf("%d reads, want one at the start and one that finds the daemon asleep", n)
+		}
+		close(awake)
+		time.Sleep(3*statusInterval + time.Millisecond)
+		if n := reads.Load(); n != 3 {
+			t.Errorf("%d reads in three intervals after the sleep", n)
 		}
 	})
 }

@@ -19,7 +19,7 @@ var incidents = []incident{
 	{name: "quiet night", begin: noFault, cause: "READY"},
 	{name: "removed roles", begin: removeRoles, page: "ClusterUnavailable", warnings: "CredentialRefused", possible: "CredentialUnavailable", cause: "may not impersonate"},
 	{name: "every request fails", begin: answerAll(500), page: "ErrorRatioHigh", cause: "requests for cluster prod fail"},
-	{name: "429 for everything", begin: answerAll(429), page: "ErrorRatioHigh", cause: "are throttled"},
+	{name: "429 for everything", begin: answerAll(429), page: "ErrorRatioHigh", cause: "were throttled"},
 	{name: "short failure", begin: failBriefly, cause: "READY"},
 	{name: "full audit disk", begin: fillAuditDisks, page: "AuditFailing", possible: "FileFailing", cause: "audit events cannot be written"},
 	{name: "runaway client", begin: runAway, warnings: "LimitsHit", cause: "script"},

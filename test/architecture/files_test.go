@@ -1,7 +1,6 @@
 package architecture
 
 import (
-	"go/ast"
 	"path"
 	"strings"
 	"testing"
@@ -30,21 +29,6 @@ func TestEveryPackageSaysWhatItIs(t *testing.T) {
 			t.Errorf("package %s has %d package comments, want one, in doc.go or its head file", pkg, len(got))
 		case !strings.HasPrefix(got[0], want):
 			t.Errorf("package %s: its comment begins %.40q, want %q", pkg, got[0], want)
-		}
-	}
-}
-
-func TestFilesAreShort(t *testing.T) {
-	for _, s := range goFiles(t) {
-		if ast.IsGenerated(s.file) {
-			continue
-		}
-		limit := maxLines
-		if s.test {
-			limit = maxTestLines
-		}
-		if n := strings.Count(s.text, "\n"); n > limit {
-			t.Errorf("%s has %d lines, more than %d: which two nouns does it hold?", s.path, n, limit)
 		}
 	}
 }

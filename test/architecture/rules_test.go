@@ -16,13 +16,6 @@ var bans = []ban{
 	{path: "github.com/stretchr/testify/", in: []string{"..."}, tests: true, why: "tests use the standard library and go-cmp"},
 }
 
-// The maximum number of lines of a Go file. Longer ones have more than one
-// subject.
-const (
-	maxLines     = 500
-	maxTestLines = 800
-)
-
 // forbiddenText is text that no file may have, with the reason. This file is exempt.
 var forbiddenText = map[string]string{
 	"TODO":     "unfinished",

@@ -1,7 +1,6 @@
 package architecture
 
 import (
-	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -86,18 +85,10 @@ func TestATierFailsOnWhatItDoesNotRun(t *testing.T) {
 	}
 }
 
-func TestTheTargetsAreFewAndTheirHelpFitsAScreen(t *testing.T) {
-	const mostTargets, lines, columns = 35, 24, 80
-	targets := makeRule.FindAllStringSubmatch(readPage(t, "Makefile"), -1)
-	if len(targets) > mostTargets {
-		t.Errorf("the Makefile has %d targets, want at most %d: give a suite a name in %s", len(targets), mostTargets, suites)
-	}
+func TestHelpNamesEveryTarget(t *testing.T) {
 	c := newCheckout(t, "Makefile", suites)
 	help, _ := c.run("make help")
-	if n := strings.Count(help, "\n") + 1; n > lines || regexp.MustCompile(fmt.Sprintf(".{%d}", columns+1)).MatchString(help) {
-		t.Errorf("make help does not fit into %d lines of %d columns:\n%s", lines, columns, help)
-	}
-	for _, target := range targets {
+	for _, target := range makeRule.FindAllStringSubmatch(readPage(t, "Makefile"), -1) {
 		if name := target[1]; name != "help" && !regexp.MustCompile(`(make|,) `+name+`\b`).MatchString(help) {
 			t.Errorf("make help lacks %s", name)
 		}

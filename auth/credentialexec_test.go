@@ -21,11 +21,12 @@ import (
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/kuberelay/kuberelay/internal/testing/pki"
+	"github.com/kuberelay/kuberelay/internal/testing/testenv"
 )
 
 // pluginExec is a credential whose plugin is this test binary.
 func pluginExec(mode string, env map[string]string) *ExecConfig {
-	c := &ExecConfig{Command: os.Args[0], Env: map[string]string{}}
+	c := &ExecConfig{Command: testenv.Executable(), Env: map[string]string{}}
 	for _, variable := range pluginUser(mode, env).Exec.Env {
 		c.Env[variable.Name] = variable.Value
 	}
@@ -51,6 +52,7 @@ func (f *credentialFixture) seen() []string {
 // onTerminal lets this process look as if somebody had started it by hand.
 func onTerminal(t *testing.T) {
 	t.Helper()
+	testenv.NeedLinux(t, "/dev/ptmx as a terminal")
 	pty, err := os.OpenFile("/dev/ptmx", os.O_RDWR, 0)
 	if err != nil {
 		t.Fatal(err)

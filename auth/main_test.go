@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"go.uber.org/goleak"
+
+	"github.com/kuberelay/kuberelay/internal/testing/testenv"
 )
 
 // TestMain lets the test binary be the exec plugin of its own tests.
@@ -12,5 +14,5 @@ func TestMain(m *testing.M) {
 	if mode := os.Getenv(pluginModeEnv); mode != "" {
 		os.Exit(pluginMain(mode))
 	}
-	goleak.VerifyTestMain(m)
+	goleak.VerifyTestMain(testenv.Isolate(m))
 }

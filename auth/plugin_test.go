@@ -10,6 +10,8 @@ import (
 	"syscall"
 
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
+
+	"github.com/kuberelay/kuberelay/internal/testing/testenv"
 )
 
 // The test binary is its own exec plugin: these tell it what to do.
@@ -25,7 +27,7 @@ const (
 // pluginUser is a user whose plugin is this test binary.
 func pluginUser(mode string, env map[string]string) clientcmdapi.AuthInfo {
 	c := &clientcmdapi.ExecConfig{
-		Command: os.Args[0], APIVersion: "client.authentication.k8s.io/v1", InteractiveMode: clientcmdapi.NeverExecInteractiveMode,
+		Command: testenv.Executable(), APIVersion: "client.authentication.k8s.io/v1", InteractiveMode: clientcmdapi.NeverExecInteractiveMode,
 		// A binary built with -race sleeps a second before it exits.
 		Env: []clientcmdapi.ExecEnvVar{{Name: pluginModeEnv, Value: mode}, {Name: "GORACE", Value: "atexit_sleep_ms=0"}},
 	}

@@ -10,9 +10,11 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
+	"github.com/kuberelay/kuberelay/internal/testing/testenv"
 )
 
 func TestInitAddJoinAndAUsersKubeconfig(t *testing.T) {
+	testenv.NeedAddress(t, "127.0.0.2")
 	s := fakeapi.New(t, fakeapi.Options{})
 	const namespace = "POST /api/v1/namespaces/kube-system/"
 	s.Handle("GET /version", fakeapi.Text(200, `{"major":"1","minor":"34"}`))

@@ -18,6 +18,9 @@ import (
 	"time"
 
 	"go.uber.org/goleak"
+	"k8s.io/client-go/tools/clientcmd"
+
+	"github.com/kuberelay/kuberelay/internal/testing/testenv"
 )
 
 // asProgram makes this test binary be kuberelay.
@@ -31,14 +34,12 @@ func TestMain(m *testing.M) {
 		plantPanic(os.Getenv(panicAt))
 		os.Exit(Run(os.Args, os.Stdout, os.Stderr))
 	}
-	for _, name := range []string{"KUBECONFIG", "KUBERNETES_SERVICE_HOST", "CREDENTIALS_DIRECTORY", "STATE_DIRECTORY"} {
-		_ = os.Unsetenv(name) // it has no "="
-	}
-	_ = os.Setenv("HOME", "/nonexistent")
+	// client-go has read HOME already.
+	clientcmd.RecommendedConfigDir, clientcmd.RecommendedHomeFile = "/nonexistent/.kube", "/nonexistent/.kube/config"
 	// Of a signal that is caught here the program's disposition is the default
 	// one, even where these tests run under nohup.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP)
-	goleak.VerifyTestMain(m)
+	goleak.VerifyTestMain(testenv.Isolate(m))
 }
 
 // command prepares the program under a name, in an environment that has no

@@ -13,6 +13,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/gossip/transport"
 	"github.com/kuberelay/kuberelay/gossip/wire"
+	"github.com/kuberelay/kuberelay/internal/testing/testenv"
 )
 
 // stranger sends a node what it must not accept.
@@ -264,6 +265,7 @@ func TestNonsenseOfAPeerIsIgnoredAndCounted(t *testing.T) {
 }
 
 func TestMeshOfIPv6(t *testing.T) {
+	testenv.NeedAddress(t, "::1")
 	first := start(t, onSockets, at("[::1]:0"))
 	n := start(t, onSockets, at("[::1]:0"), peersOf(first), func(c *Config, _ *Options) { c.AllowedCIDRs = []string{"::1/128"} })
 	within(t, 30*time.Second, "the mesh", func() bool { return n.totals().alive == 1 && first.totals().alive == 1 })

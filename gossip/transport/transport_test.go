@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/memberlist"
+
+	"github.com/kuberelay/kuberelay/internal/testing/testenv"
 )
 
 // counter is a meter whose refusals can be waited for.
@@ -49,6 +51,7 @@ func listen(t *testing.T, allowed ...netip.Prefix) (*Transport, *counter) {
 // dial connects to tr from an address of the loopback network.
 func dial(t *testing.T, tr *Transport, network, from string) net.Conn {
 	t.Helper()
+	testenv.NeedAddress(t, from)
 	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(from)}}
 	if network == "udp" {
 		dialer.LocalAddr = &net.UDPAddr{IP: net.ParseIP(from)}

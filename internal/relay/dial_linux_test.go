@@ -7,10 +7,12 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
+	"github.com/kuberelay/kuberelay/internal/testing/testenv"
 )
 
 // For all of 127.0.0.0/8, the kernel would choose the source 127.0.0.1.
 func TestACallerDialsFromItsOwnAddress(t *testing.T) {
+	testenv.NeedAddress(t, "127.0.73.2")
 	ca := fakeapi.NewCA(t)
 	c := configOf(t, ca, "peer")
 	c.Relay.BindAddress, c.AllowedCIDRs = "127.0.73.2:0", []string{"127.0.73.0/24"}

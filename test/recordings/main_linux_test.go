@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/kuberelay/kuberelay/cli"
+	"github.com/kuberelay/kuberelay/internal/testing/testenv"
 )
 
 // TestMain makes the test's binary kuberelay when it is called by that name.
@@ -14,7 +15,7 @@ func TestMain(m *testing.M) {
 	if filepath.Base(os.Args[0]) == "kuberelay" {
 		os.Exit(cli.Run(os.Args, os.Stdout, os.Stderr))
 	}
-	os.Exit(m.Run())
+	os.Exit(testenv.Isolate(m).Run())
 }
 
 // kuberelay returns the path of the program, in a directory of its own.

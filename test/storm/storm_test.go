@@ -12,11 +12,14 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/kuberelay/kuberelay/internal/testing/testenv"
 )
 
 // TestAShortStormFindsNothing is make storm in short: one seed, most kinds of clients
 // and ways of API servers.
 func TestAShortStormFindsNothing(t *testing.T) {
+	testenv.NeedLinux(t, "/proc")
 	if testing.Short() {
 		t.Skip("it links kuberelay and loads it for seconds; .ci/run runs it")
 	}

@@ -173,7 +173,7 @@ func TestTroubleWithACredential(t *testing.T) {
 		"the API server does not answer": {func(s *fakeapi.Server, _ *folder) { s.Handle(whoamiPath, fakeapi.Hangup()) }, nil, "identity", "EOF", "renew it", Failed},
 		"it may not ask about itself":    {func(s *fakeapi.Server, _ *folder) { s.Handle(reviewPath, fakeapi.Text(403, "")) }, nil, "impersonation", "whether it may impersonate group dev (403)", "system:basic-user", Warning},
 		"its file is empty":              {func(_ *fakeapi.Server, f *folder) { write(f.t, f.path("token"), "") }, nil, "credential", "", "", Failed},
-		"its plugin fails":               {nil, []string{"tokenFile: DIR/token", "exec: {command: /bin/false}"}, "credential", "cannot be obtained", "run the plugin by hand", Failed},
+		"its plugin fails":               {nil, []string{"tokenFile: DIR/token", "exec: {command: /usr/bin/false}"}, "credential", "cannot be obtained", "run the plugin by hand", Failed},
 		"its plugin hangs":               {nil, []string{"tokenFile: DIR/token", "exec: {command: /bin/sleep, args: ['1000'], timeout: 1s}"}, "credential", "cannot be obtained", "run the plugin by hand", Failed},
 		"its service account is missing": {nil, []string{"- {name: broker, tokenFile: DIR/token}", "- {name: other, tokenFile: DIR/token}\n" +
 			"- {name: broker, serviceAccountToken: {credential: other, cluster: prod, namespace: team, serviceAccount: gone}}"}, "credential", "cannot be obtained", "credential other", Failed},

@@ -15,9 +15,10 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/kuberelay/kuberelay/internal/testing/fakeissuer"
+	"github.com/kuberelay/kuberelay/internal/testing/testenv"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) { goleak.VerifyTestMain(testenv.Isolate(m)) }
 
 // terminal is what a person reads.
 type terminal struct {

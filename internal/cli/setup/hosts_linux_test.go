@@ -22,6 +22,7 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
 	"github.com/kuberelay/kuberelay/internal/testing/pki"
+	"github.com/kuberelay/kuberelay/internal/testing/testenv"
 )
 
 // These tests need Linux, where a machine has all addresses of 127.0.0.0/8.
@@ -35,6 +36,7 @@ func must[T any](value T, err error) T {
 
 // useNames replaces the name service: bastion-N has the address 127.0.0.N.
 func useNames(t *testing.T) {
+	testenv.NeedAddress(t, "127.0.0.2")
 	names := map[string]string{
 		"bastion-1": "127.0.0.1", "bastion-2": "127.0.0.2", "bastion-3": "127.0.0.3",
 		"dual": "fd00::1 10.0.0.1 127.0.0.1", "twice": "10.0.0.1 10.0.0.2", "debian": "127.0.1.1",
@@ -79,6 +81,7 @@ func bundleFor(t *testing.T, file, name string) []byte {
 }
 
 func join(t *testing.T, bundle []byte, dir string) (Joined, error) {
+	testenv.NeedAddress(t, "127.0.0.2")
 	return Join(t.Context(), JoinOptions{
 		Bundle: bytes.NewReader(bundle), Dir: dir, ForClients: func(*config.Configuration) ([]byte, error) { return []byte("for clients"), nil },
 	})

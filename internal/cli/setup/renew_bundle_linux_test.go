@@ -14,6 +14,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/testing/testenv"
 )
 
 // contextPerCluster is a ForClients whose servers are the clusters' names.
@@ -69,6 +70,7 @@ func TestABundleBringsMissingFilesAndOnRequestTheConfiguration(t *testing.T) {
 }
 
 func TestAConfigurationThatDoesNotFitTheHostChangesNothing(t *testing.T) {
+	testenv.NeedAddress(t, "127.0.0.2")
 	taken := must(net.Listen("tcp", "127.0.0.2:0"))
 	defer taken.Close()
 	for want, arrange := range map[string]func() (Result, Joined){

@@ -16,6 +16,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/net/listen"
 	"github.com/kuberelay/kuberelay/internal/testing/pki"
 	"github.com/kuberelay/kuberelay/internal/testing/plant"
+	"github.com/kuberelay/kuberelay/internal/testing/testenv"
 )
 
 const (
@@ -25,6 +26,7 @@ const (
 
 // behindBalancer starts a listener with TLS, whose answers say who has called.
 func behindBalancer(t *testing.T) (*front, *tls.Config) {
+	testenv.NeedAddress(t, balancer)
 	c := listener("127.0.0.1:0", config.Shared)
 	c.ProxyProtocol = &config.ProxyProtocol{From: []string{"10.0.0.0/8", balancer + "/32"}}
 	a := pki.NewAuthority("test")

@@ -24,11 +24,12 @@ import (
 
 	"github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
+	"github.com/kuberelay/kuberelay/internal/testing/testenv"
 )
 
 const identityPath = "/api/v1/namespaces/kube-system"
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) { goleak.VerifyTestMain(testenv.Isolate(m)) }
 
 // rig is a Cluster that has loaded a kubeconfig for home. The test edits file and uid.
 type rig struct {

@@ -22,6 +22,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/kuberelay/kuberelay/internal/net/listen"
+	"github.com/kuberelay/kuberelay/internal/testing/testenv"
 )
 
 func init() { child = inheritor }
@@ -97,6 +98,7 @@ func grandchild() error {
 // what it will have written.
 func startInheritor(t *testing.T, mode string, names []string, files ...*os.File) (*exec.Cmd, *bytes.Buffer) {
 	t.Helper()
+	testenv.NeedLinux(t, "socket activation")
 	cmd := exec.CommandContext(t.Context(), os.Args[0])
 	cmd.ExtraFiles = files
 	cmd.Env = append(os.Environ(), childEnv+"="+mode, "GORACE=atexit_sleep_ms=0",
@@ -131,6 +133,7 @@ func file(t *testing.T, of any) *os.File {
 }
 
 func TestSocketsOfSystemdAreServed(t *testing.T) {
+	testenv.NeedAddress(t, "::1")
 	tcp, tcpFile := socket(t, "tcp", "127.0.0.1:0")
 	tcp6, tcp6File := socket(t, "tcp", "[::1]:0")
 	sock, sockFile := socket(t, "unix", filepath.Join(t.TempDir(), "s"))

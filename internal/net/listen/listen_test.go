@@ -12,6 +12,7 @@ import (
 	"go.uber.org/zap/zapcore"
 
 	"github.com/kuberelay/kuberelay/internal/net/listen"
+	"github.com/kuberelay/kuberelay/internal/testing/testenv"
 )
 
 func open(t *testing.T, address string, o listen.Options) net.Listener {
@@ -49,6 +50,9 @@ func TestTCP(t *testing.T) {
 		"0.0.0.0:0":   "[::]:", // As kubectl proxy prints it: a dual-stack socket.
 	} {
 		t.Run(address, func(t *testing.T) {
+			if strings.HasPrefix(want, "[") {
+				testenv.NeedAddress(t, "::1")
+			}
 			l := open(t, address, listen.Options{})
 			if got := l.Addr().String(); !strings.HasPrefix(got, want) || strings.HasSuffix(got, ":0") {
 				t.Errorf("listens on %s, want %sPORT", got, want)
@@ -204,8 +208,13 @@ func TestLoopback(t *testing.T) {
 		":0": false, "0.0.0.0:0": false,
 		listen.Unix(t.TempDir() + "/s"): true,
 	} {
-		if got := listen.Loopback(open(t, address, listen.Options{}).Addr()); got != want {
-			t.Errorf("Loopback(%s) = %v, want %v", address, got, want)
-		}
+		t.Run(address, func(t *testing.T) {
+			if host, _, _ := net.SplitHostPort(address); net.ParseIP(host) != nil {
+				testenv.NeedAddress(t, host)
+			}
+			if got := listen.Loopback(open(t, address, listen.Options{}).Addr()); got != want {
+				t.Errorf("Loopback(%s) = %v, want %v", address, got, want)
+			}
+		})
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"go.uber.org/goleak"
+
+	"github.com/kuberelay/kuberelay/internal/testing/testenv"
 )
 
 // childEnv makes the test binary a process that tests have started: see child.
@@ -21,5 +23,5 @@ func TestMain(m *testing.M) {
 		}
 		os.Exit(0)
 	}
-	goleak.VerifyTestMain(m)
+	goleak.VerifyTestMain(testenv.Isolate(m))
 }

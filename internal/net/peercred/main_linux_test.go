@@ -12,6 +12,8 @@ import (
 
 	"go.uber.org/goleak"
 	"golang.org/x/sys/unix"
+
+	"github.com/kuberelay/kuberelay/internal/testing/testenv"
 )
 
 // The test binary is the client of its own tests: started with clientEnv set to
@@ -27,7 +29,7 @@ func TestMain(m *testing.M) {
 		}
 		os.Exit(0)
 	}
-	goleak.VerifyTestMain(m)
+	goleak.VerifyTestMain(testenv.Isolate(m))
 }
 
 func client(order string) error {

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/kuberelay/kuberelay/internal/net/peercred"
+	"github.com/kuberelay/kuberelay/internal/testing/testenv"
 )
 
 // abstract is the address of a Unix socket that needs no file, so that any
@@ -79,6 +80,7 @@ func TestUserOfAnotherProcessIsKnown(t *testing.T) {
 				if strings.HasPrefix(way.listen, "/") && uid != uint32(os.Geteuid()) {
 					way.listen = abstract(t) // The test's directory is not for others.
 				}
+				testenv.NeedAddress(t, way.host)
 				l := listener(t, way.network, way.listen)
 				cmd := exec.CommandContext(t.Context(), os.Args[0])
 				cmd.Env = append(os.Environ(), "GORACE=atexit_sleep_ms=0", fmt.Sprintf("%s=%d %s %s", clientEnv, uid, way.network, target(l, way.host)))
@@ -144,10 +146,11 @@ func TestPeerOfAnEndingConnection(t *testing.T) {
 		"a client that has closed is not known":               {end((*net.TCPConn).Close), false},
 		"a client that has reset the connection is not known": {end(reset), false},
 	} {
-		for _, address := range []string{"127.0.0.1:0", "[::1]:0"} {
+		for _, address := range []string{"127.0.0.1", "::1"} {
 			for _, uid := range users() {
 				t.Run(fmt.Sprintf("%s, uid %d, %s", name, uid, address), func(t *testing.T) {
-					l := listener(t, "tcp", address)
+					testenv.NeedAddress(t, address)
+					l := listener(t, "tcp", net.JoinHostPort(address, "0"))
 					c := dialAs(t, uid, "tcp", l.Addr().String())
 					if _, err := io.WriteString(c, "request"); err != nil {
 						t.Fatal(err)
@@ -290,6 +293,7 @@ func newLoop() net.Conn {
 
 func TestWrappersAreUnwrapped(t *testing.T) {
 	for name, way := range ways(t) {
+		testenv.NeedAddress(t, way.host)
 		l := listener(t, way.network, way.listen)
 		dialAs(t, uint32(os.Geteuid()), way.network, target(l, way.host))
 		c := accept(t, l)

@@ -8,12 +8,14 @@ import (
 	"time"
 
 	"go.uber.org/goleak"
+
+	"github.com/kuberelay/kuberelay/internal/testing/testenv"
 )
 
-// Main runs the tests, and fails if a goroutine is left. memberlist ends
+// Main runs the tests by [testenv.Isolate], and fails if a goroutine is left. memberlist ends
 // without waiting for a probe in flight; only such a probe may take until its
 // deadline, which is a few seconds.
-func Main(m *testing.M) { goleak.VerifyTestMain(patient{m}) }
+func Main(m *testing.M) { goleak.VerifyTestMain(testenv.Isolate(patient{m})) }
 
 type patient struct{ m *testing.M }
 

@@ -1,0 +1,6 @@
+//go:build !unix
+
+package testenv
+
+// resetUmask does nothing: this system has no umask.
+func resetUmask() {}

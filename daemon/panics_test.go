@@ -251,10 +251,8 @@ func TestAPanicEndsOneRequest(t *testing.T) {
 		{"gossip sending", func(t *testing.T) { // last: see startPeer
 			startPeer(t, r)
 			testdaemon.AwaitStatus(t, r.Daemon, "the peer has joined", sees(1))
+			// It is not lifted: until the peer's decisions have arrived, that would leave nothing to send.
 			r.Revoke("bob")
-			if err := r.Daemon.Unrevoke("bob"); err != nil {
-				t.Error(err)
-			}
 		}},
 	} {
 		t.Run(c.where, func(t *testing.T) {

@@ -22,6 +22,10 @@ import (
 // kubeconfigUser begins the user's name in generated kubeconfigs, unless they are for a named client.
 const kubeconfigUser = "kuberelay"
 
+// noCredential names the empty user of contexts that need no credential. kubectl accepts a context
+// without a user, but libraries such as kr8s do not.
+const noCredential = kubeconfigUser + "-no-credential"
+
 // kubeconfigOptions holds the command line's flags.
 type kubeconfigOptions struct {
 	listener, server, authority, socket, command string
@@ -63,11 +67,11 @@ func (w *kubeconfigOptions) kubeconfig(ctx context.Context, c *config.Configurat
 		notes = append(notes, "the kubeconfig's user runs kuberelay credential, which works only on this host, and whose tokens no other host accepts: "+
 			"for another machine, or to fail over between hosts, give it a user with a token, or use --client-certificate or --issuer")
 	}
-	k, userName := api.NewConfig(), ""
+	k, userName := api.NewConfig(), w.prefix+noCredential
 	if user != nil {
 		userName = w.userName(user, base)
-		k.AuthInfos[userName] = user
 	}
+	k.AuthInfos[userName] = cmp.Or(user, api.NewAuthInfo())
 	var exposed []string
 	for _, name := range names {
 		at, server := w.listenerFor(c, l, base, name)

@@ -77,7 +77,9 @@ func summary(k *api.Config) map[string]string {
 	s := map[string]string{}
 	for name, c := range k.Contexts {
 		text := k.Clusters[c.Cluster].Server
-		if u := k.AuthInfos[c.AuthInfo]; u != nil {
+		if u := k.AuthInfos[c.AuthInfo]; u == nil {
+			text += " has no user"
+		} else if !strings.HasSuffix(c.AuthInfo, noCredential) {
 			text += " " + u.ClientCertificate + u.ClientKey
 			if u.Exec != nil {
 				text += strings.Join(append([]string{u.Exec.Command}, u.Exec.Args...), " ")

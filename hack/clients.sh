@@ -20,6 +20,7 @@ for program in "${programs[@]}"; do
 	command -v "$program" >/dev/null || missing+=("${program/bwrap/bubblewrap}")
 done
 if [[ " $* " != *" -short "* ]]; then
+	command -v javac >/dev/null || missing+=(default-jdk-headless)
 	for daemon in haproxy:haproxy nginx:nginx-light sshd:openssh-server; do
 		[ -x "/usr/sbin/${daemon%:*}" ] || missing+=("${daemon#*:}")
 	done

@@ -131,7 +131,7 @@ func TestInstallRepeatAndRemove(t *testing.T) {
 	original := m.kubeconfig()
 	p := m.install(m.request(""))
 	k := m.kubeconfig()
-	if c := k.Contexts[k.CurrentContext]; k.CurrentContext != "prod-kuberelay" || c.Namespace != "team" || c.AuthInfo != "" || k.Clusters[c.Cluster].Server != "http://"+p.Address() {
+	if c := k.Contexts[k.CurrentContext]; k.CurrentContext != "prod-kuberelay" || c.Namespace != "team" || k.AuthInfos[c.AuthInfo] == nil || c.AuthInfo == "u" || k.Clusters[c.Cluster].Server != "http://"+p.Address() {
 		t.Errorf("the current context is %s: %+v", k.CurrentContext, c)
 	}
 	before := m.state()
@@ -160,6 +160,24 @@ func TestInstallRepeatAndRemove(t *testing.T) {
 	}
 	if p, err := m.Remove(t.Context(), m.request("")); err != nil || p.Kubeconfig != "" {
 		t.Errorf("removed again: %+v, %v", p, err)
+	}
+}
+
+func TestOnlyAnEmptyUserIsGivenToTheContext(t *testing.T) {
+	const name = "prod-kuberelay"
+	for want, users := range map[string]map[string]*api.AuthInfo{name: {}, "": {name: {Token: "the person's own"}}} {
+		m := newMachine(t)
+		m.install(m.request(""))
+		_, err := userfile.EditKubeconfig(m.file, func(k *api.Config) { k.Contexts[name].AuthInfo, k.AuthInfos = "", users }) // as v0.5.0 wrote it
+		must(t, err)
+		m.install(m.request(""))
+		if got := m.kubeconfig().Contexts[name].AuthInfo; got != want {
+			t.Errorf("the context has the user %q, want %q", got, want)
+		}
+		_, err = m.Remove(t.Context(), m.request(""))
+		if left := m.kubeconfig().AuthInfos; err != nil || len(left) != len(users) {
+			t.Errorf("%d users are left, want %d: %v", len(left), len(users), err)
+		}
 	}
 }
 

@@ -1,6 +1,7 @@
 package autostart
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -17,7 +18,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cli/userfile"
 )
 
-// extension marks the contexts and clusters that this package has added.
+// extension marks the contexts, clusters and users that this package has added.
 const extension = "kuberelay/autostart"
 
 // mark is the content of the extension.
@@ -112,7 +113,7 @@ func (k kubeconfig) check(p Proxy) error {
 		return fmt.Errorf("context %q already points at the proxy for %q: name that one with --context", p.Original, behind)
 	}
 	if user := k.AuthInfos[original.AuthInfo]; user != nil && user.Exec != nil && user.Exec.InteractiveMode == api.AlwaysExecInteractiveMode {
-		return fmt.Errorf("user %q needs a terminal (interactiveMode: Always), which a service does not have: set IfAvailable if %s saves its login, or run kuberelay proxy in a terminal",
+		return fmt.Errorf("user %q needs a terminal (interactiveMode: Always), which a service does not have: set IfAvailable if %s saves its login, or start a shell with kuberelay run",
 			original.AuthInfo, user.Exec.Command)
 	}
 	context, cluster := k.Contexts[p.Context()], k.Clusters[p.Context()]
@@ -130,6 +131,12 @@ func (k kubeconfig) add(file *api.Config, p Proxy) {
 	if file.Contexts[p.Context()] == nil { // else the user may have chosen a namespace since
 		m := mark{p.Original, new(k.Contexts[p.Original].Namespace)}
 		file.Contexts[p.Context()] = &api.Context{Cluster: p.Context(), Namespace: *m.Namespace, Extensions: m.extensions()}
+	}
+	// kubectl accepts a context without a user, but libraries such as kr8s do not. A user of that name
+	// that is the person's own is left alone: its credential must not be sent to the port.
+	if c, user := file.Contexts[p.Context()], k.AuthInfos[p.Context()]; user == nil || originalOf(user.Extensions) == p.Original {
+		c.AuthInfo = cmp.Or(c.AuthInfo, p.Context())
+		file.AuthInfos[p.Context()] = &api.AuthInfo{Extensions: mark{Original: p.Original}.extensions()}
 	}
 	if k.CurrentContext == p.Original {
 		file.CurrentContext = p.Context()
@@ -202,5 +209,8 @@ func removeFrom(file *api.Config, p Proxy) {
 	}
 	if c := file.Clusters[p.Context()]; c != nil && originalOf(c.Extensions) == p.Original {
 		delete(file.Clusters, p.Context())
+	}
+	if user := file.AuthInfos[p.Context()]; user != nil && originalOf(user.Extensions) == p.Original {
+		delete(file.AuthInfos, p.Context())
 	}
 }

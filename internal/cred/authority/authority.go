@@ -178,7 +178,9 @@ func (a *Authority) issue(role *x509.Certificate, lifetime time.Duration) (Pair,
 		return Pair{}, err
 	}
 	chain, err := a.sign(role, key.Public(), lifetime)
-	return Pair{chain, encodeKey(key)}, err
+	// In SEC 1 form, as kubeadm writes it: Java's Fabric8 client takes every PKCS #8 key for RSA.
+	der, _ := x509.MarshalECPrivateKey(key) // supports this curve
+	return Pair{chain, pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: der})}, err
 }
 
 // sign returns a certificate with the names and uses of role, followed by the authority's own.

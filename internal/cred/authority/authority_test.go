@@ -119,3 +119,13 @@ func TestLoad(t *testing.T) {
 		}
 	}
 }
+
+// The CA's key keeps the form of earlier releases, by which hosts add finds it in other files.
+func TestIssuedKeysHaveTheFormThatJavaReads(t *testing.T) {
+	a := must(New())
+	for want, key := range map[string][]byte{"EC PRIVATE KEY": must(a.Client("ann", time.Hour)).Key, "PRIVATE KEY": a.Pair().Key} {
+		if block, _ := pem.Decode(key); block.Type != want {
+			t.Errorf("a key has the label %s, want %s", block.Type, want)
+		}
+	}
+}

@@ -55,6 +55,9 @@ func (i *issuer) byBrowser(ctx context.Context) (entry, error) {
 	c.invite(ctx, first.page, l.Addr())
 	select {
 	case r := <-c.done:
+		if r.err == nil && c.sameUser == nil { // another user's browser may have completed the login
+			fmt.Fprintf(c.Terminal, "The browser has logged in as %s. If that is not you, run kuberelay logout.\n", r.entry.Person)
+		}
 		return r.entry, r.err
 	case <-ctx.Done():
 		return entry{}, context.Cause(ctx)

@@ -16,15 +16,18 @@ type otherUserKey struct{}
 // connected notes who is at the other end of a connection. Another user of this machine could
 // otherwise log in as herself, and send her code here: the person would then work under her name.
 func (c *callback) connected(ctx context.Context, conn net.Conn) context.Context {
+	if c.sameUser == nil {
+		return ctx
+	}
 	if err := c.sameUser(conn); err != nil {
 		return context.WithValue(ctx, otherUserKey{}, err)
 	}
 	return ctx
 }
 
-// userCheck returns what refuses connections of other users. Where the system does not say whose
-// a connection is, it refuses none, and the person is warned. That is found out with a connection
-// to l of our own: a single one whose user is unknown may be a stranger's who has closed it.
+// userCheck returns what refuses connections of other users, or nil where the system does not say
+// whose a connection is. That is found out with a connection of our own: a single one whose user is
+// unknown may be a stranger's who has closed it.
 func (l *Login) userCheck(ctx context.Context, at net.Listener) (func(net.Conn) error, error) {
 	of := l.peer
 	if of == nil {
@@ -49,8 +52,7 @@ func (l *Login) userCheck(ctx context.Context, at net.Listener) (func(net.Conn) 
 		case p.Known:
 			return func(c net.Conn) error { return sameUser(of(c)) }, nil
 		default:
-			fmt.Fprintf(l.Terminal, "warning: cannot check which user's browser answers (%s). If others use this machine, see afterwards as whom you are logged in.\n", p.Why)
-			return func(net.Conn) error { return nil }, nil
+			return nil, nil
 		}
 	}
 }

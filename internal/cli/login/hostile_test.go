@@ -13,6 +13,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/internal/net/peercred"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeissuer"
+	"github.com/kuberelay/kuberelay/internal/testing/testenv"
 )
 
 func TestAnswersThatAreRefused(t *testing.T) {
@@ -129,6 +130,7 @@ func TestAnswersOfOthersDoNotEndTheLogin(t *testing.T) {
 // TestAnotherUserCannotLogInForThePerson: everybody on the machine sees the browser's arguments,
 // and can connect to the loopback port. Mallory's connections come from 127.0.0.2 here.
 func TestAnotherUserCannotLogInForThePerson(t *testing.T) {
+	testenv.NeedAddress(t, "127.0.0.2")
 	f := newFixture(t)
 	uid := uint32(os.Geteuid())
 	f.peer = func(c net.Conn) peercred.Peer {
@@ -177,7 +179,7 @@ func TestUsersThatCannotBeIdentified(t *testing.T) {
 	unknown := peercred.Peer{Why: "this is another system"}
 	f.peer = func(net.Conn) peercred.Peer { return unknown }
 	f.mustToken()
-	if said := f.screen.String(); !strings.Contains(said, "cannot check which user's browser answers (this is another system)") {
+	if said := f.screen.String(); !strings.Contains(said, "logged in as alice@example.org. If that is not you") || strings.Contains(said, "warning") {
 		t.Errorf("the terminal shows %s", said)
 	}
 	if err := sameUser(unknown); err == nil {

@@ -4,43 +4,20 @@ import (
 	"bufio"
 	"io"
 	"net"
-	"net/http"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
-	"k8s.io/streaming/pkg/httpstream"
-	"k8s.io/streaming/pkg/httpstream/spdy"
-
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
+	"github.com/kuberelay/kuberelay/internal/testing/fakepod"
 )
-
-// echoingPod adds the pod shop/web, whose ports echo.
-func echoingPod(s *fakeapi.Server) {
-	const path = "/api/v1/namespaces/shop/pods/web"
-	s.Handle("GET "+path, fakeapi.Respond(200, `{"metadata":{"name":"web","uid":"1"},"status":{"phase":"Running"}}`))
-	s.Handle("GET "+path+"/portforward", fakeapi.Text(400, "no WebSockets here"))
-	s.Handle("POST "+path+"/portforward", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		conn := spdy.NewResponseUpgrader().UpgradeResponse(w, r, func(s httpstream.Stream, replied <-chan struct{}) error {
-			go func() {
-				<-replied
-				io.Copy(s, s)
-				s.Close()
-			}()
-			return nil
-		})
-		if conn != nil {
-			<-conn.CloseChan()
-		}
-	}))
-}
 
 func TestForwardOutlivesItsAPIServer(t *testing.T) {
 	ca := fakeapi.NewCA(t)
 	servers := []*fakeapi.Server{fakeapi.New(t, fakeapi.Options{CA: ca}), fakeapi.New(t, fakeapi.Options{CA: ca})}
 	for _, s := range servers {
-		echoingPod(s)
+		fakepod.Echo(s)
 	}
 	cmd := command(t, "kuberelay", "forward", "web", ":7", "-n", "shop", "--address=127.0.0.1",
 		"--kubeconfig="+servers[0].Kubeconfig("token"), "--servers="+servers[1].URL)

@@ -8,6 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/kuberelay/kuberelay/internal/os/subprocess"
 )
 
 // pluginName is the name under which kubectl finds the program as a plugin:
@@ -44,7 +46,7 @@ func Command() *cobra.Command {
 }
 
 // isPlugin reports whether kubectl runs the program as its plugin.
-func isPlugin(program string) bool { return strings.TrimSuffix(program, ".exe") == pluginName }
+func isPlugin(program string) bool { return subprocess.Name(program) == pluginName }
 
 // newCommand returns the command for a program name: the plugin is kuberelay proxy.
 func newCommand(program string, s streams) *cobra.Command {

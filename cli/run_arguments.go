@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/spf13/pflag"
+	"golang.org/x/term"
 )
 
 // narrowingFlags are the flags of kuberelay run that take rights away from the command, or give
@@ -140,10 +141,11 @@ func misplacedFlag(fs *pflag.FlagSet, args []string) string {
 	return ""
 }
 
+// isNullDevice reports whether f is a character device other than a terminal. os.SameFile cannot
+// tell: on Windows, it finds every console and pipe to be the same file as NUL.
 func isNullDevice(f *os.File) bool {
-	is, err := f.Stat()
-	null, nullErr := os.Stat(os.DevNull)
-	return err == nil && nullErr == nil && os.SameFile(is, null)
+	info, err := f.Stat()
+	return err == nil && info.Mode()&os.ModeCharDevice != 0 && !term.IsTerminal(int(f.Fd()))
 }
 
 // describeLimits returns the narrowing flags that were given, as they could be typed.

@@ -231,7 +231,7 @@ func (p *execPlugin) run(ctx context.Context, interactive bool) ([]byte, error) 
 
 // isLogin reports whether the plugin is kuberelay login.
 func (p *execPlugin) isLogin() bool {
-	return filepath.Base(p.config.Command) == "kuberelay" && len(p.config.Args) > 0 && p.config.Args[0] == "login"
+	return subprocess.Name(p.config.Command) == "kuberelay" && len(p.config.Args) > 0 && p.config.Args[0] == "login"
 }
 
 // exitError is the exit code of a plugin that has failed.

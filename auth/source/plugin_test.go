@@ -242,13 +242,15 @@ func TestFailedLoginWithoutATerminalSaysWhatToDo(t *testing.T) {
 	if _, err := p.fetch(t.Context()); err == nil || errors.As(err, new(loginError)) {
 		t.Errorf("another plugin: error = %v", err)
 	}
-	own := filepath.Join(t.TempDir(), "kuberelay")
-	if err := os.Rename(p.config.Command, own); err != nil {
-		t.Fatal(err)
-	}
-	p.config.Command, p.config.Args = own, []string{"login"}
-	if _, err := p.fetch(t.Context()); !errors.As(err, new(loginError)) || !strings.Contains(err.Error(), "run kuberelay login in a terminal") {
-		t.Errorf("error = %v", err)
+	for _, name := range []string{"kuberelay", "kuberelay.exe"} {
+		own := filepath.Join(t.TempDir(), name)
+		if err := os.Rename(p.config.Command, own); err != nil {
+			t.Fatal(err)
+		}
+		p.config.Command, p.config.Args = own, []string{"login"}
+		if _, err := p.fetch(t.Context()); !errors.As(err, new(loginError)) || !strings.Contains(err.Error(), "run kuberelay login in a terminal") {
+			t.Errorf("error = %v", err)
+		}
 	}
 }
 

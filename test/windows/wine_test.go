@@ -3,7 +3,6 @@
 package windows
 
 import (
-	"context"
 	"encoding/base64"
 	"encoding/json"
 	"io"
@@ -11,7 +10,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -21,98 +19,6 @@ import (
 	"github.com/kuberelay/kuberelay/internal/testing/fakeissuer"
 	"github.com/kuberelay/kuberelay/internal/testing/launch"
 )
-
-const pods = "/api/v1/namespaces/shop/pods"
-
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
-// inWine is the name of a file for a program under Wine.
-func inWine(path string) string { return "Z:" + strings.ReplaceAll(path, "/", `\`) }
-
-func program() string { return inWine(os.Getenv("KUBERELAY_WINDOWS_BINARY")) }
-
-// patient returns a context that ends a wait for something that never happens.
-func patient(t *testing.T) context.Context {
-	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
-	t.Cleanup(cancel)
-	return ctx
-}
-
-// wine returns a command that has none of the user's environment. It is killed when the test ends.
-func wine(t *testing.T, args ...string) *exec.Cmd {
-	cmd := exec.CommandContext(patient(t), "wine", args...)
-	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + t.TempDir(), "WINEPREFIX=" + os.Getenv("WINEPREFIX"), "WINEDEBUG=-all"}
-	return cmd
-}
-
-// kubeconfig returns the flag with a server's kubeconfig, in which paths are those of Windows.
-func kubeconfig(t *testing.T, s *fakeapi.Server) string {
-	path := s.Kubeconfig("token")
-	text, err := os.ReadFile(path)
-	check(t, err)
-	check(t, os.WriteFile(path, []byte(strings.ReplaceAll(string(text), filepath.Dir(path)+"/", "")), 0o600))
-	return "--kubeconfig=" + inWine(path)
-}
-
-// start starts kuberelay, with a further variable unless that is empty.
-func start(t *testing.T, variable string, args ...string) *launch.Process {
-	t.Helper()
-	cmd := wine(t, append([]string{program()}, args...)...)
-	cmd.Env = append(cmd.Env, strings.Fields(variable)...)
-	p, err := launch.Start(cmd)
-	check(t, err)
-	t.Cleanup(func() {
-		if _ = p.Wait(); t.Failed() {
-			t.Logf("kuberelay %s\n%s%s", args[0], p.Stdout, p.Stderr)
-		}
-	})
-	return p
-}
-
-func TestAFailover(t *testing.T) {
-	ca := fakeapi.NewCA(t)
-	servers := map[string]*fakeapi.Server{"a": fakeapi.New(t, fakeapi.Options{CA: ca}), "b": fakeapi.New(t, fakeapi.Options{CA: ca})}
-	for name, s := range servers {
-		s.Handle(pods, fakeapi.Text(http.StatusOK, name))
-	}
-	p := start(t, "", "proxy", "--port=0", "--discover-servers=false", kubeconfig(t, servers["a"]), "--servers="+servers["b"].URL)
-	address, err := p.Address(patient(t), launch.Proxy)
-	check(t, err)
-	logged := func(words ...string) {
-		t.Helper()
-		_, err := p.Stderr.Await(patient(t), func(line string) bool {
-			return !slices.ContainsFunc(words, func(word string) bool { return !strings.Contains(line, word) })
-		})
-		check(t, err)
-	}
-	get := func() string {
-		t.Helper()
-		resp, err := http.Get("http://" + address + pods)
-		check(t, err)
-		defer resp.Body.Close()
-		body, err := io.ReadAll(resp.Body)
-		if err != nil || resp.StatusCode != http.StatusOK {
-			t.Fatalf("%s %s, %v", resp.Status, body, err)
-		}
-		return string(body)
-	}
-	for _, s := range servers {
-		logged(s.Addr, "READY")
-	}
-	used := get()
-	servers[used].Down()
-	for range 20 {
-		if get() == used {
-			t.Fatal("the server that is down has answered")
-		}
-	}
-	logged(servers[used].Addr, `"connection refused`) // kuberelay's words; Windows has others
-}
 
 // The command is kuberelay proxy, which finds the port by KUBECONFIG, as kubectl would.
 func TestARun(t *testing.T) {
@@ -178,7 +84,7 @@ func TestASavedLogin(t *testing.T) {
 	if len(saved) != 1 {
 		t.Fatalf("the saved logins are %q, want one", saved)
 	}
-	holder := wine(t, "cmd", "/c", "cmd /k echo open 2>>"+inWine(saved[0])) // the inner one ends with its input
+	holder := command(t, "cmd", "/c", "cmd /k echo open 2>>"+windowsPath(saved[0])) // the inner one ends with its input
 	release, err := holder.StdinPipe()
 	check(t, err)
 	holding, err := launch.Start(holder)

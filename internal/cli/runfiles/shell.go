@@ -8,6 +8,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/kuberelay/kuberelay/internal/os/subprocess"
 )
 
 // A shell's start-up files often set KUBECONFIG. So the shell gets a further one, which sets the
@@ -54,11 +56,9 @@ end
 `
 )
 
-func shellName(program string) string { return strings.TrimSuffix(filepath.Base(program), ".exe") }
-
 // IsShell reports whether a command line starts a shell that reads its commands from the user.
 func IsShell(args []string) bool {
-	return slices.Contains([]string{"bash", "zsh", "fish", "sh", "dash", "ksh"}, shellName(args[0])) &&
+	return slices.Contains([]string{"bash", "zsh", "fish", "sh", "dash", "ksh", "cmd", "powershell", "pwsh"}, subprocess.Name(args[0])) &&
 		!slices.ContainsFunc(args[1:], func(arg string) bool {
 			return !slices.Contains([]string{"-i", "-l", "-il", "-li", "--login", "--interactive"}, arg)
 		})
@@ -70,7 +70,7 @@ func IsShell(args []string) bool {
 func (d *Directory) GuardShell(args []string, e *Environment) (guarded []string, warning string, err error) {
 	home, path := e.values["HOME"], filepath.Join(d.path, "shellrc")
 	var script, own string
-	switch name := shellName(args[0]); {
+	switch name := subprocess.Name(args[0]); {
 	case name == "bash" && !slices.ContainsFunc(args[1:], func(arg string) bool { return arg != "-i" }): // a login shell ignores --rcfile
 		script, own = e.script(bashScript, posix), filepath.Join(home, ".bashrc")
 		guarded = slices.Insert(slices.Clone(args), 1, "--rcfile", path)

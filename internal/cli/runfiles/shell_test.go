@@ -8,7 +8,7 @@ import (
 )
 
 func TestWhatIsAShell(t *testing.T) {
-	for line, want := range map[string]bool{"/bin/bash": true, "zsh -l": true, "sh -i": true, "bash -c true": false, "bash script": false, "k9s": false} {
+	for line, want := range map[string]bool{"/bin/bash": true, "zsh -l": true, "sh -i": true, "PowerShell.exe": true, "cmd /c dir": false, "bash -c true": false, "bash script": false, "k9s": false} {
 		if got := IsShell(strings.Fields(line)); got != want {
 			t.Errorf("%s: %t, want %t", line, got, want)
 		}

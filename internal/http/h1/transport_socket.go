@@ -82,7 +82,7 @@ func (s *socket) Read(p []byte) (int, error) {
 }
 
 // tryRead reads what is there, without waiting. A foreign Conn (a custom dial
-// function's), or one on Windows, cannot be asked; then only what TLS holds above it is seen.
+// function's) cannot be asked; then only what TLS holds above it is seen.
 func (s *socket) tryRead(p []byte) (int, error) {
 	if s.inner != nil {
 		s.inner.probing = true

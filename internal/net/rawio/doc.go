@@ -3,5 +3,6 @@
 // The sockets never block, so the scheduler need not prepare for a blocking system call,
 // which in an otherwise idle process wakes a thread for each request. And recv and send
 // skip the kernel's file layer, which read and write go through. Waiting, deadlines and
-// errors are those of package net. The package makes a difference only on Linux.
+// errors are those of package net. Only Linux saves that work. On every system, the method
+// TryRead shows without waiting whether the peer has closed an idle connection.
 package rawio

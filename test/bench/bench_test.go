@@ -16,11 +16,13 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"go.uber.org/goleak"
+
+	"github.com/kuberelay/kuberelay/internal/testing/testenv"
 )
 
 func TestMain(m *testing.M) {
 	// After an aborted shell, client-go's heartbeat lasts until its next ping fails.
-	goleak.VerifyTestMain(m, goleak.IgnoreTopFunction("k8s.io/client-go/tools/remotecommand.(*heartbeat).start"))
+	goleak.VerifyTestMain(testenv.Isolate(m), goleak.IgnoreTopFunction("k8s.io/client-go/tools/remotecommand.(*heartbeat).start"))
 }
 
 // withToken stands between the load generator and the origin, as a proxy does.
@@ -122,6 +124,7 @@ func TestEveryLimitIsOfSomethingThatIsMeasured(t *testing.T) {
 }
 
 func TestCPUTimeIsThatOfAllThreads(t *testing.T) {
+	testenv.NeedLinux(t, "the CPU clocks of processes")
 	pid := os.Getpid()
 	before, err := cpuTime(pid)
 	if err != nil {

@@ -87,6 +87,8 @@ func (e environment) start(ctx context.Context, name string) (*proxy, error) {
 		return e.startForShells(ctx, name)
 	case plainKubectl, underRun:
 		return &proxy{command: e.getPods(name)}, nil
+	case inShell:
+		return e.startShell(ctx)
 	case throughProxy:
 		p, err := single(e.kuberelay, e.origins)
 		if err == nil {
@@ -116,7 +118,7 @@ func programsOf(name string) []string {
 		return []string{haproxy}
 	case kubectl, plainKubectl:
 		return []string{kubectl}
-	case underRun, throughProxy:
+	case underRun, inShell, throughProxy:
 		return []string{relay, kubectl}
 	case nginx, direct, bare, earlier:
 		return []string{name}

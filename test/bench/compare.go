@@ -68,7 +68,7 @@ func (r *result) publish(c config) error {
 	if err := r.arrange(parts); err != nil {
 		return err
 	}
-	return errors.Join(r.writePage(c.page, parts), os.WriteFile(limitsFile, []byte(r.limits(parts)), 0o644))
+	return errors.Join(r.writePage(c.page, parts), os.WriteFile(limitsFile, []byte(r.limits(parts, limitsText)), 0o644))
 }
 
 // selected returns the parts that -only names, with what -with and -before add to them.

@@ -21,12 +21,12 @@ const (
 const (
 	// unlimited stands for no goal, or no limit.
 	unlimited = math.MaxFloat64
-	// recorded stands for the limit in limitsFile, which is headroom times the published median.
+	// recorded stands for the limit in limitsFile, which is at most headroom times the published median.
 	recorded = -1
 	headroom = 1.14
 
 	limitsFile = "test/bench/limits.txt"
-	limitsHead = "# The limits of make bench, each just above a median of the published run. -page rewrites this file.\n"
+	limitsHead = "# The limits of make bench. -page only lowers them. To raise one, edit it, and add \"# the reason\" to its line.\n"
 )
 
 //go:embed limits.txt
@@ -47,21 +47,34 @@ func (l limit) String() string { return l.figure + ", " + l.proxy + string(l.rel
 // in returns the limit with its recorded bound in a part; 0 if the text of limitsFile has none.
 func (l limit) in(part, text string) limit {
 	if l.most == recorded {
-		_, rest, _ := strings.Cut(text, "\n"+part+": "+l.String()+" <= ")
-		bound, _, _ := strings.Cut(rest, "\n")
-		l.most, _ = strconv.ParseFloat(bound, 64)
+		bound, _, _ := strings.Cut(l.entry(part, text), "#")
+		l.most, _ = strconv.ParseFloat(strings.TrimSpace(bound), 64)
 	}
 	return l
 }
 
-// limits returns the text of limitsFile. parts are those of r.Tables, in the same order.
-func (r *result) limits(parts []part) string {
+// entry returns the limit's bound and comment in the text of limitsFile; "" if it has none.
+func (l limit) entry(part, text string) string {
+	_, rest, _ := strings.Cut(text, "\n"+part+": "+l.String()+" <= ")
+	entry, _, _ := strings.Cut(rest, "\n")
+	return entry
+}
+
+// limits returns the next text of limitsFile, in which no limit is higher than in the text before.
+// parts are those of r.Tables, in the same order.
+func (r *result) limits(parts []part, before string) string {
 	lines := []string{limitsHead}
 	for i, p := range parts {
 		for _, l := range p.limits {
-			if l.most == recorded {
-				lines = append(lines, fmt.Sprintf("%s: %v <= %.3g\n", p.name, l, headroom*spreadOf(l.values(r.Tables[i])).median))
+			if l.most != recorded {
+				continue
 			}
+			entry, values := l.entry(p.name, before), l.values(r.Tables[i])
+			next := fmt.Sprintf("%.3g", headroom*spreadOf(values).median)
+			if rounded, _ := strconv.ParseFloat(next, 64); entry == "" || len(values) > 0 && rounded < l.in(p.name, before).most {
+				entry = next
+			}
+			lines = append(lines, fmt.Sprintf("%s: %v <= %s\n", p.name, l, entry))
 		}
 	}
 	return strings.Join(lines, "")

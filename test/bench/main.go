@@ -96,7 +96,7 @@ func parseFlags(args []string) (config, error) {
 	fs.BoolVar(&c.soak, "soak", false, "instead of measuring, look for leaks and wrong answers for -duration")
 	fs.IntVar(&c.rate, "rate", 500, "requests a second of the soak")
 	fs.StringVar(&c.json, "json", "", "write all measurements to this `file`; with -only, its other parts are kept")
-	fs.StringVar(&c.page, "page", "", "replace the tables in this Markdown `file` (docs/performance.md), the picture beside it, and the limits")
+	fs.StringVar(&c.page, "page", "", "replace the tables in this Markdown `file` (docs/performance.md), and the picture beside it; lower the limits that the figures allow")
 	fs.StringVar(&c.profile, "profile", "", "instead of measuring, write a CPU profile of kuberelay to this `file`")
 	fs.SetOutput(io.Discard) // the caller prints errors
 	if err := fs.Parse(args); err != nil {

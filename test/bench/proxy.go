@@ -19,17 +19,18 @@ const startTimeout = 30 * time.Second
 
 // proxy is a running candidate.
 type proxy struct {
-	addr     string // host:port
-	pid      int
-	tls      *tls.Config     // of its clients; nil: plain HTTP
-	http2    bool            // its clients speak HTTP/2 alone
-	token    string          // what its clients send as a bearer token, if anything
-	workers  bool            // its child processes do the work
-	process  *launch.Process // nil if the process is another's to stop
-	log      string          // the file with its standard error
-	shells   *shellSetup     // only in the part "shells"
-	command  []string        // only in the parts that time commands
-	switches float64         // context switches a minute; only in the part "rest"
+	addr      string // host:port
+	pid       int
+	tls       *tls.Config     // of its clients; nil: plain HTTP
+	http2     bool            // its clients speak HTTP/2 alone
+	token     string          // what its clients send as a bearer token, if anything
+	workers   bool            // its child processes do the work
+	process   *launch.Process // nil if the process is another's to stop
+	log       string          // the file with its standard error
+	shells    *shellSetup     // only in the part "shells"
+	command   []string        // only in the parts that time commands
+	variables []string        // further ones for the command
+	switches  float64         // context switches a minute; only in the part "rest"
 
 	closeLine func() // nil unless the proxy is distant
 }

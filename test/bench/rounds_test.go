@@ -64,12 +64,19 @@ func TestAPartGoesOnUntilItsRatiosRepeat(t *testing.T) {
 	})
 }
 
-func TestALimitIsRecordedJustAboveItsMedian(t *testing.T) {
+func TestPublishingLowersALimitAndNeverRaisesOne(t *testing.T) {
 	l := limit{"µs", relay, over, haproxy, 1, recorded}
 	r := result{Tables: []*table{{Figures: []string{"µs"}, Rounds: map[string][][]float64{relay: {{11}, {12}, {19}}, haproxy: {{10}, {10}, {10}}}}}}
-	text := r.limits([]part{{name: "get", limits: []limit{l}}})
-	if got := l.in("get", text).most; got != 1.37 {
-		t.Errorf("the limit of a median of 1.2 is %v, want 1.37:\n%s", got, text)
+	line := limitsHead + "get: " + l.String() + " <= "
+	for before, want := range map[string]string{
+		limitsHead:                "1.37",
+		line + "1.5 # a reason\n": "1.37",
+		line + "1.369\n":          "1.369",
+		line + "1.1 # a reason\n": "1.1 # a reason",
+	} {
+		if got := r.limits([]part{{name: "get", limits: []limit{l}}}, before); got != line+want+"\n" {
+			t.Errorf("a median of 1.2 changes\n%sto\n%swant %s", before, got, want)
+		}
 	}
 }
 

@@ -15,6 +15,7 @@ const (
 	plainKubectl = "kubectl-alone"
 	underRun     = "kubectl-under-run"
 	throughProxy = "kubectl-through-proxy" // a kuberelay proxy that is running already
+	inShell      = "kubectl-in-shell"      // a shell under kuberelay run that is open already
 )
 
 const commandTime = "ms/command"
@@ -43,6 +44,8 @@ func runParts() []part {
 			limit{commandTime, throughProxy, over, plainKubectl, 0.5, recorded}),
 		command("proxy-plugin", fmt.Sprintf("the same, with a credential plugin that takes %v", pluginTime), environment.distantWithPlugin,
 			limit{commandTime, throughProxy, over, plainKubectl, 0.33, recorded}),
+		command("run-shell", fmt.Sprintf("in a shell under run, at a cluster %v away", roundTrip), environment.distant,
+			limit{commandTime, inShell, over, plainKubectl, 0.5, 0.6}),
 		command("run", "under run, on loopback", nil,
 			limit{commandTime, underRun, over, plainKubectl, unlimited, recorded}),
 		command("run-distant", fmt.Sprintf("under run, at a cluster %v away", roundTrip), environment.distant,
@@ -57,6 +60,24 @@ func (e environment) getPods(name string) []string {
 		return append([]string{e.kuberelay, "run", "--"}, command...)
 	}
 	return command
+}
+
+// startShell starts a shell under kuberelay run. The candidate's command gets that shell's variables.
+func (e environment) startShell(ctx context.Context) (*proxy, error) {
+	const announce = "variables: "
+	cmd := exec.CommandContext(ctx, e.kuberelay, "run")
+	cmd.Env = append(e.commandVariables(), "SHELL=/bin/sh")
+	cmd.Stdin = strings.NewReader(`echo "` + announce + `KUBECONFIG=$KUBECONFIG|KUBECACHEDIR=$KUBECACHEDIR"; exec sleep 86400` + "\n")
+	p, err := startProxy(ctx, announce, "", cmd)
+	if err == nil {
+		p.command, p.variables, p.addr = e.getPods(inShell), strings.Split(p.addr, "|"), ""
+	}
+	return p, err
+}
+
+// commandVariables returns the environment of the user who types the commands.
+func (e environment) commandVariables() []string {
+	return []string{"KUBECONFIG=" + e.kubeconfig, "HOME=" + filepath.Join(e.dir, "home"), "PATH=" + os.Getenv("PATH")}
 }
 
 // measureCommand returns the median time of a candidate's command. One run before those that count
@@ -76,7 +97,7 @@ func measureCommand(ctx context.Context, e environment, p *proxy) ([]float64, er
 // timeCommand runs a candidate's command, which has to list a pod, and returns the milliseconds.
 func (e environment) timeCommand(ctx context.Context, p *proxy, pod string) (float64, error) {
 	cmd := exec.CommandContext(ctx, p.command[0], p.command[1:]...)
-	cmd.Env = []string{"KUBECONFIG=" + e.kubeconfig, "HOME=" + filepath.Join(e.dir, "home"), "PATH=" + os.Getenv("PATH")}
+	cmd.Env = append(e.commandVariables(), p.variables...)
 	start := time.Now()
 	out, err := cmd.CombinedOutput()
 	took := time.Since(start).Seconds() * 1000

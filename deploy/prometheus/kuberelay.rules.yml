@@ -1,6 +1,6 @@
 # Recording and alerting rules for kuberelay; add this file to rule_files in
-# prometheus.yml. They expect a job whose name contains "kuberelay"; all other
-# labels of the target (instance, and what relabelling adds) are kept by warnings.
+# prometheus.yml. A job may also scrape other programs: kuberelay_build_info tells which
+# targets are kuberelay. Warnings keep all labels of the target.
 #
 # severity: critical means that users suffer now, or that records or protection are
 # being lost. It fires once for all hosts of a job. Causes are warnings. The
@@ -57,8 +57,9 @@ groups:
       summary: "Prometheus has no metrics from kuberelay."
       description: "No target has had kuberelay's metrics for 3 minutes. Either no instance is running or Prometheus no longer finds them."
       runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayabsent
+  # A target that has not responded for a day is known only by its job's name.
   - alert: KuberelayDown
-    expr: up{job=~".*kuberelay.*"} == 0
+    expr: up == 0 and on (job, instance) (last_over_time(kuberelay_build_info[1d]) or up{job=~".*kuberelay.*"})
     for: 2m
     labels: {severity: warning}
     annotations:
@@ -66,7 +67,7 @@ groups:
       description: The metrics of {{ $labels.instance }} could not be scraped for 2 minutes. Its clients are cut off, unless they use another host.
       runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaydown
   - alert: KuberelayRestarting
-    expr: changes(process_start_time_seconds{job=~".*kuberelay.*"}[15m]) > 3
+    expr: changes(process_start_time_seconds[15m]) > 3 and on (job, instance) last_over_time(kuberelay_build_info[15m])
     labels: {severity: warning}
     annotations:
       summary: kuberelay on {{ $labels.instance }} keeps restarting.
@@ -88,7 +89,9 @@ groups:
       description: "A part of the process is stuck: {{ $labels.what }}. systemd's watchdog or a liveness probe of /healthz restarts it; without either, restart it by hand."
       runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaystalled
   - alert: KuberelayFilesNearLimit
-    expr: last_over_time(process_open_fds{job=~".*kuberelay.*"}[2m]) / last_over_time(process_max_fds{job=~".*kuberelay.*"}[2m]) > 0.8
+    expr: |
+      last_over_time(process_open_fds[2m]) / last_over_time(process_max_fds[2m]) > 0.8
+      and on (job, instance) last_over_time(kuberelay_build_info[2m])
     for: 5m
     labels: {severity: warning}
     annotations:

@@ -50,6 +50,7 @@ tests:
   interval: 1m
   input_series:
   - {series: 'process_start_time_seconds{job="kuberelay", instance="bastion-1:9801"}', values: '1000x3 1200x2 1400x2 1600x2 1800x10'}
+  - {series: 'kuberelay_build_info{job="kuberelay", instance="bastion-1:9801"}', values: '1x80'}
   - {series: 'process_start_time_seconds{job="node", instance="bastion-1:9100"}', values: '1+60x20'}
   alert_rule_test:
   - {eval_time: 5m, alertname: KuberelayRestarting, exp_alerts: []}
@@ -61,10 +62,30 @@ tests:
         summary: "kuberelay on bastion-1:9801 keeps restarting."
         description: "It was started 4 times in 15 minutes. Each restart ends its clients' watches and sessions."
         runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayrestarting"
+- name: kuberelay shares a job with other programs
+  interval: 1m
+  input_series:
+  - {series: 'kuberelay_build_info{job="pods", instance="relay"}', values: '1x20 stale'}
+  - {series: 'up{job="pods", instance="relay"}', values: '1x20 0x10'}
+  - {series: 'process_start_time_seconds{job="pods", instance="relay"}', values: '1+60x20 stale'}
+  - {series: 'process_open_fds{job="pods", instance="relay"}', values: '900x20 stale'}
+  - {series: 'process_max_fds{job="pods", instance="relay"}', values: '1000x20 stale'}
+  - {series: 'up{job="pods", instance="other"}', values: '0x30'}
+  - {series: 'process_start_time_seconds{job="kuberelay/exporter", instance="other"}', values: '1+60x30'}
+  - {series: 'process_open_fds{job="kuberelay/exporter", instance="other"}', values: '900x30'}
+  - {series: 'process_max_fds{job="kuberelay/exporter", instance="other"}', values: '1000x30'}
+  promql_expr_test:
+  - expr: count by (alertname, instance) (last_over_time(ALERTS{alertstate="firing", instance!=""}[30m]))
+    eval_time: 30m
+    exp_samples:
+    - {labels: '{alertname="KuberelayDown", instance="relay"}', value: 1}
+    - {labels: '{alertname="KuberelayRestarting", instance="relay"}', value: 1}
+    - {labels: '{alertname="KuberelayFilesNearLimit", instance="relay"}', value: 1}
 - name: a process is restarted for an upgrade
   interval: 1m
   input_series:
   - {series: 'process_start_time_seconds{job="kuberelay", instance="bastion-1:9801"}', values: '1000x3 1200x20'}
+  - {series: 'kuberelay_build_info{job="kuberelay", instance="bastion-1:9801"}', values: '1x80'}
   alert_rule_test:
   - {eval_time: 12m, alertname: KuberelayRestarting, exp_alerts: []}
 - name: a request panics
@@ -104,6 +125,7 @@ tests:
   input_series:
   - {series: 'process_open_fds{job="kuberelay", instance="bastion-1:9801"}', values: '100x5 900x20'}
   - {series: 'process_max_fds{job="kuberelay", instance="bastion-1:9801"}', values: '1000x25'}
+  - {series: 'kuberelay_build_info{job="kuberelay", instance="bastion-1:9801"}', values: '1x80'}
   alert_rule_test:
   - {eval_time: 8m, alertname: KuberelayFilesNearLimit, exp_alerts: []}
   - eval_time: 12m
@@ -134,6 +156,7 @@ tests:
   input_series:
   - {series: 'process_open_fds{job="kuberelay", instance="bastion-1:9801"}', values: '700x30'}
   - {series: 'process_max_fds{job="kuberelay", instance="bastion-1:9801"}', values: '1000x30'}
+  - {series: 'kuberelay_build_info{job="kuberelay", instance="bastion-1:9801"}', values: '1x80'}
   alert_rule_test:
   - {eval_time: 20m, alertname: KuberelayFilesNearLimit, exp_alerts: []}
 - name: all API servers of one cluster of two are out
@@ -1060,6 +1083,7 @@ tests:
   interval: 1m
   input_series:
   - {series: 'process_start_time_seconds{job="kuberelay", instance="bastion-1:9801"}', values: '1000x15 1960x15 2920x15 3880x15 4840x10'}
+  - {series: 'kuberelay_build_info{job="kuberelay", instance="bastion-1:9801"}', values: '1x80'}
   alert_rule_test:
   - {eval_time: 66m, alertname: KuberelayRestarting, exp_alerts: []}
 - name: the peer with another key was ten minutes ago
@@ -1113,6 +1137,7 @@ tests:
   - {series: 'kuberelay_gossip_peers{job="kuberelay", instance="bastion-3:9801"}', values: '2x40'}
   - {series: 'process_open_fds{job="kuberelay", instance="bastion-1:9801"}', values: '900x20 stale'}
   - {series: 'process_max_fds{job="kuberelay", instance="bastion-1:9801"}', values: '1000x20 stale'}
+  - {series: 'kuberelay_build_info{job="kuberelay", instance="bastion-1:9801"}', values: '1x20 stale'}
   alert_rule_test:
   - {eval_time: 24m, alertname: KuberelayUpstreamDown, exp_alerts: []}
   - {eval_time: 24m, alertname: KuberelayUpstreamMisconfigured, exp_alerts: []}

@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -34,7 +35,7 @@ func startPrometheus(ctx context.Context, dir, rules string, targets ...string) 
 rule_files: [%q]
 scrape_configs:
 - {job_name: kuberelay, static_configs: [{targets: [%s]}]}
-`, rules, strings.Join(targets, ", "))
+`, rules, strings.Join(append(targets, address), ", ")) // Prometheus itself is another program in the job
 	if err := os.WriteFile(config, []byte(text), 0o600); err != nil {
 		return nil, err
 	}
@@ -99,21 +100,23 @@ func (s *server) check(ctx context.Context, expressions []expression) error {
 	}
 	var problems []error
 	asked := map[string]bool{}
-	ask := func(where, text string, shows bool) {
+	ask := func(where, text string, shows, whole bool) {
 		samples, err := s.query(ctx, text)
 		switch {
 		case err != nil:
 			problems = append(problems, fmt.Errorf("%s: %s: %w", where, text, err))
+		case whole && slices.ContainsFunc(samples, func(v sample) bool { return "http://"+v.Metric["instance"] == s.url }):
+			problems = append(problems, fmt.Errorf("%s: %s: has a series of another program", where, text))
 		case shows && !anyNumber(samples):
 			problems = append(problems, fmt.Errorf("%s: %s: no value", where, text))
 		}
 		asked[text] = true
 	}
 	for _, e := range expressions {
-		ask(e.where, e.text, e.shows)
+		ask(e.where, e.text, e.shows, true)
 		for _, selected := range e.selectors() {
 			if !asked[selected] {
-				ask(e.where, selected, true)
+				ask(e.where, selected, true, false)
 			}
 		}
 	}

@@ -58,7 +58,8 @@ demo: build ## Show everything on real API servers.
 
 .PHONY: install
 install: build ## Install both programs into PREFIX/bin (/usr/local).
-	@install -D -m 0755 bin/kuberelay "$(DESTDIR)$(PREFIX)/bin/kuberelay"
+	@umask 022 && mkdir -p "$(DESTDIR)$(PREFIX)/bin"
+	@install -m 0755 bin/kuberelay "$(DESTDIR)$(PREFIX)/bin/kuberelay"
 	@ln -sf kuberelay "$(DESTDIR)$(PREFIX)/bin/kubectl-relay"
 	@echo "installed $(DESTDIR)$(PREFIX)/bin/kuberelay and kubectl-relay"
 
@@ -83,7 +84,7 @@ nightly: ## Run all that CI leaves out, for hours; or PARTS="chaos fuzz".
 .PHONY: sim
 sim:
 	@echo "running simulated worlds, a few a second (the first time, it compiles for minutes)"
-	@go test -count=1 -timeout=2h -v ./test/sim -run='^TestSeeds$$' -args $(if $(SEED),-seed=$(SEED) -seeds=1 -times=20,-seeds=$(or $(SEEDS),300) -workers=$(shell nproc)) $(ARGS)
+	@go test -count=1 -timeout=2h -v ./test/sim -run='^TestSeeds$$' -args $(if $(SEED),-seed=$(SEED) -seeds=1 -times=20,-seeds=$(or $(SEEDS),300) -workers=$(shell getconf _NPROCESSORS_ONLN)) $(ARGS)
 
 .PHONY: oracle
 oracle:

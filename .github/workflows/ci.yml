@@ -26,7 +26,8 @@ jobs:
         persist-credentials: false
     - uses: actions/setup-go@v6
       with:
-        go-version-file: go.mod
+        go-version: '1.26'
+        check-latest: true
         cache: false # of the main module alone; the next step's has all of them
     - uses: mamba-org/setup-micromamba@v2 # for older versions of Kubernetes, and actionlint
     - uses: actions/cache@v5

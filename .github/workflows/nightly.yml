@@ -42,7 +42,8 @@ jobs:
         persist-credentials: false
     - uses: actions/setup-go@v6
       with:
-        go-version-file: go.mod
+        go-version: '1.26'
+        check-latest: true
         cache: false
     - uses: mamba-org/setup-micromamba@v2
     # What ci.yml has saved. The paths must be the same as there.
@@ -75,5 +76,6 @@ jobs:
         persist-credentials: false
     - uses: actions/setup-go@v6
       with:
-        go-version-file: go.mod
+        go-version: '1.26'
+        check-latest: true
     - run: make vulncheck

@@ -29,7 +29,8 @@ jobs:
         persist-credentials: false
     - uses: actions/setup-go@v6
       with:
-        go-version-file: go.mod
+        go-version: '1.26'
+        check-latest: true # the newest patch, with its security fixes; go.mod names the oldest
         cache: false # a release is built from its source alone
     - run: hack/release-notes.sh "$GITHUB_REF_NAME" >"$RUNNER_TEMP/notes.md"
     - run: make release

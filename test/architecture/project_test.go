@@ -1,6 +1,7 @@
 package architecture
 
 import (
+	"io/fs"
 	"os"
 	"path"
 	"path/filepath"
@@ -101,6 +102,21 @@ func TestEveryReleaseHasItsNotesAndItsAPI(t *testing.T) {
 	for _, heading := range regexp.MustCompile(`(?m)^### (.*)$`).FindAllStringSubmatch(changelog, -1) {
 		if kinds := []string{"Added", "Changed", "Fixed", "Security"}; !slices.Contains(kinds, heading[1]) {
 			t.Errorf("CHANGELOG.md has the heading %q, want one of %q", heading[1], kinds)
+		}
+	}
+}
+
+// With go-version-file, setup-go installs the patch that go.mod names, without later security fixes.
+func TestWorkflowsUseTheNewestPatchOfGo(t *testing.T) {
+	minor := regexp.MustCompile(`(?m)^go (\d+\.\d+)`).FindStringSubmatch(readPage(t, "go.mod"))[1]
+	newest := regexp.MustCompile(`go-version: '` + regexp.QuoteMeta(minor) + `'\s+check-latest: true`)
+	workflows, err := fs.Glob(os.DirFS(root), ".github/workflows/*.yml")
+	if err != nil || len(workflows) == 0 {
+		t.Fatalf("no workflows: %v", err)
+	}
+	for _, file := range workflows {
+		if text := readPage(t, file); strings.Count(text, "actions/setup-go") != len(newest.FindAllString(text, -1)) {
+			t.Errorf("%s: give each setup-go go-version: '%s' and check-latest: true", file, minor)
 		}
 	}
 }

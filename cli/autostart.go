@@ -36,7 +36,10 @@ The proxy has no terminal: when a login has ended, run kuberelay login, or
 kubectl with the original context. It gets this shell's PATH, HTTPS_PROXY and
 XDG directories; other variables that an exec plugin needs, such as
 AWS_PROFILE, belong in the kubeconfig. Run the command again after these have
-changed, or the program has moved.`
+changed, or the program has moved.
+
+Without systemd, as on macOS and Windows, use kuberelay run: it starts a shell
+in which kubectl is just as fast.`
 
 func newAutostart(s streams) *cobra.Command {
 	var conn connection

@@ -67,7 +67,7 @@ func (u User) run(ctx context.Context, commands ...[]string) error {
 // Reachable returns an error with advice if the user has no service manager.
 func (u User) Reachable(ctx context.Context) error {
 	if _, err := u.Systemctl(ctx, "show", "--property=Version"); err != nil {
-		return fmt.Errorf("no systemd user manager answers (%w). If this machine has systemd, log in as the user, not through su or sudo; otherwise run kuberelay proxy in a terminal", err)
+		return fmt.Errorf("no systemd user manager answers (%w). If this machine has systemd, log in as the user, not through su or sudo; otherwise use kuberelay run, which starts a shell in which kubectl is just as fast", err)
 	}
 	return nil
 }

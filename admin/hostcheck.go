@@ -15,10 +15,35 @@ import (
 // guard refuses requests that browsers make for other sites. Any site's page
 // can reach a loopback port, but must not read the answer: neither by DNS
 // rebinding (the Host is then the attacker's name) nor by a request that the
-// browser marks as cross-site. Accepted hosts are IP addresses, localhost and
-// names; the error for any other host ends in advice.
-func guard(names []string, advice string, next http.Handler) http.Handler {
-	return guardAt(func(host string) bool { return hostAllowed(host, names) }, advice, next)
+// browser marks as cross-site. Accepted hosts are IP addresses, localhost,
+// names, and those of [Options.Names].
+func guard(names []string, o Options, next http.Handler) http.Handler {
+	known := func(host string) bool {
+		return hostAllowed(host, names) || o.Names != nil && hostAllowed(host, namesOf("", "", o.Names()))
+	}
+	strict := guardAt(known, o.advice(), next)
+	if !o.MetricsOnly {
+		return strict
+	}
+	// A load balancer's health check may have any Host, such as the balancer's own name.
+	anyHost := guardAt(func(string) bool { return true }, "", withoutDetails(next))
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if (r.URL.Path == "/healthz" || r.URL.Path == "/readyz") && !known(r.Host) {
+			anyHost.ServeHTTP(w, r)
+		} else {
+			strict.ServeHTTP(w, r)
+		}
+	})
+}
+
+// withoutDetails keeps a response's status code, and replaces its body, which may name clusters,
+// servers and files.
+func withoutDetails(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		detailed := &response{header: w.Header()}
+		next.ServeHTTP(detailed, r)
+		text(w, detailed.code, strings.ToLower(http.StatusText(detailed.code))+"\n")
+	})
 }
 
 // guardSocket is guard for a Unix socket. Pages cannot reach it, so any Host is

@@ -15,6 +15,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/kuberelay/kuberelay/internal/net/connlimit"
+	"github.com/kuberelay/kuberelay/internal/net/proxyheader"
 	guarded "github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
@@ -36,12 +37,14 @@ type Config struct {
 	Address string `yaml:"address"`
 
 	// MetricsAddress is a host:port that serves only /metrics, /healthz and /readyz, which name no
-	// person who has logged in. Use it for Prometheus and load balancers. Empty means none.
+	// person who has logged in. Use it for Prometheus and load balancers. A PROXY header is
+	// accepted and ignored. Empty means none.
 	MetricsAddress string `yaml:"metricsAddress"`
 
 	// Hosts are additional host names that both addresses answer to, without port. IP addresses,
 	// localhost, the host of Address and this machine's name, full or short, are always
-	// accepted. Other hosts get 421.
+	// accepted, and at MetricsAddress so are this host's names elsewhere in the configuration.
+	// Other hosts get 421, except from /healthz and /readyz at MetricsAddress.
 	Hosts []string `yaml:"hosts"`
 
 	// ControlSocket is the path of the Unix socket, mode 0660, for operators' commands: drain,
@@ -67,15 +70,20 @@ func (c Config) Validate() error {
 // Options are what the server serves.
 type Options struct {
 	Status   func() Status        // for /api/v1/status; required
-	Ready    func() error         // nil if every cluster has a usable upstream, else which clusters have none, and why; required
+	Ready    func() error         // nil if load balancers should send every cluster's clients here, else why not; required
 	Moving   func() error         // nil if no part of the process is stuck, else which parts are, and since when; may be nil
 	Registry *prometheus.Registry // for /metrics; required
 	Log      *zap.Logger          // nil: none
 	Source   string               // the name of the address option in errors; default "--admin-address"
 	Hosts    string               // the name of the option for Config.Hosts in answers; empty if it cannot be set
 
-	// MetricsOnly leaves out all pages but /metrics, /healthz and /readyz.
+	// MetricsOnly leaves out all pages but /metrics, /healthz and /readyz. For load balancers, the
+	// last two then answer any host name, and a connection may begin with a PROXY header.
 	MetricsOnly bool
+
+	// Names returns host names that the server answers to, besides those of [Config.Hosts]. It is
+	// called for requests, so the names may change. It may be nil.
+	Names func() []string
 
 	// ClusterReady is Ready for the host and one cluster. Its error is a [*NotFoundError] if there is no
 	// such cluster. If it is nil, Ready answers for each cluster.
@@ -119,7 +127,7 @@ func New(cfg Config, o Options) (*Server, error) {
 	}
 	names := namesOf(cfg.Address, hostname, cfg.Hosts)
 	s := &Server{address: cfg.Address, options: o, done: make(chan struct{}), limiter: connlimit.New(maxConnections, nil)}
-	counted := s.limiter.Handler(guard(names, o.advice(), p.handler()), http.HandlerFunc(full))
+	counted := s.limiter.Handler(guard(names, o, p.handler()), http.HandlerFunc(full))
 	s.http = newHTTP(new(responseBuffer).handler(counted), p.errorLog)
 	s.http.ConnContext = func(ctx context.Context, c net.Conn) context.Context {
 		return s.limiter.Enter(ctx, c, connlimit.Host(c.RemoteAddr()))
@@ -174,10 +182,13 @@ func (s *Server) Start(ctx context.Context) error {
 		return fmt.Errorf("%s: %w", s.options.Source, err)
 	}
 	s.listener = l
+	if l = s.limiter.Listen(l); s.options.MetricsOnly {
+		l = proxyheader.Ignore(l)
+	}
 	release := ending.OnDone(ctx, func() { _ = s.http.Close() })
 	s.err = guarded.ErrPanicked // until serving ends in another way
 	serving.Go(func() {
-		if err := s.http.Serve(accepting.Listener(s.limiter.Listen(l))); !errors.Is(err, http.ErrServerClosed) {
+		if err := s.http.Serve(accepting.Listener(l)); !errors.Is(err, http.ErrServerClosed) {
 			s.err = fmt.Errorf("admin server on %s: %w", l.Addr(), err)
 			return
 		}

@@ -53,6 +53,7 @@ func (d *Daemon) build(cfg *config.Configuration, undo *cleanups) (err error) {
 	if address := cfg.Admin.MetricsAddress; address != "" {
 		o := d.adminOptions()
 		o.Source, o.MetricsOnly = "admin.metricsAddress", true
+		o.Names = func() []string { return hostNames(d.current.Load().config) }
 		if d.operators.scraped, err = admin.New(admin.Config{Address: address, Hosts: cfg.Admin.Hosts}, o); err != nil {
 			return err
 		}

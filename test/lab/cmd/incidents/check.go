@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/http"
 	"regexp"
 	"slices"
 	"strings"
@@ -57,6 +58,20 @@ func (i incident) shows(ctx context.Context, w *world) error {
 		}
 	}
 	return nil
+}
+
+// failsWithReadiness returns nil if, on the n-th host of each service, kuberelay status exits with 3
+// and /readyz has the wanted status code.
+func (w *world) failsWithReadiness(ctx context.Context, n, want int) error {
+	return w.each(n, func(h *host) error {
+		status := h.command(ctx, "status")
+		_ = status.Run() // the exit code is -1 if it has not run
+		code, body := send(ctx, http.MethodGet, h.metrics+"/readyz?cluster=prod", "", "")
+		if exit := status.ProcessState.ExitCode(); exit != 3 || code != want {
+			return fmt.Errorf("status exits with %d and /readyz is %d %q, want 3 and %d", exit, code, body, want)
+		}
+		return nil
+	})
 }
 
 // judge prints the alerts that have fired, and returns an error for those that should not have.

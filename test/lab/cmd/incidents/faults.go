@@ -39,6 +39,24 @@ func removeRoles(ctx context.Context, w *world) (func() error, error) {
 	return func() error { return bindRole(ctx, w.lab) }, w.lab.Do(ctx, http.MethodDelete, rbac+"clusterrolebindings/relay", nil, nil)
 }
 
+// refuseCredential gives one client's credential a token that the cluster does not know. The client
+// calls each host until a request has failed there.
+func refuseCredential(ctx context.Context, w *world) (func() error, error) {
+	w.file(ciTokenFile, "the-token-of-a-deleted-service-account")
+	fail := func(h *host) error {
+		return until(ctx, func() error {
+			if code, body := send(ctx, http.MethodGet, h.listener+"/api/v1/namespaces/default", "ci", ""); code != http.StatusBadGateway {
+				return fmt.Errorf("the client ci gets %d %s", code, body)
+			}
+			return nil
+		})
+	}
+	return func() error {
+		defer w.file(ciTokenFile, w.lab.Token("relay"))
+		return errors.Join(w.failsWithReadiness(ctx, 0, http.StatusOK), w.failsWithReadiness(ctx, 1, http.StatusOK))
+	}, errors.Join(w.err, w.each(0, fail), w.each(1, fail))
+}
+
 // answerAll has the API servers answer all users' requests with a code, through an admission webhook.
 func answerAll(code int) fault {
 	return func(ctx context.Context, w *world) (func() error, error) {
@@ -107,6 +125,15 @@ func drainHost(ctx context.Context, w *world) (func() error, error) {
 		return w.each(0, func(h *host) error { return h.command(ctx, "hosts", verb).Run() })
 	}
 	return func() error { return order("undrain") }, order("drain")
+}
+
+// drainLastHost lets one host die while the other is drained.
+func drainLastHost(ctx context.Context, w *world) (func() error, error) {
+	undrain, drainErr := drainHost(ctx, w)
+	restart, killErr := killHost(ctx, w)
+	return func() error {
+		return errors.Join(w.failsWithReadiness(ctx, 0, http.StatusServiceUnavailable), undrain(), restart())
+	}, errors.Join(drainErr, killErr)
 }
 
 // stopEtcd freezes etcd, so that requests wait as they do without a quorum.

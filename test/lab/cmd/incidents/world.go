@@ -141,7 +141,7 @@ users: [{name: u, user: {token: %q}}]`
 const configFormat = `apiVersion: kuberelay/v1alpha1
 kind: Configuration
 clusters: [{name: prod, kubeconfig: {path: %q}, servers: ["https://%s"], discovery: {mode: none}}]
-credentials: [{name: prod, tokenFile: %q}]
+credentials: [{name: prod, tokenFile: %q}, {name: ci, tokenFile: %q}]
 policies: [{name: all, rules: [{verbs: ["*"], apiGroups: ["*"], resources: ["*"]}]}]
 listeners: [{name: team, address: %q, mode: shared, cluster: prod, identify: [bearer]}]
 admin: {metricsAddress: %q, controlSocket: %q}
@@ -150,22 +150,29 @@ gossip: {bindAddress: %q, nodeName: %s, peers: [%q], secretKeyFiles: [%q]}
 clients:
 %s`
 
+// ciTokenFile has the credential of the client ci, which calls only in one incident.
+const ciTokenFile = "ci.token"
+
 const clientFormat = `- name: %s
   match: [{tokenSHA256: "%x"}]
-  grants: [{cluster: prod, credential: prod, policy: all, impersonate: {user: %[1]s, groups: [team]}}]
+  grants: [{cluster: prod, credential: %s, policy: all, impersonate: {user: %[1]s, groups: [team]}}]
   limits: {requestsPerSecond: 2, burst: 5}
 `
 
 func (w *world) configure(s *service) {
 	var clients strings.Builder
-	add := func(name string) { fmt.Fprintf(&clients, clientFormat, name, sha256.Sum256([]byte(tokenOf(name)))) }
-	add("script")
+	add := func(name, credential string) {
+		fmt.Fprintf(&clients, clientFormat, name, sha256.Sum256([]byte(tokenOf(name))), credential)
+	}
+	add("script", "prod")
+	add("ci", "ci")
 	for n := range s.users {
-		add(fmt.Sprint("user", n))
+		add(fmt.Sprint("user", n), "prod")
 	}
 	secret := make([]byte, 32)
 	_, _ = rand.Read(secret) // never fails
 	key, token := w.file(s.job+".key", string(secret)), w.file("token", w.lab.Token("relay"))
+	ciToken := w.file(ciTokenFile, w.lab.Token("relay"))
 	s.hosts[0].gossip, s.hosts[1].gossip = w.address(), w.address()
 	for n := range s.hosts {
 		h, name := &s.hosts[n], fmt.Sprint(s.job, n)
@@ -174,7 +181,7 @@ func (w *world) configure(s *service) {
 			h.servers = append(h.servers, w.address())
 		}
 		kubeconfig := w.file(name+".kubeconfig", fmt.Sprintf(kubeconfigFormat, h.servers[0], w.lab.CAFile(), w.lab.Token("admin")))
-		h.config = w.file(name+".yaml", fmt.Sprintf(configFormat, kubeconfig, h.servers[len(h.servers)-1], token, h.listener, h.metrics,
+		h.config = w.file(name+".yaml", fmt.Sprintf(configFormat, kubeconfig, h.servers[len(h.servers)-1], token, ciToken, h.listener, h.metrics,
 			filepath.Join(w.dir, name+".sock"), w.file(name+".audit", ""), h.gossip, name, s.hosts[1-n].gossip, key, &clients))
 	}
 }

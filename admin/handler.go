@@ -113,7 +113,7 @@ func (s *pages) list(w http.ResponseWriter) {
 	text(w, http.StatusOK, "kuberelay "+s.options.Status().Version+`
 
 /               this list; in a browser, the status page
-/readyz         200 when every cluster has a usable API server, and no file fails requests;
+/readyz         200 when a load balancer should send the clients of every cluster here;
                 with ?cluster=NAME, other clusters do not count
 /healthz        200, or 503 with the parts of the process that are stuck
 /metrics        Prometheus metrics

@@ -95,10 +95,14 @@ func drainWarnings(done admin.HostDrain, s admin.Status) (all []string) {
 	if done.Unsaved {
 		all = append(all, "the configuration has no stateFile, so a restart ends the drain")
 	}
-	if !slices.ContainsFunc(s.Peers, func(p admin.PeerStatus) bool { return !p.Self && p.State == admin.PeerAlive && !p.Drained }) {
+	if !hasUndrainedPeer(s) {
 		all = append(all, "this host knows no other that is alive and not drained: proxies keep using it, and a load balancer may have no host left")
 	}
 	return all
+}
+
+func hasUndrainedPeer(s admin.Status) bool {
+	return slices.ContainsFunc(s.Peers, func(p admin.PeerStatus) bool { return !p.Self && p.State == admin.PeerAlive && !p.Drained })
 }
 
 // stillOpen says what a stop of the host would end or move.

@@ -34,9 +34,10 @@ shows clients that have not called yet, the peers' addresses, key IDs and load,
 and how each peer sees each API server.
 
 The exit code is 3 if users suffer: requests fail, a cluster has no ready API
-server or refuses a credential, or something that they need has expired. It is
-also 3 if the last reload was refused, a file or socket cannot be used, or a
-part of the process is stuck. It is 4 if no process answers, and otherwise 0.`,
+server or refuses a credential, something that they need has expired, or no
+undrained host is left. It is also 3 if the last reload was refused, a file or
+socket cannot be used, or a part of the process is stuck. It is 4 if no process
+answers, and otherwise 0.`,
 		Example: `# The process of this machine's service
 COMMAND
 

@@ -21,6 +21,7 @@ func (f *statusFindings) add(applies bool, text string) {
 
 // sufferings lists what fails users' requests, although each part of the process works.
 func sufferings(s admin.Status, now time.Time) (found statusFindings) {
+	found.add(!s.DrainedSince.IsZero() && !hasUndrainedPeer(s), "this host is drained, and no undrained host is left for load balancers: run kuberelay hosts undrain")
 	for _, c := range s.Clusters {
 		has := func(state string) bool {
 			return slices.ContainsFunc(c.Upstreams, func(u admin.UpstreamStatus) bool { return u.State == state })
@@ -46,7 +47,7 @@ func statusWarnings(s admin.Status, now time.Time) statusFindings {
 	found := statusFindings(configdiff.BetweenHosts(s, now))
 	found.add(s.Alone(), "this host is alone")
 	found.add(!s.Alone() && len(s.AbsentPeers) > 0, "this host has no contact with some peers")
-	found.add(!s.DrainedSince.IsZero(), "this host is drained: kuberelay hosts undrain ends that")
+	found.add(!s.DrainedSince.IsZero() && hasUndrainedPeer(s), "this host is drained: kuberelay hosts undrain ends that")
 	found.add(s.GossipError != "", "gossip is not running")
 	found.add(s.AdminError != "", "the admin server has failed")
 	found.add(s.StateLost != "", "revocations may be lost")

@@ -13,6 +13,9 @@ func TestStatusFailsForSufferingAndWithStrictForWarnings(t *testing.T) {
 	cluster := func(failing bool, a, b string) admin.Status {
 		return admin.Status{Clusters: []admin.ClusterStatus{{Ready: true, Failing: failing, Upstreams: []admin.UpstreamStatus{{State: a}, {State: b}}}}}
 	}
+	drained := func(peers ...admin.PeerStatus) admin.Status {
+		return admin.Status{DrainedSince: time.Now(), Peers: peers}
+	}
 	for name, c := range map[string]struct {
 		status        admin.Status
 		plain, strict bool
@@ -21,7 +24,10 @@ func TestStatusFailsForSufferingAndWithStrictForWarnings(t *testing.T) {
 		"one is degraded":     {cluster(false, "READY", "DEGRADED"), false, true},
 		"etcd is out":         {cluster(false, "DEGRADED", "DEGRADED"), true, true},
 		"requests fail":       {cluster(true, "READY", "READY"), true, true},
-		"drained":             {admin.Status{DrainedSince: time.Now()}, false, true},
+		"drained":             {drained(admin.PeerStatus{State: admin.PeerAlive}), false, true},
+		"drained, dead peer":  {drained(admin.PeerStatus{State: admin.PeerDead}), true, true},
+		"all are drained":     {drained(admin.PeerStatus{State: admin.PeerAlive, Drained: true}), true, true},
+		"drained, no peers":   {drained(), true, true},
 		"expired certificate": {admin.Status{Certificates: []admin.CertificateStatus{{Kind: admin.CertificateListener}}}, true, true},
 		"expired token":       {admin.Status{Credentials: []admin.CredentialStatus{{FromFile: true}}}, true, true},
 		"no keys":             {admin.Status{Issuers: []admin.IssuerStatus{{Error: "refused"}}}, true, true},

@@ -62,7 +62,7 @@ func (cs *clients) start(usersChanged func()) {
 	cs.life.loop(tryingImpersonation, cs.tryImpersonation)
 	cs.life.loop(watchingIssuers, cs.watchIssuers)
 	cs.life.loop(checkingCredentials, func(ctx context.Context) {
-		cs.refusals.Run(ctx, credcheck.Options{Log: cs.log.Named("credential"), Event: cs.events.Add, Check: cs.checkCredential, LacksRoles: cs.lacksRoles})
+		cs.refusals.Run(ctx, credcheck.Options{Log: cs.log.Named("credential"), Event: cs.events.Add, Check: cs.checkCredential, LacksRoles: cs.lacksRoles, Next: cs.nextCredential})
 	})
 	cs.shells.Run(cs.life.ctx, &cs.life.work)
 }

@@ -17,7 +17,7 @@ import (
 const maxTriedUsers = 4
 
 // lacksRoles asks a cluster whether a credential may act as none of its users. In doubt the answer
-// is no, because yes takes this host out of use.
+// is no, because yes may take this host out of use.
 func (cs *clients) lacksRoles(ctx context.Context, use credcheck.Use) (bool, error) {
 	g := cs.current.Load()
 	users, all := usersToTry(g.config, use)
@@ -47,28 +47,23 @@ func (cs *clients) lacksRoles(ctx context.Context, use credcheck.Use) (bool, err
 	return (all || complete) && !bytes.Contains(rules.Body, []byte(verb)), err
 }
 
-// usersToTry returns users that a credential acts as, and whether there are no others. It returns
-// none if only one of the cluster's several clients depends on that.
+// usersToTry returns users that a credential acts as, and whether there are no others.
 func usersToTry(cfg *config.Configuration, use credcheck.Use) (users []*header.As, all bool) {
-	people, served, affected := false, map[int]bool{}, map[int]bool{}
+	people := false
 	for i := range cfg.Clients {
 		for _, grant := range cfg.Clients[i].Grants {
-			if grant.Cluster != use.Cluster {
+			if grant.Cluster != use.Cluster || grant.Credential != use.Credential {
 				continue
 			}
-			served[i] = true
 			as, err := grant.Impersonate.As()
 			if grant.Impersonate.ForPeople() {
 				people = true
 				as, err = grant.Impersonate.Template().For("kuberelay-check", nil)
 			}
-			if err == nil && as != nil && grant.Credential == use.Credential {
-				users, affected[i] = append(users, as), true
+			if err == nil && as != nil {
+				users = append(users, as)
 			}
 		}
-	}
-	if len(affected) == 1 && len(served) > 1 {
-		return nil, false
 	}
 	return users[:min(len(users), maxTriedUsers)], !people && len(users) <= maxTriedUsers
 }

@@ -149,7 +149,7 @@ func ifPresent(check func(string) error) func(string) error {
 	}
 }
 
-// all returns the status of each file. Like failing and ready, it never blocks.
+// all returns the status of each file. Like failing and brokenSockets, it never blocks.
 func (f *files) all() (all []admin.FileStatus) {
 	for _, r := range f.keeper.Reports() {
 		s := admin.FileStatus{What: r.What, Path: r.Path, Restored: r.Restored}
@@ -169,13 +169,9 @@ func (f *files) failing(log *admin.AuditStatus) []admin.FileStatus {
 	})
 }
 
-// ready returns an error while requests are refused, or cannot arrive, because of a file.
-func (f *files) ready(g *generation) error {
+// brokenSockets returns an error while requests cannot arrive at a listener's Unix socket.
+func (f *files) brokenSockets() error {
 	var errs []error
-	recorded := slices.ContainsFunc(g.config.Listeners, func(l config.Listener) bool { return l.Mode == config.Shared })
-	if recorded && g.audit.Blocks() {
-		errs = append(errs, g.audit.Healthy())
-	}
 	for _, r := range f.keeper.Reports() {
 		if r.What == frontend.Socket && r.Err != nil {
 			errs = append(errs, fmt.Errorf("socket %s: %w", r.Path, r.Err))

@@ -43,7 +43,7 @@ func TestAHostWithAnExpiredCertificateIsNotReady(t *testing.T) {
 
 func TestAHostIsNotReadyWhileItMayActAsNobody(t *testing.T) {
 	t.Parallel()
-	r := testdaemon.StartShared(t, 1)
+	r := testdaemon.StartShared(t, 1, onlyAliceAndBob)
 	var bobAllowed, constrained atomic.Bool
 	filter := http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		if user := req.Header.Get("Impersonate-User"); user != "" && (user != "bob" || !bobAllowed.Load()) {

@@ -2,25 +2,23 @@ package daemon
 
 import (
 	"errors"
-	"fmt"
+	"slices"
 	"time"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/daemon/cluster"
+	"github.com/kuberelay/kuberelay/internal/daemon/credcheck"
 	"github.com/kuberelay/kuberelay/internal/daemon/peering"
+	"github.com/kuberelay/kuberelay/internal/daemon/readiness"
 )
 
-// Ready returns nil if every cluster has a usable API server, no file keeps requests from being
-// served, and [Daemon.Stop] has not been called.
+// Ready returns nil if a load balancer should send the clients of every cluster to this host. Each
+// cluster then has a usable API server, the host can serve at least one of that cluster's clients,
+// it is not drained, and [Daemon.Stop] has not been called.
 func (d *Daemon) Ready() error {
-	if d.life.stopping.Load() {
-		return errStopping
-	}
 	g := d.current.Load()
-	errs := []error{d.hostReady(g), d.clients.refusals.Err()}
-	for _, c := range g.clusters {
-		errs = append(errs, c.Ready())
-	}
-	return errors.Join(errs...)
+	return d.readyFor(g, g.clusters...)
 }
 
 // clusterReady is [Daemon.Ready] for this host and one cluster, whatever the state of the others.
@@ -34,45 +32,77 @@ func (d *Daemon) clusterReady(name string) error {
 		}
 		return missing
 	}
-	return errors.Join(d.hostReady(g), d.clients.refusals.ErrAt(name), c.Ready())
+	return d.readyFor(g, c)
 }
 
-// hostReady is the part of [Daemon.Ready] that concerns all clusters alike.
-func (d *Daemon) hostReady(g *generation) error {
+func (d *Daemon) readyFor(g *generation, clusters ...*cluster.Cluster) error {
 	if d.life.stopping.Load() {
 		return errStopping
 	}
-	errs := []error{d.filesReady(g)}
-	for _, l := range g.listeners {
-		if expires, _ := l.Expiries(); !expires.IsZero() && time.Now().After(expires) {
-			errs = append(errs, fmt.Errorf("the certificate of listener %s has expired", l.Config().Name))
-		}
-	}
+	errs := []error{d.hostFailure(g)}
 	if !d.host.drainedSince().IsZero() {
 		errs = append(errs, errHostDrained)
 	}
-	if d.host.peers.IsRemoved() {
-		errs = append(errs, peering.ErrRemoved)
+	state := d.clients.readiness(g, d.files.brokenSockets())
+	for _, c := range clusters {
+		errs = append(errs, state.Err(c.Config().Name), c.Ready())
 	}
 	return errors.Join(errs...)
 }
 
-// filesReady returns an error if a file fails requests, or makes them wait.
-func (d *Daemon) filesReady(g *generation) error {
-	if d.faults.Stalled()[stuckAudit] {
+// hostFailure returns what keeps this host from serving any cluster, or nil.
+func (d *Daemon) hostFailure(g *generation) error {
+	switch {
+	case d.host.peers.IsRemoved():
+		return peering.ErrRemoved
+	case d.faults.Stalled()[stuckAudit]:
 		return errors.New("the audit log's disk does not answer")
+	case g.audit.Blocks() && slices.ContainsFunc(g.config.Listeners, func(l config.Listener) bool { return l.Mode == config.Shared }):
+		return g.audit.Healthy()
 	}
-	return d.files.ready(g)
+	return nil
 }
 
-// hostState is for [admin.Metrics.Host]. API servers and certificates have metrics of their own.
+// hostState is for [admin.Metrics.Host]. It leaves out the API servers, which have metrics of their own.
 func (d *Daemon) hostState() (able map[string]bool, drained bool) {
 	g := d.current.Load()
-	files := d.filesReady(g)
+	failure, state := d.hostFailure(g), d.clients.readiness(g, d.files.brokenSockets())
 	able = make(map[string]bool, len(g.clusters))
 	for _, c := range g.clusters {
 		name := c.Config().Name
-		able[name] = files == nil && d.clients.refusals.ErrAt(name) == nil
+		able[name] = failure == nil && state.Err(name) == nil
 	}
 	return able, !d.host.drainedSince().IsZero()
+}
+
+// readiness collects the state that decides which clients this host can serve.
+func (cs *clients) readiness(g *generation, sockets error) *readiness.Host {
+	now, access := time.Now(), cs.access.Load()
+	h := &readiness.Host{
+		Config: g.config, Now: now, Sockets: sockets,
+		Revoked: func(client string) bool { return access.RevocationOf(client, now) != "" },
+		Refusal: func(grant *config.Grant) error {
+			return cs.refusals.Err(credcheck.Use{Credential: grant.Credential, Cluster: grant.Cluster}, grant.Impersonate.User != "")
+		},
+	}
+	for _, l := range g.listeners {
+		expires, _ := l.Expiries()
+		h.Listeners = append(h.Listeners, &readiness.Listener{Config: l.Config(), Addr: l.Addr(), Expires: expires})
+	}
+	for _, issuer := range access.Directory.Issuers() {
+		if s := issuer.State(); s.Keys == 0 {
+			h.Keyless = append(h.Keyless, s.URL)
+		}
+	}
+	return h
+}
+
+// nextCredential implements [credcheck.Options.Next].
+func (cs *clients) nextCredential(cluster string) string {
+	g := cs.current.Load()
+	grant, _ := cs.readiness(g, nil).UsableGrant(cluster) // with an error, the host is unready already
+	if grant == nil || grant.KubeconfigUser || g.credentials[grant.Credential].config.Caller {
+		return ""
+	}
+	return grant.Credential
 }

@@ -74,6 +74,9 @@ export function verdict(s) {
     if (down.length > named) why.push(`and ${plural(down.length - named, 'other cluster')}`);
     return { level: 'bad', text: why.join('; ') };
   }
+  if (s.drainedSince && !s.peers?.some(p => !p.self && p.state === 'alive' && !p.drained)) {
+    return { level: 'bad', text: 'No undrained host is left for load balancers' };
+  }
   if (s.stalled?.length > 0) return { level: 'warn', text: 'A part of the process is stuck: the data below may be out of date' };
   const upstreams = s.clusters.flatMap(servers);
   const ready = upstreams.filter(u => u.state === 'READY' && !u.draining);

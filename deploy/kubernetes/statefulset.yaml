@@ -34,8 +34,8 @@ spec:
         - {name: metrics, containerPort: 9802}
         - {name: gossip-tcp, containerPort: 7946}
         - {name: gossip-udp, containerPort: 7946, protocol: UDP}
-        readinessProbe:
-          httpGet: {port: metrics, path: /readyz}
+        readinessProbe:    # the pods' own cluster, by its name in config.yaml; other clusters do not count
+          httpGet: {port: metrics, path: "/readyz?cluster=prod"}
           periodSeconds: 2
           timeoutSeconds: 2
         livenessProbe:    # does not depend on the cluster

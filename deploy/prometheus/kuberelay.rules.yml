@@ -109,8 +109,24 @@ groups:
 
 - name: kuberelay.upstreams
   rules:
-  # The known clusters, without those that some host serves. It needs no requests. If no host
-  # is left at all, KuberelayAbsent pages instead, and for a full disk KuberelayAuditFailing.
+  # It must precede KuberelayClusterUnavailable, which it silences in the same evaluation.
+  - alert: KuberelayAllHostsDrained
+    expr: |
+      count by (job) (last_over_time(kuberelay_host_drained[2m]) == 1)
+      unless on (job)
+      (
+        last_over_time(kuberelay_upstream_state{state="READY"}[2m])
+        unless on (job, instance) last_over_time(kuberelay_host_drained[2m]) == 1
+      )
+    for: 2m
+    labels: {severity: critical}
+    annotations:
+      summary: "No undrained host is left."
+      description: "For 2 minutes, each host has been drained or down, so load balancers have no host. Run kuberelay hosts undrain on one."
+      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayallhostsdrained
+  # The known clusters, without those that some undrained host serves. It needs no requests.
+  # Other alerts page instead if all hosts are gone or drained, and for a full disk, an expired
+  # certificate or an issuer without keys.
   - alert: KuberelayClusterUnavailable
     expr: |
       (
@@ -122,14 +138,25 @@ groups:
       unless
       count by (job, cluster) (
         last_over_time(kuberelay_upstream_state{state=~"READY|SUSPECT"}[2m]) == 1
-        unless on (job, instance, cluster)
-        (last_over_time(kuberelay_host_can_serve[2m]) == 0 unless on (job, instance) increase(kuberelay_audit_errors_total[5m]) > 0)
+        unless on (job, instance) last_over_time(kuberelay_host_drained[2m]) == 1
+        unless on (job, instance, cluster) (
+          last_over_time(kuberelay_host_can_serve[2m]) == 0
+          unless on (job, instance) increase(kuberelay_audit_errors_total[5m]) > 0
+          unless on (job, instance) (
+            (
+              kuberelay_certificate_expiry_timestamp_seconds{kind="listener"} - time() < 60
+              or kuberelay_issuer_keys_expiry_timestamp_seconds - time() < 60
+            )
+            unless on (job, instance) kuberelay_credential_refused == 1
+          )
+        )
       )
+      unless on (job) ALERTS{alertname="KuberelayAllHostsDrained"}
     for: 2m
     labels: {severity: critical}
     annotations:
       summary: "No host can serve cluster {{ $labels.cluster }}."
-      description: "For 2 minutes, each host has been down, without a ready API server, or unable to use its credential or files. kuberelay status says which."
+      description: "For 2 minutes, each host has been down, drained, without a ready API server, or unable to use its credential or files. kuberelay status says which."
       runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayclusterunavailable
   - alert: KuberelayNoRedundancy
     expr: last_over_time(cluster:kuberelay_upstreams_usable:sum[2m]) == 1 and last_over_time(cluster:kuberelay_upstreams:count[2m]) > 1

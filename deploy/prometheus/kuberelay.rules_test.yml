@@ -181,7 +181,7 @@ tests:
     - exp_labels: {job: "kuberelay", cluster: "prod", severity: "critical"}
       exp_annotations:
         summary: "No host can serve cluster prod."
-        description: "For 2 minutes, each host has been down, without a ready API server, or unable to use its credential or files. kuberelay status says which."
+        description: "For 2 minutes, each host has been down, drained, without a ready API server, or unable to use its credential or files. kuberelay status says which."
         runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayclusterunavailable"
   - {eval_time: 20m, alertname: KuberelayNoRedundancy, exp_alerts: []}
 - name: one API server is degraded, and the other is only suspect
@@ -1286,7 +1286,7 @@ tests:
     - exp_labels: {job: "kuberelay", cluster: "prod", severity: "critical"}
       exp_annotations:
         summary: "No host can serve cluster prod."
-        description: "For 2 minutes, each host has been down, without a ready API server, or unable to use its credential or files. kuberelay status says which."
+        description: "For 2 minutes, each host has been down, drained, without a ready API server, or unable to use its credential or files. kuberelay status says which."
         runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayclusterunavailable"
   - {eval_time: 10m, alertname: KuberelayErrorRatioHigh, exp_alerts: []}
   - {eval_time: 15m, alertname: KuberelayErrorRatioHigh, exp_alerts: []}
@@ -1312,7 +1312,7 @@ tests:
     - exp_labels: {job: "kuberelay", cluster: "prod", severity: "critical"}
       exp_annotations:
         summary: "No host can serve cluster prod."
-        description: "For 2 minutes, each host has been down, without a ready API server, or unable to use its credential or files. kuberelay status says which."
+        description: "For 2 minutes, each host has been down, drained, without a ready API server, or unable to use its credential or files. kuberelay status says which."
         runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayclusterunavailable"
 - name: the roles are removed
   interval: 1m
@@ -1336,7 +1336,74 @@ tests:
     - exp_labels: {job: "kuberelay", cluster: "prod", severity: "critical"}
       exp_annotations:
         summary: "No host can serve cluster prod."
-        description: "For 2 minutes, each host has been down, without a ready API server, or unable to use its credential or files. kuberelay status says which."
+        description: "For 2 minutes, each host has been down, drained, without a ready API server, or unable to use its credential or files. kuberelay status says which."
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayclusterunavailable"
+- name: the last undrained host dies, which pages once for all clusters
+  interval: 1m
+  input_series:
+  - {series: 'kuberelay_upstream_state{job="kuberelay", instance="bastion-1:9801", cluster="prod", upstream="a", state="READY"}', values: '1x20'}
+  - {series: 'kuberelay_upstream_state{job="kuberelay", instance="bastion-1:9801", cluster="staging", upstream="a", state="READY"}', values: '1x20'}
+  - {series: 'kuberelay_host_drained{job="kuberelay", instance="bastion-1:9801"}', values: '1x20'}
+  - {series: 'kuberelay_upstream_state{job="kuberelay", instance="bastion-2:9801", cluster="prod", upstream="a", state="READY"}', values: '1x5 stale'}
+  - {series: 'kuberelay_upstream_state{job="kuberelay", instance="bastion-2:9801", cluster="staging", upstream="a", state="READY"}', values: '1x5 stale'}
+  alert_rule_test:
+  - {eval_time: 7m, alertname: KuberelayAllHostsDrained, exp_alerts: []}
+  - eval_time: 15m
+    alertname: KuberelayAllHostsDrained
+    exp_alerts:
+    - exp_labels: {job: "kuberelay", severity: "critical"}
+      exp_annotations:
+        summary: "No undrained host is left."
+        description: "For 2 minutes, each host has been drained or down, so load balancers have no host. Run kuberelay hosts undrain on one."
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayallhostsdrained"
+  - {eval_time: 15m, alertname: KuberelayClusterUnavailable, exp_alerts: []}
+- name: the last undrained host is cut off
+  interval: 1m
+  input_series:
+  - {series: 'kuberelay_upstream_state{job="kuberelay", instance="bastion-1:9801", cluster="prod", upstream="a", state="READY"}', values: '1x20'}
+  - {series: 'kuberelay_host_drained{job="kuberelay", instance="bastion-1:9801"}', values: '1x20'}
+  - {series: 'kuberelay_upstream_state{job="kuberelay", instance="bastion-2:9801", cluster="prod", upstream="a", state="READY"}', values: '0x20'}
+  alert_rule_test:
+  - {eval_time: 15m, alertname: KuberelayAllHostsDrained, exp_alerts: []}
+  - eval_time: 15m
+    alertname: KuberelayClusterUnavailable
+    exp_alerts:
+    - exp_labels: {job: "kuberelay", cluster: "prod", severity: "critical"}
+      exp_annotations:
+        summary: "No host can serve cluster prod."
+        description: "For 2 minutes, each host has been down, drained, without a ready API server, or unable to use its credential or files. kuberelay status says which."
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayclusterunavailable"
+- name: an expired certificate pages only by its own alert
+  interval: 1m
+  input_series:
+  - {series: 'kuberelay_upstream_state{job="kuberelay", instance="bastion-1:9801", cluster="prod", upstream="a", state="READY"}', values: '1x20'}
+  - {series: 'kuberelay_host_can_serve{job="kuberelay", instance="bastion-1:9801", cluster="prod"}', values: '0x20'}
+  - {series: 'kuberelay_certificate_expiry_timestamp_seconds{job="kuberelay", instance="bastion-1:9801", kind="listener", name="kubectl"}', values: '0x20'}
+  alert_rule_test:
+  - {eval_time: 15m, alertname: KuberelayClusterUnavailable, exp_alerts: []}
+- name: an issuer without keys pages only by its own alert
+  interval: 1m
+  input_series:
+  - {series: 'kuberelay_upstream_state{job="kuberelay", instance="bastion-1:9801", cluster="prod", upstream="a", state="READY"}', values: '1x20'}
+  - {series: 'kuberelay_host_can_serve{job="kuberelay", instance="bastion-1:9801", cluster="prod"}', values: '0x20'}
+  - {series: 'kuberelay_issuer_keys_expiry_timestamp_seconds{job="kuberelay", instance="bastion-1:9801", issuer="https://login.example.org"}', values: '0x20'}
+  alert_rule_test:
+  - {eval_time: 15m, alertname: KuberelayClusterUnavailable, exp_alerts: []}
+- name: an issuer without keys does not hide a refused credential
+  interval: 1m
+  input_series:
+  - {series: 'kuberelay_upstream_state{job="kuberelay", instance="bastion-1:9801", cluster="prod", upstream="a", state="READY"}', values: '1x20'}
+  - {series: 'kuberelay_host_can_serve{job="kuberelay", instance="bastion-1:9801", cluster="prod"}', values: '0x20'}
+  - {series: 'kuberelay_issuer_keys_expiry_timestamp_seconds{job="kuberelay", instance="bastion-1:9801", issuer="https://login.example.org"}', values: '0x20'}
+  - {series: 'kuberelay_credential_refused{job="kuberelay", instance="bastion-1:9801", credential="prod"}', values: '1x20'}
+  alert_rule_test:
+  - eval_time: 15m
+    alertname: KuberelayClusterUnavailable
+    exp_alerts:
+    - exp_labels: {job: "kuberelay", cluster: "prod", severity: "critical"}
+      exp_annotations:
+        summary: "No host can serve cluster prod."
+        description: "For 2 minutes, each host has been down, drained, without a ready API server, or unable to use its credential or files. kuberelay status says which."
         runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayclusterunavailable"
 - name: a host stays drained
   interval: 1m

@@ -9,7 +9,6 @@ package credcheck
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -64,8 +63,8 @@ func (w Watched) Refused(ctx context.Context, l *auth.Lease) (*auth.Lease, error
 // Doubt has the monitor check the credential.
 func (w Watched) Doubt() { w.monitor.doubted.Store(w.use, nil) }
 
-// IsRefused reports whether the latest check has found that the cluster refuses the credential.
-func (w Watched) IsRefused() bool { return slices.Contains(w.monitor.all(), w.use) }
+// IsRefused reports whether [Monitor.Err] has an error for the credential.
+func (w Watched) IsRefused(impersonates bool) bool { return w.monitor.Err(w.use, impersonates) != nil }
 
 func (m *Monitor) all() []Use {
 	if refused := m.refused.Load(); refused != nil {
@@ -74,12 +73,13 @@ func (m *Monitor) all() []Use {
 	return nil
 }
 
-// Err names the refused credentials; nil if there are none.
-func (m *Monitor) Err() error { return m.refusals(m.all()) }
-
-// ErrAt is [Monitor.Err] for one cluster.
-func (m *Monitor) ErrAt(cluster string) error {
-	return m.refusals(slices.DeleteFunc(slices.Clone(m.all()), func(use Use) bool { return use.Cluster != cluster }))
+// Err returns an error if the latest check has found that the cluster refuses the credential. Missing
+// roles count only for a grant that impersonates.
+func (m *Monitor) Err(use Use, impersonates bool) error {
+	if !slices.Contains(m.all(), use) || !impersonates && m.advice(use) == missingRoles {
+		return nil
+	}
+	return fmt.Errorf("cluster %s refuses the credential %s%s", use.Cluster, use.Credential, m.advice(use))
 }
 
 // missingRoles is the end of a message about a credential that may impersonate nobody.
@@ -91,14 +91,6 @@ func (m *Monitor) advice(use Use) string {
 		return missingRoles
 	}
 	return ""
-}
-
-func (m *Monitor) refusals(uses []Use) error {
-	var errs []error
-	for _, use := range uses {
-		errs = append(errs, fmt.Errorf("cluster %s refuses the credential %s%s", use.Cluster, use.Credential, m.advice(use)))
-	}
-	return errors.Join(errs...)
 }
 
 // Describe adds to the status of a credential which clusters refuse it.
@@ -121,14 +113,17 @@ func (m *Monitor) Describe(s admin.CredentialStatus) admin.CredentialStatus {
 	return s
 }
 
-// Options are what [Monitor.Run] needs. All but LacksRoles are required.
+// Options are what [Monitor.Run] needs. All but LacksRoles and Next are required.
 type Options struct {
 	// Check asks the cluster whether it refuses the credential. An error means that there is no answer.
 	Check func(context.Context, Use) (refused bool, err error)
 	// LacksRoles asks whether an accepted credential may act as none of its users.
 	LacksRoles func(context.Context, Use) (bool, error)
-	Log        *zap.Logger
-	Event      func(admin.Event)
+	// Next returns the credential that keeps the host ready for a cluster, or "". It is checked when
+	// another one becomes refused, since the cause may be common and its clients may seldom call.
+	Next  func(cluster string) string
+	Log   *zap.Logger
+	Event func(admin.Event)
 }
 
 var checking = guard.At("check of a refused credential")
@@ -186,7 +181,12 @@ func (m *Monitor) check(ctx context.Context, o Options, use Use) {
 	text := " is no longer refused"
 	if refused {
 		text = " is refused"
-		log.Error("the cluster refuses the credential, so this host is not ready" + cmp.Or(m.advice(use), ": replace the credential"))
+		log.Error("the cluster refuses the credential, so its clients' requests fail" + cmp.Or(m.advice(use), ": replace the credential"))
+		if o.Next != nil {
+			if next := o.Next(use.Cluster); next != "" {
+				m.doubted.Store(Use{next, use.Cluster}, nil)
+			}
+		}
 	} else {
 		log.Info("the cluster no longer refuses the credential")
 	}

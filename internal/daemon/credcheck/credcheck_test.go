@@ -61,11 +61,11 @@ func TestOnlyACheckDecidesThatACredentialIsRefused(t *testing.T) {
 			time.Sleep(interval)
 			synctest.Wait()
 			status := m.Describe(admin.CredentialStatus{Name: "broker"})
-			if n := checks.Swap(0); n != step.checks || prod.IsRefused() != step.refused || staging.IsRefused() {
-				t.Errorf("%s: %d checks, refused: %v", step.name, n, prod.IsRefused())
+			if n := checks.Swap(0); n != step.checks || prod.IsRefused(false) != step.refused || staging.IsRefused(false) {
+				t.Errorf("%s: %d checks, refused: %v", step.name, n, prod.IsRefused(false))
 			}
-			if (fmt.Sprint(m.Err()) == "cluster prod refuses the credential broker") != step.refused || status.Refused != step.refused {
-				t.Errorf("%s: error %v, status %+v", step.name, m.Err(), status)
+			if (fmt.Sprint(m.Err(prod.use, true)) == "cluster prod refuses the credential broker") != step.refused || status.Refused != step.refused {
+				t.Errorf("%s: error %v, status %+v", step.name, m.Err(prod.use, true), status)
 			}
 		}
 		if events.Load() != 2 {
@@ -92,8 +92,8 @@ func TestASilentClusterDelaysNoCheckOfAnother(t *testing.T) {
 		}})
 		time.Sleep(3 * interval)
 		synctest.Wait()
-		if m.ErrAt("prod") != nil || m.ErrAt("dev") == nil || silent.Load() != 1 {
-			t.Errorf("prod: %v; dev: %v, after %d checks; want only dev refused, and one check under way", m.ErrAt("prod"), m.ErrAt("dev"), silent.Load())
+		if m.Err(prod, true) != nil || m.Err(dev, true) == nil || silent.Load() != 1 {
+			t.Errorf("prod: %v; dev: %v, after %d checks; want only dev refused, and one check under way", m.Err(prod, true), m.Err(dev, true), silent.Load())
 		}
 	})
 }
@@ -108,7 +108,7 @@ func TestACheckThatPanicsIsRepeated(t *testing.T) {
 		go m.Run(ctx, Options{Log: zap.NewNop(), Event: func(admin.Event) {}, Check: func(context.Context, Use) (bool, error) { return false, nil }})
 		time.Sleep(2 * interval)
 		synctest.Wait()
-		if err := m.Err(); err != nil {
+		if err := m.Err(Use{"broker", "prod"}, true); err != nil {
 			t.Errorf("after the second check: %v", err)
 		}
 	})
@@ -116,12 +116,36 @@ func TestACheckThatPanicsIsRepeated(t *testing.T) {
 
 func TestMissingRolesAreARefusalWithItsOwnAdvice(t *testing.T) {
 	var m Monitor
+	prod := Use{"broker", "prod"}
 	m.check(t.Context(), Options{
 		Log: zap.NewNop(), Event: func(admin.Event) {},
 		Check:      func(context.Context, Use) (bool, error) { return false, nil },
 		LacksRoles: func(context.Context, Use) (bool, error) { return true, nil },
-	}, Use{"broker", "prod"})
-	if s := m.Describe(admin.CredentialStatus{Name: "broker"}); s.Error != "refused by cluster prod"+missingRoles || m.ErrAt("prod") == nil || m.ErrAt("staging") != nil {
-		t.Errorf("%+v, %v", s, m.Err())
+	}, prod)
+	if s := m.Describe(admin.CredentialStatus{Name: "broker"}); s.Error != "refused by cluster prod"+missingRoles || m.Err(prod, true) == nil || m.Err(prod, false) != nil || m.Err(Use{"broker", "staging"}, true) != nil {
+		t.Errorf("%+v, %v", s, m.Err(prod, true))
 	}
+}
+
+func TestARefusalHasOtherCredentialsCheckedUntilOneIsAccepted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var m Monitor
+		var accepted atomic.Int32
+		m.Watch(Use{"0", "prod"}, nil).Doubt()
+		go m.Run(t.Context(), Options{
+			Log: zap.NewNop(), Event: func(admin.Event) {},
+			Next: func(string) string { return fmt.Sprint(len(m.all())) },
+			Check: func(_ context.Context, use Use) (bool, error) {
+				if use.Credential < "2" {
+					return true, nil
+				}
+				accepted.Add(1)
+				return false, nil
+			},
+		})
+		time.Sleep(time.Minute)
+		if len(m.all()) != 2 || accepted.Load() != 1 {
+			t.Errorf("%v are refused, after %d checks of accepted credentials; want two, and one check", m.all(), accepted.Load())
+		}
+	})
 }

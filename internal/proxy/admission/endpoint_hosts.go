@@ -119,8 +119,8 @@ func (c *Client) credentialRefused(cluster string) bool {
 		if g == nil {
 			return false
 		}
-		checked, ok := g.Credentials.(interface{ IsRefused() bool })
-		return ok && checked.IsRefused()
+		checked, ok := g.Credentials.(interface{ IsRefused(impersonates bool) bool })
+		return ok && checked.IsRefused(g.As != nil || g.People != nil)
 	}
 	return refused(c.Grants[cluster]) || slices.ContainsFunc(c.OnRequest[cluster], refused)
 }

@@ -1,0 +1,125 @@
+// Package readiness decides whether a host's listeners, credentials and issuers let it serve the
+// clients of a cluster.
+//
+// All hosts share one configuration, so a failure that makes one unready usually makes all unready.
+// A host therefore stays ready as long as it can serve any client that a load balancer may send.
+package readiness
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/kuberelay/kuberelay/auth/identify"
+	"github.com/kuberelay/kuberelay/config"
+)
+
+// maxCauses bounds the causes in an error, since each client may have a credential of its own.
+const maxCauses = 5
+
+// Host is the state of a host at one moment. Config and the functions are required.
+type Host struct {
+	Config    *config.Configuration
+	Listeners []*Listener
+	Now       time.Time
+	// Sockets is why nobody can connect to a listener's Unix socket, or nil.
+	Sockets error
+	// Keyless has the URLs of the issuers for which the host has no usable JWKS.
+	Keyless []string
+	// Refusal returns an error if the cluster is known to refuse the requests of a grant.
+	Refusal func(*config.Grant) error
+	// Revoked reports whether an operator has revoked a client.
+	Revoked func(client string) bool
+}
+
+// Err returns why a load balancer should send no clients of a cluster to the host, or nil.
+func (h *Host) Err(cluster string) error {
+	var errs []error
+	listeners := h.listenersOf(cluster)
+	if !slices.ContainsFunc(listeners, (*Listener).onNetwork) {
+		errs = append(errs, h.Sockets)
+	}
+	for _, l := range listeners {
+		if h.expired(l.Expires) {
+			errs = append(errs, fmt.Errorf("the certificate of listener %s has expired", l.Config.Name))
+		}
+	}
+	_, err := h.UsableGrant(cluster)
+	return errors.Join(append(errs, err)...)
+}
+
+// UsableGrant returns the first grant by which the host can serve a client of a cluster, as far as
+// it knows, or else why there is none. Both results are nil if the cluster has no clients, or a
+// listener whose clients need no grant.
+func (h *Host) UsableGrant(cluster string) (*config.Grant, error) {
+	all := filter(h.Listeners, func(l *Listener) bool { return l.serves(cluster) })
+	// Local clients count only if no client can arrive over the network.
+	for _, listeners := range [][]*Listener{filter(h.listenersOf(cluster), (*Listener).onNetwork), all} {
+		var methods []identify.Method
+		for _, l := range listeners {
+			if l.Config.Mode != config.Shared {
+				return nil, nil
+			}
+			methods = append(methods, l.Config.Identify...)
+		}
+		if grant, err := h.usableWith(cluster, identify.NewAccepted(methods)); grant != nil || err != nil {
+			return grant, err
+		}
+	}
+	return nil, nil
+}
+
+// usableWith is [Host.UsableGrant] for the clients that authenticate by one of the accepted methods.
+func (h *Host) usableWith(cluster string, accepted identify.Accepted) (*config.Grant, error) {
+	var causes []error
+	for i := range h.Config.Clients {
+		client := &h.Config.Clients[i]
+		for j := range client.Grants {
+			grant := &client.Grants[j]
+			if grant.Cluster != cluster || h.Revoked(client.Name) {
+				continue
+			}
+			for k := range client.Match {
+				match := &client.Match[k]
+				if !accepted.Has(methodOf(match)) || h.expired(match.Expires) {
+					continue
+				}
+				err := h.failure(match, grant)
+				if err == nil {
+					return grant, nil
+				}
+				if len(causes) < maxCauses && !slices.ContainsFunc(causes, func(c error) bool { return c.Error() == err.Error() }) {
+					causes = append(causes, err)
+				}
+			}
+		}
+	}
+	return nil, errors.Join(causes...)
+}
+
+// failure returns why the requests fail that are authenticated by a match and sent with a grant.
+func (h *Host) failure(match *identify.Match, grant *config.Grant) error {
+	if match.OIDC != nil {
+		if url := match.OIDC.Settings(h.Config.Issuers).URL; slices.Contains(h.Keyless, url) {
+			return fmt.Errorf("cluster %s: this host has no keys of issuer %s", grant.Cluster, url)
+		}
+	}
+	return h.Refusal(grant)
+}
+
+func (h *Host) expired(expires time.Time) bool { return !expires.IsZero() && h.Now.After(expires) }
+
+// methodOf returns the method that a listener must accept for a match. A Unix user may also have a
+// bearer token of kuberelay credential, but only one host accepts that, so it passes no load balancer.
+func methodOf(m *identify.Match) identify.Method {
+	switch {
+	case m.OIDC != nil:
+		return identify.OIDC
+	case m.Certificate != nil:
+		return identify.Certificate
+	case m.TokenSHA256 != "":
+		return identify.Bearer
+	}
+	return identify.UID
+}

@@ -39,12 +39,16 @@ func (cs *clients) lacksRoles(ctx context.Context, use credcheck.Use) (bool, err
 	}
 	rules, err := route.Post(ctx, credential, "/apis/authorization.k8s.io/v1/selfsubjectrulesreviews",
 		[]byte(`{"apiVersion":"authorization.k8s.io/v1","kind":"SelfSubjectRulesReview","spec":{"namespace":"default"}}`))
-	if rules.Status >= http.StatusTooManyRequests {
+	// Kubernetes allows every user this review, except while a starting server forbids everything.
+	if rules.Status == http.StatusForbidden || rules.Status >= http.StatusTooManyRequests {
 		return false, fmt.Errorf("review of the credential's rules: HTTP %d", rules.Status)
 	}
 	// An authorizer other than RBAC may not list its rules.
 	complete := rules.Status < http.StatusBadRequest && !bytes.Contains(rules.Body, []byte(`"incomplete":true`))
-	return (all || complete) && !bytes.Contains(rules.Body, []byte(verb)), err
+	if err != nil || !all && !complete || bytes.Contains(rules.Body, []byte(verb)) {
+		return false, err
+	}
+	return forward.ForbidsActingAs(ctx, route, credential, users[0]) // the server may have been starting until the review
 }
 
 // usersToTry returns users that a credential acts as, and whether there are no others.

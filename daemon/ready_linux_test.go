@@ -117,3 +117,18 @@ func TestTheMetricsAddressLearnsANameFromAReload(t *testing.T) {
 		t.Errorf("%d before the reload and %d after it, want 421 and 200", before, after)
 	}
 }
+
+func TestTheCheckOfACredentialConcludesNothingFromAStartingServer(t *testing.T) {
+	t.Parallel()
+	const review = "/apis/authorization.k8s.io/v1/selfsubjectrulesreviews"
+	r := testdaemon.StartShared(t, 1, onlyAliceAndBob)
+	r.Handle(testdaemon.Pods, fakeapi.Unauthorized()) // which has the credential checked
+	for _, path := range []string{"/api", review} {
+		r.Handle(path, fakeapi.Text(403, `{"message":"User \"relay\" cannot impersonate resource \"users\""}`))
+	}
+	r.Await("a second check has begun", func() bool {
+		_ = r.Get(testdaemon.Pods, testdaemon.AliceToken)
+		return r.Received(review) > 1
+	})
+	succeed(t, r.Daemon.Ready())
+}

@@ -1,11 +1,13 @@
 package forward
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"net/http"
 	"time"
 
+	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/internal/http/h1"
 	"github.com/kuberelay/kuberelay/internal/proxy/answer"
 	"github.com/kuberelay/kuberelay/proxy/flight"
@@ -46,10 +48,15 @@ func (x *exchange) judgeHeaders(resp *http.Response) verdict {
 	case resp.StatusCode == http.StatusUnauthorized && x.out.injected && x.refusesCredential(resp):
 		x.noteRevocation(resp)
 		return verdictUnauthorized
-	case resp.StatusCode == http.StatusForbidden && x.at.forced && (x.safe() || x.Target.Subresource != "proxy" && x.Target.Verb != "proxy"):
+	case resp.StatusCode == http.StatusForbidden && (x.safe() || x.Target.Subresource != "proxy" && x.Target.Verb != "proxy"):
 		// A write through …/proxy/ is left out, because a pod may have acted before its 403.
-		if _, starting := x.Cluster.examine(x.at.ctx, x.at.ID()); starting {
+		if x.at.err = x.startingServerError(resp); x.at.err != nil { // without a retry, the client gets 503
 			return verdictStarting
+		}
+		if x.at.forced {
+			if _, starting := x.Cluster.examine(x.at.ctx, x.at.ID()); starting {
+				return verdictStarting
+			}
 		}
 	case resp.StatusCode == http.StatusServiceUnavailable && unavailableGroup(x.Target, resp):
 		x.Cluster.Groups.Learn(x.Target.Group, x.Target.Version)
@@ -58,6 +65,40 @@ func (x *exchange) judgeHeaders(resp *http.Response) verdict {
 		return verdictServerError
 	}
 	return judgeResponse(x.Target, x.MayBeAggregated(), resp)
+}
+
+var (
+	errStarting   = errors.New("the API server is still starting")
+	errForbidsAll = errors.New("the API server forbids kuberelay's credential even GET /api, as it does while it starts")
+)
+
+// startingServerError returns an error if a 403 forbids the grant's impersonation, and the server may
+// not have loaded its RBAC rules yet.
+//
+// The health checks cannot tell: until then the server also forbids /readyz, which they take as a
+// pass. So the same server is asked for /api, which Kubernetes allows every authenticated user. If
+// the rules have arrived since the 403, /readyz still shows that the server is starting.
+func (x *exchange) startingServerError(resp *http.Response) error {
+	if sender, ok := x.Sender.(Impersonator); !ok || !sender.Impersonates() || resp.Header.Get(flowSchemaHeader) != "" {
+		return nil
+	}
+	cancel := x.at.cancel
+	defer timeouts.After(peekTime, func() { cancel(flight.ErrAbandoned) }).Stop()
+	if !forbidsImpersonation(peekBody(resp)) {
+		return nil
+	}
+	get := func(path string) (status int, body []byte) {
+		at := x.Cluster.Pool.Force(x.at.ID(), x.at.Value(), balancer.CachedRead)
+		got, _ := x.Cluster.callAt(x.at.ctx, at, x.Lease, Call{Method: http.MethodGet, Path: path, accept: "*/*"}) // without a response, the 403 stands
+		return got.Status, got.Body
+	}
+	if status, _ := get("/api"); status == http.StatusForbidden {
+		return errForbidsAll
+	}
+	if _, checks := get("/readyz"); bytes.Contains(checks, []byte("[-]informer-sync ")) || bytes.Contains(checks, []byte("[-]poststarthook/")) {
+		return errStarting
+	}
+	return nil
 }
 
 // trace reports a verdict on an attempt to the tracer. Neither a 4xx response nor a client

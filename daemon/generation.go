@@ -97,13 +97,6 @@ func (g *generation) start(ctx context.Context) {
 	}
 }
 
-// shareDescriptors gives each listener its part of the file descriptors.
-func (g *generation) shareDescriptors() {
-	for _, l := range g.listeners {
-		l.ShareDescriptors(len(g.listeners))
-	}
-}
-
 // addr returns the address of the named listener, or nil.
 func (g *generation) addr(name string) net.Addr {
 	for _, l := range g.listeners {

@@ -152,7 +152,6 @@ func (r *reloader) replace(ctx context.Context, cfg *config.Configuration, old *
 		c.Apply()
 	}
 	r.host.relay.EndRemoved()
-	next.shareDescriptors()
 	r.enforcer.UpdatePeers()
 	for _, u := range next.updates {
 		if err := u.listener.Update(u.service); err != nil {

@@ -35,7 +35,6 @@ func (d *Daemon) build(cfg *config.Configuration, undo *cleanups) (err error) {
 	if err != nil {
 		return err
 	}
-	first.shareDescriptors()
 	d.reloader.adopt(first)
 	enforcer.Peers = d.host.peers // only now, because exchanging decisions needs a generation
 	d.files = newFiles(d.base, store, d.host.relay, &d.operators)

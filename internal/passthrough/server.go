@@ -46,7 +46,7 @@ type Settings struct {
 // Server has the connections of one listener. Its methods are safe for concurrent use.
 type Server struct {
 	log      *zap.Logger
-	limit    func() int
+	limiter  *connlimit.Limiter
 	settings atomic.Pointer[Settings] // nil: the listener has another mode; changed under mu
 	refusals logthrottle.Throttle
 	names    knownNames
@@ -61,11 +61,11 @@ type Server struct {
 // maxRefusals bounds the different refusals that are logged within a throttle's interval.
 const maxRefusals = 16
 
-// NewServer returns a server that takes no connection before [Server.Update]. limit says how
+// NewServer returns a server that takes no connection before [Server.Update]. limiter says how
 // many connections it may have.
-func NewServer(log *zap.Logger, limit func() int) *Server {
+func NewServer(log *zap.Logger, limiter *connlimit.Limiter) *Server {
 	return &Server{
-		log: log, limit: limit, refusals: logthrottle.Throttle{Max: maxRefusals},
+		log: log, limiter: limiter, refusals: logthrottle.Throttle{Max: maxRefusals},
 		open: make(map[*connection]struct{}), byPeer: make(map[connlimit.Peer]int),
 	}
 }
@@ -158,7 +158,7 @@ func (s *Server) take(client net.Conn) bool {
 	}
 	c := &connection{server: s, client: client, from: from, peer: connlimit.Host(from), began: time.Now()}
 	c.ctx, c.end = context.WithCancelCause(context.Background())
-	refused, draining := s.admit(c, from, s.limit())
+	refused, draining := s.admit(c, from, s.limiter.Limit())
 	switch {
 	case c.settings == nil:
 		c.end(nil)
@@ -195,6 +195,7 @@ func (s *Server) admit(c *connection, from net.Addr, limit int) (refused *refusa
 		s.open[c] = struct{}{}
 		s.byPeer[c.peer]++
 		s.count.Add(1)
+		s.limiter.AddPassed(1)
 	}
 	return refused, s.draining
 }
@@ -204,6 +205,7 @@ func (s *Server) forget(c *connection) {
 	defer s.mu.Unlock()
 	delete(s.open, c)
 	s.count.Add(-1)
+	s.limiter.AddPassed(-1)
 	if s.byPeer[c.peer]--; s.byPeer[c.peer] == 0 {
 		delete(s.byPeer, c.peer)
 	}

@@ -8,10 +8,6 @@ import (
 	"github.com/kuberelay/kuberelay/internal/net/connlimit"
 )
 
-// ShareDescriptors bounds the connections to the listener's part of the file descriptors, given the
-// number of listeners.
-func (l *Listener) ShareDescriptors(listeners int) { l.limiter.SetLimit(connlimit.Room(listeners)) }
-
 // Connections returns how many connections are open, and how many were refused or closed
 // for lack of room or because of a PROXY header, by reason.
 func (l *Listener) Connections() (open int, refused map[string]uint64) {

@@ -308,7 +308,6 @@ func TestARetiredListenerIsRemovedAfterItsGraceTime(t *testing.T) {
 
 func TestAListenerWithoutRoom(t *testing.T) {
 	f := start(t, listener("127.0.0.1:0", config.Single))
-	f.ShareDescriptors(2)
 	for range 3 {
 		f.refused(connlimit.Full, connlimit.User(5))
 	}

@@ -64,7 +64,6 @@ type Listener struct {
 	refusals  logthrottle.Throttle // log lines about refused connections
 	accepting sync.WaitGroup       // the sockets' accept loops, and the reading of PROXY headers
 
-	awaitedHeaders atomic.Int64  // connections whose PROXY header is being read
 	refusedHeaders atomic.Uint64 // connections that were closed because of such a header
 }
 
@@ -81,8 +80,8 @@ const (
 // New prepares a listener. [Listener.Update] has to follow.
 func New(c config.Listener, o Options) *Listener {
 	l := &Listener{options: o, log: o.Log, address: c.Address, refusals: logthrottle.Throttle{Max: maxRefusals}}
-	l.limiter = connlimit.New(connlimit.Room(1), l.refused)
-	l.passed = passthrough.NewServer(o.Log, l.limiter.Limit)
+	l.limiter = connlimit.Shared(l.refused)
+	l.passed = passthrough.NewServer(o.Log, l.limiter)
 	full := func(w http.ResponseWriter, _ *http.Request) { o.Full(w, l.limiter.Limit()) }
 	l.server = &h1.Server{
 		Handler:        answering.Handler(l.limiter.Handler(http.HandlerFunc(l.serve), http.HandlerFunc(full))),

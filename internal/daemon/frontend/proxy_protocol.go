@@ -67,8 +67,8 @@ func (l *Listener) isBalancer(c *net.TCPConn) bool {
 
 // afterHeader reads a connection's PROXY header, and returns the connection to serve.
 func (l *Listener) afterHeader(c *net.TCPConn) (_ net.Conn, ok bool) {
-	defer l.awaitedHeaders.Add(-1)
-	if l.awaitedHeaders.Add(1) > int64(l.limiter.Limit()/4+1) { // the limiter does not know them yet
+	defer l.limiter.AddPending(-1)
+	if !l.limiter.AddPending(1) {
 		l.refuseHeader(c.RemoteAddr(), errManyHeaders)
 		return nil, false
 	}

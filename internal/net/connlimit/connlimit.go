@@ -38,17 +38,20 @@ const (
 
 var reasons = [4]Reason{Share, Full, Heads, Busy}
 
-// Limiter tracks and bounds the connections of one server. Make one with [New].
+// Limiter tracks and bounds the connections of one server. Make one with [New] or [Shared].
 type Limiter struct {
-	limit        atomic.Int64
+	limit        atomic.Int64 // applies however little of the budget is in use
+	capacity     int64        // the size of the budget
 	refused      func(Reason, Peer)
 	counts       [4]atomic.Uint64 // refusals, in the order of reasons
-	busy         atomic.Int64     // connections with a request in flight
-	extraStreams atomic.Int64     // requests in flight beyond the first of their connection
+	busy         counter          // connections with a request in flight
+	extraStreams counter          // requests in flight beyond the first of their connection
+	passed       atomic.Int64     // see [Limiter.AddPassed]
+	pending      counter          // see [Limiter.AddPending]
 	heads        atomic.Int64     // bytes of incomplete heads
 
 	mu     sync.Mutex          // guards the lists; never held during input or output
-	n      atomic.Int64        // changed under mu
+	n      counter             // changed under mu
 	peers  map[Peer]*peerConns // guarded by mu, like all below
 	queues [2]list.List        // of *tracked: unserved, servedBefore
 	large  list.List           // of *tracked: those with a large incomplete head
@@ -73,10 +76,15 @@ type peerConns struct {
 // connection that it closes to make room, and for each request that it refuses for lack of
 // room. No lock is held during the call. refused may be nil, and must not block.
 func New(limit int, refused func(Reason, Peer)) *Limiter {
+	return new(budget).newLimiter(plentiful, limit, refused)
+}
+
+func (b *budget) newLimiter(capacity, limit int, refused func(Reason, Peer)) *Limiter {
 	if refused == nil {
 		refused = func(Reason, Peer) {}
 	}
-	c := &Limiter{refused: refused, peers: make(map[Peer]*peerConns)}
+	c := &Limiter{capacity: int64(capacity), refused: refused, peers: make(map[Peer]*peerConns)}
+	c.n.all, c.busy.all, c.extraStreams.all, c.pending.all = &b.conns, &b.requests, &b.requests, &b.pending
 	c.SetLimit(limit)
 	return c
 }
@@ -100,9 +108,6 @@ func (c *Limiter) Refused() map[string]uint64 {
 	}
 	return all
 }
-
-// Limit is how many connections there may be.
-func (c *Limiter) Limit() int { return int(c.limit.Load()) }
 
 // Len is how many connections there are.
 func (c *Limiter) Len() int { return int(c.n.Load()) }

@@ -228,11 +228,9 @@ func TestTheTotalSizeOfIncompleteHeadsIsBounded(t *testing.T) {
 }
 
 func TestRoomKeepsDescriptorsForOthers(t *testing.T) {
-	for _, tt := range []struct{ descriptors, servers, want int }{
-		{0, 1, 16384}, {1 << 20, 3, 16384}, {65536, 1, 16384}, {65536, 3, 7253}, {1024, 1, 256}, {100, 1, 16}, {65536, 0, 16384},
-	} {
-		if got := room(tt.descriptors, tt.servers); got != tt.want {
-			t.Errorf("%d descriptors, %d servers: %d connections each, want %d", tt.descriptors, tt.servers, got, tt.want)
+	for descriptors, want := range map[int]int{0: 65536, 1 << 20: 65536, 65536: 21760, 1024: 256, 100: 16} {
+		if got := capacity(descriptors); got != want {
+			t.Errorf("%d descriptors: %d connections, want %d", descriptors, got, want)
 		}
 	}
 }

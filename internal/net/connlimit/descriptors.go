@@ -7,9 +7,11 @@ import (
 )
 
 const (
-	// maxRoom is the limit if descriptors are plentiful.
+	// maxRoom is one listener's limit if descriptors are plentiful.
 	maxRoom = 16384
-	// minRoom is the limit if there are hardly any descriptors.
+	// plentiful is the size of the budget in that case.
+	plentiful = 4 * maxRoom
+	// minRoom is a listener's limit if hardly any descriptors are left.
 	minRoom = 16
 	// reserved are the descriptors kept for probes, operators, peers, logs and
 	// files.
@@ -19,14 +21,16 @@ const (
 	descriptorsPerConn = 3
 )
 
-// Room is the limit that each of n servers of this process can have.
-func Room(n int) int { return room(descriptors(), n) }
+// Room is an nth of the connections for which the process has descriptors, for a server that has no
+// [Limiter].
+func Room(n int) int { return min(maxRoom, max(minRoom, capacity(descriptors())/n)) }
 
-func room(descriptors, servers int) int {
+// capacity is for how many connections the descriptors suffice. 0 descriptors means no limit.
+func capacity(descriptors int) int {
 	if descriptors == 0 {
-		return maxRoom
+		return plentiful
 	}
-	return min(maxRoom, max(minRoom, (descriptors-reserved)/descriptorsPerConn/max(servers, 1)))
+	return min(plentiful, max(minRoom, (descriptors-reserved)/descriptorsPerConn))
 }
 
 // Listen wraps l so that [Limiter.Enter] can track its connections. If the process

@@ -18,5 +18,8 @@
 //   - The total size of incomplete heads is limited: in memory, many short fields
 //     take sixteen times as much as on the wire.
 //
+// The listeners of a process share one budget: see [Shared]. Each may have seven eighths of what the
+// others do not use, so an idle listener takes nothing, and a flooded one cannot take everything.
+//
 // For HTTP/2, see [Streams].
 package connlimit

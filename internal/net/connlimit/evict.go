@@ -36,7 +36,8 @@ func (c *Limiter) admit(m *tracked, p Peer) (evictions [2]eviction) {
 	if c.Len() >= limit && int(c.busy.Load()) < c.Len() {
 		evictions[1] = eviction{c.takeWaiting(&c.queues), Full}
 	}
-	if c.Len() >= limit+spare {
+	// The limit falls when other listeners get busy. A connection that replaces another needs no room.
+	if c.Len() >= limit+spare && evictions[0].m == nil && evictions[1].m == nil {
 		g.n--
 		c.dropIfEmpty(g)
 		evictions[1] = eviction{m, Busy}

@@ -42,7 +42,7 @@ func (c *Limiter) Handler(h, full http.Handler) http.Handler {
 		} else {
 			defer func() { m.end(w.Header().Get("Connection") == "close") }()
 		}
-		if c.busy.Load()+c.extraStreams.Load() > c.limit.Load() {
+		if c.busy.Load()+c.extraStreams.Load() > int64(c.Limit()) {
 			c.refuse(Busy, m.peerConns.peer)
 			w.Header().Set("Connection", "close")
 			full.ServeHTTP(w, r)

@@ -113,7 +113,8 @@ type Client struct {
 	FallThrough bool `yaml:"fallThrough" json:",omitempty"`
 
 	// Limits are the client's rate and concurrency limits, for all clusters
-	// together; with people, those of each person.
+	// together; with people, those of each person. Each limit that is not set here is that of
+	// defaultLimits.
 	Limits limit.Config `yaml:"limits"`
 
 	// AllowImpersonation is whom the client may impersonate with --as.

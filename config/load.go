@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/kuberelay/kuberelay/audit"
+	"github.com/kuberelay/kuberelay/auth/limit"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 )
@@ -30,6 +31,15 @@ type File struct {
 	Kind string `yaml:"kind"`
 
 	Configuration
+
+	// DefaultLimits are the values of all limits that a client does not set. kuberelay init writes
+	// higher ones than the defaults, which are too low for large Helm charts.
+	DefaultLimits limit.Config `yaml:"defaultLimits"`
+}
+
+// SetDefaults sets every default of a file.
+func (f *File) SetDefaults() {
+	*f = File{Configuration: DefaultConfiguration(), DefaultLimits: limit.DefaultConfig()}
 }
 
 // DefaultConfiguration returns the defaults of all settings outside clusters
@@ -108,14 +118,15 @@ func cause(err error) error {
 }
 
 func parse(data []byte, path string, hostOf hostReader, withFiles bool, more ...func(*Configuration, *problems)) (*Configuration, error) {
-	file := File{Configuration: DefaultConfiguration()}
+	var file File
+	file.SetDefaults()
 	document, err := strictyaml.Decode(data, &file)
 	if filepath.IsAbs(file.HostFile) && file.APIVersion == APIVersion {
 		host, unusable := hostOf(file.HostFile, path, withFiles)
 		if unusable != nil {
 			return nil, unusable
 		}
-		file = File{Configuration: DefaultConfiguration()}
+		file.SetDefaults()
 		document, err = strictyaml.Decode(host.Expand(data), &file)
 		if file.Host = host; err == nil {
 			host.sections = textHashes(data)
@@ -150,6 +161,7 @@ func (f *File) check(document *strictyaml.Document, before Problems, withFiles b
 	if f.Kind != Kind {
 		p.add("kind", fmt.Errorf("%q: want %s", f.Kind, Kind))
 	}
+	f.applyDefaultLimits(document, &p)
 	c := &f.Configuration
 	c.complete()
 	c.validate(withFiles, &p)

@@ -20,7 +20,7 @@ type Config struct {
 	MaxUpgrades int `yaml:"maxUpgrades"`
 }
 
-// DefaultConfig returns the limits of a client that has none configured.
+// DefaultConfig returns the limits that apply where neither a client nor defaultLimits sets one.
 func DefaultConfig() Config {
 	return Config{RequestsPerSecond: 50, Burst: 100, MaxInFlight: 40, MaxWatches: 200, MaxUpgrades: 10}
 }

@@ -51,10 +51,10 @@ func TestValidateNamesTheField(t *testing.T) {
 
 func TestExceededSaysWhichLimitAndWhatToDo(t *testing.T) {
 	for want, e := range map[string]Exceeded{
-		"client over its limit of 40 requests in flight; try again in 1 s, or ask for a higher maxInFlight":        {"maxInFlight", 40, 1},
-		"client over its limit of 200 watches and followed logs; try again in 5 s, or ask for a higher maxWatches": {"maxWatches", 200, 5},
-		"client over its limit of 10 upgraded connections; try again in 5 s, or ask for a higher maxUpgrades":      {"maxUpgrades", 10, 5},
-		"client over its limit of 0.5 requests a second; try again in 2 s, or ask for a higher requestsPerSecond":  {"requestsPerSecond", 0.5, 2},
+		"client over its limit of 40 requests in flight; try again in 1 s, or ask for a higher maxInFlight in the client's limits or in defaultLimits":        {"maxInFlight", 40, 1},
+		"client over its limit of 200 watches and followed logs; try again in 5 s, or ask for a higher maxWatches in the client's limits or in defaultLimits": {"maxWatches", 200, 5},
+		"client over its limit of 10 upgraded connections; try again in 5 s, or ask for a higher maxUpgrades in the client's limits or in defaultLimits":      {"maxUpgrades", 10, 5},
+		"client over its limit of 0.5 requests a second; try again in 2 s, or ask for a higher requestsPerSecond in the client's limits or in defaultLimits":  {"requestsPerSecond", 0.5, 2},
 	} {
 		if got := e.Error(); got != want {
 			t.Errorf("got %s, want %s", got, want)

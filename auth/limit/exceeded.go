@@ -36,5 +36,5 @@ func (e *Exceeded) Error() string {
 			text = c.text
 		}
 	}
-	return fmt.Sprintf("client over its limit of %g %s; try again in %d s, or ask for a higher %s", e.Allowed, text, e.RetryAfter, e.Limit)
+	return fmt.Sprintf("client over its limit of %g %s; try again in %d s, or ask for a higher %s in the client's limits or in defaultLimits", e.Allowed, text, e.RetryAfter, e.Limit)
 }

@@ -49,6 +49,9 @@ policies:
   - {verbs: ["*"], apiGroups: ["*"], resources: ["*"]}
   - {verbs: ["*"], nonResourceURLs: ["*"]}
 
+# For each client or person: enough for Helm, stern and Argo CD, but not for a runaway loop.
+defaultLimits: {requestsPerSecond: 1000, burst: 5000, maxInFlight: 1000, maxWatches: 2000, maxUpgrades: 100}
+
 clients:
 - name: alice
   match: # any of these
@@ -65,7 +68,7 @@ clients:
   match: [{unixUser: bob}]
   grants:
   - {cluster: prod, credential: prod-cert, policy: debug, record: true} # shells are recorded
-  limits: {maxWatches: 1000} # the others have their defaults
+  limits: {maxWatches: 1000} # the others are those of defaultLimits
 - name: deploy-bot
   match: [{uid: 1002}]
   grants:

@@ -18,6 +18,9 @@ policies:    # the cluster's RBAC must allow a request, too
 issuers:    # ID tokens need the claims email, email_verified and groups: docs/identity-providers.md
 - {name: team, url: "https://login.example.org", audience: kuberelay}
 
+# For each client or person: enough for Helm, stern and Argo CD, but not for a runaway loop.
+defaultLimits: {requestsPerSecond: 1000, burst: 5000, maxInFlight: 1000, maxWatches: 2000, maxUpgrades: 100}
+
 clients:
 - name: engineering
   match: [{oidc: {issuer: team, claims: {groups: engineering}}}]

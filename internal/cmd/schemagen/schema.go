@@ -68,7 +68,8 @@ func generate(w io.Writer, root string) error {
 // in the descriptions.
 func build(root, quote string) (*schema, error) {
 	g := generator{comments: newComments(root, quote), defs: map[string]*schema{}}
-	file := config.File{Configuration: config.DefaultConfiguration()}
+	var file config.File
+	file.SetDefaults()
 	top := &schema{
 		Schema: "https://json-schema.org/draft/2020-12/schema",
 		ID:     "https://github.com/kuberelay/kuberelay/config/schema.json",

@@ -60,11 +60,12 @@ const (
 	ResumeEnded   = "ended"   // it ended the stream early, for example because it was shutting down
 	ResumeExpired = "expired" // its history was too short
 	ResumeShared  = "shared"  // a shared watch could not serve it any longer
+	ResumeUnread  = "unread"  // its client did not read, and its buffer was needed
 )
 
 var (
 	resumeResults = []string{ResumeDone, ResumeImpossible, ResumeFailed}
-	resumeReasons = []string{ResumeLost, ResumeDown, ResumeDrained, ResumeReload, ResumeEnded, ResumeExpired, ResumeShared}
+	resumeReasons = []string{ResumeLost, ResumeDown, ResumeDrained, ResumeReload, ResumeEnded, ResumeExpired, ResumeShared, ResumeUnread}
 )
 
 // StreamResumed counts a stream that lost its API server. The result and reason
@@ -74,7 +75,7 @@ func (m *Metrics) StreamResumed(cluster, result, reason string, gap time.Duratio
 	m.resumes.WithLabelValues(label(cluster), result, reason).Inc()
 	if result == ResumeDone {
 		m.gap.Observe(gap.Seconds())
-		if reason != ResumeReload && reason != ResumeExpired && reason != ResumeShared {
+		if reason != ResumeReload && reason != ResumeExpired && reason != ResumeShared && reason != ResumeUnread {
 			m.failovers.Add(1)
 		}
 	}

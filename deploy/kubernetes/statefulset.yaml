@@ -46,6 +46,9 @@ spec:
             sleep: {seconds: 10}
         resources:
           requests: {cpu: 100m, memory: 128Mi}
+          limits: {memory: 1Gi}
+        env:    # 90 % of the memory limit: change both together
+        - {name: GOMEMLIMIT, value: 900MiB}
         securityContext:
           allowPrivilegeEscalation: false
           readOnlyRootFilesystem: true

@@ -46,8 +46,8 @@ func inWorld(t *testing.T, test func(w *world)) {
 		}
 		w.running.Wait()
 		w.want(0, 0, 0)
-		if len(w.hub.topics) != 0 || w.hub.kept.Load() != 0 {
-			t.Errorf("%d topics and %d bytes are left", len(w.hub.topics), w.hub.kept.Load())
+		if len(w.hub.topics) != 0 || processRings.bytes.Load() != 0 || processRings.rings.Load() != 0 {
+			t.Errorf("%d topics and %d bytes are left", len(w.hub.topics), processRings.bytes.Load())
 		}
 	})
 }

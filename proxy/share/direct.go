@@ -4,6 +4,7 @@ import (
 	"io"
 
 	"github.com/kuberelay/kuberelay/internal/http/h1"
+	"github.com/kuberelay/kuberelay/internal/http/h2client"
 )
 
 // directWatch is a watch at the API server that serves only one client. Its bytes are passed on
@@ -58,6 +59,13 @@ func (b *body) pause(notify func()) *directWatch {
 		b.switchToFeed(&e)
 	}
 	return b.directWatch
+}
+
+// SetResumable forwards [h2client.Body.SetResumable] to the client's direct watch.
+func (b *body) SetResumable(resumable bool) {
+	if o, _ := b.peek(); o != nil {
+		h2client.SetResumable(o.ReadCloser, resumable)
+	}
 }
 
 // noteDirectRead records that n bytes were read from the client's direct watch. It returns false if the

@@ -66,7 +66,7 @@ func (t *topic) start(like *h1.Request, via Transport, after uint64) *feed {
 	ctx, cancel := context.WithTimeout(context.Background(), lifetime)
 	f := &feed{
 		topic: t, via: via, id: uuid.NewString(), cancel: cancel, pending: make(chan struct{}),
-		ring: ring{floor: after, head: after, kept: &t.hub.kept},
+		ring: ring{floor: after, head: after, all: &processRings},
 	}
 	t.feeds = append(t.feeds, f)
 	r := feedRequest(like, f.id, after)

@@ -26,7 +26,6 @@ type Hub struct {
 
 	mu     sync.Mutex
 	topics map[key]*topic // guarded by mu
-	kept   atomic.Int64   // bytes in all rings
 }
 
 // topic is a group of identical watches.

@@ -105,5 +105,5 @@ func feedRequest(like *h1.Request, id string, after uint64) *h1.Request {
 	// Two seconds before the timeout, the API server sends a bookmark, at which the next feed
 	// begins.
 	query.Set("timeoutSeconds", strconv.Itoa(int(lifetime/time.Second)))
-	return &h1.Request{Method: http.MethodGet, Target: path + "?" + query.Encode(), Host: like.Host, Header: header, Echo: auditID}
+	return &h1.Request{Method: http.MethodGet, Target: path + "?" + query.Encode(), Host: like.Host, Header: header, Echo: auditID, Client: like.Client}
 }

@@ -139,7 +139,7 @@ func (s *Seat) answered(ctx context.Context, r *h1.Request, via Transport, resp 
 	b := s.newBody(ctx)
 	b.directWatch = &directWatch{ReadCloser: resp.Body, via: via, contentType: resp.Header.Get("Content-Type")}
 	if t.hasIdentical() {
-		b.directWatch.request = &h1.Request{Target: r.Target, Host: r.Host, Header: r.Header}
+		b.directWatch.request = &h1.Request{Target: r.Target, Host: r.Host, Header: r.Header, Client: r.Client}
 	}
 	if _, ok := resp.Body.(notifier); ok {
 		resp.Body = b

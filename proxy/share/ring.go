@@ -10,10 +10,9 @@ const (
 	// ringBytes is how many bytes a ring keeps, and also the size of the largest event that is
 	// shared. etcd stores objects of up to 1.5 MiB, which are larger in JSON.
 	ringBytes = 4 << 20
-	// While the rings of a hub hold more than hubBytes together, each ring keeps only
-	// leanRingBytes. That is as much as may be buffered for a client with a direct watch.
-	hubBytes      = 64 << 20
-	leanRingBytes = 256 << 10
+	// While the rings of the process hold more than allRingsBytes together, each keeps only an equal
+	// share of that, and at least its last event.
+	allRingsBytes = 64 << 20
 	// ringAge is how long an event is kept. An API server's own history keeps events for the same
 	// time.
 	ringAge = 75 * time.Second
@@ -31,25 +30,33 @@ type event struct {
 // ring has the latest events of a feed, which are numbered from 0.
 type ring struct {
 	events      []event
-	first       int64         // the number of events[0]
-	floor, head uint64        // the ring has all events after version floor, up to head
-	written     int64         // bytes of all events so far
-	kept        *atomic.Int64 // bytes in all rings of the hub
+	first       int64  // the number of events[0]
+	floor, head uint64 // the ring has all events after version floor, up to head
+	written     int64  // bytes of all events so far
+	all         *ringUsage
 }
 
+// ringUsage counts the rings that have events, and their bytes.
+type ringUsage struct{ rings, bytes atomic.Int64 }
+
+var processRings ringUsage
+
 func (r *ring) limit() int64 {
-	if r.kept.Load() > hubBytes {
-		return leanRingBytes
+	if r.all.bytes.Load() > allRingsBytes {
+		return min(ringBytes, allRingsBytes/max(1, r.all.rings.Load()))
 	}
 	return ringBytes
 }
 
 // add appends an event, and drops older ones that exceed the limits.
 func (r *ring) add(e event) {
+	if len(r.events) == 0 {
+		r.all.rings.Add(1)
+	}
 	e.offset = r.written
 	r.events, r.head = append(r.events, e), e.version
 	r.written += int64(len(e.bytes))
-	r.kept.Add(int64(len(e.bytes)))
+	r.all.bytes.Add(int64(len(e.bytes)))
 	for len(r.events) > 1 && (r.written-r.events[0].offset > r.limit() || e.received.Sub(r.events[0].received) > ringAge) {
 		r.drop()
 	}
@@ -57,9 +64,12 @@ func (r *ring) add(e event) {
 
 func (r *ring) drop() {
 	r.floor = r.events[0].version
-	r.kept.Add(-int64(len(r.events[0].bytes)))
+	r.all.bytes.Add(-int64(len(r.events[0].bytes)))
 	r.events[0] = event{}
 	r.events, r.first = r.events[1:], r.first+1
+	if len(r.events) == 0 {
+		r.all.rings.Add(-1)
+	}
 }
 
 // find returns the number of the first event for a client that has all events up to a version. fits

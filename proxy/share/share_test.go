@@ -97,7 +97,7 @@ func TestASlowClientFallsOutAloneAndJoinsAgain(t *testing.T) {
 			w.happen(ringBytes / 4)
 			pass(time.Second)
 		}
-		if kept := w.hub.kept.Load(); kept > ringBytes {
+		if kept := processRings.bytes.Load(); kept > ringBytes {
 			t.Errorf("the ring has %d bytes", kept)
 		}
 		w.wantRequests(0)
@@ -243,8 +243,10 @@ func TestEveryClientGetsTheHistory(t *testing.T) {
 			inWorld(t, func(w *world) {
 				random := rand.New(rand.NewPCG(seed, 0))
 				w.plain = seed%3 == 0
-				w.hub.kept.Add(hubBytes) // short rings
-				defer w.hub.kept.Add(-hubBytes)
+				processRings.bytes.Add(allRingsBytes) // short rings
+				processRings.rings.Add(255)
+				defer processRings.bytes.Add(-allRingsBytes)
+				defer processRings.rings.Add(-255)
 				w.startSharing(2)
 				for range 200 {
 					w.step(random)

@@ -48,7 +48,7 @@ func (l *losses) take() (continued, ended int) {
 func (l *losses) note(result, reason string, gap time.Duration) {
 	l.cluster.metrics.StreamResumed(l.cluster.name, result, reason, gap)
 	continued := result == admin.ResumeDone
-	if continued && reason == admin.ResumeShared { // the stream has not lost its API server
+	if continued && reason == admin.ResumeShared || reason == admin.ResumeUnread { // the stream has not lost its API server
 		return
 	}
 	if l.add(continued) {

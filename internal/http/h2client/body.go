@@ -2,13 +2,19 @@ package h2client
 
 import (
 	"context"
+	"errors"
 	"io"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/net/http2"
 )
+
+// ErrEvicted ends a stream whose unread bytes were dropped to stay within the memory bound. What the
+// reader has received until then is complete. The server is not at fault.
+var ErrEvicted = errors.New("the client has not read the response, and its buffer was needed for others")
 
 // Body is the stream of one request, and the body of its response. It has to be
 // closed. Its methods are safe for concurrent use.
@@ -18,6 +24,8 @@ type Body struct {
 	id      uint32
 	head    bool // the request is a HEAD
 	write   bool // see [Request.Write]
+
+	resumable atomic.Bool
 
 	// The connection's mutex guards the rest.
 	headerBytes uint32
@@ -32,8 +40,8 @@ type Body struct {
 	onReady     func()
 }
 
-// Read implements io.Reader. What has arrived before an error is read first. After
-// io.EOF, the response has its trailer.
+// Read implements io.Reader. What has arrived before an error is read first, except
+// with [ErrEvicted]. After io.EOF, the response has its trailer.
 func (b *Body) Read(p []byte) (int, error) {
 	b.c.mu.Lock()
 	defer b.c.unlock()
@@ -42,7 +50,7 @@ func (b *Body) Read(p []byte) (int, error) {
 	}
 	if b.unread.size > 0 {
 		n := b.unread.read(p)
-		b.consumed()
+		b.consumed(n)
 		return n, nil
 	}
 	if b.err == io.EOF {
@@ -95,10 +103,28 @@ func (b *Body) Close() error {
 	b.unwatch()
 	b.c.mu.Lock()
 	defer b.c.unlock()
-	b.reset(http2.ErrCodeCancel, http.ErrBodyReadAfterClose)
-	b.unread, b.err = queue{}, http.ErrBodyReadAfterClose
-	b.shrink()
+	b.discard(http.ErrBodyReadAfterClose)
 	return nil
+}
+
+// SetResumable says whether the reader could get the unread bytes again with another request. Such
+// streams are evicted before others.
+func (b *Body) SetResumable(resumable bool) { b.resumable.Store(resumable) }
+
+// SetResumable calls the method of that name, if body is a [Body] or forwards the method to one.
+func SetResumable(body io.Reader, resumable bool) {
+	if b, ok := body.(interface{ SetResumable(bool) }); ok {
+		b.SetResumable(resumable)
+	}
+}
+
+// evict frees the stream's memory, unless its reader has caught up since it was chosen.
+func (b *Body) evict() {
+	b.c.mu.Lock()
+	defer b.c.unlock()
+	if b.window.usage.buffered > 0 {
+		b.discard(ErrEvicted)
+	}
 }
 
 func (b *Body) cancel(ctx context.Context) {
@@ -129,11 +155,19 @@ func (b *Body) reset(code http2.ErrCode, cause error) {
 	}
 }
 
+// discard ends the stream and drops its unread bytes. cause also replaces a clean end.
+func (b *Body) discard(cause error) {
+	b.reset(http2.ErrCodeCancel, cause)
+	b.err = cause
+	b.unread.clear()
+	b.charge()
+}
+
 // end takes an open stream off its connection.
 func (b *Body) end(cause error) {
 	c := b.c
 	b.err = cause
-	b.shrink()
+	b.deactivate()
 	b.notify()
 	delete(c.streams, b.id)
 	c.lastUsed = time.Now()

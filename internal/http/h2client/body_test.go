@@ -80,10 +80,12 @@ func TestAStreamThatNobodyReadsStopsOnlyItself(t *testing.T) {
 		p.data(1, false, strings.Repeat("a", streamWindow))
 		p.got(fmt.Sprint("WINDOW 0 ", connWindow/2))
 		p.serves(3, s.get())
-		if _, err := io.ReadFull(c.body(), make([]byte, 100_000)); err != nil {
+		p.data(1, false, strings.Repeat("a", 1<<20-streamWindow))
+		synctest.Wait()
+		if _, err := io.ReadFull(c.body(), make([]byte, 1_000_000)); err != nil {
 			t.Fatal(err)
 		}
-		p.got("HEADERS 3", "WINDOW 1 100000")
+		p.got("HEADERS 3", "WINDOW 1 1000000")
 	})
 }
 

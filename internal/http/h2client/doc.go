@@ -7,9 +7,8 @@
 // something to write. Nothing else waits for the network, so a stream that nobody
 // reads delays no other.
 //
-// What streams keep for their readers is bounded (window.go, budget.go). Large windows are given out
-// only from the first half of a bound, which is 11 at a time for one client. The rest is for streams
-// that have become quiet, since a window cannot be taken back.
+// What all streams of the process keep for their readers has one bound (budget.go). Streams that are
+// being read reserve their windows within it (window.go). At the bound, streams end with [ErrEvicted].
 //
 // Source: RFC 9113. Frames and header compression are those of golang.org/x/net.
 package h2client

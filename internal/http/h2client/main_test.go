@@ -67,6 +67,11 @@ func (s *scene) send(r Request) *call {
 		defer close(c.done)
 		c.resp, c.err = s.Do(ctx, &r)
 	}()
+	s.t.Cleanup(func() { // an open body would stay in the budget of later tests
+		if <-c.done; c.resp != nil {
+			c.resp.Body.Close()
+		}
+	})
 	synctest.Wait()
 	return c
 }

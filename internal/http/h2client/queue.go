@@ -41,13 +41,24 @@ func (q *queue) read(p []byte) (n int) {
 		m := copy(p[n:], c.bytes[c.from:c.to])
 		n += m
 		if c.from += m; c.from == c.to {
-			if q.first = c.next; q.first == nil {
-				q.last = nil
-			}
-			c.next, c.from, c.to = nil, 0, 0
-			chunks.Put(c)
+			q.releaseFirst()
 		}
 	}
 	q.size -= n
 	return n
+}
+
+func (q *queue) clear() {
+	for q.size = 0; q.first != nil; {
+		q.releaseFirst()
+	}
+}
+
+func (q *queue) releaseFirst() {
+	c := q.first
+	if q.first = c.next; q.first == nil {
+		q.last = nil
+	}
+	c.next, c.from, c.to = nil, 0, 0
+	chunks.Put(c)
 }

@@ -159,8 +159,7 @@ func (c *conn) send(r *Request) (*Body, error) {
 		c.sendWindow -= len(r.Payload)
 		_ = c.framer.WriteData(b.id, true, r.Payload)
 	}
-	b.grow(forNewStreams)
-	b.updateWindow()
+	b.openWindow()
 	return b, nil
 }
 

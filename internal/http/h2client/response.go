@@ -1,7 +1,6 @@
 package h2client
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -84,8 +83,6 @@ func (b *Body) receive(frame http2.Frame) {
 		}
 	}
 	switch {
-	case errors.Is(err, errUnread):
-		b.reset(http2.ErrCodeCancel, err)
 	case err != nil:
 		b.reset(http2.ErrCodeProtocol, err)
 	case last && (b.resp == nil || b.left > 0):
@@ -105,11 +102,9 @@ func (b *Body) data(f *http2.DataFrame) error {
 	case b.left >= 0:
 		b.left -= int64(len(p))
 	}
-	if err := b.arrive(int(f.Length)); err != nil {
+	if err := b.arrive(p, int(f.Length)); err != nil {
 		return err
 	}
-	b.unread.write(p)
-	b.updateWindow() // nobody reads padding
 	if len(p) > 0 {
 		b.notify()
 	}

@@ -1,131 +1,148 @@
 package h2client
 
 import (
-	"errors"
 	"time"
 
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
 // A stream's window is how much the server may send ahead of the reader, and so how much it can send
-// in one round trip. Every stream has streamWindow. A stream has largeWindow from its beginning and
-// while it is busy, if the budget has room for the difference.
+// in one round trip. A stream is active while it is new or being read quickly, and until its reader
+// has caught up or stalled. An active stream reserves its window in the [budget], so that flow control
+// alone keeps such streams within the bound.
 //
-// HTTP/2 cannot take a window back, and a watch may need days to use it up. So a quiet stream returns
-// its part of the budget but keeps what is left of the window. It is then charged for the bytes that
-// really wait beyond streamWindow, and ends if the budget has no room for them.
+// HTTP/2 cannot take a window back, and a watch may need days to use it up. So any other stream gives
+// up its reservation but keeps what is left of the window. If too many of those windows fill up, the
+// budget evicts streams.
 const (
-	streamWindow = 256 << 10
+	// streamWindow is the window that every stream has, even if nothing can be reserved.
+	streamWindow = 32 << 10
+	// quietWindow is the window of a stream that is not active, and whose reader has caught up.
+	quietWindow = 256 << 10
 	// largeWindow is the 4 MiB of client-go, and half as much again for the time stamps that kuberelay
 	// has added to a followed log. Source: golang.org/x/net/http2, transportDefaultStreamFlow.
 	largeWindow = 6 << 20
-	// windowStep is the least that is worth a WINDOW_UPDATE.
+	// windowStep is the least that is worth a WINDOW_UPDATE, unless that is over half of the window.
 	windowStep = 64 << 10
 
-	// A stream is busy if it has received busyBytes within the current busyPeriod.
-	busyBytes  = 64 << 10
-	busyPeriod = 250 * time.Millisecond
+	// An active stream asks for as much as its reader takes in periodsAhead periods.
+	period       = 250 * time.Millisecond
+	periodsAhead = 8
+	// stallAfter is how long bytes may wait without a read before the reader counts as stalled.
+	stallAfter = 2 * time.Second
 )
 
-var errUnread = errors.New("too much of the responses is waiting for clients that do not read")
-
-var shrinking = guard.At("watch's window")
+var reviewing = guard.At("watch's window")
 
 // window is the flow control of a [Body]. The connection's mutex guards it, and is held in all
 // methods of this file except review.
 type window struct {
-	client  string      // who is charged
-	credit  int         // bytes that the server may send
-	charged int         // bytes of the budget; at least what waits for the reader beyond streamWindow
-	large   *time.Timer // calls review; nil unless the stream has largeWindow
-	recent  int         // bytes that have arrived since period
-	period  time.Time
+	client string      // who is charged; never changes
+	credit int         // bytes that the server may send
+	active *time.Timer // calls review; nil unless the stream is active
+	size   int         // the window that the budget allows an active stream
+	usage  usage       // as last reported to the budget
+
+	lastRead         time.Time // or when the wait for the reader or for the response began
+	periodStart      time.Time
+	recent, previous int // bytes read since periodStart, and in the period before
 }
 
-// grow gives the stream largeWindow, if that part of the budget has room.
-func (b *Body) grow(within part) {
-	if b.window.large == nil && b.err == nil && b.charge(largeWindow, within) {
-		b.window.large = shrinking.After(busyPeriod, b.review)
+// wanted counts bytes that were just read, and returns the window that suits the reader's speed.
+func (w *window) wanted(now time.Time, read int) int {
+	if age := now.Sub(w.periodStart); age >= 2*period {
+		w.periodStart, w.previous, w.recent = now, 0, 0
+	} else if age >= period {
+		w.periodStart, w.previous, w.recent = now, w.recent, 0
 	}
+	w.recent += read
+	return periodsAhead * min(max(w.recent, w.previous), largeWindow/periodsAhead)
 }
 
-// review takes largeWindow from a stream that has become quiet. One that waits for its header or for
-// its reader may be about to use the window.
+// openWindow gives a new stream its first window.
+func (b *Body) openWindow() {
+	w := &b.window
+	w.lastRead, w.active = time.Now(), reviewing.After(period, b.review)
+	w.size = processBudget.reserve(b, largeWindow, 0, newStreamShare)
+	b.updateWindow()
+}
+
+// review reduces the reservation of an active stream to what the stream still needs.
 func (b *Body) review() {
 	b.c.mu.Lock()
 	defer b.c.unlock()
-	switch {
-	case b.window.large == nil: // the stream has ended
-	case b.resp == nil, b.unread.size > 0, b.busy(time.Now()):
-		b.window.large.Reset(busyPeriod)
+	w, now := &b.window, time.Now()
+	switch wanted := w.wanted(now, 0); {
+	case w.active == nil: // the stream has ended
+	case (b.resp == nil || b.unread.size > 0) && now.Sub(w.lastRead) < stallAfter:
+		w.active.Reset(period) // the window may be about to fill up
+	case wanted >= quietWindow:
+		w.size = processBudget.reserve(b, wanted, 0, readStreamShare)
+		w.active.Reset(period)
 	default:
-		b.shrink()
+		b.deactivate()
 	}
 }
 
-// shrink returns the stream's part of the budget, except for the bytes that wait.
-func (b *Body) shrink() {
-	if b.window.large != nil {
-		b.window.large.Stop()
-		b.window.large = nil
+// deactivate gives up the stream's reservation.
+func (b *Body) deactivate() {
+	if w := &b.window; w.active != nil {
+		w.active.Stop()
+		w.active, w.size = nil, processBudget.reserve(b, 0, 0, readStreamShare)
 	}
-	b.charge(b.unread.size, wholeBudget) // succeeds, since the charge does not rise
 }
 
-// busy also begins a new period when that is due. The answer is then about the last one.
-func (b *Body) busy(now time.Time) bool {
-	w := &b.window
-	busy := w.recent >= busyBytes
-	if now.Sub(w.period) >= busyPeriod {
-		w.period, w.recent = now, 0
-	}
-	return busy
-}
-
-// charge sets how many bytes may wait for the reader, and reports whether the budget allows it.
-func (b *Body) charge(waiting int, within part) bool {
-	w := &b.window
-	more := max(0, waiting-streamWindow) - w.charged
-	if more != 0 && !processBudget.add(w.client, more, within) {
-		return false
-	}
-	w.charged += more
-	return true
-}
-
-// arrive accounts for a DATA frame of that length, before its bytes are queued.
-func (b *Body) arrive(length int) error {
+// arrive queues the data of a DATA frame. length includes the frame's padding.
+func (b *Body) arrive(data []byte, length int) error {
 	w := &b.window
 	if length > w.credit {
 		return violation("more data than the stream's window allows")
 	}
-	if w.large == nil && !b.charge(b.unread.size+length, wholeBudget) {
-		return errUnread
+	if w.credit -= length; b.unread.size == 0 {
+		w.lastRead = b.c.lastFrame
 	}
-	b.busy(b.c.lastFrame)
-	w.credit, w.recent = w.credit-length, w.recent+length
+	b.unread.write(data)
+	b.charge()
+	if length > len(data) { // nobody reads padding
+		b.updateWindow()
+	}
 	return nil
 }
 
-// consumed accounts for a read.
-func (b *Body) consumed() {
-	if b.window.recent >= busyBytes {
-		b.grow(forBusyStreams)
+// consumed accounts for a read of n bytes.
+func (b *Body) consumed(n int) {
+	w := &b.window
+	w.lastRead = time.Now()
+	if b.charge(); b.err != nil {
+		return
 	}
-	if b.window.large == nil {
-		b.shrink()
+	wanted := w.wanted(w.lastRead, n)
+	if w.active == nil && wanted >= quietWindow {
+		w.active = reviewing.After(period, b.review)
+	}
+	if w.active != nil {
+		w.size = processBudget.reserve(b, wanted, w.credit+b.unread.size, readStreamShare)
 	}
 	b.updateWindow()
 }
 
+// charge reports the size of the queue to the budget. If streams have to be evicted for it, that
+// happens when the connection is unlocked, and so before the connection's next frame is read.
+func (b *Body) charge() {
+	if buffered := b.unread.size / chargeUnit * chargeUnit; buffered != b.window.usage.buffered {
+		b.c.callbacks = append(b.c.callbacks, processBudget.charge(b, buffered)...)
+	}
+}
+
 // updateWindow lets the server send as much as may wait for the reader.
 func (b *Body) updateWindow() {
-	size := streamWindow
-	if b.window.large != nil {
-		size = largeWindow
+	w := &b.window
+	size := max(w.size, streamWindow)
+	if w.active == nil && b.unread.size == 0 {
+		size = quietWindow
 	}
-	if free := size - b.unread.size - b.window.credit; free >= windowStep && b.err == nil {
+	if free := size - b.unread.size - w.credit; free >= min(windowStep, size/2) {
 		_ = b.c.framer.WriteWindowUpdate(b.id, uint32(free))
-		b.window.credit += free
+		w.credit += free
 	}
 }

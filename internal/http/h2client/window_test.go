@@ -1,7 +1,6 @@
 package h2client
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -22,14 +21,15 @@ func (s *scene) sending() sender {
 	c, p := s.watch()
 	c.body().Close()
 	s.t.Cleanup(func() {
-		if synctest.Wait(); chargedTo("ann")+chargedTo("bob") != 0 {
-			s.t.Errorf("closed streams are charged %d and %d bytes", chargedTo("ann"), chargedTo("bob"))
+		if usageOf("ann").plus(usageOf("bob")) != (usage{}) {
+			s.t.Errorf("closed streams are charged %+v and %+v", usageOf("ann"), usageOf("bob"))
 		}
 	})
 	return sender{p, s}
 }
 
-func chargedTo(client string) int {
+func usageOf(client string) usage {
+	synctest.Wait()
 	processBudget.mu.Lock()
 	defer processBudget.mu.Unlock()
 	return processBudget.byClient[client]
@@ -66,14 +66,6 @@ func (p sender) take(b *Body, n int) {
 	}
 }
 
-// spend charges a client for the rest of the test.
-func (p sender) spend(client string, n int) {
-	if !processBudget.add(client, n, wholeBudget) {
-		p.t.Fatalf("no room for %d bytes", n)
-	}
-	p.t.Cleanup(func() { processBudget.add(client, -n, wholeBudget) })
-}
-
 func TestAStreamThatIsReadGetsSixMiBInEachRoundTrip(t *testing.T) {
 	play(t, func(t *testing.T, s *scene) {
 		p := s.sending()
@@ -89,37 +81,83 @@ func TestAStreamThatIsReadGetsSixMiBInEachRoundTrip(t *testing.T) {
 	})
 }
 
+// credit returns how much the server may send.
+func credit(b *Body) int {
+	synctest.Wait()
+	b.c.mu.Lock()
+	defer b.c.mu.Unlock()
+	return b.window.credit
+}
+
+// backlogged returns new streams of a client, each with an unread event.
+func (p sender) backlogged(client string, n int) (all []*Body) {
+	for range n {
+		b := p.open(client)
+		p.data(b.id, false, "event")
+		all = append(all, b)
+	}
+	return all
+}
+
 func TestABusyStreamGetsTheLargeWindowThatItLackedAtFirst(t *testing.T) {
 	play(t, func(t *testing.T, s *scene) {
 		p := s.sending()
-		p.spend("ann", clientBytes/int(forNewStreams))
+		p.backlogged("ann", 10)
 		b := p.open("ann")
-		if n := p.fill(b); n != streamWindow {
+		if n := credit(b); n > quietWindow || n < quietWindow/2 {
 			t.Fatalf("the first window has %d bytes", n)
 		}
-		p.take(b, streamWindow)
-		if n := p.fill(b); n < largeWindow-windowStep {
-			t.Errorf("the second window has %d bytes", n)
+		p.take(b, p.fill(b))
+		p.take(b, p.fill(b))
+		if n := credit(b); n < largeWindow-windowStep {
+			t.Errorf("the third window has %d bytes", n)
 		}
 	})
 }
 
-func TestStreamsThatNobodyReadsKeepToTheirClientsPart(t *testing.T) {
+func TestOneClientLeavesLargeWindowsToOthers(t *testing.T) {
 	play(t, func(t *testing.T, s *scene) {
 		p := s.sending()
-		beyond := 0
-		for range 40 {
-			b := p.open("ann")
-			first := p.fill(b)
-			p.take(b, busyBytes)
-			beyond += first - busyBytes + p.fill(b) - streamWindow
-			time.Sleep(time.Second)
-		}
-		if charged := chargedTo("ann"); beyond > charged || charged > 64<<20 {
-			t.Errorf("%d bytes wait beyond the small windows, and %d are charged", beyond, charged)
-		}
-		if n := p.fill(p.open("bob")); n != largeWindow {
+		p.backlogged("ann", 500)
+		if n := credit(p.open("bob")); n != largeWindow {
 			t.Errorf("another client's window has %d bytes", n)
+		}
+	})
+}
+
+func TestStalledReadersSlowNobody(t *testing.T) {
+	play(t, func(t *testing.T, s *scene) {
+		p := s.sending()
+		for i := range 10 {
+			p.backlogged(fmt.Sprint(i), 10)
+		}
+		if n := credit(p.open("0")); n > quietWindow {
+			t.Fatalf("a window of %d bytes: the large ones were not used up", n)
+		}
+		time.Sleep(stallAfter + period)
+		for _, client := range []string{"0", "bob"} {
+			if n := credit(p.open(client)); n != largeWindow {
+				t.Errorf("the window of client %s has %d bytes", client, n)
+			}
+		}
+	})
+}
+
+func TestFlowControlKeepsSlowReadersWithinTheBound(t *testing.T) {
+	play(t, func(_ *testing.T, s *scene) {
+		p := s.sending()
+		defer SetMemoryBound(SetMemoryBound(2 << 20))
+		var all []*Body
+		for i := range 20 {
+			all = append(all, p.open(fmt.Sprint(i)))
+			p.fill(all[i])
+		}
+		for range 20 {
+			time.Sleep(period / 2)
+			for _, b := range all {
+				p.take(b, frameSize) // fails after an eviction
+				p.fill(b)
+			}
 		}
 	})
 }
@@ -134,65 +172,35 @@ func TestAQuietStreamIsChargedNothing(t *testing.T) {
 			p.take(b, 5)
 			time.Sleep(100 * time.Millisecond)
 		}
-		synctest.Wait()
-		if n := chargedTo("ann"); n != 0 || b.window.large != nil {
-			t.Errorf("charged %d bytes, timer %v", n, b.window.large)
+		if u := usageOf("ann"); u != (usage{}) || b.window.active != nil {
+			t.Errorf("charged %+v, timer %v", u, b.window.active)
 		}
 	})
 }
 
-func TestARequestKeepsItsPartUntilItIsAnswered(t *testing.T) {
+func TestAQuietStreamThatBeganWithLittleGetsAWindowForLargeEvents(t *testing.T) {
+	play(t, func(t *testing.T, s *scene) {
+		p := s.sending()
+		defer SetMemoryBound(SetMemoryBound(1 << 20))
+		b := p.open("ann")
+		first := credit(b)
+		time.Sleep(time.Second)
+		p.data(b.id, false, "event")
+		if p.take(b, 5); first != streamWindow || credit(b) != quietWindow {
+			t.Errorf("windows of %d and then %d bytes", first, credit(b))
+		}
+	})
+}
+
+func TestARequestKeepsItsReservationUnlessItsServerHangs(t *testing.T) {
 	play(t, func(t *testing.T, s *scene) {
 		p := s.sending()
 		c := s.send(Request{Target: "/", Host: "a", Client: "ann"})
-		time.Sleep(time.Second)
-		if n := chargedTo("ann"); n != largeWindow-streamWindow {
-			t.Errorf("charged %d bytes", n)
+		for _, want := range []int{largeWindow, 0} {
+			if time.Sleep(stallAfter - period); usageOf("ann").reserved != want {
+				t.Errorf("charged %+v, want a reservation of %d bytes", usageOf("ann"), want)
+			}
 		}
 		p.serves(3, c)
 	})
-}
-
-func TestWhatIsLeftOfALargeWindowCannotExceedTheBudget(t *testing.T) {
-	for name, tc := range map[string]struct {
-		room, waiting int
-		want          error
-	}{
-		"with room, the stream goes on": {largeWindow, largeWindow, io.EOF},
-		"without, it ends":              {1 << 20, streamWindow + 1<<20, errUnread},
-	} {
-		t.Run(name, func(t *testing.T) {
-			play(t, func(t *testing.T, s *scene) {
-				p := s.sending()
-				b := p.open("ann")
-				time.Sleep(time.Second)
-				p.spend("ann", clientBytes-tc.room)
-				p.fill(b)
-				if n := chargedTo("ann") - (clientBytes - tc.room); n != tc.waiting-streamWindow {
-					t.Errorf("charged %d bytes", n)
-				}
-				p.data(b.id, true, "")
-				p.take(b, tc.waiting)
-				if _, err := b.Read(make([]byte, 1)); !errors.Is(err, tc.want) {
-					t.Errorf("error %v, want %v", err, tc.want)
-				}
-				p.serves(5, s.get())
-			})
-		})
-	}
-}
-
-func TestManyClientsKeepToTheBudgetOfTheProcess(t *testing.T) {
-	b, granted := budget{byClient: make(map[string]int)}, 0
-	for i := range 1000 {
-		if b.add(fmt.Sprint(i), 1<<20, wholeBudget) {
-			granted++
-		}
-	}
-	for i := range granted {
-		b.add(fmt.Sprint(i), -1<<20, forNewStreams)
-	}
-	if granted != 512 || b.total != 0 || len(b.byClient) != 0 {
-		t.Errorf("%d MiB were granted; %d bytes of %d clients remain", granted, b.total, len(b.byClient))
-	}
 }

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/net/http/httpguts"
 
 	"github.com/kuberelay/kuberelay/internal/http/h1"
+	"github.com/kuberelay/kuberelay/internal/http/h2client"
 	"github.com/kuberelay/kuberelay/proxy/share"
 )
 
@@ -110,6 +111,9 @@ func (b *gzipBody) Ready() bool {
 	defer b.endRead()
 	return b.advance(false)
 }
+
+// SetResumable forwards [h2client.Body.SetResumable].
+func (b *gzipBody) SetResumable(resumable bool) { h2client.SetResumable(b.from, resumable) }
 
 // endRead ends the coroutine if the body was closed during the read.
 func (b *gzipBody) endRead() {

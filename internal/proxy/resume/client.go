@@ -25,6 +25,7 @@ type client struct {
 	framing  stream.Framing // the format of a watch's events, for an ERROR event of kuberelay's own
 	slow     bool           // the last write took longer than slowClient
 	gzip     bool           // each write is compressed
+	batch    batch          // what the next compressed write begins with
 }
 
 // register lets the registry end or move the stream during the current attempt of source. between is
@@ -62,13 +63,13 @@ func (c *client) renew() bool {
 	return c.control.Ending() == nil
 }
 
-// send writes to the client and flushes.
+// send writes the batch and p to the client, and flushes.
 func (c *client) send(p []byte) error {
+	if c.gzip {
+		p = c.batch.compress(p)
+	}
 	if len(p) == 0 {
 		return nil
-	}
-	if c.gzip {
-		p = compress(p)
 	}
 	began := time.Now()
 	if err := c.Write(p); err != nil {

@@ -1,8 +1,11 @@
 package resume_test
 
 import (
+	"bytes"
 	"compress/gzip"
+	"crypto/rand"
 	"encoding/json"
+	"fmt"
 	"io"
 	"net/http"
 	"testing"
@@ -14,8 +17,14 @@ import (
 const firstState = testdaemon.Pods + "?watch=1&sendInitialEvents=true&resourceVersionMatch=NotOlderThan&allowWatchBookmarks=true"
 
 // readFirstState reads the state of a history with one pod, and adds the watch to the audience.
-func readFirstState(a *testdaemon.Audience, body io.Reader) {
+func readFirstState(a *testdaemon.Audience, resp *http.Response, body io.Reader) {
 	a.T.Helper()
+	if resp.Header.Get("Content-Encoding") == "gzip" { // read as net/http does
+		var err error
+		if body, err = gzip.NewReader(body); err != nil {
+			a.T.Fatal(err)
+		}
+	}
 	events := json.NewDecoder(body)
 	for _, want := range []string{"ADDED", "BOOKMARK"} {
 		if got, err := fakeapi.ReadPodEvent(events); got.Type != want {
@@ -25,7 +34,7 @@ func readFirstState(a *testdaemon.Audience, body io.Reader) {
 	a.Watches = append(a.Watches, events)
 }
 
-func TestAFirstStateIsCompressedOnlyOnItsWayFromTheServer(t *testing.T) {
+func TestInitialEventsAreCompressedAllTheWay(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
 		headers []string
@@ -40,11 +49,11 @@ func TestAFirstStateIsCompressedOnlyOnItsWayFromTheServer(t *testing.T) {
 			a := testdaemon.NewAudience(testdaemon.Start(t, testdaemon.Servers(t, 2)))
 			a.History.Happen("ADDED", "a")
 			resp, body := a.Watch(t.Context(), firstState, tc.headers...)
-			readFirstState(a, body)
+			readFirstState(a, resp, body)
 			server := a.Servers[a.History.Serving()]
 			asked := server.Requests("GET " + testdaemon.Pods)[0].Header.Get("Accept-Encoding")
-			if got := resp.Header.Get("Content-Encoding"); asked != tc.asked || got != "" {
-				t.Errorf("the server is asked for %q and the client gets %q, want %q and plain text", asked, got, tc.asked)
+			if got := resp.Header.Get("Content-Encoding"); asked != tc.asked || got != tc.asked {
+				t.Errorf("the server is asked for %q and the client gets %q, want %q for both", asked, got, tc.asked)
 			}
 			a.WantEvent(a.History.Happen("ADDED", "b"))
 			server.Down()
@@ -58,8 +67,8 @@ func TestCompressedAndPlainWatchesAreShared(t *testing.T) {
 	a := testdaemon.NewAudience(testdaemon.Start(t, testdaemon.Servers(t, 1)))
 	a.History.Happen("ADDED", "a")
 	for _, encoding := range []string{"identity", "gzip", "gzip"} {
-		_, body := a.Watch(t.Context(), firstState, "Accept-Encoding", encoding)
-		readFirstState(a, body)
+		resp, body := a.Watch(t.Context(), firstState, "Accept-Encoding", encoding)
+		readFirstState(a, resp, body)
 	}
 	a.WantEvent(a.History.Happen("ADDED", "b"))
 	a.Want(1, 3)
@@ -89,4 +98,25 @@ func TestAHostCompressesAFirstStateForAProxy(t *testing.T) {
 	a.Servers[a.History.Serving()].Down() // the next server's events are plain
 	a.History.Happen("ADDED", "b")
 	read("b")
+}
+
+func TestSimilarEventsAreCompressedTogether(t *testing.T) {
+	t.Parallel()
+	spec := make([]byte, 3<<10)
+	rand.Read(spec)
+	events := bytes.Repeat(fmt.Appendf(nil, `{"type":"ADDED","object":{"metadata":{"resourceVersion":"5"},"spec":"%x"}}`+"\n", spec), 100)
+	s := testdaemon.NewStreams(t, 1)
+	s.Servers[0].Handle(testdaemon.PodWatches, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		w.Header().Set("Content-Encoding", "gzip")
+		w.Write(fakeapi.Gzip(events))
+	}))
+	var received bytes.Buffer
+	body, err := gzip.NewReader(io.TeeReader(stall(s, testdaemon.AllPods+"?watch=true&sendInitialEvents=true"), &received))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if s.Read(body, string(events)); received.Len() > len(events)/8 { // one by one, they take half
+		t.Errorf("%d bytes for %d", received.Len(), len(events))
+	}
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"net/http"
 
+	"github.com/kuberelay/kuberelay/internal/http/h2client"
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 	"github.com/kuberelay/kuberelay/proxy/stream"
@@ -26,7 +27,7 @@ func (s *Stream) endEarly(err, cause error, whole bool) state {
 		s.client.stop(s.client.control.Ending())
 	case !s.client.Result.WriteFailed && whole && forward.EndedHere(cause):
 		s.client.stop(cause)
-	case s.client.BreakOff(err, cause):
+	case s.client.BreakOff(err, cause) && !errors.Is(err, h2client.ErrEvicted):
 		s.source.Broken()
 	}
 	return ended
@@ -36,7 +37,7 @@ func (s *Stream) endEarly(err, cause error, whole bool) state {
 // has lost its API server, that counts as a resumption that was impossible.
 func (s *Stream) endWithoutFollower(err error) state {
 	l := newLoss(s.client.Request, err, s.source.Cause())
-	if (l.reason == resumeLost || l.reason == resumeDown) && s.reader.resp.StatusCode == http.StatusOK && resumeEnabled(s.client.Cluster) {
+	if (l.reason == resumeLost || l.reason == resumeDown || l.reason == resumeUnread) && s.reader.resp.StatusCode == http.StatusOK && resumeEnabled(s.client.Cluster) {
 		s.outages.begin(l)
 		s.outages.end(resumeImpossible)
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/kuberelay/kuberelay/internal/http/h2client"
 	"github.com/kuberelay/kuberelay/internal/proxy/answer"
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/proxy/flight"
@@ -20,6 +21,7 @@ const (
 	resumeEnded   = "ended"   // the API server ended the stream early, as it does when it shuts down
 	resumeExpired = "expired" // the API server's history is too short; another server's may be longer
 	resumeShared  = "shared"  // a shared watch can no longer serve the stream, but the API server can
+	resumeUnread  = "unread"  // the stream was evicted while its client did not read; the client now reads again
 	resumePlain   = "plain"   // the API server refused the parameters that kuberelay added; not a label
 )
 
@@ -40,7 +42,11 @@ func newLoss(r *forward.Request, err, cause error) *loss {
 
 // blamesServer reports whether the API server is at fault, so that the stream should be resumed at
 // another one.
-func (l *loss) blamesServer() bool { return l.reason != resumeShared && l.reason != resumePlain }
+func (l *loss) blamesServer() bool { return l.mayHaveRestarted() && l.reason != resumeUnread }
+
+// mayHaveRestarted reports whether whatever served the stream may have lost its state since the client's
+// last event.
+func (l *loss) mayHaveRestarted() bool { return l.reason != resumeShared && l.reason != resumePlain }
 
 // routine reports whether the loss is part of normal operation, so that the resumption is neither
 // delayed nor counted. When a shared watch is renewed, all its clients share one request.
@@ -53,7 +59,7 @@ func (l *loss) otherLines() bool {
 
 // mayBeRevocation reports whether a kuberelay host may have ended the stream on purpose.
 func (l *loss) mayBeRevocation() bool {
-	return l.reason == resumeLost || l.reason == resumeEnded || l.reason == resumeShared
+	return l.reason == resumeLost || l.reason == resumeEnded || l.reason == resumeShared || l.reason == resumeUnread
 }
 
 // MinResumeInterval is the minimum time from one API server accepting a stream until the next
@@ -82,7 +88,7 @@ func (s *Stream) interrupted(err error) state {
 		s.outages.end(resumeImpossible)
 		return s.giveUp(l)
 	}
-	if l.reason == resumeEnded || l.reason == resumeLost && !served {
+	if l.reason == resumeEnded || (l.reason == resumeLost || l.reason == resumeUnread) && !served {
 		l.notBefore = s.reader.since.Add(MinResumeInterval)
 	}
 	s.loss = l
@@ -110,6 +116,8 @@ func resumeReason(r *forward.Request, err, cause error) string {
 		return resumeReload
 	case cause != nil:
 		return ""
+	case errors.Is(err, h2client.ErrEvicted):
+		return resumeUnread
 	case errors.Is(err, share.ErrDetached):
 		return resumeShared
 	case errors.Is(err, errEndedEarly):

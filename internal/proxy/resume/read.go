@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kuberelay/kuberelay/internal/http/h2client"
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 	"github.com/kuberelay/kuberelay/proxy/frame"
@@ -33,6 +34,7 @@ type reader struct {
 	frames       frame.Watch    // tracks frame boundaries if there is no follower
 	since        time.Time      // when reading from resp began
 	bytesAtStart int64          // how many bytes the client had received by then
+	resumable    bool           // what the body of resp was last told by markResumable
 }
 
 // log returns the follower if it follows a log, and nil otherwise.
@@ -102,6 +104,8 @@ func (r *reader) passBytes(buf []byte) error {
 // attach starts reading from the accepted response, for a stream that has a follower.
 func (r *reader) attach() error {
 	r.since, r.bytesAtStart = time.Now(), r.client.Result.Bytes
+	r.resumable = false
+	r.markResumable()
 	r.client.register(r.source, r.follower.Whole(), r.follower.Resumable())
 	if groups := groupsIfUnknown(r.client.Request); groups != nil {
 		groups.RefreshSoon()
@@ -113,12 +117,24 @@ func (r *reader) attach() error {
 	return r.client.Flush() // send the header now, without waiting for an event
 }
 
+// markResumable tells the body whether its eviction would end the stream. It precedes each write, since
+// the client may stall in any of them.
+func (r *reader) markResumable() {
+	if resumable := r.follower.Resumable(); resumable != r.resumable {
+		r.resumable = resumable
+		h2client.SetResumable(r.resp.Body, resumable)
+	}
+}
+
 // readFrames passes on complete frames, so that another API server can continue after any of them.
 func (r *reader) readFrames() (over bool, err error) {
 	buf := newFrameBuffer(r.resp.Body)
 	defer buf.release()
 	for err == nil && !over && (buf.held > 0 || !idle(r.resp.Body)) {
 		over, err = r.passFrames(&buf)
+	}
+	if err := r.client.send(nil); err != nil { // the rest of a batch
+		return false, err
 	}
 	return over, err
 }
@@ -150,7 +166,6 @@ func (r *reader) passFrames(buf *frameBuffer) (over bool, _ error) {
 	if whole && rest == 0 && !full {
 		buf.shrink()
 	}
-	log.resetReplayTimer()
 	switch {
 	case isLog && log.Full():
 		return true, nil
@@ -177,6 +192,11 @@ func (r *reader) pass(p []byte, flush bool) (rest int, _ error) {
 	frames, rest, broken := r.follower.Pass(p, flush)
 	if len(frames) > 0 || wasReplaying && !log.replaying() && broken == nil {
 		r.outages.confirm()
+	}
+	log.resetReplayTimer() // before the write, which may take longer than the timer
+	r.markResumable()
+	if r.client.gzip && forward.Ready(r.resp.Body) && r.client.batch.add(frames) {
+		return rest, broken
 	}
 	if err := r.client.send(frames); err != nil {
 		return rest, err

@@ -82,7 +82,7 @@ func (q *search) findUpstream(deadline time.Time) (result string) {
 		if !q.client.renew() {
 			return resumeFailed
 		}
-		if !q.source.SameCluster() || q.blamesServer() && !servedByAPIServer(ctx, q.client.Request) {
+		if !q.source.SameCluster() || q.mayHaveRestarted() && !servedByAPIServer(ctx, q.client.Request) {
 			return resumeImpossible
 		}
 		if result = q.tryUpstream(ctx); result == resumeDone {
@@ -147,7 +147,7 @@ func (q *search) tryUpstream(ctx context.Context) (result string) {
 	}
 	resp, at := q.source.Response(), q.source.Upstream()
 	var err error
-	if resp.StatusCode == http.StatusOK && (q.blamesServer() || at != q.from || time.Since(q.began) > forward.VersionAge) {
+	if resp.StatusCode == http.StatusOK && (q.mayHaveRestarted() || at != q.from || time.Since(q.began) > forward.VersionAge) {
 		err = q.checkRestored()
 	}
 	if log, ok := q.follower.(*followedLog); ok && resp.StatusCode == http.StatusOK && q.reason != resumePlain {

@@ -19,6 +19,8 @@ package resume
 import (
 	"net/http"
 
+	"golang.org/x/net/http/httpguts"
+
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/proxy/frame"
 	"github.com/kuberelay/kuberelay/proxy/stream"
@@ -155,8 +157,7 @@ func (s *Stream) open() state {
 	if follower != nil && canContinue(follower, resp) {
 		s.reader.follower = follower
 	}
-	// Some clients cannot read several gzip members. A kuberelay that names its stream can.
-	if s.reader.follower != nil && resp.Uncompressed && s.client.Asked.Stream.ID != 0 && s.client.HTTP.Header.Get("Accept-Encoding") == "gzip" {
+	if s.reader.follower != nil && resp.Uncompressed && httpguts.HeaderValuesContainsToken(s.client.HTTP.Header["Accept-Encoding"], "gzip") {
 		s.client.gzip = true
 		s.client.Writer.Header().Set("Content-Encoding", "gzip")
 	}

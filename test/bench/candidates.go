@@ -79,6 +79,9 @@ func (e environment) start(ctx context.Context, name string) (*proxy, error) {
 			return d.secure, nil
 		}
 		return d.overHTTP2(), nil
+	case likeUnit:
+		e.tokenClients, e.variables = stalledClients, []string{unitMemoryLimit, "GOGC=100"}
+		return e.start(ctx, multiplexed)
 	case distantServe:
 		return e.startDistantServe(ctx)
 	case passthrough, haproxyTCP:

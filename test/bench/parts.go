@@ -56,7 +56,7 @@ type part struct {
 }
 
 func (c config) parts() []part {
-	return slices.Concat(c.requestParts(), c.watchParts(), []part{unreadPart()}, http2Parts(), c.passthroughParts(), []part{shellsPart(), distancePart(), restPart()}, runParts())
+	return slices.Concat(c.requestParts(), c.watchParts(), []part{unreadPart(), stalledPart()}, http2Parts(), c.passthroughParts(), []part{shellsPart(), distancePart(), restPart()}, runParts())
 }
 
 func (c config) requestParts() []part {

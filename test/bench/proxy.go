@@ -71,6 +71,8 @@ type environment struct {
 	rested          rested       // nil except in the part "rest"
 	watching        bool         // the part is about watches
 	subject         string       // the part's first candidate, which -before runs with the earlier program
+	tokenClients    int          // further clients of serve: see tokenOf
+	variables       []string     // further environment variables of serve
 }
 
 func (e environment) writeKubeconfig() error {

@@ -55,9 +55,14 @@ listeners:
 	for i := range clients - 1 {
 		client(fmt.Sprintf("client-%d", i), fmt.Sprintf("{uid: %d}", 100000+i))
 	}
+	for i := range e.tokenClients {
+		client(fmt.Sprintf("token-%d", i), fmt.Sprintf("{tokenSHA256: '%x'}", sha256.Sum256([]byte(tokenOf(i)))))
+	}
 	file := filepath.Join(dir, "config.yaml")
 	if err := os.WriteFile(file, []byte(b.String()), 0o600); err != nil {
 		return nil, err
 	}
-	return startProxy(ctx, announceServe, "", exec.CommandContext(ctx, e.kuberelay, "serve", "--config", file))
+	cmd := exec.CommandContext(ctx, e.kuberelay, "serve", "--config", file)
+	cmd.Env = append(cmd.Environ(), e.variables...)
+	return startProxy(ctx, announceServe, "", cmd)
 }

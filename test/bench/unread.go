@@ -9,8 +9,8 @@ import (
 
 const (
 	unreadWatches = 1000
-	// unreadBound is what docs/streams.md allows one client's watches, in MiB.
-	unreadBound  = unreadWatches*256/1024 + 128
+	// unreadBound is what docs/streams.md allows unread responses, and 128 KiB for each watch, in MiB.
+	unreadBound  = 256 + unreadWatches/8
 	memoryGrowth = "MiB"
 )
 
@@ -27,11 +27,7 @@ func unreadPart() part {
 func measureUnread(ctx context.Context, _ environment, p *proxy) ([]float64, error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	// With a small window, the events wait in the proxy, and neither here nor in the kernel.
-	c := &caller{proxy: p, transport: &http.Transport{
-		TLSClientConfig: p.tls.Clone(), ForceAttemptHTTP2: true, DisableCompression: true,
-		HTTP2: &http.HTTP2Config{MaxReceiveBufferPerStream: 128 << 10},
-	}}
+	c := stallingCaller(p)
 	defer c.close()
 	before, err := total(p, currentRSS)
 	if err != nil {
@@ -54,4 +50,12 @@ func measureUnread(ctx context.Context, _ environment, p *proxy) ([]float64, err
 		}
 		last = peak
 	}
+}
+
+// stallingCaller has small windows, so that unread events wait in the proxy, and neither here nor in the kernel.
+func stallingCaller(p *proxy) *caller {
+	return &caller{proxy: p, transport: &http.Transport{
+		TLSClientConfig: p.tls.Clone(), ForceAttemptHTTP2: true, DisableCompression: true,
+		HTTP2: &http.HTTP2Config{MaxReceiveBufferPerStream: 128 << 10},
+	}}
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/kuberelay/kuberelay/test/lab"
 )
 
-// patience limits every wait. No test here measures time.
+// patience limits every wait.
 const patience = 3 * time.Minute
 
 var (

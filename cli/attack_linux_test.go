@@ -345,8 +345,8 @@ func TestAttackWithWatchesThatNobodyReads(t *testing.T) {
 	if sent.Load() < watches<<10 {
 		t.Error("hardly anything was sent: this was no attack")
 	}
-	// docs/streams.md allows 256 MiB, which garbage may double.
-	if grown := a.peak() - before; grown > 2*256 {
+	// docs/streams.md allows 256 MiB. Each watch may add a megabyte, with its garbage.
+	if grown := a.peak() - before; grown > 256+watches {
 		t.Errorf("%d watches that nobody reads took %d MB", watches, grown)
 	}
 	a.wantSome(`kuberelay_connections{listener="team"`)

@@ -161,13 +161,14 @@ func (b *Body) discard(cause error) {
 	b.err = cause
 	b.unread.clear()
 	b.charge()
+	b.deactivate()
 }
 
 // end takes an open stream off its connection.
 func (b *Body) end(cause error) {
 	c := b.c
 	b.err = cause
-	b.deactivate()
+	b.reserveUnread()
 	b.notify()
 	delete(c.streams, b.id)
 	c.lastUsed = time.Now()

@@ -73,7 +73,7 @@ func (b *Body) review() {
 	defer b.c.unlock()
 	w, now := &b.window, time.Now()
 	switch wanted := w.wanted(now, 0); {
-	case w.active == nil: // the stream has ended
+	case w.active == nil: // the timer was stopped too late
 	case (b.resp == nil || b.unread.size > 0) && now.Sub(w.lastRead) < stallAfter:
 		w.active.Reset(period) // the window may be about to fill up
 	case wanted >= quietWindow:
@@ -89,6 +89,15 @@ func (b *Body) deactivate() {
 	if w := &b.window; w.active != nil {
 		w.active.Stop()
 		w.active, w.size = nil, processBudget.reserve(b, 0, 0, readStreamShare)
+	}
+}
+
+// reserveUnread reduces the reservation of a stream that has ended to the bytes that still wait.
+func (b *Body) reserveUnread() {
+	if b.unread.size == 0 {
+		b.deactivate()
+	} else {
+		processBudget.reserve(b, 0, b.unread.size, readStreamShare)
 	}
 }
 
@@ -114,6 +123,7 @@ func (b *Body) consumed(n int) {
 	w := &b.window
 	w.lastRead = time.Now()
 	if b.charge(); b.err != nil {
+		b.reserveUnread()
 		return
 	}
 	wanted := w.wanted(w.lastRead, n)

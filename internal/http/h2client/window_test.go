@@ -204,3 +204,17 @@ func TestARequestKeepsItsReservationUnlessItsServerHangs(t *testing.T) {
 		p.serves(3, c)
 	})
 }
+
+func TestACompleteResponseKeepsItsReservationWhileItIsRead(t *testing.T) {
+	play(t, func(t *testing.T, s *scene) {
+		p := s.sending()
+		b := p.open("ann")
+		p.data(b.id, true, strings.Repeat("a", 3*frameSize))
+		for left := 3 * frameSize; left > 0; left -= frameSize {
+			if time.Sleep(time.Second); usageOf("ann") != (usage{buffered: left, reserved: left}) {
+				t.Errorf("charged %+v for %d bytes", usageOf("ann"), left)
+			}
+			p.take(b, frameSize)
+		}
+	})
+}

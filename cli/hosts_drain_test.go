@@ -26,7 +26,7 @@ func TestHostsDrainSaysWhatRemains(t *testing.T) {
 		"status":                 "THIS HOST WAS DRAINED",
 	} {
 		r := o.execute(t, strings.Fields(command)...)
-		if fails := strings.HasSuffix(command, "1ms") || strings.HasSuffix(command, "1s"); (r.code != 0) != fails || !strings.Contains(r.stdout+r.stderr, want) {
+		if fails := command == "status" || strings.HasSuffix(command, "1ms") || strings.HasSuffix(command, "1s"); (r.code != 0) != fails || !strings.Contains(r.stdout+r.stderr, want) {
 			t.Errorf("%s: %+v, want %q", command, r, want)
 		}
 	}

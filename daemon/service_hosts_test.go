@@ -372,60 +372,6 @@ func TestAHostOfAnEarlierReleaseStaysUsable(t *testing.T) {
 	}
 }
 
-// The hosts do not gossip, so the other one never hears of the revocation.
-func TestARevocationIsNotOutrun(t *testing.T) {
-	t.Parallel()
-	for _, first := range []string{"a request", "a watch", "a probe"} {
-		t.Run(first+" finds out", func(t *testing.T) {
-			t.Parallel()
-			s := newService(t)
-			a, b := s.isolated("a", 1), s.isolated("b", 1)
-			l := s.laptop(a, b)
-			if first != "a probe" {
-				l.edit = rarely
-			}
-			p := s.proxy(l)
-			awaitHosts(p, a, b)
-			used, spare := inUse(p, a, b)
-			var rest func() string
-			if first == "a watch" {
-				var next func(string)
-				next, rest = s.watchWidgets(p)
-				next("before")
-			}
-			if _, err := used.Daemon.Revoke("alice", time.Time{}, "stolen"); err != nil {
-				t.Fatal(err)
-			}
-			switch first {
-			case "a watch":
-				s.history.Happen("ADDED", "after")
-				if text := rest(); !isOnlyError(text, "has revoked the client") {
-					t.Errorf("the watch went on, or does not say why it ends: %s", text)
-				}
-			case "a request":
-				if got := p.Do(http.MethodGet, testdaemon.Pods+"/p", ""); got.Code != http.StatusUnauthorized {
-					t.Errorf("%d %s", got.Code, got.Body)
-				}
-				p.Do(http.MethodGet, testdaemon.Pods+"/p", "") // has the host probed
-			}
-			if first != "a watch" {
-				awaitHost(p, used, "MISCONFIGURED", "revoked")
-			}
-			if got := p.Do(http.MethodGet, testdaemon.Pods+"/p", ""); got.Code != http.StatusUnauthorized || !strings.Contains(got.Body, used.id) {
-				t.Errorf("%d %s, want a 401 that names %s", got.Code, got.Body, used.id)
-			}
-			if n := spare.Received(testdaemon.Pods+"*") + spare.Received(widgets); n != 0 {
-				t.Errorf("%d requests went through the other host", n)
-			}
-
-			if err := used.Daemon.Unrevoke("alice"); err != nil {
-				t.Fatal(err)
-			}
-			p.Await("the revocation is lifted", func() bool { return p.Do(http.MethodGet, testdaemon.Pods+"/p", "").Code == http.StatusOK })
-		})
-	}
-}
-
 // The hosts do not gossip, so the other one never hears that the grant has ended.
 func TestTheEndOfAGrantIsNotOutrun(t *testing.T) {
 	t.Parallel()

@@ -51,6 +51,9 @@ e2e-long) ## The long forms that those above leave out (root).
 norace) ## The tests that the race detector distorts or only makes slow.
 	hack/test.sh -count=1 "$@" norace
 	;;
+root) ## The tests of make test that check more as root.
+	hack/test.sh -count=1 "$@" root
+	;;
 modules) ## The lab, followed logs, ID tokens, the manual's commands (root).
 	hack/test.sh "$@" hack/package test/lab test/logs test/docs test/oidc
 	;;

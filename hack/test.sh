@@ -1,8 +1,9 @@
 #!/usr/bin/env bash
 # Runs the tests of the given modules (folders) with the race detector, and
 # counts them together. In place of a module, "norace" names the main module's
-# tests that cannot run with the race detector. Arguments that begin with "-"
-# go to go test. The main module's tests are compiled for speed and run with -short, unless
+# tests that cannot run with the race detector, and "root" those that check more as root. Arguments
+# that begin with "-" go to go test.
+# The main module's tests are compiled for speed and run with -short, unless
 # KUBERELAY_TEST_FULL is set.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -38,7 +39,7 @@ if [[ " ${modules[*]} " == *" test/e2e "* ]] && ! { hash age asciinema vim && /u
 fi
 
 # test/recordings, in the main module, runs zsh, BusyBox and rsync.
-if [[ " ${modules[*]} " =~ " "(\.|norace)" " ]] && ! hash zsh busybox rsync 2>/dev/null; then
+if [[ " ${modules[*]} " =~ " "(\.|norace|root)" " ]] && ! hash zsh busybox rsync 2>/dev/null; then
 	apt_install zsh busybox-static rsync || echo "zsh, BusyBox or rsync is not installed: some tests of recordings are skipped"
 fi
 
@@ -48,13 +49,16 @@ export GORACE="atexit_sleep_ms=0 ${GORACE:-}"
 # make lint runs go vet.
 gotest() { go test -json -vet=off -pgo=off -timeout=30m "$@"; }
 
+# tests_in FILE... prints the pattern for -run that selects the files' tests.
+tests_in() { echo "^($(sed -nE 's/^func (Test[^(]+).*/\1/p' "$@" | paste -sd'|' -))\$"; }
+
 # Tests that the race detector would distort or only make slow, and those of code that it
 # replaces, have the constraint !race. They are too few to cover their packages.
 run_without_race() {
 	local file rc=0
 	echo "== the tests with the constraint !race"
 	while read -r file; do
-		gotest "${flags[@]}" -race=false -cover=false -parallel=8 -run="^($(sed -nE 's/^func (Test[^(]+).*/\1/p' "$file" | paste -sd'|' -))\$" "${file%/*}" || rc=1
+		gotest "${flags[@]}" -race=false -cover=false -parallel=8 -run="$(tests_in "$file")" "${file%/*}" || rc=1
 	done < <(grep -rlx --include='*_test.go' '//go:build !race' .)
 	return "$rc"
 }
@@ -106,7 +110,30 @@ run_main_module() {
 	gotest -p=$(($(getconf _NPROCESSORS_ONLN) + 3)) -parallel=8 -short=$short "${flags[@]}" "${longest[@]}" ./...
 }
 
+# A test checks more as root if it asks who runs it, gives a file away, or mounts a file system.
+# Such packages run whole, except for the slow ones, of which only those files run.
+run_as_root() {
+	local needs_root='Gete?uid\(\) [!=]= 0|os\.(Chown|Lchown)\(|\.Mount\(' package files whole=() rc=0
+	local -x GOFLAGS=$main_goflags GOGC=${GOGC:-400}
+	[ "$(id -u)" = 0 ] || missing "these tests need root"
+	echo "== the tests that check more as root"
+	for package in $(go list ./... | sed "s|^$(go list -m)|.|"); do
+		files=$(grep -slE "$needs_root" "$package"/*_test.go) || continue
+		if [[ " ${longest[*]} " = *" $package "* ]]; then
+			# shellcheck disable=SC2086 # one word for each file
+			gotest -parallel=8 "${flags[@]}" -cover=false -run="$(tests_in $files)" "$package" || rc=1
+		else
+			whole+=("$package")
+		fi
+	done
+	gotest -p=4 -parallel=8 -short=$short "${flags[@]}" "${whole[@]}" && return "$rc"
+}
+
 run_module() {
+	if [ "$1" = root ]; then
+		run_as_root
+		return
+	fi
 	if [ "$1" = norace ]; then
 		run_without_race
 		return

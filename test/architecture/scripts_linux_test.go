@@ -78,6 +78,7 @@ func TestATierFailsOnWhatItDoesNotRun(t *testing.T) {
 			c.write("bin/make", "#!/bin/sh\n"+tt.make+"\n")
 			c.write("bin/go", `#!/bin/sh`+"\n"+`[ "$1" != env ] || echo "${CC:-sh}"`+"\n")
 			c.write("bin/nice", "#!/bin/sh\nshift 2\nexec \"$@\"\n") // Other tests would starve the real one.
+			c.write("hack/as-user.sh", "#!/bin/sh\nexec \"$@\"\n")
 			c.write("bin/chromium", "#!/bin/sh\n")
 			c.write("bin/micromamba", "#!/bin/sh\n")
 			c.expect(tt.command, tt.ok, tt.want)

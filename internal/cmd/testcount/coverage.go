@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"os"
 	"regexp"
 	"strconv"
 	"strings"
@@ -14,6 +15,10 @@ const floor = 90
 // exempt are in the import paths of packages that no user runs, and of those that are
 // mostly generated.
 var exempt = []string{"/cmd/", "/internal/testing/", "/test/", "/hack/", "/gossip/wire"}
+
+// coveredByRoot matches the packages with code that only root can test. make suite NAME=root
+// holds them to the floor.
+var coveredByRoot = regexp.MustCompile(`/(config|daemonuser|fileperm|listen|login|peercred|setup)$`)
 
 var coverageLine = regexp.MustCompile(`coverage: ([0-9.]+)% of statements`)
 
@@ -45,7 +50,7 @@ func (c *counter) covered(pkg string) string {
 			return text
 		}
 	}
-	if percent < floor {
+	if percent < floor && (os.Geteuid() == 0 || !coveredByRoot.MatchString(pkg)) {
 		c.failed++
 		text += fmt.Sprintf("\nFAIL %s: its own tests cover %.1f%% of its statements, want %d%%", pkg, percent, floor)
 	}

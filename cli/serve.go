@@ -1,7 +1,9 @@
 package cli
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
@@ -57,6 +59,9 @@ func runServe(s streams, file string) (err error) {
 	load := func() (*config.Configuration, error) { return loadServed(file) }
 	cfg, err := load()
 	if err != nil {
+		if _, missing := os.Stat(file); errors.Is(missing, fs.ErrNotExist) {
+			return fmt.Errorf("%w; kuberelay init writes a first configuration", err)
+		}
 		return err
 	}
 	log, level, restore, err := openLog(s, cfg, cfg.Warnings(time.Now()))
@@ -74,10 +79,11 @@ func runServe(s streams, file string) (err error) {
 		config: cfg, log: log, manager: manager, reloads: true,
 		options: daemon.Options{
 			Log: log, Level: level, Version: version(),
-			ConfigFile: file,
-			Load:       load,
-			Inherited:  inherited,
-			Tracing:    traces.ofRequests(),
+			ConfigFile:     file,
+			Load:           load,
+			Inherited:      inherited,
+			SigningKeyFile: signingKeyFile(cfg),
+			Tracing:        traces.ofRequests(),
 		},
 		served: func(d *daemon.Daemon) error {
 			out := s.out
@@ -106,4 +112,16 @@ func loadServed(file string) (*config.Configuration, error) {
 		cfg.StateFile = filepath.Join(directory, "state.json")
 	}
 	return cfg, nil
+}
+
+// signingKeyFile returns the place for the key of kuberelay credential's tokens: in systemd's
+// RuntimeDirectory=, or else beside the socket that issues them. It returns "" if there is neither.
+func signingKeyFile(cfg *config.Configuration) string {
+	if directory, _, _ := strings.Cut(os.Getenv("RUNTIME_DIRECTORY"), ":"); directory != "" {
+		return filepath.Join(directory, "credential.key")
+	}
+	if socket := uidSocket(cfg); socket != "" && !strings.HasPrefix(socket, "@") {
+		return socket + ".key" // instances may share the directory, but must not share a key
+	}
+	return ""
 }

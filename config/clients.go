@@ -107,6 +107,7 @@ func (c *Configuration) Identities() []identify.Client {
 	for i := range c.Clients {
 		client := &c.Clients[i]
 		all[i] = identify.Client{Name: client.Name, Match: client.Match, People: client.People, FallThrough: client.FallThrough}
+		all[i].PassesGroups = slices.ContainsFunc(client.Grants, func(g Grant) bool { return g.Impersonate.GroupsFrom != nil })
 		if !client.FallThrough {
 			continue
 		}
@@ -148,8 +149,8 @@ func (c *Configuration) validateIdentities(withFiles bool, p *problems) {
 	}
 }
 
-// AbsentUsers returns a warning for each unixUser that this system does not know, and for each
-// approver who cannot approve anything on it. It looks them up, for at most half a minute.
+// AbsentUsers returns a warning for each unixUser and unixGroup that this system does not know, and for
+// each approver who cannot approve anything on it. It looks them up, for at most half a minute.
 func (c *Configuration) AbsentUsers() []string {
 	issuers := identify.NewIssuers(nil)
 	defer issuers.Close()

@@ -17,6 +17,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cred/signingkey"
 	"github.com/kuberelay/kuberelay/internal/daemon/credcheck"
 	"github.com/kuberelay/kuberelay/internal/daemon/observe"
 	"github.com/kuberelay/kuberelay/internal/recording"
@@ -40,7 +41,8 @@ type clients struct {
 }
 
 func newClients(b *base) *clients {
-	cs := &clients{base: b, now: time.Now, minter: identify.NewMinter(time.Now), issuers: identify.NewIssuers(time.Now), users: identify.NewUsers()}
+	cs := &clients{base: b, now: time.Now, issuers: identify.NewIssuers(time.Now), users: identify.NewUsers()}
+	cs.minter = identify.NewMinterWithKey(signingkey.Load(b.options.SigningKeyFile, b.log), time.Now)
 	cs.shells = recording.New(b.log.Named("recording"), func(n recording.Notice) { observe.Recordings(cs.access.Load().Audit, n) })
 	machine, _ := os.Hostname() // without a name, audit events and recordings name no host
 	cs.shells.Host = cmp.Or(b.initial.Gossip.NodeName, machine)
@@ -57,7 +59,7 @@ var (
 // start begins the background work. usersChanged is called when a Unix user's ID has changed.
 func (cs *clients) start(usersChanged func()) {
 	cs.life.loop(watchingUsers, func(ctx context.Context) {
-		cs.users.Run(ctx, func() []string { return cs.access.Load().Directory.UnixUsers() }, usersChanged)
+		cs.users.Follow(ctx, func() *identify.Directory { return cs.access.Load().Directory }, usersChanged)
 	})
 	cs.life.loop(tryingImpersonation, cs.tryImpersonation)
 	cs.life.loop(watchingIssuers, cs.watchIssuers)

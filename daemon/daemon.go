@@ -31,8 +31,8 @@ type Options struct {
 	ConfigFile string
 	// Load reads the configuration file. Its error has one line for each problem.
 	Load func() (*config.Configuration, error)
-	// Inherited are the sockets of listeners, and of the relay, whose address is systemd:NAME.
-	// The daemon does not close them.
+	// Inherited are the sockets of listeners, and of the relay, whose address is systemd:NAME
+	// or that of the socket. The daemon does not close them.
 	Inherited listen.Inherited
 	// Tracing creates a span for each request, unless it is nil. The caller exports the spans, and
 	// may do so after the daemon has stopped.
@@ -45,6 +45,9 @@ type Options struct {
 	// CacheDirectory is where discovered API servers are remembered for the next start.
 	// Default: the directory of the state file, if there is one.
 	CacheDirectory string
+	// SigningKeyFile keeps the key that signs the tokens of kuberelay credential, so that they
+	// survive a restart. It is created if needed. Default: the key lasts as long as the daemon.
+	SigningKeyFile string
 	// Listen opens the network on which the hosts gossip. Default: UDP and TCP sockets.
 	Listen gossip.Listen
 	// Random returns numbers in [0,1), which break ties between API servers and add jitter to

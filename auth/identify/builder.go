@@ -82,6 +82,9 @@ func (b *builder) add(n int) {
 		b.d.people[c.Name], b.d.namings[c.Name] = c.People, namingsOf(c, b.issuers)
 		b.people(itself, c)
 	}
+	if c.PassesGroups {
+		b.d.passesGroups[c.Name] = true
+	}
 	if c.FallThrough {
 		b.d.purposes[c.Name] = c.Purposes
 	}

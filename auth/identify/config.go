@@ -31,6 +31,9 @@ type Client struct {
 	FallThrough bool
 	// Purposes are the names of the clusters for which the client has a grant, and [Approving].
 	Purposes []string
+	// PassesGroups says that a grant passes people's groups on to a cluster. Only then does
+	// [Directory.For] look up the names of a Unix user's groups, which can be slow.
+	PassesGroups bool
 }
 
 // People names each person of a client that is many people.
@@ -58,9 +61,10 @@ type Match struct {
 	// gets it.
 	UnixUser string `yaml:"unixUser"`
 
-	// UnixGroup is a group of the users of the client's processes. A user's groups are looked
-	// up at the first request and every 30 s, with id(1), which knows SSSD and LDAP. While
-	// that fails, the last answer counts for five minutes. Root never matches.
+	// UnixGroup is a group of the users of the client's processes. It is looked up like
+	// UnixUser, and matched by its ID. A user's groups are looked up at the first request and
+	// every 30 s, with id(1). While that fails, the last result counts for five minutes. Root
+	// never matches.
 	UnixGroup string `yaml:"unixGroup"`
 
 	// TokenSHA256 is the lower-case hex SHA-256 of a bearer token's bytes, as

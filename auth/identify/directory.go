@@ -22,14 +22,16 @@ type Directory struct {
 	numbers       map[uint32]string // uids that are written as such, to the client's name
 	disputed      map[uint32]bool   // uids that belong to two clients since a user got another one
 	users         []userMatch
-	unixGroups    map[string]string // the client's name by group
+	unixGroups    map[string]string // the client's name by group, as the configuration spells it
+	unresolved    unixNames         // the names that had no ID when this directory was made
+	passesGroups  map[string]bool   // by the client's name
 	tokens        map[digest]*tokenEntry
 	commonNames   map[string]string
 	organizations map[string]string
 	issuers       map[string]*rules // by the issuer's URL
 
-	members *memberships
-	version uint64 // the version of members when this directory was made
+	system  *Users
+	version uint64 // the version of system when this directory was made
 	minter  *Minter
 	oidc    *Issuers
 	now     func() time.Time
@@ -54,8 +56,8 @@ type Options struct {
 	// this Directory alone.
 	Users *Users
 
-	// LookupUser returns the user ID of a system user, in place of Users. May be
-	// nil.
+	// LookupUser returns the user ID of a system user, in place of Users. Groups are then not
+	// looked up before the first request. May be nil.
 	LookupUser func(name string) (uid uint32, err error)
 
 	// Now is the clock. Nil: time.Now.
@@ -106,8 +108,9 @@ func NewDirectory(clients []Client, o Options) (*Directory, error) {
 	if o.Users == nil {
 		o.Users = NewUsers()
 	}
-	if o.LookupUser == nil {
-		o.Users.Refresh(context.Background(), unixUsers(clients))
+	asksSystem := o.LookupUser == nil
+	if asksSystem {
+		o.Users.refresh(context.Background(), unixNamesOf(clients))
 		o.LookupUser = o.Users.Lookup
 	}
 	if o.Now == nil {
@@ -131,7 +134,8 @@ func NewDirectory(clients []Client, o Options) (*Directory, error) {
 			commonNames:   make(map[string]string),
 			organizations: make(map[string]string),
 			issuers:       make(map[string]*rules),
-			members:       o.Users.members, version: o.Users.members.version(),
+			passesGroups:  make(map[string]bool),
+			system:        o.Users, version: o.Users.version(),
 			minter: o.Minter, oidc: o.OIDC, now: o.Now,
 		},
 	}
@@ -143,6 +147,9 @@ func NewDirectory(clients []Client, o Options) (*Directory, error) {
 	}
 	if len(b.problems) > 0 {
 		return nil, errors.Join(b.problems...)
+	}
+	if b.d.unresolved = b.d.findUnresolved(); !asksSystem {
+		b.d.unresolved.users = nil
 	}
 	return b.d, nil
 }

@@ -17,18 +17,29 @@ const Approving = "(approving)"
 // It waits for the system's user database if a user's groups are needed, no longer than ctx allows.
 func (d *Directory) For(ctx context.Context, i Identity, purpose string) Identity {
 	i.purpose = purpose
-	if !d.skips(i.Client, purpose) {
-		return i
-	}
-	for _, e := range i.evidence {
-		if uid, is := userIn(e); is && len(d.unixGroups) > 0 {
-			_, _ = d.members.of(ctx, uid) // a user who cannot be looked up is in no group
+	if d.skips(i.Client, purpose) && d.awaitGroups(ctx, &i) {
+		if whose := d.next(&i, d.now()); whose != (subject{}) {
+			i.Client, i.Person = whose.client, whose.person
 		}
 	}
-	if whose := d.next(&i, d.now()); whose != (subject{}) {
-		i.Client, i.Person = whose.client, whose.person
+	for _, e := range i.evidence {
+		if uid, is := userIn(e); is && purpose != "" && d.passesGroups[i.Client] {
+			_, _ = d.system.named.of(ctx, uid) // [Identity.Groups] reports a failure
+		}
 	}
 	return i
+}
+
+// awaitGroups looks up the groups of an identity's Unix user, if it has one, and reports whether
+// they can be matched.
+func (d *Directory) awaitGroups(ctx context.Context, i *Identity) bool {
+	for _, e := range i.evidence {
+		if uid, is := userIn(e); is && len(d.unixGroups) > 0 {
+			m, err := d.system.members.of(ctx, uid)
+			return err == nil && d.awaitNames(ctx, uid, m) == nil
+		}
+	}
+	return true
 }
 
 // skips reports whether a client does not count for a purpose.

@@ -105,8 +105,8 @@ func TestWhichMatchesMayOverlap(t *testing.T) {
 // withGroups returns a user database in which alice and ann are in the groups data and dev.
 func withGroups() *Users {
 	u := NewUsers()
-	u.members = newMemberships(func(_ context.Context, uid uint32) (member, error) {
-		return member{map[uint32]string{1001: "alice", 2001: "ann"}[uid], []string{"data", "dev"}}, nil
+	fakeMembers(u, func(_ context.Context, uid uint32) (member, error) {
+		return inGroups(map[uint32]string{1001: "alice", 2001: "ann"}[uid], "data", "dev"), nil
 	})
 	return u
 }

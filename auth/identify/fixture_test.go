@@ -1,10 +1,12 @@
 package identify
 
 import (
+	"context"
 	"crypto/sha256"
 	"encoding/base64"
 	"encoding/hex"
 	"errors"
+	"hash/crc32"
 	"net/http"
 	"strings"
 	"sync"
@@ -125,4 +127,22 @@ func reason(t testing.TB, err error) string {
 		t.Errorf("the message has a token: %s", refusal.Message)
 	}
 	return refusal.Reason
+}
+
+func gidOf(group string) uint32 { return crc32.ChecksumIEEE([]byte(group)) }
+
+// inGroups returns a user for [fakeMembers].
+func inGroups(name string, groups ...string) member {
+	m := member{name: name, groups: groups}
+	for _, group := range groups {
+		m.gids = append(m.gids, gidOf(group))
+	}
+	return m
+}
+
+// fakeMembers replaces the lookup of callers, on a system where every group exists.
+func fakeMembers(u *Users, look func(context.Context, uint32) (member, error)) {
+	u.members.look = func(ctx context.Context, uid uint32, _ member) (member, error) { return look(ctx, uid) }
+	u.named.look = func(ctx context.Context, uid uint32, _ member) (member, error) { return u.members.of(ctx, uid) }
+	u.groups.find = func(_ context.Context, name string) (account, error) { return account{gidOf(name), name}, nil }
 }

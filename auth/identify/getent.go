@@ -1,7 +1,6 @@
 package identify
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -10,117 +9,187 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/kuberelay/kuberelay/internal/os/subprocess"
 )
 
-// userID returns a user's ID. It reads /etc/passwd first. For the other sources of the name service
-// switch, such as SSSD and LDAP, a program without cgo has to run getent(1).
-func userID(ctx context.Context, name string) (uint32, error) {
-	u, err := user.Lookup(name)
-	if err == nil {
-		return parseUID(u.Uid)
-	}
-	if !errors.As(err, new(user.UnknownUserError)) || strings.HasPrefix(name, "-") {
-		return 0, err
-	}
-	record, failed := getent(ctx, name)
-	if failed != nil {
-		return 0, fmt.Errorf("%w, and getent passwd: %w", err, failed)
-	}
-	if record == "" {
-		return 0, err
-	}
-	fields := strings.Split(record, ":") // name:password:uid:gid:…, see passwd(5)
-	if len(fields) < 4 {
-		return 0, fmt.Errorf("%w: getent passwd printed no record of one", err)
-	}
-	return parseUID(fields[2])
+// This file queries the system's user database. Without cgo, package user reads only /etc/passwd
+// and /etc/group. The other sources of the name service switch, such as SSSD and LDAP, take
+// getent(1) and id(1).
+
+// account is a user or a group. name is spelled as the system prints it.
+type account struct {
+	id   uint32
+	name string
 }
 
-// userName returns the name of the user who has an ID; "" if nobody has, or if
-// that cannot be found out.
+var errLookupTimeout = errors.New("no answer in time")
+
+// isNotFound reports whether a lookup has completed without finding the name. An unreachable
+// directory can have that result too: getent's exit status is the same.
+func isNotFound(err error) bool {
+	return errors.As(err, new(user.UnknownUserError)) || errors.As(err, new(user.UnknownGroupError))
+}
+
+func findUser(ctx context.Context, name string) (account, error) {
+	if u, err := user.Lookup(name); err == nil {
+		return parseAccount(u.Uid, u.Username)
+	}
+	return getent(ctx, "passwd", name, user.UnknownUserError(name))
+}
+
+// findGroup also accepts a group's ID, even if the group has no name.
+func findGroup(ctx context.Context, name string) (account, error) {
+	if g, err := user.LookupGroup(name); err == nil {
+		return parseAccount(g.Gid, g.Name)
+	}
+	if numeric, err := parseAccount(name, name); err == nil {
+		return numeric, nil
+	}
+	return getent(ctx, "group", name, user.UnknownGroupError(name))
+}
+
+// userName returns the name of the user who has an ID; "" if nobody has, or if the lookup fails.
 func userName(ctx context.Context, uid uint32) string {
 	id := strconv.FormatUint(uint64(uid), 10)
 	if u, err := user.LookupId(id); err == nil {
 		return u.Username
 	}
-	record, _ := getent(ctx, id)
-	name, _, _ := strings.Cut(record, ":")
-	return name
+	a, _ := getent(ctx, "passwd", id, user.UnknownUserError(id))
+	return a.name
 }
 
-// userMember returns a user with their groups. It runs id(1), which knows the groups of every
-// source. Without id, it reads /etc/passwd and /etc/group.
-func userMember(ctx context.Context, uid uint32) (member, error) {
-	name := userName(ctx, uid)
-	if name == "" {
+// groupName is [userName] for a group.
+func groupName(ctx context.Context, gid uint32) string {
+	id := strconv.FormatUint(uint64(gid), 10)
+	if g, err := user.LookupGroupId(id); err == nil {
+		return g.Name
+	}
+	a, _ := getent(ctx, "group", id, user.UnknownGroupError(id))
+	return a.name
+}
+
+// userMember returns a user with the IDs of their groups. last is the previous result, if any.
+func userMember(ctx context.Context, uid uint32, last member) (m member, err error) {
+	if m.name = userName(ctx, uid); m.name == "" {
 		return member{}, errors.New("the system knows no user with that ID")
 	}
-	cmd := exec.CommandContext(ctx, "id", "-Gnz", "--", name)
+	if m.gids, err = groupIDs(ctx, m.name); err != nil {
+		return member{}, err
+	}
+	// While the directory is down, id succeeds for a local user, and omits the directory's groups.
+	// So the user has left a group only if that group still exists.
+	for _, gid := range last.gids {
+		since, retained := last.retained[gid]
+		if !retained {
+			since = time.Now()
+		}
+		if m.name == last.name && !slices.Contains(m.gids, gid) && time.Since(since) < userKept && groupName(ctx, gid) == "" {
+			if m.retained == nil {
+				m.retained = make(map[uint32]time.Time)
+			}
+			m.gids, m.retained[gid] = append(m.gids, gid), since
+		}
+	}
+	slices.Sort(m.gids)
+	m.gids = slices.Compact(m.gids)
+	return m, nil
+}
+
+// groupIDs returns the IDs of a user's groups, which takes one query of a directory.
+func groupIDs(ctx context.Context, name string) (gids []uint32, err error) {
+	out, err := output(ctx, "id", "-G", "--", name)
+	ids := strings.Fields(out)
+	if errors.Is(err, exec.ErrNotFound) {
+		var u *user.User
+		if u, err = user.Lookup(name); err == nil {
+			ids, err = u.GroupIds()
+		}
+	}
+	if err != nil {
+		return nil, fmt.Errorf("id: %w", err)
+	}
+	for _, id := range ids {
+		group, err := parseAccount(id, "")
+		if err != nil {
+			return nil, fmt.Errorf("id: %w", err)
+		}
+		gids = append(gids, group.id)
+	}
+	return gids, nil
+}
+
+// namesReuse is how long the names of unchanged groups are reused, as a multiple of the time that
+// their lookup took. It bounds the load on a slow directory.
+const namesReuse = 10
+
+// withGroupNames returns m with the names of its groups, which takes one query for each group. last
+// is the previous result, if any.
+func withGroupNames(ctx context.Context, m, last member) (member, error) {
+	start, same := time.Now(), m.name == last.name && slices.Equal(m.gids, last.gids)
+	if same && (len(m.retained) > 0 || start.Before(last.reuseUntil)) {
+		return last, nil
+	}
+	out, err := output(ctx, "id", "-Gnz", "--", m.name)
+	switch {
+	case err != nil && same: // names are missing, as in an outage
+		return last, nil
+	case out != "": // id also fails if just one group has no name, and prints its ID
+		m.groups = strings.Split(strings.TrimSuffix(out, "\x00"), "\x00")
+	default: // there is no id, or it lacks -z
+		for _, gid := range m.gids {
+			if name := groupName(ctx, gid); name != "" {
+				m.groups = append(m.groups, name)
+			}
+		}
+	}
+	if ctx.Err() != nil {
+		return member{}, errLookupTimeout
+	}
+	slices.Sort(m.groups)
+	m.groups, m.reuseUntil = slices.Compact(m.groups), start.Add(namesReuse*time.Since(start))
+	return m, nil
+}
+
+func parseAccount(id, name string) (account, error) {
+	n, err := strconv.ParseUint(id, 10, 32)
+	if err != nil {
+		return account{}, fmt.Errorf("the ID %q is not a number", id)
+	}
+	return account{uint32(n), name}, nil
+}
+
+// getent looks up a name or an ID in the database passwd or group. It returns notFound if there is
+// no such record, or no getent.
+func getent(ctx context.Context, database, key string, notFound error) (account, error) {
+	if strings.HasPrefix(key, "-") {
+		return account{}, notFound
+	}
+	out, err := output(ctx, "getent", database, key)
+	const exitNotFound = 2 // getent(1)
+	switch exit := (*exec.ExitError)(nil); {
+	case errors.Is(err, exec.ErrNotFound), errors.As(err, &exit) && exit.ExitCode() == exitNotFound:
+		return account{}, notFound
+	case err != nil:
+		return account{}, fmt.Errorf("getent %s: %w", database, err)
+	}
+	fields := strings.SplitN(strings.TrimSpace(out), ":", 4) // name:password:ID:…, see passwd(5) and group(5)
+	if len(fields) < 3 {
+		return account{}, fmt.Errorf("getent %s printed no record", database)
+	}
+	return parseAccount(fields[2], fields[0])
+}
+
+// output returns the first MiB that a program prints. A group's list of members can be longer.
+func output(ctx context.Context, program string, args ...string) (string, error) {
+	cmd := exec.CommandContext(ctx, program, args...)
 	subprocess.OwnGroup(cmd)
-	out := &subprocess.Output{Limit: 1 << 20}
+	out := &subprocess.Output{Limit: 1 << 20, Discard: true}
 	cmd.Stdout = out
 	err := cmd.Run()
 	if ctx.Err() != nil {
-		return member{}, errors.New("no answer in time")
+		return "", errLookupTimeout
 	}
-	if groups := strings.Split(strings.TrimSuffix(string(out.Bytes()), "\x00"), "\x00"); groups[0] != "" {
-		return newMember(name, groups), nil // id also fails if just one of the groups has no name
-	}
-	if groups, ok := localGroups(name); ok {
-		return newMember(name, groups), nil
-	}
-	return member{}, fmt.Errorf("id: %w", err)
-}
-
-func newMember(name string, groups []string) member {
-	slices.Sort(groups)
-	return member{name, slices.Compact(groups)}
-}
-
-func localGroups(name string) (names []string, ok bool) {
-	u, err := user.Lookup(name)
-	if err != nil {
-		return nil, false
-	}
-	ids, err := u.GroupIds()
-	if err != nil {
-		return nil, false
-	}
-	for _, id := range ids {
-		if g, err := user.LookupGroupId(id); err == nil {
-			names = append(names, g.Name)
-		}
-	}
-	return names, true
-}
-
-func parseUID(text string) (uint32, error) {
-	uid, err := strconv.ParseUint(text, 10, 32)
-	if err != nil {
-		return 0, fmt.Errorf("its user ID %q is not a number", text)
-	}
-	return uint32(uid), nil
-}
-
-// getent returns the first record of a user, by name or ID; "" if there is none,
-// or no getent.
-func getent(ctx context.Context, who string) (string, error) {
-	cmd := exec.CommandContext(ctx, "getent", "passwd", who)
-	subprocess.OwnGroup(cmd)
-	out := &subprocess.Output{Limit: 4 << 10}
-	cmd.Stdout = out
-	err := cmd.Run()
-	const notFound = 2 // getent(1)
-	switch exit := (*exec.ExitError)(nil); {
-	case errors.Is(err, exec.ErrNotFound), errors.As(err, &exit) && exit.ExitCode() == notFound:
-		return "", nil
-	case ctx.Err() != nil:
-		return "", errors.New("no answer in time")
-	case err != nil:
-		return "", err
-	}
-	first, _, _ := bytes.Cut(out.Bytes(), []byte{'\n'})
-	return string(first), nil
+	return string(out.Bytes()), err
 }

@@ -33,9 +33,9 @@ esac
 		"down":            {0, "getent passwd: exit status 3"},
 		"-s":              {0, "unknown user"},
 	} {
-		uid, err := userID(t.Context(), name)
-		if uid != want.uid || (err == nil) != (want.error == "") || err != nil && !strings.Contains(err.Error(), want.error) {
-			t.Errorf("%s: %d, %v, want %d, %q", name, uid, err, want.uid, want.error)
+		a, err := findUser(t.Context(), name)
+		if a.id != want.uid || (err == nil) != (want.error == "") || err != nil && !strings.Contains(err.Error(), want.error) {
+			t.Errorf("%s: %d, %v, want %d, %q", name, a.id, err, want.uid, want.error)
 		}
 	}
 }

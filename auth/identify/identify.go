@@ -149,7 +149,7 @@ func (g *gathering) mintedToken(ctx context.Context, token string, p *Peer, acce
 		m = g.d.minter.verify(token)
 	}
 	if m == nil {
-		return refuse(ReasonInvalidToken, "the token was not made by this process, which may have restarted; kuberelay credential gets a new one")
+		return refuse(ReasonInvalidToken, "the token was not issued by this host, or its signing key has changed; kuberelay credential gets a new one")
 	}
 	if refusal := m.from(p); refusal != nil {
 		return refusal
@@ -157,10 +157,8 @@ func (g *gathering) mintedToken(ctx context.Context, token string, p *Peer, acce
 	if refusal := m.holds(g.now); refusal != nil {
 		return refusal
 	}
-	if strings.Contains(m.client, "/") { // a person, whose last lookup may have been forgotten
-		if _, err := g.d.process(ctx, m.uid); err != nil {
-			return unknownUser(m.uid, err)
-		}
+	if _, err := g.d.process(ctx, m.uid); err != nil { // the token can outlast the lookup, and the process
+		return unknownUser(m.uid, err)
 	}
 	return g.add(m)
 }

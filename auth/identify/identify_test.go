@@ -315,7 +315,7 @@ func TestMessagesSayWhatToDo(t *testing.T) {
 func TestNothingSecretIsPrinted(t *testing.T) {
 	c := newClock()
 	key := [32]byte([]byte("canary-key-canary-key-canary-key"))
-	minter := newMinter(key, c.now)
+	minter := NewMinterWithKey(key, c.now)
 	o := Options{Minter: minter, Now: c.now, LookupUser: users}
 	d := newDirectory(t, team(time.Time{}), o)
 	token, _ := minter.Mint("alice", 1001, time.Hour)

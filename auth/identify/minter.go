@@ -28,8 +28,8 @@ const (
 var strict64 = base64.RawURLEncoding.Strict()
 
 // Minter makes and verifies the tokens of kuberelay credential, which are valid for a short
-// time and one user. A token contains everything that is known about it. The key is random and
-// never leaves the Minter, so no token outlives the process. It is safe for concurrent use.
+// time and one user. A token contains everything that is known about it. It is safe
+// for concurrent use.
 type Minter struct {
 	// mac is a func, so that fmt cannot find the key in a struct with a Minter.
 	mac func(signed string) [sha256.Size]byte
@@ -41,10 +41,12 @@ type Minter struct {
 func NewMinter(now func() time.Time) *Minter {
 	var key [32]byte
 	_, _ = rand.Read(key[:]) // It never fails: crypto/rand says so.
-	return newMinter(key, now)
+	return NewMinterWithKey(key, now)
 }
 
-func newMinter(key [32]byte, now func() time.Time) *Minter {
+// NewMinterWithKey is [NewMinter] with a given key, which must be random and secret. It accepts the
+// tokens of an earlier Minter with that key.
+func NewMinterWithKey(key [32]byte, now func() time.Time) *Minter {
 	if now == nil {
 		now = time.Now
 	}

@@ -21,7 +21,10 @@ type Operator struct {
 // Operator returns the user who has an ID. It waits for the system's user database, no longer
 // than ctx allows.
 func (d *Directory) Operator(ctx context.Context, uid uint32) (Operator, error) {
-	m, err := d.members.of(ctx, uid)
+	m, err := d.system.members.of(ctx, uid)
+	if err == nil && !d.nobodys(uid) {
+		err = d.awaitNames(ctx, uid, m) // the user may be revoked under an unresolved name
+	}
 	if err != nil {
 		return Operator{}, fmt.Errorf("cannot look up the user who has the ID %d: %w", uid, err)
 	}

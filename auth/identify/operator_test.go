@@ -11,16 +11,16 @@ import (
 // than the system does.
 func TestOperatorsWhoMayBeTheRequester(t *testing.T) {
 	users := NewUsers()
-	users.members = newMemberships(func(_ context.Context, uid uint32) (member, error) {
+	fakeMembers(users, func(_ context.Context, uid uint32) (member, error) {
 		switch uid {
 		case 1001:
-			return member{"ann", []string{"eng", "ops"}}, nil
+			return inGroups("ann", "eng", "ops"), nil
 		case 1002:
-			return member{"ben@corp.example.org", nil}, nil
+			return inGroups("ben@corp.example.org"), nil
 		}
 		return member{}, errors.New("no answer in time")
 	})
-	users.system.id = func(context.Context, string) (uint32, error) { return 1002, nil }
+	users.users.find = func(context.Context, string) (account, error) { return account{id: 1002}, nil }
 	d, err := NewDirectory([]Client{
 		{Name: "dev", People: &People{Prefix: "corp:"}, Match: []Match{{UnixGroup: "eng"}}},
 		{Name: "sre", People: &People{}, Match: []Match{{UnixGroup: "ops"}}},

@@ -38,12 +38,12 @@ func TestPanicInALookupOfAUserIdentifiesNobody(t *testing.T) {
 
 // Lookups that panic take no slot from the others.
 func TestPanicsInLookupsLeaveRoomForOthers(t *testing.T) {
-	m := newMemberships(func(_ context.Context, uid uint32) (member, error) {
+	m := newMemberships(func(_ context.Context, uid uint32, _ member) (member, error) {
 		if uid < usersAtOnce {
 			panic("planted")
 		}
 		return member{name: "ann"}, nil
-	})
+	}, userTime)
 	for uid := range uint32(usersAtOnce) {
 		if got, err := m.of(t.Context(), uid); !errors.Is(err, guard.ErrPanicked) {
 			t.Errorf("uid %d: %v, %v, want %v", uid, got, err, guard.ErrPanicked)

@@ -3,6 +3,7 @@ package identify
 import (
 	"context"
 	"errors"
+	"os"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -139,12 +140,12 @@ func TestPeopleOfTheSystem(t *testing.T) {
 		var system atomic.Pointer[map[uint32]member]
 		has := func(m map[uint32]member) { system.Store(&m) }
 		has(map[uint32]member{
-			0: {"root", []string{"dev"}}, 2001: {"ann", []string{"dev", "users"}}, 2002: {"ben", []string{"dev", "sre"}},
-			2003: {"cid", []string{"users"}}, 2004: {"dan", []string{"users"}},
+			0: inGroups("root", "dev"), 2001: inGroups("ann", "dev", "users"), 2002: inGroups("ben", "dev", "sre"),
+			2003: inGroups("cid", "users"), 2004: inGroups("dan", "users"),
 		})
 		var lookups atomic.Int32
 		u := NewUsers()
-		u.members = newMemberships(func(_ context.Context, uid uint32) (member, error) {
+		fakeMembers(u, func(_ context.Context, uid uint32) (member, error) {
 			lookups.Add(1)
 			all := *system.Load()
 			if all == nil {
@@ -158,7 +159,7 @@ func TestPeopleOfTheSystem(t *testing.T) {
 		})
 		people := []Client{
 			{Name: "sre", People: &People{Prefix: "corp:"}, Match: []Match{{UnixGroup: "sre"}}},
-			{Name: "dev", People: &People{}, Match: []Match{{UnixGroup: "dev"}, {UID: new(uint32(2004))}}},
+			{Name: "dev", People: &People{}, PassesGroups: true, Match: []Match{{UnixGroup: "dev"}, {UID: new(uint32(2004))}}},
 		}
 		d := newDirectory(t, people, Options{Users: u, Minter: NewMinter(nil)})
 		want := func(uid uint32, name, why string) (i Identity) {
@@ -169,7 +170,7 @@ func TestPeopleOfTheSystem(t *testing.T) {
 			}
 			return i
 		}
-		ann := want(2001, "dev/ann", "")
+		ann := d.For(t.Context(), want(2001, "dev/ann", ""), "prod")
 		want(2002, "sre/corp:ben", "")
 		want(2003, "", ReasonUnknownClient)
 		want(2004, "dev/dan", "")
@@ -197,9 +198,10 @@ func TestPeopleOfTheSystem(t *testing.T) {
 			}
 			renewed <- struct{}{}
 		})
-		has(map[uint32]member{2001: {"ann", []string{"users"}}, 2002: {"ben", []string{"dev"}}})
+		has(map[uint32]member{2001: inGroups("ann", "users"), 2002: inGroups("ben", "dev")})
 		<-renewed
-		<-renewed // for what has changed
+		<-renewed // for the groups that have changed
+		<-renewed // and for their names
 		if err := d.Review(&ann, time.Now()); err == nil {
 			t.Error("ann has left the group, and what she has open goes on")
 		}
@@ -228,7 +230,7 @@ func TestARenamedPersonIsAnother(t *testing.T) {
 	s := newIssuerServer(t, newClock())
 	u := NewUsers()
 	name := "ann"
-	u.members = newMemberships(func(context.Context, uint32) (member, error) { return member{name, []string{"dev"}}, nil })
+	fakeMembers(u, func(context.Context, uint32) (member, error) { return inGroups(name, "dev"), nil })
 	d := corp(t, s, u)
 	identify := func(email string) Identity {
 		t.Helper()
@@ -300,7 +302,7 @@ func TestWhoCallsBesideManyPeople(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var running, most atomic.Int32
 		u := NewUsers()
-		u.members = newMemberships(func(ctx context.Context, _ uint32) (member, error) {
+		fakeMembers(u, func(ctx context.Context, _ uint32) (member, error) {
 			most.Store(max(most.Load(), running.Add(1)))
 			defer running.Add(-1)
 			<-ctx.Done()
@@ -337,7 +339,7 @@ func TestWhoCallsBesideManyPeople(t *testing.T) {
 func TestAMintedTokenOutlastsAPause(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		u := NewUsers()
-		u.members = newMemberships(func(context.Context, uint32) (member, error) { return member{"ann", []string{"dev"}}, nil })
+		fakeMembers(u, func(context.Context, uint32) (member, error) { return inGroups("ann", "dev"), nil })
 		d := newDirectory(t, []Client{{Name: "dev", People: &People{}, Match: []Match{{UnixGroup: "dev"}}}}, Options{Users: u, Minter: NewMinter(nil)})
 		ctx, cancel := context.WithCancel(t.Context())
 		go u.Run(ctx, d.UnixUsers, func() {})
@@ -357,8 +359,8 @@ func TestAMintedTokenOutlastsAPause(t *testing.T) {
 func TestADisputedUIDIsNobody(t *testing.T) {
 	ids := map[string]uint32{"alice": 1001, "bob": 1002}
 	u := NewUsers()
-	u.system = system{id: func(_ context.Context, name string) (uint32, error) { return ids[name], nil }, name: func(context.Context, uint32) string { return "" }}
-	u.members = newMemberships(func(context.Context, uint32) (member, error) { return member{"alice", []string{"dev"}}, nil })
+	u.users.find = func(_ context.Context, name string) (account, error) { return account{ids[name], name}, nil }
+	fakeMembers(u, func(context.Context, uint32) (member, error) { return inGroups("alice", "dev"), nil })
 	u.Refresh(t.Context(), []string{"alice", "bob"})
 	d := newDirectory(t, []Client{
 		{Name: "alice", Match: []Match{{UnixUser: "alice"}}}, {Name: "bob", Match: []Match{{UnixUser: "bob"}}},
@@ -390,15 +392,18 @@ func TestNamesAreThoseOfEachClient(t *testing.T) {
 }
 
 func TestUserMemberAsksTheSystem(t *testing.T) {
-	m, err := userMember(t.Context(), 0)
-	if err != nil || m.name != "root" || len(m.groups) == 0 || m.groups[0] != "root" {
-		t.Errorf("%+v, %v, want root in the group root", m, err)
-	}
-	if m, err := userMember(t.Context(), 3999999999); err == nil {
-		t.Errorf("an unknown user is %+v", m)
-	}
-	if groups, ok := localGroups("root"); !ok || len(groups) == 0 {
-		t.Errorf("/etc/group has %q for root, %v", groups, ok)
+	for _, path := range []string{os.Getenv("PATH"), t.TempDir()} { // with id and getent, and without
+		t.Setenv("PATH", path)
+		m, err := userMember(t.Context(), 0, member{})
+		if err == nil {
+			m, err = withGroupNames(t.Context(), m, member{})
+		}
+		if err != nil || m.name != "root" || !slices.Contains(m.gids, 0) || !slices.Contains(m.groups, "root") {
+			t.Errorf("%+v, %v, want root in the group root", m, err)
+		}
+		if m, err := userMember(t.Context(), 3999999999, member{}); err == nil {
+			t.Errorf("an unknown user is %+v", m)
+		}
 	}
 }
 

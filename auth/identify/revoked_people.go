@@ -79,7 +79,9 @@ func (d *Directory) RevokedPeople(revoked iter.Seq[string]) *RevokedPeople {
 	}
 	for _, u := range d.users { // a request of these users causes no lookup of their names
 		if u.absent == nil {
-			r.byUID[u.uid] = append(r.byUID[u.uid], r.byKey[personKey{source: fromUsers, name: u.name}]...)
+			for _, name := range slices.Compact([]string{u.name, d.system.users.get(u.name).name}) {
+				r.byUID[u.uid] = append(r.byUID[u.uid], r.byKey[personKey{source: fromUsers, name: name}]...)
+			}
 		}
 	}
 	return r
@@ -146,7 +148,7 @@ func (r *RevokedPeople) Of(i *Identity) (revoked []string) {
 			revoked = append(revoked, r.byKey[personKey{source: fromCertificates, name: e.leaf.Subject.CommonName}]...)
 		}
 		if uid, is := userIn(e); is {
-			m, _ := r.d.members.last(uid)
+			m, _ := r.d.system.members.last(uid)
 			revoked = slices.Concat(revoked, r.byUID[uid], r.byKey[personKey{source: fromUsers, name: m.name}])
 		}
 	}

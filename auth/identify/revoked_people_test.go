@@ -14,7 +14,7 @@ func TestWhomARevokedNameConcerns(t *testing.T) {
 		{Name: "guests", People: &People{}, Match: []Match{partner.match("groups", "guests")}},
 		{Name: "robert", Match: []Match{{UnixUser: "bob"}, {Certificate: &CertificateMatch{CommonName: "bob"}}}},
 	}, Options{OIDC: issuers, Now: corp.clock.now, Users: withGroups()})
-	if _, err := d.members.of(t.Context(), 2001); err != nil {
+	if _, err := d.system.members.of(t.Context(), 2001); err != nil {
 		t.Fatal(err)
 	}
 	token := func(s *issuerServer) evidence {

@@ -72,10 +72,10 @@ func fastest(do func()) float64 {
 func TestTenThousandPeopleOfTheSystem(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		u := NewUsers()
-		u.members = newMemberships(func(ctx context.Context, uid uint32) (member, error) {
+		fakeMembers(u, func(ctx context.Context, uid uint32) (member, error) {
 			select {
 			case <-time.After(20 * time.Millisecond):
-				return member{fmt.Sprint("user-", uid), []string{"dev"}}, nil
+				return inGroups(fmt.Sprint("user-", uid), "dev"), nil
 			case <-ctx.Done():
 				return member{}, errors.New("no answer in time")
 			}

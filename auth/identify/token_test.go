@@ -69,7 +69,7 @@ func TestChangedMintedTokenIsNotValid(t *testing.T) {
 }
 
 func FuzzMintedToken(f *testing.F) {
-	m := newMinter([32]byte{1}, nil)
+	m := NewMinterWithKey([32]byte{1}, nil)
 	// The workers of a fuzz run must have the same one.
 	signed := mintedPrefix + base64.RawURLEncoding.EncodeToString(append(make([]byte, mintedHeader), "alice"...))
 	mac := m.mac(signed)

@@ -23,12 +23,15 @@ func (u *uidEntry) resolve(d *Directory, _ time.Time, purpose string) (subject, 
 }
 
 func (u *uidEntry) groups(d *Directory, _ string) ([]string, *Refusal) {
-	m, _ := d.members.last(u.uid)
+	m, known := d.system.named.last(u.uid)
+	if !known {
+		return nil, unknownUser(u.uid, nil)
+	}
 	return m.groups, nil
 }
 
 func (u *uidEntry) clients(d *Directory) (all []string, name func(*People) string) {
-	m, _ := d.members.last(u.uid)
+	m, _ := d.system.members.last(u.uid)
 	if e := d.uids[u.uid]; e != nil {
 		all = append(all, e.client)
 	}
@@ -56,10 +59,17 @@ func (d *Directory) process(ctx context.Context, uid uint32) (*uidEntry, error) 
 	switch {
 	case entry != nil && d.people[entry.client] == nil:
 		return entry, nil
-	case entry == nil && (len(d.unixGroups) == 0 || d.nobodys(uid)):
+	case entry == nil && (len(d.unixGroups)+len(d.unresolved.users) == 0 || d.nobodys(uid)):
 		return nil, nil
 	}
-	m, err := d.members.of(ctx, uid)
+	m, err := d.system.members.of(ctx, uid)
+	switch {
+	case entry != nil: // no other name takes precedence
+	case err == nil:
+		err = d.awaitNames(ctx, uid, m)
+	case len(d.unixGroups) == 0: // an unknown user has none of the unresolved names
+		err = nil
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -85,7 +95,7 @@ func (d *Directory) subjectOfUID(uid uint32, purpose string) (subject, *Refusal)
 			return subject{client: client}, nil
 		}
 	}
-	m, known := d.members.last(uid)
+	m, known := d.system.members.last(uid)
 	if !known {
 		return subject{}, unknownUID(uid)
 	}
@@ -98,6 +108,9 @@ func (d *Directory) subjectOfUID(uid uint32, purpose string) (subject, *Refusal)
 	if client == "" {
 		return subject{}, unknownUID(uid)
 	}
+	if d.passesGroups[client] {
+		d.system.named.last(uid) // marks the names as used: an open stream needs them at the next reload
+	}
 	return d.subjectOf(client, m.name, "the system's user database")
 }
 
@@ -106,7 +119,7 @@ func (d *Directory) clientsOfGroups(uid uint32, m member) (all []string) {
 	if len(d.unixGroups) == 0 || d.nobodys(uid) {
 		return nil
 	}
-	for _, group := range m.groups {
+	for _, group := range d.system.groups.namesOf(m.gids...) {
 		if client := d.unixGroups[group]; client != "" {
 			all = append(all, client)
 		}

@@ -11,17 +11,24 @@ import (
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
-// member is a system user with their groups, all by name.
+// member is a system user with their groups. It is immutable.
 type member struct {
-	name   string
-	groups []string
+	name     string
+	gids     []uint32             // sorted
+	retained map[uint32]time.Time // those of gids that the system no longer knows, and since when
+	since    time.Time            // when the user was first found with this name and these groups
+
+	// These are set only by [withGroupNames].
+	groups     []string // sorted
+	reuseUntil time.Time
 }
 
 // memberships are the users whose processes have called lately. They are safe for concurrent
 // use.
 type memberships struct {
-	look  func(ctx context.Context, uid uint32) (member, error)
-	slots chan struct{} // each lookup runs programs
+	look    func(ctx context.Context, uid uint32, last member) (member, error)
+	timeout time.Duration // of one lookup
+	slots   chan struct{} // each lookup runs programs
 
 	mu      sync.Mutex
 	known   map[uint32]*membership // guarded by mu
@@ -62,8 +69,8 @@ func (k *membership) failed() bool {
 	}
 }
 
-func newMemberships(look func(context.Context, uint32) (member, error)) *memberships {
-	return &memberships{look: look, slots: make(chan struct{}, usersAtOnce), known: make(map[uint32]*membership)}
+func newMemberships(look func(context.Context, uint32, member) (member, error), timeout time.Duration) *memberships {
+	return &memberships{look: look, timeout: timeout, slots: make(chan struct{}, usersAtOnce), known: make(map[uint32]*membership)}
 }
 
 // of returns a user, and looks the user up unless there is a recent result.
@@ -128,6 +135,26 @@ func (m *memberships) last(uid uint32) (member, bool) {
 	return k.member, true
 }
 
+// hasStaleUser reports whether a user is known only from an earlier lookup.
+func (m *memberships) hasStaleUser(uid uint32) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	k := m.known[uid]
+	return k != nil && k.err != nil && !k.seen.IsZero()
+}
+
+// hasStaleGroup reports whether a user is known to be in a group only from an earlier lookup.
+func (m *memberships) hasStaleGroup(gid uint32) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, k := range m.known {
+		if _, retained := k.retained[gid]; retained || k.err != nil && slices.Contains(k.gids, gid) {
+			return true
+		}
+	}
+	return false
+}
+
 // version changes when a known user has another name or other groups.
 func (m *memberships) version() uint64 {
 	m.mu.Lock()
@@ -138,13 +165,16 @@ func (m *memberships) version() uint64 {
 // renew looks up a user again. If that fails, the last successful result stays valid for five
 // minutes.
 func (m *memberships) renew(ctx context.Context, uid uint32, k *membership) {
-	ctx, cancel := context.WithTimeout(ctx, userTime)
+	ctx, cancel := context.WithTimeout(ctx, m.timeout)
 	defer cancel()
+	m.mu.Lock()
+	last := k.member
+	m.mu.Unlock()
 	var now member
 	err := guard.ErrPanicked
 	select {
 	case m.slots <- struct{}{}:
-		lookingUp.Do(func() { now, err = m.look(ctx, uid) })
+		lookingUp.Do(func() { now, err = m.look(ctx, uid, last) })
 		<-m.slots
 	case <-ctx.Done():
 		err = errors.New("the system's user database is slow")
@@ -158,7 +188,11 @@ func (m *memberships) renew(ctx context.Context, uid uint32, k *membership) {
 	case time.Since(k.seen) > userKept:
 		k.member, k.seen = member{}, time.Time{}
 	}
-	if before.name != "" && (before.name != k.name || !slices.Equal(before.groups, k.groups)) {
+	if before.name == k.name && slices.Equal(before.gids, k.gids) && slices.Equal(before.groups, k.groups) {
+		k.since = before.since
+		return
+	}
+	if k.since = k.seen; before.name != "" {
 		m.changes++
 	}
 }
@@ -166,7 +200,7 @@ func (m *memberships) renew(ctx context.Context, uid uint32, k *membership) {
 // refresh forgets the users who have not called for long or could not be found, and looks up the
 // others again. It has only as much time as one lookup, so it begins with the oldest results.
 func (m *memberships) refresh(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, userTime)
+	ctx, cancel := context.WithTimeout(ctx, m.timeout)
 	defer cancel()
 	m.mu.Lock()
 	maps.DeleteFunc(m.known, func(_ uint32, k *membership) bool {

@@ -1,9 +1,8 @@
 package identify
 
 import (
+	"cmp"
 	"context"
-	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -18,6 +17,8 @@ const (
 	// because the database may be a directory on another host.
 	userInterval = 30 * time.Second
 	userTime     = 10 * time.Second
+	// groupNamesTime limits the lookup of the names of all of a user's groups.
+	groupNamesTime = 25 * time.Second
 	// userKept is how long a name keeps its last ID while the system does not know it:
 	// SSSD knows nobody after a restart until it reaches its directory.
 	userKept = 5 * time.Minute
@@ -25,103 +26,84 @@ const (
 	usersAtOnce = 8
 )
 
-// Users knows the IDs of the system users that identify clients. It is shared by all
+var lookingUp = guard.At("lookup of users")
+
+// Users knows the IDs of the system users and groups that identify clients. It is shared by all
 // generations of the configuration, and safe for concurrent use.
 type Users struct {
-	system  system
-	members *memberships
+	users, groups nameCache
+	members       *memberships // recent callers, with the IDs of their groups
+	named         *memberships // those whose groups are passed to a cluster, with the groups' names
 
-	mu    sync.Mutex
-	known map[string]knownUser // guarded by mu
+	mu        sync.Mutex
+	refreshed func()        // see [Users.Follow]; guarded by mu
+	nextRetry chan struct{} // closed after the retry that has not begun yet; guarded by mu
+	lastRetry chan struct{} // closed after the latest retry; guarded by mu
+	retried   time.Time     // when the latest retry began; guarded by mu
 }
-
-// system is the system's user database.
-type system struct {
-	id   func(ctx context.Context, name string) (uint32, error)
-	name func(ctx context.Context, uid uint32) string // "" if unknown
-}
-
-// knownUser is the result of the last lookups of a name.
-type knownUser struct {
-	uid   uint32
-	asked time.Time // when the last lookup began
-	seen  time.Time // the last time that the system knew the name; zero: never
-	err   error     // of the last lookup
-}
-
-var errNotLookedUp = errors.New("not looked up yet")
 
 // NewUsers returns Users that have not looked up anyone yet.
 func NewUsers() *Users {
-	return &Users{system: system{id: userID, name: userName}, members: newMemberships(userMember), known: make(map[string]knownUser)}
+	u := &Users{
+		users:   nameCache{kind: "uid", find: findUser, nameOf: userName, known: make(map[string]resolution)},
+		groups:  nameCache{kind: "gid", find: findGroup, nameOf: groupName, known: make(map[string]resolution)},
+		members: newMemberships(userMember, userTime),
+	}
+	u.users.inUse, u.groups.inUse = u.members.hasStaleUser, u.members.hasStaleGroup
+	u.named = newMemberships(func(ctx context.Context, uid uint32, last member) (member, error) {
+		m, err := u.members.of(ctx, uid)
+		if err != nil {
+			return member{}, err
+		}
+		return withGroupNames(ctx, m, last)
+	}, groupNamesTime)
+	return u
 }
 
 // Lookup returns a user's ID, as of the last [Users.Refresh] of the name.
 func (u *Users) Lookup(name string) (uint32, error) {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	k, found := u.known[name]
-	switch {
-	case !found:
-		return 0, errNotLookedUp
-	case k.seen.IsZero():
-		return 0, k.err
-	}
-	return k.uid, nil
+	r := u.users.get(name)
+	return r.id, r.err
 }
 
 // Refresh looks up the names, for at most ten seconds. A name that the system no longer
 // knows keeps its ID for five minutes, unless the ID now belongs to another user.
-func (u *Users) Refresh(ctx context.Context, names []string) {
-	ctx, cancel := context.WithTimeout(ctx, userTime)
-	defer cancel()
-	slots := make(chan struct{}, usersAtOnce)
-	found, asked := make([]knownUser, len(names)), time.Now()
+func (u *Users) Refresh(ctx context.Context, names []string) { u.users.refresh(ctx, names) }
+
+// unixNames are names of users and groups, spelled as in the configuration.
+type unixNames struct{ users, groups []string }
+
+func (u *Users) refresh(ctx context.Context, names unixNames) {
 	var work sync.WaitGroup
-	for i, name := range names {
-		found[i].err = guard.ErrPanicked
-		lookingUp.Join(&work, func() {
-			slots <- struct{}{}
-			defer func() { <-slots }()
-			found[i] = u.look(ctx, name)
-		})
+	if len(names.groups) > 0 {
+		lookingUp.Join(&work, func() { u.groups.refresh(ctx, names.groups) })
 	}
+	u.Refresh(ctx, names.users)
 	work.Wait()
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	for i, name := range names {
-		if !asked.Before(u.known[name].asked) { // otherwise a later lookup, for a reload, has finished first
-			found[i].asked = asked
-			u.known[name] = found[i]
-		}
-	}
 }
 
-var lookingUp = guard.At("lookup of users")
+// version changes when a group has another ID, or a recent caller another name or other groups.
+func (u *Users) version() uint64 { return u.groups.version() + u.members.version() + u.named.version() }
 
-// look looks up one user.
-func (u *Users) look(ctx context.Context, name string) knownUser {
-	uid, err := u.system.id(ctx, name)
-	if err == nil {
-		return knownUser{uid: uid, seen: time.Now()}
-	}
-	u.mu.Lock()
-	last := u.known[name]
-	u.mu.Unlock()
-	last.err = err
-	if last.seen.IsZero() || time.Since(last.seen) > userKept {
-		return knownUser{err: err}
-	}
-	if other := u.system.name(ctx, last.uid); other != "" && !strings.EqualFold(other, name) {
-		return knownUser{err: fmt.Errorf("%w, and the uid now belongs to %s", err, other)}
-	}
-	return last
+// Follow looks up the users and groups of the current Directory every half minute, and then those
+// who have called lately, until ctx ends. It calls refreshed whenever [Directory.Renewed] may have
+// changes. A request that has waited for a name calls it too, so the calls can overlap.
+func (u *Users) Follow(ctx context.Context, current func() *Directory, refreshed func()) {
+	u.follow(ctx, func() unixNames {
+		d := current()
+		return unixNames{d.UnixUsers(), slices.Collect(maps.Keys(d.unixGroups))}
+	}, refreshed)
 }
 
-// Run looks up users again every half minute, until ctx ends. It looks up the users that names
-// returns, and those who have called lately. It calls refreshed after the first group, and again if
-// something has changed in the second.
+// Run is [Users.Follow] for the users that names returns, and for every group that a Directory has had.
 func (u *Users) Run(ctx context.Context, names func() []string, refreshed func()) {
+	u.follow(ctx, func() unixNames { return unixNames{names(), u.groups.all()} }, refreshed)
+}
+
+func (u *Users) follow(ctx context.Context, configured func() unixNames, refreshed func()) {
+	u.mu.Lock()
+	u.refreshed = refreshed
+	u.mu.Unlock()
 	tick := time.NewTicker(userInterval)
 	defer tick.Stop()
 	for {
@@ -130,27 +112,36 @@ func (u *Users) Run(ctx context.Context, names func() []string, refreshed func()
 			return
 		case <-tick.C:
 		}
-		of := names()
-		u.forget(of)
-		u.Refresh(ctx, of)
+		names := configured()
+		u.users.forget(names.users)
+		u.groups.forget(names.groups)
+		u.refresh(ctx, names)
 		if ctx.Err() != nil { // the lookups failed because of that
 			return
 		}
 		refreshed()
-		// There may be many recent callers, so they come after the configured users.
-		before := u.members.version()
-		if u.members.refresh(ctx); ctx.Err() == nil && u.members.version() != before {
-			refreshed()
+		// There may be many recent callers, so they come after the configured names.
+		for _, callers := range []*memberships{u.members, u.named} {
+			before := callers.version()
+			if callers.refresh(ctx); ctx.Err() == nil && callers.version() != before {
+				refreshed()
+			}
 		}
 	}
 }
 
-// forget forgets names that are not among the given ones. A name that was looked up
-// lately stays: it may be in a configuration that is about to be in force.
-func (u *Users) forget(names []string) {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	maps.DeleteFunc(u.known, func(name string, k knownUser) bool {
-		return time.Since(k.asked) > userKept && !slices.Contains(names, name)
-	})
+// Spellings returns the names of the user whom the system finds under a name, such as CORP\Ann:
+// first the name that the system prints, and then those that unixUser matches have for that user. It
+// returns none if the system does not know the name, and an error if the lookup fails.
+func (d *Directory) Spellings(ctx context.Context, name string) ([]string, error) {
+	a, err := d.system.users.find(ctx, name)
+	switch {
+	case isNotFound(err):
+		return nil, nil
+	case err != nil:
+		return nil, err
+	case a.name != name && strings.Trim(name, "+0123456789") == "": // getent has taken it for an ID
+		return nil, nil
+	}
+	return append([]string{cmp.Or(d.system.users.nameOf(ctx, a.id), a.name)}, d.system.users.namesOf(a.id)...), nil
 }

@@ -99,7 +99,7 @@ func TestUsersAreFollowed(t *testing.T) {
 			{"a user appears", func() { service.has("ldap-alice:20001", "ldap-bob:20002", "ldap-carol:20003") }, time.Minute, "alice bob carol dave -", "user ldap-carol has uid 20003"},
 			{"a user gets another uid", func() { service.has("ldap-alice:20005", "ldap-bob:20002", "ldap-carol:20003") }, time.Minute, "- bob carol dave alice", "user ldap-alice has uid 20005"},
 			{"the service is down for a while", service.down, 4 * time.Minute, "- bob carol dave alice", ""},
-			{"it stays down", func() {}, 2 * time.Minute, "- - - dave -", "user ldap-bob no longer has uid 20002: user: unknown user ldap-bob, and getent passwd: exit status 3"},
+			{"it stays down", func() {}, 2 * time.Minute, "- - - dave -", "user ldap-bob no longer has uid 20002: getent passwd: exit status 3"},
 			{"it is back", func() { service.has("ldap-alice:20001", "ldap-bob:20002") }, time.Minute, "alice bob - dave -", "user ldap-bob has uid 20002"},
 			{"a user is gone", func() { service.has("ldap-alice:20001") }, time.Minute, "alice bob - dave -", ""},
 			{"somebody else has the uid", func() { service.has("ldap-alice:20001", "ldap-eve:20002") }, time.Minute, "alice - - dave -", "the uid now belongs to ldap-eve"},
@@ -145,7 +145,7 @@ func clientsOf(t *testing.T, d *Directory, uids ...uint32) string {
 func TestUsersOfTheNextConfigurationAreNotForgotten(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		users := NewUsers()
-		users.system.id = func(context.Context, string) (uint32, error) { return 20001, nil }
+		users.users.find = func(context.Context, string) (account, error) { return account{id: 20001}, nil }
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		go users.Run(ctx, func() []string { return []string{"before"} }, func() {})
@@ -170,12 +170,12 @@ func TestTheLatestLookupCounts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		users := NewUsers()
 		var lookups atomic.Uint32
-		users.system.id = func(context.Context, string) (uint32, error) {
+		users.users.find = func(context.Context, string) (account, error) {
 			n := lookups.Add(1)
 			if n == 1 {
 				time.Sleep(5 * time.Second)
 			}
-			return 20000 + n, nil
+			return account{id: 20000 + n}, nil
 		}
 		go users.Refresh(t.Context(), []string{"alice"})
 		time.Sleep(time.Second)

@@ -2,6 +2,7 @@ package identify
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 )
 
@@ -12,17 +13,37 @@ type userMatch struct {
 	absent       error // why the last lookup failed; nil if it did not
 }
 
-// unixUsers returns the names of the system users that identify clients, each once.
-func unixUsers(clients []Client) (names []string) {
+// unixNamesOf returns the names of the system users and groups that identify clients, each once.
+func unixNamesOf(clients []Client) unixNames {
+	var users, groups []string
 	for _, c := range clients {
 		for _, m := range c.Match {
 			if m.UnixUser != "" {
-				names = append(names, m.UnixUser)
+				users = append(users, m.UnixUser)
+			}
+			if m.UnixGroup != "" {
+				groups = append(groups, m.UnixGroup)
 			}
 		}
 	}
-	slices.Sort(names)
-	return slices.Compact(names)
+	slices.Sort(users)
+	slices.Sort(groups)
+	return unixNames{slices.Compact(users), slices.Compact(groups)}
+}
+
+// findUnresolved returns the names that have no ID.
+func (d *Directory) findUnresolved() (names unixNames) {
+	for _, u := range d.users {
+		if u.absent != nil {
+			names.users = append(names.users, u.name)
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(d.unixGroups)) {
+		if d.system.groups.get(name).err != nil {
+			names.groups = append(names.groups, name)
+		}
+	}
+	return names
 }
 
 // UnixUsers returns the names of the system users that identify clients.
@@ -34,12 +55,17 @@ func (d *Directory) UnixUsers() []string {
 	return names
 }
 
-// Absent returns a warning for each unixUser that the system does not know. Such a name
-// identifies nobody until the system knows it.
+// Absent returns a warning for each unixUser and unixGroup that the system does not know. Such a
+// name identifies nobody until the system knows it.
 func (d *Directory) Absent() (all []string) {
 	for _, u := range d.users {
 		if u.absent != nil {
 			all = append(all, fmt.Sprintf("client %q cannot be identified by unixUser %q until this system knows the user: %v", u.client, u.name, u.absent))
+		}
+	}
+	for _, name := range d.unresolved.groups {
+		if err := d.system.groups.get(name).err; err != nil {
+			all = append(all, fmt.Sprintf("client %q cannot be identified by unixGroup %q until this system knows the group: %v", d.unixGroups[name], name, err))
 		}
 	}
 	return all
@@ -60,9 +86,9 @@ func (d *Directory) Renewed(users *Users) (next *Directory, changes []string) {
 			changes = append(changes, fmt.Sprintf("user %s no longer has uid %d: %v", u.name, before.uid, u.absent))
 		}
 	}
-	version := users.members.version()
+	version := users.version()
 	if version != d.version {
-		changes = append(changes, "users who have called lately have another name or other groups")
+		changes = append(changes, "a group has another ID, or users who have called lately have another name or other groups")
 	}
 	if len(changes) == 0 {
 		return d, nil
@@ -70,6 +96,7 @@ func (d *Directory) Renewed(users *Users) (next *Directory, changes []string) {
 	renewed := *d
 	renewed.version = version
 	renewed.users = now
+	renewed.unresolved = renewed.findUnresolved()
 	renewed.uids = make(map[uint32]*uidEntry, len(d.uids))
 	for uid, client := range d.numbers {
 		renewed.uids[uid] = &uidEntry{client: client, uid: uid}

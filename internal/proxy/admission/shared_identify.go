@@ -35,6 +35,9 @@ func (in *incoming) identify(accepted identify.Accepted) (*Client, bool) {
 // recognize identifies the client, or answers 401.
 func (in *incoming) recognize(accepted identify.Accepted) (*Client, bool) {
 	identity, err := in.access.Directory.Identify(in.r.Context(), in.r, in.peer, accepted)
+	if err != nil && in.advance() { // the caller's name may have been resolved while the request waited
+		identity, err = in.access.Directory.Identify(in.r.Context(), in.r, in.peer, accepted)
+	}
 	if err != nil {
 		if in.r.Context().Err() == nil { // otherwise the client has left, and the directory is not at fault
 			in.err = errors.Unwrap(err)
@@ -57,6 +60,17 @@ func (in *incoming) recognize(accepted identify.Accepted) (*Client, bool) {
 		stream.Identified() // the client's HTTP/2 connection may have many requests from now on
 	}
 	return client, true
+}
+
+// advance moves the request to the current generation, if that has another directory and accepts
+// the same client credentials. It reports whether it did.
+func (in *incoming) advance() bool {
+	current := in.listener.Shared.Access.Load()
+	if current.Directory == in.access.Directory || current.Listeners[in.listener.Name] != in.accepted() {
+		return false
+	}
+	in.access = current
+	return true
 }
 
 var errRevoked = errors.New(hosts.RevokedMessage)

@@ -1,0 +1,143 @@
+package identify
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/kuberelay/kuberelay/internal/run/guard"
+)
+
+// nameCache resolves the configured names of users, or those of groups, to IDs. It is safe for
+// concurrent use.
+type nameCache struct {
+	kind   string // uid or gid
+	find   func(ctx context.Context, name string) (account, error)
+	nameOf func(ctx context.Context, id uint32) string // "" if unknown
+	// inUse reports whether a caller with the ID is still served from an earlier lookup. The name must
+	// not expire before that caller does, who would otherwise match a later client.
+	inUse func(id uint32) bool
+
+	mu      sync.Mutex
+	known   map[string]resolution // guarded by mu
+	byID    map[uint32][]string   // the resolved names, sorted; guarded by mu
+	changes uint64                // how often byID has changed; guarded by mu
+}
+
+// resolution is the result of the last lookups of a name.
+type resolution struct {
+	account
+	asked    time.Time // when the last lookup began
+	notFound time.Time // when the last lookup began that completed without finding the name
+	seen     time.Time // the last time that the system knew the name; zero if the name is unresolved
+	err      error     // why the name is unresolved
+}
+
+var errNotLookedUp = errors.New("not looked up yet")
+
+// get starts no lookup.
+func (c *nameCache) get(name string) resolution {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	r, found := c.known[name]
+	if !found {
+		r.err = errNotLookedUp
+	}
+	return r
+}
+
+// namesOf returns the configured names that have one of the IDs.
+func (c *nameCache) namesOf(ids ...uint32) (names []string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, id := range ids {
+		names = append(names, c.byID[id]...)
+	}
+	return names
+}
+
+// all returns the names that have been looked up.
+func (c *nameCache) all() []string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return slices.Collect(maps.Keys(c.known))
+}
+
+func (c *nameCache) version() uint64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.changes
+}
+
+// refresh looks up the names, for at most userTime.
+func (c *nameCache) refresh(ctx context.Context, names []string) {
+	ctx, cancel := context.WithTimeout(ctx, userTime)
+	defer cancel()
+	slots := make(chan struct{}, usersAtOnce)
+	found, asked := make([]resolution, len(names)), time.Now()
+	var work sync.WaitGroup
+	for i, name := range names {
+		found[i].err = guard.ErrPanicked
+		lookingUp.Join(&work, func() {
+			slots <- struct{}{}
+			defer func() { <-slots }()
+			found[i] = c.look(ctx, name)
+		})
+	}
+	work.Wait()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for i, name := range names {
+		if !asked.Before(c.known[name].asked) { // otherwise a later lookup has finished first
+			found[i].asked = asked
+			c.known[name] = found[i]
+		}
+	}
+	byID := make(map[uint32][]string)
+	for _, name := range slices.Sorted(maps.Keys(c.known)) {
+		if r := c.known[name]; r.err == nil {
+			byID[r.id] = append(byID[r.id], name)
+		}
+	}
+	if !maps.EqualFunc(byID, c.byID, slices.Equal) {
+		c.byID = byID
+		c.changes++
+	}
+}
+
+// look looks up one name. If that fails, the name keeps its ID for userKept, unless the ID now
+// belongs to another name.
+func (c *nameCache) look(ctx context.Context, name string) resolution {
+	start := time.Now()
+	a, err := c.find(ctx, name)
+	if err == nil {
+		return resolution{account: a, seen: time.Now()}
+	}
+	last := c.get(name)
+	if isNotFound(err) {
+		last.notFound = start
+	}
+	if last.err == nil && (time.Since(last.seen) <= userKept || c.inUse(last.id)) {
+		other := c.nameOf(ctx, last.id)
+		if other == "" || strings.EqualFold(other, last.name) {
+			return last
+		}
+		err = fmt.Errorf("%w, and the %s now belongs to %s", err, c.kind, other)
+	}
+	return resolution{notFound: last.notFound, err: err}
+}
+
+// forget forgets names that are not among the given ones. A name that was looked up
+// lately stays: it may be in a configuration that is about to be in force.
+func (c *nameCache) forget(names []string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	maps.DeleteFunc(c.known, func(name string, r resolution) bool {
+		return time.Since(r.asked) > userKept && !slices.Contains(names, name)
+	})
+}

@@ -1,0 +1,46 @@
+// Package signingkey keeps the key that signs the tokens of kuberelay credential across restarts.
+package signingkey
+
+import (
+	"bytes"
+	"crypto/rand"
+	"crypto/sha256"
+	"errors"
+	"io/fs"
+
+	"go.uber.org/zap"
+
+	"github.com/kuberelay/kuberelay/internal/os/fileperm"
+)
+
+const size = 32
+
+// Load returns the key in a file. If the file is missing, damaged or accessible to others, Load
+// stores a new key there. If it cannot, or if path is empty, the new key is returned all the same.
+// It logs at most one line.
+func Load(path string, log *zap.Logger) (key [size]byte) {
+	_, _ = rand.Read(key[:]) // It never fails: crypto/rand says so.
+	if path == "" {
+		return key
+	}
+	content, unusable := fileperm.ReadSecret(path, size+sha256.Size+1)
+	if len(content) > size && bytes.Equal(content, encode([size]byte(content))) {
+		return [size]byte(content)
+	}
+	reason := "the file was damaged"
+	if unusable != nil {
+		reason = "the file was not readable by this user alone"
+	}
+	if err := fileperm.WriteSecret(path, encode(key)); err != nil {
+		log.Warn("cannot store the signing key: tokens of kuberelay credential will not survive a restart", zap.String("path", path), zap.Error(err))
+	} else if !errors.Is(unusable, fs.ErrNotExist) {
+		log.Warn("replaced the signing key: earlier tokens of kuberelay credential are invalid", zap.String("path", path), zap.String("reason", reason))
+	}
+	return key
+}
+
+// encode appends a checksum, so that a file that was overwritten, as with zeros, is not taken for a key.
+func encode(key [size]byte) []byte {
+	sum := sha256.Sum256(key[:])
+	return append(key[:], sum[:]...)
+}

@@ -33,9 +33,10 @@ Processes that the client has started in pods may go on. The containers in which
 it had a shell through this host are listed.
 
 CLIENT can also be a person, as the cluster names them or as CLIENT/PERSON. That
-person is then refused in every client, also after a change of group. Letter
-case matters: if somebody has called under another spelling, the given name is
-revoked, the other is printed, and the exit code is 1.
+person is then refused in every client, also after a change of group. A Unix
+user may have any spelling that getent passwd finds. In other names, letter case
+matters. If somebody has called under another spelling, or a Unix user cannot be
+found, the given name is revoked, and the exit code is 1.
 
 Or it is one piece of evidence, as the audit log has it in kuberelay/auth-id: a
 token, a certificate, a uid, or an OpenID Connect subject. For a certificate,

@@ -100,5 +100,12 @@ func (d *decisions) answerSessions(ctx context.Context, r admin.SessionRequest) 
 			return admin.SessionAnswer{}, err
 		}
 	}
-	return shells.Of(d.shells).Answer(ctx, r)
+	all := shells.Of(d.shells)
+	if r.Person != "" && all.None(r) {
+		var err error
+		if r.Person, err = d.revocations.PersonName(ctx, r.Client, r.Person); err != nil {
+			return admin.SessionAnswer{}, &admin.InvalidError{Err: err}
+		}
+	}
+	return all.Answer(ctx, r)
 }

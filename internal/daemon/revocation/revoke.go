@@ -49,7 +49,8 @@ func (s *Service) Revoke(name string, until time.Time, reason string) (ended int
 // done on each host. The order may name somebody as a cluster does.
 func (s *Service) Order(ctx context.Context, o admin.RevokeOrder) (admin.Revoked, error) {
 	typed := s.nameOf(o.Client)
-	names := s.meant(typed, o.Lift)
+	speller := s.newSpeller(ctx)
+	names := speller.meant(typed, o.Lift)
 	done, err := s.order(ctx, o, names[0])
 	for _, name := range names[1:] { // also after an error, which may only be that of a full disk
 		further, failed := s.order(ctx, o, name)
@@ -58,6 +59,9 @@ func (s *Service) Order(ctx context.Context, o admin.RevokeOrder) (admin.Revoked
 	}
 	if done.Also = strings.Join(names[1:], ", "); !o.Lift {
 		done.Similar = cmp.Or(done.Similar, s.similarClient(typed))
+	}
+	if doubt := speller.unverified(names); doubt != nil && err == nil && !o.Lift && done.Unseen && done.Similar == "" {
+		err = &admin.InvalidError{Err: doubt}
 	}
 	return done, err
 }

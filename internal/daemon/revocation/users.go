@@ -15,11 +15,18 @@ import (
 // meant returns the names to revoke or lift for one that an operator has given; at least one. The name of
 // a cluster's user stands for clients and for CLIENT/PERSON, which hosts of all releases understand.
 // Any other name stands for itself.
-func (s *Service) meant(name string, lift bool) []string {
-	if s.revocable(name) == nil || lift && s.o.Store.IsRevoked(name) || strings.Contains(name, secret.Redacted) {
+func (s *speller) meant(name string, lift bool) []string {
+	if s.revocable(name) == nil {
+		names := s.person(name)
+		if lift && s.o.Store.IsRevoked(name) { // perhaps while its spelling could not be verified
+			return append([]string{name}, slices.DeleteFunc(names, func(other string) bool { return other == name || !s.o.Store.IsRevoked(other) })...)
+		}
+		return names
+	}
+	if lift && s.o.Store.IsRevoked(name) || strings.Contains(name, secret.Redacted) {
 		return []string{name}
 	}
-	a, all := s.o.Access.Load(), s.behind(name)
+	a, all := s.o.Access.Load(), s.behind(name, lift)
 	var names []string
 	if lift {
 		for _, revoked := range slices.Sorted(maps.Keys(a.Revoked)) {
@@ -47,13 +54,14 @@ func (s *Service) covers(revoked []string, name string) bool {
 	return slices.Contains(revoked, name) || len(s.o.Access.Load().Directory.RevokedPeople(slices.Values(revoked)).OfName(name)) > 0
 }
 
-// behind returns every client and CLIENT/PERSON that a user's name can stand for.
-func (s *Service) behind(user string) (names []string) {
+// behind returns every client and CLIENT/PERSON that a user's name can stand for. With asTyped, these
+// include revoked spellings that no caller has.
+func (s *speller) behind(user string, asTyped bool) (names []string) {
 	d, clients := s.o.Access.Load().Directory, s.o.Aliases().Clients()
 	for i := range clients {
 		c := &clients[i]
 		if c.People == nil {
-			if slices.ContainsFunc(c.Grants, func(g config.Grant) bool { return g.Impersonate.User == user }) {
+			if slices.ContainsFunc(c.Grants, func(g config.Grant) bool { return g.Impersonate.User == user }) || s.owns(user, c) {
 				names = append(names, c.Name)
 			}
 			continue
@@ -62,7 +70,10 @@ func (s *Service) behind(user string) (names []string) {
 			name := c.Name + "/" + person
 			bare := d.Unprefixed(name)
 			mistyped := strings.Contains(bare, "/") || identify.IsEvidence(bare) // more likely than such a person
-			if d.CheckPerson(c.Name, person) == nil && canName(c, bare) == nil && (!mistyped || s.enforcer.HasCalled(name)) {
+			if d.CheckPerson(c.Name, person) != nil || canName(c, bare) != nil || mistyped && !s.enforcer.HasCalled(name) {
+				continue
+			}
+			if names = append(names, s.person(name)...); asTyped && s.o.Store.IsRevoked(name) {
 				names = append(names, name)
 			}
 		}

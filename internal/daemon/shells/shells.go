@@ -93,6 +93,13 @@ func (s Shells) list(r admin.SessionRequest) (List, error) {
 	return List{Sessions: sessionsOf(found), More: more, OnlyRunning: len(s.directories) == 0}, err
 }
 
+// None reports whether a request selects no shell.
+func (s Shells) None(r admin.SessionRequest) bool {
+	r.Limit = 1
+	found, _, err := s.find(r)
+	return err == nil && len(found) == 0
+}
+
 // find returns the shells that a request selects, the oldest first. more means that the limit has left some out.
 func (s Shells) find(r admin.SessionRequest) (all []recording.Stored, more bool, err error) {
 	f := recording.Filter{

@@ -1,0 +1,112 @@
+package revocation
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kuberelay/kuberelay/auth/identify"
+	"github.com/kuberelay/kuberelay/config"
+)
+
+// spellingTimeout is how long a command waits for the system to resolve a user's name.
+const spellingTimeout = 3 * time.Second
+
+// speller resolves the names in one command. A directory may find one user as Ann@corp.example and
+// as CORP\ann, but a caller has only the name that the system prints.
+type speller struct {
+	*Service
+	lookUp func(user string) []string // see [identify.Directory.Spellings]
+
+	failed  error    // of a lookup
+	unknown []string // each CLIENT/PERSON that can only be a Unix user, and that the system does not know
+}
+
+func (s *Service) newSpeller(ctx context.Context) *speller {
+	sp, deadline, known := &speller{Service: s}, time.Now().Add(spellingTimeout), make(map[string][]string)
+	sp.lookUp = func(user string) []string {
+		if _, asked := known[user]; !asked {
+			ctx, cancel := context.WithDeadline(ctx, deadline)
+			defer cancel()
+			names, err := s.o.Access.Load().Directory.Spellings(ctx, user)
+			known[user], sp.failed = names, errors.Join(sp.failed, err)
+		}
+		return known[user]
+	}
+	return sp
+}
+
+func isUnix(m identify.Match) bool { return m.UID != nil || m.UnixUser != "" || m.UnixGroup != "" }
+
+// person returns CLIENT/PERSON with the system's spelling of a Unix user. The given spelling follows
+// if it can also be the name in an ID token or a certificate. Any other name is returned as it is.
+func (s *speller) person(name string) []string {
+	client, _, one := strings.Cut(name, "/")
+	c := s.o.Aliases().Client(client)
+	if !one || c == nil || c.People == nil || !slices.ContainsFunc(c.Match, isUnix) {
+		return []string{name}
+	}
+	onlyUnix := !slices.ContainsFunc(c.Match, func(m identify.Match) bool { return !isUnix(m) })
+	a := s.o.Access.Load()
+	if served := a.Clients[client]; onlyUnix && served != nil && served.People != nil && slices.Contains(served.People.Callers(), name) {
+		return []string{name} // without waiting for a directory that may be down
+	}
+	spellings := s.lookUp(a.Directory.Unprefixed(name))
+	if len(spellings) == 0 {
+		if onlyUnix {
+			s.unknown = append(s.unknown, name)
+		}
+		return []string{name}
+	}
+	printed := client + "/" + c.People.Prefix + spellings[0]
+	if onlyUnix || printed == name {
+		return []string{printed}
+	}
+	return []string{printed, name}
+}
+
+// owns reports whether a client that is one person belongs to a Unix user, and to no other.
+func (s *speller) owns(user string, c *config.Client) (owns bool) {
+	for _, m := range c.Match {
+		if !isUnix(m) {
+			continue
+		}
+		if owns = m.UnixUser != "" && slices.Contains(s.lookUp(user), m.UnixUser); !owns {
+			return false
+		}
+	}
+	return owns
+}
+
+// unverified returns an error if revoked names, under which nobody has called, may be misspelled.
+func (s *speller) unverified(names []string) error {
+	why := "this system knows no such user now"
+	if s.failed != nil {
+		why = s.failed.Error()
+	} else if slices.ContainsFunc(names, func(name string) bool { return !slices.Contains(s.unknown, name) }) {
+		return nil
+	}
+	return fmt.Errorf("%s is revoked, but only in this spelling, which cannot be verified: %s. "+
+		"Unless the account was deleted, repeat the command when getent passwd finds the user, or use the name that kuberelay status shows", strings.Join(names, ", "), why)
+}
+
+// PersonName returns a person's name, with its prefix, in the system's spelling if it is that of a
+// Unix user. If client is not empty, only that client's people count.
+func (s *Service) PersonName(ctx context.Context, client, person string) (string, error) {
+	sp, clients := s.newSpeller(ctx), s.o.Aliases().Clients()
+	for i := range clients {
+		c := &clients[i]
+		if name := c.Name + "/" + person; (client == "" || client == c.Name) && s.revocable(name) == nil {
+			if printed := sp.person(name)[0]; printed != name {
+				return strings.TrimPrefix(printed, c.Name+"/"), nil
+			}
+		}
+	}
+	if sp.failed != nil {
+		return "", fmt.Errorf("cannot look up the user %s: %w; try again", person, sp.failed)
+	}
+	return person, nil
+}

@@ -48,7 +48,7 @@ type PeerStatus struct {
 
 	// Peers of v0.2.0 and earlier lack the following.
 
-	ConfigDiffersIn []string  `json:"configDiffersIn,omitempty"` // the sections in which its configuration differs from this instance's
+	ConfigDiffersIn []string  `json:"configDiffersIn,omitempty"` // the sections in which its configuration differs from this instance's, and "cluster NAME" if it serves another cluster under that name
 	ConfigChangedAt time.Time `json:"configChangedAt,omitzero"`  // when its configuration last changed
 }
 

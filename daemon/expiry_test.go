@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/firewall"
 	"github.com/kuberelay/kuberelay/internal/testing/pki"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
@@ -90,4 +92,24 @@ func TestHostsNameTheSectionThatDiffersAndWhoChangedIt(t *testing.T) {
 	if after := b.Daemon.Status().Config.ChangedAt; !after.Equal(before) {
 		t.Errorf("a reload without a change moved the time from %v to %v", before, after)
 	}
+}
+
+func TestHostsNoticeTwoClustersUnderOneName(t *testing.T) {
+	t.Parallel()
+	h := newRelayingHosts(t)
+	at := func(uid string) func(*config.Configuration) { // each has its own URL and CA
+		c := testdaemon.Configuration([]*fakeapi.Server{fakeapi.New(t, fakeapi.Options{UID: uid})}).Clusters[0]
+		c.Name = "prod"
+		return func(cfg *config.Configuration) { cfg.Clusters[0] = c }
+	}
+	a, _, c := h.start("a", firewall.Open, at("old")), h.start("b", firewall.Open, at("old")), h.start("c", firewall.Open, at("new"))
+	differsFrom := func(want ...string) func(admin.Status) bool {
+		return func(s admin.Status) bool {
+			return len(s.Peers) == 3 && !slices.ContainsFunc(s.Peers, func(p admin.PeerStatus) bool {
+				return slices.Contains(p.ConfigDiffersIn, "cluster prod") != slices.Contains(want, p.Name)
+			})
+		}
+	}
+	h.eventually("c differs from both", c.Relay, differsFrom("a", "b"))
+	h.eventually("a differs only from c", a.Relay, differsFrom("c"))
 }

@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"context"
+	"crypto/sha256"
 	"net"
 	"slices"
 	"sync/atomic"
@@ -135,11 +136,20 @@ func (h *host) advertise() {
 	h.peers.SetServices(services)
 }
 
-// advertiseHashes tells the peers the hashes of the configuration and the authority, if they have changed.
+// advertiseHashes tells the peers the hashes of the configuration, the CA and the clusters' UIDs, if
+// they have changed.
 func (h *host) advertiseHashes() {
-	if g := h.current.Load(); h.peers.Enabled() {
-		h.peers.SetConfiguration(gossip.Configuration{Sections: configdiff.WithAuthority(g.sections, g.config), Changed: g.changedAt})
+	if !h.peers.Enabled() {
+		return
 	}
+	g, clusters := h.current.Load(), make(map[string]string)
+	for _, c := range g.clusters {
+		if r := c.Report(); r.UID != "" {
+			sum := sha256.Sum256([]byte(r.UID))
+			clusters[r.Cluster] = string(sum[:8])
+		}
+	}
+	h.peers.SetConfiguration(gossip.Configuration{Sections: configdiff.WithAuthority(g.sections, g.config), Clusters: clusters, Changed: g.changedAt})
 }
 
 // awaitDecisions waits briefly for the peers' decisions, so that an advertised host does not serve a

@@ -54,7 +54,7 @@ func (r *reloader) watchCertificates() {
 	if r.mu.TryLock() {
 		defer r.mu.Unlock()
 		r.refreshCertificates()
-		r.host.advertiseHashes() // an authority changes without a reload
+		r.host.advertiseHashes() // a CA and a cluster's UID change without a reload
 	}
 }
 

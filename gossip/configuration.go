@@ -16,6 +16,9 @@ type Configuration struct {
 	// Sections maps the name of each section to a short hash of its content. All names and hashes
 	// together must fit into 600 bytes.
 	Sections map[string]string
+	// Clusters maps the name of each cluster to a short hash of its identity. It omits the clusters
+	// whose identity the node does not know. Nodes of earlier releases publish none.
+	Clusters map[string]string
 	// Changed is when one of the sections last changed, by the node's clock.
 	Changed time.Time
 }
@@ -28,9 +31,16 @@ func (m *Mesh) SetConfiguration(c Configuration) {
 	for _, name := range slices.Sorted(maps.Keys(c.Sections)) {
 		sent.Sections = append(sent.Sections, &wire.Section{Name: name, Hash: []byte(c.Sections[name])})
 	}
+	bodies := map[replica.Subject][]byte{configurationSubject: wire.Body(sent)}
+	// Each cluster has a fact of its own, because all would not fit into one. Earlier releases read
+	// only the fact without an ID, and pass the others on.
+	for name, hash := range c.Clusters {
+		id, _ := rawID(nameID("cluster", name))
+		bodies[replica.Subject{Kind: wire.Fact_CONFIGURATION, Upstream: id}] = wire.Body(&wire.Configuration{Sections: []*wire.Section{{Name: name, Hash: []byte(hash)}}})
+	}
 	m.known.mu.Lock()
 	defer m.known.mu.Unlock()
-	m.known.own.set(configurationSubject, wire.Body(sent))
+	m.known.own.setAll(wire.Fact_CONFIGURATION, bodies)
 }
 
 // ConfigurationOf returns what a node, which may be this one, has published. It returns the zero
@@ -51,15 +61,31 @@ func (m *Mesh) configurationOf(node string) Configuration {
 	for _, s := range sent.GetSections() {
 		c.Sections[s.GetName()] = string(s.GetHash())
 	}
+	for _, f := range m.known.replica.Facts(node) {
+		if f.GetKind() != wire.Fact_CONFIGURATION || len(f.GetUpstream()) == 0 {
+			continue
+		}
+		if cluster, err := f.Configuration(); err == nil && len(cluster.GetSections()) == 1 {
+			if c.Clusters == nil {
+				c.Clusters = make(map[string]string)
+			}
+			s := cluster.GetSections()[0]
+			c.Clusters[s.GetName()] = string(s.GetHash())
+		}
+	}
 	return c
 }
 
 // Differing returns the sorted names of the sections that both configurations have, with
-// different hashes.
-func (c Configuration) Differing(other Configuration) (names []string) {
-	for _, name := range slices.Sorted(maps.Keys(c.Sections)) {
-		if hash, ok := other.Sections[name]; ok && hash != c.Sections[name] {
-			names = append(names, name)
+// different hashes, and then "cluster NAME" for each name under which they have different clusters.
+func (c Configuration) Differing(other Configuration) []string {
+	return append(differingKeys("", c.Sections, other.Sections), differingKeys("cluster ", c.Clusters, other.Clusters)...)
+}
+
+func differingKeys(prefix string, own, other map[string]string) (names []string) {
+	for _, name := range slices.Sorted(maps.Keys(own)) {
+		if hash, ok := other[name]; ok && hash != own[name] {
+			names = append(names, prefix+name)
 		}
 	}
 	return names

@@ -55,7 +55,7 @@ func observationAbout(upstream string) replica.Subject {
 	return replica.Subject{Kind: wire.Fact_OBSERVATION, Upstream: upstream}
 }
 
-// set publishes an observation or a service if it has changed; a nil body withdraws it.
+// set publishes a fact if it has changed; a nil body withdraws it.
 func (a *publisher) set(s replica.Subject, body []byte) {
 	before := a.replica.Fact(a.node, s)
 	switch {
@@ -67,11 +67,23 @@ func (a *publisher) set(s replica.Subject, body []byte) {
 	}
 }
 
-// maxForgotten is how many withdrawn observations and services are kept. Beyond that, the node
+// setAll publishes facts of one kind, and withdraws all others of that kind.
+func (a *publisher) setAll(kind wire.Fact_Kind, bodies map[replica.Subject][]byte) {
+	for _, f := range a.replica.Facts(a.node) {
+		if s := replica.SubjectOf(f); s.Kind == kind && bodies[s] == nil {
+			a.forget(s)
+		}
+	}
+	for s, body := range bodies {
+		a.set(s, body)
+	}
+}
+
+// maxForgotten is how many withdrawn facts are kept. Beyond that, the node
 // begins a new epoch without them.
 const maxForgotten = 128
 
-// forget withdraws an observation or a service.
+// forget withdraws a fact about an upstream, a listener or a cluster.
 func (a *publisher) forget(s replica.Subject) {
 	if len(a.replica.Fact(a.node, s).GetBody()) == 0 {
 		return
@@ -89,7 +101,7 @@ func (a *publisher) forget(s replica.Subject) {
 }
 
 func isWithdrawn(f *wire.Fact) bool {
-	return (f.GetKind() == wire.Fact_OBSERVATION || f.GetKind() == wire.Fact_SERVICE) && len(f.GetBody()) == 0
+	return len(f.GetUpstream()) > 0 && len(f.GetBody()) == 0
 }
 
 // describe publishes the node's particulars.

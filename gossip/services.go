@@ -30,14 +30,7 @@ func (m *Mesh) Advertise(services map[string]string) error {
 	}
 	m.known.mu.Lock()
 	defer m.known.mu.Unlock()
-	for _, f := range m.known.replica.Facts(m.name) {
-		if s := replica.SubjectOf(f); s.Kind == wire.Fact_SERVICE && bodies[s] == nil {
-			m.known.own.forget(s)
-		}
-	}
-	for s, body := range bodies {
-		m.known.own.set(s, body)
-	}
+	m.known.own.setAll(wire.Fact_SERVICE, bodies)
 	return errors.Join(problems...)
 }
 

@@ -73,7 +73,11 @@ func (d *doctor) peer(f *findings, s admin.Status, p admin.PeerStatus) {
 	if p.ClockOffsetSeconds != 0 {
 		f.warn("clock", "synchronise both clocks with NTP (see timedatectl): grants and timed revocations depend on the time", "its clock is %s this host's", p.ClockDifference())
 	}
-	if difference := configdiff.FromPeer(s, p, time.Now()); difference != "" && !p.Self {
+	switch difference := configdiff.FromPeer(s, p, time.Now()); {
+	case difference == "":
+	case len(configdiff.OtherClusters(p)) > 0:
+		f.fail("same-cluster", "on the host that has the right cluster, run kuberelay hosts add --replace HOST > BUNDLE; on the other, run kuberelay renew --with-config BUNDLE", "%s", difference)
+	default:
 		f.warn("same-configuration", "copy the right "+d.options.File+" to all hosts: clusters, credentials, policies, issuers, clients and shareLimits must be equal, with their file paths and order", "%s", difference)
 	}
 }

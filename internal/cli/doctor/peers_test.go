@@ -33,3 +33,11 @@ func TestWhyAHostIsAlone(t *testing.T) {
 		}
 	}
 }
+
+func TestTwoClustersUnderOneNameAreAFailure(t *testing.T) {
+	peer := admin.PeerStatus{Name: "b", State: admin.PeerAlive, ConfigHash: "1", ConfigDiffersIn: []string{"cluster prod"}}
+	found := new(doctor).peers(admin.Status{Config: &admin.ConfigStatus{Hash: "1"}, Peers: []admin.PeerStatus{peer}})
+	if got, want := short(checked(t, found)), "ok gossip of peer b\nfailed same-cluster of peer b\n"; got != want {
+		t.Errorf("%q, want %q", got, want)
+	}
+}

@@ -65,6 +65,9 @@ func FromPeer(s admin.Status, p admin.PeerStatus, now time.Time) string {
 		return text + "; it does not say in which section"
 	}
 	text += " in " + strings.Join(p.ConfigDiffersIn, ", ")
+	if names := OtherClusters(p); len(names) > 0 {
+		return text + ": the hosts serve different clusters as " + strings.Join(names, ", ") + ". After kuberelay clusters add --replace, each other host needs a bundle (docs/changes.md)"
+	}
 	if slices.Equal(p.ConfigDiffersIn, []string{authority}) {
 		return text + ": the hosts trust different certificates. After kuberelay renew --new-authority, each other host needs a bundle (docs/hosts.md)"
 	}
@@ -76,4 +79,14 @@ func FromPeer(s admin.Status, p admin.PeerStatus, now time.Time) string {
 		host, at = s.Node+" (this host)", own
 	}
 	return text + "; " + host + " changed last, " + duration.HumanDuration(max(now.Sub(at), 0)) + " ago: copy the right configuration file to the other host"
+}
+
+// OtherClusters returns the names under which a peer serves another cluster than this host.
+func OtherClusters(p admin.PeerStatus) (names []string) {
+	for _, part := range p.ConfigDiffersIn {
+		if name, is := strings.CutPrefix(part, "cluster "); is {
+			names = append(names, name)
+		}
+	}
+	return names
 }

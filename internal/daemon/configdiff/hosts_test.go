@@ -30,6 +30,10 @@ func TestDifferencesBetweenHosts(t *testing.T) {
 			admin.PeerStatus{State: admin.PeerAlive, ConfigHash: "2", ConfigDiffersIn: sections, ConfigChangedAt: now.Add(-2 * time.Hour)},
 			"b has a different configuration in clients, policies; a (this host) changed last, 60m ago: copy the right configuration file to the other host",
 		},
+		"another cluster under one name": {
+			admin.PeerStatus{State: admin.PeerAlive, ConfigHash: "1", ConfigDiffersIn: []string{"cluster prod"}},
+			"b has a different configuration in cluster prod: the hosts serve different clusters as prod. After kuberelay clusters add --replace, each other host needs a bundle (docs/changes.md)",
+		},
 		"the peer's time is unknown": {
 			admin.PeerStatus{State: admin.PeerAlive, ConfigHash: "2", ConfigDiffersIn: sections},
 			"b has a different configuration in clients, policies",

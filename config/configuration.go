@@ -269,7 +269,8 @@ type Listener struct {
 
 	// Address is host:port (an empty host means every address, port 0 a free port),
 	// unix:///absolute/path, unix:relative/path, unix:@name (Linux's abstract namespace), or
-	// systemd:NAME for a socket from systemd (FileDescriptorName=).
+	// systemd:NAME for a socket from systemd (FileDescriptorName=). If systemd has passed a
+	// socket with the same address, that one is used.
 	Address string `yaml:"address"`
 
 	// AdvertiseURL is where clients reach this shared listener, as https://HOST[:PORT]; its

@@ -34,7 +34,7 @@ import (
 // Options are what a [Listener] is built from, besides its configuration.
 type Options struct {
 	Log *zap.Logger
-	// Inherited are the sockets of addresses like systemd:NAME.
+	// Inherited are the sockets that systemd has passed.
 	Inherited listen.Inherited
 	// Full answers a request for which there is no room. The limit is how many
 	// connections the listener may have.

@@ -67,7 +67,8 @@ func inherit(f *os.File) (net.Listener, error) {
 }
 
 // Listen opens the listening sockets at address: systemd:NAME stands for all
-// inherited sockets of that name, and any other address is as for [Listen].
+// inherited sockets of that name, and any other address for the inherited socket that
+// has it. Without such a socket, it is as for [Listen].
 //
 // Only the options for connections apply to an inherited socket. Its file mode
 // and keep-alive probes are set in its unit: SocketMode=, KeepAlive=.
@@ -79,11 +80,7 @@ func (in Inherited) Listen(ctx context.Context, address string, o Options) ([]ne
 func (in Inherited) Replace(ctx context.Context, address string, o Options, replaced []net.Listener) ([]net.Listener, error) {
 	name, ok := strings.CutPrefix(address, inheritedScheme)
 	if !ok {
-		l, err := Listen(ctx, address, o, replaced...)
-		if err != nil {
-			return nil, err
-		}
-		return []net.Listener{l}, nil
+		return in.adoptOrListen(ctx, address, o, replaced)
 	}
 	originals := in[name]
 	if len(originals) == 0 {
@@ -94,6 +91,10 @@ func (in Inherited) Replace(ctx context.Context, address string, o Options, repl
 		return nil, fmt.Errorf("listen %s: this process has not inherited a socket of that name; %s "+
 			"(the name is the socket unit's FileDescriptorName=, by default that of the unit)", address, have)
 	}
+	return duplicateAll(address, originals, o)
+}
+
+func duplicateAll(address string, originals []net.Listener, o Options) ([]net.Listener, error) {
 	opened := make([]net.Listener, 0, len(originals))
 	for _, original := range originals {
 		l, err := duplicate(original)

@@ -14,14 +14,11 @@ const SelfTest = "GET / HTTP/1.1\r\nConnection: close\r\n\r\n"
 // Reaches reports whether a connection from this host to host:port would arrive at a bound address.
 // The host is looked up only if the ports are the same; if that fails, the answer is false.
 func Reaches(ctx context.Context, target string, bound net.Addr) bool {
-	tcp, ok := bound.(*net.TCPAddr)
-	host, service, err := net.SplitHostPort(target)
-	if !ok || err != nil {
+	if !hasPort(ctx, target, bound) {
 		return false
 	}
-	if port, err := net.DefaultResolver.LookupPort(ctx, "tcp", service); err != nil || port != tcp.Port {
-		return false
-	}
+	tcp := bound.(*net.TCPAddr)
+	host, _, _ := net.SplitHostPort(target)
 	ips, _ := net.DefaultResolver.LookupIP(ctx, "ip", host)
 	return slices.ContainsFunc(ips, func(ip net.IP) bool { return ip.Equal(tcp.IP) || tcp.IP.IsUnspecified() && isLocal(ip) })
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cli/setup"
+	"github.com/kuberelay/kuberelay/internal/cli/socketunit"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
@@ -37,7 +38,8 @@ It gives out no port that another cluster has had; ports.json lists those.
 
 With --replace, NAME is a cluster that was rebuilt or has moved. It gets a new
 NAME.kubeconfig and NAME.token, and keeps its ports and grants, so everybody's
-context NAME leads to it.
+context NAME leads to it. --cluster-role then binds everybody who has a grant
+for it, including those who have had a narrower role.
 
 A running kuberelay serves the cluster at once. If a step fails, the earlier
 ones are undone.`
@@ -55,8 +57,8 @@ COMMAND staging --kubeconfig=staging.kubeconfig \
 kubectl --kubeconfig=staging.kubeconfig apply -f roles.yaml
 
 # After staging was rebuilt
-COMMAND staging --replace --kubeconfig=staging.kubeconfig \
-  --cluster-role=edit > roles.yaml
+COMMAND staging --replace \
+  --kubeconfig=staging.kubeconfig > roles.yaml
 
 # Then, for each further host
 kuberelay hosts add --replace bastion-2.example.org |
@@ -113,14 +115,15 @@ func addCluster(cmd *cobra.Command, s streams, o setup.ClusterOptions) error {
 	if err != nil {
 		return err
 	}
-	steps := []string{applyRoles(o.ClusterRole), "Remove the administrator's kubeconfig from this machine."}
+	steps := []string{applyRoles(o.ClusterRole, r.Result), "Remove the administrator's kubeconfig from this machine."}
+	r.Configuration = socketunit.Resolve(ctx, r.Configuration)
 	var text string
 	if o.Replace {
 		text = replacedCluster(o, r, steps)
 	} else {
 		text = addedCluster(o, r, steps)
 	}
-	if err := writeOutcome(s, r.Warnings, text+aboutToken(r.Result)); err != nil {
+	if err := writeOutcome(s, r.Warnings, text+aboutProxies(setup.EgressProxies(r.Configuration))+aboutToken(r.Result)); err != nil {
 		return err
 	}
 	return reloadIfRunning(ctx, s, r.Config)

@@ -50,7 +50,7 @@ COMMAND bastion-2.example.org > bastion-2.bundle`,
   1. Copy the bundle to that host over a secure connection, and delete it here.
   2. There, as root: kuberelay join BUNDLE
      On a host that has joined already: kuberelay renew [--with-config] BUNDLE
-`, r.Host.Name, r.Host.Address))
+%s`, r.Host.Name, r.Host.Address, aboutProxies(r.Proxies)))
 		},
 	}
 	fs := cmd.Flags()

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,6 +21,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cli/setup"
+	"github.com/kuberelay/kuberelay/internal/cli/socketunit"
 	"github.com/kuberelay/kuberelay/internal/hosts"
 )
 
@@ -196,7 +198,7 @@ func (f *initFlags) run(cmd *cobra.Command, s streams) error {
 
 // outcome says what was set up, and what to do next.
 func (f *initFlags) outcome(r setup.Result) string {
-	steps := []string{applyRoles(f.ClusterRole), "Remove the administrator's kubeconfig from this machine.", "Start: " + startCommand(r.Config)}
+	steps := []string{applyRoles(f.ClusterRole, r), "Remove the administrator's kubeconfig from this machine.", "Start: " + startCommand(r.Config)}
 	if len(f.Users) > 0 {
 		steps = append(steps, fmt.Sprintf("As a user: kubectl --kubeconfig=%s get pods", r.ClientKubeconfig))
 	}
@@ -207,11 +209,11 @@ func (f *initFlags) outcome(r setup.Result) string {
 	if r.Host != nil {
 		steps = append(steps, fmt.Sprintf("For each further host: kuberelay hosts add NAME%s > NAME.bundle", configFlag(r.Config)))
 		if len(f.Users) > 0 {
-			steps = append(steps, fmt.Sprintf("For a user's own machine: kuberelay kubeconfig --client=%s%s > %[1]s.kubeconfig", f.Users[0], configFlag(r.Config)))
+			steps = append(steps, fmt.Sprintf("For a user's own machine: kuberelay kubeconfig --client=%s%s > %[1]s.kubeconfig", r.Configuration.Clients[0].Name, configFlag(r.Config)))
 		}
 		ports = fmt.Sprintf("Clients reach this host at TCP port 8443. Other hosts reach it at %s: UDP and TCP port 7946, and TCP port 7947.\n", r.Host.Address)
 	}
-	return fmt.Sprintf("Wrote %s. Next:\n%s%s%s%s", r.Config, numbered(steps), ports, aboutBackup(r.Config, r.State), aboutToken(r))
+	return fmt.Sprintf("Wrote %s. Next:\n%s%s%s%s", r.Config, numbered(steps), ports+aboutProxies(setup.EgressProxies(r.Configuration)), aboutBackup(r.Config, r.State), aboutToken(r))
 }
 
 // aboutBackup says what a backup needs.
@@ -220,11 +222,27 @@ func aboutBackup(file, state string) string {
 }
 
 // applyRoles is the first step after a cluster was set up.
-func applyRoles(clusterRole string) string {
+func applyRoles(clusterRole string, r setup.Result) string {
 	if clusterRole == "" {
 		return "Apply the printed roles with kubectl apply, and give the users roles of their own."
 	}
-	return "Apply the printed roles with kubectl apply."
+	var subjects []string
+	for _, user := range r.BoundUsers {
+		subjects = append(subjects, "user "+user)
+	}
+	for _, group := range r.BoundGroups {
+		subjects = append(subjects, "group "+group)
+	}
+	return fmt.Sprintf("Apply the printed roles with kubectl apply. They give the ClusterRole %s to: %s.", clusterRole, cmp.Or(strings.Join(subjects, ", "), "nobody"))
+}
+
+// aboutProxies says which clusters are reached through an egress proxy.
+func aboutProxies(proxies []setup.EgressProxy) string {
+	var b strings.Builder
+	for _, p := range proxies {
+		fmt.Fprintf(&b, "kuberelay reaches the cluster %s through the proxy %s, which is the proxy-url in %s.\n", p.Cluster, p.URL, p.Kubeconfig)
+	}
+	return b.String()
 }
 
 // aboutToken says how long a new token lasts, and how to end it.
@@ -280,6 +298,7 @@ Other hosts reach this one at %s. Next:
 // localKubeconfig returns a func that writes the kubeconfig for a host's own users.
 func localKubeconfig(ctx context.Context) func(*config.Configuration) ([]byte, error) {
 	return func(c *config.Configuration) ([]byte, error) {
+		c = socketunit.Resolve(ctx, c)
 		w := &kubeconfigOptions{listener: "kubectl", command: "kuberelay"}
 		l, err := listenerOf(c, w.listener)
 		if err != nil {
@@ -291,6 +310,9 @@ func localKubeconfig(ctx context.Context) func(*config.Configuration) ([]byte, e
 		k, _, err := w.kubeconfig(ctx, c)
 		if err != nil {
 			return nil, err
+		}
+		if uidSocket(c) == "" && slices.ContainsFunc(c.Listeners, socketunit.IsNamed) {
+			return nil, errors.New("it is unknown which Unix socket issues tokens")
 		}
 		return clientcmd.Write(*k)
 	}

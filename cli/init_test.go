@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kuberelay/kuberelay/internal/cli/setup"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 )
 
@@ -53,6 +54,16 @@ func TestInitRefusesWrongFlags(t *testing.T) {
 	} {
 		if r := run(t, "kuberelay", append([]string{"init"}, strings.Fields(flags)...)...); r.code != 2 || !strings.Contains(r.stderr, want) {
 			t.Errorf("%s: %+v", flags, r)
+		}
+	}
+}
+
+func TestTheOutcomeNamesWhoGetsARoleAndWhichProxyIsUsed(t *testing.T) {
+	got := applyRoles("edit", setup.Result{BoundUsers: []string{"carol"}, BoundGroups: []string{"support"}}) +
+		aboutProxies([]setup.EgressProxy{{Cluster: "prod", Kubeconfig: "prod.kubeconfig", URL: "http://proxy:3128"}})
+	for _, want := range []string{"ClusterRole edit to: user carol, group support.", "cluster prod through the proxy http://proxy:3128"} {
+		if !strings.Contains(got, want) {
+			t.Errorf("no %q in %q", want, got)
 		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cli/socketunit"
 	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 )
 
@@ -95,7 +96,7 @@ COMMAND --listener=team --server=relay.example.org:8443 \
 					return err
 				}
 			}
-			k, notes, err := w.kubeconfig(cmd.Context(), c)
+			k, notes, err := w.kubeconfig(cmd.Context(), socketunit.Resolve(cmd.Context(), c))
 			if err != nil {
 				return err
 			}

@@ -9,6 +9,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cli/socketunit"
 	"github.com/kuberelay/kuberelay/internal/hosts"
 )
 
@@ -44,6 +45,9 @@ func (w *kubeconfigOptions) listenerFor(c *config.Configuration, l *config.Liste
 func portOf(l *config.Listener) string {
 	if u, err := hosts.ParseURL(l.AdvertiseURL); err == nil {
 		return cmp.Or(u.Port(), "443")
+	}
+	if socketunit.IsNamed(*l) {
+		return ""
 	}
 	_, port, _ := net.SplitHostPort(l.Address)
 	return port

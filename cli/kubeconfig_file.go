@@ -14,6 +14,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cli/socketunit"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
 	"github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/net/listen"
@@ -208,6 +209,11 @@ func (w *kubeconfigOptions) user(c *config.Configuration, l *config.Listener) (*
 		return user, nil, nil
 	case goesBy(identify.OIDC):
 		return w.person(c, l)
+	case goesBy(identify.Bearer) && slices.ContainsFunc(c.Listeners, func(l config.Listener) bool {
+		return socketunit.IsNamed(l) && slices.Contains(l.Identify, identify.UID)
+	}):
+		return user, []string{"the kubeconfig has no credential, because neither a running kuberelay nor systemd says where the systemd: listeners are: " +
+			"name the Unix socket that issues tokens, as in --socket=/run/kuberelay/api.sock"}, nil
 	case goesBy(identify.Bearer):
 		return user, []string{"no listener of the configuration is a Unix socket that identifies by uid, so kubectl cannot get tokens by itself. " +
 			"Put the client's own token into the kubeconfig: kubectl config set-credentials " + w.prefix + kubeconfigUser + " --token=…; " +

@@ -46,6 +46,7 @@ type doctor struct {
 	lookup  func(ctx context.Context, network, host string) ([]netip.Addr, error) // nil: the system's
 	own     *config.Host                                                          // nil without a host file
 	forgets bool                                                                  // discovered servers are not remembered
+	running admin.Status                                                          // of the running process; set by process
 }
 
 var examiningHost = guard.At("doctor of the host")
@@ -76,7 +77,9 @@ func Run(ctx context.Context, o Options) []Finding {
 	credentials := d.credentials(ctx, cfg, sites)
 	found = append(found, clusters...)
 	found = append(found, credentials...)
-	return d.forThisFile(append(found, <-host...))
+	found = append(found, <-host...)
+	d.compareNetworkPaths(found, sites)
+	return d.forThisFile(found)
 }
 
 // file reads the configuration file. If the file itself is valid but names
@@ -89,6 +92,9 @@ func (d *doctor) file() ([]Finding, *config.Configuration) {
 		f.ok("configuration", "is valid: %s, %s, %s", message.Count(len(cfg.Clusters), "cluster"), message.Count(len(cfg.Clients), "client"), message.Count(len(cfg.Listeners), "listener"))
 		for _, warning := range cfg.Warnings(d.now()) {
 			f.warn("configuration", "change it, unless it is intended", "%s", warning)
+		}
+		for _, warning := range cfg.AbsentUsers() {
+			f.warn("users", "correct the name, or check the directory with getent passwd and getent group", "%s", warning)
 		}
 		return f.list, cfg
 	}

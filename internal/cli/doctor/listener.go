@@ -9,6 +9,7 @@ import (
 	"net/url"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cli/socketunit"
 	"github.com/kuberelay/kuberelay/internal/cred/crl"
 	"github.com/kuberelay/kuberelay/internal/cred/expiry"
 	"github.com/kuberelay/kuberelay/internal/hosts"
@@ -21,6 +22,7 @@ import (
 // their tokens. It binds each port for a moment, unless a running kuberelay has it.
 func (d *doctor) listeners(ctx context.Context, cfg *config.Configuration, running bool) []Finding {
 	var all []Finding
+	resolved := socketunit.Resolve(ctx, cfg)
 	for i := range cfg.Listeners {
 		l := &cfg.Listeners[i]
 		f := &findings{of: "listener " + l.Name}
@@ -30,7 +32,7 @@ func (d *doctor) listeners(ctx context.Context, cfg *config.Configuration, runni
 			d.port(ctx, f, l.Address)
 		}
 		if l.TLS != nil {
-			d.listenerCertificate(f, l)
+			d.listenerCertificate(f, &resolved.Listeners[i])
 		}
 		if l.AdvertiseURL != "" && running {
 			d.advertised(ctx, f, l)
@@ -56,6 +58,10 @@ func (d *doctor) port(ctx context.Context, f *findings, address string) {
 	if err == nil {
 		l.Close()
 		f.ok("port", "%s is free", address)
+		return
+	}
+	if socketunit.Holds(ctx, address) {
+		f.ok("port", "a socket unit holds %s for kuberelay", address)
 		return
 	}
 	do := "correct the address"
@@ -134,7 +140,7 @@ func clientsCall(l *config.Listener) string {
 		return l.Hosts[0]
 	}
 	host, _, err := net.SplitHostPort(l.Address)
-	if ip := net.ParseIP(host); err != nil || ip != nil && ip.IsUnspecified() {
+	if ip := net.ParseIP(host); err != nil || host == "systemd" || host == "unix" || ip != nil && ip.IsUnspecified() {
 		return ""
 	}
 	return host

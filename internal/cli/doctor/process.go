@@ -47,6 +47,7 @@ func (d *doctor) process(ctx context.Context, cfg *config.Configuration) (runnin
 	if s.Version != d.options.Version && d.options.Version != "" {
 		f.warn("process", "to complete the upgrade, "+d.howToRestart(), "it runs version %s, but this program is %s", s.Version, d.options.Version)
 	}
+	d.running = s
 	d.inForce(f, cfg, s)
 	for _, c := range s.Clusters {
 		if !c.Ready {

@@ -37,6 +37,8 @@ type AddOptions struct {
 type Added struct {
 	Host     *config.Host
 	Warnings []string
+	// Proxies are those of the kubeconfigs, which the new host uses too.
+	Proxies []EgressProxy
 }
 
 // Add makes the bundle for a new host, and adds the host to this host's peers.
@@ -76,7 +78,7 @@ func Add(ctx context.Context, o AddOptions) (r Added, err error) {
 	if err := errors.Join(b.addCertificates(cfg, a, r.Host), b.addFiles(cfg, a)); err != nil {
 		return r, err
 	}
-	r.Warnings = b.warnings()
+	r.Warnings, r.Proxies = b.warnings(), EgressProxies(cfg)
 	if o.Address == "" && o.earlierAddress(cfg.Host) != "" {
 		if now, err := resolveHost(ctx, o.Name, "", false); err == nil && now.Address != r.Host.Address {
 			r.Warnings = append(r.Warnings, fmt.Sprintf("%s keeps the address %s, although its name now leads to %s: if the host has moved, add --address=%[3]s", now.Name, r.Host.Address, now.Address))

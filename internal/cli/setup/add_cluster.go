@@ -12,6 +12,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cli/socketunit"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
@@ -84,7 +85,7 @@ func AddCluster(ctx context.Context, o ClusterOptions) (r AddedCluster, err erro
 	if err != nil {
 		return r, err
 	}
-	if text, err = r.edit(ctx, o, old, used, text); err != nil {
+	if text, err = r.edit(ctx, o, socketunit.Resolve(ctx, old), used, text); err != nil {
 		return r, err
 	}
 	c, err := o.connect()
@@ -126,7 +127,9 @@ func AddCluster(ctx context.Context, o ClusterOptions) (r AddedCluster, err erro
 		return r, err
 	}
 	used.addListeners(r.Configuration)
-	return r, d.replace(slices.Concat(d.put(dir, used.file()), localContexts(dir, old, r.Configuration, o.ForClients), []replacement{{r.Config, text}}))
+	contexts, warnings := localContexts(dir, old, r.Configuration, o.ForClients)
+	r.Warnings = append(r.Warnings, warnings...)
+	return r, d.replace(slices.Concat(d.put(dir, used.file()), contexts, []replacement{{r.Config, text}}))
 }
 
 // lockClusters waits until no other command changes the clusters of the installation in a directory.

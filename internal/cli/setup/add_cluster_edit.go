@@ -101,6 +101,9 @@ func (r *AddedCluster) addListeners(ctx context.Context, o ClusterOptions, old *
 		entry := list.item(i).clone()
 		entry.set("name", strconv.Quote(name))
 		entry.set("cluster", strconv.Quote(o.Name))
+		if address := entry.field("address"); address.Node != nil && strings.HasPrefix(address.Value, "systemd:") {
+			address.setText(model.Address) // kuberelay opens the new port itself
+		}
 		for _, key := range []string{"address", "advertiseURL"} {
 			if value := entry.field(key); value.Node != nil {
 				value.setText(withPort(value.Value, port))

@@ -43,12 +43,15 @@ func connect(o *Options) (*cluster, error) {
 	if chosen == nil || raw.Clusters[chosen.Cluster] == nil {
 		return nil, fmt.Errorf("the kubeconfig is missing, or has no context %q: name an administrator's with --kubeconfig and --context", name)
 	}
-	c := &cluster{Options: o, server: raw.Clusters[chosen.Cluster]}
+	c := &cluster{Options: o, server: raw.Clusters[chosen.Cluster].DeepCopy()}
 	if c.server.InsecureSkipTLSVerify || !strings.HasPrefix(c.server.Server, "https://") {
 		return nil, fmt.Errorf("context %q does not verify its server, which would get the new token: give it an https:// server and a certificate-authority", name)
 	}
 	config, err := o.Admin.ClientConfig()
 	if err == nil {
+		if proxy := environmentProxy(c.server.Server); proxy != nil && c.server.ProxyURL == "" {
+			c.server.ProxyURL, config.Proxy = proxy.String(), http.ProxyURL(proxy)
+		}
 		c.client, err = rest.HTTPClientFor(config)
 	}
 	if err != nil {

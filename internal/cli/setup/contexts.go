@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"fmt"
 	"maps"
 	"path/filepath"
 	"slices"
@@ -15,11 +16,11 @@ import (
 // with a context for each cluster, and none for those that were removed. It returns nothing if that is
 // no change, or if there is no such kubeconfig, as in an installation that kuberelay init has not
 // written. The current context stays even if it is removed: the next command is meant for no other.
-func localContexts(dir string, old, next *config.Configuration, forClients func(*config.Configuration) ([]byte, error)) []replacement {
+func localContexts(dir string, old, next *config.Configuration, forClients func(*config.Configuration) ([]byte, error)) (files []replacement, warnings []string) {
 	path := filepath.Join(dir, clientKubeconfig)
 	k, err := clientcmd.LoadFromFile(path)
 	if err != nil {
-		return nil
+		return nil, nil
 	}
 	before, were, are := maps.Clone(k.Contexts), clusterNames(old), clusterNames(next)
 	for _, name := range slices.Concat(were, are) {
@@ -31,12 +32,14 @@ func localContexts(dir string, old, next *config.Configuration, forClients func(
 	}
 	if text, err := forClients(next); err == nil {
 		addContexts(k, text)
+	} else if slices.ContainsFunc(are, func(name string) bool { return !slices.Contains(were, name) }) {
+		warnings = []string{fmt.Sprintf("%s lacks the new cluster's context, so write it again with kuberelay kubeconfig: %v", path, err)}
 	}
 	text, err := clientcmd.Write(*k)
 	if err != nil || maps.Equal(k.Contexts, before) {
-		return nil
+		return nil, warnings
 	}
-	return []replacement{{path, text}}
+	return []replacement{{path, text}}, warnings
 }
 
 // addContexts adds those contexts of another kubeconfig that k lacks.

@@ -32,8 +32,8 @@ func (r *Result) manifests(ctx context.Context, c *cluster, cfg *config.Configur
 		if err := c.hasRole(ctx); err != nil {
 			return nil, err
 		}
-		users, groups := impersonated(cfg, c.Name)
-		binding, err := rbac.Binding(rbac.Name(cfg, "kuberelay-users:"+c.Name+":"+c.ClusterRole), c.ClusterRole, users, groups...)
+		r.BoundUsers, r.BoundGroups = impersonated(cfg, c.Name)
+		binding, err := rbac.Binding(rbac.Name(cfg, "kuberelay-users:"+c.Name+":"+c.ClusterRole), c.ClusterRole, r.BoundUsers, r.BoundGroups...)
 		if err != nil {
 			return nil, err
 		}

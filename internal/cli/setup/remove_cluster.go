@@ -58,7 +58,8 @@ func RemoveCluster(ctx context.Context, o ClusterOptions) (r RemovedCluster, err
 		return r, err
 	}
 	d := new(disk)
-	if err := d.replace(slices.Concat(d.put(dir, used.file()), localContexts(dir, old, r.Configuration, o.ForClients), []replacement{{r.Config, text}})); err != nil {
+	contexts, _ := localContexts(dir, old, r.Configuration, o.ForClients) // the warnings are about new clusters
+	if err := d.replace(slices.Concat(d.put(dir, used.file()), contexts, []replacement{{r.Config, text}})); err != nil {
 		return r, errors.Join(err, d.undo())
 	}
 	_, token := clusterFiles(dir, o.Name)

@@ -142,7 +142,8 @@ func (r *renewal) usableConfiguration(ctx context.Context, b *bundle) (*config.C
 
 // takeConfiguration replaces the configuration file, after the files that it names.
 func (r *renewal) takeConfiguration(text []byte) {
-	r.files = append(r.files, localContexts(r.dir, r.old, r.cfg, r.ForClients)...)
+	contexts, warnings := localContexts(r.dir, r.old, r.cfg, r.ForClients)
+	r.files, r.Warnings = append(r.files, contexts...), append(r.Warnings, warnings...)
 	if !bytes.Equal(r.text, text) {
 		backup := filepath.Base(r.Config) + ".before"
 		r.put(bundleFile{Name: backup, Secret: private(r.Config), Content: r.text})

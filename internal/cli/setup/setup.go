@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"text/template"
 	"time"
 
@@ -76,6 +77,8 @@ type Result struct {
 	// Expires is when the token does. It is zero for a token that lasts as long as Secret.
 	Expires time.Time
 	Secret  string
+	// BoundUsers and BoundGroups get the ClusterRole when the manifests are applied.
+	BoundUsers, BoundGroups []string
 	// Warnings are about what works, but may not be meant.
 	Warnings []string
 }
@@ -125,10 +128,19 @@ func (l Layout) loads(path string) error {
 //go:embed config.yaml.tmpl
 var configText string
 
+// clientName returns the name of a Unix user's client. That cannot have a backslash, so CORP\ann
+// becomes ann@CORP.
+func clientName(user string) string {
+	if domain, name, qualified := strings.Cut(user, `\`); qualified {
+		return name + "@" + domain
+	}
+	return user
+}
+
 // render executes a template of the configuration file; "" is the whole file.
 func render(name string, data any) ([]byte, error) {
 	var b bytes.Buffer
-	t, err := template.New("").Funcs(template.FuncMap{"quote": strconv.Quote}).Parse(configText)
+	t, err := template.New("").Funcs(template.FuncMap{"quote": strconv.Quote, "clientName": clientName}).Parse(configText)
 	if err == nil {
 		err = t.ExecuteTemplate(&b, name, data)
 	}
@@ -227,6 +239,9 @@ func Run(ctx context.Context, o Options) (r Result, err error) {
 	}
 	if r.Host != nil && isLoopback(r.Host.Address) {
 		r.Warnings = append(r.Warnings, fmt.Sprintf("%s is a loopback address, so the clients and the other hosts must be on this machine", r.Host.Address))
+	}
+	if proxy := environmentProxy(o.Team.Issuer); proxy != nil {
+		r.Warnings = append(r.Warnings, fmt.Sprintf("the issuer was reached through the proxy %s: set HTTPS_PROXY and NO_PROXY for the service too (docs/install.md#an-egress-proxy)", withoutUser(proxy)))
 	}
 	return r, o.Print(manifests)
 }

@@ -1,0 +1,84 @@
+// Package socketunit tells commands where systemd's socket units listen.
+package socketunit
+
+import (
+	"context"
+	"net"
+	"os/exec"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/net/listen"
+)
+
+// timeout bounds each query of systemd or of the running process.
+const timeout = 5 * time.Second
+
+// Resolve returns a copy of a configuration whose listeners have their sockets' addresses in place
+// of systemd:NAME. It asks the running process, and then systemd. An address that neither knows stays.
+func Resolve(ctx context.Context, c *config.Configuration) *config.Configuration {
+	if !slices.ContainsFunc(c.Listeners, IsNamed) {
+		return c
+	}
+	resolved, running := *c, runningListeners(ctx, c.Admin.ControlSocket)
+	resolved.Listeners = slices.Clone(c.Listeners)
+	for i := range resolved.Listeners {
+		l := &resolved.Listeners[i]
+		if !IsNamed(*l) {
+			continue
+		}
+		if at := slices.IndexFunc(running, func(s admin.ListenerStatus) bool { return s.Name == l.Name }); at >= 0 {
+			l.Address = listenerAddress(running[at].Address)
+		} else if all := streams(ctx, "--", strings.TrimPrefix(l.Address, "systemd:")); len(all) > 0 {
+			l.Address = listenerAddress(all[0])
+		}
+	}
+	return &resolved
+}
+
+// IsNamed reports whether a listener's address is systemd:NAME.
+func IsNamed(l config.Listener) bool { return strings.HasPrefix(l.Address, "systemd:") }
+
+// Holds reports whether one of kuberelay's socket units listens on a TCP address.
+func Holds(ctx context.Context, address string) bool {
+	return slices.ContainsFunc(streams(ctx, "--state=active", "kuberelay*.socket"), func(stream string) bool {
+		bound, err := net.ResolveTCPAddr("tcp", stream)
+		return err == nil && listen.Is(ctx, address, bound)
+	})
+}
+
+func runningListeners(ctx context.Context, controlSocket string) []admin.ListenerStatus {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	client := admin.NewClient(controlSocket)
+	defer client.Close()
+	s, _ := client.Status(ctx) // no process has to run
+	return s.Listeners
+}
+
+// streams returns the ListenStream= addresses of the units that arguments of systemctl show select.
+func streams(ctx context.Context, units ...string) (addresses []string) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	out, _ := exec.CommandContext(ctx, "systemctl", append([]string{"show", "--property=Listen", "--value"}, units...)...).Output() // there may be no systemd
+	for line := range strings.Lines(string(out)) {
+		if address, is := strings.CutSuffix(strings.TrimSpace(line), " (Stream)"); is {
+			addresses = append(addresses, address)
+		}
+	}
+	return addresses
+}
+
+// listenerAddress returns a socket's address as a configuration has it.
+func listenerAddress(bound string) string {
+	if strings.HasPrefix(bound, "/") || strings.HasPrefix(bound, "@") {
+		return listen.Unix(bound)
+	}
+	if host, port, _ := net.SplitHostPort(bound); net.ParseIP(host).IsUnspecified() {
+		return ":" + port
+	}
+	return bound
+}

@@ -33,10 +33,19 @@ type Operated struct {
 func operatedOf(r *http.Request, fields []zap.Field) Operated {
 	o := Operated{
 		ID: uuid.NewString(), Name: strings.TrimPrefix(r.URL.Path, "/control/v1/"), Verb: strings.ToLower(r.Method), Path: r.URL.Path,
-		UserAgent: r.UserAgent(), Fields: fields, Begun: time.Now(),
+		UserAgent: r.UserAgent(), Fields: withLogin(r, fields), Begun: time.Now(),
 	}
 	o.UID, o.UIDKnown = r.Context().Value(uidKey{}).(uint32)
 	return o
+}
+
+// withLogin adds the user who logged in, if that is not the user of the process, as under sudo. The
+// client reports that user, so it is not verified.
+func withLogin(r *http.Request, fields []zap.Field) []zap.Field {
+	if users := usersOf(r); len(users) > 1 {
+		return append(fields, zap.Uint32("login-uid", users[1]))
+	}
+	return fields
 }
 
 // call is what an operation knows of its request besides the body.

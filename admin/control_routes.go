@@ -72,7 +72,7 @@ func operation[Request loggedRequest](c *Control, method string, able bool, do f
 		if err != nil {
 			refused := request // the operation may still be reading its own
 			scrub := scrubRefused(&refused)
-			o.Fields, o.Err = refused.fields(), errors.New(scrub(err.Error()))
+			o.Fields, o.Err = withLogin(r, refused.fields()), errors.New(scrub(err.Error()))
 			if o.Err.Error() == err.Error() {
 				o.Err = err
 			}

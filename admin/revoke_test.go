@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"go.uber.org/zap"
+
 	"github.com/kuberelay/kuberelay/internal/testing/plant"
 )
 
@@ -32,6 +34,9 @@ func TestAnOrderKnowsItsOperatorAndItsRecord(t *testing.T) {
 	client.Login = new(uint32(1002))
 	if done, err := client.Revoke(t.Context(), "canary", 0, ""); err != nil || done.Client != "token:3fa9c1d2" || done.Hosts.Silent[0] != "b" || !slices.Equal(users, []uint32{1001, 1002}) {
 		t.Errorf("revoked %+v by %v: %v", done, users, err)
+	}
+	if c.log.FilterField(zap.Uint32("login-uid", 1002)).Len() != 1 {
+		t.Errorf("the user who logged in is not on record: %v", c.log.All())
 	}
 	_, lift := client.Lift(t.Context(), "canary")
 	_, approve := client.Approve(t.Context(), "1", nil)

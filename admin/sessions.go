@@ -107,9 +107,7 @@ func (c *Control) sessions(w http.ResponseWriter, r *http.Request, request Sessi
 		request.ID = secret.ScrubTyped(request.ID, request.ID)
 	}
 	o := operatedOf(r, request.fields())
-	if request.Users = usersOf(r); len(request.Users) > 1 {
-		o.Fields = append(o.Fields, zap.Uint32("login-uid", request.Users[1]))
-	}
+	request.Users = usersOf(r)
 	intended := o
 	result, err := c.perform(r.Context(), limit, func(ctx context.Context) (any, error) { return c.askSessions(ctx, request, intended) })
 	if err != nil {

@@ -88,7 +88,7 @@ func (s shared) callerWith(to activeGrant) (*Caller, *forward.Failure) {
 	}
 	as, err := s.Caller.Client.Allowed.Resolve(own, s.HTTP.Header)
 	if err != nil {
-		return nil, &forward.Failure{Answer: answer.Impersonation(err), Cause: err}
+		return nil, &forward.Failure{Answer: answer.Impersonation(err, to.Policy.Flags()), Cause: err}
 	}
 	if as != nil && to.impersonationIgnored() {
 		return nil, &forward.Failure{Answer: IgnoredImpersonation, Cause: errors.New(IgnoredImpersonation.Message)}

@@ -156,11 +156,8 @@ func (in *incoming) admitIdentified(client *Client, on *forward.Cluster, escaped
 		return nil
 	}
 	as, err := client.Allowed.Resolve(own, in.r.Header)
-	if err != nil && grant.Policy.Flags() != "" {
-		err = fmt.Errorf("%w under %s", err, grant.Policy.Flags())
-	}
 	if err != nil {
-		in.deny(admin.DeniedImpersonation, answer.Impersonation(err))
+		in.deny(admin.DeniedImpersonation, answer.Impersonation(err, grant.Policy.Flags()))
 		return nil
 	}
 	kind := limitKind(&out)

@@ -40,6 +40,7 @@ func TestGraphicalClientsNeedATokenAndGetNoPodsPage(t *testing.T) {
 		"a terminal":                   {"tls", "GET " + testdaemon.PodExec + "?command=sh", terminal + token, nil, 101, ""},
 		"a pod that is named proxy":    {"tls", "GET /api/v1/namespaces/proxy/pods/proxy/log", page + token, nil, 200, ""},
 		"what the policy forbids":      {"tls", "GET " + testdaemon.Secrets, page + testdaemon.Bearer(testdaemon.BobToken), nil, 403, "policy"},
+		"a pod's page at another one":  {"proxy", "GET " + testdaemon.Pods + "/web/proxy/", page + token, nil, 403, noProxy},
 		"at another listener":          {"proxy", "GET " + testdaemon.Pods, page + token, nil, 403, "needs a listener with graphicalClients"},
 		"by certificate":               {"tls", "GET " + testdaemon.Pods, page, certificate, 403, noToken},
 		"by uid":                       {"sock", "GET " + testdaemon.Pods, page, nil, 403, noToken},

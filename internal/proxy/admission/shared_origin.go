@@ -28,12 +28,12 @@ func (in *incoming) checkNotBrowser(escaped string) bool {
 	}
 	var advice string
 	switch {
+	case usesProxy(r.Method, trimCluster(escaped)):
+		advice = "such a request cannot use a proxy subresource, because the pod's page could then act as you; use kubectl port-forward"
 	case !in.listener.Shared.GraphicalClients:
 		advice = "a program may send an Origin only with a WebSocket, and only the host that it calls; a graphical client such as Headlamp needs a listener with graphicalClients"
 	case len(r.Header["Authorization"]) == 0:
 		advice = "such a request needs a token in Authorization, because a browser presents a certificate or its user ID for any page"
-	case usesProxy(r.Method, trimCluster(escaped)):
-		advice = "such a request cannot use a proxy subresource, because the pod's page could then act as you; use kubectl port-forward"
 	default:
 		// The server may be another kuberelay, as under kuberelay run, and would refuse these.
 		delete(r.Header, "Origin")

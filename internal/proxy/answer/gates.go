@@ -63,8 +63,12 @@ func Policy(reason string, r *policy.Request, onRequest string) Status {
 	return Forbidden("Policy", reason)
 }
 
-// Impersonation is for a client that asks to be a user or in a group that it may not.
-func Impersonation(err error) Status {
+// Impersonation is for a client that asks to be a user or in a group that it may not. flags are
+// those of kuberelay run that have made the policy, if any: there is no operator to ask then.
+func Impersonation(err error, flags string) Status {
+	if flags != "" {
+		return Forbidden("Impersonation", err.Error()+" under "+flags+"; leave out --as and its related flags, or give them to kuberelay run itself")
+	}
 	return Forbidden("Impersonation", err.Error()+"; leave out --as and its related flags, or ask kuberelay's operator about allowImpersonation")
 }
 

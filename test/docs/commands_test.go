@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -28,6 +29,8 @@ var (
 // status matches what the sandbox's curl prints after each response, because
 // curl itself also succeeds if the request is refused.
 var status = regexp.MustCompile(`(?m)^HTTP ([0-9]{3})$`)
+
+var requestID = regexp.MustCompile(`\b[0-9a-f]{10}\b`)
 
 // reader follows the instructions in the documents.
 type reader struct {
@@ -153,6 +156,8 @@ func (r *reader) do(ctx context.Context, t *testing.T, b block) error {
 		case b.excepted(text):
 			t.Logf("%s: not run: %s", b, text)
 			continue
+		case strings.HasPrefix(text, "kuberelay approve "): // the reader copies the ID from the list before
+			text = requestID.ReplaceAllString(text, requestID.FindString(r.last[len(r.last)-1].printed().stdout))
 		}
 		c, err := r.enter(ctx, s, text)
 		if c != nil {
@@ -180,11 +185,11 @@ func edit(how, path string, lines []string) error {
 	if how == "append" {
 		return os.WriteFile(path, append(old, text...), 0o644)
 	}
-	before, after, found := strings.Cut(string(old), "\n"+lines[0]+"\n")
-	if !found {
+	at := regexp.MustCompile(`(?m)^` + regexp.QuoteMeta(lines[0]) + `( +#.*)?\n(  .*\n)*`).FindIndex(old)
+	if at == nil {
 		return fmt.Errorf("%s has no line %q", path, lines[0])
 	}
-	return os.WriteFile(path, []byte(before+"\n"+text+after), 0o644)
+	return os.WriteFile(path, slices.Concat(old[:at[0]], []byte(text), old[at[1]:]), 0o644)
 }
 
 // after returns the output of a command and of the daemon, for a failure

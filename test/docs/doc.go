@@ -17,7 +17,8 @@
 //	<!-- on: MACHINE -->              where root types it, in hosts.md; see machines_test.go
 //	<!-- file: PATH -->               the block is the content of a file
 //	<!-- append: PATH -->             the same, at the end of the file
-//	<!-- add: PATH -->                the same, in place of the file's line that equals its first
+//	<!-- add: PATH -->                the same, in place of the file's line that equals its first,
+//	                                  and of the indented lines below that
 //	<!-- output -->                   what the block before it prints, line by line;
 //	                                  a line may end in … where it goes on
 //

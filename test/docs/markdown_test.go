@@ -12,7 +12,7 @@ import (
 
 // order lists the documents whose commands depend on earlier ones: the later
 // ones use or operate the daemon of serve.md. All other documents follow.
-var order = []string{"README.md", "docs/start.md", "docs/failover.md", "docs/serve.md", "docs/clients.md", "docs/gossip.md", "docs/operate.md"}
+var order = []string{"README.md", "docs/start.md", "docs/failover.md", "docs/serve.md", "docs/clients.md", "docs/grants.md", "docs/gossip.md", "docs/operate.md"}
 
 // block is a fenced block of a document.
 type block struct {

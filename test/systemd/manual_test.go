@@ -12,12 +12,17 @@ import (
 // recipe returns the lines of the first block of commands below a heading of docs/hosts.md.
 func recipe(t *testing.T, heading string) []string {
 	t.Helper()
-	page, err := os.ReadFile("../../docs/hosts.md")
+	return recipeIn(t, "docs/hosts.md", heading)
+}
+
+func recipeIn(t *testing.T, file, heading string) []string {
+	t.Helper()
+	page, err := os.ReadFile("../../" + file)
 	must(t, err)
 	_, section, hasHeading := strings.Cut(string(page), "# "+heading+"\n")
 	_, block, hasBlock := strings.Cut(section, "```sh\n")
 	if !hasHeading || !hasBlock {
-		t.Fatalf("docs/hosts.md has no commands below %q", heading)
+		t.Fatalf("%s has no commands below %q", file, heading)
 	}
 	block, _, _ = strings.Cut(block, "\n```")
 	return strings.Split(block, "\n")

@@ -12,7 +12,7 @@ import (
 // Packages of a host in addition to Debian's minimal base.
 const (
 	suite    = "bookworm"
-	included = "systemd,systemd-sysv,dbus,iproute2,procps,curl,ca-certificates,keepalived,logrotate,rpm"
+	included = "systemd,systemd-sysv,dbus,iproute2,procps,curl,ca-certificates,keepalived,logrotate,rpm,slapd,ldap-utils,sssd-ldap,libnss-sss"
 )
 
 // debian returns a file tree of Debian with systemd, which is created once and
@@ -39,6 +39,10 @@ func debian(ctx context.Context) (string, error) {
 	out, err := exec.CommandContext(ctx, "debootstrap", "--variant=minbase", "--include="+included, suite, unfinished).CombinedOutput()
 	if err != nil {
 		return "", fmt.Errorf("debootstrap: %w\n%s", err, out)
+	}
+	// Only one test has a directory, and it starts slapd itself.
+	if err := os.Symlink("/dev/null", filepath.Join(unfinished, "etc/systemd/system/slapd.service")); err != nil {
+		return "", err
 	}
 	// With MkdirTemp's mode, only root could access the tree.
 	if err := os.Chmod(unfinished, 0o755); err != nil {

@@ -92,6 +92,9 @@ rebuilt)
 		eventually says "$(kubectl --kubeconfig=staging-admin.kubeconfig get --raw=/api | grep -o '"serverAddress":"[^"]*"')" \
 			kubectl --kubeconfig=bob.kubeconfig --server="https://$host:8444/clusters/staging" get --raw=/api
 	done
+	fails kubectl --kubeconfig=staging-admin.kubeconfig auth can-i delete pods --as=sam --as-group=support
+	fails grep kuberelay-users roles.yaml
+	same $second
 	cp /etc/kuberelay/staging.token retired.token
 	;;
 retired)

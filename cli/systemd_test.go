@@ -221,7 +221,7 @@ func TestServeLeavesTheReasonOfItsEnd(t *testing.T) {
 	if got := execute(t, cmd); got.code != exitFailure {
 		t.Errorf("exit code %d, want %d", got.code, exitFailure)
 	}
-	if got, want := next(), "STATUS=error: /no/such/file: cannot be read: no such file or directory"; got != want {
+	if got, want := next(), "STATUS=error: /no/such/file: cannot be read: no such file or directory; kuberelay init writes a first configuration"; got != want {
 		t.Errorf("heard %q, want %q", got, want)
 	}
 	var m serviceManager // without one

@@ -51,7 +51,7 @@ func restartDuringApply(h *host) {
 until grep -qs c20 /applied || ! kill -0 $!; do sleep 0.01; done
 systemctl restart kuberelay && grep -c created /applied >/before; wait $!; status=$?; cat /applied; exit $status`)
 	if created := strings.Count(out, " created"); err != nil || created != objects {
-		h.t.Errorf("kubectl has created %d of %d objects: %v\n%s", created, objects, err, h.run("grep -v created /applied || true"))
+		h.t.Errorf("kubectl has created %d of %d objects: %v\n%s", created, objects, err, h.run("sed /created/d /applied"))
 	}
 	before := h.run("cat /before")
 	if h.t.Logf("the restart was over after %s of %d objects", before, objects); before == fmt.Sprint(objects) {

@@ -99,7 +99,7 @@ func TestList(t *testing.T) {
 				for _, session := range list.Sessions {
 					got = append(got, session.ID)
 				}
-				if strings.Join(got, " ") != want {
+				if strings.Join(got, " ") != want || s.None(tc.request) != (want == "") {
 					t.Errorf("%+v of %+v: %q, want %q", tc.request, s, got, want)
 				}
 			}

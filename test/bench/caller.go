@@ -34,6 +34,7 @@ func (c *caller) open(ctx context.Context, method, path string, body []byte) (io
 	if err != nil {
 		return nil, err
 	}
+	r.Host = c.proxy.host
 	if c.proxy.tls != nil {
 		r.URL.Scheme = "https"
 	}

@@ -99,6 +99,9 @@ func (c config) selected() []part {
 // One that fails has no figures, and the others go on.
 func (p part) run(ctx context.Context, env environment) (*table, error) {
 	t := &table{Part: p.name, Figures: p.figures, Rounds: make(map[string][][]float64)}
+	if p.link && !inNamespace() {
+		return t, env.runInNamespace(ctx, t)
+	}
 	env.subject, env.watching = p.proxies[0], p.figures[0] != requestCPU
 	if p.client != "" {
 		if isMissing(nginx) || isMissing(p.client) {

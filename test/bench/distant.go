@@ -31,6 +31,11 @@ func (e environment) distant() (environment, error) {
 	if err != nil {
 		return e, err
 	}
+	return e.withOriginAt(addr, stop)
+}
+
+// withOriginAt returns an environment whose only origin is the first one, at another address.
+func (e environment) withOriginAt(addr string, stop func()) (_ environment, err error) {
 	e.near = new(e)
 	e.origin, e.origins = &origins{addrs: []string{addr}, ca: e.origin.ca, certFile: e.origin.certFile, stop: stop}, 1
 	e.kubeconfig = filepath.Join(e.dir, "kubeconfig-distant")

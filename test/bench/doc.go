@@ -39,5 +39,5 @@
 // leave at all moments, for -duration (make soak). Every answer and event must be right,
 // memory, descriptors and goroutines must not grow, and the clients must leave none behind.
 //
-// It needs Linux.
+// It needs Linux. The part distance also needs iproute2, /dev/net/tun, and root or user namespaces.
 package main

@@ -150,6 +150,13 @@ func run(ctx context.Context, args []string) (err error) {
 	if err := findPrograms(ctx, &cfg, dir); err != nil {
 		return err
 	}
+	if inNamespace() {
+		link, err := openLink(ctx)
+		if err != nil {
+			return err
+		}
+		defer link.Close()
+	}
 	origins, err := startOrigins(ctx, dir, max(cfg.origins, manyOrigins))
 	if err != nil {
 		return err

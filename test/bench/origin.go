@@ -212,8 +212,8 @@ func object(kind string, size int) []byte {
 }
 
 // writeCertificate writes a fresh key and its self-signed certificate for
-// 127.0.0.1 and originName, and returns the certificate.
+// 127.0.0.1, linkHost and originName, and returns the certificate.
 func writeCertificate(file string) ([]byte, error) {
-	pair := pki.NewAuthority("bench", pki.Server(originName, "127.0.0.1")) // nginx and HAProxy do not compare addresses
+	pair := pki.NewAuthority("bench", pki.Server(originName, "127.0.0.1", linkHost)) // nginx and HAProxy do not compare addresses
 	return pair.PEM, os.WriteFile(file, slices.Concat(pair.KeyPEM, pair.PEM), 0o600)
 }

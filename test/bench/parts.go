@@ -36,6 +36,8 @@ type part struct {
 	origins func(environment) (environment, error)
 	// prepare is origins for a part that has to start its candidates ahead of the rounds.
 	prepare func(_ environment, _ context.Context, proxies []string) (environment, error)
+	// link says that the part runs in a network namespace, in which linkHost is a round trip away.
+	link bool
 	// commands says that the candidates are commands instead of proxies: -with adds none.
 	commands bool
 	// variants says that the proxies are set up for this part alone: -with adds

@@ -20,6 +20,7 @@ const startTimeout = 30 * time.Second
 // proxy is a running candidate.
 type proxy struct {
 	addr      string // host:port
+	host      string // the Host header of a caller; "": addr
 	pid       int
 	tls       *tls.Config     // of its clients; nil: plain HTTP
 	http2     bool            // its clients speak HTTP/2 alone
@@ -31,8 +32,6 @@ type proxy struct {
 	command   []string        // only in the parts that time commands
 	variables []string        // further ones for the command
 	switches  float64         // context switches a minute; only in the part "rest"
-
-	closeLine func() // nil unless the proxy is distant
 }
 
 var panicked = regexp.MustCompile(`(?im)^.*(\bpanic|DATA RACE|fatal error:)`)
@@ -53,9 +52,6 @@ func (p *proxy) stop() {
 	}
 	_ = os.Remove(p.log)
 	_ = p.process.Stop(5 * time.Second)
-	if p.closeLine != nil {
-		p.closeLine()
-	}
 	if p.shells != nil {
 		_ = os.RemoveAll(p.shells.directory) // the run removes what is left
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"sync"
 	"time"
 )
@@ -82,19 +83,32 @@ var transfers = []transfer{
 	{"first state ms", http.MethodGet, statePath, 0, firstState},
 	{"log ms", http.MethodGet, logPath, 0, largeLog},
 	{"followed log ms", http.MethodGet, logPath + "?follow=true", 0, largeLog},
-	{"upload ms", http.MethodPut, uploadPath, uploadSize, func() []byte { return fmt.Append(nil, uploadSize) }},
+	writeOf("upload ms", uploadSize),
+}
+
+// pausedWrites each follow writePause without a request, as a person's commands do.
+var pausedWrites = []transfer{writeOf("small write ms", smallSize), writeOf("large write ms", 200_000)}
+
+const writePause = 1500 * time.Millisecond
+
+func writeOf(figure string, size int) transfer {
+	return transfer{figure, http.MethodPut, uploadPath, size, func() []byte { return fmt.Append(nil, size) }}
 }
 
 func distancePart() part {
 	p := part{
 		name: "distance", title: fmt.Sprintf("%d MiB down and %d MiB up, %v away", largeSize>>20, uploadSize>>20, roundTrip),
 		proxies: []string{relay, multiplexed, distantServe, kubectl}, variants: true, leastRounds: 3,
-		origins: environment.distant, measure: measureTransfers,
+		link: true, origins: environment.overLink, measure: measureDistance,
 	}
-	for _, t := range transfers {
+	for i, t := range slices.Concat(transfers, pausedWrites) {
 		p.figures = append(p.figures, t.figure)
+		goal, most := 1.2, float64(recorded)
+		if i >= len(transfers) {
+			goal, most = 1.05, 1.15 // one more round trip exceeds it
+		}
 		for _, name := range []string{relay, multiplexed, distantServe} {
-			p.limits = append(p.limits, limit{t.figure, name, over, kubectl, 1.2, recorded})
+			p.limits = append(p.limits, limit{t.figure, name, over, kubectl, goal, most})
 		}
 	}
 	p.published = p.figures
@@ -107,20 +121,32 @@ func (e environment) startDistantServe(ctx context.Context) (*proxy, error) {
 	if err != nil {
 		return nil, err
 	}
-	if p.addr, p.closeLine, err = openLongLine(p.addr); err != nil {
-		p.stop()
+	p.host, p.addr = p.addr, acrossLink(p.addr)
+	return p, nil
+}
+
+// measureDistance returns the milliseconds of transfers and pausedWrites.
+func measureDistance(ctx context.Context, _ environment, p *proxy) ([]float64, error) {
+	c := p.caller()
+	defer c.close()
+	times, err := measureTransfers(ctx, c)
+	if err != nil {
 		return nil, err
 	}
-	return p, nil
+	for _, t := range pausedWrites {
+		pause(ctx, writePause)
+		took, err := t.time(ctx, c)
+		if err != nil {
+			return nil, fmt.Errorf("write %d bytes after a pause: %w", t.upload, err)
+		}
+		times = append(times, took.Seconds()*1000)
+	}
+	return times, nil
 }
 
 // measureTransfers returns the milliseconds of each transfer, the better of two tries. The first
 // may have to open connections.
-func measureTransfers(ctx context.Context, _ environment, p *proxy) (times []float64, _ error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
-	defer cancel()
-	c := p.caller()
-	defer c.close()
+func measureTransfers(ctx context.Context, c *caller) (times []float64, _ error) {
 	for _, t := range transfers {
 		first, firstErr := t.time(ctx, c)
 		second, err := t.time(ctx, c)
@@ -133,6 +159,8 @@ func measureTransfers(ctx context.Context, _ environment, p *proxy) (times []flo
 }
 
 func (t transfer) time(ctx context.Context, c *caller) (time.Duration, error) {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
 	upload, want, got := []byte(nil), t.answer(), make([]byte, 64<<10)
 	if t.upload > 0 {
 		upload = object("ConfigMap", t.upload)

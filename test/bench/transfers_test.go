@@ -15,7 +15,7 @@ func TestTransfersCheckTheirAnswers(t *testing.T) {
 		"want": http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(stampedLog()) }),
 	} {
 		s := httptest.NewServer(handler)
-		times, err := measureTransfers(t.Context(), environment{}, &proxy{addr: s.Listener.Addr().String()})
+		times, err := measureTransfers(t.Context(), (&proxy{addr: s.Listener.Addr().String()}).caller())
 		s.Close()
 		if wrong == "" && len(times) != len(transfers) || wrong != "" && (err == nil || !strings.Contains(err.Error(), wrong)) {
 			t.Errorf("times %v and the error %v, want the error %q", times, err, wrong)

@@ -1,0 +1,16 @@
+//go:build !linux
+
+package main
+
+import (
+	"context"
+	"errors"
+	"io"
+	"syscall"
+)
+
+func newNamespace() *syscall.SysProcAttr { return nil }
+
+func openLink(context.Context) (io.Closer, error) {
+	return nil, errors.New("delaying packets needs Linux")
+}

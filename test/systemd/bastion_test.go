@@ -94,7 +94,7 @@ kubectl create rolebinding staff --namespace=bastion --clusterrole=cluster-admin
 	h.awaitOutput(asUser(emil)+"kubectl auth whoami", "team-199@corp.example")
 	h.run(`kuberelay revoke 'CORP.example\EMIL' && kuberelay revoke CARL@corp.example`)
 	h.wantAccess("revoked in another spelling", emil, "401 401")
-	h.run("kuberelay revoke --lift engineering/Emil@Corp.Example")
+	h.run("kuberelay revoke --lift Emil@Corp.Example")
 	h.wantAccess("after the revocation was lifted", emil, "201 200")
 }
 

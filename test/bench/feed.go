@@ -26,6 +26,9 @@ type feed struct {
 	every, phase int64
 }
 
+// flood is the value of every with which events come as fast as they can be sent.
+const flood = 1
+
 const feedSelector = "id=%d,every=%d,phase=%d"
 
 // after returns the version that follows another, or 0.
@@ -84,6 +87,10 @@ func serveWatch(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 		event = f.appendEvent(event[:0], version)
+		for f.every == flood && len(event) < 30*eventSize { // a flush for each would slow the origin
+			version = f.after(version)
+			event = f.appendEvent(event, version)
+		}
 		_, _ = w.Write(event)
 	}
 }

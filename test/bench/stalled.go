@@ -87,7 +87,7 @@ func stallClients(ctx context.Context, p *proxy) error {
 		go func() {
 			var err error
 			for i := 0; i < watchesOfEach && err == nil; i++ {
-				_, err = c.open(ctx, http.MethodGet, feed{id: i, every: 1}.path(busyFrom.UnixMicro()), nil)
+				_, err = c.open(ctx, http.MethodGet, feed{id: i, every: flood}.path(busyFrom.UnixMicro()), nil)
 			}
 			opened <- err
 		}()
@@ -109,6 +109,7 @@ func awaitEvictions(ctx context.Context, o *origins) (int, error) {
 		if err != nil || evicted > 0 && evicted == last {
 			return evicted, err
 		}
+		progress("stalled: %d watches are evicted", evicted)
 		last = evicted
 	}
 	return 0, errors.New("the unread watches have not settled at the memory bound")

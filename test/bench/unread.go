@@ -9,8 +9,8 @@ import (
 
 const (
 	unreadWatches = 1000
-	// unreadBound is what docs/streams.md allows unread responses, and 128 KiB for each watch, in MiB.
-	unreadBound  = 256 + unreadWatches/8
+	// unreadBound is what docs/streams.md allows unread responses, and 120 KiB for each watch, in MiB.
+	unreadBound  = 256 + unreadWatches*120/1024
 	memoryGrowth = "MiB"
 )
 

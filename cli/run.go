@@ -144,7 +144,12 @@ func (o *runOptions) run(s streams, args []string) (exit subprocess.Exit, err er
 	if err != nil {
 		return exit, err
 	}
-	defer func() { err = errors.Join(err, files.Remove()) }()
+	defer func() {
+		// Windows deletes no file that a background process has open. The exit code stays the command's.
+		if err := files.Remove(); err != nil {
+			fmt.Fprintln(s.err, "warning: cannot delete the temporary directory:", err)
+		}
+	}()
 	token, tokenSHA256 := identify.NewToken()
 	if err := o.narrowing.Apply(cfg, config.ListenerTLS{CertFile: files.CertFile, KeyFile: files.KeyFile}, tokenSHA256); err != nil {
 		return exit, err

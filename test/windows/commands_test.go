@@ -79,7 +79,7 @@ func TestAWriteDoesNotUseAConnectionThatTheServerHasClosed(t *testing.T) {
 func TestRunStartsAShellUnlessItHasNoInput(t *testing.T) {
 	s := fakeapi.New(t, fakeapi.Options{})
 	shell := command(t, program(), "run", kubeconfig(t, s), "--read-only")
-	shell.Stdin = strings.NewReader("echo %KUBERELAY_RUN%\r\nexit 7\r\n")
+	shell.Stdin = strings.NewReader("echo %KUBERELAY_RUN%& exit 7\r\n") // Wine's cmd reads only one line of a pipe
 	if out, err := shell.CombinedOutput(); shell.ProcessState.ExitCode() != 7 || !strings.Contains(string(out), "fake --read-only") {
 		t.Errorf("%v, want the shell's exit code 7, and the limits:\n%s", err, out)
 	}

@@ -32,6 +32,9 @@ func TestARun(t *testing.T) {
 		t.Errorf("%v, want the command's exit code 7, and the limits", p.Cmd.ProcessState)
 	}
 
+	// Under Wine 8, the temporary directory cannot be deleted.
+	check(t, start(t, "", append(run, "cmd", "/c", "exit 0")...).Wait())
+
 	p = start(t, "", append(run, program(), "proxy", "--port=0", "--discover-servers=false")...)
 	address, err := p.Address(patient(t), launch.Proxy)
 	check(t, err)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/internal/testing/fakeissuer"
 	"github.com/kuberelay/kuberelay/internal/testing/launch"
+	"github.com/kuberelay/kuberelay/internal/testing/testenv"
 )
 
 // teamHost is a host that init or join has set up, at a loopback address of its own.
@@ -25,6 +26,7 @@ type teamHost struct {
 
 func newTeamHosts(t *testing.T) (first, second teamHost, issuer *fakeissuer.Issuer) {
 	network, issuer := fmt.Sprintf("127.%d.%d.", 1+rand.IntN(250), rand.IntN(250)), fakeissuer.Start(t)
+	testenv.NeedAddress(t, network+"1")
 	first, second = teamHost{issuingHost{t, t.TempDir()}, network + "1"}, teamHost{issuingHost{t, t.TempDir()}, network + "2"}
 	write(t, first.path("login.crt"), string(issuer.Authority()))
 	expectRun(t, 0, "state.json, which has the revocations", "init", emptyCluster(t, "prod"), "--dir="+first.dir, "--host="+first.address, "--users=alice",

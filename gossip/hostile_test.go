@@ -84,6 +84,7 @@ func (c *captured) taken() [][]byte {
 }
 
 func TestForeignPacketsAndConnectionsAreIgnoredAndCounted(t *testing.T) {
+	testenv.NeedAddress(t, "127.77.0.1")
 	wire := &captured{}
 	sender := start(t, func(_ *Config, o *Options) {
 		o.Listen = func(ctx context.Context, a transport.Addresses, allowed *transport.AllowList, m transport.Meter) (Network, error) {

@@ -6,10 +6,12 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/internal/testing/plant"
+	"github.com/kuberelay/kuberelay/internal/testing/testenv"
 )
 
 // memberlist logs on goroutines of its own.
 func TestPanicInTheLogLosesALine(t *testing.T) {
+	testenv.NeedAddress(t, "127.77.0.1")
 	n := start(t, onSockets)
 	planted := plant.At(t, "gossip log")
 	c, err := net.Dial("tcp", n.Addr().String())

@@ -54,8 +54,9 @@ func kubeconfigsOfAHost(person *issuer) []string {
 	host := fmt.Sprintf("127.%d.%d.1", 1+rand.IntN(250), rand.IntN(250)) // of its own, since init chooses the ports
 	person.export("ADMIN", "--kubeconfig="+cluster.Kubeconfig())
 	issuer := " --issuer=" + person.url + " --client-id=kuberelay"
-	hash := person.start(`kuberelay init $ADMIN --dir=$PWD/etc --name=prod --users=$(id -un) --groups=engineering --cluster-role=cluster-admin` +
+	hash := person.start(`kuberelay init $ADMIN --dir=$PWD/etc --name=prod --users=daemon --groups=engineering --cluster-role=cluster-admin` +
 		issuer + " --host=" + host + " --issuer-certificate-authority=" + cluster.CAFile() + ` >roles.yaml
+sed -i "s/unixUser: [^}]*/uid: $(id -u)/" etc/config.yaml # init does not accept root as a user
 kubectl $ADMIN apply -f roles.yaml
 exec kuberelay serve --config=etc/config.yaml`).await(`--authority-sha256=(\w+)`)
 	awaitReadiness(person.t, host, "prod", http.StatusOK)
@@ -64,7 +65,7 @@ exec kuberelay serve --config=etc/config.yaml`).await(`--authority-sha256=(\w+)`
 print() { kuberelay kubeconfig --config=etc/config.yaml "$@"; }
 print --listener=curl >uid
 print --listener=kubectl --issuer=team >oidc
-print --client=$(id -un) >certificate
+print --client=daemon >certificate
 for part in certificate key; do sed -n "s/.*client-$part-data: //p" certificate | base64 -d >$part.pem; done
 print --listener=kubectl --client-certificate=$PWD/certificate.pem --client-key=$PWD/key.pem >certificate-files`)
 	return []string{"init", "login", "uid", "oidc", "certificate", "certificate-files"}

@@ -105,6 +105,7 @@ func TestRefusalsSayWhatWasAskedAndHowToGoOn(t *testing.T) {
 		"exist; request it":                 Cluster("; request it"),
 		"no; request it":                    denied("/api/v1/pods", "; request it"),
 		"no; kubectl auth can-i --list":     denied("/api/v1/pods", ""),
+		"add that path":                     denied("/version/", ""),
 		policy.DiscoveryRule:                denied("/api", ""),
 		"no; leave out --as":                Impersonation(errors.New("no"), ""),
 		"give them to kuberelay run itself": Impersonation(errors.New("no"), "--read-only"),

@@ -55,6 +55,8 @@ func Policy(reason string, r *policy.Request, onRequest string) Status {
 	switch {
 	case onRequest != "":
 		reason += onRequest
+	case r.Info.Path == "/version/": // as Python's clients write it; the rule below would not allow it
+		reason += "; ask kuberelay's operator to add that path to the policy's nonResourceURLs"
 	case !r.Info.IsResourceRequest && isDiscovery(r.Info.Path):
 		reason += "; kubectl and Helm need it: ask kuberelay's operator to add the rule " + policy.DiscoveryRule
 	case !strings.Contains(reason, "; "): // otherwise the policy has given its own advice

@@ -37,9 +37,10 @@ mount --rbind "$goroot" "$work/goroot"
 mount --rbind "$modules" "$work/modules"
 mount --rbind "$cache" "$work/cache"
 
-# The user's build cache begins with a symlink to each entry of root's.
+# The user's build cache begins with a symlink to each entry of root's, or a copy if only root can read it.
 find "$work/cache" -mindepth 1 -maxdepth 1 -name '??' -exec cp -Rs -t "$home/go-build" {} +
-find "$home" "$work/tree" -type d -exec chown "$uid:$uid" {} +
+(cd "$work/cache" && find . -path './??/*' -type f ! -perm -o=r -exec cp --parents --remove-destination -t "$home/go-build" {} +)
+find "$home" "$work/tree" ! -type l -exec chown "$uid:$uid" {} +
 tar -c --exclude=./{.git,bin,dist} --mode=a+rwX . | (umask "$mask" && cd "$work/tree" && "${as_user[@]}" tar -x)
 
 # expose SOURCE PATH mounts a directory at a path. A parent that the user cannot enter, such as

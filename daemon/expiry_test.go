@@ -97,12 +97,17 @@ func TestHostsNameTheSectionThatDiffersAndWhoChangedIt(t *testing.T) {
 func TestHostsNoticeTwoClustersUnderOneName(t *testing.T) {
 	t.Parallel()
 	h := newRelayingHosts(t)
-	at := func(uid string) func(*config.Configuration) { // each has its own URL and CA
-		c := testdaemon.Configuration([]*fakeapi.Server{fakeapi.New(t, fakeapi.Options{UID: uid})}).Clusters[0]
+	const namespace = "GET /api/v1/namespaces/kube-system"
+	replaced := fakeapi.New(t, fakeapi.Options{})
+	replaced.Handle(namespace, fakeapi.Text(403, `{"kind":"Status","apiVersion":"v1","status":"Failure","reason":"Forbidden","code":403}`)) // its roles are not applied yet
+	at := func(s *fakeapi.Server) func(*config.Configuration) {                                                                             // each has its own URL and CA
+		c := testdaemon.Configuration([]*fakeapi.Server{s}).Clusters[0]
 		c.Name = "prod"
 		return func(cfg *config.Configuration) { cfg.Clusters[0] = c }
 	}
-	a, _, c := h.start("a", firewall.Open, at("old")), h.start("b", firewall.Open, at("old")), h.start("c", firewall.Open, at("new"))
+	a, _, c := h.start("a", firewall.Open, at(fakeapi.New(t, fakeapi.Options{}))), h.start("b", firewall.Open, at(fakeapi.New(t, fakeapi.Options{}))), h.start("c", firewall.Open, at(replaced))
+	h.eventually("c serves a cluster whose UID it may not read", c.Relay, reaches(""))
+	replaced.Handle(namespace, fakeapi.Text(200, `{"kind":"Namespace","metadata":{"name":"kube-system","uid":"new"}}`))
 	differsFrom := func(want ...string) func(admin.Status) bool {
 		return func(s admin.Status) bool {
 			return len(s.Peers) == 3 && !slices.ContainsFunc(s.Peers, func(p admin.PeerStatus) bool {

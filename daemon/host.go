@@ -2,7 +2,6 @@ package daemon
 
 import (
 	"context"
-	"crypto/sha256"
 	"net"
 	"slices"
 	"sync/atomic"
@@ -11,6 +10,7 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/gossip"
+	"github.com/kuberelay/kuberelay/internal/daemon/cluster"
 	"github.com/kuberelay/kuberelay/internal/daemon/configdiff"
 	"github.com/kuberelay/kuberelay/internal/daemon/enforce"
 	"github.com/kuberelay/kuberelay/internal/daemon/peering"
@@ -34,6 +34,8 @@ type host struct {
 	moves   quota.Moves               // streams that clients have opened again
 	notice  hosts.Notice              // lets clients' probes notice a drain or a stop
 	drained atomic.Pointer[time.Time] // when an operator has drained this host; never nil
+
+	lateUIDs atomic.Pointer[map[*cluster.Cluster]string] // see [host.readHiddenUIDs]
 }
 
 // newHost prepares the relay and gossip. adminAddr returns the address of the admin server.
@@ -91,6 +93,7 @@ func (h *host) start(ctx context.Context, counts *proxy.Counts) error {
 			Pulse: h.pulse.Of(stuckGossip),
 		}
 		h.life.loop(sharingLimits, func(ctx context.Context) { quota.Run(ctx, o) })
+		h.life.loop(readingUIDs, h.readHiddenUIDs)
 	}
 	h.life.loop(endingMoved, func(ctx context.Context) { h.moves.Run(ctx, h.peers.AnnounceMoves, quota.EndMoved(&h.registry)) })
 	return nil
@@ -139,17 +142,9 @@ func (h *host) advertise() {
 // advertiseHashes tells the peers the hashes of the configuration, the CA and the clusters' UIDs, if
 // they have changed.
 func (h *host) advertiseHashes() {
-	if !h.peers.Enabled() {
-		return
+	if g := h.current.Load(); h.peers.Enabled() {
+		h.peers.SetConfiguration(gossip.Configuration{Sections: configdiff.WithAuthority(g.sections, g.config), Clusters: h.clusterHashes(g), Changed: g.changedAt})
 	}
-	g, clusters := h.current.Load(), make(map[string]string)
-	for _, c := range g.clusters {
-		if r := c.Report(); r.UID != "" {
-			sum := sha256.Sum256([]byte(r.UID))
-			clusters[r.Cluster] = string(sum[:8])
-		}
-	}
-	h.peers.SetConfiguration(gossip.Configuration{Sections: configdiff.WithAuthority(g.sections, g.config), Clusters: clusters, Changed: g.changedAt})
 }
 
 // awaitDecisions waits briefly for the peers' decisions, so that an advertised host does not serve a

@@ -1,0 +1,73 @@
+package daemon
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"sync"
+	"time"
+
+	"github.com/kuberelay/kuberelay/internal/daemon/cluster"
+	"github.com/kuberelay/kuberelay/internal/run/guard"
+)
+
+// hiddenUIDInterval is how often a host with peers asks a cluster for a UID that its probes were
+// not allowed to read.
+const hiddenUIDInterval = 10 * time.Second
+
+var readingUIDs = guard.At("UIDs of clusters")
+
+// clusterHashes returns, by name, a hash of the UID of each cluster whose UID is known.
+func (h *host) clusterHashes(g *generation) map[string]string {
+	hashes := make(map[string]string)
+	for _, c := range g.clusters {
+		r := c.Report()
+		if late := h.lateUIDs.Load(); late != nil && r.UIDHidden {
+			r.UID = (*late)[c]
+		}
+		if r.UID != "" {
+			sum := sha256.Sum256([]byte(r.UID))
+			hashes[r.Cluster] = string(sum[:8])
+		}
+	}
+	return hashes
+}
+
+// readHiddenUIDs keeps lateUIDs current, until ctx ends. kuberelay clusters add makes a host probe a
+// cluster before its roles are applied, and probes ask for the UID again only on a new connection.
+func (h *host) readHiddenUIDs(ctx context.Context) {
+	tick := time.NewTicker(hiddenUIDInterval)
+	defer tick.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+		var work sync.WaitGroup
+		clusters := h.current.Load().clusters
+		uids := make([]string, len(clusters))
+		for i, c := range clusters {
+			if c.Report().UIDHidden && h.hasPeers() {
+				readingUIDs.Join(&work, func() { uids[i] = readUID(ctx, c) })
+			}
+		}
+		work.Wait()
+		late := make(map[*cluster.Cluster]string)
+		for i, c := range clusters {
+			late[c] = uids[i]
+		}
+		h.lateUIDs.Store(&late)
+	}
+}
+
+// readUID returns the UID of a cluster's namespace kube-system; "" if it cannot be read.
+func readUID(ctx context.Context, c *cluster.Cluster) string {
+	ctx, cancel := context.WithTimeout(ctx, hiddenUIDInterval)
+	defer cancel()
+	var namespace struct{ Metadata struct{ UID string } }
+	if body, _, err := c.Route().Get(ctx, "/api/v1/namespaces/kube-system?resourceVersion=0", "application/json"); err == nil {
+		_ = json.Unmarshal(body, &namespace) // a refusal has no UID
+	}
+	return namespace.Metadata.UID
+}

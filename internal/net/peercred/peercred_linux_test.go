@@ -197,6 +197,7 @@ func reset(c *net.TCPConn) error { return errors.Join(c.SetLinger(0), c.Close())
 // A client that sends a request and disconnects must not be mistaken for the
 // process that gets the same port next.
 func TestTheNextUserOfAPortIsNotMistakenForThePreviousOne(t *testing.T) {
+	testenv.NeedAddress(t, "127.77.77.77")
 	l := listener(t, "tcp", "127.0.0.1:0")
 	former, next := uint32(os.Geteuid()), uint32(os.Geteuid())
 	if o := others(); len(o) > 0 {
@@ -357,6 +358,7 @@ func TestManyAtOnce(t *testing.T) {
 		port string
 		got  peercred.Peer
 	}
+	testenv.NeedAddress(t, "::1")
 	const n = 200
 	l := listener(t, "tcp", ":0")
 	var wg sync.WaitGroup

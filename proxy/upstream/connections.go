@@ -40,7 +40,7 @@ func newConnections(o *Options, tlsConfig *tls.Config, turnedAway func()) *Conne
 
 // Connect opens the connections that the first request needs, and returns when one of them is open.
 func (c *Connections) Connect(ctx context.Context) error {
-	c.http2.Preferred(0)
+	c.http2.noteRequest()
 	return c.http1.Connect(ctx)
 }
 

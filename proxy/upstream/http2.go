@@ -65,12 +65,23 @@ func newMultiplexed(o *Options, tlsConfig *tls.Config, turnedAway func()) *multi
 	return m
 }
 
-// Preferred implements [h1.Spare]. It keeps a connection open for as long as requests arrive.
-func (m *multiplexed) Preferred(body int) bool {
+// noteRequest keeps a connection open for as long as requests arrive.
+func (m *multiplexed) noteRequest() {
 	if now, due := int64(time.Since(m.made)), m.review.Load(); now >= due && m.review.CompareAndSwap(due, now+int64(time.Second)) {
 		m.preferred.Store(m.evidence().SlowToConnect())
 		m.Keep()
 	}
+}
+
+// HealthySince implements [h1.Spare].
+func (m *multiplexed) HealthySince() (dialed time.Time, ok bool) {
+	m.noteRequest()
+	return m.Transport.HealthySince()
+}
+
+// Preferred implements [h1.Spare].
+func (m *multiplexed) Preferred(body int) bool {
+	m.noteRequest()
 	return m.preferred.Load() && m.Answers(context.Background(), body, time.Now().Add(-silence.PingOverdue), 0)
 }
 
@@ -159,6 +170,9 @@ type socket struct {
 }
 
 func (s *socket) Read(p []byte) (int, error) { return s.in.Read(p) }
+
+// NetConn is the connection below, as of a tls.Conn.
+func (s *socket) NetConn() net.Conn { return s.Conn }
 
 // HungUp tells package h2client that the server has closed the connection.
 func (s *socket) HungUp() bool { return hangup.Happened(s.Conn) }

@@ -117,6 +117,7 @@ type link struct {
 	ends [2]*conn
 
 	passedOn atomic.Bool // it has carried a request of another relay
+	moved    atomic.Bool // the client has another address by now
 	accepted atomic.Bool // a load balancer counts it
 
 	mu      sync.Mutex
@@ -319,6 +320,9 @@ func (c *conn) TryRead(p []byte) (int, error) {
 	}
 	return c.Read(p)
 }
+
+// SourceUnchanged stands for a lookup in the kernel's routes.
+func (c *conn) SourceUnchanged() bool { return !c.link.moved.Load() }
 
 // Read implements [net.Conn].
 func (c *conn) Read(p []byte) (n int, err error) {

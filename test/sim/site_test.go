@@ -140,7 +140,13 @@ func (s *site) apply(f fault, on bool) {
 	if f.kind == clientMoves && on {
 		for _, l := range s.net.of(func(l *link) bool { return l.from.name == "kuberelay" || l.from.name == "client-go" }) {
 			l.update(func() { l.muted = true })
+			l.moved.Store(true)
 			l.accepted.Store(false) // the load balancer's limit is for each address
+		}
+	}
+	if f.kind == deadBackend && on {
+		for _, l := range s.net.of(func(l *link) bool { return l.accepted.Load() }) {
+			l.update(func() { l.muted = true })
 		}
 	}
 	for n, front := range s.fronts {
@@ -363,7 +369,7 @@ func (b loadBalancer) Accept() (net.Conn, error) {
 			return nil, err
 		}
 		c := &balanced{conn: accepted.(*conn), site: s}
-		if s.maxConnections > 0 && s.openConnections() >= s.maxConnections || !s.accepts.Allow() {
+		if s.maxConnections > 0 && s.openConnections() >= s.maxConnections || !s.accepts.Allow() || s.has(deadBackend) {
 			s.refused.Add(1)
 			c.link.fail(syscall.ECONNRESET)
 			_ = c.Close()

@@ -89,13 +89,20 @@ func (t *Transport) Connect(ctx context.Context) error {
 // on the connection. The error is errSpare if the request has to use the spare connection.
 func (t *Transport) checkout(ctx context.Context, x *exchange, r *Request, timeout time.Duration) (*conn, *Error) {
 	w := waiter{x: x, request: r, timeout: timeout, fresh: r.Fresh || x.upgrade}
+	if r.Fresh {
+		w.notBefore = time.Now()
+	}
 	if r.Write || r.HeaderTimeout < 0 { // a stream would wait for ever on a dead connection
 		w.heard = time.Now().Add(-justNow)
 	}
-	if r.Write {
-		return t.checkoutForWrite(ctx, w)
+	c := w.reuse(t)
+	if c == nil && w.trustPings(t.o.Spare) {
+		c = w.reuse(t)
 	}
-	if c := w.reuse(t); c != nil {
+	switch {
+	case r.Write:
+		return t.checkoutForWrite(ctx, w, c)
+	case c != nil:
 		return c, nil
 	}
 	return t.await(ctx, w)

@@ -141,6 +141,9 @@ func (c *Call) Ended() bool {
 // may take its connection after it has begun.
 func (c *Call) Reused() bool { return c.x.reused.Load() }
 
+// Sent reports whether the request has got a connection, so that the upstream may have received it.
+func (c *Call) Sent() bool { return c.x.stage.Load() == sent }
+
 // Result waits for the response's head, as [Transport.Do] does.
 func (c *Call) Result() (*http.Response, error) {
 	<-c.done

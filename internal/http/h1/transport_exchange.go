@@ -111,7 +111,7 @@ func (x *exchange) run(ctx context.Context, r *Request) (*http.Response, *upgrad
 
 // connection returns a connection whose deadline is set for the response's head.
 func (x *exchange) connection(ctx context.Context, r *Request, timeout time.Duration) (*conn, *Error) {
-	spare := x.mayUseSpare(r) && x.t.o.Spare.Preferred(len(r.Payload)) && !r.Write
+	spare := x.mayUseSpare(r) && x.t.o.Spare.Preferred(len(r.Payload)) && !r.Write && !r.Fresh
 	switch {
 	case x.headWait == 0 && spare:
 		return nil, errSpare

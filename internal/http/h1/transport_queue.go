@@ -56,6 +56,9 @@ type waiter struct {
 	fresh   bool          // the request takes no idle connection
 	heard   time.Time     // nor one that has been quiet since before this time
 	wake    chan struct{} // has capacity 1
+	// notBefore is the start of a [Request.Fresh], and otherwise zero. It replaces heard when there
+	// are no new connections.
+	notBefore time.Time
 
 	// Guarded by Transport.mu.
 	dial *dialing // the dial that the request waits for, if any
@@ -79,8 +82,11 @@ func (q *queue) wakeFirst() {
 
 // spareHeard returns since when the spare must have been heard for the request to use it.
 func (w *waiter) spareHeard() time.Time {
-	if w.request.Write {
+	switch {
+	case w.request.Write:
 		return time.Now().Add(-justNow)
+	case w.request.Fresh:
+		return w.notBefore
 	}
 	return time.Now().Add(-silence.PingOverdue)
 }
@@ -183,8 +189,8 @@ func (t *Transport) advance(w *waiter, e silence.Evidence) (c *conn, queued bool
 		return nil, false, w.err
 	}
 	if allowed, limited := t.allowed(now); limited && mayQueue && len(t.conns)+len(q.dials) >= allowed && t.returning() > 0 {
-		if w.needsNew() {
-			w.fresh, w.heard = false, time.Time{}
+		if w.fresh || !w.heard.Equal(w.notBefore) {
+			w.fresh, w.heard = false, w.notBefore
 			w.signal()
 		}
 		return nil, true, nil

@@ -178,14 +178,18 @@ func TestTheFirstRequestUsesTheConnectionOfConnect(t *testing.T) {
 
 // spare answers 200 at once, or fails with err.
 type spare struct {
-	preferred bool
-	silent    bool // it answers no ping
-	closed    bool
-	err       error
+	healthyFor time.Duration
+	preferred  bool
+	silent     bool // it answers no ping
+	closed     bool
+	err        error
 }
 
 func (s spare) Preferred(int) bool { return s.preferred }
-func (spare) Keep()                {}
+func (s spare) HealthySince() (time.Time, bool) {
+	return time.Now().Add(-s.healthyFor), s.healthyFor > 0
+}
+func (spare) Keep() {}
 func (s spare) Answers(_ context.Context, _ int, since time.Time, _ time.Duration) bool {
 	return !s.closed && (!s.silent || since.IsZero())
 }
@@ -240,6 +244,8 @@ func TestAWriteAvoidsAQuietConnection(t *testing.T) {
 		dials int64
 	}{
 		"it takes the spare":                 {true, quiet, spare{}, 2, 200, 1},
+		"not while the spare is healthy":     {true, quiet, spare{healthyFor: time.Hour}, 2, 204, 1},
+		"unless that is a later connection":  {true, quiet, spare{healthyFor: quiet * 3 / 4}, 2, 200, 1},
 		"not just after a response":          {true, quiet / 4, spare{}, 2, 204, 1},
 		"a read does not":                    {false, quiet, spare{}, 2, 204, 1},
 		"without a spare, it dials":          {true, quiet, spare{closed: true}, 2, 204, 2},

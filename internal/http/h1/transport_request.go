@@ -56,7 +56,8 @@ type Request struct {
 	Client string
 	// Write says that the request cannot be repeated. transport_write.go says which connections it takes.
 	Write bool
-	// Fresh asks for a new connection: after an IdleRace, for instance.
+	// Fresh asks for a new connection: after an IdleRace, for instance. If none can be made in time,
+	// the request takes one on which the upstream has responded since the request began.
 	Fresh bool
 	// Close closes the connection after the response, and says so upstream.
 	Close bool

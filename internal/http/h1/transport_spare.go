@@ -17,6 +17,9 @@ type Spare interface {
 	// Answers reports whether the spare can take such a request now, and has received anything after
 	// a time. If it has not, it sends a ping, and waits for the answer for up to the given time.
 	Answers(ctx context.Context, body int, since time.Time, wait time.Duration) bool
+	// HealthySince returns when the spare was dialled, if its pings are current and this machine still
+	// has the same source address for the upstream. It does not wait.
+	HealthySince() (dialed time.Time, ok bool)
 	// Keep opens the connection in the background, unless it is open.
 	Keep()
 	// Do sends a request. An error that is not an [*Error] means that the upstream may have

@@ -6,21 +6,36 @@ import (
 	"time"
 )
 
-// A write that is lost on a dead connection cannot be repeated, and its client never learns whether
-// it has happened. So a write takes only a connection on which the upstream has just been heard: one
-// of the pool that has just had a response, the spare after a ping, or a new one. Only if the upstream
-// turns new connections away does a write take any that is open.
+// A write that is lost on a dead connection cannot be repeated, and a long-running GET would wait
+// there for ever. HTTP/1.1 has no ping, so these requests rely on the pings of the spare connection:
+// while that is healthy, they take any pooled connection that was used since the spare was dialled.
+//
+// Otherwise, as after a change of network, they need a connection that has just had a response, or
+// a new one. A small write may also use the spare after a ping. Only if the upstream turns new
+// connections away do they take any that is open.
 
-// justNow is how long ago that may have been.
+// justNow is how long a response alone shows that its connection works.
 const justNow = time.Second
+
+// trustPings lets the request take older connections if the spare is healthy, and reports whether
+// it may.
+func (w *waiter) trustPings(spare Spare) bool {
+	if w.fresh || w.heard.IsZero() || spare == nil {
+		return false
+	}
+	since, ok := spare.HealthySince()
+	if ok = ok && since.Before(w.heard); ok {
+		w.heard = since
+	}
+	return ok
+}
 
 // VouchFunc returns nil if a write may use the connection that was opened to an address at a time.
 // It may wait.
 type VouchFunc = func(ctx context.Context, remote net.Addr, opened time.Time) error
 
-// checkoutForWrite is [Transport.checkout] for a write.
-func (t *Transport) checkoutForWrite(ctx context.Context, w waiter) (*conn, *Error) {
-	c := w.reuse(t)
+// checkoutForWrite completes [Transport.checkout] for a write. c is the pooled connection, if any.
+func (t *Transport) checkoutForWrite(ctx context.Context, w waiter, c *conn) (*conn, *Error) {
 	if c == nil {
 		if w.x.mayUseSpare(w.request) && t.o.Spare.Answers(ctx, len(w.request.Payload), w.heard, t.o.Evidence().Patience()) {
 			return nil, errSpare

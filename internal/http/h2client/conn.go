@@ -42,6 +42,7 @@ var (
 // conn is one connection.
 type conn struct {
 	socket    net.Conn
+	dialed    time.Time // when its dial began
 	opened    time.Time
 	evidence  silence.Source
 	handshake chan error  // gets nil with the server's first settings, and the cause of the end
@@ -197,6 +198,15 @@ func (c *conn) heard(since time.Time) (heard bool, news <-chan struct{}) {
 func (c *conn) overdue() <-chan struct{} {
 	_, news := c.heard(time.Now().Add(-silence.PingOverdue))
 	return news
+}
+
+// healthy reports whether the pings are current, and the connection's source address is still in use.
+func (c *conn) healthy() bool {
+	c.mu.Lock()
+	last := c.lastFrame
+	c.mu.Unlock()
+	quiet := max(time.Since(last), time.Since(last.Round(0))) // only the wall clock counts a laptop's sleep
+	return quiet < silence.PingOverdue && silence.SourceUnchanged(c.socket)
 }
 
 // announce wakes those that wait for a frame. mu is held.

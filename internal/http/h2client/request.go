@@ -106,9 +106,6 @@ func (c *conn) open(ctx context.Context, r *Request) (*Body, error) {
 			return nil, ErrRefused
 		}
 		if err := r.Vouch(ctx, c.socket.RemoteAddr(), c.opened); err != nil {
-			if ctx.Err() == nil {
-				c.drain() // the next write may fare better on a new connection
-			}
 			return nil, err
 		}
 	}

@@ -118,6 +118,15 @@ func (t *Transport) Answers(ctx context.Context, body int, since time.Time, wait
 	return heard
 }
 
+// HealthySince returns when the next request's connection was dialled, if its pings are current and
+// this machine still has the same source address for the server.
+func (t *Transport) HealthySince() (dialed time.Time, ok bool) {
+	if c := t.next(0); c != nil && c.healthy() {
+		return c.dialed, true
+	}
+	return time.Time{}, false
+}
+
 // Heard reports whether the server has sent anything after a time. If not, it gets a ping, so that
 // a later call can tell.
 func (t *Transport) Heard(since time.Time) bool {
@@ -234,6 +243,7 @@ func (t *Transport) dialed(d *dial) {
 		t.dialing = nil
 	}
 	if wanted && d.err == nil && !d.conn.ended.Load() {
+		d.conn.dialed = d.began
 		t.conns = append(slices.Clone(t.conns), d.conn)
 	}
 	t.mu.Unlock()

@@ -9,9 +9,9 @@
 // A sign of life is any data on the connection, an answer to a probe or to another request, or a
 // probe's TLS handshake.
 //
-// An HTTP/2 connection gets a ping after 5 s of silence. With something better to try, the answer
-// may take 5 s, and longer just after an outage. Otherwise it may take 40 s, and so it may for a
-// write until the server is DOWN. A TCP acknowledgement may take the whole Limit.
+// An HTTP/2 connection gets a ping after 5 s of silence. The answer may take 5 s if another server is
+// READY, or if this one passes its probes (longer just after an outage). Otherwise it may take 40 s,
+// and so it may for a write until the server is DOWN. A TCP acknowledgement may take the whole Limit.
 //
 // Upgraded connections have no limit, as in kubectl proxy. The kernel's applies to their
 // acknowledgements, and it gives up an idle one after 150 s.
@@ -121,7 +121,7 @@ func (e Evidence) connectionFailed(began time.Time, grace time.Duration) bool {
 // PingWait returns how long an unanswered HTTP/2 ping may wait before the next call. If the
 // result is not positive, the connection is lost.
 func (e Evidence) PingWait(sent time.Time) time.Duration {
-	if e.connectionFailed(sent, PingAfter) {
+	if e.Alternative && time.Since(sent) >= PingAfter || e.connectionFailed(sent, PingAfter) {
 		return 0
 	}
 	return min(recheck, time.Until(sent.Add(Limit-PingAfter)))

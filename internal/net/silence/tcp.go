@@ -33,16 +33,40 @@ func KeepAlive(c net.Conn, idle time.Duration) {
 	}
 }
 
+// SourceUnchanged reports whether a new connection to c's peer would have the same source IP address
+// as c. After a change of network or VPN it would not, and c is probably dead. No packet is sent.
+//
+// The result is false for a connection that is not TCP, unless it has this method itself.
+func SourceUnchanged(c net.Conn) bool {
+	switch c := innermost(c).(type) {
+	case interface{ SourceUnchanged() bool }:
+		return c.SourceUnchanged()
+	case *net.TCPConn:
+		local, _ := c.LocalAddr().(*net.TCPAddr)
+		remote, _ := c.RemoteAddr().(*net.TCPAddr)
+		route, err := net.DialUDP("udp", nil, (*net.UDPAddr)(remote))
+		if err != nil {
+			return false
+		}
+		defer route.Close()
+		source, _ := route.LocalAddr().(*net.UDPAddr)
+		return source.AddrPort().Addr().Unmap() == local.AddrPort().Addr().Unmap()
+	}
+	return false
+}
+
 // tcpUnder returns the TCP connection below TLS and other layers; nil if there is none.
 func tcpUnder(c net.Conn) *net.TCPConn {
+	tcp, _ := innermost(c).(*net.TCPConn)
+	return tcp
+}
+
+func innermost(c net.Conn) net.Conn {
 	for {
-		switch layer := c.(type) {
-		case *net.TCPConn:
-			return layer
-		case interface{ NetConn() net.Conn }:
-			c = layer.NetConn()
-		default:
-			return nil
+		layer, ok := c.(interface{ NetConn() net.Conn })
+		if !ok {
+			return c
 		}
+		c = layer.NetConn()
 	}
 }

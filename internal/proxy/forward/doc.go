@@ -47,11 +47,10 @@
 // a limit of up to 500, discovery and logs. If the new connection is no faster, the upstream is
 // merely slow, and cheap reads are not repeated there for the next 10 minutes. Once the probes show
 // that old connections are dead, every read is repeated, except through a proxy subresource. If the
-// new connection answers first, the idle connections to that upstream are closed.
+// new connection answers first, the idle connections to that upstream are closed. A repeat that
+// fails is followed by another, within the limits above.
 //
-// A write is never repeated in this way. It takes only a connection on which the upstream was heard
-// within the last second, if necessary after a ping, or a new one. If the upstream turns new
-// connections away, it takes any that is open.
+// A write is never repeated in this way. Package h1 says which connections it takes.
 //
 // # When no upstream is available
 //

@@ -52,7 +52,7 @@ func (x *exchange) do(ctx context.Context, to *upstream.Connections) (resp *http
 		second := x.second()
 		defer second.release() // in case the attempt is never sent, as after a panic
 		if second.ok {
-			late = x.race(late, &second)
+			late, _ = x.race(late, &second)
 		}
 	}
 	return x.reconnect(late).Result()
@@ -146,8 +146,8 @@ func (r *hedgedAttempt) isClientError() bool {
 
 // race sends a second attempt while the current attempt is late, and returns the call that first
 // has a usable result. If neither result is usable, race returns the late call, which may still be
-// waiting for its response.
-func (x *exchange) race(late *h1.Call, c *choice) *h1.Call {
+// waiting for its response. sent reports whether the second attempt has got a connection.
+func (x *exchange) race(late *h1.Call, c *choice) (_ *h1.Call, sent bool) {
 	first := &hedgedAttempt{x.at, x.out, late}
 	same := c.Value() == first.Value()
 	x.tries.charged++ // a hedge counts as a retry
@@ -188,5 +188,9 @@ func (x *exchange) race(late *h1.Call, c *choice) *h1.Call {
 		cancel(cause) // ending the request cancelled only the first attempt, which the flight knew
 	}
 	hedgeLoser{loser.Attempt, loser.ctx, loser.call, x.Cluster, x.Account, x.deadlineOf(loser.sent), won && !same}.leave(loser.cancel)
-	return winner.call
+	if sent = second.call.Sent(); same && !sent { // the server has not seen it, so it does not count
+		x.tries.charged--
+		x.tries.repeats--
+	}
+	return winner.call, sent
 }

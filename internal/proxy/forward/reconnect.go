@@ -64,16 +64,30 @@ func (x *exchange) reconnect(late *h1.Call) *h1.Call {
 		return late
 	}
 	defer release()
-	if late.Ended() || !wanted() || x.Permit.Check() != nil {
-		return late
+	for !late.Ended() && wanted() && x.Permit.Check() == nil {
+		if winner := x.repeat(late); winner != late || !x.tries.mayRepeat(false) {
+			return winner
+		}
+		// A load balancer may have given the new connection to its dead backend too.
+		endsBefore(late, time.Now().Add(reconnectAfter))
 	}
+	return late
+}
+
+// repeat races a late read against a repeat at the same upstream, records what that shows about the
+// upstream, and returns the winner. A repeat that fails shows nothing.
+func (x *exchange) repeat(late *h1.Call) *h1.Call {
+	u := x.at.Value()
 	again := choice{Attempt: x.Cluster.Pool.Again(x.at.Attempt, x.Kind), ok: true}
 	defer again.release() // in case the attempt is never sent, as after a panic
-	winner := x.race(late, &again)
-	if winner == late {
-		u.Silence.NoteSlow()
-	} else {
+	winner, sent := x.race(late, &again)
+	switch {
+	case winner != late:
 		u.CloseUnpinged() // other connections of that age are probably dead too, and a write would hang
+	case late.Ended():
+		if _, err := late.Result(); err == nil || sent && (isTimeout(err) || x.HTTP.Context().Err() != nil) {
+			u.Silence.NoteSlow()
+		}
 	}
 	return winner
 }

@@ -83,6 +83,9 @@ type ClusterStatus struct {
 	Failing bool `json:"failing,omitempty"`
 	// APIVersion is the version of the upstreams that get the requests while versions differ.
 	APIVersion string `json:"apiVersion,omitempty"`
+	// Failover says in a sentence between how many servers requests can fail over, or why there is
+	// only one and what to do. It is empty until that is known, and while no server works.
+	Failover string `json:"failover,omitempty"`
 }
 
 // MixedVersions reports whether the upstreams serve the APIs of different versions.

@@ -17,6 +17,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cli/autostart"
+	"github.com/kuberelay/kuberelay/internal/cli/doctor"
 	"github.com/kuberelay/kuberelay/internal/cli/logging"
 	"github.com/kuberelay/kuberelay/internal/cli/sdnotify"
 	"github.com/kuberelay/kuberelay/internal/net/listen"
@@ -118,12 +119,19 @@ func installAutostart(ctx context.Context, s streams, user autostart.User, reque
 		use = "It is the current context."
 	}
 	_, err = fmt.Fprintf(s.out, "Context %q goes through kuberelay proxy on %s. %s\nLog: %s\n", p.Context(), p.Address(), use, p.Journal())
-	if request.Lazy {
+	if request.Lazy || err != nil {
 		return err
 	}
 	if err := p.Try(ctx); err != nil {
 		fmt.Fprintf(s.err, "warning: the proxy runs, but its first request failed: %s\n", message.OneLine(err.Error()))
+		return nil
 	}
+	conn := &connection{overrides: clientcmd.ConfigOverrides{CurrentContext: p.Original}}
+	if len(request.Files) == 1 {
+		conn.kubeconfig = request.Files[0]
+	}
+	options := doctor.Options{CacheDirectory: cacheDirectory()}
+	_, err = fmt.Fprint(s.out, aboutFailover(ctx, options, config.Connection{Load: conn.load, Hosts: conn.hosts}))
 	return err
 }
 

@@ -20,6 +20,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cli/doctor"
 	"github.com/kuberelay/kuberelay/internal/cli/setup"
 	"github.com/kuberelay/kuberelay/internal/cli/socketunit"
 	"github.com/kuberelay/kuberelay/internal/hosts"
@@ -193,7 +194,9 @@ func (f *initFlags) run(cmd *cobra.Command, s streams) error {
 	if err != nil {
 		return err
 	}
-	return writeOutcome(s, r.Warnings, f.outcome(r))
+	// The service account can discover servers only after its roles were applied.
+	failover := aboutFailover(ctx, doctor.Options{File: r.Config}, config.Connection{Load: f.Admin.ClientConfig})
+	return writeOutcome(s, r.Warnings, f.outcome(r)+failover)
 }
 
 // outcome says what was set up, and what to do next.
@@ -214,6 +217,15 @@ func (f *initFlags) outcome(r setup.Result) string {
 		ports = fmt.Sprintf("Clients reach this host at TCP port 8443. Other hosts reach it at %s: UDP and TCP port 7946, and TCP port 7947.\n", r.Host.Address)
 	}
 	return fmt.Sprintf("Wrote %s. Next:\n%s%s%s%s", r.Config, numbered(steps), ports+aboutProxies(setup.EgressProxies(r.Configuration)), aboutBackup(r.Config, r.State), aboutToken(r))
+}
+
+// aboutFailover says whether a connection gets failover, if that can be found out.
+func aboutFailover(ctx context.Context, o doctor.Options, c config.Connection) string {
+	o.Version = version()
+	if line := doctor.Failover(ctx, o, c); line != "" {
+		return "This cluster has " + line + ".\n"
+	}
+	return ""
 }
 
 // aboutBackup says what a backup needs.

@@ -82,8 +82,8 @@ function cluster(c, routesOf, alone, now) {
   }
   fill(d.heading, 'Cluster ', { text: c.name }, ' ', c.ready ? label('good', '✓', 'served') : label('bad', '✗', 'not served'), small(c.policy),
     c.upstreams.some(u => u.apiVersion && u.apiVersion !== c.apiVersion) ? label('warn', '≠', `versions differ: ${c.apiVersion} is preferred`) : '');
-  fill(d.why, c.ready ? '' : c.reason ?? '');
-  d.why.hidden = c.ready;
+  fill(d.why, c.ready ? small(c.failover ?? '') : c.reason ?? '');
+  d.why.hidden = c.ready && !c.failover;
   d.table.table.classList.toggle('alone', alone);
   d.table.show(c.upstreams.map(u => [u.id, server(u), health(u, now), label(words.breakers[u.breaker] ?? 'warn odd', '', u.breaker),
     words.number(u.inFlight), words.number(u.streams), latency(u.latency), reached(routesOf(c, u)), u.lastError || '–']));

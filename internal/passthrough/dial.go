@@ -31,6 +31,8 @@ type Member struct {
 	// Verified is the name, as host:port, for which the probes verify the server's certificate;
 	// "" without TLS.
 	Verified string
+	// NodeCertificate says that the certificate lacks that name, and is for the server's own address.
+	NodeCertificate bool
 	// FirstHop is the host:port that is dialled: the server's or an egress proxy's; "" for a peer's.
 	FirstHop string
 	// Silent says that the server answers no probe, and is in use only as a last resort.
@@ -95,11 +97,9 @@ func pick(pool *balancer.Pool[*upstream.Upstream], preferred []string, r balance
 // certifiedFor returns, in random order, the members whose certificates a client that asked for
 // target can be expected to accept; nil if that is all of them.
 func certifiedFor(members []Member, target string) (ids []string) {
-	if target == "" {
-		return nil
-	}
 	for _, m := range members {
-		if hostOf(m.Verified) == hostOf(target) || slices.ContainsFunc(m.Names, func(name string) bool { return canonical(name) == target }) {
+		hasName := !m.NodeCertificate && (target == "" || hostOf(m.Verified) == hostOf(target))
+		if hasName || slices.ContainsFunc(m.Names, func(name string) bool { return canonical(name) == target }) {
 			ids = append(ids, m.ID)
 		}
 	}

@@ -44,17 +44,21 @@ var rareWorlds = []uint64{
 	639,      // a probe waits for a connection that is known to be slow
 	679,      // a slow connection is kept ready at a DEGRADED server too
 	725, 772, // a name's address gets no request before it has answered
-	818,   // a write after a rest is not held up if all servers are slow
-	833,   // a stream does not join a dial from an outage
-	877,   // a passed connection ends a rest
-	917,   // of DEGRADED servers that recover together, the first does not replace the others
-	1004,  // a dial that is given up for a better server is no failure of a DOWN one
-	1024,  // a stream leaves a dial from an outage when the server is back
-	1053,  // a request that has waited out an outage gets its time again
-	1310,  // a read that stays unanswered causes no flood of probes
-	1454,  // a last try that fails at an address is followed by one at the name
-	80010, // a probe's red answer on a new connection shows that the old ones are dead, too
-	80107, // red answers before an outage do not make one address better than another
+	818,          // a write after a rest is not held up if all servers are slow
+	833,          // a stream does not join a dial from an outage
+	877,          // a passed connection ends a rest
+	917,          // of DEGRADED servers that recover together, the first does not replace the others
+	1004,         // a dial that is given up for a better server is no failure of a DOWN one
+	1024,         // a stream leaves a dial from an outage when the server is back
+	1053,         // a request that has waited out an outage gets its time again
+	1310,         // a read that stays unanswered causes no flood of probes
+	1454,         // a last try that fails at an address is followed by one at the name
+	80010,        // a probe's red answer on a new connection shows that the old ones are dead, too
+	80107,        // red answers before an outage do not make one address better than another
+	80371,        // a failed request for the UID leaves the HTTP/2 connection in use
+	80636,        // a server whose dial has just timed out is no reason to give up another dial
+	90156, 90613, // reads leave a connection with an overdue ping if another server is READY
+	90220, // after SERVFAIL, the name's last address gets as long as kubectl's connection
 }
 
 // TestOracle makes the same calls through client-go's own transport and through kuberelay, each in

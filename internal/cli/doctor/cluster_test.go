@@ -48,6 +48,7 @@ warning tls of cluster prod, B
 ok clock of cluster prod, B
 ok readyz of cluster prod, B
 ok discovery of cluster prod
+ok failover of cluster prod
 ok api-groups of cluster prod
 ok tcp of cluster prod, C
 warning tls of cluster prod, C
@@ -93,9 +94,10 @@ func TestTroubleWithAServer(t *testing.T) {
 		"the user has no credential":                    {change: func(r *rest.Config) { r.BearerToken = "" }, check: "credential", verdict: Warning, text: "anonymous", do: "give the kubeconfig a user"},
 		"API groups are forbidden":                      {trouble: answers("GET /apis", 403), check: "api-groups", verdict: Warning, text: "may not list them (403)", do: "system:discovery"},
 		"API groups are none":                           {trouble: answers("GET /apis", 200), check: "api-groups", verdict: Warning, text: "not a list of groups", do: "is it an API server?"},
-		"endpoints are forbidden":                       {trouble: answers("GET "+slicesPath, 403), check: "discovery", verdict: Warning, text: "HTTP status 403", do: "discovery.mode"},
+		"endpoints are forbidden":                       {trouble: answers("GET "+slicesPath, 403), check: "failover", verdict: OK, text: "--servers, or grant it list on endpointslices"},
+		"the lookup of endpoints fails":                 {trouble: answers("GET "+slicesPath, 500), check: "discovery", verdict: Warning, text: "HTTP status 500", do: "discovery.mode"},
 		"endpoints are none":                            {trouble: answers("GET "+slicesPath, 200), check: "discovery", verdict: Warning, text: "EndpointSlices", do: "discovery.mode"},
-		"the cluster names a server nobody can reach":   {trouble: func(_ *testing.T, s *fakeapi.Server) { s.SetEndpoints("127.0.0.1:1") }, check: "tcp", verdict: Warning, text: "connection refused", do: "nothing listens there"},
+		"the cluster names a server nobody can reach":   {trouble: func(_ *testing.T, s *fakeapi.Server) { s.SetEndpoints(s.Addr, "127.0.0.1:1") }, check: "tcp", verdict: Warning, text: "connection refused", do: "nothing listens there"},
 		"the kubeconfig names a proxy":                  {trouble: behindIt, check: "discovery", verdict: OK, text: "is a proxy: requests go to it, and not to the 1 API server behind it"},
 		"the egress proxy is away":                      {change: via("http://user:" + canary + "@127.0.0.1:1"), check: "tcp", verdict: Failed, text: "127.0.0.1:1", do: "nothing listens there"},
 		"the client certificate is not the authority's": {change: func(r *rest.Config) { r.CertData, r.KeyData = []byte("none"), []byte("none") }, check: "kubeconfig", verdict: Failed, text: "PEM", do: "kubectl config view"},

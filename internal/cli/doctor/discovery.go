@@ -14,56 +14,67 @@ import (
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
-// discovery looks for more API servers, and returns those that are not
-// configured.
-func (d *doctor) discovery(ctx context.Context, f *findings, s *site, known []*server) []*server {
-	if s.service || s.config.Discovery.Mode != config.DiscoverEndpoints || s.endpoint.TLS == nil || s.endpoint.TLS.InsecureSkipVerify {
+// discovery looks for more API servers, and returns those that are not configured. If it finds
+// none, the check "failover" says why.
+func (d *doctor) discovery(ctx context.Context, f *findings, s *site, known []*server) (more []*server) {
+	if s.failover.Discovery, s.failover.Listed = s.listServers(ctx, f); s.failover.Discovery != endpoints.Listed {
 		return nil
 	}
-	const do = "let the kubeconfig's user list endpointslices in the namespace default, or set discovery.mode to none and name all servers"
-	a, err := s.ask(ctx, nil, http.MethodGet, endpoints.Path, nil)
-	switch {
-	case err != nil:
-		f.warn("discovery", do, "cannot discover the cluster's API servers: %v", err)
-		return nil
-	case a.refusal() != nil:
-		f.ok("discovery", "%s is a kuberelay, which chooses among the API servers itself", s.endpoint.URL.Host)
-		return nil
-	case a.code != http.StatusOK:
-		f.warn("discovery", do, "cannot discover the cluster's API servers: HTTP status %d", a.code)
-		return nil
-	}
-	addresses, err := endpoints.Parse(a.body)
-	if err != nil {
-		f.warn("discovery", do, "%v", err)
-		return nil
-	}
-	if len(addresses) == 0 {
-		f.ok("discovery", "default/kubernetes lists no API server: only those that are named are used")
-		return nil
-	}
-	if (endpoints.Server{URL: s.endpoint.URL, TLS: s.endpoint.TLS, Proxy: s.endpoint.Proxy}).Foreign(ctx, addresses) {
+	addresses := s.failover.Listed
+	own := endpoints.Server{URL: s.endpoint.URL, TLS: s.endpoint.TLS, Proxy: s.endpoint.Proxy, Lookup: d.resolver(s, s.endpoint.URL)}
+	listed := own.IsListed(ctx, addresses)
+	if !listed && own.Foreign(ctx, addresses) {
+		s.failover.Discovery = endpoints.BehindProxy
 		f.ok("discovery", "%s is a proxy: requests go to it, and not to the %s behind it", s.endpoint.URL.Host, message.Count(len(addresses), "API server"))
 		return nil
 	}
 	named := fmt.Sprintf("the cluster has %s: %s", message.Count(len(addresses), "API server"), strings.Join(addresses, ", "))
-	if d.forgets && len(known) == 1 && len(addresses) > 1 && slices.Contains(addresses, known[0].id) {
+	if d.forgets && len(known) == 1 && len(addresses) > 1 && listed {
 		f.warn("discovery", "set stateFile, beside which they are remembered, or add another one to servers", "%s; but kuberelay can discover them only through %s, and cannot start serving while that is down", named, known[0].id)
 	} else {
 		f.ok("discovery", "%s", named)
 	}
-	have := make(map[string]bool)
-	for _, k := range known {
-		have[k.id] = true
-	}
-	var more []*server
 	for _, address := range addresses {
-		if !have[address] {
+		if !slices.ContainsFunc(known, func(k *server) bool { return k.id == address }) {
 			u := &url.URL{Scheme: s.endpoint.URL.Scheme, Host: address, Path: s.endpoint.URL.Path, RawPath: s.endpoint.URL.RawPath}
-			more = append(more, &server{id: address, url: u, serverName: s.endpoint.URL.Hostname(), discovered: true})
+			more = append(more, &server{id: address, url: u, serverName: s.endpoint.URL.Hostname(), discovered: true, perNode: listed})
 		}
 	}
 	return more
+}
+
+// listServers reads the addresses that the cluster lists.
+func (s *site) listServers(ctx context.Context, f *findings) (endpoints.Discovery, []string) {
+	switch {
+	case s.service:
+		return endpoints.Hosts, nil
+	case s.config.Discovery.Mode != config.DiscoverEndpoints:
+		return endpoints.Disabled, nil
+	case s.endpoint.TLS == nil || s.endpoint.TLS.InsecureSkipVerify:
+		return endpoints.Insecure, nil
+	}
+	const do = "let the kubeconfig's user list endpointslices in the namespace default, or set discovery.mode to none and name all servers"
+	a, err := s.ask(ctx, nil, http.MethodGet, endpoints.Path, nil)
+	addresses, invalid := endpoints.Parse(a.body)
+	switch {
+	case err != nil:
+		f.warn("discovery", do, "cannot discover the cluster's API servers: %v", err)
+	case a.refusal() != nil:
+		f.ok("discovery", "%s is a kuberelay, which chooses among the API servers itself", s.endpoint.URL.Host)
+		return endpoints.Hosts, nil
+	case a.code == http.StatusForbidden:
+		f.ok("discovery", "the kubeconfig's user may not list endpointslices (403): only the servers that are named are used")
+		return endpoints.Forbidden, nil
+	case a.code != http.StatusOK:
+		f.warn("discovery", do, "cannot discover the cluster's API servers: HTTP status %d", a.code)
+	case invalid != nil:
+		f.warn("discovery", do, "%v", invalid)
+	case len(addresses) == 0:
+		f.ok("discovery", "default/kubernetes lists no API server: only those that are named are used")
+	default:
+		return endpoints.Listed, addresses
+	}
+	return endpoints.Failed, nil
 }
 
 // groups reads the cluster's API groups, which label the metrics.

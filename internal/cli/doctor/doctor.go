@@ -47,6 +47,8 @@ type doctor struct {
 	own     *config.Host                                                          // nil without a host file
 	forgets bool                                                                  // discovered servers are not remembered
 	running admin.Status                                                          // of the running process; set by process
+
+	serversOnly bool // of a cluster, only its servers are examined
 }
 
 var examiningHost = guard.At("doctor of the host")

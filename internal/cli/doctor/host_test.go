@@ -27,6 +27,7 @@ warning tls of cluster prod, A
 ok clock of cluster prod, A
 ok readyz of cluster prod, A
 ok discovery of cluster prod
+ok failover of cluster prod
 ok api-groups of cluster prod
 ok credential of credential broker
 ok identity of credential broker

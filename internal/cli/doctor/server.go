@@ -17,6 +17,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/expiry"
+	"github.com/kuberelay/kuberelay/internal/daemon/cluster"
 	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
 	"github.com/kuberelay/kuberelay/internal/net/neterr"
 	"github.com/kuberelay/kuberelay/internal/text/message"
@@ -61,7 +62,7 @@ func (d *doctor) steps(ctx context.Context, f *findings, s *site, target *server
 		return
 	}
 	if !d.connect(ctx, f, dialed) {
-		if via == nil && !s.service && target.address == "" && len(s.config.Servers) == 0 && s.config.Discovery.Mode == config.DiscoverEndpoints && d.options.Fallback == "" {
+		if via == nil && !s.service && !target.discovered && target.address == "" && len(s.config.Servers) == 0 && s.config.Discovery.Mode == config.DiscoverEndpoints && d.options.Fallback == "" {
 			f.warn("servers", "until it is back, name another one: "+d.serversSetting(), "no other API server is named: unless kuberelay remembers the cluster's others from an earlier run, they are discovered through this one")
 		}
 		return
@@ -72,6 +73,8 @@ func (d *doctor) steps(ctx context.Context, f *findings, s *site, target *server
 		path = "/readyz"
 	}
 	a, err := s.askOne(ctx, target, nil, http.MethodGet, path, nil)
+	target.responds = err == nil || errors.As(err, new(*tls.CertificateVerificationError))
+	target.wrongName = errors.As(err, new(x509.HostnameError))
 	if err != nil {
 		d.refusal(f, target, err)
 		return
@@ -95,15 +98,12 @@ func (d *doctor) serversSetting() string {
 // addresses returns those of a server's name if it has several, each of which is a server of
 // its own. Of IPv4 and IPv6, a family to which this host has no route is left out.
 func (d *doctor) addresses(ctx context.Context, s *site, u *url.URL) []string {
-	if via, err := s.endpoint.Proxy(&http.Request{URL: u, Header: http.Header{}}); err != nil || via != nil {
+	lookup := d.resolver(s, u)
+	if lookup == nil {
 		return nil
 	}
 	ctx, cancel := d.step(ctx)
 	defer cancel()
-	lookup := d.lookup
-	if lookup == nil {
-		lookup = net.DefaultResolver.LookupNetIP
-	}
 	ips, _ := lookup(ctx, "ip", u.Hostname()) // see [doctor.name]
 	_, port, _ := net.SplitHostPort(hostPort(u))
 	v4, v6 := endpoints.Families(ips, port)
@@ -116,6 +116,17 @@ func (d *doctor) addresses(ctx context.Context, s *site, u *url.URL) []string {
 		return v6
 	}
 	return slices.Concat(v4, v6)
+}
+
+// resolver returns how a server's name is resolved; nil if an egress proxy does that.
+func (d *doctor) resolver(s *site, u *url.URL) cluster.LookupFunc {
+	if via, err := s.endpoint.Proxy(&http.Request{URL: u, Header: http.Header{}}); err != nil || via != nil {
+		return nil
+	}
+	if d.lookup != nil {
+		return d.lookup
+	}
+	return net.DefaultResolver.LookupNetIP
 }
 
 // routed reports whether this host has a route to an address. It sends nothing.

@@ -19,6 +19,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth/header"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/daemon/cluster"
+	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
@@ -33,6 +34,7 @@ type site struct {
 	timeout    time.Duration
 	service    bool      // the servers are the hosts of a kuberelay service
 	answers    []*server // those that answer, in order
+	failover   endpoints.Failover
 }
 
 // server is one API server of a site.
@@ -43,6 +45,9 @@ type server struct {
 	serverName string // the name that its certificate is verified for
 	ready      bool   // it answered, and accepted the credential
 	discovered bool   // known only through discovery
+	perNode    bool   // it may have a certificate of its own: see [endpoints.AcceptNodeCertificate]
+	responds   bool   // it has sent a response, or at least a certificate
+	wrongName  bool   // its certificate is for another name
 }
 
 // clusters examines all clusters. The sites are those that answer.
@@ -95,9 +100,19 @@ func (d *doctor) cluster(ctx context.Context, c config.Cluster) ([]Finding, *sit
 		return list, s
 	}
 	more := d.discovery(ctx, f, s, servers)
-	d.groups(ctx, f, s)
-	d.progress(ctx, f, s)
-	return slices.Concat(list, f.list, each(more, examine)), s
+	ofMore := each(more, examine)
+	if arePrivate(more) {
+		ofMore = slices.DeleteFunc(ofMore, func(f Finding) bool { return f.Verdict == OK })
+		for i := range ofMore {
+			ofMore[i].Verdict, ofMore[i].Do, ofMore[i].Text = OK, "", "is not used, which is normal behind a load balancer: "+ofMore[i].Text
+		}
+	}
+	d.failover(f, s, slices.Concat(servers, more))
+	if !d.serversOnly {
+		d.groups(ctx, f, s)
+		d.progress(ctx, f, s)
+	}
+	return slices.Concat(list, f.list, ofMore), s
 }
 
 // kubeconfig examines the connection and its user's credential.
@@ -258,6 +273,9 @@ func (s *site) tls(target *server, other *auth.Lease) *tls.Config {
 	c := s.endpoint.TLS.Clone()
 	if c.ServerName == "" {
 		c.ServerName = target.serverName
+	}
+	if target.perNode {
+		endpoints.AcceptNodeCertificate(c, target.id, func(bool) {})
 	}
 	if other != nil { // not as the kubeconfig's user
 		c.Certificates, c.GetClientCertificate = nil, nil

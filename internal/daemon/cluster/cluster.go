@@ -132,6 +132,7 @@ type Cluster struct {
 	groups    *apigroups.Table
 	everReady atomic.Bool // some server has been READY since the start
 	outage    outage
+	failover  failoverLog
 	silences  logthrottle.Throttle // limits the log lines about each silent server
 
 	route  *proxy.Cluster

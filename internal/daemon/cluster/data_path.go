@@ -149,7 +149,7 @@ func (e *passiveHealth) outlookAt(now time.Time) (why string, wait, retry bool) 
 	// With a relay, waiting helps even at the start: a host that is cut off has a route as soon as
 	// it has heard from its peers.
 	wait = (e.cluster.everReady.Load() || unprobed || e.cluster.router.relay != nil) && !misconfigured && !isLongOutage(servers, now)
-	return strings.TrimPrefix(reasons(servers), "; "), wait, !misconfigured && !e.cluster.outage.outlasts(restartWithin, now)
+	return strings.TrimPrefix(reasons(servers), "; ") + e.cluster.failoverHint(), wait, !misconfigured && !e.cluster.outage.outlasts(restartWithin, now)
 }
 
 // isLongOutage reports whether all servers have been unusable for longer than [holdWithin]. An open

@@ -14,6 +14,8 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
+	"github.com/kuberelay/kuberelay/internal/proxy/forward"
+	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
 // discoveryTimeout bounds one lookup.
@@ -28,27 +30,39 @@ var errUnverified = errors.New("the kubeconfig does not verify server certificat
 type discovery struct {
 	cluster      *Cluster
 	reconfigured signal
-	found        published[[]string] // the addresses (host:port) from the last successful lookup
-	behind       published[[]string] // set in place of found if the kubeconfig's server is a proxy
-	origin       published[string]   // the [auth.Endpoint.Origin] that found belongs to
+	result       published[endpoints.Discovery]
+	found        published[serverList] // from the last successful lookup
+	origin       published[string]     // the [auth.Endpoint.Origin] that found belongs to
+}
+
+// serverList is what discovery has found.
+type serverList struct {
+	addresses []string // IP:port
+	// hadOwn is true if the kubeconfig's server is among the addresses, or once was. It stays true
+	// because the cluster stops listing a dead server, just when the others are needed.
+	hadOwn bool
 }
 
 // follow drops the previous cluster's addresses if a followed kubeconfig now leads elsewhere, and
 // reports whether it does. A pinned kubeconfig always leads to the same cluster.
 func (d *discovery) follow(e *auth.Endpoint) (elsewhere bool) {
-	if !d.cluster.usage.follows || d.origin.load() == e.Origin {
+	if d.origin.load() == e.Origin {
 		return false
 	}
 	d.origin.store(e.Origin)
+	if !d.cluster.usage.follows {
+		addresses := d.found.load().addresses
+		d.found.store(serverList{addresses, slices.Contains(addresses, upstream.HostPort(e.URL))})
+		return false
+	}
 	d.found.store(d.cluster.cache.load())
-	d.behind.store(nil)
+	d.result.store(endpoints.Pending)
 	d.reconfigured.send()
 	return true
 }
 
 // run looks up the API servers' addresses in the cluster at intervals, while
-// that is configured, until ctx ends. A lookup that is forbidden or fails changes nothing, and is logged at
-// debug level only.
+// that is configured, until ctx ends. A lookup that is forbidden or fails removes no server.
 func (d *discovery) run(ctx context.Context) error {
 	c, retry := d.cluster, firstDiscovery
 	timer := time.NewTimer(0)
@@ -63,6 +77,7 @@ func (d *discovery) run(ctx context.Context) error {
 		}
 		now := c.config.Load().Discovery
 		if now.Mode != config.DiscoverEndpoints {
+			d.setResult(endpoints.Disabled)
 			timer.Stop()
 			continue
 		}
@@ -81,9 +96,27 @@ func (d *discovery) run(ctx context.Context) error {
 	}
 }
 
+// setResult records the result of a lookup, for the line about failover.
+func (d *discovery) setResult(result endpoints.Discovery) {
+	if d.result.load() != result {
+		d.result.store(result)
+		d.cluster.failover.due.Store(true)
+	}
+	d.cluster.logFailover()
+}
+
+// allowed reports whether a lookup is configured, and is not known to be useless.
+func (d *discovery) allowed() bool {
+	c, result := d.cluster, d.result.load()
+	wanted := result == endpoints.Listed || result == endpoints.Pending
+	return wanted && c.config.Load().Discovery.Mode == config.DiscoverEndpoints && verifies(c.kubeconfig.Endpoint()) && !c.hosts.known.Any()
+}
+
 func (d *discovery) lookup(ctx context.Context) error {
 	c := d.cluster
-	if !verifies(c.kubeconfig.Endpoint()) {
+	e := c.kubeconfig.Endpoint()
+	if !verifies(e) {
+		d.setResult(endpoints.Insecure)
 		return errUnverified
 	}
 	if c.hosts.serverIsHost.Load() {
@@ -95,51 +128,64 @@ func (d *discovery) lookup(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if status != http.StatusOK {
-		return fmt.Errorf("GET %s: HTTP %d", endpoints.Path, status)
-	}
-	found, err := endpoints.Parse(body)
-	if err != nil {
-		return err
-	}
-	if len(found) == 0 {
-		return nil // an empty answer never removes servers
-	}
-	same := slices.Equal(found, d.found.load())
-	misconfigured := func(id string) bool {
-		status, ok := c.group.Status(id)
-		return ok && status.State == health.Misconfigured
-	}
-	// If the examination below timed out last time, the certificates that it would have rejected
-	// have made their servers MISCONFIGURED since. It is then repeated.
-	if same && !slices.ContainsFunc(found, misconfigured) {
-		return nil
-	}
-	e := c.kubeconfig.Endpoint()
-	behind := endpoints.Server{URL: e.URL, TLS: e.TLS, Proxy: e.Proxy, Dial: c.dial}.Foreign(ctx, found)
-	if same && !behind {
-		return nil
-	}
-	return d.adopt(found, behind)
+	return d.apply(ctx, e, status, body)
 }
 
-// adopt uses the discovered addresses as API servers. It does not if they are behind a proxy that
-// the kubeconfig names, because that proxy must not be bypassed.
-func (d *discovery) adopt(found []string, behind bool) error {
-	c := d.cluster
-	if !behind {
-		c.log.Info("API servers discovered", zap.Strings("addresses", found))
-		d.behind.store(nil)
-	} else {
-		if !slices.Equal(found, d.behind.load()) {
-			c.log.Info("the kubeconfig's server is a proxy; requests go to it, and not to the API servers behind it", zap.Strings("behind", found))
-		}
-		d.behind.store(found)
-		if found = nil; len(d.found.load()) == 0 {
-			return nil
-		}
+// apply processes the response to a lookup that was sent under the kubeconfig e.
+func (d *discovery) apply(ctx context.Context, e *auth.Endpoint, status int, body []byte) error {
+	addresses, err := endpoints.Parse(body)
+	if status != http.StatusOK {
+		addresses, err = nil, fmt.Errorf("GET %s: HTTP %d", endpoints.Path, status)
 	}
-	d.found.store(found)
-	c.cache.save(found)
-	return c.roster.update()
+	switch {
+	case len(addresses) > 0:
+		return d.update(ctx, e, addresses)
+	case status == http.StatusForbidden:
+		d.setResult(endpoints.Forbidden)
+	case d.result.load() == endpoints.Pending && status != http.StatusUnauthorized && !forward.Transient(status):
+		d.setResult(endpoints.Failed)
+	}
+	return err
+}
+
+// update finds out how the kubeconfig's server relates to the listed addresses, and adopts them.
+func (d *discovery) update(ctx context.Context, e *auth.Endpoint, addresses []string) (err error) {
+	c, before := d.cluster, d.found.load()
+	next, behind := serverList{addresses, before.hadOwn}, false
+	same := slices.Equal(addresses, before.addresses)
+	misconfigured := func(id string) bool { return c.group.State(id) == health.Misconfigured }
+	// If these checks timed out last time, servers have become MISCONFIGURED since.
+	if !next.hadOwn && (!same || slices.ContainsFunc(addresses, misconfigured)) {
+		server := endpoints.Server{URL: e.URL, TLS: e.TLS, Proxy: e.Proxy, Dial: c.dial}
+		if direct(e, e.URL) {
+			server.Lookup = c.names.lookup
+		}
+		next.hadOwn = server.IsListed(ctx, addresses)
+		behind = !next.hadOwn && server.Foreign(ctx, addresses)
+	}
+	if c.kubeconfig.Endpoint().Origin != e.Origin {
+		return errOtherCluster
+	}
+	result := endpoints.Listed
+	switch {
+	case behind: // the proxy must not be bypassed
+		if d.result.load() != endpoints.BehindProxy {
+			c.log.Info("the kubeconfig's server is a proxy; requests go to it, and not to the API servers behind it", zap.Strings("behind", addresses))
+		}
+		if result = endpoints.BehindProxy; len(before.addresses) > 0 {
+			err = d.adopt(serverList{})
+		}
+	case !same || next.hadOwn != before.hadOwn:
+		c.log.Info("API servers discovered", zap.Strings("addresses", addresses))
+		err = d.adopt(next)
+	}
+	d.setResult(result)
+	return err
+}
+
+// adopt uses the listed addresses as API servers, and remembers them for the next start.
+func (d *discovery) adopt(list serverList) error {
+	d.found.store(list)
+	d.cluster.cache.save(list)
+	return d.cluster.roster.update()
 }

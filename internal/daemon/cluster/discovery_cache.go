@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"go.uber.org/zap"
@@ -16,6 +17,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
+	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
 // discoveryCache keeps the discovered servers in a file, with one IP:port on each line, so that the
@@ -49,19 +51,28 @@ func (m discoveryCache) loadUID(origin string) string {
 
 func (m discoveryCache) saveUID(origin, uid string) { m.write(uidFile, origin, []byte(uid+"\n")) }
 
+// hadOwnLine stands for [serverList.hadOwn]. Earlier releases skip lines that are not addresses.
+const hadOwnLine = "kubeconfig-server-listed\n"
+
 // load returns the servers that were last discovered.
-func (m discoveryCache) load() (addresses []string) {
-	for line := range strings.Lines(string(m.read(serversFile, m.kubeconfig.Endpoint().Origin))) {
+func (m discoveryCache) load() (list serverList) {
+	e := m.kubeconfig.Endpoint()
+	for line := range strings.Lines(string(m.read(serversFile, e.Origin))) {
 		if a, err := netip.ParseAddrPort(strings.TrimSpace(line)); err == nil && strings.HasSuffix(line, "\n") {
-			addresses = append(addresses, a.String())
+			list.addresses = append(list.addresses, a.String())
 		}
+		list.hadOwn = list.hadOwn || line == hadOwnLine || line == upstream.HostPort(e.URL)+"\n"
 	}
-	return addresses
+	return list
 }
 
 // save saves the discovered servers.
-func (m discoveryCache) save(addresses []string) {
-	m.write(serversFile, m.kubeconfig.Endpoint().Origin, []byte(strings.Join(addresses, "\n")+"\n"))
+func (m discoveryCache) save(list serverList) {
+	e, text := m.kubeconfig.Endpoint(), strings.Join(list.addresses, "\n")+"\n"
+	if list.hadOwn && !slices.Contains(list.addresses, upstream.HostPort(e.URL)) {
+		text += hadOwnLine
+	}
+	m.write(serversFile, e.Origin, []byte(text))
 }
 
 // file is the path of a file about the cluster of an [auth.Endpoint.Origin].

@@ -14,8 +14,9 @@
 // first 32 addresses of each family are used. While only one family works, the other is left out.
 //
 // An address that has left DNS gets new requests for another 30 s, if it works and its certificate
-// is verified. A name that does not resolve is tried at its last address for 2 s. Open connections
-// stay when a name no longer resolves, or a certificate no longer verifies.
+// is verified. A name that does not resolve is tried at its last address: for 2 s, or after an error
+// of the name server until 45 s after the cluster's last response. Open connections stay when a name
+// no longer resolves, or a certificate no longer verifies.
 //
 // # Proofs
 //

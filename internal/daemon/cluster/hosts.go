@@ -22,6 +22,7 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/internal/hosts"
+	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
 )
 
 // hostFollower handles a cluster whose upstreams are other kuberelay hosts. It learns which hosts
@@ -227,6 +228,9 @@ func (f *hostFollower) run(ctx context.Context) error {
 				c.log.Warn("cannot use the advertised hosts; keeping the previous ones", zap.Error(err))
 			}
 			f.leaveRemoved(had)
+		}
+		if serverIsHost {
+			c.discovery.setResult(endpoints.Hosts)
 		}
 	}
 }

@@ -19,7 +19,7 @@ type KnownHost struct {
 // proxy: the kubeconfig's server, then the hosts that the kubeconfig lists (seeds) and those that
 // proxies have remembered in a cache directory. Removed hosts are left out. The result is never empty.
 func KnownHosts(e *auth.Endpoint, seeds []string, directory string) (all []KnownHost) {
-	members, order, _ := membersOf(e, nil, nil, nil) // only configured servers can be invalid
+	members, order, _ := membersOf(e, nil, nil, serverList{}) // only configured servers can be invalid
 	if verifies(e) {
 		service := hosts.NewService(seeds, discoveryCache{directory: directory, log: zap.NewNop()}.read(hostsFile, e.Origin))
 		order = dropHosts(members, addHosts(members, order, e, service.Members()), service.Removed())

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+
+	"github.com/kuberelay/kuberelay/auth/source"
 )
 
 // This file has the rule that decides whether an address belongs to the cluster. proof_probe.go
@@ -17,25 +19,27 @@ type identity struct {
 	server string // the kubeconfig's URL
 	moved  bool   // the previous kubeconfig had another URL, and the discovered addresses were for that cluster
 
-	mu         sync.Mutex    // guards the fields below, and those of each [proof]
-	uid        string        // the UID of the namespace kube-system; empty if it is not known
-	hidden     bool          // the cluster does not let the credential read the UID
-	guessed    bool          // neither the kubeconfig's server nor the remembered UID has confirmed the identity
-	several    bool          // the kubeconfig's name has had several addresses, or another one was configured or has had a proof
-	shownBy    string        // the key of the first address that has shown uid to this process
-	shownTwice bool          // another address has shown it too, so that every write needs a proof
-	remembered string        // the UID that the cluster had earlier
-	epoch      int           // incremented when the identity changes; a proof from an earlier epoch is void
-	changed    chan struct{} // closed and replaced after each verdict
+	mu         sync.Mutex      // guards the fields below, and those of each [proof]
+	uid        string          // the UID of the namespace kube-system; empty if it is not known
+	hidden     bool            // the cluster does not let the credential read the UID
+	guessed    bool            // neither the kubeconfig's server nor the remembered UID has confirmed the identity
+	several    bool            // the kubeconfig's name has had several addresses, or another one was configured or has had a proof
+	shownBy    string          // the key of the first address that has shown uid to this process
+	shownTwice bool            // another address has shown it too, so that every write needs a proof
+	readWith   source.Identity // the credential with which uid was last read; zero if a host has reported it
+	remembered string          // the UID that the cluster had earlier
+	epoch      int             // incremented when the identity changes; a proof from an earlier epoch is void
+	changed    chan struct{}   // closed and replaced after each verdict
 }
 
 // claim is what one probe has found out about the cluster behind an address.
 type claim struct {
 	kind         claimKind
-	uid          string // set if kind is shown
-	host         bool   // the claim is from a host's report, so the host has read it with its own credential
-	why          error  // why there is no UID
-	noCredential bool   // the reason is that kuberelay has no credential that the address accepts
+	uid          string          // set if kind is shown
+	host         bool            // the claim is from a host's report, so the host has read it with its own credential
+	credential   source.Identity // with which the address was asked
+	why          error           // why there is no UID
+	noCredential bool            // the reason is that kuberelay has no credential that the address accepts
 }
 
 type claimKind uint8
@@ -137,6 +141,9 @@ func (id *identity) learn(c claim, r role) error {
 		id.setUID("", !r.own)
 	case hides && c.kind == withheld && r.proved && !c.host && !r.namedHost:
 		id.hidden = true // the credential may no longer read the UID
+	case c.kind == withheld && !c.host && r.exempt() && id.readWith != source.Identity{} && c.credential != id.readWith:
+		// The user has logged in with fewer permissions. Go on as a new process would.
+		id.hidden, id.shownBy, id.shownTwice = id.hidden || r.ready, "", false
 	}
 	return nil
 }

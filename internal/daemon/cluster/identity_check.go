@@ -26,7 +26,7 @@ func (c *Cluster) CheckIdentity(ctx context.Context) error {
 	defer cancel()
 	type answer struct {
 		*member
-		uid string // empty if it is not known
+		claim // its uid is empty if it is not known
 	}
 	members := c.roster.all()
 	answers := make(chan answer, len(members))
@@ -35,7 +35,7 @@ func (c *Cluster) CheckIdentity(ctx context.Context) error {
 		comparing.Go(func() {
 			ctx, done := probeOf(ctx, m)
 			defer done()
-			a.uid, _ = c.prober.http.ClusterIdentity(ctx, t)
+			a.claim, _ = c.prober.readUID(ctx, t)
 		}, func() { answers <- a })
 	}
 	var known []answer
@@ -56,7 +56,7 @@ func (c *Cluster) CheckIdentity(ctx context.Context) error {
 	}
 	for _, a := range known {
 		// If this fails, the first probe reports it.
-		_ = c.prober.decide(a.member, evidence{claim: claim{kind: shown, uid: a.uid}})
+		_ = c.prober.decide(a.member, evidence{claim: a.claim})
 	}
 	return nil
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/internal/http/h1"
+	"github.com/kuberelay/kuberelay/internal/net/silence"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
@@ -26,6 +27,17 @@ const (
 // keeps its connection. kuberelay opens many, so a slow or failing name server must not hold them up.
 type lastAddresses struct {
 	byName sync.Map // IP:port by host:port
+	// responded is when any of the cluster's servers last responded to a probe.
+	responded published[time.Time]
+}
+
+// timeoutAfter returns how long the last address is tried after a failed lookup. If only the name
+// server has failed, that is for as long as kubectl proxy would wait on its open connection.
+func (l *lastAddresses) timeoutAfter(lookup *net.DNSError) time.Duration {
+	if lookup.IsNotFound {
+		return lastAddressFor
+	}
+	return max(lastAddressFor, time.Until(l.responded.load().Add(silence.Limit)))
 }
 
 // keepOnly replaces a name's last address, unless it is among those that the name has now.
@@ -41,7 +53,7 @@ func (l *lastAddresses) keepOnly(name string, listed []string) {
 func (l *lastAddresses) around(dial h1.DialFunc) h1.DialFunc {
 	return func(ctx context.Context, network, name string) (conn net.Conn, err error) {
 		if last, ok := l.byName.Load(name); ok {
-			conn, err = dialEither(ctx, dial, network, name, last.(string))
+			conn, err = l.dialEither(ctx, dial, network, name, last.(string))
 		} else {
 			conn, err = dial(ctx, network, name)
 		}
@@ -55,7 +67,7 @@ func (l *lastAddresses) around(dial h1.DialFunc) h1.DialFunc {
 var dialingLast = guard.At("connection to a name's last address")
 
 // dialEither returns the first connection that it gets, or else the name's error.
-func dialEither(ctx context.Context, dial h1.DialFunc, network, name, last string) (net.Conn, error) {
+func (l *lastAddresses) dialEither(ctx context.Context, dial h1.DialFunc, network, name, last string) (net.Conn, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var other net.Conn
@@ -69,9 +81,9 @@ func dialEither(ctx context.Context, dial h1.DialFunc, network, name, last strin
 	}
 	second := dialingLast.After(nameHeadStart, dialLast)
 	conn, err := dial(ctx, network, name)
-	unresolved := errors.As(err, new(*net.DNSError))
+	lookup, unresolved := errors.AsType[*net.DNSError](err)
 	if unresolved {
-		defer dialingLast.After(lastAddressFor, cancel).Stop()
+		defer dialingLast.After(l.timeoutAfter(lookup), cancel).Stop()
 	} else {
 		cancel()
 	}

@@ -71,18 +71,29 @@ func TestANameIsAlsoTriedAtItsLastAddress(t *testing.T) {
 }
 
 func TestALastAddressThatDoesNotAnswerGivesWayToTheResolversError(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		const name = "api.test:443"
-		unknown, began := &net.DNSError{Err: "no such host"}, time.Now()
-		_, err := dialEither(t.Context(), func(ctx context.Context, _, address string) (net.Conn, error) {
-			if address == name {
-				return nil, unknown
+	const name = "api.test:443"
+	for title, c := range map[string]struct {
+		notFound    bool
+		quiet, want time.Duration
+	}{
+		"no such host": {true, 0, 2 * time.Second},
+		"SERVFAIL, while kubectl has a connection": {false, 20 * time.Second, 25 * time.Second},
+		"SERVFAIL, long after a VPN has gone down": {false, time.Minute, 2 * time.Second},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var reached lastAddresses
+			failure, began := &net.DNSError{IsNotFound: c.notFound}, time.Now()
+			reached.responded.store(began.Add(-c.quiet))
+			_, err := reached.dialEither(t.Context(), func(ctx context.Context, _, address string) (net.Conn, error) {
+				if address == name {
+					return nil, failure
+				}
+				<-ctx.Done()
+				return nil, ctx.Err()
+			}, "tcp", name, "192.0.2.1:443")
+			if !errors.Is(err, failure) || time.Since(began) != c.want {
+				t.Errorf("%s: got %v after %v, want the resolver's error after %v", title, err, time.Since(began), c.want)
 			}
-			<-ctx.Done()
-			return nil, ctx.Err()
-		}, "tcp", name, "192.0.2.1:443")
-		if !errors.Is(err, unknown) || time.Since(began) != 2*time.Second {
-			t.Errorf("got %v after %v, want the resolver's error after 2 s", err, time.Since(began))
-		}
-	})
+		})
+	}
 }

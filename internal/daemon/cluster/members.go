@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"net"
 	"net/http"
@@ -18,6 +19,7 @@ import (
 	"github.com/kuberelay/kuberelay/gossip"
 	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/internal/http/h1"
+	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
 	"github.com/kuberelay/kuberelay/internal/net/silence"
 	"github.com/kuberelay/kuberelay/internal/relay"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
@@ -33,6 +35,7 @@ type member struct {
 	advertised bool          // it is a kuberelay host that the kubeconfig does not name as its server
 	listed     bool          // the host is in the kubeconfig's list of hosts
 	leaving    bool          // the member gets no new requests, and is removed after its last one
+	perNode    bool          // it may have a certificate of its own: see [endpoints.AcceptNodeCertificate]
 	tls        *tls.Config   // nil for http
 	generation uint64        // the generation of the kubeconfig's endpoint
 	key        string        // gossip.UpstreamID
@@ -51,6 +54,12 @@ type known struct {
 	probed   atomic.Bool  // the member was probed at least once
 	answered atomic.Bool  // it has answered a probe
 	restarts atomic.Int64 // how many probes have failed in a way that suggests a stopped or starting process
+
+	lastProbe    published[health.Result]
+	probes       atomic.Int64         // how many have ended
+	worked       atomic.Bool          // worksNow has been true
+	nodeVerified atomic.Bool          // its certificate lacks the server name, and was accepted as a node's
+	dialTimedOut published[time.Time] // when a request's dial timed out; zero if one has succeeded since
 
 	// Guarded by roster.mu.
 	announced    bool // the member's first state was logged
@@ -73,13 +82,13 @@ func (m *member) configured() bool { return m.source == admin.SourceFlag || m.li
 // route. They cannot if the server name differs, as it may between a discovered and a configured
 // server.
 func (m *member) same(other *member) bool {
-	return m.generation == other.generation && (m.tls == nil || m.tls.ServerName == other.tls.ServerName)
+	return m.generation == other.generation && m.perNode == other.perNode && (m.tls == nil || m.tls.ServerName == other.tls.ServerName)
 }
 
 // membersOf lists the upstreams by host:port. The addresses of the kubeconfig's server come first.
-func membersOf(endpoint *auth.Endpoint, configured []string, addresses map[string][]address, discovered []string) (members map[string]*member, order []string, err error) {
+func membersOf(endpoint *auth.Endpoint, configured []string, addresses map[string][]address, discovered serverList) (members map[string]*member, order []string, err error) {
 	if !verifies(endpoint) {
-		discovered = nil
+		discovered = serverList{}
 	}
 	members = make(map[string]*member)
 	add := func(u *url.URL, source, serverName string, at address) {
@@ -95,7 +104,7 @@ func membersOf(endpoint *auth.Endpoint, configured []string, addresses map[strin
 			return
 		}
 		for _, a := range addresses[name] {
-			if !a.leaving || !slices.Contains(discovered, a.id) {
+			if !a.leaving || !slices.Contains(discovered.addresses, a.id) {
 				add(u, source, u.Hostname(), a)
 			}
 		}
@@ -108,10 +117,11 @@ func membersOf(endpoint *auth.Endpoint, configured []string, addresses map[strin
 		}
 		addNamed(u, admin.SourceFlag)
 	}
-	for _, id := range discovered {
+	for _, id := range discovered.addresses {
 		// The certificate has to be for the name by which the kubeconfig knows the cluster, because
 		// an address alone proves nothing.
 		add(withHost(endpoint.URL, id), admin.SourceDiscovered, endpoint.URL.Hostname(), address{id: id})
+		members[id].perNode = discovered.hadOwn && members[id].source == admin.SourceDiscovered
 	}
 	return members, order, nil
 }
@@ -157,7 +167,11 @@ func (m *member) open(c *Cluster, id string, endpoint *auth.Endpoint) (err error
 	if err != nil {
 		return fmt.Errorf("egress proxy for %s: %w", m.url.Host, err)
 	}
-	address, proved := cmp.Or(m.address, m.name), c.prober.provedDial(id, m.proof, dial)
+	if m.perNode {
+		m.tls = m.tls.Clone() // routes through peers share the original
+		endpoints.AcceptNodeCertificate(m.tls, m.name, m.nodeVerified.Store)
+	}
+	address, proved := cmp.Or(m.address, m.name), c.prober.provedDial(id, m.proof, m.recordTimeouts(dial))
 	direct := m.byName()
 	evidence := silence.Source(func() silence.Evidence {
 		e := c.group.Evidence(id)
@@ -181,10 +195,25 @@ func (m *member) open(c *Cluster, id string, endpoint *auth.Endpoint) (err error
 	return nil
 }
 
-// hasReadyBeside reports whether another member is READY, and is not about to be removed.
+// recordTimeouts returns a dial func that keeps dialTimedOut up to date.
+func (k *known) recordTimeouts(dial h1.DialFunc) h1.DialFunc {
+	return func(ctx context.Context, network, address string) (net.Conn, error) {
+		conn, err := dial(ctx, network, address)
+		if err == nil {
+			k.dialTimedOut.store(time.Time{})
+		} else if errors.Is(context.Cause(ctx), context.DeadlineExceeded) {
+			k.dialTimedOut.store(time.Now())
+		}
+		return conn, err
+	}
+}
+
+// hasReadyBeside reports whether another member is READY, and is not about to be removed. One whose
+// dial has just timed out does not count: it is READY only because its probes have a connection.
 func (c *Cluster) hasReadyBeside(id string) bool {
 	for otherID, other := range c.roster.all() {
-		if otherID != id && !other.leaving && c.group.State(otherID) == health.Ready {
+		dials := time.Since(other.dialTimedOut.load()) > silence.SlowDial
+		if otherID != id && !other.leaving && dials && c.group.State(otherID) == health.Ready {
 			return true
 		}
 	}

@@ -40,7 +40,7 @@ func (c *Cluster) describeMembers() []passthrough.Member {
 	members := c.roster.all()
 	all := make([]passthrough.Member, 0, len(members))
 	for id, m := range members {
-		d := passthrough.Member{ID: id, Names: []string{m.name}, Silent: c.group.LastResort(id)}
+		d := passthrough.Member{ID: id, Names: []string{m.name}, Silent: c.group.LastResort(id), NodeCertificate: m.nodeVerified.Load()}
 		if m.address != "" {
 			d.Names = append(d.Names, m.address)
 		}

@@ -5,8 +5,10 @@ import (
 	"crypto/tls"
 	"errors"
 	"net/http"
+	"net/url"
 
 	"github.com/kuberelay/kuberelay/auth"
+	"github.com/kuberelay/kuberelay/auth/source"
 	"github.com/kuberelay/kuberelay/health"
 )
 
@@ -30,7 +32,7 @@ func (p probeCredential) authorize(ctx context.Context, t health.Target, h http.
 	if err != nil {
 		return err
 	}
-	return p.set(h, t, lease)
+	return p.set(ctx, h, t, lease)
 }
 
 // reauthorize is authorize after the API server has refused the credential.
@@ -43,7 +45,7 @@ func (p probeCredential) reauthorize(ctx context.Context, t health.Target, h htt
 	if lease, err = p.kubeconfig.Refused(ctx, lease); err != nil {
 		return err
 	}
-	return p.set(h, t, lease)
+	return p.set(ctx, h, t, lease)
 }
 
 // errOtherCluster is why a probe is sent without the credential: the credential belongs
@@ -52,13 +54,23 @@ var errOtherCluster = errors.New("the kubeconfig has just changed")
 
 // set applies the same rules as for requests: no credential in clear text, and none
 // for a server of another generation of the kubeconfig.
-func (p probeCredential) set(h http.Header, t health.Target, lease *auth.Lease) error {
+func (p probeCredential) set(ctx context.Context, h http.Header, t health.Target, lease *auth.Lease) error {
 	m := p.member(t.ID)
 	if m == nil || m.generation != lease.EndpointGeneration() {
 		return errOtherCluster
 	}
-	if secret := lease.Authorization(); !secret.IsEmpty() && t.URL.Scheme == "https" {
-		h.Set("Authorization", secret.Reveal())
+	setAuthorization(h, t.URL, lease)
+	if sent, ok := ctx.Value(credentialKey{}).(*source.Identity); ok {
+		*sent = source.Identify(lease.Authorization().Reveal(), source.CertificateDER(lease.Certificate()))
 	}
 	return nil
+}
+
+// credentialKey is a context key. Its *source.Identity gets a digest of the credential that is sent.
+type credentialKey struct{}
+
+func setAuthorization(h http.Header, server *url.URL, lease *auth.Lease) {
+	if secret := lease.Authorization(); !secret.IsEmpty() && server.Scheme == "https" {
+		h.Set("Authorization", secret.Reveal())
+	}
 }

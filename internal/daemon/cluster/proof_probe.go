@@ -202,15 +202,22 @@ func (p *proof) reported(r *hosts.Report, now time.Time) claim {
 	return claim{host: true, why: errors.New("the host does not know its cluster's UID yet")}
 }
 
+// readUID requests the UID. After an error, only the claim's credential is valid.
+func (v *prover) readUID(ctx context.Context, t health.Target) (c claim, err error) {
+	c.kind = shown
+	c.uid, err = v.http.ClusterIdentity(context.WithValue(ctx, credentialKey{}, &c.credential), t)
+	return c, err
+}
+
 // ask requests the UID from an API server.
 func (v *prover) ask(ctx context.Context, t health.Target, proof *proof, role role, e *evidence) {
-	uid, err := v.http.ClusterIdentity(ctx, t)
-	e.claim = claim{kind: shown, uid: uid}
+	var err error
+	e.claim, err = v.readUID(ctx, t)
 	proof.identity.mu.Lock()
 	defer proof.identity.mu.Unlock()
 	var pause time.Duration
 	if failed, ok := errors.AsType[*health.IdentityError](err); ok {
-		e.claim, e.throttled, pause = claim{why: err, noCredential: failed.Unauthenticated}, failed.Throttled, failed.RetryAfter
+		e.claim, e.throttled, pause = claim{why: err, credential: e.claim.credential, noCredential: failed.Unauthenticated}, failed.Throttled, failed.RetryAfter
 		if failed.Withheld {
 			e.claim.kind = withheld
 		}
@@ -246,6 +253,7 @@ func (v *prover) decide(m *member, e evidence) error {
 		p.until, p.foreign, p.epoch = time.Now().Add(proofLasts), false, id.epoch
 	}
 	if proved && e.claim.kind == shown {
+		id.readWith = e.claim.credential
 		id.shownBy = cmp.Or(id.shownBy, m.key)
 		id.shownTwice = id.shownTwice || id.shownBy != m.key
 	}

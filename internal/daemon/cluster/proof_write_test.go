@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"k8s.io/client-go/rest"
@@ -25,6 +26,11 @@ func afterAnOutage(t *testing.T, n int, answer http.Handler) (c *cluster, id str
 	c.group.Rest(true)
 	all[n-1].Handle(kubeSystem, fakeapi.Text(500, ""))
 	all[0].Handle(kubeSystem, answer)
+	c.loseAllProofs()
+	return c, all[0].Addr
+}
+
+func (c *cluster) loseAllProofs() {
 	c.await("no address has a proof", func() bool {
 		idle := true
 		for _, m := range c.roster.all() {
@@ -33,7 +39,6 @@ func afterAnOutage(t *testing.T, n int, answer http.Handler) (c *cluster, id str
 		}
 		return idle
 	})
-	return c, all[0].Addr
 }
 
 // send sends a read or a write over a new connection, which may be one of HTTP/2.
@@ -114,5 +119,40 @@ func TestPassedConnectionsNeedNoCredentialOfKuberelay(t *testing.T) {
 	})
 	if c.write(id) == nil {
 		t.Error("a request has gone there without a proof")
+	}
+}
+
+func TestA403ForTheUIDAllowsWritesOnlyWithAnotherCredential(t *testing.T) {
+	for _, test := range []struct {
+		token  string
+		probes int // that get the 403 before the write
+	}{{"admin", 3}, {"developer", 3}, {"developer", 0}} {
+		t.Run(fmt.Sprint(test), func(t *testing.T) {
+			t.Parallel()
+			var token atomic.Value
+			token.Store("admin")
+			all := servers(t, 2)
+			c := run(t, all, seldom, withKubeconfig(func(c *rest.Config) { c.BearerToken = token.Load().(string) }))
+			for _, s := range all {
+				c.awaitState(s.Addr, "READY")
+			}
+			c.loseAllProofs()
+			for _, s := range all {
+				s.Handle(kubeSystem, fakeapi.Status(403, "Forbidden", "", 0))
+			}
+			c.loseAllProofs()
+			token.Store(test.token)
+			lease, _ := c.kubeconfig.Lease(t.Context())
+			_, _ = c.kubeconfig.Refused(t.Context(), lease) // has the kubeconfig read again
+			c.group.Rest(test.probes == 0)
+			before := len(all[0].Requests("/readyz"))
+			for n := range test.probes {
+				c.ProbeNow("")
+				all[0].Await("/readyz", before+n+1)
+			}
+			if err := c.send(all[0].Addr, true, false); (err == nil) != (test.token == "developer") {
+				t.Errorf("the write ended with %v", err)
+			}
+		})
 	}
 }

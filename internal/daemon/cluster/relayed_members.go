@@ -49,7 +49,7 @@ func (m *member) maxDials() int {
 
 // verifiesTLS reports whether the connection to the server uses verified TLS, so that a peer could
 // neither read nor forge its data.
-func (m *member) verifiesTLS() bool { return m.tls != nil && !m.tls.InsecureSkipVerify }
+func (m *member) verifiesTLS() bool { return m.perNode || m.tls != nil && !m.tls.InsecureSkipVerify }
 
 // addRelayed adds the routes through peers to the direct members, and returns the order of all
 // members.

@@ -10,10 +10,13 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/kuberelay/kuberelay/auth"
+	"github.com/kuberelay/kuberelay/auth/header"
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/http/h1"
+	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
+	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
 // A cluster of one person's command rests while no client uses it. It then runs no exec plugin.
@@ -127,7 +130,7 @@ func (u *usage) keepWarm(ctx context.Context) {
 	}
 }
 
-// warm sends one probe over a connection for requests. again is false if there is no valid
+// warm sends one request over a connection for requests. again is false if there is no valid
 // credential, or if the server does not speak HTTP/2: only those connections stay for a minute.
 func (u *usage) warm(ctx context.Context) (again bool, err error) {
 	c := u.cluster
@@ -153,17 +156,37 @@ func (u *usage) warm(ctx context.Context) (again bool, err error) {
 			return false, errors.New("the server's name no longer has the address")
 		}
 	}
-	header := http.Header{"Accept": {hosts.Accept}, "User-Agent": {c.route.UserAgent}, hosts.ViaHeader: {c.route.Mark.String()}}
-	if err := (probeCredential{c.kubeconfig, c.member}).set(header, health.Target{ID: to.ID, URL: to.URL}, lease); err != nil {
-		return true, err
+	if to.Generation != lease.EndpointGeneration() {
+		return true, errOtherCluster
 	}
-	resp, err := to.Own().Watch(ctx, &h1.Request{Method: http.MethodGet, Target: to.Path + c.config.Load().HealthCheck.Path, Host: to.URL.Host, Header: header})
+	return u.sendKeepAlive(ctx, to, lease)
+}
+
+// sendKeepAlive sends the request of warm. That is a lookup of the API servers, which may all be
+// replaced during a rest. Where there is no discovery, it is a health check.
+func (u *usage) sendKeepAlive(ctx context.Context, to *upstream.Upstream, lease *auth.Lease) (again bool, err error) {
+	c, h := u.cluster, http.Header{}
+	endpoint, discovers, path := c.kubeconfig.Endpoint(), c.discovery.allowed(), endpoints.Path
+	if discovers {
+		options := header.Options{DefaultUserAgent: c.route.UserAgent, SchemeHTTP: to.URL.Scheme == "http"}
+		header.Rebuild(h, http.Header{"Accept": {"application/json"}}, lease.Header(), options)
+	} else {
+		path, h = c.config.Load().HealthCheck.Path, http.Header{"Accept": {hosts.Accept}, "User-Agent": {c.route.UserAgent}}
+		setAuthorization(h, to.URL, lease)
+	}
+	h[hosts.ViaHeader] = []string{c.route.Mark.String()}
+	resp, err := to.Own().Watch(ctx, &h1.Request{Method: http.MethodGet, Target: to.Path + path, Host: to.URL.Host, Header: h})
 	if err != nil {
 		return true, err
 	}
 	defer resp.Body.Close()
 	c.outage.end()
-	_, err = io.Copy(io.Discard, io.LimitReader(resp.Body, 1<<16))
+	body, err := io.ReadAll(io.LimitReader(resp.Body, 1<<20))
+	if discovers && err == nil && to.Origin == endpoint.Origin {
+		if err := c.discovery.apply(ctx, endpoint, resp.StatusCode, body); err != nil {
+			c.log.Debug("cannot discover API servers", zap.Error(err))
+		}
+	}
 	return resp.ProtoMajor == 2 && resp.StatusCode != http.StatusUnauthorized, err
 }
 

@@ -63,3 +63,24 @@ func TestAProbeThatLacksACredentialForARestChangesNoState(t *testing.T) {
 		t.Error("a request without a credential has ended the rest")
 	}
 }
+
+func TestAnIdleProxyFindsNewServersUntilThatIsForbidden(t *testing.T) {
+	all := servers(t, 2)
+	c := run(t, all[:1], rests, seldom, discovers)
+	c.await("the first lookup", func() bool { return c.readStatus().Failover != "" })
+	c.usage.rest(true)
+	all[0].SetEndpoints(all[0].Addr, all[1].Addr)
+	if again, err := c.usage.warm(t.Context()); !again || err != nil || c.member(all[1].Addr) == nil {
+		t.Fatalf("again %t, %v, upstreams %v; want a request over HTTP/2 that finds the new server", again, err, c.IDs())
+	}
+	all[0].Handle(endpointSlices, fakeapi.Text(http.StatusForbidden, ""))
+	before := len(all[0].Requests(endpointSlices))
+	for range 3 {
+		if again, err := c.usage.warm(t.Context()); !again || err != nil {
+			t.Fatal(again, err)
+		}
+	}
+	if n := len(all[0].Requests(endpointSlices)) - before; n != 1 {
+		t.Errorf("%d lookups got 403, want 1", n)
+	}
+}

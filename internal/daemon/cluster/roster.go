@@ -107,7 +107,7 @@ func (r *roster) refresh() error {
 func (r *roster) plan(with *config.Cluster) (wanted map[string]*member, order []string, err error) {
 	c := r.cluster
 	endpoint := c.kubeconfig.Endpoint()
-	var discovered []string
+	var discovered serverList
 	discovers := with.Discovery.Mode == config.DiscoverEndpoints
 	if discovers && !c.hosts.serverIsHost.Load() {
 		discovered = c.discovery.found.load()

@@ -17,6 +17,7 @@ func (c *Cluster) Status() (wait func() (s admin.ClusterStatus, current bool)) {
 
 func (c *Cluster) readStatus() admin.ClusterStatus {
 	s := admin.ClusterStatus{Name: c.name, Policy: string(c.pool.Config().Policy), Ready: c.pool.Eligible() > 0, APIVersion: c.pool.Version().String()}
+	s.Failover, _ = c.describeFailover((*member).worksNow)
 	if !s.Ready {
 		s.Reason = "no API server is usable" + reasons(c.group.Snapshot())
 	}

@@ -180,8 +180,10 @@ func (c *Cluster) onProbe(id string, r health.Result) {
 		return
 	}
 	c.probed(id)
+	c.recordForFailover(m, r)
 	if r.Code != 0 {
 		c.outage.end()
+		c.names.reached.responded.store(time.Now())
 	} else if r.Unconnected {
 		c.outage.begin()
 	}

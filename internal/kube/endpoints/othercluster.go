@@ -8,6 +8,7 @@ import (
 	"errors"
 	"net"
 	"net/http"
+	"net/netip"
 	"net/url"
 	"slices"
 	"sync"
@@ -25,14 +26,18 @@ type Server struct {
 	TLS   *tls.Config // never nil
 	Proxy func(*http.Request) (*url.URL, error)
 	Dial  func(ctx context.Context, network, address string) (net.Conn, error) // nil: a net.Dialer
+	// Lookup resolves the server's name. If it is nil, only an IP address counts as listed.
+	Lookup func(ctx context.Context, network, host string) ([]netip.Addr, error)
 }
+
+func (s Server) port() string { return cmp.Or(s.URL.Port(), "443") }
 
 // Foreign reports whether the server is a proxy, and the addresses belong to the API
 // servers behind it: at least one presents a certificate from another authority or for
 // another name than the kubeconfig expects, and none presents the expected one. No
 // credential is sent.
 func (s Server) Foreign(ctx context.Context, addresses []string) bool {
-	if slices.Contains(addresses, net.JoinHostPort(s.URL.Hostname(), cmp.Or(s.URL.Port(), "443"))) {
+	if slices.Contains(addresses, net.JoinHostPort(s.URL.Hostname(), s.port())) {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, examineTimeout)

@@ -65,6 +65,9 @@ const (
 	OtherCA                     // signed by an unknown authority
 	WrongName                   // for another host
 	Expired                     // since yesterday
+	NodeNames                   // only for 127.0.0.1 and kubernetes.default.svc, like that of a MicroK8s node
+	OnlyIP                      // only for 127.0.0.1, like a kubelet's
+	OnlyServiceName             // only for kubernetes.default.svc
 )
 
 // serverTLS returns a TLS configuration that presents the certificate. Each has
@@ -77,6 +80,12 @@ func (ca *CA) serverTLS(kind Certificate, http1Only bool) *tls.Config {
 		signer = pki.NewAuthority("fakeapi-ca")
 	case WrongName:
 		options = []pki.Option{pki.Server("other.example.org")}
+	case NodeNames:
+		options = []pki.Option{pki.Server("127.0.0.1", "kubernetes.default.svc")}
+	case OnlyIP:
+		options = []pki.Option{pki.Server("127.0.0.1")}
+	case OnlyServiceName:
+		options = []pki.Option{pki.Server("kubernetes.default.svc")}
 	case Expired:
 		options = append(options, pki.Until(time.Now().Add(-24*time.Hour)))
 	}

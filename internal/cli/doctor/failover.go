@@ -1,0 +1,45 @@
+package doctor
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
+)
+
+// failoverTimeout bounds each step of [Failover]. A person waits for it, and a managed cluster's
+// addresses never respond.
+const failoverTimeout = 3 * time.Second
+
+// Failover says whether a connection gets failover, in the line that a running proxy logs. The line
+// is empty if the cluster cannot be reached. Of the options, File only selects how remedies are worded.
+func Failover(ctx context.Context, o Options, connection config.Connection) string {
+	o.Timeout = failoverTimeout
+	d := &doctor{options: o, now: time.Now, serversOnly: true}
+	_, s := d.cluster(ctx, config.Cluster{Connection: connection, Discovery: config.Discovery{Mode: config.DiscoverEndpoints}})
+	if s == nil {
+		return ""
+	}
+	s.kubeconfig.Close()
+	line, _ := s.failover.Describe()
+	return line
+}
+
+// failover reports whether the examined servers give failover. One address is no reason to warn.
+func (d *doctor) failover(f *findings, s *site, examined []*server) {
+	s.failover.Flags = d.options.File == ""
+	for _, target := range examined {
+		address := endpoints.Address{ID: target.id, Discovered: target.discovered, Works: target.ready, WrongName: target.wrongName}
+		s.failover.Addresses = append(s.failover.Addresses, address)
+	}
+	line, _ := s.failover.Describe()
+	f.ok("failover", "%s", line)
+}
+
+// arePrivate reports whether the discovered servers can be reached only through the kubeconfig's
+// server, as is normal on a managed cluster.
+func arePrivate(discovered []*server) bool {
+	return !slices.ContainsFunc(discovered, func(s *server) bool { return s.perNode || s.responds })
+}

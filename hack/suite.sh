@@ -39,11 +39,14 @@ operator) ## The doctor's advice; hosts of an earlier release (root, 5 min).
 forward) ## forward beside kubectl port-forward, under faults (3 min).
 	long -run='^TestForward$' "$@" .
 	;;
+layouts) ## A server fails in each layout of a control plane (6 min).
+	long -run=^TestLayouts "$@" .
+	;;
 recordings) ## Real clients' shells, with 100 MB and under faults (root).
 	KUBERELAY_E2E_LONG=1 hack/test.sh -race=false -run=^TestRecording "$@" test/e2e
 	;;
 e2e-long) ## The long forms that those above leave out (root).
-	KUBERELAY_E2E_LONG=1 hack/test.sh -race=false -skip="$chaos"'|Mesh|^Test(Hosts|Manager|Forward$|Recording|FollowingTheAdvice|WhatAnEarlierRelease)' "$@" test/e2e
+	KUBERELAY_E2E_LONG=1 hack/test.sh -race=false -skip="$chaos"'|Mesh|^Test(Hosts|Layouts|Manager|Forward$|Recording|FollowingTheAdvice|WhatAnEarlierRelease)' "$@" test/e2e
 	KUBERELAY_E2E_LONG=1 go test -count=1 -timeout=30m -v -run=^TestServersComeBackUnderLoad ./daemon
 	;;
 

@@ -19,7 +19,7 @@ const (
 	adminGroup = "system:masters"
 )
 
-// serverHosts are the names in the API servers' certificate, for clients inside
+// serverHosts are the names in every API server's certificate, for clients inside
 // and outside the cluster.
 var serverHosts = []string{
 	"127.0.0.1", "::1", "10.96.0.1", "localhost", "kubernetes",
@@ -31,9 +31,6 @@ var serverHosts = []string{
 func (l *Lab) writeIdentities() error {
 	var err error
 	if l.pki, err = newAuthority(l.path("pki")); err != nil {
-		return err
-	}
-	if _, _, err := l.pki.serving("apiserver", serverHosts...); err != nil {
 		return err
 	}
 	if _, _, err := l.pki.serving("kubelet", "127.0.0.1"); err != nil {

@@ -47,6 +47,9 @@ type Options struct {
 	// ExtraAPIServerArgs returns arguments that are appended to those of the
 	// i-th API server. It is called at every start of that server.
 	ExtraAPIServerArgs func(i int) []string
+	// ExtraServerHosts returns further IP addresses and DNS names for the certificate of the
+	// i-th API server. Each has those of loopback and of the Service default/kubernetes.
+	ExtraServerHosts func(i int) []string
 	// PodPorts maps the ports of pods for port-forward: pod port to local TCP
 	// address. Every other port leads to an echo server (RFC 862).
 	PodPorts map[int]string

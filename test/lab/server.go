@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -58,7 +59,12 @@ func (l *Lab) newServer(i int) (*Server, error) {
 	}
 	s.component = l.component(fmt.Sprintf("kube-apiserver-%d", i), r.apiServer, s.args)
 	s.component.onExit = s.doors.down
-	return s, nil
+	hosts := serverHosts
+	if l.opts.ExtraServerHosts != nil {
+		hosts = slices.Concat(hosts, l.opts.ExtraServerHosts(i))
+	}
+	_, _, err := l.pki.serving(s.name, hosts...)
+	return s, err
 }
 
 // useRelay puts a relay at the server's port, before the first start.
@@ -80,8 +86,8 @@ func (s *Server) args() []string {
 		"--bind-address=127.0.0.1",
 		"--advertise-address=127.0.0.1",
 		fmt.Sprintf("--secure-port=%d", port),
-		"--tls-cert-file=" + l.pki.file("apiserver.crt"),
-		"--tls-private-key-file=" + l.pki.file("apiserver.key"),
+		"--tls-cert-file=" + l.pki.file(s.name+".crt"),
+		"--tls-private-key-file=" + l.pki.file(s.name+".key"),
 		"--client-ca-file=" + l.CAFile(),
 		"--token-auth-file=" + l.pki.file("tokens.csv"),
 		"--service-account-issuer=https://kubernetes.default.svc",

@@ -160,7 +160,7 @@ func New(o Options) (*Cluster, error) {
 	}
 	c.discovery = discovery{cluster: c, reconfigured: newSignal()}
 	c.discovery.found.store(c.cache.load())
-	c.discovery.origin.store(c.kubeconfig.Endpoint().Origin)
+	c.discovery.endpoint = c.kubeconfig.Endpoint()
 	c.hosts = hostFollower{cluster: c, heard: newSignal(), answered: make(chan struct{})}
 	c.hosts.open()
 	c.router = router{cluster: c, relay: o.Relay, early: newSignal(), cut: make(map[string]time.Time)}

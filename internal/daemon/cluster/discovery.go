@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"go.uber.org/zap"
@@ -32,7 +34,10 @@ type discovery struct {
 	reconfigured signal
 	result       published[endpoints.Discovery]
 	found        published[serverList] // from the last successful lookup
-	origin       published[string]     // the [auth.Endpoint.Origin] that found belongs to
+	forbidden    atomic.Bool           // the latest lookup got 403
+
+	mu       sync.Mutex     // serialises the changes of found
+	endpoint *auth.Endpoint // the kubeconfig that found belongs to; guarded by mu
 }
 
 // serverList is what discovery has found.
@@ -46,13 +51,16 @@ type serverList struct {
 // follow drops the previous cluster's addresses if a followed kubeconfig now leads elsewhere, and
 // reports whether it does. A pinned kubeconfig always leads to the same cluster.
 func (d *discovery) follow(e *auth.Endpoint) (elsewhere bool) {
-	if d.origin.load() == e.Origin {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	before := d.endpoint
+	if d.endpoint = e; before.Origin == e.Origin {
 		return false
 	}
-	d.origin.store(e.Origin)
 	if !d.cluster.usage.follows {
-		addresses := d.found.load().addresses
-		d.found.store(serverList{addresses, slices.Contains(addresses, upstream.HostPort(e.URL))})
+		if own, addresses := upstream.HostPort(e.URL), d.found.load().addresses; own != upstream.HostPort(before.URL) {
+			d.found.store(serverList{addresses, slices.Contains(addresses, own)})
+		}
 		return false
 	}
 	d.found.store(d.cluster.cache.load())
@@ -137,10 +145,11 @@ func (d *discovery) apply(ctx context.Context, e *auth.Endpoint, status int, bod
 	if status != http.StatusOK {
 		addresses, err = nil, fmt.Errorf("GET %s: HTTP %d", endpoints.Path, status)
 	}
+	wasForbidden := d.forbidden.Swap(status == http.StatusForbidden)
 	switch {
 	case len(addresses) > 0:
 		return d.update(ctx, e, addresses)
-	case status == http.StatusForbidden:
+	case status == http.StatusForbidden && (wasForbidden || d.result.load() != endpoints.Listed): // a starting server forbids everything
 		d.setResult(endpoints.Forbidden)
 	case d.result.load() == endpoints.Pending && status != http.StatusUnauthorized && !forward.Transient(status):
 		d.setResult(endpoints.Failed)
@@ -163,9 +172,6 @@ func (d *discovery) update(ctx context.Context, e *auth.Endpoint, addresses []st
 		next.hadOwn = server.IsListed(ctx, addresses)
 		behind = !next.hadOwn && server.Foreign(ctx, addresses)
 	}
-	if c.kubeconfig.Endpoint().Origin != e.Origin {
-		return errOtherCluster
-	}
 	result := endpoints.Listed
 	switch {
 	case behind: // the proxy must not be bypassed
@@ -173,19 +179,29 @@ func (d *discovery) update(ctx context.Context, e *auth.Endpoint, addresses []st
 			c.log.Info("the kubeconfig's server is a proxy; requests go to it, and not to the API servers behind it", zap.Strings("behind", addresses))
 		}
 		if result = endpoints.BehindProxy; len(before.addresses) > 0 {
-			err = d.adopt(serverList{})
+			err = d.adopt(e, serverList{})
 		}
 	case !same || next.hadOwn != before.hadOwn:
 		c.log.Info("API servers discovered", zap.Strings("addresses", addresses))
-		err = d.adopt(next)
+		err = d.adopt(e, next)
 	}
-	d.setResult(result)
+	if err == nil {
+		d.setResult(result)
+	}
 	return err
 }
 
 // adopt uses the listed addresses as API servers, and remembers them for the next start.
-func (d *discovery) adopt(list serverList) error {
-	d.found.store(list)
-	d.cluster.cache.save(list)
+func (d *discovery) adopt(e *auth.Endpoint, list serverList) error {
+	d.mu.Lock()
+	current := d.endpoint.Origin == e.Origin
+	if current {
+		d.found.store(list)
+	}
+	d.mu.Unlock()
+	if !current {
+		return errOtherCluster
+	}
+	d.cluster.cache.save(e, list)
 	return d.cluster.roster.update()
 }

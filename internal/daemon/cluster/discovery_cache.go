@@ -67,8 +67,8 @@ func (m discoveryCache) load() (list serverList) {
 }
 
 // save saves the discovered servers.
-func (m discoveryCache) save(list serverList) {
-	e, text := m.kubeconfig.Endpoint(), strings.Join(list.addresses, "\n")+"\n"
+func (m discoveryCache) save(e *auth.Endpoint, list serverList) {
+	text := strings.Join(list.addresses, "\n") + "\n"
 	if list.hadOwn && !slices.Contains(list.addresses, upstream.HostPort(e.URL)) {
 		text += hadOwnLine
 	}

@@ -73,7 +73,7 @@ func TestServersBehindAProxyAreDroppedAtTheNextLookup(t *testing.T) {
 		t.Fatal(err)
 	}
 	// That is what a lookup does whose examination of the certificates has timed out.
-	if err := c.discovery.adopt(serverList{addresses: []string{behind.Addr}}); err != nil {
+	if err := c.discovery.adopt(c.kubeconfig.Endpoint(), serverList{addresses: []string{behind.Addr}}); err != nil {
 		t.Fatal(err)
 	}
 	c.awaitState(behind.Addr, "MISCONFIGURED")
@@ -89,7 +89,7 @@ func TestAnotherContextKeepsNothingOfThePreviousCluster(t *testing.T) {
 	c := build(t, func() (*rest.Config, error) { return &rest.Config{Host: server.Load().(string)}, nil }, discovers, func(o *Options) {
 		o.Personal, o.Config.Connection.Files = true, func() []string { return []string{file} }
 	})
-	if err := c.discovery.adopt(serverList{addresses: []string{"127.0.0.1:2"}}); err != nil || len(c.IDs()) != 2 {
+	if err := c.discovery.adopt(c.kubeconfig.Endpoint(), serverList{addresses: []string{"127.0.0.1:2"}}); err != nil || len(c.IDs()) != 2 {
 		t.Fatal(err, c.IDs())
 	}
 	c.outage.begin()
@@ -137,7 +137,7 @@ func TestServersBehindAProxyAreNotAdopted(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if n := c.logs.FilterMessageSnippet("the kubeconfig's server is a proxy").Len(); n != 1 || len(c.IDs()) != 1 {
+	if n := c.logs.FilterMessageSnippet("the kubeconfig's server is a proxy; requests").Len(); n != 1 || len(c.IDs()) != 1 {
 		t.Errorf("%d lines, upstreams %v, want one of each", n, c.IDs())
 	}
 }

@@ -241,7 +241,7 @@ func TestTheLastOfSeveralAddressesStillNeedsAProof(t *testing.T) {
 	all[0].SetEndpoints(all[0].Addr, all[1].Addr)
 	c, id := run(t, all[:1], discovering, often), all[0].Addr
 	c.awaitState(all[1].Addr, "READY")
-	if err := c.discovery.adopt(serverList{addresses: []string{id}}); err != nil {
+	if err := c.discovery.adopt(c.kubeconfig.Endpoint(), serverList{addresses: []string{id}}); err != nil {
 		t.Fatal(err)
 	}
 	c.await("the other server is removed", func() bool { return len(c.roster.all()) == 1 })

@@ -75,12 +75,12 @@ func TestAnIdleProxyFindsNewServersUntilThatIsForbidden(t *testing.T) {
 	}
 	all[0].Handle(endpointSlices, fakeapi.Text(http.StatusForbidden, ""))
 	before := len(all[0].Requests(endpointSlices))
-	for range 3 {
+	for range 4 {
 		if again, err := c.usage.warm(t.Context()); !again || err != nil {
 			t.Fatal(again, err)
 		}
 	}
-	if n := len(all[0].Requests(endpointSlices)) - before; n != 1 {
-		t.Errorf("%d lookups got 403, want 1", n)
+	if n := len(all[0].Requests(endpointSlices)) - before; n != 2 {
+		t.Errorf("%d lookups got 403, want 2, since one may be a starting server's", n)
 	}
 }

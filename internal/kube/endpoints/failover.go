@@ -51,7 +51,7 @@ func (f Failover) Describe() (line string, available bool) {
 		return fmt.Sprintf("failover between %d kuberelay hosts", working), true
 	case servers > 1:
 		return fmt.Sprintf("failover between %d API servers", servers), true
-	case named > 1, working > 1 && len(f.Listed) > 1:
+	case named > 1:
 		return fmt.Sprintf("failover between %d addresses", working), true
 	}
 	reason, remedy := f.explain()

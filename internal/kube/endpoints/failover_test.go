@@ -15,7 +15,7 @@ func TestDescribeFailover(t *testing.T) {
 		"no other kuberelay host":            {Hosts, nil, []Address{own}, true},
 		"lists one API server":               {Listed, nodes[:1], []Address{own, a}, true},
 		"unreachable or failing":             {Listed, nodes, []Address{own, {ID: "a", Discovered: true}}, true},
-		"--tls-server-name=":                 {Listed, nodes, []Address{own, {ID: "a", WrongName: true}}, true},
+		"--tls-server-name=":                 {Listed, nodes, []Address{own, b, {ID: "a", WrongName: true}}, true},
 		"the other addresses are failing":    {Disabled, nil, []Address{own, {ID: "flag"}}, true},
 		"discovery is off":                   {Disabled, nil, []Address{own}, true},
 		"verifies the server's certificate":  {Insecure, nil, []Address{own}, true},

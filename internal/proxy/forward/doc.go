@@ -48,7 +48,8 @@
 // merely slow, and cheap reads are not repeated there for the next 10 minutes. Once the probes show
 // that old connections are dead, every read is repeated, except through a proxy subresource. If the
 // new connection answers first, the idle connections to that upstream are closed. A repeat that
-// fails is followed by another, within the limits above.
+// fails is followed by another, within the limits above. One that got no connection does not count,
+// so the upstream is dialled again every 1.5 s while the read waits.
 //
 // A write is never repeated in this way. Package h1 says which connections it takes.
 //

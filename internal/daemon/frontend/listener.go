@@ -156,7 +156,7 @@ func (l *Listener) CheckBound(c config.Listener) error {
 			return err
 		}
 	}
-	return nil
+	return l.options.Inherited.CheckMode(l.address, os.FileMode(c.SocketMode))
 }
 
 var (

@@ -70,6 +70,19 @@ func hasPort(ctx context.Context, address string, bound net.Addr) bool {
 	return err == nil && port == tcp.Port
 }
 
+// CheckMode returns an error if the address is that of an inherited Unix socket which admits more
+// users than the mode. Only systemd can change that socket's mode.
+func (in Inherited) CheckMode(address string, mode os.FileMode) error {
+	for name, sockets := range in {
+		for _, l := range sockets {
+			if bound := l.Addr(); bound.Network() == "unix" && Is(context.Background(), address, bound) {
+				return checkMode(bound, name, Options{SocketMode: mode})
+			}
+		}
+	}
+	return nil
+}
+
 // checkMode returns an error if an inherited Unix socket lets more users connect than the listener's
 // mode does. The mode may be all that protects a credential.
 func checkMode(bound net.Addr, name string, o Options) error {

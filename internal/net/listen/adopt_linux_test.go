@@ -44,6 +44,9 @@ func TestAListenerAdoptsTheInheritedSocketThatHasItsAddress(t *testing.T) {
 		if (err == nil) != (c.refused == "") || err != nil && !strings.Contains(err.Error(), c.refused) {
 			t.Fatalf("%s: %v, want %q", c.address, err, c.refused)
 		}
+		if err := in.CheckMode(c.address, c.mode); (err != nil) != (c.refused == "admits more users") {
+			t.Errorf("%s: a reload to the mode %o: %v", c.address, c.mode, err)
+		}
 		for _, l := range opened {
 			want := in[c.adopts][0].Addr()
 			if l.Close(); l.Addr().String() != want.String() {

@@ -107,7 +107,7 @@ func (c *Configuration) Identities() []identify.Client {
 	for i := range c.Clients {
 		client := &c.Clients[i]
 		all[i] = identify.Client{Name: client.Name, Match: client.Match, People: client.People, FallThrough: client.FallThrough}
-		all[i].PassesGroups = slices.ContainsFunc(client.Grants, func(g Grant) bool { return g.Impersonate.GroupsFrom != nil })
+		all[i].PassesGroups = new(slices.ContainsFunc(client.Grants, func(g Grant) bool { return g.Impersonate.GroupsFrom != nil }))
 		if !client.FallThrough {
 			continue
 		}

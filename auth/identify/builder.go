@@ -82,8 +82,8 @@ func (b *builder) add(n int) {
 		b.d.people[c.Name], b.d.namings[c.Name] = c.People, namingsOf(c, b.issuers)
 		b.people(itself, c)
 	}
-	if c.PassesGroups {
-		b.d.passesGroups[c.Name] = true
+	if c.PassesGroups != nil {
+		b.d.passesGroups[c.Name] = *c.PassesGroups
 	}
 	if c.FallThrough {
 		b.d.purposes[c.Name] = c.Purposes

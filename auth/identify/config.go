@@ -31,9 +31,10 @@ type Client struct {
 	FallThrough bool
 	// Purposes are the names of the clusters for which the client has a grant, and [Approving].
 	Purposes []string
-	// PassesGroups says that a grant passes people's groups on to a cluster. Only then does
-	// [Directory.For] look up the names of a Unix user's groups, which can be slow.
-	PassesGroups bool
+	// PassesGroups says whether a grant passes people's groups on to a cluster. Only then does
+	// [Directory.For] look up the names of a Unix user's groups, which can be slow. If it is nil,
+	// [Directory.Identify] looks them up for every person.
+	PassesGroups *bool
 }
 
 // People names each person of a client that is many people.

@@ -24,7 +24,7 @@ type Directory struct {
 	users         []userMatch
 	unixGroups    map[string]string // the client's name by group, as the configuration spells it
 	unresolved    unixNames         // the names that had no ID when this directory was made
-	passesGroups  map[string]bool   // by the client's name
+	passesGroups  map[string]bool   // by the client's name, if [Client.PassesGroups] is set
 	tokens        map[digest]*tokenEntry
 	commonNames   map[string]string
 	organizations map[string]string

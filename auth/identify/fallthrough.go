@@ -22,12 +22,24 @@ func (d *Directory) For(ctx context.Context, i Identity, purpose string) Identit
 			i.Client, i.Person = whose.client, whose.person
 		}
 	}
+	if purpose != "" && d.needsGroupNames(i.Client) {
+		d.lookUpGroupNames(ctx, &i)
+	}
+	return i
+}
+
+// needsGroupNames reports whether a client's people have the names of their Unix groups.
+func (d *Directory) needsGroupNames(client string) bool {
+	passes, set := d.passesGroups[client]
+	return passes || !set && d.people[client] != nil
+}
+
+func (d *Directory) lookUpGroupNames(ctx context.Context, i *Identity) {
 	for _, e := range i.evidence {
-		if uid, is := userIn(e); is && purpose != "" && d.passesGroups[i.Client] {
+		if uid, is := userIn(e); is {
 			_, _ = d.system.named.of(ctx, uid) // [Identity.Groups] reports a failure
 		}
 	}
-	return i
 }
 
 // awaitGroups looks up the groups of an identity's Unix user, if it has one, and reports whether

@@ -33,6 +33,9 @@ func (d *Directory) Identify(ctx context.Context, r *http.Request, p *Peer, acce
 	if g.count == 0 {
 		return Identity{}, nobody(p, accepted)
 	}
+	if _, set := d.passesGroups[g.identity.Client]; !set && g.identity.Person != "" {
+		d.lookUpGroupNames(ctx, &g.identity)
+	}
 	return g.identity, nil
 }
 

@@ -159,7 +159,7 @@ func TestPeopleOfTheSystem(t *testing.T) {
 		})
 		people := []Client{
 			{Name: "sre", People: &People{Prefix: "corp:"}, Match: []Match{{UnixGroup: "sre"}}},
-			{Name: "dev", People: &People{}, PassesGroups: true, Match: []Match{{UnixGroup: "dev"}, {UID: new(uint32(2004))}}},
+			{Name: "dev", People: &People{}, Match: []Match{{UnixGroup: "dev"}, {UID: new(uint32(2004))}}},
 		}
 		d := newDirectory(t, people, Options{Users: u, Minter: NewMinter(nil)})
 		want := func(uid uint32, name, why string) (i Identity) {
@@ -170,7 +170,7 @@ func TestPeopleOfTheSystem(t *testing.T) {
 			}
 			return i
 		}
-		ann := d.For(t.Context(), want(2001, "dev/ann", ""), "prod")
+		ann := want(2001, "dev/ann", "")
 		want(2002, "sre/corp:ben", "")
 		want(2003, "", ReasonUnknownClient)
 		want(2004, "dev/dan", "")

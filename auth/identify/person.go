@@ -127,15 +127,15 @@ func (i *Identity) Names(d *Directory) (all []string) {
 }
 
 // Groups returns the groups that the evidence shows: the values of an ID token's claim, the
-// organizations of a certificate's subject, and the groups of a process's user if the client has
-// [Client.PassesGroups] and the identity is a result of [Directory.For]. The error is a
+// organizations of a certificate's subject, and the groups of a process's user (see
+// [Client.PassesGroups]). The error is a
 // [*Refusal], for example if an issuer has left out a list that was too long.
 func (i *Identity) Groups(d *Directory, claim string) (all []string, err error) {
 	for _, e := range i.evidence {
 		if e == nil {
 			break
 		}
-		if _, local := userIn(e); local && !d.passesGroups[i.Client] {
+		if _, local := userIn(e); local && !d.needsGroupNames(i.Client) {
 			continue
 		}
 		groups, refusal := e.groups(d, claim)

@@ -108,7 +108,7 @@ func (d *Directory) subjectOfUID(uid uint32, purpose string) (subject, *Refusal)
 	if client == "" {
 		return subject{}, unknownUID(uid)
 	}
-	if d.passesGroups[client] {
+	if d.needsGroupNames(client) {
 		d.system.named.last(uid) // marks the names as used: an open stream needs them at the next reload
 	}
 	return d.subjectOf(client, m.name, "the system's user database")

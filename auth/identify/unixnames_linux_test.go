@@ -63,8 +63,8 @@ func (b *bastion) start(state string) *Directory {
 	b.set(state)
 	d, err := NewDirectory([]Client{
 		{Name: "carl", Match: []Match{{UnixUser: "Carl@corp"}}},
-		{Name: "outside", People: &People{}, Match: []Match{{UnixGroup: "Contractors@corp"}, {UnixGroup: "mistyped"}}},
-		{Name: "eng", People: &People{}, PassesGroups: true, Match: []Match{{UnixGroup: "3001"}}},
+		{Name: "outside", People: &People{}, PassesGroups: new(false), Match: []Match{{UnixGroup: "Contractors@corp"}, {UnixGroup: "mistyped"}}},
+		{Name: "eng", People: &People{}, PassesGroups: new(true), Match: []Match{{UnixGroup: "3001"}}},
 	}, Options{Users: b.users})
 	if err != nil {
 		b.t.Fatal(err)

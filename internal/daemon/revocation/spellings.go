@@ -56,7 +56,7 @@ func (s *speller) person(name string) []string {
 	}
 	spellings := s.lookUp(a.Directory.Unprefixed(name))
 	if len(spellings) == 0 {
-		if onlyUnix {
+		if onlyUnix || strings.Contains(name, `\`) { // DOMAIN\user is a directory's spelling
 			s.unknown = append(s.unknown, name)
 		}
 		return []string{name}

@@ -131,6 +131,9 @@ func (g *Grant) as(a *Access, i *identify.Identity) (*header.As, error) {
 	if g.People == nil {
 		return g.As, nil
 	}
+	if len(g.People.Template.AllowGroups) == 0 { // so a failed lookup of groups does not matter
+		return g.People.Template.For(i.Person, nil)
+	}
 	groups, err := i.Groups(a.Directory, g.People.Claim)
 	if err != nil {
 		return nil, err

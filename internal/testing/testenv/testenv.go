@@ -23,7 +23,7 @@ type isolated struct{ tests Tests }
 
 // userSetting matches the variables that change what kuberelay, its libraries or a shell does.
 var userSetting = regexp.MustCompile(`^((?i:(https?|all|no)_proxy)|KUBE(CONFIG|RC|CACHEDIR|RELAY_RUN)|` +
-	`(KUBE|KUBECTL|KUBERNETES|HELM|K8S|OTEL|XDG|LISTEN|WATCHDOG|WSL)_.*|(CREDENTIALS|STATE)_DIRECTORY|NOTIFY_SOCKET|JOURNAL_STREAM|` +
+	`(KUBE|KUBECTL|KUBERNETES|HELM|K8S|OTEL|XDG|LISTEN|WATCHDOG|WSL)_.*|(CREDENTIALS|RUNTIME|STATE)_DIRECTORY|NOTIFY_SOCKET|JOURNAL_STREAM|` +
 	`BROWSER|(WAYLAND_)?DISPLAY|SSH_CONNECTION|ZDOTDIR|GOTMPDIR)$`)
 
 // home is the tests' home directory while they run.

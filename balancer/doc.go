@@ -13,13 +13,13 @@
 // version or a newer one is draining or worse than Suspect, or if the request has failed at the last
 // such member and that member is Suspect or has an open breaker.
 //
-// A member that has answered with Retry-After is paused. It gets clients' requests, but nothing
-// that kuberelay sends on its own.
+// A member that has answered with Retry-After is paused, for all clients or for one. It gets
+// clients' requests, but nothing that kuberelay sends on its own.
 //
 // The circuit breakers are built on sony/gobreaker. A member with an open breaker is used only if
 // there is no other member. A half-open breaker is tested only by the health probe, never by a
 // client's request. When a member recovers from being down, its breaker is closed.
 //
 // Choosing a member and reporting a success allocate nothing, and take a lock only to look up a
-// sticky binding, so the cost of a request does not depend on how many requests are in flight.
+// sticky binding or a pause, so the cost of a request does not depend on how many are in flight.
 package balancer

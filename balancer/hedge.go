@@ -23,7 +23,7 @@ func (p *Pool[T]) Hedge(r Request, share float64) (Attempt[T], bool) {
 	}
 	var buf [8]*entry[T]
 	now := p.clock.now()
-	candidates := unpaused(buf[:0], untried(buf[:0], s.groups[i].entries, &r), now)
+	candidates := unpaused(buf[:0], untried(buf[:0], s.groups[i].entries, &r), r.Claim, now)
 	if share <= 0 || len(candidates) == 0 || !p.budget.hedge(now, share, r.Claim) {
 		return Attempt[T]{}, false
 	}

@@ -1,6 +1,7 @@
 package balancer
 
 import (
+	"sync"
 	"sync/atomic"
 	"time"
 )
@@ -32,6 +33,9 @@ type member struct {
 	streams  atomic.Int64
 
 	pausedUntil atomic.Int64 // by the pool's clock; see [Pool.Pause]
+
+	pauseMu      sync.Mutex
+	clientPauses map[*Claim]time.Duration // when each ends; guarded by pauseMu; see [Pool.PauseFor]
 }
 
 func (m *member) count(stream bool) *atomic.Int64 {

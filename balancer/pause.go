@@ -1,6 +1,9 @@
 package balancer
 
-import "time"
+import (
+	"maps"
+	"time"
+)
 
 // maxPause limits a pause, because Retry-After may come from a proxy in front of the API server. An
 // API server itself asks for at most 32 s.
@@ -22,24 +25,56 @@ func (p *Pool[T]) Pause(id string, d time.Duration) {
 	}
 }
 
-// Paused reports whether a member is currently paused.
-func (p *Pool[T]) Paused(id string) bool {
+// PauseFor is like [Pool.Pause], but affects only the requests of one client: those whose
+// [Request.Claim] is c. All requests without a claim count as one client.
+func (p *Pool[T]) PauseFor(id string, c *Claim, d time.Duration) {
 	e := find(p.current.Load().entries, id)
-	return e != nil && e.paused(p.clock.now())
+	if e == nil {
+		return
+	}
+	now := p.clock.now()
+	e.pauseMu.Lock()
+	defer e.pauseMu.Unlock()
+	if e.clientPauses == nil {
+		e.clientPauses = map[*Claim]time.Duration{}
+	}
+	if _, known := e.clientPauses[c]; !known {
+		maps.DeleteFunc(e.clientPauses, func(_ *Claim, until time.Duration) bool { return until <= now })
+	}
+	e.clientPauses[c] = max(e.clientPauses[c], now+min(d, maxPause))
 }
 
-// AllPaused reports whether there are members to choose from, and all of the best are paused.
-func (p *Pool[T]) AllPaused() bool {
+// Paused is [Pool.PausedFor] for requests without a claim.
+func (p *Pool[T]) Paused(id string) bool { return p.PausedFor(id, nil) }
+
+// PausedFor reports whether a member is currently paused, for all clients or for this one.
+func (p *Pool[T]) PausedFor(id string, c *Claim) bool {
+	e := find(p.current.Load().entries, id)
+	return e != nil && e.pausedFor(c, p.clock.now())
+}
+
+// AllPaused is [Pool.AllPausedFor] for requests without a claim.
+func (p *Pool[T]) AllPaused() bool { return p.AllPausedFor(nil) }
+
+// AllPausedFor reports whether there are members to choose from, and all of the best are paused for
+// a client.
+func (p *Pool[T]) AllPausedFor(c *Claim) bool {
 	best := p.current.Load().best(nil, &Request{})
-	return len(best) > 0 && len(unpaused(nil, best, p.clock.now())) == 0
+	return len(best) > 0 && len(unpaused(nil, best, c, p.clock.now())) == 0
+}
+
+func (m *member) pausedFor(c *Claim, now time.Duration) bool {
+	m.pauseMu.Lock()
+	defer m.pauseMu.Unlock()
+	return m.paused(now) || now < m.clientPauses[c]
 }
 
 func (m *member) paused(now time.Duration) bool { return int64(now) < m.pausedUntil.Load() }
 
-// unpaused appends to buf the entries that are not paused. buf may be the start of entries.
-func unpaused[T any](buf, entries []*entry[T], now time.Duration) []*entry[T] {
+// unpaused appends to buf the entries that are not paused for c. buf may be the start of entries.
+func unpaused[T any](buf, entries []*entry[T], c *Claim, now time.Duration) []*entry[T] {
 	for _, e := range entries {
-		if !e.paused(now) {
+		if !e.pausedFor(c, now) {
 			buf = append(buf, e)
 		}
 	}

@@ -42,3 +42,32 @@ func TestNoMemberIsNoPause(t *testing.T) {
 	p.Pause("unknown", time.Second)
 	equal(t, "paused", p.Paused("unknown") || p.AllPaused(), false)
 }
+
+func TestAPauseForOneClientLeavesTheOthersAlone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newTestPool(PolicySticky, Ready, Ready)
+		var batch, alice Claim
+		expect := func(who string, c *Claim, paused bool) {
+			t.Helper()
+			picked(t, p, Request{Claim: c}) // the client's own request passes, and earns a hedge
+			_, resumed := p.Pick(Request{Own: true, Claim: c})
+			_, hedged := p.Hedge(Request{Tried: []string{"a"}, Claim: c}, 1)
+			if resumed == paused || hedged == paused || p.PausedFor("a", c) != paused || p.AllPausedFor(c) != paused {
+				t.Errorf("%s: resumed %t, hedged %t, want paused: %t", who, resumed, hedged, paused)
+			}
+		}
+		for _, id := range []string{"a", "b", "unknown"} {
+			p.PauseFor(id, &batch, time.Hour)
+			p.PauseFor(id, &batch, time.Second)
+		}
+		pass(maxPause - 1)
+		expect("the throttled client", &batch, true)
+		expect("another client", &alice, false)
+		expect("a lookup", nil, false)
+		pass(1)
+		expect("the throttled client after a minute", &batch, false)
+		p.Pause("a", time.Second)
+		p.Pause("b", time.Second)
+		expect("any client of paused servers", &alice, true)
+	})
+}

@@ -70,7 +70,7 @@ func (p *Pool[T]) Force(id string, value T, k Kind) Attempt[T] {
 func (s *snapshot[T]) candidates(buf []*entry[T], r *Request, now time.Duration) []*entry[T] {
 	best := s.best(buf, r)
 	if r.Own {
-		return unpaused(buf, best, now)
+		return unpaused(buf, best, r.Claim, now)
 	}
 	return best
 }

@@ -71,7 +71,8 @@ type Request struct {
 	// stream. Such a request goes to no paused member (see [Pool.Pause]), and moves no client to
 	// another member.
 	Own bool
-	// Claim is the client's share of the retry budget, or nil.
+	// Claim is the client's share of the retry budget, or nil. It also identifies the client to
+	// [Pool.PauseFor].
 	Claim *Claim
 }
 

@@ -17,8 +17,13 @@ const (
 // Claim limits one client's part of a pool's retry budget. The client may retry the configured
 // share of its own requests, and may use half of the retries that are always allowed. So a client
 // whose requests fail everywhere cannot use up the retries of other clients. The zero value is
-// ready to use. A Claim must not be copied.
-type Claim struct{ requests, retries [budgetSeconds]bucket }
+// ready to use. A Claim must not be copied, or used with several pools.
+type Claim struct {
+	requests, retries [budgetSeconds]bucket
+
+	uncredited atomic.Int64 // requests that have not been credited to hedges yet
+	hedges     float64      // what the client has earned and not used; guarded by the budget's mutex
+}
 
 // budget bounds retries to a share of the requests of the last ten seconds.
 type budget struct {
@@ -48,6 +53,7 @@ func (b *budget) count(now time.Duration, c *Claim) {
 	b.uncredited.Add(1)
 	if c != nil {
 		window(c.requests[:]).add(now)
+		c.uncredited.Add(1)
 	}
 }
 
@@ -74,6 +80,10 @@ func (b *budget) takeLocked(now time.Duration, c *Claim) bool {
 // savedHedges is how many hedges can be saved up, however little traffic there is.
 const savedHedges = 10
 
+// reservedHedges is how many of the saved hedges are kept for clients that have earned one. A client
+// whose reads are all late can therefore not use up the hedges of the others.
+const reservedHedges = savedHedges / 2
+
 // hedge is like take, but for a hedge. Each request earns the fraction share of a hedge, so hedges
 // never exceed that share of all requests, rounded up. Unused hedges are saved up to the amount
 // that the last ten seconds have earned, or up to savedHedges if that is more.
@@ -82,10 +92,17 @@ func (b *budget) hedge(now time.Duration, share float64, c *Claim) bool {
 	defer b.mu.Unlock()
 	b.hedges = min(b.hedges+share*float64(b.uncredited.Swap(0)), max(savedHedges, share*float64(b.requests.sum(now))))
 	const rounding = 1e-9
-	if b.hedges < rounding || !b.takeLocked(now, c) {
+	if c != nil {
+		c.hedges = min(c.hedges+share*float64(c.uncredited.Swap(0)), max(reservedHedges, share*float64(window(c.requests[:]).sum(now))))
+	}
+	reserved := c != nil && c.hedges < rounding && b.hedges <= reservedHedges
+	if reserved || b.hedges < rounding || !b.takeLocked(now, c) {
 		return false
 	}
 	b.hedges--
+	if c != nil && c.hedges >= rounding {
+		c.hedges--
+	}
 	return true
 }
 

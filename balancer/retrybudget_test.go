@@ -233,3 +233,19 @@ func TestFewHedgesAreSavedUp(t *testing.T) {
 	}
 	equal(t, "hedges an hour after the traffic", hedged, savedHedges)
 }
+
+func TestOneClientCannotUseUpTheHedges(t *testing.T) {
+	b := newBudget(1)
+	var slow, other Claim
+	for range 200 {
+		b.count(0, &other)
+	}
+	hedges := func(c *Claim) (n int) {
+		for b.hedge(0, 0.05, c) {
+			n++
+		}
+		return n
+	}
+	equal(t, "hedges of a client that has earned none", hedges(&slow), savedHedges-reservedHedges)
+	equal(t, "hedges of the other client", hedges(&other), reservedHedges)
+}

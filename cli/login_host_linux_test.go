@@ -19,7 +19,11 @@ import (
 
 // emptyCluster returns the flag with an administrator's kubeconfig for a cluster without kuberelay.
 func emptyCluster(t *testing.T, uid string) string {
-	s := fakeapi.New(t, fakeapi.Options{UID: uid})
+	return allowInit(fakeapi.New(t, fakeapi.Options{UID: uid}))
+}
+
+// allowInit makes a server accept what init creates, and returns the flag with its kubeconfig.
+func allowInit(s *fakeapi.Server) string {
 	const accounts = "POST /api/v1/namespaces/kube-system/serviceaccounts"
 	s.Handle("GET /version", fakeapi.Text(200, `{"major":"1","minor":"37"}`))
 	s.Handle(accounts, fakeapi.Text(201, "{}"))

@@ -71,6 +71,12 @@ func (d *Delay) After(now time.Time) time.Duration {
 	return initial
 }
 
+// Known reports whether [Delay.After] follows from enough responses, and is not just the default.
+func (d *Delay) Known(now time.Time) bool {
+	d.After(now)
+	return d.after.Load() > 0
+}
+
 // Slow reports whether, as of the last [Delay.After], so many answers take about a second or
 // more that the whole cluster must be slow. A second server would not be quicker.
 func (d *Delay) Slow() bool { return d.slow.Load() }

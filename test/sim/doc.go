@@ -34,7 +34,7 @@
 //     server or host dies. Every 50th seed is such a world.
 //   - "own traffic is bounded and wanted": probes, lookups or resumes exceed their bounds; a hedge,
 //     resume or lookup ignores Retry-After; a write or a long list is sent twice; or a server that
-//     has proved to be merely slow gets a read twice.
+//     has proved to be merely slow, to the same client or to two others, gets a read twice.
 //
 // The checks of one view and of slow servers hold only while all servers are READY. So every third
 // seed is a calm world: no connection breaks by itself, and no server fails in the first 10 s. The

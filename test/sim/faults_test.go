@@ -119,8 +119,8 @@ var mutants = []mutant{
 	},
 	{
 		"every late read is sent to a second server",
-		"balancer/retrybudget.go", "\tif b.hedges < rounding || !b.takeLocked(now, c) {",
-		"\tif !planted(@) && (b.hedges < rounding || !b.takeLocked(now, c)) {",
+		"balancer/retrybudget.go", "\tif reserved || b.hedges < rounding || !b.takeLocked(now, c) {",
+		"\tif !planted(@) && (reserved || b.hedges < rounding || !b.takeLocked(now, c)) {",
 		"hedge budget not kept",
 	},
 

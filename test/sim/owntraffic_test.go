@@ -152,21 +152,31 @@ func (o *ownTraffic) judgePause(from sender, what string) {
 
 // judgeSlowServer checks a second attempt at a short read on which a server still works. The read
 // may be repeated at that server, because the first connection may be dead, but only until the
-// server has shown that it is merely slow. mu is held.
+// server has shown that it is merely slow, to this client or to two others. mu is held.
 func (o *ownTraffic) judgeSlowServer(id string, first, a *attempt) {
 	from := sender{process: a.from.link.from, server: a.server}
+	client, _, _ := strings.Cut(id, "/")
+	slowFor := map[string]bool{}
+	for _, r := range o.repeated[from] {
+		if r.needless() {
+			slowFor[r.client] = true
+		}
+	}
 	switch {
 	case !o.steady():
 	case first.server != a.server || o.proxyOf(id) != nil: // another server has it, or the proxy has repeated it
-	case slices.ContainsFunc(o.repeated[from], repetition.needless):
+	case slowFor[client] || len(slowFor) > 1:
 		o.report("%s sent %s again to server %d, which was working on it and known to be slow", from.process.name, id, a.server)
 	default:
-		o.repeated[from] = append(o.repeated[from], repetition{first, a})
+		o.repeated[from] = append(o.repeated[from], repetition{client, first, a})
 	}
 }
 
 // repetition is a read that one server has got twice.
-type repetition struct{ first, second *attempt }
+type repetition struct {
+	client        string
+	first, second *attempt
+}
 
 // needless reports whether the sender has clearly got the first attempt's answer first.
 func (r repetition) needless() bool {
@@ -177,7 +187,7 @@ func (r repetition) needless() bool {
 	return r.first.code == http.StatusOK && seen < l.now() && (r.second.code == 0 || seen < r.second.answered)
 }
 
-// throttle refuses a request as API Priority and Fairness does.
+// throttle refuses a request as a server does that is overloaded as a whole: without a flow schema.
 func throttle(w http.ResponseWriter, id string) {
 	w.Header().Set("Retry-After", strconv.Itoa(int(retryAfter/time.Second)))
 	reply(w, http.StatusTooManyRequests, status("TooManyRequests", http.StatusTooManyRequests, id))

@@ -20,6 +20,9 @@ type Reads struct {
 	timeouts int       // how many probes in a row have timed out
 	lost     time.Time // when connections were last found to be dead
 	slow     time.Time // until when the server counts as slow
+
+	client   string    // whose read was last repeated in vain
+	repeated time.Time // when that was
 }
 
 // NoteProbe records the result of a probe, and reports whether older connections are dead. That is
@@ -60,4 +63,29 @@ func (s *Reads) Slow() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return time.Now().Before(s.slow)
+}
+
+// NoteSlowFor is [Reads.NoteSlow] for one client, whose reads may be slow for a reason of its own. The
+// server counts as slow for everybody if a second client finds it so within ten minutes.
+func (s *Reads) NoteSlowFor(client string) {
+	s.mu.Lock()
+	confirmed := client != s.client && time.Since(s.repeated) < slowFor
+	s.client, s.repeated = client, time.Now()
+	s.mu.Unlock()
+	if confirmed {
+		s.NoteSlow()
+	}
+}
+
+// RepeatMayHelp reports whether a client's unanswered read should be repeated over a new connection.
+// That is so if the probes have found connections dead since it was sent. A cheap read is also repeated
+// unless the server is known to be slow.
+func (s *Reads) RepeatMayHelp(client string, sent time.Time, cheap bool) bool {
+	var repeated time.Time
+	s.mu.Lock()
+	if client == s.client {
+		repeated = s.repeated
+	}
+	s.mu.Unlock()
+	return s.LostSince(sent) && s.LostSince(repeated) || cheap && !s.Slow() && time.Since(repeated) >= slowFor
 }

@@ -41,3 +41,34 @@ func TestProbesTellDeadConnectionsFromASlowServer(t *testing.T) {
 		})
 	}
 }
+
+func TestOneClientsSlowReadsStopOnlyItsOwnRepeats(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var s Reads
+		sent := time.Now()
+		expect := func(client string, cheap, want bool) {
+			t.Helper()
+			if got := s.RepeatMayHelp(client, sent, cheap); got != want {
+				t.Errorf("a read of %s is repeated: %t", client, got)
+			}
+		}
+		s.NoteSlowFor("batch")
+		expect("batch", true, false)
+		expect("alice", true, true)
+		expect("alice", false, false)
+
+		<-time.After(time.Second)
+		s.NoteProbe(true, false)
+		s.NoteProbe(false, true)
+		<-time.After(catchUp)
+		expect("batch", false, true)
+		s.NoteSlowFor("batch")
+		expect("batch", false, false)
+		expect("alice", false, true)
+
+		s.NoteSlowFor("bob")
+		expect("alice", true, false)
+		<-time.After(slowFor)
+		expect("bob", true, true)
+	})
+}

@@ -90,6 +90,8 @@ func (s *Seen) Last() time.Time {
 type Grant struct {
 	Terms
 	Retries balancer.Claim // the client's share of the cluster's retry budget
+
+	latencies forward.Latencies
 }
 
 // Terms are what a grant allows, and with which credential.

@@ -124,7 +124,7 @@ func (s shared) ask(as *Caller) writecheck.Ask {
 		ctx, cancel := context.WithTimeout(s.HTTP.Context(), askTime)
 		defer cancel()
 		got, err := forward.Call{
-			Method: method, Path: target, Body: body, Key: s.Account.Key,
+			Method: method, Path: target, Body: body, Key: s.Account.Key, Claim: s.Account.Claim,
 			Header: func(h http.Header, with *auth.Lease, scheme string) {
 				header.RebuildShared(h, s.HTTP.Header, with.Header(), header.SharedOptions{
 					As: as.As, PeerIP: peerIP(s.HTTP), DefaultUserAgent: s.Cluster.UserAgent, SchemeHTTP: scheme == "http",

@@ -33,7 +33,7 @@ func newShared(l *Listener, admitted *forward.Request, c *Caller) *Request {
 // setCaller makes the request continue as the given caller.
 func (s shared) setCaller(c *Caller) {
 	s.Caller = c
-	s.Account = forward.Account{Key: c.Client.Name, Client: &c.Client.Name, Claim: &c.Grant.Retries}
+	s.Account = forward.Account{Key: c.Client.Name, Client: &c.Client.Name, Claim: &c.Grant.Retries, Latencies: &c.Grant.latencies}
 	if c.Grant.Caller {
 		c.token = clientTokenOf(s.HTTP)
 	}

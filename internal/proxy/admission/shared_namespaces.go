@@ -111,7 +111,7 @@ func (s shared) namespaceGetter() namespacelist.Get {
 	c, cluster := s.Caller, s.Cluster
 	return func(ctx context.Context, target, accept string, stream func(io.Reader)) (int, []byte, error) {
 		got, err := forward.Call{
-			Method: http.MethodGet, Path: target, Key: c.Client.Name, Stream: stream,
+			Method: http.MethodGet, Path: target, Key: c.Client.Name, Claim: &c.Grant.Retries, Stream: stream,
 			Header: func(h http.Header, with *auth.Lease, scheme string) {
 				header.RebuildShared(h, http.Header{"Accept": {accept}}, with.Header(), header.SharedOptions{
 					As: c.As, DefaultUserAgent: cluster.UserAgent, SchemeHTTP: scheme == "http",

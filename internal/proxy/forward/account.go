@@ -14,6 +14,8 @@ type Account struct {
 	// Claim is the client's share of the retry budget. It keeps a client whose requests fail
 	// everywhere from using up the retries of other clients. It is nil if there is only one client.
 	Claim *balancer.Claim
+	// Latencies are those of the client's own reads. They are nil if there is only one client.
+	Latencies *Latencies
 }
 
 // outcome returns what the upstream's circuit breaker counts for a verdict. Consecutive failures of

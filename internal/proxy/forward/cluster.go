@@ -76,8 +76,9 @@ type Cluster struct {
 	// path is empty.
 	ServerPath func() string
 
-	gets, lists hedge.Delay
-	resumes     rate.Limiter // limits the rate at which streams are resumed
+	gets, lists sharedDelay
+	configured  balancer.Claim // of calls that have a configured credential, but no client
+	resumes     rate.Limiter   // limits the rate at which streams are resumed
 	currents    currentVersions
 	caches      watchCaches
 	refused     atomic.Pointer[auth.Lease] // the last lease for which a lookup got 401
@@ -136,11 +137,11 @@ type Hooks struct {
 // LastTry begins an attempt at the kubeconfig's server, whatever its health, for a request to which
 // the balancer has given no upstream. ok is false if the request must not go there.
 func (c *Cluster) LastTry(r balancer.Request) (a balancer.Attempt[*upstream.Upstream], ok bool) {
-	if c.Hooks.LastTry == nil || r.Own && c.Pool.AllPaused() {
+	if c.Hooks.LastTry == nil || r.Own && c.Pool.AllPausedFor(r.Claim) {
 		return a, false
 	}
 	u := c.Hooks.LastTry(r.Tried)
-	if u == nil || r.Own && c.Pool.Paused(u.ID) {
+	if u == nil || r.Own && c.Pool.PausedFor(u.ID, r.Claim) {
 		return a, false
 	}
 	return c.Pool.Force(u.ID, u, r.Kind), true

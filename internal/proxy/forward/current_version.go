@@ -14,6 +14,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/internal/http/h1"
 	"github.com/kuberelay/kuberelay/internal/proxy/answer"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
@@ -45,12 +46,13 @@ type objectList struct {
 	collection, selector string
 	header               http.Header // the watch's header, which must not be changed
 	belowServerPath      bool        // the collection follows the path of the upstream's URL
+	client               *balancer.Claim
 }
 
 // newObjectList returns the list for a watch that has just been sent.
 func (x *exchange) newObjectList() objectList {
 	collection, selector := x.collectionOf()
-	return objectList{collection, selector, x.out.request.Header, x.out.base != ""}
+	return objectList{collection, selector, x.out.request.Header, x.out.base != "", x.Account.Claim}
 }
 
 // version sends the list request to an upstream, and returns the resource version of the result. It
@@ -62,7 +64,7 @@ func (l objectList) version(ctx context.Context, c *Cluster, u *upstream.Upstrea
 		if l.belowServerPath {
 			request.Target = u.Path + request.Target
 		}
-		resp, err := c.sendOwn(ctx, u, over, &request)
+		resp, err := c.sendOwn(ctx, l.client, u, over, &request)
 		if err != nil {
 			return 0, err
 		}

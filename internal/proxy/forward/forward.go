@@ -91,7 +91,7 @@ func (x *exchange) reach(since time.Time, without ...string) *Failure {
 	for {
 		x.leave()
 		if !next.ok {
-			if x.tries.resuming() && x.Cluster.Pool.AllPaused() {
+			if x.tries.resuming() && x.Cluster.Pool.AllPausedFor(x.Account.Claim) {
 				return &Failure{Cause: ErrRetryAfter}
 			}
 			if next = x.tries.hold(); !next.ok {

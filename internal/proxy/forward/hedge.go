@@ -36,7 +36,7 @@ const maxRepeatedList = 500
 // it a second time. Afterwards, x.at is the attempt whose result is returned.
 func (x *exchange) do(ctx context.Context, to *upstream.Connections) (resp *http.Response, err error) {
 	var late *h1.Call
-	hedgeAfter := x.Cluster.hedgeAfter(x.hedgeDelay(), x.at.sent)
+	hedgeAfter := x.hedgeAfter(x.at.sent)
 	switch {
 	case hedgeAfter > 0:
 		resp, late, err = to.DoWithin(ctx, &x.out.request, hedgeAfter)
@@ -58,34 +58,36 @@ func (x *exchange) do(ctx context.Context, to *upstream.Connections) (resp *http
 	return x.reconnect(late).Result()
 }
 
-// hedgeDelay returns the latency statistics for reads of this request's kind. It returns nil for a
-// request that is never hedged.
-func (r *Request) hedgeDelay() *hedge.Delay {
+// hedgeDelays returns the latency statistics for reads of this request's kind: the cluster's, and the
+// client's if it has any. Both are nil for a request that is never hedged.
+func (r *Request) hedgeDelays() (all *sharedDelay, own *hedge.Delay) {
+	var gets, lists *hedge.Delay
+	if l := r.Account.Latencies; l != nil {
+		gets, lists = &l.gets, &l.lists
+	}
 	switch {
 	case !r.succeedsAlike() || !r.Body.empty() || r.Cluster.Hedge == nil:
-		return nil
+		return nil, nil
 	case r.Target.Verb != "list":
-		return &r.Cluster.gets
+		return &r.Cluster.gets, gets
 	case isShortList(r.HTTP.URL.RawQuery):
-		return &r.Cluster.lists
+		return &r.Cluster.lists, lists
 	}
-	return nil
+	return nil, nil
 }
 
 // hedgeAfter returns how long a read that was sent at the given time waits before it is hedged. It
 // returns 0 if the read is not hedged.
-func (c *Cluster) hedgeAfter(d *hedge.Delay, sent time.Time) time.Duration {
-	if d == nil {
+func (r *Request) hedgeAfter(sent time.Time) time.Duration {
+	all, own := r.hedgeDelays()
+	if all == nil {
 		return 0
 	}
-	switch after := c.Hedge().After; after {
+	switch after := r.Cluster.Hedge().After; after {
 	case hedge.Off:
 		return 0
 	case hedge.Auto:
-		if after := d.After(sent); !d.Slow() {
-			return after
-		}
-		return 0
+		return all.after(own, sent)
 	default:
 		return time.Duration(after)
 	}

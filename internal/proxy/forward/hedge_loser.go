@@ -107,7 +107,7 @@ func (o hedgeLoser) settle(u *upstream.Upstream) {
 	o.cluster.attempted(u, shown, err, -1)
 	if resp != nil {
 		defer overtaking.After(loserGrace, func() { o.call.Cancel(errOvertaken) }).Stop()
-		o.cluster.noteRetryAfter(u.ID, resp)
+		o.cluster.noteRetryAfter(u.ID, o.account.Claim, resp)
 		_, _ = io.CopyN(io.Discard, resp.Body, loserReadLimit) // closing the body discards the rest
 		_ = resp.Body.Close()
 	}

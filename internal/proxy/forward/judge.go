@@ -19,8 +19,8 @@ func (x *exchange) judge() {
 		x.at.verdict = x.deadlineOf(x.at.sent).ignoreClientTimeout(judgeError(x.at.ctx, x.at.err))
 	} else {
 		x.at.headers = time.Since(x.at.sent)
-		if d := x.hedgeDelay(); d != nil {
-			d.Note(x.at.headers)
+		if all, own := x.hedgeDelays(); all != nil {
+			all.note(own, x.at.sent, x.at.headers)
 		}
 		x.at.verdict = x.judgeHeaders(x.at.resp)
 	}
@@ -89,7 +89,7 @@ func (x *exchange) startingServerError(resp *http.Response) error {
 	}
 	get := func(path string) (status int, body []byte) {
 		at := x.Cluster.Pool.Force(x.at.ID(), x.at.Value(), balancer.CachedRead)
-		got, _ := x.Cluster.callAt(x.at.ctx, at, x.Lease, Call{Method: http.MethodGet, Path: path, accept: "*/*"}) // without a response, the 403 stands
+		got, _ := x.Cluster.callAt(x.at.ctx, at, x.Lease, Call{Method: http.MethodGet, Path: path, Claim: x.Account.Claim, accept: "*/*"}) // without a response, the 403 stands
 		return got.Status, got.Body
 	}
 	if status, _ := get("/api"); status == http.StatusForbidden {

@@ -21,7 +21,7 @@ func (s *Source) Pod(pod any) (bool, error) {
 	u, path := x.at.Value(), strings.TrimSuffix(strings.TrimSuffix(x.EscapedPath, "/"), "/log")
 	request := h1.Request{Method: http.MethodGet, Target: x.out.base + path, Host: u.URL.Host, Header: x.out.request.Header.Clone(), Echo: answer.AuditIDHeader}
 	request.Header["Accept"], request.Header[answer.AuditIDHeader] = []string{"application/json"}, []string{answer.NewAuditID()}
-	resp, err := x.Cluster.sendOwn(ctx, u, x.Sender.Connections(u), &request)
+	resp, err := x.Cluster.sendOwn(ctx, x.Account.Claim, u, x.Sender.Connections(u), &request)
 	if err != nil {
 		return false, err
 	}

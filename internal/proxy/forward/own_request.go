@@ -30,6 +30,8 @@ type Call struct {
 	Header func(h http.Header, with *auth.Lease, scheme string)
 	// Key is the [Account.Key] of that client, so that the call goes to the client's upstream.
 	Key string
+	// Claim is the [Account.Claim] of that client, so that a 429 pauses no other client.
+	Claim *balancer.Claim
 	// Stream, if not nil, makes the call a watch: it reads the body of a 200 while that arrives,
 	// and the answer has no body. Such a call is not sent to a paused upstream.
 	Stream func(body io.Reader)
@@ -86,6 +88,9 @@ func (c *Cluster) Authenticate(ctx context.Context, with Credentials) (status in
 // Send sends the call to a cluster, as [Cluster.Post] does.
 func (q Call) Send(ctx context.Context, c *Cluster, with Credentials) (source.Answer, error) {
 	q.kubeconfig = with == c.Credentials
+	if q.Claim == nil && !q.kubeconfig {
+		q.Claim = &c.configured
+	}
 	lease, err := with.Lease(ctx)
 	if err != nil {
 		return source.Answer{}, err
@@ -103,7 +108,7 @@ func (q Call) Send(ctx context.Context, c *Cluster, with Credentials) (source.An
 func (c *Cluster) call(ctx context.Context, lease *auth.Lease, q Call) (got source.Answer, err error) {
 	var tried []string
 	err = ErrNoUpstream
-	if q.background && c.Pool.AllPaused() {
+	if q.background && c.Pool.AllPausedFor(q.Claim) {
 		return got, ErrRetryAfter
 	}
 	kind := balancer.CachedRead
@@ -111,7 +116,7 @@ func (c *Cluster) call(ctx context.Context, lease *auth.Lease, q Call) (got sour
 		kind = balancer.Watch
 	}
 	for {
-		request := balancer.Request{Key: cmp.Or(q.Key, "kuberelay"), Kind: kind, Tried: tried, Own: q.background || q.Stream != nil}
+		request := balancer.Request{Key: cmp.Or(q.Key, "kuberelay"), Kind: kind, Tried: tried, Own: q.background || q.Stream != nil, Claim: q.Claim}
 		a, ok := c.Pool.Pick(request)
 		if !ok {
 			if a, ok = c.LastTry(request); !ok {
@@ -161,7 +166,7 @@ func (c *Cluster) callAt(ctx context.Context, a balancer.Attempt[*upstream.Upstr
 	if err != nil {
 		return none, err
 	}
-	c.noteRetryAfter(u.ID, resp)
+	c.noteRetryAfter(u.ID, q.Claim, resp)
 	defer resp.Body.Close()
 	if q.Stream != nil && resp.StatusCode == http.StatusOK {
 		q.Stream(resp.Body)

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/internal/http/h1"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
@@ -14,6 +15,9 @@ import (
 // A server that has answered with Retry-After gets nothing that kuberelay sends on its own until
 // that time has passed. Clients' requests still reach the server, as they do through kubectl proxy.
 // This file decides which responses pause a server, and the balancer tracks the pause.
+//
+// API Priority and Fairness throttles a flow, not a server, so its 429 pauses the server only for the
+// client that got it. [Account.Claim] identifies that client, and nil is the kubeconfig's user.
 
 // ErrRetryAfter means that kuberelay did not send one of its own requests, because the upstream is
 // paused.
@@ -38,28 +42,32 @@ func (t *tries) resuming() bool { return t.Result.Code != 0 && !t.repeating }
 // API, or a disruption budget that refuses an eviction.
 func (x *exchange) noteRetryAfter(resp *http.Response) {
 	if t := x.Target; RetryAfter(resp) > 0 && !t.ReachesBeyond() && t.Subresource != "eviction" && !x.Cluster.Groups.Aggregated(t.Group, t.Version) {
-		x.Cluster.noteRetryAfter(x.at.ID(), resp)
+		x.Cluster.noteRetryAfter(x.at.ID(), x.Account.Claim, resp)
 	}
 }
 
 // noteRetryAfter pauses an upstream that has answered with Retry-After, unless the reason is a
 // watch cache that is not ready. Such a cache concerns only one resource, and may stay unready for
 // as long as a conversion webhook is down.
-func (c *Cluster) noteRetryAfter(id string, resp *http.Response) {
-	if d := RetryAfter(resp); d > 0 && !coldCache(resp) {
+func (c *Cluster) noteRetryAfter(id string, client *balancer.Claim, resp *http.Response) {
+	switch d := RetryAfter(resp); {
+	case d == 0 || coldCache(resp):
+	case resp.StatusCode == http.StatusTooManyRequests && firstValue(resp.Header, flowSchemaHeader) != "":
+		c.Pool.PauseFor(id, client, d)
+	default:
 		c.Pool.Pause(id, d)
 	}
 }
 
 // sendOwn sends one of kuberelay's own requests to a given upstream, without asking the balancer to
-// choose. It returns [ErrRetryAfter] while the upstream is paused.
-func (c *Cluster) sendOwn(ctx context.Context, u *upstream.Upstream, over *upstream.Connections, r *h1.Request) (*http.Response, error) {
-	if c.Pool.Paused(u.ID) {
+// choose. It returns [ErrRetryAfter] while the upstream is paused for the client.
+func (c *Cluster) sendOwn(ctx context.Context, client *balancer.Claim, u *upstream.Upstream, over *upstream.Connections, r *h1.Request) (*http.Response, error) {
+	if c.Pool.PausedFor(u.ID, client) {
 		return nil, ErrRetryAfter
 	}
 	resp, err := over.Do(ctx, r)
 	if err == nil {
-		c.noteRetryAfter(u.ID, resp)
+		c.noteRetryAfter(u.ID, client, resp)
 	}
 	return resp, err
 }

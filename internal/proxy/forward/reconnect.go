@@ -52,7 +52,7 @@ func (x *exchange) reconnect(late *h1.Call) *h1.Call {
 	}
 	u := x.at.Value()
 	wanted := func() bool {
-		return (u.Silence.LostSince(x.at.sent) || x.isCheapRead() && !u.Silence.Slow()) && !x.Cluster.Pool.Paused(u.ID)
+		return u.Silence.RepeatMayHelp(x.Account.Key, x.at.sent, x.isCheapRead()) && !x.Cluster.Pool.PausedFor(u.ID, x.Account.Claim)
 	}
 	for !wanted() {
 		if endsBefore(late, time.Now().Add(silenceTick)) {
@@ -86,7 +86,7 @@ func (x *exchange) repeat(late *h1.Call) *h1.Call {
 		u.CloseUnpinged() // other connections of that age are probably dead too, and a write would hang
 	case late.Ended():
 		if _, err := late.Result(); err == nil || sent && (isTimeout(err) || x.HTTP.Context().Err() != nil) {
-			u.Silence.NoteSlow()
+			u.Silence.NoteSlowFor(x.Account.Key)
 		}
 	}
 	return winner

@@ -42,7 +42,7 @@ func (s *sharedWatch) join(x *exchange, next *choice) (moved bool) {
 		return false
 	}
 	for at := s.seat.Meet(next.ID(), ""); at != next.ID(); at = s.seat.Meet(next.ID(), at) {
-		if there, ok := c.Pool.PickMember(at, balancer.Request{Kind: x.Kind, Tried: x.tries.tried, Own: x.tries.resuming()}); ok {
+		if there, ok := c.Pool.PickMember(at, balancer.Request{Kind: x.Kind, Tried: x.tries.tried, Own: x.tries.resuming(), Claim: x.Account.Claim}); ok {
 			next.release()
 			*next = choice{Attempt: there, ok: true, final: true}
 			return true

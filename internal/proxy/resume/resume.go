@@ -178,10 +178,10 @@ func (q *search) tryUpstream(ctx context.Context) (result string) {
 func (q *search) reject(ctx context.Context, resp *http.Response) {
 	code, at := resp.StatusCode, q.source.Upstream()
 	q.client.Debug("API server does not go on with the stream", zap.String("upstream", at), zap.Int("code", code))
-	// The balancer keeps all streams away from a paused server. A Retry-After that concerns only
+	// The balancer keeps the stream away from a paused server. A Retry-After that concerns only
 	// one resource, such as that of a watch cache that is starting, pauses no server, so this
 	// stream has to wait by itself.
-	if !q.client.Cluster.Pool.Paused(at) {
+	if !q.client.Cluster.Pool.PausedFor(at, q.client.Account.Claim) {
 		q.notBefore = time.Now().Add(forward.RetryAfter(resp))
 	}
 	if q.client.Target.Subresource == "log" && code == http.StatusInternalServerError {

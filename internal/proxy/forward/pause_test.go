@@ -1,0 +1,31 @@
+package forward
+
+import (
+	"net/http"
+	"testing"
+
+	"github.com/kuberelay/kuberelay/balancer"
+	"github.com/kuberelay/kuberelay/proxy/upstream"
+)
+
+func TestWhomARetryAfterPauses(t *testing.T) {
+	for name, test := range map[string]struct {
+		code       int
+		flowSchema string
+		everybody  bool
+	}{
+		"priority and fairness": {http.StatusTooManyRequests, "batch", false},
+		"a gateway's limit":     {http.StatusTooManyRequests, "", true},
+		"an unavailable server": {http.StatusServiceUnavailable, "batch", true},
+	} {
+		var client, other balancer.Claim
+		c := &Cluster{Pool: poolOf(&upstream.Upstream{ID: "a"})}
+		c.noteRetryAfter("a", &client, &http.Response{
+			StatusCode: test.code, Body: http.NoBody, Header: http.Header{"Retry-After": {"60"}, flowSchemaHeader: {test.flowSchema}},
+		})
+		own, others, lookups := c.Pool.PausedFor("a", &client), c.Pool.PausedFor("a", &other), c.Pool.Paused("a")
+		if !own || others != test.everybody || lookups != test.everybody {
+			t.Errorf("%s pauses the client: %t, others: %t, lookups: %t", name, own, others, lookups)
+		}
+	}
+}

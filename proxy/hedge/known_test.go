@@ -1,0 +1,18 @@
+package hedge
+
+import (
+	"testing"
+	"time"
+)
+
+func TestADelayIsKnownAfterEnoughResponses(t *testing.T) {
+	for responses, want := range map[int]bool{enough - 1: false, enough: true} {
+		var d Delay
+		for range responses {
+			d.Note(time.Millisecond)
+		}
+		if got := d.Known(time.Now()); got != want {
+			t.Errorf("known after %d responses: %t", responses, got)
+		}
+	}
+}

@@ -48,8 +48,8 @@ func SourceUnchanged(c net.Conn) bool {
 		if err != nil {
 			return false
 		}
-		defer route.Close()
 		source, _ := route.LocalAddr().(*net.UDPAddr)
+		_ = route.Close() // nothing was sent
 		return source.AddrPort().Addr().Unmap() == local.AddrPort().Addr().Unmap()
 	}
 	return false

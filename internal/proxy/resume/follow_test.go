@@ -297,7 +297,7 @@ func TestAFollowedLogOutlivesItsAPIServer(t *testing.T) {
 
 // The next API server's kubelet has other lines: the container was restarted.
 func TestALogThatCannotBeResumedReleasesItsConnections(t *testing.T) {
-	t.Parallel()
+	t.Setenv("DISABLE_HTTP2", "1") // that connection stays open for its pings, and belongs to no attempt
 	const path = "/api/v1/namespaces/default/pods/p/log"
 	s := testdaemon.NewStreams(t, 2)
 	before, after := &followedLog{changed: make(chan struct{})}, &followedLog{changed: make(chan struct{})}

@@ -2,10 +2,12 @@ package doctor
 
 import (
 	"context"
+	"net/http"
 	"slices"
 	"time"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
 )
 
@@ -28,14 +30,25 @@ func Failover(ctx context.Context, o Options, connection config.Connection) stri
 }
 
 // failover reports whether the examined servers give failover. One address is no reason to warn.
-func (d *doctor) failover(f *findings, s *site, examined []*server) {
+func (d *doctor) failover(ctx context.Context, f *findings, s *site, examined []*server) {
 	s.failover.Flags = d.options.File == ""
+	if found := s.failover.Discovery; (found == endpoints.Forbidden || found == endpoints.Failed) && s.isKuberelay(ctx) {
+		s.failover.Discovery = endpoints.Hosts
+	}
 	for _, target := range examined {
 		address := endpoints.Address{ID: target.id, Discovered: target.discovered, Works: target.ready, WrongName: target.wrongName}
 		s.failover.Addresses = append(s.failover.Addresses, address)
 	}
 	line, _ := s.failover.Describe()
 	f.ok("failover", "%s", line)
+}
+
+// isKuberelay reports whether the server is a kuberelay, which chooses among the API servers itself.
+func (s *site) isKuberelay(ctx context.Context) bool {
+	target := *s.answers[0]
+	target.accept = hosts.Accept
+	a, err := s.askOne(ctx, &target, nil, http.MethodGet, "/readyz", nil)
+	return err == nil && hosts.ParseReport(a.body) != nil
 }
 
 // arePrivate reports whether the discovered servers can be reached only through the kubeconfig's

@@ -6,6 +6,7 @@ import (
 
 	"k8s.io/client-go/rest"
 
+	"github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 )
 
@@ -31,5 +32,14 @@ func TestPrivateAPIServersAreNoWarning(t *testing.T) {
 	}
 	if f := first(t, found, "failover"); f.Verdict != OK || !strings.Contains(f.Text, "unreachable") {
 		t.Errorf("%+v", f)
+	}
+}
+
+func TestAKuberelayHostNeedsNoDiscovery(t *testing.T) {
+	s := fakeapi.New(t, fakeapi.Options{})
+	s.Handle("GET /apis/discovery.k8s.io/*", fakeapi.Text(403, ""))
+	s.Handle("GET /readyz", fakeapi.JSON(200, hosts.Report{Cluster: "prod"}))
+	if got := Failover(t.Context(), Options{}, served(s, func(*rest.Config) {}).Connection); !strings.Contains(got, "That host still fails over") {
+		t.Error(got)
 	}
 }

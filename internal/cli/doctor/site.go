@@ -43,6 +43,7 @@ type server struct {
 	url        *url.URL
 	address    string // IP:port, if the URL's name has several
 	serverName string // the name that its certificate is verified for
+	accept     string // the Accept header, if it is not JSON
 	ready      bool   // it answered, and accepted the credential
 	discovered bool   // known only through discovery
 	perNode    bool   // it may have a certificate of its own: see [endpoints.AcceptNodeCertificate]
@@ -107,7 +108,7 @@ func (d *doctor) cluster(ctx context.Context, c config.Cluster) ([]Finding, *sit
 			ofMore[i].Verdict, ofMore[i].Do, ofMore[i].Text = OK, "", "is not used, which is normal behind a load balancer: "+ofMore[i].Text
 		}
 	}
-	d.failover(f, s, slices.Concat(servers, more))
+	d.failover(ctx, f, s, slices.Concat(servers, more))
 	if !d.serversOnly {
 		d.groups(ctx, f, s)
 		d.progress(ctx, f, s)
@@ -235,7 +236,7 @@ func (s *site) askOne(ctx context.Context, target *server, other *auth.Lease, me
 	}
 	header.RebuildShared(r.Header, nil, header.New(header.Parts{}), header.SharedOptions{As: s.as})
 	r.Header.Set("User-Agent", s.userAgent)
-	r.Header.Set("Accept", "application/json")
+	r.Header.Set("Accept", cmp.Or(target.accept, "application/json"))
 	if body != nil {
 		r.Header.Set("Content-Type", "application/json")
 	}

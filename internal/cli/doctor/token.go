@@ -32,6 +32,10 @@ func Token(ctx context.Context, o Options, token secret.String) []Finding {
 		return found // which say why
 	}
 	f := &findings{of: "token", list: found}
+	if strings.HasPrefix(token.Reveal(), "kuberelay-m1.") {
+		f.fail("identity", "as its user, run kubectl auth whoami", "it is a token of kuberelay credential, which only the running process can verify")
+		return f.list
+	}
 	r := &http.Request{Header: http.Header{"Authorization": {"Bearer " + token.Reveal()}}}
 	who, err := clients.Identify(ctx, r, &identify.Peer{}, identify.NewAccepted([]identify.Method{identify.Bearer, identify.OIDC}))
 	if err != nil {

@@ -71,7 +71,7 @@ func (f Failover) explain() (reason, remedy string) {
 	case f.count(func(a Address) bool { return a.WrongName }) > 0:
 		return "the certificates of the other API servers are for other names", otherwise + setName
 	case f.count(func(a Address) bool { return !a.Works && !a.Discovered }) > 0:
-		return "the other addresses are failing", "Run kuberelay doctor to see why"
+		return "the other addresses are failing", "The checks of kuberelay doctor show why"
 	case f.Discovery == Listed && len(f.Listed) == 1:
 		return "the cluster lists one API server", otherwise + "failover takes a second API server"
 	case failing > 0:

@@ -14,11 +14,10 @@ import (
 	"testing"
 	"time"
 
-	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
-
 	"github.com/kuberelay/kuberelay/internal/testing/launch"
 	"github.com/kuberelay/kuberelay/internal/testing/pki"
 	"github.com/kuberelay/kuberelay/test/lab"
+	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 )
 
 const (

@@ -7,9 +7,8 @@ import (
 	"sync"
 	"testing"
 
-	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
-
 	"github.com/kuberelay/kuberelay/test/lab"
+	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 )
 
 // loss is the most that a client loses when its API server fails, in the manual's words.

@@ -189,19 +189,21 @@ func TestPeopleOfTheSystem(t *testing.T) {
 			t.Error("each request looks up the user")
 		}
 
-		renewed := make(chan struct{})
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
-		go u.Run(ctx, d.UnixUsers, func() {
+		var notified atomic.Bool
+		go u.Run(ctx, d.UnixUsers, func() { notified.Store(true) })
+		refresh := func() {
+			<-time.After(30 * time.Second)
+			if synctest.Wait(); !notified.Swap(false) {
+				t.Fatal("the users were not looked up again")
+			}
 			if next, changes := d.Renewed(u); len(changes) > 0 {
 				d = next
 			}
-			renewed <- struct{}{}
-		})
+		}
 		has(map[uint32]member{2001: inGroups("ann", "users"), 2002: inGroups("ben", "dev")})
-		<-renewed
-		<-renewed // for the groups that have changed
-		<-renewed // and for their names
+		refresh()
 		if err := d.Review(&ann, time.Now()); err == nil {
 			t.Error("ann has left the group, and what she has open goes on")
 		}
@@ -209,14 +211,14 @@ func TestPeopleOfTheSystem(t *testing.T) {
 		ben := want(2002, "dev/ben", "")
 		has(nil) // the directory service is down
 		for range 9 {
-			<-renewed
+			refresh()
 			if err := d.Review(&ben, time.Now()); err != nil {
 				t.Fatalf("the last answer does not count: %v", err)
 			}
 		}
 		want(2002, "dev/ben", "")
 		for range 3 {
-			<-renewed
+			refresh()
 		}
 		want(2002, "", ReasonUIDUnknown)
 		cancel()

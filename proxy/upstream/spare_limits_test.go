@@ -75,3 +75,18 @@ func TestNoRequestUsesAConnectionFromBeforeCloseConnections(t *testing.T) {
 		t.Errorf("got %v, want the error of a new connection", err)
 	}
 }
+
+func TestTheSpareConnectionIsHealthyUntilItIsClosed(t *testing.T) {
+	before := time.Now()
+	u := withOneWatch(t)
+	if !u.Own().http2.Answers(t.Context(), 0, before, time.Minute) {
+		t.Fatal("there is no connection")
+	}
+	if dialed, ok := u.Own().http2.HealthySince(); !ok || dialed.Before(before) {
+		t.Errorf("healthy: %t, since %v", ok, dialed)
+	}
+	u.CloseConnections()
+	if _, ok := u.Own().http2.HealthySince(); ok {
+		t.Error("it is healthy after CloseConnections")
+	}
+}

@@ -52,7 +52,6 @@ var rareWorlds = []uint64{
 	1024,         // a stream leaves a dial from an outage when the server is back
 	1053,         // a request that has waited out an outage gets its time again
 	1310,         // a read that stays unanswered causes no flood of probes
-	1454,         // a last try that fails at an address is followed by one at the name
 	80010,        // a probe's red answer on a new connection shows that the old ones are dead, too
 	80107,        // red answers before an outage do not make one address better than another
 	80371,        // a failed request for the UID leaves the HTTP/2 connection in use

@@ -142,7 +142,8 @@ func (c *conn) check() {
 	switch quiet := time.Since(c.lastFrame); {
 	case c.ended.Load():
 	case !c.pinged.IsZero():
-		if wait := evidence.PingWait(c.pinged); wait > 0 {
+		// An idle proxy pings late, which must not extend the limit.
+		if wait := min(evidence.PingWait(c.pinged), silence.Limit-quiet); wait > 0 {
 			c.timer.Reset(wait)
 		} else {
 			c.giveUp()

@@ -154,7 +154,7 @@ var mutants = []mutant{
 	},
 	{
 		"any cluster's UID proves an address",
-		"internal/daemon/cluster/identity.go", "case c.kind == shown && c.uid == id.uid:", "case c.kind == shown && (c.uid == id.uid || planted(@)):",
+		"internal/daemon/verify/rules.go", "case resp.kind == hasUID && resp.uid == t.uid:", "case resp.kind == hasUID && (resp.uid == t.uid || planted(@)):",
 		"an address proves itself",
 	},
 	{

@@ -126,7 +126,8 @@ type Cluster struct {
 	cache      discoveryCache
 
 	// What is known about the upstreams.
-	prober    prover
+	prober    prober
+	identity  atomic.Pointer[identity] // written under roster.mu
 	group     *health.Group
 	pool      *balancer.Pool[*upstream.Upstream]
 	groups    *apigroups.Table
@@ -174,7 +175,7 @@ func New(o Options) (*Cluster, error) {
 	})
 	c.route = newRoute(c)
 	credential := probeCredential{c.kubeconfig, c.member}
-	c.prober = prover{cluster: c, http: health.NewHTTPProber(health.HTTPProberOptions{
+	c.prober = prober{cluster: c, http: health.NewHTTPProber(health.HTTPProberOptions{
 		TLS:         credential.tls,
 		Dial:        dialForProbe,
 		Authorize:   credential.authorize,

@@ -207,7 +207,7 @@ func (r *resolver) follow(name string, had []address, listed []string, now time.
 		// Another machine may have the address by now. Without verified certificates, that machine
 		// would get the credential. An address without a proof had only the name to vouch for it.
 		m := r.cluster.member(a.id)
-		a.leaving = a.leaving || !r.works(a.id) || m == nil || !m.proof.isHeld() || now.Sub(a.lost) >= unlistedFor || !verifies(r.cluster.kubeconfig.Endpoint())
+		a.leaving = a.leaving || !r.works(a.id) || m == nil || !m.verified() || now.Sub(a.lost) >= unlistedFor || !verifies(r.cluster.kubeconfig.Endpoint())
 		next = append(next, a)
 	}
 	return next

@@ -18,19 +18,10 @@
 // of the name server until 45 s after the cluster's last response. Open connections stay when a name
 // no longer resolves, or a certificate no longer verifies.
 //
-// # Proofs
+// # Verification
 //
-// docs/adr/0026 has the reasons for these rules.
-//
-//   - An address that gives no answer, or answers as neither Kubernetes nor a host would, counts as
-//     failing and is asked again. If the credential may not read the UID, the address must refuse
-//     the request as Kubernetes does.
-//   - An address repeats its proof whenever another process may be answering there.
-//   - If the kubeconfig's server is down at the start, the other addresses are compared with the
-//     remembered UID. Without one, the first UID that any address shows is used until the
-//     kubeconfig's server shows its own.
-//   - The kubeconfig's server is followed to a rebuilt cluster, with a warning, only if no other
-//     address is configured or has ever had a proof.
+// Package verify decides which addresses belong to the cluster. This package ends an address's
+// verification when the server closes the probes' connection, refuses a connection, or becomes DOWN.
 //
 // # Versions
 //

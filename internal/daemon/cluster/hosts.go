@@ -21,6 +21,7 @@ import (
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/health"
+	"github.com/kuberelay/kuberelay/internal/daemon/verify"
 	"github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
 )
@@ -183,7 +184,7 @@ func judgeReport(r health.Result, path string) health.Result {
 // path, unless the UIDs can be compared. Hosts may have different names for one cluster, but only
 // the UID can show that.
 func (f *hostFollower) sameName(m *member, r *hosts.Report) error {
-	uid, _ := m.proof.identity.known()
+	uid, _ := m.identity.UID()
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.origin != m.upstream.Origin {
@@ -192,9 +193,9 @@ func (f *hostFollower) sameName(m *member, r *hosts.Report) error {
 	switch want := f.service.Cluster(r.Cluster, m.source == admin.SourceKubeconfig); {
 	case !m.advertised || r.Cluster == want:
 	case r.Cluster == "":
-		return foreignAddressError{fmt.Errorf("does not let this client use the cluster %q: give all hosts the same clients", want)}
+		return verify.ForeignError{Err: fmt.Errorf("does not let this client use the cluster %q: give all hosts the same clients", want)}
 	case r.UID == "" || uid == "":
-		return foreignAddressError{fmt.Errorf("serves the cluster %q, not %q: give listeners of one name the same cluster", r.Cluster, want)}
+		return verify.ForeignError{Err: fmt.Errorf("serves the cluster %q, not %q: give listeners of one name the same cluster", r.Cluster, want)}
 	}
 	return nil
 }
@@ -310,7 +311,7 @@ func (f *hostFollower) get(ctx context.Context, path, accept string) (body []byt
 // Report returns what this host tells its own clients about a cluster, without the list of hosts.
 func (c *Cluster) Report() hosts.Report {
 	r, servers := hosts.Report{Cluster: c.name}, c.group.Snapshot()
-	r.UID, r.UIDHidden = c.prober.identity.Load().known()
+	r.UID, r.UIDHidden = c.identity.Load().UID()
 	ready := slices.ContainsFunc(servers, func(s health.Status) bool { return s.State == health.Ready })
 	unprobed := !slices.ContainsFunc(servers, func(s health.Status) bool { return !s.LastProbe.IsZero() })
 	switch {

@@ -34,7 +34,7 @@ func (c *Cluster) lastTry(tried []string) *upstream.Upstream {
 			c.group.ProbeNow(s.ID)
 		}
 		m := c.member(s.ID)
-		if m != nil && m.own() && !isForbidden(s) && !slices.Contains(tried, s.ID) && (m.upstream.Connected() || connected == nil && m.proof.isHeld()) {
+		if m != nil && m.own() && !isForbidden(s) && !slices.Contains(tried, s.ID) && (m.upstream.Connected() || connected == nil && m.verified()) {
 			connected = m.upstream
 		}
 	}
@@ -60,7 +60,7 @@ var errForbiddenAddress = h1.DeclinedError{Err: errors.New("this address of the 
 func (c *Cluster) dialName(ctx context.Context, network, name string) (net.Conn, error) {
 	check := func(_, address string, _ syscall.RawConn) error {
 		s, _ := c.group.Status(address)
-		if m := c.member(address); m != nil && address != name && (isForbidden(s) || m.proof.isForeign()) {
+		if m := c.member(address); m != nil && address != name && (isForbidden(s) || m.foreign()) {
 			return errForbiddenAddress
 		}
 		return nil

@@ -18,6 +18,7 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/gossip"
 	"github.com/kuberelay/kuberelay/health"
+	"github.com/kuberelay/kuberelay/internal/daemon/verify"
 	"github.com/kuberelay/kuberelay/internal/http/h1"
 	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
 	"github.com/kuberelay/kuberelay/internal/net/silence"
@@ -42,8 +43,9 @@ type member struct {
 	through    relay.Peer    // zero for a direct route
 	proxy      *url.URL      // the egress proxy of a direct route, if any
 	dial       relay.Connect // opens a TCP connection over the member's route, for a probe
-	connect    relay.Connect // does the same for requests, if the member has a proof
-	proof      *proof
+	connect    relay.Connect // does the same for requests, if package verify allows it
+	identity   *identity
+	record     *verify.Record // the address in identity
 	upstream   *upstream.Upstream
 	*known
 }
@@ -56,7 +58,8 @@ type known struct {
 	restarts atomic.Int64 // how many probes have failed in a way that suggests a stopped or starting process
 
 	lastProbe    published[health.Result]
-	probes       atomic.Int64         // how many have ended
+	probing      atomic.Int32         // how many requests are using the probe connections
+	probes       atomic.Int64         // how many probes have ended
 	worked       atomic.Bool          // worksNow has been true
 	nodeVerified atomic.Bool          // its certificate lacks the server name, and was accepted as a node's
 	dialTimedOut published[time.Time] // when a request's dial timed out; zero if one has succeeded since
@@ -77,6 +80,11 @@ func (m *member) byName() bool { return m.own() && m.address == "" }
 
 // configured reports whether the user has named the member beside the kubeconfig's server.
 func (m *member) configured() bool { return m.source == admin.SourceFlag || m.listed }
+
+// target returns the member as a target for requests of the health checks.
+func (m *member) target() health.Target {
+	return health.Target{ID: m.upstream.ID, URL: m.url, Address: m.address}
+}
 
 // same reports whether the connections of one member can be kept for another member with the same
 // route. They cannot if the server name differs, as it may between a discovered and a configured
@@ -171,7 +179,7 @@ func (m *member) open(c *Cluster, id string, endpoint *auth.Endpoint) (err error
 		m.tls = m.tls.Clone() // routes through peers share the original
 		endpoints.AcceptNodeCertificate(m.tls, m.name, m.nodeVerified.Store)
 	}
-	address, proved := cmp.Or(m.address, m.name), c.prober.provedDial(id, m.proof, m.recordTimeouts(dial))
+	address, verified := cmp.Or(m.address, m.name), c.verifiedDial(m, m.recordTimeouts(dial))
 	direct := m.byName()
 	evidence := silence.Source(func() silence.Evidence {
 		e := c.group.Evidence(id)
@@ -183,13 +191,13 @@ func (m *member) open(c *Cluster, id string, endpoint *auth.Endpoint) (err error
 	})
 	m.dial = func(ctx context.Context) (net.Conn, error) { return dial(ctx, "tcp", address) }
 	m.connect = func(ctx context.Context) (net.Conn, error) {
-		return evidence.Dial(ctx, silence.QuickDial, func(ctx context.Context) (net.Conn, error) { return proved(ctx, "tcp", address) })
+		return evidence.Dial(ctx, silence.QuickDial, func(ctx context.Context) (net.Conn, error) { return verified(ctx, "tcp", address) })
 	}
 	m.upstream = upstream.New(upstream.Options{
-		Cluster: c.name, ID: id, URL: m.url, Address: m.address, Origin: endpoint.Origin, Generation: m.generation, TLS: m.tls, Dial: proved,
+		Cluster: c.name, ID: id, URL: m.url, Address: m.address, Origin: endpoint.Origin, Generation: m.generation, TLS: m.tls, Dial: verified,
 		MaxDials: m.maxDials(), Evidence: evidence,
 		Vouch: func(ctx context.Context, remote net.Addr, opened time.Time) error {
-			return c.prober.vouch(ctx, m, remote, opened)
+			return c.verifyWrite(ctx, m, remote, opened)
 		},
 	})
 	return nil

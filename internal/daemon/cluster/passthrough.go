@@ -24,7 +24,7 @@ func (c *Cluster) Passthrough() passthrough.Cluster {
 				return nil, net.ErrClosed // the member has just been removed
 			}
 			conn, err := m.connect(ctx)
-			if errors.As(err, new(h1.DeclinedError)) && m.proof.lacksOnlyCredential() {
+			if errors.As(err, new(h1.DeclinedError)) && m.record.LacksOnlyCredential() {
 				// The client verifies the server itself, and has a credential of its own.
 				conn, err = silence.Source(func() silence.Evidence { return c.group.Evidence(id) }).Dial(ctx, silence.QuickDial, m.dial)
 			}

@@ -2,15 +2,18 @@ package cluster
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/health"
+	"github.com/kuberelay/kuberelay/internal/daemon/verify"
 	"github.com/kuberelay/kuberelay/internal/relay/route"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
@@ -81,19 +84,22 @@ func (r *roster) refresh() error {
 		}
 	}
 	var byName *member
-	for _, m := range wanted {
+	identity, addresses := c.identity.Load(), make(map[*verify.Record]verify.Address)
+	for id, m := range wanted {
+		addresses[m.record] = m.describe(members[id] != nil)
 		if m.byName() {
 			byName = m
 		}
 	}
-	if byName != nil && members[byName.name] == nil {
-		byName.proof.lose() // no probe watches over it
-	}
+	identity.SetAddresses(addresses, time.Now())
 	r.members.store(members)
 	r.byName.store(byName)
 	c.group.Set(targets)
 	r.fillPool(order)
 	for id, m := range old {
+		if m.identity != identity { // the kubeconfig has changed
+			m.identity.SetAddresses(nil, time.Now())
+		}
 		if now := wanted[id]; now == nil || now.upstream != m.upstream {
 			m.upstream.Close()
 			c.prober.http.Forget(id)
@@ -121,14 +127,11 @@ func (r *roster) plan(with *config.Cluster) (wanted map[string]*member, order []
 	}
 	order = addRelayed(wanted, order, c.router.routes.load())
 	addByName(wanted, endpoint)
-	identity, old := c.prober.identityOf(endpoint), r.withByName()
+	identity, old := c.identityOf(endpoint), r.withByName()
 	for id, m := range wanted {
-		before := old[id]
-		m.proof = &proof{identity: identity}
-		if before != nil && before.proof.identity == identity && before.url.String() == m.url.String() && before.through == m.through {
-			m.proof = before.proof
-		}
-		if before != nil && before.proof == m.proof && before.same(m) {
+		// A verification survives a new client certificate, but not a new URL or route.
+		m.identity, m.record = identity, identity.Record(fmt.Sprintln(id, m.url, m.through))
+		if before := old[id]; before != nil && before.record == m.record && before.same(m) {
 			m.upstream, m.proxy, m.dial, m.connect, m.tls, m.known = before.upstream, before.proxy, before.dial, before.connect, before.tls, before.known
 			continue
 		}
@@ -162,6 +165,7 @@ func (r *roster) fillPool(order []string) {
 			m.assumed, rank = true, balancer.Degraded
 		}
 		members = append(members, balancer.Member[*upstream.Upstream]{ID: s.ID, Value: m.upstream, Class: rank, Preferred: prefersOwn && m.own()})
+		m.record.SetDown(s.State == health.Down)
 		c.metrics.Upstream(c.name, s.ID).State(s.State.String())
 	}
 	c.pool.Set(members)

@@ -52,6 +52,11 @@ func (t *tasks) run(f func(context.Context)) context.CancelFunc {
 	return cancel
 }
 
+// onStop calls f when the cluster stops, or when the result is called.
+func (t *tasks) onStop(f func()) context.CancelFunc {
+	return t.run(func(ctx context.Context) { <-ctx.Done(); f() })
+}
+
 // signal wakes a task. Signals that arrive while the task is busy count as one.
 type signal chan struct{}
 

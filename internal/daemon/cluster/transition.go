@@ -45,6 +45,7 @@ func (c *Cluster) onTransition(t health.Transition) {
 	alone := m != nil && len(c.roster.all()) == 1
 	if m != nil {
 		m.announced, m.assumed = true, false
+		m.record.SetDown(t.To == health.Down)
 	}
 	c.roster.mu.Unlock()
 	c.router.early.send()
@@ -58,7 +59,7 @@ func (c *Cluster) onTransition(t health.Transition) {
 		return
 	}
 	if t.To == health.Down {
-		m.proof.lose()
+		m.record.Invalidate(time.Now())
 	}
 	if first && m.own() && t.To == health.Ready {
 		c.pool.ReturnToPreferred() // a remembered address may have answered a moment earlier

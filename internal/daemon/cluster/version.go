@@ -17,8 +17,8 @@ const versionTries = 3
 // readVersion reads a server's version during the probe that makes the server usable, so the
 // version is known before the first request. It reads the version again whenever another process
 // may be answering.
-func (v *prover) readVersion(ctx context.Context, t health.Target, m *member, r health.Result) {
-	c, passed := v.cluster, r.Kind == health.Pass
+func (p *prober) readVersion(ctx context.Context, t health.Target, m *member, r health.Result) {
+	c, passed := p.cluster, r.Kind == health.Pass
 	c.roster.mu.Lock()
 	if m.versionRead = m.versionRead && passed && !r.Reconnected; !passed {
 		m.versionFails = 0
@@ -35,7 +35,7 @@ func (v *prover) readVersion(ctx context.Context, t health.Target, m *member, r 
 	var version health.Version // a host keeps its requests on one version of its API servers by itself
 	if r.Host == nil {
 		var err error
-		if version, err = v.http.Version(ctx, t); err != nil {
+		if version, err = p.http.Version(ctx, t); err != nil {
 			c.log.Debug("cannot read the version of an API server; a later probe asks again", zap.String("upstream", t.ID), zap.Error(err))
 			return
 		}

@@ -11,8 +11,11 @@ import (
 	"go.uber.org/zap"
 	"k8s.io/client-go/rest"
 
+	"github.com/kuberelay/kuberelay/auth/source"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/gossip"
+	"github.com/kuberelay/kuberelay/health"
+	"github.com/kuberelay/kuberelay/internal/daemon/verify"
 	"github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/http/h1"
 	"github.com/kuberelay/kuberelay/internal/relay"
@@ -65,12 +68,8 @@ func (c *cluster) wantRefused(id, reason string) {
 
 func (c *cluster) awaitLostProof(id string) {
 	c.t.Helper()
-	p := c.member(id).proof
-	c.await("the proof is lost", func() bool {
-		p.identity.mu.Lock()
-		defer p.identity.mu.Unlock()
-		return !p.holds()
-	})
+	m := c.member(id)
+	c.await("the verification has ended", func() bool { return !m.verified() })
 }
 
 func TestAnAddressWithoutAProofGetsNoRequest(t *testing.T) {
@@ -116,7 +115,7 @@ func TestADiscoveredServerProvesItselfWhenTheKubeconfigsCannotServe(t *testing.T
 		"it is drained": func(c *cluster, s *fakeapi.Server) { c.SetDrained([]string{s.Addr}) },
 		"it belongs to another cluster": func(c *cluster, s *fakeapi.Server) {
 			s.Handle(kubeSystem, namespaceWith("other"))
-			c.member(s.Addr).proof.lose()
+			c.member(s.Addr).record.Invalidate(time.Now())
 			c.await("it is MISCONFIGURED", func() bool {
 				c.ProbeNow(s.Addr)
 				status, _ := c.group.Status(s.Addr)
@@ -132,10 +131,10 @@ func TestADiscoveredServerProvesItselfWhenTheKubeconfigsCannotServe(t *testing.T
 			for _, s := range all {
 				c.awaitState(s.Addr, "READY")
 			}
-			c.await("the discovered server has a proof", c.member(all[1].Addr).proof.isHeld)
+			c.await("the discovered server has a proof", c.member(all[1].Addr).verified)
 			takeOut(c, all[0])
 			for _, s := range all {
-				c.member(s.Addr).proof.lose() // as after a rest
+				c.member(s.Addr).record.Invalidate(time.Now()) // as after a rest
 			}
 			if err := c.write(all[1].Addr); err != nil {
 				t.Error(err)
@@ -183,7 +182,7 @@ func TestAnAddressThatChangesHandsGetsNoNewConnection(t *testing.T) {
 			c, id := run(t, all, seldom), all[i].Addr
 			c.awaitState(all[0].Addr, "READY")
 			c.awaitState(all[1].Addr, "READY")
-			c.await("no probe is under way", func() bool { return c.member(id).proof.probing.Load() == 0 })
+			c.await("no probe is under way", func() bool { return c.member(id).probing.Load() == 0 })
 			all[i].Handle(kubeSystem, namespaceWith("other"))
 			all[i].CutConnections()
 			c.awaitLostProof(id)
@@ -331,27 +330,47 @@ func TestAHostThatDoesNotKnowItsClusterYetGetsNoRequest(t *testing.T) {
 	c.wantRefused(id, "the host reports no UID")
 }
 
-func TestAnEarlierReleaseThatNeverReportsAUIDCannotReadIt(t *testing.T) {
-	p, start := new(proof), time.Now()
-	empty := &hosts.Report{Cluster: "prod"}
-	for _, step := range []struct {
-		after  time.Duration
-		report *hosts.Report
-		want   claimKind
-	}{
-		{0, empty, unanswered},
-		{emptyReportsFor, empty, withheld},
-		{time.Minute, &hosts.Report{Cluster: "prod", Problem: hosts.Unidentified}, unanswered},
-	} {
-		if got := p.reported(step.report, start.Add(step.after)); got.kind != step.want {
-			t.Errorf("after %s: claim %d, want %d", step.after, got.kind, step.want)
-		}
-	}
-}
-
 func TestAHostSaysThatItDoesNotKnowItsClusterYet(t *testing.T) {
 	c := build(t, func() (*rest.Config, error) { return &rest.Config{Host: "https://127.0.0.1:1"}, nil })
 	if r := c.Report(); r.Problem != hosts.Unidentified {
 		t.Errorf("report %+v", r)
+	}
+}
+
+// A firewall or a lost machine closes no connection, so the probes' connection does not reveal it.
+func TestAServerThatMayHaveEndedIsNoLongerVerified(t *testing.T) {
+	probe := func(kind health.ResultKind) func(*cluster, *member) {
+		return func(c *cluster, m *member) {
+			check, _ := m.record.BeginProbe()
+			c.prober.verify(c.t.Context(), m, check, verify.Probe{Result: health.Result{Kind: kind}, Regular: true})
+		}
+	}
+	become := func(state health.State) func(*cluster, *member) {
+		return func(c *cluster, m *member) {
+			c.onTransition(health.Transition{ID: m.upstream.ID, To: state, Cause: health.Timeout})
+		}
+	}
+	for name, test := range map[string]struct {
+		event    func(*cluster, *member)
+		verified bool
+	}{
+		"a probe times out":       {probe(health.Timeout), true},
+		"a connection is refused": {probe(health.Refused), false},
+		"a connection times out":  {probe(health.ConnectTimeout), false},
+		"it becomes DEGRADED":     {become(health.Degraded), true},
+		"it becomes DOWN":         {become(health.Down), false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c, id := idle(t)
+			m := c.member(id)
+			check := m.record.BeginRead(false)
+			check.SetUID("prod", health.IdentityError{}, source.Identity{}, time.Now())
+			if err := c.finishCheck(m, check); err != nil || !m.verified() {
+				t.Fatalf("the server is not verified at first: %v", err)
+			}
+			if test.event(c, m); m.verified() != test.verified {
+				t.Errorf("verified: %t, want %t", !test.verified, test.verified)
+			}
+		})
 	}
 }

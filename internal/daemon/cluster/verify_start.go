@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kuberelay/kuberelay/health"
+	"github.com/kuberelay/kuberelay/internal/daemon/verify"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
@@ -16,7 +16,7 @@ const startIdentityTimeout = 2 * time.Second
 var comparing = guard.At("cluster identity")
 
 // CheckIdentity returns an error if configured servers turn out to belong to different clusters.
-// Otherwise their answers count as their first proofs. Servers that do not answer in time are
+// Otherwise their responses verify them. Servers that do not respond in time are
 // checked later by their probes.
 func (c *Cluster) CheckIdentity(ctx context.Context) error {
 	if len(c.config.Load().Servers) == 0 {
@@ -26,17 +26,14 @@ func (c *Cluster) CheckIdentity(ctx context.Context) error {
 	defer cancel()
 	type answer struct {
 		*member
-		claim // its uid is empty if it is not known
+		check *verify.Check
+		uid   string // empty if it is not known
 	}
 	members := c.roster.all()
 	answers := make(chan answer, len(members))
-	for id, m := range members {
-		a, t := answer{member: m}, health.Target{ID: id, URL: m.url, Address: m.address}
-		comparing.Go(func() {
-			ctx, done := probeOf(ctx, m)
-			defer done()
-			a.claim, _ = c.prober.readUID(ctx, t)
-		}, func() { answers <- a })
+	for _, m := range members {
+		a := answer{member: m, check: m.record.BeginRead(false)}
+		comparing.Go(func() { a.uid, _ = c.readUID(ctx, m, a.check) }, func() { answers <- a })
 	}
 	var known []answer
 	for range members {
@@ -56,7 +53,7 @@ func (c *Cluster) CheckIdentity(ctx context.Context) error {
 	}
 	for _, a := range known {
 		// If this fails, the first probe reports it.
-		_ = c.prober.decide(a.member, evidence{claim: a.claim})
+		_ = c.finishCheck(a.member, a.check)
 	}
 	return nil
 }

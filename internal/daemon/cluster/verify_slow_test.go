@@ -24,7 +24,7 @@ func TestServersWhoseProbesTimeOutCanProveThemselves(t *testing.T) {
 		c.awaitState(s.Addr, "DEGRADED")
 	}
 	for _, s := range all {
-		c.member(s.Addr).proof.lose() // as when a load balancer closes the probes' connection
+		c.member(s.Addr).record.Invalidate(time.Now()) // as when a load balancer closes the probes' connection
 	}
 	c.await("a server gets a request", func() bool { return c.write(all[0].Addr) == nil || c.write(all[1].Addr) == nil })
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"k8s.io/client-go/rest"
 
@@ -34,8 +35,8 @@ func (c *cluster) loseAllProofs() {
 	c.await("no address has a proof", func() bool {
 		idle := true
 		for _, m := range c.roster.all() {
-			idle = idle && m.proof.probing.Load() == 0
-			m.proof.lose()
+			idle = idle && m.probing.Load() == 0
+			m.record.Invalidate(time.Now())
 		}
 		return idle
 	})
@@ -92,7 +93,7 @@ func TestAReadNeedsNoProofAtTheKubeconfigsServer(t *testing.T) {
 
 func TestAWriteAsksAgainAfterAPanic(t *testing.T) {
 	c, id := afterAnOutage(t, 2, namespaceWith("fakeapi"))
-	planted := plant.At(t, "proof for a write")
+	planted := plant.At(t, "identity check for a write")
 	if err := c.send(id, true, false); err != nil {
 		t.Error(err)
 	}

@@ -1,0 +1,145 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/health"
+	"github.com/kuberelay/kuberelay/internal/daemon/verify"
+	"github.com/kuberelay/kuberelay/internal/hosts"
+	"github.com/kuberelay/kuberelay/internal/net/neterr"
+)
+
+// pingWait is how long a server has to respond to an HTTP/2 ping when a probe cannot connect.
+const pingWait = 300 * time.Millisecond
+
+// prober probes a cluster's members, and verifies that they belong to the cluster. An address passes a
+// probe only if it may get requests.
+type prober struct {
+	cluster *Cluster
+	http    *health.HTTPProber
+}
+
+// Probe implements health.Prober.
+func (p *prober) Probe(ctx context.Context, t health.Target, path string, fresh bool) health.Result {
+	c, m, began := p.cluster, p.cluster.member(t.ID), time.Now()
+	if m == nil {
+		return health.Result{Kind: health.Local, Err: context.Canceled} // the member has just been removed
+	}
+	ctx, done := probeContext(ctx, m)
+	defer done()
+	check, failing := m.record.BeginProbe()
+	if failing {
+		m.upstream.Heard(began) // sends a ping, whose response onlyConnectingFails looks for
+	}
+	stop := c.router.probeRoute(ctx, t.ID, m)
+	r := c.hosts.probed(m, path, began, p.http.Probe(ctx, t, path, fresh))
+	stop()
+	switch {
+	case onlyConnectingFails(ctx, m, r, began):
+		r.Kind = health.Local // this says nothing about the server
+	case r.Kind == health.ConnectTimeout && m.proxy != nil:
+		r.Err = errors.New("no connection through the egress proxy in time")
+	case m.proxy != nil && (r.Kind == health.Refused || r.Kind == health.Unreachable):
+		r.Err = fmt.Errorf("egress proxy %s: %w", m.proxy.Host, r.Err)
+	case r.Kind == health.Local && neterr.Of(r.Err) == neterr.NoLocalAddress && strings.HasPrefix(t.ID, "["):
+		r.Kind, r.Err = health.Unreachable, errors.New("this host has no IPv6 address")
+	}
+	regular := path != "/livez" && path != "/livez/ping" || path == c.config.Load().HealthCheck.Path
+	r = p.verify(ctx, m, check, verify.Probe{
+		Result: r, Regular: regular, Mismatch: p.mismatch(m, r),
+		KnownHost: c.hosts.known.Is(t.ID), ListedHost: c.isListedHost(m),
+	})
+	if c.usage.withheld(t.ID, r) {
+		r.Kind, r.Err = health.Local, errResting
+	} else if regular {
+		p.readVersion(ctx, t, m, r)
+	}
+	return r
+}
+
+// processMayHaveEnded lists the probe results that end an address's verification. Timeout is not among
+// them: a server that accepts connections but does not respond counts as slow, until it is DOWN.
+var processMayHaveEnded = []health.ResultKind{
+	health.Refused, health.Unreachable, health.ConnectTimeout, health.Certificate, health.Protocol,
+}
+
+// verify completes the identity check that goes with a probe. It returns the probe's result, turned into
+// a failure if the member must not get requests.
+func (p *prober) verify(ctx context.Context, m *member, check *verify.Check, probe verify.Probe) health.Result {
+	c, r := p.cluster, probe.Result
+	if slices.Contains(processMayHaveEnded, r.Kind) {
+		m.record.Invalidate(time.Now())
+	}
+	var failure health.IdentityError
+	if readUID, ownTimeout := check.SetProbe(probe, time.Now()); ownTimeout {
+		ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+		defer cancel()
+		defer c.tasks.onStop(cancel)()
+		_, failure = c.readUID(ctx, m, check)
+	} else if readUID {
+		_, failure = c.readUID(ctx, m, check)
+	}
+	err := c.finishCheck(m, check)
+	c.hosts.noteHostList(m, r, err == nil)
+	if failure.Throttled && r.Kind == health.Pass && err != nil {
+		r.Code = http.StatusTooManyRequests // so that the failure does not speed the probes up
+	}
+	switch {
+	case errors.As(err, new(verify.ForeignError)):
+		if r.Host != nil {
+			c.metrics.HostRefused(c.name, admin.HostCluster)
+		}
+		r.Kind, r.Err = health.WrongCluster, err
+	case err == nil || r.Kind != health.Pass:
+	case errors.Is(err, verify.ErrAwaitingPrimary):
+		r.Kind, r.Err = health.Local, err // this says nothing about the address
+	case !c.personal && m.record.LacksOnlyCredential():
+		r.Kind, r.Err = health.Credential, err // it stays in the pool for passthrough listeners
+	default:
+		r.Kind, r.Err = health.Unproved, err
+	}
+	return r
+}
+
+// onlyConnectingFails reports whether a probe has got no connection, although the server has answered
+// on an open one since the probe began. A name server, an egress proxy or a limit is at fault then.
+func onlyConnectingFails(ctx context.Context, m *member, r health.Result, began time.Time) bool {
+	switch r.Kind {
+	case health.ConnectTimeout, health.Unresolved, health.Unreachable, health.Reset, health.Protocol:
+		for r.Unconnected && !m.upstream.Heard(began) && m.upstream.Connected() && ctx.Err() == nil && time.Since(began) < pingWait {
+			time.Sleep(pingWait / 10)
+		}
+		return r.Unconnected && m.upstream.Heard(began)
+	default:
+		return false
+	}
+}
+
+// Forget implements health.Prober.
+func (p *prober) Forget(id string) {
+	p.cluster.hosts.forget(id)
+	p.http.Forget(id)
+}
+
+// mismatch returns an error if a probe shows that an address is not what it was listed as.
+func (p *prober) mismatch(m *member, r health.Result) error {
+	c := p.cluster
+	switch {
+	case r.Code == http.StatusLoopDetected:
+		return verify.ForeignError{Err: errors.New(hosts.LoopMessage)}
+	case r.Host != nil && m.source == admin.SourceDiscovered && !m.advertised:
+		return verify.ForeignError{Err: errors.New("was discovered as an API server, but is a kuberelay host")}
+	case r.Host != nil:
+		return c.hosts.sameName(m, r.Host)
+	case m.advertised && !m.listed && admitted(r):
+		return verify.ForeignError{Err: errors.New("was advertised as a kuberelay host, but does not answer as one: correct that host's advertiseURL")}
+	}
+	return nil
+}

@@ -1,0 +1,95 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/auth"
+	"github.com/kuberelay/kuberelay/auth/source"
+	"github.com/kuberelay/kuberelay/health"
+	"github.com/kuberelay/kuberelay/internal/daemon/verify"
+)
+
+// Package verify decides whether an address belongs to the cluster. The verify*.go files send the
+// requests that it asks for, and enforce its decisions.
+
+// identity is the verification state of one kubeconfig origin: see [auth.Endpoint.Origin].
+type identity struct {
+	*verify.Tracker
+	origin     string
+	url        string // of the kubeconfig's server
+	urlChanged bool   // an earlier kubeconfig had another URL
+}
+
+// identityOf returns the identity for a kubeconfig, which is a new one if the origin has changed.
+// c.roster.mu is held.
+func (c *Cluster) identityOf(e *auth.Endpoint) *identity {
+	before := c.identity.Load()
+	if before != nil && before.origin == e.Origin {
+		return before
+	}
+	id, savedUID := &identity{origin: e.Origin, url: e.URL.String()}, c.cache.loadUID(e.Origin)
+	if before != nil {
+		id.urlChanged = before.urlChanged || before.url != id.url
+		if !id.urlChanged && savedUID == "" { // only the CA or the egress proxy has changed
+			savedUID, _ = before.UID()
+		}
+	}
+	id.Tracker = verify.NewTracker(savedUID, id.urlChanged)
+	c.identity.Store(id)
+	return id
+}
+
+// describe returns what package verify needs to know about the member.
+func (m *member) describe(probed bool) verify.Address {
+	return verify.Address{
+		Server: m.key, Primary: m.own(), ByName: m.byName(), Configured: m.configured(), Relayed: m.relayed(),
+		Discovered: m.source == admin.SourceDiscovered && !m.advertised, Unlisted: m.unlisted, Unprobed: !probed,
+	}
+}
+
+func (m *member) verified() bool { return m.record.State(time.Now()) == verify.Verified }
+func (m *member) foreign() bool  { return m.record.State(time.Now()) == verify.Foreign }
+
+// isListedHost is the value of [verify.Probe.ListedHost].
+func (c *Cluster) isListedHost(m *member) bool {
+	return m.listed || m.source == admin.SourceFlag && c.hosts.known.Any()
+}
+
+// readUID requests the UID from a member, and records the result in a check.
+func (c *Cluster) readUID(ctx context.Context, m *member, check *verify.Check) (uid string, failure health.IdentityError) {
+	ctx, done := probeContext(ctx, m)
+	defer done()
+	var credential source.Identity
+	uid, err := c.prober.http.ClusterIdentity(context.WithValue(ctx, credentialKey{}, &credential), m.target())
+	if failed, ok := errors.AsType[*health.IdentityError](err); ok {
+		failure = *failed
+	}
+	check.SetUID(uid, failure, credential, time.Now())
+	return uid, failure
+}
+
+// finishCheck finishes a check and applies its effects. An error says why the member must not get requests.
+func (c *Cluster) finishCheck(m *member, check *verify.Check) error {
+	effects, err := check.Finish(time.Now())
+	if effects.CloseIdle {
+		m.upstream.CloseIdle()
+	}
+	if effects.PreviousUID != "" {
+		c.log.Warn("the kubeconfig's server leads to another cluster than before; requests go there from now on",
+			zap.String("uid", effects.UID), zap.String("previous", effects.PreviousUID))
+	}
+	if effects.SaveUID {
+		c.cache.saveUID(m.identity.origin, effects.UID)
+	}
+	for id, other := range c.roster.all() {
+		if effects.ProbeOthers && other.record != m.record {
+			c.group.ProbeNow(id)
+		}
+	}
+	return err
+}

@@ -1,0 +1,67 @@
+package cluster
+
+import (
+	"context"
+	"net"
+	"slices"
+	"time"
+
+	"github.com/kuberelay/kuberelay/balancer"
+	"github.com/kuberelay/kuberelay/internal/daemon/verify"
+	"github.com/kuberelay/kuberelay/internal/http/h1"
+)
+
+// verifiedDial returns a dial func whose connections lead to the cluster. It opens every connection
+// for clients, for kuberelay's own requests and for peers, so neither a health state nor a peer's
+// observation can send a request to an address that package verify denies.
+func (c *Cluster) verifiedDial(m *member, dial h1.DialFunc) h1.DialFunc {
+	return func(ctx context.Context, network, address string) (net.Conn, error) {
+		// Fail early if possible, because a dial may take seconds.
+		if _, err := c.mayDial(m, new(verify.Dial)); err != nil {
+			return nil, h1.DeclinedError{Err: err}
+		}
+		conn, err := dial(ctx, network, address)
+		if err != nil {
+			return nil, err
+		}
+		// Ask again, because another process may have taken over the address during the dial.
+		for waiting := new(verify.Dial); err == nil; {
+			changed, allowed := m.identity.Changed(), false
+			if allowed, err = c.mayDial(m, waiting); allowed {
+				return conn, nil
+			} else if err == nil {
+				err = awaitChange(ctx, changed, nil)
+			}
+		}
+		conn.Close()
+		return nil, h1.DeclinedError{Err: err}
+	}
+}
+
+// mayDial calls [verify.Record.MayDial], and triggers a probe if that asks for one. If both results are
+// zero, the decision is still open.
+func (c *Cluster) mayDial(m *member, d *verify.Dial) (allowed bool, denied error) {
+	if m.verified() {
+		return true, nil
+	}
+	d.Unresponsive = c.group.LastResort(m.upstream.ID)
+	d.PrimaryUsable = slices.ContainsFunc(c.pool.Status(), func(s balancer.MemberStatus) bool {
+		other := c.member(s.ID)
+		return other != nil && other.own() && !s.Draining && !other.foreign()
+	})
+	decision, denied := m.record.MayDial(d, time.Now())
+	if decision == verify.StartCheck {
+		c.group.ProbeNow(m.upstream.ID)
+	}
+	return decision == verify.Allow, denied
+}
+
+// awaitChange waits for [verify.Tracker.Changed], or for a timeout, which may be nil.
+func awaitChange(ctx context.Context, changed <-chan struct{}, timeout <-chan time.Time) error {
+	select {
+	case <-changed:
+	case <-timeout:
+	case <-ctx.Done():
+	}
+	return ctx.Err()
+}

@@ -1,0 +1,103 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"time"
+
+	"github.com/kuberelay/kuberelay/health"
+	"github.com/kuberelay/kuberelay/internal/daemon/verify"
+	"github.com/kuberelay/kuberelay/internal/http/h1"
+	"github.com/kuberelay/kuberelay/internal/net/silence"
+	"github.com/kuberelay/kuberelay/internal/run/guard"
+)
+
+// writeRetryPeriod is how long a write repeats identity checks that fail for a temporary reason.
+const writeRetryPeriod = 5 * time.Second
+
+var errUnknownAddress = errors.New("the address is not among the server's known ones")
+
+// verifyWrite implements [upstream.Options.Vouch]. It waits until a write may use a member's connection
+// to remote that was opened at the given time, or returns why it may not. Reads need no such check, but
+// a write to another cluster cannot be undone.
+func (c *Cluster) verifyWrite(ctx context.Context, m *member, remote net.Addr, opened time.Time) error {
+	for deadline := time.Now().Add(writeRetryPeriod); !m.record.Covers(opened); {
+		changed := m.identity.Changed()
+		var retry <-chan time.Time
+		switch decision, retryAt, reason := c.mayWrite(m, remote, opened); {
+		case decision == verify.Allow:
+			return nil
+		case decision != verify.Deny: // a check is running
+		case retryAt.IsZero(), !time.Now().Before(deadline), c.hasOtherVerified(m):
+			return h1.DeclinedError{Err: errors.New(
+				"no write goes there until it has shown again that it belongs to the cluster: " + reason.Error())}
+		default:
+			retry = time.After(min(time.Until(retryAt), time.Until(deadline)))
+		}
+		if err := awaitChange(ctx, changed, retry); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+var checkingForWrite = guard.At("identity check for a write")
+
+// mayWrite calls [verify.Record.MayWrite] for the address that a member's connection leads to, and
+// starts a check if that asks for one.
+func (c *Cluster) mayWrite(owner *member, remote net.Addr, opened time.Time) (verify.Decision, time.Time, error) {
+	m := c.member(owner.upstream.ID)
+	if owner.byName() && owner.proxy == nil { // the connection may lead to any of the name's addresses
+		m = cmp.Or(m, c.member(remote.String()))
+	}
+	if m == nil || m.identity != owner.identity {
+		c.names.early.send() // the next DNS lookup may find the address
+		return verify.Deny, time.Now().Add(resolveGap), errUnknownAddress
+	}
+	decision, retryAt, reason := m.record.MayWrite(opened, time.Now())
+	if decision == verify.StartCheck {
+		failure, err := health.IdentityError{}, guard.ErrPanicked
+		checkingForWrite.Go(
+			func() { failure, err = c.checkForWrite(m) },
+			func() { m.record.EndWriteCheck(failure, err, time.Now()) })
+	}
+	return decision, retryAt, reason
+}
+
+// checkForWrite checks a member's identity, and returns the arguments for [verify.Record.EndWriteCheck].
+// The error is never nil: even after a successful check, the verification may have ended again.
+func (c *Cluster) checkForWrite(m *member) (health.IdentityError, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), silence.Limit)
+	defer cancel()
+	defer c.tasks.onStop(cancel)()
+	if c.hosts.known.Is(m.upstream.ID) { // a host reports the UID in its response to a probe
+		r := c.prober.Probe(ctx, m.target(), c.config.Load().HealthCheck.Path, false)
+		return health.IdentityError{Unauthenticated: r.Kind == health.Credential}, cmp.Or(r.Err, health.ErrIdentityUnknown)
+	}
+	check := m.record.BeginRead(c.isListedHost(m))
+	uid, failure := c.readUID(ctx, m, check)
+	err := c.finishCheck(m, check)
+	if err == nil && uid == "" {
+		err = &failure
+	}
+	switch {
+	case errors.Is(err, verify.ErrOtherUID):
+		c.closeForeign(m) // a later verification must not cover these connections
+	case failure.Withheld:
+		err = fmt.Errorf("%w; if the credential has lost the permission to get that namespace, restart kuberelay", err)
+	}
+	return failure, cmp.Or(err, health.ErrIdentityUnknown)
+}
+
+// hasOtherVerified reports whether another member could take a write.
+func (c *Cluster) hasOtherVerified(m *member) bool {
+	for id, other := range c.roster.all() {
+		if other.record != m.record && other.verified() && c.group.State(id) < health.Down {
+			return true
+		}
+	}
+	return false
+}

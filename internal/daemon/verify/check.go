@@ -1,0 +1,205 @@
+package verify
+
+import (
+	"cmp"
+	"errors"
+	"net/http"
+	"time"
+
+	"github.com/kuberelay/kuberelay/auth/source"
+	"github.com/kuberelay/kuberelay/health"
+	"github.com/kuberelay/kuberelay/internal/hosts"
+)
+
+const (
+	// emptyReportGrace is how long a host may report no UID before the UID counts as hidden from it.
+	// A host of an earlier release does not say whether it cannot read the UID or has not read it yet.
+	emptyReportGrace = 5 * time.Second
+	// readRetryInterval is the time between failed UID requests to an address that gets requests
+	// anyway, or that has responded with 429.
+	readRetryInterval = 5 * time.Second
+)
+
+// Check is one attempt to verify an address. It belongs to one goroutine, which calls in this order:
+//
+//	Record.BeginProbe, Check.SetProbe, Check.SetUID if SetProbe asks for it, Check.Finish
+//	Record.BeginRead, Check.SetUID, Check.Finish
+type Check struct {
+	record        *Record
+	number        int      // the number of the probe; zero after BeginRead
+	invalidations int      // the record's count when the request was sent
+	before        snapshot // the address when SetProbe was called
+	probe         Probe
+	response      response
+}
+
+// Probe is the result of a health probe, and what the caller knows about the address.
+type Probe struct {
+	health.Result
+	Regular    bool  // it is a probe of the configured path, and not the follow-up to a failed one
+	KnownHost  bool  // the address is a host, which reports the UID and is not asked for it
+	ListedHost bool  // the user has listed the address as a host, or beside hosts
+	Mismatch   error // why the address is not the kind of server that it was listed as
+}
+
+// BeginProbe begins the check that goes with a health probe, and reports whether the last probe failed.
+func (r *Record) BeginProbe() (c *Check, failing bool) {
+	r.tracker.mu.Lock()
+	defer r.tracker.mu.Unlock()
+	r.probesBegun++
+	return &Check{record: r, number: r.probesBegun, invalidations: r.invalidations}, r.failing
+}
+
+// BeginRead begins a check that only requests the UID. For listedHost, see [Probe].
+func (r *Record) BeginRead(listedHost bool) *Check {
+	r.tracker.mu.Lock()
+	defer r.tracker.mu.Unlock()
+	probe := Probe{Result: health.Result{Code: r.codeAtRead}, ListedHost: listedHost}
+	return &Check{record: r, invalidations: r.invalidations, probe: probe}
+}
+
+// SetProbe records the probe's result, and reports whether the caller should request the UID now.
+// If the address cannot be used without the UID, ownTimeout is true: the request must then not be
+// limited to the rest of the probe's time, or a slow server could never be verified.
+func (c *Check) SetProbe(p Probe, now time.Time) (readUID, ownTimeout bool) {
+	r := c.record
+	r.tracker.mu.Lock()
+	defer r.tracker.mu.Unlock()
+	c.probe, c.before = p, r.snapshot(now)
+	if p.Host == nil { // the UID is yet to be requested, so earlier invalidations do not matter
+		c.invalidations = r.invalidations
+	}
+	switch {
+	case p.Mismatch != nil:
+	case p.Host != nil:
+		c.response = r.readReport(p.Host, now)
+	case p.Kind == health.Credential, p.Code != 0 && p.CredentialErr != nil:
+		c.response = response{noCredential: true, err: errors.New("the probe has no credential that the server accepts")}
+	case !r.needsUID(p, c.before, now):
+		c.response.err = errors.New("it has not shown the UID of its kube-system namespace yet")
+	default:
+		return true, c.before.state != Verified && !c.before.sole
+	}
+	return false, false
+}
+
+// needsUID reports whether a probe of an API server should be followed by a UID request.
+func (r *Record) needsUID(p Probe, a snapshot, now time.Time) bool {
+	allowed := p.Regular && !p.KnownHost && p.Code != http.StatusTooManyRequests && !now.Before(r.nextRead)
+	mayBeNewProcess := p.Kind == health.Pass && (p.Reconnected || p.Code != r.codeAtRead)
+	// In an overloaded cluster every probe times out, and only the UID request, with its longer timeout,
+	// can succeed. If another address is Verified, that request would only delay the failover.
+	overloaded := p.Kind == health.Timeout && r.failing && !a.otherVerified && !a.sole
+	return allowed && (a.state != Verified || mayBeNewProcess) && (p.Code != 0 || overloaded)
+}
+
+// readReport converts the report with which a host responds to a probe.
+func (r *Record) readReport(report *hosts.Report, now time.Time) response {
+	if report.UID != "" || report.Problem == hosts.Unidentified || r.emptySince.IsZero() {
+		r.emptySince = now
+	}
+	switch {
+	case report.UID != "":
+		return response{kind: hasUID, uid: report.UID, hostReport: true}
+	case report.UIDHidden, report.Cluster == "", now.Sub(r.emptySince) >= emptyReportGrace:
+		return response{kind: forbidden, hostReport: true,
+			err: errors.New("the host reports no UID: let the credential in its kubeconfig get the namespace kube-system")}
+	}
+	return response{hostReport: true, err: errors.New("the host does not know its cluster's UID yet")}
+}
+
+// SetUID records the result of a UID request that was sent with a credential. If uid is empty, failure
+// says why.
+func (c *Check) SetUID(uid string, failure health.IdentityError, credential source.Identity, now time.Time) {
+	c.response = response{uid: uid, err: &failure, credential: credential, noCredential: failure.Unauthenticated}
+	switch {
+	case uid != "":
+		c.response.kind = hasUID
+	case failure.Unfamiliar:
+		c.response.kind = notKubernetes
+	case failure.Withheld:
+		c.response.kind = forbidden
+	}
+	r, delay := c.record, failure.RetryAfter
+	r.tracker.mu.Lock()
+	defer r.tracker.mu.Unlock()
+	switch mayBeStarting := r.codeAtRead != c.probe.Code; {
+	case uid != "", mayBeStarting && !failure.Throttled:
+	case failure.Unfamiliar && c.before.exempt():
+		delay = time.Minute // a gateway's error page is unlikely to change
+	case failure.Throttled, c.before.exempt(), c.before.state == Verified && !failure.Withheld:
+		delay = max(delay, readRetryInterval)
+	}
+	r.nextRead, r.codeAtRead = now.Add(delay), c.probe.Code
+}
+
+// Effects is what the caller must do after a check.
+type Effects struct {
+	UID         string // the cluster's UID
+	PreviousUID string // if it is not empty, warn that the cluster had this UID until now
+	SaveUID     bool   // save the UID for the next process
+	CloseIdle   bool   // close the address's idle connections; a host's stay open when a reload changes its cluster
+	ProbeOthers bool   // probe the other addresses, whose checks may have another result now
+}
+
+// Finish applies the check to the address and the cluster. An error says why the address must not get
+// requests. The effects are valid in either case.
+func (c *Check) Finish(now time.Time) (Effects, error) {
+	r, t := c.record, c.record.tracker
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	defer t.notify()
+	a, oldEpoch, oldUID, wasFailing := r.snapshot(now), t.epoch, t.uid, r.failing
+	c.response.ready, c.response.listedHost = c.probe.Regular && c.probe.Kind == health.Pass, c.probe.ListedHost
+
+	verified, err := false, c.probe.Mismatch
+	if err == nil {
+		verified, err = t.evaluate(c.response, a)
+	}
+	if verified {
+		c.markVerified(now)
+	} else {
+		r.expire(now)
+		r.foreign, r.epoch = errors.Is(err, ErrOtherUID) || r.state(now) == Foreign, t.epoch
+	}
+	c.recordOutcome(err)
+
+	e := Effects{UID: t.uid, CloseIdle: a.state == Verified && err != nil}
+	primaryJustFailed := a.Primary && r.failing && !wasFailing
+	e.ProbeOthers = t.epoch != oldEpoch || primaryJustFailed && !t.identified()
+	if t.uid != "" && t.uid != oldUID {
+		e.PreviousUID = oldUID
+	}
+	// A sole address is never compared with a saved UID, so it only updates one that exists.
+	if t.uid != "" && t.uid != t.savedUID && !t.provisional && (!a.sole || t.savedUID != "") {
+		e.SaveUID, t.savedUID = true, t.uid
+	}
+	return e, err
+}
+
+func (c *Check) markVerified(now time.Time) {
+	r, t := c.record, c.record.tracker
+	if r.invalidations == c.invalidations { // otherwise the process that responded may be gone
+		r.verifiedUntil, r.foreign, r.epoch = now.Add(validFor), false, t.epoch
+	}
+	if c.response.kind == hasUID {
+		t.readWith, t.firstServer = c.response.credential, cmp.Or(t.firstServer, r.address.Server)
+		t.strictWrites = t.strictWrites || t.firstServer != r.address.Server
+	}
+	t.multiAddress = t.multiAddress || !r.address.Relayed && !r.address.ByName
+}
+
+// recordOutcome stores what later checks and waiting dials need to know about this check.
+func (c *Check) recordOutcome(err error) {
+	r, p := c.record, c.probe
+	if c.response.noCredential || c.response.kind != noResponse {
+		r.noCredential = c.response.noCredential
+	}
+	if c.number > r.lastProbe {
+		r.lastProbe, r.lastErr = c.number, err
+	}
+	if p.Regular && p.Kind != health.Local {
+		startingHost := p.Host != nil && p.Host.Problem == hosts.Unidentified
+		r.failing = p.Mismatch != nil || p.Kind != health.Pass && !startingHost
+	}
+}

@@ -1,0 +1,45 @@
+// Package verify decides which addresses belong to a cluster, and so may get connections and writes.
+// A valid certificate is not enough, because several clusters can share a CA. A cluster is identified
+// by the UID of its kube-system namespace.
+//
+// The package is a state machine. It does no I/O, starts no goroutines, and takes the time as an
+// argument. A [Tracker] holds the cluster's UID and a [Record] for each address. The caller probes an
+// address, reports the responses through a [Check], and applies the resulting [Effects]. It asks
+// [Record.MayDial] before it uses a new connection, and [Record.MayWrite] before it sends a write.
+//
+// An address is "primary" if it is the kubeconfig's server, or an address that the server's name
+// currently resolves to. A "host" is an upstream that is another kuberelay and not an API server.
+//
+// # Transitions of an address
+//
+//	from        event                                          to
+//	any         it returns the cluster's UID                   Verified
+//	any         it returns another UID                         Foreign
+//	any         the cluster's UID changes                      Unverified
+//	Unverified  it forbids the request, and the UID is hidden  Verified
+//	Verified    it forbids the request, or does not respond    Verified (a host: Unverified)
+//	Verified    its response is not Kubernetes'                Unverified
+//	Verified    Invalidate, or 30 s without a check            Unverified
+//
+// The UID is "hidden" if kuberelay's credential may not read it. Only the CA identifies the cluster then.
+//
+// # Where the cluster's UID comes from
+//
+// The first primary address that responds defines the UID. While all primary addresses fail, the UID
+// that an earlier process saved is used. Without a saved UID, the first one that any address returns is
+// used provisionally, until a primary address responds. After that the UID changes only if the cluster
+// has never had more than one address: such a cluster may be rebuilt without a restart of kuberelay.
+//
+// # Invariants
+//
+//   - Only a Verified address gets new connections, with one exemption: a primary address that is not
+//     Foreign gets them while no other usable address is Verified. kubectl would connect there too.
+//   - Once two addresses have returned the cluster's UID, the exemption does not cover writes. A write
+//     then needs a connection that was opened before its address stopped being Verified, or a 5xx in
+//     response to a UID request that was sent after the connection was opened.
+//   - A response does not verify an address that was invalidated after the request was sent.
+//   - A Foreign address stays Foreign until it returns the cluster's UID, or that UID changes.
+//
+// SECURITY.md lists the cases in which another cluster can still get a write. docs/adr/0026 has the
+// reasons for the design.
+package verify

@@ -1,0 +1,137 @@
+package verify
+
+import "time"
+
+// State is the result of an address's verification.
+type State uint8
+
+const (
+	// Unverified means that it is not known which cluster the process at the address belongs to.
+	Unverified State = iota
+	// Verified means that the process at the address belongs to the cluster.
+	Verified
+	// Foreign means that the last UID that the address returned was another cluster's.
+	Foreign
+)
+
+// validFor is how long an address stays Verified without a check. By then the probes' idle connection
+// is closed, so nothing would reveal a new process at the address.
+const validFor = 30 * time.Second
+
+// Record is what a [Tracker] knows about one address. Callers hold the record and not its key, so that
+// a late response from a removed address cannot affect a new record with the same key.
+type Record struct {
+	tracker *Tracker
+	key     string
+	address Address
+	down    bool // the health checks consider the address DOWN
+
+	// These three determine the [State].
+	verifiedUntil time.Time // when the latest verification ends, or has ended
+	foreign       bool
+	epoch         int // the tracker's epoch when the other two were set
+
+	invalidations int   // counts the calls of invalidate
+	probesBegun   int   // counts the calls of BeginProbe
+	lastProbe     int   // the number of the latest probe that has finished
+	lastErr       error // why that probe denied the address requests
+	failing       bool  // the latest regular probe has failed
+
+	nextRead     time.Time  // probes do not request the UID before this time
+	codeAtRead   int        // the HTTP status of the probe that last requested the UID
+	noCredential bool       // the UID cannot be requested, for lack of a credential that the address accepts
+	emptySince   time.Time  // since when a host's reports have had no UID
+	writeCheck   writeCheck // the latest check that a write has started
+}
+
+// State returns the address's state.
+func (r *Record) State(now time.Time) State {
+	r.tracker.mu.Lock()
+	defer r.tracker.mu.Unlock()
+	return r.state(now)
+}
+
+func (r *Record) state(now time.Time) State {
+	switch {
+	case r.epoch != r.tracker.epoch:
+	case r.foreign:
+		return Foreign
+	case now.Before(r.verifiedUntil):
+		return Verified
+	}
+	return Unverified
+}
+
+// Invalidate ends the verification, because another process may listen at the address from now on.
+func (r *Record) Invalidate(now time.Time) {
+	r.tracker.mu.Lock()
+	defer r.tracker.mu.Unlock()
+	r.invalidate(now)
+}
+
+func (r *Record) invalidate(now time.Time) {
+	r.expire(now)
+	r.emptySince, r.nextRead = time.Time{}, time.Time{}
+	r.invalidations++
+}
+
+// expire ends the verification, but keeps the time of its end: connections that were opened earlier
+// still lead to the verified process.
+func (r *Record) expire(now time.Time) {
+	if r.epoch != r.tracker.epoch {
+		r.verifiedUntil = time.Time{}
+	} else if now.Before(r.verifiedUntil) {
+		r.verifiedUntil = now
+	}
+}
+
+// SetDown records whether the health checks consider the address DOWN, as a new address is assumed
+// to be. An address that is DOWN is no alternative to the primary ones, even if it is Verified.
+func (r *Record) SetDown(down bool) {
+	r.tracker.mu.Lock()
+	defer r.tracker.mu.Unlock()
+	r.down = down
+	r.tracker.notify()
+}
+
+// LacksOnlyCredential reports whether nothing is known against the address, but kuberelay has no
+// credential with which to verify it.
+func (r *Record) LacksOnlyCredential() bool {
+	r.tracker.mu.Lock()
+	defer r.tracker.mu.Unlock()
+	return r.noCredential && !r.foreign
+}
+
+func (r *Record) removed() bool { return r.tracker.records[r.key] != r }
+
+// snapshot describes an address, and its relation to the cluster's other addresses, at one moment.
+type snapshot struct {
+	Address
+	state         State
+	sole          bool // it is primary, and the cluster has never had another address
+	primariesFail bool // every primary address has failed its latest probe
+	otherVerified bool // another address is Verified and not DOWN
+}
+
+// snapshot returns the zero value for a removed record, which therefore is not exempt and cannot
+// define the cluster's UID.
+func (r *Record) snapshot(now time.Time) snapshot {
+	if r.removed() {
+		return snapshot{}
+	}
+	s := snapshot{Address: r.address, state: r.state(now), primariesFail: true}
+	s.sole = s.Primary && !r.tracker.multiAddress
+	for _, other := range r.tracker.records {
+		if !other.address.Unprobed {
+			s.primariesFail = s.primariesFail && (!other.address.Primary || other.failing)
+			s.otherVerified = s.otherVerified || other != r && !other.down && other.state(now) == Verified
+		}
+	}
+	return s
+}
+
+// exempt reports whether the address gets connections without being Verified: it is primary, and no
+// address is known to be better.
+func (s snapshot) exempt() bool {
+	return s.Primary && s.state != Foreign && (s.sole || !s.otherVerified)
+}

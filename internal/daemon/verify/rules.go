@@ -1,0 +1,146 @@
+package verify
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/kuberelay/kuberelay/auth/source"
+)
+
+// response is what one check has found out about the cluster behind an address.
+type response struct {
+	kind         responseKind
+	uid          string          // set if kind is hasUID
+	err          error           // why there is no UID
+	credential   source.Identity // the credential of the UID request
+	noCredential bool            // kuberelay has no credential that the address accepts
+	hostReport   bool            // it is a host's report; a host reads the UID with its own credential
+	listedHost   bool            // see [Probe.ListedHost]
+	ready        bool            // the probe passed; otherwise a 403 means little, as a starting server forbids everything
+}
+
+type responseKind uint8
+
+const (
+	noResponse    responseKind = iota // the UID was not requested, or the request failed
+	hasUID                            // the address returned a UID
+	forbidden                         // the address does not let the credential read the UID
+	notKubernetes                     // the response is neither an API server's nor a host's, such as a web page
+)
+
+// ErrAwaitingPrimary denies requests to an address while there is no UID to compare it with, and a
+// primary address may still return one.
+var ErrAwaitingPrimary = errors.New("not used until the kubeconfig's server has shown which cluster this is")
+
+// ErrOtherUID is wrapped by the error for an address that returns another cluster's UID.
+var ErrOtherUID = errors.New("belongs to another cluster")
+
+// ForeignError says why an address certainly does not belong to the cluster.
+type ForeignError struct{ Err error }
+
+func (e ForeignError) Error() string { return e.Err.Error() }
+func (e ForeignError) Unwrap() error { return e.Err }
+
+func otherUID(uid, want string) error {
+	return ForeignError{fmt.Errorf("%w: the UID of its kube-system namespace is %s, not %s", ErrOtherUID, uid, want)}
+}
+
+// identified reports whether the cluster's UID is known, or known to be hidden.
+func (t *Tracker) identified() bool { return t.uid != "" || t.hidden }
+
+// evaluate updates the cluster's UID from a response, and reports whether the response verifies the
+// address. An error says why the address must not get requests.
+func (t *Tracker) evaluate(resp response, a snapshot) (verified bool, err error) {
+	if resp.kind == hasUID {
+		err = t.learnUID(resp, a)
+	} else {
+		t.learnHidden(resp, a)
+	}
+	switch {
+	case err != nil:
+		return false, err
+	case resp.kind == hasUID && resp.uid == t.uid:
+		return true, nil
+	case resp.kind == hasUID && t.uid != "":
+		return false, otherUID(resp.uid, t.uid)
+	case a.state == Foreign:
+		return false, errors.New("has belonged to another cluster, and has not shown this one's UID since")
+	case t.verifiesWithoutUID(resp, a):
+		return true, nil
+	case a.exempt():
+		return false, nil
+	case !t.identified() && !a.primariesFail && !a.Primary:
+		return false, ErrAwaitingPrimary
+	case resp.kind == hasUID:
+		resp.err = errors.New("it shows a UID, but the kubeconfig's server has shown none to compare with")
+	}
+	return false, fmt.Errorf("not verified to belong to the cluster: %w", resp.err)
+}
+
+// verifiesWithoutUID reports whether a response that has no UID verifies the address nevertheless.
+func (t *Tracker) verifiesWithoutUID(resp response, a snapshot) bool {
+	// A host of v0.1.0 sends no report, and its client may not read the UID itself.
+	oldHost := resp.listedHost && !resp.hostReport && (t.identified() || a.primariesFail)
+	if resp.kind == forbidden {
+		return t.hidden || oldHost || sameProcess(resp, a)
+	}
+	return resp.kind == noResponse && sameProcess(resp, a)
+}
+
+// sameProcess reports whether a response comes from an API server process that is already verified.
+// That never holds for a host, because a reload can change a host's cluster.
+func sameProcess(resp response, a snapshot) bool { return a.state == Verified && !resp.hostReport }
+
+// definesUID reports whether the address is the first primary one to respond.
+func (t *Tracker) definesUID(a snapshot) bool { return a.Primary && (!t.identified() || t.provisional) }
+
+// replacesPrimary reports whether the address may identify the cluster, because no primary one can.
+func (t *Tracker) replacesPrimary(a snapshot) bool {
+	mayBeStale := a.Discovered && t.urlChanged && t.savedUID == ""
+	return !t.identified() && a.primariesFail && !mayBeStale
+}
+
+// learnUID takes the cluster's UID from a response, if the address may define it.
+func (t *Tracker) learnUID(resp response, a snapshot) error {
+	switch {
+	case t.definesUID(a), a.sole, a.Primary && t.uid == "":
+		t.setUID(resp.uid, false)
+	case t.replacesPrimary(a) && t.savedUID != "" && resp.uid != t.savedUID:
+		return otherUID(resp.uid, t.savedUID)
+	case t.replacesPrimary(a):
+		t.setUID(resp.uid, t.savedUID == "")
+	case t.hidden && t.uid == "" && (resp.hostReport || a.state == Verified):
+		// The UID can be read at this address, although it is hidden at the others.
+		t.uid, t.provisional = resp.uid, true
+	case resp.uid == t.uid && (a.Primary || sameProcess(resp, a)):
+		t.hidden = false // the credential has regained its permission
+	}
+	return nil
+}
+
+// learnHidden concludes from a response without a UID that the UID is hidden, if the address may
+// decide that.
+func (t *Tracker) learnHidden(resp response, a snapshot) {
+	// A primary address may be a gateway that forbids requests with an error page of its own.
+	hides := resp.ready && (resp.kind == forbidden || resp.kind == notKubernetes && a.Primary)
+	newCredential := t.readWith != source.Identity{} && resp.credential != t.readWith
+	switch {
+	case hides && !t.hidden && (t.definesUID(a) || t.replacesPrimary(a) && t.savedUID == ""):
+		t.setUID("", !a.Primary)
+	case resp.kind != forbidden || resp.hostReport:
+	case resp.ready && a.state == Verified && !resp.listedHost:
+		t.hidden = true // the credential has lost its permission
+	case a.exempt() && newCredential:
+		// The user has logged in with fewer permissions. Continue as a new process would.
+		t.hidden, t.firstServer, t.strictWrites = t.hidden || resp.ready, "", false
+	}
+}
+
+// setUID identifies the cluster. An empty uid means that the UID is hidden.
+func (t *Tracker) setUID(uid string, provisional bool) {
+	if !t.identified() || t.uid != uid {
+		t.epoch++
+		t.firstServer, t.strictWrites = "", false
+	}
+	t.uid, t.hidden, t.provisional = uid, uid == "", provisional
+}

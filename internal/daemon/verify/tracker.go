@@ -1,0 +1,94 @@
+package verify
+
+import (
+	"sync"
+	"time"
+
+	"github.com/kuberelay/kuberelay/auth/source"
+)
+
+// Tracker holds what is known about the cluster of one kubeconfig origin. Its methods, and those of
+// its records, are safe for concurrent use.
+type Tracker struct {
+	mu      sync.Mutex         // guards the fields below, and those of every [Record]
+	records map[string]*Record // by key
+	changed chan struct{}      // closed and replaced whenever a waiting request should ask again
+
+	uid         string // empty if it is not known
+	hidden      bool   // the credential may not read the UID
+	provisional bool   // neither a primary address nor savedUID has confirmed uid and hidden
+	epoch       int    // incremented when the UID changes, which makes every address Unverified
+	savedUID    string // the UID that an earlier process or kubeconfig had
+	urlChanged  bool   // an earlier kubeconfig had another URL, so discovered addresses may be another cluster's
+
+	multiAddress bool            // the cluster has, or once had, more than one address
+	firstServer  string          // the [Address.Server] that first returned uid
+	strictWrites bool            // a second server has returned uid, so no write is exempt from verification
+	readWith     source.Identity // the credential that last read uid; zero if a host reported it
+}
+
+// NewTracker returns a tracker without addresses. savedUID may be empty. urlChanged is true if this
+// process has used a kubeconfig with another server URL before.
+func NewTracker(savedUID string, urlChanged bool) *Tracker {
+	return &Tracker{savedUID: savedUID, urlChanged: urlChanged, changed: make(chan struct{})}
+}
+
+// Address says where an address comes from.
+type Address struct {
+	Server     string // identifies the API server; all routes to one server have the same value
+	Primary    bool   // see the package comment
+	ByName     bool   // it is the kubeconfig's server, dialled by its name as kubectl would
+	Configured bool   // the user has listed it in addition to the kubeconfig's server
+	Discovered bool   // it comes from EndpointSlices
+	Relayed    bool   // it is reached through a peer
+	Unlisted   bool   // its DNS name, or the list of hosts, no longer has it
+	Unprobed   bool   // it is a name whose IP addresses are probed in its place
+}
+
+// Record returns the record with a key. If there is none, it returns a new one, which has no effect
+// until it is passed to [Tracker.SetAddresses].
+func (t *Tracker) Record(key string) *Record {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if r := t.records[key]; r != nil {
+		return r
+	}
+	return &Record{tracker: t, key: key, down: true}
+}
+
+// SetAddresses replaces the cluster's addresses. Records that are left out are removed.
+func (t *Tracker) SetAddresses(addresses map[*Record]Address, now time.Time) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.records = make(map[string]*Record, len(addresses))
+	for r, a := range addresses {
+		t.records[r.key], r.address = r, a
+		// A discovered address counts only once it is verified, because it may be unreachable.
+		t.multiAddress = t.multiAddress || a.Configured || a.Primary && !a.ByName
+		if a.Unprobed { // nothing would notice a new process at the address
+			r.invalidate(now)
+		}
+	}
+	t.notify()
+}
+
+// UID returns the cluster's UID, or else whether it is hidden. Both results are zero until some
+// address has responded.
+func (t *Tracker) UID() (uid string, hidden bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.uid, t.hidden && t.uid == ""
+}
+
+// Changed returns a channel that is closed when a [Decision] may have changed. Call it before asking
+// for the decision, so that no change is missed.
+func (t *Tracker) Changed() <-chan struct{} {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.changed
+}
+
+func (t *Tracker) notify() {
+	close(t.changed)
+	t.changed = make(chan struct{})
+}

@@ -35,6 +35,20 @@ func TestLinksResolve(t *testing.T) {
 	}
 }
 
+func TestTheIndexListsEveryPage(t *testing.T) {
+	const index = "docs/README.md"
+	pages, err := fs.Glob(os.DirFS(root), "docs/*.md")
+	if err != nil || len(pages) == 0 {
+		t.Fatalf("no pages found in docs: %v", err)
+	}
+	listed := linkTargets(index, readPage(t, index))
+	for _, page := range pages {
+		if page != index && !slices.Contains(listed, page) {
+			t.Errorf("%s does not link to %s", index, page)
+		}
+	}
+}
+
 func TestDeadLinksAreFound(t *testing.T) {
 	_, got := deadLinks(t, fstest.MapFS{
 		"README.md": {Data: []byte("[a](docs/a.md#http2-and-x) [b](docs/b.md) [web](https://example.org/c.md) `[code](d.md)`")},

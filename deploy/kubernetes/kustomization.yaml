@@ -1,4 +1,4 @@
-# Two hosts of kuberelay that serve the cluster they run in: docs/one-name.md#in-a-cluster
+# Two hosts of kuberelay that serve the cluster they run in: docs/kubernetes.md
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 images:

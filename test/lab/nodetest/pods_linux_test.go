@@ -35,7 +35,7 @@ spec:
   containers: [{name: main, image: "` + lab.Image + `"}]
   `
 
-// TestInACluster follows docs/one-name.md. It does by hand what a cloud would: volumes, the load
+// TestInACluster follows docs/kubernetes.md. It does by hand what a cloud would: volumes, the load
 // balancer's address, and the name.
 func TestInACluster(t *testing.T) {
 	stop, err := cluster.Node.StartControllers(step(t))
@@ -60,7 +60,7 @@ func TestInACluster(t *testing.T) {
 	admin.run(`cd deploy/kubernetes; diff <($(sed -n '2s/^#//p' roles.yaml)) <(tail -n +4 roles.yaml) >&2`)
 	admin.run(`cp -r deploy/kubernetes monitored; sed -i 's/^# - monitor/- monitor/' monitored/kustomization.yaml; kubectl kustomize monitored | grep PodMonitor`)
 
-	setUp, use := recipe(t, "one-name.md", "apply -k"), recipe(t, "one-name.md", "kuberelay login")
+	setUp, use := recipe(t, "kubernetes.md", "apply -k"), recipe(t, "kubernetes.md", "kuberelay login")
 	build, setUp, _ := strings.Cut(setUp, "\n")
 	if n := 1 + strings.Count(setUp+use, "\n"); n > 6 || !strings.Contains(build, image) {
 		t.Errorf("the page has %d commands, want at most 6; the first must build %s", n, image)
@@ -68,7 +68,7 @@ func TestInACluster(t *testing.T) {
 	check(t, cluster.Node.ImportKuberelay(step(t), image, *binary))
 	admin.run(setUp)
 	admin.run(`kubectl -n kuberelay patch service kuberelay --subresource=status --patch='{"status":{"loadBalancer":{"ingress":[{"ip":"` + ingressIP + `"}]}}}'`)
-	admin.run("kubectl create -f " + admin.write("sidecar.yaml", sidecarPod+strings.ReplaceAll(recipe(t, "one-name.md", "initContainers"), "\n", "\n  ")))
+	admin.run("kubectl create -f " + admin.write("sidecar.yaml", sidecarPod+strings.ReplaceAll(recipe(t, "kubernetes.md", "initContainers"), "\n", "\n  ")))
 	admin.awaitPods()
 
 	person := admin

@@ -73,7 +73,7 @@ func afterEachFault(t *testing.T, test func(s *stage, f promisedFault)) {
 	}
 }
 
-// docs/failover.md: "reads are answered by another server within a few seconds, hedged ones sooner".
+// docs/failover.md: "reads move to another server within a few seconds". Hedged ones move sooner.
 func TestPromisedReadsMove(t *testing.T) {
 	moves := func(s *stage, f promisedFault, q stageRequest, idle, limit time.Duration) {
 		way := s.ask(q).way()

@@ -10,7 +10,7 @@ import (
 )
 
 // SECURITY.md: "Access ends within a second, open streams included, after a revocation, a reload that
-// removes a right, or the expiry of a certificate or token".
+// removes a permission, or the expiry of a certificate or token".
 func TestPromisedAccessEndsWithinASecond(t *testing.T) {
 	const lifetime = 15 * time.Second
 	revoke := func(at func(s *stage, way string) *relay) func(*stage, string) error {

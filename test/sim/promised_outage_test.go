@@ -44,7 +44,7 @@ func TestPromisedPauseEndsNothing(t *testing.T) {
 	})
 }
 
-// docs/http.md: reads and writes wait for the only server "45 s without a sign of life". An exec has no limit.
+// docs/http.md: reads and writes wait for the only server until it is "unresponsive for 45 s". An exec has no limit.
 func TestPromisedEndlessPauseFailsRequests(t *testing.T) {
 	withoutAnotherWay(t, 1, func(s *stage) {
 		exec := s.follow(stageExec)
@@ -67,7 +67,7 @@ func TestPromisedEndlessPauseFailsRequests(t *testing.T) {
 	})
 }
 
-// docs/http.md: kuberelay waits 65 s for "a response's head, from a server that is alive".
+// docs/http.md: kuberelay waits 65 s for "response headers from a live server".
 func TestPromisedPatienceWithALivingServer(t *testing.T) {
 	onStage(t, stagePlan{servers: 2, proxy: true}, func(s *stage) {
 		q := stageRequest{"a slow write", http.MethodPut, collection + "/unanswered", ""}

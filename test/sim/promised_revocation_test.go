@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// SECURITY.md: "Failover does not outrun a revocation." The hosts are partitioned, so the other one
+// SECURITY.md: "Failover does not bypass a revocation." The hosts are partitioned, so the other one
 // never hears of it. On a real clock, a pause of the process would make the proxy leave the first
 // host before that could respond.
 func TestARevocationIsNotOutrun(t *testing.T) {

@@ -241,7 +241,7 @@ func Run(ctx context.Context, o Options) (r Result, err error) {
 		r.Warnings = append(r.Warnings, fmt.Sprintf("%s is a loopback address, so the clients and the other hosts must be on this machine", r.Host.Address))
 	}
 	if proxy := environmentProxy(o.Team.Issuer); proxy != nil {
-		r.Warnings = append(r.Warnings, fmt.Sprintf("the issuer was reached through the proxy %s: set HTTPS_PROXY and NO_PROXY for the service too (docs/install.md#an-egress-proxy)", withoutUser(proxy)))
+		r.Warnings = append(r.Warnings, fmt.Sprintf("the issuer was reached through the proxy %s: set HTTPS_PROXY and NO_PROXY for the service too (docs/install.md#use-an-egress-proxy)", withoutUser(proxy)))
 	}
 	return r, o.Print(manifests)
 }

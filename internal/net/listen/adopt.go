@@ -24,7 +24,7 @@ func (in Inherited) adoptOrListen(ctx context.Context, address string, o Options
 				adopted = append(adopted, l)
 			case hasPort(ctx, address, bound):
 				replaced = nil // systemd keeps its socket open, so the new one must not overlap with it
-				conflict = fmt.Sprintf("; systemd's socket %s listens on %s: give its ListenStream= and the listener the same address (docs/install.md#sockets)", name, bound)
+				conflict = fmt.Sprintf("; systemd's socket %s listens on %s: give its ListenStream= and the listener the same address (docs/install.md#socket-activation)", name, bound)
 			}
 		}
 	}
